@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -26,23 +25,14 @@ func brokerSettings(ctx context.Context, r kmsg.Requestor, names ...string) (map
 }
 
 func settingsOf(ctx context.Context, r kmsg.Requestor, broker int32, names []string) (map[string]string, error) {
-	resource := kmsg.NewDescribeConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName, resource.ConfigNames = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(broker)), names
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = append(req.Resources, resource)
-	resp, err := req.RequestWith(ctx, r)
+	configs, err := brokerResource(broker).describe(ctx, r, names...)
 	if err != nil {
 		return nil, err
 	}
 	settings := map[string]string{}
-	for _, res := range resp.Resources {
-		if err := refusedBecause(res.ErrorCode, res.ErrorMessage); err != nil {
-			return nil, err
-		}
-		for _, c := range res.Configs {
-			if c.Value != nil {
-				settings[c.Name] = *c.Value
-			}
+	for _, c := range configs {
+		if c.Value != nil {
+			settings[c.Name] = *c.Value
 		}
 	}
 	return settings, nil

@@ -142,6 +142,31 @@ func TestConfigCommandsShowSetAndUnset(t *testing.T) {
 	}
 }
 
+func TestConfigCommandsKnowGroupsAndSubscriptions(t *testing.T) {
+	s := newRealShell(t)
+	s.run("topic", "create", "jobs", "-r", "1", "-p", "1")
+	s.run("produce", "jobs", "written before the group")
+	s.run("config", "set", "group:a:queue", "share.auto.offset.reset=earliest")
+	if got := s.run("consume", "jobs", "--share", "a:queue", "-n", "1"); got != "written before the group\n" {
+		t.Errorf("the share group read %q", got)
+	}
+	if _, _, err := s.try("", "config", "set", "group:a:queue", "share.auto.offset.reset=soon"); err == nil || !strings.Contains(err.Error(), "soon") {
+		t.Errorf("a wrong value: %v", err)
+	}
+	for resource, setting := range map[string]string{"group:readers": "consumer.session.timeout.ms", "client-metrics:billing": "interval.ms"} {
+		has := func() bool { return strings.Contains(s.run("config", "describe", resource), "54321") }
+		if s.run("config", "set", resource, setting+"=54321", "--dry-run"); has() {
+			t.Errorf("%s: a dry run has set %s", resource, setting)
+		}
+		if s.run("config", "set", resource, setting+"=54321"); !has() {
+			t.Errorf("%s lacks %s", resource, setting)
+		}
+		if s.run("config", "unset", resource, setting); has() {
+			t.Errorf("%s still has %s", resource, setting)
+		}
+	}
+}
+
 // A shell hands over '\t' as two characters; taken literally, all records would silently be without a key.
 func TestKeySeparatorMayBeATab(t *testing.T) {
 	s := newShell(t)

@@ -8,43 +8,92 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func newConfigCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "config", GroupID: groupClient, Short: "Show and change the settings of topics and brokers", RunE: needSubcommand,
-		Long: `Show and change the settings of topics and brokers while they run.
+		Use: "config", GroupID: groupClient, Short: "Show and change the settings of topics, groups and brokers", RunE: needSubcommand,
+		Long: `Show and change the settings of topics, groups and brokers while they run.
 
-A resource is topic:NAME, broker:ID, or broker for the default of all brokers.`,
+A resource is topic:NAME, group:NAME, broker:ID, broker for the default of all brokers, or client-metrics:NAME for a
+subscription to the metrics of clients.`,
 	}
 	o := new(clientOptions).register(cmd)
 	cmd.AddCommand(newConfigDescribe(o), newConfigSet(o), newConfigUnset(o), newConfigReference())
 	return cmd
 }
 
-// resource is what settings belong to.
+// resource is what settings belong to. A broker without a name is the default of all brokers.
 type resource struct {
-	topic  string
-	broker []int32 // empty: the default of all brokers
+	kind kmsg.ConfigResourceType
+	name string
+}
+
+// namedResources are the kinds of resources that have a name of the user's choice.
+var namedResources = map[string]kmsg.ConfigResourceType{
+	"topic":          kmsg.ConfigResourceTypeTopic,
+	"group":          kmsg.ConfigResourceTypeGroupConfig,
+	"client-metrics": kmsg.ConfigResourceTypeClientMetrics,
 }
 
 func parseResource(text string) (resource, error) {
-	kind, name, named := strings.Cut(text, ":")
+	word, name, named := strings.Cut(text, ":")
+	kind, known := namedResources[word]
 	switch {
-	case kind == "topic" && name != "":
-		return resource{topic: name}, nil
-	case kind == "broker" && !named:
-		return resource{}, nil
-	case kind == "broker":
+	case known && name != "":
+		return resource{kind, name}, nil
+	case word == "broker" && !named:
+		return resource{kind: kmsg.ConfigResourceTypeBroker}, nil
+	case word == "broker":
 		id, err := strconv.ParseInt(name, 10, 32)
 		if err != nil {
 			return resource{}, usagef("%s: a broker has a number", text)
 		}
-		return resource{broker: []int32{int32(id)}}, nil
+		return brokerResource(int32(id)), nil
 	}
-	return resource{}, usagef("%q is no resource: write topic:NAME, broker:ID or broker", text)
+	return resource{}, usagef("%q is no resource: write topic:NAME, group:NAME, broker:ID, broker or client-metrics:NAME", text)
+}
+
+func brokerResource(id int32) resource {
+	return resource{kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id))}
+}
+
+// describe returns the named settings of r, or without names all of them.
+func (r resource) describe(ctx context.Context, client kmsg.Requestor, names ...string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	request := kmsg.NewPtrDescribeConfigsRequest()
+	request.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: r.kind, ResourceName: r.name, ConfigNames: names}}
+	answer, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	var configs []kmsg.DescribeConfigsResponseResourceConfig
+	for _, described := range answer.Resources {
+		if err := refusedBecause(described.ErrorCode, described.ErrorMessage); err != nil {
+			return nil, err
+		}
+		configs = append(configs, described.Configs...)
+	}
+	return configs, nil
+}
+
+// change is a setting to set or to delete.
+type change = kmsg.IncrementalAlterConfigsRequestResourceConfig
+
+// alter changes settings of r, or with dry only has the broker check the changes.
+func (r resource) alter(ctx context.Context, client *kgo.Client, dry bool, changes []change) error {
+	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	request.ValidateOnly = dry
+	request.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: r.kind, ResourceName: r.name, Configs: changes}}
+	answer, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	for _, altered := range answer.Resources {
+		err = errors.Join(err, refusedBecause(altered.ErrorCode, altered.ErrorMessage))
+	}
+	return err
 }
 
 func newConfigDescribe(o *clientOptions) *cobra.Command {
@@ -57,32 +106,23 @@ func newConfigDescribe(o *clientOptions) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
-				var configs kadm.ResourceConfigs
-				var err error
-				if r.topic != "" {
-					configs, err = admin.DescribeTopicConfigs(ctx, r.topic)
-				} else {
-					configs, err = admin.DescribeBrokerConfigs(ctx, r.broker...)
-				}
+			return o.client(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
+				configs, err := r.describe(ctx, client)
 				if err != nil {
-					return fmt.Errorf("%s: %w", args[0], firstReason(err))
+					return fmt.Errorf("%s: %w", args[0], err)
 				}
 				t := newTable("KEY", "VALUE", "SOURCE")
-				for _, rc := range configs {
-					if rc.Err != nil {
-						return fmt.Errorf("%s: %w", args[0], explain(rc.Err, rc.ErrMessage))
+				for _, c := range configs {
+					if !all && c.Source == kmsg.ConfigSourceDefaultConfig {
+						continue
 					}
-					for _, c := range rc.Configs {
-						if !all && c.Source == kmsg.ConfigSourceDefaultConfig {
-							continue
-						}
-						value := any(c.MaybeValue())
-						if c.Sensitive {
-							value = "(hidden)"
-						}
-						t.row(c.Key, value, strings.ToLower(c.Source.String()))
+					value := ""
+					if c.IsSensitive {
+						value = "(hidden)"
+					} else if c.Value != nil {
+						value = *c.Value
 					}
+					t.row(c.Name, value, strings.ToLower(c.Source.String()))
 				}
 				if len(t.rows) == 0 && !all && !asJSON {
 					fmt.Fprintln(cmd.ErrOrStderr(), "everything has its default: --all shows that, too")
@@ -101,15 +141,15 @@ func newConfigSet(o *clientOptions) *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
 		Use: "set RESOURCE KEY=VALUE...", Short: "Change settings", Args: atLeast(2),
-		Example: "  millrace config set topic:orders retention.ms=86400000\n  millrace config set broker log.retention.hours=24",
+		Example: "  millrace config set topic:orders retention.ms=86400000\n  millrace config set group:queue share.auto.offset.reset=earliest\n  millrace config set broker log.retention.hours=24",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var changes []kadm.AlterConfig
+			var changes []change
 			for _, s := range args[1:] {
 				key, value, ok := strings.Cut(s, "=")
 				if !ok {
 					return usagef("%s: write key=value", s)
 				}
-				changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: kadm.StringPtr(value)})
+				changes = append(changes, change{Op: kmsg.IncrementalAlterConfigOpSet, Name: key, Value: &value})
 			}
 			return alter(cmd.Context(), o, args[0], dry, changes)
 		},
@@ -123,9 +163,9 @@ func newConfigUnset(o *clientOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "unset RESOURCE KEY...", Short: "Give settings their defaults back", Args: atLeast(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var changes []kadm.AlterConfig
+			var changes []change
 			for _, key := range args[1:] {
-				changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: key})
+				changes = append(changes, change{Op: kmsg.IncrementalAlterConfigOpDelete, Name: key})
 			}
 			return alter(cmd.Context(), o, args[0], dry, changes)
 		},
@@ -134,33 +174,15 @@ func newConfigUnset(o *clientOptions) *cobra.Command {
 	return cmd
 }
 
-func alter(ctx context.Context, o *clientOptions, name string, dry bool, changes []kadm.AlterConfig) error {
+func alter(ctx context.Context, o *clientOptions, name string, dry bool, changes []change) error {
 	r, err := parseResource(name)
 	if err != nil {
 		return err
 	}
-	return o.admin(ctx, func(ctx context.Context, admin *kadm.Client) error {
-		var done kadm.AlterConfigsResponses
-		var err error
-		switch {
-		case r.topic != "" && dry:
-			done, err = admin.ValidateAlterTopicConfigs(ctx, changes, r.topic)
-		case r.topic != "":
-			done, err = admin.AlterTopicConfigs(ctx, changes, r.topic)
-		case dry:
-			done, err = admin.ValidateAlterBrokerConfigs(ctx, changes, r.broker...)
-		default:
-			done, err = admin.AlterBrokerConfigs(ctx, changes, r.broker...)
+	return o.client(ctx, func(ctx context.Context, client *kgo.Client) error {
+		if err := r.alter(ctx, client, dry, changes); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
 		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", name, firstReason(err))
-		}
-		var all []error
-		for _, d := range done {
-			if d.Err != nil {
-				all = append(all, fmt.Errorf("%s: %w", name, explain(d.Err, d.ErrMessage)))
-			}
-		}
-		return errors.Join(all...)
+		return nil
 	})
 }

@@ -20,7 +20,7 @@ func (c *consumer) runShare(ctx context.Context, o *clientOptions, w io.Writer) 
 	case c.partition >= 0:
 		return usagef("a share group decides about partitions itself: leave --partition out")
 	case c.from != "end" || c.exitAtEnd || c.committed:
-		return usagef("--share goes on where the group is: leave --from, --exit-at-end and --read-committed out (the group's settings share.auto.offset.reset and share.isolation.level decide)")
+		return usagef("--share goes on where the group is: leave --from, --exit-at-end and --read-committed out (the group's settings share.auto.offset.reset and share.isolation.level decide: millrace config set %s share.auto.offset.reset=earliest)", quoted("group:"+c.share))
 	}
 	clients, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()

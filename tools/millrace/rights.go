@@ -46,9 +46,9 @@ var neededRights = map[string][]neededRight{
 	"txn abort":        {onTransaction(kmsg.ACLOperationWrite, arguments), onTopic(kmsg.ACLOperationRead, flagValues("topic")), onCluster(kmsg.ACLOperationAlter)},
 	"txn find-hanging": {onTopic(kmsg.ACLOperationRead, flagValues("topic"))},
 
-	"config describe": {onTopic(kmsg.ACLOperationDescribeConfigs, resourceTopic), onCluster(kmsg.ACLOperationDescribeConfigs)},
-	"config set":      {onTopic(kmsg.ACLOperationAlterConfigs, resourceTopic), onCluster(kmsg.ACLOperationAlterConfigs)},
-	"config unset":    {onTopic(kmsg.ACLOperationAlterConfigs, resourceTopic), onCluster(kmsg.ACLOperationAlterConfigs)},
+	"config describe": onResource(kmsg.ACLOperationDescribeConfigs),
+	"config set":      onResource(kmsg.ACLOperationAlterConfigs),
+	"config unset":    onResource(kmsg.ACLOperationAlterConfigs),
 
 	"quota set":    {onCluster(kmsg.ACLOperationAlterConfigs)},
 	"quota list":   {onCluster(kmsg.ACLOperationDescribeConfigs)},
@@ -82,14 +82,20 @@ func onCluster(op kmsg.ACLOperation, flags ...string) neededRight {
 	return neededRight{kind: kmsg.ACLResourceTypeCluster, operation: op, names: none, flags: flags}
 }
 
+// onResource is an operation on whichever kind of resource the first argument of millrace config names.
+func onResource(op kmsg.ACLOperation) []neededRight {
+	return []neededRight{onTopic(op, configResource), onGroup(op, configResource), onCluster(op)}
+}
+
 func none(*cobra.Command, []string) []string { return nil }
 
 func arguments(_ *cobra.Command, args []string) []string { return args }
 
 func firstArgument(_ *cobra.Command, args []string) []string { return args[:1] }
 
-func resourceTopic(_ *cobra.Command, args []string) []string {
-	return []string{strings.TrimPrefix(args[0], "topic:")}
+func configResource(_ *cobra.Command, args []string) []string {
+	_, name, _ := strings.Cut(args[0], ":")
+	return []string{name}
 }
 
 // flagValues returns the values of those flags that are set.
