@@ -16,6 +16,9 @@ import (
 // unknownNode is the NodeID of a directory that has lost both files.
 const unknownNode = -1
 
+// ErrNoDataDirectory says that a directory exists, but no broker has used it.
+var ErrNoDataDirectory = errors.New("is not a data directory: it has no meta file")
+
 var errForeignMeta = errors.New("of another directory than the checkpoints")
 
 // identify sets meta, metaErr and copyErr. It fails if no file has the directory's id.
@@ -46,7 +49,7 @@ func (x *inspector) identify() error {
 			x.meta.DirectoryID = id
 		}
 	case errors.Is(x.metaErr, fs.ErrNotExist) && errors.Is(x.copyErr, fs.ErrNotExist):
-		return fmt.Errorf("engine: %s is not a data directory: it has no meta file", x.dir)
+		return fmt.Errorf("engine: %s %w", x.dir, ErrNoDataDirectory)
 	default:
 		return fmt.Errorf("engine: %s: %w, and no other file has the directory's id", x.path(format.MetaName), x.metaErr)
 	}

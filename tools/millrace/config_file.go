@@ -90,7 +90,7 @@ func isNew(dir string) bool {
 		release()
 		return false
 	}
-	return errors.Is(err, fs.ErrNotExist)
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, offline.ErrNoDataDirectory)
 }
 
 // warnLoops says that num.network.threads is far from what this machine would get. In Kafka it is for the smaller part of the work.

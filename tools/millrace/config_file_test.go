@@ -14,9 +14,20 @@ import (
 func TestAControllersFileStartsNoBroker(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	name := file(t, "process.roles=controller\nnode.id=3000\nlisteners=CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER\ncontroller.quorum.voters=3000@a:9093\nlog.dirs="+dir+"\n")
-	if _, err := planOf(t, "--config", name); !isUsage(err) || !strings.Contains(err.Error(), "Do not start this node") {
-		t.Fatalf("new directory: %v", err)
+	refused := func(directory string) {
+		t.Helper()
+		if _, err := planOf(t, "--config", name); !isUsage(err) || !strings.Contains(err.Error(), "Do not start this node") {
+			t.Fatalf("%s: %v", directory, err)
+		}
 	}
+	refused("no directory")
+	must(t, os.Mkdir(dir, 0o755))
+	refused("an empty directory")
+	must(t, os.Mkdir(filepath.Join(dir, "lost+found"), 0o755))
+	refused("a new volume")
+	must(t, os.WriteFile(filepath.Join(dir, "meta.properties"), nil, 0o644))
+	refused("the directory of Kafka's controller")
+	must(t, os.Remove(filepath.Join(dir, "meta.properties")))
 	// What an earlier version has begun goes on.
 	e, err := engine.Open(engine.Options{Dir: dir, NodeID: 3000, WALBytes: 1 << 20, WALFileBytes: 256 << 10, RingBytes: 256 << 10, CommitBytesMax: 64 << 10})
 	if err != nil {
