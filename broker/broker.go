@@ -40,7 +40,7 @@ type Broker struct {
 	partitions *replica.Set
 	groups     *groups
 	txns       *transactions
-	connLimits [2]int // max.connections and max.connections.per.ip as given to net; used by the metadata's goroutine only
+	connLimits config.ConnectionLimits // as given to net; used by the metadata's goroutine only
 	sessions   *fetchSessions
 	logins     *logins
 	authorizer authorizer
@@ -191,7 +191,6 @@ func (b *Broker) openNet(sizes config.Sizes) error {
 		return err
 	}
 	b.net = srv
-	b.connLimits = [2]int{b.conf.MaxConnections(), b.conf.MaxConnectionsPerIP()}
 	loops := srv.Loops()
 	for i, s := range b.engine.Shards() {
 		if i >= len(loops) {

@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
+	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Kafka changes these while a broker runs, and so do its users.
@@ -34,6 +37,31 @@ func TestLimitsOfConnectionsChangeWhileTheBrokerRuns(t *testing.T) {
 	eventually(t, "a refused client", func() bool { return !admitted() })
 	set("1000")
 	eventually(t, "an admitted client", admitted)
+}
+
+func TestOnlyTheHostsOfTheOverridesConnectWhereTheLimitIsZero(t *testing.T) {
+	b, _ := startBroker(t, t.TempDir())
+	r, err := kadm.NewClient(client(t, b)).AlterBrokerConfigs(testContext(t), []kadm.AlterConfig{
+		{Name: "max.connections.per.ip", Value: kadm.StringPtr("0")},
+		{Name: "max.connections.per.ip.overrides", Value: kadm.StringPtr("localhost:100,127.0.0.2:1")},
+	})
+	if err != nil || r[0].Err != nil {
+		t.Fatalf("%+v, %v", r, err)
+	}
+	// admitted reports whether another client at the address is answered. It stays connected.
+	admitted := func(from string) bool {
+		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
+		c := client(t, b, kgo.Dialer(dialer.DialContext))
+		_, err := kmsg.NewPtrApiVersionsRequest().RequestWith(testContext(t), c.SeedBrokers()[0])
+		return err == nil
+	}
+	eventually(t, "a refused client", func() bool { return !admitted("127.0.0.3") })
+	if !admitted("127.0.0.1") {
+		t.Error("a host that is listed by its name is refused")
+	}
+	if first, second := admitted("127.0.0.2"), admitted("127.0.0.2"); !first || second {
+		t.Errorf("a host with a limit of 1: first client admitted %v, second %v", first, second)
+	}
 }
 
 func TestLateFlushesAreWarnedOfWhereTheyAreAskedFor(t *testing.T) {

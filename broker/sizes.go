@@ -82,32 +82,12 @@ func (b *Broker) engineOptions(s config.Sizes) (engine.Options, error) {
 	return o, nil
 }
 
-// connections returns how many clients may connect, according to the current settings.
-func (b *Broker) connections() int {
-	wanted, files := b.conf.MaxConnections(), openFilesMax()
-	most := connectionsMax(wanted, files)
-	if most < wanted {
-		b.log.Info("max.connections reduced because of the limit of open files (LimitNOFILE, ulimit -n)", "connections", most, "open_files", files)
-	}
-	return most
-}
-
-// limitConnections applies changed connection limits.
-func (b *Broker) limitConnections() {
-	now := [2]int{b.conf.MaxConnections(), b.conf.MaxConnectionsPerIP()}
-	if now != b.connLimits {
-		b.connLimits = now
-		b.net.LimitConns(b.connections(), now[1])
-	}
-}
-
 func (b *Broker) netOptions(s config.Sizes) netpoll.Options {
 	c := b.conf
-	connections := b.connections()
 	return netpoll.Options{
 		Loops: s.NetworkThreads, CPUs: b.loopCPUs(s.NetworkThreads),
 		MaxFrameBytes: c.SocketRequestMaxBytes(), MaxInflight: c.MaxInflightRequests(),
-		MaxConns: connections, MaxConnsPerIP: c.MaxConnectionsPerIP(), Pace: b.pace,
+		Pace: b.pace,
 		ConnMemory: c.ConnectionMemoryBytes(), TotalMemory: s.NetworkMemoryBytes,
 		IdleTimeout: c.ConnectionsMaxIdle(), FrameTimeout: c.FrameTimeout(),
 	}

@@ -234,6 +234,7 @@ type limits struct {
 	mu       sync.Mutex
 	max      int
 	maxPerIP int
+	maxOfIP  map[netip.Addr]int // replaces maxPerIP for single addresses
 	count    int
 	perIP    map[netip.Addr]int
 	waiting  []chan struct{} // closed when count is 0
@@ -264,10 +265,14 @@ func (l *limits) enter(a netip.Addr) refusal {
 	key := ipKey(a)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	most, ok := l.maxOfIP[a.WithZone("")]
+	if !ok {
+		most = l.maxPerIP
+	}
 	switch {
 	case l.count >= l.max:
 		return refusedTotal
-	case l.perIP[key] >= l.maxPerIP:
+	case l.perIP[key] >= most:
 		return refusedPerIP
 	}
 	l.count++
@@ -276,10 +281,10 @@ func (l *limits) enter(a netip.Addr) refusal {
 }
 
 // set changes the limits for later connections.
-func (l *limits) set(total, perIP int) {
+func (l *limits) set(total, perIP int, ofIP map[netip.Addr]int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.max, l.maxPerIP = total, perIP
+	l.max, l.maxPerIP, l.maxOfIP = total, perIP, ofIP
 }
 
 func (l *limits) leave(a netip.Addr) {

@@ -121,8 +121,11 @@ func (s *Server) Start() {
 	}
 }
 
-// LimitConns changes MaxConns and MaxConnsPerIP. Connections above the new limits stay open.
-func (s *Server) LimitConns(total, perIP int) { s.limits.set(total, perIP) }
+// LimitConns changes MaxConns and MaxConnsPerIP; 0 admits no connection here. ofIP has the addresses with a limit of
+// their own instead of perIP, and must not change afterwards. Connections above the new limits stay open.
+func (s *Server) LimitConns(total, perIP int, ofIP map[netip.Addr]int) {
+	s.limits.set(total, perIP, ofIP)
+}
 
 // assign gives the socket fd, which from accepted, to the loop with the fewest connections.
 func (s *Server) assign(fd int, from *listener, remote netip.AddrPort) {

@@ -121,12 +121,6 @@ func (b *Broker) SocketRequestMaxBytes() int {
 	return int(max(b.long("socket.request.max.bytes"), 1024))
 }
 
-// MaxConnections returns the limit of client connections.
-func (b *Broker) MaxConnections() int { return int(b.long("max.connections")) }
-
-// MaxConnectionsPerIP returns the limit of client connections from one address.
-func (b *Broker) MaxConnectionsPerIP() int { return int(b.long("max.connections.per.ip")) }
-
 // MaxInflightRequests returns the limit of requests in progress on one connection; 0 means netpoll's default.
 func (b *Broker) MaxInflightRequests() int {
 	return int(b.long("millrace.max.inflight.requests.per.connection"))

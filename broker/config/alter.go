@@ -77,6 +77,9 @@ func (b *Broker) AlterBroker(current map[string]string, ops []Alteration) (Chang
 	if err == nil {
 		err = b.ValidateBroker(c.Set)
 	}
+	if err == nil {
+		err = b.checkConnectionsAfter(c)
+	}
 	var i *Invalid
 	if errors.As(err, &i) && !slices.ContainsFunc(ops, func(o Alteration) bool { return o.Name == i.Name && o.needsList() }) {
 		err = &Invalid{Name: i.Name, Reason: i.Reason, Malformed: true}

@@ -87,6 +87,9 @@ func (b *Broker) check() error {
 	if err := b.checkLogins(); err != nil {
 		return err
 	}
+	if err := connectionLimits(b.current.Load()).check(); err != nil {
+		return err
+	}
 	return b.checkTopic(b.Topic(nil))
 }
 
@@ -99,6 +102,14 @@ func (b *Broker) SetDynamic(d Dynamic) {
 		return
 	}
 	b.current.Store(b.resolve(perBroker, cluster))
+}
+
+// dynamic returns a copy of the dynamic settings that hold for this broker.
+func (b *Broker) dynamic() map[string]string {
+	sn := b.current.Load()
+	merged := maps.Clone(sn.cluster)
+	maps.Copy(merged, sn.perBroker)
+	return merged
 }
 
 // resolve computes every broker setting.

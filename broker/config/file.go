@@ -86,7 +86,7 @@ func (f *File) take(l property, left *leftOut) error {
 	if s == nil || s.InFile != "" {
 		return f.leaveOut(l, s, left)
 	}
-	if l.value == "" && s.Unset && (s.Type == String || s.Type == Password) {
+	if l.value == "" && (s.Unset || s.Foreign != "") && (s.Type == String || s.Type == Password) {
 		delete(f.Values, l.key) // an earlier line may have set it
 		return nil              // an empty value means not set; an empty number is an error, as in Kafka
 	}

@@ -43,7 +43,6 @@ var narrower = map[string]string{
 	"log.roll.ms=-1":                          "Kafka refuses it",
 	"log.roll.ms=0":                           "Kafka refuses it",
 	"max.connections=0":                       "no client could connect",
-	"max.connections.per.ip=0":                "Kafka refuses it without exceptions from it, which are not there",
 	"num.network.threads=2147483647":          "no machine runs as many",
 	"num.partitions=2147483647":               "no topic could be created",
 	"offset.metadata.max.bytes=-1":            "no offset could be committed",

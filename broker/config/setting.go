@@ -171,7 +171,7 @@ func oneOf(names ...string) Rule {
 					return fmt.Errorf("string must be one of: %s", joinComma(names))
 				}
 				if slices.Contains(v.elements()[:i], s) {
-					return fmt.Errorf("%s is given twice", s)
+					return fmt.Errorf("the value %s is given twice", s)
 				}
 			}
 			return nil

@@ -100,8 +100,12 @@ var brokerSettings = []Setting{
 		Doc: "Maximum number of client connections. Kafka has no limit by default. To raise this one, also raise the limit of open files.",
 	},
 	{
-		Name: "max.connections.per.ip", Type: Int, Default: "2147483647", Valid: atLeast(1), Update: ClusterWide,
-		Doc: "Maximum number of client connections from one IP address.",
+		Name: perIPLimit, Type: Int, Default: "2147483647", Valid: atLeast(0), Update: ClusterWide,
+		Doc: "Maximum number of client connections from one IP address; with IPv6, from one /64. With 0 only the hosts of max.connections.per.ip.overrides can connect.",
+	},
+	{
+		Name: perIPOverrides, Type: String, Default: "", Valid: hostLimitsRule(), Update: ClusterWide,
+		Doc: "Addresses and host names with a limit of their own instead of max.connections.per.ip, such as 192.0.2.7:200,gateway:1000. Names are looked up at the start and when a limit of connections changes.",
 	},
 	{
 		Name: "max.incremental.fetch.session.cache.slots", Type: Int, Default: "1000", Valid: atLeast(0),

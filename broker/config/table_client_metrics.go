@@ -82,11 +82,11 @@ func parseMatch(list []string) (map[string]*regexp.Regexp, error) {
 		name, expression, ok := strings.Cut(e, "=")
 		name = strings.TrimSpace(name)
 		if !ok || !slices.Contains(clientProperties, name) {
-			return nil, fmt.Errorf("%s: write NAME=EXPRESSION, with one of the names %s", shorten(e), joinComma(clientProperties))
+			return nil, fmt.Errorf("instead of %s write NAME=EXPRESSION, with one of the names %s", shorten(e), joinComma(clientProperties))
 		}
 		pattern, err := regexp.Compile(`\A(?:` + strings.TrimSpace(expression) + `)\z`)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", shorten(e), err)
+			return nil, fmt.Errorf("in %s: %w", shorten(e), err)
 		}
 		match[name] = pattern
 	}

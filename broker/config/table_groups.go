@@ -224,7 +224,7 @@ func oneOrMoreOf(names ...string) Rule {
 	return Rule{Text: joinComma(names), check: func(v value) error {
 		for _, e := range v.list {
 			if !slices.Contains(names, e) {
-				return fmt.Errorf("%s is not one of %s", shorten(e), joinComma(names))
+				return fmt.Errorf("the name %s is not one of %s", shorten(e), joinComma(names))
 			}
 		}
 		if len(v.list) == 0 {

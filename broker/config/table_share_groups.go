@@ -1,7 +1,7 @@
 package config
 
 import (
-	"fmt"
+	"errors"
 	"regexp"
 	"strconv"
 	"strings"
@@ -104,7 +104,7 @@ func parseOffsetReset(text string) (time.Duration, error) {
 	kind, iso, _ := strings.Cut(text, ":")
 	m := isoDuration.FindStringSubmatch(iso)
 	if !strings.EqualFold(kind, "by_duration") || m == nil || strings.HasSuffix(strings.ToUpper(iso), "T") || len(iso) < 3 {
-		return 0, fmt.Errorf("%s: write latest, earliest or by_duration:PnDTnHnMnS", shorten(text))
+		return 0, errors.New("write latest, earliest or by_duration:PnDTnHnMnS")
 	}
 	total := 0.0
 	for i, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {

@@ -105,9 +105,7 @@ func (b *Broker) ValidateBroker(values map[string]string) error {
 	}
 	// Check the effect of the new defaults on a topic without overrides.
 	trial := &Broker{static: b.static}
-	sn := b.current.Load()
-	merged := maps.Clone(sn.cluster)
-	maps.Copy(merged, sn.perBroker)
+	merged := b.dynamic()
 	maps.Copy(merged, values)
 	trial.current.Store(trial.resolve(nil, merged))
 	return trial.checkTopic(trial.Topic(nil))

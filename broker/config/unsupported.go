@@ -113,7 +113,6 @@ var unsupportedSettings = []unsupported{
 	{"request.timeout.ms", idle, noReason, ""},
 	{"socket.connection.setup.", idle, noFetcher, ""},
 	{"socket.listen.backlog.size", idle, "the kernel's limit (net.core.somaxconn) is used", ""},
-	{"max.connections.per.ip.overrides", ignore, "limits for single addresses are not there: max.connections.per.ip holds for all", ""},
 	{"max.request.partition.size.limit", idle, noReason, ""},
 	{"delete.records.purgatory.purge.interval.requests", idle, noDelay, ""},
 	{"fetch.purgatory.purge.interval.requests", idle, noDelay, ""},

@@ -93,7 +93,7 @@ without it ends the command, after the lines before it were written.`,
 				out.sent.Wait() // a record that is refused at once is not what a flush waits for
 			} else if cmd.Context().Err() == nil {
 				if words := reasons.any(); words != "" {
-					flushErr = fmt.Errorf("the broker refuses records: %s: %w", words, flushErr)
+					flushErr = fmt.Errorf("for %v the broker has refused records: %s", time.Duration(o.timeout), words)
 				}
 				err = errors.Join(err, fmt.Errorf("not everything was acknowledged: %w", flushErr))
 			}
