@@ -24,6 +24,9 @@
 // it, not the one that created it, becomes its issuer. Older kernels get
 // COOP_TASKRUN or no flags.
 //
+// The flag, not the eventfd, says whether completions wait: Linux 7.3 can return from io_uring_enter with the flag
+// set, nothing posted and no signal to come. Reap then signals the eventfd itself.
+//
 // # Traps in giouring
 //
 // Several of its helpers pass wrong pointers or the wrong element size, and its

@@ -3,9 +3,12 @@
 package uring
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"reflect"
 	"runtime"
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/pawelgaczynski/giouring"
@@ -22,6 +25,7 @@ type Result struct {
 // Ring is one io_uring with an eventfd. It is used by one thread.
 type Ring struct {
 	ring     *giouring.Ring
+	flags    *uint32 // of the submission ring, in memory that the kernel shares
 	entries  uint32
 	setup    setup
 	bound    bool // an owner thread has enabled the ring, or the kernel needs none
@@ -100,8 +104,13 @@ func (r *Ring) open() error {
 		ring.QueueExit()
 		return fmt.Errorf("register an eventfd: %w", err)
 	}
-	r.ring, r.bound = ring, r.setup.flags&giouring.SetupRDisabled == 0
+	r.ring, r.flags, r.bound = ring, sharedFlags(ring), r.setup.flags&giouring.SetupRDisabled == 0
 	return nil
+}
+
+// sharedFlags returns the flags of the submission ring, which giouring does not export.
+func sharedFlags(ring *giouring.Ring) *uint32 {
+	return (*uint32)(reflect.ValueOf(ring).Elem().FieldByName("sqRing").Elem().FieldByName("flags").UnsafePointer())
 }
 
 // EventFD is readable when Reap has something to do. Reap clears it.
@@ -199,7 +208,7 @@ const idleTurns = 64
 func (r *Ring) Woken() { r.woken = true }
 
 // Reap appends the results that are there. It never blocks, and except for one in idleTurns calls it makes no system
-// call when nothing has completed.
+// call when nothing has completed. If completions are left in the kernel, the eventfd is readable when it returns.
 func (r *Ring) Reap(dst []Result) []Result {
 	cleared := r.woken
 	if r.idle++; r.woken || r.idle%idleTurns == 0 {
@@ -221,6 +230,11 @@ func (r *Ring) Reap(dst []Result) []Result {
 		}
 		// Clear first, then look again: later completions signal again.
 		r.clear()
+	}
+	if atomic.LoadUint32(r.flags)&giouring.SQTaskrun != 0 {
+		// The kernel signals only for the first entry of its queue of completions. While another processor is linking an
+		// entry into that queue, io_uring_enter posts none from there on, and later ones come without a signal.
+		r.signal()
 	}
 	dst, r.dst = r.dst, nil
 	return dst
@@ -259,6 +273,13 @@ func (r *Ring) clear() {
 			return
 		}
 	}
+}
+
+// signal makes the eventfd readable.
+func (r *Ring) signal() {
+	var one [8]byte
+	binary.NativeEndian.PutUint64(one[:], 1)
+	_, _ = unix.Write(r.eventFD, one[:]) // it does not block, and fails only if the eventfd is readable already
 }
 
 // Rebind moves the ring to the calling thread by replacing the kernel's ring. Nothing may be in flight; prepared

@@ -7,10 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"sync/atomic"
 	"testing"
 	"time"
 	"unsafe"
 
+	"github.com/pawelgaczynski/giouring"
 	"golang.org/x/sys/unix"
 )
 
@@ -91,6 +93,61 @@ func TestEverySetupWorks(t *testing.T) {
 				t.Fatalf("%d bytes, %v", len(data), err)
 			}
 		})
+	}
+}
+
+func readable(t *testing.T, fd int, wait time.Duration) bool {
+	t.Helper()
+	for {
+		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(wait.Milliseconds()))
+		if err == nil {
+			return n > 0
+		}
+		if !errors.Is(err, unix.EINTR) {
+			t.Fatal(err)
+		}
+	}
+}
+
+// Only a race in the kernel leaves the flag set through a Reap: here a copy of the flags stands for it.
+func TestReapSignalsWhileCompletionsAreLeftInTheKernel(t *testing.T) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	r, _, err := New(2)
+	if err != nil {
+		t.Skipf("SKIPPED: %v", err)
+	}
+	defer func() { _ = r.Close(0) }()
+	if r.setup.flags != flagsDefer {
+		t.Skip("SKIPPED: this kernel does not defer completions")
+	}
+	f, err := os.Create(filepath.Join(t.TempDir(), "f"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = f.Close() }()
+	// A flush runs on a worker of the kernel. Submit posts one that is quick enough, and the flag is not seen then.
+	var seen uint32
+	for try := 0; seen&giouring.SQTaskrun == 0; try++ {
+		if try == 1000 {
+			t.Fatalf("the flags are %b while completions wait", seen)
+		}
+		r.Fdatasync(int(f.Fd()), 0)
+		if err := r.Submit(); err != nil {
+			t.Fatal(err)
+		}
+		for got := 0; got == 0; got = len(r.Reap(nil)) {
+			if !readable(t, r.EventFD(), time.Minute) {
+				t.Fatal("the flush did not signal")
+			}
+			seen |= atomic.LoadUint32(r.flags)
+			r.Woken()
+		}
+	}
+	r.flags = &seen
+	r.Woken()
+	if got := r.Reap(nil); len(got) > 0 || !readable(t, r.EventFD(), 0) {
+		t.Errorf("with the flag set Reap returned %v, and left the eventfd silent", got)
 	}
 }
 
