@@ -28,11 +28,11 @@ func (b *Broker) describeCluster(_ context.Context, rc *requestContext, req *kms
 	resp.ClusterID, resp.ControllerID = img.ClusterID, b.controllerID(img, rc.Listener)
 	for _, n := range img.SortedBrokers() {
 		at := b.endpoint(n, rc.Listener)
-		if at == nil || n.Fenced && !req.IncludeFencedBrokers {
+		if at == nil || b.absentForClients(n) && !req.IncludeFencedBrokers {
 			continue
 		}
 		r := kmsg.NewDescribeClusterResponseBroker()
-		r.NodeID, r.Host, r.Port, r.IsFenced = n.ID, at.Host, at.Port, n.Fenced
+		r.NodeID, r.Host, r.Port, r.IsFenced = n.ID, at.Host, at.Port, b.absentForClients(n)
 		if n.Rack != "" {
 			r.Rack = kmsg.StringPtr(n.Rack)
 		}

@@ -33,7 +33,7 @@ func (b *Broker) metadata(ctx context.Context, rc *requestContext, req *kmsg.Met
 	resp.ControllerID = b.controllerID(img, rc.Listener)
 	for _, n := range img.SortedBrokers() {
 		at := b.endpoint(n, rc.Listener)
-		if at == nil || n.Fenced {
+		if at == nil || b.absentForClients(n) {
 			continue
 		}
 		m := kmsg.NewMetadataResponseBroker()

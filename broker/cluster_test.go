@@ -222,6 +222,43 @@ func TestStoppingBrokerSendsItsClientsOn(t *testing.T) {
 	<-stopped
 }
 
+// Kafka fences a broker before its controlled shutdown ends. Admin clients wait until their timeout for a listed broker that is gone.
+func TestOtherBrokersDoNotListABrokerThatStops(t *testing.T) {
+	f := newFleet(t, 1, 2, 3)
+	f.start(bootstrap, 1, 2, 3)
+	f.create(1, newTopicRequest("moved", 1, 3))
+	f.agree(1, 2, 3)
+	f.b(3).opts.Cluster.RedirectTime = time.Hour // it ends when the last client has gone, and is fenced only then
+	last, other := dialRaw(t, f.b(3)), dialRaw(t, f.b(1))
+	listed := func(c *rawConn) (inMetadata, inCluster, offline []int32) {
+		req := kmsg.NewPtrMetadataRequest()
+		req.Version = 12
+		metadata := c.mustSend(req).(*kmsg.MetadataResponse)
+		for _, n := range metadata.Brokers {
+			inMetadata = append(inMetadata, n.NodeID)
+		}
+		for _, n := range c.mustSend(kmsg.NewPtrDescribeClusterRequest()).(*kmsg.DescribeClusterResponse).Brokers {
+			inCluster = append(inCluster, n.NodeID)
+		}
+		if !slices.Contains(inMetadata, metadata.ControllerID) {
+			t.Errorf("controller %d is not among %v", metadata.ControllerID, inMetadata)
+		}
+		return inMetadata, inCluster, metadata.Topics[0].Partitions[0].OfflineReplicas
+	}
+	listed(last)
+	stopped := make(chan bool)
+	go func() { f.stopNode(3); close(stopped) }()
+	eventually(t, "the controlled shutdown", func() bool { return f.b(1).meta.ShuttingDown(3) })
+	if m, c, offline := listed(other); !slices.Equal(m, []int32{1, 2}) || !slices.Equal(c, m) || !slices.Equal(offline, []int32{3}) {
+		t.Errorf("Metadata lists %v, DescribeCluster %v; offline replicas %v", m, c, offline)
+	}
+	if m, _, _ := listed(last); !slices.Contains(m, 3) {
+		t.Errorf("the broker that stops lists %v", m)
+	}
+	_ = last.Close()
+	<-stopped
+}
+
 func TestPowerCutIsToldToTheCluster(t *testing.T) {
 	f := newFleet(t, 1, 2, 3)
 	f.start(bootstrap, 1, 2, 3)

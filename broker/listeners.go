@@ -96,12 +96,18 @@ func (b *Broker) leaderFor(img *raft.Image, p *raft.Partition, listener string) 
 	}
 }
 
-// offlineReplicas returns the replicas of a partition on brokers that are fenced, or that a client of a listener cannot
+// absentForClients reports whether clients are told that a broker is not there. A broker in a controlled shutdown may end
+// at any moment, before the controller fences it: only it still lists itself, so that no answer is without brokers.
+func (b *Broker) absentForClients(n *raft.Broker) bool {
+	return n.Fenced || n.ShuttingDown && n.ID != b.nodeID
+}
+
+// offlineReplicas returns the replicas of a partition on brokers that are absent, or that a client of a listener cannot
 // reach.
 func (b *Broker) offlineReplicas(img *raft.Image, p *raft.Partition, listener string) []int32 {
 	offline := []int32{}
 	for _, id := range p.Replicas {
-		if n := img.Broker(id); b.endpoint(n, listener) == nil || n.Fenced {
+		if n := img.Broker(id); b.endpoint(n, listener) == nil || b.absentForClients(n) {
 			offline = append(offline, id)
 		}
 	}
@@ -117,7 +123,7 @@ func (b *Broker) controllerID(img *raft.Image, listener string) int32 {
 		first = first[1:]
 	}
 	for _, n := range append(first, img.SortedBrokers()...) {
-		if b.endpoint(n, listener) != nil && !n.Fenced {
+		if b.endpoint(n, listener) != nil && !b.absentForClients(n) {
 			return n.ID
 		}
 	}
