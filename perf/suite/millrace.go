@@ -10,13 +10,16 @@ import (
 	"millrace/tools/process"
 )
 
+// unflushedSettings make a broker of system D1. The largest value of the setting would not: it is Kafka's default, and counts as not set.
+const unflushedSettings = "log.flush.interval.messages=1000000000\n"
+
 // prepareMillrace writes the configuration and sets the command of each node.
 func (s *suite) prepareMillrace(srv *server, w *workload) error {
 	srv.wal = w.walBytes()
 	settings := ""
 	switch srv.system {
 	case sysD1:
-		settings = "log.flush.interval.messages=9223372036854775807\n"
+		settings = unflushedSettings
 	case sysD2Log:
 		settings = "millrace.wal.in.place.enable=false\n"
 	}
