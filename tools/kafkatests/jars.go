@@ -55,6 +55,7 @@ var libraries = []string{
 	"org.apache.kafka:kafka_2.13:" + kafkaVersion,
 	"org.apache.kafka:kafka-tools:" + kafkaVersion,
 	"org.apache.kafka:kafka-streams:" + kafkaVersion,
+	"org.apache.kafka:kafka-streams-scala_2.13:" + kafkaVersion,
 	"org.apache.kafka:connect-runtime:" + kafkaVersion,
 	"org.apache.kafka:connect-mirror:" + kafkaVersion,
 	"org.junit.platform:junit-platform-launcher:1.13.1",

@@ -129,7 +129,7 @@ func (v verdict) print(limit time.Duration) {
 	report("did not pass, and is not in the list (UPDATE=1 adds it)", lines(v.unlisted))
 	report(fmt.Sprintf("not reached within %v, which is no failure", limit), v.unreached)
 	report("failed at first, and not when it ran again, which is no failure", lines(v.failedOnce))
-	report("FAILED twice", lines(v.failed))
+	report("FAILED", lines(v.failed))
 }
 
 // String is the last line of a run.

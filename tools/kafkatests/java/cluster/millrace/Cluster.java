@@ -178,6 +178,7 @@ public final class Cluster {
         }
     }
 
+    /** Ends a node in order. */
     synchronized void stop(int id) {
         node(id).terminate();
         awaitEnd(node(id));
@@ -185,6 +186,17 @@ public final class Cluster {
         if (quorumLost && voters() == 1) {
             throw Skip.noQuorum(); // the node that is left can do too little: the test would wait for minutes
         }
+    }
+
+    /**
+     * Ends a node as the test's settings ask. Millrace's stop always hands over first, which takes seconds without a quorum:
+     * where controlled.shutdown.enable is false, the process is killed instead.
+     */
+    synchronized void shutDown(int id) {
+        if ("false".equals(settings(id).get("controlled.shutdown.enable"))) {
+            node(id).kill();
+        }
+        stop(id);
     }
 
     boolean quorumLost() {
@@ -215,6 +227,9 @@ public final class Cluster {
     /** Starts one node without the settings that it refuses, and notes those in settings.txt. */
     private void launch(Server node) throws IOException, InterruptedException {
         Map<String, String> own = settings(node.id);
+        if (own.getOrDefault("metric.reporters", "").contains("TelemetryPlugin")) { // the test would wait for minutes for what it receives
+            throw Skip.internals("a metrics reporter inside the broker");
+        }
         boolean alone = size == 1 || voters() == 1 && votes(node) && !node.hasData();
         List<String> flags = new ArrayList<>();
         access.ifPresentOrElse(a -> a.complete(own, node), () ->

@@ -169,6 +169,14 @@ final class Server {
         }
     }
 
+    /** Ends the process with SIGKILL, about which awaitEnd does not complain. */
+    void kill() {
+        if (alive()) {
+            process.destroyForcibly().onExit().join();
+            process = null;
+        }
+    }
+
     /** Waits until the process has ended, and returns a complaint if it did not end in order. */
     Optional<String> awaitEnd() throws InterruptedException {
         if (process == null) {

@@ -88,7 +88,7 @@ public final class TestCluster implements ClusterInstance {
 
     @Override
     public void shutdownBroker(int id) {
-        cluster.stop(id);
+        cluster.shutDown(id);
     }
 
     @Override
