@@ -87,7 +87,7 @@ func (b *Broker) netOptions(s config.Sizes) netpoll.Options {
 	return netpoll.Options{
 		Loops: s.NetworkThreads, CPUs: b.loopCPUs(s.NetworkThreads),
 		MaxFrameBytes: c.SocketRequestMaxBytes(), MaxInflight: c.MaxInflightRequests(),
-		Pace: b.pace,
+		Pace:       b.pace,
 		ConnMemory: c.ConnectionMemoryBytes(), TotalMemory: s.NetworkMemoryBytes,
 		IdleTimeout: c.ConnectionsMaxIdle(), FrameTimeout: c.FrameTimeout(),
 	}
