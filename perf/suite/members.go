@@ -23,8 +23,10 @@ const (
 	membersInFlight = 5
 	// membersTimeout is the time limit for the group to settle.
 	membersTimeout = 5 * time.Minute
-	// membersWindow is the minimum time in which the settled group is measured. In it each member sends two heartbeats.
+	// membersWindow is the minimum time in which the settled group is measured. In it each member sends a heartbeat.
 	membersWindow = 10 * time.Second
+	// membersAlert is how long after its last change Millrace asks a group for more frequent heartbeats.
+	membersAlert = 30 * time.Second
 )
 
 // crowd is a group whose members send heartbeats like consumers, but read nothing. The topic has a partition for each.
@@ -87,7 +89,11 @@ func runMembers(ctx context.Context, s *suite, srv *server, w *workload, r *resu
 	settled := srv.meter()
 	r.set("settling_cpu", settled.seconds-idle.seconds)
 	r.turns("settling", idle, settled)
-	sleep(ctx, membersWindow) // every member hears of the last epoch, and slows down
+	sleep(ctx, membersWindow) // every member hears of the last epoch
+	alert := srv.meter()
+	sleep(ctx, window)
+	r.set("alert_core", core(alert, srv.meter()))
+	sleep(ctx, membersAlert-window) // every member has slowed down
 
 	from, beats := srv.meter(), g.beats.Load()
 	sleep(ctx, window)
