@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -41,6 +43,7 @@ type server struct {
 	command    string // standalone or raft-cluster
 	admin, dir string
 	args       []string
+	process    *os.Process
 	exited     chan error
 }
 
@@ -86,7 +89,18 @@ func (s *server) launch() {
 	}
 	exited := make(chan error, 1)
 	go func() { exited <- cmd.Wait() }()
-	s.exited, s.stop = exited, sync.OnceFunc(func() { end(t, cmd, exited, log) })
+	_ = log.Close() // the process has its own descriptor
+	s.process, s.exited, s.stop = cmd.Process, exited, sync.OnceFunc(func() { end(t, cmd, exited, log.Name()) })
+}
+
+// kill ends the broker with SIGKILL.
+func (s *server) kill() {
+	s.t.Helper()
+	if err := s.process.Kill(); err != nil {
+		s.t.Fatalf("the broker cannot be killed: %v", err)
+	}
+	<-s.exited //nolint:errcheck // the error is that the process was killed
+	s.stop = func() {}
 }
 
 // await waits until the broker serves clients.
@@ -107,7 +121,7 @@ func (s *server) await() {
 	}
 }
 
-func end(t testing.TB, cmd *exec.Cmd, exited chan error, log *os.File) {
+func end(t testing.TB, cmd *exec.Cmd, exited chan error, log string) {
 	t.Helper()
 	_ = cmd.Process.Signal(syscall.SIGTERM) // fails only if the broker has exited, which Wait reports
 	select {
@@ -123,10 +137,9 @@ func end(t testing.TB, cmd *exec.Cmd, exited chan error, log *os.File) {
 		<-exited //nolint:errcheck // the error is that the process was killed
 	}
 	if t.Failed() {
-		text, _ := os.ReadFile(log.Name()) // an unreadable log is not another failure
+		text, _ := os.ReadFile(log) // an unreadable log is not another failure
 		t.Logf("the broker's log:\n%s", tail(text, 16<<10))
 	}
-	_ = log.Close()
 }
 
 func ready(admin string) bool {
@@ -139,14 +152,33 @@ func ready(admin string) bool {
 	return resp.StatusCode == http.StatusOK
 }
 
+// Brokers listen below the ports that the kernel gives to outgoing connections, so that no client takes the port of a
+// broker that is down.
+const (
+	firstPort = 20000
+	ports     = 12000
+)
+
+// portsTried counts from a random start, so that a process gives no port twice and rarely one that another process gives.
+var portsTried = func() *atomic.Int32 {
+	var n atomic.Int32
+	n.Store(rand.Int32N(ports))
+	return &n
+}()
+
+// freeAddress returns a loopback address on which nothing listens.
 func freeAddress(t testing.TB) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	var err error
+	for range ports {
+		var l net.Listener
+		if l, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", firstPort+portsTried.Add(1)%ports)); err == nil {
+			_ = l.Close() // it has accepted nothing
+			return l.Addr().String()
+		}
 	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().String()
+	t.Fatal(err)
+	return ""
 }
 
 var buildOnce = sync.OnceValues(func() (string, error) {

@@ -86,6 +86,8 @@ const pom = `<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.
 <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>` + kafkaVersion + `</version></dependency>
 <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-tools</artifactId><version>` + kafkaVersion + `</version></dependency>
 <dependency><groupId>org.apache.kafka</groupId><artifactId>connect-mirror</artifactId><version>` + kafkaVersion + `</version></dependency>
+<dependency><groupId>org.apache.kafka</groupId><artifactId>connect-file</artifactId><version>` + kafkaVersion + `</version></dependency>
+<dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-streams</artifactId><version>` + kafkaVersion + `</version></dependency>
 <dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.24.3</version></dependency>
 </dependencies></project>
 `
@@ -99,7 +101,7 @@ const log4j = `Configuration:
 func java(t testing.TB) []string {
 	t.Helper()
 	need(t, "java", "javac", "mvn")
-	dir := cache(t, "kafka-mirror-"+kafkaVersion, func(dir string) error {
+	dir := cache(t, fmt.Sprintf("kafka-%.4x", sha256.Sum256([]byte(pom))), func(dir string) error {
 		if err := os.WriteFile(filepath.Join(dir, "pom.xml"), []byte(pom), 0o644); err != nil {
 			return err
 		}

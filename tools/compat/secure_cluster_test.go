@@ -181,18 +181,3 @@ func configure(t *testing.T, n *server, settings string) {
 func listenAt(name, port string) string {
 	return fmt.Sprintf("listeners=%s://127.0.0.1:%s\nadvertised.listeners=%s://localhost:%s\n", name, port, name, port)
 }
-
-// inSync waits until no partition misses a replica: only then the next node may be restarted.
-func inSync(t *testing.T, n *server) {
-	t.Helper()
-	deadline := time.Now().Add(readyTimeout)
-	for {
-		_, err := tryMillrace(t, "cluster", "status", "--check", "--data-dir", filepath.Join(n.dir, "data"))
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-	}
-}
