@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -128,19 +130,13 @@ func TestConfluentKafkaPythonCopiesThroughKills(t *testing.T) {
 func TestFranzGoCopiesThroughKills(t *testing.T) {
 	r := newKillRun(t)
 	r.expect("transactions", exactlyOnce)
-	session, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(strings.Split(r.seeds, ",")...), kgo.MetadataMinAge(50*time.Millisecond),
-		kgo.ConsumeTopics(inputTopic), kgo.ConsumerGroup("transactions"), kgo.ServerSideBalancer(), kgo.Balancers(kgo.StickyBalancer()),
-		kgo.TransactionalID("transactions"), kgo.DefaultProduceTopic("transactions"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(session.Close)
 	r.run("transactions", func(ctx context.Context) error {
-		records := session.PollFetches(ctx).Records()
-		if err := session.Begin(); err != nil {
-			return err
+		// franz-go gives up a request when the coordinator refuses connections. An application then starts a new session.
+		err := copyInTransactions(ctx, strings.Split(r.seeds, ","))
+		if _, network := errors.AsType[net.Error](err); network || errors.Is(err, io.EOF) {
+			t.Logf("a new session after: %v", err)
+			return nil
 		}
-		_, err := session.End(ctx, session.ProduceSync(ctx, copiesOf(records)...).FirstErr() == nil)
 		return err
 	})
 
@@ -150,6 +146,28 @@ func TestFranzGoCopiesThroughKills(t *testing.T) {
 		return member.ProduceSync(ctx, copiesOf(member.PollFetches(ctx).Records())...).FirstErr()
 	})
 	r.killEachNode()
+}
+
+// copyInTransactions copies the input in one session, until that fails.
+func copyInTransactions(ctx context.Context, seeds []string) error {
+	const name = "transactions"
+	session, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(50*time.Millisecond),
+		kgo.ConsumeTopics(inputTopic), kgo.ConsumerGroup(name), kgo.ServerSideBalancer(), kgo.Balancers(kgo.StickyBalancer()),
+		kgo.TransactionalID(name), kgo.DefaultProduceTopic(name), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	for ctx.Err() == nil {
+		records := session.PollFetches(ctx).Records()
+		if err := session.Begin(); err != nil {
+			return err
+		}
+		if _, err := session.End(ctx, session.ProduceSync(ctx, copiesOf(records)...).FirstErr() == nil); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func copiesOf(records []*kgo.Record) []*kgo.Record {
