@@ -111,7 +111,7 @@ func DescribeClientMetrics(values map[string]string, names []string) []Entry {
 		e := Entry{Name: s.Name, Value: &s.Default, Source: Default, Type: s.Type, Doc: s.Doc, Synonyms: []EntrySynonym{{s.Name, &s.Default, Default}}}
 		if text, ok := values[s.Name]; ok {
 			e.Value, e.Source = &text, DynamicClientMetrics
-			e.Synonyms = slices.Insert(e.Synonyms, 0, EntrySynonym{s.Name, &text, DynamicClientMetrics})
+			e.Synonyms = []EntrySynonym{{s.Name, &text, DynamicClientMetrics}} // without the default, as in Kafka
 		}
 		out = append(out, e)
 	}

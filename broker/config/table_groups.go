@@ -170,7 +170,23 @@ func (b *Broker) AlterGroup(current map[string]string, ops []Alteration) (Change
 			return c, err
 		}
 	}
-	return c, nil
+	return c, b.checkSessions(c.Values, ops)
+}
+
+// checkSessions refuses alterations after which the sessions of a group's members would end between two heartbeats.
+func (b *Broker) checkSessions(own map[string]string, ops []Alteration) error {
+	sn := b.current.Load()
+	for _, op := range ops {
+		kind, _, _ := strings.Cut(op.Name, ".")
+		session, heartbeat := kind+".session.timeout.ms", kind+".heartbeat.interval.ms"
+		if op.Name != session && op.Name != heartbeat || groupByName[op.Name] == nil {
+			continue
+		}
+		if timeout, interval := b.topicValue(sn, groupByName[session], own).n, b.topicValue(sn, groupByName[heartbeat], own).n; timeout <= interval {
+			return invalid(op.Name, "%s must be greater than %s: they would be %d and %d", session, heartbeat, timeout, interval)
+		}
+	}
+	return nil
 }
 
 // checkOwnOfGroup checks a group's own setting against the broker's limits for it, if there are any.
@@ -181,10 +197,10 @@ func (b *Broker) checkOwnOfGroup(s *Setting, text string) error {
 	}
 	lowest, highest := boundsOfGroup(s.Name)
 	if least := b.bound(lowest, v.n); v.n < least {
-		return invalid(s.Name, "%s must be at least %d: see %s", s.Name, least, lowest)
+		return invalid(s.Name, "%s must be greater than or equal to %s, which is %d", s.Name, lowest, least)
 	}
 	if most := b.bound(highest, v.n); v.n > most {
-		return invalid(s.Name, "%s must be at most %d: see %s", s.Name, most, highest)
+		return invalid(s.Name, "%s must be less than or equal to %s, which is %d", s.Name, highest, most)
 	}
 	return nil
 }
