@@ -86,7 +86,7 @@ compat: build ## real clients against the real binary; RUN=Kcat picks one; a cli
 	@cd tools/compat && out=$$(timeout 180 $(GO) list -deps -test ./... 2>&1 >/dev/null) || { echo "$$out"; \
 	  if grep -qE 'dial tcp|no such host|timeout|connection refused|proxyconnect' <<<"$$out"; then \
 	    echo "SKIPPED: no real clients: their Go modules cannot be had"; exit 0; fi; exit 1; }; \
-	MILLRACE_BIN=$(CURDIR)/$(BIN) $(GO) test -v -count=1 -timeout 15m -run '$(RUN)' ./... | grep -vE '^=== |^ +--- PASS'
+	MILLRACE_BIN=$(CURDIR)/$(BIN) $(GO) test -v -count=1 -timeout 30m -run '$(RUN)' ./... | grep -vE '^=== |^ +--- PASS'
 
 .PHONY: authorizer
 authorizer: ## a million decisions of Kafka's own authorizer are those of broker/acl; N=50000 SEED=2 are others

@@ -29,7 +29,8 @@ def records(messages):
 
 def transactions():
     consumer = Consumer({"bootstrap.servers": brokers, "group.id": way, "group.protocol": way, "auto.offset.reset": "earliest", "enable.auto.commit": False})
-    producer = Producer({"bootstrap.servers": brokers, "transactional.id": way})
+    # librdkafka 2.16 waits for a group's coordinator that has left the cluster until any connection changes its state.
+    producer = Producer({"bootstrap.servers": brokers, "transactional.id": way, "connections.max.idle.ms": 3000})
     until_done(producer.init_transactions)
     consumer.subscribe(["input"])
     while True:
