@@ -114,6 +114,31 @@ func (r *killRun) putConnector(url, settings string) {
 	}
 }
 
+// Flink commits a transaction long after its last record, and after a failure from another producer than the one that
+// began it. The job also fails by itself every few checkpoints.
+func TestFlinkCopiesThroughKills(t *testing.T) {
+	args := javaProgram(t, "FlinkCopier", "org.apache.flink:flink-clients:2.2.1", "org.apache.flink:flink-connector-base:2.2.1",
+		"org.apache.flink:flink-connector-kafka:5.0.0-2.2")
+	r := newKillRun(t)
+	r.expect("incrementing", exactlyOnce)
+	r.expect("pooling", exactlyOnce)
+	_, rest, _ := net.SplitHostPort(freeAddress(t))
+	_, blobs, _ := net.SplitHostPort(freeAddress(t))
+	r.start("Flink", "java", append(args, r.seeds, rest, blobs)...)
+	r.killEachNode()
+	r.awaitAborted("incrementing")
+	r.awaitAborted("pooling")
+}
+
+func TestSpringCopiesThroughKills(t *testing.T) {
+	args := javaProgram(t, "SpringCopier", "org.springframework.kafka:spring-kafka:4.2.0")
+	r := newKillRun(t)
+	r.expect("spring", exactlyOnce)
+	r.start("Spring", "java", append(args, r.seeds)...)
+	r.killEachNode()
+	r.awaitAborted("spring")
+}
+
 // librdkafka has the older protocol of transactions. It reads in groups of both protocols, and in a share group.
 func TestConfluentKafkaPythonCopiesThroughKills(t *testing.T) {
 	interpreter := python(t, pythonPackages...)

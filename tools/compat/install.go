@@ -81,31 +81,50 @@ func python(t testing.TB, packages ...string) string {
 // kafkaVersion is the version of Apache Kafka's Java client and tools.
 const kafkaVersion = "4.3.1"
 
-const pom = `<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>
-<groupId>millrace</groupId><artifactId>compat</artifactId><version>1</version><dependencies>
-<dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>` + kafkaVersion + `</version></dependency>
-<dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-tools</artifactId><version>` + kafkaVersion + `</version></dependency>
-<dependency><groupId>org.apache.kafka</groupId><artifactId>connect-mirror</artifactId><version>` + kafkaVersion + `</version></dependency>
-<dependency><groupId>org.apache.kafka</groupId><artifactId>connect-file</artifactId><version>` + kafkaVersion + `</version></dependency>
-<dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-streams</artifactId><version>` + kafkaVersion + `</version></dependency>
-<dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.24.3</version></dependency>
-</dependencies></project>
-`
-
-const log4j = `Configuration:
-  Appenders: {Console: {name: ERR, target: SYSTEM_ERR, PatternLayout: {pattern: "[%d] %p %m (%c)%n"}}}
-  Loggers: {Root: {level: ERROR, AppenderRef: [{ref: ERR}]}}
+// log4jSettings have Java programs log their errors, and nothing else.
+const log4jSettings = `appender.err.type = Console
+appender.err.name = ERR
+appender.err.target = SYSTEM_ERR
+appender.err.layout.type = PatternLayout
+appender.err.layout.pattern = [%d] %p %m (%c)%n
+rootLogger = ERROR, ERR
 `
 
 // java installs Kafka's jars and returns the arguments with which Kafka's programs are started.
 func java(t testing.TB) []string {
 	t.Helper()
+	var artifacts []string
+	for _, name := range []string{"kafka_2.13", "kafka-tools", "connect-mirror", "connect-file", "kafka-streams"} {
+		artifacts = append(artifacts, "org.apache.kafka:"+name+":"+kafkaVersion)
+	}
+	return javaArguments(jars(t, "kafka", artifacts...))
+}
+
+// javaProgram compiles a class of the folder java with Maven artifacts, and returns the arguments that start it.
+func javaProgram(t testing.TB, class string, artifacts ...string) []string {
+	t.Helper()
+	classes := t.TempDir()
+	classPath := jars(t, class, artifacts...) + ":" + classes
+	if out, err := Try(t.Context(), installTimeout, nil, "", "javac", "-proc:none", "-cp", classPath, "-d", classes, "java/"+class+".java"); err != nil {
+		t.Fatalf("javac: %v: %s", err, out)
+	}
+	return append(javaArguments(classPath), class)
+}
+
+func javaArguments(classPath string) []string {
+	return []string{"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", classPath}
+}
+
+// jars installs Maven artifacts, each named group:artifact:version, and returns a class path with them and log4jSettings.
+func jars(t testing.TB, name string, artifacts ...string) string {
+	t.Helper()
 	need(t, "java", "javac", "mvn")
-	dir := cache(t, fmt.Sprintf("kafka-%.4x", sha256.Sum256([]byte(pom))), func(dir string) error {
-		if err := os.WriteFile(filepath.Join(dir, "pom.xml"), []byte(pom), 0o644); err != nil {
+	project := pom(append(artifacts, "org.apache.logging.log4j:log4j-slf4j-impl:2.24.3"))
+	dir := cache(t, fmt.Sprintf("%s-%.4x", name, sha256.Sum256([]byte(project+log4jSettings))), func(dir string) error {
+		if err := os.WriteFile(filepath.Join(dir, "pom.xml"), []byte(project), 0o644); err != nil {
 			return err
 		}
-		if err := os.WriteFile(filepath.Join(dir, "log4j2.yaml"), []byte(log4j), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, "log4j2.properties"), []byte(log4jSettings), 0o644); err != nil {
 			return err
 		}
 		out, err := Try(t.Context(), installTimeout, nil, dir, "mvn", "-q", "-B", "-Dmaven.wagon.http.retryHandler.count=0", "-Daether.connector.connectTimeout=5000",
@@ -115,8 +134,18 @@ func java(t testing.TB) []string {
 		}
 		return nil
 	})
-	return []string{
-		"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog4j2.configurationFile=" + filepath.Join(dir, "log4j2.yaml"),
-		"-cp", filepath.Join(dir, "libs") + "/*",
+	return dir + ":" + filepath.Join(dir, "libs", "*")
+}
+
+// pom returns a Maven project that depends on the artifacts.
+func pom(artifacts []string) string {
+	var b strings.Builder
+	b.WriteString(`<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>
+<groupId>millrace</groupId><artifactId>compat</artifactId><version>1</version><dependencies>
+`)
+	for _, artifact := range artifacts {
+		p := strings.Split(artifact, ":")
+		fmt.Fprintf(&b, "<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version></dependency>\n", p[0], p[1], p[2])
 	}
+	return b.String() + "</dependencies></project>\n"
 }

@@ -202,6 +202,24 @@ func (r *killRun) awaitCopies(reader *kgo.Client, after string) {
 	r.t.Logf("%d records were copied %v after %s, last to %q", goal, time.Since(began).Round(100*time.Millisecond), after, last)
 }
 
+// awaitAborted reads a topic's uncommitted records until one of them repeats another. It shows that the program's
+// transactions were aborted, and that the reader of committed records had something to leave out.
+func (r *killRun) awaitAborted(topic string) {
+	r.t.Helper()
+	ctx, cancel := context.WithTimeout(r.ctx, progressTimeout)
+	defer cancel()
+	reader, seen := r.client(kgo.ConsumeTopics(topic)), map[string]bool{}
+	for ctx.Err() == nil {
+		for _, record := range reader.PollFetches(ctx).Records() {
+			if seen[string(record.Value)] {
+				return
+			}
+			seen[string(record.Value)] = true
+		}
+	}
+	r.t.Fatalf("%s has no aborted copy among %d records: %v", topic, len(seen), context.Cause(ctx))
+}
+
 func (o *output) note(record *kgo.Record) error {
 	number, err := strconv.ParseInt(string(record.Value), 10, 64)
 	if err != nil {
