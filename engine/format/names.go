@@ -19,6 +19,9 @@ const (
 	UnflushedName = "unflushed"
 	SpareName     = "spare"
 
+	// SocketName is the socket of the admin server. It stays behind when the broker is killed.
+	SocketName = "admin.sock"
+
 	CheckpointPrefix = "checkpoint-"
 
 	// WALFolder, in the folder of a shard, has the shard's WAL files if they are on another disk.

@@ -8,12 +8,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"millrace/engine"
 	"millrace/engine/batch"
 	"millrace/engine/offline"
+	"millrace/tools/millrace/admin"
 )
 
 // logDir makes a data directory with one topic: ten records in a segment and in the WAL.
@@ -110,6 +112,14 @@ func hurtSegment(t *testing.T, dir string) {
 	}
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestLogCheckKnowsTheSocketOfAKilledBroker(t *testing.T) {
+	dir := logDir(t)
+	must(t, syscall.Mknod(filepath.Join(dir, admin.SocketName), syscall.S_IFSOCK|0o600, 0))
+	if out, err := runLog(t, "check", "--data-dir", dir); err != nil || strings.Contains(out, admin.SocketName) {
+		t.Errorf("%v\n%s", err, out)
 	}
 }
 

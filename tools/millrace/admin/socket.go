@@ -10,11 +10,13 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/engine/format"
 )
 
 // SocketName is the socket in a data directory that serves the broker's user and root. Every user of the socket has
 // all rights.
-const SocketName = "admin.sock"
+const SocketName = format.SocketName
 
 // ListenSocket opens the socket in a data directory, which the caller must have locked. It replaces the socket of an
 // earlier process.
