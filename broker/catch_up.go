@@ -10,11 +10,12 @@ import (
 // A client may learn from another broker that this one leads a partition before this one has applied the same metadata.
 // Its request waits until the metadata is applied. A refusal would cost the client a back-off, and an idempotent producer
 // more: of its first batches for a new partition, one could be refused and the next accepted, so that the first is out of
-// order for good.
+// order for good. A request also waits for the lease of a broker that has just been unfenced: the metadata may make it a
+// leader before its next heartbeat is answered.
 
 const (
 	// catchUpPatience is the longest time that a request waits. newsPatience is the part of it for a quorum read of the
-	// newest metadata.
+	// newest metadata, or for a lease.
 	catchUpPatience = 5 * time.Second
 	newsPatience    = time.Second
 	// deposedFor is how long after the loss of a partition its old leader refuses clients without a quorum read, because
@@ -27,6 +28,7 @@ const (
 type catchUp struct {
 	index uint64    // a refusal based on metadata up to this index is final
 	asked bool      // a quorum read was made, so the client cannot have newer metadata
+	lease bool      // the request has waited for a lease
 	until time.Time // end of the wait; zero if there was none yet
 }
 
@@ -49,7 +51,7 @@ func (b *Broker) behind(c *catchUp, name string, id [16]byte, index int32) (wait
 	}
 	if p := t.Partition(index); p != nil && p.Leader == b.nodeID {
 		if img.Index <= c.index {
-			return nil // the partitions have applied it, so there is another reason
+			return b.withoutLease(c) // the partitions have applied it, so there is another reason
 		}
 		c.index = img.Index
 		return func(ctx context.Context) { b.follows(ctx, left, img.Index) }
@@ -67,6 +69,20 @@ func (b *Broker) behind(c *catchUp, name string, id [16]byte, index int32) (wait
 		if newest, err := b.meta.Latest(ask); err == nil {
 			b.follows(ctx, left, newest.Index)
 		}
+	}
+}
+
+// withoutLease is behind for a partition that this broker leads. A request that was refused for want of a lease waits for
+// one, once. The lease may have come since the refusal: then wait returns at once.
+func (b *Broker) withoutLease(c *catchUp) (wait func(context.Context)) {
+	if _, ok := b.meta.Leader(); c.lease || !ok {
+		return nil // without a controller no lease would come
+	}
+	c.lease = true
+	return func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, newsPatience)
+		defer cancel()
+		b.member.AwaitLease(ctx)
 	}
 }
 

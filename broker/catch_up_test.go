@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -219,6 +220,28 @@ func TestMembersWaitForTheirCoordinator(t *testing.T) {
 	release()
 	if r := joined()[0].(*kmsg.JoinGroupResponse); r.ErrorCode != 0 || r.Generation != 1 {
 		t.Errorf("%+v", r)
+	}
+}
+
+// The controller unfences a broker, and may make it a leader, before a heartbeat has brought the broker its lease.
+func TestRequestsWaitForTheLeaseOfABrokerThatIsBack(t *testing.T) {
+	f := newFleet(t, 1, 2, 3)
+	f.start(bootstrap, 1, 2, 3)
+	controller := f.agree(1, 2, 3).Controller.NodeID
+	b := f.b(controller%3 + 1)
+	for round := range 3 {
+		eventually(t, "the end of the lease", func() bool {
+			_, _ = b.meta.Propose(testContext(t), raft.FenceBroker{ID: b.nodeID, BrokerEpoch: b.brokerEpoch, ControllerEpoch: b.meta.Image().Controller.Epoch})
+			return !b.member.LeaseValid()
+		})
+		eventually(t, "the broker's return", func() bool { return !b.meta.Image().Broker(b.nodeID).Fenced })
+		topic := fmt.Sprint("t", round)
+		f.create(controller, on(topic, b.nodeID, controller))
+		batches := idempotentBatches(topic, raft.UUID{}, 3)
+		for _, r := range batches {
+			r.Acks = 1
+		}
+		wantAppended(t, pipeline(t, b, batches...)())
 	}
 }
 

@@ -32,6 +32,13 @@ type clustered struct {
 // epochs. Reads go on as well: committed records stay committed, and a cluster without a quorum still serves them.
 func (c *clustered) LeaseValid() bool { return c.session != nil && c.session.Valid() }
 
+// AwaitLease implements Member.
+func (c *clustered) AwaitLease(ctx context.Context) {
+	if c.session != nil {
+		c.session.AwaitLease(ctx)
+	}
+}
+
 // uncleanLease reports whether this broker may assume that no unclean election has replaced it.
 func (c *clustered) uncleanLease() bool { return c.session != nil && c.session.ValidUnclean() }
 

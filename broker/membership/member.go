@@ -41,6 +41,8 @@ type Member interface {
 
 	// LeaseValid reports whether this broker may assume that it is not fenced.
 	LeaseValid() bool
+	// AwaitLease returns when the lease is valid or ctx has ended.
+	AwaitLease(ctx context.Context)
 	// MayBeBehind reports whether other brokers may know newer metadata than this one.
 	MayBeBehind() bool
 	// AwaitController returns when a node leads the metadata, or after a short time with an error.

@@ -81,6 +81,7 @@ func (s *standalone) Operator() *Operator {
 // These methods answer for a cluster of one node.
 
 func (s *standalone) LeaseValid() bool                      { return true }
+func (s *standalone) AwaitLease(context.Context)            {}
 func (s *standalone) MayBeBehind() bool                     { return false }
 func (s *standalone) AwaitController(context.Context) error { return nil }
 func (s *standalone) SharedSettings() []string              { return nil }

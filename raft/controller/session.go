@@ -43,6 +43,8 @@ type Session struct {
 	last   Answer // last answer of a controller
 	stale  bool
 	asking map[uint64]bool // by replica id: a heartbeat is under way
+	// extended is closed when the lease is extended the next time; nil while AwaitLease does not wait.
+	extended chan struct{}
 
 	mayStop chan struct{}
 	stopped sync.Once
@@ -100,6 +102,25 @@ func (s *Session) Valid() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.lease.Valid(s.o.Clock())
+}
+
+// AwaitLease returns once the lease holds, or ctx has ended. It sends heartbeats at once if there is no lease.
+func (s *Session) AwaitLease(ctx context.Context) {
+	s.mu.Lock()
+	if s.lease.Valid(s.o.Clock()) {
+		s.mu.Unlock()
+		return
+	}
+	if s.extended == nil {
+		s.extended = make(chan struct{})
+	}
+	extended := s.extended
+	s.mu.Unlock()
+	s.Beat()
+	select {
+	case <-extended:
+	case <-ctx.Done():
+	}
 }
 
 // ValidUnclean reports whether no unclean election can have replaced a leader on this broker yet. Later the broker
@@ -217,6 +238,10 @@ func (s *Session) take(a Answer, sent time.Duration) {
 		s.lease.End()
 	} else if !s.stale {
 		s.lease.Extend(sent)
+		if s.extended != nil {
+			close(s.extended)
+			s.extended = nil
+		}
 	}
 	if a.MayStop {
 		s.stopped.Do(func() { close(s.mayStop) })
