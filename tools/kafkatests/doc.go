@@ -7,7 +7,8 @@
 //
 // expected.txt has a line for each test, sorted: the test, one word, and a reason. The words are
 //
-//	pass       passes; "short" behind it means that the short run has it, "long" that the short run does without the class
+//	pass       passes; "short" behind it means that the short run has it. Of a method that runs several times, that is
+//	           all invocations or the first
 //	internals  needs objects of Kafka's broker, or a quorum apart from the brokers
 //	missing    needs a feature that Millrace does not have
 //	differs    fails because Millrace does something else on purpose

@@ -23,12 +23,8 @@ const (
 	outcomeOff   = "off" // disabled by Kafka
 )
 
-// These words stand behind "pass": the short run has the test, or it has none of the class, whose tests all take long or
-// depend on short times.
-const (
-	short = "short"
-	long  = "long"
-)
+// short stands behind "pass" if the short run has the test.
+const short = "short"
 
 // expectation is what expected.txt says about a test.
 type expectation struct{ outcome, reason string }
@@ -143,7 +139,7 @@ func feature(reason string) string {
 func choose(all map[string]expectation, results []result) {
 	chosen := map[string]bool{}
 	for test, e := range all {
-		chosen[classOf(test)] = chosen[classOf(test)] || e.reason == short || e.reason == long
+		chosen[classOf(test)] = chosen[classOf(test)] || e.reason == short
 	}
 	seconds, spoilt := map[string]float64{}, map[string]bool{}
 	for _, r := range results {

@@ -44,7 +44,7 @@ func TestListIsSortedAndShortRunHasEveryClass(t *testing.T) {
 	passes, quick := map[string]bool{}, map[string]bool{}
 	for test, e := range all {
 		passes[classOf(test)] = passes[classOf(test)] || e.outcome == outcomePass
-		quick[classOf(test)] = quick[classOf(test)] || e.reason == short || e.reason == long
+		quick[classOf(test)] = quick[classOf(test)] || e.reason == short
 	}
 	for class, ok := range passes {
 		if ok && !quick[class] {

@@ -185,8 +185,12 @@ func (o options) plan(jars []string, expected map[string]expectation) ([]job, er
 	for _, test := range slices.Sorted(maps.Keys(expected)) {
 		class, e := classOf(test), expected[test]
 		tests[class]++
-		if only != "" && onlyPattern.MatchString(e.outcome+" "+e.reason) && !slices.Contains(chosen[class], methodOf(test)) {
-			chosen[class] = append(chosen[class], methodOf(test))
+		method := methodOf(test)
+		if second, several := expected[class+"."+method+"#2"]; o.short && several && second.reason != short {
+			method += firstOnly
+		}
+		if only != "" && onlyPattern.MatchString(e.outcome+" "+e.reason) && !slices.Contains(chosen[class], method) {
+			chosen[class] = append(chosen[class], method)
 		}
 	}
 	var jobs []job

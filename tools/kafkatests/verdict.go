@@ -15,6 +15,7 @@ var errFailed = errors.New("tests failed")
 
 // verdict is what a run says about the list of expected outcomes. The maps have a reason for each test.
 type verdict struct {
+	jobs       []job
 	seen       []result
 	passed     int
 	better     []string          // passed, and were not expected to
@@ -26,7 +27,7 @@ type verdict struct {
 
 // judge compares the results of a pass with the list.
 func judge(p *pass, expected map[string]expectation) verdict {
-	v := verdict{seen: p.seen, failed: map[string]string{}, unlisted: map[string]string{}, failedOnce: map[string]string{}}
+	v := verdict{jobs: p.jobs, seen: p.seen, failed: map[string]string{}, unlisted: map[string]string{}, failedOnce: map[string]string{}}
 	seen := map[string]bool{}
 	for _, res := range p.seen {
 		seen[res.test] = true
@@ -45,11 +46,8 @@ func judge(p *pass, expected map[string]expectation) verdict {
 		}
 	}
 	for test, e := range expected {
-		planned := func(j job) bool {
-			return j.class == classOf(test) && (j.methods == nil || slices.Contains(j.methods, methodOf(test)))
-		}
 		switch {
-		case e.outcome != outcomePass || seen[test] || !slices.ContainsFunc(p.jobs, planned):
+		case e.outcome != outcomePass || seen[test] || !slices.ContainsFunc(p.jobs, func(j job) bool { return j.has(test) }):
 		case p.ended[classOf(test)]:
 			v.failed[test] = "did not run"
 		default:
@@ -69,7 +67,11 @@ func (v verdict) again() []job {
 	}
 	methods := map[string][]string{}
 	for _, test := range tests {
-		if class, method := classOf(test), methodOf(test); !slices.Contains(methods[class], method) {
+		class, method := classOf(test), methodOf(test)
+		if slices.ContainsFunc(v.jobs, func(j job) bool { return j.class == class && slices.Contains(j.methods, method+firstOnly) }) {
+			method += firstOnly
+		}
+		if !slices.Contains(methods[class], method) {
 			methods[class] = append(methods[class], method)
 		}
 	}

@@ -86,3 +86,17 @@ func TestWhatNoRunUsesIsRemoved(t *testing.T) {
 		t.Errorf("left: %v (%v)", left, err)
 	}
 }
+
+func TestAJobMayHaveTheFirstInvocationAlone(t *testing.T) {
+	passes := expectation{outcome: outcomePass}
+	v := judge(&pass{
+		jobs:  []job{{class: "p.A", methods: []string{"first" + firstOnly, "all"}}},
+		ended: map[string]bool{"p.A": true},
+	}, map[string]expectation{"p.A.first": passes, "p.A.first#2": passes, "p.A.all": passes, "p.A.all#2": passes})
+	if missed := slices.Sorted(maps.Keys(v.failed)); !slices.Equal(missed, []string{"p.A.all", "p.A.all#2", "p.A.first"}) {
+		t.Errorf("were to run: %v", missed)
+	}
+	if again := v.again(); len(again) != 1 || !slices.Equal(again[0].methods, []string{"all", "first" + firstOnly}) {
+		t.Errorf("these run again: %v", again)
+	}
+}

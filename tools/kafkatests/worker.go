@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -20,7 +21,17 @@ const silence = 10 * time.Minute
 // job is a test class to run, or some methods of it.
 type job struct {
 	class   string
-	methods []string
+	methods []string // names, perhaps with firstOnly behind them
+}
+
+// firstOnly stands behind the name of a method that runs several times, if the job has its first invocation alone.
+const firstOnly = "#1"
+
+// has reports whether the job runs a test.
+func (j job) has(test string) bool {
+	method := methodOf(test)
+	return j.class == classOf(test) &&
+		(j.methods == nil || slices.Contains(j.methods, method) || !strings.Contains(test, "#") && slices.Contains(j.methods, method+firstOnly))
 }
 
 // worker is a JVM that runs one job after the other.
