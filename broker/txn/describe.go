@@ -77,14 +77,15 @@ func (s *Shard) ListTransactions(now time.Time, token any, version int16, req *k
 	return s.take()
 }
 
+// listed applies the filters of a request. As in Kafka, the one by duration looks at the start of the last transaction in
+// any state, and passes an id without one.
 func (s *Shard) listed(t *transactional, req *kmsg.ListTransactionsRequest) bool {
-	running := t.state == Ongoing || t.state.ending()
 	switch {
 	case len(req.ProducerIDFilters) > 0 && !slices.Contains(req.ProducerIDFilters, t.producerID):
 		return false
 	case len(req.StateFilters) > 0 && !slices.Contains(req.StateFilters, t.state.String()):
 		return false
-	case req.DurationFilterMillis >= 0 && (!running || s.now.UnixMilli()-t.startMs <= req.DurationFilterMillis):
+	case req.DurationFilterMillis >= 0 && s.now.UnixMilli()-t.startMs <= req.DurationFilterMillis:
 		return false
 	}
 	return true

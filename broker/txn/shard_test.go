@@ -341,12 +341,12 @@ func TestDescribeAndList(t *testing.T) {
 		filter func(*kmsg.ListTransactionsRequest)
 		want   []string
 	}{
-		"all":             {func(*kmsg.ListTransactionsRequest) {}, []string{"a", "b"}},
-		"state":           {func(r *kmsg.ListTransactionsRequest) { r.StateFilters = []string{"Empty"} }, []string{"b"}},
-		"producer":        {func(r *kmsg.ListTransactionsRequest) { r.ProducerIDFilters = []int64{p.producerID} }, []string{"a"}},
-		"running for 1 s": {func(r *kmsg.ListTransactionsRequest) { r.DurationFilterMillis = 999 }, []string{"a"}},
-		"for longer":      {func(r *kmsg.ListTransactionsRequest) { r.DurationFilterMillis = 1000 }, nil},
-		"pattern":         {func(r *kmsg.ListTransactionsRequest) { r.TransactionalIDPattern = kmsg.StringPtr("b|c") }, []string{"b"}},
+		"all":           {func(*kmsg.ListTransactionsRequest) {}, []string{"a", "b"}},
+		"state":         {func(r *kmsg.ListTransactionsRequest) { r.StateFilters = []string{"Empty"} }, []string{"b"}},
+		"producer":      {func(r *kmsg.ListTransactionsRequest) { r.ProducerIDFilters = []int64{p.producerID} }, []string{"a"}},
+		"begun 1 s ago": {func(r *kmsg.ListTransactionsRequest) { r.DurationFilterMillis = 999 }, []string{"a", "b"}},
+		"earlier":       {func(r *kmsg.ListTransactionsRequest) { r.DurationFilterMillis = 1000 }, []string{"b"}},
+		"pattern":       {func(r *kmsg.ListTransactionsRequest) { r.TransactionalIDPattern = kmsg.StringPtr("b|c") }, []string{"b"}},
 	} {
 		req := kmsg.NewPtrListTransactionsRequest()
 		c.filter(req)

@@ -115,7 +115,7 @@ func (o options) run(ctx context.Context) error {
 	v := judge(first, expected)
 	if again := v.again(); len(again) > 0 && !o.once {
 		fmt.Println("\nclasses with tests that failed run these again, one at a time:")
-		second, err := r.pass(ctx, again, 1, secondLimit)
+		second, err := r.pass(ctx, again, 1, min(secondLimit*time.Duration(len(again)), max(secondLimit, o.limit)))
 		if err != nil {
 			return err
 		}

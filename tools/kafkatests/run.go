@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// secondLimit is how long the tests that failed may run again. It is longer than the limit of a single test.
+// secondLimit is the time for each class whose failed tests run again, as far as --limit allows. It is longer than the
+// limit of a single test.
 const secondLimit = 6 * time.Minute
 
 // run is one run of the tests.
