@@ -108,12 +108,13 @@ func (b *Broker) follows(ctx context.Context, patience time.Duration, index uint
 }
 
 // untilCaughtUp calls look, which looks up a partition and returns an error code, until the result does not depend on old
-// metadata. It may wait in between, so only handlers on a worker may call it.
+// metadata or a lease that is on its way. It may wait in between, so only handlers on a worker may call it.
 func (b *Broker) untilCaughtUp(ctx context.Context, c *catchUp, topic string, index int32, look func() int16) int16 {
 	for {
 		code := look()
 		switch code {
 		case errNotLeaderOrFollower, errUnknownTopicOrPartition, errUnknownLeaderEpoch:
+		case errOffsetNotAvailable, errLeaderNotAvailable: // ListOffsets without a lease
 		default:
 			return code
 		}

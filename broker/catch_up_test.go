@@ -229,19 +229,39 @@ func TestRequestsWaitForTheLeaseOfABrokerThatIsBack(t *testing.T) {
 	f.start(bootstrap, 1, 2, 3)
 	controller := f.agree(1, 2, 3).Controller.NodeID
 	b := f.b(controller%3 + 1)
-	for round := range 3 {
+	comeBackAndLead := func(topic string) {
 		eventually(t, "the end of the lease", func() bool {
 			_, _ = b.meta.Propose(testContext(t), raft.FenceBroker{ID: b.nodeID, BrokerEpoch: b.brokerEpoch, ControllerEpoch: b.meta.Image().Controller.Epoch})
 			return !b.member.LeaseValid()
 		})
 		eventually(t, "the broker's return", func() bool { return !b.meta.Image().Broker(b.nodeID).Fenced })
-		topic := fmt.Sprint("t", round)
 		f.create(controller, on(topic, b.nodeID, controller))
-		batches := idempotentBatches(topic, raft.UUID{}, 3)
-		for _, r := range batches {
-			r.Acks = 1
+	}
+
+	comeBackAndLead("produced")
+	batches := idempotentBatches("produced", raft.UUID{}, 3)
+	for _, r := range batches {
+		r.Acks = 1
+	}
+	wantAppended(t, pipeline(t, b, batches...)())
+
+	for _, version := range []int16{4, 7} { // they have different errors for a leader without a lease
+		offsets, rt, rp := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
+		offsets.Version, rt.Topic, rp.Timestamp, rp.CurrentLeaderEpoch = version, fmt.Sprint("listed", version), tsLatest, -1
+		rt.Partitions = append(rt.Partitions, rp)
+		offsets.Topics = append(offsets.Topics, rt)
+		comeBackAndLead(rt.Topic)
+		if p := pipeline(t, b, offsets)()[0].(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]; p.ErrorCode != 0 || p.Offset != 0 {
+			t.Errorf("ListOffsets %d: %+v", version, p)
 		}
-		wantAppended(t, pipeline(t, b, batches...)())
+	}
+}
+
+func TestABrokerHasItsLeaseWhenItBeginsToServe(t *testing.T) {
+	f := newFleet(t, 1)
+	f.start(bootstrap, 1) // the only voter: no election can take the lease away again
+	if !f.b(1).member.LeaseValid() {
+		t.Error("no lease")
 	}
 }
 

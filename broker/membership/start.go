@@ -134,8 +134,8 @@ func (c *clustered) untilAnswered(ctx context.Context, f func() error) error {
 	}
 }
 
-// Enter begins the session with the controller and returns when the controller has unfenced this broker. Until then it
-// leads no partition.
+// Enter begins the session with the controller and returns when the controller has unfenced this broker and given it
+// a lease. While it is fenced it leads no partition.
 func (c *clustered) Enter(ctx context.Context) error {
 	c.o.Go(c.keepISR)
 	c.o.Go(c.runHousekeeping)
@@ -150,6 +150,7 @@ func (c *clustered) Enter(ctx context.Context) error {
 		case c.session.Stale(), me == nil, me.Epoch != c.brokerEpoch:
 			return ErrStale
 		case !me.Fenced:
+			c.awaitFirstLease(ctx)
 			return c.o.AwaitApplied(ctx, img.Index)
 		}
 		look, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
@@ -163,6 +164,16 @@ func (c *clustered) Enter(ctx context.Context) error {
 		}
 		img = next
 	}
+}
+
+// firstLeasePatience is how long a broker that has been unfenced waits for its lease before it serves without one.
+const firstLeasePatience = 2 * time.Second
+
+// awaitFirstLease sends the heartbeat that brings a broker its lease: the answer to the one before still had it fenced.
+func (c *clustered) awaitFirstLease(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, firstLeasePatience)
+	defer cancel()
+	c.session.AwaitLease(ctx)
 }
 
 // ErrStale ends a broker when another process has registered with its node id, or when it was removed.
