@@ -43,38 +43,44 @@ func TestFranzGoOwnTransactionsThroughKills(t *testing.T) {
 	}
 }
 
-// franzTransactionsThroughKills kills one node after the other from the time that the test has written its input until it ends.
+// franzTransactionsThroughKills kills one node after the other, killsMax times at most, once the test has written its input.
 // It returns the output of go test -json.
 func franzTransactionsThroughKills(t *testing.T) *bytes.Buffer {
 	r := newKillRun(t)
-	var out bytes.Buffer
+	var out, complaints bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), "go", "test", "-json", "-count=1", "-timeout", "5m", "-run", "^TestTxnEtl$", "github.com/twmb/franz-go/pkg/kgo")
 	cmd.Env = append(os.Environ(), "KGO_SEEDS="+r.seeds, "KGO_TEST_RF=3", "KGO_TEST_RECORDS="+franzRecords, "KGO_LOG_LEVEL=none")
 	cmd.Stdout, cmd.WaitDelay = &out, 5*time.Second
-	running, ended := context.WithCancel(t.Context())
-	go func() {
-		_ = cmd.Run() // passedCases judges the output
-		ended()
-	}()
+	cmd.Stderr = &complaints
+	running, ended := context.WithCancelCause(t.Context())
+	go func() { ended(cmd.Run()) }()
 	for running.Err() == nil && !hasFranzInput(running, r.admin) {
 		pause(running, 100*time.Millisecond)
 	}
 	kills := 0
-	for ; running.Err() == nil; kills++ {
+	for ; running.Err() == nil && kills < killsMax; kills++ {
 		n := r.nodes[kills%len(r.nodes)]
 		n.kill()
 		n.start()
 		inSync(t, n)
 		pause(running, killInterval)
 	}
-	if t.Logf("%d kills", kills); kills == 0 {
-		t.Errorf("the test ended before it had written its input:\n%s", tail(out.Bytes(), 8<<10))
+	lastKill := time.Now()
+	<-running.Done()
+	t.Logf("%d kills; go test ended %v after them", kills, time.Since(lastKill).Round(time.Second))
+	if kills == 0 {
+		t.Errorf("go test ended before the input was written: %v\n%s%s", context.Cause(running), complaints.Bytes(), tail(out.Bytes(), 8<<10))
 	}
 	return &out
 }
 
-// killInterval is the time in which all nodes serve between two kills.
-const killInterval = 3 * time.Second
+const (
+	// killInterval is the time in which all nodes serve between two kills.
+	killInterval = 3 * time.Second
+	// killsMax ends the kills. A new coordinator begins all sessions anew, so a member that has gone without leaving its
+	// group expires only when one coordinator lasts for a whole session.
+	killsMax = 9
+)
 
 func pause(ctx context.Context, d time.Duration) {
 	select {
