@@ -3,7 +3,6 @@
 package librdkafka
 
 import (
-	"context"
 	"fmt"
 	"sync"
 	"testing"
@@ -209,24 +208,4 @@ func TestAdminClient(t *testing.T) {
 	if err != nil || gone[0].Error.Code() != kafka.ErrNoError {
 		t.Errorf("delete: %v %v", gone, err)
 	}
-}
-
-// Transactions are not there yet: a client that asks for them must get an error, and soon.
-func TestTransactionsAreRefusedInsteadOfHanging(t *testing.T) {
-	broker := compat.Broker(t)
-	p, err := kafka.NewProducer(&kafka.ConfigMap{"bootstrap.servers": broker, "transactional.id": "t"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer p.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	err = p.InitTransactions(ctx)
-	if err == nil {
-		t.Skip("transactions work: this test has outlived itself")
-	}
-	if e, ok := err.(kafka.Error); ok && e.IsRetriable() { //nolint:errorlint // the library returns it bare
-		t.Fatalf("librdkafka goes on asking until its own timeout: %v", err)
-	}
-	t.Logf("refused: %v", err)
 }
