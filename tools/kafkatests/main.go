@@ -126,7 +126,7 @@ func (o options) run(ctx context.Context) error {
 			return err
 		}
 	}
-	v.print(o.limit)
+	v.print()
 	if v.clean() && !o.keep {
 		_ = os.RemoveAll(r.results) // removeOld gets what is left
 	} else {

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 )
 
 // errFailed says that tests failed, after the verdict has been printed.
@@ -126,10 +125,10 @@ func (v verdict) clean() bool {
 	return len(v.failed)+len(v.failedOnce)+len(v.unlisted) == 0
 }
 
-func (v verdict) print(limit time.Duration) {
+func (v verdict) print() {
 	report("passed unexpectedly (make kafka-tests UPDATE=1 writes it into the list)", v.better)
 	report("did not pass, and is not in the list (UPDATE=1 adds it)", lines(v.unlisted))
-	report(fmt.Sprintf("not reached within %v, which is no failure", limit), v.unreached)
+	report("not reached in time, at first or when it was to run again, which is no failure", v.unreached)
 	report("failed at first, and not when it ran again, which is no failure", lines(v.failedOnce))
 	report("FAILED", lines(v.failed))
 }
