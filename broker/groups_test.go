@@ -63,6 +63,9 @@ func TestEndOfADeletedPartitionLeavesItsSuccessorsCoordinator(t *testing.T) {
 func TestOffsetCommittedDuringADeletionIsNotTheNextTopics(t *testing.T) {
 	a := newAPICaller(t)
 	name := a.group()
+	// The coordinators of the other partitions read the settings while they start.
+	eventually(t, "the start of all coordinators", func() bool { return a.b.applied.get() >= a.b.meta.Image().Index })
+	a.b.loaders.Wait()
 	var now atomic.Pointer[[16]byte] // the topic's id as the group sees it
 	now.Store(new([16]byte))         // it is gone
 	a.b.groups.cfg.TopicID = func(string) [16]byte { return *now.Load() }
