@@ -27,6 +27,12 @@ func (c *clustered) startReplication() replica.Replicator {
 			}
 			return nil
 		},
+		PeerEpoch: func(id int32) int64 {
+			if b := c.meta.Image().Broker(id); b != nil {
+				return b.Epoch
+			}
+			return -1
+		},
 		Flushed: true, Dial: c.dialBroker, ShuttingDown: c.meta.ShuttingDown, Logger: c.log, Now: c.o.Now,
 		LeaderRate: c.o.Config.LeaderThrottledRate, FollowerRate: c.o.Config.FollowerThrottledRate,
 	})

@@ -22,12 +22,16 @@ type link struct {
 	s     *Sender
 	out   *outlet
 	timer *time.Timer
+	image chan struct{} // notified after each new image
 }
 
 func newLink(r *Replication, s *Sender) *link {
-	l := &link{r: r, s: s, out: newOutlet(r, s), timer: stoppedTimer()}
+	l := &link{r: r, s: s, out: newOutlet(r, s), timer: stoppedTimer(), image: make(chan struct{}, 1)}
 	s.SetNotify(func() { wakeUp(l.out.notify) })
 	r.outlets.change(func(all []*outlet) []*outlet { return append(all, l.out) })
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.links = append(r.links, l)
 	return l
 }
 
@@ -79,6 +83,7 @@ func (l *link) run() {
 			}
 			continue
 		}
+		epoch := l.r.o.PeerEpoch(l.s.Peer())
 		conn, err := l.r.o.Dial(l.r.ctx, l.s.Peer(), l.s.Kind())
 		if err == nil && conn.Peer().NodeID != l.s.Peer() {
 			_ = conn.Close()
@@ -100,7 +105,7 @@ func (l *link) run() {
 		}
 		if transport.NotReady(err) { // the peer is starting and will be ready soon
 			_, sleep := backoff(0)
-			l.rest(sleep)
+			l.rest(sleep, epoch)
 			continue
 		}
 		before := malformed
@@ -113,18 +118,27 @@ func (l *link) run() {
 		}
 		var sleep time.Duration
 		next, sleep = backoff(next)
-		l.rest(sleep)
+		if l.rest(sleep, epoch) {
+			next = backoffMin
+		}
 	}
 }
 
-// rest waits before the next attempt.
-func (l *link) rest(d time.Duration) {
+// rest waits before the next attempt. It ends early and returns true if the peer has registered again since it had an epoch:
+// a follower that has restarted is out of sync until its leaders have connected.
+func (l *link) rest(d time.Duration, epoch int64) (restarted bool) {
 	l.timer.Reset(d)
 	defer l.timer.Stop()
-	select {
-	case <-l.timer.C:
-	case <-l.r.ctx.Done():
+	for l.r.o.PeerEpoch(l.s.Peer()) == epoch {
+		select {
+		case <-l.image:
+		case <-l.timer.C:
+			return false
+		case <-l.r.ctx.Done():
+			return false
+		}
 	}
+	return true
 }
 
 func kindName(k transport.Kind) string {

@@ -340,6 +340,29 @@ func TestFollowerThatWasStoppedIsNoReasonToWarn(t *testing.T) {
 }
 
 // BenchmarkReplicate pushes batches from one engine to another over loopback, both with their WAL.
+// A leader dials a follower that has restarted as soon as the metadata says so, however long it meant to wait.
+func TestNewRegistrationEndsTheWaitForTheNextDial(t *testing.T) {
+	epochs := make(chan int64)
+	r := newReplication(Options{PeerEpoch: func(int32) int64 { return <-epochs }}, func(Key) Partition { return nil })
+	defer r.Close()
+	l := newLink(r, newSender(r.Node, 1, KindTail))
+	restarted := make(chan bool)
+	go func() { restarted <- l.rest(time.Hour, 7) }()
+	for _, epoch := range []int64{7, 7, 8} { // the second image has other news
+		select {
+		case epochs <- epoch:
+		case <-restarted:
+			t.Fatal("the wait ended while the follower had its old epoch")
+		case <-time.After(time.Minute):
+			t.Fatal("a new image did not wake the link")
+		}
+		r.ImageChanged()
+	}
+	if !<-restarted {
+		t.Error("the link keeps its long backoff")
+	}
+}
+
 func BenchmarkReplicate(b *testing.B) {
 	for _, size := range []int{256, 64 << 10} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {

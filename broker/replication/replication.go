@@ -21,6 +21,8 @@ type Options struct {
 	Dial func(ctx context.Context, broker int32, kind transport.Kind) (*transport.Conn, error)
 	// ShuttingDown reports whether another broker is shutting down. It may be nil.
 	ShuttingDown func(broker int32) bool
+	// PeerEpoch returns the epoch of another broker's registration in the newest image. It may be nil.
+	PeerEpoch func(broker int32) int64
 	// LeaderRate and FollowerRate are as in NodeOptions.
 	LeaderRate, FollowerRate func() int64
 	Logger                   *slog.Logger
@@ -41,8 +43,9 @@ type Replication struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	mu     sync.Mutex // guards closed, and wg.Go against Close
+	mu     sync.Mutex // guards closed and links, and wg.Go against Close
 	closed bool
+	links  []*link
 	wg     sync.WaitGroup
 
 	outlets outlets
@@ -63,6 +66,9 @@ func New(o Options) *Replication {
 func newReplication(o Options, find func(Key) Partition) *Replication {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.PeerEpoch == nil {
+		o.PeerEpoch = func(int32) int64 { return 0 }
 	}
 	if o.Now == nil {
 		o.Now = time.Now //nolint:forbidigo // the clock that everything here is given
@@ -88,6 +94,16 @@ func newReplication(o Options, find func(Key) Partition) *Replication {
 func (r *Replication) Serve(port *transport.Transport) {
 	port.Register(KindTail, r.serve)
 	port.Register(KindCatchUp, r.serve)
+}
+
+// ImageChanged is Node.ImageChanged. It also wakes the links that wait to dial again, because their peer may be back.
+func (r *Replication) ImageChanged() {
+	r.Node.ImageChanged()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, l := range r.links {
+		wakeUp(l.image)
+	}
 }
 
 // Close ends every stream and waits for all goroutines. Connections that the port has accepted end too.
