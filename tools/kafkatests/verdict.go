@@ -20,7 +20,7 @@ type verdict struct {
 	better     []string          // passed, and were not expected to
 	failed     map[string]string // did not pass as expected
 	unlisted   map[string]string // did not pass, and are not in the list
-	failedOnce map[string]string // failed, and passed when they ran again, or were not reached then
+	failedOnce map[string]string // failed, and passed when they ran again
 	unreached  []string          // expected to pass, and the time was over
 }
 
@@ -82,7 +82,7 @@ func (v verdict) again() []job {
 	return jobs
 }
 
-// after returns the verdict once the failed tests have run again: only what failed both times has failed.
+// after returns the verdict once the failed tests have run again: a test has failed unless it passed then.
 func (v verdict) after(second verdict) verdict {
 	v.seen = append(v.seen, second.seen...)
 	v.better = append(v.better, second.better...)
@@ -101,9 +101,7 @@ func (v verdict) after(second verdict) verdict {
 			case failedAgain:
 				failures[test] = reason + "\n    and then " + next
 			case slices.Contains(second.unreached, test):
-				v.unreached = append(v.unreached, test)
-				v.failedOnce[test] = reason
-				delete(failures, test)
+				failures[test] = reason + "\n    and the time was over before it ran again"
 			}
 		}
 	}
@@ -128,7 +126,7 @@ func (v verdict) clean() bool {
 func (v verdict) print() {
 	report("passed unexpectedly (make kafka-tests UPDATE=1 writes it into the list)", v.better)
 	report("did not pass, and is not in the list (UPDATE=1 adds it)", lines(v.unlisted))
-	report("not reached in time, at first or when it was to run again, which is no failure", v.unreached)
+	report("not reached in time, which is no failure", v.unreached)
 	report("failed at first, and not when it ran again, which is no failure", lines(v.failedOnce))
 	report("FAILED", lines(v.failed))
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestOnlyTheSecondFailureCounts has a test for each way in which a run can end for it.
-func TestOnlyTheSecondFailureCounts(t *testing.T) {
+// TestAFailureCountsUnlessTheTestPassesAgain has a test for each way in which a run can end for it.
+func TestAFailureCountsUnlessTheTestPassesAgain(t *testing.T) {
 	expected := map[string]expectation{}
 	for _, test := range []string{"p.A.good", "p.A.flaky", "p.A.broken", "p.A.silent", "p.A.slow", "p.B.unreached"} {
 		expected[test] = expectation{outcome: outcomePass}
@@ -46,17 +46,19 @@ func TestOnlyTheSecondFailureCounts(t *testing.T) {
 		},
 	}, expected)
 	v := first.after(second)
-	if got := v.String(); got != "4 passed, 1 failed" {
+	if got := v.String(); got != "4 passed, 2 failed" {
 		t.Errorf("after the second pass: %s", got)
 	}
 	if got := v.failed["p.A.broken"]; got != "fail wrong\n    and then fail wrong again" {
 		t.Errorf("both reasons are to be told, not %q", got)
 	}
-	slices.Sort(v.unreached)
-	if !slices.Equal(v.unreached, []string{"p.A.slow", "p.B.unreached"}) {
+	if got := v.failed["p.A.slow"]; got != "fail late\n    and the time was over before it ran again" {
+		t.Errorf("a failure without a second attempt: %q", got)
+	}
+	if !slices.Equal(v.unreached, []string{"p.B.unreached"}) {
 		t.Errorf("not reached: %v", v.unreached)
 	}
-	if once := slices.Sorted(maps.Keys(v.failedOnce)); !slices.Equal(once, []string{"p.A.flaky", "p.A.fresh", "p.A.silent", "p.A.slow"}) {
+	if once := slices.Sorted(maps.Keys(v.failedOnce)); !slices.Equal(once, []string{"p.A.flaky", "p.A.fresh", "p.A.silent"}) {
 		t.Errorf("failed once: %v", once)
 	}
 	if !slices.Equal(v.better, []string{"p.A.fresh"}) || len(v.unlisted) != 0 {
