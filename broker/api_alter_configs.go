@@ -210,8 +210,12 @@ func groupNameFault(name string) error {
 func (b *Broker) checkSharedSettings(ops []config.Alteration) error {
 	shared := b.member.SharedSettings()
 	for i := range ops {
-		if slices.Contains(shared, ops[i].Name) && ops[i].Op != config.OpDelete {
-			return faultf(errInvalidConfig, "%s has one value for the whole cluster: alter it for the default broker entity, or for topics.", ops[i].Name)
+		switch name := ops[i].Name; {
+		case ops[i].Op == config.OpDelete:
+		case slices.Contains(shared, name):
+			return faultf(errInvalidConfig, "%s has one value for the whole cluster: alter it for the default broker entity, or for topics.", name)
+		case name == config.TransactionVersion:
+			return faultf(errInvalidConfig, "%s has one value for the whole cluster: alter it for the default broker entity.", name)
 		}
 	}
 	return nil

@@ -25,34 +25,6 @@ func (b *Broker) onTransactionalID(id string, refusal kmsg.Response, respond ans
 	b.txns.at(id, refuse, func(now time.Time, s *txn.Shard) txn.Effects { return f(now, s, respond) })
 }
 
-// addPartitionsToTxn adds all partitions of a request, or none if one is invalid.
-func (b *Broker) addPartitionsToTxn(rc *requestContext, c *call, req *kmsg.AddPartitionsToTxnRequest) {
-	resp := txn.AddedPartitions(req)
-	img, failed := b.meta.Image(), false
-	for i := range resp.Topics {
-		t := &resp.Topics[i]
-		allowed := !isInternalTopic(t.Topic) && b.may(rc, toWrite, aTopic, t.Topic)
-		for j := range t.Partitions {
-			p := &t.Partitions[j]
-			switch {
-			case !allowed:
-				p.ErrorCode = errTopicAuth
-			case img.Topic(t.Topic).Partition(p.Partition) == nil:
-				p.ErrorCode = errUnknownTopicOrPartition
-			}
-			failed = failed || p.ErrorCode != errNone
-		}
-	}
-	if failed {
-		txn.Fail(resp, errOperationNotAttempted) // the partitions without an error of their own
-		c.respond(resp)
-		return
-	}
-	b.onTransactionalID(req.TransactionalID, resp, c.respond, func(now time.Time, s *txn.Shard, to answerTo) txn.Effects {
-		return s.AddPartitionsToTxn(now, to, rc.Version, req)
-	})
-}
-
 // addOffsetsToTxn adds the partition of __consumer_offsets that has the group's offsets. The group need not exist.
 func (b *Broker) addOffsetsToTxn(ctx context.Context, rc *requestContext, req *kmsg.AddOffsetsToTxnRequest) kmsg.Response {
 	resp := kmsg.NewPtrAddOffsetsToTxnResponse()

@@ -2,50 +2,44 @@ package broker
 
 import (
 	"context"
-	"math"
+	"slices"
+	"strconv"
+	"strings"
 
+	"millrace/broker/config"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// levelFeature is the feature for the cluster's metadata level, the only one that can be changed.
-const levelFeature = "metadata.level"
-
-// elrFeature is Kafka's feature for eligible leader replicas (KIP-966), which are always on: version 1 is accepted and
-// changes nothing, and version 0 is refused. Other features of Kafka are not listed, because they would promise clients
-// more than the broker supports.
+// The upgrade types of UpdateFeatures that allow a lower version.
 const (
-	elrFeature = "eligible.leader.replicas.version"
-	elrVersion = 1
+	safeDowngrade   = 2
+	unsafeDowngrade = 3
 )
 
-// UpdateFeatures, versions 0-2 (1: types of upgrade, validation only; 2: one error for all). The metadata level can only
-// rise, up to the highest level that every registered broker supports.
+// updateFeatures handles versions 0-2 (1: types of upgrade, validation only; 2: one error for all). The metadata level can
+// rise up to the highest level that every registered broker supports, and transaction.version can rise and fall. Other
+// features accept only the version that they have. Nothing changes if one update is invalid.
 func (b *Broker) updateFeatures(ctx context.Context, rc *requestContext, req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
 	ctx, cancel := adminDeadline(ctx, req.TimeoutMillis)
 	defer cancel()
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
 	errs := make([]error, len(req.FeatureUpdates))
 	var failed error
-	named, level := seenSet[string]{}, uint16(0)
+	features, named, wanted := featuresOf(b.meta.Image()), seenSet[string]{}, map[string]int16{}
 	for i := range req.FeatureUpdates {
 		u := &req.FeatureUpdates[i]
-		if errs[i] = featureFault(b.meta.Image(), u); errs[i] == nil && !named.add(u.Feature) {
+		if errs[i] = featureFault(features, u); errs[i] == nil && !named.add(u.Feature) {
 			errs[i] = faultf(errInvalidRequest, "The feature is named twice.")
 		}
 		if failed == nil {
 			failed = errs[i]
 		}
-		if u.Feature == levelFeature {
-			level = uint16(u.MaxVersionLevel)
-		}
+		wanted[u.Feature] = u.MaxVersionLevel
 	}
-	if failed == nil && !(rc.Version >= 1 && req.ValidateOnly) && level > 0 {
-		if failed = b.propose(ctx, raft.FinalizeLevel{Level: level}); failed == nil {
-			b.meta.Settle(ctx) // clients may use the new features at any broker
-			b.log.Info("metadata level finalised", "level", level, "client", rc.ClientID, "host", rc.ClientHost)
-		}
+	if failed == nil && !(rc.Version >= 1 && req.ValidateOnly) {
+		failed = b.changeFeatures(ctx, rc, wanted)
 	}
 	if rc.Version >= 2 {
 		resp.ErrorCode, resp.ErrorMessage = answer(failed)
@@ -63,72 +57,53 @@ func (b *Broker) updateFeatures(ctx context.Context, rc *requestContext, req *km
 	return resp
 }
 
-func featureFault(img *raft.Image, u *kmsg.UpdateFeaturesRequestFeatureUpdate) error {
-	switch level := u.MaxVersionLevel; {
-	case u.Feature == elrFeature && level == elrVersion:
+// featureFault returns why an update is not possible, or nil.
+func featureFault(features []feature, u *kmsg.UpdateFeaturesRequestFeatureUpdate) error {
+	invalid := func(format string, args ...any) error {
+		return faultf(errInvalidUpdateVersion, "Invalid update version %d for feature %.60s. "+format, append([]any{u.MaxVersionLevel, u.Feature}, args...)...)
+	}
+	i := slices.IndexFunc(features, func(f feature) bool { return f.name == u.Feature })
+	if i < 0 {
+		var names []string
+		for _, f := range features {
+			names = append(names, f.name)
+		}
+		return invalid("The features here are %s: the broker does not support this feature.", strings.Join(names, ", "))
+	}
+	switch f, version := features[i], u.MaxVersionLevel; {
+	case version == f.have:
 		return nil
-	case u.Feature == elrFeature:
-		return faultf(errInvalidUpdateVersion, "Invalid update version %d for feature %s. It is always %d here.", level, elrFeature, elrVersion)
-	case u.Feature != levelFeature:
-		return faultf(errInvalidUpdateVersion, "Invalid update version %d for feature %.60s. The features here are %s and %s: the broker does not support this feature.", level, u.Feature, levelFeature, elrFeature)
-	case level < 0 || uint16(level) < img.Level:
-		return faultf(errInvalidUpdateVersion, "Invalid update version %d for feature %s. It is %d, and cannot be downgraded.", level, levelFeature, img.Level)
-	case uint16(level) > raft.MaxLevel:
-		return faultf(errInvalidUpdateVersion, "Invalid update version %d for feature %s. This broker supports %d.", level, levelFeature, raft.MaxLevel)
+	case f.name != levelFeature && f.name != transactionFeature:
+		return invalid("It is always %d here.", f.have)
+	case f.name == levelFeature && version < f.have:
+		return invalid("It is %d, and cannot be downgraded.", f.have)
+	case version < f.min || version > f.max:
+		return invalid("This broker supports versions %d-%d.", f.min, f.max)
+	case version < f.have && !u.AllowDowngrade && u.UpgradeType != safeDowngrade && u.UpgradeType != unsafeDowngrade:
+		return invalid("It is %d, and a lower version needs a request to downgrade.", f.have)
 	default:
 		return nil
 	}
 }
 
-// transactionFeature is Kafka's feature for the transaction protocol. It depends on the metadata level and cannot be
-// changed separately. Clients use the newer protocol from version 2 on (KIP-890).
-const (
-	transactionFeature = "transaction.version"
-	transactionVersion = 2
-)
-
-// Kafka's names for consumer groups of KIP-848, share groups and streams groups, which come with a metadata level, too.
-const (
-	groupFeature   = "group.version"
-	groupVersion   = 1
-	shareFeature   = "share.version"
-	shareVersion   = 1
-	streamsFeature = "streams.version"
-	streamsVersion = 1
-)
-
-// setFeatures adds the supported and the finalized features to an answer. Versions below 4 leave out what may be off: the Java clients that
-// ask in them cannot read a lowest version of 0, and never connect (KAFKA-17492).
-func setFeatures(resp *kmsg.ApiVersionsResponse, img *raft.Image) {
-	type feature struct {
-		name           string
-		min, max, have int16
-	}
-	all := []feature{
-		{levelFeature, 1, int16(raft.MaxLevel), int16(img.Level)},
-		{elrFeature, elrVersion, elrVersion, elrVersion},
-	}
-	if img.Level >= raft.TransactionsLevel {
-		all = append(all, feature{transactionFeature, 0, transactionVersion, transactionVersion})
-	}
-	if img.Level >= raft.GroupsLevel {
-		all = append(all, feature{groupFeature, 0, groupVersion, groupVersion})
-	}
-	if img.Level >= raft.ShareGroupsLevel {
-		all = append(all, feature{shareFeature, 0, shareVersion, shareVersion})
-	}
-	if img.Level >= raft.StreamsGroupsLevel {
-		all = append(all, feature{streamsFeature, 0, streamsVersion, streamsVersion})
-	}
-	for _, x := range all {
-		s := kmsg.NewApiVersionsResponseSupportedFeature()
-		s.Name, s.MinVersion, s.MaxVersion = x.name, x.min, x.max
-		if x.min > 0 || resp.Version >= 4 {
-			resp.SupportedFeatures = append(resp.SupportedFeatures, s)
+// changeFeatures puts valid versions in force. The metadata level comes first, because only it can still be refused.
+func (b *Broker) changeFeatures(ctx context.Context, rc *requestContext, wanted map[string]int16) error {
+	if level, ok := wanted[levelFeature]; ok {
+		if err := b.propose(ctx, raft.FinalizeLevel{Level: uint16(level)}); err != nil {
+			return err
 		}
-		f := kmsg.NewApiVersionsResponseFinalizedFeature()
-		f.Name, f.MinVersionLevel, f.MaxVersionLevel = x.name, x.have, x.have
-		resp.FinalizedFeatures = append(resp.FinalizedFeatures, f)
+		b.meta.Settle(ctx) // clients may use the new features at any broker
+		b.log.Info("metadata level finalised", "level", level, "client", rc.ClientID, "host", rc.ClientHost)
 	}
-	resp.FinalizedFeaturesEpoch = int64(min(img.Index, math.MaxInt64))
+	if version, ok := wanted[transactionFeature]; ok {
+		if err := b.propose(ctx, raft.AlterConfigs{Resources: []raft.ConfigChange{{
+			Resource: raft.ConfigResource{Type: raft.ConfigBroker},
+			Set:      map[string]string{config.TransactionVersion: strconv.Itoa(int(version))},
+		}}}); err != nil {
+			return err
+		}
+		b.meta.Settle(ctx)
+		b.log.Info("transaction.version set", "version", version, "client", rc.ClientID, "host", rc.ClientHost)
+	}
+	return nil
 }

@@ -22,6 +22,91 @@ func TestEligibleLeaderReplicasAreAFeatureThatIsOn(t *testing.T) {
 	}
 }
 
+// updateFeature returns the error code of a request for one feature.
+func (a *apiCaller) updateFeature(name string, version int16, upgradeType int8) int16 {
+	req := kmsg.NewPtrUpdateFeaturesRequest()
+	req.Version, req.TimeoutMillis = 2, 10_000
+	req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: name, MaxVersionLevel: version, UpgradeType: upgradeType}}
+	return a.call(req).(*kmsg.UpdateFeaturesResponse).ErrorCode
+}
+
+// finalized returns the version of a feature that clients see, and its epoch.
+func (a *apiCaller) finalized(name string) (version int16, epoch int64) {
+	resp := a.call(versionsRequest(4, "kgo")).(*kmsg.ApiVersionsResponse)
+	for _, f := range resp.FinalizedFeatures {
+		if f.Name == name {
+			version = f.MaxVersionLevel
+		}
+	}
+	return version, resp.FinalizedFeaturesEpoch
+}
+
+func TestTransactionVersionFallsAndRises(t *testing.T) {
+	const upgrade = 1
+	a := newAPICaller(t)
+	for _, step := range []struct {
+		version     int16
+		upgradeType int8
+		code, after int16
+	}{
+		{1, upgrade, errInvalidUpdateVersion, 2},
+		{3, upgrade, errInvalidUpdateVersion, 2},
+		{-1, safeDowngrade, errInvalidUpdateVersion, 2},
+		{1, safeDowngrade, errNone, 1},
+		{0, unsafeDowngrade, errNone, 0},
+		{2, upgrade, errNone, 2},
+		{2, upgrade, errNone, 2},
+	} {
+		before, oldEpoch := a.finalized(transactionFeature)
+		code := a.updateFeature(transactionFeature, step.version, step.upgradeType)
+		after, epoch := a.finalized(transactionFeature)
+		if code != step.code || after != step.after || after != before && epoch <= oldEpoch {
+			t.Errorf("%+v: error %d, version %d, epoch %d after %d", step, code, after, epoch, oldEpoch)
+		}
+	}
+}
+
+// franz-go raises its epoch with each transaction only if the cluster has transaction.version 2.
+func TestProducersFollowTheTransactionVersionAfterARestart(t *testing.T) {
+	dir := t.TempDir()
+	b, stop := startBroker(t, dir)
+	raises := func(value string) bool {
+		c := transactional(t, b, "tx")
+		_, before, _ := c.ProducerID(testContext(t))
+		write(t, c, "t", value, true)
+		write(t, c, "t", "aborted", false)
+		_, after, err := c.ProducerID(testContext(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return after > before
+	}
+	if !raises("newer") {
+		t.Error("a new cluster has the older protocol")
+	}
+	if code := (&apiCaller{t: t, b: b, conn: dialRaw(t, b)}).updateFeature(transactionFeature, 1, safeDowngrade); code != errNone {
+		t.Fatalf("error %d", code)
+	}
+	stop()
+	b, _ = startBroker(t, dir)
+	if raises("older") {
+		t.Error("the producer uses the newer protocol at version 1")
+	}
+	if got := strings.Join(readCommitted(t, b, "t", 2), ", "); got != "newer, older" {
+		t.Errorf("read %q", got)
+	}
+}
+
+// Scripts that upgrade a Kafka cluster name every feature.
+func TestFeaturesOfGroupsAcceptTheVersionThatTheyHave(t *testing.T) {
+	a := newAPICaller(t)
+	for _, name := range []string{groupFeature, shareFeature, streamsFeature} {
+		if same, off := a.updateFeature(name, 1, 1), a.updateFeature(name, 0, safeDowngrade); same != errNone || off != errInvalidUpdateVersion {
+			t.Errorf("%s: error %d for version 1, %d for version 0", name, same, off)
+		}
+	}
+}
+
 // Kafka ends the message for an unknown feature in the same way, and tools look for that.
 func TestUnknownFeatureIsNotSupported(t *testing.T) {
 	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()

@@ -49,7 +49,7 @@ var kafkaAPIs = []kafkaAPI{
 	{21, 0, 2, "DeleteRecords", ""},
 	{22, 0, 5, "InitProducerId", ""},
 	{23, 2, 4, "OffsetForLeaderEpoch", ""},
-	{24, 0, 5, "AddPartitionsToTxn", "4 and 5 are for Kafka's brokers"},
+	{24, 0, 5, "AddPartitionsToTxn", "4 and 5 need CLUSTER_ACTION, as in Kafka"},
 	{25, 0, 4, "AddOffsetsToTxn", ""},
 	{26, 0, 5, "EndTxn", ""},
 	{27, 1, 2, "WriteTxnMarkers", "for kafka-transactions.sh abort"},
@@ -78,7 +78,7 @@ var kafkaAPIs = []kafkaAPI{
 	{50, 0, 0, "DescribeUserScramCredentials", "from metadata level 4 on"},
 	{51, 0, 0, "AlterUserScramCredentials", "from metadata level 4 on"},
 	{55, 0, 2, "DescribeQuorum", "offsets are raft indexes of the replicas' images"},
-	{57, 0, 2, "UpdateFeatures", "raises metadata.level; eligible.leader.replicas.version is always 1; the versions of transactions and groups follow the level; no metadata.version"},
+	{57, 0, 2, "UpdateFeatures", "raises metadata.level, raises and lowers transaction.version; eligible.leader.replicas.version is always 1; the versions of groups follow the level; no metadata.version"},
 	{60, 0, 2, "DescribeCluster", ""},
 	{61, 0, 0, "DescribeProducers", ""},
 	{64, 0, 0, "UnregisterBroker", "of a fenced broker without replicas whose node was removed from the quorum"},
@@ -571,6 +571,10 @@ func (a *apiCaller) valid(key, version int16) kmsg.Request {
 		id, p := a.transactional()
 		r.TransactionalID, r.ProducerID, r.ProducerEpoch = id, p.ProducerID, p.ProducerEpoch
 		r.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: apisTopic, Partitions: []int32{0}}}
+		r.Transactions = []kmsg.AddPartitionsToTxnRequestTransaction{{
+			TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
+			Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: apisTopic, Partitions: []int32{0}}},
+		}}
 	case *kmsg.AddOffsetsToTxnRequest:
 		id, p := a.transactional()
 		r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = id, p.ProducerID, p.ProducerEpoch, a.fresh("group")

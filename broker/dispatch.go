@@ -86,7 +86,7 @@ func table() []api {
 		{key: int16(kmsg.DeleteTopics), min: 1, max: 6, blocking: onWorker((*Broker).deleteTopics)},
 		{key: int16(kmsg.DeleteRecords), min: 0, max: 2, blocking: onWorker((*Broker).deleteRecords)},
 		{key: int16(kmsg.InitProducerID), min: 0, max: 5, blocking: onWorker((*Broker).initProducerID)},
-		{key: int16(kmsg.AddPartitionsToTxn), min: 0, max: 3, level: raft.TransactionsLevel, inline: onLoop((*Broker).addPartitionsToTxn)}, // later versions are used between Kafka brokers only
+		{key: int16(kmsg.AddPartitionsToTxn), min: 0, max: 5, level: raft.TransactionsLevel, inline: onLoop((*Broker).addPartitionsToTxn)},
 		{key: int16(kmsg.AddOffsetsToTxn), min: 0, max: 4, level: raft.TransactionsLevel, blocking: onWorker((*Broker).addOffsetsToTxn)},
 		{key: int16(kmsg.EndTxn), min: 0, max: 5, level: raft.TransactionsLevel, inline: onLoop((*Broker).endTxn)},
 		{key: int16(kmsg.WriteTxnMarkers), min: 1, max: 2, level: raft.TransactionsLevel, inline: onLoop((*Broker).writeTxnMarkers)},

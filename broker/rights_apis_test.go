@@ -141,7 +141,12 @@ func TestEachAPINeedsItsRights(t *testing.T) {
 		if key >= kmsg.CreateDelegationToken && key <= kmsg.DescribeDelegationToken {
 			continue // TestThereAreNoDelegationTokens
 		}
-		for _, v := range slices.Compact([]int16{row.min, row.max}) {
+		versions := slices.Compact([]int16{row.min, row.max})
+		if key == kmsg.AddPartitionsToTxn {
+			versions[1] = batchedAddPartitions - 1
+			a.checkRights("AddPartitionsToTxn of brokers", []needed{needs(toActForTheCluster, theCluster)}, false, func() kmsg.Request { return a.valid(row.key, row.max) })
+		}
+		for _, v := range versions {
 			last, some := placeless[key]
 			a.checkRights(kmsg.NameForKey(row.key), all, some && v <= last, func() kmsg.Request { return a.valid(row.key, v) })
 		}

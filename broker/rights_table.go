@@ -200,9 +200,9 @@ func mayInitProducer(b *Broker, rc *requestContext, req kmsg.Request) int16 {
 	}
 }
 
-// mayAddPartitions checks the right on the transactional id. Versions from 4 on are for brokers.
+// mayAddPartitions checks the right on the transactional id, or the right of brokers for the versions that they use.
 func mayAddPartitions(b *Broker, rc *requestContext, req kmsg.Request) int16 {
-	if rc.Version >= 4 {
+	if rc.Version >= batchedAddPartitions {
 		return ofCluster(toActForTheCluster)(b, rc, req)
 	}
 	return of(toWrite, aTransaction, func(q *kmsg.AddPartitionsToTxnRequest) string { return q.TransactionalID })(b, rc, req)

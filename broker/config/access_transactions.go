@@ -5,6 +5,24 @@ import (
 	"time"
 )
 
+// TransactionVersion is the cluster-wide setting that stores Kafka's feature transaction.version.
+const TransactionVersion = "millrace.transaction.version"
+
+// MaxTransactionVersion is the default of TransactionVersion, and the first value with which clients use the newer
+// protocol (KIP-890).
+const MaxTransactionVersion = 2
+
+// TransactionVersionOf returns the value of TransactionVersion in an image. It does not use a Broker's settings, which
+// follow the image later: clients keep the value that came with the highest index of an image.
+func TransactionVersionOf(d Dynamic) int16 {
+	if text, ok := d.ClusterConfig()[TransactionVersion]; ok {
+		if v, err := brokerByName[TransactionVersion].parse(text); err == nil {
+			return int16(v.n)
+		}
+	}
+	return MaxTransactionVersion
+}
+
 // TransactionMaxTimeout returns the longest timeout that a transactional producer may request.
 func (b *Broker) TransactionMaxTimeout() time.Duration { return b.millis("transaction.max.timeout.ms") }
 

@@ -3,6 +3,11 @@ package config
 // transactionSettings has the settings of Kafka's transaction coordinator.
 var transactionSettings = []Setting{
 	{
+		Name: TransactionVersion, Type: Short, Default: "2", Valid: between(0, MaxTransactionVersion), Update: ClusterWide,
+		Doc:    "Kafka's feature transaction.version. Below 2, clients use the older transaction protocol even if they have the newer one.",
+		InFile: "it has one value for the whole cluster: use millrace config set broker, or kafka-features.sh",
+	},
+	{
 		Name: "transaction.abort.timed.out.transaction.cleanup.interval.ms", Type: Int, Default: "10000", Valid: atLeast(1),
 		Doc: "How often Kafka checks for transactions that have timed out.", Inert: "a transaction is aborted as soon as it has timed out",
 	},

@@ -3,8 +3,11 @@ package millrace;
 import kafkatests.Fence;
 
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.FeatureUpdate;
+import org.apache.kafka.clients.admin.UpdateFeaturesOptions;
 import org.apache.kafka.common.config.types.Password;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopic;
+import org.apache.kafka.server.common.TransactionVersion;
 
 import org.opentest4j.TestAbortedException;
 
@@ -28,6 +31,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -69,6 +73,8 @@ public final class Cluster {
     private Path data;
     private boolean serving;
     private boolean quorumLost;
+    /** All nodes were down, and some still are. */
+    private boolean restartingAll;
 
     /** Prepares a cluster. Without access its nodes have one listener, whose clients need no login. */
     public Cluster(int size, Settings settings, Optional<Access> access) {
@@ -130,6 +136,20 @@ public final class Cluster {
         awaitBrokers();
     }
 
+    /** Lowers transaction.version for a test of the older protocol, as an operator would. */
+    void useTransactionVersion(short version) {
+        if (version == TransactionVersion.TV_2.featureLevel()) {
+            return;
+        }
+        try (Admin admin = admin()) {
+            admin.updateFeatures(Map.of(TransactionVersion.FEATURE_NAME, new FeatureUpdate(version, FeatureUpdate.UpgradeType.SAFE_DOWNGRADE)),
+                new UpdateFeaturesOptions()).all().get();
+            awaitMetadata();
+        } catch (InterruptedException | ExecutionException e) {
+            throw new AssertionError("updateFeatures", e);
+        }
+    }
+
     /** Whether another process took a port between its choice and its use. */
     private boolean portTaken() {
         return nodes.values().stream().anyMatch(n -> n.printed("address already in use"));
@@ -166,12 +186,17 @@ public final class Cluster {
         if (node(id).alive()) {
             return;
         }
+        restartingAll |= living().isEmpty();
         try {
             launch(node(id));
+            restartingAll &= living().size() < size;
             if (quorum()) {
                 awaitServing(node(id));
                 // The ports of Kafka's test brokers are open while these start, so that clients are connected again by now.
-                Thread.sleep(RECONNECT_MS);
+                // A restart of all nodes waits once, because its consumers must poll again within their interval.
+                if (!restartingAll) {
+                    Thread.sleep(RECONNECT_MS);
+                }
             }
         } catch (IOException | InterruptedException e) {
             throw new AssertionError("Millrace " + id + " did not start again", e);

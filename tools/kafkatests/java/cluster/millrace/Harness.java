@@ -8,6 +8,7 @@ import kafka.server.KRaftQuorumImplementation;
 import kafka.server.KafkaBroker;
 import kafka.server.KafkaConfig;
 import kafka.server.QuorumTestHarness;
+import kafka.utils.TestInfoUtils;
 
 import com.yammer.metrics.core.Gauge;
 import com.yammer.metrics.core.MetricName;
@@ -22,6 +23,7 @@ import org.apache.kafka.clients.admin.ScramMechanism;
 import org.apache.kafka.clients.admin.UserScramCredentialUpsertion;
 import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.metadata.storage.Formatter;
+import org.apache.kafka.server.common.TransactionVersion;
 import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 
 import org.junit.jupiter.api.TestInfo;
@@ -54,16 +56,18 @@ public final class Harness extends KRaftQuorumImplementation {
     private final String label;
     private final Map<String, String> controllers;
     private final List<String> users;
+    private final TransactionVersion transactions;
     private final Map<Integer, Map<String, String>> configs = new HashMap<>();
     private Cluster cluster;
     private StandIns standIns;
 
-    private Harness(QuorumTestHarness test, String label, Map<String, String> controllers, List<String> users) {
+    private Harness(QuorumTestHarness test, String label, Map<String, String> controllers, List<String> users, TransactionVersion transactions) {
         super(null, test.faultHandlerFactory(), null, null, "", test, test.faultHandler());
         this.test = test;
         this.label = label;
         this.controllers = controllers;
         this.users = users;
+        this.transactions = transactions;
     }
 
     /** Changes the methods of Kafka's harness that begin and end a cluster. */
@@ -83,7 +87,8 @@ public final class Harness extends KRaftQuorumImplementation {
         controllers.keySet().removeAll(List.of("super.users", "authorizer.class.name")); // the brokers have their own
         Wishes wishes = new Wishes();
         test.addFormatterSettings(wishes);
-        return new Harness(test, info.getTestMethod().map(m -> m.getName()).orElse("test"), controllers, wishes.users);
+        return new Harness(test, info.getTestMethod().map(m -> m.getName()).orElse("test"), controllers, wishes.users,
+            TestInfoUtils.isTransactionV2Enabled(info) ? TransactionVersion.TV_2 : TransactionVersion.TV_1);
     }
 
     /** What a test sets before Kafka formats the controller's directory. */
@@ -132,6 +137,7 @@ public final class Harness extends KRaftQuorumImplementation {
         cluster = new Cluster(Collections.min(configs.keySet()), all.size(), new Cluster.Settings(controllers, configs), Optional.of(new HarnessListeners(configs)));
         standIns = new StandIns(cluster, "", Map.of());
         cluster.start(label);
+        cluster.useTransactionVersion(transactions.featureLevel());
         KafkaYammerMetrics.defaultRegistry().newGauge(new MetricName("kafka.network", "SocketServer", "ExpiredConnectionsKilledCount"), new Gauge<Double>() {
             @Override
             public Double value() {

@@ -15,6 +15,7 @@ import org.apache.kafka.common.test.ClusterInstance;
 import org.apache.kafka.common.test.api.ClusterConfig;
 import org.apache.kafka.common.test.api.Type;
 import org.apache.kafka.server.authorizer.Authorizer;
+import org.apache.kafka.server.common.Feature;
 import org.apache.kafka.server.fault.FaultHandlerException;
 
 import java.util.Collection;
@@ -65,6 +66,7 @@ public final class TestCluster implements ClusterInstance {
         if (!started) {
             cluster.start(label);
             started = true;
+            Optional.ofNullable(config.features().get(Feature.TRANSACTION_VERSION)).ifPresent(cluster::useTransactionVersion);
         }
     }
 

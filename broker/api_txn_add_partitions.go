@@ -1,0 +1,103 @@
+package broker
+
+import (
+	"time"
+
+	"millrace/broker/txn"
+	"millrace/raft"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// batchedAddPartitions is the first version of AddPartitionsToTxn with several transactions and with verification. Kafka's
+// brokers use it among themselves, so it needs CLUSTER_ACTION and no right on the ids and topics. Millrace's brokers use
+// their cluster port instead; proxies and a few clients send it.
+const batchedAddPartitions = 4
+
+// addPartitionsToTxn adds all partitions of a transaction, or none if one is invalid.
+func (b *Broker) addPartitionsToTxn(rc *requestContext, c *call, req *kmsg.AddPartitionsToTxnRequest) {
+	if rc.Version >= batchedAddPartitions {
+		b.addPartitionsToEachTxn(c, req)
+		return
+	}
+	resp := txn.AddedPartitions(req)
+	img, failed := b.meta.Image(), false
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		allowed := !isInternalTopic(t.Topic) && b.may(rc, toWrite, aTopic, t.Topic)
+		for j := range t.Partitions {
+			p := &t.Partitions[j]
+			p.ErrorCode = enlistCode(img, allowed, t.Topic, p.Partition)
+			failed = failed || p.ErrorCode != errNone
+		}
+	}
+	if failed {
+		txn.Fail(resp, errOperationNotAttempted) // the partitions without an error of their own
+		c.respond(resp)
+		return
+	}
+	b.onTransactionalID(req.TransactionalID, resp, c.respond, func(now time.Time, s *txn.Shard, to answerTo) txn.Effects {
+		return s.AddPartitionsToTxn(now, to, rc.Version, req)
+	})
+}
+
+// enlistCode returns why a partition cannot be part of a transaction, or 0.
+func enlistCode(img *raft.Image, allowed bool, topic string, partition int32) int16 {
+	switch {
+	case !allowed:
+		return errTopicAuth
+	case img.Topic(topic).Partition(partition) == nil:
+		return errUnknownTopicOrPartition
+	default:
+		return errNone
+	}
+}
+
+// addPartitionsToEachTxn asks the coordinator of each transaction what a partition's leader would ask. Of the internal
+// topics it accepts __consumer_offsets only, because the others cannot hold markers.
+func (b *Broker) addPartitionsToEachTxn(c *call, req *kmsg.AddPartitionsToTxnRequest) {
+	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
+	resp.Transactions = make([]kmsg.AddPartitionsToTxnResponseTransaction, len(req.Transactions))
+	all := newMerger(len(req.Transactions), func() { c.respond(resp) })
+	img := b.meta.Image()
+	for i := range req.Transactions {
+		t := &req.Transactions[i]
+		q := &txn.Question{ID: t.TransactionalID, ProducerID: t.ProducerID, Epoch: t.ProducerEpoch, Add: !t.VerifyOnly}
+		refusal, failed := new(txn.Answer), false
+		for _, topic := range t.Topics {
+			allowed := topic.Topic == offsetsTopic || !isInternalTopic(topic.Topic)
+			for _, p := range topic.Partitions {
+				code := enlistCode(img, allowed, topic.Topic, p)
+				q.Partitions = append(q.Partitions, txn.Partition{Topic: topic.Topic, Partition: p})
+				refusal.Codes = append(refusal.Codes, code)
+				failed = failed || code != errNone
+			}
+		}
+		add := func(r kmsg.Response) {
+			all.part(func() { resp.Transactions[i] = transactionResult(t, r.(*txn.Answer).Codes) })
+		}
+		if failed {
+			txn.Fail(refusal, errOperationNotAttempted)
+			add(refusal)
+			continue
+		}
+		b.onTransactionalID(q.ID, refusal, add, func(now time.Time, s *txn.Shard, to answerTo) txn.Effects { return s.Ask(now, to, q) })
+	}
+}
+
+// transactionResult returns the answer for one transaction. codes has one code for each partition, in the request's order.
+func transactionResult(t *kmsg.AddPartitionsToTxnRequestTransaction, codes []int16) kmsg.AddPartitionsToTxnResponseTransaction {
+	r := kmsg.NewAddPartitionsToTxnResponseTransaction()
+	r.TransactionalID = t.TransactionalID
+	for _, topic := range t.Topics {
+		rt := kmsg.NewAddPartitionsToTxnResponseTransactionTopic()
+		rt.Topic = topic.Topic
+		for _, p := range topic.Partitions {
+			rp := kmsg.NewAddPartitionsToTxnResponseTransactionTopicPartition()
+			rp.Partition, rp.ErrorCode, codes = p, codes[0], codes[1:]
+			rt.Partitions = append(rt.Partitions, rp)
+		}
+		r.Topics = append(r.Topics, rt)
+	}
+	return r
+}
