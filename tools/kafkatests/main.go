@@ -80,7 +80,10 @@ func (o options) run(ctx context.Context) error {
 		return err
 	}
 	removeOld(o.work)
-	r := &run{kafka: o.kafka}
+	r := &run{kafka: o.kafka, testLimit: testLimit}
+	if o.short {
+		r.testLimit = shortTestLimit
+	}
 	if r.binary, err = filepath.Abs(o.binary); err != nil {
 		return err
 	}

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// secondLimit is the time for each class whose failed tests run again, as far as --limit allows. It is longer than the
-// limit of a single test.
+// secondLimit is the time for each class whose failed tests run again, as far as --limit allows. It is longer than
+// the slowest test takes alone.
 const secondLimit = 6 * time.Minute
 
 // run is one run of the tests.
@@ -19,6 +19,7 @@ type run struct {
 	binary, results, data string
 	classPath             []string
 	firstPort, lastPort   int
+	testLimit             time.Duration
 	kafka                 bool // against Kafka's own brokers
 	jvms                  int  // how many have been started
 }

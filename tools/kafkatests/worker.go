@@ -15,8 +15,15 @@ import (
 	"time"
 )
 
-// silence is how long a JVM may tell nothing before it counts as stuck. Each test has a shorter limit of its own.
-const silence = 10 * time.Minute
+// The limits of one test. The slowest ones, of MirrorMaker, take more than five minutes on busy processors. The short run has
+// none of them, and must notice a stuck test before its own time is over.
+const (
+	testLimit      = 10 * time.Minute
+	shortTestLimit = 5 * time.Minute
+)
+
+// silence is how long a JVM may tell nothing before it counts as stuck.
+const silence = testLimit + 5*time.Minute
 
 // job is a test class to run, or some methods of it.
 type job struct {
@@ -64,7 +71,7 @@ func (r *run) startWorker(number, first, last int) (*worker, error) {
 	w := &worker{log: log, results: make(chan string)}
 	w.cmd = exec.Command("java", "-Xmx1500m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote", "-Djava.io.tmpdir="+data,
 		"-Dkafkatests.binary="+r.binary, "-Dkafkatests.data="+data, fmt.Sprintf("-Dkafkatests.ports=%d-%d", first, last),
-		fmt.Sprintf("-Dkafkatests.kafka=%v", r.kafka),
+		fmt.Sprintf("-Dkafkatests.kafka=%v", r.kafka), fmt.Sprintf("-Dkafkatests.limit=%.0f", r.testLimit.Seconds()),
 		"-cp", strings.Join(r.classPath, string(filepath.ListSeparator)), "kafkatests.Worker", "/dev/fd/3")
 	w.cmd.Stdout, w.cmd.Stderr = log, log
 	w.cmd.ExtraFiles = []*os.File{write}

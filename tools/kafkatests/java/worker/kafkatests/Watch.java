@@ -21,7 +21,7 @@ import java.util.regex.Pattern;
  * does not have a feature and try again, so that the test has no chance to end.
  */
 final class Watch extends AbstractAppender {
-    private static final long LIMIT_S = 300;
+    private static final long LIMIT_S = Long.getLong("kafkatests.limit");
     /** How long a test goes on after a client has missed a feature: some tests want to see just that. */
     private static final long MISSING_LIMIT_S = 5;
     private static final Pattern SIGN = Pattern.compile(
