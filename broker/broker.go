@@ -51,7 +51,7 @@ type Broker struct {
 	workers    *workers
 	loaders    *workers
 	stagers    *workers        // wait until the engine can copy a large batch
-	inspectors *workers        // check large compressed batches, and recompress batches
+	inspectors *workers        // check large batches, and recompress batches
 	addrs      []net.Addr      // of opts.Listeners, in their order
 	advertised []raft.Listener // addresses in answers to clients, one for each listener name
 

@@ -19,6 +19,11 @@ import (
 // again.
 func (p *produceRequest) check(t *replica.Settings, r *wire.ProduceResult) (h batch.Header, later func(ready func()), ok bool) {
 	h, code, msg := checkHeader(p.part.Records, t)
+	if code == 0 && !p.look.summed {
+		if later := p.sum(); later != nil {
+			return h, later, false
+		}
+	}
 	if code == 0 && !p.look.done {
 		code, msg = p.checkSent(&h, t, r)
 	}
@@ -34,24 +39,53 @@ func (p *produceRequest) check(t *replica.Settings, r *wire.ProduceResult) (h ba
 		p.reject(r, code, msg)
 		return h, nil, false
 	}
+	if p.look.stamped || !t.LogAppendTime && p.look.newest == h.MaxTimestamp && !h.LogAppendTime() {
+		return h, nil, true
+	}
+	if len(p.part.Records) > loopBytesMax {
+		return h, p.worker(func(l *look) {
+			p.stamp(t)
+			l.stamped = true
+		}), false
+	}
+	return p.stamp(t), nil, true
+}
+
+// loopBytesMax is the largest batch whose bytes the event loop reads itself, for the CRC and the records. That takes up to
+// half a millisecond, during which the loop's other connections wait. A worker reads larger ones.
+const loopBytesMax = 2 << 20
+
+// sum checks the batch's CRC, once. For a large batch it returns later, which does that on a worker.
+func (p *produceRequest) sum() (later func(ready func())) {
+	if len(p.part.Records) > loopBytesMax {
+		return p.worker(func(*look) { p.sumNow() })
+	}
+	p.sumNow()
+	return nil
+}
+
+func (p *produceRequest) sumNow() {
+	_, p.look.corrupt = batch.Validate(p.part.Records)
+	p.look.summed = true
+}
+
+// stamp writes the topic's timestamp type, the max timestamp and a new CRC into the batch, and returns the new header.
+func (p *produceRequest) stamp(t *replica.Settings) batch.Header {
 	raw := p.part.Records
-	switch {
-	case t.LogAppendTime:
+	if t.LogAppendTime {
 		batch.SetLogAppendTime(raw, p.b.now().UnixMilli())
-	case p.look.newest != h.MaxTimestamp || h.LogAppendTime():
+	} else {
 		// sarama before 1.45.1 leaves out the max timestamp, and kafka-go's Conn writes that of the last record.
 		batch.SetCreateTime(raw, p.look.newest)
-	default:
-		return h, nil, true
 	}
 	h, err := batch.ParseHeader(raw)
 	if err != nil {
 		panic("BUG: stamping broke a batch: " + err.Error())
 	}
-	return h, nil, true
+	return h
 }
 
-// checkHeader makes the checks that need only the batch's header and CRC.
+// checkHeader makes the checks that come before that of the CRC.
 func checkHeader(raw []byte, t *replica.Settings) (h batch.Header, code int16, msg string) {
 	if len(raw) == 0 {
 		return h, errInvalidRecord, "the request has no records for this partition"
@@ -72,18 +106,18 @@ func checkHeader(raw []byte, t *replica.Settings) (h batch.Header, code int16, m
 	case h.Size() > t.MaxMessageBytes:
 		return h, errMessageTooLarge, ""
 	}
-	if h, err = batch.Validate(raw); err != nil {
-		return h, errCorruptMessage, err.Error()
-	}
-	if err := h.CheckProduced(); err != nil {
-		return h, errInvalidRecord, err.Error()
-	}
 	return h, 0, ""
 }
 
 // checkSent makes the checks that hold only for the header that the client sent, not after the broker has changed its
 // codec or timestamp.
 func (p *produceRequest) checkSent(h *batch.Header, t *replica.Settings, r *wire.ProduceResult) (code int16, msg string) {
+	if p.look.corrupt != nil {
+		return errCorruptMessage, p.look.corrupt.Error()
+	}
+	if err := h.CheckProduced(); err != nil {
+		return errInvalidRecord, err.Error()
+	}
 	switch {
 	case h.Codec() == batch.Zstd && p.version < zstdSince:
 		return errUnsupportedCompression, fmt.Sprintf("zstd needs Produce version %d or later", zstdSince)

@@ -175,6 +175,44 @@ func TestWhatIsWrongWithABatch(t *testing.T) {
 	}
 }
 
+// Batches above loopBytesMax get the same checks and timestamps from a worker, also those that go to the log in parts.
+func TestWorkersCheckAndStampHugeBatches(t *testing.T) {
+	a := newAPICaller(t)
+	c := client(t, a.b)
+	now := a.b.now().UnixMilli()
+	for _, size := range []int{loopBytesMax, 3 * loopBytesMax} {
+		plain, appended := a.fresh("plain"), a.fresh("append")
+		mustCreate(t, c, plain, 1, "max.message.bytes", "20000000")
+		mustCreate(t, c, appended, 1, "max.message.bytes", "20000000", "message.timestamp.type", "LogAppendTime")
+		send := func(topic string, change func([]byte) []byte) kmsg.ProduceResponseTopicPartition {
+			s := sent{count: 4, value: make([]byte, size/4), time: func(i int32) int64 { return now - 5000 - int64(i) }, raw: change}
+			return produceVersioned(a, 9, topic, s.build(now))
+		}
+		if r := send(plain, func(raw []byte) []byte { raw[len(raw)/3]++; return raw }); r.ErrorCode != errCorruptMessage {
+			t.Errorf("%d bytes, a wrong CRC: error %d", size, r.ErrorCode)
+		}
+		if r := send(plain, counted(5)); r.ErrorCode != errInvalidRecord {
+			t.Errorf("%d bytes, fewer records than counted: error %d", size, r.ErrorCode)
+		}
+		stored := func(topic string, r kmsg.ProduceResponseTopicPartition) batch.Header {
+			req := a.valid(1, 12).(*kmsg.FetchRequest)
+			req.Topics[0].Topic = topic
+			h, err := batch.Validate(a.call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches)
+			if err != nil || r.ErrorCode != errNone {
+				t.Fatalf("%d bytes, %s: error %d, and the stored batch: %v", size, topic, r.ErrorCode, err)
+			}
+			return h
+		}
+		if h := stored(plain, send(plain, func(raw []byte) []byte { batch.SetMaxTimestamp(raw, -1); return raw })); h.MaxTimestamp != now-5000 {
+			t.Errorf("%d bytes: max timestamp %d, want %d", size, h.MaxTimestamp, now-5000)
+		}
+		r := send(appended, nil)
+		if h := stored(appended, r); !h.LogAppendTime() || h.MaxTimestamp < now || h.MaxTimestamp != r.LogAppendTime {
+			t.Errorf("%d bytes: stored %+v, answered the time %d", size, h, r.LogAppendTime)
+		}
+	}
+}
+
 // A batch that a worker looks into holds up what its connection sends later.
 func TestBatchesStayInOrderWhileOneIsLookedInto(t *testing.T) {
 	a := newAPICaller(t)

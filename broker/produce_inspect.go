@@ -11,13 +11,16 @@ import (
 	"millrace/engine/batch"
 )
 
-// look is the result of checking the records of a produced batch, because its header may be wrong about them. It is kept
-// while the batch waits for room, so that the batch is decompressed once.
+// look is the result of checking the bytes of a produced batch, because its header may be wrong about them. It is kept
+// while the batch waits for a worker or for room, so that each step is done once.
 type look struct {
-	done   bool
-	newest int64
-	bad    []batch.BadRecord
-	err    error
+	summed  bool  // the CRC was checked
+	corrupt error // result of that check
+	done    bool  // the records were checked
+	newest  int64
+	bad     []batch.BadRecord
+	err     error
+	stamped bool // a worker has written the timestamp
 }
 
 // lookInto checks the records and gives them the topic's codec. If that takes long it returns later, which does it on a
@@ -30,11 +33,10 @@ func (p *produceRequest) lookInto(h *batch.Header, t *replica.Settings) (later f
 	}
 	inPlace := inPlaceMax[from]
 	// A batch that compresses to less than half may exceed inPlace. Then this attempt is wasted, which is rare.
-	if packed <= inPlace/2 || from == batch.None {
-		l := look{done: true}
-		l.newest, l.bad, l.err = batch.Inspect(p.part.Records, &rules, inPlace)
-		if !errors.Is(l.err, batch.ErrTooLarge) {
-			p.look = l
+	if packed <= inPlace/2 || from == batch.None && packed <= inPlace {
+		newest, bad, err := batch.Inspect(p.part.Records, &rules, inPlace)
+		if l := &p.look; !errors.Is(err, batch.ErrTooLarge) {
+			l.done, l.newest, l.bad, l.err = true, newest, bad, err
 			return nil
 		}
 	}
@@ -49,6 +51,7 @@ func (p *produceRequest) inspect(from batch.Codec, rules batch.Rules) (later fun
 			most = wholeMax(len(p.part.Records)) // most clients send one block, which is decompressed as a whole
 		}
 		l.newest, l.bad, l.err = batch.Inspect(p.part.Records, &rules, most)
+		l.done = true
 	})
 }
 
@@ -59,13 +62,14 @@ func (p *produceRequest) recompress(to batch.Codec, rules batch.Rules) (later fu
 		if out, l.newest, l.bad, l.err = batch.Recompress(p.part.Records, to, &rules, wholeMax(len(p.part.Records))); out != nil {
 			p.part.Records = out
 		}
+		l.done = true
 	})
 }
 
+// worker returns a later that runs f off the event loop. The request does nothing else meanwhile.
 func (p *produceRequest) worker(f func(*look)) (later func(ready func())) {
 	return func(ready func()) {
 		p.b.inspectors.Go(func(context.Context) {
-			p.look = look{done: true}
 			f(&p.look)
 			ready()
 		})
@@ -129,7 +133,7 @@ const recordErrorsMax = 10_000
 // takes 0.1 to 0.2 ms, during which the loop's other connections wait (BenchmarkInspect). A worker would cost about
 // 0.06 ms more processor time, and delay the connection. An lz4 block is decompressed as a whole: one of 4 MiB takes a
 // millisecond.
-var inPlaceMax = [...]int{batch.None: math.MaxInt, batch.Gzip: 32 << 10, batch.Snappy: 256 << 10, batch.LZ4: 256 << 10, batch.Zstd: 128 << 10}
+var inPlaceMax = [...]int{batch.None: loopBytesMax, batch.Gzip: 32 << 10, batch.Snappy: 256 << 10, batch.LZ4: 256 << 10, batch.Zstd: 128 << 10}
 
 // maxUncompressedBytes is the decompressed size that is allowed for every batch.
 const maxUncompressedBytes = 256 << 20
