@@ -32,6 +32,7 @@ import org.apache.kafka.common.requests.RequestHeader;
 
 import java.io.DataInputStream;
 import java.io.IOException;
+import java.io.InputStream;
 import java.io.UncheckedIOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -298,12 +299,18 @@ final class Server {
     /** The value of one of Millrace's metrics, 0 if it has none. */
     double metric(String name) {
         String prefix = "millrace_" + name + " ";
-        try (var in = new URL("http://127.0.0.1:" + adminPort + "/metrics").openStream()) {
+        try (var in = openMetrics()) {
             return new String(in.readAllBytes(), StandardCharsets.UTF_8).lines().filter(l -> l.startsWith(prefix))
                 .mapToDouble(l -> Double.parseDouble(l.substring(prefix.length()))).findFirst().orElse(0);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
+    }
+
+    private InputStream openMetrics() throws IOException {
+        var connection = new URL("http://127.0.0.1:" + adminPort + "/metrics").openConnection();
+        connection.setRequestProperty("Connection", "close"); // a kept connection starts a thread, which Kafka's tests report as a leak
+        return connection.getInputStream();
     }
 
     /** Whether it votes on metadata and how many do is decided by {@link Cluster}; this names it for the others. */
