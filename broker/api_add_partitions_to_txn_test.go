@@ -59,3 +59,18 @@ func TestTransactionsOfOneRequestAreAnsweredSeparately(t *testing.T) {
 	a.end(4, true)
 	a.wantAdded("verify after the end", []int16{errTransactionAbortable}, a.entry(true, apisTopic))
 }
+
+// Kafka's coordinator tells an empty id apart from one that it does not know.
+func TestEmptyTransactionalIDIsAnInvalidRequest(t *testing.T) {
+	a := newTxnCaller(t)
+	a.id = ""
+	a.wantAdded("add and verify", []int16{errInvalidRequest, errInvalidRequest}, a.entry(false, apisTopic), a.entry(true, apisTopic))
+	add := &kmsg.AddPartitionsToTxnRequest{Version: 3, Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: apisTopic, Partitions: []int32{0}}}}
+	a.want("add partitions", a.again(add, func(r kmsg.Response) int16 {
+		return r.(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode
+	}), errInvalidRequest)
+	a.want("add offsets", a.again(&kmsg.AddOffsetsToTxnRequest{Version: 4, Group: "g"}, func(r kmsg.Response) int16 {
+		return r.(*kmsg.AddOffsetsToTxnResponse).ErrorCode
+	}), errInvalidRequest)
+	a.want("end", a.again(&kmsg.EndTxnRequest{Version: 5}, func(r kmsg.Response) int16 { return r.(*kmsg.EndTxnResponse).ErrorCode }), errInvalidRequest)
+}

@@ -34,6 +34,9 @@ func (s *Shard) serve(q request) {
 }
 
 func (s *Shard) attempt(q *request) int16 {
+	if q.id == "" {
+		return errInvalidRequest
+	}
 	t := s.ids[q.id]
 	if t != nil && t.stale {
 		return errCoordinatorLoadInProgress
