@@ -176,7 +176,7 @@ func TestWhatIsWrongWithABatch(t *testing.T) {
 }
 
 // Batches above loopBytesMax get the same checks and timestamps from a worker, also those that go to the log in parts.
-func TestWorkersCheckAndStampHugeBatches(t *testing.T) {
+func TestHugeBatchesAreCheckedAndStamped(t *testing.T) {
 	a := newAPICaller(t)
 	c := client(t, a.b)
 	now := a.b.now().UnixMilli()
