@@ -48,7 +48,7 @@ func (s *Shard) InitProducerID(now time.Time, token any, version int16, req *kms
 
 func (s *Shard) checkInit(id string, named identity, timeoutMs int32) int16 {
 	switch {
-	case len(id) > idBytesMax, (named.producerID == noProducerID) != (named.epoch == noEpoch):
+	case id == "", len(id) > idBytesMax, (named.producerID == noProducerID) != (named.epoch == noEpoch):
 		return errInvalidRequest
 	case timeoutMs <= 0, time.Duration(timeoutMs)*time.Millisecond > s.cfg.MaxTimeout:
 		return errInvalidTransactionTimeout
