@@ -108,7 +108,7 @@ func (r *killRun) putConnector(url, settings string) {
 		}
 		select {
 		case <-ctx.Done():
-			r.t.Fatalf("no connector: %v: %v", context.Cause(ctx), err)
+			r.fatalf("no connector: %v: %v", context.Cause(ctx), err)
 		case <-time.After(200 * time.Millisecond):
 		}
 	}

@@ -55,6 +55,7 @@ type killRun struct {
 	running sync.WaitGroup
 	written atomic.Int64 // acknowledged records of the input
 	outputs map[string]*output
+	summary []string // the end of a failed test's log
 }
 
 // output is what a reader of committed records has found in the topic of one program.
@@ -66,7 +67,13 @@ type output struct {
 
 func newKillRun(t *testing.T) *killRun {
 	t.Helper()
-	r := &killRun{t: t, nodes: newCluster(t, "--config", "testdata/kills.properties"), outputs: map[string]*output{}}
+	r := &killRun{t: t, outputs: map[string]*output{}}
+	t.Cleanup(func() { // after the cleanups that print the long logs, so that the end of the output names the cause
+		if t.Failed() {
+			t.Logf("in short:\n%s", strings.Join(r.summary, "\n"))
+		}
+	})
+	r.nodes = newCluster(t, "--config", "testdata/kills.properties")
 	var seeds []string
 	for _, n := range r.nodes {
 		seeds = append(seeds, n.addr)
@@ -76,6 +83,13 @@ func newKillRun(t *testing.T) *killRun {
 	r.ctx, r.fail = context.WithCancelCause(t.Context())
 	r.createTopic(inputTopic)
 	return r
+}
+
+// fatalf ends the test, and repeats the reason in the summary.
+func (r *killRun) fatalf(format string, args ...any) {
+	r.t.Helper()
+	r.summary = append(r.summary, fmt.Sprintf(format, args...))
+	r.t.Fatalf(format, args...)
 }
 
 func (r *killRun) client(opts ...kgo.Opt) *kgo.Client {
@@ -130,6 +144,7 @@ func (r *killRun) start(name, program string, args ...string) {
 		if r.t.Failed() {
 			text, _ := os.ReadFile(log.Name()) // an unreadable log is not another failure
 			r.t.Logf("the output of %s:\n%s", name, tail(text, 8<<10))
+			r.summary = append(r.summary, fmt.Sprintf("%s printed last: %q", name, lastMessages(string(text))))
 		}
 	})
 	r.run(name, func(ctx context.Context) error {
@@ -138,6 +153,17 @@ func (r *killRun) start(name, program string, args ...string) {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 		return cmd.Run()
 	})
+}
+
+// lastMessages returns the beginnings of a program's last lines, without the indented lines of stack traces.
+func lastMessages(output string) []string {
+	var messages []string
+	for line := range strings.Lines(output) {
+		if text := strings.TrimSpace(line); text != "" && strings.HasPrefix(line, text) {
+			messages = append(messages, fmt.Sprintf("%.200s", text))
+		}
+	}
+	return messages[max(0, len(messages)-4):]
 }
 
 // killEachNode writes the input, and kills and restarts each node. Before and after each of these steps, all programs
@@ -186,15 +212,21 @@ func (r *killRun) awaitCopies(reader *kgo.Client, after string) {
 	ctx, cancel := context.WithTimeout(r.ctx, progressTimeout)
 	defer cancel()
 	var last string
+	var readErr error // the reader retries, but its last error may explain a missing record
 	for _, topic := range slices.Sorted(maps.Keys(r.outputs)) {
 		for r.outputs[topic].whole < goal {
 			last = topic
 			if ctx.Err() != nil {
-				r.t.Fatalf("after %s %s lacks record %d of %d: %v", after, topic, r.outputs[topic].whole, r.written.Load(), context.Cause(ctx))
+				r.fatalf("after %s %s lacks record %d of %d (%d were found): %v; the reader's last error: %v",
+					after, topic, r.outputs[topic].whole, r.written.Load(), len(r.outputs[topic].copies), context.Cause(ctx), readErr)
 			}
-			for _, record := range reader.PollFetches(ctx).Records() {
+			fetches := reader.PollFetches(ctx)
+			if err := fetches.Err(); err != nil && ctx.Err() == nil {
+				readErr = err
+			}
+			for _, record := range fetches.Records() {
 				if err := r.outputs[record.Topic].note(record); err != nil {
-					r.t.Fatalf("after %s: %s-%d, offset %d: %v", after, record.Topic, record.Partition, record.Offset, err)
+					r.fatalf("after %s: %s-%d, offset %d: %v", after, record.Topic, record.Partition, record.Offset, err)
 				}
 			}
 		}
@@ -217,7 +249,7 @@ func (r *killRun) awaitAborted(topic string) {
 			seen[string(record.Value)] = true
 		}
 	}
-	r.t.Fatalf("%s has no aborted copy among %d records: %v", topic, len(seen), context.Cause(ctx))
+	r.fatalf("%s has no aborted copy among %d records: %v", topic, len(seen), context.Cause(ctx))
 }
 
 func (o *output) note(record *kgo.Record) error {
