@@ -68,9 +68,12 @@ offset.storage.partitions = 3
 plugin.discovery = service_load
 `
 
+// Connect commits without flushing first. With the newer protocol of transactions the producer of Kafka 4.3.1 then can
+// send EndTxn before the records, which ends the task with any broker (docs/transactions.md). The test uses the older one.
 func TestConnectAndMirrorMakerCopyThroughKills(t *testing.T) {
 	args := java(t)
 	r := newKillRun(t)
+	millrace(t, "config", "set", "broker", "millrace.transaction.version=1", "-b", r.seeds)
 	start := func(class, settings string) (api string) {
 		file, api := filepath.Join(t.TempDir(), "worker.properties"), freeAddress(t)
 		if err := os.WriteFile(file, fmt.Appendf(nil, settings, r.seeds, api), 0o644); err != nil {
