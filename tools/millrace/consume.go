@@ -106,13 +106,7 @@ func (c *consumer) run(ctx context.Context, o *clientOptions, w io.Writer) error
 		if fetches.IsClientClosed() {
 			break
 		}
-		var failed error
-		fetches.EachError(func(topic string, p int32, err error) {
-			if !errors.Is(err, context.Canceled) {
-				failed = errors.Join(failed, fmt.Errorf("%s:%d: %w", topic, p, err))
-			}
-		})
-		if failed != nil {
+		if failed := fetchErrors(fetches); failed != nil {
 			return errors.Join(failed, out.Flush())
 		}
 		for iter := fetches.RecordIter(); !iter.Done() && (c.count == 0 || printed < c.count); {
@@ -296,4 +290,18 @@ func textOrNull(b []byte) any {
 		return nil
 	}
 	return string(b)
+}
+
+// fetchErrors returns the errors of a poll, except those of the command's own end. Errors of the group have no partition.
+func fetchErrors(fetches kgo.Fetches) (failed error) {
+	fetches.EachError(func(topic string, p int32, err error) {
+		if errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed) {
+			return
+		}
+		if topic != "" {
+			err = fmt.Errorf("%s:%d: %w", topic, p, err)
+		}
+		failed = errors.Join(failed, err)
+	})
+	return failed
 }

@@ -32,12 +32,7 @@ func (c *consumer) runShare(ctx context.Context, o *clientOptions, w io.Writer) 
 	out := bufio.NewWriter(w)
 	for left := c.most(); left > 0 && ctx.Err() == nil; {
 		fetches := client.PollRecords(ctx, int(min(left, pollMost)))
-		var failed error
-		fetches.EachError(func(topic string, p int32, err error) {
-			if !errors.Is(err, context.Canceled) && !errors.Is(err, kgo.ErrClientClosed) {
-				failed = errors.Join(failed, fmt.Errorf("%s:%d: %w", topic, p, err))
-			}
-		})
+		failed := fetchErrors(fetches)
 		fetches.EachRecord(func(r *kgo.Record) {
 			failed = errors.Join(failed, c.print(out, r))
 			left--
