@@ -73,9 +73,6 @@ func (b *Broker) nameNodeTwice() {
 
 // check makes the checks that involve several settings.
 func (b *Broker) check() error {
-	if low, high := b.long("group.min.session.timeout.ms"), b.long("group.max.session.timeout.ms"); low > high {
-		return invalid("group.min.session.timeout.ms", "group.min.session.timeout.ms (%d) is above group.max.session.timeout.ms (%d)", low, high)
-	}
 	if a, ok := b.static["node.id"]; ok {
 		if old, both := b.static["broker.id"]; both && a != old {
 			return invalid("node.id", "node.id (%s) and broker.id (%s) differ: they are two names of one setting", a, old)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -23,7 +24,8 @@ type File struct {
 	Roles, Quorum []string
 
 	name  string
-	lines map[string]int // line numbers of the settings in Values
+	lines map[string]int      // line numbers of the settings in Values
+	dirs  map[string][]string // elements of log.dirs and log.dir; Values has one of them
 }
 
 // Parse reads a configuration file in the format of Java's properties, like Kafka's server.properties: key=value lines, #
@@ -45,7 +47,7 @@ func (s Sources) Parse(r io.Reader, name string, overridden ...string) (*File, e
 	if lines, err = s.expand(lines, name); err != nil {
 		return nil, err
 	}
-	f := &File{Values: map[string]string{}, name: name, lines: map[string]int{}}
+	f := &File{Values: map[string]string{}, name: name, lines: map[string]int{}, dirs: map[string][]string{}}
 	if len(lines) == 0 {
 		f.Warnings = append(f.Warnings, name+" has no settings: everything has its default")
 	}
@@ -69,6 +71,7 @@ func (s Sources) Parse(r io.Reader, name string, overridden ...string) (*File, e
 	}
 	f.readKafkasThreads(&left, first["num.io.threads"] != 0)
 	f.dropControllerListeners(lines, &left)
+	f.warnOfSessionRange()
 	f.Warnings = append(f.Warnings, left.warnings(name)...)
 	f.Idle = left.idleLine(name)
 	return f, nil
@@ -86,17 +89,22 @@ func (f *File) take(l property, left *leftOut) error {
 	if s == nil || s.InFile != "" {
 		return f.leaveOut(l, s, left)
 	}
+	delete(f.Values, l.key) // the last line wins, even if its value is ignored
+	delete(f.dirs, l.key)
 	if l.value == "" && (s.Unset || s.Foreign != "") && (s.Type == String || s.Type == Password) {
-		delete(f.Values, l.key) // an earlier line may have set it
-		return nil              // an empty value means not set; an empty number is an error, as in Kafka
+		return nil // an empty value means not set; an empty number is an error, as in Kafka
 	}
 	if provided.MatchString(l.value) {
 		return invalid(l.key, "%s: %s stands for a value that a configuration provider would give, and there is none of that name here (see config.providers): write the value itself", l.key, s.shown(l.value))
 	}
 	extra := s.notValue(l.value)
+	l.value = s.asKafkaReads(l.value)
+	if dirs := splitList(withoutRepeats(l.value)); len(dirs) > 0 && (l.key == "log.dirs" || l.key == "log.dir") {
+		f.dirs[l.key], l.value = dirs, dirs[0]
+	}
 	if _, err := s.parse(l.value); err != nil {
-		if s.Foreign != "" {
-			left.add(l, ignore, s.Foreign)
+		if why := s.whyIgnored(l.value); why != "" {
+			left.add(l, ignore, why)
 			return nil
 		}
 		if extra != "" {
@@ -153,6 +161,43 @@ func (s *Setting) notValue(value string) string {
 		}
 	}
 	return ""
+}
+
+// warnOfSessionRange warns of limits between which no session timeout lies. Kafka starts with them.
+func (f *File) warnOfSessionRange() {
+	const least, most = "group.min.session.timeout.ms", "group.max.session.timeout.ms"
+	limit := func(name string) int64 {
+		s := brokerByName[name]
+		return mustParse(s, cmp.Or(f.Values[name], s.Default)).n
+	}
+	if low, high := limit(least), limit(most); low > high {
+		f.warn(property{number: max(f.lines[least], f.lines[most])},
+			"%s (%d) is above %s (%d): no member can join a group of the classic protocol", least, low, most, high)
+	}
+}
+
+// ChooseDataDir chooses the data directory if the file names several: the one for which hasData is true, or else the
+// first. The order means nothing to Kafka, so a change of it must not start an empty broker.
+func (f *File) ChooseDataDir(hasData func(dir string) bool) error {
+	key := "log.dirs"
+	if f.Values[key] == "" {
+		key = "log.dir"
+	}
+	dirs := f.dirs[key]
+	if len(dirs) < 2 {
+		return nil
+	}
+	used := slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return !hasData(dir) })
+	if len(used) > 1 {
+		return f.at(f.lines[key], invalid(key, "%s: data is kept in one directory, and both %s and %s have some or cannot be read: name only the one of this broker",
+			key, shown(used[0]), shown(used[1])))
+	}
+	if len(used) == 1 {
+		f.Values[key] = used[0]
+	}
+	f.warn(property{number: f.lines[key]}, "%s: data is kept in one directory: of these %d only %s is used. To use all disks, join them in one file system",
+		key, len(dirs), shown(f.Values[key]))
+	return nil
 }
 
 // stockNetworkThreads is the value of num.network.threads in Kafka's example files.

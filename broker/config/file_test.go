@@ -19,6 +19,10 @@ func TestWhatAFileAsksForAndDoesNotGetIsWarnedOf(t *testing.T) {
 		"port=9092":                                 "port (line 1): gone since Kafka 4: use listeners",
 		"advertised.host.name=a":                    "use advertised.listeners",
 		"kafka.rest.enable=true":                    "kafka.rest.enable (line 1): it belongs to a plugin",
+		"\ngroup.min.session.timeout.ms=5000000":    "f:2: group.min.session.timeout.ms (5000000) is above",
+		"group.max.session.timeout.ms=2000":         "f:1: group.min.session.timeout.ms (6000) is above group.max.session.timeout.ms (2000)",
+		"max.connections=0":                         "max.connections (line 1): 0 is not among the valid values here, [1,...]: the default applies",
+		"group.consumer.assignors=a.B,range":        "a.B,range is not among the valid values here, uniform, range",
 		"log.cleaner.enable=false":                  "compaction is always on",
 		"replica.lag.max.messages=4000":             "millrace.replica.lag.max.messages",
 		"replica.selector.class=a.B":                "consumers read from the leaders",
@@ -57,12 +61,14 @@ func TestMistakesInAFileComeWithWhatWasMeant(t *testing.T) {
 		"log.retention.hours=72       # three days": "f:1: Invalid value 72       # three days for configuration log.retention.hours: Not a number of type INT; # three days is part of the value: a comment needs a line of its own",
 		"num.partitions='3'":                        "the quotes are part of the value: leave them out",
 		"broker.rack=${file:/etc/rack:name}":        "write the value itself",
-		"log.dirs=/a,/b":                            "one directory",
+		"max.connections=-1":                        "Value must be at least 1", // Kafka refuses it, too
+		"num.network.threads=many":                  "Not a number of type INT",
+		"group.consumer.assignors=unifrom":          "unifrom is not one of uniform, range",
+		"log.cleaner.min.cleanable.ratio=0.5dd":     "Not a number of type DOUBLE",
 		"listener.name.a.ssl.client.auth=need":      "Invalid value need for configuration listener.name.a.ssl.client.auth: String must be one of: required, requested, none",
 		"listener.name.a.ssl.keystore.locaton=/k":   "did you mean listener.name.a.ssl.keystore.location?",
 		"ssl.engine.factory.class=a.B":              "Java class",
 		"ssl.key.password=${file:/etc/x:p}":         "ssl.key.password: [hidden] stands for a value",
-		"log.dir=/a,/b":                             "one directory",
 	} {
 		if _, err := Parse(strings.NewReader(text), "f"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", text, err, want)
@@ -79,8 +85,7 @@ func TestOverriddenSettingsOfAFileAreNotLookedAt(t *testing.T) {
 
 func TestWhatDoesNotFitTogetherIsFoundInTheFile(t *testing.T) {
 	for text, want := range map[string]string{
-		"node.id=1\nbroker.id=2":                 "f:1: node.id (1) and broker.id (2) differ",
-		"\ngroup.min.session.timeout.ms=5000000": "f:2: group.min.session.timeout.ms (5000000) is above",
+		"node.id=1\nbroker.id=2": "f:1: node.id (1) and broker.id (2) differ",
 		"\n\nlog.cleaner.max.compaction.lag.ms=5\nlog.cleaner.min.compaction.lag.ms=10": "f:4: conflict topic config setting log.cleaner.min.compaction.lag.ms (10)",
 		"listeners=SSL_X://a:1": "f:1: listeners: SSL_X",
 	} {

@@ -3,6 +3,7 @@ package config
 import (
 	"math"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -28,34 +29,18 @@ func kafkaSettings(t *testing.T) (all []kafkaSetting) {
 	return all
 }
 
-// narrower are values that Kafka takes and Millrace refuses, with the reason.
-var narrower = map[string]string{
-	"broker.id=-1":                            "Kafka refuses it beside node.id, which it needs",
-	"default.replication.factor=-1":           "Kafka creates no topic with it",
-	"default.replication.factor=0":            "Kafka creates no topic with it",
-	"group.max.session.timeout.ms=-1":         "no member could join",
-	"group.max.session.timeout.ms=0":          "no member could join",
-	"log.cleaner.dedupe.buffer.size=-1":       "Kafka refuses it",
-	"log.cleaner.dedupe.buffer.size=0":        "Kafka refuses it",
-	"log.cleaner.threads=0":                   "Kafka refuses it",
-	"log.cleaner.threads=2147483647":          "Kafka refuses it, for any buffer that a machine has",
-	"log.roll.jitter.ms=-1":                   "Kafka refuses it",
-	"log.roll.ms=-1":                          "Kafka refuses it",
-	"log.roll.ms=0":                           "Kafka refuses it",
-	"max.connections=0":                       "no client could connect",
-	"num.network.threads=2147483647":          "no machine runs as many",
-	"num.partitions=2147483647":               "no topic could be created",
-	"offset.metadata.max.bytes=-1":            "no offset could be committed",
-	"offsets.topic.num.partitions=2147483647": "no group could begin",
-	"replica.lag.time.max.ms=-1":              "Kafka refuses it",
-	"replica.lag.time.max.ms=0":               "Kafka refuses it",
-
-	"controller.quota.window.num=2147483647":          "no broker remembers that much",
-	"controller.quota.window.size.seconds=2147483647": "no broker runs as long",
-	"max.connection.creation.rate=0":                  "no client could connect",
-	"quota.window.num=2147483647":                     "no broker remembers that much",
-	"quota.window.size.seconds=2147483647":            "no broker runs as long",
-	"transaction.state.log.num.partitions=2147483647": "no transaction could begin",
+// refusedLater has values that pass Kafka's check of single settings, but with which Kafka does not start.
+var refusedLater = []string{
+	"broker.id=-1",
+	"log.cleaner.dedupe.buffer.size=-1",
+	"log.cleaner.dedupe.buffer.size=0",
+	"log.cleaner.threads=0",
+	"log.cleaner.threads=2147483647",
+	"log.roll.jitter.ms=-1",
+	"log.roll.ms=-1",
+	"log.roll.ms=0",
+	"replica.lag.time.max.ms=-1",
+	"replica.lag.time.max.ms=0",
 }
 
 // Every file that Kafka starts with is one for Millrace, too.
@@ -83,7 +68,7 @@ func TestEverySettingOfKafkaIsKnown(t *testing.T) {
 			values = append(values, strconv.Itoa(math.MaxInt32))
 		}
 		for _, v := range values {
-			if v == "-" || narrower[k.name+"="+v] != "" {
+			if v == "-" || slices.Contains(refusedLater, k.name+"="+v) {
 				continue
 			}
 			if _, err := Parse(strings.NewReader(k.name+"="+v+"\n"), "f"); err != nil {

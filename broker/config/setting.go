@@ -94,6 +94,11 @@ type Setting struct {
 	// Foreign is the reason why an invalid value in a file is ignored, because it is something that only Kafka supports.
 	// If it is empty an invalid value is an error.
 	Foreign string
+	// InKafka is Kafka's rule where it is wider than Valid. In a file, a value that passes only this rule is ignored with
+	// a warning.
+	InKafka Rule
+	// Respell converts other spellings that Kafka accepts in a file; nil if there are none.
+	Respell func(text string) string
 	// Hidden is set if the description of a broker omits the setting while it has its default, as in Kafka.
 	Hidden bool
 	// PerListener is set if a listener may have its own value (see Scope), PerMechanism if one of its SASL mechanisms

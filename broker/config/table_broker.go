@@ -28,7 +28,7 @@ var brokerSettings = []Setting{
 		Doc: "Connections without a request for this time are closed. Negative values disable this.",
 	},
 	{
-		Name: "default.replication.factor", Type: Int, Default: "3", Valid: between(1, 32767), Update: ClusterWide,
+		Name: "default.replication.factor", Type: Int, Default: "3", Valid: between(1, 32767), Update: ClusterWide, InKafka: anyValue(),
 		Doc: "Replication factor of topics for which the request has none. If this is not set, a cluster with fewer brokers uses one replica per broker.",
 	},
 	{
@@ -48,7 +48,7 @@ var brokerSettings = []Setting{
 		Doc: "How long a new group waits for more members before its first rebalance.",
 	},
 	{
-		Name: "group.max.session.timeout.ms", Type: Int, Default: "1800000", Valid: atLeast(1),
+		Name: "group.max.session.timeout.ms", Type: Int, Default: "1800000", Valid: atLeast(1), InKafka: anyValue(),
 		Doc: "Maximum session timeout of group members.",
 	},
 	{
@@ -89,14 +89,14 @@ var brokerSettings = []Setting{
 	},
 	{
 		Name: "log.dirs", Type: List, Unset: true, Valid: oneDirectory(), Synonyms: logDirFamily,
-		Doc: "The data directory. There can be only one.",
+		Doc: "The data directory. If a file names several, the broker uses the one that has its data, or else the first, and logs a warning.",
 	},
 	{
 		Name: "log.retention.check.interval.ms", Type: Long, Default: "300000", Valid: atLeast(1),
 		Doc: "How often segments are checked for retention.ms. retention.bytes is applied every 30 seconds, or more often if this is shorter.",
 	},
 	{
-		Name: "max.connections", Type: Int, Default: "20000", Valid: atLeast(1), Update: ClusterWide,
+		Name: "max.connections", Type: Int, Default: "20000", Valid: atLeast(1), Update: ClusterWide, InKafka: atLeast(0),
 		Doc: "Maximum number of client connections. Kafka has no limit by default. To raise this one, also raise the limit of open files.",
 	},
 	{
@@ -116,15 +116,15 @@ var brokerSettings = []Setting{
 		Doc: "The id of this node. It cannot change after the data directory was created.",
 	},
 	{
-		Name: "num.network.threads", Type: Int, Unset: true, Valid: between(1, 1024),
+		Name: "num.network.threads", Type: Int, Unset: true, Valid: between(1, 1024), InKafka: atLeast(1),
 		Doc: "Event loops for client connections. Default: one for every two cores, 1 to 64. They also do the work of Kafka's num.io.threads. If a file has that setting, too, the value 3 is ignored, because it comes from Kafka's example files.",
 	},
 	{
-		Name: "num.partitions", Type: Int, Default: "1", Valid: between(1, maxPartitions), Update: ClusterWide,
+		Name: "num.partitions", Type: Int, Default: "1", Valid: between(1, maxPartitions), Update: ClusterWide, InKafka: atLeast(1),
 		Doc: "Partitions of topics for which the request has no number.",
 	},
 	{
-		Name: "offset.metadata.max.bytes", Type: Int, Default: "4096", Valid: atLeast(0),
+		Name: "offset.metadata.max.bytes", Type: Int, Default: "4096", Valid: atLeast(0), InKafka: anyValue(),
 		Doc: "Maximum length of the metadata that clients store with a committed offset.",
 	},
 	{
@@ -136,7 +136,7 @@ var brokerSettings = []Setting{
 		Doc: "How long committed offsets are kept after the last member has left the group.",
 	},
 	{
-		Name: "offsets.topic.num.partitions", Type: Int, Default: "50", Valid: between(1, maxPartitions),
+		Name: "offsets.topic.num.partitions", Type: Int, Default: "50", Valid: between(1, maxPartitions), InKafka: atLeast(1),
 		Doc: "Partitions of __consumer_offsets, when it is created.",
 	},
 	{

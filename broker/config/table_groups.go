@@ -14,7 +14,7 @@ var consumerGroupSettings = []Setting{
 		Doc: "Minimum time between two assignments of a group. Changes in between are part of the next assignment.",
 	},
 	{
-		Name: "group.consumer.assignors", Type: List, Default: "uniform,range", Valid: oneOrMoreOf("uniform", "range"),
+		Name: "group.consumer.assignors", Type: List, Default: "uniform,range", Valid: oneOrMoreOf("uniform", "range"), InKafka: namesOrClasses("uniform", "range"), Respell: assignorNames,
 		Doc: "The server-side assignors that consumers can select. The first one is the default.",
 	},
 	{
@@ -42,7 +42,7 @@ var consumerGroupSettings = []Setting{
 		Doc: "Maximum number of members in a group.",
 	},
 	{
-		Name: "group.consumer.migration.policy", Type: String, Default: "bidirectional", Valid: oneOf("disabled", "upgrade", "downgrade", "bidirectional"),
+		Name: "group.consumer.migration.policy", Type: String, Default: "bidirectional", Valid: oneOf("disabled", "upgrade", "downgrade", "bidirectional"), Respell: strings.ToLower,
 		Doc: "Whether a group with members may change its protocol: to the newer one (KIP-848) when the first consumer with that protocol joins, and back when the last one leaves.",
 	},
 	{

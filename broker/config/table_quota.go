@@ -6,23 +6,23 @@ import "time"
 // client ids and addresses.
 var quotaSettings = []Setting{
 	{
-		Name: "controller.quota.window.num", Type: Int, Default: "11", Valid: between(1, quotaSamplesMax),
+		Name: "controller.quota.window.num", Type: Int, Default: "11", Valid: between(1, quotaSamplesMax), InKafka: atLeast(1),
 		Doc: "Number of windows, of controller.quota.window.size.seconds each, over which controller_mutation_rate is measured. A client may create and delete at once as many partitions as its rate allows in this time.",
 	},
 	{
-		Name: "controller.quota.window.size.seconds", Type: Int, Default: "1", Valid: between(1, quotaSampleMax),
+		Name: "controller.quota.window.size.seconds", Type: Int, Default: "1", Valid: between(1, quotaSampleMax), InKafka: atLeast(1),
 		Doc: "See controller.quota.window.num.",
 	},
 	{
-		Name: "max.connection.creation.rate", Type: Int, Default: maxInt, Valid: atLeast(1), Update: ClusterWide,
+		Name: "max.connection.creation.rate", Type: Int, Default: maxInt, Valid: atLeast(1), Update: ClusterWide, InKafka: atLeast(0),
 		Doc: "Maximum rate of new client connections per second. Further connections are accepted later. See also connection_creation_rate, the quota for an IP address.",
 	},
 	{
-		Name: "quota.window.num", Type: Int, Default: "11", Valid: between(1, quotaSamplesMax),
+		Name: "quota.window.num", Type: Int, Default: "11", Valid: between(1, quotaSamplesMax), InKafka: atLeast(1),
 		Doc: "Number of windows, of quota.window.size.seconds each, over which the rates for quotas of bytes, request time and connections are measured.",
 	},
 	{
-		Name: "quota.window.size.seconds", Type: Int, Default: "1", Valid: between(1, quotaSampleMax),
+		Name: "quota.window.size.seconds", Type: Int, Default: "1", Valid: between(1, quotaSampleMax), InKafka: atLeast(1),
 		Doc: "See quota.window.num.",
 	},
 }

@@ -32,7 +32,7 @@ var transactionSettings = []Setting{
 		Doc: "min.insync.replicas of __transaction_state, when it is created. Values above the number of replicas mean all replicas.",
 	},
 	{
-		Name: "transaction.state.log.num.partitions", Type: Int, Default: "50", Valid: between(1, maxPartitions),
+		Name: "transaction.state.log.num.partitions", Type: Int, Default: "50", Valid: between(1, maxPartitions), InKafka: atLeast(1),
 		Doc: "Partitions of __transaction_state, when it is created.",
 	},
 	{

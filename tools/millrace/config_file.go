@@ -50,6 +50,9 @@ func (o *serverOptions) readFile() (*config.File, error) {
 	if err != nil {
 		return nil, &usageError{err}
 	}
+	if err := file.ChooseDataDir(func(dir string) bool { return !isNew(dir) }); err != nil {
+		return nil, &usageError{err}
+	}
 	return file, nil
 }
 

@@ -11,6 +11,34 @@ import (
 	"millrace/engine"
 )
 
+// beginDataDir makes a data directory as a broker leaves it.
+func beginDataDir(t *testing.T, dir string, node int32) {
+	t.Helper()
+	e, err := engine.Open(engine.Options{Dir: dir, NodeID: node, WALBytes: 1 << 20, WALFileBytes: 256 << 10, RingBytes: 256 << 10, CommitBytesMax: 64 << 10})
+	must(t, err)
+	must(t, e.Close(t.Context()))
+}
+
+func TestTheOrderOfLogDirsDoesNotHideTheData(t *testing.T) {
+	a, b := filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")
+	name := file(t, "log.dirs="+a+","+b+"\n")
+	uses := func(want string) {
+		t.Helper()
+		p, err := planOf(t, "--config", name)
+		must(t, err)
+		if p.config.DataDir() != want || len(p.warnings) != 1 || !strings.Contains(p.warnings[0], "only "+want+" is used") {
+			t.Errorf("directory %s, want %s; warnings %q", p.config.DataDir(), want, p.warnings)
+		}
+	}
+	uses(a)
+	beginDataDir(t, b, 1)
+	uses(b)
+	beginDataDir(t, a, 1)
+	if _, err := planOf(t, "--config", name); !isUsage(err) || !strings.Contains(err.Error(), "name only the one of this broker") {
+		t.Errorf("two directories with data: %v", err)
+	}
+}
+
 func TestAControllersFileStartsNoBroker(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	name := file(t, "process.roles=controller\nnode.id=3000\nlisteners=CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER\ncontroller.quorum.voters=3000@a:9093\nlog.dirs="+dir+"\n")
@@ -29,13 +57,7 @@ func TestAControllersFileStartsNoBroker(t *testing.T) {
 	refused("the directory of Kafka's controller")
 	must(t, os.Remove(filepath.Join(dir, "meta.properties")))
 	// What an earlier version has begun goes on.
-	e, err := engine.Open(engine.Options{Dir: dir, NodeID: 3000, WALBytes: 1 << 20, WALFileBytes: 256 << 10, RingBytes: 256 << 10, CommitBytesMax: 64 << 10})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := e.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	beginDataDir(t, dir, 3000)
 	p, err := planOf(t, "--config", name)
 	if err != nil || len(p.warnings) != 1 || !strings.Contains(p.warnings[0], "goes on as a broker") {
 		t.Errorf("%+v, %v", p, err)
@@ -61,7 +83,7 @@ func TestABrokerOfACluster(t *testing.T) {
 }
 
 func TestWhatAFlagReplacesIsNoMistakeInTheFile(t *testing.T) {
-	name := file(t, "log.dirs=/a,/b\nbroker.id=-1\n")
+	name := file(t, "log.dirs=,\nbroker.id=-1\n")
 	if p, err := planOf(t, "--config", name, "--data-dir", "/c", "--node-id", "2"); err != nil || p.config.DataDir() != "/c" || p.config.NodeID() != 2 {
 		t.Errorf("%+v, %v", p, err)
 	}

@@ -1,0 +1,73 @@
+package config
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestValuesOfAFileAreReadAsKafkaReadsThem(t *testing.T) {
+	const assignors = "org.apache.kafka.coordinator.group.assignor."
+	for line, want := range map[string]string{
+		"group.consumer.migration.policy=DISABLED":                          "disabled",
+		"group.consumer.assignors=" + assignors + "RangeAssignor, uniform":  "range,uniform",
+		"group.consumer.assignors=uniform," + assignors + "UniformAssignor": "uniform",
+		"log.cleanup.policy=compact,delete, compact":                        "compact,delete",
+		"listeners=PLAINTEXT://:9092,PLAINTEXT://:9092":                     "PLAINTEXT://:9092",
+		"listener.name.a.ssl.enabled.protocols=TLSv1.3,TLSv1.3":             "TLSv1.3",
+		"log.cleaner.min.cleanable.ratio=0.25d":                             "0.25",
+		"log.cleaner.min.cleanable.ratio=0.25F":                             "0.25",
+		"log.cleaner.io.max.bytes.per.second=Infinity":                      "1.7976931348623157E+308",
+	} {
+		name, _, _ := strings.Cut(line, "=")
+		f := parse(t, line)
+		if f.Values[name] != want || len(f.Warnings) > 0 {
+			t.Errorf("%s: value %q, want %q; warnings %q", line, f.Values[name], want, f.Warnings)
+		}
+		if _, err := New(f.Values); err != nil {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+}
+
+func TestAnIgnoredValueLeavesTheDefault(t *testing.T) {
+	b := mustNew(t, parse(t, "max.connections=5\nmax.connections=0").Values)
+	if total := b.ConnectionLimits().Total; total != 20000 {
+		t.Errorf("max.connections is %d", total)
+	}
+	if err := b.ValidateBroker(map[string]string{"max.connections": "0"}); err == nil {
+		t.Error("max.connections=0 is accepted while the broker runs")
+	}
+}
+
+func TestOneOfSeveralDataDirectoriesIsUsed(t *testing.T) {
+	for _, c := range []struct {
+		text     string
+		withData []string
+		want     string
+		warning  string
+	}{
+		{"log.dirs=/a, /b", nil, "/a", "f:1: log.dirs: data is kept in one directory: of these 2 only /a is used"},
+		{"log.dirs=/a,/b,/c", []string{"/b"}, "/b", "of these 3 only /b is used"},
+		{"log.dir=/a,/b", []string{"/b"}, "/b", "f:1: log.dir: "},
+		{"log.dirs=/a,/a", []string{"/a"}, "/a", ""},
+		{"log.dir=/a,/a,", []string{"/a"}, "/a", ""},
+		{"log.dirs=/c\nlog.dir=/a,/b", []string{"/b"}, "/c", ""},
+		{"log.dirs=/a,/b\nlog.dirs=/c", []string{"/b"}, "/c", "this line wins"},
+	} {
+		f := parse(t, c.text)
+		if err := f.ChooseDataDir(func(dir string) bool { return slices.Contains(c.withData, dir) }); err != nil {
+			t.Fatalf("%q: %v", c.text, err)
+		}
+		if dir := mustNew(t, f.Values).DataDir(); dir != c.want {
+			t.Errorf("%q: directory %s, want %s", c.text, dir, c.want)
+		}
+		if got := strings.Join(f.Warnings, "\n"); len(f.Warnings) != min(len(c.warning), 1) || !strings.Contains(got, c.warning) {
+			t.Errorf("%q: warnings %q, want %q", c.text, got, c.warning)
+		}
+	}
+	err := parse(t, "log.dirs=/a,/b").ChooseDataDir(func(string) bool { return true })
+	if err == nil || !strings.Contains(err.Error(), "f:1: log.dirs: data is kept in one directory, and both /a and /b have some") {
+		t.Errorf("two directories with data: %v", err)
+	}
+}
