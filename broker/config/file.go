@@ -24,8 +24,8 @@ type File struct {
 	Roles, Quorum []string
 
 	name  string
-	lines map[string]int      // line numbers of the settings in Values
-	dirs  map[string][]string // elements of log.dirs and log.dir; Values has one of them
+	lines map[string]int    // line numbers of the settings in Values
+	dirs  map[string]string // log.dirs and log.dir as the file has them; Values has one directory
 }
 
 // Parse reads a configuration file in the format of Java's properties, like Kafka's server.properties: key=value lines, #
@@ -47,7 +47,7 @@ func (s Sources) Parse(r io.Reader, name string, overridden ...string) (*File, e
 	if lines, err = s.expand(lines, name); err != nil {
 		return nil, err
 	}
-	f := &File{Values: map[string]string{}, name: name, lines: map[string]int{}, dirs: map[string][]string{}}
+	f := &File{Values: map[string]string{}, name: name, lines: map[string]int{}, dirs: map[string]string{}}
 	if len(lines) == 0 {
 		f.Warnings = append(f.Warnings, name+" has no settings: everything has its default")
 	}
@@ -99,8 +99,8 @@ func (f *File) take(l property, left *leftOut) error {
 	}
 	extra := s.notValue(l.value)
 	l.value = s.asKafkaReads(l.value)
-	if dirs := splitList(withoutRepeats(l.value)); len(dirs) > 0 && (l.key == "log.dirs" || l.key == "log.dir") {
-		f.dirs[l.key], l.value = dirs, dirs[0]
+	if dirs := splitList(l.value); len(dirs) > 0 && (l.key == "log.dirs" || l.key == "log.dir") {
+		f.dirs[l.key], l.value = l.value, dirs[0]
 	}
 	if _, err := s.parse(l.value); err != nil {
 		if why := s.whyIgnored(l.value); why != "" {
@@ -174,30 +174,6 @@ func (f *File) warnOfSessionRange() {
 		f.warn(property{number: max(f.lines[least], f.lines[most])},
 			"%s (%d) is above %s (%d): no member can join a group of the classic protocol", least, low, most, high)
 	}
-}
-
-// ChooseDataDir chooses the data directory if the file names several: the one for which hasData is true, or else the
-// first. The order means nothing to Kafka, so a change of it must not start an empty broker.
-func (f *File) ChooseDataDir(hasData func(dir string) bool) error {
-	key := "log.dirs"
-	if f.Values[key] == "" {
-		key = "log.dir"
-	}
-	dirs := f.dirs[key]
-	if len(dirs) < 2 {
-		return nil
-	}
-	used := slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return !hasData(dir) })
-	if len(used) > 1 {
-		return f.at(f.lines[key], invalid(key, "%s: data is kept in one directory, and both %s and %s have some or cannot be read: name only the one of this broker",
-			key, shown(used[0]), shown(used[1])))
-	}
-	if len(used) == 1 {
-		f.Values[key] = used[0]
-	}
-	f.warn(property{number: f.lines[key]}, "%s: data is kept in one directory: of these %d only %s is used. To use all disks, join them in one file system",
-		key, len(dirs), shown(f.Values[key]))
-	return nil
 }
 
 // stockNetworkThreads is the value of num.network.threads in Kafka's example files.

@@ -51,6 +51,8 @@ func TestOneOfSeveralDataDirectoriesIsUsed(t *testing.T) {
 		{"log.dirs=/a,/b,/c", []string{"/b"}, "/b", "of these 3 only /b is used"},
 		{"log.dir=/a,/b", []string{"/b"}, "/b", "f:1: log.dir: "},
 		{"log.dirs=/a,/a", []string{"/a"}, "/a", ""},
+		{"log.dir=/a,b", []string{"/a,b"}, "/a,b", ""}, // as release 0.1.0 has named it
+		{"log.dir=/a,", []string{"/a,"}, "/a,", ""},
 		{"log.dir=/a,/a,", []string{"/a"}, "/a", ""},
 		{"log.dirs=/c\nlog.dir=/a,/b", []string{"/b"}, "/c", ""},
 		{"log.dirs=/a,/b\nlog.dirs=/c", []string{"/b"}, "/c", "this line wins"},

@@ -65,6 +65,18 @@ func oneDirectory() Rule {
 	}
 }
 
+func notEmpty() Rule {
+	return Rule{
+		Text: "not empty",
+		check: func(v value) error {
+			if len(splitList(v.text)) == 0 {
+				return errors.New("value must not be empty")
+			}
+			return nil
+		},
+	}
+}
+
 func sizeOrZero(low int64) Rule {
 	return Rule{
 		Text: fmt.Sprintf("0, or [%d,...]", low),

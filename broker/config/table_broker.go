@@ -84,7 +84,7 @@ var brokerSettings = []Setting{
 		Doc: "Number of partitions that are compacted at the same time.",
 	},
 	{
-		Name: "log.dir", Type: String, Default: "./data", Valid: oneDirectory(), Synonyms: logDirFamily,
+		Name: "log.dir", Type: String, Default: "./data", Valid: notEmpty(), Synonyms: logDirFamily,
 		Doc: "The data directory, if log.dirs is not set.",
 	},
 	{
