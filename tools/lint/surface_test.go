@@ -10,7 +10,7 @@ import (
 )
 
 // surfaces are what releases offered, one line each: commands, flags, variables, settings, metrics, HTTP routes and API versions.
-var surfaces = []string{"testdata/surface-0.1.0.txt"}
+var surfaces = []string{"testdata/surface-0.1.0.txt", "testdata/surface-0.2.0.txt"}
 
 var (
 	commandHead = regexp.MustCompile("^## `(.*)`$")
