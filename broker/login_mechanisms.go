@@ -44,16 +44,20 @@ func (b *Broker) mechanisms(listener config.Scope) ([]auth.Mechanism, error) {
 	var all []auth.Mechanism
 	for _, name := range listener.List("sasl.enabled.mechanisms") {
 		scope := listener.ForMechanism(name)
+		module, err := b.loginModule(scope)
+		if err != nil {
+			return nil, err
+		}
 		m := auth.Mechanism{Name: name, MaxSession: scope.Millis("connections.max.reauth.ms")}
 		switch name {
 		case auth.Plain:
-			listed, err := listedUsers(scope)
+			listed, err := b.listedUsers(module)
 			if err != nil {
 				return nil, err
 			}
 			m.New = func() auth.Exchange { return auth.NewPlain(b.accounts(), listed) }
 		case auth.OAuthBearer:
-			rules, err := b.tokenRules(scope)
+			rules, err := b.tokenRules(scope, module)
 			if err != nil {
 				return nil, err
 			}
@@ -70,19 +74,33 @@ func (b *Broker) mechanisms(listener config.Scope) ([]auth.Mechanism, error) {
 	return all, nil
 }
 
+// loginModule returns the sasl.jaas.config of a mechanism, which is empty if it is not set.
+func (b *Broker) loginModule(scope config.Scope) (auth.LoginModule, error) {
+	const setting = "sasl.jaas.config"
+	text := scope.Secret(setting)
+	if !text.IsSet() {
+		return auth.LoginModule{}, nil
+	}
+	name, _ := scope.Given(setting)
+	module, err := auth.ParseLoginModule(text.Reveal())
+	if err != nil {
+		return module, fmt.Errorf("%s: %w", name, err)
+	}
+	if module.Warning != "" {
+		b.log.Warn("a JAAS text probably has a mistake", "setting", name, "reason", module.Warning)
+	}
+	return module, nil
+}
+
 // listedUsers returns the users that the settings file lists for PLAIN. Only salted credentials remain in memory, not
 // passwords.
-func listedUsers(scope config.Scope) (map[string]auth.Credential, error) {
-	text := scope.Secret("sasl.jaas.config")
-	if !text.IsSet() {
-		return nil, nil
-	}
-	passwords, err := auth.ParseJAAS(text.Reveal())
-	if err != nil {
-		return nil, err
-	}
-	users := make(map[string]auth.Credential, len(passwords))
-	for name, password := range passwords {
+func (b *Broker) listedUsers(module auth.LoginModule) (map[string]auth.Credential, error) {
+	users := map[string]auth.Credential{}
+	for name, password := range module.Users() {
+		if password == "" { // Kafka starts with it too
+			b.log.Warn("a user in sasl.jaas.config has an empty password and is ignored", "user", name)
+			continue
+		}
 		salted, err := auth.Salt(auth.SHA256, password, rand.Reader)
 		if err != nil {
 			return nil, fmt.Errorf("sasl.jaas.config: user %s: %w", name, err)
@@ -93,21 +111,16 @@ func listedUsers(scope config.Scope) (map[string]auth.Credential, error) {
 }
 
 // tokenRules returns the rules for valid tokens on a listener, and starts to load the issuer's keys.
-func (b *Broker) tokenRules(scope config.Scope) (*auth.TokenRules, error) {
+func (b *Broker) tokenRules(scope config.Scope, module auth.LoginModule) (*auth.TokenRules, error) {
 	const prefix = "sasl.oauthbearer."
 	o := jwks.Options{
 		URL: scope.Text(prefix + "jwks.endpoint.url"), Refresh: scope.Millis(prefix + "jwks.endpoint.refresh.ms"),
 		Retry: scope.Millis(prefix + "jwks.endpoint.retry.backoff.ms"), RetryMax: scope.Millis(prefix + "jwks.endpoint.retry.backoff.max.ms"),
 		Now: b.now, Logger: b.log,
 	}
-	if text := scope.Secret("sasl.jaas.config"); text.IsSet() {
-		module, err := auth.ParseLoginModule(text.Reveal())
-		if err == nil {
-			o.TLS, err = certs.ClientOf(module.Options)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("sasl.jaas.config: %w", err)
-		}
+	var err error
+	if o.TLS, err = certs.ClientOf(module.Options); err != nil {
+		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 	}
 	keys, err := jwks.New(o)
 	if err != nil {

@@ -30,7 +30,7 @@ import (
 func TestClientsLogInWithEachMechanism(t *testing.T) {
 	const module = "org.apache.kafka.common.security.plain.PlainLoginModule"
 	b := startLogins(t, "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512", nil,
-		"listener.name.sasl_plaintext.plain.sasl.jaas.config", module+` required username="kafka" password="x" user_listed="file";`)
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config", module+` required username="kafka" password="x" user_listed="file" user_unset="";`)
 	for name, m := range map[string]sasl.Mechanism{
 		"plain": plain.Auth{User: "alice", Pass: "secret"}.AsMechanism(), "listed": plain.Auth{User: "listed", Pass: "file"}.AsMechanism(),
 		"sha256": scram.Auth{User: "alice", Pass: "secret"}.AsSha256Mechanism(), "sha512": scram.Auth{User: "alice", Pass: "secret"}.AsSha512Mechanism(),

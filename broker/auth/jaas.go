@@ -4,91 +4,136 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 )
+
+// Any word of a JAAS text may be a part of a password, because a missing quote turns values into names. Errors and
+// warnings therefore give positions, and never quote the text.
 
 // plainModule is the login module whose options define users for PLAIN.
 const plainModule = "org.apache.kafka.common.security.plain.PlainLoginModule"
 
-// ParseJAAS returns the names and passwords of the users in a sasl.jaas.config for PLAIN, from its options
-// user_NAME="PASSWORD". It ignores other options, with which Kafka brokers log in to each other, and modules of other
-// mechanisms.
-func ParseJAAS(text string) (map[string]string, error) {
-	m, err := ParseLoginModule(text)
-	if err != nil {
-		return nil, err
-	}
+// LoginModule is a parsed sasl.jaas.config.
+type LoginModule struct {
+	Class   string
+	Options map[string]string
+	// Warning names a character that the text has by mistake, most likely, although it could be parsed; "" if it has none.
+	Warning string
+}
+
+// Users returns the names and passwords of the users for PLAIN, from the options user_NAME="PASSWORD". It ignores other
+// options, with which Kafka brokers log in to each other, and modules of other mechanisms.
+func (m LoginModule) Users() map[string]string {
 	users := map[string]string{}
 	for option, value := range m.Options {
 		if name, ok := strings.CutPrefix(option, "user_"); ok && m.Class == plainModule {
 			users[name] = value
 		}
 	}
-	return users, nil
+	return users
 }
 
-// LoginModule is a parsed sasl.jaas.config.
-type LoginModule struct {
-	Class   string
-	Options map[string]string
-}
-
-// ParseLoginModule parses a sasl.jaas.config.
+// ParseLoginModule parses a sasl.jaas.config. Its errors contain no part of the text.
 func ParseLoginModule(text string) (m LoginModule, err error) {
 	words, err := jaasWords(text)
-	if err != nil {
-		return m, err
+	if err == nil {
+		m, err = moduleOf(text, words)
 	}
+	m.Warning = lookalike(text, words)
+	switch {
+	case err == nil:
+		return m, nil
+	case m.Warning != "":
+		return LoginModule{}, errors.New("JAAS: " + m.Warning)
+	default:
+		return LoginModule{}, fmt.Errorf("JAAS: %w", err)
+	}
+}
+
+func moduleOf(text string, words []jaasWord) (m LoginModule, err error) {
 	if len(words) < 3 {
-		return m, errors.New(`JAAS: write MODULE required OPTION="VALUE";`)
+		return m, errors.New(`write MODULE required OPTION="VALUE";` + continued)
 	}
 	module, flag, rest := words[0], words[1], words[2:]
 	switch strings.ToLower(flag.text) {
 	case "required", "requisite", "sufficient", "optional":
 	default:
-		return m, fmt.Errorf("JAAS: %.100q is no control flag: write required", flag.text)
+		if strings.Contains(module.text, "{") || strings.HasPrefix(flag.text, "{") {
+			return m, errors.New("this is a section of a JAAS file: write only what is between its braces")
+		}
+		return m, fmt.Errorf("the word at character %d is no control flag: write required after the module's class", position(text, flag.at))
 	}
-	m = LoginModule{module.text, map[string]string{}}
+	m = LoginModule{Class: module.text, Options: map[string]string{}}
 	for len(rest) > 0 && !rest[0].is(';') {
 		if len(rest) < 3 || !rest[1].is('=') || rest[2].sign {
-			return m, fmt.Errorf("JAAS: option %.100q has no value", rest[0].text)
+			return m, fmt.Errorf(`the option at character %d has no value: write OPTION="VALUE", with a backslash before each quote in the value`, position(text, rest[0].at))
 		}
 		m.Options[rest[0].text] = rest[2].text
 		rest = rest[3:]
 	}
 	switch {
 	case len(rest) == 0:
-		return m, errors.New("JAAS: a semicolon is missing at the end")
+		return m, errors.New("a semicolon is missing at the end" + continued)
 	case len(rest) > 1:
-		return m, errors.New("JAAS: there is more than one login module")
+		return m, fmt.Errorf("the text goes on after the semicolon at character %d: more than one login module is not allowed", position(text, rest[0].at))
 	}
 	return m, nil
 }
 
+// continued is the advice for a text that ends too early.
+const continued = " (if the value has several lines, each but the last must end with a backslash)"
+
+// position returns the number of the character at an index of text, from 1.
+func position(text string, at int) int { return utf8.RuneCountInString(text[:at]) + 1 }
+
+// lookalike describes the first character outside quotes that looks like a quote or a space and is neither. Word
+// processors and web pages put in such characters. The result is "" if there is none.
+func lookalike(text string, words []jaasWord) string {
+	for _, w := range words {
+		if w.quoted {
+			continue
+		}
+		for i, r := range w.text {
+			switch {
+			case r >= utf8.RuneSelf && unicode.Is(unicode.Quotation_Mark, r):
+				return fmt.Sprintf(`character %d is a typographic quote, which counts as a letter: replace all of them by straight quotes (")`, position(text, w.at+i))
+			case unicode.IsSpace(r) || unicode.Is(unicode.Cf, r):
+				return fmt.Sprintf("character %d is a no-break or invisible space (%U), which counts as a letter: replace it by an ordinary space", position(text, w.at+i), r)
+			}
+		}
+	}
+	return ""
+}
+
 // jaasWord is a word, a quoted text, or one of the signs "=" and ";".
 type jaasWord struct {
-	text string
-	sign bool
+	text         string
+	at           int // index of its first byte in the whole text
+	sign, quoted bool
 }
 
 func (w jaasWord) is(sign byte) bool { return w.sign && w.text[0] == sign }
 
-func jaasWords(s string) (words []jaasWord, err error) {
-	for s != "" {
+// jaasWords splits a text into words. With an error it returns the words before the mistake.
+func jaasWords(whole string) (words []jaasWord, err error) {
+	for s := whole; s != ""; {
+		at := len(whole) - len(s)
 		switch c := s[0]; {
 		case c <= ' ':
 			s = s[1:]
 		case c == '=' || c == ';':
-			words, s = append(words, jaasWord{s[:1], true}), s[1:]
+			words, s = append(words, jaasWord{text: s[:1], at: at, sign: true}), s[1:]
 		case c == '"' || c == '\'':
-			text, rest, err := unquote(s)
-			if err != nil {
-				return nil, err
+			text, rest, ok := unquote(s)
+			if !ok {
+				return words, fmt.Errorf("the quoted text at character %d has no end: it needs a straight quote on the same line", position(whole, at))
 			}
-			words, s = append(words, jaasWord{text: text}), rest
+			words, s = append(words, jaasWord{text: text, at: at, quoted: true}), rest
 		case strings.HasPrefix(s, "/*"):
 			_, rest, ok := strings.Cut(s[2:], "*/")
 			if !ok {
-				return nil, errors.New("JAAS: a comment has no end")
+				return words, fmt.Errorf("the comment at character %d has no end", position(whole, at))
 			}
 			s = rest
 		case c == '/':
@@ -98,21 +143,21 @@ func jaasWords(s string) (words []jaasWord, err error) {
 			if end < 0 {
 				end = len(s)
 			}
-			words, s = append(words, jaasWord{text: s[:end]}), s[end:]
+			words, s = append(words, jaasWord{text: s[:end], at: at}), s[end:]
 		}
 	}
 	return words, nil
 }
 
-// unquote reads a quoted text with the escapes of Java's StreamTokenizer.
-func unquote(s string) (text, rest string, err error) {
+// unquote reads a quoted text with the escapes of Java's StreamTokenizer. ok is false if the text has no end.
+func unquote(s string) (text, rest string, ok bool) {
 	var b strings.Builder
 	for i := 1; i < len(s); i++ {
 		switch c := s[i]; {
 		case c == s[0]:
-			return b.String(), s[i+1:], nil
+			return b.String(), s[i+1:], true
 		case c == '\n' || c == '\r':
-			return "", "", errors.New("JAAS: a quoted text has no end")
+			return "", "", false
 		case c == '\\' && i+1 < len(s):
 			i++
 			c, i = unescape(s, i)
@@ -121,7 +166,7 @@ func unquote(s string) (text, rest string, err error) {
 			b.WriteByte(c)
 		}
 	}
-	return "", "", errors.New("JAAS: a quoted text has no end")
+	return "", "", false
 }
 
 // unescape returns the character for the escape sequence whose text after the backslash begins at s[i], and the index of

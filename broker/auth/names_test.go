@@ -77,7 +77,7 @@ func TestUsersOfJAASTexts(t *testing.T) {
 		"org.apache.kafka.common.security.plain.PlainLoginModule\n  required // the users\n user_a='b\\\"\\061' /* none */ user_c=d ;":      {"a": `b"1`, "c": "d"},
 		`org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" user_b="x";`:                                     {},
 	} {
-		if got, err := ParseJAAS(text); err != nil || !maps.Equal(got, want) {
+		if got, err := ParseLoginModule(text); err != nil || !maps.Equal(got.Users(), want) || got.Warning != "" {
 			t.Errorf("%s: %v, %v", text, got, err)
 		}
 	}
@@ -85,8 +85,43 @@ func TestUsersOfJAASTexts(t *testing.T) {
 		``: "write MODULE", `a.B`: "write MODULE", `a.B needed x=y;`: "control flag", `a.B required x=y`: "semicolon",
 		`a.B required x;`: "no value", `a.B required x=;`: "no value", `a.B required x="y;`: "no end", `a.B required x=y; c.D required x=y;`: "more than one", `a.B required /* x;`: "no end",
 	} {
-		if _, err := ParseJAAS(text); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := ParseLoginModule(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", text, err, want)
+		}
+	}
+}
+
+func TestJAASErrorsGivePositionsAndNoText(t *testing.T) {
+	for text, want := range map[string]string{
+		`a.B required user_ä=“correct horse”;`:                      "character 21 is a typographic quote",
+		`a.B required user_a=‘correct horse’;`:                      "character 21 is a typographic quote",
+		`a.B required user_a=„correct horse";`:                      "character 21 is a typographic quote",
+		"a.B required\u00a0user_a=\"correct horse\";":               "character 13 is a no-break or invisible space (U+00A0)",
+		"a.B\u00a0required\u00a0user_a=\"correct horse\";":          "character 4 is a no-break",
+		`a.B required user_a="correct horse”;`:                      "the quoted text at character 21 has no end",
+		`a.B required user_a=correct horse;`:                        "the option at character 29 has no value",
+		`a.B required user_a="correct"horse"";`:                     "the option at character 30 has no value",
+		`a.B required user_a=correct;horse;`:                        "after the semicolon at character 28",
+		`correct horse battery`:                                     "the word at character 9 is no control flag",
+		`KafkaServer { a.B required user_a="correct horse"; };`:     "between its braces",
+		`a.B required user_a="correct" user_b="horse" /* the users`: "the comment at character 46",
+	} {
+		_, err := ParseLoginModule(text)
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "correct") || strings.Contains(err.Error(), "horse") {
+			t.Errorf("%s: %v, want %s", text, err, want)
+		}
+	}
+}
+
+// Kafka parses these texts too, and no client can log in with the password that was meant.
+func TestJAASWarnsOfLookalikesOutsideQuotes(t *testing.T) {
+	for text, want := range map[string]string{
+		`a.B required user_a=“horse”;`:                 "character 21 is a typographic quote",
+		"a.B required user_a=\"x\"\u00a0user_b=\"y\";": "character 24 is a no-break",
+		"a.B required user_a=\"“x”\u00a0y\" user_ä=ö;": "",
+	} {
+		if m, err := ParseLoginModule(text); err != nil || !strings.HasPrefix(m.Warning, want) || want == "" && m.Warning != "" {
+			t.Errorf("%s: warning %q, %v; want %q", text, m.Warning, err, want)
 		}
 	}
 }
@@ -95,7 +130,7 @@ func FuzzTextsOfOperators(f *testing.F) {
 	f.Add(`a.B required user_x="\061\"" /* c */ y='z';`, "CN=a,O=b")
 	f.Add(`RULE:^CN=(.*?),(.*)$/$1$22\//L, DEFAULT,`, "CN=a,O=b")
 	f.Fuzz(func(_ *testing.T, text, subject string) {
-		_, _ = ParseJAAS(text)
+		_, _ = ParseLoginModule(text)
 		if m, err := ParseMapping(text); err == nil {
 			_, _ = m.Name(subject)
 		}

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -74,6 +75,9 @@ func (s *Store) Refresh() (changed bool, err error) {
 func (s *Source) text() ([]byte, error) {
 	if s.File == "" {
 		return []byte(s.PEM), nil
+	}
+	if strings.Contains(s.File, "-----BEGIN") { // the error of ReadFile would quote it
+		return nil, wrong(s.Setting, "the value must be the path of a file: PEM text belongs into ssl.keystore.key, ssl.keystore.certificate.chain or ssl.truststore.certificates")
 	}
 	text, err := os.ReadFile(s.File)
 	if err != nil {

@@ -54,7 +54,14 @@ func (s Sources) Parse(r io.Reader, name string, overridden ...string) (*File, e
 	var errs []error
 	var left leftOut
 	first := map[string]int{}
+	var tail secretTail
 	for _, l := range lines {
+		if stray, err := tail.take(l); stray {
+			if err != nil {
+				errs = append(errs, f.at(l.number, err))
+			}
+			continue
+		}
 		if before := first[l.key]; before != 0 {
 			f.warn(l, "%s is set in line %d too: this line wins", l.key, before)
 		}

@@ -85,7 +85,7 @@ var loginSettings = []Setting{
 const oauthPackage = "org.apache.kafka.common.security.oauthbearer."
 
 func jaas() Rule {
-	return Rule{Text: "a JAAS text", check: func(v value) error { _, err := auth.ParseJAAS(v.text); return err }}
+	return Rule{Text: "a JAAS text", check: func(v value) error { _, err := auth.ParseLoginModule(v.text); return err }}
 }
 
 func mappingRules() Rule {

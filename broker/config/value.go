@@ -136,6 +136,7 @@ func joinComma(s []string) string { return strings.Join(s, ", ") }
 // shorten limits the length of text from clients in answers and logs.
 func shorten(s string) string {
 	const most = 200
+	s = WithoutSecrets(s)
 	if len(s) > most {
 		return s[:most] + "..."
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -25,6 +26,7 @@ type clientSettings struct {
 	login     sasl.Mechanism // nil: none
 	user      string         // name that rules have for the client; empty if only the broker knows it
 	store     *certs.Store   // nil: no TLS
+	warning   string         // likely mistake in sasl.jaas.config, for the message about a failed login
 }
 
 // The settings that are used here. Others of the same families are errors if they look like one of these: to ignore a slip would log in
@@ -66,18 +68,17 @@ func newClientSettings(values map[string]string) (*clientSettings, error) {
 	if text := values["bootstrap.servers"]; text != "" {
 		s.bootstrap = strings.Split(text, ",")
 	}
-	var err error
 	switch s.protocol {
 	case "PLAINTEXT", "SSL":
 		if values["sasl.jaas.config"] != "" {
 			return nil, fmt.Errorf("sasl.jaas.config has a login, and security.protocol, %s, uses none: write SASL_SSL", s.protocol)
 		}
 	case "SASL_PLAINTEXT", "SASL_SSL":
-		if s.login, s.user, err = mechanismOf(values); err != nil {
+		if err := s.readLogin(values); err != nil {
 			return nil, err
 		}
 	default:
-		return nil, fmt.Errorf("security.protocol %.50s: write PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", s.protocol)
+		return nil, fmt.Errorf("security.protocol %.50s: write PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", config.WithoutSecrets(s.protocol))
 	}
 	if strings.HasSuffix(s.protocol, "SSL") {
 		options, err := certs.FromSettings(func(setting string) (string, bool) { text, given := values[setting]; return text, given })
@@ -111,37 +112,44 @@ func (s *clientSettings) certified() string {
 	return name
 }
 
-// mechanismOf is the login that a file describes, and the user's name.
-func mechanismOf(values map[string]string) (login sasl.Mechanism, user string, err error) {
+// readLogin sets the SASL mechanism that a file describes, and the user's name.
+func (s *clientSettings) readLogin(values map[string]string) (err error) {
 	name := values["sasl.mechanism"]
 	if name == "" {
-		return nil, "", fmt.Errorf("sasl.mechanism is missing: write SCRAM-SHA-512")
+		return errors.New("sasl.mechanism is missing: write SCRAM-SHA-512")
 	}
-	module := auth.LoginModule{}
-	if text := values["sasl.jaas.config"]; text != "" || name != auth.OAuthBearer {
+	if !slices.Contains(auth.Mechanisms, name) {
+		return fmt.Errorf("sasl.mechanism %.50s is not there: write one of %s", config.WithoutSecrets(name), strings.Join(auth.Mechanisms, ", "))
+	}
+	var module auth.LoginModule
+	if text := values["sasl.jaas.config"]; text != "" {
 		if module, err = auth.ParseLoginModule(text); err != nil {
-			return nil, "", fmt.Errorf("sasl.jaas.config: %w", err)
+			return fmt.Errorf("sasl.jaas.config: %w", err)
 		}
 	}
-	user = module.Options["username"]
-	password := module.Options["password"]
-	if name != auth.OAuthBearer && (user == "" || password == "") {
-		return nil, "", fmt.Errorf(`sasl.jaas.config: write ...LoginModule required username="NAME" password="PASSWORD";`)
+	if module.Warning != "" {
+		s.warning = "; in sasl.jaas.config, " + module.Warning
 	}
-	switch name {
-	case "PLAIN":
-		return plain.Auth{User: user, Pass: password}.AsMechanism(), user, nil
-	case auth.SHA256.String():
-		return scram.Auth{User: user, Pass: password}.AsSha256Mechanism(), user, nil
-	case auth.SHA512.String():
-		return scram.Auth{User: user, Pass: password}.AsSha512Mechanism(), user, nil
-	case auth.OAuthBearer:
+	if name == auth.OAuthBearer {
 		source, err := newTokenSource(values, module.Options)
 		if err != nil {
-			return nil, "", err
+			return fmt.Errorf("%w%s", err, s.warning)
 		}
-		return oauth.Oauth(source.token), "", nil
-	default:
-		return nil, "", fmt.Errorf("sasl.mechanism %.50s is not there: write one of %s", name, strings.Join(auth.Mechanisms, ", "))
+		s.login = oauth.Oauth(source.token)
+		return nil
 	}
+	user, password := module.Options["username"], module.Options["password"]
+	if user == "" || password == "" {
+		return fmt.Errorf(`sasl.jaas.config: write ...LoginModule required username="NAME" password="PASSWORD"; (JAAS files are not read)%s`, s.warning)
+	}
+	s.user = user
+	switch name {
+	case auth.Plain:
+		s.login = plain.Auth{User: user, Pass: password}.AsMechanism()
+	case auth.SHA256.String():
+		s.login = scram.Auth{User: user, Pass: password}.AsSha256Mechanism()
+	default:
+		s.login = scram.Auth{User: user, Pass: password}.AsSha512Mechanism()
+	}
+	return nil
 }

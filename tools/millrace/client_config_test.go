@@ -112,6 +112,40 @@ func TestMistakesInClientSettingsAreNamed(t *testing.T) {
 	}
 }
 
+func TestMistakesInClientSettingsShowNoSecret(t *testing.T) {
+	const plain = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=a.B required "
+	for lines, want := range map[string]string{
+		plain + `username="a" password=“correct horse”;`:                                 "character 36 is a typographic quote",
+		plain + "username=\"a\"\u00a0password=\"horse\";":                                "character 26 is a no-break",
+		"security.protocol=SSL\\\nssl.key.password=horse":                                "write PLAINTEXT",
+		"security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\\\nssl.key.password=horse":     "write one of",
+		"security.protocol=SSL\nssl.keystore.location=-----BEGIN PRIVATE KEY----- horse": "belongs into ssl.keystore.key",
+	} {
+		_, err := readClientSettings(settingsFile(t, lines))
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(strings.ToLower(err.Error()), "horse") {
+			t.Errorf("%q: %v; want %s", lines, err, want)
+		}
+	}
+}
+
+func TestRefusalsOfAnIssuerShowNoSecret(t *testing.T) {
+	issuer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, secret, _ := r.BasicAuth()
+		w.WriteHeader(http.StatusUnauthorized)
+		fmt.Fprintf(w, `{"request": %q, "error": "invalid_client", "error_description": "%s is wrong"}`, r.URL, secret)
+	}))
+	defer issuer.Close()
+	for endpoint, want := range map[string]string{issuer.URL: "401 Unauthorized: invalid_client [hidden] is wrong", "http://" + closing(t): "token: 127.0.0.1:"} {
+		s, err := newTokenSource(map[string]string{tokenEndpoint: endpoint + "/?key=horse", clientIDSetting: "me", clientSecretSetting: "horse"}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.token(t.Context()); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "horse") {
+			t.Errorf("%v; want %s", err, want)
+		}
+	}
+}
+
 func TestTokensComeFromAFileOrAnIssuer(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(file, []byte("from-a-file\n"), 0o600); err != nil {

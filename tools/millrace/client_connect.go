@@ -73,13 +73,13 @@ func (o *clientOptions) explainConnect(ctx context.Context, err error) error {
 	}
 	alert, _ := errors.AsType[tls.AlertError](err)
 	_, early := errors.AsType[*kgo.ErrFirstReadEOF](err)
-	protocol := "PLAINTEXT"
+	protocol, warning := "PLAINTEXT", ""
 	if o.settings != nil {
-		protocol = o.settings.protocol
+		protocol, warning = o.settings.protocol, o.settings.warning
 	}
 	switch {
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		return fmt.Errorf("the broker at %s refuses the login: wrong user name or password, or the user was deleted: %w", at, err)
+		return fmt.Errorf("the broker at %s refuses the login: wrong user name or password, or the user was deleted: %w%s", at, err, warning)
 	case strings.Contains(err.Error(), "unexpected data in oauth response"): // of franz-go: the broker's answer is a status
 		return fmt.Errorf("the broker at %s refuses the token; its log says why", at)
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
@@ -91,7 +91,7 @@ func (o *clientOptions) explainConnect(ctx context.Context, err error) error {
 	case protocol != "SSL" && protocol != "SASL_SSL" && (early || cutOff(err) || strings.Contains(err.Error(), "tls alert")) && o.speaksTLS(ctx):
 		return fmt.Errorf("the broker at %s speaks TLS, and this client does not: --command-config FILE with security.protocol=SASL_SSL (SSL without a login) and the login", at)
 	case (early || cutOff(err)) && o.settings != nil && o.settings.login != nil:
-		return fmt.Errorf("the broker at %s closes the connection during the login: is the password right, and sasl.mechanism one that it offers? %w", at, err)
+		return fmt.Errorf("the broker at %s closes the connection during the login: is the password right, and sasl.mechanism one that it offers? %w%s", at, err, warning)
 	case early || cutOff(err):
 		return fmt.Errorf("the broker at %s closes the connection. Does it ask for a login? --command-config FILE with security.protocol=%s and the login: %w", at, "SASL_"+strings.TrimPrefix(protocol, "SASL_"), err)
 	default:

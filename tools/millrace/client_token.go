@@ -76,8 +76,11 @@ func (s *tokenSource) token(ctx context.Context) (oauth.Auth, error) {
 	req.SetBasicAuth(s.id, s.secret)
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	resp, err := s.client.Do(req)
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		err = failed.Err // without the URL, whose query may have the secret
+	}
 	if err != nil {
-		return oauth.Auth{}, fmt.Errorf("token: %w", err)
+		return oauth.Auth{}, fmt.Errorf("token: %s: %w", s.endpoint.Host, err)
 	}
 	defer func() { _ = resp.Body.Close() }() // what matters was read
 	text, err := io.ReadAll(io.LimitReader(resp.Body, tokenBytesMax))
@@ -85,12 +88,17 @@ func (s *tokenSource) token(ctx context.Context) (oauth.Auth, error) {
 		return oauth.Auth{}, fmt.Errorf("token: %w", err)
 	}
 	var answer struct {
-		Token string `json:"access_token"`
+		Token       string `json:"access_token"`
+		Error       string `json:"error"`
+		Description string `json:"error_description"`
 	}
+	err = json.Unmarshal(text, &answer)
 	if resp.StatusCode != http.StatusOK {
-		return oauth.Auth{}, fmt.Errorf("token: %s answers %s: %.200s", s.endpoint.Host, resp.Status, text)
+		// Only the fields of RFC 6749, section 5.2, are shown: error pages may repeat the request with its credentials.
+		reason := strings.ReplaceAll(strings.TrimSpace(answer.Error+" "+answer.Description), s.secret, "[hidden]")
+		return oauth.Auth{}, errors.New(strings.TrimSuffix(fmt.Sprintf("token: %s answers %s: %.200s", s.endpoint.Host, resp.Status, reason), ": "))
 	}
-	if err := json.Unmarshal(text, &answer); err != nil || answer.Token == "" {
+	if err != nil || answer.Token == "" {
 		return oauth.Auth{}, errors.New("token: the answer of " + s.endpoint.Host + " has no access_token")
 	}
 	return oauth.Auth{Token: answer.Token}, nil
