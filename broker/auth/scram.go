@@ -19,6 +19,7 @@ type scramExchange struct {
 	account   account // set by the first message
 	name      string
 	nonce     string // the client's nonce followed by the server's
+	repeated  string // the client's nonce followed by nonce, which librdkafka before 2.6.1 sends back instead
 	exchanged string // the messages so far, in the form that the proof covers
 }
 
@@ -50,6 +51,7 @@ func (x *scramExchange) begin(message string) Step {
 		return failed(fmt.Errorf("nonce: %w", err))
 	}
 	x.name, x.nonce = first.name, first.nonce+string(randomText(seed))
+	x.repeated = first.nonce + x.nonce
 	x.account = x.accounts.lookup(x.name, x.mechanism)
 	answer := "r=" + x.nonce + ",s=" + base64.StdEncoding.EncodeToString(x.account.Salt) + ",i=" + strconv.Itoa(int(x.account.Iterations))
 	x.exchanged = first.bare + "," + answer
@@ -61,8 +63,10 @@ func (x *scramExchange) finish(message string) Step {
 	if err != nil {
 		return failed(&LoginError{x.name, err})
 	}
-	if subtle.ConstantTimeCompare([]byte(final.nonce), []byte(x.nonce)) != 1 {
-		return failed(&LoginError{x.name, errors.New("the nonce is not that of this login; librdkafka before 2.6.1 sends wrong ones: update it, or use PLAIN over TLS")})
+	// Both forms contain the server's fresh nonce and are covered by the proof, so neither can be replayed. Nonces are no
+	// secrets.
+	if final.nonce != x.nonce && final.nonce != x.repeated {
+		return failed(&LoginError{x.name, errors.New("the nonce is not that of this login")})
 	}
 	covered := x.exchanged + "," + final.unproven
 	// The proof is the client's key, hidden by a signature that only the owner of the key and this server can compute.

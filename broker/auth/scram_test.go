@@ -3,6 +3,7 @@ package auth
 import (
 	"context"
 	"crypto/rand"
+	"crypto/subtle"
 	"encoding/base64"
 	"errors"
 	"hash"
@@ -160,6 +161,27 @@ func TestScramComputesWhatTheStandardSays(t *testing.T) {
 	for _, n := range []string{"%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0", "x" + nonce, nonce + "x", nonce[:len(nonce)-1]} {
 		if step := final(n); step.Err == nil || !strings.Contains(step.Err.Error(), "nonce") {
 			t.Errorf("nonce %s: %+v", n, step)
+		}
+	}
+}
+
+// librdkafka before 2.6.1 repeats its own nonce in front of the whole one. No other prefix is accepted.
+func TestScramAcceptsTheRepeatedNonceOfOldLibrdkafka(t *testing.T) {
+	accounts := users(t, map[string]string{"alice": "secret"})
+	c, _, _ := accounts.Find("alice", SHA256)
+	salted, err := derive(SHA256, "secret", c.Salt, c.Iterations)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for prefix, want := range map[string]bool{"": true, "abc": true, "abcabc": false, "bc": false, "xyz": false} {
+		x := NewScram(SHA256, accounts, rand.Reader)
+		first := string(x.Next([]byte("n,,n=alice,r=abc")).Message)
+		nonce, _, _ := strings.Cut(strings.TrimPrefix(first, "r="), ",")
+		final := "c=biws,r=" + prefix + nonce
+		proof := SHA256.hmac(c.StoredKey, "n=alice,r=abc,"+first+","+final)
+		subtle.XORBytes(proof, proof, SHA256.hmac(salted, "Client Key"))
+		if step := x.Next([]byte(final + ",p=" + base64.StdEncoding.EncodeToString(proof))); (step.Client != nil) != want {
+			t.Errorf("prefix %q: %+v", prefix, step)
 		}
 	}
 }
