@@ -85,14 +85,14 @@ func newMappingRule(pattern, with string) (mappingRule, error) {
 	if err != nil {
 		return mappingRule{}, fmt.Errorf("invalid rule: pattern %s: %w", pattern, err)
 	}
-	return mappingRule{whole: whole, any: part, with: parseReplacement(with, part.NumSubexp())}, nil
+	return mappingRule{whole: whole, any: part, with: parseReplacement(with, part)}, nil
 }
 
-// parseReplacement parses a replacement, in which $1 is a group and a backslash quotes the next character. As in Java,
-// the number of a group has as many digits as give an existing group, and a $9 without such a group is literal text.
-func parseReplacement(s string, groups int) []replacement {
+// parseReplacement parses a replacement, in which $1 and ${name} are groups and a backslash quotes the next character. As in
+// Java, the number of a group has as many digits as give an existing group, and a $9 without such a group is literal text.
+func parseReplacement(s string, pattern *regexp.Regexp) []replacement {
 	var out []replacement
-	text := ""
+	text, groups := "", pattern.NumSubexp()
 	for i := 0; i < len(s); i++ {
 		switch {
 		case s[i] == '\\' && i+1 < len(s):
@@ -107,6 +107,14 @@ func parseReplacement(s string, groups int) []replacement {
 			}
 			out = append(out, replacement{text: text}, replacement{group: group + 1})
 			text = ""
+		case strings.HasPrefix(s[i:], "${"):
+			name, _, closed := strings.Cut(s[i+2:], "}")
+			if group := pattern.SubexpIndex(name); closed && group > 0 {
+				out = append(out, replacement{text: text}, replacement{group: group + 1})
+				text, i = "", i+len("${")+len(name)
+			} else {
+				text += "$"
+			}
 		default:
 			text += s[i : i+1]
 		}
