@@ -11,6 +11,6 @@ func (b *Broker) saslAuthenticate(_ *requestContext, c *call, req *kmsg.SASLAuth
 		c.respond(resp)
 		return
 	}
-	m := &loginMessage{b: b, s: s, call: c, step: s.login.Next(req.SASLAuthBytes)}
+	m := &loginMessage{b: b, s: s, call: c, size: len(req.SASLAuthBytes), step: s.login.Next(req.SASLAuthBytes)}
 	m.proceed()
 }

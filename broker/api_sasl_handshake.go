@@ -25,5 +25,8 @@ func (b *Broker) saslHandshake(rc *requestContext, c *call, req *kmsg.SASLHandsh
 		b.failLogin(s, c, resp, fmt.Errorf("the client asks for the mechanism %.60q, which the listener does not offer", req.Mechanism))
 		return
 	}
+	if most := s.login.MaxMessage(); most > smallMessageBytes && !s.login.Again() {
+		s.conn.SetMaxFrameBytes(most)
+	}
 	c.respond(resp)
 }

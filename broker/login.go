@@ -20,6 +20,28 @@ var (
 	errSessionExpired = errors.New("the client did not log in again in time")
 )
 
+const (
+	// smallMessageBytes is netpoll's limit for the frames of clients that are not authenticated. Only tokens may be larger.
+	smallMessageBytes = 64 << 10
+	// maxLargeTokens limits the larger tokens that are checked at one time, because their copies are not charged to the
+	// network memory.
+	maxLargeTokens = 64
+)
+
+var errManyLargeTokens = fmt.Errorf("more than %d tokens above %d bytes are being checked: the client may try again", maxLargeTokens, smallMessageBytes)
+
+// oversizedLogin returns the message for the log if a connection was closed for a request above the limits before
+// authentication; otherwise "".
+func (s *session) oversizedLogin(reason error) string {
+	if _, large := errors.AsType[*netpoll.FrameSizeError](reason); !large || s.login == nil || s.login.Again() {
+		return ""
+	}
+	if s.login.Mechanism() == auth.OAuthBearer {
+		return "client disconnected: its token is larger than sasl.server.max.receive.size"
+	}
+	return "client disconnected: not a Kafka request, or larger than the 64 KiB that are allowed before authentication"
+}
+
 // admit reports whether the session's login state allows a request. If not, it has answered the request or closed the
 // connection.
 func (b *Broker) admit(s *session, h wire.RequestHeader, row *api) bool {
@@ -63,12 +85,13 @@ type loginMessage struct {
 	b    *Broker
 	s    *session
 	call *call // the SaslAuthenticate request; nil if the message came without a header
+	size int   // of the message, in bytes
 	step auth.Step
 }
 
 // takeBareMessage handles a frame that is a SASL message without a request header.
 func (b *Broker) takeBareMessage(s *session, f netpoll.Frame) {
-	m := &loginMessage{b: b, s: s, step: s.login.Next(f.Data)}
+	m := &loginMessage{b: b, s: s, size: len(f.Data), step: s.login.Next(f.Data)}
 	f.Release()
 	m.proceed()
 }
@@ -81,6 +104,12 @@ func (m *loginMessage) proceed() {
 		m.finish()
 		return
 	}
+	large, inProgress := m.size > smallMessageBytes, &m.b.logins.largeTokens
+	if large && inProgress.Add(1) > maxLargeTokens {
+		inProgress.Add(-1)
+		m.b.failLogin(m.s, nil, nil, errManyLargeTokens)
+		return
+	}
 	m.s.hold()
 	run := m.b.logins.checkers.Go
 	if m.step.Waits {
@@ -88,6 +117,9 @@ func (m *loginMessage) proceed() {
 	}
 	run(func(ctx context.Context) {
 		m.step = later(ctx)
+		if large {
+			inProgress.Add(-1)
+		}
 		m.s.conn.Loop().Post(m)
 	})
 }
@@ -106,6 +138,9 @@ func (m *loginMessage) finish() {
 	}
 	step, lifetime := s.login.Finish(m.step, m.b.now())
 	switch {
+	case step.Retry:
+		m.b.failLogin(s, nil, nil, step.Err)
+		return
 	case step.Err != nil:
 		answer := kmsg.NewPtrSASLAuthenticateResponse()
 		answer.ErrorCode, answer.ErrorMessage = errSASLAuthenticationFailed, &step.Refusal

@@ -61,6 +61,7 @@ func (b *Broker) mechanisms(listener config.Scope) ([]auth.Mechanism, error) {
 			if err != nil {
 				return nil, err
 			}
+			m.MaxMessage = int(scope.Long("sasl.server.max.receive.size"))
 			m.New = func() auth.Exchange { return auth.NewBearer(rules.Verify) }
 		case auth.SHA256.String():
 			m.New = func() auth.Exchange { return auth.NewScram(auth.SHA256, b.accounts(), rand.Reader) }
@@ -126,11 +127,23 @@ func (b *Broker) tokenRules(scope config.Scope, module auth.LoginModule) (*auth.
 	if err != nil {
 		return nil, fmt.Errorf("%sjwks.endpoint.url: %w", prefix, err)
 	}
+	b.logins.issuers = append(b.logins.issuers, keys)
 	b.tickers.Go(func() { keys.Run(b.workers.ctx) })
 	return &auth.TokenRules{
 		Issuer: scope.Text(prefix + "expected.issuer"), Audiences: scope.List(prefix + "expected.audience"), SubjectClaim: scope.Text(prefix + "sub.claim.name"),
-		Skew: time.Duration(scope.Long(prefix+"clock.skew.seconds")) * time.Second, Now: b.now, Keys: keys.Keys,
+		Reserved: scope.List("millrace.oauthbearer.reserved.names"),
+		Skew:     time.Duration(scope.Long(prefix+"clock.skew.seconds")) * time.Second, Now: b.now, Keys: keys.Keys,
 	}, nil
+}
+
+// notReady returns why clients with valid credentials cannot log in yet, or "" if they can. Any goroutine may call it.
+func (l *logins) notReady() string {
+	for _, keys := range l.issuers {
+		if err := keys.Missing(); err != nil {
+			return err.Error()
+		}
+	}
+	return ""
 }
 
 // nameByCertificate returns the principal of a client with a certificate, on a listener without SASL.

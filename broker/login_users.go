@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/auth"
+	"millrace/broker/auth/jwks"
 	"millrace/broker/logging"
 	"millrace/netpoll"
 	"millrace/raft"
@@ -16,12 +17,15 @@ import (
 type logins struct {
 	offered  map[string][]auth.Mechanism // SASL mechanisms by listener name; no entry on those without SASL. Read-only
 	mappings map[string]*auth.Mapping    // rules that map certificate subjects to principals, by listener name. Read-only
+	issuers  []*jwks.Set                 // keys for tokens, one set for each listener with OAUTHBEARER. Read-only
 	delay    time.Duration               // before the answer to a failed login
 	decoys   []byte                      // secret for the salts of unknown users while the metadata has none
 	checkers *workers                    // workers that check passwords
 
 	mu    sync.Mutex
 	users map[string]map[*netpoll.Conn]uint64 // connections by user, with the user's session number at the login
+
+	largeTokens atomic.Int32 // tokens above smallMessageBytes that are being checked
 
 	succeeded, failed, expired, disconnected atomic.Int64
 	told                                     logging.Few // limits the log lines about failed logins

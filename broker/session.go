@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -137,7 +138,7 @@ func (b *Broker) OnClose(c *netpoll.Conn, err error) {
 		b.cannotRead(err, "client", c.RemoteAddr())
 	}
 	if isGarbage(err) {
-		text := "client disconnected: not a Kafka request, or larger than socket.request.max.bytes"
+		text := cmp.Or(s.oversizedLogin(err), "client disconnected: not a Kafka request, or larger than socket.request.max.bytes")
 		if size, ok := errors.AsType[*netpoll.FrameSizeError](err); ok && size.IsTLS() {
 			text = "client disconnected: it uses TLS, and this listener has none; see listener.security.protocol.map"
 		}

@@ -38,6 +38,8 @@ func (x *bearerExchange) Next(message []byte) Step {
 func (x *bearerExchange) check(ctx context.Context, authorize, token string) Step {
 	name, expires, err := x.verify(ctx, token)
 	switch {
+	case errors.Is(err, ErrNoKeys):
+		return Step{Err: err, Retry: true}
 	case err != nil:
 		x.refused = err
 		return Step{Message: []byte(tokenRefused), Refused: err}

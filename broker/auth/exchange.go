@@ -27,6 +27,9 @@ type Step struct {
 
 	Err     error  // why the login has failed; for the log only, because it may reveal which users exist
 	Refusal string // error message for the client; empty means Kafka's default one
+	// Retry is set with Err if the broker could not check the credentials. It closes the connection without an answer, so
+	// that the client tries again.
+	Retry bool
 
 	// Refused is why Message rejects the client. The client acknowledges Message and gets the error of the last step, which has Refused
 	// set too. Some clients close the connection instead.

@@ -12,6 +12,9 @@ type Mechanism struct {
 	New  func() Exchange
 	// MaxSession limits the time until the client must log in again (KIP-368); 0 means no limit.
 	MaxSession time.Duration
+	// MaxMessage is the size up to which the broker reads requests with messages of the mechanism, if it is above the
+	// general limit for clients that are not authenticated.
+	MaxMessage int
 }
 
 // Kafka's keys of the requests that belong to a login.
@@ -78,6 +81,14 @@ func (l *Login) Mechanism() string {
 		return ""
 	}
 	return l.mechanism.Name
+}
+
+// MaxMessage returns Mechanism.MaxMessage of the mechanism in use, or 0.
+func (l *Login) MaxMessage() int {
+	if l.mechanism == nil {
+		return 0
+	}
+	return l.mechanism.MaxMessage
 }
 
 // Offered returns the names of the listener's mechanisms.

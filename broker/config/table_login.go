@@ -19,12 +19,16 @@ var loginSettings = []Setting{
 		Doc: "After this time a client must log in again on the same connection (KIP-368); otherwise its next request closes the connection. All but old clients do that automatically. 0 means never, except when a client's token expires.",
 	},
 	{
+		Name: "millrace.oauthbearer.reserved.names", Type: List, Default: "",
+		Doc: "User names that tokens of OAUTHBEARER must not have, so that the issuer cannot hand out the permissions of these users. `--secure` adds `admin`, unless the configuration has super.users.",
+	},
+	{
 		Name: "sasl.enabled.mechanisms", Type: List, Default: "GSSAPI", PerListener: true,
 		Doc: "The mechanisms for logins on listeners with SASL: " + joinComma(auth.Mechanisms) + ". Kafka's default, GSSAPI, is not supported yet, so this must be set. SCRAM and PLAIN have the same users, which `millrace user` and `kafka-configs.sh` manage. PLAIN sends passwords, so it needs SASL_SSL.",
 	},
 	{
 		Name: "sasl.jaas.config", Type: Password, Unset: true, PerListener: true, PerMechanism: true, Valid: jaas(),
-		Doc: "Additional users for PLAIN: `org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"PASSWORD\";`. They cannot be changed or disconnected while the broker runs. All other options, and values for other mechanisms, are ignored. Kafka needs them for connections between brokers.",
+		Doc: "Additional users for PLAIN: `org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"PASSWORD\";`. They cannot be changed or disconnected while the broker runs. All other options, and values for other mechanisms, are ignored. Kafka needs them for connections between brokers. JAAS files are not read.",
 	},
 	{
 		Name: "sasl.oauthbearer.clock.skew.seconds", Type: Int, Default: "30", PerListener: true, PerMechanism: true,
@@ -52,7 +56,7 @@ var loginSettings = []Setting{
 	},
 	{
 		Name: "sasl.oauthbearer.jwks.endpoint.url", Type: String, Unset: true, PerListener: true, PerMechanism: true,
-		Doc: "URL of the issuer's public keys, as https://host/path, or a file with them, as file:///path. Required for OAUTHBEARER. Redirects are not followed. The server's certificate must be signed by a CA that this machine trusts, or one in the file of the environment variable SSL_CERT_FILE or of the options `ssl.truststore.*` in `sasl.jaas.config`.",
+		Doc: "URL of the issuer's public keys, as https://host/path, or a file with them, as file:///path. Required for OAUTHBEARER. Redirects are not followed, and the response may have 1 MiB. The broker is not ready until it has read the keys once. The server's certificate must be signed by a CA that this machine trusts, or one in the file of the environment variable SSL_CERT_FILE or of the options `ssl.truststore.*` in `sasl.jaas.config`.",
 	},
 	{
 		Name: "sasl.oauthbearer.jwt.validator.class", Type: String, Default: oauthPackage + "DefaultJwtValidator", PerListener: true, PerMechanism: true,
@@ -73,8 +77,8 @@ var loginSettings = []Setting{
 		Doc:   "The class that checks logins. Only the name of Kafka's handler for OAUTHBEARER tokens is accepted. Other Java classes cannot be loaded.",
 	},
 	{
-		Name: "sasl.server.max.receive.size", Type: Int, Default: "524288", PerListener: true, Inert: "requests have 64 KiB at most before the login",
-		Doc: "Maximum size of a request before the login.",
+		Name: "sasl.server.max.receive.size", Type: Int, Default: "524288", PerListener: true,
+		Doc: "Maximum size of a request with a token of OAUTHBEARER. Values below 65536 count as 65536, which is the limit for all other requests before authentication.",
 	},
 	{
 		Name: "ssl.principal.mapping.rules", Type: String, Default: "DEFAULT", PerListener: true, Valid: mappingRules(),
@@ -153,7 +157,10 @@ func (s Scope) checkTokens(l Listener) error {
 		}
 	}
 	const setting = "sasl.oauthbearer.jwks.endpoint.url"
-	if as, _ := s.Given(setting); !strings.HasPrefix(s.Text(setting), "https://") && !strings.HasPrefix(s.Text(setting), "file:///") {
+	as, _ := s.Given(setting)
+	url := strings.ToLower(s.Text(setting))
+	isFile := strings.HasPrefix(url, "file:///") || strings.HasPrefix(url, "file:/") && !strings.HasPrefix(url, "file://")
+	if !strings.HasPrefix(url, "https://") && !isFile {
 		return invalid(as, "%s: %s is no https address, and no file:///PATH", as, shown(s.Text(setting)))
 	}
 	return nil

@@ -19,6 +19,7 @@ const (
 	protected     = "SASL_SSL"
 	adminUser     = "admin"
 	keystoreFile  = "ssl.keystore.location"
+	reservedNames = "millrace.oauthbearer.reserved.names"
 	clusterTLSKey = "millrace.cluster.tls.key.file"
 )
 
@@ -60,6 +61,10 @@ func secureListeners(values map[string]string) error {
 
 // protect adds the rest: logins, rights and certificates.
 func (o *serverOptions) protect(p *plan, values map[string]string) error {
+	if values["super.users"] == "" {
+		// The operator has not chosen the name of this super user, and a token issuer may have a user of the same name.
+		values[reservedNames] = strings.TrimPrefix(values[reservedNames]+","+adminUser, ",")
+	}
 	for name, value := range secureDefaults {
 		if values[name] == "" {
 			values[name] = value

@@ -113,3 +113,20 @@ func TestSecureNodesShowCertificates(t *testing.T) {
 		t.Errorf("no certificate for the cluster port: %v", err)
 	}
 }
+
+func TestSecureKeepsItsOwnSuperUserFromTokens(t *testing.T) {
+	certs := certificates(t, "kafka.example.com")
+	for text, want := range map[string][]string{
+		"":                       {"admin"},
+		reservedNames + "=ops":   {"ops", "admin"},
+		"super.users=User:admin": nil,
+	} {
+		p, err := planOf(t, "--secure", "--certs", certs, "--config", file(t, text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := p.config.ForListener(protected).List(reservedNames); !slices.Equal(got, want) {
+			t.Errorf("%q: reserved names %q, want %q", text, got, want)
+		}
+	}
+}

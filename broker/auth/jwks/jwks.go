@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,8 +11,11 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
+
+	"millrace/broker/auth"
 
 	"github.com/go-jose/go-jose/v4"
 )
@@ -31,8 +33,10 @@ type Options struct {
 
 const (
 	maxBytes = 1 << 20
-	// patience limits a request, because a client whose login waits for it has ten seconds in all.
-	patience = 5 * time.Second
+	// requestTimeout limits a request of Run. loginTimeout limits how long a login waits for keys, because its client has
+	// ten seconds in all.
+	requestTimeout = 40 * time.Second
+	loginTimeout   = 5 * time.Second
 	// unknownPause is the shortest time between requests that are caused by tokens with an unknown key id, because anyone
 	// can send such tokens.
 	unknownPause = time.Minute
@@ -43,28 +47,36 @@ type Set struct {
 	o      Options
 	client *http.Client
 	file   string // or else
-	keys   atomic.Pointer[[]jose.JSONWebKey]
+	shown  string // the address for messages, without credentials and query
+	state  atomic.Pointer[state]
 
-	turn  chan struct{} // lock with one slot, held during a request; guards tried
+	turn  chan struct{} // lock with one slot, held during a request; guards tried, told and stores to state
 	tried time.Time
+	told  []leftOut // the keys that the last response left out, which the log has
+}
+
+// state is what a Set knows at one time. It is immutable.
+type state struct {
+	keySet        // of the last response that had a usable key
+	failure error // why the last attempt failed; nil if it succeeded
 }
 
 // New returns an empty set.
 func New(o Options) (*Set, error) {
 	u, err := url.Parse(o.URL)
 	if err != nil || (u.Scheme != "https" || u.Host == "") && (u.Scheme != "file" || u.Path == "") {
-		return nil, fmt.Errorf("%q is no https address, and no file:///PATH", o.URL)
+		return nil, errors.New("it is not a valid https address, nor file:///PATH") // it may contain a password
 	}
-	s := &Set{o: o, turn: make(chan struct{}, 1)}
+	s := &Set{o: o, turn: make(chan struct{}, 1), shown: u.Scheme + "://" + u.Host + u.Path}
 	if u.Scheme == "file" {
 		s.file = u.Path
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = o.TLS
-	s.client = &http.Client{Transport: transport, Timeout: patience, CheckRedirect: func(*http.Request, []*http.Request) error {
-		return errors.New("redirects are not followed")
+	s.client = &http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: func(*http.Request, []*http.Request) error {
+		return errors.New("redirects are not followed: configure the final address")
 	}}
-	s.keys.Store(new([]jose.JSONWebKey))
+	s.state.Store(&state{failure: errors.New("no response yet")})
 	return s, nil
 }
 
@@ -76,11 +88,8 @@ func (s *Set) Run(ctx context.Context) {
 		if err := s.refresh(ctx, 0); err == nil {
 			wait = s.o.Retry
 		} else {
-			if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
-				err = fmt.Errorf("%w: name its file in SSL_CERT_FILE, or with ssl.truststore.type and ssl.truststore.location in sasl.jaas.config", err)
-			}
 			if ctx.Err() == nil {
-				s.o.Logger.Warn("the keys for tokens of OAUTHBEARER could not be read: tokens with new keys are refused", "url", s.o.URL, "error", err)
+				s.o.Logger.Warn("the keys for tokens of OAUTHBEARER could not be read: clients whose tokens have an unknown key are disconnected", "url", s.shown, "error", err)
 			}
 			pause, wait = wait, min(2*wait, s.o.RetryMax)
 		}
@@ -91,23 +100,42 @@ func (s *Set) Run(ctx context.Context) {
 	}
 }
 
+// Missing returns why the set has no keys yet, or nil if it has some. Keys that were read once stay through later
+// failures. Missing does not block.
+func (s *Set) Missing() error {
+	if st := s.state.Load(); len(st.keys) == 0 {
+		return s.unavailable(st.failure)
+	}
+	return nil
+}
+
+func (s *Set) unavailable(reason error) error {
+	return fmt.Errorf("%w from %s: %w", auth.ErrNoKeys, s.shown, reason)
+}
+
 // Keys returns the keys with an id, or all if the id is empty. For an unknown id it loads the keys again, at most once a
-// minute.
+// minute. The error wraps auth.ErrNoKeys if the last attempt has failed, because the issuer may have such a key.
 func (s *Set) Keys(ctx context.Context, id string) ([]jose.JSONWebKey, error) {
-	if found := s.find(id); len(found) > 0 {
+	if found := s.state.Load().find(id); len(found) > 0 {
 		return found, nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
+	defer cancel()
 	if err := s.refresh(ctx, unknownPause); err != nil {
-		return nil, fmt.Errorf("the issuer's keys: %w", err)
+		return nil, s.unavailable(err)
 	}
-	if found := s.find(id); len(found) > 0 {
+	st := s.state.Load()
+	if found := st.find(id); len(found) > 0 {
 		return found, nil
+	}
+	if i := slices.IndexFunc(st.leftOut, func(k leftOut) bool { return k.id == id }); i >= 0 {
+		return nil, fmt.Errorf("the issuer's key %.100q cannot be used: %w", id, st.leftOut[i].reason)
 	}
 	return nil, fmt.Errorf("the issuer has no key with the id %.100q", id)
 }
 
-func (s *Set) find(id string) (found []jose.JSONWebKey) {
-	for _, k := range *s.keys.Load() {
+func (s *keySet) find(id string) (found []jose.JSONWebKey) {
+	for _, k := range s.keys {
 		if id == "" || k.KeyID == id {
 			found = append(found, k)
 		}
@@ -115,7 +143,8 @@ func (s *Set) find(id string) (found []jose.JSONWebKey) {
 	return found
 }
 
-// refresh loads the keys unless the last attempt was less than pause ago. It waits for a request in progress.
+// refresh loads the keys unless the last attempt was less than pause ago, and returns the error of the last attempt. It
+// waits for a request in progress.
 func (s *Set) refresh(ctx context.Context, pause time.Duration) error {
 	select {
 	case s.turn <- struct{}{}:
@@ -123,31 +152,62 @@ func (s *Set) refresh(ctx context.Context, pause time.Duration) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	now := s.o.Now()
+	old, now := s.state.Load(), s.o.Now()
 	if !s.tried.IsZero() && now.Sub(s.tried) < pause {
-		return nil
+		return old.failure
 	}
 	s.tried = now
-	keys, err := s.fetch(ctx)
-	if err == nil {
-		s.keys.Store(&keys)
+	set, err := s.load(ctx)
+	if err != nil {
+		set = old.keySet
 	}
+	s.state.Store(&state{set, err})
 	return err
 }
 
-func (s *Set) fetch(ctx context.Context) ([]jose.JSONWebKey, error) {
-	if s.file != "" {
-		body, err := os.ReadFile(s.file)
-		if err != nil {
-			return nil, err
+// load reads the keys, and logs those that are newly left out. The caller holds turn.
+func (s *Set) load(ctx context.Context) (keySet, error) {
+	body, err := s.fetch(ctx)
+	if err != nil {
+		return keySet{}, err
+	}
+	set, err := parse(body)
+	if err != nil {
+		return keySet{}, err
+	}
+	for _, k := range set.leftOut {
+		if slices.ContainsFunc(s.told, func(old leftOut) bool { return old.id == k.id }) {
+			continue
 		}
-		return parse(body)
+		level := slog.LevelWarn
+		if errors.Is(k.reason, errEncryptionKey) {
+			level = slog.LevelInfo
+		}
+		s.o.Logger.Log(ctx, level, "a key of the token issuer is left out", "url", s.shown, "key", fmt.Sprintf("%.100s", k.id), "reason", k.reason)
+	}
+	s.told = set.leftOut
+	if len(set.keys) == 0 {
+		return keySet{}, errors.New("no key for signatures")
+	}
+	return set, nil
+}
+
+// fetch returns the content of the file, or the body of the issuer's response.
+func (s *Set) fetch(ctx context.Context) ([]byte, error) {
+	if s.file != "" {
+		return os.ReadFile(s.file)
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.o.URL, nil)
 	if err != nil {
 		return nil, err
 	}
 	resp, err := s.client.Do(req)
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		err = failed.Err // without the URL, whose query may be secret
+	}
+	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
+		err = fmt.Errorf("%w: name its file in SSL_CERT_FILE, or with ssl.truststore.type and ssl.truststore.location in sasl.jaas.config", err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -162,25 +222,5 @@ func (s *Set) fetch(ctx context.Context) ([]jose.JSONWebKey, error) {
 	if len(body) > maxBytes {
 		return nil, fmt.Errorf("more than %d bytes", maxBytes)
 	}
-	return parse(body)
-}
-
-// parse returns the keys in a response. It omits those that cannot check signatures: unknown types, secret keys and
-// encryption keys.
-func parse(body []byte) ([]jose.JSONWebKey, error) {
-	var set struct{ Keys []json.RawMessage }
-	if err := json.Unmarshal(body, &set); err != nil {
-		return nil, fmt.Errorf("no set of keys: %w", err)
-	}
-	var keys []jose.JSONWebKey
-	for _, raw := range set.Keys {
-		var k jose.JSONWebKey
-		if k.UnmarshalJSON(raw) == nil && k.IsPublic() && k.Use != "enc" {
-			keys = append(keys, k)
-		}
-	}
-	if len(keys) == 0 {
-		return nil, errors.New("no key for signatures")
-	}
-	return keys, nil
+	return body, nil
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -14,6 +15,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"millrace/broker/auth"
 
 	"github.com/go-jose/go-jose/v4"
 )
@@ -126,6 +129,64 @@ func TestBadAnswersLeaveTheKeysInForce(t *testing.T) {
 		if _, err := s.Keys(t.Context(), "a"); err != nil {
 			t.Errorf("after %s: %v", want, err)
 		}
+	}
+}
+
+func TestKeysThatAreLeftOutAreLoggedOnceWithTheCause(t *testing.T) {
+	i := newIssuer(t)
+	i.body = func(w http.ResponseWriter) {
+		_, _ = w.Write([]byte(`{"keys": [{"kid": "good", "kty": "RSA", "e": "AQAB", "n": "` + strings.Repeat("_", 344) + `"},
+			{"kid": "small", "kty": "RSA", "e": "AQAB", "n": "____"}, {"kid": "empty", "kty": "RSA"}, {"kid": "shared", "kty": "oct"},
+			{"kid": "curve", "kty": "OKP", "crv": "Ed448"}, {"kid": "other", "kty": "RSA", "use": "enc"}]}`))
+	}
+	s, clock := newSet(t, i)
+	var logged strings.Builder
+	s.o.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+	for id, want := range map[string]string{
+		"small": "it has 24 bits", "empty": "its field n: it is missing", "shared": "it is a shared secret", "curve": "its curve", "other": "it is for encryption",
+	} {
+		clock.now = clock.now.Add(unknownPause)
+		if _, err := s.Keys(t.Context(), id); err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, auth.ErrNoKeys) {
+			t.Errorf("%s: %v; want %s", id, err, want)
+		}
+		if n := strings.Count(logged.String(), "key="+id+` reason="`+want); n != 1 {
+			t.Errorf("%s is %d times in the log:\n%s", id, n, &logged)
+		}
+	}
+}
+
+// While the issuer is down, a token with an unknown key is neither valid nor invalid.
+func TestAnOutageOfTheIssuerIsNoVerdictOnTokens(t *testing.T) {
+	i := newIssuer(t)
+	down := func(http.ResponseWriter) { panic(http.ErrAbortHandler) }
+	i.body = down
+	i.URL = strings.Replace(i.URL, "://", "://me:horse@", 1) + "/keys?key=horse"
+	s, clock := newSet(t, i)
+	undecided := func(when, id string) {
+		t.Helper()
+		for range 2 { // the second time without a request
+			if _, err := s.Keys(t.Context(), id); !errors.Is(err, auth.ErrNoKeys) || strings.Contains(err.Error(), "horse") {
+				t.Errorf("%s: %v", when, err)
+			}
+		}
+	}
+	if s.Missing() == nil {
+		t.Error("a new set has keys")
+	}
+	undecided("at the start", "a")
+	if s.Missing() == nil {
+		t.Error("a failed request gave keys")
+	}
+	i.serveKeys(t, "a")
+	clock.now = clock.now.Add(unknownPause)
+	if _, err := s.Keys(t.Context(), "b"); err == nil || errors.Is(err, auth.ErrNoKeys) {
+		t.Errorf("a key that the issuer lacks: %v", err)
+	}
+	i.body = down
+	clock.now = clock.now.Add(unknownPause)
+	undecided("later", "b")
+	if err := s.Missing(); err != nil {
+		t.Errorf("the keys were read once: %v", err)
 	}
 }
 
