@@ -175,6 +175,7 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 	if err := p.address(c); err != nil {
 		return nil, err
 	}
+	p.warnOfJAASFile(os.Getenv)
 	if p.certificates, err = broker.CertificateExpiry(c, p.listeners); err != nil {
 		return nil, &usageError{file.Locate(err)}
 	}

@@ -1,0 +1,23 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"millrace/broker/config"
+)
+
+func TestAJAASFileInTheEnvironmentIsNamed(t *testing.T) {
+	const options = "-Djavax.net.ssl.keyStorePassword=horse -Djava.security.auth.login.config=/etc/kafka/jaas.conf"
+	for _, c := range []struct {
+		protocol config.Protocol
+		options  string
+		warns    bool
+	}{{config.SASLSSL, options, true}, {config.SASLSSL, "-Xmx1g", false}, {config.SSL, options, false}} {
+		p := &plan{listeners: []config.Listener{{Protocol: c.protocol}}}
+		p.warnOfJAASFile(func(name string) string { return map[string]string{"KAFKA_OPTS": c.options}[name] })
+		if got := strings.Join(p.warnings, "\n"); strings.Contains(got, "KAFKA_OPTS names a JAAS file") != c.warns || strings.Contains(got, "horse") {
+			t.Errorf("%v with %s: %q", c.protocol, c.options, got)
+		}
+	}
+}
