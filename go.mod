@@ -2,6 +2,9 @@ module millrace
 
 go 1.26.0
 
+// Some CAs issue certificates with negative serial numbers, which Kafka accepts.
+godebug x509negativeserial=1
+
 require (
 	github.com/HdrHistogram/hdrhistogram-go v1.1.2
 	github.com/VictoriaMetrics/metrics v1.18.1
@@ -11,7 +14,6 @@ require (
 	github.com/klauspost/crc32 v1.3.0
 	github.com/lni/dragonboat/v4 v4.0.0-20250723143628-076c7f6497dc
 	github.com/lni/vfs v0.2.1-0.20220616104132-8852fd867376
-	github.com/pavlo-v-chernykh/keystore-go/v4 v4.6.0
 	github.com/pawelgaczynski/giouring v0.0.0-20230826085535-69588b89acb9
 	github.com/pierrec/lz4/v4 v4.1.33
 	github.com/spf13/cobra v1.8.1

@@ -52,7 +52,10 @@ func openCertificates(conf *config.Broker, l config.Listener) (*certs.Store, []s
 		name, _ := scope.Given(bad.Setting)
 		return nil, nil, &config.Invalid{Name: name, Reason: fmt.Sprintf("%s: %v", name, bad.Err)}
 	}
-	return s, append(warnings, o.Warnings...), err
+	if err != nil {
+		return nil, nil, err
+	}
+	return s, append(warnings, s.Warnings()...), nil
 }
 
 // CertificateExpiry opens the certificates of the listeners with TLS, as a start would. It returns for each listener when
@@ -92,7 +95,7 @@ func (b *Broker) listenOptions(l config.Listener) (netpoll.ListenOptions, error)
 		b.certificates[l.Name] = s
 	}
 	o.TLS = s.Server
-	o.Refused = func(client netip.AddrPort, err error) { b.handshakeFailed(l.Name, client, err) }
+	o.Refused = func(client netip.AddrPort, err error) { b.handshakeFailed(l.Name, client, s.Explain(err)) }
 	return o, nil
 }
 
@@ -106,9 +109,6 @@ func (b *Broker) handshakeFailed(listener string, client netip.AddrPort, err err
 		text = "client disconnected: it does not speak TLS, and this listener does: security.protocol=SSL or SASL_SSL makes a client do so"
 	}
 	reason, _, _ := strings.Cut(err.Error(), ": current time") // of an expired certificate
-	if strings.Contains(reason, "didn't provide a certificate") {
-		reason += ", or none that an authority in ssl.truststore.location has signed" // clients do not send others
-	}
 	b.warnOfStranger(reason, text, listener, client.Addr().Unmap().String(), reason)
 }
 
@@ -137,6 +137,9 @@ func (b *Broker) refreshCertificates() {
 			b.log.Warn("the new certificate or its key cannot be used: the old one stays in force", "listener", name, "reason", err)
 		} else if changed {
 			b.log.Info("new certificates are in force", "listener", name, "until", s.Expiry().Format(time.DateOnly))
+			for _, w := range s.Warnings() {
+				b.log.Warn(w, "listener", name)
+			}
 		}
 	}
 }

@@ -134,6 +134,33 @@ func TestStoresOfEveryForm(t *testing.T) {
 	}
 }
 
+func TestStoresOfOtherTools(t *testing.T) {
+	chain := contents(t, "testdata/trust.pem")
+	server := open(t, "keystore.location", "testdata/keys.pem").Server()
+	client := open(t, "truststore.certificates", chain).Client("localhost")
+	for _, keys := range [][]string{
+		{"keystore.location", "testdata/unicode.jks", "keystore.password", "schlüssel", "key.password", "пароль€"},
+		{"keystore.location", "testdata/bouncy.p12", "keystore.password", "changeit"},
+		{"keystore.location", "testdata/keypass.p12", "keystore.password", "changeit", "key.password", "keypass"},
+	} {
+		if _, err := handshake(t, open(t, keys...).Server(), client); err != nil {
+			t.Errorf("%v: %v", keys, err)
+		}
+	}
+	for _, trust := range [][]string{
+		{"truststore.location", "testdata/unicode.jks", "truststore.password", "schlüssel"},
+		{"truststore.location", "testdata/bouncy.p12", "truststore.password", "changeit"},
+		{"truststore.location", "testdata/rc2.p12", "truststore.password", "changeit"},
+		{"truststore.location", "testdata/trust.der"},
+		{"truststore.location", "testdata/trustout.pem"},
+		{"truststore.certificates", "0: Certificate\n" + chain}, // its first byte is that of PKCS12
+	} {
+		if _, err := handshake(t, server, open(t, trust...).Client("localhost")); err != nil {
+			t.Errorf("%v: %v", trust, err)
+		}
+	}
+}
+
 // A store may have any number of keys and trusted certificates. Those that only belong to the chain of a key are not trusted.
 func TestStoresWithSeveralEntries(t *testing.T) {
 	text := []byte(contents(t, "testdata/several.p12"))
@@ -154,7 +181,7 @@ func TestStoresWithSeveralEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	var names []string
-	for _, c := range trust {
+	for _, c := range trust.certs {
 		names = append(names, c.Subject.CommonName)
 	}
 	if slices.Sort(names); !slices.Equal(names, []string{"authority", "broker", "second"}) {
@@ -206,6 +233,16 @@ func TestMistakesNameTheSettingAndTheWay(t *testing.T) {
 		{[]string{"keystore.location", "testdata/keys.pem", "truststore.location", "testdata/trust.p12"}, "ssl.truststore.location", "password is missing: ssl.truststore.password"},
 		{[]string{"keystore.location", "testdata/keys.pem", "truststore.location", "testdata/several.p12", "truststore.password", "wrong"}, "ssl.truststore.location", "the password is wrong"},
 		{[]string{"keystore.location", "testdata/keys.pem", "truststore.location", "testdata/unmarked.p12", "truststore.password", "changeit"}, "ssl.truststore.location", "keytool -importcert"},
+		{[]string{"keystore.location", "testdata/bouncy.p12", "keystore.password", "wrong"}, "ssl.keystore.location", "the password is wrong"},
+		{[]string{"keystore.location", "testdata/unicode.jks", "keystore.password", "schlussel"}, "ssl.keystore.location", "the password is wrong"},
+		{[]string{"keystore.location", "testdata/keypass.p12", "keystore.password", "changeit"}, "ssl.keystore.location", "is ssl.key.password its password"},
+		{[]string{"keystore.location", "testdata/keys.p12", "keystore.password", "“changeit”"}, "ssl.keystore.location", "the password begins with a quote"},
+		{[]string{"keystore.location", "testdata/encrypted.pem", "key.password", "key\u00a0pass"}, "ssl.keystore.location", "no-break or invisible space"},
+		{[]string{"keystore.location", "testdata/trust.der"}, "ssl.keystore.location", "openssl x509 -inform der"},
+		{[]string{"keystore.location", write("half.jks", contents(t, "testdata/keys.jks")[:300])}, "ssl.keystore.location", "damaged or incomplete"},
+		{[]string{"keystore.location", write("half.p12", contents(t, "testdata/bouncy.p12")[:300])}, "ssl.keystore.location", "damaged or incomplete"},
+		{[]string{"truststore.location", write("list.der", "\x30\x03\x02\x01\x00")}, "ssl.truststore.location", "nor a certificate in DER"},
+		{[]string{"truststore.location", "testdata/rejected.pem"}, "ssl.truststore.location", "CN=broker,O=Millrace is left out: its trust settings reject it"},
 		{[]string{"keystore.location", "doc.go"}, "ssl.keystore.location", "neither JKS nor PKCS12 nor PEM"},
 		{[]string{"keystore.location", write("empty", "")}, "ssl.keystore.location", "it is empty"},
 		{[]string{"keystore.location", write("jceks", "\xce\xce\xce\xce")}, "ssl.keystore.location", "JCEKS"},
@@ -345,4 +382,29 @@ func TestNamesOfServersAreCompared(t *testing.T) {
 	if _, err := handshake(t, stranger, anyName.Client("other:9092")); err == nil || errors.Is(err, io.EOF) {
 		t.Errorf("a foreign certificate: %v", err)
 	}
+}
+
+// Stores that programs in Go write, such as cert-manager's, hash the bytes of a password as if they were characters.
+func TestJKSPasswordsOfGoPrograms(t *testing.T) {
+	text := []byte(contents(t, "testdata/trust.jks"))
+	covered := text[:len(text)-20]
+	text = slices.Concat(covered, sha1Of([]byte("\x00\xc3\x00\xbcMighty Aphrodite"), covered))
+	if trust, err := readTrust(text, &Source{Password: "ü"}); err != nil || len(trust.certs) != 1 {
+		t.Errorf("%v, %v", trust, err)
+	}
+}
+
+func FuzzFormats(f *testing.F) {
+	for _, name := range []string{"keys.jks", "trust.jks", "bouncy.p12", "trust.der"} {
+		f.Add([]byte(contents(f, "testdata/"+name)))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		_, _ = keysOfJKS(text, &Source{Password: "storepass"})
+		_, _ = trustOfDER(text)
+		if der, err := definite(text); err == nil {
+			if again, err := definite(der); err != nil || !slices.Equal(again, der) {
+				t.Errorf("%x becomes %x, and then %x, %v", text, der, again, err)
+			}
+		}
+	})
 }

@@ -9,7 +9,6 @@ import (
 	"crypto/sha1" //nolint:gosec // as above
 	"crypto/sha256"
 	"crypto/sha512"
-	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"errors"
@@ -20,9 +19,8 @@ import (
 
 // The supported encryption schemes of PKCS8 and PKCS12 (RFC 8018 and 7292).
 var (
-	oidPBES2         = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 13}
-	oidPBKDF2        = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 12}
-	oidSHA1TripleDES = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 12, 1, 3}
+	oidPBES2  = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 13}
+	oidPBKDF2 = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 12}
 )
 
 // pseudoRandom has the hash functions of PBKDF2 by identifier. The default is SHA-1.
@@ -41,6 +39,13 @@ var ciphers = map[string]blockCipher{
 	"2.16.840.1.101.3.4.1.22": {24, aes.NewCipher},
 	"2.16.840.1.101.3.4.1.42": {32, aes.NewCipher},
 	"1.2.840.113549.3.7":      {24, des.NewTripleDESCipher},
+}
+
+// pkcs12Ciphers has the supported schemes of RFC 7292, appendix C, by identifier. All have blocks of 8 bytes.
+var pkcs12Ciphers = map[string]blockCipher{
+	"1.2.840.113549.1.12.1.3": {24, des.NewTripleDESCipher},
+	"1.2.840.113549.1.12.1.5": {16, newRC2},
+	"1.2.840.113549.1.12.1.6": {5, newRC2},
 }
 
 var (
@@ -68,12 +73,12 @@ func decryptKey(der []byte, password string) (any, error) {
 	if err := unmarshal(plain, new(asn1.RawValue)); err != nil { // with a wrong password, the padding looks valid in 1 of 256 cases
 		return nil, errNotOpened
 	}
-	return x509.ParsePKCS8PrivateKey(plain)
+	return parseKey(plain)
 }
 
 // decrypt decrypts data with a key derived from the password.
 func decrypt(how pkix.AlgorithmIdentifier, data []byte, password string) ([]byte, error) {
-	switch {
+	switch old, isOld := pkcs12Ciphers[how.Algorithm.String()]; {
 	case how.Algorithm.Equal(oidPBES2):
 		var p struct {
 			KDF, Cipher pkix.AlgorithmIdentifier
@@ -104,7 +109,7 @@ func decrypt(how pkix.AlgorithmIdentifier, data []byte, password string) ([]byte
 			return nil, err
 		}
 		return c.decrypt(key, iv, data)
-	case how.Algorithm.Equal(oidSHA1TripleDES):
+	case isOld:
 		var p struct {
 			Salt       []byte
 			Iterations int
@@ -113,8 +118,8 @@ func decrypt(how pkix.AlgorithmIdentifier, data []byte, password string) ([]byte
 			return nil, err
 		}
 		const forKey, forIV = 1, 2
-		key, iv := deriveSHA1(forKey, 24, password, p.Salt, p.Iterations), deriveSHA1(forIV, des.BlockSize, password, p.Salt, p.Iterations)
-		return blockCipher{make: des.NewTripleDESCipher}.decrypt(key, iv, data)
+		key, iv := deriveSHA1(forKey, old.keyLen, password, p.Salt, p.Iterations), deriveSHA1(forIV, des.BlockSize, password, p.Salt, p.Iterations)
+		return old.decrypt(key, iv, data)
 	default:
 		return nil, errEncryption
 	}
@@ -141,11 +146,8 @@ func (c blockCipher) decrypt(key, iv, data []byte) ([]byte, error) {
 // deriveSHA1 derives n bytes from a password (RFC 7292, appendix B.2).
 func deriveSHA1(purpose byte, n int, password string, salt []byte, iterations int) []byte {
 	const block = 64
-	var text []byte // password as a BMPString with its terminator
-	for _, unit := range append(utf16.Encode([]rune(password)), 0) {
-		text = append(text, byte(unit>>8), byte(unit))
-	}
-	fill := func(b []byte) []byte { // fill repeats b up to a whole number of blocks
+	text := append(bigEndianUTF16(password), 0, 0) // a BMPString with its terminator
+	fill := func(b []byte) []byte {                // fill repeats b up to a whole number of blocks
 		if len(b) == 0 {
 			return nil
 		}
@@ -174,6 +176,14 @@ func deriveSHA1(purpose byte, n int, password string, salt []byte, iterations in
 			}
 		}
 	}
+}
+
+// bigEndianUTF16 returns a password in the form in which JKS and PKCS12 hash it.
+func bigEndianUTF16(password string) (text []byte) {
+	for _, unit := range utf16.Encode([]rune(password)) {
+		text = append(text, byte(unit>>8), byte(unit))
+	}
+	return text
 }
 
 // unmarshal parses der. Trailing bytes are an error.

@@ -7,15 +7,14 @@ import (
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"errors"
-	"fmt"
 	"slices"
 
 	"software.sslmate.com/src/go-pkcs12"
 )
 
-// go-pkcs12 reads only stores with one key, or with nothing but trusted certificates. keytool can put several of both
-// into one file, and Kafka's guides import the CA into the key store. openEntries reads such stores, after go-pkcs12
-// has checked the password against the checksum.
+// go-pkcs12 reads only stores in DER with one key, or with nothing but trusted certificates. keytool can put several of
+// both into one file, Kafka's guides import the CA into the key store, and a key may have its own password. openEntries
+// reads such stores, after go-pkcs12 has checked the password against the checksum.
 
 var (
 	oidData          = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 7, 1}
@@ -27,23 +26,32 @@ var (
 	oidTrusted = asn1.ObjectIdentifier{2, 16, 840, 1, 113894, 746875, 1, 1}
 )
 
+// isPKCS12 reports whether a file begins as PKCS12 does: with a SEQUENCE whose first element is the version, 3.
+func isPKCS12(text []byte) bool {
+	_, content, ok := berLength(text)
+	return ok && text[0] == derList && bytes.HasPrefix(content, []byte{asn1.TagInteger, 1, 3})
+}
+
 func keysOfPKCS12(text []byte, s *Source) (all []tls.Certificate, err error) {
+	if text, err = definite(text); err != nil {
+		return nil, err
+	}
 	var e entries
 	key, leaf, rest, err := pkcs12.DecodeChain(text, s.Password)
 	switch {
 	case err == nil:
 		e.keys, e.certs = []any{key}, append([]*x509.Certificate{leaf}, rest...)
 	case errors.Is(err, pkcs12.ErrIncorrectPassword):
-		return nil, explainPassword(err, s)
+		return nil, s.errPassword()
 	default:
-		if e, err = openEntries(text, s.Password); err != nil {
+		if e, err = openEntries(text, s); err != nil {
 			return nil, err
 		}
 	}
 	for _, key := range e.keys {
 		pair, err := pairOf(key, e.certs)
 		if err != nil {
-			return nil, err
+			return nil, errors.Join(err, e.unreadable)
 		}
 		pair.Certificate = chainOf(pair.Leaf, e.certs)
 		all = append(all, pair)
@@ -51,21 +59,29 @@ func keysOfPKCS12(text []byte, s *Source) (all []tls.Certificate, err error) {
 	return all, nil
 }
 
-func trustOfPKCS12(text []byte, s *Source) ([]*x509.Certificate, error) {
-	all, err := pkcs12.DecodeTrustStore(text, s.Password)
-	if err == nil || errors.Is(err, pkcs12.ErrIncorrectPassword) {
-		return all, explainPassword(err, s)
+func trustOfPKCS12(text []byte, s *Source) (all [][]byte, err error) {
+	if text, err = definite(text); err != nil {
+		return nil, err
 	}
-	e, err := openEntries(text, s.Password)
+	switch certs, err := pkcs12.DecodeTrustStore(text, s.Password); {
+	case err == nil:
+		for _, c := range certs {
+			all = append(all, c.Raw)
+		}
+		return all, nil
+	case errors.Is(err, pkcs12.ErrIncorrectPassword):
+		return nil, s.errPassword()
+	}
+	e, err := openEntries(text, s)
 	if err != nil {
 		return nil, err
 	}
 	for _, key := range e.keys {
 		pair, err := pairOf(key, e.certs)
 		if err != nil {
-			return nil, err
+			return nil, errors.Join(err, e.unreadable)
 		}
-		e.trusted = append(e.trusted, pair.Leaf)
+		e.trusted = append(e.trusted, pair.Leaf.Raw)
 	}
 	if len(e.trusted) == 0 && len(e.certs) > 0 {
 		return nil, errors.New("none of its certificates is marked as trusted, as keytool -importcert does: use that, or name the PEM file of the certificates")
@@ -93,8 +109,10 @@ func chainOf(c *x509.Certificate, all []*x509.Certificate) (chain [][]byte) {
 
 // entries has the content of a PKCS12 store.
 type entries struct {
-	keys           []any
-	certs, trusted []*x509.Certificate // trusted certificates are in certs too
+	keys       []any
+	certs      []*x509.Certificate // all that crypto/x509 accepts
+	unreadable error               // why it refuses one of the others
+	trusted    [][]byte            // certificates that are marked as trusted
 }
 
 // The structures of a PKCS12 store (RFC 7292, section 4).
@@ -108,7 +126,7 @@ type (
 		Info    struct {
 			Type      asn1.ObjectIdentifier
 			Algorithm pkix.AlgorithmIdentifier
-			Data      []byte `asn1:"tag:0,optional"`
+			Data      asn1.RawValue `asn1:"tag:0,optional"`
 		}
 	}
 	safeBag struct {
@@ -123,26 +141,26 @@ type (
 )
 
 // openEntries reads all entries of a store. It does not check the checksum.
-func openEntries(text []byte, password string) (e entries, err error) {
+func openEntries(text []byte, s *Source) (e entries, err error) {
 	var store struct {
 		Version  int
 		Safe     contentInfo
 		Checksum asn1.RawValue `asn1:"optional"`
 	}
 	var parts []contentInfo
-	if err := unmarshal(text, &store); err != nil {
-		return e, fmt.Errorf("it is no PKCS12 store: %w", err)
+	if err := unmarshalBER(text, &store); err != nil {
+		return e, err
 	}
 	if err := unmarshalInner(store.Safe.Content.Bytes, &parts); err != nil {
-		return e, fmt.Errorf("it is no PKCS12 store: %w", err)
+		return e, err
 	}
 	for _, p := range parts {
-		bags, err := p.open(password)
+		bags, err := p.open(s.Password)
 		if err != nil {
 			return e, err
 		}
 		for i := range bags {
-			if err := e.add(&bags[i], password); err != nil {
+			if err := e.add(&bags[i], s); err != nil {
 				return e, err
 			}
 		}
@@ -153,10 +171,10 @@ func openEntries(text []byte, password string) (e entries, err error) {
 // unmarshalInner parses the content of an OCTET STRING.
 func unmarshalInner(der []byte, into any) error {
 	var inner []byte
-	if err := unmarshal(der, &inner); err != nil {
+	if err := unmarshalBER(der, &inner); err != nil {
 		return err
 	}
-	return unmarshal(inner, into)
+	return unmarshalBER(inner, into)
 }
 
 func (c *contentInfo) open(password string) (bags []safeBag, err error) {
@@ -165,28 +183,39 @@ func (c *contentInfo) open(password string) (bags []safeBag, err error) {
 		err = unmarshalInner(c.Content.Bytes, &bags)
 	case c.Type.Equal(oidEncryptedData):
 		var d encryptedData
-		if err := unmarshal(c.Content.Bytes, &d); err != nil {
+		if err := unmarshalBER(c.Content.Bytes, &d); err != nil {
 			return nil, err
 		}
-		plain, err := decrypt(d.Info.Algorithm, d.Info.Data, password)
+		data, err := joined(d.Info.Data)
 		if err != nil {
 			return nil, err
 		}
-		return bags, unmarshal(plain, &bags)
+		plain, err := decrypt(d.Info.Algorithm, data, password)
+		if err != nil {
+			return nil, err
+		}
+		err = unmarshalBER(plain, &bags)
+		return bags, err
 	default:
 		err = errEncryption
 	}
 	return bags, err
 }
 
-func (e *entries) add(b *safeBag, password string) error {
+func (e *entries) add(b *safeBag, s *Source) error {
 	switch {
 	case b.Kind.Equal(oidPlainKey):
-		key, err := x509.ParsePKCS8PrivateKey(b.Value.Bytes)
+		key, err := parseKey(b.Value.Bytes)
 		e.keys = append(e.keys, key)
 		return err
 	case b.Kind.Equal(oidEncryptedKey):
-		key, err := decryptKey(b.Value.Bytes, password)
+		key, err := decryptKey(b.Value.Bytes, s.Password)
+		if errors.Is(err, errNotOpened) {
+			key, err = decryptKey(b.Value.Bytes, s.KeyPassword)
+		}
+		if errors.Is(err, errNotOpened) {
+			return errKeyPassword(s.KeyPassword)
+		}
 		e.keys = append(e.keys, key)
 		return err
 	case b.Kind.Equal(oidCertificate):
@@ -197,13 +226,13 @@ func (e *entries) add(b *safeBag, password string) error {
 		if err := unmarshal(b.Value.Bytes, &value); err != nil {
 			return err
 		}
-		c, err := x509.ParseCertificate(value.DER)
-		if err != nil {
-			return nil //nolint:nilerr // stores may have certificates that Go does not accept, see trusted
+		if c, err := x509.ParseCertificate(value.DER); err == nil {
+			e.certs = append(e.certs, c)
+		} else {
+			e.unreadable = err
 		}
-		e.certs = append(e.certs, c)
 		if slices.ContainsFunc(b.Attributes, func(a attribute) bool { return a.ID.Equal(oidTrusted) }) {
-			e.trusted = append(e.trusted, c)
+			e.trusted = append(e.trusted, value.DER)
 		}
 	}
 	return nil // ignore other entries, such as secret keys

@@ -11,9 +11,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-
-	"github.com/pavlo-v-chernykh/keystore-go/v4"
-	"software.sslmate.com/src/go-pkcs12"
+	"unicode"
 )
 
 // form is the format of a key store or trust store.
@@ -23,13 +21,14 @@ const (
 	formPEM form = iota
 	formPKCS12
 	formJKS
+	formDER // certificates or a key, as in PEM but not encoded
 )
 
 // The first bytes of Java's stores.
 const (
 	magicJKS   = 0xfeedfeed
 	magicJCEKS = 0xcececece
-	derList    = 0x30 // a SEQUENCE, as PKCS12 is
+	derList    = 0x30 // a SEQUENCE, as PKCS12 and DER files are
 )
 
 // formOf detects the format from the first bytes.
@@ -41,10 +40,14 @@ func formOf(text []byte) (form, error) {
 		return formJKS, nil
 	case len(text) >= 4 && binary.BigEndian.Uint32(text) == magicJCEKS:
 		return 0, errors.New("JCEKS stores cannot be read: keytool -importkeystore -deststoretype PKCS12 makes another one of it")
-	case text[0] == derList:
+	case isPKCS12(text):
 		return formPKCS12, nil
 	case bytes.Contains(text, []byte("-----BEGIN")):
 		return formPEM, nil
+	case bytes.Contains(text, []byte("-\x00B\x00E\x00G\x00I\x00N")):
+		return 0, errors.New("it is PEM text in UTF-16: save it as ASCII or UTF-8")
+	case text[0] == derList:
+		return formDER, nil
 	default:
 		return 0, errors.New("it is neither JKS nor PKCS12 nor PEM")
 	}
@@ -62,6 +65,8 @@ func readKeys(text []byte, s *Source) ([]tls.Certificate, error) {
 		all, err = keysOfJKS(text, s)
 	case formPKCS12:
 		all, err = keysOfPKCS12(text, s)
+	case formDER:
+		err = errors.New("it is a DER file, which cannot hold both a key and its certificate: convert them with openssl pkey -inform der and openssl x509 -inform der, and put both into one file")
 	default:
 		all, err = keysOfPEM(string(text), s)
 	}
@@ -74,116 +79,25 @@ func readKeys(text []byte, s *Source) ([]tls.Certificate, error) {
 	return all, nil
 }
 
-// readTrust returns the trusted certificates of a store. As in Java, they include the certificates of its private keys.
-func readTrust(text []byte, s *Source) ([]*x509.Certificate, error) {
-	f, err := formOf(text)
-	if err != nil {
-		return nil, err
-	}
-	var all []*x509.Certificate
-	switch f {
-	case formJKS:
-		all, err = trustOfJKS(text, s)
-	case formPKCS12:
-		all, err = trustOfPKCS12(text, s)
-	default:
-		var blocks [][]byte
-		if _, blocks, err = blocksOf(string(text), "CERTIFICATE"); err == nil {
-			all, err = trusted(blocks)
-		}
-	}
-	return all, err
-}
-
-// trusted parses certificates. It ignores invalid ones if there are others, because the bundles of systems and of Java
-// have some that Go does not accept.
-func trusted(ders [][]byte) (all []*x509.Certificate, err error) {
-	for _, der := range ders {
-		c, bad := x509.ParseCertificate(der)
-		if bad != nil {
-			err = bad
-			continue
-		}
-		all = append(all, c)
-	}
-	switch {
-	case len(all) > 0:
-		return all, nil
-	case err != nil:
-		return nil, err
-	default:
-		return nil, errors.New("there is no certificate in it")
-	}
-}
-
-// explainPassword replaces the error of a failed checksum by its most likely reason.
-func explainPassword(err error, s *Source) error {
-	switch {
-	case err == nil || !errors.Is(err, pkcs12.ErrIncorrectPassword) && !isDigest(err):
-		return err
-	case s.Password == "":
+// errPassword returns the error for a store whose checksum does not match its password.
+func (s *Source) errPassword() error {
+	if s.Password == "" {
 		return fmt.Errorf("its password is missing: %s", strings.ReplaceAll(s.Setting, "location", "password"))
+	}
+	return errors.New("the password is wrong, or the file is damaged" + oddPassword(s.Password))
+}
+
+// oddPassword returns a remark for an error message if a password seems to have been copied with quotes or special
+// spaces; otherwise "". It does not quote the password.
+func oddPassword(password string) string {
+	switch {
+	case strings.IndexFunc(password, func(r rune) bool { return unicode.Is(unicode.Quotation_Mark, r) }) == 0:
+		return " (the password begins with a quote, and quotes are part of the value in a properties file)"
+	case strings.ContainsFunc(password, func(r rune) bool { return r > unicode.MaxASCII && unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }):
+		return " (the password contains a no-break or invisible space)"
 	default:
-		return errors.New("the password is wrong, or the file is damaged")
+		return ""
 	}
-}
-
-// isDigest reports whether an error means that the checksum of a JKS store does not match its password.
-func isDigest(err error) bool { return strings.Contains(err.Error(), "invalid digest") }
-
-func keysOfJKS(text []byte, s *Source) (all []tls.Certificate, err error) {
-	ks := keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
-	if err := ks.Load(bytes.NewReader(text), []byte(s.Password)); err != nil {
-		return nil, explainPassword(err, s)
-	}
-	password := s.KeyPassword
-	if password == "" {
-		password = s.Password
-	}
-	for _, alias := range ks.Aliases() {
-		if !ks.IsPrivateKeyEntry(alias) {
-			continue
-		}
-		e, err := ks.GetPrivateKeyEntry(alias, []byte(password))
-		if err != nil {
-			return nil, fmt.Errorf("the private key %q cannot be read: is ssl.key.password its password? %w", alias, err)
-		}
-		key, err := x509.ParsePKCS8PrivateKey(e.PrivateKey)
-		if err != nil {
-			return nil, fmt.Errorf("private key %q: %w", alias, err)
-		}
-		var chain []*x509.Certificate
-		for _, c := range e.CertificateChain {
-			parsed, err := x509.ParseCertificate(c.Content)
-			if err != nil {
-				return nil, fmt.Errorf("certificate of %q: %w", alias, err)
-			}
-			chain = append(chain, parsed)
-		}
-		pair, err := pairOf(key, chain)
-		if err != nil {
-			return nil, fmt.Errorf("%q: %w", alias, err)
-		}
-		all = append(all, pair)
-	}
-	return all, nil
-}
-
-func trustOfJKS(text []byte, s *Source) ([]*x509.Certificate, error) {
-	ks := keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
-	// Without a password the library cannot check the signature. It does that last, so the entries are complete.
-	if err := ks.Load(bytes.NewReader(text), []byte(s.Password)); err != nil && (s.Password != "" || !isDigest(err)) {
-		return nil, explainPassword(err, s)
-	}
-	var ders [][]byte
-	for _, alias := range ks.Aliases() {
-		if e, err := ks.GetTrustedCertificateEntry(alias); err == nil {
-			ders = append(ders, e.Certificate.Content)
-		} else if chain, err := ks.GetPrivateKeyEntryCertificateChain(alias); err == nil && len(chain) > 0 {
-			ders = append(ders, chain[0].Content)
-		}
-	}
-	return trusted(ders)
 }
 
 // block matches one block of a PEM text. encoding/pem needs line breaks, which values in a properties file may have lost.
@@ -212,7 +126,8 @@ func certificatesOfPEM(text string) (all []*x509.Certificate, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, der := range blocks {
+	for _, block := range blocks {
+		der, _ := cutTrustSettings(block)
 		c, err := x509.ParseCertificate(der)
 		if err != nil {
 			return nil, err
@@ -252,7 +167,7 @@ func privateKey(kind string, der []byte, password string) (any, error) {
 		}
 		key, err := decryptKey(der, password)
 		if errors.Is(err, errNotOpened) {
-			return nil, errors.New("the private key cannot be decrypted: is ssl.key.password its password?")
+			return nil, errKeyPassword(password)
 		}
 		return key, err
 	case "RSA PRIVATE KEY":
@@ -260,8 +175,25 @@ func privateKey(kind string, der []byte, password string) (any, error) {
 	case "EC PRIVATE KEY":
 		return x509.ParseECPrivateKey(der)
 	default:
-		return x509.ParsePKCS8PrivateKey(der)
+		return parseKey(der)
 	}
+}
+
+// supportedKeys names the keys that crypto/tls can use, for messages.
+const supportedKeys = "RSA with 1024 to 8192 bits (not RSA-PSS), ECDSA or Ed25519"
+
+// parseKey parses a PKCS8 key.
+func parseKey(der []byte) (any, error) {
+	key, err := x509.ParsePKCS8PrivateKey(der)
+	if err != nil {
+		return nil, fmt.Errorf("the private key is damaged, or is not %s: %w", supportedKeys, err)
+	}
+	return key, nil
+}
+
+// errKeyPassword returns the error for a private key that a password does not decrypt.
+func errKeyPassword(password string) error {
+	return errors.New("the private key cannot be decrypted: is ssl.key.password its password?" + oddPassword(password))
 }
 
 // pairOf returns a key with its chain: the key's own certificate first, then the others in their order.

@@ -26,9 +26,10 @@ type Store struct {
 
 // loaded is the content of the files at one time. It is immutable.
 type loaded struct {
-	keys   []tls.Certificate
-	roots  *x509.CertPool // nil means the system's
-	server *tls.Config
+	keys    []tls.Certificate
+	roots   *x509.CertPool // nil means the system's
+	leftOut []leftOut      // certificates of the trust store that roots lacks
+	server  *tls.Config
 }
 
 // Open reads the files of a new store.
@@ -94,7 +95,7 @@ func (s *Source) fault(err error) error {
 	return &SettingError{s.Setting, err}
 }
 
-func (s *Store) load(keys, trust []byte) (*loaded, error) {
+func (s *Store) load(keys, trusted []byte) (*loaded, error) {
 	l := &loaded{}
 	if s.o.Keys.given() {
 		var err error
@@ -103,14 +104,11 @@ func (s *Store) load(keys, trust []byte) (*loaded, error) {
 		}
 	}
 	if s.o.Trust.given() {
-		all, err := readTrust(trust, &s.o.Trust)
+		t, err := readTrust(trusted, &s.o.Trust)
 		if err != nil {
 			return nil, s.o.Trust.fault(err)
 		}
-		l.roots = x509.NewCertPool()
-		for _, c := range all {
-			l.roots.AddCert(c)
-		}
+		l.roots, l.leftOut = t.pool(), t.leftOut
 	}
 	l.server = &tls.Config{
 		Certificates: l.keys, ClientAuth: s.o.ClientAuth, ClientCAs: l.roots,
@@ -157,6 +155,16 @@ func names(c *x509.Certificate) []string {
 	return all
 }
 
+// Warnings returns messages for the log about unavailable options, and about certificates that are left out of the current
+// trust store.
+func (s *Store) Warnings() []string {
+	all := slices.Clone(s.o.Warnings)
+	for _, l := range s.current.Load().leftOut {
+		all = append(all, s.o.Trust.fault(l).Error())
+	}
+	return all
+}
+
 // Server returns the current configuration for accepted connections. It must not be modified.
 func (s *Store) Server() *tls.Config { return s.current.Load().server }
 
@@ -170,15 +178,14 @@ func (s *Store) Client(server string) *tls.Config {
 		Certificates: l.keys, RootCAs: l.roots, ServerName: server,
 		MinVersion: s.o.MinVersion, MaxVersion: s.o.MaxVersion, CipherSuites: s.o.CipherSuites,
 	}
-	if s.o.AnyName {
-		c.InsecureSkipVerify = true
+	// Without a name crypto/tls checks the one that the user of the configuration adds. Public CAs never rely on the CN.
+	if s.o.AnyName || server != "" && l.roots != nil {
+		c.InsecureSkipVerify = true // verifyServer checks instead
 		c.VerifyConnection = func(state tls.ConnectionState) error {
-			o := x509.VerifyOptions{Roots: l.roots, Intermediates: x509.NewCertPool(), CurrentTime: s.o.Now()}
-			for _, c := range state.PeerCertificates[1:] {
-				o.Intermediates.AddCert(c)
+			if err := s.verifyServer(l, server, state.PeerCertificates); err != nil {
+				return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
 			}
-			_, err := state.PeerCertificates[0].Verify(o)
-			return err
+			return nil
 		}
 	}
 	return c

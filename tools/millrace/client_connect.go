@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -50,7 +51,7 @@ func (e *handshakeError) Error() string {
 	case isUnknown:
 		return fmt.Sprintf("the certificate of %s is signed by %q, which ssl.truststore.location does not trust", e.address, unknown.Cert.Issuer)
 	case isNamed:
-		return fmt.Sprintf("%s shows a certificate for another name (%s): connect to that one, or give the broker a certificate for this one", e.address, strings.Join(named.Certificate.DNSNames, ", "))
+		return fmt.Sprintf("%s shows a certificate for another name (%s): connect to that one, or give the broker a certificate with %s as a subject alternative name", e.address, hostsOf(named.Certificate), named.Host)
 	case isInvalid && invalid.Reason == x509.Expired:
 		return fmt.Sprintf("the certificate of %s has expired, or is not valid yet: it holds from %s to %s", e.address, invalid.Cert.NotBefore.Format(time.DateTime), invalid.Cert.NotAfter.Format(time.DateTime))
 	case noRecord, cutOff(e.err), errors.Is(e.err, context.DeadlineExceeded):
@@ -58,6 +59,18 @@ func (e *handshakeError) Error() string {
 	default:
 		return fmt.Sprintf("TLS with %s: %v", e.address, e.err)
 	}
+}
+
+// hostsOf lists the names and addresses that a certificate is for.
+func hostsOf(c *x509.Certificate) string {
+	hosts := slices.Clone(c.DNSNames)
+	if len(hosts) == 0 {
+		hosts = append(hosts, "CN="+c.Subject.CommonName)
+	}
+	for _, ip := range c.IPAddresses {
+		hosts = append(hosts, ip.String())
+	}
+	return strings.Join(hosts, ", ")
 }
 
 // cutOff reports a connection that the other end closed without a word.

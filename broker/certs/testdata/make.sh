@@ -2,7 +2,7 @@
 # Makes the stores of this folder, with the tools that people use. They are valid for a hundred years.
 set -e
 cd "$(dirname "$0")"
-rm -f ./*.p12 ./*.jks ./*.pem
+rm -f ./*.p12 ./*.jks ./*.pem ./*.der
 keytool -genkeypair -alias broker -keyalg EC -groupname secp256r1 -dname "CN=broker, O=Millrace" -ext san=dns:localhost,ip:127.0.0.1 \
 	-startdate 2020/01/01 -validity 36500 -keystore keys.p12 -storetype PKCS12 -storepass changeit
 keytool -importkeystore -srckeystore keys.p12 -srcstorepass changeit -destkeystore keys.jks -deststoretype JKS \
@@ -34,3 +34,25 @@ keytool -importcert -noprompt -alias ca -file authority.pem -keystore several.p1
 # A store as openssl makes it: its certificate is not marked as trusted.
 openssl pkcs12 -export -nokeys -in trust.pem -passout pass:changeit -out unmarked.p12
 rm authorities.p12 signer.pem authority.pem second.pem
+
+# Passwords outside ASCII and Latin-1, for the store and for the key.
+LC_ALL=C.UTF-8 keytool -importkeystore -srckeystore keys.p12 -srcstorepass changeit -destkeystore unicode.jks -deststoretype JKS \
+	-deststorepass schlüssel -srcalias broker -srckeypass changeit -destkeypass пароль€
+# Certificates encrypted with RC2, as Java 8 and OpenSSL 1 write them.
+openssl pkcs12 -export -legacy -in keys.pem -passout pass:changeit -out rc2.p12
+# bouncy.p12 has indefinite lengths, and the key of keypass.p12 has a password of its own.
+java -cp "${BCPROV:-/usr/share/java/bcprov.jar}" Stores.java
+
+# Other forms of a trusted certificate.
+openssl x509 -in trust.pem -outform der -out trust.der
+openssl x509 -in trust.pem -trustout -addtrust clientAuth -setalias ca -out trustout.pem
+openssl x509 -in trust.pem -trustout -addreject clientAuth -addreject serverAuth -out rejected.pem
+
+# Certificates that crypto/x509 cannot create.
+certificate() { openssl req -x509 -nodes -days 36500 "$@"; }
+ec="-newkey ec -pkeyopt ec_paramgen_curve:P-256"
+certificate $ec -subj /CN=negative-ca -set_serial -77 -keyout ca.key -out negative-ca.pem
+certificate $ec -subj /CN=negative -set_serial -5 -CA negative-ca.pem -CAkey ca.key -keyout negative.pem -out negative.pem
+certificate $ec -subj /CN=sha1 -sha1 -CA negative-ca.pem -CAkey ca.key -keyout sha1.pem -out sha1.pem
+certificate -newkey rsa-pss -subj /CN=pss -keyout ca.key -out pss-ca.pem
+rm ca.key
