@@ -87,7 +87,7 @@ func forClients(c *x509.Certificate) bool {
 func parseHint(err error) string {
 	for _, part := range []string{"invalid extended key usages", "malformed extension OID", "invalid attribute type"} {
 		if strings.Contains(err.Error(), part) {
-			return " (the numbers in an OID must be below 2^31, which those below 2.25 are not)"
+			return " (each number in an OID must be below 2^31, so OIDs that are made from UUIDs, 2.25.N, cannot be read)"
 		}
 	}
 	return ""

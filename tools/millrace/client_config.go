@@ -37,6 +37,7 @@ var clientSettingNames = []string{
 	"ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.type", "ssl.truststore.certificates",
 	"ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.type", "ssl.keystore.key", "ssl.keystore.certificate.chain", "ssl.key.password",
 	"ssl.endpoint.identification.algorithm", "ssl.enabled.protocols", "ssl.cipher.suites", "ssl.protocol",
+	"security.providers", // Java's own, which only looks like a slip
 }
 
 // readClientSettings reads a file of --command-config.

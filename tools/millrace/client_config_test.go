@@ -107,7 +107,7 @@ func TestMistakesInClientSettingsAreNamed(t *testing.T) {
 			t.Errorf("%q: %v", c.lines, err)
 		}
 	}
-	if _, err := readClientSettings(settingsFile(t, "client.id=x", "acks=all", "linger.ms=5")); err != nil {
+	if _, err := readClientSettings(settingsFile(t, "client.id=x", "acks=all", "linger.ms=5", "security.providers=a.B")); err != nil {
 		t.Errorf("settings of producers: %v", err)
 	}
 }

@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/auth"
 )
 
 // dial connects the client, over TLS where the settings say so.
@@ -103,6 +105,8 @@ func (o *clientOptions) explainConnect(ctx context.Context, err error) error {
 		return fmt.Errorf("the broker at %s refuses the client's certificate, or asks for one: see ssl.keystore.location: %w", at, err)
 	case protocol != "SSL" && protocol != "SASL_SSL" && (early || cutOff(err) || strings.Contains(err.Error(), "tls alert")) && o.speaksTLS(ctx):
 		return fmt.Errorf("the broker at %s speaks TLS, and this client does not: --command-config FILE with security.protocol=SASL_SSL (SSL without a login) and the login", at)
+	case (early || cutOff(err)) && o.settings != nil && o.settings.login != nil && o.settings.login.Name() == auth.OAuthBearer:
+		return fmt.Errorf("the broker at %s closes the connection without a verdict on the token: it may lack the issuer's keys, or the token is too large; its log says why: %w", at, err)
 	case (early || cutOff(err)) && o.settings != nil && o.settings.login != nil:
 		return fmt.Errorf("the broker at %s closes the connection during the login: is the password right, and sasl.mechanism one that it offers? %w%s", at, err, warning)
 	case early || cutOff(err):
