@@ -113,7 +113,7 @@ func alter(current map[string]string, ops []Alteration, known map[string]*Settin
 		if op.Op == OpDelete {
 			// Every existing value can be removed, even of an unknown setting. Removing a missing value of an unsupported
 			// Kafka setting succeeds too, because Kafka's tools remove such settings together with others.
-			if _, there := current[op.Name]; s == nil && !there && knownUnsupported(op.Name) == nil {
+			if _, there := current[op.Name]; s == nil && !there && entryFor(op.Name) == nil && !among(protective, op.Name) {
 				return c, unknown(op.Name)
 			}
 			delete(c.Values, op.Name)

@@ -26,6 +26,8 @@ type File struct {
 	name  string
 	lines map[string]int    // line numbers of the settings in Values
 	dirs  map[string]string // log.dirs and log.dir as the file has them; Values has one directory
+
+	providers bool // the file has config.providers
 }
 
 // Parse reads a configuration file in the format of Java's properties, like Kafka's server.properties: key=value lines, #
@@ -33,7 +35,8 @@ type File struct {
 // The values of the settings in overridden are ignored, because the command line has others.
 //
 // The returned error has every mistake in the file: unknown keys with the most similar known one, invalid values, and
-// unsupported settings of Kafka without which the broker would be open to everyone.
+// unsupported settings of Kafka without which the broker would be open to everyone. Mistakes with which a release
+// started are warnings; see tolerated.
 func Parse(r io.Reader, name string, overridden ...string) (*File, error) {
 	return Sources{}.Parse(r, name, overridden...)
 }
@@ -44,21 +47,22 @@ func (s Sources) Parse(r io.Reader, name string, overridden ...string) (*File, e
 	if err != nil {
 		return nil, err
 	}
+	providers := slices.ContainsFunc(lines, func(l property) bool { return l.key == providerList && !turnsOff(l.value) })
 	if lines, err = s.expand(lines, name); err != nil {
 		return nil, err
 	}
-	f := &File{Values: map[string]string{}, name: name, lines: map[string]int{}, dirs: map[string]string{}}
+	f := &File{Values: map[string]string{}, name: name, lines: map[string]int{}, dirs: map[string]string{}, providers: providers}
 	if len(lines) == 0 {
 		f.Warnings = append(f.Warnings, name+" has no settings: everything has its default")
 	}
-	var errs []error
+	var mistakes []mistake
 	var left leftOut
 	first := map[string]int{}
 	var tail secretTail
 	for _, l := range lines {
 		if stray, err := tail.take(l); stray {
 			if err != nil {
-				errs = append(errs, f.at(l.number, err))
+				mistakes = append(mistakes, mistake{l, err})
 			}
 			continue
 		}
@@ -70,18 +74,37 @@ func (s Sources) Parse(r io.Reader, name string, overridden ...string) (*File, e
 			continue
 		}
 		if err := f.take(l, &left); err != nil {
-			errs = append(errs, f.at(l.number, err))
+			mistakes = append(mistakes, mistake{l, err})
 		}
-	}
-	if len(errs) > 0 {
-		return nil, errors.Join(errs...)
 	}
 	f.readKafkasThreads(&left, first["num.io.threads"] != 0)
 	f.dropControllerListeners(lines, &left)
+	if err := f.report(mistakes); err != nil {
+		return nil, err
+	}
 	f.warnOfSessionRange()
 	f.Warnings = append(f.Warnings, left.warnings(name)...)
 	f.Idle = left.idleLine(name)
 	return f, nil
+}
+
+// mistake is a line that cannot be used, with the reason.
+type mistake struct {
+	line property
+	err  error
+}
+
+// report returns the mistakes that prevent the start, and adds a warning for each of the others.
+func (f *File) report(mistakes []mistake) error {
+	var errs []error
+	for _, m := range mistakes {
+		if f.tolerated(m.line) {
+			f.warn(m.line, "ignored: %v", m.err)
+		} else {
+			errs = append(errs, f.at(m.line.number, m.err))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // take handles one line.
@@ -102,7 +125,11 @@ func (f *File) take(l property, left *leftOut) error {
 		return nil // an empty value means not set; an empty number is an error, as in Kafka
 	}
 	if provided.MatchString(l.value) {
-		return invalid(l.key, "%s: %s stands for a value that a configuration provider would give, and there is none of that name here (see config.providers): write the value itself", l.key, s.shown(l.value))
+		err := invalid(l.key, "%s: %s stands for a value that a configuration provider would give, and there is none of that name here (see config.providers): write the value itself", l.key, s.shown(l.value))
+		if !f.takesLiterally(s, l.value) {
+			return err
+		}
+		f.warn(l, "%v", err)
 	}
 	extra := s.notValue(l.value)
 	l.value = s.asKafkaReads(l.value)

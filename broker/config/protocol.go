@@ -41,15 +41,16 @@ func (b *Broker) protocolOf(name string) (Protocol, error) {
 	for _, e := range b.get(setting).list {
 		of, protocol, ok := strings.Cut(e, ":")
 		p, known := protocolNamed(strings.TrimSpace(protocol))
-		if !ok || !known {
+		of = strings.TrimSpace(of)
+		own := strings.EqualFold(of, name)
+		if !ok || own && !known {
 			return 0, invalid(setting, "%s: %s: write NAME:PROTOCOL with one of %s", setting, shorten(e), joinComma(protocolNames))
 		}
-		of = strings.TrimSpace(of)
-		if strings.EqualFold(of, name) {
+		if own {
 			return p, nil
 		}
 		_, standard := protocolNamed(of) // Kafka's example files have all standard names in the map
-		guarded = guarded || p != Plaintext && !standard
+		guarded = guarded || (p != Plaintext || !known) && !standard
 	}
 	if p, ok := protocolNamed(name); ok {
 		return p, nil

@@ -13,7 +13,7 @@ func WriteReference(w io.Writer) error {
 	b.WriteString("Made from the tables in `broker/config`; do not edit.\n\n")
 	b.WriteString("Names, units and rules are Kafka's; defaults that differ say so. A topic's value is the first found in: the topic's own\n")
 	b.WriteString("setting; the dynamic value of the broker, then of all brokers, then the configuration file, for each broker setting\n")
-	b.WriteString("named under \"broker's default\", in order; the default. An unknown name is an error.\n\n")
+	b.WriteString("named under \"broker's default\", in order; the default. An unknown name is an error, except below the prefixes at the end of this page.\n\n")
 	b.WriteString("## Topic settings\n\nChange at any time, with `kafka-configs` or `millrace config`.\n\n")
 	for i := range topicSettings {
 		topicSettings[i].reference(&b, true)

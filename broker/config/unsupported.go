@@ -38,6 +38,7 @@ const (
 	oldQuota       = "gone since Kafka 3: give users or client ids a default quota, with millrace quota or kafka-configs.sh"
 	noFetcher      = "followers do not fetch here: leaders push"
 	noReason       = "it has no counterpart here"
+	noSuchSetting  = "neither Millrace nor Kafka 4.3 has this setting"
 	noPolicy       = "policies are Java classes and cannot be loaded: topics are created and altered without their approval"
 	noReporter     = "reporters are Java classes and cannot be loaded: metrics are served at /metrics of the admin address"
 	noPlugin       = "it belongs to a plugin or to another product, which does not run here"
@@ -140,7 +141,13 @@ var unsupportedSettings = []unsupported{
 	{"offsets.topic.compression.codec", idle, "the records of __consumer_offsets are not compressed", ""},
 	{"add.partitions.to.txn.", idle, noDelay, ""},
 	{"transaction.two.phase.commit.enable", ignore, "two-phase commits of other systems (KIP-939) are not there", "false"},
+	{"transaction.", ignore, noSuchSetting, ""},
+	{"group.consumer.", ignore, noSuchSetting, ""},
 	{"group.coordinator.", idle, noReason, ""},
+	{"group.share.", ignore, noSuchSetting, ""},
+	{"group.share.enable", ignore, "share groups are always available", "true"},
+	{"group.share.max.groups", ignore, "the number of share groups has no limit", ""},
+	{"group.share.assignor.offload.enable", idle, noReason, ""},
 	{"group.share.assignment.interval.ms", idle, noReason, ""},
 	{"group.share.initialize.retry.interval.ms", idle, noReason, ""},
 	{"group.share.max.assignment.interval.ms", idle, noReason, ""},
@@ -148,14 +155,16 @@ var unsupportedSettings = []unsupported{
 	{"group.share.assignors", idle, "share groups have one way to assign partitions", ""},
 	{"group.share.persister.", idle, "the state of share groups is in __consumer_offsets", ""},
 	{"group.share.dlq.", idle, noReason, ""},
+	{"group.streams.", ignore, noSuchSetting, ""},
 	{"share.coordinator.", idle, "the state of share groups is in __consumer_offsets", ""},
 	{"share.", idle, noReason, ""},
 
 	{"auto.include.jmx.reporter", idle, ownMetrics, ""},
-	{"kafka.metrics.polling.interval.secs", idle, ownMetrics, ""},
+	{"kafka.metrics.", idle, ownMetrics, ""},
 	{"kafka.metrics.reporters", ignore, noReporter, ""},
 	{"metric.reporters", ignore, noReporter, "org.apache.kafka.common.metrics.JmxReporter"},
 	{"metrics.", idle, ownMetrics, ""},
+	{"telemetry.", ignore, noSuchSetting, ""},
 	{"config.providers", ignore, otherProviders, ""},
 	{"config.providers.", idle, otherProviders, ""},
 
@@ -182,6 +191,15 @@ func knownUnsupported(name string) *unsupported {
 	if rest, ok := strings.CutPrefix(name, listenerPrefix); ok {
 		return unsupportedOfListener(rest)
 	}
+	u := entryFor(name)
+	if u != nil && u.name != name && isSlip(name) {
+		return nil
+	}
+	return u
+}
+
+// entryFor returns the entry with a name, or else with its longest prefix; nil if there is none.
+func entryFor(name string) *unsupported {
 	var best *unsupported
 	for i := range unsupportedSettings {
 		u := &unsupportedSettings[i]
@@ -191,9 +209,6 @@ func knownUnsupported(name string) *unsupported {
 		case strings.HasSuffix(u.name, ".") && strings.HasPrefix(name, u.name) && (best == nil || len(u.name) > len(best.name)):
 			best = u
 		}
-	}
-	if best != nil && isSlip(name) {
-		return nil
 	}
 	return best
 }
@@ -262,10 +277,19 @@ func readOnly(name string) error {
 	return invalid(name, "Cannot update these configs dynamically: %s is read when the broker starts: %s", shown(name), instead)
 }
 
+// goneFromTopics has advice for the topic settings of Kafka 3 that Kafka 4 refuses too.
+var goneFromTopics = map[string]string{
+	"message.downconversion.enable":       "leave it out, records are never converted",
+	"message.format.version":              "leave it out, there is one format",
+	"message.timestamp.difference.max.ms": "use message.timestamp.before.max.ms and message.timestamp.after.max.ms",
+}
+
 // unknownTopic returns the error for a topic setting that is not in the table.
 func unknownTopic(name string) error {
 	text := "Unknown topic config name: " + shown(name)
-	if near := Nearest(name, TopicNames()); near != "" {
+	if gone := goneFromTopics[name]; gone != "" {
+		text += " (gone since Kafka 4: " + gone + ")"
+	} else if near := Nearest(name, TopicNames()); near != "" {
 		text += " (did you mean " + near + "?)"
 	}
 	return &Invalid{Name: name, Reason: text}

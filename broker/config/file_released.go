@@ -1,0 +1,64 @@
+package config
+
+import (
+	"slices"
+	"strings"
+)
+
+// A file that started a release starts every later version. Release 0.1.0 ignored many settings that are supported now,
+// and did not check their names or values, so some mistakes in a file are warnings.
+
+// uncheckedAtFirst has the supported settings, and their prefixes, that release 0.1.0 ignored with any value.
+var uncheckedAtFirst = []string{
+	"connection.failed.authentication.delay.ms", "controller.quota.", "group.consumer.", "group.share.", "group.streams.", "quota.",
+	"telemetry.", "transaction.", "transactional.id.expiration.ms",
+}
+
+// protective has the settings, and their prefixes, that protect a broker. Release 0.1.0 accepted them only with a value
+// that turns them off.
+var protective = []string{
+	"allow.everyone.if.no.acl.found", "authorizer.", "connections.max.reauth.ms", listenerPrefix, "max.connection.creation.rate",
+	perIPOverrides, "sasl.", "ssl.", "super.users",
+}
+
+// among reports whether a list has a name, or a prefix of it that ends in a dot.
+func among(list []string, name string) bool {
+	return slices.ContainsFunc(list, func(e string) bool {
+		return e == name || strings.HasSuffix(e, ".") && strings.HasPrefix(name, e)
+	})
+}
+
+// tolerated reports whether a line with a mistake is ignored with a warning. In a file that protects its broker, every
+// mistake in a protective setting is an error: an empty ssl.client.auth may be a variable that was not set.
+func (f *File) tolerated(l property) bool {
+	switch {
+	case among(protective, l.key):
+		return turnsOff(l.value) && !f.protects()
+	case l.key == "log.dir":
+		return f.Values["log.dirs"] != "" // which takes precedence
+	case brokerByName[l.key] == nil:
+		return entryFor(l.key) != nil // a typing error in a family of unsupported settings
+	default:
+		return among(uncheckedAtFirst, l.key)
+	}
+}
+
+// turnsOff reports whether a value means that a setting is not in use.
+func turnsOff(value string) bool {
+	return slices.Contains([]string{"", "false", "none", "null"}, strings.ToLower(value))
+}
+
+// protects reports whether the file asks for an authorizer, or for a listener with TLS or SASL. Invalid listeners count
+// as protected.
+func (f *File) protects() bool {
+	listeners, _, err := ParseListeners(f.Values)
+	return err != nil || f.Values["authorizer.class.name"] != "" ||
+		slices.ContainsFunc(listeners, func(l Listener) bool { return l.Protocol != Plaintext })
+}
+
+// takesLiterally reports whether a variable remains in a value as text, as it does in Kafka if the file has no providers.
+// Racks and directories of release 0.1.0 may have such names.
+func (f *File) takesLiterally(s *Setting, value string) bool {
+	_, err := s.parse(value)
+	return err == nil && !f.providers && (s.Name == "log.dirs" || s.Type == String && !among(protective, s.Name))
+}
