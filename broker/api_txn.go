@@ -100,31 +100,3 @@ func (b *Broker) describedTopics(rc *requestContext, list []kmsg.DescribeTransac
 	}
 	return seen
 }
-
-// listTransactions asks all coordinators on this broker.
-func (b *Broker) listTransactions(rc *requestContext, c *call, req *kmsg.ListTransactionsRequest) {
-	resp := kmsg.NewPtrListTransactionsResponse()
-	here := b.txns.all()
-	all := newMerger(len(here), func() { c.respond(resp) })
-	for _, s := range here {
-		var add answerTo = func(r kmsg.Response) {
-			all.part(func() {
-				part := r.(*kmsg.ListTransactionsResponse)
-				resp.UnknownStateFilters = part.UnknownStateFilters // the same everywhere
-				if part.ErrorCode != errNone {
-					resp.ErrorCode = part.ErrorCode
-				}
-				for _, t := range part.TransactionStates {
-					if b.holds(rc, toDescribe, aTransaction, t.TransactionalID) {
-						resp.TransactionStates = append(resp.TransactionStates, t)
-					}
-				}
-			})
-		}
-		if code := s.Run(func(now time.Time, m *txn.Shard) txn.Effects { return m.ListTransactions(now, add, rc.Version, req) }); code != errNone {
-			refusal := kmsg.NewPtrListTransactionsResponse()
-			refusal.ErrorCode = code
-			add(refusal)
-		}
-	}
-}

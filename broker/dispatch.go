@@ -92,7 +92,7 @@ func table() []api {
 		{key: int16(kmsg.WriteTxnMarkers), min: 1, max: 2, level: raft.TransactionsLevel, inline: onLoop((*Broker).writeTxnMarkers)},
 		{key: int16(kmsg.TxnOffsetCommit), min: 0, max: 5, level: raft.TransactionsLevel, inline: onLoop((*Broker).txnOffsetCommit)},
 		{key: int16(kmsg.DescribeTransactions), min: 0, max: 0, level: raft.TransactionsLevel, inline: onLoop((*Broker).describeTransactions)},
-		{key: int16(kmsg.ListTransactions), min: 0, max: 2, level: raft.TransactionsLevel, inline: onLoop((*Broker).listTransactions)},
+		{key: int16(kmsg.ListTransactions), min: 0, max: 2, level: raft.TransactionsLevel, blocking: onWorker((*Broker).listTransactions)},
 		{key: int16(kmsg.OffsetForLeaderEpoch), min: 2, max: 4, blocking: onWorker((*Broker).offsetForLeaderEpoch)},
 		{key: int16(kmsg.DescribeACLs), min: 1, max: 3, blocking: onWorker((*Broker).describeACLs)},
 		{key: int16(kmsg.CreateACLs), min: 1, max: 3, blocking: onWorker((*Broker).createACLs)},

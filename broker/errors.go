@@ -70,6 +70,7 @@ const (
 	errInvalidRecordState          int16 = 121
 	errGroupIDNotFound             int16 = 69
 	errFencedStateEpoch            int16 = 124
+	errInvalidRegularExpression    int16 = 128
 	errStreamsInvalidTopology      int16 = 130
 	errShareSessionLimit           int16 = 133
 	errProducerFenced              int16 = 90

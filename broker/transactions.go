@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/logging"
 	"millrace/broker/peercall"
 	"millrace/broker/replica"
 	"millrace/broker/txn"
@@ -19,7 +20,8 @@ import (
 // transactions has the transaction coordinators: one for each partition of __transaction_state that this broker leads.
 type transactions struct {
 	*coordinators[*txn.Shard]
-	peers *peercall.Caller
+	peers       *peercall.Caller
+	badPatterns logging.Limiter
 }
 
 // transactionCoordinator coordinates the transactional ids of one partition.
@@ -42,11 +44,23 @@ func (t *transactions) optionsOf(c *transactionCoordinator) coordinator.Options[
 	cfg := txn.Config{
 		MaxTimeout: b.conf.TransactionMaxTimeout(), IDExpiration: b.conf.TransactionalIDExpiration(), ExpiryInterval: b.conf.TransactionalIDExpiryInterval(),
 		CoordinatorEpoch: epoch, NewProducerID: func() (int64, bool) { return b.producerIDs.spare(b) }, TrustsClock: b.engine.TrustsClock,
-		Outdated: func(recordEpoch int32) bool { return repaired && recordEpoch < epoch || p.LostSince(recordEpoch) },
+		Outdated:   func(recordEpoch int32) bool { return repaired && recordEpoch < epoch || p.LostSince(recordEpoch) },
+		Partitions: b.reservablePartitions, ReserveBytesMax: min(reserveBytesMax, b.engine.CommitBatchBytes()/2, int(p.Log().Config().SegmentBytes/2)),
 	}
 	return coordinator.Options[*txn.Shard]{
 		New: func() *txn.Shard { return txn.NewShard(cfg) }, Call: func(call any) { t.call(c, call) }, Code: groupCodeOf,
 	}
+}
+
+// reserveBytesMax is enough for the record of a transaction over the largest topic.
+const reserveBytesMax = 512 << 10
+
+// reservablePartitions implements txn.Config.Partitions. Internal topics get only the markers that they need.
+func (b *Broker) reservablePartitions(topic string) int32 {
+	if t := b.meta.Image().Topic(topic); t != nil && !t.Internal {
+		return int32(t.Partitions.Len())
+	}
+	return 0
 }
 
 // repairedLog reports whether recovery found damage in a partition's log at the start of this process, so that newer

@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"regexp"
 	"slices"
 	"time"
 
@@ -33,7 +32,7 @@ func (s *Shard) describe(id string) kmsg.DescribeTransactionsResponseTransaction
 	}
 	r.State, r.TimeoutMillis, r.StartTimestamp = t.state.String(), t.timeoutMs, t.startMs
 	r.ProducerID, r.ProducerEpoch = t.producerID, t.epoch
-	for _, p := range t.partitions {
+	for _, p := range t.allPartitions() {
 		if n := len(r.Topics); n == 0 || r.Topics[n-1].Topic != p.Topic {
 			rt := kmsg.NewDescribeTransactionsResponseTransactionStateTopic()
 			rt.Topic = p.Topic
@@ -45,48 +44,50 @@ func (s *Shard) describe(id string) kmsg.DescribeTransactionsResponseTransaction
 	return r
 }
 
-// ListTransactions handles versions 0-2.
-//
-//	1  filter by duration
-//	2  filter by a regular expression for transactional ids
-func (s *Shard) ListTransactions(now time.Time, token any, version int16, req *kmsg.ListTransactionsRequest) Effects {
-	s.begin(now)
-	r := kmsg.NewPtrListTransactionsResponse()
-	for _, name := range req.StateFilters {
-		if !slices.Contains(stateNames[:], name) {
-			r.UnknownStateFilters = append(r.UnknownStateFilters, name)
-		}
-	}
-	var pattern *regexp.Regexp
-	if p := req.TransactionalIDPattern; p != nil && *p != "" {
-		var err error
-		if pattern, err = regexp.Compile(`\A(?:` + *p + `)\z`); err != nil {
-			r.ErrorCode = errInvalidRegularExpression
-		}
-	}
-	if r.ErrorCode == errNone {
-		for id, t := range s.ids {
-			if (pattern == nil || pattern.MatchString(id)) && s.listed(t, req) {
-				rt := kmsg.NewListTransactionsResponseTransactionState()
-				rt.TransactionalID, rt.ProducerID, rt.TransactionState = id, t.producerID, t.state.String()
-				r.TransactionStates = append(r.TransactionStates, rt)
-			}
-		}
-	}
-	s.fx.Replies = append(s.fx.Replies, reply(token, version, r))
-	return s.take()
+// Filter has the filters of a ListTransactions request, except for its regular expression.
+type Filter struct {
+	producers map[int64]struct{} // empty means all
+	states    [len(stateNames)]bool
+	olderMs   int64 // negative means all
 }
 
-// listed applies the filters of a request. As in Kafka, the one by duration looks at the start of the last transaction in
-// any state, and passes an id without one.
-func (s *Shard) listed(t *transactional, req *kmsg.ListTransactionsRequest) bool {
-	switch {
-	case len(req.ProducerIDFilters) > 0 && !slices.Contains(req.ProducerIDFilters, t.producerID):
-		return false
-	case len(req.StateFilters) > 0 && !slices.Contains(req.StateFilters, t.state.String()):
-		return false
-	case req.DurationFilterMillis >= 0 && s.now.UnixMilli()-t.startMs <= req.DurationFilterMillis:
-		return false
+// NewFilter returns the filter of a request, and the names of states in it that do not exist.
+func NewFilter(req *kmsg.ListTransactionsRequest) (f *Filter, unknownStates []string) {
+	f = &Filter{producers: map[int64]struct{}{}, olderMs: req.DurationFilterMillis}
+	for _, id := range req.ProducerIDFilters {
+		f.producers[id] = struct{}{}
 	}
-	return true
+	for i := range f.states {
+		f.states[i] = len(req.StateFilters) == 0
+	}
+	for _, name := range req.StateFilters {
+		if i := slices.Index(stateNames[:], name); i >= 0 {
+			f.states[i] = true
+		} else {
+			unknownStates = append(unknownStates, name)
+		}
+	}
+	return f, unknownStates
+}
+
+// passes reports whether the filter selects an id. As in Kafka, the filter by duration looks at the start of the last
+// transaction in any state, and passes an id without one.
+func (f *Filter) passes(t *transactional, now time.Time) bool {
+	_, named := f.producers[t.producerID]
+	return (named || len(f.producers) == 0) && f.states[t.state] && (f.olderMs < 0 || now.UnixMilli()-t.startMs > f.olderMs)
+}
+
+// ListTransactions replies with the transactional ids of this Shard that pass a filter.
+func (s *Shard) ListTransactions(now time.Time, token any, f *Filter) Effects {
+	s.begin(now)
+	r := kmsg.NewPtrListTransactionsResponse()
+	for id, t := range s.ids {
+		if f.passes(t, now) {
+			rt := kmsg.NewListTransactionsResponseTransactionState()
+			rt.TransactionalID, rt.ProducerID, rt.TransactionState = id, t.producerID, t.state.String()
+			r.TransactionStates = append(r.TransactionStates, rt)
+		}
+	}
+	s.fx.Replies = append(s.fx.Replies, reply(token, 0, r))
+	return s.take()
 }

@@ -31,6 +31,7 @@
 //     transactions are complete by then and the request can be handled.
 //   - A marker is repeated until its partition has it, has a newer one, or does not exist. An answer counts only for the
 //     transaction that the marker belongs to.
+//   - The record of an ongoing transaction lists at least the partitions that were added. That of a wide one may list more.
 //   - The log may refuse a step. Steps that no client would repeat (timeouts, the end of a transaction, expiry) are tried again.
 //   - If the record of an id may be older than the state of the partitions (see Config.Outdated), its producer is fenced: the
 //     epoch becomes the highest possible one, and the next InitProducerId gets a new producer id.

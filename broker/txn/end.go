@@ -147,7 +147,8 @@ func (s *Shard) decide(t *transactional, commit bool, protocol int16) {
 	if commit {
 		t.state = PrepareCommit
 	}
-	t.deadline, t.unmarked, t.unsent = time.Time{}, t.partitions, t.partitions
+	t.deadline, t.partitions, t.reserved = time.Time{}, t.allPartitions(), reservation{}
+	t.awaitMarkers()
 	s.write(t)
 	s.sendMarkers(t)
 }
@@ -162,7 +163,7 @@ func (s *Shard) complete(t *transactional) {
 	if t.outdated {
 		t.epoch, t.last, t.outdated = fencedEpoch, noIdentity, false
 	}
-	t.partitions, t.unmarked, t.unsent, t.sendAt = nil, nil, nil, time.Time{}
+	t.partitions, t.marked, t.unmarked, t.unsent, t.sendAt = nil, nil, 0, nil, time.Time{}
 	s.write(t)
 	s.ended(t.id)
 }

@@ -17,7 +17,6 @@ const (
 	errProducerFenced            int16 = 90
 	errTransactionalIDNotFound   int16 = 105
 	errTransactionAbortable      int16 = 120
-	errInvalidRegularExpression  int16 = 128
 )
 
 // errCorruptRecord means that a record cannot be decoded.

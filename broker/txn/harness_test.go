@@ -24,6 +24,7 @@ type world struct {
 	outdated  bool
 	distrusts bool
 	tokens    int
+	topics    map[string]int32 // numbers of partitions
 }
 
 const testTimeout = int32(60_000)
@@ -35,6 +36,7 @@ func newWorld(t testing.TB) *world {
 		NewProducerID: func() (int64, bool) { w.nextID++; return w.nextID, !w.noIDs },
 		TrustsClock:   func() bool { return !w.distrusts },
 		Outdated:      func(int32) bool { return w.outdated },
+		Partitions:    func(topic string) int32 { return w.topics[topic] }, ReserveBytesMax: 512 << 10,
 	}
 	w.reload()
 	return w

@@ -1,6 +1,9 @@
 package txn
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Markers is a call to write the markers of a transaction to its partitions. MarkerAnswered must be called for each
 // partition.
@@ -13,6 +16,11 @@ type Markers struct {
 	Partitions       []Partition
 }
 
+// awaitMarkers makes the markers of all partitions due.
+func (t *transactional) awaitMarkers() {
+	t.marked, t.unmarked, t.unsent = make([]bool, len(t.partitions)), len(t.partitions), slices.Clip(t.partitions)
+}
+
 // sendMarkers sends the markers in t.unsent.
 func (s *Shard) sendMarkers(t *transactional) {
 	s.change(t)
@@ -23,7 +31,7 @@ func (s *Shard) sendMarkers(t *transactional) {
 		})
 	}
 	t.unsent, t.sendAt = nil, time.Time{}
-	if len(t.unmarked) == 0 {
+	if t.unmarked == 0 {
 		s.wake(s.now)
 	}
 }
@@ -38,14 +46,19 @@ func (s *Shard) MarkerAnswered(now time.Time, m *Markers, p Partition, code int1
 	if t == nil || !t.state.ending() || t.transaction() != m.Transaction {
 		return s.take() // a late answer: the transaction is complete
 	}
+	i, found := slices.BinarySearchFunc(t.partitions, p, comparePartitions)
+	if !found || t.marked[i] {
+		return s.take()
+	}
 	switch code {
 	case errNone, errInvalidProducerEpoch:
-		if t.unmarked = without(t.unmarked, p); len(t.unmarked) == 0 {
+		t.marked[i] = true
+		if t.unmarked--; t.unmarked == 0 {
 			s.complete(t)
 		}
 	case errCoordinatorFenced:
 	default:
-		if t.unsent = union(t.unsent, []Partition{p}); t.sendAt.IsZero() {
+		if t.unsent = append(t.unsent, t.partitions[i]); t.sendAt.IsZero() {
 			t.sendAt = now.Add(retryPause)
 		}
 		s.wake(t.sendAt)

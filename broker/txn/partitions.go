@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -87,7 +88,7 @@ func (s *Shard) Ask(now time.Time, token any, q *Question) Effects {
 		}
 		r.Transaction = t.transaction()
 		for i, p := range q.Partitions {
-			if t.state != Ongoing || !contains(t.partitions, p) {
+			if t.state != Ongoing || !t.has(p) {
 				r.Codes[i] = errTransactionAbortable
 			}
 		}
@@ -114,8 +115,8 @@ func (s *Shard) enlist(t *transactional, producer identity, list []Partition, pr
 		return code
 	}
 	running := t.state == Ongoing
-	all := union(t.partitions, list)
-	if running && len(all) == len(t.partitions) {
+	more := slices.DeleteFunc(slices.Clone(list), t.has)
+	if running && (len(more) == 0 || protocol == t.protocol && t.reserved.add(more)) {
 		return errNone
 	}
 	s.change(t)
@@ -124,7 +125,7 @@ func (s *Shard) enlist(t *transactional, producer identity, list []Partition, pr
 		t.startMs = max(s.now.UnixMilli(), t.startMs+1)
 		t.deadline = s.now.Add(time.Duration(t.timeoutMs) * time.Millisecond)
 	}
-	t.partitions, t.protocol = all, protocol
-	s.write(t)
+	t.partitions, t.protocol = union(t.allPartitions(), more), protocol
+	s.writeOngoing(t)
 	return errNone
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
-	"strings"
 
 	"millrace/broker/coordinator"
 	"millrace/broker/wire"
@@ -64,10 +63,7 @@ func appendPartitions(b []byte, list []Partition) []byte {
 	}
 	b = wire.AppendCount(b, true, topics)
 	for len(list) > 0 {
-		n := 1
-		for n < len(list) && list[n].Topic == list[0].Topic {
-			n++
-		}
+		n := sameTopic(list)
 		b = wire.AppendString(b, true, list[0].Topic)
 		b = wire.AppendCount(b, true, n)
 		for _, p := range list[:n] {
@@ -139,35 +135,4 @@ func readPartitions(r *wire.Reader, flexible bool) []Partition {
 	}
 	slices.SortFunc(list, comparePartitions)
 	return list
-}
-
-func comparePartitions(a, b Partition) int {
-	if c := strings.Compare(a.Topic, b.Topic); c != 0 {
-		return c
-	}
-	return int(a.Partition) - int(b.Partition)
-}
-
-// union returns the sorted partitions of both lists without repetitions, in newly allocated memory. have must be sorted.
-func union(have, more []Partition) []Partition {
-	all := slices.Concat(have, more)
-	for i := len(have); i < len(all); i++ {
-		all[i].Topic = strings.Clone(all[i].Topic) // the string must not refer to the request's memory
-	}
-	slices.SortFunc(all, comparePartitions)
-	return slices.Clip(slices.Compact(all))
-}
-
-func contains(sorted []Partition, p Partition) bool {
-	_, found := slices.BinarySearchFunc(sorted, p, comparePartitions)
-	return found
-}
-
-// without returns a sorted list without one partition.
-func without(sorted []Partition, p Partition) []Partition {
-	i, found := slices.BinarySearchFunc(sorted, p, comparePartitions)
-	if !found {
-		return sorted
-	}
-	return slices.Concat(sorted[:i], sorted[i+1:])
 }

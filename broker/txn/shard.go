@@ -30,6 +30,11 @@ type Config struct {
 	// Outdated reports whether the log may have lost newer records since a record of this leader epoch was written, so
 	// that partitions may have newer state.
 	Outdated func(recordEpoch int32) bool
+
+	// Partitions returns how many partitions of a topic a record may list before they are added; see reservation.
+	Partitions func(topic string) int32
+	// ReserveBytesMax limits the size of such a record. It must be one that the log accepts.
+	ReserveBytesMax int
 }
 
 // Shard is the state of one partition of __transaction_state: all transactional ids that hash to it. It implements
@@ -61,8 +66,10 @@ type transactional struct {
 
 	last     identity    // identity before the current one, for repeated requests; noIdentity if there is none
 	deadline time.Time   // when the ongoing transaction times out
-	unmarked []Partition // in a Prepare state: partitions whose marker is not confirmed
-	unsent   []Partition // those of unmarked whose marker must be sent at sendAt; the other markers have been sent
+	reserved reservation // of the ongoing transaction
+	marked   []bool      // in a Prepare state: for each of partitions, whether its marker is confirmed
+	unmarked int         // number of markers that are not confirmed
+	unsent   []Partition // partitions whose marker must be sent at sendAt; the other markers have been sent
 	sendAt   time.Time
 
 	recordEpoch int32 // leader epoch of the newest record; used until Loaded only
@@ -137,7 +144,8 @@ func (s *Shard) resume(t *transactional) {
 		}
 		t.deadline = s.now.Add(left)
 	case t.state.ending():
-		t.unmarked, t.unsent, t.sendAt = t.partitions, t.partitions, s.now
+		t.awaitMarkers()
+		t.sendAt = s.now
 	}
 }
 

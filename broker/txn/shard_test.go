@@ -346,11 +346,12 @@ func TestDescribeAndList(t *testing.T) {
 		"producer":      {func(r *kmsg.ListTransactionsRequest) { r.ProducerIDFilters = []int64{p.producerID} }, []string{"a"}},
 		"begun 1 s ago": {func(r *kmsg.ListTransactionsRequest) { r.DurationFilterMillis = 999 }, []string{"a", "b"}},
 		"earlier":       {func(r *kmsg.ListTransactionsRequest) { r.DurationFilterMillis = 1000 }, []string{"b"}},
-		"pattern":       {func(r *kmsg.ListTransactionsRequest) { r.TransactionalIDPattern = kmsg.StringPtr("b|c") }, []string{"b"}},
+		"unknown state": {func(r *kmsg.ListTransactionsRequest) { r.StateFilters = []string{"Open"} }, nil},
 	} {
 		req := kmsg.NewPtrListTransactionsRequest()
 		c.filter(req)
-		r := w.send(func(token any) Effects { return w.ListTransactions(w.now, token, 2, req) }).(*kmsg.ListTransactionsResponse)
+		filter, _ := NewFilter(req)
+		r := w.send(func(token any) Effects { return w.ListTransactions(w.now, token, filter) }).(*kmsg.ListTransactionsResponse)
 		var got []string
 		for _, x := range r.TransactionStates {
 			got = append(got, x.TransactionalID)

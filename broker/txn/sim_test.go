@@ -231,7 +231,8 @@ func (s *sim) answered(runner *coordinator.Runner[*Shard], m *Markers, p Partiti
 			m = &named
 		}
 		if s.earlyComplete && code == errNone && t != nil && t.state.ending() && t.transaction() == m.Transaction {
-			t.unmarked = []Partition{p}
+			clear(t.marked)
+			t.unmarked = 1
 		}
 		return shard.MarkerAnswered(now, m, p, code)
 	})

@@ -59,7 +59,7 @@ func (s *Shard) look() {
 			at = t.sendAt
 		}
 		switch {
-		case t.stale, t.state.ending() && len(t.unmarked) == 0, !at.IsZero() && !s.now.Before(at):
+		case t.stale, t.state.ending() && t.unmarked == 0, !at.IsZero() && !s.now.Before(at):
 			due = append(due, t)
 		default:
 			s.wake(at)
@@ -78,7 +78,7 @@ func (s *Shard) look() {
 		case t.state == Ongoing:
 			s.timeOut(t)
 		case !t.state.ending():
-		case len(t.unmarked) == 0:
+		case t.unmarked == 0:
 			s.complete(t)
 		case len(t.unsent) > 0:
 			s.sendMarkers(t)

@@ -37,12 +37,13 @@ var layers = map[string][]string{
 	"broker/group/assign":        {"broker/group/record"},
 	"broker/group/topology":      {},
 	"broker/group/tasks":         {},
-	"broker/group/consumer":      {"broker/coordinator", "broker/group/assign", "broker/group/disabledrules", "broker/group/record"},
+	"broker/group/consumer":      {"broker/coordinator", "broker/group/assign", "broker/group/disabledrules", "broker/group/record", "broker/pattern"},
 	"broker/txn":                 {"broker/coordinator", "broker/txn", "broker/wire"},
 	"broker/acl":                 {"raft"}, // the rules' own form
 	"broker/acl/disabledrules":   {},
 	"broker/auth":                {"broker/auth"},
 	"broker/quota":               {"broker/quota"},
+	"broker/pattern":             {},
 	"broker/certs":               {},
 	"broker/config":              {"broker/auth", "engine"}, // it checks what auth parses, and fills engine.LogConfig
 	"broker/wire":                {"engine/batch"},

@@ -6,6 +6,7 @@ import (
 
 	"millrace/broker/group/disabledrules"
 	"millrace/broker/group/record"
+	"millrace/broker/pattern"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -75,7 +76,7 @@ func (g *Group) Heartbeat(s *Step, c Client, req *kmsg.ConsumerGroupHeartbeatReq
 		return g.leave(s, req)
 	}
 	if regex := req.SubscribedTopicRegex; regex != nil && *regex != "" && !g.wantsRegex(*regex) {
-		if _, err := compile(*regex); err != nil {
+		if _, err := pattern.Compile(*regex); err != nil {
 			return nil, refuse(errInvalidRegularExpression, "SubscribedTopicRegex `%.100s` is not a valid regular expression: %v.", *regex, err)
 		}
 	}

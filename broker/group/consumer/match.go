@@ -1,23 +1,18 @@
 package consumer
 
 import (
-	"errors"
 	"regexp"
-	"regexp/syntax"
 	"slices"
 	"time"
 
 	"millrace/broker/group/record"
+	"millrace/broker/pattern"
 )
 
 const (
 	// matchPause is the shortest time between two searches for one regular expression, because many topics may be created
 	// at once.
 	matchPause = 10 * time.Second
-
-	// regexBytesMax and regexSizeMax limit the text of an expression and its compiled size.
-	regexBytesMax = 4096
-	regexSizeMax  = 10_000
 )
 
 // match is the state of the search for a regular expression's topics.
@@ -64,7 +59,7 @@ func (g *Group) match(s *Step, regex string) {
 	if known && (was.busy || s.Now.Before(was.at.Add(pause))) {
 		return
 	}
-	expr, err := compile(regex)
+	expr, err := pattern.Compile(regex)
 	if err != nil {
 		return // written by a version with other limits
 	}
@@ -111,36 +106,4 @@ func (g *Group) forgetMatches(s *Step) {
 			delete(g.matches, regex)
 		}
 	}
-}
-
-var errLargeRegex = errors.New("it is too large")
-
-// compile compiles an expression, which must match whole names, as in Kafka. The syntax is that of RE2.
-func compile(regex string) (*regexp.Regexp, error) {
-	if len(regex) > regexBytesMax {
-		return nil, errLargeRegex
-	}
-	parsed, err := syntax.Parse(regex, syntax.Perl)
-	if err != nil {
-		return nil, err
-	}
-	if sizeOf(parsed) > regexSizeMax {
-		return nil, errLargeRegex
-	}
-	return regexp.Compile(`\A(?:` + regex + `)\z`)
-}
-
-// sizeOf estimates the compiled size of an expression, in which repetitions are expanded.
-func sizeOf(x *syntax.Regexp) int {
-	n := 1 + len(x.Rune)/2
-	if x.Op == syntax.OpLiteral {
-		n = len(x.Rune)
-	}
-	for _, sub := range x.Sub {
-		n += sizeOf(sub)
-	}
-	if x.Op == syntax.OpRepeat {
-		n *= max(x.Min, x.Max, 1)
-	}
-	return min(n, regexSizeMax+1)
 }

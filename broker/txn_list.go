@@ -1,0 +1,66 @@
+package broker
+
+import (
+	"context"
+	"regexp"
+	"time"
+
+	"millrace/broker/pattern"
+	"millrace/broker/txn"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// ListTransactions, versions 0-2 (1: filter by duration; 2: filter by a regular expression). The expression and the ACLs
+// are applied after the coordinators have responded, because event loops wait for the coordinators' locks.
+func (b *Broker) listTransactions(ctx context.Context, rc *requestContext, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
+	resp := kmsg.NewPtrListTransactionsResponse()
+	filter, unknown := txn.NewFilter(req)
+	resp.UnknownStateFilters = unknown
+	var ids *regexp.Regexp
+	if text := req.TransactionalIDPattern; text != nil && *text != "" {
+		var err error
+		if ids, err = pattern.Compile(*text); err != nil {
+			if b.txns.badPatterns.Allow(b.now()) { // the response has no message
+				b.log.Warn("ListTransactions refused: its pattern is invalid", "error", err, "client", rc.ClientID, "host", rc.ClientHost)
+			}
+			resp.ErrorCode = errInvalidRegularExpression
+			return resp
+		}
+	}
+	for _, part := range b.txns.list(ctx, filter) {
+		if part.ErrorCode != errNone {
+			resp.ErrorCode = part.ErrorCode
+		}
+		for _, t := range part.TransactionStates {
+			if (ids == nil || ids.MatchString(t.TransactionalID)) && b.holds(rc, toDescribe, aTransaction, t.TransactionalID) {
+				resp.TransactionStates = append(resp.TransactionStates, t)
+			}
+		}
+	}
+	return resp
+}
+
+// list returns the responses of all coordinators on this broker. Only handlers on a worker may call it.
+func (t *transactions) list(ctx context.Context, filter *txn.Filter) (parts []*kmsg.ListTransactionsResponse) {
+	here := t.all()
+	responses := make(chan *kmsg.ListTransactionsResponse, len(here))
+	var to answerTo = func(r kmsg.Response) { responses <- r.(*kmsg.ListTransactionsResponse) }
+	for _, c := range here {
+		if code := c.Run(func(now time.Time, s *txn.Shard) txn.Effects { return s.ListTransactions(now, to, filter) }); code != errNone {
+			responses <- &kmsg.ListTransactionsResponse{ErrorCode: code}
+		}
+	}
+	t.b.workers.Waiting(ctx, func() {
+		for range here {
+			select {
+			case r := <-responses:
+				parts = append(parts, r)
+			case <-ctx.Done():
+				parts = append(parts, &kmsg.ListTransactionsResponse{ErrorCode: errCoordinatorNotAvailable})
+				return
+			}
+		}
+	})
+	return parts
+}
