@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"fmt"
 
 	"millrace/broker/acl"
 	"millrace/broker/logging"
@@ -26,12 +27,11 @@ func (b *Broker) aclsFault(rc *requestContext, img *raft.Image) error {
 // DescribeAcls, versions 1-3.
 func (b *Broker) describeACLs(_ context.Context, rc *requestContext, req *kmsg.DescribeACLsRequest) *kmsg.DescribeACLsResponse {
 	resp := kmsg.NewPtrDescribeACLsResponse()
-	img := b.meta.Image()
 	filter := acl.Filter{
 		Kind: req.ResourceType, Name: req.ResourceName, Pattern: req.ResourcePatternType,
 		Principal: req.Principal, Host: req.Host, Operation: req.Operation, Permission: req.PermissionType,
 	}
-	err := b.aclsFault(rc, img)
+	err := b.aclsFault(rc, b.meta.Image())
 	if why := filter.Fault(); err == nil && why != "" {
 		err = faultf(errInvalidRequest, "%s", why)
 	}
@@ -39,10 +39,7 @@ func (b *Broker) describeACLs(_ context.Context, rc *requestContext, req *kmsg.D
 		resp.ErrorCode, resp.ErrorMessage = answer(err)
 		return resp
 	}
-	for _, a := range img.SortedACLs() {
-		if !filter.Matches(&a) {
-			continue
-		}
+	for _, a := range b.authorizer.listed.Load().Select(&filter) {
 		kind, pattern := kmsg.ACLResourceType(a.ResourceType), kmsg.ACLResourcePatternType(a.Pattern)
 		last := len(resp.Resources) - 1 // the ACLs of one resource are adjacent
 		if last < 0 || resp.Resources[last].ResourceType != kind || resp.Resources[last].ResourceName != a.Name || resp.Resources[last].ResourcePatternType != pattern {
@@ -58,8 +55,7 @@ func (b *Broker) describeACLs(_ context.Context, rc *requestContext, req *kmsg.D
 	return resp
 }
 
-// CreateAcls, versions 1-3. The ACLs of one request take effect together, so that no client can use an ALLOW before its
-// DENY.
+// CreateAcls, versions 1-3. No client can use an ALLOW before a DENY of the same request; see aclParts.
 func (b *Broker) createACLs(ctx context.Context, rc *requestContext, req *kmsg.CreateACLsRequest) *kmsg.CreateACLsResponse {
 	ctx, cancel := adminDeadline(ctx, 0)
 	defer cancel()
@@ -80,7 +76,7 @@ func (b *Broker) createACLs(ctx context.Context, rc *requestContext, req *kmsg.C
 		add = append(add, a)
 	}
 	if fault == nil && len(add) > 0 {
-		fault = b.propose(ctx, raft.AlterACLs{Add: add})
+		fault = b.proposeACLs(ctx, aclParts(add, kmsg.ACLPermissionTypeDeny), func(part []raft.ACL) raft.AlterACLs { return raft.AlterACLs{Add: part} })
 	}
 	for _, err := range errs {
 		if err == nil {
@@ -101,17 +97,14 @@ func (b *Broker) createACLs(ctx context.Context, rc *requestContext, req *kmsg.C
 	return resp
 }
 
-// DeleteAcls, versions 1-3. All ACLs that match the filters of one request are deleted together.
+// DeleteAcls, versions 1-3. No DENY is deleted before an ALLOW of the same request; see aclParts.
 func (b *Broker) deleteACLs(ctx context.Context, rc *requestContext, req *kmsg.DeleteACLsRequest) *kmsg.DeleteACLsResponse {
 	ctx, cancel := adminDeadline(ctx, 0)
 	defer cancel()
 	resp := kmsg.NewPtrDeleteACLsResponse()
-	img := b.meta.Image()
-	fault := b.aclsFault(rc, img)
-	var all, gone []raft.ACL
-	if fault == nil {
-		all = img.SortedACLs()
-	}
+	fault := b.aclsFault(rc, b.meta.Image())
+	rules := b.authorizer.listed.Load()
+	var gone []raft.ACL
 	selected := seenSet[raft.ACL]{}
 	for i := range req.Filters {
 		q := &req.Filters[i]
@@ -125,10 +118,11 @@ func (b *Broker) deleteACLs(ctx context.Context, rc *requestContext, req *kmsg.D
 			resp.Results = append(resp.Results, r)
 			continue
 		}
-		for _, a := range all {
-			if !filter.Matches(&a) {
-				continue
-			}
+		var matching []raft.ACL
+		if fault == nil {
+			matching = rules.Select(&filter)
+		}
+		for _, a := range matching {
 			if selected.add(a) {
 				gone = append(gone, a)
 			}
@@ -140,7 +134,7 @@ func (b *Broker) deleteACLs(ctx context.Context, rc *requestContext, req *kmsg.D
 		resp.Results = append(resp.Results, r)
 	}
 	if len(gone) > 0 {
-		fault = b.propose(ctx, raft.AlterACLs{Delete: gone})
+		fault = b.proposeACLs(ctx, aclParts(gone, kmsg.ACLPermissionTypeAllow), func(part []raft.ACL) raft.AlterACLs { return raft.AlterACLs{Delete: part} })
 	}
 	if fault != nil {
 		for i := range resp.Results {
@@ -155,6 +149,44 @@ func (b *Broker) deleteACLs(ctx context.Context, rc *requestContext, req *kmsg.D
 		b.logACLs(rc, "ACLs deleted", gone)
 	}
 	return resp
+}
+
+// aclParts splits ACLs into parts that each fit one metadata command and take effect together. Nearly all requests have
+// one part. ACLs with the permission first come before the others.
+func aclParts(list []raft.ACL, first kmsg.ACLPermissionType) (parts [][]raft.ACL) {
+	const header, overhead = 64, 10 // bytes of a command, and of an ACL, beside the texts
+	left := 0
+	for _, early := range []bool{true, false} {
+		for _, a := range list {
+			if (a.Permission == int8(first)) != early {
+				continue
+			}
+			size := len(a.Name) + len(a.Principal) + len(a.Host) + overhead
+			if size > left {
+				parts, left = append(parts, nil), raft.MaxCommandBytes-header
+			}
+			parts[len(parts)-1], left = append(parts[len(parts)-1], a), left-size
+		}
+	}
+	return parts
+}
+
+// proposeACLs proposes the command for each part until one fails. The earlier parts then remain in effect, which the error
+// says; the client may repeat its request.
+func (b *Broker) proposeACLs(ctx context.Context, parts [][]raft.ACL, command func([]raft.ACL) raft.AlterACLs) error {
+	done := 0
+	for _, part := range parts {
+		err := b.propose(ctx, command(part))
+		if err != nil && done > 0 {
+			b.log.Warn("a large change of ACLs took effect in part", "acls", done, "error", err)
+			return fmt.Errorf("%w; the change of %d ACLs has taken effect", err, done)
+		}
+		if err != nil {
+			return err
+		}
+		done += len(part)
+	}
+	return nil
 }
 
 func (b *Broker) logACLs(rc *requestContext, what string, list []raft.ACL) {

@@ -21,7 +21,9 @@ type authorizer struct {
 	// rules has the ACLs of the newest image. It is set before the first connection is accepted, and nil if no authorizer
 	// is configured.
 	rules atomic.Pointer[acl.Rules]
-	image *raft.Image // the newest image; used by the metadata's goroutine only
+	// listed has the same ACLs for requests that list or delete them, also without an authorizer.
+	listed atomic.Pointer[acl.Rules]
+	image  *raft.Image // the newest image; used by the metadata's goroutine only
 
 	refusals atomic.Int64
 	logged   logging.Few
@@ -31,15 +33,20 @@ type authorizer struct {
 // sent when they are in use.
 func (a *authorizer) follow(conf *config.Broker, img *raft.Image) {
 	settings, on := conf.Authorizer()
-	if !on {
-		return
-	}
-	last := a.image
+	last, rules := a.image, a.listed.Load()
 	a.image = img // even if the ACLs are the same, so that the old image can be freed
-	if last != nil && last.SameACLs(img) {
+	switch {
+	case last == nil:
+		rules = acl.Compile(img.SortedACLs(), acl.Options{SuperUsers: settings.SuperUsers, AllowIfNone: settings.AllowIfNoACL})
+	case last.SameACLs(img):
 		return
+	default:
+		rules = rules.With(raft.ACLChanges(last, img))
 	}
-	a.rules.Store(acl.Compile(img.SortedACLs(), acl.Options{SuperUsers: settings.SuperUsers, AllowIfNone: settings.AllowIfNoACL}))
+	a.listed.Store(rules)
+	if on {
+		a.rules.Store(rules)
+	}
 }
 
 // warnLockedOut logs a warning if the settings refuse all requests of all clients, because that looks like a fault.

@@ -106,7 +106,7 @@ func (m *Image) SortedUsers() []*User {
 func (m *Image) SortedACLs() []ACL {
 	out := make([]ACL, 0, m.acls.len)
 	m.acls.each(func(a ACL, _ struct{}) bool { out = append(out, a); return true })
-	slices.SortFunc(out, compareACLs)
+	slices.SortFunc(out, func(a, b ACL) int { return CompareACLs(&a, &b) })
 	return out
 }
 
@@ -123,7 +123,22 @@ func (m *Image) SameUsers(o *Image) bool { return m.users.root == o.users.root }
 // SameACLs is SameUsers for ACLs.
 func (m *Image) SameACLs(o *Image) bool { return m.acls.root == o.acls.root }
 
-func compareACLs(a, b ACL) int {
+// ACLChanges lists the ACLs that only now has and those that only old has, in no useful order. Its cost depends on the
+// number of changes, not on the number of ACLs.
+func ACLChanges(old, now *Image) (added, removed []ACL) {
+	trieDiff(old.acls, now.acls, func(a ACL, _ struct{}, had bool, _ struct{}, has bool) {
+		switch {
+		case has && !had:
+			added = append(added, a)
+		case had && !has:
+			removed = append(removed, a)
+		}
+	})
+	return added, removed
+}
+
+// CompareACLs orders ACLs by resource, then by principal.
+func CompareACLs(a, b *ACL) int {
 	return cmp.Or(
 		cmp.Compare(a.ResourceType, b.ResourceType), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Pattern, b.Pattern),
 		cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Host, b.Host),
@@ -153,7 +168,7 @@ func (m *Image) alterUsers(c *AlterUsers, r *Result) {
 func (m *Image) alterUser(c *UserChange) ItemResult {
 	old := m.User(c.Name)
 	if c.Name == "" || len(c.Name) > maxPrincipalBytes {
-		return item(InvalidCommand, "user name of %d bytes", len(c.Name))
+		return item(InvalidCommand, "user name of %d bytes; it must have 1 to %d", len(c.Name), maxPrincipalBytes)
 	}
 	n := User{Name: c.Name, Session: m.Index}
 	if old != nil {
@@ -170,7 +185,7 @@ func (m *Image) alterUser(c *UserChange) ItemResult {
 	}
 	for _, x := range c.Set {
 		if x.Iterations <= 0 || max(len(x.Salt), len(x.StoredKey), len(x.ServerKey)) > maxCredentialBytes {
-			return item(InvalidCommand, "credential of user %s", c.Name)
+			return item(InvalidCommand, "credential of user %s: it needs iterations, and a salt of at most %d bytes", c.Name, maxCredentialBytes)
 		}
 		n.Credentials = slices.DeleteFunc(n.Credentials, func(o Credential) bool { return o.Mechanism == x.Mechanism })
 		n.Credentials = append(n.Credentials, x)
@@ -179,7 +194,7 @@ func (m *Image) alterUser(c *UserChange) ItemResult {
 	switch {
 	case len(n.Credentials) > 0:
 		if old == nil && m.users.len >= maxUsers {
-			return item(LimitExceeded, "%d users", m.users.len)
+			return item(LimitExceeded, "a cluster may have at most %d users", maxUsers)
 		}
 		m.users = m.users.with(n.Name, &n)
 	case old == nil:
@@ -193,7 +208,7 @@ func (m *Image) alterUser(c *UserChange) ItemResult {
 func (m *Image) alterACLs(c *AlterACLs, r *Result) {
 	for _, a := range c.Add {
 		if max(len(a.Name), len(a.Principal), len(a.Host)) > maxPrincipalBytes {
-			r.refuse(LimitExceeded, "a rule with a text of more than %d bytes", maxPrincipalBytes)
+			r.refuse(LimitExceeded, "the resource name, principal and host of an ACL may each have at most %d bytes", maxPrincipalBytes)
 			return
 		}
 	}
@@ -207,7 +222,7 @@ func (m *Image) alterACLs(c *AlterACLs, r *Result) {
 		}
 	}
 	if rules.len > maxACLs && rules.len > m.acls.len {
-		r.refuse(LimitExceeded, "%d rules", rules.len)
+		r.refuse(LimitExceeded, "a cluster may have at most %d ACLs", maxACLs)
 		return
 	}
 	m.acls = rules

@@ -3,6 +3,7 @@ package acl
 import (
 	"cmp"
 	"iter"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -32,15 +33,31 @@ type Client struct {
 type Rules struct {
 	options Options
 	super   map[string]struct{}
-	all     []rule           // sorted by place, then by principal
-	at      map[place][]rule // parts of all
-	lengths map[int8][]int   // lengths of the prefixes in the ACLs of a resource type, ascending
+	count   int
+
+	byPlace     index[place] // the rules of a place are sorted by principal
+	byPrincipal index[principal]
+	prefixes    map[prefixLength]int // number of prefixed rules
+	lengths     map[int8][]int       // lengths of the prefixes in the ACLs of a resource type, ascending
 }
 
 // place is the resource pattern of an ACL.
 type place struct {
 	kind, pattern int8
 	name          string
+}
+
+func (p place) text() string { return p.name }
+
+// principal is the principal of an ACL.
+type principal string
+
+func (p principal) text() string { return string(p) }
+
+// prefixLength is the length of a prefix of the names of a resource type.
+type prefixLength struct {
+	kind  int8
+	bytes int
 }
 
 type rule struct {
@@ -52,36 +69,54 @@ type rule struct {
 
 // Compile compiles a list of ACLs, in any order.
 func Compile(list []raft.ACL, o Options) *Rules {
-	r := &Rules{
-		options: o, super: make(map[string]struct{}, len(o.SuperUsers)), all: make([]rule, len(list)),
-		at: map[place][]rule{}, lengths: map[int8][]int{},
-	}
+	r := &Rules{options: o, super: make(map[string]struct{}, len(o.SuperUsers)), prefixes: map[prefixLength]int{}}
 	for _, name := range o.SuperUsers {
 		r.super[name] = struct{}{}
 	}
-	for i, a := range list {
-		host, anywhere := parseHost(a.Host)
-		r.all[i] = rule{ACL: a, anywhere: anywhere, host: host, covers: covered(kmsg.ACLOperation(a.Operation), kmsg.ACLPermissionType(a.Permission))}
+	return r.With(list, nil)
+}
+
+// With returns the rules with some ACLs added and others removed. r must have each ACL in remove, and none in add. The
+// result shares with r the rules of all other resources and principals.
+func (r *Rules) With(add, remove []raft.ACL) *Rules {
+	next := *r
+	next.count += len(add) - len(remove)
+	added, gone := sortedRules(add), sortedRules(remove)
+	next.byPlace.change(added, gone, (*rule).place)
+	next.byPrincipal.change(added, gone, func(r *rule) principal { return principal(r.Principal) })
+	next.prefixes = maps.Clone(r.prefixes)
+	next.countPrefixes(add, 1)
+	next.countPrefixes(remove, -1)
+	next.lengths = map[int8][]int{}
+	for p := range next.prefixes {
+		next.lengths[p.kind] = append(next.lengths[p.kind], p.bytes)
 	}
-	slices.SortStableFunc(r.all, func(a, b rule) int {
-		return cmp.Or(cmp.Compare(a.ResourceType, b.ResourceType), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.Principal, b.Principal))
-	})
-	for begin := 0; begin < len(r.all); {
-		p := r.all[begin].place()
-		end := begin + 1
-		for end < len(r.all) && r.all[end].place() == p {
-			end++
-		}
-		r.at[p] = r.all[begin:end]
-		if p.pattern == int8(kmsg.ACLResourcePatternTypePrefixed) && !slices.Contains(r.lengths[p.kind], len(p.name)) {
-			r.lengths[p.kind] = append(r.lengths[p.kind], len(p.name))
-		}
-		begin = end
-	}
-	for _, l := range r.lengths {
+	for _, l := range next.lengths {
 		slices.Sort(l)
 	}
-	return r
+	return &next
+}
+
+func sortedRules(list []raft.ACL) []*rule {
+	rules := make([]*rule, len(list))
+	for i, a := range list {
+		host, anywhere := parseHost(a.Host)
+		rules[i] = &rule{ACL: a, anywhere: anywhere, host: host, covers: covered(kmsg.ACLOperation(a.Operation), kmsg.ACLPermissionType(a.Permission))}
+	}
+	slices.SortFunc(rules, compareRules)
+	return rules
+}
+
+// countPrefixes adds n to the count of each prefixed ACL's length. r must not be in use yet.
+func (r *Rules) countPrefixes(list []raft.ACL, n int) {
+	for i := range list {
+		if a := &list[i]; a.Pattern == int8(kmsg.ACLResourcePatternTypePrefixed) {
+			p := prefixLength{a.ResourceType, len(a.Name)}
+			if r.prefixes[p] += n; r.prefixes[p] == 0 {
+				delete(r.prefixes, p)
+			}
+		}
+	}
 }
 
 // parseHost parses the host of an ACL. host is the zero Addr if the text is neither an address nor *.
@@ -103,15 +138,15 @@ func (r *rule) from(addr netip.Addr) bool {
 }
 
 // about yields the rules for a resource, in slices that may be empty.
-func (r *Rules) about(kind kmsg.ACLResourceType, name string) iter.Seq[[]rule] {
+func (r *Rules) about(kind kmsg.ACLResourceType, name string) iter.Seq[[]*rule] {
 	const literal, prefixed = int8(kmsg.ACLResourcePatternTypeLiteral), int8(kmsg.ACLResourcePatternTypePrefixed)
-	return func(yield func([]rule) bool) {
+	return func(yield func([]*rule) bool) {
 		k := int8(kind)
-		if !yield(r.at[place{k, literal, name}]) || name != wildcard && !yield(r.at[place{k, literal, wildcard}]) {
+		if !yield(r.byPlace.get(place{k, literal, name})) || name != wildcard && !yield(r.byPlace.get(place{k, literal, wildcard})) {
 			return
 		}
 		for _, n := range r.lengths[k] {
-			if n > len(name) || !yield(r.at[place{k, prefixed, name[:n]}]) {
+			if n > len(name) || !yield(r.byPlace.get(place{k, prefixed, name[:n]})) {
 				return
 			}
 		}
@@ -119,17 +154,26 @@ func (r *Rules) about(kind kmsg.ACLResourceType, name string) iter.Seq[[]rule] {
 }
 
 // of yields those of one place's rules that apply to the client.
-func (c *Client) of(rules []rule) iter.Seq[*rule] {
+func (c *Client) of(rules []*rule) iter.Seq[*rule] {
 	return func(yield func(*rule) bool) {
-		for _, principal := range [...]string{c.Principal, everyone} {
-			i, _ := slices.BinarySearchFunc(rules, principal, func(r rule, principal string) int { return cmp.Compare(r.Principal, principal) })
-			for ; i < len(rules) && rules[i].Principal == principal; i++ {
-				if rules[i].from(c.Addr) && !yield(&rules[i]) {
+		for _, who := range [...]string{c.Principal, everyone} {
+			for _, rule := range ofPrincipal(rules, who) {
+				if rule.from(c.Addr) && !yield(rule) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// ofPrincipal returns those of one place's rules that have a principal.
+func ofPrincipal(rules []*rule, who string) []*rule {
+	begin, _ := slices.BinarySearchFunc(rules, who, func(r *rule, who string) int { return cmp.Compare(r.Principal, who) })
+	end := begin
+	for end < len(rules) && rules[end].Principal == who {
+		end++
+	}
+	return rules[begin:end]
 }
 
 // Operations returns all rights of a client on a resource. It does not allocate.
@@ -167,4 +211,4 @@ func (r *Rules) IsSuper(principal string) bool {
 }
 
 // Len returns the number of ACLs.
-func (r *Rules) Len() int { return len(r.all) }
+func (r *Rules) Len() int { return r.count }

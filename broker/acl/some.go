@@ -1,11 +1,6 @@
 package acl
 
-import (
-	"cmp"
-	"slices"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
-)
+import "github.com/twmb/franz-go/pkg/kmsg"
 
 // AllowsSome reports whether there may be a resource of a type on which the client has a right (KIP-679). It gives the
 // same results as Authorizer.authorizeByResourceType: an ALLOW counts unless there is a DENY for the same name, for a
@@ -17,17 +12,16 @@ func (r *Rules) AllowsSome(c Client, op kmsg.ACLOperation, kind kmsg.ACLResource
 	}
 	var allowed []place
 	denied := map[place]bool{}
-	first, _ := slices.BinarySearchFunc(r.all, int8(kind), func(r rule, kind int8) int { return cmp.Compare(r.ResourceType, kind) })
-	for i := first; i < len(r.all) && r.all[i].ResourceType == int8(kind); i++ {
-		rule := &r.all[i]
-		if rule.Principal != c.Principal && rule.Principal != everyone || !rule.from(c.Addr) ||
-			rule.Operation != int8(op) && rule.Operation != int8(kmsg.ACLOperationAll) {
-			continue
-		}
-		if rule.denies() {
-			denied[rule.place()] = true
-		} else {
-			allowed = append(allowed, rule.place())
+	for _, who := range [...]string{c.Principal, everyone} {
+		for _, rule := range r.byPrincipal.get(principal(who)) {
+			if rule.ResourceType != int8(kind) || !rule.from(c.Addr) || rule.Operation != int8(op) && rule.Operation != int8(kmsg.ACLOperationAll) {
+				continue
+			}
+			if rule.denies() {
+				denied[rule.place()] = true
+			} else {
+				allowed = append(allowed, rule.place())
+			}
 		}
 	}
 	literal, prefixed := int8(kmsg.ACLResourcePatternTypeLiteral), int8(kmsg.ACLResourcePatternTypePrefixed)

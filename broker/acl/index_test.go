@@ -1,0 +1,87 @@
+package acl
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"testing"
+
+	"millrace/raft"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestChangedRulesAgreeWithTheirList(t *testing.T) {
+	r := rand.New(rand.NewPCG(3, 4))
+	pick := func(of ...string) string { return of[r.IntN(len(of))] }
+	name := func() string { return pick("a", "ab", "abc", "b", "ba", "*") }
+	maybe := func(text string) *string { return []*string{nil, &text}[r.IntN(2)] }
+	var list []raft.ACL
+	rules, selected := Compile(nil, Options{AllowIfNone: true}), 0
+	for range 500 {
+		before, had := rules, slices.Clone(list)
+		var add, remove []raft.ACL
+		for range r.IntN(4) {
+			a := parse(t, fmt.Sprintf("%s User:%s %s %s %s%s", pick("allow", "allow", "deny"), pick("a", "b", "*"), pick("READ", "ALL"), pick("TOPIC", "GROUP"), name(), pick("", "...")))
+			if !slices.Contains(list, a) && !slices.Contains(add, a) {
+				add = append(add, a)
+			}
+		}
+		list = slices.DeleteFunc(list, func(a raft.ACL) bool {
+			if r.IntN(10) == 0 {
+				remove = append(remove, a)
+			}
+			return slices.Contains(remove, a)
+		})
+		list = append(list, add...)
+		slices.SortFunc(list, func(a, b raft.ACL) int { return raft.CompareACLs(&a, &b) })
+		if rules = rules.With(add, remove); rules.Len() != len(list) {
+			t.Fatalf("%d rules of %d ACLs", rules.Len(), len(list))
+		}
+		for range 20 {
+			c, on := client(pick("a", "b", "c"), localIP), name()
+			if rules.Allows(c, read, topic, on) != naive(list, rules.options, c, read, topic, on) {
+				t.Fatalf("wrong decision for %v on %s by %v", c, on, list)
+			}
+			f := Filter{
+				Kind: kmsg.ACLResourceType(1 + r.IntN(3)), Name: maybe(name()), Pattern: kmsg.ACLResourcePatternType(1 + r.IntN(4)),
+				Principal: maybe(c.Principal), Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAny,
+			}
+			for rules, list := range map[*Rules][]raft.ACL{rules: list, before: had} { // the earlier rules remain as they were
+				want := slices.DeleteFunc(slices.Clone(list), func(a raft.ACL) bool { return !f.Matches(&a) })
+				if got := rules.Select(&f); !slices.Equal(got, want) {
+					t.Fatalf("%+v selects %v, want %v", f, got, want)
+				}
+				selected += len(want)
+			}
+		}
+	}
+	if selected < 10_000 {
+		t.Errorf("the filters selected only %d ACLs", selected)
+	}
+}
+
+func TestOneACLCostsLittleAmongMany(t *testing.T) {
+	cost := func(n int) (bytes uint64, candidates int) {
+		list := make([]raft.ACL, n)
+		for i := range list {
+			list[i] = parse(t, fmt.Sprintf("allow User:u%d READ TOPIC t%d", i, i))
+		}
+		rules := Compile(list[1:], Options{})
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		rules = rules.With(list[:1], list[1:2])
+		runtime.ReadMemStats(&after)
+		for _, f := range []Filter{{Name: &list[0].Name}, {Principal: &list[0].Principal}} {
+			for some := range rules.candidates(&f) {
+				candidates += len(some)
+			}
+		}
+		return after.TotalAlloc - before.TotalAlloc, candidates
+	}
+	few, _ := cost(1000)
+	if many, candidates := cost(10_000); many > 2*few || candidates != 2 {
+		t.Errorf("a change allocates %d bytes among 10,000 ACLs and %d among 1,000; two filters read %d ACLs", many, few, candidates)
+	}
+}

@@ -1,0 +1,65 @@
+package acl
+
+import (
+	"iter"
+	"slices"
+
+	"millrace/raft"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Select returns the ACLs that a filter selects, sorted by raft.CompareACLs. It reads all ACLs only if the filter has
+// neither a resource name nor a principal.
+func (r *Rules) Select(f *Filter) []raft.ACL {
+	var found []*rule
+	for rules := range r.candidates(f) {
+		for _, rule := range rules {
+			if f.Matches(&rule.ACL) {
+				found = append(found, rule)
+			}
+		}
+	}
+	slices.SortFunc(found, compareRules)
+	list := make([]raft.ACL, len(found))
+	for i, rule := range found {
+		list[i] = rule.ACL
+	}
+	return list
+}
+
+// candidates yields disjoint lists that have all rules that a filter may select.
+func (r *Rules) candidates(f *Filter) iter.Seq[[]*rule] {
+	switch {
+	case f.Name != nil:
+		return r.named(*f.Name, f.Principal)
+	case f.Principal != nil:
+		return slices.Values([][]*rule{r.byPrincipal.get(principal(*f.Principal))})
+	}
+	return func(yield func([]*rule) bool) {
+		for _, part := range &r.byPlace.parts {
+			for _, rules := range part {
+				if !yield(rules) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// named yields the rules that apply to resources of any type with a name; only those of one principal if who is not nil.
+// They include all rules that have this name.
+func (r *Rules) named(name string, who *string) iter.Seq[[]*rule] {
+	return func(yield func([]*rule) bool) {
+		for kind := kmsg.ACLResourceTypeTopic; kind <= kmsg.ACLResourceTypeUser; kind++ {
+			for rules := range r.about(kind, name) {
+				if who != nil {
+					rules = ofPrincipal(rules, *who)
+				}
+				if !yield(rules) {
+					return
+				}
+			}
+		}
+	}
+}

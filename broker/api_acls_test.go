@@ -1,0 +1,62 @@
+package broker
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"millrace/raft"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Kafka takes 10,000 ACLs in a request. With the subjects of certificates as principals they exceed one metadata command.
+func TestMoreACLsThanOneCommandHolds(t *testing.T) {
+	b, _ := startBroker(t, t.TempDir(), authorized(t, "super.users", "User:ANONYMOUS"))
+	a := &apiCaller{t: t, b: b, conn: dialRaw(t, b)}
+	const n = 1500
+	create := &kmsg.CreateACLsRequest{Version: 3}
+	for i := range n {
+		create.Creations = append(create.Creations, kmsg.CreateACLsRequestCreation{
+			ResourceType: aTopic, ResourceName: "t", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			Principal: fmt.Sprint("User:", strings.Repeat("x", 1000), i), Host: "*", Operation: toRead, PermissionType: kmsg.ACLPermissionType(2 + i%2),
+		})
+	}
+	for _, r := range a.call(create).(*kmsg.CreateACLsResponse).Results {
+		if r.ErrorCode != errNone {
+			t.Fatal(*r.ErrorMessage)
+		}
+	}
+	all := kmsg.DeleteACLsRequestFilter{ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1} // ANY
+	r := a.call(&kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{all}}).(*kmsg.DeleteACLsResponse).Results[0]
+	if left := len(b.meta.Image().SortedACLs()); r.ErrorCode != errNone || len(r.MatchingACLs) != n || left > 0 {
+		t.Errorf("code %d, %d ACLs deleted, %d left", r.ErrorCode, len(r.MatchingACLs), left)
+	}
+	create.Creations = create.Creations[:1]
+	create.Creations[0].Principal += strings.Repeat("x", 100)
+	if r := a.call(create).(*kmsg.CreateACLsResponse).Results[0]; r.ErrorMessage == nil || !strings.Contains(*r.ErrorMessage, "at most 1024 bytes") {
+		t.Errorf("a principal above the limit: %+v", r)
+	}
+}
+
+func TestNoAllowIsInUseWithoutTheDenyOfItsRequest(t *testing.T) {
+	var list []raft.ACL
+	for i := range 3000 {
+		a := grant(kmsg.ACLPermissionType(2+i%2), toRead, aTopic)
+		a.Name = fmt.Sprint(strings.Repeat("x", 1000), i)
+		list = append(list, a)
+	}
+	for _, first := range []kmsg.ACLPermissionType{kmsg.ACLPermissionTypeDeny, kmsg.ACLPermissionTypeAllow} {
+		n := 0
+		for _, part := range aclParts(list, first) {
+			for _, a := range part {
+				if n++; (a.Permission == int8(first)) != (n <= len(list)/2) {
+					t.Fatalf("%v first: ACL %d has permission %d", first, n, a.Permission)
+				}
+			}
+		}
+		if n != len(list) {
+			t.Errorf("%d of %d ACLs", n, len(list))
+		}
+	}
+}
