@@ -28,7 +28,7 @@ func (b *Broker) describeClientQuotas(_ context.Context, _ *requestContext, req 
 	}
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{} // not null, which means an error
 	img := b.meta.Image()
-	for _, r := range img.SortedConfigs() {
+	for _, r := range filter.candidates(img) {
 		if r.Type != raft.ConfigClientQuota {
 			continue
 		}
@@ -97,6 +97,22 @@ func newQuotaFilter(req *kmsg.DescribeClientQuotasRequest) (*quotaFilter, error)
 		return nil, faultf(errInvalidRequest, "Invalid entity filter component combination. IP filter component should not be used with user or clientId filter component.")
 	}
 	return f, nil
+}
+
+// candidates returns resources with settings among which are all that the filter selects. For a filter that names one
+// entity it reads no others.
+func (f *quotaFilter) candidates(img *raft.Image) []raft.ConfigResource {
+	if !f.strict || len(f.any) > 0 {
+		return img.SortedConfigs()
+	}
+	var e quota.Entity
+	for kind, name := range f.exact {
+		e, _ = e.With(kind, name) // newQuotaFilter has checked the type
+	}
+	if r := (raft.ConfigResource{Type: raft.ConfigClientQuota, Name: e.Resource()}); img.Config(r) != nil {
+		return []raft.ConfigResource{r}
+	}
+	return nil
 }
 
 func (f *quotaFilter) matches(e quota.Entity) bool {

@@ -20,7 +20,7 @@ func (b *Broker) createPartitions(ctx context.Context, rc *requestContext, req *
 	for i := range req.Topics {
 		seen[req.Topics[i].Topic]++
 	}
-	places := placer{img: img}
+	places := placer{index: &b.topicIndex, img: img}
 	changes := b.mutations(rc, 3)
 	for i := range req.Topics {
 		q := &req.Topics[i]

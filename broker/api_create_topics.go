@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"strings"
 
 	"millrace/broker/config"
 	"millrace/broker/logging"
@@ -26,8 +25,8 @@ func (b *Broker) createTopics(ctx context.Context, rc *requestContext, req *kmsg
 		seen[req.Topics[i].Topic]++
 	}
 	var plan topicPlan
-	taken := newCollisions(img)
-	places := placer{img: img}
+	taken := collisions{index: &b.topicIndex, img: img}
+	places := placer{index: &b.topicIndex, img: img}
 	partitions := 0
 	changes := b.mutations(rc, 6)
 	for i := range req.Topics {
@@ -247,38 +246,6 @@ func (b *Broker) createdConfigs(overrides map[string]string) []kmsg.CreateTopics
 		out[i] = c
 	}
 	return out
-}
-
-// collisions finds topic names that differ only in '.' and '_'. Metric names that are made from them would be equal, so
-// Kafka refuses the second one. It maps names with '_' for '.' to real ones.
-type collisions map[string]string
-
-func newCollisions(img *raft.Image) collisions {
-	c := collisions{}
-	img.EachTopic(func(t *raft.Topic) bool {
-		if folded, special := fold(t.Name); special {
-			c[folded] = t.Name
-		}
-		return true
-	})
-	return c
-}
-
-// add adds a name. It returns the name that it collides with, or "".
-func (c collisions) add(name string) string {
-	folded, special := fold(name)
-	if !special {
-		return ""
-	}
-	if other, ok := c[folded]; ok && other != name {
-		return other
-	}
-	c[folded] = name
-	return ""
-}
-
-func fold(name string) (folded string, special bool) {
-	return strings.ReplaceAll(name, ".", "_"), strings.ContainsAny(name, "._")
 }
 
 // topicPlan proposes checked topics in commands of limited size.

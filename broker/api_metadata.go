@@ -134,7 +134,7 @@ func (b *Broker) autoCreate(ctx context.Context, rc *requestContext, req *kmsg.M
 		return nil
 	}
 	img := b.meta.Image()
-	var taken collisions
+	taken := collisions{index: &b.topicIndex, img: img}
 	for i := range req.Topics {
 		name := req.Topics[i].Topic
 		if name == nil || img.Topic(*name) != nil || !b.holds(rc, toDescribe, aTopic, *name) {
@@ -149,9 +149,6 @@ func (b *Broker) autoCreate(ctx context.Context, rc *requestContext, req *kmsg.M
 		}
 		if topicNameFault(*name) != nil || isReservedTopic(*name) {
 			continue
-		}
-		if taken == nil {
-			taken = newCollisions(img)
 		}
 		if other := taken.add(*name); other != "" {
 			if b.collided.Allow(b.now()) {

@@ -64,7 +64,7 @@ func (b *Broker) createTopicNow(ctx context.Context, img *raft.Image, t raft.New
 	ctx, cancel := context.WithTimeout(ctx, firstUsePatience)
 	defer cancel()
 	t.ID = raft.NewUUID()
-	places := placer{img: img}
+	places := placer{index: &b.topicIndex, img: img}
 	if t.Assignments, err = places.place(t.Name, 0, int(partitions), rf); err != nil {
 		return err
 	}

@@ -44,6 +44,7 @@ type Broker struct {
 	sessions   *fetchSessions
 	logins     *logins
 	authorizer authorizer
+	topicIndex topicIndex
 	telemetry  *telemetry.Receiver
 	shares     *delivery.Shares
 	internal   *internalTopics

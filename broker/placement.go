@@ -8,17 +8,18 @@ import (
 	"millrace/raft/controller"
 )
 
-// placer assigns replicas to the new partitions of one request. It counts the brokers' replicas on first use.
+// placer assigns replicas to the new partitions of one request. It gets the brokers' load on first use.
 type placer struct {
-	img *raft.Image
-	p   *controller.Placer
+	index *topicIndex
+	img   *raft.Image
+	p     *controller.Placer
 }
 
 // place assigns rf replicas to each of count new partitions of a topic that already has some; have is their number. The
 // error is for the client.
 func (p *placer) place(topic string, have, count, rf int) ([][]int32, error) {
 	if p.p == nil {
-		p.p = controller.NewPlacer(p.img)
+		p.p = p.index.placer(p.img)
 	}
 	h := fnv.New64a()
 	h.Write([]byte(topic))

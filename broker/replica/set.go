@@ -264,13 +264,12 @@ func (s *Set) Apply(img *raft.Image) error {
 			return err
 		}
 	}
-	configs := len(raft.ConfigChanges(old, img)) > 0
-	if first || configs {
-		s.reconfigure(img)
+	topics := s.reconfigured(old, img)
+	s.reconfigure(img, topics)
+	if !sameBrokers(old, img) {
+		topics = s.Topics()
 	}
-	if configs || !sameBrokers(old, img) {
-		s.refreshAll(img)
-	}
+	s.refreshTopics(img, topics)
 	if first {
 		if err := s.findStray(img); err != nil {
 			return err
@@ -488,17 +487,6 @@ func (s *Set) applyRole(p *Partition, rp *raft.Partition) (began, ended bool, er
 	return false, false, nil
 }
 
-// refreshAll applies changes outside a partition's topic to every partition: brokers and min.insync.replicas.
-func (s *Set) refreshAll(img *raft.Image) {
-	now := s.now()
-	s.eachPartition(func(p *Partition) bool {
-		if rt := img.TopicByID(p.TopicID); rt.Partition(p.Index) != nil {
-			p.refresh(img, rt, rt.Partition(p.Index), now)
-		}
-		return true
-	})
-}
-
 // eachPartition calls f for every partition until f returns false.
 func (s *Set) eachPartition(f func(*Partition) bool) {
 	for _, t := range s.Topics() {
@@ -591,9 +579,9 @@ func beginEpoch(l *engine.Log, epoch int32) error {
 	}
 }
 
-// reconfigure resolves the settings of every topic again.
-func (s *Set) reconfigure(img *raft.Image) {
-	for _, t := range s.Topics() {
+// reconfigure resolves the settings of some topics again.
+func (s *Set) reconfigure(img *raft.Image, topics []*Topic) {
+	for _, t := range topics {
 		next := s.settings(img, t.Name)
 		if *next == *t.Settings() {
 			continue

@@ -34,13 +34,7 @@ func (t *topicLoad) fuller(a, b string) int {
 }
 
 func loadOf(m *raft.Image) *load {
-	l := &load{replicas: map[int32]int{}, leaders: map[int32]int{}, racks: map[int32]string{}}
-	for id, b := range m.Brokers {
-		l.racks[id] = b.Rack
-		if b.Rack == "" {
-			l.racks[id] = fmt.Sprint("\x00", id) // a broker without a rack counts as a rack of its own
-		}
-	}
+	l := new(Census).load(m)
 	m.EachTopic(func(t *raft.Topic) bool {
 		for _, p := range t.Partitions.All() {
 			l.add(target(p))

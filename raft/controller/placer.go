@@ -16,7 +16,8 @@ type Placer struct {
 	l *load
 }
 
-// NewPlacer returns a Placer that starts with the load of an image's brokers. Its own assignments add to that load.
+// NewPlacer returns a Placer that starts with the load of an image's brokers. Its own assignments add to that load. It
+// reads all partitions; Census.Placer does not.
 func NewPlacer(m *raft.Image) *Placer { return &Placer{m: m, l: loadOf(m)} }
 
 // Place assigns replicas to the partitions of a new topic. Equal arguments after equal calls give equal assignments.

@@ -1,0 +1,40 @@
+package controller
+
+import (
+	"testing"
+
+	"millrace/raft"
+)
+
+func TestCensusFollowsEveryChangeOfTopics(t *testing.T) {
+	w := newWorld(t)
+	for id := range int32(3) {
+		w.register(id+1, "", false)
+	}
+	var c Census
+	last := &raft.Image{}
+	for i, change := range []func(){
+		func() { w.create("a", 1, []int32{1, 2}, []int32{2, 3}); w.create("b", 2, []int32{3}) },
+		func() {
+			w.ok(raft.CreatePartitions{Topics: []raft.MorePartitions{{ID: id(1), Count: 2, Assignments: [][]int32{{3, 1}}}}})
+		},
+		func() {
+			w.ok(Commands([]Move{{id(1), "a", 0, []int32{3, 2}, w.m.Partition("a", 0).PartitionEpoch}})[0])
+		},
+		func() { w.ok(raft.DeleteTopics{IDs: []raft.UUID{id(2)}}); w.create("b", 3, []int32{1}) },
+		func() { w.ok(raft.DeleteTopics{IDs: []raft.UUID{id(1)}}) },
+	} {
+		change()
+		c.Apply(raft.TopicChanges(last, w.m))
+		last = w.m
+		if _, err := c.Placer(w.m).Place(5, 2, 0); err != nil { // its assignments do not count
+			t.Fatal(err)
+		}
+		got, want := c.load(w.m), loadOf(w.m)
+		for id := range w.m.Brokers {
+			if got.replicas[id] != want.replicas[id] || got.leaders[id] != want.leaders[id] {
+				t.Fatalf("after change %d: replicas %v and leaders %v, want %v and %v", i, got.replicas, got.leaders, want.replicas, want.leaders)
+			}
+		}
+	}
+}
