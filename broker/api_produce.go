@@ -151,7 +151,7 @@ func (p *produceRequest) walk() {
 // much more in produceRequest.
 const producePartitionsMax = 100_000
 
-var errTooManyPartitions = errors.New("too many partitions in one request")
+var errTooManyPartitions = fmt.Errorf("%w: Produce may have at most %d partitions, and Fetch %d", wire.ErrMalformed, producePartitionsMax, fetchPartitionsMax)
 
 // giveUp closes the connection of a malformed request. Batches before the damage stay appended. The client gets no
 // answer, so it cannot assume either outcome.

@@ -20,9 +20,9 @@ func (m *Image) createTopic(c *NewTopic) ItemResult {
 	case len(c.Name) > maxTopicName:
 		return item(LimitExceeded, "topic name of %d bytes", len(c.Name))
 	case len(c.Assignments) > maxPartitionsPerTopic || m.partitions+len(c.Assignments) > maxPartitions:
-		return item(LimitExceeded, "%d partitions more", len(c.Assignments))
+		return tooManyPartitions()
 	case configTooLarge(c.Configs):
-		return item(LimitExceeded, "configs of topic %s", c.Name)
+		return tooManyConfigs()
 	}
 	t := &Topic{Name: c.Name, ID: c.ID, Internal: c.Internal}
 	if res := m.addPartitions(t, c.Assignments); res.Code != OK {
@@ -46,7 +46,7 @@ func (m *Image) addPartitions(t *Topic, assignments [][]int32) ItemResult {
 		number := t.Partitions.Len() + i
 		switch {
 		case len(replicas) == 0 || len(replicas) > maxReplicas || !distinct(replicas):
-			return item(InvalidReplicaAssignment, "partition %d: replicas %v", number, replicas)
+			return item(InvalidReplicaAssignment, "partition %d: replicas %v are not 1 to %d different brokers", number, replicas, maxReplicas)
 		case len(replicas) != rf:
 			return item(InvalidReplicaAssignment, "partition %d has %d replicas, the others %d", number, len(replicas), rf)
 		}
@@ -120,7 +120,7 @@ func (m *Image) morePartitions(c *MorePartitions) ItemResult {
 	case len(c.Assignments) == 0 || int(c.Count) != t.Partitions.Len():
 		return item(InvalidPartitions, "topic %s has %d partitions, not %d", t.Name, t.Partitions.Len(), c.Count)
 	case t.Partitions.Len()+len(c.Assignments) > maxPartitionsPerTopic || m.partitions+len(c.Assignments) > maxPartitions:
-		return item(LimitExceeded, "%d partitions more", len(c.Assignments))
+		return tooManyPartitions()
 	}
 	n := *t
 	if res := m.addPartitions(&n, c.Assignments); res.Code != OK {
@@ -143,7 +143,7 @@ func (m *Image) alterConfig(c *ConfigChange) ItemResult {
 		return item(UnknownTopic, "%s", c.Resource.Name)
 	}
 	if len(c.Resource.Name) > maxHostBytes {
-		return item(LimitExceeded, "resource name of %d bytes", len(c.Resource.Name))
+		return item(LimitExceeded, "the name of a resource with settings may have at most %d bytes", maxHostBytes)
 	}
 	for _, k := range sortedKeys(c.Expect) {
 		if v, ok := old[k]; !ok || v != c.Expect[k] {
@@ -164,7 +164,7 @@ func (m *Image) alterConfig(c *ConfigChange) ItemResult {
 	}
 	maps.Copy(now, c.Set)
 	if configTooLarge(now) || old == nil && m.configs.len >= maxConfigResources {
-		return item(LimitExceeded, "configs of %s", c.Resource.Name)
+		return tooManyConfigs()
 	}
 	before := *m
 	m.putConfig(c.Resource, now)

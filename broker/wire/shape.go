@@ -1,5 +1,7 @@
 package wire
 
+import "fmt"
+
 // kmsg's decoder trusts the counts in a request: ten bytes that announce four billion tagged fields keep it busy for
 // minutes, and each byte of an array may become a struct of a hundred bytes. The broker therefore checks a request
 // against its Shape before it decodes it. All announced elements must be present, and the memory for the decoded request
@@ -37,13 +39,21 @@ const (
 	shapeTagCost   = 64
 )
 
-// Check returns ErrMalformed if the body of a request is truncated or would take too much memory.
+// errShapeLimit is the error for a request that would take too much memory.
+var errShapeLimit = fmt.Errorf("%w: a decoded request may take at most %d times its size in memory, and at most %d MiB more than its size",
+	ErrMalformed, shapePerByte, shapeBytesMax>>20)
+
+// Check returns an error that is or wraps ErrMalformed if the body of a request is truncated or would take too much memory.
 func (s *Shape) Check(body []byte, flexible bool) error {
 	w := shapeWalk{r: NewReader(body), flexible: flexible, left: min(shapeFreeBytes+shapePerByte*len(body), shapeBytesMax+len(body))}
-	if !w.walk(s) {
+	switch {
+	case w.walk(s):
+		return nil
+	case w.left < 0:
+		return errShapeLimit
+	default:
 		return ErrMalformed
 	}
-	return nil
 }
 
 // shapeWalk is the state of one Check.
