@@ -50,6 +50,10 @@ func newACLChange(o *operatorClient, allow bool) *cobra.Command {
 				if err := createRules(ctx, r, rules); err != nil {
 					return err
 				}
+				noteUnknownUser(ctx, r, cmd.ErrOrStderr(), args[0])
+				for _, topic := range missingTopics(ctx, r, namedTopics(rules)) {
+					notef(cmd.ErrOrStderr(), "there is no topic %s yet", topic)
+				}
 				return writeRules(cmd.OutOrStdout(), rules, false)
 			})
 		},
@@ -60,6 +64,18 @@ func newACLChange(o *operatorClient, allow bool) *cobra.Command {
 	}
 	s.register(cmd, !allow)
 	return cmd
+}
+
+// namedTopics returns the topics that ACLs name one by one, and not by a prefix or the wildcard.
+func namedTopics(rules []raft.ACL) (topics []string) {
+	for _, a := range rules {
+		isTopic := kmsg.ACLResourceType(a.ResourceType) == kmsg.ACLResourceTypeTopic
+		if isTopic && kmsg.ACLResourcePatternType(a.Pattern) == kmsg.ACLResourcePatternTypeLiteral && a.Name != "*" {
+			topics = append(topics, a.Name)
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
 }
 
 func newACLList(o *operatorClient) *cobra.Command {
@@ -74,6 +90,9 @@ func newACLList(o *operatorClient) *cobra.Command {
 				}
 				if len(args) == 1 {
 					rules = slices.DeleteFunc(rules, func(a raft.ACL) bool { return a.Principal != principal(args[0]) })
+					if len(rules) == 0 {
+						noteUnknownUser(ctx, r, cmd.ErrOrStderr(), args[0])
+					}
 				}
 				return writeRules(cmd.OutOrStdout(), rules, asJSON)
 			})

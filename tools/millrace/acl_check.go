@@ -43,6 +43,9 @@ allow it answers whether the user may do that, and exits with 1 if not. Rules fo
 					return err
 				}
 				rules := acl.Compile(list, options)
+				if !rules.IsSuper(user.Principal) && !slices.ContainsFunc(list, func(a raft.ACL) bool { return a.Principal == user.Principal }) {
+					noteUnknownUser(ctx, r, cmd.ErrOrStderr(), args[0])
+				}
 				if len(asked) > 0 {
 					return answerCheck(cmd, rules, user, asked, asJSON)
 				}

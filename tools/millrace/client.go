@@ -131,5 +131,5 @@ func (o *clientOptions) client(ctx context.Context, f func(context.Context, *kgo
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("no answer within %v: %w", time.Duration(o.timeout), err)
 	}
-	return err
+	return adviseFinalize(ctx, client, err)
 }

@@ -274,7 +274,7 @@ func TestResetTargets(t *testing.T) {
 		{to: "2026-01-31T11:00:00Z", time: now.Add(-time.Hour)},
 		{to: "yesterday", usage: true},
 	} {
-		target, err := parseReset(c.to, now)
+		target, err := parseReset("--to", c.to, now)
 		switch {
 		case c.usage:
 			if !isUsage(err) {

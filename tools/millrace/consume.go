@@ -7,13 +7,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"os/signal"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -25,10 +29,16 @@ func newConsumeCommand() *cobra.Command {
 		Long: `Read records and print their values, one a line.
 
 --format prints other things: %t topic, %p partition, %o offset, %k key, %v value, %T timestamp (ms), %h headers,
-%n newline, \t tab, %% a percent sign. --format json prints an object a line.`,
+%n newline, \t tab, %% a percent sign. --format json prints an object a line. A key or a value that is not UTF-8, of
+the record or of a header, is in base64, and "key_encoding" or "value_encoding" beside it is "base64".
+
+--from takes: start, end, an offset, -N before the end, a time (2026-01-31T12:00:00Z, or @1769860800000 in milliseconds), or an age (15m).
+
+With --group or --share a record counts as consumed once it is written to the output. A program such as head reads more of a pipe
+than it shows: use --max to take a number of records.`,
 		RunE: func(cmd *cobra.Command, topics []string) error {
-			c.topics = topics
-			return c.run(cmd.Context(), o, cmd.OutOrStdout())
+			c.topics, c.notices = topics, cmd.ErrOrStderr()
+			return delaySIGPIPE(cmd.OutOrStdout(), func() error { return c.run(cmd.Context(), o, cmd.OutOrStdout()) })
 		},
 	}
 	o.register(cmd)
@@ -56,6 +66,20 @@ type consumer struct {
 	partition     int32
 	format        string
 	committed     bool
+	notices       io.Writer
+}
+
+// delaySIGPIPE lets f leave its group when the reader of w has gone. Otherwise the next member would wait until the session of
+// this one has timed out. Afterwards the process ends by SIGPIPE, as a filter does.
+func delaySIGPIPE(w io.Writer, f func() error) error {
+	caught := make(chan os.Signal, 1)
+	signal.Notify(caught, syscall.SIGPIPE)
+	err := f()
+	signal.Stop(caught)
+	if errors.Is(err, syscall.EPIPE) {
+		_, _ = w.Write([]byte{'\n'}) // raises the signal again
+	}
+	return err
 }
 
 func (c *consumer) run(ctx context.Context, o *clientOptions, w io.Writer) error {
@@ -65,14 +89,13 @@ func (c *consumer) run(ctx context.Context, o *clientOptions, w io.Writer) error
 	case c.fromBeginning:
 		c.from = "start"
 	}
-	if c.share != "" {
-		return c.runShare(ctx, o, w)
-	}
 	switch {
 	case c.partition < -1:
 		return usagef("--partition %d: partitions are counted from 0", c.partition)
 	case c.count < 0:
 		return usagef("--max %d: write how many records, or 0 for all", c.count)
+	case c.share != "":
+		return c.runShare(ctx, o, w)
 	case c.group != "" && c.partition >= 0:
 		return usagef("a group decides about partitions itself: leave --partition out")
 	case c.group != "" && !slices.Contains([]string{"start", "earliest", "end", "latest"}, c.from):
@@ -99,40 +122,26 @@ func (c *consumer) run(ctx context.Context, o *clientOptions, w io.Writer) error
 		}
 		client.Close()
 	}()
+	if c.group != "" && !c.exitAtEnd {
+		noteMissingTopics(ctx, o, client, c.notices, c.topics)
+	}
 	out := bufio.NewWriter(w)
-	printed := int64(0)
-	for ctx.Err() == nil {
+	for left := c.most(); left > 0 && ctx.Err() == nil && (!c.exitAtEnd || len(ends) > 0); {
 		fetches := client.PollFetches(ctx)
 		if fetches.IsClientClosed() {
 			break
 		}
-		if failed := fetchErrors(fetches); failed != nil {
-			return errors.Join(failed, out.Flush())
-		}
-		for iter := fetches.RecordIter(); !iter.Done() && (c.count == 0 || printed < c.count); {
-			r := iter.Next()
-			at := place{r.Topic, r.Partition}
-			end, bounded := ends[at]
-			if c.exitAtEnd && (!bounded || r.Offset >= end) {
-				continue // it came after the end, or its partition is done
-			}
-			if !r.Attrs.IsControl() {
-				if err := c.print(out, r); err != nil {
-					return err
-				}
-				printed++
-			}
-			client.MarkCommitRecords(r)
-			if bounded && r.Offset == end-1 {
-				delete(ends, at)
-			}
-		}
-		if err := out.Flush(); err != nil {
+		if err := fetchErrors(fetches); errors.Is(err, kerr.InconsistentGroupProtocol) {
+			return explain(err, c.group+" is a share group, which --share reads, or its members use another protocol or assignor")
+		} else if err != nil {
 			return err
 		}
-		if c.count > 0 && printed >= c.count || c.exitAtEnd && len(ends) == 0 {
-			break
+		records, passed := c.pick(fetches, left, ends)
+		if err := c.printAll(out, records); err != nil {
+			return err
 		}
+		client.MarkCommitRecords(passed...) // not before the flush: leaving the group commits the marks
+		left -= int64(len(records))
 	}
 	if c.group != "" {
 		committing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Duration(o.timeout))
@@ -142,6 +151,26 @@ func (c *consumer) run(ctx context.Context, o *clientOptions, w io.Writer) error
 		}
 	}
 	return nil
+}
+
+// pick returns the records of a poll to print, at most limit, and those that the group has passed once these are printed,
+// which include control records. It removes the partitions that reach their end from ends.
+func (c *consumer) pick(fetches kgo.Fetches, limit int64, ends map[place]int64) (records, passed []*kgo.Record) {
+	for iter := fetches.RecordIter(); !iter.Done() && int64(len(records)) < limit; {
+		r := iter.Next()
+		at := place{r.Topic, r.Partition}
+		end, bounded := ends[at]
+		if c.exitAtEnd && (!bounded || r.Offset >= end) {
+			continue // it came after the end, or its partition is done
+		}
+		if passed = append(passed, r); !r.Attrs.IsControl() {
+			records = append(records, r)
+		}
+		if bounded && r.Offset == end-1 {
+			delete(ends, at)
+		}
+	}
+	return records, passed
 }
 
 // leaveTimeout is how long the end of consume may take to leave the group. Without that the group misses the member after its session.
@@ -155,9 +184,9 @@ type place struct {
 // plan finds where to start and, when the end matters, where the topic ends now.
 func (c *consumer) plan(ctx context.Context, o *clientOptions) (opts []kgo.Opt, ends map[place]int64, err error) {
 	ends = map[place]int64{}
-	target, err := parseReset(c.from, time.Now())
+	target, err := parseReset("--from", c.from, time.Now())
 	if err != nil {
-		return nil, nil, usagef("--from %s: use start, end, an offset, -N, a time like 2026-01-31T12:00:00Z or an age like 15m", c.from)
+		return nil, nil, err
 	}
 	// The last offset of a partition may be the marker of a transaction.
 	opts = []kgo.Opt{kgo.FetchMaxWait(time.Second), kgo.KeepControlRecords()}
@@ -215,7 +244,7 @@ func (c *consumer) plan(ctx context.Context, o *clientOptions) (opts []kgo.Opt, 
 		if c.group == "" {
 			opts = append(opts, kgo.ConsumePartitions(from))
 		}
-		return nil
+		return has.check(c.notices)
 	})
 	return opts, ends, err
 }
@@ -223,20 +252,7 @@ func (c *consumer) plan(ctx context.Context, o *clientOptions) (opts []kgo.Opt, 
 // print writes one record in the wanted format.
 func (c *consumer) print(w *bufio.Writer, r *kgo.Record) error {
 	if c.format == "json" {
-		headers := []map[string]any{} // a key may come more than once
-		for _, h := range r.Headers {
-			headers = append(headers, map[string]any{"key": h.Key, "value": textOrNull(h.Value)})
-		}
-		line, err := json.Marshal(map[string]any{
-			"topic": r.Topic, "partition": r.Partition, "offset": r.Offset, "timestamp": r.Timestamp.UnixMilli(),
-			"key": textOrNull(r.Key), "value": textOrNull(r.Value), "headers": headers,
-		})
-		if err != nil {
-			return err
-		}
-		line = append(line, '\n')
-		_, err = w.Write(line)
-		return err
+		return json.NewEncoder(w).Encode(newJSONRecord(r))
 	}
 	for i := 0; i < len(c.format); i++ {
 		if pair := c.format[i:min(i+2, len(c.format))]; len(pair) == 2 {
@@ -283,13 +299,6 @@ func formatField(pair string, r *kgo.Record) (string, bool) {
 		return "%", true
 	}
 	return "", false
-}
-
-func textOrNull(b []byte) any {
-	if b == nil {
-		return nil
-	}
-	return string(b)
 }
 
 // fetchErrors returns the errors of a poll, except those of the command's own end. Errors of the group have no partition.

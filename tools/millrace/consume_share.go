@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"math"
 	"time"
@@ -12,7 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// runShare reads as a member of a share group. A record is acknowledged when it has been printed.
+// shareFetchMax is how many records of a share group consume holds at a time.
+const shareFetchMax = 500
+
+// runShare reads as a member of a share group. It acquires no more records than it may still print, because a record that
+// is released has used up one of its deliveries. A record is accepted when it has been written to w.
 func (c *consumer) runShare(ctx context.Context, o *clientOptions, w io.Writer) error {
 	switch {
 	case c.group != "":
@@ -22,37 +25,34 @@ func (c *consumer) runShare(ctx context.Context, o *clientOptions, w io.Writer) 
 	case c.from != "end" || c.exitAtEnd || c.committed:
 		return usagef("--share goes on where the group is: leave --from, --exit-at-end and --read-committed out (the group's settings share.auto.offset.reset and share.isolation.level decide: millrace config set %s share.auto.offset.reset=earliest)", quoted("group:"+c.share))
 	}
-	clients, abort := context.WithCancel(context.WithoutCancel(ctx))
-	defer abort()
-	client, err := o.connect(ctx, kgo.WithContext(clients), kgo.ShareGroup(c.share), kgo.ConsumeTopics(c.topics...), kgo.FetchMaxWait(time.Second))
+	client, err := o.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+	noteMissingTopics(ctx, o, client, c.notices, c.topics)
+	m := newShareMember(client, c.share, c.topics, time.Duration(o.timeout))
+	defer m.leave(ctx)
 	out := bufio.NewWriter(w)
 	for left := c.most(); left > 0 && ctx.Err() == nil; {
-		fetches := client.PollRecords(ctx, int(min(left, pollMost)))
-		failed := fetchErrors(fetches)
-		fetches.EachRecord(func(r *kgo.Record) {
-			failed = errors.Join(failed, c.print(out, r))
-			left--
-		})
-		if err := errors.Join(failed, out.Flush()); err != nil {
-			client.MarkAcks(kgo.AckRelease)
+		got, err := m.acquire(ctx, int32(min(left, shareFetchMax)))
+		if err != nil {
+			return adviseFinalize(ctx, client, err)
+		}
+		records := got.records[:min(left, int64(len(got.records)))] // before KIP-1206 a broker hands out whole batches
+		left -= int64(len(records))
+		if err = c.printAll(out, records); err != nil {
+			records = nil
+		}
+		if failed := m.acknowledge(ctx, got, len(records)); failed != nil && len(records) > 0 {
+			notef(c.notices, "%d printed record(s) may be delivered again, because the acknowledgement failed: %v", len(records), failed)
+		}
+		if err = errors.Join(err, got.failed); err != nil {
 			return err
 		}
-		client.MarkAcks(kgo.AckAccept)
-	}
-	writing, cancel := context.WithTimeout(clients, time.Duration(o.timeout))
-	defer cancel()
-	if err := client.FlushAcks(writing); err != nil {
-		return fmt.Errorf("acknowledge: %w", err)
 	}
 	return nil
 }
-
-// pollMost is how many records of a share group consume holds at a time.
-const pollMost = 500
 
 // most is how many records shall be printed.
 func (c *consumer) most() int64 {
@@ -60,4 +60,14 @@ func (c *consumer) most() int64 {
 		return math.MaxInt64
 	}
 	return c.count
+}
+
+// printAll writes records and flushes them.
+func (c *consumer) printAll(out *bufio.Writer, records []*kgo.Record) error {
+	for _, r := range records {
+		if err := c.print(out, r); err != nil {
+			return err
+		}
+	}
+	return out.Flush()
 }

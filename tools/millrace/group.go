@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"time"
@@ -96,12 +97,12 @@ func newGroupReset(o *clientOptions) *cobra.Command {
 		Use: "reset-offsets GROUP", Short: "Move a group's committed offsets (the group must have no members)", Args: exactly(1),
 		Long: `Move the committed offsets of a group that has no members. Without --execute it only shows what it would do.
 
---to takes: start, end, an offset, +N or -N from where the group is, or a time (2026-01-31T12:00:00Z, or 15m for
-a quarter of an hour ago).`,
+--to takes: start, end, an offset, +N or -N from where the group is, or a time (2026-01-31T12:00:00Z, @1769860800000 in
+milliseconds, or 15m for a quarter of an hour ago). An offset that a partition does not have becomes its start or its end.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			group := args[0]
 			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
-				moves, err := planReset(ctx, admin, group, topics, to, time.Now())
+				moves, err := planReset(ctx, admin, group, topics, to, cmd.ErrOrStderr())
 				if err != nil {
 					return err
 				}
@@ -135,7 +136,7 @@ type resetPlan struct {
 }
 
 // planReset works out the new offsets. Each is kept between the partition's start and end.
-func planReset(ctx context.Context, admin *kadm.Client, group string, topics []string, to string, now time.Time) (resetPlan, error) {
+func planReset(ctx context.Context, admin *kadm.Client, group string, topics []string, to string, notices io.Writer) (resetPlan, error) {
 	committed, share, err := positions(ctx, admin, group)
 	if err != nil {
 		return resetPlan{}, fmt.Errorf("%s: %w", group, err)
@@ -146,7 +147,7 @@ func planReset(ctx context.Context, admin *kadm.Client, group string, topics []s
 	if len(topics) == 0 {
 		return resetPlan{}, fmt.Errorf("%s has committed nothing: say which topics with --topic", group)
 	}
-	target, err := parseReset(to, now)
+	target, err := parseReset("--to", to, time.Now())
 	if err != nil {
 		return resetPlan{}, err
 	}
@@ -167,7 +168,21 @@ func planReset(ctx context.Context, admin *kadm.Client, group string, topics []s
 			plan.table.row(topic, p, from, at)
 		}
 	}
+	if err := has.check(notices); err != nil {
+		return resetPlan{}, err
+	}
+	if len(committed) == 0 && !share {
+		noteNewGroup(ctx, admin, notices, group)
+	}
 	return plan, nil
+}
+
+// noteNewGroup says that a commit would create a group.
+func noteNewGroup(ctx context.Context, admin *kadm.Client, notices io.Writer, group string) {
+	groups, err := admin.ListGroups(ctx)
+	if _, exists := groups[group]; err == nil && !exists {
+		notef(notices, "there is no group %s, so the reset creates it%s", group, suggestion(group, groups.Groups()))
+	}
 }
 
 func newGroupDelete(o *clientOptions) *cobra.Command {

@@ -1,9 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,43 +18,93 @@ import (
 
 // resetTarget says where to go in a partition, by time or by offset.
 type resetTarget struct {
-	time   time.Time                             // zero: by offset
-	offset func(start, end, current int64) int64 // nil: by time
+	flag, text string                                // as the command line has them
+	time       time.Time                             // zero: by offset
+	offset     func(start, end, current int64) int64 // nil: by time
+	relative   bool                                  // +N or -N
+	future     bool                                  // time has not come yet
+	resembles  time.Time                             // the time that an offset may be meant as; mostly zero
 }
 
-func parseReset(to string, now time.Time) (resetTarget, error) {
-	switch to {
-	case "start", "earliest":
-		return resetTarget{offset: func(start, _, _ int64) int64 { return start }}, nil
-	case "end", "latest":
-		return resetTarget{offset: func(_, end, _ int64) int64 { return end }}, nil
-	}
-	if n, err := strconv.ParseInt(to, 10, 64); err == nil {
-		if strings.HasPrefix(to, "+") || strings.HasPrefix(to, "-") {
-			return resetTarget{offset: func(_, _, current int64) int64 { return current + n }}, nil
+// parseReset reads the value of a flag that takes an offset or a time.
+func parseReset(flag, text string, now time.Time) (resetTarget, error) {
+	t := resetTarget{flag: flag, text: text}
+	n, notNumber := strconv.ParseInt(text, 10, 64)
+	switch {
+	case text == "start" || text == "earliest":
+		t.offset = func(start, _, _ int64) int64 { return start }
+	case text == "end" || text == "latest":
+		t.offset = func(_, end, _ int64) int64 { return end }
+	case notNumber == nil && (text[0] == '+' || text[0] == '-'):
+		t.relative = true
+		t.offset = func(_, _, current int64) int64 { return current + min(n, math.MaxInt64-max(current, 0)) }
+	case notNumber == nil:
+		t.offset, t.resembles = func(_, _, _ int64) int64 { return n }, recentTime(n, now)
+	default:
+		var err error
+		if t.time, err = parseTime(text, now); err != nil {
+			return t, usagef("%s %s: %w", flag, text, err)
 		}
-		return resetTarget{offset: func(_, _, _ int64) int64 { return n }}, nil
+		t.future = t.time.After(now)
 	}
-	if age, err := time.ParseDuration(to); err == nil && age > 0 {
-		return resetTarget{time: now.Add(-age)}, nil
+	return t, nil
+}
+
+// parseTime reads a date, a date with a time, an age, or milliseconds since 1970 behind an @.
+func parseTime(text string, now time.Time) (time.Time, error) {
+	if digits, ok := strings.CutPrefix(text, "@"); ok {
+		n, err := strconv.ParseInt(digits, 10, 64)
+		if err != nil || n < 0 {
+			return time.Time{}, errors.New("@ takes milliseconds since 1970, like @1769860800000")
+		}
+		if meant := recentTime(n, now); !meant.IsZero() && meant.UnixMilli() != n {
+			return time.Time{}, fmt.Errorf("@ takes milliseconds since 1970: %s is @%d", timeText(meant), meant.UnixMilli())
+		}
+		return time.UnixMilli(n), nil
+	}
+	if age, err := time.ParseDuration(text); err == nil && age > 0 {
+		return now.Add(-age), nil
 	}
 	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05", time.DateOnly} {
-		if t, err := time.Parse(layout, to); err == nil {
-			return resetTarget{time: t}, nil
+		if t, err := time.Parse(layout, text); err == nil {
+			return t, nil
 		}
 	}
-	return resetTarget{}, usagef("--to %s: use start, end, an offset, +N, -N, a time like 2026-01-31T12:00:00Z or an age like 15m", to)
+	return time.Time{}, errors.New("use start, end, an offset, +N, -N, a time like 2026-01-31T12:00:00Z or @1769860800000, or an age like 15m")
 }
+
+// recentTime returns the time that n is in seconds, milliseconds, microseconds or nanoseconds since 1970, if one of them lies
+// between 2010 and a year from now, and otherwise zero. Round numbers that scripts use for "the end" lie outside.
+func recentTime(n int64, now time.Time) time.Time {
+	from, to := time.Date(2010, 1, 1, 0, 0, 0, 0, time.UTC), now.AddDate(1, 0, 0)
+	for _, t := range []time.Time{time.Unix(n, 0), time.UnixMilli(n), time.UnixMicro(n), time.Unix(0, n)} {
+		if t.After(from) && t.Before(to) {
+			return t
+		}
+	}
+	return time.Time{}
+}
+
+func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 // ranges are what the partitions of some topics hold, and where in them a target is.
 type ranges struct {
 	target       resetTarget
 	starts, ends kadm.ListedOffsets
 	byTime       kadm.ListedOffsets // where the target is a time
+	// beyond and deleted are the partitions in which find was asked for an offset after the end, or before the start.
+	beyond, deleted []place
 }
 
-// rangesOf asks for the partitions of topics, all of which must exist.
-func rangesOf(ctx context.Context, admin *kadm.Client, target resetTarget, topics []string) (r ranges, err error) {
+// rangesOf is listRanges for a command that needs the offsets of every partition.
+func rangesOf(ctx context.Context, admin *kadm.Client, target resetTarget, topics []string) (ranges, error) {
+	r, err := listRanges(ctx, admin, target, topics)
+	r.ends.Each(func(o kadm.ListedOffset) { err = cmp.Or(err, r.failure(o.Topic, o.Partition)) })
+	return r, err
+}
+
+// listRanges asks for the partitions of topics, all of which must exist.
+func listRanges(ctx context.Context, admin *kadm.Client, target resetTarget, topics []string) (r ranges, err error) {
 	r.target = target
 	if r.starts, err = admin.ListStartOffsets(ctx, topics...); err != nil {
 		return r, unlisted(err)
@@ -67,13 +121,16 @@ func rangesOf(ctx context.Context, admin *kadm.Client, target resetTarget, topic
 		if err := listed(r.ends, topic); err != nil {
 			return r, err
 		}
-		for p, end := range r.ends[topic] {
-			if err := errors.Join(r.starts[topic][p].Err, end.Err); err != nil {
-				return r, fmt.Errorf("%s:%d: %w", topic, p, err)
-			}
-		}
 	}
 	return r, nil
+}
+
+// failure returns why the offsets of a partition are not known, or nil.
+func (r *ranges) failure(topic string, p int32) error {
+	if err := cmp.Or(r.starts[topic][p].Err, r.ends[topic][p].Err, r.byTime[topic][p].Err); err != nil {
+		return fmt.Errorf("%s:%d: %w", topic, p, err)
+	}
+	return nil
 }
 
 // unlisted says why offsets could not be listed.
@@ -84,12 +141,66 @@ func unlisted(err error) error {
 	return err
 }
 
-// find is the offset that the target means for a consumer at current.
+// find returns the offset that the target means for a consumer at current, or the nearest that the partition has. Call check
+// before acting on the results.
 func (r *ranges) find(topic string, partition int32, current int64) int64 {
 	if !r.target.time.IsZero() {
 		return r.within(topic, partition, r.byTime[topic][partition].Offset)
 	}
-	return r.within(topic, partition, r.target.offset(r.starts[topic][partition].Offset, r.ends[topic][partition].Offset, current))
+	start, end := r.starts[topic][partition].Offset, r.ends[topic][partition].Offset
+	wanted := r.target.offset(start, end, current)
+	switch {
+	case wanted > end:
+		r.beyond = append(r.beyond, place{topic, partition})
+	case wanted < start && !r.target.relative: // "the last N" are all there are
+		r.deleted = append(r.deleted, place{topic, partition})
+	}
+	return r.within(topic, partition, wanted)
+}
+
+// check refuses an offset that is meant as a time, and prints a notice if find has returned other offsets than were asked for.
+func (r *ranges) check(notices io.Writer) error {
+	if err := r.refuseTimeAsOffset(); err != nil {
+		return err
+	}
+	t := &r.target
+	if t.future {
+		notef(notices, "%s %s is in the future (%s)", t.flag, t.text, timeText(t.time))
+	}
+	if len(r.beyond) > 0 {
+		notef(notices, "%s %s is beyond the end of %s: the end is taken", t.flag, t.text, describePlaces(r.beyond, r.ends))
+	}
+	if len(r.deleted) > 0 {
+		notef(notices, "%s %s is before the start of %s: the start is taken", t.flag, t.text, describePlaces(r.deleted, r.starts))
+	}
+	return nil
+}
+
+// refuseTimeAsOffset returns an error if the target resembles a time and no partition has offsets of that size.
+func (r *ranges) refuseTimeAsOffset() error {
+	t := &r.target
+	if t.resembles.IsZero() {
+		return nil
+	}
+	var highest int64
+	r.ends.Each(func(o kadm.ListedOffset) { highest = max(highest, o.Offset) })
+	if highest >= t.offset(0, 0, 0)/2 {
+		return nil
+	}
+	return usagef("%s %s looks like a time (%s), and the highest offset is %d: write %s @%d for that time",
+		t.flag, t.text, timeText(t.resembles), highest, t.flag, t.resembles.UnixMilli())
+}
+
+// describePlaces names the first of some partitions with its offset, and counts the others.
+func describePlaces(places []place, offsets kadm.ListedOffsets) string {
+	first := slices.MinFunc(places, func(a, b place) int {
+		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+	})
+	text := fmt.Sprintf("%s:%d (offset %d)", first.topic, first.partition, offsets[first.topic][first.partition].Offset)
+	if len(places) > 1 {
+		text += fmt.Sprintf(" and of %d more partition(s)", len(places)-1)
+	}
+	return text
 }
 
 // within is the nearest offset that a partition has, or its end.

@@ -64,7 +64,10 @@ without it ends the command, after the lines before it were written.`,
 				return err
 			}
 			defer client.Close()
-			out := &output{w: cmd.OutOrStdout(), verbose: verbose, reasons: reasons}
+			out := &output{w: cmd.OutOrStdout(), notices: cmd.ErrOrStderr(), verbose: verbose, reasons: reasons}
+			looking, cancelLook := o.within(cmd.Context())
+			out.newTopic = len(missingTopics(looking, client, args[:1])) > 0
+			cancelLook()
 			send := func(line string) error {
 				r := &kgo.Record{Value: []byte(line), Headers: parsed, Partition: max(partition, 0)}
 				if separator != "" {
@@ -77,7 +80,7 @@ without it ends the command, after the lines before it were written.`,
 				if tombstones && len(r.Value) == 0 {
 					r.Value = nil
 				}
-				out.sent.Add(1)
+				out.begin()
 				client.Produce(cmd.Context(), r, out.done)
 				return nil
 			}
@@ -97,7 +100,7 @@ without it ends the command, after the lines before it were written.`,
 				}
 				err = errors.Join(err, fmt.Errorf("not everything was acknowledged: %w", flushErr))
 			}
-			return errors.Join(err, out.result(cmd.ErrOrStderr()))
+			return errors.Join(err, out.result())
 		},
 	}
 	o.register(cmd)
@@ -124,14 +127,25 @@ func parseHeaders(texts []string) ([]kgo.RecordHeader, error) {
 
 // output counts what became of the records. Its methods may be called from the client's goroutines.
 type output struct {
-	w       io.Writer
-	verbose bool
-	sent    sync.WaitGroup // records without an answer
-	mu      sync.Mutex
-	acked   int
-	failed  int
-	first   error
-	reasons *refusals
+	w        io.Writer
+	notices  io.Writer
+	newTopic bool // the topic did not exist before the first record
+	verbose  bool
+	sent     sync.WaitGroup // records without an answer
+	mu       sync.Mutex
+	begun    int
+	acked    int
+	failed   int
+	first    error
+	reasons  *refusals
+}
+
+// begin counts a record that is about to be sent.
+func (o *output) begin() {
+	o.sent.Add(1)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.begun++
 }
 
 func (o *output) done(r *kgo.Record, err error) {
@@ -144,18 +158,25 @@ func (o *output) done(r *kgo.Record, err error) {
 		}
 		return
 	}
-	o.acked++
+	if o.acked++; o.acked == 1 && o.newTopic {
+		notef(o.notices, "topic %s did not exist and was created", r.Topic)
+	}
 	if o.verbose {
 		fmt.Fprintf(o.w, "%s\t%d\t%d\n", r.Topic, r.Partition, r.Offset)
 	}
 }
 
-func (o *output) result(w io.Writer) error {
+// result prints how many records were acknowledged. It returns an error unless all were.
+func (o *output) result() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	fmt.Fprintf(w, "%d record(s) acknowledged\n", o.acked)
+	fmt.Fprintf(o.notices, "%d record(s) acknowledged\n", o.acked)
+	var failed, open error
 	if o.failed > 0 {
-		return fmt.Errorf("%d record(s) failed: %w", o.failed, o.first)
+		failed = fmt.Errorf("%d record(s) failed: %w", o.failed, o.first)
 	}
-	return nil
+	if n := o.begun - o.acked - o.failed; n > 0 {
+		open = fmt.Errorf("%d record(s) had no response yet: they may or may not have been written", n)
+	}
+	return errors.Join(failed, open)
 }

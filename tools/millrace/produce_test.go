@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -27,6 +29,25 @@ func TestInterruptEndsTheInput(t *testing.T) {
 		if err == nil {
 			t.Fatal("all was read, it says")
 		}
+	}
+}
+
+func TestInterruptedProduceFailsWithoutAllAcknowledgements(t *testing.T) {
+	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	ctx, interrupt := context.WithCancel(t.Context())
+	c.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+		interrupt()
+		return nil, nil, true // no response
+	})
+	root := newRootCommand()
+	root.SetArgs([]string{"produce", "a", "x", "-b", c.ListenAddrs()[0]})
+	root.SetErr(io.Discard)
+	if err := root.ExecuteContext(ctx); err == nil || !strings.Contains(err.Error(), "1 record(s) had no response") {
+		t.Errorf("the error is %v", err)
 	}
 }
 

@@ -48,6 +48,9 @@ func (e *quotaEntity) register(cmd *cobra.Command) {
 	}
 }
 
+// user returns the name of the entity's user; it is empty if there is none, and for the default.
+func (e *quotaEntity) user() string { return e.names[0] }
+
 // each calls f for every part that was said; name is nil for a default.
 func (e *quotaEntity) each(f func(kind string, name *string)) {
 	for i, t := range quotaTypes {
@@ -175,6 +178,7 @@ func newQuotaSet() *cobra.Command {
 			if err := alterQuota(ctx, r, &e, ops); err != nil {
 				return err
 			}
+			noteUnknownUser(ctx, r, cmd.ErrOrStderr(), e.user())
 			fmt.Fprintf(cmd.OutOrStdout(), "%v: %s\n", &e, strings.Join(said, ", "))
 			return nil
 		})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -108,64 +107,23 @@ func newTopicAddPartitions(o *clientOptions) *cobra.Command {
 	return cmd
 }
 
-func newTopicTrim(o *clientOptions) *cobra.Command {
-	var before string
-	cmd := &cobra.Command{
-		Use: "trim TOPIC[:PARTITION]...", Short: "Delete the records before an offset (DeleteRecords)", Args: atLeast(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			offset, err := strconv.ParseInt(before, 10, 64)
-			if before != "end" && (err != nil || offset < 0) { // the protocol takes -1 for the end
-				return usagef("--before %s: write an offset or end", before)
-			}
-			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
-				offsets := kadm.Offsets{}
-				for _, arg := range args {
-					topic, partition, one := strings.Cut(arg, ":")
-					ends, err := admin.ListEndOffsets(ctx, topic)
-					if err != nil {
-						return err
-					}
-					if err := listed(ends, topic); err != nil {
-						return err
-					}
-					for p, end := range ends[topic] {
-						if one && strconv.Itoa(int(p)) != partition {
-							continue
-						}
-						if end.Err != nil {
-							return fmt.Errorf("%s:%d: %w", topic, p, end.Err)
-						}
-						at := offset
-						if before == "end" {
-							at = end.Offset
-						}
-						offsets.AddOffset(topic, p, at, -1)
-					}
-					if len(offsets[topic]) == 0 {
-						return fmt.Errorf("%s has no partition %s", topic, partition)
-					}
-				}
-				done, err := admin.DeleteRecords(ctx, offsets)
-				if err != nil {
-					return err
-				}
-				t := newTable("TOPIC", "PARTITION", "START", "ERROR")
-				for _, r := range done.Sorted() {
-					t.row(r.Topic, r.Partition, r.LowWatermark, r.Err)
-				}
-				return errors.Join(t.write(cmd.OutOrStdout(), false), done.Error())
-			})
-		},
-	}
-	cmd.Flags().StringVar(&before, "before", "", "delete what stands before this offset; end: everything")
-	_ = cmd.MarkFlagRequired("before") // fails only if there is no such flag
-	return cmd
+// internalTopics says what the brokers keep in their own topics.
+var internalTopics = map[string]string{
+	"__consumer_offsets":  "the committed offsets and the state of all groups",
+	"__transaction_state": "the state of all transactions",
+	"__share_group_state": "the acknowledgements of all share groups", // on Apache Kafka
 }
 
 func newTopicDelete(o *clientOptions) *cobra.Command {
-	return &cobra.Command{
+	var force bool
+	cmd := &cobra.Command{
 		Use: "delete TOPIC...", Aliases: []string{"rm"}, Short: "Delete topics and their data", Args: atLeast(1),
 		RunE: func(cmd *cobra.Command, topics []string) error {
+			for _, topic := range topics {
+				if holds, internal := internalTopics[topic]; internal && !force {
+					return usagef("%s holds %s, which would be lost: nothing was deleted; --force deletes it anyway", topic, holds)
+				}
+			}
 			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
 				deleted, err := admin.DeleteTopics(ctx, topics...)
 				if err != nil {
@@ -181,4 +139,6 @@ func newTopicDelete(o *clientOptions) *cobra.Command {
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&force, "force", false, "also delete internal topics, such as __consumer_offsets")
+	return cmd
 }

@@ -1,0 +1,80 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/config"
+)
+
+// notef prints a notice: one line about something that may be a mistake. A notice changes neither what a command does nor
+// its exit code, and it is left out when the client lacks the permission to find out.
+func notef(w io.Writer, format string, args ...any) {
+	fmt.Fprintf(w, "note: "+format+"\n", args...)
+}
+
+// missingTopics returns those of some topics that do not exist.
+func missingTopics(ctx context.Context, r kmsg.Requestor, topics []string) (missing []string) {
+	if len(topics) == 0 {
+		return nil
+	}
+	req := kmsg.NewPtrMetadataRequest()
+	for _, name := range topics {
+		t := kmsg.NewMetadataRequestTopic()
+		t.Topic = &name
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := req.RequestWith(ctx, r)
+	if err != nil {
+		return nil
+	}
+	for _, t := range resp.Topics {
+		if t.Topic != nil && t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			missing = append(missing, *t.Topic)
+		}
+	}
+	return missing
+}
+
+// noteMissingTopics names the topics that a member of a group would wait for.
+func noteMissingTopics(ctx context.Context, o *clientOptions, r kmsg.Requestor, w io.Writer, topics []string) {
+	ctx, cancel := o.within(ctx)
+	defer cancel()
+	for _, topic := range missingTopics(ctx, r, topics) {
+		notef(w, "there is no topic %s: waiting for it to be created", topic)
+	}
+}
+
+// noteUnknownUser says that a name, with or without "User:", is none of the cluster's SCRAM users. Such a name can still be
+// right: certificates, tokens and JAAS settings name users, too.
+func noteUnknownUser(ctx context.Context, r kmsg.Requestor, w io.Writer, user string) {
+	name := strings.TrimPrefix(user, "User:")
+	if name == "" || name == "*" || name == anonymous || strings.Contains(name, "=") { // the last is the subject of a certificate
+		return
+	}
+	users, err := describeUsers(ctx, r)
+	if err != nil {
+		return
+	}
+	var names []string
+	for _, u := range users {
+		if u.User == name {
+			return
+		}
+		names = append(names, u.User)
+	}
+	notef(w, "millrace user list has no user %s%s", name, suggestion(name, names))
+}
+
+// suggestion returns the end of a sentence that proposes the nearest of some names, or nothing if none is near.
+func suggestion(name string, names []string) string {
+	if near := config.Nearest(name, names); near != "" {
+		return "; did you mean " + near + "?"
+	}
+	return ""
+}

@@ -1,0 +1,98 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+func newTopicTrim(o *clientOptions) *cobra.Command {
+	var before string
+	cmd := &cobra.Command{
+		Use: "trim TOPIC[:PARTITION]...", Short: "Delete the records before an offset or a time (DeleteRecords)", Args: atLeast(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			target, err := parseTrim(before, time.Now())
+			if err != nil {
+				return err
+			}
+			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
+				offsets := kadm.Offsets{}
+				for _, arg := range args {
+					if err := planTrim(ctx, admin, target, arg, &offsets); err != nil {
+						return err
+					}
+				}
+				done, err := admin.DeleteRecords(ctx, offsets)
+				if err != nil {
+					return err
+				}
+				t := newTable("TOPIC", "PARTITION", "START", "ERROR")
+				for _, r := range done.Sorted() {
+					t.row(r.Topic, r.Partition, r.LowWatermark, explainTrim(r.Err, before))
+				}
+				return errors.Join(t.write(cmd.OutOrStdout(), false), explainTrim(done.Error(), before))
+			})
+		},
+	}
+	cmd.Flags().StringVar(&before, "before", "", "delete what stands before this offset or time (2026-01-31T12:00:00Z, @MILLIS, an age like 48h); end: everything")
+	_ = cmd.MarkFlagRequired("before") // fails only if there is no such flag
+	return cmd
+}
+
+// parseTrim reads --before. It refuses values by which a slip would delete everything: the protocol takes -1 for the end.
+func parseTrim(before string, now time.Time) (resetTarget, error) {
+	target, err := parseReset("--before", strings.TrimPrefix(before, "+"), now)
+	switch {
+	case err != nil && strings.HasPrefix(before, "@"):
+		return target, err
+	case err != nil || target.relative:
+		return target, usagef("--before %s: write an offset, end, a time like 2026-01-31T12:00:00Z or @1769860800000, or an age like 48h", before)
+	case target.future:
+		return target, usagef("--before %s is in the future (%s): --before end deletes everything", before, timeText(target.time))
+	}
+	return target, nil
+}
+
+// planTrim adds the new start offsets of TOPIC or TOPIC:PARTITION to offsets. An offset beyond the end stays as it is, so
+// that the broker refuses it.
+func planTrim(ctx context.Context, admin *kadm.Client, target resetTarget, arg string, offsets *kadm.Offsets) error {
+	topic, partition, one := strings.Cut(arg, ":")
+	has, err := listRanges(ctx, admin, target, []string{topic})
+	if err != nil {
+		return err
+	}
+	found := false
+	for p, end := range has.ends[topic] {
+		if one && strconv.Itoa(int(p)) != partition {
+			continue
+		}
+		if err := has.failure(topic, p); err != nil {
+			return err
+		}
+		at := has.byTime[topic][p].Offset
+		if target.offset != nil {
+			at = target.offset(has.starts[topic][p].Offset, end.Offset, 0)
+		}
+		offsets.AddOffset(topic, p, at, -1)
+		found = true
+	}
+	if !found {
+		return fmt.Errorf("%s has no partition %s", topic, partition)
+	}
+	return has.refuseTimeAsOffset()
+}
+
+// explainTrim says what OFFSET_OUT_OF_RANGE means for DeleteRecords.
+func explainTrim(err error, before string) error {
+	if errors.Is(err, kerr.OffsetOutOfRange) {
+		return explain(err, before+" is beyond the end of the partition, which was not trimmed")
+	}
+	return err
+}
