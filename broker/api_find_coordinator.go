@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"millrace/broker/group"
+	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -32,6 +33,16 @@ func noTransactions(software string) int16 {
 	return errUnsupportedVersion
 }
 
+// noteMissingGroupProtocols logs, once a minute, that the metadata level lacks the newer group protocols. FindCoordinator is
+// the last request of a client that needs one: it finds the heartbeat API missing, and librdkafka then waits without an error.
+func (b *Broker) noteMissingGroupProtocols(rc *requestContext, group string) {
+	const text = "only classic consumer groups work at this metadata level: a client with group.protocol=consumer or streams, or a share consumer, " +
+		"gets no records; when all nodes run this version, run: millrace cluster finalize"
+	if level := b.meta.Image().Level; level < raft.GroupsLevel && b.strangers.Allow(b.now(), text) {
+		b.log.Info(text, "metadata_level", level, "group", group, "client", rc.ClientID, "host", rc.ClientHost)
+	}
+}
+
 func (b *Broker) findOne(ctx context.Context, rc *requestContext, kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
 	r := kmsg.NewFindCoordinatorResponseCoordinator()
 	r.Key, r.NodeID, r.Port = key, -1, -1
@@ -48,6 +59,7 @@ func (b *Broker) findOne(ctx context.Context, rc *requestContext, kind int8, key
 	topic, create := offsetsTopic, b.createOffsetsTopic
 	switch {
 	case kind == 0:
+		b.noteMissingGroupProtocols(rc, key)
 	case kind == 1 && !b.transactionsOn():
 		return refuse(noTransactions(rc.Software), "transactions are not supported at the cluster's metadata level; to raise it, run: millrace cluster finalize")
 	case kind == 1:
