@@ -3,6 +3,8 @@ package broker
 import (
 	"context"
 
+	"millrace/broker/config"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -24,10 +26,10 @@ func (b *Broker) describeCluster(_ context.Context, rc *requestContext, req *kms
 		resp.ErrorCode, resp.ErrorMessage = answer(err)
 		return resp
 	}
-	img := b.meta.Image()
-	resp.ClusterID, resp.ControllerID = img.ClusterID, b.controllerID(img, rc.Listener)
+	img, listener := b.meta.Image(), b.describedListener(rc)
+	resp.ClusterID, resp.ControllerID = img.ClusterID, b.controllerID(img, listener)
 	for _, n := range img.SortedBrokers() {
-		at := b.endpoint(n, rc.Listener)
+		at := b.endpoint(n, listener)
 		if at == nil || b.absentForClients(n) && !req.IncludeFencedBrokers {
 			continue
 		}
@@ -42,4 +44,15 @@ func (b *Broker) describeCluster(_ context.Context, rc *requestContext, req *kms
 		resp.ClusterAuthorizedOperations = b.clusterOperations(rc)
 	}
 	return resp
+}
+
+// describedListener returns the listener whose addresses DescribeCluster reports: that of the request. The admin socket
+// belongs to no listener. It gets the first one with SASL_SSL, if there is one, whose addresses go into client files.
+func (b *Broker) describedListener(rc *requestContext) string {
+	for _, l := range b.opts.Listeners {
+		if rc.Root && l.Protocol == config.SASLSSL {
+			return l.Name
+		}
+	}
+	return rc.Listener
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,13 +17,13 @@ import (
 
 // passwordChoice says where a password comes from and where it goes to.
 type passwordChoice struct {
-	from string // a file; empty: it is made up
-	file clientFile
+	from  string // a file; empty: it is made up
+	files clientFiles
 }
 
 func (p *passwordChoice) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&p.from, "password-file", "", "`file` with the password, whose last line end does not count (-: the input). Default: one is made up")
-	p.file.register(cmd)
+	p.files.register(cmd)
 }
 
 // give sets the password of a user. One that was made up is printed, unless it goes into a file. Only the password goes to the output, so that
@@ -36,18 +37,19 @@ func (p *passwordChoice) give(ctx context.Context, cmd *cobra.Command, r kmsg.Re
 	if err != nil {
 		return err
 	}
-	var settings []string
-	if p.file.name != "" {
-		if settings, err = p.file.prepare(ctx, r); err != nil {
-			return err
-		}
+	if odd := oddPassword(password); odd != "" {
+		notef(cmd.ErrOrStderr(), "the password in %s %s", p.from, odd)
+	}
+	files, err := p.files.prepare(ctx, r, user, password)
+	if err != nil {
+		return err
 	}
 	if err := setPassword(ctx, r, user, password); err != nil {
 		return err
 	}
-	if settings != nil {
-		if err = p.file.write(settings, user, password); err == nil {
-			fmt.Fprintf(cmd.ErrOrStderr(), "%s can log in with the settings in %s\n", user, p.file.name)
+	if len(files) > 0 {
+		if err = writeClientFiles(files); err == nil {
+			fmt.Fprintf(cmd.ErrOrStderr(), "%s can log in with the settings in %s\n", user, p.files.names())
 			return nil
 		}
 		fmt.Fprintf(cmd.ErrOrStderr(), "the file was not written: %v\n", err)
@@ -61,9 +63,21 @@ func (p *passwordChoice) give(ctx context.Context, cmd *cobra.Command, r kmsg.Re
 	return err
 }
 
+// oddPassword says what about a password may be an accident of the editor that saved it; mostly nothing.
+func oddPassword(password string) string {
+	switch {
+	case !utf8.ValidString(password):
+		return "is not UTF-8, so Java clients cannot send it: save the file as UTF-8"
+	case strings.TrimSpace(password) != password:
+		return "begins or ends with white space, which is part of it"
+	}
+	return ""
+}
+
 // passwordBytesMax bounds a password: a larger file is the wrong one.
 const passwordBytesMax = 1024
 
+// readPassword returns the line in a file, without a byte order mark and the line end.
 func readPassword(stdin io.Reader, from string) (string, error) {
 	if from == "" {
 		return "", nil
@@ -78,10 +92,12 @@ func readPassword(stdin io.Reader, from string) (string, error) {
 		in = f
 	}
 	text, err := io.ReadAll(io.LimitReader(in, passwordBytesMax+1))
-	password := strings.TrimRight(string(text), "\r\n")
+	password := strings.TrimRight(strings.TrimPrefix(string(text), markUTF8), "\r\n")
 	switch {
 	case err != nil:
 		return "", err
+	case strings.HasPrefix(password, markUTF16LE), strings.HasPrefix(password, markUTF16BE):
+		return "", usagef("--password-file %s: it is text in UTF-16: save it as UTF-8", from)
 	case password == "":
 		return "", usagef("--password-file %s: it holds no password", from)
 	case len(text) > passwordBytesMax, strings.ContainsAny(password, "\r\n"):

@@ -7,6 +7,22 @@ import (
 	"testing"
 )
 
+func TestPasswordFilesAsEditorsSaveThem(t *testing.T) {
+	if got, err := readPassword(strings.NewReader("\ufeffpässwörd\r\n"), "-"); err != nil || got != "pässwörd" {
+		t.Errorf("with a byte order mark: %q, %v", got, err)
+	}
+	for text, want := range map[string]string{"\ufeff\n": "no password", "\xff\xfep\x00w\x00": "UTF-16", "\xfe\xff\x00p\x00w": "UTF-16"} {
+		if _, err := readPassword(strings.NewReader(text), "-"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+	for password, want := range map[string]string{"p\xe4ss": "not UTF-8", "secret ": "white space", "two wörds": ""} {
+		if got := oddPassword(password); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%q: %q", password, got)
+		}
+	}
+}
+
 func TestPasswordsAreOneLine(t *testing.T) {
 	for text, good := range map[string]bool{"secret": true, "with space \r\n": true, "": false, "\n": false, "a\nb": false, strings.Repeat("x", passwordBytesMax+1): false} {
 		name := filepath.Join(t.TempDir(), "password")

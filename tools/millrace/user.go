@@ -38,6 +38,7 @@ func newUserAdd(o *operatorClient) *cobra.Command {
 nothing until millrace acl allow gives it rights.`,
 		Example: `  millrace user add alice
   millrace user add admin --client-file admin.properties && millrace topic list --command-config admin.properties
+  millrace user add bob --librdkafka-file bob.conf && kcat -F bob.conf -L
   millrace user add billing --password-file billing.txt`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.request(cmd.Context(), func(ctx context.Context, r kmsg.Requestor) error {
