@@ -40,7 +40,12 @@ func runServer(ctx context.Context, p *plan, warnings []string) (err error) {
 		log.Warn(w)
 	}
 	p.tuneRuntime()
+	defer governMemory(p.memory, log)()
 	web := admin.New()
+	web.AllowHosts(p.adminHosts...)
+	for _, l := range p.advertised {
+		web.AllowHosts(l.Host)
+	}
 	defer within(ctx, time.Second, web.Close) // a profile under way is cut
 	if addr := p.config.AdminAddress(); addr != "" {
 		if err = web.Listen(addr, p.hasAuthorizer()); err != nil {
@@ -181,25 +186,19 @@ func shutdown(ctx context.Context, n node, timeout time.Duration, log *slog.Logg
 	return nil
 }
 
-// goMemoryMin is the least that Go's heap may grow to before the collector works harder.
-const goMemoryMin = 128 << 20
-
-// tuneRuntime sets Go's runtime, unless GOMAXPROCS, GOGC or GOMEMLIMIT say otherwise.
+// tuneRuntime sets Go's runtime, unless GOMAXPROCS or GOGC say otherwise.
 //
 // Event loops and the writers of segments mostly block in system calls. Without a spare processor (P) the runtime takes
 // theirs away each time, and wakes a thread every 20 us to notice: that was a sixth of the processor time with large
 // batches on two cores. So each of them gets one beyond the cores.
 //
-// The data is outside of Go's heap, which is small: it may grow fivefold between collections (GOGC=400), but the runtime
-// tries to stay below a sixteenth of the memory.
+// The data is outside of Go's heap, which is small: it may grow fivefold between collections (GOGC=400), up to the
+// limit that governMemory sets.
 func (p *plan) tuneRuntime() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(p.machine.Cores + p.sizes.NetworkThreads + p.sizes.Shards)
 	}
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(400)
-	}
-	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(max(goMemoryMin, p.memory/16))
 	}
 }

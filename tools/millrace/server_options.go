@@ -33,6 +33,7 @@ type serverOptions struct {
 	advertisedAddr  string
 	advertisedPort  int
 	adminAddr       string
+	adminHosts      []string
 	nodeID          int32
 	configFile      string
 	logLevel        string
@@ -77,6 +78,7 @@ func (o *serverOptions) flagSet() *pflag.FlagSet {
 	fs.StringVar(&o.advertisedAddr, "advertised-addr", "", "host name or address that clients are told to connect to (default: the bind address, or the host name if that is a wildcard)")
 	fs.IntVar(&o.advertisedPort, "advertised-port", 0, "port that clients are told to connect to (default: the Kafka port)")
 	fs.StringVar(&o.adminAddr, "admin-addr", defaultAdminAddr, "address of /metrics, /healthz, /readyz, /cluster and /debug/pprof; \"off\" for none")
+	fs.StringSliceVar(&o.adminHosts, "admin-hosts", nil, "further DNS `names` under which browsers may use the admin address, separated by commas; *.example.com: all below it; *: any")
 	fs.Int32Var(&o.nodeID, "node-id", defaultNodeID, "number of this node; fixed once the data directory exists")
 	fs.StringVar(&o.configFile, "config", "", "configuration `file` with Kafka's names (key=value lines)")
 	fs.StringVar(&o.logLevel, "log-level", "info", "debug, info, warn or error")
@@ -111,6 +113,7 @@ type plan struct {
 	listen     []string          // their addresses
 	advertised []config.Listener // what clients are told of them
 	reachable  bool              // from other machines, at some address
+	adminHosts []string          // see admin.Server.AllowHosts
 	// certificates are when those of the listeners with TLS end.
 	certificates map[string]time.Time
 	// adminPassword is for the user admin, if there is no user yet; empty: none is added.
@@ -164,7 +167,7 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 	if err != nil {
 		return nil, &usageError{file.Locate(err)}
 	}
-	p.config = c
+	p.config, p.adminHosts = c, o.adminHosts
 	if err := p.checkRoles(file); err != nil {
 		return nil, err
 	}

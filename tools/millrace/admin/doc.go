@@ -23,7 +23,8 @@
 // The server starts before the broker, so that a supervisor does not take a long recovery for a dead process. It has
 // no authentication, so it listens on the loopback address by default: every client that can connect may use all of
 // the above. On a broker with an authorizer the address is protected: it serves /metrics, /healthz and /readyz, and
-// the part of the page that /metrics is enough for.
+// the part of the page that /metrics is enough for. An address that is not protected answers browsers only under
+// names that a foreign web page cannot have (see AllowHosts).
 //
 // # The socket
 //

@@ -44,6 +44,14 @@ func (s *Server) routePage(mux *http.ServeMux, routes []string) {
 	})
 }
 
+// pageMetrics returns the figures for the page's tables of topics and groups.
+func (s *Server) pageMetrics(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Type", metricsType)
+	if n := s.node.Load(); n != nil {
+		(*n).WritePageMetrics(r.Context(), w)
+	}
+}
+
 // pageCluster returns the state of the cluster for the page. It is null where GET /cluster returns 404, because
 // browsers log each 404 as an error.
 func pageCluster(ctx context.Context, c Cluster, _ io.Reader) (any, error) {

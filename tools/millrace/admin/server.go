@@ -21,12 +21,14 @@ type Node interface {
 	Ready() bool
 	WriteMetrics(w io.Writer)
 	WritePartitionMetrics(ctx context.Context, w io.Writer)
+	WritePageMetrics(ctx context.Context, w io.Writer)
 	kmsg.Requestor
 }
 
 // Server answers the admin requests of one process. It is safe for concurrent use, except that Listen, ListenSocket,
 // CloseSocket and Close must be called by one goroutine.
 type Server struct {
+	hosts       []string                // see AllowHosts
 	tcp, socket *listening              // nil if not open
 	node        atomic.Pointer[Node]    // nil until Attach
 	cluster     atomic.Pointer[Cluster] // nil until AttachCluster
@@ -71,13 +73,17 @@ func (s *Server) Listen(addr string, protected bool) error {
 		s.routePage(mux, allRoutes)
 		s.routeDetails(mux)
 	}
-	s.tcp = s.serve(l, mux)
+	var handler http.Handler = mux
+	if !protected {
+		handler = checkHost(addr, s.hosts, mux)
+	}
+	s.tcp = s.serve(l, handler)
 	return nil
 }
 
 // serve answers the connections of l until it is closed.
-func (s *Server) serve(l net.Listener, mux *http.ServeMux) *listening {
-	on := &listening{l, &http.Server{Handler: mux, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: headerBytesMax}}
+func (s *Server) serve(l net.Listener, handler http.Handler) *listening {
+	on := &listening{l, &http.Server{Handler: handler, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: headerBytesMax}}
 	go func() {
 		if err := on.http.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {
 			s.Fail(fmt.Errorf("admin server: %w", err))
@@ -97,6 +103,7 @@ func (s *Server) routeHealth(mux *http.ServeMux) {
 func (s *Server) routeDetails(mux *http.ServeMux) {
 	mux.HandleFunc("GET /metrics/partitions", s.partitionMetrics)
 	s.routeCluster(mux)
+	mux.HandleFunc("GET /page/metrics", s.pageMetrics)
 	mux.HandleFunc("GET /page/cluster", s.onCluster(pageCluster))
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)

@@ -1,4 +1,4 @@
-// The first look at a broker. It reads what scripts read: /metrics, /metrics/partitions and the state of the cluster. Names of
+// The first look at a broker. It reads /metrics, figures of partitions and groups, and the state of the cluster. Names of
 // topics, groups and addresses are only ever set as text.
 "use strict";
 
@@ -69,14 +69,14 @@ class Chart {
   }
 }
 
-function fill(id, lines, none) {
+function fill(id, lines, none, total = lines.length) {
   const body = document.querySelector(`#${id} tbody`);
   body.replaceChildren(...lines.slice(0, rows).map((cells) => {
     const row = document.createElement("tr");
     for (const text of cells) row.appendChild(document.createElement("td")).textContent = text;
     return row;
   }));
-  const rest = lines.length - rows;
+  const rest = total - rows;
   if (lines.length && rest <= 0) return;
   const cell = body.appendChild(document.createElement("tr")).appendChild(document.createElement("td"));
   cell.className = "none";
@@ -138,7 +138,7 @@ let details = true;
 
 async function lookAtPartitions() {
   const now = {at: performance.now(), ends: new Map()};
-  const answer = await fetch("metrics/partitions", {cache: "no-store"});
+  const answer = await fetch("page/metrics", {cache: "no-store"});
   if (answer.status === 403) {
     details = false;
     for (const part of document.querySelectorAll("section:has(table), footer")) part.hidden = true;
@@ -164,16 +164,9 @@ async function lookAtPartitions() {
   fill("topics", lines.map((l) => l.cells), "No topics on this node yet.");
   partitionsBefore = now;
 
-  const groups = new Map();
-  for (const {labels, value} of series(m, "group_lag")) {
-    const g = groups.get(labels.group) || {topics: new Set(), lag: 0};
-    g.topics.add(labels.topic);
-    g.lag += value;
-    groups.set(labels.group, g);
-  }
-  const byLag = [...groups].sort(([, a], [, b]) => b.lag - a.lag);
-  fill("groups", byLag.map(([name, g]) => [name, [...g.topics].slice(0, 3).join(", ") + (g.topics.size > 3 ? ", …" : ""), g.lag.toLocaleString("en")]),
-    "No group has committed offsets on this node yet.");
+  // The broker sends only the groups with the highest lag, in that order.
+  fill("groups", series(m, "page_group_lag").map(({labels, value}) => [labels.group, labels.topics, value.toLocaleString("en")]),
+    "No group has committed offsets on this node yet.", sum(m, "page_groups"));
 
   // null on a broker that runs alone; without a quorum an error in words.
   const cluster = await (await fetch("page/cluster", {cache: "no-store"})).json();
