@@ -44,9 +44,9 @@ func (c *consumer) runShare(ctx context.Context, o *clientOptions, w io.Writer) 
 		if err = c.printAll(out, records); err != nil {
 			records = nil
 		}
-		if failed := m.acknowledge(ctx, got, len(records)); failed != nil && len(records) > 0 {
-			notef(c.notices, "%d printed record(s) may be delivered again, because the acknowledgement failed: %v", len(records), failed)
-		}
+		m.acknowledge(ctx, got, len(records), func(failed error) {
+			notef(c.notices, "%d record(s) may be delivered again, because their acknowledgement failed: %v", len(got.records), failed)
+		})
 		if err = errors.Join(err, got.failed); err != nil {
 			return err
 		}

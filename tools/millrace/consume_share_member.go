@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// shareMember is a member of a share group (KIP-932) that has one request in flight at a time. The share consumer of
+// shareMember is a member of a share group (KIP-932) that has one fetch in flight at a time. The share consumer of
 // franz-go cannot take its place: its limit of records is fixed for the life of the client, and it may fetch ahead.
 // A shareMember is used by one goroutine.
 type shareMember struct {
@@ -193,6 +193,9 @@ func (m *shareMember) nextSession() (*shareSession, time.Duration) {
 
 // leave closes the sessions and leaves the group. After a failure the brokers drop the member when its session times out.
 func (m *shareMember) leave(ctx context.Context) {
+	for _, s := range m.sessions {
+		s.acknowledging.Wait()
+	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
 	defer cancel()
 	for _, s := range m.sessions {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,6 +24,8 @@ type shareSession struct {
 	broker *kgo.Broker
 	places []sharePlace
 	epoch  int32 // of the next request; 0 opens the session anew
+	// acknowledging is the ShareAcknowledge in flight, which owns epoch. The next request of the session waits for it.
+	acknowledging sync.WaitGroup
 }
 
 // acquired is the result of one ShareFetch.
@@ -52,6 +55,7 @@ const (
 // fetch sends one ShareFetch. The end of ctx does not cancel it, because the broker may have handed out records already.
 func (m *shareMember) fetch(ctx context.Context, limit int32) (acquired, error) {
 	s, wait := m.nextSession()
+	s.acknowledging.Wait()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), wait+m.timeout)
 	defer cancel()
 	req := kmsg.NewPtrShareFetchRequest()
@@ -153,11 +157,20 @@ func (a *acquired) acknowledgements(printed int) (all []kmsg.ShareAcknowledgeReq
 	return all
 }
 
-// acknowledge tells the broker that the first printed records of got are done. The end of ctx does not cancel it.
-func (m *shareMember) acknowledge(ctx context.Context, got acquired, printed int) error {
+// acknowledge tells the broker that the first printed records of got are done. It does so in the background, so that other
+// brokers can be asked meanwhile, and calls failed there after an error. The end of ctx does not cancel it.
+func (m *shareMember) acknowledge(ctx context.Context, got acquired, printed int, failed func(error)) {
 	if len(got.ranges) == 0 {
-		return nil
+		return
 	}
+	got.session.acknowledging.Go(func() {
+		if err := m.sendAcknowledgements(ctx, got, printed); err != nil {
+			failed(err)
+		}
+	})
+}
+
+func (m *shareMember) sendAcknowledgements(ctx context.Context, got acquired, printed int) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), m.timeout)
 	defer cancel()
 	req := kmsg.NewPtrShareAcknowledgeRequest()
@@ -179,7 +192,7 @@ func (m *shareMember) acknowledge(ctx context.Context, got acquired, printed int
 
 // closeSession frees a session at its broker. After a failure the session ends with its connection.
 func (m *shareMember) closeSession(ctx context.Context, s *shareSession) {
-	if s.epoch == 0 {
+	if s.acknowledging.Wait(); s.epoch == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
