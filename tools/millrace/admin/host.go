@@ -20,16 +20,17 @@ func (s *Server) AllowHosts(names ...string) { s.hosts = append(s.hosts, names..
 // checkHost guards against DNS rebinding, in which a web page makes its own name resolve to this address and then reads
 // from it as from its own server. Such a page cannot choose the Host header, so browsers are served only under names that
 // no stranger can own: IP addresses, names without a dot, private domains, the name of this machine or of addr, and allowed.
-// Other clients, and the routes for supervisors and Prometheus, are served under any name.
-func checkHost(addr string, allowed []string, next http.Handler) http.Handler {
+// On loopback that holds for every client. Elsewhere other clients may use any name, as Prometheus does with that of a service.
+// The routes for supervisors and Prometheus are served under any name.
+func checkHost(addr string, loopback bool, allowed []string, next http.Handler) http.Handler {
 	machine, _ := os.Hostname() // an empty name allows nothing
 	known := slices.Concat(privateDomains, allowed, []string{machine, addr})
 	for i := range known {
 		known[i] = hostName(known[i])
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if name := hostName(r.Host); !slices.Contains(publicRoutes, r.URL.Path) && mayBeBrowser(r.Header) && !isKnownHost(name, known) {
-			answerError(w, http.StatusForbidden, fmt.Errorf("the admin address does not answer browsers under the name %s, which a foreign web page "+
+		if name := hostName(r.Host); !slices.Contains(publicRoutes, r.URL.Path) && (loopback || mayBeBrowser(r.Header)) && !isKnownHost(name, known) {
+			answerError(w, http.StatusForbidden, fmt.Errorf("the admin address does not serve this path under the name %s, which a foreign web page "+
 				"could have (DNS rebinding): use an IP address or localhost, or start the broker with --admin-hosts %s", name, name))
 			return
 		}

@@ -3,6 +3,7 @@ package admin
 import (
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 )
@@ -32,9 +33,8 @@ func TestBrowsersAreServedOnlyUnderKnownNames(t *testing.T) {
 		{"localhost.example.net", details, browser, false},
 		{"127.0.0.1.example.net", details, browser, false},
 		{"notkafka.example.com", details, browser, false},
+		{foreign, details, http.Header{}, false},
 
-		{foreign, details, http.Header{}, true}, // Go's client
-		{foreign, details, http.Header{"Accept-Encoding": {"identity"}}, true},
 		{foreign, "/metrics", browser, true},
 		{foreign, "/healthz", browser, true},
 		{foreign, "/readyz", browser, true},
@@ -60,6 +60,27 @@ func TestBrowsersAreServedOnlyUnderKnownNames(t *testing.T) {
 		refused := resp.StatusCode == http.StatusForbidden && strings.Contains(string(text), "--admin-hosts "+hostName(c.host))
 		if c.served && resp.StatusCode != http.StatusOK || !c.served && !refused {
 			t.Errorf("%s%s with %v: %s %.80s", c.host, c.path, c.header, resp.Status, text)
+		}
+	}
+}
+
+// Prometheus reaches an address that is not on loopback under names that the broker cannot know.
+func TestOtherClientsMayUseAnyNameBeyondLoopback(t *testing.T) {
+	handler := checkHost("0.0.0.0:9644", false, nil, http.NotFoundHandler())
+	for _, c := range []struct {
+		header http.Header
+		want   int
+	}{
+		{http.Header{}, http.StatusNotFound},
+		{http.Header{"Accept-Encoding": {"gzip"}}, http.StatusNotFound},
+		{http.Header{"Accept-Encoding": {"gzip, deflate"}, "User-Agent": {"Prometheus/3.0"}}, http.StatusForbidden},
+		{http.Header{"Accept-Encoding": {"identity"}, "Range": {"bytes=0-"}}, http.StatusForbidden},
+		{http.Header{"Accept-Encoding": {"gzip"}, "Accept-Language": {""}}, http.StatusForbidden},
+	} {
+		req, got := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://kafka.example.net/metrics/partitions", nil), httptest.NewRecorder()
+		req.Header = c.header
+		if handler.ServeHTTP(got, req); got.Code != c.want {
+			t.Errorf("with %v the status is %d, want %d", c.header, got.Code, c.want)
 		}
 	}
 }

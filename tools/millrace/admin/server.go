@@ -75,7 +75,7 @@ func (s *Server) Listen(addr string, protected bool) error {
 	}
 	var handler http.Handler = mux
 	if !protected {
-		handler = checkHost(addr, s.hosts, mux)
+		handler = checkHost(addr, l.Addr().(*net.TCPAddr).IP.IsLoopback(), s.hosts, mux)
 	}
 	s.tcp = s.serve(l, handler)
 	return nil
