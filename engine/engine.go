@@ -183,6 +183,9 @@ func (e *Engine) open() error {
 	if err := e.noteShards(); err != nil {
 		return err
 	}
+	if err := e.markWALs(); err != nil {
+		return err
+	}
 	e.dropDuplicateLogs()
 	if err := e.findOrphanFiles(); err != nil {
 		return err

@@ -60,6 +60,20 @@ func (s *Shard) findWAL() (err error) {
 	return fmt.Errorf("the write-ahead log is not in %s: is its disk mounted? If it is lost, see: millrace log repair", s.walDir)
 }
 
+// markWALs names this directory and this opening as the owner of its WAL folders, so that copies of the directory do not
+// use them. If a WAL's disk is full, the next opening does it.
+func (e *Engine) markWALs() error {
+	for _, s := range e.shards {
+		if s.walDir == s.dir {
+			continue
+		}
+		if err := format.WriteWALOwner(e.fs, s.walDir, e.o.Dir, e.meta.Incarnation); err != nil && !noSpace(err) {
+			return fmt.Errorf("engine: %w", err)
+		}
+	}
+	return nil
+}
+
 // noteShards stores the number of shards, so that later openings expect their WALs.
 func (e *Engine) noteShards() error {
 	e.metaMu.Lock()

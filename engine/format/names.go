@@ -26,7 +26,7 @@ const (
 
 	// WALFolder, in the folder of a shard, has the shard's WAL files if they are on another disk.
 	WALFolder = "wal"
-	// WALMark is an empty file in WALFolder. If it is missing, the disk is not mounted.
+	// WALMark is a file in WALFolder that names its WALOwner. If it is missing, the disk is not mounted.
 	WALMark = "mounted"
 
 	// WALTempSuffix ends the name of a WAL file that is not filled yet.

@@ -114,7 +114,7 @@ type checker struct {
 type badFiles struct {
 	unusable    map[string]bool              // meta, its copy, and WAL files with which the directory does not open
 	wal         map[string]uint64            // WAL files with damage, with their generations
-	links       map[string]int               // links to missing WAL folders, with their shards
+	links       map[string]int               // links to missing or foreign WAL folders, with their shards
 	foreign     map[string]bool              // files and folders that do not belong to a data directory
 	index       map[string]bool              // index files that can be rebuilt
 	strays      map[string]bool              // segment and index files that no checkpoint names

@@ -68,17 +68,26 @@ func (c *checker) shardFiles(shard int) error {
 	return nil
 }
 
-// walFolder reports a missing WAL folder on another disk.
+// walFolder reports a WAL folder that is missing, or that belongs to another data directory.
 func (c *checker) walFolder(shard int, path string) error {
 	names, err := c.x.fs.ReadDir(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("engine: %w", err)
 	}
-	if !slices.Contains(names, format.WALMark) {
+	claim, err := c.x.claimWAL(shard)
+	switch {
+	case err != nil:
+		return err
+	case !slices.Contains(names, format.WALMark):
 		c.problem(path, -1, "the write-ahead log is missing: is its disk mounted? If the disk is lost, so are records that are in no segment")
-		c.bad.links[path] = shard
-		c.strays = false
+	case claim.foreign != nil:
+		c.problem(path, -1, "%v", claim.foreign)
+	default:
+		c.incarnation = max(c.incarnation, claim.owner.Incarnation) // a new meta file must not look like an old copy
+		return nil
 	}
+	c.bad.links[path] = shard
+	c.strays = false
 	return nil
 }
 

@@ -57,8 +57,12 @@ func closeWAL(files []*inspectedWAL) {
 	}
 }
 
-// openWAL opens the WAL files of a shard: those in use by generation, then the free ones.
+// openWAL opens the WAL files of a shard: those in use by generation, then the free ones. It leaves out those of
+// another data directory.
 func (x *inspector) openWAL(shard int) ([]*inspectedWAL, error) {
+	if claim, err := x.claimWAL(shard); err != nil || claim.foreign != nil {
+		return nil, err // see checker.walFolder
+	}
 	dir, err := format.WALDir(x.fs, x.path(format.ShardDir(shard)))
 	if err != nil {
 		return nil, fmt.Errorf("engine: %w", err)

@@ -1,12 +1,14 @@
 package offline
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"millrace/engine/disk"
@@ -16,9 +18,11 @@ import (
 // The WAL files may be on a disk of their own. The checkpoints stay in the data directory, because logs cannot be found in their
 // segments without them. A single name decides where the WAL files are, so a move happens wholly or not at all:
 //
-//	shard-000/wal         a link to their folder; without it they are in shard-000
+//	shard-000/wal         a link to their folder; without it they are in shard-000. In a copy it may be a real folder
 //	shard-000/wal.next    a link to a folder that is not complete yet
 //	shard-000/wal.old     a link to a folder whose files were brought back
+//
+// wal_owner.go decides whether the folder behind a link is this directory's.
 const (
 	nextSuffix = ".next"
 	oldSuffix  = ".old"
@@ -34,7 +38,7 @@ func WALDir(dir string) string {
 
 // PlaceWAL moves the write-ahead log of a data directory that no process uses to walDir, where new shards begin too. If
 // walDir is the data directory, it moves the log back. With an empty walDir the log stays where it is. It returns the
-// folders to which files were moved.
+// folders to which files were moved. It refuses a directory that links to the log of another one.
 func PlaceWAL(dir, walDir string, shards int) (moved []string, err error) {
 	if walDir == "" {
 		if walDir = WALDir(dir); walDir == "" {
@@ -69,8 +73,12 @@ func PlaceWAL(dir, walDir string, shards int) (moved []string, err error) {
 			shards = max(shards, id+1)
 		}
 	}
+	incarnation := uint64(unknownIncarnation)
+	if m, err := format.ReadMeta(disk.OS(), filepath.Join(dir, format.MetaName)); err == nil { // otherwise the engine reports it
+		incarnation = m.Incarnation
+	}
 	for id := range shards {
-		p := newPlacement(dir, walDir, id)
+		p := newPlacement(dir, walDir, id, incarnation)
 		to, err := p.place()
 		if err != nil {
 			return moved, fmt.Errorf("engine: write-ahead log of %s: %w", dir, err)
@@ -86,12 +94,13 @@ func PlaceWAL(dir, walDir string, shards int) (moved []string, err error) {
 type placement struct {
 	shard, link, next, old string // names in the data directory
 	away                   string // the folder elsewhere; "": the files belong in shard
+	incarnation            uint64 // of the data directory
 }
 
-func newPlacement(dir, walDir string, id int) *placement {
+func newPlacement(dir, walDir string, id int, incarnation uint64) *placement {
 	shard := filepath.Join(dir, format.ShardDir(id))
 	link := filepath.Join(shard, format.WALFolder)
-	p := &placement{shard: shard, link: link, next: link + nextSuffix, old: link + oldSuffix}
+	p := &placement{shard: shard, link: link, next: link + nextSuffix, old: link + oldSuffix, incarnation: incarnation}
 	if walDir != dir {
 		p.away = filepath.Join(walDir, format.ShardDir(id))
 	}
@@ -100,25 +109,31 @@ func newPlacement(dir, walDir string, id int) *placement {
 
 // place moves the files to their place. It returns that place if there were any files to move.
 func (p *placement) place() (to string, err error) {
-	target, err := os.Readlink(p.link)
-	linked := err == nil
-	now, err := os.Stat(p.link)
-	if linked && errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("it is in %s, which is missing: is its disk mounted? If that disk is lost, see: millrace log repair", target)
+	if _, err := os.Lstat(p.link); err != nil {
+		if err := p.settle(false); err != nil || p.away == "" {
+			return "", err
+		}
+		return p.moveAway()
 	}
-	if err := p.settle(linked); err != nil {
+	target, err := os.Readlink(p.link)
+	isLink := err == nil
+	if _, err := os.Stat(filepath.Join(p.link, format.WALMark)); errors.Is(err, fs.ErrNotExist) {
+		return "", fmt.Errorf("it is missing in %s: is its disk mounted? If that disk is lost, see: millrace log repair", cmp.Or(target, p.link))
+	}
+	claim, err := claimWAL(p.link, p.incarnation)
+	if err = cmp.Or(err, claim.foreign); err != nil {
 		return "", err
 	}
-	if !linked && p.away == "" {
+	if err := p.settle(true); err != nil {
+		return "", err
+	}
+	placed := p.away == "" && !isLink ||
+		p.away != "" && (sameFile(p.link, p.away) || isLink && sameFile(filepath.Dir(target), filepath.Dir(p.away)))
+	if placed && !claim.doubtful {
 		return "", nil
 	}
-	if linked {
-		if there, err := os.Stat(p.away); p.away != "" && err == nil && os.SameFile(now, there) {
-			return "", nil
-		}
-		if err := p.bringBack(); err != nil || p.away == "" {
-			return p.shard, err
-		}
+	if err := p.bringBack(); err != nil || p.away == "" {
+		return p.shard, err
 	}
 	return p.moveAway()
 }
@@ -127,7 +142,7 @@ func (p *placement) place() (to string, err error) {
 func (p *placement) settle(linked bool) error {
 	for _, rest := range []string{p.next, p.old} {
 		if _, err := os.Lstat(rest); err == nil {
-			if err := discard(rest); err != nil {
+			if err := p.discard(rest); err != nil {
 				return err
 			}
 		}
@@ -149,13 +164,13 @@ func (p *placement) bringBack() error {
 	if err := disk.OS().SyncDir(p.shard); err != nil {
 		return err
 	}
-	return discard(p.old)
+	return p.discard(p.old)
 }
 
 // moveAway copies the files to their folder elsewhere. They count there from the moment when the link has its name.
 func (p *placement) moveAway() (to string, err error) {
-	if names, err := os.ReadDir(p.away); err == nil && len(names) > 0 {
-		return "", fmt.Errorf("%s has files already, of another broker or of an earlier move: choose another directory", p.away)
+	if p.away, err = freeFolder(p.away); err != nil {
+		return "", err
 	}
 	for _, dir := range []string{p.shard, p.away} {
 		if err := disk.MkdirAllDurable(disk.OS(), dir, 0o755); err != nil {
@@ -168,12 +183,12 @@ func (p *placement) moveAway() (to string, err error) {
 	if err := disk.OS().SyncDir(p.shard); err != nil { // so that settle finds the folder after a crash
 		return "", err
 	}
-	n, err := copyWAL(p.shard, p.away)
-	if err == nil {
-		err = disk.WriteFileAtomic(disk.OS(), filepath.Join(p.away, format.WALMark), nil)
+	n := 0
+	if err = format.WriteWALOwner(disk.OS(), p.away, filepath.Dir(p.shard), 0); err == nil { // the engine adds the incarnation
+		n, err = copyWAL(p.shard, p.away)
 	}
 	if err != nil {
-		return "", errors.Join(err, discard(p.next))
+		return "", errors.Join(err, p.discard(p.next))
 	}
 	if err := os.Rename(p.next, p.link); err != nil {
 		return "", err
@@ -182,6 +197,20 @@ func (p *placement) moveAway() (to string, err error) {
 		return "", err
 	}
 	return p.away, p.deleteFiles()
+}
+
+// freeFolder returns folder, or the first of folder.1, folder.2, ... that does not hold the WAL of a data directory.
+// Such a WAL is never replaced, because its directory may still exist under another name.
+func freeFolder(folder string) (string, error) {
+	for n, name := 1, folder; ; n, name = n+1, fmt.Sprintf("%s.%d", folder, n) {
+		names, _ := disk.OS().ReadDir(name) // creating the folder reports an error
+		if len(names) == 0 {
+			return name, nil
+		}
+		if !slices.Contains(names, format.WALMark) {
+			return "", fmt.Errorf("%s has files already, of another broker or of an earlier move: choose another directory", name)
+		}
+	}
 }
 
 // deleteFiles deletes the WAL files in the shard's own folder.
@@ -200,19 +229,22 @@ func (p *placement) deleteFiles() error {
 	return disk.OS().SyncDir(p.shard)
 }
 
-// discard deletes a link and the folder that it names.
-func discard(link string) error {
-	target, err := os.Readlink(link)
+// discard deletes a link, and the folder that it names unless another data directory may need that. It deletes a real
+// folder too.
+func (p *placement) discard(link string) error {
+	claim, err := claimWAL(link, p.incarnation)
 	if err != nil {
 		return err
 	}
-	if err := os.RemoveAll(target); err != nil {
+	if target, err := os.Readlink(link); err == nil && claim.foreign == nil && !claim.doubtful {
+		if err := os.RemoveAll(target); err != nil {
+			return err
+		}
+	}
+	if err := os.RemoveAll(link); err != nil { // it does not follow a link
 		return err
 	}
-	if err := os.Remove(link); err != nil {
-		return err
-	}
-	return disk.OS().SyncDir(filepath.Dir(link))
+	return disk.OS().SyncDir(p.shard)
 }
 
 // copyWAL copies the WAL files of a folder, durably, and returns how many there are.

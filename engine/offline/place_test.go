@@ -134,7 +134,7 @@ func TestInterruptedMovesLoseNothing(t *testing.T) {
 			dir, away := t.TempDir(), t.TempDir()
 			shard := filepath.Join(dir, "shard-000")
 			files := placeFiles(t, shard)
-			p, to := newPlacement(dir, away, 0), away
+			p, to := newPlacement(dir, away, 0, 0), away
 			from, copies, before, after := p.shard, p.away, p.next, p.link
 			if back {
 				mustPlace(t, dir, away, 1, 1)
@@ -143,6 +143,9 @@ func TestInterruptedMovesLoseNothing(t *testing.T) {
 				t.Fatal(err)
 			}
 			if err := os.MkdirAll(copies, 0o755); err != nil {
+				t.Fatal(err)
+			}
+			if err := format.WriteWALOwner(disk.OS(), p.away, dir, 0); err != nil {
 				t.Fatal(err)
 			}
 			if _, err := copyWAL(from, copies); err != nil {

@@ -206,6 +206,9 @@ func (b *badFiles) paths() []string {
 
 // prepare changes the directory so that the engine opens it, and removes damaged batches from the segments.
 func (r *repair) prepare(c *checker) error {
+	if err := r.copyDoubtfulWALs(); err != nil {
+		return err
+	}
 	for _, p := range []map[string]bool{c.bad.unusable, c.bad.foreign} {
 		for _, path := range slices.Sorted(maps.Keys(p)) {
 			if err := r.setAside(path); err != nil {
