@@ -19,7 +19,7 @@ func machine(dir string) (config.Machine, error) {
 		m.MemoryBytes = int64(si.Totalram) * int64(si.Unit)
 	}
 	fs := disk.OS()
-	if err := fs.MkdirAll(dir, 0o755); err != nil {
+	if err := fs.MkdirAll(dir, disk.DirPerm); err != nil {
 		return m, err
 	}
 	_, total, err := fs.Statfs(dir)

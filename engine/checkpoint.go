@@ -125,7 +125,7 @@ func (c *checkpointFile) rewriteWith(features uint64) error {
 	next := &checkpointFile{s: c.s, number: c.number + 1, at: make(map[uint64]entryPlace), features: features, replayLSN: c.replayLSN, least: c.least}
 	next.name = format.CheckpointName(next.number)
 	temp := c.s.path(next.name) + disk.TempSuffix
-	f, err := c.s.e.fs.OpenFile(temp, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	f, err := c.s.e.fs.OpenFile(temp, os.O_RDWR|os.O_CREATE|os.O_TRUNC, disk.FilePerm)
 	if err != nil {
 		return err
 	}

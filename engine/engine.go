@@ -139,7 +139,7 @@ func (e *Engine) open() error {
 	began := e.now()
 	e.o.onWindow(winRecovery)
 	defer e.o.onWindow(winIdle)
-	if err := disk.MkdirAllDurable(e.fs, e.o.Dir, 0o755); err != nil {
+	if err := disk.MkdirAllDurable(e.fs, e.o.Dir, disk.DirPerm); err != nil {
 		return fmt.Errorf("engine: %w", err)
 	}
 	if err := e.sizeReserve(); err != nil {
@@ -158,7 +158,7 @@ func (e *Engine) open() error {
 	}
 	e.report.DirectoryID = e.meta.DirectoryID
 	e.resumeClock()
-	if err := disk.MkdirAllDurable(e.fs, e.o.path(format.LogsName), 0o755); err != nil {
+	if err := disk.MkdirAllDurable(e.fs, e.o.path(format.LogsName), disk.DirPerm); err != nil {
 		return fmt.Errorf("engine: %w", err)
 	}
 	ids, err := e.shardIDs()

@@ -93,7 +93,7 @@ func (c *fileCache) open(path string, write, create bool) (disk.File, error) {
 // openDirect opens a file for direct I/O, or buffered where the filesystem has none.
 func (e *Engine) openDirect(path string, flag int) (disk.File, error) {
 	if !e.buffered.Load() {
-		f, err := e.fs.OpenFile(path, flag|disk.Direct, 0o644)
+		f, err := e.fs.OpenFile(path, flag|disk.Direct, disk.FilePerm)
 		if !errors.Is(err, syscall.EINVAL) {
 			return f, err
 		}
@@ -101,7 +101,7 @@ func (e *Engine) openDirect(path string, flag int) (disk.File, error) {
 			e.o.Warn("%s: the filesystem has no direct I/O; writes go through the page cache", e.o.Dir)
 		}
 	}
-	return e.fs.OpenFile(path, flag, 0o644)
+	return e.fs.OpenFile(path, flag, disk.FilePerm)
 }
 
 // evict takes unused files beyond the limit out of the cache. mu must be held.

@@ -49,7 +49,7 @@ type orphan struct {
 // recover brings the shard to the state of its last durable commit (or a later one).
 func (s *Shard) recover() error {
 	e := s.e
-	if err := disk.MkdirAllDurable(e.fs, s.dir, 0o755); err != nil {
+	if err := disk.MkdirAllDurable(e.fs, s.dir, disk.DirPerm); err != nil {
 		return err
 	}
 	if err := s.findWAL(); err != nil {

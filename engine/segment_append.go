@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"millrace/engine/batch"
+	"millrace/engine/disk"
 	"millrace/engine/format"
 )
 
@@ -418,7 +419,7 @@ func (l *Log) makeDir() error {
 	if l.stable.dirMade {
 		return nil
 	}
-	if err := l.e.fs.MkdirAll(l.dir(), 0o755); err != nil {
+	if err := l.e.fs.MkdirAll(l.dir(), disk.DirPerm); err != nil {
 		return err
 	}
 	l.stable.dirMade = true

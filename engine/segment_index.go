@@ -39,7 +39,7 @@ func (e *Engine) writeIndexFile(g *segment) error {
 // writeWhole replaces a file without flushing its name. After a crash there may be the old file, or none, but never half a file.
 func (e *Engine) writeWhole(path string, data []byte) error {
 	temp := path + disk.TempSuffix
-	f, err := e.fs.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	f, err := e.fs.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, disk.FilePerm)
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ func WriteFileAtomic(fsys FS, path string, data []byte) error {
 }
 
 func writeFileSynced(fsys FS, path string, data []byte) (err error) {
-	f, err := fsys.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	f, err := fsys.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, FilePerm)
 	if err != nil {
 		return err
 	}

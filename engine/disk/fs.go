@@ -19,6 +19,13 @@ const SectorSize = 512
 // are those of package os.
 const Direct = syscall.O_DIRECT
 
+// FilePerm and DirPerm are the permissions with which the files and folders of a data directory are created. Other users
+// of the machine get none, whatever the umask is, because they could read records past the ACLs.
+const (
+	FilePerm fs.FileMode = 0o640
+	DirPerm  fs.FileMode = 0o750
+)
+
 // NoFD is what File.Fd returns for a file without a kernel descriptor.
 const NoFD = ^uintptr(0)
 

@@ -58,7 +58,7 @@ func PlaceWAL(dir, walDir string, shards int) (moved []string, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("engine: %w", err)
 	}
-	if err := disk.MkdirAllDurable(disk.OS(), dir, 0o755); err != nil {
+	if err := disk.MkdirAllDurable(disk.OS(), dir, disk.DirPerm); err != nil {
 		return nil, fmt.Errorf("engine: %w", err)
 	}
 	lock, err := disk.OS().Lock(filepath.Join(dir, format.LockName))
@@ -173,7 +173,7 @@ func (p *placement) moveAway() (to string, err error) {
 		return "", err
 	}
 	for _, dir := range []string{p.shard, p.away} {
-		if err := disk.MkdirAllDurable(disk.OS(), dir, 0o755); err != nil {
+		if err := disk.MkdirAllDurable(disk.OS(), dir, disk.DirPerm); err != nil {
 			return "", err
 		}
 	}
@@ -279,7 +279,7 @@ func copyFile(fsys disk.FS, from, to string) (err error) {
 	if err := format.LockWhenFree(in); err != nil { // a write of a killed process may still be under way
 		return fmt.Errorf("%s: %w", from, err)
 	}
-	out, err := fsys.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	out, err := fsys.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, disk.FilePerm)
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func (r *repair) asidePath(path string) (string, error) {
 		r.report.SetAside = r.aside
 	}
 	to := filepath.Join(r.aside, r.x.relative(path))
-	if err := disk.MkdirAllDurable(r.x.fs, filepath.Dir(to), 0o755); err != nil {
+	if err := disk.MkdirAllDurable(r.x.fs, filepath.Dir(to), disk.DirPerm); err != nil {
 		return "", fmt.Errorf("engine: %w", err)
 	}
 	return to, nil

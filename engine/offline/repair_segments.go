@@ -146,7 +146,7 @@ func (r *repair) mendSegment(st *checkedState, e *format.LogEntry, g *format.Seg
 	w := segmentCopy{g: *g, markers: markers}
 	w.g.Size, w.g.Next, w.g.MaxTime, w.g.MaxBase, w.g.Sealed, w.g.HasFile = 0, g.Base, -1, -1, true, true
 	dir := r.x.path(format.LogsName, st.dir)
-	err := disk.MkdirAllDurable(r.x.fs, dir, 0o755)
+	err := disk.MkdirAllDurable(r.x.fs, dir, disk.DirPerm)
 	if err == nil {
 		w.g.Generation, err = r.nextGeneration(dir, g.Generation)
 	}
@@ -154,7 +154,7 @@ func (r *repair) mendSegment(st *checkedState, e *format.LogEntry, g *format.Seg
 		return w.g, fmt.Errorf("engine: %w", err)
 	}
 	path := filepath.Join(dir, w.g.FileName("log"))
-	if w.f, err = r.x.fs.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644); err == nil {
+	if w.f, err = r.x.fs.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, disk.FilePerm); err == nil {
 		err = r.copyWhole(&w, st, e, g, whole, end)
 		if cerr := w.f.Close(); err == nil {
 			err = cerr
