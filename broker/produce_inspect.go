@@ -29,7 +29,7 @@ func (p *produceRequest) lookInto(h *batch.Header, t *replica.Settings) (later f
 	rules := p.rules(t)
 	from, packed := h.Codec(), len(p.part.Records)
 	if t.Codec != nil && *t.Codec != from {
-		return p.recompress(*t.Codec, rules)
+		return p.recompress(from, *t.Codec, t.MaxMessageBytes, rules)
 	}
 	inPlace := inPlaceMax[from]
 	// A batch that compresses to less than half may exceed inPlace. Then this attempt is wasted, which is rare.
@@ -46,20 +46,16 @@ func (p *produceRequest) lookInto(h *batch.Header, t *replica.Settings) (later f
 // inspect checks the records on a worker.
 func (p *produceRequest) inspect(from batch.Codec, rules batch.Rules) (later func(ready func())) {
 	return p.worker(func(l *look) {
-		most := streamMax(len(p.part.Records))
-		if from == batch.Snappy {
-			most = wholeMax(len(p.part.Records)) // most clients send one block, which is decompressed as a whole
-		}
-		l.newest, l.bad, l.err = batch.Inspect(p.part.Records, &rules, most)
+		l.newest, l.bad, l.err = batch.Inspect(p.part.Records, &rules, uncompressedMax(from, len(p.part.Records)))
 		l.done = true
 	})
 }
 
-// recompress checks the records on a worker, and compresses valid ones with another codec.
-func (p *produceRequest) recompress(to batch.Codec, rules batch.Rules) (later func(ready func())) {
+// recompress checks the records on a worker, and compresses valid ones with another codec into at most sizeMax bytes.
+func (p *produceRequest) recompress(from, to batch.Codec, sizeMax int, rules batch.Rules) (later func(ready func())) {
 	return p.worker(func(l *look) {
 		var out []byte
-		if out, l.newest, l.bad, l.err = batch.Recompress(p.part.Records, to, &rules, wholeMax(len(p.part.Records))); out != nil {
+		if out, l.newest, l.bad, l.err = batch.Recompress(p.part.Records, to, &rules, uncompressedMax(from, len(p.part.Records)), sizeMax); out != nil {
 			p.part.Records = out
 		}
 		l.done = true
@@ -95,6 +91,9 @@ func (p *produceRequest) judge(r *wire.ProduceResult) (code int16, msg string) {
 	if l.err == nil && len(l.bad) == 0 {
 		return 0, ""
 	}
+	if len(l.bad) == 0 && errors.Is(l.err, batch.ErrOversized) {
+		return errMessageTooLarge, l.err.Error() + " (max.message.bytes, compression.type)"
+	}
 	code = errInvalidRecord
 	for i := range l.bad {
 		e := &l.bad[i]
@@ -112,6 +111,9 @@ func (p *produceRequest) judge(r *wire.ProduceResult) (code int16, msg string) {
 	}
 	if l.err != nil {
 		msg = l.err.Error()
+	}
+	if errors.Is(l.err, batch.ErrTooLarge) {
+		msg += fmt.Sprintf(" of %d MiB, or %d times the size of the batch if that is more (snappy: %d times)", maxUncompressedBytes>>20, streamRatio, snappyRatio)
 	}
 	return code, msg
 }
@@ -135,11 +137,19 @@ const recordErrorsMax = 10_000
 // millisecond.
 var inPlaceMax = [...]int{batch.None: loopBytesMax, batch.Gzip: 32 << 10, batch.Snappy: 256 << 10, batch.LZ4: 256 << 10, batch.Zstd: 128 << 10}
 
-// maxUncompressedBytes is the decompressed size that is allowed for every batch.
-const maxUncompressedBytes = 256 << 20
+// A batch may decompress to maxUncompressedBytes, or to a multiple of its size if that is more. For a stream this limits
+// time, not memory. Most clients send snappy as one block, which is decompressed as a whole.
+const (
+	maxUncompressedBytes = 256 << 20
+	streamRatio          = 16
+	snappyRatio          = 5
+)
 
-// streamMax returns the largest decompressed size of a batch that is checked piece by piece. It limits time, not memory.
-func streamMax(packed int) int { return max(maxUncompressedBytes, 16*packed) }
-
-// wholeMax is like streamMax for a batch that is decompressed into memory as a whole.
-func wholeMax(packed int) int { return max(maxUncompressedBytes, 5*packed) }
+// uncompressedMax returns the largest decompressed size of a produced batch. It is the only such limit: the engine reads
+// every batch that it has stored (batch.NoLimit).
+func uncompressedMax(codec batch.Codec, size int) int {
+	if codec == batch.Snappy {
+		return max(maxUncompressedBytes, snappyRatio*size)
+	}
+	return max(maxUncompressedBytes, streamRatio*size)
+}

@@ -30,10 +30,14 @@ import (
 // with its folder, then swapped into the stable state. The old files are deleted when the next checkpoint names the new one and
 // their last reader is done. After a crash before that checkpoint the old files still count.
 //
-// A batch that cannot be decoded stays as it is. One with a wrong CRC stops the compaction of its log.
+// Records are read and written as a stream, whatever their uncompressed size is. A batch that cannot be decoded stays as it is,
+// and so do the tombstones and markers behind it. One with a wrong CRC stops the compaction of its log.
 
 // compactionRetry is how long a log is left alone after its compaction has failed.
 const compactionRetry = 5 * time.Minute
+
+// compactionWarnPause is the least time between two warnings that a log keeps records that are due for removal.
+const compactionWarnPause = time.Hour
 
 // compactionFlushWait is how long it is left alone if a round is about to flush its segments. That is less than the
 // second after which compaction looks again.
@@ -62,6 +66,7 @@ type cleanState struct {
 	recalled bool // upTo was read from the log's files
 	upTo     cleanPoint
 	retryAt  time.Time
+	warnAt   time.Time // see cleanJob.warn
 }
 
 // cleanPoint is the offset up to which a log has been cleaned. It holds as long as the segment that ended there is part

@@ -13,8 +13,9 @@ import (
 	"millrace/engine/index"
 )
 
-// compactionUncompressed bounds the memory for the records of one batch.
-const compactionUncompressed = 128 << 20
+// compactionGrowth bounds by how much a batch may grow when it is written again, and with it the memory for the result.
+// A producer's compressor may have found repetitions that ours does not.
+const compactionGrowth = 64 << 20
 
 // errCompactionRoom means that the new file might not fit on the disk.
 var errCompactionRoom = errors.New("engine: too little free space for compaction")
@@ -43,6 +44,9 @@ type cleanJob struct {
 	gone     map[int64]bool // offsets of markers that this job has removed
 	out      []byte         // one filtered batch
 	buf      []byte         // of the segment builder
+
+	// unfiltered is set once a batch had to stay as it is. Later tombstones may delete records of it, so they stay too.
+	unfiltered bool
 }
 
 // newestBatch is what must stay of a producer: its newest batch, or the marker of its newest epoch if it has written
@@ -222,8 +226,6 @@ func (j *cleanJob) buildMap() (err error) {
 	}
 	// Only transactions whose marker this walk meets: an older one would never end.
 	txns := newCleanTxns(slices.DeleteFunc(slices.Clone(j.aborted), func(t index.AbortedTxn) bool { return t.LastOffset < j.frozen[first].base }))
-	var r batch.Reader
-	defer r.Close()
 	for i := first; i < len(j.segments) && j.frozen[i].base < j.end; i++ {
 		err := j.walk(i, func(b []byte, h batch.Header, _ bool) error {
 			if h.IsControl() {
@@ -233,7 +235,7 @@ func (j *cleanJob) buildMap() (err error) {
 			if txns.data(&h) || h.NextOffset() <= j.dirty {
 				return nil
 			}
-			return j.addKeys(&r, b)
+			return j.addKeys(b, h.BaseOffset)
 		})
 		if err != nil {
 			return err
@@ -244,27 +246,22 @@ func (j *cleanJob) buildMap() (err error) {
 
 // addKeys puts the keys of one batch into the map. It returns io.EOF at the first key that has no room. It skips
 // records that cannot be read, because the filter leaves their batch alone.
-func (j *cleanJob) addKeys(r *batch.Reader, b []byte) error {
-	if err := r.Reset(b, compactionUncompressed); err != nil {
-		return nil //nolint:nilerr // see above
-	}
+func (j *cleanJob) addKeys(b []byte, base int64) error {
 	// A batch counts as a whole or not at all, as in the filter.
-	if err := batch.CheckRecords(b, compactionUncompressed); err != nil {
+	if err := batch.CheckRecords(b, batch.NoLimit); err != nil {
 		return nil //nolint:nilerr // see above
 	}
-	for {
-		rec, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
+	var full error
+	err := batch.Scan(b, batch.NoLimit, func(rec *batch.Record) bool {
+		if offset := base + int64(rec.OffsetDelta); rec.Key != nil && offset >= j.dirty && !j.keys.put(rec.Key, offset) {
+			j.end, full = offset, io.EOF
 		}
-		if err != nil {
-			panic("BUG: a batch changed after it was checked: " + err.Error())
-		}
-		if offset := r.Offset(&rec); rec.Key != nil && offset >= j.dirty && !j.keys.put(rec.Key, offset) {
-			j.end = offset
-			return io.EOF
-		}
+		return full == nil
+	})
+	if err != nil {
+		panic("BUG: a batch changed after it was checked: " + err.Error())
 	}
+	return full
 }
 
 // walk calls visit for each batch of a segment; last marks the segment's last one. io.EOF
@@ -415,14 +412,15 @@ func (j *cleanJob) add(w *segmentBuilder, b []byte, h *batch.Header) error {
 func (j *cleanJob) filter(b []byte, h *batch.Header, lastOfGroup bool) ([]byte, batch.FilterResult) {
 	now := j.now.UnixMilli()
 	horizon, hasHorizon := h.DeleteHorizon()
-	passed := hasHorizon && horizon <= now
+	passed := hasHorizon && horizon <= now && !j.unfiltered
 	// A replica that copies this log learns the epochs from the batches alone, and may lead others that have all of them.
 	beginsEpoch := h.LeaderEpoch != j.epoch
 	j.epoch = h.LeaderEpoch
 	o := batch.FilterOptions{
 		RetainEmpty:         lastOfGroup || beginsEpoch || j.isNewestOfProducer(h),
 		DeleteHorizonMillis: now + j.cfg.DeleteRetentionMillis,
-		MaxUncompressed:     compactionUncompressed,
+		MaxUncompressed:     batch.NoLimit,
+		SizeMax:             len(b) + compactionGrowth,
 	}
 	if h.NextOffset() > j.end {
 		o.DeleteHorizonMillis = 0 // its tombstones have not deleted anything yet
@@ -462,7 +460,11 @@ func (j *cleanJob) filter(b []byte, h *batch.Header, lastOfGroup bool) ([]byte, 
 		kept, res, err = batch.Filter(kept[:0], b, o)
 	}
 	if err != nil {
-		// The records cannot be read: they are from a version that did not check them. Keep the batch as it is.
+		// Usually the records are from a version that did not check them.
+		if !j.unfiltered {
+			j.warn("the batch at offset %d stays as it is, and so do all tombstones and transaction markers behind it: %v", h.BaseOffset, err)
+		}
+		j.unfiltered = true
 		return b, batch.FilterResult{}
 	}
 	if !res.Changed {
@@ -470,6 +472,20 @@ func (j *cleanJob) filter(b []byte, h *batch.Header, lastOfGroup bool) ([]byte, 
 	}
 	j.out = kept
 	return kept, res
+}
+
+// warn reports why the job keeps records that are due for removal, unless that was done for this log a short time ago.
+func (j *cleanJob) warn(format string, args ...any) {
+	c := &j.c.e.cleaning
+	c.Lock()
+	due := !j.now.Before(j.l.clean.warnAt)
+	if due {
+		j.l.clean.warnAt = j.now.Add(compactionWarnPause)
+	}
+	c.Unlock()
+	if due {
+		j.c.e.o.Warn("compaction of %s: %s", j.l, fmt.Sprintf(format, args...))
+	}
 }
 
 // isNewestOfProducer reports whether the newest sequence or epoch of the producer is known by this batch.

@@ -8,12 +8,6 @@ import (
 	"millrace/engine/batch"
 )
 
-// A search may decompress uncompressedMax bytes of one batch, or uncompressedTimes its size if that is more. They are not kept.
-const (
-	uncompressedMax   = 256 << 20
-	uncompressedTimes = 16
-)
-
 // OffsetForTimestamp returns the first record whose timestamp is at or after ts: its
 // offset, timestamp and leader epoch. It may block.
 func (l *Log) OffsetForTimestamp(ts int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
@@ -182,7 +176,7 @@ func firstRecord(b []byte, ts, from int64) (offset, timestamp int64, epoch int32
 	if err != nil {
 		return 0, 0, -1, false, err
 	}
-	offset, timestamp, ok, err = batch.FirstSince(b, ts, from, max(uncompressedMax, uncompressedTimes*len(b)))
+	offset, timestamp, ok, err = batch.FirstSince(b, ts, from, batch.NoLimit)
 	if err != nil {
 		return 0, 0, -1, false, err
 	}

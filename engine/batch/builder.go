@@ -1,6 +1,9 @@
 package batch
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math"
+)
 
 // Builder makes batches: for the broker's own topics (offsets, markers), for
 // compaction and for tests. A Builder can be used again after Reset.
@@ -83,10 +86,12 @@ func (b *Builder) AppendTo(dst []byte) []byte {
 	if b.count == 0 {
 		h.Attributes &^= attrCodecMask // there is nothing to compress
 	}
-	dst, err := appendBatch(dst, h, b.records)
-	if err != nil {
+	start := len(dst)
+	dst = compress(append(dst, make([]byte, HeaderSize)...), b.records, h.Codec())
+	if len(dst)-start > math.MaxInt32 {
 		panic("BUG: batch larger than 2 GiB")
 	}
+	seal(dst[start:], h)
 	return dst
 }
 

@@ -51,21 +51,15 @@ var (
 	lz4Writers  = sync.Pool{New: func() any { return lz4.NewWriter(io.Discard) }}
 
 	// DecodeAll works inside the buffer that it is given, so the window that a frame claims costs no memory, and stops
-	// at its capacity.
-	zstdReader = sync.OnceValue(func() *zstd.Decoder {
-		d, err := zstd.NewReader(nil, zstd.WithDecodeAllCapLimit(true), zstd.WithDecoderLowmem(true))
+	// at its capacity. A decoder keeps a reference to its last input and output.
+	zstdReaders = sync.Pool{New: func() any {
+		d, err := zstd.NewReader(nil, zstd.WithDecodeAllCapLimit(true), zstd.WithDecoderLowmem(true), zstd.WithDecoderConcurrency(1))
 		if err != nil {
 			panic("BUG: zstd decoder options: " + err.Error())
 		}
 		return d
-	})
-	zstdWriter = sync.OnceValue(func() *zstd.Encoder {
-		e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20), zstd.WithLowerEncoderMem(true))
-		if err != nil {
-			panic("BUG: zstd encoder options: " + err.Error())
-		}
-		return e
-	})
+	}}
+	zstdWriter = sync.OnceValue(func() *zstd.Encoder { return newZstdEncoder(nil) })
 )
 
 // Decompress returns the uncompressed form of src, in buf if it fits. It never returns more than sizeMax bytes, and the
@@ -219,7 +213,11 @@ func unzstd(buf, src []byte, sizeMax int) ([]byte, error) {
 		out := grow(buf[:0], min(size, room))
 		out = out[:0:min(cap(out), room)]
 		size = cap(out)
-		out, err := zstdReader().DecodeAll(src, out)
+		d := zstdReaders.Get().(*zstd.Decoder)
+		out, err := d.DecodeAll(src, out)
+		if size <= keptBuffer+zstdBlockMax {
+			zstdReaders.Put(d)
+		}
 		fitted := size-len(out) >= zstdBlockMax && !errors.Is(err, zstd.ErrDecoderSizeExceeded)
 		switch {
 		case len(out) > sizeMax || err != nil && !fitted && size == room:
@@ -252,10 +250,7 @@ func compress(dst, src []byte, codec Codec) []byte {
 		w := lz4Writers.Get().(*lz4.Writer)
 		out := appendWriter{dst}
 		w.Reset(&out)
-		// Kafka's own writer uses 64 KiB blocks, which the reader of every client supports.
-		if err := w.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false)); err != nil {
-			panic("BUG: lz4 writer options: " + err.Error())
-		}
+		setLZ4Options(w)
 		mustWrite(w, src)
 		w.Reset(io.Discard)
 		lz4Writers.Put(w)

@@ -166,7 +166,7 @@ func TestRecompressedBatchHasTheSameRecords(t *testing.T) {
 	}
 	for _, from := range codecs {
 		for _, to := range codecs {
-			got, newest, bad, err := Recompress(build(from), to, &anyRecord, limit)
+			got, newest, bad, err := Recompress(build(from), to, &anyRecord, limit, limit)
 			if err != nil || bad != nil || newest != 1099 || !bytes.Equal(got, build(to)) {
 				t.Errorf("%v to %v: %d bytes, %v", from, to, len(got), err)
 			}
@@ -174,7 +174,7 @@ func TestRecompressedBatchHasTheSameRecords(t *testing.T) {
 		if from == None {
 			continue
 		}
-		if _, _, _, err := Recompress(build(from), None, &anyRecord, 1000); !errors.Is(err, ErrTooLarge) {
+		if _, _, _, err := Recompress(build(from), None, &anyRecord, 1000, limit); !errors.Is(err, ErrTooLarge) {
 			t.Errorf("%v, more than may unfold: %v", from, err)
 		}
 	}

@@ -20,6 +20,8 @@
 //
 // # Contract
 //
+// Scan, Filter, Inspect and Recompress read the records as a stream; a Reader decompresses them as a whole.
+//
 // Input is never trusted. Every function that reads it returns an error that wraps one of the sentinels of errors.go, never panics,
 // and allocates no more than the caller allows (maxUncompressed), whatever lengths and counts the input has. Records alias the
 // batch, or the buffer of the Reader that returned them, and are valid until its next Reset or Close.

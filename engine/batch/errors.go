@@ -16,5 +16,6 @@ var (
 	ErrTrailing  = errors.New("batch: bytes left over after the last record")
 	ErrCompress  = errors.New("batch: compressed data is damaged")
 	ErrTooLarge  = errors.New("batch: uncompressed records exceed the limit")
+	ErrOversized = errors.New("batch: the batch would exceed the limit")
 	ErrControl   = errors.New("batch: malformed control record")
 )

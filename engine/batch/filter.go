@@ -1,23 +1,23 @@
 package batch
 
 import (
+	"cmp"
 	"encoding/binary"
-	"errors"
-	"io"
-	"sync"
 )
 
 // FilterOptions say what Filter does with a batch.
 type FilterOptions struct {
-	// Keep reports whether a record stays. It is called in offset order, and the record is valid only during the call.
+	// Keep reports whether a record stays. It is called in offset order, with the records as Scan gives them.
 	Keep func(*Record) bool
 	// RetainEmpty keeps the header of a batch that has lost all its records, because its offsets and its producer's
 	// last sequence must stay known.
 	RetainEmpty bool
 	// DeleteHorizonMillis > 0 is written into a batch without a delete horizon if it is a control batch or keeps a tombstone.
 	DeleteHorizonMillis int64
-	// MaxUncompressed bounds the memory for the records, in bytes.
+	// MaxUncompressed bounds the bytes of the records.
 	MaxUncompressed int
+	// SizeMax > 0 bounds the bytes of a batch that is written again. A larger one is ErrOversized.
+	SizeMax int
 }
 
 // FilterResult is the result of Filter.
@@ -27,51 +27,45 @@ type FilterResult struct {
 	Written       bool // false: nothing of the batch is left
 }
 
-// keptRecord is a record that stays.
-type keptRecord struct {
-	raw            []byte
-	timestampDelta int64
+// selection is the result of Filter's first pass over a batch.
+type selection struct {
+	kept         []uint64 // one bit for each record
+	tombstone    bool     // among the kept records
+	maxTimestamp int64    // of the kept records
 }
-
-var keptRecords = sync.Pool{New: func() any { return new([]keptRecord) }}
 
 // Filter appends to dst what is left of the whole batch b after o.Keep: the same
 // base offset, last offset delta, offsets of the records, producer fields, leader
 // epoch, timestamps and codec. A batch that loses nothing is copied as it is.
+// It reads the records as a stream, and a second time if the batch changes.
 // On error dst is returned unchanged.
 func Filter(dst, b []byte, o FilterOptions) ([]byte, FilterResult, error) {
-	r := getReader()
-	defer putReader(r)
-	if err := r.Reset(b, o.MaxUncompressed); err != nil {
+	h, err := parseWhole(b)
+	if err != nil {
 		return dst, FilterResult{}, err
 	}
-	pooled := keptRecords.Get().(*[]keptRecord)
-	kept := (*pooled)[:0]
-	defer func() {
-		clear(kept)
-		*pooled = kept[:0]
-		keptRecords.Put(pooled)
-	}()
 	var res FilterResult
-	tombstone := false
-	for {
-		rec, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			break
+	sel := selection{maxTimestamp: NoTimestamp}
+	err = Scan(b, o.MaxUncompressed, func(rec *Record) bool {
+		i := res.Kept + res.Removed
+		if i%64 == 0 {
+			sel.kept = append(sel.kept, 0)
 		}
-		if err != nil {
-			return dst, FilterResult{}, err
-		}
-		if !o.Keep(&rec) {
+		if !o.Keep(rec) {
 			res.Removed++
-			continue
+			return true
 		}
 		res.Kept++
-		tombstone = tombstone || rec.IsTombstone()
-		kept = append(kept, keptRecord{raw: rec.raw, timestampDelta: rec.TimestampDelta})
+		sel.kept[i/64] |= 1 << (i % 64)
+		sel.tombstone = sel.tombstone || rec.IsTombstone()
+		sel.maxTimestamp = max(sel.maxTimestamp, h.BaseTimestamp+rec.TimestampDelta)
+		return true
+	})
+	if err != nil {
+		return dst, FilterResult{}, err
 	}
-	_, hasHorizon := r.header.DeleteHorizon()
-	setHorizon := o.DeleteHorizonMillis > 0 && !hasHorizon && res.Kept > 0 && (tombstone || r.header.IsControl())
+	_, hasHorizon := h.DeleteHorizon()
+	setHorizon := o.DeleteHorizonMillis > 0 && !hasHorizon && res.Kept > 0 && (sel.tombstone || h.IsControl())
 	res.Changed = res.Removed > 0 || setHorizon
 	switch {
 	case !res.Changed && (res.Kept > 0 || o.RetainEmpty):
@@ -82,51 +76,70 @@ func Filter(dst, b []byte, o FilterOptions) ([]byte, FilterResult, error) {
 		return dst, res, nil
 	}
 	res.Written = true
-	return rewrite(dst, r.header, kept, setHorizon, o.DeleteHorizonMillis, res)
-}
-
-// rewrite appends a batch like h with the kept records.
-func rewrite(dst []byte, h Header, kept []keptRecord, setHorizon bool, horizonMillis int64, res FilterResult) ([]byte, FilterResult, error) {
-	oldBase := h.BaseTimestamp
+	to := h
+	to.NumRecords = int32(res.Kept)
 	if setHorizon {
-		h.Attributes |= attrDeleteHorizon
-		h.BaseTimestamp = horizonMillis
+		to.Attributes |= attrDeleteHorizon
+		to.BaseTimestamp = o.DeleteHorizonMillis
 	}
-	var records []byte
-	maxTimestamp := NoTimestamp
-	for i := range kept {
-		k := &kept[i]
-		timestamp := oldBase + k.timestampDelta
-		maxTimestamp = max(maxTimestamp, timestamp)
-		if setHorizon {
-			// The base has moved, so every delta does.
-			records = appendMoved(records, k.raw, timestamp-h.BaseTimestamp)
-		} else {
-			records = append(records, k.raw...)
-		}
-	}
-	if len(kept) == 0 {
-		h.Attributes &^= attrCodecMask // there is nothing to compress
+	if res.Kept == 0 {
+		to.Attributes &^= attrCodecMask // there is nothing to compress
 	} else if !h.LogAppendTime() {
-		h.MaxTimestamp = maxTimestamp
+		to.MaxTimestamp = sel.maxTimestamp
 	}
-	h.NumRecords = int32(len(kept))
-	dst, err := appendBatch(dst, h, records)
+	out, err := sel.rewrite(dst, b, &h, &to, &o)
 	if err != nil {
 		return dst, FilterResult{}, err
 	}
-	return dst, res, nil
+	return out, res, nil
 }
 
-// appendMoved appends a record with another timestamp delta and all its other bytes unchanged.
-func appendMoved(dst, raw []byte, timestampDelta int64) []byte {
-	_, n := varint32(raw)
-	attributes := raw[n]
-	raw = raw[n+1:]
-	_, n = binary.Varint(raw)
-	raw = raw[n:] // from the offset delta on
-	dst = binary.AppendVarint(dst, int64(1+varintSize(timestampDelta)+len(raw)))
-	dst = append(dst, attributes)
-	dst = binary.AppendVarint(dst, timestampDelta)
-	return append(dst, raw...)
+// rewrite appends a batch with the header to, and the kept records of the batch b, whose header is from.
+func (sel *selection) rewrite(dst, b []byte, from, to *Header, o *FilterOptions) ([]byte, error) {
+	w := newBatchWriter(dst, to.Codec(), cmp.Or(o.SizeMax, NoLimit))
+	defer w.release()
+	if to.NumRecords == 0 {
+		return w.finish(*to)
+	}
+	s, err := openStream(b[HeaderSize:], from.Codec(), o.MaxUncompressed)
+	defer s.close()
+	for i := 0; i < int(from.NumRecords) && err == nil; i++ {
+		if sel.kept[i/64]&(1<<(i%64)) != 0 {
+			err = s.copyRecord(w, from.BaseTimestamp-to.BaseTimestamp)
+		} else {
+			err = s.copyRecord(nil, 0)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return w.finish(*to)
+}
+
+// recordHeadMax is the largest size of a record's length, attributes and timestamp delta.
+const recordHeadMax = binary.MaxVarintLen32 + 1 + binary.MaxVarintLen64
+
+// copyRecord writes the next record to w with shift added to its timestamp delta, or skips it if w is nil. The record
+// must have been checked.
+func (s *stream) copyRecord(w *batchWriter, shift int64) error {
+	if err := s.fill(recordHeadMax); err != nil {
+		return err
+	}
+	raw := s.buf[s.pos:]
+	length, n := varint32(raw)
+	size := n + int(length)
+	if w == nil {
+		_, err := s.pass(size, nil)
+		return err
+	}
+	if shift != 0 {
+		delta, m := binary.Varint(raw[n+1:])
+		s.pos, size = s.pos+n+1+m, size-n-1-m // the rest begins with the offset delta
+		head := binary.AppendVarint(w.head[:0], int64(1+varintSize(delta+shift)+size))
+		if err := w.write(binary.AppendVarint(append(head, raw[n]), delta+shift)); err != nil {
+			return err
+		}
+	}
+	_, err := s.pass(size, w.write)
+	return err
 }

@@ -71,13 +71,18 @@ func (s *stream) inspect(h *Header, rules *Rules) (newest int64, bad []BadRecord
 			return newest, bad, nil
 		}
 	}
+	return newest, bad, s.checkEnd(h)
+}
+
+// checkEnd checks that no bytes follow the last record.
+func (s *stream) checkEnd(h *Header) error {
 	if err := s.fill(1); err != nil {
-		return newest, bad, err
+		return err
 	}
-	if rest := len(s.buf) - s.pos; rest > 0 {
-		return newest, bad, fmt.Errorf("%w: the header says %d", ErrTrailing, h.NumRecords)
+	if s.pos < len(s.buf) {
+		return fmt.Errorf("%w: the header says %d", ErrTrailing, h.NumRecords)
 	}
-	return newest, bad, nil
+	return nil
 }
 
 // FirstSince returns the first record of a stored batch whose timestamp is at or after ts and whose offset is at or

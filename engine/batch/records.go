@@ -2,7 +2,6 @@ package batch
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -18,8 +17,6 @@ type Record struct {
 	TimestampDelta int64
 	Key, Value     []byte // nil is Kafka's null; empty is empty
 	Headers        RecordHeaders
-
-	raw []byte // the record's bytes in the batch, with its length field
 }
 
 // IsTombstone reports whether the record deletes its key in a compacted topic.
@@ -79,15 +76,7 @@ func (r *Reader) Reset(b []byte, maxUncompressed int) error {
 		r.buf = nil
 	}
 	r.rest, r.read, r.last = nil, 0, -1
-	r.header, r.err = ParseHeader(b)
-	if r.err != nil {
-		return r.err
-	}
-	if r.header.Size() != len(b) {
-		r.err = ErrLength
-		if r.header.Size() > len(b) {
-			r.err = ErrShort
-		}
+	if r.header, r.err = parseWhole(b); r.err != nil {
 		return r.err
 	}
 	r.rest = b[HeaderSize:]
@@ -105,6 +94,19 @@ func (r *Reader) Reset(b []byte, maxUncompressed int) error {
 	}
 	r.rest = r.buf
 	return nil
+}
+
+// parseWhole is ParseHeader for bytes that must be exactly one batch.
+func parseWhole(b []byte) (Header, error) {
+	h, err := ParseHeader(b)
+	switch {
+	case err != nil:
+	case h.Size() > len(b):
+		err = ErrShort
+	case h.Size() < len(b):
+		err = ErrLength
+	}
+	return h, err
 }
 
 // Header is the header of the batch given to Reset.
@@ -127,12 +129,8 @@ func (r *Reader) Next() (Record, error) {
 		return Record{}, r.err
 	}
 	rec, n, what := parseRecord(r.rest)
-	switch {
-	case what != "":
-	case int64(rec.OffsetDelta) <= r.last:
-		what = "offset delta does not grow"
-	case rec.OffsetDelta > r.header.LastOffsetDelta:
-		what = "offset delta beyond the last of the batch"
+	if what == "" {
+		what = checkOffsetDelta(rec.OffsetDelta, r.last, &r.header)
 	}
 	if what != "" {
 		r.err = fmt.Errorf("%w: record %d: %s", ErrRecord, r.read, what)
@@ -142,6 +140,17 @@ func (r *Reader) Next() (Record, error) {
 	r.last = int64(rec.OffsetDelta)
 	r.read++
 	return rec, nil
+}
+
+// checkOffsetDelta describes the problem with the offset delta of a record that follows last; "" if there is none.
+func checkOffsetDelta(delta int32, last int64, h *Header) (what string) {
+	switch {
+	case int64(delta) <= last:
+		return "offset delta does not grow"
+	case delta > h.LastOffsetDelta:
+		return "offset delta beyond the last of the batch"
+	}
+	return ""
 }
 
 // Close drops the references to the batch. The Reader may be Reset again.
@@ -169,18 +178,7 @@ func (r *Reader) Timestamp(rec *Record) int64 {
 // CheckRecords checks all records of a stored batch: count, lengths, deltas, headers, no bytes left over. Inspect has
 // the stricter checks for producers.
 func CheckRecords(b []byte, maxUncompressed int) error {
-	r := getReader()
-	defer putReader(r)
-	if err := r.Reset(b, maxUncompressed); err != nil {
-		return err
-	}
-	for {
-		if _, err := r.Next(); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-	}
+	return Scan(b, maxUncompressed, func(*Record) bool { return true })
 }
 
 // parseRecord decodes the record at the start of b and returns its size. what describes the problem with the record, ""
@@ -194,7 +192,6 @@ func parseRecord(b []byte) (rec Record, n int, what string) {
 		return rec, 0, "length exceeds the batch"
 	}
 	end := n + int(length)
-	rec.raw = b[:end]
 	b = b[n:end]
 	if len(b) == 0 {
 		return rec, 0, "no attributes"

@@ -21,6 +21,12 @@ const (
 
 	// zstdWindowMax is the largest window of Kafka's own decoder (its windowLog 27).
 	zstdWindowMax = 128 << 20
+
+	// zstdWindowKept is the largest window with which a decoder returns to the pool. It is that of zstd's level 19.
+	zstdWindowKept = 8 << 20
+
+	// keyBytesMax bounds the memory for the key of a record that is larger than a piece.
+	keyBytesMax = 256 << 20
 )
 
 // stream decompresses the records of one batch piece by piece. It holds two pieces and the codec's window, however
@@ -30,7 +36,8 @@ type stream struct {
 	pos   int
 	src   io.Reader // what follows buf; nil: nothing
 	codec Codec
-	left  int // bytes that src may still return
+	left  int          // bytes that src may still return
+	tee   *batchWriter // gets all that src returns; may be nil
 
 	window  []byte // memory of buf, once src was set
 	scratch []byte // a snappy block, or a small zstd frame
@@ -43,6 +50,18 @@ type stream struct {
 type zstdSource struct {
 	in bytes.Reader
 	d  *zstd.Decoder
+	// large is set if the decoder may hold a window above zstdWindowKept. A later frame may have a larger window than the
+	// first, but uses no more of it than the stream has returned.
+	large bool
+	read  int
+}
+
+// Read implements io.Reader.
+func (z *zstdSource) Read(p []byte) (int, error) {
+	n, err := z.d.Read(p)
+	z.read += n
+	z.large = z.large || z.read > zstdWindowKept
+	return n, err
 }
 
 var (
@@ -99,10 +118,12 @@ func openStream(packed []byte, codec Codec, sizeMax int) (*stream, error) {
 		}
 		s.zstd = zstdStreams.Get().(*zstdSource)
 		s.zstd.in.Reset(packed)
+		var frame zstd.Header
+		s.zstd.read, s.zstd.large = 0, frame.Decode(packed) != nil || max(frame.WindowSize, frame.FrameContentSize) > zstdWindowKept
 		if err = s.zstd.d.Reset(&s.zstd.in); err != nil {
 			return s, damaged(Zstd, err)
 		}
-		s.src = s.zstd.d
+		s.src = s.zstd
 	default:
 		return s, fmt.Errorf("%w: %d", ErrCodec, codec)
 	}
@@ -127,7 +148,7 @@ func (s *stream) close() {
 	}
 	if s.zstd != nil {
 		s.zstd.in.Reset(nil)
-		if s.zstd.d.Reset(nil) == nil {
+		if s.zstd.d.Reset(nil) == nil && !s.zstd.large {
 			zstdStreams.Put(s.zstd)
 		}
 	}
@@ -154,6 +175,11 @@ func (s *stream) fill(size int) error {
 		if s.left -= n; s.left < 0 {
 			return ErrTooLarge
 		}
+		if s.tee != nil {
+			if err := s.tee.write(s.buf[end:]); err != nil {
+				return err
+			}
+		}
 		switch {
 		case errors.Is(err, io.EOF):
 			s.src = nil
@@ -164,10 +190,16 @@ func (s *stream) fill(size int) error {
 	return nil
 }
 
-// skip skips the next size bytes. ok is false if the records end before.
-func (s *stream) skip(size int) (ok bool, err error) {
+// pass reads the next size bytes and gives them piece by piece to sink, unless that is nil. ok is false if the records
+// end before.
+func (s *stream) pass(size int, sink func([]byte) error) (ok bool, err error) {
 	for {
 		n := min(size, len(s.buf)-s.pos)
+		if sink != nil {
+			if err := sink(s.buf[s.pos : s.pos+n]); err != nil {
+				return false, err
+			}
+		}
 		s.pos += n
 		if size -= n; size == 0 {
 			return true, nil
@@ -185,17 +217,11 @@ func (s *stream) skip(size int) (ok bool, err error) {
 // describes a problem with the record, "" if there is none.
 func (s *stream) record() (offsetDelta int32, timestampDelta int64, hasKey bool, what string, err error) {
 	if s.src != nil {
-		if err := s.fill(binary.MaxVarintLen32); err != nil {
+		if length, err := s.fillRecord(); err != nil {
 			return 0, 0, false, "", err
-		}
-		if length, n := varint32(s.buf[s.pos:]); n > 0 && length >= 0 {
-			if int(length) > streamPiece-n {
-				s.pos += n
-				return s.long(int(length))
-			}
-			if err := s.fill(n + int(length)); err != nil {
-				return 0, 0, false, "", err
-			}
+		} else if length > 0 {
+			rec, what, err := s.long(length, false)
+			return rec.OffsetDelta, rec.TimestampDelta, rec.Key != nil, what, err
 		}
 	}
 	rec, n, what := parseRecord(s.buf[s.pos:])
@@ -203,28 +229,66 @@ func (s *stream) record() (offsetDelta int32, timestampDelta int64, hasKey bool,
 	return rec.OffsetDelta, rec.TimestampDelta, rec.Key != nil, what, nil
 }
 
-// long reads a record that is larger than a piece. Only its length has been read before.
-func (s *stream) long(length int) (offsetDelta int32, timestampDelta int64, hasKey bool, what string, err error) {
+// keyed is record for callers that need the key; see Scan.
+func (s *stream) keyed(rec *Record) (what string, err error) {
+	n, err := s.fillRecord()
+	switch {
+	case err != nil:
+	case n > 0:
+		*rec, what, err = s.long(n, true)
+	default:
+		*rec, n, what = parseRecord(s.buf[s.pos:])
+		s.pos += n
+	}
+	return what, err
+}
+
+// fillRecord makes the next record available in buf. If the record is larger than a piece, it reads and returns the
+// record's length instead.
+func (s *stream) fillRecord() (longLength int, err error) {
+	if err := s.fill(binary.MaxVarintLen32); err != nil {
+		return 0, err
+	}
+	length, n := varint32(s.buf[s.pos:])
+	switch {
+	case n <= 0 || length < 0:
+		return 0, nil // parseRecord reports it
+	case int(length) > streamPiece-n:
+		s.pos += n
+		return int(length), nil
+	}
+	return 0, s.fill(n + int(length))
+}
+
+// long reads a record that is larger than a piece. Only its length has been read before. The value is empty unless it is
+// null, and so is the key without withKey.
+func (s *stream) long(length int, withKey bool) (rec Record, what string, err error) {
 	l := longRecord{s: s, left: length}
-	l.skip(1) // attributes
-	timestampDelta = l.number(binary.MaxVarintLen64, "timestamp delta is no varlong")
-	offsetDelta = int32(l.number(binary.MaxVarintLen32, "offset delta is no varint"))
-	hasKey = l.bytes("key exceeds the record")
-	l.bytes("value exceeds the record")
+	l.pass(1, nil) // attributes
+	rec.TimestampDelta = l.number(binary.MaxVarintLen64, "timestamp delta is no varlong")
+	rec.OffsetDelta = int32(l.number(binary.MaxVarintLen32, "offset delta is no varint"))
+	if withKey {
+		rec.Key = l.key()
+	} else if l.bytes("key exceeds the record", nil) {
+		rec.Key = []byte{}
+	}
+	if l.bytes("value exceeds the record", nil) {
+		rec.Value = []byte{}
+	}
 	count := l.number(binary.MaxVarintLen32, "impossible number of headers")
 	if count < 0 || count > int64(l.left/2) {
 		l.fail("impossible number of headers")
 	}
 	for ; count > 0 && l.ok(); count-- {
-		if !l.bytes("header key exceeds the record or is null") {
+		if !l.bytes("header key exceeds the record or is null", nil) {
 			l.fail("header key exceeds the record or is null")
 		}
-		l.bytes("header value exceeds the record")
+		l.bytes("header value exceeds the record", nil)
 	}
 	if l.left != 0 {
 		l.fail("bytes left over in the record")
 	}
-	return offsetDelta, timestampDelta, hasKey, l.what, l.err
+	return rec, l.what, l.err
 }
 
 // longRecord reads the fields of one record. After a problem it reads nothing more.
@@ -271,8 +335,24 @@ func (l *longRecord) number(size int, what string) int64 {
 	return v
 }
 
-// bytes skips a length and that many bytes. It returns false for null (length -1) and after a problem.
-func (l *longRecord) bytes(what string) bool {
+// key reads the key into memory of its own. It returns nil for null and after a problem.
+func (l *longRecord) key() []byte {
+	key := []byte{}
+	collect := func(p []byte) error {
+		if len(key)+len(p) > keyBytesMax {
+			return fmt.Errorf("%w: a key has more than %d bytes", ErrTooLarge, keyBytesMax)
+		}
+		key = append(key, p...)
+		return nil
+	}
+	if !l.bytes("key exceeds the record", collect) {
+		return nil
+	}
+	return key
+}
+
+// bytes reads a length and passes that many bytes to sink. It returns false for null (length -1) and after a problem.
+func (l *longRecord) bytes(what string, sink func([]byte) error) bool {
 	length := l.number(binary.MaxVarintLen32, what)
 	if length < -1 || length > int64(l.left) {
 		l.fail(what)
@@ -280,15 +360,15 @@ func (l *longRecord) bytes(what string) bool {
 	if length < 0 || !l.ok() {
 		return false
 	}
-	l.skip(int(length))
+	l.pass(int(length), sink)
 	return true
 }
 
-func (l *longRecord) skip(size int) {
+func (l *longRecord) pass(size int, sink func([]byte) error) {
 	if !l.ok() {
 		return
 	}
-	ok, err := l.s.skip(size)
+	ok, err := l.s.pass(size, sink)
 	l.left -= size
 	if l.err = err; err == nil && !ok {
 		l.fail("length exceeds the batch")

@@ -1,0 +1,95 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"millrace/engine/batch"
+)
+
+// putRaw appends a batch without remembering its records.
+func (s *compactionSim) putRaw(raw []byte) {
+	h, err := batch.Validate(raw)
+	if err == nil {
+		_, err = s.l.Append(AppendRequest{Batch: raw, Header: h})
+	}
+	if err != nil {
+		s.fatal("%v", err)
+	}
+}
+
+// compactLater compacts the log a number of times, each after the delete horizons of the pass before have passed.
+func (s *compactionSim) compactLater(passes int) {
+	for range passes {
+		s.clock = s.clock.Add(time.Duration(s.cfg.DeleteRetentionMillis)*time.Millisecond + time.Second)
+		s.fill([][]byte{one(0, "z", "1")}, nil)
+		if !s.c.step() {
+			s.fatal("not due")
+		}
+		s.round()
+	}
+}
+
+// headersBelow returns the headers of the batches below an offset.
+func (s *compactionSim) headersBelow(end int64) (list []batch.Header) {
+	for _, b := range s.present() {
+		if h, _ := batch.ParseHeader(b); h.BaseOffset < end {
+			list = append(list, h)
+		}
+	}
+	return list
+}
+
+// recordsBelow returns the base offsets of the batches below an offset that have records.
+func (s *compactionSim) recordsBelow(end int64) (bases []int64) {
+	for _, h := range s.headersBelow(end) {
+		if h.NumRecords > 0 {
+			bases = append(bases, h.BaseOffset)
+		}
+	}
+	return bases
+}
+
+// warnings collects the warnings of the engine from now on.
+func (s *compactionSim) warnings() *[]string {
+	var list []string
+	s.e.o.Warn = func(format string, args ...any) { list = append(list, fmt.Sprintf(format, args...)) }
+	return &list
+}
+
+func TestKeysOfAHighlyCompressedBatchAreDeleted(t *testing.T) {
+	s := newCompactionSim(t, 1)
+	values, tombstones, zeros := batch.NewBuilder(0, 0), batch.NewBuilder(0, 0), make([]byte, 1<<20)
+	values.SetCodec(batch.Zstd)
+	for i := range 130 {
+		values.Append(0, fmt.Append(nil, i), zeros, nil)
+		tombstones.Append(0, fmt.Append(nil, i), nil, nil)
+	}
+	s.putRaw(values.Build())
+	s.putRaw(tombstones.Build())
+	s.compactLater(2)
+	if left := s.recordsBelow(260); len(left) > 0 {
+		t.Errorf("the batches at %v still have records", left)
+	}
+}
+
+func TestTombstonesStayBehindABatchThatCannotBeRead(t *testing.T) {
+	s := newCompactionSim(t, 1)
+	warnings := s.warnings()
+	bad := one(0, "a", "1")
+	bad[batch.HeaderSize] = 0x7f // the record's length; the next line corrects the CRC
+	batch.SetMaxTimestamp(bad, 5)
+	s.putRaw(one(0, "before", ""))
+	s.putRaw(bad)
+	s.putRaw(one(0, "a", ""))
+	s.compactLater(3)
+	if left := s.recordsBelow(3); !slices.Equal(left, []int64{1, 2}) {
+		t.Errorf("the batches at %v have records", left)
+	}
+	if len(*warnings) != 1 || !strings.Contains((*warnings)[0], "offset 1 stays") {
+		t.Errorf("warnings: %q", *warnings)
+	}
+}
