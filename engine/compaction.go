@@ -22,7 +22,7 @@ import (
 //	3. neighbours that have become small are joined; a segment that loses nothing is not touched
 //
 // Offsets never change: a batch keeps its base and last offset. Some batches keep their header when they lose all records: a
-// segment's last one, each leader epoch's first and each producer's newest. A tombstone, or the marker of an empty transaction,
+// segment's last one, each leader epoch's first, each producer's newest, and traces (compaction_deletions.go). A tombstone, or the marker of an empty transaction,
 // stays for delete.retention.ms after the first compaction that met it, which writes the delete horizon into its batch (KIP-534).
 //
 // Only sealed segments below the high watermark and the last stable offset are cleaned. An active segment is sealed for that after
@@ -67,6 +67,8 @@ type cleanState struct {
 	upTo     cleanPoint
 	retryAt  time.Time
 	warnAt   time.Time // see cleanJob.warn
+
+	hold atomic.Int64 // NoHold less the offset of HoldDeletions; needs no lock
 }
 
 // cleanPoint is the offset up to which a log has been cleaned. It holds as long as the segment that ended there is part
@@ -75,6 +77,7 @@ type cleanState struct {
 type cleanPoint struct {
 	offset     int64
 	generation uint64
+	trace      int64 // base offset of a trace of removed deletions below offset; 0 if none is known
 }
 
 var (

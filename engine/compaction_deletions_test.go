@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -91,5 +92,58 @@ func TestTombstonesStayBehindABatchThatCannotBeRead(t *testing.T) {
 	}
 	if len(*warnings) != 1 || !strings.Contains((*warnings)[0], "offset 1 stays") {
 		t.Errorf("warnings: %q", *warnings)
+	}
+}
+
+func TestHeldDeletionsStay(t *testing.T) {
+	s := newCompactionSim(t, 1)
+	warnings := s.warnings()
+	s.fill([][]byte{one(0, "a", "1"), one(0, "b", "1"), one(0, "a", ""), one(0, "b", ""), batch.BuildMarker(0, 0, 7, 0, 0, batch.Abort, 0)})
+	s.l.HoldDeletions(3)
+	s.compactLater(3)
+	if left := s.recordsBelow(5); !slices.Equal(left, []int64{3, 4}) {
+		t.Errorf("with a hold from offset 3 the batches at %v have records", left)
+	}
+	if len(*warnings) != 1 || !strings.Contains((*warnings)[0], "from offset 3 on") {
+		t.Errorf("warnings: %q", *warnings)
+	}
+	s.l.HoldDeletions(NoHold)
+	s.compactLater(1)
+	if left := s.recordsBelow(5); len(left) > 0 {
+		t.Errorf("without a hold the batches at %v have records", left)
+	}
+}
+
+func TestHoldThatBeginsDuringACompactionCounts(t *testing.T) {
+	s := newCompactionSim(t, 1)
+	s.fill([][]byte{one(0, "a", "")})
+	s.compactLater(1)
+	s.clock = s.clock.Add(time.Hour)
+	s.fill([][]byte{one(0, "z", "1")}, nil)
+	s.e.o.onWindow = func(w window) {
+		if w == winCompaction { // the new file is being written
+			s.l.HoldDeletions(0)
+		}
+	}
+	if err := s.c.prepare(s.l, s.clock).run(); !errors.Is(err, errCompactionConflict) || len(s.recordsBelow(1)) != 1 {
+		t.Errorf("%v; the batches at %v have records", err, s.recordsBelow(1))
+	}
+}
+
+func TestRemovedDeletionsLeaveATrace(t *testing.T) {
+	s := newCompactionSim(t, 1)
+	s.fill([][]byte{one(0, "first of the epoch", "1"), one(0, "a", ""), one(0, "b", ""), one(0, "c", ""), one(0, "d", "1")})
+	for range 2 { // a restart forgets where the traces are
+		s.compactLater(4)
+		var traces []int64
+		for _, h := range s.headersBelow(5) {
+			if h.Thinned() {
+				traces = append(traces, h.BaseOffset)
+			}
+		}
+		if !slices.Equal(traces, []int64{3}) || !slices.Equal(s.recordsBelow(5), []int64{0, 4}) {
+			t.Errorf("traces at %v, records at %v", traces, s.recordsBelow(5))
+		}
+		s.restart()
 	}
 }

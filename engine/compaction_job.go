@@ -46,7 +46,9 @@ type cleanJob struct {
 	buf      []byte         // of the segment builder
 
 	// unfiltered is set once a batch had to stay as it is. Later tombstones may delete records of it, so they stay too.
-	unfiltered bool
+	unfiltered   bool
+	trace        int64 // see cleanPoint
+	removedBelow int64 // end of the newest batch of the current group that may have lost a deletion
 }
 
 // newestBatch is what must stay of a producer: its newest batch, or the marker of its newest epoch if it has written
@@ -74,7 +76,11 @@ func (c *compactor) prepare(l *Log, now time.Time) *cleanJob {
 		j.frozen = append(j.frozen, planSegment{base: g.base, next: g.next, size: g.size, maxTime: g.maxTime, created: g.created, settled: g.sealed})
 	}
 	st.mu.Unlock()
-	j.dirty = max(j.start, j.cleanedUpTo(l.clean.upTo))
+	upTo := j.cleanedUpTo(l.clean.upTo)
+	if upTo > 0 {
+		j.trace = l.clean.upTo.trace
+	}
+	j.dirty = max(j.start, upTo)
 	j.limits.dirty = j.dirty
 	j.plan = planClean(j.frozen, j.limits)
 	if j.plan.dirtyBytes == 0 {
@@ -133,7 +139,7 @@ func (j *cleanJob) run() error {
 			return err
 		}
 		at += count
-		j.cleaned(cleanPoint{offset: j.cleanAfter(at), generation: g.generation})
+		j.cleaned(cleanPoint{offset: j.cleanAfter(at), generation: g.generation, trace: j.trace})
 	}
 	return nil
 }
@@ -310,6 +316,7 @@ func (j *cleanJob) cleanGroup(at, count int) (*segment, error) {
 		return nil, err
 	}
 	var markers []int64
+	j.removedBelow = 0
 	for i := at; i < at+count; i++ {
 		err := j.walk(i, func(b []byte, h batch.Header, last bool) error {
 			out, res := j.filter(b, &h, last && i == at+count-1)
@@ -411,13 +418,12 @@ func (j *cleanJob) add(w *segmentBuilder, b []byte, h *batch.Header) error {
 // filter decides what stays of a batch. The result is b itself, or in j.out, or empty.
 func (j *cleanJob) filter(b []byte, h *batch.Header, lastOfGroup bool) ([]byte, batch.FilterResult) {
 	now := j.now.UnixMilli()
-	horizon, hasHorizon := h.DeleteHorizon()
-	passed := hasHorizon && horizon <= now && !j.unfiltered
+	passed := j.removesDeletions(h)
 	// A replica that copies this log learns the epochs from the batches alone, and may lead others that have all of them.
 	beginsEpoch := h.LeaderEpoch != j.epoch
 	j.epoch = h.LeaderEpoch
 	o := batch.FilterOptions{
-		RetainEmpty:         lastOfGroup || beginsEpoch || j.isNewestOfProducer(h),
+		RetainEmpty:         lastOfGroup || beginsEpoch || j.isNewestOfProducer(h) || j.keepsTrace(h),
 		DeleteHorizonMillis: now + j.cfg.DeleteRetentionMillis,
 		MaxUncompressed:     batch.NoLimit,
 		SizeMax:             len(b) + compactionGrowth,
@@ -467,6 +473,9 @@ func (j *cleanJob) filter(b []byte, h *batch.Header, lastOfGroup bool) ([]byte, 
 		j.unfiltered = true
 		return b, batch.FilterResult{}
 	}
+	if res.Written {
+		j.noteTrace(h, res.Kept)
+	}
 	if !res.Changed {
 		return b, res
 	}
@@ -514,8 +523,8 @@ func (j *cleanJob) swap(at, count int, g *segment, markers []int64) error {
 	}
 	st.mu.Lock()
 	first := slices.Index(st.segments, j.segments[at])
-	// Not only the group: the keys behind it decided which records are old.
-	if first < 0 || first+len(j.segments)-at > len(st.segments) {
+	// Not only the group: the keys behind it decided which records are old. And a replica may have begun to copy the log.
+	if first < 0 || first+len(j.segments)-at > len(st.segments) || j.removedBelow > j.l.DeletionsHeldFrom() {
 		st.mu.Unlock()
 		return errCompactionConflict
 	}

@@ -34,6 +34,9 @@
 // follower registers again. A follower that offers less than it once acknowledged leaves the ISR before it gets any
 // batch.
 //
+// A follower that has missed the removal of tombstones or transaction markers begins again with an empty log
+// (deletions.go).
+//
 // # Threads
 //
 // All methods are safe for concurrent use. Progress runs on the driver thread of the log's shard, Acknowledged on

@@ -56,6 +56,7 @@ func (p *Partition) Follow(leaderID, epoch int32, generation uint64) (LeaderStre
 	p.role, p.epoch, p.agreed = follower, epoch, false
 	p.leaderStream = LeaderStream{Leader: leaderID, LeaderEpoch: epoch, Generation: generation}
 	p.leaderHW, p.leaderLogStart = 0, 0 // an unclean election may have replaced records that the previous leader committed or deleted
+	p.resumeCatchUp()
 	o := p.offer()
 	if p.stale = p.stale && !p.electable; p.stale {
 		o.LastEpoch, o.End = NoEpoch, math.MaxInt64 // no leader can agree with this offer, so it answers Restart
@@ -94,6 +95,9 @@ func (p *Partition) Agree(in LeaderStream, v Verdict) error {
 		return fmt.Errorf("%w: the leader agrees up to %d, the log ends at %d", ErrGap, v.Offset, end)
 	}
 	p.agreed = true
+	if p.log.LastEpoch() == NoEpoch {
+		p.catchUp.firstCopy, p.catchUp.skipped = true, false
+	}
 	return nil
 }
 
@@ -165,7 +169,8 @@ func (p *Partition) CutTo(in LeaderStream, v Verdict) (Offer, error) {
 // the batches that were not appended: the caller waits for room and calls again. AppendRun keeps no reference to the
 // run.
 func (p *Partition) AppendRun(in LeaderStream, run *Run) error {
-	if err := checkRun(run); err != nil {
+	signs, err := checkRun(run)
+	if err != nil {
 		return err
 	}
 	p.mu.Lock()
@@ -180,6 +185,10 @@ func (p *Partition) AppendRun(in LeaderStream, run *Run) error {
 		p.mu.Unlock()
 		return fmt.Errorf("%w: it starts at %d, the log ends at %d", ErrGap, run.Start, end)
 	}
+	if err := p.checkDeletions(signs); err != nil {
+		p.mu.Unlock()
+		return err
+	}
 	if len(run.Batches) > 0 {
 		if err := p.log.AppendAt(run.Start, run.Batches, min(run.HighWatermark, run.End)); err != nil {
 			run.trim(p.log.AppendedEnd())
@@ -187,13 +196,16 @@ func (p *Partition) AppendRun(in LeaderStream, run *Run) error {
 			return err
 		}
 	}
+	if len(run.Batches) > 0 && run.End >= run.HighWatermark {
+		p.catchUp.firstCopy, p.catchUp.skipped = false, false
+	}
 	p.updateWatermarksAndUnlock(run.HighWatermark, run.LogStart)
 	return nil
 }
 
 // checkRun verifies every batch of a run.
-func checkRun(run *Run) error {
-	end := run.Start
+func checkRun(run *Run) (compactionSigns, error) {
+	signs, end := noCompactionSigns(), run.Start
 	for b := run.Batches; len(b) > 0; {
 		h, err := batch.ParseHeader(b)
 		if err == nil && h.Size() > len(b) {
@@ -203,18 +215,19 @@ func checkRun(run *Run) error {
 			h, err = batch.Validate(b[:h.Size()])
 		}
 		if err != nil {
-			return fmt.Errorf("%w: at %d: %w", ErrCorrupt, end, err)
+			return signs, fmt.Errorf("%w: at %d: %w", ErrCorrupt, end, err)
 		}
 		if h.BaseOffset < end {
-			return fmt.Errorf("%w: batch at %d after %d", ErrCorrupt, h.BaseOffset, end)
+			return signs, fmt.Errorf("%w: batch at %d after %d", ErrCorrupt, h.BaseOffset, end)
 		}
+		signs.add(&h, end)
 		end = h.NextOffset()
 		b = b[h.Size():]
 	}
 	if end != run.End {
-		return fmt.Errorf("%w: it ends at %d, its batches at %d", ErrCorrupt, run.End, end)
+		return signs, fmt.Errorf("%w: it ends at %d, its batches at %d", ErrCorrupt, run.End, end)
 	}
-	return nil
+	return signs, nil
 }
 
 // trim removes the batches below end.

@@ -51,6 +51,8 @@ type followerProgress struct {
 	live        bool   // neither fenced nor shutting down
 	generation  uint64 // StreamID.Generation of the newest stream; 0 if there is none
 	agreed      bool   // the handshake of this generation is complete
+	agreedAt    int64  // end of the follower's log at the last complete handshake
+	firstCopy   bool   // it began empty in this epoch and has not caught up; see deletions.go
 	// stored is the greatest end that the follower acknowledged since its registration and in this epoch; -1 if none.
 	// A truncation lowers it. Invariant: members of the ISR are never truncated below it.
 	stored   int64
@@ -143,6 +145,7 @@ func (p *Partition) refresh(img *raft.Image, t *raft.Topic, rp *raft.Partition, 
 	l.minISR, l.unclean = img.MinISR(t, rp), img.MayBeUnclean(t)
 	p.tellStartsMoved()
 	changed := p.refreshFollowers(img, rp, now, missed)
+	p.holdDeletions()
 	var fallen *waiters
 	if before && len(l.isr) < l.minISR {
 		// Waiting producers would wait until other replicas return, so they get their answer now.
@@ -178,6 +181,9 @@ func (p *Partition) refreshFollowers(img *raft.Image, rp *raft.Partition, now ti
 		// one.
 		if i := slices.IndexFunc(old, func(o followerProgress) bool { return o.id == id }); i >= 0 && (!missed || p.lead.mayLead(id)) {
 			r = old[i]
+		} else if i >= 0 && old[i].firstCopy {
+			r.brokerEpoch, r.firstCopy = old[i].brokerEpoch, true // its copy may go on, and counts on the hold
+			changed = true
 		}
 		b := img.Broker(id)
 		live := b != nil && !b.Fenced && !b.ShuttingDown
@@ -284,7 +290,9 @@ func (p *Partition) Offered(s StreamID, o Offer) (Verdict, error) {
 	}
 	r.stored = min(r.stored, keeps)
 	if v.Kind == Agreed {
-		r.agreed, r.lost = true, false
+		r.agreed, r.lost, r.agreedAt = true, false, o.End
+		r.firstCopy = r.firstCopy || o.LastEpoch == NoEpoch
+		p.holdDeletions()
 	}
 	return v, nil
 }
@@ -337,6 +345,8 @@ func (p *Partition) Acknowledged(s StreamID, received, stored, logStart int64) e
 		return err
 	}
 	r.stored = max(r.stored, stored)
+	r.firstCopy = r.firstCopy && (stored < p.hw.Load() || stored <= r.agreedAt)
+	p.holdDeletions()
 	if logStart != r.logStart {
 		r.logStart = logStart
 		p.tellStartsMoved()
@@ -374,6 +384,8 @@ func (p *Partition) CloseStream(s StreamID) {
 	defer p.mu.Unlock()
 	if r, err := p.current(s); err == nil {
 		r.generation, r.agreed = 0, false
+		r.firstCopy = r.firstCopy && p.log.AppendedEnd() > p.log.LogStartOffset() // otherwise there was nothing to copy
+		p.holdDeletions()
 	}
 }
 

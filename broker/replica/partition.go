@@ -66,7 +66,8 @@ type Partition struct {
 	unclean        int32        // leader epoch of the last unclean election, from the metadata
 	outside        bool         // the metadata does not have this replica in the ISR
 	electable      bool         // this replica is in the ISR or in the ELR
-	stale          bool         // see isStale
+	stale          bool         // the log may have missed deletions, and must begin anew; see deletions.go
+	catchUp        catchUp      // while this replica follows
 	ledUntil       time.Time    // when a leadership ended here; zero if none has since the broker started
 	leaderHW       int64        // the leader's last reported high watermark, while this replica follows
 	leaderLogStart int64        // the leader's log start, to which this log must delete records
@@ -380,6 +381,7 @@ func (p *Partition) resign(why error, stays bool) {
 		p.ledUntil = p.set.now()
 	}
 	p.role, p.lead, p.leaderStream, p.agreed = offline, nil, LeaderStream{}, false
+	p.log.HoldDeletions(engine.NoHold)
 	if stays {
 		p.failed = why
 	}

@@ -456,14 +456,6 @@ func (s *Set) openPartition(t *Topic, index int32) (*Partition, error) {
 	return p, nil
 }
 
-// isStale reports whether a replica of a compacted topic may have missed deletions while its broker was away. Other
-// replicas have removed tombstones and transaction markers together with the records that they delete. The records
-// here would return, or be taken for a part of a later transaction.
-func isStale(log *engine.Log, away time.Duration) bool {
-	c := log.Config()
-	return c.Compact && away.Milliseconds() > c.DeleteRetentionMillis && log.AppendedEnd() > log.LogStartOffset()
-}
-
 // applyRole gives the partition the role that an image has for this broker.
 func (s *Set) applyRole(p *Partition, rp *raft.Partition) (began, ended bool, err error) {
 	outside := !slices.Contains(rp.ISR, s.nodeID)

@@ -111,6 +111,12 @@ func (h *Header) DeleteHorizon() (millis int64, ok bool) {
 	return h.BaseTimestamp, true
 }
 
+// Thinned reports whether the batch has a delete horizon and has lost records. Once the horizon has passed, these may
+// have been tombstones or a transaction marker.
+func (h *Header) Thinned() bool {
+	return h.Attributes&attrDeleteHorizon != 0 && h.NumRecords <= h.LastOffsetDelta
+}
+
 // ParseHeader decodes the header of the batch at the start of b and makes the checks that need no records. b may hold
 // less or more than the whole batch, but at least HeaderSize bytes.
 func ParseHeader(b []byte) (Header, error) {
