@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"millrace/broker/replica"
 	"millrace/broker/wire"
@@ -104,6 +105,11 @@ func (p *produceRequest) appendPart() (later func(ready func())) {
 		}
 	}
 	if staged == nil && part.Log().IsLarge(p.part.Records) {
+		if p.b.meta.Image().Level < replica.WALFeaturesLevel {
+			p.reject(r, errMessageTooLarge, fmt.Sprintf("batches above %d bytes need metadata level %d; when all nodes run this version, run: millrace cluster finalize",
+				p.b.engine.CommitBatchBytes(), replica.WALFeaturesLevel))
+			return nil
+		}
 		return p.stage(part.Log(), h)
 	}
 	var waiter replica.AckWaiter

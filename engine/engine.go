@@ -62,6 +62,8 @@ type Engine struct {
 	unflushed    unflushed
 	clockSteps   clockSteps
 	cleaning     cleaning
+
+	inPlacePaused atomic.Bool // see PauseInPlace
 }
 
 type logKey struct {

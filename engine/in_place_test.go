@@ -73,9 +73,17 @@ func (r *inPlaceRun) settle() {
 // begin appends until the log writes in place.
 func (r *inPlaceRun) begin() {
 	r.t.Helper()
+	if !r.tryBegin() {
+		r.t.Fatal("the log never writes in place")
+	}
+}
+
+// tryBegin is begin for a log that may never write in place. It reports whether the log does.
+func (r *inPlaceRun) tryBegin() bool {
+	r.t.Helper()
 	for range 100 {
 		if r.l.into != nil {
-			return
+			return true
 		}
 		r.append(9000)
 		r.settle()
@@ -87,7 +95,7 @@ func (r *inPlaceRun) begin() {
 		r.l.s.writer.want(r.l)
 		r.l.s.writer.step()
 	}
-	r.t.Fatal("the log never writes in place")
+	return false
 }
 
 // reopen ends the process with a power cut, and opens the directory again.
@@ -327,4 +335,14 @@ func TestInPlaceBatchesBesideOtherWork(t *testing.T) {
 	for i := range logs {
 		checkDense(t, e.Log(logs[i].TopicID(), int32(i)), want[i])
 	}
+}
+
+func TestPausedEngineWritesNothingInPlace(t *testing.T) {
+	r := newInPlaceRun(t, nil)
+	r.e.PauseInPlace(true)
+	if r.tryBegin() {
+		t.Fatal("the log writes in place")
+	}
+	r.e.PauseInPlace(false)
+	r.begin()
 }

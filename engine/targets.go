@@ -51,10 +51,17 @@ func (f *flow) measure(now int64, p *inPlaceLimits) bool {
 	return true
 }
 
+// PauseInPlace keeps logs from beginning to write in place, because a version that cannot read such records may open the
+// directory again. It is called with true before the first append, and with false once that version cannot come back.
+func (e *Engine) PauseInPlace(paused bool) { e.inPlacePaused.Store(paused) }
+
+// InPlacePaused returns what PauseInPlace was last given.
+func (e *Engine) InPlacePaused() bool { return e.inPlacePaused.Load() }
+
 // tendTargets gives files to the logs that should write in place, and takes them from those that should no longer. Only the mover's
 // thread calls it, with the logs that had something to move.
 func (w *segmentWriter) tendTargets(logs []*Log) error {
-	if p := &w.s.e.o.inPlace; p.off || w.s.walDir != w.s.dir && !p.apart {
+	if p := &w.s.e.o.inPlace; p.off || w.s.e.InPlacePaused() || w.s.walDir != w.s.dir && !p.apart {
 		return nil
 	}
 	for _, l := range logs {

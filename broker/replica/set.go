@@ -116,6 +116,10 @@ func (noReplicator) Moved(*Partition)          {}
 func (noReplicator) Deleted(*Partition)        {}
 func (noReplicator) Stored(*Partition)         {}
 
+// WALFeaturesLevel is the metadata level from which the WAL may have in-place batches and batches in parts. It is the
+// first level that version 0.1.0, which cannot read them, does not support.
+const WALFeaturesLevel = raft.SecurityLevel
+
 // NoLeader is the leader of a partition without one.
 const NoLeader = raft.NoLeader
 
@@ -243,6 +247,7 @@ func (s *Set) Apply(img *raft.Image) error {
 		old = &raft.Image{}
 	}
 	s.level.Store(uint32(img.Level))
+	s.engine.PauseInPlace(img.Level < WALFeaturesLevel)
 	if b := img.Broker(s.nodeID); b != nil {
 		s.brokerEpoch.Store(b.Epoch)
 	}

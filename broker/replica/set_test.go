@@ -154,3 +154,13 @@ func BenchmarkFollowISRChange(b *testing.B) {
 		w.follow(1)
 	}
 }
+
+func TestInPlaceWritesBeginWithTheirMetadataLevel(t *testing.T) {
+	w := newWorldOfLevel(t, WALFeaturesLevel-1, 1, 1)
+	e := w.nodes[1].set.engine
+	before := e.InPlacePaused()
+	w.do(raft.FinalizeLevel{Level: WALFeaturesLevel})
+	if w.follow(); !before || e.InPlacePaused() {
+		t.Errorf("in-place writes are paused below the level: %t, at it: %t", before, e.InPlacePaused())
+	}
+}
