@@ -25,6 +25,6 @@
 // # Threads and locks
 //
 // A Runner may be used by any goroutine. It calls its Machine, its Log and the callers that get a reply with its lock held,
-// so none of them may block or call the Runner; Log.Read and Log.Damaged alone are called without it. Lock order: Runner.mu,
-// then the partition's.
+// so none of them may block or call the Runner; Log.Read, Log.Damaged, Machine.Replay and Machine.Loaded alone are called
+// without it. Lock order: Runner.mu, then the partition's.
 package coordinator

@@ -36,6 +36,14 @@ func (r *Runner[M]) hold(replies []Reply) {
 
 // Acked implements Waiter: the high watermark has moved, or the leadership has ended.
 func (r *Runner[M]) Acked(_ int, err error, _ bool) {
+	if r.o.Defer != nil && r.Busy() {
+		r.o.Defer(func() { r.acked(err) })
+		return
+	}
+	r.acked(err)
+}
+
+func (r *Runner[M]) acked(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {

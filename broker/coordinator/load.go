@@ -34,6 +34,10 @@ func (r *Runner[M]) ended() bool {
 
 // finishLoad puts the machine into service, or plans to repeat a load that failed.
 func (r *Runner[M]) finishLoad(err error) {
+	var first Effects
+	if err == nil && !r.ended() {
+		first = r.machine.Loaded(r.o.Now()) // visits the whole state; without mu, so that requests are refused and do not wait
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.stopped {
@@ -46,7 +50,7 @@ func (r *Runner[M]) finishLoad(err error) {
 		return
 	}
 	r.loaded = true
-	r.apply(r.machine.Loaded(r.o.Now()))
+	r.apply(first)
 }
 
 // retryLoad repeats a failed load when its pause is over. The cause may have gone, such as too many open files.

@@ -16,6 +16,9 @@ type Options[M Machine] struct {
 	Now func() time.Time
 	// Go runs a load, which blocks on the disk, on another goroutine.
 	Go func(load func())
+	// Defer, if set, runs a function on another goroutine. The Runner uses it if records are committed during a step, so that the
+	// log's thread, which may be an event loop, does not wait for the end of the step.
+	Defer func(f func())
 	// Call takes the calls of the machine's Effects. It must not block. A machine that makes no calls needs none.
 	Call func(call any)
 	// Code maps an error of the log to the error code that clients get for it.
@@ -101,6 +104,15 @@ func (r *Runner[M]) Run(f func(now time.Time, machine M) Effects) int16 {
 	}
 	r.apply(f(r.o.Now(), r.machine))
 	return 0
+}
+
+// Busy reports whether Run would have to wait at this moment.
+func (r *Runner[M]) Busy() bool {
+	if !r.mu.TryLock() {
+		return true
+	}
+	r.mu.Unlock()
+	return false
 }
 
 // View calls f with the state machine if it is loaded. f must not change it.

@@ -461,3 +461,17 @@ func TestCallsWaitForRoomWithTheirStep(t *testing.T) {
 	w.log.commit(w.log.End())
 	w.wantCalls("call")
 }
+
+func TestACommitDuringAStepDoesNotWaitForIt(t *testing.T) {
+	w := newWorld(t)
+	var deferred []func()
+	w.o.Defer = func(f func()) { deferred = append(deferred, f) }
+	c := w.add(1)
+	w.View(func(*counter) { w.log.commit(1) })
+	c.wantNone(t)
+	if len(deferred) != 1 {
+		t.Fatalf("%d deferred functions", len(deferred))
+	}
+	deferred[0]()
+	c.want(t, 0, 1)
+}
