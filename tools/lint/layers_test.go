@@ -37,7 +37,8 @@ var layers = map[string][]string{
 	"broker/group/assign":        {"broker/group/record"},
 	"broker/group/topology":      {},
 	"broker/group/tasks":         {},
-	"broker/group/consumer":      {"broker/coordinator", "broker/group/assign", "broker/group/disabledrules", "broker/group/record", "broker/pattern"},
+	"broker/group/topicset":      {},
+	"broker/group/consumer":      {"broker/coordinator", "broker/group/assign", "broker/group/disabledrules", "broker/group/record", "broker/group/topicset", "broker/pattern"},
 	"broker/txn":                 {"broker/coordinator", "broker/txn", "broker/wire"},
 	"broker/acl":                 {"raft"}, // the rules' own form
 	"broker/acl/disabledrules":   {},
