@@ -27,8 +27,13 @@ type change struct {
 
 // Write changes the state and adds the record. A nil value is a tombstone.
 func (c *Changes) Write(apply func(Key, Value) Value, k Key, v Value) {
+	c.WriteEncoded(apply, k, v, Encode(k, v))
+}
+
+// WriteEncoded is like Write, for a record that a job has encoded.
+func (c *Changes) WriteEncoded(apply func(Key, Value) Value, k Key, v Value, encoded coordinator.Record) {
 	c.before = append(c.before, change{k, apply(k, v)})
-	c.Records = append(c.Records, Encode(k, v))
+	c.Records = append(c.Records, encoded)
 }
 
 // Encode returns the record for a key and its value. A nil value is a tombstone.

@@ -17,7 +17,10 @@ type Task struct {
 type Tasks []Task
 
 func compareTasks(a, b Task) int {
-	return cmp.Or(cmp.Compare(a.Subtopology, b.Subtopology), cmp.Compare(a.Partition, b.Partition))
+	if a.Subtopology != b.Subtopology {
+		return cmp.Compare(a.Subtopology, b.Subtopology)
+	}
+	return cmp.Compare(a.Partition, b.Partition)
 }
 
 // SortTasks returns the tasks of a list. It changes the list.
@@ -41,10 +44,35 @@ func (t Tasks) Has(x Task) bool {
 	return ok
 }
 
-// Split returns the tasks for which f is true, and the others.
+// Finder returns a function like Has for tasks that come in ascending order. All its calls together pass over the list once.
+func (t Tasks) Finder() func(Task) bool {
+	return func(x Task) bool {
+		for ; len(t) > 0; t = t[1:] {
+			if order := compareTasks(t[0], x); order >= 0 {
+				return order == 0
+			}
+		}
+		return false
+	}
+}
+
+// Split returns the tasks for which f is true, and the others. It calls f once for each, in order.
 func (t Tasks) Split(f func(Task) bool) (yes, no Tasks) {
-	for _, x := range t {
-		if f(x) {
+	sides, n := make([]bool, len(t)), 0
+	for i, x := range t {
+		if sides[i] = f(x); sides[i] {
+			n++
+		}
+	}
+	switch n {
+	case len(t):
+		return t, nil
+	case 0:
+		return nil, t
+	}
+	yes, no = make(Tasks, 0, n), make(Tasks, 0, len(t)-n)
+	for i, x := range t {
+		if sides[i] {
 			yes = append(yes, x)
 		} else {
 			no = append(no, x)
@@ -70,7 +98,14 @@ func (t Tasks) Union(o Tasks) Tasks {
 	case len(t) == 0:
 		return o
 	}
-	return SortTasks(slices.Concat(t, o))
+	all := make(Tasks, 0, len(t)+len(o))
+	for len(t) > 0 && len(o) > 0 {
+		if compareTasks(t[0], o[0]) > 0 {
+			t, o = o, t
+		}
+		all, t = append(all, t[0]), t[1:]
+	}
+	return append(append(all, t...), o...)
 }
 
 // TaskSet has the tasks of a member. Active tasks process records; standby and warm-up tasks copy the state of active ones.

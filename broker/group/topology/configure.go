@@ -19,7 +19,7 @@ type plan struct {
 // topic that does not exist.
 func Configure(subs []Subtopology, partitions func(topic string) int32) Configured {
 	p := &plan{subs: kafkaOrder(subs), existing: partitions, decided: map[string]int32{}}
-	for _, step := range []func() *Problem{p.check, p.findSources, p.sizeRepartitionTopics, p.alignCopartitions, p.sizeChangelogs} {
+	for _, step := range []func() *Problem{p.check, p.findSources, p.sizeRepartitionTopics, p.alignCopartitions, p.sizeChangelogs, p.checkLimits} {
 		if problem := step(); problem != nil {
 			return Configured{Problem: problem}
 		}

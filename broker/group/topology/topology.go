@@ -6,7 +6,7 @@ const (
 	IncorrectlyPartitionedTopics int8 = 2
 	MissingInternalTopics        int8 = 3
 
-	// Invalid means that the topology is invalid whatever topics exist. The request that contains it is refused with
+	// Invalid means that the topology is invalid whatever topics exist, or has too many tasks. The request that contains it is refused with
 	// STREAMS_INVALID_TOPOLOGY.
 	Invalid int8 = -1
 )

@@ -332,8 +332,8 @@ func TestLongChain(t *testing.T) {
 	}
 	subs = append(subs, Subtopology{ID: "last", Sources: []string{"a"}, RepartitionSinks: []string{fmt.Sprint("r", length)}})
 	start := time.Now()
-	got := Configure(subs, topics{"a": 3}.partitions)
-	if len(got.Create) != length || slices.ContainsFunc(got.Create, func(topic Topic) bool { return topic.Partitions != 3 }) {
+	got := Configure(subs, topics{"a": 1}.partitions) // with more the chain would be above TasksMax
+	if len(got.Create) != length || slices.ContainsFunc(got.Create, func(topic Topic) bool { return topic.Partitions != 1 }) {
 		t.Fatalf("%+v %d", got.Problem, len(got.Create))
 	}
 	if took := time.Since(start); took > 10*time.Second {
