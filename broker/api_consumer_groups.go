@@ -5,18 +5,34 @@ import (
 	"time"
 
 	"millrace/broker/group"
+	"millrace/broker/group/consumer"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // ConsumerGroupHeartbeat, versions 0-1 (KIP-848).
 func (b *Broker) consumerGroupHeartbeat(rc *requestContext, c *call, req *kmsg.ConsumerGroupHeartbeatRequest) {
+	costly := req.MemberEpoch <= 0 || req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil ||
+		manyEntries(req.Topics, func(t *kmsg.ConsumerGroupHeartbeatRequestTopic) int { return len(t.Partitions) })
+	b.runGroupRequest(c, req.Group, costly, func() { b.passConsumerHeartbeat(rc, c, req) })
+}
+
+// passConsumerHeartbeat checks the subscription of a heartbeat, and passes the heartbeat to its group.
+func (b *Broker) passConsumerHeartbeat(rc *requestContext, c *call, req *kmsg.ConsumerGroupHeartbeatRequest) {
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	if !b.mayAll(rc, toDescribe, aTopic, req.SubscribedTopicNames) {
 		resp.ErrorCode = errTopicAuth
 		c.respond(resp)
 		return
 	}
+	if regex := req.SubscribedTopicRegex; regex != nil && req.MemberEpoch >= 0 {
+		if refused := consumer.CheckRegex(*regex); refused != nil {
+			resp.ErrorCode, resp.ErrorMessage = refused.Code, &refused.Message
+			c.respond(resp)
+			return
+		}
+	}
+	slices.Sort(req.SubscribedTopicNames) // saves the step most of its time
 	mayDescribe := func(topic string) bool { return b.holds(rc, toDescribe, aTopic, topic) }
 	b.onGroup(c, req.Group, resp, func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
 		return s.ConsumerGroupHeartbeat(now, t, clientOf(rc), mayDescribe, rc.Version, req)
@@ -39,9 +55,6 @@ func (b *Broker) consumerGroupDescribe(rc *requestContext, c *call, req *kmsg.Co
 			return s.ConsumerGroupDescribe(now, t, clientOf(rc), rc.Version, one)
 		},
 		add: func(r kmsg.Response) {
-			if d, ok := r.(*group.ConsumersDescribed); ok {
-				r = d.Complete()
-			}
 			for _, g := range r.(*kmsg.ConsumerGroupDescribeResponse).Groups {
 				resp.Groups = append(resp.Groups, b.describedGroup(rc, g, req.IncludeAuthorizedOperations))
 			}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"slices"
 	"sync"
 	"time"
@@ -33,26 +34,40 @@ func clientOf(rc *requestContext) group.Client {
 }
 
 func (b *Broker) joinGroup(rc *requestContext, c *call, req *kmsg.JoinGroupRequest) {
-	b.onGroup(c, req.Group, kmsg.NewPtrJoinGroupResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
-		return s.JoinGroup(now, t, clientOf(rc), rc.Version, req)
+	for i := range req.Protocols {
+		req.Protocols[i].Metadata = bytes.Clone(req.Protocols[i].Metadata) // it refers to the frame
+	}
+	b.offload(c, func() {
+		b.onGroup(c, req.Group, kmsg.NewPtrJoinGroupResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+			return s.JoinGroup(now, t, clientOf(rc), rc.Version, req)
+		})
 	})
 }
 
 func (b *Broker) syncGroup(rc *requestContext, c *call, req *kmsg.SyncGroupRequest) {
-	b.onGroup(c, req.Group, kmsg.NewPtrSyncGroupResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
-		return s.SyncGroup(now, t, clientOf(rc), rc.Version, req)
+	for i := range req.GroupAssignment {
+		req.GroupAssignment[i].MemberAssignment = bytes.Clone(req.GroupAssignment[i].MemberAssignment) // it refers to the frame
+	}
+	b.offload(c, func() {
+		b.onGroup(c, req.Group, kmsg.NewPtrSyncGroupResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+			return s.SyncGroup(now, t, clientOf(rc), rc.Version, req)
+		})
 	})
 }
 
 func (b *Broker) heartbeat(rc *requestContext, c *call, req *kmsg.HeartbeatRequest) {
-	b.onGroup(c, req.Group, kmsg.NewPtrHeartbeatResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
-		return s.Heartbeat(now, t, clientOf(rc), rc.Version, req)
+	b.runGroupRequest(c, req.Group, false, func() {
+		b.onGroup(c, req.Group, kmsg.NewPtrHeartbeatResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+			return s.Heartbeat(now, t, clientOf(rc), rc.Version, req)
+		})
 	})
 }
 
 func (b *Broker) leaveGroup(rc *requestContext, c *call, req *kmsg.LeaveGroupRequest) {
-	b.onGroup(c, req.Group, kmsg.NewPtrLeaveGroupResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
-		return s.LeaveGroup(now, t, clientOf(rc), rc.Version, req)
+	b.offload(c, func() {
+		b.onGroup(c, req.Group, kmsg.NewPtrLeaveGroupResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+			return s.LeaveGroup(now, t, clientOf(rc), rc.Version, req)
+		})
 	})
 }
 
@@ -83,6 +98,10 @@ func (g *merger) part(add func()) {
 }
 
 func (b *Broker) describeGroups(rc *requestContext, c *call, req *kmsg.DescribeGroupsRequest) {
+	b.offload(c, func() { b.describeClassicGroups(rc, c, req) })
+}
+
+func (b *Broker) describeClassicGroups(rc *requestContext, c *call, req *kmsg.DescribeGroupsRequest) {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	named := seenSet[string]{}
 	req.Groups = slices.DeleteFunc(req.Groups, func(id string) bool {
@@ -122,6 +141,10 @@ func (b *Broker) describeGroups(rc *requestContext, c *call, req *kmsg.DescribeG
 }
 
 func (b *Broker) deleteGroups(rc *requestContext, c *call, req *kmsg.DeleteGroupsRequest) {
+	b.offload(c, func() { b.deleteEachGroup(rc, c, req) })
+}
+
+func (b *Broker) deleteEachGroup(rc *requestContext, c *call, req *kmsg.DeleteGroupsRequest) {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	named := seenSet[string]{}
 	req.Groups = slices.DeleteFunc(req.Groups, func(id string) bool {
@@ -153,9 +176,13 @@ func (b *Broker) deleteGroups(rc *requestContext, c *call, req *kmsg.DeleteGroup
 	}
 }
 
-// listGroups lists the groups of all shards on this broker. A client without the right to describe the cluster gets only the
-// groups that it may describe.
 func (b *Broker) listGroups(rc *requestContext, c *call, req *kmsg.ListGroupsRequest) {
+	b.offload(c, func() { b.listAllGroups(rc, c, req) })
+}
+
+// listAllGroups lists the groups of all shards on this broker. A client without the right to describe the cluster gets only the
+// groups that it may describe.
+func (b *Broker) listAllGroups(rc *requestContext, c *call, req *kmsg.ListGroupsRequest) {
 	resp := kmsg.NewPtrListGroupsResponse()
 	shards := b.groups.all()
 	all := newMerger(len(shards), func() {

@@ -10,9 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// offsetCommit refuses offsets of partitions that do not exist or that the client may not read. The group's state machine
-// handles the others. The answer has both.
 func (b *Broker) offsetCommit(rc *requestContext, c *call, req *kmsg.OffsetCommitRequest) {
+	costly := manyEntries(req.Topics, func(t *kmsg.OffsetCommitRequestTopic) int { return len(t.Partitions) })
+	b.runGroupRequest(c, req.Group, costly, func() { b.commitOffsets(rc, c, req) })
+}
+
+// commitOffsets refuses offsets of partitions that do not exist or that the client may not read. The group's state machine
+// handles the others. The answer has both.
+func (b *Broker) commitOffsets(rc *requestContext, c *call, req *kmsg.OffsetCommitRequest) {
 	refusal := kmsg.NewPtrOffsetCommitResponse()
 	var unknown []unknownOffsets
 	kept := req.Topics[:0]
@@ -106,10 +111,21 @@ func (b *Broker) topicOfOffsets(rc *requestContext, op kmsg.ACLOperation, name *
 
 // offsetFetch handles OffsetFetch. From version 8 on a request may have several groups, and the shard of each one answers.
 func (b *Broker) offsetFetch(rc *requestContext, c *call, req *kmsg.OffsetFetchRequest) {
-	if rc.Version < 8 {
-		b.offsetFetchOfOne(rc, c, req)
-		return
+	switch {
+	case rc.Version < 8:
+		costly := req.Topics == nil || manyEntries(req.Topics, func(t *kmsg.OffsetFetchRequestTopic) int { return len(t.Partitions) })
+		b.runGroupRequest(c, req.Group, costly, func() { b.offsetFetchOfOne(rc, c, req) })
+	case len(req.Groups) == 1:
+		g := &req.Groups[0]
+		costly := g.Topics == nil || manyEntries(g.Topics, func(t *kmsg.OffsetFetchRequestGroupTopic) int { return len(t.Partitions) })
+		b.runGroupRequest(c, g.Group, costly, func() { b.offsetFetchOfEach(rc, c, req) })
+	default:
+		b.offload(c, func() { b.offsetFetchOfEach(rc, c, req) })
 	}
+}
+
+// offsetFetchOfEach handles version 8 and later ones.
+func (b *Broker) offsetFetchOfEach(rc *requestContext, c *call, req *kmsg.OffsetFetchRequest) {
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	req.Groups = offsetsOnce(req.Groups)
 	all := newMerger(len(req.Groups), func() { c.respond(resp) })
@@ -259,9 +275,13 @@ func (b *Broker) nameOffsetTopics(rc *requestContext, g *kmsg.OffsetFetchRequest
 	return unknown
 }
 
-// offsetDelete returns an error for partitions that do not exist, as Kafka does, so that a mistyped topic is no success. It
-// does not delete offsets of topics that the client may not read.
 func (b *Broker) offsetDelete(rc *requestContext, c *call, req *kmsg.OffsetDeleteRequest) {
+	b.offload(c, func() { b.deleteOffsets(rc, c, req) })
+}
+
+// deleteOffsets returns an error for partitions that do not exist, as Kafka does, so that a mistyped topic is no success. It
+// does not delete offsets of topics that the client may not read.
+func (b *Broker) deleteOffsets(rc *requestContext, c *call, req *kmsg.OffsetDeleteRequest) {
 	var forbidden []kmsg.OffsetDeleteResponseTopic
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.OffsetDeleteRequestTopic) bool {
 		if b.may(rc, toRead, aTopic, t.Topic) {

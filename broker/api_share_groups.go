@@ -11,12 +11,19 @@ import (
 
 // shareGroupHeartbeat handles ShareGroupHeartbeat, version 1 (KIP-932).
 func (b *Broker) shareGroupHeartbeat(rc *requestContext, c *call, req *kmsg.ShareGroupHeartbeatRequest) {
+	costly := req.MemberEpoch <= 0 || req.SubscribedTopicNames != nil
+	b.runGroupRequest(c, req.GroupID, costly, func() { b.passShareHeartbeat(rc, c, req) })
+}
+
+// passShareHeartbeat checks the subscription of a heartbeat, and passes the heartbeat to its group.
+func (b *Broker) passShareHeartbeat(rc *requestContext, c *call, req *kmsg.ShareGroupHeartbeatRequest) {
 	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
 	if !b.mayAll(rc, toDescribe, aTopic, req.SubscribedTopicNames) {
 		resp.ErrorCode = errTopicAuth
 		c.respond(resp)
 		return
 	}
+	slices.Sort(req.SubscribedTopicNames) // saves the step most of its time
 	b.onGroup(c, req.GroupID, resp, func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
 		return s.ShareGroupHeartbeat(now, t, clientOf(rc), rc.Version, req)
 	})
@@ -65,6 +72,10 @@ func (b *Broker) describedShareGroup(rc *requestContext, g kmsg.ShareGroupDescri
 
 // describeShareGroupOffsets handles DescribeShareGroupOffsets, versions 0-1 (1: the lag, KIP-1226).
 func (b *Broker) describeShareGroupOffsets(rc *requestContext, c *call, req *kmsg.DescribeShareGroupOffsetsRequest) {
+	b.offload(c, func() { b.describeShareOffsets(rc, c, req) })
+}
+
+func (b *Broker) describeShareOffsets(rc *requestContext, c *call, req *kmsg.DescribeShareGroupOffsetsRequest) {
 	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
 	asked := map[string]*kmsg.DescribeShareGroupOffsetsRequestGroup{}
 	var ids []string
@@ -123,6 +134,10 @@ func (b *Broker) describedShareOffsets(rc *requestContext, g kmsg.DescribeShareG
 
 // alterShareGroupOffsets handles AlterShareGroupOffsets, version 0.
 func (b *Broker) alterShareGroupOffsets(rc *requestContext, c *call, req *kmsg.AlterShareGroupOffsetsRequest) {
+	b.offload(c, func() { b.alterShareOffsets(rc, c, req) })
+}
+
+func (b *Broker) alterShareOffsets(rc *requestContext, c *call, req *kmsg.AlterShareGroupOffsetsRequest) {
 	var denied []kmsg.AlterShareGroupOffsetsResponseTopic
 	req.Topics = slices.DeleteFunc(req.Topics, func(q kmsg.AlterShareGroupOffsetsRequestTopic) bool {
 		if b.may(rc, toRead, aTopic, q.Topic) {
@@ -150,6 +165,10 @@ func (b *Broker) alterShareGroupOffsets(rc *requestContext, c *call, req *kmsg.A
 
 // deleteShareGroupOffsets handles DeleteShareGroupOffsets, version 0.
 func (b *Broker) deleteShareGroupOffsets(rc *requestContext, c *call, req *kmsg.DeleteShareGroupOffsetsRequest) {
+	b.offload(c, func() { b.deleteShareOffsets(rc, c, req) })
+}
+
+func (b *Broker) deleteShareOffsets(rc *requestContext, c *call, req *kmsg.DeleteShareGroupOffsetsRequest) {
 	var denied []kmsg.DeleteShareGroupOffsetsResponseTopic
 	req.Topics = slices.DeleteFunc(req.Topics, func(q kmsg.DeleteShareGroupOffsetsRequestTopic) bool {
 		if b.may(rc, toRead, aTopic, q.Topic) {

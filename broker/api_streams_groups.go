@@ -17,6 +17,12 @@ import (
 // StreamsGroupHeartbeat, version 0 (KIP-1071). The broker creates missing internal topics of the application, as Kafka does, if the client
 // may create them.
 func (b *Broker) streamsGroupHeartbeat(rc *requestContext, c *call, req *kmsg.StreamsGroupHeartbeatRequest) {
+	costly := req.MemberEpoch <= 0 || req.Topology != nil || manyTasks(req.ActiveTasks) || manyTasks(req.StandbyTasks)
+	b.runGroupRequest(c, req.Group, costly, func() { b.passStreamsHeartbeat(rc, c, req) })
+}
+
+// passStreamsHeartbeat checks the topics of a topology, and passes the heartbeat to its group.
+func (b *Broker) passStreamsHeartbeat(rc *requestContext, c *call, req *kmsg.StreamsGroupHeartbeatRequest) {
 	resp := groupstreams.NewResponse()
 	if err := b.topologyFault(rc, req.Topology); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = answer(err)
@@ -149,6 +155,9 @@ func (b *Broker) describedStreamsGroup(rc *requestContext, g kmsg.StreamsGroupDe
 
 // streamsSettingsOf returns the settings of a streams group.
 func streamsSettingsOf(conf *config.Broker, img *raft.Image, id string) *groupstreams.Settings {
-	own := groupstreams.Settings(conf.StreamsGroup(img.Config(raft.ConfigResource{Type: raft.ConfigGroup, Name: id})))
-	return &own
+	own := conf.StreamsGroup(img.Config(raft.ConfigResource{Type: raft.ConfigGroup, Name: id}))
+	return &groupstreams.Settings{
+		SessionTimeout: own.SessionTimeout, HeartbeatInterval: own.HeartbeatInterval, AssignmentInterval: own.AssignmentInterval, InitialDelay: own.InitialDelay,
+		Standbys: own.Standbys, MaxSize: own.MaxSize, InlineWork: groupstreams.InlineWork,
+	}
 }

@@ -24,11 +24,20 @@ type groupDescriber struct {
 // describeEachGroup answers with resp when the shard of each group has answered for it. Groups that the client may not describe get
 // GROUP_AUTHORIZATION_FAILED.
 func (b *Broker) describeEachGroup(rc *requestContext, c *call, resp kmsg.Response, ids []string, d groupDescriber) {
+	b.offload(c, func() { b.askEachShard(rc, c, resp, ids, d) })
+}
+
+func (b *Broker) askEachShard(rc *requestContext, c *call, resp kmsg.Response, ids []string, d groupDescriber) {
 	ids = b.describable(rc, ids, func(id string) { d.add(d.empty(id, errGroupAuth)) })
 	all := newMerger(len(ids), func() { c.respond(resp) })
 	for _, id := range ids {
 		token := &groupCall{call: c, finish: func(r kmsg.Response) {
-			b.workers.Go(func(context.Context) { all.part(func() { d.add(r) }) })
+			b.workers.Go(func(context.Context) {
+				if described, ok := r.(*group.Described); ok {
+					r = described.Complete()
+				}
+				all.part(func() { d.add(r) })
+			})
 		}}
 		b.onGroupToken(token, id, d.empty(id, errNone), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
 			return d.ask(id, now, s, t)

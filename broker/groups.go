@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,9 @@ type groups struct {
 	*coordinators[*group.Shard]
 	cfg    group.Config
 	topics *atomic.Pointer[raft.TopicView]
+	// assigning and matching have one element for each job that runs. Jobs use only the CPU, and thousands may begin together when a topic
+	// is created. Each kind has its own limit, so that assignments do not wait for regular expressions.
+	assigning, matching chan struct{}
 }
 
 // groupCoordinator runs the groups of one partition.
@@ -47,7 +51,8 @@ func newGroups(b *Broker) *groups {
 	}
 	cfg.Streams = func(id string) *groupstreams.Settings { return streamsSettingsOf(b.conf, b.meta.Image(), id) }
 	cfg.Upgrade, _ = b.conf.ConsumerGroupMigration()
-	g := &groups{cfg: cfg, topics: topics}
+	jobs := max(2, runtime.GOMAXPROCS(0)/4)
+	g := &groups{cfg: cfg, topics: topics, assigning: make(chan struct{}, jobs), matching: make(chan struct{}, jobs)}
 	g.coordinators = newCoordinators(b, offsetsTopic, g.optionsOf)
 	return g
 }
@@ -55,12 +60,23 @@ func newGroups(b *Broker) *groups {
 func (g *groups) optionsOf(s *groupCoordinator) coordinator.Options[*group.Shard] {
 	return coordinator.Options[*group.Shard]{
 		New: func() *group.Shard { return group.NewShard(g.cfg) }, Code: groupCodeOf, Call: func(call any) { g.run(s, call.(*group.Job)) },
+		Defer: func(f func()) { g.b.workers.Await(func(context.Context) { f() }) },
 	}
 }
 
-// run runs a group's job on a worker, and passes the result to the group's coordinator.
+// run runs a group's job in the background, and passes the result to the group's coordinator.
 func (g *groups) run(s *groupCoordinator, job *group.Job) {
-	g.b.workers.Go(func(context.Context) {
+	slots := g.assigning
+	if job.Matches() {
+		slots = g.matching
+	}
+	g.b.workers.Await(func(ctx context.Context) {
+		select {
+		case slots <- struct{}{}:
+		case <-ctx.Done():
+			return
+		}
+		defer func() { <-slots }()
 		job.Run()
 		s.Run(func(now time.Time, st *group.Shard) group.Effects { return st.Done(now, job) })
 	})
@@ -69,8 +85,17 @@ func (g *groups) run(s *groupCoordinator, job *group.Job) {
 // topicsDeleted removes the committed offsets of deleted topics.
 func (g *groups) topicsDeleted(names []string) {
 	for _, s := range g.all() {
-		s.Run(func(_ time.Time, st *group.Shard) group.Effects { return st.TopicDeleted(names) })
+		d, code := group.NewTopicDeletion(names), errNone
+		for !d.Done() && code == errNone {
+			code = s.Run(func(_ time.Time, st *group.Shard) group.Effects { return st.DeleteTopics(d) })
+		}
 	}
+}
+
+// busy reports whether the coordinator of a group is in the middle of a step.
+func (g *groups) busy(id string) bool {
+	s, _ := g.coordinatorOf(id)
+	return s != nil && s.Busy()
 }
 
 // groupCodeOf returns the error code for clients of a group after an error of its log. On a full disk it is

@@ -96,7 +96,7 @@ var ownGroupSettings = []Setting{
 	ownOfGroup("streams.assignment.interval.ms", 0),
 	{
 		Name: "streams.assignor.offload.enable", Type: Boolean, Default: "true", Synonyms: []Synonym{{"group.streams.assignor.offload.enable", 1}},
-		Doc: "See group.streams.assignor.offload.enable.", Inert: "a task assignment takes too little time for that",
+		Doc: "See group.streams.assignor.offload.enable.", Inert: "large groups are assigned in the background, small ones at once",
 	},
 	ownOfGroup("streams.heartbeat.interval.ms", 1),
 	ownOfGroup("streams.initial.rebalance.delay.ms", 0),

@@ -11,7 +11,7 @@ var streamsGroupSettings = append(
 	}),
 	Setting{
 		Name: "group.streams.assignor.offload.enable", Type: Boolean, Default: "true",
-		Doc: "Whether assignments are computed in the background.", Inert: "a task assignment takes too little time for that",
+		Doc: "Whether assignments are computed in the background.", Inert: "assignments of large groups are; those of small groups are computed at once",
 	},
 	Setting{
 		Name: "group.streams.initial.rebalance.delay.ms", Type: Int, Default: "3000", Valid: atLeast(0),

@@ -28,24 +28,6 @@ func newConsumerGroup(g *consumer.Group) *consumerGroup {
 	return cg
 }
 
-// Job is a computation of a group, in the Calls of Effects. The caller must run it on any goroutine, and then pass it to
-// Shard.Done.
-type Job struct {
-	of *consumerGroup
-	consumer.Job
-}
-
-// Done applies the result of a job.
-func (s *Shard) Done(now time.Time, job *Job) Effects {
-	s.begin(now)
-	if s.consumers[job.of.ID()] == job.of { // the group may have become classic
-		st := s.step(job.of.ID())
-		job.of.Done(st, job.Job)
-		s.finish(job.of, st)
-	}
-	return s.take()
-}
-
 // step returns the arguments for one step of a group of KIP-848.
 func (s *Shard) step(id string) *consumer.Step {
 	return &consumer.Step{Now: s.now, Topics: s.cfg.Topics(), Settings: s.cfg.Consumers(id)}
@@ -59,13 +41,21 @@ func (s *Shard) include(g *consumerGroup, st *consumer.Step) {
 		s.fx.Records = append(s.fx.Records, st.Records...)
 	}
 	for _, job := range st.Jobs {
-		s.fx.Calls = append(s.fx.Calls, &Job{g, job})
+		s.fx.Calls = append(s.fx.Calls, &Job{job, func(s *Shard) { s.consumerJobDone(g, job) }})
 	}
 	if len(st.Records) > 0 || len(st.Jobs) > 0 {
 		s.onReject(func(s *Shard) {
 			g.TakeBack(st, s.now)
 			s.wakeFor(g)
 		})
+	}
+}
+
+func (s *Shard) consumerJobDone(g *consumerGroup, job consumer.Job) {
+	if s.consumers[g.ID()] == g { // the group may have become classic
+		st := s.step(g.ID())
+		g.Done(st, job)
+		s.finish(g, st)
 	}
 }
 
@@ -88,7 +78,8 @@ func (s *Shard) wakeFor(g *consumerGroup) {
 }
 
 // ConsumerGroupHeartbeat handles versions 0-1 (1: regular expressions, and member ids from clients). mayDescribe reports
-// whether the client may describe a topic; nil allows all. Jobs call it too, on other goroutines.
+// whether the client may describe a topic; nil allows all. Jobs call it too, on other goroutines. The request's
+// regular expression must have passed consumer.CheckRegex.
 func (s *Shard) ConsumerGroupHeartbeat(now time.Time, token any, c Client, mayDescribe func(topic string) bool, version int16, req *kmsg.ConsumerGroupHeartbeatRequest) Effects {
 	s.begin(now)
 	req.Version = version
@@ -143,39 +134,25 @@ func (s *Shard) notAConsumerGroup(id string) *consumer.Refusal {
 	return s.notOfKind(id, "a consumer group")
 }
 
-// ConsumersDescribed is the answer to ConsumerGroupDescribe. Complete must be called before it is sent.
-type ConsumersDescribed struct {
-	*kmsg.ConsumerGroupDescribeResponse
-	snapshots []*consumer.Snapshot // one for each group of the response; nil for an error
-}
-
-// Complete adds the members of the groups. It takes long for thousands of members, and may be called on any goroutine.
-func (d *ConsumersDescribed) Complete() *kmsg.ConsumerGroupDescribeResponse {
-	for i, x := range d.snapshots {
-		if x != nil && d.Groups[i].ErrorCode == errNone {
-			d.Groups[i] = x.Describe()
-		}
-	}
-	return d.ConsumerGroupDescribeResponse
-}
-
 // ConsumerGroupDescribe handles versions 0-1 (1: the protocol of each member), for groups of this shard. The answer is a
-// *ConsumersDescribed. The broker adds the authorized operations.
+// *Described. The broker adds the authorized operations.
 func (s *Shard) ConsumerGroupDescribe(now time.Time, token any, _ Client, version int16, req *kmsg.ConsumerGroupDescribeRequest) Effects {
 	s.begin(now)
-	r := &ConsumersDescribed{kmsg.NewPtrConsumerGroupDescribeResponse(), make([]*consumer.Snapshot, len(req.Groups))}
+	r := kmsg.NewPtrConsumerGroupDescribeResponse()
+	d := &Described{Response: r}
 	for i, id := range req.Groups {
 		rg := kmsg.NewConsumerGroupDescribeResponseGroup()
 		rg.Group = id
 		if g := s.consumers[id]; g != nil {
-			r.snapshots[i] = g.Snapshot(s.step(id))
+			x := g.Snapshot(s.step(id))
+			d.rest = append(d.rest, func() { r.Groups[i] = x.Describe() })
 		} else {
 			refused := s.notAConsumerGroup(id)
 			rg.ErrorCode, rg.ErrorMessage = refused.Code, &refused.Message
 		}
 		r.Groups = append(r.Groups, rg)
 	}
-	s.reply(token, version, r)
+	s.reply(token, version, d)
 	return s.take()
 }
 

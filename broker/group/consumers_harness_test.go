@@ -266,7 +266,7 @@ func (w *consumerWorld) describeConsumers(group string) kmsg.ConsumerGroupDescri
 	req.Groups = []string{group}
 	token := w.newToken()
 	w.take(w.s.ConsumerGroupDescribe(w.now, token, Client{}, 1, req))
-	return response[*ConsumersDescribed](w.world, token).Complete().Groups[0]
+	return described[*kmsg.ConsumerGroupDescribeResponse](w.world, token).Groups[0]
 }
 
 // checkLog holds that the log, compacted, is the state of each group.

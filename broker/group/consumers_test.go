@@ -87,8 +87,6 @@ func TestConsumerHeartbeatErrors(t *testing.T) {
 		{"epoch -3", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -3 }, errInvalidRequest},
 		{"epoch -2 of a dynamic member", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -2 }, errInvalidRequest},
 		{"unknown assignor", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.ServerAssignor = str("sticky") }, errUnsupportedAssignor},
-		{"bad expression", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicRegex = str("a)|(b") }, errInvalidRegex},
-		{"huge expression", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicRegex = str("((a{30}){30}){30}") }, errInvalidRegex},
 		{"heartbeat to no group", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = 7 }, errUnknownMemberID},
 		{"leaves no group", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -1 }, errGroupIDNotFound},
 	} {
@@ -506,7 +504,6 @@ const (
 	errUnreleased          int16 = 111
 	errUnsupportedAssignor int16 = 112
 	errStale               int16 = 113
-	errInvalidRegex        int16 = 128
 )
 
 // On a full disk a group that is at rest goes on, and other members pause and ask again.

@@ -55,19 +55,30 @@ func (s *Shard) describe(id string, version int16) kmsg.DescribeGroupsResponseGr
 func (s *Shard) ListGroups(now time.Time, token any, _ Client, version int16, req *kmsg.ListGroupsRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrListGroupsResponse()
-	passes := func(filter []string, value string) bool {
-		return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(strings.TrimSpace(f), value) })
-	}
+	hasState, hasType := filterOf(req.StatesFilter), filterOf(req.TypesFilter)
 	for _, id := range s.groupIDs() {
 		g := s.anyGroup(id)
 		rg := kmsg.NewListGroupsResponseGroup()
 		rg.Group, rg.ProtocolType, rg.GroupState, rg.GroupType = id, g.protocolTypeName(), g.stateName(), g.typeName()
-		if passes(req.StatesFilter, rg.GroupState) && passes(req.TypesFilter, rg.GroupType) {
+		if hasState(rg.GroupState) && hasType(rg.GroupType) {
 			r.Groups = append(r.Groups, rg)
 		}
 	}
 	s.reply(token, version, r)
 	return s.take()
+}
+
+// filterOf returns a function that reports whether a state or type passes a filter of ListGroups. It searches the filter once for each value.
+func filterOf(filter []string) func(value string) bool {
+	known := map[string]bool{}
+	return func(value string) bool {
+		passes, ok := known[value]
+		if !ok {
+			passes = len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(strings.TrimSpace(f), value) })
+			known[value] = passes
+		}
+		return passes
+	}
 }
 
 // DeleteGroups handles versions 0-2 (KIP-229). It deletes groups without members, with their offsets.

@@ -54,19 +54,19 @@ func TestDescribeTellsMissingGroupsFromOtherKinds(t *testing.T) {
 				req := kmsg.NewPtrConsumerGroupDescribeRequest()
 				req.Groups = []string{id}
 				return w.s.ConsumerGroupDescribe(w.now, token, Client{}, 1, req),
-					func() *string { return response[*ConsumersDescribed](w, token).Groups[0].ErrorMessage }
+					func() *string { return described[*kmsg.ConsumerGroupDescribeResponse](w, token).Groups[0].ErrorMessage }
 			},
 			"share": func(token int) (Effects, func() *string) {
 				req := kmsg.NewPtrShareGroupDescribeRequest()
 				req.GroupIDs = []string{id}
 				return w.s.ShareGroupDescribe(w.now, token, Client{}, 1, req),
-					func() *string { return response[*kmsg.ShareGroupDescribeResponse](w, token).Groups[0].ErrorMessage }
+					func() *string { return described[*kmsg.ShareGroupDescribeResponse](w, token).Groups[0].ErrorMessage }
 			},
 			"streams": func(token int) (Effects, func() *string) {
 				req := kmsg.NewPtrStreamsGroupDescribeRequest()
 				req.Groups = []string{id}
 				return w.s.StreamsGroupDescribe(w.now, token, Client{}, 0, req),
-					func() *string { return response[*kmsg.StreamsGroupDescribeResponse](w, token).Groups[0].ErrorMessage }
+					func() *string { return described[*kmsg.StreamsGroupDescribeResponse](w, token).Groups[0].ErrorMessage }
 			},
 		} {
 			fx, message := ask(w.newToken())

@@ -38,6 +38,8 @@
 //   - Every token that is passed in comes back with exactly one reply, in the Effects of this call or of a later one, unless
 //     the state was dropped.
 //   - Calls are Jobs. Their owner runs them anywhere and hands them to Done.
+//   - A step holds the Runner's lock, so it must not take longer than its request is large, or than the records that it writes.
+//     Assignments of large groups are Jobs, descriptions are completed from snapshots, and passes over all groups take several steps.
 //   - Requests must own their strings (kmsg's ReadFrom, not UnsafeReadFrom). Byte slices may alias a frame: the Shard copies
 //     what it keeps of them.
 //   - DescribeGroups and DeleteGroups take the groups of the request that belong to this Shard; OffsetFetch takes one group in

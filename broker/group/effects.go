@@ -151,8 +151,9 @@ func Fail(response kmsg.Response, code int16) {
 			r.MemberID, r.MemberEpoch, r.Assignment = nil, 0, nil
 		}
 		putInHeartbeat(&r.ErrorCode)
-	case *ConsumersDescribed:
-		Fail(r.ConsumerGroupDescribeResponse, code)
+	case *Described:
+		r.rest = nil
+		Fail(r.Response, code)
 	case *kmsg.ConsumerGroupDescribeResponse:
 		for i := range r.Groups {
 			put(&r.Groups[i].ErrorCode)

@@ -28,6 +28,7 @@ const (
 	errUnknownMemberID           int16 = 25
 	errInvalidSessionTimeout     int16 = 26
 	errRebalanceInProgress       int16 = 27
+	errInvalidCommitOffsetSize   int16 = 28
 	errInvalidRequest            int16 = 42
 	errInvalidProducerEpoch      int16 = 47
 	errInvalidTxnState           int16 = 48

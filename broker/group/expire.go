@@ -1,9 +1,11 @@
 package group
 
 const (
-	// sweepRecordsMax and sweepGroupsMax limit the work of one Tick, because the Runner's lock is held meanwhile.
+	// These limit one step of a pass over all groups, because the Runner's lock is held meanwhile. A visit is a look at one offset or
+	// topic.
 	sweepRecordsMax = 1000
 	sweepGroupsMax  = 1000
+	sweepVisitsMax  = 50_000
 )
 
 // expireOffsets runs one step of the search for expired offsets (KIP-211). A group without members is deleted with its
@@ -17,17 +19,22 @@ func (s *Shard) expireOffsets() {
 		}
 		s.sweep = s.groupIDs()
 	}
+	visits := 0
 	for range sweepGroupsMax {
-		if len(s.sweep) == 0 || len(s.fx.Records) >= sweepRecordsMax {
+		if len(s.sweep) == 0 || visits >= sweepVisitsMax || len(s.fx.Records) >= sweepRecordsMax {
 			break
 		}
 		id := s.sweep[0]
 		s.sweep = s.sweep[1:]
-		g := s.anyGroup(id)
-		if g == nil || s.shares[id] != nil { // share groups never expire
+		if g := s.shares[id]; g != nil { // it never expires, but may have missed the deletion of a topic while it had no coordinator
+			visits += s.forgetSharesOfDeletedTopics(g)
 			continue
 		}
-		s.expireGroup(id, g)
+		g := s.anyGroup(id)
+		if g == nil {
+			continue
+		}
+		visits += s.expireGroup(id, g)
 		if len(s.offsets[id]) == 0 && !g.hasMembers() && !g.expectsMembers() && !s.hasUnstable(id) {
 			g.delete(s)
 		}
@@ -40,11 +47,11 @@ func (s *Shard) expireOffsets() {
 	s.timers.arm(s.sweepTimer, s.now.Add(s.cfg.OffsetsCheckInterval))
 }
 
-// expireGroup deletes the expired offsets of a group.
-func (s *Shard) expireGroup(id string, g anyGroup) {
+// expireGroup deletes the expired offsets of a group. It returns the number of topics and offsets that it has visited.
+func (s *Shard) expireGroup(id string, g anyGroup) (visits int) {
 	since, ok := g.retainedSince()
 	if !ok {
-		return
+		return 0
 	}
 	nowMs, retentionMs := s.now.UnixMilli(), s.cfg.OffsetsRetention.Milliseconds()
 	expired := func(o offset) bool {
@@ -54,9 +61,10 @@ func (s *Shard) expireGroup(id string, g anyGroup) {
 		return nowMs-since(o) >= retentionMs
 	}
 	for _, topic := range s.offsets.topics(id) {
-		if g.subscribedTo(topic) {
+		if visits++; g.subscribedTo(topic) {
 			continue
 		}
+		visits += len(s.offsets[id][topic])
 		topicID := s.cfg.TopicID(topic)
 		for _, k := range s.offsets.keys(id, topic) {
 			if o, _ := s.offsets.get(k); (expired(o) || !o.of(topicID)) && !s.unstable(k) {
@@ -64,6 +72,7 @@ func (s *Shard) expireGroup(id string, g anyGroup) {
 			}
 		}
 	}
+	return visits
 }
 
 // retainedSince implements anyGroup.

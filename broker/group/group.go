@@ -1,10 +1,12 @@
 package group
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
+	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
 )
 
@@ -21,9 +23,10 @@ type group struct {
 	protocol     *string
 	leader       string // member id of the leader; empty if there is none
 
-	members []*member // in the order in which they joined
-	byID    map[string]*member
-	static  map[string]*member // by instance id
+	members  []*member // in the order in which they joined
+	arrivals uint64    // number of members that have ever joined
+	byID     map[string]*member
+	static   map[string]*member // by instance id
 	// offered has the number of members that support a protocol, by its name.
 	offered map[string]int
 	joining int // members whose JoinGroup waits
@@ -77,6 +80,8 @@ func (g *group) add(m *member) {
 	if g.leader == "" {
 		g.leader = m.id
 	}
+	g.arrivals++
+	m.arrival = g.arrivals
 	g.members = append(g.members, m)
 	g.byID[m.id] = m
 	g.countOffered(m, +1)
@@ -100,13 +105,25 @@ func (g *group) remove(s *Shard, m *member) {
 	}
 	delete(g.pendingSync, m.id)
 	g.countOffered(m, -1)
-	g.members = slices.DeleteFunc(g.members, func(o *member) bool { return o == m })
+	g.unlist(m)
 	if g.leader == m.id {
 		g.leader = ""
 		if len(g.members) > 0 {
 			g.leader = g.members[0].id
 		}
 	}
+}
+
+// unlist removes a member from members. It moves the shorter side of the list, so that all members leave in linear time if they do so in
+// their order.
+func (g *group) unlist(m *member) {
+	i, _ := slices.BinarySearchFunc(g.members, m.arrival, func(o *member, arrival uint64) int { return cmp.Compare(o.arrival, arrival) })
+	if i >= len(g.members)/2 {
+		g.members = slices.Delete(g.members, i, i+1)
+		return
+	}
+	copy(g.members[1:], g.members[:i])
+	g.members[0], g.members = nil, g.members[1:]
 }
 
 func (g *group) removePending(s *Shard, id string) {
@@ -268,9 +285,10 @@ func (g *group) updateSubscribed() {
 		return
 	}
 	topics := map[string]struct{}{}
+	var lists consumer.TopicLists
 	for _, m := range g.members {
 		metadata, _ := m.metadata(*g.protocol)
-		if !subscriptionTopics(metadata, topics) {
+		if !subscriptionTopics(metadata, &lists, topics) {
 			return
 		}
 	}

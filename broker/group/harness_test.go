@@ -68,6 +68,21 @@ func (w *world) take(e Effects) {
 	}
 }
 
+// deleteTopics runs all steps of a deletion, and returns their number.
+func (w *world) deleteTopics(names ...string) (steps int) {
+	w.t.Helper()
+	for d := NewTopicDeletion(names); !d.Done(); steps++ {
+		w.take(w.s.DeleteTopics(d))
+	}
+	return steps
+}
+
+// described returns the response to a request that describes groups of a newer type.
+func described[R kmsg.Response](w *world, token int) R {
+	w.t.Helper()
+	return response[*Described](w, token).Complete().(R)
+}
+
 func (w *world) newToken() int {
 	w.token++
 	w.open[w.token] = true

@@ -28,7 +28,7 @@ func (s *Shard) JoinGroup(now time.Time, token any, rc Client, version int16, re
 	switch {
 	case req.Group == "" || len(req.Group) > stringBytesMax:
 		return refuse(req.MemberID, errInvalidGroupID)
-	case !joinFitsRecord(rc, req):
+	case len(req.Protocols) > protocolsMax || !joinFitsRecord(rc, req):
 		return refuse(req.MemberID, errInvalidRequest)
 	case millis(req.SessionTimeoutMillis) < s.cfg.MinSessionTimeout || millis(req.SessionTimeoutMillis) > s.cfg.MaxSessionTimeout:
 		return refuse(req.MemberID, errInvalidSessionTimeout)

@@ -15,6 +15,7 @@ type member struct {
 	id         string
 	instanceID *string // set for static members (KIP-345)
 	client     Client
+	arrival    uint64 // position in the order in which the members joined
 
 	rebalanceTimeoutMs int32
 	sessionTimeoutMs   int32
@@ -64,6 +65,9 @@ func (m *member) offers(protocols []record.Protocol) bool {
 		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
 	})
 }
+
+// protocolsMax is the number of protocols in a JoinGroup. Clients send one for each assignor, a few at most.
+const protocolsMax = 100
 
 // protocolsOf copies the protocols of a request. As in Kafka, a repeated name counts once.
 func protocolsOf(req *kmsg.JoinGroupRequest) []record.Protocol {

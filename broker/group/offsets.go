@@ -1,9 +1,7 @@
 package group
 
 import (
-	"maps"
 	"math"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +10,21 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// Limits of the partitions that one request names for one group. They bound the time of its step. In Kafka a commit must fit into one
+// record batch, which allows far fewer.
+const (
+	commitPartitionsMax = 100_000   // to set offsets
+	lookupPartitionsMax = 1_000_000 // to read or delete offsets
+)
+
+// countPartitions returns the number of partitions in the topics of a request.
+func countPartitions[T any](topics []T, partitions func(*T) int) (n int) {
+	for i := range topics {
+		n += partitions(&topics[i])
+	}
+	return n
+}
 
 // of reports whether an offset was committed for this topic. It also returns true if one of the ids is unknown.
 func (o offset) of(topicID [16]byte) bool {
@@ -97,6 +110,9 @@ func (s *Shard) OffsetCommit(now time.Time, token any, _ Client, version int16, 
 func (s *Shard) checkCommit(version int16, req *kmsg.OffsetCommitRequest) (code int16, allowed func(topic record.TopicID, partition int32) bool) {
 	if len(req.Group) > stringBytesMax {
 		return errInvalidGroupID, nil
+	}
+	if countPartitions(req.Topics, func(t *kmsg.OffsetCommitRequestTopic) int { return len(t.Partitions) }) > commitPartitionsMax {
+		return errInvalidCommitOffsetSize, nil
 	}
 	if s.shares[req.Group] != nil {
 		return errGroupIDNotFound, nil
@@ -196,6 +212,10 @@ func (s *Shard) OffsetFetch(now time.Time, token any, _ Client, version int16, r
 func (s *Shard) fetchGroup(req *kmsg.OffsetFetchRequestGroup, requireStable bool) kmsg.OffsetFetchResponseGroup {
 	r := kmsg.NewOffsetFetchResponseGroup()
 	r.Group = req.Group
+	if countPartitions(req.Topics, func(t *kmsg.OffsetFetchRequestGroupTopic) int { return len(t.Partitions) }) > lookupPartitionsMax {
+		r.ErrorCode = errInvalidRequest
+		return r
+	}
 	if g := s.consumers[req.Group]; g != nil {
 		if r.ErrorCode = g.CheckFetch(req.MemberID, req.MemberEpoch); r.ErrorCode != errNone {
 			return r
@@ -247,6 +267,7 @@ func (s *Shard) fetchOld(r *kmsg.OffsetFetchResponse, req *kmsg.OffsetFetchReque
 		group.Topics = append(group.Topics, t)
 	}
 	fetched := s.fetchGroup(&group, req.RequireStable)
+	r.ErrorCode = fetched.ErrorCode
 	for i := range fetched.Topics {
 		t := kmsg.NewOffsetFetchResponseTopic()
 		t.Topic = fetched.Topics[i].Topic
@@ -295,6 +316,8 @@ func (s *Shard) OffsetDelete(now time.Time, token any, _ Client, version int16, 
 	switch {
 	case req.Group == "":
 		r.ErrorCode = errInvalidGroupID
+	case countPartitions(req.Topics, func(t *kmsg.OffsetDeleteRequestTopic) int { return len(t.Partitions) }) > lookupPartitionsMax:
+		r.ErrorCode = errInvalidRequest
 	case g == nil:
 		r.ErrorCode = errGroupIDNotFound
 	case g.hasMembers() && g.protocolTypeName() != consumer.ClassicProtocol && s.streams[req.Group] == nil:
@@ -323,17 +346,5 @@ func (s *Shard) OffsetDelete(now time.Time, token any, _ Client, version int16, 
 		r.Topics = append(r.Topics, rt)
 	}
 	s.reply(token, version, r)
-	return s.take()
-}
-
-// TopicDeleted deletes the offsets of deleted topics, so that they are not used for new topics with the same names.
-func (s *Shard) TopicDeleted(topics []string) Effects {
-	s.begin(s.now)
-	for _, id := range slices.Sorted(maps.Keys(s.offsets)) {
-		for _, topic := range topics {
-			s.forgetTopic(id, topic)
-		}
-	}
-	s.forgetSharesOfDeletedTopics()
 	return s.take()
 }

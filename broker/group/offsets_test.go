@@ -246,7 +246,7 @@ func TestTopicDeletedForgetsItsOffsets(t *testing.T) {
 		w.commit(g, "t", 1, 1)
 		w.commit(g, "u", 0, 1)
 	}
-	w.take(w.s.TopicDeleted([]string{"t", "none"}))
+	w.deleteTopics("t", "none")
 	equal(t, "tombstones", len(w.last.Records), 4)
 	for _, n := range []*world{w, w.reloaded()} {
 		equal(t, "t", n.committed("g", "t", 0), int64(-1))

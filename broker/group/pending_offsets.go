@@ -1,6 +1,6 @@
 package group
 
-import "maps"
+import "slices"
 
 // Transaction identifies a producer's transaction, as in package txn. Start is -1 if it is unknown.
 type Transaction struct {
@@ -23,10 +23,11 @@ func (t Transaction) before(o Transaction) bool {
 // with the latest record in the log counts, whether it is transactional or not. So the result is the same after a
 // compaction.
 type pendingOffsets struct {
-	open  map[int64]*openTransaction // by producer id; may have no offsets, if later records have replaced them
-	count map[offsetKey]int          // number of open transactions with an offset for a partition
-	ended map[int64]endedTransaction // last ended transaction by producer id, kept for lateCommitMillis
-	order uint64                     // position of the newest record
+	open  map[int64]*openTransaction       // by producer id; may have no offsets, if later records have replaced them
+	byKey map[offsetKey][]*openTransaction // open transactions with an offset for a partition
+	count map[string]int                   // number of pending offsets by group
+	ended map[int64]endedTransaction       // last ended transaction by producer id, kept for lateCommitMillis
+	order uint64                           // position of the newest record
 }
 
 type openTransaction struct {
@@ -46,120 +47,96 @@ type endedTransaction struct {
 }
 
 func newPendingOffsets() pendingOffsets {
-	return pendingOffsets{open: map[int64]*openTransaction{}, count: map[offsetKey]int{}, ended: map[int64]endedTransaction{}}
-}
-
-// join returns a producer's open transaction. It creates one if there is none.
-func (p *pendingOffsets) join(t Transaction) *openTransaction {
-	open := p.open[t.ProducerID]
-	if open == nil {
-		open = &openTransaction{Transaction: t, offsets: map[offsetKey]pendingOffset{}}
-		p.open[t.ProducerID] = open
+	return pendingOffsets{
+		open: map[int64]*openTransaction{}, byKey: map[offsetKey][]*openTransaction{}, count: map[string]int{}, ended: map[int64]endedTransaction{},
 	}
-	open.Start = max(open.Start, t.Start) // unknown (-1) after the log was replayed
-	return open
 }
 
-// put adds an offset to a transaction. Its record must be the newest one of the log.
-func (p *pendingOffsets) put(t *openTransaction, k offsetKey, o offset) {
+// set adds an offset to a transaction, or replaces it.
+func (p *pendingOffsets) set(t *openTransaction, k offsetKey, o pendingOffset) {
 	if _, known := t.offsets[k]; !known {
-		p.count[k]++
+		p.byKey[k] = append(p.byKey[k], t)
+		p.count[k.group]++
 	}
-	p.order++
-	t.offsets[k] = pendingOffset{o, p.order}
+	t.offsets[k] = o
 }
 
-// drop removes the offsets for a partition from all open transactions, if their records are not later than order.
-func (p *pendingOffsets) drop(k offsetKey, order uint64) {
-	if p.count[k] == 0 {
-		return
+// remove removes an offset that a transaction has.
+func (p *pendingOffsets) remove(t *openTransaction, k offsetKey) {
+	delete(t.offsets, k)
+	if p.byKey[k] = slices.DeleteFunc(p.byKey[k], func(o *openTransaction) bool { return o == t }); len(p.byKey[k]) == 0 {
+		delete(p.byKey, k)
 	}
-	for _, t := range p.open {
-		if o, ok := t.offsets[k]; ok && o.order <= order {
-			delete(t.offsets, k)
-			p.discount(k)
-		}
+	if p.count[k.group]--; p.count[k.group] == 0 {
+		delete(p.count, k.group)
 	}
-}
-
-func (p *pendingOffsets) discount(k offsetKey) {
-	if p.count[k]--; p.count[k] == 0 {
-		delete(p.count, k)
-	}
-}
-
-// replace replaces a producer's open transaction; a nil t removes it.
-func (p *pendingOffsets) replace(producerID int64, t *openTransaction) {
-	if old := p.open[producerID]; old != nil {
-		for k := range old.offsets {
-			p.discount(k)
-		}
-		delete(p.open, producerID)
-	}
-	if t != nil {
-		for k := range t.offsets {
-			p.count[k]++
-		}
-		p.open[producerID] = t
-	}
-}
-
-func (t *openTransaction) clone() *openTransaction {
-	if t == nil {
-		return nil
-	}
-	return &openTransaction{t.Transaction, maps.Clone(t.offsets)}
 }
 
 // unstable reports whether an open transaction has an offset for this partition.
-func (s *Shard) unstable(k offsetKey) bool { return s.pending.count[k] > 0 }
+func (s *Shard) unstable(k offsetKey) bool { return len(s.pending.byKey[k]) > 0 }
 
 // hasUnstable reports whether an open transaction has an offset of a group.
-func (s *Shard) hasUnstable(group string) bool {
-	for k := range s.pending.count {
-		if k.group == group {
-			return true
-		}
+func (s *Shard) hasUnstable(group string) bool { return s.pending.count[group] > 0 }
+
+// joinTransaction returns a producer's open transaction. It creates one if there is none.
+func (s *Shard) joinTransaction(t Transaction) *openTransaction {
+	open := s.pending.open[t.ProducerID]
+	if open == nil {
+		open = &openTransaction{Transaction: t, offsets: map[offsetKey]pendingOffset{}}
+		s.pending.open[t.ProducerID] = open
+		s.onReject(func(s *Shard) { delete(s.pending.open, t.ProducerID) })
 	}
-	return false
+	start := open.Start
+	s.onReject(func(*Shard) { open.Start = start })
+	open.Start = max(start, t.Start) // unknown (-1) after the log was replayed
+	return open
 }
 
-// rememberTransaction saves a producer's open transaction for Reject.
-func (s *Shard) rememberTransaction(producerID int64) {
-	was := s.pending.open[producerID].clone()
-	s.onReject(func(s *Shard) { s.pending.replace(producerID, was) })
+// putPending adds an offset to a transaction. Its record must be the newest one of the log.
+func (s *Shard) putPending(t *openTransaction, k offsetKey, o offset) {
+	if _, known := t.offsets[k]; known {
+		s.dropPending(t, k)
+	}
+	s.pending.order++
+	s.pending.set(t, k, pendingOffset{o, s.pending.order})
+	s.onReject(func(s *Shard) { s.pending.remove(t, k) })
+}
+
+// dropPending removes an offset that a transaction has.
+func (s *Shard) dropPending(t *openTransaction, k offsetKey) {
+	was := t.offsets[k]
+	s.pending.remove(t, k)
+	s.onReject(func(s *Shard) { s.pending.set(t, k, was) })
+}
+
+// dropOlder removes the offsets for a partition from all open transactions, if their records are not later than order.
+func (s *Shard) dropOlder(k offsetKey, order uint64) {
+	for _, t := range slices.Clone(s.pending.byKey[k]) {
+		if t.offsets[k].order <= order {
+			s.dropPending(t, k)
+		}
+	}
 }
 
 // supersede drops the pending offsets for a partition, because a newer record has a non-transactional offset or a
 // tombstone.
-func (s *Shard) supersede(k offsetKey) {
-	if s.pending.count[k] == 0 {
-		return
-	}
-	for id, t := range s.pending.open {
-		if _, ok := t.offsets[k]; ok {
-			s.rememberTransaction(id)
-		}
-	}
-	s.pending.drop(k, s.pending.order)
-}
+func (s *Shard) supersede(k offsetKey) { s.dropOlder(k, s.pending.order) }
 
 // endTransaction ends a producer's transaction. If commit is set its offsets become visible, otherwise they are dropped.
 func (s *Shard) endTransaction(producerID int64, commit bool) {
 	t := s.pending.open[producerID]
-	s.pending.replace(producerID, nil)
-	if t == nil || !commit {
+	if t == nil {
 		return
 	}
+	delete(s.pending.open, producerID)
+	s.onReject(func(s *Shard) { s.pending.open[producerID] = t })
 	for k, o := range t.offsets {
-		for id, other := range s.pending.open {
-			if _, ok := other.offsets[k]; ok {
-				s.rememberTransaction(id)
-			}
+		s.dropPending(t, k)
+		if commit {
+			s.dropOlder(k, o.order)
+			s.rememberOffset(k)
+			s.offsets.put(k, o.offset)
+			s.keepOffsetsOf(k.group, s.now)
 		}
-		s.pending.drop(k, o.order)
-		s.rememberOffset(k)
-		s.offsets.put(k, o.offset)
-		s.keepOffsetsOf(k.group, s.now)
 	}
 }

@@ -51,10 +51,14 @@ func runStreamsSchedule(seed uint64) (wrong string) {
 		s.commit("app", "t", 0, 1)
 		s.committed[0] = 1
 	}
+	if seed%2 == 1 { // assignments are jobs, and the group changes while they run
+		s.settings.InlineWork, s.lazy = 0, true
+	}
 	for range 60 {
 		s.step()
 		s.check()
 	}
+	s.lazy = false
 	s.sleep(2 * time.Minute) // members that have gone are forgotten
 	s.converge()
 	last := s.runner("last", "last") // whose join a crash cuts: no later epoch puts that right
@@ -67,7 +71,7 @@ func runStreamsSchedule(seed uint64) (wrong string) {
 func (s *streamsSchedule) step() {
 	kinds := []string{
 		"beat", "beat", "beat", "beat", "beat", "beat", "beat", "beat", "lose an answer", "double", "fail within a step", "sleep", "sleep", "leave", "restart", "restart anew",
-		"more partitions", "delete an internal topic", "other standbys", "refuse", "commit", "long sleep", "fail",
+		"more partitions", "delete an internal topic", "other standbys", "refuse", "commit", "long sleep", "fail", "work", "work", "work", "refuse a job",
 	}
 	kind := kinds[s.rng.IntN(len(kinds))]
 	r := s.runners[s.rng.IntN(len(s.runners))]
@@ -84,6 +88,12 @@ func (s *streamsSchedule) step() {
 		s.beat(r)
 	case "fail within a step":
 		s.failWithin(r)
+	case "work":
+		s.work()
+	case "refuse a job":
+		s.reject = errCoordinatorNotAvailable
+		s.work()
+		s.reject = 0
 	case "fail":
 		s.failover(0)
 	case "sleep":

@@ -148,7 +148,7 @@ func (g *game) play(s step) {
 	case "delete offset":
 		g.answers = append(g.answers, []byte(fmt.Sprint("delete offset ", g.deleteOffset(p.group, "u", s.number))))
 	case "topic deleted":
-		g.take(g.s.TopicDeleted([]string{"t"}))
+		g.deleteTopics("t")
 	case "stale":
 		g.answers = append(g.answers, []byte(fmt.Sprint("stale ", g.heartbeat(p.group, p.id, s.number))))
 	case "sleep":

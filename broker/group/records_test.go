@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/group/consumer"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 )
@@ -311,7 +313,7 @@ func FuzzSubscription(f *testing.F) {
 	f.Add([]byte(subscribe("a", "b")))
 	f.Fuzz(func(t *testing.T, metadata []byte) {
 		topics := map[string]struct{}{}
-		ok := subscriptionTopics(metadata, topics)
+		ok := subscriptionTopics(metadata, new(consumer.TopicLists), topics)
 		var m kmsg.ConsumerMemberMetadata
 		if err := m.ReadFrom(metadata); err == nil && m.Version >= 0 && metadata[2] < 0x80 { // no null array
 			if !ok {

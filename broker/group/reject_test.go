@@ -102,7 +102,7 @@ func TestRejectedDeletesLeaveEverything(t *testing.T) {
 	equal(t, "delete offset", w.deleteOffset("g", "t", 0), errNotCoordinator)
 	equal(t, "offset", w.committed("g", "t", 0), int64(1))
 	w.reject = errKafkaStorageError
-	w.take(w.s.TopicDeleted([]string{"t"}))
+	w.deleteTopics("t")
 	equal(t, "offset", w.committed("g", "t", 0), int64(1))
 	w.reject = errKafkaStorageError
 	w.sleep(week + 5*time.Minute)

@@ -93,6 +93,7 @@ func (s *Shard) Replay(rec Record, now time.Time) error {
 }
 
 func (s *Shard) replayOffset(k offsetKey, rec Record, now time.Time) error {
+	defer s.begin(now) // a replay is never undone
 	if rec.Value == nil {
 		s.supersede(k)
 		s.offsets.drop(k)
@@ -249,8 +250,8 @@ func (s *Shard) drop(g *group) {
 	delete(s.groups, g.id)
 }
 
-// Committed calls f with every committed offset, in no order. It omits offsets of a deleted topic whose name is used by a
-// new one.
+// Committed calls f with every committed offset, and with the start offsets of share groups, in no order. It omits offsets of a
+// deleted topic whose name is used by a new one.
 func (s *Shard) Committed(f func(group, topic string, partition int32, offset int64)) {
 	for group, topics := range s.offsets {
 		for topic, partitions := range topics {
@@ -261,5 +262,13 @@ func (s *Shard) Committed(f func(group, topic string, partition int32, offset in
 				}
 			}
 		}
+	}
+	for group, g := range s.shares {
+		topics := s.cfg.Topics()
+		g.Starts(func(id record.TopicID, partition int32, start int64) {
+			if topic, ok := topics.Name(id); ok {
+				f(group, topic, partition, start)
+			}
+		})
 	}
 }

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"fmt"
 	"time"
 
 	"millrace/broker/group/consumer"
@@ -19,10 +20,13 @@ func (s *Shard) DescribeShareGroupOffsets(now time.Time, token any, _ Client, ve
 		q := &req.Groups[i]
 		rg := kmsg.NewDescribeShareGroupOffsetsResponseGroup()
 		rg.GroupID = q.GroupID
-		if g := s.shares[q.GroupID]; g == nil && q.Topics == nil {
+		switch g := s.shares[q.GroupID]; {
+		case g == nil && q.Topics == nil:
 			refused := s.notAShareGroup(q.GroupID)
 			rg.ErrorCode, rg.ErrorMessage = refused.Code, &refused.Message
-		} else {
+		case countPartitions(q.Topics, func(t *kmsg.DescribeShareGroupOffsetsRequestGroupTopic) int { return len(t.Partitions) }) > lookupPartitionsMax:
+			rg.ErrorCode, rg.ErrorMessage = errInvalidRequest, kmsg.StringPtr(fmt.Sprintf("A request may name at most %d partitions of a group.", lookupPartitionsMax))
+		default:
 			rg.Topics = s.shareOffsets(g, q)
 		}
 		r.Groups = append(r.Groups, rg)
@@ -90,35 +94,40 @@ func (s *Shard) AlterShareGroupOffsets(now time.Time, token any, _ Client, versi
 			}
 		}()
 	}
-	if refused := s.mayAlter(g, req.GroupID); refused != nil {
+	refused := s.mayAlter(g, req.GroupID)
+	if countPartitions(req.Topics, func(t *kmsg.AlterShareGroupOffsetsRequestTopic) int { return len(t.Partitions) }) > commitPartitionsMax {
+		refused = &consumer.Refusal{Code: errInvalidRequest, Message: fmt.Sprintf("A request may set at most %d offsets.", commitPartitionsMax)}
+	}
+	if refused != nil {
 		r.ErrorCode, r.ErrorMessage = refused.Code, &refused.Message
 		s.reply(token, version, r)
 		return s.take()
 	}
-	for i := range req.Topics {
-		q := &req.Topics[i]
-		rt := kmsg.NewAlterShareGroupOffsetsResponseTopic()
-		rt.Topic = q.Topic
-		id, _, ok := s.cfg.Topics().Topic(q.Topic)
-		rt.TopicID = id
-		for _, p := range q.Partitions {
-			rp := kmsg.NewAlterShareGroupOffsetsResponseTopicPartition()
-			rp.Partition = p.Partition
-			if !ok {
-				rp.ErrorCode = errUnknownTopicOrPartition
-			} else {
-				s.onShares(g, func(st *share.Step) {
-					if refused := g.SetStart(st, id, p.Partition, p.StartOffset); refused != nil {
-						rp.ErrorCode, rp.ErrorMessage = refused.Code, &refused.Message
-					}
-				})
-			}
-			rt.Partitions = append(rt.Partitions, rp)
+	s.onShares(g, func(st *share.Step) {
+		for i := range req.Topics {
+			r.Topics = append(r.Topics, setStarts(g, st, &req.Topics[i]))
 		}
-		r.Topics = append(r.Topics, rt)
-	}
+	})
 	s.reply(token, version, r)
 	return s.take()
+}
+
+// setStarts sets the start offsets of a group in one topic.
+func setStarts(g *shareGroup, st *share.Step, q *kmsg.AlterShareGroupOffsetsRequestTopic) kmsg.AlterShareGroupOffsetsResponseTopic {
+	rt := kmsg.NewAlterShareGroupOffsetsResponseTopic()
+	id, _, ok := st.Topics.Topic(q.Topic)
+	rt.Topic, rt.TopicID = q.Topic, id
+	for _, p := range q.Partitions {
+		rp := kmsg.NewAlterShareGroupOffsetsResponseTopicPartition()
+		rp.Partition = p.Partition
+		if !ok {
+			rp.ErrorCode = errUnknownTopicOrPartition
+		} else if refused := g.SetStart(st, id, p.Partition, p.StartOffset); refused != nil {
+			rp.ErrorCode, rp.ErrorMessage = refused.Code, &refused.Message
+		}
+		rt.Partitions = append(rt.Partitions, rp)
+	}
+	return rt
 }
 
 // DeleteShareGroupOffsets handles version 0.

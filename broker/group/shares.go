@@ -94,21 +94,25 @@ func (s *Shard) notOfKind(id, kind string) *consumer.Refusal {
 	return &consumer.Refusal{Code: errGroupIDNotFound, Message: fmt.Sprintf("Group %.60s is not %s.", id, kind)}
 }
 
-// ShareGroupDescribe handles version 1, for groups of this shard. The broker adds the authorized operations.
+// ShareGroupDescribe handles version 1, for groups of this shard. The response is a *Described. The broker adds the authorized
+// operations.
 func (s *Shard) ShareGroupDescribe(now time.Time, token any, _ Client, version int16, req *kmsg.ShareGroupDescribeRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrShareGroupDescribeResponse()
-	for _, id := range req.GroupIDs {
+	d := &Described{Response: r}
+	for i, id := range req.GroupIDs {
 		rg := kmsg.NewShareGroupDescribeResponseGroup()
+		rg.GroupID = id
 		if g := s.shares[id]; g != nil {
-			s.onShares(g, func(st *share.Step) { rg = g.Describe(st) })
+			x := g.Snapshot(s.cfg.Topics())
+			d.rest = append(d.rest, func() { r.Groups[i] = x.Describe() })
 		} else {
 			refused := s.notAShareGroup(id)
-			rg.GroupID, rg.ErrorCode, rg.ErrorMessage = id, refused.Code, &refused.Message
+			rg.ErrorCode, rg.ErrorMessage = refused.Code, &refused.Message
 		}
 		r.Groups = append(r.Groups, rg)
 	}
-	s.reply(token, version, r)
+	s.reply(token, version, d)
 	return s.take()
 }
 
@@ -149,17 +153,10 @@ func (s *Shard) SaveShareState(now time.Time, token any, group string, topic rec
 	return s.take()
 }
 
-// forgetSharesOfDeletedTopics deletes the state of share groups in deleted topics.
-func (s *Shard) forgetSharesOfDeletedTopics() {
-	for _, id := range slices.Sorted(maps.Keys(s.shares)) {
-		g, done := s.shares[id], map[record.TopicID]bool{}
-		for _, o := range g.Offsets() {
-			if _, exists := s.cfg.Topics().Name(o.Topic); !exists && !done[o.Topic] {
-				done[o.Topic] = true
-				s.onShares(g, func(st *share.Step) { g.TopicDeleted(st, o.Topic) })
-			}
-		}
-	}
+// forgetSharesOfDeletedTopics deletes the state of a share group in deleted topics. It returns the number of topics that it has visited.
+func (s *Shard) forgetSharesOfDeletedTopics(g *shareGroup) (visits int) {
+	s.onShares(g, func(st *share.Step) { visits = g.ForgetDeletedTopics(st) })
+	return visits
 }
 
 func (s *Shard) replayShares(k record.Key, value []byte) error {

@@ -70,7 +70,7 @@ func TestShareGroupsSurviveAFailover(t *testing.T) {
 	w.sleep(30 * 24 * time.Hour) // share groups never expire
 	w.loadShare(0, 2)
 	delete(w.topics.sizes, "t")
-	w.take(w.s.TopicDeleted([]string{"t"}))
+	w.deleteTopics("t")
 	w.topics.sizes["t"] = 4
 	if st := w.loadShare(0, 2); st.Start != share.ByPolicy {
 		t.Errorf("offsets of a deleted topic count for the next one: %+v", st)

@@ -28,7 +28,10 @@ func newStreamsGroup(id string) *streamsGroup {
 func (s *Shard) onStreams(g *streamsGroup, f func(*streams.Step)) {
 	st := &streams.Step{Now: s.now, Topics: s.cfg.Topics(), Settings: s.cfg.Streams(g.ID())}
 	f(st)
-	if len(st.Records) > 0 {
+	if job := st.Job; job != nil {
+		s.fx.Calls = append(s.fx.Calls, &Job{job, func(s *Shard) { s.streamsJobDone(g, job) }})
+	}
+	if len(st.Records) > 0 || st.Job != nil {
 		s.fx.Records = append(s.fx.Records, st.Records...)
 		s.onReject(func(s *Shard) {
 			g.TakeBack(st, s.now)
@@ -36,6 +39,12 @@ func (s *Shard) onStreams(g *streamsGroup, f func(*streams.Step)) {
 		})
 	}
 	s.wakeForStreams(g)
+}
+
+func (s *Shard) streamsJobDone(g *streamsGroup, job *streams.Assignment) {
+	if s.streams[g.ID()] == g { // the group may have been deleted
+		s.onStreams(g, func(st *streams.Step) { g.Done(st, job) })
+	}
 }
 
 func (s *Shard) wakeForStreams(g *streamsGroup) {
@@ -113,21 +122,27 @@ func (s *Shard) notAStreamsGroup(id string) *consumer.Refusal {
 	return s.notOfKind(id, "a streams group")
 }
 
-// StreamsGroupDescribe handles version 0, for groups of this shard. The broker adds the authorized operations.
+// StreamsGroupDescribe handles version 0, for groups of this shard. The response is a *Described. The broker adds the authorized
+// operations.
 func (s *Shard) StreamsGroupDescribe(now time.Time, token any, _ Client, version int16, req *kmsg.StreamsGroupDescribeRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrStreamsGroupDescribeResponse()
-	for _, id := range req.Groups {
+	d := &Described{Response: r}
+	for i, id := range req.Groups {
 		rg := kmsg.NewStreamsGroupDescribeResponseGroup()
+		rg.Group = id
 		if g := s.streams[id]; g != nil {
-			s.onStreams(g, func(st *streams.Step) { rg = g.Describe(st) })
+			s.onStreams(g, func(st *streams.Step) {
+				x := g.Snapshot(st)
+				d.rest = append(d.rest, func() { r.Groups[i] = x.Describe() })
+			})
 		} else {
 			refused := s.notAStreamsGroup(id)
-			rg.Group, rg.ErrorCode, rg.ErrorMessage = id, refused.Code, &refused.Message
+			rg.ErrorCode, rg.ErrorMessage = refused.Code, &refused.Message
 		}
 		r.Groups = append(r.Groups, rg)
 	}
-	s.reply(token, version, r)
+	s.reply(token, version, d)
 	return s.take()
 }
 

@@ -22,7 +22,7 @@ type streamsWorld struct {
 
 func newStreamsWorld(t fataler) *streamsWorld {
 	w := &streamsWorld{consumerWorld: newConsumerWorld(t), settings: &streams.Settings{
-		SessionTimeout: 45 * time.Second, HeartbeatInterval: 5 * time.Second, MaxSize: 100,
+		SessionTimeout: 45 * time.Second, HeartbeatInterval: 5 * time.Second, MaxSize: 100, InlineWork: streams.InlineWork,
 	}}
 	w.cfg.Streams = func(string) *streams.Settings { return w.settings }
 	w.failover(0)
@@ -108,6 +108,9 @@ func (w *streamsWorld) send(req *kmsg.StreamsGroupHeartbeatRequest) *StreamsHear
 	token := w.newToken()
 	w.take(w.s.StreamsGroupHeartbeat(w.now, token, Client{ID: "client", Host: "/10.0.0.1"}, 0, req))
 	r := response[*StreamsHeartbeat](w.world, token)
+	if !w.lazy {
+		w.work()
+	}
 	if !w.barren {
 		for _, t := range r.Missing {
 			w.setTopic(t.Name, t.Partitions)
@@ -208,7 +211,7 @@ func (w *streamsWorld) describeStreams() kmsg.StreamsGroupDescribeResponseGroup 
 	req.Groups = []string{"app"}
 	token := w.newToken()
 	w.take(w.s.StreamsGroupDescribe(w.now, token, Client{}, 0, req))
-	return response[*kmsg.StreamsGroupDescribeResponse](w.world, token).Groups[0]
+	return described[*kmsg.StreamsGroupDescribeResponse](w.world, token).Groups[0]
 }
 
 // allTasks lists the active tasks of some runners, in order.

@@ -25,7 +25,7 @@ const lateCommitMillis = 60_000
 
 // replayTransactional applies the record of an offset that was committed in a transaction.
 func (s *Shard) replayTransactional(from coordinator.Producer, k offsetKey, o offset) {
-	s.pending.put(s.pending.join(Transaction{from.ID, from.Epoch, -1}), k, o)
+	s.putPending(s.joinTransaction(Transaction{from.ID, from.Epoch, -1}), k, o)
 }
 
 // replayMarker applies a transaction marker.
@@ -52,7 +52,6 @@ func (s *Shard) EndTransaction(now time.Time, token any, m Marker) Effects {
 	case open != nil && m.Epoch < open.Epoch:
 		r.ErrorCode = errInvalidProducerEpoch
 	case open != nil && (!m.before(open.Transaction) || disabledrules.AnyCoordinator):
-		s.rememberTransaction(m.ProducerID)
 		s.write(Record{
 			Producer: &coordinator.Producer{ID: m.ProducerID, Epoch: m.MarkerEpoch},
 			End:      &coordinator.End{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch},
@@ -89,8 +88,7 @@ func (s *Shard) TxnOffsetCommit(now time.Time, token any, version int16, req *km
 	}
 	var open *openTransaction
 	if code == errNone {
-		s.rememberTransaction(t.ProducerID)
-		open = s.pending.join(t)
+		open = s.joinTransaction(t)
 	}
 	producer := &coordinator.Producer{ID: t.ProducerID, Epoch: t.Epoch}
 	for i := range req.Topics {
@@ -117,13 +115,13 @@ func (s *Shard) TxnOffsetCommit(now time.Time, token any, version int16, req *km
 				o.metadata = strings.Clone(*p.Metadata)
 			}
 			k := offsetKey{strings.Clone(req.Group), strings.Clone(rt.Topic), p.Partition}
-			s.pending.put(open, k, o)
+			s.putPending(open, k, o)
 			s.write(Record{Key: appendOffsetKey(nil, k), Value: appendOffsetValue(nil, o), Producer: producer})
 		}
 		r.Topics = append(r.Topics, rt)
 	}
 	if open != nil && len(open.offsets) == 0 {
-		s.pending.replace(t.ProducerID, nil) // nothing was written
+		s.endTransaction(t.ProducerID, false) // nothing was written
 	}
 	s.reply(token, version, r)
 	return s.take()
@@ -132,6 +130,9 @@ func (s *Shard) TxnOffsetCommit(now time.Time, token any, version int16, req *km
 // checkTxnCommit is like checkCommit, for a commit in a transaction. Clients of versions before 3 send neither the member
 // nor its generation. The request has no STALE_MEMBER_EPOCH, so an old epoch gets ILLEGAL_GENERATION.
 func (s *Shard) checkTxnCommit(req *kmsg.TxnOffsetCommitRequest) (code int16, allowed func(topic record.TopicID, partition int32) bool) {
+	if countPartitions(req.Topics, func(t *kmsg.TxnOffsetCommitRequestTopic) int { return len(t.Partitions) }) > commitPartitionsMax {
+		return errInvalidCommitOffsetSize, nil
+	}
 	if s.shares[req.Group] != nil {
 		return errGroupIDNotFound, nil
 	}

@@ -106,7 +106,7 @@ func TestATombstoneDropsPendingOffsets(t *testing.T) {
 	w.commit("g", "t", 0, 5)
 	a := txn(1, 0)
 	w.txnCommit(a, "g", "t", 0, 10)
-	w.take(w.s.TopicDeleted([]string{"t"}))
+	w.deleteTopics("t")
 	w.endTxn(a, true)
 	w.wantOffset("of a deleted topic", -1)
 }

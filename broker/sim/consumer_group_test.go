@@ -155,7 +155,7 @@ func (g *consumerGroup) unsettled() string {
 		if code != codeNone {
 			return
 		}
-		if d := r.(*group.ConsumersDescribed).Complete().Groups[0]; d.State != "Stable" || len(d.Members) != len(g.members) {
+		if d := r.(*group.Described).Complete().(*kmsg.ConsumerGroupDescribeResponse).Groups[0]; d.State != "Stable" || len(d.Members) != len(g.members) {
 			state = fmt.Sprintf("the coordinator has %+v", d)
 		} else {
 			state = ""

@@ -1,7 +1,7 @@
 package consumer
 
 import (
-	"bytes"
+	"maps"
 	"slices"
 	"time"
 
@@ -13,14 +13,14 @@ import (
 // Assignment is the computation of a new target for each member. The targets are then installed in several steps if there
 // are many.
 type Assignment struct {
-	id         string // group id
-	epoch      int32
-	compute    assign.Func
-	partitions map[record.TopicID]int32
-	topics     map[*subscription][]record.TopicID
-	seats      []seat
-	computed   bool
-	moves      []move // targets that are not installed yet
+	id       string // group id
+	epoch    int32
+	compute  assign.Func
+	topics   Topics
+	regexes  map[string]*record.Regex
+	seats    []seat
+	computed bool
+	moves    []move // targets that are not installed yet
 }
 
 // move is a new target of a member. It has the encoded record, because encoding thousands of records would block an event
@@ -37,12 +37,13 @@ func (a *Assignment) Run() {
 	if a.computed {
 		return
 	}
-	group := assign.Group{Partitions: a.partitions, Members: make([]assign.Member, len(a.seats))}
+	r := newResolver(a.topics, a.regexes)
+	group := assign.Group{Partitions: r.partitions, Members: make([]assign.Member, len(a.seats))}
 	for i := range a.seats {
 		x := &a.seats[i]
-		group.Members[i] = assign.Member{ID: x.of.id, InstanceID: x.instance, Topics: a.topics[x.sub], Target: x.target, Owned: x.owned}
+		group.Members[i] = assign.Member{ID: x.of.id, InstanceID: x.instance, Topics: r.ids(x.sub), Target: x.target, Owned: x.owned}
 	}
-	a.computed, a.seats = true, nil
+	a.computed, a.seats, a.regexes = true, nil, nil
 	for i, target := range a.compute(&group) {
 		if m := &group.Members[i]; !target.Equal(m.Target) {
 			t := &record.Target{Partitions: target}
@@ -55,12 +56,16 @@ func (a *Assignment) key(member string) record.Key {
 	return record.Key{Kind: record.KindTarget, Group: a.id, Of: member}
 }
 
-func (a *Assignment) size() int {
-	n := len(a.seats)
-	for _, partitions := range a.partitions {
-		n += int(partitions)
+// namesPerWork is the number of subscribed names that cost an assignor as much as one member or partition.
+const namesPerWork = 4
+
+// work estimates the cost of an assignment, in the unit of Settings.InlineWork.
+func (g *Group) work(s *Step) int {
+	names := 0
+	for _, sub := range g.subscriptions {
+		names += sub.members * (len(sub.topics) + len(g.found[sub.regex]))
 	}
-	return n
+	return max(g.Len()+g.partitions(s.Topics), names/namesPerWork)
 }
 
 // assignor returns the assignor that most members prefer.
@@ -85,8 +90,11 @@ func (g *Group) assign(s *Step) {
 		g.assignDue = due
 		return
 	}
+	if g.awaitsHash() {
+		g.write(s, record.KindEpoch, "", &record.Epoch{Epoch: g.Epoch(), Hash: g.hash(s.Topics)})
+	}
 	a := g.snapshot(s)
-	if a.size() <= s.Settings.InlineWork || g.targetEpoch() == 0 {
+	if g.work(s) <= s.Settings.InlineWork || g.targetEpoch() == 0 {
 		a.Run()
 		g.install(s, a, len(a.moves))
 		return
@@ -103,22 +111,9 @@ func (g *Group) start(s *Step, a *Assignment) {
 
 // snapshot returns the input for an assignor.
 func (g *Group) snapshot(s *Step) *Assignment {
-	a := &Assignment{
-		id: g.id, epoch: g.Epoch(), compute: assign.ByName[g.assignor(s)], seats: slices.Clone(g.roster),
-		partitions: map[record.TopicID]int32{}, topics: make(map[*subscription][]record.TopicID, len(g.subscriptions)),
+	return &Assignment{
+		id: g.id, epoch: g.Epoch(), compute: assign.ByName[g.assignor(s)], seats: slices.Clone(g.roster), topics: s.Topics, regexes: maps.Clone(g.regexes),
 	}
-	for _, sub := range g.subscriptions {
-		ids := make([]record.TopicID, 0, len(sub.topics))
-		for _, name := range g.namesOf(sub.topics, sub.regex) {
-			if id, partitions, ok := s.Topics.Topic(name); ok {
-				ids = append(ids, id)
-				a.partitions[id] = partitions
-			}
-		}
-		slices.SortFunc(ids, compareTopics)
-		a.topics[sub] = ids
-	}
-	return a
 }
 
 // install applies up to most of the computed targets, and the target epoch after the last one. Members may have joined, left
@@ -144,8 +139,8 @@ func (g *Group) install(s *Step, a *Assignment, most int) {
 	s.OnUndo(func() {
 		g.mixed = mixed
 		for i := range moves {
-			if m := g.members[moves[i].member]; m != nil {
-				g.applyMember(m, record.KindTarget, moves[i].was)
+			if id := moves[i].member; g.members[id] != nil {
+				g.apply(a.key(id), moves[i].was) // also removes a member that has joined in this step
 			}
 		}
 	})
@@ -160,5 +155,3 @@ func (g *Group) install(s *Step, a *Assignment, most int) {
 		g.assignedAt = time.Time{} // the next member to join need not wait for AssignmentInterval
 	}
 }
-
-func compareTopics(a, b record.TopicID) int { return bytes.Compare(a[:], b[:]) }

@@ -22,16 +22,19 @@ func (g *Group) Join(s *Step, c Client, version int16, protocols []record.Protoc
 	if req.MemberID == "" && req.InstanceID == nil && version >= 4 && g.Len() < s.Settings.MaxSize {
 		return joinRefused(c.ID+"-"+s.Settings.NewMemberID(), errMemberIDRequired)
 	}
-	said, ok := readSubscription(protocols[0].Metadata)
+	said, ok := readSubscription(protocols[0].Metadata, new(TopicLists))
 	if !ok {
 		return joinRefused(req.MemberID, errInconsistentGroupProtocol)
+	}
+	if !g.names.Fits(said.topics) {
+		return joinRefused(req.MemberID, errInvalidRequest)
 	}
 	id, was, code := g.admitClassic(s, c, req)
 	if code != errNone {
 		return joinRefused(id, code)
 	}
 	sub := &record.Member{
-		RackID: said.rack, ClientID: c.ID, ClientHost: c.Host, Topics: sortedNames(said.topics), RebalanceTimeout: req.RebalanceTimeoutMillis,
+		RackID: said.rack, ClientID: c.ID, ClientHost: c.Host, Topics: said.topics, RebalanceTimeout: req.RebalanceTimeoutMillis,
 		Classic: &record.Classic{SessionTimeout: req.SessionTimeoutMillis, Protocols: protocols},
 	}
 	if req.InstanceID != nil {
@@ -187,6 +190,7 @@ func (g *Group) released(s *Step, m *member) bool {
 func (g *Group) Leave(s *Step, list []kmsg.LeaveGroupRequestMember) []int16 {
 	codes := make([]int16, len(list))
 	var gone []*member
+	named := map[*member]bool{}
 	for i := range list {
 		l := &list[i]
 		id := l.MemberID
@@ -197,11 +201,11 @@ func (g *Group) Leave(s *Step, list []kmsg.LeaveGroupRequestMember) []int16 {
 		if m, codes[i] = g.named(id, l.InstanceID); codes[i] != errNone {
 			continue
 		}
-		if slices.Contains(gone, m) {
+		if named[m] {
 			codes[i] = errUnknownMemberID
 			continue
 		}
-		gone = append(gone, m)
+		gone, named[m] = append(gone, m), true
 	}
 	if len(gone) > 0 {
 		g.remove(s, gone...)

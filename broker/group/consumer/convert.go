@@ -20,9 +20,10 @@ type ClassicMember struct {
 // group. After them, the caller must remove the record of the classic group.
 func Upgrade(s *Step, id string, generation int32, members []ClassicMember) (*Group, *Refusal) {
 	g := New(id)
+	var lists TopicLists
 	for i := range members {
 		m := &members[i]
-		said, ok := readSubscription(m.Subscription)
+		said, ok := readSubscription(m.Subscription, &lists)
 		if !ok {
 			return nil, notUpgraded(id, "the embedded consumer protocol is malformed")
 		}
@@ -38,7 +39,7 @@ func Upgrade(s *Step, id string, generation int32, members []ClassicMember) (*Gr
 		// A client's assignor may assign a partition to several members. A consumer group allows only one owner.
 		_, has = has.Split(func(topic record.TopicID, index int32) bool { return g.owners[partition{topic, index}] != nil })
 		g.write(s, record.KindMember, m.ID, &record.Member{
-			InstanceID: m.InstanceID, RackID: said.rack, ClientID: m.Client.ID, ClientHost: m.Client.Host, Topics: sortedNames(said.topics),
+			InstanceID: m.InstanceID, RackID: said.rack, ClientID: m.Client.ID, ClientHost: m.Client.Host, Topics: said.topics,
 			RebalanceTimeout: m.RebalanceTimeout, Classic: &record.Classic{SessionTimeout: m.SessionTimeout, Protocols: m.Protocols},
 		})
 		g.write(s, record.KindTarget, m.ID, &record.Target{Partitions: has})

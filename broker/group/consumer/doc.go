@@ -25,6 +25,11 @@
 //   - A member's epoch is the target epoch that it has reached, and never decreases.
 //   - If only a prefix of a Step's records survives, the group that is loaded from it becomes stable again.
 //
+// # Cost
+//
+// A step costs as much as the subscriptions and partitions of the members that it changes. What grows with the whole group happens once
+// for each assignment, and in a job if the group is large.
+//
 // # Threads
 //
 // A Group is not safe for concurrent use. Jobs work on snapshots and may run on any goroutine.

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"millrace/broker/group/record"
+	"millrace/broker/group/topicset"
 )
 
 // Group is one consumer group.
@@ -24,11 +24,15 @@ type Group struct {
 	owners        map[partition]*member // owner of each partition; nil until Loaded
 	statics       map[string]*member    // by instance id
 	subscriptions map[string]*subscription
-	assignors     map[string]int // number of members that prefer an assignor
-	roster        []seat         // members with a subscription, in no order
-	classic       int            // number of members with the classic protocol
-	offered       map[string]int // number of classic members that support a protocol
-	names         topicNames
+	assignors     map[string]int         // number of members that prefer an assignor
+	roster        []seat                 // members with a subscription, in no order
+	classic       int                    // number of members with the classic protocol
+	offered       map[string]int         // number of classic members that support a protocol
+	names         topicset.Set[struct{}] // names of all subscriptions and of all results of regular expressions
+	found         map[string]counted     // topics of each result in regexes
+	wanting       map[string]int         // number of subscriptions with a regular expression
+	hashed        uint64                 // revision of names that lastHash belongs to
+	lastHash      int64
 
 	wake       time.Time        // the earliest deadline of a member, or before it; zero if there is none
 	assignDue  time.Time        // when the next assignment may begin; zero if none waits for that
@@ -75,14 +79,6 @@ type seat struct {
 	owned    record.Assignment
 }
 
-// subscription is a subscription and the number of members with it. Members with equal subscriptions share the slice of
-// topics, which saves memory in large groups.
-type subscription struct {
-	topics  []string
-	regex   string
-	members int
-}
-
 // New returns a group without members.
 func New(id string) *Group {
 	g := Loading(id)
@@ -95,6 +91,7 @@ func Loading(id string) *Group {
 	return &Group{
 		id: id, members: map[string]*member{}, regexes: map[string]*record.Regex{}, statics: map[string]*member{},
 		subscriptions: map[string]*subscription{}, assignors: map[string]int{}, offered: map[string]int{}, matches: map[string]match{},
+		found: map[string]counted{}, wanting: map[string]int{},
 	}
 }
 
@@ -200,12 +197,8 @@ func (g *Group) apply(k record.Key, v record.Value) (was record.Value) {
 		g.target, _ = v.(*record.TargetEpoch)
 	case record.KindRegex:
 		was = record.OrNil(g.regexes[k.Of])
-		if x, ok := v.(*record.Regex); ok {
-			g.regexes[k.Of] = x
-		} else {
-			delete(g.regexes, k.Of)
-		}
-		g.names.forget()
+		x, _ := v.(*record.Regex)
+		g.setRegex(k.Of, x)
 	default:
 		m := g.members[k.Of]
 		if m == nil {
@@ -227,9 +220,14 @@ func (g *Group) applyMember(m *member, kind record.Kind, v record.Value) (was re
 	switch kind {
 	case record.KindMember:
 		was = record.OrNil(m.sub)
+		next, _ := v.(*record.Member)
+		var s *subscription
+		if next != nil {
+			s = g.useSubscription(next) // before the old one is released, so that common names stay in g.names
+		}
 		g.uncount(m)
-		m.sub, _ = v.(*record.Member)
-		g.count(m)
+		m.sub = next
+		g.count(m, s)
 	case record.KindTarget:
 		was = record.OrNil(m.target)
 		m.target, _ = v.(*record.Target)
@@ -268,22 +266,13 @@ func (g *Group) own(m *member, owns bool) {
 }
 
 // count adds a member's subscription to the derived state.
-func (g *Group) count(m *member) {
+func (g *Group) count(m *member, s *subscription) {
 	if m.sub == nil {
 		return
 	}
 	if m.sub.InstanceID != "" {
 		g.statics[m.sub.InstanceID] = m
 	}
-	key := subscriptionKey(m.sub)
-	s := g.subscriptions[key]
-	if s == nil {
-		s = &subscription{topics: m.sub.Topics, regex: m.sub.Regex}
-		g.subscriptions[key] = s
-		g.names.forget()
-	}
-	s.members++
-	m.sub.Topics = s.topics // share the equal slice
 	m.seat = len(g.roster)
 	g.roster = append(g.roster, seat{m, m.sub.InstanceID, s, m.wants(), m.at().Assigned})
 	if m.sub.Assignor != "" {
@@ -301,6 +290,7 @@ func (g *Group) uncount(m *member) {
 	if m.sub == nil {
 		return
 	}
+	g.releaseSubscription(g.roster[m.seat].sub)
 	last := len(g.roster) - 1
 	g.roster[m.seat] = g.roster[last]
 	g.roster[m.seat].of.seat = m.seat
@@ -308,13 +298,6 @@ func (g *Group) uncount(m *member) {
 	g.roster = g.roster[:last]
 	if g.statics[m.sub.InstanceID] == m {
 		delete(g.statics, m.sub.InstanceID)
-	}
-	key := subscriptionKey(m.sub)
-	if s := g.subscriptions[key]; s.members > 1 {
-		s.members--
-	} else {
-		delete(g.subscriptions, key)
-		g.names.forget()
 	}
 	less(g.assignors, m.sub.Assignor)
 	if c := m.sub.Classic; c != nil {
@@ -331,8 +314,4 @@ func less(counts map[string]int, name string) {
 	} else {
 		delete(counts, name)
 	}
-}
-
-func subscriptionKey(m *record.Member) string {
-	return strings.Join(m.Topics, "\x00") + "\x01" + m.Regex
 }

@@ -6,7 +6,7 @@ import (
 
 	"millrace/broker/group/disabledrules"
 	"millrace/broker/group/record"
-	"millrace/broker/pattern"
+	"millrace/broker/group/topicset"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -64,21 +64,21 @@ func Check(req *kmsg.ConsumerGroupHeartbeatRequest, assignors []string) *Refusal
 		return refuse(errInvalidRequest, "TopicPartitions must be empty when (re-)joining.")
 	case epoch == joins && req.SubscribedTopicNames == nil && req.SubscribedTopicRegex == nil:
 		return refuse(errInvalidRequest, "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
+	case len(req.SubscribedTopicNames) > topicset.NamesMax:
+		return TooManyNames()
 	case req.ServerAssignor != nil && !slices.Contains(assignors, *req.ServerAssignor):
 		return refuse(errUnsupportedAssignor, "ServerAssignor %.60s is not supported. Supported assignors: %v.", *req.ServerAssignor, assignors)
 	}
 	return nil
 }
 
-// Heartbeat handles a heartbeat that has passed Check: a join, a regular heartbeat, or a leave.
+// Heartbeat handles a heartbeat that has passed Check and CheckRegex: a join, a regular heartbeat, or a leave.
 func (g *Group) Heartbeat(s *Step, c Client, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, *Refusal) {
 	if req.MemberEpoch < joins {
 		return g.leave(s, req)
 	}
-	if regex := req.SubscribedTopicRegex; regex != nil && *regex != "" && !g.wantsRegex(*regex) {
-		if _, err := pattern.Compile(*regex); err != nil {
-			return nil, refuse(errInvalidRegularExpression, "SubscribedTopicRegex `%.100s` is not a valid regular expression: %v.", *regex, err)
-		}
+	if !g.names.Fits(req.SubscribedTopicNames) {
+		return nil, TooManyNames()
 	}
 	preferred := g.assignor(s)
 	id, was, refused := g.admit(s, req)

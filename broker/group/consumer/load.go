@@ -37,7 +37,9 @@ func (g *Group) Loaded(s *Step) {
 	for _, m := range gone {
 		g.drop(s, m)
 	}
-	g.forgetMatches(s)
+	for regex := range g.regexes {
+		g.forgetMatch(s, regex)
+	}
 	g.mixed = g.Epoch() != g.targetEpoch() // the log may end within an assignment
 	g.refresh(s, at, g.Len() < joined || !g.complete(s))
 	g.assign(s)
@@ -90,14 +92,9 @@ func (g *Group) complete(s *Step) bool {
 	if g.Len() == 0 || g.Epoch() != g.targetEpoch() {
 		return true // no members, or a new assignment will follow
 	}
-	want, have := 0, 0
-	for _, name := range g.subscribed() {
-		if _, partitions, ok := s.Topics.Topic(name); ok {
-			want += int(partitions)
-		}
-	}
+	have := 0
 	for _, m := range g.members {
 		have += m.wants().Len()
 	}
-	return want == have
+	return have == g.partitions(s.Topics)
 }

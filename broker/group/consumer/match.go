@@ -1,7 +1,6 @@
 package consumer
 
 import (
-	"regexp"
 	"slices"
 	"time"
 
@@ -26,17 +25,20 @@ type match struct {
 // Matching is the search for the topics that a regular expression matches.
 type Matching struct {
 	regex  string
-	expr   *regexp.Regexp
 	topics Topics
 	may    func(topic string) bool
-	found  []string
+	found  []string // nil if the expression is invalid: a version with other limits has stored it
 }
 
 // Run implements Job.
 func (x *Matching) Run() {
+	expr, err := pattern.Compile(x.regex)
+	if err != nil {
+		return
+	}
 	x.found = []string{}
 	x.topics.Each(func(name string) bool {
-		if x.expr.MatchString(name) && (x.may == nil || x.may(name)) {
+		if expr.MatchString(name) && (x.may == nil || x.may(name)) {
 			x.found = append(x.found, name)
 		}
 		return true
@@ -59,12 +61,8 @@ func (g *Group) match(s *Step, regex string) {
 	if known && (was.busy || s.Now.Before(was.at.Add(pause))) {
 		return
 	}
-	expr, err := pattern.Compile(regex)
-	if err != nil {
-		return // written by a version with other limits
-	}
 	g.matches[regex] = match{first: !known, busy: true, version: was.version, at: was.at}
-	s.Jobs = append(s.Jobs, &Matching{regex: regex, expr: expr, topics: s.Topics, may: s.MayDescribe})
+	s.Jobs = append(s.Jobs, &Matching{regex: regex, topics: s.Topics, may: s.MayDescribe})
 	s.OnUndo(func() { delete(g.matches, regex) })
 }
 
@@ -80,7 +78,7 @@ func (g *Group) matched(s *Step, x *Matching) {
 	if was := g.regexes[x.regex]; was != nil {
 		before = was.Topics
 	}
-	if slices.Equal(before, x.found) {
+	if x.found == nil || slices.Equal(before, x.found) {
 		return
 	}
 	at := len(s.Records)
@@ -89,21 +87,24 @@ func (g *Group) matched(s *Step, x *Matching) {
 	g.assign(s)
 }
 
-func (g *Group) wantsRegex(regex string) bool {
-	for _, sub := range g.subscriptions {
-		if sub.regex == regex {
-			return true
-		}
+func (g *Group) wantsRegex(regex string) bool { return g.wanting[regex] > 0 }
+
+// forgetMatch removes the result of an expression if no member uses the expression any more.
+func (g *Group) forgetMatch(s *Step, regex string) {
+	if g.wantsRegex(regex) {
+		return
 	}
-	return false
+	delete(g.matches, regex)
+	if g.regexes[regex] != nil {
+		g.write(s, record.KindRegex, regex, nil)
+	}
 }
 
-// forgetMatches removes the results of expressions that no member uses any more.
-func (g *Group) forgetMatches(s *Step) {
-	for regex := range g.regexes {
-		if !g.wantsRegex(regex) {
-			g.write(s, record.KindRegex, regex, nil)
-			delete(g.matches, regex)
-		}
+// CheckRegex returns an error for a regular expression that members cannot subscribe to. Parsing may take a second, as for
+// case-insensitive ranges of many Unicode characters, so it must not be called on an event loop or in a step.
+func CheckRegex(regex string) *Refusal {
+	if _, err := pattern.Compile(regex); err != nil {
+		return refuse(errInvalidRegularExpression, "SubscribedTopicRegex `%.100s` is not a valid regular expression: %v.", regex, err)
 	}
+	return nil
 }

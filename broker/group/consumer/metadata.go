@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"bytes"
 	"slices"
 
 	"millrace/broker/group/record"
@@ -10,16 +11,39 @@ import (
 
 // classicSubscription is the subscription of a consumer with the classic protocol (ConsumerProtocolSubscription.json).
 type classicSubscription struct {
-	topics []string
+	topics []string           // ascending
 	has    map[string][]int32 // partitions that it owns while it joins, from version 1 on
 	rack   string
 }
 
+// TopicLists decodes the lists of topics in the subscriptions of classic members. The members of a group usually send equal lists, and
+// a list that equals the previous one is not decoded again. The zero value is ready for use.
+type TopicLists struct {
+	encoded []byte
+	names   []string
+}
+
+// Read reads a list, and returns its distinct names in ascending order. repeated reports whether the previous list was the same.
+func (l *TopicLists) Read(r *record.Reader) (names []string, repeated bool) {
+	from := *r
+	if peek := from; l.encoded != nil && bytes.Equal(peek.Take(len(l.encoded)), l.encoded) {
+		*r = peek
+		return l.names, true
+	}
+	names = r.Texts()
+	if r.Failed() {
+		return nil, false
+	}
+	slices.Sort(names)
+	l.encoded, l.names = from.Take(from.Left()-r.Left()), slices.Compact(names)
+	return l.names, false
+}
+
 // readSubscription decodes versions 0 to 3, and the known fields of later ones.
-func readSubscription(metadata []byte) (s classicSubscription, ok bool) {
+func readSubscription(metadata []byte, lists *TopicLists) (s classicSubscription, ok bool) {
 	r := record.NewReader(metadata)
 	version := r.Int16()
-	s.topics = r.Texts()
+	s.topics, _ = lists.Read(&r)
 	if n := r.Int32(); n >= 0 { // user data; a negative length means null
 		r.Take(int(n))
 	}

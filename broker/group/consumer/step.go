@@ -20,7 +20,7 @@ type Settings struct {
 	MatchInterval      time.Duration // longest time between two searches for the topics of a regular expression
 	MaxSize            int
 	// InlineWork is the number of members plus partitions up to which an assignment is computed at once, so that a
-	// member's first answer has partitions. Larger assignments are jobs.
+	// member's first answer has partitions. Larger assignments are jobs, and so are those of members with very many topics.
 	InlineWork int
 	// TargetsAtOnce is the number of new targets that one step applies after a job. Other requests of the partition's
 	// groups are served between the steps.

@@ -58,8 +58,8 @@ func (g *Group) subscribe(s *Step, id string, was, sub *record.Member, preferred
 		g.write(s, record.KindMember, id, sub)
 	}
 	changed := was == nil || was.Regex != sub.Regex || !slices.Equal(was.Topics, sub.Topics) || g.assignor(s) != preferred
-	if changed {
-		g.forgetMatches(s)
+	if was != nil {
+		g.forgetMatch(s, was.Regex)
 	}
 	g.refresh(s, at, changed)
 }
@@ -67,7 +67,14 @@ func (g *Group) subscribe(s *Step, id string, was, sub *record.Member, preferred
 // refresh begins a new epoch if changed is set or the subscribed topics have changed. Its record must precede those from
 // index at on. If a crash keeps only some of them, the loaded group then computes a new assignment.
 func (g *Group) refresh(s *Step, at int, changed bool) {
-	if hash := g.hash(s.Topics); changed || g.epoch == nil || g.epoch.Hash != hash {
+	if !changed && g.awaitsHash() {
+		return
+	}
+	hash := unhashed
+	if !changed || g.names.Len() <= eagerNames {
+		hash = g.hash(s.Topics)
+	}
+	if changed || g.epoch == nil || g.epoch.Hash != hash {
 		g.write(s, record.KindEpoch, "", &record.Epoch{Epoch: g.nextEpoch(), Hash: hash})
 		s.PutFirst(at)
 	}
@@ -75,7 +82,7 @@ func (g *Group) refresh(s *Step, at int, changed bool) {
 
 // nextEpoch returns the next group epoch. As in Kafka, a group is in epoch 1 until members subscribe to topics.
 func (g *Group) nextEpoch() int32 {
-	if g.epoch == nil && len(g.subscribed()) > 0 {
+	if g.epoch == nil && g.names.Len() > 0 {
 		return 2
 	}
 	return g.Epoch() + 1
@@ -84,13 +91,19 @@ func (g *Group) nextEpoch() int32 {
 // remove removes members, with one new epoch for all.
 func (g *Group) remove(s *Step, list ...*member) {
 	at := len(s.Records)
+	var regexes []string
 	for _, m := range list {
+		if m.sub.Regex != "" {
+			regexes = append(regexes, m.sub.Regex)
+		}
 		g.drop(s, m)
 	}
 	if g.BecomesClassic(s.Settings) {
 		return // the classic group's next generation depends on this epoch
 	}
-	g.forgetMatches(s)
+	for _, regex := range regexes {
+		g.forgetMatch(s, regex)
+	}
 	g.refresh(s, at, true)
 	g.assign(s)
 }

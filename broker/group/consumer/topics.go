@@ -3,65 +3,72 @@ package consumer
 import (
 	"encoding/binary"
 	"hash/fnv"
-	"maps"
 	"slices"
+	"strings"
 
 	"millrace/broker/group/record"
+	"millrace/broker/group/topicset"
 )
 
 // Topics is an immutable view of the cluster's topics.
 type Topics interface {
-	// Version changes whenever a topic is created, deleted or gets more partitions.
-	Version() uint64
-	Topic(name string) (id record.TopicID, partitions int32, ok bool)
+	topicset.Cluster
 	Name(id record.TopicID) (name string, ok bool)
 	// Each calls f with every name, in no order, until it returns false.
 	Each(f func(name string) bool)
 }
 
-// topicNames caches the names of all subscribed topics and their hash, until the subscriptions change.
-type topicNames struct {
-	known  bool
-	all    []string // ascending
-	hashed uint64   // version of the topics for hash; 0 if there is no hash
-	hash   int64
+// counted has the topics of a subscription, or of the result of a regular expression, in Group.names.
+type counted = []*topicset.Topic[struct{}]
+
+// subscription is a subscription and the number of members with it. Members with equal subscriptions share the slice of
+// topics, which saves memory in large groups. Jobs read topics and regex, which do not change.
+type subscription struct {
+	topics  []string
+	regex   string
+	key     string
+	counted counted
+	members int
 }
 
-func (n *topicNames) forget() { *n = topicNames{} }
-
-// subscribed returns the names of all topics that members subscribe to, ascending. Some may not exist.
-func (g *Group) subscribed() []string {
-	if !g.names.known {
-		names := map[string]struct{}{}
-		for _, s := range g.subscriptions {
-			for _, name := range g.namesOf(s.topics, s.regex) {
-				names[name] = struct{}{}
-			}
-		}
-		g.names.known, g.names.all = true, slices.Sorted(maps.Keys(names))
+// useSubscription returns the subscription of a member's record, and counts the member.
+func (g *Group) useSubscription(m *record.Member) *subscription {
+	key := strings.Join(m.Topics, "\x00") + "\x01" + m.Regex
+	s := g.subscriptions[key]
+	if s == nil {
+		s = &subscription{regex: m.Regex, key: key, counted: g.names.Add(m.Topics)}
+		s.topics = topicset.Names(s.counted)
+		g.subscriptions[key] = s
+		g.wanting[s.regex]++
 	}
-	return g.names.all
+	s.members++
+	m.Topics = s.topics // share the equal slice
+	return s
 }
 
-// namesOf returns the topics of a subscription, ascending.
-func (g *Group) namesOf(topics []string, regex string) []string {
-	found := g.regexes[regex]
-	if found == nil || len(found.Topics) == 0 {
-		return topics
+// releaseSubscription undoes useSubscription.
+func (g *Group) releaseSubscription(s *subscription) {
+	if s.members--; s.members == 0 {
+		delete(g.subscriptions, s.key)
+		g.names.Remove(s.counted)
+		less(g.wanting, s.regex)
 	}
-	if len(topics) == 0 {
-		return found.Topics
+}
+
+// setRegex sets the result of a regular expression; nil removes it.
+func (g *Group) setRegex(regex string, x *record.Regex) {
+	was := g.found[regex]
+	if x == nil {
+		delete(g.regexes, regex)
+		delete(g.found, regex)
+	} else {
+		g.regexes[regex], g.found[regex] = x, g.names.Add(x.Topics)
 	}
-	all := slices.Concat(topics, found.Topics)
-	slices.Sort(all)
-	return slices.Compact(all)
+	g.names.Remove(was)
 }
 
 // SubscribedTo reports whether a member subscribes to a topic.
-func (g *Group) SubscribedTo(topic string) bool {
-	_, ok := slices.BinarySearch(g.subscribed(), topic)
-	return ok
-}
+func (g *Group) SubscribedTo(topic string) bool { return g.names.Has(topic) }
 
 func (g *Group) subscribes(m *member, topic string) bool {
 	if _, ok := slices.BinarySearch(m.sub.Topics, topic); ok {
@@ -75,24 +82,45 @@ func (g *Group) subscribes(m *member, topic string) bool {
 	return ok
 }
 
+// partitions returns the number of partitions of all subscribed topics.
+func (g *Group) partitions(t Topics) (n int) {
+	topics, _ := g.names.Existing(t)
+	for _, topic := range topics {
+		n += int(topic.Partitions)
+	}
+	return n
+}
+
 // hash returns a hash of the subscribed topics with their ids and partition counts. It is stored in the log: with another
 // function each group would rebalance after an upgrade of the broker. Kafka's hash has the partitions' racks too, but no assignor uses them.
 func (g *Group) hash(t Topics) int64 {
-	names := g.subscribed()
-	if g.names.hashed == t.Version() {
-		return g.names.hash
+	topics, revision := g.names.Existing(t)
+	if len(topics) == 0 {
+		return 0
 	}
-	h, some := fnv.New64a(), false
-	for _, name := range names {
-		id, partitions, ok := t.Topic(name)
-		if ok {
-			some = true
-			_, _ = h.Write(binary.BigEndian.AppendUint32(id[:], uint32(partitions)))
+	if revision != g.hashed {
+		h, b := fnv.New64a(), make([]byte, 0, 20)
+		for _, topic := range topics {
+			_, _ = h.Write(binary.BigEndian.AppendUint32(append(b, topic.ID[:]...), uint32(topic.Partitions)))
 		}
+		g.hashed, g.lastHash = revision, int64(h.Sum64())
 	}
-	g.names.hashed, g.names.hash = t.Version(), 0
-	if some {
-		g.names.hash = int64(h.Sum64())
-	}
-	return g.names.hash
+	return g.lastHash
+}
+
+// A group with more than eagerNames topic names does not compute its hash for each new epoch, because the hash covers the topics of
+// all members. The epoch's record has the hash unhashed until the assignment begins, which uses the topics of that time anyway.
+const (
+	eagerNames       = 128
+	unhashed   int64 = -1
+)
+
+// awaitsHash reports whether the epoch's record has no hash yet.
+func (g *Group) awaitsHash() bool {
+	return g.epoch != nil && g.epoch.Hash == unhashed && g.Epoch() != g.targetEpoch()
+}
+
+// TooManyNames is the error for a subscription that takes a group above topicset.NamesMax.
+func TooManyNames() *Refusal {
+	return refuse(errInvalidRequest, "The members of a group may subscribe to at most %d different topic names.", topicset.NamesMax)
 }

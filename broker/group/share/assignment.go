@@ -1,136 +1,140 @@
 package share
 
 import (
-	"cmp"
 	"encoding/binary"
 	"hash/fnv"
-	"maps"
+	"math/bits"
 	"slices"
 
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
+	"millrace/broker/group/topicset"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// assignment caches the partitions of each member until the group or the topics change.
-type assignment struct {
-	of      map[string]record.Assignment
-	version uint64 // version of the topics
-	hash    int64  // hash of the subscribed topics; valid if of is not nil
+// subscribers has the members that subscribe to a topic.
+type subscribers struct {
+	seats seatSet
+	count int
+	// turn is the number of partitions of the subscribed topics with lower names. Group.hash updates it.
+	turn int
 }
 
-func (a *assignment) forget() { *a = assignment{} }
+// seatSet is a set of members, with one bit for each index in Group.seats.
+type seatSet []uint64
 
-// assigned returns the partitions of a member. Each partition has at least one member, and each member has at least one
-// partition of each of its topics.
-func (g *Group) assigned(s *Step, id string) record.Assignment {
-	g.assign(s.Topics)
-	return g.assignment.of[id]
-}
-
-func (g *Group) assign(topics consumer.Topics) {
-	if version := topics.Version(); g.assignment.of == nil || g.assignment.version != version {
-		of := map[string]record.Assignment{}
-		g.assignment = assignment{of: of, version: version, hash: g.compute(topics, of)}
+func (s *seatSet) add(seat int) {
+	for len(*s) <= seat/64 {
+		*s = append(*s, 0)
 	}
+	(*s)[seat/64] |= 1 << (seat % 64)
+}
+
+func (s seatSet) remove(seat int) { s[seat/64] &^= 1 << (seat % 64) }
+
+// common returns the number of members that are in both sets.
+func (s seatSet) common(o seatSet) (n int) {
+	for i := range min(len(s), len(o)) {
+		n += bits.OnesCount64(s[i] & o[i])
+	}
+	return n
+}
+
+// setMember sets the record of a member, and updates the subscribers of its old and new topics. A nil sub removes the member.
+func (g *Group) setMember(id string, sub *record.ShareMember) {
+	m := g.members[id]
+	if m == nil {
+		m = g.addMember(id)
+	}
+	old := m.topics
+	for _, t := range old {
+		t.Data.seats.remove(m.seat)
+		t.Data.count--
+	}
+	if m.sub = sub; sub == nil {
+		delete(g.members, id)
+		g.seats[m.seat] = nil
+	} else {
+		m.topics = g.names.Add(sub.Topics)
+		sub.Topics = topicset.Names(m.topics)
+		for _, t := range m.topics {
+			t.Data.seats.add(m.seat)
+			t.Data.count++
+		}
+	}
+	g.names.Remove(old)
+}
+
+// addMember adds a member without a record, on the first free seat.
+func (g *Group) addMember(id string) *member {
+	m := &member{id: id, seat: slices.Index(g.seats, nil)}
+	if m.seat < 0 {
+		m.seat, g.seats = len(g.seats), append(g.seats, nil)
+	}
+	g.members[id], g.seats[m.seat] = m, m
+	return m
 }
 
 // hash returns a hash of the subscribed topics with their ids and partition counts. It is stored in the log: with another
 // function each group would get a new epoch after an upgrade of the broker.
-func (g *Group) hash(topics consumer.Topics) int64 {
-	g.assign(topics)
-	return g.assignment.hash
-}
-
-// compute assigns the partitions of each topic to its subscribers in turn, until each partition and each subscriber has
-// at least one. It returns the hash of the topics.
-func (g *Group) compute(topics consumer.Topics, to map[string]record.Assignment) int64 {
+func (g *Group) hash(cluster consumer.Topics) int64 {
+	topics, revision := g.names.Existing(cluster)
+	if revision == g.hashed && len(topics) > 0 {
+		return g.lastHash
+	}
 	sum, turn := fnv.New64a(), 0
-	subscribers := g.subscribers()
-	for _, name := range slices.Sorted(maps.Keys(subscribers)) {
-		id, partitions, ok := topics.Topic(name)
-		if !ok || partitions == 0 {
+	var b []byte
+	for _, t := range topics {
+		if t.Partitions == 0 {
 			continue
 		}
-		_, _ = sum.Write(binary.BigEndian.AppendUint32(append([]byte(name), id[:]...), uint32(partitions))) // writes to a hash never fail
-		members := subscribers[name]
-		lists := map[string][]int32{}
-		for n := range max(int(partitions), len(members)) {
-			m := members[(turn+n)%len(members)]
-			lists[m] = append(lists[m], int32(n%int(partitions)))
-		}
-		turn += int(partitions)
-		for m, list := range lists {
-			slices.Sort(list)
-			to[m] = append(to[m], record.Partitions{Topic: id, List: list})
-		}
+		b = binary.BigEndian.AppendUint32(append(append(b[:0], t.Name...), t.ID[:]...), uint32(t.Partitions))
+		_, _ = sum.Write(b) // writes to a hash never fail
+		t.Data.turn = turn
+		turn += int(t.Partitions)
 	}
-	for _, a := range to {
-		slices.SortFunc(a, func(x, y record.Partitions) int { return cmp.Compare(string(x.Topic[:]), string(y.Topic[:])) })
-	}
-	return int64(sum.Sum64())
+	g.hashed, g.lastHash = revision, int64(sum.Sum64())
+	return g.lastHash
 }
 
-// subscribers returns the ids of the members of each topic, sorted.
-func (g *Group) subscribers() map[string][]string {
-	all := map[string][]string{}
-	for _, id := range slices.Sorted(maps.Keys(g.members)) {
-		for _, topic := range g.members[id].sub.Topics {
-			all[topic] = append(all[topic], id)
+// assigned calls f with a member's partitions in each of its existing topics, ascending by name.
+//
+// The partitions of a topic go to its subscribers in turn, in the order of their ids, until each partition and each subscriber has at
+// least one. So a member's partitions follow from its rank among the subscribers, and those of other members need not be computed.
+func (g *Group) assigned(cluster consumer.Topics, m *member, f func(topic string, id record.TopicID, partitions []int32)) {
+	g.hash(cluster)
+	var lower seatSet
+	for _, o := range g.seats {
+		if o != nil && o.id < m.id {
+			lower.add(o.seat)
 		}
 	}
-	return all
+	for _, t := range m.topics {
+		members, partitions := t.Data.count, int(t.Partitions)
+		if partitions == 0 {
+			continue
+		}
+		var list []int32
+		first := (t.Data.seats.common(lower) + members - t.Data.turn%members) % members
+		for n := first; n < max(partitions, members); n += members {
+			list = append(list, int32(n%partitions))
+		}
+		f(t.Name, t.ID, list)
+	}
 }
 
 // SubscribedTo reports whether a member subscribes to a topic.
-func (g *Group) SubscribedTo(topic string) bool {
-	for _, m := range g.members {
-		if _, ok := slices.BinarySearch(m.sub.Topics, topic); ok {
-			return true
-		}
-	}
-	return false
-}
+func (g *Group) SubscribedTo(topic string) bool { return g.names.Has(topic) }
 
-func assignmentOf(a record.Assignment) *kmsg.ShareGroupHeartbeatResponseAssignment {
+// assignmentOf returns a member's partitions for the response to its heartbeat.
+func (g *Group) assignmentOf(s *Step, m *member) *kmsg.ShareGroupHeartbeatResponseAssignment {
 	r := kmsg.NewShareGroupHeartbeatResponseAssignment()
-	r.TopicPartitions = make([]kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition, 0, len(a))
-	for _, p := range a {
+	r.TopicPartitions = make([]kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition, 0, len(m.topics))
+	g.assigned(s.Topics, m, func(_ string, id record.TopicID, partitions []int32) {
 		t := kmsg.NewShareGroupHeartbeatResponseAssignmentTopicPartition()
-		t.TopicID, t.Partitions = p.Topic, p.List
+		t.TopicID, t.Partitions = id, partitions
 		r.TopicPartitions = append(r.TopicPartitions, t)
-	}
+	})
 	return &r
-}
-
-// Describe returns the group and its members for the answer to ShareGroupDescribe.
-func (g *Group) Describe(s *Step) kmsg.ShareGroupDescribeResponseGroup {
-	r := kmsg.NewShareGroupDescribeResponseGroup()
-	r.GroupID, r.GroupState, r.GroupEpoch, r.AssignmentEpoch, r.Assignor = g.id, g.State(), g.Epoch(), g.Epoch(), "simple"
-	for _, id := range slices.Sorted(maps.Keys(g.members)) {
-		m := g.members[id]
-		rm := kmsg.NewShareGroupDescribeResponseGroupMember()
-		rm.MemberID, rm.MemberEpoch, rm.ClientID, rm.ClientHost, rm.SubscribedTopicNames = id, m.told, m.sub.ClientID, m.sub.ClientHost, m.sub.Topics
-		if m.sub.RackID != "" {
-			rm.RackID = &m.sub.RackID
-		}
-		for _, p := range g.assigned(s, id) {
-			if name, ok := s.Topics.Name(p.Topic); ok {
-				t := kmsg.NewShareGroupDescribeResponseGroupMemberAssignmentTopicPartition()
-				t.TopicID, t.Topic, t.Partitions = p.Topic, name, p.List
-				rm.Assignment.TopicPartitions = append(rm.Assignment.TopicPartitions, t)
-			}
-		}
-		r.Members = append(r.Members, rm)
-	}
-	return r
-}
-
-// State returns Kafka's name of the group's state.
-func (g *Group) State() string {
-	if len(g.members) == 0 {
-		return "Empty"
-	}
-	return "Stable"
 }

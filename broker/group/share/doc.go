@@ -9,7 +9,8 @@
 // # State
 //
 // State that must survive a failover is in records, with one value for each key. Only Group.apply changes it. Assignments
-// are not in records: a partition can belong to several members, so no member has to revoke it first.
+// are not in records: a partition can belong to several members, so no member has to revoke it first. A heartbeat computes only
+// the partitions of its own member.
 //
 // A Group is not safe for concurrent use.
 package share

@@ -8,6 +8,7 @@ import (
 
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
+	"millrace/broker/group/topicset"
 )
 
 // Settings has the configuration of a group.
@@ -24,10 +25,15 @@ type Group struct {
 	// What the records say. Only apply changes it.
 	epoch   *record.ShareEpoch // nil if the group has no record yet
 	members map[string]*member
-	states  map[place]*record.ShareState
+	states  map[record.TopicID]map[int32]*record.ShareState // each topic has at least one
 
-	assignment assignment
-	wake       time.Time // when Tick must be called; zero means never
+	// Derived from the records.
+	seats    []*member // nil for a free seat
+	names    topicset.Set[subscribers]
+	hashed   uint64 // revision of names that lastHash and the turns belong to
+	lastHash int64
+
+	wake time.Time // when Tick must be called; zero means never
 }
 
 type place struct {
@@ -36,9 +42,16 @@ type place struct {
 }
 
 type member struct {
-	id  string
-	sub *record.ShareMember
+	id     string
+	sub    *record.ShareMember
+	seat   int                            // index in Group.seats
+	topics []*topicset.Topic[subscribers] // those of sub
 
+	liveness
+}
+
+// liveness has the state of a member that is in no record.
+type liveness struct {
 	session time.Time // when the session expires
 	// told is the last epoch that the member got in an answer, and before the one before that. Both are 0 after a load.
 	told, before int32
@@ -46,7 +59,7 @@ type member struct {
 
 // New returns a group without members. It can be used for Replay too.
 func New(id string) *Group {
-	return &Group{id: id, members: map[string]*member{}, states: map[place]*record.ShareState{}}
+	return &Group{id: id, members: map[string]*member{}, states: map[record.TopicID]map[int32]*record.ShareState{}}
 }
 
 // ID returns the group's id.
@@ -97,7 +110,6 @@ func (g *Group) TakeBack(s *Step, now time.Time) {
 
 // apply applies a record to the state, and returns the previous value of its key. A nil value is a tombstone.
 func (g *Group) apply(k record.Key, v record.Value) (was record.Value) {
-	g.assignment.forget()
 	switch k.Kind {
 	case record.KindShareEpoch:
 		if g.epoch != nil {
@@ -105,30 +117,17 @@ func (g *Group) apply(k record.Key, v record.Value) (was record.Value) {
 		}
 		g.epoch, _ = v.(*record.ShareEpoch)
 	case record.KindShareMember:
-		m := g.members[k.Of]
-		if m != nil {
+		if m := g.members[k.Of]; m != nil {
 			was = m.sub
 		}
-		sub, ok := v.(*record.ShareMember)
-		switch {
-		case !ok:
-			delete(g.members, k.Of)
-		case m == nil:
-			g.members[k.Of] = &member{id: k.Of, sub: sub}
-		default:
-			m.sub = sub
-		}
+		sub, _ := v.(*record.ShareMember)
+		g.setMember(k.Of, sub)
 	case record.KindShareState:
 		topic, partition, _ := record.CutPartitionKey(k.Of)
 		p := place{topic, partition}
-		if old := g.states[p]; old != nil {
-			was = old
-		}
-		if st, ok := v.(*record.ShareState); ok {
-			g.states[p] = st
-		} else {
-			delete(g.states, p)
-		}
+		was = record.OrNil(g.state(p))
+		st, _ := v.(*record.ShareState)
+		g.setState(p, st)
 	}
 	return was
 }
@@ -178,17 +177,16 @@ func (g *Group) remove(s *Step, ids []string) {
 	}
 	g.write(s, record.KindShareEpoch, "", &record.ShareEpoch{Epoch: g.Epoch() + 1, Hash: g.epoch.Hash})
 	for _, id := range ids {
-		m := g.members[id]
-		// Restore the fields that are not in a record.
-		s.OnUndo(func() { *g.members[id] = *m })
+		was := g.members[id].liveness
+		s.OnUndo(func() { g.members[id].liveness = was })
 		g.write(s, record.KindShareMember, id, nil)
 	}
 }
 
 // Delete removes all records of the group. The group's own record must be the last one.
 func (g *Group) Delete(s *Step) {
-	for _, p := range g.places() {
-		g.write(s, record.KindShareState, record.PartitionKey(p.topic, p.partition), nil)
+	for _, topic := range g.topics() {
+		g.forget(s, topic)
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		g.write(s, record.KindShareMember, id, nil)

@@ -335,7 +335,7 @@ type copied struct {
 func copyOf(g *Group) (c copied) {
 	for _, id := range []string{"m", "n", "o", "p"} {
 		if m := g.members[id]; m != nil {
-			c.ids, c.members = append(c.ids, id), append(c.members, *m)
+			c.ids, c.members = append(c.ids, id), append(c.members, member{id: m.id, sub: m.sub, liveness: m.liveness})
 		}
 	}
 	c.epoch, c.offsets = g.Epoch(), g.Offsets()

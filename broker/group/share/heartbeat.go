@@ -6,6 +6,7 @@ import (
 
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
+	"millrace/broker/group/topicset"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -47,6 +48,8 @@ func Check(req *kmsg.ShareGroupHeartbeatRequest) *consumer.Refusal {
 		return refuse(errInvalidRequest, "An id is longer than %d bytes.", record.StringBytesMax)
 	case req.MemberEpoch == joins && len(req.SubscribedTopicNames) == 0:
 		return refuse(errInvalidRequest, "SubscribedTopicNames must be set in first request.")
+	case len(req.SubscribedTopicNames) > topicset.NamesMax:
+		return consumer.TooManyNames()
 	case req.MemberEpoch < leaves:
 		return refuse(errInvalidRequest, "MemberEpoch is invalid.")
 	}
@@ -64,20 +67,22 @@ func (g *Group) Heartbeat(s *Step, c consumer.Client, req *kmsg.ShareGroupHeartb
 	case req.MemberEpoch == leaves:
 		g.remove(s, []string{m.id})
 		return response(req.MemberID, leaves), nil
+	case !g.names.Fits(req.SubscribedTopicNames):
+		return nil, consumer.TooManyNames()
 	case m != nil && !g.accepts(m, req.MemberEpoch):
 		return nil, refuse(errFencedMemberEpoch, "The share group member has the member epoch %d, and the group coordinator knows %d. The member must rejoin.", req.MemberEpoch, m.told)
 	}
 	g.subscribe(s, m, c, req)
 	m = g.members[req.MemberID]
-	session, told, before := m.session, m.told, m.before
-	s.OnUndo(func() { m.session, m.told, m.before = session, told, before })
+	was := m.liveness
+	s.OnUndo(func() { m.liveness = was })
 	m.session = s.Now.Add(s.Settings.SessionTimeout)
 	g.wakeAt(m.session)
 	epoch := g.Epoch()
 	resp := response(m.id, epoch)
 	resp.HeartbeatIntervalMillis = int32(s.Settings.HeartbeatInterval.Milliseconds())
 	if req.MemberEpoch != epoch || req.SubscribedTopicNames != nil {
-		resp.Assignment = assignmentOf(g.assigned(s, m.id))
+		resp.Assignment = g.assignmentOf(s, m)
 	}
 	if m.told != epoch {
 		m.before, m.told = m.told, epoch

@@ -1,7 +1,8 @@
 package share
 
 import (
-	"cmp"
+	"bytes"
+	"maps"
 	"slices"
 
 	"millrace/broker/group/consumer"
@@ -21,12 +22,12 @@ const noLeader int32 = -1
 // state after that.
 func (g *Group) LoadState(s *Step, topic record.TopicID, partition, leaderEpoch int32) (*record.ShareState, int16) {
 	p := place{topic, partition}
-	if g.states[p] == nil {
+	if g.state(p) == nil {
 		if code := g.begin(s, p); code != errNone {
 			return nil, code
 		}
 	}
-	st := g.states[p]
+	st := g.state(p)
 	switch {
 	case leaderEpoch < st.LeaderEpoch:
 		return nil, errFencedLeaderEpoch
@@ -35,7 +36,7 @@ func (g *Group) LoadState(s *Step, topic record.TopicID, partition, leaderEpoch 
 		next.LeaderEpoch, next.Write = leaderEpoch, 0
 		g.put(s, p, &next)
 	}
-	return g.states[p], errNone
+	return g.state(p), errNone
 }
 
 // begin creates the states of a topic that the group has not read yet. A partition that was added to the topic later
@@ -44,7 +45,7 @@ func (g *Group) begin(s *Step, p place) int16 {
 	name, known := s.Topics.Name(p.topic)
 	if _, n, ok := s.Topics.Topic(name); !known || !ok || p.partition < 0 || p.partition >= n {
 		return errUnknownTopicOrPartition
-	} else if !g.reads(p.topic) {
+	} else if g.states[p.topic] == nil {
 		for i := range n {
 			g.put(s, place{p.topic, i}, &record.ShareState{LeaderEpoch: noLeader, Start: ByPolicy})
 		}
@@ -54,14 +55,22 @@ func (g *Group) begin(s *Step, p place) int16 {
 	return errNone
 }
 
-// reads reports whether the group has a state in a topic.
-func (g *Group) reads(topic record.TopicID) bool {
-	for p := range g.states {
-		if p.topic == topic {
-			return true
+// state returns the group's state in a partition; nil if there is none.
+func (g *Group) state(p place) *record.ShareState { return g.states[p.topic][p.partition] }
+
+// setState sets the group's state in a partition; nil removes it.
+func (g *Group) setState(p place, st *record.ShareState) {
+	partitions := g.states[p.topic]
+	switch {
+	case st == nil:
+		if delete(partitions, p.partition); len(partitions) == 0 {
+			delete(g.states, p.topic)
 		}
+	case partitions == nil:
+		g.states[p.topic] = map[int32]*record.ShareState{p.partition: st}
+	default:
+		partitions[p.partition] = st
 	}
-	return false
 }
 
 func (g *Group) put(s *Step, p place, st *record.ShareState) {
@@ -71,7 +80,7 @@ func (g *Group) put(s *Step, p place, st *record.ShareState) {
 // SaveState stores the state from a partition's leader. It refuses late and outdated changes.
 func (g *Group) SaveState(s *Step, topic record.TopicID, partition int32, next *record.ShareState) int16 {
 	p := place{topic, partition}
-	switch st := g.states[p]; {
+	switch st := g.state(p); {
 	case st == nil:
 		return errUnknownTopicOrPartition
 	case next.Epoch != st.Epoch:
@@ -98,8 +107,8 @@ type Offset struct {
 // Offsets returns the positions in all partitions that the group has a state for, by topic.
 func (g *Group) Offsets() []Offset {
 	var all []Offset
-	for _, p := range g.places() {
-		st := g.states[p]
+	for _, p := range g.places(g.topics()...) {
+		st := g.state(p)
 		o := Offset{Topic: p.topic, Partition: p.partition, Start: st.Start, LeaderEpoch: max(st.LeaderEpoch, 0)}
 		for _, r := range st.Runs {
 			if r.State != 0 {
@@ -111,14 +120,18 @@ func (g *Group) Offsets() []Offset {
 	return all
 }
 
-func (g *Group) places() []place {
-	all := make([]place, 0, len(g.states))
-	for p := range g.states {
-		all = append(all, p)
+// topics returns the topics that the group has a state in, ascending.
+func (g *Group) topics() []record.TopicID {
+	return slices.SortedFunc(maps.Keys(g.states), func(a, b record.TopicID) int { return bytes.Compare(a[:], b[:]) })
+}
+
+// places returns the partitions of these topics that the group has a state in.
+func (g *Group) places(topics ...record.TopicID) (all []place) {
+	for _, topic := range topics {
+		for _, partition := range slices.Sorted(maps.Keys(g.states[topic])) {
+			all = append(all, place{topic, partition})
+		}
 	}
-	slices.SortFunc(all, func(a, b place) int {
-		return cmp.Or(cmp.Compare(string(a.topic[:]), string(b.topic[:])), cmp.Compare(a.partition, b.partition))
-	})
 	return all
 }
 
@@ -131,7 +144,7 @@ func (g *Group) SetStart(s *Step, topic record.TopicID, partition int32, start i
 		g.write(s, record.KindShareEpoch, "", &record.ShareEpoch{Epoch: g.Epoch(), Hash: g.hash(s.Topics)})
 	}
 	p, next := place{topic, partition}, record.ShareState{LeaderEpoch: noLeader, Start: start}
-	if st := g.states[p]; st != nil {
+	if st := g.state(p); st != nil {
 		next.Epoch, next.LeaderEpoch, next.Write = st.Epoch+1, st.LeaderEpoch, st.Write
 	} else if code := g.begin(s, p); code != errNone {
 		return refuse(code, "This server does not host this topic-partition.")
@@ -145,7 +158,7 @@ func (g *Group) Forget(s *Step, topic record.TopicID) *consumer.Refusal {
 	if refused := g.mustBeEmpty(); refused != nil {
 		return refused
 	}
-	g.TopicDeleted(s, topic)
+	g.forget(s, topic)
 	return nil
 }
 
@@ -156,11 +169,32 @@ func (g *Group) mustBeEmpty() *consumer.Refusal {
 	return nil
 }
 
-// TopicDeleted deletes the group's state in a topic.
-func (g *Group) TopicDeleted(s *Step, topic record.TopicID) {
-	for _, p := range g.places() {
-		if p.topic == topic {
-			g.write(s, record.KindShareState, record.PartitionKey(p.topic, p.partition), nil)
+// ForgetDeletedTopics deletes the group's state in topics that do not exist any more. It returns the number of topics that it has
+// visited.
+func (g *Group) ForgetDeletedTopics(s *Step) (visits int) {
+	visits = len(g.states)
+	for _, topic := range g.topics() {
+		if _, exists := s.Topics.Name(topic); !exists {
+			g.forget(s, topic)
+		}
+	}
+	return visits
+}
+
+// forget deletes the group's state in a topic.
+func (g *Group) forget(s *Step, topic record.TopicID) {
+	for _, p := range g.places(topic) {
+		g.write(s, record.KindShareState, record.PartitionKey(p.topic, p.partition), nil)
+	}
+}
+
+// Starts calls f with the start offset in each partition that the group has read, in no order.
+func (g *Group) Starts(f func(topic record.TopicID, partition int32, start int64)) {
+	for topic, partitions := range g.states {
+		for partition, st := range partitions {
+			if st.Start != ByPolicy {
+				f(topic, partition, st.Start)
+			}
 		}
 	}
 }

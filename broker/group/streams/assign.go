@@ -1,73 +1,139 @@
 package streams
 
 import (
+	"maps"
+	"slices"
 	"time"
 
+	"millrace/broker/coordinator"
 	"millrace/broker/group/record"
 	"millrace/broker/group/tasks"
+	"millrace/broker/group/topology"
 )
 
-// assign computes new targets if the target epoch is behind the group's epoch. late is the reason if that must wait, else "".
+// Assignment is the computation of a new target for each member. It works on a snapshot.
+type Assignment struct {
+	id            string // group id
+	epoch         int32
+	standbys      int
+	subtopologies []topology.ConfiguredSubtopology // none until the topology's topics are ready
+	members       []snapped
+	moves         []move
+}
+
+// move is a new target of a member, with its encoded record.
+type move struct {
+	member  string
+	target  *record.StreamsTarget
+	encoded coordinator.Record
+}
+
+// assign computes new targets if the target epoch is behind the group's epoch: at once if the group is small, else as a job. late is
+// the reason if that must wait, else "".
 func (g *Group) assign(s *Step) (late string) {
 	if g.joined > 0 && s.Now.Before(g.delay) {
 		g.wakeAt(g.delay)
 		return "Assignment delayed due to the configured initial rebalance delay."
 	}
 	g.delay = time.Time{}
-	if g.Epoch() == g.targetEpoch() {
+	if g.joined == 0 {
+		g.job = nil // its result is for members that have left
+	}
+	if g.Epoch() == g.targetEpoch() || g.job != nil {
 		return ""
 	}
 	if due := g.assigned.Add(s.Settings.AssignmentInterval); !g.assigned.IsZero() && g.joined > 0 && s.Now.Before(due) {
 		g.wakeAt(due)
 		return "Assignment delayed due to the configured assignment interval."
 	}
-	targets := g.targets(s)
-	for _, m := range g.sorted() {
-		if m.sub == nil {
-			continue
-		}
-		if target := targets[m.id]; m.target == nil || !m.target.Tasks.Equal(&target) {
-			g.write(s, record.KindStreamsTarget, m.id, &record.StreamsTarget{Tasks: target})
+	a := &Assignment{id: g.id, epoch: g.Epoch(), standbys: s.Settings.Standbys, subtopologies: g.configure(s).Subtopologies, members: g.snap()}
+	if g.joined == 0 || a.work() <= s.Settings.InlineWork {
+		a.Run()
+		g.install(s, a)
+		return ""
+	}
+	g.job, s.Job = a, a
+	s.OnUndo(func() { g.job = nil })
+	return ""
+}
+
+// work estimates the cost of the assignment, in the unit of Settings.InlineWork.
+func (a *Assignment) work() int {
+	n := len(a.members)
+	for i := range a.subtopologies {
+		s := &a.subtopologies[i]
+		if n += int(s.Tasks); s.Stateful {
+			n += int(s.Tasks) * min(a.standbys, len(a.members))
 		}
 	}
-	g.write(s, record.KindStreamsTargetEpoch, "", &record.TargetEpoch{Epoch: g.Epoch(), Time: s.Now.UnixMilli()})
+	return n
+}
+
+// Done applies the result of a job, unless the group has been empty since the job began.
+func (g *Group) Done(s *Step, a *Assignment) {
+	if g.job != a {
+		return
+	}
+	g.remember(s)
+	g.job = nil
+	g.install(s, a)
+	g.assign(s)
+}
+
+// install writes the computed targets, then their epoch. Members may have joined, left or changed since the computation began. That
+// has begun a new epoch, so another assignment will follow.
+func (g *Group) install(s *Step, a *Assignment) {
+	for _, to := range a.moves {
+		if g.member(to.member) != nil {
+			s.WriteEncoded(g.apply, a.key(to.member), to.target, to.encoded)
+		}
+	}
+	g.write(s, record.KindStreamsTargetEpoch, "", &record.TargetEpoch{Epoch: a.epoch, Time: s.Now.UnixMilli()})
 	g.assigned = s.Now
 	if g.joined == 0 {
 		g.assigned = time.Time{} // the interval does not apply to the next member
 	}
-	return ""
 }
 
-// targets returns the target tasks of each member, by member id. There are none until the topology's topics are ready.
-func (g *Group) targets(s *Step) map[string]record.TaskSet {
-	c := g.configure(s)
-	if !c.ready() || g.joined == 0 {
-		return nil
+func (a *Assignment) key(member string) record.Key {
+	return record.Key{Kind: record.KindStreamsTarget, Group: a.id, Of: member}
+}
+
+// Run computes the targets. It may be called on any goroutine.
+func (a *Assignment) Run() {
+	if len(a.members) == 0 {
+		return
 	}
-	members := make([]tasks.Member, 0, g.joined)
-	for _, m := range g.sorted() {
-		if m.sub == nil {
-			continue
-		}
-		has, tags := m.wants(), make(map[string]string, len(m.sub.Tags))
-		for _, t := range m.sub.Tags {
-			tags[t.Name] = t.Value
-		}
-		members = append(members, tasks.Member{
-			ID: m.id, Process: m.sub.ProcessID, Instance: m.sub.InstanceID, Rack: m.sub.RackID, Tags: tags,
-			Active: setOf(has.Active), Standby: setOf(has.Standby), Warmup: setOf(has.Warmup),
-		})
+	sortSnapped(a.members)
+	members := make([]tasks.Member, len(a.members))
+	for i := range a.members {
+		members[i] = a.members[i].assignable()
 	}
-	subs := make([]tasks.Subtopology, len(c.Subtopologies))
+	subs := make([]tasks.Subtopology, len(a.subtopologies))
 	for i := range subs {
-		s := &c.Subtopologies[i]
+		s := &a.subtopologies[i]
 		subs[i] = tasks.Subtopology{ID: s.ID, Tasks: s.Tasks, Stateful: s.Stateful}
 	}
-	targets := make(map[string]record.TaskSet, len(members))
-	for id, a := range tasks.Assign(members, subs, s.Settings.Standbys) {
-		targets[id] = record.TaskSet{Active: listOf(a.Active), Standby: listOf(a.Standby), Warmup: listOf(a.Warmup)}
+	targets := tasks.Assign(members, subs, a.standbys)
+	for _, m := range a.members {
+		to := targets[m.id]
+		t := &record.StreamsTarget{Tasks: record.TaskSet{Active: listOf(to.Active), Standby: listOf(to.Standby), Warmup: listOf(to.Warmup)}}
+		if m.target == nil || !m.target.Tasks.Equal(&t.Tasks) {
+			a.moves = append(a.moves, move{m.id, t, record.Encode(a.key(m.id), t)})
+		}
 	}
-	return targets
+}
+
+// assignable returns the member as the assignor needs it.
+func (m *snapped) assignable() tasks.Member {
+	has, tags := m.wants(), make(map[string]string, len(m.sub.Tags))
+	for _, t := range m.sub.Tags {
+		tags[t.Name] = t.Value
+	}
+	return tasks.Member{
+		ID: m.id, Process: m.sub.ProcessID, Instance: m.sub.InstanceID, Rack: m.sub.RackID, Tags: tags,
+		Active: setOf(has.Active), Standby: setOf(has.Standby), Warmup: setOf(has.Warmup),
+	}
 }
 
 func setOf(t record.Tasks) tasks.Set {
@@ -78,12 +144,17 @@ func setOf(t record.Tasks) tasks.Set {
 	return set
 }
 
+// listOf returns the tasks of a set, whose numbers must be ascending and distinct.
 func listOf(set tasks.Set) record.Tasks {
-	var list []record.Task
-	for id, partitions := range set {
-		for _, p := range partitions {
+	n := 0
+	for _, partitions := range set {
+		n += len(partitions)
+	}
+	list := slices.Grow(record.Tasks(nil), n)
+	for _, id := range slices.Sorted(maps.Keys(set)) {
+		for _, p := range set[id] {
 			list = append(list, record.Task{Subtopology: id, Partition: p})
 		}
 	}
-	return record.SortTasks(list)
+	return list
 }

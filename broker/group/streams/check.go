@@ -6,6 +6,7 @@ import (
 
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
+	"millrace/broker/group/topology"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -76,12 +77,40 @@ func Check(req *kmsg.StreamsGroupHeartbeatRequest) *consumer.Refusal {
 		return invalid("If one task-type is non-null, all must be non-null.")
 	case epoch != joins && req.Topology != nil:
 		return invalid("Topology can only be provided when (re-)joining.")
+	case max(len(req.ActiveTasks), len(req.StandbyTasks), countTasks(req.ActiveTasks), countTasks(req.StandbyTasks)) > topology.TasksMax:
+		return invalid("A member may have at most %d active tasks and as many standby tasks.", topology.TasksMax)
+	case len(req.ClientTags) > tagsMax:
+		return invalid("A member may have at most %d client tags.", tagsMax)
+	case req.Topology != nil && len(req.Topology.Subtopologies) > topology.SubtopologiesMax:
+		return refuse(errStreamsInvalidTopology, "A topology may have at most %d subtopologies.", topology.SubtopologiesMax)
+	case req.Topology != nil && countEntries(req.Topology) > topology.EntriesMax:
+		return refuse(errStreamsInvalidTopology, "The subtopologies of a topology may list at most %d topics, topic settings and copartition groups together.", topology.EntriesMax)
 	case tooLong(req):
 		return invalid("A name is longer than %d bytes.", record.StringBytesMax)
 	case req.Topology != nil && req.Topology.Epoch < 0:
 		return refuse(errStreamsInvalidTopologyEpoch, "Topology epoch must be non-negative.")
 	}
 	return nil
+}
+
+// tagsMax is the number of client tags of a member. Kafka Streams allows 5 for its assignor.
+const tagsMax = 1000
+
+// countEntries returns what topology.EntriesMax limits.
+func countEntries(t *kmsg.StreamsGroupHeartbeatRequestTopology) (n int) {
+	for i := range t.Subtopologies {
+		s := &t.Subtopologies[i]
+		n += len(s.SourceTopics) + len(s.RepartitionSinkTopics)
+		for _, list := range [...][]kmsg.TopicInfo{s.RepartitionSourceTopics, s.StateChangelogTopics} {
+			for j := range list {
+				n += 1 + len(list[j].Configs)
+			}
+		}
+		for _, c := range s.CopartitionGroups {
+			n += 1 + len(c.SourceTopics) + len(c.SourceTopicRegex) + len(c.RepartitionSourceTopics)
+		}
+	}
+	return n
 }
 
 func hasRegexes(s kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) bool {
@@ -130,7 +159,7 @@ func (g *Group) checkTasks(c *configured, m *member, o owned) *consumer.Refusal 
 	}
 	for _, list := range [...]record.Tasks{o.tasks.Active, o.tasks.Standby} {
 		for _, t := range list {
-			if m != nil && slices.ContainsFunc(g.holders[t], func(h holder) bool { return h.m == m }) {
+			if m != nil && slices.ContainsFunc(g.holders.of(t), func(h holder) bool { return h.m == m }) {
 				continue
 			}
 			s := c.subtopology(t.Subtopology)

@@ -27,20 +27,33 @@ func (g *Group) State() string {
 	return "Stable"
 }
 
-// Describe returns the group and its members for the answer to StreamsGroupDescribe.
-func (g *Group) Describe(s *Step) kmsg.StreamsGroupDescribeResponseGroup {
+// Snapshot is a group at one time. Describe may be called on any goroutine, and takes long for a large group.
+type Snapshot struct {
+	id, state     string
+	epoch, target int32
+	topology      *record.Topology
+	configured    topology.Configured
+	members       []snapped
+}
+
+// Snapshot returns the present state of the group.
+func (g *Group) Snapshot(s *Step) *Snapshot {
+	return &Snapshot{g.id, g.State(), g.Epoch(), g.targetEpoch(), g.topology, g.configure(s).Configured, g.snap()}
+}
+
+// Describe returns the group and its members for the response to StreamsGroupDescribe.
+func (x *Snapshot) Describe() kmsg.StreamsGroupDescribeResponseGroup {
 	r := kmsg.NewStreamsGroupDescribeResponseGroup()
-	r.Group, r.State, r.Epoch, r.AssignmentEpoch = g.id, g.State(), g.Epoch(), g.targetEpoch()
-	r.Topology = g.describeTopology(s)
-	for _, m := range g.sorted() {
-		if m.sub != nil {
-			r.Members = append(r.Members, m.describe())
-		}
+	r.Group, r.State, r.Epoch, r.AssignmentEpoch = x.id, x.state, x.epoch, x.target
+	r.Topology = x.describeTopology()
+	sortSnapped(x.members)
+	for i := range x.members {
+		r.Members = append(r.Members, x.members[i].describe())
 	}
 	return r
 }
 
-func (m *member) describe() kmsg.StreamsGroupDescribeResponseGroupMember {
+func (m *snapped) describe() kmsg.StreamsGroupDescribeResponseGroupMember {
 	r := kmsg.NewStreamsGroupDescribeResponseGroupMember()
 	r.MemberID, r.MemberEpoch, r.TopologyEpoch, r.ProcessID = m.id, m.at().Epoch, m.sub.TopologyEpoch, m.sub.ProcessID
 	r.ClientID, r.ClientHost = m.sub.ClientID, m.sub.ClientHost
@@ -72,20 +85,20 @@ func assignmentOf(s *record.TaskSet) kmsg.StreamsAssignment {
 
 // describeTopology returns the topology with the partition counts of internal topics. Until all topics are ready, it returns the
 // topology as the first member has sent it.
-func (g *Group) describeTopology(s *Step) *kmsg.StreamsGroupDescribeResponseGroupTopology {
+func (x *Snapshot) describeTopology() *kmsg.StreamsGroupDescribeResponseGroupTopology {
 	r := kmsg.NewStreamsGroupDescribeResponseGroupTopology()
-	if g.topology == nil {
+	if x.topology == nil {
 		return &r // the log has ended before the topology's record; the next member sends it again
 	}
-	r.Epoch = g.topology.Epoch
-	if c := g.configure(s); c.ready() {
-		for _, x := range c.Subtopologies {
-			r.Subtopologies = append(r.Subtopologies, subtopology(x.ID, x.Sources, x.RepartitionSinks, x.Changelogs, x.RepartitionSources))
+	r.Epoch = x.topology.Epoch
+	if x.configured.Problem == nil {
+		for _, s := range x.configured.Subtopologies {
+			r.Subtopologies = append(r.Subtopologies, subtopology(s.ID, s.Sources, s.RepartitionSinks, s.Changelogs, s.RepartitionSources))
 		}
 		return &r
 	}
-	for _, x := range g.topology.Subtopologies {
-		r.Subtopologies = append(r.Subtopologies, subtopology(x.ID, x.Sources, x.RepartitionSinks, x.Changelogs, x.RepartitionSources))
+	for _, s := range x.topology.Subtopologies {
+		r.Subtopologies = append(r.Subtopologies, subtopology(s.ID, s.Sources, s.RepartitionSinks, s.Changelogs, s.RepartitionSources))
 	}
 	return &r
 }

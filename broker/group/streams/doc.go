@@ -3,7 +3,7 @@
 //
 //	members, topology, its topics, settings change ---> group epoch
 //	                                                        |  package topology: the tasks that exist
-//	                                                        |  package tasks: their assignment to members
+//	                                                        |  package tasks: their assignment to members, at once or as a job
 //	                                                        v
 //	                                                   target epoch, a target for each member
 //	                                                        |  heartbeats of each member
@@ -29,5 +29,5 @@
 //   - A member's epoch is the target epoch that it has reached, and never decreases.
 //   - If only a prefix of a Step's records survives, the group that is loaded from it becomes stable again.
 //
-// A Group is not safe for concurrent use.
+// A Group is not safe for concurrent use. An Assignment and a Snapshot work on copies and may be used on any goroutine.
 package streams

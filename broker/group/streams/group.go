@@ -23,11 +23,13 @@ type Group struct {
 	members  map[string]*member
 
 	// Derived from the records.
-	holders map[record.Task][]holder // by task, with a Since of 0
-	joined  int                      // number of members with a StreamsMember record
-	places  places                   // endpoints for queries of the application's state
+	holders holders
+	joined  int    // number of members with a StreamsMember record
+	places  places // endpoints for queries of the application's state
 
 	configured configured
+	readers    map[string]string // id of the subtopology that reads a topic; nil if it must be computed
+	job        *Assignment       // computation in progress; nil if there is none
 
 	wake     time.Time // when Tick must be called; zero means never
 	delay    time.Time // end of the initial rebalance delay; zero if there is none
@@ -37,16 +39,33 @@ type Group struct {
 
 // member is one member. It exists as long as it has a record.
 type member struct {
-	id string
-
-	// What the records say.
-	sub     *record.StreamsMember // nil if the member has left and only other records remain
-	target  *record.StreamsTarget
-	current *record.StreamsCurrent
-
+	snapped
 	deadlines
 	// told has the assignments that the member may have at present: the last confirmed one, then those that were sent since.
 	told []telling
+}
+
+// snapped is a member's id and what its records say. Records are not modified, so a copy is a snapshot.
+type snapped struct {
+	id      string
+	sub     *record.StreamsMember // nil if the member has left and only other records remain
+	target  *record.StreamsTarget
+	current *record.StreamsCurrent
+}
+
+// snap returns a snapshot of the members that have not left, in no order.
+func (g *Group) snap() []snapped {
+	list := make([]snapped, 0, g.joined)
+	for _, m := range g.members {
+		if m.sub != nil {
+			list = append(list, m.snapped)
+		}
+	}
+	return list
+}
+
+func sortSnapped(list []snapped) {
+	slices.SortFunc(list, func(a, b snapped) int { return cmp.Compare(a.id, b.id) })
 }
 
 // telling is an assignment that was sent to a member in an answer.
@@ -61,15 +80,9 @@ type deadlines struct {
 	revoke  time.Time // for the confirmation that tasks are revoked
 }
 
-// holder is a member that has a task, or has not confirmed its revocation yet.
-type holder struct {
-	m      *member
-	active bool // false for standby and warm-up tasks
-}
-
 // New returns a group without members, which is ready for use and for Replay.
 func New(id string) *Group {
-	return &Group{id: id, members: map[string]*member{}, holders: map[record.Task][]holder{}}
+	return &Group{id: id, members: map[string]*member{}, holders: holders{}}
 }
 
 // ID returns the group's id.
@@ -130,14 +143,14 @@ func (g *Group) sorted() []*member { return slices.SortedFunc(maps.Values(g.memb
 func byID(a, b *member) int { return cmp.Compare(a.id, b.id) }
 
 // at returns the member's current epoch, state and tasks.
-func (m *member) at() *record.StreamsCurrent {
+func (m *snapped) at() *record.StreamsCurrent {
 	if m.current == nil {
 		return new(record.StreamsCurrent)
 	}
 	return m.current
 }
 
-func (m *member) wants() *record.TaskSet {
+func (m *snapped) wants() *record.TaskSet {
 	if m.target == nil {
 		return new(record.TaskSet)
 	}
@@ -164,13 +177,14 @@ func (g *Group) apply(k record.Key, v record.Value) (was record.Value) {
 		was = record.OrNil(g.topology)
 		g.topology, _ = v.(*record.Topology)
 		g.configured.forget()
+		g.readers = nil
 	default:
 		m := g.members[k.Of]
 		if m == nil {
 			if v == nil {
 				return nil
 			}
-			m = &member{id: k.Of}
+			m = &member{snapped: snapped{id: k.Of}}
 			g.members[k.Of] = m
 		}
 		was = g.applyMember(m, k.Kind, v)
@@ -193,10 +207,10 @@ func (g *Group) applyMember(m *member, kind record.Kind, v record.Value) (was re
 		m.target, _ = v.(*record.StreamsTarget)
 	case record.KindStreamsCurrent:
 		was = record.OrNil(m.current)
-		g.hold(m, false)
-		m.current, _ = v.(*record.StreamsCurrent)
-		g.hold(m, true)
-		g.places.changed(m)
+		next, _ := v.(*record.StreamsCurrent)
+		g.holders.move(m, m.current, next)
+		m.current = next
+		g.places.changed(m, true)
 	}
 	return was
 }
@@ -204,39 +218,6 @@ func (g *Group) applyMember(m *member, kind record.Kind, v record.Value) (was re
 func (g *Group) count(m *member, n int) {
 	if m.sub != nil {
 		g.joined += n
-		g.places.changed(m)
+		g.places.changed(m, n > 0)
 	}
-}
-
-// hold adds a member to the holders of all tasks in its current record, or removes it from them.
-func (g *Group) hold(m *member, has bool) {
-	if m.current == nil {
-		return
-	}
-	for _, set := range [...]*record.TaskSet{&m.current.Assigned, &m.current.Revoking} {
-		for i, list := range [...]record.Tasks{set.Active, set.Standby, set.Warmup} {
-			for _, t := range list {
-				t.Since = 0
-				h := holder{m, i == 0}
-				if has {
-					g.holders[t] = append(g.holders[t], h)
-					continue
-				}
-				if left := slices.DeleteFunc(g.holders[t], func(o holder) bool { return o == h }); len(left) > 0 {
-					g.holders[t] = left
-				} else {
-					delete(g.holders, t)
-				}
-			}
-		}
-	}
-}
-
-// free reports whether a member may start a task. No other member of its process may have the task. If the task is to be active,
-// no other member of the group may have it as an active one.
-func (g *Group) free(m *member, t record.Task, active bool) bool {
-	t.Since = 0
-	return !slices.ContainsFunc(g.holders[t], func(h holder) bool {
-		return h.m != m && (h.active && active || h.m.process() == m.process())
-	})
 }

@@ -24,8 +24,8 @@ const (
 // Heartbeat handles a heartbeat that has passed Check: a join, a regular heartbeat, or a leave. missing has the internal topics that
 // the caller must create. A refused heartbeat changes nothing.
 func (g *Group) Heartbeat(s *Step, c consumer.Client, req *kmsg.StreamsGroupHeartbeatRequest) (resp *kmsg.StreamsGroupHeartbeatResponse, missing []topology.Topic, refused *consumer.Refusal) {
-	m := g.member(req.MemberID)
-	if refused := g.admit(s, m, req); refused != nil {
+	m, has := g.member(req.MemberID), ownedBy(req)
+	if refused := g.admit(s, m, req, has); refused != nil {
 		return nil, nil, refused
 	}
 	g.remember(s)
@@ -43,7 +43,6 @@ func (g *Group) Heartbeat(s *Step, c consumer.Client, req *kmsg.StreamsGroupHear
 	m = g.members[req.MemberID]
 	before := m.at()
 	late := g.assign(s)
-	has := ownedBy(req)
 	g.reconcile(s, m, has)
 	g.restartSession(s, m)
 
@@ -105,8 +104,7 @@ func (m *member) hears(epoch int32, before *record.StreamsCurrent, has owned) bo
 }
 
 // admit checks the member, epoch, tasks and topology of a heartbeat.
-func (g *Group) admit(s *Step, m *member, req *kmsg.StreamsGroupHeartbeatRequest) *consumer.Refusal {
-	has := ownedBy(req)
+func (g *Group) admit(s *Step, m *member, req *kmsg.StreamsGroupHeartbeatRequest, has owned) *consumer.Refusal {
 	switch {
 	case m == nil && req.MemberEpoch != joins:
 		return refuse(errUnknownMemberID, "Member %.60s is not a member of group %.60s.", req.MemberID, g.id)
@@ -126,10 +124,17 @@ func (g *Group) admit(s *Step, m *member, req *kmsg.StreamsGroupHeartbeatRequest
 		return g.checkTasks(g.configure(s), m, has)
 	}
 	t := topologyOf(req.Topology)
-	if p := configureFor(s, t).Problem; p != nil && p.Status == topology.Invalid {
+	same := g.topology != nil && sameTopology(t, g.topology)
+	var p *topology.Problem
+	if same {
+		p = g.configure(s).Problem
+	} else {
+		p = configureFor(s, t).Problem
+	}
+	if p != nil && p.Status == topology.Invalid {
 		return refuse(errStreamsInvalidTopology, "%s", p.Detail)
 	}
-	if g.joined > 0 && t.Epoch >= g.topology.Epoch && !sameTopology(t, g.topology) {
+	if g.joined > 0 && t.Epoch >= g.topology.Epoch && !same {
 		return refuse(errInvalidRequest, "Topology updates are not supported yet.")
 	}
 	return nil
@@ -283,7 +288,11 @@ func (g *Group) status(m *member, late string) []kmsg.StreamsGroupHeartbeatRespo
 	if late != "" {
 		add(assignmentDelayed, late)
 	}
-	if p := g.configured.Problem; p != nil {
+	switch p := g.configured.Problem; {
+	case p == nil:
+	case p.Status == topology.Invalid: // topics were created or have grown since the join; the protocol has no status for that
+		add(topology.IncorrectlyPartitionedTopics, p.Detail)
+	default:
 		add(p.Status, p.Detail)
 	}
 	if g.shutdown != "" {

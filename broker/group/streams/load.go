@@ -58,8 +58,7 @@ func (g *Group) byEpoch() []*member {
 func (g *Group) claimed(m *member) bool {
 	c := m.at()
 	return slices.ContainsFunc(slices.Concat(c.Assigned.Active, c.Revoking.Active), func(t record.Task) bool {
-		t.Since = 0
-		return slices.ContainsFunc(g.holders[t], func(h holder) bool {
+		return slices.ContainsFunc(g.holders.of(t), func(h holder) bool {
 			return h.active && h.m != m && (h.m.at().Epoch > c.Epoch || h.m.at().Epoch == c.Epoch && h.m.id < m.id)
 		})
 	})
@@ -70,7 +69,7 @@ func (g *Group) Tick(s *Step) {
 	g.remember(s)
 	g.wake = time.Time{}
 	var gone []*member
-	for _, m := range g.sorted() {
+	for _, m := range g.members {
 		switch at := m.first(); {
 		case at.IsZero():
 		case s.Now.Before(at):
@@ -80,6 +79,7 @@ func (g *Group) Tick(s *Step) {
 		}
 	}
 	if len(gone) > 0 {
+		slices.SortFunc(gone, byID)
 		g.remove(s, gone...)
 		return
 	}

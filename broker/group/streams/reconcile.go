@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -23,26 +24,39 @@ func ownedBy(req *kmsg.StreamsGroupHeartbeatRequest) owned {
 	return owned{true, record.TaskSet{Active: tasksOf(req.ActiveTasks), Standby: tasksOf(req.StandbyTasks), Warmup: tasksOf(req.WarmupTasks)}}
 }
 
+// tasksOf returns the tasks of a list in a request. It sorts the subtopologies and their partitions first, which is much faster than to
+// sort the tasks, and leaves only repetitions to SortTasks.
 func tasksOf(list []kmsg.TaskIDs) record.Tasks {
-	var tasks []record.Task
-	for i := range list {
-		for _, p := range list[i].Partitions {
-			tasks = append(tasks, record.Task{Subtopology: list[i].SubtopologyID, Partition: p})
+	tasks := slices.Grow([]record.Task(nil), countTasks(list))
+	var partitions []int32
+	for _, ids := range slices.SortedFunc(slices.Values(list), func(a, b kmsg.TaskIDs) int { return cmp.Compare(a.SubtopologyID, b.SubtopologyID) }) {
+		partitions = append(partitions[:0], ids.Partitions...)
+		slices.Sort(partitions)
+		for _, p := range partitions {
+			tasks = append(tasks, record.Task{Subtopology: ids.SubtopologyID, Partition: p})
 		}
 	}
 	return record.SortTasks(tasks)
 }
 
+func countTasks(list []kmsg.TaskIDs) (n int) {
+	for i := range list {
+		n += len(list[i].Partitions)
+	}
+	return n
+}
+
 // without reports whether the member confirms that it has none of these tasks.
 func (o owned) without(s *record.TaskSet) bool {
-	return o.known && !slices.ContainsFunc(s.Active, o.tasks.Active.Has) && !slices.ContainsFunc(s.Standby, o.tasks.Standby.Has) &&
-		!slices.ContainsFunc(s.Warmup, o.tasks.Warmup.Has)
+	return o.known && !slices.ContainsFunc(s.Active, o.tasks.Active.Finder()) && !slices.ContainsFunc(s.Standby, o.tasks.Standby.Finder()) &&
+		!slices.ContainsFunc(s.Warmup, o.tasks.Warmup.Finder())
 }
 
 // within reports whether the member claims only these tasks.
 func (o owned) within(s *record.TaskSet) bool {
 	all := func(have, of record.Tasks) bool {
-		return !slices.ContainsFunc(have, func(t record.Task) bool { return !of.Has(t) })
+		found := of.Finder()
+		return !slices.ContainsFunc(have, func(t record.Task) bool { return !found(t) })
 	}
 	return all(o.tasks.Active, s.Active) && all(o.tasks.Standby, s.Standby) && all(o.tasks.Warmup, s.Warmup)
 }
@@ -89,9 +103,9 @@ func (g *Group) next(m *member, o owned) *record.StreamsCurrent {
 		{&c.Assigned.Standby, &want.Standby, &keep.Standby, &drop.Standby, &add.Standby},
 		{&c.Assigned.Warmup, &want.Warmup, &keep.Warmup, &drop.Warmup, &add.Warmup},
 	} {
-		*role.keep, *role.drop = role.has.Split(role.want.Has)
-		_, missing := role.want.Split(role.keep.Has)
-		free, taken := missing.Split(func(t record.Task) bool { return g.free(m, t, i == 0) || disabledrules.TakenAtOnce })
+		*role.keep, *role.drop = role.has.Split(role.want.Finder())
+		_, missing := role.want.Split(role.keep.Finder())
+		free, taken := missing.Split(func(t record.Task) bool { return g.holders.free(m, t, i == 0) || disabledrules.TakenAtOnce })
 		*role.add, held = free, held || len(taken) > 0
 	}
 	if !drop.Empty() && !o.without(&drop) {

@@ -7,6 +7,9 @@ import (
 	"millrace/broker/group/record"
 )
 
+// InlineWork is the default of Settings.InlineWork. It takes a few milliseconds.
+const InlineWork = 5000
+
 // Settings has the configuration of a group.
 type Settings struct {
 	SessionTimeout     time.Duration
@@ -15,6 +18,9 @@ type Settings struct {
 	InitialDelay       time.Duration // time that the first assignment of an empty group waits for more members
 	Standbys           int           // standby tasks for each active task with state
 	MaxSize            int
+	// InlineWork is the number of members plus active and standby tasks up to which an assignment is computed at once. Larger
+	// assignments are jobs.
+	InlineWork int
 }
 
 // Step is one change of one group, with its arguments and results.
@@ -24,6 +30,8 @@ type Step struct {
 	Settings *Settings
 
 	record.Changes
+	// Job, if set, must be run when the records are committed, on any goroutine, and then passed to Group.Done.
+	Job *Assignment
 }
 
 // write changes the state and adds its record to the step. A nil value is a tombstone.
@@ -31,7 +39,7 @@ func (g *Group) write(s *Step, kind record.Kind, of string, v record.Value) {
 	s.Write(g.apply, record.Key{Kind: kind, Group: g.id, Of: of}, v)
 }
 
-// TakeBack undoes a step that the log has refused.
+// TakeBack undoes a step that the log has refused. Its job must not be run.
 func (g *Group) TakeBack(s *Step, now time.Time) {
 	s.Undo(g.apply)
 	g.wakeAt(now.Add(record.RetryPause))

@@ -37,19 +37,19 @@ func (c *configured) ready() bool { return c.Problem == nil }
 
 // subtopology returns a subtopology by its id; nil if there is none.
 func (c *configured) subtopology(id string) *topology.ConfiguredSubtopology {
-	for i := range c.Subtopologies {
-		if c.Subtopologies[i].ID == id {
-			return &c.Subtopologies[i]
-		}
+	i, ok := slices.BinarySearchFunc(c.Subtopologies, id, func(s topology.ConfiguredSubtopology, id string) int { return cmp.Compare(s.ID, id) })
+	if !ok {
+		return nil
 	}
-	return nil
+	return &c.Subtopologies[i]
 }
 
 // configure returns the group's topology, configured for the current topics.
 func (g *Group) configure(s *Step) *configured {
 	if c := &g.configured; !c.known || c.version != s.Topics.Version() {
+		was := *c
 		g.configured = configureFor(s, g.topology)
-		if g.places.epoch > 0 { // 0 means that no member has had an endpoint
+		if g.places.epoch > 0 && (!was.known || was.hash != c.hash) { // an epoch of 0 means that no member has had an endpoint
 			g.places.forget()
 		}
 	}
@@ -102,18 +102,21 @@ func topicsOf(t *record.Topology) map[string]struct{} {
 	return names
 }
 
-// readerOf returns the subtopology that reads a topic.
+// readerOf returns the first subtopology that reads a topic.
 func (g *Group) readerOf(topic string) (id string, ok bool) {
-	if g.topology == nil {
-		return "", false
-	}
-	for i := range g.topology.Subtopologies {
-		s := &g.topology.Subtopologies[i]
-		if slices.Contains(s.Sources, topic) || slices.ContainsFunc(s.RepartitionSources, func(t topology.Topic) bool { return t.Name == topic }) {
-			return s.ID, true
+	if g.readers == nil && g.topology != nil {
+		g.readers = map[string]string{}
+		for _, s := range slices.Backward(g.topology.Subtopologies) {
+			for _, name := range s.Sources {
+				g.readers[name] = s.ID
+			}
+			for _, t := range s.RepartitionSources {
+				g.readers[t.Name] = s.ID
+			}
 		}
 	}
-	return "", false
+	id, ok = g.readers[topic]
+	return id, ok
 }
 
 // SubscribedTo reports whether the group has members and reads a topic.

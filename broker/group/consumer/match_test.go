@@ -1,0 +1,25 @@
+package consumer
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestCheckRegexNamesTheReason(t *testing.T) {
+	for regex, want := range map[string]string{
+		"":                            "",
+		"orders-.*|reply-[0-9]+":      "",
+		strings.Repeat("a", 4096):     "",
+		"a)|(b":                       "unexpected )",
+		"((a{30}){30}){30}":           "invalid repeat count",
+		strings.Repeat("a", 4097):     "longer than 4096 bytes",
+		strings.Repeat("a{1000}", 11): "more than 10000 elements",
+	} {
+		switch refused := CheckRegex(regex); {
+		case (refused == nil) != (want == ""):
+			t.Errorf("%.30s: %+v, want %q", regex, refused, want)
+		case refused != nil && (refused.Code != errInvalidRegularExpression || !strings.Contains(refused.Message, want)):
+			t.Errorf("%.30s: %+v, want %q", regex, refused, want)
+		}
+	}
+}

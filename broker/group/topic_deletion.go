@@ -1,0 +1,54 @@
+package group
+
+import (
+	"maps"
+	"slices"
+)
+
+// TopicDeletion is the removal of the offsets of deleted topics from one Shard, so that they are not used for new topics with the same
+// names. It takes several steps if there are many, and other requests are served between them.
+type TopicDeletion struct {
+	deleted map[string]bool
+	begun   bool
+	groups  []string // groups that have not been visited
+	group   string   // the group visited last
+	topics  []string // its deleted topics that still have offsets
+}
+
+// NewTopicDeletion returns a deletion that has not begun.
+func NewTopicDeletion(topics []string) *TopicDeletion {
+	d := &TopicDeletion{deleted: make(map[string]bool, len(topics))}
+	for _, name := range topics {
+		d.deleted[name] = true
+	}
+	return d
+}
+
+// Done reports whether no step is left.
+func (d *TopicDeletion) Done() bool { return d.begun && len(d.groups)+len(d.topics) == 0 }
+
+// DeleteTopics runs the next step of a deletion. A step that the log refuses is not repeated; its offsets expire later.
+func (s *Shard) DeleteTopics(d *TopicDeletion) Effects {
+	s.begin(s.now)
+	if !d.begun {
+		d.begun, d.groups = true, slices.Concat(slices.Sorted(maps.Keys(s.offsets)), slices.Sorted(maps.Keys(s.shares)))
+	}
+	for visits := 0; !d.Done() && visits < sweepVisitsMax && len(s.fx.Records) < sweepRecordsMax; visits++ {
+		if len(d.topics) > 0 {
+			s.forgetTopic(d.group, d.topics[0])
+			d.topics = d.topics[1:]
+			continue
+		}
+		d.group, d.groups = d.groups[0], d.groups[1:]
+		if g := s.shares[d.group]; g != nil {
+			visits += s.forgetSharesOfDeletedTopics(g)
+		}
+		for topic := range s.offsets[d.group] {
+			if visits++; d.deleted[topic] {
+				d.topics = append(d.topics, topic)
+			}
+		}
+		slices.Sort(d.topics)
+	}
+	return s.take()
+}
