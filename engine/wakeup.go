@@ -10,6 +10,9 @@ import (
 
 // wakeup is one descriptor for both reasons to call Poll: the queue has completions, or another thread has called kick.
 // It is an epoll set of two eventfds, because the queue counts the signals on its own.
+//
+// Invariant: kicked is set from before the write to event until that write has been read. So event is never readable
+// while kicked is false, and clear may skip the read then.
 type wakeup struct {
 	set    int
 	event  int
@@ -42,9 +45,13 @@ func (w *wakeup) fd() int { return w.set }
 
 // kick makes fd readable. Any thread; one system call until the next clear.
 func (w *wakeup) kick() {
-	if w.kicked.Swap(true) {
-		return
+	if !w.kicked.Swap(true) {
+		w.signal()
 	}
+}
+
+// signal makes event readable. Only the thread that has set kicked may call it.
+func (w *wakeup) signal() {
 	var one [8]byte
 	binary.NativeEndian.PutUint64(one[:], 1)
 	for {
@@ -72,12 +79,10 @@ func (w *wakeup) clear() {
 		return
 	}
 	var b [8]byte
-	for {
-		if _, err := unix.Read(w.event, b[:]); err != unix.EINTR {
-			break
-		}
+	if _, err := unix.Read(w.event, b[:]); err != nil {
+		return // the kicking thread has not written yet; its write brings the next clear
 	}
-	// After the read: a kick in between writes again at worst.
+	// A kick since the read has written nothing, but the caller has yet to look at what it announced.
 	w.kicked.Store(false)
 }
 
