@@ -42,7 +42,7 @@ func (e *Engine) startDriver(s *Shard) {
 		defer e.drivers.Done()
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
-		s.wake.drive(&e.stopDrivers, s.Poll)
+		s.wake.drive(&e.stopDrivers, s.Woken)
 	}()
 }
 

@@ -71,7 +71,7 @@ func start(o options) (*broker, error) {
 				return nil, err
 			}
 			b.journal = append(b.journal, j)
-			l.AddFD(j.queue.EventFD(), j.poll)
+			l.AddFD(j.queue.EventFD(), j.woken)
 			l.OnTurnEnd(j.poll)
 		}
 		b.how = b.journal[0].how

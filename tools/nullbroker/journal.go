@@ -98,18 +98,24 @@ func (j *journal) reply(c *netpoll.Conn, s netpoll.Slot, r *netpoll.Response) {
 	j.filling.answers = append(j.filling.answers, answer{c, s, r})
 }
 
+// woken is poll for a loop that has found the queue's eventfd readable.
+func (j *journal) woken() {
+	if q, ok := j.queue.(disk.Woken); ok {
+		q.Woken()
+	}
+	j.poll()
+}
+
 // poll takes the completion of the write in flight and starts the next one. It is called at the
 // end of every turn.
 func (j *journal) poll() {
-	if j.inFlight {
-		j.done = j.queue.Reap(j.done[:0])
-		for _, d := range j.done {
-			j.inFlight = false
-			if d.Err != nil {
-				j.broken = d.Err
-			}
-			j.finish()
+	j.done = j.queue.Reap(j.done[:0]) // also with nothing in flight: a signal may come after its completion
+	for _, d := range j.done {
+		j.inFlight = false
+		if d.Err != nil {
+			j.broken = d.Err
 		}
+		j.finish()
 	}
 	if !j.inFlight && len(j.filling.answers) > 0 {
 		j.submit()

@@ -24,14 +24,21 @@
 // it, not the one that created it, becomes its issuer. Older kernels get
 // COOP_TASKRUN or no flags.
 //
-// The flag, not the eventfd, says whether completions wait: Linux 7.3 can return from io_uring_enter with the flag
-// set, nothing posted and no signal to come. Reap then signals the eventfd itself.
+// Neither the eventfd nor the flag is exact (io_uring/tw.c and wait.c of Linux 7.3):
+//
+//   - The kernel signals the eventfd for the first entry of its queue of completions, and again when it posts them. So
+//     Reap clears the eventfd after posting.
+//   - While another processor links an entry into that queue, io_uring_enter posts none from there on. It returns with
+//     the flag set, and no signal is to come. Reap then signals the eventfd itself.
+//   - A processor sets the flag after it has linked its entry, which may have been posted by then. With an empty queue
+//     io_uring_enter leaves this stale flag set, and a signal for it would wake the owner again and again. So Reap
+//     lowers the flag and enters once more before it believes it.
 //
 // # Traps in giouring
 //
 // Several of its helpers pass wrong pointers or the wrong element size, and its
 // Prepare functions leave the flags of the slot's previous user in place. Used here
 // are only: QueueInit, GetSQE, PrepareWrite, PrepareFsync (on an entry zeroed by
-// hand), RegisterEventFd, EnableRings, SubmitAndWait, ForEachCQE, CQAdvance,
-// CQReady, QueueExit.
+// hand), RegisterEventFd, EnableRings, SubmitAndWait, GetEvents, ForEachCQE,
+// CQAdvance, CQReady, QueueExit.
 package uring

@@ -30,10 +30,12 @@ type Ring struct {
 	setup    setup
 	bound    bool // an owner thread has enabled the ring, or the kernel needs none
 	eventFD  int
-	idle     uint                                 // Reap calls since the last one that found something
+	idle     uint                                 // Reap calls since the eventfd was last cleared
 	woken    bool                                 // the eventfd was readable since the last Reap
 	dst      []Result                             // results of the current Reap
 	onResult func(*giouring.CompletionQueueEvent) // collect as a value, made once
+
+	getEvents func(*giouring.Ring) (uint, error) // io_uring_enter without waiting; tests replace it
 }
 
 // setup is one way to ask for a ring.
@@ -75,7 +77,7 @@ func New(entries int) (*Ring, string, error) {
 }
 
 func newRing(entries, eventFD int, s setup) (*Ring, error) {
-	r := &Ring{entries: uint32(entries), eventFD: eventFD, setup: s}
+	r := &Ring{entries: uint32(entries), eventFD: eventFD, setup: s, getEvents: (*giouring.Ring).GetEvents}
 	r.onResult = r.collect
 	return r, r.open()
 }
@@ -203,55 +205,63 @@ func (r *Ring) Submit() error {
 // idleTurns is how many Reap calls without a result are made before the eventfd is cleared anyway.
 const idleTurns = 64
 
-// Woken notes that the eventfd was readable: the next Reap clears it even if it finds nothing. Posting completions may
-// signal once more after a Reap, and a level-triggered poller would spin on that.
+// Woken notes that the eventfd was readable: the next Reap clears it even if it finds nothing. A signal may come after
+// its completion was taken, and a level-triggered poller would spin on it.
 func (r *Ring) Woken() { r.woken = true }
 
 // Reap appends the results that are there. It never blocks, and except for one in idleTurns calls it makes no system
 // call when nothing has completed. If completions are left in the kernel, the eventfd is readable when it returns.
 func (r *Ring) Reap(dst []Result) []Result {
-	cleared := r.woken
-	if r.idle++; r.woken || r.idle%idleTurns == 0 {
-		r.woken = false
-		r.clear()
-	}
 	r.dst = dst
-	for r.post() {
-		before := len(r.dst)
-		r.ring.ForEachCQE(r.onResult)
-		found := len(r.dst) - before
-		if found == 0 {
-			break
-		}
-		r.ring.CQAdvance(uint32(found))
-		r.idle = 0
-		if cleared {
-			break // what comes later signals again
-		}
-		// Clear first, then look again: later completions signal again.
+	r.idle++
+	if r.take() || r.woken || r.idle == idleTurns {
+		r.woken, r.idle = false, 0
+		// Posting signals the eventfd, so clear comes after take. It may swallow the signal of a newer completion, so
+		// take comes last.
 		r.clear()
+		for r.take() {
+			r.clear()
+		}
 	}
-	if atomic.LoadUint32(r.flags)&giouring.SQTaskrun != 0 {
-		// The kernel signals only for the first entry of its queue of completions. While another processor is linking an
-		// entry into that queue, io_uring_enter posts none from there on, and later ones come without a signal.
-		r.signal()
+	if r.flagged() {
+		r.verifyFlag()
 	}
 	dst, r.dst = r.dst, nil
 	return dst
 }
 
-// post makes the kernel post what has completed, and reports whether the completion ring may hold something.
-func (r *Ring) post() bool {
-	if !r.bound {
-		return false
+// take appends what has completed to dst, and reports whether there was anything.
+func (r *Ring) take() bool {
+	if r.flagged() {
+		r.post()
 	}
+	before := len(r.dst)
+	r.ring.ForEachCQE(r.onResult)
+	found := len(r.dst) - before
+	r.ring.CQAdvance(uint32(found))
+	return found > 0
+}
+
+// flagged reports whether the ring's flag says that completions wait to be posted.
+func (r *Ring) flagged() bool { return atomic.LoadUint32(r.flags)&giouring.SQTaskrun != 0 }
+
+// verifyFlag signals the eventfd if the flag stands for completions, and lowers a flag that is stale; see the package
+// documentation. The kernel changes the flags with atomic instructions and never reads this one.
+func (r *Ring) verifyFlag() {
+	atomic.AndUint32(r.flags, ^giouring.SQTaskrun)
+	r.post() // raises the flag again if it leaves completions behind
+	if r.flagged() || r.ring.CQReady() > 0 {
+		r.signal()
+	}
+}
+
+// post makes the kernel post what has completed.
+func (r *Ring) post() {
 	for {
-		// Without submissions and waiting, this enters the kernel only when the ring's flag says that completions wait
-		// to be posted.
-		_, err := r.ring.SubmitAndWait(0)
+		_, err := r.getEvents(r.ring)
 		switch {
 		case err == nil, errors.Is(err, unix.EAGAIN), errors.Is(err, unix.EBUSY):
-			return r.ring.CQReady() > 0
+			return
 		case errors.Is(err, unix.EINTR):
 		case errors.Is(err, unix.EEXIST):
 			panic("BUG: ring reaped by a thread that does not own it")

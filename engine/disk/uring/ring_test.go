@@ -109,15 +109,16 @@ func readable(t *testing.T, fd int, wait time.Duration) bool {
 	}
 }
 
-// Only a race in the kernel leaves the flag set through a Reap: here a copy of the flags stands for it.
-func TestReapSignalsWhileCompletionsAreLeftInTheKernel(t *testing.T) {
+// deferringRing returns a ring that belongs to the test's thread, and a file for it.
+func deferringRing(t *testing.T) (r *Ring, fd int) {
+	t.Helper()
 	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
+	t.Cleanup(runtime.UnlockOSThread)
 	r, _, err := New(2)
 	if err != nil {
 		t.Skipf("SKIPPED: %v", err)
 	}
-	defer func() { _ = r.Close(0) }()
+	t.Cleanup(func() { _ = r.Close(0) })
 	if r.setup.flags != flagsDefer {
 		t.Skip("SKIPPED: this kernel does not defer completions")
 	}
@@ -125,30 +126,86 @@ func TestReapSignalsWhileCompletionsAreLeftInTheKernel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = f.Close() }()
-	// A flush runs on a worker of the kernel. Submit posts one that is quick enough, and the flag is not seen then.
-	var seen uint32
-	for try := 0; seen&giouring.SQTaskrun == 0; try++ {
-		if try == 1000 {
-			t.Fatalf("the flags are %b while completions wait", seen)
-		}
-		r.Fdatasync(int(f.Fd()), 0)
-		if err := r.Submit(); err != nil {
-			t.Fatal(err)
-		}
-		for got := 0; got == 0; got = len(r.Reap(nil)) {
-			if !readable(t, r.EventFD(), time.Minute) {
-				t.Fatal("the flush did not signal")
-			}
-			seen |= atomic.LoadUint32(r.flags)
-			r.Woken()
-		}
+	t.Cleanup(func() { _ = f.Close() })
+	if err := r.Submit(); err != nil {
+		t.Fatal(err)
 	}
-	r.flags = &seen
+	return r, int(f.Fd())
+}
+
+// submitAndAwait submits what is prepared and waits for the eventfd.
+func submitAndAwait(t *testing.T, r *Ring) {
+	t.Helper()
+	if err := r.Submit(); err != nil {
+		t.Fatal(err)
+	}
+	if !readable(t, r.EventFD(), time.Minute) {
+		t.Fatal("the operation did not signal")
+	}
 	r.Woken()
+}
+
+// Only a race in the kernel makes io_uring_enter return with the flag set and nothing posted: here a function stands for it.
+func TestReapSignalsWhileCompletionsAreLeftInTheKernel(t *testing.T) {
+	r, fd := deferringRing(t)
+	r.Fdatasync(fd, 0) // a flush runs on a worker of the kernel
+	submitAndAwait(t, r)
+	if !r.flagged() {
+		t.Fatalf("the flags are %b while a completion waits", atomic.LoadUint32(r.flags))
+	}
+	r.getEvents = func(*giouring.Ring) (uint, error) {
+		atomic.OrUint32(r.flags, giouring.SQTaskrun)
+		return 0, nil
+	}
 	if got := r.Reap(nil); len(got) > 0 || !readable(t, r.EventFD(), 0) {
 		t.Errorf("with the flag set Reap returned %v, and left the eventfd silent", got)
 	}
+	r.getEvents = (*giouring.Ring).GetEvents
+	r.Woken()
+	if got := r.Reap(nil); len(got) != 1 {
+		t.Errorf("after the race Reap returned %v", got)
+	}
+}
+
+// The test sets the flag as a worker of the kernel does whose completion has been posted already.
+func TestAStaleFlagWakesTheOwnerOnlyOnce(t *testing.T) {
+	r, fd := deferringRing(t)
+	atomic.OrUint32(r.flags, giouring.SQTaskrun)
+	r.signal()
+	r.Woken()
+	if got := r.Reap(nil); len(got) > 0 || readable(t, r.EventFD(), 0) {
+		t.Fatalf("with nothing in flight Reap returned %v, and left the eventfd readable", got)
+	}
+	r.Fdatasync(fd, 1)
+	submitAndAwait(t, r)
+	if got := r.Reap(nil); len(got) != 1 {
+		t.Errorf("after the stale flag Reap returned %v", got)
+	}
+}
+
+// Workers of the kernel run flushes, and on most file systems also writes to blocks that were allocated and never written.
+func TestACompletionWakesTheOwnerOnlyOnce(t *testing.T) {
+	r, fd := deferringRing(t)
+	const rounds, size = 10, 4096
+	if err := unix.Fallocate(fd, 0, 0, rounds*size); err != nil {
+		t.Skipf("SKIPPED: fallocate: %v", err)
+	}
+	p := aligned(size)
+	for i := range 2 * rounds {
+		if i%2 == 0 {
+			r.Write(fd, p, int64(i/2*size), false, 0)
+		} else {
+			r.Fdatasync(fd, 0)
+		}
+		submitAndAwait(t, r)
+		if got := r.Reap(nil); len(got) != 1 || got[0].Res < 0 {
+			t.Fatalf("operation %d: Reap returned %v", i, got)
+		}
+		if readable(t, r.EventFD(), 0) {
+			t.Fatalf("operation %d was reaped, and the eventfd is still readable", i)
+		}
+	}
+	runtime.KeepAlive(p)
 }
 
 func TestRefusalIsExplained(t *testing.T) {
