@@ -13,6 +13,7 @@ import (
 type mover struct {
 	s     *Shard
 	chunk *chunk // begins with the active segment's partial block
+	runs  uint64 // runs moved and other records applied so far
 
 	// The run that is being written.
 	l       *Log
@@ -60,6 +61,7 @@ func (m *mover) moveAll(l *Log, some func(durable uint64) (more bool, err error)
 		if !more {
 			return nil
 		}
+		m.runs++
 	}
 }
 

@@ -117,6 +117,7 @@ func (w *segmentWriter) step() {
 	queue := w.queue
 	w.queue, w.spare = w.spare[:0], nil
 	w.mu.Unlock()
+	runs := w.mover.runs
 	for i, l := range queue {
 		l.queued.Store(false)
 		if !w.moved(w.mover.moveLog(l)) {
@@ -124,7 +125,7 @@ func (w *segmentWriter) step() {
 			return
 		}
 	}
-	logs := w.logsOfOldestSlab()
+	logs, askedFlush := w.logsOfOldestSlab()
 	for _, l := range logs {
 		if !w.moved(w.mover.moveLog(l)) {
 			return
@@ -133,7 +134,8 @@ func (w *segmentWriter) step() {
 	if !w.moved(w.tendTargets(queue)) {
 		return
 	}
-	if len(queue)+len(logs) > 0 {
+	// Only with news: a driver that is short of slabs wakes the mover in turn.
+	if w.mover.runs != runs || askedFlush {
 		w.s.kick() // the driver evicts and wakes appends that wait for room
 	}
 	clear(queue)
@@ -154,7 +156,7 @@ func (w *segmentWriter) requeue(logs []*Log) {
 
 // logsOfOldestSlab returns the logs of the oldest busy slab when more than half of the ring is busy, or when appends wait and no
 // slab is free. By then every log has gathered as much as it can get.
-func (w *segmentWriter) logsOfOldestSlab() []*Log {
+func (w *segmentWriter) logsOfOldestSlab() (logs []*Log, askedFlush bool) {
 	s := w.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,12 +171,12 @@ func (w *segmentWriter) logsOfOldestSlab() []*Log {
 		}
 	}
 	if oldest == nil || dirty <= len(s.slabs)/2 && !(s.wantRoom && len(s.freeSlabs) == 0) {
-		return nil
+		return nil, false
 	}
-	if s.flushSince.Load() != 0 {
-		s.wantFlush = true // D1 batches can be moved only once they are flushed
+	if s.flushSince.Load() != 0 && !s.wantFlush {
+		s.wantFlush, askedFlush = true, true // D1 batches can be moved only once they are flushed
 	}
-	return slices.Clone(oldest.logs)
+	return slices.Clone(oldest.logs), askedFlush
 }
 
 // moved handles the result of a move and reports success. A full disk is retried; any other error ends the service of

@@ -77,6 +77,7 @@ type Shard struct {
 	walDirty  bool // the newest written commits are not flushed
 	roomSpare []func()
 	notify    []*Log
+	work      workCount
 
 	writtenLSN atomic.Uint64 // every commit up to this one is written
 	durableLSN atomic.Uint64 // every commit up to this one is flushed
@@ -211,6 +212,7 @@ func (s *Shard) Poll() {
 // the next group itself. n is the number of groups that are done; ok is false once the engine has failed.
 func (s *Shard) turn(mayWait bool) (n int, ok bool) {
 	s.comps = s.queue.Reap(s.comps[:0])
+	s.work.reaped += uint64(len(s.comps))
 	for i := range s.comps {
 		s.complete(&s.comps[i])
 	}

@@ -100,3 +100,17 @@ func (w *wakeup) close() {
 	_ = unix.Close(w.event)
 	_ = unix.Close(w.set)
 }
+
+// workCount is what Shard.Worked needs beside the shard's other counters. Driver only.
+type workCount struct {
+	reaped uint64 // completions that the driver has taken
+	seen   uint64 // the sum that the last call of Worked found
+}
+
+// Worked reports whether the driver has submitted a group or a flush, taken a completion or evicted a slab since the
+// last call. Driver only.
+func (s *Shard) Worked() bool {
+	before := s.work.seen
+	s.work.seen = s.groupID + s.work.reaped + s.stats.evictions.Load()
+	return s.work.seen != before
+}

@@ -1,12 +1,15 @@
 package engine
 
 import (
+	"errors"
 	"runtime"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/engine/disk/simdisk"
 )
 
 func testWakeup(t *testing.T) *wakeup {
@@ -70,5 +73,95 @@ func TestAKickThatOverlapsAClearWakesTheDriverOnlyOnce(t *testing.T) {
 	}
 	if w.kick(); !readable() {
 		t.Fatal("the next kick was lost")
+	}
+}
+
+// handDriven returns a log of an engine that works only when the test calls it, and that is at rest.
+func handDriven(t *testing.T) *Log {
+	t.Helper()
+	o := byHand(t, simdisk.New(1))
+	o.RingBytes = 4 * int64(o.CommitBytesMax)
+	e, err := Open(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(e.Abandon)
+	l := mustCreate(t, e, "t", 1)[0]
+	for range 10 {
+		e.StepBackground() // makes the WAL's files
+	}
+	for e.Step() {
+	}
+	if err := l.s.writer.mover.moveLog(l); err != nil { // applies the log's creation
+		t.Fatal(err)
+	}
+	return l
+}
+
+// The driver wakes the mover whenever the ring is short of slabs. If the mover woke the driver whatever it had done, both
+// would spin for as long as the device takes.
+func TestTheMoverWakesTheDriverOnlyAfterProgress(t *testing.T) {
+	l := handDriven(t)
+	s := l.s
+	s.wake = testWakeup(t)
+	defer func() { s.wake = nil }() // testWakeup closes it
+	raw, h := testBatch(1, string(make([]byte, s.slabBytes/4)), 1)
+	for {
+		_, err := l.Append(AppendRequest{Batch: raw, Header: h})
+		if errors.Is(err, ErrBusy) {
+			break
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(s.freeSlabs) > 0 {
+		t.Fatal("the WAL was full before the ring")
+	}
+	s.wake.clear()
+	if s.writer.step(); s.wake.kicked.Load() {
+		t.Error("no batch is durable, and the mover woke the driver for a full ring")
+	}
+	s.wake.clear()
+	s.writer.want(l)
+	if s.writer.step(); s.wake.kicked.Load() {
+		t.Error("no batch is durable, and the mover woke the driver for a queued log")
+	}
+	s.wake.clear()
+	s.flushSince.Store(1) // batches wait for a deferred flush
+	for _, want := range []bool{true, false} {
+		if s.writer.step(); s.wake.kicked.Load() != want {
+			t.Errorf("the mover must wake the driver once for a flush: woken %v, want %v", !want, want)
+		}
+		s.wake.clear()
+	}
+	s.flushSince.Store(0)
+	for s.e.Step() {
+	}
+	s.wake.clear()
+	if s.writer.step(); !s.wake.kicked.Load() {
+		t.Error("the mover has moved batches and did not wake the driver")
+	}
+}
+
+func TestWorkedTellsProgressFromAnIdlePoll(t *testing.T) {
+	l := handDriven(t)
+	s := l.s
+	s.Worked()
+	if s.Poll(); s.Worked() {
+		t.Error("a Poll of an idle shard counts as work")
+	}
+	raw, h := testBatch(1, "v", 1)
+	appendOne(t, l, raw, h)
+	if s.Poll(); !s.Worked() {
+		t.Error("the submission of a group does not count as work")
+	}
+	for s.e.Step() {
+	}
+	if !s.Worked() {
+		t.Error("the completion of a group does not count as work")
+	}
+	if s.Poll(); s.Worked() {
+		t.Error("work counts twice")
 	}
 }
