@@ -202,6 +202,9 @@ func (b *Broker) openNet(sizes config.Sizes) error {
 		loops[i].OnTurnEnd(func() {
 			s.Poll() // first, so that the leader's own write begins before the records go to the followers
 			b.member.Flush()
+			if s.Worked() {
+				loops[i].Worked()
+			}
 		})
 	}
 	return nil

@@ -205,6 +205,7 @@ func (b *Broker) writeNetMetrics(w io.Writer) {
 		{"bytes_out_total", n.BytesOut},
 		{"bytes_copied_for_slow_readers_total", n.Copied},
 		{"loop_turns_total", n.Turns},
+		{"loop_empty_turns_total", n.EmptyTurns},
 	} {
 		writeMetric(w, c.name, c.n)
 	}

@@ -88,6 +88,7 @@ var metricHelp = map[string]string{
 	"bytes_out_total":                     "Bytes sent to clients.",
 	"bytes_copied_for_slow_readers_total": "Bytes copied out of the tail ring because a client read too slowly.",
 	"loop_turns_total":                    "Turns of the event loops.",
+	"loop_empty_turns_total":              "Turns in which an event loop was woken and had no traffic, disk work or timer. Many for each request mean that a loop spins.",
 
 	"client_telemetry_instances":     "Clients that have asked which metrics to push, or pushed some, lately.",
 	"client_telemetry_dropped_total": "Values pushed by clients that were dropped: a subscription has 500 metrics at most.",

@@ -59,6 +59,7 @@ type Loop struct {
 	stopped bool
 	drain   bool
 
+	worked    bool   // a timer has run in this turn, or Worked was called
 	counts    counts // of this turn; see Stats
 	stats     atomicCounts
 	latencies [latencyKinds]latency
@@ -103,6 +104,10 @@ func (l *Loop) AddFD(fd int, onReadable func()) {
 // OnTurnEnd calls f in every turn of the loop, after its events were handled and
 // before answers are sent. Before Start only; f must be cheap when there is nothing to do.
 func (l *Loop) OnTurnEnd(f func()) { l.onTurn = append(l.onTurn, f) }
+
+// Worked notes that this turn has done something that the loop cannot see, such as taking the completion of a write. The
+// turn then does not count in Stats.EmptyTurns. The loop's thread only.
+func (l *Loop) Worked() { l.worked = true }
 
 // Post runs t soon on the loop's thread, in the order of posting. Any thread may call it. It takes a short lock and at
 // most one eventfd write, and does nothing once the loop has ended. The queue has no bound, but callers post at most
@@ -204,6 +209,7 @@ func (l *Loop) turn() {
 			break
 		}
 		t.Run()
+		l.worked = true
 	}
 	for _, f := range l.onTurn {
 		f()
@@ -217,6 +223,10 @@ func (l *Loop) turn() {
 	if l.landing != nil && l.landing.refs.Load() == 1 {
 		l.landingAt = 0 // every frame in it was released: stay in the same cache lines
 	}
+	if !l.worked && !l.counts.hasTraffic() {
+		l.counts.emptyTurns++
+	}
+	l.worked = false
 	l.stats.add(&l.counts)
 	l.tick()
 	l.turnTimes.add(l.time-began, 1)

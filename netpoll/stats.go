@@ -33,6 +33,10 @@ type Stats struct {
 	Copied   uint64 // bytes of others' memory that were copied because a peer did not take them in time
 	Starved  uint64 // times that a connection was refused memory
 	Turns    uint64
+
+	// EmptyTurns are the turns without traffic, a timer or a call of Loop.Worked. A readable descriptor and a posted task
+	// are not work by themselves, because a loop that spins has one of them in every turn.
+	EmptyTurns uint64
 }
 
 // counts are a loop's own, since the last turn.
@@ -42,7 +46,12 @@ type counts struct {
 	gone, idle, frame, shed, slow, bad uint64
 	login, hands, badHands             uint64
 	frames, bytesIn, bytesOut          uint64
-	copied, starved, turns             uint64
+	copied, starved, turns, emptyTurns uint64
+}
+
+// hasTraffic reports whether bytes or frames have moved, or a connection has come or gone.
+func (c *counts) hasTraffic() bool {
+	return c.bytesIn|c.bytesOut|c.frames|c.accepted|c.gone|c.hands != 0 || c.refused != [refusalCount]uint64{}
 }
 
 // closed counts a closed connection by its reason.
@@ -71,7 +80,7 @@ type atomicCounts struct {
 	gone, idle, frame, shed, slow, bad                        atomic.Uint64
 	login, hands, badHands                                    atomic.Uint64
 	frames, bytesIn, bytesOut                                 atomic.Uint64
-	copied, starved, turns                                    atomic.Uint64
+	copied, starved, turns, emptyTurns                        atomic.Uint64
 }
 
 func (a *atomicCounts) add(c *counts) {
@@ -83,6 +92,7 @@ func (a *atomicCounts) add(c *counts) {
 		{&a.bytesIn, c.bytesIn},
 		{&a.bytesOut, c.bytesOut},
 		{&a.turns, c.turns},
+		{&a.emptyTurns, c.emptyTurns},
 		{&a.copied, c.copied},
 		{&a.starved, c.starved},
 		{&a.accepted, c.accepted},
@@ -132,6 +142,7 @@ func (s *Server) Stats() Stats {
 		out.Copied += a.copied.Load()
 		out.Starved += a.starved.Load()
 		out.Turns += a.turns.Load()
+		out.EmptyTurns += a.emptyTurns.Load()
 	}
 	return out
 }
