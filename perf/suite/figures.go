@@ -139,6 +139,7 @@ func (r *result) engines(w *workload, srv *server, o *observed, requests, gb flo
 	if requests > 0 {
 		r.set("allocs", delta("go_memstats_mallocs_total")/requests)
 	}
+	r.set(emptyTurns, delta("millrace_loop_empty_turns_total")/delta("millrace_loop_turns_total"))
 	r.set("gc_share", o.to.most(func(n nodeSample) float64 { return n.metrics["go_memstats_gc_cpu_fraction"] }))
 	if srv.flushing() {
 		r.set("flush_us", o.to.most(func(n nodeSample) float64 {

@@ -30,6 +30,13 @@ var gateFigures = []struct {
 	{"of_same", 0.25, 0.03, true, true},
 }
 
+// emptyTurns names the share of the event loops' turns that found nothing to do.
+const emptyTurns = "empty_turns"
+
+// emptyTurnsMax bounds that share. It is not recorded, because it holds on every machine: a loop that spins makes
+// hundreds of empty turns in the time of one useful turn.
+const emptyTurnsMax = 0.5
+
 // gateRecord has the recorded figures, by row and system.
 type gateRecord struct {
 	Commit  string                        `json:"commit"`
@@ -56,7 +63,11 @@ func runGate(args []string) error {
 		return err
 	}
 	now := recordOf(&d)
+	spins := checkEmptyTurns(d.Rows)
 	if *update {
+		if spins != nil {
+			return spins // its counts of system calls must not become the record
+		}
 		text, err := json.MarshalIndent(now, "", "  ")
 		if err != nil {
 			return err
@@ -72,7 +83,27 @@ func runGate(args []string) error {
 	if err := json.Unmarshal(text, &old); err != nil {
 		return err
 	}
-	return compareGate(&old, now)
+	return errors.Join(compareGate(&old, now), spins)
+}
+
+// checkEmptyTurns returns an error if a loop spun. It takes the worst round of each row, because a race shows only in some.
+func checkEmptyTurns(rows []*result) error {
+	var spun []string
+	measured := false
+	for _, r := range rows {
+		share, ok := r.Figures[emptyTurns]
+		measured = measured || ok
+		if share = max(share, r.Ranges[emptyTurns][1]); share > emptyTurnsMax {
+			spun = append(spun, fmt.Sprintf("%s (%.2f)", r.key(), share))
+		}
+	}
+	if !measured {
+		return errors.New("no row has a count of empty turns")
+	}
+	if len(spun) > 0 {
+		return fmt.Errorf("an event loop spins: the share of empty turns is above %.2f in %s", emptyTurnsMax, strings.Join(spun, ", "))
+	}
+	return nil
 }
 
 func recordOf(d *document) *gateRecord {
