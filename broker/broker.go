@@ -69,8 +69,8 @@ type Broker struct {
 	applied   appliedIndex
 	requests  [100]atomic.Int64 // by api key
 	damaged   atomic.Int64      // partitions with damaged records on disk; see scrub
-	ready     atomic.Bool
-	draining  atomic.Bool // the broker shuts down: no request may wait
+	serving   atomic.Bool       // the start is complete, and no shutdown or failure has begun
+	draining  atomic.Bool       // the broker shuts down: no request may wait
 	failed    chan error
 	failure   atomic.Pointer[error] // the error sent to failed
 	failOnce  sync.Once
@@ -148,7 +148,7 @@ func (b *Broker) start(ctx context.Context) error {
 	b.tickers.Add(1)
 	go b.tick()
 	b.net.Start()
-	b.ready.Store(true)
+	b.serving.Store(true)
 	return nil
 }
 
@@ -348,7 +348,7 @@ func (b *Broker) tick() {
 // process that registered with the same id. Later calls have no effect.
 func (b *Broker) fail(err error) {
 	b.failOnce.Do(func() {
-		b.ready.Store(false)
+		b.serving.Store(false)
 		b.failure.Store(&err)
 		what := "fatal error: the broker shuts down"
 		if b.engine != nil && b.engine.Failed() != nil {
@@ -361,9 +361,6 @@ func (b *Broker) fail(err error) {
 
 // Failed delivers the fatal error that ended the broker's service. The process should exit then.
 func (b *Broker) Failed() <-chan error { return b.failed }
-
-// Ready reports whether clients are served.
-func (b *Broker) Ready() bool { return b.ready.Load() }
 
 // Addr returns the address of the first listener.
 func (b *Broker) Addr() net.Addr { return b.addrs[0] }
@@ -397,7 +394,7 @@ func (b *Broker) endWaits() {
 }
 
 func (b *Broker) shutdown(ctx context.Context) error {
-	b.ready.Store(false)
+	b.serving.Store(false)
 	var errs []error
 	b.member.Leave(ctx)
 	if b.net != nil {

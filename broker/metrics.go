@@ -132,6 +132,7 @@ func (b *Broker) writeClusterMetrics(w io.Writer) {
 	writeMetric(w, "replicas", r.Replicas)
 	writeMetric(w, "leaders", r.Leaders)
 	writeMetric(w, "replicas_stopped", r.Stopped)
+	writeMetric(w, "replicas_rejoining", b.member.Rejoining())
 	writeMetric(w, "isr_shrinks_total", r.ISRShrinks)
 	writeMetric(w, "isr_expands_total", r.ISRExpands)
 	writeMetric(w, "follower_lag_records_max", r.FollowerLagMax)

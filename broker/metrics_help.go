@@ -34,6 +34,7 @@ var metricHelp = map[string]string{
 	"replicas":                 "Replicas on this broker.",
 	"leaders":                  "Partitions that this broker leads.",
 	"replicas_stopped":         "Replicas that are out of service because of damage or a conflict; the log names them.",
+	"replicas_rejoining":       "Replicas that must rejoin their ISRs before this broker is ready after its start.",
 	"isr_shrinks_total":        "Times that a partition led here lost an in-sync replica.",
 	"isr_expands_total":        "Times that a partition led here gained an in-sync replica.",
 	"follower_lag_records_max": "Largest number of records that a follower of a partition led here lacks.",

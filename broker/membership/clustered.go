@@ -24,6 +24,7 @@ type clustered struct {
 	session     *controller.Session    // nil until Enter
 	replication atomic.Pointer[replication.Replication]
 	stopping    atomic.Bool
+	rejoining   atomic.Int64 // see Member.Rejoining
 	ticks       int
 }
 

@@ -8,7 +8,7 @@
 //	Open            the metadata is open, the data directory belongs to the cluster
 //	Register        this process is registered, and has left the ISR of partitions that may lack records
 //	ReplicaOptions  replication runs
-//	Enter           the session is valid: this broker may lead
+//	Enter           the session is valid: this broker may lead; Rejoining falls to 0 as its replicas catch up
 //	Leave           leaderships, ISR memberships and the controller's role are handed over
 //	Close           the background work has ended
 //	NoteCleanStop   the next start finds that no record was lost

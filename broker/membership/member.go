@@ -25,6 +25,9 @@ type Member interface {
 	ReplicaOptions(o *replica.Options)
 	// Enter returns when this broker may serve clients. Its partitions must follow the metadata already.
 	Enter(ctx context.Context) error
+	// Rejoining returns how many replicas must still return to their ISRs after the start. Once it is 0 after Enter, it
+	// stays 0.
+	Rejoining() int
 
 	// ImageApplied must be called when the partitions follow a newer image of the metadata.
 	ImageApplied()

@@ -91,6 +91,7 @@ func (s *standalone) ReplicationFactor(int) int             { return 1 }
 
 func (s *standalone) ReplicaOptions(*replica.Options) {}
 func (s *standalone) Enter(context.Context) error     { return nil }
+func (s *standalone) Rejoining() int                  { return 0 }
 func (s *standalone) ImageApplied()                   {}
 func (s *standalone) Flush()                          {}
 func (s *standalone) Tick()                           {}

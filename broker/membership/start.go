@@ -151,7 +151,11 @@ func (c *clustered) Enter(ctx context.Context) error {
 			return ErrStale
 		case !me.Fenced:
 			c.awaitFirstLease(ctx)
-			return c.o.AwaitApplied(ctx, img.Index)
+			if err := c.o.AwaitApplied(ctx, img.Index); err != nil {
+				return err
+			}
+			c.watchRejoin()
+			return nil
 		}
 		look, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 		next, err := c.meta.WaitIndex(look, img.Index+1)
@@ -182,6 +186,11 @@ var ErrStale = errors.New("another process has registered with this broker's nod
 // waitingFor logs what the start of this broker waits for, if that takes longer than a second. The caller calls done when the
 // wait is over.
 func (c *clustered) waitingFor(what string) (done func()) {
+	return c.logWait("not serving clients yet: waiting for " + what)
+}
+
+// logWait logs a line after a second, and every ten seconds from then on until the caller calls done.
+func (c *clustered) logWait(line string) (done func()) {
 	over := make(chan struct{})
 	go func() {
 		for wait := time.Second; ; wait = 10 * time.Second {
@@ -189,7 +198,7 @@ func (c *clustered) waitingFor(what string) (done func()) {
 			case <-over:
 				return
 			case <-after(wait):
-				c.log.Info("not serving clients yet: waiting for "+what, "node_id", c.o.NodeID)
+				c.log.Info(line, "node_id", c.o.NodeID)
 			}
 		}
 	}()

@@ -19,12 +19,19 @@ groups:
           summary: "{{ $labels.instance }} does not answer"
           action: "Look at its log: the last lines say why it ended. With one node of three down nothing is lost and everything is served; bring it back before the next one fails."
       - alert: MillraceNotReady
-        expr: millrace_ready == 0
+        expr: millrace_ready == 0 unless millrace_replicas_rejoining > 0
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} serves no clients"
-          action: "GET /readyz says why: it recovers its log, or finds no quorum of the cluster."
+          summary: "{{ $labels.instance }} is not ready for clients"
+          action: "GET /readyz says why: for example, the node recovers its log, or finds no quorum of the cluster."
+      - alert: MillraceRejoinSlow
+        expr: millrace_replicas_rejoining > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} replica(s) on {{ $labels.instance }} have not caught up since its start: a rolling restart waits for them"
+          action: "The node serves clients. Look for a replication throttle, a slow disk or network, and errors in the logs of the leaders."
       - alert: MillraceRestartsAgainAndAgain
         expr: resets(millrace_uptime_seconds[30m]) > 3
         labels: {severity: page}
@@ -92,7 +99,7 @@ groups:
           summary: "no node is the controller: nothing can be created, elected or moved"
           action: "A majority of the voters must be up and reach each other on the cluster port."
       - alert: MillraceLeaseLost
-        expr: millrace_lease_valid == 0 and millrace_ready == 1
+        expr: millrace_lease_valid == 0 and (millrace_ready == 1 or millrace_replicas_rejoining > 0)
         for: 30s
         labels: {severity: page}
         annotations:

@@ -62,6 +62,7 @@ func (f *fakeCluster) Finalize(_ context.Context, level int) error {
 type fakeNode struct{}
 
 func (fakeNode) Ready() bool              { return true }
+func (fakeNode) NotReady() string         { return "" }
 func (fakeNode) WriteMetrics(w io.Writer) { fmt.Fprintln(w, "fake 1") }
 func (fakeNode) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
 	resp := req.ResponseKind()

@@ -5,7 +5,7 @@
 //	GET /metrics       Prometheus text; counters of the broker and of the Go process, as many on every broker
 //	GET /metrics/partitions  the same, for each partition that it leads and each offset that was committed with it
 //	GET /healthz       200 while the process should be left alone (also while it recovers), 503 once it has failed
-//	GET /readyz        200 when clients are served, 503 with the reason before that and while it shuts down
+//	GET /readyz        200 when clients are served and the replicas have caught up after the start, else 503 with the reason
 //	GET /cluster       the state of the cluster in JSON (membership.ClusterStatus); 404 on a broker that runs alone
 //	GET /debug/pprof/  Go's profiles
 //

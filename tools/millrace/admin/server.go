@@ -19,6 +19,7 @@ import (
 // Node is the part of a broker that the server uses.
 type Node interface {
 	Ready() bool
+	NotReady() string // what the broker waits for; "" if it is ready
 	WriteMetrics(w io.Writer)
 	WritePartitionMetrics(ctx context.Context, w io.Writer)
 	WritePageMetrics(ctx context.Context, w io.Writer)
@@ -190,9 +191,13 @@ func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "failed: "+(*err).Error(), http.StatusServiceUnavailable)
 	case why != nil:
 		http.Error(w, *why, http.StatusServiceUnavailable)
-	case n == nil || !(*n).Ready():
+	case n == nil:
 		http.Error(w, "not ready", http.StatusServiceUnavailable)
 	default:
+		if why := (*n).NotReady(); why != "" {
+			http.Error(w, why, http.StatusServiceUnavailable)
+			return
+		}
 		fmt.Fprintln(w, "ready")
 	}
 }

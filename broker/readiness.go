@@ -1,0 +1,34 @@
+package broker
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// NotReady returns what the broker waits for, or "" if it is ready. A ready broker serves clients, and a rolling restart may
+// go on to the next node. Unauthenticated clients can read the text, so it names no topic, user or address.
+func (b *Broker) NotReady() string {
+	// Each condition returns its reason, or "". The first reason is reported.
+	return cmp.Or(
+		b.notServing(),
+		b.notInSync(),
+	)
+}
+
+// Ready reports whether NotReady has no reason.
+func (b *Broker) Ready() bool { return b.NotReady() == "" }
+
+func (b *Broker) notServing() string {
+	if b.serving.Load() {
+		return ""
+	}
+	return "the broker is shutting down"
+}
+
+func (b *Broker) notInSync() string {
+	n := b.member.Rejoining()
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf("catching up: waiting for %d replica(s) to rejoin their ISRs; clients are served meanwhile", n)
+}
