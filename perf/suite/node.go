@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -59,8 +60,9 @@ func (n *node) probe() error {
 		if err != nil {
 			return err
 		}
+		reason, _ := io.ReadAll(resp.Body)
 		_ = resp.Body.Close()
-		if resp.StatusCode != http.StatusOK {
+		if resp.StatusCode != http.StatusOK && !strings.HasPrefix(string(reason), "catching up") { // it serves clients then
 			return errors.New(resp.Status)
 		}
 		return nil

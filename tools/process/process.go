@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 	"time"
 
@@ -81,7 +82,8 @@ func (p *Process) AwaitReady(ctx context.Context) error {
 	}
 }
 
-// Ready checks once whether the broker serves clients.
+// Ready checks once whether the broker serves clients. A node that is still catching up counts, so that tests can strike it
+// in that state.
 func (p *Process) Ready(ctx context.Context) bool {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.Admin+"/readyz", nil)
 	if err != nil {
@@ -91,9 +93,9 @@ func (p *Process) Ready(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	_, _ = io.Copy(io.Discard, resp.Body) // so that the connection can be used again
+	reason, _ := io.ReadAll(resp.Body)
 	_ = resp.Body.Close()
-	return resp.StatusCode == http.StatusOK
+	return resp.StatusCode == http.StatusOK || strings.HasPrefix(string(reason), "catching up")
 }
 
 // Alive returns an error if the broker has ended by itself. A broker that is not started is no error.
