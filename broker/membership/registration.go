@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"millrace/engine"
 	"millrace/engine/disk"
@@ -53,7 +55,29 @@ func (r Registration) Write(fsys disk.FS, dir string) error {
 	if err != nil {
 		panic(fmt.Sprintf("BUG: registration: %v", err))
 	}
-	return disk.WriteFileAtomic(fsys, filepath.Join(dir, registrationName), append(b, '\n'))
+	path, text := filepath.Join(dir, registrationName), append(b, '\n')
+	err = disk.WriteFileAtomic(fsys, path, text)
+	if (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)) && overwrite(fsys, path, text) == nil {
+		return nil
+	}
+	return err
+}
+
+// overwrite writes text into the block that an existing file has already, so that a broker can start on a disk without a free
+// byte. The text is shorter than a sector, which is written whole or not at all. Spaces cover the rest of the old text.
+func overwrite(fsys disk.FS, path string, text []byte) error {
+	info, err := fsys.Stat(path)
+	if err != nil {
+		return err
+	}
+	f, err := fsys.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	if _, err = f.WriteAt(fmt.Appendf(nil, "%-*s", int(info.Size), text), 0); err == nil {
+		err = f.Fdatasync()
+	}
+	return errors.Join(err, f.Close())
 }
 
 // powerLost reports whether unflushed records of the last process may be gone. boot names the running kernel.

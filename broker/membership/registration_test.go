@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"millrace/engine/disk"
+	"millrace/engine/disk/simdisk"
 	"millrace/raft"
 )
 
@@ -59,5 +60,21 @@ func TestRegistrationSurvivesInItsFile(t *testing.T) {
 	}
 	if r, err := ReadRegistration(fsys, dir); r != nil || err != nil {
 		t.Fatal("a torn file counts", r, err)
+	}
+}
+
+func TestRegistrationIsWrittenOnADiskWithoutAFreeByte(t *testing.T) {
+	d := simdisk.New(1)
+	if err := (Registration{BrokerEpoch: 123456, BootID: "the first boot"}).Write(d, "/"); err != nil {
+		t.Fatal(err)
+	}
+	d.SetCapacity(1)
+	for _, want := range []Registration{{BrokerEpoch: 7, BootID: "short", CleanStop: true}, {BrokerEpoch: 1234567, BootID: "a boot with a longer name"}} {
+		if err := want.Write(d, "/"); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := ReadRegistration(d, "/"); err != nil || got == nil || *got != want {
+			t.Errorf("read %+v, %v; want %+v", got, err, want)
+		}
 	}
 }
