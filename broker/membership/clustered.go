@@ -25,6 +25,7 @@ type clustered struct {
 	replication atomic.Pointer[replication.Replication]
 	stopping    atomic.Bool
 	rejoining   atomic.Int64 // see Member.Rejoining
+	retreat     retreat
 	ticks       int
 }
 
@@ -43,9 +44,10 @@ func (c *clustered) AwaitLease(ctx context.Context) {
 // uncleanLease reports whether this broker may assume that no unclean election has replaced it.
 func (c *clustered) uncleanLease() bool { return c.session != nil && c.session.ValidUnclean() }
 
-// sessionStatus is the content of the next heartbeat.
-func (c *clustered) sessionStatus() controller.Status {
-	failed := c.engine.Failed() != nil
+// sessionStatus is the content of the next heartbeat. logWaits reports that the raft log has no space left. The node can
+// then neither learn of changes nor hand over its roles, so it asks to be fenced until there is space.
+func (c *clustered) sessionStatus(logWaits bool) controller.Status {
+	failed := c.engine.Failed() != nil || logWaits
 	return controller.Status{
 		Ready: !failed && c.o.Failure() == nil, Stopping: c.stopping.Load(), Failed: failed,
 		FlushAge: c.engine.FlushAge(), Index: c.o.Applied(),
@@ -65,7 +67,11 @@ func (c *clustered) Tick() {
 }
 
 // Operator implements Member.
-func (c *clustered) Operator() *Operator { return c.operator(nil, c.heartbeatAge) }
+func (c *clustered) Operator() *Operator {
+	o := c.operator(nil, c.heartbeatAge)
+	o.askHealth = c.askHealth
+	return o
+}
 
 // MayBeBehind implements Member.
 func (c *clustered) MayBeBehind() bool { return true }

@@ -23,8 +23,11 @@ func TestHeartbeatsTellOfTheDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &clustered{node: node{engine: e, o: Options{Applied: func() uint64 { return 1 }, Failure: func() error { return nil }}}}
-	if s := c.sessionStatus(); !s.Ready || s.Failed || s.FlushAge != 0 {
+	if s := c.sessionStatus(false); !s.Ready || s.Failed || s.FlushAge != 0 {
 		t.Fatalf("of a healthy disk: %+v", s)
+	}
+	if s := c.sessionStatus(true); s.Ready || !s.Failed {
+		t.Errorf("of a disk without space for the raft log: %+v", s)
 	}
 	hung := time.Duration(0)
 	d.SetFaults(func(op simdisk.Op) simdisk.Fault {
@@ -32,7 +35,7 @@ func TestHeartbeatsTellOfTheDisk(t *testing.T) {
 			return simdisk.Fault{}
 		}
 		now = now.Add(time.Minute)
-		hung = max(hung, c.sessionStatus().FlushAge)
+		hung = max(hung, c.sessionStatus(false).FlushAge)
 		return simdisk.Fault{Err: syscall.EIO}
 	})
 	if _, err := e.CreateLogs([]engine.LogSpec{{Topic: "t", TopicID: engine.TopicID{1}}}); err == nil {
@@ -41,7 +44,7 @@ func TestHeartbeatsTellOfTheDisk(t *testing.T) {
 	if hung < time.Minute {
 		t.Errorf("a write that has taken a minute is said to have taken %v", hung)
 	}
-	if s := c.sessionStatus(); s.Ready || !s.Failed {
+	if s := c.sessionStatus(false); s.Ready || !s.Failed {
 		t.Errorf("of a disk that failed: %+v", s)
 	}
 }

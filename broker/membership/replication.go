@@ -35,6 +35,7 @@ func (c *clustered) startReplication() replica.Replicator {
 		},
 		Flushed: true, Dial: c.dialBroker, ShuttingDown: c.meta.ShuttingDown, Logger: c.log, Now: c.o.Now,
 		LeaderRate: c.o.Config.LeaderThrottledRate, FollowerRate: c.o.Config.FollowerThrottledRate,
+		Refuse: c.refuseStream,
 	})
 	r.Serve(c.meta.Port())
 	c.replication.Store(r)

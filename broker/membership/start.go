@@ -37,6 +37,7 @@ func (c *clustered) Open(ctx context.Context, e *engine.Engine) error {
 	c.ServeLogEnds()
 	c.serveOpen()
 	c.serveProtocols()
+	c.serveHealth()
 	c.controller = controller.Run(c.meta, controller.Options{Config: c.o.Cluster.Controller, Logger: c.log, Choose: c.ChooseGreatest})
 	done := c.waitingFor("a quorum of the cluster's voters")
 	_, err = c.meta.AwaitReady(ctx)
@@ -140,8 +141,10 @@ func (c *clustered) Enter(ctx context.Context) error {
 	c.o.Go(c.keepISR)
 	c.o.Go(c.runHousekeeping)
 	c.session = controller.NewSession(c.meta, controller.SessionOptions{
-		BrokerID: c.o.NodeID, BrokerEpoch: c.brokerEpoch, Status: c.sessionStatus, Local: c.controller, Logger: c.log,
+		BrokerID: c.o.NodeID, BrokerEpoch: c.brokerEpoch, Local: c.controller, Logger: c.log,
+		Status: func() controller.Status { return c.sessionStatus(c.meta.Stats().Waiting) },
 	})
+	c.o.Go(c.watchDisk)
 	done := c.waitingFor("the controller to unfence this broker")
 	defer done()
 	for img := c.meta.Image(); ; {

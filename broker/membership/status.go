@@ -39,6 +39,8 @@ type NodeStatus struct {
 	InSync   int `json:"in_sync"`
 	// Open lists the addresses of the node that anyone may use from other machines without a login.
 	Open []string `json:"open,omitempty"`
+	// DiskFull: the node refuses records for lack of space, and has handed over what other nodes can take.
+	DiskFull bool `json:"disk_full,omitempty"`
 	// Heard is the age of its last heartbeat, -1 if the node that made this status has received none.
 	Heard Milliseconds `json:"heard_ms"`
 }

@@ -73,6 +73,7 @@ func (o *Operator) Status(ctx context.Context) (ClusterStatus, error) {
 		}
 	}
 	o.askOpen(ctx, nodes)
+	o.addHealth(ctx, nodes)
 	s.Partitions = countPartitions(img, nodes)
 	s.Partitions.LeadersToMove = leadersToMove(img)
 	for id, n := range nodes {
@@ -83,6 +84,19 @@ func (o *Operator) Status(ctx context.Context) (ClusterStatus, error) {
 	}
 	slices.SortFunc(s.Nodes, func(a, b NodeStatus) int { return cmp.Compare(a.ID, b.ID) })
 	return s, nil
+}
+
+// addHealth adds what the reachable nodes report about themselves.
+func (o *Operator) addHealth(ctx context.Context, nodes map[int32]*NodeStatus) {
+	var reachable []int32
+	for id, n := range nodes {
+		if n.Reachable {
+			reachable = append(reachable, id)
+		}
+	}
+	for id, h := range o.askHealth(ctx, reachable) {
+		nodes[id].DiskFull = h.DiskFull
+	}
 }
 
 // possibleLevel is the highest level that every broker can apply.

@@ -192,7 +192,7 @@ func (p *Partition) AppendRun(in LeaderStream, run *Run) error {
 	if len(run.Batches) > 0 {
 		if err := p.log.AppendAt(run.Start, run.Batches, min(run.HighWatermark, run.End)); err != nil {
 			run.trim(p.log.AppendedEnd())
-			p.mu.Unlock()
+			p.updateWatermarksAndUnlock(run.HighWatermark, run.LogStart) // the leader's deletions make room on a full disk
 			return err
 		}
 	}

@@ -46,6 +46,8 @@ type NodeOptions struct {
 	// those that this broker leads, and those that it follows. 0 or a nil function means no limit.
 	LeaderRate, FollowerRate func() int64
 	Logger                   *slog.Logger
+	// Refuse returns why this broker does not accept a new stream of a partition, or nil. It must not block, and may be nil.
+	Refuse func(key Key, leaderLogStart int64) error
 	// Flushed: the caller promises to call Replication.Flush on the thread that calls Stored, after it, and on the
 	// thread that calls Appended with quiet.
 	Flushed bool

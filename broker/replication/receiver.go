@@ -116,6 +116,12 @@ func (r *Receiver) onMessage(m *message) error {
 		}
 		in = &leaderStream{r: r, stream: m.stream, key: m.key, epoch: m.epoch, generation: m.generation, index: m.index}
 		r.streams[m.stream] = in
+		if r.n.o.Refuse != nil {
+			if err := r.n.o.Refuse(m.key, m.logStart); err != nil {
+				r.fail(in, failRefused, err)
+				return nil
+			}
+		}
 		if !r.begin(in) {
 			r.expected = append(r.expected, in)
 		}

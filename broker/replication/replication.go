@@ -27,6 +27,8 @@ type Options struct {
 	LeaderRate, FollowerRate func() int64
 	Logger                   *slog.Logger
 	Now                      func() time.Time
+	// Refuse is as in NodeOptions.
+	Refuse func(key Key, leaderLogStart int64) error
 	// Flushed: the caller promises to call Flush at the end of each turn of the threads that drive shards, and after
 	// each of their commits.
 	Flushed bool
@@ -85,7 +87,7 @@ func newReplication(o Options, find func(Key) Partition) *Replication {
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.Node = NewNode(NodeOptions{
 		NodeID: o.NodeID, BrokerEpoch: o.BrokerEpoch, ImageIndex: o.ImageIndex, Find: find, OnPeer: r.onPeer, RunBlocking: r.runBlocking,
-		LeaderRate: o.LeaderRate, FollowerRate: o.FollowerRate, Logger: o.Logger, Flushed: o.Flushed,
+		LeaderRate: o.LeaderRate, FollowerRate: o.FollowerRate, Logger: o.Logger, Flushed: o.Flushed, Refuse: o.Refuse,
 	})
 	return r
 }

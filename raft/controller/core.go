@@ -219,7 +219,7 @@ func (c *Core) sessions(now time.Duration, m *raft.Image, epoch uint64) (out []D
 			sick = fmt.Sprintf("no heartbeat for %v", silent.Round(time.Millisecond))
 		case o.beat == nil || o.epoch != b.Epoch:
 		case o.beat.Failed:
-			sick = "its data directory failed"
+			sick = "it cannot write to its data directory"
 		case o.beat.FlushAge > c.c.Session:
 			sick = fmt.Sprintf("a flush has been unfinished for %v", o.beat.FlushAge)
 		}

@@ -12,7 +12,7 @@
 // partition's epoch, so that apply refuses commands that arrive late.
 //
 // Contract:
-//   - The controller fences a broker if no heartbeat arrived for a session, if the data directory failed, or if a
+//   - The controller fences a broker if no heartbeat arrived for a session, if it cannot write to its data directory, or if a
 //     flush is unfinished for a session. It fences a silent broker at once if its machine refuses connections to the
 //     cluster port. After a pause of its own process it does not count the pause as silence.
 //   - A broker's lease is shorter than its session, and counts from when the broker sent the answered heartbeat.

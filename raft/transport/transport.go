@@ -12,6 +12,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -85,8 +86,8 @@ type Transport struct {
 	mu      sync.Mutex
 	kinds   map[Kind]Handler
 	methods map[uint16]Method
-	conns   map[*Conn]bool
-	shaking chan struct{} // one element for each unfinished handshake
+	conns   map[*Conn]bool // true once a handler serves the accepted connection
+	shaking chan struct{}  // one element for each unfinished handshake
 	callers map[Target]*caller
 	raft    *raftTransport
 	lost    func(Identity) // set by OnLost
@@ -240,7 +241,7 @@ func (t *Transport) add(c *Conn, accepted bool) bool {
 	if t.closed || accepted && len(t.conns) >= t.o.MaxConns {
 		return false
 	}
-	t.conns[c] = true
+	t.conns[c] = false
 	c.onClose = func() {
 		t.mu.Lock()
 		delete(t.conns, c)
@@ -296,7 +297,27 @@ func (t *Transport) serve(raw net.Conn) {
 		}
 		return
 	}
+	t.mu.Lock()
+	if _, open := t.conns[c]; open {
+		t.conns[c] = true
+	}
+	t.mu.Unlock()
 	h(c)
+}
+
+// Disconnect closes the connections of some kinds that a node has opened to this one. The node may connect again.
+func (t *Transport) Disconnect(nodeID int32, kinds ...Kind) {
+	var ended []*Conn
+	t.mu.Lock()
+	for c, served := range t.conns {
+		if served && c.peer.NodeID == nodeID && slices.Contains(kinds, c.kind) {
+			ended = append(ended, c)
+		}
+	}
+	t.mu.Unlock()
+	for _, c := range ended {
+		_ = c.Close()
+	}
 }
 
 // secureServer starts TLS on an accepted connection, if it is configured.

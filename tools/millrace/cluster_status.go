@@ -19,7 +19,8 @@ func newClusterStatus(c *clusterClient) *cobra.Command {
 		Long: `Show the nodes of a cluster, its controller, and the state of its partitions.
 
 STATE: live, fenced (silent, starting, or its disk failed: it leads nothing), stopping, stopped (in order), absent (never
-started), and draining. ROLE: voters decide on the metadata, the others follow it; a removed node has left it, but its
+started), draining, and disk full (it keeps only what no other node can take).
+ROLE: voters decide on the metadata, the others follow it; a removed node has left it, but its
 replicas must still be moved. HEARD is the age of the last heartbeat that the answering node (marked with *) received.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := c.status(cmd.Context())
@@ -59,6 +60,9 @@ func writeStatus(w io.Writer, s *membership.ClusterStatus) error {
 		}
 		if n.Draining {
 			state += ", draining"
+		}
+		if n.DiskFull {
+			state += ", disk full"
 		}
 		switch {
 		case n.Voter:
@@ -118,6 +122,10 @@ func troubles(s *membership.ClusterStatus) (wrong []string) {
 	for _, n := range s.Nodes {
 		if n.State != membership.NodeLive {
 			say("node %d is %s", n.ID, n.State)
+		}
+		if n.DiskFull {
+			say("the disk of node %d is full: it refuses records for the %d partition(s) that it still leads, and returns by itself "+
+				"when it has room; delete topics or records, or lower retention", n.ID, n.Leads)
 		}
 	}
 	if n := s.Partitions.UnderReplicated; n > 0 {

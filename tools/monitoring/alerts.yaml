@@ -54,8 +54,8 @@ groups:
         expr: millrace_disk_full == 1
         labels: {severity: page}
         annotations:
-          summary: "the disk of {{ $labels.instance }} is full: produce requests are refused"
-          action: "Make room, or lower retention; it goes on by itself."
+          summary: "the disk of {{ $labels.instance }} is full: it takes no records, and hands its partitions to nodes that have room"
+          action: "Delete topics or records, lower retention, or enlarge the disk; the node returns by itself. millrace cluster status shows the partitions that it still leads: they refuse producers."
 
       - alert: MillracePartitionsOffline
         expr: max by (job) (millrace_cluster_partitions_offline) > 0

@@ -1,0 +1,73 @@
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"sync"
+	"time"
+
+	"millrace/raft"
+	"millrace/raft/transport"
+)
+
+// MethodHealth of the cluster port asks a node for what only that node knows about its health. The answer is a health in
+// JSON.
+const MethodHealth = raft.FirstFreeMethod + 20
+
+// healthTimeout limits the wait for the answers to MethodHealth.
+const healthTimeout = time.Second
+
+// health is the answer to MethodHealth. A node of a version without that method counts as healthy.
+type health struct {
+	DiskFull bool `json:"disk_full,omitempty"`
+	// Retreated: the disk is full, or was so a short time ago. Other nodes hand no roles to this one.
+	Retreated bool `json:"retreated,omitempty"`
+}
+
+func (c *clustered) health() health {
+	return health{DiskFull: c.engine.DiskFull(), Retreated: c.retreated()}
+}
+
+func (c *clustered) serveHealth() {
+	c.meta.Port().Serve(MethodHealth, func(context.Context, transport.Identity, []byte) ([]byte, error) { return json.Marshal(c.health()) })
+}
+
+// askHealth asks nodes concurrently, this one included. Nodes that do not answer are omitted.
+func (c *clustered) askHealth(ctx context.Context, nodes []int32) map[int32]health {
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
+	defer cancel()
+	answers := map[int32]health{}
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, id := range nodes {
+		asking.Go(func() {
+			if h, err := c.healthOf(ctx, id); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				answers[id] = h
+			}
+		})
+	}
+	asking.Wait()
+	return answers
+}
+
+func (c *clustered) healthOf(ctx context.Context, id int32) (h health, err error) {
+	if id == c.o.NodeID {
+		return c.health(), nil
+	}
+	to, known := c.meta.Target(id)
+	if !known {
+		return h, ErrNoAddress
+	}
+	answer, err := c.meta.Port().Call(ctx, to, MethodHealth, nil)
+	if errors.Is(err, transport.ErrNoMethod) {
+		return h, nil
+	}
+	if err != nil {
+		return h, err
+	}
+	err = json.Unmarshal(answer, &h)
+	return h, err
+}

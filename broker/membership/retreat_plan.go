@@ -1,0 +1,121 @@
+package membership
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"millrace/raft"
+)
+
+// retreatPlan decides which partitions a broker that has retreated gives up.
+type retreatPlan struct {
+	img     *raft.Image
+	self    int32
+	full    bool             // the disk is full now; false during the hold-down
+	hasRoom func(int32) bool // of another broker
+}
+
+// retreatItemsMax bounds the partitions in one command.
+const retreatItemsMax = 1000
+
+// takesOver reports whether another broker can take over from this one.
+func (r retreatPlan) takesOver(id int32) bool { return id != r.self && r.img.Live(id) && r.hasRoom(id) }
+
+// staysOut reports whether this broker should be neither the leader of a partition nor in its ISR.
+//
+// A replica that cannot write stays out if one other in-sync replica has room. A replica that may still write stays out only
+// if the others satisfy min.insync.replicas. That holds for internal topics, which may use the disk's reserve, and during
+// the hold-down, in which the broker also keeps the roles that it has.
+func (r retreatPlan) staysOut(t *raft.Topic, p *raft.Partition) bool {
+	if !r.full && slices.Contains(p.ISR, r.self) {
+		return false
+	}
+	needed := 1
+	if t.Internal || !r.full {
+		needed = r.img.MinISR(t, p)
+	}
+	for _, id := range p.ISR {
+		if r.takesOver(id) {
+			needed--
+		}
+	}
+	return needed <= 0
+}
+
+// elections returns the next command that elects other leaders for this broker's partitions.
+func (r retreatPlan) elections() raft.ElectLeaders {
+	cmd := raft.ElectLeaders{ControllerEpoch: r.img.Controller.Epoch}
+	r.img.EachTopic(func(t *raft.Topic) bool {
+		for i, p := range t.Partitions.All() {
+			if p.Leader != r.self || !r.staysOut(t, p) {
+				continue
+			}
+			to := slices.IndexFunc(p.Replicas, func(id int32) bool { return slices.Contains(p.ISR, id) && r.takesOver(id) })
+			cmd.Partitions = append(cmd.Partitions, raft.Election{TopicID: t.ID, Partition: int32(i), PartitionEpoch: p.PartitionEpoch, Leader: p.Replicas[to]})
+			if len(cmd.Partitions) == retreatItemsMax {
+				return false
+			}
+		}
+		return true
+	})
+	return cmd
+}
+
+// departures returns the commands that remove this broker from the ISRs of partitions that it follows. Each is in the name
+// of one leader. The partition epochs make the metadata refuse a change if the ISR has changed since the image.
+func (r retreatPlan) departures() (commands []raft.AlterPartitionsV2) {
+	byLeader := map[int32][]raft.ISRChangeV2{}
+	r.img.EachTopic(func(t *raft.Topic) bool {
+		for i, p := range t.Partitions.All() {
+			if p.Leader == r.self || p.Leader == raft.NoLeader || !slices.Contains(p.ISR, r.self) || !r.staysOut(t, p) {
+				continue
+			}
+			change := raft.ISRChange{TopicID: t.ID, Partition: int32(i), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
+			for _, id := range p.ISR {
+				if id != r.self {
+					change.ISR = append(change.ISR, raft.ISRMember{ID: id, BrokerEpoch: r.img.Broker(id).Epoch})
+				}
+			}
+			byLeader[p.Leader] = append(byLeader[p.Leader], raft.ISRChangeV2{ISRChange: change})
+		}
+		return true
+	})
+	for _, leader := range slices.Sorted(maps.Keys(byLeader)) {
+		for changes := range slices.Chunk(byLeader[leader], retreatItemsMax) {
+			commands = append(commands, raft.AlterPartitionsV2{BrokerID: leader, BrokerEpoch: r.img.Broker(leader).Epoch, Partitions: changes})
+		}
+	}
+	return commands
+}
+
+// Limits of the hold-down, the time for which a disk must have had room before its broker returns. It doubles whenever the
+// disk is full again within relapseWindow, as happens when the broker catches up into the little room that retention made.
+const (
+	holdDownMin   = 2 * time.Second
+	holdDownMax   = 64 * time.Second
+	relapseWindow = 10 * time.Minute
+)
+
+// holdDown decides when a retreat ends. The zero value is a disk that was never full.
+type holdDown struct {
+	lastFull time.Time
+	length   time.Duration
+	active   bool
+}
+
+// update takes the state of the disk at now, and reports whether the retreat is active.
+func (h *holdDown) update(now time.Time, full bool) bool {
+	switch {
+	case !full:
+		h.active = h.active && now.Sub(h.lastFull) < h.length
+		return h.active
+	case h.active:
+	case now.Sub(h.lastFull) < relapseWindow:
+		h.length = min(2*h.length, holdDownMax)
+	default:
+		h.length = holdDownMin
+	}
+	h.lastFull, h.active = now, true
+	return true
+}

@@ -1,0 +1,93 @@
+package membership
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"millrace/raft"
+)
+
+func TestRetreatGivesUpOnlyWhatOthersCanTake(t *testing.T) {
+	for _, c := range []struct {
+		name            string
+		replicas        []int32
+		internal        bool
+		fenced, cramped []int32
+		leader          int32
+		isr, elr        []int32
+	}{
+		{name: "a leader", replicas: []int32{3, 1, 2}, leader: 1, isr: []int32{1, 2}},
+		{name: "a follower", replicas: []int32{1, 2, 3}, leader: 1, isr: []int32{1, 2}},
+		{name: "the only replica", replicas: []int32{3}, leader: 3, isr: []int32{3}},
+		{name: "the last in sync", replicas: []int32{3, 1, 2}, fenced: []int32{1, 2}, leader: 3, isr: []int32{3}, elr: []int32{2}},
+		{name: "all are full", replicas: []int32{3, 1, 2}, cramped: []int32{1, 2}, leader: 3, isr: []int32{3, 1, 2}},
+		{name: "the next is full too", replicas: []int32{3, 1, 2}, cramped: []int32{1}, leader: 2, isr: []int32{1, 2}},
+		{name: "one of two stays eligible", replicas: []int32{3, 1}, leader: 1, isr: []int32{1}, elr: []int32{3}},
+		{name: "a coordinator", internal: true, replicas: []int32{3, 1, 2}, leader: 1, isr: []int32{1, 2}},
+		{name: "a coordinator that needs the reserve", internal: true, replicas: []int32{3, 1, 2}, fenced: []int32{2}, leader: 3, isr: []int32{3, 1}},
+	} {
+		m := newTestImage(t)
+		m.do(raft.CreateTopics{Topics: []raft.NewTopic{{Name: "t", ID: testTopic, Internal: c.internal, Assignments: [][]int32{c.replicas}}}})
+		for _, id := range c.fenced {
+			m.fence(id)
+		}
+		plan := retreatPlan{img: m.Image, self: 3, full: true, hasRoom: func(id int32) bool { return !slices.Contains(c.cramped, id) }}
+		m.do(plan.elections())
+		plan.img = m.Image
+		for _, cmd := range plan.departures() {
+			m.do(cmd)
+		}
+		p := m.Partition("t", 0)
+		if p.Leader != c.leader || !slices.Equal(p.ISR, c.isr) || !slices.Equal(p.ELR, c.elr) {
+			t.Errorf("%s: leader %d, ISR %v, ELR %v; want %d, %v, %v", c.name, p.Leader, p.ISR, p.ELR, c.leader, c.isr, c.elr)
+		}
+		if out := plan.staysOut(m.Topic("t"), p); out == slices.Contains(p.ISR, 3) {
+			t.Errorf("%s: the broker refuses the stream: %v, with ISR %v", c.name, out, p.ISR)
+		}
+	}
+}
+
+func TestHoldDownKeepsNoReplicaFromAPartitionThatNeedsIt(t *testing.T) {
+	m := newTestImage(t)
+	m.do(raft.CreateTopics{Topics: []raft.NewTopic{{Name: "t", ID: testTopic, Assignments: [][]int32{{1, 2, 3}}}}})
+	staysOut := func() bool {
+		plan := retreatPlan{img: m.Image, self: 3, hasRoom: func(int32) bool { return true }}
+		return plan.staysOut(m.Topic("t"), m.Partition("t", 0))
+	}
+	if staysOut() {
+		t.Error("a broker with room gives up an ISR")
+	}
+	m.fence(3)
+	if !staysOut() {
+		t.Error("a broker returns during its hold-down")
+	}
+	m.fence(2)
+	if staysOut() {
+		t.Error("a broker with room stays out of an ISR that is below min.insync.replicas")
+	}
+}
+
+func TestHoldDownGrowsWhileTheDiskFillsAgain(t *testing.T) {
+	var h holdDown
+	now := time.Unix(1e9, 0)
+	if h.update(now, false) {
+		t.Fatal("a disk that was never full")
+	}
+	fillAndFree := func() (held time.Duration) {
+		h.update(now, true)
+		for ; h.update(now, false); now = now.Add(time.Second) {
+			held += time.Second
+		}
+		return held
+	}
+	for _, seconds := range []time.Duration{2, 4, 8, 16, 32, 64, 64} {
+		if held := fillAndFree(); held != seconds*time.Second {
+			t.Errorf("held for %v, want %v", held, seconds*time.Second)
+		}
+	}
+	now = now.Add(relapseWindow)
+	if held := fillAndFree(); held != holdDownMin {
+		t.Errorf("held for %v after a calm time", held)
+	}
+}
