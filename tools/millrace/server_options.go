@@ -231,7 +231,7 @@ func (o *serverOptions) overlayListeners(values map[string]string) error {
 	if !o.said("bind-addr") && !o.said("kafka-port") {
 		return nil
 	}
-	listeners, advertised, err := singleListener(values, "--bind-addr and --kafka-port")
+	listeners, advertised, err := o.singleListener(values)
 	if err != nil {
 		return err
 	}
@@ -275,7 +275,7 @@ func (o *serverOptions) overlayAdvertised(values map[string]string) error {
 	if !o.said("advertised-addr") && !o.said("advertised-port") {
 		return nil
 	}
-	_, advertised, err := singleListener(values, "--advertised-addr and --advertised-port")
+	_, advertised, err := o.singleListener(values)
 	if err != nil {
 		return err
 	}
@@ -305,20 +305,6 @@ func host(flag, text, port string) (string, error) {
 		return "", usagef("--%s %s: write the host alone; the port is --%s", flag, text, port)
 	}
 	return h, nil
-}
-
-// singleListener is the listener that the flags change, with all its addresses. Of several they could mean any.
-func singleListener(values map[string]string, flags string) (listeners, advertised []config.Listener, err error) {
-	if listeners, advertised, err = config.ParseListeners(values); err != nil {
-		return nil, nil, &usageError{err}
-	}
-	for _, l := range listeners {
-		if l.Name != listeners[0].Name {
-			return nil, nil, usagef("%s are for a single listener, and listeners has %s and %s: change their addresses there and in advertised.listeners",
-				flags, listeners[0].Name, l.Name)
-		}
-	}
-	return listeners, advertised, nil
 }
 
 // addresses are where to listen and what clients are told.
