@@ -239,9 +239,7 @@ func (b *Broker) openMeta(ctx context.Context) error {
 	b.followSubscriptions(nil, img)
 	b.meta.Updates(b.follow)
 	b.tickers.Go(func() { b.scrub(b.workers.ctx) })
-	if len(b.certificates) > 0 {
-		b.tickers.Go(func() { b.renewCertificates(b.workers.ctx) })
-	}
+	b.tickers.Go(func() { b.watchCertificates(b.workers.ctx) })
 	if err := b.member.Enter(ctx); err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -16,12 +15,6 @@ import (
 	"millrace/broker/certs"
 	"millrace/broker/config"
 	"millrace/netpoll"
-)
-
-const (
-	renewEvery = time.Minute
-	// expiryWarning is how long before a certificate expires the broker begins to log a warning each day.
-	expiryWarning = 30 * 24 * time.Hour
 )
 
 // openCertificates opens the certificate, key and trusted CAs of a listener with TLS. It also returns warnings for the
@@ -119,15 +112,6 @@ func (b *Broker) warnOfStranger(cause, text, listener, host string, reason any) 
 	}
 }
 
-// renewCertificates reloads changed certificate files until ctx ends, and warns before they expire.
-func (b *Broker) renewCertificates(ctx context.Context) {
-	warned := b.warnExpiry(b.now(), time.Time{})
-	for pause(ctx, renewEvery) == nil {
-		b.refreshCertificates()
-		warned = b.warnExpiry(b.now(), warned)
-	}
-}
-
 // refreshCertificates reloads the files that have changed.
 func (b *Broker) refreshCertificates() {
 	for _, name := range slices.Sorted(maps.Keys(b.certificates)) {
@@ -141,28 +125,5 @@ func (b *Broker) refreshCertificates() {
 				b.log.Warn(w, "listener", name)
 			}
 		}
-	}
-}
-
-// warnExpiry logs the certificates that expire soon, once a day. It returns when it last did so.
-func (b *Broker) warnExpiry(now, last time.Time) time.Time {
-	if now.Sub(last) < 24*time.Hour {
-		return last
-	}
-	for _, name := range slices.Sorted(maps.Keys(b.certificates)) {
-		if left := b.certificates[name].Expiry().Sub(now); left < expiryWarning {
-			b.log.Warn("a certificate ends soon, and clients refuse it then: a new one in the same file is taken over within a minute",
-				"listener", name, "days_left", int(left.Hours())/24)
-		}
-	}
-	return now
-}
-
-// writeCertificateMetrics writes how long the certificates remain valid.
-func (b *Broker) writeCertificateMetrics(w io.Writer) {
-	const name = "certificate_expiry_seconds"
-	writeType(w, name)
-	for _, listener := range slices.Sorted(maps.Keys(b.certificates)) {
-		fmt.Fprintf(w, "millrace_%s{listener=%q} %d\n", name, listener, int64(b.certificates[listener].Expiry().Sub(b.now()).Seconds()))
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"millrace/broker/certs"
 	"millrace/broker/config"
@@ -112,16 +111,15 @@ func TestCertificatesAreRenewedWhileTheBrokerRuns(t *testing.T) {
 
 	var text strings.Builder
 	b.WriteMetrics(&text)
+	if !strings.Contains(text.String(), `{listener="SSL",ca="true"}`) || strings.Contains(text.String(), `{listener="OPEN",ca="true"}`) {
+		t.Error("only the listener that asks for clients' certificates has a series for its CAs")
+	}
 	m := expiryLine.FindStringSubmatch(text.String())
 	if m == nil {
 		t.Fatal("no metric for SSL")
 	}
 	if seconds, _ := strconv.ParseFloat(m[1], 64); seconds < 80*365*24*3600 {
 		t.Errorf("the certificate ends in %s seconds", m[1])
-	}
-	later := b.now().AddDate(200, 0, 0)
-	if last := b.warnExpiry(later, time.Time{}); !strings.Contains(logged.String(), "a certificate ends soon") || !last.Equal(later) {
-		t.Errorf("nothing of the end in:\n%s", logged)
 	}
 }
 

@@ -23,7 +23,7 @@ func (b *Broker) newMember() membership.Member {
 		Applied: b.applied.get, AwaitApplied: b.applied.wait,
 		Partitions: func() *replica.Set { return b.partitions },
 		Propose:    b.propose, ProposeItems: b.proposeItems,
-		CheckPorts: b.checkPorts, OpenListeners: b.openListeners, Protocols: protocols,
+		CheckPorts: b.checkPorts, OpenListeners: b.openListeners, Protocols: protocols, Certificates: b.certificateDates,
 		Clients: func() int { return int(b.net.Stats().Conns) },
 		Go:      func(f func(context.Context)) { b.tickers.Go(func() { f(b.workers.ctx) }) },
 	})

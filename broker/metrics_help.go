@@ -83,7 +83,7 @@ var metricHelp = map[string]string{
 	"connections_refused_no_file_total":   "Connections refused for want of a file descriptor.",
 	"tls_handshakes_total":                "Successful TLS handshakes.",
 	"tls_handshakes_failed_total":         "Failed TLS handshakes; the log names some of them.",
-	"certificate_expiry_seconds":          "Seconds until the first certificate of a listener expires; negative after that.",
+	"certificate_expiry_seconds":          "Seconds until the first certificate of a listener or of the cluster port expires; negative after that. The series with the label ca are for their CAs.",
 	"frames_total":                        "Requests received.",
 	"bytes_in_total":                      "Bytes received from clients.",
 	"bytes_out_total":                     "Bytes sent to clients.",

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"millrace/raft/transport"
 )
 
 // QuorumReplica is one member of the raft group, as DescribeQuorum shows it.
@@ -15,6 +17,8 @@ type QuorumReplica struct {
 	// Index is the raft index of its image; 0 if it cannot be reached.
 	Index     uint64
 	Reachable bool
+	// Rejection is why it cannot be reached, if it and this node refuse each other.
+	Rejection error
 }
 
 // Quorum asks every member of the raft group for the index of its image.
@@ -83,6 +87,8 @@ func (n *Node) probe(ctx context.Context, out []QuorumReplica) {
 		asking.Go(func() {
 			if index, _, err := n.cluster.statusOf(ctx, r.ReplicaID); err == nil {
 				r.Index, r.Reachable = index, true
+			} else if transport.Rejected(err) {
+				r.Rejection = err
 			}
 		})
 	}

@@ -30,6 +30,8 @@ type loaded struct {
 	roots   *x509.CertPool // nil means the system's
 	leftOut []leftOut      // certificates of the trust store that roots lacks
 	server  *tls.Config
+
+	rootsExpiry time.Time // see TrustExpiry
 }
 
 // Open reads the files of a new store.
@@ -109,6 +111,7 @@ func (s *Store) load(keys, trusted []byte) (*loaded, error) {
 			return nil, s.o.Trust.fault(err)
 		}
 		l.roots, l.leftOut = t.pool(), t.leftOut
+		l.rootsExpiry = firstExpiry(t.certs, s.o.Now())
 	}
 	l.server = &tls.Config{
 		Certificates: l.keys, ClientAuth: s.o.ClientAuth, ClientCAs: l.roots,
@@ -201,4 +204,12 @@ func (s *Store) Expiry() (first time.Time) {
 		}
 	}
 	return first
+}
+
+// TrustExpiry returns when the first CA that verifies clients expires; zero if clients are not asked for certificates.
+func (s *Store) TrustExpiry() time.Time {
+	if s.o.ClientAuth == tls.NoClientCert {
+		return time.Time{}
+	}
+	return s.current.Load().rootsExpiry
 }

@@ -23,10 +23,14 @@ type health struct {
 	DiskFull bool `json:"disk_full,omitempty"`
 	// Retreated: the disk is full, or was so a short time ago. Other nodes hand no roles to this one.
 	Retreated bool `json:"retreated,omitempty"`
+	// Certificates and Authorizer are as in NodeStatus.
+	Certificates []Certificate `json:"certificates,omitempty"`
+	Authorizer   *bool         `json:"authorizer,omitempty"`
 }
 
 func (c *clustered) health() health {
-	return health{DiskFull: c.engine.DiskFull(), Retreated: c.retreated()}
+	_, authorizes := c.o.Config.Authorizer()
+	return health{DiskFull: c.engine.DiskFull(), Retreated: c.retreated(), Certificates: c.o.Certificates(), Authorizer: &authorizes}
 }
 
 func (c *clustered) serveHealth() {

@@ -106,6 +106,8 @@ type Options struct {
 	CheckPorts func() error
 	// OpenListeners lists the addresses where clients may do everything without a login, from other machines.
 	OpenListeners func() []string
+	// Certificates returns when the node's certificates expire. It may be called as soon as Open runs.
+	Certificates func() []Certificate
 	// Protocols are the protocols that clients use, by the names of the advertised listeners.
 	Protocols map[string]string
 	// Clients counts the open connections of clients.

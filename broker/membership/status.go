@@ -41,9 +41,29 @@ type NodeStatus struct {
 	Open []string `json:"open,omitempty"`
 	// DiskFull: the node refuses records for lack of space, and has handed over what other nodes can take.
 	DiskFull bool `json:"disk_full,omitempty"`
+	// Certificates are those of its listeners and its cluster port.
+	Certificates []Certificate `json:"certificates,omitempty"`
+	// Authorizer says whether it checks ACLs; nil if it has not told.
+	Authorizer *bool `json:"authorizer,omitempty"`
+	// Rejection is why it and the node that made this status refuse each other.
+	Rejection string `json:"rejection,omitempty"`
 	// Heard is the age of its last heartbeat, -1 if the node that made this status has received none.
 	Heard Milliseconds `json:"heard_ms"`
 }
+
+// Certificate says when a certificate that a node uses expires.
+type Certificate struct {
+	Listener string    `json:"listener"`     // the name of a listener, or ClusterPort
+	CA       bool      `json:"ca,omitempty"` // it verifies peers, and is not the node's own
+	Expires  time.Time `json:"expires"`
+}
+
+const (
+	// ClusterPort is the Listener of the cluster port's certificates.
+	ClusterPort = "cluster port"
+	// ExpiryWarning is how long before a certificate expires operators are warned.
+	ExpiryWarning = 30 * 24 * time.Hour
+)
 
 // NodeState says whether a node may lead and follow partitions.
 type NodeState string

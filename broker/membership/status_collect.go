@@ -63,6 +63,9 @@ func (o *Operator) Status(ctx context.Context) (ClusterStatus, error) {
 			nodes[m.NodeID] = n
 		}
 		n.ReplicaID, n.Voter, n.Reachable, n.MetadataIndex = m.ReplicaID, m.Voter, m.Reachable, m.Index
+		if m.Rejection != nil {
+			n.Rejection = m.Rejection.Error()
+		}
 		if r := img.Replicas[m.ReplicaID]; r != nil {
 			n.ClusterAddr = r.Addr
 		}
@@ -95,7 +98,8 @@ func (o *Operator) addHealth(ctx context.Context, nodes map[int32]*NodeStatus) {
 		}
 	}
 	for id, h := range o.askHealth(ctx, reachable) {
-		nodes[id].DiskFull = h.DiskFull
+		n := nodes[id]
+		n.DiskFull, n.Certificates, n.Authorizer = h.DiskFull, h.Certificates, h.Authorizer
 	}
 }
 

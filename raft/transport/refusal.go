@@ -1,6 +1,8 @@
 package transport
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 )
@@ -57,6 +59,18 @@ func Refuse(code RefusalCode, format string, args ...any) *Refusal {
 func NotReady(err error) bool {
 	refused, ok := errors.AsType[*Refusal](err)
 	return ok && refused.Code == RefusedKind
+}
+
+// Rejected reports whether a handshake failed because one end does not accept the other, as opposed to a node that is down,
+// starting or busy. An operator must change a certificate or a setting then.
+func Rejected(err error) bool {
+	if r, ok := errors.AsType[*Refusal](err); ok {
+		return r.Code != RefusedKind && r.Code != RefusedBusy && r.Code != RefusedClosing
+	}
+	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
+	_, invalid := errors.AsType[x509.CertificateInvalidError](err)
+	_, plain := errors.AsType[tls.RecordHeaderError](err)
+	return unknown || invalid || plain || isAlert(err) || errors.Is(err, ErrExpired)
 }
 
 func (r *Refusal) Error() string {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"time"
 )
@@ -22,11 +23,12 @@ type TLSFiles struct {
 
 // TLS is the configuration of mutual TLS. It is loaded again when its files change.
 type TLS struct {
-	files TLSFiles
-	mu    sync.Mutex
-	mtime [3]time.Time
-	cert  *tls.Certificate
-	roots *x509.CertPool
+	files  TLSFiles
+	mu     sync.Mutex
+	mtime  [3]time.Time
+	cert   *tls.Certificate
+	roots  *x509.CertPool
+	expiry Expiry
 }
 
 // ErrTLSFiles is wrapped by every error about the files.
@@ -70,14 +72,15 @@ func (t *TLS) load() error {
 	if !roots.AppendCertsFromPEM(pem) {
 		return fmt.Errorf("%w: %s holds no certificate", ErrTLSFiles, t.files.CAFile)
 	}
-	leaf, err := x509.ParseCertificate(cert.Certificate[0])
+	chain, err := x509.ParseCertificates(slices.Concat(cert.Certificate...))
 	if err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrTLSFiles, t.files.CertFile, err)
 	}
-	if err := verifyChain(roots, []*x509.Certificate{leaf}, ""); err != nil {
-		return fmt.Errorf("%w: certificate %s is not signed by the CA in %s: %w", ErrTLSFiles, t.files.CertFile, t.files.CAFile, err)
+	verified, err := verifyChain(roots, chain, "")
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrTLSFiles, t.files.explainChain(chain, pem, err))
 	}
-	t.cert, t.roots, t.mtime = &cert, roots, stamps
+	t.cert, t.roots, t.mtime, t.expiry = &cert, roots, stamps, expiryOf(verified)
 	return nil
 }
 
@@ -87,12 +90,6 @@ func (t *TLS) current() (*tls.Certificate, *x509.CertPool) {
 	defer t.mu.Unlock()
 	_ = t.load()
 	return t.cert, t.roots
-}
-
-// Expiry returns when this node's certificate expires.
-func (t *TLS) Expiry() time.Time {
-	cert, _ := t.current()
-	return cert.Leaf.NotAfter
 }
 
 func (t *TLS) server() *tls.Config {
@@ -115,21 +112,21 @@ func (t *TLS) client(name string) *tls.Config {
 		// identifies the node.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
-			return verifyChain(roots, s.PeerCertificates, verify)
+			_, err := verifyChain(roots, s.PeerCertificates, verify)
+			return err
 		},
 	}
 }
 
-func verifyChain(roots *x509.CertPool, chain []*x509.Certificate, name string) error {
+func verifyChain(roots *x509.CertPool, chain []*x509.Certificate, name string) ([][]*x509.Certificate, error) {
 	if len(chain) == 0 {
-		return errors.New("no certificate")
+		return nil, errors.New("no certificate")
 	}
 	o := x509.VerifyOptions{Roots: roots, DNSName: name, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
 	for _, c := range chain[1:] {
 		o.Intermediates.AddCert(c)
 	}
-	_, err := chain[0].Verify(o)
-	return err
+	return chain[0].Verify(o)
 }
 
 // explainTLS adds the likely cause if the peer does not use TLS.

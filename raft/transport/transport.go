@@ -289,7 +289,7 @@ func (t *Transport) serve(raw net.Conn) {
 		defer func() { <-t.shaking }()
 		return t.welcome(c)
 	}()
-	if err != nil {
+	if err = t.o.TLS.explainExpiry(err); err != nil {
 		// A peer that closed the connection has only checked whether a process listens (ConnectionRefused, monitoring),
 		// or has logged the reason itself. A peer that came while this node starts or ends will try again.
 		if t.closing.Err() == nil && !errors.Is(err, io.EOF) && !NotReady(err) && t.quiet.pass(err.Error()) {
@@ -489,7 +489,7 @@ func (t *Transport) dial(ctx context.Context, to Target, kind Kind, secured *TLS
 	}
 	if err := t.greet(ctx, c, to, kind, secured); err != nil {
 		_ = c.Close()
-		return nil, fmt.Errorf("transport: node %d at %s: %w", to.NodeID, to.Addr, err)
+		return nil, fmt.Errorf("transport: node %d at %s: %w", to.NodeID, to.Addr, secured.explainExpiry(err))
 	}
 	return c, nil
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -39,7 +40,7 @@ replicas must still be moved. HEARD is the age of the last heartbeat that the an
 		},
 	}
 	c.json(cmd)
-	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 if a node or a partition is not as it should be")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 if a node, a partition or a certificate is not as it should be")
 	return cmd
 }
 
@@ -88,10 +89,8 @@ func writeStatus(w io.Writer, s *membership.ClusterStatus) error {
 	for _, wrong := range troubles(s) {
 		fmt.Fprintf(w, "! %s\n", wrong)
 	}
-	for _, n := range s.Nodes { // not a trouble, because a cluster may run in a trusted network
-		if len(n.Open) > 0 {
-			fmt.Fprintf(w, "node %d is open: whoever reaches %s may do everything, in the whole cluster; --secure protects it\n", n.ID, strings.Join(n.Open, " or "))
-		}
+	for _, line := range slices.Concat(expiringCertificates(s, time.Now()), openNodes(s)) {
+		fmt.Fprintln(w, line)
 	}
 	if s.LevelPossible > s.Level {
 		fmt.Fprintf(w, "all nodes support level %d: millrace cluster finalize puts it in force; older versions cannot start after that\n", s.LevelPossible)
@@ -101,9 +100,31 @@ func writeStatus(w io.Writer, s *membership.ClusterStatus) error {
 	return nil
 }
 
+// openNodes returns a line for each node whose clients may do everything. That is not a trouble, because a cluster may run in
+// a trusted network. A node that listens on loopback only is named while others have an authorizer.
+func openNodes(s *membership.ClusterStatus) (lines []string) {
+	protected := slices.ContainsFunc(s.Nodes, func(n membership.NodeStatus) bool { return n.Authorizer != nil && *n.Authorizer })
+	for _, n := range s.Nodes {
+		switch {
+		case len(n.Open) > 0:
+			lines = append(lines, fmt.Sprintf("node %d is open: whoever reaches %s may do everything, in the whole cluster; --secure protects it", n.ID, strings.Join(n.Open, " or ")))
+		case protected && n.Authorizer != nil && !*n.Authorizer:
+			lines = append(lines, fmt.Sprintf("node %d is open: it has no authorizer, so its clients, also those on loopback, may do everything, in the whole cluster; --secure protects it", n.ID))
+		}
+	}
+	return lines
+}
+
 // troubles returns the problems that an operator should solve, the worst first.
 func troubles(s *membership.ClusterStatus) (wrong []string) {
 	say := func(format string, args ...any) { wrong = append(wrong, fmt.Sprintf(format, args...)) }
+	// Causes come before their effects.
+	wrong = expiredCertificates(s, time.Now())
+	for _, n := range s.Nodes {
+		if n.Rejection != "" {
+			say("nodes %d and %d refuse each other: %s", s.AnsweredBy, n.ID, n.Rejection)
+		}
+	}
 	if n := s.Partitions.Offline; n > 0 {
 		say("%d partition(s) without a leader cannot be read or written%s", n, leaderless(&s.Partitions))
 	}

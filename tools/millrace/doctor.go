@@ -37,7 +37,8 @@ the peers answer. It exits with 1 if something is bad.`,
 			}
 			certificates := maps.Clone(p.certificates)
 			if p.cluster != nil && p.cluster.TLS != nil {
-				certificates["the cluster port"] = p.cluster.TLS.Expiry()
+				e := p.cluster.TLS.Expiry()
+				certificates["the cluster port"], certificates["the cluster port's CA"] = e.Node, e.CA
 			}
 			open := p.openAddresses()
 			if p.cluster.Open() {

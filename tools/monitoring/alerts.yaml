@@ -161,6 +161,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses connections"
           action: "Limits: max.connections, max.connections.per.ip, and the process's open files."
+      - alert: MillraceCertificateExpiresSoon
+        expr: millrace_certificate_expiry_seconds < 30 * 86400 unless millrace_certificate_expiry_seconds < 86400
+        labels: {severity: ticket}
+        annotations:
+          summary: "a certificate of {{ $labels.listener }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          action: "Put a new one into the same file; the node takes it over within a minute. The label ca marks a CA certificate."
+      - alert: MillraceCertificateExpired
+        expr: millrace_certificate_expiry_seconds < 86400
+        labels: {severity: page}
+        annotations:
+          summary: "a certificate of {{ $labels.listener }} on {{ $labels.instance }} has expired, or expires within a day"
+          action: "New connections fail once it has expired. Put a new one into the same file before any node is restarted: millrace cluster status lists the certificates."
       - alert: MillraceOpenToEveryone
         expr: millrace_open_listeners > 0
         for: 1h

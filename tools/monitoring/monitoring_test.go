@@ -30,7 +30,13 @@ func printed(t *testing.T) map[string]string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = web.Close(context.Background()) })
-	b, err := broker.Start(t.Context(), broker.Options{DataDir: t.TempDir(), NodeID: 1, Listeners: []config.Listener{{Name: "PLAINTEXT", Host: "127.0.0.1"}}})
+	conf, err := config.New(map[string]string{"ssl.keystore.location": "../../broker/certs/testdata/keys.pem"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := broker.Start(t.Context(), broker.Options{DataDir: t.TempDir(), NodeID: 1, Config: conf, Listeners: []config.Listener{
+		{Name: "PLAINTEXT", Host: "127.0.0.1"}, {Name: "SSL", Host: "127.0.0.1", Protocol: config.SSL},
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +155,7 @@ func TestEveryMetricThatIsWatchedIsPrinted(t *testing.T) {
 	}
 	// What says that something is broken must be watched.
 	for name := range metrics {
-		for _, sign := range []string{"_failed", "_offline", "_stopped", "_under_", "_fenced", "disk_full"} {
+		for _, sign := range []string{"_failed", "_offline", "_stopped", "_under_", "_fenced", "disk_full", "_expiry_"} {
 			if strings.HasPrefix(name, "millrace_") && strings.Contains(name, sign) && !watched[name] {
 				t.Errorf("nothing watches %s", name)
 			}

@@ -21,7 +21,7 @@ func certificatesCheck(_ context.Context, o Options) []Finding {
 		const advice = "put a new one into the same file: a running broker takes it over within a minute"
 		switch {
 		case left <= 0:
-			findings = append(findings, bad("certificate", fmt.Sprintf("that of %s has ended on %s: clients refuse it", name, day), advice))
+			findings = append(findings, bad("certificate", fmt.Sprintf("that of %s has expired on %s: new connections fail", name, day), advice))
 		case left < renewSoon:
 			findings = append(findings, weak("certificate", fmt.Sprintf("that of %s ends in %d days, on %s", name, int(left.Hours())/24, day), advice))
 		default:

@@ -1,0 +1,66 @@
+package broker
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"millrace/broker/membership"
+)
+
+func TestExpiryIsLoggedBeforeAndAtTheEnd(t *testing.T) {
+	logged := &logLines{}
+	b, _ := startBroker(t, t.TempDir(), secured(t, testStores+"keys.pem"), logged.collect)
+	end := b.certificates["SSL"].Expiry()
+	lines := func(text string) (n int) {
+		for line := range strings.Lines(logged.String()) {
+			if strings.Contains(line, text) && strings.Contains(line, "listener=SSL ") {
+				n++
+			}
+		}
+		return n
+	}
+	var w certificateWatch
+	for _, step := range []struct {
+		left, next    time.Duration
+		soon, expired int
+	}{
+		{31 * 24 * time.Hour, renewEvery, 0, 0},
+		{25 * time.Hour, renewEvery, 1, 0},
+		{2 * time.Hour, renewEvery, 1, 0},
+		{10 * time.Second, 10 * time.Second, 2, 0},
+		{0, renewEvery, 2, 1},
+		{-time.Hour, renewEvery, 2, 1},
+		{-24 * time.Hour, renewEvery, 2, 2},
+	} {
+		next := b.announceExpiry(&w, end.Add(-step.left))
+		if soon, expired := lines("a certificate ends soon"), lines("a certificate has expired"); soon != step.soon || expired != step.expired || next > step.next {
+			t.Fatalf("with %v left: %d warnings, %d errors, next check in %v:\n%s", step.left, soon, expired, next, logged)
+		}
+	}
+	b.announceExpiry(&certificateWatch{}, end.Add(time.Hour))
+	if lines("a certificate ends soon") != 2 || lines("a certificate has expired") != 3 {
+		t.Errorf("a start with an expired certificate:\n%s", logged)
+	}
+}
+
+func TestCertificatesOfTheClusterPortAreReported(t *testing.T) {
+	f := newFleet(t, 1, 2)
+	withTLS := nodeTLS(t, false)
+	f.start(func(o *Options) { bootstrap(o); withTLS(o) }, 1, 2)
+	s, err := f.b(1).Operator().Status(testContext(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	n, _ := s.Node(2)
+	if c := n.Certificates; len(c) != 2 || c[0].Listener != membership.ClusterPort || c[0].Expires.Year() < 2100 || !c[1].CA {
+		t.Errorf("certificates of node 2: %+v", c)
+	}
+	var metrics strings.Builder
+	f.b(2).WriteMetrics(&metrics)
+	for _, labels := range []string{`{listener="cluster port"}`, `{listener="cluster port",ca="true"}`} {
+		if !strings.Contains(metrics.String(), "millrace_certificate_expiry_seconds"+labels) {
+			t.Errorf("no series %s", labels)
+		}
+	}
+}
