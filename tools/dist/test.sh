@@ -9,7 +9,7 @@ port=${MILLRACE_TEST_PORT:-29092}
 arch=$(go env GOARCH)
 
 # The release before this one: its version, and the commit that it was made from.
-old_version=0.1.0 old_commit=8bb14e6
+old_version=0.2.0 old_commit=a4a3890
 
 skip() { echo "SKIPPED: $*"; exit 0; }
 fail() { echo "FAILED: $*"; [ ! -s "$work/log" ] || tail -n 20 "$work/log"; exit 1; }
@@ -40,12 +40,26 @@ quietly() { "$@" >"$work/out" 2>&1 || { cat "$work/out"; fail "$*"; }; }
 # pack VERSION BINARY makes the packages in $work/VERSION.
 pack() { (cd tools/dist && go run . -version "$1" -bin "$arch=$2" -root ../.. -out "$work/$1"); }
 
-# The unit's command with its variables, as its user, on a port that is free of others.
+# setting UNIT NAME DEFAULT prints a setting of an installed unit, or systemd's default.
+setting() { sed -n "s/^$2=//p" "/usr/lib/systemd/system/$1" | grep . || echo "$3"; }
+
+# state_directory UNIT does what systemd does before every start of the unit, as instance 1 if it is a template.
+state_directory() {
+  install -d -o millrace -g millrace -m "$(setting "$1" StateDirectoryMode 0755)" "/var/lib/$(setting "$1" StateDirectory '' | sed s/%i/1/)"
+}
+
+# private DIRECTORY: another user can neither list it nor open a file in it by name.
+private() {
+  ! setpriv --reuid=65534 --regid=65534 --clear-groups test -r "$1" -o -x "$1" || fail "other users can read $1 (mode $(stat -c %a "$1"))"
+}
+
+# The unit's command with its variables, its directory and its umask, as its user, on a port that is free of others.
 start() {
   local unit=/usr/lib/systemd/system/millrace.service command variables
+  state_directory millrace.service
   read -ra command < <(sed -n 's/^ExecStart=//p' "$unit")
   mapfile -t variables < <(sed -n 's/^Environment=//p' "$unit"; grep -v '^#' "$(sed -n 's/^EnvironmentFile=-//p' "$unit")")
-  (cd / && exec env -i "${variables[@]}" MILLRACE_KAFKA_PORT="$port" MILLRACE_ADMIN_ADDR=off \
+  (cd / && umask "$(setting millrace.service UMask 0022)" && exec env -i "${variables[@]}" MILLRACE_KAFKA_PORT="$port" MILLRACE_ADMIN_ADDR=off \
     setpriv --reuid=millrace --regid=millrace --init-groups "${command[@]}") >"$work/log" 2>&1 9<&- &
   broker=$!
   until millrace topic list -b "127.0.0.1:$port" --timeout 1 >/dev/null 2>&1; do
@@ -78,7 +92,7 @@ old=${XDG_CACHE_HOME:-$HOME/.cache}/millrace-dist/$old_commit-$arch
 if [ ! -x "$old" ] && git cat-file -e "$old_commit^{commit}" 2>/dev/null; then
   mkdir -p "$work/source" "$(dirname "$old")"
   git archive "$old_commit" | tar -x -C "$work/source"
-  (cd "$work/source" && go build -trimpath -ldflags="-checklinkname=0 -X main.version=$old_version" -o "$work/old" ./tools/millrace)
+  (cd "$work/source" && go build -trimpath -ldflags=-checklinkname=0 -o "$work/old" ./tools/millrace)
   mv "$work/old" "$old"
 fi
 
@@ -97,15 +111,26 @@ start
 quietly millrace topic create orders -b "127.0.0.1:$port"
 quietly millrace produce orders -b "127.0.0.1:$port" 'first record' 'second record'
 holds 'first record' 'second record'
+private /var/lib/millrace
+open=$(find /var/lib/millrace ! -type l -perm /o=rwx)
+[ -z "$open" ] || fail "the broker made files for all users: $open"
 
 if [ "$first" != "$version" ]; then
-  install_deb "$version" # the broker goes on until it is restarted
+  chmod 755 /var/lib/millrace # as the unit of 0.2.0 left it
+  install_deb "$version"      # the broker goes on until it is restarted
+  private /var/lib/millrace
   stop
   start
   quietly millrace produce orders -b "127.0.0.1:$port" 'third record'
   holds 'first record' 'second record' 'third record'
 fi
 stop
+
+# After make install, systemd makes the parent of a node's directory, with mode 755.
+chmod 755 /var/lib/millrace
+state_directory millrace@.service
+private /var/lib/millrace/node-1
+[ "$(setting millrace@.service UMask 0022)" = "$(setting millrace.service UMask 0022)" ] || fail "the two units differ in UMask"
 
 data() { (cd /var/lib/millrace && find . -type f -exec sha256sum {} + | sort); }
 before=$(data)

@@ -11,6 +11,8 @@ fi
 if [ ! -d "$data" ]; then
   install -d -o millrace -g millrace -m 750 "$data"
 fi
+# The unit of versions up to 0.2.0 opened the directory to all users. A service that is stopped now would leave it so.
+chmod o-rwx "$data"
 # What root puts there with millrace cert create becomes the broker's.
 if [ ! -d /etc/millrace/certs ]; then
   install -d -o millrace -g millrace -m 750 /etc/millrace/certs
