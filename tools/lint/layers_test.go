@@ -24,6 +24,8 @@ var layers = map[string][]string{
 	// What makes a broker a node of its cluster.
 	"broker/membership": {"broker/config", "broker/logging", "broker/replica", "broker/replication", "engine", "raft"},
 	"broker/logging":    {},
+	// When a node may stop.
+	"broker/stopturn": {"raft"},
 	// Questions to other brokers; the cluster port is passed in.
 	"broker/peercall": {},
 	// What runs a state machine over a log, and the log of a real partition: the first does no I/O.

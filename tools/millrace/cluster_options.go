@@ -32,6 +32,7 @@ type clusterOptions struct {
 	tlsKey             string
 	tlsCA              string
 	tlsOptional        bool
+	stopWait           seconds
 	set                *pflag.FlagSet
 }
 
@@ -64,6 +65,7 @@ func (c *clusterOptions) flagSet() *pflag.FlagSet {
 	fs.StringVar(&c.tlsKey, "cluster-tls-key", "", "PEM `file` of its key")
 	fs.StringVar(&c.tlsCA, "cluster-tls-ca", "", "PEM `file` of the CA that signs the nodes' certificates and nothing else's")
 	fs.BoolVar(&c.tlsOptional, "cluster-tls-optional", false, "also talk to nodes without TLS: while those of a running cluster get their certificates one after the other")
+	fs.Var(&c.stopWait, "stop-wait", "after SIGTERM, go on serving for at most this long while the quorum or min.insync.replicas of a partition depends on this node; a second signal ends the process")
 	c.set = withEnvironment(fs)
 	return fs
 }
@@ -78,7 +80,7 @@ func (c *clusterOptions) plan(o *serverOptions) (*plan, error) {
 	}
 	raftAddrSaid := false
 	p, err := o.planOver(func(p *plan, values map[string]string) error {
-		p.clustered = true
+		p.clustered, p.stopWait = true, c.stopWait
 		raftAddrSaid = c.overlay(values)
 		return nodeDefaults(values)
 	})

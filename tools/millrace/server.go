@@ -23,6 +23,7 @@ import (
 type node interface {
 	admin.Node // which takes admin requests, too
 	Operator() *membership.Operator
+	AwaitTurnToStop(ctx context.Context)
 	Shutdown(ctx context.Context) error
 	Failed() <-chan error
 }
@@ -78,6 +79,7 @@ func runServer(ctx context.Context, p *plan, warnings []string) (err error) {
 	timeout := p.config.ShutdownTimeout()
 	select {
 	case <-ctx.Done():
+		failure = p.awaitTurn(ctx, n)
 		log.Info("stopping: draining clients and flushing", "timeout", timeout)
 	case failure = <-n.Failed():
 		web.Fail(failure)

@@ -118,6 +118,8 @@ type plan struct {
 	certificates map[string]time.Time
 	// adminPassword is for the user admin, if there is no user yet; empty: none is added.
 	adminPassword string
+	// stopWait is how long a node that was asked to stop may wait for its turn.
+	stopWait seconds
 }
 
 // plan is the plan of a standalone broker.
