@@ -71,8 +71,9 @@ dist-test: build ## install, upgrade and remove the deb on this machine, which s
 	@tools/dist/test.sh $(BIN) $(VERSION)
 
 .PHONY: chart-test
-chart-test: ## render the Helm chart and decode it into Kubernetes' types, which takes minutes to compile
-	cd tools/dist && $(TEST) -count=1 . # the chart is outside of the module: a result of the cache could be old
+chart-test: build ## render the Helm chart and run its pods as processes: updates under load, protection, a lost volume
+	@# The chart is outside of the module, so that a result of the cache could be old. vet would analyze all of Kubernetes' client.
+	cd tools/dist && $(TEST) -vet=off -count=1 -timeout 15m -run '$(RUN)' . -binary $(CURDIR)/$(BIN) $(ARGS)
 
 .PHONY: test
 test: vet unit controls compat dist-test ## what a change must pass: vet, all tests (simulation and kill -9 included), real clients, the package

@@ -1,117 +1,83 @@
 package main
 
 import (
+	"bytes"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chart/loader"
 	"helm.sh/helm/v3/pkg/chartutil"
-	"helm.sh/helm/v3/pkg/engine"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	policyv1 "k8s.io/api/policy/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/serializer"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 )
 
-// render is `helm template`, with each object decoded strictly: an unknown or doubled field is an error.
-func render(t *testing.T, values map[string]any) ([]runtime.Object, error) {
+// installed returns a kube with a release whose pods are ready and run nothing.
+func installed(t *testing.T, set ...string) *kube {
 	t.Helper()
-	chart, err := loader.Load("../helm/millrace")
-	if err != nil {
-		t.Fatal(err)
-	}
-	release := chartutil.ReleaseOptions{Name: "events", Namespace: "prod", IsInstall: true, Revision: 1}
-	all, err := chartutil.ToRenderValues(chart, values, release, chartutil.DefaultCapabilities)
-	if err != nil {
-		t.Fatal(err)
-	}
-	files, err := engine.Render(chart, all)
-	if err != nil {
-		return nil, err
-	}
-	scheme := runtime.NewScheme()
-	for _, add := range []func(*runtime.Scheme) error{appsv1.AddToScheme, corev1.AddToScheme, networkingv1.AddToScheme, policyv1.AddToScheme} {
-		if err := add(scheme); err != nil {
-			t.Fatal(err)
-		}
-	}
-	decoder := serializer.NewCodecFactory(scheme, serializer.EnableStrict).UniversalDeserializer()
-	var objects []runtime.Object
-	for name, text := range files {
-		if !strings.HasSuffix(name, ".yaml") {
-			continue
-		}
-		for doc := range strings.SplitSeq(text, "\n---") {
-			if strings.TrimSpace(doc) == "" {
-				continue
-			}
-			object, _, err := decoder.Decode([]byte(doc), nil, nil)
-			if err != nil {
-				t.Fatalf("%s: %v\n%s", name, err, doc)
-			}
-			objects = append(objects, object)
-		}
-	}
-	return objects, nil
+	k := newKube(t)
+	must(t, k.upgrade(set...))
+	k.rollOut()
+	return k
 }
 
-// sets are the rendered StatefulSets by name.
-func sets(objects []runtime.Object) map[string]*appsv1.StatefulSet {
-	out := map[string]*appsv1.StatefulSet{}
-	for _, o := range objects {
-		if s, ok := o.(*appsv1.StatefulSet); ok {
-			out[s.Name] = s
-		}
+func wantRefusal(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Errorf("want a refusal with %q, got %v", text, err)
 	}
-	return out
 }
 
-func variable(s *appsv1.StatefulSet, name string) string {
-	for _, e := range s.Spec.Template.Spec.Containers[0].Env {
-		if e.Name == name {
-			return e.Value
+// entry returns how a pod with an empty volume would enter the cluster.
+func (k *kube) entry(pod string) (ways []string) {
+	for _, way := range []string{"BOOTSTRAP", "JOIN"} {
+		if k.variables(k.pods[pod])["MILLRACE_"+way] == "true" {
+			ways = append(ways, way)
 		}
 	}
-	return ""
+	return ways
+}
+
+func (k *kube) wantEntry(pod, way string) {
+	k.t.Helper()
+	if got := k.entry(pod); !slices.Equal(got, []string{way}) {
+		k.t.Errorf("%s has %v, want %s", pod, got, way)
+	}
 }
 
 func TestChartMakesACluster(t *testing.T) {
 	// Numbers of a file with values are float64.
 	config := map[string]any{"log.segment.bytes": float64(1 << 30), "log.cleaner.min.cleanable.ratio": 0.25, "broker.rack": "a"}
-	objects, err := render(t, map[string]any{"config": config})
-	if err != nil {
-		t.Fatal(err)
+	k := newKube(t)
+	must(t, k.upgradeWith(map[string]any{"config": config}))
+	k.rollOut()
+	_, lines, _ := strings.Cut(find[corev1.ConfigMap](k, fullName).Data["server.properties"], "\n")
+	if strings.TrimSpace(lines) != "broker.rack=a\nlog.cleaner.min.cleanable.ratio=0.25\nlog.segment.bytes=1073741824" {
+		t.Errorf("the configuration file is %q", lines)
 	}
 	kinds := map[string]int{}
-	for _, o := range objects {
+	for _, o := range k.objects {
 		kinds[o.GetObjectKind().GroupVersionKind().Kind]++
-		if c, ok := o.(*corev1.ConfigMap); ok {
-			_, lines, _ := strings.Cut(c.Data["server.properties"], "\n")
-			if lines != "broker.rack=a\nlog.cleaner.min.cleanable.ratio=0.25\nlog.segment.bytes=1073741824" {
-				t.Errorf("the configuration file is %q", lines)
-			}
-		}
 	}
-	for kind, want := range map[string]int{"StatefulSet": 1, "Service": 2, "PodDisruptionBudget": 1, "ConfigMap": 1, "Secret": 1, "NetworkPolicy": 1} {
+	for kind, want := range map[string]int{"StatefulSet": 1, "Service": 2, "PodDisruptionBudget": 1, "ConfigMap": 2, "Secret": 1, "NetworkPolicy": 1} {
 		if kinds[kind] != want {
 			t.Errorf("%d objects of kind %s, want %d", kinds[kind], kind, want)
 		}
 	}
-	s := sets(objects)["events-millrace"]
+	s := find[appsv1.StatefulSet](k, fullName)
 	if s == nil || *s.Spec.Replicas != 3 {
 		t.Fatalf("no set of three nodes: %v", s)
 	}
 	const peers = "0@events-millrace-0.events-millrace-nodes.prod.svc:9192,1@events-millrace-1.events-millrace-nodes.prod.svc:9192,2@events-millrace-2.events-millrace-nodes.prod.svc:9192"
-	if got := variable(s, "MILLRACE_PEERS"); got != peers {
+	if got := k.variables(k.pods[node0])["MILLRACE_PEERS"]; got != peers {
 		t.Errorf("peers are %s", got)
 	}
-	if variable(s, "MILLRACE_BOOTSTRAP") != "true" || variable(s, "MILLRACE_JOIN") != "" {
-		t.Error("the first nodes must form the cluster")
-	}
+	k.wantEntry(node0, "BOOTSTRAP")
 	if s.Spec.MinReadySeconds == 0 {
-		t.Error("the next node is restarted before this one has caught up")
+		t.Error("the next node is restarted before clients have found this one")
 	}
 	if probe := s.Spec.Template.Spec.Containers[0].ReadinessProbe; probe == nil || probe.HTTPGet.Path != "/readyz" {
 		t.Errorf("readiness is %v", probe)
@@ -119,33 +85,24 @@ func TestChartMakesACluster(t *testing.T) {
 }
 
 func TestChartProtectsTheNodes(t *testing.T) {
-	objects, err := render(t, map[string]any{"secure": map[string]any{"certificates": "certs", "adminPassword": "admin"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := sets(objects)["events-millrace"]
-	mounts := map[string]string{}
-	for _, m := range s.Spec.Template.Spec.Containers[0].VolumeMounts {
+	k := installed(t, "secure.certificates=certs", "secure.adminPassword=admin")
+	v, mounts := k.variables(k.pods[node0]), map[string]string{}
+	for _, m := range k.pods[node0].template.Spec.Containers[0].VolumeMounts {
 		mounts[m.Name] = m.MountPath
 	}
-	if variable(s, "MILLRACE_SECURE") != "true" || variable(s, "MILLRACE_CERTS") != mounts["certs"] || variable(s, "MILLRACE_ADMIN_PASSWORD_FILE") != mounts["admin"]+"/password" {
-		t.Errorf("variables %v, mounts %v", s.Spec.Template.Spec.Containers[0].Env, mounts)
+	if v["MILLRACE_SECURE"] != "true" || v["MILLRACE_CERTS"] != mounts["certs"] || v["MILLRACE_ADMIN_PASSWORD_FILE"] != mounts["admin"]+"/password" {
+		t.Errorf("variables %v, mounts %v", v, mounts)
 	}
 }
 
 func TestChartGrowsByNodesThatJoin(t *testing.T) {
-	objects, err := render(t, map[string]any{"extraNodes": 2, "clusterSecret": "own"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	extra := sets(objects)["events-millrace-extra"]
+	k := installed(t, "extraNodes=2", "clusterSecret=own")
+	extra := find[appsv1.StatefulSet](k, fullName+"-extra")
 	if extra == nil || *extra.Spec.Replicas != 2 || extra.Spec.Ordinals.Start != 3 {
 		t.Fatalf("no set of nodes 3 and 4: %v", extra)
 	}
-	if variable(extra, "MILLRACE_JOIN") != "true" || variable(extra, "MILLRACE_BOOTSTRAP") != "" {
-		t.Error("later nodes must join the cluster that is there")
-	}
-	for _, o := range objects {
+	k.wantEntry(node3, "JOIN")
+	for _, o := range k.objects {
 		if s, ok := o.(*corev1.Secret); ok {
 			t.Errorf("secret %s beside the one that was named", s.Name)
 		}
@@ -153,21 +110,158 @@ func TestChartGrowsByNodesThatJoin(t *testing.T) {
 }
 
 func TestChartMakesABrokerAlone(t *testing.T) {
-	objects, err := render(t, map[string]any{"nodes": 1})
-	if err != nil {
-		t.Fatal(err)
+	k := newKube(t)
+	k.template = true // it needs no cluster secret
+	must(t, k.upgrade("nodes=1"))
+	k.rollOut()
+	if len(k.pods) != 1 || k.pods[node0].template.Spec.Containers[0].Args[0] != "standalone" {
+		t.Fatalf("no broker alone: %v", k.pods)
 	}
-	s := sets(objects)["events-millrace"]
-	if s == nil || *s.Spec.Replicas != 1 || s.Spec.Template.Spec.Containers[0].Args[0] != "standalone" {
-		t.Fatalf("no broker alone: %v", s)
+	if v := k.variables(k.pods[node0]); k.entry(node0) != nil || v["MILLRACE_DATA_DIR"] != "/data/millrace" {
+		t.Errorf("its variables are %v", v)
 	}
-	if variable(s, "MILLRACE_BOOTSTRAP") != "" || variable(s, "MILLRACE_DATA_DIR") != "/data/millrace" {
-		t.Errorf("its variables are %v", s.Spec.Template.Spec.Containers[0].Env)
+	must(t, k.upgrade("secure.certificates=certs")) // in one step
+}
+
+func TestChartRefusesValuesThatCannotWork(t *testing.T) {
+	const both = "secure.certificates=certs,secure.keepPlaintext=true"
+	for set, text := range map[string]string{
+		"nodes=4":                   "nodes must be 1, 3 or 5",
+		"nodes=1,extraNodes=1":      "extraNodes need a cluster",
+		"bootstrap=no":              "bootstrap must be true, false or empty",
+		"stopWaitSeconds=10m":       "stopWaitSeconds must be a number",
+		"secure.port=9192":          "secure.port must be",
+		"secure.keepPlaintext=true": "needs secure.certificates",
+		both:                        "set secure.port",
+		both + ",secure.port=9093":  "lacks any.events-millrace-nodes.prod.svc.cluster.pem",
+	} {
+		k := newKube(t)
+		k.createSecret("certs", map[string][]byte{"other.cluster.pem": []byte("certificate")})
+		wantRefusal(t, k.upgrade(set), text)
 	}
 }
 
-func TestChartRefusesAnEvenNumberOfVotes(t *testing.T) {
-	if _, err := render(t, map[string]any{"nodes": 4}); err == nil || !strings.Contains(err.Error(), "nodes must be 1, 3 or 5") {
-		t.Errorf("four votes: %v", err)
+func TestChartRefusesToProtectAClusterInOneStep(t *testing.T) {
+	for _, template := range []bool{false, true} {
+		k := installed(t, "clusterSecret=own")
+		k.template = template
+		wantRefusal(t, k.upgrade("secure.certificates=certs"), map[bool]string{false: "secure.keepPlaintext=true", true: "keep-plaintext-first"}[template])
+		must(t, k.upgrade("secure.certificates=certs", "secure.keepPlaintext=true", "secure.port=9093"))
+		if !template {
+			wantRefusal(t, k.upgrade("secure.keepPlaintext=false"), "wait until all pods are replaced")
+		}
+		k.rollOut()
+		must(t, k.upgrade("secure.keepPlaintext=false"))
+		k.rollOut()
+		wantRefusal(t, k.upgrade("secure.certificates="), "first")
+	}
+}
+
+func TestChartEndsBootstrapOnceTheClusterHasRun(t *testing.T) {
+	k := installed(t)
+	k.pods[node2].ready = false
+	must(t, k.upgrade())
+	k.wantEntry(node2, "BOOTSTRAP") // it may never have started
+	k.rollOut()
+	must(t, k.upgrade())
+	k.pods[node2].ready = false
+	must(t, k.upgrade())
+	k.wantEntry(node2, "JOIN")
+	must(t, k.upgrade("bootstrap=true"))
+	k.wantEntry(node2, "BOOTSTRAP")
+}
+
+func TestClusterSecretNeverChanges(t *testing.T) {
+	k := newKube(t)
+	k.template = true
+	wantRefusal(t, k.upgrade(), "set clusterSecret")
+	must(t, k.upgrade("clusterSecret=own"))
+	first := k.rendered
+	if must(t, k.upgrade()); !reflect.DeepEqual(first, k.rendered) {
+		t.Error("helm template gives other objects the second time")
+	}
+
+	k = installed(t)
+	made := find[corev1.Secret](k, fullName+"-cluster").Data
+	must(t, k.upgrade(someChange))
+	if now := find[corev1.Secret](k, fullName+"-cluster").Data; len(made["secret"]) < 32 || !bytes.Equal(made["secret"], now["secret"]) {
+		t.Errorf("the secret was %q and is %q", made, now)
+	}
+	k.createSecret("other", map[string][]byte{"secret": []byte("another secret")})
+	wantRefusal(t, k.upgrade("clusterSecret=other"), "would refuse nodes with another one")
+	k.createSecret("copy", made)
+	must(t, k.upgrade("clusterSecret=copy"))
+}
+
+func TestChartTakesOverAReleaseOfVersion020(t *testing.T) {
+	values, err := chartutil.ReadValuesFile("testdata/values-0.2.0.yaml")
+	must(t, err)
+	k := newKube(t)
+	k.defaults = values
+	must(t, k.upgrade("extraNodes=1"))
+	k.rollOut()
+	if wait := k.variables(k.pods[node0])["MILLRACE_STOP_WAIT"]; wait != "600" || *k.pods[node0].template.Spec.TerminationGracePeriodSeconds <= 600 {
+		t.Errorf("a node waits %q seconds for its turn", wait)
+	}
+	for _, s := range k.sets() { // what an upgrade cannot change
+		selector := map[string]string{"app.kubernetes.io/name": "millrace", "app.kubernetes.io/instance": "events", "millrace/set": s.Name}
+		claims := s.Spec.VolumeClaimTemplates
+		if !reflect.DeepEqual(s.Spec.Selector.MatchLabels, selector) || s.Spec.ServiceName != fullName+"-nodes" ||
+			len(claims) != 1 || !reflect.DeepEqual(claims[0].ObjectMeta, metav1.ObjectMeta{Name: "data"}) {
+			t.Errorf("%s has %v, %s, %v", s.Name, s.Spec.Selector, s.Spec.ServiceName, claims)
+		}
+	}
+
+	// Pods of 0.2.0 do not wait for their turn, so the two sets must not be updated at once.
+	for _, p := range k.pods {
+		p.template = p.template.DeepCopy()
+		c := &p.template.Spec.Containers[0]
+		c.Env = slices.DeleteFunc(c.Env, func(v corev1.EnvVar) bool { return v.Name == "MILLRACE_STOP_WAIT" })
+	}
+	old := k.pods[node3]
+	for _, held := range []bool{true, false} {
+		must(t, k.upgrade())
+		k.rollOut()
+		if (k.pods[node3] == old) != held || strings.Contains(k.notes, "NOT UPDATED") != held {
+			t.Errorf("the extra node is not replaced: %v, want %v; the notes are:\n%s", k.pods[node3] == old, held, k.notes)
+		}
+	}
+}
+
+func TestChartTakesFurtherVariablesAndVolumes(t *testing.T) {
+	k := installed(t, "extraNodes=1", "extraEnv[0].name=SSL_CERT_DIR,extraEnv[0].value=/etc/ca",
+		"extraVolumes[0].name=ca,extraVolumes[0].configMap.name=company", "extraVolumeMounts[0].name=ca,extraVolumeMounts[0].mountPath=/etc/ca")
+	for _, p := range k.pods {
+		spec := p.template.Spec
+		if k.variables(p)["SSL_CERT_DIR"] != "/etc/ca" ||
+			!slices.ContainsFunc(spec.Containers[0].VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == "ca" && m.MountPath == "/etc/ca" }) ||
+			!slices.ContainsFunc(spec.Volumes, func(v corev1.Volume) bool { return v.Name == "ca" && v.ConfigMap.Name == "company" }) {
+			t.Errorf("%s is %v", p.name, spec)
+		}
+	}
+}
+
+func TestPrometheusReachesTheAdminPortFromItsNamespace(t *testing.T) {
+	policy := find[networkingv1.NetworkPolicy](installed(t), fullName)
+	matches := func(s *metav1.LabelSelector, name, value string) bool {
+		selector, err := metav1.LabelSelectorAsSelector(s)
+		must(t, err)
+		return selector.Matches(labels.Set{name: value})
+	}
+	for from, want := range map[string]bool{"prod/prometheus": true, "monitoring/prometheus": true, "monitoring/grafana": false, "other/prometheus": false} {
+		space, app, _ := strings.Cut(from, "/")
+		admitted := false
+		for _, rule := range policy.Spec.Ingress {
+			if !slices.ContainsFunc(rule.Ports, func(p networkingv1.NetworkPolicyPort) bool { return p.Port.StrVal == "admin" }) {
+				continue
+			}
+			admitted = admitted || len(rule.From) == 0 || slices.ContainsFunc(rule.From, func(peer networkingv1.NetworkPolicyPeer) bool {
+				inSpace := peer.NamespaceSelector == nil && space == namespace || matches(peer.NamespaceSelector, "kubernetes.io/metadata.name", space)
+				return inSpace && matches(peer.PodSelector, "app.kubernetes.io/name", app)
+			})
+		}
+		if admitted != want {
+			t.Errorf("%s is admitted: %v", from, admitted)
+		}
 	}
 }

@@ -9,6 +9,9 @@
 //	main.go      flags, checksums
 //	tarball.go   what an installation by hand needs, and the chart
 //	packages.go  deb and rpm, from package.yaml and scripts/
-//	image.go     the OCI image
+//	image.go     the OCI image, with the public root certificates
 //	test.sh      installs, upgrades and removes the deb
+//
+// The tests of the chart are here, too (`make chart-test`). kube_*_test.go stand in for Helm and Kubernetes, chart_test.go
+// checks what is rendered, and rollout_test.go runs the pods as processes.
 package main

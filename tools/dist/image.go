@@ -3,6 +3,7 @@ package main
 import (
 	"archive/tar"
 	"bytes"
+	"encoding/pem"
 	"errors"
 	"io"
 	"os"
@@ -13,13 +14,20 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
 // nobody is the user that the image runs as: the number that distroless images use for "nonroot".
 const nobody = "65532:65532"
 
+// rootsFile is the first place where Go's crypto/x509 looks for the system's root certificates.
+const rootsFile = "etc/ssl/certs/ca-certificates.crt"
+
+// imageVariables is the environment of a container that sets none itself.
+var imageVariables = []string{"MILLRACE_DATA_DIR=/data", "MILLRACE_BIND_ADDR=0.0.0.0", "PATH=/usr/bin"}
+
 // image writes one archive in OCI layout with an image for each architecture, which podman, skopeo, containerd and
-// docker load. It holds the static binary and an empty /data.
+// docker load. It holds the static binary, the public root certificates and an empty /data.
 func (r *release) image() error {
 	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
 	for _, arch := range r.archs() {
@@ -59,7 +67,7 @@ func (r *release) imageFor(arch string) (v1.Image, error) {
 	var content bytes.Buffer
 	t := tarWriter{tar.NewWriter(&content), r.time}
 	data := &tar.Header{Typeflag: tar.TypeDir, Name: "data/", Mode: 0o750, Uid: 65532, Gid: 65532, ModTime: r.time}
-	if err := errors.Join(t.file("usr/bin/millrace", r.bins[arch], 0o755), t.WriteHeader(data), t.Close()); err != nil {
+	if err := errors.Join(t.file("usr/bin/millrace", r.bins[arch], 0o755), t.roots(), t.WriteHeader(data), t.Close()); err != nil {
 		return nil, err
 	}
 	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) {
@@ -78,7 +86,7 @@ func (r *release) imageFor(arch string) (v1.Image, error) {
 			User:         nobody,
 			WorkingDir:   "/data",
 			Entrypoint:   []string{"/usr/bin/millrace"},
-			Env:          []string{"MILLRACE_DATA_DIR=/data", "MILLRACE_BIND_ADDR=0.0.0.0", "PATH=/usr/bin"},
+			Env:          imageVariables,
 			Volumes:      map[string]struct{}{"/data": {}},
 			ExposedPorts: map[string]struct{}{"9092/tcp": {}},
 			StopSignal:   "SIGTERM",
@@ -95,4 +103,20 @@ func (r *release) imageFor(arch string) (v1.Image, error) {
 	}
 	config.RootFS, config.History = old.RootFS, old.History
 	return mutate.ConfigFile(img, &config)
+}
+
+// roots writes Mozilla's root certificates, in the version that go.mod names. It leaves out the roots that Mozilla trusts
+// only for certificates issued before some date, because a PEM file cannot state that limit.
+func (t tarWriter) roots() error {
+	var text []byte
+	for root := range bundle.Roots() {
+		if root.Constraint == nil {
+			text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
+		}
+	}
+	if err := t.WriteHeader(&tar.Header{Name: rootsFile, Mode: 0o644, Size: int64(len(text)), ModTime: t.time, Format: tar.FormatPAX}); err != nil {
+		return err
+	}
+	_, err := t.Write(text)
+	return err
 }

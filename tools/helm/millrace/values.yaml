@@ -3,6 +3,14 @@ nodes: 3
 # Nodes without a vote that join later. They hold and lead partitions like the others.
 extraNodes: 0
 
+# Whether nodes with empty volumes may form a new cluster. Set it to false once the cluster runs: then a node that has lost its volume
+# can only join. That restarts nothing. Empty: true until a helm upgrade finds all nodes ready, which helm template and Argo CD never do.
+bootstrap: ""
+
+# How long a node that is to stop goes on serving while the quorum or min.insync.replicas depends on it. Choose more than a node needs
+# to restart and catch up.
+stopWaitSeconds: 600
+
 image:
   repository: millrace
   tag: ""                      # the chart's appVersion
@@ -17,6 +25,10 @@ config: {}
 secure:
   certificates: ""             # files of `millrace cert create`, for *.NAME-nodes.NAMESPACE.svc; empty: everyone who reaches the nodes may do everything
   adminPassword: ""            # with the key "password": that of the user admin, who is added at the first start
+  port: 9092                   # of SASL_SSL
+  # A running cluster is protected in two upgrades. In the first one, with another port above, this is true: clients can use
+  # both ports, and the cluster is still open.
+  keepPlaintext: false
 
 storage:
   size: 100Gi
@@ -26,19 +38,30 @@ resources:
   requests: {cpu: "2", memory: 4Gi}
   limits: {memory: 4Gi}
 
-# Secret with the key "secret" that the nodes prove to each other. Empty: the chart makes one.
+# Secret with the key "secret" that the nodes prove to each other. Empty: helm install makes one. helm template and Argo CD need a name here.
 clusterSecret: ""
 
-# Who may reach the ports. Clients need 9092, nodes reach each other on 9192, operators 9644.
+# Who may reach the ports. Clients need 9092 or secure.port, nodes reach each other on 9192, operators 9644.
 networkPolicy:
   enabled: true
-  # Pods that may use the admin address, besides the nodes: metrics, and orders of `millrace cluster`.
+  # Pods that may use the admin address, besides the nodes: metrics, and orders of `millrace cluster`. An entry without
+  # a namespaceSelector means the namespace of the release.
   adminFrom:
     - podSelector: {matchLabels: {app.kubernetes.io/name: prometheus}}
+    - podSelector: {matchLabels: {app.kubernetes.io/name: prometheus}}
+      namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
 
 # The default profile of container runtimes refuses io_uring; the broker then writes with worker threads, which costs
 # latency. {type: Unconfined}, or a profile of your own with io_uring_setup, io_uring_enter and io_uring_register, gives full speed.
 seccompProfile: {type: RuntimeDefault}
+
+# Further variables, volumes and mounts of the nodes, as Kubernetes writes them.
+extraEnv: []
+#  - {name: SSL_CERT_DIR, value: /etc/company-ca}
+extraVolumes: []
+#  - {name: company-ca, configMap: {name: company-ca}}
+extraVolumeMounts: []
+#  - {name: company-ca, mountPath: /etc/company-ca, readOnly: true}
 
 nodeSelector: {}
 tolerations: []

@@ -1,25 +1,25 @@
+{{- $bootstrap := include "millrace.bootstrap" . }}
+{{- $port := include "millrace.securePort" . }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "millrace.name" . }}
   labels: {{- include "millrace.labels" . | nindent 4 }}
 data:
+  bootstrap: {{ quote $bootstrap }}
+  join: {{ eq $bootstrap "false" | quote }}
+  {{- if and .Values.secure.certificates (ne $port "9092") }}
+  {{- $listeners := dict
+    "listeners" (printf "PLAINTEXT://0.0.0.0:9092,SASL_SSL://0.0.0.0:%s" $port)
+    "advertised.listeners" (printf "PLAINTEXT://${pod:POD_HOST}:9092,SASL_SSL://${pod:POD_HOST}:%s" $port)
+    "config.providers.pod.class" "org.apache.kafka.common.config.provider.EnvVarConfigProvider" }}
+  {{- $defaults := dict "config.providers" "pod" "sasl.enabled.mechanisms" "SCRAM-SHA-256,SCRAM-SHA-512" }}
+  {{- if not (keys (.Values.config | default dict) | join " " | regexMatch "ssl\\.keystore\\.(location|key)") }}
+  {{- $_ := merge $defaults (dict "ssl.keystore.type" "PEM" "ssl.keystore.location" (printf "/etc/millrace/certs/%s.pem" (include "millrace.certificate" .))) }}
+  {{- end }}
+  # For secure.keepPlaintext. It stays afterwards, because a pod that is not replaced yet may restart.
+  both.properties: |
+    {{- include "millrace.properties" (merge $listeners (.Values.config | default dict) $defaults) | nindent 4 }}
+  {{- end }}
   server.properties: |
-    # Made by the chart from its value "config".
-    {{- /* Helm reads all numbers as floating-point ones; JSON writes large ones out. */}}
-    {{- range $name, $value := .Values.config }}
-    {{ $name }}={{ if kindIs "string" $value }}{{ $value }}{{ else }}{{ toJson $value }}{{ end }}
-    {{- end }}
-{{- if not .Values.clusterSecret }}
-{{- $name := include "millrace.secret" . }}
-{{- $old := lookup "v1" "Secret" .Release.Namespace $name }}
----
-apiVersion: v1
-kind: Secret
-metadata:
-  name: {{ $name }}
-  labels: {{- include "millrace.labels" . | nindent 4 }}
-  annotations: {helm.sh/resource-policy: keep}
-data:
-  secret: {{ if $old }}{{ index $old.data "secret" }}{{ else }}{{ randAlphaNum 48 | b64enc }}{{ end }}
-{{- end }}
+    {{- include "millrace.properties" .Values.config | nindent 4 }}

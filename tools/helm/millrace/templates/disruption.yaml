@@ -20,7 +20,11 @@ spec:
     matchLabels: {{- include "millrace.selector" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: kafka}]
+    - ports:
+        - port: kafka
+        {{- range $name, $_ := omit (include "millrace.clientPorts" . | fromYaml) "kafka" }}
+        - port: {{ $name }}
+        {{- end }}
     - from:
         - podSelector:
             matchLabels: {{- include "millrace.selector" . | nindent 14 }}

@@ -2,13 +2,10 @@
 {{- $extra := int .Values.extraNodes }}
 {{- $name := include "millrace.name" . }}
 {{- if not (has $nodes (list 1 3 5)) }}{{ fail "nodes must be 1, 3 or 5: an even number of votes stands no more failures than one less" }}{{ end }}
-{{- if eq $nodes 1 }}
-{{- if $extra }}{{ fail "extraNodes need a cluster: set nodes to 3 or 5" }}{{ end }}
-{{ include "millrace.statefulset" (dict "root" . "name" $name "first" 0 "count" 1 "command" "standalone") }}
-{{- else }}
-{{ include "millrace.statefulset" (dict "root" . "name" $name "first" 0 "count" $nodes "command" "raft-cluster" "entry" "BOOTSTRAP") }}
-{{- end }}
+{{- if and $extra (eq $nodes 1) }}{{ fail "extraNodes need a cluster: set nodes to 3 or 5" }}{{ end }}
+{{- if not (regexMatch "^([0-9]+|<nil>)$" (toString .Values.stopWaitSeconds)) }}{{ fail "stopWaitSeconds must be a number of seconds" }}{{ end }}
+{{ include "millrace.statefulset" (dict "root" . "name" $name "first" 0 "count" $nodes "role" (eq $nodes 1 | ternary "standalone" "voter")) }}
 {{- if $extra }}
 ---
-{{ include "millrace.statefulset" (dict "root" . "name" (printf "%s-extra" $name) "first" $nodes "count" $extra "command" "raft-cluster" "entry" "JOIN") }}
+{{ include "millrace.statefulset" (dict "root" . "name" (printf "%s-extra" $name) "first" $nodes "count" $extra "role" "extra" "held" (include "millrace.extraNodesHeld" .)) }}
 {{- end }}

@@ -1,4 +1,4 @@
-# Names for the nodes, also before they are ready: they need each other to become so.
+# Names for the nodes, also before they are ready: they need each other to become so. A node that waits for its turn to stop keeps its name, too.
 apiVersion: v1
 kind: Service
 metadata:
@@ -9,7 +9,9 @@ spec:
   publishNotReadyAddresses: true
   selector: {{- include "millrace.selector" . | nindent 4 }}
   ports:
-    - {name: kafka, port: 9092, targetPort: kafka}
+    {{- range $name, $port := include "millrace.clientPorts" . | fromYaml }}
+    - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}}
+    {{- end }}
     - {name: cluster, port: 9192, targetPort: cluster}
     - {name: admin, port: 9644, targetPort: admin}
 ---
@@ -22,4 +24,6 @@ metadata:
 spec:
   selector: {{- include "millrace.selector" . | nindent 4 }}
   ports:
-    - {name: kafka, port: 9092, targetPort: kafka}
+    {{- range $name, $port := include "millrace.clientPorts" . | fromYaml }}
+    - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}}
+    {{- end }}

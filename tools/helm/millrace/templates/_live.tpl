@@ -1,0 +1,56 @@
+{{- /* What the chart reads from the cluster. lookup finds nothing under helm template, which is how Argo CD renders. */ -}}
+
+{{- /* The pods of the release, as JSON by name: voter, ready, protection, secret (the name of the cluster secret) and
+waits (for its turn to stop, which pods of 0.2.0 do not). */ -}}
+{{- define "millrace.livePods" -}}
+{{- $name := include "millrace.name" . }}
+{{- $pods := dict }}
+{{- range $i := until (add .Values.nodes .Values.extraNodes | int) }}
+  {{- $voter := lt $i (int $.Values.nodes) }}
+  {{- with lookup "v1" "Pod" $.Release.Namespace (printf "%s%s-%d" $name (ternary "" "-extra" $voter) $i) }}
+    {{- $pod := dict "voter" $voter "ready" false "protection" "open" "secret" "" "waits" false }}
+    {{- range .spec.containers }}
+      {{- range .env }}
+        {{- if eq .name "MILLRACE_SECURE" }}{{ $_ := set $pod "protection" "secure" }}{{ end }}
+        {{- if eq .name "MILLRACE_CLUSTER_TLS_OPTIONAL" }}{{ $_ := set $pod "protection" "both" }}{{ end }}
+        {{- if eq .name "MILLRACE_STOP_WAIT" }}{{ $_ := set $pod "waits" true }}{{ end }}
+      {{- end }}
+    {{- end }}
+    {{- range .spec.volumes }}
+      {{- if eq .name "cluster" }}{{ $_ := set $pod "secret" .secret.secretName }}{{ end }}
+    {{- end }}
+    {{- range dig "status" "conditions" list . }}
+      {{- if and (eq .type "Ready") (eq .status "True") }}{{ $_ := set $pod "ready" true }}{{ end }}
+    {{- end }}
+    {{- $_ := set $pods .metadata.name $pod }}
+  {{- end }}
+{{- end }}
+{{- toJson $pods }}
+{{- end }}
+
+{{- /* Whether voters with empty volumes may form a cluster: true or false. */ -}}
+{{- define "millrace.bootstrap" -}}
+{{- if has (toString .Values.bootstrap) (list "true" "false") }}
+  {{- .Values.bootstrap }}
+{{- else if .Values.bootstrap }}
+  {{- fail "bootstrap must be true, false or empty" }}
+{{- else }}
+  {{- $ready := 0 }}
+  {{- range include "millrace.livePods" . | fromJson }}
+    {{- if and .voter .ready }}{{ $ready = add1 $ready }}{{ end }}
+  {{- end }}
+  {{- $before := lookup "v1" "ConfigMap" .Release.Namespace (include "millrace.name" .) | dig "data" "bootstrap" "true" }}
+  {{- and (eq $before "true") (lt $ready (int .Values.nodes)) }}
+{{- end }}
+{{- end }}
+
+{{- /* Not empty while the update of the extra nodes must wait for that of the voters, because they do not take turns to stop. */ -}}
+{{- define "millrace.extraNodesHeld" -}}
+{{- $updatedVoters := 0 }}
+{{- $oldExtraNodes := 0 }}
+{{- range include "millrace.livePods" . | fromJson }}
+  {{- if and .voter .waits .ready }}{{ $updatedVoters = add1 $updatedVoters }}{{ end }}
+  {{- if not (or .voter .waits) }}{{ $oldExtraNodes = add1 $oldExtraNodes }}{{ end }}
+{{- end }}
+{{- if and $oldExtraNodes (lt $updatedVoters (int .Values.nodes)) }}held{{ end }}
+{{- end }}
