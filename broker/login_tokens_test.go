@@ -90,8 +90,11 @@ func TestABrokerWithoutTheIssuersKeysIsNotReadyAndCallsNoTokenInvalid(t *testing
 	if reason := b.logins.notReady(); !strings.Contains(reason, "the keys of the token issuer could not be read") || !strings.Contains(reason, "no such file") {
 		t.Errorf("not ready: %q", reason)
 	}
+	if reason := b.NotReady(); !strings.Contains(reason, "token issuer") || strings.Contains(reason, "file:") {
+		t.Errorf("the public reason must name the cause without the URL: %q", reason)
+	}
 	i.publish()
-	eventually(t, "readiness", func() bool { return b.logins.notReady() == "" })
+	eventually(t, "readiness", b.Ready)
 	if answer := tokenAnswer(t, b, i.message("alice", 0)); answer != "" {
 		t.Error(answer)
 	}

@@ -11,6 +11,7 @@ func (b *Broker) NotReady() string {
 	// Each condition returns its reason, or "". The first reason is reported.
 	return cmp.Or(
 		b.notServing(),
+		b.noIssuerKeys(),
 		b.notInSync(),
 	)
 }
@@ -23,6 +24,13 @@ func (b *Broker) notServing() string {
 		return ""
 	}
 	return "the broker is shutting down"
+}
+
+func (b *Broker) noIssuerKeys() string {
+	if b.logins.notReady() == "" {
+		return ""
+	}
+	return "the keys of the token issuer have not been read yet; the log says why"
 }
 
 func (b *Broker) notInSync() string {
