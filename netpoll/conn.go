@@ -211,7 +211,7 @@ func (c *Conn) Pause() {
 // after Resume. Only OnFrame may call it, with the frame that it was given, which it must not touch afterwards.
 func (c *Conn) PutBack(f Frame) {
 	c.paused, c.putBack = true, true
-	f.Release()
+	f.unpin()
 }
 
 // Resume continues the delivery, in the next turn.

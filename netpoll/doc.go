@@ -119,6 +119,9 @@
 // Frames that the handler keeps, and answers that the peer has not taken, count
 // against Options.ConnMemory; above it the connection is not read.
 //
+// The memory of a released frame receives the bytes of any connection next. In tests and race builds Frame.Release
+// overwrites it at once, so that a handler that reads it too late always fails.
+//
 // # Answers
 //
 // Parts of a Response that are memory of others (AppendMem) are written without a copy. What the socket does not take

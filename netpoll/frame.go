@@ -17,8 +17,16 @@ type Frame struct {
 }
 
 // Release returns the memory; Data must not be used afterwards. It must be called once for every frame, on any thread.
-// On the zero Frame it does nothing.
+// On the zero Frame it does nothing. In tests and race builds it overwrites Data.
 func (f Frame) Release() {
+	if overwritesFrames && f.chunk != nil {
+		overwrite(f.Data)
+	}
+	f.unpin()
+}
+
+// unpin gives up the handler's reference to the frame and leaves its bytes as they are.
+func (f Frame) unpin() {
 	if f.chunk == nil {
 		return
 	}

@@ -8,6 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+const raceEnabled = false
+
 // mapMemory returns fresh zero pages. They cost memory only once they are touched.
 func mapMemory(n int) []byte {
 	b, err := unix.Mmap(-1, 0, n, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS|unix.MAP_NORESERVE)

@@ -95,7 +95,7 @@ var foreign = map[string][]string{
 	"github.com/klauspost/crc32":      {"engine", "raft", "broker", "tools"},
 	"github.com/go-jose/go-jose":      {"broker/auth"},
 	"net/http":                        {"tools", "perf", "broker/auth/jwks"},
-	"testing":                         {"tools"},
+	"testing":                         {"tools", "netpoll"},
 	"github.com/twmb/franz-go/pkg/kg": {"tools", "perf"},
 }
 
