@@ -22,7 +22,8 @@ type api struct {
 	rights   rights        // from rightsOf
 	level    uint16        // lowest metadata level that has the API; 0 means any
 
-	// raw handlers decode the body themselves. They own the frame.
+	// raw handlers decode the body themselves. They own the frame, and must copy what they keep after its release. The
+	// requests of all other handlers own their memory.
 	raw func(b *Broker, s *session, f netpoll.Frame, body []byte, version int16, corr int32)
 	// inline handlers run on the connection's loop and must not block. They may answer after they return. Without a lane,
 	// the request must have taken effect by then.

@@ -221,17 +221,15 @@ func (b *Broker) refuse(s *session, h wire.RequestHeader, row *api) {
 	s.conn.Close(fmt.Errorf("%w: %s (%d) version %d", errUnsupported, name, h.Key, h.Version))
 }
 
-// handleDecoded decodes a request with kmsg and runs its handler.
+// handleDecoded decodes a request with kmsg and runs its handler. The byte fields and unknown tags of a decoded request
+// refer to its body, so the body is copied: a handler may keep any part of the request, on any goroutine.
 func (b *Broker) handleDecoded(s *session, row *api, f netpoll.Frame, r *wire.Reader, h wire.RequestHeader, flexible bool) {
 	req := kmsg.RequestForKey(h.Key)
 	req.SetVersion(h.Version)
 	body := r.Rest()
-	if row.blocking != nil {
-		body = bytes.Clone(body) // req refers to it after the frame is released
-	}
 	err := row.shapes[h.Version-row.min].Check(body, flexible)
 	if err == nil {
-		err = req.ReadFrom(body)
+		err = req.ReadFrom(bytes.Clone(body))
 	}
 	rc := &requestContext{
 		ClientID: string(h.ClientID), ClientHost: "/" + s.host, Addr: s.addr, Listener: s.listener, Version: h.Version, Software: s.software,

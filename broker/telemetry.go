@@ -68,10 +68,12 @@ func (b *Broker) getTelemetrySubscriptions(rc *requestContext, c *call, req *kms
 func (b *Broker) pushTelemetry(rc *requestContext, c *call, req *kmsg.PushTelemetryRequest) {
 	client := c.telemetryClient(rc, req.ClientInstanceID)
 	b.workers.Go(func(context.Context) {
+		work := b.effortFor(rc.payer)
 		resp := kmsg.NewPtrPushTelemetryResponse()
 		resp.ErrorCode = b.telemetry.Push(client, telemetry.Pushed{
 			SubscriptionID: req.SubscriptionID, Ending: req.Terminating, Codec: req.CompressionType, Metrics: req.Metrics,
 		})
+		work.end()
 		c.respond(resp)
 	})
 }
