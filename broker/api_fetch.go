@@ -494,7 +494,7 @@ func (r *fetchRequest) answer() {
 		bytes += fetchPartBytes + p.out.RecordBytes
 	}
 	if r.payer != nil {
-		if wait := r.payer.Fetched(bytes, r.b.quotaTime()); wait > 0 {
+		if wait := r.payer.Fetched(bytes, &r.s.turn, r.b.quotaTime()); wait > 0 {
 			r.throttle(wait)
 			return
 		}

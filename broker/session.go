@@ -35,6 +35,7 @@ type session struct {
 	payer     *quota.Client // charged for the newest request; nil if there are no quotas
 	slowUntil int64         // reading of Loop.Now until which the connection is paused for quotas; 0 if it is not
 	slowEnd   netpoll.Timer
+	turn      quota.Turn // may be used by any goroutine
 
 	produce wire.ProduceReader
 	fetch   wire.FetchReader

@@ -158,7 +158,7 @@ func (m *mutations) millis() int32 {
 // fetchPartBytes is the approximate size of a partition in an answer to Fetch, without its records.
 const fetchPartBytes = 48
 
-// throttle answers without records. The client sends the same request again after the throttle time.
+// throttle answers without records. The client sends the same request again after the throttle time, and gets them then.
 func (r *fetchRequest) throttle(wait time.Duration) {
 	r.release()
 	if r.session != nil && r.full {

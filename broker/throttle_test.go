@@ -182,6 +182,32 @@ func TestFetchAboveTheQuota(t *testing.T) {
 	}
 }
 
+// The batch is larger than the quota of a window, and the consumer has used some of that.
+func TestALargeBatchReachesAThrottledConsumer(t *testing.T) {
+	b, _ := startBroker(t, t.TempDir())
+	mustCreate(t, client(t, b), "t", 1)
+	c := dialRaw(t, b)
+	c.produce(produceOf("t", 1, batchOf(1000)))
+	setQuota(t, b, "consumer_byte_rate", 10_000, "client-id", "hostile")
+	req := fetchOf(12, "t", 0)
+	c.fetch(req, 30*time.Second)
+	c.produce(produceOf("t", 1, batchOf(200_000)))
+	req.Topics[0].Partitions[0].FetchOffset = 1
+	got := c.fetch(req, 30*time.Second)
+	if got.ThrottleMillis > 1000 {
+		t.Fatalf("told to wait for %d ms, after a tenth of a second of the quota was used", got.ThrottleMillis)
+	}
+	if got.ThrottleMillis > 0 {
+		got = c.fetch(req, 30*time.Second)
+	}
+	if len(got.Topics) == 0 || len(got.Topics[0].Partitions[0].RecordBatches) < 200_000 {
+		t.Fatalf("no records after the throttle time: %+v", got)
+	}
+	if next := c.fetch(req, 30*time.Second); next.ThrottleMillis == 0 || len(next.Topics) != 0 {
+		t.Errorf("the batch was not counted: wait for %d ms, %d topics", next.ThrottleMillis, len(next.Topics))
+	}
+}
+
 func TestRequestTimeAboveTheQuota(t *testing.T) {
 	b, _ := startBroker(t, t.TempDir())
 	setQuota(t, b, "request_percentage", 1e-6, "client-id", "busy")

@@ -32,11 +32,10 @@ func (c *Client) Produced(bytes int, now time.Duration) time.Duration {
 	if c == nil || c.counters[Produce] == nil {
 		return 0
 	}
-	return c.table.tell(Produce, c.counters[Produce].add(float64(bytes), now))
+	return c.table.tell(Produce, c.counters[Produce].addBytes(float64(bytes), now))
 }
 
-// FetchMost returns the most bytes that one Fetch may ask for. An answer above the quota of a whole window would be
-// throttled for ever.
+// FetchMost returns the most bytes that one Fetch may ask for: the quota of a whole window.
 func (c *Client) FetchMost() int32 {
 	if c == nil || c.counters[Fetch] == nil {
 		return math.MaxInt32
@@ -44,25 +43,52 @@ func (c *Client) FetchMost() int32 {
 	n := c.counters[Fetch]
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return int32(min(n.limit*(n.window.span()-n.window.Length).Seconds(), math.MaxInt32))
+	return int32(min(n.most(), math.MaxInt32))
 }
 
-// Fetched counts the bytes of an answer to Fetch. They are not counted if the client is throttled, because it gets an
-// empty answer.
-func (c *Client) Fetched(bytes int, now time.Duration) time.Duration {
+// Fetched counts the bytes of a response to Fetch. They are not counted if the client is throttled, because it gets an
+// empty response. The caller must then pause the connection for the throttle time: its next response always passes.
+func (c *Client) Fetched(bytes int, turn *Turn, now time.Duration) time.Duration {
 	if c == nil {
 		return 0
 	}
-	late := c.Overtime(now)
-	n := c.counters[Fetch]
-	if n == nil {
-		return late
+	if turn.isDue(now) {
+		c.Delivered(bytes, turn, now)
+		return 0
 	}
-	d := c.table.tell(Fetch, n.try(float64(bytes), now))
-	if d == 0 && late > 0 {
-		n.count(-float64(bytes), now)
+	wait := c.Overtime(now)
+	if n := c.counters[Fetch]; n != nil {
+		wait = max(wait, c.table.tell(Fetch, n.tryBytes(float64(bytes), wait == 0, now)))
 	}
-	return max(d, late)
+	if wait > 0 {
+		turn.book(now)
+	}
+	return wait
+}
+
+// FetchRoom returns how many bytes of records a client may be given now, for responses that cannot be emptied once they
+// have records. One batch may exceed that. If there is no room, wait is the throttle time, at most longest.
+func (c *Client) FetchRoom(turn *Turn, longest, now time.Duration) (bytes int, wait time.Duration) {
+	if c == nil || c.counters[Fetch] == nil {
+		return math.MaxInt32, 0
+	}
+	room, wait := c.counters[Fetch].room(now)
+	if wait == 0 || turn.isDue(now) {
+		return int(min(max(room, 1), math.MaxInt32)), 0
+	}
+	turn.book(now + wait)
+	return 0, c.table.tell(Fetch, min(wait, longest))
+}
+
+// Delivered counts the bytes of a response that is sent whatever the quota. That uses the connection's turn.
+func (c *Client) Delivered(bytes int, turn *Turn, now time.Duration) {
+	if c == nil {
+		return
+	}
+	turn.end()
+	if n := c.counters[Fetch]; n != nil {
+		n.countBytes(float64(bytes), now)
+	}
 }
 
 // Timed reports whether the client has a quota for request time.

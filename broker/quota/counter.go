@@ -10,7 +10,7 @@ import (
 //
 // If the rate R over a window W exceeds the limit Q, the throttle time is (R-Q)/Q x W: the rate is Q after it. For
 // request time and connections it is at most one sample. Mutations use a token bucket instead, because a rate would
-// throttle a client for the whole window after it has created one large topic.
+// throttle a client for the whole window after it has created one large topic. Bytes use both: see bytes.go.
 type Counter struct {
 	kind   Kind
 	who    Entity
@@ -52,17 +52,14 @@ func (c *Counter) add(n float64, now time.Duration) time.Duration {
 	return c.note(c.charge(n, now), now)
 }
 
-// try counts n unless that exceeds the limit. The first Fetch after an idle time always passes, because a large
-// answer would exceed the limit every time.
+// try counts n unless that exceeds the limit.
 func (c *Counter) try(n float64, now time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	first := c.kind == Fetch && c.rate.idle(c.window, now)
 	d := c.charge(n, now)
-	if d == 0 || first {
-		return 0
+	if d > 0 {
+		c.rate.add(c.window, -n, now)
 	}
-	c.rate.add(c.window, -n, now)
 	return c.note(d, now)
 }
 
@@ -99,13 +96,19 @@ func (c *Counter) spent(now time.Duration, short bool) bool {
 		return false
 	case c.kind == Mutations:
 		return c.bucket.full(c.window, c.limit, now)
+	case c.bucket.used && !short && !c.bucket.full(c.window, c.limit, now):
+		return false
 	default:
 		return c.rate.idle(c.window, now)
 	}
 }
 
+// setLimit sets the limit. A debt of bytes ends with the limit under which it was made.
 func (c *Counter) setLimit(limit float64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if limit != c.limit && c.kind != Mutations {
+		c.bucket = bucket{}
+	}
 	c.limit = limit
 }

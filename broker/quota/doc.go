@@ -7,13 +7,16 @@
 //	user, client id ────────────┘           │
 //	                                 Counter, shared by all clients of the same quota
 //
+// Two rules go beyond Kafka's, so that a batch of any size gets through and the average rate still holds (bytes.go):
+// bytes above the quota of a window remain a debt, and a connection that has waited for its throttle time has its Turn.
+//
 // The package has no connections, no clock and no I/O: callers pass the time since a fixed point.
 //
 // # Memory
 //
 // A default quota for client ids gives each client id its own counter, so that clients determine the number of
-// counters. A counter is dropped once it has the same effect as a new one, some ten seconds after its last use. Above
-// countersMax the new clients of one quota share a counter, and so do client ids with the same first nameMax bytes.
+// counters. A counter is dropped once it has the same effect as a new one, some ten seconds after its last use, or
+// when its debt is paid. Above countersMax the new clients of one quota share a counter, and so do client ids with the same first nameMax bytes.
 //
 // # Threads
 //

@@ -13,7 +13,7 @@ type Kind uint8
 // The kinds of quotas. Connections applies to ips, the others apply to users and client ids.
 const (
 	Produce     Kind = iota // bytes a second of Produce requests
-	Fetch                   // bytes a second of answers to Fetch
+	Fetch                   // bytes a second of responses to Fetch and ShareFetch
 	RequestTime             // percent of one thread's time
 	Mutations               // partitions created and deleted a second
 	Connections             // new connections a second

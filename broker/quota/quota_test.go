@@ -194,19 +194,19 @@ func TestFetchAboveTheQuotaIsNotCounted(t *testing.T) {
 	if most := p.FetchMost(); most != 10_000 {
 		t.Errorf("one fetch gets %d bytes", most)
 	}
-	want(t, "all that one may have", p.Fetched(10_000, c.now), 0)
+	want(t, "all that one may have", p.Fetched(10_000, new(Turn), c.now), 0)
 	for range 3 {
-		want(t, "as much again", p.Fetched(10_000, c.now), 10*time.Second)
+		want(t, "as much again", p.Fetched(10_000, new(Turn), c.now), 10*time.Second)
 	}
 	c.sleep(11 * time.Second)
-	want(t, "after the window", p.Fetched(10_000, c.now), 0)
+	want(t, "after the window", p.Fetched(10_000, new(Turn), c.now), 0)
 }
 
 // A batch may be larger than the quota of a window: it would never come.
 func TestOneLargeAnswerPasses(t *testing.T) {
 	p := only(Fetch, Entity{User: Default}, 1000).Of(nil, "alice", nil)
-	want(t, "the first", p.Fetched(100_000, 0), 0)
-	want(t, "the next", p.Fetched(1, 0), 90001*time.Millisecond)
+	want(t, "the first", p.Fetched(100_000, new(Turn), 0), 0)
+	want(t, "the next", p.Fetched(1, new(Turn), 0), 90001*time.Millisecond)
 }
 
 func TestFetchAnswersNothingInOvertime(t *testing.T) {
@@ -214,9 +214,9 @@ func TestFetchAnswersNothingInOvertime(t *testing.T) {
 	q.Set(Entity{User: Default}, map[Kind]float64{Fetch: 1000, RequestTime: 1})
 	p := q.Of(nil, "alice", nil)
 	p.Took(time.Second, 0)
-	want(t, "in overtime", p.Fetched(9000, 0), time.Second)
+	want(t, "in overtime", p.Fetched(9000, new(Turn), 0), time.Second)
 	p.counters[RequestTime].rate = rate{}
-	want(t, "what was not answered is not counted", p.Fetched(9000, 0), 0)
+	want(t, "what was not answered is not counted", p.Fetched(9000, new(Turn), 0), 0)
 }
 
 func TestConnectionsOfAnAddress(t *testing.T) {
@@ -310,17 +310,18 @@ func TestRequestsAllocateNothing(t *testing.T) {
 	q := New(DefaultWindow, DefaultWindow)
 	q.Set(Entity{User: Default}, map[Kind]float64{Produce: 1e9, Fetch: 1e9, RequestTime: 1e3})
 	var now time.Duration
+	var turn Turn
 	id := []byte("client")
 	p := q.Of(nil, "alice", id)
 	p.Took(0, now)
 	p.Produced(0, now)
-	p.Fetched(0, now)
+	p.Fetched(0, new(Turn), now)
 	if n := testing.AllocsPerRun(1000, func() {
 		now += time.Millisecond
 		p = q.Of(p, "alice", id)
 		p.Took(time.Microsecond, now)
 		p.Produced(100, now)
-		p.Fetched(100, now)
+		p.Fetched(100, &turn, now)
 	}); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
