@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"context"
+
 	"millrace/broker/share"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -8,16 +10,15 @@ import (
 
 // shareAcknowledge handles ShareAcknowledge, versions 1-2 (KIP-932; 2: renewals, KIP-1222). The answer is sent when all
 // acknowledgements are durable.
-func (b *Broker) shareAcknowledge(rc *requestContext, c *call, req *kmsg.ShareAcknowledgeRequest) {
+func (b *Broker) shareAcknowledge(ctx context.Context, rc *requestContext, req *kmsg.ShareAcknowledgeRequest) *kmsg.ShareAcknowledgeResponse {
 	resp := kmsg.NewPtrShareAcknowledgeResponse()
-	r, code := b.newShareRequest(rc, c, req.GroupID, req.MemberID)
+	r, code := b.newShareRequest(rc, req.GroupID, req.MemberID)
 	if code == errNone {
 		code = b.shares.Acknowledge(r.member, req.ShareSessionEpoch)
 	}
 	if code != errNone {
 		resp.ErrorCode = code
-		c.respond(resp)
-		return
+		return resp
 	}
 	var acks []shareAck
 	for i := range req.Topics {
@@ -30,33 +31,32 @@ func (b *Broker) shareAcknowledge(rc *requestContext, c *call, req *kmsg.ShareAc
 			acks = append(acks, a)
 		}
 	}
-	r.acknowledge(acks, func(codes []int16) {
-		if req.ShareSessionEpoch == share.Closes {
-			b.shares.Close(r.member)
+	codes := r.acknowledge(acks, func(wait func()) { b.workers.Waiting(ctx, wait) })
+	if req.ShareSessionEpoch == share.Closes {
+		b.shares.Close(r.member)
+	}
+	resp.AcquisitionLockTimeoutMillis = int32(b.shareSettings(r.member.Group).LockDuration.Milliseconds())
+	for i := range acks {
+		if n := len(resp.Topics); n == 0 || resp.Topics[n-1].TopicID != acks[i].Topic {
+			t := kmsg.NewShareAcknowledgeResponseTopic()
+			t.TopicID = acks[i].Topic
+			resp.Topics = append(resp.Topics, t)
 		}
-		resp.AcquisitionLockTimeoutMillis = int32(b.shareSettings(r.member.Group).LockDuration.Milliseconds())
-		for i := range acks {
-			if n := len(resp.Topics); n == 0 || resp.Topics[n-1].TopicID != acks[i].Topic {
-				t := kmsg.NewShareAcknowledgeResponseTopic()
-				t.TopicID = acks[i].Topic
-				resp.Topics = append(resp.Topics, t)
-			}
-			p := kmsg.NewShareAcknowledgeResponseTopicPartition()
-			p.Partition, p.ErrorCode = acks[i].Partition, codes[i]
-			if codes[i] == errNotLeaderOrFollower {
-				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = r.hints.of(b, "", acks[i].Topic, acks[i].Partition)
-			}
-			t := &resp.Topics[len(resp.Topics)-1]
-			t.Partitions = append(t.Partitions, p)
+		p := kmsg.NewShareAcknowledgeResponseTopicPartition()
+		p.Partition, p.ErrorCode = acks[i].Partition, codes[i]
+		if codes[i] == errNotLeaderOrFollower {
+			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = r.hints.of(b, "", acks[i].Topic, acks[i].Partition)
 		}
-		for _, n := range r.hints.nodes {
-			e := kmsg.NewShareAcknowledgeResponseNodeEndpoint()
-			e.NodeID, e.Host, e.Port = n.ID, n.Host, n.Port
-			if n.Rack != "" {
-				e.Rack = &n.Rack
-			}
-			resp.NodeEndpoints = append(resp.NodeEndpoints, e)
+		t := &resp.Topics[len(resp.Topics)-1]
+		t.Partitions = append(t.Partitions, p)
+	}
+	for _, n := range r.hints.nodes {
+		e := kmsg.NewShareAcknowledgeResponseNodeEndpoint()
+		e.NodeID, e.Host, e.Port = n.ID, n.Host, n.Port
+		if n.Rack != "" {
+			e.Rack = &n.Rack
 		}
-		c.respond(resp)
-	})
+		resp.NodeEndpoints = append(resp.NodeEndpoints, e)
+	}
+	return resp
 }

@@ -2,9 +2,11 @@ package broker
 
 import (
 	"context"
-	"sync"
+	"fmt"
+	"slices"
 	"time"
 
+	"millrace/broker/quota"
 	"millrace/broker/share"
 	"millrace/broker/share/delivery"
 
@@ -15,7 +17,6 @@ import (
 type shareRequest struct {
 	b      *Broker
 	rc     *requestContext
-	c      *call
 	member share.Member
 	hints  leaderHints
 }
@@ -27,11 +28,11 @@ type shareAck struct {
 }
 
 // newShareRequest checks the ids of the group and the member. The error code is for the whole request.
-func (b *Broker) newShareRequest(rc *requestContext, c *call, group, member *string) (*shareRequest, int16) {
+func (b *Broker) newShareRequest(rc *requestContext, group, member *string) (*shareRequest, int16) {
 	if group == nil || *group == "" || member == nil || *member == "" {
 		return nil, errInvalidRequest
 	}
-	return &shareRequest{b: b, rc: rc, c: c, member: share.Member{Group: *group, ID: *member}, hints: leaderHints{listener: rc.Listener}}, errNone
+	return &shareRequest{b: b, rc: rc, member: share.Member{Group: *group, ID: *member}, hints: leaderHints{listener: rc.Listener}}, errNone
 }
 
 // mayRead returns the error code for a topic that the client may not read, or that does not exist.
@@ -46,11 +47,11 @@ func (r *shareRequest) mayRead(topic [16]byte) int16 {
 	return errNone
 }
 
-// acknowledge passes the acknowledgements to their partitions. It calls done with an error code for each when they are
-// durable.
-func (r *shareRequest) acknowledge(acks []shareAck, done func(codes []int16)) {
-	codes := make([]int16, len(acks))
-	all := newMerger(len(acks), func() { done(codes) })
+// acknowledge passes the acknowledgements to their partitions. It returns an error code for each when they are durable.
+// waiting must run the function that it is given, which waits for that.
+func (r *shareRequest) acknowledge(acks []shareAck, waiting func(wait func())) []int16 {
+	codes, written := make([]int16, len(acks)), make(chan struct{})
+	all := newMerger(len(acks), func() { close(written) })
 	for i := range acks {
 		a := &acks[i]
 		answer := func(code int16) { all.part(func() { codes[i] = code }) }
@@ -65,6 +66,8 @@ func (r *shareRequest) acknowledge(acks []shareAck, done func(codes []int16)) {
 		}
 		q.Acknowledge(r.member.ID, a.all, answer)
 	}
+	waiting(func() { <-written })
+	return codes
 }
 
 // shareFetch handles ShareFetch, versions 1-2 (KIP-932; 2: strict record limit, KIP-1206, and renewals, KIP-1222). It
@@ -73,15 +76,16 @@ func (r *shareRequest) acknowledge(acks []shareAck, done func(codes []int16)) {
 func (b *Broker) shareFetch(rc *requestContext, c *call, req *kmsg.ShareFetchRequest) {
 	resp := kmsg.NewPtrShareFetchResponse()
 	refuse := func(code int16) { resp.ErrorCode = code; c.respond(resp) }
-	r, code := b.newShareRequest(rc, c, req.GroupID, req.MemberID)
+	r, code := b.newShareRequest(rc, req.GroupID, req.MemberID)
 	if code != errNone {
 		refuse(code)
 		return
 	}
-	f := &shareFetching{shareRequest: r, req: req, resp: resp, until: time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond}
+	f := &shareFetching{shareRequest: r, c: c, req: req, resp: resp, until: time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond}
 	var add, forget []share.Place
 	for i := range req.Topics {
 		t := &req.Topics[i]
+		add = slices.Grow(add, len(t.Partitions))
 		for j := range t.Partitions {
 			at := share.Place{Topic: t.TopicID, Partition: t.Partitions[j].Partition}
 			add = append(add, at)
@@ -103,7 +107,10 @@ func (b *Broker) shareFetch(rc *requestContext, c *call, req *kmsg.ShareFetchReq
 		refuse(errInvalidRequest)
 		return
 	}
-	if f.places, code = b.openShareSession(r.member, c.conn, req.ShareSessionEpoch, add, forget); code == errShareSessionLimit {
+	if f.records, code = b.openShareSession(r.member, c.conn, req.ShareSessionEpoch, add, forget); code == errShareSessionLimit {
+		limits := b.shareLimits()
+		resp.ErrorMessage = kmsg.StringPtr(fmt.Sprintf("This broker allows %d share sessions (group.share.max.share.sessions), with %d partitions in each and %d in all.",
+			limits.Sessions, limits.Places, limits.AllPlaces))
 		b.workers.Await(func(ctx context.Context) { // delay the error, because the client retries at once
 			sleep(ctx, min(f.until, shareLimitPause))
 			refuse(code)
@@ -113,20 +120,22 @@ func (b *Broker) shareFetch(rc *requestContext, c *call, req *kmsg.ShareFetchReq
 		refuse(code)
 		return
 	}
-	f.wait = &shareWait{make(chan struct{}, 1)}
-	c.conn.Data.(*session).shareWait = f.wait
+	s := c.conn.Data.(*session)
+	f.closed, f.turn = s.sharer.closed, &s.turn
 	b.workers.Await(f.run)
 }
 
 // shareFetching is a ShareFetch request in progress.
 type shareFetching struct {
 	*shareRequest
-	req    *kmsg.ShareFetchRequest
-	resp   *kmsg.ShareFetchResponse
-	until  time.Duration // how long it may wait
-	acks   []shareAck
-	places []share.Place
-	wait   *shareWait
+	c       *call
+	req     *kmsg.ShareFetchRequest
+	resp    *kmsg.ShareFetchResponse
+	until   time.Duration // how long it may wait
+	acks    []shareAck
+	records *delivery.Fetch
+	closed  <-chan struct{} // closed with the connection
+	turn    *quota.Turn
 
 	answered map[share.Place]*kmsg.ShareFetchResponseTopicPartition
 	order    []share.Place
@@ -134,26 +143,24 @@ type shareFetching struct {
 
 // run handles the acknowledgements, and then waits for records.
 func (f *shareFetching) run(ctx context.Context) {
+	work := f.b.effortFor(f.rc.payer)
+	ctx = work.onWorker(ctx)
+	f.records.Begin()
 	f.answered = map[share.Place]*kmsg.ShareFetchResponseTopicPartition{}
-	var written sync.WaitGroup
-	written.Add(1)
-	f.acknowledge(f.acks, func(codes []int16) {
-		defer written.Done()
-		for i, code := range codes {
-			f.part(f.acks[i].Place).AcknowledgeErrorCode = code
-		}
-	})
-	written.Wait()
+	for i, code := range f.acknowledge(f.acks, func(wait func()) { uncounted(ctx, wait) }) {
+		f.part(f.acks[i].Place).AcknowledgeErrorCode = code
+	}
 	if f.req.ShareSessionEpoch == share.Closes {
 		f.b.shares.Close(f.member)
 	} else if !f.req.IsRenewAck {
 		f.fetch(ctx)
 	}
 	if f.req.ShareSessionEpoch == share.Opens { // the first answer of a session has all its partitions, later ones only changes
-		for _, at := range f.places {
+		for _, at := range f.records.Places() {
 			f.part(at)
 		}
 	}
+	work.end()
 	f.respond()
 }
 
@@ -169,86 +176,59 @@ func (f *shareFetching) part(at share.Place) *kmsg.ShareFetchResponseTopicPartit
 	return p
 }
 
-// fetch waits until there are records for the member, an error, or max.wait is over.
+// fetch waits until there are records for the member, an error or a throttle time, or until max.wait is over.
 func (f *shareFetching) fetch(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, f.until)
 	defer cancel()
-	defer f.watch()()
-	for !f.c.conn.Closed() && !f.take() && !f.b.draining.Load() {
-		select {
-		case <-f.wait.wake:
-		case <-ctx.Done():
-			return
-		}
+	defer f.records.End()
+	for waits := true; waits && !f.c.conn.Closed() && !f.take() && !f.b.draining.Load(); {
+		uncounted(ctx, func() {
+			select {
+			case <-f.records.Changed():
+			case <-f.closed:
+			case <-ctx.Done():
+				waits = false
+			}
+		})
 	}
 	if f.c.conn.Closed() { // release the records: the client will not get the answer
-		f.b.shares.Undelivered(f.member, f.c.conn.ID(), f.places)
-	}
-}
-
-// watch makes f.wait wake when a partition may have records, until end is called.
-func (f *shareFetching) watch() (end func()) {
-	var watched []*delivery.Queue
-	for _, at := range f.places {
-		if q, code := f.b.shares.Queue(f.member.Group, at); code == errNone {
-			q.Watch(f.wait)
-			watched = append(watched, q)
-		}
-	}
-	return func() {
-		for _, q := range watched {
-			q.Unwatch(f.wait)
-			q.Partition().Unwatch(f.wait)
-		}
+		f.records.Undelivered()
 	}
 }
 
 // take acquires available records for the member. It reports whether the request should be answered now.
+//
+// The quota is asked first, because records count as delivered once they are acquired. A response with records has no
+// throttle time for its bytes; the next request gets it.
 func (f *shareFetching) take() (done bool) {
+	room, wait := f.rc.payer.FetchRoom(f.turn, shareThrottleMax, f.b.quotaTime())
+	if wait > 0 {
+		f.resp.ThrottleMillis = throttleMillis(wait)
+		return true
+	}
 	want := delivery.Want{
-		Member: f.member.ID, Records: int(f.req.MaxRecords), Exactly: f.req.ShareAcquireMode == 1,
-		Size: int(f.req.BatchSize), Bytes: int(min(f.req.MaxBytes, f.b.fetchMaxBytes)),
+		Member: f.member.ID, Records: int(f.req.MaxRecords), Exactly: f.req.ShareAcquireMode == 1, Size: int(f.req.BatchSize),
+		Bytes: min(int(min(f.req.MaxBytes, f.b.fetchMaxBytes)), room, max(f.c.conn.AnswerRoom(), 1)),
 	}
 	if want.Records <= 0 {
 		want.Records = shareRecordsDefault
 	}
-	for _, at := range f.places {
-		if want.Records <= 0 || want.Bytes <= 0 {
-			break
-		}
-		code := f.mayRead(at.Topic)
-		var q *delivery.Queue
-		if code == errNone {
-			q, code = f.b.shares.Queue(f.member.Group, at)
-		}
-		if code != errNone {
-			f.fail(at, code)
-			done = true
-			continue
-		}
-		seen := q.Partition().HighWatermark()
-		raw, got, code := q.Acquire(want)
-		switch {
-		case code != errNone:
-			f.fail(at, code)
-			done = true
-		case len(got) > 0:
-			part := f.part(at)
-			part.Records = raw
-			for _, r := range got {
-				a := kmsg.NewShareFetchResponseTopicPartitionAcquiredRecord()
-				a.FirstOffset, a.LastOffset, a.DeliveryCount = r.First, r.Last, r.Deliveries
-				part.AcquiredRecords = append(part.AcquiredRecords, a)
-				want.Records -= int(r.Last - r.First + 1)
-			}
-			want.Bytes -= len(raw)
-			done = true
-		case !q.Partition().Watch(f.wait, seen):
-			f.wait.Progressed() // the high watermark has moved since seen was read
-		}
+	taken := f.records.Take(want, f.mayRead)
+	bytes := 0
+	for i := range taken {
+		f.add(&taken[i])
+		bytes += fetchPartBytes + len(taken[i].Records)
 	}
-	return done
+	if bytes > 0 {
+		f.rc.payer.Delivered(bytes, f.turn, f.b.quotaTime())
+	}
+	return len(taken) > 0
 }
+
+// shareThrottleMax limits the throttle time in one response; a longer one is given in several. A throttled client sends
+// no acknowledgements either, so the locks of its records would expire meanwhile. A ShareFetch that waits for records
+// delays them as long by default.
+const shareThrottleMax = 500 * time.Millisecond
 
 // shareLimitPause is the longest delay of the error that there are too many share sessions.
 const shareLimitPause = 5 * time.Second
@@ -256,11 +236,19 @@ const shareLimitPause = 5 * time.Second
 // shareRecordsDefault is the limit for requests without max.records.
 const shareRecordsDefault = 500
 
-func (f *shareFetching) fail(at share.Place, code int16) {
-	p := f.part(at)
-	p.ErrorCode = code
-	if code == errNotLeaderOrFollower {
-		p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = f.hints.of(f.b, "", at.Topic, at.Partition)
+// add adds the records or the error of a partition to the response.
+func (f *shareFetching) add(t *delivery.Taken) {
+	p := f.part(t.Place)
+	if p.ErrorCode = t.Code; t.Code == errNotLeaderOrFollower {
+		p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = f.hints.of(f.b, "", t.Topic, t.Partition)
+	}
+	if len(t.Ranges) > 0 {
+		p.Records = t.Records
+	}
+	for _, r := range t.Ranges {
+		a := kmsg.NewShareFetchResponseTopicPartitionAcquiredRecord()
+		a.FirstOffset, a.LastOffset, a.DeliveryCount = r.First, r.Last, r.Deliveries
+		p.AcquiredRecords = append(p.AcquiredRecords, a)
 	}
 }
 

@@ -127,7 +127,7 @@ func table() []api {
 		{key: int16(kmsg.ShareGroupHeartbeat), min: 1, max: 1, level: raft.ShareGroupsLevel, inline: onLoop((*Broker).shareGroupHeartbeat)},
 		{key: int16(kmsg.ShareGroupDescribe), min: 1, max: 1, level: raft.ShareGroupsLevel, inline: onLoop((*Broker).shareGroupDescribe)},
 		{key: int16(kmsg.ShareFetch), min: 1, max: 2, level: raft.ShareGroupsLevel, inline: onLoop((*Broker).shareFetch)},
-		{key: int16(kmsg.ShareAcknowledge), min: 1, max: 2, level: raft.ShareGroupsLevel, inline: onLoop((*Broker).shareAcknowledge)},
+		{key: int16(kmsg.ShareAcknowledge), min: 1, max: 2, level: raft.ShareGroupsLevel, blocking: onWorker((*Broker).shareAcknowledge)},
 		{key: int16(kmsg.DescribeShareGroupOffsets), min: 0, max: 1, level: raft.ShareGroupsLevel, inline: onLoop((*Broker).describeShareGroupOffsets)},
 		{key: int16(kmsg.AlterShareGroupOffsets), min: 0, max: 0, level: raft.ShareGroupsLevel, inline: onLoop((*Broker).alterShareGroupOffsets)},
 		{key: int16(kmsg.DeleteShareGroupOffsets), min: 0, max: 0, level: raft.ShareGroupsLevel, inline: onLoop((*Broker).deleteShareGroupOffsets)},

@@ -84,7 +84,8 @@
 //
 // Package quota charges each request to a client (session.payer). A client above its quota finds the throttle time in
 // the answer, and its connection is paused for as long (throttle.go). The bytes of Produce count when it arrives, those
-// of Fetch before the answer is written. All requests count with the processor time that they take.
+// of Fetch before the answer is written. ShareFetch acquires records only while the quota has room, and counts them then.
+// All requests count with the CPU time that they take.
 //
 // # Requests that are faster than the metadata
 //

@@ -12,7 +12,6 @@ import (
 
 	"millrace/broker/auth"
 	"millrace/broker/quota"
-	"millrace/broker/share"
 	"millrace/broker/wire"
 	"millrace/netpoll"
 
@@ -47,13 +46,12 @@ type session struct {
 	// under counts the requests in progress that a later one may have to wait for.
 	//
 	// Invariant: all of them are of one lane.
-	under     int
-	lane      lane
-	fetching  *fetchRequest  // the Fetch in progress, nil if there is none
-	sharing   []share.Member // members of share groups whose share session began on this connection
-	shareWait *shareWait     // wait of the newest ShareFetch
-	next      *api           // API of the request that putBack returned to netpoll; nil if there is none
-	since     time.Time      // when putBack returned a Fetch
+	under    int
+	lane     lane
+	fetching *fetchRequest // the Fetch in progress, nil if there is none
+	sharer   sharer
+	next     *api      // API of the request that putBack returned to netpoll; nil if there is none
+	since    time.Time // when putBack returned a Fetch
 }
 
 // hold pauses the connection until letGo has been called as often as hold.
@@ -128,12 +126,7 @@ func (b *Broker) OnClose(c *netpoll.Conn, err error) {
 		b.logins.forget(c, s.login.Client())
 	}
 	s.slowEnd.Stop()
-	if s.shareWait != nil {
-		s.shareWait.Progressed()
-	}
-	for _, m := range s.sharing {
-		b.shares.Lost(m, c.ID())
-	}
+	b.endSharing(&s.sharer, c.ID())
 	b.log.Debug("connection closed", "remote", c.RemoteAddr(), "reason", err)
 	if errors.Is(err, syscall.EIO) { // a file that was being sent failed: sockets do not return EIO
 		b.cannotRead(err, "client", c.RemoteAddr())

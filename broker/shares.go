@@ -14,9 +14,11 @@ import (
 )
 
 // newShares returns what this broker has of share groups as the leader of partitions.
-func newShares(b *Broker) *delivery.Shares {
-	return delivery.New(delivery.Options{
-		Sessions: b.conf.ShareSessions(), Now: b.now, Settings: b.shareSettings, Find: b.findShared, Ask: b.askShareState, Code: codeOf,
+func newShares(b *Broker) *delivery.Shares { return delivery.New(b.shareOptions()) }
+
+func (b *Broker) shareOptions() delivery.Options {
+	return delivery.Options{
+		Limits: b.shareLimits(), Now: b.now, Settings: b.shareSettings, Find: b.findShared, Ask: b.askShareState, Code: b.shareCodeOf,
 		Go: func(f func()) { b.workers.Go(func(context.Context) { f() }) },
 		After: func(pause time.Duration, f func()) {
 			b.workers.Await(func(ctx context.Context) {
@@ -25,7 +27,25 @@ func newShares(b *Broker) *delivery.Shares {
 				}
 			})
 		},
-	})
+	}
+}
+
+// sharePartitionsMax limits the partitions of one share session.
+const sharePartitionsMax = 100_000
+
+// shareLimits returns the limits of share sessions. They may take as much memory as fetch sessions, and a partition takes
+// a quarter as much in them.
+func (b *Broker) shareLimits() share.SessionLimits {
+	return share.SessionLimits{Sessions: b.conf.ShareSessions(), Places: sharePartitionsMax, AllPlaces: 4 * int(b.fetchWaitingMax)}
+}
+
+// shareCodeOf is codeOf, and logs the errors of reads as Fetch does.
+func (b *Broker) shareCodeOf(err error) int16 {
+	code := codeOf(err)
+	if code == errUnknownServer {
+		b.cannotRead(err, "api", "ShareFetch")
+	}
+	return code
 }
 
 // shareSettings returns the settings of a share group.
@@ -41,23 +61,36 @@ func (b *Broker) findShared(at share.Place) (*replica.Partition, int16) {
 	return nil, b.absent("", at.Topic, true, at.Partition)
 }
 
-// openShareSession opens or continues the share session of a ShareFetch, and returns its partitions. It must run on the connection's
-// event loop, in the order of the requests.
-func (b *Broker) openShareSession(m share.Member, conn *netpoll.Conn, epoch int32, add, forget []share.Place) ([]share.Place, int16) {
-	places, code := b.shares.Fetch(m, conn.ID(), epoch, add, forget)
-	if c := conn.Data.(*session); code == errNone && epoch == share.Opens && !slices.Contains(c.sharing, m) {
-		c.sharing = append(c.sharing, m)
-	}
-	return places, code
+// sharer is what a connection has of share groups. Only the connection's event loop may change it.
+type sharer struct {
+	members []share.Member // those whose share session began on the connection
+	closed  chan struct{}  // closed with the connection; nil before the first ShareFetch
 }
 
-// shareWait wakes a ShareFetch that waits for records. It implements replica.ProgressWaiter.
-type shareWait struct{ wake chan struct{} }
-
-// Progressed implements replica.ProgressWaiter.
-func (w *shareWait) Progressed() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
+// openShareSession opens or continues the share session of a ShareFetch. It must run on the connection's event loop, in
+// the order of the requests.
+func (b *Broker) openShareSession(m share.Member, conn *netpoll.Conn, epoch int32, add, forget []share.Place) (*delivery.Fetch, int16) {
+	s := &conn.Data.(*session).sharer
+	if s.closed == nil {
+		s.closed = make(chan struct{})
 	}
+	f, code := b.shares.Fetch(m, conn.ID(), epoch, add, forget)
+	if code == errNone && epoch == share.Opens {
+		others := slices.DeleteFunc(s.members, func(o share.Member) bool { return o == m || !b.shares.HasSession(o) })
+		s.members = append(others, m)
+	}
+	return f, code
+}
+
+// endSharing ends the ShareFetch requests and the share sessions of a closed connection.
+func (b *Broker) endSharing(s *sharer, conn uint64) {
+	if s.closed == nil {
+		return
+	}
+	close(s.closed)
+	b.workers.Go(func(context.Context) {
+		for _, m := range s.members {
+			b.shares.Lost(m, conn)
+		}
+	})
 }

@@ -102,6 +102,10 @@ func TestAShareFetchEndsWithItsConnection(t *testing.T) {
 	q := a.valid(int16(kmsg.ShareFetch), 2).(*kmsg.ShareFetchRequest)
 	q.MaxWaitMillis = 1 << 30
 	a.send(q)
+	next := *q
+	next.ShareSessionEpoch++
+	a.send(&next) // a second one that waits beside the first
+	eventually(t, "both requests", func() bool { return a.b.requests[kmsg.ShareFetch].Load() == 2 })
 	member := share.Member{Group: *q.GroupID, ID: *q.MemberID}
 	sessions := func() int {
 		return a.b.shares.Sessions()

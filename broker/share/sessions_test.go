@@ -7,12 +7,12 @@ import (
 
 func TestSessionsCountTheirRequests(t *testing.T) {
 	a, b, c := Place{Partition: 1}, Place{Partition: 2}, Place{Partition: 3}
-	s := NewSessions(2)
+	s := NewSessions(SessionLimits{Sessions: 2, Places: 10, AllPlaces: 10})
 	m := Member{"g", "m"}
 	fetch := func(epoch int32, add, forget []Place, code int16, want ...Place) {
 		t.Helper()
-		got, c := s.Fetch(m, 7, epoch, add, forget)
-		slices.SortFunc(got, func(a, b Place) int { return int(a.Partition - b.Partition) })
+		round, c := s.Fetch(m, 7, epoch, add, forget)
+		got := round.Places
 		if c != code || !slices.Equal(got, want) {
 			t.Errorf("epoch %d: %v and error code %d, want %v and %d", epoch, got, c, want, code)
 		}
@@ -45,7 +45,7 @@ func TestSessionsCountTheirRequests(t *testing.T) {
 }
 
 func TestAGroupHasSessionsUntilTheLastOneEnds(t *testing.T) {
-	s := NewSessions(2)
+	s := NewSessions(SessionLimits{Sessions: 2})
 	for _, id := range []string{"m", "n"} {
 		s.Fetch(Member{"g", id}, 1, Opens, nil, nil)
 	}
@@ -55,4 +55,50 @@ func TestAGroupHasSessionsUntilTheLastOneEnds(t *testing.T) {
 	if s.Lost(Member{"g", "n"}, 1); s.Has("g") {
 		t.Errorf("no session is left: %v", s.all)
 	}
+}
+
+func placesOf(from, to int32) (all []Place) {
+	for i := from; i < to; i++ {
+		all = append(all, Place{Partition: i})
+	}
+	return all
+}
+
+func TestASessionGoesOnAfterThePartitionThatWasServed(t *testing.T) {
+	s, m := NewSessions(SessionLimits{Sessions: 1, Places: 1000, AllPlaces: 1000}), Member{"g", "m"}
+	first, _ := s.Fetch(m, 1, Opens, placesOf(0, 1000), nil)
+	epoch, again := int32(0), placesOf(3, 5)
+	allocations := testing.AllocsPerRun(2000, func() {
+		epoch++
+		round, code := s.Fetch(m, 1, epoch, again, nil)
+		if code != errNone || round.First != int(epoch-1)*5%1000 {
+			t.Fatalf("request %d begins at %d, error code %d", epoch, round.First, code)
+		}
+		s.Served(m, round.First+4)
+	})
+	if allocations > 0 {
+		t.Errorf("a request that changes nothing allocates %v times", allocations)
+	}
+	if s.Fetch(m, 1, epoch+1, nil, placesOf(0, 10)); !slices.Equal(first.Places, placesOf(0, 1000)) {
+		t.Error("a later request has changed the partitions of an earlier one")
+	}
+}
+
+func TestSessionsHaveLimitedPartitions(t *testing.T) {
+	s := NewSessions(SessionLimits{Sessions: 5, Places: 10, AllPlaces: 15})
+	fetch := func(id string, epoch int32, add, forget []Place, code int16, places int) {
+		t.Helper()
+		if round, c := s.Fetch(Member{"g", id}, 1, epoch, add, forget); c != code || len(round.Places) != places {
+			t.Errorf("%s, epoch %d: error code %d and %d partitions, want %d and %d", id, epoch, c, len(round.Places), code, places)
+		}
+	}
+	fetch("m", Opens, placesOf(0, 11), nil, errSessionLimit, 0)
+	fetch("m", Opens, placesOf(0, 8), nil, errNone, 8)
+	fetch("m", 1, placesOf(0, 11), nil, errSessionLimit, 0)
+	fetch("m", 2, placesOf(0, 10), nil, errNone, 10)
+	fetch("n", Opens, placesOf(0, 6), nil, errSessionLimit, 0)
+	fetch("m", 3, nil, placesOf(0, 1), errNone, 9)
+	fetch("n", Opens, placesOf(0, 6), nil, errNone, 6)
+	s.Close(Member{"g", "m"})
+	fetch("n", Opens, placesOf(0, 10), nil, errNone, 10)
 }

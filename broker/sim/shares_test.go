@@ -18,7 +18,8 @@ import (
 
 func (n *node) openShares() {
 	n.shares = delivery.New(delivery.Options{
-		Sessions: 100, Now: n.w.wall, Settings: func(string) config.ShareGroup { return n.w.groups.sharers.settings }, Ask: n.askShareState, Code: codeOf,
+		Limits: share.SessionLimits{Sessions: 100, Places: 100, AllPlaces: 10_000},
+		Now:    n.w.wall, Settings: func(string) config.ShareGroup { return n.w.groups.sharers.settings }, Ask: n.askShareState, Code: codeOf,
 		Find: func(at share.Place) (*replica.Partition, int16) {
 			if t := n.set.TopicByID(at.Topic); t != nil && t.Partition(at.Partition) != nil {
 				return t.Partition(at.Partition), codeNone
@@ -78,10 +79,12 @@ func (n *node) fetchShared(f *sharedFetch, answer func(code int16, got []share.R
 		return
 	}
 	at := share.Place{Topic: f.page.topicID, Partition: f.page.id.index}
-	if _, code := n.shares.Fetch(f.member, f.conn, f.epoch, []share.Place{at}, nil); code != codeNone {
+	fetch, code := n.shares.Fetch(f.member, f.conn, f.epoch, []share.Place{at}, nil)
+	if code != codeNone {
 		answer(code, nil)
 		return
 	}
+	fetch.Begin()
 	q, code := n.shares.Queue(f.member.Group, at)
 	if code != codeNone {
 		answer(code, nil)

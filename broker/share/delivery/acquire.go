@@ -3,6 +3,7 @@ package delivery
 import (
 	"errors"
 
+	"millrace/broker/config"
 	"millrace/broker/recordlog"
 	"millrace/broker/share"
 	"millrace/engine"
@@ -21,11 +22,16 @@ type Want struct {
 // Acquire returns whole batches and the ranges of records in them that the member has acquired. If there are no records
 // at the moment it returns neither records nor an error.
 func (q *Queue) Acquire(want Want) (records []byte, got []share.Range, code int16) {
+	return q.acquire(want, q.o.Settings(q.key.Group))
+}
+
+// acquire is Acquire for a caller that has the settings of the group.
+func (q *Queue) acquire(want Want, own config.ShareGroup) (records []byte, got []share.Range, code int16) {
 	q.reading.Lock()
 	defer q.reading.Unlock()
 	for before := int64(-1); ; {
 		var from, upTo int64
-		if from, upTo, code = q.offered(); from == upTo || from == before {
+		if from, upTo, code = q.offered(own); from == upTo || from == before {
 			return nil, nil, code
 		}
 		if records, got, code = q.acquireFrom(from, upTo, want); len(got) > 0 || code != errNone {
@@ -36,10 +42,10 @@ func (q *Queue) Acquire(want Want) (records []byte, got []share.Range, code int1
 }
 
 // offered returns the range of offsets that contains the next records to acquire. It is empty if there are none.
-func (q *Queue) offered() (from, upTo int64, code int16) {
+func (q *Queue) offered(own config.ShareGroup) (from, upTo int64, code int16) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	code, ready := q.open()
+	code, ready := q.open(own)
 	if !ready {
 		return 0, 0, code
 	}

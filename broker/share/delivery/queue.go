@@ -22,6 +22,8 @@ type Queue struct {
 	part  *replica.Partition
 	epoch int32 // leader epoch in which the state was loaded
 
+	removed bool // it is no longer in Shares.queues; guarded by Shares.mu
+
 	reading   sync.Mutex // held while records are read for a member
 	committed bool       // the member gets only records of committed transactions; set by offered, guarded by reading
 
@@ -49,15 +51,15 @@ const idleTime = 30 * time.Second
 // use restarts the idle time. mu must be held.
 func (q *Queue) use() { q.usedAt = q.o.Now() }
 
-// open starts to load the state if that has not begun, and reports whether it is loaded. It applies the current settings
-// of the group. mu must be held.
-func (q *Queue) open() (code int16, ready bool) {
+// open starts to load the state if that has not begun, and reports whether it is loaded. It applies own, the current
+// settings of the group. mu must be held.
+func (q *Queue) open(own config.ShareGroup) (code int16, ready bool) {
 	q.use()
 	if q.ended != errNone {
 		return q.ended, false
 	}
 	if q.locks != nil {
-		q.own = q.o.Settings(q.key.Group)
+		q.own = own
 		q.locks.SetLimits(limitsOf(q.own))
 		return errNone, true
 	}
@@ -90,18 +92,29 @@ func (q *Queue) wake() {
 	}
 }
 
-// Watch has w told when records may have become available other than by the partition's progress, until Unwatch is called.
-func (q *Queue) Watch(w replica.ProgressWaiter) {
+// watch makes the queue call w when records may have become available, until unwatch is called. The partition's progress
+// is reported only once. committed is set if the group reads only committed records.
+func (q *Queue) watch(w replica.ProgressWaiter, committed bool) {
 	q.mu.Lock()
-	defer q.mu.Unlock()
 	q.watchers[w] = struct{}{}
+	q.mu.Unlock()
+	var watched bool
+	if committed {
+		watched = q.part.WatchStable(w, q.part.LastStableOffset())
+	} else {
+		watched = q.part.Watch(w, q.part.HighWatermark())
+	}
+	if !watched {
+		w.Progressed() // the offset has moved since it was read
+	}
 }
 
-// Unwatch ends Watch.
-func (q *Queue) Unwatch(w replica.ProgressWaiter) {
+// unwatch ends watch.
+func (q *Queue) unwatch(w replica.ProgressWaiter) {
 	q.mu.Lock()
-	defer q.mu.Unlock()
 	delete(q.watchers, w)
+	q.mu.Unlock()
+	q.part.Unwatch(w)
 }
 
 func limitsOf(own config.ShareGroup) share.Limits {
@@ -132,7 +145,7 @@ func (q *Queue) Acknowledge(member string, all []share.Acknowledgement, done fun
 		return
 	}
 	q.mu.Lock()
-	code, ready := q.open()
+	code, ready := q.open(q.o.Settings(q.key.Group))
 	if code == errNone && !ready {
 		code = errInvalidRecordState // records of a state that is not loaded cannot be acquired
 	}
@@ -210,10 +223,9 @@ func (q *Queue) written(write int64, code int16) {
 }
 
 // tick releases expired locks, and reports whether the queue can be dropped.
-func (q *Queue) tick() (idle bool) {
+func (q *Queue) tick(now time.Time) (idle bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	now := q.o.Now()
 	if q.locks == nil {
 		return !q.loading && now.Sub(q.usedAt) > idleTime
 	}
@@ -222,21 +234,18 @@ func (q *Queue) tick() (idle bool) {
 		q.wake()
 	}
 	q.save()
-	return q.locks.Idle() && now.Sub(q.usedAt) > idleTime
+	return len(q.watchers) == 0 && q.locks.Idle() && now.Sub(q.usedAt) > idleTime
 }
 
 // Position returns the offset of the first record that is not done. ok is false while the state is being loaded.
 func (q *Queue) Position() (offset int64, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if _, ready := q.open(); !ready {
+	if _, ready := q.open(q.o.Settings(q.key.Group)); !ready {
 		return 0, false
 	}
 	return q.locks.Start(), true
 }
-
-// Partition returns the partition whose records the queue has.
-func (q *Queue) Partition() *replica.Partition { return q.part }
 
 // idle reports whether no record is acquired and the group's coordinator has the current state.
 func (q *Queue) idle() bool {

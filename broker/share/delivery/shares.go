@@ -1,7 +1,6 @@
 package delivery
 
 import (
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -33,8 +32,8 @@ type Answer struct {
 
 // Options connect Shares to their broker.
 type Options struct {
-	Sessions int // most share sessions
-	Now      func() time.Time
+	Limits share.SessionLimits
+	Now    func() time.Time
 	// Settings returns the settings of a share group.
 	Settings func(group string) config.ShareGroup
 	// Find returns a partition of this broker, or the error code for the client.
@@ -54,16 +53,22 @@ type Options struct {
 type Shares struct {
 	o Options
 
+	// releasing is held from the end of a session until its records are released, so that the member's next session
+	// acquires none meanwhile: they would be released too.
+	releasing sync.Mutex
+
 	mu       sync.Mutex // guards the fields below
 	sessions *share.Sessions
 	queues   map[Key]*Queue
+	inPart   map[*replica.Partition][]*Queue // the values of queues
 	// order has all queues, oldest first, so that Tick repeats itself in a simulation. Those that were dropped stay until the next Tick.
+	// Tick reads it without the lock, so its elements are never changed.
 	order []*Queue
 }
 
 // New returns an empty set.
 func New(o Options) *Shares {
-	return &Shares{o: o, sessions: share.NewSessions(o.Sessions), queues: map[Key]*Queue{}}
+	return &Shares{o: o, sessions: share.NewSessions(o.Limits), queues: map[Key]*Queue{}, inPart: map[*replica.Partition][]*Queue{}}
 }
 
 // Queue returns the state of a group in a partition. It returns an error code if this broker does not lead the partition.
@@ -83,24 +88,14 @@ func (s *Shares) Queue(group string, at share.Place) (*Queue, int16) {
 		if old.part == p && old.epoch == epoch {
 			return old, errNone
 		}
+		s.remove(old)
 		defer old.end(errNotLeaderOrFollower)
 	}
 	n := &Queue{of: s, o: &s.o, key: key, part: p, epoch: epoch, watchers: map[replica.ProgressWaiter]struct{}{}}
 	s.queues[key] = n
+	s.inPart[p] = append(s.inPart[p], n)
 	s.order = append(s.order, n)
 	return n, errNone
-}
-
-// Fetch checks the session of a ShareFetch and returns its partitions. It must be called in the order of the requests. conn is the id of
-// the member's connection.
-func (s *Shares) Fetch(m share.Member, conn uint64, epoch int32, add, forget []share.Place) ([]share.Place, int16) {
-	if epoch == share.Opens {
-		s.Close(m) // records acquired in the member's earlier session become available again
-		s.reload(m.Group)
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.sessions.Fetch(m, conn, epoch, add, forget)
 }
 
 // reload drops what is known of a group that has no session here, before a member opens one: the group may have been empty, and
@@ -109,13 +104,12 @@ func (s *Shares) reload(group string) {
 	var old []*Queue
 	s.mu.Lock()
 	if !s.sessions.Has(group) {
-		maps.DeleteFunc(s.queues, func(key Key, q *Queue) bool {
-			drop := key.Group == group && q.idle()
-			if drop {
+		for _, q := range s.order {
+			if q.key.Group == group && !q.removed && q.idle() {
 				old = append(old, q)
+				s.remove(q)
 			}
-			return drop
-		})
+		}
 	}
 	s.mu.Unlock()
 	for _, q := range old {
@@ -130,6 +124,13 @@ func (s *Shares) Acknowledge(m share.Member, epoch int32) int16 {
 	return s.sessions.Acknowledge(m, epoch)
 }
 
+// HasSession reports whether a member has a session.
+func (s *Shares) HasSession(m share.Member) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.sessions.Open(m)
+}
+
 // Sessions returns the number of sessions.
 func (s *Shares) Sessions() int {
 	s.mu.Lock()
@@ -141,28 +142,36 @@ func (s *Shares) Sessions() int {
 func (s *Shares) drop(q *Queue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.queues[q.key] == q {
-		delete(s.queues, q.key)
+	s.remove(q)
+}
+
+// remove is drop for callers that hold mu.
+func (s *Shares) remove(q *Queue) {
+	if q.removed {
+		return
+	}
+	q.removed = true
+	delete(s.queues, q.key)
+	if s.inPart[q.part] = slices.DeleteFunc(s.inPart[q.part], func(o *Queue) bool { return o == q }); len(s.inPart[q.part]) == 0 {
+		delete(s.inPart, q.part)
 	}
 }
 
 // Resign ends the queues of a partition that this broker no longer leads.
 func (s *Shares) Resign(part *replica.Partition) {
-	var ended []*Queue
 	s.mu.Lock()
-	maps.DeleteFunc(s.queues, func(_ Key, q *Queue) bool {
-		if q.part == part {
-			ended = append(ended, q)
-		}
-		return q.part == part
-	})
+	ended := slices.Clone(s.inPart[part])
+	for _, q := range ended {
+		s.remove(q)
+	}
 	s.mu.Unlock()
 	for _, q := range ended {
 		q.end(errNotLeaderOrFollower)
 	}
 }
 
-// Close ends the session of a member and releases its acquired records.
+// Close ends the session of a member and releases its acquired records. It takes time for each partition of the session,
+// and may wait for another such call.
 func (s *Shares) Close(m share.Member) {
 	s.release(m, func() []share.Place { return s.sessions.Close(m) })
 }
@@ -172,38 +181,34 @@ func (s *Shares) Lost(m share.Member, conn uint64) {
 	s.release(m, func() []share.Place { return s.sessions.Lost(m, conn) })
 }
 
-// Undelivered is like Lost, for a request that may have acquired records after the session ended. places are those of the request.
-func (s *Shares) Undelivered(m share.Member, conn uint64, places []share.Place) {
-	s.release(m, func() []share.Place {
-		if s.sessions.Lost(m, conn); s.sessions.Open(m) {
-			return nil
-		}
-		return places
-	})
-}
-
+// release calls end with mu held, and releases the member's records in the partitions that end returns.
 func (s *Shares) release(m share.Member, end func() []share.Place) {
-	var queues []*Queue
+	s.releasing.Lock()
+	defer s.releasing.Unlock()
 	s.mu.Lock()
-	for _, at := range end() {
-		if q := s.queues[Key{m.Group, at}]; q != nil {
-			queues = append(queues, q)
-		}
-	}
+	places := end()
 	s.mu.Unlock()
-	for _, q := range queues {
-		q.release(m.ID)
+	for _, at := range places {
+		s.mu.Lock() // for each partition, because event loops take it too
+		q := s.queues[Key{m.Group, at}]
+		s.mu.Unlock()
+		if q != nil {
+			q.release(m.ID)
+		}
 	}
 }
 
 // Tick releases expired locks and drops idle queues.
 func (s *Shares) Tick() {
 	s.mu.Lock()
-	s.order = slices.DeleteFunc(s.order, func(q *Queue) bool { return s.queues[q.key] != q })
-	queues := slices.Clone(s.order)
+	if len(s.order) > len(s.queues) {
+		s.order = slices.DeleteFunc(slices.Clone(s.order), func(q *Queue) bool { return q.removed })
+	}
+	queues := s.order
 	s.mu.Unlock()
+	now := s.o.Now()
 	for _, q := range queues {
-		if q.tick() {
+		if q.tick(now) {
 			s.drop(q)
 			q.end(errNotLeaderOrFollower)
 		}

@@ -1,0 +1,150 @@
+package broker
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"millrace/broker/replica"
+	"millrace/broker/share"
+	"millrace/broker/share/delivery"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// earliestMember returns a member of a share group that reads a new topic from its start.
+func earliestMember(t *testing.T, b *Broker, partitions int32) *plainMember {
+	m := &plainMember{t: t, cl: client(t, b, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))}
+	m.topic = mustCreate(t, m.cl, "jobs", partitions).TopicID
+	alterResource(t, m.cl, kmsg.ConfigResourceTypeGroupConfig, "queue", map[string]string{"share.auto.offset.reset": "earliest"}, errNone)
+	m.join()
+	return m
+}
+
+// produce writes a record of a size to each of the partitions.
+func (m *plainMember) produce(size int, partitions ...int32) {
+	m.t.Helper()
+	var records []*kgo.Record
+	for _, p := range partitions {
+		records = append(records, &kgo.Record{Topic: "jobs", Partition: p, Value: make([]byte, size)})
+	}
+	if err := m.cl.ProduceSync(testContext(m.t), records...).FirstErr(); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// A throttled member acquires nothing and can still acknowledge, so no delivery is lost or repeated.
+func TestShareFetchAboveTheQuota(t *testing.T) {
+	a := newAPICaller(t)
+	m := earliestMember(t, a.b, 1)
+	m.produce(300_000, 0) // three times the quota of a window
+	m.produce(300_000, 0)
+	m.opened(a.b)
+	setQuota(t, a.b, "consumer_byte_rate", 10_000, "client-id", "hostile")
+	fetch := func(accepted ...int64) (throttle int32, p kmsg.ShareFetchResponseTopicPartition) {
+		t.Helper()
+		req := m.request(clientPatience, accepted...)
+		req.Version = 2
+		for _, batch := range req.Topics[0].Partitions[0].AcknowledgementBatches {
+			batch.AcknowledgeTypes[0] = share.Accept
+		}
+		resp := a.call(req).(*kmsg.ShareFetchResponse)
+		if resp.ErrorCode != errNone || len(resp.Topics) != 1 {
+			t.Fatalf("error code %d, %d topics", resp.ErrorCode, len(resp.Topics))
+		}
+		return resp.ThrottleMillis, resp.Topics[0].Partitions[0]
+	}
+	wantRecord := func(offset int64) {
+		t.Helper()
+		throttle, p := fetch()
+		if got := p.AcquiredRecords; throttle != 0 || len(got) != 1 || got[0].FirstOffset != offset || got[0].LastOffset != offset || got[0].DeliveryCount != 1 {
+			t.Fatalf("acquired %+v with a throttle time of %d ms, want the first delivery of offset %d", got, throttle, offset)
+		}
+	}
+	wantRecord(0)
+	throttle, p := fetch(0)
+	if throttle != throttleMillis(shareThrottleMax) || len(p.AcquiredRecords) != 0 || p.AcknowledgeErrorCode != errNone {
+		t.Errorf("above the quota: wait for %d ms, acquired %+v, error code %d", throttle, p.AcquiredRecords, p.AcknowledgeErrorCode)
+	}
+	if start, _ := m.opened(a.b).Position(); start != 1 {
+		t.Errorf("the group is at offset %d after the acknowledgement", start)
+	}
+	if got := dialRaw(t, a.b).fetch(fetchOf(12, "jobs", 0), clientPatience); got.ThrottleMillis == 0 {
+		t.Error("Fetch does not share the quota with ShareFetch")
+	}
+	setQuota(t, a.b, "consumer_byte_rate", -1, "client-id", "hostile")
+	wantRecord(1)
+}
+
+func TestShareFetchTriesOnlyThePartitionsThatItNeeds(t *testing.T) {
+	const partitions, each = 60, 3
+	b, _ := startBroker(t, t.TempDir())
+	m := earliestMember(t, b, partitions)
+	var tried atomic.Int64
+	o := b.shareOptions()
+	o.Find = func(at share.Place) (*replica.Partition, int16) { tried.Add(1); return b.findShared(at) }
+	shares := delivery.New(o)
+	var places []share.Place
+	var all []int32
+	for p := range int32(partitions) {
+		places, all = append(places, share.Place{Topic: m.topic, Partition: p}), append(all, p)
+	}
+	m.produce(1, all...)
+	begin := func(epoch int32) *delivery.Fetch {
+		f, code := shares.Fetch(share.Member{Group: "queue", ID: "m"}, 1, epoch, places, nil)
+		if code != errNone {
+			t.Fatalf("error code %d", code)
+		}
+		f.Begin()
+		t.Cleanup(f.End)
+		return f
+	}
+	begin(share.Opens)
+	for _, at := range places {
+		eventually(t, "the state of the group is loaded", func() (ready bool) {
+			q, _ := shares.Queue("queue", at)
+			_, ready = q.Position()
+			return ready
+		})
+	}
+	take := func(f *delivery.Fetch, wantTaken, wantTried int) []delivery.Taken {
+		t.Helper()
+		tried.Store(0)
+		taken := f.Take(delivery.Want{Member: "m", Records: each, Bytes: 1 << 20}, func([16]byte) int16 { return errNone })
+		if len(taken) != wantTaken || tried.Load() != int64(wantTried) {
+			t.Fatalf("records of %d partitions after %d were tried, want %d and %d", len(taken), tried.Load(), wantTaken, wantTried)
+		}
+		return taken
+	}
+	for epoch := range int32(partitions / each) {
+		if taken := take(begin(epoch+1), each, each); taken[0].Partition != epoch*each {
+			t.Fatalf("request %d begins with partition %d", epoch, taken[0].Partition)
+		}
+	}
+
+	waiting := begin(partitions/each + 1)
+	take(waiting, 0, partitions)
+	m.produce(1, 41)
+	select {
+	case <-waiting.Changed():
+	case <-time.After(clientPatience):
+		t.Fatal("a new record does not end the wait")
+	}
+	if taken := take(waiting, 1, 1); taken[0].Partition != 41 {
+		t.Errorf("%+v", taken)
+	}
+}
+
+func TestShareFetchNamesTheLimitOfPartitions(t *testing.T) {
+	a := newAPICaller(t, func(o *Options) { o.fetchParts = 1 })
+	q := a.valid(int16(kmsg.ShareFetch), 2).(*kmsg.ShareFetchRequest)
+	q.MaxWaitMillis = 0
+	for p := range int32(5) {
+		q.Topics[0].Partitions = append(q.Topics[0].Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p})
+	}
+	want := "This broker allows 2000 share sessions (group.share.max.share.sessions), with 100000 partitions in each and 4 in all."
+	if r := a.call(q).(*kmsg.ShareFetchResponse); r.ErrorCode != errShareSessionLimit || orEmpty(r.ErrorMessage) != want {
+		t.Errorf("error code %d: %s", r.ErrorCode, orEmpty(r.ErrorMessage))
+	}
+}
