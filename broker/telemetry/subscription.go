@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"encoding/base64"
 	"encoding/hex"
 	"hash/crc32"
 	"slices"
@@ -50,7 +51,7 @@ type Client struct {
 func (c *Client) property(p Property) string {
 	switch p {
 	case InstanceID:
-		return hex.EncodeToString(c.Instance[:])
+		return base64.RawURLEncoding.EncodeToString(c.Instance[:]) // as Kafka prints a UUID
 	case ClientID:
 		return c.ID
 	case SoftwareName:
@@ -66,10 +67,16 @@ func (c *Client) property(p Property) string {
 	}
 }
 
+// matches reports whether a property matches a pattern. The instance id may also match in hexadecimal, which was its
+// only form in version 0.2.0.
+func (c *Client) matches(p Property, pattern Pattern) bool {
+	return pattern.MatchString(c.property(p)) || p == InstanceID && pattern.MatchString(hex.EncodeToString(c.Instance[:]))
+}
+
 // wants reports whether the subscription is for a client.
 func (s *Subscription) wants(c *Client) bool {
 	for p, pattern := range s.Match {
-		if !pattern.MatchString(c.property(p)) {
+		if !c.matches(p, pattern) {
 			return false
 		}
 	}
