@@ -36,6 +36,7 @@ type fetchRequest struct {
 	h        wire.FetchHeader
 	session  *fetchSession // nil if the request has none
 	full     bool          // the answer has all partitions, not only changed ones
+	partial  bool          // parts has only the front of the session
 	sid      int32
 	named    wire.FetchPartition
 	own      [fetchFreePartitions]sessionPart // memory for parts without a session
@@ -49,6 +50,7 @@ type fetchRequest struct {
 	state   atomic.Int32 // fetchIdle, fetchWaiting
 	expired bool         // it must not wait any longer: max.wait is over, or another request waits for its end
 	more    bool         // some records did not fit into the answer
+	misses  int          // partitions that have got none of their records because the response had no room left
 	ready   bool         // a worker has read the answer
 	lag     catchUp
 	behind  func(context.Context) // waits until the partitions have applied newer metadata; nil if that is not needed
@@ -72,6 +74,10 @@ const (
 // and an oversized first batch, must fit Kafka's 32-bit size field.
 const fetchBytesMax = 1 << 30
 
+// fetchMissesMax is the number of partitions whose next batch does not fit into the rest of a response, after which the
+// logs of the others are not searched for a smaller one.
+const fetchMissesMax = 16
+
 // fetchPart is one partition of a request and of its answer.
 type fetchPart struct {
 	*sessionPart
@@ -81,6 +87,7 @@ type fetchPart struct {
 	first  int // its spans are spans[first:last]
 	last   int
 	seenHW int64
+	passed bool // it has records for the client, and the response has none of them
 	skip   bool // unchanged, so an incremental answer omits it
 }
 
@@ -139,6 +146,12 @@ func (r *fetchRequest) try() {
 		}
 	}
 	enough, cold := r.read(false)
+	if r.partial && !cold && r.misses == 0 {
+		r.release()
+		r.b.sessions.widen(r)
+		r.try()
+		return
+	}
 	switch {
 	case cold:
 		r.release()
@@ -159,7 +172,7 @@ func (r *fetchRequest) try() {
 // read reads all partitions. enough reports whether the answer can be sent now, cold that some records can only be read
 // with mayBlock.
 func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
-	r.spans, r.more = r.spans[:0], false
+	r.spans, r.more, r.misses = r.spans[:0], false, 0
 	left, total := int(r.h.MaxBytes), 0
 	room := r.conn.AnswerRoom()
 	failed := false
@@ -182,6 +195,11 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 			p.out.PreferredReplica = r.b.sendBack(p, r.s.listener)
 		}
 		failed = failed || p.out.ErrorCode != 0 || p.out.PreferredReplica >= 0
+		if p.passed && min(left, room) < int(p.maxBytes) {
+			if r.misses++; r.misses == fetchMissesMax {
+				left = 0
+			}
+		}
 		left -= n
 		total += n
 		for _, s := range r.spans[p.first:p.last] {
@@ -203,7 +221,7 @@ func (b *Broker) cannotRead(err error, where ...any) {
 // readPart reads one partition into p.out and r.spans.
 func (r *fetchRequest) readPart(p *fetchPart, left int, minOne, mayBlock bool) (int, error) {
 	p.out = wire.FetchResult{Partition: p.partition, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, LeaderID: -1, PreferredReplica: -1}
-	p.first, p.last = len(r.spans), len(r.spans)
+	p.first, p.last, p.passed = len(r.spans), len(r.spans), false
 	if r.forbidden(p) {
 		p.out.ErrorCode = errTopicAuth
 		return 0, nil
@@ -266,7 +284,7 @@ func (r *fetchRequest) readPart(p *fetchPart, left int, minOne, mayBlock bool) (
 		return 0, nil
 	}
 	if left <= 0 && !minOne {
-		r.more = true
+		r.more, p.passed = true, true
 		return 0, nil
 	}
 	spans, info, err := log.Read(engine.ReadRequest{
@@ -278,7 +296,7 @@ func (r *fetchRequest) readPart(p *fetchPart, left int, minOne, mayBlock bool) (
 	r.spans = spans
 	r.more = r.more || info.NextOffset < upTo
 	p.last = len(spans)
-	p.out.RecordBytes = info.Bytes
+	p.out.RecordBytes, p.passed = info.Bytes, info.Bytes == 0 && !minOne && info.NextOffset < upTo
 	if r.h.Isolation == 1 && info.Bytes > 0 {
 		for _, a := range log.AbortedTxns(p.offset, info.NextOffset) {
 			p.out.Aborted = append(p.out.Aborted, wire.AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})
@@ -401,6 +419,7 @@ func (r *fetchRequest) recycle() {
 	clear(r.own[:min(len(parts), len(r.own))])
 	r.b, r.s, r.conn, r.payer, r.session, r.named = nil, nil, nil, nil, nil, wire.FetchPartition{}
 	r.full, r.sid, r.expired, r.ready, r.charged, r.rules = false, 0, false, false, false, nil
+	r.partial, r.misses = false, 0
 	r.parts, r.spans, r.timer, r.lag = parts[:0], spans[:0], netpoll.Timer{}, catchUp{}
 	fetchPool.Put(r)
 }

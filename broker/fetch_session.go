@@ -44,7 +44,14 @@ type fetchSession struct {
 	used  time.Time
 	parts []*sessionPart // in the order of answers: those with records move to the end
 	index map[partKey]*sessionPart
+	// front is the number of partitions that the next request reads first, because the last response had no room for all
+	// records; 0 means all. It reads the others only if those do not fill its response. Otherwise a consumer with a backlog
+	// in thousands of partitions would have all of them read for each response.
+	front int
 }
+
+// fetchFrontMin is the least value of fetchSession.front. Smaller sessions are always read whole.
+const fetchFrontMin = 256
 
 type partKey struct {
 	topic     string
@@ -249,14 +256,31 @@ func (c *fetchSessions) resume(r *fetchRequest, in *wire.FetchReader) int16 {
 		c.parts += len(s.parts)
 	}
 	r.session, r.sid = s, s.id
-	for _, p := range s.parts {
-		r.parts = append(r.parts, fetchPart{sessionPart: p})
+	if r.partial = s.front > 0 && s.front < len(s.parts); r.partial {
+		r.addParts(s.parts[:s.front])
+	} else {
+		r.addParts(s.parts)
 	}
 	return 0
 }
 
+// widen adds the partitions behind the front of r's session to r.
+func (c *fetchSessions) widen(r *fetchRequest) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r.addParts(r.session.parts[len(r.parts):])
+	r.partial = false
+}
+
+func (r *fetchRequest) addParts(parts []*sessionPart) {
+	r.parts = slices.Grow(r.parts, len(parts))
+	for _, p := range parts {
+		r.parts = append(r.parts, fetchPart{sessionPart: p})
+	}
+}
+
 // finish releases r's session. Partitions with records move to the end of the order, so that a busy one cannot starve the
-// others.
+// others. In a large session those that have no records to give move behind the unread ones too.
 func (c *fetchSessions) finish(r *fetchRequest) {
 	if r.session == nil {
 		return
@@ -265,19 +289,25 @@ func (c *fetchSessions) finish(r *fetchRequest) {
 	defer c.mu.Unlock()
 	s := r.session
 	s.busy = false
-	if len(s.parts) != len(r.parts) || len(s.parts) < 2 {
+	if len(s.parts) < len(r.parts) || len(s.parts) < 2 {
 		return
 	}
+	large, unread := len(s.parts) > fetchFrontMin, s.parts[len(r.parts):]
 	s.parts = s.parts[:0]
-	for i := range r.parts {
-		if r.parts[i].out.RecordBytes == 0 {
-			s.parts = append(s.parts, r.parts[i].sessionPart)
+	place := func(chosen func(p *fetchPart) bool) (n int) {
+		for i := range r.parts {
+			if chosen(&r.parts[i]) {
+				s.parts, n = append(s.parts, r.parts[i].sessionPart), n+1
+			}
 		}
+		return n
 	}
-	for i := range r.parts {
-		if r.parts[i].out.RecordBytes > 0 {
-			s.parts = append(s.parts, r.parts[i].sessionPart)
-		}
+	place(func(p *fetchPart) bool { return p.out.RecordBytes == 0 && (p.passed || !large) })
+	s.parts = append(s.parts, unread...)
+	place(func(p *fetchPart) bool { return p.out.RecordBytes == 0 && !p.passed && large })
+	served := place(func(p *fetchPart) bool { return p.out.RecordBytes > 0 })
+	if s.front = 0; r.misses > 0 {
+		s.front = max(2*served, fetchFrontMin)
 	}
 }
 

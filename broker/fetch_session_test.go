@@ -3,6 +3,8 @@ package broker
 import (
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Consumers that were killed leave their sessions behind.
@@ -32,5 +34,66 @@ func TestForgottenFetchSessionsMakeRoomForPartitions(t *testing.T) {
 	}
 	if open(20) == 0 || c.parts != 30 {
 		t.Errorf("no session after the others were forgotten: %d partitions are counted", c.parts)
+	}
+}
+
+// The first responses are full, so only the front of the session is read. No response may have less than fits all the
+// same, and a record in a partition that had none must arrive too.
+func TestALargeSessionWithABacklogIsReadFromItsFront(t *testing.T) {
+	const partitions, each = 2 * fetchFrontMin, 8
+	b, _ := startBroker(t, t.TempDir())
+	mustCreate(t, client(t, b), "t", partitions)
+	c, records := dialRaw(t, b), batchOf(100)
+	produce := func(to ...int32) {
+		req := produceOf("t", 1, records)
+		req.Topics[0].Partitions = nil
+		for _, p := range to {
+			req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: records})
+		}
+		c.produce(req)
+	}
+	var all, backlog []int32
+	for p := range int32(partitions) {
+		if all = append(all, p); p%4 != 0 {
+			backlog = append(backlog, p)
+		}
+	}
+	produce(backlog...)
+	req := fetchOf(12, "t", all...)
+	req.SessionEpoch, req.MaxBytes = 0, int32(each*len(records)+1)
+	offsets := map[int32]int64{}
+	fetch := func() (batches, answered int) {
+		resp := c.fetch(req, clientPatience)
+		var served []int32
+		for _, topic := range resp.Topics {
+			for _, p := range topic.Partitions {
+				if answered++; len(p.RecordBatches) > 0 {
+					n := len(p.RecordBatches) / len(records)
+					served, batches = append(served, p.Partition), batches+n
+					offsets[p.Partition] += int64(n)
+				}
+			}
+		}
+		req.SessionID, req.SessionEpoch, req.Topics = resp.SessionID, req.SessionEpoch+1, fetchOf(12, "t", served...).Topics
+		for i, p := range served {
+			req.Topics[0].Partitions[i].FetchOffset = offsets[p]
+		}
+		return batches, answered
+	}
+	fetch()
+	produce(backlog...)
+	if _, answered := fetch(); answered != fetchFrontMin {
+		t.Errorf("the response has the new high watermark of %d partitions, want only those of the front", answered)
+	}
+	produce(0)
+	for left := 2*len(backlog) + 1 - 2*each; left > 0; {
+		batches, _ := fetch()
+		if batches != min(left, each) {
+			t.Fatalf("a response has %d batches, and %d were left", batches, left)
+		}
+		left -= batches
+	}
+	if offsets[0] != 1 || len(offsets) != len(backlog)+1 {
+		t.Errorf("records of %d partitions have arrived, %d of the first", len(offsets), offsets[0])
 	}
 }

@@ -167,7 +167,8 @@ func (r *fetchRequest) throttle(wait time.Duration) {
 		r.session, r.sid = nil, 0
 	}
 	for i := range r.parts {
-		r.parts[i].out.RecordBytes = 0 // the partitions keep their order
+		p := &r.parts[i]
+		p.out.RecordBytes, p.passed = 0, p.passed || p.out.RecordBytes > 0 // the partitions keep their turn
 	}
 	s := r.s
 	r.answerBare(errNone, wait)
