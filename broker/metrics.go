@@ -24,6 +24,7 @@ func (b *Broker) WriteMetrics(w io.Writer) {
 	}
 	b.writeLatencies(w)
 	writeMetric(w, "fetch_sessions", b.sessions.count())
+	writeMetric(w, "share_sessions", b.shares.Sessions())
 	writeMetric(w, "authorization_refusals_total", b.authorizer.refusals.Load())
 	topics, parts := 0, 0
 	for _, t := range b.partitions.Topics() {
@@ -42,7 +43,7 @@ func (b *Broker) WriteMetrics(w io.Writer) {
 	b.writeEngineMetrics(w)
 	b.writeNetMetrics(w)
 	b.writeCertificateMetrics(w)
-	b.telemetry.WriteTo(w, func(name string) { writeType(w, name) }, labelValue)
+	b.telemetry.WriteTo(w, func(name string) { writeType(w, name) })
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	writeMetric(w, "go_heap_bytes", m.HeapAlloc)

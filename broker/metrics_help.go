@@ -4,6 +4,7 @@ package broker
 var metricHelp = map[string]string{
 	"requests_total":               "Requests by API.",
 	"fetch_sessions":               "Incremental fetch sessions (KIP-227) that are open.",
+	"share_sessions":               "Share sessions: one for each member of a share group that reads from this broker.",
 	"authorization_refusals_total": "Requests refused because the client lacked a right; the log has some of them.",
 	"topics":                       "Topics with a replica on this broker.",
 	"partitions":                   "Partitions with a replica on this broker.",

@@ -16,6 +16,7 @@ func metricsDocument(t *testing.T) string {
 	produceN(t, c, "metrics", 0, 1)
 	var all, partitions bytes.Buffer
 	b.WriteMetrics(&all)
+	b.WriteClientMetrics(&all, true)
 	b.WritePartitionMetrics(context.Background(), &partitions)
 	return `# Metrics
 

@@ -53,9 +53,12 @@ func TestClientsPushTheMetricsThatAreSubscribedTo(t *testing.T) {
 		t.Fatalf("%+v, %v", resp, err)
 	}
 	var text strings.Builder
-	b.WriteMetrics(&text)
+	b.WriteClientMetrics(&text, true)
 	if want := `millrace_client_metric{subscription="a \"name\"",metric="lag",of="max"} 7`; !strings.Contains(text.String(), want) {
 		t.Errorf("no %s in\n%s", want, text.String())
+	}
+	if public := publicMetrics(b); strings.Contains(public, "subscription=") || !strings.Contains(public, "millrace_client_telemetry_instances") {
+		t.Errorf("the public metrics must count the clients and have nothing that they pushed:\n%s", public)
 	}
 }
 

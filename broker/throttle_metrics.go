@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"millrace/broker/quota"
 )
@@ -10,7 +11,7 @@ import (
 // throttledSeriesMax limits the clients in the metrics.
 const throttledSeriesMax = 20
 
-// writeQuotaMetrics writes the metrics of quotas, with the clients that have the longest remaining throttle time.
+// writeQuotaMetrics writes the metrics of quotas.
 func (b *Broker) writeQuotaMetrics(w io.Writer) {
 	waiting := b.quotas.Waiting(b.quotaTime())
 	var now [len(quota.Kinds)]int
@@ -26,12 +27,23 @@ func (b *Broker) writeQuotaMetrics(w io.Writer) {
 	byKind("throttled_total", func(k quota.Kind) any { n, _ := b.quotas.Told(k); return n })
 	byKind("throttle_seconds_total", func(k quota.Kind) any { _, in := b.quotas.Told(k); return in.Seconds() })
 	byKind("throttled", func(k quota.Kind) any { return now[k] })
+}
+
+// writeThrottledClients writes the clients that have the longest remaining throttle time. Unless named is set, it writes
+// only the longest time of each kind of quota, without names.
+func (b *Broker) writeThrottledClients(w io.Writer, named bool) {
 	const name = "throttled_client_seconds"
 	writeType(w, name)
+	waiting, label := b.quotas.Waiting(b.quotaTime()), quotaLabel
+	if !named {
+		kinds := seenSet[quota.Kind]{}
+		waiting = slices.DeleteFunc(waiting, func(q quota.Waiting) bool { return !kinds.add(q.Kind) })
+		label = func(quota.Name) string { return HiddenName }
+	}
 	for i := range waiting[:min(len(waiting), throttledSeriesMax)] {
 		q := &waiting[i]
 		fmt.Fprintf(w, "millrace_%s{quota=%q,user=\"%s\",client_id=\"%s\",ip=\"%s\"} %g\n",
-			name, q.Kind, quotaLabel(q.Who.User), quotaLabel(q.Who.ClientID), quotaLabel(q.Who.IP), q.Left.Seconds())
+			name, q.Kind, label(q.Who.User), label(q.Who.ClientID), label(q.Who.IP), q.Left.Seconds())
 	}
 }
 

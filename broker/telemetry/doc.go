@@ -3,7 +3,7 @@
 //	operator: Subscription ----> Receiver <---- Subscriptions, Push: clients
 //	                                |
 //	                                v
-//	                             totals ----> WriteTo: Prometheus' text format
+//	                             totals ----> WriteSeries: Prometheus' text format
 //
 // Subscriptions define which metrics are wanted from which clients. Values are aggregated by subscription and metric, not
 // by client, so the number of series does not depend on the number of clients.

@@ -59,7 +59,8 @@ func (w *world) push(want int16, c Client, id int32, change func(*Pushed), metri
 
 func (w *world) text() string {
 	var b strings.Builder
-	w.WriteTo(&b, func(string) {}, func(s string) string { return s })
+	w.WriteTo(&b, func(string) {})
+	w.WriteSeries(&b, func(string) {}, func(s string) string { return s })
 	return b.String()
 }
 
@@ -137,6 +138,21 @@ func TestSubscriptionsChooseClientsAndMetrics(t *testing.T) {
 	w.wantLine(`millrace_client_metric_total{subscription="slow",metric="org.consumer.read"} 2`)
 	if text := w.text(); strings.Count(text, "millrace_client_metric_total{") != 2 {
 		t.Errorf("more than was asked for:\n%s", text)
+	}
+}
+
+func TestAnInstanceIDMatchesInKafkasFormAndInHexadecimal(t *testing.T) {
+	c := Client{Instance: [16]byte{0xfb, 0xff, 0xbf, 15: 1}}
+	for id, matches := range map[string]bool{
+		"-_-_AAAAAAAAAAAAAAAAAQ":           true,
+		"fbffbf00000000000000000000000001": true,
+		"-_-_AAAAAAAAAAAAAAAAAg":           false,
+	} {
+		s := everything("one")
+		s.Match = map[Property]Pattern{InstanceID: regexp.MustCompile(`\A` + id + `\z`)}
+		if got := newWorld(t, s).ask(c); len(got.Metrics) > 0 != matches {
+			t.Errorf("client_instance_id=%s: the client is asked for %q", id, got.Metrics)
+		}
 	}
 }
 

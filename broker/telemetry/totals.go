@@ -73,15 +73,21 @@ func (t *totals) add(to *Subscription, p *point, now time.Time) {
 	s.now.n++
 }
 
-// WriteTo writes the series in Prometheus' text format. head writes the HELP and TYPE lines of a metric, label escapes
-// the value of a label.
-func (r *Receiver) WriteTo(w io.Writer, head func(name string), label func(string) string) {
+// WriteTo writes the Receiver's own metrics in Prometheus' text format. head writes the HELP and TYPE lines of a
+// metric.
+func (r *Receiver) WriteTo(w io.Writer, head func(name string)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	head("client_telemetry_instances")
 	fmt.Fprintf(w, "millrace_client_telemetry_instances %d\n", len(r.clients))
 	head("client_telemetry_dropped_total")
 	fmt.Fprintf(w, "millrace_client_telemetry_dropped_total %d\n", r.totals.dropped)
+}
+
+// WriteSeries is like WriteTo for the values that clients have pushed. label escapes the value of a label.
+func (r *Receiver) WriteSeries(w io.Writer, head func(name string), label func(string) string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	head("client_metric_total")
 	r.totals.each(func(subscription, metric string, s *series) {
 		if s.counts {

@@ -46,6 +46,9 @@ clients each broker names those that wait longest.`,
 			for _, c := range all {
 				t.row(c.node, c.labels["quota"], c.labels["user"], c.labels["client_id"], c.labels["ip"], math.Round(c.seconds*10)/10)
 			}
+			if namesHidden(all) {
+				fmt.Fprintln(cmd.ErrOrStderr(), hiddenNamesNotice)
+			}
 			switch {
 			case len(all) == 0 && err != nil:
 				return err
@@ -80,12 +83,14 @@ func (o *throttledOptions) ask(ctx context.Context) (all []throttledClient, err 
 			}
 			all = append(all, found...)
 		}
-		if err = errors.Join(failed...); o.set.Changed("admin-addr") || !errors.Is(err, syscall.ECONNREFUSED) {
+		if err = errors.Join(failed...); o.set.Changed("admin-addr") || !errors.Is(err, syscall.ECONNREFUSED) && !namesHidden(all) {
 			return all, err
 		}
 	}
 	dir, notFound := findBroker(ctx, o.dataDir)
-	if notFound != nil {
+	if notFound != nil && namesHidden(all) {
+		return all, nil
+	} else if notFound != nil {
 		return nil, cmp.Or(err, notFound)
 	}
 	client := &http.Client{Transport: admin.SocketTransport(dir)}

@@ -21,6 +21,7 @@ type Node interface {
 	Ready() bool
 	NotReady() string // what the broker waits for; "" if it is ready
 	WriteMetrics(w io.Writer)
+	WriteClientMetrics(w io.Writer, named bool)
 	WritePartitionMetrics(ctx context.Context, w io.Writer)
 	WritePageMetrics(ctx context.Context, w io.Writer)
 	kmsg.Requestor
@@ -66,7 +67,7 @@ func (s *Server) Listen(addr string, protected bool) error {
 		return fmt.Errorf("admin address: %w", err)
 	}
 	mux := http.NewServeMux()
-	s.routeHealth(mux)
+	s.routeHealth(mux, !protected)
 	if protected {
 		s.routePage(mux, publicRoutes)
 		mux.HandleFunc("/", elsewhere)
@@ -93,9 +94,9 @@ func (s *Server) serve(l net.Listener, handler http.Handler) *listening {
 	return on
 }
 
-// routeHealth adds the routes for supervisors and Prometheus.
-func (s *Server) routeHealth(mux *http.ServeMux) {
-	mux.HandleFunc("GET /metrics", s.metrics)
+// routeHealth adds the routes for supervisors and Prometheus. The metrics name clients only if named is set.
+func (s *Server) routeHealth(mux *http.ServeMux, named bool) {
+	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, _ *http.Request) { s.metrics(w, named) })
 	mux.HandleFunc("GET /healthz", s.healthz)
 	mux.HandleFunc("GET /readyz", s.readyz)
 }
@@ -156,11 +157,12 @@ func (l *listening) shutdown(ctx context.Context) error {
 
 const metricsType = "text/plain; version=0.0.4; charset=utf-8"
 
-func (s *Server) metrics(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) metrics(w http.ResponseWriter, named bool) {
 	w.Header().Set("Content-Type", metricsType)
 	ready := 0
 	if n := s.node.Load(); n != nil {
 		(*n).WriteMetrics(w)
+		(*n).WriteClientMetrics(w, named)
 		if (*n).Ready() && s.state.Load() == nil {
 			ready = 1
 		}

@@ -44,7 +44,7 @@ func (s *Server) ListenSocket(dir string, log *slog.Logger) error {
 		return fail(err)
 	}
 	mux := http.NewServeMux()
-	s.routeHealth(mux)
+	s.routeHealth(mux, true)
 	s.routePage(mux, allRoutes)
 	s.routeDetails(mux)
 	mux.HandleFunc("POST /kafka", s.kafka)

@@ -1,0 +1,16 @@
+package broker
+
+import "io"
+
+// HiddenName is the value of labels that would name a user, a client id or an address to a reader who may not see them.
+const HiddenName = "(hidden)"
+
+// WriteClientMetrics writes, in Prometheus' text format, the metrics that are about single clients or that clients have
+// pushed. WriteMetrics has none of them. Unless named is set, the output has no name of a user, client id, address or
+// subscription, and nothing that a client has pushed.
+func (b *Broker) WriteClientMetrics(w io.Writer, named bool) {
+	b.writeThrottledClients(w, named)
+	if named {
+		b.telemetry.WriteSeries(w, func(name string) { writeType(w, name) }, labelValue)
+	}
+}
