@@ -154,7 +154,7 @@ func TestFetchAboveTheQuota(t *testing.T) {
 	mustCreate(t, client(t, b), "t", 1)
 	c := dialRaw(t, b)
 	for range 3 {
-		c.produce(produceOf("t", 1, batchOf(50_000)))
+		c.produce(produceOf("t", 1, batchOf(70_000))) // two exceed the quota of a window, however slow the test is
 	}
 	setQuota(t, b, "consumer_byte_rate", 10_000, "client-id", "hostile")
 	req := fetchOf(12, "t", 0)
