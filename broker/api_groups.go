@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"bytes"
 	"slices"
 	"sync"
 	"time"
@@ -34,9 +33,6 @@ func clientOf(rc *requestContext) group.Client {
 }
 
 func (b *Broker) joinGroup(rc *requestContext, c *call, req *kmsg.JoinGroupRequest) {
-	for i := range req.Protocols {
-		req.Protocols[i].Metadata = bytes.Clone(req.Protocols[i].Metadata) // it refers to the frame
-	}
 	b.offload(c, func() {
 		b.onGroup(c, req.Group, kmsg.NewPtrJoinGroupResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
 			return s.JoinGroup(now, t, clientOf(rc), rc.Version, req)
@@ -45,9 +41,6 @@ func (b *Broker) joinGroup(rc *requestContext, c *call, req *kmsg.JoinGroupReque
 }
 
 func (b *Broker) syncGroup(rc *requestContext, c *call, req *kmsg.SyncGroupRequest) {
-	for i := range req.GroupAssignment {
-		req.GroupAssignment[i].MemberAssignment = bytes.Clone(req.GroupAssignment[i].MemberAssignment) // it refers to the frame
-	}
 	b.offload(c, func() {
 		b.onGroup(c, req.Group, kmsg.NewPtrSyncGroupResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
 			return s.SyncGroup(now, t, clientOf(rc), rc.Version, req)

@@ -40,8 +40,8 @@
 //   - Calls are Jobs. Their owner runs them anywhere and hands them to Done.
 //   - A step holds the Runner's lock, so it must not take longer than its request is large, or than the records that it writes.
 //     Assignments of large groups are Jobs, descriptions are completed from snapshots, and passes over all groups take several steps.
-//   - Requests must own their strings (kmsg's ReadFrom, not UnsafeReadFrom). Byte slices may alias a frame: the Shard copies
-//     what it keeps of them.
+//   - Requests must own their strings (kmsg's ReadFrom, not UnsafeReadFrom). Byte slices may alias the request's body: the
+//     Shard copies what it keeps of them, so that the body can be freed.
 //   - DescribeGroups and DeleteGroups take the groups of the request that belong to this Shard; OffsetFetch takes one group in
 //     either form (versions 0-7 and 8 or later). The broker splits requests by PartitionFor, merges the answers, checks
 //     authorization and the existence of topics, and maps topic ids to names and back (version 10).
