@@ -69,8 +69,8 @@ func (b *Broker) engineOptions(s config.Sizes) (engine.Options, error) {
 		Dir: b.opts.DataDir, FS: disk.OS(), IO: mode, Shards: s.Shards,
 		WALBytes: s.WALBytes, WALFileBytes: s.WALFileBytes, RingBytes: s.RingBytes, CommitBytesMax: s.CommitBytesMax,
 		OpenFilesMax: segmentFilesMax(openFilesMax()), Cleaner: b.conf.Cleaner, RetentionInterval: b.conf.RetentionCheckInterval(),
-		NoInPlace: !b.conf.InPlace(),
-		NodeID:    b.nodeID, Now: b.now, OnFailed: b.fail, OnCommit: func(*engine.Shard) { b.member.Flush() },
+		Keep:   b.conf.Keep(),
+		NodeID: b.nodeID, Now: b.now, OnFailed: b.fail, OnCommit: func(*engine.Shard) { b.member.Flush() },
 		Warn: func(format string, args ...any) { b.log.Warn(fmt.Sprintf(format, args...)) },
 	}
 	if b.opts.Shards > 0 {

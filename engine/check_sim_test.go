@@ -129,7 +129,6 @@ func TestCheckMeetsADropTwice(t *testing.T) {
 // workedSim is a simulation that has worked, crashed, and is down.
 func workedSim(t *testing.T, seed uint64) *sim {
 	s := newSim(t, seed)
-	s.o.inPlace.off = s.o.inPlace.off || seed%2 == 0 // those of which a test expects that only segments rot, and not what the WAL needs
 	s.open()
 	for range 3 {
 		for range 100 {
@@ -345,7 +344,7 @@ func (s *sim) rot(rng *rand.Rand, spared string) (where []string) {
 			path := dir + "/" + name
 			if info, err := s.disk.Stat(path); err == nil && info.IsDir {
 				walk(path)
-			} else if err == nil && info.Size > 0 && name != format.MetaCopyName && (spared == "" || !strings.Contains(path, spared)) {
+			} else if err == nil && info.Size > 0 && name != format.MetaCopyName && (spared == "" || !strings.Contains(s.nameInWAL(path), spared)) {
 				files = append(files, path)
 			}
 		}

@@ -373,7 +373,7 @@ func (l *Log) snapshot(b []byte, dropLSN uint64) (_ []byte, features uint64) {
 		}
 		e.Segments = append(e.Segments, format.SegmentEntry{
 			Base: g.base, Next: g.next, Generation: g.generation, Size: g.size,
-			MaxTime: g.maxTime, MaxBase: g.maxBase, Created: g.created, Sealed: g.sealed, HasFile: g.hasFile,
+			MaxTime: g.maxTime, MaxBase: g.maxBase, Created: g.created, Sealed: g.sealed, HasFile: g.hasFile, Kept: g.kept,
 		})
 		if !g.sealed {
 			e.Active, e.Indexed = g.index, g.indexed

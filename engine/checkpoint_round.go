@@ -111,6 +111,11 @@ func (w *segmentWriter) cover(logs []*Log) (n int, err error) {
 	for _, l := range c.folders {
 		l.dirDurable.Store(true)
 	}
+	for _, g := range c.doomed {
+		if g.era != nil {
+			g.era.unpin(g)
+		}
+	}
 	w.doomed = append(w.doomed, c.doomed...)
 	e.forget(c.dropped)
 	return n, nil
@@ -148,7 +153,7 @@ func (w *segmentWriter) collect(l *Log, c *coverage) error {
 	c.ids = append(c.ids, l.id)
 	needed := 0
 	for _, g := range st.obsolete {
-		if g.lastSeq.Load() > st.seq {
+		if g.lastSeq > st.seq {
 			st.obsolete[needed] = g // replay would look for its batches there
 			needed++
 			continue
@@ -244,30 +249,38 @@ func (w *segmentWriter) advanceReplay(durable uint64) error {
 		l.mu.Unlock()
 	}
 	if s.e.o.sabotage.recycleEarly {
-		w.recycle(durable + 1)
+		if err := w.recycle(durable + 1); err != nil {
+			return err
+		}
 	}
 	if replay > w.checkpoint.replayLSN {
 		if err := w.checkpoint.append(nil, nil, nil, replay); err != nil {
 			return err
 		}
 	}
-	w.recycle(w.checkpoint.replayLSN)
-	return nil
+	return w.recycle(w.checkpoint.replayLSN)
 }
 
-// recycle frees the WAL files whose records are all below replay.
-func (w *segmentWriter) recycle(replay uint64) {
+// recycle frees the WAL files whose records are all below replay, and retires the kept ones.
+func (w *segmentWriter) recycle(replay uint64) error {
 	s := w.s
 	s.e.o.onWindow(winRecycle)
 	defer s.e.o.onWindow(winIdle)
-	var small []*walFile
+	var small, kept []*walFile
 	s.mu.Lock()
 	for len(s.fullFiles) > 0 && s.fullFiles[0].lastLSN < replay {
 		f := s.fullFiles[0]
 		s.fullFiles = s.fullFiles[1:]
+		if s.e.o.sabotage.recycleKept {
+			f.kept = nil
+		}
+		if f.kept != nil {
+			kept = append(kept, f)
+		}
 		switch {
 		case f.damaged:
-			s.keptFiles = append(s.keptFiles, f) // log repair needs it
+			s.damagedFiles = append(s.damagedFiles, f) // log repair needs it
+		case f.kept != nil:
 		case s.isSmall(f):
 			small = append(small, f)
 		default:
@@ -277,6 +290,7 @@ func (w *segmentWriter) recycle(replay uint64) {
 	}
 	s.mu.Unlock()
 	s.deleteFiles(small)
+	return s.kept.retire(kept)
 }
 
 // unlinkBatch bounds how many files one round deletes: unlinks of large files are slow.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
@@ -32,9 +33,6 @@ func (e *Engine) shutdown(ctx context.Context) error {
 	}
 	close(e.quit)
 	e.threads.Wait()
-	for _, s := range e.shards {
-		s.leaveTargets()
-	}
 	final, cancel := context.WithTimeout(ctx, finalRoundTime)
 	defer cancel()
 	if e.o.manual {
@@ -156,16 +154,13 @@ func (e *Engine) release() {
 			s.wake = nil
 		}
 		s.polling.Unlock()
-		for _, w := range append(append(append([]*walFile(nil), s.fullFiles...), s.freeFiles...), append(s.keptFiles, s.cur)...) {
+		for _, w := range slices.Concat(s.fullFiles, s.freeFiles, s.damagedFiles, s.kept.ready, []*walFile{s.cur}) {
 			if w != nil {
 				_ = w.f.Close()
 			}
 		}
 		s.writer.close()
 		freeSlabs(s.slabs)
-	}
-	for _, l := range e.byID {
-		l.closeTargets()
 	}
 	e.files.close()
 	e.eraser.Close()

@@ -25,8 +25,8 @@ type commit struct {
 	used       int
 	payloadPos int  // where the payload begins
 	fill       int  // end of the payload so far
-	aside      int  // bytes of in-place batches, which lie elsewhere in the ring
 	appends    int  // rows that are batches
+	keepable   int  // bytes of those that may stay in a kept file
 	tight      bool // opened while only records other than batches had room in the WAL: takes no batches
 	features   uint64
 
@@ -48,7 +48,6 @@ type rowRef struct {
 	end  int64 // log end after this record; -1: the record does not move it
 	msgs int32
 	wait *waiter // completed when the record is durable; may be nil
-	run  *blockRun
 }
 
 // rowClasses are the sizes that a commit's directory may have, in rows. With the smallest a small commit stays within one block.
@@ -72,13 +71,10 @@ func commitSize(fill, rows int) int {
 	return (n + format.BlockSize - 1) &^ (format.BlockSize - 1)
 }
 
-// fits reports whether a record with n bytes of payload fits in. In-place batches count, because recovery puts them into the payload.
+// fits reports whether a record with n bytes of payload fits in.
 func (c *commit) fits(n int) bool {
-	return c.used < len(c.rows) && commitSize(c.fill+c.aside+n, c.used+1) <= c.limit
+	return c.used < len(c.rows) && commitSize(c.fill+n, c.used+1) <= c.limit
 }
-
-// cost is what a closed commit takes of the WAL's room. In-place batches count, so that they bound what recovery has to read.
-func (c *commit) cost() int64 { return int64(c.size + c.aside&^(format.BlockSize-1)) }
 
 // isBefore reports whether next follows c directly in memory.
 func (c *commit) isBefore(next *commit) bool {
@@ -105,9 +101,6 @@ func (c *commit) putRow(i int, r *format.Row) {
 // seal writes the commit's header, trailer and checksums for its place in the WAL.
 func (c *commit) seal(f *walFile, flushedLSN uint64) {
 	c.flushedLSN = flushedLSN
-	if c.aside > 0 {
-		c.features |= format.FeatureInPlace
-	}
 	if c.features != 0 {
 		f.newer.Store(true)
 	}
@@ -195,7 +188,7 @@ func (s *Shard) closeOpen() {
 	s.open = nil
 	c.size = commitSize(c.fill, c.used)
 	c.slab.used = c.start + c.size
-	s.pledged += c.cost() - int64(c.limit)
+	s.pledged += int64(c.size - c.limit)
 	s.closed = append(s.closed, c)
 	// The next commit gets room for as many rows as the fuller of the last two had.
 	class := classFor(c.used)
@@ -208,19 +201,16 @@ func (s *Shard) closeOpen() {
 }
 
 // nextSlab makes a free slab the one that takes the next commits. Shard.mu must be held.
-func (s *Shard) nextSlab() bool { return s.replaceSlab(&s.filling) }
-
-// replaceSlab makes a free slab the one that is filled at. Shard.mu must be held.
-func (s *Shard) replaceSlab(at **slab) bool {
+func (s *Shard) nextSlab() bool {
 	if len(s.freeSlabs) == 0 {
 		return false
 	}
-	if *at != nil {
-		(*at).busy.Add(-1)
+	if s.filling != nil {
+		s.filling.busy.Add(-1)
 	}
 	b := s.freeSlabs[len(s.freeSlabs)-1]
 	s.freeSlabs = s.freeSlabs[:len(s.freeSlabs)-1]
-	b.used = 0
+	b.used, b.kept = 0, b.kept[:0]
 	b.warm = true // if it has no pages yet, the commits bring them
 	if n := len(s.freeSlabs); n > 0 && !s.freeSlabs[n-1].warm {
 		select {
@@ -231,7 +221,7 @@ func (s *Shard) replaceSlab(at **slab) bool {
 	b.busy.Store(1)
 	b.pins.Store(0)
 	s.usedSlabs = append(s.usedSlabs, b)
-	*at = b
+	s.filling = b
 	return true
 }
 
@@ -272,7 +262,11 @@ func (s *Shard) reserve(l *Log, n int, isAppend, noKick bool) (reservation, erro
 		s.pressure()
 		return reservation{}, err
 	}
-	if isAppend && n >= s.e.o.directBytes {
+	keepable := isAppend && l.keepable(n)
+	if keepable {
+		c.keepable += n
+	}
+	if isAppend && n >= s.e.o.directBytes && !(keepable && len(s.kept.ready) > 0) { // a kept batch is not written again
 		if gap := l.sectorGap(c.fill); c.fits(gap + n) {
 			clear(c.mem[c.fill : c.fill+gap])
 			c.fill += gap

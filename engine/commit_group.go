@@ -37,12 +37,10 @@ type group struct {
 	id      uint64 // identifies its operations in completions
 	commits []*commit
 	file    *walFile
-	ops     int // operations not completed yet: the writes, later the flush
-	parts   int // number of writes
-	run     int // bytes of its newest commits that lie side by side in memory
-	bytes   int // in the WAL
-	aside   int // of in-place batches
-	runs    []segmentRun
+	ops     int    // operations not completed yet: the writes, later the flush
+	parts   int    // number of writes
+	run     int    // bytes of its newest commits that lie side by side in memory
+	bytes   int    // in the WAL
 	flush   bool   // must be flushed before it is done
 	dsync   bool   // its one write is durable at completion (RWF_DSYNC)
 	waited  bool   // the driver wrote it itself
@@ -158,11 +156,6 @@ func (s *Shard) flushWritten() {
 		s.e.fail(fmt.Errorf("engine: WAL %s: %w", cover.file.name, err))
 		return
 	}
-	for _, g := range s.groups {
-		if g.cover == cover {
-			s.flushRuns(g, cover)
-		}
-	}
 	s.submitQueue()
 }
 
@@ -191,7 +184,7 @@ func (s *Shard) submitNext() {
 		g := s.spares[len(s.spares)-1]
 		filled := s.fillGroup(g)
 		if filled {
-			s.enough = (g.bytes + g.aside) / 2
+			s.enough = g.bytes / 2
 			s.inFlight++
 			s.spares = s.spares[:len(s.spares)-1]
 		}
@@ -217,21 +210,21 @@ func (s *Shard) worthGroup() bool {
 	case s.inFlight == groupsMax:
 		return false
 	}
-	return len(s.closed) > 0 || s.open != nil && s.open.fill+s.open.aside >= s.enough
+	return len(s.closed) > 0 || s.open != nil && s.open.fill >= s.enough
 }
 
 // fillGroup moves closed commits to g as far as they fit into the current WAL file. It reports whether there is
 // anything to submit, which may be a flush alone. mu must be held.
 func (s *Shard) fillGroup(g *group) bool {
-	*g = group{commits: g.commits[:0], runs: g.runs[:0]}
+	*g = group{commits: g.commits[:0]}
 	taken := 0
 	newFile := false
 	for taken < len(s.closed) {
 		c := s.closed[taken]
-		if c.copies.Load() != closedBit || (g.bytes > 0 && g.bytes+g.aside+c.size+c.aside > groupBytesMax) {
+		if c.copies.Load() != closedBit || (g.bytes > 0 && g.bytes+c.size > groupBytesMax) {
 			break
 		}
-		if s.cur == nil || !s.cur.fits(c.cost()) || s.plain && s.cur.newer.Load() {
+		if s.cur == nil || !s.cur.fits(int64(c.size)) || s.plain && s.cur.newer.Load() || s.kept.endsEarly() {
 			if len(g.commits) > 0 {
 				break
 			}
@@ -266,23 +259,20 @@ func (s *Shard) addToGroup(g *group, c *commit) bool {
 		run = g.run
 	}
 	parts := s.writesFor(run+c.size) - s.writesFor(run)
-	if g.parts > 0 && g.parts+parts+g.runsWith(c) > groupPartsMax {
+	if g.parts > 0 && g.parts+parts > groupPartsMax {
 		return false
 	}
 	g.run = run + c.size
 	g.parts += parts
 	c.filePos = s.cur.pos
 	s.cur.pos += int64(c.size)
-	s.cur.aside += c.cost() - int64(c.size)
-	s.pledged -= c.cost()
+	s.pledged -= int64(c.size)
+	s.kept.placed(c)
+	g.flush = g.flush || s.cur.kept != nil
 	g.commits = append(g.commits, c)
 	g.bytes += c.size
-	g.aside += c.aside
-	if c.aside > 0 {
-		g.addRuns(c)
-	}
 	for i := range c.used {
-		if r := &c.rows[i]; r.wait != nil || r.run != nil || r.log == nil || !r.log.acksBeforeFlush() {
+		if r := &c.rows[i]; r.wait != nil || r.log == nil || !r.log.acksBeforeFlush() {
 			g.flush = true
 		}
 	}
@@ -326,7 +316,6 @@ func (s *Shard) queueGroup(g *group) {
 		s.writeNow(g)
 		return
 	}
-	s.queueRuns(g)
 	if g.file.fresh && len(g.commits) > 0 {
 		g.file.fresh = false
 		s.queueWrite(g, g.file.header, 0)
@@ -360,9 +349,9 @@ func (s *Shard) countGroup(g *group) {
 }
 
 // waitsFor reports whether the driver writes the group itself: it is one small durable write on a fast device, and
-// nothing else is in flight.
+// nothing else is in flight. A write to a kept file may wait for the filesystem's journal.
 func (s *Shard) waitsFor(g *group) bool {
-	return s.mayWait && g.dsync && len(s.groups) == 1 && g.bytes <= waitBytesMax && s.tuner.median[0].Load() < int64(waitFlushMax)
+	return s.mayWait && g.dsync && g.file.kept == nil && len(s.groups) == 1 && g.bytes <= waitBytesMax && s.tuner.median[0].Load() < int64(waitFlushMax)
 }
 
 // writeNow writes the group on the driver's thread. The next Reap returns its completion.
@@ -380,7 +369,7 @@ func (s *Shard) writeNow(g *group) {
 
 // oneWrite reports whether the group is one contiguous write.
 func (s *Shard) oneWrite(g *group) bool {
-	if len(g.commits) == 0 || g.bytes > s.e.o.writeBytes || len(g.runs) > 0 {
+	if len(g.commits) == 0 || g.bytes > s.e.o.writeBytes {
 		return false
 	}
 	for i := 1; i < len(g.commits); i++ {

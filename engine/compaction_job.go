@@ -73,7 +73,7 @@ func (c *compactor) prepare(l *Log, now time.Time) *cleanJob {
 	j.segments = slices.Clone(st.segments)
 	j.start = st.start
 	for _, g := range j.segments {
-		j.frozen = append(j.frozen, planSegment{base: g.base, next: g.next, size: g.size, maxTime: g.maxTime, created: g.created, settled: g.sealed})
+		j.frozen = append(j.frozen, planSegment{base: g.base, next: g.next, size: g.bytes(), length: g.size, maxTime: g.maxTime, created: g.created, settled: g.sealed})
 	}
 	st.mu.Unlock()
 	upTo := j.cleanedUpTo(l.clean.upTo)
@@ -187,7 +187,7 @@ func (j *cleanJob) takeState() error {
 		}
 	}
 	if early {
-		j.nudge()
+		j.l.askForCheckpoint()
 	}
 	if j.plan = planClean(j.frozen, j.limits); j.plan.dirtyBytes == 0 {
 		if early {
@@ -204,13 +204,6 @@ func (j *cleanJob) takeState() error {
 		}
 	}
 	return nil
-}
-
-// nudge asks for a round that covers this log.
-func (j *cleanJob) nudge() {
-	j.l.checkpointDue.Store(true)
-	j.l.s.writer.urgent.Store(true)
-	j.l.s.writer.poke()
 }
 
 // buildMap collects the newest offset of each key in the dirty part, as far as the map has room. Unless there is an
@@ -282,7 +275,8 @@ func (j *cleanJob) walk(i int, visit func(b []byte, h batch.Header, last bool) e
 		return fmt.Errorf("%w %s: %w", format.ErrScan, g.path(), err)
 	}
 	defer f.Release()
-	j.scan.Reset(g.path(), f, j.frozen[i].base, j.frozen[i].next, j.frozen[i].size)
+	j.scan.Reset(g.path(), f, j.frozen[i].base, j.frozen[i].next, j.frozen[i].length)
+	j.scan.Seed, j.scan.Follow = j.l.stubSeed, g.follow
 	for {
 		b, h, err := j.scan.Scan()
 		if err == io.EOF { //nolint:errorlint // a wrapped one is a file that is too short, not the end
@@ -378,10 +372,12 @@ func (j *cleanJob) begin(old []*segment) (*segmentBuilder, error) {
 	e, st := j.c.e, &j.l.stable
 	size := int64(0)
 	g := &segment{log: j.l, base: old[0].base, created: old[0].created}
+	st.mu.Lock()
 	for _, o := range old {
-		size += o.size
+		size += o.bytes()
 		g.created = min(g.created, o.created)
 	}
+	st.mu.Unlock()
 	if free := e.FreeBytes(); free < size+e.compactionSlack(j.l) {
 		return nil, fmt.Errorf("%w: %d bytes free, %d wanted", errCompactionRoom, free, size)
 	}
@@ -530,28 +526,19 @@ func (j *cleanJob) swap(at, count int, g *segment, markers []int64) error {
 	}
 	for i := at; i < len(j.segments); i++ {
 		now := st.segments[first+i-at]
-		if now != j.segments[i] || now.gone || now.size != j.frozen[i].size || now.next != j.frozen[i].next {
+		if now != j.segments[i] || now.gone || now.size != j.frozen[i].length || now.next != j.frozen[i].next {
 			st.mu.Unlock()
 			return errCompactionConflict
 		}
 	}
-	old := st.segments[first : first+count]
-	for _, o := range old {
-		st.size -= o.size
-	}
-	st.size += g.size
-	segments := slices.Clone(st.segments[:first])
-	segments = append(segments, g)
-	segments = append(segments, st.segments[first+count:]...)
-	st.segments = segments
-	st.abandon(old)
+	st.replace(first, count, g)
 	st.mu.Unlock()
 
 	if len(markers) > 0 {
 		j.removeMarkers(markers)
 	}
 	j.l.forgetBefore(g.next)
-	j.nudge()
+	j.l.askForCheckpoint()
 	e.indexes.touch(g)
 	return nil
 }

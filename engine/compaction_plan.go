@@ -5,7 +5,8 @@ package engine
 // planSegment is what the plan needs of a segment.
 type planSegment struct {
 	base, next int64
-	size       int64
+	size       int64 // of its batches
+	length     int64 // of its file
 	maxTime    int64
 	created    int64 // when its first batch was appended, unix milliseconds
 	settled    bool  // sealed and flushed, with its name

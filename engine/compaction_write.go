@@ -18,6 +18,7 @@ type segmentBuilder struct {
 	n        int
 	written  int64 // bytes in the file
 	interval int64
+	window   window
 }
 
 // newSegmentBuilder creates the file of g, whose log, base, generation and created are set.
@@ -29,7 +30,7 @@ func (e *Engine) newSegmentBuilder(g *segment, buf []byte) (*segmentBuilder, err
 	g.sealed, g.hasFile, g.indexDirty = true, true, true
 	g.next, g.maxTime, g.maxBase, g.indexed = g.base, -1, -1, -1
 	g.index = format.NewSegmentIndex(g.base)
-	return &segmentBuilder{e: e, g: g, f: f, buf: buf, interval: indexInterval(g.log.config())}, nil
+	return &segmentBuilder{e: e, g: g, f: f, buf: buf, window: winCompaction, interval: indexInterval(g.log.config())}, nil
 }
 
 // add appends a batch.
@@ -67,7 +68,7 @@ func (w *segmentBuilder) flush() error {
 	}
 	whole := disk.AlignUp(w.n)
 	clear(w.buf[w.n:whole])
-	w.e.o.onWindow(winCompaction)
+	w.e.o.onWindow(w.window)
 	defer w.e.o.onWindow(winIdle)
 	if _, err := w.f.WriteAt(w.buf[:whole], w.written); err != nil {
 		return err
@@ -84,7 +85,7 @@ func (w *segmentBuilder) finish() error {
 	}
 	w.g.index.Offsets.Trim()
 	w.g.index.Times.Trim()
-	w.e.o.onWindow(winCompaction)
+	w.e.o.onWindow(w.window)
 	err := w.f.Fdatasync()
 	w.e.o.onWindow(winIdle)
 	if err != nil {

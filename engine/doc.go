@@ -43,20 +43,21 @@
 // readable up to the damage, closed to appends. See docs/internals/storage-format.md, and package engine/offline, which
 // checks and repairs a directory that no process has open.
 //
-// Where a log takes large batches fast, its commit groups write them into their segment, and the WAL says where they are
-// (in_place.go). They are durable with their group like all others, and the mover has nothing to write.
+// A shard that takes large batches fast keeps its WAL files instead of recycling them, and the mover writes only a stub
+// for each such batch (kept.go). So these batches are written once, however many logs they belong to.
 //
 // A batch that fits into no commit has memory of its own and goes to the WAL in parts, between the appends of other
 // logs (large.go). A shard writes one such batch at a time: see Log.Stage.
 //
 // Memory is bounded: the ring (Options.RingBytes a shard); for large batches a quarter of that, or one batch more; the
-// buffers of chunks; and the caches of indexes and descriptors. The WAL on disk is bounded by Options.WALBytes a shard.
+// buffers of chunks; and the caches of indexes and descriptors. The recycled files of the WAL are bounded by Options.WALBytes
+// a shard, and so are the kept files that it still needs.
 // An append that finds ring or WAL full gets ErrBusy; Shard.OnRoom calls back when it may be tried again.
 //
-// Recovery reads the checkpoint and at most Options.WALBytes a shard, through a window of one commit, into the ring.
+// Recovery reads the checkpoint and the files that the WAL needs, through a window of one commit, into the ring.
 // What does not fit there is moved to segments as usual; if the disk is full, the ring grows instead. Commits that no
 // later record declares flushed, at most one WAL file of them, are read a second time and written again. Of segments
-// recovery checks only names and sizes. Damaged WAL files are beside the bound until they are repaired.
+// recovery checks only names and sizes, and of retired kept files only names. Damaged WAL files are beside the bound until they are repaired.
 //
 // # Two states of a log
 //
@@ -71,13 +72,14 @@
 //   - The driver of a shard (the event loop that attached it, or a thread of the engine): Poll, OnRoom callbacks,
 //     Observer.Progress, OnCommit. It waits for nothing but a small commit that it writes itself (wait_tuner.go).
 //     EventFD wakes it; the commit path waits for no channel or mutex.
-//   - Three goroutines a shard, which may block: the mover (segmentWriter.run), the checkpointer (runRounds), and
-//     warmSlabs, which faults in free slabs.
-//   - One goroutine each for housekeeping, retention, compaction, orphan files, and the space of deleted files.
+//   - Five goroutines a shard, which may block: the mover (segmentWriter.run), the checkpointer (runRounds), the keeper
+//     (keptLog.run), the read-ahead of kept files, and warmSlabs, which faults in free slabs.
+//   - One goroutine each for housekeeping, retention, compaction, move-outs, orphan files, and the space of deleted files.
 //   - Some calls block and must not be made on an event loop: CreateLogs, DropLogs, Truncate, Reset, SetLogStart, Read
 //     with MayBlock, Open, Close. Observer.Deleted runs at the end of SetLogStart, which retention calls too.
 //
-// Poll, segmentWriter.step and stepRound do one step each and have no clock. So the simulation (sim_test.go) can drive
+// Poll, segmentWriter.step, stepRound, keptLog.step and moveOut.step do one step each and have no clock of their own.
+// So the simulation (sim_test.go) can drive
 // the same code on engine/disk/simdisk through crashes in every window of docs/internals/storage-format.md.
 //
 // # Lock order
@@ -92,7 +94,7 @@
 //	    stableState.mu     what readers see of segments; never held during I/O
 //	segment.loading        one loader of an index
 //	  indexCache.mu        then stableState.mu
-//	fileCache.mu           inner to all; not held during opens
+//	fileCache.mu, era.mu, keptReads.mu    inner to all; not held during I/O
 //	Engine.logsDirMu, Engine.metaMu    held during I/O, nothing inside
 //	Shard.polling          Poll against release; outermost on the driver
 //

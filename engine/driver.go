@@ -6,7 +6,7 @@ import (
 )
 
 // Start starts the threads of the engine: a driver for every shard that is not attached, and those for segments,
-// checkpoints, housekeeping, retention, compaction and the deletion of files.
+// checkpoints, housekeeping, retention, compaction, kept files and the deletion of files.
 func (e *Engine) Start() {
 	if e.o.manual || e.started.Swap(true) {
 		return
@@ -18,10 +18,13 @@ func (e *Engine) Start() {
 		e.background(s.writer.run)
 		e.background(s.writer.runRounds)
 		e.background(s.warmSlabs)
+		e.background(s.kept.run)
+		e.background(s.kept.runReadAhead)
 	}
 	e.background(e.runHousekeeping)
 	e.background(e.runRetention)
 	e.background(e.runCompaction)
+	e.background(e.runMoveOut)
 	e.background(e.runOrphanDeletion)
 	e.background(e.eraser.Run)
 }

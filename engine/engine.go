@@ -24,7 +24,7 @@ type Engine struct {
 	fs   disk.FS
 	lock io.Closer
 
-	metaMu sync.Mutex // guards the files of meta and, after Open, its ClusterID and ClockMillis; its other fields do not change
+	metaMu sync.Mutex // guards the files of meta and, after Open, its ClusterID, ClockMillis and Features; its other fields do not change
 	meta   format.Meta
 
 	shards  []*Shard
@@ -46,6 +46,12 @@ type Engine struct {
 	closing  atomic.Bool
 	room     atomic.Int32 // a room: which logs take appends
 
+	mayKeep   atomic.Bool  // see AllowKeeping
+	rotates   bool         // the disk seeks, so that reads of kept files would be slow
+	diskBytes atomic.Int64 // its size
+	lowDisk   atomic.Bool  // less than 1/lowShare of it is free
+	moveOut   moveOut
+
 	started     atomic.Bool
 	quit        chan struct{}
 	threads     sync.WaitGroup
@@ -62,8 +68,6 @@ type Engine struct {
 	unflushed    unflushed
 	clockSteps   clockSteps
 	cleaning     cleaning
-
-	inPlacePaused atomic.Bool // see PauseInPlace
 }
 
 type logKey struct {
@@ -128,7 +132,7 @@ func Open(o Options) (*Engine, error) {
 		indexes:  newIndexCache(),
 		eraser:   disk.NewEraser(),
 	}
-	e.fs = patientFS{o.FS, e}
+	e.fs, e.moveOut.e = patientFS{o.FS, e}, e
 	e.files = newFileCache(o.FS, e.openDirect, o.OpenFilesMax)
 	if err := e.open(); err != nil {
 		e.release()
@@ -154,6 +158,7 @@ func (e *Engine) open() error {
 		return fmt.Errorf("engine: %w", err)
 	}
 	e.lock = lock
+	e.rotates = e.o.FS == disk.OS() && disk.Rotates(e.o.Dir)
 	e.meta, e.report.SameBoot, err = openMeta(&e.o)
 	if err != nil {
 		return err

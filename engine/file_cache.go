@@ -11,21 +11,24 @@ import (
 	"millrace/engine/disk"
 )
 
-// fileCache keeps the descriptors of segment files. The most recently used ones stay open, and none is closed while it
+// fileCache keeps the descriptors of segments and kept files. The most recently used ones stay open, and none is closed while it
 // is in use. Safe for concurrent use.
 type fileCache struct {
 	fs     disk.FS
 	direct func(path string, flag int) (disk.File, error)
 	limit  int
 
-	mu    sync.Mutex // guards all below; not held during opens
-	files map[fileKey]*openFile
-	lru   *list.List // of *openFile, most recently used first
+	mu        sync.Mutex // guards all below; not held during opens
+	files     map[fileKey]*openFile
+	lru       *list.List // of *openFile, most recently used first
+	forgotten uint64     // counts the files that were forgotten
 }
 
 type fileKey struct {
-	g     *segment
-	write bool
+	g      *segment // nil for a kept file
+	kept   *keptLog
+	number uint64 // of the kept file
+	direct bool
 }
 
 // openFile is one use-counted descriptor.
@@ -46,7 +49,25 @@ func newFileCache(fsys disk.FS, direct func(string, int) (disk.File, error), lim
 // acquire opens the segment's file for reading through the page cache, or for direct
 // writes. The caller calls Release once.
 func (c *fileCache) acquire(g *segment, write, create bool) (*openFile, error) {
-	key := fileKey{g, write}
+	return c.get(fileKey{g: g, direct: write}, func() (disk.File, error) { return c.open(g.path(), write, create) })
+}
+
+// acquireKept opens a kept file for reading, through the page cache or directly. The caller calls Release once.
+func (c *fileCache) acquireKept(k *keptLog, number uint64, cached bool) (*openFile, error) {
+	return c.get(fileKey{kept: k, number: number, direct: !cached}, func() (disk.File, error) {
+		if !cached {
+			return c.direct(k.path(number), os.O_RDONLY)
+		}
+		f, err := c.fs.OpenFile(k.path(number), os.O_RDONLY, 0)
+		if err == nil {
+			disk.NoReadAhead(f)
+		}
+		return f, err
+	})
+}
+
+// get returns the descriptor of key, and calls open if the cache has none.
+func (c *fileCache) get(key fileKey, open func() (disk.File, error)) (*openFile, error) {
 	c.mu.Lock()
 	if f := c.files[key]; f != nil {
 		f.refs++
@@ -54,9 +75,10 @@ func (c *fileCache) acquire(g *segment, write, create bool) (*openFile, error) {
 		c.mu.Unlock()
 		return f, nil
 	}
+	forgotten := c.forgotten
 	c.mu.Unlock()
 
-	file, err := c.open(g.path(), write, create)
+	file, err := open()
 	if err != nil {
 		return nil, err
 	}
@@ -69,6 +91,10 @@ func (c *fileCache) acquire(g *segment, write, create bool) (*openFile, error) {
 		return f, nil
 	}
 	f := &openFile{File: file, cache: c, key: key, refs: 1}
+	if f.dead = key.kept != nil && c.forgotten != forgotten; f.dead { // its file may be deleted, and the cache would hold the space
+		c.mu.Unlock()
+		return f, nil
+	}
 	f.at = c.lru.PushFront(f)
 	c.files[key] = f
 	victims := c.evict()
@@ -124,6 +150,21 @@ func (c *fileCache) remove(f *openFile) {
 	f.dead = true
 }
 
+// exhausted reports whether more descriptors are in use than the cache may have.
+func (c *fileCache) exhausted() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.files) > c.limit
+}
+
+// retain begins another use of a descriptor that the caller is using.
+func (f *openFile) retain() *openFile {
+	f.cache.mu.Lock()
+	defer f.cache.mu.Unlock()
+	f.refs++
+	return f
+}
+
 // Release ends one use. It implements Releaser.
 func (f *openFile) Release() {
 	c := f.cache
@@ -143,11 +184,19 @@ func (f *openFile) Release() {
 }
 
 // forget removes the segment's descriptors from the cache because its file is about to be deleted.
-func (c *fileCache) forget(g *segment) {
+func (c *fileCache) forget(g *segment) { c.forgetKey(fileKey{g: g}) }
+
+// forgetKept removes the descriptors of a kept file that was deleted.
+func (c *fileCache) forgetKept(k *keptLog, number uint64) {
+	c.forgetKey(fileKey{kept: k, number: number})
+}
+
+func (c *fileCache) forgetKey(key fileKey) {
 	c.mu.Lock()
+	c.forgotten++
 	var unused []*openFile
-	for _, write := range []bool{false, true} {
-		if f := c.files[fileKey{g, write}]; f != nil {
+	for _, key.direct = range []bool{false, true} {
+		if f := c.files[key]; f != nil {
 			c.remove(f)
 			if f.refs == 0 {
 				unused = append(unused, f)

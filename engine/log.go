@@ -23,6 +23,7 @@ type Log struct {
 	topicID   TopicID
 	topic     string
 	partition int32
+	stubSeed  format.StubSeed
 
 	cfg      atomic.Pointer[LogConfig]
 	observer atomic.Pointer[Observer]
@@ -49,12 +50,6 @@ type Log struct {
 	oldestRemoved uint64  // LSN of the oldest unmoved batch that the current op has removed from the ring; 0: none
 	dropLSN       uint64  // of the Drop record
 	lastSlab      *slab   // guarded by Shard.mu
-
-	// In-place batches: see target.
-	into    *target   // takes the next batch; nil: the WAL does
-	spare   *target   // prepared to follow
-	targets []*target // those with batches that are not moved, and into, oldest first
-	tended  bool      // in segmentWriter.tended; the mover's thread only
 
 	// endMu guards moves of the ends against a concurrent truncation, and durableFrom.
 	endMu  sync.Mutex
@@ -112,6 +107,7 @@ type logOp struct {
 
 func newLog(e *Engine, s *Shard, id uint64, c format.CreatePayload) *Log {
 	l := &Log{e: e, s: s, id: id, topicID: c.TopicID, topic: c.Topic, partition: c.Partition}
+	l.stubSeed = format.NewStubSeed(e.meta.DirectoryID, id)
 	l.cfg.Store(&unset)
 	l.leaderEpoch.Store(-1)
 	l.highWater.Store(-1)

@@ -114,10 +114,7 @@ func (l *Log) place(b []byte, h *batch.Header, noKick bool) error {
 	case l.behindLarge:
 		return ErrBusy
 	case len(b) > l.s.slabBytes-format.BlockSize:
-		l.leaveTarget()
 		return l.placeLarge(b, h)
-	case (l.into != nil || l.spare != nil) && l.writesInPlace(len(b), h):
-		return l.placeInTarget(b, h, noKick)
 	}
 	res, err := l.s.reserve(l, len(b), true, noKick)
 	if err != nil {
@@ -127,20 +124,19 @@ func (l *Log) place(b []byte, h *batch.Header, noKick bool) error {
 	copy(dst, b)
 	batch.SetBaseOffset(dst, h.BaseOffset)
 	batch.SetLeaderEpoch(dst, h.LeaderEpoch)
-	l.putBatch(&res, len(b), dst, h, tailEntry{slab: res.c.slab, pos: uint32(res.c.start + res.pos)}, rowRef{wait: l.flushedAtOnce(h)})
+	l.putBatch(&res, dst, h)
 	return nil
 }
 
-// putBatch writes the row of a batch that has been copied into the ring, where e says, and makes the batch part of the head. Its payload in
-// the commit has n bytes. mu must be held.
-func (l *Log) putBatch(res *reservation, n int, b []byte, h *batch.Header, e tailEntry, ref rowRef) {
+// putBatch writes the row of a batch that has been copied into its reservation, and makes the batch part of the head. mu must be held.
+func (l *Log) putBatch(res *reservation, b []byte, h *batch.Header) {
 	l.seq++
 	row := format.Row{
 		LogID:       l.id,
 		Base:        h.BaseOffset,
 		HW:          l.highWater.Load(),
 		Seq:         l.seq,
-		Length:      uint32(n),
+		Length:      uint32(len(b)),
 		CRC:         h.CRC,
 		LeaderEpoch: h.LeaderEpoch,
 		Pos:         uint32(res.pos),
@@ -149,15 +145,10 @@ func (l *Log) putBatch(res *reservation, n int, b []byte, h *batch.Header, e tai
 		Flags:       format.RowFlags(h),
 		MaxTime:     h.MaxTimestamp,
 	}
-	if ref.run != nil {
-		row.Kind = format.RecordInPlace
-	}
 	res.c.putRow(res.row, &row)
 	l.end = h.NextOffset()
-	ref.log, ref.seq, ref.end, ref.msgs = l, l.seq, l.end, h.NumRecords
-	res.c.rows[res.row] = ref
-	e.base, e.seq, e.lsn, e.size = h.BaseOffset, l.seq, res.c.lsn, uint32(len(b))
-	l.tail.push(e)
+	res.c.rows[res.row] = rowRef{log: l, seq: l.seq, end: l.end, msgs: h.NumRecords, wait: l.flushedAtOnce(h)}
+	l.tail.push(tailEntry{base: h.BaseOffset, seq: l.seq, lsn: res.c.lsn, slab: res.c.slab, pos: uint32(res.c.start + res.pos), size: uint32(len(b))})
 	l.waits(len(b))
 	l.touched(res.c.lsn)
 	l.applyToHead(b, h)
@@ -283,9 +274,6 @@ func (l *Log) BeginEpoch(epoch int32) error {
 func (l *Log) record(op logOp, durable *waiter) (logOp, error) {
 	if l.behindLarge {
 		return op, ErrBusy
-	}
-	if op.kind != format.RecordEpochStart {
-		l.leaveTarget() // its file may be cut or deleted
 	}
 	res, err := l.s.reserve(l, 0, false, false)
 	if err != nil {

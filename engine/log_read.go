@@ -192,7 +192,7 @@ func (l *Log) locate(offset int64) *segment {
 	return st.segments[lo]
 }
 
-// readSegments serves whole batches below limit from one segment: a range of its file and what follows in the tail block.
+// readSegments serves whole batches below limit from one segment: ranges of its file and of kept files, and what follows in the tail block.
 func (l *Log) readSegments(r *ReadRequest, limit int64, dst []Span) ([]Span, ReadInfo, error) {
 	info := ReadInfo{NextOffset: r.Offset}
 	g := l.locate(r.Offset)
@@ -231,12 +231,22 @@ func (l *Log) readSegments(r *ReadRequest, limit int64, dst []Span) ([]Span, Rea
 	if h.Size() > r.MaxBytes && !r.MinOne {
 		return dst, info, nil
 	}
-	end, next, err := s.extent(start, h, r)
+	if s.kept.First != 0 {
+		if !r.MayBlock {
+			return dst, info, ErrWouldBlock
+		}
+		out, read, _, err := s.readStubs(dst, start, r, false)
+		if err != nil {
+			return dst, info, err
+		}
+		return out, read, nil
+	}
+	end, next, err := s.extent(start, &h, r)
 	if err != nil {
 		return dst, info, err
 	}
 	info.Bytes, info.NextOffset = int(end-start), next
-	dst, err = s.spans(dst, start, end)
+	dst, err = s.spans(dst, start, end, false)
 	return dst, info, err
 }
 

@@ -133,14 +133,13 @@ func (l *Log) firstInSegment(g *segment, ts int64, match func(*batch.Header) boo
 	st.mu.Unlock()
 	pos, h, err := s.find(from)
 	for err == nil {
-		if match(&h) {
-			b := make([]byte, h.Size())
-			return b, s.readAt(b, pos)
+		if match(&h.Header) {
+			return s.batch(&h, pos)
 		}
-		if pos += int64(h.Size()); pos >= s.size {
+		if pos += h.Bytes(); pos >= s.size {
 			break
 		}
-		h, err = s.header(pos)
+		h, err = s.item(pos)
 	}
 	if errors.Is(err, io.EOF) {
 		err = nil

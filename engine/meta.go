@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 
 	"millrace/engine/disk"
@@ -75,6 +76,11 @@ func features(o *Options) (uint64, error) {
 		}
 		if wal != dir {
 			bits |= format.WALElsewhere
+		}
+		if _, err := o.FS.Stat(filepath.Join(dir, format.KeptFolder)); err == nil {
+			bits |= format.KeptFiles
+		} else if !isMissing(err) {
+			return 0, fmt.Errorf("engine: %w", err)
 		}
 	}
 	return bits, nil

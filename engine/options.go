@@ -39,8 +39,8 @@ type Options struct {
 	RingBytes      int64 // tail ring of a shard
 	CommitBytesMax int   // one commit, and one slab of the ring
 
-	// NoInPlace sends every batch to the WAL, and large ones to their segments after that; see target.
-	NoInPlace bool
+	// Keep says which batches are written once.
+	Keep KeepOptions
 	// DiskReserveBytes must stay free on the filesystem, or producers are refused. 0: see DiskReserve.
 	DiskReserveBytes int64
 	// OpenFilesMax bounds the descriptors of segment files.
@@ -67,9 +67,8 @@ type Options struct {
 	partBytes   int          // of a batch that goes to the WAL in parts
 	directBytes int          // size of a batch that is written to its segment from the ring
 	stalled     func()       // manual: a blocking call makes no progress
-	inPlace     inPlaceLimits
-	driverWaits bool // the driver writes small commits itself, event loop or not
-	manual      bool // no goroutines: the test drives Poll and the background steps
+	driverWaits bool         // the driver writes small commits itself, event loop or not
+	manual      bool         // no goroutines: the test drives Poll and the background steps
 }
 
 // withDefaults returns o with every unset option filled in.
@@ -137,8 +136,7 @@ func (o Options) withDefaults() Options {
 	if o.directBytes == 0 {
 		o.directBytes = directBytes
 	}
-	o.inPlace = o.inPlace.withDefaults()
-	o.inPlace.off = o.inPlace.off || o.NoInPlace
+	o.Keep = o.Keep.withDefaults()
 	if o.syncWorkers == 0 {
 		o.syncWorkers = 8
 	}
@@ -161,6 +159,8 @@ func (o Options) Validate() error {
 		return fmt.Errorf("engine: a ring of %d bytes cannot hold four commits of %d", o.RingBytes, o.CommitBytesMax)
 	case o.WALFileBytes < int64(4*o.CommitBytesMax) || o.WALFileBytes%format.BlockSize != 0:
 		return fmt.Errorf("engine: WAL files of %d bytes cannot hold four commits of %d", o.WALFileBytes, o.CommitBytesMax)
+	case o.Keep.BatchBytes < 0 || o.Keep.BatchBytes > 0 && o.Keep.BatchBytes <= format.StubBytes:
+		return fmt.Errorf("engine: batches of %d bytes cannot be kept: a stub has %d", o.Keep.BatchBytes, format.StubBytes)
 	case o.WALBytes < 3*o.WALFileBytes:
 		return fmt.Errorf("engine: a WAL of %d bytes has less than three files of %d", o.WALBytes, o.WALFileBytes)
 	}
@@ -186,11 +186,21 @@ type sabotage struct {
 	ackOutOfOrder   bool // a group is done as soon as it is durable itself
 	dsyncIsFlush    bool // RWF_DSYNC is taken for a flush of what was written before
 	countParts      bool // recovery takes the parts of a batch for a whole one
-	flushWALOnly    bool // segments with in-place batches are not flushed with their group
 	padInPlace      bool // the mover writes over blocks that in-place records need
 	orphanInPlace   bool // recovery takes files that only in-place records need for orphans
-	pointAgain      bool // recovery trusts in-place batches that nothing declares flushed
 	sweepAll        bool // a sweep is taken for a flush of what was written after it began
+
+	keptNameNotFlushed bool // a kept file takes commits before its name in the folder is durable
+	slabHasOnePlace    bool // all commits of a slab are taken to lie in the file of the first
+	recycleKept        bool // a kept file is recycled like the others
+	deleteUnretired    bool // a kept file is deleted while the WAL needs it
+	unpinEarly         bool // a segment's pins end before the checkpoint that no longer names it
+	activePinsItsRange bool // an active segment pins no later files
+	joinEras           bool // a segment takes stubs of a later era
+	idleEraStays       bool // the current file of an era that has ended waits until it is full
+	cutKeepsSums       bool // a truncation leaves the sums of stubs as they are
+	swapCutSegment     bool // a move-out replaces a segment that was cut meanwhile
+	cacheCurrentFile   bool // the current kept file is read through the page cache
 }
 
 // window names the step that a crash may interrupt. docs/internals/storage-format.md lists them.
@@ -214,15 +224,18 @@ const (
 	winWALCreate
 	winOverlap
 	winPart
-	winInPlace
-	winPrepare
+	winKeptCreate
+	winRetire
+	winKeptUnlink
+	winMoveOut
 	winCompaction
 	windowCount
 )
 
 var windowNames = [windowCount]string{
 	"idle", "wal-write", "wal-flush", "segment-write", "segment-sync", "dir-sync", "checkpoint", "recycle",
-	"truncate", "drop", "seal", "unlink", "recovery", "wal-create", "overlap", "part", "in-place", "prepare", "compaction",
+	"truncate", "drop", "seal", "unlink", "recovery", "wal-create", "overlap", "part",
+	"kept-create", "retire", "kept-unlink", "move-out", "compaction",
 }
 
 func (w window) String() string { return windowNames[w] }

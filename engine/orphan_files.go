@@ -25,6 +25,7 @@ import (
 type orphanFiles struct {
 	dirs []string // folders of dropped logs
 	logs []orphanFilesLog
+	kept []orphanEra
 }
 
 // orphanFilesLog is a log and the segments that its checkpoint named. Other files in its folder are orphans if an earlier
@@ -70,6 +71,11 @@ func (e *Engine) findOrphanFiles() error {
 			}
 		}
 		e.orphanFiles.logs = append(e.orphanFiles.logs, s)
+	}
+	if !damaged && len(e.report.Unknown) == 0 { // else a lost entry would free the only copy of its log's batches
+		for _, o := range e.orphanFiles.kept {
+			o.release()
+		}
 	}
 	return nil
 }

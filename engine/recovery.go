@@ -31,13 +31,15 @@ type recovery struct {
 	replay   uint64            // LSN from which on the checkpoint does not cover everything
 	maxLogID uint64
 	// tail are the commits above floor, in order. No later commit declares them flushed, so they are written again.
-	tail    []tailCommit
-	tailBuf []byte
-	movers  []*mover // used when the ring is full
-	parts   partBatch
-	covered map[uint64]uint64 // log id -> number of the newest record that the checkpoint has
-	inPlace inPlaceFiles
-	grown   bool // the ring has more slabs than it should, because the disk was full
+	tail     []tailCommit
+	tailBuf  []byte
+	movers   []*mover // used when the ring is full
+	parts    partBatch
+	covered  map[uint64]uint64 // log id -> number of the newest record that the checkpoint has
+	inPlace  inPlaceFiles
+	kept     map[uint64]*keptFile // by number
+	unpinned *era                 // has those that no segment pins
+	grown    bool                 // the ring has more slabs than it should, because the disk was full
 }
 
 // orphan is a log without its Create record that has records in a WAL file. Each is reported once.
@@ -77,6 +79,9 @@ func (s *Shard) recover() error {
 	defer r.inPlace.close()
 	s.generation = head.Generation
 	if err := r.loadLogs(entries); err != nil {
+		return err
+	}
+	if err := r.loadKept(); err != nil {
 		return err
 	}
 	if err := r.verifyFiles(); err != nil {
@@ -172,13 +177,13 @@ func (r *recovery) adopt(c *format.LogEntry) error {
 		e := &c.Segments[i]
 		g := &segment{
 			log: l, base: e.Base, generation: e.Generation, size: e.Size, next: e.Next, sealed: e.Sealed,
-			maxTime: e.MaxTime, maxBase: e.MaxBase, created: e.Created, hasFile: e.HasFile, indexed: -1,
+			maxTime: e.MaxTime, maxBase: e.MaxBase, created: e.Created, hasFile: e.HasFile, kept: e.Kept, indexed: -1,
 		}
 		if !g.sealed {
 			g.index, g.indexed = c.Active, c.Indexed
 		}
 		st.dirMade = st.dirMade || g.hasFile
-		st.size += g.size
+		st.size += g.bytes()
 		st.segments = append(st.segments, g)
 	}
 	l.dirDurable.Store(st.dirMade)
@@ -229,10 +234,10 @@ func (r *recovery) finish() error {
 	for _, w := range r.used {
 		// A file with a part of the tail ends at or above the replay LSN: it is kept until the tail is in other files.
 		switch {
-		case w.lastLSN >= r.replay:
+		case w.lastLSN >= r.replay, w.kept != nil:
 			s.fullFiles = append(s.fullFiles, w)
 		case w.damaged:
-			s.keptFiles = append(s.keptFiles, w)
+			s.damagedFiles = append(s.damagedFiles, w)
 		default:
 			s.freeFiles = append(s.freeFiles, w)
 		}

@@ -11,6 +11,12 @@ import (
 	"millrace/engine/format"
 )
 
+// Version 0.2.0 wrote large batches straight into their segment, and the WAL got an in-place record that says where they are. Recovery
+// copies such batches into the ring as if they had been in the WAL (format.Commit.Inline), and the mover writes them to other files.
+//
+// Invariant: no byte of a file that an in-place record may still need is changed, and the file is not deleted: see segment.filled and
+// segment.lastSeq.
+
 // inPlaceFiles finds and reads the segments to which in-place records point.
 type inPlaceFiles struct {
 	r    *recovery
@@ -61,7 +67,7 @@ func (x *inPlaceFiles) read(row *format.Row, p format.InPlace, dst []byte) error
 	if err != nil {
 		return err
 	}
-	g.lastSeq.Store(max(g.lastSeq.Load(), row.Seq))
+	g.lastSeq = max(g.lastSeq, row.Seq)
 	if len(dst) == 0 {
 		return nil
 	}
@@ -72,7 +78,7 @@ func (x *inPlaceFiles) read(row *format.Row, p format.InPlace, dst []byte) error
 	if err := format.ReadFull(f, dst, p.Pos); err != nil {
 		return err
 	}
-	g.filled.Store(max(g.filled.Load(), p.End()&^(format.BlockSize-1)))
+	g.filled = max(g.filled, p.End()&^(format.BlockSize-1))
 	return nil
 }
 
@@ -105,7 +111,7 @@ func (x *inPlaceFiles) segment(l *Log, generation uint64) (*segment, error) {
 	if g == nil {
 		return nil, errNoSegment
 	}
-	if g.gone && g.lastSeq.Load() == 0 && !l.e.o.sabotage.orphanInPlace {
+	if g.gone && g.lastSeq == 0 && !l.e.o.sabotage.orphanInPlace {
 		l.stable.obsolete = append(l.stable.obsolete, g)
 		l.checkpointDue.Store(true)
 	}
@@ -159,4 +165,22 @@ func (x *inPlaceFiles) renew(c *format.Commit) error {
 		}
 	}
 	return nil
+}
+
+// padFilled completes the last block with what the file has behind it, which in-place records may still need. It reports whether that
+// was necessary.
+func (m *mover) padFilled() (bool, error) {
+	over := m.chunk.size & (format.BlockSize - 1)
+	if over == 0 || m.seg.filled <= m.written || m.s.e.o.sabotage.padInPlace {
+		return false, nil
+	}
+	if err := m.open(); err != nil {
+		return true, err
+	}
+	b := disk.AlignedAlloc(format.BlockSize)
+	if err := format.ReadFull(m.file, b, m.written); err != nil {
+		return true, err
+	}
+	m.chunk.add(b[over:])
+	return true, nil
 }

@@ -77,7 +77,7 @@ func summary(t *testing.T, e *Engine) string {
 // ordinary segments. It returns the first difference from the expected logs.
 func (d *crashedDirectory) reopenThroughCuts(t *testing.T, without sabotage) error {
 	o := byHand(t, d.disk)
-	o.sabotage = without
+	o.sabotage, o.Warn = without, nil
 	steps := []func(*Engine) error{
 		func(e *Engine) error { e.deleteOrphanFiles(func() bool { return true }); return nil },
 		func(e *Engine) (err error) {

@@ -195,7 +195,7 @@ func (r *recovery) rewriteTail() error {
 func (r *recovery) rewriteInto(w *walFile) error {
 	n := 0
 	for n < len(r.tail) && w.fits(int64(r.tail[n].size)) {
-		c, err := r.readTail(&r.tail[n], !r.s.e.o.sabotage.pointAgain)
+		c, err := r.readTail(&r.tail[n], true)
 		if err != nil {
 			return err
 		}

@@ -28,16 +28,23 @@ func (r *recovery) openFiles() error {
 		if !ok {
 			continue
 		}
-		s.fileNumber = max(s.fileNumber, n)
 		w, err := r.openFile(name)
 		if err != nil {
 			return err
 		}
 		w.damaged, w.named = damaged, damaged
+		if format.IsKeptWALFile(name) {
+			r.keptInWAL(w, uint64(n))
+		} else {
+			s.fileNumber = max(s.fileNumber, n)
+		}
 		switch {
 		case w.generation == 0 && damaged:
-			s.keptFiles = append(s.keptFiles, w)
+			s.damagedFiles = append(s.damagedFiles, w)
 			r.damage(w, -1, format.WALDamagedReason)
+			continue
+		case w.generation == 0 && w.kept != nil:
+			s.fullFiles = append(s.fullFiles, w) // prepared, or its headers have rotted
 			continue
 		case w.generation == 0:
 			s.freeFiles = append(s.freeFiles, w)

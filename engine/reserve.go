@@ -82,23 +82,28 @@ func (e *Engine) hasRoomFor(l *Log, control bool) bool {
 // checkSpace refuses producers before the disk is really full, and admits them again.
 func (e *Engine) checkSpace() {
 	dir := e.o.Dir
-	free, _, err := e.fs.Statfs(dir)
+	free, total, err := e.fs.Statfs(dir)
 	if err != nil {
 		return
 	}
-	reserve := e.o.DiskReserveBytes
-	if free < again(reserve)+e.o.RingBytes*int64(len(e.shards)) {
+	e.diskBytes.Store(total)
+	e.lowDisk.Store(free < total/lowShare)
+	reserve, moveOut := e.o.DiskReserveBytes, e.moveOutRoom()
+	if free < again(reserve)+moveOut+e.o.RingBytes*int64(len(e.shards)) {
 		free = max(0, free-e.unmoved())
 	}
 	was := e.room.Load()
 	now := roomAt(was, free, reserve)
+	if now == roomForAll && roomAt(was, free-moveOut, reserve) != roomForAll {
+		now = roomForInternal
+	}
 	if left, least := e.walSpace(); roomAt(was, left, least) > now {
-		dir, free, reserve, now = e.WALDir(), left, least, roomAt(was, left, least)
+		dir, free, reserve, moveOut, now = e.WALDir(), left, least, 0, roomAt(was, left, least)
 	}
 	if now == was || !e.room.CompareAndSwap(was, now) { // handleDiskFull has changed it meanwhile and knows better
 		return
 	}
-	users, internal := mebibytes(again(reserve)), mebibytes(again(reserve/lastShare))
+	users, internal := mebibytes(again(reserve)+moveOut), mebibytes(again(reserve/lastShare))
 	switch {
 	case now == roomForAll:
 		e.o.Warn("the disk of %s has room again, with %d MiB left: producers are served", dir, free>>20)
@@ -112,6 +117,14 @@ func (e *Engine) checkSpace() {
 		e.o.Warn("the disk of %s has some room again, with %d MiB left: consumer groups are served, producers are not until %d MiB are free",
 			dir, free>>20, users)
 	}
+}
+
+// moveOutRoom is what producers must leave free beyond the reserve: a disk that is full of dead bytes needs room to free them.
+func (e *Engine) moveOutRoom() (bytes int64) {
+	for _, s := range e.shards {
+		bytes = max(bytes, s.kept.space().moveOut)
+	}
+	return bytes
 }
 
 // roomAt returns the state for so many free bytes after the state was. A better state comes back only with a quarter

@@ -148,11 +148,11 @@ func (l *Log) retainedFrom(now int64, cfg *LogConfig) int64 {
 	start := st.start
 	settled := min(l.durableEnd.Load(), l.highWater.Load())
 	for _, g := range st.segments {
-		tooMuch := cfg.RetentionBytes >= 0 && total-g.size >= cfg.RetentionBytes
+		tooMuch := cfg.RetentionBytes >= 0 && total-g.bytes() >= cfg.RetentionBytes
 		if !g.sealed || g.next > settled || !tooMuch && !g.expired(now, cfg) {
 			break
 		}
-		total -= g.size
+		total -= g.bytes()
 		start = g.next
 	}
 	return start
@@ -169,7 +169,7 @@ func (l *Log) sealExpired(now int64, cfg *LogConfig) error {
 	st.mu.Lock()
 	g, size := st.active(), int64(0)
 	if g != nil {
-		size = g.size
+		size = g.bytes()
 	}
 	due := size > 0 && (g.expired(now, cfg) || passed(now, g.created) >= cfg.SegmentMillis)
 	st.mu.Unlock()

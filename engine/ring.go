@@ -31,6 +31,9 @@ type slab struct {
 	// logs are those whose tail indexes may have entries here. Guarded by Shard.mu.
 	logs []*Log
 
+	// kept says where its commits lie in kept files. Guarded by Shard.mu.
+	kept []keptRun
+
 	// The rest is for a slab outside the ring, which holds one large batch (large.go).
 	first uint64 // LSN of the oldest commit that may hold a part of the batch; 0 in the ring
 	since int64  // when the slab was made, unix nanoseconds; guarded by Shard.mu

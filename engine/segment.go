@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"millrace/engine/epoch"
 	"millrace/engine/format"
@@ -13,7 +12,7 @@ import (
 	"millrace/engine/producer"
 )
 
-// segment is one file of a log: batches in Kafka's format from base on, padded to whole blocks.
+// segment is one file of a log: batches in Kafka's format, or stubs for those in kept files, from base on, padded to whole blocks.
 //
 //	active: written blocks in the file | partial block in memory (stableState.tail)
 //	sealed: immutable; its logical size is metadata, the rest of the last block is padding
@@ -26,7 +25,9 @@ type segment struct {
 	generation uint64
 
 	// Guarded by stableState.mu.
-	size    int64 // logical bytes, the tail block included
+	size    int64 // logical bytes of the file, the tail block included
+	kept    format.KeptRange
+	era     *era  // nil if it never had a stub
 	next    int64 // offset after the last batch
 	sealed  bool
 	maxTime int64                // largest batch timestamp, -1 for none
@@ -43,13 +44,16 @@ type segment struct {
 	indexDirty bool // sealed, and the index file is not written
 	unlocked   bool // no process that was killed still writes to the file
 
-	// Of in-place records. They only grow, under Log.mu.
-	filled  atomic.Int64  // the file's blocks up to here may be needed by them: only the same bytes may be written there
-	lastSeq atomic.Uint64 // the newest one that needs the file
-	lastLSN atomic.Uint64 // its commit
+	// Of in-place records that recovery has read. They do not change afterwards.
+	filled  int64  // the file's blocks up to here may be needed by them: only the same bytes may be written there
+	lastSeq uint64 // the newest one that needs the file
 
 	loading sync.Mutex // one loader of a sealed segment's index
 }
+
+// bytes is the size of the segment's batches, wherever they lie. Every limit and every reported size counts these. stableState.mu or
+// writeMu must be held.
+func (g *segment) bytes() int64 { return g.kept.RecordBytes(g.size) }
 
 func (g *segment) name() string {
 	return format.SegmentFile(g.base, g.generation, "log")
@@ -76,7 +80,7 @@ type stableState struct {
 	tail     []byte     // the bytes of the active segment after them; never changed in place
 	start    int64      // log start offset
 	end      int64      // next offset
-	size     int64      // logical bytes of all segments
+	size     int64      // bytes of the batches of all segments
 
 	// writeMu only.
 	seq        uint64
@@ -90,7 +94,6 @@ type stableState struct {
 	holed      bool       // a segment's file is missing or too short
 	obsolete   []*segment // the next checkpoint does not name them; their files are deleted after it
 	generation uint64     // newest one given to a file since the directory was opened
-	flow       flow
 	dirMade    bool
 }
 
@@ -152,7 +155,7 @@ func (l *Log) Segments() []SegmentInfo {
 	defer l.stable.mu.Unlock()
 	list := make([]SegmentInfo, len(l.stable.segments))
 	for i, g := range l.stable.segments {
-		list[i] = SegmentInfo{BaseOffset: g.base, NextOffset: g.next, Generation: g.generation, Bytes: g.size, Sealed: g.sealed, MaxTimestamp: g.maxTime, Path: g.path()}
+		list[i] = SegmentInfo{BaseOffset: g.base, NextOffset: g.next, Generation: g.generation, Bytes: g.bytes(), Sealed: g.sealed, MaxTimestamp: g.maxTime, Path: g.path()}
 	}
 	return list
 }
@@ -186,7 +189,7 @@ func (st *stableState) moveStart(start int64) {
 	st.end = max(st.end, st.start) // the batches in between were removed by a Reset that comes next
 	n := 0
 	for n < len(st.segments) && st.segments[n].next <= st.start {
-		st.size -= st.segments[n].size
+		st.size -= st.segments[n].bytes()
 		n++
 	}
 	if n == len(st.segments) {
@@ -206,15 +209,39 @@ func (l *Log) nextGeneration() uint64 {
 	return l.e.meta.FirstGeneration() + l.stable.generation
 }
 
-// abandon marks segments as gone and queues their files, which are deleted once no checkpoint names them. mu and
+// abandon marks segments as gone and queues them: their files are deleted and their pins end once no checkpoint names them. mu and
 // writeMu must be held.
 func (st *stableState) abandon(gone []*segment) {
 	for _, g := range gone {
 		g.gone = true
-		if g.hasFile {
+		if g.era != nil {
+			g.era.live.Add(-g.kept.Bytes)
+			if g.log.e.o.sabotage.unpinEarly {
+				g.era.unpin(g)
+			}
+		}
+		if g.hasFile || g.era != nil {
 			st.obsolete = append(st.obsolete, g)
 		}
 	}
+}
+
+// replace puts g in the place of count segments from index first on. mu and writeMu must be held.
+func (st *stableState) replace(first, count int, g *segment) {
+	old := st.segments[first : first+count]
+	for _, o := range old {
+		st.size -= o.bytes()
+	}
+	st.size += g.bytes()
+	st.segments = slices.Concat(st.segments[:first], []*segment{g}, st.segments[first+count:])
+	st.abandon(old)
+}
+
+// askForCheckpoint asks for a round that covers this log.
+func (l *Log) askForCheckpoint() {
+	l.checkpointDue.Store(true)
+	l.s.writer.urgent.Store(true)
+	l.s.writer.poke()
 }
 
 // reset empties the log and makes start its start and end. writeMu must be held.

@@ -18,10 +18,14 @@ type mover struct {
 	// The run that is being written.
 	l       *Log
 	entries []tailEntry
+	places  []keptBatch // of the entries
 	placed  []placedBatch
 	seg     *segment
-	written int64 // position of the chunk in the file
-	pos     int64 // logical end of the segment
+	written int64            // position of the chunk in the file
+	pos     int64            // logical end of the segment
+	era     *era             // of the segment, with the stubs of the run
+	kept    format.KeptRange // likewise
+	stub    [format.StubBytes]byte
 	file    *openFile
 }
 
@@ -76,29 +80,18 @@ func (m *mover) moveSome(l *Log, durable uint64) (bool, error) {
 		op = &o
 	}
 	opsReady := op != nil && op.lsn <= durable && l.removalsDurable(durable)
-	ended := l.endedTargets(durable)
-	var into *target
-	last := ^uint64(0)
-	if len(unmoved) > 0 {
-		into, last = l.targetOf(unmoved[0].seq)
-	}
 	m.entries = m.entries[:0]
 	bytes, limit := 0, m.runBytes(l)
 	for i := range unmoved {
 		e := &unmoved[i]
-		if e.lsn > durable || e.seq > last || (op != nil && e.seq > op.seq) || (bytes > 0 && bytes+int(e.size) > limit) {
+		if e.lsn > durable || (op != nil && e.seq > op.seq) || (bytes > 0 && bytes+int(e.size) > limit) {
 			break
 		}
 		m.entries = append(m.entries, *e)
 		bytes += int(e.size)
 	}
 	l.mu.Unlock()
-	for _, t := range ended {
-		m.s.writer.endTarget(t)
-	}
 	switch {
-	case len(m.entries) > 0 && into != nil:
-		return true, m.adopt(l, into)
 	case len(m.entries) > 0:
 		return true, m.writeRun(l)
 	case op != nil && opsReady && (len(unmoved) == 0 || unmoved[0].seq > op.seq):
@@ -135,14 +128,18 @@ func (m *mover) writeRun(l *Log) error {
 	m.begin(l)
 	defer m.end()
 	cfg := l.config()
+	m.places = m.s.kept.places(m.places[:0], l, m.entries)
 	for i := range m.entries {
-		e := &m.entries[i]
+		e, at := &m.entries[i], m.places[i]
 		b := e.slab.mem[e.pos : e.pos+e.size]
 		h, err := batch.ParseHeader(b)
 		if err != nil || h.Size() != int(e.size) {
 			panic(fmt.Sprintf("BUG: no batch in the ring at %d of %s: %v", e.base, l, err))
 		}
-		if m.seg != nil && m.mustRoll(cfg, &h) {
+		if at.file != nil && !m.takesStubs(at.file.era, cfg) {
+			at.file = nil
+		}
+		if m.seg != nil && (m.mustRoll(cfg, &h) || m.leavesEra(e, at)) {
 			if err := m.seal(); err != nil {
 				return err
 			}
@@ -151,7 +148,12 @@ func (m *mover) writeRun(l *Log) error {
 			m.newSegment(h.BaseOffset)
 		}
 		m.placed = append(m.placed, placedBatch{h: h, pos: m.pos, e: *e})
-		if err := m.put(b); err != nil {
+		if at.file != nil {
+			err = m.putStub(b, at)
+		} else {
+			err = m.put(b)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -168,16 +170,16 @@ func (m *mover) begin(l *Log) {
 	m.l = l
 	m.placed = m.placed[:0]
 	m.seg = st.active()
-	m.goTo(0)
+	m.rewind()
 	if m.seg != nil {
-		m.written, m.pos = st.written, m.seg.size
+		m.written, m.pos, m.era, m.kept = st.written, m.seg.size, m.seg.era, m.seg.kept
 		m.chunk.begin(st.tail)
 	}
 }
 
-// goTo moves to pos in the file, the start of a block.
-func (m *mover) goTo(pos int64) {
-	m.written, m.pos = pos, pos
+// rewind prepares for an empty segment.
+func (m *mover) rewind() {
+	m.written, m.pos, m.era, m.kept = 0, 0, nil, format.KeptRange{}
 	m.chunk.begin(nil)
 }
 
@@ -188,7 +190,7 @@ func (m *mover) end() {
 		m.file = nil
 	}
 	clear(m.placed)
-	m.l, m.seg = nil, nil
+	m.l, m.seg, m.era = nil, nil, nil
 }
 
 // mustRoll reports whether the batch begins a new segment. segment.ms counts in the time of the records, so that retention can
@@ -197,11 +199,11 @@ func (m *mover) mustRoll(cfg *LogConfig, h *batch.Header) bool {
 	if m.pos == 0 {
 		return false
 	}
-	if m.seg.filled.Load() > m.written {
+	if m.seg.filled > m.written {
 		return true // a truncation took batches whose in-place records may be read again
 	}
 	first := m.firstTime()
-	return m.pos+int64(h.Size()) > cfg.SegmentBytes ||
+	return m.kept.RecordBytes(m.pos)+int64(h.Size()) > cfg.SegmentBytes ||
 		first >= 0 && h.MaxTimestamp-first > cfg.SegmentMillis ||
 		passed(m.s.e.now().UnixMilli(), m.seg.created) >= cfg.SegmentMillis ||
 		h.LastOffset()-m.seg.base >= 1<<31
@@ -233,7 +235,7 @@ func (m *mover) newSegment(base int64) {
 		created:    m.s.e.now().UnixMilli(),
 		index:      format.NewSegmentIndex(base),
 	}
-	m.goTo(0)
+	m.rewind()
 	st.mu.Lock()
 	st.segments = append(st.segments, m.seg)
 	st.written, st.tail = 0, nil
@@ -290,7 +292,7 @@ func (m *mover) open() error {
 		return err
 	}
 	if m.seg.generation < m.s.e.meta.FirstGeneration() && !m.seg.unlocked {
-		// A group of a killed process may still be writing here.
+		// A killed process of 0.2.0 may still be writing in-place batches here.
 		if err := format.LockWhenFree(f); err != nil {
 			f.Release()
 			return err
@@ -319,9 +321,9 @@ func (m *mover) publish() {
 		p := &m.placed[i]
 		g.addToIndex(&p.h, p.pos, interval)
 	}
-	before := g.size
-	st.size += m.pos - before
+	st.size += m.kept.RecordBytes(m.pos) - g.bytes()
 	g.size = m.pos
+	g.setKept(m.era, m.kept)
 	g.next = last.h.NextOffset()
 	st.end = g.next
 	st.written, st.tail = m.written, tail
@@ -333,8 +335,6 @@ func (m *mover) publish() {
 		st.epoch = max(st.epoch, p.h.LeaderEpoch)
 	}
 	st.seq = last.e.seq
-	st.flow.bytes += m.pos - before
-	st.flow.batches += int64(len(m.placed))
 
 	l.settleStable()
 
@@ -385,13 +385,16 @@ func (m *mover) seal() error {
 	g.sealed = true
 	st.written, st.tail = 0, nil
 	st.mu.Unlock()
+	if g.era != nil {
+		g.era.unswept.Store(true) // it pins no later files any more
+	}
 	m.l.checkpointDue.Store(true)
 	if m.file != nil {
 		m.file.Release()
 		m.file = nil
 	}
 	m.seg = nil
-	m.goTo(0)
+	m.rewind()
 	g.indexDirty = true
 	return m.s.e.writeIndexFile(g)
 }
@@ -406,11 +409,11 @@ func (m *mover) pad() error {
 	return m.flush()
 }
 
-// sealActive seals the active segment if there is one with data to which no group writes. writeMu must be held.
+// sealActive seals the active segment if there is one with data. writeMu must be held.
 func (m *mover) sealActive(l *Log) error {
 	m.begin(l)
 	defer m.end()
-	if m.seg == nil || m.pos == 0 || !l.settled(m.seg) {
+	if m.seg == nil || m.pos == 0 {
 		return nil
 	}
 	return m.seal()
@@ -448,7 +451,6 @@ func (m *mover) applyOp(l *Log, op *logOp) error {
 		st.reset(op.base)
 	case format.RecordDrop:
 		m.s.e.o.onWindow(winDrop)
-		m.s.writer.endInPlace(l)
 		st.reset(st.end)
 		st.dropped = true
 	default:

@@ -12,10 +12,15 @@ import (
 )
 
 // writeIndexFile writes the index of a sealed segment to its file. It can be rebuilt from the segment, so a full disk
-// only postpones it. writeMu must be held.
+// only postpones it. A small segment with stubs gets none, because an era's end seals many of them at once. writeMu must be held.
 func (e *Engine) writeIndexFile(g *segment) error {
 	x := g.index
 	if !g.indexDirty || !g.hasFile || x == nil {
+		return nil
+	}
+	if g.era != nil && g.size <= format.StubsUnindexedMax {
+		g.indexDirty = false
+		e.indexes.add(g, x)
 		return nil
 	}
 	err := e.writeWhole(g.indexPath(), format.EncodeIndexFile(x, g.base, g.generation))
@@ -116,7 +121,10 @@ func (e *Engine) rebuildIndex(g *segment) (*format.SegmentIndex, error) {
 	}
 	defer r.close()
 	for pos := int64(0); pos < r.size; {
-		h, err := r.header(pos)
+		h, err := r.item(pos)
+		if _, damaged := errors.AsType[*CorruptionError](err); damaged && r.kept.First != 0 {
+			break // it may never have had an index file, and the batches before the damage can be read
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -127,7 +135,7 @@ func (e *Engine) rebuildIndex(g *segment) (*format.SegmentIndex, error) {
 			x.Add(h.BaseOffset, pos, maxTime, maxBase)
 			last = pos
 		}
-		pos += int64(h.Size())
+		pos += h.Bytes()
 	}
 	return x, nil
 }

@@ -21,6 +21,7 @@ type segmentReader struct {
 	end   int64 // bytes that can be read: less than size in a quarantined log whose file is too short
 	tail  []byte
 	next  int64
+	kept  format.KeptRange
 	file  *openFile
 	buf   []byte // a window of the segment
 	at    int64
@@ -41,7 +42,7 @@ var windows = sync.Pool{New: func() any { b := make([]byte, windowBytes); return
 func (l *Log) openSegment(g *segment) (*segmentReader, error) {
 	st := &l.stable
 	st.mu.Lock()
-	r := &segmentReader{g: g, size: g.size, disk: g.size, end: g.size, next: g.next}
+	r := &segmentReader{g: g, size: g.size, disk: g.size, end: g.size, next: g.next, kept: g.kept}
 	if !g.sealed {
 		r.disk, r.tail = st.written, st.tail
 	}
@@ -128,23 +129,36 @@ func (r *segmentReader) window(pos int64, n int) ([]byte, error) {
 	return b, nil
 }
 
-// header reads the batch header at pos. It fails with a CorruptionError unless a batch begins there that ends within the segment.
-func (r *segmentReader) header(pos int64) (batch.Header, error) {
+// item reads the batch header or the stub at pos. It fails with a CorruptionError unless one begins there that ends within the segment.
+func (r *segmentReader) item(pos int64) (format.Item, error) {
 	if pos+batch.HeaderSize > r.size {
-		return batch.Header{}, r.damaged(pos, "a batch header is cut off")
+		return format.Item{}, r.damaged(pos, "a batch header is cut off")
 	}
-	b, err := r.window(pos, batch.HeaderSize)
+	n := batch.HeaderSize
+	if r.kept.First != 0 {
+		n = int(max(batch.HeaderSize, min(format.StubBytes, r.end-pos)))
+	}
+	b, err := r.window(pos, n)
 	if err != nil {
-		return batch.Header{}, err
+		return format.Item{}, err
 	}
-	h, err := batch.ParseHeader(b)
+	h, err := format.ParseItem(b[:n], r.g.log.stubSeed)
 	if err != nil {
 		return h, r.damaged(pos, err.Error())
 	}
-	if pos+int64(h.Size()) > r.size || h.BaseOffset < r.g.base || h.NextOffset() > r.next {
+	if pos+h.Bytes() > r.size || h.BaseOffset < r.g.base || h.NextOffset() > r.next {
 		return h, r.damaged(pos, "a batch reaches beyond its segment")
 	}
 	return h, nil
+}
+
+// batch returns a copy of the batch of the item at pos.
+func (r *segmentReader) batch(item *format.Item, pos int64) ([]byte, error) {
+	if item.IsStub() {
+		return r.g.follow(item)
+	}
+	b := make([]byte, item.Size())
+	return b, r.readAt(b, pos)
 }
 
 func (r *segmentReader) damaged(pos int64, reason string) error {
@@ -176,7 +190,7 @@ func (r *segmentReader) lookupPosition(position int64) (at, pos int64) {
 // readAhead makes what a read will need resident before its headers are looked at. Otherwise the kernel would read
 // small pieces for the headers first, in the way of the large ones.
 func (r *segmentReader) readAhead(q *ReadRequest) {
-	if r.file == nil || r.file.Fd() == disk.NoFD || q.MaxBytes < windowBytes {
+	if r.file == nil || r.file.Fd() == disk.NoFD || q.MaxBytes < windowBytes || r.kept.First != 0 {
 		return
 	}
 	_, pos := r.lookup(q.Offset)
@@ -186,22 +200,22 @@ func (r *segmentReader) readAhead(q *ReadRequest) {
 }
 
 // find returns the position of the batch that contains offset, or of the first one after it.
-func (r *segmentReader) find(offset int64) (pos int64, h batch.Header, err error) {
+func (r *segmentReader) find(offset int64) (pos int64, h format.Item, err error) {
 	_, pos = r.lookup(offset)
 	for pos < r.size {
-		if h, err = r.header(pos); err != nil {
+		if h, err = r.item(pos); err != nil {
 			return pos, h, err
 		}
 		if h.NextOffset() > offset {
 			return pos, h, nil
 		}
-		pos += int64(h.Size())
+		pos += h.Bytes()
 	}
 	return pos, h, io.EOF
 }
 
-// extent finds the end of the range of whole batches that begins with h at start.
-func (r *segmentReader) extent(start int64, h batch.Header, q *ReadRequest) (end, next int64, err error) {
+// extent finds the end of the range of whole batches that begins with h at start, in a segment without stubs.
+func (r *segmentReader) extent(start int64, h *format.Item, q *ReadRequest) (end, next int64, err error) {
 	end, next = start+int64(h.Size()), h.NextOffset()
 	limit := min(start+int64(min(q.MaxBytes, residentMax)), r.end)
 	if limit <= end {
@@ -219,7 +233,7 @@ func (r *segmentReader) extent(start int64, h batch.Header, q *ReadRequest) (end
 		end, next = pos, offset
 	}
 	for end < limit {
-		h, err := r.header(end)
+		h, err := r.item(end)
 		if err != nil && r.end < r.size {
 			break // the file ends within a batch: those before it can be read
 		}
@@ -236,14 +250,14 @@ func (r *segmentReader) extent(start int64, h batch.Header, q *ReadRequest) (end
 }
 
 // spans turns [start, end) into spans: a range of the file, and a copy of what is in the tail
-// block or too small to be worth a file range.
-func (r *segmentReader) spans(dst []Span, start, end int64) ([]Span, error) {
+// block or too small to be worth a file range. With inMemory all of it is copied.
+func (r *segmentReader) spans(dst []Span, start, end int64, inMemory bool) ([]Span, error) {
 	fd := disk.NoFD
 	if r.file != nil {
 		fd = r.file.Fd()
 	}
 	fileEnd := min(end, r.disk)
-	if fd == disk.NoFD || fileEnd-start < copyBelow {
+	if inMemory || fd == disk.NoFD || fileEnd-start < copyBelow {
 		mem := make([]byte, end-start)
 		if err := r.readAt(mem, start); err != nil {
 			return dst, err
@@ -259,9 +273,7 @@ func (r *segmentReader) spans(dst []Span, start, end int64) ([]Span, error) {
 		}
 		return dst, err
 	}
-	f := r.file
-	r.file = nil // the span owns it now
-	dst = append(dst, Span{FD: int(fd), Pos: start, Len: int(fileEnd - start), Owner: f})
+	dst = append(dst, Span{FD: int(fd), Pos: start, Len: int(fileEnd - start), Owner: r.file.retain()})
 	if fileEnd < end {
 		mem := make([]byte, end-fileEnd)
 		copy(mem, r.tail[fileEnd-r.disk:])

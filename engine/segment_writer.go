@@ -18,10 +18,8 @@ type segmentWriter struct {
 	mu    sync.Mutex    // guards queue
 	queue []*Log        // logs with a chunk to write
 
-	mover   *mover // of step
-	spare   []*Log
-	tended  []*Log       // those with a target; step only
-	targets atomic.Int32 // number of targets
+	mover *mover // of step
+	spare []*Log
 
 	roundWake  chan struct{} // capacity 1
 	roundMover *mover        // of stepRound
@@ -131,9 +129,6 @@ func (w *segmentWriter) step() {
 			return
 		}
 	}
-	if !w.moved(w.tendTargets(queue)) {
-		return
-	}
 	// Only with news: a driver that is short of slabs wakes the mover in turn.
 	if w.mover.runs != runs || askedFlush {
 		w.s.kick() // the driver evicts and wakes appends that wait for room
@@ -163,7 +158,7 @@ func (w *segmentWriter) logsOfOldestSlab() (logs []*Log, askedFlush bool) {
 	var oldest *slab
 	dirty := 0
 	for _, b := range s.usedSlabs {
-		if b != s.filling && b != s.aside && b.busy.Load() > 0 {
+		if b != s.filling && b.busy.Load() > 0 {
 			dirty++
 			if oldest == nil {
 				oldest = b
@@ -314,18 +309,8 @@ func (w *segmentWriter) stepWAL() (bool, error) {
 	if full > 0 {
 		limit = s.fullFiles[0].lastLSN
 	}
-	files := free + full
-	total := int64(0)
-	for _, f := range s.fullFiles {
-		total += f.size
-	}
-	for _, f := range s.freeFiles {
-		total += f.size
-	}
-	if s.cur != nil {
-		total += s.cur.size
-		files++
-	}
+	files, total := s.recycledFiles()
+	retireLSN, retire := s.kept.retireUpTo()
 	held := full > 0 && s.large.first != 0 && limit >= s.large.first // an incomplete large batch needs the file
 	short := s.large.needs > 0 && !s.walAdmits(s.large.needs-s.large.reserve, true)
 	extra := s.extraFiles(total)
@@ -361,12 +346,9 @@ func (w *segmentWriter) stepWAL() (bool, error) {
 		s.kick()
 		return true, nil
 	case unmade == 0 && (free < ahead || short) && full > 0 && !held:
-		_, err := w.round(limit)
-		if errors.Is(err, errNotReady) {
-			return false, nil
-		}
-		s.kick()
-		return err == nil, err
+		return w.freeFiles(limit)
+	case retire:
+		return w.freeFiles(retireLSN)
 	case w.urgent.Load():
 		return w.urgentRound()
 	case s.walDir != s.dir && s.e.now().Sub(w.coveredAt) >= apartRoundTime:
@@ -376,6 +358,16 @@ func (w *segmentWriter) stepWAL() (bool, error) {
 		}
 	}
 	return false, nil
+}
+
+// freeFiles runs a round that frees or retires the WAL files up to limit. It reports whether it has.
+func (w *segmentWriter) freeFiles(limit uint64) (bool, error) {
+	_, err := w.round(limit)
+	if errors.Is(err, errNotReady) {
+		return false, nil
+	}
+	w.s.kick()
+	return err == nil, err
 }
 
 // apartRoundTime is how often checkpoints cover everything if the WAL has a disk of its own. It bounds what is lost with that disk.

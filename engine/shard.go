@@ -49,7 +49,6 @@ type Shard struct {
 	kickPending  bool      // an append has woken the driver, which has not reached submitNext since
 	wantRoom     bool      // an append got ErrBusy, and roomWaiters were not called since
 	filling      *slab     // the slab that takes the next commits
-	aside        *slab     // the slab that takes the next in-place batches; nil: there were none
 	plain        bool      // the next commit begins a file if the current one is newer; see lastMark
 	freeSlabs    []*slab
 	usedSlabs    []*slab       // oldest first; filling is the last
@@ -58,7 +57,7 @@ type Shard struct {
 	cur          *walFile   // its pos is written by the driver only
 	fullFiles    []*walFile // oldest first; in use until a checkpoint covers them
 	freeFiles    []*walFile
-	keptFiles    []*walFile // damaged: never reused
+	damagedFiles []*walFile // never reused
 	generation   uint64     // of cur; grows with each file that is begun
 	roomWaiters  []func()
 	wantFlush    bool // a deferred flush is due
@@ -93,6 +92,7 @@ type Shard struct {
 	now    disk.NowWriter // queue, if an event loop drives the shard and the queue can write on its thread; else nil
 	stats  shardStats
 	writer *segmentWriter
+	kept   *keptLog
 }
 
 func newShard(e *Engine, id int) (*Shard, error) {
@@ -117,7 +117,7 @@ func newShard(e *Engine, id int) (*Shard, error) {
 	for i := len(slabs) - 1; i >= 0; i-- {
 		s.freeSlabs = append(s.freeSlabs, slabs[i])
 	}
-	s.writer = newSegmentWriter(s)
+	s.writer, s.kept = newSegmentWriter(s), newKeptLog(s)
 	return s, nil
 }
 
@@ -265,9 +265,6 @@ func (s *Shard) finish(g *group) {
 			if r.wait != nil {
 				r.wait.complete(nil)
 			}
-			if r.run != nil {
-				r.run.slab.busy.Add(-1)
-			}
 		}
 		if data {
 			s.dataLSN.Store(c.lsn)
@@ -287,7 +284,6 @@ func (s *Shard) finish(g *group) {
 		s.recycleCommit(c)
 	}
 	clear(g.commits)
-	clear(g.runs)
 	g.commits = g.commits[:0]
 	s.spares = append(s.spares, g)
 	s.mu.Unlock()
@@ -374,10 +370,6 @@ func (s *Shard) reclaim() {
 		s.mu.Unlock()
 		s.reclaimLarge()
 		s.mu.Lock()
-	}
-	if s.aside != nil && s.writer.targets.Load() == 0 {
-		s.aside.busy.Add(-1)
-		s.aside = nil
 	}
 	if len(s.freeSlabs) >= want {
 		s.mu.Unlock()

@@ -48,7 +48,7 @@ type sim struct {
 	nextPID int64 // producer id
 
 	window  window
-	prepare bool   // the mover's thread makes a target
+	creates bool   // the keeper's thread prepares or retires a file
 	aim     window // where the power is to go out, winIdle: anywhere
 	aimSkip int    // visits until then
 	opening bool
@@ -71,6 +71,7 @@ type sim struct {
 	inside   bool      // they do
 	awaited  *modelLog // somebody waits for a record of it
 	nextKey  int
+	keeps    bool  // shards keep files
 	txns     bool  // producers write in transactions
 	txnStart int64 // of the newest one
 }
@@ -80,11 +81,13 @@ type sim struct {
 type stepFS struct {
 	*simdisk.Disk
 	onWrite func(name string, off int64) // nil: nobody wants to know
+	onRead  func(name string)            // through the page cache; likewise
 }
 
 type stepFile struct {
 	disk.File
 	onWrite func(name string, off int64)
+	onRead  func(name string)
 }
 
 func (d stepFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
@@ -92,7 +95,17 @@ func (d stepFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, er
 	if err != nil || strings.Contains(name, "/wal-") {
 		return f, err // a queue wants its own files
 	}
-	return stepFile{f, d.onWrite}, nil
+	if flag&disk.Direct != 0 {
+		return stepFile{f, d.onWrite, nil}, nil
+	}
+	return stepFile{f, d.onWrite, d.onRead}, nil
+}
+
+func (f stepFile) ReadAt(p []byte, off int64) (int, error) {
+	if f.onRead != nil {
+		f.onRead(f.Name())
+	}
+	return f.File.ReadAt(p, off)
 }
 
 // Rename refuses what two filesystems would: the WAL may be on another disk.
@@ -122,22 +135,6 @@ func (f stepFile) WritevAt(parts [][]byte, off int64) error {
 	all := slices.Concat(parts...)
 	_, err := f.WriteAt(append(disk.AlignedAlloc(len(all))[:0], all...), off)
 	return err
-}
-
-// stepQueue takes the files of a stepFS.
-type stepQueue struct{ disk.NowWriter }
-
-func (q stepQueue) Writev(f disk.File, parts [][]byte, off int64, id uint64) error {
-	return q.NowWriter.Writev(bare(f), parts, off, id)
-}
-
-func (q stepQueue) Fsync(f disk.File, id uint64) error { return q.NowWriter.Fsync(bare(f), id) }
-
-func bare(f disk.File) disk.File {
-	if f, ok := f.(stepFile); ok {
-		return f.File
-	}
-	return f
 }
 
 // modelLog is the history of one log.
@@ -318,14 +315,15 @@ func newSim(t testing.TB, seed uint64) *sim {
 	s.large = seed%3 == 0
 	s.scarce = s.tight && seed/8%2 == 1
 	s.txns, s.txnStart = seed%5 == 3, 1
+	s.keeps = seed%6 <= 3
 	if seed%2 == 1 { // the WAL has a disk of its own
 		beginApart(t, s.disk)
 	}
 	s.mend()
 	s.o = Options{
-		Dir: "/data", FS: stepFS{s.disk, s.checkWrite},
+		Dir: "/data", FS: stepFS{s.disk, s.checkWrite, s.checkCachedRead},
 		NewQueue: func(disk.Mode, int) (disk.Queue, string, error) {
-			return stepQueue{s.disk.NewQueue(queueDepth).(disk.NowWriter)}, "", nil
+			return s.disk.NewQueue(queueDepth), "", nil
 		},
 		CommitBytesMax: 16 << 10, RingBytes: int64(4+s.rng.IntN(12)) * 16 << 10,
 		WALFileBytes: 64 << 10, WALBytes: int64(3+s.rng.IntN(3)) * 64 << 10,
@@ -342,7 +340,6 @@ func newSim(t testing.TB, seed uint64) *sim {
 		},
 		// As if commits were hundreds of times as large, and logs so many.
 		writeBytes: []int{0, 4 << 10, 12 << 10}[s.rng.IntN(3)], frameBytes: []int{0, 1, 600}[s.rng.IntN(3)],
-		inPlace:     inPlaceLimits{off: seed%6 > 3, apart: true, batch: []int64{1, 200, 1000}[s.rng.IntN(3)], reserve: int64(8+s.rng.IntN(30)) << 10},
 		syncWorkers: 1, chunkBytes: 16 << 10, directBytes: []int{0, 300, 1500}[s.rng.IntN(3)], driverWaits: seed%5 == 2, walBytesFew: int64(seed%7/4) * 192 << 10, manual: true,
 	}
 	return s
@@ -352,25 +349,12 @@ func newSim(t testing.TB, seed uint64) *sim {
 func (s *sim) mend() {
 	s.disk.SetFaults(func(op simdisk.Op) simdisk.Fault {
 		overwrites := strings.Contains(op.Path, "/wal-") && !strings.HasSuffix(op.Path, format.WALTempSuffix)
-		if !s.scarce || op.Kind > simdisk.Write || op.Kind == simdisk.Remove || overwrites || s.reserved(op) || s.rng.IntN(12) > 0 {
+		if !s.scarce || op.Kind > simdisk.Write || op.Kind == simdisk.Remove || overwrites || s.rng.IntN(12) > 0 {
 			return simdisk.Fault{}
 		}
 		s.log("** no space for %v", op)
 		return simdisk.Fault{Err: syscall.ENOSPC}
 	})
-}
-
-// reserved reports whether op writes where an in-place target has its space.
-func (s *sim) reserved(op simdisk.Op) bool {
-	if s.e == nil || op.Kind != simdisk.Write {
-		return false
-	}
-	for _, l := range s.e.byID {
-		if slices.ContainsFunc(l.targets, func(t *target) bool { return t.g.path() == op.Path }) {
-			return true
-		}
-	}
-	return false
 }
 
 func (s *sim) random(b []byte) {
@@ -407,6 +391,7 @@ func (s *sim) open() {
 		if s.sizes {
 			s.resize()
 		}
+		s.chooseKeeping()
 		s.opening = true
 		e, err := Open(s.o)
 		s.opening = false
@@ -416,6 +401,7 @@ func (s *sim) open() {
 		}
 		if err == nil {
 			s.e = e
+			e.AllowKeeping()
 			// Either way of making commits durable, whatever the tuner thinks of simulated time.
 			for _, sh := range e.shards {
 				sh.tuner.useFlush = s.rng.IntN(2) == 0
@@ -512,7 +498,7 @@ func (s *sim) armCut(within int) {
 }
 
 // aimed are the windows in which the disk does little: chance alone would hardly ever hit them.
-var aimed = [...]window{winWALFlush, winDirSync, winRecycle, winWALCreate, winWALCreate, winWALCreate, winSegmentSync, winPart, winInPlace, winPrepare, winPrepare}
+var aimed = [...]window{winWALFlush, winDirSync, winRecycle, winWALCreate, winWALCreate, winWALCreate, winSegmentSync, winPart, winKeptCreate, winRetire, winKeptUnlink, winMoveOut, winMoveOut, winMoveOut}
 
 // aimCut lets the power go out in one of the next few visits to a window.
 func (s *sim) aimCut(w window) {
@@ -521,21 +507,12 @@ func (s *sim) aimCut(w window) {
 
 // enter is told what the engine is about to do.
 func (s *sim) enter(w window) {
-	switch w {
-	case winPrepare:
-		s.prepare = true
-	case winIdle:
-		s.prepare = false
-	default:
-	}
-	if s.prepare {
-		w = winPrepare
+	if s.creates && w == winDirSync {
+		w = s.window
 	}
 	s.window = w
-	prepare := s.prepare
 	s.meanwhile(w)
-	s.prepare = prepare
-	s.window = w
+	s.window, s.creates = w, w == winKeptCreate || w == winRetire
 	if w == winWALWrite && s.e != nil && s.e.shards[0].cur != nil && s.e.shards[0].cur.fresh {
 		w = winRecycle
 	}
@@ -554,7 +531,7 @@ func (s *sim) windows(op simdisk.Op) []window {
 		return []window{winRecovery}
 	}
 	ws := []window{s.window}
-	if strings.Contains(op.Path, "/wal-") && s.window != winWALCreate {
+	if strings.Contains(op.Path, "/wal-") && s.window != winWALCreate && s.window != winKeptCreate {
 		switch {
 		case op.Kind == simdisk.Fsync:
 			ws[0] = winWALFlush
@@ -584,13 +561,10 @@ func (s *sim) windows(op simdisk.Op) []window {
 	}
 	for _, sh := range s.e.shards {
 		open[winOverlap] = open[winOverlap] || len(sh.groups) > 1
-		for _, g := range sh.groups {
-			open[winInPlace] = open[winInPlace] || len(g.runs) > 0
-		}
 		f := sh.large.feeding
 		open[winPart] = open[winPart] || f != nil && f.placed > 0 || sh.large.ending != nil
 	}
-	for _, w := range []window{winTruncate, winDrop, winSeal, winOverlap, winPart, winInPlace} {
+	for _, w := range []window{winTruncate, winDrop, winSeal, winOverlap, winPart} {
 		if open[w] && ws[0] != w {
 			ws = append(ws, w)
 		}
@@ -650,6 +624,7 @@ func (s *sim) run(cycles, steps int) {
 				break
 			}
 			s.checkCoverage()
+			s.checkKept()
 			s.observe()
 		}
 		if !s.disk.PowerIsOut() && s.e.Failed() == nil {
@@ -739,6 +714,7 @@ func (s *sim) step() {
 		s.clock = s.clock.Add(time.Second)
 		s.e.checkSpace()
 	}
+	s.stepKept()
 	switch n := s.rng.IntN(100); {
 	case n < 45:
 		s.append()
@@ -1266,6 +1242,7 @@ func (s *sim) verify() {
 	if len(report.Quarantined) > 0 || len(report.Damage) > 0 || len(report.Unknown) > 0 {
 		s.fatal("recovery found damage where there is none: %+v %+v %v", report.Quarantined, report.Damage, report.Unknown)
 	}
+	s.checkKept()
 	known := make(map[logKey]bool)
 	for _, m := range append([]*modelLog(nil), s.logs...) {
 		known[logKey{m.id, m.partition}] = true
@@ -1481,8 +1458,6 @@ func TestSimulationNoticesMissingPromises(t *testing.T) {
 		"DSYNC taken for a flush":    func(s *sabotage) { s.dsyncIsFlush = true },
 		"sweep covers what follows":  func(s *sabotage) { s.sweepAll = true },
 		"parts taken for a batch":    func(s *sabotage) { s.countParts = true },
-		"only the WAL flushed":       func(s *sabotage) { s.flushWALOnly = true },
-		"in-place batches trusted":   func(s *sabotage) { s.pointAgain = true },
 	}
 	for name, set := range controls {
 		t.Run(name, func(t *testing.T) {
@@ -1502,7 +1477,10 @@ func TestSimulationNoticesMissingPromises(t *testing.T) {
 }
 
 // runSoft runs until something is noticed and says what.
-func (s *sim) runSoft() (noticed string) {
+func (s *sim) runSoft() string { return s.softly(func() { s.run(6, 150) }) }
+
+// softly calls work and says what was noticed.
+func (s *sim) softly(work func()) (noticed string) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
@@ -1515,6 +1493,6 @@ func (s *sim) runSoft() (noticed string) {
 			s.e.release()
 		}
 	}()
-	s.run(6, 150)
+	work()
 	return ""
 }

@@ -16,15 +16,15 @@ func (s *sim) meanwhile(w window) {
 	}
 	polls, moves := true, true
 	switch w {
-	case winSegmentWrite, winSeal, winTruncate, winDrop, winPrepare:
+	case winSegmentWrite, winSeal, winTruncate, winDrop:
 		moves = false // a log's stable state is being changed
 	case winWALWrite, winWALFlush:
 		polls = false
-	case winSegmentSync, winDirSync, winCheckpoint, winRecycle, winUnlink, winWALCreate, winCompaction:
+	case winSegmentSync, winDirSync, winCheckpoint, winRecycle, winUnlink, winWALCreate, winCompaction, winKeptCreate, winRetire, winKeptUnlink, winMoveOut:
 	default:
 		return
 	}
-	s.inside = true
+	s.inside, s.creates = true, false
 	defer func() { s.inside = false }()
 	s.log("( at %v", w)
 	defer s.log(")")
@@ -50,7 +50,7 @@ func (s *sim) meanwhile(w window) {
 			s.change()
 		case n < 12:
 			s.seal()
-		case w == winCompaction:
+		case w == winCompaction, w == winMoveOut, w == winKeptCreate, w == winKeptUnlink:
 			s.shard().writer.stepRound()
 		case polls:
 			s.compact()

@@ -26,12 +26,14 @@ func (e *Engine) Step() (busy bool) {
 	return busy && e.failed.Load() == nil
 }
 
-// StepBackground does one step of each background thread: segments, checkpoints, WAL files.
+// StepBackground does one step of each background thread: segments, checkpoints, WAL files, kept files.
 func (e *Engine) StepBackground() {
 	for _, s := range e.shards {
 		s.writer.step()
 		s.writer.stepRound()
+		s.kept.step()
 	}
+	e.moveOut.step()
 }
 
 // StepClock does what has a deadline: flushes, Marks and the check of the disk's room.

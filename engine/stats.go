@@ -24,6 +24,9 @@ type ShardStats struct {
 	CheckpointRounds                        uint64
 	WALFilesFree, WALFilesFull              int
 	RingSlabs, RingSlabsFree                int
+	// KeptBytes is the size of the kept files, KeptLiveBytes what segments need of them, KeptAge the age of the oldest era with such bytes.
+	KeptBytes, KeptLiveBytes int64
+	KeptAge                  time.Duration
 	// Medians in nanoseconds of small commits under load, and what is chosen.
 	DsyncMedianNanos, FlushMedianNanos int64
 	UsesDsync                          bool
@@ -75,6 +78,10 @@ func (e *Engine) Stats() Stats {
 			SyncSwitches:     s.tuner.switches.Load(),
 			DriverWaits:      s.waiter.waits.Load(),
 			DurableLSN:       s.durableLSN.Load(),
+		}
+		kept := s.kept.space()
+		if x.KeptBytes, x.KeptLiveBytes = kept.bytes, kept.live; kept.oldest != 0 {
+			x.KeptAge = max(0, e.now().Sub(time.UnixMilli(kept.oldest)))
 		}
 		if s.queue != nil {
 			x.Backend = disk.BackendOf(s.queue)

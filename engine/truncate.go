@@ -5,8 +5,9 @@ import "millrace/engine/format"
 // cut is where a segment ends after a truncation: behind the last batch that lies wholly below the offset.
 type cut struct {
 	pos              int64
-	next             int64 // offset after the last batch that stays
-	maxTime, maxBase int64 // of the batches that stay
+	next             int64            // offset after the last batch that stays
+	maxTime, maxBase int64            // of the batches that stay
+	kept             format.KeptRange // likewise
 }
 
 // cutPosition finds the cut in g for a log that is to end at offset.
@@ -32,7 +33,7 @@ func (l *Log) cutPosition(g *segment, offset int64) (cut, error) {
 		c.maxTime, c.maxBase = t, o
 	}
 	for c.pos = pos; c.pos < s.size; {
-		h, err := s.header(c.pos)
+		h, err := s.item(c.pos)
 		if err != nil {
 			return c, err
 		}
@@ -42,9 +43,10 @@ func (l *Log) cutPosition(g *segment, offset int64) (cut, error) {
 		if h.MaxTimestamp > c.maxTime {
 			c.maxTime, c.maxBase = h.MaxTimestamp, h.BaseOffset
 		}
-		c.pos += int64(h.Size())
+		c.pos += h.Bytes()
 		c.next = h.NextOffset()
 	}
+	c.kept = s.keptBefore(c.pos)
 	return c, nil
 }
 
@@ -88,6 +90,7 @@ func (m *mover) truncate(l *Log, end int64) error {
 	if g != nil {
 		g.size, g.next, g.maxTime, g.maxBase = c.pos, c.next, c.maxTime, c.maxBase
 		g.sealed = true
+		g.setKept(g.era, c.kept)
 		if g.index != nil {
 			g.index = g.index.Truncated(c.next)
 		}
@@ -97,7 +100,7 @@ func (m *mover) truncate(l *Log, end int64) error {
 	}
 	st.size = 0
 	for _, g := range st.segments {
-		st.size += g.size
+		st.size += g.bytes()
 	}
 	st.end = end // even above the last batch: the batches behind the hole may never have been moved
 	if st.end < st.start {

@@ -6,7 +6,7 @@ import "testing"
 // were written with RWF_DSYNC.
 func commitAll(t *syncTuner, n int, dsync, flush int64) (dsyncs int) {
 	for range n {
-		g := &group{commits: []*commit{nil}, bytes: 4096, flush: true, dsync: t.wantsDsync(4096)}
+		g := &group{file: &walFile{}, commits: []*commit{nil}, bytes: 4096, flush: true, dsync: t.wantsDsync(4096)}
 		took := flush
 		if g.dsync {
 			dsyncs++

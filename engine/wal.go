@@ -11,12 +11,13 @@ import (
 	"millrace/engine/format"
 )
 
-// walFile is one file of a shard's WAL. All its blocks are written when it is made and overwritten from then on, so
-// that a commit never allocates.
+// walFile is one file of a shard's WAL. All blocks of a recycled one are written when it is made and overwritten from then
+// on, so that a commit never allocates. A kept one is written once.
 type walFile struct {
 	f    disk.File
 	name string // base name
 	size int64
+	kept *keptFile // nil for a recycled file
 
 	// The current use. The driver owns these fields; Shard.mu guards lastLSN and the lists of files.
 	generation uint64
@@ -24,9 +25,11 @@ type walFile struct {
 	lastLSN    uint64
 	salt       [format.SaltBytes]byte
 	pos        int64       // where the next commit goes
-	aside      int64       // what the commits before pos cost beyond their size; see commit.cost
 	newer      atomic.Bool // it has commits that version 0.1.0 refuses
 	fresh      bool        // its header has not been submitted yet
+	begun      int64       // unix nanoseconds
+	keepable   int64       // bytes of batches that may stay in a kept file
+	ending     bool        // a kept file that should not wait until it is full
 	header     []byte
 	damaged    bool // recovery found damage in it: kept, never reused
 	named      bool // its name marks it as damaged
@@ -46,6 +49,19 @@ func (s *Shard) isSmall(w *walFile) bool {
 	return s.usable(format.BlockSize, w.end()) < int64(s.slabBytes)
 }
 
+// recycledFiles counts the WAL files that are not kept, and their bytes. Shard.mu must be held.
+func (s *Shard) recycledFiles() (n int, bytes int64) {
+	for _, list := range [][]*walFile{s.fullFiles, s.freeFiles, {s.cur}} {
+		for _, w := range list {
+			if w != nil && w.kept == nil {
+				n++
+				bytes += w.size
+			}
+		}
+	}
+	return n, bytes
+}
+
 // deleteFiles deletes WAL files that are in no list.
 func (s *Shard) deleteFiles(files []*walFile) {
 	for _, w := range files {
@@ -60,7 +76,7 @@ func (s *Shard) deleteFiles(files []*walFile) {
 func (s *Shard) walAdmits(n int64, isAppend bool) bool {
 	room := -s.pledged - s.large.reserve
 	if s.cur != nil {
-		room += s.usable(s.cur.pos+s.cur.aside, s.cur.end())
+		room += s.usable(s.cur.pos, s.cur.end())
 	}
 	free := s.freeFiles
 	if isAppend {
@@ -75,25 +91,32 @@ func (s *Shard) walAdmits(n int64, isAppend bool) bool {
 	return room >= n
 }
 
-// fits reports whether a commit of that cost fits into the rest of the file.
-func (w *walFile) fits(cost int64) bool { return w.pos+w.aside+cost <= w.end() }
+// fits reports whether a commit of that size fits into the rest of the file.
+func (w *walFile) fits(size int64) bool { return w.pos+size <= w.end() }
 
-// beginFile makes a free file the current one. Shard.mu must be held.
+// beginFile makes a kept or a free file the current one. Shard.mu must be held.
 func (s *Shard) beginFile(firstLSN uint64) bool {
-	if len(s.freeFiles) == 0 {
-		return false
+	now := s.e.now().UnixNano()
+	w := s.kept.take(now)
+	if w == nil {
+		if len(s.freeFiles) == 0 {
+			return false
+		}
+		w = s.freeFiles[0]
+		s.freeFiles = append(s.freeFiles[:0], s.freeFiles[1:]...)
 	}
-	w := s.freeFiles[0]
-	s.freeFiles = append(s.freeFiles[:0], s.freeFiles[1:]...)
-	if s.cur != nil {
-		s.cur.lastLSN = firstLSN - 1
-		s.fullFiles = append(s.fullFiles, s.cur)
+	last := s.cur
+	if s.cur = w; last != nil {
+		last.lastLSN = firstLSN - 1
+		s.fullFiles = append(s.fullFiles, last)
+		s.kept.left(last)
 	}
+	w.begun, w.keepable = now, 0
 	s.generation++
 	w.generation = s.generation
 	w.firstLSN = firstLSN
 	w.lastLSN = 0
-	w.pos, w.aside = format.BlockSize, 0
+	w.pos = format.BlockSize
 	w.fresh = true
 	w.newer.Store(false)
 	s.e.o.salt(w.salt[:])
@@ -112,7 +135,6 @@ func (s *Shard) beginFile(firstLSN uint64) bool {
 		w.header = disk.AlignedAlloc(format.BlockSize)
 	}
 	h.Put(w.header)
-	s.cur = w
 	return true
 }
 

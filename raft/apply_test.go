@@ -588,10 +588,10 @@ func TestAcceptedUnknownCommandHaltsTheReplica(t *testing.T) {
 	w.register(1)
 	for _, b := range w.m.Brokers {
 		c := *b
-		c.MaxLevel = 9
+		c.MaxLevel = MaxLevel + 1
 		w.m.putBroker(&c)
 	}
-	b, _ := encodeCommand(FinalizeLevel{Level: 9})
+	b, _ := encodeCommand(FinalizeLevel{Level: MaxLevel + 1})
 	if _, _, err := applyBytes(w.m, 51, b); !errors.Is(err, ErrTooOld) {
 		t.Fatalf("a level beyond this version: %v", err)
 	}

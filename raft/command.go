@@ -111,7 +111,8 @@ var kinds = map[kind]struct {
 //	6  consumer groups of KIP-848
 //	7  share groups
 //	8  streams groups
-const MaxLevel uint16 = 8
+//	9  kept WAL files
+const MaxLevel uint16 = 9
 
 // TransactionsLevel is the level from which brokers accept transactions. Below it some brokers may not support them.
 const TransactionsLevel uint16 = 5
@@ -127,6 +128,9 @@ const ShareGroupsLevel uint16 = 7
 // StreamsGroupsLevel is the level from which brokers accept streams groups. Below it some brokers would skip their
 // records.
 const StreamsGroupsLevel uint16 = 8
+
+// KeptFilesLevel is the level from which brokers keep WAL files. Versions below it cannot open such a data directory.
+const KeptFilesLevel uint16 = 9
 
 // clusterLevel is the level from which the metadata has the fields for clusters.
 const clusterLevel uint16 = 2

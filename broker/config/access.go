@@ -107,9 +107,6 @@ func (b *Broker) WALDir() string { return b.get("millrace.wal.dir").text }
 // WALBytes returns millrace.wal.bytes; for 0 see Sizes.
 func (b *Broker) WALBytes() int64 { return b.long("millrace.wal.bytes") }
 
-// InPlace reports whether large batches are written once.
-func (b *Broker) InPlace() bool { return b.long("millrace.wal.in.place.enable") == 1 }
-
 // RingBytes returns millrace.tail.ring.bytes; for 0 see Sizes.
 func (b *Broker) RingBytes() int64 { return b.long("millrace.tail.ring.bytes") }
 

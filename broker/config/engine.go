@@ -58,3 +58,12 @@ func (b *Broker) Cleaner() engine.CleanerOptions {
 		Backoff:        max(b.millis("log.cleaner.backoff.ms"), time.Millisecond),
 	}
 }
+
+// Keep returns which batches stay in kept WAL files, and for how long.
+func (b *Broker) Keep() engine.KeepOptions {
+	return engine.KeepOptions{
+		BatchBytes:     int(max(0, b.long("millrace.wal.keep.batch.bytes"))),
+		BytesPerSecond: b.long("millrace.wal.keep.bytes.per.second"),
+		EraseAfter:     time.Duration(b.long("millrace.wal.erase.ms")) * time.Millisecond,
+	}
+}

@@ -103,3 +103,16 @@ func blocks(low, high int64) Rule {
 		},
 	}
 }
+
+// sizeOrOff allows -1, which switches a feature off, and sizes from low on.
+func sizeOrOff(low int64) Rule {
+	return Rule{
+		Text: fmt.Sprintf("-1, or [%d,...]", low),
+		check: func(v value) error {
+			if v.n != -1 && v.n < low {
+				return fmt.Errorf("value must be -1 or at least %d", low)
+			}
+			return nil
+		},
+	}
+}

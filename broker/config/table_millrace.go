@@ -104,6 +104,18 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.wal.in.place.enable", Type: Boolean, Default: "true",
-		Doc: "Whether large batches that arrive fast are written once: into their segment, while the write-ahead log only notes where they are. false writes every batch to the log first and to its segment later, as is done where the log has a disk of its own.",
+		Doc: "Accepted and ignored. See millrace.wal.keep.batch.bytes.",
+	},
+	{
+		Name: "millrace.wal.keep.batch.bytes", Type: Int, Default: "8192", Valid: sizeOrOff(512),
+		Doc: "Size from which on a batch is written to the disk only once: a busy shard keeps its full WAL files, and segments point into them. Consumers of old records then make reads of this size, so choose 65536 or more on a disk with few IOPS. -1 writes every batch twice, and copies the batches that were kept into their segments.",
+	},
+	{
+		Name: "millrace.wal.keep.bytes.per.second", Type: Long, Default: "16777216", Valid: atLeast(1024),
+		Doc: "Rate of such batches, over all shards, from which on WAL files are kept. Below it the WAL overwrites its files, which makes small flushes faster.",
+	},
+	{
+		Name: "millrace.wal.erase.ms", Type: Long, Default: "864000000", Valid: between(10_000, 100*365*24*3600*1000),
+		Doc: "Longest life of a kept WAL file, and so the longest time for which a deleted record stays on the disk there. Records that are retained for more than 13/16 of it are copied into their segments.",
 	},
 }

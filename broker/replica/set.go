@@ -116,7 +116,7 @@ func (noReplicator) Moved(*Partition)          {}
 func (noReplicator) Deleted(*Partition)        {}
 func (noReplicator) Stored(*Partition)         {}
 
-// WALFeaturesLevel is the metadata level from which the WAL may have in-place batches and batches in parts. It is the
+// WALFeaturesLevel is the metadata level from which the WAL may have batches in parts. It is the
 // first level that version 0.1.0, which cannot read them, does not support.
 const WALFeaturesLevel = raft.SecurityLevel
 
@@ -247,7 +247,9 @@ func (s *Set) Apply(img *raft.Image) error {
 		old = &raft.Image{}
 	}
 	s.level.Store(uint32(img.Level))
-	s.engine.PauseInPlace(img.Level < WALFeaturesLevel)
+	if img.Level >= raft.KeptFilesLevel {
+		s.engine.AllowKeeping()
+	}
 	if b := img.Broker(s.nodeID); b != nil {
 		s.brokerEpoch.Store(b.Epoch)
 	}

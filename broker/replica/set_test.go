@@ -155,12 +155,12 @@ func BenchmarkFollowISRChange(b *testing.B) {
 	}
 }
 
-func TestInPlaceWritesBeginWithTheirMetadataLevel(t *testing.T) {
-	w := newWorldOfLevel(t, WALFeaturesLevel-1, 1, 1)
+func TestKeptFilesBeginWithTheirMetadataLevel(t *testing.T) {
+	w := newWorldOfLevel(t, raft.KeptFilesLevel-1, 1, 1)
 	e := w.nodes[1].set.engine
-	before := e.InPlacePaused()
-	w.do(raft.FinalizeLevel{Level: WALFeaturesLevel})
-	if w.follow(); !before || e.InPlacePaused() {
-		t.Errorf("in-place writes are paused below the level: %t, at it: %t", before, e.InPlacePaused())
+	before := e.KeepingAllowed()
+	w.do(raft.FinalizeLevel{Level: raft.KeptFilesLevel})
+	if w.follow(); before || !e.KeepingAllowed() {
+		t.Errorf("files may be kept below the level: %t, at it: %t", before, e.KeepingAllowed())
 	}
 }

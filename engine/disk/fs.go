@@ -46,6 +46,8 @@ type FS interface {
 	OpenFile(name string, flag int, perm fs.FileMode) (File, error)
 	// Rename moves a name, replacing a file already there.
 	Rename(from, to string) error
+	// Link gives a file another name, which must not exist: a hard link.
+	Link(from, to string) error
 	// Remove deletes a file or an empty folder.
 	Remove(name string) error
 	// MkdirAll creates a folder and its missing parents. The new names are

@@ -44,7 +44,6 @@ type pwriteOp struct {
 	dsync bool
 	off   int64
 	p     []byte
-	parts [][]byte // instead of p
 	n     int
 	err   error
 	next  int32 // 1 + slot of the operation finished before this one
@@ -89,15 +88,6 @@ func (q *pwriteQueue) Write(f File, p []byte, off int64, dsync bool, id uint64) 
 	}
 	op.dsync, op.off = dsync, off
 	op.p = p
-	return nil
-}
-
-func (q *pwriteQueue) Writev(f File, parts [][]byte, off int64, id uint64) error {
-	op, err := q.stage(f, id)
-	if err != nil {
-		return err
-	}
-	op.off, op.parts = off, parts
 	return nil
 }
 
@@ -165,7 +155,7 @@ func (q *pwriteQueue) drain(dst []Completion, head int32) []Completion {
 		op := &q.ops[slot]
 		head = op.next
 		dst = append(dst, Completion{ID: op.id, N: op.n, Err: op.err})
-		op.p, op.parts, op.err = nil, nil, nil
+		op.p, op.err = nil, nil
 		q.free = append(q.free, slot)
 	}
 	return dst
@@ -228,10 +218,6 @@ func (op *pwriteOp) run() {
 				return
 			}
 		}
-	}
-	if op.parts != nil {
-		op.n, op.err = writevAt(op.fd, op.parts, op.off)
-		return
 	}
 	op.n, op.err = writeAt(op.fd, op.p, op.off, op.dsync)
 }

@@ -13,9 +13,6 @@ type Queue interface {
 	// With dsync the bytes are on the device at completion (RWF_DSYNC). Write returns ErrQueueFull when depth
 	// operations are queued or in flight; nothing else is checked before Submit.
 	Write(f File, p []byte, off int64, dsync bool, id uint64) error
-	// Writev queues one aligned direct write of the parts, one behind the other. Address and length of each part must be
-	// multiples of Alignment. There may be PartsMax parts. The queue owns the slice, too, until the completion was reaped.
-	Writev(f File, parts [][]byte, off int64, id uint64) error
 	// Fsync queues a data flush of f.
 	Fsync(f File, id uint64) error
 	// Submit hands everything queued to the kernel. It never blocks. An error
@@ -50,9 +47,6 @@ var (
 	// ErrUringUnavailable means that io_uring cannot be used here. The errors that wrap it give the reason.
 	ErrUringUnavailable = errors.New("disk: io_uring unavailable")
 )
-
-// PartsMax is how many parts the kernel takes in one write.
-const PartsMax = 1024
 
 // maxQueueDepth bounds the operations that a queue can carry at once.
 const maxQueueDepth = 4096

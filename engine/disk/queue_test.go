@@ -107,34 +107,6 @@ func pollFD(t testing.TB, fd int, timeout time.Duration) {
 	}
 }
 
-func TestPartsOfOneWriteLandSideBySide(t *testing.T) {
-	eachBackend(t, 4, func(t *testing.T, q Queue, dir string) {
-		f := writtenFile(t, dir, 64<<10)
-		p := AlignedAlloc(5 * Alignment)
-		for i := range p {
-			p[i] = byte(1 + i/Alignment)
-		}
-		parts := [][]byte{p[4*Alignment:], p[:2*Alignment], p[3*Alignment : 4*Alignment]}
-		for round := range 3 { // the slot of the first write carries others after it
-			off := int64(1+round) * Alignment
-			if err := errors.Join(q.Writev(f, parts[round:], off, 7), q.Submit()); err != nil {
-				t.Fatal(err)
-			}
-			want := slices.Concat(parts[round:]...)
-			if done := await(t, q, 1); done[0] != (Completion{ID: 7, N: len(want)}) {
-				t.Fatalf("completion %+v", done[0])
-			}
-			got := AlignedAlloc(len(want))
-			if _, err := f.ReadAt(got, off); err != nil {
-				t.Fatal(err)
-			}
-			if !bytes.Equal(got, want) {
-				t.Errorf("round %d: other bytes", round)
-			}
-		}
-	})
-}
-
 func TestOwnerMayWriteItself(t *testing.T) {
 	eachBackend(t, 4, func(t *testing.T, q Queue, dir string) {
 		f := writtenFile(t, dir, 64<<10)

@@ -7,27 +7,29 @@ import (
 )
 
 const (
-	// readAheadBytes is how much the device is asked for at once: a huge page, which the kernel reads as a whole.
+	// HugePage is how much the device is asked for at once: a huge page, which the kernel reads as a whole.
 	// Commits wait behind such a read; behind 8 MiB, which the kernel's own read-ahead may take, they would wait for 5
 	// ms. When the range is sent, the kernel reads ahead by as much as the device's read_ahead_kb allows, and no file
 	// can opt out of that. millrace doctor reports large values.
-	readAheadBytes = 2 << 20
-	// touch reads one byte in each touchBytes to see whether the advice was followed. That is more than the kernel
+	HugePage = 2 << 20
+	// Await reads one byte in each touchBytes to see whether the advice was followed. That is more than the kernel
 	// reads for one byte, and less than it takes at once.
 	touchBytes = 256 << 10
+	// askBytes is the most that one advice asks for: the kernel cuts it to the read-ahead of the device, by default this much.
+	askBytes = 128 << 10
 )
 
 // ReadAhead brings the range [from, to) of a file with a kernel descriptor into the page cache and waits for it. It
 // blocks. io.EOF: the file ends before to. turn is called before each request to the device, and may wait.
 func ReadAhead(f File, from, to int64, turn func()) error {
 	for at := AlignDown(from); at < to; {
-		end := min(at-at%readAheadBytes+readAheadBytes, to)
+		end := min(at-at%HugePage+HugePage, to)
 		// Do not try a read to see whether the range is there. If it is not, the kernel reads a single page, even with
 		// RWF_NOWAIT, and then no large page fits beside that one.
 		if askHuge(f, at, turn) != nil { // Linux before 5.14, or the file ends before
-			ask(f, at, end)
+			Ask(f, at, end)
 		}
-		if err := touch(f, at, end); err != nil {
+		if err := Await(f, at, end); err != nil {
 			return err
 		}
 		at = end
@@ -59,11 +61,22 @@ func isResident(m []byte) bool {
 	return errno == 0 && there&1 != 0
 }
 
-// ask makes the kernel read a range as single pages, which takes three times as much processor time.
-func ask(f File, at, end int64) { _ = unix.Fadvise(int(f.Fd()), at, end-at, unix.FADV_WILLNEED) }
+// Ask makes the kernel read a range as single pages, which takes three times as much CPU time as huge ones. It does not wait.
+func Ask(f File, at, end int64) {
+	for ; at < end; at += askBytes {
+		_ = unix.Fadvise(int(f.Fd()), at, min(end-at, askBytes), unix.FADV_WILLNEED)
+	}
+}
 
-// touch waits for a range that was asked for, by reading some of its bytes.
-func touch(f File, at, end int64) error {
+// NoReadAhead makes the kernel read only the pages of f that a call needs.
+func NoReadAhead(f File) {
+	if f.Fd() != NoFD {
+		_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM)
+	}
+}
+
+// Await waits for a range that was asked for, by reading some of its bytes.
+func Await(f File, at, end int64) error {
 	var b [1]byte
 	for at < end {
 		at = min(at+touchBytes, end)

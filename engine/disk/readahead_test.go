@@ -84,9 +84,9 @@ func TestReadAheadWaitsForTheWholeRange(t *testing.T) {
 		t.Errorf("%d turns for what is in memory", turns)
 	}
 	forget(t, f)
-	for at := int64(0); at < 20<<20; at += readAheadBytes { // as on a kernel that populates no mapping
-		ask(f, at, at+readAheadBytes)
-		if err := touch(f, at, at+readAheadBytes); err != nil {
+	for at := int64(0); at < 20<<20; at += HugePage { // as on a kernel that populates no mapping
+		Ask(f, at, at+HugePage)
+		if err := Await(f, at, at+HugePage); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -123,13 +123,13 @@ func hugePages(t *testing.T, f File, size int) (n int) {
 	if _, err := fmt.Sscan(string(own), &kilobytes); err != nil {
 		t.Skip("SKIPPED, this kernel does not tell of huge pages: ", err, sum)
 	}
-	return kilobytes << 10 / readAheadBytes
+	return kilobytes << 10 / HugePage
 }
 
 func TestReadAheadTakesHugePages(t *testing.T) {
 	const size = 8 << 20
 	f := coldFile(t, size)
-	for at := int64(0); at < size; at += readAheadBytes {
+	for at := int64(0); at < size; at += HugePage {
 		if err := askHuge(f, at, noTurn); err != nil {
 			t.Skip("SKIPPED, no mapping can be populated here: ", err)
 		}
@@ -141,8 +141,8 @@ func TestReadAheadTakesHugePages(t *testing.T) {
 	if err := ReadAhead(f, 0, size, noTurn); err != nil {
 		t.Fatal(err)
 	}
-	if n := hugePages(t, f, size); n < size/readAheadBytes/2 { // memory may have no room for one here and there
-		t.Errorf("%d of %d pages are huge", n, size/readAheadBytes)
+	if n := hugePages(t, f, size); n < size/HugePage/2 { // memory may have no room for one here and there
+		t.Errorf("%d of %d pages are huge", n, size/HugePage)
 	}
 }
 

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"syscall"
 
-	"golang.org/x/sys/unix"
-
 	"millrace/engine/disk/uring"
 )
 
@@ -27,9 +25,6 @@ type uringOp struct {
 	id    uint64
 	fd    int
 	p     []byte // keeps the memory alive while the kernel reads it; nil for a flush
-	parts [][]byte
-	iov   []unix.Iovec // of parts; the slot keeps its memory for the next write
-	size  int
 	off   int64
 	sync  bool
 	dsync bool
@@ -58,11 +53,7 @@ func (q *uringQueue) Backend() string { return "uring" }
 func (q *uringQueue) EventFD() int { return q.ring.EventFD() }
 
 func (q *uringQueue) Write(f File, p []byte, off int64, dsync bool, id uint64) error {
-	return q.stage(f, uringOp{id: id, p: p, size: len(p), off: off, dsync: dsync})
-}
-
-func (q *uringQueue) Writev(f File, parts [][]byte, off int64, id uint64) error {
-	return q.stage(f, uringOp{id: id, parts: parts, size: partsBytes(parts), off: off})
+	return q.stage(f, uringOp{id: id, p: p, off: off, dsync: dsync})
 }
 
 func (q *uringQueue) Fsync(f File, id uint64) error {
@@ -83,7 +74,6 @@ func (q *uringQueue) stage(f File, op uringOp) error {
 	op.fd = int(fd)
 	slot := q.free[len(q.free)-1]
 	q.free = q.free[:len(q.free)-1]
-	op.iov = appendIovecs(q.ops[slot].iov[:0], op.parts)
 	q.ops[slot] = op
 	q.staged = append(q.staged, slot)
 	return nil
@@ -116,12 +106,9 @@ func (q *uringQueue) Submit() error {
 func (q *uringQueue) prepare() {
 	for _, slot := range q.staged {
 		op := &q.ops[slot]
-		switch {
-		case op.sync:
+		if op.sync {
 			q.ring.Fdatasync(op.fd, uint32(slot))
-		case op.parts != nil:
-			q.ring.Writev(op.fd, op.iov, op.off, uint32(slot))
-		default:
+		} else {
 			q.ring.Write(op.fd, op.p, op.off, op.dsync, uint32(slot))
 		}
 	}
@@ -141,9 +128,9 @@ func (q *uringQueue) Reap(dst []Completion) []Completion {
 			c.Err = syscall.Errno(-r.Res)
 		case !op.sync:
 			c.N = int(r.Res)
-			c.Err = shortWrite(c.N, op.size)
+			c.Err = shortWrite(c.N, len(op.p))
 		}
-		op.p, op.parts = nil, nil
+		op.p = nil
 		q.free = append(q.free, int32(r.Slot))
 		dst = append(dst, c)
 	}

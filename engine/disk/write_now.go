@@ -60,33 +60,3 @@ func writeAt(fd int, p []byte, off int64, dsync bool) (int, error) {
 		}
 	}
 }
-
-// writevAt is one pwritev.
-func writevAt(fd int, parts [][]byte, off int64) (int, error) {
-	for {
-		n, err := unix.Pwritev(fd, parts, off)
-		switch err {
-		case nil:
-			return n, shortWrite(n, partsBytes(parts))
-		case unix.EINTR: // nothing was written
-		default:
-			return 0, err
-		}
-	}
-}
-
-func partsBytes(parts [][]byte) (n int) {
-	for _, p := range parts {
-		n += len(p)
-	}
-	return n
-}
-
-func appendIovecs(iov []unix.Iovec, parts [][]byte) []unix.Iovec {
-	for _, p := range parts {
-		v := unix.Iovec{Base: unsafe.SliceData(p)}
-		v.SetLen(len(p))
-		iov = append(iov, v)
-	}
-	return iov
-}

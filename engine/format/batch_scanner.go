@@ -23,6 +23,11 @@ type BatchScanner struct {
 	Last int64 // offset after the batch that was read last
 	Buf  []byte
 	At   int64 // position of Buf[0]
+
+	// Seed and Follow are needed for a segment with stubs. Follow returns the batch of a stub, after it has compared their headers.
+	Seed   StubSeed
+	Follow func(*Item) ([]byte, error)
+	Kept   KeptPlace // of the batch that was read last
 }
 
 // Reset begins with a segment of size bytes that holds the offsets [base, next). It keeps the buffer.
@@ -35,19 +40,15 @@ func (s *BatchScanner) Scan() ([]byte, batch.Header, error) {
 	if s.Pos == s.Size {
 		return nil, batch.Header{}, io.EOF
 	}
-	b, err := s.Window(batch.HeaderSize)
+	b, n, err := s.item()
 	if err != nil {
-		return nil, batch.Header{}, err
-	}
-	n, err := batch.PeekSize(b)
-	if err != nil {
-		return nil, batch.Header{}, s.damaged(err.Error())
-	}
-	if b, err = s.Window(n); err != nil {
 		return nil, batch.Header{}, err
 	}
 	h, err := batch.Validate(b)
 	if err != nil {
+		if s.Kept.File != 0 {
+			err = fmt.Errorf("kept file %s at byte %d: %w", KeptFile(s.Kept.File), s.Kept.Pos, err)
+		}
 		return nil, h, s.damaged(err.Error())
 	}
 	if h.BaseOffset < s.Last || h.NextOffset() > s.Next {
@@ -56,6 +57,37 @@ func (s *BatchScanner) Scan() ([]byte, batch.Header, error) {
 	s.Pos += int64(n)
 	s.Last = h.NextOffset()
 	return b, h, nil
+}
+
+// item returns the batch at Pos, and how many bytes it takes in the segment.
+func (s *BatchScanner) item() (b []byte, n int, err error) {
+	s.Kept = KeptPlace{}
+	if b, err = s.Window(batch.HeaderSize); err != nil {
+		return nil, 0, err
+	}
+	if b[MagicPos] != StubMagic || s.Follow == nil {
+		if n, err = batch.PeekSize(b); err != nil {
+			return nil, 0, s.damaged(err.Error())
+		}
+		b, err = s.Window(n)
+		return b, n, err
+	}
+	if b, err = s.Window(StubBytes); err != nil {
+		return nil, 0, err
+	}
+	item, err := ParseItem(b, s.Seed)
+	if err != nil {
+		return nil, 0, s.damaged(err.Error())
+	}
+	s.Kept = item.Kept
+	b, err = s.Follow(&item)
+	if damage, ok := errors.AsType[*CorruptionError](err); ok {
+		return nil, 0, s.damaged(damage.Error())
+	}
+	if err != nil {
+		return nil, 0, fmt.Errorf("%w %s: %w", ErrScan, s.file, err)
+	}
+	return b, StubBytes, nil
 }
 
 // Window returns n bytes at Pos.

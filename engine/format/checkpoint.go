@@ -26,7 +26,7 @@ const (
 	// FeatureEnded is set in checkpoints whose entries may have markers that are not settled (producer.State.Remembers). Versions
 	// without transactions refuse such a checkpoint. It is set only where a transaction has ended.
 	FeatureEnded            = uint64(1)
-	knownCheckpointFeatures = FeatureEnded
+	knownCheckpointFeatures = FeatureEnded | FeatureStubs
 )
 
 // CheckpointHead is the start of a checkpoint file.
@@ -167,11 +167,16 @@ type LogEntry struct {
 }
 
 // Features are the feature bits that a checkpoint with this entry must have.
-func (e *LogEntry) Features() uint64 {
-	if producer.IsPlain(e.Producers) {
-		return 0
+func (e *LogEntry) Features() (bits uint64) {
+	if !producer.IsPlain(e.Producers) {
+		bits |= FeatureEnded
 	}
-	return FeatureEnded
+	for i := range e.Segments {
+		if e.Segments[i].Kept.First != 0 {
+			bits |= FeatureStubs
+		}
+	}
+	return bits
 }
 
 // SegmentEntry is a segment as its log's entry keeps it. It holds the offsets [Base, Next).
@@ -182,6 +187,7 @@ type SegmentEntry struct {
 	MaxTime, MaxBase int64
 	Created          int64
 	Sealed, HasFile  bool
+	Kept             KeptRange
 }
 
 // FileName is the name of the segment's file, see SegmentFile.
@@ -194,6 +200,7 @@ const (
 
 	segmentSealed  = 1 << 0
 	segmentHasFile = 1 << 1
+	segmentStubs   = 1 << 2
 )
 
 // AppendTo appends the encoded entry to b, with its length.
@@ -232,11 +239,19 @@ func (e *LogEntry) AppendTo(b []byte) []byte {
 		if g.HasFile {
 			f |= segmentHasFile
 		}
+		if g.Kept.First != 0 {
+			f |= segmentStubs
+		}
 		b = binary.AppendUvarint(b, f)
 		for _, v := range []int64{g.Base, g.Next - g.Base, g.Size, g.MaxTime, g.MaxBase, g.Created} {
 			b = binary.AppendVarint(b, v)
 		}
 		b = binary.AppendUvarint(b, g.Generation)
+		if k := &g.Kept; k.First != 0 {
+			for _, v := range []uint64{k.First, k.Last - k.First, uint64(k.Stubs), uint64(k.Bytes)} {
+				b = binary.AppendUvarint(b, v)
+			}
+		}
 	}
 	b = binary.AppendVarint(b, e.Written)
 	b = appendBytes(b, e.Tail)
@@ -381,7 +396,7 @@ func DecodeLogEntry(b []byte) (*LogEntry, error) {
 
 func (g *SegmentEntry) decode(d *fields) {
 	f := d.uvarint()
-	if f&^(segmentSealed|segmentHasFile) != 0 {
+	if f&^(segmentSealed|segmentHasFile|segmentStubs) != 0 {
 		d.fail("unknown segment flags")
 	}
 	g.Sealed, g.HasFile = f&segmentSealed != 0, f&segmentHasFile != 0
@@ -392,6 +407,13 @@ func (g *SegmentEntry) decode(d *fields) {
 	g.MaxBase = d.varint()
 	g.Created = d.varint()
 	g.Generation = d.uvarint()
+	if f&segmentStubs != 0 {
+		if g.Kept.First = d.uvarint(); g.Kept.First == 0 {
+			d.fail("kept file 0")
+		}
+		g.Kept.Last = g.Kept.First + d.uvarint()
+		g.Kept.Stubs, g.Kept.Bytes = int64(d.uvarint()), int64(d.uvarint())
+	}
 }
 
 // Check verifies the invariants of an entry.
@@ -407,6 +429,8 @@ func (e *LogEntry) Check() error {
 			return fmt.Errorf("segment %d: impossible offsets or size", i)
 		case !g.Sealed && i != len(e.Segments)-1:
 			return fmt.Errorf("segment %d is active but not the last", i)
+		case !g.Kept.possible(g.Size):
+			return fmt.Errorf("segment %d: impossible range of kept files", i)
 		case g.Sealed && g.Size > 0 && !g.HasFile:
 			return fmt.Errorf("segment %d is sealed and has no file", i)
 		}

@@ -18,14 +18,6 @@ type InPlace struct {
 // InPlaceBytes is the size of an encoded InPlace.
 const InPlaceBytes = 20
 
-// Put encodes p into the first InPlaceBytes of b.
-func (p *InPlace) Put(b []byte) {
-	le := binary.LittleEndian
-	le.PutUint64(b[0:], p.Generation)
-	le.PutUint64(b[8:], uint64(p.Pos))
-	le.PutUint32(b[16:], p.Size)
-}
-
 // End is the position behind the batch.
 func (p *InPlace) End() int64 { return p.Pos + int64(p.Size) }
 

@@ -89,7 +89,7 @@ func ParseWALFile(name string) (number int, damaged, ok bool) {
 		return 0, false, false
 	}
 	digits, damaged = strings.CutSuffix(digits, WALDamagedSuffix)
-	n, err := strconv.Atoi(digits)
+	n, err := strconv.Atoi(strings.TrimSuffix(digits, walKeptSuffix))
 	return n, damaged, err == nil && n > 0
 }
 

@@ -104,6 +104,7 @@ type checker struct {
 	unread map[uint64]bool   // logs whose Create record is lost
 	bad    *badFiles
 
+	kept          map[int][]uint64 // numbers of the kept files, by shard
 	inPlace       *inPlace
 	incarnation   uint64 // newest incarnation of all segments
 	pending       int    // records that are only in the WAL
@@ -117,7 +118,7 @@ type badFiles struct {
 	links       map[string]int               // links to missing or foreign WAL folders, with their shards
 	foreign     map[string]bool              // files and folders that do not belong to a data directory
 	index       map[string]bool              // index files that can be rebuilt
-	strays      map[string]bool              // segment and index files that no checkpoint names
+	strays      map[string]bool              // segment, index and kept files that no checkpoint names
 	logs        []LostRange                  // logs of which only the folders are left
 	checkpoints map[int]*inspectedCheckpoint // by shard: those with damage or that cannot be read to the end
 }
@@ -153,6 +154,7 @@ func (x *inspector) check() (*checker, error) {
 		gone:          make(map[uint64]uint64),
 		unread:        make(map[uint64]bool),
 		strays:        true,
+		kept:          make(map[int][]uint64),
 		walGeneration: make(map[string]uint64),
 		bad: &badFiles{
 			unusable: make(map[string]bool), wal: make(map[string]uint64), foreign: make(map[string]bool), index: make(map[string]bool), links: make(map[string]int),

@@ -56,6 +56,10 @@ func (c *checker) shardFiles(shard int) error {
 			if err := c.walFolder(shard, path); err != nil {
 				return err
 			}
+		case name == format.KeptFolder:
+			if err := c.keptFolder(shard); err != nil {
+				return err
+			}
 		case isCheckpoint && number < newest:
 			c.note(path, -1, "an older checkpoint, left by a crash")
 		case isCheckpoint:

@@ -59,7 +59,7 @@ func (c *checker) segment(st *checkedState, i int) (whole []wholeRun, ok bool, e
 	if c.isLater(e.Generation) {
 		c.logProblem(st, c.x.path(format.LogsName, st.dir, e.FileName("log")), -1, "generation %d is of a later incarnation than the directory's (%d)", e.Generation, c.x.meta.Incarnation)
 	}
-	s, err := c.x.openSegmentFile(st.dir, e, st.entry.Written, st.entry.Tail)
+	s, err := c.x.openSegmentFile(st.Shard, st.entry, e)
 	if errors.Is(err, fs.ErrNotExist) {
 		path := c.x.path(format.LogsName, st.dir, e.FileName("log"))
 		c.logProblem(st, path, -1, "the segment is missing: offsets %d to %d, %d bytes", e.Base, e.Next-1, e.Size)
@@ -85,6 +85,7 @@ func (c *checker) segment(st *checkedState, i int) (whole []wholeRun, ok bool, e
 	newest, withRecords := int64(-1), int64(minTime)
 	lastEpoch := int32(-1)
 	var places []batchPlace
+	var stubs format.KeptRange
 	visit := func(b inspectedBatch) error {
 		c.report.Batches++
 		c.report.Bytes += int64(len(b.raw))
@@ -97,6 +98,9 @@ func (c *checker) segment(st *checkedState, i int) (whole []wholeRun, ok bool, e
 		newest = max(newest, b.h.MaxTimestamp)
 		if b.h.NumRecords > 0 {
 			withRecords = max(withRecords, b.h.MaxTimestamp)
+		}
+		if b.kept.File != 0 {
+			stubs.Add(b.kept.File, len(b.raw))
 		}
 		left.add(&b)
 		places = append(places, batchPlace{pos: b.pos, base: b.h.BaseOffset, newest: newest, newestWithRecord: withRecords})
@@ -121,6 +125,9 @@ func (c *checker) segment(st *checkedState, i int) (whole []wholeRun, ok bool, e
 	if left.next != e.Next {
 		c.logProblem(st, s.path, e.Size, "the last batch ends at offset %d, the checkpoint says %d", left.next, e.Next)
 		return left.runs, false, nil
+	}
+	if ok, err := c.keptRange(st, s, stubs); !ok {
+		return left.runs, false, err
 	}
 	if e.MaxTime > newest || e.MaxTime < min(withRecords, newest) {
 		c.logProblem(st, s.path, -1, "the newest timestamp is %d, the checkpoint says %d", newest, e.MaxTime)
@@ -159,7 +166,7 @@ func (c *checker) index(st *checkedState, e *format.SegmentEntry, places []batch
 	case err != nil:
 		c.logProblem(st, path, -1, "%v; it can be rebuilt", err)
 		c.bad.index[path] = true
-	case x == nil && e.Size > 0:
+	case x == nil && e.Size > 0 && (e.Kept.First == 0 || e.Size > format.StubsUnindexedMax):
 		c.note(path, -1, "no index file; it is rebuilt when it is needed")
 	case x != nil:
 		if p := indexProblem(x, places, e.Next); p != "" {

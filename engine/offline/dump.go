@@ -141,7 +141,7 @@ func (d *dumper) checkpoint(shard int, cp *inspectedCheckpoint) error {
 		n := dumpedName{e.log.Topic, e.log.Partition}
 		d.names[e.log.LogID] = n
 		if d.wants(n) {
-			if err := d.entry(n, e.log); err != nil {
+			if err := d.entry(shard, n, e.log); err != nil {
 				return err
 			}
 		}
@@ -149,7 +149,7 @@ func (d *dumper) checkpoint(shard int, cp *inspectedCheckpoint) error {
 	return nil
 }
 
-func (d *dumper) entry(n dumpedName, e *format.LogEntry) error {
+func (d *dumper) entry(shard int, n dumpedName, e *format.LogEntry) error {
 	v := dumpedLog{
 		Kind: "log", Log: n.String(), LogID: e.LogID, TopicID: hex.EncodeToString(e.TopicID[:]), Dropped: e.Dropped, Quarantine: e.Quarantine, Seq: e.Seq,
 		Start: e.Start, End: e.End, HighWatermark: e.HW, LeaderEpoch: e.Epoch, TailBytes: len(e.Tail), ProducerBytes: len(e.Producers), AbortedTxns: e.Aborted.Len(),
@@ -159,24 +159,24 @@ func (d *dumper) entry(n dumpedName, e *format.LogEntry) error {
 	}
 	d.line(1, v)
 	for i := range e.Segments {
-		if err := d.segment(e, &e.Segments[i]); err != nil {
+		if err := d.segment(shard, e, &e.Segments[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (d *dumper) segment(e *format.LogEntry, g *format.SegmentEntry) error {
+func (d *dumper) segment(shard int, e *format.LogEntry, g *format.SegmentEntry) error {
 	dir := format.LogDir(e.Topic, e.Partition, e.LogID)
 	path := d.x.path(format.LogsName, dir, g.FileName("log"))
 	d.line(2, dumpedSegment{
-		Kind: "segment", File: d.x.relative(path), Base: g.Base, Next: g.Next, Bytes: g.Size, Sealed: g.Sealed, HasFile: g.HasFile, MaxTimestamp: g.MaxTime,
-		Created: g.Created,
+		Kind: "segment", File: d.x.relative(path), Base: g.Base, Next: g.Next, Bytes: g.Kept.RecordBytes(g.Size), Sealed: g.Sealed, HasFile: g.HasFile, MaxTimestamp: g.MaxTime,
+		Created: g.Created, Stubs: g.Kept.Stubs, KeptBytes: g.Kept.Bytes, FirstKeptFile: g.Kept.First, LastKeptFile: g.Kept.Last,
 	})
 	if d.o.Topic == "" && !d.o.Records || g.Next <= d.o.From {
 		return nil
 	}
-	s, err := d.x.openSegmentFile(dir, g, e.Written, e.Tail)
+	s, err := d.x.openSegmentFile(shard, e, g)
 	if errors.Is(err, fs.ErrNotExist) {
 		d.damage(3, path, -1, "the segment is missing")
 		return nil
@@ -187,7 +187,7 @@ func (d *dumper) segment(e *format.LogEntry, g *format.SegmentEntry) error {
 	defer s.close()
 	err = s.walk(func(b inspectedBatch) error {
 		if b.h.NextOffset() > d.o.From {
-			d.batch(3, b.pos, b.raw, &b.h)
+			d.batch(3, b.pos, b.kept, b.raw, &b.h)
 		}
 		return d.err
 	})
@@ -199,11 +199,12 @@ func (d *dumper) segment(e *format.LogEntry, g *format.SegmentEntry) error {
 	return err
 }
 
-func (d *dumper) batch(depth int, pos int64, raw []byte, h *batch.Header) {
+func (d *dumper) batch(depth int, pos int64, kept format.KeptPlace, raw []byte, h *batch.Header) {
 	v := dumpedBatch{
 		Kind: "batch", Pos: pos, Base: h.BaseOffset, Last: h.LastOffset(), Bytes: len(raw), Records: h.NumRecords, LeaderEpoch: h.LeaderEpoch, Codec: h.Codec().String(),
 		BaseTimestamp: h.BaseTimestamp, MaxTimestamp: h.MaxTimestamp, ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch, BaseSequence: h.BaseSequence,
 		Transactional: h.IsTransactional(), Control: h.IsControl(), CRC: fmt.Sprintf("%08x", h.CRC),
+		KeptFile: kept.File, KeptPos: kept.Pos,
 	}
 	if h.IsControl() {
 		if m, _, err := batch.ParseMarker(raw); err == nil {
@@ -324,7 +325,7 @@ func (d *dumper) row(f *inspectedWAL, c *inspectedCommit, i int) {
 	case r.Kind == format.RecordAppend && d.o.Records:
 		p := c.payload(r)
 		if h, err := batch.ParseHeader(p); err == nil {
-			d.batch(3, c.pos+int64(r.Pos), p, &h)
+			d.batch(3, c.pos+int64(r.Pos), format.KeptPlace{}, p, &h)
 		}
 	}
 }
@@ -383,6 +384,11 @@ type (
 		HasFile      bool   `json:"has_file"`
 		MaxTimestamp int64  `json:"max_timestamp"`
 		Created      int64  `json:"created"`
+
+		Stubs         int64  `json:"stubs,omitempty"`
+		KeptBytes     int64  `json:"kept_bytes,omitempty"`
+		FirstKeptFile uint64 `json:"first_kept_file,omitempty"`
+		LastKeptFile  uint64 `json:"last_kept_file,omitempty"`
 	}
 	dumpedBatch struct {
 		Kind          string `json:"kind"`
@@ -402,6 +408,8 @@ type (
 		Control       bool   `json:"control,omitempty"`
 		Marker        string `json:"marker,omitempty"`
 		CRC           string `json:"crc"`
+		KeptFile      uint64 `json:"kept_file,omitempty"`
+		KeptPos       int64  `json:"kept_pos,omitempty"`
 		Raw           []byte `json:"raw,omitempty"`
 	}
 	dumpedRecord struct {
@@ -513,6 +521,9 @@ func (v dumpedSegment) text() string {
 	case !v.HasFile:
 		state = "active, no file yet"
 	}
+	if v.FirstKeptFile != 0 {
+		state += fmt.Sprintf(", %d batches with %d bytes in kept files %d to %d", v.Stubs, v.KeptBytes, v.FirstKeptFile, v.LastKeptFile)
+	}
 	return fmt.Sprintf("%s: offsets %d to %d, %d bytes, %s, newest %s", v.File, v.Base, v.Next, v.Bytes, state, dumpedTime(v.MaxTimestamp))
 }
 
@@ -526,6 +537,9 @@ func (v dumpedBatch) text() string {
 	}
 	if v.Control {
 		s += ", control " + v.Marker
+	}
+	if v.KeptFile != 0 {
+		s += fmt.Sprintf(", in kept file %d at byte %d", v.KeptFile, v.KeptPos)
 	}
 	return s
 }

@@ -28,6 +28,8 @@ type inspector struct {
 	meta format.Meta
 	// The errors of the meta file and of its copy; see identify.
 	metaErr, copyErr error
+
+	kept map[string]disk.File // open kept files, by path
 }
 
 // inspect locks the directory and identifies it.
@@ -65,6 +67,7 @@ func Hold(fsys disk.FS, dir string) (m format.Meta, release func(), err error) {
 }
 
 func (x *inspector) close() {
+	x.closeKept()
 	if x.lock != nil {
 		_ = x.lock.Close()
 		x.lock = nil

@@ -1,10 +1,10 @@
 package offline
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"syscall"
 
 	"millrace/engine/batch"
@@ -29,7 +29,7 @@ type wholeRuns struct {
 
 func (w *wholeRuns) add(b *inspectedBatch) {
 	w.before, w.next = w.next, b.h.NextOffset()
-	w.newest = wholeRun{pos: b.pos, end: b.pos + int64(b.h.Size()), base: b.h.BaseOffset, next: w.next}
+	w.newest = wholeRun{pos: b.pos, end: b.end, base: b.h.BaseOffset, next: w.next}
 	if w.broken || len(w.runs) == 0 {
 		r := w.newest
 		if !w.broken {
@@ -71,7 +71,7 @@ func (s *inspectedSegment) resume(scan *format.BatchScanner, w *wholeRuns, pos i
 	}
 	if h != nil {
 		// The batch is damaged, but its length may be right.
-		if to := pos + int64(h.Size()); to == scan.Size {
+		if to := pos + h.Bytes(); to == scan.Size {
 			return false, nil
 		} else if ok, err := s.begins(to, scan); ok || err != nil {
 			scan.Pos = to
@@ -81,28 +81,26 @@ func (s *inspectedSegment) resume(scan *format.BatchScanner, w *wholeRuns, pos i
 	return s.search(scan)
 }
 
-const magicPos = 16 // of a batch
-
 // search searches for the next intact batch after scan.Pos, byte by byte. The value of a record may look like a batch,
 // so another batch or the end of the segment must follow it.
 func (s *inspectedSegment) search(scan *format.BatchScanner) (bool, error) {
 	last := scan.Last
 	for at := scan.Pos + 1; at+batch.HeaderSize <= scan.Size; at++ {
 		scan.Pos, scan.Last = at, last
-		b, err := scan.Window(batch.HeaderSize)
+		b, err := scan.Window(int(min(format.StubBytes, scan.Size-at)))
 		if err != nil {
 			return false, err
 		}
 		// Skip to the next possible magic byte, because large parts may be zeros.
-		ahead := scan.Buf[at-scan.At+magicPos:]
-		if skip := bytes.IndexByte(ahead, 2); skip != 0 {
+		ahead := scan.Buf[at-scan.At+format.MagicPos:]
+		if skip := slices.IndexFunc(ahead, func(c byte) bool { return c == 2 || c == format.StubMagic }); skip != 0 {
 			if skip < 0 {
 				skip = len(ahead)
 			}
 			at += int64(skip) - 1
 			continue
 		}
-		if _, err := batch.ParseHeader(b); err != nil {
+		if _, err := format.ParseItem(b, s.seed); err != nil {
 			continue
 		}
 		_, _, err = scan.Scan()
@@ -130,19 +128,19 @@ func (s *inspectedSegment) search(scan *format.BatchScanner) (bool, error) {
 // begins reports whether a batch that fits into the segment seems to begin at pos.
 func (s *inspectedSegment) begins(pos int64, scan *format.BatchScanner) (bool, error) {
 	h, err := s.header(pos)
-	return h != nil && h.BaseOffset >= scan.Last && h.NextOffset() <= scan.Next && pos+int64(h.Size()) <= scan.Size, err
+	return h != nil && h.BaseOffset >= scan.Last && h.NextOffset() <= scan.Next && pos+h.Bytes() <= scan.Size, err
 }
 
-// header returns the batch header at pos, nil if there is none.
-func (s *inspectedSegment) header(pos int64) (*batch.Header, error) {
+// header returns the batch header or the stub at pos, nil if there is none.
+func (s *inspectedSegment) header(pos int64) (*format.Item, error) {
 	if pos+batch.HeaderSize > s.e.Size {
 		return nil, nil //nolint:nilnil // see above
 	}
-	b := make([]byte, batch.HeaderSize)
+	b := make([]byte, min(format.StubBytes, s.e.Size-pos))
 	if err := format.ReadFull(s, b, pos); err != nil {
 		return nil, err
 	}
-	h, err := batch.ParseHeader(b)
+	h, err := format.ParseItem(b, s.seed)
 	if err != nil {
 		return nil, nil //nolint:nilerr,nilnil // see above
 	}
@@ -150,7 +148,10 @@ func (s *inspectedSegment) header(pos int64) (*batch.Header, error) {
 }
 
 // isWhole verifies the checksum of the batch at pos.
-func (s *inspectedSegment) isWhole(pos int64, h *batch.Header) bool {
+func (s *inspectedSegment) isWhole(pos int64, h *format.Item) bool {
+	if h.IsStub() {
+		return true // its checksum covers the base offset
+	}
 	b := make([]byte, min(int64(h.Size()), s.e.Size-pos))
 	if format.ReadFull(s, b, pos) != nil {
 		return false
@@ -199,7 +200,7 @@ func (s *inspectedSegment) explain(err error) error {
 	}
 	to := damage.Pos + batch.HeaderSize
 	if h, err := s.header(damage.Pos); err == nil && h != nil {
-		to = damage.Pos + int64(h.Size())
+		to = damage.Pos + h.Bytes()
 	}
 	for at := disk.AlignDown(damage.Pos); at < min(to, s.e.Size); at += format.BlockSize {
 		switch why := s.unreadable[at]; {

@@ -23,16 +23,22 @@ type inspectedSegment struct {
 	file int64 // valid bytes of the file
 	tail []byte
 
+	seed   format.StubSeed
+	follow func(*format.Item) ([]byte, error) // nil if the segment has no stubs
+
 	unreadable map[int64]error // by position of the block
 }
 
-// openSegmentFile opens a segment. written and tail are used for an active one only. If the file is missing, the error
+// openSegmentFile opens a segment of a log. If the file is missing, the error
 // wraps fs.ErrNotExist, and the segment reads as zeros.
-func (x *inspector) openSegmentFile(dir string, e *format.SegmentEntry, written int64, tail []byte) (*inspectedSegment, error) {
-	s := &inspectedSegment{name: e.FileName("log"), e: e, file: e.Size}
-	s.path = x.path(format.LogsName, dir, s.name)
+func (x *inspector) openSegmentFile(shard int, log *format.LogEntry, e *format.SegmentEntry) (*inspectedSegment, error) {
+	s := &inspectedSegment{name: e.FileName("log"), e: e, file: e.Size, seed: format.NewStubSeed(x.meta.DirectoryID, log.LogID)}
+	s.path = x.path(format.LogsName, format.LogDir(log.Topic, log.Partition, log.LogID), s.name)
 	if !e.Sealed {
-		s.file, s.tail = written, tail
+		s.file, s.tail = log.Written, log.Tail
+	}
+	if e.Kept.First != 0 {
+		s.follow = func(item *format.Item) ([]byte, error) { return x.follow(shard, item) }
 	}
 	if !e.HasFile {
 		return s, nil
@@ -76,9 +82,10 @@ func (s *inspectedSegment) ReadAt(p []byte, pos int64) (int, error) {
 
 // inspectedBatch is one batch of a segment. The bytes are valid until the next one.
 type inspectedBatch struct {
-	pos int64
-	raw []byte
-	h   batch.Header
+	pos, end int64 // of the batch or its stub
+	kept     format.KeptPlace
+	raw      []byte
+	h        batch.Header
 }
 
 // walk visits the batches in order and verifies their checksums. It ends with a *format.CorruptionError at the first damaged one.
@@ -89,6 +96,7 @@ func (s *inspectedSegment) walk(visit func(inspectedBatch) error) error {
 func (s *inspectedSegment) scanner() *format.BatchScanner {
 	scan := new(format.BatchScanner)
 	scan.Reset(s.path, s, s.e.Base, s.e.Next, s.e.Size)
+	scan.Seed, scan.Follow = s.seed, s.follow
 	return scan
 }
 
@@ -103,7 +111,7 @@ func (s *inspectedSegment) walkOn(scan *format.BatchScanner, visit func(inspecte
 		if err != nil {
 			return s.explain(err)
 		}
-		if err := visit(inspectedBatch{pos: pos, raw: b, h: h}); err != nil {
+		if err := visit(inspectedBatch{pos: pos, end: scan.Pos, kept: scan.Kept, raw: b, h: h}); err != nil {
 			return err
 		}
 	}

@@ -145,6 +145,7 @@ func endAt(e *format.LogEntry, start, end int64) {
 func (r *repair) mendSegment(st *checkedState, e *format.LogEntry, g *format.SegmentEntry, whole []wholeRun, end int64, markers []lostMarker) (format.SegmentEntry, error) {
 	w := segmentCopy{g: *g, markers: markers}
 	w.g.Size, w.g.Next, w.g.MaxTime, w.g.MaxBase, w.g.Sealed, w.g.HasFile = 0, g.Base, -1, -1, true, true
+	w.g.Kept = format.KeptRange{} // the copy has the batches themselves
 	dir := r.x.path(format.LogsName, st.dir)
 	err := disk.MkdirAllDurable(r.x.fs, dir, disk.DirPerm)
 	if err == nil {
@@ -165,7 +166,7 @@ func (r *repair) mendSegment(st *checkedState, e *format.LogEntry, g *format.Seg
 	}
 	if err != nil {
 		_ = r.x.fs.Remove(path)
-		return w.g, fmt.Errorf("engine: write %s of %s again, which needs %d bytes of free space: %w", g.FileName("log"), st.Name(), g.Size, err)
+		return w.g, fmt.Errorf("engine: write %s of %s again, which needs %d bytes of free space: %w", g.FileName("log"), st.Name(), g.Kept.RecordBytes(g.Size), err)
 	}
 	r.did("wrote %s of %s again, without what is damaged", g.FileName("log"), st.Name())
 	return w.g, nil
@@ -184,7 +185,7 @@ func (r *repair) nextGeneration(dir string, newest uint64) (uint64, error) {
 
 func (r *repair) copyWhole(w *segmentCopy, st *checkedState, e *format.LogEntry, g *format.SegmentEntry, whole []wholeRun, end int64) error {
 	if len(whole) > 0 {
-		s, err := r.x.openSegmentFile(st.dir, g, e.Written, e.Tail)
+		s, err := r.x.openSegmentFile(st.Shard, e, g)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

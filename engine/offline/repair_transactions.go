@@ -85,7 +85,7 @@ func (r *repair) lostMarkers(st *checkedState, e *format.LogEntry) ([]lostMarker
 
 // readTransactions walks one intact part of a segment.
 func (r *repair) readTransactions(st *checkedState, e *format.LogEntry, g *format.SegmentEntry, run wholeRun, x *txnHistory) error {
-	s, err := r.x.openSegmentFile(st.dir, g, e.Written, e.Tail)
+	s, err := r.x.openSegmentFile(st.Shard, e, g)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -21,7 +21,7 @@ func (s *suite) prepareMillrace(srv *server, w *workload) error {
 	case sysD1:
 		settings = unflushedSettings
 	case sysD2Log:
-		settings = "millrace.wal.in.place.enable=false\n"
+		settings = "millrace.wal.keep.batch.bytes=-1\n"
 	}
 	if w.tls {
 		keystore, _, err := srv.secure()

@@ -62,8 +62,10 @@ func (d *Disk) Kill() {
 	d.die()
 	d.stats.Kills++
 	d.allocated = 0
+	done := make(map[*inode]bool)
 	d.walk(d.root, func(n *node) {
-		if !n.isDir() {
+		if !n.isDir() && !done[n.inode] {
+			done[n.inode] = true
 			n.inode.handles = 0
 			d.allocated += n.inode.allocatedBytes()
 		}

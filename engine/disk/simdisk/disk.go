@@ -264,6 +264,40 @@ func (d *Disk) rename(from, to string) error {
 	return err
 }
 
+// Link implements disk.FS.
+func (d *Disk) Link(from, to string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return pathError("link", from, d.link(from, to))
+}
+
+func (d *Disk) link(from, to string) error {
+	if d.off {
+		return ErrPowerCut
+	}
+	n, err := d.lookup(from)
+	if err != nil {
+		return err
+	}
+	dir, base, err := d.parent(to)
+	switch {
+	case err != nil:
+		return err
+	case n.isDir():
+		return syscall.EPERM
+	case dir.entries[base] != nil:
+		return syscall.EEXIST
+	}
+	err = d.begin(Op{Kind: Create, Path: clean(to)})
+	if err != nil && !d.halfDone(err) {
+		return err
+	}
+	dir.change(nameChange{added: base, target: n})
+	n.inode.links++
+	n.inode.path = clean(to)
+	return err
+}
+
 // Remove implements disk.FS.
 func (d *Disk) Remove(name string) error {
 	d.mu.Lock()

@@ -25,7 +25,6 @@ type queueOp struct {
 	f      *file
 	op     Op
 	p      []byte
-	parts  [][]byte // of Writev: what p is a copy of
 	fault  Fault
 	due    int    // first Reap call that may deliver it
 	sum    uint64 // of p, at Submit
@@ -64,28 +63,6 @@ func (q *queue) Write(f disk.File, p []byte, off int64, dsync bool, id uint64) e
 	op := sf.op(Write, off, len(p))
 	op.Dsync = dsync
 	return q.stage(queueOp{id: id, f: sf, op: op, p: p})
-}
-
-func (q *queue) Writev(f disk.File, parts [][]byte, off int64, id uint64) error {
-	sf, err := q.own(f)
-	if err != nil {
-		return err
-	}
-	size := 0
-	for _, p := range parts {
-		if !disk.IsAligned(p, off) || !sf.direct {
-			panic(fmt.Sprintf("BUG: queued write to %s is not aligned or its file not direct: off=%d len=%d", sf.name, off, len(p)))
-		}
-		size += len(p)
-	}
-	if len(parts) > disk.PartsMax {
-		panic(fmt.Sprintf("BUG: queued write to %s in %d parts", sf.name, len(parts)))
-	}
-	all := disk.AlignedAlloc(size)[:0]
-	for _, p := range parts {
-		all = append(all, p...)
-	}
-	return q.stage(queueOp{id: id, f: sf, op: sf.op(Write, off, size), p: all, parts: parts})
 }
 
 // WriteNow implements disk.NowWriter.
@@ -176,17 +153,7 @@ func (q *queue) submit(o queueOp) {
 }
 
 // checksum is that of the memory that the queue owns.
-func (o *queueOp) checksum() uint64 {
-	if o.parts == nil {
-		return maphash.Bytes(bufferSeed, o.p)
-	}
-	var h maphash.Hash
-	h.SetSeed(bufferSeed)
-	for _, p := range o.parts {
-		_, _ = h.Write(p)
-	}
-	return h.Sum64()
-}
+func (o *queueOp) checksum() uint64 { return maphash.Bytes(bufferSeed, o.p) }
 
 // land applies a write to the current view.
 func (o *queueOp) land() {

@@ -2,8 +2,6 @@
 
 package uring
 
-import "golang.org/x/sys/unix"
-
 // Result is one completion.
 type Result struct {
 	Slot uint32
@@ -26,9 +24,6 @@ func (*Ring) Describe() string { panic(noRing) }
 
 // Write is never called.
 func (*Ring) Write(int, []byte, int64, bool, uint32) { panic(noRing) }
-
-// Writev is never called.
-func (*Ring) Writev(int, []unix.Iovec, int64, uint32) { panic(noRing) }
 
 // Fdatasync is never called.
 func (*Ring) Fdatasync(int, uint32) { panic(noRing) }

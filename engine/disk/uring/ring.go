@@ -139,13 +139,6 @@ func (r *Ring) Write(fd int, p []byte, off int64, dsync bool, slot uint32) {
 	e.UserData = uint64(slot)
 }
 
-// Writev prepares one write of the memory that iov names. The caller keeps iov and the memory alive and unchanged until the result.
-func (r *Ring) Writev(fd int, iov []unix.Iovec, off int64, slot uint32) {
-	e := r.entry()
-	e.PrepareWritev(fd, uintptr(unsafe.Pointer(unsafe.SliceData(iov))), uint32(len(iov)), uint64(off))
-	e.UserData = uint64(slot)
-}
-
 // Fdatasync prepares a flush of fd's data.
 func (r *Ring) Fdatasync(fd int, slot uint32) {
 	e := r.entry()

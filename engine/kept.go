@@ -1,0 +1,229 @@
+package engine
+
+import (
+	"math"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"millrace/engine/format"
+)
+
+// The kept log writes each large batch once. A busy shard writes its commits to kept files, which are not recycled, and the mover puts
+// a stub into the segment in place of each keepable batch that lies there.
+//
+//	prepared --> current --> full --> retired --> deleted
+//	kept_files.go   take     a round covers it    no segment pins it (kept_eras.go)
+//
+// Until it is retired, a kept file has a second name among the WAL files. Under that name recovery, check and repair treat it like
+// any other WAL file, but nothing recycles it. Stubs and readers use the name in format.KeptFolder only.
+//
+// Invariants:
+//   - Space, size and both names of a kept file are durable before its first commit, and so is the feature bit in meta.
+//   - Every group in a kept file is flushed before it is acknowledged: an unflushed write to reserved blocks dies with the kernel.
+//   - Only durable commits of this process get stubs. What recovery replays is copied.
+//   - Admission does not count kept files, so taking one only adds room, and a full disk always has the recycled ones.
+//   - The files of an era have consecutive numbers, and no number is given out while a name or a segment's range has it.
+
+// KeepOptions say which batches stay in kept files, and for how long deleted records may lie there.
+type KeepOptions struct {
+	// BatchBytes is the size of the smallest batch that is kept. 0 keeps nothing, and moves out what earlier processes have kept.
+	BatchBytes int
+	// BytesPerSecond of such batches, over all shards, is the rate from which on files are kept. Default: 16 MiB.
+	BytesPerSecond int64
+	// EraseAfter is the longest life of a kept file. Default: ten days.
+	EraseAfter time.Duration
+
+	// For tests of this package.
+	anyDisk  bool  // keep on a disk that rotates or is nearly full, and beside a WAL on another disk
+	anyShare bool  // a shard is busy however little of a file keepable batches fill
+	eraBytes int64 // 0: by the disk
+	grown    int64 // 0: by the disk; see mover.takesStubs
+}
+
+func (o KeepOptions) withDefaults() KeepOptions {
+	if o.EraseAfter == 0 {
+		o.EraseAfter = 10 * 24 * time.Hour
+	}
+	if o.BytesPerSecond == 0 {
+		o.BytesPerSecond = 16 << 20
+	}
+	return o
+}
+
+// keptLog is the kept files of one shard.
+type keptLog struct {
+	s    *Shard
+	wake chan struct{} // capacity 1
+
+	// Guarded by Shard.mu.
+	busy  bool       // the last WAL file was filled fast with keepable batches
+	ready []*walFile // prepared, by ascending number
+	open  *era       // takes the next kept file; nil: that begins a new one
+	eras  []*era     // those with files or segments
+
+	// Of step only.
+	next        uint64    // number of the next file
+	announced   bool      // the folder and the feature bit are durable
+	unsupported bool      // the filesystem cannot reserve space or has no hard links
+	retryAt     time.Time // no file is prepared before: the disk was full
+
+	// cachedBelow is the lowest number of a file that must not be read through the page cache, because it may be written.
+	cachedBelow atomic.Uint64
+	reads       keptReads
+}
+
+// keptFile is one kept file. Shard.mu guards size and inWAL.
+type keptFile struct {
+	number uint64
+	era    *era  // nil while it is prepared
+	size   int64 // -1: not known yet
+	inWAL  bool  // it has its name among the WAL files
+}
+
+// keptRun says where the bytes [from, to) of a slab lie in a kept file.
+type keptRun struct {
+	from, to int
+	file     *keptFile
+	pos      int64
+}
+
+func newKeptLog(s *Shard) *keptLog {
+	return &keptLog{s: s, wake: make(chan struct{}, 1), next: 1, reads: newKeptReads()}
+}
+
+func (k *keptLog) dir() string { return k.s.path(format.KeptFolder) }
+
+func (k *keptLog) path(number uint64) string { return filepath.Join(k.dir(), format.KeptFile(number)) }
+
+// poke makes the keeper's thread take a step.
+func (k *keptLog) poke() {
+	select {
+	case k.wake <- struct{}{}:
+	default:
+	}
+}
+
+// AllowKeeping lets the shards keep files from now on. Versions before 0.3.0 do not open the directory once a file was kept.
+func (e *Engine) AllowKeeping() { e.mayKeep.Store(true) }
+
+// KeepingAllowed reports whether AllowKeeping was called.
+func (e *Engine) KeepingAllowed() bool { return e.mayKeep.Load() }
+
+// keepable reports whether a batch of n bytes may stay in a kept file.
+func (l *Log) keepable(n int) bool {
+	if least := l.e.o.Keep.BatchBytes; n < least || least == 0 {
+		return false
+	}
+	cfg := l.config()
+	return !cfg.Compact && !cfg.Internal && !l.acksBeforeFlush()
+}
+
+// busyRate is how many bytes of keepable batches a second make this shard busy.
+func (k *keptLog) busyRate() float64 {
+	return float64(k.s.e.o.Keep.BytesPerSecond) / float64(k.s.e.o.Shards)
+}
+
+// take returns the kept file that follows the current WAL file, or nil if a recycled one should. A shard is busy if keepable batches
+// have filled three quarters of the current file, at its share of the rate. Shard.mu must be held.
+func (k *keptLog) take(now int64) *walFile {
+	s := k.s
+	if w := s.cur; w != nil {
+		k.busy = w.keepable > 0 && (w.keepable*4 >= w.pos*3 || s.e.o.Keep.anyShare) &&
+			float64(w.keepable) >= k.busyRate()*time.Duration(now-w.begun).Seconds()
+	}
+	k.poke()
+	if !k.busy || len(k.ready) == 0 {
+		return nil
+	}
+	w := k.ready[0]
+	k.ready = slices.Delete(k.ready, 0, 1)
+	if k.open == nil || k.open.bytes+w.size > k.eraBytes() {
+		k.open = newEra(now / int64(time.Millisecond))
+		k.open.endLSN.Store(math.MaxUint64)
+		k.eras = append(k.eras, k.open)
+	}
+	k.open.add(w.kept)
+	return w
+}
+
+// left notes that the shard has gone on from the file w to the next one. Shard.mu must be held.
+func (k *keptLog) left(w *walFile) {
+	if w.kept != nil {
+		w.kept.era.lastLSN = w.lastLSN
+	}
+	k.endEras()
+}
+
+// placed notes that the commit c has its place in the current file. Shard.mu must be held.
+func (k *keptLog) placed(c *commit) {
+	w := k.s.cur
+	w.keepable += int64(c.keepable)
+	if w.kept == nil {
+		return
+	}
+	runs := c.slab.kept
+	if n := len(runs); n > 0 && runs[n-1].to == c.start && (runs[n-1].file == w.kept || k.s.e.o.sabotage.slabHasOnePlace) {
+		runs[n-1].to += c.size
+		return
+	}
+	c.slab.kept = append(runs, keptRun{from: c.start, to: c.start + c.size, file: w.kept, pos: c.filePos})
+}
+
+// keptBatch is the place of a batch that may stay where it is. file is nil for a batch that must be copied.
+type keptBatch struct {
+	file *keptFile
+	pos  int64
+}
+
+// places appends the place of each entry, whose commit must be durable.
+func (k *keptLog) places(dst []keptBatch, l *Log, entries []tailEntry) []keptBatch {
+	locked := false
+	for i := range entries {
+		e, at := &entries[i], keptBatch{}
+		if l.keepable(int(e.size)) {
+			if !locked {
+				locked = true
+				k.s.mu.Lock()
+			}
+			for _, r := range e.slab.kept {
+				if r.from <= int(e.pos) && int(e.pos) < r.to {
+					at = keptBatch{r.file, r.pos + int64(int(e.pos)-r.from)}
+				}
+			}
+		}
+		dst = append(dst, at)
+	}
+	if locked {
+		k.s.mu.Unlock()
+	}
+	return dst
+}
+
+// endsEarly reports whether the next commit should begin a new file although it fits into the current one. The commits that are
+// admitted, and a Mark, must not need the rest of that file. Shard.mu must be held.
+func (k *keptLog) endsEarly() bool {
+	s := k.s
+	return s.cur.ending && s.walAdmits(s.usable(s.cur.pos, s.cur.end())+format.BlockSize, true)
+}
+
+// budget is how many kept files may be among the WAL files, prepared ones included.
+func (k *keptLog) budget() int { return int(k.s.e.o.WALBytes / k.s.e.o.WALFileBytes) }
+
+// retireUpTo returns the LSN up to which a round should retire kept files, and whether one is due: they take half of their budget,
+// or more of them will not follow in their era. Shard.mu must be held.
+func (k *keptLog) retireUpTo() (lsn uint64, due bool) {
+	s, n := k.s, 0
+	for _, w := range s.fullFiles {
+		if s.large.first != 0 && w.lastLSN >= s.large.first {
+			break // an incomplete large batch needs the file
+		}
+		if w.kept != nil {
+			n++
+			lsn = max(lsn, w.lastLSN)
+			due = due || s.cur == nil || s.cur.kept == nil || s.cur.kept.era != w.kept.era
+		}
+	}
+	return lsn, due || n > 0 && n >= k.budget()/2
+}

@@ -1,0 +1,183 @@
+package engine
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"millrace/engine/disk"
+	"millrace/engine/format"
+)
+
+// A read brings its batches into the page cache in one of two ways, so that sendfile does not wait for the disk.
+//
+//   - A dense read takes huge pages, and a thread stays a file ahead of it. That costs as little as reading a segment, and other
+//     partitions and groups then find their batches in the cache.
+//   - A sparse read asks for its batches alone, all at once, and waits for each.
+//
+// A log's share is the bytes that its read wants, divided by the stretch of kept files that they span. A read is dense where the shares
+// of the logs that have lately read a file add up to denseShare. So the device never reads much more than 1/denseShare of what is wanted.
+
+const (
+	denseShare = 2.0 / 3
+	// sharesKept is how long a file that no read uses remembers its shares.
+	sharesKept = 10 * time.Second
+	// residentKept is how long a huge page is taken to stay in the cache without another look.
+	residentKept = time.Second
+	// stretchMin keeps a few neighbouring batches from passing for a dense read.
+	stretchMin = 256 << 10
+)
+
+// keptReads is what a shard knows of recent reads of its kept files. It is safe for concurrent use.
+type keptReads struct {
+	ahead chan format.KeptPlace // where dense reads will go on
+
+	mu     sync.Mutex
+	files  map[uint64]*fileReads
+	tidied time.Time
+}
+
+// fileReads is the recent reads of one file.
+type fileReads struct {
+	used     time.Time
+	shares   map[uint64]float64 // by log id
+	sum      float64
+	resident map[int64]time.Time // when a huge page was last seen in the cache, by its position
+}
+
+func newKeptReads() keptReads {
+	return keptReads{ahead: make(chan format.KeptPlace, 1), files: make(map[uint64]*fileReads)}
+}
+
+// of returns the reads of a file. mu must be held.
+func (c *keptReads) of(number uint64, now time.Time) *fileReads {
+	if now.Sub(c.tidied).Abs() > residentKept {
+		c.tidied = now
+		maps.DeleteFunc(c.files, func(_ uint64, f *fileReads) bool { return now.Sub(f.used).Abs() > sharesKept })
+	}
+	f := c.files[number]
+	if f == nil {
+		f = &fileReads{shares: make(map[uint64]float64), resident: make(map[int64]time.Time)}
+		c.files[number] = f
+	}
+	f.used = now
+	return f
+}
+
+// dense notes the share of a log in some files, and reports whether its read is dense.
+func (c *keptReads) dense(logID uint64, share float64, files []keptOpen, now time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, open := range files {
+		f := c.of(open.number, now)
+		f.sum += share - f.shares[logID]
+		f.shares[logID] = share
+	}
+	before := c.files[files[0].number-1]
+	return c.files[files[0].number].sum >= denseShare || before != nil && before.sum >= denseShare
+}
+
+// bringPage makes the huge page at pos of a file resident. An error is left to the read that needs the page.
+func (k *keptLog) bringPage(f keptOpen, pos int64) bool {
+	c, now := &k.reads, k.s.e.now()
+	c.mu.Lock()
+	seen := c.of(f.number, now).resident[pos]
+	c.mu.Unlock()
+	if now.Sub(seen).Abs() < residentKept {
+		return true
+	}
+	if disk.ReadAhead(f, pos, pos+disk.HugePage, k.s.waitForCommit) != nil {
+		return false
+	}
+	c.mu.Lock()
+	c.of(f.number, now).resident[pos] = now
+	c.mu.Unlock()
+	return true
+}
+
+// bringIn brings the kept batches of the read into the page cache, or at least asks the device for them.
+func (x *keptRead) bringIn() {
+	if len(x.files) == 0 || x.files[0].Fd() == disk.NoFD {
+		return
+	}
+	share, end := x.share()
+	dense := x.k.reads.dense(x.r.g.log.id, share, x.files, x.k.s.e.now())
+	var page format.KeptPlace // the last one that was brought in
+	asked := 0
+	for i := range x.pieces {
+		item := &x.pieces[i].item
+		f := x.file(item.Kept.File)
+		if f == nil || !f.cached {
+			continue
+		}
+		from, to := item.Kept.Pos, item.Kept.Pos+int64(item.Size())
+		if !dense {
+			if asked%(1<<20) < item.Size() {
+				x.k.s.waitForCommit()
+			}
+			disk.Ask(f, from, to)
+			asked += item.Size()
+			continue
+		}
+		for pos := from - from%disk.HugePage; pos < to; pos += disk.HugePage {
+			if next := (format.KeptPlace{File: f.number, Pos: pos}); next != page {
+				page = next
+				x.k.bringPage(*f, pos)
+			}
+		}
+	}
+	if dense {
+		select {
+		case x.k.reads.ahead <- end:
+		default:
+		}
+	}
+}
+
+// share returns the share of the read, and the place where its stretch ends.
+func (x *keptRead) share() (share float64, end format.KeptPlace) {
+	var begin format.KeptPlace
+	bytes := 0
+	for i := range x.pieces {
+		if item := &x.pieces[i].item; item.IsStub() {
+			if bytes == 0 {
+				begin = item.Kept
+			}
+			bytes += item.Size()
+			end = format.KeptPlace{File: item.Kept.File, Pos: item.Kept.Pos + int64(item.Size())}
+		}
+	}
+	if x.behind.File != 0 {
+		end = x.behind
+	}
+	stretch := int64(end.File-begin.File)*x.k.s.e.o.WALFileBytes + end.Pos - begin.Pos
+	return min(1, float64(bytes)/float64(max(stretch, stretchMin))), end
+}
+
+// runReadAhead is the thread that stays a file ahead of dense reads.
+func (k *keptLog) runReadAhead(quit <-chan struct{}) {
+	for {
+		select {
+		case <-quit:
+			return
+		case at := <-k.reads.ahead:
+			k.readAhead(at.File, at.Pos-at.Pos%disk.HugePage, k.s.e.o.WALFileBytes)
+			k.readAhead(at.File+1, 0, at.Pos)
+		}
+	}
+}
+
+// readAhead brings [from, to) of a file into the page cache, if the file is there and full.
+func (k *keptLog) readAhead(number uint64, from, to int64) {
+	if number >= k.cachedBelow.Load() {
+		return
+	}
+	f, err := k.s.e.files.acquireKept(k, number, true)
+	if err != nil {
+		return
+	}
+	defer f.Release()
+	for from < to && !k.s.e.closing.Load() && k.bringPage(keptOpen{f, number, true}, from) {
+		from += disk.HugePage
+	}
+}

@@ -1,0 +1,207 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"millrace/engine/disk"
+	"millrace/engine/format"
+)
+
+// era is a run of a shard's kept files, with the segments that point into them. No segment points into two eras, so moving out the
+// segments of one frees all its files. Eras are not stored: after a start, segments whose ranges overlap are one.
+//
+// A segment pins the files of its range from its first stub until a durable checkpoint no longer names it. While it can get more
+// stubs it pins all later files of its era too, so that its range never spans a file that was deleted.
+type era struct {
+	// Guarded by Shard.mu.
+	files   []*keptFile // by ascending number
+	unsized []*keptFile // those whose size is not known yet
+	bytes   int64       // of the others
+	lastLSN uint64      // newest commit in its full files
+	born    int64       // when its oldest segment or file began, unix milliseconds
+	ended   int64       // when it took its last commit, likewise
+
+	endLSN  atomic.Uint64 // no later commit lies in its files; math.MaxUint64 while one may
+	live    atomic.Int64  // bytes of its files that stubs of the logs' segments stand for
+	largest atomic.Int64  // bytes of records of its largest segment so far
+	unswept atomic.Bool   // files may have become free since the last sweep
+
+	mu   sync.Mutex // guards pins; inner to all other locks
+	pins map[*segment]struct{}
+
+	// Of the move-out's thread only.
+	halfDead int64 // since when less than half of it is live, unix milliseconds; 0: it is not
+	stuck    bool  // a move-out has met damage
+}
+
+func newEra(born int64) *era { return &era{born: born, ended: born, pins: make(map[*segment]struct{})} }
+
+// add makes f the newest file of the era. Shard.mu must be held.
+func (r *era) add(f *keptFile) {
+	f.era = r
+	r.files = append(r.files, f)
+	if f.size < 0 {
+		r.unsized = append(r.unsized, f)
+		return
+	}
+	r.bytes += f.size
+}
+
+// settled reports whether the era gets no more stubs, and its size is known. Shard.mu must be held.
+func (r *era) settled() bool {
+	return r.endLSN.Load() != math.MaxUint64 && len(r.unsized) == 0 && !slices.ContainsFunc(r.files, func(f *keptFile) bool { return f.inWAL })
+}
+
+func (r *era) pin(g *segment) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.pins[g] = struct{}{}
+}
+
+// unpin ends the pins of a segment that no durable checkpoint names.
+func (r *era) unpin(g *segment) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.pins, g)
+	r.unswept.Store(true)
+}
+
+func (r *era) segments() []*segment {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Collect(maps.Keys(r.pins))
+}
+
+// endEras gives their end to the eras that are not open and do not have the current file. Shard.mu must be held.
+func (k *keptLog) endEras() {
+	for _, r := range k.eras {
+		if cur := k.s.cur; r == k.open || r.endLSN.Load() != math.MaxUint64 || cur.kept != nil && cur.kept.era == r {
+			continue
+		}
+		r.endLSN.Store(r.lastLSN)
+		r.ended = k.s.e.now().UnixMilli()
+		r.unswept.Store(true)
+	}
+}
+
+func (k *keptLog) listEras() []*era {
+	k.s.mu.Lock()
+	defer k.s.mu.Unlock()
+	return slices.Clone(k.eras)
+}
+
+// sweep deletes the retired files that no segment pins.
+func (k *keptLog) sweep() error {
+	s := k.s
+	s.mu.Lock()
+	var due []*era
+	for _, r := range k.eras {
+		if r.unswept.Swap(false) {
+			due = append(due, r)
+		}
+	}
+	s.mu.Unlock()
+	for _, r := range due {
+		free := k.unpinned(r)
+		n, err := k.delete(free)
+		if n < len(free) {
+			r.unswept.Store(true)
+		}
+		k.forget(r, free[:n])
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unpinned returns the files of an era that may be deleted, by ascending number. It looks at the files before the segments: every
+// stub that points into a retired file was written before the file retired.
+func (k *keptLog) unpinned(r *era) []*keptFile {
+	without := &k.s.e.o.sabotage
+	k.s.mu.Lock()
+	settled := r.settled()
+	free := slices.DeleteFunc(slices.Clone(r.files), func(f *keptFile) bool { return f.inWAL && !without.deleteUnretired || f.size < 0 })
+	k.s.mu.Unlock()
+	var ranges []format.KeptRange
+	for _, g := range r.segments() {
+		g.log.stable.mu.Lock()
+		pins := g.kept
+		if !g.sealed && !settled && !without.activePinsItsRange {
+			pins.Last = math.MaxUint64
+		}
+		g.log.stable.mu.Unlock()
+		ranges = append(ranges, pins)
+	}
+	slices.SortFunc(ranges, func(a, b format.KeptRange) int { return cmp.Compare(a.First, b.First) })
+	pinned := uint64(0) // the last file of all ranges that begin at or below the file at hand
+	return slices.DeleteFunc(free, func(f *keptFile) bool {
+		for ; len(ranges) > 0 && ranges[0].First <= f.number; ranges = ranges[1:] {
+			pinned = max(pinned, ranges[0].Last)
+		}
+		return f.number <= pinned
+	})
+}
+
+// delete deletes the first n files: as many as the eraser takes now.
+func (k *keptLog) delete(files []*keptFile) (n int, err error) {
+	e := k.s.e
+	defer e.o.onWindow(winIdle)
+	for _, f := range files[:min(len(files), unlinkBatch)] {
+		e.o.onWindow(winKeptUnlink)
+		err := e.eraser.Remove(e.fs, k.path(f.number))
+		if errors.Is(err, disk.ErrErasing) {
+			break
+		}
+		if err != nil && !isMissing(err) {
+			return n, flushed(err)
+		}
+		e.files.forgetKept(k, f.number)
+		n++
+	}
+	return n, nil
+}
+
+// forget removes deleted files from their era, and the era from the shard when nothing is left of it.
+func (k *keptLog) forget(r *era, deleted []*keptFile) {
+	k.s.mu.Lock()
+	defer k.s.mu.Unlock()
+	r.files = slices.DeleteFunc(r.files, func(f *keptFile) bool {
+		if len(deleted) == 0 || deleted[0] != f {
+			return false
+		}
+		deleted, r.bytes = deleted[1:], r.bytes-f.size
+		return true
+	})
+	if len(r.files) == 0 && r.settled() {
+		k.eras = slices.DeleteFunc(k.eras, func(other *era) bool { return other == r })
+	}
+}
+
+// keptSpace is what the kept files of a shard take.
+type keptSpace struct {
+	bytes, live int64
+	oldest      int64 // when the oldest era with stubs began, unix milliseconds; 0: there is none
+	moveOut     int64 // room that the move-out of any one era needs
+}
+
+func (k *keptLog) space() (x keptSpace) {
+	k.s.mu.Lock()
+	defer k.s.mu.Unlock()
+	for _, r := range k.eras {
+		live := r.live.Load()
+		x.bytes += r.bytes
+		x.live += live
+		if live > 0 {
+			x.moveOut = max(x.moveOut, live+r.largest.Load())
+			x.oldest = min(cmp.Or(x.oldest, r.born), r.born)
+		}
+	}
+	return x
+}

@@ -1,0 +1,277 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"millrace/engine/disk"
+	"millrace/engine/format"
+)
+
+const (
+	// keptReady is how many prepared files a busy shard has.
+	keptReady = 4
+	// A kept file that fills slowerTimes slower than the rate of a busy shard is ended early: a small flush of reserved blocks takes
+	// twice as long as one of written blocks.
+	slowerTimes = 4
+	// 1/eraShare of the disk is the most that the open eras of all shards hold. An era must have room for eraFilesMin files.
+	eraShare    = 32
+	eraFilesMin = 4
+	// Nothing is kept while less than 1/lowShare of the disk is free.
+	lowShare = 8
+)
+
+// run is the keeper's thread: it prepares and deletes kept files.
+func (k *keptLog) run(quit <-chan struct{}) { k.s.writer.loop(quit, k.wake, k.step) }
+
+// step does what the kept files need. It reports whether to call it again at once.
+func (k *keptLog) step() bool {
+	e := k.s.e
+	if e.failed.Load() != nil {
+		return false
+	}
+	prepare, unused, ending := k.decide(e.now())
+	if ending && k.s.mark() {
+		k.s.kick() // the Mark begins the next file
+	}
+	k.openToCache()
+	err := k.retire(unused)
+	if err == nil {
+		err = k.sweep()
+	}
+	if err == nil && prepare {
+		err = k.prepare()
+	}
+	switch {
+	case noSpace(err):
+		k.retryAt = e.now().Add(time.Second)
+	case err != nil:
+		e.fail(err)
+	}
+	return err == nil && (k.measure() || prepare)
+}
+
+// eraBytes is the size at which an era ends.
+func (k *keptLog) eraBytes() int64 {
+	e := k.s.e
+	if e.o.Keep.eraBytes != 0 {
+		return e.o.Keep.eraBytes
+	}
+	return e.diskBytes.Load() / eraShare / int64(e.o.Shards)
+}
+
+// allowed reports whether settings and disk let the shard keep files now.
+func (k *keptLog) allowed() bool {
+	s, e := k.s, k.s.e
+	if !e.mayKeep.Load() || e.o.Keep.BatchBytes == 0 || k.unsupported || e.DiskFull() || e.closing.Load() {
+		return false
+	}
+	return e.o.Keep.anyDisk || s.walDir == s.dir && !e.rotates && !e.lowDisk.Load() && k.eraBytes() >= eraFilesMin*e.o.WALFileBytes
+}
+
+// decide ends the era and the current file if it is time. It reports whether to prepare a file, which prepared ones to give up, and
+// whether the current file waits for a commit that ends it.
+func (k *keptLog) decide(now time.Time) (prepare bool, unused []*walFile, ending bool) {
+	s, allowed := k.s, k.allowed()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if k.open != nil && (!allowed || passed(now.UnixMilli(), k.open.born) >= s.e.o.Keep.EraseAfter.Milliseconds()/eraseParts) {
+		k.open = nil
+		k.endEras()
+	}
+	inWAL := len(k.ready)
+	if w := s.cur; w != nil {
+		slow := hasPassed(now, w.begun, int64(slowerTimes*float64(w.size)/k.busyRate()*float64(time.Second)))
+		k.busy = k.busy && !slow
+		if w.kept != nil {
+			inWAL++
+			w.ending = (slow || w.kept.era != k.open) && !s.e.o.sabotage.idleEraStays
+			ending = k.endsEarly()
+		}
+	}
+	if k.open == nil && !(allowed && k.busy) && len(k.ready) > 0 {
+		// Their numbers are skipped, which no era may span.
+		unused, k.ready = k.ready, nil
+		unpinned := newEra(0)
+		for _, w := range unused {
+			unpinned.add(w.kept)
+		}
+		k.eras = append(k.eras, unpinned)
+	}
+	for _, w := range s.fullFiles {
+		if w.kept != nil {
+			inWAL++
+		}
+	}
+	return allowed && k.busy && len(k.ready) < keptReady && inWAL < k.budget() && !now.Before(k.retryAt), unused, ending
+}
+
+// prepare makes the next kept file. Its blocks are reserved and not written, because zeros would be the second write again.
+func (k *keptLog) prepare() error {
+	s, e := k.s, k.s.e
+	if err := k.announce(); err != nil {
+		return err
+	}
+	defer e.o.onWindow(winIdle)
+	w := &walFile{name: format.KeptWALFile(k.next), size: e.o.WALFileBytes, kept: &keptFile{number: k.next, size: e.o.WALFileBytes, inWAL: true}}
+	if err := k.create(w); err != nil {
+		if w.f != nil {
+			_ = w.f.Close()
+		}
+		for _, path := range []string{s.walPath(w.name), k.path(k.next)} { // the next attempt has the same number
+			if err := e.fs.Remove(path); err != nil && !isMissing(err) {
+				return flushed(err)
+			}
+		}
+		if k.unsupported = unsupported(err) || errors.Is(err, syscall.EPERM); k.unsupported { // EPERM: see link(2)
+			e.o.Warn("%s: large batches are written twice, because the filesystem cannot reserve space or has no hard links: %v", e.o.Dir, err)
+			return nil
+		}
+		return fmt.Errorf("engine: create kept file: %w", err)
+	}
+	k.next++
+	s.mu.Lock()
+	k.ready = append(k.ready, w)
+	s.mu.Unlock()
+	return nil
+}
+
+// create makes the file of w. Its size is durable before it gets its name among the WAL files, because recovery refuses a short one.
+func (k *keptLog) create(w *walFile) error {
+	s, e, path := k.s, k.s.e, k.path(w.kept.number)
+	e.o.onWindow(winKeptCreate)
+	f, err := e.fs.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, disk.FilePerm)
+	if err != nil {
+		return err
+	}
+	if err = f.Fallocate(0, w.size, false); err == nil {
+		err = f.Fdatasync()
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = e.fs.Link(path, s.walPath(w.name))
+	}
+	if err != nil {
+		return err
+	}
+	if !e.o.sabotage.keptNameNotFlushed {
+		if err := e.syncDir(k.dir()); err != nil {
+			return err
+		}
+	}
+	if err := e.syncDir(s.walDir); err != nil {
+		return err
+	}
+	if w.f, err = e.openDirect(s.walPath(w.name), os.O_RDWR); err != nil {
+		return err
+	}
+	return w.f.TryLock()
+}
+
+// announce makes the folder of the kept files, and sets the feature bit that keeps earlier versions out. The folder is never removed:
+// each opening derives the bit from it.
+func (k *keptLog) announce() error {
+	e := k.s.e
+	if k.announced {
+		return nil
+	}
+	if err := e.fs.MkdirAll(k.dir(), disk.DirPerm); err != nil {
+		return fmt.Errorf("engine: %w", err)
+	}
+	if err := e.syncDir(k.s.dir); err != nil {
+		return err
+	}
+	e.metaMu.Lock()
+	defer e.metaMu.Unlock()
+	if m := e.meta; m.Features&format.KeptFiles == 0 {
+		m.Features |= format.KeptFiles
+		if err := disk.WriteFileAtomic(e.fs, e.o.path(format.MetaName), m.Encode()); err != nil {
+			return fmt.Errorf("engine: %w", err)
+		}
+		e.meta.Features = m.Features
+	}
+	k.announced = true
+	return e.keepMetaCopy()
+}
+
+// retire takes kept files out of the WAL. They may be deleted only when that is durable, because deletion shortens a file.
+func (k *keptLog) retire(files []*walFile) error {
+	if len(files) == 0 {
+		return nil
+	}
+	s := k.s
+	s.e.o.onWindow(winRetire)
+	defer s.e.o.onWindow(winIdle)
+	var err error
+	for _, w := range files {
+		if !w.damaged { // log repair needs the name, and Shard.damagedFiles has the descriptor
+			err = errors.Join(err, s.e.fs.Remove(s.walPath(w.name)), w.f.Close())
+		}
+	}
+	if err != nil {
+		return flushed(err)
+	}
+	if err := s.e.syncDir(s.walDir); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	for _, w := range files {
+		w.kept.inWAL = false
+		w.kept.era.unswept.Store(true)
+	}
+	s.mu.Unlock()
+	k.poke()
+	return nil
+}
+
+// openToCache lets readers use the page cache for the files that are full. It first drops what other programs have brought there,
+// which may be zeros from before a write.
+func (k *keptLog) openToCache() {
+	s := k.s
+	s.mu.Lock()
+	written := k.next
+	if s.cur != nil && s.cur.kept != nil {
+		written = s.cur.kept.number
+	} else if len(k.ready) > 0 {
+		written = k.ready[0].kept.number
+	}
+	s.mu.Unlock()
+	for n := k.cachedBelow.Load(); n < written; n++ {
+		f, err := s.e.files.acquireKept(k, n, true)
+		if err == nil {
+			err = f.AdviseDontNeed(0, 0)
+			f.Release()
+		}
+		if err != nil && !isMissing(err) {
+			return // readers go on without the cache until the next step
+		}
+		k.cachedBelow.Store(n + 1)
+	}
+}
+
+// measureBatch is how many sizes a step looks up.
+const measureBatch = 256
+
+// measure finds the sizes of files that recovery has only listed. It reports whether there may be more.
+func (k *keptLog) measure() bool {
+	s := k.s
+	s.mu.Lock()
+	var files []*keptFile
+	if i := slices.IndexFunc(k.eras, func(r *era) bool { return len(r.unsized) > 0 }); i >= 0 {
+		files = k.eras[i].unsized[:min(len(k.eras[i].unsized), measureBatch)]
+	}
+	s.mu.Unlock()
+	for _, f := range files {
+		info, _ := s.e.fs.Stat(k.path(f.number)) // a file that is missing takes no room, and readers report it
+		s.mu.Lock()
+		f.era.unsized = f.era.unsized[1:]
+		f.size = info.Size
+		f.era.bytes += f.size
+		f.era.unswept.Store(true)
+		s.mu.Unlock()
+	}
+	return len(files) > 0
+}

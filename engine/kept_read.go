@@ -1,0 +1,210 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+
+	"millrace/engine/batch"
+	"millrace/engine/disk"
+	"millrace/engine/format"
+)
+
+// readFilesMax bounds the kept files of one read, because a slow consumer holds their descriptors.
+const readFilesMax = 16
+
+// piece is a part of a read from a segment with stubs: one batch in a kept file, or neighbouring batches in the segment itself.
+type piece struct {
+	item     format.Item // the first
+	pos, end int64       // in the segment
+	next     int64       // offset behind the piece
+	bytes    int
+}
+
+// keptRead is one read from a segment with stubs.
+type keptRead struct {
+	r      *segmentReader
+	k      *keptLog
+	pieces []piece
+	behind format.KeptPlace // of the first stub that the read leaves out, if it has come to one
+	files  []keptOpen       // by ascending number
+	head   []byte
+}
+
+// keptOpen is a kept file that a read has open.
+type keptOpen struct {
+	*openFile
+	number uint64
+	cached bool // it is read through the page cache
+}
+
+// readStubs appends the spans of the batches from the item at pos on, which the request must allow. With inMemory no span is a file
+// range. It returns the position behind them. Damage behind the first batch only shortens the read.
+func (r *segmentReader) readStubs(dst []Span, pos int64, q *ReadRequest, inMemory bool) (_ []Span, info ReadInfo, end int64, err error) {
+	x := keptRead{r: r, k: r.g.log.s.kept, head: make([]byte, batch.HeaderSize)}
+	defer x.close()
+	if err := x.collect(pos, q); err != nil {
+		return dst, info, pos, err
+	}
+	x.bringIn()
+	first := len(dst)
+	for i := range x.pieces {
+		p := &x.pieces[i]
+		if p.item.IsStub() {
+			dst, err = x.keptSpan(dst, first, &p.item, inMemory)
+		} else {
+			dst, err = r.spans(dst, p.pos, p.end, inMemory)
+		}
+		if err != nil && i == 0 {
+			return dst, info, pos, err
+		}
+		if err != nil {
+			break
+		}
+		info.Bytes += p.bytes
+		info.NextOffset, end = p.next, p.end
+	}
+	return dst, info, end, nil
+}
+
+// collect finds the pieces of the read, and opens their files.
+func (x *keptRead) collect(pos int64, q *ReadRequest) error {
+	for bytes := 0; pos < x.r.size; {
+		item, err := x.r.item(pos)
+		if err == nil && bytes > 0 && (bytes+item.Size() > min(q.MaxBytes, residentMax) || item.NextOffset() > q.UpTo || !x.mayOpen(&item)) {
+			x.behind = item.Kept
+			return nil
+		}
+		if err == nil && item.IsStub() {
+			err = x.open(item.Kept.File)
+		}
+		if err != nil && bytes == 0 {
+			return err
+		}
+		if err != nil {
+			break
+		}
+		if n := len(x.pieces); n == 0 || item.IsStub() || x.pieces[n-1].item.IsStub() {
+			x.pieces = append(x.pieces, piece{item: item, pos: pos})
+		}
+		pos += item.Bytes()
+		bytes += item.Size()
+		p := &x.pieces[len(x.pieces)-1]
+		p.end, p.next, p.bytes = pos, item.NextOffset(), p.bytes+item.Size()
+	}
+	return nil
+}
+
+// mayOpen reports whether the read may have the file of an item. While all descriptors of the cache are in use, it gets only one.
+func (x *keptRead) mayOpen(item *format.Item) bool {
+	return !item.IsStub() || len(x.files) == 0 || x.file(item.Kept.File) != nil || len(x.files) < readFilesMax && !x.k.s.e.files.exhausted()
+}
+
+func (x *keptRead) file(number uint64) *keptOpen {
+	for i := range slices.Backward(x.files) {
+		if x.files[i].number == number {
+			return &x.files[i]
+		}
+	}
+	return nil
+}
+
+func (x *keptRead) open(number uint64) error {
+	if x.file(number) != nil {
+		return nil
+	}
+	f, err := x.r.g.openKept(number)
+	if err == nil {
+		x.files = append(x.files, f)
+	}
+	return err
+}
+
+func (x *keptRead) close() {
+	for _, f := range x.files {
+		f.Release()
+	}
+}
+
+// openKept opens a kept file that a stub of the segment names. The file that the shard writes is read directly: the kernel would
+// read ahead, and cache zeros beside a write in flight. A missing file is damage only while the segment is part of its log.
+func (g *segment) openKept(number uint64) (keptOpen, error) {
+	k := g.log.s.kept
+	cached := number < k.cachedBelow.Load() || g.log.e.o.sabotage.cacheCurrentFile
+	f, err := g.log.e.files.acquireKept(k, number, cached)
+	if !isMissing(err) {
+		return keptOpen{f, number, cached}, err
+	}
+	g.log.stable.mu.Lock()
+	defer g.log.stable.mu.Unlock()
+	if g.gone {
+		return keptOpen{}, fs.ErrNotExist
+	}
+	return keptOpen{}, &CorruptionError{File: k.path(number), Pos: -1, Reason: "the kept file is missing"}
+}
+
+// keptSpan appends the span of a batch in a kept file, or extends the last span from dst[first] on if the batch follows it.
+func (x *keptRead) keptSpan(dst []Span, first int, item *format.Item, inMemory bool) ([]Span, error) {
+	f, at, size := x.file(item.Kept.File), item.Kept.Pos, item.Size()
+	if inMemory || !f.cached || f.Fd() == disk.NoFD || size < copyBelow {
+		mem, err := x.r.g.readBatch(f, item)
+		if err != nil {
+			return dst, err
+		}
+		return append(dst, Span{Mem: mem, Len: size, Owner: noRelease{}}), nil
+	}
+	err := format.ReadFull(f, x.head, at)
+	if err == nil {
+		err = disk.Await(f, at, at+int64(size))
+	}
+	if err := x.r.g.checkBatch(f, item, x.head, err); err != nil {
+		return dst, err
+	}
+	if n := len(dst); n > first && dst[n-1].Owner == Releaser(f.openFile) && dst[n-1].Pos+int64(dst[n-1].Len) == at {
+		dst[n-1].Len += size
+		return dst, nil
+	}
+	return append(dst, Span{FD: int(f.Fd()), Pos: at, Len: size, Owner: f.retain()}), nil
+}
+
+// readBatch reads the batch of a stub into new memory.
+func (g *segment) readBatch(f *keptOpen, item *format.Item) ([]byte, error) {
+	at, size := item.Kept.Pos, item.Size()
+	if f.cached {
+		b := make([]byte, size)
+		return b, g.checkBatch(f, item, b, format.ReadFull(f, b, at))
+	}
+	from := disk.AlignDown(at)
+	blocks := disk.AlignedAlloc(disk.AlignUp(int(at-from) + size))
+	b := blocks[at-from:][:size:size]
+	return b, g.checkBatch(f, item, b, format.ReadFull(f, blocks, from))
+}
+
+// checkBatch turns the result of reading the start b of a stub's batch into an error. The header must be the stub's: a file from
+// another backup could have another topic's batch there, with a right checksum.
+func (g *segment) checkBatch(f *keptOpen, item *format.Item, b []byte, err error) error {
+	reason := ""
+	switch {
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		reason = "the file is too short"
+	case err != nil:
+		return err
+	case item.Matches(b):
+		return nil
+	default:
+		reason = "the header differs from the stub in " + g.name()
+	}
+	return &CorruptionError{File: f.Name(), Pos: item.Kept.Pos, Reason: fmt.Sprintf("the batch of %s at offset %d: %s", g.log, item.BaseOffset, reason)}
+}
+
+// follow returns the batch that a stub of the segment stands for.
+func (g *segment) follow(item *format.Item) ([]byte, error) {
+	f, err := g.openKept(item.Kept.File)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Release()
+	return g.readBatch(&f, item)
+}

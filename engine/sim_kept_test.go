@@ -1,0 +1,224 @@
+package engine
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"millrace/engine/format"
+)
+
+// chooseKeeping sets what the next opening keeps. Eras have a few files, and erasure comes within seconds or hours.
+func (s *sim) chooseKeeping() {
+	if !s.keeps {
+		return
+	}
+	s.o.Keep = KeepOptions{
+		BatchBytes: []int{0, 100, 100, 100, 100, 200, 200, 1000}[s.rng.IntN(8)],
+		EraseAfter: []time.Duration{time.Second, 16 * time.Second, 16 * time.Hour}[s.rng.IntN(3)],
+		anyDisk:    true, anyShare: true, BytesPerSecond: []int64{1, 1, 64 << 10}[s.rng.IntN(3)], eraBytes: int64(1+s.rng.IntN(6)) * s.o.WALFileBytes, grown: 1,
+	}
+}
+
+// stepKept lets the threads of the kept log work now and then.
+func (s *sim) stepKept() {
+	if !s.keeps {
+		return
+	}
+	switch n := s.rng.IntN(60); {
+	case n < 10:
+		s.shard().kept.step()
+	case n < 13:
+		s.log("move out")
+		s.e.lowDisk.Store(s.rng.IntN(3) > 0)
+		s.e.moveOut.step()
+	case n < 15:
+		s.shard().writer.stepRound()
+	case n < 16: // a run is too short to fill many files: as if this one had been filled with large batches
+		if sh := s.shard(); sh.cur != nil && s.o.Keep.BatchBytes != 0 {
+			sh.kept.busy = true
+		}
+	case n < 18:
+		for range 8 {
+			s.append()
+		}
+	}
+}
+
+// nameInWAL returns the name that a kept file has among the WAL files, and the path itself if it has none.
+func (s *sim) nameInWAL(path string) string {
+	n, ok := format.ParseKeptFile(filepath.Base(path))
+	if !ok {
+		return path
+	}
+	dir, _ := format.WALDir(s.disk, filepath.Dir(filepath.Dir(path)))
+	names, _ := s.disk.ReadDir(dir)
+	if i := slices.IndexFunc(names, func(name string) bool { return strings.HasPrefix(name, format.KeptWALFile(n)) }); i >= 0 {
+		return filepath.Join(dir, names[i])
+	}
+	return path
+}
+
+// checkCachedRead holds the engine to the rule that the page cache never has a part of a file that is being written.
+func (s *sim) checkCachedRead(name string) {
+	if s.e == nil {
+		return
+	}
+	for _, sh := range s.e.shards {
+		for _, w := range append([]*walFile{sh.cur}, sh.kept.ready...) {
+			if w != nil && w.kept != nil && sh.kept.path(w.kept.number) == name {
+				s.fatal("%s is read through the page cache while it takes commits", name)
+			}
+		}
+	}
+}
+
+// checkKept holds that groups in kept files are flushed, that admitted commits have room, and that sums and pins agree with the stubs.
+func (s *sim) checkKept() {
+	if !s.keeps {
+		return
+	}
+	live := make(map[*era]int64)
+	for _, l := range s.e.byID {
+		size := int64(0)
+		for _, g := range l.stable.segments {
+			size += g.bytes()
+			if g.era != nil {
+				live[g.era] += g.kept.Bytes
+				s.checkStubs(g)
+			}
+		}
+		if size != l.stable.size {
+			s.fatal("%s has a size of %d, and segments of %d", l, l.stable.size, size)
+		}
+	}
+	for _, sh := range s.e.shards {
+		for _, g := range sh.groups {
+			if g.file.kept != nil && (!g.flush || g.waited) {
+				s.fatal("a group in %s: flushed %v, written by the driver %v", g.file.name, g.flush, g.waited)
+			}
+		}
+		for _, r := range sh.kept.eras {
+			if r.live.Load() != live[r] {
+				s.fatal("an era has %d live bytes, and stubs for %d", r.live.Load(), live[r])
+			}
+		}
+	}
+}
+
+// checkStubs compares a segment's range with its era, and now and then with its file.
+func (s *sim) checkStubs(g *segment) {
+	var numbers []uint64
+	for _, f := range g.era.files {
+		numbers = append(numbers, f.number)
+	}
+	if n := g.kept.Missing(numbers); n != 0 {
+		s.fatal("%s of %s has the range %+v, and its era lacks file %d", g.name(), g.log, g.kept, n)
+	}
+	if s.rng.IntN(20) > 0 {
+		return
+	}
+	r, err := g.log.openSegment(g)
+	if err != nil {
+		return // a fault of the disk
+	}
+	defer r.close()
+	if found, err := r.stubsIn(0, r.size); err == nil && (found.Stubs != g.kept.Stubs || found.Bytes != g.kept.Bytes) {
+		s.fatal("%s of %s has the stubs %+v, and counts %+v", g.name(), g.log, found, g.kept)
+	}
+}
+
+// keptFiles lists the kept files of all shards, without those that are only prepared.
+func (s *sim) keptFiles() (paths []string) {
+	for _, sh := range s.e.shards {
+		names, _ := s.disk.ReadDir(sh.kept.dir())
+		for _, n := range format.KeptNumbers(names) {
+			if !slices.ContainsFunc(sh.kept.ready, func(w *walFile) bool { return w.kept.number == n }) {
+				paths = append(paths, sh.kept.path(n))
+			}
+		}
+	}
+	return paths
+}
+
+// erase lets an engine work, and then rest for longer than kept files may live. It reports how many there were.
+func (s *sim) erase() int {
+	s.tight, s.scarce = false, false
+	s.open()
+	for range 400 {
+		s.step()
+		s.observe()
+	}
+	files := len(s.keptFiles())
+	s.inside = true // nobody adds anything
+	for range 3 * eraseParts {
+		s.clock = s.clock.Add(max(s.o.Keep.EraseAfter/eraseParts/2, time.Minute))
+		s.e.TrustsClock()
+		for range 30 {
+			s.e.Step()
+			s.e.StepBackground()
+			s.e.StepClock()
+		}
+	}
+	s.inside = false
+	if left := s.keptFiles(); len(left) > 0 {
+		s.fatal("kept files have outlived the erasure time: %v", left)
+	}
+	s.observe()
+	s.crash()
+	s.open()
+	s.verify()
+	s.e.release()
+	return files
+}
+
+// TestKeptFilesAreErased: an idle shard frees every kept file in time, and loses no record by that.
+func TestKeptFilesAreErased(t *testing.T) {
+	files := 0
+	eachCheckSeed(t, func(t *testing.T, seed uint64) {
+		s := newSim(t, seed)
+		s.keeps = true
+		files += s.erase()
+	})
+	if files < *checkSeeds && *checkSeed == 0 {
+		t.Errorf("only %d files were kept", files)
+	}
+}
+
+// TestSimulationNoticesMissingRulesOfKeptFiles runs engines that break one rule each.
+func TestSimulationNoticesMissingRulesOfKeptFiles(t *testing.T) {
+	for _, without := range []sabotage{
+		{keptNameNotFlushed: true},
+		{slabHasOnePlace: true},
+		{recycleKept: true},
+		{deleteUnretired: true},
+		{unpinEarly: true},
+		{activePinsItsRange: true},
+		{joinEras: true},
+		{idleEraStays: true},
+		{cutKeepsSums: true},
+		{swapCutSegment: true},
+		{cacheCurrentFile: true},
+	} {
+		_, name, _ := format.CutLast(strings.Split(fmt.Sprintf("%+v", without), ":true")[0], " ")
+		t.Run(name, func(t *testing.T) {
+			for seed := uint64(1); seed <= 600; seed++ {
+				s := newSim(t, seed)
+				s.soft, s.keeps, s.o.sabotage = true, true, without
+				s.threads = s.threads || without.swapCutSegment
+				work := func() { s.run(6, 150) }
+				if without.idleEraStays {
+					work = func() { s.erase() }
+				}
+				if what := s.softly(work); what != "" {
+					t.Logf("seed %d: %s", seed, what)
+					return
+				}
+			}
+			t.Fatal("nothing was noticed")
+		})
+	}
+}
