@@ -51,6 +51,7 @@ func command() (int, error) {
 	flag.BoolVar(&failover, "failover", false, "measure how long acknowledgements pause for each kind of fault, and print JSON")
 	flag.IntVar(&rounds, "rounds", 20, "with -failover: number of faults of each kind")
 	flag.StringVar(&o.librdkafka, "librdkafka", "bin/rdkafkaload", "program of tools/compat/rdkafkaload, for additional clients with librdkafka; ignored if it does not exist")
+	flag.BoolVar(&o.keptFiles, "kept-files", false, "make the brokers keep their WAL files, with a further load that retention and topic deletion remove")
 	flag.BoolVar(&o.keep, "keep", false, "keep data, logs and history after a successful run, too")
 
 	flag.Usage = func() {

@@ -27,6 +27,7 @@ type options struct {
 	expect     []history.Rule
 	anyRule    bool
 	keep       bool
+	keptFiles  bool   // see package keptload
 	librdkafka string // program with librdkafka's clients; none if it does not exist
 	args       []string
 	log        *slog.Logger

@@ -19,6 +19,7 @@ import (
 	"millrace/tools/chaos/history"
 	"millrace/tools/chaos/load"
 	"millrace/tools/chaos/replicas"
+	"millrace/tools/keptload"
 )
 
 // Timeouts after all faults have been reverted.
@@ -83,6 +84,13 @@ type reader interface{ Position(history.Where) int64 }
 
 // attempt executes the run. finished is set if all records have been read at the end.
 func (t *test) attempt(ctx context.Context) (finished bool, err error) {
+	if t.o.keptFiles {
+		flags, err := keptload.Flags(t.dir)
+		if err != nil {
+			return false, err
+		}
+		t.o.args = append(flags, t.o.args...)
+	}
 	t.cluster, err = cluster.New(cluster.Options{Binary: t.o.binary, Other: t.o.other, Dir: t.dir, Nodes: t.o.nodes, Namespaces: t.o.network, Disks: t.o.disks, Args: t.o.args})
 	if err != nil {
 		return false, err
@@ -236,11 +244,26 @@ func (t *test) startLoad(loading, working context.Context) (producing, consuming
 	if foreign != nil {
 		background("reader on librdkafka", foreign.Run)
 	}
+	if t.o.keptFiles {
+		background("kept files", func(context.Context) error { return t.keepFiles(loading) })
+	}
 	background("committer", (&load.Committer{Target: t.target}).Run)
 	for _, n := range t.cluster.Nodes {
 		background("watcher", (&load.Watcher{Target: t.target, Node: n.ID, Kafka: n.Kafka}).Run)
 	}
 	return producing, consuming, nil
+}
+
+// keepFiles runs the load that makes the brokers keep their WAL files.
+func (t *test) keepFiles(ctx context.Context) error {
+	l := &keptload.Load{Seeds: t.cluster.Seeds(), Replicas: int16(min(3, t.o.nodes))}
+	for _, n := range t.cluster.Nodes {
+		l.Admins = append(l.Admins, n.Admin)
+	}
+	failed := l.Run(ctx)
+	text, err := l.Verdict()
+	t.o.log.Info(text)
+	return errors.Join(failed, err)
 }
 
 // warmUp is how long the load runs before the first fault.

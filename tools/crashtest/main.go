@@ -25,6 +25,7 @@ func main() {
 	flag.Float64Var(&o.rate, "rate", 0, "records a second a producer (0: as fast as it goes)")
 	flag.BoolVar(&o.power, "power", false, "put the data on a disk of its own and cut its power instead of killing the process; needs root, FUSE and loop devices")
 	flag.BoolVar(&o.logDisk, "log-disk", false, "give the write-ahead log a directory of its own, and with -power a disk")
+	flag.BoolVar(&o.keptFiles, "kept-files", false, "make the broker keep its WAL files, with a further load that retention and topic deletion remove")
 	flag.BoolVar(&o.keep, "keep", false, "keep the data directory when all is well, too")
 	flag.Usage = func() {
 		fmt.Fprintf(os.Stderr, "usage: crashtest [flags] [-- flags of millrace standalone]\n")

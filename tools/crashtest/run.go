@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/tools/keptload"
 	"millrace/tools/process"
 )
 
@@ -35,6 +36,7 @@ type options struct {
 	keep        bool
 	power       bool // cut the power of the disk instead of killing the process
 	logDisk     bool // the write-ahead log has a disk of its own
+	keptFiles   bool // see package keptload
 	topics      []topic
 	brokerArgs  []string
 	log         *slog.Logger
@@ -90,6 +92,13 @@ func run(ctx context.Context, o options) (err error) {
 	defer func() { err = errors.Join(err, ending.release()) }()
 	if o.logDisk {
 		o.brokerArgs = append([]string{"--wal-dir", ending.log()}, o.brokerArgs...)
+	}
+	if o.keptFiles {
+		flags, err := keptload.Flags(dir)
+		if err != nil {
+			return err
+		}
+		o.brokerArgs = append(flags, o.brokerArgs...)
 	}
 	p, kafka, err := newBroker(o, dir, ending.data())
 	if err != nil {
@@ -168,6 +177,9 @@ func (t *test) run(ctx context.Context) error {
 		producers = append(producers, p)
 		clients.Go(func() { p.run(loading, draining) })
 	}
+	if t.o.keptFiles {
+		clients.Go(func() { t.keepFiles(loading) })
+	}
 	tailing, stopTail := context.WithCancel(ctx)
 	defer stopTail()
 	var tails sync.WaitGroup
@@ -217,6 +229,16 @@ func (t *test) run(ctx context.Context) error {
 		_, err = t.process.Terminate()
 	}
 	return t.verdict(err)
+}
+
+// keepFiles runs the load that makes the broker keep its WAL files.
+func (t *test) keepFiles(ctx context.Context) {
+	l := &keptload.Load{Seeds: []string{t.kafka}, Admins: []string{t.process.Admin}, Replicas: 1}
+	failed := l.Run(ctx)
+	text, err := l.Verdict()
+	if t.o.log.Info(text); failed != nil || err != nil {
+		t.ledger.broke("kept files: %v", errors.Join(failed, err))
+	}
 }
 
 // round runs the load, ends the broker, starts it again and checks it.
