@@ -86,6 +86,23 @@ func TestDirectoryWithInPlaceBatchesIsServed(t *testing.T) {
 	}
 }
 
+// TestDirectoryWithKeptFilesIsServed: testdata/kept-files.tgz is what a broker with WAL files of 2 MiB left that was killed after 900 records. Four
+// of five have some 60 KB, and most of those are in kept files only. The archive has no hard links, like many backups. It is never made again.
+func TestDirectoryWithKeptFilesIsServed(t *testing.T) {
+	dir := t.TempDir()
+	unpack(t, "testdata/kept-files.tgz", dir)
+	b, _ := startBroker(t, dir)
+	for i, r := range consumeN(t, client(t, b, kgo.ConsumeTopics("frames")), 900) {
+		repeats := 6000
+		if (i+1)%5 == 0 {
+			repeats = 6
+		}
+		if want := strings.Repeat(fmt.Sprintf("frame %d ", i+1), repeats); string(r.Value) != want {
+			t.Errorf("record %d has %d bytes, not %d, or others", i, len(r.Value), len(want))
+		}
+	}
+}
+
 // unpack makes the files of an archive, with holes for what is zero.
 func unpack(t *testing.T, archive, dir string) {
 	packed, err := os.Open(archive)
