@@ -98,6 +98,7 @@ moment. --verify reads every acknowledged record back at its acknowledged offset
 	fs.BoolVar(&o.Stream, "stream", false, "one task that does not wait: --concurrency records are under way, and the client fills its batches")
 	fs.Float64Var(&o.Rate, "rate", 0, "records a second: an open loop (0: closed loop)")
 	fs.IntVarP(&o.MessageSize, "message-size", "s", 256, "bytes of a record's value")
+	fs.BoolVar(&o.JSON, "json-values", false, "fill values with JSON text, which can be compressed, instead of random bytes")
 	fs.IntVar(&o.Keys, "keys", 0, "number of different keys (0: no keys)")
 	fs.StringVar(&acks, "acks", "all", "0, 1 or all")
 	fs.Var(&linger, "linger", "how long the client waits for more records before it sends: 5, 5ms")

@@ -39,6 +39,7 @@ type Options struct {
 	Stream      bool    // one task that does not wait, with Concurrency records in flight
 	Rate        float64 // records per second; above 0 selects the open loop
 	MessageSize int     // bytes of a record's value
+	JSON        bool    // values are JSON text behind their header, which can be compressed, instead of random bytes
 	Keys        int     // distinct keys; 0 means records without a key
 	Consumers   int     // consume, end-to-end: number of readers, each of which reads everything
 
@@ -97,6 +98,8 @@ func (o *Options) Validate() error {
 		return fmt.Errorf("consumers %d: use 1 or more", o.Consumers)
 	case o.Raw && (o.Acks == 0 || o.Idempotent || o.Compression != "none" || o.Keys > 0):
 		return errors.New("raw mode waits for acknowledgements, is not idempotent, not compressed and has no keys")
+	case o.Raw && o.JSON:
+		return errors.New("raw mode sends random bytes: leave out --raw to send JSON")
 	case o.Topics > 1 && (!o.Raw || o.Mode != Produce):
 		return errors.New("several topics need raw mode and produce")
 	case o.Clients < 0 || o.Clients > o.Concurrency:

@@ -14,7 +14,7 @@ import (
 const headerSize = 24
 
 // fillerPoolSize is the size of the random bytes from which fillers are taken. They are random, so that compression
-// has no effect and a damaged byte is detected.
+// has no effect and a damaged byte is detected. Options.JSON replaces them with text.
 const fillerPoolSize = 1 << 20
 
 // payload creates and recognizes the records of one run. It is safe for concurrent use.

@@ -43,6 +43,7 @@ type Settings struct {
 	Concurrency int     `json:"concurrency,omitempty"`
 	Rate        float64 `json:"rate,omitempty"`
 	MessageSize int     `json:"message_size"`
+	JSON        bool    `json:"json_values,omitempty"`
 	Keys        int     `json:"keys,omitempty"`
 	Partitions  int     `json:"partitions"`
 	Acks        string  `json:"acks"`

@@ -28,7 +28,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	r := &Report{
 		Mode: o.Mode, Topic: o.Topic, Durability: t.durability, Machine: thisMachine(), Started: time.Now(),
 		Settings: Settings{
-			MessageSize: o.MessageSize, Keys: o.Keys, Partitions: len(t.partitions), Acks: acksName(o.Acks),
+			MessageSize: o.MessageSize, JSON: o.JSON, Keys: o.Keys, Partitions: len(t.partitions), Acks: acksName(o.Acks),
 			LingerMS: float64(o.Linger.Microseconds()) / 1e3, BatchBytes: o.BatchBytes, Inflight: o.Inflight, Idempotent: o.Idempotent,
 			Compression: o.Compression, Raw: o.Raw, Topics: o.Topics, WarmupSec: o.Warmup.Seconds(),
 		},
@@ -71,6 +71,9 @@ func produce(ctx context.Context, o *Options, t target, r *Report) error {
 	w := newWindow(time.Now(), o.Warmup, o.Duration)
 	l := newLoad(o, w, newPayload(rand.Uint64(), w.began, o.MessageSize, o.Keys))
 	l.places = to
+	if o.JSON {
+		copy(l.payload.pool, JSONEvents(len(l.payload.pool)))
+	}
 
 	var readers *reading
 	if o.Mode == EndToEnd {
