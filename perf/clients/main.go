@@ -22,6 +22,8 @@ type options struct {
 
 	records int  // in each transaction
 	offsets bool // each transaction also commits an offset
+
+	fetchBytes int // fetch.max.bytes of the consumers of a share group
 }
 
 // patience is the time limit for the steps before the clock starts, and for those after it stops.
@@ -47,6 +49,7 @@ func run(args []string) error {
 	flags.StringVar(&o.file, "json", "", "file for the report")
 	flags.IntVar(&o.records, "records", 1, "records of a transaction")
 	flags.BoolVar(&o.offsets, "offsets", false, "transactions commit an offset, too")
+	flags.IntVar(&o.fetchBytes, "fetch-bytes", 4096, "fetch.max.bytes of share consumers; Kafka visits every batch within it for each record")
 	_ = flags.Int("broker-pid", 0, "not used: whoever started this looks at the broker")
 	if len(args) == 0 {
 		flags.Usage()

@@ -28,7 +28,7 @@ func shares(ctx context.Context, o *options) (*bench.Report, error) {
 	for i := range tasks {
 		results := make(chan error, 1)
 		consumer, err := o.client(kgo.ShareGroup(shareGroup), kgo.ConsumeTopics(o.topic), kgo.ShareMaxRecords(1), kgo.ShareMaxRecordsStrict(),
-			kgo.ShareAckCallback(func(_ *kgo.Client, r kgo.ShareAckResults) { results <- r.Error() }))
+			kgo.FetchMaxBytes(int32(o.fetchBytes)), kgo.ShareAckCallback(func(_ *kgo.Client, r kgo.ShareAckResults) { results <- r.Error() }))
 		if err != nil {
 			return nil, err
 		}
