@@ -21,6 +21,8 @@ processor and an allocation profile of every row, and flame graphs where perf is
   --soak D         window of the mixed row W9 (30m for the soak of record)
   --loop=false     no rows on an ext4 with a journal in a file (they need root)
   --flames=false   no flame graphs
+  --kafka DIR      only the rows of operations (R10k, R50; with --cluster W7-catchup, W7-partitions, W7-kill), on Millrace
+                   and on the Apache Kafka in DIR/libs, which is not warmed up; perf/compare.sh compares loads
 
   --cluster        the rows W7 instead: three brokers on this machine, three replicas, min.insync.replicas=2, and the
                    same loads on one broker beside them. About an hour, or five minutes with --quick
@@ -51,7 +53,7 @@ trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 "$here/build.sh" "$bin"
 cd "$here/.."
-"$bin/suite" run --bin "$bin" "$@" &
+"$bin/suite" "${PERF_COMMAND:-run}" --bin "$bin" "$@" &
 suite=$!
 code=0
 wait "$suite" || code=$?

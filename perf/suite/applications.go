@@ -12,7 +12,7 @@ import (
 // applications returns the rows with transactions and share groups. Their load generator is perf/clients.
 func applications() (rows []*workload) {
 	row := func(id, title string, run runner, args ...string) {
-		rows = append(rows, &workload{id: id, title: title, args: args, size: recordSmall, systems: []string{sysD2}, compare: true, unflushed: true, light: true, run: run})
+		rows = append(rows, &workload{id: id, title: title, args: args, size: recordSmall, systems: []string{sysD2}, light: true, run: run})
 	}
 	const offsets = "; each also commits what was consumed"
 	for _, n := range []int{1, 16, 128} {

@@ -7,9 +7,14 @@
 //
 // A row is a load, and a system is a broker with its configuration: Millrace with flushes (D2), Millrace with
 // acknowledgements after the write (D1), the null broker, the null broker with one durable write per turn of its event
-// loop, and for comparison Apache Kafka with its defaults (K1) and with flushes (K2). Clusters of three brokers are
-// separate systems (D2x3, K1x3, K2x3) with separate rows. Their results are valid only if all replicas stayed in sync and
-// are equal after the run.
+// loop, and Apache Kafka with its defaults (K1) and with flushes (K2). Clusters of three brokers are separate systems
+// (D2x3, K1x3) with separate rows. Their results are valid only if all replicas stayed in sync and are equal after the
+// run.
+//
+// The comparison with Apache Kafka (the files compare*.go) keeps its processes for many rows, because a JVM needs minutes
+// to reach its best rate:
+//
+//	plan, budget --> a row: warm up each system, alternating rounds, delete topics --> result file --> page, picture
 //
 // Results of one row are compared within one run. The table marks rows in which the load generator may have been the
 // bottleneck, or in which an acknowledged record was lost.

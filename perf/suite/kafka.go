@@ -7,13 +7,12 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-
-	"millrace/tools/process"
 )
 
 // kafkaProperties is a broker and its controller in one process, on this machine only. Its arguments are the node's
 // number, the voters, the client's and the controller's address, the directory, the replicas of internal topics,
-// how many of those must be in sync, and the protocol of clients.
+// how many of those must be in sync, and the protocol of clients. The short back-off is explained in transactionRow, and the
+// short delays let the files of deleted topics go at once.
 const kafkaProperties = `process.roles=broker,controller
 node.id=%[1]d
 controller.quorum.voters=%[2]s
@@ -29,12 +28,22 @@ transaction.state.log.min.isr=%[7]d
 share.coordinator.state.topic.replication.factor=%[6]d
 share.coordinator.state.topic.min.isr=%[7]d
 group.initial.rebalance.delay.ms=0
+add.partitions.to.txn.retry.backoff.ms=1
+log.segment.delete.delay.ms=500
+log.initial.task.delay.ms=500
 `
+
+// javaArgs returns the options that Kafka's scripts give a JVM, after some others. A fixed number of compiler threads
+// keeps their CPU time visible: the JVM would end idle ones.
+func (s *suite) javaArgs(first ...string) []string {
+	return append(first, "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent",
+		"-XX:MaxInlineLevel=15", "-XX:-UseDynamicNumberOfCompilerThreads", "-Djava.awt.headless=true", "-cp", filepath.Join(s.opts.kafka, "libs")+"/*")
+}
 
 // prepareKafka formats the data directories and sets the commands that start Apache Kafka, whose jars are in libs/. The
 // heap of 1 GB is Kafka's default. Three such nodes leave memory for their page cache.
 func (s *suite) prepareKafka(ctx context.Context, srv *server, w *workload) error {
-	controllers, err := process.FreeAddresses(len(srv.nodes))
+	controllers, err := s.addresses(len(srv.nodes))
 	if err != nil {
 		return err
 	}
@@ -51,16 +60,10 @@ func (s *suite) prepareKafka(ctx context.Context, srv *server, w *workload) erro
 	for i, n := range srv.nodes {
 		voters = append(voters, strconv.Itoa(int(n.id))+"@"+controllers[i])
 	}
-	java := []string{
-		"-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
-		"-XX:+ExplicitGCInvokesConcurrent", "-Djava.awt.headless=true", "-cp", filepath.Join(s.opts.kafka, "libs") + "/*",
-	}
+	java := s.javaArgs("-Xms1G", "-Xmx1G")
 	for i, n := range srv.nodes {
 		text := fmt.Sprintf(kafkaProperties, n.id, strings.Join(voters, ","), n.addr, controllers[i], filepath.Join(n.dir, "logs"),
 			len(srv.nodes), len(srv.nodes)/2+1, protocol) + more
-		if single(srv.system) == sysKafka2 {
-			text += "log.flush.interval.messages=1\n"
-		}
 		config := filepath.Join(n.dir, "server.properties")
 		if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 // The disks on which a row can run.
 const (
 	diskOwn  = "own"       // the disk of --dir
+	diskRAM  = "ram"       // the RAM disk of --ram-dir
 	diskLoop = "loop-ext4" // an ext4 with a journal, in a file on the same disk
 )
 

@@ -30,6 +30,16 @@ func (m *machineFacts) add(name, format string, args ...any) {
 	m.Lines = append(m.Lines, fact{name, fmt.Sprintf(format, args...)})
 }
 
+// fact returns the value of a fact, or "" if there is none.
+func (m *machineFacts) fact(name string) string {
+	for _, f := range m.Lines {
+		if f.Name == name {
+			return f.Value
+		}
+	}
+	return ""
+}
+
 func (m *machineFacts) warn(format string, args ...any) {
 	m.Warnings = append(m.Warnings, fmt.Sprintf(format, args...))
 }

@@ -27,15 +27,19 @@ func main() {
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
-		return errors.New("run or gate")
+		return errors.New("run, compare, page or gate")
 	}
 	switch args[0] {
 	case "run":
 		return runProfile(ctx, args[1:])
+	case "compare":
+		return runComparison(ctx, args[1:])
+	case "page":
+		return runPage(args[1:])
 	case "gate":
 		return runGate(args[1:])
 	}
-	return fmt.Errorf("%q is not run or gate", args[0])
+	return fmt.Errorf("%q is not run, compare, page or gate", args[0])
 }
 
 // runProfile runs the benchmarks and writes the results.
@@ -67,7 +71,6 @@ func runProfile(ctx context.Context, args []string) error {
 	raw := s.measure(ctx)
 	d, err := s.finish(began, raw)
 	if s.opts.kafka != "" {
-		writeRatios(os.Stdout, d.Rows)
 		writeOperationRatios(os.Stdout, d.Rows)
 	}
 	fmt.Printf("\n%.0f s; everything is in %s\n", d.Seconds, s.opts.out)

@@ -11,7 +11,7 @@ import (
 // memberships returns the rows with large consumer groups of the newer protocol (KIP-848).
 func memberships() []*workload {
 	row := func(id, title string, run runner) *workload {
-		return &workload{id: id, title: title, size: recordSmall, systems: []string{sysD2}, compare: true, unflushed: true, light: true, asItComes: true, once: true, run: run}
+		return &workload{id: id, title: title, size: recordSmall, systems: []string{sysD2}, light: true, asItComes: true, once: true, run: run}
 	}
 	return []*workload{
 		row("R10k", "10,000 members join one consumer group of 10,000 partitions, and stay", runMembers),

@@ -6,8 +6,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-
-	"millrace/tools/process"
 )
 
 // unflushedSettings make a broker of system D1. The largest value of the setting would not: it is Kafka's default, and counts as not set.
@@ -17,7 +15,10 @@ const unflushedSettings = "log.flush.interval.messages=1000000000\n"
 func (s *suite) prepareMillrace(srv *server, w *workload) error {
 	srv.wal = w.walBytes()
 	settings := ""
-	switch srv.system {
+	program := s.bin("millrace")
+	switch single(srv.system) {
+	case sysOther:
+		program = s.opts.other
 	case sysD1:
 		settings = unflushedSettings
 	case sysD2Log:
@@ -30,13 +31,13 @@ func (s *suite) prepareMillrace(srv *server, w *workload) error {
 		}
 		settings += "listeners=SSL://127.0.0.1:9092\nssl.keystore.location=" + keystore + "\n"
 	}
-	admins, err := process.FreeAddresses(2 * len(srv.nodes))
+	admins, err := s.addresses(2 * len(srv.nodes))
 	if err != nil {
 		return err
 	}
 	rafts := admins[len(srv.nodes):]
 	for i, n := range srv.nodes {
-		n.name, n.path, n.admin = "millrace", s.bin("millrace"), admins[i]
+		n.name, n.path, n.admin = "millrace", program, admins[i]
 		config := filepath.Join(n.dir, "server.properties")
 		if err := os.WriteFile(config, []byte(settings), 0o600); err != nil {
 			return err

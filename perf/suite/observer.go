@@ -161,7 +161,12 @@ func (o *observer) led(ctx context.Context, topic string) error {
 // makeTopic creates a topic with a replica on every broker, if it does not exist. It waits until all replicas are in sync
 // and the leaders accept requests.
 func (o *observer) makeTopic(ctx context.Context, t topicShape) (*topicState, error) {
-	replicas, settings := len(o.srv.nodes), map[string]*string{}
+	return o.makeTopicWith(ctx, t, map[string]*string{})
+}
+
+// makeTopicWith is makeTopic for a topic with settings.
+func (o *observer) makeTopicWith(ctx context.Context, t topicShape, settings map[string]*string) (*topicState, error) {
+	replicas := len(o.srv.nodes)
 	if o.srv.cluster() {
 		minimum := minInSync
 		settings["min.insync.replicas"] = &minimum

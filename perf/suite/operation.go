@@ -180,3 +180,11 @@ func findOperation(all []*result, row, system string) *result {
 	}
 	return nil
 }
+
+// opponent returns the system of Millrace with which a system of Kafka is compared.
+func opponent(system string) string {
+	if single(system) != system {
+		return sysD2x3
+	}
+	return sysD2
+}

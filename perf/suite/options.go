@@ -15,6 +15,9 @@ type options struct {
 	rows    []string
 	systems []string
 	kafka   string
+	other   string // path of another Millrace binary
+	ram     string // directory on a RAM disk
+	port    int    // first port of the brokers; 0 means free ones
 	quick   bool
 	flames  bool
 	loop    bool
@@ -45,7 +48,7 @@ func parseOptions(args []string) (*options, error) {
 	fs.StringVar(&o.dir, "dir", os.TempDir(), "directory on the disk to measure")
 	fs.StringVar(&rows, "rows", "", "rows to run, separated by commas; W3* means all that begin so")
 	fs.StringVar(&systems, "systems", "", "systems to run: "+strings.Join(systemOrder, ", "))
-	fs.StringVar(&o.kafka, "kafka", "", "compare with the Apache Kafka whose jars are in libs/ of this directory")
+	fs.StringVar(&o.kafka, "kafka", "", "compare the rows of operations with the Apache Kafka whose jars are in libs/ of this directory")
 	fs.BoolVar(&o.quick, "quick", false, "three minutes: fewer rows, one short round")
 	fs.BoolVar(&o.flames, "flames", true, "flame graphs, where perf is there")
 	fs.BoolVar(&o.loop, "loop", true, "disk rows also on an ext4 with a journal in a file, where root may (not with --quick)")

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"html"
 	"os"
@@ -29,8 +28,8 @@ type bar struct {
 }
 
 var systemColors = map[string]string{
-	sysNull: "#b8b8b8", sysNullWrite: "#a2a2a2", sysNullFlush: "#8c8c8c", sysNullWait: "#767676", sysD1: "#7fb3e0", sysD2: "#1f6fb2", sysD2Log: "#4f8fc2", sysKafka1: "#e0a87f", sysKafka2: "#c2571a",
-	sysD2x3: "#134a78", sysKafka1x3: "#d08a55", sysKafka2x3: "#8a3a0c",
+	sysNull: "#b8b8b8", sysNullWrite: "#a2a2a2", sysNullFlush: "#8c8c8c", sysNullWait: "#767676", sysD1: "#7fb3e0", sysD2: "#3d8bd0", sysD2Log: "#6aa3d4", sysKafka1: "#e0a87f", sysKafka2: "#c2571a",
+	sysOther: "#8fa8bd", sysD2x3: "#134a78", sysKafka1x3: "#d08a55",
 }
 
 // plots writes the plots of the run.
@@ -77,7 +76,7 @@ func (s *suite) plots(rows []*result) error {
 			return err
 		}
 	}
-	return errors.Join(s.plotKafka(rows), s.plotLatency(rows))
+	return s.plotLatency(rows)
 }
 
 // smallRow reports whether a row measures records per second. Other rows measure bytes per second.

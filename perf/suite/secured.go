@@ -28,7 +28,7 @@ func secured(rows []*workload) (out []*workload) {
 		}
 		s := *w
 		s.id, s.title, s.tls = w.id+securedSuffix, "as "+w.id+", over TLS", true
-		s.systems, s.quick, s.main, s.compare, s.unflushed = []string{sysD2}, false, false, true, true
+		s.systems, s.quick, s.main = []string{sysD2}, false, false
 		out = append(out, &s)
 	}
 	return out

@@ -17,27 +17,30 @@ import (
 const (
 	sysD2        = "D2"         // Millrace with its defaults: it flushes records before it acknowledges them
 	sysD2Log     = "D2+log"     // as D2, and large batches go through the write-ahead log, too; only if it is asked for
+	sysOther     = "other"      // as D2, with the Millrace binary of --other
 	sysD1        = "D1"         // Millrace with acknowledgements after the write, without a flush
 	sysNull      = "null"       // a null broker: it parses requests and stores nothing
 	sysNullWrite = "null+write" // the same, with a write to the device
 	sysNullFlush = "null+flush" // the same, with a durable write
 	sysNullWait  = "null+wait"  // the same, and its event loop waits for the write: the simplest durable broker
 	sysKafka1    = "K1"         // Apache Kafka with its defaults: it does not flush
-	sysKafka2    = "K2"         // Apache Kafka with log.flush.interval.messages=1
+	sysKafka2    = "K2"         // Apache Kafka on a topic with flush.messages=1
 
 	sysD2x3     = "D2x3" // three nodes of Millrace; topics have three replicas and min.insync.replicas=2
 	sysKafka1x3 = "K1x3" // the same with K1
-	sysKafka2x3 = "K2x3" // the same with K2
 )
 
 // systemOrder is the order of systems in tables.
-var systemOrder = []string{sysNull, sysNullWrite, sysNullFlush, sysNullWait, sysD1, sysD2, sysD2Log, sysKafka1, sysKafka2, sysD2x3, sysKafka1x3, sysKafka2x3}
+var systemOrder = []string{sysNull, sysNullWrite, sysNullFlush, sysNullWait, sysD1, sysD2, sysD2Log, sysKafka1, sysD2x3, sysKafka1x3}
 
 // clusterNodes is the number of brokers of a cluster, and of replicas of its topics.
 const clusterNodes = 3
 
 // isNull reports whether a system is a null broker.
 func isNull(system string) bool { return strings.HasPrefix(system, sysNull) }
+
+// isKafka reports whether the brokers of a system are Apache Kafka's.
+func isKafka(system string) bool { return single(system) == sysKafka1 || single(system) == sysKafka2 }
 
 // single returns the system of each broker in a cluster. For other systems it returns the system itself.
 func single(system string) string { return strings.TrimSuffix(system, "x3") }
@@ -50,6 +53,7 @@ type server struct {
 	dir    string
 	access access
 	wal    int64 // size of a node's write-ahead log in bytes; 0 for other systems
+	loaded bool  // a load of a comparison has run on it
 	lead   int   // index of the node that is profiled: the leader of partition 0
 }
 
@@ -64,7 +68,7 @@ func (srv *server) millrace() bool { return srv.nodes[0].admin != "" }
 
 // flushing reports whether the brokers are Millrace's and flush before they acknowledge.
 func (srv *server) flushing() bool {
-	return srv.system == sysD2 || srv.system == sysD2Log || srv.system == sysD2x3
+	return srv.millrace() && srv.system != sysD1
 }
 
 // serve starts a system with an empty directory and waits until it is ready.
@@ -84,13 +88,25 @@ func (s *suite) serve(ctx context.Context, system string, w *workload) (*server,
 	return srv, nil
 }
 
+// addresses returns n addresses on the loopback interface for brokers to listen on.
+func (s *suite) addresses(n int) (all []string, err error) {
+	if s.opts.port == 0 {
+		return process.FreeAddresses(n)
+	}
+	for range n {
+		all = append(all, "127.0.0.1:"+strconv.Itoa(s.opts.port+s.ports))
+		s.ports++
+	}
+	return all, nil
+}
+
 // prepare creates the nodes and sets their commands.
 func (s *suite) prepare(ctx context.Context, srv *server, w *workload) error {
 	n := 1
 	if single(srv.system) != srv.system {
 		n = clusterNodes
 	}
-	clients, err := process.FreeAddresses(n)
+	clients, err := s.addresses(n)
 	if err != nil {
 		return err
 	}
@@ -103,7 +119,7 @@ func (s *suite) prepare(ctx context.Context, srv *server, w *workload) error {
 		srv.nodes = append(srv.nodes, nd)
 	}
 	switch single(srv.system) {
-	case sysD1, sysD2, sysD2Log:
+	case sysD1, sysD2, sysD2Log, sysOther:
 		return s.prepareMillrace(srv, w)
 	case sysNull, sysNullWrite, sysNullFlush, sysNullWait:
 		nd := srv.nodes[0]
@@ -112,7 +128,7 @@ func (s *suite) prepare(ctx context.Context, srv *server, w *workload) error {
 			nd.args = append(nd.args, "--"+doing, "--file-bytes", strconv.Itoa(64<<20))
 		}
 		return nil
-	case sysKafka1, sysKafka2:
+	case sysKafka1:
 		return s.prepareKafka(ctx, srv, w)
 	}
 	return fmt.Errorf("BUG: system %q", srv.system)

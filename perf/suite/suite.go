@@ -31,6 +31,7 @@ type suite struct {
 	probing bool               // set if profiles and counts are taken in this round
 	task    task               // the current task
 	notes   []string
+	ports   int // number of ports from --port on that were given out
 }
 
 func (s *suite) bin(name string) string { return filepath.Join(s.opts.binDir, name) }
@@ -46,8 +47,11 @@ func (s *suite) note(format string, args ...any) {
 
 // dataBase returns the parent directory for the data of the current system.
 func (s *suite) dataBase() string {
-	if s.task.disk == diskLoop {
+	switch s.task.disk {
+	case diskLoop:
 		return s.loop.mount
+	case diskRAM:
+		return s.opts.ram
 	}
 	return s.opts.dir
 }

@@ -111,7 +111,7 @@ func TestRowsAreNamedOnceAndRatesComeFromRowsBefore(t *testing.T) {
 			t.Errorf("%s is there twice", w.id)
 		}
 		seen[w.id] = w
-		if of := seen[w.of]; w.of != "" && (of == nil || w.quick && !of.quick || w.compare && !of.compare) {
+		if of := seen[w.of]; w.of != "" && (of == nil || w.quick && !of.quick) {
 			t.Errorf("%s takes its rate from %s, which does not run before it", w.id, w.of)
 		}
 	}

@@ -26,10 +26,7 @@ func (s *suite) tasks() (all []task) {
 		}
 		systems := w.systems
 		if s.opts.kafka != "" {
-			systems = []string{sysD2, sysKafka1, sysKafka2}
-			if w.unflushed && !slices.Contains(s.opts.systems, sysKafka2) {
-				systems = systems[:2]
-			}
+			systems = []string{sysD2, sysKafka1}
 		}
 		if w.large && slices.Contains(s.opts.systems, sysD2Log) {
 			systems = append(slices.Clone(systems), sysD2Log)
@@ -70,9 +67,6 @@ func (s *suite) clusterTasks() (all []task) {
 		systems := w.systems
 		if s.opts.kafka != "" {
 			systems = []string{sysD2x3, sysKafka1x3}
-			if slices.Contains(s.opts.systems, sysKafka2x3) {
-				systems = append(systems, sysKafka2x3)
-			}
 		} else if w.beside != "" {
 			for _, system := range []string{sysNull, sysD2} {
 				one := t
@@ -99,15 +93,20 @@ func (s *suite) asked(system string) bool {
 	return len(s.opts.systems) == 0 || slices.Contains(s.opts.systems, system)
 }
 
+// matches reports whether a name of --rows selects a row. A name that ends with * is a prefix.
+func matches(id, name string) bool {
+	prefix, star := strings.CutSuffix(name, "*")
+	return name == id || star && strings.HasPrefix(id, prefix)
+}
+
+// wanted reports whether the command line selects a row. Only operations run on Kafka here: its rates mean nothing without
+// the warm-up of a comparison.
 func (s *suite) wanted(w *workload) bool {
-	if len(s.opts.rows) > 0 {
-		return slices.ContainsFunc(s.opts.rows, func(r string) bool {
-			prefix, star := strings.CutSuffix(r, "*")
-			return r == w.id || star && strings.HasPrefix(w.id, prefix)
-		})
+	if s.opts.kafka != "" && (!w.once || w.bare) {
+		return false
 	}
-	if s.opts.kafka != "" {
-		return w.compare
+	if len(s.opts.rows) > 0 {
+		return slices.ContainsFunc(s.opts.rows, func(name string) bool { return matches(w.id, name) })
 	}
 	return w.quick || !s.opts.quick
 }

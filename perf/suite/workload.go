@@ -17,8 +17,6 @@ type workload struct {
 	quick      bool          // part of --quick
 	large      bool          // writes hundreds of megabytes per run
 	main       bool          // other rows are compared with it, so it runs in all rounds of a full run, and also on the loop disk
-	compare    bool          // part of compare.sh
-	unflushed  bool          // compared only with Kafka's defaults
 	tls        bool          // see secured
 	cold       bool          // reads records that are not in memory
 	asItComes  bool          // the write-ahead log and the tail ring have their default sizes
@@ -90,22 +88,22 @@ func workloads() []*workload {
 		return &workload{
 			id: id, title: strconv.Itoa(producers) + " producers, 5 in flight, batches of " + strconv.Itoa(n) + " KiB, " + strconv.Itoa(partitions) + " partitions",
 			args: append(raw(producers, 5, "-p", strconv.Itoa(partitions)), kib(n)...), size: recordLarge, perRequest: n,
-			systems: systems, quick: quick, compare: quick, main: quick && n >= 64, large: true, run: runProduce,
+			systems: systems, quick: quick, main: quick && n >= 64, large: true, run: runProduce,
 		}
 	}
 	// The cost of partitions depends on how often each of them is written to its segment, and therefore on the default
 	// sizes. The warm-up is long enough to fill the default ring of a small machine once.
 	spread := func(id string, partitions int, systems []string, quick bool) *workload {
 		w := batched(id, 16, 4, partitions, systems, quick)
-		w.compare, w.asItComes, w.window, w.warmup = false, true, 10*time.Second, 4*time.Second
+		w.asItComes, w.window, w.warmup = true, 10*time.Second, 4*time.Second
 		return w
 	}
 	rows := []*workload{
-		{id: "W1", title: "one client (franz-go), 128 tasks, 256 B, no linger", args: []string{"-c", "128"}, size: recordSmall, systems: all6, quick: true, compare: true, main: true, run: runProduce},
+		{id: "W1", title: "one client (franz-go), 128 tasks, 256 B, no linger", args: []string{"-c", "128"}, size: recordSmall, systems: all6, quick: true, main: true, run: runProduce},
 		{id: "W1-raw", title: "one connection, 128 requests of one record in flight", args: raw(1, 128), size: recordSmall, perRequest: 1, systems: all5, quick: true, run: runProduce},
-		{id: "W1-16p", title: "as W1, 16 partitions", args: []string{"-c", "128", "-p", "16"}, size: recordSmall, systems: bounds3, compare: true, run: runProduce},
+		{id: "W1-16p", title: "as W1, 16 partitions", args: []string{"-c", "128", "-p", "16"}, size: recordSmall, systems: bounds3, run: runProduce},
 		{id: "W1-acks1", title: "as W1, acks=1", args: []string{"-c", "128", "--acks", "1"}, size: recordSmall, systems: bounds3, run: runProduce},
-		{id: "W2", title: "128 connections, one record a request, one in flight", args: raw(128, 1), size: recordSmall, perRequest: 1, systems: all5, quick: true, compare: true, main: true, run: runProduce},
+		{id: "W2", title: "128 connections, one record a request, one in flight", args: raw(128, 1), size: recordSmall, perRequest: 1, systems: all5, quick: true, main: true, run: runProduce},
 		{id: "W2-acks1", title: "as W2, acks=1", args: raw(128, 1, "--acks", "1"), size: recordSmall, perRequest: 1, systems: bounds3, run: runProduce},
 		{id: "W2-1", title: "as W2, one connection", args: raw(1, 1), size: recordSmall, perRequest: 1, systems: bounds3, window: 5 * time.Second, run: runProduce},
 		{id: "W2-1024", title: "as W2, 1024 connections", args: raw(1024, 1), size: recordSmall, perRequest: 1, systems: bounds3, run: runProduce},
@@ -117,22 +115,22 @@ func workloads() []*workload {
 		spread("W4-1", 1, bounds2, true),
 		spread("W4-16", 16, bounds2, false),
 		spread("W4-1000", 1000, bounds2, true),
-		{id: "W8", title: "128 tasks on 32 clients (franz-go), 16 partitions, 256 B", args: []string{"-c", "128", "--clients", "32", "-p", "16"}, size: recordSmall, systems: simple2, compare: true, run: runProduce},
-		{id: "W10", title: "one client (franz-go) that does not wait, batches of up to 1 MB, 16 partitions, 1 KiB", args: []string{"--stream", "-c", "30000", "-p", "16"}, size: recordLarge, systems: simple2, large: true, compare: true, run: runProduce},
-		{id: "W10-256", title: "as W10, 256 B", args: []string{"--stream", "-c", "100000", "-p", "16"}, size: recordSmall, systems: simple2, large: true, compare: true, run: runProduce},
-		{id: "W4-keyed", title: "1000 partitions, requests of one record over 16 connections, 8 in flight", args: raw(16, 8, "-p", "1000"), size: recordSmall, perRequest: 1, systems: bounds3, quick: true, compare: true, large: true, window: 10 * time.Second, run: runProduce},
+		{id: "W8", title: "128 tasks on 32 clients (franz-go), 16 partitions, 256 B", args: []string{"-c", "128", "--clients", "32", "-p", "16"}, size: recordSmall, systems: simple2, run: runProduce},
+		{id: "W10", title: "one client (franz-go) that does not wait, batches of up to 1 MB, 16 partitions, 1 KiB", args: []string{"--stream", "-c", "30000", "-p", "16"}, size: recordLarge, systems: simple2, large: true, run: runProduce},
+		{id: "W10-256", title: "as W10, 256 B", args: []string{"--stream", "-c", "100000", "-p", "16"}, size: recordSmall, systems: simple2, large: true, run: runProduce},
+		{id: "W4-keyed", title: "1000 partitions, requests of one record over 16 connections, 8 in flight", args: raw(16, 8, "-p", "1000"), size: recordSmall, perRequest: 1, systems: bounds3, quick: true, large: true, window: 10 * time.Second, run: runProduce},
 	}
 	for _, n := range []int{1, 4, 16} {
 		rows = append(rows, &workload{
 			id: "W5-" + strconv.Itoa(n), title: "tail: a producer at half of W3-64K's rate, " + strconv.Itoa(n) + " readers of everything",
 			args: append(raw(4, 5, "-p", "4", "-m", "end-to-end", "--consumers", strconv.Itoa(n)), kib(64)...), size: recordLarge, perRequest: 64, consumers: n,
-			share: 0.5 / float64(max(1, n/4)), of: "W3-64K", systems: classes, quick: n < 16, large: true, compare: n == 4, run: runTail,
+			share: 0.5 / float64(max(1, n/4)), of: "W3-64K", systems: classes, quick: n < 16, large: true, run: runTail,
 		})
 	}
 	for _, n := range []int{1, 4} {
 		rows = append(rows, &workload{
 			id: "W6-" + strconv.Itoa(n), title: "catch-up of a backlog larger than memory, " + strconv.Itoa(n) + " readers", consumers: n, size: recordLarge,
-			args: append(raw(4, 5, "-p", "4"), kib(64)...), systems: classes, quick: n == 1, large: true, cold: true, compare: n == 1, run: runCatchUp,
+			args: append(raw(4, 5, "-p", "4"), kib(64)...), systems: classes, quick: n == 1, large: true, cold: true, run: runCatchUp,
 		})
 	}
 	rows = append(rows,
@@ -145,7 +143,7 @@ func workloads() []*workload {
 			args:  append(raw(4, 5, "-p", "4", "-m", "end-to-end"), kib(64)...),
 			share: 0.3, of: "W3-64K", systems: classes, quick: true, large: true, run: runMixed,
 		},
-		&workload{id: "S1", title: "one librdkafka producer, 128 tasks, 256 B, linger 0", size: recordSmall, systems: all5, quick: true, compare: true, main: true, run: runRdkafka},
+		&workload{id: "S1", title: "one librdkafka producer, 128 tasks, 256 B, linger 0", size: recordSmall, systems: all5, quick: true, main: true, run: runRdkafka},
 	)
 	for _, percent := range []int{50, 70, 90} {
 		rows = append(rows, &workload{

@@ -11,7 +11,7 @@ func clusterWorkloads() []*workload {
 				c := *w
 				c.id, c.title, c.of, c.share = "W7-"+base, w.title+"; three brokers, three replicas", "", 0
 				c.beside, c.window, c.rounds = base, window, rounds
-				c.systems, c.main, c.compare, c.quick = []string{sysD2x3}, false, true, true
+				c.systems, c.main, c.quick = []string{sysD2x3}, false, true
 				return &c
 			}
 		}
@@ -28,15 +28,15 @@ func clusterWorkloads() []*workload {
 	operation := func(id, title string, run runner) *workload {
 		return &workload{
 			id: id, title: title, size: recordSmall, systems: []string{sysD2x3}, once: true, rounds: 1,
-			quick: true, compare: true, run: run,
+			quick: true, run: run,
 		}
 	}
 	kills := operation("W7-kill", "the leader, then a follower, killed again and again under an open loop of 500 records a second", runKills)
 	failover := operation("W7-failover", "how long acknowledgements pause at five kinds of faults", runFailover)
-	failover.compare, failover.bare = false, true // it supports only Millrace
+	failover.bare = true // it supports only Millrace
 	catchUp := operation("W7-catchup", "a follower that was stopped while a backlog was written comes back under an open loop of 5,000 records a second", runFollower)
 	catchUp.large = true
 	meta := operation("W7-meta", "commands of the metadata at 100,000 partitions", runMetadata)
-	meta.compare, meta.bare = false, true
+	meta.bare = true
 	return append(rows, catchUp, operation("W7-partitions", "many partitions: made, and led by others once a node is killed", runPartitions), kills, failover, meta)
 }

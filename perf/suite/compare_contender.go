@@ -1,0 +1,147 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// contender is one system in one row.
+type contender struct {
+	row    *comparedRow
+	srv    *server
+	record *systemRecord
+	speed  float64 // bytes per second in the last trial
+
+	topics         []string // topics that exist; loads use the last one
+	stored, failed int64    // records in these topics, and records that may be there
+	taken          int64    // records that a share group has accepted
+}
+
+func (p *contender) topic() string { return p.topics[len(p.topics)-1] }
+
+// bytes returns the size of the values in the topics, on all replicas.
+func (p *contender) bytes() int64 { return p.stored * int64(p.row.size*len(p.srv.nodes)) }
+
+// contenders returns the systems of a row, and starts the servers that do not run yet. Kafka with flushes is the process
+// of Kafka without them, on a topic with flush.messages=1, so that one JVM has to warm up instead of two.
+func (c *comparison) contenders(ctx context.Context, row *comparedRow) (all []*contender, err error) {
+	if row.setup != c.setup {
+		c.stopServers()
+	}
+	c.setup, c.task.disk = row.setup, diskOwn
+	if row.setup == onRAM {
+		c.task.disk = diskRAM
+	}
+	for _, system := range c.plan.systemsOf(row) {
+		process := strings.Replace(system, sysKafka2, sysKafka1, 1)
+		if c.servers[process] == nil {
+			srv, err := c.serve(ctx, process, &workload{asItComes: true})
+			if err != nil {
+				return nil, err
+			}
+			c.servers[process], c.rested = srv, false
+		}
+		all = append(all, &contender{row: row, srv: c.servers[process], record: &systemRecord{System: system}})
+	}
+	return all, nil
+}
+
+func (c *comparison) stopServers() {
+	for _, srv := range c.servers {
+		srv.close()
+	}
+	clear(c.servers)
+}
+
+// makeReady makes room on the disk for a trial, and gives a system a topic if it needs one. It reports whether brokers had
+// work to do for that.
+func (c *comparison) makeReady(ctx context.Context, p *contender, all []*contender) (changed bool, err error) {
+	for shortOfRoom(diskSpace(p.srv.dir)) {
+		largest := slices.MaxFunc(all, func(a, b *contender) int { return cmp.Compare(a.bytes(), b.bytes()) })
+		if largest.bytes() < worthDeleting {
+			break
+		}
+		if err := c.dropTopics(ctx, largest); err != nil {
+			return true, err
+		}
+		changed = true
+	}
+	if len(p.topics) > 0 && p.row.partitions > 0 {
+		return changed, nil
+	}
+	c.topics++
+	p.topics = append(p.topics, fmt.Sprintf("compared-%04d", c.topics))
+	if p.row.partitions == 0 {
+		return changed, nil
+	}
+	obs, err := p.srv.observer()
+	if err != nil {
+		return changed, err
+	}
+	defer obs.close()
+	settings := map[string]*string{}
+	if single(p.record.System) == sysKafka2 {
+		settings["flush.messages"] = kadm.StringPtr("1")
+	}
+	_, err = obs.makeTopicWith(ctx, topicShape{p.topic(), p.row.partitions}, settings)
+	return true, err
+}
+
+// worthDeleting is the size below which the deletion of a topic makes no room that matters.
+const worthDeleting = 256 << 20
+
+// deleteTimeout is the time limit for a broker to remove the files of a deleted topic.
+const deleteTimeout = 90 * time.Second
+
+// dropTopics deletes the topics of a system, and waits until their files are gone.
+func (c *comparison) dropTopics(ctx context.Context, p *contender) error {
+	if len(p.topics) == 0 {
+		return nil
+	}
+	if p.row.counted && p.srv.millrace() {
+		if err := c.readBack(ctx, p); err != nil {
+			return err
+		}
+	}
+	obs, err := p.srv.observer()
+	if err != nil {
+		return err
+	}
+	defer obs.close()
+	deleting, cancel := context.WithTimeout(ctx, deleteTimeout)
+	defer cancel()
+	admin := kadm.NewClient(obs.client)
+	admin.SetTimeoutMillis(int32(deleteTimeout.Milliseconds()))
+	deleted, err := admin.DeleteTopics(deleting, p.topics...)
+	if err := errors.Join(err, deleted.Error()); err != nil {
+		return fmt.Errorf("delete the topics of %s: %w", p.record.System, err)
+	}
+	for hasFolderOf(p.srv.dir, p.topics) {
+		if sleep(deleting, replicaPoll); deleting.Err() != nil {
+			return fmt.Errorf("%s has not removed the files of deleted topics: %w", p.record.System, deleting.Err())
+		}
+	}
+	p.topics, p.stored, p.failed, p.taken, c.rested = nil, 0, 0, 0, false
+	return nil
+}
+
+// hasFolderOf reports whether a folder below dir is named after one of the topics.
+func hasFolderOf(dir string, topics []string) (found bool) {
+	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error { // the function returns no error
+		if err == nil && d.IsDir() && slices.ContainsFunc(topics, func(topic string) bool { return strings.HasPrefix(d.Name(), topic) }) {
+			found = true
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return found
+}

@@ -1,0 +1,93 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+)
+
+// comparisonFile is the result file of a comparison. The page and the picture are made from it alone.
+type comparisonFile struct {
+	Commit  string        `json:"commit"`
+	Command string        `json:"command"`
+	Kafka   string        `json:"kafka_version"`
+	Other   string        `json:"other_version,omitempty"`
+	Started time.Time     `json:"started"`
+	Seconds float64       `json:"seconds"`
+	Window  float64       `json:"round_seconds"`
+	Rounds  int           `json:"rounds"`
+	Machine *machineFacts `json:"machine"`
+	Rows    []*rowRecord  `json:"rows"`
+}
+
+// rowRecord has the results of one row.
+type rowRecord struct {
+	ID       string          `json:"id"`
+	Title    string          `json:"title"`
+	Note     string          `json:"note,omitempty"`
+	Unit     string          `json:"unit"`
+	Pictured bool            `json:"pictured"`
+	Seconds  float64         `json:"seconds"`
+	Error    string          `json:"error,omitempty"` // why the row did not run to its end
+	Systems  []*systemRecord `json:"systems"`
+}
+
+// systemRecord has the results of one system in one row.
+type systemRecord struct {
+	System   string    `json:"system"`
+	Warmup   warmup    `json:"warmup"`
+	Rounds   []*result `json:"rounds"`
+	ReadBack int64     `json:"read_back,omitempty"` // records of topics that were read before their deletion
+	Void     string    `json:"void,omitempty"`      // why all rounds are invalid
+}
+
+// medians returns the medians and ranges of the valid rounds, with the marks of all rounds.
+func (s *systemRecord) medians() *result {
+	if s.Void != "" {
+		return &result{Marks: []string{markVoid + ": " + s.Void}}
+	}
+	if len(s.Rounds) == 0 {
+		return &result{}
+	}
+	return join(s.Rounds)
+}
+
+// failure returns an error for each row that did not run to its end or has an invalid round.
+func (d *comparisonFile) failure() (err error) {
+	for _, row := range d.Rows {
+		if row.Error != "" {
+			err = errors.Join(err, fmt.Errorf("%s: %s", row.ID, row.Error))
+		}
+		for _, s := range row.Systems {
+			if r := s.medians(); r.void() {
+				err = errors.Join(err, fmt.Errorf("%s on %s: %v", row.ID, s.System, r.Marks))
+			}
+		}
+	}
+	return err
+}
+
+func (d *comparisonFile) write(file string) error {
+	text, err := json.MarshalIndent(d, "", " ")
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(file, append(text, '\n'), 0o644)
+}
+
+func readComparison(file string) (*comparisonFile, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	d := new(comparisonFile)
+	if err := json.Unmarshal(text, d); err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	if d.Kafka == "" || d.Machine == nil {
+		return nil, fmt.Errorf("%s is not a result file of perf/compare.sh", file)
+	}
+	return d, nil
+}

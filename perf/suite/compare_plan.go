@@ -1,0 +1,219 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// plan has the command line of a comparison, and computes its time budget.
+type plan struct {
+	options
+	chosen    []*comparedRow
+	command   string // the command line without the paths of this machine
+	budget    time.Duration
+	warmupCap time.Duration
+	leadInCap time.Duration
+	dry       bool
+}
+
+// comparedSystems has the systems that --systems may name. Rows of three nodes run them as clusters.
+var comparedSystems = []string{sysD2, sysKafka1, sysKafka2, sysD2Log, sysOther}
+
+func parsePlan(args []string) (*plan, error) {
+	p := &plan{}
+	var rows, systems string
+	fs := flag.NewFlagSet("suite compare", flag.ContinueOnError)
+	fs.StringVar(&p.binDir, "bin", "bin", "directory of the programs")
+	fs.StringVar(&p.kafka, "kafka", "", "directory whose libs/ has the jars of Apache Kafka")
+	fs.StringVar(&p.other, "other", "", "another Millrace binary, which runs as the system "+sysOther)
+	fs.StringVar(&p.out, "out", filepath.Join("perf", "out", time.Now().Format("20060102-150405")), "directory for the result file")
+	fs.StringVar(&p.dir, "dir", os.TempDir(), "directory on the disk to measure")
+	fs.StringVar(&p.ram, "ram-dir", "/dev/shm", "directory on a RAM disk")
+	fs.IntVar(&p.port, "port", 0, "first of the consecutive ports of the brokers (default: free ones)")
+	fs.StringVar(&rows, "rows", "", "rows to run, separated by commas; B16* means all that begin so")
+	fs.StringVar(&systems, "systems", "", "systems to run: "+strings.Join(comparedSystems, ", "))
+	fs.BoolVar(&p.cluster, "cluster", false, "only the rows of three nodes")
+	fs.BoolVar(&p.quick, "quick", false, "only show that everything runs: one short round, hardly any warm-up")
+	fs.BoolVar(&p.dry, "dry-run", false, "print the budget and end")
+	fs.IntVar(&p.rounds, "rounds", 0, "rounds of every row (default 3)")
+	fs.DurationVar(&p.duration, "duration", 0, "measured time of one round (default 3s)")
+	fs.DurationVar(&p.budget, "budget", 40*time.Minute, "time for the whole run")
+	fs.DurationVar(&p.warmupCap, "warmup-cap", 0, "longest warm-up of one system for one row (default 150s)")
+	if err := fs.Parse(args); err != nil {
+		return nil, err
+	}
+	p.rows, p.systems = list(rows), list(systems)
+	pick(&p.options, &p.rounds, 3, 1)
+	pick(&p.options, &p.duration, 3*time.Second, time.Second)
+	pick(&p.options, &p.warmupCap, 150*time.Second, time.Second)
+	pick(&p.options, &p.leadInCap, 10*time.Second, shortLeadIn)
+	p.command = "perf/compare.sh KAFKA_HOME"
+	fs.Visit(func(f *flag.Flag) {
+		switch f.Name {
+		case "bin", "kafka", "out", "dir", "ram-dir", "port":
+		case "other":
+			p.command += " --other MILLRACE"
+		default:
+			p.command += " --" + f.Name + "=" + f.Value.String()
+		}
+	})
+	if fs.NArg() > 0 {
+		return nil, fmt.Errorf("%q is not a flag", fs.Arg(0))
+	}
+	return p, p.choose()
+}
+
+// choose checks the names of rows and systems, and selects the rows.
+func (p *plan) choose() error {
+	for _, system := range p.systems {
+		if !slices.Contains(comparedSystems, system) {
+			return fmt.Errorf("no system is called %s: use %s", system, strings.Join(comparedSystems, ", "))
+		}
+		if system == sysOther && p.other == "" {
+			return fmt.Errorf("the system %s needs --other", sysOther)
+		}
+	}
+	all := comparedRows()
+	for _, name := range p.rows {
+		if !slices.ContainsFunc(all, func(r *comparedRow) bool { return matches(r.id, name) }) {
+			return fmt.Errorf("no row is called %s", name)
+		}
+	}
+	for _, r := range all {
+		named := slices.ContainsFunc(p.rows, func(name string) bool { return matches(r.id, name) })
+		if (named || len(p.rows) == 0 && !r.optional) && (!p.cluster || r.setup == threeNodes) && len(p.systemsOf(r)) > 0 {
+			p.chosen = append(p.chosen, r)
+		}
+	}
+	if len(p.chosen) == 0 {
+		return errors.New("the flags leave no row to run")
+	}
+	return nil
+}
+
+// systemsOf returns the systems of a row. Kafka without flushes comes before Kafka with them, which is the same process.
+func (p *plan) systemsOf(r *comparedRow) (systems []string) {
+	for _, system := range comparedSystems {
+		usual := system == sysD2 || system == sysKafka1 || system == sysKafka2 && r.setup != threeNodes || system == sysOther && p.other != ""
+		wanted := slices.Contains(p.systems, system) || len(p.systems) == 0 && usual
+		if !wanted || system == sysKafka2 && r.unflushed {
+			continue
+		}
+		if r.setup == threeNodes {
+			system += "x3"
+		}
+		systems = append(systems, system)
+	}
+	return systems
+}
+
+// versions returns the versions of Apache Kafka and of the other Millrace binary.
+func (p *plan) versions(ctx context.Context) (kafka, other string, err error) {
+	jars, _ := filepath.Glob(filepath.Join(p.kafka, "libs", "kafka-clients-*.jar")) // an error leaves no match
+	if len(jars) == 0 {
+		return "", "", fmt.Errorf("no Kafka in %s", filepath.Join(p.kafka, "libs"))
+	}
+	kafka = strings.TrimSuffix(strings.TrimPrefix(filepath.Base(jars[0]), "kafka-clients-"), ".jar")
+	if p.other == "" {
+		return kafka, "", nil
+	}
+	text, err := output(ctx, p.other, "version")
+	return kafka, strings.TrimSpace(text), err
+}
+
+const (
+	// shortLeadIn is the load before the measured time where no cache has to be filled.
+	shortLeadIn = 700 * time.Millisecond
+	// reserveShare is the inverse of the share of the budget that warm-ups leave alone.
+	reserveShare = 30
+	// spareShare is the inverse of the share of the spare time that one warm-up may take.
+	spareShare = 4
+)
+
+// The shortest warm-ups.
+const (
+	leastFirstJVM = time.Minute
+	leastJVM      = 14 * time.Second
+	leastOthers   = 7 * time.Second // Millrace, and Kafka with flushes right after it has run the load without them
+)
+
+// leastWarmup returns the shortest warm-up of a system. first is set for the first load of its processes.
+func (p *plan) leastWarmup(system string, first bool) time.Duration {
+	least := leastOthers
+	switch {
+	case isKafka(system) && first:
+		least = leastFirstJVM
+	case single(system) == sysKafka1:
+		least = leastJVM
+	}
+	return min(least, p.warmupCap)
+}
+
+// leadIn returns how long the load of a row runs before the measured time. hiding is the time for which the system can
+// accept records without writing them to their segments.
+func (p *plan) leadIn(r *comparedRow, hiding time.Duration) time.Duration {
+	if !r.diskBound {
+		return shortLeadIn
+	}
+	return max(shortLeadIn, min(hiding, p.leadInCap))
+}
+
+// These estimates for two cores and a disk of 500 MB/s make the budget.
+const (
+	startEach     = 8 * time.Second         // start of one node of each system
+	topicEach     = 2 * time.Second         // creation and deletion of a topic
+	partitionEach = 5 * time.Millisecond    // the same for each replica
+	restEach      = 1200 * time.Millisecond // start of the load generator, and the rest after a round
+	usualHiding   = 6 * time.Second         // see leadIn
+	largeAfter    = 4 * time.Second         // reading back, or writing the page cache, after a load that the disk limits
+)
+
+// needs returns the time that the chosen rows from index from to before index to take with the shortest warm-ups.
+func (p *plan) needs(from, to int) (sum time.Duration) {
+	for i := from; i < to; i++ {
+		r := p.chosen[i]
+		first := i == 0 || p.chosen[i-1].setup != r.setup
+		if first {
+			sum += startEach * time.Duration(r.setup.nodes())
+		}
+		for _, system := range p.systemsOf(r) {
+			round := shortLeadIn + p.duration + restEach + r.overhead
+			if r.diskBound && single(system) != sysKafka2 {
+				round += p.leadIn(r, usualHiding) + largeAfter
+			}
+			warmup := max(p.leastWarmup(system, first), min(p.warmupCap, 2*(p.sliceOf(r)+r.overhead)))
+			first = first && !isKafka(system)
+			sum += topicEach + partitionEach*time.Duration(r.partitions*r.setup.nodes()) + warmup + round*time.Duration(p.rounds)
+		}
+	}
+	return sum
+}
+
+// sliceOf returns the measured time of one slice of a warm-up.
+func (p *plan) sliceOf(r *comparedRow) time.Duration {
+	if r.overhead > 0 { // long slices keep its share small
+		return p.duration
+	}
+	return min(p.duration, 2*time.Second)
+}
+
+// printBudget prints the time of each row.
+func (p *plan) printBudget(out io.Writer) {
+	fmt.Fprintln(out, "Estimated times with the shortest warm-ups:")
+	for i, r := range p.chosen {
+		fmt.Fprintf(out, "  %-14s %4.0f s  %s\n", r.id, p.needs(i, i+1).Seconds(), strings.Join(p.systemsOf(r), ", "))
+	}
+	all := p.needs(0, len(p.chosen))
+	fmt.Fprintf(out, "  %-14s %4.0f s of %.0f s; the rest is for longer warm-ups\n", "all", all.Seconds(), p.budget.Seconds())
+	if all > p.budget {
+		fmt.Fprintln(out, "WARNING: the last rows will not run; raise --budget")
+	}
+}

@@ -1,0 +1,194 @@
+package main
+
+import (
+	"errors"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestAWarmUpEndsWhenNothingImprovesAnyMore(t *testing.T) {
+	const slice, least, limit = 3 * time.Second, time.Minute, 150 * time.Second
+	ramp := func(at, until float64) float64 { return min(at, until) / until }
+	for _, c := range []struct {
+		name     string
+		at       func(seconds float64) warmSlice
+		from, to float64 // seconds in which the warm-up must end
+		capped   bool
+	}{
+		{"steady from the start", func(float64) warmSlice { return warmSlice{Rate: 100, CPU: 5} }, 60, 60, false},
+		{"rate rises for 80 s", func(s float64) warmSlice { return warmSlice{Rate: 36 + 70*ramp(s, 80), CPU: 5} }, 80, 149, false},
+		{"CPU time falls for 80 s", func(s float64) warmSlice { return warmSlice{Rate: 100, CPU: 20 - 10*ramp(s, 80)} }, 80, 149, false},
+		{"level, but compiling for 90 s", func(s float64) warmSlice { return warmSlice{Rate: 100, CPU: 5, Compiling: 1 - math.Floor(ramp(s, 90))} }, 90, 149, false},
+		{"one fast slice", func(s float64) warmSlice { return warmSlice{Rate: 100 + 50*math.Floor(ramp(s, 60)), CPU: 5} }, 60, 60, false},
+		{"2 % more in each slice", func(s float64) warmSlice { return warmSlice{Rate: math.Pow(1.02, s/3), CPU: 5} }, 150, 150, true},
+		{"nothing gets through", func(float64) warmSlice { return warmSlice{} }, 150, 150, true},
+	} {
+		var w warmup
+		for elapsed := slice; !w.add(c.at(elapsed.Seconds()), elapsed, least, limit); {
+			elapsed += slice
+		}
+		if w.Seconds < c.from || w.Seconds > c.to || w.Capped != c.capped {
+			t.Errorf("%s: ended after %.0f s, capped %v", c.name, w.Seconds, w.Capped)
+		}
+	}
+}
+
+func TestOnlyCompilerThreadsCountAsCompiling(t *testing.T) {
+	const rest = ") S 1 7 7 0 -1 4194368 9 0 0 0 1200 34 0 0 20 0"
+	if compiler, other := compilerTime("8 (C2 CompilerThre"+rest), compilerTime("9 (data-plane-kafk"+rest); math.Abs(compiler-12.34) > 1e-9 || other != 0 {
+		t.Errorf("%v and %v seconds", compiler, other)
+	}
+}
+
+func TestThePageCacheDoesNotHideASlowDisk(t *testing.T) {
+	const threshold, disk = 2000e6, 500e6
+	for _, c := range []struct{ from, to, want float64 }{
+		{2000e6, 3200e6, 500}, // 800 MB/s were accepted for 4 s, and the disk took 500
+		{2100e6, 2100e6, 800},
+		{2300e6, 2000e6, 800},
+		{100e6, 1900e6, 800}, // the kernel has not begun to write, so the disk was not slow
+	} {
+		began := time.Now()
+		tr := &trial{result: &result{Figures: map[string]float64{"mb": 800}}, from: sample{at: began, dirty: c.from}, to: sample{at: began.Add(4 * time.Second), dirty: c.to}}
+		if tr.chargeWriteback(threshold, disk); math.Abs(tr.result.get("mb")-c.want) > 1e-6 {
+			t.Errorf("%+v: %v MB/s", c, tr.result.get("mb"))
+		}
+	}
+}
+
+func TestTopicsAreDeletedBeforeAnEighthOfTheDiskIsLeft(t *testing.T) {
+	if shortOfRoom(256<<30, 41<<30) || !shortOfRoom(256<<30, 39<<30) || shortOfRoom(4<<30, 3<<30) {
+		t.Error("a trial needs 8 GiB, or a quarter of a small disk, above an eighth of the disk")
+	}
+}
+
+func TestTheWholeComparisonFitsItsBudget(t *testing.T) {
+	p, err := parsePlan([]string{"--kafka", "/somewhere"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if needs := p.needs(0, len(p.chosen)); needs > p.budget*9/10 || p.command != "perf/compare.sh KAFKA_HOME" {
+		t.Errorf("%s needs %v of %v", p.command, needs, p.budget)
+	}
+	if !slices.IsSortedFunc(p.chosen, func(a, b *comparedRow) int { return int(a.setup - b.setup) }) {
+		t.Error("the order of the rows would start a process twice")
+	}
+	if least := p.leastWarmup(sysKafka1x3, true); least < time.Minute {
+		t.Errorf("a new JVM warms up for %v", least)
+	}
+}
+
+func TestFlagsChooseRowsAndSystems(t *testing.T) {
+	for args, want := range map[string]string{
+		"--rows B16-100,T1":                            "B16-100 D2 K1 K2; T1 D2 K1",
+		"--cluster --rows B* --other old":              "B16-100x3 D2x3 K1x3 otherx3",
+		"--rows W10 --systems D2,D2+log":               "W10 D2 D2+log",
+		"--rows W1x3 --systems K2,other --other older": "W1x3 K2x3 otherx3",
+		"--rows W99":      "no row is called W99",
+		"--systems other": "the system other needs --other",
+	} {
+		var got []string
+		if p, err := parsePlan(strings.Fields(args)); err != nil {
+			got = append(got, err.Error())
+		} else {
+			for _, r := range p.chosen {
+				got = append(got, r.id+" "+strings.Join(p.systemsOf(r), " "))
+			}
+		}
+		if strings.Join(got, "; ") != want {
+			t.Errorf("%s: %q, want %s", args, got, want)
+		}
+	}
+}
+
+func TestSummariesOfKafkasToolsAreRead(t *testing.T) {
+	const produced = "120 records sent, 24.0 records/sec (0.02 MB/sec), 1.0 ms avg latency, 9.0 ms max latency.\n" +
+		"500 records sent, 250.500000 records/sec (0.24 MB/sec), 3.10 ms avg latency, 90.00 ms max latency, 2 ms 50th, 8 ms 95th, 17 ms 99th, 90 ms 99.9th.\n"
+	for _, c := range []struct {
+		summary   *regexp.Regexp
+		text      string
+		rate, p99 float64
+	}{
+		{producerOutput, produced, 250.5, 17_000},
+		{consumerOutput, "2026-01-01 10:00:00:000, 2026-01-01 10:00:04:000, 0.4768, 0.1192, 500, 125.0000, 3000, 1000, 0.4768, 500.0000\n", 500, 0},
+		{latencyOutput, "0\t55.1\nAvg latency: 0.5000 ms\nPercentiles: 50th = 0, 99th = 2, 99.9th = 11\n", 2000, 2000},
+	} {
+		r := &result{Figures: map[string]float64{}}
+		if err := parseSummary(c.summary, c.text, 500, r); err != nil || r.get("rate") != c.rate || r.get("p99") != c.p99 {
+			t.Errorf("%s: %v, %v", c.text, r.Figures, err)
+		}
+	}
+	if err := parseSummary(producerOutput, produced, 501, &result{Figures: map[string]float64{}}); err == nil {
+		t.Error("a producer that lost a record counts")
+	}
+}
+
+// inventedComparison returns a result in which Millrace loses a row, and loses records in another.
+func inventedComparison() *comparisonFile {
+	system := func(name string, rates ...float64) *systemRecord {
+		s := &systemRecord{System: name, Warmup: warmup{Seconds: 60, Capped: name == sysKafka2}}
+		for _, rate := range rates {
+			s.Rounds = append(s.Rounds, &result{Rounds: 1, Figures: map[string]float64{"rate": rate, "p99": 2500, "us_per_msg": 3, "written": 1.1}})
+		}
+		return s
+	}
+	lost := system(sysD2, 7777)
+	lost.Void = "a record is missing"
+	return &comparisonFile{Kafka: "4.0.0", Rounds: 3, Machine: &machineFacts{}, Rows: []*rowRecord{
+		{ID: "A", Title: "Small & fast", Unit: unitRecords, Pictured: true, Systems: []*systemRecord{
+			system(sysD2, 1000, 1200, 900), system(sysKafka1, 2000, 1900, 123_456), system(sysKafka2, 1100, 800, 500),
+		}},
+		{ID: "B", Title: "Lossy", Unit: unitRecords, Pictured: true, Systems: []*systemRecord{lost}},
+		{ID: "C", Title: "Late", Error: "the time budget was used up"},
+	}}
+}
+
+func TestThePageShowsLossesLikeWins(t *testing.T) {
+	root, d := t.TempDir(), inventedComparison()
+	if err := errors.Join(os.MkdirAll(filepath.Join(root, filepath.Dir(pictureFile)), 0o755),
+		os.WriteFile(filepath.Join(root, pageFile), []byte("before\n"+sectionBegin+"stale\n"+sectionEnd+"after\n"), 0o644), d.publish(root)); err != nil {
+		t.Fatal(err)
+	}
+	checkPublished(t, root)
+	page, _ := os.ReadFile(filepath.Join(root, pageFile))
+	for _, want := range []string{
+		"before\n" + sectionBegin, sectionEnd + "after\n",
+		"| Small & fast (A) | Millrace, flushing | 1,000 records/s (900 to 1,200) |  | 2.50 (2.50 to 2.50) | 3.00 µs a record (3.00 to 3.00) | 1.10 | 60 s |",
+		"| Kafka, not flushing | 2,000 records/s (1,900 to 123,000) | 0.50 |", "| ~1.25 |", "60 s, capped", "VOID: a record is missing", "| Late (C) | not measured |",
+	} {
+		if !strings.Contains(string(page), want) {
+			t.Errorf("%q is not in %s", want, page)
+		}
+	}
+	if picture := d.picture(); strings.Contains(string(page)+picture, "7,780") || !strings.Contains(picture, "Small &amp; fast") || !strings.Contains(picture, "2,000 records/s") {
+		t.Errorf("%s\n%s", page, picture)
+	}
+	if err := d.failure(); err == nil || !strings.Contains(err.Error(), "B on D2") || !strings.Contains(err.Error(), "C: ") {
+		t.Errorf("the run ends with %v", err)
+	}
+}
+
+func TestPageAndPictureAreThoseOfTheResultFile(t *testing.T) { checkPublished(t, "../..") }
+
+// checkPublished compares page and picture with the result file. Without one, both must be empty.
+func checkPublished(t *testing.T, root string) {
+	t.Helper()
+	var wantSection, wantPicture string
+	if d, err := readComparison(filepath.Join(root, resultFile)); err == nil {
+		wantSection, wantPicture = d.section(), d.picture()
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		t.Fatal(err)
+	}
+	page, _ := os.ReadFile(filepath.Join(root, pageFile)) // a missing file has no section
+	picture, _ := os.ReadFile(filepath.Join(root, pictureFile))
+	if _, section, _, err := cutSection(string(page)); err != nil || section != wantSection || string(picture) != wantPicture {
+		t.Errorf("%s and %s are not what %s gives: run `go run ./perf/suite page` (%v)", pageFile, pictureFile, resultFile, err)
+	}
+}

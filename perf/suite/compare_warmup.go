@@ -1,0 +1,139 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// warmup records how a system was warmed up for a row.
+type warmup struct {
+	Seconds float64     `json:"seconds"`
+	Capped  bool        `json:"capped"` // the system was still improving when the time was up
+	Slices  []warmSlice `json:"slices"`
+}
+
+// warmSlice is one short run of the load during a warm-up.
+type warmSlice struct {
+	Rate      float64 `json:"rate"`
+	CPU       float64 `json:"us_per_record"`
+	Compiling float64 `json:"compiler_cores"` // cores that the compiler threads of one JVM used
+}
+
+const (
+	// gainMax is the gain in rate or CPU time below which a system counts as warm.
+	gainMax = 0.05
+	// compilingMax is the share of a core below which a JVM's compilers count as finished.
+	compilingMax = 0.05
+	// stretchMax is the largest number of slices that are compared with those before them; they take about 20 s.
+	stretchMax = 8
+	// emptyMax is the number of slices that may end without a report, as they do when a cold broker acknowledges nothing in time.
+	emptyMax = 3
+	// sliceLeadIn is the load before the measured time of a slice.
+	sliceLeadIn = 300 * time.Millisecond
+)
+
+// stoppedImproving reports whether a system is warm. It compares the medians of the last slices with those of as many
+// before them: a third of all, up to stretchMax. A JVM can stay on one level for a while and then gain
+// again, so its compilers must have finished, too.
+func stoppedImproving(all []warmSlice) bool {
+	if len(all) < 2 {
+		return false
+	}
+	n := min((len(all)+2)/3, stretchMax)
+	before, last := medianSlice(all[len(all)-2*n:len(all)-n]), medianSlice(all[len(all)-n:])
+	return last.Rate > 0 && last.Rate <= before.Rate*(1+gainMax) && last.CPU >= before.CPU*(1-gainMax) && last.Compiling <= compilingMax
+}
+
+// medianSlice returns the median of each figure.
+func medianSlice(all []warmSlice) warmSlice {
+	of := func(figure func(warmSlice) float64) float64 {
+		var values []float64
+		for _, s := range all {
+			values = append(values, figure(s))
+		}
+		slices.Sort(values)
+		return median(values)
+	}
+	return warmSlice{
+		Rate:      of(func(s warmSlice) float64 { return s.Rate }),
+		CPU:       of(func(s warmSlice) float64 { return s.CPU }),
+		Compiling: of(func(s warmSlice) float64 { return s.Compiling }),
+	}
+}
+
+// add adds a slice that ended after elapsed, and reports whether the warm-up is over. It lasts for at least least, and
+// ends with the first slice after limit.
+func (w *warmup) add(s warmSlice, elapsed, least, limit time.Duration) (over bool) {
+	w.Slices, w.Seconds = append(w.Slices, s), elapsed.Seconds()
+	warm := elapsed >= least && stoppedImproving(w.Slices)
+	w.Capped = !warm && elapsed >= limit
+	return warm || w.Capped
+}
+
+// warmUp runs the load of a row on one system until the system has stopped improving.
+func (c *comparison) warmUp(ctx context.Context, p *contender, all []*contender, least, limit time.Duration) error {
+	if !c.rested {
+		c.rest(ctx)
+	}
+	w := &p.record.Warmup
+	var elapsed time.Duration // without the time to create and delete topics
+	for over, empty := false, 0; !over; {
+		if _, err := c.makeReady(ctx, p, all); err != nil {
+			return err
+		}
+		t := &trial{contender: p, leadIn: sliceLeadIn, window: c.plan.sliceOf(p.row) << empty}
+		began, compiled := time.Now(), p.srv.compilerSeconds()
+		if err := c.try(ctx, t); errors.Is(err, fs.ErrNotExist) && empty < emptyMax {
+			empty++
+			continue
+		} else if err != nil {
+			return err
+		}
+		empty = 0
+		took := time.Since(began)
+		elapsed += took
+		s := warmSlice{Rate: t.result.get("rate"), CPU: t.result.get("us_per_msg"), Compiling: (p.srv.compilerSeconds() - compiled) / took.Seconds()}
+		over = w.add(s, elapsed, least, limit)
+		fmt.Printf("  %-8s %5.0f s  %s, compilers %.2f cores\n", p.record.System, w.Seconds, progressLine(t.result), s.Compiling)
+	}
+	if w.Capped {
+		fmt.Printf("  %-8s reached the cap of its warm-up\n", p.record.System)
+	}
+	return nil
+}
+
+// compilerSeconds returns the CPU time of the JIT compiler's threads, as the mean of the nodes. It is 0 for Millrace.
+func (srv *server) compilerSeconds() (sum float64) {
+	for _, n := range srv.nodes {
+		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", n.proc.pid())) // the pattern is valid
+		for _, file := range files {
+			if text, err := os.ReadFile(file); err == nil { // otherwise the thread has ended
+				sum += compilerTime(string(text))
+			}
+		}
+	}
+	return sum / float64(len(srv.nodes))
+}
+
+// compilerTime returns the seconds in a thread's line of proc_pid_stat(5), or 0 if it is not a compiler thread of HotSpot.
+func compilerTime(stat string) (seconds float64) {
+	const utime, stime, ticksPerSecond = 11, 12, 100 // fields are counted from the one after the name
+	_, rest, _ := strings.Cut(stat, " CompilerThre) ")
+	fields := strings.Fields(rest)
+	if len(fields) <= stime {
+		return 0
+	}
+	for _, field := range fields[utime : stime+1] {
+		ticks, _ := strconv.ParseFloat(field, 64) // the kernel prints numbers
+		seconds += ticks / ticksPerSecond
+	}
+	return seconds
+}
