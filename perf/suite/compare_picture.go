@@ -8,11 +8,11 @@ import (
 
 // The layout of the picture.
 const (
-	pictureHeader = 104
+	pictureHeader = 118
 	pictureLine   = 17
 	pictureGap    = 30 // between two rows, with the title of the second
 	pictureNames  = 150
-	pictureLabel  = 112 // room for the figure behind the longest bar
+	pictureLabel  = 130 // room for the figure behind the longest bar
 )
 
 // panel is a column of the picture.
@@ -40,11 +40,11 @@ func (d *comparisonFile) picture() string {
 		fmt.Fprintf(&b, `<text x="%.0f" y="%d"%s>%s</text>`+"\n", x, y, style, html.EscapeString(s))
 	}
 	text(10, 24, ` font-size="17"`, "Millrace beside Apache Kafka "+d.Kafka)
-	text(10, 43, ` fill="#555"`, fmt.Sprintf("Brokers and load share %s. Bars are medians of %d rounds, lines show their range. A * marks a capped warm-up. Commit %s.",
-		d.Machine.fact("processor"), d.Rounds, d.Commit))
+	text(10, 43, ` fill="#555"`, fmt.Sprintf("Brokers and load share %s. Commit %s.", d.Machine.fact("processor"), d.Commit))
+	text(10, 59, ` fill="#555"`, fmt.Sprintf("Bars are medians of %d rounds, and lines show their range. A * marks a system that was still warming up.", d.Rounds))
 	x := float64(pictureNames)
 	for _, p := range panels {
-		text(x, 70, ` font-size="13"`, p.title)
+		text(x, 84, ` font-size="13"`, p.title)
 		x += p.width
 	}
 	y := pictureHeader

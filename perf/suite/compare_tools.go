@@ -73,7 +73,7 @@ func loadConsumerTool(ctx context.Context, c *comparison, t *trial) error {
 	if err := c.fillTo(ctx, t, records, raw(4, 5, "--batch", "16384")); err != nil {
 		return err
 	}
-	return c.tool(ctx, t, "ConsumerPerformance", consumerOutput, records)
+	return c.tool(ctx, t, "ConsumerPerformance", consumerOutput, records, "--timeout", "60000") // a busy machine may take 10 s to join
 }
 
 func loadLatencyTool(ctx context.Context, c *comparison, t *trial) error {

@@ -24,6 +24,9 @@ func (s *suite) prepareMillrace(srv *server, w *workload) error {
 	case sysD2Log:
 		settings = "millrace.wal.keep.batch.bytes=-1\n"
 	}
+	if s.opts.kafka != "" { // as in kafkaProperties
+		settings += "group.initial.rebalance.delay.ms=0\n"
+	}
 	if w.tls {
 		keystore, _, err := srv.secure()
 		if err != nil {
