@@ -48,14 +48,15 @@ func dropGroup() {
 	}
 }
 
-// directoryBytes returns the total size of the files below dir.
+// directoryBytes returns the total size of the files below dir. A file with several names, as kept files have, counts once.
 func directoryBytes(dir string) (n float64) {
-	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return nil //nolint:nilerr // the file was deleted meanwhile
 		}
-		if info, err := d.Info(); err == nil {
-			n += float64(info.Size())
+		var st unix.Stat_t
+		if unix.Lstat(name, &st) == nil && st.Nlink > 0 {
+			n += float64(st.Size) / float64(st.Nlink)
 		}
 		return nil
 	})
