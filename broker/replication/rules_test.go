@@ -329,6 +329,25 @@ func TestCatchingUpHurriesWhenItLosesGround(t *testing.T) {
 	s.until("it has caught up", func() bool { return p.HighWatermark() == p.log.AppendedEnd() })
 }
 
+// TestCatchingUpHurriesWhenRetentionOvertakesIt: such a stream starts over before it has sent enough to compare its lag.
+func TestCatchingUpHurriesWhenRetentionOvertakesIt(t *testing.T) {
+	s := newSim(t, 10, 2, 1, smallEngine(), engine.LogConfig{SegmentBytes: 1 << 20})
+	s.calm.Store(true)
+	s.lead(key(0), 0)
+	p, catchUp := s.replicaOf(0, key(0)), s.link(0, 1, false).s
+	mustAppend(t, p, 200, 30<<10)
+	s.until("catching up has begun", func() bool { return catchUp.stats().BytesSent > 30<<10 })
+	if err := p.log.SetLogStart(190); err != nil {
+		t.Fatal(err)
+	}
+	s.until("it has caught up", func() bool { return p.HighWatermark() == p.log.AppendedEnd() })
+	catchUp.mu.Lock()
+	defer catchUp.mu.Unlock()
+	if catchUp.pace.least <= paceLeast {
+		t.Errorf("the least window is still %d bytes", catchUp.pace.least)
+	}
+}
+
 // TestTheWindowPausesTheSender: a follower without room does not acknowledge, and gets no more than the window.
 func TestTheWindowPausesTheSender(t *testing.T) {
 	o := smallEngine()

@@ -362,6 +362,9 @@ func (s *Sender) readFailed(o *followerStream, err error) {
 	}
 	if errors.Is(err, engine.ErrOffsetOutOfRange) {
 		err = fmt.Errorf("the log start has moved past offset %d: %w", o.next, err) // the next handshake finds out
+		if s.kind == KindCatchUp {
+			s.pace.gained(false) // at the same pace, retention would overtake the stream again and again
+		}
 	}
 	s.backOff(o, err)
 }
