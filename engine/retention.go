@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"math"
 	"slices"
 	"time"
@@ -52,7 +53,7 @@ func (e *Engine) applyRetention(byAge bool) {
 		if e.refusal() != nil {
 			return
 		}
-		if err := l.applyRetention(now.UnixMilli(), trusted, byAge, producersMillis); err != nil && e.refusal() == nil {
+		if err := l.applyRetention(now.UnixMilli(), trusted, byAge, producersMillis); err != nil && !errors.Is(err, ErrDropped) && e.refusal() == nil {
 			e.o.Warn("retention of %s: %v", l, err)
 		}
 	}
