@@ -224,7 +224,7 @@ func (r *recovery) flush() error {
 			return err
 		}
 	}
-	return nil
+	return r.s.e.syncDir(r.s.walDir) // a killed process may have made a file without flushing its name, and commits will go there
 }
 
 // finish sets the ends and sorts the WAL files. The next commit begins a new file, because nothing may follow a torn commit.
