@@ -2,7 +2,10 @@ package engine
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+
+	"millrace/engine/disk"
 )
 
 // WaitRoom blocks until an append to the log that got ErrBusy may be tried again. Not on a loop thread.
@@ -49,7 +52,7 @@ func (e *Engine) await(w *waiter) error {
 
 // awaitManual drives the shards itself until w is complete, because there are no threads.
 func (e *Engine) awaitManual(w *waiter) error {
-	for range 1 << 16 {
+	for turns := 0; turns < 1<<16; {
 		select {
 		case <-w.done:
 			return w.err
@@ -60,8 +63,17 @@ func (e *Engine) awaitManual(w *waiter) error {
 		if err := e.failure(); err != nil {
 			return err
 		}
+		if e.o.FS != disk.OS() || !slices.ContainsFunc(e.shards, (*Shard).isWriting) { // a real device takes any number of turns
+			turns++
+		}
 	}
 	panic("BUG: record never became durable: " + e.describe())
+}
+
+func (s *Shard) isWriting() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.inFlight > 0
 }
 
 // stepAll does what the threads of all shards would.
