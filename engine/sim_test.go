@@ -503,6 +503,9 @@ var aimed = [...]window{winWALFlush, winDirSync, winRecycle, winWALCreate, winWA
 // aimCut lets the power go out in one of the next few visits to a window.
 func (s *sim) aimCut(w window) {
 	s.aim, s.aimSkip = w, 1+s.rng.IntN(4)
+	if w == winMoveOut {
+		s.aimSkip = 1 + s.aimSkip/4 // few runs have several move-outs
+	}
 }
 
 // enter is told what the engine is about to do.
