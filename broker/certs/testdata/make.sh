@@ -50,9 +50,9 @@ openssl x509 -in trust.pem -trustout -addreject clientAuth -addreject serverAuth
 
 # Certificates that crypto/x509 cannot create.
 certificate() { openssl req -x509 -nodes -days 36500 "$@"; }
-ec="-newkey ec -pkeyopt ec_paramgen_curve:P-256"
-certificate $ec -subj /CN=negative-ca -set_serial -77 -keyout ca.key -out negative-ca.pem
-certificate $ec -subj /CN=negative -set_serial -5 -CA negative-ca.pem -CAkey ca.key -keyout negative.pem -out negative.pem
-certificate $ec -subj /CN=sha1 -sha1 -CA negative-ca.pem -CAkey ca.key -keyout sha1.pem -out sha1.pem
+ec_certificate() { certificate -newkey ec -pkeyopt ec_paramgen_curve:P-256 "$@"; }
+ec_certificate -subj /CN=negative-ca -set_serial -77 -keyout ca.key -out negative-ca.pem
+ec_certificate -subj /CN=negative -set_serial -5 -CA negative-ca.pem -CAkey ca.key -keyout negative.pem -out negative.pem
+ec_certificate -subj /CN=sha1 -sha1 -CA negative-ca.pem -CAkey ca.key -keyout sha1.pem -out sha1.pem
 certificate -newkey rsa-pss -subj /CN=pss -keyout ca.key -out pss-ca.pem
 rm ca.key
