@@ -2,7 +2,7 @@ package broker
 
 import "io"
 
-// HiddenName is the value of labels that would name a user, a client id or an address to a reader who may not see them.
+// HiddenName is the value of labels that would name a user, a client id or an address on the protected admin address.
 const HiddenName = "(hidden)"
 
 // WriteClientMetrics writes, in Prometheus' text format, the metrics that are about single clients or that clients have

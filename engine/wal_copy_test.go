@@ -199,7 +199,7 @@ func TestCopyLeavesAWALWithAnEmptyMarkAlone(t *testing.T) {
 		c.must(os.Truncate(mark, 0))
 		var st unix.Statx_t
 		if unix.Statx(unix.AT_FDCWD, mark, 0, unix.STATX_BTIME, &st) != nil || st.Mask&unix.STATX_BTIME == 0 {
-			t.Skip("the filesystem does not record when a file was created")
+			t.Skip("SKIPPED: the filesystem does not record when a file was created")
 		}
 		copied, check := c.copy("-a"), c.untouched()
 		// Creation times are as coarse as the kernel's tick, so the link is made again until it is younger than the mark.

@@ -55,7 +55,7 @@ var networks atomic.Int32
 // newRunningKube returns a kube whose pods run.
 func newRunningKube(t *testing.T) *kube {
 	if *binary == "" {
-		t.Skip("no -binary: run make chart-test")
+		t.Skip("SKIPPED: no -binary: run make chart-test")
 	}
 	dir, err := os.MkdirTemp("", "chart") // t.TempDir is too long for the path of a socket
 	must(t, err)

@@ -218,7 +218,7 @@ func TestNodeThatLostItsVolumeComesBack(t *testing.T) {
 	p.finish()
 }
 
-// Two voters with empty volumes are a majority, and nobody tells them of the old cluster while the third one is down.
+// Two voters with empty volumes are a majority, and no node tells them of the old cluster while the third one is down.
 func TestEmptyVolumesDoNotFormASecondCluster(t *testing.T) {
 	k := newRunningKube(t)
 	k.install("stopWaitSeconds=0")
@@ -240,7 +240,7 @@ func TestEmptyVolumesDoNotFormASecondCluster(t *testing.T) {
 
 func TestUpgradeFromTheReleaseBefore(t *testing.T) {
 	if *oldChart == "" || *oldBinary == "" {
-		t.Skip("no -old-chart and -old-binary")
+		t.Skip("SKIPPED: the upgrade needs the chart and the binary of the last release: -old-chart and -old-binary")
 	}
 	k := newRunningKube(t)
 	current := k.chart
