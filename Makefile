@@ -121,10 +121,6 @@ lint: vet ## format, vet and staticcheck of all Go code, tests included; shellch
 	  else echo "SKIPPED: tools/compat: its Go modules cannot be had"; fi
 	@if command -v shellcheck >/dev/null; then shellcheck .ci/run $$(git ls-files '*.sh'); else echo "SKIPPED: shellcheck is not installed"; fi
 
-.PHONY: golangci
-golangci: ## golangci-lint with .golangci.yml (builds it first: two minutes)
-	$(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0 run
-
 .PHONY: fmt
 fmt: ## format the tree
 	$(TOOL) gofumpt -w .

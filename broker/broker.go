@@ -326,7 +326,7 @@ func (b *Broker) elapsed() int64 { return int64(b.now().Sub(b.began)) }
 // tick runs the timers of the coordinators and of member, and expires quotas.
 func (b *Broker) tick() {
 	defer b.tickers.Done()
-	t := time.NewTicker(50 * time.Millisecond) //nolint:forbidigo // the timers' own clock
+	t := time.NewTicker(50 * time.Millisecond) // the timers' own clock
 	defer t.Stop()
 	for {
 		select {

@@ -60,7 +60,7 @@ func (o *Options) complete() error {
 	o.logLevel = newLeveled(o.Logger.Handler())
 	o.Logger = slog.New(o.logLevel)
 	if o.Now == nil {
-		o.Now = time.Now //nolint:forbidigo // the one place where the clock comes from
+		o.Now = time.Now // the one place where the clock comes from
 	}
 	if o.Config == nil {
 		c, err := config.New(nil)

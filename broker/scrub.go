@@ -66,7 +66,7 @@ func pause(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(d): //nolint:forbidigo // the disk and its other users need real time
+	case <-time.After(d): // the disk and its other users need real time
 		return nil
 	}
 }

@@ -106,7 +106,7 @@ func TestTheStateOfTransactionsCannotBeDeleted(t *testing.T) {
 	b, _ := startBroker(t, t.TempDir())
 	write(t, transactional(t, b, "tx"), "t", "v", true)
 	r, err := kadm.NewClient(client(t, b)).DeleteTopics(testContext(t), transactionStateTopic)
-	if err != nil || r[transactionStateTopic].Err != kerr.InvalidRequest { //nolint:errorlint // the client returns the value itself
+	if err != nil || r[transactionStateTopic].Err != kerr.InvalidRequest { // the client returns the value itself
 		t.Errorf("%+v, %v", r, err)
 	}
 }

@@ -390,7 +390,7 @@ func (s *Shard) queueWrite(g *group, p []byte, off int64) {
 // waitForCommit waits until the oldest group in flight is done, for passMax at most. On a device that serves one
 // request at a time, a read between the write and the flush of a group would delay it twice.
 func (s *Shard) waitForCommit() {
-	s.whileCommitting(func() { time.Sleep(passStep) }) //nolint:forbidigo // off the commit path: nothing is decided by it
+	s.whileCommitting(func() { time.Sleep(passStep) }) // off the commit path: nothing is decided by it
 }
 
 // whileCommitting calls pause until the group that was the oldest in flight is done, passMax / passStep times at most.

@@ -248,7 +248,7 @@ func (j *cleanJob) buildMap() (err error) {
 func (j *cleanJob) addKeys(b []byte, base int64) error {
 	// A batch counts as a whole or not at all, as in the filter.
 	if err := batch.CheckRecords(b, batch.NoLimit); err != nil {
-		return nil //nolint:nilerr // see above
+		return nil // see above
 	}
 	var full error
 	err := batch.Scan(b, batch.NoLimit, func(rec *batch.Record) bool {
@@ -279,7 +279,7 @@ func (j *cleanJob) walk(i int, visit func(b []byte, h batch.Header, last bool) e
 	j.scan.Seed, j.scan.Follow = j.l.stubSeed, g.follow
 	for {
 		b, h, err := j.scan.Scan()
-		if err == io.EOF { //nolint:errorlint // a wrapped one is a file that is too short, not the end
+		if err == io.EOF { // a wrapped one is a file that is too short, not the end
 			return nil
 		}
 		if err != nil {
@@ -289,7 +289,7 @@ func (j *cleanJob) walk(i int, visit func(b []byte, h batch.Header, last bool) e
 			return err
 		}
 		err = visit(b, h, j.scan.Pos == j.scan.Size)
-		if err == io.EOF { //nolint:errorlint // as above: visit may read too
+		if err == io.EOF { // as above: visit may read too
 			return nil
 		}
 		if err != nil {

@@ -40,7 +40,7 @@ func (c *compactor) rest(now time.Time) time.Duration {
 
 // sleep waits for d. It returns false if quit was closed.
 func sleep(quit <-chan struct{}, d time.Duration) bool {
-	t := time.NewTimer(d) //nolint:forbidigo // how long a thread rests, not what time it is
+	t := time.NewTimer(d) // how long a thread rests, not what time it is
 	defer t.Stop()
 	select {
 	case <-quit:

@@ -53,7 +53,7 @@ func (p patientFS) try(open func() error) error {
 		select {
 		case <-p.e.quit:
 			return open() // the connections are closed by now
-		case <-time.After(backgroundTick): //nolint:forbidigo // how long a thread rests, not what time it is
+		case <-time.After(backgroundTick): // how long a thread rests, not what time it is
 		}
 	}
 }

@@ -104,7 +104,7 @@ func (o Options) withDefaults() Options {
 		o.Cleaner = defaultCleaner
 	}
 	if o.Now == nil {
-		o.Now = time.Now //nolint:forbidigo // the one place where the clock comes from
+		o.Now = time.Now // the one place where the clock comes from
 	}
 	if o.OnFailed == nil {
 		o.OnFailed = func(error) {}

@@ -120,7 +120,7 @@ func (e *Engine) foldersLeft() (map[uint64]bool, error) {
 
 // runOrphanDeletion deletes the orphan files, once.
 func (e *Engine) runOrphanDeletion(quit <-chan struct{}) {
-	rest := time.NewTimer(0) //nolint:forbidigo // how long a thread rests, not what time it is
+	rest := time.NewTimer(0) // how long a thread rests, not what time it is
 	defer rest.Stop()
 	e.deleteOrphanFiles(func() bool {
 		rest.Reset(orphanPause)

@@ -15,7 +15,7 @@ const retentionTick = 30 * time.Second
 // runRetention applies retention.ms every Options.RetentionInterval, and everything else every retentionTick.
 func (e *Engine) runRetention(quit <-chan struct{}) {
 	interval := min(retentionTick, e.o.RetentionInterval)
-	tick := time.NewTicker(interval) //nolint:forbidigo // wakes a thread; what it does then has its time from Options.Now
+	tick := time.NewTicker(interval) // wakes a thread; what it does then has its time from Options.Now
 	defer tick.Stop()
 	for passed := interval; ; passed += interval {
 		select {

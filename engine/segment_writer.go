@@ -84,7 +84,7 @@ func (w *segmentWriter) runRounds(quit <-chan struct{}) {
 
 // loop calls step whenever wake or a tick asks for it, and again at once while step returns true.
 func (w *segmentWriter) loop(quit <-chan struct{}, wake <-chan struct{}, step func() bool) {
-	tick := time.NewTicker(backgroundTick) //nolint:forbidigo // wakes a thread; what it does then has its time from Options.Now
+	tick := time.NewTicker(backgroundTick) // wakes a thread; what it does then has its time from Options.Now
 	defer tick.Stop()
 	for {
 		select {
@@ -242,7 +242,7 @@ func (e *Engine) fsyncSegment(g *segment) error {
 // finalRound moves and checkpoints everything, or what it can until ctx ends. The WAL has the rest.
 func (w *segmentWriter) finalRound(ctx context.Context) error {
 	if w.s.e.failed.Load() != nil || ctx.Err() != nil {
-		return nil //nolint:nilerr // the caller knows that it ended the round; the WAL has it all
+		return nil // the caller knows that it ended the round; the WAL has it all
 	}
 	_, err := w.roundWithin(ctx, ^uint64(0))
 	if noSpace(err) {

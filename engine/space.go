@@ -42,7 +42,7 @@ func noSpace(err error) bool {
 // is not wrapped, and noSpace does not find it.
 func flushed(err error) error {
 	if err != nil {
-		return fmt.Errorf("engine: %v", err) //nolint:errorlint // not wrapped, see above
+		return fmt.Errorf("engine: %v", err) // not wrapped, see above
 	}
 	return nil
 }

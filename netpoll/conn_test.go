@@ -397,7 +397,7 @@ func TestLargeFramesArriveWhole(t *testing.T) {
 	c := dial(t, addr)
 	lib := newLibrary(t, 40<<20)
 	for _, n := range []int{70 << 10, 70 << 10, 1 << 20, 1 << 20, 5 << 20, 40 << 20, 1 << 20, 40 << 20} {
-		go c.conn.Write(framed(lib.data[:n])) //nolint:errcheck // receive notices
+		go c.conn.Write(framed(lib.data[:n])) // receive notices
 		if b := c.receive(); !bytes.Equal(b, lib.data[:n]) {
 			t.Fatalf("frame of %d bytes came back wrong", n)
 		}
@@ -530,7 +530,7 @@ func TestConnectionsOfALoopTakeTurns(t *testing.T) {
 		flood := dial(t, addr)
 		flood.send(framed([]byte("hello")))
 		flood.receive()
-		go io.Copy(io.Discard, flood.conn) //nolint:errcheck // until closed
+		go io.Copy(io.Discard, flood.conn) // until closed
 		flooding = append(flooding, flood)
 	}
 	c := dial(t, addr)

@@ -113,7 +113,7 @@ func (h *handshake) rest() {
 // wait returns when the loop has signalled an event.
 func (h *handshake) wait(c *Conn) error {
 	h.rest()
-	c.lastActivity.Store(time.Since(c.loop.start).Milliseconds()) //nolint:forbidigo // the loop's clock, beside its thread
+	c.lastActivity.Store(time.Since(c.loop.start).Milliseconds()) // the loop's clock, beside its thread
 	select {
 	case <-h.events:
 		c.lastActivity.Store(notSilent)

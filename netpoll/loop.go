@@ -69,7 +69,7 @@ type Loop struct {
 
 func newLoop(s *Server, index int) (*Loop, error) {
 	l := &Loop{
-		srv: s, index: index, start: time.Now(), //nolint:forbidigo // the loop's own clock
+		srv: s, index: index, start: time.Now(), // the loop's own clock
 		conns: map[int32]*Conn{}, files: map[int32]func(){},
 		half: list{which: listHalf}, blocked: list{which: listBlocked}, waiting: list{which: listWaiting},
 		done: make(chan struct{}),
@@ -144,7 +144,7 @@ func (l *Loop) run() {
 }
 
 func (l *Loop) tick() {
-	l.time = time.Since(l.start) //nolint:forbidigo // the loop's own clock
+	l.time = time.Since(l.start) // the loop's own clock
 	l.now = l.time.Milliseconds()
 }
 
@@ -192,7 +192,7 @@ func (l *Loop) turn() {
 	for l.handled < l.found {
 		l.handle(&l.poller.events[l.handled])
 		l.handled++
-		if l.handled%eventsAtOnce == 0 && time.Since(l.start)-began > turnShare { //nolint:forbidigo // the loop's own clock
+		if l.handled%eventsAtOnce == 0 && time.Since(l.start)-began > turnShare { // the loop's own clock
 			break
 		}
 	}

@@ -8,11 +8,11 @@ import (
 // Code around dragonboat waits in real time, as dragonboat does. The state machine (apply) has no clock.
 
 func after(d time.Duration) <-chan time.Time {
-	return time.After(d) //nolint:forbidigo // see above
+	return time.After(d) // see above
 }
 
 func now() time.Time {
-	return time.Now() //nolint:forbidigo // see above
+	return time.Now() // see above
 }
 
 // within returns ctx with a deadline: its own, or else d from now.

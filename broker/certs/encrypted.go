@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"crypto/aes"
 	"crypto/cipher"
-	"crypto/des" //nolint:gosec // older programs encrypted keys with it
+	"crypto/des" // older programs encrypted keys with it
 	"crypto/pbkdf2"
-	"crypto/sha1" //nolint:gosec // as above
+	"crypto/sha1"
 	"crypto/sha256"
 	"crypto/sha512"
 	"crypto/x509/pkix"
@@ -157,9 +157,9 @@ func deriveSHA1(purpose byte, n int, password string, salt []byte, iterations in
 	input := append(fill(salt), fill(text)...)
 	var out []byte
 	for {
-		sum := sha1.Sum(append(bytes.Repeat([]byte{purpose}, block), input...)) //nolint:gosec // prescribed
+		sum := sha1.Sum(append(bytes.Repeat([]byte{purpose}, block), input...))
 		for range iterations - 1 {
-			sum = sha1.Sum(sum[:]) //nolint:gosec // prescribed
+			sum = sha1.Sum(sum[:])
 		}
 		out = append(out, sum[:]...)
 		if len(out) >= n {

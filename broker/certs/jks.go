@@ -3,7 +3,7 @@ package certs
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha1" //nolint:gosec // the format prescribes it
+	"crypto/sha1" // the format prescribes it
 	"crypto/subtle"
 	"crypto/tls"
 	"crypto/x509"
@@ -139,7 +139,7 @@ func jksPasswords(password string) [][]byte {
 }
 
 func sha1Of(parts ...[]byte) []byte {
-	sum := sha1.Sum(slices.Concat(parts...)) //nolint:gosec // prescribed
+	sum := sha1.Sum(slices.Concat(parts...))
 	return sum[:]
 }
 

@@ -37,7 +37,7 @@ type loaded struct {
 // Open reads the files of a new store.
 func Open(o Options) (*Store, error) {
 	if o.Now == nil {
-		o.Now = time.Now //nolint:forbidigo // certificates are valid for a time of the calendar
+		o.Now = time.Now // certificates are valid for a time of the calendar
 	}
 	s := &Store{o: o}
 	_, err := s.Refresh()

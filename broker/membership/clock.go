@@ -15,4 +15,4 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-func after(d time.Duration) <-chan time.Time { return time.After(d) } //nolint:forbidigo // waits for other machines, in real time
+func after(d time.Duration) <-chan time.Time { return time.After(d) } // waits for other machines, in real time

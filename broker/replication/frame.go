@@ -74,7 +74,7 @@ func preadFull(fd int, b []byte, pos int64) error {
 	for len(b) > 0 {
 		n, err := syscall.Pread(fd, b, pos)
 		switch {
-		case err == syscall.EINTR: //nolint:errorlint // an errno as the kernel returned it
+		case err == syscall.EINTR: // an errno as the kernel returned it
 			continue
 		case err != nil:
 			return err

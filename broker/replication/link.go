@@ -43,7 +43,7 @@ func wakeUp(c chan struct{}) {
 }
 
 func stoppedTimer() *time.Timer {
-	t := time.NewTimer(time.Hour) //nolint:forbidigo // for drivers of state machines, which are given the time and have no clock
+	t := time.NewTimer(time.Hour) // for drivers of state machines, which are given the time and have no clock
 	t.Stop()
 	return t
 }

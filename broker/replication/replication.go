@@ -73,7 +73,7 @@ func newReplication(o Options, find func(Key) Partition) *Replication {
 		o.PeerEpoch = func(int32) int64 { return 0 }
 	}
 	if o.Now == nil {
-		o.Now = time.Now //nolint:forbidigo // the clock that everything here is given
+		o.Now = time.Now // the clock that everything here is given
 	}
 	for _, d := range []struct {
 		at    *time.Duration

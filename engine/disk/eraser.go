@@ -72,7 +72,7 @@ func (e *Eraser) Close() {
 // Run frees the space of the files that Remove has deleted, until quit is closed. It blocks.
 func (e *Eraser) Run(quit <-chan struct{}) {
 	var files []File
-	rest := time.NewTimer(0) //nolint:forbidigo // how long a thread rests, not what time it is
+	rest := time.NewTimer(0) // how long a thread rests, not what time it is
 	defer rest.Stop()
 	for {
 		select {
@@ -118,12 +118,12 @@ func erase(f File, quit <-chan struct{}) {
 	size, err := f.Size()
 	for err == nil && size > erasePiece {
 		size = (size - 1) / erasePiece * erasePiece
-		began := time.Now() //nolint:forbidigo // how long a thread rests, not what time it is
+		began := time.Now() // how long a thread rests, not what time it is
 		err = f.Truncate(size)
 		select {
 		case <-quit:
 			return
-		case <-time.After(time.Since(began)): //nolint:forbidigo // as above
+		case <-time.After(time.Since(began)):
 		}
 	}
 }

@@ -16,9 +16,9 @@ const LockPatience = 30 * time.Second
 // LockWhenFree locks a WAL file. The caller holds the directory's lock, so only a write that a killed process left in the
 // kernel can still hold this one. That write must end before the file is read.
 func LockWhenFree(f disk.File) error {
-	for began := time.Now(); ; time.Sleep(5 * time.Millisecond) { //nolint:forbidigo // waits for the kernel
+	for began := time.Now(); ; time.Sleep(5 * time.Millisecond) { // waits for the kernel
 		err := f.TryLock()
-		if !errors.Is(err, disk.ErrLocked) || time.Since(began) > LockPatience { //nolint:forbidigo // as above
+		if !errors.Is(err, disk.ErrLocked) || time.Since(began) > LockPatience {
 			return err
 		}
 	}

@@ -134,7 +134,7 @@ func (s *inspectedSegment) begins(pos int64, scan *format.BatchScanner) (bool, e
 // header returns the batch header or the stub at pos, nil if there is none.
 func (s *inspectedSegment) header(pos int64) (*format.Item, error) {
 	if pos+batch.HeaderSize > s.e.Size {
-		return nil, nil //nolint:nilnil // see above
+		return nil, nil // see above
 	}
 	b := make([]byte, min(format.StubBytes, s.e.Size-pos))
 	if err := format.ReadFull(s, b, pos); err != nil {
@@ -142,7 +142,7 @@ func (s *inspectedSegment) header(pos int64) (*format.Item, error) {
 	}
 	h, err := format.ParseItem(b, s.seed)
 	if err != nil {
-		return nil, nil //nolint:nilerr,nilnil // see above
+		return nil, nil // see above
 	}
 	return &h, nil
 }

@@ -105,7 +105,7 @@ func (s *inspectedSegment) walkOn(scan *format.BatchScanner, visit func(inspecte
 	for {
 		pos := scan.Pos
 		b, h, err := scan.Scan()
-		if err == io.EOF { //nolint:errorlint // a wrapped one is a file that is too short, not the end
+		if err == io.EOF { // a wrapped one is a file that is too short, not the end
 			return nil
 		}
 		if err != nil {
@@ -168,7 +168,7 @@ func indexProblem(x *format.SegmentIndex, places []batchPlace, next int64) strin
 func (x *inspector) readIndexFile(dir string, e *format.SegmentEntry) (*format.SegmentIndex, error) {
 	data, err := disk.ReadFile(x.fs, x.path(format.LogsName, dir, e.FileName("index")), format.IndexBytesMax)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil //nolint:nilnil // it can be made again
+		return nil, nil // it can be made again
 	}
 	if err != nil {
 		return nil, err

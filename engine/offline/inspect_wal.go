@@ -408,7 +408,7 @@ func (w *inspectedWAL) byTrailer(v *format.WALWindow, pos, end int64, expected u
 	}
 	h, rowsAt, problem := format.ParseTrailer(b, &w.salt, end, w.generation)
 	if problem != format.CommitOK || h.LSN != expected || h.FilePos != pos {
-		return nil, nil //nolint:nilnil // there is none
+		return nil, nil // there is none
 	}
 	c := w.commit(pos, h, bytes.Clone(b))
 	c.readRows(b[rowsAt:])

@@ -38,7 +38,7 @@ type walClaim struct {
 func claimWAL(link string, incarnation uint64) (walClaim, error) {
 	target, err := os.Readlink(link)
 	if err != nil {
-		return walClaim{}, nil //nolint:nilerr // there is no link
+		return walClaim{}, nil // there is no link
 	}
 	owner, err := format.ReadWALOwner(disk.OS(), link)
 	switch {

@@ -52,7 +52,7 @@ func dropGroup() {
 func directoryBytes(dir string) (n float64) {
 	_ = filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
-			return nil //nolint:nilerr // the file was deleted meanwhile
+			return nil // the file was deleted meanwhile
 		}
 		var st unix.Stat_t
 		if unix.Lstat(name, &st) == nil && st.Nlink > 0 {

@@ -4,7 +4,7 @@ import "time"
 
 // The network waits in real time. Packages that decide from its messages have their own clocks.
 
-var clock = time.Now //nolint:forbidigo // see above; for tests
+var clock = time.Now // see above; for tests
 
 func now() time.Time { return clock() }
 
@@ -13,4 +13,4 @@ var started = now()
 // elapsed returns the nanoseconds since the process started. Setting the machine's clock does not change it.
 func elapsed() int64 { return int64(now().Sub(started)) }
 
-func after(d time.Duration) <-chan time.Time { return time.After(d) } //nolint:forbidigo // see above
+func after(d time.Duration) <-chan time.Time { return time.After(d) } // see above

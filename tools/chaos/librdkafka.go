@@ -14,7 +14,7 @@ func (t *test) addLibrdkafka() (*load.ForeignReader, error) {
 	program, err := exec.LookPath(t.o.librdkafka)
 	if err != nil {
 		t.o.log.Warn("SKIPPED: clients on librdkafka: " + err.Error())
-		return nil, nil //nolint:nilnil // these clients are optional
+		return nil, nil // these clients are optional
 	}
 	client := func(args ...string) *exec.Cmd {
 		cmd := exec.Command(program, append([]string{"-b", strings.Join(t.target.Seeds, ",")}, args...)...)

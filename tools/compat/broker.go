@@ -99,7 +99,7 @@ func (s *server) kill() {
 	if err := s.process.Kill(); err != nil {
 		s.t.Fatalf("the broker cannot be killed: %v", err)
 	}
-	<-s.exited //nolint:errcheck // the error is that the process was killed
+	<-s.exited // the error is that the process was killed
 	s.stop = func() {}
 }
 
@@ -134,7 +134,7 @@ func end(t testing.TB, cmd *exec.Cmd, exited chan error, log string) {
 		_ = cmd.Process.Signal(syscall.SIGQUIT) // writes the stacks of all goroutines to the log
 		time.Sleep(time.Second)
 		_ = cmd.Process.Kill()
-		<-exited //nolint:errcheck // the error is that the process was killed
+		<-exited // the error is that the process was killed
 	}
 	if t.Failed() {
 		text, _ := os.ReadFile(log) // an unreadable log is not another failure

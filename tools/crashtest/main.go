@@ -38,6 +38,6 @@ func main() {
 	defer stop()
 	if err := run(ctx, o); err != nil {
 		fmt.Fprintf(os.Stderr, "crashtest: FAILED (seed %d): %v\n", o.seed, err)
-		os.Exit(1) //nolint:gocritic // nothing is left to release
+		os.Exit(1) // nothing is left to release
 	}
 }

@@ -125,7 +125,7 @@ func (o *clientOptions) speaksTLS(ctx context.Context) bool {
 		if err != nil {
 			continue
 		}
-		err = tls.Client(conn, &tls.Config{InsecureSkipVerify: true}).HandshakeContext(ctx) //nolint:gosec // see above
+		err = tls.Client(conn, &tls.Config{InsecureSkipVerify: true}).HandshakeContext(ctx) // see above
 		_ = conn.Close()
 		if err == nil || strings.Contains(err.Error(), "remote error: tls") {
 			return true

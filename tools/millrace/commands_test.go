@@ -409,7 +409,7 @@ func TestBrokersWordsTakeThePlaceOfTheGeneralOnes(t *testing.T) {
 	if !errors.Is(err, kerr.InvalidPartitions) || err.Error() != "INVALID_PARTITIONS: 6 partition(s); 3 would not be an increase." {
 		t.Error(err)
 	}
-	if err = explain(kerr.InvalidPartitions, ""); err != kerr.InvalidPartitions { //nolint:errorlint // the same, not only alike
+	if err = explain(kerr.InvalidPartitions, ""); err != kerr.InvalidPartitions { // the same, not only alike
 		t.Error(err)
 	}
 }

@@ -159,7 +159,7 @@ func explainRights(cmd *cobra.Command) {
 
 // split takes apart what errors.Join has joined.
 func split(err error) (all []error) {
-	joined, ok := err.(interface{ Unwrap() []error }) //nolint:errorlint // an error around joined ones has words of its own
+	joined, ok := err.(interface{ Unwrap() []error }) // an error around joined ones has words of its own
 	if !ok || errors.Join(joined.Unwrap()...).Error() != err.Error() {
 		return []error{err}
 	}

@@ -127,7 +127,7 @@ func (p *Process) Kill() error {
 	if err := p.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err
 	}
-	<-p.exited //nolint:errcheck // the error is that the process was killed
+	<-p.exited // the error is that the process was killed
 	p.cmd = nil
 	return nil
 }

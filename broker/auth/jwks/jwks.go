@@ -95,7 +95,7 @@ func (s *Set) Run(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(max(pause, time.Second)): //nolint:forbidigo // pauses between requests are real time
+		case <-time.After(max(pause, time.Second)): // pauses between requests are real time
 		}
 	}
 }

@@ -14,7 +14,7 @@ func (c *Clock) Set(ahead time.Duration) { c.seconds.Store(int64(ahead / time.Se
 
 // Now is time.Now on a machine with this clock.
 func (c *Clock) Now() time.Time {
-	t := time.Now() //nolint:forbidigo // the real clock is its base
+	t := time.Now() // the real clock is its base
 	// The first word of a time.Time has the seconds of the time of day from bit 30 on. No method changes them and keeps
 	// the monotonic reading.
 	*(*uint64)(unsafe.Pointer(&t)) += uint64(c.seconds.Load()) << 30

@@ -231,7 +231,7 @@ func TestCloseByAStrangerSaysSo(t *testing.T) {
 		runtime.LockOSThread()
 		r.Fdatasync(-1, 0)
 		owned <- r.Submit()
-		<-owned //nolint:errcheck // only a word: go on
+		<-owned // only a word: go on
 	}()
 	if err := <-owned; err != nil {
 		t.Fatal(err)

@@ -75,7 +75,7 @@ func New(o Options) (c *Cluster, err error) {
 
 // command returns the command line of a node.
 func (c *Cluster) command(o Options, n *Node, raft []string, i int) []string {
-	host, port, _ := net.SplitHostPort(n.Kafka) //nolint:errcheck // we made it
+	host, port, _ := net.SplitHostPort(n.Kafka) // we made it
 	var command []string
 	if c.network != nil {
 		command = []string{"nsenter", "--net=/run/netns/" + c.namespace(n.ID)}

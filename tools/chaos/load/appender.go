@@ -81,7 +81,7 @@ func (a *Appender) transact(ctx context.Context) error {
 	}
 	if err := a.client.BeginTransaction(); err != nil {
 		a.leave()
-		return nil //nolint:nilerr // the next transaction creates a new client
+		return nil // the next transaction creates a new client
 	}
 	a.transactions++
 	records := a.elements()

@@ -64,7 +64,7 @@ func (l *lister) ask(ctx context.Context, w history.Where, leader int32) (int64,
 	if err != nil {
 		return 0, err
 	}
-	topics := answer.(*kmsg.ListOffsetsResponse).Topics //nolint:errcheck // the client pairs them
+	topics := answer.(*kmsg.ListOffsetsResponse).Topics // the client pairs them
 	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
 		return 0, errNoAnswer
 	}

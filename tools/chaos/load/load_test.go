@@ -138,7 +138,7 @@ func TestLoadTellsTheTruth(t *testing.T) {
 func TestAForgottenRecordIsFound(t *testing.T) {
 	s := newSandbox(t)
 	var once sync.Once
-	s.cluster.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (answer kmsg.Response, err error, handled bool) { //nolint:revive // kfake's order
+	s.cluster.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (answer kmsg.Response, err error, handled bool) { // kfake's order
 		s.cluster.KeepControl()
 		req, ok := r.(*kmsg.ProduceRequest)
 		if !ok || req.Acks != -1 || s.recorder.Counts().Acked < 200 || len(req.Topics) == 0 {
@@ -162,7 +162,7 @@ const forgottenAt = 100_000
 
 // forget acknowledges a request at forgottenAt, and does not keep it.
 func forget(req *kmsg.ProduceRequest) kmsg.Response {
-	answer := req.ResponseKind().(*kmsg.ProduceResponse) //nolint:errcheck // it is
+	answer := req.ResponseKind().(*kmsg.ProduceResponse) // it is
 	answer.Version = req.Version
 	for _, t := range req.Topics {
 		topic := kmsg.NewProduceResponseTopic()
@@ -180,13 +180,13 @@ func forget(req *kmsg.ProduceRequest) kmsg.Response {
 // An end that goes back must be found out by the reader that asks for it.
 func TestAnEndThatGoesBackIsFound(t *testing.T) {
 	s := newSandbox(t)
-	s.cluster.ControlKey(int16(kmsg.ListOffsets), func(r kmsg.Request) (kmsg.Response, error, bool) { //nolint:revive // kfake's order
+	s.cluster.ControlKey(int16(kmsg.ListOffsets), func(r kmsg.Request) (kmsg.Response, error, bool) { // kfake's order
 		s.cluster.KeepControl()
 		req, ok := r.(*kmsg.ListOffsetsRequest)
 		if !ok || s.recorder.Counts().Lists < 10 || s.recorder.Counts().Lists > 20 || len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 {
 			return nil, nil, false
 		}
-		answer := req.ResponseKind().(*kmsg.ListOffsetsResponse) //nolint:errcheck // it is
+		answer := req.ResponseKind().(*kmsg.ListOffsetsResponse) // it is
 		answer.Version = req.Version
 		topic := kmsg.NewListOffsetsResponseTopic()
 		topic.Topic = req.Topics[0].Topic

@@ -67,7 +67,7 @@ func (w *Watcher) ask(ctx context.Context, client *kgo.Client) (partitions []par
 	if err != nil {
 		return nil
 	}
-	for _, t := range answer.(*kmsg.MetadataResponse).Topics { //nolint:errcheck // the client pairs them
+	for _, t := range answer.(*kmsg.MetadataResponse).Topics { // the client pairs them
 		for _, p := range t.Partitions {
 			if t.Topic != nil && p.LeaderEpoch >= 0 {
 				partitions = append(partitions, partitionOf{*t.Topic, p})

@@ -83,7 +83,7 @@ func produce(t *testing.T, broker, topic string, config kafka.ConfigMap, records
 			Headers: []kafka.Header{{Key: "h", Value: []byte("v")}},
 		}
 		for err := p.Produce(m, nil); err != nil; err = p.Produce(m, nil) {
-			if e, ok := err.(kafka.Error); !ok || e.Code() != kafka.ErrQueueFull { //nolint:errorlint // the library returns it bare
+			if e, ok := err.(kafka.Error); !ok || e.Code() != kafka.ErrQueueFull { // the library returns it bare
 				t.Fatal(err)
 			}
 			time.Sleep(time.Millisecond)

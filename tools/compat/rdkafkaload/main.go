@@ -85,7 +85,7 @@ func produce(config *kafka.ConfigMap, idempotent bool, from io.Reader, to io.Wri
 		for event := range p.Events() {
 			switch e := event.(type) {
 			case *kafka.Message:
-				answer := message{ID: e.Opaque.(uint64), Offset: int64(e.TopicPartition.Offset)} //nolint:errcheck // ours
+				answer := message{ID: e.Opaque.(uint64), Offset: int64(e.TopicPartition.Offset)} // ours
 				if e.TopicPartition.Error != nil {
 					answer.Error = e.TopicPartition.Error.Error()
 				}
@@ -153,7 +153,7 @@ func belong(ctx context.Context, config *kafka.ConfigMap, group string, topics [
 	commit := func() error {
 		offsets, err := c.Commit()
 		if err != nil {
-			return nil //nolint:nilerr // there is no new offset, or no coordinator; the next commit or member will commit these offsets
+			return nil // there is no new offset, or no coordinator; the next commit or member will commit these offsets
 		}
 		return tell(out, "committed", offsets)
 	}
@@ -172,7 +172,7 @@ func belong(ctx context.Context, config *kafka.ConfigMap, group string, topics [
 			return err
 		}
 		if _, err := c.StoreMessage(m); err != nil {
-			return nil //nolint:nilerr // the partition was revoked
+			return nil // the partition was revoked
 		}
 		if answered++; answered%commitEvery != 0 {
 			return nil
