@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/engine"
 	"millrace/raft"
 )
@@ -25,7 +26,7 @@ func faultf(code int16, format string, args ...any) *fault {
 // answer returns the code and the message of an error for the client.
 func answer(err error) (int16, *string) {
 	if err == nil {
-		return errNone, nil
+		return errcode.None, nil
 	}
 	code, text := adminCode(err), err.Error()
 	return code, &text
@@ -40,17 +41,17 @@ func adminCode(err error) int16 {
 	case errors.As(err, &f):
 		return f.code
 	case errors.As(err, &i) && i.Malformed:
-		return errInvalidRequest
+		return errcode.InvalidRequest
 	case errors.Is(err, config.ErrInvalid):
-		return errInvalidConfig
+		return errcode.InvalidConfig
 	case errors.As(err, &c):
 		return metadataCode(c)
 	case errors.Is(err, raft.ErrCommandTooLarge):
-		return errPolicyViolation
+		return errcode.PolicyViolation
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, raft.ErrOutcomeUnknown):
-		return errRequestTimedOut
+		return errcode.RequestTimedOut
 	case errors.Is(err, raft.ErrNotReady), errors.Is(err, raft.ErrClosed), errors.Is(err, engine.ErrClosed):
-		return errNotController
+		return errcode.NotController
 	default:
 		return codeOf(err)
 	}
@@ -60,38 +61,38 @@ func adminCode(err error) int16 {
 func metadataCode(c raft.Code) int16 {
 	switch c {
 	case raft.OK:
-		return errNone
+		return errcode.None
 	case raft.InvalidCommand:
-		return errInvalidRequest
+		return errcode.InvalidRequest
 	case raft.TopicExists:
-		return errTopicAlreadyExists
+		return errcode.TopicAlreadyExists
 	case raft.UnknownTopic, raft.UnknownPartition:
-		return errUnknownTopicOrPartition
+		return errcode.UnknownTopicOrPartition
 	case raft.InvalidReplicaAssignment:
-		return errInvalidReplicaAssignment
+		return errcode.InvalidReplicaAssignment
 	case raft.InvalidPartitions:
-		return errInvalidPartitions
+		return errcode.InvalidPartitions
 	case raft.LimitExceeded:
-		return errPolicyViolation
+		return errcode.PolicyViolation
 	case raft.ConfigMismatch:
-		return errConcurrentChange
+		return errcode.NotController // every admin client retries after this code
 	case raft.UnsupportedLevel:
-		return errUnsupportedVersion
+		return errcode.UnsupportedVersion
 	case raft.UnknownBroker:
-		return errBrokerIDNotRegistered
+		return errcode.BrokerIDNotRegistered
 	case raft.LevelNotSupported:
-		return errFeatureUpdateFailed
+		return errcode.FeatureUpdateFailed
 	case raft.NoReassignment:
-		return errNoReassignmentInProgress
+		return errcode.NoReassignmentInProgress
 	case raft.UnknownUser:
-		return errResourceNotFound
+		return errcode.ResourceNotFound
 	case raft.EligibleLeaderMissing:
-		return errEligibleLeadersNotAvailable
+		return errcode.EligibleLeadersNotAvailable
 	case raft.ElectionNotNeeded:
-		return errElectionNotNeeded
+		return errcode.ElectionNotNeeded
 	case raft.NotFormed, raft.Halted:
-		return errNotController
+		return errcode.NotController
 	default:
-		return errUnknownServer
+		return errcode.UnknownServerError
 	}
 }

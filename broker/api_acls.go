@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"millrace/broker/acl"
+	"millrace/broker/errcode"
 	"millrace/broker/logging"
 	"millrace/raft"
 
@@ -16,9 +17,9 @@ import (
 func (b *Broker) aclsFault(rc *requestContext, img *raft.Image) error {
 	switch {
 	case b.authorizer.rules.Load() == nil && !rc.Root:
-		return faultf(errSecurityDisabled, "No Authorizer is configured.")
+		return faultf(errcode.SecurityDisabled, "No Authorizer is configured.")
 	case img.Level < raft.SecurityLevel:
-		return faultf(errUnsupportedVersion, "ACLs need metadata level %d, the cluster has level %d; when all nodes run this version, run: millrace cluster finalize", raft.SecurityLevel, img.Level)
+		return faultf(errcode.UnsupportedVersion, "ACLs need metadata level %d, the cluster has level %d; when all nodes run this version, run: millrace cluster finalize", raft.SecurityLevel, img.Level)
 	default:
 		return nil
 	}
@@ -33,7 +34,7 @@ func (b *Broker) describeACLs(_ context.Context, rc *requestContext, req *kmsg.D
 	}
 	err := b.aclsFault(rc, b.meta.Image())
 	if why := filter.Fault(); err == nil && why != "" {
-		err = faultf(errInvalidRequest, "%s", why)
+		err = faultf(errcode.InvalidRequest, "%s", why)
 	}
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = answer(err)
@@ -70,7 +71,7 @@ func (b *Broker) createACLs(ctx context.Context, rc *requestContext, req *kmsg.C
 			Principal: q.Principal, Host: q.Host, Operation: int8(q.Operation), Permission: int8(q.PermissionType),
 		}
 		if why := acl.Fault(&a); fault == nil && why != "" {
-			errs[i] = faultf(errInvalidRequest, "%s", why)
+			errs[i] = faultf(errcode.InvalidRequest, "%s", why)
 			continue
 		}
 		add = append(add, a)
@@ -114,7 +115,7 @@ func (b *Broker) deleteACLs(ctx context.Context, rc *requestContext, req *kmsg.D
 		}
 		r := kmsg.NewDeleteACLsResponseResult()
 		if why := filter.Fault(); why != "" {
-			r.ErrorCode, r.ErrorMessage = answer(faultf(errInvalidRequest, "%s", why))
+			r.ErrorCode, r.ErrorMessage = answer(faultf(errcode.InvalidRequest, "%s", why))
 			resp.Results = append(resp.Results, r)
 			continue
 		}
@@ -138,7 +139,7 @@ func (b *Broker) deleteACLs(ctx context.Context, rc *requestContext, req *kmsg.D
 	}
 	if fault != nil {
 		for i := range resp.Results {
-			if r := &resp.Results[i]; r.ErrorCode == errNone {
+			if r := &resp.Results[i]; r.ErrorCode == errcode.None {
 				r.ErrorCode, r.ErrorMessage = answer(fault)
 				r.MatchingACLs = nil
 			}

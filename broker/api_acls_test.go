@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/broker/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,13 +24,13 @@ func TestMoreACLsThanOneCommandHolds(t *testing.T) {
 		})
 	}
 	for _, r := range a.call(create).(*kmsg.CreateACLsResponse).Results {
-		if r.ErrorCode != errNone {
+		if r.ErrorCode != errcode.None {
 			t.Fatal(*r.ErrorMessage)
 		}
 	}
 	all := kmsg.DeleteACLsRequestFilter{ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1} // ANY
 	r := a.call(&kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{all}}).(*kmsg.DeleteACLsResponse).Results[0]
-	if left := len(b.meta.Image().SortedACLs()); r.ErrorCode != errNone || len(r.MatchingACLs) != n || left > 0 {
+	if left := len(b.meta.Image().SortedACLs()); r.ErrorCode != errcode.None || len(r.MatchingACLs) != n || left > 0 {
 		t.Errorf("code %d, %d ACLs deleted, %d left", r.ErrorCode, len(r.MatchingACLs), left)
 	}
 	create.Creations = create.Creations[:1]

@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/txn"
 	"millrace/raft"
 
@@ -28,15 +29,15 @@ func (b *Broker) addPartitionsToTxn(rc *requestContext, c *call, req *kmsg.AddPa
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			p.ErrorCode = enlistCode(img, allowed, t.Topic, p.Partition)
-			failed = failed || p.ErrorCode != errNone
+			failed = failed || p.ErrorCode != errcode.None
 		}
 	}
 	if failed {
-		txn.Fail(resp, errOperationNotAttempted) // the partitions without an error of their own
+		txn.Fail(resp, errcode.OperationNotAttempted) // the partitions without an error of their own
 		c.respond(resp)
 		return
 	}
-	b.onTransactionalID(req.TransactionalID, resp, c.respond, func(now time.Time, s *txn.Shard, to answerTo) txn.Effects {
+	b.onTransactionalID(req.TransactionalID, resp, c.respond, func(now time.Time, s *txn.Machine, to answerTo) txn.Effects {
 		return s.AddPartitionsToTxn(now, to, rc.Version, req)
 	})
 }
@@ -45,11 +46,11 @@ func (b *Broker) addPartitionsToTxn(rc *requestContext, c *call, req *kmsg.AddPa
 func enlistCode(img *raft.Image, allowed bool, topic string, partition int32) int16 {
 	switch {
 	case !allowed:
-		return errTopicAuth
+		return errcode.TopicAuthorizationFailed
 	case img.Topic(topic).Partition(partition) == nil:
-		return errUnknownTopicOrPartition
+		return errcode.UnknownTopicOrPartition
 	default:
-		return errNone
+		return errcode.None
 	}
 }
 
@@ -70,18 +71,18 @@ func (b *Broker) addPartitionsToEachTxn(c *call, req *kmsg.AddPartitionsToTxnReq
 				code := enlistCode(img, allowed, topic.Topic, p)
 				q.Partitions = append(q.Partitions, txn.Partition{Topic: topic.Topic, Partition: p})
 				refusal.Codes = append(refusal.Codes, code)
-				failed = failed || code != errNone
+				failed = failed || code != errcode.None
 			}
 		}
 		add := func(r kmsg.Response) {
 			all.part(func() { resp.Transactions[i] = transactionResult(t, r.(*txn.Answer).Codes) })
 		}
 		if failed {
-			txn.Fail(refusal, errOperationNotAttempted)
+			txn.Fail(refusal, errcode.OperationNotAttempted)
 			add(refusal)
 			continue
 		}
-		b.onTransactionalID(q.ID, refusal, add, func(now time.Time, s *txn.Shard, to answerTo) txn.Effects { return s.Ask(now, to, q) })
+		b.onTransactionalID(q.ID, refusal, add, func(now time.Time, s *txn.Machine, to answerTo) txn.Effects { return s.Ask(now, to, q) })
 	}
 }
 

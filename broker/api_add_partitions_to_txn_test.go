@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -32,10 +34,10 @@ func (a *txnCaller) wantAdded(what string, want []int16, list ...kmsg.AddPartiti
 				codes = append(codes, topic.Partitions[0].ErrorCode)
 			}
 		}
-		if slices.Contains(codes, errCoordinatorLoadInProgress) || slices.Contains(codes, errConcurrentTransactions) {
-			return errCoordinatorLoadInProgress
+		if slices.Contains(codes, errcode.CoordinatorLoadInProgress) || slices.Contains(codes, errcode.ConcurrentTransactions) {
+			return errcode.CoordinatorLoadInProgress
 		}
-		return errNone
+		return errcode.None
 	})
 	if !slices.Equal(codes, want) {
 		a.t.Errorf("%s: errors %v, want %v", what, codes, want)
@@ -45,32 +47,32 @@ func (a *txnCaller) wantAdded(what string, want []int16, list ...kmsg.AddPartiti
 func TestTransactionsOfOneRequestAreAnsweredSeparately(t *testing.T) {
 	a := newTxnCaller(t)
 	a.wantAdded("no transaction", nil)
-	a.wantAdded("an unknown topic", []int16{errOperationNotAttempted, errUnknownTopicOrPartition}, a.entry(false, apisTopic, "unknown"))
-	a.wantAdded("the coordinator's log", []int16{errOperationNotAttempted, errTopicAuth}, a.entry(false, apisTopic, transactionStateTopic))
-	a.wantAdded("verify before it is added", []int16{errTransactionAbortable}, a.entry(true, apisTopic))
-	a.want("nothing was added", a.produce(11, &a.id, a.epoch), errTransactionAbortable)
+	a.wantAdded("an unknown topic", []int16{errcode.OperationNotAttempted, errcode.UnknownTopicOrPartition}, a.entry(false, apisTopic, "unknown"))
+	a.wantAdded("the coordinator's log", []int16{errcode.OperationNotAttempted, errcode.TopicAuthorizationFailed}, a.entry(false, apisTopic, transactionStateTopic))
+	a.wantAdded("verify before it is added", []int16{errcode.TransactionAbortable}, a.entry(true, apisTopic))
+	a.want("nothing was added", a.produce(11, &a.id, a.epoch), errcode.TransactionAbortable)
 
 	stranger, fenced := a.entry(false, apisTopic), a.entry(false, apisTopic)
 	stranger.TransactionalID = "never initialised"
 	fenced.ProducerEpoch++
-	a.wantAdded("three at once", []int16{errInvalidProducerIDMapping, errNone, errProducerFenced}, stranger, a.entry(false, apisTopic), fenced)
-	a.wantAdded("verify after it is added", []int16{errNone}, a.entry(true, apisTopic))
-	a.want("the partition was added", a.produce(11, &a.id, a.epoch), errNone)
+	a.wantAdded("three at once", []int16{errcode.InvalidProducerIDMapping, errcode.None, errcode.ProducerFenced}, stranger, a.entry(false, apisTopic), fenced)
+	a.wantAdded("verify after it is added", []int16{errcode.None}, a.entry(true, apisTopic))
+	a.want("the partition was added", a.produce(11, &a.id, a.epoch), errcode.None)
 	a.end(4, true)
-	a.wantAdded("verify after the end", []int16{errTransactionAbortable}, a.entry(true, apisTopic))
+	a.wantAdded("verify after the end", []int16{errcode.TransactionAbortable}, a.entry(true, apisTopic))
 }
 
 // Kafka's coordinator tells an empty id apart from one that it does not know.
 func TestEmptyTransactionalIDIsAnInvalidRequest(t *testing.T) {
 	a := newTxnCaller(t)
 	a.id = ""
-	a.wantAdded("add and verify", []int16{errInvalidRequest, errInvalidRequest}, a.entry(false, apisTopic), a.entry(true, apisTopic))
+	a.wantAdded("add and verify", []int16{errcode.InvalidRequest, errcode.InvalidRequest}, a.entry(false, apisTopic), a.entry(true, apisTopic))
 	add := &kmsg.AddPartitionsToTxnRequest{Version: 3, Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: apisTopic, Partitions: []int32{0}}}}
 	a.want("add partitions", a.again(add, func(r kmsg.Response) int16 {
 		return r.(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode
-	}), errInvalidRequest)
+	}), errcode.InvalidRequest)
 	a.want("add offsets", a.again(&kmsg.AddOffsetsToTxnRequest{Version: 4, Group: "g"}, func(r kmsg.Response) int16 {
 		return r.(*kmsg.AddOffsetsToTxnResponse).ErrorCode
-	}), errInvalidRequest)
-	a.want("end", a.again(&kmsg.EndTxnRequest{Version: 5}, func(r kmsg.Response) int16 { return r.(*kmsg.EndTxnResponse).ErrorCode }), errInvalidRequest)
+	}), errcode.InvalidRequest)
+	a.want("end", a.again(&kmsg.EndTxnRequest{Version: 5}, func(r kmsg.Response) int16 { return r.(*kmsg.EndTxnResponse).ErrorCode }), errcode.InvalidRequest)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/broker/logging"
 	"millrace/raft"
 
@@ -94,7 +95,7 @@ func (b *Broker) alterResources(ctx context.Context, rc *requestContext, list []
 	for i := range list {
 		a := &list[i]
 		if seen[resource{a.kind, a.name}] > 1 {
-			a.err = faultf(errInvalidRequest, "Each resource must appear at most once.")
+			a.err = faultf(errcode.InvalidRequest, "Each resource must appear at most once.")
 			continue
 		}
 		if a.err = b.configFault(rc, toAlterConfigs, a.kind, a.name); a.err == nil {
@@ -162,13 +163,13 @@ func (b *Broker) configResource(img *raft.Image, a *alteration) (raft.ConfigReso
 	switch a.kind {
 	case kmsg.ConfigResourceTypeTopic:
 		if a.name == "" {
-			return raft.ConfigResource{}, faultf(errInvalidRequest, "Default topic resources are not allowed.")
+			return raft.ConfigResource{}, faultf(errcode.InvalidRequest, "Default topic resources are not allowed.")
 		}
 		if f := topicNameFault(a.name); f != nil {
 			return raft.ConfigResource{}, f
 		}
 		if img.Topic(a.name) == nil {
-			return raft.ConfigResource{}, faultf(errUnknownTopicOrPartition, "The topic '%s' does not exist.", a.name)
+			return raft.ConfigResource{}, faultf(errcode.UnknownTopicOrPartition, "The topic '%s' does not exist.", a.name)
 		}
 		return raft.ConfigResource{Type: raft.ConfigTopic, Name: a.name}, nil
 	case kmsg.ConfigResourceTypeBroker:
@@ -193,7 +194,7 @@ func (b *Broker) configResource(img *raft.Image, a *alteration) (raft.ConfigReso
 // subscriptionNameFault returns an error for a client metrics subscription without a name.
 func subscriptionNameFault(name string) error {
 	if name == "" {
-		return faultf(errInvalidRequest, "Subscription name can't be empty")
+		return faultf(errcode.InvalidRequest, "Subscription name can't be empty")
 	}
 	return nil
 }
@@ -201,7 +202,7 @@ func subscriptionNameFault(name string) error {
 // groupNameFault returns an error for settings of a group without a name. The group need not exist.
 func groupNameFault(name string) error {
 	if name == "" {
-		return faultf(errInvalidRequest, "Group name can't be empty")
+		return faultf(errcode.InvalidRequest, "Group name can't be empty")
 	}
 	return nil
 }
@@ -213,9 +214,9 @@ func (b *Broker) checkSharedSettings(ops []config.Alteration) error {
 		switch name := ops[i].Name; {
 		case ops[i].Op == config.OpDelete:
 		case slices.Contains(shared, name):
-			return faultf(errInvalidConfig, "%s has one value for the whole cluster: alter it for the default broker entity, or for topics.", name)
+			return faultf(errcode.InvalidConfig, "%s has one value for the whole cluster: alter it for the default broker entity, or for topics.", name)
 		case name == config.TransactionVersion:
-			return faultf(errInvalidConfig, "%s has one value for the whole cluster: alter it for the default broker entity.", name)
+			return faultf(errcode.InvalidConfig, "%s has one value for the whole cluster: alter it for the default broker entity.", name)
 		}
 	}
 	return nil

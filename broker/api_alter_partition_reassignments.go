@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"millrace/broker/errcode"
 	"millrace/broker/logging"
 	"millrace/broker/membership"
 	"millrace/raft"
@@ -36,7 +37,7 @@ func (b *Broker) alterPartitionReassignments(ctx context.Context, rc *requestCon
 			c, err := reassignment(img, q.Topic, &q.Partitions[j], rc.Version == 0 || req.AllowReplicationFactorChange)
 			if id := (membership.LogPlace{Topic: c.TopicID, Partition: c.Partition}); err == nil {
 				if seen[id] {
-					err = faultf(errInvalidRequest, "The partition is named twice.")
+					err = faultf(errcode.InvalidRequest, "The partition is named twice.")
 				}
 				seen[id] = true
 			}
@@ -80,7 +81,7 @@ func notCancelled(before, now *raft.Partition) error {
 			return nil
 		}
 	}
-	return faultf(errNoReassignmentInProgress, "No partition reassignment is in progress.")
+	return faultf(errcode.NoReassignmentInProgress, "No partition reassignment is in progress.")
 }
 
 // reassignment checks one partition of a request and returns the change to propose.
@@ -88,12 +89,12 @@ func reassignment(img *raft.Image, topic string, q *kmsg.AlterPartitionAssignmen
 	t := img.Topic(topic)
 	p := t.Partition(q.Partition)
 	if p == nil {
-		return c, faultf(errUnknownTopicOrPartition, "This server does not host this topic-partition.")
+		return c, faultf(errcode.UnknownTopicOrPartition, "This server does not host this topic-partition.")
 	}
 	c = raft.Reassignment{TopicID: t.ID, Partition: q.Partition, Replicas: q.Replicas, PartitionEpoch: -1}
 	if q.Replicas == nil {
 		if !p.Reassigning() {
-			return c, faultf(errNoReassignmentInProgress, "No partition reassignment is in progress.")
+			return c, faultf(errcode.NoReassignmentInProgress, "No partition reassignment is in progress.")
 		}
 		return c, nil
 	}
@@ -101,7 +102,7 @@ func reassignment(img *raft.Image, topic string, q *kmsg.AlterPartitionAssignmen
 		return c, f
 	}
 	if has := len(p.Replicas) - len(p.Removing); !anyFactor && len(q.Replicas) != has {
-		return c, faultf(errInvalidReplicationFactor, "The replication factor is changed from %d to %d", has, len(q.Replicas))
+		return c, faultf(errcode.InvalidReplicationFactor, "The replication factor is changed from %d to %d", has, len(q.Replicas))
 	}
 	return c, nil
 }

@@ -3,6 +3,8 @@ package broker
 import (
 	"context"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -20,9 +22,9 @@ func (b *Broker) alterReplicaLogDirs(_ context.Context, _ *requestContext, req *
 				rp.Partition = index
 				switch {
 				case d.Dir != b.logDir(): // first, as in Kafka
-					rp.ErrorCode = errLogDirNotFound
+					rp.ErrorCode = errcode.LogDirNotFound
 				case img.Partition(q.Topic, index) == nil:
-					rp.ErrorCode = errUnknownTopicOrPartition
+					rp.ErrorCode = errcode.UnknownTopicOrPartition
 				}
 				r.Partitions = append(r.Partitions, rp)
 			}

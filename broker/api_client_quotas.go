@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"millrace/broker/errcode"
 	"millrace/broker/logging"
 	"millrace/broker/quota"
 	"millrace/raft"
@@ -71,21 +72,21 @@ func newQuotaFilter(req *kmsg.DescribeClientQuotasRequest) (*quotaFilter, error)
 		_, known := quota.Entity{}.With(c.EntityType, quota.Default)
 		switch {
 		case c.EntityType == "":
-			return nil, faultf(errInvalidRequest, "Invalid empty entity type.")
+			return nil, faultf(errcode.InvalidRequest, "Invalid empty entity type.")
 		case twice || f.any[c.EntityType]:
-			return nil, faultf(errInvalidRequest, "Entity type %s cannot appear more than once in the filter.", c.EntityType)
+			return nil, faultf(errcode.InvalidRequest, "Entity type %s cannot appear more than once in the filter.", c.EntityType)
 		case !known:
-			return nil, faultf(errUnsupportedVersion, "Unsupported entity type %s", c.EntityType)
+			return nil, faultf(errcode.UnsupportedVersion, "Unsupported entity type %s", c.EntityType)
 		}
 		switch {
 		case c.MatchType == kmsg.QuotasMatchTypeExact && c.Match == nil:
-			return nil, faultf(errInvalidRequest, "Request specified MATCH_TYPE_EXACT, but set match string to null.")
+			return nil, faultf(errcode.InvalidRequest, "Request specified MATCH_TYPE_EXACT, but set match string to null.")
 		case c.MatchType == kmsg.QuotasMatchTypeExact:
 			f.exact[c.EntityType] = quota.Named(*c.Match)
 		case c.MatchType != kmsg.QuotasMatchTypeDefault && c.MatchType != kmsg.QuotasMatchTypeAny:
-			return nil, faultf(errInvalidRequest, "Unknown match type %d", c.MatchType)
+			return nil, faultf(errcode.InvalidRequest, "Unknown match type %d", c.MatchType)
 		case c.Match != nil:
-			return nil, faultf(errInvalidRequest, "Request specified a match type that takes no match string, but also specified a match string.")
+			return nil, faultf(errcode.InvalidRequest, "Request specified a match type that takes no match string, but also specified a match string.")
 		case c.MatchType == kmsg.QuotasMatchTypeDefault:
 			f.exact[c.EntityType] = quota.Default
 		default:
@@ -94,7 +95,7 @@ func newQuotaFilter(req *kmsg.DescribeClientQuotasRequest) (*quotaFilter, error)
 	}
 	_, exactIP := f.exact[quota.TypeIP]
 	if (exactIP || f.any[quota.TypeIP]) && len(f.exact)+len(f.any) > 1 {
-		return nil, faultf(errInvalidRequest, "Invalid entity filter component combination. IP filter component should not be used with user or clientId filter component.")
+		return nil, faultf(errcode.InvalidRequest, "Invalid entity filter component combination. IP filter component should not be used with user or clientId filter component.")
 	}
 	return f, nil
 }
@@ -144,7 +145,7 @@ func (b *Broker) alterClientQuotas(ctx context.Context, rc *requestContext, req 
 		}
 		e, change, err := quotaChange(q)
 		if seen[e]++; err == nil && seen[e] > 1 {
-			err = faultf(errInvalidRequest, "Ignoring duplicate entity %s", e.Resource())
+			err = faultf(errcode.InvalidRequest, "Ignoring duplicate entity %s", e.Resource())
 		}
 		if err == nil {
 			changes, at = append(changes, change), append(at, i)
@@ -178,13 +179,13 @@ func quotaChange(q *kmsg.AlterClientQuotasRequestEntry) (quota.Entity, raft.Conf
 	}
 	c.Resource = raft.ConfigResource{Type: raft.ConfigClientQuota, Name: e.Resource()}
 	if len(c.Resource.Name) > quotaResourceMax {
-		return e, c, faultf(errInvalidRequest, "The names of a quota's entity may have at most %d bytes together.", quotaResourceMax)
+		return e, c, faultf(errcode.InvalidRequest, "The names of a quota's entity may have at most %d bytes together.", quotaResourceMax)
 	}
 	seen := map[string]bool{}
 	for i := range q.Ops {
 		op := &q.Ops[i]
 		if seen[op.Key] {
-			return e, c, faultf(errInvalidRequest, "Duplicate quota key %s not updating quota for this entity %s", op.Key, c.Resource.Name)
+			return e, c, faultf(errcode.InvalidRequest, "Duplicate quota key %s not updating quota for this entity %s", op.Key, c.Resource.Name)
 		}
 		seen[op.Key] = true
 		if op.Remove {
@@ -193,10 +194,10 @@ func quotaChange(q *kmsg.AlterClientQuotasRequestEntry) (quota.Entity, raft.Conf
 		}
 		kind, ok := e.KindOf(op.Key)
 		if !ok {
-			return e, c, faultf(errInvalidRequest, "Invalid configuration key %s", op.Key)
+			return e, c, faultf(errcode.InvalidRequest, "Invalid configuration key %s", op.Key)
 		}
 		if err := kind.Check(op.Value); err != nil {
-			return e, c, faultf(errInvalidRequest, "%v", err)
+			return e, c, faultf(errcode.InvalidRequest, "%v", err)
 		}
 		c.Set[op.Key] = strconv.FormatFloat(op.Value, 'g', -1, 64)
 	}
@@ -206,7 +207,7 @@ func quotaChange(q *kmsg.AlterClientQuotasRequestEntry) (quota.Entity, raft.Conf
 // quotaEntity checks and returns the entity of a quota.
 func quotaEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) (e quota.Entity, err error) {
 	if len(parts) == 0 {
-		return e, faultf(errInvalidRequest, "Invalid empty client quota entity")
+		return e, faultf(errcode.InvalidRequest, "Invalid empty client quota entity")
 	}
 	seen := map[string]bool{}
 	for _, p := range parts {
@@ -216,25 +217,25 @@ func quotaEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) (e quota.Enti
 		}
 		var known bool
 		if e, known = e.With(p.Type, name); !known {
-			return e, faultf(errInvalidRequest, "Unhandled client quota entity type: %s", p.Type)
+			return e, faultf(errcode.InvalidRequest, "Unhandled client quota entity type: %s", p.Type)
 		}
 		if seen[p.Type] {
-			return e, faultf(errInvalidRequest, "Invalid client quota entity, duplicate entity entry %s", p.Type)
+			return e, faultf(errcode.InvalidRequest, "Invalid client quota entity, duplicate entity entry %s", p.Type)
 		}
 		seen[p.Type] = true
 		if p.Name != nil && *p.Name == "" {
-			return e, faultf(errInvalidRequest, "Empty %s not supported", p.Type)
+			return e, faultf(errcode.InvalidRequest, "Empty %s not supported", p.Type)
 		}
 	}
 	if !e.IP.Said() {
 		return e, nil
 	}
 	if len(parts) > 1 {
-		return e, faultf(errInvalidRequest, "Invalid quota entity combination, IP entity should not be combined with User or ClientId")
+		return e, faultf(errcode.InvalidRequest, "Invalid quota entity combination, IP entity should not be combined with User or ClientId")
 	}
 	if ip, ok := e.IP.Text(); ok {
 		if _, err := netip.ParseAddr(ip); err != nil || strings.Contains(ip, "%") {
-			return e, faultf(errInvalidRequest, "%s is not a valid IP. Write the address: host names are not looked up.", ip)
+			return e, faultf(errcode.InvalidRequest, "%s is not a valid IP. Write the address: host names are not looked up.", ip)
 		}
 	}
 	return e, nil

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/broker/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -168,13 +169,13 @@ func TestBadQuotasAreRefused(t *testing.T) {
 		"long name":         {quotaEntry([]string{"user", strings.Repeat("x", 600)}, percent), "512 bytes"},
 	} {
 		r := alterQuotas(t, c, tc.entry, quotaEntry([]string{"user", "good"}, percent))
-		if r[0].ErrorCode != errInvalidRequest || !strings.Contains(*r[0].ErrorMessage, tc.words) || r[1].ErrorCode != 0 {
+		if r[0].ErrorCode != errcode.InvalidRequest || !strings.Contains(*r[0].ErrorMessage, tc.words) || r[1].ErrorCode != 0 {
 			t.Errorf("%s: %+v", name, r)
 		}
 	}
 	empty := quotaEntry([]string{"user", "x"}, percent)
 	*empty.Entity[0].Name = ""
-	if r := alterQuotas(t, c, empty)[0]; r.ErrorCode != errInvalidRequest || *r.ErrorMessage != "Empty user not supported" {
+	if r := alterQuotas(t, c, empty)[0]; r.ErrorCode != errcode.InvalidRequest || *r.ErrorMessage != "Empty user not supported" {
 		t.Errorf("empty name: %+v", r)
 	}
 	match := "x"
@@ -182,13 +183,13 @@ func TestBadQuotasAreRefused(t *testing.T) {
 		components []kmsg.DescribeClientQuotasRequestComponent
 		code       int16
 	}{
-		"ip and user":         {[]kmsg.DescribeClientQuotasRequestComponent{quotaComponent("ip"), quotaComponent("user")}, errInvalidRequest},
-		"twice":               {[]kmsg.DescribeClientQuotasRequestComponent{quotaComponent("user"), quotaComponent("user=a")}, errInvalidRequest},
-		"no type":             {[]kmsg.DescribeClientQuotasRequestComponent{quotaComponent("")}, errInvalidRequest},
-		"unknown type":        {[]kmsg.DescribeClientQuotasRequestComponent{quotaComponent("other=name")}, errUnsupportedVersion},
-		"exact without match": {[]kmsg.DescribeClientQuotasRequestComponent{{EntityType: "user"}}, errInvalidRequest},
-		"default with match":  {[]kmsg.DescribeClientQuotasRequestComponent{{EntityType: "user", MatchType: kmsg.QuotasMatchTypeDefault, Match: &match}}, errInvalidRequest},
-		"unknown match":       {[]kmsg.DescribeClientQuotasRequestComponent{{EntityType: "user", MatchType: 9}}, errInvalidRequest},
+		"ip and user":         {[]kmsg.DescribeClientQuotasRequestComponent{quotaComponent("ip"), quotaComponent("user")}, errcode.InvalidRequest},
+		"twice":               {[]kmsg.DescribeClientQuotasRequestComponent{quotaComponent("user"), quotaComponent("user=a")}, errcode.InvalidRequest},
+		"no type":             {[]kmsg.DescribeClientQuotasRequestComponent{quotaComponent("")}, errcode.InvalidRequest},
+		"unknown type":        {[]kmsg.DescribeClientQuotasRequestComponent{quotaComponent("other=name")}, errcode.UnsupportedVersion},
+		"exact without match": {[]kmsg.DescribeClientQuotasRequestComponent{{EntityType: "user"}}, errcode.InvalidRequest},
+		"default with match":  {[]kmsg.DescribeClientQuotasRequestComponent{{EntityType: "user", MatchType: kmsg.QuotasMatchTypeDefault, Match: &match}}, errcode.InvalidRequest},
+		"unknown match":       {[]kmsg.DescribeClientQuotasRequestComponent{{EntityType: "user", MatchType: 9}}, errcode.InvalidRequest},
 	} {
 		req := kmsg.NewPtrDescribeClientQuotasRequest()
 		req.Components = tc.components

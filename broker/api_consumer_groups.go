@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 	"millrace/broker/group/consumer"
 
@@ -21,7 +22,7 @@ func (b *Broker) consumerGroupHeartbeat(rc *requestContext, c *call, req *kmsg.C
 func (b *Broker) passConsumerHeartbeat(rc *requestContext, c *call, req *kmsg.ConsumerGroupHeartbeatRequest) {
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	if !b.mayAll(rc, toDescribe, aTopic, req.SubscribedTopicNames) {
-		resp.ErrorCode = errTopicAuth
+		resp.ErrorCode = errcode.TopicAuthorizationFailed
 		c.respond(resp)
 		return
 	}
@@ -34,7 +35,7 @@ func (b *Broker) passConsumerHeartbeat(rc *requestContext, c *call, req *kmsg.Co
 	}
 	slices.Sort(req.SubscribedTopicNames) // saves the step most of its time
 	mayDescribe := func(topic string) bool { return b.holds(rc, toDescribe, aTopic, topic) }
-	b.onGroup(c, req.Group, resp, func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+	b.onGroup(c, req.Group, resp, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.ConsumerGroupHeartbeat(now, t, clientOf(rc), mayDescribe, rc.Version, req)
 	})
 }
@@ -49,7 +50,7 @@ func (b *Broker) consumerGroupDescribe(rc *requestContext, c *call, req *kmsg.Co
 			r.Groups = append(r.Groups, g)
 			return r
 		},
-		ask: func(id string, now time.Time, s *group.Shard, t *groupCall) group.Effects {
+		ask: func(id string, now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			one := kmsg.NewPtrConsumerGroupDescribeRequest()
 			one.Version, one.Groups = req.Version, []string{id}
 			return s.ConsumerGroupDescribe(now, t, clientOf(rc), rc.Version, one)
@@ -69,13 +70,13 @@ func (b *Broker) describedGroup(rc *requestContext, g kmsg.ConsumerGroupDescribe
 		for _, t := range slices.Concat(m.Assignment.TopicPartitions, m.TargetAssignment.TopicPartitions) {
 			if !b.holds(rc, toDescribe, aTopic, t.Topic) {
 				hidden := kmsg.NewConsumerGroupDescribeResponseGroup()
-				hidden.Group, hidden.ErrorCode = g.Group, errTopicAuth
+				hidden.Group, hidden.ErrorCode = g.Group, errcode.TopicAuthorizationFailed
 				hidden.ErrorMessage = kmsg.StringPtr("The group has described topic(s) that the client is not authorized to describe.")
 				return hidden
 			}
 		}
 	}
-	if operations && g.ErrorCode == errNone {
+	if operations && g.ErrorCode == errcode.None {
 		g.AuthorizedOperations = b.authorizedOperations(rc, aGroup, g.Group)
 	}
 	return g

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"millrace/broker/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,7 +35,7 @@ func (b *Broker) createPartitions(ctx context.Context, rc *requestContext, req *
 		more, err := morePartitions(&places, q)
 		switch {
 		case count > 1:
-			err = faultf(errInvalidRequest, "Duplicate topic name.")
+			err = faultf(errcode.InvalidRequest, "Duplicate topic name.")
 		case !b.may(rc, toAlter, aTopic, q.Topic):
 			err = errDenied(aTopic)
 		}
@@ -76,7 +77,7 @@ func morePartitions(places *placer, q *kmsg.CreatePartitionsRequestTopic) (more 
 	img := places.img
 	t := img.Topic(q.Topic)
 	if t == nil {
-		return raft.MorePartitions{}, faultf(errUnknownTopicOrPartition, "This server does not host this topic-partition.")
+		return raft.MorePartitions{}, faultf(errcode.UnknownTopicOrPartition, "This server does not host this topic-partition.")
 	}
 	have := t.Partitions.Len()
 	more = raft.MorePartitions{ID: t.ID, Count: int32(have)}
@@ -84,15 +85,15 @@ func morePartitions(places *placer, q *kmsg.CreatePartitionsRequestTopic) (more 
 	switch {
 	case t.Internal:
 		// The partition of a group depends on their number, so groups would lose their offsets.
-		return more, faultf(errInvalidPartitions, "The number of partitions of the internal topic %s cannot be changed.", q.Topic)
+		return more, faultf(errcode.InvalidPartitions, "The number of partitions of the internal topic %s cannot be changed.", q.Topic)
 	case add == 0:
-		return more, faultf(errInvalidPartitions, "Topic already has %d partition(s).", have)
+		return more, faultf(errcode.InvalidPartitions, "Topic already has %d partition(s).", have)
 	case add < 0:
-		return more, faultf(errInvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", q.Topic, have, q.Count)
+		return more, faultf(errcode.InvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", q.Topic, have, q.Count)
 	case add > proposalPartitionsMax:
-		return more, faultf(errInvalidPartitions, "%d additional partitions are above the limit of %d for one request.", add, proposalPartitionsMax)
+		return more, faultf(errcode.InvalidPartitions, "%d additional partitions are above the limit of %d for one request.", add, proposalPartitionsMax)
 	case q.Assignment != nil && len(q.Assignment) != add:
-		return more, faultf(errInvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", add, len(q.Assignment))
+		return more, faultf(errcode.InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", add, len(q.Assignment))
 	}
 	rf := len(t.Partitions.At(0).Replicas) - len(t.Partitions.At(0).Removing) // without replicas that a reassignment removes
 	if q.Assignment == nil {
@@ -105,7 +106,7 @@ func morePartitions(places *placer, q *kmsg.CreatePartitionsRequestTopic) (more 
 			return more, f
 		}
 		if len(replicas) != rf {
-			return more, faultf(errInvalidReplicaAssignment, "The manual partition assignment includes a partition with %d replica(s), but this is not consistent with previous partitions, which have %d replica(s).", len(replicas), rf)
+			return more, faultf(errcode.InvalidReplicaAssignment, "The manual partition assignment includes a partition with %d replica(s), but this is not consistent with previous partitions, which have %d replica(s).", len(replicas), rf)
 		}
 		more.Assignments = append(more.Assignments, replicas)
 	}

@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/broker/logging"
 	"millrace/raft"
 
@@ -42,7 +43,7 @@ func (b *Broker) createTopics(ctx context.Context, rc *requestContext, req *kmsg
 		var t *raft.NewTopic
 		err := tooManyPartitions(partitions)
 		if count == 1 && q.Topic != clusterMetadataTopic && !b.mayCreateTopic(rc, q.Topic) {
-			err = faultf(errTopicAuth, "Authorization failed.")
+			err = faultf(errcode.TopicAuthorizationFailed, "Authorization failed.")
 		}
 		if err == nil {
 			t, err = b.newTopic(&places, q)
@@ -52,11 +53,11 @@ func (b *Broker) createTopics(ctx context.Context, rc *requestContext, req *kmsg
 			err = tooManyPartitions(partitions)
 		}
 		if count > 1 {
-			err = faultf(errInvalidRequest, "Duplicate topic name.")
+			err = faultf(errcode.InvalidRequest, "Duplicate topic name.")
 		}
 		if err == nil {
 			if other := taken.add(q.Topic); other != "" {
-				err = faultf(errInvalidTopic, "Topic '%s' collides with existing topic: %s", q.Topic, other)
+				err = faultf(errcode.InvalidTopicException, "Topic '%s' collides with existing topic: %s", q.Topic, other)
 			}
 		}
 		if err == nil {
@@ -71,7 +72,7 @@ func (b *Broker) createTopics(ctx context.Context, rc *requestContext, req *kmsg
 			r.NumPartitions, r.ReplicationFactor = int32(len(t.Assignments)), int16(len(t.Assignments[0]))
 			r.Configs = b.createdConfigs(t.Configs)
 		} else {
-			r.ConfigErrorCode = errTopicAuth
+			r.ConfigErrorCode = errcode.TopicAuthorizationFailed
 		}
 		plan.add(t, len(resp.Topics))
 		resp.Topics = append(resp.Topics, r)
@@ -90,7 +91,7 @@ func (b *Broker) createTopics(ctx context.Context, rc *requestContext, req *kmsg
 			return
 		}
 		r.ErrorCode, r.ErrorMessage = answer(err)
-		if r.ErrorCode == errTopicAlreadyExists {
+		if r.ErrorCode == errcode.TopicAlreadyExists {
 			*r.ErrorMessage = "Topic '" + r.Topic + "' already exists."
 		}
 		r.NumPartitions, r.ReplicationFactor, r.Configs = -1, -1, []kmsg.CreateTopicsResponseTopicConfig{}
@@ -105,7 +106,7 @@ func (b *Broker) createTopics(ctx context.Context, rc *requestContext, req *kmsg
 // few bytes can ask for thousands.
 func tooManyPartitions(n int) error {
 	if n > proposalPartitionsMax {
-		return faultf(errInvalidPartitions, "The topics of this request have more than %d partitions.", proposalPartitionsMax)
+		return faultf(errcode.InvalidPartitions, "The topics of this request have more than %d partitions.", proposalPartitionsMax)
 	}
 	return nil
 }
@@ -117,10 +118,10 @@ func (b *Broker) newTopic(places *placer, q *kmsg.CreateTopicsRequestTopic) (*ra
 		return nil, f
 	}
 	if q.Topic == clusterMetadataTopic {
-		return nil, faultf(errInvalidRequest, "Creation of internal topic %s is prohibited.", q.Topic)
+		return nil, faultf(errcode.InvalidRequest, "Creation of internal topic %s is prohibited.", q.Topic)
 	}
 	if img.Topic(q.Topic) != nil {
-		return nil, faultf(errTopicAlreadyExists, "Topic '%s' already exists.", q.Topic)
+		return nil, faultf(errcode.TopicAlreadyExists, "Topic '%s' already exists.", q.Topic)
 	}
 	t := &raft.NewTopic{Name: q.Topic, ID: raft.NewUUID(), Internal: isInternalTopic(q.Topic)}
 	var err error
@@ -147,11 +148,11 @@ func (b *Broker) assignment(places *placer, q *kmsg.CreateTopicsRequestTopic) ([
 	}
 	switch {
 	case rf <= 0:
-		return nil, faultf(errInvalidReplicationFactor, "Replication factor was set to an invalid non-positive value.")
+		return nil, faultf(errcode.InvalidReplicationFactor, "Replication factor was set to an invalid non-positive value.")
 	case partitions <= 0:
-		return nil, faultf(errInvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
+		return nil, faultf(errcode.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
 	case partitions > proposalPartitionsMax:
-		return nil, faultf(errInvalidPartitions, "Number of partitions %d is above the limit of %d for one request.", partitions, proposalPartitionsMax)
+		return nil, faultf(errcode.InvalidPartitions, "Number of partitions %d is above the limit of %d for one request.", partitions, proposalPartitionsMax)
 	}
 	return places.place(q.Topic, 0, partitions, rf)
 }
@@ -160,20 +161,20 @@ func (b *Broker) assignment(places *placer, q *kmsg.CreateTopicsRequestTopic) ([
 func manualAssignment(img *raft.Image, q *kmsg.CreateTopicsRequestTopic) ([][]int32, error) {
 	switch {
 	case q.ReplicationFactor != -1:
-		return nil, faultf(errInvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1.")
+		return nil, faultf(errcode.InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1.")
 	case q.NumPartitions != -1:
-		return nil, faultf(errInvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1.")
+		return nil, faultf(errcode.InvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1.")
 	case len(q.ReplicaAssignment) > proposalPartitionsMax:
-		return nil, faultf(errInvalidPartitions, "Number of partitions %d is above the limit of %d for one request.", len(q.ReplicaAssignment), proposalPartitionsMax)
+		return nil, faultf(errcode.InvalidPartitions, "Number of partitions %d is above the limit of %d for one request.", len(q.ReplicaAssignment), proposalPartitionsMax)
 	}
 	out := make([][]int32, len(q.ReplicaAssignment))
 	for i := range q.ReplicaAssignment {
 		a := &q.ReplicaAssignment[i]
 		if a.Partition < 0 || int(a.Partition) >= len(out) {
-			return nil, faultf(errInvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
+			return nil, faultf(errcode.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
 		}
 		if out[a.Partition] != nil {
-			return nil, faultf(errInvalidReplicaAssignment, "Found multiple manual partition assignments for partition %d", a.Partition)
+			return nil, faultf(errcode.InvalidReplicaAssignment, "Found multiple manual partition assignments for partition %d", a.Partition)
 		}
 		if f := replicasFault(img, a.Replicas); f != nil {
 			return nil, f
@@ -182,7 +183,7 @@ func manualAssignment(img *raft.Image, q *kmsg.CreateTopicsRequestTopic) ([][]in
 	}
 	for _, replicas := range out {
 		if len(replicas) != len(out[0]) {
-			return nil, faultf(errInvalidReplicaAssignment, "The manual partition assignment includes partitions with different numbers of replicas.")
+			return nil, faultf(errcode.InvalidReplicaAssignment, "The manual partition assignment includes partitions with different numbers of replicas.")
 		}
 	}
 	return out, nil
@@ -191,15 +192,15 @@ func manualAssignment(img *raft.Image, q *kmsg.CreateTopicsRequestTopic) ([][]in
 // replicasFault checks one partition's replicas.
 func replicasFault(img *raft.Image, replicas []int32) *fault {
 	if len(replicas) == 0 {
-		return faultf(errInvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")
+		return faultf(errcode.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")
 	}
 	seen := map[int32]bool{}
 	for _, id := range replicas {
 		if img.Broker(id) == nil {
-			return faultf(errInvalidReplicaAssignment, "The manual partition assignment includes broker %d, but no such broker is registered.", id)
+			return faultf(errcode.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but no such broker is registered.", id)
 		}
 		if seen[id] {
-			return faultf(errInvalidReplicaAssignment, "The manual partition assignment includes the broker %d more than once.", id)
+			return faultf(errcode.InvalidReplicaAssignment, "The manual partition assignment includes the broker %d more than once.", id)
 		}
 		seen[id] = true
 	}
@@ -213,7 +214,7 @@ func (b *Broker) newTopicConfigs(q *kmsg.CreateTopicsRequestTopic) (map[string]s
 	for i := range q.Configs {
 		c := &q.Configs[i]
 		if c.Value == nil {
-			return nil, faultf(errInvalidConfig, "Null value not supported for topic configs: %s", c.Name)
+			return nil, faultf(errcode.InvalidConfig, "Null value not supported for topic configs: %s", c.Name)
 		}
 		if j, twice := at[c.Name]; twice {
 			ops[j].Value = c.Value

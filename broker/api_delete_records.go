@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/raft"
 
@@ -33,7 +34,7 @@ func (b *Broker) deleteRecords(ctx context.Context, rc *requestContext, req *kms
 			answer.Default()
 			answer.Partition, answer.LowWatermark = q.Partitions[j].Partition, -1
 			if !allowed {
-				answer.ErrorCode = errTopicAuth
+				answer.ErrorCode = errcode.TopicAuthorizationFailed
 				continue
 			}
 			var d deleted
@@ -42,7 +43,7 @@ func (b *Broker) deleteRecords(ctx context.Context, rc *requestContext, req *kms
 				d = deleted{p, offset, answer}
 				return adminCode(err)
 			})
-			if answer.ErrorCode == errNone {
+			if answer.ErrorCode == errcode.None {
 				waiting = append(waiting, d)
 			}
 		}
@@ -67,21 +68,21 @@ func (b *Broker) deleteRecordsOf(ctx context.Context, img *raft.Image, topic str
 		return nil, 0, err
 	}
 	if isInternalTopic(topic) {
-		return nil, 0, faultf(errInvalidTopic, "Cannot delete records of internal topic %s", topic)
+		return nil, 0, faultf(errcode.InvalidTopicException, "Cannot delete records of internal topic %s", topic)
 	}
 	p, code := b.ledPartition(img, topic, q.Partition)
-	if code != errNone {
+	if code != errcode.None {
 		return nil, 0, faultf(code, "%s-%d is not led here", topic, q.Partition)
 	}
 	if t := b.conf.Topic(img.TopicConfig(topic)); t.Compact && !t.Delete {
-		return nil, 0, faultf(errPolicyViolation, "Records of partition %s-%d can not be deleted due to the configured policy", topic, q.Partition)
+		return nil, 0, faultf(errcode.PolicyViolation, "Records of partition %s-%d can not be deleted due to the configured policy", topic, q.Partition)
 	}
 	offset, hw := q.Offset, p.HighWatermark()
 	if offset == -1 {
 		offset = hw
 	}
 	if offset < 0 || offset > hw {
-		return nil, 0, faultf(errOffsetOutOfRange, "offset %d is not between 0 and the high watermark %d", offset, hw)
+		return nil, 0, faultf(errcode.OffsetOutOfRange, "offset %d is not between 0 and the high watermark %d", offset, hw)
 	}
 	return p, offset, p.DeleteBefore(offset)
 }
@@ -89,22 +90,22 @@ func (b *Broker) deleteRecordsOf(ctx context.Context, img *raft.Image, topic str
 // ledPartition returns a partition that this broker leads, or an error code.
 func (b *Broker) ledPartition(img *raft.Image, topic string, index int32) (*replica.Partition, int16) {
 	p, code := b.hostedPartition(img, topic, index)
-	if code != errNone {
+	if code != errcode.None {
 		return nil, code
 	}
 	if _, leading := p.LeaderEpoch(); !leading {
-		return nil, errNotLeaderOrFollower
+		return nil, errcode.NotLeaderOrFollower
 	}
-	return p, errNone
+	return p, errcode.None
 }
 
 // hostedPartition returns a partition that this broker has a replica of, or an error code.
 func (b *Broker) hostedPartition(img *raft.Image, topic string, index int32) (*replica.Partition, int16) {
 	if img.Partition(topic, index) == nil {
-		return nil, errUnknownTopicOrPartition
+		return nil, errcode.UnknownTopicOrPartition
 	}
 	if p := b.partitions.Get(topic, index); p != nil {
-		return p, errNone
+		return p, errcode.None
 	}
-	return nil, errNotLeaderOrFollower
+	return nil, errcode.NotLeaderOrFollower
 }

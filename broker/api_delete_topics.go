@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"millrace/broker/errcode"
 	"millrace/broker/logging"
 	"millrace/raft"
 
@@ -45,25 +46,25 @@ func (b *Broker) deleteTopics(ctx context.Context, rc *requestContext, req *kmsg
 		t, err := b.topicToDelete(img, rc, q)
 		if err == nil && t.Name == transactionStateTopic && b.transactionsOn() {
 			// A new topic would begin with lower leader epochs, and partitions refuse markers from an older coordinator epoch.
-			err = faultf(errInvalidRequest, "The internal topic %s cannot be deleted.", t.Name)
+			err = faultf(errcode.InvalidRequest, "The internal topic %s cannot be deleted.", t.Name)
 		}
 		switch {
 		case q.Topic != nil && named[*q.Topic] == 0, q.Topic == nil && numbered[raft.UUID(q.TopicID)] == 0:
 			continue // a repetition that has its answer
 		case q.Topic != nil && named[*q.Topic] > 1:
 			named[*q.Topic] = 0
-			err = faultf(errInvalidRequest, "Duplicate topic name.")
+			err = faultf(errcode.InvalidRequest, "Duplicate topic name.")
 		case q.Topic == nil && numbered[raft.UUID(q.TopicID)] > 1 && !raft.UUID(q.TopicID).IsZero():
 			numbered[raft.UUID(q.TopicID)] = 0
-			err = faultf(errInvalidRequest, "Duplicate topic id.")
+			err = faultf(errcode.InvalidRequest, "Duplicate topic id.")
 		case err == nil && chosen[t.ID]:
-			err = faultf(errInvalidRequest, "The provided topic name maps to an ID that was already supplied.")
+			err = faultf(errcode.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
 		case err == nil:
 			err = changes.take(t.Partitions.Len())
 		}
 		if err != nil {
 			r.ErrorCode, r.ErrorMessage = answer(err)
-			if t != nil && r.ErrorCode == errTopicAuth {
+			if t != nil && r.ErrorCode == errcode.TopicAuthorizationFailed {
 				r.Topic = kmsg.StringPtr(t.Name)
 			}
 		} else {
@@ -99,20 +100,20 @@ func (b *Broker) topicToDelete(img *raft.Image, rc *requestContext, q *kmsg.Dele
 	id := raft.UUID(q.TopicID)
 	switch {
 	case !b.conf.DeleteTopics() && rc.Version < 3:
-		return nil, faultf(errInvalidRequest, "Topic deletion is disabled.")
+		return nil, faultf(errcode.InvalidRequest, "Topic deletion is disabled.")
 	case !b.conf.DeleteTopics():
-		return nil, faultf(errTopicDeletionDisabled, "Topic deletion is disabled.")
+		return nil, faultf(errcode.TopicDeletionDisabled, "Topic deletion is disabled.")
 	case q.Topic != nil && !id.IsZero():
-		return nil, faultf(errInvalidRequest, "You may not specify both topic name and topic id.")
+		return nil, faultf(errcode.InvalidRequest, "You may not specify both topic name and topic id.")
 	case q.Topic == nil && id.IsZero():
-		return nil, faultf(errInvalidRequest, "Neither topic name nor id were specified.")
+		return nil, faultf(errcode.InvalidRequest, "Neither topic name nor id were specified.")
 	case q.Topic != nil:
 		t := img.Topic(*q.Topic)
 		switch all := b.holds(rc, toDelete, theCluster, clusterName); {
 		case !all && !b.may(rc, toDescribe, aTopic, *q.Topic):
 			return nil, errDenied(aTopic)
 		case t == nil:
-			return nil, faultf(errUnknownTopicOrPartition, "This server does not host this topic-partition.")
+			return nil, faultf(errcode.UnknownTopicOrPartition, "This server does not host this topic-partition.")
 		case !all && !b.may(rc, toDelete, aTopic, *q.Topic):
 			return nil, errDenied(aTopic)
 		default:
@@ -122,7 +123,7 @@ func (b *Broker) topicToDelete(img *raft.Image, rc *requestContext, q *kmsg.Dele
 		t := img.TopicByID(id)
 		switch {
 		case t == nil:
-			return nil, faultf(errUnknownTopicID, "This server does not host this topic ID.")
+			return nil, faultf(errcode.UnknownTopicID, "This server does not host this topic ID.")
 		case b.holds(rc, toDelete, theCluster, clusterName), b.may(rc, toDelete, aTopic, t.Name):
 			return t, nil
 		case b.holds(rc, toDescribe, aTopic, t.Name):

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -19,9 +20,9 @@ func (b *Broker) describeCluster(_ context.Context, rc *requestContext, req *kms
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.EndpointType = endpointBrokers
 	if rc.Version >= 1 && req.EndpointType != endpointBrokers {
-		err := faultf(errUnsupportedEndpointType, "Unsupported endpoint type %d", req.EndpointType)
+		err := faultf(errcode.UnsupportedEndpointType, "Unsupported endpoint type %d", req.EndpointType)
 		if req.EndpointType == endpointControllers {
-			err = faultf(errMismatchedEndpointType, "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER")
+			err = faultf(errcode.MismatchedEndpointType, "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER")
 		}
 		resp.ErrorCode, resp.ErrorMessage = answer(err)
 		return resp

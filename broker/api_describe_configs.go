@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -70,7 +71,7 @@ func (b *Broker) describeResource(img *raft.Image, q *kmsg.DescribeConfigsReques
 			return nil, f
 		}
 		if img.Topic(q.ResourceName) == nil {
-			return nil, faultf(errUnknownTopicOrPartition, "This server does not host this topic-partition.")
+			return nil, faultf(errcode.UnknownTopicOrPartition, "This server does not host this topic-partition.")
 		}
 		return b.conf.DescribeTopic(img.TopicConfig(q.ResourceName), names), nil
 	case kmsg.ConfigResourceTypeBroker:
@@ -122,13 +123,13 @@ func (b *Broker) configFault(rc *requestContext, op kmsg.ACLOperation, kind kmsg
 // ownBrokerFault returns an error if a broker resource is not this broker.
 func (b *Broker) ownBrokerFault(name string) *fault {
 	if id, err := strconv.ParseInt(name, 10, 32); err != nil || int32(id) != b.nodeID {
-		return faultf(errInvalidRequest, "Unexpected broker id, expected %d or empty string, but received %.60s", b.nodeID, name)
+		return faultf(errcode.InvalidRequest, "Unexpected broker id, expected %d or empty string, but received %.60s", b.nodeID, name)
 	}
 	return nil
 }
 
 func resourceTypeFault(t kmsg.ConfigResourceType) *fault {
-	return faultf(errInvalidRequest, "Unsupported resource type: %v. Supported are topics, brokers, broker loggers, groups and client metrics subscriptions.", t)
+	return faultf(errcode.InvalidRequest, "Unsupported resource type: %v. Supported are topics, brokers, broker loggers, groups and client metrics subscriptions.", t)
 }
 
 // describedEntry converts a setting for the answer.

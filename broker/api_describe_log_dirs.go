@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 
+	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/engine/disk"
 
@@ -27,7 +28,7 @@ func (b *Broker) describeLogDirs(_ context.Context, _ *requestContext, req *kmsg
 	if free, total, err := disk.OS().Statfs(b.opts.DataDir); err == nil {
 		dir.TotalBytes, dir.UsableBytes = total, free
 	} else {
-		dir.ErrorCode = errKafkaStorage
+		dir.ErrorCode = errcode.KafkaStorageError
 	}
 	add := func(t *replica.Topic, want func(int32) bool) {
 		r := kmsg.NewDescribeLogDirsResponseDirTopic()

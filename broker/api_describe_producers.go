@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"millrace/broker/errcode"
 	"millrace/engine/producer"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,12 +19,12 @@ func (b *Broker) describeProducers(_ context.Context, rc *requestContext, req *k
 		q := &req.Topics[i]
 		r := kmsg.NewDescribeProducersResponseTopic()
 		r.Topic = q.Topic
-		ofTopic := errNone // error for all partitions of the topic
+		ofTopic := errcode.None // error for all partitions of the topic
 		switch {
 		case topicNameFault(q.Topic) != nil:
-			ofTopic = errInvalidTopic
+			ofTopic = errcode.InvalidTopicException
 		case !b.may(rc, toRead, aTopic, q.Topic):
-			ofTopic = errTopicAuth
+			ofTopic = errcode.TopicAuthorizationFailed
 		}
 		for _, index := range q.Partitions {
 			if !named.add(partitionName{topic: q.Topic, index: index}) {
@@ -32,10 +33,10 @@ func (b *Broker) describeProducers(_ context.Context, rc *requestContext, req *k
 			rp := kmsg.NewDescribeProducersResponseTopicPartition()
 			rp.Partition = index
 			p, code := b.hostedPartition(img, q.Topic, index)
-			if ofTopic != errNone {
+			if ofTopic != errcode.None {
 				code = ofTopic
 			}
-			if code != errNone {
+			if code != errcode.None {
 				rp.ErrorCode = code
 				r.Partitions = append(r.Partitions, rp)
 				continue

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -37,7 +38,7 @@ func (b *Broker) describeQuorum(ctx context.Context, _ *requestContext, req *kms
 			if rt.Topic == clusterMetadataTopic && rp.Partition == 0 {
 				b.describeMembers(&rp, img, members)
 			} else {
-				rp.ErrorCode, rp.ErrorMessage = errUnknownTopicOrPartition, kmsg.StringPtr("This server does not host this topic-partition.")
+				rp.ErrorCode, rp.ErrorMessage = errcode.UnknownTopicOrPartition, kmsg.StringPtr("This server does not host this topic-partition.")
 			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"millrace/broker/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -60,14 +61,14 @@ func (b *Broker) describeTopicPartitions(_ context.Context, rc *requestContext, 
 		r := kmsg.NewDescribeTopicPartitionsResponseTopic()
 		r.Topic = kmsg.StringPtr(name)
 		if !all && !b.may(rc, toDescribe, aTopic, name) {
-			r.ErrorCode = errTopicAuth
+			r.ErrorCode = errcode.TopicAuthorizationFailed
 			resp.Topics = append(resp.Topics, r)
 			continue
 		}
 		if t == nil {
-			r.ErrorCode = errUnknownTopicOrPartition
+			r.ErrorCode = errcode.UnknownTopicOrPartition
 			if topicNameFault(name) != nil {
-				r.ErrorCode = errInvalidTopic
+				r.ErrorCode = errcode.InvalidTopicException
 			}
 			resp.Topics = append(resp.Topics, r)
 			continue
@@ -91,7 +92,7 @@ func (b *Broker) describeTopicPartitions(_ context.Context, rc *requestContext, 
 func refuseDescription(resp *kmsg.DescribeTopicPartitionsResponse, names []string) *kmsg.DescribeTopicPartitionsResponse {
 	for _, name := range names {
 		r := kmsg.NewDescribeTopicPartitionsResponseTopic()
-		r.Topic, r.ErrorCode = kmsg.StringPtr(name), errInvalidRequest
+		r.Topic, r.ErrorCode = kmsg.StringPtr(name), errcode.InvalidRequest
 		resp.Topics = append(resp.Topics, r)
 	}
 	return resp

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"millrace/broker/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,7 +30,7 @@ func (b *Broker) electLeaders(ctx context.Context, rc *requestContext, req *kmsg
 		kind = req.ElectionType
 	}
 	if kind != electPreferred && kind != electUnclean {
-		resp.ErrorCode = errInvalidRequest
+		resp.ErrorCode = errcode.InvalidRequest
 		return resp
 	}
 	img := b.meta.Image()
@@ -52,7 +53,7 @@ func (b *Broker) electLeaders(ctx context.Context, rc *requestContext, req *kmsg
 	at := map[string]int{}
 	for _, e := range wanted {
 		code, text := answer(e.err)
-		if e.optional && code == errElectionNotNeeded {
+		if e.optional && code == errcode.ElectionNotNeeded {
 			continue
 		}
 		if e.unclean && e.err == nil {
@@ -89,12 +90,12 @@ func (b *Broker) elect(ctx context.Context, img *raft.Image, kind int8, wanted [
 	for _, e := range wanted {
 		t := img.Topic(e.topic)
 		if t == nil {
-			e.err = faultf(errUnknownTopicOrPartition, "No such topic as %s", e.topic)
+			e.err = faultf(errcode.UnknownTopicOrPartition, "No such topic as %s", e.topic)
 			continue
 		}
 		p := t.Partition(e.index)
 		if p == nil {
-			e.err = faultf(errUnknownTopicOrPartition, "No such partition as %s-%d", e.topic, e.index)
+			e.err = faultf(errcode.UnknownTopicOrPartition, "No such partition as %s-%d", e.topic, e.index)
 			continue
 		}
 		c := raft.Election{TopicID: t.ID, Partition: e.index, PartitionEpoch: p.PartitionEpoch, Leader: raft.NoBroker}
@@ -127,9 +128,9 @@ func preferred(img *raft.Image, p *raft.Partition) (int32, error) {
 	first := p.Replicas[0]
 	switch {
 	case p.Leader == first:
-		return first, faultf(errElectionNotNeeded, "Leader election not needed for topic partition.")
+		return first, faultf(errcode.ElectionNotNeeded, "Leader election not needed for topic partition.")
 	case !img.Live(first) || !slices.Contains(p.ISR, first):
-		return first, faultf(errPreferredLeaderNotAvailable, "The preferred leader was not available.")
+		return first, faultf(errcode.PreferredLeaderNotAvailable, "The preferred leader was not available.")
 	default:
 		return first, nil
 	}
@@ -140,11 +141,11 @@ func mayElectUncleanly(img *raft.Image, p *raft.Partition) (bool, error) {
 	may := func(id int32) bool { return img.Live(id) }
 	switch {
 	case p.Leader != raft.NoLeader:
-		return false, faultf(errElectionNotNeeded, "Leader election not needed for topic partition.")
+		return false, faultf(errcode.ElectionNotNeeded, "Leader election not needed for topic partition.")
 	case slices.ContainsFunc(p.ISR, may) || slices.ContainsFunc(p.ELR, may):
 		return false, nil // a clean election is possible
 	case !slices.ContainsFunc(p.Replicas, may):
-		return false, faultf(errEligibleLeadersNotAvailable, "No replica of the partition is alive.")
+		return false, faultf(errcode.EligibleLeadersNotAvailable, "No replica of the partition is alive.")
 	default:
 		return true, nil
 	}
@@ -153,11 +154,11 @@ func mayElectUncleanly(img *raft.Image, p *raft.Partition) (bool, error) {
 func electionFault(err error) error {
 	switch {
 	case errors.Is(err, raft.ElectionNotNeeded):
-		return faultf(errElectionNotNeeded, "Leader election not needed for topic partition.")
+		return faultf(errcode.ElectionNotNeeded, "Leader election not needed for topic partition.")
 	case errors.Is(err, raft.EligibleLeaderMissing):
-		return faultf(errEligibleLeadersNotAvailable, "Eligible topic partition leaders are not available.")
+		return faultf(errcode.EligibleLeadersNotAvailable, "Eligible topic partition leaders are not available.")
 	case errors.Is(err, raft.InvalidPartitionEpoch), errors.Is(err, raft.StaleControllerEpoch):
-		return faultf(errConcurrentChange, "The partition or the controller changed meanwhile: try again.")
+		return faultf(errcode.NotController, "The partition or the controller changed meanwhile: try again.") // every admin client retries after this code
 	default:
 		return err
 	}

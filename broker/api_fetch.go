@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/acl"
 	"millrace/broker/acl/disabledrules"
+	"millrace/broker/errcode"
 	"millrace/broker/quota"
 	"millrace/broker/replica"
 	"millrace/broker/wire"
@@ -186,7 +187,7 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 			return false, true
 		}
 		if err != nil {
-			if p.out.ErrorCode = codeOf(err); p.out.ErrorCode == errUnknownServer {
+			if p.out.ErrorCode = codeOf(err); p.out.ErrorCode == errcode.UnknownServerError {
 				r.b.cannotRead(err, "topic", p.part.Topic, "partition", p.part.Index, "offset", p.offset)
 			}
 			failed = true
@@ -223,7 +224,7 @@ func (r *fetchRequest) readPart(p *fetchPart, left int, minOne, mayBlock bool) (
 	p.out = wire.FetchResult{Partition: p.partition, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, LeaderID: -1, PreferredReplica: -1}
 	p.first, p.last, p.passed = len(r.spans), len(r.spans), false
 	if r.forbidden(p) {
-		p.out.ErrorCode = errTopicAuth
+		p.out.ErrorCode = errcode.TopicAuthorizationFailed
 		return 0, nil
 	}
 	if p.part == nil {
@@ -235,7 +236,7 @@ func (r *fetchRequest) readPart(p *fetchPart, left int, minOne, mayBlock bool) (
 			return 0, nil
 		}
 		if r.forbidden(p) { // the topic was unknown when the right was first checked
-			p.out.ErrorCode = errTopicAuth
+			p.out.ErrorCode = errcode.TopicAuthorizationFailed
 			return 0, nil
 		}
 	}
@@ -529,7 +530,7 @@ func (r *fetchRequest) answer() {
 		if p.skip {
 			continue
 		}
-		if p.out.ErrorCode == errNotLeaderOrFollower || p.out.ErrorCode == errFencedLeaderEpoch {
+		if p.out.ErrorCode == errcode.NotLeaderOrFollower || p.out.ErrorCode == errcode.FencedLeaderEpoch {
 			p.out.LeaderID, p.out.LeaderEpoch = hints.of(r.b, p.topic, p.topicID, p.partition)
 		}
 		if last == nil || !last.sameTopic(p.sessionPart) {

@@ -5,9 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
+	"millrace/broker/errcode"
 	"millrace/engine"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func TestFetchAnswersEveryPartitionItIsAskedFor(t *testing.T) {
@@ -19,7 +20,7 @@ func TestFetchAnswersEveryPartitionItIsAskedFor(t *testing.T) {
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 4 {
 			t.Fatalf("version %d: %+v", version, resp.Topics)
 		}
-		for i, want := range []int16{errUnknownTopicOrPartition, errNone, errUnknownTopicOrPartition, errUnknownTopicOrPartition} {
+		for i, want := range []int16{errcode.UnknownTopicOrPartition, errcode.None, errcode.UnknownTopicOrPartition, errcode.UnknownTopicOrPartition} {
 			if p := resp.Topics[0].Partitions[i]; p.ErrorCode != want {
 				t.Errorf("version %d, partition %d: error %d, want %d", version, p.Partition, p.ErrorCode, want)
 			}
@@ -67,11 +68,11 @@ func TestFetchSessionTellsOnlyWhatChanged(t *testing.T) {
 	if took := time.Since(start); took > 15*time.Second { // max.wait is 20
 		t.Errorf("an idle fetch woke after %v", took)
 	}
-	if r := c.fetch(next, 5*time.Second); r.ErrorCode != errInvalidFetchSessionEpoch {
+	if r := c.fetch(next, 5*time.Second); r.ErrorCode != errcode.InvalidFetchSessionEpoch {
 		t.Errorf("an old session epoch: error %d", r.ErrorCode)
 	}
 	next.SessionID++
-	if r := c.fetch(next, 5*time.Second); r.ErrorCode != errFetchSessionIDNotFound {
+	if r := c.fetch(next, 5*time.Second); r.ErrorCode != errcode.FetchSessionIDNotFound {
 		t.Errorf("a foreign session: error %d", r.ErrorCode)
 	}
 }

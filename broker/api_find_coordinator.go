@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 	"millrace/raft"
 
@@ -28,9 +29,9 @@ func (b *Broker) findCoordinator(ctx context.Context, rc *requestContext, req *k
 // libraries that use it, retry after other errors until a timeout, and show the message only for authorization errors.
 func noTransactions(software string) int16 {
 	if strings.Contains(software, "rdkafka") || strings.HasPrefix(software, "confluent-kafka") {
-		return errTransactionalIDAuth
+		return errcode.TransactionalIDAuthorizationFailed
 	}
-	return errUnsupportedVersion
+	return errcode.UnsupportedVersion
 }
 
 // noteMissingGroupProtocols logs, once a minute, that the metadata level lacks the newer group protocols. FindCoordinator is
@@ -52,9 +53,9 @@ func (b *Broker) findOne(ctx context.Context, rc *requestContext, kind int8, key
 	}
 	switch {
 	case kind == 0 && !b.may(rc, toDescribe, aGroup, key):
-		return refuse(errGroupAuth, errDenied(aGroup).text)
+		return refuse(errcode.GroupAuthorizationFailed, errDenied(aGroup).text)
 	case kind == 1 && !b.may(rc, toDescribe, aTransaction, key):
-		return refuse(errTransactionalIDAuth, errDenied(aTransaction).text)
+		return refuse(errcode.TransactionalIDAuthorizationFailed, errDenied(aTransaction).text)
 	}
 	topic, create := offsetsTopic, b.createOffsetsTopic
 	switch {
@@ -65,18 +66,18 @@ func (b *Broker) findOne(ctx context.Context, rc *requestContext, kind int8, key
 	case kind == 1:
 		topic, create = transactionStateTopic, b.createTransactionTopic
 	default:
-		return refuse(errInvalidRequest, "unsupported coordinator type: there are coordinators for groups and transactions only")
+		return refuse(errcode.InvalidRequest, "unsupported coordinator type: there are coordinators for groups and transactions only")
 	}
 	img := b.meta.Image()
 	t := img.Topic(topic)
 	if t == nil {
 		if err := create(ctx); err != nil {
 			b.log.Warn("internal topic of a coordinator could not be created", "topic", topic, "error", err)
-			return refuse(errCoordinatorNotAvailable, topic+" could not be created")
+			return refuse(errcode.CoordinatorNotAvailable, topic+" could not be created")
 		}
 		img = b.meta.Image()
 		if t = img.Topic(topic); t == nil {
-			return refuse(errCoordinatorNotAvailable, topic+" is being created")
+			return refuse(errcode.CoordinatorNotAvailable, topic+" is being created")
 		}
 	}
 	if kind == 1 {
@@ -84,11 +85,11 @@ func (b *Broker) findOne(ctx context.Context, rc *requestContext, kind int8, key
 	}
 	leader := img.Broker(t.Partition(group.PartitionFor(key, int32(t.Partitions.Len()))).Leader)
 	if leader == nil || leader.Fenced {
-		return refuse(errCoordinatorNotAvailable, "the coordinator's partition has no leader")
+		return refuse(errcode.CoordinatorNotAvailable, "the coordinator's partition has no leader")
 	}
 	at := b.endpoint(leader, rc.Listener)
 	if at == nil {
-		return refuse(errCoordinatorNotAvailable, "the coordinator has no listener "+rc.Listener)
+		return refuse(errcode.CoordinatorNotAvailable, "the coordinator has no listener "+rc.Listener)
 	}
 	r.ErrorMessage = nil
 	r.NodeID, r.Host, r.Port = leader.ID, at.Host, at.Port

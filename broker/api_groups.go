@@ -5,13 +5,14 @@ import (
 	"sync"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // inGroup is one step of a group's state machine (package group). The answer is sent when the step's records are committed.
-type inGroup func(now time.Time, s *group.Shard, token *groupCall) group.Effects
+type inGroup func(now time.Time, s *group.Machine, token *groupCall) group.Effects
 
 // onGroup runs f on the group's shard. If this broker does not coordinate the group, it answers with refusal and an error
 // code.
@@ -25,7 +26,7 @@ func (b *Broker) onGroupToken(token *groupCall, id string, refusal kmsg.Response
 		group.Fail(refusal, code)
 		token.Reply(refusal)
 	}
-	b.groups.at(id, refuse, func(now time.Time, s *group.Shard) group.Effects { return f(now, s, token) })
+	b.groups.at(id, refuse, func(now time.Time, s *group.Machine) group.Effects { return f(now, s, token) })
 }
 
 func clientOf(rc *requestContext) group.Client {
@@ -34,7 +35,7 @@ func clientOf(rc *requestContext) group.Client {
 
 func (b *Broker) joinGroup(rc *requestContext, c *call, req *kmsg.JoinGroupRequest) {
 	b.offload(c, func() {
-		b.onGroup(c, req.Group, kmsg.NewPtrJoinGroupResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+		b.onGroup(c, req.Group, kmsg.NewPtrJoinGroupResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.JoinGroup(now, t, clientOf(rc), rc.Version, req)
 		})
 	})
@@ -42,7 +43,7 @@ func (b *Broker) joinGroup(rc *requestContext, c *call, req *kmsg.JoinGroupReque
 
 func (b *Broker) syncGroup(rc *requestContext, c *call, req *kmsg.SyncGroupRequest) {
 	b.offload(c, func() {
-		b.onGroup(c, req.Group, kmsg.NewPtrSyncGroupResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+		b.onGroup(c, req.Group, kmsg.NewPtrSyncGroupResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.SyncGroup(now, t, clientOf(rc), rc.Version, req)
 		})
 	})
@@ -50,7 +51,7 @@ func (b *Broker) syncGroup(rc *requestContext, c *call, req *kmsg.SyncGroupReque
 
 func (b *Broker) heartbeat(rc *requestContext, c *call, req *kmsg.HeartbeatRequest) {
 	b.runGroupRequest(c, req.Group, false, func() {
-		b.onGroup(c, req.Group, kmsg.NewPtrHeartbeatResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+		b.onGroup(c, req.Group, kmsg.NewPtrHeartbeatResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.Heartbeat(now, t, clientOf(rc), rc.Version, req)
 		})
 	})
@@ -58,7 +59,7 @@ func (b *Broker) heartbeat(rc *requestContext, c *call, req *kmsg.HeartbeatReque
 
 func (b *Broker) leaveGroup(rc *requestContext, c *call, req *kmsg.LeaveGroupRequest) {
 	b.offload(c, func() {
-		b.onGroup(c, req.Group, kmsg.NewPtrLeaveGroupResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+		b.onGroup(c, req.Group, kmsg.NewPtrLeaveGroupResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.LeaveGroup(now, t, clientOf(rc), rc.Version, req)
 		})
 	})
@@ -105,7 +106,7 @@ func (b *Broker) describeClassicGroups(rc *requestContext, c *call, req *kmsg.De
 			return false
 		}
 		rg := kmsg.NewDescribeGroupsResponseGroup()
-		rg.Group, rg.ErrorCode = id, errGroupAuth
+		rg.Group, rg.ErrorCode = id, errcode.GroupAuthorizationFailed
 		resp.Groups = append(resp.Groups, rg)
 		return true
 	})
@@ -127,7 +128,7 @@ func (b *Broker) describeClassicGroups(rc *requestContext, c *call, req *kmsg.De
 				}
 			})
 		}}
-		b.onGroupToken(token, id, refusal, func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+		b.onGroupToken(token, id, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.DescribeGroups(now, t, clientOf(rc), rc.Version, one)
 		})
 	}
@@ -148,7 +149,7 @@ func (b *Broker) deleteEachGroup(rc *requestContext, c *call, req *kmsg.DeleteGr
 			return false
 		}
 		rg := kmsg.NewDeleteGroupsResponseGroup()
-		rg.Group, rg.ErrorCode = id, errGroupAuth
+		rg.Group, rg.ErrorCode = id, errcode.GroupAuthorizationFailed
 		resp.Groups = append(resp.Groups, rg)
 		return true
 	})
@@ -163,7 +164,7 @@ func (b *Broker) deleteEachGroup(rc *requestContext, c *call, req *kmsg.DeleteGr
 		token := &groupCall{call: c, finish: func(r kmsg.Response) {
 			all.part(func() { resp.Groups = append(resp.Groups, r.(*kmsg.DeleteGroupsResponse).Groups...) })
 		}}
-		b.onGroupToken(token, id, refusal, func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+		b.onGroupToken(token, id, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.DeleteGroups(now, t, clientOf(rc), rc.Version, one)
 		})
 	}
@@ -194,7 +195,7 @@ func (b *Broker) listAllGroups(rc *requestContext, c *call, req *kmsg.ListGroups
 				}
 			})
 		}}
-		if code := s.Run(func(now time.Time, st *group.Shard) group.Effects {
+		if code := s.Run(func(now time.Time, st *group.Machine) group.Effects {
 			return st.ListGroups(now, token, clientOf(rc), rc.Version, req)
 		}); code != 0 {
 			refusal := kmsg.NewPtrListGroupsResponse()

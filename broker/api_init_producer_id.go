@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/txn"
 	"millrace/raft"
 
@@ -106,7 +107,7 @@ func (b *Broker) initProducerID(ctx context.Context, rc *requestContext, req *km
 	// A producer without a transactional id always gets a new id, even if the request has its old one (KIP-360), as in Kafka.
 	id, err := b.producerIDs.take(ctx, b)
 	if err != nil {
-		resp.ErrorCode = errCoordinatorLoadInProgress // as in Kafka: the client retries, and does not look for a coordinator
+		resp.ErrorCode = errcode.CoordinatorLoadInProgress // as in Kafka: the client retries, and does not look for a coordinator
 		return resp
 	}
 	resp.ProducerID, resp.ProducerEpoch = id, 0
@@ -117,18 +118,18 @@ func (b *Broker) initTransactional(ctx context.Context, rc *requestContext, req 
 	id := *req.TransactionalID
 	switch {
 	case id == "":
-		resp.ErrorCode = errInvalidRequest
+		resp.ErrorCode = errcode.InvalidRequest
 	case !b.transactionsOn():
-		resp.ErrorCode = errUnsupportedVersion
+		resp.ErrorCode = errcode.UnsupportedVersion
 	}
-	if resp.ErrorCode != errNone {
+	if resp.ErrorCode != errcode.None {
 		return resp
 	}
 	loaded := false
 	ask := func() *kmsg.InitProducerIDResponse {
 		refusal := *resp
 		return b.awaitAnswer(ctx, &refusal, func(respond answerTo) {
-			b.onTransactionalID(id, &refusal, respond, func(now time.Time, s *txn.Shard, to answerTo) txn.Effects {
+			b.onTransactionalID(id, &refusal, respond, func(now time.Time, s *txn.Machine, to answerTo) txn.Effects {
 				loaded = true
 				return s.InitProducerID(now, to, rc.Version, req)
 			})
@@ -137,7 +138,7 @@ func (b *Broker) initTransactional(ctx context.Context, rc *requestContext, req 
 	answer := ask()
 	// A loaded coordinator gives this error if it needs a new producer id and there is none, because it must not block. Only such
 	// requests wait. If one for a known producer waited, it could fence the producer's next process, which has begun meanwhile.
-	if loaded && answer.ErrorCode == errCoordinatorLoadInProgress && b.producerIDs.fill(ctx, b) == nil {
+	if loaded && answer.ErrorCode == errcode.CoordinatorLoadInProgress && b.producerIDs.fill(ctx, b) == nil {
 		answer = ask()
 	}
 	return answer

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"millrace/broker/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,7 +25,7 @@ func (b *Broker) listConfigResources(_ context.Context, rc *requestContext, req 
 		want = nil
 		for _, t := range req.ResourceTypes {
 			if !slices.Contains(known, kmsg.ConfigResourceType(t)) {
-				resp.ErrorCode = errUnsupportedVersion
+				resp.ErrorCode = errcode.UnsupportedVersion
 				return resp
 			}
 			want = append(want, kmsg.ConfigResourceType(t))

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"millrace/broker/errcode"
 	"millrace/broker/replica"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -38,7 +39,7 @@ func (b *Broker) listOffsets(ctx context.Context, rc *requestContext, req *kmsg.
 			q := &qt.Partitions[j]
 			if !allowed {
 				r := noOffset(q.Partition)
-				r.ErrorCode = errTopicAuth
+				r.ErrorCode = errcode.TopicAuthorizationFailed
 				rt.Partitions = append(rt.Partitions, r)
 				continue
 			}
@@ -55,7 +56,7 @@ func (b *Broker) listOffsets(ctx context.Context, rc *requestContext, req *kmsg.
 			default: // a duplicate, perhaps with another timestamp; the client could not assign the answers
 				times[name] = 0
 				r = noOffset(q.Partition)
-				r.ErrorCode = errInvalidRequest
+				r.ErrorCode = errcode.InvalidRequest
 			}
 			rt.Partitions = append(rt.Partitions, r)
 		}
@@ -91,7 +92,7 @@ func (b *Broker) listOffset(rc *requestContext, topic string, q *kmsg.ListOffset
 	unsure := p.CheckLatest()
 	refuse := func() {
 		if r.ErrorCode = codeOf(unsure); unsure != nil && rc.Version < 5 {
-			r.ErrorCode = errLeaderNotAvailable // older clients do not support OFFSET_NOT_AVAILABLE
+			r.ErrorCode = errcode.LeaderNotAvailable // older clients do not support OFFSET_NOT_AVAILABLE
 		}
 	}
 	log := p.Log()
@@ -123,7 +124,7 @@ func (b *Broker) listOffset(rc *requestContext, topic string, q *kmsg.ListOffset
 	case q.Timestamp == tsMaxTimestamp && rc.Version >= 7:
 		found(log.MaxTimestampOffset())
 	case q.Timestamp < 0:
-		r.ErrorCode = errUnsupportedVersion
+		r.ErrorCode = errcode.UnsupportedVersion
 	default:
 		found(log.OffsetForTimestamp(q.Timestamp))
 	}

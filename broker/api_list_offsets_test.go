@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -58,10 +59,10 @@ func TestOffsetsByTimeWhileTheHighWatermarkLags(t *testing.T) {
 	}{
 		{"a time before the high watermark", early - 1, 0, 7, 0},
 		{"the earliest offset", tsEarliest, 0, 7, 0},
-		{"a time behind it", early + 1, -1, 7, errOffsetNotAvailable},
-		{"the newest time, which lies behind it", tsMaxTimestamp, -1, 7, errOffsetNotAvailable},
-		{"the end", tsLatest, -1, 7, errOffsetNotAvailable},
-		{"a time behind it, of an old client", early + 1, -1, 4, errLeaderNotAvailable},
+		{"a time behind it", early + 1, -1, 7, errcode.OffsetNotAvailable},
+		{"the newest time, which lies behind it", tsMaxTimestamp, -1, 7, errcode.OffsetNotAvailable},
+		{"the end", tsLatest, -1, 7, errcode.OffsetNotAvailable},
+		{"a time behind it, of an old client", early + 1, -1, 4, errcode.LeaderNotAvailable},
 	} {
 		req, rt, rp := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
 		req.Version, rt.Topic, rp.Timestamp, rp.CurrentLeaderEpoch = c.version, "t", c.time, -1
@@ -77,7 +78,7 @@ func TestOffsetsByTimeWhileTheHighWatermarkLags(t *testing.T) {
 func TestPartitionThatListOffsetsNamesTwiceIsRefused(t *testing.T) {
 	a := newAPICaller(t)
 	got := a.call(latest(0, 1, 0)).(*kmsg.ListOffsetsResponse).Topics[0].Partitions
-	if len(got) != 2 || got[0].Partition != 0 || got[0].ErrorCode != errInvalidRequest || got[0].Offset != -1 || got[1].ErrorCode != errUnknownTopicOrPartition {
+	if len(got) != 2 || got[0].Partition != 0 || got[0].ErrorCode != errcode.InvalidRequest || got[0].Offset != -1 || got[1].ErrorCode != errcode.UnknownTopicOrPartition {
 		t.Errorf("%+v", got)
 	}
 	if end := endIn(a.call(latest(0))); end != 10 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"millrace/broker/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -62,8 +63,8 @@ func (b *Broker) metadata(ctx context.Context, rc *requestContext, req *kmsg.Met
 				continue
 			}
 			t := b.metadataFor(img, rc, q)
-			if t.ErrorCode != errNone && q.Topic != nil && uncreated.has(*q.Topic) {
-				t.ErrorCode = errTopicAuth
+			if t.ErrorCode != errcode.None && q.Topic != nil && uncreated.has(*q.Topic) {
+				t.ErrorCode = errcode.TopicAuthorizationFailed
 			}
 			resp.Topics = append(resp.Topics, t)
 		}
@@ -73,7 +74,7 @@ func (b *Broker) metadata(ctx context.Context, rc *requestContext, req *kmsg.Met
 	}
 	if req.IncludeTopicAuthorizedOperations {
 		for i := range resp.Topics {
-			if t := &resp.Topics[i]; t.Topic != nil && t.ErrorCode != errTopicAuth {
+			if t := &resp.Topics[i]; t.Topic != nil && t.ErrorCode != errcode.TopicAuthorizationFailed {
 				t.AuthorizedOperations = b.authorizedOperations(rc, aTopic, *t.Topic)
 			}
 		}
@@ -88,24 +89,24 @@ func (b *Broker) metadataFor(img *raft.Image, rc *requestContext, q *kmsg.Metada
 	if q.Topic == nil {
 		switch t := img.TopicByID(q.TopicID); {
 		case t == nil:
-			missing.ErrorCode = errUnknownTopicID
+			missing.ErrorCode = errcode.UnknownTopicID
 		case !b.may(rc, toDescribe, aTopic, t.Name):
-			missing.ErrorCode = errTopicAuth
+			missing.ErrorCode = errcode.TopicAuthorizationFailed
 		default:
 			return b.metadataTopic(img, rc, t)
 		}
 		return missing
 	}
 	if !b.may(rc, toDescribe, aTopic, *q.Topic) {
-		missing.TopicID, missing.ErrorCode = [16]byte{}, errTopicAuth
+		missing.TopicID, missing.ErrorCode = [16]byte{}, errcode.TopicAuthorizationFailed
 		return missing
 	}
 	if t := img.Topic(*q.Topic); t != nil {
 		return b.metadataTopic(img, rc, t)
 	}
-	missing.ErrorCode = errUnknownTopicOrPartition
+	missing.ErrorCode = errcode.UnknownTopicOrPartition
 	if topicNameFault(*q.Topic) != nil {
-		missing.ErrorCode = errInvalidTopic
+		missing.ErrorCode = errcode.InvalidTopicException
 	}
 	return missing
 }
@@ -119,8 +120,8 @@ func (b *Broker) metadataTopic(img *raft.Image, rc *requestContext, t *raft.Topi
 		mp.Partition, mp.LeaderEpoch = int32(i), p.LeaderEpoch
 		mp.Replicas, mp.ISR, mp.OfflineReplicas = p.Replicas, p.ISR, b.offlineReplicas(img, p, rc.Listener)
 		mp.Leader, mp.ErrorCode = b.leaderFor(img, p, rc.Listener)
-		if mp.ErrorCode == errListenerNotFound && rc.Version < 6 {
-			mp.ErrorCode = errLeaderNotAvailable // older clients do not support LISTENER_NOT_FOUND
+		if mp.ErrorCode == errcode.ListenerNotFound && rc.Version < 6 {
+			mp.ErrorCode = errcode.LeaderNotAvailable // older clients do not support LISTENER_NOT_FOUND
 		}
 		m.Partitions[i] = mp
 	}

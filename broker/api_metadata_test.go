@@ -3,6 +3,8 @@ package broker
 import (
 	"testing"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -23,7 +25,7 @@ func TestMetadataByTopicID(t *testing.T) {
 		if len(topics) != 2 || topics[0].Topic == nil || *topics[0].Topic != "orders" || topics[0].TopicID != orders || len(topics[0].Partitions) != 1 {
 			t.Fatalf("answer %+v", topics)
 		}
-		if topics[1].Topic != nil || topics[1].TopicID != unknown || topics[1].ErrorCode != errUnknownTopicID {
+		if topics[1].Topic != nil || topics[1].TopicID != unknown || topics[1].ErrorCode != errcode.UnknownTopicID {
 			t.Errorf("unknown topic: %+v", topics[1])
 		}
 	}

@@ -5,9 +5,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"millrace/broker/errcode"
 	"millrace/raft"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // epochPatience limits the quorum read that checks whether this broker still leads.
@@ -32,7 +33,7 @@ func (b *Broker) offsetForLeaderEpoch(ctx context.Context, rc *requestContext, r
 			var r kmsg.OffsetForLeaderEpochResponseTopicPartition
 			if !allowed {
 				r.Default()
-				r.Partition, r.ErrorCode = qt.Partitions[j].Partition, errTopicAuth
+				r.Partition, r.ErrorCode = qt.Partitions[j].Partition, errcode.TopicAuthorizationFailed
 				rt.Partitions = append(rt.Partitions, r)
 				continue
 			}
@@ -59,7 +60,7 @@ func (b *Broker) endOfEpoch(latest func() (*raft.Image, error), topic string, q 
 	} else if epoch, _ := p.LeaderEpoch(); q.LeaderEpoch > epoch && !leadsIn(latest, topic, q.Partition, epoch) {
 		// The client has read from a newer leader. Answering that there is no such epoch would make a consumer believe that all
 		// records it has read are lost; that answer is for a topic that was deleted and created again.
-		r.ErrorCode = errNotLeaderOrFollower
+		r.ErrorCode = errcode.NotLeaderOrFollower
 	} else {
 		// The end of the log, not the high watermark. The one of a new leader may be below that of the last leader, and a
 		// consumer takes an end below its position for lost records.

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -62,14 +64,14 @@ func TestUnknownEpochIsNotDeniedByADeposedLeader(t *testing.T) {
 			f.stopNode(id) // so that it cannot hear of a successor any more
 		}
 	}
-	if got := askEpoch(t, c, p.LeaderEpoch+1); got.ErrorCode != errNotLeaderOrFollower {
+	if got := askEpoch(t, c, p.LeaderEpoch+1); got.ErrorCode != errcode.NotLeaderOrFollower {
 		t.Errorf("%+v, want an error that lets the consumer ask again", got)
 	}
 	eventually(t, "the end of the lease", func() bool { return !b.member.LeaseValid() })
 	// The same without epochs: what lies behind this log's end may be in the successor's.
 	fetch := fetchOf(11, "t", 0)
 	fetch.Topics[0].Partitions[0].FetchOffset = 5
-	if got := dialRaw(t, b).fetch(fetch, time.Minute).Topics[0].Partitions[0].ErrorCode; got != errOffsetNotAvailable {
+	if got := dialRaw(t, b).fetch(fetch, time.Minute).Topics[0].Partitions[0].ErrorCode; got != errcode.OffsetNotAvailable {
 		t.Errorf("error %d, want an error that lets the consumer ask again", got)
 	}
 	// And where the log ends: the successor may have told the same client more.
@@ -78,7 +80,7 @@ func TestUnknownEpochIsNotDeniedByADeposedLeader(t *testing.T) {
 	topic.Topic, partition.Timestamp = "t", tsLatest
 	latest.Topics = append(latest.Topics, topic)
 	latest.Topics[0].Partitions = append(latest.Topics[0].Partitions, partition)
-	for version, want := range map[int16]int16{4: errLeaderNotAvailable, 5: errOffsetNotAvailable} {
+	for version, want := range map[int16]int16{4: errcode.LeaderNotAvailable, 5: errcode.OffsetNotAvailable} {
 		latest.Version = version
 		if got := (&apiCaller{t: t, conn: dialRaw(t, b)}).call(latest).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]; got.ErrorCode != want {
 			t.Errorf("version %d: %+v, want error %d", version, got, want)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 	"millrace/broker/replica"
 
@@ -65,7 +66,7 @@ func (b *Broker) commitOffsets(rc *requestContext, c *call, req *kmsg.OffsetComm
 		}
 		c.respond(r)
 	}}
-	b.onGroupToken(token, req.Group, refusal, func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+	b.onGroupToken(token, req.Group, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.OffsetCommit(now, t, clientOf(rc), rc.Version, req)
 	})
 }
@@ -99,14 +100,14 @@ func (b *Broker) topicOfOffsets(rc *requestContext, op kmsg.ACLOperation, name *
 	if rc.Version < offsetsByID {
 		t = b.partitions.Topic(*name)
 	} else if t = b.partitions.TopicByID(id); t == nil {
-		return nil, errUnknownTopicID
+		return nil, errcode.UnknownTopicID
 	} else {
 		*name = t.Name
 	}
 	if !b.may(rc, op, aTopic, *name) {
-		return nil, errTopicAuth
+		return nil, errcode.TopicAuthorizationFailed
 	}
-	return t, errUnknownTopicOrPartition
+	return t, errcode.UnknownTopicOrPartition
 }
 
 // offsetFetch handles OffsetFetch. From version 8 on a request may have several groups, and the shard of each one answers.
@@ -139,7 +140,7 @@ func (b *Broker) offsetFetchOfEach(rc *requestContext, c *call, req *kmsg.Offset
 		rg.Group = id
 		refusal.Groups = append(refusal.Groups, rg)
 		if !b.may(rc, toDescribe, aGroup, id) {
-			rg.ErrorCode = errGroupAuth
+			rg.ErrorCode = errcode.GroupAuthorizationFailed
 			all.part(func() { resp.Groups = append(resp.Groups, rg) })
 			continue
 		}
@@ -158,7 +159,7 @@ func (b *Broker) offsetFetchOfEach(rc *requestContext, c *call, req *kmsg.Offset
 			}
 			all.part(func() { resp.Groups = append(resp.Groups, *g) })
 		}}
-		b.onGroupToken(token, id, refusal, func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+		b.onGroupToken(token, id, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.OffsetFetch(now, t, clientOf(rc), rc.Version, one)
 		})
 	}
@@ -176,7 +177,7 @@ func (b *Broker) offsetFetchOfOne(rc *requestContext, c *call, req *kmsg.OffsetF
 		refusal.Topics = offsetsWithout(req.Topics)
 	}
 	if !b.may(rc, toDescribe, aGroup, req.Group) {
-		group.Fail(refusal, errGroupAuth)
+		group.Fail(refusal, errcode.GroupAuthorizationFailed)
 		c.respond(refusal)
 		return
 	}
@@ -197,14 +198,14 @@ func (b *Broker) offsetFetchOfOne(rc *requestContext, c *call, req *kmsg.OffsetF
 		if r != refusal {
 			for _, t := range offsetsWithout(hidden) {
 				for i := range t.Partitions {
-					t.Partitions[i].ErrorCode = errTopicAuth
+					t.Partitions[i].ErrorCode = errcode.TopicAuthorizationFailed
 				}
 				resp.Topics = append(resp.Topics, t)
 			}
 		}
 		c.respond(resp)
 	}}
-	b.onGroupToken(token, req.Group, refusal, func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+	b.onGroupToken(token, req.Group, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.OffsetFetch(now, t, clientOf(rc), rc.Version, req)
 	})
 }
@@ -258,7 +259,7 @@ func (b *Broker) nameOffsetTopics(rc *requestContext, g *kmsg.OffsetFetchRequest
 	kept := g.Topics[:0]
 	for _, t := range g.Topics {
 		topic, code := b.topicOfOffsets(rc, toDescribe, &t.Topic, t.TopicID)
-		if topic != nil || rc.Version < offsetsByID && code != errTopicAuth {
+		if topic != nil || rc.Version < offsetsByID && code != errcode.TopicAuthorizationFailed {
 			kept = append(kept, t)
 			continue
 		}
@@ -291,7 +292,7 @@ func (b *Broker) deleteOffsets(rc *requestContext, c *call, req *kmsg.OffsetDele
 		rt.Topic = t.Topic
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetDeleteResponseTopicPartition()
-			rp.Partition, rp.ErrorCode = p.Partition, errTopicAuth
+			rp.Partition, rp.ErrorCode = p.Partition, errcode.TopicAuthorizationFailed
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		forbidden = append(forbidden, rt)
@@ -304,16 +305,16 @@ func (b *Broker) deleteOffsets(rc *requestContext, c *call, req *kmsg.OffsetDele
 			for i := range rt.Partitions {
 				p := &rt.Partitions[i]
 				if topic == nil || p.Partition < 0 || int(p.Partition) >= len(topic.Partitions()) {
-					p.ErrorCode = errUnknownTopicOrPartition
+					p.ErrorCode = errcode.UnknownTopicOrPartition
 				}
 			}
 		}
-		if resp.ErrorCode == errNone {
+		if resp.ErrorCode == errcode.None {
 			resp.Topics = append(resp.Topics, forbidden...)
 		}
 		c.respond(r)
 	}}
-	b.onGroupToken(token, req.Group, kmsg.NewPtrOffsetDeleteResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+	b.onGroupToken(token, req.Group, kmsg.NewPtrOffsetDeleteResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.OffsetDelete(now, t, clientOf(rc), rc.Version, req)
 	})
 }

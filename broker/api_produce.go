@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/quota"
 	"millrace/broker/replica"
 	"millrace/broker/wire"
@@ -101,7 +102,7 @@ func (b *Broker) produce(s *session, f netpoll.Frame, body []byte, version int16
 	p.pending.Store(1)
 	b.renewRights(s)
 	if h.Acks < -1 || h.Acks > 1 {
-		p.refuse = errInvalidRequiredAcks
+		p.refuse = errcode.InvalidRequiredAcks
 	}
 	p.walk()
 }
@@ -249,10 +250,10 @@ func (p *produceRequest) encode(b []byte) []byte {
 		b = wire.AppendProduceTopic(b, p.version, t.name, t.id, end-t.first)
 		for j := t.first; j < end; j++ {
 			r := &p.results[j]
-			if r.ErrorCode != errNone {
+			if r.ErrorCode != errcode.None {
 				r.BaseOffset = -1
 			}
-			if r.ErrorCode == errNotLeaderOrFollower {
+			if r.ErrorCode == errcode.NotLeaderOrFollower {
 				r.LeaderID, r.LeaderEpoch = hints.of(p.b, t.name, t.id, r.Partition)
 			}
 			b = wire.AppendProduceResult(b, p.version, r)

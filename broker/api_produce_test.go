@@ -6,6 +6,7 @@ import (
 	"math"
 	"testing"
 
+	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/broker/wire"
 	"millrace/engine"
@@ -30,7 +31,7 @@ func TestBatchThatIsRefusedAfterItsAppendHasNoOffset(t *testing.T) {
 	if err := resp.ReadFrom(p.encode(nil)[4:]); err != nil { // after the correlation id
 		t.Fatal(err)
 	}
-	if r := resp.Topics[0].Partitions[0]; r.ErrorCode != errUnknownTopicOrPartition || r.BaseOffset != -1 {
+	if r := resp.Topics[0].Partitions[0]; r.ErrorCode != errcode.UnknownTopicOrPartition || r.BaseOffset != -1 {
 		t.Errorf("answer %+v", r)
 	}
 }

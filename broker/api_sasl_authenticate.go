@@ -1,13 +1,17 @@
 package broker
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"millrace/broker/errcode"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // SaslAuthenticate, versions 0-2 (1: the session's lifetime): a message of the mechanism chosen with SaslHandshake.
 func (b *Broker) saslAuthenticate(_ *requestContext, c *call, req *kmsg.SASLAuthenticateRequest) {
 	s := c.conn.Data.(*session)
 	if s.login == nil || !s.login.Exchanging() {
 		resp := kmsg.NewPtrSASLAuthenticateResponse()
-		resp.ErrorCode, resp.ErrorMessage = errIllegalSASLState, kmsg.StringPtr("SaslAuthenticate request received after successful authentication")
+		resp.ErrorCode, resp.ErrorMessage = errcode.IllegalSASLState, kmsg.StringPtr("SaslAuthenticate request received after successful authentication")
 		c.respond(resp)
 		return
 	}

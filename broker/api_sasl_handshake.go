@@ -3,6 +3,8 @@ package broker
 import (
 	"fmt"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -13,12 +15,12 @@ func (b *Broker) saslHandshake(rc *requestContext, c *call, req *kmsg.SASLHandsh
 	s := c.conn.Data.(*session)
 	if s.login == nil {
 		b.warnOfStranger("", "a client wants to log in, and this listener takes no logins: security.protocol is PLAINTEXT or SSL for it", s.listener, s.host, "SASL "+req.Mechanism)
-		resp.ErrorCode = errIllegalSASLState
+		resp.ErrorCode = errcode.IllegalSASLState
 		c.respond(resp)
 		return
 	}
 	code, ok := s.login.Begin(req.Mechanism, rc.Version, b.now())
-	if resp.ErrorCode = code; code != errIllegalSASLState {
+	if resp.ErrorCode = code; code != errcode.IllegalSASLState {
 		resp.SupportedMechanisms = s.login.Offered()
 	}
 	if !ok {

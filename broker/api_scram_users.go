@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"millrace/broker/auth"
+	"millrace/broker/errcode"
 	"millrace/broker/logging"
 	"millrace/raft"
 
@@ -17,7 +18,7 @@ import (
 func (b *Broker) describeUserScramCredentials(_ context.Context, _ *requestContext, req *kmsg.DescribeUserSCRAMCredentialsRequest) *kmsg.DescribeUserSCRAMCredentialsResponse {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	img := b.meta.Image()
-	if resp.ErrorCode, resp.ErrorMessage = answer(keepsUsers(img)); resp.ErrorCode != errNone {
+	if resp.ErrorCode, resp.ErrorMessage = answer(keepsUsers(img)); resp.ErrorCode != errcode.None {
 		return resp
 	}
 	names, times := []string{}, map[string]int{}
@@ -36,9 +37,9 @@ func (b *Broker) describeUserScramCredentials(_ context.Context, _ *requestConte
 		r.User = name
 		switch u := img.User(name); {
 		case times[name] > 1:
-			r.ErrorCode, r.ErrorMessage = answer(faultf(errDuplicateResource, "Cannot describe SCRAM credentials for the same user twice in a single request: %s", name))
+			r.ErrorCode, r.ErrorMessage = answer(faultf(errcode.DuplicateResource, "Cannot describe SCRAM credentials for the same user twice in a single request: %s", name))
 		case u == nil:
-			r.ErrorCode, r.ErrorMessage = answer(faultf(errResourceNotFound, "Attempt to describe a user credential that does not exist: %s", name))
+			r.ErrorCode, r.ErrorMessage = answer(faultf(errcode.ResourceNotFound, "Attempt to describe a user credential that does not exist: %s", name))
 		default:
 			for _, c := range u.Credentials {
 				info := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
@@ -96,9 +97,9 @@ func (b *Broker) alterUserScramCredentials(ctx context.Context, rc *requestConte
 func (b *Broker) mayAlterUser(rc *requestContext, name string) error {
 	switch {
 	case !rc.Root && !rc.Private:
-		return faultf(errPolicyViolation, "Credentials are as secret as passwords, and this connection is not encrypted: send them over a listener with TLS, or from the broker's own machine.")
+		return faultf(errcode.PolicyViolation, "Credentials are as secret as passwords, and this connection is not encrypted: send them over a listener with TLS, or from the broker's own machine.")
 	case !b.mayChangeUser(rc, name):
-		return faultf(errClusterAuth, "Only a super user may change the credentials of a super user.")
+		return faultf(errcode.ClusterAuthorizationFailed, "Only a super user may change the credentials of a super user.")
 	default:
 		return nil
 	}
@@ -121,9 +122,9 @@ func (a *userAlterations) upsert(u *kmsg.AlterUserSCRAMCredentialsRequestUpserti
 	var err error
 	switch {
 	case u.Iterations < auth.MinIterations:
-		err = faultf(errUnacceptableCredential, "Too few iterations")
+		err = faultf(errcode.UnacceptableCredential, "Too few iterations")
 	case u.Iterations > auth.MaxIterations:
-		err = faultf(errUnacceptableCredential, "Too many iterations")
+		err = faultf(errcode.UnacceptableCredential, "Too many iterations")
 	}
 	if c := a.change(u.Name, auth.Scram(u.Mechanism), err); c != nil {
 		s := auth.Salted{Mechanism: auth.Scram(u.Mechanism), Iterations: u.Iterations, Salt: u.Salt, Password: u.SaltedPassword}
@@ -144,11 +145,11 @@ func (a *userAlterations) change(name string, m auth.Scram, err error) *raft.Use
 	switch {
 	case a.errs[i] != nil:
 	case name == "":
-		a.errs[i] = faultf(errUnacceptableCredential, "Username must not be empty")
+		a.errs[i] = faultf(errcode.UnacceptableCredential, "Username must not be empty")
 	case !m.Known():
-		a.errs[i] = faultf(errUnsupportedSASLMechanism, "Unknown SCRAM mechanism")
+		a.errs[i] = faultf(errcode.UnsupportedSASLMechanism, "Unknown SCRAM mechanism")
 	case slices.Contains(c.Delete, raft.Mechanism(m)), slices.ContainsFunc(c.Set, func(x raft.Credential) bool { return x.Mechanism == raft.Mechanism(m) }):
-		a.errs[i] = faultf(errDuplicateResource, "A user credential cannot be altered twice in the same request")
+		a.errs[i] = faultf(errcode.DuplicateResource, "A user credential cannot be altered twice in the same request")
 	case err != nil:
 		a.errs[i] = err
 	default:
@@ -162,7 +163,7 @@ func keepsUsers(img *raft.Image) error {
 	if img.Level >= raft.SecurityLevel {
 		return nil
 	}
-	return faultf(errUnsupportedVersion, "Users need metadata level %d, the cluster has level %d; when all nodes run this version, run: millrace cluster finalize. A downgrade is not possible after that.", raft.SecurityLevel, img.Level)
+	return faultf(errcode.UnsupportedVersion, "Users need metadata level %d, the cluster has level %d; when all nodes run this version, run: millrace cluster finalize. A downgrade is not possible after that.", raft.SecurityLevel, img.Level)
 }
 
 // alterUsers changes users. Each change has its own outcome; err concerns all of them.
@@ -175,7 +176,7 @@ func (b *Broker) alterUsers(ctx context.Context, changes []raft.UserChange) (out
 	outcomes, err = proposeEach(ctx, b, changes, func(part []raft.UserChange) raft.Command { return raft.AlterUsers{Users: part, Secret: secret} })
 	for i, o := range outcomes {
 		if errors.Is(o, raft.UnknownUser) {
-			outcomes[i] = faultf(errResourceNotFound, "Attempt to delete a user credential that does not exist")
+			outcomes[i] = faultf(errcode.ResourceNotFound, "Attempt to delete a user credential that does not exist")
 		}
 	}
 	return outcomes, err

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/broker/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -33,7 +34,7 @@ func TestSessionsEndWithTheirUser(t *testing.T) {
 	c.logIn("alice", "new")
 	alterUser(t, b, raft.UserChange{Name: "alice", Delete: []raft.Mechanism{raft.ScramSHA256, raft.ScramSHA512}})
 	c.wantClosed()
-	if r := dialRaw(t, b).logIn("alice", "new"); r.ErrorCode != errSASLAuthenticationFailed {
+	if r := dialRaw(t, b).logIn("alice", "new"); r.ErrorCode != errcode.SASLAuthenticationFailed {
 		t.Errorf("a deleted user logs in: %+v", r)
 	}
 	other.mustSend(versions)
@@ -76,8 +77,8 @@ func TestCredentialsOverTheProtocol(t *testing.T) {
 	codes := alter(deletions{deletion("nobody", 1), deletion("alice", 7), deletion("twice", 1)},
 		upsert("bob", 1, 4096), upsert("bob", 2, 16384), upsert("few", 1, 4095), upsert("many", 1, 16385), upsert("", 1, 4096), upsert("odd", 1, 4096), upsert("odd", 1, 4096), upsert("twice", 1, 4096))
 	for name, want := range map[string]int16{
-		"nobody": errResourceNotFound, "alice": errUnsupportedSASLMechanism, "bob": 0, "few": errUnacceptableCredential, "many": errUnacceptableCredential,
-		"": errUnacceptableCredential, "odd": errDuplicateResource, "twice": errDuplicateResource,
+		"nobody": errcode.ResourceNotFound, "alice": errcode.UnsupportedSASLMechanism, "bob": 0, "few": errcode.UnacceptableCredential, "many": errcode.UnacceptableCredential,
+		"": errcode.UnacceptableCredential, "odd": errcode.DuplicateResource, "twice": errcode.DuplicateResource,
 	} {
 		if got, ok := codes[name]; !ok || got != want {
 			t.Errorf("%q: %d, want %d", name, got, want)
@@ -125,7 +126,7 @@ func TestCredentialsNeedAPrivateConnection(t *testing.T) {
 	for _, c := range []struct {
 		rc   requestContext
 		want int16
-	}{{requestContext{}, errPolicyViolation}, {requestContext{Private: true}, 0}, {requestContext{Root: true}, errResourceNotFound}} {
+	}{{requestContext{}, errcode.PolicyViolation}, {requestContext{Private: true}, 0}, {requestContext{Root: true}, errcode.ResourceNotFound}} {
 		if r := b.alterUserScramCredentials(context.Background(), &c.rc, req).Results[0]; r.ErrorCode != c.want {
 			t.Errorf("%+v: %d, want %d", c.rc, r.ErrorCode, c.want)
 		}

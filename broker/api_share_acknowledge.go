@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"millrace/broker/errcode"
 	"millrace/broker/share"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,10 +14,10 @@ import (
 func (b *Broker) shareAcknowledge(ctx context.Context, rc *requestContext, req *kmsg.ShareAcknowledgeRequest) *kmsg.ShareAcknowledgeResponse {
 	resp := kmsg.NewPtrShareAcknowledgeResponse()
 	r, code := b.newShareRequest(rc, req.GroupID, req.MemberID)
-	if code == errNone {
+	if code == errcode.None {
 		code = b.shares.Acknowledge(r.member, req.ShareSessionEpoch)
 	}
-	if code != errNone {
+	if code != errcode.None {
 		resp.ErrorCode = code
 		return resp
 	}
@@ -44,7 +45,7 @@ func (b *Broker) shareAcknowledge(ctx context.Context, rc *requestContext, req *
 		}
 		p := kmsg.NewShareAcknowledgeResponseTopicPartition()
 		p.Partition, p.ErrorCode = acks[i].Partition, codes[i]
-		if codes[i] == errNotLeaderOrFollower {
+		if codes[i] == errcode.NotLeaderOrFollower {
 			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = r.hints.of(b, "", acks[i].Topic, acks[i].Partition)
 		}
 		t := &resp.Topics[len(resp.Topics)-1]

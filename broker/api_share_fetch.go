@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/quota"
 	"millrace/broker/share"
 	"millrace/broker/share/delivery"
@@ -30,9 +31,9 @@ type shareAck struct {
 // newShareRequest checks the ids of the group and the member. The error code is for the whole request.
 func (b *Broker) newShareRequest(rc *requestContext, group, member *string) (*shareRequest, int16) {
 	if group == nil || *group == "" || member == nil || *member == "" {
-		return nil, errInvalidRequest
+		return nil, errcode.InvalidRequest
 	}
-	return &shareRequest{b: b, rc: rc, member: share.Member{Group: *group, ID: *member}, hints: leaderHints{listener: rc.Listener}}, errNone
+	return &shareRequest{b: b, rc: rc, member: share.Member{Group: *group, ID: *member}, hints: leaderHints{listener: rc.Listener}}, errcode.None
 }
 
 // mayRead returns the error code for a topic that the client may not read, or that does not exist.
@@ -40,11 +41,11 @@ func (r *shareRequest) mayRead(topic [16]byte) int16 {
 	t := r.b.meta.Image().TopicByID(topic)
 	switch {
 	case t == nil:
-		return errUnknownTopicID
+		return errcode.UnknownTopicID
 	case !r.b.may(r.rc, toRead, aTopic, t.Name):
-		return errTopicAuth
+		return errcode.TopicAuthorizationFailed
 	}
-	return errNone
+	return errcode.None
 }
 
 // acknowledge passes the acknowledgements to their partitions. It returns an error code for each when they are durable.
@@ -57,10 +58,10 @@ func (r *shareRequest) acknowledge(acks []shareAck, waiting func(wait func())) [
 		answer := func(code int16) { all.part(func() { codes[i] = code }) }
 		code := r.mayRead(a.Topic)
 		var q *delivery.Queue
-		if code == errNone {
+		if code == errcode.None {
 			q, code = r.b.shares.Queue(r.member.Group, a.Place)
 		}
-		if code != errNone {
+		if code != errcode.None {
 			answer(code)
 			continue
 		}
@@ -77,7 +78,7 @@ func (b *Broker) shareFetch(rc *requestContext, c *call, req *kmsg.ShareFetchReq
 	resp := kmsg.NewPtrShareFetchResponse()
 	refuse := func(code int16) { resp.ErrorCode = code; c.respond(resp) }
 	r, code := b.newShareRequest(rc, req.GroupID, req.MemberID)
-	if code != errNone {
+	if code != errcode.None {
 		refuse(code)
 		return
 	}
@@ -104,10 +105,10 @@ func (b *Broker) shareFetch(rc *requestContext, c *call, req *kmsg.ShareFetchReq
 		}
 	}
 	if req.ShareSessionEpoch == share.Opens && len(f.acks) > 0 || req.IsRenewAck && (req.MaxBytes != 0 || req.MinBytes != 0 || req.MaxRecords != 0 || req.MaxWaitMillis != 0) {
-		refuse(errInvalidRequest)
+		refuse(errcode.InvalidRequest)
 		return
 	}
-	if f.records, code = b.openShareSession(r.member, c.conn, req.ShareSessionEpoch, add, forget); code == errShareSessionLimit {
+	if f.records, code = b.openShareSession(r.member, c.conn, req.ShareSessionEpoch, add, forget); code == errcode.ShareSessionLimitReached {
 		limits := b.shareLimits()
 		resp.ErrorMessage = kmsg.StringPtr(fmt.Sprintf("This broker allows %d share sessions (group.share.max.share.sessions), with %d partitions in each and %d in all.",
 			limits.Sessions, limits.Places, limits.AllPlaces))
@@ -116,7 +117,7 @@ func (b *Broker) shareFetch(rc *requestContext, c *call, req *kmsg.ShareFetchReq
 			refuse(code)
 		})
 		return
-	} else if code != errNone {
+	} else if code != errcode.None {
 		refuse(code)
 		return
 	}
@@ -239,7 +240,7 @@ const shareRecordsDefault = 500
 // add adds the records or the error of a partition to the response.
 func (f *shareFetching) add(t *delivery.Taken) {
 	p := f.part(t.Place)
-	if p.ErrorCode = t.Code; t.Code == errNotLeaderOrFollower {
+	if p.ErrorCode = t.Code; t.Code == errcode.NotLeaderOrFollower {
 		p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = f.hints.of(f.b, "", t.Topic, t.Partition)
 	}
 	if len(t.Ranges) > 0 {

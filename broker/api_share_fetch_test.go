@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/broker/share"
 	"millrace/broker/share/delivery"
@@ -17,7 +18,7 @@ import (
 func earliestMember(t *testing.T, b *Broker, partitions int32) *plainMember {
 	m := &plainMember{t: t, cl: client(t, b, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))}
 	m.topic = mustCreate(t, m.cl, "jobs", partitions).TopicID
-	alterResource(t, m.cl, kmsg.ConfigResourceTypeGroupConfig, "queue", map[string]string{"share.auto.offset.reset": "earliest"}, errNone)
+	alterResource(t, m.cl, kmsg.ConfigResourceTypeGroupConfig, "queue", map[string]string{"share.auto.offset.reset": "earliest"}, errcode.None)
 	m.join()
 	return m
 }
@@ -50,7 +51,7 @@ func TestShareFetchAboveTheQuota(t *testing.T) {
 			batch.AcknowledgeTypes[0] = share.Accept
 		}
 		resp := a.call(req).(*kmsg.ShareFetchResponse)
-		if resp.ErrorCode != errNone || len(resp.Topics) != 1 {
+		if resp.ErrorCode != errcode.None || len(resp.Topics) != 1 {
 			t.Fatalf("error code %d, %d topics", resp.ErrorCode, len(resp.Topics))
 		}
 		return resp.ThrottleMillis, resp.Topics[0].Partitions[0]
@@ -64,7 +65,7 @@ func TestShareFetchAboveTheQuota(t *testing.T) {
 	}
 	wantRecord(0)
 	throttle, p := fetch(0)
-	if throttle != throttleMillis(shareThrottleMax) || len(p.AcquiredRecords) != 0 || p.AcknowledgeErrorCode != errNone {
+	if throttle != throttleMillis(shareThrottleMax) || len(p.AcquiredRecords) != 0 || p.AcknowledgeErrorCode != errcode.None {
 		t.Errorf("above the quota: wait for %d ms, acquired %+v, error code %d", throttle, p.AcquiredRecords, p.AcknowledgeErrorCode)
 	}
 	if start, _ := m.opened(a.b).Position(); start != 1 {
@@ -93,7 +94,7 @@ func TestShareFetchTriesOnlyThePartitionsThatItNeeds(t *testing.T) {
 	m.produce(1, all...)
 	begin := func(epoch int32) *delivery.Fetch {
 		f, code := shares.Fetch(share.Member{Group: "queue", ID: "m"}, 1, epoch, places, nil)
-		if code != errNone {
+		if code != errcode.None {
 			t.Fatalf("error code %d", code)
 		}
 		f.Begin()
@@ -111,7 +112,7 @@ func TestShareFetchTriesOnlyThePartitionsThatItNeeds(t *testing.T) {
 	take := func(f *delivery.Fetch, wantTaken, wantTried int) []delivery.Taken {
 		t.Helper()
 		tried.Store(0)
-		taken := f.Take(delivery.Want{Member: "m", Records: each, Bytes: 1 << 20}, func([16]byte) int16 { return errNone })
+		taken := f.Take(delivery.Want{Member: "m", Records: each, Bytes: 1 << 20}, func([16]byte) int16 { return errcode.None })
 		if len(taken) != wantTaken || tried.Load() != int64(wantTried) {
 			t.Fatalf("records of %d partitions after %d were tried, want %d and %d", len(taken), tried.Load(), wantTaken, wantTried)
 		}
@@ -144,7 +145,7 @@ func TestShareFetchNamesTheLimitOfPartitions(t *testing.T) {
 		q.Topics[0].Partitions = append(q.Topics[0].Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p})
 	}
 	want := "This broker allows 2000 share sessions (group.share.max.share.sessions), with 100000 partitions in each and 4 in all."
-	if r := a.call(q).(*kmsg.ShareFetchResponse); r.ErrorCode != errShareSessionLimit || orEmpty(r.ErrorMessage) != want {
+	if r := a.call(q).(*kmsg.ShareFetchResponse); r.ErrorCode != errcode.ShareSessionLimitReached || orEmpty(r.ErrorMessage) != want {
 		t.Errorf("error code %d: %s", r.ErrorCode, orEmpty(r.ErrorMessage))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,12 +20,12 @@ func (b *Broker) shareGroupHeartbeat(rc *requestContext, c *call, req *kmsg.Shar
 func (b *Broker) passShareHeartbeat(rc *requestContext, c *call, req *kmsg.ShareGroupHeartbeatRequest) {
 	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
 	if !b.mayAll(rc, toDescribe, aTopic, req.SubscribedTopicNames) {
-		resp.ErrorCode = errTopicAuth
+		resp.ErrorCode = errcode.TopicAuthorizationFailed
 		c.respond(resp)
 		return
 	}
 	slices.Sort(req.SubscribedTopicNames) // saves the step most of its time
-	b.onGroup(c, req.GroupID, resp, func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+	b.onGroup(c, req.GroupID, resp, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.ShareGroupHeartbeat(now, t, clientOf(rc), rc.Version, req)
 	})
 }
@@ -39,7 +40,7 @@ func (b *Broker) shareGroupDescribe(rc *requestContext, c *call, req *kmsg.Share
 			r.Groups = append(r.Groups, g)
 			return r
 		},
-		ask: func(id string, now time.Time, s *group.Shard, t *groupCall) group.Effects {
+		ask: func(id string, now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			one := kmsg.NewPtrShareGroupDescribeRequest()
 			one.Version, one.GroupIDs = req.Version, []string{id}
 			return s.ShareGroupDescribe(now, t, clientOf(rc), rc.Version, one)
@@ -58,13 +59,13 @@ func (b *Broker) describedShareGroup(rc *requestContext, g kmsg.ShareGroupDescri
 		for _, t := range g.Members[i].Assignment.TopicPartitions {
 			if !b.holds(rc, toDescribe, aTopic, t.Topic) {
 				hidden := kmsg.NewShareGroupDescribeResponseGroup()
-				hidden.GroupID, hidden.ErrorCode = g.GroupID, errTopicAuth
+				hidden.GroupID, hidden.ErrorCode = g.GroupID, errcode.TopicAuthorizationFailed
 				hidden.ErrorMessage = kmsg.StringPtr("The group has described topic(s) that the client is not authorized to describe.")
 				return hidden
 			}
 		}
 	}
-	if operations && g.ErrorCode == errNone {
+	if operations && g.ErrorCode == errcode.None {
 		g.AuthorizedOperations = b.authorizedOperations(rc, aGroup, g.GroupID)
 	}
 	return g
@@ -85,7 +86,7 @@ func (b *Broker) describeShareOffsets(rc *requestContext, c *call, req *kmsg.Des
 	}
 	ids = b.describable(rc, ids, func(id string) {
 		rg := kmsg.NewDescribeShareGroupOffsetsResponseGroup()
-		rg.GroupID, rg.ErrorCode = id, errGroupAuth
+		rg.GroupID, rg.ErrorCode = id, errcode.GroupAuthorizationFailed
 		resp.Groups = append(resp.Groups, rg)
 	})
 	all := newMerger(len(ids), func() { b.fillShareLags(resp, func() { c.respond(resp) }) })
@@ -103,7 +104,7 @@ func (b *Broker) describeShareOffsets(rc *requestContext, c *call, req *kmsg.Des
 				}
 			})
 		}}
-		b.onGroupToken(token, id, refusal, func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+		b.onGroupToken(token, id, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.DescribeShareGroupOffsets(now, t, clientOf(rc), rc.Version, one)
 		})
 	}
@@ -123,7 +124,7 @@ func (b *Broker) describedShareOffsets(rc *requestContext, g kmsg.DescribeShareG
 			t.TopicID = [16]byte{}
 			for j := range t.Partitions {
 				p := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
-				p.Partition, p.StartOffset, p.Lag, p.ErrorCode = t.Partitions[j].Partition, -1, -1, errTopicAuth
+				p.Partition, p.StartOffset, p.Lag, p.ErrorCode = t.Partitions[j].Partition, -1, -1, errcode.TopicAuthorizationFailed
 				t.Partitions[j] = p
 			}
 			continue
@@ -147,7 +148,7 @@ func (b *Broker) alterShareOffsets(rc *requestContext, c *call, req *kmsg.AlterS
 		t.Topic = q.Topic
 		for _, p := range q.Partitions {
 			rp := kmsg.NewAlterShareGroupOffsetsResponseTopicPartition()
-			rp.Partition, rp.ErrorCode = p.Partition, errTopicAuth
+			rp.Partition, rp.ErrorCode = p.Partition, errcode.TopicAuthorizationFailed
 			t.Partitions = append(t.Partitions, rp)
 		}
 		denied = append(denied, t)
@@ -158,7 +159,7 @@ func (b *Broker) alterShareOffsets(rc *requestContext, c *call, req *kmsg.AlterS
 		resp.Topics = append(resp.Topics, denied...)
 		c.respond(resp)
 	}}
-	b.onGroupToken(token, req.GroupID, kmsg.NewPtrAlterShareGroupOffsetsResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+	b.onGroupToken(token, req.GroupID, kmsg.NewPtrAlterShareGroupOffsetsResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.AlterShareGroupOffsets(now, t, clientOf(rc), rc.Version, req)
 	})
 }
@@ -175,7 +176,7 @@ func (b *Broker) deleteShareOffsets(rc *requestContext, c *call, req *kmsg.Delet
 			return false
 		}
 		t := kmsg.NewDeleteShareGroupOffsetsResponseTopic()
-		t.Topic, t.ErrorCode = q.Topic, errTopicAuth
+		t.Topic, t.ErrorCode = q.Topic, errcode.TopicAuthorizationFailed
 		denied = append(denied, t)
 		return true
 	})
@@ -184,7 +185,7 @@ func (b *Broker) deleteShareOffsets(rc *requestContext, c *call, req *kmsg.Delet
 		resp.Topics = append(resp.Topics, denied...)
 		c.respond(resp)
 	}}
-	b.onGroupToken(token, req.GroupID, kmsg.NewPtrDeleteShareGroupOffsetsResponse(), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+	b.onGroupToken(token, req.GroupID, kmsg.NewPtrDeleteShareGroupOffsetsResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.DeleteShareGroupOffsets(now, t, clientOf(rc), rc.Version, req)
 	})
 }

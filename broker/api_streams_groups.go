@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 	groupstreams "millrace/broker/group/streams"
 	"millrace/broker/group/topology"
@@ -36,7 +37,7 @@ func (b *Broker) passStreamsHeartbeat(rc *requestContext, c *call, req *kmsg.Str
 		}
 		c.respond(r)
 	}}
-	b.onGroupToken(token, req.Group, resp, func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+	b.onGroupToken(token, req.Group, resp, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.StreamsGroupHeartbeat(now, t, clientOf(rc), rc.Version, req)
 	})
 }
@@ -68,18 +69,18 @@ func (b *Broker) topologyFault(rc *requestContext, t *kmsg.StreamsGroupHeartbeat
 	}
 	switch {
 	case len(internal) > 0:
-		return faultf(errStreamsInvalidTopology, "Use of Kafka internal topics %s in a Kafka Streams topology is prohibited.", strings.Join(internal, ","))
+		return faultf(errcode.StreamsInvalidTopology, "Use of Kafka internal topics %s in a Kafka Streams topology is prohibited.", strings.Join(internal, ","))
 	case len(invalid) > 0:
-		return faultf(errStreamsInvalidTopology, "Topic names %.1000s are not valid topic names.", strings.Join(invalid, ","))
+		return faultf(errcode.StreamsInvalidTopology, "Topic names %.1000s are not valid topic names.", strings.Join(invalid, ","))
 	case !b.mayAll(rc, toDescribe, aTopic, names):
-		return faultf(errTopicAuth, "Authorization failed.")
+		return faultf(errcode.TopicAuthorizationFailed, "Authorization failed.")
 	}
 	return nil
 }
 
 // createMissing creates the missing internal topics of an application, and adds failures to the answer.
 func (b *Broker) createMissing(rc *requestContext, id string, h *group.StreamsHeartbeat) {
-	if len(h.Missing) == 0 || h.ErrorCode != errNone {
+	if len(h.Missing) == 0 || h.ErrorCode != errcode.None {
 		return
 	}
 	var denied []string
@@ -118,7 +119,7 @@ func (b *Broker) streamsGroupDescribe(rc *requestContext, c *call, req *kmsg.Str
 			r.Groups = append(r.Groups, g)
 			return r
 		},
-		ask: func(id string, now time.Time, s *group.Shard, t *groupCall) group.Effects {
+		ask: func(id string, now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			one := kmsg.NewPtrStreamsGroupDescribeRequest()
 			one.Version, one.Groups = req.Version, []string{id}
 			return s.StreamsGroupDescribe(now, t, clientOf(rc), rc.Version, one)
@@ -141,13 +142,13 @@ func (b *Broker) describedStreamsGroup(rc *requestContext, g kmsg.StreamsGroupDe
 			if slices.ContainsFunc(s.SourceTopics, hidden) || slices.ContainsFunc(s.RepartitionSinkTopics, hidden) ||
 				slices.ContainsFunc(s.RepartitionSourceTopics, hiddenInfo) || slices.ContainsFunc(s.StateChangelogTopics, hiddenInfo) {
 				r := kmsg.NewStreamsGroupDescribeResponseGroup()
-				r.Group, r.ErrorCode = g.Group, errTopicAuth
+				r.Group, r.ErrorCode = g.Group, errcode.TopicAuthorizationFailed
 				r.ErrorMessage = kmsg.StringPtr("The described group uses topics that the client is not authorized to describe.")
 				return r
 			}
 		}
 	}
-	if operations && g.ErrorCode == errNone {
+	if operations && g.ErrorCode == errcode.None {
 		g.AuthorizedOperations = b.authorizedOperations(rc, aGroup, g.Group)
 	}
 	return g

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/txn"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,7 +14,7 @@ import (
 // check first that partitions exist, and the client's rights.
 
 // inTransactions is one step of the coordinator's state machine. It answers with to.
-type inTransactions func(now time.Time, s *txn.Shard, to answerTo) txn.Effects
+type inTransactions func(now time.Time, s *txn.Machine, to answerTo) txn.Effects
 
 // onTransactionalID runs f on the coordinator of a transactional id. If this broker does not coordinate it, respond gets
 // refusal with an error code.
@@ -22,19 +23,19 @@ func (b *Broker) onTransactionalID(id string, refusal kmsg.Response, respond ans
 		txn.Fail(refusal, code)
 		respond(refusal)
 	}
-	b.txns.at(id, refuse, func(now time.Time, s *txn.Shard) txn.Effects { return f(now, s, respond) })
+	b.txns.at(id, refuse, func(now time.Time, s *txn.Machine) txn.Effects { return f(now, s, respond) })
 }
 
 // addOffsetsToTxn adds the partition of __consumer_offsets that has the group's offsets. The group need not exist.
 func (b *Broker) addOffsetsToTxn(ctx context.Context, rc *requestContext, req *kmsg.AddOffsetsToTxnRequest) kmsg.Response {
 	resp := kmsg.NewPtrAddOffsetsToTxnResponse()
 	if b.meta.Image().Topic(offsetsTopic) == nil && b.createOffsetsTopic(ctx) != nil {
-		resp.ErrorCode = errCoordinatorNotAvailable
+		resp.ErrorCode = errcode.CoordinatorNotAvailable
 		return resp
 	}
 	offsets := txnPartition{Topic: offsetsTopic, Partition: b.groups.partitionFor(req.Group)}
 	return b.awaitAnswer(ctx, resp, func(respond answerTo) {
-		b.onTransactionalID(req.TransactionalID, resp, respond, func(now time.Time, s *txn.Shard, to answerTo) txn.Effects {
+		b.onTransactionalID(req.TransactionalID, resp, respond, func(now time.Time, s *txn.Machine, to answerTo) txn.Effects {
 			return s.AddOffsetsToTxn(now, to, rc.Version, req, offsets)
 		})
 	})
@@ -49,7 +50,7 @@ func (b *Broker) awaitAnswer(ctx context.Context, late kmsg.Response, ask func(r
 		select {
 		case resp = <-answer:
 		case <-ctx.Done():
-			txn.Fail(late, errCoordinatorNotAvailable)
+			txn.Fail(late, errcode.CoordinatorNotAvailable)
 			resp = late
 		}
 	})
@@ -58,7 +59,7 @@ func (b *Broker) awaitAnswer(ctx context.Context, late kmsg.Response, ask func(r
 
 func (b *Broker) endTxn(rc *requestContext, c *call, req *kmsg.EndTxnRequest) {
 	resp := kmsg.NewPtrEndTxnResponse()
-	b.onTransactionalID(req.TransactionalID, resp, c.respond, func(now time.Time, s *txn.Shard, to answerTo) txn.Effects {
+	b.onTransactionalID(req.TransactionalID, resp, c.respond, func(now time.Time, s *txn.Machine, to answerTo) txn.Effects {
 		return s.EndTxn(now, to, rc.Version, req)
 	})
 }
@@ -81,11 +82,11 @@ func (b *Broker) describeTransactions(rc *requestContext, c *call, req *kmsg.Des
 			})
 		}
 		if !b.may(rc, toDescribe, aTransaction, id) {
-			txn.Fail(refusal, errTransactionalIDAuth)
+			txn.Fail(refusal, errcode.TransactionalIDAuthorizationFailed)
 			add(refusal)
 			continue
 		}
-		b.onTransactionalID(id, refusal, add, func(now time.Time, s *txn.Shard, to answerTo) txn.Effects {
+		b.onTransactionalID(id, refusal, add, func(now time.Time, s *txn.Machine, to answerTo) txn.Effects {
 			return s.DescribeTransactions(now, to, rc.Version, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}})
 		})
 	}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"millrace/broker/errcode"
 	"millrace/engine/producer"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,7 +40,7 @@ func (b *Broker) writeTxnMarkers(_ *requestContext, c *call, req *kmsg.WriteTxnM
 				answer := &resp.Markers[i].Topics[j].Partitions[k]
 				answer.Partition = p
 				if m.ProducerID < 0 { // not a valid producer id
-					all.part(func() { answer.ErrorCode = errInvalidProducerIDMapping })
+					all.part(func() { answer.ErrorCode = errcode.InvalidProducerIDMapping })
 					continue
 				}
 				b.endHere(txnPartition{Topic: t.Topic, Partition: p}, m, func(code int16) { all.part(func() { answer.ErrorCode = code }) })

@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,17 +35,17 @@ func (b *Broker) txnOffsetCommit(rc *requestContext, c *call, req *kmsg.TxnOffse
 			ID: req.TransactionalID, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch, Add: rc.Version >= newerTxnCommit,
 			Partitions: []txnPartition{{Topic: offsetsTopic, Partition: b.groups.partitionFor(req.Group)}},
 		}, func(a txnAnswer) {
-			if a.Codes[0] != errNone {
+			if a.Codes[0] != errcode.None {
 				refuse(txnCommitCode(a.Codes[0], rc.Version))
 				return
 			}
 			token := &groupCall{call: c, finish: respond}
 			// Only s knows whether the transaction has ended since the question. Another coordinator, or this broker after it has
 			// lost and regained the partition, would take offsets behind the marker, which nothing would ever end.
-			code := s.Run(func(now time.Time, m *group.Shard) group.Effects {
+			code := s.Run(func(now time.Time, m *group.Machine) group.Effects {
 				return m.TxnOffsetCommit(now, token, rc.Version, req, group.Transaction(a.Transaction))
 			})
-			if code != errNone {
+			if code != errcode.None {
 				refuse(code)
 			}
 		})
@@ -56,9 +57,9 @@ func (b *Broker) txnOffsetCommit(rc *requestContext, c *call, req *kmsg.TxnOffse
 func (b *Broker) takeUncommittable(rc *requestContext, req *kmsg.TxnOffsetCommitRequest) (refused []kmsg.TxnOffsetCommitResponseTopic) {
 	kept := req.Topics[:0]
 	for _, t := range req.Topics {
-		code, topic := errUnknownTopicOrPartition, b.partitions.Topic(t.Topic)
+		code, topic := errcode.UnknownTopicOrPartition, b.partitions.Topic(t.Topic)
 		if !b.may(rc, toRead, aTopic, t.Topic) {
-			code, topic = errTopicAuth, nil
+			code, topic = errcode.TopicAuthorizationFailed, nil
 		}
 		bad := kmsg.NewTxnOffsetCommitResponseTopic()
 		bad.Topic = t.Topic
@@ -103,16 +104,16 @@ func txnCommitAnswer(req *kmsg.TxnOffsetCommitRequest, code int16) *kmsg.TxnOffs
 // take errors about a coordinator for those of the group coordinator, and look for another one.
 func txnCommitCode(code, version int16) int16 {
 	switch code {
-	case errCoordinatorLoadInProgress, errCoordinatorNotAvailable, errNotCoordinator:
+	case errcode.CoordinatorLoadInProgress, errcode.CoordinatorNotAvailable, errcode.NotCoordinator:
 		if version < 2 {
-			return errCoordinatorNotAvailable
+			return errcode.CoordinatorNotAvailable
 		}
-		return errCoordinatorLoadInProgress
-	case errProducerFenced:
-		return errInvalidProducerEpoch
-	case errTransactionAbortable:
+		return errcode.CoordinatorLoadInProgress
+	case errcode.ProducerFenced:
+		return errcode.InvalidProducerEpoch
+	case errcode.TransactionAbortable:
 		if version < abortableTxnCommit {
-			return errInvalidTxnState
+			return errcode.InvalidTxnState
 		}
 	}
 	return code

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"millrace/broker/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,7 +29,7 @@ func (b *Broker) unregisterBroker(ctx context.Context, rc *requestContext, req *
 
 func (b *Broker) forgetBroker(ctx context.Context, id int32) error {
 	if b.meta.Image().Broker(id) == nil {
-		return faultf(errBrokerIDNotRegistered, "Broker ID %d is not currently registered", id)
+		return faultf(errcode.BrokerIDNotRegistered, "Broker ID %d is not currently registered", id)
 	}
 	return b.Operator().Forget(ctx, id)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,7 +32,7 @@ func (b *Broker) updateFeatures(ctx context.Context, rc *requestContext, req *km
 	for i := range req.FeatureUpdates {
 		u := &req.FeatureUpdates[i]
 		if errs[i] = featureFault(features, u); errs[i] == nil && !named.add(u.Feature) {
-			errs[i] = faultf(errInvalidRequest, "The feature is named twice.")
+			errs[i] = faultf(errcode.InvalidRequest, "The feature is named twice.")
 		}
 		if failed == nil {
 			failed = errs[i]
@@ -60,7 +61,7 @@ func (b *Broker) updateFeatures(ctx context.Context, rc *requestContext, req *km
 // featureFault returns why an update is not possible, or nil.
 func featureFault(features []feature, u *kmsg.UpdateFeaturesRequestFeatureUpdate) error {
 	invalid := func(format string, args ...any) error {
-		return faultf(errInvalidUpdateVersion, "Invalid update version %d for feature %.60s. "+format, append([]any{u.MaxVersionLevel, u.Feature}, args...)...)
+		return faultf(errcode.InvalidUpdateVersion, "Invalid update version %d for feature %.60s. "+format, append([]any{u.MaxVersionLevel, u.Feature}, args...)...)
 	}
 	i := slices.IndexFunc(features, func(f feature) bool { return f.name == u.Feature })
 	if i < 0 {

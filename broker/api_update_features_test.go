@@ -5,13 +5,15 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Tools for Kafka ask for eligible leader replicas before they use them.
 func TestEligibleLeaderReplicasAreAFeatureThatIsOn(t *testing.T) {
 	a := newAPICaller(t)
-	for level, want := range map[int16]int16{1: 0, 0: errInvalidUpdateVersion, 2: errInvalidUpdateVersion} {
+	for level, want := range map[int16]int16{1: 0, 0: errcode.InvalidUpdateVersion, 2: errcode.InvalidUpdateVersion} {
 		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 		u.Feature, u.MaxVersionLevel, u.UpgradeType = elrFeature, level, 1
 		req := kmsg.NewPtrUpdateFeaturesRequest()
@@ -49,13 +51,13 @@ func TestTransactionVersionFallsAndRises(t *testing.T) {
 		upgradeType int8
 		code, after int16
 	}{
-		{1, upgrade, errInvalidUpdateVersion, 2},
-		{3, upgrade, errInvalidUpdateVersion, 2},
-		{-1, safeDowngrade, errInvalidUpdateVersion, 2},
-		{1, safeDowngrade, errNone, 1},
-		{0, unsafeDowngrade, errNone, 0},
-		{2, upgrade, errNone, 2},
-		{2, upgrade, errNone, 2},
+		{1, upgrade, errcode.InvalidUpdateVersion, 2},
+		{3, upgrade, errcode.InvalidUpdateVersion, 2},
+		{-1, safeDowngrade, errcode.InvalidUpdateVersion, 2},
+		{1, safeDowngrade, errcode.None, 1},
+		{0, unsafeDowngrade, errcode.None, 0},
+		{2, upgrade, errcode.None, 2},
+		{2, upgrade, errcode.None, 2},
 	} {
 		before, oldEpoch := a.finalized(transactionFeature)
 		code := a.updateFeature(transactionFeature, step.version, step.upgradeType)
@@ -84,7 +86,7 @@ func TestProducersFollowTheTransactionVersionAfterARestart(t *testing.T) {
 	if !raises("newer") {
 		t.Error("a new cluster has the older protocol")
 	}
-	if code := (&apiCaller{t: t, b: b, conn: dialRaw(t, b)}).updateFeature(transactionFeature, 1, safeDowngrade); code != errNone {
+	if code := (&apiCaller{t: t, b: b, conn: dialRaw(t, b)}).updateFeature(transactionFeature, 1, safeDowngrade); code != errcode.None {
 		t.Fatalf("error %d", code)
 	}
 	stop()
@@ -101,7 +103,7 @@ func TestProducersFollowTheTransactionVersionAfterARestart(t *testing.T) {
 func TestFeaturesOfGroupsAcceptTheVersionThatTheyHave(t *testing.T) {
 	a := newAPICaller(t)
 	for _, name := range []string{groupFeature, shareFeature, streamsFeature} {
-		if same, off := a.updateFeature(name, 1, 1), a.updateFeature(name, 0, safeDowngrade); same != errNone || off != errInvalidUpdateVersion {
+		if same, off := a.updateFeature(name, 1, 1), a.updateFeature(name, 0, safeDowngrade); same != errcode.None || off != errcode.InvalidUpdateVersion {
 			t.Errorf("%s: error %d for version 1, %d for version 0", name, same, off)
 		}
 	}
@@ -114,7 +116,7 @@ func TestUnknownFeatureIsNotSupported(t *testing.T) {
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.Version, req.TimeoutMillis, req.FeatureUpdates = 2, 10_000, []kmsg.UpdateFeaturesRequestFeatureUpdate{u}
 	resp := newAPICaller(t).call(req).(*kmsg.UpdateFeaturesResponse)
-	if resp.ErrorCode != errInvalidUpdateVersion || resp.ErrorMessage == nil || !strings.HasSuffix(*resp.ErrorMessage, "does not support this feature.") {
+	if resp.ErrorCode != errcode.InvalidUpdateVersion || resp.ErrorMessage == nil || !strings.HasSuffix(*resp.ErrorMessage, "does not support this feature.") {
 		t.Errorf("error %d, %v", resp.ErrorCode, resp.ErrorMessage)
 	}
 }

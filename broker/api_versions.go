@@ -3,6 +3,7 @@ package broker
 import (
 	"regexp"
 
+	"millrace/broker/errcode"
 	"millrace/broker/wire"
 	"millrace/netpoll"
 
@@ -35,7 +36,7 @@ func (b *Broker) apiVersions(_ *requestContext, c *call, req *kmsg.ApiVersionsRe
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.Version = req.Version
 	if req.Version >= 3 && !(softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)) {
-		resp.ErrorCode = errInvalidRequest
+		resp.ErrorCode = errcode.InvalidRequest
 	} else {
 		resp.ApiKeys = b.advertisedAPIs()
 		setFeatures(resp, b.meta.Image())
@@ -56,7 +57,7 @@ var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9]
 // answer.
 func (b *Broker) apiVersionsUnknown(conn *netpoll.Conn, corr int32) {
 	resp := kmsg.NewPtrApiVersionsResponse()
-	resp.ErrorCode = errUnsupportedVersion
+	resp.ErrorCode = errcode.UnsupportedVersion
 	for _, k := range b.advertisedAPIs() {
 		if k.ApiKey == 18 {
 			resp.ApiKeys = append(resp.ApiKeys, k)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/telemetry"
 	"millrace/engine/batch"
 	"millrace/raft"
@@ -851,7 +852,7 @@ func TestNothingElseIsAnswered(t *testing.T) {
 		if err == nil {
 			err = resp.ReadFrom(body)
 		}
-		if err != nil || corr != 7 || resp.ErrorCode != errUnsupportedVersion || len(resp.ApiKeys) != 1 || resp.ApiKeys[0].MaxVersion != 4 {
+		if err != nil || corr != 7 || resp.ErrorCode != errcode.UnsupportedVersion || len(resp.ApiKeys) != 1 || resp.ApiKeys[0].MaxVersion != 4 {
 			t.Errorf("ApiVersions %d: %v, %d, %+v", v, err, corr, resp)
 		}
 		// The connection stays: the client asks again on it.
@@ -874,7 +875,7 @@ func TestOffsetsByTopicID(t *testing.T) {
 	for _, rt := range a.call(commit).(*kmsg.OffsetCommitResponse).Topics {
 		codes[rt.TopicID] = rt.Partitions[0].ErrorCode
 	}
-	if len(codes) != 2 || codes[a.id] != 0 || codes[stranger.TopicID] != errUnknownTopicID {
+	if len(codes) != 2 || codes[a.id] != 0 || codes[stranger.TopicID] != errcode.UnknownTopicID {
 		t.Errorf("commit: %v", codes)
 	}
 	fetch := a.valid(9, 10).(*kmsg.OffsetFetchRequest)
@@ -883,7 +884,7 @@ func TestOffsetsByTopicID(t *testing.T) {
 	fetch.Groups[0].Group = commit.Group
 	fetch.Groups[0].Topics = append(fetch.Groups[0].Topics, unknown)
 	g := a.call(fetch).(*kmsg.OffsetFetchResponse).Groups[0]
-	if len(g.Topics) != 2 || g.Topics[0].TopicID != a.id || g.Topics[0].Partitions[0].Offset != 3 || g.Topics[1].Partitions[0].ErrorCode != errUnknownTopicID {
+	if len(g.Topics) != 2 || g.Topics[0].TopicID != a.id || g.Topics[0].Partitions[0].Offset != 3 || g.Topics[1].Partitions[0].ErrorCode != errcode.UnknownTopicID {
 		t.Errorf("fetch: %+v", g)
 	}
 	fetch.Groups[0].Topics = nil
@@ -909,7 +910,7 @@ func TestOffsetCommitAnswersATopicInOnePlace(t *testing.T) {
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 2 {
 		t.Fatalf("%+v", r.Topics)
 	}
-	if p := r.Topics[0].Partitions; p[0].ErrorCode != 0 || p[1].Partition != 7 || p[1].ErrorCode != errUnknownTopicOrPartition {
+	if p := r.Topics[0].Partitions; p[0].ErrorCode != 0 || p[1].Partition != 7 || p[1].ErrorCode != errcode.UnknownTopicOrPartition {
 		t.Errorf("%+v", p)
 	}
 }
@@ -930,7 +931,7 @@ func TestOffsetDeleteOfWhatIsNotThere(t *testing.T) {
 			codes[rt.Topic] = append(codes[rt.Topic], p.ErrorCode)
 		}
 	}
-	if want := map[string][]int16{apisTopic: {0, errUnknownTopicOrPartition}, "mistyped": {errUnknownTopicOrPartition}}; !reflect.DeepEqual(codes, want) {
+	if want := map[string][]int16{apisTopic: {0, errcode.UnknownTopicOrPartition}, "mistyped": {errcode.UnknownTopicOrPartition}}; !reflect.DeepEqual(codes, want) {
 		t.Errorf("codes %v, want %v", codes, want)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/engine/batch"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -198,7 +199,7 @@ func TestATransactionalIDAloneIsNoTransaction(t *testing.T) {
 	for _, id := range []string{"", "tx"} {
 		req := a.valid(0, 7).(*kmsg.ProduceRequest)
 		req.TransactionID = &id
-		if code := a.call(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode; code != errNone {
+		if code := a.call(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode; code != errcode.None {
 			t.Errorf("plain records with the transactional id %q: error code %d", id, code)
 		}
 	}
@@ -234,11 +235,11 @@ func TestBadBatchesAreRefusedWithKafkasCodes(t *testing.T) {
 		change func([]byte) []byte
 		code   int16
 	}{
-		"empty":       {func([]byte) []byte { return nil }, errInvalidRecord},
-		"flipped bit": {func(r []byte) []byte { r[len(r)-1] ^= 1; return r }, errCorruptMessage},
-		"magic 1":     {func(r []byte) []byte { r[16] = 1; return r }, errInvalidRecord},
-		"truncated":   {func(r []byte) []byte { return r[:len(r)-3] }, errCorruptMessage},
-		"two batches": {func(r []byte) []byte { return append(r, r...) }, errInvalidRecord},
+		"empty":       {func([]byte) []byte { return nil }, errcode.InvalidRecord},
+		"flipped bit": {func(r []byte) []byte { r[len(r)-1] ^= 1; return r }, errcode.CorruptMessage},
+		"magic 1":     {func(r []byte) []byte { r[16] = 1; return r }, errcode.InvalidRecord},
+		"truncated":   {func(r []byte) []byte { return r[:len(r)-3] }, errcode.CorruptMessage},
+		"two batches": {func(r []byte) []byte { return append(r, r...) }, errcode.InvalidRecord},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := produceRaw(t, b, "strict", tc.change(append([]byte(nil), good...))).ErrorCode; got != tc.code {
@@ -307,7 +308,7 @@ func TestRecordsAreFoundByTimeWhateverTheirHeaderSays(t *testing.T) {
 func TestRecordsWithoutTimestampAreNotTooOld(t *testing.T) {
 	b, _ := startBroker(t, t.TempDir())
 	mustCreate(t, client(t, b), "recent", 1, "message.timestamp.before.max.ms", "1000")
-	for timestamp, want := range map[int64]int16{batch.NoTimestamp: errNone, 1000: errInvalidTimestamp} {
+	for timestamp, want := range map[int64]int16{batch.NoTimestamp: errcode.None, 1000: errcode.InvalidTimestamp} {
 		build := batch.NewBuilder(0, 0)
 		build.Append(timestamp, nil, []byte("value"), nil)
 		if r := produceRaw(t, b, "recent", build.Build()); r.ErrorCode != want {
@@ -327,8 +328,8 @@ func TestOldRecordIsRefusedWhereverItStands(t *testing.T) {
 		for _, timestamp := range []int64{now, 1000, now} {
 			build.Append(timestamp, nil, []byte("value"), nil)
 		}
-		if r := produceRaw(t, b, "recent", build.Build()); r.ErrorCode != errInvalidTimestamp {
-			t.Errorf("codec %v: error %d, want %d", codec, r.ErrorCode, errInvalidTimestamp)
+		if r := produceRaw(t, b, "recent", build.Build()); r.ErrorCode != errcode.InvalidTimestamp {
+			t.Errorf("codec %v: error %d, want %d", codec, r.ErrorCode, errcode.InvalidTimestamp)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/raft"
 )
 
@@ -113,8 +114,8 @@ func (b *Broker) untilCaughtUp(ctx context.Context, c *catchUp, topic string, in
 	for {
 		code := look()
 		switch code {
-		case errNotLeaderOrFollower, errUnknownTopicOrPartition, errUnknownLeaderEpoch:
-		case errOffsetNotAvailable, errLeaderNotAvailable: // ListOffsets without a lease
+		case errcode.NotLeaderOrFollower, errcode.UnknownTopicOrPartition, errcode.UnknownLeaderEpoch:
+		case errcode.OffsetNotAvailable, errcode.LeaderNotAvailable: // ListOffsets without a lease
 		default:
 			return code
 		}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"millrace/broker/errcode"
 	"millrace/engine/batch"
 	"millrace/raft"
 
@@ -285,7 +286,7 @@ func TestClientsOfADeposedLeaderAreNotHeld(t *testing.T) {
 		t.Error("a client that has not heard of the new leader is held")
 	}
 	r := pipeline(t, b, idempotentBatches("t", img.Topic("t").ID, 1)...)()[0].(*kmsg.ProduceResponse)
-	if p := r.Topics[0].Partitions[0]; p.ErrorCode != errNotLeaderOrFollower || p.CurrentLeader.LeaderID < 2 || p.CurrentLeader.LeaderEpoch <= epoch {
+	if p := r.Topics[0].Partitions[0]; p.ErrorCode != errcode.NotLeaderOrFollower || p.CurrentLeader.LeaderID < 2 || p.CurrentLeader.LeaderEpoch <= epoch {
 		t.Errorf("%+v", p)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -185,14 +186,14 @@ func TestSettingsOfAGroup(t *testing.T) {
 		want        int16
 	}{
 		{"consumer.heartbeat.interval.ms", "7000", 0},
-		{"consumer.heartbeat.interval.ms", "100", errInvalidConfig},
-		{"consumer.session.timeout.ms", "70000", errInvalidConfig},
-		{"share.session.timeout.ms", "70000", errInvalidConfig},
+		{"consumer.heartbeat.interval.ms", "100", errcode.InvalidConfig},
+		{"consumer.session.timeout.ms", "70000", errcode.InvalidConfig},
+		{"share.session.timeout.ms", "70000", errcode.InvalidConfig},
 		{"streams.session.timeout.ms", "45000", 0},
-		{"streams.session.timeout.ms", "70000", errInvalidConfig},
+		{"streams.session.timeout.ms", "70000", errcode.InvalidConfig},
 		{"streams.num.standby.replicas", "1", 0},
-		{"streams.num.standby.replicas", "3", errInvalidConfig},
-		{"streams.session.timeout", "45000", errInvalidConfig},
+		{"streams.num.standby.replicas", "3", errcode.InvalidConfig},
+		{"streams.session.timeout", "45000", errcode.InvalidConfig},
 	} {
 		if code := alter(x.name, x.value); code != x.want {
 			t.Errorf("%s=%s: error %d, want %d", x.name, x.value, code, x.want)

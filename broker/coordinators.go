@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 	"millrace/broker/recordlog"
 	"millrace/broker/replica"
@@ -110,10 +111,10 @@ func (c *coordinators[M]) partitionFor(id string) int32 {
 func (c *coordinators[M]) coordinatorOf(id string) (*partitionCoordinator[M], int16) {
 	if t := c.b.partitions.Topic(c.topic); t != nil {
 		if s := c.of(group.PartitionFor(id, int32(len(t.Partitions())))); s != nil {
-			return s, errNone
+			return s, errcode.None
 		}
 	}
-	return nil, errNotCoordinator
+	return nil, errcode.NotCoordinator
 }
 
 // at runs f on the state machine of an id. If this broker does not coordinate the id, at first waits for newer metadata
@@ -125,13 +126,13 @@ func (c *coordinators[M]) at(id string, refuse func(code int16), f func(now time
 
 func (c *coordinators[M]) atAgain(lag *catchUp, id string, refuse func(code int16), f func(now time.Time, m M) coordinator.Effects) {
 	s, code := c.coordinatorOf(id)
-	if code == errNone {
+	if code == errcode.None {
 		code = s.Run(f)
 	}
-	if code == errNotCoordinator && c.later(lag, id, func() { c.atAgain(lag, id, refuse, f) }) {
+	if code == errcode.NotCoordinator && c.later(lag, id, func() { c.atAgain(lag, id, refuse, f) }) {
 		return
 	}
-	if code != errNone {
+	if code != errcode.None {
 		refuse(code)
 	}
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"millrace/broker/errcode"
 	"millrace/broker/wire"
 	"millrace/netpoll"
 	"millrace/raft"
@@ -154,7 +155,7 @@ func init() {
 			panic("BUG: rightsOf does not say what " + kmsg.NameForKey(row.key) + " needs")
 		}
 		if row.rights.whole != nil {
-			refuseRequest(kmsg.RequestForKey(row.key), errClusterAuth) // panics if it cannot refuse the API
+			refuseRequest(kmsg.RequestForKey(row.key), errcode.ClusterAuthorizationFailed) // panics if it cannot refuse the API
 		}
 		if row.raw == nil {
 			for v := row.min; v <= row.max; v++ {

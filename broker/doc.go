@@ -8,7 +8,7 @@
 //	        │                    │      │                        │
 //	        ▼                    ▼      ▼                        ▼
 //	  replica.Partition     coordinator.Runner              raft.Propose, Image
-//	        │                    │ records of group.Shard
+//	        │                    │ records of group.Machine
 //	        ▼                    ▼
 //	  engine.Log ── commit ──> Progress ──> high watermark ──> answers, in order
 //

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/wire"
 )
 
@@ -217,10 +218,10 @@ func (c *fetchSessions) resume(r *fetchRequest, in *wire.FetchReader) int16 {
 	defer c.mu.Unlock()
 	s := c.byID[r.h.SessionID]
 	if s == nil {
-		return errFetchSessionIDNotFound
+		return errcode.FetchSessionIDNotFound
 	}
 	if s.epoch != r.h.SessionEpoch || s.busy {
-		return errInvalidFetchSessionEpoch
+		return errcode.InvalidFetchSessionEpoch
 	}
 	s.epoch++
 	if s.epoch < 0 {
@@ -235,7 +236,7 @@ func (c *fetchSessions) resume(r *fetchRequest, in *wire.FetchReader) int16 {
 		}
 		if c.parts >= c.partsMax || len(s.parts) >= fetchPartitionsMax {
 			c.drop(s) // the client then sends a full request, which is answered without a session
-			return errFetchSessionIDNotFound
+			return errcode.FetchSessionIDNotFound
 		}
 		p := newSessionPart(f, c.names(f.Topic))
 		s.parts = append(s.parts, p)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/replication"
 	"millrace/engine"
 	"millrace/engine/disk"
@@ -60,13 +61,13 @@ func TestGroupsOnAFullDisk(t *testing.T) {
 
 	free.Store(reserve / 4)
 	eventually(t, "groups are refused", func() bool { return commit(group, id, generation) != 0 })
-	if code := commit(group, id, generation); code != errCoordinatorNotAvailable {
+	if code := commit(group, id, generation); code != errcode.CoordinatorNotAvailable {
 		t.Errorf("commit: %v", kerr.ErrorForCode(code))
 	}
 	join := a.join(a.fresh("group"), 3)
 	join.Version = 5 // without a member id, which is where it would be given one
 	r := a.call(join).(*kmsg.JoinGroupResponse)
-	if r.ErrorCode != errCoordinatorNotAvailable || r.MemberID != "" {
+	if r.ErrorCode != errcode.CoordinatorNotAvailable || r.MemberID != "" {
 		t.Errorf("join: %v, member id %q", kerr.ErrorForCode(r.ErrorCode), r.MemberID)
 	}
 	if offset, code := a.committed(group); offset != 5 || code != 0 {

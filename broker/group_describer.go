@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,7 +16,7 @@ type groupDescriber struct {
 	// empty returns an answer with one group and its error code.
 	empty func(id string, code int16) kmsg.Response
 	// ask passes a request for one group to its shard.
-	ask func(id string, now time.Time, s *group.Shard, t *groupCall) group.Effects
+	ask func(id string, now time.Time, s *group.Machine, t *groupCall) group.Effects
 	// add adds the groups of an answer to resp. It is called on workers, because a group may have thousands of members. Its
 	// calls do not overlap.
 	add func(kmsg.Response)
@@ -28,7 +29,7 @@ func (b *Broker) describeEachGroup(rc *requestContext, c *call, resp kmsg.Respon
 }
 
 func (b *Broker) askEachShard(rc *requestContext, c *call, resp kmsg.Response, ids []string, d groupDescriber) {
-	ids = b.describable(rc, ids, func(id string) { d.add(d.empty(id, errGroupAuth)) })
+	ids = b.describable(rc, ids, func(id string) { d.add(d.empty(id, errcode.GroupAuthorizationFailed)) })
 	all := newMerger(len(ids), func() { c.respond(resp) })
 	for _, id := range ids {
 		token := &groupCall{call: c, finish: func(r kmsg.Response) {
@@ -39,7 +40,7 @@ func (b *Broker) askEachShard(rc *requestContext, c *call, resp kmsg.Response, i
 				all.part(func() { d.add(r) })
 			})
 		}}
-		b.onGroupToken(token, id, d.empty(id, errNone), func(now time.Time, s *group.Shard, t *groupCall) group.Effects {
+		b.onGroupToken(token, id, d.empty(id, errcode.None), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return d.ask(id, now, s, t)
 		})
 	}

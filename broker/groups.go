@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 	"millrace/broker/group/consumer"
 	groupshare "millrace/broker/group/share"
@@ -20,7 +21,7 @@ import (
 
 // groups has the coordinators of consumer groups: one for each partition of __consumer_offsets that this broker leads.
 type groups struct {
-	*coordinators[*group.Shard]
+	*coordinators[*group.Machine]
 	cfg    group.Config
 	topics *atomic.Pointer[raft.TopicView]
 	// assigning and matching have one element for each job that runs. Jobs use only the CPU, and thousands may begin together when a topic
@@ -29,7 +30,7 @@ type groups struct {
 }
 
 // groupCoordinator runs the groups of one partition.
-type groupCoordinator = partitionCoordinator[*group.Shard]
+type groupCoordinator = partitionCoordinator[*group.Machine]
 
 func newGroups(b *Broker) *groups {
 	cfg := groupConfigOf(b.conf)
@@ -57,9 +58,9 @@ func newGroups(b *Broker) *groups {
 	return g
 }
 
-func (g *groups) optionsOf(s *groupCoordinator) coordinator.Options[*group.Shard] {
-	return coordinator.Options[*group.Shard]{
-		New: func() *group.Shard { return group.NewShard(g.cfg) }, Code: groupCodeOf, Call: func(call any) { g.run(s, call.(*group.Job)) },
+func (g *groups) optionsOf(s *groupCoordinator) coordinator.Options[*group.Machine] {
+	return coordinator.Options[*group.Machine]{
+		New: func() *group.Machine { return group.NewMachine(g.cfg) }, Code: groupCodeOf, Call: func(call any) { g.run(s, call.(*group.Job)) },
 		Defer: func(f func()) { g.b.workers.Await(func(context.Context) { f() }) },
 	}
 }
@@ -78,16 +79,16 @@ func (g *groups) run(s *groupCoordinator, job *group.Job) {
 		}
 		defer func() { <-slots }()
 		job.Run()
-		s.Run(func(now time.Time, st *group.Shard) group.Effects { return st.Done(now, job) })
+		s.Run(func(now time.Time, st *group.Machine) group.Effects { return st.Done(now, job) })
 	})
 }
 
 // topicsDeleted removes the committed offsets of deleted topics.
 func (g *groups) topicsDeleted(names []string) {
 	for _, s := range g.all() {
-		d, code := group.NewTopicDeletion(names), errNone
-		for !d.Done() && code == errNone {
-			code = s.Run(func(_ time.Time, st *group.Shard) group.Effects { return st.DeleteTopics(d) })
+		d, code := group.NewTopicDeletion(names), errcode.None
+		for !d.Done() && code == errcode.None {
+			code = s.Run(func(_ time.Time, st *group.Machine) group.Effects { return st.DeleteTopics(d) })
 		}
 	}
 }
@@ -103,7 +104,7 @@ func (g *groups) busy(id string) bool {
 // back off, whatever the request.
 func groupCodeOf(err error) int16 {
 	if errors.Is(err, engine.ErrDiskFull) {
-		return errCoordinatorNotAvailable
+		return errcode.CoordinatorNotAvailable
 	}
 	return group.AppendErrorCode(codeOf(err))
 }

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 	"millrace/broker/replica"
 	"millrace/engine"
@@ -68,7 +69,7 @@ func restarted(t *testing.T, between func(dir string), mod ...func(*Options)) (a
 func (a *apiCaller) loaded(name string) (offset int64, code int16) {
 	a.t.Helper()
 	for ctx := testContext(a.t); ctx.Err() == nil; {
-		if offset, code = a.committed(name); code != errCoordinatorLoadInProgress {
+		if offset, code = a.committed(name); code != errcode.CoordinatorLoadInProgress {
 			break
 		}
 	}
@@ -97,7 +98,7 @@ func TestCoordinatorDoesNotBelieveDamagedRecords(t *testing.T) {
 		t.Fatal("no segment has the offset")
 	})
 	a.b.loaders.Wait()
-	if offset, code := a.committed(name); code != errCoordinatorLoadInProgress {
+	if offset, code := a.committed(name); code != errcode.CoordinatorLoadInProgress {
 		t.Errorf("offset %d, error code %d", offset, code)
 	}
 }
@@ -139,7 +140,7 @@ func TestCoordinatorLoadsAgainAfterAFailure(t *testing.T) {
 	broken.Store(true)
 	a.reload(name)
 	a.b.loaders.Wait()
-	if _, code := a.committed(name); code != errCoordinatorLoadInProgress {
+	if _, code := a.committed(name); code != errcode.CoordinatorLoadInProgress {
 		t.Fatalf("error code %d: the load does not fail, and nothing is tested", code)
 	}
 	broken.Store(false)

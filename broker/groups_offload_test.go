@@ -29,7 +29,7 @@ func TestRequestsForABusyCoordinatorLeaveTheEventLoop(t *testing.T) {
 	began, end := make(chan struct{}), make(chan struct{})
 	release := sync.OnceFunc(func() { close(end) })
 	t.Cleanup(release)
-	go s.View(func(*group.Shard) { close(began); <-end })
+	go s.View(func(*group.Machine) { close(began); <-end })
 	<-began
 
 	before := a.b.requests[kmsg.OffsetCommit].Load()

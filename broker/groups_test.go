@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 	"millrace/broker/replica"
 	"millrace/engine"
@@ -109,7 +110,7 @@ func TestOldOffsetFetchIsToldThatTheCoordinatorLoads(t *testing.T) {
 		} else if len(r.Topics) > 0 {
 			t.Errorf("version %d: topics beside the error of the group: %+v", version, r.Topics)
 		}
-		if code != errCoordinatorLoadInProgress {
+		if code != errcode.CoordinatorLoadInProgress {
 			t.Errorf("version %d: error code %d", version, code)
 		}
 	}
@@ -121,7 +122,7 @@ func TestOffsetsOfAnUnknownTopicIDHaveMetadata(t *testing.T) {
 	req.Version = offsetsByID
 	req.Groups = []kmsg.OffsetFetchRequestGroup{{Group: a.group(), Topics: []kmsg.OffsetFetchRequestGroupTopic{{TopicID: [16]byte{1}, Partitions: []int32{0}}}}}
 	p := a.call(req).(*kmsg.OffsetFetchResponse).Groups[0].Topics[0].Partitions[0]
-	if p.ErrorCode != errUnknownTopicID || p.Metadata == nil || *p.Metadata != "" {
+	if p.ErrorCode != errcode.UnknownTopicID || p.Metadata == nil || *p.Metadata != "" {
 		t.Errorf("%+v", p)
 	}
 }
@@ -216,7 +217,7 @@ func (f *fullLog) commit(n int) {
 		token := &groupCall{finish: func(r kmsg.Response) {
 			f.answers <- r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
 		}}
-		f.s.Run(func(now time.Time, st *group.Shard) group.Effects {
+		f.s.Run(func(now time.Time, st *group.Machine) group.Effects {
 			return st.OffsetCommit(now, token, group.Client{}, 8, req)
 		})
 	}
@@ -262,10 +263,10 @@ func TestGroupsAnswerOnceTheirRecordsAreCommitted(t *testing.T) {
 	commit, fetch := a.valid(8, 8).(*kmsg.OffsetCommitRequest), a.valid(9, 7).(*kmsg.OffsetFetchRequest)
 	commit.Group, fetch.Group = name, name
 	silent.Store(true)
-	s.Run(func(now time.Time, st *group.Shard) group.Effects {
+	s.Run(func(now time.Time, st *group.Machine) group.Effects {
 		return st.OffsetCommit(now, token, group.Client{}, 8, commit)
 	})
-	s.Run(func(now time.Time, st *group.Shard) group.Effects {
+	s.Run(func(now time.Time, st *group.Machine) group.Effects {
 		return st.OffsetFetch(now, token, group.Client{}, 7, fetch)
 	})
 	if len(answers) > 0 {
@@ -296,10 +297,10 @@ func TestGroupsDoNotWaitForRoomForEver(t *testing.T) {
 	f := newFullLog(t)
 	f.commit(10)
 	f.now.Store(6)
-	f.wantAnswers(10, errCoordinatorNotAvailable)
+	f.wantAnswers(10, errcode.CoordinatorNotAvailable)
 	f.commit(10)
 	f.s.Stop()
-	f.wantAnswers(10, errNotCoordinator)
+	f.wantAnswers(10, errcode.NotCoordinator)
 }
 
 // The record of a group contains the metadata of all members. Members that subscribe to thousands of topics by a pattern repeat

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/engine/batch"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -213,33 +214,33 @@ const (
 )
 
 var badBatches = []badBatch{
-	{"last offset delta too small", errInvalidRecord, func(r []byte) []byte { return put32(r, atLastDelta, 1) }},
-	{"last offset delta too large", errInvalidRecord, func(r []byte) []byte { return put32(r, atLastDelta, 9) }},
-	{"last offset delta negative", errInvalidRecord, func(r []byte) []byte { return put32(r, atLastDelta, -1) }},
-	{"no records", errInvalidRecord, func(r []byte) []byte { return put32(r, atCount, 0) }},
-	{"records negative", errInvalidRecord, func(r []byte) []byte { return put32(r, atCount, -1) }},
-	{"four billion records", errInvalidRecord, func(r []byte) []byte { return put32(put32(r, atCount, math.MaxInt32), atLastDelta, math.MaxInt32-1) }},
-	{"fewer records than said", errInvalidRecord, func(r []byte) []byte { return put32(put32(r, atCount, 4), atLastDelta, 3) }},
-	{"more records than said", errInvalidRecord, func(r []byte) []byte { return put32(put32(r, atCount, 2), atLastDelta, 1) }},
-	{"record longer than the batch", errInvalidRecord, func(r []byte) []byte { r[atRecords] = 0x7e; return r }},
-	{"record of negative length", errInvalidRecord, func(r []byte) []byte { r[atRecords] = 0x01; return r }},
-	{"second record has the first's offset", errInvalidRecord, func(r []byte) []byte { r[secondRecord(r)+3] = 0; return r }},
-	{"bytes behind the records", errInvalidRecord, func(r []byte) []byte { return put32(append(r, 0), atLength, int32(len(r)+1-12)) }},
-	{"length negative", errCorruptMessage, func(r []byte) []byte { return put32(r, atLength, -1) }},
-	{"length zero", errCorruptMessage, func(r []byte) []byte { return put32(r, atLength, 0) }},
-	{"length huge", errCorruptMessage, func(r []byte) []byte { return put32(r, atLength, math.MaxInt32) }},
-	{"length one short", errInvalidRecord, func(r []byte) []byte { return put32(r, atLength, int32(len(r)-13)) }},
-	{"magic 3", errInvalidRecord, func(r []byte) []byte { r[atMagic] = 3; return r }},
-	{"magic 0", errInvalidRecord, func(r []byte) []byte { r[atMagic] = 0; return r }},
-	{"header only", errCorruptMessage, func(r []byte) []byte { return r[:atRecords-1] }},
-	{"control batch", errInvalidRecord, func(r []byte) []byte { r[atAttributes+1] |= 0x20; return r }},
-	{"transactional without a transactional id", errTransactionalIDAuth, func(r []byte) []byte {
+	{"last offset delta too small", errcode.InvalidRecord, func(r []byte) []byte { return put32(r, atLastDelta, 1) }},
+	{"last offset delta too large", errcode.InvalidRecord, func(r []byte) []byte { return put32(r, atLastDelta, 9) }},
+	{"last offset delta negative", errcode.InvalidRecord, func(r []byte) []byte { return put32(r, atLastDelta, -1) }},
+	{"no records", errcode.InvalidRecord, func(r []byte) []byte { return put32(r, atCount, 0) }},
+	{"records negative", errcode.InvalidRecord, func(r []byte) []byte { return put32(r, atCount, -1) }},
+	{"four billion records", errcode.InvalidRecord, func(r []byte) []byte { return put32(put32(r, atCount, math.MaxInt32), atLastDelta, math.MaxInt32-1) }},
+	{"fewer records than said", errcode.InvalidRecord, func(r []byte) []byte { return put32(put32(r, atCount, 4), atLastDelta, 3) }},
+	{"more records than said", errcode.InvalidRecord, func(r []byte) []byte { return put32(put32(r, atCount, 2), atLastDelta, 1) }},
+	{"record longer than the batch", errcode.InvalidRecord, func(r []byte) []byte { r[atRecords] = 0x7e; return r }},
+	{"record of negative length", errcode.InvalidRecord, func(r []byte) []byte { r[atRecords] = 0x01; return r }},
+	{"second record has the first's offset", errcode.InvalidRecord, func(r []byte) []byte { r[secondRecord(r)+3] = 0; return r }},
+	{"bytes behind the records", errcode.InvalidRecord, func(r []byte) []byte { return put32(append(r, 0), atLength, int32(len(r)+1-12)) }},
+	{"length negative", errcode.CorruptMessage, func(r []byte) []byte { return put32(r, atLength, -1) }},
+	{"length zero", errcode.CorruptMessage, func(r []byte) []byte { return put32(r, atLength, 0) }},
+	{"length huge", errcode.CorruptMessage, func(r []byte) []byte { return put32(r, atLength, math.MaxInt32) }},
+	{"length one short", errcode.InvalidRecord, func(r []byte) []byte { return put32(r, atLength, int32(len(r)-13)) }},
+	{"magic 3", errcode.InvalidRecord, func(r []byte) []byte { r[atMagic] = 3; return r }},
+	{"magic 0", errcode.InvalidRecord, func(r []byte) []byte { r[atMagic] = 0; return r }},
+	{"header only", errcode.CorruptMessage, func(r []byte) []byte { return r[:atRecords-1] }},
+	{"control batch", errcode.InvalidRecord, func(r []byte) []byte { r[atAttributes+1] |= 0x20; return r }},
+	{"transactional without a transactional id", errcode.TransactionalIDAuthorizationFailed, func(r []byte) []byte {
 		r[atAttributes+1] |= 0x10
 		binary.BigEndian.PutUint64(r[atProducerID:], 5)
 		binary.BigEndian.PutUint16(r[atProducerID+8:], 0)
 		return put32(r, atProducerID+10, 0)
 	}},
-	{"a codec that does not exist", errInvalidRecord, func(r []byte) []byte { r[atAttributes+1] |= 7; return r }},
+	{"a codec that does not exist", errcode.InvalidRecord, func(r []byte) []byte { r[atAttributes+1] |= 7; return r }},
 }
 
 func put32(b []byte, at int, v int32) []byte {

@@ -3,6 +3,7 @@ package broker
 import (
 	"slices"
 
+	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/broker/wire"
 	"millrace/raft"
@@ -15,13 +16,13 @@ func (b *Broker) absent(name string, id [16]byte, byID bool, index int32) int16 
 	t := img.Topic(name)
 	if byID {
 		if t = img.TopicByID(id); t == nil {
-			return errUnknownTopicID
+			return errcode.UnknownTopicID
 		}
 	}
 	if t.Partition(index) == nil {
-		return errUnknownTopicOrPartition
+		return errcode.UnknownTopicOrPartition
 	}
-	return errNotLeaderOrFollower
+	return errcode.NotLeaderOrFollower
 }
 
 // leaderHints collects the leaders' addresses for a client that sent its request to another broker (KIP-951).

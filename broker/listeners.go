@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 
+	"millrace/broker/errcode"
 	"millrace/raft"
 )
 
@@ -88,11 +89,11 @@ func (b *Broker) endpoint(n *raft.Broker, listener string) *raft.Listener {
 func (b *Broker) leaderFor(img *raft.Image, p *raft.Partition, listener string) (int32, int16) {
 	switch {
 	case p.Leader == raft.NoLeader:
-		return raft.NoLeader, errLeaderNotAvailable
+		return raft.NoLeader, errcode.LeaderNotAvailable
 	case b.endpoint(img.Broker(p.Leader), listener) == nil:
-		return raft.NoLeader, errListenerNotFound
+		return raft.NoLeader, errcode.ListenerNotFound
 	default:
-		return p.Leader, errNone
+		return p.Leader, errcode.None
 	}
 }
 

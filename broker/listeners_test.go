@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 	"millrace/engine/batch"
 	"millrace/raft"
@@ -145,7 +146,7 @@ func (f *fleet) checkTold(id int32, listener int, want told) {
 	}
 	old := through(t, b, listener, kgo.MaxVersions(kversion.V1_0_0()))
 	for _, p := range ask(t, old, req).Topics[0].Partitions {
-		if leader, err := leads(p.Partition); p.Leader != leader || err != nil && p.ErrorCode != errLeaderNotAvailable {
+		if leader, err := leads(p.Partition); p.Leader != leader || err != nil && p.ErrorCode != errcode.LeaderNotAvailable {
 			t.Errorf("old Metadata of node %d, listener %d: %+v, want leader %d", id, listener, p, leader)
 		}
 	}
@@ -176,7 +177,7 @@ func (f *fleet) checkTold(id int32, listener int, want told) {
 		leader := img.Partition(offsetsTopic, group.PartitionFor(g.Key, int32(img.Topic(offsetsTopic).Partitions.Len()))).Leader
 		got = told{}
 		if got.add(g.NodeID, g.Host, g.Port); want[leader] == "" {
-			if g.ErrorCode != errCoordinatorNotAvailable {
+			if g.ErrorCode != errcode.CoordinatorNotAvailable {
 				t.Errorf("FindCoordinator of node %d, listener %d: %+v, which is out of reach", id, listener, g)
 			}
 		} else if got[leader] != want[leader] {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 )
 
 // rootLogger is the only logger of the resource type BROKER_LOGGER. It sets the level of all of the broker's log lines.
@@ -64,10 +65,10 @@ func (l *leveled) alter(ops []config.Alteration, validateOnly bool) error {
 	for i := range ops {
 		o := &ops[i]
 		if o.Name != rootLogger {
-			return faultf(errInvalidConfig, "Logger %.100s does not exist. The only logger is %s.", o.Name, rootLogger)
+			return faultf(errcode.InvalidConfig, "Logger %.100s does not exist. The only logger is %s.", o.Name, rootLogger)
 		}
 		if o.Op != config.OpSet || o.Value == nil {
-			return faultf(errInvalidRequest, "The level of %s can only be set.", rootLogger)
+			return faultf(errcode.InvalidRequest, "The level of %s can only be set.", rootLogger)
 		}
 		known := false
 		for _, x := range logLevels {
@@ -76,7 +77,7 @@ func (l *leveled) alter(ops []config.Alteration, validateOnly bool) error {
 			}
 		}
 		if !known {
-			return faultf(errInvalidConfig, "%.20q is not a log level. Valid levels are TRACE, DEBUG, INFO, WARN, ERROR and FATAL.", *o.Value)
+			return faultf(errcode.InvalidConfig, "%.20q is not a log level. Valid levels are TRACE, DEBUG, INFO, WARN, ERROR and FATAL.", *o.Value)
 		}
 	}
 	if !validateOnly {

@@ -8,6 +8,7 @@ import (
 	"reflect"
 
 	"millrace/broker/auth"
+	"millrace/broker/errcode"
 	"millrace/broker/wire"
 	"millrace/netpoll"
 
@@ -52,7 +53,7 @@ func (b *Broker) admit(s *session, h wire.RequestHeader, row *api) bool {
 		b.logins.expired.Add(1)
 		s.conn.Close(errSessionExpired)
 	case auth.IllegalState:
-		c, answer := refusal(s, h, row, errIllegalSASLState)
+		c, answer := refusal(s, h, row, errcode.IllegalSASLState)
 		b.failLogin(s, c, answer, fmt.Errorf("%s in the middle of the login", kmsg.NameForKey(h.Key)))
 	default:
 		err := fmt.Errorf("%s before the login: the client is not configured for SASL", kmsg.NameForKey(h.Key))
@@ -143,7 +144,7 @@ func (m *loginMessage) finish() {
 		return
 	case step.Err != nil:
 		answer := kmsg.NewPtrSASLAuthenticateResponse()
-		answer.ErrorCode, answer.ErrorMessage = errSASLAuthenticationFailed, &step.Refusal
+		answer.ErrorCode, answer.ErrorMessage = errcode.SASLAuthenticationFailed, &step.Refusal
 		if step.Refused == nil {
 			m.b.countFailure(s, step.Err)
 		}

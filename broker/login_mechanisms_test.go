@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
@@ -96,7 +97,7 @@ func TestClientsLogInWithTokens(t *testing.T) {
 	if r := c.authenticate(message); r.ErrorCode != 0 || string(r.SASLAuthBytes) != `{"status":"invalid_token"}` {
 		t.Errorf("%+v", r)
 	}
-	if r := c.authenticate([]byte{1}); r.ErrorCode != errSASLAuthenticationFailed || *r.ErrorMessage != `{"status":"invalid_token"}` {
+	if r := c.authenticate([]byte{1}); r.ErrorCode != errcode.SASLAuthenticationFailed || *r.ErrorMessage != `{"status":"invalid_token"}` {
 		t.Errorf("%+v", r)
 	}
 	c.wantClosed()

@@ -16,6 +16,7 @@ import (
 
 	"millrace/broker/auth"
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -164,10 +165,10 @@ func TestRequestsAroundALogin(t *testing.T) {
 	t.Run("ApiVersions again after 35 and 42, closed after a good answer", func(t *testing.T) {
 		c := dialRaw(t, b)
 		_, _ = c.Write(rawRequest(18, 99))
-		if _, body, err := c.receive(10 * time.Second); err != nil || int16(binary.BigEndian.Uint16(body)) != errUnsupportedVersion {
+		if _, body, err := c.receive(10 * time.Second); err != nil || int16(binary.BigEndian.Uint16(body)) != errcode.UnsupportedVersion {
 			t.Fatalf("% x, %v", body, err)
 		}
-		if r := c.mustSend(versionsRequest(3, "a b")).(*kmsg.ApiVersionsResponse); r.ErrorCode != errInvalidRequest {
+		if r := c.mustSend(versionsRequest(3, "a b")).(*kmsg.ApiVersionsResponse); r.ErrorCode != errcode.InvalidRequest {
 			t.Fatalf("code %d", r.ErrorCode)
 		}
 		if r := c.mustSend(versionsRequest(3, "ab")).(*kmsg.ApiVersionsResponse); r.ErrorCode != 0 || len(r.ApiKeys) < 40 {
@@ -178,7 +179,7 @@ func TestRequestsAroundALogin(t *testing.T) {
 	})
 	t.Run("unknown mechanism", func(t *testing.T) {
 		c := dialRaw(t, b)
-		if r := c.handshake("GSSAPI", 1); r.ErrorCode != errUnsupportedSASLMechanism || !slices.Equal(r.SupportedMechanisms, []string{"PLAIN", "SCRAM-SHA-256"}) {
+		if r := c.handshake("GSSAPI", 1); r.ErrorCode != errcode.UnsupportedSASLMechanism || !slices.Equal(r.SupportedMechanisms, []string{"PLAIN", "SCRAM-SHA-256"}) {
 			t.Errorf("%+v", r)
 		}
 		c.wantClosed()
@@ -186,7 +187,7 @@ func TestRequestsAroundALogin(t *testing.T) {
 	t.Run("other requests in the middle", func(t *testing.T) {
 		c := dialRaw(t, b)
 		c.handshake("PLAIN", 1)
-		if r := c.mustSend(versionsRequest(3, "ab")).(*kmsg.ApiVersionsResponse); r.ErrorCode != errIllegalSASLState {
+		if r := c.mustSend(versionsRequest(3, "ab")).(*kmsg.ApiVersionsResponse); r.ErrorCode != errcode.IllegalSASLState {
 			t.Errorf("code %d", r.ErrorCode)
 		}
 		c.wantClosed()
@@ -205,7 +206,7 @@ func TestRequestsAroundALogin(t *testing.T) {
 	t.Run("wrong password", func(t *testing.T) {
 		c := dialRaw(t, b)
 		r := c.logIn("alice", "guess")
-		if r.ErrorCode != errSASLAuthenticationFailed || *r.ErrorMessage != "Authentication failed during authentication due to invalid credentials with SASL mechanism PLAIN" {
+		if r.ErrorCode != errcode.SASLAuthenticationFailed || *r.ErrorMessage != "Authentication failed during authentication due to invalid credentials with SASL mechanism PLAIN" {
 			t.Errorf("%+v", r)
 		}
 		c.wantClosed()
@@ -215,10 +216,10 @@ func TestRequestsAroundALogin(t *testing.T) {
 		if r := c.logIn("alice", "secret"); r.ErrorCode != 0 || r.SessionLifetimeMillis != 0 {
 			t.Fatalf("%+v", r)
 		}
-		if r := c.handshake("PLAIN", 1); r.ErrorCode != errIllegalSASLState {
+		if r := c.handshake("PLAIN", 1); r.ErrorCode != errcode.IllegalSASLState {
 			t.Errorf("%+v", r)
 		}
-		if r := c.authenticate(nil); r.ErrorCode != errIllegalSASLState {
+		if r := c.authenticate(nil); r.ErrorCode != errcode.IllegalSASLState {
 			t.Errorf("%+v", r)
 		}
 		if r := c.mustSend(metadata).(*kmsg.MetadataResponse); len(r.Brokers) != 1 {
@@ -266,10 +267,10 @@ func TestRequestsAroundALogin(t *testing.T) {
 	t.Run("on a listener without SASL", func(t *testing.T) {
 		open, _ := startBroker(t, t.TempDir())
 		c := dialRaw(t, open)
-		if r := c.handshake("PLAIN", 1); r.ErrorCode != errIllegalSASLState {
+		if r := c.handshake("PLAIN", 1); r.ErrorCode != errcode.IllegalSASLState {
 			t.Errorf("%+v", r)
 		}
-		if r := c.authenticate(nil); r.ErrorCode != errIllegalSASLState {
+		if r := c.authenticate(nil); r.ErrorCode != errcode.IllegalSASLState {
 			t.Errorf("%+v", r)
 		}
 		c.mustSend(metadata)
@@ -291,11 +292,11 @@ func TestSessionsMustBeRenewed(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	c.mustSend(versions)
-	if r := c.handshake("PLAIN", 1); r.ErrorCode != errIllegalSASLState {
+	if r := c.handshake("PLAIN", 1); r.ErrorCode != errcode.IllegalSASLState {
 		t.Errorf("two logins in a second: %+v", r)
 	}
 	ahead.Add(int64(2 * time.Second))
-	if r := c.logIn("bob", "secret"); r.ErrorCode != errSASLAuthenticationFailed || *r.ErrorMessage != "Cannot change principals during re-authentication from User.alice: User.bob" {
+	if r := c.logIn("bob", "secret"); r.ErrorCode != errcode.SASLAuthenticationFailed || *r.ErrorMessage != "Cannot change principals during re-authentication from User.alice: User.bob" {
 		t.Errorf("%+v", r)
 	}
 	c.wantClosed()

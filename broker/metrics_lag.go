@@ -43,7 +43,7 @@ func (g *groups) committed(ctx context.Context) iter.Seq[[]groupOffset] {
 	return func(yield func([]groupOffset) bool) {
 		for _, s := range g.all() {
 			copied = copied[:0]
-			s.View(func(st *group.Shard) {
+			s.View(func(st *group.Machine) {
 				st.Committed(func(group, topic string, partition int32, offset int64) { // group by group
 					copied = append(copied, groupOffset{group, topicPlace{topic, partition}, offset})
 				})

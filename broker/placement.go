@@ -4,6 +4,7 @@ import (
 	"errors"
 	"hash/fnv"
 
+	"millrace/broker/errcode"
 	"millrace/raft"
 	"millrace/raft/controller"
 )
@@ -26,9 +27,9 @@ func (p *placer) place(topic string, have, count, rf int) ([][]int32, error) {
 	out, err := p.p.Grow(p.img.Topic(topic), count, rf, h.Sum64()+uint64(have))
 	switch {
 	case errors.Is(err, controller.ErrTooFewBrokers):
-		return nil, faultf(errInvalidReplicationFactor, "Unable to replicate the partition %d time(s): The target replication factor of %d cannot be reached because only %d broker(s) are registered.", rf, rf, knownBrokers(p.img))
+		return nil, faultf(errcode.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): The target replication factor of %d cannot be reached because only %d broker(s) are registered.", rf, rf, knownBrokers(p.img))
 	case errors.Is(err, controller.ErrNoBrokerAlive):
-		return nil, faultf(errInvalidReplicationFactor, "Unable to replicate the partition %d time(s): All brokers are currently fenced.", rf)
+		return nil, faultf(errcode.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): All brokers are currently fenced.", rf)
 	}
 	return out, err
 }

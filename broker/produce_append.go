@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/broker/wire"
 	"millrace/engine"
@@ -58,7 +59,7 @@ func (p *produceRequest) appendPart() (later func(ready func())) {
 		at.write = p.b.topicVerdict(p.s, toWrite, t, at.name, p.version >= 13)
 	}
 	if at.write == refused {
-		p.reject(r, errTopicAuth, "")
+		p.reject(r, errcode.TopicAuthorizationFailed, "")
 		return nil
 	}
 	var part *replica.Partition
@@ -73,7 +74,7 @@ func (p *produceRequest) appendPart() (later func(ready func())) {
 		return nil
 	}
 	if t.Internal {
-		p.reject(r, errInvalidTopic, "clients may not write to an internal topic")
+		p.reject(r, errcode.InvalidTopicException, "clients may not write to an internal topic")
 		return nil
 	}
 	var h batch.Header
@@ -90,7 +91,7 @@ func (p *produceRequest) appendPart() (later func(ready func())) {
 		h = staged.h // not checked again: a new timestamp would change the staged bytes
 	}
 	if len(p.s.refused) > 0 && p.overtakes(part, &h) {
-		p.reject(r, errOutOfOrderSequence, "an earlier batch of this producer was refused")
+		p.reject(r, errcode.OutOfOrderSequenceNumber, "an earlier batch of this producer was refused")
 		return nil
 	}
 	var admission *producer.Admission
@@ -99,14 +100,14 @@ func (p *produceRequest) appendPart() (later func(ready func())) {
 		if admission, code, later = p.admit(i, part, &h); later != nil {
 			return later
 		}
-		if code != errNone {
+		if code != errcode.None {
 			p.reject(r, code, "")
 			return nil
 		}
 	}
 	if staged == nil && part.Log().IsLarge(p.part.Records) {
 		if p.b.meta.Image().Level < replica.WALFeaturesLevel {
-			p.reject(r, errMessageTooLarge, fmt.Sprintf("batches above %d bytes need metadata level %d; when all nodes run this version, run: millrace cluster finalize",
+			p.reject(r, errcode.MessageTooLarge, fmt.Sprintf("batches above %d bytes need metadata level %d; when all nodes run this version, run: millrace cluster finalize",
 				p.b.engine.CommitBatchBytes(), replica.WALFeaturesLevel))
 			return nil
 		}
@@ -195,8 +196,8 @@ func (p *produceRequest) rejectAppend(r *wire.ProduceResult, err error) {
 		msg = "the broker's disk is full" // the error code is the same for a failed disk
 	}
 	code := codeOf(err)
-	if code == errTransactionAbortable && p.version < abortableProduce {
-		code = errNotEnoughReplicas // retriable: the client tries again until the older transaction has ended
+	if code == errcode.TransactionAbortable && p.version < abortableProduce {
+		code = errcode.NotEnoughReplicas // retriable: the client tries again until the older transaction has ended
 	}
 	p.reject(r, code, msg)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/broker/wire"
 	"millrace/engine/batch"
@@ -88,23 +89,23 @@ func (p *produceRequest) stamp(t *replica.Settings) batch.Header {
 // checkHeader makes the checks that come before that of the CRC.
 func checkHeader(raw []byte, t *replica.Settings) (h batch.Header, code int16, msg string) {
 	if len(raw) == 0 {
-		return h, errInvalidRecord, "the request has no records for this partition"
+		return h, errcode.InvalidRecord, "the request has no records for this partition"
 	}
 	h, err := batch.ParseHeader(raw)
 	switch {
 	case errors.Is(err, batch.ErrMagic):
-		return h, errInvalidRecord, "only record batches of magic 2 are accepted"
+		return h, errcode.InvalidRecord, "only record batches of magic 2 are accepted"
 	case (errors.Is(err, batch.ErrCount) || errors.Is(err, batch.ErrCodec)) && intact(raw):
 		// The CRC is right, so the client sent it like this. CORRUPT_MESSAGE would make it send the same bytes again.
-		return h, errInvalidRecord, err.Error()
+		return h, errcode.InvalidRecord, err.Error()
 	case err != nil:
-		return h, errCorruptMessage, err.Error()
+		return h, errcode.CorruptMessage, err.Error()
 	case h.Size() < len(raw):
-		return h, errInvalidRecord, "exactly one record batch per partition is accepted"
+		return h, errcode.InvalidRecord, "exactly one record batch per partition is accepted"
 	case h.Size() > len(raw):
-		return h, errCorruptMessage, "the record batch is longer than its partition's bytes"
+		return h, errcode.CorruptMessage, "the record batch is longer than its partition's bytes"
 	case h.Size() > t.MaxMessageBytes:
-		return h, errMessageTooLarge, ""
+		return h, errcode.MessageTooLarge, ""
 	}
 	return h, 0, ""
 }
@@ -113,16 +114,16 @@ func checkHeader(raw []byte, t *replica.Settings) (h batch.Header, code int16, m
 // codec or timestamp.
 func (p *produceRequest) checkSent(h *batch.Header, t *replica.Settings, r *wire.ProduceResult) (code int16, msg string) {
 	if p.look.corrupt != nil {
-		return errCorruptMessage, p.look.corrupt.Error()
+		return errcode.CorruptMessage, p.look.corrupt.Error()
 	}
 	if err := h.CheckProduced(); err != nil {
-		return errInvalidRecord, err.Error()
+		return errcode.InvalidRecord, err.Error()
 	}
 	switch {
 	case h.Codec() == batch.Zstd && p.version < zstdSince:
-		return errUnsupportedCompression, fmt.Sprintf("zstd needs Produce version %d or later", zstdSince)
+		return errcode.UnsupportedCompressionType, fmt.Sprintf("zstd needs Produce version %d or later", zstdSince)
 	case h.BaseOffset != 0:
-		return errInvalidRecord, fmt.Sprintf("the base offset of a produced batch must be 0, not %d", h.BaseOffset)
+		return errcode.InvalidRecord, fmt.Sprintf("the base offset of a produced batch must be 0, not %d", h.BaseOffset)
 	case t.LogAppendTime && h.LogAppendTime():
 		msg = "producers may not set the timestamp type LogAppendTime"
 		for i := range h.NumRecords {
@@ -130,7 +131,7 @@ func (p *produceRequest) checkSent(h *batch.Header, t *replica.Settings, r *wire
 				break
 			}
 		}
-		return errInvalidTimestamp, msg
+		return errcode.InvalidTimestamp, msg
 	case h.IsTransactional():
 		return p.checkTransaction(h)
 	}

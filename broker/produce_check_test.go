@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/engine/batch"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -188,17 +189,17 @@ func TestHugeBatchesAreCheckedAndStamped(t *testing.T) {
 			s := sent{count: 4, value: make([]byte, size/4), time: func(i int32) int64 { return now - 5000 - int64(i) }, raw: change}
 			return produceVersioned(a, 9, topic, s.build(now))
 		}
-		if r := send(plain, func(raw []byte) []byte { raw[len(raw)/3]++; return raw }); r.ErrorCode != errCorruptMessage {
+		if r := send(plain, func(raw []byte) []byte { raw[len(raw)/3]++; return raw }); r.ErrorCode != errcode.CorruptMessage {
 			t.Errorf("%d bytes, a wrong CRC: error %d", size, r.ErrorCode)
 		}
-		if r := send(plain, counted(5)); r.ErrorCode != errInvalidRecord {
+		if r := send(plain, counted(5)); r.ErrorCode != errcode.InvalidRecord {
 			t.Errorf("%d bytes, fewer records than counted: error %d", size, r.ErrorCode)
 		}
 		stored := func(topic string, r kmsg.ProduceResponseTopicPartition) batch.Header {
 			req := a.valid(1, 12).(*kmsg.FetchRequest)
 			req.Topics[0].Topic = topic
 			h, err := batch.Validate(a.call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches)
-			if err != nil || r.ErrorCode != errNone {
+			if err != nil || r.ErrorCode != errcode.None {
 				t.Fatalf("%d bytes, %s: error %d, and the stored batch: %v", size, topic, r.ErrorCode, err)
 			}
 			return h

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/broker/wire"
 	"millrace/engine/batch"
@@ -92,16 +93,16 @@ func (p *produceRequest) judge(r *wire.ProduceResult) (code int16, msg string) {
 		return 0, ""
 	}
 	if len(l.bad) == 0 && errors.Is(l.err, batch.ErrOversized) {
-		return errMessageTooLarge, l.err.Error() + " (max.message.bytes, compression.type)"
+		return errcode.MessageTooLarge, l.err.Error() + " (max.message.bytes, compression.type)"
 	}
-	code = errInvalidRecord
+	code = errcode.InvalidRecord
 	for i := range l.bad {
 		e := &l.bad[i]
 		text := e.Err.Error()
 		if errors.Is(e.Err, batch.ErrTimestamp) {
 			text = fmt.Sprintf("timestamp %d is outside the range that the topic accepts", e.Timestamp)
 			if l.err == nil {
-				code, msg = errInvalidTimestamp, text
+				code, msg = errcode.InvalidTimestamp, text
 			}
 		}
 		if msg == "" {

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/broker/wire"
 	"millrace/engine/batch"
@@ -23,16 +24,16 @@ func (p *produceRequest) checkTransaction(h *batch.Header) (code int16, msg stri
 	switch {
 	case !p.b.transactionsOn():
 		if p.b.member.MayBeBehind() {
-			return errNotEnoughReplicas, "" // retriable: the cluster's level may have been raised, and this broker's metadata may be old
+			return errcode.NotEnoughReplicas, "" // retriable: the cluster's level may have been raised, and this broker's metadata may be old
 		}
-		return errInvalidTxnState, "the cluster's metadata level does not support transactions; to raise it, run: millrace cluster finalize"
+		return errcode.InvalidTxnState, "the cluster's metadata level does not support transactions; to raise it, run: millrace cluster finalize"
 	case p.transactionalID == "" || !p.b.sessionMay(p.s, toWrite, aTransaction, p.transactionalID):
-		return errTransactionalIDAuth, ""
+		return errcode.TransactionalIDAuthorizationFailed, ""
 	case p.producer != batch.NoProducerID && p.producer != h.ProducerID:
-		return errInvalidProducerIDMapping, "all transactional batches of a request must have the same producer id"
+		return errcode.InvalidProducerIDMapping, "all transactional batches of a request must have the same producer id"
 	}
 	p.producer = h.ProducerID
-	return errNone, ""
+	return errcode.None, ""
 }
 
 // admit returns the coordinator's answer for the partition with the given result index, nil if the batch does not begin a
@@ -46,9 +47,9 @@ func (p *produceRequest) admit(result int, part *replica.Partition, h *batch.Hea
 		known := &p.admitted[0]
 		return &known.Admission, produceTxnCode(known.code, p.version), nil
 	case part.Log().NeedsAdmission(*h):
-		return nil, errNone, p.askCoordinator(result, part, h)
+		return nil, errcode.None, p.askCoordinator(result, part, h)
 	}
-	return nil, errNone, nil
+	return nil, errcode.None, nil
 }
 
 // askCoordinator asks about a partition and the later ones of the request whose batches begin the same transaction.

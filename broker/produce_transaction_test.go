@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/engine/batch"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,7 +31,7 @@ func (a *txnCaller) again(req kmsg.Request, code func(kmsg.Response) int16) int1
 	a.t.Helper()
 	for range 1000 {
 		switch c := code(a.call(req)); c {
-		case errCoordinatorLoadInProgress, errCoordinatorNotAvailable, errNotCoordinator, errConcurrentTransactions:
+		case errcode.CoordinatorLoadInProgress, errcode.CoordinatorNotAvailable, errcode.NotCoordinator, errcode.ConcurrentTransactions:
 		default:
 			return c
 		}
@@ -51,7 +52,7 @@ func (a *txnCaller) init() {
 		a.producer, a.epoch = q.ProducerID, q.ProducerEpoch
 		return q.ErrorCode
 	})
-	if code != errNone {
+	if code != errcode.None {
 		a.t.Fatalf("no producer id: error %d", code)
 	}
 	a.sequence = 0
@@ -67,7 +68,7 @@ func (a *txnCaller) produce(version int16, id *string, epoch int16) int16 {
 	req := a.valid(0, version).(*kmsg.ProduceRequest)
 	req.TransactionID, req.Topics[0].Partitions[0].Records = id, b.Build()
 	code := a.call(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
-	if code == errNone {
+	if code == errcode.None {
 		a.sequence++
 	}
 	return code
@@ -78,12 +79,12 @@ func (a *txnCaller) end(version int16, commit bool) {
 	req := kmsg.NewPtrEndTxnRequest()
 	req.Version, req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = version, a.id, a.producer, a.epoch, commit
 	code := a.again(req, func(r kmsg.Response) int16 {
-		if q := r.(*kmsg.EndTxnResponse); version >= 5 && q.ErrorCode == errNone {
+		if q := r.(*kmsg.EndTxnResponse); version >= 5 && q.ErrorCode == errcode.None {
 			a.producer, a.epoch, a.sequence = q.ProducerID, q.ProducerEpoch, 0
 		}
 		return r.(*kmsg.EndTxnResponse).ErrorCode
 	})
-	if code != errNone {
+	if code != errcode.None {
 		a.t.Fatalf("the transaction does not end: error %d", code)
 	}
 }
@@ -98,9 +99,9 @@ func (a *txnCaller) want(what string, code, want int16) {
 // TestTransactionalBatchesAreTakenFromTheirTransactionOnly: the version of the request says what its client knows.
 func TestTransactionalBatchesAreTakenFromTheirTransactionOnly(t *testing.T) {
 	a := newTxnCaller(t)
-	a.want("without a transactional id", a.produce(12, nil, a.epoch), errTransactionalIDAuth)
-	a.want("partition not added", a.produce(11, &a.id, a.epoch), errTransactionAbortable)
-	a.want("partition not added, older client", a.produce(10, &a.id, a.epoch), errInvalidTxnState)
+	a.want("without a transactional id", a.produce(12, nil, a.epoch), errcode.TransactionalIDAuthorizationFailed)
+	a.want("partition not added", a.produce(11, &a.id, a.epoch), errcode.TransactionAbortable)
+	a.want("partition not added, older client", a.produce(10, &a.id, a.epoch), errcode.InvalidTxnState)
 
 	add := kmsg.NewPtrAddPartitionsToTxnRequest()
 	add.Version, add.TransactionalID, add.ProducerID, add.ProducerEpoch = 3, a.id, a.producer, a.epoch
@@ -109,20 +110,20 @@ func TestTransactionalBatchesAreTakenFromTheirTransactionOnly(t *testing.T) {
 	add.Topics = append(add.Topics, topic)
 	a.want("add the partition", a.again(add, func(r kmsg.Response) int16 {
 		return r.(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode
-	}), errNone)
-	a.want("partition added", a.produce(11, &a.id, a.epoch), errNone)
-	a.want("again", a.produce(11, &a.id, a.epoch), errNone)
+	}), errcode.None)
+	a.want("partition added", a.produce(11, &a.id, a.epoch), errcode.None)
+	a.want("again", a.produce(11, &a.id, a.epoch), errcode.None)
 	a.end(3, false)
 
 	a.init()
-	a.want("newer client", a.produce(12, &a.id, a.epoch), errNone)
-	a.want("older producer", a.produce(12, &a.id, a.epoch-1), errInvalidProducerEpoch)
+	a.want("newer client", a.produce(12, &a.id, a.epoch), errcode.None)
+	a.want("older producer", a.produce(12, &a.id, a.epoch-1), errcode.InvalidProducerEpoch)
 	before := a.epoch
 	a.end(5, true)
 	if a.epoch != before+1 {
 		t.Errorf("the epoch after the transaction is %d, want %d", a.epoch, before+1)
 	}
-	a.want("next transaction", a.produce(12, &a.id, a.epoch), errNone)
-	a.want("late, of the one before", a.produce(12, &a.id, before), errInvalidProducerEpoch)
+	a.want("next transaction", a.produce(12, &a.id, a.epoch), errcode.None)
+	a.want("late, of the one before", a.produce(12, &a.id, before), errcode.InvalidProducerEpoch)
 	a.end(5, true)
 }

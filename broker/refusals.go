@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/engine/batch"
 )
@@ -47,7 +48,7 @@ func (p *produceRequest) refusedPartition(index int32, producer int64) refusedPa
 // noteRefusal records a refused batch if the error is retriable.
 func (p *produceRequest) noteRefusal(index int32, code int16) {
 	switch code {
-	case errNotLeaderOrFollower, errUnknownTopicOrPartition, errUnknownTopicID, errNotEnoughReplicas, errKafkaStorage, errConcurrentTransactions:
+	case errcode.NotLeaderOrFollower, errcode.UnknownTopicOrPartition, errcode.UnknownTopicID, errcode.NotEnoughReplicas, errcode.KafkaStorageError, errcode.ConcurrentTransactions:
 	default:
 		return
 	}

@@ -3,6 +3,7 @@ package broker
 import (
 	"testing"
 
+	"millrace/broker/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,11 +19,11 @@ func TestNoBatchOvertakesARefusedOne(t *testing.T) {
 			t.Errorf("batch %d: %+v, want error %d, offset %d", i, p, code, offset)
 		}
 	}
-	send(a, 0, errUnknownTopicOrPartition, -1)
-	send(a, 1, errUnknownTopicOrPartition, -1)
+	send(a, 0, errcode.UnknownTopicOrPartition, -1)
+	send(a, 1, errcode.UnknownTopicOrPartition, -1)
 	mustCreate(t, client(t, a.b), "late", 1)
-	send(a, 2, errOutOfOrderSequence, -1)
-	send(a, 1, errOutOfOrderSequence, -1)
+	send(a, 2, errcode.OutOfOrderSequenceNumber, -1)
+	send(a, 1, errcode.OutOfOrderSequenceNumber, -1)
 	for i := range batches {
 		send(a, i, 0, int64(i))
 	}

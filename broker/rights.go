@@ -7,6 +7,7 @@ import (
 	"millrace/broker/acl"
 	"millrace/broker/auth"
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/broker/logging"
 	"millrace/raft"
 
@@ -136,13 +137,13 @@ func (b *Broker) noteDenied(who auth.Principal, host, listener string, op kmsg.A
 func denied(kind kmsg.ACLResourceType) int16 {
 	switch kind {
 	case aTopic:
-		return errTopicAuth
+		return errcode.TopicAuthorizationFailed
 	case aGroup:
-		return errGroupAuth
+		return errcode.GroupAuthorizationFailed
 	case aTransaction:
-		return errTransactionalIDAuth
+		return errcode.TransactionalIDAuthorizationFailed
 	default:
-		return errClusterAuth
+		return errcode.ClusterAuthorizationFailed
 	}
 }
 
@@ -154,11 +155,11 @@ func errDenied(kind kmsg.ACLResourceType) *fault {
 // deniedText returns Kafka's message for a code of denied.
 func deniedText(code int16) string {
 	switch code {
-	case errTopicAuth:
+	case errcode.TopicAuthorizationFailed:
 		return "Topic authorization failed."
-	case errGroupAuth:
+	case errcode.GroupAuthorizationFailed:
 		return "Group authorization failed."
-	case errTransactionalIDAuth:
+	case errcode.TransactionalIDAuthorizationFailed:
 		return "Transactional Id authorization failed."
 	default:
 		return "Cluster authorization failed."

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"millrace/broker/acl"
+	"millrace/broker/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -61,7 +62,7 @@ var neededRights = map[kmsg.Key][]needed{
 	kmsg.ListOffsets:             {needs(toDescribe, aTopic)},
 	kmsg.OffsetForLeaderEpoch:    {needs(toDescribe, aTopic, right{toActForTheCluster, theCluster})},
 	kmsg.DescribeProducers:       {needs(toRead, aTopic)},
-	kmsg.CreateTopics:            {{right{toCreate, aTopic}, errTopicAuth, []right{{toCreate, theCluster}}}},
+	kmsg.CreateTopics:            {{right{toCreate, aTopic}, errcode.TopicAuthorizationFailed, []right{{toCreate, theCluster}}}},
 	kmsg.DeleteTopics:            {needs(toDelete, aTopic, right{toDelete, theCluster})},
 	kmsg.DeleteRecords:           {needs(toDelete, aTopic)},
 	kmsg.CreatePartitions:        {needs(toAlter, aTopic)},
@@ -235,10 +236,10 @@ func TestEachResourceFieldNeedsItsRight(t *testing.T) {
 			req.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: a.b.meta.Image().Topic(name).ID}}
 			return req
 		}},
-		{"DeleteTopics by the cluster's right", []needed{{right{toDelete, theCluster}, errTopicAuth, []right{{toDelete, aTopic}}}}, func() kmsg.Request { return a.valid(20, 6) }},
-		{"CreateTopics by the cluster's right", []needed{{right{toCreate, theCluster}, errTopicAuth, []right{{toCreate, aTopic}}}}, func() kmsg.Request { return a.valid(19, 7) }},
-		{"InitProducerId by a topic's right", []needed{{right{toWrite, aTopic}, errClusterAuth, []right{{toWriteIdempotently, theCluster}}}}, func() kmsg.Request { return a.valid(22, 5) }},
-		{"OffsetForLeaderEpoch by the cluster's right", []needed{{right{toActForTheCluster, theCluster}, errTopicAuth, []right{{toDescribe, aTopic}}}}, func() kmsg.Request { return a.valid(23, 4) }},
+		{"DeleteTopics by the cluster's right", []needed{{right{toDelete, theCluster}, errcode.TopicAuthorizationFailed, []right{{toDelete, aTopic}}}}, func() kmsg.Request { return a.valid(20, 6) }},
+		{"CreateTopics by the cluster's right", []needed{{right{toCreate, theCluster}, errcode.TopicAuthorizationFailed, []right{{toCreate, aTopic}}}}, func() kmsg.Request { return a.valid(19, 7) }},
+		{"InitProducerId by a topic's right", []needed{{right{toWrite, aTopic}, errcode.ClusterAuthorizationFailed, []right{{toWriteIdempotently, theCluster}}}}, func() kmsg.Request { return a.valid(22, 5) }},
+		{"OffsetForLeaderEpoch by the cluster's right", []needed{{right{toActForTheCluster, theCluster}, errcode.TopicAuthorizationFailed, []right{{toDescribe, aTopic}}}}, func() kmsg.Request { return a.valid(23, 4) }},
 	} {
 		a.checkRights(c.what, c.all, false, c.request)
 	}

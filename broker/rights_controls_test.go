@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"millrace/broker/acl/disabledrules"
+	"millrace/broker/errcode"
 )
 
 // TestRightsNoticesEveryMissingRule leaves out one rule at a time. The checks of TestRevokedRightsCount must notice it.
@@ -21,7 +22,7 @@ func TestRightsNoticesEveryMissingRule(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			*c.rule = true
 			defer func() { *c.rule = false }()
-			if c.check(t) == errTopicAuth {
+			if c.check(t) == errcode.TopicAuthorizationFailed {
 				t.Error("nothing is noticed")
 			}
 		})

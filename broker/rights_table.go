@@ -1,6 +1,10 @@
 package broker
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"millrace/broker/errcode"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // rights has the rights that an API needs.
 type rights struct {
@@ -163,7 +167,7 @@ var rightsOf = map[kmsg.Key]rights{
 func of[Q kmsg.Request](op kmsg.ACLOperation, kind kmsg.ACLResourceType, name func(Q) string) demand {
 	return func(b *Broker, rc *requestContext, req kmsg.Request) int16 {
 		if b.may(rc, op, kind, name(req.(Q))) {
-			return errNone
+			return errcode.None
 		}
 		return denied(kind)
 	}
@@ -177,11 +181,11 @@ func ofCluster(op kmsg.ACLOperation) demand {
 func inOrder(all ...demand) demand {
 	return func(b *Broker, rc *requestContext, req kmsg.Request) int16 {
 		for _, d := range all {
-			if code := d(b, rc, req); code != errNone {
+			if code := d(b, rc, req); code != errcode.None {
 				return code
 			}
 		}
-		return errNone
+		return errcode.None
 	}
 }
 
@@ -191,12 +195,12 @@ func mayInitProducer(b *Broker, rc *requestContext, req kmsg.Request) int16 {
 	id := req.(*kmsg.InitProducerIDRequest).TransactionalID
 	switch {
 	case id != nil && !b.may(rc, toWrite, aTransaction, *id):
-		return errTransactionalIDAuth
+		return errcode.TransactionalIDAuthorizationFailed
 	case id != nil, b.holds(rc, toWriteIdempotently, theCluster, clusterName), b.holdsSome(rc, toWrite, aTopic):
-		return errNone
+		return errcode.None
 	default:
 		b.noteDenied(rc.Principal, rc.ClientHost, rc.Listener, toWriteIdempotently, theCluster, clusterName)
-		return errClusterAuth
+		return errcode.ClusterAuthorizationFailed
 	}
 }
 
@@ -211,7 +215,7 @@ func mayAddPartitions(b *Broker, rc *requestContext, req kmsg.Request) int16 {
 // mayWriteMarkers accepts ALTER on the cluster, so that operators can end hanging transactions, or CLUSTER_ACTION.
 func mayWriteMarkers(b *Broker, rc *requestContext, req kmsg.Request) int16 {
 	if b.holds(rc, toAlter, theCluster, clusterName) {
-		return errNone
+		return errcode.None
 	}
 	return ofCluster(toActForTheCluster)(b, rc, req)
 }

@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/acl"
 	"millrace/broker/auth"
+	"millrace/broker/errcode"
 	"millrace/engine/batch"
 	"millrace/raft"
 
@@ -81,7 +82,7 @@ func TestSettingsOfANewTopicNeedTheirRight(t *testing.T) {
 	a := newAPICaller(t, authorized(t, "allow.everyone.if.no.acl.found", "true"))
 	impose(a.b, grant(allowed, toCreate, aTopic))
 	r := a.call(a.valid(19, 7)).(*kmsg.CreateTopicsResponse).Topics[0]
-	if r.ErrorCode != errNone || r.ConfigErrorCode != errTopicAuth || r.NumPartitions != -1 || len(r.Configs) != 0 || r.TopicID == [16]byte{} {
+	if r.ErrorCode != errcode.None || r.ConfigErrorCode != errcode.TopicAuthorizationFailed || r.NumPartitions != -1 || len(r.Configs) != 0 || r.TopicID == [16]byte{} {
 		t.Errorf("%+v", r)
 	}
 }
@@ -348,7 +349,7 @@ func fetchRemembered(t *testing.T) int16 {
 	next := kmsg.NewPtrFetchRequest()
 	next.Version, next.MinBytes, next.MaxBytes, next.SessionID, next.SessionEpoch = 12, 1, 1<<20, r.SessionID, 1
 	if r = conn.fetch(next, 10*time.Second); len(r.Topics) == 0 {
-		return errNone // nothing has changed
+		return errcode.None // nothing has changed
 	}
 	if len(r.Topics) != 1 || r.Topics[0].Topic != "lost" {
 		t.Errorf("%+v", r)
@@ -392,7 +393,7 @@ func TestWaitingFetchIsCheckedAgainWhenTheRulesChange(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if p := resp.Topics[0].Partitions[0]; p.ErrorCode != errTopicAuth || len(p.RecordBatches) > 0 {
+	if p := resp.Topics[0].Partitions[0]; p.ErrorCode != errcode.TopicAuthorizationFailed || len(p.RecordBatches) > 0 {
 		t.Errorf("%+v", p)
 	}
 }
@@ -414,7 +415,7 @@ func TestTransactionsNeedTheirID(t *testing.T) {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorType, req.CoordinatorKeys = 1, []string{"mine", "theirs"}
 	r := ask(t, client(t, b), req)
-	if r.Coordinators[0].ErrorCode == errTransactionalIDAuth || r.Coordinators[1].ErrorCode != errTransactionalIDAuth {
+	if r.Coordinators[0].ErrorCode == errcode.TransactionalIDAuthorizationFailed || r.Coordinators[1].ErrorCode != errcode.TransactionalIDAuthorizationFailed {
 		t.Errorf("%+v", r.Coordinators)
 	}
 }
@@ -425,9 +426,9 @@ func TestTransactionalBatchesNeedTheirRights(t *testing.T) {
 	a.init()
 	hidden := a.topic()
 	impose(a.b, grant(allowed, toWrite, aTopic))
-	a.want("without the transactional id", a.produce(12, &a.id, a.epoch), errTransactionalIDAuth)
+	a.want("without the transactional id", a.produce(12, &a.id, a.epoch), errcode.TransactionalIDAuthorizationFailed)
 	impose(a.b, grant(allowed, toWrite, aTransaction))
-	a.want("without the topic", a.produce(12, &a.id, a.epoch), errTopicAuth)
+	a.want("without the topic", a.produce(12, &a.id, a.epoch), errcode.TopicAuthorizationFailed)
 
 	impose(a.b, grant(allowed, toWrite, aTransaction), named(apisTopic, toWrite, aTopic))
 	record := batch.NewBuilder(0, 0)
@@ -441,7 +442,7 @@ func TestTransactionalBatchesNeedTheirRights(t *testing.T) {
 	other.Partitions = slices.Clone(req.Topics[0].Partitions)
 	req.Topics = append(req.Topics, other)
 	r := a.call(req).(*kmsg.ProduceResponse)
-	if r.Topics[0].Partitions[0].ErrorCode != errNone || r.Topics[1].Partitions[0].ErrorCode != errTopicAuth {
+	if r.Topics[0].Partitions[0].ErrorCode != errcode.None || r.Topics[1].Partitions[0].ErrorCode != errcode.TopicAuthorizationFailed {
 		t.Errorf("%+v", r)
 	}
 	imposeNone(a.b)
@@ -456,7 +457,7 @@ func TestTransactionalBatchesNeedTheirRights(t *testing.T) {
 		t.Errorf("%d transactions are listed", n)
 	}
 	impose(a.b, grant(allowed, toDescribe, aTransaction))
-	if d := a.call(describe).(*kmsg.DescribeTransactionsResponse).TransactionStates[0]; d.ErrorCode != errNone || len(d.Topics) != 0 {
+	if d := a.call(describe).(*kmsg.DescribeTransactionsResponse).TransactionStates[0]; d.ErrorCode != errcode.None || len(d.Topics) != 0 {
 		t.Errorf("the transaction without its topics: %+v", d)
 	}
 	impose(a.b)

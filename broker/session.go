@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"millrace/broker/auth"
+	"millrace/broker/errcode"
 	"millrace/broker/quota"
 	"millrace/broker/wire"
 	"millrace/netpoll"
@@ -244,7 +245,7 @@ func (b *Broker) handleDecoded(s *session, row *api, f netpoll.Frame, r *wire.Re
 		c.ends = s
 	}
 	if row.rights.whole != nil {
-		if code := row.rights.whole(b, rc, req); code != errNone {
+		if code := row.rights.whole(b, rc, req); code != errcode.None {
 			c.respond(refuseRequest(req, code))
 			return
 		}

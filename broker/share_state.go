@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 	"millrace/broker/group/record"
 	"millrace/broker/share"
@@ -20,7 +21,7 @@ import (
 func (b *Broker) askShareState(q *delivery.Question, done func(delivery.Answer)) {
 	switch leader := b.leaderOf(offsetsTopic, b.groups.partitionFor(q.Group)); leader {
 	case raft.NoLeader:
-		go done(delivery.Answer{Code: errCoordinatorNotAvailable})
+		go done(delivery.Answer{Code: errcode.CoordinatorNotAvailable})
 	case b.nodeID:
 		b.workers.Go(func(context.Context) { b.answerShareState(q, done) }) // on a worker, because the caller holds locks
 	default:
@@ -28,7 +29,7 @@ func (b *Broker) askShareState(q *delivery.Question, done func(delivery.Answer))
 			a, malformed := decodeShareAnswer(body)
 			if err = errors.Join(err, malformed); err != nil {
 				b.log.Debug("coordinator of a share group did not answer", "group", q.Group, "broker", leader, "error", err)
-				a = delivery.Answer{Code: errCoordinatorNotAvailable}
+				a = delivery.Answer{Code: errcode.CoordinatorNotAvailable}
 			}
 			done(a)
 		})
@@ -42,15 +43,15 @@ func (b *Broker) answerShareState(q *delivery.Question, done func(delivery.Answe
 		done(delivery.Answer{Code: a.Code, State: a.State})
 	}
 	s, code := b.groups.coordinatorOf(q.Group)
-	if code == errNone {
-		code = s.Run(func(now time.Time, st *group.Shard) group.Effects {
+	if code == errcode.None {
+		code = s.Run(func(now time.Time, st *group.Machine) group.Effects {
 			if q.Save == nil {
 				return st.LoadShareState(now, to, q.Group, q.Topic, q.Partition, q.LeaderEpoch)
 			}
 			return st.SaveShareState(now, to, q.Group, q.Topic, q.Partition, q.Save)
 		})
 	}
-	if code != errNone {
+	if code != errcode.None {
 		done(delivery.Answer{Code: code})
 	}
 }
@@ -103,7 +104,7 @@ func decodeShareAnswer(b []byte) (delivery.Answer, error) {
 	}
 	var err error
 	a.State, err = decodeShareState(r.Rest())
-	if err == nil && a.State == nil && a.Code == errNone && len(b) > 2 {
+	if err == nil && a.State == nil && a.Code == errcode.None && len(b) > 2 {
 		err = errPeerMalformed
 	}
 	return a, err

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/broker/share"
 	"millrace/broker/share/delivery"
@@ -42,7 +43,7 @@ func (b *Broker) shareLimits() share.SessionLimits {
 // shareCodeOf is codeOf, and logs the errors of reads as Fetch does.
 func (b *Broker) shareCodeOf(err error) int16 {
 	code := codeOf(err)
-	if code == errUnknownServer {
+	if code == errcode.UnknownServerError {
 		b.cannotRead(err, "api", "ShareFetch")
 	}
 	return code
@@ -56,7 +57,7 @@ func (b *Broker) shareSettings(group string) config.ShareGroup {
 // findShared returns a partition that a share group reads, or the error code for the client.
 func (b *Broker) findShared(at share.Place) (*replica.Partition, int16) {
 	if t := b.partitions.TopicByID(at.Topic); t != nil && t.Partition(at.Partition) != nil {
-		return t.Partition(at.Partition), errNone
+		return t.Partition(at.Partition), errcode.None
 	}
 	return nil, b.absent("", at.Topic, true, at.Partition)
 }
@@ -75,7 +76,7 @@ func (b *Broker) openShareSession(m share.Member, conn *netpoll.Conn, epoch int3
 		s.closed = make(chan struct{})
 	}
 	f, code := b.shares.Fetch(m, conn.ID(), epoch, add, forget)
-	if code == errNone && epoch == share.Opens {
+	if code == errcode.None && epoch == share.Opens {
 		others := slices.DeleteFunc(s.members, func(o share.Member) bool { return o == m || !b.shares.HasSession(o) })
 		s.members = append(others, m)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 	"millrace/broker/share"
 	"millrace/broker/share/delivery"
@@ -29,7 +30,7 @@ type crew struct {
 }
 
 func newCrew(t *testing.T, b *Broker) *crew {
-	alterResource(t, client(t, b), kmsg.ConfigResourceTypeGroupConfig, "queue", map[string]string{"share.auto.offset.reset": "earliest"}, errNone)
+	alterResource(t, client(t, b), kmsg.ConfigResourceTypeGroupConfig, "queue", map[string]string{"share.auto.offset.reset": "earliest"}, errcode.None)
 	return &crew{t: t, b: b, accepted: map[string]int{}, news: make(chan struct{}, 1)}
 }
 
@@ -129,7 +130,7 @@ func TestALostMemberAcquiresNothing(t *testing.T) {
 	a := newAPICaller(t)
 	m := &plainMember{t: t, cl: client(t, a.b)}
 	m.topic = mustCreate(t, m.cl, "jobs", 1).TopicID
-	alterResource(t, m.cl, kmsg.ConfigResourceTypeGroupConfig, "queue", map[string]string{"share.auto.offset.reset": "earliest", "share.record.lock.duration.ms": "60000"}, errNone)
+	alterResource(t, m.cl, kmsg.ConfigResourceTypeGroupConfig, "queue", map[string]string{"share.auto.offset.reset": "earliest", "share.record.lock.duration.ms": "60000"}, errcode.None)
 	for range 2 {
 		if err := m.cl.ProduceSync(testContext(t), &kgo.Record{Topic: "jobs", Value: []byte("job")}).FirstErr(); err != nil {
 			t.Fatal(err)
@@ -145,14 +146,14 @@ func TestALostMemberAcquiresNothing(t *testing.T) {
 	queue := m.opened(a.b)
 	coordinator, _ := a.b.groups.coordinatorOf("queue")
 	busy, free := make(chan struct{}), make(chan struct{})
-	go coordinator.Run(func(time.Time, *group.Shard) (none group.Effects) { close(busy); <-free; return none })
+	go coordinator.Run(func(time.Time, *group.Machine) (none group.Effects) { close(busy); <-free; return none })
 	<-busy
 	second := m.request(0, 0)
 	second.Version = 2
 	second.Topics[0].Partitions[0].AcknowledgementBatches[0].AcknowledgeTypes[0] = int8(kgo.AckAccept)
 	a.send(second)
 	eventually(t, "the acknowledgement is being saved", func() (saving bool) { // then the lock cannot be renewed
-		queue.Acknowledge("m", []share.Acknowledgement{{Types: []int8{share.Renewal}}}, func(code int16) { saving = code != errNone })
+		queue.Acknowledge("m", []share.Acknowledgement{{Types: []int8{share.Renewal}}}, func(code int16) { saving = code != errcode.None })
 		return saving
 	})
 	if err := a.conn.Close(); err != nil {
@@ -224,7 +225,7 @@ func (m *plainMember) join() {
 		beat := kmsg.NewPtrShareGroupHeartbeatRequest()
 		beat.GroupID, beat.MemberID, beat.SubscribedTopicNames = "queue", "m", []string{"jobs"}
 		r := ask(m.t, m.cl, beat)
-		return r.ErrorCode == errNone && r.Assignment != nil && len(r.Assignment.TopicPartitions) == 1
+		return r.ErrorCode == errcode.None && r.Assignment != nil && len(r.Assignment.TopicPartitions) == 1
 	})
 }
 
@@ -233,7 +234,7 @@ func (m *plainMember) leave() {
 	m.t.Helper()
 	beat := kmsg.NewPtrShareGroupHeartbeatRequest()
 	beat.GroupID, beat.MemberID, beat.MemberEpoch = "queue", "m", -1
-	if r := ask(m.t, m.cl, beat); r.ErrorCode != errNone {
+	if r := ask(m.t, m.cl, beat); r.ErrorCode != errcode.None {
 		m.t.Fatalf("%+v", r)
 	}
 	m.epoch = 0
@@ -243,7 +244,7 @@ func (m *plainMember) leave() {
 func (m *plainMember) opened(b *Broker) *delivery.Queue {
 	m.t.Helper()
 	p, code := b.shares.Queue("queue", share.Place{Topic: m.topic})
-	if code != errNone {
+	if code != errcode.None {
 		m.t.Fatalf("code %d", code)
 	}
 	eventually(m.t, "the state of the group is there", func() bool {
@@ -256,7 +257,7 @@ func (m *plainMember) opened(b *Broker) *delivery.Queue {
 func (m *plainMember) fetch(wait time.Duration, released ...int64) kmsg.ShareFetchResponseTopicPartition {
 	m.t.Helper()
 	resp := ask(m.t, m.cl, m.request(wait, released...))
-	if resp.ErrorCode != errNone || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+	if resp.ErrorCode != errcode.None || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		m.t.Fatalf("epoch %d: %+v", m.epoch-1, resp)
 	}
 	return resp.Topics[0].Partitions[0]
@@ -282,7 +283,7 @@ func TestAShareSessionBeginsWithAllItsPartitions(t *testing.T) {
 	b, _ := startBroker(t, t.TempDir())
 	m := &plainMember{t: t, cl: client(t, b)}
 	m.topic = mustCreate(t, m.cl, "jobs", 1).TopicID
-	if p := m.fetch(0); p.ErrorCode != errNone || len(p.AcquiredRecords) != 0 {
+	if p := m.fetch(0); p.ErrorCode != errcode.None || len(p.AcquiredRecords) != 0 {
 		t.Errorf("an empty partition: %+v", p)
 	}
 }
@@ -292,7 +293,7 @@ func TestANewDeliveryLimitHoldsAtOnce(t *testing.T) {
 	m := &plainMember{t: t, cl: client(t, b)}
 	m.topic = mustCreate(t, m.cl, "jobs", 1).TopicID
 	set := func(name, value string) {
-		alterResource(t, m.cl, kmsg.ConfigResourceTypeGroupConfig, "queue", map[string]string{name: value}, errNone)
+		alterResource(t, m.cl, kmsg.ConfigResourceTypeGroupConfig, "queue", map[string]string{name: value}, errcode.None)
 	}
 	set("share.auto.offset.reset", "earliest")
 	if err := m.cl.ProduceSync(testContext(t), &kgo.Record{Topic: "jobs", Value: []byte("job")}).FirstErr(); err != nil {
@@ -306,7 +307,7 @@ func TestANewDeliveryLimitHoldsAtOnce(t *testing.T) {
 	if p := m.fetch(clientPatience, 0); len(p.AcquiredRecords) != 1 || p.AcquiredRecords[0].DeliveryCount != 2 {
 		t.Fatalf("second delivery: %+v", p)
 	}
-	if p := m.fetch(0, 0); p.AcknowledgeErrorCode != errNone || len(p.AcquiredRecords) != 0 {
+	if p := m.fetch(0, 0); p.AcknowledgeErrorCode != errcode.None || len(p.AcquiredRecords) != 0 {
 		t.Errorf("after the last delivery: %+v", p)
 	}
 }
@@ -317,7 +318,7 @@ func TestAShareGroupPassesOverWhatWasAborted(t *testing.T) {
 	m := &plainMember{t: t, cl: client(t, b)}
 	m.topic = mustCreate(t, m.cl, "jobs", 1).TopicID
 	alterResource(t, m.cl, kmsg.ConfigResourceTypeGroupConfig, "queue",
-		map[string]string{"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"}, errNone)
+		map[string]string{"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"}, errcode.None)
 	m.join()
 	producer := transactional(t, b, "jobs", kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 4 {
@@ -335,7 +336,7 @@ func TestANewIsolationLevelHoldsAtOnce(t *testing.T) {
 	m := &plainMember{t: t, cl: client(t, b)}
 	m.topic = mustCreate(t, m.cl, "jobs", 1).TopicID
 	set := func(name, value string) {
-		alterResource(t, m.cl, kmsg.ConfigResourceTypeGroupConfig, "queue", map[string]string{name: value}, errNone)
+		alterResource(t, m.cl, kmsg.ConfigResourceTypeGroupConfig, "queue", map[string]string{name: value}, errcode.None)
 	}
 	set("share.auto.offset.reset", "earliest")
 	m.join()
@@ -371,7 +372,7 @@ func TestAGroupBeginsWhereAnAdministratorHasPutIt(t *testing.T) {
 	topic := kmsg.NewAlterShareGroupOffsetsRequestTopic()
 	topic.Topic, topic.Partitions = "jobs", []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 0}}
 	req.GroupID, req.Topics = "queue", append(req.Topics, topic)
-	if r := ask(t, m.cl, req); r.ErrorCode != errNone || r.Topics[0].Partitions[0].ErrorCode != errNone {
+	if r := ask(t, m.cl, req); r.ErrorCode != errcode.None || r.Topics[0].Partitions[0].ErrorCode != errcode.None {
 		t.Fatalf("%+v", r)
 	}
 	m.join()
@@ -385,7 +386,7 @@ func TestAMemberHasNoMoreReadThanItTakes(t *testing.T) {
 	b, _ := startBroker(t, t.TempDir())
 	m := &plainMember{t: t, cl: client(t, b, kgo.ProducerBatchCompression(kgo.NoCompression()))}
 	m.topic = mustCreate(t, m.cl, "jobs", 1).TopicID
-	alterResource(t, m.cl, kmsg.ConfigResourceTypeGroupConfig, "queue", map[string]string{"share.auto.offset.reset": "earliest"}, errNone)
+	alterResource(t, m.cl, kmsg.ConfigResourceTypeGroupConfig, "queue", map[string]string{"share.auto.offset.reset": "earliest"}, errcode.None)
 	for range 100 {
 		if err := m.cl.ProduceSync(testContext(t), &kgo.Record{Topic: "jobs", Value: make([]byte, 4<<10)}).FirstErr(); err != nil {
 			t.Fatal(err)
@@ -394,7 +395,7 @@ func TestAMemberHasNoMoreReadThanItTakes(t *testing.T) {
 	m.join()
 	p := m.opened(b)
 	records, got, code := p.Acquire(delivery.Want{Member: "m", Records: 1, Exactly: true, Bytes: 50 << 20})
-	if code != errNone || len(got) != 1 || got[0].First != got[0].Last {
+	if code != errcode.None || len(got) != 1 || got[0].First != got[0].Last {
 		t.Fatalf("%+v, code %d", got, code)
 	}
 	if read := cap(records); read > 64<<10 { // the rest of what was read is behind it

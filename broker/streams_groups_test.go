@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/topology"
 	"millrace/raft"
 
@@ -25,7 +26,7 @@ func (a *apiCaller) counter(setting, value string) (join *kmsg.StreamsGroupHeart
 func (a *apiCaller) missing(req *kmsg.StreamsGroupHeartbeatRequest) string {
 	a.t.Helper()
 	r := a.call(req).(*kmsg.StreamsGroupHeartbeatResponse)
-	if r.ErrorCode != errNone {
+	if r.ErrorCode != errcode.None {
 		a.t.Fatalf("%+v", r)
 	}
 	for _, s := range r.Status {
@@ -104,7 +105,7 @@ func TestTopicsOfAnApplicationNeedNames(t *testing.T) {
 	} {
 		join := a.valid(int16(kmsg.StreamsGroupHeartbeat), 0).(*kmsg.StreamsGroupHeartbeatRequest)
 		join.Topology.Subtopologies[0].RepartitionSinkTopics = []string{topic}
-		if r := a.call(join).(*kmsg.StreamsGroupHeartbeatResponse); r.ErrorCode != errStreamsInvalidTopology || *r.ErrorMessage != want {
+		if r := a.call(join).(*kmsg.StreamsGroupHeartbeatResponse); r.ErrorCode != errcode.StreamsInvalidTopology || *r.ErrorMessage != want {
 			t.Errorf("%+v", r)
 		}
 	}

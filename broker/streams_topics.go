@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/topology"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -86,7 +87,7 @@ func (t *internalTopics) done(resp *kmsg.CreateTopicsResponse, patience time.Dur
 	for i := range resp.Topics {
 		r := &resp.Topics[i]
 		delete(t.asked, r.Topic)
-		if r.ErrorCode == errNone || r.ErrorCode == errTopicAlreadyExists || len(t.asked) >= failuresMax {
+		if r.ErrorCode == errcode.None || r.ErrorCode == errcode.TopicAlreadyExists || len(t.asked) >= failuresMax {
 			continue
 		}
 		t.asked[r.Topic] = creation{failed: failureOf(r), until: until}

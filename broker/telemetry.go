@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/broker/telemetry"
 	"millrace/raft"
 
@@ -56,7 +57,7 @@ func (c *call) telemetryClient(rc *requestContext, instance [16]byte) telemetry.
 func (b *Broker) getTelemetrySubscriptions(rc *requestContext, c *call, req *kmsg.GetTelemetrySubscriptionsRequest) {
 	resp := kmsg.NewPtrGetTelemetrySubscriptionsResponse()
 	wanted, code := b.telemetry.Subscriptions(c.telemetryClient(rc, req.ClientInstanceID))
-	if resp.ErrorCode = code; code == errNone {
+	if resp.ErrorCode = code; code == errcode.None {
 		resp.ClientInstanceID, resp.SubscriptionID = wanted.Instance, wanted.SubscriptionID
 		resp.RequestedMetrics, resp.PushIntervalMillis = wanted.Metrics, int32(wanted.Interval.Milliseconds())
 		resp.AcceptedCompressionTypes, resp.TelemetryMaxBytes, resp.DeltaTemporality = wanted.Codecs, int32(wanted.MaxBytes), true

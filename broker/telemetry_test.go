@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -28,13 +30,13 @@ func TestClientsPushTheMetricsThatAreSubscribedTo(t *testing.T) {
 	if advertised() {
 		t.Error("PushTelemetry is advertised without a subscription")
 	}
-	subscribe(t, cl, "a \"name\"", map[string]string{"metrics": "*", "interval.ms": "100", "match": "client_id=test-.*"}, errNone)
+	subscribe(t, cl, "a \"name\"", map[string]string{"metrics": "*", "interval.ms": "100", "match": "client_id=test-.*"}, errcode.None)
 	if !advertised() {
 		t.Fatal("PushTelemetry is not advertised")
 	}
 	cl = client(t, b, kgo.ClientID("test-1")) // which learns of it
 	wanted, err := kmsg.NewPtrGetTelemetrySubscriptionsRequest().RequestWith(t.Context(), cl)
-	if err != nil || wanted.ErrorCode != errNone || len(wanted.RequestedMetrics) == 0 || wanted.PushIntervalMillis != 100 || wanted.TelemetryMaxBytes != 1<<20 {
+	if err != nil || wanted.ErrorCode != errcode.None || len(wanted.RequestedMetrics) == 0 || wanted.PushIntervalMillis != 100 || wanted.TelemetryMaxBytes != 1<<20 {
 		t.Fatalf("%+v, %v", wanted, err)
 	}
 	field := func(n protowire.Number, parts ...[]byte) []byte {
@@ -49,7 +51,7 @@ func TestClientsPushTheMetricsThatAreSubscribedTo(t *testing.T) {
 	push.ClientInstanceID, push.SubscriptionID = wanted.ClientInstanceID, wanted.SubscriptionID
 	push.Metrics = field(1, field(2, field(2, field(1, []byte("lag")), field(5, field(1, value)))))
 	resp, err := push.RequestWith(t.Context(), cl)
-	if err != nil || resp.ErrorCode != errNone {
+	if err != nil || resp.ErrorCode != errcode.None {
 		t.Fatalf("%+v, %v", resp, err)
 	}
 	var text strings.Builder
@@ -91,12 +93,12 @@ func alterResource(t *testing.T, cl *kgo.Client, kind kmsg.ConfigResourceType, n
 func TestSubscriptionsToClientMetricsAreSettings(t *testing.T) {
 	b, _ := startBroker(t, t.TempDir())
 	cl := client(t, b)
-	subscribe(t, cl, "", map[string]string{"metrics": "*"}, errInvalidRequest)
-	subscribe(t, cl, "s", map[string]string{"metric": "*"}, errInvalidRequest)
-	subscribe(t, cl, "s", map[string]string{"interval.ms": "99"}, errInvalidConfig)
-	subscribe(t, cl, "s", map[string]string{"match": "client_id=("}, errInvalidConfig)
-	subscribe(t, cl, "s", map[string]string{"match": "color=blue"}, errInvalidConfig)
-	subscribe(t, cl, "s", map[string]string{"metrics": "a.,b."}, errNone)
+	subscribe(t, cl, "", map[string]string{"metrics": "*"}, errcode.InvalidRequest)
+	subscribe(t, cl, "s", map[string]string{"metric": "*"}, errcode.InvalidRequest)
+	subscribe(t, cl, "s", map[string]string{"interval.ms": "99"}, errcode.InvalidConfig)
+	subscribe(t, cl, "s", map[string]string{"match": "client_id=("}, errcode.InvalidConfig)
+	subscribe(t, cl, "s", map[string]string{"match": "color=blue"}, errcode.InvalidConfig)
+	subscribe(t, cl, "s", map[string]string{"metrics": "a.,b."}, errcode.None)
 
 	list, err := kmsg.NewPtrListConfigResourcesRequest().RequestWith(t.Context(), cl)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/broker/quota"
 	"millrace/raft"
 
@@ -144,7 +145,7 @@ func (m *mutations) take(partitions int) error {
 	if !m.strict {
 		return nil
 	}
-	return faultf(errThrottlingQuotaExceeded, "The throttling quota has been exceeded.")
+	return faultf(errcode.ThrottlingQuotaExceeded, "The throttling quota has been exceeded.")
 }
 
 // millis returns the throttle time for the answer.
@@ -171,6 +172,6 @@ func (r *fetchRequest) throttle(wait time.Duration) {
 		p.out.RecordBytes, p.passed = 0, p.passed || p.out.RecordBytes > 0 // the partitions keep their turn
 	}
 	s := r.s
-	r.answerBare(errNone, wait)
+	r.answerBare(errcode.None, wait)
 	s.slow(wait)
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/engine/batch"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -237,7 +238,7 @@ func TestMutationsAboveTheQuota(t *testing.T) {
 		create, grow, remove int16 // versions
 		most                 int32 // ms to wait
 		second               int16 // code of the second topic
-	}{{7, 3, 6, 5000, errThrottlingQuotaExceeded}, {5, 2, 4, 20000, 0}} {
+	}{{7, 3, 6, 5000, errcode.ThrottlingQuotaExceeded}, {5, 2, 4, 20000, 0}} {
 		names := []string{fmt.Sprint("a-", tc.create), fmt.Sprint("b-", tc.create)}
 		// Each client id has tokens of its own.
 		slow := func(what string, key, version int16) *kgo.Client {
@@ -286,7 +287,7 @@ func TestMutationsAboveTheQuota(t *testing.T) {
 	mt := kmsg.NewMetadataRequestTopic()
 	mt.Topic = kmsg.StringPtr("first-use")
 	meta.Topics = append(meta.Topics, mt)
-	if resp := ask(t, client(t, b, late), meta); resp.Topics[0].ErrorCode != errUnknownTopicOrPartition || resp.ThrottleMillis <= 0 {
+	if resp := ask(t, client(t, b, late), meta); resp.Topics[0].ErrorCode != errcode.UnknownTopicOrPartition || resp.ThrottleMillis <= 0 {
 		t.Errorf("first use: code %d, wait for %d ms", resp.Topics[0].ErrorCode, resp.ThrottleMillis)
 	}
 }

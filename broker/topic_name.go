@@ -1,6 +1,10 @@
 package broker
 
-import "regexp"
+import (
+	"regexp"
+
+	"millrace/broker/errcode"
+)
 
 // The names of Kafka's internal topics.
 const (
@@ -15,13 +19,13 @@ var topicCharacters = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
 func topicNameFault(name string) *fault {
 	switch {
 	case name == "":
-		return faultf(errInvalidTopic, "Topic name is invalid: the empty string is not allowed")
+		return faultf(errcode.InvalidTopicException, "Topic name is invalid: the empty string is not allowed")
 	case name == "." || name == "..":
-		return faultf(errInvalidTopic, "Topic name is invalid: '%s' is not allowed", name)
+		return faultf(errcode.InvalidTopicException, "Topic name is invalid: '%s' is not allowed", name)
 	case len(name) > 249:
-		return faultf(errInvalidTopic, "Topic name is invalid: the length of '%.60s...' is longer than the max allowed length 249", name)
+		return faultf(errcode.InvalidTopicException, "Topic name is invalid: the length of '%.60s...' is longer than the max allowed length 249", name)
 	case !topicCharacters.MatchString(name):
-		return faultf(errInvalidTopic, "Topic name is invalid: '%s' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'", name)
+		return faultf(errcode.InvalidTopicException, "Topic name is invalid: '%s' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'", name)
 	default:
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/errcode"
 	"millrace/broker/logging"
 	"millrace/broker/peercall"
 	"millrace/broker/replica"
@@ -19,13 +20,13 @@ import (
 
 // transactions has the transaction coordinators: one for each partition of __transaction_state that this broker leads.
 type transactions struct {
-	*coordinators[*txn.Shard]
+	*coordinators[*txn.Machine]
 	peers       *peercall.Caller
 	badPatterns logging.Limiter
 }
 
 // transactionCoordinator coordinates the transactional ids of one partition.
-type transactionCoordinator = partitionCoordinator[*txn.Shard]
+type transactionCoordinator = partitionCoordinator[*txn.Machine]
 
 func newTransactions(b *Broker) *transactions {
 	t := &transactions{peers: peercall.New(peercall.Options{Call: b.callPeer, Go: b.workers.Await})}
@@ -37,7 +38,7 @@ func newTransactions(b *Broker) *transactions {
 // transactionsOn reports whether the finalized metadata level supports transactions.
 func (b *Broker) transactionsOn() bool { return b.meta.Image().Level >= raft.TransactionsLevel }
 
-func (t *transactions) optionsOf(c *transactionCoordinator) coordinator.Options[*txn.Shard] {
+func (t *transactions) optionsOf(c *transactionCoordinator) coordinator.Options[*txn.Machine] {
 	b, p := t.b, c.part
 	epoch, _ := p.LeaderEpoch()
 	repaired := b.repairedLog(p)
@@ -47,8 +48,8 @@ func (t *transactions) optionsOf(c *transactionCoordinator) coordinator.Options[
 		Outdated:   func(recordEpoch int32) bool { return repaired && recordEpoch < epoch || p.LostSince(recordEpoch) },
 		Partitions: b.reservablePartitions, ReserveBytesMax: min(reserveBytesMax, b.engine.CommitBatchBytes()/2, int(p.Log().Config().SegmentBytes/2)),
 	}
-	return coordinator.Options[*txn.Shard]{
-		New: func() *txn.Shard { return txn.NewShard(cfg) }, Call: func(call any) { t.call(c, call) }, Code: groupCodeOf,
+	return coordinator.Options[*txn.Machine]{
+		New: func() *txn.Machine { return txn.NewMachine(cfg) }, Call: func(call any) { t.call(c, call) }, Code: groupCodeOf,
 	}
 }
 
@@ -102,7 +103,7 @@ func (b *Broker) askTransaction(q txnQuestion, done func(txnAnswer)) {
 	leader := b.leaderOf(transactionStateTopic, b.txns.partitionFor(q.ID))
 	switch {
 	case leader == raft.NoLeader:
-		refuse(errCoordinatorNotAvailable)
+		refuse(errcode.CoordinatorNotAvailable)
 	case leader == b.nodeID:
 		b.answerTransaction(&q, done)
 	default:
@@ -110,7 +111,7 @@ func (b *Broker) askTransaction(q txnQuestion, done func(txnAnswer)) {
 			a, malformed := decodeAnswer(body, len(q.Partitions))
 			if err = errors.Join(err, malformed); err != nil {
 				b.log.Debug("transaction coordinator did not answer", "broker", leader, "error", err)
-				refuse(errCoordinatorNotAvailable)
+				refuse(errcode.CoordinatorNotAvailable)
 				return
 			}
 			done(a)
@@ -125,7 +126,7 @@ func (b *Broker) answerTransaction(q *txnQuestion, done func(txnAnswer)) {
 		done(txnAnswer{producer.Transaction(a.Transaction), a.Codes})
 	}
 	b.txns.at(q.ID, func(code int16) { done(txnAnswer{Codes: sameCodes(code, len(q.Partitions))}) },
-		func(now time.Time, s *txn.Shard) txn.Effects { return s.Ask(now, to, q) })
+		func(now time.Time, s *txn.Machine) txn.Effects { return s.Ask(now, to, q) })
 }
 
 func sameCodes(code int16, n int) []int16 {
@@ -155,17 +156,17 @@ const (
 // after NOT_ENOUGH_REPLICAS without looking for another leader.
 func produceTxnCode(code, version int16) int16 {
 	switch code {
-	case errCoordinatorLoadInProgress, errCoordinatorNotAvailable, errNotCoordinator:
-		return errNotEnoughReplicas
-	case errProducerFenced:
-		return errInvalidProducerEpoch
-	case errTransactionAbortable:
+	case errcode.CoordinatorLoadInProgress, errcode.CoordinatorNotAvailable, errcode.NotCoordinator:
+		return errcode.NotEnoughReplicas
+	case errcode.ProducerFenced:
+		return errcode.InvalidProducerEpoch
+	case errcode.TransactionAbortable:
 		if version < abortableProduce {
-			return errInvalidTxnState
+			return errcode.InvalidTxnState
 		}
-	case errConcurrentTransactions:
+	case errcode.ConcurrentTransactions:
 		if version < newerProduce {
-			return errNotEnoughReplicas
+			return errcode.NotEnoughReplicas
 		}
 	}
 	return code

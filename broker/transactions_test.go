@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 	"millrace/raft"
 
@@ -131,11 +132,11 @@ func TestACoordinatorThatWasReplacedTakesNothing(t *testing.T) {
 	var asked *groupCoordinator
 	a.b.groups.find(a.group(), func(code int16) { t.Fatalf("error %d", code) }, func(s *groupCoordinator) { asked = s })
 	a.b.groups.lead(asked.part) // the broker has lost the partition, and leads it again
-	code := asked.Run(func(time.Time, *group.Shard) group.Effects {
+	code := asked.Run(func(time.Time, *group.Machine) group.Effects {
 		t.Error("it went on")
 		return group.Effects{}
 	})
-	if code != errNotCoordinator {
+	if code != errcode.NotCoordinator {
 		t.Errorf("error %d", code)
 	}
 }
@@ -162,7 +163,7 @@ func TestOnlyNewProducersWaitForIDs(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 	ids.fetching.Unlock()
-	if r := a.answer(req, a.seq).(*kmsg.InitProducerIDResponse); r.ErrorCode != errNone || r.ProducerID == known {
+	if r := a.answer(req, a.seq).(*kmsg.InitProducerIDResponse); r.ErrorCode != errcode.None || r.ProducerID == known {
 		t.Errorf("%+v", r)
 	}
 }

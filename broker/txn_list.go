@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/pattern"
 	"millrace/broker/txn"
 
@@ -24,12 +25,12 @@ func (b *Broker) listTransactions(ctx context.Context, rc *requestContext, req *
 			if b.txns.badPatterns.Allow(b.now()) { // the response has no message
 				b.log.Warn("ListTransactions refused: its pattern is invalid", "error", err, "client", rc.ClientID, "host", rc.ClientHost)
 			}
-			resp.ErrorCode = errInvalidRegularExpression
+			resp.ErrorCode = errcode.InvalidRegularExpression
 			return resp
 		}
 	}
 	for _, part := range b.txns.list(ctx, filter) {
-		if part.ErrorCode != errNone {
+		if part.ErrorCode != errcode.None {
 			resp.ErrorCode = part.ErrorCode
 		}
 		for _, t := range part.TransactionStates {
@@ -47,7 +48,7 @@ func (t *transactions) list(ctx context.Context, filter *txn.Filter) (parts []*k
 	responses := make(chan *kmsg.ListTransactionsResponse, len(here))
 	var to answerTo = func(r kmsg.Response) { responses <- r.(*kmsg.ListTransactionsResponse) }
 	for _, c := range here {
-		if code := c.Run(func(now time.Time, s *txn.Shard) txn.Effects { return s.ListTransactions(now, to, filter) }); code != errNone {
+		if code := c.Run(func(now time.Time, s *txn.Machine) txn.Effects { return s.ListTransactions(now, to, filter) }); code != errcode.None {
 			responses <- &kmsg.ListTransactionsResponse{ErrorCode: code}
 		}
 	}
@@ -57,7 +58,7 @@ func (t *transactions) list(ctx context.Context, filter *txn.Filter) (parts []*k
 			case r := <-responses:
 				parts = append(parts, r)
 			case <-ctx.Done():
-				parts = append(parts, &kmsg.ListTransactionsResponse{ErrorCode: errCoordinatorNotAvailable})
+				parts = append(parts, &kmsg.ListTransactionsResponse{ErrorCode: errcode.CoordinatorNotAvailable})
 				return
 			}
 		}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -32,7 +34,7 @@ func TestListTransactionsAppliesAPatternOfLimitedSize(t *testing.T) {
 			got = append(got, s.TransactionalID)
 		}
 		slices.Sort(got)
-		if !slices.Equal(got, want) || (resp.ErrorCode == errInvalidRegularExpression) != (want == nil) {
+		if !slices.Equal(got, want) || (resp.ErrorCode == errcode.InvalidRegularExpression) != (want == nil) {
 			t.Errorf("%.20s: %v with code %d, want %v", text, got, resp.ErrorCode, want)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 	"millrace/broker/txn"
 	"millrace/broker/wire"
@@ -25,7 +26,7 @@ func (t *transactions) distribute(m *txn.Markers, newest func(*raft.Image) *raft
 	marker := producer.Marker{
 		Transaction: producer.Transaction(m.Transaction), MarkerEpoch: m.MarkerEpoch, Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch,
 	}
-	img, absent := t.b.meta.Image(), errNone // absent is the answer for partitions that img lacks, once newest was called
+	img, absent := t.b.meta.Image(), errcode.None // absent is the answer for partitions that img lacks, once newest was called
 	asked := false
 	for _, p := range m.Partitions {
 		part := img.Topic(p.Topic).Partition(p.Partition)
@@ -34,7 +35,7 @@ func (t *transactions) distribute(m *txn.Markers, newest func(*raft.Image) *raft
 			if now := newest(img); now != nil {
 				img, part = now, now.Topic(p.Topic).Partition(p.Partition)
 			} else {
-				absent = errUnknownTopicOrPartition // the partition may be new
+				absent = errcode.UnknownTopicOrPartition // the partition may be new
 			}
 		}
 		done := func(code int16) { answered(p, code) }
@@ -44,13 +45,13 @@ func (t *transactions) distribute(m *txn.Markers, newest func(*raft.Image) *raft
 		case part.Leader == t.b.nodeID:
 			t.b.endHere(p, marker, done)
 		case part.Leader == raft.NoLeader:
-			done(errLeaderNotAvailable)
+			done(errcode.LeaderNotAvailable)
 		default:
 			t.peers.Ask(part.Leader, appendMarker(nil, &marker, p), func(body []byte, err error) {
 				r := wire.NewReader(body)
 				code := r.Int16()
 				if err != nil || peerErr(&r) != nil {
-					code = errRequestTimedOut
+					code = errcode.RequestTimedOut
 				}
 				done(code)
 			})
@@ -74,11 +75,11 @@ func (t *transactions) newestImage(ctx context.Context, img *raft.Image) *raft.I
 }
 
 func (t *transactions) markerAnswered(c *transactionCoordinator, m *txn.Markers, p txn.Partition, code int16) {
-	if code == errTxnCoordinatorFenced {
+	if code == errcode.TransactionCoordinatorFenced {
 		t.b.log.Warn("partition refused a transaction marker: it has one from a newer coordinator", "topic", p.Topic, "partition", p.Partition,
 			"transactional_id", m.ID, "coordinator_epoch", m.CoordinatorEpoch)
 	}
-	c.Run(func(now time.Time, s *txn.Shard) txn.Effects { return s.MarkerAnswered(now, m, p, code) })
+	c.Run(func(now time.Time, s *txn.Machine) txn.Effects { return s.MarkerAnswered(now, m, p, code) })
 }
 
 // unknownEpoch is the epoch that DescribeProducers shows for a transaction whose marker was lost in an unclean election.
@@ -92,7 +93,7 @@ func (b *Broker) endHere(p txn.Partition, m producer.Marker, done func(code int1
 		m.Epoch, m.MarkerEpoch = 0, 0 // the lowest epoch, which is refused if the partition knows a higher one
 	}
 	if m.ProducerID < 0 || m.MarkerEpoch < 0 { // invalid marker of an admin tool; coordinators do not send such markers
-		done(errInvalidRequest)
+		done(errcode.InvalidRequest)
 		return
 	}
 	if p.Topic != offsetsTopic {
@@ -101,15 +102,15 @@ func (b *Broker) endHere(p txn.Partition, m producer.Marker, done func(code int1
 	}
 	s := b.groups.of(p.Partition)
 	if s == nil {
-		done(errNotLeaderOrFollower)
+		done(errcode.NotLeaderOrFollower)
 		return
 	}
 	var to answerTo = func(r kmsg.Response) { done(r.(*kmsg.EndTxnResponse).ErrorCode) }
-	if code := s.Run(func(now time.Time, st *group.Shard) group.Effects {
+	if code := s.Run(func(now time.Time, st *group.Machine) group.Effects {
 		return st.EndTransaction(now, to, group.Marker{
 			Transaction: group.Transaction(m.Transaction), MarkerEpoch: m.MarkerEpoch, Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch,
 		})
-	}); code != errNone {
+	}); code != errcode.None {
 		done(code)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"millrace/broker/errcode"
 	"millrace/broker/txn"
 	"millrace/raft"
 
@@ -20,8 +21,8 @@ func TestEveryMarkerIsAnswered(t *testing.T) {
 		newest *raft.Image
 		want   map[txn.Partition]int16
 	}{
-		"no controller": {nil, map[txn.Partition]int16{absent: errUnknownTopicOrPartition, here: errNone, other: errUnknownTopicOrPartition}},
-		"deleted":       {a.b.meta.Image(), map[txn.Partition]int16{absent: errNone, here: errNone, other: errNone}},
+		"no controller": {nil, map[txn.Partition]int16{absent: errcode.UnknownTopicOrPartition, here: errcode.None, other: errcode.UnknownTopicOrPartition}},
+		"deleted":       {a.b.meta.Image(), map[txn.Partition]int16{absent: errcode.None, here: errcode.None, other: errcode.None}},
 	} {
 		type answer struct {
 			p    txn.Partition
@@ -49,7 +50,7 @@ func TestEveryMarkerIsAnswered(t *testing.T) {
 // which tools were refused, so nothing could end the transaction.
 func TestTransactionOfAnUnknownEpochCanBeAborted(t *testing.T) {
 	a := newTxnCaller(t)
-	a.want("a record", a.produce(12, &a.id, a.epoch), errNone)
+	a.want("a record", a.produce(12, &a.id, a.epoch), errcode.None)
 	id := a.producer
 	a.end(5, false)
 	log := a.b.partitions.Get(apisTopic, 0).Log()
@@ -78,7 +79,7 @@ func TestTransactionOfAnUnknownEpochCanBeAborted(t *testing.T) {
 	m.ProducerID, m.ProducerEpoch = id, int16(open.ProducerEpoch)
 	m.Topics = []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: apisTopic, Partitions: []int32{0}}}
 	abort.Markers = append(abort.Markers, m)
-	a.want("abort", a.call(abort).(*kmsg.WriteTxnMarkersResponse).Markers[0].Topics[0].Partitions[0].ErrorCode, errNone)
+	a.want("abort", a.call(abort).(*kmsg.WriteTxnMarkersResponse).Markers[0].Topics[0].Partitions[0].ErrorCode, errcode.None)
 	if open = producer(); open.CurrentTxnStartOffset != -1 {
 		t.Errorf("%+v: the transaction is still open", open)
 	}

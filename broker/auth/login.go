@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"millrace/broker/errcode"
 )
 
 // Mechanism is a SASL mechanism of a listener.
@@ -22,13 +24,6 @@ const (
 	keySaslHandshake    = 17
 	keyAPIVersions      = 18
 	keySaslAuthenticate = 36
-)
-
-// Kafka's error codes of a login.
-const (
-	codeNone                 = 0
-	codeUnsupportedMechanism = 33
-	codeIllegalState         = 34
 )
 
 // reauthenticationPause is the shortest time between two logins on one connection.
@@ -151,21 +146,21 @@ func (l *Login) VersionsTold() {
 func (l *Login) Begin(mechanism string, version int16, now time.Time) (code int16, ok bool) {
 	if l.state == established {
 		if !l.mayBeginAgain(now) {
-			return codeIllegalState, true
+			return errcode.IllegalSASLState, true
 		}
 		l.started = now
 	}
 	i := slices.IndexFunc(l.offered, func(m Mechanism) bool { return m.Name == mechanism })
 	if i < 0 {
 		l.state = broken
-		return codeUnsupportedMechanism, false
+		return errcode.UnsupportedSASLMechanism, false
 	}
 	if l.client != nil && l.mechanism.Name != mechanism {
 		l.refusal = fmt.Sprintf("SASL mechanism '%s' requested by client is not supported for re-authentication of mechanism '%s'", mechanism, l.mechanism.Name)
 	}
 	l.mechanism, l.exchange = &l.offered[i], l.offered[i].New()
 	l.state, l.bare = exchanging, version == 0
-	return codeNone, true
+	return errcode.None, true
 }
 
 func (l *Login) mayBeginAgain(now time.Time) bool {

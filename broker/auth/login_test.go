@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"millrace/broker/errcode"
 )
 
 // said is an exchange of one message: "user NAME", or anything else for a failure.
@@ -33,7 +35,7 @@ func offer(longest time.Duration, token time.Time) []Mechanism {
 // logIn brings a connection to its session.
 func logIn(t *testing.T, l *Login, name string, now time.Time) time.Duration {
 	t.Helper()
-	if code, ok := l.Begin("ONE", 1, now); code != codeNone || !ok {
+	if code, ok := l.Begin("ONE", 1, now); code != errcode.None || !ok {
 		t.Fatalf("handshake: %d", code)
 	}
 	step, lifetime := l.Finish(l.Next([]byte("user "+name)), now)
@@ -70,7 +72,7 @@ func TestRequestsBeforeALogin(t *testing.T) {
 			case 'v':
 				l.VersionsTold()
 			case 'h':
-				if code, ok := l.Begin("ONE", 1, epoch); code != codeNone || !ok {
+				if code, ok := l.Begin("ONE", 1, epoch); code != errcode.None || !ok {
 					t.Fatalf("handshake: %d", code)
 				}
 			}
@@ -103,7 +105,7 @@ func TestMessagesAreBareAfterAnOldHandshake(t *testing.T) {
 
 func TestUnknownMechanismEndsTheConnection(t *testing.T) {
 	l := NewLogin(offer(0, time.Time{}))
-	if code, ok := l.Begin("GSSAPI", 1, epoch); code != codeUnsupportedMechanism || ok {
+	if code, ok := l.Begin("GSSAPI", 1, epoch); code != errcode.UnsupportedSASLMechanism || ok {
 		t.Errorf("code %d, %t", code, ok)
 	}
 	if l.Admit(keySaslHandshake, nil) == Admitted {
@@ -163,7 +165,7 @@ func TestReauthentication(t *testing.T) {
 	}
 	t.Run("without a lifetime", func(t *testing.T) {
 		l := session(0)
-		if code, ok := l.Begin("ONE", 1, epoch.Add(time.Hour)); code != codeIllegalState || !ok || l.Admit(3, nil) != Admitted {
+		if code, ok := l.Begin("ONE", 1, epoch.Add(time.Hour)); code != errcode.IllegalSASLState || !ok || l.Admit(3, nil) != Admitted {
 			t.Errorf("code %d, %t", code, ok)
 		}
 	})
@@ -180,14 +182,14 @@ func TestReauthentication(t *testing.T) {
 	t.Run("not twice in a second", func(t *testing.T) {
 		l := session(time.Minute)
 		logIn(t, l, "alice", epoch.Add(time.Second))
-		if code, ok := l.Begin("ONE", 1, epoch.Add(1900*time.Millisecond)); code != codeIllegalState || !ok {
+		if code, ok := l.Begin("ONE", 1, epoch.Add(1900*time.Millisecond)); code != errcode.IllegalSASLState || !ok {
 			t.Errorf("code %d, %t", code, ok)
 		}
 		logIn(t, l, "alice", epoch.Add(2*time.Second))
 	})
 	t.Run("mechanism stays", func(t *testing.T) {
 		l := session(time.Minute)
-		if code, _ := l.Begin("TWO", 1, epoch.Add(time.Second)); code != codeNone {
+		if code, _ := l.Begin("TWO", 1, epoch.Add(time.Second)); code != errcode.None {
 			t.Fatalf("code %d", code)
 		}
 		step, _ := l.Finish(l.Next([]byte("user alice")), epoch.Add(time.Second))

@@ -3,6 +3,8 @@ package coordinator
 import (
 	"slices"
 	"time"
+
+	"millrace/broker/errcode"
 )
 
 // ReplyTimeout is how long a reply waits for its records to be committed (Kafka: offsets.commit.timeout.ms).
@@ -76,7 +78,7 @@ func (r *Runner[M]) expire() {
 	r.releaseCalls()
 	r.expireUnwritten(now)
 	for n < len(r.held) && now.After(r.held[n].until) {
-		refuse(r.held[n].replies, errCoordinatorNotAvailable)
+		refuse(r.held[n].replies, errcode.CoordinatorNotAvailable)
 		n++
 	}
 	r.held = slices.Delete(r.held, 0, n)

@@ -3,6 +3,8 @@ package coordinator
 import (
 	"errors"
 	"time"
+
+	"millrace/broker/errcode"
 )
 
 // A failed load is repeated after loadPause, and after twice as long each further time.
@@ -68,10 +70,10 @@ func (r *Runner[M]) retryLoad() {
 // that wait get NOT_COORDINATOR, so that their clients ask again; mu must be held.
 func (r *Runner[M]) reload(replies []Reply) {
 	r.o.Logger.Warn("coordinator reloads its log: records could not be appended")
-	refuse(replies, errNotCoordinator)
+	refuse(replies, errcode.NotCoordinator)
 	r.dropUnwritten()
 	r.calls = nil // the new state machine makes those that are still needed
-	refuse(r.machine.Unload(r.o.Now()).Replies, errNotCoordinator)
+	refuse(r.machine.Unload(r.o.Now()).Replies, errcode.NotCoordinator)
 	r.machine, r.loaded = r.o.New(), false
 	r.o.Go(r.load)
 }

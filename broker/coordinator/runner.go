@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator/disabledrules"
+	"millrace/broker/errcode"
 )
 
 // Options are the options of New.
@@ -73,7 +74,7 @@ func (r *Runner[M]) Stop() {
 	r.dropUnwritten()
 	r.mu.Unlock()
 	for _, h := range held {
-		refuse(h.replies, errNotCoordinator)
+		refuse(h.replies, errcode.NotCoordinator)
 	}
 	r.Retire()
 }
@@ -88,7 +89,7 @@ func (r *Runner[M]) Retire() {
 	}
 	r.stopped, r.calls = true, nil
 	r.mu.Unlock()
-	refuse(held, errNotCoordinator)
+	refuse(held, errcode.NotCoordinator)
 }
 
 // Run calls f with the state machine and carries out the effects. If the machine is not loaded or the runner has ended, it
@@ -98,9 +99,9 @@ func (r *Runner[M]) Run(f func(now time.Time, machine M) Effects) int16 {
 	defer r.mu.Unlock()
 	switch {
 	case r.stopped:
-		return errNotCoordinator
+		return errcode.NotCoordinator
 	case !r.loaded:
-		return errCoordinatorLoadInProgress
+		return errcode.CoordinatorLoadInProgress
 	}
 	r.apply(f(r.o.Now(), r.machine))
 	return 0
@@ -143,7 +144,7 @@ const rejectRounds = 4
 // apply appends the records of a step and sends or holds its replies and calls. mu must be held.
 func (r *Runner[M]) apply(e Effects) {
 	if len(r.unwritten) >= unwrittenMax {
-		e = r.machine.Reject(r.o.Now(), e, errCoordinatorNotAvailable)
+		e = r.machine.Reject(r.o.Now(), e, errcode.CoordinatorNotAvailable)
 	}
 	if len(r.unwritten) > 0 {
 		r.postpone(e)

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -229,7 +231,7 @@ func (c *caller) wantNone(t *testing.T) {
 
 func TestLoadReplaysTheLog(t *testing.T) {
 	w := newWorld(t, addition(1), Record{Value: []byte("unreadable")}, addition(2))
-	w.wantCode(errCoordinatorLoadInProgress)
+	w.wantCode(errcode.CoordinatorLoadInProgress)
 	w.wantSum(-1)
 	w.load()
 	w.wantSum(3)
@@ -247,7 +249,7 @@ func TestAFailedLoadIsRepeatedAfterPauses(t *testing.T) {
 	w.log.readError = errors.New("too many open files")
 	for _, pause := range []time.Duration{loadPause, 2 * loadPause} {
 		w.load()
-		w.wantCode(errCoordinatorLoadInProgress)
+		w.wantCode(errcode.CoordinatorLoadInProgress)
 		w.now = w.now.Add(pause - 1)
 		w.Tick()
 		if len(w.loads) > 0 {
@@ -282,9 +284,9 @@ func TestRepliesDoNotWaitForEver(t *testing.T) {
 	c.wantNone(t)
 	w.now = w.now.Add(1)
 	w.Tick()
-	c.want(t, errCoordinatorNotAvailable, 0)
+	c.want(t, errcode.CoordinatorNotAvailable, 0)
 	w.log.commit(w.log.End())
-	c.want(t, errCoordinatorNotAvailable, 0)
+	c.want(t, errcode.CoordinatorNotAvailable, 0)
 	w.wantSum(1)
 }
 
@@ -304,8 +306,8 @@ func TestAStepCutShortIsReadAgain(t *testing.T) {
 	w := newWorld(t)
 	before := w.add(1)
 	w.log.refuse, w.log.room = errors.New("the disk is full"), 1
-	w.add(2, 4).want(t, errNotCoordinator, 0)
-	w.wantCode(errCoordinatorLoadInProgress)
+	w.add(2, 4).want(t, errcode.NotCoordinator, 0)
+	w.wantCode(errcode.CoordinatorLoadInProgress)
 	w.log.commit(w.log.End())
 	before.want(t, 0, 1)
 	w.load()
@@ -329,9 +331,9 @@ func TestStoppedRunnerAnswersAllRequests(t *testing.T) {
 		return none
 	})
 	w.Stop()
-	c.want(t, errNotCoordinator, 0)
-	held.want(t, errNotCoordinator, 0)
-	w.wantCode(errNotCoordinator)
+	c.want(t, errcode.NotCoordinator, 0)
+	held.want(t, errcode.NotCoordinator, 0)
+	w.wantCode(errcode.NotCoordinator)
 	w.wantSum(-1)
 }
 
@@ -344,7 +346,7 @@ func TestRetiredRunnerSendsWhatIsCommitted(t *testing.T) {
 		return none
 	})
 	w.Retire()
-	held.want(t, errNotCoordinator, 0)
+	held.want(t, errcode.NotCoordinator, 0)
 	c.wantNone(t)
 	w.log.commit(w.log.End())
 	c.want(t, 0, 1)
@@ -373,7 +375,7 @@ func TestStepsDoNotWaitForRoomForEver(t *testing.T) {
 	c := w.add(1)
 	w.now = w.now.Add(ReplyTimeout + 1)
 	w.Tick()
-	c.want(t, errCoordinatorNotAvailable, 0)
+	c.want(t, errcode.CoordinatorNotAvailable, 0)
 	for range unwrittenMax - 1 {
 		w.add(1).wantNone(t)
 	}

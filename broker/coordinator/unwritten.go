@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"millrace/broker/errcode"
 )
 
 // unwrittenStep is a step whose records wait for room in the log. That happens while producers are faster than the
@@ -56,7 +58,7 @@ func (r *Runner[M]) writeOn() {
 func (r *Runner[M]) expireUnwritten(now time.Time) {
 	for i := range r.unwritten {
 		if u := &r.unwritten[i]; now.After(u.until) {
-			refuse(u.replies, errCoordinatorNotAvailable)
+			refuse(u.replies, errcode.CoordinatorNotAvailable)
 			u.replies = nil
 		}
 	}
@@ -66,7 +68,7 @@ func (r *Runner[M]) expireUnwritten(now time.Time) {
 // dropUnwritten gives up the steps that wait, because their state ends. mu must be held.
 func (r *Runner[M]) dropUnwritten() {
 	for _, u := range r.unwritten {
-		refuse(u.replies, errNotCoordinator)
+		refuse(u.replies, errcode.NotCoordinator)
 	}
 	r.unwritten = nil
 }

@@ -20,11 +20,11 @@ type anyGroup interface {
 	// returns false if no offset of the group may expire now.
 	retainedSince() (func(offset) int64, bool)
 	// delete removes the group but not its offsets. The group must have no members.
-	delete(s *Shard)
+	delete(s *Machine)
 }
 
 // anyGroup returns a group, or nil if it does not exist.
-func (s *Shard) anyGroup(id string) anyGroup {
+func (s *Machine) anyGroup(id string) anyGroup {
 	if g := s.groups[id]; g != nil {
 		return g
 	}
@@ -41,7 +41,7 @@ func (s *Shard) anyGroup(id string) anyGroup {
 }
 
 // groupIDs returns the ids of all groups, sorted.
-func (s *Shard) groupIDs() []string {
+func (s *Machine) groupIDs() []string {
 	ids := slices.AppendSeq(make([]string, 0, len(s.groups)+len(s.consumers)), maps.Keys(s.groups))
 	ids = slices.AppendSeq(ids, maps.Keys(s.consumers))
 	ids = slices.AppendSeq(ids, maps.Keys(s.shares))
@@ -62,7 +62,7 @@ func (g *consumerGroup) stateName() string              { return g.State() }
 func (g *consumerGroup) hasMembers() bool               { return g.Len() > 0 }
 func (g *consumerGroup) expectsMembers() bool           { return false }
 func (g *consumerGroup) subscribedTo(topic string) bool { return g.SubscribedTo(topic) }
-func (g *consumerGroup) delete(s *Shard)                { s.deleteConsumers(g) }
+func (g *consumerGroup) delete(s *Machine)              { s.deleteConsumers(g) }
 
 func (g *consumerGroup) retainedSince() (func(offset) int64, bool) { return retained(g.Emptied()) }
 

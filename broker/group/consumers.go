@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// consumerGroup is a group of KIP-848 in a Shard.
+// consumerGroup is a group of KIP-848 in a Machine.
 type consumerGroup struct {
 	*consumer.Group
 	timer *timer // fires at the group's next deadline or earlier
@@ -20,7 +21,7 @@ type consumerGroup struct {
 
 func newConsumerGroup(g *consumer.Group) *consumerGroup {
 	cg := &consumerGroup{Group: g}
-	cg.timer = newTimer(func(s *Shard) {
+	cg.timer = newTimer(func(s *Machine) {
 		st := s.step(cg.ID())
 		cg.Tick(st)
 		s.finish(cg, st)
@@ -29,29 +30,29 @@ func newConsumerGroup(g *consumer.Group) *consumerGroup {
 }
 
 // step returns the arguments for one step of a group of KIP-848.
-func (s *Shard) step(id string) *consumer.Step {
+func (s *Machine) step(id string) *consumer.Step {
 	return &consumer.Step{Now: s.now, Topics: s.cfg.Topics(), Settings: s.cfg.Consumers(id)}
 }
 
 // include adds the results of a group's step to the effects of the current call.
-func (s *Shard) include(g *consumerGroup, st *consumer.Step) {
+func (s *Machine) include(g *consumerGroup, st *consumer.Step) {
 	if len(s.fx.Records) == 0 {
 		s.fx.Records = st.Records // avoid copying thousands of records
 	} else {
 		s.fx.Records = append(s.fx.Records, st.Records...)
 	}
 	for _, job := range st.Jobs {
-		s.fx.Calls = append(s.fx.Calls, &Job{job, func(s *Shard) { s.consumerJobDone(g, job) }})
+		s.fx.Calls = append(s.fx.Calls, &Job{job, func(s *Machine) { s.consumerJobDone(g, job) }})
 	}
 	if len(st.Records) > 0 || len(st.Jobs) > 0 {
-		s.onReject(func(s *Shard) {
+		s.onReject(func(s *Machine) {
 			g.TakeBack(st, s.now)
 			s.wakeFor(g)
 		})
 	}
 }
 
-func (s *Shard) consumerJobDone(g *consumerGroup, job consumer.Job) {
+func (s *Machine) consumerJobDone(g *consumerGroup, job consumer.Job) {
 	if s.consumers[g.ID()] == g { // the group may have become classic
 		st := s.step(g.ID())
 		g.Done(st, job)
@@ -60,7 +61,7 @@ func (s *Shard) consumerJobDone(g *consumerGroup, job consumer.Job) {
 }
 
 // finish ends a step. It makes the group classic if the last member of the new protocol has left.
-func (s *Shard) finish(g *consumerGroup, st *consumer.Step) {
+func (s *Machine) finish(g *consumerGroup, st *consumer.Step) {
 	s.include(g, st)
 	if g.BecomesClassic(st.Settings) {
 		classic, _ := s.downgrade(g, true)
@@ -71,7 +72,7 @@ func (s *Shard) finish(g *consumerGroup, st *consumer.Step) {
 }
 
 // wakeFor arms the timer for a group's next deadline.
-func (s *Shard) wakeFor(g *consumerGroup) {
+func (s *Machine) wakeFor(g *consumerGroup) {
 	if at := g.Wake(); !at.IsZero() && s.consumers[g.ID()] == g && (g.timer.index < 0 || at.Before(g.timer.at)) {
 		s.timers.arm(g.timer, at)
 	}
@@ -80,7 +81,7 @@ func (s *Shard) wakeFor(g *consumerGroup) {
 // ConsumerGroupHeartbeat handles versions 0-1 (1: regular expressions, and member ids from clients). mayDescribe reports
 // whether the client may describe a topic; nil allows all. Jobs call it too, on other goroutines. The request's
 // regular expression must have passed consumer.CheckRegex.
-func (s *Shard) ConsumerGroupHeartbeat(now time.Time, token any, c Client, mayDescribe func(topic string) bool, version int16, req *kmsg.ConsumerGroupHeartbeatRequest) Effects {
+func (s *Machine) ConsumerGroupHeartbeat(now time.Time, token any, c Client, mayDescribe func(topic string) bool, version int16, req *kmsg.ConsumerGroupHeartbeatRequest) Effects {
 	s.begin(now)
 	req.Version = version
 	st := s.step(req.Group)
@@ -94,7 +95,7 @@ func (s *Shard) ConsumerGroupHeartbeat(now time.Time, token any, c Client, mayDe
 	return s.take()
 }
 
-func (s *Shard) consumerHeartbeat(st *consumer.Step, c Client, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, *consumer.Refusal) {
+func (s *Machine) consumerHeartbeat(st *consumer.Step, c Client, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, *consumer.Refusal) {
 	if refused := consumer.Check(req, st.Settings.Assignors); refused != nil {
 		return nil, refused
 	}
@@ -107,7 +108,7 @@ func (s *Shard) consumerHeartbeat(st *consumer.Step, c Client, req *kmsg.Consume
 	}
 	switch {
 	case req.MemberEpoch > 0: // the group has expired or has become classic; the member must join again
-		return nil, &consumer.Refusal{Code: errUnknownMemberID, Message: fmt.Sprintf("Member %.60s is not a member of group %.60s.", req.MemberID, req.Group)}
+		return nil, &consumer.Refusal{Code: errcode.UnknownMemberID, Message: fmt.Sprintf("Member %.60s is not a member of group %.60s.", req.MemberID, req.Group)}
 	case req.MemberEpoch < 0 || s.shares[req.Group] != nil:
 		return nil, s.notAConsumerGroup(req.Group)
 	}
@@ -130,13 +131,13 @@ func (s *Shard) consumerHeartbeat(st *consumer.Step, c Client, req *kmsg.Consume
 	return r, nil
 }
 
-func (s *Shard) notAConsumerGroup(id string) *consumer.Refusal {
+func (s *Machine) notAConsumerGroup(id string) *consumer.Refusal {
 	return s.notOfKind(id, "a consumer group")
 }
 
-// ConsumerGroupDescribe handles versions 0-1 (1: the protocol of each member), for groups of this shard. The answer is a
+// ConsumerGroupDescribe handles versions 0-1 (1: the protocol of each member), for groups of this machine. The answer is a
 // *Described. The broker adds the authorized operations.
-func (s *Shard) ConsumerGroupDescribe(now time.Time, token any, _ Client, version int16, req *kmsg.ConsumerGroupDescribeRequest) Effects {
+func (s *Machine) ConsumerGroupDescribe(now time.Time, token any, _ Client, version int16, req *kmsg.ConsumerGroupDescribeRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrConsumerGroupDescribeResponse()
 	d := &Described{Response: r}
@@ -157,14 +158,14 @@ func (s *Shard) ConsumerGroupDescribe(now time.Time, token any, _ Client, versio
 }
 
 // joinConsumers handles JoinGroup of a classic client for a group of KIP-848.
-func (s *Shard) joinConsumers(g *consumerGroup, token any, c Client, version int16, req *kmsg.JoinGroupRequest) {
+func (s *Machine) joinConsumers(g *consumerGroup, token any, c Client, version int16, req *kmsg.JoinGroupRequest) {
 	st := s.step(req.Group)
 	if version < 1 { // version 0 has one timeout for both
 		req.RebalanceTimeoutMillis = req.SessionTimeoutMillis
 	}
 	r := g.Join(st, c, version, protocolsOf(req), req)
 	s.include(g, st)
-	if r.ErrorCode != errNone || !g.BecomesClassic(st.Settings) {
+	if r.ErrorCode != errcode.None || !g.BecomesClassic(st.Settings) {
 		s.reply(token, version, r)
 		s.wakeFor(g)
 		return
@@ -180,7 +181,7 @@ func (s *Shard) joinConsumers(g *consumerGroup, token any, c Client, version int
 	s.prepareRebalance(classic)
 }
 
-func (s *Shard) leaveConsumers(g *consumerGroup, leaving []kmsg.LeaveGroupRequestMember) []int16 {
+func (s *Machine) leaveConsumers(g *consumerGroup, leaving []kmsg.LeaveGroupRequestMember) []int16 {
 	st := s.step(g.ID())
 	codes := g.Leave(st, leaving)
 	s.finish(g, st)
@@ -188,18 +189,18 @@ func (s *Shard) leaveConsumers(g *consumerGroup, leaving []kmsg.LeaveGroupReques
 }
 
 // deleteConsumers deletes a group of KIP-848 without members.
-func (s *Shard) deleteConsumers(g *consumerGroup) {
+func (s *Machine) deleteConsumers(g *consumerGroup) {
 	st := s.step(g.ID())
 	g.Delete(st)
 	s.include(g, st)
 	s.forgetConsumers(g)
 }
 
-// forgetConsumers removes a group from the shard without writing tombstones.
-func (s *Shard) forgetConsumers(g *consumerGroup) {
+// forgetConsumers removes a group from the machine without writing tombstones.
+func (s *Machine) forgetConsumers(g *consumerGroup) {
 	s.timers.disarm(g.timer)
 	delete(s.consumers, g.ID())
-	s.onReject(func(s *Shard) { s.consumers[g.ID()] = g })
+	s.onReject(func(s *Machine) { s.consumers[g.ID()] = g })
 }
 
 // replayed has, for each group id, the position of the last record that determines its type. The latest one counts.
@@ -226,7 +227,7 @@ func (r *replayed) isNewest(ofType map[string]int, id string) bool {
 	return at > 0 && at == max(r.classic[id], r.consumers[id], r.streams[id])
 }
 
-func (s *Shard) replayConsumers(rec Record) error {
+func (s *Machine) replayConsumers(rec Record) error {
 	k, err := record.DecodeKey(rec.Key)
 	switch {
 	case errors.Is(err, coordinator.ErrUnknownRecord):
@@ -256,7 +257,7 @@ func (s *Shard) replayConsumers(rec Record) error {
 }
 
 // loadConsumers determines which ids have a group of KIP-848, and deletes the remains of former ones.
-func (s *Shard) loadConsumers() {
+func (s *Machine) loadConsumers() {
 	for _, id := range s.groupIDs() {
 		g := s.consumers[id]
 		if g == nil {
@@ -276,7 +277,7 @@ func (s *Shard) loadConsumers() {
 }
 
 // dropClassic deletes the remains of a classic group if its id has a group of another type now.
-func (s *Shard) dropClassic(id string) {
+func (s *Machine) dropClassic(id string) {
 	if s.replayed.classic[id] > 0 {
 		s.write(Record{Key: appendGroupKey(nil, id)})
 	}

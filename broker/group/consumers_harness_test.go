@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
 
@@ -190,8 +191,8 @@ func (r *reader) beat() int16 {
 func (r *reader) hear(resp *kmsg.ConsumerGroupHeartbeatResponse) {
 	r.last, r.full = resp, false
 	switch resp.ErrorCode {
-	case errNone:
-	case errFencedMemberEpoch, errUnknownMemberID:
+	case errcode.None:
+	case errFencedMemberEpoch, errcode.UnknownMemberID:
 		r.restart()
 		return
 	default:
@@ -249,7 +250,7 @@ func (w *consumerWorld) settle(readers ...*reader) {
 	for range 20 {
 		before := len(w.log)
 		for _, r := range readers {
-			r.wantBeat(errNone)
+			r.wantBeat(errcode.None)
 		}
 		w.sleep(time.Second)
 		w.work()

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/record"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,10 +14,10 @@ import (
 func TestConsumersShareTheirTopics(t *testing.T) {
 	w := newConsumerWorld(t)
 	a, b := w.reader("g", "a", "t"), w.reader("g", "b", "t")
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "alone", a.has(), "t[0 1 2 3]")
 	equal(t, "epoch", a.epoch, 2)
-	b.wantBeat(errNone)
+	b.wantBeat(errcode.None)
 	equal(t, "the second, at first", b.has(), "")
 	equal(t, "its heartbeat interval", b.last.HeartbeatIntervalMillis, 100)
 	w.settle(a, b)
@@ -25,16 +26,16 @@ func TestConsumersShareTheirTopics(t *testing.T) {
 	equal(t, "epochs", [2]int32{a.epoch, b.epoch}, [2]int32{3, 3})
 	equal(t, "heartbeat interval after a change", b.last.HeartbeatIntervalMillis, 500)
 	w.sleep(30 * time.Second)
-	a.wantBeat(errNone)
-	b.wantBeat(errNone)
+	a.wantBeat(errcode.None)
+	b.wantBeat(errcode.None)
 	equal(t, "heartbeat interval", b.last.HeartbeatIntervalMillis, 5000)
 
 	records := len(w.log)
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "records of a heartbeat", len(w.log)-records, 0)
 	equal(t, "assignment in its answer", a.last.Assignment == nil, true)
 
-	equal(t, "leave", b.leave(-1), errNone)
+	equal(t, "leave", b.leave(-1), errcode.None)
 	w.settle(a)
 	equal(t, "a, alone again", a.has(), "t[0 1 2 3]")
 	equal(t, "heartbeat interval alone", a.last.HeartbeatIntervalMillis, 5000)
@@ -46,12 +47,12 @@ func TestConsumersShareTheirTopics(t *testing.T) {
 func TestAPartitionWaitsForItsOwner(t *testing.T) {
 	w := newConsumerWorld(t)
 	a, b := w.reader("g", "a", "t"), w.reader("g", "b", "t")
-	a.wantBeat(errNone)
-	b.wantBeat(errNone)
-	a.wantBeat(errNone) // is told to give up two partitions
+	a.wantBeat(errcode.None)
+	b.wantBeat(errcode.None)
+	a.wantBeat(errcode.None) // is told to give up two partitions
 	equal(t, "a", a.has(), "t[0 1]")
 	equal(t, "epoch of a, which has not confirmed", a.epoch, 2)
-	b.wantBeat(errNone)
+	b.wantBeat(errcode.None)
 	equal(t, "b", b.has(), "")
 
 	b.leave(-1) // the target gives them back
@@ -59,7 +60,7 @@ func TestAPartitionWaitsForItsOwner(t *testing.T) {
 	silent.Topics = nil
 	r := w.send(silent)
 	equal(t, "a, without a confirmation", r.MemberEpoch, 2)
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "a, with it", a.has(), "t[0 1 2 3]")
 	equal(t, "epoch", a.epoch, 4)
 	w.checkLog()
@@ -72,23 +73,23 @@ func TestConsumerHeartbeatErrors(t *testing.T) {
 		change func(*kmsg.ConsumerGroupHeartbeatRequest)
 		want   int16
 	}{
-		{"no group", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.Group = "" }, errInvalidRequest},
-		{"no member id", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberID = "" }, errInvalidRequest},
-		{"no member id in version 0", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberID, r.Version = "", 0 }, errNone},
-		{"empty instance id", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.InstanceID = str("") }, errInvalidRequest},
-		{"empty rack", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RackID = str("") }, errInvalidRequest},
-		{"no rebalance timeout", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RebalanceTimeoutMillis = -1 }, errInvalidRequest},
-		{"no owned list", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.Topics = nil }, errInvalidRequest},
+		{"no group", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.Group = "" }, errcode.InvalidRequest},
+		{"no member id", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberID = "" }, errcode.InvalidRequest},
+		{"no member id in version 0", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberID, r.Version = "", 0 }, errcode.None},
+		{"empty instance id", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.InstanceID = str("") }, errcode.InvalidRequest},
+		{"empty rack", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RackID = str("") }, errcode.InvalidRequest},
+		{"no rebalance timeout", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RebalanceTimeoutMillis = -1 }, errcode.InvalidRequest},
+		{"no owned list", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.Topics = nil }, errcode.InvalidRequest},
 		{"something owned", func(r *kmsg.ConsumerGroupHeartbeatRequest) {
 			r.Topics = make([]kmsg.ConsumerGroupHeartbeatRequestTopic, 1)
-		}, errInvalidRequest},
-		{"no subscription", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicNames, r.SubscribedTopicRegex = nil, nil }, errInvalidRequest},
-		{"empty subscription", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicNames = []string{} }, errNone},
-		{"epoch -3", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -3 }, errInvalidRequest},
-		{"epoch -2 of a dynamic member", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -2 }, errInvalidRequest},
+		}, errcode.InvalidRequest},
+		{"no subscription", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicNames, r.SubscribedTopicRegex = nil, nil }, errcode.InvalidRequest},
+		{"empty subscription", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicNames = []string{} }, errcode.None},
+		{"epoch -3", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -3 }, errcode.InvalidRequest},
+		{"epoch -2 of a dynamic member", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -2 }, errcode.InvalidRequest},
 		{"unknown assignor", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.ServerAssignor = str("sticky") }, errUnsupportedAssignor},
-		{"heartbeat to no group", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = 7 }, errUnknownMemberID},
-		{"leaves no group", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -1 }, errGroupIDNotFound},
+		{"heartbeat to no group", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = 7 }, errcode.UnknownMemberID},
+		{"leaves no group", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -1 }, errcode.GroupIDNotFound},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newConsumerWorld(t)
@@ -96,8 +97,8 @@ func TestConsumerHeartbeatErrors(t *testing.T) {
 			c.change(req)
 			r := w.send(req)
 			equal(t, "error", r.ErrorCode, c.want)
-			equal(t, "group", len(w.s.consumers) == 1, c.want == errNone)
-			equal(t, "message", r.ErrorMessage != nil, c.want != errNone)
+			equal(t, "group", len(w.s.consumers) == 1, c.want == errcode.None)
+			equal(t, "message", r.ErrorMessage != nil, c.want != errcode.None)
 		})
 	}
 }
@@ -106,13 +107,13 @@ func TestConsumerHeartbeatErrors(t *testing.T) {
 func TestEpochsOfLostAnswers(t *testing.T) {
 	w := newConsumerWorld(t)
 	a, b := w.reader("g", "a", "t"), w.reader("g", "b", "t")
-	a.wantBeat(errNone)
-	b.wantBeat(errNone)
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
+	b.wantBeat(errcode.None)
+	a.wantBeat(errcode.None)
 	lost := w.send(a.request()) // a confirms, and is in epoch 3 now, but does not hear it
 	equal(t, "epoch", lost.MemberEpoch, 3)
 	a.full = true
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "after the repetition", a.epoch, 3)
 	equal(t, "a", a.has(), "t[0 1]")
 
@@ -127,7 +128,7 @@ func TestEpochsOfLostAnswers(t *testing.T) {
 	}
 	// A member that joins again has what it had.
 	a.restart()
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "a, back", a.has(), "t[0 1]")
 	equal(t, "group epoch", w.describeConsumers("g").Epoch, 3)
 }
@@ -140,36 +141,36 @@ func TestStaticMembers(t *testing.T) {
 		return r
 	}
 	a, other := static("a"), w.reader("g", "x", "t")
-	a.wantBeat(errNone)
-	other.wantBeat(errNone)
+	a.wantBeat(errcode.None)
+	other.wantBeat(errcode.None)
 	w.settle(a, other)
 	had := a.has()
 	static("b").wantBeat(errUnreleased)
 	a.restart()
-	a.wantBeat(errNone) // with its own member id it continues
+	a.wantBeat(errcode.None) // with its own member id it continues
 	equal(t, "a", a.has(), had)
 
 	w.settings.MaxSize = 2 // full: a takes its own place
-	equal(t, "leave for now", a.leave(-2), errNone)
-	other.wantBeat(errNone)
+	equal(t, "leave for now", a.leave(-2), errcode.None)
+	other.wantBeat(errcode.None)
 	records := len(w.log)
 	b := static("b")
-	b.wantBeat(errNone)
+	b.wantBeat(errcode.None)
 	equal(t, "b has what a had", b.has(), had)
 	equal(t, "epoch", [2]int32{b.epoch, w.describeConsumers("g").Epoch}, [2]int32{3, 3})
 	equal(t, "records", len(w.log)-records, 7)
 	a.epoch = 3
-	a.wantBeat(errFencedInstanceID)
+	a.wantBeat(errcode.FencedInstanceID)
 	c := w.reader("g", "b", "t")
 	c.instance = "j"
-	c.wantBeat(errInvalidRequest) // b cannot change its instance id
-	w.reader("g", "new", "t").wantBeat(errGroupMaxSizeReached)
+	c.wantBeat(errcode.InvalidRequest) // b cannot change its instance id
+	w.reader("g", "new", "t").wantBeat(errcode.GroupMaxSizeReached)
 
 	// A member that does not come back is out when its session ends.
-	equal(t, "leave for now", b.leave(-2), errNone)
+	equal(t, "leave for now", b.leave(-2), errcode.None)
 	for range 10 {
 		w.sleep(5 * time.Second)
-		other.wantBeat(errNone)
+		other.wantBeat(errcode.None)
 	}
 	equal(t, "the other", other.has(), "t[0 1 2 3]")
 	w.checkLog()
@@ -191,8 +192,8 @@ func TestAPartitionWithTwoOwnersInTheLog(t *testing.T) {
 	w.settle(a, b)
 	w.log = forget(w.log, before, record.Key{Kind: record.KindCurrent, Group: "g", Of: "z"})
 	w.failover(0)
-	a.wantBeat(errUnknownMemberID)
-	b.wantBeat(errNone)
+	a.wantBeat(errcode.UnknownMemberID)
+	b.wantBeat(errcode.None)
 	equal(t, "b", b.has(), "t[0 1 2 3]")
 	w.settle(a, b)
 	equal(t, "partitions", [2]int{len(a.owns["t"]), len(b.owns["t"])}, [2]int{2, 2})
@@ -206,11 +207,11 @@ func TestARefusedAssignmentIsRepeated(t *testing.T) {
 		a, b := w.reader("g", "a", "t"), w.reader("g", "b", "t")
 		w.settle(a)
 		w.settings.InlineWork, w.settings.TargetsAtOnce, w.lazy = 0, 1, true
-		b.wantBeat(errNone)
+		b.wantBeat(errcode.None)
 		for range steps {
 			w.workOnce()
 		}
-		w.reject = errCoordinatorNotAvailable
+		w.reject = errcode.CoordinatorNotAvailable
 		w.workOnce()
 		equal(t, "jobs", len(w.jobs), 0)
 		w.sleep(2 * time.Second)
@@ -226,13 +227,13 @@ func TestARefusedAssignmentIsRepeated(t *testing.T) {
 func TestSessionsThatEndTogether(t *testing.T) {
 	w := newConsumerWorld(t)
 	a := w.reader("g", "a", "t")
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	for _, id := range []string{"b", "c", "d"} {
-		w.reader("g", id, "t").wantBeat(errNone)
+		w.reader("g", id, "t").wantBeat(errcode.None)
 	}
 	for range 9 {
 		w.sleep(5*time.Second - time.Millisecond)
-		a.wantBeat(errNone)
+		a.wantBeat(errcode.None)
 	}
 	before := w.describeConsumers("g")
 	w.sleep(time.Second)
@@ -250,20 +251,20 @@ func TestSessionsThatEndTogether(t *testing.T) {
 func TestRebalanceTimeout(t *testing.T) {
 	w := newConsumerWorld(t)
 	a, b := w.reader("g", "a", "t"), w.reader("g", "b", "t")
-	a.wantBeat(errNone)
-	b.wantBeat(errNone)
+	a.wantBeat(errcode.None)
+	b.wantBeat(errcode.None)
 	keeps := a.request()
 	keepsFor := func(d time.Duration) {
 		for until := w.now.Add(d); w.now.Before(until); w.sleep(5 * time.Second) {
-			equal(t, "error", w.send(keeps).ErrorCode, errNone)
-			b.wantBeat(errNone)
+			equal(t, "error", w.send(keeps).ErrorCode, errcode.None)
+			b.wantBeat(errcode.None)
 		}
 	}
 	keepsFor(40 * time.Second)
 	w.failover(0) // its time begins anew
 	keepsFor(60 * time.Second)
-	equal(t, "error", w.send(keeps).ErrorCode, errUnknownMemberID)
-	b.wantBeat(errNone)
+	equal(t, "error", w.send(keeps).ErrorCode, errcode.UnknownMemberID)
+	b.wantBeat(errcode.None)
 	equal(t, "b", b.has(), "t[0 1 2 3]")
 }
 
@@ -277,17 +278,17 @@ func TestAPartitionHasOneOwnerInAnEpoch(t *testing.T) {
 	w.settle(a, z)
 	before := a.epoch
 	w.lazy = true
-	b.wantBeat(errNone)
+	b.wantBeat(errcode.None)
 	w.workOnce() // the target of a
 	w.workOnce() // that of b; z is left
-	a.wantBeat(errNone)
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
+	a.wantBeat(errcode.None)
 	equal(t, "partitions of a", len(a.owns["t"]), 2)
 	equal(t, "epoch of a", a.epoch, before)
-	b.wantBeat(errNone)
+	b.wantBeat(errcode.None)
 	equal(t, "b", b.has(), "")
 	w.work()
-	b.wantBeat(errNone)
+	b.wantBeat(errcode.None)
 	equal(t, "partitions of b", len(b.owns["t"]), 1) // z has the other one
 	equal(t, "epoch of b", b.epoch, before+1)
 	w.settle(a, b, z)
@@ -298,18 +299,18 @@ func TestAPartitionHasOneOwnerInAnEpoch(t *testing.T) {
 func TestRebalanceTimeoutAfterARefusal(t *testing.T) {
 	w := newConsumerWorld(t)
 	a, b := w.reader("g", "a", "t"), w.reader("g", "b", "t")
-	a.wantBeat(errNone)
-	b.wantBeat(errNone)
+	a.wantBeat(errcode.None)
+	b.wantBeat(errcode.None)
 	keeps := a.request()
-	a.wantBeat(errNone) // is told to give up two partitions
+	a.wantBeat(errcode.None) // is told to give up two partitions
 	w.sleep(30 * time.Second)
-	b.wantBeat(errNone)
-	w.reject = errCoordinatorNotAvailable
-	a.wantBeat(errCoordinatorLoadInProgress)
+	b.wantBeat(errcode.None)
+	w.reject = errcode.CoordinatorNotAvailable
+	a.wantBeat(errcode.CoordinatorLoadInProgress)
 	w.sleep(20 * time.Second)
 	equal(t, "members", len(w.describeConsumers("g").Members), 2)
-	equal(t, "error", w.send(keeps).ErrorCode, errNone)
-	b.wantBeat(errNone)
+	equal(t, "error", w.send(keeps).ErrorCode, errcode.None)
+	b.wantBeat(errcode.None)
 	w.sleep(10 * time.Second)
 	equal(t, "members after the rebalance timeout", len(w.describeConsumers("g").Members), 1)
 }
@@ -317,28 +318,28 @@ func TestRebalanceTimeoutAfterARefusal(t *testing.T) {
 func TestTopicsThatChange(t *testing.T) {
 	w := newConsumerWorld(t)
 	a := w.reader("g", "a", "t", "later")
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	w.setTopic("other", 5)
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "epoch after another topic", a.epoch, 2)
 	w.setTopic("t", 5)
 	w.setTopic("later", 1)
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "a", a.has(), "later[0] t[0 1 2 3 4]")
 	equal(t, "epoch", a.epoch, 3)
 	w.failover(0)
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "epoch after a failover", a.epoch, 3)
 	delete(w.topics.sizes, "t")
 	w.topics.version++
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "a, without t", a.has(), "later[0]")
 }
 
 // The hash of the topics is in the log: with another one each group would rebalance after an upgrade.
 func TestTheHashStays(t *testing.T) {
 	w := newConsumerWorld(t)
-	w.reader("g", "a", "t", "u").wantBeat(errNone)
+	w.reader("g", "a", "t", "u").wantBeat(errcode.None)
 	g := w.s.consumers["g"]
 	for k, v := range g.Records() {
 		if k.Kind == record.KindEpoch {
@@ -353,7 +354,7 @@ func TestAssignmentsAreRare(t *testing.T) {
 	var readers []*reader
 	for _, id := range []string{"a", "b", "c", "d"} {
 		r := w.reader("g", id, "t")
-		r.wantBeat(errNone)
+		r.wantBeat(errcode.None)
 		readers = append(readers, r)
 		w.sleep(100 * time.Millisecond)
 	}
@@ -372,10 +373,10 @@ func TestAssignmentsAreRare(t *testing.T) {
 func TestPreferredAssignor(t *testing.T) {
 	w := newConsumerWorld(t)
 	a := w.reader("g", "a", "t", "u")
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "default", w.describeConsumers("g").AssignorName, "uniform")
 	a.assignor, a.full = "range", true
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	g := w.describeConsumers("g")
 	equal(t, "chosen", g.AssignorName, "range")
 	equal(t, "epoch", g.Epoch, 3)
@@ -386,27 +387,27 @@ func TestRegularExpressions(t *testing.T) {
 	w.setTopic("tt", 1)
 	a := w.reader("g", "a")
 	a.regex = "t+"
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "interval while it is looked for", a.last.HeartbeatIntervalMillis, 100)
 	equal(t, "epoch before there are topics", a.epoch, 1)
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "a", a.has(), "t[0 1 2 3] tt[0]")
 
 	w.setTopic("ttt", 1)
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "at once", len(a.owns), 2)
 	for range 3 {
 		w.sleep(5 * time.Second)
-		a.wantBeat(errNone)
+		a.wantBeat(errcode.None)
 	}
 	equal(t, "after a pause", a.has(), "t[0 1 2 3] tt[0] ttt[0]")
 	w.failover(0)
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "after a failover", a.has(), "t[0 1 2 3] tt[0] ttt[0]")
 
 	a.regex, a.topics, a.full = "", []string{"u"}, true
-	a.wantBeat(errNone) // gives up the others first
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None) // gives up the others first
+	a.wantBeat(errcode.None)
 	equal(t, "names instead", a.has(), "u[0 1 2]")
 	for k := range w.s.consumers["g"].Records() {
 		if k.Kind == record.KindRegex {
@@ -425,24 +426,24 @@ func TestRegularExpressionsFindWhatTheClientMaySee(t *testing.T) {
 	w.take(w.s.ConsumerGroupHeartbeat(w.now, token, Client{}, func(topic string) bool { return topic == "u" }, 1, a.request()))
 	w.work()
 	a.hear(response[*kmsg.ConsumerGroupHeartbeatResponse](w.world, token))
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "a", a.has(), "u[0 1 2]")
 
 	w.sleep(w.settings.MatchInterval - time.Second)
-	a.wantBeat(errNone) // with all rights, as further ones
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None) // with all rights, as further ones
+	a.wantBeat(errcode.None)
 	equal(t, "before the next search", a.has(), "u[0 1 2]")
 	w.sleep(time.Second)
-	a.wantBeat(errNone)
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
+	a.wantBeat(errcode.None)
 	equal(t, "after it", a.has(), "t[0 1 2 3] u[0 1 2]")
 }
 
 func TestOffsetsOfConsumers(t *testing.T) {
 	w := newConsumerWorld(t)
 	a, b := w.reader("g", "a", "t"), w.reader("g", "b", "t")
-	a.wantBeat(errNone)
-	b.wantBeat(errNone)
+	a.wantBeat(errcode.None)
+	b.wantBeat(errcode.None)
 	w.settle(a, b) // a: t[0 1] since epoch 2, b: t[2 3] since epoch 3
 	for _, c := range []struct {
 		name      string
@@ -451,13 +452,13 @@ func TestOffsetsOfConsumers(t *testing.T) {
 		version   int16
 		want      int16
 	}{
-		{"own epoch", 0, by("a", 3), 9, errNone},
-		{"older epoch, had it by then", 0, by("a", 2), 9, errNone},
+		{"own epoch", 0, by("a", 3), 9, errcode.None},
+		{"older epoch, had it by then", 0, by("a", 2), 9, errcode.None},
 		{"older epoch, of another member", 2, by("a", 2), 9, errStale},
 		{"older epoch, assigned later", 2, by("b", 2), 9, errStale},
 		{"newer epoch", 0, by("a", 4), 9, errStale},
-		{"no member", 0, by("c", 2), 9, errUnknownMemberID},
-		{"no epoch", 0, by("", -1), 9, errUnknownMemberID},
+		{"no member", 0, by("c", 2), 9, errcode.UnknownMemberID},
+		{"no epoch", 0, by("", -1), 9, errcode.UnknownMemberID},
 		{"old version", 0, by("a", 2), 8, errUnsupported},
 	} {
 		equal(t, c.name, w.commit("g", "t", c.partition, 5, c.by, commitVersion(c.version)), c.want)
@@ -471,19 +472,19 @@ func TestOffsetsOfConsumers(t *testing.T) {
 		w.take(w.s.OffsetFetch(w.now, token, Client{}, 9, req))
 		return response[*kmsg.OffsetFetchResponse](w.world, token).Groups[0].ErrorCode
 	}
-	equal(t, "fetch of nobody", fetch(nil, -1), errNone)
-	equal(t, "fetch of a", fetch(&a.id, 3), errNone)
+	equal(t, "fetch of nobody", fetch(nil, -1), errcode.None)
+	equal(t, "fetch of a", fetch(&a.id, 3), errcode.None)
 	equal(t, "fetch with an older epoch", fetch(&a.id, 2), errStale)
-	equal(t, "fetch of a stranger", fetch(kmsg.StringPtr("c"), 2), errUnknownMemberID)
+	equal(t, "fetch of a stranger", fetch(kmsg.StringPtr("c"), 2), errcode.UnknownMemberID)
 
 	// Offsets stay as long as their topic is subscribed to, and for their retention after the group is empty.
-	equal(t, "delete", w.deleteOffset("g", "t", 0), errGroupSubscribedToTopic)
-	equal(t, "delete group", w.deleteGroup("g"), errNonEmptyGroup)
+	equal(t, "delete", w.deleteOffset("g", "t", 0), errcode.GroupSubscribedToTopic)
+	equal(t, "delete group", w.deleteGroup("g"), errcode.NonEmptyGroup)
 	for range 17_280 * 10 / 100 {
 		w.now = w.now.Add(500 * time.Second)
 		a.epoch, b.epoch = 0, 0
-		a.wantBeat(errNone)
-		b.wantBeat(errNone)
+		a.wantBeat(errcode.None)
+		b.wantBeat(errcode.None)
 	}
 	equal(t, "after 10 days", w.committed("g", "t", 0), 5)
 	a.leave(-1)
@@ -510,18 +511,18 @@ const (
 func TestConsumersOnAFullDisk(t *testing.T) {
 	w := newConsumerWorld(t)
 	a := w.reader("g", "a", "t")
-	w.reject = errCoordinatorNotAvailable
-	a.wantBeat(errCoordinatorLoadInProgress)
+	w.reject = errcode.CoordinatorNotAvailable
+	a.wantBeat(errcode.CoordinatorLoadInProgress)
 	equal(t, "groups", len(w.s.consumers), 0)
-	a.wantBeat(errNone)
-	w.reject = errCoordinatorNotAvailable
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
+	w.reject = errcode.CoordinatorNotAvailable
+	a.wantBeat(errcode.None)
 	b := w.reader("g", "b", "t")
-	b.wantBeat(errCoordinatorLoadInProgress)
+	b.wantBeat(errcode.CoordinatorLoadInProgress)
 	w.checkLog()
 
 	// What the coordinator does by itself it does again.
-	w.reject = errCoordinatorNotAvailable
+	w.reject = errcode.CoordinatorNotAvailable
 	w.sleep(46 * time.Second)
 	equal(t, "members", len(w.describeConsumers("g").Members), 0)
 	w.checkLog()

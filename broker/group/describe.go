@@ -6,12 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // DescribeGroups handles versions 0-6 (3: authorized operations, which the broker adds; 4: static members; 6:
 // GROUP_ID_NOT_FOUND instead of a group in state Dead).
-func (s *Shard) DescribeGroups(now time.Time, token any, _ Client, version int16, req *kmsg.DescribeGroupsRequest) Effects {
+func (s *Machine) DescribeGroups(now time.Time, token any, _ Client, version int16, req *kmsg.DescribeGroupsRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrDescribeGroupsResponse()
 	for _, id := range req.Groups {
@@ -21,14 +23,14 @@ func (s *Shard) DescribeGroups(now time.Time, token any, _ Client, version int16
 	return s.take()
 }
 
-func (s *Shard) describe(id string, version int16) kmsg.DescribeGroupsResponseGroup {
+func (s *Machine) describe(id string, version int16) kmsg.DescribeGroupsResponseGroup {
 	r := kmsg.NewDescribeGroupsResponseGroup()
 	r.Group = id
 	g := s.group(id)
 	if g == nil {
 		r.State = Dead.String()
 		if version >= 6 {
-			r.ErrorCode = errGroupIDNotFound
+			r.ErrorCode = errcode.GroupIDNotFound
 			r.ErrorMessage = kmsg.StringPtr(fmt.Sprintf("Group %s not found.", id))
 		}
 		return r
@@ -51,8 +53,8 @@ func (s *Shard) describe(id string, version int16) kmsg.DescribeGroupsResponseGr
 }
 
 // ListGroups handles versions 0-5 (4: filter by state, KIP-518; 5: by type, KIP-848). The broker merges the answers of
-// its shards.
-func (s *Shard) ListGroups(now time.Time, token any, _ Client, version int16, req *kmsg.ListGroupsRequest) Effects {
+// its machines.
+func (s *Machine) ListGroups(now time.Time, token any, _ Client, version int16, req *kmsg.ListGroupsRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrListGroupsResponse()
 	hasState, hasType := filterOf(req.StatesFilter), filterOf(req.TypesFilter)
@@ -82,7 +84,7 @@ func filterOf(filter []string) func(value string) bool {
 }
 
 // DeleteGroups handles versions 0-2 (KIP-229). It deletes groups without members, with their offsets.
-func (s *Shard) DeleteGroups(now time.Time, token any, _ Client, version int16, req *kmsg.DeleteGroupsRequest) Effects {
+func (s *Machine) DeleteGroups(now time.Time, token any, _ Client, version int16, req *kmsg.DeleteGroupsRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrDeleteGroupsResponse()
 	for _, id := range req.Groups {
@@ -90,9 +92,9 @@ func (s *Shard) DeleteGroups(now time.Time, token any, _ Client, version int16, 
 		rg.Group = id
 		switch g := s.anyGroup(id); {
 		case g == nil:
-			rg.ErrorCode = errGroupIDNotFound
+			rg.ErrorCode = errcode.GroupIDNotFound
 		case g.hasMembers():
-			rg.ErrorCode = errNonEmptyGroup
+			rg.ErrorCode = errcode.NonEmptyGroup
 		default:
 			for _, topic := range s.offsets.topics(id) {
 				s.forgetTopic(id, topic)

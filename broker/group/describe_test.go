@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -19,13 +21,13 @@ func TestDescribeGroups(t *testing.T) {
 		r := response[*kmsg.DescribeGroupsResponse](w, token)
 		equal(t, "groups", len(r.Groups), 2)
 		equal(t, "state", r.Groups[0].State, "Dead")
-		equal(t, "error", r.Groups[0].ErrorCode, map[bool]int16{true: errGroupIDNotFound}[v >= 6])
+		equal(t, "error", r.Groups[0].ErrorCode, map[bool]int16{true: errcode.GroupIDNotFound}[v >= 6])
 		equal(t, "message", r.Groups[0].ErrorMessage != nil, v >= 6)
 	}
 
 	ids := w.stable("g", 2)
 	d := w.describe("g")
-	equal(t, "error", d.ErrorCode, errNone)
+	equal(t, "error", d.ErrorCode, errcode.None)
 	equal(t, "state", d.State, "Stable")
 	equal(t, "protocol type", d.ProtocolType, "consumer")
 	equal(t, "protocol", d.Protocol, "range")
@@ -146,7 +148,7 @@ func TestResponsesEncodeInEveryVersion(t *testing.T) {
 			token = w.join("g", version(v), memberID(w.joined(token).MemberID))
 		}
 		w.sleep(10 * time.Second)
-		w.wantJoin(token, errNone)
+		w.wantJoin(token, errcode.None)
 		for _, r := range w.replies {
 			decoded := r.RequestKind().ResponseKind()
 			decoded.SetVersion(v)

@@ -2,7 +2,7 @@ package group
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// Described is the response to ConsumerGroupDescribe, ShareGroupDescribe or StreamsGroupDescribe. The Shard has only taken snapshots of
+// Described is the response to ConsumerGroupDescribe, ShareGroupDescribe or StreamsGroupDescribe. The Machine has only taken snapshots of
 // the groups. Complete must be called before the response is sent.
 type Described struct {
 	kmsg.Response

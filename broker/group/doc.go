@@ -2,14 +2,14 @@
 // offsets that the group has committed. Groups of the classic protocol are in this package, those of KIP-848 in package consumer, share
 // groups in package share, streams groups in package streams.
 //
-//	request ----> Shard ----> Effects { Records, Replies }
+//	request --> Machine ----> Effects { Records, Replies }
 //	clock tick ->   ^              |          |
 //	                |              v          v
 //	Replay(record) -+---- __consumer_offsets  sent once the records are committed
 //
-// A Shard is the state of one partition of __consumer_offsets. It implements coordinator.Machine: a handler changes the state
+// A Machine is the state of one partition of __consumer_offsets. It implements coordinator.Machine: a handler changes the state
 // at once and returns records and replies, and a coordinator.Runner makes the records durable before it sends the replies.
-// The records, replayed in log order into an empty Shard, give the same groups again without their open rebalances, as after
+// The records, replayed in log order into an empty Machine, give the same groups again without their open rebalances, as after
 // a coordinator failover in Kafka.
 //
 // # A classic group
@@ -22,7 +22,7 @@
 //	                         |                                               v
 //	                         +------------------------------------------- Stable
 //
-//	Dead: the group is gone (deleted, expired), or its shard was unloaded.
+//	Dead: the group is gone (deleted, expired), or its machine was unloaded.
 //
 // # Change of the protocol
 //
@@ -41,8 +41,8 @@
 //   - A step holds the Runner's lock, so it must not take longer than its request is large, or than the records that it writes.
 //     Assignments of large groups are Jobs, descriptions are completed from snapshots, and passes over all groups take several steps.
 //   - Requests must own their strings (kmsg's ReadFrom, not UnsafeReadFrom). Byte slices may alias the request's body: the
-//     Shard copies what it keeps of them, so that the body can be freed.
-//   - DescribeGroups and DeleteGroups take the groups of the request that belong to this Shard; OffsetFetch takes one group in
+//     Machine copies what it keeps of them, so that the body can be freed.
+//   - DescribeGroups and DeleteGroups take the groups of the request that belong to this Machine; OffsetFetch takes one group in
 //     either form (versions 0-7 and 8 or later). The broker splits requests by PartitionFor, merges the answers, checks
 //     authorization and the existence of topics, and maps topic ids to names and back (version 10).
 //
@@ -52,11 +52,11 @@
 //
 // # Threads
 //
-// A Shard is not safe for concurrent use: its Runner has a lock. Effects belong to the caller; the byte slices in them are
+// A Machine is not safe for concurrent use: its Runner has a lock. Effects belong to the caller; the byte slices in them are
 // not changed any more.
 //
 // # Transactions
 //
-// Offsets that are committed in a transaction are pending until its marker arrives, which is a step of the Shard, too. The broker
+// Offsets that are committed in a transaction are pending until its marker arrives, which is a step of the Machine, too. The broker
 // checks the transaction with its coordinator before it passes on a TxnOffsetCommit.
 package group

@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/streams"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The results of a Shard's methods; see package coordinator.
+// The results of a Machine's methods; see package coordinator.
 type (
 	Record  = coordinator.Record
 	Reply   = coordinator.Reply
@@ -23,7 +24,7 @@ type Client = consumer.Client
 
 // Reject implements coordinator.Machine: it undoes the last call, whose records could not be appended. code is Kafka's
 // error code for the append. The Effects may have new records, for example if a rebalance ends at once.
-func (s *Shard) Reject(now time.Time, e Effects, code int16) Effects {
+func (s *Machine) Reject(now time.Time, e Effects, code int16) Effects {
 	undo, offsets := s.undo, s.offsetsBefore
 	s.begin(now)
 	code = AppendErrorCode(code)
@@ -42,27 +43,27 @@ func (s *Shard) Reject(now time.Time, e Effects, code int16) Effects {
 // Fail sets an error code in a response, in place. Errors that the response already has remain.
 func Fail(response kmsg.Response, code int16) {
 	put := func(have *int16) {
-		if *have == errNone {
+		if *have == errcode.None {
 			*have = code
 		}
 	}
 	// Java clients repeat heartbeats of the newer protocols without a pause after COORDINATOR_NOT_AVAILABLE.
 	putInHeartbeat := func(have *int16) {
-		if code == errCoordinatorNotAvailable {
-			code = errCoordinatorLoadInProgress
+		if code == errcode.CoordinatorNotAvailable {
+			code = errcode.CoordinatorLoadInProgress
 		}
 		put(have)
 	}
 	switch r := response.(type) {
 	case *kmsg.JoinGroupResponse:
-		if r.ErrorCode == errNone || r.ErrorCode == errMemberIDRequired {
+		if r.ErrorCode == errcode.None || r.ErrorCode == errcode.MemberIDRequired {
 			// Remove the member id: the client would use it at once, and repeat this without a pause because the group
 			// does not know it.
-			r.Members, r.SkipAssignment, r.MemberID, r.ErrorCode = nil, false, "", errNone
+			r.Members, r.SkipAssignment, r.MemberID, r.ErrorCode = nil, false, "", errcode.None
 		}
 		put(&r.ErrorCode)
 	case *kmsg.SyncGroupResponse:
-		if r.ErrorCode == errNone {
+		if r.ErrorCode == errcode.None {
 			r.MemberAssignment, r.Protocol, r.ProtocolType = nil, nil, nil
 		}
 		put(&r.ErrorCode)
@@ -97,7 +98,7 @@ func Fail(response kmsg.Response, code int16) {
 	case *kmsg.EndTxnResponse: // answer to a transaction marker
 		put(&r.ErrorCode)
 	case *kmsg.OffsetDeleteResponse:
-		if r.ErrorCode == errNone {
+		if r.ErrorCode == errcode.None {
 			r.Topics = nil
 		}
 		put(&r.ErrorCode)
@@ -106,7 +107,7 @@ func Fail(response kmsg.Response, code int16) {
 			put(&r.Groups[i].ErrorCode)
 		}
 	case *kmsg.ShareGroupHeartbeatResponse:
-		if r.ErrorCode == errNone {
+		if r.ErrorCode == errcode.None {
 			r.MemberID, r.MemberEpoch, r.Assignment = nil, 0, nil
 		}
 		putInHeartbeat(&r.ErrorCode)
@@ -114,7 +115,7 @@ func Fail(response kmsg.Response, code int16) {
 		r.Missing = nil
 		Fail(r.StreamsGroupHeartbeatResponse, code)
 	case *kmsg.StreamsGroupHeartbeatResponse:
-		if r.ErrorCode == errNone {
+		if r.ErrorCode == errcode.None {
 			version := r.Version
 			*r = *streams.NewResponse()
 			r.Version = version
@@ -133,12 +134,12 @@ func Fail(response kmsg.Response, code int16) {
 			put(&r.Groups[i].ErrorCode)
 		}
 	case *kmsg.AlterShareGroupOffsetsResponse:
-		if r.ErrorCode == errNone {
+		if r.ErrorCode == errcode.None {
 			r.Topics = nil
 		}
 		put(&r.ErrorCode)
 	case *kmsg.DeleteShareGroupOffsetsResponse:
-		if r.ErrorCode == errNone {
+		if r.ErrorCode == errcode.None {
 			r.Topics = nil
 		}
 		put(&r.ErrorCode)
@@ -147,7 +148,7 @@ func Fail(response kmsg.Response, code int16) {
 			put(&r.Groups[i].ErrorCode)
 		}
 	case *kmsg.ConsumerGroupHeartbeatResponse:
-		if r.ErrorCode == errNone {
+		if r.ErrorCode == errcode.None {
 			r.MemberID, r.MemberEpoch, r.Assignment = nil, 0, nil
 		}
 		putInHeartbeat(&r.ErrorCode)

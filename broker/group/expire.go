@@ -10,7 +10,7 @@ const (
 
 // expireOffsets runs one step of the search for expired offsets (KIP-211). A group without members is deleted with its
 // last offset.
-func (s *Shard) expireOffsets() {
+func (s *Machine) expireOffsets() {
 	s.forgetEnded()
 	if len(s.sweep) == 0 {
 		if !s.cfg.TrustsClock() {
@@ -48,7 +48,7 @@ func (s *Shard) expireOffsets() {
 }
 
 // expireGroup deletes the expired offsets of a group. It returns the number of topics and offsets that it has visited.
-func (s *Shard) expireGroup(id string, g anyGroup) (visits int) {
+func (s *Machine) expireGroup(id string, g anyGroup) (visits int) {
 	since, ok := g.retainedSince()
 	if !ok {
 		return 0
@@ -95,10 +95,10 @@ func (g *group) retainedSince() (func(offset) int64, bool) {
 }
 
 // delete removes an empty group.
-func (g *group) delete(s *Shard) {
+func (g *group) delete(s *Machine) {
 	s.write(Record{Key: appendGroupKey(nil, g.id)})
 	s.drop(g)
-	s.onReject(func(s *Shard) {
+	s.onReject(func(s *Machine) {
 		if s.groups[g.id] == nil {
 			g.state = Empty
 			s.groups[g.id] = g

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"millrace/broker/errcode"
 )
 
 const week = 7 * 24 * time.Hour
@@ -58,7 +60,7 @@ func TestOffsetsOfLiveConsumersExpireByTopic(t *testing.T) {
 	w.commit("g", "old", 0, 1, by(ids[0], 1))
 	for range 7 * 24 * 3 {
 		w.sleep(20 * time.Minute)
-		equal(t, "heartbeat", w.heartbeat("g", ids[0], 1), errNone)
+		equal(t, "heartbeat", w.heartbeat("g", ids[0], 1), errcode.None)
 	}
 	w.sleep(10 * time.Minute)
 	equal(t, "subscribed", w.committed("g", "t", 0), int64(1))
@@ -77,7 +79,7 @@ func TestOffsetsOfLiveGroupsOfOtherTypesStay(t *testing.T) {
 		id := w.describe("g").Members[0].MemberID
 		for range 7 * 24 * 3 {
 			w.sleep(20 * time.Minute)
-			equal(t, "heartbeat", w.heartbeat("g", id, 1), errNone)
+			equal(t, "heartbeat", w.heartbeat("g", id, 1), errcode.None)
 		}
 		w.sleep(20 * time.Minute)
 		equal(t, "offset", w.committed("g", "t", 0), int64(1))
@@ -123,11 +125,11 @@ func TestOffsetsOfConsumersExpireWhenTheyAreGone(t *testing.T) {
 	a := w.reader("g", "a", "t")
 	w.settle(a)
 	for _, topic := range []string{"t", "u"} {
-		equal(t, "commit", w.commit("g", topic, 0, 1, by("a", a.epoch)), errNone)
+		equal(t, "commit", w.commit("g", topic, 0, 1, by("a", a.epoch)), errcode.None)
 	}
 	for range 8 * 24 * 3 {
 		w.sleep(20 * time.Minute)
-		a.wantBeat(errNone)
+		a.wantBeat(errcode.None)
 	}
 	equal(t, "subscribed", w.committed("g", "t", 0), int64(1))
 	equal(t, "not subscribed", w.committed("g", "u", 0), int64(-1))
@@ -152,7 +154,7 @@ func TestEmptyGroupWithoutOffsetsGoes(t *testing.T) {
 func TestGroupWithPendingMemberStays(t *testing.T) {
 	w := newWorld(t)
 	w.sleep(10*time.Minute - time.Second)
-	id := w.wantJoin(w.join("g"), errMemberIDRequired).MemberID
+	id := w.wantJoin(w.join("g"), errcode.MemberIDRequired).MemberID
 	w.sleep(2 * time.Second)
 	if !w.waits(w.join("g", memberID(id))) {
 		t.Fatal("refused")

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
 )
@@ -91,7 +92,7 @@ func (g *group) add(m *member) {
 }
 
 // remove removes a member. Its waiting requests must have been answered.
-func (g *group) remove(s *Shard, m *member) {
+func (g *group) remove(s *Machine, m *member) {
 	if g.byID[m.id] != m {
 		panic(fmt.Sprintf("BUG: member %q is not in group %q", m.id, g.id))
 	}
@@ -126,7 +127,7 @@ func (g *group) unlist(m *member) {
 	g.members[0], g.members = nil, g.members[1:]
 }
 
-func (g *group) removePending(s *Shard, id string) {
+func (g *group) removePending(s *Machine, id string) {
 	if t := g.pending[id]; t != nil {
 		s.timers.disarm(t)
 		delete(g.pending, id)
@@ -193,15 +194,15 @@ func (g *group) validateMember(memberID string, instanceID *string) int16 {
 	if instanceID != nil {
 		switch m := g.static[*instanceID]; {
 		case m == nil:
-			return errUnknownMemberID
+			return errcode.UnknownMemberID
 		case m.id != memberID:
-			return errFencedInstanceID
+			return errcode.FencedInstanceID
 		}
 	}
 	if g.byID[memberID] == nil {
-		return errUnknownMemberID
+		return errcode.UnknownMemberID
 	}
-	return errNone
+	return errcode.None
 }
 
 // isCurrent reports whether a member may use a generation. After a group of KIP-848 has become classic, its members also

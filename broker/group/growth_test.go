@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
 	"millrace/broker/group/share"
@@ -70,12 +71,12 @@ func TestJoinsAndLeavesCostTheSameInLargerGroups(t *testing.T) {
 				}
 				return allocated(func() {
 					for _, r := range readers {
-						r.wantBeat(errNone)
+						r.wantBeat(errcode.None)
 					}
 					w.sleep(time.Second)
 					w.work()
 					for _, r := range readers {
-						equal(t, "leave", r.leave(-1), errNone)
+						equal(t, "leave", r.leave(-1), errcode.None)
 					}
 				})
 			})
@@ -89,7 +90,7 @@ func TestShareJoinsCostTheSameInLargerGroups(t *testing.T) {
 		topics := w.addTopics(numbered("orders-", 100))
 		return allocated(func() {
 			for _, id := range numbered("m", members) {
-				equal(t, "topics", len(w.shareBeat(errNone, "queue", id, 0, topics...).Assignment.TopicPartitions), len(topics))
+				equal(t, "topics", len(w.shareBeat(errcode.None, "queue", id, 0, topics...).Assignment.TopicPartitions), len(topics))
 			}
 		})
 	})
@@ -101,8 +102,8 @@ func TestAGroupWithManyTopicsFollowsThemAndKeepsItsEpoch(t *testing.T) {
 	w.settings.AssignmentInterval = time.Second
 	topics := w.addTopics(numbered("orders-", 200))
 	a, b := w.reader("g", "a", topics...), w.reader("g", "b", "t")
-	a.wantBeat(errNone)
-	b.wantBeat(errNone)
+	a.wantBeat(errcode.None)
+	b.wantBeat(errcode.None)
 	w.setTopic("t", 5) // between the new epoch and its assignment
 	w.settle(a, b)
 	equal(t, "partitions of b", b.has(), "t[0 1 2 3 4]")
@@ -121,7 +122,7 @@ func TestAGroupWithManyTopicsFollowsThemAndKeepsItsEpoch(t *testing.T) {
 	w.setTopic("u", 2)
 	c := w.reader("g", "c", "u")
 	w.settings.AssignmentInterval = time.Minute
-	c.wantBeat(errNone)
+	c.wantBeat(errcode.None)
 	w.failover(0) // before the hash is written
 	w.settle(a, b, c)
 	equal(t, "partitions of c", c.has(), "u[0 1]")
@@ -142,7 +143,7 @@ func TestManyDifferentSubscriptionsAreAssignedByAJob(t *testing.T) {
 	w.settings.InlineWork, w.lazy = consumer.InlineWork, true
 	topics := w.addTopics(numbered("orders-", 1000))
 	for i, id := range numbered("m", 21) {
-		w.reader("g", id, append([]string{id}, topics...)...).wantBeat(errNone)
+		w.reader("g", id, append([]string{id}, topics...)...).wantBeat(errcode.None)
 		if i < 19 && len(w.jobs) > 0 {
 			t.Fatalf("a job for %d members", i+1)
 		}
@@ -153,13 +154,13 @@ func TestManyDifferentSubscriptionsAreAssignedByAJob(t *testing.T) {
 func TestARefusedJoinLeavesNoMemberThatExpires(t *testing.T) {
 	w := newConsumerWorld(t)
 	a := w.reader("g", "a", "t")
-	a.wantBeat(errNone)
-	w.reject = errCoordinatorNotAvailable
-	w.reader("g", "b", "t").wantBeat(errCoordinatorLoadInProgress)
+	a.wantBeat(errcode.None)
+	w.reject = errcode.CoordinatorNotAvailable
+	w.reader("g", "b", "t").wantBeat(errcode.CoordinatorLoadInProgress)
 	epoch := a.epoch
 	for range 20 {
 		w.sleep(5 * time.Second)
-		a.wantBeat(errNone)
+		a.wantBeat(errcode.None)
 	}
 	equal(t, "epoch", a.epoch, epoch)
 }
@@ -167,14 +168,14 @@ func TestARefusedJoinLeavesNoMemberThatExpires(t *testing.T) {
 func TestSubscriptionsHaveALimit(t *testing.T) {
 	w := newShareWorld(t)
 	all := numbered("t", topicset.NamesMax)
-	w.reader("g", "a", all...).wantBeat(errNone)
-	w.reader("g", "b", "t1").wantBeat(errNone)
+	w.reader("g", "a", all...).wantBeat(errcode.None)
+	w.reader("g", "b", "t1").wantBeat(errcode.None)
 	c := w.reader("g", "c", "other")
-	c.wantBeat(errInvalidRequest)
+	c.wantBeat(errcode.InvalidRequest)
 	equal(t, "message", *c.last.ErrorMessage, "The members of a group may subscribe to at most 100000 different topic names.")
-	w.shareBeat(errNone, "queue", "a", 0, all...)
-	w.shareBeat(errNone, "queue", "b", 0, "t1")
-	w.shareBeat(errInvalidRequest, "queue", "c", 0, "other")
+	w.shareBeat(errcode.None, "queue", "a", 0, all...)
+	w.shareBeat(errcode.None, "queue", "b", 0, "t1")
+	w.shareBeat(errcode.InvalidRequest, "queue", "c", 0, "other")
 }
 
 // readers returns a topology whose subtopologies all read one topic.
@@ -194,8 +195,8 @@ func TestManyTasksAreAssignedByAJob(t *testing.T) {
 	w.setTopic("wide", 1000)
 	a, b := w.runner("a", "p"), w.runner("b", "q")
 	a.topology, b.topology = readers(6, "wide"), readers(6, "wide")
-	a.wantBeat(errNone)
-	b.wantBeat(errNone)
+	a.wantBeat(errcode.None)
+	b.wantBeat(errcode.None)
 	equal(t, "jobs", len(w.jobs), 1)
 	equal(t, "tasks before the job", len(a.runs.Active), 0)
 	equal(t, "interval", a.last.HeartbeatIntervalMillis, 500)
@@ -240,7 +241,7 @@ func TestTopicsThatGrowAboveTheLimitOfTasksAreReported(t *testing.T) {
 	r.topology = readers(101, "t")
 	w.settle(r)
 	w.setTopic("t", 1000)
-	r.wantBeat(errNone)
+	r.wantBeat(errcode.None)
 	if s := r.last.Status; len(s) != 1 || s[0].StatusCode != topology.IncorrectlyPartitionedTopics || !strings.Contains(s[0].StatusDetail, "at most 100000") {
 		t.Errorf("status %+v", s)
 	}
@@ -252,14 +253,14 @@ func TestEndpointsAreNotSentAgainForOtherTopics(t *testing.T) {
 	r.endpoint = 1
 	w.settle(r)
 	w.setTopic("other", 1)
-	r.wantBeat(errNone)
+	r.wantBeat(errcode.None)
 	equal(t, "endpoints", len(r.last.PartitionsByUserEndpoint), 0)
 }
 
 func TestJoinGroupHasALimitOfProtocols(t *testing.T) {
 	w := newWorld(t)
-	w.wantJoin(w.join("g", protocols(numbered("p", 2*protocolsMax)...)), errMemberIDRequired)
-	w.wantJoin(w.join("g", protocols(numbered("p", 2*protocolsMax+2)...)), errInvalidRequest)
+	w.wantJoin(w.join("g", protocols(numbered("p", 2*protocolsMax)...)), errcode.MemberIDRequired)
+	w.wantJoin(w.join("g", protocols(numbered("p", 2*protocolsMax+2)...)), errcode.InvalidRequest)
 }
 
 func TestEqualSubscriptionsOfClassicMembersAreDecodedOnce(t *testing.T) {
@@ -282,13 +283,13 @@ func (w *world) commitAll(group, topic string, n int) int16 {
 
 func TestOffsetRequestsHaveLimits(t *testing.T) {
 	w := newWorld(t)
-	equal(t, "commit", w.commitAll("g", "t", commitPartitionsMax+1), errInvalidCommitOffsetSize)
+	equal(t, "commit", w.commitAll("g", "t", commitPartitionsMax+1), errcode.InvalidCommitOffsetSize)
 	equal(t, "records", len(w.log), 0)
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Group, req.Topics = "g", []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: make([]int32, lookupPartitionsMax+1)}}
 	token := w.newToken()
 	w.take(w.s.OffsetFetch(w.now, token, Client{}, 7, req))
-	equal(t, "fetch", response[*kmsg.OffsetFetchResponse](w, token).ErrorCode, errInvalidRequest)
+	equal(t, "fetch", response[*kmsg.OffsetFetchResponse](w, token).ErrorCode, errcode.InvalidRequest)
 }
 
 func TestPendingOffsetsCostTheSameInLargerTransactions(t *testing.T) {
@@ -296,12 +297,12 @@ func TestPendingOffsetsCostTheSameInLargerTransactions(t *testing.T) {
 		w := newWorld(t)
 		return allocated(func() {
 			for p := range int32(partitions) {
-				equal(t, "first", w.txnCommit(txn(1, 0), "g", "t", p, 1), errNone)
-				equal(t, "second", w.txnCommit(txn(2, 0), "g", "t", p, 2), errNone)
-				equal(t, "third", w.txnCommit(txn(3, 0), "g", "t", p, 3), errNone)
+				equal(t, "first", w.txnCommit(txn(1, 0), "g", "t", p, 1), errcode.None)
+				equal(t, "second", w.txnCommit(txn(2, 0), "g", "t", p, 2), errcode.None)
+				equal(t, "third", w.txnCommit(txn(3, 0), "g", "t", p, 3), errcode.None)
 			}
-			equal(t, "marker", w.endTxn(txn(2, 0), true), errNone)
-			equal(t, "commit", w.commitAll("g", "t", partitions), errNone)
+			equal(t, "marker", w.endTxn(txn(2, 0), true), errcode.None)
+			equal(t, "commit", w.commitAll("g", "t", partitions), errcode.None)
 		})
 	})
 }
@@ -324,8 +325,8 @@ func TestOffsetsOfDeletedTopicsGoInSeveralSteps(t *testing.T) {
 
 func TestShareGroupsForgetTopicsWhoseDeletionTheyMissed(t *testing.T) {
 	w := newShareWorld(t)
-	w.shareBeat(errNone, "queue", "m", 0, "t")
-	w.loadShare(errNone, 2)
+	w.shareBeat(errcode.None, "queue", "m", 0, "t")
+	w.loadShare(errcode.None, 2)
 	delete(w.topics.sizes, "t")
 	w.failover(0)
 	w.sleep(w.cfg.OffsetsCheckInterval)
@@ -334,9 +335,9 @@ func TestShareGroupsForgetTopicsWhoseDeletionTheyMissed(t *testing.T) {
 
 func TestStartOffsetsOfShareGroupsCountAsCommitted(t *testing.T) {
 	w := newShareWorld(t)
-	w.shareBeat(errNone, "queue", "m", 0, "t")
-	equal(t, "start", w.loadShare(errNone, 2).Start, share.ByPolicy)
-	w.saveShare(errNone, 2, record.ShareState{LeaderEpoch: 1, Write: 1, Start: 7})
+	w.shareBeat(errcode.None, "queue", "m", 0, "t")
+	equal(t, "start", w.loadShare(errcode.None, 2).Start, share.ByPolicy)
+	w.saveShare(errcode.None, 2, record.ShareState{LeaderEpoch: 1, Write: 1, Start: 7})
 	var all []string
 	w.s.Committed(func(group, topic string, partition int32, offset int64) {
 		all = append(all, fmt.Sprintf("%s %s-%d %d", group, topic, partition, offset))

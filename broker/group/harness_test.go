@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -14,10 +16,10 @@ type fataler interface {
 	Fatalf(string, ...any)
 }
 
-// world is a shard with a clock that stands still, a log, and clients.
+// world is a machine with a clock that stands still, a log, and clients.
 type world struct {
 	t       fataler
-	s       *Shard
+	s       *Machine
 	cfg     Config
 	now     time.Time
 	log     []Record
@@ -38,7 +40,7 @@ func newWorld(t fataler) *world {
 
 func newWorldWith(t fataler, cfg Config) *world {
 	w := &world{
-		t: t, cfg: cfg, s: NewShard(cfg), now: time.UnixMilli(1_700_000_000_000),
+		t: t, cfg: cfg, s: NewMachine(cfg), now: time.UnixMilli(1_700_000_000_000),
 		replies: map[int]kmsg.Response{}, open: map[int]bool{},
 	}
 	w.take(w.s.Loaded(w.now))
@@ -111,7 +113,7 @@ func (w *world) reloaded() *world {
 	w.t.Helper()
 	n := newWorldWith(w.t, w.cfg)
 	n.now = w.now
-	n.s = NewShard(w.cfg)
+	n.s = NewMachine(w.cfg)
 	for i, r := range w.log {
 		if err := n.s.Replay(r, w.now); err != nil {
 			w.t.Fatalf("replay of record %d: %v", i, err)
@@ -210,7 +212,7 @@ func (w *world) wantJoin(token int, code int16) *kmsg.JoinGroupResponse {
 // joinTwice is a dynamic member of today: it asks for its id first.
 func (w *world) joinTwice(groupID string, options ...joinOption) (id string, token int) {
 	w.t.Helper()
-	id = w.wantJoin(w.join(groupID, options...), errMemberIDRequired).MemberID
+	id = w.wantJoin(w.join(groupID, options...), errcode.MemberIDRequired).MemberID
 	return id, w.join(groupID, append(options, memberID(id))...)
 }
 
@@ -381,9 +383,9 @@ func (w *world) stable(groupID string, n int, options ...joinOption) (ids []stri
 func (w *world) settle(groupID string, tokens []int) {
 	w.t.Helper()
 	var assignments []string
-	leader := w.wantJoin(tokens[0], errNone).LeaderID
+	leader := w.wantJoin(tokens[0], errcode.None).LeaderID
 	for i, token := range tokens {
-		assignments = append(assignments, w.wantJoin(token, errNone).MemberID, fmt.Sprintf("a%d", i))
+		assignments = append(assignments, w.wantJoin(token, errcode.None).MemberID, fmt.Sprintf("a%d", i))
 	}
 	var syncs []int
 	for _, token := range tokens {
@@ -393,11 +395,11 @@ func (w *world) settle(groupID string, tokens []int) {
 	}
 	for _, token := range tokens {
 		if r := w.joined(token); r.MemberID == leader {
-			w.wantCode(w.sync(groupID, leader, r.Generation, assign(assignments...)), errNone)
+			w.wantCode(w.sync(groupID, leader, r.Generation, assign(assignments...)), errcode.None)
 		}
 	}
 	for _, token := range syncs {
-		w.wantCode(token, errNone)
+		w.wantCode(token, errcode.None)
 	}
 	w.wantState(groupID, Stable)
 }

@@ -3,12 +3,14 @@ package group
 import (
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Heartbeat handles versions 0-4 (3: static members). It extends the member's session, and reports a rebalance in
 // progress.
-func (s *Shard) Heartbeat(now time.Time, token any, _ Client, version int16, req *kmsg.HeartbeatRequest) Effects {
+func (s *Machine) Heartbeat(now time.Time, token any, _ Client, version int16, req *kmsg.HeartbeatRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrHeartbeatResponse()
 	r.ErrorCode = s.heartbeat(req)
@@ -16,9 +18,9 @@ func (s *Shard) Heartbeat(now time.Time, token any, _ Client, version int16, req
 	return s.take()
 }
 
-func (s *Shard) heartbeat(req *kmsg.HeartbeatRequest) int16 {
+func (s *Machine) heartbeat(req *kmsg.HeartbeatRequest) int16 {
 	if req.Group == "" {
-		return errInvalidGroupID
+		return errcode.InvalidGroupID
 	}
 	if g := s.consumers[req.Group]; g != nil {
 		st := s.step(g.ID())
@@ -28,18 +30,18 @@ func (s *Shard) heartbeat(req *kmsg.HeartbeatRequest) int16 {
 	}
 	g := s.group(req.Group)
 	if g == nil {
-		return errUnknownMemberID
+		return errcode.UnknownMemberID
 	}
-	if code := g.validateMember(req.MemberID, req.InstanceID); code != errNone {
+	if code := g.validateMember(req.MemberID, req.InstanceID); code != errcode.None {
 		return code
 	}
 	m := g.byID[req.MemberID]
 	if !g.isCurrent(m, req.Generation) {
-		return errIllegalGeneration
+		return errcode.IllegalGeneration
 	}
 	s.touch(m)
 	if g.state == PreparingRebalance {
-		return errRebalanceInProgress
+		return errcode.RebalanceInProgress
 	}
-	return errNone
+	return errcode.None
 }

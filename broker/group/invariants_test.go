@@ -3,14 +3,14 @@ package group
 import "fmt"
 
 // checkGroup holds what must be true of a group between calls.
-func checkGroup(t fataler, s *Shard, g *group) {
+func checkGroup(t fataler, s *Machine, g *group) {
 	t.Helper()
 	fail := func(format string, args ...any) {
 		t.Helper()
 		t.Fatalf("group %q, %v: %s", g.id, g.state, fmt.Sprintf(format, args...))
 	}
 	if s.groups[g.id] != g || g.state == Dead {
-		fail("not in its shard, or dead")
+		fail("not in its machine, or dead")
 	}
 	joining, static := 0, 0
 	offered := map[string]int{}
@@ -81,8 +81,8 @@ func checkGroup(t fataler, s *Shard, g *group) {
 	}
 }
 
-// checkShard also holds that every open request has somebody who waits with it.
-func (w *world) checkShard() {
+// checkMachine also holds that every open request has somebody who waits with it.
+func (w *world) checkMachine() {
 	w.t.Helper()
 	for id, topics := range w.s.offsets {
 		for topic, partitions := range topics {

@@ -7,10 +7,10 @@ import (
 )
 
 // Job is a computation of a group, in the Calls of Effects. The caller must run it on any goroutine, and then pass it to
-// Shard.Done.
+// Machine.Done.
 type Job struct {
 	consumer.Job
-	done func(*Shard)
+	done func(*Machine)
 }
 
 // Matches reports whether the job matches a regular expression against the cluster's topics. Other jobs compute an assignment.
@@ -20,7 +20,7 @@ func (j *Job) Matches() bool {
 }
 
 // Done applies the result of a job.
-func (s *Shard) Done(now time.Time, job *Job) Effects {
+func (s *Machine) Done(now time.Time, job *Job) Effects {
 	s.begin(now)
 	job.done(s)
 	return s.take()

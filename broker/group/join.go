@@ -3,6 +3,7 @@ package group
 import (
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/record"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,7 +20,7 @@ import (
 //
 // The answer is sent when the generation begins: when all members have joined, or when the rebalance timeout has removed
 // the others.
-func (s *Shard) JoinGroup(now time.Time, token any, rc Client, version int16, req *kmsg.JoinGroupRequest) Effects {
+func (s *Machine) JoinGroup(now time.Time, token any, rc Client, version int16, req *kmsg.JoinGroupRequest) Effects {
 	s.begin(now)
 	refuse := func(memberID string, code int16) Effects {
 		s.reply(token, version, joinError(memberID, code))
@@ -27,17 +28,17 @@ func (s *Shard) JoinGroup(now time.Time, token any, rc Client, version int16, re
 	}
 	switch {
 	case req.Group == "" || len(req.Group) > stringBytesMax:
-		return refuse(req.MemberID, errInvalidGroupID)
+		return refuse(req.MemberID, errcode.InvalidGroupID)
 	case len(req.Protocols) > protocolsMax || !joinFitsRecord(rc, req):
-		return refuse(req.MemberID, errInvalidRequest)
+		return refuse(req.MemberID, errcode.InvalidRequest)
 	case millis(req.SessionTimeoutMillis) < s.cfg.MinSessionTimeout || millis(req.SessionTimeoutMillis) > s.cfg.MaxSessionTimeout:
-		return refuse(req.MemberID, errInvalidSessionTimeout)
+		return refuse(req.MemberID, errcode.InvalidSessionTimeout)
 	}
 	if s.shares[req.Group] != nil {
-		return refuse(req.MemberID, errInconsistentGroupProtocol)
+		return refuse(req.MemberID, errcode.InconsistentGroupProtocol)
 	}
 	if g := s.streams[req.Group]; g != nil && g.hasMembers() {
-		return refuse("", errInconsistentGroupProtocol)
+		return refuse("", errcode.InconsistentGroupProtocol)
 	}
 	consumers := s.consumers[req.Group]
 	if consumers != nil && consumers.Len() > 0 {
@@ -53,7 +54,7 @@ func (s *Shard) JoinGroup(now time.Time, token any, rc Client, version int16, re
 	isNew := g == nil
 	if isNew {
 		if req.MemberID != "" {
-			return refuse(req.MemberID, errUnknownMemberID)
+			return refuse(req.MemberID, errcode.UnknownMemberID)
 		}
 		g = newGroup(req.Group, now)
 		// Numbers never fall.
@@ -72,9 +73,9 @@ func (s *Shard) JoinGroup(now time.Time, token any, rc Client, version int16, re
 		}
 		g.removePending(s, req.MemberID)
 		s.completeJoinPhase(g) // the other members need not wait for this one
-		return refuse("", errGroupMaxSizeReached)
+		return refuse("", errcode.GroupMaxSizeReached)
 	case !g.supports(req.ProtocolType, j.protocols):
-		return refuse(req.MemberID, errInconsistentGroupProtocol)
+		return refuse(req.MemberID, errcode.InconsistentGroupProtocol)
 	case isNew:
 		s.found(g)
 	}
@@ -97,7 +98,7 @@ type joinCall struct {
 	rebalanceTimeoutMs int32
 }
 
-func (j *joinCall) reply(s *Shard, r *kmsg.JoinGroupResponse) { s.reply(j.token, j.version, r) }
+func (j *joinCall) reply(s *Machine, r *kmsg.JoinGroupResponse) { s.reply(j.token, j.version, r) }
 
 // joinFitsRecord reports whether a group record can hold the strings of a request. Records have 16-bit lengths, flexible
 // requests do not.
@@ -113,11 +114,11 @@ func joinFitsRecord(rc Client, req *kmsg.JoinGroupRequest) bool {
 	return longest <= stringBytesMax
 }
 
-// found adds a new group to the shard and writes its record, without members.
-func (s *Shard) found(g *group) {
+// found adds a new group to the machine and writes its record, without members.
+func (s *Machine) found(g *group) {
 	s.groups[g.id] = g
 	s.write(g.record())
-	s.onReject(func(s *Shard) {
+	s.onReject(func(s *Machine) {
 		if s.groups[g.id] != g {
 			return
 		}
@@ -135,7 +136,7 @@ func (s *Shard) found(g *group) {
 }
 
 // acceptsMember reports whether group.max.size allows a member to join (KIP-389).
-func (s *Shard) acceptsMember(g *group, memberID string) bool {
+func (s *Machine) acceptsMember(g *group, memberID string) bool {
 	m := g.byID[memberID]
 	switch g.state {
 	case PreparingRebalance:
@@ -150,7 +151,7 @@ func (s *Shard) acceptsMember(g *group, memberID string) bool {
 }
 
 // joinNew handles a join without a member id.
-func (s *Shard) joinNew(j joinCall) {
+func (s *Machine) joinNew(j joinCall) {
 	g, instanceID := j.g, j.req.InstanceID
 	if instanceID != nil {
 		id := *instanceID + "-" + s.cfg.NewMemberUUID()
@@ -167,31 +168,31 @@ func (s *Shard) joinNew(j joinCall) {
 		return
 	}
 	if len(g.pending) >= s.cfg.PendingMembersMax {
-		j.reply(s, joinError("", errGroupMaxSizeReached))
+		j.reply(s, joinError("", errcode.GroupMaxSizeReached))
 		return
 	}
 	// If the client does not come back with this id, the group must not wait longer than its session timeout.
-	t := newTimer(func(s *Shard) {
+	t := newTimer(func(s *Machine) {
 		delete(g.pending, id)
 		s.pendingLeft(g)
 	})
 	g.pending[id] = t
 	s.timers.arm(t, s.now.Add(millis(j.req.SessionTimeoutMillis)))
-	j.reply(s, joinError(id, errMemberIDRequired))
+	j.reply(s, joinError(id, errcode.MemberIDRequired))
 }
 
 // joinKnown handles a join with a member id.
-func (s *Shard) joinKnown(j joinCall) {
+func (s *Machine) joinKnown(j joinCall) {
 	g, id := j.g, j.req.MemberID
 	if g.pending[id] != nil {
 		if j.req.InstanceID != nil { // only dynamic members get an id before they join
-			j.reply(s, joinError(id, errUnknownServerError))
+			j.reply(s, joinError(id, errcode.UnknownServerError))
 			return
 		}
 		s.addMember(j, id)
 		return
 	}
-	if code := g.validateMember(id, j.req.InstanceID); code != errNone {
+	if code := g.validateMember(id, j.req.InstanceID); code != errcode.None {
 		j.reply(s, joinError(id, code))
 		return
 	}
@@ -217,12 +218,12 @@ func (s *Shard) joinKnown(j joinCall) {
 		}
 		j.reply(s, g.joinResponse(m, false))
 	default:
-		j.reply(s, joinError(id, errUnknownMemberID))
+		j.reply(s, joinError(id, errcode.UnknownMemberID))
 	}
 }
 
 // addMember adds a member, which then waits for its first generation.
-func (s *Shard) addMember(j joinCall, id string) {
+func (s *Machine) addMember(j joinCall, id string) {
 	g := j.g
 	m := &member{
 		id:                 id,
@@ -243,14 +244,14 @@ func (s *Shard) addMember(j joinCall, id string) {
 		g.protocolType = j.req.ProtocolType
 	}
 	g.add(m)
-	// The member has no id yet, so it cannot send heartbeats, and the shard does not notice the end of its connection.
+	// The member has no id yet, so it cannot send heartbeats, and the machine does not notice the end of its connection.
 	// Its JoinGroup has a separate time limit.
 	s.timers.arm(m.session, s.now.Add(s.cfg.NewMemberJoinTimeout))
 	s.rebalanceOrComplete(g)
 }
 
 // updateMember handles the join of an existing member.
-func (s *Shard) updateMember(j joinCall, m *member) {
+func (s *Machine) updateMember(j joinCall, m *member) {
 	g := j.g
 	g.countOffered(m, -1)
 	m.protocols = j.protocols
@@ -259,19 +260,19 @@ func (s *Shard) updateMember(j joinCall, m *member) {
 	m.sessionTimeoutMs = j.req.SessionTimeoutMillis
 	// An older JoinGroup of the same member may still wait. Its client no longer does, but each request must get an
 	// answer.
-	s.completeJoin(g, m, joinError(m.id, errRebalanceInProgress))
+	s.completeJoin(g, m, joinError(m.id, errcode.RebalanceInProgress))
 	g.setJoin(m, &waiting{j.token, j.version})
 }
 
 // replaceStatic handles a static member that joins without its member id, because it has restarted. It gets a new member
 // id and keeps its assignment, and the group does not rebalance.
-func (s *Shard) replaceStatic(j joinCall, m *member, newID string) {
+func (s *Machine) replaceStatic(j joinCall, m *member, newID string) {
 	g := j.g
 	old := *m
 	oldLeader := g.leader
 	// A waiting request with this instance id comes from a duplicate, which is fenced.
-	s.completeJoin(g, m, joinError(m.id, errFencedInstanceID))
-	s.completeSync(m, syncError(errFencedInstanceID))
+	s.completeJoin(g, m, joinError(m.id, errcode.FencedInstanceID))
+	s.completeSync(m, syncError(errcode.FencedInstanceID))
 	s.renameMember(g, m, newID)
 	m.fresh = false
 	s.touch(m)
@@ -284,7 +285,7 @@ func (s *Shard) replaceStatic(j joinCall, m *member, newID string) {
 			return
 		}
 		s.write(g.record())
-		s.onReject(func(s *Shard) {
+		s.onReject(func(s *Machine) {
 			g.countOffered(m, -1)
 			m.protocols, m.rebalanceTimeoutMs, m.sessionTimeoutMs, m.fresh = old.protocols, old.rebalanceTimeoutMs, old.sessionTimeoutMs, old.fresh
 			g.countOffered(m, +1)
@@ -309,7 +310,7 @@ func (s *Shard) replaceStatic(j joinCall, m *member, newID string) {
 	}
 }
 
-func (s *Shard) renameMember(g *group, m *member, id string) {
+func (s *Machine) renameMember(g *group, m *member, id string) {
 	delete(g.byID, m.id)
 	// The new id is not part of this generation, so no SyncGroup is expected.
 	delete(g.pendingSync, m.id)
@@ -352,7 +353,7 @@ func joinError(memberID string, code int16) *kmsg.JoinGroupResponse {
 }
 
 // completeJoin answers a member's waiting JoinGroup, if there is one.
-func (s *Shard) completeJoin(g *group, m *member, r *kmsg.JoinGroupResponse) {
+func (s *Machine) completeJoin(g *group, m *member, r *kmsg.JoinGroupResponse) {
 	if w := m.join; w != nil {
 		g.setJoin(m, nil)
 		s.reply(w.token, w.version, r)

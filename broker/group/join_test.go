@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"millrace/broker/errcode"
 )
 
 func TestJoinRefusesBadRequests(t *testing.T) {
@@ -14,30 +16,30 @@ func TestJoinRefusesBadRequests(t *testing.T) {
 		join func(w *world) int
 		want int16
 	}{
-		{"no group id", func(w *world) int { return w.join("") }, errInvalidGroupID},
-		{"group id longer than a record's string", func(w *world) int { return w.join(long) }, errInvalidGroupID},
-		{"session too short", func(w *world) int { return w.join("g", session(5999*time.Millisecond)) }, errInvalidSessionTimeout},
-		{"session too long", func(w *world) int { return w.join("g", session(30*time.Minute+time.Millisecond)) }, errInvalidSessionTimeout},
-		{"member id in an unknown group", func(w *world) int { return w.join("g", memberID("m")) }, errUnknownMemberID},
-		{"no protocol type", func(w *world) int { return w.join("g", protocolType("")) }, errInconsistentGroupProtocol},
-		{"no protocols", func(w *world) int { return w.join("g", protocols()) }, errInconsistentGroupProtocol},
-		{"instance id longer than a record's string", func(w *world) int { return w.join("g", instance(long)) }, errInvalidRequest},
-		{"protocol name longer than a record's string", func(w *world) int { return w.join("g", protocols(long, "")) }, errInvalidRequest},
-		{"another protocol type", func(w *world) int { w.stable("g", 1); return w.join("g", protocolType("connect")) }, errInconsistentGroupProtocol},
-		{"no common protocol", func(w *world) int { w.stable("g", 1); return w.join("g", protocols("sticky", "")) }, errInconsistentGroupProtocol},
-		{"known group, unknown member", func(w *world) int { w.stable("g", 1); return w.join("g", memberID("nobody")) }, errUnknownMemberID},
+		{"no group id", func(w *world) int { return w.join("") }, errcode.InvalidGroupID},
+		{"group id longer than a record's string", func(w *world) int { return w.join(long) }, errcode.InvalidGroupID},
+		{"session too short", func(w *world) int { return w.join("g", session(5999*time.Millisecond)) }, errcode.InvalidSessionTimeout},
+		{"session too long", func(w *world) int { return w.join("g", session(30*time.Minute+time.Millisecond)) }, errcode.InvalidSessionTimeout},
+		{"member id in an unknown group", func(w *world) int { return w.join("g", memberID("m")) }, errcode.UnknownMemberID},
+		{"no protocol type", func(w *world) int { return w.join("g", protocolType("")) }, errcode.InconsistentGroupProtocol},
+		{"no protocols", func(w *world) int { return w.join("g", protocols()) }, errcode.InconsistentGroupProtocol},
+		{"instance id longer than a record's string", func(w *world) int { return w.join("g", instance(long)) }, errcode.InvalidRequest},
+		{"protocol name longer than a record's string", func(w *world) int { return w.join("g", protocols(long, "")) }, errcode.InvalidRequest},
+		{"another protocol type", func(w *world) int { w.stable("g", 1); return w.join("g", protocolType("connect")) }, errcode.InconsistentGroupProtocol},
+		{"no common protocol", func(w *world) int { w.stable("g", 1); return w.join("g", protocols("sticky", "")) }, errcode.InconsistentGroupProtocol},
+		{"known group, unknown member", func(w *world) int { w.stable("g", 1); return w.join("g", memberID("nobody")) }, errcode.UnknownMemberID},
 		{"unknown instance with a member id", func(w *world) int {
 			ids := w.stable("g", 1)
 			return w.join("g", memberID(ids[0]), instance("i"))
-		}, errUnknownMemberID},
+		}, errcode.UnknownMemberID},
 		{"fenced instance", func(w *world) int {
 			w.settle("g", []int{w.staticJoin("g", "i")})
 			return w.join("g", memberID("other"), instance("i"))
-		}, errFencedInstanceID},
+		}, errcode.FencedInstanceID},
 		{"pending member that turns static", func(w *world) int {
-			id := w.wantJoin(w.join("g"), errMemberIDRequired).MemberID
+			id := w.wantJoin(w.join("g"), errcode.MemberIDRequired).MemberID
 			return w.join("g", memberID(id), instance("i"))
-		}, errUnknownServerError},
+		}, errcode.UnknownServerError},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t)
@@ -63,14 +65,14 @@ func TestRefusedJoinLeavesNoGroup(t *testing.T) {
 
 func TestJoinGivesMemberIDFirst(t *testing.T) {
 	w := newWorld(t)
-	r := w.wantJoin(w.join("g"), errMemberIDRequired)
+	r := w.wantJoin(w.join("g"), errcode.MemberIDRequired)
 	equal(t, "member id", r.MemberID, "client-1")
 	equal(t, "generation", r.Generation, -1)
 	w.wantState("g", Empty)
 
 	// The id is good for one session.
 	w.sleep(30*time.Second + time.Millisecond)
-	w.wantJoin(w.join("g", memberID(r.MemberID)), errUnknownMemberID)
+	w.wantJoin(w.join("g", memberID(r.MemberID)), errcode.UnknownMemberID)
 }
 
 func TestOldJoinNeedsNoMemberID(t *testing.T) {
@@ -85,7 +87,7 @@ func TestOldJoinNeedsNoMemberID(t *testing.T) {
 			t.Fatalf("v%d: rebalance timeout %d", v, w.s.groups["g"].members[0].rebalanceTimeoutMs)
 		}
 		w.sleep(3 * time.Second)
-		r := w.wantJoin(token, errNone)
+		r := w.wantJoin(token, errcode.None)
 		equal(t, "leader", r.LeaderID, r.MemberID)
 		equal(t, "members", len(r.Members), 1)
 		equal(t, "generation", r.Generation, 1)
@@ -111,7 +113,7 @@ func TestInitialRebalanceWaitsForMoreMembers(t *testing.T) {
 	}
 	w.sleep(time.Millisecond)
 	for _, token := range []int{first, second, third, fourth} {
-		equal(t, "generation", w.wantJoin(token, errNone).Generation, 1)
+		equal(t, "generation", w.wantJoin(token, errcode.None).Generation, 1)
 	}
 	equal(t, "members told to the leader", len(w.joined(first).Members), 4)
 	equal(t, "members told to others", len(w.joined(second).Members), 0)
@@ -125,7 +127,7 @@ func TestInitialRebalanceEndsWhenNobodyElseCame(t *testing.T) {
 		t.Fatal("ended early")
 	}
 	w.sleep(time.Millisecond)
-	w.wantJoin(token, errNone)
+	w.wantJoin(token, errcode.None)
 	w.wantState("g", CompletingRebalance)
 }
 
@@ -135,7 +137,7 @@ func TestNoInitialDelay(t *testing.T) {
 	w := newWorldWith(t, cfg)
 	_, token := w.joinTwice("g")
 	w.sleep(0)
-	w.wantJoin(token, errNone)
+	w.wantJoin(token, errcode.None)
 }
 
 func TestJoinOfNewMemberRebalancesGroup(t *testing.T) {
@@ -143,7 +145,7 @@ func TestJoinOfNewMemberRebalancesGroup(t *testing.T) {
 	ids := w.stable("g", 2)
 	newID, token := w.joinTwice("g")
 	w.wantState("g", PreparingRebalance)
-	equal(t, "heartbeat", w.heartbeat("g", ids[0], 1), errRebalanceInProgress)
+	equal(t, "heartbeat", w.heartbeat("g", ids[0], 1), errcode.RebalanceInProgress)
 
 	tokens := []int{w.join("g", memberID(ids[0])), token}
 	if !w.waits(tokens[0]) || !w.waits(token) {
@@ -151,7 +153,7 @@ func TestJoinOfNewMemberRebalancesGroup(t *testing.T) {
 	}
 	tokens = append(tokens, w.join("g", memberID(ids[1])))
 	for _, token := range tokens {
-		equal(t, "generation", w.wantJoin(token, errNone).Generation, 2)
+		equal(t, "generation", w.wantJoin(token, errcode.None).Generation, 2)
 		equal(t, "leader", w.joined(token).LeaderID, ids[0])
 	}
 	w.settle("g", tokens)
@@ -161,32 +163,32 @@ func TestJoinOfNewMemberRebalancesGroup(t *testing.T) {
 func TestJoinPhaseWaitsForPendingMember(t *testing.T) {
 	w := newWorld(t)
 	ids := w.stable("g", 1)
-	pending := w.wantJoin(w.join("g"), errMemberIDRequired).MemberID
+	pending := w.wantJoin(w.join("g"), errcode.MemberIDRequired).MemberID
 	token := w.join("g", memberID(ids[0])) // the leader forces a rebalance
 	if !w.waits(token) {
 		t.Fatal("did not wait for the member that was just given an id")
 	}
 	second := w.join("g", memberID(pending))
-	equal(t, "generation", w.wantJoin(token, errNone).Generation, 2)
-	w.wantJoin(second, errNone)
+	equal(t, "generation", w.wantJoin(token, errcode.None).Generation, 2)
+	w.wantJoin(second, errcode.None)
 
 	// And one that never comes holds it up for its session only.
 	w.settle("g", []int{token, second})
-	w.wantJoin(w.join("g", session(6*time.Second)), errMemberIDRequired)
+	w.wantJoin(w.join("g", session(6*time.Second)), errcode.MemberIDRequired)
 	tokens := []int{w.join("g", memberID(ids[0])), w.join("g", memberID(pending))}
 	w.sleep(6 * time.Second)
 	for _, token := range tokens {
-		w.wantJoin(token, errNone)
+		w.wantJoin(token, errcode.None)
 	}
 }
 
 func TestPendingMemberMayLeave(t *testing.T) {
 	w := newWorld(t)
 	ids := w.stable("g", 1)
-	pending := w.wantJoin(w.join("g"), errMemberIDRequired).MemberID
+	pending := w.wantJoin(w.join("g"), errcode.MemberIDRequired).MemberID
 	token := w.join("g", memberID(ids[0]))
-	equal(t, "leave", w.leave("g", [2]string{pending, ""}).Members[0].ErrorCode, errNone)
-	w.wantJoin(token, errNone)
+	equal(t, "leave", w.leave("g", [2]string{pending, ""}).Members[0].ErrorCode, errcode.None)
+	w.wantJoin(token, errcode.None)
 }
 
 func TestMembersThatDoNotRejoinAreRemoved(t *testing.T) {
@@ -198,10 +200,10 @@ func TestMembersThatDoNotRejoinAreRemoved(t *testing.T) {
 		t.Fatal("ended before the rebalance timeout")
 	}
 	w.sleep(time.Millisecond)
-	r := w.wantJoin(second, errNone)
+	r := w.wantJoin(second, errcode.None)
 	equal(t, "leader", r.LeaderID, ids[1])
 	equal(t, "members", len(r.Members), 1)
-	equal(t, "heartbeat of who was removed", w.heartbeat("g", ids[0], 2), errUnknownMemberID)
+	equal(t, "heartbeat of who was removed", w.heartbeat("g", ids[0], 2), errcode.UnknownMemberID)
 }
 
 func TestStaticMemberThatDoesNotRejoinKeepsItsPlace(t *testing.T) {
@@ -214,7 +216,7 @@ func TestStaticMemberThatDoesNotRejoinKeepsItsPlace(t *testing.T) {
 	// Of the two only the dynamic member rejoins; the static one was the leader.
 	token := w.join("g", memberID(id), protocols("range", subscribe("u")), rebalance(20*time.Second))
 	w.sleep(20 * time.Second)
-	r := w.wantJoin(token, errNone)
+	r := w.wantJoin(token, errcode.None)
 	equal(t, "leader", r.LeaderID, id)
 	equal(t, "members", len(r.Members), 2)
 	equal(t, "its subscription", string(r.Members[0].ProtocolMetadata), subscribe("t"))
@@ -239,15 +241,15 @@ func TestRejoinWithSameMetadataRepeatsTheAnswer(t *testing.T) {
 	leader, first := w.joinTwice("g")
 	follower, second := w.joinTwice("g")
 	w.sleep(10 * time.Second)
-	again := w.wantJoin(w.join("g", memberID(leader)), errNone)
+	again := w.wantJoin(w.join("g", memberID(leader)), errcode.None)
 	equal(t, "generation", again.Generation, 1)
 	equal(t, "members", len(again.Members), 2)
-	again = w.wantJoin(w.join("g", memberID(follower)), errNone)
+	again = w.wantJoin(w.join("g", memberID(follower)), errcode.None)
 	equal(t, "members", len(again.Members), 0)
 	w.settle("g", []int{first, second})
 
 	// When stable, only a follower is told again; the leader forces a rebalance.
-	equal(t, "generation", w.wantJoin(w.join("g", memberID(follower)), errNone).Generation, 1)
+	equal(t, "generation", w.wantJoin(w.join("g", memberID(follower)), errcode.None).Generation, 1)
 	if !w.waits(w.join("g", memberID(leader))) {
 		t.Fatal("the leader's join did not force a rebalance")
 	}
@@ -276,11 +278,11 @@ func TestGroupMaxSize(t *testing.T) {
 	w := newWorldWith(t, cfg)
 	_, first := w.joinTwice("g")
 	_, second := w.joinTwice("g")
-	w.wantJoin(w.join("g"), errGroupMaxSizeReached)
+	w.wantJoin(w.join("g"), errcode.GroupMaxSizeReached)
 	w.sleep(10 * time.Second)
-	w.wantJoin(w.join("g"), errGroupMaxSizeReached)
+	w.wantJoin(w.join("g"), errcode.GroupMaxSizeReached)
 	w.settle("g", []int{first, second})
-	equal(t, "member id", w.wantJoin(w.join("g"), errGroupMaxSizeReached).MemberID, "")
+	equal(t, "member id", w.wantJoin(w.join("g"), errcode.GroupMaxSizeReached).MemberID, "")
 	w.wantState("g", Stable)
 }
 
@@ -291,7 +293,7 @@ func TestLoweredMaxSizeShrinksTheGroupAtLoading(t *testing.T) {
 	n := w.reloaded()
 	n.wantState("g", PreparingRebalance)
 	tokens := []int{n.join("g", memberID(ids[0])), n.join("g", memberID(ids[1]))}
-	n.wantJoin(n.join("g", memberID(ids[2])), errGroupMaxSizeReached)
+	n.wantJoin(n.join("g", memberID(ids[2])), errcode.GroupMaxSizeReached)
 	n.sleep(10 * time.Second)
 	n.settle("g", tokens)
 }
@@ -301,11 +303,11 @@ func TestPendingMembersAreBounded(t *testing.T) {
 	cfg.PendingMembersMax = 3
 	w := newWorldWith(t, cfg)
 	for range 3 {
-		w.wantJoin(w.join("g"), errMemberIDRequired)
+		w.wantJoin(w.join("g"), errcode.MemberIDRequired)
 	}
-	w.wantJoin(w.join("g"), errGroupMaxSizeReached)
+	w.wantJoin(w.join("g"), errcode.GroupMaxSizeReached)
 	w.sleep(30 * time.Second)
-	w.wantJoin(w.join("g"), errMemberIDRequired)
+	w.wantJoin(w.join("g"), errcode.MemberIDRequired)
 }
 
 func TestProtocolWithMostVotesWins(t *testing.T) {
@@ -331,7 +333,7 @@ func TestProtocolWithMostVotesWins(t *testing.T) {
 				_, token = w.joinTwice("g", protocols(offered...))
 			}
 			w.sleep(10 * time.Second)
-			r := w.wantJoin(token, errNone)
+			r := w.wantJoin(token, errcode.None)
 			equal(t, "protocol", *r.Protocol, c.want)
 			leader := w.describe("g")
 			equal(t, "members", len(leader.Members), len(c.votes))
@@ -344,12 +346,12 @@ func TestNewMemberThatWaitsTooLongIsRemoved(t *testing.T) {
 	ids := w.stable("g", 1, session(30*time.Minute), rebalance(20*time.Minute))
 	token := w.join("g", version(3))
 	w.sleep(5*time.Minute - time.Millisecond)
-	equal(t, "old member's heartbeat", w.heartbeat("g", ids[0], 1), errRebalanceInProgress)
+	equal(t, "old member's heartbeat", w.heartbeat("g", ids[0], 1), errcode.RebalanceInProgress)
 	if !w.waits(token) {
 		t.Fatal("removed early")
 	}
 	w.sleep(time.Millisecond)
-	equal(t, "member id", w.wantJoin(token, errUnknownMemberID).MemberID, "")
+	equal(t, "member id", w.wantJoin(token, errcode.UnknownMemberID).MemberID, "")
 	equal(t, "members", len(w.describe("g").Members), 1)
 }
 
@@ -357,9 +359,9 @@ func TestSecondJoinOfWaitingMemberAnswersTheFirst(t *testing.T) {
 	w := newWorld(t)
 	id, first := w.joinTwice("g")
 	second := w.join("g", memberID(id))
-	w.wantJoin(first, errRebalanceInProgress)
+	w.wantJoin(first, errcode.RebalanceInProgress)
 	w.sleep(10 * time.Second)
-	w.wantJoin(second, errNone)
+	w.wantJoin(second, errcode.None)
 }
 
 // A client that hangs up is no different from one that is silent.
@@ -379,5 +381,5 @@ func TestGroupWithoutMembersKeepsItsGeneration(t *testing.T) {
 	w.wantState("g", Empty)
 	_, token := w.joinTwice("g", protocolType("connect"), protocols("sessioned", ""))
 	w.sleep(10 * time.Second)
-	equal(t, "generation", w.wantJoin(token, errNone).Generation, 3)
+	equal(t, "generation", w.wantJoin(token, errcode.None).Generation, 3)
 }

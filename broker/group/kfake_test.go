@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -77,7 +79,7 @@ func (s *shardTwin) send(player int, req kmsg.Request) {
 		w.take(w.s.DeleteGroups(w.now, token, c, v, r))
 	}
 	w.sleep(0) // the initial rebalance delay, which is none
-	w.checkShard()
+	w.checkMachine()
 }
 
 func (s *shardTwin) await(player int, _ time.Duration) kmsg.Response {
@@ -142,7 +144,7 @@ type cast struct {
 
 // know names a member after the player who first hears that it is him.
 func (c *cast) know(i int, r kmsg.Response) {
-	if r, ok := r.(*kmsg.JoinGroupResponse); ok && (r.ErrorCode == errNone || r.ErrorCode == errMemberIDRequired) && c.names[r.MemberID] == "" {
+	if r, ok := r.(*kmsg.JoinGroupResponse); ok && (r.ErrorCode == errcode.None || r.ErrorCode == errcode.MemberIDRequired) && c.names[r.MemberID] == "" {
 		c.ids[i]++
 		c.names[r.MemberID] = fmt.Sprintf("m%d.%d", i, c.ids[i])
 	}
@@ -247,7 +249,7 @@ func settle(t *testing.T, ours, theirs *cast, script []string) (again bool) {
 	for _, a := range answers {
 		ours.hear(a.player, a.ours)
 		theirs.hear(a.player, a.theirs)
-		if r, ok := a.ours.(*kmsg.JoinGroupResponse); ok && r.ErrorCode == errMemberIDRequired {
+		if r, ok := a.ours.(*kmsg.JoinGroupResponse); ok && r.ErrorCode == errcode.MemberIDRequired {
 			for _, c := range []*cast{ours, theirs} {
 				c.send(a.player, c.players[a.player].next("play", 0))
 				c.open[a.player] = true
@@ -422,8 +424,8 @@ func (c *cast) hear(i int, r kmsg.Response) {
 	c.open[i] = false
 	forgets := func(code int16) {
 		switch code {
-		case errNone:
-		case errUnknownMemberID, errFencedInstanceID:
+		case errcode.None:
+		case errcode.UnknownMemberID, errcode.FencedInstanceID:
 			p.id, p.generation = "", -1
 		default:
 			p.generation = -1
@@ -438,17 +440,17 @@ func (c *cast) hear(i int, r kmsg.Response) {
 	told := ""
 	// An unknown group is UNKNOWN_MEMBER_ID in Kafka, for those that are about a member.
 	unknown := func(code *int16) {
-		if *code == errGroupIDNotFound {
-			*code = errUnknownMemberID
+		if *code == errcode.GroupIDNotFound {
+			*code = errcode.UnknownMemberID
 		}
 	}
 	switch r := r.(type) {
 	case *kmsg.JoinGroupResponse:
 		switch r.ErrorCode {
-		case errNone:
+		case errcode.None:
 			p.id, p.generation, p.leader, p.members = r.MemberID, r.Generation, r.LeaderID == r.MemberID, nil
 			p.protocol = deref(r.Protocol)
-		case errMemberIDRequired:
+		case errcode.MemberIDRequired:
 			p.id = r.MemberID
 		default:
 			told = fmt.Sprintf("join: error %d", r.ErrorCode)
@@ -462,7 +464,7 @@ func (c *cast) hear(i int, r kmsg.Response) {
 		}
 		sort.Slice(p.members, func(a, b int) bool { return c.name(p.members[a]) < c.name(p.members[b]) })
 		told += fmt.Sprintf(" of %d", len(r.Members))
-		if r.ErrorCode != errMemberIDRequired {
+		if r.ErrorCode != errcode.MemberIDRequired {
 			forgets(r.ErrorCode)
 		}
 	case *kmsg.SyncGroupResponse:
@@ -475,11 +477,11 @@ func (c *cast) hear(i int, r kmsg.Response) {
 	case *kmsg.LeaveGroupResponse:
 		unknown(&r.ErrorCode)
 		code := r.ErrorCode
-		if code == errNone {
+		if code == errcode.None {
 			code = r.Members[0].ErrorCode
 		}
 		told = fmt.Sprintf("leave: error %d", code)
-		if code == errNone {
+		if code == errcode.None {
 			p.id, p.generation, p.leader = "", -1, false
 		}
 	case *kmsg.OffsetCommitResponse:
@@ -496,7 +498,7 @@ func (c *cast) hear(i int, r kmsg.Response) {
 		}
 		sort.Strings(rows)
 		// kfake says GROUP_ID_NOT_FOUND, Kafka that there are no offsets.
-		if r.Groups[0].ErrorCode == errGroupIDNotFound {
+		if r.Groups[0].ErrorCode == errcode.GroupIDNotFound {
 			rows = nil
 		}
 		told = fmt.Sprintf("fetch: %v", rows)

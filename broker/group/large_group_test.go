@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -88,7 +89,7 @@ func (c *crowd) settle() {
 			c.timed(func() { c.take(c.s.Tick(c.now)) })
 		}
 		had := len(next.owns["t"])
-		c.timed(func() { next.wantBeat(errNone) })
+		c.timed(func() { next.wantBeat(errcode.None) })
 		c.beats++
 		if has := len(next.owns["t"]); has == 1 && had != 1 {
 			c.settled++
@@ -116,7 +117,7 @@ func TestTenThousandMembersSettleWithinTenSeconds(t *testing.T) {
 	}
 	c.now = c.now.Add(30 * time.Second)
 	calm := c.agenda[0]
-	calm.wantBeat(errNone)
+	calm.wantBeat(errcode.None)
 	equal(t, "heartbeat interval of the settled group", calm.last.HeartbeatIntervalMillis, 10_000)
 }
 

@@ -3,15 +3,17 @@ package group
 import (
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // LeaveGroup handles versions 0-5 (3: several members, by instance id too; 5: reason).
-func (s *Shard) LeaveGroup(now time.Time, token any, _ Client, version int16, req *kmsg.LeaveGroupRequest) Effects {
+func (s *Machine) LeaveGroup(now time.Time, token any, _ Client, version int16, req *kmsg.LeaveGroupRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrLeaveGroupResponse()
 	if req.Group == "" {
-		r.ErrorCode = errInvalidGroupID
+		r.ErrorCode = errcode.InvalidGroupID
 		s.reply(token, version, r)
 		return s.take()
 	}
@@ -29,7 +31,7 @@ func (s *Shard) LeaveGroup(now time.Time, token any, _ Client, version int16, re
 	} else {
 		for i := range leaving {
 			codes[i] = s.leave(g, &leaving[i])
-			left = left || codes[i] == errNone
+			left = left || codes[i] == errcode.None
 		}
 	}
 	for i := range leaving {
@@ -54,23 +56,23 @@ func (s *Shard) LeaveGroup(now time.Time, token any, _ Client, version int16, re
 }
 
 // leave removes one member. Admin clients send only the instance id of static members.
-func (s *Shard) leave(g *group, l *kmsg.LeaveGroupRequestMember) int16 {
+func (s *Machine) leave(g *group, l *kmsg.LeaveGroupRequestMember) int16 {
 	switch {
 	case g == nil:
-		return errUnknownMemberID
+		return errcode.UnknownMemberID
 	case l.MemberID == "":
 		if l.InstanceID == nil || g.static[*l.InstanceID] == nil {
-			return errUnknownMemberID
+			return errcode.UnknownMemberID
 		}
 		s.removeMember(g, g.static[*l.InstanceID])
-		return errNone
+		return errcode.None
 	case g.pending[l.MemberID] != nil:
 		g.removePending(s, l.MemberID)
-		return errNone
+		return errcode.None
 	}
-	if code := g.validateMember(l.MemberID, l.InstanceID); code != errNone {
+	if code := g.validateMember(l.MemberID, l.InstanceID); code != errcode.None {
 		return code
 	}
 	s.removeMember(g, g.byID[l.MemberID])
-	return errNone
+	return errcode.None
 }

@@ -3,17 +3,18 @@ package group
 import (
 	"fmt"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 )
 
 // upgraded returns a new group of KIP-848 for the first member of that protocol. It takes over the members of a classic
-// group, if their assignments contain only partitions. It does not change the shard.
-func (s *Shard) upgraded(st *consumer.Step, id string, old *group) (*consumer.Group, *consumer.Refusal) {
+// group, if their assignments contain only partitions. It does not change the machine.
+func (s *Machine) upgraded(st *consumer.Step, id string, old *group) (*consumer.Group, *consumer.Refusal) {
 	if old == nil {
 		return consumer.New(id), nil
 	}
 	refuse := func(why string) (*consumer.Group, *consumer.Refusal) {
-		return nil, &consumer.Refusal{Code: errGroupIDNotFound, Message: fmt.Sprintf("Cannot upgrade classic group %.60s to consumer group because %s.", id, why)}
+		return nil, &consumer.Refusal{Code: errcode.GroupIDNotFound, Message: fmt.Sprintf("Cannot upgrade classic group %.60s to consumer group because %s.", id, why)}
 	}
 	switch {
 	case len(old.members) == 0:
@@ -43,10 +44,10 @@ func (s *Shard) upgraded(st *consumer.Step, id string, old *group) (*consumer.Gr
 	return consumer.Upgrade(st, id, old.generation, members)
 }
 
-// adopt adds a new group of KIP-848 to the shard.
-func (s *Shard) adopt(g *consumerGroup) {
+// adopt adds a new group of KIP-848 to the machine.
+func (s *Machine) adopt(g *consumerGroup) {
 	s.consumers[g.ID()] = g
-	s.onReject(func(s *Shard) {
+	s.onReject(func(s *Machine) {
 		s.timers.disarm(g.timer)
 		delete(s.consumers, g.ID())
 	})
@@ -54,19 +55,19 @@ func (s *Shard) adopt(g *consumerGroup) {
 
 // retire removes a classic group whose members are now in a group of KIP-848. Members with waiting requests must join
 // again.
-func (s *Shard) retire(g *group) {
+func (s *Machine) retire(g *group) {
 	for _, m := range g.members {
-		s.completeJoin(g, m, joinError(m.id, errRebalanceInProgress))
-		s.completeSync(m, syncError(errRebalanceInProgress))
+		s.completeJoin(g, m, joinError(m.id, errcode.RebalanceInProgress))
+		s.completeSync(m, syncError(errcode.RebalanceInProgress))
 	}
 	state, previous := g.state, g.previous
 	s.write(Record{Key: appendGroupKey(nil, g.id)})
 	s.drop(g)
-	s.onReject(func(s *Shard) { s.revive(g, state, previous) })
+	s.onReject(func(s *Machine) { s.revive(g, state, previous) })
 }
 
 // revive restores a classic group. Members with waiting requests were told to join again.
-func (s *Shard) revive(g *group, state, previous State) {
+func (s *Machine) revive(g *group, state, previous State) {
 	s.groups[g.id] = g
 	g.state, g.previous = state, previous
 	for _, m := range g.members {
@@ -86,7 +87,7 @@ func (s *Shard) revive(g *group, state, previous State) {
 
 // downgrade converts a group of KIP-848 with only classic members into a classic group. left must be set if a member has
 // left. settled reports whether every member has its assigned partitions, so that no rebalance is needed.
-func (s *Shard) downgrade(g *consumerGroup, left bool) (classic *group, settled bool) {
+func (s *Machine) downgrade(g *consumerGroup, left bool) (classic *group, settled bool) {
 	st := s.step(g.ID())
 	members, settled := g.Classic(st)
 	settled = settled && !left
@@ -113,7 +114,7 @@ func (s *Shard) downgrade(g *consumerGroup, left bool) (classic *group, settled 
 	classic.updateSubscribed()
 
 	s.groups[classic.id] = classic
-	s.onReject(func(s *Shard) {
+	s.onReject(func(s *Machine) {
 		for _, m := range classic.members { // the member whose join made the group classic may wait
 			s.completeJoin(classic, m, joinError("", s.rejectCode))
 		}

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -56,7 +58,7 @@ func (r *classicReader) play() {
 			}
 			code := r.w.heartbeat(r.group, r.id, r.generation)
 			r.hear(code)
-			if code == errNone {
+			if code == errcode.None {
 				return
 			}
 			continue
@@ -68,11 +70,11 @@ func (r *classicReader) play() {
 		r.token = 0
 		switch a := answer.(type) {
 		case *kmsg.JoinGroupResponse:
-			if a.ErrorCode == errMemberIDRequired {
+			if a.ErrorCode == errcode.MemberIDRequired {
 				r.id = a.MemberID
 				continue
 			}
-			if r.hear(a.ErrorCode); a.ErrorCode != errNone {
+			if r.hear(a.ErrorCode); a.ErrorCode != errcode.None {
 				continue
 			}
 			r.id, r.generation = a.MemberID, a.Generation
@@ -95,7 +97,7 @@ func (r *classicReader) play() {
 			}
 			r.token = r.w.sync(r.group, r.id, r.generation, options...)
 		case *kmsg.SyncGroupResponse:
-			if r.hear(a.ErrorCode); a.ErrorCode != errNone {
+			if r.hear(a.ErrorCode); a.ErrorCode != errcode.None {
 				continue
 			}
 			p := kmsg.NewConsumerMemberAssignment()
@@ -116,10 +118,10 @@ func (r *classicReader) play() {
 
 func (r *classicReader) hear(code int16) {
 	switch code {
-	case errNone:
-	case errUnknownMemberID, errFencedInstanceID:
+	case errcode.None:
+	case errcode.UnknownMemberID, errcode.FencedInstanceID:
 		r.id, r.generation, r.owns = "", -1, map[string][]int32{}
-	case errIllegalGeneration:
+	case errcode.IllegalGeneration:
 		r.generation, r.owns = -1, map[string][]int32{}
 	default:
 		r.generation = -1
@@ -146,7 +148,7 @@ func TestARollingChangeAndBack(t *testing.T) {
 		old := []*classicReader{w.classicReader("g", eager), w.classicReader("g", eager)}
 		w.runMixed(old, nil)
 		equal(t, "generation", old[0].generation, old[1].generation)
-		equal(t, "commit", w.commit("g", "t", 0, 42, by(old[0].id, old[0].generation)), errNone)
+		equal(t, "commit", w.commit("g", "t", 0, 42, by(old[0].id, old[0].generation)), errcode.None)
 		before := old[0].generation
 
 		first := w.reader("g", "n0", "t")
@@ -177,7 +179,7 @@ func TestARollingChangeAndBack(t *testing.T) {
 		}
 		equal(t, "offset", w.committed("g", "t", 0), 42)
 		w.checkLog()
-		w.checkShard()
+		w.checkMachine()
 	}
 }
 
@@ -190,7 +192,7 @@ func (w *consumerWorld) runMixed(old []*classicReader, new []*reader) {
 			r.play()
 		}
 		for _, r := range new {
-			r.wantBeat(errNone)
+			r.wantBeat(errcode.None)
 		}
 		w.checkOwners(old, new)
 		w.sleep(time.Second)
@@ -233,16 +235,16 @@ func TestGroupsThatCannotBeUpgraded(t *testing.T) {
 		"another type": func(w *consumerWorld) {
 			_, token := w.joinTwice("g", protocolType("connect"))
 			w.sleep(10 * time.Second)
-			r := w.wantJoin(token, errNone)
-			w.wantCode(w.sync("g", r.MemberID, r.Generation, func(r *kmsg.SyncGroupRequest) { r.ProtocolType = kmsg.StringPtr("connect") }), errNone)
+			r := w.wantJoin(token, errcode.None)
+			w.wantCode(w.sync("g", r.MemberID, r.Generation, func(r *kmsg.SyncGroupRequest) { r.ProtocolType = kmsg.StringPtr("connect") }), errcode.None)
 		},
 		"own assignor": func(w *consumerWorld) {
 			_, token := w.joinTwice("g")
 			w.sleep(10 * time.Second)
-			r := w.wantJoin(token, errNone)
+			r := w.wantJoin(token, errcode.None)
 			a := kmsg.NewConsumerMemberAssignment()
 			a.UserData = []byte("tasks")
-			w.wantSync(w.sync("g", r.MemberID, r.Generation, assign(r.MemberID, string(a.AppendTo(nil)))), errNone, string(a.AppendTo(nil)))
+			w.wantSync(w.sync("g", r.MemberID, r.Generation, assign(r.MemberID, string(a.AppendTo(nil)))), errcode.None, string(a.AppendTo(nil)))
 		},
 		"off":       func(w *consumerWorld) { w.stableConsumers(); w.s.cfg.Upgrade = false },
 		"too large": func(w *consumerWorld) { w.stableConsumers(); w.settings.MaxSize = 0 },
@@ -250,9 +252,9 @@ func TestGroupsThatCannotBeUpgraded(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newConsumerWorld(t)
 			prepare(w)
-			w.reader("g", "a", "t").wantBeat(errGroupIDNotFound)
+			w.reader("g", "a", "t").wantBeat(errcode.GroupIDNotFound)
 			w.wantState("g", Stable)
-			w.checkShard()
+			w.checkMachine()
 		})
 	}
 }
@@ -269,10 +271,10 @@ func (w *consumerWorld) stableConsumers() *classicReader {
 func TestARefusedUpgrade(t *testing.T) {
 	w := newConsumerWorld(t)
 	r := w.stableConsumers()
-	w.reject = errCoordinatorNotAvailable
-	w.reader("g", "a", "t").wantBeat(errCoordinatorLoadInProgress)
+	w.reject = errcode.CoordinatorNotAvailable
+	w.reader("g", "a", "t").wantBeat(errcode.CoordinatorLoadInProgress)
 	equal(t, "type", w.typeOf("g"), "classic")
-	w.checkShard()
+	w.checkMachine()
 	r.play()
 	equal(t, "its partitions", len(r.owns["t"]), 4)
 
@@ -281,10 +283,10 @@ func TestARefusedUpgrade(t *testing.T) {
 	w.runMixed([]*classicReader{r}, []*reader{a})
 	req := a.request()
 	req.MemberEpoch = -1
-	w.reject = errCoordinatorNotAvailable
-	equal(t, "leave", w.send(req).ErrorCode, errCoordinatorLoadInProgress)
+	w.reject = errcode.CoordinatorNotAvailable
+	equal(t, "leave", w.send(req).ErrorCode, errcode.CoordinatorLoadInProgress)
 	equal(t, "type", w.typeOf("g"), "consumer")
-	w.checkShard()
+	w.checkMachine()
 	w.checkLog()
 	w.runMixed([]*classicReader{r}, []*reader{a})
 }
@@ -303,16 +305,16 @@ func TestARefusedUpgradeKeepsTheDeadlineForSyncs(t *testing.T) {
 	joined := w.joined(owes.token)
 	leader.play()
 	w.wantState("g", Stable)
-	w.reject = errCoordinatorNotAvailable
-	w.reader("g", "new", "t").wantBeat(errCoordinatorLoadInProgress)
+	w.reject = errcode.CoordinatorNotAvailable
+	w.reader("g", "new", "t").wantBeat(errcode.CoordinatorLoadInProgress)
 	w.wantState("g", Stable)
-	w.checkShard()
+	w.checkMachine()
 	for range 3 { // the rebalance timeout
 		leader.play()
-		equal(t, "heartbeat", w.heartbeat("g", joined.MemberID, joined.Generation), errNone)
+		equal(t, "heartbeat", w.heartbeat("g", joined.MemberID, joined.Generation), errcode.None)
 		w.sleep(5 * time.Second)
 	}
-	equal(t, "heartbeat after the deadline", w.heartbeat("g", joined.MemberID, joined.Generation), errUnknownMemberID)
+	equal(t, "heartbeat after the deadline", w.heartbeat("g", joined.MemberID, joined.Generation), errcode.UnknownMemberID)
 }
 
 // An empty group takes the type of the first member that comes, and its numbers never fall.
@@ -322,7 +324,7 @@ func TestEmptyGroupsChangeTheirType(t *testing.T) {
 	w.leave("g", [2]string{r.id, ""})
 	generation := r.generation
 	a := w.reader("g", "a", "t")
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "type", w.typeOf("g"), "consumer")
 	if a.epoch <= generation {
 		t.Errorf("epoch %d after generation %d", a.epoch, generation)
@@ -335,7 +337,7 @@ func TestEmptyGroupsChangeTheirType(t *testing.T) {
 		t.Errorf("generation %d after epoch %d", r.generation, a.epoch)
 	}
 	w.checkLog()
-	w.checkShard()
+	w.checkMachine()
 }
 
 // A static member of the classic protocol takes the place of the last one of the new protocol. The group is settled, and no member has to
@@ -352,13 +354,13 @@ func TestAClassicMemberReplacesTheLastNewOne(t *testing.T) {
 	r.join()
 	equal(t, "type", w.typeOf("g"), "classic")
 	w.wantState("g", Stable)
-	equal(t, "the other's heartbeat", w.heartbeat("g", other.id, other.generation), errNone)
+	equal(t, "the other's heartbeat", w.heartbeat("g", other.id, other.generation), errcode.None)
 	r.play()
 	if len(r.owns["t"]) != len(had) || r.owns["t"][0] != had[0] {
 		t.Errorf("has %v, the one before had %v", r.owns["t"], had)
 	}
 	w.checkLog()
-	w.checkShard()
+	w.checkMachine()
 }
 
 // A member that is behind when its group becomes classic is asked to join again, and may commit before: its partitions are not lost.
@@ -369,12 +371,12 @@ func TestMembersThatAreBehindWhenTheirGroupBecomesClassic(t *testing.T) {
 	a.leave(-1)
 	b.leave(-1)
 	equal(t, "type", w.typeOf("g"), "classic")
-	equal(t, "heartbeat", w.heartbeat("g", r.id, r.generation), errRebalanceInProgress)
-	equal(t, "commit", w.commit("g", "t", r.owns["t"][0], 5, by(r.id, r.generation)), errNone)
-	equal(t, "heartbeat of an older epoch", w.heartbeat("g", r.id, r.generation-1), errIllegalGeneration)
+	equal(t, "heartbeat", w.heartbeat("g", r.id, r.generation), errcode.RebalanceInProgress)
+	equal(t, "commit", w.commit("g", "t", r.owns["t"][0], 5, by(r.id, r.generation)), errcode.None)
+	equal(t, "heartbeat of an older epoch", w.heartbeat("g", r.id, r.generation-1), errcode.IllegalGeneration)
 	before := r.generation
 	w.runMixed([]*classicReader{r}, nil)
-	equal(t, "heartbeat after the new generation", w.heartbeat("g", r.id, before), errIllegalGeneration)
+	equal(t, "heartbeat after the new generation", w.heartbeat("g", r.id, before), errcode.IllegalGeneration)
 }
 
 // The last new member is replaced by a classic one while the others are behind: that one waits for them. If the log refuses the change,
@@ -386,21 +388,21 @@ func TestAReplacementThatMustWait(t *testing.T) {
 		a.instance = "i"
 		w.runMixed([]*classicReader{other}, []*reader{a})
 		w.setTopic("t", 5)
-		a.wantBeat(errNone) // a new epoch, which the other does not know
+		a.wantBeat(errcode.None) // a new epoch, which the other does not know
 		if refused {
-			w.reject = errCoordinatorNotAvailable
+			w.reject = errcode.CoordinatorNotAvailable
 		}
 		r := w.classicReader("g", false)
 		r.instance = "i"
 		r.join()
 		if refused {
-			w.wantJoin(r.token, errCoordinatorNotAvailable)
+			w.wantJoin(r.token, errcode.CoordinatorNotAvailable)
 			equal(t, "type", w.typeOf("g"), "consumer")
 			w.runMixed([]*classicReader{other}, []*reader{a})
 			continue
 		}
 		equal(t, "the replacement waits", w.waits(r.token), true)
-		w.checkShard()
+		w.checkMachine()
 		w.runMixed([]*classicReader{r, other}, nil)
 		equal(t, "type", w.typeOf("g"), "classic")
 	}
@@ -411,21 +413,21 @@ func TestClassicRequestsToConsumers(t *testing.T) {
 	w := newConsumerWorld(t)
 	a := w.reader("g", "a", "t")
 	a.instance = "i"
-	a.wantBeat(errNone)
-	w.wantJoin(w.join("g", protocols("range", "")), errMemberIDRequired) // before anybody reads what it subscribes to
+	a.wantBeat(errcode.None)
+	w.wantJoin(w.join("g", protocols("range", "")), errcode.MemberIDRequired) // before anybody reads what it subscribes to
 	w.settings.Mixed = false
-	w.wantJoin(w.join("g"), errInconsistentGroupProtocol)
+	w.wantJoin(w.join("g"), errcode.InconsistentGroupProtocol)
 	w.settings.Mixed = true
 
 	b := w.reader("g", "b", "t")
-	b.wantBeat(errNone)
-	a.wantBeat(errNone) // is asked to give up half, and has it still
+	b.wantBeat(errcode.None)
+	a.wantBeat(errcode.None) // is asked to give up half, and has it still
 	for _, m := range w.describeConsumers("g").Members {
 		if m.MemberID == "a" {
 			equal(t, "partitions of a", len(m.Assignment.TopicPartitions[0].Partitions), 4)
 		}
 	}
 	r := w.leave("g", [2]string{"", "i"}, [2]string{"b", ""}, [2]string{"c", ""}) // an administrator removes members
-	equal(t, "removed", [3]int16{r.Members[0].ErrorCode, r.Members[1].ErrorCode, r.Members[2].ErrorCode}, [3]int16{errNone, errNone, errUnknownMemberID})
+	equal(t, "removed", [3]int16{r.Members[0].ErrorCode, r.Members[1].ErrorCode, r.Members[2].ErrorCode}, [3]int16{errcode.None, errcode.None, errcode.UnknownMemberID})
 	equal(t, "state", w.describeConsumers("g").State, "Empty")
 }

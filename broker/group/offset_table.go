@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// offsetTable has the committed offsets of all groups of a shard. They are separate from the groups because they must
+// offsetTable has the committed offsets of all groups of a machine. They are separate from the groups because they must
 // survive a change of the group's type, which deletes the group and creates a new one.
 type offsetTable map[string]groupOffsets
 
@@ -69,7 +69,7 @@ type offsetUndo struct {
 }
 
 // commitOffset sets an offset and writes its record.
-func (s *Shard) commitOffset(k offsetKey, o offset) {
+func (s *Machine) commitOffset(k offsetKey, o offset) {
 	s.rememberOffset(k)
 	s.supersede(k)
 	s.offsets.put(k, o)
@@ -77,7 +77,7 @@ func (s *Shard) commitOffset(k offsetKey, o offset) {
 }
 
 // forgetOffset deletes an offset and writes its tombstone.
-func (s *Shard) forgetOffset(k offsetKey) {
+func (s *Machine) forgetOffset(k offsetKey) {
 	s.rememberOffset(k)
 	s.supersede(k)
 	s.offsets.drop(k)
@@ -85,19 +85,19 @@ func (s *Shard) forgetOffset(k offsetKey) {
 }
 
 // forgetTopic deletes the offsets of a group for one topic.
-func (s *Shard) forgetTopic(group, topic string) {
+func (s *Machine) forgetTopic(group, topic string) {
 	for _, k := range s.offsets.keys(group, topic) {
 		s.forgetOffset(k)
 	}
 }
 
-func (s *Shard) rememberOffset(k offsetKey) {
+func (s *Machine) rememberOffset(k offsetKey) {
 	was, had := s.offsets.get(k)
 	s.offsetsBefore = append(s.offsetsBefore, offsetUndo{k, was, had})
 }
 
 // takeBackOffsets undoes changes of offsets.
-func (s *Shard) takeBackOffsets(changes []offsetUndo) {
+func (s *Machine) takeBackOffsets(changes []offsetUndo) {
 	for _, u := range slices.Backward(changes) {
 		if u.had {
 			s.offsets.put(u.key, u.was)

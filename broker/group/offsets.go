@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
 
@@ -33,7 +34,7 @@ func (o offset) of(topicID [16]byte) bool {
 }
 
 // topicID returns id or, if it is zero, the current id of the topic with this name.
-func (s *Shard) topicID(topic string, id [16]byte) [16]byte {
+func (s *Machine) topicID(topic string, id [16]byte) [16]byte {
 	if id == [16]byte{} {
 		return s.cfg.TopicID(topic)
 	}
@@ -51,7 +52,7 @@ func (s *Shard) topicID(topic string, id [16]byte) [16]byte {
 //
 // A commit with generation -1 comes from a consumer that does not use group membership. It is accepted while the group
 // has no members.
-func (s *Shard) OffsetCommit(now time.Time, token any, _ Client, version int16, req *kmsg.OffsetCommitRequest) Effects {
+func (s *Machine) OffsetCommit(now time.Time, token any, _ Client, version int16, req *kmsg.OffsetCommitRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrOffsetCommitResponse()
 	r.Topics = make([]kmsg.OffsetCommitResponseTopic, 0, len(req.Topics))
@@ -69,14 +70,14 @@ func (s *Shard) OffsetCommit(now time.Time, token any, _ Client, version int16, 
 			rp := kmsg.NewOffsetCommitResponseTopicPartition()
 			rp.Partition, rp.ErrorCode = p.Partition, code
 			switch {
-			case code != errNone:
+			case code != errcode.None:
 			case allowed != nil && !allowed(topicID, p.Partition):
 				rp.ErrorCode = s.staleCode(req.Group, req.MemberID)
 			default:
 				rp.ErrorCode = s.commitFits(t.Topic, p.Metadata)
 			}
 			rt.Partitions = append(rt.Partitions, rp)
-			if rp.ErrorCode != errNone {
+			if rp.ErrorCode != errcode.None {
 				continue
 			}
 			o := offset{
@@ -99,7 +100,7 @@ func (s *Shard) OffsetCommit(now time.Time, token any, _ Client, version int16, 
 	}
 	if id := req.Group; committed && s.anyGroup(id) == nil {
 		s.keepOffsetsOf(strings.Clone(id), now)
-		s.onReject(func(s *Shard) { delete(s.groups, id) })
+		s.onReject(func(s *Machine) { delete(s.groups, id) })
 	}
 	s.reply(token, version, r)
 	return s.take()
@@ -107,15 +108,15 @@ func (s *Shard) OffsetCommit(now time.Time, token any, _ Client, version int16, 
 
 // checkCommit returns the error code for a commit. If there is none, allowed reports whether the member may commit a
 // partition; nil allows all.
-func (s *Shard) checkCommit(version int16, req *kmsg.OffsetCommitRequest) (code int16, allowed func(topic record.TopicID, partition int32) bool) {
+func (s *Machine) checkCommit(version int16, req *kmsg.OffsetCommitRequest) (code int16, allowed func(topic record.TopicID, partition int32) bool) {
 	if len(req.Group) > stringBytesMax {
-		return errInvalidGroupID, nil
+		return errcode.InvalidGroupID, nil
 	}
 	if countPartitions(req.Topics, func(t *kmsg.OffsetCommitRequestTopic) int { return len(t.Partitions) }) > commitPartitionsMax {
-		return errInvalidCommitOffsetSize, nil
+		return errcode.InvalidCommitOffsetSize, nil
 	}
 	if s.shares[req.Group] != nil {
-		return errGroupIDNotFound, nil
+		return errcode.GroupIDNotFound, nil
 	}
 	if g := s.consumers[req.Group]; g != nil {
 		return g.CheckCommit(version, req.MemberID, req.Generation)
@@ -124,7 +125,7 @@ func (s *Shard) checkCommit(version int16, req *kmsg.OffsetCommitRequest) (code 
 		return s.checkStreamsCommit(g, version, req.MemberID, req.Generation)
 	}
 	g := s.group(req.Group)
-	if code = s.validateCommit(g, version, req); code == errNone && g != nil && (g.state == Stable || g.state == PreparingRebalance) {
+	if code = s.validateCommit(g, version, req); code == errcode.None && g != nil && (g.state == Stable || g.state == PreparingRebalance) {
 		if m := g.byID[req.MemberID]; m != nil {
 			s.touch(m) // a commit extends the session like a heartbeat
 		}
@@ -133,52 +134,52 @@ func (s *Shard) checkCommit(version int16, req *kmsg.OffsetCommitRequest) (code 
 }
 
 // staleCode returns the error code for a commit whose epoch does not allow it.
-func (s *Shard) staleCode(group, memberID string) int16 {
+func (s *Machine) staleCode(group, memberID string) int16 {
 	if g := s.consumers[group]; g != nil {
 		return g.StaleCode(memberID)
 	}
-	return errStaleMemberEpoch
+	return errcode.StaleMemberEpoch
 }
 
-func (s *Shard) validateCommit(g *group, version int16, req *kmsg.OffsetCommitRequest) int16 {
+func (s *Machine) validateCommit(g *group, version int16, req *kmsg.OffsetCommitRequest) int16 {
 	if g == nil {
 		switch {
 		case req.Generation < 0:
-			return errNone
+			return errcode.None
 		case version >= 9:
-			return errGroupIDNotFound
+			return errcode.GroupIDNotFound
 		default:
-			return errIllegalGeneration
+			return errcode.IllegalGeneration
 		}
 	}
 	if req.Generation < 0 && g.state == Empty {
-		return errNone
+		return errcode.None
 	}
 	if req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil {
-		return errUnknownMemberID // the group has members, so a commit without member id is refused
+		return errcode.UnknownMemberID // the group has members, so a commit without member id is refused
 	}
-	if code := g.validateMember(req.MemberID, req.InstanceID); code != errNone {
+	if code := g.validateMember(req.MemberID, req.InstanceID); code != errcode.None {
 		return code
 	}
 	if !g.isCurrent(g.byID[req.MemberID], req.Generation) {
-		return errIllegalGeneration
+		return errcode.IllegalGeneration
 	}
 	if g.state == CompletingRebalance {
 		// The member has no assignment in this generation yet, so it cannot have offsets to commit.
-		return errRebalanceInProgress
+		return errcode.RebalanceInProgress
 	}
-	return errNone
+	return errcode.None
 }
 
 // commitFits returns an error code if a topic's name or the metadata is too long.
-func (s *Shard) commitFits(topic string, metadata *string) int16 {
+func (s *Machine) commitFits(topic string, metadata *string) int16 {
 	if len(topic) > stringBytesMax {
-		return errUnknownTopicOrPartition
+		return errcode.UnknownTopicOrPartition
 	}
 	if metadata != nil && (len(*metadata) > stringBytesMax || utf16Len(*metadata) > s.cfg.MetadataBytesMax) {
-		return errOffsetMetadataTooLarge
+		return errcode.OffsetMetadataTooLarge
 	}
-	return errNone
+	return errcode.None
 }
 
 // expireTimestamp returns when a commit with its own retention expires; -1 if it has none.
@@ -195,7 +196,7 @@ func expireTimestamp(now time.Time, version int16, retentionMillis int64) int64 
 
 // OffsetFetch handles versions 1-10, for one group: that of the request up to version 7, or the only entry of Groups in
 // later ones. Null topics mean all. From version 10 on the broker must have set the topics' names.
-func (s *Shard) OffsetFetch(now time.Time, token any, _ Client, version int16, req *kmsg.OffsetFetchRequest) Effects {
+func (s *Machine) OffsetFetch(now time.Time, token any, _ Client, version int16, req *kmsg.OffsetFetchRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrOffsetFetchResponse()
 	if version < 8 {
@@ -209,20 +210,20 @@ func (s *Shard) OffsetFetch(now time.Time, token any, _ Client, version int16, r
 	return s.take()
 }
 
-func (s *Shard) fetchGroup(req *kmsg.OffsetFetchRequestGroup, requireStable bool) kmsg.OffsetFetchResponseGroup {
+func (s *Machine) fetchGroup(req *kmsg.OffsetFetchRequestGroup, requireStable bool) kmsg.OffsetFetchResponseGroup {
 	r := kmsg.NewOffsetFetchResponseGroup()
 	r.Group = req.Group
 	if countPartitions(req.Topics, func(t *kmsg.OffsetFetchRequestGroupTopic) int { return len(t.Partitions) }) > lookupPartitionsMax {
-		r.ErrorCode = errInvalidRequest
+		r.ErrorCode = errcode.InvalidRequest
 		return r
 	}
 	if g := s.consumers[req.Group]; g != nil {
-		if r.ErrorCode = g.CheckFetch(req.MemberID, req.MemberEpoch); r.ErrorCode != errNone {
+		if r.ErrorCode = g.CheckFetch(req.MemberID, req.MemberEpoch); r.ErrorCode != errcode.None {
 			return r
 		}
 	}
 	if g := s.streams[req.Group]; g != nil {
-		if r.ErrorCode = g.CheckFetch(req.MemberID, req.MemberEpoch); r.ErrorCode != errNone {
+		if r.ErrorCode = g.CheckFetch(req.MemberID, req.MemberEpoch); r.ErrorCode != errcode.None {
 			return r
 		}
 	}
@@ -239,7 +240,7 @@ func (s *Shard) fetchGroup(req *kmsg.OffsetFetchRequestGroup, requireStable bool
 		rt.Partitions = make([]kmsg.OffsetFetchResponseGroupTopicPartition, 0, len(t.Partitions))
 		for _, p := range t.Partitions {
 			o, code := s.fetchOffset(offsetKey{req.Group, t.Topic, p}, rt.TopicID, requireStable)
-			if all && o.offset == -1 && code == errNone {
+			if all && o.offset == -1 && code == errcode.None {
 				continue // committed for a deleted topic
 			}
 			rp := kmsg.NewOffsetFetchResponseGroupTopicPartition()
@@ -255,7 +256,7 @@ func (s *Shard) fetchGroup(req *kmsg.OffsetFetchRequestGroup, requireStable bool
 }
 
 // fetchOld answers versions 0-7.
-func (s *Shard) fetchOld(r *kmsg.OffsetFetchResponse, req *kmsg.OffsetFetchRequest) {
+func (s *Machine) fetchOld(r *kmsg.OffsetFetchResponse, req *kmsg.OffsetFetchRequest) {
 	group := kmsg.NewOffsetFetchRequestGroup()
 	group.Group = req.Group
 	if req.Topics != nil {
@@ -282,19 +283,19 @@ func (s *Shard) fetchOld(r *kmsg.OffsetFetchResponse, req *kmsg.OffsetFetchReque
 }
 
 // fetchOffset returns a committed offset, with offset -1 if there is none.
-func (s *Shard) fetchOffset(k offsetKey, topicID [16]byte, requireStable bool) (offset, int16) {
+func (s *Machine) fetchOffset(k offsetKey, topicID [16]byte, requireStable bool) (offset, int16) {
 	none := offset{offset: -1, leaderEpoch: -1}
 	if requireStable && s.unstable(k) {
-		return none, errUnstableOffsetCommit
+		return none, errcode.UnstableOffsetCommit
 	}
 	if o, ok := s.offsets.get(k); ok && o.of(topicID) {
-		return o, errNone
+		return o, errcode.None
 	}
-	return none, errNone
+	return none, errcode.None
 }
 
 // allOffsets returns the partitions with committed offsets of a group, sorted.
-func (s *Shard) allOffsets(group string) []kmsg.OffsetFetchRequestGroupTopic {
+func (s *Machine) allOffsets(group string) []kmsg.OffsetFetchRequestGroupTopic {
 	topics := s.offsets.topics(group)
 	all := make([]kmsg.OffsetFetchRequestGroupTopic, 0, len(topics))
 	for _, topic := range topics {
@@ -309,21 +310,21 @@ func (s *Shard) allOffsets(group string) []kmsg.OffsetFetchRequestGroupTopic {
 }
 
 // OffsetDelete handles version 0 (KIP-496). It does not delete offsets of topics that the group subscribes to.
-func (s *Shard) OffsetDelete(now time.Time, token any, _ Client, version int16, req *kmsg.OffsetDeleteRequest) Effects {
+func (s *Machine) OffsetDelete(now time.Time, token any, _ Client, version int16, req *kmsg.OffsetDeleteRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrOffsetDeleteResponse()
 	g := s.anyGroup(req.Group)
 	switch {
 	case req.Group == "":
-		r.ErrorCode = errInvalidGroupID
+		r.ErrorCode = errcode.InvalidGroupID
 	case countPartitions(req.Topics, func(t *kmsg.OffsetDeleteRequestTopic) int { return len(t.Partitions) }) > lookupPartitionsMax:
-		r.ErrorCode = errInvalidRequest
+		r.ErrorCode = errcode.InvalidRequest
 	case g == nil:
-		r.ErrorCode = errGroupIDNotFound
+		r.ErrorCode = errcode.GroupIDNotFound
 	case g.hasMembers() && g.protocolTypeName() != consumer.ClassicProtocol && s.streams[req.Group] == nil:
-		r.ErrorCode = errNonEmptyGroup
+		r.ErrorCode = errcode.NonEmptyGroup
 	}
-	if r.ErrorCode != errNone {
+	if r.ErrorCode != errcode.None {
 		s.reply(token, version, r)
 		return s.take()
 	}
@@ -337,7 +338,7 @@ func (s *Shard) OffsetDelete(now time.Time, token any, _ Client, version int16, 
 			rp.Partition = p.Partition
 			k := offsetKey{req.Group, t.Topic, p.Partition}
 			if subscribed {
-				rp.ErrorCode = errGroupSubscribedToTopic
+				rp.ErrorCode = errcode.GroupSubscribedToTopic
 			} else if _, ok := s.offsets.get(k); ok {
 				s.forgetOffset(k)
 			}

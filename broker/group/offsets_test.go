@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -16,56 +18,56 @@ func TestCommitErrors(t *testing.T) {
 		commit func(w *world) int16
 		want   int16
 	}{
-		{"simple group", func(w *world) int16 { return w.commit("g", "t", 0, 1) }, errNone},
-		{"empty group id", func(w *world) int16 { return w.commit("", "t", 0, 1) }, errNone},
-		{"group id longer than a record's string", func(w *world) int16 { return w.commit(long, "t", 0, 1) }, errInvalidGroupID},
-		{"topic longer than a record's string", func(w *world) int16 { return w.commit("g", long, 0, 1) }, errUnknownTopicOrPartition},
-		{"unknown group", func(w *world) int16 { return w.commit("g", "t", 0, 1, by("m", 1)) }, errGroupIDNotFound},
+		{"simple group", func(w *world) int16 { return w.commit("g", "t", 0, 1) }, errcode.None},
+		{"empty group id", func(w *world) int16 { return w.commit("", "t", 0, 1) }, errcode.None},
+		{"group id longer than a record's string", func(w *world) int16 { return w.commit(long, "t", 0, 1) }, errcode.InvalidGroupID},
+		{"topic longer than a record's string", func(w *world) int16 { return w.commit("g", long, 0, 1) }, errcode.UnknownTopicOrPartition},
+		{"unknown group", func(w *world) int16 { return w.commit("g", "t", 0, 1, by("m", 1)) }, errcode.GroupIDNotFound},
 		{"unknown group, old version", func(w *world) int16 {
 			return w.commit("g", "t", 0, 1, by("m", 1), commitVersion(8))
-		}, errIllegalGeneration},
+		}, errcode.IllegalGeneration},
 		{"generation -1 in an empty group, with a member id", func(w *world) int16 {
 			w.join("g")
 			return w.commit("g", "t", 0, 1, by("m", -1))
-		}, errNone},
+		}, errcode.None},
 		{"generation 0 in an empty group", func(w *world) int16 {
 			w.join("g")
 			return w.commit("g", "t", 0, 1, by("m", 0))
-		}, errUnknownMemberID},
+		}, errcode.UnknownMemberID},
 		{"simple commit to a group with members", func(w *world) int16 {
 			w.stable("g", 1)
 			return w.commit("g", "t", 0, 1)
-		}, errUnknownMemberID},
+		}, errcode.UnknownMemberID},
 		{"member with generation -1", func(w *world) int16 {
 			return w.commit("g", "t", 0, 1, by(w.stable("g", 1)[0], -1))
-		}, errIllegalGeneration},
-		{"unknown member", func(w *world) int16 { w.stable("g", 1); return w.commit("g", "t", 0, 1, by("m", 1)) }, errUnknownMemberID},
-		{"another generation", func(w *world) int16 { return w.commit("g", "t", 0, 1, by(w.stable("g", 1)[0], 2)) }, errIllegalGeneration},
+		}, errcode.IllegalGeneration},
+		{"unknown member", func(w *world) int16 { w.stable("g", 1); return w.commit("g", "t", 0, 1, by("m", 1)) }, errcode.UnknownMemberID},
+		{"another generation", func(w *world) int16 { return w.commit("g", "t", 0, 1, by(w.stable("g", 1)[0], 2)) }, errcode.IllegalGeneration},
 		{"unknown instance", func(w *world) int16 {
 			return w.commit("g", "t", 0, 1, by(w.stable("g", 1)[0], 1), byInstance("i"))
-		}, errUnknownMemberID},
+		}, errcode.UnknownMemberID},
 		{"instance alone, in a group with members", func(w *world) int16 {
 			w.stable("g", 1)
 			return w.commit("g", "t", 0, 1, byInstance("i"))
-		}, errUnknownMemberID},
-		{"stable", func(w *world) int16 { return w.commit("g", "t", 0, 1, by(w.stable("g", 1)[0], 1)) }, errNone},
+		}, errcode.UnknownMemberID},
+		{"stable", func(w *world) int16 { return w.commit("g", "t", 0, 1, by(w.stable("g", 1)[0], 1)) }, errcode.None},
 		{"preparing", func(w *world) int16 {
 			ids := w.stable("g", 1)
 			w.joinTwice("g")
 			return w.commit("g", "t", 0, 1, by(ids[0], 1))
-		}, errNone},
-		{"completing", func(w *world) int16 { return w.commit("g", "t", 0, 1, by(w.completing("g", 1)[0], 1)) }, errRebalanceInProgress},
-		{"longest metadata", func(w *world) int16 { return w.commit("g", "t", 0, 1, metadata(strings.Repeat("é", 4096))) }, errNone},
-		{"too long metadata", func(w *world) int16 { return w.commit("g", "t", 0, 1, metadata(strings.Repeat("x", 4097))) }, errOffsetMetadataTooLarge},
+		}, errcode.None},
+		{"completing", func(w *world) int16 { return w.commit("g", "t", 0, 1, by(w.completing("g", 1)[0], 1)) }, errcode.RebalanceInProgress},
+		{"longest metadata", func(w *world) int16 { return w.commit("g", "t", 0, 1, metadata(strings.Repeat("é", 4096))) }, errcode.None},
+		{"too long metadata", func(w *world) int16 { return w.commit("g", "t", 0, 1, metadata(strings.Repeat("x", 4097))) }, errcode.OffsetMetadataTooLarge},
 		{"metadata outside the BMP counts double", func(w *world) int16 {
 			return w.commit("g", "t", 0, 1, metadata(strings.Repeat("😀", 2049)))
-		}, errOffsetMetadataTooLarge},
+		}, errcode.OffsetMetadataTooLarge},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t)
 			code := c.commit(w)
 			equal(t, "error", code, c.want)
-			if code != errNone && len(w.last.Records) > 0 {
+			if code != errcode.None && len(w.last.Records) > 0 {
 				t.Fatal("a refused commit was written")
 			}
 		})
@@ -77,8 +79,8 @@ func TestMetadataCanBeForbidden(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.MetadataBytesMax = 0
 	w := newWorldWith(t, cfg)
-	equal(t, "with metadata", w.commit("g", "t", 0, 1, metadata("m")), errOffsetMetadataTooLarge)
-	equal(t, "without", w.commit("g", "t", 0, 1), errNone)
+	equal(t, "with metadata", w.commit("g", "t", 0, 1, metadata("m")), errcode.OffsetMetadataTooLarge)
+	equal(t, "without", w.commit("g", "t", 0, 1), errcode.None)
 }
 
 func TestCommitIsFetchedAgain(t *testing.T) {
@@ -106,7 +108,7 @@ func TestCommitKeepsTheSession(t *testing.T) {
 	ids := w.stable("g", 1, session(20*time.Second))
 	for range 5 {
 		w.sleep(15 * time.Second)
-		equal(t, "commit", w.commit("g", "t", 0, 1, by(ids[0], 1)), errNone)
+		equal(t, "commit", w.commit("g", "t", 0, 1, by(ids[0], 1)), errcode.None)
 	}
 	w.wantState("g", Stable)
 }
@@ -190,7 +192,7 @@ func TestFetchOfUnknownGroupHasNoOffsets(t *testing.T) {
 	w.take(w.s.OffsetFetch(w.now, token, Client{}, 8, req))
 	r := response[*kmsg.OffsetFetchResponse](w, token)
 	equal(t, "all", len(r.Groups[0].Topics), 0)
-	equal(t, "error", r.Groups[0].ErrorCode, errNone)
+	equal(t, "error", r.Groups[0].ErrorCode, errcode.None)
 }
 
 // deleteOffset deletes one offset; the error of the request, or of the partition.
@@ -202,7 +204,7 @@ func (w *world) deleteOffset(groupID, topic string, partition int32) int16 {
 	token := w.newToken()
 	w.take(w.s.OffsetDelete(w.now, token, Client{}, 0, req))
 	r := response[*kmsg.OffsetDeleteResponse](w, token)
-	if r.ErrorCode != errNone {
+	if r.ErrorCode != errcode.None {
 		return r.ErrorCode
 	}
 	return r.Topics[0].Partitions[0].ErrorCode
@@ -210,17 +212,17 @@ func (w *world) deleteOffset(groupID, topic string, partition int32) int16 {
 
 func TestOffsetDelete(t *testing.T) {
 	w := newWorld(t)
-	equal(t, "no group id", w.deleteOffset("", "t", 0), errInvalidGroupID)
-	equal(t, "unknown group", w.deleteOffset("g", "t", 0), errGroupIDNotFound)
+	equal(t, "no group id", w.deleteOffset("", "t", 0), errcode.InvalidGroupID)
+	equal(t, "unknown group", w.deleteOffset("g", "t", 0), errcode.GroupIDNotFound)
 	w.commit("g", "t", 0, 1)
 	w.commit("g", "old", 0, 2)
 	w.commit("g", "old", 1, 3)
-	equal(t, "simple group", w.deleteOffset("g", "old", 1), errNone)
-	equal(t, "no such offset", w.deleteOffset("g", "none", 0), errNone)
+	equal(t, "simple group", w.deleteOffset("g", "old", 1), errcode.None)
+	equal(t, "no such offset", w.deleteOffset("g", "none", 0), errcode.None)
 	equal(t, "records for no such offset", len(w.last.Records), 0)
 	w.stable("g", 1)
-	equal(t, "subscribed topic", w.deleteOffset("g", "t", 0), errGroupSubscribedToTopic)
-	equal(t, "topic not subscribed to", w.deleteOffset("g", "old", 0), errNone)
+	equal(t, "subscribed topic", w.deleteOffset("g", "t", 0), errcode.GroupSubscribedToTopic)
+	equal(t, "topic not subscribed to", w.deleteOffset("g", "old", 0), errcode.None)
 	equal(t, "left", w.committed("g", "t", 0), int64(1))
 	equal(t, "gone", w.committed("g", "old", 0), int64(-1))
 	equal(t, "gone", w.reloaded().committed("g", "old", 1), int64(-1))
@@ -229,8 +231,8 @@ func TestOffsetDelete(t *testing.T) {
 		options []joinOption
 		want    int16
 	}{
-		{"not a consumer group", []joinOption{protocolType("connect"), protocols("range", "x")}, errNonEmptyGroup},
-		{"subscription that cannot be read", []joinOption{protocols("range", "x")}, errGroupSubscribedToTopic},
+		{"not a consumer group", []joinOption{protocolType("connect"), protocols("range", "x")}, errcode.NonEmptyGroup},
+		{"subscription that cannot be read", []joinOption{protocols("range", "x")}, errcode.GroupSubscribedToTopic},
 	} {
 		w := newWorld(t)
 		w.commit("g", "t", 0, 1)
@@ -256,20 +258,20 @@ func TestTopicDeletedForgetsItsOffsets(t *testing.T) {
 
 func TestDeleteGroups(t *testing.T) {
 	w := newWorld(t)
-	equal(t, "unknown", w.deleteGroup("g"), errGroupIDNotFound)
+	equal(t, "unknown", w.deleteGroup("g"), errcode.GroupIDNotFound)
 	w.commit("g", "t", 0, 1)
 	ids := w.stable("g", 1)
-	equal(t, "with members", w.deleteGroup("g"), errNonEmptyGroup)
+	equal(t, "with members", w.deleteGroup("g"), errcode.NonEmptyGroup)
 	w.joinTwice("g")
-	equal(t, "preparing", w.deleteGroup("g"), errNonEmptyGroup)
+	equal(t, "preparing", w.deleteGroup("g"), errcode.NonEmptyGroup)
 	w.sleep(time.Hour)
 	w.wantState("g", Empty)
-	equal(t, "empty", w.deleteGroup("g"), errNone)
+	equal(t, "empty", w.deleteGroup("g"), errcode.None)
 	equal(t, "records", len(w.last.Records), 2)
 	for _, n := range []*world{w, w.reloaded()} {
 		n.wantState("g", Dead)
 		equal(t, "offset", n.committed("g", "t", 0), int64(-1))
-		equal(t, "heartbeat", n.heartbeat("g", ids[0], 1), errUnknownMemberID)
+		equal(t, "heartbeat", n.heartbeat("g", ids[0], 1), errcode.UnknownMemberID)
 	}
 }
 
@@ -304,14 +306,14 @@ func TestOffsetsBelongToTheTopicTheyWereCommittedFor(t *testing.T) {
 func TestOffsetsOutliveTheRecordOfTheirGroup(t *testing.T) {
 	w := newWorld(t)
 	id := w.stable("g", 1)[0]
-	equal(t, "commit", w.commit("g", "t", 0, 42, by(id, 1)), errNone)
+	equal(t, "commit", w.commit("g", "t", 0, 42, by(id, 1)), errcode.None)
 	w.log = append(w.log, Record{Key: appendGroupKey(nil, "g")})
 	n := w.reloaded()
 	equal(t, "committed", n.committed("g", "t", 0), 42)
 	n.wantState("g", Empty)
-	n.checkShard()
+	n.checkMachine()
 
 	// To delete the group deletes them, too.
-	equal(t, "delete", n.deleteGroup("g"), errNone)
+	equal(t, "delete", n.deleteGroup("g"), errcode.None)
 	equal(t, "committed", n.reloaded().committed("g", "t", 0), -1)
 }

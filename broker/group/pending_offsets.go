@@ -73,44 +73,44 @@ func (p *pendingOffsets) remove(t *openTransaction, k offsetKey) {
 }
 
 // unstable reports whether an open transaction has an offset for this partition.
-func (s *Shard) unstable(k offsetKey) bool { return len(s.pending.byKey[k]) > 0 }
+func (s *Machine) unstable(k offsetKey) bool { return len(s.pending.byKey[k]) > 0 }
 
 // hasUnstable reports whether an open transaction has an offset of a group.
-func (s *Shard) hasUnstable(group string) bool { return s.pending.count[group] > 0 }
+func (s *Machine) hasUnstable(group string) bool { return s.pending.count[group] > 0 }
 
 // joinTransaction returns a producer's open transaction. It creates one if there is none.
-func (s *Shard) joinTransaction(t Transaction) *openTransaction {
+func (s *Machine) joinTransaction(t Transaction) *openTransaction {
 	open := s.pending.open[t.ProducerID]
 	if open == nil {
 		open = &openTransaction{Transaction: t, offsets: map[offsetKey]pendingOffset{}}
 		s.pending.open[t.ProducerID] = open
-		s.onReject(func(s *Shard) { delete(s.pending.open, t.ProducerID) })
+		s.onReject(func(s *Machine) { delete(s.pending.open, t.ProducerID) })
 	}
 	start := open.Start
-	s.onReject(func(*Shard) { open.Start = start })
+	s.onReject(func(*Machine) { open.Start = start })
 	open.Start = max(start, t.Start) // unknown (-1) after the log was replayed
 	return open
 }
 
 // putPending adds an offset to a transaction. Its record must be the newest one of the log.
-func (s *Shard) putPending(t *openTransaction, k offsetKey, o offset) {
+func (s *Machine) putPending(t *openTransaction, k offsetKey, o offset) {
 	if _, known := t.offsets[k]; known {
 		s.dropPending(t, k)
 	}
 	s.pending.order++
 	s.pending.set(t, k, pendingOffset{o, s.pending.order})
-	s.onReject(func(s *Shard) { s.pending.remove(t, k) })
+	s.onReject(func(s *Machine) { s.pending.remove(t, k) })
 }
 
 // dropPending removes an offset that a transaction has.
-func (s *Shard) dropPending(t *openTransaction, k offsetKey) {
+func (s *Machine) dropPending(t *openTransaction, k offsetKey) {
 	was := t.offsets[k]
 	s.pending.remove(t, k)
-	s.onReject(func(s *Shard) { s.pending.set(t, k, was) })
+	s.onReject(func(s *Machine) { s.pending.set(t, k, was) })
 }
 
 // dropOlder removes the offsets for a partition from all open transactions, if their records are not later than order.
-func (s *Shard) dropOlder(k offsetKey, order uint64) {
+func (s *Machine) dropOlder(k offsetKey, order uint64) {
 	for _, t := range slices.Clone(s.pending.byKey[k]) {
 		if t.offsets[k].order <= order {
 			s.dropPending(t, k)
@@ -120,16 +120,16 @@ func (s *Shard) dropOlder(k offsetKey, order uint64) {
 
 // supersede drops the pending offsets for a partition, because a newer record has a non-transactional offset or a
 // tombstone.
-func (s *Shard) supersede(k offsetKey) { s.dropOlder(k, s.pending.order) }
+func (s *Machine) supersede(k offsetKey) { s.dropOlder(k, s.pending.order) }
 
 // endTransaction ends a producer's transaction. If commit is set its offsets become visible, otherwise they are dropped.
-func (s *Shard) endTransaction(producerID int64, commit bool) {
+func (s *Machine) endTransaction(producerID int64, commit bool) {
 	t := s.pending.open[producerID]
 	if t == nil {
 		return
 	}
 	delete(s.pending.open, producerID)
-	s.onReject(func(s *Shard) { s.pending.open[producerID] = t })
+	s.onReject(func(s *Machine) { s.pending.open[producerID] = t })
 	for k, o := range t.offsets {
 		s.dropPending(t, k)
 		if commit {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/record"
 )
 
@@ -136,13 +137,13 @@ func (s *schedule) step() {
 	case "more partitions":
 		s.setTopic("t", min(s.topics.sizes["t"]+1, 8))
 	case "refuse":
-		s.reject = errCoordinatorNotAvailable
+		s.reject = errcode.CoordinatorNotAvailable
 		s.beat(r)
 		s.reject = 0
 	case "commit":
 		for p := range r.owns["t"] {
 			n := r.owns["t"][p]
-			if at := s.committed[n] + 1; s.commit("g", "t", n, at, by(r.id, r.epoch)) == errNone {
+			if at := s.committed[n] + 1; s.commit("g", "t", n, at, by(r.id, r.epoch)) == errcode.None {
 				s.committed[n] = at
 			}
 		}
@@ -167,7 +168,7 @@ func (s *schedule) beat(r *reader) {
 	had := r.epoch
 	code := r.beat()
 	switch code {
-	case errNone, errUnknownMemberID, errCoordinatorLoadInProgress:
+	case errcode.None, errcode.UnknownMemberID, errcode.CoordinatorLoadInProgress:
 	case errFencedMemberEpoch:
 		if s.lost[r] <= 1 {
 			s.t.Fatalf("%s was fenced in epoch %d, and has missed %d answers", r.id, had, s.lost[r])
@@ -175,14 +176,14 @@ func (s *schedule) beat(r *reader) {
 	default:
 		s.t.Fatalf("%s got error %d: %s", r.id, code, *r.last.ErrorMessage)
 	}
-	if code != errCoordinatorLoadInProgress {
+	if code != errcode.CoordinatorLoadInProgress {
 		s.lost[r] = 0
 	}
 }
 
 // check holds what must always be true.
 func (s *schedule) check() {
-	s.checkShard()
+	s.checkMachine()
 	s.checkLog()
 	for p, at := range s.committed {
 		if have := s.s.offsets["g"]["t"][p].offset; have != at {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/record"
 )
 
@@ -91,7 +92,7 @@ func (s *streamsSchedule) step() {
 	case "work":
 		s.work()
 	case "refuse a job":
-		s.reject = errCoordinatorNotAvailable
+		s.reject = errcode.CoordinatorNotAvailable
 		s.work()
 		s.reject = 0
 	case "fail":
@@ -117,7 +118,7 @@ func (s *streamsSchedule) step() {
 	case "other standbys":
 		s.settings.Standbys = s.rng.IntN(3)
 	case "refuse":
-		s.reject = errCoordinatorNotAvailable
+		s.reject = errcode.CoordinatorNotAvailable
 		s.beat(r)
 		s.reject = 0
 	case "commit":
@@ -125,7 +126,7 @@ func (s *streamsSchedule) step() {
 			if t.Subtopology != "0" {
 				continue
 			}
-			if at := s.committed[t.Partition] + 1; s.commit("app", "t", t.Partition, at, by(r.id, r.epoch)) == errNone {
+			if at := s.committed[t.Partition] + 1; s.commit("app", "t", t.Partition, at, by(r.id, r.epoch)) == errcode.None {
 				s.committed[t.Partition] = at
 			}
 		}
@@ -150,7 +151,7 @@ func (s *streamsSchedule) beat(r *runner) {
 	had := r.epoch
 	code := r.beat()
 	switch code {
-	case errNone, errUnknownMemberID, errCoordinatorLoadInProgress:
+	case errcode.None, errcode.UnknownMemberID, errcode.CoordinatorLoadInProgress:
 	case errFencedMemberEpoch:
 		if s.lost[r] <= 1 {
 			s.t.Fatalf("%s was fenced in epoch %d, and has missed %d answers", r.id, had, s.lost[r])
@@ -158,14 +159,14 @@ func (s *streamsSchedule) beat(r *runner) {
 	default:
 		s.t.Fatalf("%s got error %d: %s", r.id, code, r.message())
 	}
-	if code != errCoordinatorLoadInProgress {
+	if code != errcode.CoordinatorLoadInProgress {
 		s.lost[r] = 0
 	}
 }
 
 // check holds what must always be true.
 func (s *streamsSchedule) check() {
-	s.checkShard()
+	s.checkMachine()
 	s.checkLog()
 	for p, at := range s.committed {
 		if have := s.s.offsets["app"]["t"][p].offset; have != at {

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 )
@@ -86,7 +88,7 @@ func drawStep(t *rapid.T, players int, rejects bool) step {
 		number: rapid.Int32Range(0, 3).Draw(t, "number"),
 	}
 	if rejects && rapid.IntRange(0, 5).Draw(t, "rejects") == 0 {
-		s.reject = rapid.SampledFrom([]int16{errKafkaStorageError, errMessageTooLarge, errNotEnoughReplicas}).Draw(t, "reject")
+		s.reject = rapid.SampledFrom([]int16{errcode.KafkaStorageError, errcode.MessageTooLarge, errcode.NotEnoughReplicas}).Draw(t, "reject")
 	}
 	return s
 }
@@ -156,7 +158,7 @@ func (g *game) play(s step) {
 	}
 	g.reject = 0
 	g.hearAll()
-	g.checkShard()
+	g.checkMachine()
 }
 
 func (g *game) joinAs(p *player) {
@@ -200,13 +202,13 @@ func (g *game) hearAll() {
 		g.answers = append(g.answers, r.AppendTo(nil))
 		switch r := r.(type) {
 		case *kmsg.JoinGroupResponse:
-			if r.ErrorCode == errMemberIDRequired {
+			if r.ErrorCode == errcode.MemberIDRequired {
 				p.id = r.MemberID
 				g.joinAs(p)
 				continue
 			}
 			g.hear(p, r.ErrorCode)
-			if r.ErrorCode != errNone {
+			if r.ErrorCode != errcode.None {
 				continue
 			}
 			p.id, p.generation, p.leader, p.members = r.MemberID, r.Generation, r.LeaderID == r.MemberID, nil
@@ -233,8 +235,8 @@ func (g *game) hearAll() {
 // hear is what a client does about an error.
 func (g *game) hear(p *player, code int16) {
 	switch code {
-	case errNone:
-	case errUnknownMemberID, errFencedInstanceID:
+	case errcode.None:
+	case errcode.UnknownMemberID, errcode.FencedInstanceID:
 		p.id, p.generation = "", -1
 	default:
 		p.generation = -1
@@ -251,7 +253,7 @@ func TestGroupsHoldTheirInvariantsAndSettle(t *testing.T) {
 			g.play(drawStep(t, len(players), true))
 		}
 		g.converge(players)
-		// The waiting requests of a shard that goes away are answered, all of them.
+		// The waiting requests of a machine that goes away are answered, all of them.
 		for i := range g.players {
 			g.play(step{kind: "rejoin", player: i})
 		}
@@ -298,7 +300,7 @@ func (g *game) converge(players []player) {
 		g.play(step{kind: "sleep", sleep: 2 * time.Second})
 	}
 	for _, i := range playing {
-		if p := g.players[i]; p.token != 0 || p.generation < 0 || g.heartbeat(p.group, p.id, p.generation) != errNone {
+		if p := g.players[i]; p.token != 0 || p.generation < 0 || g.heartbeat(p.group, p.id, p.generation) != errcode.None {
 			g.t.Fatalf("player %d never got into its group: %+v (group %+v)", i, *p, g.describe(p.group))
 		}
 		g.wantState(g.players[i].group, Stable)
@@ -318,10 +320,10 @@ func TestReplayRebuildsTheState(t *testing.T) {
 	})
 }
 
-// comparedWith holds a shard against the one that was rebuilt from its log.
+// comparedWith holds a machine against the one that was rebuilt from its log.
 func (g *game) comparedWith(n *world, rejects bool) {
 	g.t.Helper()
-	n.checkShard()
+	n.checkMachine()
 	for _, id := range []string{"g", "h"} {
 		a, b := g.s.groups[id], n.s.groups[id]
 		if (a == nil) != (b == nil) {

@@ -1,6 +1,10 @@
 package group
 
-import "time"
+import (
+	"time"
+
+	"millrace/broker/errcode"
+)
 
 // rejoinPause is the shortest time before a rebalance without any joins is tried again. It prevents a busy loop if the
 // rebalance timeout is 0.
@@ -8,7 +12,7 @@ const rejoinPause = 100 * time.Millisecond
 
 // rebalanceOrComplete must be called after a change of members. It begins a rebalance, or completes the one in progress
 // if all members have joined.
-func (s *Shard) rebalanceOrComplete(g *group) {
+func (s *Machine) rebalanceOrComplete(g *group) {
 	switch g.state {
 	case Empty, CompletingRebalance, Stable:
 		s.prepareRebalance(g)
@@ -19,19 +23,19 @@ func (s *Shard) rebalanceOrComplete(g *group) {
 
 // completeJoinPhase begins the generation if all members have joined. The first rebalance of a group always waits for its
 // initial delay, so that a group whose members start together does not rebalance for each of them.
-func (s *Shard) completeJoinPhase(g *group) {
+func (s *Machine) completeJoinPhase(g *group) {
 	if g.state == PreparingRebalance && g.previous != Empty && g.allJoined() {
 		s.endJoinPhase(g)
 	}
 }
 
 // prepareRebalance begins a rebalance: all members must join again.
-func (s *Shard) prepareRebalance(g *group) {
+func (s *Machine) prepareRebalance(g *group) {
 	if g.state == CompletingRebalance {
 		for _, m := range g.members {
 			m.assignment = nil
 		}
-		s.answerSyncs(g, errRebalanceInProgress)
+		s.answerSyncs(g, errcode.RebalanceInProgress)
 	}
 	s.cancelSync(g)
 	initial := g.state == Empty
@@ -50,8 +54,8 @@ func (s *Shard) prepareRebalance(g *group) {
 }
 
 // armInitialDelay waits for more members of a new group. If some have joined it waits again, up to the rebalance timeout.
-func (s *Shard) armInitialDelay(g *group, delay time.Duration) {
-	s.rearm(&g.joinTimer, s.now.Add(delay), func(s *Shard) {
+func (s *Machine) armInitialDelay(g *group, delay time.Duration) {
+	s.rearm(&g.joinTimer, s.now.Add(delay), func(s *Machine) {
 		if !g.newMemberAdded || g.initialLeftMs == 0 {
 			s.endJoinPhase(g)
 			return
@@ -63,12 +67,12 @@ func (s *Shard) armInitialDelay(g *group, delay time.Duration) {
 	})
 }
 
-func (s *Shard) armJoin(g *group, timeout time.Duration) {
-	s.rearm(&g.joinTimer, s.now.Add(timeout), func(s *Shard) { s.endJoinPhase(g) })
+func (s *Machine) armJoin(g *group, timeout time.Duration) {
+	s.rearm(&g.joinTimer, s.now.Add(timeout), func(s *Machine) { s.endJoinPhase(g) })
 }
 
 // rearm sets a timer's deadline and function.
-func (s *Shard) rearm(t **timer, at time.Time, fire func(*Shard)) {
+func (s *Machine) rearm(t **timer, at time.Time, fire func(*Machine)) {
 	if *t == nil {
 		*t = newTimer(fire)
 	}
@@ -78,7 +82,7 @@ func (s *Shard) rearm(t **timer, at time.Time, fire func(*Shard)) {
 
 // endJoinPhase ends the join phase, when all members have joined or after the timeout. It removes members that have not
 // joined again, except static ones, which remain until their session ends.
-func (s *Shard) endJoinPhase(g *group) {
+func (s *Machine) endJoinPhase(g *group) {
 	if g.joinTimer != nil {
 		s.timers.disarm(g.joinTimer)
 	}
@@ -106,11 +110,11 @@ func (s *Shard) endJoinPhase(g *group) {
 	}
 	// Members that do not send SyncGroup within the rebalance timeout are removed too.
 	generation := g.generation
-	s.rearm(&g.syncTimer, s.now.Add(g.rebalanceTimeout()), func(s *Shard) { s.expireSync(g, generation) })
+	s.rearm(&g.syncTimer, s.now.Add(g.rebalanceTimeout()), func(s *Machine) { s.expireSync(g, generation) })
 }
 
 // expireSync removes the members that have joined but never sent SyncGroup.
-func (s *Shard) expireSync(g *group, generation int32) {
+func (s *Machine) expireSync(g *group, generation int32) {
 	if generation != g.generation || g.state != CompletingRebalance && g.state != Stable || len(g.pendingSync) == 0 {
 		return
 	}
@@ -122,7 +126,7 @@ func (s *Shard) expireSync(g *group, generation int32) {
 	s.prepareRebalance(g)
 }
 
-func (s *Shard) cancelSync(g *group) {
+func (s *Machine) cancelSync(g *group) {
 	clear(g.pendingSync)
 	if g.syncTimer != nil {
 		s.timers.disarm(g.syncTimer)
@@ -130,11 +134,11 @@ func (s *Shard) cancelSync(g *group) {
 }
 
 // touch restarts a member's session timeout.
-func (s *Shard) touch(m *member) { s.timers.arm(m.session, s.now.Add(m.sessionTimeout())) }
+func (s *Machine) touch(m *member) { s.timers.arm(m.session, s.now.Add(m.sessionTimeout())) }
 
 // giveSession creates a member's session timer.
-func (s *Shard) giveSession(g *group, m *member) {
-	m.session = newTimer(func(s *Shard) {
+func (s *Machine) giveSession(g *group, m *member) {
+	m.session = newTimer(func(s *Machine) {
 		if g.byID[m.id] == m && !m.alive() {
 			s.removeMember(g, m)
 			s.memberLeft(g)
@@ -143,14 +147,14 @@ func (s *Shard) giveSession(g *group, m *member) {
 }
 
 // removeMember removes a member. Its waiting requests get UNKNOWN_MEMBER_ID, after which it joins as a new member.
-func (s *Shard) removeMember(g *group, m *member) {
-	s.completeJoin(g, m, joinError("", errUnknownMemberID))
-	s.completeSync(m, syncError(errUnknownMemberID))
+func (s *Machine) removeMember(g *group, m *member) {
+	s.completeJoin(g, m, joinError("", errcode.UnknownMemberID))
+	s.completeSync(m, syncError(errcode.UnknownMemberID))
 	g.remove(s, m)
 }
 
 // memberLeft must be called after members were removed because of an expired session.
-func (s *Shard) memberLeft(g *group) {
+func (s *Machine) memberLeft(g *group) {
 	switch g.state {
 	case Stable, CompletingRebalance:
 		s.prepareRebalance(g)
@@ -163,7 +167,7 @@ func (s *Shard) memberLeft(g *group) {
 }
 
 // pendingLeft must be called after an assigned member id has expired without a join.
-func (s *Shard) pendingLeft(g *group) {
+func (s *Machine) pendingLeft(g *group) {
 	if g.state == PreparingRebalance && g.allJoined() {
 		s.endJoinPhase(g)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -252,7 +253,7 @@ func TestReplayRefusesWhatItCannotRead(t *testing.T) {
 
 func TestOldRecordsAreReplayed(t *testing.T) {
 	w := newWorld(t)
-	w.s = NewShard(w.cfg)
+	w.s = NewMachine(w.cfg)
 	key := kmsg.GroupMetadataKey{Version: 2, Group: "g"}
 	value := kmsgGroup(groupRecord{
 		protocolType: "consumer", generation: 4, protocol: ptr("range"), leader: ptr("nobody"),
@@ -263,8 +264,8 @@ func TestOldRecordsAreReplayed(t *testing.T) {
 	}
 	w.take(w.s.Loaded(w.now))
 	w.wantState("g", Stable)
-	equal(t, "heartbeat", w.heartbeat("g", "m", 4), errNone)
-	w.wantSync(w.sync("g", "m", 4), errNone, "a")
+	equal(t, "heartbeat", w.heartbeat("g", "m", 4), errcode.None)
+	w.wantSync(w.sync("g", "m", 4), errcode.None, "a")
 	equal(t, "rebalance timeout", w.s.groups["g"].members[0].rebalanceTimeoutMs, 10_000)
 	equal(t, "leader", w.s.groups["g"].leader, "m") // the record's is not a member
 	w.sleep(10 * time.Second)
@@ -289,7 +290,7 @@ func FuzzReplay(f *testing.F) {
 			value = []byte{}
 		}
 		w := newWorld(t)
-		w.s = NewShard(w.cfg)
+		w.s = NewMachine(w.cfg)
 		err := w.s.Replay(Record{Key: key, Value: value}, w.now)
 		if err != nil && !errors.Is(err, ErrCorruptRecord) && !errors.Is(err, ErrUnknownRecord) {
 			t.Fatalf("untyped error %v", err)
@@ -299,7 +300,7 @@ func FuzzReplay(f *testing.F) {
 		for _, g := range w.s.groups {
 			checkGroup(t, w.s, g)
 			r := g.record()
-			n := NewShard(w.cfg)
+			n := NewMachine(w.cfg)
 			if err := n.Replay(r, w.now); err != nil {
 				t.Fatalf("replay of what was written again: %v", err)
 			}

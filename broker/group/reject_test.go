@@ -4,22 +4,24 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestRejectedCommitIsTakenBack(t *testing.T) {
 	w := newWorld(t)
-	w.reject = errNotEnoughReplicas
-	equal(t, "first commit", w.commit("g", "t", 0, 1), errCoordinatorNotAvailable)
+	w.reject = errcode.NotEnoughReplicas
+	equal(t, "first commit", w.commit("g", "t", 0, 1), errcode.CoordinatorNotAvailable)
 	w.wantState("g", Dead)
 
-	equal(t, "commit", w.commit("g", "t", 0, 2), errNone)
-	w.reject = errKafkaStorageError
-	equal(t, "second commit", w.commit("g", "t", 0, 3), errNotCoordinator)
+	equal(t, "commit", w.commit("g", "t", 0, 2), errcode.None)
+	w.reject = errcode.KafkaStorageError
+	equal(t, "second commit", w.commit("g", "t", 0, 3), errcode.NotCoordinator)
 	equal(t, "offset", w.committed("g", "t", 0), int64(2))
-	w.reject = errKafkaStorageError
-	equal(t, "another partition", w.commit("g", "t", 1, 3), errNotCoordinator)
+	w.reject = errcode.KafkaStorageError
+	equal(t, "another partition", w.commit("g", "t", 1, 3), errcode.NotCoordinator)
 	equal(t, "offset", w.committed("g", "t", 1), int64(-1))
 	equal(t, "records", len(w.log), 1)
 }
@@ -41,23 +43,23 @@ func TestRejectedPartsOfACommitKeepTheirOwnErrors(t *testing.T) {
 	}
 	req.Topics = append(req.Topics, topic)
 	token := w.newToken()
-	w.reject = errMessageTooLarge
+	w.reject = errcode.MessageTooLarge
 	w.take(w.s.OffsetCommit(w.now, token, Client{}, 9, req))
 	r := response[*kmsg.OffsetCommitResponse](w, token)
-	equal(t, "rejected", r.Topics[0].Partitions[0].ErrorCode, errUnknownServerError)
-	equal(t, "refused", r.Topics[0].Partitions[1].ErrorCode, errOffsetMetadataTooLarge)
+	equal(t, "rejected", r.Topics[0].Partitions[0].ErrorCode, errcode.UnknownServerError)
+	equal(t, "refused", r.Topics[0].Partitions[1].ErrorCode, errcode.OffsetMetadataTooLarge)
 }
 
 func TestRejectedNewGroupIsGone(t *testing.T) {
 	w := newWorld(t)
-	w.reject = errKafkaStorageError
+	w.reject = errcode.KafkaStorageError
 	token := w.join("g", version(3))
-	w.wantJoin(token, errNotCoordinator)
+	w.wantJoin(token, errcode.NotCoordinator)
 	w.wantState("g", Dead)
-	w.checkShard()
+	w.checkMachine()
 
-	w.reject = errKafkaStorageError
-	r := w.wantJoin(w.join("g"), errNotCoordinator) // an id would bring the client back at once, and the group does not know it
+	w.reject = errcode.KafkaStorageError
+	r := w.wantJoin(w.join("g"), errcode.NotCoordinator) // an id would bring the client back at once, and the group does not know it
 	equal(t, "member id", r.MemberID, "")
 	w.wantState("g", Dead)
 	w.sleep(time.Hour)
@@ -67,12 +69,12 @@ func TestRejectedAssignmentRebalances(t *testing.T) {
 	w := newWorld(t)
 	ids := w.completing("g", 2)
 	second := w.sync("g", ids[1], 1)
-	w.reject = errMessageTooLarge
+	w.reject = errcode.MessageTooLarge
 	first := w.sync("g", ids[0], 1, assign(ids[0], "one", ids[1], "two"))
-	w.wantSync(first, errUnknownServerError, "")
-	w.wantSync(second, errUnknownServerError, "")
+	w.wantSync(first, errcode.UnknownServerError, "")
+	w.wantSync(second, errcode.UnknownServerError, "")
 	w.wantState("g", PreparingRebalance)
-	w.checkShard()
+	w.checkMachine()
 	w.settle("g", []int{w.join("g", memberID(ids[0])), w.join("g", memberID(ids[1]))})
 	equal(t, "generation", w.s.groups["g"].generation, 2)
 }
@@ -81,30 +83,30 @@ func TestRejectedStaticMemberKeepsItsOldID(t *testing.T) {
 	w := newWorld(t)
 	leader, _ := w.staticGroup()
 	before := encoded(w.describe("g"))
-	w.reject = errNotEnoughReplicas
-	r := w.wantJoin(w.join("g", instance("i"), protocols("range", subscribe("u"))), errCoordinatorNotAvailable)
+	w.reject = errcode.NotEnoughReplicas
+	r := w.wantJoin(w.join("g", instance("i"), protocols("range", subscribe("u"))), errcode.CoordinatorNotAvailable)
 	equal(t, "member id", r.MemberID, "")
 	equal(t, "group", encoded(w.describe("g")), before)
-	equal(t, "heartbeat", w.heartbeat("g", leader, 1, "i"), errNone)
+	equal(t, "heartbeat", w.heartbeat("g", leader, 1, "i"), errcode.None)
 	equal(t, "leader", w.s.groups["g"].leader, leader)
-	w.checkShard()
+	w.checkMachine()
 }
 
 func TestRejectedDeletesLeaveEverything(t *testing.T) {
 	w := newWorld(t)
 	w.commit("g", "t", 0, 1)
 	w.commit("g", "u", 0, 1)
-	w.reject = errKafkaStorageError
-	equal(t, "delete group", w.deleteGroup("g"), errNotCoordinator)
+	w.reject = errcode.KafkaStorageError
+	equal(t, "delete group", w.deleteGroup("g"), errcode.NotCoordinator)
 	w.wantState("g", Empty)
 	equal(t, "offset", w.committed("g", "t", 0), int64(1))
-	w.reject = errKafkaStorageError
-	equal(t, "delete offset", w.deleteOffset("g", "t", 0), errNotCoordinator)
+	w.reject = errcode.KafkaStorageError
+	equal(t, "delete offset", w.deleteOffset("g", "t", 0), errcode.NotCoordinator)
 	equal(t, "offset", w.committed("g", "t", 0), int64(1))
-	w.reject = errKafkaStorageError
+	w.reject = errcode.KafkaStorageError
 	w.deleteTopics("t")
 	equal(t, "offset", w.committed("g", "t", 0), int64(1))
-	w.reject = errKafkaStorageError
+	w.reject = errcode.KafkaStorageError
 	w.sleep(week + 5*time.Minute)
 	w.wantState("g", Empty)
 	equal(t, "offset", w.committed("g", "t", 0), int64(1))
@@ -130,7 +132,7 @@ func TestFailKnowsEveryResponse(t *testing.T) {
 	for _, r := range w.replies {
 		before := string(r.AppendTo(nil))
 		kinds[r.Key()] = true
-		Fail(r, errNotCoordinator)
+		Fail(r, errcode.NotCoordinator)
 		if string(r.AppendTo(nil)) == before {
 			t.Errorf("%T is not failed", r)
 		}
@@ -140,19 +142,19 @@ func TestFailKnowsEveryResponse(t *testing.T) {
 
 func TestErrorCodesAreKafkas(t *testing.T) {
 	for code, err := range map[int16]*kerr.Error{
-		errUnknownServerError: kerr.UnknownServerError, errUnknownTopicOrPartition: kerr.UnknownTopicOrPartition,
-		errNotLeaderOrFollower: kerr.NotLeaderForPartition, errRequestTimedOut: kerr.RequestTimedOut,
-		errMessageTooLarge: kerr.MessageTooLarge, errOffsetMetadataTooLarge: kerr.OffsetMetadataTooLarge,
-		errCoordinatorNotAvailable: kerr.CoordinatorNotAvailable, errNotCoordinator: kerr.NotCoordinator,
-		errRecordListTooLarge: kerr.RecordListTooLarge, errNotEnoughReplicas: kerr.NotEnoughReplicas,
-		errIllegalGeneration: kerr.IllegalGeneration, errInconsistentGroupProtocol: kerr.InconsistentGroupProtocol,
-		errInvalidGroupID: kerr.InvalidGroupID, errUnknownMemberID: kerr.UnknownMemberID,
-		errInvalidSessionTimeout: kerr.InvalidSessionTimeout, errRebalanceInProgress: kerr.RebalanceInProgress,
-		errInvalidRequest: kerr.InvalidRequest, errKafkaStorageError: kerr.KafkaStorageError,
-		errNonEmptyGroup: kerr.NonEmptyGroup, errGroupIDNotFound: kerr.GroupIDNotFound,
-		errMemberIDRequired: kerr.MemberIDRequired, errGroupMaxSizeReached: kerr.GroupMaxSizeReached,
-		errFencedInstanceID: kerr.FencedInstanceID, errGroupSubscribedToTopic: kerr.GroupSubscribedToTopic,
-		errUnstableOffsetCommit: kerr.UnstableOffsetCommit,
+		errcode.UnknownServerError: kerr.UnknownServerError, errcode.UnknownTopicOrPartition: kerr.UnknownTopicOrPartition,
+		errcode.NotLeaderOrFollower: kerr.NotLeaderForPartition, errcode.RequestTimedOut: kerr.RequestTimedOut,
+		errcode.MessageTooLarge: kerr.MessageTooLarge, errcode.OffsetMetadataTooLarge: kerr.OffsetMetadataTooLarge,
+		errcode.CoordinatorNotAvailable: kerr.CoordinatorNotAvailable, errcode.NotCoordinator: kerr.NotCoordinator,
+		errcode.RecordListTooLarge: kerr.RecordListTooLarge, errcode.NotEnoughReplicas: kerr.NotEnoughReplicas,
+		errcode.IllegalGeneration: kerr.IllegalGeneration, errcode.InconsistentGroupProtocol: kerr.InconsistentGroupProtocol,
+		errcode.InvalidGroupID: kerr.InvalidGroupID, errcode.UnknownMemberID: kerr.UnknownMemberID,
+		errcode.InvalidSessionTimeout: kerr.InvalidSessionTimeout, errcode.RebalanceInProgress: kerr.RebalanceInProgress,
+		errcode.InvalidRequest: kerr.InvalidRequest, errcode.KafkaStorageError: kerr.KafkaStorageError,
+		errcode.NonEmptyGroup: kerr.NonEmptyGroup, errcode.GroupIDNotFound: kerr.GroupIDNotFound,
+		errcode.MemberIDRequired: kerr.MemberIDRequired, errcode.GroupMaxSizeReached: kerr.GroupMaxSizeReached,
+		errcode.FencedInstanceID: kerr.FencedInstanceID, errcode.GroupSubscribedToTopic: kerr.GroupSubscribedToTopic,
+		errcode.UnstableOffsetCommit: kerr.UnstableOffsetCommit,
 	} {
 		equal(t, err.Message, code, err.Code)
 	}

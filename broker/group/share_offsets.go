@@ -4,16 +4,17 @@ import (
 	"fmt"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/share"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeShareGroupOffsets handles versions 0-1, for groups of this shard. In version 1 the broker must replace Lag by
+// DescribeShareGroupOffsets handles versions 0-1, for groups of this machine. In version 1 the broker must replace Lag by
 // the lag: here it is the number of records above the start offset that are done. Null topics mean all that the group has
 // read, and then the group must exist. Named topics have no start offset in a group that does not, as in Kafka.
-func (s *Shard) DescribeShareGroupOffsets(now time.Time, token any, _ Client, version int16, req *kmsg.DescribeShareGroupOffsetsRequest) Effects {
+func (s *Machine) DescribeShareGroupOffsets(now time.Time, token any, _ Client, version int16, req *kmsg.DescribeShareGroupOffsetsRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
 	for i := range req.Groups {
@@ -25,7 +26,7 @@ func (s *Shard) DescribeShareGroupOffsets(now time.Time, token any, _ Client, ve
 			refused := s.notAShareGroup(q.GroupID)
 			rg.ErrorCode, rg.ErrorMessage = refused.Code, &refused.Message
 		case countPartitions(q.Topics, func(t *kmsg.DescribeShareGroupOffsetsRequestGroupTopic) int { return len(t.Partitions) }) > lookupPartitionsMax:
-			rg.ErrorCode, rg.ErrorMessage = errInvalidRequest, kmsg.StringPtr(fmt.Sprintf("A request may name at most %d partitions of a group.", lookupPartitionsMax))
+			rg.ErrorCode, rg.ErrorMessage = errcode.InvalidRequest, kmsg.StringPtr(fmt.Sprintf("A request may name at most %d partitions of a group.", lookupPartitionsMax))
 		default:
 			rg.Topics = s.shareOffsets(g, q)
 		}
@@ -37,7 +38,7 @@ func (s *Shard) DescribeShareGroupOffsets(now time.Time, token any, _ Client, ve
 
 // shareOffsets returns the start offsets of a group for the requested partitions; nil topics mean all that it has read. A nil
 // group has read nothing.
-func (s *Shard) shareOffsets(g *shareGroup, q *kmsg.DescribeShareGroupOffsetsRequestGroup) []kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
+func (s *Machine) shareOffsets(g *shareGroup, q *kmsg.DescribeShareGroupOffsetsRequestGroup) []kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
 	type place struct {
 		topic     string
 		partition int32
@@ -82,7 +83,7 @@ func (s *Shard) shareOffsets(g *shareGroup, q *kmsg.DescribeShareGroupOffsetsReq
 }
 
 // AlterShareGroupOffsets handles version 0. It creates the group if it does not exist.
-func (s *Shard) AlterShareGroupOffsets(now time.Time, token any, _ Client, version int16, req *kmsg.AlterShareGroupOffsetsRequest) Effects {
+func (s *Machine) AlterShareGroupOffsets(now time.Time, token any, _ Client, version int16, req *kmsg.AlterShareGroupOffsetsRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	g := s.shares[req.GroupID]
@@ -96,7 +97,7 @@ func (s *Shard) AlterShareGroupOffsets(now time.Time, token any, _ Client, versi
 	}
 	refused := s.mayAlter(g, req.GroupID)
 	if countPartitions(req.Topics, func(t *kmsg.AlterShareGroupOffsetsRequestTopic) int { return len(t.Partitions) }) > commitPartitionsMax {
-		refused = &consumer.Refusal{Code: errInvalidRequest, Message: fmt.Sprintf("A request may set at most %d offsets.", commitPartitionsMax)}
+		refused = &consumer.Refusal{Code: errcode.InvalidRequest, Message: fmt.Sprintf("A request may set at most %d offsets.", commitPartitionsMax)}
 	}
 	if refused != nil {
 		r.ErrorCode, r.ErrorMessage = refused.Code, &refused.Message
@@ -121,7 +122,7 @@ func setStarts(g *shareGroup, st *share.Step, q *kmsg.AlterShareGroupOffsetsRequ
 		rp := kmsg.NewAlterShareGroupOffsetsResponseTopicPartition()
 		rp.Partition = p.Partition
 		if !ok {
-			rp.ErrorCode = errUnknownTopicOrPartition
+			rp.ErrorCode = errcode.UnknownTopicOrPartition
 		} else if refused := g.SetStart(st, id, p.Partition, p.StartOffset); refused != nil {
 			rp.ErrorCode, rp.ErrorMessage = refused.Code, &refused.Message
 		}
@@ -131,7 +132,7 @@ func setStarts(g *shareGroup, st *share.Step, q *kmsg.AlterShareGroupOffsetsRequ
 }
 
 // DeleteShareGroupOffsets handles version 0.
-func (s *Shard) DeleteShareGroupOffsets(now time.Time, token any, _ Client, version int16, req *kmsg.DeleteShareGroupOffsetsRequest) Effects {
+func (s *Machine) DeleteShareGroupOffsets(now time.Time, token any, _ Client, version int16, req *kmsg.DeleteShareGroupOffsetsRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
 	g := s.shares[req.GroupID]
@@ -145,7 +146,7 @@ func (s *Shard) DeleteShareGroupOffsets(now time.Time, token any, _ Client, vers
 		rt.Topic = req.Topics[i].Topic
 		id, _, ok := s.cfg.Topics().Topic(rt.Topic)
 		if rt.TopicID = id; !ok {
-			rt.ErrorCode = errUnknownTopicOrPartition
+			rt.ErrorCode = errcode.UnknownTopicOrPartition
 		} else {
 			s.onShares(g, func(st *share.Step) { g.Forget(st, id) })
 		}
@@ -156,12 +157,12 @@ func (s *Shard) DeleteShareGroupOffsets(now time.Time, token any, _ Client, vers
 }
 
 // mayAlter returns an error if the group has members or does not exist, so that its offsets must not be changed.
-func (s *Shard) mayAlter(g *shareGroup, id string) *consumer.Refusal {
+func (s *Machine) mayAlter(g *shareGroup, id string) *consumer.Refusal {
 	switch {
 	case g == nil:
 		return s.notAShareGroup(id)
 	case g.hasMembers():
-		return &consumer.Refusal{Code: errNonEmptyGroup, Message: "The group is not empty."}
+		return &consumer.Refusal{Code: errcode.NonEmptyGroup, Message: "The group is not empty."}
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
 	"millrace/broker/group/share"
@@ -13,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// shareGroup is a share group (KIP-932) in a Shard.
+// shareGroup is a share group (KIP-932) in a Machine.
 type shareGroup struct {
 	*share.Group
 	timer *timer
@@ -21,30 +22,30 @@ type shareGroup struct {
 
 func newShareGroup(id string) *shareGroup {
 	g := &shareGroup{Group: share.New(id)}
-	g.timer = newTimer(func(s *Shard) { s.onShares(g, g.Tick) })
+	g.timer = newTimer(func(s *Machine) { s.onShares(g, g.Tick) })
 	return g
 }
 
 // onShares runs one step of a share group as part of the current call.
-func (s *Shard) onShares(g *shareGroup, f func(*share.Step)) {
+func (s *Machine) onShares(g *shareGroup, f func(*share.Step)) {
 	st := &share.Step{Now: s.now, Topics: s.cfg.Topics(), Settings: s.cfg.Shares(g.ID())}
 	f(st)
 	s.fx.Records = append(s.fx.Records, st.Records...)
-	s.onReject(func(s *Shard) {
+	s.onReject(func(s *Machine) {
 		g.TakeBack(st, s.now)
 		s.wakeForShares(g)
 	})
 	s.wakeForShares(g)
 }
 
-func (s *Shard) wakeForShares(g *shareGroup) {
+func (s *Machine) wakeForShares(g *shareGroup) {
 	if at := g.Wake(); !at.IsZero() && s.shares[g.ID()] == g && (g.timer.index < 0 || at.Before(g.timer.at)) {
 		s.timers.arm(g.timer, at)
 	}
 }
 
 // ShareGroupHeartbeat handles version 1.
-func (s *Shard) ShareGroupHeartbeat(now time.Time, token any, c Client, version int16, req *kmsg.ShareGroupHeartbeatRequest) Effects {
+func (s *Machine) ShareGroupHeartbeat(now time.Time, token any, c Client, version int16, req *kmsg.ShareGroupHeartbeatRequest) Effects {
 	s.begin(now)
 	r, refused := s.shareHeartbeat(c, req)
 	if refused != nil {
@@ -55,7 +56,7 @@ func (s *Shard) ShareGroupHeartbeat(now time.Time, token any, c Client, version 
 	return s.take()
 }
 
-func (s *Shard) shareHeartbeat(c Client, req *kmsg.ShareGroupHeartbeatRequest) (r *kmsg.ShareGroupHeartbeatResponse, refused *consumer.Refusal) {
+func (s *Machine) shareHeartbeat(c Client, req *kmsg.ShareGroupHeartbeatRequest) (r *kmsg.ShareGroupHeartbeatResponse, refused *consumer.Refusal) {
 	if refused = share.Check(req); refused != nil {
 		return nil, refused
 	}
@@ -65,7 +66,7 @@ func (s *Shard) shareHeartbeat(c Client, req *kmsg.ShareGroupHeartbeatRequest) (
 			return nil, s.notAShareGroup(req.GroupID)
 		}
 		if req.MemberEpoch != 0 {
-			return nil, &consumer.Refusal{Code: errUnknownMemberID, Message: fmt.Sprintf("Member %.60s is not a member of group %.60s.", req.MemberID, req.GroupID)}
+			return nil, &consumer.Refusal{Code: errcode.UnknownMemberID, Message: fmt.Sprintf("Member %.60s is not a member of group %.60s.", req.MemberID, req.GroupID)}
 		}
 		g = s.makeShares(req.GroupID)
 	}
@@ -76,27 +77,29 @@ func (s *Shard) shareHeartbeat(c Client, req *kmsg.ShareGroupHeartbeatRequest) (
 	return r, refused
 }
 
-// makeShares adds a new share group to the shard. The caller must write its first record.
-func (s *Shard) makeShares(id string) *shareGroup {
+// makeShares adds a new share group to the machine. The caller must write its first record.
+func (s *Machine) makeShares(id string) *shareGroup {
 	g := newShareGroup(id)
 	s.shares[id] = g
-	s.onReject(func(s *Shard) { s.forgetShares(g) })
+	s.onReject(func(s *Machine) { s.forgetShares(g) })
 	return g
 }
 
-func (s *Shard) notAShareGroup(id string) *consumer.Refusal { return s.notOfKind(id, "a share group") }
-
-// notOfKind is the error for an id that has no group of the kind.
-func (s *Shard) notOfKind(id, kind string) *consumer.Refusal {
-	if s.anyGroup(id) == nil {
-		return &consumer.Refusal{Code: errGroupIDNotFound, Message: fmt.Sprintf("Group %.60s not found.", id)}
-	}
-	return &consumer.Refusal{Code: errGroupIDNotFound, Message: fmt.Sprintf("Group %.60s is not %s.", id, kind)}
+func (s *Machine) notAShareGroup(id string) *consumer.Refusal {
+	return s.notOfKind(id, "a share group")
 }
 
-// ShareGroupDescribe handles version 1, for groups of this shard. The response is a *Described. The broker adds the authorized
+// notOfKind is the error for an id that has no group of the kind.
+func (s *Machine) notOfKind(id, kind string) *consumer.Refusal {
+	if s.anyGroup(id) == nil {
+		return &consumer.Refusal{Code: errcode.GroupIDNotFound, Message: fmt.Sprintf("Group %.60s not found.", id)}
+	}
+	return &consumer.Refusal{Code: errcode.GroupIDNotFound, Message: fmt.Sprintf("Group %.60s is not %s.", id, kind)}
+}
+
+// ShareGroupDescribe handles version 1, for groups of this machine. The response is a *Described. The broker adds the authorized
 // operations.
-func (s *Shard) ShareGroupDescribe(now time.Time, token any, _ Client, version int16, req *kmsg.ShareGroupDescribeRequest) Effects {
+func (s *Machine) ShareGroupDescribe(now time.Time, token any, _ Client, version int16, req *kmsg.ShareGroupDescribeRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrShareGroupDescribeResponse()
 	d := &Described{Response: r}
@@ -123,18 +126,18 @@ type ShareState struct {
 	State *record.ShareState // result of LoadShareState, if Code is 0
 }
 
-func (s *Shard) replyState(token any, r *ShareState) {
+func (s *Machine) replyState(token any, r *ShareState) {
 	s.fx.Replies = append(s.fx.Replies, Reply{Token: token, Response: r, Fail: func(r kmsg.Response, code int16) {
-		if a := r.(*ShareState); a.Code == errNone {
+		if a := r.(*ShareState); a.Code == errcode.None {
 			a.Code, a.State = code, nil
 		}
 	}})
 }
 
 // LoadShareState returns a share group's state in a partition to the partition's leader.
-func (s *Shard) LoadShareState(now time.Time, token any, group string, topic record.TopicID, partition, leaderEpoch int32) Effects {
+func (s *Machine) LoadShareState(now time.Time, token any, group string, topic record.TopicID, partition, leaderEpoch int32) Effects {
 	s.begin(now)
-	r := &ShareState{Code: errGroupIDNotFound}
+	r := &ShareState{Code: errcode.GroupIDNotFound}
 	if g := s.shares[group]; g != nil {
 		s.onShares(g, func(st *share.Step) { r.State, r.Code = g.LoadState(st, topic, partition, leaderEpoch) })
 	}
@@ -143,9 +146,9 @@ func (s *Shard) LoadShareState(now time.Time, token any, group string, topic rec
 }
 
 // SaveShareState stores a share group's state in a partition for the partition's leader.
-func (s *Shard) SaveShareState(now time.Time, token any, group string, topic record.TopicID, partition int32, next *record.ShareState) Effects {
+func (s *Machine) SaveShareState(now time.Time, token any, group string, topic record.TopicID, partition int32, next *record.ShareState) Effects {
 	s.begin(now)
-	r := &ShareState{Code: errGroupIDNotFound}
+	r := &ShareState{Code: errcode.GroupIDNotFound}
 	if g := s.shares[group]; g != nil {
 		s.onShares(g, func(st *share.Step) { r.Code = g.SaveState(st, topic, partition, next) })
 	}
@@ -154,12 +157,12 @@ func (s *Shard) SaveShareState(now time.Time, token any, group string, topic rec
 }
 
 // forgetSharesOfDeletedTopics deletes the state of a share group in deleted topics. It returns the number of topics that it has visited.
-func (s *Shard) forgetSharesOfDeletedTopics(g *shareGroup) (visits int) {
+func (s *Machine) forgetSharesOfDeletedTopics(g *shareGroup) (visits int) {
 	s.onShares(g, func(st *share.Step) { visits = g.ForgetDeletedTopics(st) })
 	return visits
 }
 
-func (s *Shard) replayShares(k record.Key, value []byte) error {
+func (s *Machine) replayShares(k record.Key, value []byte) error {
 	g := s.shares[k.Group]
 	if g == nil {
 		if value == nil {
@@ -175,7 +178,7 @@ func (s *Shard) replayShares(k record.Key, value []byte) error {
 }
 
 // loadShares activates the share groups after the replay, and deletes the remains of deleted ones.
-func (s *Shard) loadShares() {
+func (s *Machine) loadShares() {
 	for _, id := range slices.Sorted(maps.Keys(s.shares)) {
 		g := s.shares[id]
 		if g.HasRecord() {
@@ -187,8 +190,8 @@ func (s *Shard) loadShares() {
 	}
 }
 
-// forgetShares removes a group from the shard without writing tombstones.
-func (s *Shard) forgetShares(g *shareGroup) {
+// forgetShares removes a group from the machine without writing tombstones.
+func (s *Machine) forgetShares(g *shareGroup) {
 	s.timers.disarm(g.timer)
 	delete(s.shares, g.ID())
 }
@@ -201,8 +204,8 @@ func (g *shareGroup) expectsMembers() bool                      { return false }
 func (g *shareGroup) subscribedTo(topic string) bool            { return g.SubscribedTo(topic) }
 func (g *shareGroup) retainedSince() (func(offset) int64, bool) { return nil, false }
 
-func (g *shareGroup) delete(s *Shard) {
+func (g *shareGroup) delete(s *Machine) {
 	s.onShares(g, g.Delete)
 	s.forgetShares(g)
-	s.onReject(func(s *Shard) { s.shares[g.ID()] = g })
+	s.onReject(func(s *Machine) { s.shares[g.ID()] = g })
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/record"
 	"millrace/broker/group/share"
 
@@ -66,7 +67,7 @@ func TestShareGroupsSurviveAFailover(t *testing.T) {
 		t.Errorf("%+v", st)
 	}
 	w.sleep(time.Minute)
-	w.shareBeat(errUnknownMemberID, "queue", "m", e)
+	w.shareBeat(errcode.UnknownMemberID, "queue", "m", e)
 	w.sleep(30 * 24 * time.Hour) // share groups never expire
 	w.loadShare(0, 2)
 	delete(w.topics.sizes, "t")
@@ -81,20 +82,20 @@ func TestAGroupHasOneType(t *testing.T) {
 	w := newShareWorld(t)
 	w.shareBeat(0, "queue", "m", 0, "t")
 	r := w.reader("queue", "n", "t")
-	if r.beat(); r.last.ErrorCode != errGroupIDNotFound {
+	if r.beat(); r.last.ErrorCode != errcode.GroupIDNotFound {
 		t.Errorf("a consumer in a share group: error code %d", r.last.ErrorCode)
 	}
-	if r = w.reader("consumers", "n", "t"); r.beat() != errNone {
+	if r = w.reader("consumers", "n", "t"); r.beat() != errcode.None {
 		t.Fatal(r.last.ErrorCode)
 	}
-	w.shareBeat(errGroupIDNotFound, "consumers", "m", 0, "t")
+	w.shareBeat(errcode.GroupIDNotFound, "consumers", "m", 0, "t")
 }
 
 func TestARefusedShareHeartbeatChangesNothing(t *testing.T) {
 	w := newShareWorld(t)
-	w.reject = errNotEnoughReplicas
-	w.shareBeat(errCoordinatorLoadInProgress, "queue", "m", 0, "t") // the error after which clients pause
-	w.shareBeat(errUnknownMemberID, "queue", "m", 1)
+	w.reject = errcode.NotEnoughReplicas
+	w.shareBeat(errcode.CoordinatorLoadInProgress, "queue", "m", 0, "t") // the error after which clients pause
+	w.shareBeat(errcode.UnknownMemberID, "queue", "m", 1)
 	if e := w.shareBeat(0, "queue", "m", 0, "t").MemberEpoch; e != 2 {
 		t.Errorf("epoch %d", e)
 	}
@@ -113,15 +114,15 @@ func TestOffsetsMayComeBeforeTheFirstMember(t *testing.T) {
 		token := w.newToken()
 		w.take(w.s.AlterShareGroupOffsets(w.now, token, Client{}, 0, req))
 		r := w.replies[token].(*kmsg.AlterShareGroupOffsetsResponse)
-		if r.ErrorCode != errNone || r.Topics[0].Partitions[0].ErrorCode != code {
+		if r.ErrorCode != errcode.None || r.Topics[0].Partitions[0].ErrorCode != code {
 			t.Fatalf("%+v, want error code %d", r, code)
 		}
 	}
-	alter("nowhere", errUnknownTopicOrPartition)
+	alter("nowhere", errcode.UnknownTopicOrPartition)
 	if ids := w.s.groupIDs(); len(ids) > 0 {
 		t.Errorf("a refused change leaves the groups %v", ids)
 	}
-	alter("t", errNone)
+	alter("t", errcode.None)
 	w.failover(0)
 	w.shareBeat(0, "queue", "m", 0, "t")
 	if st := w.loadShare(0, 1); st.Start != 8 {
@@ -140,11 +141,11 @@ func TestOffsetsOfAShareGroupThatDoesNotExist(t *testing.T) {
 		w.take(w.s.DescribeShareGroupOffsets(w.now, token, Client{}, 1, req))
 		return w.replies[token].(*kmsg.DescribeShareGroupOffsetsResponse).Groups[0]
 	}
-	if g := describe(nil); g.ErrorCode != errGroupIDNotFound {
+	if g := describe(nil); g.ErrorCode != errcode.GroupIDNotFound {
 		t.Errorf("all topics: %+v", g)
 	}
 	g := describe([]kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: "t", Partitions: []int32{1}}})
-	if g.ErrorCode != errNone || len(g.Topics) != 1 || g.Topics[0].Partitions[0].StartOffset != -1 {
+	if g.ErrorCode != errcode.None || len(g.Topics) != 1 || g.Topics[0].Partitions[0].StartOffset != -1 {
 		t.Errorf("a named topic: %+v", g)
 	}
 }

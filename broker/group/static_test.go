@@ -3,6 +3,8 @@ package group
 import (
 	"testing"
 	"time"
+
+	"millrace/broker/errcode"
 )
 
 // staticGroup is a stable group of a static leader "i" and a static follower "j".
@@ -19,7 +21,7 @@ func TestStaticMemberComesBackWithoutRebalance(t *testing.T) {
 	w := newWorld(t)
 	leader, old := w.staticGroup()
 	records := len(w.log)
-	r := w.wantJoin(w.join("g", instance("j")), errNone)
+	r := w.wantJoin(w.join("g", instance("j")), errcode.None)
 	if r.MemberID == old {
 		t.Fatal("kept its member id")
 	}
@@ -28,28 +30,28 @@ func TestStaticMemberComesBackWithoutRebalance(t *testing.T) {
 	equal(t, "skip assignment", r.SkipAssignment, false)
 	equal(t, "records", len(w.log)-records, 1)
 	w.wantState("g", Stable)
-	w.wantSync(w.sync("g", r.MemberID, 1, syncInstance("j")), errNone, "a1")
+	w.wantSync(w.sync("g", r.MemberID, 1, syncInstance("j")), errcode.None, "a1")
 
 	// Its former self is fenced everywhere.
-	equal(t, "heartbeat", w.heartbeat("g", old, 1, "j"), errFencedInstanceID)
-	w.wantSync(w.sync("g", old, 1, syncInstance("j")), errFencedInstanceID, "")
-	w.wantJoin(w.join("g", memberID(old), instance("j")), errFencedInstanceID)
-	equal(t, "commit", w.commit("g", "t", 0, 1, by(old, 1), byInstance("j")), errFencedInstanceID)
-	equal(t, "leave", w.leave("g", [2]string{old, "j"}).Members[0].ErrorCode, errFencedInstanceID)
+	equal(t, "heartbeat", w.heartbeat("g", old, 1, "j"), errcode.FencedInstanceID)
+	w.wantSync(w.sync("g", old, 1, syncInstance("j")), errcode.FencedInstanceID, "")
+	w.wantJoin(w.join("g", memberID(old), instance("j")), errcode.FencedInstanceID)
+	equal(t, "commit", w.commit("g", "t", 0, 1, by(old, 1), byInstance("j")), errcode.FencedInstanceID)
+	equal(t, "leave", w.leave("g", [2]string{old, "j"}).Members[0].ErrorCode, errcode.FencedInstanceID)
 	// One that does not say its instance id is just unknown.
-	equal(t, "heartbeat", w.heartbeat("g", old, 1), errUnknownMemberID)
+	equal(t, "heartbeat", w.heartbeat("g", old, 1), errcode.UnknownMemberID)
 }
 
 func TestStaticLeaderComesBack(t *testing.T) {
 	w := newWorld(t)
 	old, _ := w.staticGroup()
-	r := w.wantJoin(w.join("g", instance("i"), version(9)), errNone)
+	r := w.wantJoin(w.join("g", instance("i"), version(9)), errcode.None)
 	equal(t, "skip assignment", r.SkipAssignment, true)
 	equal(t, "leader", r.LeaderID, r.MemberID)
 	equal(t, "members", len(r.Members), 2)
 
 	// A client that cannot skip is told that its former self leads.
-	second := w.wantJoin(w.join("g", instance("i"), version(8)), errNone)
+	second := w.wantJoin(w.join("g", instance("i"), version(8)), errcode.None)
 	equal(t, "skip assignment", second.SkipAssignment, false)
 	equal(t, "leader", second.LeaderID, r.MemberID)
 	equal(t, "members", len(second.Members), 0)
@@ -85,16 +87,16 @@ func TestStaticMemberThatComesBackFencesItsWaitingRequests(t *testing.T) {
 	w2.staticGroup()
 	w2.join("g") // somebody is pending: nothing completes
 	first := w2.join("g", instance("i"), protocols("range", subscribe("u")))
-	w2.wantJoin(first, errNone) // same protocol: no rebalance, in spite of a new subscription
+	w2.wantJoin(first, errcode.None) // same protocol: no rebalance, in spite of a new subscription
 
 	w3 := newWorld(t)
 	a := w3.join("g", instance("i"))
 	b := w3.join("g", instance("i"))
-	w3.wantJoin(a, errFencedInstanceID)
+	w3.wantJoin(a, errcode.FencedInstanceID)
 	w3.sleep(10 * time.Second)
-	w3.wantJoin(b, errNone)
+	w3.wantJoin(b, errcode.None)
 	sync := w3.sync("g", w3.joined(b).MemberID, 1, syncInstance("i"))
-	w3.wantSync(sync, errNone, "")
+	w3.wantSync(sync, errcode.None, "")
 }
 
 func TestStaticMemberThatComesBackWhileCompletingRebalances(t *testing.T) {
@@ -105,7 +107,7 @@ func TestStaticMemberThatComesBackWhileCompletingRebalances(t *testing.T) {
 	w.wantState("g", CompletingRebalance)
 	sync := w.sync("g", w.joined(j).MemberID, 1, syncInstance("j"))
 	again := w.join("g", instance("j"))
-	w.wantSync(sync, errFencedInstanceID, "")
+	w.wantSync(sync, errcode.FencedInstanceID, "")
 	if !w.waits(again) {
 		t.Fatal("answered")
 	}
@@ -118,18 +120,18 @@ func TestStaticMemberKeepsItsPlaceForItsSession(t *testing.T) {
 	w := newWorld(t)
 	leader, follower := w.staticGroup(session(time.Minute))
 	w.sleep(50 * time.Second)
-	equal(t, "heartbeat", w.heartbeat("g", leader, 1, "i"), errNone)
+	equal(t, "heartbeat", w.heartbeat("g", leader, 1, "i"), errcode.None)
 	w.wantState("g", Stable)
 	w.sleep(10 * time.Second)
 	w.wantState("g", PreparingRebalance)
-	equal(t, "heartbeat", w.heartbeat("g", follower, 1, "j"), errUnknownMemberID)
+	equal(t, "heartbeat", w.heartbeat("g", follower, 1, "j"), errcode.UnknownMemberID)
 }
 
 func TestReplacedStaticMemberIsReplayed(t *testing.T) {
 	w := newWorld(t)
 	w.staticGroup()
-	r := w.wantJoin(w.join("g", instance("j")), errNone)
+	r := w.wantJoin(w.join("g", instance("j")), errcode.None)
 	n := w.reloaded()
-	equal(t, "heartbeat", n.heartbeat("g", r.MemberID, 1, "j"), errNone)
-	n.wantSync(n.sync("g", r.MemberID, 1, syncInstance("j")), errNone, "a1")
+	equal(t, "heartbeat", n.heartbeat("g", r.MemberID, 1, "j"), errcode.None)
+	n.wantSync(n.sync("g", r.MemberID, 1, syncInstance("j")), errcode.None, "a1")
 }

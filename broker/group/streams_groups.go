@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
 	"millrace/broker/group/streams"
@@ -12,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// streamsGroup is a streams group (KIP-1071) in a Shard.
+// streamsGroup is a streams group (KIP-1071) in a Machine.
 type streamsGroup struct {
 	*streams.Group
 	timer *timer
@@ -20,20 +21,20 @@ type streamsGroup struct {
 
 func newStreamsGroup(id string) *streamsGroup {
 	g := &streamsGroup{Group: streams.New(id)}
-	g.timer = newTimer(func(s *Shard) { s.onStreams(g, g.Tick) })
+	g.timer = newTimer(func(s *Machine) { s.onStreams(g, g.Tick) })
 	return g
 }
 
 // onStreams runs one step of a streams group as part of the current call.
-func (s *Shard) onStreams(g *streamsGroup, f func(*streams.Step)) {
+func (s *Machine) onStreams(g *streamsGroup, f func(*streams.Step)) {
 	st := &streams.Step{Now: s.now, Topics: s.cfg.Topics(), Settings: s.cfg.Streams(g.ID())}
 	f(st)
 	if job := st.Job; job != nil {
-		s.fx.Calls = append(s.fx.Calls, &Job{job, func(s *Shard) { s.streamsJobDone(g, job) }})
+		s.fx.Calls = append(s.fx.Calls, &Job{job, func(s *Machine) { s.streamsJobDone(g, job) }})
 	}
 	if len(st.Records) > 0 || st.Job != nil {
 		s.fx.Records = append(s.fx.Records, st.Records...)
-		s.onReject(func(s *Shard) {
+		s.onReject(func(s *Machine) {
 			g.TakeBack(st, s.now)
 			s.wakeForStreams(g)
 		})
@@ -41,13 +42,13 @@ func (s *Shard) onStreams(g *streamsGroup, f func(*streams.Step)) {
 	s.wakeForStreams(g)
 }
 
-func (s *Shard) streamsJobDone(g *streamsGroup, job *streams.Assignment) {
+func (s *Machine) streamsJobDone(g *streamsGroup, job *streams.Assignment) {
 	if s.streams[g.ID()] == g { // the group may have been deleted
 		s.onStreams(g, func(st *streams.Step) { g.Done(st, job) })
 	}
 }
 
-func (s *Shard) wakeForStreams(g *streamsGroup) {
+func (s *Machine) wakeForStreams(g *streamsGroup) {
 	if at := g.Wake(); !at.IsZero() && s.streams[g.ID()] == g && (g.timer.index < 0 || at.Before(g.timer.at)) {
 		s.timers.arm(g.timer, at)
 	}
@@ -60,7 +61,7 @@ type StreamsHeartbeat struct {
 }
 
 // StreamsGroupHeartbeat handles version 0. The answer is a *StreamsHeartbeat.
-func (s *Shard) StreamsGroupHeartbeat(now time.Time, token any, c Client, version int16, req *kmsg.StreamsGroupHeartbeatRequest) Effects {
+func (s *Machine) StreamsGroupHeartbeat(now time.Time, token any, c Client, version int16, req *kmsg.StreamsGroupHeartbeatRequest) Effects {
 	s.begin(now)
 	r, refused := s.streamsHeartbeat(c, req)
 	if refused != nil {
@@ -71,7 +72,7 @@ func (s *Shard) StreamsGroupHeartbeat(now time.Time, token any, c Client, versio
 	return s.take()
 }
 
-func (s *Shard) streamsHeartbeat(c Client, req *kmsg.StreamsGroupHeartbeatRequest) (r *StreamsHeartbeat, refused *consumer.Refusal) {
+func (s *Machine) streamsHeartbeat(c Client, req *kmsg.StreamsGroupHeartbeatRequest) (r *StreamsHeartbeat, refused *consumer.Refusal) {
 	if refused = streams.Check(req); refused != nil {
 		return nil, refused
 	}
@@ -79,7 +80,7 @@ func (s *Shard) streamsHeartbeat(c Client, req *kmsg.StreamsGroupHeartbeatReques
 	if g == nil {
 		switch {
 		case req.MemberEpoch > 0: // the group has expired or has another type now; the member must join again
-			return nil, &consumer.Refusal{Code: errUnknownMemberID, Message: fmt.Sprintf("Member %.60s is not a member of group %.60s.", req.MemberID, req.Group)}
+			return nil, &consumer.Refusal{Code: errcode.UnknownMemberID, Message: fmt.Sprintf("Member %.60s is not a member of group %.60s.", req.MemberID, req.Group)}
 		case req.MemberEpoch < 0, old == nil && s.anyGroup(req.Group) != nil, old != nil && (old.hasMembers() || old.expectsMembers()):
 			return nil, s.notAStreamsGroup(req.Group)
 		}
@@ -93,10 +94,10 @@ func (s *Shard) streamsHeartbeat(c Client, req *kmsg.StreamsGroupHeartbeatReques
 	return r, refused
 }
 
-// adoptStreams adds a new streams group to the shard. old is the empty classic group that it replaces, or nil.
-func (s *Shard) adoptStreams(g *streamsGroup, old *group) {
+// adoptStreams adds a new streams group to the machine. old is the empty classic group that it replaces, or nil.
+func (s *Machine) adoptStreams(g *streamsGroup, old *group) {
 	s.streams[g.ID()] = g
-	s.onReject(func(s *Shard) {
+	s.onReject(func(s *Machine) {
 		s.timers.disarm(g.timer)
 		delete(s.streams, g.ID())
 	})
@@ -107,7 +108,7 @@ func (s *Shard) adoptStreams(g *streamsGroup, old *group) {
 }
 
 // checkStreamsCommit is checkCommit for a streams group. Such a group has the names of its topics, not their ids.
-func (s *Shard) checkStreamsCommit(g *streamsGroup, version int16, memberID string, epoch int32) (code int16, allowed func(topic record.TopicID, partition int32) bool) {
+func (s *Machine) checkStreamsCommit(g *streamsGroup, version int16, memberID string, epoch int32) (code int16, allowed func(topic record.TopicID, partition int32) bool) {
 	code, byName := g.CheckCommit(version, memberID, epoch)
 	if byName == nil {
 		return code, nil
@@ -118,13 +119,13 @@ func (s *Shard) checkStreamsCommit(g *streamsGroup, version int16, memberID stri
 	}
 }
 
-func (s *Shard) notAStreamsGroup(id string) *consumer.Refusal {
+func (s *Machine) notAStreamsGroup(id string) *consumer.Refusal {
 	return s.notOfKind(id, "a streams group")
 }
 
-// StreamsGroupDescribe handles version 0, for groups of this shard. The response is a *Described. The broker adds the authorized
+// StreamsGroupDescribe handles version 0, for groups of this machine. The response is a *Described. The broker adds the authorized
 // operations.
-func (s *Shard) StreamsGroupDescribe(now time.Time, token any, _ Client, version int16, req *kmsg.StreamsGroupDescribeRequest) Effects {
+func (s *Machine) StreamsGroupDescribe(now time.Time, token any, _ Client, version int16, req *kmsg.StreamsGroupDescribeRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrStreamsGroupDescribeResponse()
 	d := &Described{Response: r}
@@ -146,7 +147,7 @@ func (s *Shard) StreamsGroupDescribe(now time.Time, token any, _ Client, version
 	return s.take()
 }
 
-func (s *Shard) replayStreams(k record.Key, value []byte) error {
+func (s *Machine) replayStreams(k record.Key, value []byte) error {
 	g := s.streams[k.Group]
 	if g == nil {
 		if value == nil {
@@ -165,7 +166,7 @@ func (s *Shard) replayStreams(k record.Key, value []byte) error {
 }
 
 // loadStreams activates the streams groups after the replay, and deletes the remains of those that were deleted or have another type now.
-func (s *Shard) loadStreams() {
+func (s *Machine) loadStreams() {
 	for _, id := range s.groupIDs() {
 		g := s.streams[id]
 		switch {
@@ -180,8 +181,8 @@ func (s *Shard) loadStreams() {
 	}
 }
 
-// forgetStreams removes a group from the shard without writing tombstones.
-func (s *Shard) forgetStreams(g *streamsGroup) {
+// forgetStreams removes a group from the machine without writing tombstones.
+func (s *Machine) forgetStreams(g *streamsGroup) {
 	s.timers.disarm(g.timer)
 	delete(s.streams, g.ID())
 }
@@ -195,8 +196,8 @@ func (g *streamsGroup) subscribedTo(topic string) bool { return g.SubscribedTo(t
 
 func (g *streamsGroup) retainedSince() (func(offset) int64, bool) { return retained(g.Emptied()) }
 
-func (g *streamsGroup) delete(s *Shard) {
+func (g *streamsGroup) delete(s *Machine) {
 	s.onStreams(g, g.Delete)
 	s.forgetStreams(g)
-	s.onReject(func(s *Shard) { s.streams[g.ID()] = g })
+	s.onReject(func(s *Machine) { s.streams[g.ID()] = g })
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/record"
 	"millrace/broker/group/topology"
 
@@ -17,7 +18,7 @@ func TestAnApplicationGetsItsTopicsAndTasks(t *testing.T) {
 	w := newStreamsWorld(t)
 	w.settings.InitialDelay, w.barren = 3*time.Second, true
 	a := w.runner("a", "p")
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	want := []topology.Topic{{Name: "counts", Partitions: 4}, {Name: "words", Partitions: 4}}
 	if !slices.EqualFunc(a.last.Missing, want, func(x, y topology.Topic) bool { return x.Name == y.Name && x.Partitions == y.Partitions }) {
 		t.Fatalf("missing are %+v", a.last.Missing)
@@ -29,9 +30,9 @@ func TestAnApplicationGetsItsTopicsAndTasks(t *testing.T) {
 		t.Fatalf("%+v", g)
 	}
 	w.barren = false
-	a.wantBeat(errNone) // creates them
+	a.wantBeat(errcode.None) // creates them
 	b := w.runner("b", "p")
-	b.wantBeat(errNone)
+	b.wantBeat(errcode.None)
 	if s := b.status(); !slices.Equal(s, []int8{5}) {
 		t.Fatalf("status %v", s)
 	}
@@ -55,12 +56,12 @@ func TestStreamsGroupsSurviveAFailover(t *testing.T) {
 	w.settle(a)
 	before := len(w.log)
 	w.failover(0)
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	if a.has() != "0_0 0_1 0_2 0_3 1_0 1_1 1_2 1_3" || len(w.log) != before {
 		t.Fatalf("runs %q, and %d new records", a.has(), len(w.log)-before)
 	}
 	w.sleep(time.Minute)
-	a.wantBeat(errUnknownMemberID)
+	a.wantBeat(errcode.UnknownMemberID)
 	w.settle(a)
 }
 
@@ -73,8 +74,8 @@ func TestATaskWithTwoOwnersInTheLog(t *testing.T) {
 	w.settle(a, b)
 	w.log = forget(w.log, before, record.Key{Kind: record.KindStreamsCurrent, Group: "app", Of: "a"})
 	w.failover(0)
-	a.wantBeat(errUnknownMemberID)
-	b.wantBeat(errNone)
+	a.wantBeat(errcode.UnknownMemberID)
+	b.wantBeat(errcode.None)
 	equal(t, "b", allTasks(b), everything)
 	w.settle(a, b)
 	if allTasks(a, b) != everything || len(a.runs.Active) != 4 {
@@ -97,11 +98,11 @@ func TestLostAnswersAreGivenAgain(t *testing.T) {
 			w.send(a.request())
 			a.told = nil
 		}
-		if a.wantBeat(errNone); allTasks(a) != everything {
+		if a.wantBeat(errcode.None); allTasks(a) != everything {
 			t.Errorf("after a failover %v: a runs %q", fail, a.has())
 		}
-		a.wantBeat(errNone)
-		if a.wantBeat(errNone); a.last.ActiveTasks != nil {
+		a.wantBeat(errcode.None)
+		if a.wantBeat(errcode.None); a.last.ActiveTasks != nil {
 			t.Errorf("it is told again what it has confirmed: %+v", a.last)
 		}
 	}
@@ -111,17 +112,17 @@ func TestATaskMovesWhenItsOwnerHasGivenItUp(t *testing.T) {
 	w := newStreamsWorld(t)
 	a, b := w.runner("a", "p"), w.runner("b", "q")
 	w.settle(a)
-	b.wantBeat(errNone)
+	b.wantBeat(errcode.None)
 	if b.has() != "" {
 		t.Fatalf("b runs %q, a has not given up anything", b.has())
 	}
-	a.wantBeat(errNone) // is told to
-	b.wantBeat(errNone)
+	a.wantBeat(errcode.None) // is told to
+	b.wantBeat(errcode.None)
 	if len(a.runs.Active) != 4 || b.has() != "" {
 		t.Fatalf("a runs %q, b %q", a.has(), b.has())
 	}
-	a.wantBeat(errNone) // has
-	b.wantBeat(errNone)
+	a.wantBeat(errcode.None) // has
+	b.wantBeat(errcode.None)
 	if allTasks(a, b) != everything || len(b.runs.Active) != 4 {
 		t.Fatalf("a runs %q, b %q", a.has(), b.has())
 	}
@@ -132,7 +133,7 @@ func TestAMemberThatKeepsItsTasksIsRemoved(t *testing.T) {
 	a, b := w.runner("a", "p"), w.runner("b", "q")
 	w.settle(a)
 	for range 70 {
-		b.wantBeat(errNone)
+		b.wantBeat(errcode.None)
 		w.send(a.request()) // it does not hear the answer
 		w.sleep(time.Second)
 	}
@@ -140,7 +141,7 @@ func TestAMemberThatKeepsItsTasksIsRemoved(t *testing.T) {
 	if allTasks(b) != everything {
 		t.Fatalf("b runs %q", b.has())
 	}
-	a.wantBeat(errUnknownMemberID)
+	a.wantBeat(errcode.UnknownMemberID)
 }
 
 func TestStandbysAreOnOtherProcesses(t *testing.T) {
@@ -169,7 +170,7 @@ func TestOneMemberCanEndTheApplication(t *testing.T) {
 	req := a.request()
 	req.ShutdownApplication = true
 	w.send(req)
-	if b.wantBeat(errNone); !slices.Equal(b.status(), []int8{4}) {
+	if b.wantBeat(errcode.None); !slices.Equal(b.status(), []int8{4}) {
 		t.Fatalf("status %v", b.status())
 	}
 	a.leave()
@@ -184,16 +185,16 @@ func TestAnApplicationMayChangeWhileItIsDown(t *testing.T) {
 	a, b := w.runner("a", "p"), w.runner("b", "q")
 	w.settle(a)
 	b.topology.Subtopologies = b.topology.Subtopologies[:1]
-	if b.wantBeat(errInvalidRequest); b.message() != "Topology updates are not supported yet." {
+	if b.wantBeat(errcode.InvalidRequest); b.message() != "Topology updates are not supported yet." {
 		t.Fatal(b.message())
 	}
 	b.topology.Epoch = 1
-	b.wantBeat(errInvalidRequest)
+	b.wantBeat(errcode.InvalidRequest)
 	a.leave()
 	if w.settle(b); b.has() != "0_0 0_1 0_2 0_3" {
 		t.Fatalf("b runs %q", b.has())
 	}
-	if a.wantBeat(errNone); !slices.Contains(a.status(), 0) {
+	if a.wantBeat(errcode.None); !slices.Contains(a.status(), 0) {
 		t.Fatalf("status %v of a member with an old description", a.status())
 	}
 }
@@ -202,7 +203,7 @@ func TestProblemsOfTopicsAreTold(t *testing.T) {
 	w := newStreamsWorld(t)
 	w.drop("t")
 	a := w.runner("a", "p")
-	if a.wantBeat(errNone); !slices.Equal(a.status(), []int8{1}) || a.last.HeartbeatIntervalMillis != 5000 {
+	if a.wantBeat(errcode.None); !slices.Equal(a.status(), []int8{1}) || a.last.HeartbeatIntervalMillis != 5000 {
 		t.Fatalf("%+v", a.last)
 	}
 	w.setTopic("t", 2)
@@ -212,7 +213,7 @@ func TestProblemsOfTopicsAreTold(t *testing.T) {
 	}
 	w.setTopic("counts", 3)
 	w.sleep(time.Second)
-	if a.wantBeat(errNone); !slices.Equal(a.status(), []int8{2}) || a.has() != "" {
+	if a.wantBeat(errcode.None); !slices.Equal(a.status(), []int8{2}) || a.has() != "" {
 		t.Fatalf("status %v, runs %q", a.status(), a.has())
 	}
 	w.setTopic("counts", 2)
@@ -227,18 +228,18 @@ func TestMembersLearnWhereStateIs(t *testing.T) {
 	a, b := w.runner("a", "p"), w.runner("b", "q")
 	a.endpoint, b.endpoint = 1, 2
 	w.settle(a)
-	b.wantBeat(errNone)
+	b.wantBeat(errcode.None)
 	if e := b.last.PartitionsByUserEndpoint; len(e) != 2 || e[0].UserEndpoint.Port != 1 || len(e[0].ActivePartitions) != 2 || e[0].ActivePartitions[0].Topic != "t" {
 		t.Fatalf("%+v", e)
 	}
 	w.settle(a, b)
-	a.wantBeat(errNone)
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
+	a.wantBeat(errcode.None)
 	if a.last.PartitionsByUserEndpoint != nil {
 		t.Fatalf("%+v, and nothing has changed", a.last.PartitionsByUserEndpoint)
 	}
 	w.failover(0)
-	if a.wantBeat(errNone); len(a.last.PartitionsByUserEndpoint) != 2 {
+	if a.wantBeat(errcode.None); len(a.last.PartitionsByUserEndpoint) != 2 {
 		t.Fatalf("%+v of another coordinator", a.last.PartitionsByUserEndpoint)
 	}
 	c := w.runner("c", "q") // another thread of the same process
@@ -261,11 +262,11 @@ func TestCommitsOfStreamsMembers(t *testing.T) {
 	a, b := w.runner("a", "p"), w.runner("b", "q")
 	w.settle(a)
 	old := a.epoch
-	equal(t, "before the group has members", w.commit("other", "t", 0, 1), errNone)
-	equal(t, "commit", w.commit("app", "t", 0, 5, by("a", old)), errNone)
+	equal(t, "before the group has members", w.commit("other", "t", 0, 1), errcode.None)
+	equal(t, "commit", w.commit("app", "t", 0, 5, by("a", old)), errcode.None)
 	equal(t, "version 8", w.commit("app", "t", 0, 5, by("a", old), commitVersion(8)), int16(35))
-	equal(t, "stranger", w.commit("app", "t", 0, 5, by("c", old)), errUnknownMemberID)
-	equal(t, "newer epoch", w.commit("app", "t", 0, 5, by("a", old+1)), errStaleMemberEpoch)
+	equal(t, "stranger", w.commit("app", "t", 0, 5, by("c", old)), errcode.UnknownMemberID)
+	equal(t, "newer epoch", w.commit("app", "t", 0, 5, by("a", old+1)), errcode.StaleMemberEpoch)
 	w.settle(a, b)
 	kept, given := a.runs.Active[0].Partition, int32(-1)
 	for _, x := range b.runs.Active {
@@ -273,14 +274,14 @@ func TestCommitsOfStreamsMembers(t *testing.T) {
 			given = x.Partition
 		}
 	}
-	equal(t, "older epoch, of a task that it has still", w.commit("app", "t", kept, 6, by("a", old)), errNone)
-	equal(t, "older epoch, of a task that it has given up", w.commit("app", "t", given, 6, by("a", old)), errStaleMemberEpoch)
-	equal(t, "older epoch than the task's", w.commit("app", "t", given, 6, by("b", 1)), errStaleMemberEpoch)
-	equal(t, "a topic that it does not read", w.commit("app", "u", 0, 6, by("a", old)), errStaleMemberEpoch)
-	equal(t, "without a member", w.commit("app", "t", 0, 6), errUnknownMemberID)
+	equal(t, "older epoch, of a task that it has still", w.commit("app", "t", kept, 6, by("a", old)), errcode.None)
+	equal(t, "older epoch, of a task that it has given up", w.commit("app", "t", given, 6, by("a", old)), errcode.StaleMemberEpoch)
+	equal(t, "older epoch than the task's", w.commit("app", "t", given, 6, by("b", 1)), errcode.StaleMemberEpoch)
+	equal(t, "a topic that it does not read", w.commit("app", "u", 0, 6, by("a", old)), errcode.StaleMemberEpoch)
+	equal(t, "without a member", w.commit("app", "t", 0, 6), errcode.UnknownMemberID)
 	a.leave()
 	b.leave()
-	equal(t, "without a member, in an empty group", w.commit("app", "t", 0, 7), errNone)
+	equal(t, "without a member, in an empty group", w.commit("app", "t", 0, 7), errcode.None)
 	equal(t, "committed", w.committed("app", "t", 0), int64(7))
 }
 
@@ -289,14 +290,14 @@ func TestEmptyGroupsBecomeStreamsGroupsAndClassic(t *testing.T) {
 	id, _ := w.joinTwice("app")
 	w.sleep(10 * time.Second)
 	a := w.runner("a", "p")
-	a.wantBeat(errGroupIDNotFound) // it has a member
+	a.wantBeat(errcode.GroupIDNotFound) // it has a member
 	w.leave("app", [2]string{id, ""})
-	equal(t, "commit", w.commit("app", "t", 1, 9), errNone)
+	equal(t, "commit", w.commit("app", "t", 1, 9), errcode.None)
 	w.settle(a)
 	w.checkLog()
-	equal(t, "classic member", w.wantJoin(w.join("app"), errInconsistentGroupProtocol).MemberID, "")
+	equal(t, "classic member", w.wantJoin(w.join("app"), errcode.InconsistentGroupProtocol).MemberID, "")
 	w.failover(0)
-	a.wantBeat(errNone)
+	a.wantBeat(errcode.None)
 	equal(t, "committed before", w.committed("app", "t", 1), int64(9))
 	a.leave()
 	w.joinTwice("app")
@@ -305,25 +306,25 @@ func TestEmptyGroupsBecomeStreamsGroupsAndClassic(t *testing.T) {
 	equal(t, "committed before", w.committed("app", "t", 1), int64(9))
 	equal(t, "type", w.s.anyGroup("app").typeName(), "classic")
 	r := w.reader("consumers", "m", "t")
-	r.wantBeat(errNone)
+	r.wantBeat(errcode.None)
 	r.leave(-1)
 	req := a.request()
 	req.Group = "consumers"
-	equal(t, "an empty consumer group", w.send(req).ErrorCode, errGroupIDNotFound)
+	equal(t, "an empty consumer group", w.send(req).ErrorCode, errcode.GroupIDNotFound)
 }
 
 func TestARefusedStreamsHeartbeatChangesNothing(t *testing.T) {
 	w := newStreamsWorld(t)
 	a := w.runner("a", "p")
-	w.reject = errNotEnoughReplicas
-	a.wantBeat(errCoordinatorLoadInProgress)
+	w.reject = errcode.NotEnoughReplicas
+	a.wantBeat(errcode.CoordinatorLoadInProgress)
 	if ids := w.s.groupIDs(); len(ids) > 0 {
 		t.Fatalf("there are groups: %v", ids)
 	}
 	w.settle(a)
 	b := w.runner("b", "q")
-	w.reject = errNotEnoughReplicas
-	b.wantBeat(errCoordinatorLoadInProgress)
+	w.reject = errcode.NotEnoughReplicas
+	b.wantBeat(errcode.CoordinatorLoadInProgress)
 	w.checkLog()
 	if n := len(w.describeStreams().Members); n != 1 {
 		t.Fatalf("%d members", n)
@@ -335,13 +336,13 @@ func TestStreamsGroupsExpireWithTheirOffsets(t *testing.T) {
 	w := newStreamsWorld(t)
 	a := w.runner("a", "p")
 	w.settle(a)
-	equal(t, "commit", w.commit("app", "t", 0, 5, by("a", a.epoch)), errNone)
+	equal(t, "commit", w.commit("app", "t", 0, 5, by("a", a.epoch)), errcode.None)
 	for range 9 * 24 * 60 * 3 {
 		w.sleep(20 * time.Second)
-		a.wantBeat(errNone)
+		a.wantBeat(errcode.None)
 	}
 	equal(t, "in use", w.committed("app", "t", 0), int64(5))
-	equal(t, "deletion", w.deleteGroup("app"), errNonEmptyGroup)
+	equal(t, "deletion", w.deleteGroup("app"), errcode.NonEmptyGroup)
 	a.leave()
 	w.sleep(6 * 24 * time.Hour)
 	equal(t, "for a while", w.committed("app", "t", 0), int64(5))
@@ -352,7 +353,7 @@ func TestStreamsGroupsExpireWithTheirOffsets(t *testing.T) {
 	w.checkLog()
 	w.settle(a)
 	a.leave()
-	equal(t, "deletion", w.deleteGroup("app"), errNone)
+	equal(t, "deletion", w.deleteGroup("app"), errcode.None)
 	w.checkLog()
 }
 

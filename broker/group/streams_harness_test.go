@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/record"
 	"millrace/broker/group/streams"
 
@@ -124,15 +125,15 @@ func (r *runner) beat() int16 {
 	r.w.t.Helper()
 	req := r.request()
 	resp := r.w.send(req)
-	if r.last = resp; resp.ErrorCode != errNone {
+	if r.last = resp; resp.ErrorCode != errcode.None {
 		r.told = nil
-		if resp.ErrorCode == errFencedMemberEpoch || resp.ErrorCode == errUnknownMemberID {
+		if resp.ErrorCode == errFencedMemberEpoch || resp.ErrorCode == errcode.UnknownMemberID {
 			r.restart()
 		}
 		return resp.ErrorCode
 	}
 	if r.epoch < 0 {
-		return errNone
+		return errcode.None
 	}
 	if req.ActiveTasks != nil {
 		r.told = &record.TaskSet{Active: r.runs.Active, Standby: r.runs.Standby}
@@ -141,7 +142,7 @@ func (r *runner) beat() int16 {
 	if resp.ActiveTasks != nil {
 		r.runs = record.TaskSet{Active: tasksIn(resp.ActiveTasks), Standby: tasksIn(resp.StandbyTasks)}
 	}
-	return errNone
+	return errcode.None
 }
 
 // restart forgets what the runner had.
@@ -195,7 +196,7 @@ func (w *streamsWorld) settle(runners ...*runner) {
 	for range 20 {
 		before := len(w.log)
 		for _, r := range runners {
-			r.wantBeat(errNone)
+			r.wantBeat(errcode.None)
 		}
 		w.sleep(time.Second)
 		if len(w.log) == before && w.describeStreams().State == "Stable" {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -11,17 +13,17 @@ import (
 //
 // The leader's request has the assignment of all members, and the requests of the others wait for it. The generation is
 // written to the log with the assignment.
-func (s *Shard) SyncGroup(now time.Time, token any, _ Client, version int16, req *kmsg.SyncGroupRequest) Effects {
+func (s *Machine) SyncGroup(now time.Time, token any, _ Client, version int16, req *kmsg.SyncGroupRequest) Effects {
 	s.begin(now)
 	refuse := func(code int16) Effects {
 		s.reply(token, version, syncError(code))
 		return s.take()
 	}
 	if req.Group == "" {
-		return refuse(errInvalidGroupID)
+		return refuse(errcode.InvalidGroupID)
 	}
 	if version >= 5 && (req.ProtocolType == nil || req.Protocol == nil) {
-		return refuse(errInconsistentGroupProtocol)
+		return refuse(errcode.InconsistentGroupProtocol)
 	}
 	if g := s.consumers[req.Group]; g != nil {
 		st := s.step(g.ID())
@@ -31,27 +33,27 @@ func (s *Shard) SyncGroup(now time.Time, token any, _ Client, version int16, req
 	}
 	g := s.group(req.Group)
 	if g == nil || g.state == Empty {
-		return refuse(errUnknownMemberID)
+		return refuse(errcode.UnknownMemberID)
 	}
-	if code := g.validateMember(req.MemberID, req.InstanceID); code != errNone {
+	if code := g.validateMember(req.MemberID, req.InstanceID); code != errcode.None {
 		return refuse(code)
 	}
 	m := g.byID[req.MemberID]
 	switch {
 	case !g.isCurrent(m, req.Generation):
-		return refuse(errIllegalGeneration)
+		return refuse(errcode.IllegalGeneration)
 	case req.ProtocolType != nil && *req.ProtocolType != g.protocolType,
 		req.Protocol != nil && g.protocol != nil && *req.Protocol != *g.protocol:
-		return refuse(errInconsistentGroupProtocol)
+		return refuse(errcode.InconsistentGroupProtocol)
 	}
 
 	switch g.state {
 	case PreparingRebalance:
-		return refuse(errRebalanceInProgress)
+		return refuse(errcode.RebalanceInProgress)
 	case CompletingRebalance:
 		// An older SyncGroup of this member may still wait. Its client no longer does, but each request must get an
 		// answer.
-		s.completeSync(m, syncError(errRebalanceInProgress))
+		s.completeSync(m, syncError(errcode.RebalanceInProgress))
 		m.sync = &waiting{token, version}
 		s.synced(g, m)
 		if g.leader == m.id {
@@ -61,13 +63,13 @@ func (s *Shard) SyncGroup(now time.Time, token any, _ Client, version int16, req
 		s.synced(g, m)
 		s.reply(token, version, g.syncResponse(m))
 	default:
-		return refuse(errUnknownMemberID)
+		return refuse(errcode.UnknownMemberID)
 	}
 	return s.take()
 }
 
 // assign applies the leader's assignment, which completes the generation.
-func (s *Shard) assign(g *group, req *kmsg.SyncGroupRequest) {
+func (s *Machine) assign(g *group, req *kmsg.SyncGroupRequest) {
 	assignments := make(map[string][]byte, len(req.GroupAssignment))
 	for i := range req.GroupAssignment {
 		assignments[req.GroupAssignment[i].MemberID] = req.GroupAssignment[i].MemberAssignment
@@ -79,7 +81,7 @@ func (s *Shard) assign(g *group, req *kmsg.SyncGroupRequest) {
 	// As in Kafka, the record is created before the state changes to Stable, so that its timestamp is the start of the
 	// completing phase.
 	s.write(g.record())
-	s.onReject(func(s *Shard) {
+	s.onReject(func(s *Machine) {
 		if g.state != Stable || g.generation != generation {
 			return
 		}
@@ -90,17 +92,17 @@ func (s *Shard) assign(g *group, req *kmsg.SyncGroupRequest) {
 		s.prepareRebalance(g)
 	})
 	g.moveTo(Stable, s.now)
-	s.answerSyncs(g, errNone)
+	s.answerSyncs(g, errcode.None)
 }
 
 // answerSyncs answers all waiting SyncGroup requests.
-func (s *Shard) answerSyncs(g *group, code int16) {
+func (s *Machine) answerSyncs(g *group, code int16) {
 	for _, m := range g.members {
 		if m.sync == nil {
 			continue
 		}
 		r := syncError(code)
-		if code == errNone {
+		if code == errcode.None {
 			r = g.syncResponse(m)
 		}
 		s.completeSync(m, r)
@@ -110,7 +112,7 @@ func (s *Shard) answerSyncs(g *group, code int16) {
 }
 
 // synced records that a member has sent SyncGroup.
-func (s *Shard) synced(g *group, m *member) {
+func (s *Machine) synced(g *group, m *member) {
 	delete(g.pendingSync, m.id)
 	if len(g.pendingSync) == 0 && g.syncTimer != nil {
 		s.timers.disarm(g.syncTimer)
@@ -134,7 +136,7 @@ func syncError(code int16) *kmsg.SyncGroupResponse {
 }
 
 // completeSync answers a member's waiting SyncGroup, if there is one.
-func (s *Shard) completeSync(m *member, r *kmsg.SyncGroupResponse) {
+func (s *Machine) completeSync(m *member, r *kmsg.SyncGroupResponse) {
 	if w := m.sync; w != nil {
 		m.sync = nil
 		s.reply(w.token, w.version, r)

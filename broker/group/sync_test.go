@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -26,31 +28,31 @@ func TestSyncErrors(t *testing.T) {
 		sync func(w *world) int
 		want int16
 	}{
-		{"no group id", func(w *world) int { return w.sync("", "m", 1) }, errInvalidGroupID},
-		{"unknown group", func(w *world) int { return w.sync("g", "m", 1) }, errUnknownMemberID},
-		{"empty group", func(w *world) int { w.join("g"); return w.sync("g", "m", 0) }, errUnknownMemberID},
-		{"unknown member", func(w *world) int { w.completing("g", 1); return w.sync("g", "m", 1) }, errUnknownMemberID},
-		{"older generation", func(w *world) int { return w.sync("g", w.completing("g", 1)[0], 0) }, errIllegalGeneration},
-		{"newer generation", func(w *world) int { return w.sync("g", w.completing("g", 1)[0], 2) }, errIllegalGeneration},
-		{"another protocol", func(w *world) int { return w.sync("g", w.completing("g", 1)[0], 1, other) }, errInconsistentGroupProtocol},
+		{"no group id", func(w *world) int { return w.sync("", "m", 1) }, errcode.InvalidGroupID},
+		{"unknown group", func(w *world) int { return w.sync("g", "m", 1) }, errcode.UnknownMemberID},
+		{"empty group", func(w *world) int { w.join("g"); return w.sync("g", "m", 0) }, errcode.UnknownMemberID},
+		{"unknown member", func(w *world) int { w.completing("g", 1); return w.sync("g", "m", 1) }, errcode.UnknownMemberID},
+		{"older generation", func(w *world) int { return w.sync("g", w.completing("g", 1)[0], 0) }, errcode.IllegalGeneration},
+		{"newer generation", func(w *world) int { return w.sync("g", w.completing("g", 1)[0], 2) }, errcode.IllegalGeneration},
+		{"another protocol", func(w *world) int { return w.sync("g", w.completing("g", 1)[0], 1, other) }, errcode.InconsistentGroupProtocol},
 		{"another protocol type", func(w *world) int {
 			return w.sync("g", w.completing("g", 1)[0], 1, func(r *kmsg.SyncGroupRequest) { r.ProtocolType = kmsg.StringPtr("connect") })
-		}, errInconsistentGroupProtocol},
+		}, errcode.InconsistentGroupProtocol},
 		{"no protocol in version 5", func(w *world) int {
 			return w.sync("g", w.completing("g", 1)[0], 1, func(r *kmsg.SyncGroupRequest) { r.Protocol = nil })
-		}, errInconsistentGroupProtocol},
+		}, errcode.InconsistentGroupProtocol},
 		{"during a rebalance", func(w *world) int {
 			ids := w.stable("g", 1)
 			w.joinTwice("g")
 			return w.sync("g", ids[0], 1)
-		}, errRebalanceInProgress},
+		}, errcode.RebalanceInProgress},
 		{"fenced instance", func(w *world) int {
 			w.staticJoin("g", "i")
 			return w.sync("g", "m", 1, syncInstance("i"))
-		}, errFencedInstanceID},
+		}, errcode.FencedInstanceID},
 		{"unknown instance", func(w *world) int {
 			return w.sync("g", w.completing("g", 1)[0], 1, syncInstance("i"))
-		}, errUnknownMemberID},
+		}, errcode.UnknownMemberID},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t)
@@ -66,7 +68,7 @@ func TestOldSyncNeedsNoProtocol(t *testing.T) {
 	req.Group, req.MemberID, req.Generation = "g", ids[0], 1
 	token := w.newToken()
 	w.take(w.s.SyncGroup(w.now, token, Client{}, 4, req))
-	w.wantSync(token, errNone, "")
+	w.wantSync(token, errcode.None, "")
 }
 
 func TestFollowersWaitForTheLeadersAssignment(t *testing.T) {
@@ -78,12 +80,12 @@ func TestFollowersWaitForTheLeadersAssignment(t *testing.T) {
 	}
 	records := len(w.log)
 	first := w.sync("g", ids[0], 1, assign(ids[0], "one", ids[1], "two", "nobody", "?"))
-	w.wantSync(first, errNone, "one")
-	w.wantSync(second, errNone, "two")
+	w.wantSync(first, errcode.None, "one")
+	w.wantSync(second, errcode.None, "two")
 	equal(t, "records of a new generation", len(w.log)-records, 1)
 	w.wantState("g", Stable)
-	w.wantSync(w.sync("g", ids[2], 1), errNone, "") // not assigned anything
-	w.wantSync(w.sync("g", ids[1], 1), errNone, "two")
+	w.wantSync(w.sync("g", ids[2], 1), errcode.None, "") // not assigned anything
+	w.wantSync(w.sync("g", ids[1], 1), errcode.None, "two")
 	r := w.replies[second].(*kmsg.SyncGroupResponse)
 	equal(t, "protocol", *r.Protocol, "range")
 	equal(t, "protocol type", *r.ProtocolType, "consumer")
@@ -94,7 +96,7 @@ func TestJoinDuringSyncSendsEverybodyBack(t *testing.T) {
 	ids := w.completing("g", 2)
 	token := w.sync("g", ids[1], 1)
 	w.joinTwice("g")
-	w.wantSync(token, errRebalanceInProgress, "")
+	w.wantSync(token, errcode.RebalanceInProgress, "")
 	w.wantState("g", PreparingRebalance)
 }
 
@@ -113,7 +115,7 @@ func TestMembersThatDoNotSyncAreRemoved(t *testing.T) {
 		w.wantState("g", PreparingRebalance)
 		equal(t, "members left", len(w.describe("g").Members), len(tokens))
 		if !leaderSyncs {
-			w.wantSync(tokens[0], errRebalanceInProgress, "")
+			w.wantSync(tokens[0], errcode.RebalanceInProgress, "")
 		}
 	}
 }
@@ -131,9 +133,9 @@ func TestSecondSyncOfWaitingMemberAnswersTheFirst(t *testing.T) {
 	ids := w.completing("g", 2)
 	first := w.sync("g", ids[1], 1)
 	second := w.sync("g", ids[1], 1)
-	w.wantSync(first, errRebalanceInProgress, "")
+	w.wantSync(first, errcode.RebalanceInProgress, "")
 	w.sync("g", ids[0], 1, assign(ids[1], "two"))
-	w.wantSync(second, errNone, "two")
+	w.wantSync(second, errcode.None, "two")
 }
 
 func TestWaitingSyncKeepsTheSession(t *testing.T) {
@@ -141,13 +143,13 @@ func TestWaitingSyncKeepsTheSession(t *testing.T) {
 	ids := w.completing("g", 2, session(6*time.Second), rebalance(time.Minute))
 	token := w.sync("g", ids[1], 1)
 	for range 6 { // the leader takes its time, and heartbeats
-		equal(t, "heartbeat", w.heartbeat("g", ids[0], 1), errNone)
+		equal(t, "heartbeat", w.heartbeat("g", ids[0], 1), errcode.None)
 		w.sleep(5 * time.Second)
 	}
 	w.sync("g", ids[0], 1, assign(ids[1], "two"))
-	w.wantSync(token, errNone, "two")
+	w.wantSync(token, errcode.None, "two")
 	w.sleep(6*time.Second - time.Millisecond) // its session begins anew
-	equal(t, "heartbeat", w.heartbeat("g", ids[1], 1), errNone)
+	equal(t, "heartbeat", w.heartbeat("g", ids[1], 1), errcode.None)
 }
 
 func TestHeartbeatErrors(t *testing.T) {
@@ -156,23 +158,23 @@ func TestHeartbeatErrors(t *testing.T) {
 		beat func(w *world) int16
 		want int16
 	}{
-		{"no group id", func(w *world) int16 { return w.heartbeat("", "m", 1) }, errInvalidGroupID},
-		{"unknown group", func(w *world) int16 { return w.heartbeat("g", "m", 1) }, errUnknownMemberID},
-		{"empty group", func(w *world) int16 { w.join("g"); return w.heartbeat("g", "m", 0) }, errUnknownMemberID},
-		{"unknown member", func(w *world) int16 { w.stable("g", 1); return w.heartbeat("g", "m", 1) }, errUnknownMemberID},
-		{"another generation", func(w *world) int16 { return w.heartbeat("g", w.stable("g", 1)[0], 2) }, errIllegalGeneration},
-		{"stable", func(w *world) int16 { return w.heartbeat("g", w.stable("g", 1)[0], 1) }, errNone},
-		{"completing", func(w *world) int16 { return w.heartbeat("g", w.completing("g", 1)[0], 1) }, errNone},
+		{"no group id", func(w *world) int16 { return w.heartbeat("", "m", 1) }, errcode.InvalidGroupID},
+		{"unknown group", func(w *world) int16 { return w.heartbeat("g", "m", 1) }, errcode.UnknownMemberID},
+		{"empty group", func(w *world) int16 { w.join("g"); return w.heartbeat("g", "m", 0) }, errcode.UnknownMemberID},
+		{"unknown member", func(w *world) int16 { w.stable("g", 1); return w.heartbeat("g", "m", 1) }, errcode.UnknownMemberID},
+		{"another generation", func(w *world) int16 { return w.heartbeat("g", w.stable("g", 1)[0], 2) }, errcode.IllegalGeneration},
+		{"stable", func(w *world) int16 { return w.heartbeat("g", w.stable("g", 1)[0], 1) }, errcode.None},
+		{"completing", func(w *world) int16 { return w.heartbeat("g", w.completing("g", 1)[0], 1) }, errcode.None},
 		{"preparing", func(w *world) int16 {
 			ids := w.stable("g", 1)
 			w.joinTwice("g")
 			return w.heartbeat("g", ids[0], 1)
-		}, errRebalanceInProgress},
+		}, errcode.RebalanceInProgress},
 		{"fenced instance", func(w *world) int16 {
 			w.staticJoin("g", "i")
 			return w.heartbeat("g", "m", 1, "i")
-		}, errFencedInstanceID},
-		{"unknown instance", func(w *world) int16 { return w.heartbeat("g", w.stable("g", 1)[0], 1, "i") }, errUnknownMemberID},
+		}, errcode.FencedInstanceID},
+		{"unknown instance", func(w *world) int16 { return w.heartbeat("g", w.stable("g", 1)[0], 1, "i") }, errcode.UnknownMemberID},
 	} {
 		t.Run(c.name, func(t *testing.T) { equal(t, "error", c.beat(newWorld(t)), c.want) })
 	}
@@ -182,14 +184,14 @@ func TestSessionEndsWithoutHeartbeats(t *testing.T) {
 	w := newWorld(t)
 	ids := w.stable("g", 2, session(20*time.Second))
 	w.sleep(10 * time.Second)
-	equal(t, "heartbeat", w.heartbeat("g", ids[0], 1), errNone)
+	equal(t, "heartbeat", w.heartbeat("g", ids[0], 1), errcode.None)
 	w.sleep(9 * time.Second)
-	equal(t, "heartbeat", w.heartbeat("g", ids[0], 1), errNone)
+	equal(t, "heartbeat", w.heartbeat("g", ids[0], 1), errcode.None)
 	w.sleep(time.Second) // the second member's session ends
-	equal(t, "heartbeat", w.heartbeat("g", ids[0], 1), errRebalanceInProgress)
+	equal(t, "heartbeat", w.heartbeat("g", ids[0], 1), errcode.RebalanceInProgress)
 	equal(t, "members", len(w.describe("g").Members), 1)
 	token := w.join("g", memberID(ids[0]))
-	equal(t, "generation", w.wantJoin(token, errNone).Generation, 2)
+	equal(t, "generation", w.wantJoin(token, errcode.None).Generation, 2)
 }
 
 func TestLastSessionEmptiesTheGroup(t *testing.T) {
@@ -204,14 +206,14 @@ func TestLastSessionEmptiesTheGroup(t *testing.T) {
 
 func TestLeaveErrors(t *testing.T) {
 	w := newWorld(t)
-	equal(t, "no group id", w.leave("", [2]string{"m", ""}).ErrorCode, errInvalidGroupID)
-	equal(t, "unknown group", w.leave("g", [2]string{"m", ""}).Members[0].ErrorCode, errUnknownMemberID)
+	equal(t, "no group id", w.leave("", [2]string{"m", ""}).ErrorCode, errcode.InvalidGroupID)
+	equal(t, "unknown group", w.leave("g", [2]string{"m", ""}).Members[0].ErrorCode, errcode.UnknownMemberID)
 	w.settle("g", []int{w.staticJoin("g", "i")})
 	r := w.leave("g", [2]string{"m", ""}, [2]string{"m", "i"}, [2]string{"", "j"}, [2]string{"", ""}, [2]string{"m", "j"})
-	for i, want := range []int16{errUnknownMemberID, errFencedInstanceID, errUnknownMemberID, errUnknownMemberID, errUnknownMemberID} {
+	for i, want := range []int16{errcode.UnknownMemberID, errcode.FencedInstanceID, errcode.UnknownMemberID, errcode.UnknownMemberID, errcode.UnknownMemberID} {
 		equal(t, "member", r.Members[i].ErrorCode, want)
 	}
-	equal(t, "top level", r.ErrorCode, errNone)
+	equal(t, "top level", r.ErrorCode, errcode.None)
 	w.wantState("g", Stable)
 }
 
@@ -222,7 +224,7 @@ func TestLeaveRebalancesTheOthers(t *testing.T) {
 	equal(t, "answers", len(r.Members), 2)
 	w.wantState("g", PreparingRebalance)
 	token := w.join("g", memberID(ids[2]))
-	r2 := w.wantJoin(token, errNone)
+	r2 := w.wantJoin(token, errcode.None)
 	equal(t, "leader", r2.LeaderID, ids[2])
 	w.settle("g", []int{token})
 	w.leave("g", [2]string{ids[2], ""})
@@ -232,7 +234,7 @@ func TestLeaveRebalancesTheOthers(t *testing.T) {
 func TestLeaveByInstanceID(t *testing.T) {
 	w := newWorld(t)
 	w.settle("g", []int{w.staticJoin("g", "i")})
-	equal(t, "leave", w.leave("g", [2]string{"", "i"}).Members[0].ErrorCode, errNone)
+	equal(t, "leave", w.leave("g", [2]string{"", "i"}).Members[0].ErrorCode, errcode.None)
 	w.wantState("g", Empty)
 }
 
@@ -241,13 +243,13 @@ func TestLeaveAnswersTheRequestsThatWait(t *testing.T) {
 	ids := w.stable("g", 2)
 	join := w.join("g", memberID(ids[0]))
 	w.leave("g", [2]string{ids[0], ""})
-	w.wantJoin(join, errUnknownMemberID)
+	w.wantJoin(join, errcode.UnknownMemberID)
 
 	w = newWorld(t)
 	ids = w.completing("g", 2)
 	sync := w.sync("g", ids[1], 1)
 	w.leave("g", [2]string{ids[1], ""})
-	w.wantSync(sync, errUnknownMemberID, "")
+	w.wantSync(sync, errcode.UnknownMemberID, "")
 }
 
 func TestOldLeaveNamesOneMember(t *testing.T) {
@@ -256,7 +258,7 @@ func TestOldLeaveNamesOneMember(t *testing.T) {
 	for _, c := range []struct {
 		id   string
 		want int16
-	}{{"m", errUnknownMemberID}, {ids[0], errNone}} {
+	}{{"m", errcode.UnknownMemberID}, {ids[0], errcode.None}} {
 		req := kmsg.NewPtrLeaveGroupRequest()
 		req.Group, req.MemberID = "g", c.id
 		token := w.newToken()

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// timer is one deadline of a shard. index is its position in the heap, -1 if it is not armed.
+// timer is one deadline of a machine. index is its position in the heap, -1 if it is not armed.
 type timer struct {
 	at    time.Time
 	seq   uint64 // order of arming, in which timers with equal deadlines fire
 	index int
-	fire  func(*Shard)
+	fire  func(*Machine)
 }
 
 // timers is a heap of the armed timers. The zero value is ready for use.
@@ -19,7 +19,7 @@ type timers struct {
 	seq   uint64
 }
 
-func newTimer(fire func(*Shard)) *timer { return &timer{index: -1, fire: fire} }
+func newTimer(fire func(*Machine)) *timer { return &timer{index: -1, fire: fire} }
 
 // arm sets a timer's deadline, even if it is armed already.
 func (t *timers) arm(x *timer, at time.Time) {

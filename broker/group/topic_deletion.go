@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// TopicDeletion is the removal of the offsets of deleted topics from one Shard, so that they are not used for new topics with the same
+// TopicDeletion is the removal of the offsets of deleted topics from one Machine, so that they are not used for new topics with the same
 // names. It takes several steps if there are many, and other requests are served between them.
 type TopicDeletion struct {
 	deleted map[string]bool
@@ -28,7 +28,7 @@ func NewTopicDeletion(topics []string) *TopicDeletion {
 func (d *TopicDeletion) Done() bool { return d.begun && len(d.groups)+len(d.topics) == 0 }
 
 // DeleteTopics runs the next step of a deletion. A step that the log refuses is not repeated; its offsets expire later.
-func (s *Shard) DeleteTopics(d *TopicDeletion) Effects {
+func (s *Machine) DeleteTopics(d *TopicDeletion) Effects {
 	s.begin(s.now)
 	if !d.begun {
 		d.begun, d.groups = true, slices.Concat(slices.Sorted(maps.Keys(s.offsets)), slices.Sorted(maps.Keys(s.shares)))

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/disabledrules"
 	"millrace/broker/group/record"
@@ -12,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Marker is a transaction marker for offsets in this shard.
+// Marker is a transaction marker for offsets in this machine.
 type Marker struct {
 	Transaction
 	MarkerEpoch      int16 // epoch in the marker
@@ -24,33 +25,33 @@ type Marker struct {
 const lateCommitMillis = 60_000
 
 // replayTransactional applies the record of an offset that was committed in a transaction.
-func (s *Shard) replayTransactional(from coordinator.Producer, k offsetKey, o offset) {
+func (s *Machine) replayTransactional(from coordinator.Producer, k offsetKey, o offset) {
 	s.putPending(s.joinTransaction(Transaction{from.ID, from.Epoch, -1}), k, o)
 }
 
 // replayMarker applies a transaction marker.
-func (s *Shard) replayMarker(from coordinator.Producer, end coordinator.End, now time.Time) {
+func (s *Machine) replayMarker(from coordinator.Producer, end coordinator.End, now time.Time) {
 	s.begin(now)
 	s.endTransaction(from.ID, end.Commit)
 	s.pending.ended[from.ID] = endedTransaction{Transaction{from.ID, from.Epoch - 1, -1}, end.CoordinatorEpoch, now.UnixMilli()}
 	s.begin(now) // a replay is never undone
 }
 
-// EndTransaction writes the marker of a transaction with offsets in this shard, and makes them visible if it commits. The
+// EndTransaction writes the marker of a transaction with offsets in this machine, and makes them visible if it commits. The
 // answer is an EndTxnResponse.
 //
 // A repeated or late marker has no effect, because its transaction has ended. If the producer has a later epoch already,
 // the answer is INVALID_PRODUCER_EPOCH.
-func (s *Shard) EndTransaction(now time.Time, token any, m Marker) Effects {
+func (s *Machine) EndTransaction(now time.Time, token any, m Marker) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrEndTxnResponse()
 	last, known := s.pending.ended[m.ProducerID]
 	open := s.pending.open[m.ProducerID]
 	switch {
 	case known && m.CoordinatorEpoch < last.coordinatorEpoch && !disabledrules.AnyCoordinator:
-		r.ErrorCode = errTransactionFenced
+		r.ErrorCode = errcode.TransactionCoordinatorFenced
 	case open != nil && m.Epoch < open.Epoch:
-		r.ErrorCode = errInvalidProducerEpoch
+		r.ErrorCode = errcode.InvalidProducerEpoch
 	case open != nil && (!m.before(open.Transaction) || disabledrules.AnyCoordinator):
 		s.write(Record{
 			Producer: &coordinator.Producer{ID: m.ProducerID, Epoch: m.MarkerEpoch},
@@ -58,7 +59,7 @@ func (s *Shard) EndTransaction(now time.Time, token any, m Marker) Effects {
 		})
 		s.endTransaction(m.ProducerID, m.Commit)
 	}
-	if r.ErrorCode == errNone && (!known || !m.before(last.Transaction)) {
+	if r.ErrorCode == errcode.None && (!known || !m.before(last.Transaction)) {
 		s.pending.ended[m.ProducerID] = endedTransaction{m.Transaction, m.CoordinatorEpoch, now.UnixMilli()}
 	}
 	s.reply(token, 0, r)
@@ -66,7 +67,7 @@ func (s *Shard) EndTransaction(now time.Time, token any, m Marker) Effects {
 }
 
 // forgetEnded removes ended transactions after lateCommitMillis.
-func (s *Shard) forgetEnded() {
+func (s *Machine) forgetEnded() {
 	for id, t := range s.pending.ended {
 		if s.now.UnixMilli()-t.atMs > lateCommitMillis {
 			delete(s.pending.ended, id)
@@ -79,15 +80,15 @@ func (s *Shard) forgetEnded() {
 //	2  leader epoch (KIP-320)
 //	3  member and generation
 //	4  TRANSACTION_ABORTABLE
-func (s *Shard) TxnOffsetCommit(now time.Time, token any, version int16, req *kmsg.TxnOffsetCommitRequest, t Transaction) Effects {
+func (s *Machine) TxnOffsetCommit(now time.Time, token any, version int16, req *kmsg.TxnOffsetCommitRequest, t Transaction) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrTxnOffsetCommitResponse()
 	code, allowed := s.checkTxnCommit(req)
-	if code == errNone {
+	if code == errcode.None {
 		code = s.mayJoin(t, version)
 	}
 	var open *openTransaction
-	if code == errNone {
+	if code == errcode.None {
 		open = s.joinTransaction(t)
 	}
 	producer := &coordinator.Producer{ID: t.ProducerID, Epoch: t.Epoch}
@@ -100,14 +101,14 @@ func (s *Shard) TxnOffsetCommit(now time.Time, token any, version int16, req *km
 			rp := kmsg.NewTxnOffsetCommitResponseTopicPartition()
 			rp.Partition, rp.ErrorCode = p.Partition, code
 			switch {
-			case code != errNone:
+			case code != errcode.None:
 			case allowed != nil && !allowed(topicID, p.Partition):
-				rp.ErrorCode = errIllegalGeneration
+				rp.ErrorCode = errcode.IllegalGeneration
 			default:
 				rp.ErrorCode = s.commitFits(rt.Topic, p.Metadata)
 			}
 			rt.Partitions = append(rt.Partitions, rp)
-			if rp.ErrorCode != errNone {
+			if rp.ErrorCode != errcode.None {
 				continue
 			}
 			o := offset{offset: p.Offset, leaderEpoch: max(p.LeaderEpoch, -1), commitTimestampMs: now.UnixMilli(), expireTimestampMs: -1, topicID: topicID}
@@ -129,12 +130,12 @@ func (s *Shard) TxnOffsetCommit(now time.Time, token any, version int16, req *km
 
 // checkTxnCommit is like checkCommit, for a commit in a transaction. Clients of versions before 3 send neither the member
 // nor its generation. The request has no STALE_MEMBER_EPOCH, so an old epoch gets ILLEGAL_GENERATION.
-func (s *Shard) checkTxnCommit(req *kmsg.TxnOffsetCommitRequest) (code int16, allowed func(topic record.TopicID, partition int32) bool) {
+func (s *Machine) checkTxnCommit(req *kmsg.TxnOffsetCommitRequest) (code int16, allowed func(topic record.TopicID, partition int32) bool) {
 	if countPartitions(req.Topics, func(t *kmsg.TxnOffsetCommitRequestTopic) int { return len(t.Partitions) }) > commitPartitionsMax {
-		return errInvalidCommitOffsetSize, nil
+		return errcode.InvalidCommitOffsetSize, nil
 	}
 	if s.shares[req.Group] != nil {
-		return errGroupIDNotFound, nil
+		return errcode.GroupIDNotFound, nil
 	}
 	anonymous := req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil
 	consumers, streams := s.consumers[req.Group], s.streams[req.Group]
@@ -146,43 +147,43 @@ func (s *Shard) checkTxnCommit(req *kmsg.TxnOffsetCommitRequest) (code int16, al
 	default:
 		code, allowed = s.checkStreamsCommit(streams, consumer.OffsetCommitMin, req.MemberID, req.Generation)
 	}
-	if code == errStaleMemberEpoch {
-		code = errIllegalGeneration
+	if code == errcode.StaleMemberEpoch {
+		code = errcode.IllegalGeneration
 	}
 	return code, allowed
 }
 
-func (s *Shard) validateTxnCommit(g *group, req *kmsg.TxnOffsetCommitRequest, anonymous bool) int16 {
+func (s *Machine) validateTxnCommit(g *group, req *kmsg.TxnOffsetCommitRequest, anonymous bool) int16 {
 	switch {
 	case req.Group == "" || len(req.Group) > stringBytesMax:
-		return errInvalidGroupID
+		return errcode.InvalidGroupID
 	case anonymous, req.Generation < 0 && (g == nil || g.state == Empty):
-		return errNone
+		return errcode.None
 	case g == nil:
-		return errIllegalGeneration
+		return errcode.IllegalGeneration
 	}
-	if code := g.validateMember(req.MemberID, req.InstanceID); code != errNone {
+	if code := g.validateMember(req.MemberID, req.InstanceID); code != errcode.None {
 		return code
 	}
 	if !g.isCurrent(g.byID[req.MemberID], req.Generation) {
-		return errIllegalGeneration
+		return errcode.IllegalGeneration
 	}
-	return errNone
+	return errcode.None
 }
 
 // mayJoin returns an error code if a transaction has ended since its coordinator confirmed it, or if another one of the
 // producer is open.
-func (s *Shard) mayJoin(t Transaction, version int16) int16 {
+func (s *Machine) mayJoin(t Transaction, version int16) int16 {
 	last, ended := s.pending.ended[t.ProducerID]
 	open := s.pending.open[t.ProducerID]
 	if ended && !last.before(t) || open != nil && t.before(open.Transaction) {
-		return errCoordinatorLoadInProgress // the client retries, and the coordinator returns the outcome
+		return errcode.CoordinatorLoadInProgress // the client retries, and the coordinator returns the outcome
 	}
 	if open != nil && open.before(t) {
 		if version < 4 {
-			return errInvalidTxnState
+			return errcode.InvalidTxnState
 		}
-		return errTransactionAbortable
+		return errcode.TransactionAbortable
 	}
-	return errNone
+	return errcode.None
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -38,7 +40,7 @@ func (w *world) endTxn(t Transaction, commit bool) int16 {
 func (w *world) stableOffset(groupID, topic string, partition int32) int64 {
 	w.t.Helper()
 	o, code := w.s.fetchOffset(offsetKey{groupID, topic, partition}, [16]byte{}, true)
-	if code == errUnstableOffsetCommit {
+	if code == errcode.UnstableOffsetCommit {
 		return -2
 	}
 	return o.offset
@@ -59,7 +61,7 @@ func TestOffsetsOfATransactionAreVisibleWhenItCommits(t *testing.T) {
 	w := newWorld(t)
 	w.commit("g", "t", 0, 5)
 	a := txn(1, 0)
-	if code := w.txnCommit(a, "g", "t", 0, 10); code != errNone {
+	if code := w.txnCommit(a, "g", "t", 0, 10); code != errcode.None {
 		t.Fatal(code)
 	}
 	w.wantOffset("open", -2)
@@ -77,7 +79,7 @@ func TestOffsetsOfATransactionAreVisibleWhenItCommits(t *testing.T) {
 	w.endTxn(b, true)
 	w.wantOffset("committed", 12)
 	records := len(w.log)
-	if code := w.endTxn(b, true); code != errNone || len(w.log) != records {
+	if code := w.endTxn(b, true); code != errcode.None || len(w.log) != records {
 		t.Errorf("the marker comes again: error %d, %d records", code, len(w.log)-records)
 	}
 }
@@ -117,10 +119,10 @@ func TestLateCommitsAndMarkers(t *testing.T) {
 	next := Transaction{1, 3, 200} // of the older protocol: the epoch stays
 	w.txnCommit(a, "g", "t", 0, 10)
 	w.endTxn(a, true)
-	if code := w.txnCommit(a, "g", "t", 0, 99); code != errCoordinatorLoadInProgress {
+	if code := w.txnCommit(a, "g", "t", 0, 99); code != errcode.CoordinatorLoadInProgress {
 		t.Errorf("a commit after the marker: error %d", code)
 	}
-	if code := w.txnCommit(next, "g", "t", 0, 20); code != errNone {
+	if code := w.txnCommit(next, "g", "t", 0, 20); code != errcode.None {
 		t.Fatalf("the next transaction: error %d", code)
 	}
 	w.endTxn(a, false)
@@ -129,7 +131,7 @@ func TestLateCommitsAndMarkers(t *testing.T) {
 	w.wantOffset("committed", 20)
 	token := w.newToken()
 	w.take(w.s.EndTransaction(w.now, token, Marker{next, 4, true, 6}))
-	if code := response[*kmsg.EndTxnResponse](w, token).ErrorCode; code != errTransactionFenced {
+	if code := response[*kmsg.EndTxnResponse](w, token).ErrorCode; code != errcode.TransactionCoordinatorFenced {
 		t.Errorf("a marker of an older coordinator: error %d", code)
 	}
 }
@@ -137,7 +139,7 @@ func TestLateCommitsAndMarkers(t *testing.T) {
 func TestAMarkerOfAnOlderEpochIsRefused(t *testing.T) {
 	w := newWorld(t)
 	w.txnCommit(txn(1, 1), "g", "t", 0, 10)
-	if code := w.endTxn(txn(1, 0), true); code != errInvalidProducerEpoch {
+	if code := w.endTxn(txn(1, 0), true); code != errcode.InvalidProducerEpoch {
 		t.Errorf("error %d", code)
 	}
 	w.wantOffset("after the old marker", -2)
@@ -146,7 +148,7 @@ func TestAMarkerOfAnOlderEpochIsRefused(t *testing.T) {
 func TestACommitNeverJoinsAnOlderTransaction(t *testing.T) {
 	w := newWorld(t)
 	w.txnCommit(txn(1, 0), "g", "t", 0, 10)
-	if code := w.txnCommit(txn(1, 1), "g", "t", 0, 20); code != errTransactionAbortable {
+	if code := w.txnCommit(txn(1, 1), "g", "t", 0, 20); code != errcode.TransactionAbortable {
 		t.Errorf("error %d", code)
 	}
 }
@@ -157,18 +159,18 @@ func TestTxnOffsetCommitChecksItsMember(t *testing.T) {
 		ask  func(w *world) int16
 		want int16
 	}{
-		{"no member", func(w *world) int16 { w.stable("g", 1); return w.txnCommit(txn(1, 0), "g", "t", 0, 1) }, errNone},
-		{"no group", func(w *world) int16 { return w.txnCommit(txn(1, 0), "", "t", 0, 1) }, errInvalidGroupID},
-		{"a member", func(w *world) int16 { return w.txnCommit(txn(1, 0), "g", "t", 0, 1, txnBy(w.stable("g", 1)[0], 1)) }, errNone},
-		{"an old generation", func(w *world) int16 { return w.txnCommit(txn(1, 0), "g", "t", 0, 1, txnBy(w.stable("g", 1)[0], 0)) }, errIllegalGeneration},
-		{"another member", func(w *world) int16 { w.stable("g", 1); return w.txnCommit(txn(1, 0), "g", "t", 0, 1, txnBy("x", 1)) }, errUnknownMemberID},
-		{"an unknown group", func(w *world) int16 { return w.txnCommit(txn(1, 0), "g", "t", 0, 1, txnBy("x", 1)) }, errIllegalGeneration},
+		{"no member", func(w *world) int16 { w.stable("g", 1); return w.txnCommit(txn(1, 0), "g", "t", 0, 1) }, errcode.None},
+		{"no group", func(w *world) int16 { return w.txnCommit(txn(1, 0), "", "t", 0, 1) }, errcode.InvalidGroupID},
+		{"a member", func(w *world) int16 { return w.txnCommit(txn(1, 0), "g", "t", 0, 1, txnBy(w.stable("g", 1)[0], 1)) }, errcode.None},
+		{"an old generation", func(w *world) int16 { return w.txnCommit(txn(1, 0), "g", "t", 0, 1, txnBy(w.stable("g", 1)[0], 0)) }, errcode.IllegalGeneration},
+		{"another member", func(w *world) int16 { w.stable("g", 1); return w.txnCommit(txn(1, 0), "g", "t", 0, 1, txnBy("x", 1)) }, errcode.UnknownMemberID},
+		{"an unknown group", func(w *world) int16 { return w.txnCommit(txn(1, 0), "g", "t", 0, 1, txnBy("x", 1)) }, errcode.IllegalGeneration},
 	} {
 		w := newWorld(t)
 		if code := c.ask(w); code != c.want {
 			t.Errorf("%s: error %d, want %d", c.name, code, c.want)
 		}
-		if open := len(w.s.pending.open); open > 0 != (c.want == errNone) {
+		if open := len(w.s.pending.open); open > 0 != (c.want == errcode.None) {
 			t.Errorf("%s: %d open transactions", c.name, open)
 		}
 	}
@@ -178,7 +180,7 @@ func TestTxnOffsetCommitChecksTheEpochOfAConsumer(t *testing.T) {
 	w := newConsumerWorld(t)
 	r := w.reader("g", "m", "t")
 	w.settle(r)
-	for epoch, want := range map[int32]int16{r.epoch: errNone, r.epoch - 1: errIllegalGeneration, r.epoch + 1: errIllegalGeneration} {
+	for epoch, want := range map[int32]int16{r.epoch: errcode.None, r.epoch - 1: errcode.IllegalGeneration, r.epoch + 1: errcode.IllegalGeneration} {
 		if code := w.txnCommit(txn(1, 0), "g", "t", 0, 1, txnBy("m", epoch)); code != want {
 			t.Errorf("epoch %d, the member has %d: error %d, want %d", epoch, r.epoch, code, want)
 		}
@@ -211,13 +213,13 @@ func TestPendingOffsetsSurviveFailovers(t *testing.T) {
 		for range 60 {
 			producer, p := rng.Int64N(3), rng.Int32N(2)
 			if rng.IntN(5) == 0 {
-				w.reject = errNotEnoughReplicas
+				w.reject = errcode.NotEnoughReplicas
 			}
 			switch rng.IntN(5) {
 			case 0:
 				w.commit("g", "t", p, rng.Int64N(1000))
 			case 1:
-				if w.endTxn(txn(producer, epochs[producer]), rng.IntN(2) == 0) == errNone {
+				if w.endTxn(txn(producer, epochs[producer]), rng.IntN(2) == 0) == errcode.None {
 					epochs[producer]++
 				}
 			default:

@@ -1,6 +1,10 @@
 package share
 
-import "time"
+import (
+	"time"
+
+	"millrace/broker/errcode"
+)
 
 // The types of an acknowledgement, with the numbers of Kafka's protocol.
 const (
@@ -17,19 +21,12 @@ type Acknowledgement struct {
 	Types       []int8 // one type for all records, or one for each
 }
 
-// Kafka's error codes, by their names in Errors.java.
-const (
-	errNone               int16 = 0
-	errInvalidRequest     int16 = 42
-	errInvalidRecordState int16 = 121
-)
-
 // Acknowledge applies the acknowledgements of a member for records that it has acquired. If one is invalid, none is
 // applied, and the error code is returned. write is the number of the write that must succeed before the member gets its
 // answer, 0 if none is needed.
 func (p *Partition) Acknowledge(now time.Time, member string, all []Acknowledgement) (write int64, code int16) {
 	for i := range all {
-		if code := p.check(now, member, &all[i]); code != errNone {
+		if code := p.check(now, member, &all[i]); code != errcode.None {
 			return 0, code
 		}
 	}
@@ -49,34 +46,34 @@ func (p *Partition) Acknowledge(now time.Time, member string, all []Acknowledgem
 		}
 	}
 	p.tidy()
-	return write, errNone
+	return write, errcode.None
 }
 
 // check returns an error code if the member may not make an acknowledgement.
 func (p *Partition) check(now time.Time, member string, a *Acknowledgement) int16 {
 	if a.First > a.Last || a.First < 0 || len(a.Types) != 1 && int64(len(a.Types)) != a.Last-a.First+1 {
-		return errInvalidRequest
+		return errcode.InvalidRequest
 	}
 	for _, t := range a.Types {
 		if t < Gap || t > Renewal {
-			return errInvalidRequest
+			return errcode.InvalidRequest
 		}
 		if t == Renewal && p.limits.NoRenewals {
-			return errInvalidRecordState
+			return errcode.InvalidRecordState
 		}
 	}
 	if a.Last < p.start {
-		return errNone // done already, by retention or an administrator
+		return errcode.None // done already, by retention or an administrator
 	}
 	if a.Last >= p.end {
-		return errInvalidRecordState
+		return errcode.InvalidRecordState
 	}
 	for i := p.find(max(a.First, p.start)); i < len(p.runs) && p.runs[i].first <= a.Last; i++ {
 		if r := &p.runs[i]; r.state != Acquired || r.member != member || r.write != 0 || !now.Before(r.until) {
-			return errInvalidRecordState
+			return errcode.InvalidRecordState
 		}
 	}
-	return errNone
+	return errcode.None
 }
 
 // acknowledge sets the next state of records, and returns the number of the write that will include it.

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"millrace/broker/errcode"
 )
 
 var (
@@ -51,10 +53,10 @@ func TestEachMemberGetsItsOwnRecords(t *testing.T) {
 	p := New(testLimits, Saved{Start: 5})
 	wantRanges(t, p.take(began, "a", 3), Range{5, 7, 1})
 	wantRanges(t, p.take(began, "b", 4), Range{8, 11, 1})
-	if w := p.says(t, began, "b", errInvalidRecordState, 7, 8, Accept); w != 0 {
+	if w := p.says(t, began, "b", errcode.InvalidRecordState, 7, 8, Accept); w != 0 {
 		t.Error("a refused acknowledgement asks for a write")
 	}
-	p.says(t, began, "b", errNone, 8, 11, Accept, Return, Reject, Gap)
+	p.says(t, began, "b", errcode.None, 8, 11, Accept, Return, Reject, Gap)
 	if !p.NeedsWrite() {
 		t.Error("nothing to write")
 	}
@@ -64,11 +66,11 @@ func TestEachMemberGetsItsOwnRecords(t *testing.T) {
 		t.Errorf("written %+v, want %+v", got, want)
 	}
 	wantRanges(t, p.take(began, "c", 2), Range{9, 9, 2}, Range{12, 12, 1})
-	p.says(t, began, "a", errNone, 5, 7, Accept)
+	p.says(t, began, "a", errcode.None, 5, 7, Accept)
 	if p.save(began); p.Start() != 9 || p.Done() != 2 {
 		t.Errorf("start %d, %d done behind it", p.Start(), p.Done())
 	}
-	p.says(t, began, "a", errNone, 5, 7, Accept) // below the start it changes nothing
+	p.says(t, began, "a", errcode.None, 5, 7, Accept) // below the start it changes nothing
 }
 
 func TestLocksEnd(t *testing.T) {
@@ -80,7 +82,7 @@ func TestLocksEnd(t *testing.T) {
 			t.Fatalf("the lock ends at %v (%v)", next, ok)
 		}
 		now = now.Add(testLimits.Lock)
-		p.says(t, now, "slow", errInvalidRecordState, 0, 0, Accept)
+		p.says(t, now, "slow", errcode.InvalidRecordState, 0, 0, Accept)
 		p.Expire(now)
 	}
 	if p.Start() != 1 {
@@ -88,7 +90,7 @@ func TestLocksEnd(t *testing.T) {
 	}
 	wantRanges(t, p.take(now, "a", 2), Range{1, 2, 1})
 	now = now.Add(testLimits.Lock - 1)
-	if w := p.says(t, now, "a", errNone, 1, 1, Renewal); w != 0 {
+	if w := p.says(t, now, "a", errcode.None, 1, 1, Renewal); w != 0 {
 		t.Error("a renewal waits for a write")
 	}
 	now = now.Add(testLimits.Lock - 1)
@@ -100,8 +102,8 @@ func TestLocksEnd(t *testing.T) {
 	limits := testLimits
 	limits.NoRenewals = true
 	p.SetLimits(limits)
-	p.says(t, now, "b", errInvalidRecordState, 1, 1, Renewal)
-	p.says(t, now, "b", errNone, 1, 1, Accept)
+	p.says(t, now, "b", errcode.InvalidRecordState, 1, 1, Renewal)
+	p.says(t, now, "b", errcode.None, 1, 1, Accept)
 }
 
 // An acknowledgement that is being written keeps its record, whatever the clock says; if the write fails, the lock counts again.
@@ -109,9 +111,9 @@ func TestAcknowledgementsWaitForTheirWrite(t *testing.T) {
 	p := New(testLimits, Saved{})
 	p.take(began, "a", 3)
 	late := began.Add(testLimits.Lock)
-	first := p.says(t, began, "a", errNone, 0, 0, Accept)
+	first := p.says(t, began, "a", errcode.None, 0, 0, Accept)
 	number := p.BeginWrite().Write
-	second := p.says(t, began, "a", errNone, 1, 1, Accept)
+	second := p.says(t, began, "a", errcode.None, 1, 1, Accept)
 	if first != number || second != number+1 || p.NeedsWrite() {
 		t.Errorf("writes %d and %d, under way is %d", first, second, number)
 	}
@@ -133,7 +135,7 @@ func TestAcknowledgementsWaitForTheirWrite(t *testing.T) {
 func TestALockCountsAgainWhenTheWriteFails(t *testing.T) {
 	p := New(testLimits, Saved{})
 	p.take(began, "a", 1)
-	p.says(t, began, "a", errNone, 0, 0, Accept)
+	p.says(t, began, "a", errcode.None, 0, 0, Accept)
 	p.BeginWrite()
 	end := began.Add(testLimits.Lock)
 	if next, ok := p.Expire(began); !ok || !next.Equal(end) {
@@ -153,15 +155,15 @@ func TestAcknowledgementsOfArchivedRecordsWaitForTheState(t *testing.T) {
 	if p.Start() != 1 {
 		t.Fatalf("start %d after the last delivery", p.Start())
 	}
-	if write := p.says(t, late, "a", errNone, 0, 0, Accept); write != p.BeginWrite().Write {
+	if write := p.says(t, late, "a", errcode.None, 0, 0, Accept); write != p.BeginWrite().Write {
 		t.Errorf("answered after write %d", write)
 	}
-	write := p.says(t, late, "a", errNone, 0, 0, Accept)
+	write := p.says(t, late, "a", errcode.None, 0, 0, Accept)
 	p.EndWrite(late, false)
 	if !p.NeedsWrite() || write != p.save(late).Write {
 		t.Errorf("after a failed write answered after %d", write)
 	}
-	if write := p.says(t, late, "a", errNone, 0, 0, Accept); write != 0 {
+	if write := p.says(t, late, "a", errcode.None, 0, 0, Accept); write != 0 {
 		t.Errorf("write %d of what is written", write)
 	}
 }
@@ -169,13 +171,13 @@ func TestAcknowledgementsOfArchivedRecordsWaitForTheState(t *testing.T) {
 func TestBadAcknowledgements(t *testing.T) {
 	p := New(testLimits, Saved{})
 	p.take(began, "a", 5)
-	p.says(t, began, "a", errInvalidRequest, 3, 2, Accept)
-	p.says(t, began, "a", errInvalidRequest, -1, 2, Accept)
-	p.says(t, began, "a", errInvalidRequest, 0, 2, Accept, Accept)
-	p.says(t, began, "a", errInvalidRequest, 0, 0, 5)
-	p.says(t, began, "a", errInvalidRecordState, 4, 5, Accept)
-	p.says(t, began, "a", errInvalidRecordState, 0, 1<<62, Accept)
-	if _, code := p.Acknowledge(began, "a", []Acknowledgement{{0, 1, []int8{Accept}}, {9, 9, []int8{Accept}}}); code != errInvalidRecordState || p.NeedsWrite() {
+	p.says(t, began, "a", errcode.InvalidRequest, 3, 2, Accept)
+	p.says(t, began, "a", errcode.InvalidRequest, -1, 2, Accept)
+	p.says(t, began, "a", errcode.InvalidRequest, 0, 2, Accept, Accept)
+	p.says(t, began, "a", errcode.InvalidRequest, 0, 0, 5)
+	p.says(t, began, "a", errcode.InvalidRecordState, 4, 5, Accept)
+	p.says(t, began, "a", errcode.InvalidRecordState, 0, 1<<62, Accept)
+	if _, code := p.Acknowledge(began, "a", []Acknowledgement{{0, 1, []int8{Accept}}, {9, 9, []int8{Accept}}}); code != errcode.InvalidRecordState || p.NeedsWrite() {
 		t.Errorf("half of a refused request counts: error code %d", code)
 	}
 }
@@ -209,7 +211,7 @@ func TestTheWindowIsBounded(t *testing.T) {
 	if _, ok := p.Next(); ok {
 		t.Error("more than the window is offered")
 	}
-	p.says(t, began, "a", errNone, 0, 0, Accept)
+	p.says(t, began, "a", errcode.None, 0, 0, Accept)
 	p.save(began)
 	if from, ok := p.Next(); !ok || from != 100 {
 		t.Errorf("offered from %d on: %v", from, ok)
@@ -246,7 +248,7 @@ func TestRandomHistories(t *testing.T) {
 					if m != member || rng.IntN(2) == 0 || slices.Contains(waiting, o) {
 						continue
 					}
-					if write, code := p.Acknowledge(now, m, []Acknowledgement{{o, o, []int8{Accept}}}); code != errNone {
+					if write, code := p.Acknowledge(now, m, []Acknowledgement{{o, o, []int8{Accept}}}); code != errcode.None {
 						fail("%s cannot acknowledge %d: error code %d", m, o, code)
 					} else if write > 0 {
 						waiting = append(waiting, o)

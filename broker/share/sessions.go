@@ -1,6 +1,10 @@
 package share
 
-import "slices"
+import (
+	"slices"
+
+	"millrace/broker/errcode"
+)
 
 // Place is a partition of a topic.
 type Place struct {
@@ -12,13 +16,6 @@ type Place struct {
 const (
 	Opens  int32 = 0  // opens a new session, which replaces an old one
 	Closes int32 = -1 // closes the session and releases the member's locks
-)
-
-// Kafka's error codes, by their names in Errors.java.
-const (
-	errSessionNotFound     int16 = 122
-	errInvalidSessionEpoch int16 = 123
-	errSessionLimit        int16 = 133
 )
 
 // Member is a member of a share group.
@@ -83,15 +80,15 @@ func (s *Sessions) Fetch(m Member, conn uint64, epoch int32, add, forget []Place
 	if epoch == Opens {
 		return s.open(m, conn, add)
 	}
-	if code := s.next(m, epoch); code != errNone {
+	if code := s.next(m, epoch); code != errcode.None {
 		return Round{}, code
 	}
 	n := s.all[m]
 	if !s.add(n, add) {
-		return Round{}, errSessionLimit
+		return Round{}, errcode.ShareSessionLimitReached
 	}
 	s.forget(n, forget)
-	return Round{n.places, n.turn % max(len(n.places), 1)}, errNone
+	return Round{n.places, n.turn % max(len(n.places), 1)}, errcode.None
 }
 
 // open replaces the session of a member.
@@ -99,11 +96,11 @@ func (s *Sessions) open(m Member, conn uint64, places []Place) (Round, int16) {
 	s.Close(m)
 	n := &Session{places: make([]Place, 0, min(len(places), s.limits.Places)), set: placeSet{}, conn: conn, epoch: 1}
 	if len(s.all) >= s.limits.Sessions || !s.add(n, places) {
-		return Round{}, errSessionLimit
+		return Round{}, errcode.ShareSessionLimitReached
 	}
 	n.places = slices.Clone(n.places) // without the room of duplicates, which no limit counts
 	s.all[m] = n
-	return Round{Places: n.places}, errNone
+	return Round{Places: n.places}, errcode.None
 }
 
 // add adds partitions to a session. If that exceeds a limit, it adds none and returns false.
@@ -153,7 +150,7 @@ func (s *Sessions) Served(m Member, index int) {
 // Acknowledge checks a ShareAcknowledge.
 func (s *Sessions) Acknowledge(m Member, epoch int32) int16 {
 	if epoch == Opens {
-		return errInvalidSessionEpoch
+		return errcode.InvalidShareSessionEpoch
 	}
 	return s.next(m, epoch)
 }
@@ -163,16 +160,16 @@ func (s *Sessions) next(m Member, epoch int32) int16 {
 	n := s.all[m]
 	switch {
 	case n == nil:
-		return errSessionNotFound
+		return errcode.ShareSessionNotFound
 	case epoch == Closes:
 	case epoch != n.epoch:
-		return errInvalidSessionEpoch
+		return errcode.InvalidShareSessionEpoch
 	case n.epoch == 1<<31-1:
 		n.epoch = 1
 	default:
 		n.epoch++
 	}
-	return errNone
+	return errcode.None
 }
 
 // Close closes a session and returns its partitions.

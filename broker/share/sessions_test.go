@@ -3,6 +3,8 @@ package share
 import (
 	"slices"
 	"testing"
+
+	"millrace/broker/errcode"
 )
 
 func TestSessionsCountTheirRequests(t *testing.T) {
@@ -17,23 +19,23 @@ func TestSessionsCountTheirRequests(t *testing.T) {
 			t.Errorf("epoch %d: %v and error code %d, want %v and %d", epoch, got, c, want, code)
 		}
 	}
-	fetch(1, nil, nil, errSessionNotFound)
-	fetch(0, []Place{a, b, a}, nil, errNone, a, b)
-	fetch(2, nil, nil, errInvalidSessionEpoch)
-	fetch(1, []Place{c}, []Place{a}, errNone, b, c)
-	if code := s.Acknowledge(m, 2); code != errNone {
+	fetch(1, nil, nil, errcode.ShareSessionNotFound)
+	fetch(0, []Place{a, b, a}, nil, errcode.None, a, b)
+	fetch(2, nil, nil, errcode.InvalidShareSessionEpoch)
+	fetch(1, []Place{c}, []Place{a}, errcode.None, b, c)
+	if code := s.Acknowledge(m, 2); code != errcode.None {
 		t.Error(code)
 	}
-	if code := s.Acknowledge(m, 0); code != errInvalidSessionEpoch {
+	if code := s.Acknowledge(m, 0); code != errcode.InvalidShareSessionEpoch {
 		t.Error(code)
 	}
-	fetch(3, nil, nil, errNone, b, c)
-	fetch(0, []Place{a}, nil, errNone, a) // begins anew
+	fetch(3, nil, nil, errcode.None, b, c)
+	fetch(0, []Place{a}, nil, errcode.None, a) // begins anew
 
-	if _, code := s.Fetch(Member{"g", "n"}, 8, 0, nil, nil); code != errNone {
+	if _, code := s.Fetch(Member{"g", "n"}, 8, 0, nil, nil); code != errcode.None {
 		t.Error(code)
 	}
-	if _, code := s.Fetch(Member{"g", "o"}, 8, 0, nil, nil); code != errSessionLimit {
+	if _, code := s.Fetch(Member{"g", "o"}, 8, 0, nil, nil); code != errcode.ShareSessionLimitReached {
 		t.Error(code)
 	}
 	if got := s.Lost(m, 6); got != nil || s.Len() != 2 {
@@ -71,7 +73,7 @@ func TestASessionGoesOnAfterThePartitionThatWasServed(t *testing.T) {
 	allocations := testing.AllocsPerRun(2000, func() {
 		epoch++
 		round, code := s.Fetch(m, 1, epoch, again, nil)
-		if code != errNone || round.First != int(epoch-1)*5%1000 {
+		if code != errcode.None || round.First != int(epoch-1)*5%1000 {
 			t.Fatalf("request %d begins at %d, error code %d", epoch, round.First, code)
 		}
 		s.Served(m, round.First+4)
@@ -92,13 +94,13 @@ func TestSessionsHaveLimitedPartitions(t *testing.T) {
 			t.Errorf("%s, epoch %d: error code %d and %d partitions, want %d and %d", id, epoch, c, len(round.Places), code, places)
 		}
 	}
-	fetch("m", Opens, placesOf(0, 11), nil, errSessionLimit, 0)
-	fetch("m", Opens, placesOf(0, 8), nil, errNone, 8)
-	fetch("m", 1, placesOf(0, 11), nil, errSessionLimit, 0)
-	fetch("m", 2, placesOf(0, 10), nil, errNone, 10)
-	fetch("n", Opens, placesOf(0, 6), nil, errSessionLimit, 0)
-	fetch("m", 3, nil, placesOf(0, 1), errNone, 9)
-	fetch("n", Opens, placesOf(0, 6), nil, errNone, 6)
+	fetch("m", Opens, placesOf(0, 11), nil, errcode.ShareSessionLimitReached, 0)
+	fetch("m", Opens, placesOf(0, 8), nil, errcode.None, 8)
+	fetch("m", 1, placesOf(0, 11), nil, errcode.ShareSessionLimitReached, 0)
+	fetch("m", 2, placesOf(0, 10), nil, errcode.None, 10)
+	fetch("n", Opens, placesOf(0, 6), nil, errcode.ShareSessionLimitReached, 0)
+	fetch("m", 3, nil, placesOf(0, 1), errcode.None, 9)
+	fetch("n", Opens, placesOf(0, 6), nil, errcode.None, 6)
 	s.Close(Member{"g", "m"})
-	fetch("n", Opens, placesOf(0, 10), nil, errNone, 10)
+	fetch("n", Opens, placesOf(0, 10), nil, errcode.None, 10)
 }

@@ -104,7 +104,7 @@ func (g *consumerGroup) commit(c *requests, member string, epoch int32, p partID
 	t.Topic, t.Partitions = p.topic, append(t.Partitions, rp)
 	req.Topics = append(req.Topics, t)
 	least := g.least(p)
-	g.ask(c, func(now time.Time, s *group.Shard, token any) coordinator.Effects {
+	g.ask(c, func(now time.Time, s *group.Machine, token any) coordinator.Effects {
 		return s.OffsetCommit(now, token, group.Client{}, 9, req)
 	}, func(r kmsg.Response) int16 { return r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode }, func(code int16) {
 		g.w.tracef("%s in epoch %d commits %d for %s: %d", member, epoch, offset, p, code)
@@ -147,7 +147,7 @@ func (g *consumerGroup) unsettled() string {
 		return fmt.Sprintf("%d of %d partitions have an owner", len(owner), g.topic.partitions)
 	}
 	state := "the coordinator is not there"
-	runAt(g.w.node(g.w.ledger.image(g.offsets).Leader).groups, func(now time.Time, s *group.Shard, token any) coordinator.Effects {
+	runAt(g.w.node(g.w.ledger.image(g.offsets).Leader).groups, func(now time.Time, s *group.Machine, token any) coordinator.Effects {
 		req := kmsg.NewPtrConsumerGroupDescribeRequest()
 		req.Groups = []string{g.id}
 		return s.ConsumerGroupDescribe(now, token, group.Client{}, 1, req)
@@ -167,7 +167,7 @@ func (g *consumerGroup) unsettled() string {
 // checkOffsets compares the offsets that the coordinator has with those that it has acknowledged.
 func (g *consumerGroup) checkOffsets() {
 	has := map[partID]int64{}
-	g.w.node(g.w.ledger.image(g.offsets).Leader).groups.View(func(s *group.Shard) {
+	g.w.node(g.w.ledger.image(g.offsets).Leader).groups.View(func(s *group.Machine) {
 		s.Committed(func(id, topic string, partition int32, offset int64) {
 			if id == g.id {
 				has[partID{topic, partition}] = offset

@@ -115,7 +115,7 @@ func (m *consumerMember) beat(epoch int32, then func()) {
 	m.beatAt = m.w.now
 	sent := m.w.now
 	var r *kmsg.ConsumerGroupHeartbeatResponse
-	m.g.ask(m.requests, func(now time.Time, s *group.Shard, token any) coordinator.Effects {
+	m.g.ask(m.requests, func(now time.Time, s *group.Machine, token any) coordinator.Effects {
 		return s.ConsumerGroupHeartbeat(now, token, group.Client{ID: "sim", Host: "/10.0.0.1"}, nil, 1, req)
 	}, func(answer kmsg.Response) int16 {
 		r = answer.(*kmsg.ConsumerGroupHeartbeatResponse)
@@ -173,7 +173,7 @@ func (m *consumerMember) fetch(p int32) {
 	req.Groups = append(req.Groups, g)
 	id := partID{m.g.topic.name, p}
 	least, offset := m.g.least(id), int64(-1)
-	m.g.ask(m.requests, func(now time.Time, s *group.Shard, token any) coordinator.Effects {
+	m.g.ask(m.requests, func(now time.Time, s *group.Machine, token any) coordinator.Effects {
 		return s.OffsetFetch(now, token, group.Client{}, 9, req)
 	}, func(r kmsg.Response) int16 {
 		got := r.(*kmsg.OffsetFetchResponse).Groups[0]
@@ -229,7 +229,7 @@ func (m *classicMember) run() {
 	req.Group, req.MemberID, req.ProtocolType = m.g.id, m.id, "consumer"
 	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = int32(groupSession.Milliseconds()), int32(groupSession.Milliseconds())
 	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: metadata.AppendTo(nil)}}
-	m.g.ask(m.requests, func(now time.Time, s *group.Shard, token any) coordinator.Effects {
+	m.g.ask(m.requests, func(now time.Time, s *group.Machine, token any) coordinator.Effects {
 		return s.JoinGroup(now, token, group.Client{}, 3, req)
 	}, func(r kmsg.Response) int16 {
 		j := r.(*kmsg.JoinGroupResponse)
@@ -259,7 +259,7 @@ func (m *classicMember) sync() {
 	req := kmsg.NewPtrSyncGroupRequest()
 	req.Group, req.MemberID, req.Generation = m.g.id, m.id, m.generation
 	req.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: m.id, MemberAssignment: assignment.AppendTo(nil)}}
-	m.g.ask(m.requests, func(now time.Time, s *group.Shard, token any) coordinator.Effects {
+	m.g.ask(m.requests, func(now time.Time, s *group.Machine, token any) coordinator.Effects {
 		return s.SyncGroup(now, token, group.Client{}, 3, req)
 	}, func(r kmsg.Response) int16 { return r.(*kmsg.SyncGroupResponse).ErrorCode }, m.then(func() { m.commit(0) }))
 }
@@ -277,7 +277,7 @@ func (m *classicMember) commit(n int) {
 	}
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Group, req.MemberID = m.g.id, m.id
-	m.g.ask(m.requests, func(now time.Time, s *group.Shard, token any) coordinator.Effects {
+	m.g.ask(m.requests, func(now time.Time, s *group.Machine, token any) coordinator.Effects {
 		return s.LeaveGroup(now, token, group.Client{}, 2, req)
 	}, func(r kmsg.Response) int16 { return r.(*kmsg.LeaveGroupResponse).ErrorCode }, func(int16) { m.g.begin() })
 }

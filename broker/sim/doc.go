@@ -8,8 +8,8 @@
 //	      ^                  proposals ──> simraft.Log ── raft.Image.Apply (real) ──> images, late and skipping
 //	      └── checks continuously, and once more after all is healed
 //
-//	transactional producers ──> txn.Shard (real) ──┐
-//	members of groups ────────> group.Shard (real) ┴─ coordinator.Runner (real), in the node that leads the partition of its log
+//	transactional producers ──> txn.Machine (real) ──┐
+//	members of groups ────────> group.Machine (real) ┴─ coordinator.Runner (real), in the node that leads the partition of its log
 //	members of share groups ──> delivery.Shares (real), in the nodes that lead the topic's partitions
 //
 // Everything happens in events on one goroutine, in an order that the seed draws: a run repeats exactly. A failure

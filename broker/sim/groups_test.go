@@ -19,19 +19,19 @@ import (
 // The broker's part of groups: their coordinator, which runs in the node that leads the partition of their log. See broker/groups.go and
 // groups_topics.go.
 
-type groupStep func(now time.Time, s *group.Shard, token any) coordinator.Effects
+type groupStep func(now time.Time, s *group.Machine, token any) coordinator.Effects
 
 func (n *node) coordinateGroups(p *replica.Partition) {
-	var c *coordinator.Runner[*group.Shard]
+	var c *coordinator.Runner[*group.Machine]
 	cfg := n.groupConfig()
-	c = coordinator.New(recordlog.New(p, 8<<10, n.w.wall), coordinator.Options[*group.Shard]{
-		New: func() *group.Shard { return group.NewShard(cfg) }, Now: n.w.wall, Code: func(error) int16 { return codeNotCoordinator },
+	c = coordinator.New(recordlog.New(p, 8<<10, n.w.wall), coordinator.Options[*group.Machine]{
+		New: func() *group.Machine { return group.NewMachine(cfg) }, Now: n.w.wall, Code: func(error) int16 { return codeNotCoordinator },
 		Go: func(load func()) { n.after(n.w.between(0, 100*ms), load) },
 		Call: func(call any) {
 			n.after(n.w.between(0, 20*ms), func() {
 				job := call.(*group.Job)
 				job.Run()
-				c.Run(func(now time.Time, s *group.Shard) coordinator.Effects { return s.Done(now, job) })
+				c.Run(func(now time.Time, s *group.Machine) coordinator.Effects { return s.Done(now, job) })
 			})
 		},
 		Logger: slog.New(slog.DiscardHandler),
@@ -120,7 +120,7 @@ func (g *groupWorld) describe() string {
 	s := g.w.describe()
 	for _, n := range g.w.nodes {
 		if n.groups != nil {
-			n.groups.View(func(*group.Shard) { s += fmt.Sprintf("\n  node %d coordinates", n.id) })
+			n.groups.View(func(*group.Machine) { s += fmt.Sprintf("\n  node %d coordinates", n.id) })
 		}
 	}
 	return s

@@ -59,8 +59,8 @@ type node struct {
 	ending      bool // it has met an error that it cannot live with
 	waits       []func() bool
 	// The coordinators of all transactional ids, and of all groups, while it leads their partitions.
-	coordinator *coordinator.Runner[*txn.Shard]
-	groups      *coordinator.Runner[*group.Shard]
+	coordinator *coordinator.Runner[*txn.Machine]
+	groups      *coordinator.Runner[*group.Machine]
 	topics      *raft.TopicView  // of the groups
 	shares      *delivery.Shares // of share groups in the partitions that it leads
 }

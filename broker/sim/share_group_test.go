@@ -160,7 +160,7 @@ func (s *shareGroup) left() string {
 	}
 	has := map[int32]int64{}
 	if n := s.w.node(s.w.ledger.image(s.offsets).Leader); n.groups != nil {
-		n.groups.View(func(g *group.Shard) {
+		n.groups.View(func(g *group.Machine) {
 			req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 			q := kmsg.NewDescribeShareGroupOffsetsRequestGroup()
 			q.GroupID = s.id

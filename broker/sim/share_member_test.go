@@ -104,7 +104,7 @@ func (m *shareMember) beat() {
 	}
 	m.beatAt = m.w.now
 	var r *kmsg.ShareGroupHeartbeatResponse
-	m.g.ask(m.requests, func(now time.Time, s *group.Shard, token any) coordinator.Effects {
+	m.g.ask(m.requests, func(now time.Time, s *group.Machine, token any) coordinator.Effects {
 		return s.ShareGroupHeartbeat(now, token, group.Client{ID: "sim", Host: "/10.0.0.1"}, 1, req)
 	}, func(answer kmsg.Response) int16 { r = answer.(*kmsg.ShareGroupHeartbeatResponse); return r.ErrorCode }, func(code int16) {
 		switch code {

@@ -41,7 +41,7 @@ func (n *node) askShareState(q *delivery.Question, done func(delivery.Answer)) {
 	}
 	var state *record.ShareState
 	n.peer(n.w.groups.offsets, patience, func(to *node, answer func(int16)) {
-		runAt(to.groups, func(now time.Time, s *group.Shard, token any) coordinator.Effects {
+		runAt(to.groups, func(now time.Time, s *group.Machine, token any) coordinator.Effects {
 			if q.Save == nil {
 				return s.LoadShareState(now, token, q.Group, q.Topic, q.Partition, q.LeaderEpoch)
 			}

@@ -147,7 +147,7 @@ func (n *node) coordinates(p *replica.Partition) {
 
 func (n *node) coordinateTransactions(p *replica.Partition) {
 	epoch, _ := p.LeaderEpoch()
-	var c *coordinator.Runner[*txn.Shard]
+	var c *coordinator.Runner[*txn.Machine]
 	cfg := txn.Config{
 		MaxTimeout: time.Hour, IDExpiration: time.Hour, ExpiryInterval: time.Hour, CoordinatorEpoch: epoch,
 		NewProducerID: func() (int64, bool) { n.w.txns.ids++; return n.w.txns.ids, true },
@@ -157,8 +157,8 @@ func (n *node) coordinateTransactions(p *replica.Partition) {
 	if n.w.plan.missing == committedOutcomes {
 		log = hastyLog{log}
 	}
-	c = coordinator.New(log, coordinator.Options[*txn.Shard]{
-		New: func() *txn.Shard { return txn.NewShard(cfg) }, Now: n.w.wall, Code: func(error) int16 { return codeNotCoordinator },
+	c = coordinator.New(log, coordinator.Options[*txn.Machine]{
+		New: func() *txn.Machine { return txn.NewMachine(cfg) }, Now: n.w.wall, Code: func(error) int16 { return codeNotCoordinator },
 		Go:     func(load func()) { n.after(n.w.between(0, 100*ms), load) },
 		Call:   func(call any) { n.after(0, func() { n.mark(c, call) }) },
 		Logger: slog.New(slog.DiscardHandler),
@@ -187,7 +187,7 @@ type replyTo func(kmsg.Response)
 // Reply implements coordinator.Caller.
 func (f replyTo) Reply(r kmsg.Response) { f(r) }
 
-type txnStep func(now time.Time, s *txn.Shard, token any) coordinator.Effects
+type txnStep func(now time.Time, s *txn.Machine, token any) coordinator.Effects
 
 // runAt runs a request at a coordinator; nil: it is not here.
 func runAt[M coordinator.Machine](c *coordinator.Runner[M], step func(now time.Time, m M, token any) coordinator.Effects, answer func(r kmsg.Response, code int16)) {
@@ -222,7 +222,7 @@ func (n *node) peer(p *partLedger, patience time.Duration, do func(to *node, ans
 }
 
 // mark has the markers of a transaction written.
-func (n *node) mark(c *coordinator.Runner[*txn.Shard], call any) {
+func (n *node) mark(c *coordinator.Runner[*txn.Machine], call any) {
 	m, ok := call.(*txn.Markers)
 	if !ok {
 		return
@@ -233,7 +233,7 @@ func (n *node) mark(c *coordinator.Runner[*txn.Shard], call any) {
 		send := func() {
 			n.peer(page, 2*time.Second, func(to *node, answer func(int16)) { to.endTransaction(page, marker, answer) }, func(code int16) {
 				n.w.tracef("node %d hears of the marker of %+v for %s: %d", n.id, marker, page, code)
-				c.Run(func(now time.Time, s *txn.Shard) coordinator.Effects {
+				c.Run(func(now time.Time, s *txn.Machine) coordinator.Effects {
 					return s.MarkerAnswered(now, m, p, code)
 				})
 			})
@@ -281,7 +281,7 @@ func (n *node) endOffsets(m sequence.Marker, answer func(int16)) {
 	}
 	token := replyTo(func(r kmsg.Response) { answer(r.(*kmsg.EndTxnResponse).ErrorCode) })
 	marker := group.Marker{Transaction: group.Transaction(m.Transaction), MarkerEpoch: m.MarkerEpoch, Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch}
-	if code := n.groups.Run(func(now time.Time, s *group.Shard) coordinator.Effects { return s.EndTransaction(now, token, marker) }); code != codeNone {
+	if code := n.groups.Run(func(now time.Time, s *group.Machine) coordinator.Effects { return s.EndTransaction(now, token, marker) }); code != codeNone {
 		answer(code)
 	}
 }
@@ -298,7 +298,7 @@ func (n *node) commitOffset(c *txnClient, version int16, req *kmsg.TxnOffsetComm
 			return
 		}
 		token := replyTo(func(r kmsg.Response) { answer(r.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode) })
-		if code := n.groups.Run(func(now time.Time, s *group.Shard) coordinator.Effects {
+		if code := n.groups.Run(func(now time.Time, s *group.Machine) coordinator.Effects {
 			return s.TxnOffsetCommit(now, token, version, req, group.Transaction(t))
 		}); code != codeNone {
 			answer(code)
@@ -311,7 +311,7 @@ func (n *node) ask(c *txnClient, producerID int64, epoch int16, page *partLedger
 	q := &txn.Question{ID: c.id, ProducerID: producerID, Epoch: epoch, Add: c.newer, Partitions: []txn.Partition{{Topic: page.id.topic, Partition: page.id.index}}}
 	var t txn.Transaction
 	n.peer(n.w.txns.state, 2*time.Second, func(to *node, reply func(int16)) {
-		runAt(to.coordinator, func(now time.Time, s *txn.Shard, token any) coordinator.Effects { return s.Ask(now, token, q) }, func(r kmsg.Response, code int16) {
+		runAt(to.coordinator, func(now time.Time, s *txn.Machine, token any) coordinator.Effects { return s.Ask(now, token, q) }, func(r kmsg.Response, code int16) {
 			if code == codeNone {
 				a := r.(*txn.Answer)
 				t, code = a.Transaction, a.Codes[0]
@@ -531,7 +531,7 @@ func (t *txnWorld) checkOutputs(outputs map[string]map[int64]int) {
 	if !w.until(10*time.Second, func() bool {
 		n, loaded := w.node(w.ledger.image(t.offsets).Leader), false
 		if n.groups != nil {
-			n.groups.View(func(s *group.Shard) {
+			n.groups.View(func(s *group.Machine) {
 				loaded = true
 				s.Committed(func(group, _ string, _ int32, offset int64) { offsets[group] = offset })
 			})

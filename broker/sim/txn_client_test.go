@@ -102,7 +102,7 @@ func (c *txnClient) init() {
 	req.TransactionalID, req.TransactionTimeoutMillis = &c.id, 5000
 	req.ProducerID, req.ProducerEpoch = -1, -1
 	var r *kmsg.InitProducerIDResponse
-	c.coordinate(func(now time.Time, s *txn.Shard, token any) coordinator.Effects {
+	c.coordinate(func(now time.Time, s *txn.Machine, token any) coordinator.Effects {
 		return s.InitProducerID(now, token, 5, req)
 	},
 		func(answer kmsg.Response) int16 { r = answer.(*kmsg.InitProducerIDResponse); return r.ErrorCode },
@@ -137,7 +137,7 @@ func (c *txnClient) begin() {
 	req.Group, req.RequireStable, req.Topics = c.group(), c.w.plan.missing != stableOffsets, append(req.Topics, t)
 	at := int64(0)
 	c.request(c.t.offsets, func(n *node, answer func(int16)) {
-		runAt(n.groups, func(now time.Time, s *group.Shard, token any) coordinator.Effects {
+		runAt(n.groups, func(now time.Time, s *group.Machine, token any) coordinator.Effects {
 			return s.OffsetFetch(now, token, group.Client{}, 7, req)
 		}, func(r kmsg.Response, code int16) {
 			if code == codeNone {
@@ -201,7 +201,7 @@ func (c *txnClient) add() {
 		t.Topic, t.Partitions = b.page.id.topic, []int32{b.page.id.index}
 		req.Topics = append(req.Topics, t)
 	}
-	c.coordinate(func(now time.Time, s *txn.Shard, token any) coordinator.Effects {
+	c.coordinate(func(now time.Time, s *txn.Machine, token any) coordinator.Effects {
 		return s.AddPartitionsToTxn(now, token, 3, req)
 	},
 		func(r kmsg.Response) int16 {
@@ -221,7 +221,7 @@ func (c *txnClient) addOffsets() {
 	}
 	req := kmsg.NewPtrAddOffsetsToTxnRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = c.id, c.producer, c.epoch, c.group()
-	c.coordinate(func(now time.Time, s *txn.Shard, token any) coordinator.Effects {
+	c.coordinate(func(now time.Time, s *txn.Machine, token any) coordinator.Effects {
 		return s.AddOffsetsToTxn(now, token, 3, req, txn.Partition{Topic: offsetsTopic})
 	}, func(r kmsg.Response) int16 { return r.(*kmsg.AddOffsetsToTxnResponse).ErrorCode },
 		func(code int16) { c.after(code, c.write, c.addOffsets) })
@@ -310,7 +310,7 @@ func (c *txnClient) end(commit bool) {
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = c.id, c.producer, c.epoch, commit
 	var r *kmsg.EndTxnResponse
 	sent := c.w.now
-	c.coordinate(func(now time.Time, s *txn.Shard, token any) coordinator.Effects {
+	c.coordinate(func(now time.Time, s *txn.Machine, token any) coordinator.Effects {
 		return s.EndTxn(now, token, version, req)
 	},
 		func(answer kmsg.Response) int16 { r = answer.(*kmsg.EndTxnResponse); return r.ErrorCode },

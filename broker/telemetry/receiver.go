@@ -7,18 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/engine/batch"
-)
-
-// Kafka's error codes, by their names in Errors.java.
-const (
-	errNone                   int16 = 0
-	errInvalidRequest         int16 = 42
-	errUnsupportedCompression int16 = 76
-	errInvalidRecord          int16 = 87
-	errThrottlingQuota        int16 = 89
-	errUnknownSubscriptionID  int16 = 117
-	errTelemetryTooLarge      int16 = 118
 )
 
 const (
@@ -97,13 +87,13 @@ func (r *Receiver) Subscriptions(c Client) (Wanted, int16) {
 	defer r.mu.Unlock()
 	known, now := r.client(c), r.o.Now()
 	if last := latest(known.asked, known.pushed); !known.renew && !last.IsZero() && now.Sub(last) < known.wish.interval {
-		return Wanted{}, errThrottlingQuota
+		return Wanted{}, errcode.ThrottlingQuotaExceeded
 	}
 	known.asked, known.renew = now, false
 	return Wanted{
 		Instance: c.Instance, SubscriptionID: known.wish.id, Metrics: known.wish.metrics, Interval: known.wish.interval,
 		Codecs: codecs, MaxBytes: r.o.MaxBytes,
-	}, errNone
+	}, errcode.None
 }
 
 func latest(a, b time.Time) time.Time {
@@ -124,15 +114,15 @@ type Pushed struct {
 // Push adds the metrics of a client and returns the error code for the answer.
 func (r *Receiver) Push(c Client, p Pushed) int16 {
 	if c.Instance == [16]byte{} {
-		return errInvalidRequest
+		return errcode.InvalidRequest
 	}
 	wanted, code := r.admit(c, &p)
-	if code != errNone || len(p.Metrics) == 0 {
+	if code != errcode.None || len(p.Metrics) == 0 {
 		return code
 	}
 	points, err := read(p.Codec, p.Metrics)
 	if err != nil {
-		return errInvalidRecord
+		return errcode.InvalidRecord
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -144,7 +134,7 @@ func (r *Receiver) Push(c Client, p Pushed) int16 {
 			}
 		}
 	}
-	return errNone
+	return errcode.None
 }
 
 // admit checks a push except for its metrics, and returns the client's subscriptions.
@@ -153,7 +143,7 @@ func (r *Receiver) admit(c Client, p *Pushed) ([]*Subscription, int16) {
 	defer r.mu.Unlock()
 	known, now := r.client(c), r.o.Now()
 	if known.ended {
-		return nil, errInvalidRequest
+		return nil, errcode.InvalidRequest
 	}
 	known.ended = p.Ending
 	// The first push after a request for subscriptions may be early, because clients spread their pushes over the
@@ -161,18 +151,18 @@ func (r *Receiver) admit(c Client, p *Pushed) ([]*Subscription, int16) {
 	early := !known.asked.After(known.pushed) && !known.pushed.IsZero() && now.Sub(known.pushed) < known.wish.interval
 	switch {
 	case early && !p.Ending:
-		return nil, errThrottlingQuota
+		return nil, errcode.ThrottlingQuotaExceeded
 	case p.SubscriptionID != known.wish.id:
 		known.renew = true
-		return nil, errUnknownSubscriptionID
+		return nil, errcode.UnknownSubscriptionID
 	case p.Codec < 0 || p.Codec > int8(batch.Zstd):
 		known.renew = true
-		return nil, errUnsupportedCompression
+		return nil, errcode.UnsupportedCompressionType
 	case len(p.Metrics) > r.o.MaxBytes:
-		return nil, errTelemetryTooLarge
+		return nil, errcode.TelemetryTooLarge
 	}
 	known.pushed = now
-	return known.wish.subscriptions, errNone
+	return known.wish.subscriptions, errcode.None
 }
 
 // client returns the state of a client with current subscriptions. It adds unknown clients. mu must be held.

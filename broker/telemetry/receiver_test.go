@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/engine/batch"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -40,7 +41,7 @@ func instance(n byte) Client {
 func (w *world) ask(c Client) Wanted {
 	w.t.Helper()
 	wanted, code := w.Subscriptions(c)
-	if code != errNone {
+	if code != errcode.None {
 		w.t.Fatalf("error code %d", code)
 	}
 	return wanted
@@ -103,7 +104,7 @@ func TestMetricsOfAllClientsAreAddedUp(t *testing.T) {
 	w := newWorld(t, everything("all"))
 	for n := range byte(3) {
 		c := instance(n + 1)
-		w.push(errNone, c, w.ask(c).SubscriptionID, nil, counter("sent", 1, int64(n)+10), gauge("lag", float64(n)), histogram("latency", 2, 0.5))
+		w.push(errcode.None, c, w.ask(c).SubscriptionID, nil, counter("sent", 1, int64(n)+10), gauge("lag", float64(n)), histogram("latency", 2, 0.5))
 	}
 	w.wantLine(`millrace_client_metric_total{subscription="all",metric="sent"} 33`)
 	w.wantLine(`millrace_client_metric_total{subscription="all",metric="latency.count"} 6`)
@@ -114,7 +115,7 @@ func TestMetricsOfAllClientsAreAddedUp(t *testing.T) {
 
 	// The next interval: what it has so far is not shown before it is over.
 	w.now = w.now.Add(time.Minute)
-	w.push(errNone, instance(1), w.ask(instance(1)).SubscriptionID, nil, gauge("lag", 100))
+	w.push(errcode.None, instance(1), w.ask(instance(1)).SubscriptionID, nil, gauge("lag", 100))
 	w.wantLine(`millrace_client_metric{subscription="all",metric="lag",of="max"} 2`)
 }
 
@@ -133,7 +134,7 @@ func TestSubscriptionsChooseClientsAndMetrics(t *testing.T) {
 	if got := w.ask(far); !slices.Equal(got.Metrics, []string{"org.consumer."}) || got.Interval != intervalDefault {
 		t.Errorf("%+v", got)
 	}
-	w.push(errNone, near, got.SubscriptionID, nil, counter("org.producer.sent", 1, 1), counter("org.consumer.read", 1, 2), counter("other", 1, 3))
+	w.push(errcode.None, near, got.SubscriptionID, nil, counter("org.producer.sent", 1, 1), counter("org.consumer.read", 1, 2), counter("other", 1, 3))
 	w.wantLine(`millrace_client_metric_total{subscription="producers",metric="org.producer.sent"} 1`)
 	w.wantLine(`millrace_client_metric_total{subscription="slow",metric="org.consumer.read"} 2`)
 	if text := w.text(); strings.Count(text, "millrace_client_metric_total{") != 2 {
@@ -164,15 +165,15 @@ func TestClientsKeepToTheInterval(t *testing.T) {
 		t.Fatal("no instance id")
 	}
 	c.Instance = wanted.Instance
-	if _, code := w.Subscriptions(c); code != errThrottlingQuota {
+	if _, code := w.Subscriptions(c); code != errcode.ThrottlingQuotaExceeded {
 		t.Errorf("asked again at once: error code %d", code)
 	}
-	w.push(errNone, c, wanted.SubscriptionID, nil, gauge("a", 1)) // the first may come early
+	w.push(errcode.None, c, wanted.SubscriptionID, nil, gauge("a", 1)) // the first may come early
 	w.now = w.now.Add(time.Second)
-	w.push(errThrottlingQuota, c, wanted.SubscriptionID, nil, gauge("a", 1))
-	w.push(errNone, c, wanted.SubscriptionID, func(p *Pushed) { p.Ending = true }, gauge("a", 1))
+	w.push(errcode.ThrottlingQuotaExceeded, c, wanted.SubscriptionID, nil, gauge("a", 1))
+	w.push(errcode.None, c, wanted.SubscriptionID, func(p *Pushed) { p.Ending = true }, gauge("a", 1))
 	w.now = w.now.Add(time.Hour)
-	w.push(errInvalidRequest, c, wanted.SubscriptionID, nil, gauge("a", 1)) // after its last one
+	w.push(errcode.InvalidRequest, c, wanted.SubscriptionID, nil, gauge("a", 1)) // after its last one
 }
 
 func TestAChangedSubscriptionIsAskedForAtOnce(t *testing.T) {
@@ -180,27 +181,27 @@ func TestAChangedSubscriptionIsAskedForAtOnce(t *testing.T) {
 	c := instance(1)
 	old := w.ask(c)
 	w.Subscribe([]Subscription{{Name: "new", Metrics: []string{"a"}, Interval: time.Minute}})
-	w.push(errUnknownSubscriptionID, c, old.SubscriptionID, nil, gauge("a", 1))
-	w.push(errNone, c, w.ask(c).SubscriptionID, nil, gauge("a", 1))
+	w.push(errcode.UnknownSubscriptionID, c, old.SubscriptionID, nil, gauge("a", 1))
+	w.push(errcode.None, c, w.ask(c).SubscriptionID, nil, gauge("a", 1))
 
 	other := newWorld(t, Subscription{Name: "new", Metrics: []string{"a"}, Interval: time.Minute})
-	other.push(errNone, c, func() int32 { w.now = w.now.Add(time.Hour); return w.ask(c).SubscriptionID }(), nil, gauge("a", 1)) // another broker
+	other.push(errcode.None, c, func() int32 { w.now = w.now.Add(time.Hour); return w.ask(c).SubscriptionID }(), nil, gauge("a", 1)) // another broker
 }
 
 func TestBadPushes(t *testing.T) {
 	w := newWorld(t, everything("all"))
 	c := instance(1)
 	id := w.ask(c).SubscriptionID
-	w.push(errInvalidRequest, Client{}, id, nil)
-	w.push(errTelemetryTooLarge, c, id, func(p *Pushed) { p.Metrics = make([]byte, 10_001) })
-	w.push(errUnsupportedCompression, c, id, func(p *Pushed) { p.Codec = 5 })
-	w.push(errNone, c, id, func(p *Pushed) { p.Metrics = nil })
+	w.push(errcode.InvalidRequest, Client{}, id, nil)
+	w.push(errcode.TelemetryTooLarge, c, id, func(p *Pushed) { p.Metrics = make([]byte, 10_001) })
+	w.push(errcode.UnsupportedCompressionType, c, id, func(p *Pushed) { p.Codec = 5 })
+	w.push(errcode.None, c, id, func(p *Pushed) { p.Metrics = nil })
 	for _, bad := range [][]byte{[]byte("hello"), push(gauge("a", 1))[:20], message(1, number(2, 7)), {0x0b, 0x0c}} {
 		w.now = w.now.Add(time.Minute)
-		w.push(errInvalidRecord, c, id, func(p *Pushed) { p.Metrics = bad })
+		w.push(errcode.InvalidRecord, c, id, func(p *Pushed) { p.Metrics = bad })
 	}
 	w.now = w.now.Add(time.Minute)
-	w.push(errInvalidRecord, c, id, func(p *Pushed) { p.Codec = int8(batch.Zstd) })
+	w.push(errcode.InvalidRecord, c, id, func(p *Pushed) { p.Codec = int8(batch.Zstd) })
 }
 
 // What clients name and claim makes no more series than the bound, and no false sums.
@@ -212,7 +213,7 @@ func TestWhatClientsNameIsBounded(t *testing.T) {
 		for i := range 200 {
 			metrics = append(metrics, gauge(fmt.Sprintf("m.%d.%d", n, i), 1))
 		}
-		w.push(errNone, c, w.ask(c).SubscriptionID, nil, metrics...)
+		w.push(errcode.None, c, w.ask(c).SubscriptionID, nil, metrics...)
 	}
 	if n := strings.Count(w.text(), `of="max"`); n != seriesMax {
 		t.Errorf("%d series, want %d", n, seriesMax)
@@ -221,7 +222,7 @@ func TestWhatClientsNameIsBounded(t *testing.T) {
 
 	odd := newWorld(t, everything("all"))
 	c := instance(1)
-	odd.push(errNone, c, odd.ask(c).SubscriptionID, nil,
+	odd.push(errcode.None, c, odd.ask(c).SubscriptionID, nil,
 		counter("since the start", 1, 1), counter("cumulative", 2, 1), counter("negative", 1, -1), gauge(`a"} 1`, 1), gauge("nan", math.NaN()), gauge(strings.Repeat("x", 201), 1))
 	if text := odd.text(); strings.Contains(text, "subscription=") {
 		t.Errorf("taken:\n%s", text)

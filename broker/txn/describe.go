@@ -4,11 +4,13 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeTransactions handles version 0 for transactional ids of this Shard.
-func (s *Shard) DescribeTransactions(now time.Time, token any, version int16, req *kmsg.DescribeTransactionsRequest) Effects {
+// DescribeTransactions handles version 0 for transactional ids of this Machine.
+func (s *Machine) DescribeTransactions(now time.Time, token any, version int16, req *kmsg.DescribeTransactionsRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrDescribeTransactionsResponse()
 	for _, id := range req.TransactionalIDs {
@@ -18,16 +20,16 @@ func (s *Shard) DescribeTransactions(now time.Time, token any, version int16, re
 	return s.take()
 }
 
-func (s *Shard) describe(id string) kmsg.DescribeTransactionsResponseTransactionState {
+func (s *Machine) describe(id string) kmsg.DescribeTransactionsResponseTransactionState {
 	r := kmsg.NewDescribeTransactionsResponseTransactionState()
 	r.TransactionalID = id
 	t := s.ids[id]
 	switch {
 	case id == "":
-		r.ErrorCode = errInvalidRequest
+		r.ErrorCode = errcode.InvalidRequest
 		return r
 	case t == nil:
-		r.ErrorCode = errTransactionalIDNotFound
+		r.ErrorCode = errcode.TransactionalIDNotFound
 		return r
 	}
 	r.State, r.TimeoutMillis, r.StartTimestamp = t.state.String(), t.timeoutMs, t.startMs
@@ -77,8 +79,8 @@ func (f *Filter) passes(t *transactional, now time.Time) bool {
 	return (named || len(f.producers) == 0) && f.states[t.state] && (f.olderMs < 0 || now.UnixMilli()-t.startMs > f.olderMs)
 }
 
-// ListTransactions replies with the transactional ids of this Shard that pass a filter.
-func (s *Shard) ListTransactions(now time.Time, token any, f *Filter) Effects {
+// ListTransactions replies with the transactional ids of this Machine that pass a filter.
+func (s *Machine) ListTransactions(now time.Time, token any, f *Filter) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrListTransactionsResponse()
 	for id, t := range s.ids {

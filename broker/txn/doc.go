@@ -1,11 +1,11 @@
 // Package txn is Kafka's transaction coordinator as a state machine. For each transactional id it has the producer, the
 // partitions of the current transaction and its outcome.
 //
-//	request, Question of a partition's leader ---> Shard ---> Effects { Records, Replies, Calls: Markers }
+//	request, Question of a partition's leader ---> Machine ---> Effects { Records, Replies, Calls: Markers }
 //	clock tick, answers to markers ------------->    ^             |
 //	Replay(record) ------------------------------ __transaction_state
 //
-// A Shard is the state of one partition of __transaction_state. It implements coordinator.Machine.
+// A Machine is the state of one partition of __transaction_state. It implements coordinator.Machine.
 //
 //	         first partition            EndTxn, timeout, new producer           all markers are written
 //	Empty ------------------> Ongoing ---------------------------> PrepareCommit -----------------> CompleteCommit
@@ -38,5 +38,5 @@
 //
 // # Time and threads
 //
-// The package has no clock: time is an argument. A Shard is not safe for concurrent use. Its Runner has a lock.
+// The package has no clock: time is an argument. A Machine is not safe for concurrent use. Its Runner has a lock.
 package txn

@@ -3,6 +3,8 @@ package txn
 import (
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -14,7 +16,7 @@ const newerEndTxn = 5
 //
 //	2  PRODUCER_FENCED
 //	5  the newer protocol
-func (s *Shard) EndTxn(now time.Time, token any, version int16, req *kmsg.EndTxnRequest) Effects {
+func (s *Machine) EndTxn(now time.Time, token any, version int16, req *kmsg.EndTxnRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrEndTxnResponse()
 	r.ProducerID, r.ProducerEpoch = noProducerID, noEpoch
@@ -22,7 +24,7 @@ func (s *Shard) EndTxn(now time.Time, token any, version int16, req *kmsg.EndTxn
 	q := request{id: req.TransactionalID, reply: reply(token, version, r), old: version < 2}
 	q.run = func(t *transactional) int16 {
 		if t == nil {
-			return errInvalidProducerIDMapping
+			return errcode.InvalidProducerIDMapping
 		}
 		if version < newerEndTxn {
 			return s.endOlder(t, from, req.Commit)
@@ -39,50 +41,50 @@ func (s *Shard) EndTxn(now time.Time, token any, version int16, req *kmsg.EndTxn
 // endOlder ends a transaction of the older protocol, in which a repeated request cannot be distinguished from the next
 // one. It can if the newer protocol ended the transaction: when Flink starts again, it repeats the commits of its last
 // checkpoint by the older one. Kafka answers PRODUCER_FENCED, and Flink reports that data was probably lost.
-func (s *Shard) endOlder(t *transactional, from identity, commit bool) int16 {
+func (s *Machine) endOlder(t *transactional, from identity, commit bool) int16 {
 	if commit && t.state == CompleteCommit && t.repeats(from) {
-		return errNone
+		return errcode.None
 	}
-	if code := t.is(from); code != errNone {
+	if code := t.is(from); code != errcode.None {
 		return code
 	}
 	switch {
 	case t.state == Ongoing:
 		s.change(t)
 		s.prepare(t, commit, olderProtocol)
-		return errNone
+		return errcode.None
 	case t.state == completed(commit):
-		return errNone
+		return errcode.None
 	}
-	return errInvalidTxnState
+	return errcode.InvalidTxnState
 }
 
 // endNewer ends a transaction of the newer protocol, in which a repeated request has the identity before the current one.
-func (s *Shard) endNewer(t *transactional, from identity, commit bool) int16 {
+func (s *Machine) endNewer(t *transactional, from identity, commit bool) int16 {
 	if t.repeats(from) {
 		switch {
 		case t.state == completed(commit):
-			return errNone
+			return errcode.None
 		case t.state == CompleteCommit:
-			return errInvalidTxnState
+			return errcode.InvalidTxnState
 		}
-		return errProducerFenced // the coordinator has aborted the transaction, or another producer uses the id
+		return errcode.ProducerFenced // the coordinator has aborted the transaction, or another producer uses the id
 	}
-	if code := t.is(from); code != errNone {
+	if code := t.is(from); code != errcode.None {
 		return code
 	}
 	switch {
 	case t.state != Ongoing && commit:
-		return errInvalidTxnState
+		return errcode.InvalidTxnState
 	case t.state != Ongoing:
 		return s.abortEmpty(t)
 	}
 	s.change(t)
 	if !s.prepare(t, commit, newerProtocol) {
-		return errCoordinatorLoadInProgress
+		return errcode.CoordinatorLoadInProgress
 	}
 	t.last = from
-	return errNone
+	return errcode.None
 }
 
 // repeats reports whether a client sends the identity that it had before its last transaction ended. In the older
@@ -106,12 +108,12 @@ func completed(commit bool) State {
 }
 
 // abortEmpty ends a transaction without partitions. It needs no markers, only a record with the new epoch.
-func (s *Shard) abortEmpty(t *transactional) int16 {
+func (s *Machine) abortEmpty(t *transactional) int16 {
 	next, nextID := t.epoch+1, t.producerID
 	if t.epoch >= lastEpoch {
 		id, ok := s.cfg.NewProducerID()
 		if !ok {
-			return errCoordinatorLoadInProgress
+			return errcode.CoordinatorLoadInProgress
 		}
 		next, nextID = 0, id
 	}
@@ -122,12 +124,12 @@ func (s *Shard) abortEmpty(t *transactional) int16 {
 	}
 	t.producerID, t.epoch, t.state, t.startMs, t.protocol = nextID, next, CompleteAbort, noStart, newerProtocol
 	s.write(t)
-	return errNone
+	return errcode.None
 }
 
 // prepare sets the outcome of an ongoing transaction. With the newer protocol it raises the epoch first. After the last
 // epoch it takes a new producer id; it returns false if none is available. change must have been called.
-func (s *Shard) prepare(t *transactional, commit bool, protocol int16) bool {
+func (s *Machine) prepare(t *transactional, commit bool, protocol int16) bool {
 	if protocol >= newerProtocol {
 		if t.epoch >= lastEpoch {
 			id, ok := s.cfg.NewProducerID()
@@ -142,7 +144,7 @@ func (s *Shard) prepare(t *transactional, commit bool, protocol int16) bool {
 	return true
 }
 
-func (s *Shard) decide(t *transactional, commit bool, protocol int16) {
+func (s *Machine) decide(t *transactional, commit bool, protocol int16) {
 	t.state, t.protocol = PrepareAbort, protocol
 	if commit {
 		t.state = PrepareCommit
@@ -154,7 +156,7 @@ func (s *Shard) decide(t *transactional, commit bool, protocol int16) {
 }
 
 // complete ends a transaction whose markers are all written.
-func (s *Shard) complete(t *transactional) {
+func (s *Machine) complete(t *transactional) {
 	s.change(t)
 	t.state = completed(t.state == PrepareCommit)
 	if t.nextID != noProducerID {
@@ -170,7 +172,7 @@ func (s *Shard) complete(t *transactional) {
 
 // fence fences the producer of an id whose record may be outdated, because the partitions may have seen newer epochs. A
 // transaction with a recorded outcome keeps it.
-func (s *Shard) fence(t *transactional) {
+func (s *Machine) fence(t *transactional) {
 	s.change(t)
 	t.stale, t.last = false, noIdentity
 	switch {

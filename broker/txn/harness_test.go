@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/errcode"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// world is a Shard with a log that commits at once.
+// world is a Machine with a log that commits at once.
 type world struct {
-	*Shard
+	*Machine
 	t         testing.TB
 	cfg       Config
 	now       time.Time
@@ -45,7 +46,7 @@ func newWorld(t testing.TB) *world {
 // reload is a failover: what was not in the log is lost.
 func (w *world) reload() {
 	w.t.Helper()
-	w.Shard = NewShard(w.cfg)
+	w.Machine = NewMachine(w.cfg)
 	for _, r := range w.log {
 		if err := w.Replay(r, w.now); err != nil {
 			w.t.Fatal(err)
@@ -74,7 +75,7 @@ func (w *world) pass(d time.Duration) {
 	w.apply(w.Tick(w.now))
 }
 
-// send runs a request and returns its answer, for which it waits as long as the Shard does.
+// send runs a request and returns its answer, for which it waits as long as the Machine does.
 func (w *world) send(f func(token any) Effects) kmsg.Response {
 	w.t.Helper()
 	token := w.later(f)
@@ -157,7 +158,7 @@ func (w *world) answer(m *Markers, code int16) {
 // writeMarkers has all partitions take the markers that were sent.
 func (w *world) writeMarkers() {
 	for _, m := range w.markers() {
-		w.answer(m, errNone)
+		w.answer(m, errcode.None)
 	}
 }
 

@@ -3,6 +3,8 @@ package txn
 import (
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -10,12 +12,12 @@ import (
 //
 //	3  the client may send its current producer id and epoch, to continue after an error (KIP-360)
 //	4  PRODUCER_FENCED
-func (s *Shard) InitProducerID(now time.Time, token any, version int16, req *kmsg.InitProducerIDRequest) Effects {
+func (s *Machine) InitProducerID(now time.Time, token any, version int16, req *kmsg.InitProducerIDRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrInitProducerIDResponse()
 	q := request{id: *req.TransactionalID, reply: reply(token, version, r), old: version < 4}
 	named := identity{req.ProducerID, req.ProducerEpoch}
-	if code := s.checkInit(q.id, named, req.TransactionTimeoutMillis); code != errNone {
+	if code := s.checkInit(q.id, named, req.TransactionTimeoutMillis); code != errcode.None {
 		s.answer(&q, code)
 		return s.take()
 	}
@@ -28,52 +30,52 @@ func (s *Shard) InitProducerID(now time.Time, token any, version int16, req *kms
 			return s.fenceOut(t, named)
 		case named != noIdentity && named == t.last: // a repeated request: the answer was lost
 			r.ProducerID, r.ProducerEpoch = t.producerID, t.epoch
-			return errNone
+			return errcode.None
 		case named != noIdentity && named != t.identity():
-			return errProducerFenced
+			return errcode.ProducerFenced
 		default:
 			code = s.renew(t, named)
 		}
-		if code != errNone {
+		if code != errcode.None {
 			return code
 		}
 		t.timeoutMs = req.TransactionTimeoutMillis
 		s.write(t)
 		r.ProducerID, r.ProducerEpoch = t.producerID, t.epoch
-		return errNone
+		return errcode.None
 	}
 	s.serve(q)
 	return s.take()
 }
 
-func (s *Shard) checkInit(id string, named identity, timeoutMs int32) int16 {
+func (s *Machine) checkInit(id string, named identity, timeoutMs int32) int16 {
 	switch {
 	case id == "", len(id) > idBytesMax, (named.producerID == noProducerID) != (named.epoch == noEpoch):
-		return errInvalidRequest
+		return errcode.InvalidRequest
 	case timeoutMs <= 0, time.Duration(timeoutMs)*time.Millisecond > s.cfg.MaxTimeout:
-		return errInvalidTransactionTimeout
+		return errcode.InvalidTransactionTimeout
 	}
-	return errNone
+	return errcode.None
 }
 
 // create adds a transactional id with a new producer.
-func (s *Shard) create(id string) (*transactional, int16) {
+func (s *Machine) create(id string) (*transactional, int16) {
 	producerID, ok := s.cfg.NewProducerID()
 	if !ok {
-		return nil, errCoordinatorLoadInProgress // retriable
+		return nil, errcode.CoordinatorLoadInProgress // retriable
 	}
 	t := s.add(id)
 	t.producerID = producerID
-	return t, errNone
+	return t, errcode.None
 }
 
 // renew prepares an id for its next producer, or for the same one with a new epoch.
-func (s *Shard) renew(t *transactional, named identity) int16 {
+func (s *Machine) renew(t *transactional, named identity) int16 {
 	next := identity{t.producerID, t.epoch + 1}
 	if t.epoch >= lastEpoch {
 		id, ok := s.cfg.NewProducerID()
 		if !ok {
-			return errCoordinatorLoadInProgress
+			return errcode.CoordinatorLoadInProgress
 		}
 		next = identity{id, 0}
 	}
@@ -83,18 +85,18 @@ func (s *Shard) renew(t *transactional, named identity) int16 {
 	}
 	t.last = named
 	t.producerID, t.epoch, t.state, t.startMs, t.partitions = next.producerID, next.epoch, Empty, noStart, nil
-	return errNone
+	return errcode.None
 }
 
 // fenceOut aborts the ongoing transaction of an id when a producer initializes the id again. The client must retry.
-func (s *Shard) fenceOut(t *transactional, named identity) int16 {
+func (s *Machine) fenceOut(t *transactional, named identity) int16 {
 	if named != noIdentity && named != t.identity() {
-		return errProducerFenced
+		return errcode.ProducerFenced
 	}
 	s.change(t)
 	if !s.prepare(t, false, newerProtocol) {
-		return errCoordinatorLoadInProgress
+		return errcode.CoordinatorLoadInProgress
 	}
 	t.last = named
-	return errConcurrentTransactions
+	return errcode.ConcurrentTransactions
 }

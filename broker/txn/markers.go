@@ -3,6 +3,8 @@ package txn
 import (
 	"slices"
 	"time"
+
+	"millrace/broker/errcode"
 )
 
 // Markers is a call to write the markers of a transaction to its partitions. MarkerAnswered must be called for each
@@ -22,7 +24,7 @@ func (t *transactional) awaitMarkers() {
 }
 
 // sendMarkers sends the markers in t.unsent.
-func (s *Shard) sendMarkers(t *transactional) {
+func (s *Machine) sendMarkers(t *transactional) {
 	s.change(t)
 	if len(t.unsent) > 0 {
 		s.fx.Calls = append(s.fx.Calls, &Markers{
@@ -40,7 +42,7 @@ func (s *Shard) sendMarkers(t *transactional) {
 //
 // INVALID_PRODUCER_EPOCH means that the partition has a newer marker. TRANSACTION_COORDINATOR_FENCED means that another
 // coordinator leads and sends its own markers. After any other error the marker is sent again.
-func (s *Shard) MarkerAnswered(now time.Time, m *Markers, p Partition, code int16) Effects {
+func (s *Machine) MarkerAnswered(now time.Time, m *Markers, p Partition, code int16) Effects {
 	s.begin(now)
 	t := s.ids[m.ID]
 	if t == nil || !t.state.ending() || t.transaction() != m.Transaction {
@@ -51,12 +53,12 @@ func (s *Shard) MarkerAnswered(now time.Time, m *Markers, p Partition, code int1
 		return s.take()
 	}
 	switch code {
-	case errNone, errInvalidProducerEpoch:
+	case errcode.None, errcode.InvalidProducerEpoch:
 		t.marked[i] = true
 		if t.unmarked--; t.unmarked == 0 {
 			s.complete(t)
 		}
-	case errCoordinatorFenced:
+	case errcode.TransactionCoordinatorFenced:
 	default:
 		if t.unsent = append(t.unsent, t.partitions[i]); t.sendAt.IsZero() {
 			t.sendAt = now.Add(retryPause)

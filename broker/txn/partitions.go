@@ -4,12 +4,14 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // AddPartitionsToTxn handles versions 0-3, with which clients of the older protocol add partitions before they write to
 // them. The broker must have checked that all partitions exist.
-func (s *Shard) AddPartitionsToTxn(now time.Time, token any, version int16, req *kmsg.AddPartitionsToTxnRequest) Effects {
+func (s *Machine) AddPartitionsToTxn(now time.Time, token any, version int16, req *kmsg.AddPartitionsToTxnRequest) Effects {
 	s.begin(now)
 	var list []Partition
 	for _, t := range req.Topics {
@@ -43,7 +45,7 @@ func AddedPartitions(req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToT
 }
 
 // AddOffsetsToTxn handles versions 0-4. offsets is the partition of __consumer_offsets that has the group's offsets.
-func (s *Shard) AddOffsetsToTxn(now time.Time, token any, version int16, req *kmsg.AddOffsetsToTxnRequest, offsets Partition) Effects {
+func (s *Machine) AddOffsetsToTxn(now time.Time, token any, version int16, req *kmsg.AddOffsetsToTxnRequest, offsets Partition) Effects {
 	s.begin(now)
 	s.serve(request{
 		id: req.TransactionalID, reply: reply(token, version, kmsg.NewPtrAddOffsetsToTxnResponse()), old: version < 2,
@@ -72,7 +74,7 @@ type Answer struct {
 }
 
 // Ask handles a Question.
-func (s *Shard) Ask(now time.Time, token any, q *Question) Effects {
+func (s *Machine) Ask(now time.Time, token any, q *Question) Effects {
 	s.begin(now)
 	r := &Answer{Codes: make([]int16, len(q.Partitions))}
 	ask := request{id: q.ID}
@@ -83,16 +85,16 @@ func (s *Shard) Ask(now time.Time, token any, q *Question) Effects {
 		if q.Add {
 			code = s.enlist(t, producer, q.Partitions, newerProtocol)
 		}
-		if code != errNone {
+		if code != errcode.None {
 			return code
 		}
 		r.Transaction = t.transaction()
 		for i, p := range q.Partitions {
 			if t.state != Ongoing || !t.has(p) {
-				r.Codes[i] = errTransactionAbortable
+				r.Codes[i] = errcode.TransactionAbortable
 			}
 		}
-		return errNone
+		return errcode.None
 	}
 	s.serve(ask)
 	return s.take()
@@ -102,22 +104,22 @@ func (s *Shard) Ask(now time.Time, token any, q *Question) Effects {
 func (t *transactional) is(producer identity) int16 {
 	switch {
 	case t == nil || t.producerID != producer.producerID:
-		return errInvalidProducerIDMapping
+		return errcode.InvalidProducerIDMapping
 	case t.epoch != producer.epoch:
-		return errProducerFenced
+		return errcode.ProducerFenced
 	}
-	return errNone
+	return errcode.None
 }
 
 // enlist adds partitions to an id's transaction. The first ones begin a new transaction.
-func (s *Shard) enlist(t *transactional, producer identity, list []Partition, protocol int16) int16 {
-	if code := t.is(producer); code != errNone {
+func (s *Machine) enlist(t *transactional, producer identity, list []Partition, protocol int16) int16 {
+	if code := t.is(producer); code != errcode.None {
 		return code
 	}
 	running := t.state == Ongoing
 	more := slices.DeleteFunc(slices.Clone(list), t.has)
 	if running && (len(more) == 0 || protocol == t.protocol && t.reserved.add(more)) {
-		return errNone
+		return errcode.None
 	}
 	s.change(t)
 	if !running {
@@ -127,5 +129,5 @@ func (s *Shard) enlist(t *transactional, producer identity, list []Partition, pr
 	}
 	t.partitions, t.protocol = union(t.allPartitions(), more), protocol
 	s.writeOngoing(t)
-	return errNone
+	return errcode.None
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/errcode"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -24,34 +25,34 @@ type request struct {
 }
 
 // serve runs a request now, or when the id's transaction has ended.
-func (s *Shard) serve(q request) {
+func (s *Machine) serve(q request) {
 	q.until = s.now.Add(endPatience)
-	if code := s.attempt(&q); code == errConcurrentTransactions {
+	if code := s.attempt(&q); code == errcode.ConcurrentTransactions {
 		s.held = append(s.held, q)
 	} else {
 		s.answer(&q, code)
 	}
 }
 
-func (s *Shard) attempt(q *request) int16 {
+func (s *Machine) attempt(q *request) int16 {
 	if q.id == "" {
-		return errInvalidRequest
+		return errcode.InvalidRequest
 	}
 	t := s.ids[q.id]
 	if t != nil && t.stale {
-		return errCoordinatorLoadInProgress
+		return errcode.CoordinatorLoadInProgress
 	}
 	if t != nil && t.state.ending() {
-		return errConcurrentTransactions // checked before the producer's identity, because the client may send the next one already
+		return errcode.ConcurrentTransactions // checked before the producer's identity, because the client may send the next one already
 	}
 	return q.run(t)
 }
 
-func (s *Shard) answer(q *request, code int16) {
-	if code == errProducerFenced && q.old {
-		code = errInvalidProducerEpoch
+func (s *Machine) answer(q *request, code int16) {
+	if code == errcode.ProducerFenced && q.old {
+		code = errcode.InvalidProducerEpoch
 	}
-	if code != errNone {
+	if code != errcode.None {
 		q.reply.Fail(q.reply.Response, code)
 	}
 	s.fx.Replies = append(s.fx.Replies, q.reply)
@@ -59,7 +60,7 @@ func (s *Shard) answer(q *request, code int16) {
 
 // ended runs the requests that wait for the end of an id's transaction. If the first of them begins or ends another
 // transaction, the others get CONCURRENT_TRANSACTIONS.
-func (s *Shard) ended(id string) {
+func (s *Machine) ended(id string) {
 	var ready []request
 	s.held = slices.DeleteFunc(s.held, func(q request) bool {
 		if q.id == id {
@@ -73,10 +74,10 @@ func (s *Shard) ended(id string) {
 }
 
 // endWaits answers requests that have waited for endPatience.
-func (s *Shard) endWaits() {
+func (s *Machine) endWaits() {
 	n := 0
 	for n < len(s.held) && !s.now.Before(s.held[n].until) {
-		s.answer(&s.held[n], errConcurrentTransactions)
+		s.answer(&s.held[n], errcode.ConcurrentTransactions)
 		n++
 	}
 	s.held = slices.Delete(s.held, 0, n)
@@ -91,7 +92,7 @@ func reply(token any, version int16, r kmsg.Response) coordinator.Reply {
 // Fail sets an error code in a response, in place. Errors that the response already has remain.
 func Fail(response kmsg.Response, code int16) {
 	put := func(have *int16) {
-		if *have == errNone {
+		if *have == errcode.None {
 			*have = code
 		}
 	}

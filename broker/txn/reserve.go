@@ -10,7 +10,7 @@ import (
 // proportion to the square of their number. The record of such a transaction therefore lists all partitions of its
 // topics, and further partitions of these topics need no record.
 //
-// The Shard still knows which partitions were added, and the Prepare record has only those. A coordinator that loads the
+// The Machine still knows which partitions were added, and the Prepare record has only those. A coordinator that loads the
 // record takes all listed partitions for added. The others then get a marker without records, which has no effect.
 
 const (
@@ -54,7 +54,7 @@ func (r *reservation) add(list []Partition) bool {
 
 // writeOngoing is write for a transaction that has got more partitions. It makes a reservation when the records since the
 // last one have cost as many bytes as the larger record, so reservations at most double what a transaction writes.
-func (s *Shard) writeOngoing(t *transactional) {
+func (s *Machine) writeOngoing(t *transactional) {
 	spent := t.reserved.spent
 	s.write(t)
 	record := &s.fx.Records[len(s.fx.Records)-1]
@@ -80,7 +80,7 @@ func (s *Shard) writeOngoing(t *transactional) {
 
 // wholeTopics returns the partition counts of those topics in a sorted list that have further partitions, and the number
 // of these partitions.
-func (s *Shard) wholeTopics(list []Partition) (topics map[string]int32, more int) {
+func (s *Machine) wholeTopics(list []Partition) (topics map[string]int32, more int) {
 	topics = map[string]int32{}
 	for len(list) > 0 {
 		n := sameTopic(list)

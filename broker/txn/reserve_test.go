@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+
+	"millrace/broker/errcode"
 )
 
 // addEach adds partitions with a request each, and returns the bytes of the records for them.
@@ -13,7 +15,7 @@ func (w *world) addEach(id string, from identity, list []Partition) (bytes int) 
 	w.t.Helper()
 	begin := len(w.log)
 	for _, p := range list {
-		if code := w.ask(id, from, true, p).Codes[0]; code != errNone {
+		if code := w.ask(id, from, true, p).Codes[0]; code != errcode.None {
 			w.t.Fatalf("%v: error %d", p, code)
 		}
 	}
@@ -56,7 +58,7 @@ func TestAWideTransactionCostsInProportionToItsPartitions(t *testing.T) {
 		memory = allocated(func() {
 			log = w.addEach("a", p, shuffled("t", n))
 			w.end(5, "a", p, true)
-			w.answer(w.markers()[0], errNotCoordinator) // any error after which the marker is repeated
+			w.answer(w.markers()[0], errcode.NotCoordinator) // any error after which the marker is repeated
 			w.pass(retryPause)
 			w.writeMarkers()
 		})
@@ -88,7 +90,7 @@ func TestTheRecordListsEveryAddedPartition(t *testing.T) {
 	if len(w.log) > len(list)/2 {
 		t.Errorf("%d records for %d partitions", len(w.log), len(list))
 	}
-	if code := w.ask("id", p, false, shuffled("b", 150)[149]).Codes[0]; code != errTransactionAbortable {
+	if code := w.ask("id", p, false, shuffled("b", 150)[149]).Codes[0]; code != errcode.TransactionAbortable {
 		t.Errorf("a partition that was not added is verified with code %d", code)
 	}
 	slices.SortFunc(list, comparePartitions)
@@ -108,7 +110,7 @@ func TestAReservationOutlivesItsCoordinatorAndARefusedStep(t *testing.T) {
 		if failover {
 			w.reload()
 		}
-		w.refuse = errNotCoordinator
+		w.refuse = errcode.NotCoordinator
 		w.ask("a", p, true, Partition{"other", 0})
 		w.end(5, "a", p, true)
 		w.refuse = 0

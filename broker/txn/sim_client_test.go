@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -23,7 +25,7 @@ func (c *simClient) start() {
 	c.life++
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &c.id, 10_000
-	c.send(func(now time.Time, s *Shard, to simCaller) Effects { return s.InitProducerID(now, to, 5, req) }, func(r kmsg.Response) {
+	c.send(func(now time.Time, s *Machine, to simCaller) Effects { return s.InitProducerID(now, to, 5, req) }, func(r kmsg.Response) {
 		a := r.(*kmsg.InitProducerIDResponse)
 		c.me = identity{a.ProducerID, a.ProducerEpoch}
 		c.begin()
@@ -31,16 +33,16 @@ func (c *simClient) start() {
 }
 
 // send repeats a request until it gets an answer that is not "later". Any other error ends the client's life.
-func (c *simClient) send(f func(time.Time, *Shard, simCaller) Effects, done func(kmsg.Response)) {
+func (c *simClient) send(f func(time.Time, *Machine, simCaller) Effects, done func(kmsg.Response)) {
 	life := c.life
 	var again func()
 	again = func() {
 		c.s.ask(f, func(r kmsg.Response) {
 			switch code := codeOfResponse(r); {
 			case life != c.life:
-			case code == errNotCoordinator, code == errCoordinatorLoadInProgress, code == errConcurrentTransactions, code == 15:
+			case code == errcode.NotCoordinator, code == errcode.CoordinatorLoadInProgress, code == errcode.ConcurrentTransactions, code == 15:
 				c.s.post(again)
-			case code != errNone:
+			case code != errcode.None:
 				c.start()
 			default:
 				done(r)
@@ -61,7 +63,7 @@ func codeOfResponse(r kmsg.Response) int16 {
 	case *Answer:
 		return r.Codes[0]
 	}
-	return errNotCoordinator
+	return errcode.NotCoordinator
 }
 
 // begin starts a transaction over some partitions.
@@ -89,7 +91,7 @@ func (c *simClient) write(value string, partition, left int32) {
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch = c.id, c.me.producerID, c.me.epoch
 	req.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t", Partitions: []int32{partition}}}
-	c.send(func(now time.Time, s *Shard, to simCaller) Effects { return s.AddPartitionsToTxn(now, to, 3, req) }, func(kmsg.Response) {
+	c.send(func(now time.Time, s *Machine, to simCaller) Effects { return s.AddPartitionsToTxn(now, to, 3, req) }, func(kmsg.Response) {
 		c.produce(value, partition, left)
 	})
 }
@@ -97,7 +99,7 @@ func (c *simClient) write(value string, partition, left int32) {
 // produce is a request to the partition's leader, which asks the coordinator.
 func (c *simClient) produce(value string, partition, left int32) {
 	q := &Question{ID: c.id, ProducerID: c.me.producerID, Epoch: c.me.epoch, Add: c.newer, Partitions: []Partition{{"t", partition}}}
-	c.send(func(now time.Time, s *Shard, to simCaller) Effects { return s.Ask(now, to, q) }, func(r kmsg.Response) {
+	c.send(func(now time.Time, s *Machine, to simCaller) Effects { return s.Ask(now, to, q) }, func(r kmsg.Response) {
 		if !c.s.parts[partition].write(r.(*Answer).Transaction, value) {
 			c.start()
 			return
@@ -118,7 +120,7 @@ func (c *simClient) end(value string) {
 	if c.newer {
 		version = newerEndTxn
 	}
-	c.send(func(now time.Time, s *Shard, to simCaller) Effects { return s.EndTxn(now, to, version, req) }, func(r kmsg.Response) {
+	c.send(func(now time.Time, s *Machine, to simCaller) Effects { return s.EndTxn(now, to, version, req) }, func(r kmsg.Response) {
 		c.s.told[value] = req.Commit
 		if a := r.(*kmsg.EndTxnResponse); c.newer {
 			c.me = identity{a.ProducerID, a.ProducerEpoch}

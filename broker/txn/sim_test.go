@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/errcode"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -32,7 +33,7 @@ type sim struct {
 	events  []func()
 	epoch   int32 // leader epoch of the coordinator's partition
 	log     *simLog
-	runner  *coordinator.Runner[*Shard]
+	runner  *coordinator.Runner[*Machine]
 	parts   []*simPartition
 	clients []*simClient
 	nextID  int64
@@ -189,11 +190,11 @@ func (s *sim) elect() {
 		TrustsClock:   func() bool { return true },
 		Outdated:      func(int32) bool { return false },
 	}
-	var runner *coordinator.Runner[*Shard]
-	runner = coordinator.New(s.log, coordinator.Options[*Shard]{
-		New: func() *Shard { return NewShard(cfg) }, Now: func() time.Time { return s.now }, Go: s.post,
+	var runner *coordinator.Runner[*Machine]
+	runner = coordinator.New(s.log, coordinator.Options[*Machine]{
+		New: func() *Machine { return NewMachine(cfg) }, Now: func() time.Time { return s.now }, Go: s.post,
 		Call:   func(call any) { s.call(runner, call) },
-		Code:   func(error) int16 { return errNotCoordinator },
+		Code:   func(error) int16 { return errcode.NotCoordinator },
 		Logger: slog.New(slog.DiscardHandler),
 	})
 	s.runner = runner
@@ -201,7 +202,7 @@ func (s *sim) elect() {
 }
 
 // call has markers written, each at a time of its own.
-func (s *sim) call(runner *coordinator.Runner[*Shard], call any) {
+func (s *sim) call(runner *coordinator.Runner[*Machine], call any) {
 	m, ok := call.(*Markers)
 	if !ok || s.lostCalls && !s.calm && s.rng.IntN(4) == 0 {
 		return
@@ -211,7 +212,7 @@ func (s *sim) call(runner *coordinator.Runner[*Shard], call any) {
 			s.post(func() { s.answered(runner, m, p, 7) })
 		}
 		s.post(func() {
-			code := errNone
+			code := errcode.None
 			if !s.calm && s.rng.IntN(3) == 0 {
 				code = 6 // NOT_LEADER_OR_FOLLOWER
 			} else {
@@ -222,19 +223,19 @@ func (s *sim) call(runner *coordinator.Runner[*Shard], call any) {
 	}
 }
 
-func (s *sim) answered(runner *coordinator.Runner[*Shard], m *Markers, p Partition, code int16) {
-	runner.Run(func(now time.Time, shard *Shard) Effects {
-		t := shard.ids[m.ID]
+func (s *sim) answered(runner *coordinator.Runner[*Machine], m *Markers, p Partition, code int16) {
+	runner.Run(func(now time.Time, machine *Machine) Effects {
+		t := machine.ids[m.ID]
 		if s.looseAnswers && t != nil && t.state.ending() {
 			named := *m
 			named.Transaction = t.transaction()
 			m = &named
 		}
-		if s.earlyComplete && code == errNone && t != nil && t.state.ending() && t.transaction() == m.Transaction {
+		if s.earlyComplete && code == errcode.None && t != nil && t.state.ending() && t.transaction() == m.Transaction {
 			clear(t.marked)
 			t.unmarked = 1
 		}
-		return shard.MarkerAnswered(now, m, p, code)
+		return machine.MarkerAnswered(now, m, p, code)
 	})
 }
 
@@ -247,9 +248,9 @@ type simCaller struct {
 func (c simCaller) Reply(r kmsg.Response) { c.s.post(func() { c.done(r) }) }
 
 // ask sends a request to the coordinator. done gets a nil response if there is none to be found.
-func (s *sim) ask(f func(now time.Time, shard *Shard, to simCaller) Effects, done func(kmsg.Response)) {
+func (s *sim) ask(f func(now time.Time, machine *Machine, to simCaller) Effects, done func(kmsg.Response)) {
 	s.post(func() {
-		if code := s.runner.Run(func(now time.Time, shard *Shard) Effects { return f(now, shard, simCaller{s, done}) }); code != errNone {
+		if code := s.runner.Run(func(now time.Time, machine *Machine) Effects { return f(now, machine, simCaller{s, done}) }); code != errcode.None {
 			s.post(func() { done(nil) })
 		}
 	})

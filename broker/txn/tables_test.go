@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"millrace/broker/errcode"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -29,37 +31,37 @@ func TestEndTxn(t *testing.T) {
 			Ongoing,
 			outcome{success, PrepareCommit, 1},
 			outcome{success, PrepareAbort, 1},
-			stays(errProducerFenced, Ongoing), stays(errProducerFenced, Ongoing),
+			stays(errcode.ProducerFenced, Ongoing), stays(errcode.ProducerFenced, Ongoing),
 			outcome{success, PrepareCommit, 0},
 			outcome{success, PrepareAbort, 0},
 		},
 		{
-			Empty, stays(errInvalidTxnState, Empty),
+			Empty, stays(errcode.InvalidTxnState, Empty),
 			outcome{success, CompleteAbort, 1},
-			stays(errProducerFenced, Empty), stays(errProducerFenced, Empty),
-			stays(errInvalidTxnState, Empty), stays(errInvalidTxnState, Empty),
+			stays(errcode.ProducerFenced, Empty), stays(errcode.ProducerFenced, Empty),
+			stays(errcode.InvalidTxnState, Empty), stays(errcode.InvalidTxnState, Empty),
 		},
 		{
-			CompleteCommit, stays(errInvalidTxnState, CompleteCommit),
+			CompleteCommit, stays(errcode.InvalidTxnState, CompleteCommit),
 			outcome{success, CompleteAbort, 1},
-			stays(success, CompleteCommit), stays(errInvalidTxnState, CompleteCommit),
-			stays(success, CompleteCommit), stays(errInvalidTxnState, CompleteCommit),
+			stays(success, CompleteCommit), stays(errcode.InvalidTxnState, CompleteCommit),
+			stays(success, CompleteCommit), stays(errcode.InvalidTxnState, CompleteCommit),
 		},
 		{
-			CompleteAbort, stays(errInvalidTxnState, CompleteAbort),
+			CompleteAbort, stays(errcode.InvalidTxnState, CompleteAbort),
 			outcome{success, CompleteAbort, 1},
-			stays(errProducerFenced, CompleteAbort), stays(success, CompleteAbort),
-			stays(errInvalidTxnState, CompleteAbort), stays(success, CompleteAbort),
+			stays(errcode.ProducerFenced, CompleteAbort), stays(success, CompleteAbort),
+			stays(errcode.InvalidTxnState, CompleteAbort), stays(success, CompleteAbort),
 		},
 		{
-			PrepareCommit, stays(errConcurrentTransactions, PrepareCommit), stays(errConcurrentTransactions, PrepareCommit),
-			stays(errConcurrentTransactions, PrepareCommit), stays(errConcurrentTransactions, PrepareCommit),
-			stays(errConcurrentTransactions, PrepareCommit), stays(errConcurrentTransactions, PrepareCommit),
+			PrepareCommit, stays(errcode.ConcurrentTransactions, PrepareCommit), stays(errcode.ConcurrentTransactions, PrepareCommit),
+			stays(errcode.ConcurrentTransactions, PrepareCommit), stays(errcode.ConcurrentTransactions, PrepareCommit),
+			stays(errcode.ConcurrentTransactions, PrepareCommit), stays(errcode.ConcurrentTransactions, PrepareCommit),
 		},
 		{
-			PrepareAbort, stays(errConcurrentTransactions, PrepareAbort), stays(errConcurrentTransactions, PrepareAbort),
-			stays(errConcurrentTransactions, PrepareAbort), stays(errConcurrentTransactions, PrepareAbort),
-			stays(errConcurrentTransactions, PrepareAbort), stays(errConcurrentTransactions, PrepareAbort),
+			PrepareAbort, stays(errcode.ConcurrentTransactions, PrepareAbort), stays(errcode.ConcurrentTransactions, PrepareAbort),
+			stays(errcode.ConcurrentTransactions, PrepareAbort), stays(errcode.ConcurrentTransactions, PrepareAbort),
+			stays(errcode.ConcurrentTransactions, PrepareAbort), stays(errcode.ConcurrentTransactions, PrepareAbort),
 		},
 	} {
 		for _, r := range []struct {
@@ -78,17 +80,17 @@ func TestEndTxn(t *testing.T) {
 			{"older, commit again", 4, n - 1, true, func() outcome {
 				switch {
 				case c.state.ending():
-					return stays(errConcurrentTransactions, c.state)
+					return stays(errcode.ConcurrentTransactions, c.state)
 				case c.state == CompleteCommit:
 					return stays(success, c.state) // fenced, says Kafka
 				}
-				return stays(errProducerFenced, c.state)
+				return stays(errcode.ProducerFenced, c.state)
 			}()},
 			{"older, an old epoch", 4, n - 1, false, func() outcome {
 				if c.state.ending() {
-					return stays(errConcurrentTransactions, c.state)
+					return stays(errcode.ConcurrentTransactions, c.state)
 				}
-				return stays(errProducerFenced, c.state)
+				return stays(errcode.ProducerFenced, c.state)
 			}()},
 		} {
 			t.Run(fmt.Sprint(c.state, "/", r.name), func(t *testing.T) {
@@ -114,18 +116,18 @@ func TestEndTxn(t *testing.T) {
 
 func TestEndTxnOfOthers(t *testing.T) {
 	w := newWorld(t)
-	if got := w.end(5, "unknown", identity{1, 0}, true); got.ErrorCode != errInvalidProducerIDMapping {
+	if got := w.end(5, "unknown", identity{1, 0}, true); got.ErrorCode != errcode.InvalidProducerIDMapping {
 		t.Errorf("unknown id: error %d", got.ErrorCode)
 	}
 	p := w.bring("id", Ongoing, 5, newerProtocol)
-	if got := w.end(5, "id", identity{p.producerID + 1, 5}, true); got.ErrorCode != errInvalidProducerIDMapping {
+	if got := w.end(5, "id", identity{p.producerID + 1, 5}, true); got.ErrorCode != errcode.InvalidProducerIDMapping {
 		t.Errorf("another producer id: error %d", got.ErrorCode)
 	}
-	if got := w.end(1, "id", identity{p.producerID, 4}, true); got.ErrorCode != errInvalidProducerEpoch {
+	if got := w.end(1, "id", identity{p.producerID, 4}, true); got.ErrorCode != errcode.InvalidProducerEpoch {
 		t.Errorf("an old client with an old epoch: error %d", got.ErrorCode)
 	}
 	w.bring("id", PrepareCommit, 6, newerProtocol)
-	if got := w.end(5, "id", identity{99, 0}, false); got.ErrorCode != errConcurrentTransactions {
+	if got := w.end(5, "id", identity{99, 0}, false); got.ErrorCode != errcode.ConcurrentTransactions {
 		t.Errorf("another producer id while the transaction is being ended: error %d", got.ErrorCode)
 	}
 }
@@ -139,7 +141,7 @@ func TestFencedProducerDoesNotGetTheEpochOfItsSuccessor(t *testing.T) {
 		for _, version := range []int16{4, 5} {
 			for _, commit := range []bool{false, true} {
 				r := w.end(version, "id", identity{successor.producerID, successor.epoch - 1}, commit)
-				if r.ErrorCode != errProducerFenced || r.ProducerEpoch == successor.epoch {
+				if r.ErrorCode != errcode.ProducerFenced || r.ProducerEpoch == successor.epoch {
 					t.Errorf("%v, version %d, commit %t: error %d, epoch %d", state, version, commit, r.ErrorCode, r.ProducerEpoch)
 				}
 			}
@@ -157,16 +159,16 @@ func TestInitProducerID(t *testing.T) {
 	}{
 		{Empty, noIdentity, success, n + 1},
 		{Empty, identity{7, n}, success, n + 1},
-		{Empty, identity{7, n - 1}, errProducerFenced, 0}, // remembered in memory only
-		{Empty, identity{8, n}, errProducerFenced, 0},
+		{Empty, identity{7, n - 1}, errcode.ProducerFenced, 0}, // remembered in memory only
+		{Empty, identity{8, n}, errcode.ProducerFenced, 0},
 		{CompleteCommit, noIdentity, success, n + 1},
 		{CompleteAbort, identity{7, n}, success, n + 1},
-		{CompleteAbort, identity{7, n + 1}, errProducerFenced, 0},
-		{Ongoing, noIdentity, errConcurrentTransactions, 0},
-		{Ongoing, identity{7, n}, errConcurrentTransactions, 0},
-		{Ongoing, identity{7, n - 1}, errProducerFenced, 0},
-		{PrepareCommit, noIdentity, errConcurrentTransactions, 0},
-		{PrepareAbort, identity{9, 9}, errConcurrentTransactions, 0},
+		{CompleteAbort, identity{7, n + 1}, errcode.ProducerFenced, 0},
+		{Ongoing, noIdentity, errcode.ConcurrentTransactions, 0},
+		{Ongoing, identity{7, n}, errcode.ConcurrentTransactions, 0},
+		{Ongoing, identity{7, n - 1}, errcode.ProducerFenced, 0},
+		{PrepareCommit, noIdentity, errcode.ConcurrentTransactions, 0},
+		{PrepareAbort, identity{9, 9}, errcode.ConcurrentTransactions, 0},
 	} {
 		t.Run(fmt.Sprint(c.state, c.named), func(t *testing.T) {
 			w := newWorld(t)
@@ -175,7 +177,7 @@ func TestInitProducerID(t *testing.T) {
 			if got.ErrorCode != c.code || c.code == success && (got.ProducerID != 7 || got.ProducerEpoch != c.epoch) {
 				t.Errorf("%+v, want error %d and epoch %d", got, c.code, c.epoch)
 			}
-			if c.state == Ongoing && c.code == errConcurrentTransactions {
+			if c.state == Ongoing && c.code == errcode.ConcurrentTransactions {
 				w.wantState("id", PrepareAbort, identity{7, n + 1})
 			}
 		})
@@ -191,7 +193,7 @@ func TestInitProducerIDOfANewID(t *testing.T) {
 	}
 	w := newWorld(t)
 	w.noIDs = true
-	if got := w.init("id", noIdentity); got.ErrorCode != errCoordinatorLoadInProgress || got.ProducerID != -1 {
+	if got := w.init("id", noIdentity); got.ErrorCode != errcode.CoordinatorLoadInProgress || got.ProducerID != -1 {
 		t.Errorf("without producer ids: %+v", got)
 	}
 	if len(w.ids) > 0 {
@@ -208,7 +210,7 @@ func TestARepeatedInitProducerIDGetsTheSameAnswer(t *testing.T) {
 		}
 	}
 	w.producer("id") // of another client
-	if got := w.init("id", p); got.ErrorCode != errProducerFenced {
+	if got := w.init("id", p); got.ErrorCode != errcode.ProducerFenced {
 		t.Errorf("error %d after another client took the id", got.ErrorCode)
 	}
 }
@@ -218,10 +220,10 @@ func TestWrongInitProducerID(t *testing.T) {
 		change func(*kmsg.InitProducerIDRequest)
 		want   int16
 	}{
-		"no id":              {func(r *kmsg.InitProducerIDRequest) { r.TransactionalID = new(string) }, errInvalidRequest},
-		"epoch without id":   {func(r *kmsg.InitProducerIDRequest) { r.ProducerEpoch = 1 }, errInvalidRequest},
-		"no timeout":         {func(r *kmsg.InitProducerIDRequest) { r.TransactionTimeoutMillis = 0 }, errInvalidTransactionTimeout},
-		"an hour of timeout": {func(r *kmsg.InitProducerIDRequest) { r.TransactionTimeoutMillis = 3_600_000 }, errInvalidTransactionTimeout},
+		"no id":              {func(r *kmsg.InitProducerIDRequest) { r.TransactionalID = new(string) }, errcode.InvalidRequest},
+		"epoch without id":   {func(r *kmsg.InitProducerIDRequest) { r.ProducerEpoch = 1 }, errcode.InvalidRequest},
+		"no timeout":         {func(r *kmsg.InitProducerIDRequest) { r.TransactionTimeoutMillis = 0 }, errcode.InvalidTransactionTimeout},
+		"an hour of timeout": {func(r *kmsg.InitProducerIDRequest) { r.TransactionTimeoutMillis = 3_600_000 }, errcode.InvalidTransactionTimeout},
 	} {
 		w := newWorld(t)
 		req, id := kmsg.NewPtrInitProducerIDRequest(), "id"

@@ -17,14 +17,14 @@ const (
 )
 
 // wake makes Tick call look at a time, or earlier.
-func (s *Shard) wake(at time.Time) {
+func (s *Machine) wake(at time.Time) {
 	if !at.IsZero() && (s.wakeAt.IsZero() || at.Before(s.wakeAt)) {
 		s.wakeAt = at
 	}
 }
 
 // NextDeadline implements coordinator.Machine.
-func (s *Shard) NextDeadline() (time.Time, bool) {
+func (s *Machine) NextDeadline() (time.Time, bool) {
 	at := s.sweepAt
 	if !s.wakeAt.IsZero() && s.wakeAt.Before(at) {
 		at = s.wakeAt
@@ -36,7 +36,7 @@ func (s *Shard) NextDeadline() (time.Time, bool) {
 }
 
 // Tick implements coordinator.Machine.
-func (s *Shard) Tick(now time.Time) Effects {
+func (s *Machine) Tick(now time.Time) Effects {
 	s.begin(now)
 	s.endWaits()
 	if !s.wakeAt.IsZero() && !now.Before(s.wakeAt) {
@@ -50,7 +50,7 @@ func (s *Shard) Tick(now time.Time) Effects {
 
 // look handles the active ids that are due: it fences producers whose record may be outdated, aborts transactions after
 // their timeout, sends markers, and completes transactions whose markers are all written.
-func (s *Shard) look() {
+func (s *Machine) look() {
 	s.wakeAt = time.Time{}
 	var due []*transactional
 	for t := range s.active {
@@ -88,7 +88,7 @@ func (s *Shard) look() {
 
 // timeOut aborts a transaction that has exceeded its timeout. Its producer can go on: InitProducerId with its old epoch
 // returns the new one (KIP-588).
-func (s *Shard) timeOut(t *transactional) {
+func (s *Machine) timeOut(t *transactional) {
 	s.change(t)
 	from := t.identity()
 	if !s.prepare(t, false, newerProtocol) {
@@ -108,7 +108,7 @@ type TimedOut struct {
 }
 
 // expire removes ids that have been unused for IDExpiration.
-func (s *Shard) expire() {
+func (s *Machine) expire() {
 	s.sweepAt = s.now.Add(s.cfg.ExpiryInterval)
 	if len(s.sweep) == 0 {
 		if !s.cfg.TrustsClock() {

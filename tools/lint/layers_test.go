@@ -16,7 +16,7 @@ var layers = map[string][]string{
 	"perf":  {"tools", "broker", "engine", "netpoll", "raft"},
 
 	"broker": {"broker", "engine", "netpoll", "raft"},
-	// The partition state is the one part beside the shell that calls the engine.
+	// The state of this broker's partitions.
 	"broker/replica":               {"broker/replica/disabledrules", "engine", "raft"},
 	"broker/replica/disabledrules": {},
 	// The streams between replicas: partitions, their logs, and the cluster port.
@@ -24,6 +24,7 @@ var layers = map[string][]string{
 	// What makes a broker a node of its cluster.
 	"broker/membership": {"broker/config", "broker/logging", "broker/replica", "broker/replication", "engine", "raft"},
 	"broker/logging":    {},
+	"broker/errcode":    {},
 	// When a node may stop.
 	"broker/stopturn": {"raft"},
 	// Questions to other brokers; the cluster port is passed in.
@@ -163,6 +164,9 @@ func forbidden(folder, imported string) string {
 		row, allowed := rowOf(folder)
 		if row == "" {
 			return "the folder has no row in tools/lint: say what it may import"
+		}
+		if ours == "broker/errcode" && within(folder, "broker") {
+			return "" // every part of the broker may name Kafka's error codes
 		}
 		if ours == folder || slices.ContainsFunc(allowed, func(a string) bool { return within(ours, a) }) && !parent(row, folder, ours) {
 			return ""

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/record"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,20 +18,20 @@ const ClassicProtocol = "consumer"
 func (g *Group) Join(s *Step, c Client, version int16, protocols []record.Protocol, req *kmsg.JoinGroupRequest) *kmsg.JoinGroupResponse {
 	preferred := g.assignor(s)
 	if req.ProtocolType != ClassicProtocol || !s.Settings.Mixed || !g.supports(protocols) {
-		return joinRefused(req.MemberID, errInconsistentGroupProtocol)
+		return joinRefused(req.MemberID, errcode.InconsistentGroupProtocol)
 	}
 	if req.MemberID == "" && req.InstanceID == nil && version >= 4 && g.Len() < s.Settings.MaxSize {
-		return joinRefused(c.ID+"-"+s.Settings.NewMemberID(), errMemberIDRequired)
+		return joinRefused(c.ID+"-"+s.Settings.NewMemberID(), errcode.MemberIDRequired)
 	}
 	said, ok := readSubscription(protocols[0].Metadata, new(TopicLists))
 	if !ok {
-		return joinRefused(req.MemberID, errInconsistentGroupProtocol)
+		return joinRefused(req.MemberID, errcode.InconsistentGroupProtocol)
 	}
 	if !g.names.Fits(said.topics) {
-		return joinRefused(req.MemberID, errInvalidRequest)
+		return joinRefused(req.MemberID, errcode.InvalidRequest)
 	}
 	id, was, code := g.admitClassic(s, c, req)
-	if code != errNone {
+	if code != errcode.None {
 		return joinRefused(id, code)
 	}
 	sub := &record.Member{
@@ -78,19 +79,19 @@ func (g *Group) admitClassic(s *Step, c Client, req *kmsg.JoinGroupRequest) (id 
 	case id == "":
 		id = c.ID + "-" + s.Settings.NewMemberID()
 	case holder != nil && holder.id != id:
-		return id, nil, errFencedInstanceID
+		return id, nil, errcode.FencedInstanceID
 	}
 	switch m := g.member(id); {
 	case m != nil:
-		return id, m.sub, errNone
+		return id, m.sub, errcode.None
 	case holder != nil:
 		was = holder.sub
 		g.replace(s, holder, id)
-		return id, was, errNone
+		return id, was, errcode.None
 	case g.Len() >= s.Settings.MaxSize:
-		return "", nil, errGroupMaxSizeReached
+		return "", nil, errcode.GroupMaxSizeReached
 	}
-	return id, nil, errNone
+	return id, nil, errcode.None
 }
 
 // named returns the member with the ids in a request of the classic protocol.
@@ -99,21 +100,21 @@ func (g *Group) named(id string, instanceID *string) (*member, int16) {
 	if instanceID != nil {
 		holder := g.statics[*instanceID]
 		if holder != nil && holder != m {
-			return nil, errFencedInstanceID
+			return nil, errcode.FencedInstanceID
 		}
 		m = holder
 	}
 	if m == nil {
-		return nil, errUnknownMemberID
+		return nil, errcode.UnknownMemberID
 	}
-	return m, errNone
+	return m, errcode.None
 }
 
 // classicMember is like named, for requests that only members with the classic protocol send.
 func (g *Group) classicMember(id string, instanceID *string) (*member, int16) {
 	m, code := g.named(id, instanceID)
-	if code == errNone && m.sub.Classic == nil {
-		return nil, errUnknownMemberID
+	if code == errcode.None && m.sub.Classic == nil {
+		return nil, errcode.UnknownMemberID
 	}
 	return m, code
 }
@@ -122,21 +123,21 @@ func (g *Group) classicMember(id string, instanceID *string) (*member, int16) {
 func (g *Group) Sync(s *Step, req *kmsg.SyncGroupRequest) *kmsg.SyncGroupResponse {
 	r := kmsg.NewPtrSyncGroupResponse()
 	m, code := g.classicMember(req.MemberID, req.InstanceID)
-	if code != errNone {
+	if code != errcode.None {
 		r.ErrorCode = code
 		return r
 	}
 	c := m.at()
 	switch {
 	case req.Generation != c.Epoch:
-		r.ErrorCode = errIllegalGeneration
+		r.ErrorCode = errcode.IllegalGeneration
 	case req.ProtocolType != nil && *req.ProtocolType != ClassicProtocol, req.Protocol != nil && *req.Protocol != m.sub.Classic.Protocols[0].Name:
-		r.ErrorCode = errInconsistentGroupProtocol
+		r.ErrorCode = errcode.InconsistentGroupProtocol
 	case c.Epoch < g.targetEpoch() && c.State != record.Revoking: // a revoking member must first get the reduced assignment
 		g.askToJoin(s, m)
-		r.ErrorCode = errRebalanceInProgress
+		r.ErrorCode = errcode.RebalanceInProgress
 	}
-	if r.ErrorCode != errNone {
+	if r.ErrorCode != errcode.None {
 		return r
 	}
 	m.session, m.sync = s.Now.Add(m.sessionTimeout(s.Settings)), time.Time{}
@@ -149,20 +150,20 @@ func (g *Group) Sync(s *Step, req *kmsg.SyncGroupRequest) *kmsg.SyncGroupRespons
 // Beat handles Heartbeat of a classic member. The answer makes the member join again if its assignment can change.
 func (g *Group) Beat(s *Step, req *kmsg.HeartbeatRequest) int16 {
 	m, code := g.classicMember(req.MemberID, req.InstanceID)
-	if code != errNone {
+	if code != errcode.None {
 		return code
 	}
 	c := m.at()
 	if req.Generation != c.Epoch {
-		return errIllegalGeneration
+		return errcode.IllegalGeneration
 	}
 	m.session = s.Now.Add(m.sessionTimeout(s.Settings))
 	g.wakeAt(m.session)
 	if c.Epoch < g.targetEpoch() || c.State == record.Revoking || c.State == record.Waiting && g.released(s, m) {
 		g.askToJoin(s, m)
-		return errRebalanceInProgress
+		return errcode.RebalanceInProgress
 	}
-	return errNone
+	return errcode.None
 }
 
 // askToJoin starts the time limit for a classic member to join again, its rebalance timeout.
@@ -198,11 +199,11 @@ func (g *Group) Leave(s *Step, list []kmsg.LeaveGroupRequestMember) []int16 {
 			id = g.statics[*l.InstanceID].id
 		}
 		var m *member
-		if m, codes[i] = g.named(id, l.InstanceID); codes[i] != errNone {
+		if m, codes[i] = g.named(id, l.InstanceID); codes[i] != errcode.None {
 			continue
 		}
 		if named[m] {
-			codes[i] = errUnknownMemberID
+			codes[i] = errcode.UnknownMemberID
 			continue
 		}
 		gone, named[m] = append(gone, m), true

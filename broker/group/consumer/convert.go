@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"millrace/broker/errcode"
 	"millrace/broker/group/record"
 )
 
@@ -52,7 +53,7 @@ func Upgrade(s *Step, id string, generation int32, members []ClassicMember) (*Gr
 }
 
 func notUpgraded(id, why string) *Refusal {
-	return refuse(errGroupIDNotFound, "Cannot upgrade classic group %.60s to consumer group because %s.", id, why)
+	return refuse(errcode.GroupIDNotFound, "Cannot upgrade classic group %.60s to consumer group because %s.", id, why)
 }
 
 // BecomesClassic reports whether the group has only classic members and may become a classic group.

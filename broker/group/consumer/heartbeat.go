@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/disabledrules"
 	"millrace/broker/group/record"
 	"millrace/broker/group/topicset"
@@ -45,29 +46,29 @@ func Check(req *kmsg.ConsumerGroupHeartbeatRequest, assignors []string) *Refusal
 	long := func(s string) bool { return len(s) > record.StringBytesMax }
 	switch epoch := req.MemberEpoch; {
 	case req.Group == "":
-		return refuse(errInvalidRequest, "GroupId can't be empty.")
+		return refuse(errcode.InvalidRequest, "GroupId can't be empty.")
 	case long(req.Group) || long(req.MemberID) || req.InstanceID != nil && long(*req.InstanceID) || req.RackID != nil && long(*req.RackID):
-		return refuse(errInvalidRequest, "An id is longer than %d bytes.", record.StringBytesMax)
+		return refuse(errcode.InvalidRequest, "An id is longer than %d bytes.", record.StringBytesMax)
 	case empty(req.InstanceID):
-		return refuse(errInvalidRequest, "InstanceId can't be empty.")
+		return refuse(errcode.InvalidRequest, "InstanceId can't be empty.")
 	case empty(req.RackID):
-		return refuse(errInvalidRequest, "RackId can't be empty.")
+		return refuse(errcode.InvalidRequest, "RackId can't be empty.")
 	case req.MemberID == "" && (req.Version >= 1 || epoch != joins):
-		return refuse(errInvalidRequest, "MemberId can't be empty.")
+		return refuse(errcode.InvalidRequest, "MemberId can't be empty.")
 	case epoch < leavesForNow:
-		return refuse(errInvalidRequest, "MemberEpoch is invalid.")
+		return refuse(errcode.InvalidRequest, "MemberEpoch is invalid.")
 	case epoch == leavesForNow && req.InstanceID == nil:
-		return refuse(errInvalidRequest, "InstanceId can't be null.")
+		return refuse(errcode.InvalidRequest, "InstanceId can't be null.")
 	case epoch == joins && req.RebalanceTimeoutMillis == -1:
-		return refuse(errInvalidRequest, "RebalanceTimeoutMs must be provided in first request.")
+		return refuse(errcode.InvalidRequest, "RebalanceTimeoutMs must be provided in first request.")
 	case epoch == joins && (req.Topics == nil || len(req.Topics) > 0):
-		return refuse(errInvalidRequest, "TopicPartitions must be empty when (re-)joining.")
+		return refuse(errcode.InvalidRequest, "TopicPartitions must be empty when (re-)joining.")
 	case epoch == joins && req.SubscribedTopicNames == nil && req.SubscribedTopicRegex == nil:
-		return refuse(errInvalidRequest, "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
+		return refuse(errcode.InvalidRequest, "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
 	case len(req.SubscribedTopicNames) > topicset.NamesMax:
 		return TooManyNames()
 	case req.ServerAssignor != nil && !slices.Contains(assignors, *req.ServerAssignor):
-		return refuse(errUnsupportedAssignor, "ServerAssignor %.60s is not supported. Supported assignors: %v.", *req.ServerAssignor, assignors)
+		return refuse(errcode.UnsupportedAssignor, "ServerAssignor %.60s is not supported. Supported assignors: %v.", *req.ServerAssignor, assignors)
 	}
 	return nil
 }
@@ -119,12 +120,12 @@ func (g *Group) admit(s *Step, req *kmsg.ConsumerGroupHeartbeatRequest) (id stri
 		holder := g.statics[instance]
 		switch {
 		case m != nil && m != holder:
-			return "", nil, refuse(errInvalidRequest, "Member %.60s cannot change its instance id.", id)
+			return "", nil, refuse(errcode.InvalidRequest, "Member %.60s cannot change its instance id.", id)
 		case holder == nil || holder == m:
 		case req.MemberEpoch != joins:
-			return "", nil, refuse(errFencedInstanceID, "Static member %.60s with instance id %.60s was fenced by member %.60s.", id, instance, holder.id)
+			return "", nil, refuse(errcode.FencedInstanceID, "Static member %.60s with instance id %.60s was fenced by member %.60s.", id, instance, holder.id)
 		case !holder.away() && holder.sub.Classic == nil:
-			return "", nil, refuse(errUnreleasedInstanceID, "Static member %.60s with instance id %.60s cannot join the group because the instance id is owned by %.60s member.",
+			return "", nil, refuse(errcode.UnreleasedInstanceID, "Static member %.60s with instance id %.60s cannot join the group because the instance id is owned by %.60s member.",
 				id, instance, holder.id)
 		default:
 			was = holder.sub
@@ -134,20 +135,20 @@ func (g *Group) admit(s *Step, req *kmsg.ConsumerGroupHeartbeatRequest) (id stri
 	}
 	switch {
 	case m == nil && req.MemberEpoch != joins:
-		return "", nil, refuse(errUnknownMemberID, "Member %.60s is not a member of group %.60s.", id, g.id)
+		return "", nil, refuse(errcode.UnknownMemberID, "Member %.60s is not a member of group %.60s.", id, g.id)
 	case m == nil && g.Len() >= s.Settings.MaxSize:
 		return "", nil, g.full(s)
 	case m == nil:
 		return id, nil, nil
 	case !m.accepts(req):
-		return "", nil, refuse(errFencedMemberEpoch, "The consumer group member has the member epoch %d, and the group coordinator knows %d. The member must abandon all its partitions and rejoin.",
+		return "", nil, refuse(errcode.FencedMemberEpoch, "The consumer group member has the member epoch %d, and the group coordinator knows %d. The member must abandon all its partitions and rejoin.",
 			req.MemberEpoch, m.at().Epoch)
 	}
 	return id, m.sub, nil
 }
 
 func (g *Group) full(s *Step) *Refusal {
-	return refuse(errGroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", s.Settings.MaxSize)
+	return refuse(errcode.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", s.Settings.MaxSize)
 }
 
 // accepts reports whether the member epoch of a heartbeat is valid. Because answers may get lost, a member may join again
@@ -186,12 +187,12 @@ func (g *Group) leave(s *Step, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.C
 	if req.InstanceID != nil {
 		holder := g.statics[*req.InstanceID]
 		if holder != nil && holder != m {
-			return nil, refuse(errFencedInstanceID, "Static member %.60s with instance id %.60s was fenced by member %.60s.", req.MemberID, *req.InstanceID, holder.id)
+			return nil, refuse(errcode.FencedInstanceID, "Static member %.60s with instance id %.60s was fenced by member %.60s.", req.MemberID, *req.InstanceID, holder.id)
 		}
 		m = holder
 	}
 	if m == nil {
-		return nil, refuse(errUnknownMemberID, "Member %.60s is not a member of group %.60s.", req.MemberID, g.id)
+		return nil, refuse(errcode.UnknownMemberID, "Member %.60s is not a member of group %.60s.", req.MemberID, g.id)
 	}
 	if req.MemberEpoch == leavesForNow {
 		c := *m.at()

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/record"
 	"millrace/broker/pattern"
 )
@@ -104,7 +105,7 @@ func (g *Group) forgetMatch(s *Step, regex string) {
 // case-insensitive ranges of many Unicode characters, so it must not be called on an event loop or in a step.
 func CheckRegex(regex string) *Refusal {
 	if _, err := pattern.Compile(regex); err != nil {
-		return refuse(errInvalidRegularExpression, "SubscribedTopicRegex `%.100s` is not a valid regular expression: %v.", regex, err)
+		return refuse(errcode.InvalidRegularExpression, "SubscribedTopicRegex `%.100s` is not a valid regular expression: %v.", regex, err)
 	}
 	return nil
 }

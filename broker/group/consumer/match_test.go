@@ -3,6 +3,8 @@ package consumer
 import (
 	"strings"
 	"testing"
+
+	"millrace/broker/errcode"
 )
 
 func TestCheckRegexNamesTheReason(t *testing.T) {
@@ -18,7 +20,7 @@ func TestCheckRegexNamesTheReason(t *testing.T) {
 		switch refused := CheckRegex(regex); {
 		case (refused == nil) != (want == ""):
 			t.Errorf("%.30s: %+v, want %q", regex, refused, want)
-		case refused != nil && (refused.Code != errInvalidRegularExpression || !strings.Contains(refused.Message, want)):
+		case refused != nil && (refused.Code != errcode.InvalidRegularExpression || !strings.Contains(refused.Message, want)):
 			t.Errorf("%.30s: %+v, want %q", regex, refused, want)
 		}
 	}

@@ -1,6 +1,9 @@
 package consumer
 
-import "millrace/broker/group/record"
+import (
+	"millrace/broker/errcode"
+	"millrace/broker/group/record"
+)
 
 // OffsetCommitMin is the lowest version of OffsetCommit for members with the new protocol, the first with a member epoch.
 const OffsetCommitMin = 9
@@ -9,23 +12,23 @@ const OffsetCommitMin = 9
 // partition whether the member has owned it since that epoch; nil allows all.
 func (g *Group) CheckCommit(version int16, memberID string, epoch int32) (code int16, allowed func(topic record.TopicID, partition int32) bool) {
 	if epoch < 0 && g.Len() == 0 {
-		return errNone, nil // from an admin client, or a consumer that assigns its own partitions
+		return errcode.None, nil // from an admin client, or a consumer that assigns its own partitions
 	}
 	m := g.member(memberID)
 	if m == nil {
-		return errUnknownMemberID, nil
+		return errcode.UnknownMemberID, nil
 	}
 	if m.sub.Classic == nil && version < OffsetCommitMin {
-		return errUnsupportedVersion, nil
+		return errcode.UnsupportedVersion, nil
 	}
 	c := m.at()
 	switch {
 	case epoch == c.Epoch:
-		return errNone, nil
+		return errcode.None, nil
 	case epoch < 0 || epoch > c.Epoch:
 		return m.stale(), nil
 	}
-	return errNone, func(topic record.TopicID, partition int32) bool {
+	return errcode.None, func(topic record.TopicID, partition int32) bool {
 		for _, a := range [...]record.Assignment{c.Assigned, c.Revoking} {
 			if since, ok := a.Since(topic, partition); ok {
 				return since <= epoch
@@ -40,20 +43,20 @@ func (g *Group) StaleCode(memberID string) int16 {
 	if m := g.member(memberID); m != nil {
 		return m.stale()
 	}
-	return errUnknownMemberID
+	return errcode.UnknownMemberID
 }
 
 func (m *member) stale() int16 {
 	if m.sub.Classic != nil {
-		return errIllegalGeneration
+		return errcode.IllegalGeneration
 	}
-	return errStaleMemberEpoch
+	return errcode.StaleMemberEpoch
 }
 
 // CheckFetch returns the error code for a member that fetches committed offsets.
 func (g *Group) CheckFetch(memberID *string, epoch int32) int16 {
 	if memberID == nil && epoch < 0 {
-		return errNone
+		return errcode.None
 	}
 	var m *member
 	if memberID != nil {
@@ -61,9 +64,9 @@ func (g *Group) CheckFetch(memberID *string, epoch int32) int16 {
 	}
 	switch {
 	case m == nil:
-		return errUnknownMemberID
+		return errcode.UnknownMemberID
 	case m.at().Epoch != epoch:
 		return m.stale()
 	}
-	return errNone
+	return errcode.None
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/record"
 	"millrace/broker/group/topicset"
 )
@@ -122,5 +123,5 @@ func (g *Group) awaitsHash() bool {
 
 // TooManyNames is the error for a subscription that takes a group above topicset.NamesMax.
 func TooManyNames() *Refusal {
-	return refuse(errInvalidRequest, "The members of a group may subscribe to at most %d different topic names.", topicset.NamesMax)
+	return refuse(errcode.InvalidRequest, "The members of a group may subscribe to at most %d different topic names.", topicset.NamesMax)
 }

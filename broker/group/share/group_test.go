@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
 
@@ -142,7 +143,7 @@ func TestMembersShareThePartitions(t *testing.T) {
 	w.want(got, "a[0 2 4]")
 	got, _ = w.beat(0, "m", e) // the answer was lost
 	w.want(got, "a[0 2 4]")
-	w.beat(errFencedMemberEpoch, "m", e-1)
+	w.beat(errcode.FencedMemberEpoch, "m", e-1)
 	w.beat(0, "n", -1)
 	got, _ = w.beat(0, "m", e2)
 	w.want(got, "a[0 1 2 3 4]")
@@ -154,10 +155,10 @@ func TestMoreMembersThanPartitions(t *testing.T) {
 		got, _ := w.beat(0, m, 0, "b")
 		w.want(got, "b[0]")
 	}
-	w.beat(errGroupMaxSizeReached, "r", 0, "b")
-	w.beat(errUnknownMemberID, "r", 3)
-	w.beat(errInvalidRequest, "r", 0)
-	w.beat(errInvalidRequest, "r", -2, "b")
+	w.beat(errcode.GroupMaxSizeReached, "r", 0, "b")
+	w.beat(errcode.UnknownMemberID, "r", 3)
+	w.beat(errcode.InvalidRequest, "r", 0)
+	w.beat(errcode.InvalidRequest, "r", -2, "b")
 }
 
 func TestSilentMembersLeaveInOneStep(t *testing.T) {
@@ -199,19 +200,19 @@ func TestOnlyTheNewestLeaderSaves(t *testing.T) {
 	if st := w.load(0, "a", 1, 7); st.Start != ByPolicy || st.LeaderEpoch != 7 {
 		t.Errorf("%+v", st)
 	}
-	w.load(errUnknownTopicOrPartition, "a", 4, 7)
-	w.load(errUnknownTopicOrPartition, "x", 0, 7)
+	w.load(errcode.UnknownTopicOrPartition, "a", 4, 7)
+	w.load(errcode.UnknownTopicOrPartition, "x", 0, 7)
 	saved := record.ShareState{LeaderEpoch: 7, Write: 3, Start: 10, Runs: []record.ShareRun{{First: 12, Last: 13, State: 2}}}
 	w.save(0, 1, saved)
 	saved.Write = 2
-	w.save(errInvalidRequest, 1, saved) // it was on its way for longer than the next one
+	w.save(errcode.InvalidRequest, 1, saved) // it was on its way for longer than the next one
 	w.reload()
 	if st := w.load(0, "a", 1, 8); st.Start != 10 || len(st.Runs) != 1 || st.Write != 0 {
 		t.Errorf("%+v", st)
 	}
 	saved.Write = 4
-	w.save(errFencedLeaderEpoch, 1, saved)
-	w.load(errFencedLeaderEpoch, "a", 1, 7)
+	w.save(errcode.FencedLeaderEpoch, 1, saved)
+	w.load(errcode.FencedLeaderEpoch, "a", 1, 7)
 	if st := w.load(0, "a", 2, 1); st.Start != ByPolicy {
 		t.Errorf("%+v", st)
 	}
@@ -237,10 +238,10 @@ func TestAdministratorsSetOffsetsOfEmptyGroups(t *testing.T) {
 			}
 		})
 	}
-	set(errNonEmptyGroup)
+	set(errcode.NonEmptyGroup)
 	w.beat(0, "m", -1)
 	set(0)
-	w.save(errFencedStateEpoch, 1, record.ShareState{LeaderEpoch: 7, Write: 9, Start: 5})
+	w.save(errcode.FencedStateEpoch, 1, record.ShareState{LeaderEpoch: 7, Write: 9, Start: 5})
 	if st := w.load(0, "a", 1, 7); st.Start != 99 {
 		t.Errorf("%+v", st)
 	}
@@ -270,7 +271,7 @@ func TestDeletedOffsetsStayDeleted(t *testing.T) {
 			})
 			w.step(func(s *Step) { again(w, s) })
 			old.Write = 2
-			w.save(errFencedLeaderEpoch, 1, old)
+			w.save(errcode.FencedLeaderEpoch, 1, old)
 			w.reload()
 			if st := w.load(0, "a", 1, 0); st.Start == 10 || st.LeaderEpoch != 0 {
 				t.Errorf("%+v", st)

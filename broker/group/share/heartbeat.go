@@ -4,24 +4,12 @@ import (
 	"fmt"
 	"slices"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
 	"millrace/broker/group/topicset"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
-
-// Kafka's error codes, by their names in Errors.java.
-const (
-	errNone                    int16 = 0
-	errUnknownTopicOrPartition int16 = 3
-	errUnknownMemberID         int16 = 25
-	errInvalidRequest          int16 = 42
-	errNonEmptyGroup           int16 = 68
-	errFencedLeaderEpoch       int16 = 74
-	errGroupMaxSizeReached     int16 = 81
-	errFencedMemberEpoch       int16 = 110
-	errFencedStateEpoch        int16 = 124
 )
 
 // Special values of the member epoch in requests.
@@ -39,19 +27,19 @@ func Check(req *kmsg.ShareGroupHeartbeatRequest) *consumer.Refusal {
 	long := func(s string) bool { return len(s) > record.StringBytesMax }
 	switch {
 	case req.MemberID == "":
-		return refuse(errInvalidRequest, "MemberId can't be empty.")
+		return refuse(errcode.InvalidRequest, "MemberId can't be empty.")
 	case req.GroupID == "":
-		return refuse(errInvalidRequest, "GroupId can't be empty.")
+		return refuse(errcode.InvalidRequest, "GroupId can't be empty.")
 	case req.RackID != nil && *req.RackID == "":
-		return refuse(errInvalidRequest, "RackId can't be empty.")
+		return refuse(errcode.InvalidRequest, "RackId can't be empty.")
 	case long(req.GroupID) || long(req.MemberID) || req.RackID != nil && long(*req.RackID):
-		return refuse(errInvalidRequest, "An id is longer than %d bytes.", record.StringBytesMax)
+		return refuse(errcode.InvalidRequest, "An id is longer than %d bytes.", record.StringBytesMax)
 	case req.MemberEpoch == joins && len(req.SubscribedTopicNames) == 0:
-		return refuse(errInvalidRequest, "SubscribedTopicNames must be set in first request.")
+		return refuse(errcode.InvalidRequest, "SubscribedTopicNames must be set in first request.")
 	case len(req.SubscribedTopicNames) > topicset.NamesMax:
 		return consumer.TooManyNames()
 	case req.MemberEpoch < leaves:
-		return refuse(errInvalidRequest, "MemberEpoch is invalid.")
+		return refuse(errcode.InvalidRequest, "MemberEpoch is invalid.")
 	}
 	return nil
 }
@@ -61,16 +49,16 @@ func (g *Group) Heartbeat(s *Step, c consumer.Client, req *kmsg.ShareGroupHeartb
 	m := g.members[req.MemberID]
 	switch {
 	case m == nil && req.MemberEpoch != joins:
-		return nil, refuse(errUnknownMemberID, "Member %.60s is not a member of group %.60s.", req.MemberID, g.id)
+		return nil, refuse(errcode.UnknownMemberID, "Member %.60s is not a member of group %.60s.", req.MemberID, g.id)
 	case m == nil && len(g.members) >= s.Settings.MaxSize:
-		return nil, refuse(errGroupMaxSizeReached, "The share group has reached its maximum capacity of %d members.", s.Settings.MaxSize)
+		return nil, refuse(errcode.GroupMaxSizeReached, "The share group has reached its maximum capacity of %d members.", s.Settings.MaxSize)
 	case req.MemberEpoch == leaves:
 		g.remove(s, []string{m.id})
 		return response(req.MemberID, leaves), nil
 	case !g.names.Fits(req.SubscribedTopicNames):
 		return nil, consumer.TooManyNames()
 	case m != nil && !g.accepts(m, req.MemberEpoch):
-		return nil, refuse(errFencedMemberEpoch, "The share group member has the member epoch %d, and the group coordinator knows %d. The member must rejoin.", req.MemberEpoch, m.told)
+		return nil, refuse(errcode.FencedMemberEpoch, "The share group member has the member epoch %d, and the group coordinator knows %d. The member must rejoin.", req.MemberEpoch, m.told)
 	}
 	g.subscribe(s, m, c, req)
 	m = g.members[req.MemberID]

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/disabledrules"
 	"millrace/broker/group/record"
@@ -23,20 +24,20 @@ const noLeader int32 = -1
 func (g *Group) LoadState(s *Step, topic record.TopicID, partition, leaderEpoch int32) (*record.ShareState, int16) {
 	p := place{topic, partition}
 	if g.state(p) == nil {
-		if code := g.begin(s, p); code != errNone {
+		if code := g.begin(s, p); code != errcode.None {
 			return nil, code
 		}
 	}
 	st := g.state(p)
 	switch {
 	case leaderEpoch < st.LeaderEpoch:
-		return nil, errFencedLeaderEpoch
+		return nil, errcode.FencedLeaderEpoch
 	case leaderEpoch > st.LeaderEpoch:
 		next := *st
 		next.LeaderEpoch, next.Write = leaderEpoch, 0
 		g.put(s, p, &next)
 	}
-	return g.state(p), errNone
+	return g.state(p), errcode.None
 }
 
 // begin creates the states of a topic that the group has not read yet. A partition that was added to the topic later
@@ -44,15 +45,15 @@ func (g *Group) LoadState(s *Step, topic record.TopicID, partition, leaderEpoch 
 func (g *Group) begin(s *Step, p place) int16 {
 	name, known := s.Topics.Name(p.topic)
 	if _, n, ok := s.Topics.Topic(name); !known || !ok || p.partition < 0 || p.partition >= n {
-		return errUnknownTopicOrPartition
+		return errcode.UnknownTopicOrPartition
 	} else if g.states[p.topic] == nil {
 		for i := range n {
 			g.put(s, place{p.topic, i}, &record.ShareState{LeaderEpoch: noLeader, Start: ByPolicy})
 		}
-		return errNone
+		return errcode.None
 	}
 	g.put(s, p, &record.ShareState{LeaderEpoch: noLeader})
-	return errNone
+	return errcode.None
 }
 
 // state returns the group's state in a partition; nil if there is none.
@@ -82,17 +83,17 @@ func (g *Group) SaveState(s *Step, topic record.TopicID, partition int32, next *
 	p := place{topic, partition}
 	switch st := g.state(p); {
 	case st == nil:
-		return errUnknownTopicOrPartition
+		return errcode.UnknownTopicOrPartition
 	case next.Epoch != st.Epoch:
-		return errFencedStateEpoch
+		return errcode.FencedStateEpoch
 	case next.LeaderEpoch != st.LeaderEpoch && disabledrules.AnyShareLeader:
 	case next.LeaderEpoch != st.LeaderEpoch:
-		return errFencedLeaderEpoch
+		return errcode.FencedLeaderEpoch
 	case next.Write <= st.Write && !disabledrules.AnyShareWrite:
-		return errInvalidRequest
+		return errcode.InvalidRequest
 	}
 	g.put(s, p, next)
-	return errNone
+	return errcode.None
 }
 
 // Offset is the position of the group in a partition.
@@ -146,7 +147,7 @@ func (g *Group) SetStart(s *Step, topic record.TopicID, partition int32, start i
 	p, next := place{topic, partition}, record.ShareState{LeaderEpoch: noLeader, Start: start}
 	if st := g.state(p); st != nil {
 		next.Epoch, next.LeaderEpoch, next.Write = st.Epoch+1, st.LeaderEpoch, st.Write
-	} else if code := g.begin(s, p); code != errNone {
+	} else if code := g.begin(s, p); code != errcode.None {
 		return refuse(code, "This server does not host this topic-partition.")
 	}
 	g.put(s, p, &next)
@@ -164,7 +165,7 @@ func (g *Group) Forget(s *Step, topic record.TopicID) *consumer.Refusal {
 
 func (g *Group) mustBeEmpty() *consumer.Refusal {
 	if len(g.members) > 0 {
-		return refuse(errNonEmptyGroup, "The group is not empty.")
+		return refuse(errcode.NonEmptyGroup, "The group is not empty.")
 	}
 	return nil
 }

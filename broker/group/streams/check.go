@@ -4,24 +4,12 @@ import (
 	"fmt"
 	"slices"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
 	"millrace/broker/group/topology"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
-
-// Kafka's error codes in answers to members (Errors.java).
-const (
-	errNone                        int16 = 0
-	errUnknownMemberID             int16 = 25
-	errUnsupportedVersion          int16 = 35
-	errInvalidRequest              int16 = 42
-	errGroupMaxSizeReached         int16 = 81
-	errFencedMemberEpoch           int16 = 110
-	errStaleMemberEpoch            int16 = 113
-	errStreamsInvalidTopology      int16 = 130
-	errStreamsInvalidTopologyEpoch int16 = 131
 )
 
 // Special values of the member epoch in requests.
@@ -37,7 +25,9 @@ func refuse(code int16, format string, args ...any) *consumer.Refusal {
 
 // Check returns an error for a heartbeat that is invalid for every group.
 func Check(req *kmsg.StreamsGroupHeartbeatRequest) *consumer.Refusal {
-	invalid := func(format string, args ...any) *consumer.Refusal { return refuse(errInvalidRequest, format, args...) }
+	invalid := func(format string, args ...any) *consumer.Refusal {
+		return refuse(errcode.InvalidRequest, format, args...)
+	}
 	lists := 0
 	for _, list := range [...][]kmsg.TaskIDs{req.ActiveTasks, req.StandbyTasks, req.WarmupTasks} {
 		if list != nil {
@@ -82,13 +72,13 @@ func Check(req *kmsg.StreamsGroupHeartbeatRequest) *consumer.Refusal {
 	case len(req.ClientTags) > tagsMax:
 		return invalid("A member may have at most %d client tags.", tagsMax)
 	case req.Topology != nil && len(req.Topology.Subtopologies) > topology.SubtopologiesMax:
-		return refuse(errStreamsInvalidTopology, "A topology may have at most %d subtopologies.", topology.SubtopologiesMax)
+		return refuse(errcode.StreamsInvalidTopology, "A topology may have at most %d subtopologies.", topology.SubtopologiesMax)
 	case req.Topology != nil && countEntries(req.Topology) > topology.EntriesMax:
-		return refuse(errStreamsInvalidTopology, "The subtopologies of a topology may list at most %d topics, topic settings and copartition groups together.", topology.EntriesMax)
+		return refuse(errcode.StreamsInvalidTopology, "The subtopologies of a topology may list at most %d topics, topic settings and copartition groups together.", topology.EntriesMax)
 	case tooLong(req):
 		return invalid("A name is longer than %d bytes.", record.StringBytesMax)
 	case req.Topology != nil && req.Topology.Epoch < 0:
-		return refuse(errStreamsInvalidTopologyEpoch, "Topology epoch must be non-negative.")
+		return refuse(errcode.StreamsInvalidTopologyEpoch, "Topology epoch must be non-negative.")
 	}
 	return nil
 }
@@ -164,10 +154,10 @@ func (g *Group) checkTasks(c *configured, m *member, o owned) *consumer.Refusal 
 			}
 			s := c.subtopology(t.Subtopology)
 			if s == nil {
-				return refuse(errInvalidRequest, "Subtopology %.60s does not exist in the topology.", t.Subtopology)
+				return refuse(errcode.InvalidRequest, "Subtopology %.60s does not exist in the topology.", t.Subtopology)
 			}
 			if t.Partition < 0 || t.Partition >= s.Tasks {
-				return refuse(errInvalidRequest, "Task %d for subtopology %.60s is invalid. Number of tasks for this subtopology: %d",
+				return refuse(errcode.InvalidRequest, "Task %d for subtopology %.60s is invalid. Number of tasks for this subtopology: %d",
 					t.Partition, t.Subtopology, s.Tasks)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/disabledrules"
 	"millrace/broker/group/record"
@@ -107,9 +108,9 @@ func (m *member) hears(epoch int32, before *record.StreamsCurrent, has owned) bo
 func (g *Group) admit(s *Step, m *member, req *kmsg.StreamsGroupHeartbeatRequest, has owned) *consumer.Refusal {
 	switch {
 	case m == nil && req.MemberEpoch != joins:
-		return refuse(errUnknownMemberID, "Member %.60s is not a member of group %.60s.", req.MemberID, g.id)
+		return refuse(errcode.UnknownMemberID, "Member %.60s is not a member of group %.60s.", req.MemberID, g.id)
 	case m == nil && g.joined >= s.Settings.MaxSize:
-		return refuse(errGroupMaxSizeReached, "The streams group has reached its maximum capacity of %d members.", s.Settings.MaxSize)
+		return refuse(errcode.GroupMaxSizeReached, "The streams group has reached its maximum capacity of %d members.", s.Settings.MaxSize)
 	case req.MemberEpoch == leaves:
 		return nil
 	case m != nil && !m.accepts(req.MemberEpoch, has):
@@ -117,7 +118,7 @@ func (g *Group) admit(s *Step, m *member, req *kmsg.StreamsGroupHeartbeatRequest
 		if req.MemberEpoch < m.at().Epoch {
 			than = "smaller"
 		}
-		return refuse(errFencedMemberEpoch, "The streams group member has a %s member epoch (%d) than the one known by the group coordinator (%d). The member must abandon all its partitions and rejoin.",
+		return refuse(errcode.FencedMemberEpoch, "The streams group member has a %s member epoch (%d) than the one known by the group coordinator (%d). The member must abandon all its partitions and rejoin.",
 			than, req.MemberEpoch, m.at().Epoch)
 	}
 	if req.Topology == nil {
@@ -132,10 +133,10 @@ func (g *Group) admit(s *Step, m *member, req *kmsg.StreamsGroupHeartbeatRequest
 		p = configureFor(s, t).Problem
 	}
 	if p != nil && p.Status == topology.Invalid {
-		return refuse(errStreamsInvalidTopology, "%s", p.Detail)
+		return refuse(errcode.StreamsInvalidTopology, "%s", p.Detail)
 	}
 	if g.joined > 0 && t.Epoch >= g.topology.Epoch && !same {
-		return refuse(errInvalidRequest, "Topology updates are not supported yet.")
+		return refuse(errcode.InvalidRequest, "Topology updates are not supported yet.")
 	}
 	return nil
 }

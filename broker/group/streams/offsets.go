@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
 )
@@ -9,23 +10,23 @@ import (
 // whether the member has had its active task since that epoch; nil allows all.
 func (g *Group) CheckCommit(version int16, memberID string, epoch int32) (code int16, allowed func(topic string, partition int32) bool) {
 	if epoch < 0 && g.joined == 0 {
-		return errNone, nil // from an admin client, or a consumer that assigns its own partitions
+		return errcode.None, nil // from an admin client, or a consumer that assigns its own partitions
 	}
 	m := g.member(memberID)
 	switch {
 	case m == nil:
-		return errUnknownMemberID, nil
+		return errcode.UnknownMemberID, nil
 	case version < consumer.OffsetCommitMin:
-		return errUnsupportedVersion, nil
+		return errcode.UnsupportedVersion, nil
 	}
 	c := m.at()
 	switch {
 	case epoch == c.Epoch:
-		return errNone, nil
+		return errcode.None, nil
 	case epoch < 0 || epoch > c.Epoch:
-		return errStaleMemberEpoch, nil
+		return errcode.StaleMemberEpoch, nil
 	}
-	return errNone, func(topic string, partition int32) bool {
+	return errcode.None, func(topic string, partition int32) bool {
 		id, ok := g.readerOf(topic)
 		if !ok {
 			return false
@@ -42,7 +43,7 @@ func (g *Group) CheckCommit(version int16, memberID string, epoch int32) (code i
 // CheckFetch returns the error code for a member that fetches committed offsets.
 func (g *Group) CheckFetch(memberID *string, epoch int32) int16 {
 	if memberID == nil && epoch < 0 {
-		return errNone
+		return errcode.None
 	}
 	var m *member
 	if memberID != nil {
@@ -50,9 +51,9 @@ func (g *Group) CheckFetch(memberID *string, epoch int32) int16 {
 	}
 	switch {
 	case m == nil:
-		return errUnknownMemberID
+		return errcode.UnknownMemberID
 	case m.at().Epoch != epoch:
-		return errStaleMemberEpoch
+		return errcode.StaleMemberEpoch
 	}
-	return errNone
+	return errcode.None
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/broker/recordlog"
 	"millrace/broker/share"
 	"millrace/engine"
@@ -34,7 +35,7 @@ func (q *Queue) acquire(want Want, own config.ShareGroup) (records []byte, got [
 		if from, upTo, code = q.offered(own); from == upTo || from == before {
 			return nil, nil, code
 		}
-		if records, got, code = q.acquireFrom(from, upTo, want); len(got) > 0 || code != errNone {
+		if records, got, code = q.acquireFrom(from, upTo, want); len(got) > 0 || code != errcode.None {
 			return records, got, code
 		}
 		before = from // all batches were hidden from consumers, or retention has deleted them
@@ -60,9 +61,9 @@ func (q *Queue) offered(own config.ShareGroup) (from, upTo int64, code int16) {
 		upTo = q.part.LastStableOffset()
 	}
 	if !ok {
-		return from, from, errNone
+		return from, from, errcode.None
 	}
-	return from, max(from, upTo), errNone
+	return from, max(from, upTo), errcode.None
 }
 
 const (
@@ -79,7 +80,7 @@ func (q *Queue) acquireFrom(from, upTo int64, want Want) (records []byte, got []
 	spans, info, err := q.part.Log().Read(engine.ReadRequest{Offset: from, UpTo: upTo, MaxBytes: size, MinOne: true, MayBlock: true}, nil)
 	if err != nil || info.Bytes == 0 {
 		if errors.Is(err, engine.ErrOffsetOutOfRange) {
-			return nil, nil, errNone // retention has deleted the records; the next call begins at the new log start offset
+			return nil, nil, errcode.None // retention has deleted the records; the next call begins at the new log start offset
 		}
 		return nil, nil, q.o.Code(err)
 	}
@@ -89,7 +90,7 @@ func (q *Queue) acquireFrom(from, upTo int64, want Want) (records []byte, got []
 	}
 	batches, ends, err := q.batches(raw, from, info.NextOffset)
 	if err != nil {
-		return nil, nil, errCorruptMessage
+		return nil, nil, errcode.CorruptMessage
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -101,7 +102,7 @@ func (q *Queue) acquireFrom(from, upTo int64, want Want) (records []byte, got []
 	if until := now.Add(q.own.LockDuration); len(got) > 0 && (q.next.IsZero() || until.Before(q.next)) {
 		q.next = until
 	}
-	return cutBatches(raw, batches, ends, got), share.SplitRanges(got, batches, want.Size), errNone
+	return cutBatches(raw, batches, ends, got), share.SplitRanges(got, batches, want.Size), errcode.None
 }
 
 // batches returns the batches of raw, and the position where each of them ends.

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/broker/share"
 )
 
@@ -57,13 +58,13 @@ func (s *Shares) Fetch(m share.Member, conn uint64, epoch int32, add, forget []s
 	s.mu.Lock()
 	f.round, code = s.sessions.Fetch(m, conn, epoch, add, forget)
 	s.mu.Unlock()
-	if code != errNone {
+	if code != errcode.None {
 		if len(f.replaced) > 0 {
 			s.o.Go(func() { f.releaseUnlessReopened(f.replaced) })
 		}
 		return nil, code
 	}
-	return f, errNone
+	return f, errcode.None
 }
 
 // Begin releases the records of the member's earlier session if the request has opened a new one. It takes as long as
@@ -170,10 +171,10 @@ func (t *taking) try(index int, w *watch) {
 	}
 	got := Taken{Place: t.round.Places[index]}
 	var q *Queue
-	if got.Code = t.allowed(got.Topic); got.Code == errNone {
+	if got.Code = t.allowed(got.Topic); got.Code == errcode.None {
 		q, got.Code = t.of.Queue(t.member.Group, got.Place)
 	}
-	if got.Code == errNone {
+	if got.Code == errcode.None {
 		if len(t.taken) == 0 { // the request may have to wait; watch first, so that no change is missed
 			t.watch(index, w, q)
 		}
@@ -184,7 +185,7 @@ func (t *taking) try(index int, w *watch) {
 		t.served = index
 	}
 	t.want.Bytes -= len(got.Records)
-	if got.Code != errNone || len(got.Ranges) > 0 {
+	if got.Code != errcode.None || len(got.Ranges) > 0 {
 		t.taken = append(t.taken, got)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/broker/group/record"
 	groupshare "millrace/broker/group/share"
 	"millrace/broker/share/disabledrules"
@@ -15,7 +16,7 @@ const loadPause = 100 * time.Millisecond
 // load loads the state from the group's coordinator. It asks again while there is no coordinator and the queue is in use.
 func (q *Queue) load() {
 	q.o.Ask(&Question{q.key, q.epoch, nil}, func(a Answer) {
-		if a.Code == errNone && a.State.Start == groupshare.ByPolicy {
+		if a.Code == errcode.None && a.State.Start == groupshare.ByPolicy {
 			q.o.Go(func() { q.begin(a.State) })
 			return
 		}
@@ -34,7 +35,7 @@ func (q *Queue) begin(st *record.ShareState) {
 	next := *st
 	next.Start, next.Write = start, st.Write+1
 	if disabledrules.UnsavedStart {
-		q.opened(Answer{errNone, &next})
+		q.opened(Answer{errcode.None, &next})
 		return
 	}
 	q.o.Ask(&Question{q.key, q.epoch, &next}, func(a Answer) { q.opened(Answer{a.Code, &next}) })
@@ -60,11 +61,11 @@ func (q *Queue) start() (int64, error) {
 // opened handles the outcome of a load.
 func (q *Queue) opened(a Answer) {
 	switch a.Code {
-	case errNone:
+	case errcode.None:
 		q.loaded(a.State)
-	case errCoordinatorLoadInProgress, errCoordinatorNotAvailable, errNotCoordinator:
+	case errcode.CoordinatorLoadInProgress, errcode.CoordinatorNotAvailable, errcode.NotCoordinator:
 		q.mu.Lock()
-		wanted := q.ended == errNone && q.o.Now().Sub(q.usedAt) < idleTime
+		wanted := q.ended == errcode.None && q.o.Now().Sub(q.usedAt) < idleTime
 		q.loading = wanted
 		q.mu.Unlock()
 		if wanted {
@@ -72,6 +73,6 @@ func (q *Queue) opened(a Answer) {
 		}
 	default:
 		q.of.drop(q)
-		q.end(errNotLeaderOrFollower) // the client learns the reason from its group's coordinator
+		q.end(errcode.NotLeaderOrFollower) // the client learns the reason from its group's coordinator
 	}
 }

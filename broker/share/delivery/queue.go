@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/broker/group/record"
 	"millrace/broker/replica"
 	"millrace/broker/share"
@@ -55,25 +56,25 @@ func (q *Queue) use() { q.usedAt = q.o.Now() }
 // settings of the group. mu must be held.
 func (q *Queue) open(own config.ShareGroup) (code int16, ready bool) {
 	q.use()
-	if q.ended != errNone {
+	if q.ended != errcode.None {
 		return q.ended, false
 	}
 	if q.locks != nil {
 		q.own = own
 		q.locks.SetLimits(limitsOf(q.own))
-		return errNone, true
+		return errcode.None, true
 	}
 	if !q.loading {
 		q.loading = true
 		q.load()
 	}
-	return errNone, false
+	return errcode.None, false
 }
 
 // end takes the queue out of use. Waiting acknowledgements and later requests get the error code.
 func (q *Queue) end(code int16) {
 	q.mu.Lock()
-	if q.ended == errNone {
+	if q.ended == errcode.None {
 		q.ended = code
 	}
 	answers := q.answers
@@ -130,7 +131,7 @@ func (q *Queue) loaded(st *record.ShareState) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.ended != errNone {
+	if q.ended != errcode.None {
 		return
 	}
 	q.saved, q.locks = *st, share.New(limitsOf(own), s)
@@ -141,23 +142,23 @@ func (q *Queue) loaded(st *record.ShareState) {
 // acknowledgements are refused.
 func (q *Queue) Acknowledge(member string, all []share.Acknowledgement, done func(code int16)) {
 	if len(all) == 0 {
-		done(errNone)
+		done(errcode.None)
 		return
 	}
 	q.mu.Lock()
 	code, ready := q.open(q.o.Settings(q.key.Group))
-	if code == errNone && !ready {
-		code = errInvalidRecordState // records of a state that is not loaded cannot be acquired
+	if code == errcode.None && !ready {
+		code = errcode.InvalidRecordState // records of a state that is not loaded cannot be acquired
 	}
 	var write int64
-	if code == errNone {
+	if code == errcode.None {
 		write, code = q.locks.Acknowledge(q.o.Now(), member, all)
 	}
-	if code == errNone && write > 0 && disabledrules.AnswerBeforeWrite {
+	if code == errcode.None && write > 0 && disabledrules.AnswerBeforeWrite {
 		q.save()
 		write = 0
 	}
-	if code == errNone && write > 0 {
+	if code == errcode.None && write > 0 {
 		q.answers = append(q.answers, answer{write, done})
 		q.save()
 		q.mu.Unlock()
@@ -194,10 +195,10 @@ func (q *Queue) save() {
 // written handles the outcome of a write.
 func (q *Queue) written(write int64, code int16) {
 	switch code {
-	case errFencedLeaderEpoch, errFencedStateEpoch, errGroupIDNotFound, errUnknownTopicOrPartition:
+	case errcode.FencedLeaderEpoch, errcode.FencedStateEpoch, errcode.GroupIDNotFound, errcode.UnknownTopicOrPartition:
 		// Another leader has the state, or an administrator has changed it. The next request loads it again.
 		q.of.drop(q)
-		q.end(errNotLeaderOrFollower)
+		q.end(errcode.NotLeaderOrFollower)
 		return
 	}
 	q.mu.Lock()
@@ -205,14 +206,14 @@ func (q *Queue) written(write int64, code int16) {
 		q.mu.Unlock()
 		return
 	}
-	q.locks.EndWrite(q.o.Now(), code == errNone)
+	q.locks.EndWrite(q.o.Now(), code == errcode.None)
 	n := 0
 	for n < len(q.answers) && q.answers[n].write <= write {
 		n++
 	}
 	answers := q.answers[:n:n]
 	q.answers = q.answers[n:]
-	if code == errNone {
+	if code == errcode.None {
 		q.save() // changes since the write began; after a failure the next tick tries again
 	}
 	q.wake()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/errcode"
 	"millrace/broker/group/record"
 	"millrace/broker/replica"
 	"millrace/broker/share"
@@ -74,28 +75,28 @@ func New(o Options) *Shares {
 // Queue returns the state of a group in a partition. It returns an error code if this broker does not lead the partition.
 func (s *Shares) Queue(group string, at share.Place) (*Queue, int16) {
 	p, code := s.o.Find(at)
-	if code != errNone {
+	if code != errcode.None {
 		return nil, code
 	}
 	epoch, leads := p.LeaderEpoch()
 	if !leads {
-		return nil, errNotLeaderOrFollower
+		return nil, errcode.NotLeaderOrFollower
 	}
 	key := Key{group, at}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if old := s.queues[key]; old != nil {
 		if old.part == p && old.epoch == epoch {
-			return old, errNone
+			return old, errcode.None
 		}
 		s.remove(old)
-		defer old.end(errNotLeaderOrFollower)
+		defer old.end(errcode.NotLeaderOrFollower)
 	}
 	n := &Queue{of: s, o: &s.o, key: key, part: p, epoch: epoch, watchers: map[replica.ProgressWaiter]struct{}{}}
 	s.queues[key] = n
 	s.inPart[p] = append(s.inPart[p], n)
 	s.order = append(s.order, n)
-	return n, errNone
+	return n, errcode.None
 }
 
 // reload drops what is known of a group that has no session here, before a member opens one: the group may have been empty, and
@@ -113,7 +114,7 @@ func (s *Shares) reload(group string) {
 	}
 	s.mu.Unlock()
 	for _, q := range old {
-		q.end(errNotLeaderOrFollower)
+		q.end(errcode.NotLeaderOrFollower)
 	}
 }
 
@@ -166,7 +167,7 @@ func (s *Shares) Resign(part *replica.Partition) {
 	}
 	s.mu.Unlock()
 	for _, q := range ended {
-		q.end(errNotLeaderOrFollower)
+		q.end(errcode.NotLeaderOrFollower)
 	}
 }
 
@@ -210,7 +211,7 @@ func (s *Shares) Tick() {
 	for _, q := range queues {
 		if q.tick(now) {
 			s.drop(q)
-			q.end(errNotLeaderOrFollower)
+			q.end(errcode.NotLeaderOrFollower)
 		}
 	}
 }

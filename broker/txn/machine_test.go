@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/errcode"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -52,7 +53,7 @@ func TestATransactionOfTheOlderProtocol(t *testing.T) {
 		t.Fatal(code)
 	}
 	first := w.ask("id", p, false, Partition{"t", 0}, Partition{"t", 2})
-	if !slices.Equal(first.Codes, []int16{0, errTransactionAbortable}) {
+	if !slices.Equal(first.Codes, []int16{0, errcode.TransactionAbortable}) {
 		t.Errorf("codes %v", first.Codes)
 	}
 	w.end(4, "id", p, false)
@@ -81,7 +82,7 @@ func TestMarkersAreSentUntilThePartitionsHaveThem(t *testing.T) {
 	m := w.markers()[0]
 	const notLeader = 6
 	w.apply(w.MarkerAnswered(w.now, m, m.Partitions[0], notLeader))
-	w.apply(w.MarkerAnswered(w.now, m, m.Partitions[1], errInvalidProducerEpoch))
+	w.apply(w.MarkerAnswered(w.now, m, m.Partitions[1], errcode.InvalidProducerEpoch))
 	w.pass(retryPause)
 	again := w.markers()
 	if len(again) != 1 || !slices.Equal(again[0].Partitions, []Partition{{"t", 0}}) {
@@ -96,7 +97,7 @@ func TestMarkersAreSentUntilThePartitionsHaveThem(t *testing.T) {
 func TestAMarkerOfAFencedCoordinatorIsNotSentAgain(t *testing.T) {
 	w := newWorld(t)
 	w.bring("id", PrepareCommit, 5, newerProtocol)
-	w.answer(w.markers()[0], errCoordinatorFenced)
+	w.answer(w.markers()[0], errcode.TransactionCoordinatorFenced)
 	w.pass(time.Hour)
 	if again := w.markers(); len(again) > 0 {
 		t.Errorf("sent again: %+v", again)
@@ -120,7 +121,7 @@ func TestTimeouts(t *testing.T) {
 	w.wantState("id", PrepareAbort, fenced)
 	w.writeMarkers()
 	w.wantState("id", CompleteAbort, fenced)
-	if r := w.end(4, "id", p, true); r.ErrorCode != errProducerFenced {
+	if r := w.end(4, "id", p, true); r.ErrorCode != errcode.ProducerFenced {
 		t.Errorf("the late commit gets error %d", r.ErrorCode)
 	}
 }
@@ -136,7 +137,7 @@ func TestAProducerGoesOnAfterATimeout(t *testing.T) {
 		t.Errorf("%+v, want epoch %d", r, p.epoch+1)
 	}
 	w.producer("id") // of another client
-	if r := w.init("id", p); r.ErrorCode != errProducerFenced {
+	if r := w.init("id", p); r.ErrorCode != errcode.ProducerFenced {
 		t.Errorf("after another client took the id: error %d", r.ErrorCode)
 	}
 }
@@ -233,7 +234,7 @@ func TestAnOutdatedLogFencesAllProducers(t *testing.T) {
 	w.wantState("ended", CompleteCommit, identity{ended.producerID, fencedEpoch})
 	w.reload()
 	for id, p := range map[string]identity{"idle": idle, "open": open, "ended": ended} {
-		if r := w.init(id, p); r.ErrorCode != errProducerFenced {
+		if r := w.init(id, p); r.ErrorCode != errcode.ProducerFenced {
 			t.Errorf("%s: its producer gets %+v", id, r)
 		}
 		if r := w.init(id, noIdentity); r.ErrorCode != 0 || r.ProducerID == p.producerID {
@@ -248,7 +249,7 @@ func TestFencingIsTriedAgainWhenTheLogRefusesIt(t *testing.T) {
 	w.outdated, w.refuse = true, 15
 	w.reload()
 	w.outdated = false
-	if r := w.init("id", noIdentity); r.ErrorCode != errCoordinatorLoadInProgress {
+	if r := w.init("id", noIdentity); r.ErrorCode != errcode.CoordinatorLoadInProgress {
 		t.Errorf("before its producer is fenced: %+v", r)
 	}
 	w.refuse = 0
@@ -259,7 +260,7 @@ func TestFencingIsTriedAgainWhenTheLogRefusesIt(t *testing.T) {
 func TestUnreadableRecordsFenceTheirProducer(t *testing.T) {
 	w := newWorld(t)
 	p := w.producer("id")
-	w.Shard = NewShard(w.cfg)
+	w.Machine = NewMachine(w.cfg)
 	if err := w.Replay(w.log[0], w.now); err != nil {
 		t.Fatal(err)
 	}
@@ -289,7 +290,7 @@ func TestManyIDsAreSmall(t *testing.T) {
 	runtime.GC()
 	runtime.ReadMemStats(&before)
 	began := time.Now()
-	s := NewShard(w.cfg)
+	s := NewMachine(w.cfg)
 	for _, r := range records {
 		if err := s.Replay(r, w.now); err != nil {
 			t.Fatal(err)
@@ -317,7 +318,7 @@ func TestUnloadAnswersAllRequests(t *testing.T) {
 		return w.Ask(w.now, token, &Question{ID: "id", ProducerID: 7, Epoch: 5, Add: true, Partitions: []Partition{{"t", 2}}})
 	})
 	w.apply(w.Unload(w.now))
-	if a := w.answers[token].(*Answer); a.Codes[0] != errNotCoordinator {
+	if a := w.answers[token].(*Answer); a.Codes[0] != errcode.NotCoordinator {
 		t.Errorf("%+v", a)
 	}
 }
@@ -333,7 +334,7 @@ func TestDescribeAndList(t *testing.T) {
 	if a := d[0]; a.ErrorCode != 0 || a.State != "Ongoing" || a.TimeoutMillis != testTimeout || a.ProducerID != p.producerID || len(a.Topics) != 2 || !slices.Equal(a.Topics[1].Partitions, []int32{1, 2}) {
 		t.Errorf("%+v", a)
 	}
-	if d[1].ErrorCode != errTransactionalIDNotFound || d[2].ErrorCode != errInvalidRequest {
+	if d[1].ErrorCode != errcode.TransactionalIDNotFound || d[2].ErrorCode != errcode.InvalidRequest {
 		t.Errorf("error codes %d and %d", d[1].ErrorCode, d[2].ErrorCode)
 	}
 	w.now = w.now.Add(time.Second)

@@ -5,15 +5,16 @@ import (
 	"fmt"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/group/disabledrules"
 	"millrace/broker/group/record"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Shard is the state of one partition of __consumer_offsets: all groups whose ids hash to it. It implements
+// Machine is the state of one partition of __consumer_offsets: all groups whose ids hash to it. It implements
 // coordinator.Machine and is not safe for concurrent use.
-type Shard struct {
+type Machine struct {
 	cfg Config
 	// groups has the classic groups, including those with offsets only. consumers has the groups of KIP-848.
 	//
@@ -33,15 +34,15 @@ type Shard struct {
 	// State of the current call.
 	now        time.Time
 	fx         Effects
-	undo       []func(*Shard) // functions that undo the changes of the last call, newest last
+	undo       []func(*Machine) // functions that undo the changes of the last call, newest last
 	rejectCode int16
 	// offsetsBefore has the offsets that the last call changed, newest last.
 	offsetsBefore []offsetUndo
 }
 
-// NewShard returns an empty shard. Requests must not be passed before all records are replayed and Loaded is called.
-func NewShard(cfg Config) *Shard {
-	return &Shard{
+// NewMachine returns an empty machine. Requests must not be passed before all records are replayed and Loaded is called.
+func NewMachine(cfg Config) *Machine {
+	return &Machine{
 		cfg:        cfg,
 		groups:     map[string]*group{},
 		consumers:  map[string]*consumerGroup{},
@@ -50,13 +51,13 @@ func NewShard(cfg Config) *Shard {
 		replayed:   newReplayed(),
 		offsets:    offsetTable{},
 		pending:    newPendingOffsets(),
-		sweepTimer: newTimer((*Shard).expireOffsets),
+		sweepTimer: newTimer((*Machine).expireOffsets),
 	}
 }
 
 // Replay implements coordinator.Machine. Its errors wrap ErrUnknownRecord or ErrCorruptRecord, and leave the state
 // unchanged.
-func (s *Shard) Replay(rec Record, now time.Time) error {
+func (s *Machine) Replay(rec Record, now time.Time) error {
 	if rec.End != nil {
 		s.replayMarker(*rec.Producer, *rec.End, now)
 		return nil
@@ -92,7 +93,7 @@ func (s *Shard) Replay(rec Record, now time.Time) error {
 	return nil
 }
 
-func (s *Shard) replayOffset(k offsetKey, rec Record, now time.Time) error {
+func (s *Machine) replayOffset(k offsetKey, rec Record, now time.Time) error {
 	defer s.begin(now) // a replay is never undone
 	if rec.Value == nil {
 		s.supersede(k)
@@ -115,7 +116,7 @@ func (s *Shard) replayOffset(k offsetKey, rec Record, now time.Time) error {
 
 // keepOffsetsOf creates a classic group for offsets without one. Consumers that assign their own partitions only commit
 // offsets.
-func (s *Shard) keepOffsetsOf(id string, now time.Time) {
+func (s *Machine) keepOffsetsOf(id string, now time.Time) {
 	if s.anyGroup(id) == nil {
 		s.groups[id] = newGroup(id, now)
 	}
@@ -123,7 +124,7 @@ func (s *Shard) keepOffsetsOf(id string, now time.Time) {
 
 // restore sets the state of an empty group from its record. A group with members is Stable, because the record has their
 // assignment.
-func (s *Shard) restore(g *group, r groupRecord) error {
+func (s *Machine) restore(g *group, r groupRecord) error {
 	g.generation = r.generation
 	g.protocolType = r.protocolType
 	g.protocol = r.protocol
@@ -162,7 +163,7 @@ func (s *Shard) restore(g *group, r groupRecord) error {
 
 // Loaded implements coordinator.Machine. All sessions start again, and a group with more members than group.max.size must
 // rebalance.
-func (s *Shard) Loaded(now time.Time) Effects {
+func (s *Machine) Loaded(now time.Time) Effects {
 	s.begin(now)
 	s.loadConsumers()
 	s.loadShares()
@@ -184,13 +185,13 @@ func (s *Shard) Loaded(now time.Time) Effects {
 }
 
 // Unload implements coordinator.Machine. Waiting members get NOT_COORDINATOR, so that they look for the new coordinator.
-// The shard must not be used after it.
-func (s *Shard) Unload(now time.Time) Effects {
+// The machine must not be used after it.
+func (s *Machine) Unload(now time.Time) Effects {
 	s.begin(now)
 	for _, g := range s.groups {
 		for _, m := range g.members {
-			s.completeJoin(g, m, joinError(m.id, errNotCoordinator))
-			s.completeSync(m, syncError(errNotCoordinator))
+			s.completeJoin(g, m, joinError(m.id, errcode.NotCoordinator))
+			s.completeSync(m, syncError(errcode.NotCoordinator))
 		}
 		g.moveTo(Dead, now)
 	}
@@ -200,7 +201,7 @@ func (s *Shard) Unload(now time.Time) Effects {
 }
 
 // Tick runs the timers that are due.
-func (s *Shard) Tick(now time.Time) Effects {
+func (s *Machine) Tick(now time.Time) Effects {
 	s.begin(now)
 	upTo := s.timers.seq
 	for t := s.timers.due(now, upTo); t != nil; t = s.timers.due(now, upTo) {
@@ -210,31 +211,31 @@ func (s *Shard) Tick(now time.Time) Effects {
 }
 
 // NextDeadline returns the time of the next timer, if there is one.
-func (s *Shard) NextDeadline() (time.Time, bool) { return s.timers.next() }
+func (s *Machine) NextDeadline() (time.Time, bool) { return s.timers.next() }
 
 // begin must be the first step of every method, take the last one.
-func (s *Shard) begin(now time.Time) { s.now, s.undo, s.offsetsBefore = now, nil, nil }
+func (s *Machine) begin(now time.Time) { s.now, s.undo, s.offsetsBefore = now, nil, nil }
 
-func (s *Shard) take() Effects {
+func (s *Machine) take() Effects {
 	fx := s.fx
-	s.fx, s.rejectCode = Effects{}, errNone
+	s.fx, s.rejectCode = Effects{}, errcode.None
 	return fx
 }
 
-func (s *Shard) write(r Record)          { s.fx.Records = append(s.fx.Records, r) }
-func (s *Shard) onReject(f func(*Shard)) { s.undo = append(s.undo, f) }
+func (s *Machine) write(r Record)            { s.fx.Records = append(s.fx.Records, r) }
+func (s *Machine) onReject(f func(*Machine)) { s.undo = append(s.undo, f) }
 
 // reply adds the answer to a request to the effects.
-func (s *Shard) reply(token any, version int16, r kmsg.Response) {
+func (s *Machine) reply(token any, version int16, r kmsg.Response) {
 	r.SetVersion(version)
 	s.fx.Replies = append(s.fx.Replies, Reply{Token: token, Response: r, Fail: Fail})
 }
 
 // group returns a group, or nil if it does not exist.
-func (s *Shard) group(id string) *group { return s.groups[id] }
+func (s *Machine) group(id string) *group { return s.groups[id] }
 
-// drop removes a group from the shard.
-func (s *Shard) drop(g *group) {
+// drop removes a group from the machine.
+func (s *Machine) drop(g *group) {
 	for id := range g.pending {
 		g.removePending(s, id)
 	}
@@ -252,7 +253,7 @@ func (s *Shard) drop(g *group) {
 
 // Committed calls f with every committed offset, and with the start offsets of share groups, in no order. It omits offsets of a
 // deleted topic whose name is used by a new one.
-func (s *Shard) Committed(f func(group, topic string, partition int32, offset int64)) {
+func (s *Machine) Committed(f func(group, topic string, partition int32, offset int64)) {
 	for group, topics := range s.offsets {
 		for topic, partitions := range topics {
 			id := s.cfg.TopicID(topic)

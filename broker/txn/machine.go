@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/errcode"
 )
 
-// Effects is the result of a Shard's methods; see package coordinator.
+// Effects is the result of a Machine's methods; see package coordinator.
 type Effects = coordinator.Effects
 
-// Config has the settings, with Kafka's names, and the functions that a Shard gets from its broker.
+// Config has the settings, with Kafka's names, and the functions that a Machine gets from its broker.
 type Config struct {
 	MaxTimeout     time.Duration // transaction.max.timeout.ms
 	IDExpiration   time.Duration // transactional.id.expiration.ms
@@ -37,9 +38,9 @@ type Config struct {
 	ReserveBytesMax int
 }
 
-// Shard is the state of one partition of __transaction_state: all transactional ids that hash to it. It implements
+// Machine is the state of one partition of __transaction_state: all transactional ids that hash to it. It implements
 // coordinator.Machine and is not safe for concurrent use.
-type Shard struct {
+type Machine struct {
 	cfg Config
 	ids map[string]*transactional
 
@@ -84,13 +85,13 @@ type saved struct {
 	new bool
 }
 
-// NewShard returns an empty shard. Requests must not be passed before all records are replayed and Loaded is called.
-func NewShard(cfg Config) *Shard {
-	return &Shard{cfg: cfg, ids: map[string]*transactional{}, active: map[*transactional]struct{}{}}
+// NewMachine returns an empty machine. Requests must not be passed before all records are replayed and Loaded is called.
+func NewMachine(cfg Config) *Machine {
+	return &Machine{cfg: cfg, ids: map[string]*transactional{}, active: map[*transactional]struct{}{}}
 }
 
 // Replay implements coordinator.Machine.
-func (s *Shard) Replay(rec coordinator.Record, _ time.Time) error {
+func (s *Machine) Replay(rec coordinator.Record, _ time.Time) error {
 	if rec.End != nil {
 		return nil
 	}
@@ -120,7 +121,7 @@ func (s *Shard) Replay(rec coordinator.Record, _ time.Time) error {
 
 // Loaded implements coordinator.Machine. It resumes the timeouts of ongoing transactions, and sends the markers of those
 // in a Prepare state again.
-func (s *Shard) Loaded(now time.Time) Effects {
+func (s *Machine) Loaded(now time.Time) Effects {
 	s.begin(now)
 	s.sweepAt = now.Add(s.cfg.ExpiryInterval)
 	for _, id := range slices.Sorted(maps.Keys(s.ids)) {
@@ -134,7 +135,7 @@ func (s *Shard) Loaded(now time.Time) Effects {
 }
 
 // resume sets the fields that are not in the record.
-func (s *Shard) resume(t *transactional) {
+func (s *Machine) resume(t *transactional) {
 	switch {
 	case t.state == Ongoing:
 		timeout := time.Duration(t.timeoutMs) * time.Millisecond
@@ -150,17 +151,17 @@ func (s *Shard) resume(t *transactional) {
 }
 
 // Unload implements coordinator.Machine.
-func (s *Shard) Unload(now time.Time) Effects {
+func (s *Machine) Unload(now time.Time) Effects {
 	s.begin(now)
 	for i := range s.held {
-		s.answer(&s.held[i], errNotCoordinator)
+		s.answer(&s.held[i], errcode.NotCoordinator)
 	}
 	s.held = nil
 	return s.take()
 }
 
 // Reject implements coordinator.Machine. Actions that were not requested by a client are tried again after a pause.
-func (s *Shard) Reject(now time.Time, e Effects, code int16) Effects {
+func (s *Machine) Reject(now time.Time, e Effects, code int16) Effects {
 	undo := s.undo
 	s.begin(now)
 	for _, u := range slices.Backward(undo) {
@@ -182,16 +183,16 @@ func (s *Shard) Reject(now time.Time, e Effects, code int16) Effects {
 }
 
 // begin must be the first step of every method, take the last one.
-func (s *Shard) begin(now time.Time) { s.now, s.undo = now, nil }
+func (s *Machine) begin(now time.Time) { s.now, s.undo = now, nil }
 
-func (s *Shard) take() Effects {
+func (s *Machine) take() Effects {
 	fx := s.fx
 	s.fx = Effects{}
 	return fx
 }
 
 // add adds a transactional id.
-func (s *Shard) add(id string) *transactional {
+func (s *Machine) add(id string) *transactional {
 	t := &transactional{id: strings.Clone(id), last: noIdentity, entry: entry{previousID: noProducerID, nextID: noProducerID, startMs: noStart}}
 	s.ids[t.id] = t
 	s.undo = append(s.undo, saved{t: t, new: true})
@@ -199,17 +200,17 @@ func (s *Shard) add(id string) *transactional {
 }
 
 // change saves an id's state for Reject. It must be called before any change other than the answer to a marker.
-func (s *Shard) change(t *transactional) { s.undo = append(s.undo, saved{t: t, was: *t}) }
+func (s *Machine) change(t *transactional) { s.undo = append(s.undo, saved{t: t, was: *t}) }
 
 // write appends the record of a changed id to the effects.
-func (s *Shard) write(t *transactional) {
+func (s *Machine) write(t *transactional) {
 	t.updatedMs = s.now.UnixMilli()
 	s.fx.Records = append(s.fx.Records, coordinator.Record{Key: appendKey(t.id), Value: appendValue(&t.entry)})
 	s.track(t)
 }
 
 // track updates active and wakeAt after a change of an id.
-func (s *Shard) track(t *transactional) {
+func (s *Machine) track(t *transactional) {
 	switch {
 	case t.stale:
 		s.active[t] = struct{}{}
