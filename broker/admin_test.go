@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/topicname"
 	"millrace/engine"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -65,7 +66,7 @@ func TestCreateTopicsAnswersEachTopicByItself(t *testing.T) {
 		{manual("m4", -1, -1, []int32{1, 1}), kerr.InvalidReplicaAssignment, "more than once"},
 		{manual("m5", -1, -1, []int32{}), kerr.InvalidReplicaAssignment, "empty"},
 		{gap, kerr.InvalidReplicaAssignment, "consecutive"},
-		{newTopicRequest(clusterMetadataTopic, 1, 1), kerr.InvalidRequest, "prohibited"},
+		{newTopicRequest(topicname.ClusterMetadata, 1, 1), kerr.InvalidRequest, "prohibited"},
 	}
 	for _, validateOnly := range []bool{true, false} {
 		req := createRequest()
@@ -247,7 +248,7 @@ func TestDeleteRecordsMovesTheLogStart(t *testing.T) {
 		{"r", 3, 0, -1, kerr.UnknownTopicOrPartition},
 		{"none", 0, 0, -1, kerr.UnknownTopicOrPartition},
 		{"compacted", 0, 0, -1, kerr.PolicyViolation},
-		{offsetsTopic, 0, 0, -1, kerr.InvalidTopicException},
+		{topicname.Offsets, 0, 0, -1, kerr.InvalidTopicException},
 	} {
 		low, code := ask(tc.topic, tc.partition, tc.offset)
 		wantCode(t, tc.topic, code, tc.want)

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/broker/acl"
 	"millrace/broker/errcode"
-	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -19,8 +19,8 @@ func TestMoreACLsThanOneCommandHolds(t *testing.T) {
 	create := &kmsg.CreateACLsRequest{Version: 3}
 	for i := range n {
 		create.Creations = append(create.Creations, kmsg.CreateACLsRequestCreation{
-			ResourceType: aTopic, ResourceName: "t", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
-			Principal: fmt.Sprint("User:", strings.Repeat("x", 1000), i), Host: "*", Operation: toRead, PermissionType: kmsg.ACLPermissionType(2 + i%2),
+			ResourceType: acl.Topic, ResourceName: "t", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			Principal: fmt.Sprint("User:", strings.Repeat("x", 1000), i), Host: "*", Operation: acl.Read, PermissionType: kmsg.ACLPermissionType(2 + i%2),
 		})
 	}
 	for _, r := range a.call(create).(*kmsg.CreateACLsResponse).Results {
@@ -37,27 +37,5 @@ func TestMoreACLsThanOneCommandHolds(t *testing.T) {
 	create.Creations[0].Principal += strings.Repeat("x", 100)
 	if r := a.call(create).(*kmsg.CreateACLsResponse).Results[0]; r.ErrorMessage == nil || !strings.Contains(*r.ErrorMessage, "at most 1024 bytes") {
 		t.Errorf("a principal above the limit: %+v", r)
-	}
-}
-
-func TestNoAllowIsInUseWithoutTheDenyOfItsRequest(t *testing.T) {
-	var list []raft.ACL
-	for i := range 3000 {
-		a := grant(kmsg.ACLPermissionType(2+i%2), toRead, aTopic)
-		a.Name = fmt.Sprint(strings.Repeat("x", 1000), i)
-		list = append(list, a)
-	}
-	for _, first := range []kmsg.ACLPermissionType{kmsg.ACLPermissionTypeDeny, kmsg.ACLPermissionTypeAllow} {
-		n := 0
-		for _, part := range aclParts(list, first) {
-			for _, a := range part {
-				if n++; (a.Permission == int8(first)) != (n <= len(list)/2) {
-					t.Fatalf("%v first: ACL %d has permission %d", first, n, a.Permission)
-				}
-			}
-		}
-		if n != len(list) {
-			t.Errorf("%d of %d ACLs", n, len(list))
-		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"millrace/broker/errcode"
+	"millrace/broker/topicname"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -48,7 +49,7 @@ func TestTransactionsOfOneRequestAreAnsweredSeparately(t *testing.T) {
 	a := newTxnCaller(t)
 	a.wantAdded("no transaction", nil)
 	a.wantAdded("an unknown topic", []int16{errcode.OperationNotAttempted, errcode.UnknownTopicOrPartition}, a.entry(false, apisTopic, "unknown"))
-	a.wantAdded("the coordinator's log", []int16{errcode.OperationNotAttempted, errcode.TopicAuthorizationFailed}, a.entry(false, apisTopic, transactionStateTopic))
+	a.wantAdded("the coordinator's log", []int16{errcode.OperationNotAttempted, errcode.TopicAuthorizationFailed}, a.entry(false, apisTopic, topicname.TransactionState))
 	a.wantAdded("verify before it is added", []int16{errcode.TransactionAbortable}, a.entry(true, apisTopic))
 	a.want("nothing was added", a.produce(11, &a.id, a.epoch), errcode.TransactionAbortable)
 

@@ -4,13 +4,14 @@ import (
 	"context"
 
 	"millrace/broker/errcode"
+	"millrace/broker/request"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // AlterReplicaLogDirs, versions 1-2. A broker has one data directory, so a move to it succeeds and any other fails. The
 // rollback plan of kafka-reassign-partitions.sh has the directory of every replica, and must succeed.
-func (b *Broker) alterReplicaLogDirs(_ context.Context, _ *requestContext, req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
+func (b *Broker) alterReplicaLogDirs(_ context.Context, _ *request.Context, req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
 	img := b.meta.Image()
 	for _, d := range req.Dirs {

@@ -205,7 +205,7 @@ func TestQuotasAreKept(t *testing.T) {
 	b, stop := startBroker(t, dir)
 	setQuota(t, b, "producer_byte_rate", 1000, "user", "alice")
 	for _, r := range []string{"region=eu", "user=alice"} {
-		if err := b.propose(testContext(t), raft.AlterConfigs{Resources: []raft.ConfigChange{{
+		if err := b.view.Propose(testContext(t), raft.AlterConfigs{Resources: []raft.ConfigChange{{
 			Resource: raft.ConfigResource{Type: raft.ConfigClientQuota, Name: r}, Set: map[string]string{"later": "much"},
 		}}}); err != nil {
 			t.Fatal(err)
@@ -216,7 +216,7 @@ func TestQuotasAreKept(t *testing.T) {
 	if got := describeQuotas(t, client(t, b), false); !slices.Equal(got, []string{"user=alice producer_byte_rate:1000"}) {
 		t.Errorf("%q", got)
 	}
-	if wait := b.quotas.Of(nil, "alice", nil).Produced(1_000_000, b.quotaTime()); wait == 0 {
+	if wait := b.quotas.Of(nil, "alice", nil).Produced(1_000_000, b.clock.Elapsed()); wait == 0 {
 		t.Error("the quota does not hold after a restart")
 	}
 }

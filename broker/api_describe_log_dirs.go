@@ -6,6 +6,7 @@ import (
 
 	"millrace/broker/errcode"
 	"millrace/broker/replica"
+	"millrace/broker/request"
 	"millrace/engine/disk"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,7 +22,7 @@ func (b *Broker) logDir() string {
 
 // DescribeLogDirs, versions 1-5 (3: top-level error; 4: space of the volume; 5: cordoned directories, never used here). A
 // broker has one data directory. Sizes include records that are not in segments yet.
-func (b *Broker) describeLogDirs(_ context.Context, _ *requestContext, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
+func (b *Broker) describeLogDirs(_ context.Context, _ *request.Context, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
 	dir := kmsg.NewDescribeLogDirsResponseDir()
 	dir.Dir = b.logDir()
@@ -51,15 +52,15 @@ func (b *Broker) describeLogDirs(_ context.Context, _ *requestContext, req *kmsg
 			add(t, func(int32) bool { return true })
 		}
 	}
-	topics, wanted := seenSet[string]{}, seenSet[partitionName]{}
+	topics, wanted := request.Seen[string]{}, request.Seen[request.Partition]{}
 	for _, q := range req.Topics {
 		for _, index := range q.Partitions {
-			wanted.add(partitionName{topic: q.Topic, index: index})
+			wanted.Add(request.Partition{Topic: q.Topic, Index: index})
 		}
 	}
 	for _, q := range req.Topics {
-		if t := b.partitions.Topic(q.Topic); t != nil && topics.add(q.Topic) {
-			add(t, func(index int32) bool { return wanted.has(partitionName{topic: q.Topic, index: index}) })
+		if t := b.partitions.Topic(q.Topic); t != nil && topics.Add(q.Topic) {
+			add(t, func(index int32) bool { return wanted.Has(request.Partition{Topic: q.Topic, Index: index}) })
 		}
 	}
 	resp.Dirs = append(resp.Dirs, dir)

@@ -13,6 +13,8 @@ import (
 	"millrace/broker/errcode"
 	"millrace/broker/quota"
 	"millrace/broker/replica"
+	"millrace/broker/request"
+	"millrace/broker/view"
 	"millrace/broker/wire"
 	"millrace/engine"
 	"millrace/netpoll"
@@ -53,7 +55,7 @@ type fetchRequest struct {
 	more    bool         // some records did not fit into the answer
 	misses  int          // partitions that have got none of their records because the response had no room left
 	ready   bool         // a worker has read the answer
-	lag     catchUp
+	lag     view.CatchUp
 	behind  func(context.Context) // waits until the partitions have applied newer metadata; nil if that is not needed
 	charged bool                  // b.fetchWaiting includes its partitions
 	timer   netpoll.Timer
@@ -117,8 +119,8 @@ func (b *Broker) fetch(s *session, f netpoll.Frame, body []byte, version int16, 
 		s.conn.Close(fmt.Errorf("request Fetch version %d: %w", version, err))
 		return
 	}
-	if r.follower = s.fetch.ReplicaID() >= 0; r.follower && b.authorizer.rules.Load() != nil {
-		b.noteDenied(s.principal, "/"+s.host, s.listener, toActForTheCluster, theCluster, clusterName)
+	if r.follower = s.fetch.ReplicaID() >= 0; r.follower && b.acls.Rules() != nil {
+		b.acls.NoteDenied(s.principal, "/"+s.host, s.listener, acl.ClusterAction, acl.Cluster, acl.ClusterName)
 	}
 	s.enter(alone)
 	s.fetching = r
@@ -157,9 +159,9 @@ func (r *fetchRequest) try() {
 	case cold:
 		r.release()
 		r.b.workers.Go(func(ctx context.Context) {
-			work := r.b.effortFor(r.payer)
-			r.readCold(work.onWorker(ctx))
-			work.end()
+			work := r.b.clock.Effort(r.payer)
+			r.readCold(work.Context(ctx))
+			work.End()
 			r.conn.Loop().Post(r)
 		})
 	case enough:
@@ -187,7 +189,7 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 			return false, true
 		}
 		if err != nil {
-			if p.out.ErrorCode = codeOf(err); p.out.ErrorCode == errcode.UnknownServerError {
+			if p.out.ErrorCode = request.CodeOf(err); p.out.ErrorCode == errcode.UnknownServerError {
 				r.b.cannotRead(err, "topic", p.part.Topic, "partition", p.part.Index, "offset", p.offset)
 			}
 			failed = true
@@ -275,7 +277,7 @@ func (r *fetchRequest) readPart(p *fetchPart, left int, minOne, mayBlock bool) (
 		return 0, engine.ErrOffsetOutOfRange
 	}
 	if leads && r.rack != "" {
-		if p.out.PreferredReplica = r.b.nearest(part, r.rack, r.s.listener, p.offset); p.out.PreferredReplica >= 0 {
+		if p.out.PreferredReplica = r.b.view.Nearest(part, r.rack, r.s.listener, p.offset); p.out.PreferredReplica >= 0 {
 			return 0, nil
 		}
 	}
@@ -315,7 +317,7 @@ func (r *fetchRequest) forbidden(p *fetchPart) bool {
 	case r.follower:
 		return true
 	case p.may == unasked:
-		p.may = r.b.topicVerdict(r.s, toRead, r.b.partitions.Find(p.topic, p.topicID), p.topic, r.version >= 13)
+		p.may = r.b.topicVerdict(r.s, acl.Read, r.b.partitions.Find(p.topic, p.topicID), p.topic, r.version >= 13)
 	}
 	return p.may == refused
 }
@@ -323,7 +325,7 @@ func (r *fetchRequest) forbidden(p *fetchPart) bool {
 // catchUp reports whether the refusal of a partition may be due to old metadata. If so, readCold waits for newer metadata
 // before it reads.
 func (r *fetchRequest) catchUp(p *fetchPart) bool {
-	r.behind = r.b.behind(&r.lag, p.topic, p.topicID, p.partition)
+	r.behind = r.b.view.Behind(&r.lag, p.topic, p.topicID, p.partition)
 	return r.behind != nil
 }
 
@@ -360,7 +362,7 @@ func (r *fetchRequest) watch(p *fetchPart) bool {
 // wait waits until a partition has more records, max.wait is over or another request arrives on the connection.
 func (r *fetchRequest) wait() {
 	left := r.dead.Sub(r.b.now())
-	if left <= 0 || r.s.pressed() || r.b.draining.Load() || !r.charge() {
+	if left <= 0 || r.s.pressed() || r.b.view.Draining() || !r.charge() {
 		r.expired = true
 		r.try()
 		return
@@ -374,7 +376,7 @@ func (r *fetchRequest) wait() {
 			break
 		}
 	}
-	if r.b.draining.Load() {
+	if r.b.view.Draining() {
 		r.Progressed() // endWaits may have run before the request was registered
 	}
 	r.timer = r.conn.Loop().After(left, fetchExpiry{r})
@@ -421,7 +423,7 @@ func (r *fetchRequest) recycle() {
 	r.b, r.s, r.conn, r.payer, r.session, r.named = nil, nil, nil, nil, nil, wire.FetchPartition{}
 	r.full, r.sid, r.expired, r.ready, r.charged, r.rules = false, 0, false, false, false, nil
 	r.partial, r.misses = false, 0
-	r.parts, r.spans, r.timer, r.lag = parts[:0], spans[:0], netpoll.Timer{}, catchUp{}
+	r.parts, r.spans, r.timer, r.lag = parts[:0], spans[:0], netpoll.Timer{}, view.CatchUp{}
 	fetchPool.Put(r)
 }
 
@@ -458,8 +460,8 @@ func (r *fetchRequest) endWait() {
 
 // Run implements netpoll.Task. It continues the request on the loop after Progressed, endWait, giveUp or readCold.
 func (r *fetchRequest) Run() {
-	work := r.b.effortFor(r.payer)
-	defer work.end()
+	work := r.b.clock.Effort(r.payer)
+	defer work.End()
 	r.timer.Stop()
 	for i := range r.parts {
 		if p := r.parts[i].part; p != nil {
@@ -467,7 +469,7 @@ func (r *fetchRequest) Run() {
 		}
 	}
 	switch {
-	case r.ready && r.rules == r.b.authorizer.rules.Load():
+	case r.ready && r.rules == r.b.acls.Rules():
 		r.answer()
 		return
 	case r.ready: // the ACLs have changed since the read
@@ -514,7 +516,7 @@ func (r *fetchRequest) answer() {
 		bytes += fetchPartBytes + p.out.RecordBytes
 	}
 	if r.payer != nil {
-		if wait := r.payer.Fetched(bytes, &r.s.turn, r.b.quotaTime()); wait > 0 {
+		if wait := r.payer.Fetched(bytes, &r.s.turn, r.b.clock.Elapsed()); wait > 0 {
 			r.throttle(wait)
 			return
 		}

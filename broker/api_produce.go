@@ -10,6 +10,8 @@ import (
 	"millrace/broker/errcode"
 	"millrace/broker/quota"
 	"millrace/broker/replica"
+	"millrace/broker/request"
+	"millrace/broker/view"
 	"millrace/broker/wire"
 	"millrace/engine/batch"
 	"millrace/netpoll"
@@ -35,7 +37,7 @@ type produceRequest struct {
 	acks     int16
 	wait     replica.Acks
 	frame    netpoll.Frame
-	lag      catchUp
+	lag      view.CatchUp
 	refuse   int16         // error for every partition; 0 if there is none
 	payer    *quota.Client // see session
 	throttle time.Duration // how long the client has to wait for its quotas
@@ -83,11 +85,11 @@ func (b *Broker) produce(s *session, f netpoll.Frame, body []byte, version int16
 	s.enter(producing)
 	p := producePool.Get().(*produceRequest)
 	p.b, p.s, p.conn, p.slot, p.came = b, s, s.conn, s.conn.Begin(), s.conn.Loop().Time()
-	p.version, p.corr, p.acks, p.frame, p.lag = version, corr, h.Acks, f, catchUp{}
+	p.version, p.corr, p.acks, p.frame, p.lag = version, corr, h.Acks, f, view.CatchUp{}
 	p.topics, p.results = p.topics[:0], p.results[:0]
 	p.again, p.parked, p.failed, p.broken, p.refuse, p.named = false, false, false, false, 0, 0
 	if p.payer, p.throttle = s.payer, 0; p.payer != nil {
-		p.throttle = p.payer.Produced(len(f.Data), b.quotaTime())
+		p.throttle = p.payer.Produced(len(f.Data), b.clock.Elapsed())
 		s.slow(p.throttle)
 	}
 	p.nameTransaction(h.TransactionalID)
@@ -95,7 +97,7 @@ func (b *Broker) produce(s *session, f netpoll.Frame, body []byte, version int16
 	switch {
 	case !p.wait.All:
 	case h.TimeoutMillis > 0:
-		p.wait.Deadline = b.elapsed() + int64(h.TimeoutMillis)*int64(time.Millisecond)
+		p.wait.Deadline = int64(b.clock.Elapsed()) + int64(h.TimeoutMillis)*int64(time.Millisecond)
 	default:
 		p.wait.AtOnce = true
 	}
@@ -165,7 +167,7 @@ func (p *produceRequest) giveUp(err error) {
 func (p *produceRequest) Acked(i int, err error, driver bool) {
 	if err != nil {
 		p.mu.Lock()
-		p.results[i].ErrorCode = codeOf(err) // no other field: the loop may still be writing them
+		p.results[i].ErrorCode = request.CodeOf(err) // no other field: the loop may still be writing them
 		p.mu.Unlock()
 	}
 	if p.pending.Add(-1) != 0 {
@@ -180,8 +182,8 @@ func (p *produceRequest) Acked(i int, err error, driver bool) {
 
 // Run implements netpoll.Task. On the connection's loop it continues a parked request, or answers a finished one.
 func (p *produceRequest) Run() {
-	work := p.b.effortFor(p.payer)
-	defer work.end()
+	work := p.b.clock.Effort(p.payer)
+	defer work.End()
 	if !p.parked {
 		p.finish()
 		return
@@ -213,7 +215,7 @@ func (p *produceRequest) finish() {
 		}
 	default:
 		if p.payer.Timed() {
-			late := p.payer.Overtime(p.b.quotaTime())
+			late := p.payer.Overtime(p.b.clock.Elapsed())
 			p.s.slow(late)
 			p.throttle = max(p.throttle, late)
 		}

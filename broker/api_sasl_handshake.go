@@ -4,19 +4,20 @@ import (
 	"fmt"
 
 	"millrace/broker/errcode"
+	"millrace/broker/request"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // SaslHandshake, versions 0-1: the client chooses a mechanism. Its messages follow without headers after version 0, and
 // in SaslAuthenticate requests after version 1.
-func (b *Broker) saslHandshake(rc *requestContext, c *call, req *kmsg.SASLHandshakeRequest) {
+func (b *Broker) saslHandshake(rc *request.Context, c *call, req *kmsg.SASLHandshakeRequest) {
 	resp := kmsg.NewPtrSASLHandshakeResponse()
 	s := c.conn.Data.(*session)
 	if s.login == nil {
 		b.warnOfStranger("", "a client wants to log in, and this listener takes no logins: security.protocol is PLAINTEXT or SSL for it", s.listener, s.host, "SASL "+req.Mechanism)
 		resp.ErrorCode = errcode.IllegalSASLState
-		c.respond(resp)
+		c.Respond(resp)
 		return
 	}
 	code, ok := s.login.Begin(req.Mechanism, rc.Version, b.now())
@@ -30,5 +31,5 @@ func (b *Broker) saslHandshake(rc *requestContext, c *call, req *kmsg.SASLHandsh
 	if most := s.login.MaxMessage(); most > smallMessageBytes && !s.login.Again() {
 		s.conn.SetMaxFrameBytes(most)
 	}
-	c.respond(resp)
+	c.Respond(resp)
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"millrace/broker/errcode"
+	"millrace/broker/request"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -124,10 +125,10 @@ func TestCredentialsNeedAPrivateConnection(t *testing.T) {
 	d.Name, d.Mechanism = "alice", 1
 	req.Deletions = append(req.Deletions, d)
 	for _, c := range []struct {
-		rc   requestContext
+		rc   request.Context
 		want int16
-	}{{requestContext{}, errcode.PolicyViolation}, {requestContext{Private: true}, 0}, {requestContext{Root: true}, errcode.ResourceNotFound}} {
-		if r := b.alterUserScramCredentials(context.Background(), &c.rc, req).Results[0]; r.ErrorCode != c.want {
+	}{{request.Context{}, errcode.PolicyViolation}, {request.Context{Private: true}, 0}, {request.Context{Root: true}, errcode.ResourceNotFound}} {
+		if r := b.admin.AlterUserScramCredentials(context.Background(), &c.rc, req).Results[0]; r.ErrorCode != c.want {
 			t.Errorf("%+v: %d, want %d", c.rc, r.ErrorCode, c.want)
 		}
 	}

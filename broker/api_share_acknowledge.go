@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"millrace/broker/errcode"
+	"millrace/broker/request"
 	"millrace/broker/share"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,7 +12,7 @@ import (
 
 // shareAcknowledge handles ShareAcknowledge, versions 1-2 (KIP-932; 2: renewals, KIP-1222). The answer is sent when all
 // acknowledgements are durable.
-func (b *Broker) shareAcknowledge(ctx context.Context, rc *requestContext, req *kmsg.ShareAcknowledgeRequest) *kmsg.ShareAcknowledgeResponse {
+func (b *Broker) shareAcknowledge(ctx context.Context, rc *request.Context, req *kmsg.ShareAcknowledgeRequest) *kmsg.ShareAcknowledgeResponse {
 	resp := kmsg.NewPtrShareAcknowledgeResponse()
 	r, code := b.newShareRequest(rc, req.GroupID, req.MemberID)
 	if code == errcode.None {
@@ -36,7 +37,7 @@ func (b *Broker) shareAcknowledge(ctx context.Context, rc *requestContext, req *
 	if req.ShareSessionEpoch == share.Closes {
 		b.shares.Close(r.member)
 	}
-	resp.AcquisitionLockTimeoutMillis = int32(b.shareSettings(r.member.Group).LockDuration.Milliseconds())
+	resp.AcquisitionLockTimeoutMillis = int32(b.view.ShareSettings(r.member.Group).LockDuration.Milliseconds())
 	for i := range acks {
 		if n := len(resp.Topics); n == 0 || resp.Topics[n-1].TopicID != acks[i].Topic {
 			t := kmsg.NewShareAcknowledgeResponseTopic()

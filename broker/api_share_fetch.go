@@ -6,8 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/acl"
 	"millrace/broker/errcode"
 	"millrace/broker/quota"
+	"millrace/broker/request"
 	"millrace/broker/share"
 	"millrace/broker/share/delivery"
 
@@ -17,7 +19,7 @@ import (
 // shareRequest is the common part of ShareFetch and ShareAcknowledge.
 type shareRequest struct {
 	b      *Broker
-	rc     *requestContext
+	rc     *request.Context
 	member share.Member
 	hints  leaderHints
 }
@@ -29,7 +31,7 @@ type shareAck struct {
 }
 
 // newShareRequest checks the ids of the group and the member. The error code is for the whole request.
-func (b *Broker) newShareRequest(rc *requestContext, group, member *string) (*shareRequest, int16) {
+func (b *Broker) newShareRequest(rc *request.Context, group, member *string) (*shareRequest, int16) {
 	if group == nil || *group == "" || member == nil || *member == "" {
 		return nil, errcode.InvalidRequest
 	}
@@ -42,7 +44,7 @@ func (r *shareRequest) mayRead(topic [16]byte) int16 {
 	switch {
 	case t == nil:
 		return errcode.UnknownTopicID
-	case !r.b.may(r.rc, toRead, aTopic, t.Name):
+	case !r.b.acls.Authorize(r.rc, acl.Read, acl.Topic, t.Name):
 		return errcode.TopicAuthorizationFailed
 	}
 	return errcode.None
@@ -52,10 +54,10 @@ func (r *shareRequest) mayRead(topic [16]byte) int16 {
 // waiting must run the function that it is given, which waits for that.
 func (r *shareRequest) acknowledge(acks []shareAck, waiting func(wait func())) []int16 {
 	codes, written := make([]int16, len(acks)), make(chan struct{})
-	all := newMerger(len(acks), func() { close(written) })
+	all := request.NewMerger(len(acks), func() { close(written) })
 	for i := range acks {
 		a := &acks[i]
-		answer := func(code int16) { all.part(func() { codes[i] = code }) }
+		answer := func(code int16) { all.Part(func() { codes[i] = code }) }
 		code := r.mayRead(a.Topic)
 		var q *delivery.Queue
 		if code == errcode.None {
@@ -74,9 +76,9 @@ func (r *shareRequest) acknowledge(acks []shareAck, waiting func(wait func())) [
 // shareFetch handles ShareFetch, versions 1-2 (KIP-932; 2: strict record limit, KIP-1206, and renewals, KIP-1222). It
 // checks the share session on the connection's loop, because session epochs depend on the order of requests. A goroutine
 // waits for records.
-func (b *Broker) shareFetch(rc *requestContext, c *call, req *kmsg.ShareFetchRequest) {
+func (b *Broker) shareFetch(rc *request.Context, c *call, req *kmsg.ShareFetchRequest) {
 	resp := kmsg.NewPtrShareFetchResponse()
-	refuse := func(code int16) { resp.ErrorCode = code; c.respond(resp) }
+	refuse := func(code int16) { resp.ErrorCode = code; c.Respond(resp) }
 	r, code := b.newShareRequest(rc, req.GroupID, req.MemberID)
 	if code != errcode.None {
 		refuse(code)
@@ -144,11 +146,11 @@ type shareFetching struct {
 
 // run handles the acknowledgements, and then waits for records.
 func (f *shareFetching) run(ctx context.Context) {
-	work := f.b.effortFor(f.rc.payer)
-	ctx = work.onWorker(ctx)
+	work := f.b.clock.Effort(f.rc.Payer)
+	ctx = work.Context(ctx)
 	f.records.Begin()
 	f.answered = map[share.Place]*kmsg.ShareFetchResponseTopicPartition{}
-	for i, code := range f.acknowledge(f.acks, func(wait func()) { uncounted(ctx, wait) }) {
+	for i, code := range f.acknowledge(f.acks, func(wait func()) { request.Uncounted(ctx, wait) }) {
 		f.part(f.acks[i].Place).AcknowledgeErrorCode = code
 	}
 	if f.req.ShareSessionEpoch == share.Closes {
@@ -161,7 +163,7 @@ func (f *shareFetching) run(ctx context.Context) {
 			f.part(at)
 		}
 	}
-	work.end()
+	work.End()
 	f.respond()
 }
 
@@ -182,8 +184,8 @@ func (f *shareFetching) fetch(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, f.until)
 	defer cancel()
 	defer f.records.End()
-	for waits := true; waits && !f.c.conn.Closed() && !f.take() && !f.b.draining.Load(); {
-		uncounted(ctx, func() {
+	for waits := true; waits && !f.c.conn.Closed() && !f.take() && !f.b.view.Draining(); {
+		request.Uncounted(ctx, func() {
 			select {
 			case <-f.records.Changed():
 			case <-f.closed:
@@ -202,7 +204,7 @@ func (f *shareFetching) fetch(ctx context.Context) {
 // The quota is asked first, because records count as delivered once they are acquired. A response with records has no
 // throttle time for its bytes; the next request gets it.
 func (f *shareFetching) take() (done bool) {
-	room, wait := f.rc.payer.FetchRoom(f.turn, shareThrottleMax, f.b.quotaTime())
+	room, wait := f.rc.Payer.FetchRoom(f.turn, shareThrottleMax, f.b.clock.Elapsed())
 	if wait > 0 {
 		f.resp.ThrottleMillis = throttleMillis(wait)
 		return true
@@ -221,7 +223,7 @@ func (f *shareFetching) take() (done bool) {
 		bytes += fetchPartBytes + len(taken[i].Records)
 	}
 	if bytes > 0 {
-		f.rc.payer.Delivered(bytes, f.turn, f.b.quotaTime())
+		f.rc.Payer.Delivered(bytes, f.turn, f.b.clock.Elapsed())
 	}
 	return len(taken) > 0
 }
@@ -254,7 +256,7 @@ func (f *shareFetching) add(t *delivery.Taken) {
 }
 
 func (f *shareFetching) respond() {
-	f.resp.AcquisitionLockTimeoutMillis = int32(f.b.shareSettings(f.member.Group).LockDuration.Milliseconds())
+	f.resp.AcquisitionLockTimeoutMillis = int32(f.b.view.ShareSettings(f.member.Group).LockDuration.Milliseconds())
 	topics := map[[16]byte]int{}
 	for _, at := range f.order {
 		i, ok := topics[at.Topic]
@@ -275,7 +277,7 @@ func (f *shareFetching) respond() {
 		}
 		f.resp.NodeEndpoints = append(f.resp.NodeEndpoints, e)
 	}
-	f.c.respond(f.resp)
+	f.c.Respond(f.resp)
 }
 
 func sleep(ctx context.Context, d time.Duration) {

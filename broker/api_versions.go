@@ -3,7 +3,9 @@ package broker
 import (
 	"regexp"
 
+	"millrace/broker/adminapi"
 	"millrace/broker/errcode"
+	"millrace/broker/request"
 	"millrace/broker/wire"
 	"millrace/netpoll"
 
@@ -32,21 +34,21 @@ func (b *Broker) advertisedAPIs() []kmsg.ApiVersionsResponseApiKey {
 	return keys
 }
 
-func (b *Broker) apiVersions(_ *requestContext, c *call, req *kmsg.ApiVersionsRequest) {
+func (b *Broker) apiVersions(_ *request.Context, c *call, req *kmsg.ApiVersionsRequest) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.Version = req.Version
 	if req.Version >= 3 && !(softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)) {
 		resp.ErrorCode = errcode.InvalidRequest
 	} else {
 		resp.ApiKeys = b.advertisedAPIs()
-		setFeatures(resp, b.meta.Image())
+		adminapi.SetFeatures(resp, b.meta.Image())
 		s := c.conn.Data.(*session)
 		s.software, s.softwareVersion = req.ClientSoftwareName, req.ClientSoftwareVersion
 		if s.login != nil {
 			s.login.VersionsTold()
 		}
 	}
-	c.respond(resp)
+	c.Respond(resp)
 }
 
 // softwareName is the pattern of valid names and versions of client software (KIP-511).

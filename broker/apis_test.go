@@ -13,6 +13,7 @@ import (
 
 	"millrace/broker/errcode"
 	"millrace/broker/telemetry"
+	"millrace/broker/topicname"
 	"millrace/engine/batch"
 	"millrace/raft"
 
@@ -531,7 +532,7 @@ func (a *apiCaller) valid(key, version int16) kmsg.Request {
 		r.Entries = append(r.Entries, quotaEntry([]string{"user", "nobody"}, map[string]float64{"producer_byte_rate": 1e9}))
 	case *kmsg.DescribeQuorumRequest:
 		rt := kmsg.NewDescribeQuorumRequestTopic()
-		rt.Topic = clusterMetadataTopic
+		rt.Topic = topicname.ClusterMetadata
 		rt.Partitions = append(rt.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
 		r.Topics = append(r.Topics, rt)
 	case *kmsg.UpdateFeaturesRequest:

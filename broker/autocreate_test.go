@@ -3,6 +3,8 @@ package broker
 import (
 	"testing"
 
+	"millrace/broker/topicname"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -13,14 +15,14 @@ func TestFirstUseCreatesNothingThatIsRefused(t *testing.T) {
 	mustCreate(t, c, "a_b", 1)
 	req := kmsg.NewPtrMetadataRequest()
 	req.AllowAutoTopicCreation = true
-	names := []string{"a.b", "c_d", "c.d", transactionStateTopic, clusterMetadataTopic, "fresh"}
+	names := []string{"a.b", "c_d", "c.d", topicname.TransactionState, topicname.ClusterMetadata, "fresh"}
 	for _, name := range names {
 		q := kmsg.NewMetadataRequestTopic()
 		q.Topic = kmsg.StringPtr(name)
 		req.Topics = append(req.Topics, q)
 	}
 	ask(t, c, req)
-	for name, want := range map[string]bool{"a_b": true, "a.b": false, "c_d": true, "c.d": false, transactionStateTopic: false, clusterMetadataTopic: false, "fresh": true} {
+	for name, want := range map[string]bool{"a_b": true, "a.b": false, "c_d": true, "c.d": false, topicname.TransactionState: false, topicname.ClusterMetadata: false, "fresh": true} {
 		if got := b.meta.Image().Topic(name) != nil; got != want {
 			t.Errorf("%s exists: %t, want %t", name, got, want)
 		}

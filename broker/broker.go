@@ -11,14 +11,20 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/broker/certs"
+	"millrace/broker/adminapi"
+	"millrace/broker/certwatch"
 	"millrace/broker/config"
+	"millrace/broker/coordinatorapi"
 	"millrace/broker/logging"
 	"millrace/broker/membership"
+	"millrace/broker/partitionapi"
+	"millrace/broker/producerid"
 	"millrace/broker/quota"
 	"millrace/broker/replica"
+	"millrace/broker/request"
 	"millrace/broker/share/delivery"
 	"millrace/broker/telemetry"
+	"millrace/broker/view"
 	"millrace/engine"
 	"millrace/engine/offline"
 	"millrace/netpoll"
@@ -30,7 +36,7 @@ type Broker struct {
 	opts   Options
 	log    *slog.Logger
 	now    func() time.Time
-	began  time.Time
+	clock  *request.Clock
 	nodeID int32
 	conf   *config.Broker
 
@@ -38,39 +44,39 @@ type Broker struct {
 	meta       *raft.Node
 	net        *netpoll.Server
 	partitions *replica.Set
-	groups     *groups
-	txns       *transactions
-	connLimits config.ConnectionLimits // as given to net; used by the metadata's goroutine only
-	sessions   *fetchSessions
-	logins     *logins
-	authorizer authorizer
-	topicIndex topicIndex
-	telemetry  *telemetry.Receiver
-	shares     *delivery.Shares
-	internal   *internalTopics
-	quotas     *quota.Table
-	workers    *workers
-	loaders    *workers
-	stagers    *workers        // wait until the engine can copy a large batch
-	inspectors *workers        // check large batches, and recompress batches
-	addrs      []net.Addr      // of opts.Listeners, in their order
-	advertised []raft.Listener // addresses in answers to clients, one for each listener name
+	view       *view.View
+	applied    *view.Applied
+	acls       *request.Authorizer
 
-	certificates map[string]*certs.Store // of the listeners with TLS, by listener name; read-only after bind
+	admin        *adminapi.Handlers
+	coordinators *coordinatorapi.Handlers
+	partitionAPI *partitionapi.Handlers
+	producerIDs  *producerid.Allocator
+
+	certificates *certwatch.Watcher
+	connLimits   config.ConnectionLimits // as given to net; used by the metadata's goroutine only
+	sessions     *fetchSessions
+	logins       *logins
+	telemetry    *telemetry.Receiver
+	shares       *delivery.Shares
+	quotas       *quota.Table
+	workers      *request.Workers
+	loaders      *request.Workers
+	stagers      *request.Workers // wait until the engine can copy a large batch
+	inspectors   *request.Workers // check large batches, and recompress batches
+	addrs        []net.Addr       // of opts.Listeners, in their order
+	advertised   []raft.Listener  // addresses in answers to clients, one for each listener name
 
 	member        membership.Member // the broker as a standalone node or as a member of a cluster
 	brokerEpoch   int64
-	producerIDs   producerIDs
 	fetchMaxBytes int32
 	// Partitions of waiting Fetch requests, and their limit.
 	fetchWaiting    atomic.Int64
 	fetchWaitingMax int64
 
-	applied   appliedIndex
 	requests  [100]atomic.Int64 // by api key
 	damaged   atomic.Int64      // partitions with damaged records on disk; see scrub
 	serving   atomic.Bool       // the start is complete, and no shutdown or failure has begun
-	draining  atomic.Bool       // the broker shuts down: no request may wait
 	failed    chan error
 	failure   atomic.Pointer[error] // the error sent to failed
 	failOnce  sync.Once
@@ -80,10 +86,16 @@ type Broker struct {
 	closeErr  error
 
 	// Each of these limits one kind of log line to one a minute.
-	unreadable, unsupported, collided logging.Limiter
+	unreadable, unsupported logging.Limiter
 	// strangers limits the lines about clients that speak another protocol than the listener, or have no good certificate.
 	strangers logging.Few
 }
+
+// The numbers of requests that may block at a time, and of coordinators that may read their logs at a time.
+const (
+	workersMax = 64
+	loadersMax = 2
+)
 
 // Start opens the data directory and registers the broker in the metadata. It returns when clients can connect.
 func Start(ctx context.Context, o Options) (*Broker, error) {
@@ -92,14 +104,15 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	}
 	run, cancel := context.WithCancel(context.Background())
 	b := &Broker{
-		opts: o, log: o.Logger, now: o.Now, began: o.Now(), nodeID: o.NodeID, conf: membership.Config(o.Config, o.Cluster),
-		workers: newWorkers(run, 64), loaders: newWorkers(run, 2), stagers: newWorkers(run, 64), inspectors: newWorkers(run, max(4, runtime.GOMAXPROCS(0)/2)),
-		certificates: map[string]*certs.Store{}, failed: make(chan error, 1), cancel: cancel,
+		opts: o, log: o.Logger, now: o.Now, clock: request.NewClock(o.Now), nodeID: o.NodeID, conf: membership.Config(o.Config, o.Cluster),
+		workers: request.NewWorkers(run, workersMax), loaders: request.NewWorkers(run, loadersMax),
+		stagers: request.NewWorkers(run, 64), inspectors: request.NewWorkers(run, max(4, runtime.GOMAXPROCS(0)/2)),
+		certificates: certwatch.New(o.Logger, o.Cluster), applied: view.NewApplied(), acls: request.NewAuthorizer(o.Logger, o.Now),
+		failed: make(chan error, 1), cancel: cancel,
 	}
 	b.quotas = newQuotas(b.conf)
 	b.member = b.newMember()
 	b.fetchMaxBytes = int32(min(o.Config.FetchMaxBytes(), fetchBytesMax))
-	b.applied.cond.L = &b.applied.mu
 	if err := b.start(ctx); err != nil {
 		stop, done := context.WithTimeout(context.Background(), 10*time.Second)
 		defer done()
@@ -127,11 +140,9 @@ func (b *Broker) start(ctx context.Context) error {
 	if b.fetchWaitingMax = b.opts.fetchParts; b.fetchWaitingMax == 0 {
 		b.fetchWaitingMax = fetchPartsMax(m)
 	}
-	b.shares = newShares(b)
-	b.internal = newInternalTopics(b)
 	b.telemetry = telemetry.NewReceiver(telemetry.Options{Now: b.now, MaxBytes: b.conf.TelemetryMaxBytes()})
 	b.sessions = newFetchSessions(b.conf.FetchSessionSlots(), int(b.fetchWaitingMax), b.now, b.topicName)
-	if err := b.openLogins(b.workers.ctx); err != nil {
+	if err := b.openLogins(b.workers.Context()); err != nil {
 		return err
 	}
 	if err := b.openEngine(sizes); err != nil {
@@ -230,16 +241,16 @@ func (b *Broker) openMeta(ctx context.Context) error {
 	img := b.meta.Image()
 	b.conf.SetDynamic(img)
 	b.limitConnections()
-	b.authorizer.follow(b.conf, img)
-	b.warnLockedOut()
+	b.acls.Follow(b.conf, img)
+	b.acls.WarnLockedOut(b.conf)
 	b.followQuotas(nil, img)
 	if err := b.openPartitions(img); err != nil {
 		return err
 	}
 	b.followSubscriptions(nil, img)
 	b.meta.Updates(b.follow)
-	b.tickers.Go(func() { b.scrub(b.workers.ctx) })
-	b.tickers.Go(func() { b.watchCertificates(b.workers.ctx) })
+	b.tickers.Go(func() { b.scrub(b.workers.Context()) })
+	b.tickers.Go(func() { b.certificates.Run(b.workers.Context(), b.now) })
 	if err := b.member.Enter(ctx); err != nil {
 		return err
 	}
@@ -247,32 +258,11 @@ func (b *Broker) openMeta(ctx context.Context) error {
 	return nil
 }
 
-// openPartitions opens the coordinators and the partitions of an image.
-func (b *Broker) openPartitions(img *raft.Image) error {
-	b.groups = newGroups(b)
-	b.txns = newTransactions(b)
-	b.groups.topics.Store(raft.NewTopicView(img))
-	settings := func(img *raft.Image, topic string) *replica.Settings { return settingsOf(b.conf, img, topic) }
-	o := replica.Options{
-		Engine: b.engine, NodeID: b.nodeID, Settings: settings, Now: b.now, OnLead: b.onLead, OnResign: b.onResign,
-	}
-	b.member.ReplicaOptions(&o)
-	b.partitions = replica.NewSet(o)
-	if err := b.partitions.Apply(img); err != nil {
-		return err
-	}
-	for _, l := range b.partitions.Stray() {
-		b.log.Warn("log on disk belongs to no topic: kept, not served", "topic_id", raft.UUID(l.TopicID()), "partition", l.Partition())
-	}
-	b.applyIndex(img.Index)
-	return nil
-}
-
 // follow applies a new image. It runs on the metadata's goroutine.
 func (b *Broker) follow(old, img *raft.Image) {
 	b.conf.SetDynamic(img)
 	b.limitConnections()
-	b.authorizer.follow(b.conf, img)
+	b.acls.Follow(b.conf, img)
 	b.followSubscriptions(old, img)
 	b.followQuotas(old, img)
 	if err := b.partitions.Apply(img); err != nil {
@@ -283,45 +273,17 @@ func (b *Broker) follow(old, img *raft.Image) {
 	b.applyIndex(img.Index)
 	changes := raft.TopicChanges(old, img)
 	b.member.LeadersChanged(changes)
-	var gone []string
-	for _, c := range changes {
-		if c.New == nil && img.Topic(c.Old.Name) == nil {
-			gone = append(gone, c.Old.Name)
-		}
-	}
-	b.groups.follow(img, changes)
-	if len(gone) > 0 {
-		b.groups.topicsDeleted(gone)
+	b.coordinators.Follow(img, changes)
+	if b.opts.followed != nil {
+		b.opts.followed(changes)
 	}
 }
 
 // applyIndex records that the partitions have applied the metadata up to an index.
 func (b *Broker) applyIndex(index uint64) {
-	b.applied.set(index)
+	b.applied.Advance(index)
 	b.member.ImageApplied()
 }
-
-func (b *Broker) onLead(p *replica.Partition) {
-	switch p.Topic {
-	case offsetsTopic:
-		b.groups.lead(p)
-	case transactionStateTopic:
-		b.txns.lead(p)
-	}
-}
-
-func (b *Broker) onResign(p *replica.Partition) {
-	b.shares.Resign(p)
-	switch p.Topic {
-	case offsetsTopic:
-		b.groups.resign(p)
-	case transactionStateTopic:
-		b.txns.resign(p)
-	}
-}
-
-// elapsed returns the nanoseconds since the start. Changes of the machine's clock do not affect it.
-func (b *Broker) elapsed() int64 { return int64(b.now().Sub(b.began)) }
 
 // tick runs the timers of the coordinators and of member, and expires quotas.
 func (b *Broker) tick() {
@@ -330,14 +292,13 @@ func (b *Broker) tick() {
 	defer t.Stop()
 	for {
 		select {
-		case <-b.workers.ctx.Done():
+		case <-b.workers.Context().Done():
 			return
 		case <-t.C:
-			b.groups.tick()
+			b.coordinators.Tick()
 			b.shares.Tick()
-			b.txns.tick()
 			b.member.Tick()
-			b.quotas.Expire(b.quotaTime())
+			b.quotas.Expire(b.clock.Elapsed())
 		}
 	}
 }
@@ -376,10 +337,10 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 // endWaits answers the requests that could wait for long: Fetch requests within their max.wait, and members of
 // rebalancing groups.
 func (b *Broker) endWaits() {
-	b.draining.Store(true)
 	if b.partitions == nil {
 		return // start failed before they were opened
 	}
+	b.view.Drain()
 	for _, t := range b.partitions.Topics() {
 		for _, p := range t.Partitions() {
 			if p != nil {
@@ -387,8 +348,7 @@ func (b *Broker) endWaits() {
 			}
 		}
 	}
-	b.groups.retire()
-	b.txns.retire()
+	b.coordinators.Retire()
 }
 
 func (b *Broker) shutdown(ctx context.Context) error {

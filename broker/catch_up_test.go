@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"millrace/broker/errcode"
+	"millrace/broker/topicname"
+	"millrace/broker/view"
 	"millrace/engine/batch"
 	"millrace/raft"
 
@@ -78,17 +80,14 @@ func wantAppended(t *testing.T, answers []kmsg.Response) {
 // second could be taken, and no later attempt with the first would be in order.
 func TestRequestsWaitUntilThePartitionsFollowTheMetadata(t *testing.T) {
 	f := newFleet(t, 1, 2, 3)
-	f.start(bootstrap, 1, 2, 3)
+	release := startHoldingAfterDeletion(f, 3)
 	f.create(1, on("gone", 3))
 	late := f.b(3)
-	// A deletion is told to the groups last of all. While they are held nothing newer is applied.
-	late.groups.mu.Lock()
-	release := sync.OnceFunc(late.groups.mu.Unlock)
 	defer release()
 	if _, err := kadm.NewClient(f.client(1)).DeleteTopic(testContext(t), "gone"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the deletion, as far as the groups", func() bool { return late.applied.get() >= f.b(1).applied.get() })
+	eventually(t, "the deletion, as far as the groups", func() bool { return late.applied.Index() >= f.b(1).applied.Index() })
 	f.create(1, on("t", 3, 1, 2))
 	eventually(t, "the new topic in the late node's metadata", func() bool { return late.meta.Image().Topic("t") != nil })
 	if late.partitions.Get("t", 0) != nil {
@@ -180,7 +179,7 @@ func TestRequestsWaitForMetadataThatOthersHave(t *testing.T) {
 	f.start(func(o *Options) {
 		o.Cluster.Bootstrap, o.Cluster.AdvertisedAddr, o.Cluster.RaftAddr = true, o.Cluster.RaftAddr, ports[o.NodeID]
 	}, 1, 2, 3)
-	f.create(1, newTopicRequest(offsetsTopic, 3, 3))
+	f.create(1, newTopicRequest(topicname.Offsets, 3, 3))
 	controller := f.agree(1, 2, 3).Controller.NodeID
 	others := slices.DeleteFunc([]int32{1, 2, 3}, func(id int32) bool { return id == controller })
 	late := f.b(others[0])
@@ -200,17 +199,15 @@ func TestRequestsWaitForMetadataThatOthersHave(t *testing.T) {
 // The broker that leads a group's partition may hear of that later than the member that was sent there.
 func TestMembersWaitForTheirCoordinator(t *testing.T) {
 	f := newFleet(t, 1, 2, 3)
-	f.start(bootstrap, 1, 2, 3)
+	release := startHoldingAfterDeletion(f, 3)
 	f.create(1, on("gone", 3))
 	late := f.b(3)
-	late.groups.mu.Lock()
-	release := sync.OnceFunc(late.groups.mu.Unlock)
 	defer release()
 	if _, err := kadm.NewClient(f.client(1)).DeleteTopic(testContext(t), "gone"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the deletion, as far as the groups", func() bool { return late.applied.get() >= f.b(1).applied.get() })
-	f.create(1, on(offsetsTopic, 3))
+	eventually(t, "the deletion, as far as the groups", func() bool { return late.applied.Index() >= f.b(1).applied.Index() })
+	f.create(1, on(topicname.Offsets, 3))
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Version, join.Group, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis, join.ProtocolType = 3, "g", 10_000, 10_000, "consumer"
 	p := kmsg.NewJoinGroupRequestProtocol()
@@ -279,14 +276,29 @@ func TestClientsOfADeposedLeaderAreNotHeld(t *testing.T) {
 		if img.Partition("t", 0).Leader == 1 {
 			_, _ = b.meta.Propose(testContext(t), raft.FenceBroker{ID: 1, BrokerEpoch: b.brokerEpoch, ControllerEpoch: img.Controller.Epoch})
 		}
-		return img.Partition("t", 0).Leader > 1 && b.applied.get() >= img.Index && b.member.LeaseValid()
+		return img.Partition("t", 0).Leader > 1 && b.applied.Index() >= img.Index && b.member.LeaseValid()
 	})
-	var lag catchUp
-	if b.behind(&lag, "t", [16]byte{}, 0) != nil {
+	var lag view.CatchUp
+	if b.view.Behind(&lag, "t", [16]byte{}, 0) != nil {
 		t.Error("a client that has not heard of the new leader is held")
 	}
 	r := pipeline(t, b, idempotentBatches("t", img.Topic("t").ID, 1)...)()[0].(*kmsg.ProduceResponse)
 	if p := r.Topics[0].Partitions[0]; p.ErrorCode != errcode.NotLeaderOrFollower || p.CurrentLeader.LeaderID < 2 || p.CurrentLeader.LeaderEpoch <= epoch {
 		t.Errorf("%+v", p)
 	}
+}
+
+// startHoldingAfterDeletion starts three nodes. After the deletion of a topic, node late applies no newer metadata until
+// release is called.
+func startHoldingAfterDeletion(f *fleet, late int32) (release func()) {
+	released := make(chan struct{})
+	f.start(func(o *Options) {
+		bootstrap(o)
+		o.followed = func(changes []raft.TopicChange) {
+			if o.NodeID == late && slices.ContainsFunc(changes, func(c raft.TopicChange) bool { return c.New == nil }) {
+				<-released
+			}
+		}
+	}, 1, 2, 3)
+	return sync.OnceFunc(func() { close(released) })
 }

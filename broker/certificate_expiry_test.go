@@ -5,13 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/certwatch"
 	"millrace/broker/membership"
 )
 
 func TestExpiryIsLoggedBeforeAndAtTheEnd(t *testing.T) {
 	logged := &logLines{}
 	b, _ := startBroker(t, t.TempDir(), secured(t, testStores+"keys.pem"), logged.collect)
-	end := b.certificates["SSL"].Expiry()
+	end := b.certificates.Store("SSL").Expiry()
 	lines := func(text string) (n int) {
 		for line := range strings.Lines(logged.String()) {
 			if strings.Contains(line, text) && strings.Contains(line, "listener=SSL ") {
@@ -20,25 +21,30 @@ func TestExpiryIsLoggedBeforeAndAtTheEnd(t *testing.T) {
 		}
 		return n
 	}
-	var w certificateWatch
+	start := func() *certwatch.Watcher {
+		w := certwatch.New(b.log, nil)
+		w.Add("SSL", b.certificates.Store("SSL"))
+		return w
+	}
+	w := start()
 	for _, step := range []struct {
 		left, next    time.Duration
 		soon, expired int
 	}{
-		{31 * 24 * time.Hour, renewEvery, 0, 0},
-		{25 * time.Hour, renewEvery, 1, 0},
-		{2 * time.Hour, renewEvery, 1, 0},
+		{31 * 24 * time.Hour, certwatch.Interval, 0, 0},
+		{25 * time.Hour, certwatch.Interval, 1, 0},
+		{2 * time.Hour, certwatch.Interval, 1, 0},
 		{10 * time.Second, 10 * time.Second, 2, 0},
-		{0, renewEvery, 2, 1},
-		{-time.Hour, renewEvery, 2, 1},
-		{-24 * time.Hour, renewEvery, 2, 2},
+		{0, certwatch.Interval, 2, 1},
+		{-time.Hour, certwatch.Interval, 2, 1},
+		{-24 * time.Hour, certwatch.Interval, 2, 2},
 	} {
-		next := b.announceExpiry(&w, end.Add(-step.left))
+		next := w.Announce(end.Add(-step.left))
 		if soon, expired := lines("a certificate ends soon"), lines("a certificate has expired"); soon != step.soon || expired != step.expired || next > step.next {
 			t.Fatalf("with %v left: %d warnings, %d errors, next check in %v:\n%s", step.left, soon, expired, next, logged)
 		}
 	}
-	b.announceExpiry(&certificateWatch{}, end.Add(time.Hour))
+	start().Announce(end.Add(time.Hour))
 	if lines("a certificate ends soon") != 2 || lines("a certificate has expired") != 3 {
 		t.Errorf("a start with an expired certificate:\n%s", logged)
 	}

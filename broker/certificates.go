@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/netip"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -75,7 +73,7 @@ func (b *Broker) listenOptions(l config.Listener) (netpoll.ListenOptions, error)
 	if !l.Protocol.TLS() {
 		return o, nil
 	}
-	s := b.certificates[l.Name]
+	s := b.certificates.Store(l.Name)
 	if s == nil {
 		var warnings []string
 		var err error
@@ -85,7 +83,7 @@ func (b *Broker) listenOptions(l config.Listener) (netpoll.ListenOptions, error)
 		for _, w := range warnings {
 			b.log.Warn(w, "listener", l.Name)
 		}
-		b.certificates[l.Name] = s
+		b.certificates.Add(l.Name, s)
 	}
 	o.TLS = s.Server
 	o.Refused = func(client netip.AddrPort, err error) { b.handshakeFailed(l.Name, client, s.Explain(err)) }
@@ -109,21 +107,5 @@ func (b *Broker) handshakeFailed(listener string, client netip.AddrPort, err err
 func (b *Broker) warnOfStranger(cause, text, listener, host string, reason any) {
 	if b.strangers.Allow(b.now(), cause+text+listener+host) {
 		b.log.Warn(text, "listener", listener, "host", "/"+host, "reason", reason)
-	}
-}
-
-// refreshCertificates reloads the files that have changed.
-func (b *Broker) refreshCertificates() {
-	for _, name := range slices.Sorted(maps.Keys(b.certificates)) {
-		s := b.certificates[name]
-		changed, err := s.Refresh()
-		if err != nil {
-			b.log.Warn("the new certificate or its key cannot be used: the old one stays in force", "listener", name, "reason", err)
-		} else if changed {
-			b.log.Info("new certificates are in force", "listener", name, "until", s.Expiry().Format(time.DateOnly))
-			for _, w := range s.Warnings() {
-				b.log.Warn(w, "listener", name)
-			}
-		}
 	}
 }

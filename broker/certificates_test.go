@@ -96,15 +96,15 @@ func TestCertificatesAreRenewedWhileTheBrokerRuns(t *testing.T) {
 	logged := &logLines{}
 	b, _ := startBroker(t, t.TempDir(), secured(t, file), logged.collect)
 	put("trust.pem")
-	b.refreshCertificates()
-	b.refreshCertificates()
+	b.certificates.Refresh()
+	b.certificates.Refresh()
 	if n := strings.Count(logged.String(), "the old one stays in force"); n != 1 || !strings.Contains(logged.String(), "no private key") {
 		t.Errorf("%d warnings of a bad file in:\n%s", n, logged)
 	}
 	put("keys.p12")
-	b.refreshCertificates() // without its password
+	b.certificates.Refresh() // without its password
 	put("keys.pem")
-	b.refreshCertificates()
+	b.certificates.Refresh()
 	if !strings.Contains(logged.String(), "new certificates are in force") {
 		t.Errorf("nothing of the good file in:\n%s", logged)
 	}

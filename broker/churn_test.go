@@ -15,6 +15,7 @@ import (
 	"millrace/broker/coordinator"
 	"millrace/broker/membership"
 	"millrace/broker/recordlog"
+	"millrace/broker/topicname"
 	"millrace/engine/batch"
 	"millrace/raft"
 
@@ -284,12 +285,12 @@ func (c *churnClient) groupRequest(name string, id raft.UUID, partition int32) k
 func (c *churnClient) change() kmsg.Request {
 	name, _, partition := c.topic()
 	if c.rng.IntN(12) == 0 {
-		name = offsetsTopic
+		name = topicname.Offsets
 	}
 	t := c.b.meta.Image().Topic(name)
 	replicas := [][]int32{{1}, {2}, {1, 2}, {2, 1}}[c.rng.IntN(4)]
 	switch kind := c.rng.IntN(8); {
-	case t == nil && name != offsetsTopic:
+	case t == nil && name != topicname.Offsets:
 		return c.anyVersion(createRequest(on(name, replicas...)))
 	case kind < 3 && name != churnKept:
 		r := kmsg.NewPtrDeleteTopicsRequest()
@@ -323,7 +324,7 @@ func (c *churn) settled() (img *raft.Image) {
 		return rests
 	})
 	for id := range c.f.nodes {
-		if err := c.f.b(id).awaitImage(testContext(c.t), img.Index); err != nil {
+		if err := c.f.b(id).applied.Wait(testContext(c.t), img.Index); err != nil {
 			c.t.Fatal(err)
 		}
 	}

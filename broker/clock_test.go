@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/group"
 	"millrace/engine/disk/simclock"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -42,17 +43,20 @@ func TestProducersWaitThroughAStepOfTheClock(t *testing.T) {
 func TestOffsetsGoByTheClockOfRetention(t *testing.T) {
 	var clock simclock.Clock
 	dir := t.TempDir()
-	start := func() (*Broker, func()) { return startBroker(t, dir, func(o *Options) { o.Now = clock.Now }) }
+	var groups *group.Config
+	start := func() (*Broker, func()) {
+		return startBroker(t, dir, func(o *Options) { o.Now, o.groups = clock.Now, func(c *group.Config) { groups = c } })
+	}
 	b, stop := start()
 	b.engine.ApplyRetention()
-	if !b.groups.cfg.TrustsClock() {
+	if !groups.TrustsClock() {
 		t.Error("not at the first start")
 	}
 	stop()
 	clock.Set(30 * 24 * time.Hour)
-	b, stop = start()
+	_, stop = start()
 	defer stop()
-	if b.groups.cfg.TrustsClock() {
+	if groups.TrustsClock() {
 		t.Error("a month later at the second start")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"millrace/broker/membership"
+	"millrace/broker/topicname"
 	"millrace/raft"
 	"millrace/raft/transport"
 
@@ -59,7 +60,7 @@ func TestAdminRequestsThroughEveryBroker(t *testing.T) {
 
 		q := kmsg.NewPtrDescribeQuorumRequest()
 		qt := kmsg.NewDescribeQuorumRequestTopic()
-		qt.Topic = clusterMetadataTopic
+		qt.Topic = topicname.ClusterMetadata
 		qt.Partitions = append(qt.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
 		q.Topics = append(q.Topics, qt)
 		dq := ask(t, c, q)
@@ -78,7 +79,7 @@ func TestAdminRequestsThroughEveryBroker(t *testing.T) {
 		found := ask(t, c, fc)
 		if coordinator == nil {
 			coordinator = found
-			if o := f.agree(1, 2, 3).Topic(offsetsTopic); len(o.Partitions.At(0).Replicas) != 3 || !o.Internal {
+			if o := f.agree(1, 2, 3).Topic(topicname.Offsets); len(o.Partitions.At(0).Replicas) != 3 || !o.Internal {
 				t.Errorf("%+v", o.Partitions.At(0))
 			}
 		}
@@ -394,18 +395,5 @@ func TestOperatorDrainsBalancesAndRemoves(t *testing.T) {
 	}
 	if err := f.b(1).Operator().SetReplicationFactor(ctx, nil, 9); err == nil {
 		t.Error("nine replicas on three nodes")
-	}
-}
-
-// TestCancellationIsNotDeniedByItsRepetition: the metadata may have done it and the answer been lost. One that came too late is told so.
-func TestCancellationIsNotDeniedByItsRepetition(t *testing.T) {
-	before := &raft.Partition{Replicas: []int32{3, 4, 1, 2}, Adding: []int32{3, 4}, Removing: []int32{1, 2}}
-	if err := notCancelled(before, &raft.Partition{Replicas: []int32{1, 2}}); err != nil {
-		t.Error(err)
-	}
-	for _, now := range []*raft.Partition{{Replicas: []int32{3, 4}}, before, nil} {
-		if notCancelled(before, now) == nil {
-			t.Errorf("%+v: it was not cancelled", now)
-		}
 	}
 }

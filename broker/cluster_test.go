@@ -158,7 +158,7 @@ func TestStopGivesLeadershipsAway(t *testing.T) {
 	eventually(t, "no leader of the metadata", func() bool { _, ok := b.meta.Leader(); return !ok })
 	last := *b.meta.Image()
 	last.Controller.NodeID = rest[1] // who was the last one is chance
-	if id := b.controllerID(&last, "PLAINTEXT"); id != stopped {
+	if id := b.view.ControllerID(&last, "PLAINTEXT"); id != stopped {
 		t.Errorf("clients are sent to node %d, which has ended, as the controller", id)
 	}
 	r2 := ask(t, c, createRequest(newTopicRequest("no-quorum", 1, 1))).Topics[0]
@@ -167,9 +167,7 @@ func TestStopGivesLeadershipsAway(t *testing.T) {
 	if err != nil || len(m.Topics["moved"].Partitions) != 6 || !errors.Is(m.Topics["made-on-first-use"].Err, kerr.UnknownTopicOrPartition) {
 		t.Errorf("%+v, %v", m, err)
 	}
-	b.producerIDs.mu.Lock()
-	b.producerIDs.next = b.producerIDs.end
-	b.producerIDs.mu.Unlock()
+	b.producerIDs.Discard()
 	init := kmsg.NewPtrInitProducerIDRequest()
 	init.Version = 4
 	producers := make([]*apiCaller, 100) // more than there are workers
@@ -525,10 +523,10 @@ func TestDeletionsThatWaitHoldUpNobody(t *testing.T) {
 	partition.Offset = 20
 	topic.Topic, topic.Partitions = "shrinks", append(topic.Partitions, partition)
 	ask.Topics = append(ask.Topics, topic)
-	for range cap(leader.workers.slots) {
+	for range workersMax {
 		_, _ = dialRaw(t, leader).Write(framed(ask, 1))
 	}
-	eventually(t, "all deletions are under way", func() bool { return leader.requests[21].Load() == int64(cap(leader.workers.slots)) })
+	eventually(t, "all deletions are under way", func() bool { return leader.requests[21].Load() == int64(workersMax) })
 	other := dialRaw(t, leader)
 	_, _ = other.Write(framed(kmsg.NewPtrMetadataRequest(), 1))
 	if _, _, err := other.receive(clientPatience); err != nil {

@@ -3,7 +3,11 @@ package broker
 import (
 	"context"
 
+	"millrace/broker/adminapi"
+	"millrace/broker/coordinatorapi"
 	"millrace/broker/errcode"
+	"millrace/broker/partitionapi"
+	"millrace/broker/request"
 	"millrace/broker/wire"
 	"millrace/netpoll"
 	"millrace/raft"
@@ -28,10 +32,15 @@ type api struct {
 	raw func(b *Broker, s *session, f netpoll.Frame, body []byte, version int16, corr int32)
 	// inline handlers run on the connection's loop and must not block. They may answer after they return. Without a lane,
 	// the request must have taken effect by then.
-	inline func(b *Broker, rc *requestContext, c *call, req kmsg.Request)
+	inline inlineHandler
 	// blocking handlers run on a goroutine.
-	blocking func(b *Broker, ctx context.Context, rc *requestContext, req kmsg.Request) kmsg.Response
+	blocking blockingHandler
 }
+
+type (
+	inlineHandler   func(b *Broker, rc *request.Context, c *call, req kmsg.Request)
+	blockingHandler func(b *Broker, ctx context.Context, rc *request.Context, req kmsg.Request) kmsg.Response
+)
 
 // lane is a set of APIs. Consecutive requests of one lane may be in progress together on a connection: they take effect
 // in order, although their answers wait. Every other request begins when all earlier ones have ended.
@@ -50,16 +59,27 @@ const (
 // fetchKey is the key of Fetch, which ends its wait when another request arrives on its connection.
 const fetchKey = int16(kmsg.Fetch)
 
+// These functions select the part of the broker that has a handler.
+func ofShell(b *Broker) *Broker                         { return b }
+func ofAdmin(b *Broker) *adminapi.Handlers              { return b.admin }
+func ofCoordinators(b *Broker) *coordinatorapi.Handlers { return b.coordinators }
+func ofPartitions(b *Broker) *partitionapi.Handlers     { return b.partitionAPI }
+
 // onWorker makes a table entry from a blocking handler.
-func onWorker[Q kmsg.Request, R kmsg.Response](h func(*Broker, context.Context, *requestContext, Q) R) func(*Broker, context.Context, *requestContext, kmsg.Request) kmsg.Response {
-	return func(b *Broker, ctx context.Context, rc *requestContext, req kmsg.Request) kmsg.Response {
-		return h(b, ctx, rc, req.(Q))
+func onWorker[H any, Q kmsg.Request, R kmsg.Response](part func(*Broker) H, h func(H, context.Context, *request.Context, Q) R) blockingHandler {
+	return func(b *Broker, ctx context.Context, rc *request.Context, req kmsg.Request) kmsg.Response {
+		return h(part(b), ctx, rc, req.(Q))
 	}
 }
 
 // onLoop makes a table entry from an inline handler.
-func onLoop[Q kmsg.Request](h func(*Broker, *requestContext, *call, Q)) func(*Broker, *requestContext, *call, kmsg.Request) {
-	return func(b *Broker, rc *requestContext, c *call, req kmsg.Request) { h(b, rc, c, req.(Q)) }
+func onLoop[H any, Q kmsg.Request](part func(*Broker) H, h func(H, *request.Context, request.Responder, Q)) inlineHandler {
+	return func(b *Broker, rc *request.Context, c *call, req kmsg.Request) { h(part(b), rc, c, req.(Q)) }
+}
+
+// onConnection is onLoop for handlers of the shell, which use the state of the connection.
+func onConnection[Q kmsg.Request](h func(*Broker, *request.Context, *call, Q)) inlineHandler {
+	return func(b *Broker, rc *request.Context, c *call, req kmsg.Request) { h(b, rc, c, req.(Q)) }
 }
 
 // apis is the dispatch table. A request without a row closes its connection. Read-only after init.
@@ -71,74 +91,74 @@ func table() []api {
 	return []api{
 		{key: int16(kmsg.Produce), min: 3, max: 13, lane: producing, raw: (*Broker).produce},
 		{key: int16(kmsg.Fetch), min: 4, max: 18, raw: (*Broker).fetch},
-		{key: int16(kmsg.ListOffsets), min: 1, max: 11, blocking: onWorker((*Broker).listOffsets)},
-		{key: int16(kmsg.Metadata), min: 0, max: 13, blocking: onWorker((*Broker).metadata)},
-		{key: int16(kmsg.OffsetCommit), min: 2, max: 10, inline: onLoop((*Broker).offsetCommit)},
-		{key: int16(kmsg.OffsetFetch), min: 1, max: 10, inline: onLoop((*Broker).offsetFetch)},
-		{key: int16(kmsg.FindCoordinator), min: 0, max: 6, blocking: onWorker((*Broker).findCoordinator)},
-		{key: int16(kmsg.JoinGroup), min: 0, max: 9, lane: joining, inline: onLoop((*Broker).joinGroup)},
-		{key: int16(kmsg.Heartbeat), min: 0, max: 4, inline: onLoop((*Broker).heartbeat)},
-		{key: int16(kmsg.LeaveGroup), min: 0, max: 5, lane: joining, inline: onLoop((*Broker).leaveGroup)},
-		{key: int16(kmsg.SyncGroup), min: 0, max: 5, lane: joining, inline: onLoop((*Broker).syncGroup)},
-		{key: int16(kmsg.DescribeGroups), min: 0, max: 6, inline: onLoop((*Broker).describeGroups)},
-		{key: int16(kmsg.ListGroups), min: 0, max: 5, inline: onLoop((*Broker).listGroups)},
-		{key: int16(kmsg.SASLHandshake), min: 0, max: 1, inline: onLoop((*Broker).saslHandshake)},
-		{key: int16(kmsg.ApiVersions), min: 0, max: 4, inline: onLoop((*Broker).apiVersions)},
-		{key: int16(kmsg.CreateTopics), min: 2, max: 7, blocking: onWorker((*Broker).createTopics)},
-		{key: int16(kmsg.DeleteTopics), min: 1, max: 6, blocking: onWorker((*Broker).deleteTopics)},
-		{key: int16(kmsg.DeleteRecords), min: 0, max: 2, blocking: onWorker((*Broker).deleteRecords)},
-		{key: int16(kmsg.InitProducerID), min: 0, max: 5, blocking: onWorker((*Broker).initProducerID)},
-		{key: int16(kmsg.AddPartitionsToTxn), min: 0, max: 5, level: raft.TransactionsLevel, inline: onLoop((*Broker).addPartitionsToTxn)},
-		{key: int16(kmsg.AddOffsetsToTxn), min: 0, max: 4, level: raft.TransactionsLevel, blocking: onWorker((*Broker).addOffsetsToTxn)},
-		{key: int16(kmsg.EndTxn), min: 0, max: 5, level: raft.TransactionsLevel, inline: onLoop((*Broker).endTxn)},
-		{key: int16(kmsg.WriteTxnMarkers), min: 1, max: 2, level: raft.TransactionsLevel, inline: onLoop((*Broker).writeTxnMarkers)},
-		{key: int16(kmsg.TxnOffsetCommit), min: 0, max: 5, level: raft.TransactionsLevel, inline: onLoop((*Broker).txnOffsetCommit)},
-		{key: int16(kmsg.DescribeTransactions), min: 0, max: 0, level: raft.TransactionsLevel, inline: onLoop((*Broker).describeTransactions)},
-		{key: int16(kmsg.ListTransactions), min: 0, max: 2, level: raft.TransactionsLevel, blocking: onWorker((*Broker).listTransactions)},
-		{key: int16(kmsg.OffsetForLeaderEpoch), min: 2, max: 4, blocking: onWorker((*Broker).offsetForLeaderEpoch)},
-		{key: int16(kmsg.DescribeACLs), min: 1, max: 3, blocking: onWorker((*Broker).describeACLs)},
-		{key: int16(kmsg.CreateACLs), min: 1, max: 3, blocking: onWorker((*Broker).createACLs)},
-		{key: int16(kmsg.DeleteACLs), min: 1, max: 3, blocking: onWorker((*Broker).deleteACLs)},
-		{key: int16(kmsg.DescribeConfigs), min: 1, max: 4, blocking: onWorker((*Broker).describeConfigs)},
-		{key: int16(kmsg.AlterConfigs), min: 0, max: 2, blocking: onWorker((*Broker).alterConfigs)},
-		{key: int16(kmsg.AlterReplicaLogDirs), min: 1, max: 2, blocking: onWorker((*Broker).alterReplicaLogDirs)},
-		{key: int16(kmsg.DescribeLogDirs), min: 1, max: 5, blocking: onWorker((*Broker).describeLogDirs)},
-		{key: int16(kmsg.SASLAuthenticate), min: 0, max: 2, inline: onLoop((*Broker).saslAuthenticate)},
-		{key: int16(kmsg.CreatePartitions), min: 0, max: 3, blocking: onWorker((*Broker).createPartitions)},
-		{key: int16(kmsg.CreateDelegationToken), min: 1, max: 3, inline: onLoop((*Broker).createDelegationToken)},
-		{key: int16(kmsg.RenewDelegationToken), min: 1, max: 2, inline: onLoop((*Broker).renewDelegationToken)},
-		{key: int16(kmsg.ExpireDelegationToken), min: 1, max: 2, inline: onLoop((*Broker).expireDelegationToken)},
-		{key: int16(kmsg.DescribeDelegationToken), min: 1, max: 3, inline: onLoop((*Broker).describeDelegationToken)},
-		{key: int16(kmsg.DeleteGroups), min: 0, max: 2, inline: onLoop((*Broker).deleteGroups)},
-		{key: int16(kmsg.ElectLeaders), min: 0, max: 2, blocking: onWorker((*Broker).electLeaders)},
-		{key: int16(kmsg.IncrementalAlterConfigs), min: 0, max: 1, blocking: onWorker((*Broker).incrementalAlterConfigs)},
-		{key: int16(kmsg.AlterPartitionAssignments), min: 0, max: 1, blocking: onWorker((*Broker).alterPartitionReassignments)},
-		{key: int16(kmsg.ListPartitionReassignments), min: 0, max: 0, blocking: onWorker((*Broker).listPartitionReassignments)},
-		{key: int16(kmsg.OffsetDelete), min: 0, max: 0, inline: onLoop((*Broker).offsetDelete)},
-		{key: int16(kmsg.DescribeUserSCRAMCredentials), min: 0, max: 0, blocking: onWorker((*Broker).describeUserScramCredentials)},
-		{key: int16(kmsg.AlterUserSCRAMCredentials), min: 0, max: 0, blocking: onWorker((*Broker).alterUserScramCredentials)},
-		{key: int16(kmsg.DescribeClientQuotas), min: 0, max: 1, blocking: onWorker((*Broker).describeClientQuotas)},
-		{key: int16(kmsg.AlterClientQuotas), min: 0, max: 1, blocking: onWorker((*Broker).alterClientQuotas)},
-		{key: int16(kmsg.DescribeQuorum), min: 0, max: 2, blocking: onWorker((*Broker).describeQuorum)},
-		{key: int16(kmsg.UpdateFeatures), min: 0, max: 2, blocking: onWorker((*Broker).updateFeatures)},
-		{key: int16(kmsg.DescribeCluster), min: 0, max: 2, blocking: onWorker((*Broker).describeCluster)},
-		{key: int16(kmsg.DescribeProducers), min: 0, max: 0, blocking: onWorker((*Broker).describeProducers)},
-		{key: int16(kmsg.UnregisterBroker), min: 0, max: 0, blocking: onWorker((*Broker).unregisterBroker)},
-		{key: int16(kmsg.ConsumerGroupHeartbeat), min: 0, max: 1, level: raft.GroupsLevel, inline: onLoop((*Broker).consumerGroupHeartbeat)},
-		{key: int16(kmsg.ShareGroupHeartbeat), min: 1, max: 1, level: raft.ShareGroupsLevel, inline: onLoop((*Broker).shareGroupHeartbeat)},
-		{key: int16(kmsg.ShareGroupDescribe), min: 1, max: 1, level: raft.ShareGroupsLevel, inline: onLoop((*Broker).shareGroupDescribe)},
-		{key: int16(kmsg.ShareFetch), min: 1, max: 2, level: raft.ShareGroupsLevel, inline: onLoop((*Broker).shareFetch)},
-		{key: int16(kmsg.ShareAcknowledge), min: 1, max: 2, level: raft.ShareGroupsLevel, blocking: onWorker((*Broker).shareAcknowledge)},
-		{key: int16(kmsg.DescribeShareGroupOffsets), min: 0, max: 1, level: raft.ShareGroupsLevel, inline: onLoop((*Broker).describeShareGroupOffsets)},
-		{key: int16(kmsg.AlterShareGroupOffsets), min: 0, max: 0, level: raft.ShareGroupsLevel, inline: onLoop((*Broker).alterShareGroupOffsets)},
-		{key: int16(kmsg.DeleteShareGroupOffsets), min: 0, max: 0, level: raft.ShareGroupsLevel, inline: onLoop((*Broker).deleteShareGroupOffsets)},
-		{key: int16(kmsg.StreamsGroupHeartbeat), min: 0, max: 0, level: raft.StreamsGroupsLevel, inline: onLoop((*Broker).streamsGroupHeartbeat)},
-		{key: int16(kmsg.StreamsGroupDescribe), min: 0, max: 0, level: raft.StreamsGroupsLevel, inline: onLoop((*Broker).streamsGroupDescribe)},
-		{key: int16(kmsg.ConsumerGroupDescribe), min: 0, max: 1, level: raft.GroupsLevel, inline: onLoop((*Broker).consumerGroupDescribe)},
-		{key: int16(kmsg.GetTelemetrySubscriptions), min: 0, max: 0, inline: onLoop((*Broker).getTelemetrySubscriptions)},
-		{key: int16(kmsg.PushTelemetry), min: 0, max: 0, inline: onLoop((*Broker).pushTelemetry)},
-		{key: int16(kmsg.ListConfigResources), min: 0, max: 1, blocking: onWorker((*Broker).listConfigResources)},
-		{key: int16(kmsg.DescribeTopicPartitions), min: 0, max: 0, blocking: onWorker((*Broker).describeTopicPartitions)},
+		{key: int16(kmsg.ListOffsets), min: 1, max: 11, blocking: onWorker(ofPartitions, (*partitionapi.Handlers).ListOffsets)},
+		{key: int16(kmsg.Metadata), min: 0, max: 13, blocking: onWorker(ofShell, (*Broker).metadata)},
+		{key: int16(kmsg.OffsetCommit), min: 2, max: 10, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).OffsetCommit)},
+		{key: int16(kmsg.OffsetFetch), min: 1, max: 10, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).OffsetFetch)},
+		{key: int16(kmsg.FindCoordinator), min: 0, max: 6, blocking: onWorker(ofCoordinators, (*coordinatorapi.Handlers).FindCoordinator)},
+		{key: int16(kmsg.JoinGroup), min: 0, max: 9, lane: joining, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).JoinGroup)},
+		{key: int16(kmsg.Heartbeat), min: 0, max: 4, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).Heartbeat)},
+		{key: int16(kmsg.LeaveGroup), min: 0, max: 5, lane: joining, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).LeaveGroup)},
+		{key: int16(kmsg.SyncGroup), min: 0, max: 5, lane: joining, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).SyncGroup)},
+		{key: int16(kmsg.DescribeGroups), min: 0, max: 6, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).DescribeGroups)},
+		{key: int16(kmsg.ListGroups), min: 0, max: 5, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).ListGroups)},
+		{key: int16(kmsg.SASLHandshake), min: 0, max: 1, inline: onConnection((*Broker).saslHandshake)},
+		{key: int16(kmsg.ApiVersions), min: 0, max: 4, inline: onConnection((*Broker).apiVersions)},
+		{key: int16(kmsg.CreateTopics), min: 2, max: 7, blocking: onWorker(ofAdmin, (*adminapi.Handlers).CreateTopics)},
+		{key: int16(kmsg.DeleteTopics), min: 1, max: 6, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DeleteTopics)},
+		{key: int16(kmsg.DeleteRecords), min: 0, max: 2, blocking: onWorker(ofPartitions, (*partitionapi.Handlers).DeleteRecords)},
+		{key: int16(kmsg.InitProducerID), min: 0, max: 5, blocking: onWorker(ofCoordinators, (*coordinatorapi.Handlers).InitProducerID)},
+		{key: int16(kmsg.AddPartitionsToTxn), min: 0, max: 5, level: raft.TransactionsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).AddPartitionsToTxn)},
+		{key: int16(kmsg.AddOffsetsToTxn), min: 0, max: 4, level: raft.TransactionsLevel, blocking: onWorker(ofCoordinators, (*coordinatorapi.Handlers).AddOffsetsToTxn)},
+		{key: int16(kmsg.EndTxn), min: 0, max: 5, level: raft.TransactionsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).EndTxn)},
+		{key: int16(kmsg.WriteTxnMarkers), min: 1, max: 2, level: raft.TransactionsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).WriteTxnMarkers)},
+		{key: int16(kmsg.TxnOffsetCommit), min: 0, max: 5, level: raft.TransactionsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).TxnOffsetCommit)},
+		{key: int16(kmsg.DescribeTransactions), min: 0, max: 0, level: raft.TransactionsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).DescribeTransactions)},
+		{key: int16(kmsg.ListTransactions), min: 0, max: 2, level: raft.TransactionsLevel, blocking: onWorker(ofCoordinators, (*coordinatorapi.Handlers).ListTransactions)},
+		{key: int16(kmsg.OffsetForLeaderEpoch), min: 2, max: 4, blocking: onWorker(ofPartitions, (*partitionapi.Handlers).OffsetForLeaderEpoch)},
+		{key: int16(kmsg.DescribeACLs), min: 1, max: 3, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DescribeACLs)},
+		{key: int16(kmsg.CreateACLs), min: 1, max: 3, blocking: onWorker(ofAdmin, (*adminapi.Handlers).CreateACLs)},
+		{key: int16(kmsg.DeleteACLs), min: 1, max: 3, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DeleteACLs)},
+		{key: int16(kmsg.DescribeConfigs), min: 1, max: 4, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DescribeConfigs)},
+		{key: int16(kmsg.AlterConfigs), min: 0, max: 2, blocking: onWorker(ofAdmin, (*adminapi.Handlers).AlterConfigs)},
+		{key: int16(kmsg.AlterReplicaLogDirs), min: 1, max: 2, blocking: onWorker(ofShell, (*Broker).alterReplicaLogDirs)},
+		{key: int16(kmsg.DescribeLogDirs), min: 1, max: 5, blocking: onWorker(ofShell, (*Broker).describeLogDirs)},
+		{key: int16(kmsg.SASLAuthenticate), min: 0, max: 2, inline: onConnection((*Broker).saslAuthenticate)},
+		{key: int16(kmsg.CreatePartitions), min: 0, max: 3, blocking: onWorker(ofAdmin, (*adminapi.Handlers).CreatePartitions)},
+		{key: int16(kmsg.CreateDelegationToken), min: 1, max: 3, inline: onLoop(ofAdmin, (*adminapi.Handlers).CreateDelegationToken)},
+		{key: int16(kmsg.RenewDelegationToken), min: 1, max: 2, inline: onLoop(ofAdmin, (*adminapi.Handlers).RenewDelegationToken)},
+		{key: int16(kmsg.ExpireDelegationToken), min: 1, max: 2, inline: onLoop(ofAdmin, (*adminapi.Handlers).ExpireDelegationToken)},
+		{key: int16(kmsg.DescribeDelegationToken), min: 1, max: 3, inline: onLoop(ofAdmin, (*adminapi.Handlers).DescribeDelegationToken)},
+		{key: int16(kmsg.DeleteGroups), min: 0, max: 2, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).DeleteGroups)},
+		{key: int16(kmsg.ElectLeaders), min: 0, max: 2, blocking: onWorker(ofAdmin, (*adminapi.Handlers).ElectLeaders)},
+		{key: int16(kmsg.IncrementalAlterConfigs), min: 0, max: 1, blocking: onWorker(ofAdmin, (*adminapi.Handlers).IncrementalAlterConfigs)},
+		{key: int16(kmsg.AlterPartitionAssignments), min: 0, max: 1, blocking: onWorker(ofAdmin, (*adminapi.Handlers).AlterPartitionReassignments)},
+		{key: int16(kmsg.ListPartitionReassignments), min: 0, max: 0, blocking: onWorker(ofAdmin, (*adminapi.Handlers).ListPartitionReassignments)},
+		{key: int16(kmsg.OffsetDelete), min: 0, max: 0, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).OffsetDelete)},
+		{key: int16(kmsg.DescribeUserSCRAMCredentials), min: 0, max: 0, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DescribeUserScramCredentials)},
+		{key: int16(kmsg.AlterUserSCRAMCredentials), min: 0, max: 0, blocking: onWorker(ofAdmin, (*adminapi.Handlers).AlterUserScramCredentials)},
+		{key: int16(kmsg.DescribeClientQuotas), min: 0, max: 1, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DescribeClientQuotas)},
+		{key: int16(kmsg.AlterClientQuotas), min: 0, max: 1, blocking: onWorker(ofAdmin, (*adminapi.Handlers).AlterClientQuotas)},
+		{key: int16(kmsg.DescribeQuorum), min: 0, max: 2, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DescribeQuorum)},
+		{key: int16(kmsg.UpdateFeatures), min: 0, max: 2, blocking: onWorker(ofAdmin, (*adminapi.Handlers).UpdateFeatures)},
+		{key: int16(kmsg.DescribeCluster), min: 0, max: 2, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DescribeCluster)},
+		{key: int16(kmsg.DescribeProducers), min: 0, max: 0, blocking: onWorker(ofPartitions, (*partitionapi.Handlers).DescribeProducers)},
+		{key: int16(kmsg.UnregisterBroker), min: 0, max: 0, blocking: onWorker(ofAdmin, (*adminapi.Handlers).UnregisterBroker)},
+		{key: int16(kmsg.ConsumerGroupHeartbeat), min: 0, max: 1, level: raft.GroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).ConsumerGroupHeartbeat)},
+		{key: int16(kmsg.ShareGroupHeartbeat), min: 1, max: 1, level: raft.ShareGroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).ShareGroupHeartbeat)},
+		{key: int16(kmsg.ShareGroupDescribe), min: 1, max: 1, level: raft.ShareGroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).ShareGroupDescribe)},
+		{key: int16(kmsg.ShareFetch), min: 1, max: 2, level: raft.ShareGroupsLevel, inline: onConnection((*Broker).shareFetch)},
+		{key: int16(kmsg.ShareAcknowledge), min: 1, max: 2, level: raft.ShareGroupsLevel, blocking: onWorker(ofShell, (*Broker).shareAcknowledge)},
+		{key: int16(kmsg.DescribeShareGroupOffsets), min: 0, max: 1, level: raft.ShareGroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).DescribeShareGroupOffsets)},
+		{key: int16(kmsg.AlterShareGroupOffsets), min: 0, max: 0, level: raft.ShareGroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).AlterShareGroupOffsets)},
+		{key: int16(kmsg.DeleteShareGroupOffsets), min: 0, max: 0, level: raft.ShareGroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).DeleteShareGroupOffsets)},
+		{key: int16(kmsg.StreamsGroupHeartbeat), min: 0, max: 0, level: raft.StreamsGroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).StreamsGroupHeartbeat)},
+		{key: int16(kmsg.StreamsGroupDescribe), min: 0, max: 0, level: raft.StreamsGroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).StreamsGroupDescribe)},
+		{key: int16(kmsg.ConsumerGroupDescribe), min: 0, max: 1, level: raft.GroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).ConsumerGroupDescribe)},
+		{key: int16(kmsg.GetTelemetrySubscriptions), min: 0, max: 0, inline: onConnection((*Broker).getTelemetrySubscriptions)},
+		{key: int16(kmsg.PushTelemetry), min: 0, max: 0, inline: onConnection((*Broker).pushTelemetry)},
+		{key: int16(kmsg.ListConfigResources), min: 0, max: 1, blocking: onWorker(ofAdmin, (*adminapi.Handlers).ListConfigResources)},
+		{key: int16(kmsg.DescribeTopicPartitions), min: 0, max: 0, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DescribeTopicPartitions)},
 	}
 }
 

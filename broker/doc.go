@@ -1,5 +1,7 @@
 // Package broker answers the requests of Kafka's protocol. Records are kept by package engine, connections by netpoll,
-// and the cluster's metadata by raft.
+// and the cluster's metadata by raft. The package itself starts and stops the parts, dispatches requests, and handles those
+// that use the state of a connection: Produce, Fetch, ShareFetch and authentication. The other handlers are in adminapi,
+// coordinatorapi and partitionapi. Packages request and view have what all handlers share.
 //
 //	netpoll.Conn ── frame ──> OnFrame ── header, dispatch table (dispatch.go)
 //	                             │
@@ -7,7 +9,7 @@
 //	     Produce, Fetch          │ group APIs, ApiVersions  everything else
 //	        │                    │      │                        │
 //	        ▼                    ▼      ▼                        ▼
-//	  replica.Partition     coordinator.Runner              raft.Propose, Image
+//	  replica.Partition     coordinator.Runner              adminapi, partitionapi
 //	        │                    │ records of group.Machine
 //	        ▼                    ▼
 //	  engine.Log ── commit ──> Progress ──> high watermark ──> answers, in order
@@ -38,7 +40,7 @@
 //
 // Every broker handles every admin request: it proposes the change to the metadata, and answers once its own image has
 // the outcome. A controlled shutdown first asks the controller to move the leaderships, and waits for a second if there
-// is no quorum. Package membership gets the functions of propose.go as options.
+// is no quorum. Package view has the proposals.
 //
 // The controller takes min.insync.replicas, unclean.leader.election.enable and auto.leader.rebalance.enable from the
 // topic, else from the cluster-wide dynamic settings, else it uses the default. A value in a node's file becomes the
@@ -71,7 +73,7 @@
 //
 // A connection's session, its requests and their answers belong to its event loop; other goroutines use Loop.Post.
 //
-// Lock order: coordinators.mu, coordinator.Runner.mu, replica.Set.mu, replica.Partition.mu, then the engine's locks.
+// Lock order: coordinatorapi's list of coordinators, coordinator.Runner.mu, replica.Set.mu, replica.Partition.mu, then the engine's locks.
 //
 // Invariant: no goroutine blocks while it holds one of them.
 //
@@ -90,15 +92,15 @@
 // # Requests that are faster than the metadata
 //
 // A client may learn from one broker that another one leads before that broker has applied the same metadata. Its
-// requests then wait, for seconds at most, until the metadata is applied (catch_up.go). A Produce request is parked, so
+// requests then wait, for seconds at most, until the metadata is applied (view.Behind). A Produce request is parked, so
 // that later batches cannot overtake it. A broker that has just lost a partition refuses at once. After a refused batch,
 // the producer's later batches for the partition are refused too, until it sends the first one again (refusals.go).
 //
 // # Rights
 //
 // rightsOf (rights_table.go) lists the rights that each API needs. The dispatcher checks those for the whole request. The
-// handler checks those for topics, groups and transactional ids: with may if a missing right is an error, with holds if
-// it only hides an entry. Package acl compiles the rules once for each image of the metadata, and goroutines read them
+// handler checks those for topics, groups and transactional ids: with Authorize if a missing right is an error, with
+// Allowed if it only hides an entry. Package acl compiles the rules once for each image of the metadata, and goroutines read them
 // without a lock. Produce and Fetch check each topic once: the session keeps the result until the rules change.
 //
 // # Unsupported APIs

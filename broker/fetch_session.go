@@ -350,7 +350,7 @@ func (p *fetchPart) resolve(b *Broker, version int16) int16 {
 		p.part = t.Partition(p.partition)
 	}
 	if p.part == nil {
-		return b.absent(p.topic, p.topicID, version >= 13, p.partition)
+		return b.view.Absent(p.topic, p.topicID, version >= 13, p.partition)
 	}
 	return 0
 }

@@ -174,7 +174,7 @@ func (f *fleet) agree(ids ...int32) *raft.Image {
 	f.t.Helper()
 	eventually(f.t, "equal metadata", func() bool {
 		for _, id := range ids[1:] {
-			if f.b(id).applied.get() != f.b(ids[0]).applied.get() {
+			if f.b(id).applied.Index() != f.b(ids[0]).applied.Index() {
 				return false
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"millrace/broker/errcode"
 	"millrace/broker/group"
 	"millrace/broker/replica"
+	"millrace/broker/topicname"
 	"millrace/engine"
 	"millrace/engine/batch"
 	"millrace/engine/disk"
@@ -24,11 +25,11 @@ const oddOffset = 0x12345678
 
 // offsetsOf returns the partition that keeps a group.
 func (a *apiCaller) offsetsOf(name string) *replica.Partition {
-	return a.b.partitions.Get(offsetsTopic, group.PartitionFor(name, int32(len(a.b.partitions.Topic(offsetsTopic).Partitions()))))
+	return a.b.partitions.Get(topicname.Offsets, group.PartitionFor(name, int32(len(a.b.partitions.Topic(topicname.Offsets).Partitions()))))
 }
 
 // reload starts the coordinator of a group anew, as an election does: it reads its log again.
-func (a *apiCaller) reload(name string) { a.b.groups.lead(a.offsetsOf(name)) }
+func (a *apiCaller) reload(name string) { a.b.coordinators.Lead(a.offsetsOf(name)) }
 
 // writeToOffsets appends a record to the partition that keeps a group.
 func (a *apiCaller) writeToOffsets(name string, key, value []byte) {
@@ -78,7 +79,7 @@ func (a *apiCaller) loaded(name string) (offset int64, code int16) {
 
 func TestCoordinatorDoesNotBelieveDamagedRecords(t *testing.T) {
 	a, name := restarted(t, func(dir string) {
-		files, err := filepath.Glob(filepath.Join(dir, "logs", offsetsTopic+"-*", "*.log"))
+		files, err := filepath.Glob(filepath.Join(dir, "logs", topicname.Offsets+"-*", "*.log"))
 		if err != nil {
 			t.Fatal(err)
 		}

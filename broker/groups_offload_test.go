@@ -25,7 +25,7 @@ func TestRequestsForABusyCoordinatorLeaveTheEventLoop(t *testing.T) {
 	fetch := kmsg.NewPtrOffsetFetchRequest()
 	fetch.Version, fetch.Group = 7, commit.Group
 
-	s, _ := a.b.groups.coordinatorOf(commit.Group)
+	s, _ := a.b.coordinators.GroupCoordinator(commit.Group)
 	began, end := make(chan struct{}), make(chan struct{})
 	release := sync.OnceFunc(func() { close(end) })
 	t.Cleanup(release)

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io/fs"
 	"path/filepath"
@@ -11,9 +12,12 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/coordinator"
+	"millrace/broker/coordinatorapi"
 	"millrace/broker/errcode"
 	"millrace/broker/group"
 	"millrace/broker/replica"
+	"millrace/broker/topicname"
 	"millrace/engine"
 	"millrace/engine/batch"
 	"millrace/engine/disk"
@@ -41,9 +45,9 @@ func (a *apiCaller) committed(name string) (offset int64, code int16) {
 func TestEndOfADeletedPartitionLeavesItsSuccessorsCoordinator(t *testing.T) {
 	a := newAPICaller(t)
 	name := a.group()
-	index := group.PartitionFor(name, int32(len(a.b.partitions.Topic(offsetsTopic).Partitions())))
-	old := a.b.partitions.Get(offsetsTopic, index)
-	if _, err := a.adm.DeleteTopics(testContext(t), offsetsTopic); err != nil {
+	index := group.PartitionFor(name, int32(len(a.b.partitions.Topic(topicname.Offsets).Partitions())))
+	old := a.b.partitions.Get(topicname.Offsets, index)
+	if _, err := a.adm.DeleteTopics(testContext(t), topicname.Offsets); err != nil {
 		t.Fatal(err)
 	}
 	var o kadm.Offsets
@@ -51,7 +55,7 @@ func TestEndOfADeletedPartitionLeavesItsSuccessorsCoordinator(t *testing.T) {
 	if err := a.adm.CommitAllOffsets(testContext(t), name, o); err != nil {
 		t.Fatal(err)
 	}
-	if a.b.partitions.Get(offsetsTopic, index) == old {
+	if a.b.partitions.Get(topicname.Offsets, index) == old {
 		t.Fatal("this tests nothing")
 	}
 	old.Damaged(errors.New("a damaged batch"))
@@ -62,16 +66,12 @@ func TestEndOfADeletedPartitionLeavesItsSuccessorsCoordinator(t *testing.T) {
 
 // A topic may be deleted after the broker has found it for a commit, and before the group takes the offset.
 func TestOffsetCommittedDuringADeletionIsNotTheNextTopics(t *testing.T) {
-	a := newAPICaller(t)
-	name := a.group()
-	// The coordinators of the other partitions read the settings while they start.
-	eventually(t, "the start of all coordinators", func() bool { return a.b.applied.get() >= a.b.meta.Image().Index })
-	a.b.loaders.Wait()
 	var now atomic.Pointer[[16]byte] // the topic's id as the group sees it
 	now.Store(new([16]byte))         // it is gone
-	a.b.groups.cfg.TopicID = func(string) [16]byte { return *now.Load() }
-	a.reload(name)
-	a.b.loaders.Wait()
+	a := newAPICaller(t, func(o *Options) {
+		o.groups = func(c *group.Config) { c.TopicID = func(string) [16]byte { return *now.Load() } }
+	})
+	name := a.group()
 
 	commit := kmsg.NewPtrOffsetCommitRequest()
 	commit.Version, commit.Group, commit.Generation = 8, name, -1
@@ -89,9 +89,11 @@ func TestOffsetCommittedDuringADeletionIsNotTheNextTopics(t *testing.T) {
 func TestOldOffsetFetchIsToldThatTheCoordinatorLoads(t *testing.T) {
 	a := newAPICaller(t)
 	name := a.group()
-	for range cap(a.b.loaders.slots) { // keeps loads from starting
-		a.b.loaders.slots <- struct{}{}
-		defer func() { <-a.b.loaders.slots }()
+	occupied, ended := make(chan struct{}), make(chan struct{})
+	defer close(ended)
+	for range loadersMax { // keeps loads from starting
+		a.b.loaders.Go(func(context.Context) { occupied <- struct{}{}; <-ended })
+		<-occupied
 	}
 	a.reload(name)
 	for version := int16(1); version <= 7; version++ {
@@ -162,7 +164,7 @@ func (f slowFile) WriteAt(p []byte, off int64) (int, error) {
 type fullLog struct {
 	*apiCaller
 	name    string
-	s       *groupCoordinator
+	s       *coordinatorapi.GroupCoordinator
 	now     atomic.Int64 // in seconds
 	answers chan int16
 	letGo   func()
@@ -177,7 +179,7 @@ func newFullLog(t *testing.T) *fullLog {
 		o.Now = func() time.Time { return start.Add(time.Duration(f.now.Load()) * time.Second) }
 	})
 	f.name = f.group()
-	f.s, _ = f.b.groups.coordinatorOf(f.name)
+	f.s, _ = f.b.coordinators.GroupCoordinator(f.name)
 	eventually(t, "the write-ahead log's first files", func() bool { // a file that is created later would make room
 		files, err := filepath.Glob(filepath.Join(f.b.opts.DataDir, "shard-000", "wal-??????"))
 		return err == nil && len(files) > 2
@@ -214,9 +216,9 @@ func (f *fullLog) commit(n int) {
 	for offset := range n {
 		req := f.valid(8, 8).(*kmsg.OffsetCommitRequest)
 		req.Group, req.Topics[0].Partitions[0].Offset = f.name, int64(offset)
-		token := &groupCall{finish: func(r kmsg.Response) {
+		token := coordinator.ReplyTo(func(r kmsg.Response) {
 			f.answers <- r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
-		}}
+		})
 		f.s.Run(func(now time.Time, st *group.Machine) group.Effects {
 			return st.OffsetCommit(now, token, group.Client{}, 8, req)
 		})
@@ -257,9 +259,9 @@ func TestGroupsAnswerOnceTheirRecordsAreCommitted(t *testing.T) {
 		}
 	})
 	name := a.group()
-	s, _ := a.b.groups.coordinatorOf(name)
+	s, _ := a.b.coordinators.GroupCoordinator(name)
 	answers := make(chan kmsg.Response, 2)
-	token := &groupCall{finish: func(r kmsg.Response) { answers <- r }}
+	token := coordinator.ReplyTo(func(r kmsg.Response) { answers <- r })
 	commit, fetch := a.valid(8, 8).(*kmsg.OffsetCommitRequest), a.valid(9, 7).(*kmsg.OffsetFetchRequest)
 	commit.Group, fetch.Group = name, name
 	silent.Store(true)
@@ -329,13 +331,13 @@ func TestAGroupMayBeLargerThanACommit(t *testing.T) {
 func TestOffsetsTopicGetsNoPartitions(t *testing.T) {
 	a := newAPICaller(t)
 	name := a.group()
-	had := len(a.b.partitions.Topic(offsetsTopic).Partitions())
-	r, err := a.adm.UpdatePartitions(testContext(t), 2*had+1, offsetsTopic)
+	had := len(a.b.partitions.Topic(topicname.Offsets).Partitions())
+	r, err := a.adm.UpdatePartitions(testContext(t), 2*had+1, topicname.Offsets)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !errors.Is(r[offsetsTopic].Err, kerr.InvalidPartitions) {
-		t.Errorf("more partitions: %v", r[offsetsTopic].Err)
+	if !errors.Is(r[topicname.Offsets].Err, kerr.InvalidPartitions) {
+		t.Errorf("more partitions: %v", r[topicname.Offsets].Err)
 	}
 	if offset, code := a.committed(name); offset != 5 || code != 0 {
 		t.Errorf("offset %d, error code %d", offset, code)
@@ -363,7 +365,7 @@ func TestGroupsBeginWithTheirMetadataLevel(t *testing.T) {
 	} {
 		check := func(level uint16, want bool) {
 			t.Helper()
-			if err := b.propose(testContext(t), raft.FinalizeLevel{Level: level}); err != nil {
+			if err := b.view.Propose(testContext(t), raft.FinalizeLevel{Level: level}); err != nil {
 				t.Fatal(err)
 			}
 			hello := kmsg.NewPtrApiVersionsRequest()

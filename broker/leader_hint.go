@@ -3,27 +3,9 @@ package broker
 import (
 	"slices"
 
-	"millrace/broker/errcode"
-	"millrace/broker/replica"
 	"millrace/broker/wire"
 	"millrace/raft"
 )
-
-// absent returns the error code for a partition that this broker has no replica of: the partition does not exist, or other
-// brokers have it. The topic is found by id if byID is set, else by name.
-func (b *Broker) absent(name string, id [16]byte, byID bool, index int32) int16 {
-	img := b.meta.Image()
-	t := img.Topic(name)
-	if byID {
-		if t = img.TopicByID(id); t == nil {
-			return errcode.UnknownTopicID
-		}
-	}
-	if t.Partition(index) == nil {
-		return errcode.UnknownTopicOrPartition
-	}
-	return errcode.NotLeaderOrFollower
-}
 
 // leaderHints collects the leaders' addresses for a client that sent its request to another broker (KIP-951).
 type leaderHints struct {
@@ -47,7 +29,7 @@ func (h *leaderHints) of(b *Broker, name string, id [16]byte, index int32) (lead
 		return -1, -1
 	}
 	n := h.img.Broker(p.Leader)
-	at := b.endpoint(n, h.listener)
+	at := b.view.Endpoint(n, h.listener)
 	if at == nil || n.Fenced {
 		return -1, -1
 	}
@@ -55,26 +37,6 @@ func (h *leaderHints) of(b *Broker, name string, id [16]byte, index int32) (lead
 		h.nodes = append(h.nodes, wire.NodeEndpoint{ID: n.ID, Host: at.Host, Port: at.Port, Rack: n.Rack})
 	}
 	return p.Leader, p.LeaderEpoch
-}
-
-// nearest returns an in-sync follower in the client's rack that the client can reach and that has the offset (KIP-392). It
-// returns -1 if the client should read from this broker.
-func (b *Broker) nearest(p *replica.Partition, rack, listener string, offset int64) int32 {
-	img := b.meta.Image()
-	if me := img.Broker(b.nodeID); me == nil || rack == me.Rack {
-		return -1
-	}
-	others, isr := p.Followers()
-	for _, id := range others {
-		n := img.Broker(id)
-		if n == nil || n.Fenced || n.Rack != rack || !slices.Contains(isr, id) || b.endpoint(n, listener) == nil {
-			continue
-		}
-		if lag, ok := p.FollowerLag(id); ok && p.Log().AppendedEnd()-lag >= offset {
-			return id
-		}
-	}
-	return -1
 }
 
 // sendBack returns the leader for a consumer that reads from this follower and should stop doing so. It returns -1 for other

@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"millrace/broker/view"
+
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -38,7 +40,7 @@ func TestKIP392ConsumersReadInTheirRack(t *testing.T) {
 	f.create(1, on("near", 1, 3))
 	produceN(t, f.client(1), "near", 0, 10)
 	eventually(t, "a follower to read from", func() bool {
-		return f.b(1).nearest(f.b(1).partitions.Get("near", 0), "rack-3", "PLAINTEXT", 10) == 3
+		return f.b(1).view.Nearest(f.b(1).partitions.Get("near", 0), "rack-3", "PLAINTEXT", 10) == 3
 	})
 	follower := &fetchesBy{id: 3}
 	consumeN(t, f.client(2, kgo.ConsumeTopics("near"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("rack-3"), kgo.WithHooks(follower)), 10)
@@ -65,7 +67,7 @@ func TestConsumersInARackAreSentBackToTheLeader(t *testing.T) {
 		f.create(1, on(c.topic, 1, 2, 3))
 		produceN(t, f.client(1), c.topic, 0, 10)
 		eventually(t, "a follower to read from", func() bool {
-			return f.b(1).nearest(f.b(1).partitions.Get(c.topic, 0), "rack-3", "PLAINTEXT", 10) == 3
+			return f.b(1).view.Nearest(f.b(1).partitions.Get(c.topic, 0), "rack-3", "PLAINTEXT", 10) == 3
 		})
 		follower := &fetchesBy{id: 3}
 		consumer := f.client(2, kgo.ConsumeTopics(c.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("rack-3"), kgo.WithHooks(follower))
@@ -88,8 +90,8 @@ func TestRemovedBrokerSendsNobodyToAnotherRack(t *testing.T) {
 	if !b.conf.RackAwareReads() {
 		t.Fatal("this tests nothing")
 	}
-	removed := &Broker{conf: b.conf, meta: b.meta, nodeID: b.nodeID + 1}
-	if to := removed.nearest(b.partitions.Get("t", 0), "there", "PLAINTEXT", 0); to != -1 {
+	removed := view.New(view.Options{Config: b.conf, Meta: b.meta, NodeID: b.nodeID + 1})
+	if to := removed.Nearest(b.partitions.Get("t", 0), "there", "PLAINTEXT", 0); to != -1 {
 		t.Errorf("sent to %d", to)
 	}
 }

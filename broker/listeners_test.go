@@ -10,6 +10,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/errcode"
 	"millrace/broker/group"
+	"millrace/broker/topicname"
 	"millrace/engine/batch"
 	"millrace/raft"
 
@@ -86,8 +87,8 @@ func TestClientsAreToldTheAddressesOfTheirListener(t *testing.T) {
 	// Nor is a consumer sent to a replica near to it that it cannot reach (KIP-392).
 	f.create(1, on("near", 1, 3))
 	near := f.b(1).partitions.Get("near", 0)
-	eventually(t, "a follower to read from", func() bool { return f.b(1).nearest(near, "rack-3", "INTERNAL", 0) == 3 })
-	if id := f.b(1).nearest(near, "rack-3", "EXTERNAL", 0); id != -1 {
+	eventually(t, "a follower to read from", func() bool { return f.b(1).view.Nearest(near, "rack-3", "INTERNAL", 0) == 3 })
+	if id := f.b(1).view.Nearest(near, "rack-3", "EXTERNAL", 0); id != -1 {
 		t.Errorf("a client on EXTERNAL is sent to broker %d", id)
 	}
 
@@ -174,7 +175,7 @@ func (f *fleet) checkTold(id int32, listener int, want told) {
 	found := ask(t, c, find).Coordinators
 	img = b.meta.Image() // the first asking creates the topic
 	for _, g := range found {
-		leader := img.Partition(offsetsTopic, group.PartitionFor(g.Key, int32(img.Topic(offsetsTopic).Partitions.Len()))).Leader
+		leader := img.Partition(topicname.Offsets, group.PartitionFor(g.Key, int32(img.Topic(topicname.Offsets).Partitions.Len()))).Leader
 		got = told{}
 		if got.add(g.NodeID, g.Host, g.Port); want[leader] == "" {
 			if g.ErrorCode != errcode.CoordinatorNotAvailable {

@@ -164,7 +164,7 @@ func (m *loginMessage) finish() {
 	}
 	answer := kmsg.NewPtrSASLAuthenticateResponse()
 	answer.SASLAuthBytes, answer.SessionLifetimeMillis = step.Message, lifetime.Milliseconds()
-	m.call.respond(answer)
+	m.call.Respond(answer)
 }
 
 // loggedIn sets the session's principal after a successful login.

@@ -12,6 +12,7 @@ import (
 	"millrace/broker/auth/jwks"
 	"millrace/broker/certs"
 	"millrace/broker/config"
+	"millrace/broker/request"
 	"millrace/netpoll"
 )
 
@@ -20,7 +21,7 @@ import (
 func (b *Broker) openLogins(run context.Context) error {
 	l := &logins{
 		offered: map[string][]auth.Mechanism{}, mappings: map[string]*auth.Mapping{}, users: map[string]map[*netpoll.Conn]uint64{},
-		delay: b.conf.FailedLoginDelay(), decoys: make([]byte, 32), checkers: newWorkers(run, max(1, runtime.GOMAXPROCS(0)/2)),
+		delay: b.conf.FailedLoginDelay(), decoys: make([]byte, 32), checkers: request.NewWorkers(run, max(1, runtime.GOMAXPROCS(0)/2)),
 	}
 	_, _ = rand.Read(l.decoys) // it never fails
 	b.logins = l
@@ -128,7 +129,7 @@ func (b *Broker) tokenRules(scope config.Scope, module auth.LoginModule) (*auth.
 		return nil, fmt.Errorf("%sjwks.endpoint.url: %w", prefix, err)
 	}
 	b.logins.issuers = append(b.logins.issuers, keys)
-	b.tickers.Go(func() { keys.Run(b.workers.ctx) })
+	b.tickers.Go(func() { keys.Run(b.workers.Context()) })
 	return &auth.TokenRules{
 		Issuer: scope.Text(prefix + "expected.issuer"), Audiences: scope.List(prefix + "expected.audience"), SubjectClaim: scope.Text(prefix + "sub.claim.name"),
 		Reserved: scope.List("millrace.oauthbearer.reserved.names"),

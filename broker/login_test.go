@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/adminapi"
 	"millrace/broker/auth"
 	"millrace/broker/config"
 	"millrace/broker/errcode"
@@ -39,7 +40,7 @@ func startLogins(t testing.TB, mechanisms string, mod func(*Options), settings .
 		}
 	})
 	if b.meta.Image().Level < raft.SecurityLevel {
-		if err := b.propose(testContext(t), raft.FinalizeLevel{Level: raft.SecurityLevel}); err != nil {
+		if err := b.view.Propose(testContext(t), raft.FinalizeLevel{Level: raft.SecurityLevel}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -55,14 +56,14 @@ func setPassword(t testing.TB, b *Broker, name, password string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		change.Set = append(change.Set, kept(s.Credential()))
+		change.Set = append(change.Set, adminapi.StoredCredential(s.Credential()))
 	}
 	alterUser(t, b, change)
 }
 
 func alterUser(t testing.TB, b *Broker, c raft.UserChange) {
 	t.Helper()
-	if outcomes, err := b.alterUsers(testContext(t), []raft.UserChange{c}); errors.Join(append(outcomes, err)...) != nil {
+	if outcomes, err := b.admin.AlterUsers(testContext(t), []raft.UserChange{c}); errors.Join(append(outcomes, err)...) != nil {
 		t.Fatal(outcomes, err)
 	}
 }

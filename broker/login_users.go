@@ -9,6 +9,7 @@ import (
 	"millrace/broker/auth"
 	"millrace/broker/auth/jwks"
 	"millrace/broker/logging"
+	"millrace/broker/request"
 	"millrace/netpoll"
 	"millrace/raft"
 )
@@ -20,7 +21,7 @@ type logins struct {
 	issuers  []*jwks.Set                 // keys for tokens, one set for each listener with OAUTHBEARER. Read-only
 	delay    time.Duration               // before the answer to a failed login
 	decoys   []byte                      // secret for the salts of unknown users while the metadata has none
-	checkers *workers                    // workers that check passwords
+	checkers *request.Workers            // workers that check passwords
 
 	mu    sync.Mutex
 	users map[string]map[*netpoll.Conn]uint64 // connections by user, with the user's session number at the login

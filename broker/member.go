@@ -5,6 +5,7 @@ import (
 
 	"millrace/broker/membership"
 	"millrace/broker/replica"
+	"millrace/broker/view"
 	"millrace/raft"
 )
 
@@ -16,17 +17,26 @@ func (b *Broker) newMember() membership.Member {
 	}
 	return membership.New(membership.Options{
 		Cluster: b.opts.Cluster, NodeID: b.nodeID, DataDir: b.opts.DataDir, Config: b.conf, Logger: b.log,
-		Opened: func(n *raft.Node) { b.meta = n },
+		Opened: b.metadataOpened,
 		Fail:   b.fail,
 
-		File: b.opts.Config, ClientHost: b.opts.Advertised[0].Host, Now: b.now, Elapsed: b.elapsed, Failure: b.ended,
-		Applied: b.applied.get, AwaitApplied: b.applied.wait,
+		File: b.opts.Config, ClientHost: b.opts.Advertised[0].Host, Now: b.now, Elapsed: func() int64 { return int64(b.clock.Elapsed()) }, Failure: b.ended,
+		Applied: b.applied.Index, AwaitApplied: b.applied.Wait,
 		Partitions: func() *replica.Set { return b.partitions },
-		Propose:    b.propose, ProposeItems: b.proposeItems,
-		CheckPorts: b.checkPorts, OpenListeners: b.openListeners, Protocols: protocols, Certificates: b.certificateDates,
+		Propose:    func(ctx context.Context, c raft.Command) error { return b.view.Propose(ctx, c) },
+		ProposeItems: func(ctx context.Context, c raft.Command) ([]raft.ItemResult, error) {
+			return b.view.ProposeItems(ctx, c)
+		},
+		CheckPorts: b.checkPorts, OpenListeners: b.openListeners, Protocols: protocols, Certificates: b.certificates.Dates,
 		Clients: func() int { return int(b.net.Stats().Conns) },
-		Go:      func(f func(context.Context)) { b.tickers.Go(func() { f(b.workers.ctx) }) },
+		Go:      func(f func(context.Context)) { b.tickers.Go(func() { f(b.workers.Context()) }) },
 	})
+}
+
+// metadataOpened keeps the metadata that the member has opened, and creates the view of it.
+func (b *Broker) metadataOpened(meta *raft.Node) {
+	b.meta = meta
+	b.view = view.New(view.Options{NodeID: b.nodeID, Config: b.conf, Meta: meta, Member: b.member, Applied: b.applied, Workers: b.workers, Now: b.now})
 }
 
 // Operator returns the functions for managing the cluster through this broker.

@@ -25,7 +25,7 @@ func (b *Broker) WriteMetrics(w io.Writer) {
 	b.writeLatencies(w)
 	writeMetric(w, "fetch_sessions", b.sessions.count())
 	writeMetric(w, "share_sessions", b.shares.Sessions())
-	writeMetric(w, "authorization_refusals_total", b.authorizer.refusals.Load())
+	writeMetric(w, "authorization_refusals_total", b.acls.Denials())
 	topics, parts := 0, 0
 	for _, t := range b.partitions.Topics() {
 		topics++
@@ -217,4 +217,17 @@ func (b *Broker) writeNetMetrics(w io.Writer) {
 	const turns = "millrace_loop_turn_seconds"
 	writeHead(w, turns, "histogram", "Time that a turn of an event loop takes. The other connections of the loop wait meanwhile.")
 	writeHistogram(w, turns, "", b.net.TurnTimes())
+}
+
+// writeCertificateMetrics writes how long the certificates remain valid.
+func (b *Broker) writeCertificateMetrics(w io.Writer) {
+	const name = "certificate_expiry_seconds"
+	writeType(w, name)
+	for _, c := range b.certificates.Dates() {
+		ca := ""
+		if c.CA {
+			ca = `,ca="true"`
+		}
+		fmt.Fprintf(w, "millrace_%s{listener=%q%s} %d\n", name, c.Listener, ca, int64(c.Expires.Sub(b.now()).Seconds()))
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/broker/coordinatorapi"
 	"millrace/broker/group"
 	"millrace/broker/membership"
 	"millrace/raft"
@@ -36,12 +37,12 @@ type groupOffset struct {
 	offset int64
 }
 
-// committed yields the committed offsets of each group that this broker coordinates. A slice is valid until the next one is
+// committedOffsets yields the committed offsets of each group that this broker coordinates. A slice is valid until the next one is
 // yielded. Only one coordinator's offsets are copied at a time, and no lock is held while the caller works.
-func (g *groups) committed(ctx context.Context) iter.Seq[[]groupOffset] {
+func committedOffsets(ctx context.Context, coordinators *coordinatorapi.Handlers) iter.Seq[[]groupOffset] {
 	var copied []groupOffset
 	return func(yield func([]groupOffset) bool) {
-		for _, s := range g.all() {
+		for _, s := range coordinators.GroupCoordinators() {
 			copied = copied[:0]
 			s.View(func(st *group.Machine) {
 				st.Committed(func(group, topic string, partition int32, offset int64) { // group by group
@@ -65,7 +66,7 @@ func (g *groups) committed(ctx context.Context) iter.Seq[[]groupOffset] {
 // writeGroups writes each committed offset and its lag. It allocates nothing for an offset.
 func (b *Broker) writeGroups(ctx context.Context, w *bufio.Writer) {
 	const committed, lag = "millrace_group_committed_offset", "millrace_group_lag"
-	groups := b.groups.committed(ctx)
+	groups := committedOffsets(ctx, b.coordinators)
 	ends := b.leadersLogEnds(ctx, groups)
 	var line []byte
 	write := func(name string, value func(groupOffset) (int64, bool)) {
@@ -101,7 +102,7 @@ type groupSum struct {
 
 // writeGroupSums writes the number of groups with committed offsets, and the pageGroups of them with the highest lag.
 func (b *Broker) writeGroupSums(ctx context.Context, w *bufio.Writer) {
-	groups := b.groups.committed(ctx)
+	groups := committedOffsets(ctx, b.coordinators)
 	ends := b.leadersLogEnds(ctx, groups)
 	var top []groupSum // by falling lag, then by name
 	count := 0

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"millrace/broker/replica"
 )
@@ -63,3 +64,23 @@ func (b *Broker) writePartitions(w io.Writer) {
 func labelValue(s string) string { return labelEscapes.Replace(strings.ToValidUTF8(s, "\uFFFD")) }
 
 var labelEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
+
+// hangingGrace is how long after the longest possible timeout a transaction must have its markers in all partitions.
+const hangingGrace = 5 * time.Minute
+
+// hangingTransactions returns the number of open transactions, in partitions led here, that are older than any
+// coordinator allows. No coordinator will end them.
+func (b *Broker) hangingTransactions() (n int) {
+	limit := b.conf.TransactionMaxTimeout() + hangingGrace
+	for _, t := range b.partitions.Topics() {
+		for _, p := range t.Partitions() {
+			if p == nil {
+				continue
+			}
+			if _, leads := p.LeaderEpoch(); leads {
+				n += p.Log().SilentTransactions(limit)
+			}
+		}
+	}
+	return n
+}

@@ -6,10 +6,14 @@ import (
 	"log/slog"
 	"time"
 
+	"millrace/broker/adminapi"
 	"millrace/broker/config"
+	"millrace/broker/group"
 	"millrace/broker/membership"
+	"millrace/broker/producerid"
 	"millrace/engine"
 	"millrace/engine/offline"
+	"millrace/raft"
 )
 
 // Options has the options of a broker process. The zero value of a field means its default, except that NodeID 0 is node
@@ -28,10 +32,16 @@ type Options struct {
 	// Cluster makes the broker a member of a cluster. If it is nil the broker is standalone.
 	Cluster *membership.ClusterOptions
 
-	logLevel *leveled // the handler of Logger
+	logLevel *adminapi.LogLevel // the handler of Logger
 
 	// engine, if set, changes the engine's options. For tests.
 	engine func(*engine.Options)
+	// groups, if set, changes the settings of the group coordinators. For tests.
+	groups func(*group.Config)
+	// reserveIDs, if set, wraps the reservation of producer ids. For tests.
+	reserveIDs func(producerid.Reserve) producerid.Reserve
+	// followed, if set, is called when an image has been applied, before the next one is. For tests.
+	followed func([]raft.TopicChange)
 	// fetchParts, if set, replaces the result of fetchPartsMax. For tests.
 	fetchParts int64
 }
@@ -57,7 +67,7 @@ func (o *Options) complete() error {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	o.logLevel = newLeveled(o.Logger.Handler())
+	o.logLevel = adminapi.NewLogLevel(o.Logger.Handler())
 	o.Logger = slog.New(o.logLevel)
 	if o.Now == nil {
 		o.Now = time.Now // the one place where the clock comes from

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 
+	"millrace/broker/acl"
 	"millrace/broker/errcode"
 	"millrace/broker/replica"
+	"millrace/broker/request"
+	"millrace/broker/route"
 	"millrace/broker/wire"
 	"millrace/engine"
 	"millrace/engine/batch"
@@ -56,7 +59,7 @@ func (p *produceRequest) appendPart() (later func(ready func())) {
 	}
 	t := at.parts
 	if at.write == unasked {
-		at.write = p.b.topicVerdict(p.s, toWrite, t, at.name, p.version >= 13)
+		at.write = p.b.topicVerdict(p.s, acl.Write, t, at.name, p.version >= 13)
 	}
 	if at.write == refused {
 		p.reject(r, errcode.TopicAuthorizationFailed, "")
@@ -70,7 +73,7 @@ func (p *produceRequest) appendPart() (later func(ready func())) {
 		if later := p.catchUp(at, r.Partition); later != nil {
 			return later
 		}
-		p.reject(r, p.b.absent(at.name, at.id, p.version >= 13, r.Partition), "")
+		p.reject(r, p.b.view.Absent(at.name, at.id, p.version >= 13, r.Partition), "")
 		return nil
 	}
 	if t.Internal {
@@ -155,7 +158,7 @@ func (p *produceRequest) appendPart() (later func(ready func())) {
 // catchUp returns nil if the refusal of the partition is final. If newer metadata may make this broker its leader, later
 // waits until the partitions have applied it.
 func (p *produceRequest) catchUp(t *produceTopic, index int32) (later func(ready func())) {
-	wait := p.b.behind(&p.lag, t.name, t.id, index)
+	wait := p.b.view.Behind(&p.lag, t.name, t.id, index)
 	if wait == nil {
 		return nil
 	}
@@ -195,8 +198,8 @@ func (p *produceRequest) rejectAppend(r *wire.ProduceResult, err error) {
 	if errors.Is(err, engine.ErrDiskFull) {
 		msg = "the broker's disk is full" // the error code is the same for a failed disk
 	}
-	code := codeOf(err)
-	if code == errcode.TransactionAbortable && p.version < abortableProduce {
+	code := request.CodeOf(err)
+	if code == errcode.TransactionAbortable && p.version < route.AbortableProduce {
 		code = errcode.NotEnoughReplicas // retriable: the client tries again until the older transaction has ended
 	}
 	p.reject(r, code, msg)

@@ -19,7 +19,7 @@ func TestLargeBatchesBeginWithTheirMetadataLevel(t *testing.T) {
 	c := client(t, b, kgo.ProducerBatchMaxBytes(10<<20), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	mustCreate(t, c, "large", 1, "max.message.bytes", "10000000")
 	for _, level := range []uint16{replica.WALFeaturesLevel - 1, replica.WALFeaturesLevel} {
-		if err := b.propose(testContext(t), raft.FinalizeLevel{Level: level}); err != nil {
+		if err := b.view.Propose(testContext(t), raft.FinalizeLevel{Level: level}); err != nil {
 			t.Fatal(err)
 		}
 		var want error

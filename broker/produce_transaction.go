@@ -1,8 +1,11 @@
 package broker
 
 import (
+	"millrace/broker/acl"
 	"millrace/broker/errcode"
 	"millrace/broker/replica"
+	"millrace/broker/route"
+	"millrace/broker/txn"
 	"millrace/broker/wire"
 	"millrace/engine/batch"
 	"millrace/engine/producer"
@@ -22,12 +25,12 @@ type admittedPartition struct {
 // checkTransaction checks the header of a transactional batch, and the client's right to use the transactional id.
 func (p *produceRequest) checkTransaction(h *batch.Header) (code int16, msg string) {
 	switch {
-	case !p.b.transactionsOn():
+	case !p.b.view.TransactionsOn():
 		if p.b.member.MayBeBehind() {
 			return errcode.NotEnoughReplicas, "" // retriable: the cluster's level may have been raised, and this broker's metadata may be old
 		}
 		return errcode.InvalidTxnState, "the cluster's metadata level does not support transactions; to raise it, run: millrace cluster finalize"
-	case p.transactionalID == "" || !p.b.sessionMay(p.s, toWrite, aTransaction, p.transactionalID):
+	case p.transactionalID == "" || !p.b.sessionMay(p.s, acl.Write, acl.TransactionalID, p.transactionalID):
 		return errcode.TransactionalIDAuthorizationFailed, ""
 	case p.producer != batch.NoProducerID && p.producer != h.ProducerID:
 		return errcode.InvalidProducerIDMapping, "all transactional batches of a request must have the same producer id"
@@ -45,7 +48,7 @@ func (p *produceRequest) admit(result int, part *replica.Partition, h *batch.Hea
 	switch {
 	case len(p.admitted) > 0 && p.admitted[0].result == result:
 		known := &p.admitted[0]
-		return &known.Admission, produceTxnCode(known.code, p.version), nil
+		return &known.Admission, route.ProduceCode(known.code, p.version), nil
 	case part.Log().NeedsAdmission(*h):
 		return nil, errcode.None, p.askCoordinator(result, part, h)
 	}
@@ -54,11 +57,11 @@ func (p *produceRequest) admit(result int, part *replica.Partition, h *batch.Hea
 
 // askCoordinator asks about a partition and the later ones of the request whose batches begin the same transaction.
 func (p *produceRequest) askCoordinator(result int, part *replica.Partition, h *batch.Header) (later func(ready func())) {
-	q := txnQuestion{ID: p.transactionalID, ProducerID: h.ProducerID, Epoch: h.ProducerEpoch, Add: p.version >= newerProduce}
+	q := txn.Question{ID: p.transactionalID, ProducerID: h.ProducerID, Epoch: h.ProducerEpoch, Add: p.version >= route.NewerProduce}
 	admitted := p.admitted[:0]
 	ask := func(result int, part *replica.Partition) {
 		epoch, _ := part.LeaderEpoch() // read before the coordinator is asked, so that an epoch change since then makes the admission void
-		q.Partitions = append(q.Partitions, txnPartition{Topic: part.Topic, Partition: part.Index})
+		q.Partitions = append(q.Partitions, txn.Partition{Topic: part.Topic, Partition: part.Index})
 		admitted = append(admitted, admittedPartition{result: result, Admission: producer.Admission{
 			Transaction: producer.Transaction{ProducerID: h.ProducerID, Epoch: h.ProducerEpoch}, LeaderEpoch: epoch, RaisesEpoch: q.Add,
 		}})
@@ -70,7 +73,7 @@ func (p *produceRequest) askCoordinator(result int, part *replica.Partition, h *
 		if next.FirstPart {
 			t = p.topicOf(&next)
 		}
-		if t == nil || t.Internal || t.Partition(next.Partition) == nil || p.s.topics.verdict(toWrite, t, t.Name, false) == refused {
+		if t == nil || t.Internal || t.Partition(next.Partition) == nil || p.s.topics.verdict(acl.Write, t, t.Name, false) == refused {
 			continue
 		}
 		other, err := batch.ParseHeader(next.Records)
@@ -80,7 +83,7 @@ func (p *produceRequest) askCoordinator(result int, part *replica.Partition, h *
 	}
 	p.admitted = admitted
 	return func(ready func()) {
-		p.b.askTransaction(q, func(a txnAnswer) {
+		p.b.coordinators.Router().AskTransaction(q, func(a route.Confirmation) {
 			for i := range admitted {
 				admitted[i].code, admitted[i].Start = a.Codes[i], a.Transaction.Start
 			}

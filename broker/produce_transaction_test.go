@@ -19,9 +19,9 @@ type txnCaller struct {
 	sequence int32
 }
 
-func newTxnCaller(t *testing.T) *txnCaller {
+func newTxnCaller(t *testing.T, mods ...func(*Options)) *txnCaller {
 	t.Helper()
-	a := &txnCaller{apiCaller: newAPICaller(t), id: "tx"}
+	a := &txnCaller{apiCaller: newAPICaller(t, mods...), id: "tx"}
 	a.init()
 	return a
 }

@@ -12,7 +12,7 @@ import (
 
 func (f *fleet) configure(r raft.ConfigResource, set map[string]string) {
 	f.t.Helper()
-	if err := f.b(1).propose(testContext(f.t), raft.AlterConfigs{Resources: []raft.ConfigChange{{Resource: r, Set: set}}}); err != nil {
+	if err := f.b(1).view.Propose(testContext(f.t), raft.AlterConfigs{Resources: []raft.ConfigChange{{Resource: r, Set: set}}}); err != nil {
 		f.t.Fatal(err)
 	}
 }

@@ -2,12 +2,8 @@ package broker
 
 import (
 	"context"
-	"net/netip"
-	"sync"
 	"time"
 
-	"millrace/broker/acl"
-	"millrace/broker/auth"
 	"millrace/broker/quota"
 	"millrace/broker/wire"
 	"millrace/netpoll"
@@ -15,29 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// requestContext describes the client of a request to its handler.
-type requestContext struct {
-	ClientID   string
-	ClientHost string
-	Addr       netip.Addr // ClientHost, parsed
-	Listener   string     // name of the listener that accepted the connection
-	Version    int16
-	Software   string // name of the client library (KIP-511)
-	Principal  auth.Principal
-	// Private is set on connections with TLS and on those from this machine: secrets may be sent there.
-	Private bool
-	client  acl.Client // Principal and Addr
-	// Root is set for requests on the administrator's socket. They have all rights, and may change ACLs before an authorizer
-	// is configured.
-	Root bool
-
-	payer *quota.Client // charged for the request; nil if there are no quotas
-}
-
 // call sends the answer of one request that kmsg decoded. It is posted to the connection's loop with the encoded answer.
 type call struct {
 	b       *Broker
-	payer   *quota.Client // see requestContext; if it is nil, b may be nil too
+	payer   *quota.Client // see request.Context; if it is nil, b may be nil too
 	wait    time.Duration // how long the connection is paused for quotas after the answer
 	conn    *netpoll.Conn
 	slot    netpoll.Slot
@@ -55,8 +32,8 @@ func newCall(s *session, h wire.RequestHeader, flexible bool) *call {
 	return &call{conn: s.conn, slot: s.conn.Begin(), corr: h.CorrelationID, version: h.Version, tagged: flexible && h.Key != int16(kmsg.ApiVersions)}
 }
 
-// respond encodes r and sends it in the request's place. It must be called once, on any goroutine.
-func (c *call) respond(r kmsg.Response) {
+// Respond implements request.Responder.
+func (c *call) Respond(r kmsg.Response) {
 	c.encode(r)
 	c.conn.Loop().Post(c)
 }
@@ -80,39 +57,20 @@ func (c *call) Run() {
 	}
 }
 
-// workers runs functions that may block, a limited number at a time. The number of those that wait is limited too,
-// because each connection has one such request in progress.
-type workers struct {
-	ctx   context.Context
-	slots chan struct{}
-	wg    sync.WaitGroup
+// Offload implements request.Responder.
+func (c *call) Offload(handle func()) {
+	s := c.conn.Data.(*session)
+	s.hold()
+	c.b.workers.Go(func(context.Context) {
+		work := c.b.clock.Effort(c.payer)
+		handle()
+		work.End()
+		c.conn.Loop().Post(resumption{s})
+	})
 }
 
-func newWorkers(ctx context.Context, limit int) *workers {
-	return &workers{ctx: ctx, slots: make(chan struct{}, limit)}
-}
+// resumption ends the pause that Offload has begun.
+type resumption struct{ s *session }
 
-// Go runs f on a new goroutine as soon as fewer than the limit run.
-func (w *workers) Go(f func(context.Context)) {
-	w.wg.Add(1)
-	go func() {
-		defer w.wg.Done()
-		w.slots <- struct{}{}
-		defer func() { <-w.slots }()
-		f(w.ctx)
-	}()
-}
-
-// Waiting runs f, which waits without using the processor, and does not count the caller toward the limit meanwhile. Only
-// functions run by Go may call it. ctx is that of the request's handler.
-func (w *workers) Waiting(ctx context.Context, f func()) {
-	<-w.slots
-	defer func() { w.slots <- struct{}{} }()
-	uncounted(ctx, f)
-}
-
-// Await runs f, which waits without using the processor, on a goroutine that does not count toward the limit.
-func (w *workers) Await(f func(context.Context)) { w.wg.Go(func() { f(w.ctx) }) }
-
-// Wait returns when all started functions have ended.
-func (w *workers) Wait() { w.wg.Wait() }
+// Run implements netpoll.Task.
+func (r resumption) Run() { r.s.letGo() }

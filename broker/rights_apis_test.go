@@ -7,7 +7,9 @@ import (
 	"testing"
 
 	"millrace/broker/acl"
+	"millrace/broker/coordinatorapi"
 	"millrace/broker/errcode"
+	"millrace/broker/request"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,12 +31,12 @@ func grant(permission kmsg.ACLPermissionType, op kmsg.ACLOperation, kind kmsg.AC
 
 // impose puts rules into force, past the metadata, which would take longer.
 func impose(b *Broker, rules ...raft.ACL) {
-	b.authorizer.rules.Store(acl.Compile(rules, acl.Options{}))
+	b.acls.Enforce(acl.Compile(rules, acl.Options{}))
 }
 
 // imposeNone lets everybody do everything, with an authorizer.
 func imposeNone(b *Broker) {
-	b.authorizer.rules.Store(acl.Compile(nil, acl.Options{AllowIfNone: true}))
+	b.acls.Enforce(acl.Compile(nil, acl.Options{AllowIfNone: true}))
 }
 
 // needed is a right without which a request fails with a code. Where another one would do instead, it is in or.
@@ -45,7 +47,7 @@ type needed struct {
 }
 
 func needs(op kmsg.ACLOperation, kind kmsg.ACLResourceType, or ...right) needed {
-	return needed{right{op, kind}, denied(kind), or}
+	return needed{right{op, kind}, request.Denied(kind).Code, or}
 }
 
 // neededRights has all that the requests of apiCaller.valid need. An API that answers everyone, or filters its answer, has none.
@@ -55,69 +57,69 @@ var neededRights = map[kmsg.Key][]needed{
 	kmsg.CreateDelegationToken: nil, kmsg.RenewDelegationToken: nil, kmsg.ExpireDelegationToken: nil, kmsg.DescribeDelegationToken: nil,
 	kmsg.ListGroups: nil, kmsg.ListTransactions: nil, // TestListsLeaveOutWhatTheClientMayNotDescribe
 
-	kmsg.Produce:                 {needs(toWrite, aTopic)},
-	kmsg.Fetch:                   {needs(toRead, aTopic)},
-	kmsg.Metadata:                {needs(toDescribe, aTopic)},
-	kmsg.DescribeTopicPartitions: {needs(toDescribe, aTopic)},
-	kmsg.ListOffsets:             {needs(toDescribe, aTopic)},
-	kmsg.OffsetForLeaderEpoch:    {needs(toDescribe, aTopic, right{toActForTheCluster, theCluster})},
-	kmsg.DescribeProducers:       {needs(toRead, aTopic)},
-	kmsg.CreateTopics:            {{right{toCreate, aTopic}, errcode.TopicAuthorizationFailed, []right{{toCreate, theCluster}}}},
-	kmsg.DeleteTopics:            {needs(toDelete, aTopic, right{toDelete, theCluster})},
-	kmsg.DeleteRecords:           {needs(toDelete, aTopic)},
-	kmsg.CreatePartitions:        {needs(toAlter, aTopic)},
-	kmsg.DescribeConfigs:         {needs(toDescribeConfigs, aTopic)},
-	kmsg.AlterConfigs:            {needs(toAlterConfigs, aTopic)},
-	kmsg.IncrementalAlterConfigs: {needs(toAlterConfigs, aTopic)},
-	kmsg.ListConfigResources:     {needs(toDescribeConfigs, theCluster)},
+	kmsg.Produce:                 {needs(acl.Write, acl.Topic)},
+	kmsg.Fetch:                   {needs(acl.Read, acl.Topic)},
+	kmsg.Metadata:                {needs(acl.Describe, acl.Topic)},
+	kmsg.DescribeTopicPartitions: {needs(acl.Describe, acl.Topic)},
+	kmsg.ListOffsets:             {needs(acl.Describe, acl.Topic)},
+	kmsg.OffsetForLeaderEpoch:    {needs(acl.Describe, acl.Topic, right{acl.ClusterAction, acl.Cluster})},
+	kmsg.DescribeProducers:       {needs(acl.Read, acl.Topic)},
+	kmsg.CreateTopics:            {{right{acl.Create, acl.Topic}, errcode.TopicAuthorizationFailed, []right{{acl.Create, acl.Cluster}}}},
+	kmsg.DeleteTopics:            {needs(acl.Delete, acl.Topic, right{acl.Delete, acl.Cluster})},
+	kmsg.DeleteRecords:           {needs(acl.Delete, acl.Topic)},
+	kmsg.CreatePartitions:        {needs(acl.Alter, acl.Topic)},
+	kmsg.DescribeConfigs:         {needs(acl.DescribeConfigs, acl.Topic)},
+	kmsg.AlterConfigs:            {needs(acl.AlterConfigs, acl.Topic)},
+	kmsg.IncrementalAlterConfigs: {needs(acl.AlterConfigs, acl.Topic)},
+	kmsg.ListConfigResources:     {needs(acl.DescribeConfigs, acl.Cluster)},
 
-	kmsg.FindCoordinator:        {needs(toDescribe, aGroup)},
-	kmsg.JoinGroup:              {needs(toRead, aGroup)},
-	kmsg.SyncGroup:              {needs(toRead, aGroup)},
-	kmsg.Heartbeat:              {needs(toRead, aGroup)},
-	kmsg.LeaveGroup:             {needs(toRead, aGroup)},
-	kmsg.DescribeGroups:         {needs(toDescribe, aGroup)},
-	kmsg.DeleteGroups:           {needs(toDelete, aGroup)},
-	kmsg.OffsetCommit:           {needs(toRead, aGroup), needs(toRead, aTopic)},
-	kmsg.OffsetFetch:            {needs(toDescribe, aGroup), needs(toDescribe, aTopic)},
-	kmsg.OffsetDelete:           {needs(toDelete, aGroup), needs(toRead, aTopic)},
-	kmsg.ConsumerGroupHeartbeat: {needs(toRead, aGroup), needs(toDescribe, aTopic)},
-	kmsg.ConsumerGroupDescribe:  {needs(toDescribe, aGroup), needs(toDescribe, aTopic)},
+	kmsg.FindCoordinator:        {needs(acl.Describe, acl.Group)},
+	kmsg.JoinGroup:              {needs(acl.Read, acl.Group)},
+	kmsg.SyncGroup:              {needs(acl.Read, acl.Group)},
+	kmsg.Heartbeat:              {needs(acl.Read, acl.Group)},
+	kmsg.LeaveGroup:             {needs(acl.Read, acl.Group)},
+	kmsg.DescribeGroups:         {needs(acl.Describe, acl.Group)},
+	kmsg.DeleteGroups:           {needs(acl.Delete, acl.Group)},
+	kmsg.OffsetCommit:           {needs(acl.Read, acl.Group), needs(acl.Read, acl.Topic)},
+	kmsg.OffsetFetch:            {needs(acl.Describe, acl.Group), needs(acl.Describe, acl.Topic)},
+	kmsg.OffsetDelete:           {needs(acl.Delete, acl.Group), needs(acl.Read, acl.Topic)},
+	kmsg.ConsumerGroupHeartbeat: {needs(acl.Read, acl.Group), needs(acl.Describe, acl.Topic)},
+	kmsg.ConsumerGroupDescribe:  {needs(acl.Describe, acl.Group), needs(acl.Describe, acl.Topic)},
 
-	kmsg.ShareGroupHeartbeat:       {needs(toRead, aGroup), needs(toDescribe, aTopic)},
-	kmsg.ShareGroupDescribe:        {needs(toDescribe, aGroup), needs(toDescribe, aTopic)},
-	kmsg.ShareFetch:                {needs(toRead, aGroup), needs(toRead, aTopic)},
-	kmsg.ShareAcknowledge:          {needs(toRead, aGroup), needs(toRead, aTopic)},
-	kmsg.DescribeShareGroupOffsets: {needs(toDescribe, aGroup), needs(toDescribe, aTopic)},
-	kmsg.AlterShareGroupOffsets:    {needs(toRead, aGroup), needs(toRead, aTopic)},
-	kmsg.DeleteShareGroupOffsets:   {needs(toDelete, aGroup), needs(toRead, aTopic)},
+	kmsg.ShareGroupHeartbeat:       {needs(acl.Read, acl.Group), needs(acl.Describe, acl.Topic)},
+	kmsg.ShareGroupDescribe:        {needs(acl.Describe, acl.Group), needs(acl.Describe, acl.Topic)},
+	kmsg.ShareFetch:                {needs(acl.Read, acl.Group), needs(acl.Read, acl.Topic)},
+	kmsg.ShareAcknowledge:          {needs(acl.Read, acl.Group), needs(acl.Read, acl.Topic)},
+	kmsg.DescribeShareGroupOffsets: {needs(acl.Describe, acl.Group), needs(acl.Describe, acl.Topic)},
+	kmsg.AlterShareGroupOffsets:    {needs(acl.Read, acl.Group), needs(acl.Read, acl.Topic)},
+	kmsg.DeleteShareGroupOffsets:   {needs(acl.Delete, acl.Group), needs(acl.Read, acl.Topic)},
 
-	kmsg.StreamsGroupHeartbeat: {needs(toRead, aGroup), needs(toDescribe, aTopic)},
-	kmsg.StreamsGroupDescribe:  {needs(toDescribe, aGroup), needs(toDescribe, aTopic)},
+	kmsg.StreamsGroupHeartbeat: {needs(acl.Read, acl.Group), needs(acl.Describe, acl.Topic)},
+	kmsg.StreamsGroupDescribe:  {needs(acl.Describe, acl.Group), needs(acl.Describe, acl.Topic)},
 
-	kmsg.InitProducerID:       {needs(toWriteIdempotently, theCluster, right{toWrite, aTopic})},
-	kmsg.AddPartitionsToTxn:   {needs(toWrite, aTransaction), needs(toWrite, aTopic)},
-	kmsg.AddOffsetsToTxn:      {needs(toWrite, aTransaction), needs(toRead, aGroup)},
-	kmsg.EndTxn:               {needs(toWrite, aTransaction)},
-	kmsg.TxnOffsetCommit:      {needs(toWrite, aTransaction), needs(toRead, aGroup), needs(toRead, aTopic)},
-	kmsg.WriteTxnMarkers:      {needs(toAlter, theCluster, right{toActForTheCluster, theCluster})},
-	kmsg.DescribeTransactions: {needs(toDescribe, aTransaction)},
+	kmsg.InitProducerID:       {needs(acl.IdempotentWrite, acl.Cluster, right{acl.Write, acl.Topic})},
+	kmsg.AddPartitionsToTxn:   {needs(acl.Write, acl.TransactionalID), needs(acl.Write, acl.Topic)},
+	kmsg.AddOffsetsToTxn:      {needs(acl.Write, acl.TransactionalID), needs(acl.Read, acl.Group)},
+	kmsg.EndTxn:               {needs(acl.Write, acl.TransactionalID)},
+	kmsg.TxnOffsetCommit:      {needs(acl.Write, acl.TransactionalID), needs(acl.Read, acl.Group), needs(acl.Read, acl.Topic)},
+	kmsg.WriteTxnMarkers:      {needs(acl.Alter, acl.Cluster, right{acl.ClusterAction, acl.Cluster})},
+	kmsg.DescribeTransactions: {needs(acl.Describe, acl.TransactionalID)},
 
-	kmsg.DescribeACLs:                 {needs(toDescribe, theCluster)},
-	kmsg.CreateACLs:                   {needs(toAlter, theCluster)},
-	kmsg.DeleteACLs:                   {needs(toAlter, theCluster)},
-	kmsg.DescribeUserSCRAMCredentials: {needs(toDescribe, theCluster)},
-	kmsg.AlterUserSCRAMCredentials:    {needs(toAlter, theCluster)},
-	kmsg.DescribeClientQuotas:         {needs(toDescribeConfigs, theCluster)},
-	kmsg.AlterClientQuotas:            {needs(toAlterConfigs, theCluster)},
-	kmsg.DescribeLogDirs:              {needs(toDescribe, theCluster)},
-	kmsg.AlterReplicaLogDirs:          {needs(toAlter, theCluster)},
-	kmsg.DescribeQuorum:               {needs(toDescribe, theCluster)},
-	kmsg.ElectLeaders:                 {needs(toAlter, theCluster)},
-	kmsg.AlterPartitionAssignments:    {needs(toAlter, theCluster)},
-	kmsg.ListPartitionReassignments:   {needs(toDescribe, theCluster)},
-	kmsg.UpdateFeatures:               {needs(toAlter, theCluster)},
-	kmsg.UnregisterBroker:             {needs(toAlter, theCluster)},
+	kmsg.DescribeACLs:                 {needs(acl.Describe, acl.Cluster)},
+	kmsg.CreateACLs:                   {needs(acl.Alter, acl.Cluster)},
+	kmsg.DeleteACLs:                   {needs(acl.Alter, acl.Cluster)},
+	kmsg.DescribeUserSCRAMCredentials: {needs(acl.Describe, acl.Cluster)},
+	kmsg.AlterUserSCRAMCredentials:    {needs(acl.Alter, acl.Cluster)},
+	kmsg.DescribeClientQuotas:         {needs(acl.DescribeConfigs, acl.Cluster)},
+	kmsg.AlterClientQuotas:            {needs(acl.AlterConfigs, acl.Cluster)},
+	kmsg.DescribeLogDirs:              {needs(acl.Describe, acl.Cluster)},
+	kmsg.AlterReplicaLogDirs:          {needs(acl.Alter, acl.Cluster)},
+	kmsg.DescribeQuorum:               {needs(acl.Describe, acl.Cluster)},
+	kmsg.ElectLeaders:                 {needs(acl.Alter, acl.Cluster)},
+	kmsg.AlterPartitionAssignments:    {needs(acl.Alter, acl.Cluster)},
+	kmsg.ListPartitionReassignments:   {needs(acl.Describe, acl.Cluster)},
+	kmsg.UpdateFeatures:               {needs(acl.Alter, acl.Cluster)},
+	kmsg.UnregisterBroker:             {needs(acl.Alter, acl.Cluster)},
 }
 
 // placeless are the versions whose answer has no place for an error: it is empty.
@@ -144,8 +146,8 @@ func TestEachAPINeedsItsRights(t *testing.T) {
 		}
 		versions := slices.Compact([]int16{row.min, row.max})
 		if key == kmsg.AddPartitionsToTxn {
-			versions[1] = batchedAddPartitions - 1
-			a.checkRights("AddPartitionsToTxn of brokers", []needed{needs(toActForTheCluster, theCluster)}, false, func() kmsg.Request { return a.valid(row.key, row.max) })
+			versions[1] = coordinatorapi.BatchedAddPartitions - 1
+			a.checkRights("AddPartitionsToTxn of brokers", []needed{needs(acl.ClusterAction, acl.Cluster)}, false, func() kmsg.Request { return a.valid(row.key, row.max) })
 		}
 		for _, v := range versions {
 			last, some := placeless[key]
@@ -174,7 +176,7 @@ func (a *apiCaller) checkRights(what string, all []needed, silent bool, request 
 	}
 	for _, n := range all {
 		rules := []raft.ACL{grant(2, n.op, n.kind)}
-		for _, kind := range []kmsg.ACLResourceType{aTopic, aGroup, aTransaction, theCluster} {
+		for _, kind := range []kmsg.ACLResourceType{acl.Topic, acl.Group, acl.TransactionalID, acl.Cluster} {
 			rules = append(rules, grant(3, kmsg.ACLOperationAll, kind))
 		}
 		for _, or := range n.or {
@@ -204,42 +206,42 @@ func TestEachResourceFieldNeedsItsRight(t *testing.T) {
 		all     []needed
 		request func() kmsg.Request
 	}{
-		{"DescribeConfigs of a broker", []needed{needs(toDescribeConfigs, theCluster)}, described(kmsg.ConfigResourceTypeBroker, "1")},
-		{"DescribeConfigs of a logger", []needed{needs(toDescribeConfigs, theCluster)}, described(kmsg.ConfigResourceTypeBrokerLogger, "1")},
-		{"IncrementalAlterConfigs of a broker", []needed{needs(toAlterConfigs, theCluster)}, func() kmsg.Request {
+		{"DescribeConfigs of a broker", []needed{needs(acl.DescribeConfigs, acl.Cluster)}, described(kmsg.ConfigResourceTypeBroker, "1")},
+		{"DescribeConfigs of a logger", []needed{needs(acl.DescribeConfigs, acl.Cluster)}, described(kmsg.ConfigResourceTypeBrokerLogger, "1")},
+		{"IncrementalAlterConfigs of a broker", []needed{needs(acl.AlterConfigs, acl.Cluster)}, func() kmsg.Request {
 			req := setBrokerConfig("", "log.cleaner.threads", "2")
 			req.Version = 1
 			return req
 		}},
-		{"AlterConfigs of a broker", []needed{needs(toAlterConfigs, theCluster)}, func() kmsg.Request {
+		{"AlterConfigs of a broker", []needed{needs(acl.AlterConfigs, acl.Cluster)}, func() kmsg.Request {
 			req := kmsg.NewPtrAlterConfigsRequest()
 			req.Version = 2
 			req.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}}
 			return req
 		}},
-		{"Metadata by id", []needed{needs(toDescribe, aTopic)}, func() kmsg.Request {
+		{"Metadata by id", []needed{needs(acl.Describe, acl.Topic)}, func() kmsg.Request {
 			req := kmsg.NewPtrMetadataRequest()
 			req.Version = 13
 			req.Topics = []kmsg.MetadataRequestTopic{{TopicID: a.id}}
 			return req
 		}},
-		{"Metadata that creates", []needed{needs(toDescribe, aTopic), needs(toCreate, aTopic, right{toCreate, theCluster})}, func() kmsg.Request {
+		{"Metadata that creates", []needed{needs(acl.Describe, acl.Topic), needs(acl.Create, acl.Topic, right{acl.Create, acl.Cluster})}, func() kmsg.Request {
 			req := kmsg.NewPtrMetadataRequest()
 			req.Version, req.AllowAutoTopicCreation = 13, true
 			req.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr(a.fresh("new"))}}
 			return req
 		}},
-		{"DeleteTopics by id", []needed{needs(toDelete, aTopic, right{toDelete, theCluster})}, func() kmsg.Request {
+		{"DeleteTopics by id", []needed{needs(acl.Delete, acl.Topic, right{acl.Delete, acl.Cluster})}, func() kmsg.Request {
 			name := a.topic()
 			req := kmsg.NewPtrDeleteTopicsRequest()
 			req.Version, req.TimeoutMillis = 6, 10_000
 			req.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: a.b.meta.Image().Topic(name).ID}}
 			return req
 		}},
-		{"DeleteTopics by the cluster's right", []needed{{right{toDelete, theCluster}, errcode.TopicAuthorizationFailed, []right{{toDelete, aTopic}}}}, func() kmsg.Request { return a.valid(20, 6) }},
-		{"CreateTopics by the cluster's right", []needed{{right{toCreate, theCluster}, errcode.TopicAuthorizationFailed, []right{{toCreate, aTopic}}}}, func() kmsg.Request { return a.valid(19, 7) }},
-		{"InitProducerId by a topic's right", []needed{{right{toWrite, aTopic}, errcode.ClusterAuthorizationFailed, []right{{toWriteIdempotently, theCluster}}}}, func() kmsg.Request { return a.valid(22, 5) }},
-		{"OffsetForLeaderEpoch by the cluster's right", []needed{{right{toActForTheCluster, theCluster}, errcode.TopicAuthorizationFailed, []right{{toDescribe, aTopic}}}}, func() kmsg.Request { return a.valid(23, 4) }},
+		{"DeleteTopics by the cluster's right", []needed{{right{acl.Delete, acl.Cluster}, errcode.TopicAuthorizationFailed, []right{{acl.Delete, acl.Topic}}}}, func() kmsg.Request { return a.valid(20, 6) }},
+		{"CreateTopics by the cluster's right", []needed{{right{acl.Create, acl.Cluster}, errcode.TopicAuthorizationFailed, []right{{acl.Create, acl.Topic}}}}, func() kmsg.Request { return a.valid(19, 7) }},
+		{"InitProducerId by a topic's right", []needed{{right{acl.Write, acl.Topic}, errcode.ClusterAuthorizationFailed, []right{{acl.IdempotentWrite, acl.Cluster}}}}, func() kmsg.Request { return a.valid(22, 5) }},
+		{"OffsetForLeaderEpoch by the cluster's right", []needed{{right{acl.ClusterAction, acl.Cluster}, errcode.TopicAuthorizationFailed, []right{{acl.Describe, acl.Topic}}}}, func() kmsg.Request { return a.valid(23, 4) }},
 	} {
 		a.checkRights(c.what, c.all, false, c.request)
 	}
@@ -247,18 +249,18 @@ func TestEachResourceFieldNeedsItsRight(t *testing.T) {
 
 // provedElsewhere are the declared rights that other tests take away: those of TestEachResourceFieldNeedsItsRight, and of rights_test.go.
 var provedElsewhere = map[kmsg.Key][]right{
-	kmsg.Produce:                 {{toWrite, aTransaction}},
-	kmsg.Metadata:                {{toCreate, aTopic}, {toCreate, theCluster}},
-	kmsg.CreateTopics:            {{toDescribeConfigs, aTopic}},
-	kmsg.DeleteTopics:            {{toDescribe, aTopic}},
-	kmsg.DescribeConfigs:         {{toDescribeConfigs, theCluster}, {toDescribeConfigs, aGroup}},
-	kmsg.AlterConfigs:            {{toAlterConfigs, theCluster}, {toAlterConfigs, aGroup}},
-	kmsg.IncrementalAlterConfigs: {{toAlterConfigs, theCluster}, {toAlterConfigs, aGroup}},
-	kmsg.FindCoordinator:         {{toDescribe, aTransaction}},
-	kmsg.ListGroups:              {{toDescribe, theCluster}, {toDescribe, aGroup}},
-	kmsg.DescribeTransactions:    {{toDescribe, aTopic}},
-	kmsg.ListTransactions:        {{toDescribe, aTransaction}},
-	kmsg.StreamsGroupHeartbeat:   {{toCreate, aTopic}, {toCreate, theCluster}},
+	kmsg.Produce:                 {{acl.Write, acl.TransactionalID}},
+	kmsg.Metadata:                {{acl.Create, acl.Topic}, {acl.Create, acl.Cluster}},
+	kmsg.CreateTopics:            {{acl.DescribeConfigs, acl.Topic}},
+	kmsg.DeleteTopics:            {{acl.Describe, acl.Topic}},
+	kmsg.DescribeConfigs:         {{acl.DescribeConfigs, acl.Cluster}, {acl.DescribeConfigs, acl.Group}},
+	kmsg.AlterConfigs:            {{acl.AlterConfigs, acl.Cluster}, {acl.AlterConfigs, acl.Group}},
+	kmsg.IncrementalAlterConfigs: {{acl.AlterConfigs, acl.Cluster}, {acl.AlterConfigs, acl.Group}},
+	kmsg.FindCoordinator:         {{acl.Describe, acl.TransactionalID}},
+	kmsg.ListGroups:              {{acl.Describe, acl.Cluster}, {acl.Describe, acl.Group}},
+	kmsg.DescribeTransactions:    {{acl.Describe, acl.Topic}},
+	kmsg.ListTransactions:        {{acl.Describe, acl.TransactionalID}},
+	kmsg.StreamsGroupHeartbeat:   {{acl.Create, acl.Topic}, {acl.Create, acl.Cluster}},
 }
 
 // No right is declared that no test takes away.

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"millrace/broker/group"
+	"millrace/broker/request"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -10,7 +11,7 @@ import (
 // expect the error code in a place that depends on the API (getErrorResponse of the request classes): at the top level,
 // at each requested element, or both.
 func refuseRequest(req kmsg.Request, code int16) kmsg.Response {
-	text := deniedText(code)
+	text := request.DeniedText(code)
 	resp := req.ResponseKind()
 	switch r := resp.(type) {
 	case *kmsg.JoinGroupResponse, *kmsg.SyncGroupResponse, *kmsg.HeartbeatResponse, *kmsg.LeaveGroupResponse, *kmsg.OffsetDeleteResponse:
@@ -153,9 +154,9 @@ func refuseMarkers(r *kmsg.WriteTxnMarkersResponse, req *kmsg.WriteTxnMarkersReq
 }
 
 func refuseUsers(r *kmsg.AlterUserSCRAMCredentialsResponse, req *kmsg.AlterUserSCRAMCredentialsRequest, code int16, text string) {
-	named := seenSet[string]{}
+	named := request.Seen[string]{}
 	add := func(user string) {
-		if named.add(user) {
+		if named.Add(user) {
 			one := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
 			one.User, one.ErrorCode, one.ErrorMessage = user, code, &text
 			r.Results = append(r.Results, one)

@@ -1,7 +1,10 @@
 package broker
 
 import (
+	"millrace/broker/acl"
+	"millrace/broker/coordinatorapi"
 	"millrace/broker/errcode"
+	"millrace/broker/request"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -15,31 +18,12 @@ type rights struct {
 }
 
 // demand returns an error code if the client lacks a right, else 0.
-type demand func(b *Broker, rc *requestContext, req kmsg.Request) int16
+type demand func(acls *request.Authorizer, rc *request.Context, req kmsg.Request) int16
 
 type right struct {
 	op   kmsg.ACLOperation
 	kind kmsg.ACLResourceType
 }
-
-// Short names: b.may(rc, toRead, aTopic, name).
-const (
-	toRead              = kmsg.ACLOperationRead
-	toWrite             = kmsg.ACLOperationWrite
-	toCreate            = kmsg.ACLOperationCreate
-	toDelete            = kmsg.ACLOperationDelete
-	toAlter             = kmsg.ACLOperationAlter
-	toDescribe          = kmsg.ACLOperationDescribe
-	toDescribeConfigs   = kmsg.ACLOperationDescribeConfigs
-	toAlterConfigs      = kmsg.ACLOperationAlterConfigs
-	toActForTheCluster  = kmsg.ACLOperationClusterAction // rights of other brokers
-	toWriteIdempotently = kmsg.ACLOperationIdempotentWrite
-
-	aTopic       = kmsg.ACLResourceTypeTopic
-	aGroup       = kmsg.ACLResourceTypeGroup
-	aTransaction = kmsg.ACLResourceTypeTransactionalId
-	theCluster   = kmsg.ACLResourceTypeCluster
-)
 
 // rightsOf has the rights of every API in the dispatch table; init panics if one is missing. They are checked in Kafka's
 // order (KafkaApis.scala, ControllerApis.scala), because the error depends on the first missing right.
@@ -58,130 +42,130 @@ var rightsOf = map[kmsg.Key]rights{
 	kmsg.ExpireDelegationToken:   {},
 	kmsg.DescribeDelegationToken: {},
 
-	kmsg.Produce:                 {each: []right{{toWrite, aTransaction}, {toWrite, aTopic}}},
-	kmsg.Fetch:                   {each: []right{{toRead, aTopic}}},
-	kmsg.Metadata:                {each: []right{{toDescribe, aTopic}, {toCreate, aTopic}, {toCreate, theCluster}}},
-	kmsg.DescribeTopicPartitions: {each: []right{{toDescribe, aTopic}}},
-	kmsg.ListOffsets:             {each: []right{{toDescribe, aTopic}}},
-	kmsg.OffsetForLeaderEpoch:    {each: []right{{toDescribe, aTopic}}},
-	kmsg.DescribeProducers:       {each: []right{{toRead, aTopic}}},
-	kmsg.CreateTopics:            {each: []right{{toCreate, theCluster}, {toCreate, aTopic}, {toDescribeConfigs, aTopic}}},
-	kmsg.DeleteTopics:            {each: []right{{toDelete, theCluster}, {toDescribe, aTopic}, {toDelete, aTopic}}},
-	kmsg.DeleteRecords:           {each: []right{{toDelete, aTopic}}},
-	kmsg.CreatePartitions:        {each: []right{{toAlter, aTopic}}},
+	kmsg.Produce:                 {each: []right{{acl.Write, acl.TransactionalID}, {acl.Write, acl.Topic}}},
+	kmsg.Fetch:                   {each: []right{{acl.Read, acl.Topic}}},
+	kmsg.Metadata:                {each: []right{{acl.Describe, acl.Topic}, {acl.Create, acl.Topic}, {acl.Create, acl.Cluster}}},
+	kmsg.DescribeTopicPartitions: {each: []right{{acl.Describe, acl.Topic}}},
+	kmsg.ListOffsets:             {each: []right{{acl.Describe, acl.Topic}}},
+	kmsg.OffsetForLeaderEpoch:    {each: []right{{acl.Describe, acl.Topic}}},
+	kmsg.DescribeProducers:       {each: []right{{acl.Read, acl.Topic}}},
+	kmsg.CreateTopics:            {each: []right{{acl.Create, acl.Cluster}, {acl.Create, acl.Topic}, {acl.DescribeConfigs, acl.Topic}}},
+	kmsg.DeleteTopics:            {each: []right{{acl.Delete, acl.Cluster}, {acl.Describe, acl.Topic}, {acl.Delete, acl.Topic}}},
+	kmsg.DeleteRecords:           {each: []right{{acl.Delete, acl.Topic}}},
+	kmsg.CreatePartitions:        {each: []right{{acl.Alter, acl.Topic}}},
 
-	kmsg.DescribeConfigs:         {each: []right{{toDescribeConfigs, aTopic}, {toDescribeConfigs, aGroup}, {toDescribeConfigs, theCluster}}},
-	kmsg.AlterConfigs:            {each: []right{{toAlterConfigs, aTopic}, {toAlterConfigs, aGroup}, {toAlterConfigs, theCluster}}},
-	kmsg.IncrementalAlterConfigs: {each: []right{{toAlterConfigs, aTopic}, {toAlterConfigs, aGroup}, {toAlterConfigs, theCluster}}},
-	kmsg.ListConfigResources:     {whole: ofCluster(toDescribeConfigs)},
+	kmsg.DescribeConfigs:         {each: []right{{acl.DescribeConfigs, acl.Topic}, {acl.DescribeConfigs, acl.Group}, {acl.DescribeConfigs, acl.Cluster}}},
+	kmsg.AlterConfigs:            {each: []right{{acl.AlterConfigs, acl.Topic}, {acl.AlterConfigs, acl.Group}, {acl.AlterConfigs, acl.Cluster}}},
+	kmsg.IncrementalAlterConfigs: {each: []right{{acl.AlterConfigs, acl.Topic}, {acl.AlterConfigs, acl.Group}, {acl.AlterConfigs, acl.Cluster}}},
+	kmsg.ListConfigResources:     {whole: ofCluster(acl.DescribeConfigs)},
 
-	kmsg.FindCoordinator: {each: []right{{toDescribe, aGroup}, {toDescribe, aTransaction}}},
-	kmsg.JoinGroup:       {whole: of(toRead, aGroup, func(q *kmsg.JoinGroupRequest) string { return q.Group })},
-	kmsg.SyncGroup:       {whole: of(toRead, aGroup, func(q *kmsg.SyncGroupRequest) string { return q.Group })},
-	kmsg.Heartbeat:       {whole: of(toRead, aGroup, func(q *kmsg.HeartbeatRequest) string { return q.Group })},
-	kmsg.LeaveGroup:      {whole: of(toRead, aGroup, func(q *kmsg.LeaveGroupRequest) string { return q.Group })},
-	kmsg.ListGroups:      {each: []right{{toDescribe, theCluster}, {toDescribe, aGroup}}},
-	kmsg.DescribeGroups:  {each: []right{{toDescribe, aGroup}}},
-	kmsg.DeleteGroups:    {each: []right{{toDelete, aGroup}}},
+	kmsg.FindCoordinator: {each: []right{{acl.Describe, acl.Group}, {acl.Describe, acl.TransactionalID}}},
+	kmsg.JoinGroup:       {whole: of(acl.Read, acl.Group, func(q *kmsg.JoinGroupRequest) string { return q.Group })},
+	kmsg.SyncGroup:       {whole: of(acl.Read, acl.Group, func(q *kmsg.SyncGroupRequest) string { return q.Group })},
+	kmsg.Heartbeat:       {whole: of(acl.Read, acl.Group, func(q *kmsg.HeartbeatRequest) string { return q.Group })},
+	kmsg.LeaveGroup:      {whole: of(acl.Read, acl.Group, func(q *kmsg.LeaveGroupRequest) string { return q.Group })},
+	kmsg.ListGroups:      {each: []right{{acl.Describe, acl.Cluster}, {acl.Describe, acl.Group}}},
+	kmsg.DescribeGroups:  {each: []right{{acl.Describe, acl.Group}}},
+	kmsg.DeleteGroups:    {each: []right{{acl.Delete, acl.Group}}},
 	kmsg.OffsetCommit: {
-		whole: of(toRead, aGroup, func(q *kmsg.OffsetCommitRequest) string { return q.Group }),
-		each:  []right{{toRead, aTopic}},
+		whole: of(acl.Read, acl.Group, func(q *kmsg.OffsetCommitRequest) string { return q.Group }),
+		each:  []right{{acl.Read, acl.Topic}},
 	},
-	kmsg.OffsetFetch: {each: []right{{toDescribe, aGroup}, {toDescribe, aTopic}}},
+	kmsg.OffsetFetch: {each: []right{{acl.Describe, acl.Group}, {acl.Describe, acl.Topic}}},
 	kmsg.OffsetDelete: {
-		whole: of(toDelete, aGroup, func(q *kmsg.OffsetDeleteRequest) string { return q.Group }),
-		each:  []right{{toRead, aTopic}},
+		whole: of(acl.Delete, acl.Group, func(q *kmsg.OffsetDeleteRequest) string { return q.Group }),
+		each:  []right{{acl.Read, acl.Topic}},
 	},
 	kmsg.ConsumerGroupHeartbeat: {
-		whole: of(toRead, aGroup, func(q *kmsg.ConsumerGroupHeartbeatRequest) string { return q.Group }),
-		each:  []right{{toDescribe, aTopic}},
+		whole: of(acl.Read, acl.Group, func(q *kmsg.ConsumerGroupHeartbeatRequest) string { return q.Group }),
+		each:  []right{{acl.Describe, acl.Topic}},
 	},
 	kmsg.ShareGroupHeartbeat: {
-		whole: of(toRead, aGroup, func(q *kmsg.ShareGroupHeartbeatRequest) string { return q.GroupID }),
-		each:  []right{{toDescribe, aTopic}},
+		whole: of(acl.Read, acl.Group, func(q *kmsg.ShareGroupHeartbeatRequest) string { return q.GroupID }),
+		each:  []right{{acl.Describe, acl.Topic}},
 	},
-	kmsg.ShareGroupDescribe: {each: []right{{toDescribe, aGroup}, {toDescribe, aTopic}}},
+	kmsg.ShareGroupDescribe: {each: []right{{acl.Describe, acl.Group}, {acl.Describe, acl.Topic}}},
 	kmsg.ShareFetch: {
-		whole: of(toRead, aGroup, func(q *kmsg.ShareFetchRequest) string { return orEmpty(q.GroupID) }),
-		each:  []right{{toRead, aTopic}},
+		whole: of(acl.Read, acl.Group, func(q *kmsg.ShareFetchRequest) string { return orEmpty(q.GroupID) }),
+		each:  []right{{acl.Read, acl.Topic}},
 	},
 	kmsg.ShareAcknowledge: {
-		whole: of(toRead, aGroup, func(q *kmsg.ShareAcknowledgeRequest) string { return orEmpty(q.GroupID) }),
-		each:  []right{{toRead, aTopic}},
+		whole: of(acl.Read, acl.Group, func(q *kmsg.ShareAcknowledgeRequest) string { return orEmpty(q.GroupID) }),
+		each:  []right{{acl.Read, acl.Topic}},
 	},
-	kmsg.DescribeShareGroupOffsets: {each: []right{{toDescribe, aGroup}, {toDescribe, aTopic}}},
+	kmsg.DescribeShareGroupOffsets: {each: []right{{acl.Describe, acl.Group}, {acl.Describe, acl.Topic}}},
 	kmsg.AlterShareGroupOffsets: {
-		whole: of(toRead, aGroup, func(q *kmsg.AlterShareGroupOffsetsRequest) string { return q.GroupID }),
-		each:  []right{{toRead, aTopic}},
+		whole: of(acl.Read, acl.Group, func(q *kmsg.AlterShareGroupOffsetsRequest) string { return q.GroupID }),
+		each:  []right{{acl.Read, acl.Topic}},
 	},
 	kmsg.DeleteShareGroupOffsets: {
-		whole: of(toDelete, aGroup, func(q *kmsg.DeleteShareGroupOffsetsRequest) string { return q.GroupID }),
-		each:  []right{{toRead, aTopic}},
+		whole: of(acl.Delete, acl.Group, func(q *kmsg.DeleteShareGroupOffsetsRequest) string { return q.GroupID }),
+		each:  []right{{acl.Read, acl.Topic}},
 	},
 	kmsg.StreamsGroupHeartbeat: {
-		whole: of(toRead, aGroup, func(q *kmsg.StreamsGroupHeartbeatRequest) string { return q.Group }),
-		each:  []right{{toDescribe, aTopic}, {toCreate, theCluster}, {toCreate, aTopic}},
+		whole: of(acl.Read, acl.Group, func(q *kmsg.StreamsGroupHeartbeatRequest) string { return q.Group }),
+		each:  []right{{acl.Describe, acl.Topic}, {acl.Create, acl.Cluster}, {acl.Create, acl.Topic}},
 	},
-	kmsg.StreamsGroupDescribe:  {each: []right{{toDescribe, aGroup}, {toDescribe, aTopic}}},
-	kmsg.ConsumerGroupDescribe: {each: []right{{toDescribe, aGroup}, {toDescribe, aTopic}}},
+	kmsg.StreamsGroupDescribe:  {each: []right{{acl.Describe, acl.Group}, {acl.Describe, acl.Topic}}},
+	kmsg.ConsumerGroupDescribe: {each: []right{{acl.Describe, acl.Group}, {acl.Describe, acl.Topic}}},
 
 	kmsg.InitProducerID: {whole: mayInitProducer},
 	kmsg.AddPartitionsToTxn: {
 		whole: mayAddPartitions,
-		each:  []right{{toWrite, aTopic}},
+		each:  []right{{acl.Write, acl.Topic}},
 	},
 	kmsg.AddOffsetsToTxn: {whole: inOrder(
-		of(toWrite, aTransaction, func(q *kmsg.AddOffsetsToTxnRequest) string { return q.TransactionalID }),
-		of(toRead, aGroup, func(q *kmsg.AddOffsetsToTxnRequest) string { return q.Group }),
+		of(acl.Write, acl.TransactionalID, func(q *kmsg.AddOffsetsToTxnRequest) string { return q.TransactionalID }),
+		of(acl.Read, acl.Group, func(q *kmsg.AddOffsetsToTxnRequest) string { return q.Group }),
 	)},
-	kmsg.EndTxn: {whole: of(toWrite, aTransaction, func(q *kmsg.EndTxnRequest) string { return q.TransactionalID })},
+	kmsg.EndTxn: {whole: of(acl.Write, acl.TransactionalID, func(q *kmsg.EndTxnRequest) string { return q.TransactionalID })},
 	kmsg.TxnOffsetCommit: {
 		whole: inOrder(
-			of(toWrite, aTransaction, func(q *kmsg.TxnOffsetCommitRequest) string { return q.TransactionalID }),
-			of(toRead, aGroup, func(q *kmsg.TxnOffsetCommitRequest) string { return q.Group }),
+			of(acl.Write, acl.TransactionalID, func(q *kmsg.TxnOffsetCommitRequest) string { return q.TransactionalID }),
+			of(acl.Read, acl.Group, func(q *kmsg.TxnOffsetCommitRequest) string { return q.Group }),
 		),
-		each: []right{{toRead, aTopic}},
+		each: []right{{acl.Read, acl.Topic}},
 	},
 	kmsg.WriteTxnMarkers:      {whole: mayWriteMarkers},
-	kmsg.DescribeTransactions: {each: []right{{toDescribe, aTransaction}, {toDescribe, aTopic}}},
-	kmsg.ListTransactions:     {each: []right{{toDescribe, aTransaction}}},
+	kmsg.DescribeTransactions: {each: []right{{acl.Describe, acl.TransactionalID}, {acl.Describe, acl.Topic}}},
+	kmsg.ListTransactions:     {each: []right{{acl.Describe, acl.TransactionalID}}},
 
-	kmsg.DescribeACLs:                 {whole: ofCluster(toDescribe)},
-	kmsg.CreateACLs:                   {whole: ofCluster(toAlter)},
-	kmsg.DeleteACLs:                   {whole: ofCluster(toAlter)},
-	kmsg.DescribeUserSCRAMCredentials: {whole: ofCluster(toDescribe)},
-	kmsg.AlterUserSCRAMCredentials:    {whole: ofCluster(toAlter)},
-	kmsg.DescribeClientQuotas:         {whole: ofCluster(toDescribeConfigs)},
-	kmsg.AlterClientQuotas:            {whole: ofCluster(toAlterConfigs)},
-	kmsg.DescribeLogDirs:              {whole: ofCluster(toDescribe)},
-	kmsg.AlterReplicaLogDirs:          {whole: ofCluster(toAlter)},
-	kmsg.DescribeQuorum:               {whole: ofCluster(toDescribe)},
-	kmsg.ElectLeaders:                 {whole: ofCluster(toAlter)},
-	kmsg.AlterPartitionAssignments:    {whole: ofCluster(toAlter)},
-	kmsg.ListPartitionReassignments:   {whole: ofCluster(toDescribe)},
-	kmsg.UpdateFeatures:               {whole: ofCluster(toAlter)},
-	kmsg.UnregisterBroker:             {whole: ofCluster(toAlter)},
+	kmsg.DescribeACLs:                 {whole: ofCluster(acl.Describe)},
+	kmsg.CreateACLs:                   {whole: ofCluster(acl.Alter)},
+	kmsg.DeleteACLs:                   {whole: ofCluster(acl.Alter)},
+	kmsg.DescribeUserSCRAMCredentials: {whole: ofCluster(acl.Describe)},
+	kmsg.AlterUserSCRAMCredentials:    {whole: ofCluster(acl.Alter)},
+	kmsg.DescribeClientQuotas:         {whole: ofCluster(acl.DescribeConfigs)},
+	kmsg.AlterClientQuotas:            {whole: ofCluster(acl.AlterConfigs)},
+	kmsg.DescribeLogDirs:              {whole: ofCluster(acl.Describe)},
+	kmsg.AlterReplicaLogDirs:          {whole: ofCluster(acl.Alter)},
+	kmsg.DescribeQuorum:               {whole: ofCluster(acl.Describe)},
+	kmsg.ElectLeaders:                 {whole: ofCluster(acl.Alter)},
+	kmsg.AlterPartitionAssignments:    {whole: ofCluster(acl.Alter)},
+	kmsg.ListPartitionReassignments:   {whole: ofCluster(acl.Describe)},
+	kmsg.UpdateFeatures:               {whole: ofCluster(acl.Alter)},
+	kmsg.UnregisterBroker:             {whole: ofCluster(acl.Alter)},
 }
 
 // of checks a right on the one resource in a request.
 func of[Q kmsg.Request](op kmsg.ACLOperation, kind kmsg.ACLResourceType, name func(Q) string) demand {
-	return func(b *Broker, rc *requestContext, req kmsg.Request) int16 {
-		if b.may(rc, op, kind, name(req.(Q))) {
+	return func(acls *request.Authorizer, rc *request.Context, req kmsg.Request) int16 {
+		if acls.Authorize(rc, op, kind, name(req.(Q))) {
 			return errcode.None
 		}
-		return denied(kind)
+		return request.Denied(kind).Code
 	}
 }
 
 func ofCluster(op kmsg.ACLOperation) demand {
-	return of(op, theCluster, func(kmsg.Request) string { return clusterName })
+	return of(op, acl.Cluster, func(kmsg.Request) string { return acl.ClusterName })
 }
 
 // inOrder checks several rights. The first missing one determines the error.
 func inOrder(all ...demand) demand {
-	return func(b *Broker, rc *requestContext, req kmsg.Request) int16 {
+	return func(acls *request.Authorizer, rc *request.Context, req kmsg.Request) int16 {
 		for _, d := range all {
-			if code := d(b, rc, req); code != errcode.None {
+			if code := d(acls, rc, req); code != errcode.None {
 				return code
 			}
 		}
@@ -191,33 +175,33 @@ func inOrder(all ...demand) demand {
 
 // mayInitProducer checks the right on the transactional id. A producer without one needs IDEMPOTENT_WRITE, or WRITE on
 // any topic.
-func mayInitProducer(b *Broker, rc *requestContext, req kmsg.Request) int16 {
+func mayInitProducer(acls *request.Authorizer, rc *request.Context, req kmsg.Request) int16 {
 	id := req.(*kmsg.InitProducerIDRequest).TransactionalID
 	switch {
-	case id != nil && !b.may(rc, toWrite, aTransaction, *id):
+	case id != nil && !acls.Authorize(rc, acl.Write, acl.TransactionalID, *id):
 		return errcode.TransactionalIDAuthorizationFailed
-	case id != nil, b.holds(rc, toWriteIdempotently, theCluster, clusterName), b.holdsSome(rc, toWrite, aTopic):
+	case id != nil, acls.Allowed(rc, acl.IdempotentWrite, acl.Cluster, acl.ClusterName), acls.AllowedSome(rc, acl.Write, acl.Topic):
 		return errcode.None
 	default:
-		b.noteDenied(rc.Principal, rc.ClientHost, rc.Listener, toWriteIdempotently, theCluster, clusterName)
+		acls.NoteDenied(rc.Principal, rc.ClientHost, rc.Listener, acl.IdempotentWrite, acl.Cluster, acl.ClusterName)
 		return errcode.ClusterAuthorizationFailed
 	}
 }
 
 // mayAddPartitions checks the right on the transactional id, or the right of brokers for the versions that they use.
-func mayAddPartitions(b *Broker, rc *requestContext, req kmsg.Request) int16 {
-	if rc.Version >= batchedAddPartitions {
-		return ofCluster(toActForTheCluster)(b, rc, req)
+func mayAddPartitions(acls *request.Authorizer, rc *request.Context, req kmsg.Request) int16 {
+	if rc.Version >= coordinatorapi.BatchedAddPartitions {
+		return ofCluster(acl.ClusterAction)(acls, rc, req)
 	}
-	return of(toWrite, aTransaction, func(q *kmsg.AddPartitionsToTxnRequest) string { return q.TransactionalID })(b, rc, req)
+	return of(acl.Write, acl.TransactionalID, func(q *kmsg.AddPartitionsToTxnRequest) string { return q.TransactionalID })(acls, rc, req)
 }
 
 // mayWriteMarkers accepts ALTER on the cluster, so that operators can end hanging transactions, or CLUSTER_ACTION.
-func mayWriteMarkers(b *Broker, rc *requestContext, req kmsg.Request) int16 {
-	if b.holds(rc, toAlter, theCluster, clusterName) {
+func mayWriteMarkers(acls *request.Authorizer, rc *request.Context, req kmsg.Request) int16 {
+	if acls.Allowed(rc, acl.Alter, acl.Cluster, acl.ClusterName) {
 		return errcode.None
 	}
-	return ofCluster(toActForTheCluster)(b, rc, req)
+	return ofCluster(acl.ClusterAction)(acls, rc, req)
 }
 
 func orEmpty(s *string) string {

@@ -13,6 +13,7 @@ import (
 	"millrace/broker/acl"
 	"millrace/broker/auth"
 	"millrace/broker/errcode"
+	"millrace/broker/request"
 	"millrace/engine/batch"
 	"millrace/raft"
 
@@ -34,13 +35,13 @@ func TestListsLeaveOutWhatTheClientMayNotDescribe(t *testing.T) {
 	a := newAPICaller(t, authorized(t, "allow.everyone.if.no.acl.found", "true"))
 	seen := a.topic()
 	group, other := a.group(), a.group()
-	impose(a.b, named(seen, toWrite, aTopic), named(group, toRead, aGroup))
+	impose(a.b, named(seen, acl.Write, acl.Topic), named(group, acl.Read, acl.Group))
 
 	metadata := kmsg.NewPtrMetadataRequest()
 	metadata.Version, metadata.Topics = 10, nil
 	metadata.IncludeClusterAuthorizedOperations, metadata.IncludeTopicAuthorizedOperations = true, true
 	m := a.call(metadata).(*kmsg.MetadataResponse)
-	if len(m.Topics) != 1 || *m.Topics[0].Topic != seen || m.AuthorizedOperations != 0 || m.Topics[0].AuthorizedOperations != int32(acl.Of(toWrite, toDescribe)) {
+	if len(m.Topics) != 1 || *m.Topics[0].Topic != seen || m.AuthorizedOperations != 0 || m.Topics[0].AuthorizedOperations != int32(acl.Of(acl.Write, acl.Describe)) {
 		t.Errorf("metadata: %+v", m)
 	}
 	pages := kmsg.NewPtrDescribeTopicPartitionsRequest()
@@ -66,13 +67,13 @@ func TestListsLeaveOutWhatTheClientMayNotDescribe(t *testing.T) {
 			t.Errorf("offsets: %+v", r)
 		}
 	}
-	impose(a.b, grant(allowed, toDescribe, theCluster))
+	impose(a.b, grant(allowed, acl.Describe, acl.Cluster))
 	if got := groups(); !slices.Contains(got, group) || !slices.Contains(got, other) {
 		t.Errorf("who may describe the cluster sees %q of its groups", got)
 	}
 	cluster := kmsg.NewPtrDescribeClusterRequest()
 	cluster.IncludeClusterAuthorizedOperations = true
-	if r := a.call(cluster).(*kmsg.DescribeClusterResponse); r.ClusterAuthorizedOperations != int32(acl.Of(toDescribe)) {
+	if r := a.call(cluster).(*kmsg.DescribeClusterResponse); r.ClusterAuthorizedOperations != int32(acl.Of(acl.Describe)) {
 		t.Errorf("cluster: %+v", r)
 	}
 }
@@ -80,7 +81,7 @@ func TestListsLeaveOutWhatTheClientMayNotDescribe(t *testing.T) {
 // A client that may create a topic does not see the settings that it gets, unless it may describe them.
 func TestSettingsOfANewTopicNeedTheirRight(t *testing.T) {
 	a := newAPICaller(t, authorized(t, "allow.everyone.if.no.acl.found", "true"))
-	impose(a.b, grant(allowed, toCreate, aTopic))
+	impose(a.b, grant(allowed, acl.Create, acl.Topic))
 	r := a.call(a.valid(19, 7)).(*kmsg.CreateTopicsResponse).Topics[0]
 	if r.ErrorCode != errcode.None || r.ConfigErrorCode != errcode.TopicAuthorizationFailed || r.NumPartitions != -1 || len(r.Configs) != 0 || r.TopicID == [16]byte{} {
 		t.Errorf("%+v", r)
@@ -100,8 +101,8 @@ func TestSettingsOfGroupsNeedTheGroup(t *testing.T) {
 			rules   []raft.ACL
 			refused bool
 		}{
-			{[]raft.ACL{grant(allowed, kmsg.ACLOperationAll, theCluster), grant(allowed, kmsg.ACLOperationAll, aTopic)}, true},
-			{[]raft.ACL{named("billing", toAlterConfigs, aGroup)}, false},
+			{[]raft.ACL{grant(allowed, kmsg.ACLOperationAll, acl.Cluster), grant(allowed, kmsg.ACLOperationAll, acl.Topic)}, true},
+			{[]raft.ACL{named("billing", acl.AlterConfigs, acl.Group)}, false},
 		} {
 			impose(a.b, c.rules...)
 			got := strings.Join(errorsIn(reflect.ValueOf(a.call(req)), ""), "")
@@ -121,7 +122,7 @@ func TestHiddenTopicsAndMissingOnesAreAnsweredAlike(t *testing.T) {
 	} {
 		imposeNone(a.b)
 		req := a.valid(c.key, c.version)
-		impose(a.b, grant(allowed, kmsg.ACLOperationAll, aGroup))
+		impose(a.b, grant(allowed, kmsg.ACLOperationAll, acl.Group))
 		var got [2]string
 		for i, name := range []string{apisTopic, missing} {
 			renameTopics(reflect.ValueOf(req), name)
@@ -145,7 +146,7 @@ func TestEmptyTopicNamesNeedTheRightToo(t *testing.T) {
 	} {
 		imposeNone(a.b)
 		req := a.valid(c.key, c.version)
-		impose(a.b, grant(allowed, kmsg.ACLOperationAll, aGroup), named("t", kmsg.ACLOperationAll, aTopic))
+		impose(a.b, grant(allowed, kmsg.ACLOperationAll, acl.Group), named("t", kmsg.ACLOperationAll, acl.Topic))
 		renameTopics(reflect.ValueOf(req), "")
 		if got := fmt.Sprint(errorsIn(reflect.ValueOf(a.call(req)), "")); !strings.Contains(got, kerr.TopicAuthorizationFailed.Message) {
 			t.Errorf("%s: %v", kmsg.NameForKey(c.key), got)
@@ -190,7 +191,7 @@ func TestACLsAreCreatedShownAndDeleted(t *testing.T) {
 	create.Version = 3
 	add := func(name, principal, host string, pattern kmsg.ACLResourcePatternType, permission kmsg.ACLPermissionType) {
 		q := kmsg.NewCreateACLsRequestCreation()
-		q.ResourceType, q.ResourceName, q.ResourcePatternType, q.Principal, q.Host, q.Operation, q.PermissionType = aTopic, name, pattern, principal, host, toRead, permission
+		q.ResourceType, q.ResourceName, q.ResourcePatternType, q.Principal, q.Host, q.Operation, q.PermissionType = acl.Topic, name, pattern, principal, host, acl.Read, permission
 		create.Creations = append(create.Creations, q)
 	}
 	add("orders", "User:ann", "*", 3, 3)
@@ -210,13 +211,13 @@ func TestACLsAreCreatedShownAndDeleted(t *testing.T) {
 		t.Error("nothing is said of the rule for localhost")
 	}
 	ann := acl.Client{Principal: "User:ann"}
-	rules := a.b.authorizer.rules.Load()
-	if d := rules.Explain(ann, toRead, aTopic, "orders"); rules.Len() != 3 || d.Allowed || d.Rule == nil {
+	rules := a.b.acls.Rules()
+	if d := rules.Explain(ann, acl.Read, acl.Topic, "orders"); rules.Len() != 3 || d.Allowed || d.Rule == nil {
 		t.Errorf("the rules in force decide: %v", d)
 	}
 
 	describe := kmsg.NewPtrDescribeACLsRequest()
-	describe.Version, describe.ResourceType, describe.ResourceName, describe.ResourcePatternType, describe.Operation, describe.PermissionType = 3, aTopic, text("orders"), 2, 1, 1
+	describe.Version, describe.ResourceType, describe.ResourceName, describe.ResourcePatternType, describe.Operation, describe.PermissionType = 3, acl.Topic, text("orders"), 2, 1, 1
 	shown := func() (all []string) {
 		r := a.call(describe).(*kmsg.DescribeACLsResponse)
 		if r.ErrorCode != 0 {
@@ -247,7 +248,7 @@ func TestACLsAreCreatedShownAndDeleted(t *testing.T) {
 	if got := shown(); !slices.Equal(got, every[1:]) {
 		t.Errorf("left: %q", got)
 	}
-	if !a.b.authorizer.rules.Load().Allows(ann, toRead, aTopic, "orders") {
+	if !a.b.acls.Rules().Allows(ann, acl.Read, acl.Topic, "orders") {
 		t.Error("the deleted DENY is still in force")
 	}
 }
@@ -281,11 +282,11 @@ func TestRefusalsAreCountedAndLogged(t *testing.T) {
 	if !logged.have("no client may do anything", "millrace acl allow") {
 		t.Error("nothing is said of an authorizer that refuses everyone")
 	}
-	before := b.authorizer.refusals.Load()
+	before := b.acls.Denials()
 	for range 20 {
 		wantCode(t, "a topic without rights", ask(t, client(t, b), req).Topics[0].Partitions[0].ErrorCode, kerr.TopicAuthorizationFailed)
 	}
-	if n := b.authorizer.refusals.Load() - before; n != 20 {
+	if n := b.acls.Denials() - before; n != 20 {
 		t.Errorf("%d refusals were counted", n)
 	}
 	if !logged.have("refused", "principal=User:ANONYMOUS", "host=/127.0.0.1", "operation=DESCRIBE", `resource="TOPIC orders"`, "listener=PLAINTEXT") {
@@ -316,11 +317,11 @@ func TestOnlySuperUsersChangeSuperUsers(t *testing.T) {
 		who, whom string
 		want      bool
 	}{{"ann", "bob", true}, {"ann", "admin", false}, {"root", "admin", true}} {
-		if got := b.mayChangeUser(&requestContext{Principal: auth.Principal{Type: "User", Name: c.who}}, c.whom); got != c.want {
+		if got := b.acls.AuthorizeUserChange(&request.Context{Principal: auth.Principal{Type: "User", Name: c.who}}, c.whom); got != c.want {
 			t.Errorf("%s changes %s: %t", c.who, c.whom, got)
 		}
 	}
-	if !b.mayChangeUser(&requestContext{Root: true}, "admin") {
+	if !b.acls.AuthorizeUserChange(&request.Context{Root: true}, "admin") {
 		t.Error("the administrator's socket makes the first super user")
 	}
 }
@@ -345,7 +346,7 @@ func fetchRemembered(t *testing.T) int16 {
 	if r.SessionID == 0 || len(r.Topics) != 2 {
 		t.Fatalf("no session: %+v", r)
 	}
-	impose(b, named("kept", toRead, aTopic))
+	impose(b, named("kept", acl.Read, acl.Topic))
 	next := kmsg.NewPtrFetchRequest()
 	next.Version, next.MinBytes, next.MaxBytes, next.SessionID, next.SessionEpoch = 12, 1, 1<<20, r.SessionID, 1
 	if r = conn.fetch(next, 10*time.Second); len(r.Topics) == 0 {
@@ -371,7 +372,7 @@ func fetchTwice(t *testing.T) int16 {
 // A Fetch that waits for records does not get those that come after its client has lost the right.
 func TestWaitingFetchIsCheckedAgainWhenTheRulesChange(t *testing.T) {
 	b, _ := startBroker(t, t.TempDir(), authorized(t, "super.users", "User:admin"))
-	impose(b, grant(allowed, kmsg.ACLOperationAll, aTopic), grant(allowed, kmsg.ACLOperationAll, theCluster))
+	impose(b, grant(allowed, kmsg.ACLOperationAll, acl.Topic), grant(allowed, kmsg.ACLOperationAll, acl.Cluster))
 	c := client(t, b)
 	mustCreate(t, c, "secrets", 1)
 	conn := dialRaw(t, b)
@@ -382,7 +383,7 @@ func TestWaitingFetchIsCheckedAgainWhenTheRulesChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the Fetch is under way", func() bool { return b.requests[fetchKey].Load() > before })
-	impose(b, grant(allowed, toWrite, aTopic), grant(allowed, kmsg.ACLOperationAll, theCluster))
+	impose(b, grant(allowed, acl.Write, acl.Topic), grant(allowed, kmsg.ACLOperationAll, acl.Cluster))
 	produceN(t, c, "secrets", 0, 1)
 	_, body, err := conn.receive(10 * time.Second)
 	resp := kmsg.NewPtrFetchResponse()
@@ -411,7 +412,7 @@ func TestNoClientFetchesAsABroker(t *testing.T) {
 
 func TestTransactionsNeedTheirID(t *testing.T) {
 	b, _ := startBroker(t, t.TempDir(), authorized(t))
-	impose(b, named("mine", toDescribe, aTransaction))
+	impose(b, named("mine", acl.Describe, acl.TransactionalID))
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorType, req.CoordinatorKeys = 1, []string{"mine", "theirs"}
 	r := ask(t, client(t, b), req)
@@ -425,12 +426,12 @@ func TestTransactionalBatchesNeedTheirRights(t *testing.T) {
 	a := &txnCaller{apiCaller: newAPICaller(t, authorized(t, "allow.everyone.if.no.acl.found", "true")), id: "tx"}
 	a.init()
 	hidden := a.topic()
-	impose(a.b, grant(allowed, toWrite, aTopic))
+	impose(a.b, grant(allowed, acl.Write, acl.Topic))
 	a.want("without the transactional id", a.produce(12, &a.id, a.epoch), errcode.TransactionalIDAuthorizationFailed)
-	impose(a.b, grant(allowed, toWrite, aTransaction))
+	impose(a.b, grant(allowed, acl.Write, acl.TransactionalID))
 	a.want("without the topic", a.produce(12, &a.id, a.epoch), errcode.TopicAuthorizationFailed)
 
-	impose(a.b, grant(allowed, toWrite, aTransaction), named(apisTopic, toWrite, aTopic))
+	impose(a.b, grant(allowed, acl.Write, acl.TransactionalID), named(apisTopic, acl.Write, acl.Topic))
 	record := batch.NewBuilder(0, 0)
 	record.SetProducer(a.producer, a.epoch, 0)
 	record.SetTransactional()
@@ -456,7 +457,7 @@ func TestTransactionalBatchesNeedTheirRights(t *testing.T) {
 	if n := transactions(); n != 1 {
 		t.Errorf("%d transactions are listed", n)
 	}
-	impose(a.b, grant(allowed, toDescribe, aTransaction))
+	impose(a.b, grant(allowed, acl.Describe, acl.TransactionalID))
 	if d := a.call(describe).(*kmsg.DescribeTransactionsResponse).TransactionStates[0]; d.ErrorCode != errcode.None || len(d.Topics) != 0 {
 		t.Errorf("the transaction without its topics: %+v", d)
 	}
@@ -473,11 +474,11 @@ func TestSessionsRememberRightsUntilTheRulesChange(t *testing.T) {
 	b, _ := startBroker(t, t.TempDir(), authorized(t))
 	imposeNone(b)
 	mustCreate(t, client(t, b), "t", 1)
-	impose(b, named("t", toWrite, aTopic))
+	impose(b, named("t", acl.Write, acl.Topic))
 	s, topic := &session{principal: auth.Anonymous}, b.partitions.Topic("t")
 	ask := func() verdict {
 		b.renewRights(s)
-		return b.topicVerdict(s, toWrite, topic, "t", false)
+		return b.topicVerdict(s, acl.Write, topic, "t", false)
 	}
 	if ask() != granted || len(s.topics.known) != 1 {
 		t.Fatalf("%v", s.topics.known)
@@ -489,7 +490,7 @@ func TestSessionsRememberRightsUntilTheRulesChange(t *testing.T) {
 	if ask() != refused {
 		t.Error("the right was taken back, and is still remembered")
 	}
-	impose(b, named("t", toWrite, aTopic))
+	impose(b, named("t", acl.Write, acl.Topic))
 	s.principal = auth.Principal{Type: "User", Name: "ann"}
 	if ask() != granted || s.topics.client.Principal != "User:ann" {
 		t.Error("after a login the client is another one")
@@ -500,11 +501,11 @@ func TestProduceWithACLsAllocatesNothingMore(t *testing.T) {
 	open, _ := startBroker(t, t.TempDir())
 	without := produceAllocations(t, open)()
 	b, _ := startBroker(t, t.TempDir(), authorized(t))
-	impose(b, grant(allowed, toCreate, aTopic), named("t", toWrite, aTopic), named("other", kmsg.ACLOperationAll, aTopic))
+	impose(b, grant(allowed, acl.Create, acl.Topic), named("t", acl.Write, acl.Topic), named("other", kmsg.ACLOperationAll, acl.Topic))
 	if with := produceAllocations(t, b)(); with > without {
 		t.Errorf("%v allocations a request, %v without an authorizer", with, without)
 	}
-	if n := b.authorizer.refusals.Load(); n != 0 {
+	if n := b.acls.Denials(); n != 0 {
 		t.Errorf("%d refusals: they were counted instead", n)
 	}
 }

@@ -24,7 +24,7 @@ const topicRightsMax = 1000
 // renewRights clears the cached rights if the ACLs or the principal have changed. Each request must call it before it
 // checks rights.
 func (b *Broker) renewRights(s *session) *acl.Rules {
-	rules, t := b.authorizer.rules.Load(), &s.topics
+	rules, t := b.acls.Rules(), &s.topics
 	if rules == nil {
 		return nil
 	}
@@ -52,7 +52,7 @@ func (b *Broker) topicVerdict(s *session, op kmsg.ACLOperation, t *replica.Topic
 		if t != nil {
 			name = t.Name
 		}
-		b.noteDenied(s.principal, "/"+s.host, s.listener, op, aTopic, name)
+		b.acls.NoteDenied(s.principal, "/"+s.host, s.listener, op, acl.Topic, name)
 	}
 	return v
 }
@@ -69,7 +69,7 @@ func (r *topicRights) verdict(op kmsg.ACLOperation, t *replica.Topic, name strin
 		return refused
 	case byID:
 		return unasked
-	case r.rules.Allows(r.client, op, aTopic, name):
+	case r.rules.Allows(r.client, op, acl.Topic, name):
 		return granted
 	default:
 		return refused
@@ -82,7 +82,7 @@ func (r *topicRights) ofTopic(t *replica.Topic) acl.Operations {
 	if remembered {
 		return operations
 	}
-	operations = r.rules.Operations(r.client, aTopic, t.Name)
+	operations = r.rules.Operations(r.client, acl.Topic, t.Name)
 	if len(r.known) < topicRightsMax {
 		if r.known == nil {
 			r.known = map[[16]byte]acl.Operations{}
@@ -92,11 +92,11 @@ func (r *topicRights) ofTopic(t *replica.Topic) acl.Operations {
 	return operations
 }
 
-// sessionMay is like may, for handlers without a requestContext. They must have called renewRights.
+// sessionMay is like may, for handlers without a request.Context. They must have called renewRights.
 func (b *Broker) sessionMay(s *session, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
 	if rules := s.topics.rules; rules == nil || rules.Allows(s.topics.client, op, kind, name) {
 		return true
 	}
-	b.noteDenied(s.principal, "/"+s.host, s.listener, op, kind, name)
+	b.acls.NoteDenied(s.principal, "/"+s.host, s.listener, op, kind, name)
 	return false
 }

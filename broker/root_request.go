@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"millrace/broker/adminapi"
 	"millrace/broker/auth"
+	"millrace/broker/request"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // ErrNoAdminRequest is the error of Broker.Request for APIs that need a connection.
@@ -23,15 +25,15 @@ func (b *Broker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 		resp := kmsg.NewPtrApiVersionsResponse()
 		resp.SetVersion(req.GetVersion())
 		resp.ApiKeys = b.advertisedAPIs()
-		setFeatures(resp, b.meta.Image())
+		adminapi.SetFeatures(resp, b.meta.Image())
 		return resp, nil
 	case row.blocking == nil:
 		return nil, fmt.Errorf("%w: %s (%d)", ErrNoAdminRequest, name, req.Key())
 	case req.GetVersion() < row.min || req.GetVersion() > row.max:
 		return nil, fmt.Errorf("%w: %s version %d; %d to %d are supported", errUnsupported, name, req.GetVersion(), row.min, row.max)
 	}
-	rc := &requestContext{
-		ClientID: "millrace", ClientHost: "/admin.sock", Listener: b.opts.Listeners[0].Name, Version: req.GetVersion(), Principal: auth.Root, Root: true,
+	rc := &request.Context{
+		ClientID: "millrace", ClientHost: "/admin.sock", Listener: b.opts.Listeners[0].Name, Version: req.GetVersion(), Principal: auth.Root, Root: true, Clock: b.clock,
 	}
 	answer := make(chan kmsg.Response, 1)
 	b.workers.Go(func(running context.Context) {

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/broker/view"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -139,7 +141,7 @@ func TestPartitionsOfAllNewTopicsOfARequestAreBounded(t *testing.T) {
 	req.Version, req.TimeoutMillis, req.ValidateOnly = 7, 10_000, true
 	for _, name := range []string{"a", "b", "c", "d"} {
 		rt := kmsg.NewCreateTopicsRequestTopic()
-		rt.Topic, rt.NumPartitions, rt.ReplicationFactor = name, proposalPartitionsMax/2, 1
+		rt.Topic, rt.NumPartitions, rt.ReplicationFactor = name, view.ProposalPartitionsMax/2, 1
 		req.Topics = append(req.Topics, rt)
 	}
 	var codes []int16

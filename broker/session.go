@@ -13,6 +13,7 @@ import (
 	"millrace/broker/auth"
 	"millrace/broker/errcode"
 	"millrace/broker/quota"
+	"millrace/broker/request"
 	"millrace/broker/wire"
 	"millrace/netpoll"
 
@@ -193,13 +194,13 @@ func (b *Broker) OnFrame(c *netpoll.Conn, f netpoll.Frame) {
 	flexible := h.Version >= row.flexible
 	r.Tags(flexible, nil)
 	s.payer = b.quotas.Of(s.payer, s.principal.Name, h.ClientID)
-	work := b.effortFor(s.payer)
+	work := b.clock.Effort(s.payer)
 	if row.raw != nil {
 		row.raw(b, s, f, r.Rest(), h.Version, h.CorrelationID)
 	} else {
 		b.handleDecoded(s, row, f, &r, h, flexible)
 	}
-	work.end()
+	work.End()
 }
 
 // refuse closes the connection, as Kafka does, because an answer in an unknown version cannot be encoded. Only the log has
@@ -226,12 +227,12 @@ func (b *Broker) handleDecoded(s *session, row *api, f netpoll.Frame, r *wire.Re
 	if err == nil {
 		err = req.ReadFrom(bytes.Clone(body))
 	}
-	rc := &requestContext{
+	rc := &request.Context{
 		ClientID: string(h.ClientID), ClientHost: "/" + s.host, Addr: s.addr, Listener: s.listener, Version: h.Version, Software: s.software,
-		Principal: s.principal, Private: s.conn.Secure() || s.addr.IsLoopback(), payer: s.payer,
+		Principal: s.principal, Private: s.conn.Secure() || s.addr.IsLoopback(), Payer: s.payer, Clock: b.clock,
 	}
 	b.renewRights(s)
-	rc.client = s.topics.client
+	rc.Client = s.topics.client
 	f.Release()
 	if err != nil {
 		s.conn.Close(fmt.Errorf("%s version %d: %w", kmsg.NameForKey(h.Key), h.Version, err))
@@ -245,8 +246,8 @@ func (b *Broker) handleDecoded(s *session, row *api, f netpoll.Frame, r *wire.Re
 		c.ends = s
 	}
 	if row.rights.whole != nil {
-		if code := row.rights.whole(b, rc, req); code != errcode.None {
-			c.respond(refuseRequest(req, code))
+		if code := row.rights.whole(b.acls, rc, req); code != errcode.None {
+			c.Respond(refuseRequest(req, code))
 			return
 		}
 	}
@@ -255,9 +256,9 @@ func (b *Broker) handleDecoded(s *session, row *api, f netpoll.Frame, r *wire.Re
 		return
 	}
 	b.workers.Go(func(ctx context.Context) {
-		work := b.effortFor(c.payer)
-		answer := row.blocking(b, work.onWorker(ctx), rc, req)
-		work.end()
-		c.respond(answer)
+		work := b.clock.Effort(c.payer)
+		answer := row.blocking(b, work.Context(ctx), rc, req)
+		work.End()
+		c.Respond(answer)
 	})
 }

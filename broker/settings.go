@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"millrace/broker/config"
-	"millrace/broker/group"
 	"millrace/broker/replica"
+	"millrace/broker/topicname"
 	"millrace/engine/batch"
 	"millrace/raft"
 )
@@ -17,7 +17,7 @@ import (
 func settingsOf(conf *config.Broker, img *raft.Image, topic string) *replica.Settings {
 	t := conf.Topic(img.TopicConfig(topic))
 	logs := config.EngineConfig(t)
-	logs.Internal = isInternalTopic(topic)
+	logs.Internal = topicname.IsInternal(topic)
 	return &replica.Settings{
 		MaxMessageBytes:          t.MaxMessageBytes,
 		LogAppendTime:            t.LogAppendTime,
@@ -37,14 +37,6 @@ var codecs = map[string]*batch.Codec{
 	"uncompressed": new(batch.None), "gzip": new(batch.Gzip), "snappy": new(batch.Snappy), "lz4": new(batch.LZ4), "zstd": new(batch.Zstd),
 }
 
-// warnUnflushed logs a warning if new settings allow acknowledgements before the flush. Users of Kafka may set
-// flush.messages to lose fewer records, but here it has the opposite effect.
-func (b *Broker) warnUnflushed(name string, set map[string]string) {
-	if config.AcksBeforeFlush(set) {
-		b.log.Warn("flush.messages above 1: records are acknowledged before they are flushed, and a power cut may lose them; with 1, the default, they are flushed first", "name", name)
-	}
-}
-
 // throttledOn returns the replicas on one broker from the value of a setting like leader.replication.throttled.replicas.
 func throttledOn(broker int32, list []string) *replica.Throttled {
 	if len(list) == 0 {
@@ -60,17 +52,4 @@ func throttledOn(broker int32, list []string) *replica.Throttled {
 		}
 	}
 	return t
-}
-
-// groupConfigOf returns the settings of the group coordinator.
-func groupConfigOf(conf *config.Broker) group.Config {
-	g := group.DefaultConfig()
-	g.MinSessionTimeout = conf.GroupMinSessionTimeout()
-	g.MaxSessionTimeout = conf.GroupMaxSessionTimeout()
-	g.InitialRebalanceDelay = conf.GroupInitialRebalanceDelay()
-	g.MaxSize = conf.GroupMaxSize()
-	g.OffsetsRetention = conf.OffsetsRetention()
-	g.OffsetsCheckInterval = conf.OffsetsRetentionCheckInterval()
-	g.MetadataBytesMax = conf.OffsetMetadataMaxBytes()
-	return g
 }

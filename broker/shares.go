@@ -5,21 +5,17 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/config"
 	"millrace/broker/errcode"
 	"millrace/broker/replica"
+	"millrace/broker/request"
 	"millrace/broker/share"
 	"millrace/broker/share/delivery"
 	"millrace/netpoll"
-	"millrace/raft"
 )
-
-// newShares returns what this broker has of share groups as the leader of partitions.
-func newShares(b *Broker) *delivery.Shares { return delivery.New(b.shareOptions()) }
 
 func (b *Broker) shareOptions() delivery.Options {
 	return delivery.Options{
-		Limits: b.shareLimits(), Now: b.now, Settings: b.shareSettings, Find: b.findShared, Ask: b.askShareState, Code: b.shareCodeOf,
+		Limits: b.shareLimits(), Now: b.now, Settings: b.view.ShareSettings, Find: b.findShared, Ask: b.coordinators.Router().AskShareState, Code: b.shareCodeOf,
 		Go: func(f func()) { b.workers.Go(func(context.Context) { f() }) },
 		After: func(pause time.Duration, f func()) {
 			b.workers.Await(func(ctx context.Context) {
@@ -42,16 +38,11 @@ func (b *Broker) shareLimits() share.SessionLimits {
 
 // shareCodeOf is codeOf, and logs the errors of reads as Fetch does.
 func (b *Broker) shareCodeOf(err error) int16 {
-	code := codeOf(err)
+	code := request.CodeOf(err)
 	if code == errcode.UnknownServerError {
 		b.cannotRead(err, "api", "ShareFetch")
 	}
 	return code
-}
-
-// shareSettings returns the settings of a share group.
-func (b *Broker) shareSettings(group string) config.ShareGroup {
-	return b.conf.ShareGroup(b.meta.Image().Config(raft.ConfigResource{Type: raft.ConfigGroup, Name: group}))
 }
 
 // findShared returns a partition that a share group reads, or the error code for the client.
@@ -59,7 +50,7 @@ func (b *Broker) findShared(at share.Place) (*replica.Partition, int16) {
 	if t := b.partitions.TopicByID(at.Topic); t != nil && t.Partition(at.Partition) != nil {
 		return t.Partition(at.Partition), errcode.None
 	}
-	return nil, b.absent("", at.Topic, true, at.Partition)
+	return nil, b.view.Absent("", at.Topic, true, at.Partition)
 }
 
 // sharer is what a connection has of share groups. Only the connection's event loop may change it.

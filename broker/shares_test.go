@@ -144,7 +144,7 @@ func TestALostMemberAcquiresNothing(t *testing.T) {
 	}
 
 	queue := m.opened(a.b)
-	coordinator, _ := a.b.groups.coordinatorOf("queue")
+	coordinator, _ := a.b.coordinators.GroupCoordinator("queue")
 	busy, free := make(chan struct{}), make(chan struct{})
 	go coordinator.Run(func(time.Time, *group.Machine) (none group.Effects) { close(busy); <-free; return none })
 	<-busy

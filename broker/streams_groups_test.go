@@ -4,8 +4,10 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/broker/acl"
 	"millrace/broker/errcode"
 	"millrace/broker/group/topology"
+	"millrace/broker/topicname"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -61,7 +63,7 @@ func TestStreamsGroupsBeginWithTheirMetadataLevel(t *testing.T) {
 	if apis, version := offered(); apis != 0 || version != 0 {
 		t.Errorf("before: %d APIs, streams.version %d", apis, version)
 	}
-	if err := b.propose(testContext(t), raft.FinalizeLevel{Level: raft.StreamsGroupsLevel}); err != nil {
+	if err := b.view.Propose(testContext(t), raft.FinalizeLevel{Level: raft.StreamsGroupsLevel}); err != nil {
 		t.Fatal(err)
 	}
 	if apis, version := offered(); apis != 2 || version != 1 {
@@ -72,12 +74,12 @@ func TestStreamsGroupsBeginWithTheirMetadataLevel(t *testing.T) {
 func TestInternalTopicsAreCreatedWithTheRightsOfTheirMembers(t *testing.T) {
 	a := newAPICaller(t, authorized(t, "allow.everyone.if.no.acl.found", "true", "group.streams.initial.rebalance.delay.ms", "0"))
 	join, changelog := a.counter("cleanup.policy", "compact")
-	reads := []right{{toRead, aGroup}, {toDescribe, aTopic}}
+	reads := []right{{acl.Read, acl.Group}, {acl.Describe, acl.Topic}}
 	impose(a.b, grant(allowed, reads[0].op, reads[0].kind), grant(allowed, reads[1].op, reads[1].kind))
 	if s := a.missing(join); !strings.HasSuffix(s, "; Unauthorized to CREATE on topics "+changelog+".") {
 		t.Fatalf("%q", s)
 	}
-	for _, create := range []right{{toCreate, aTopic}, {toCreate, theCluster}} {
+	for _, create := range []right{{acl.Create, acl.Topic}, {acl.Create, acl.Cluster}} {
 		impose(a.b, grant(allowed, reads[0].op, reads[0].kind), grant(allowed, reads[1].op, reads[1].kind), grant(allowed, create.op, create.kind))
 		eventually(t, "the topic is there", func() bool { return a.missing(join) == "" })
 		made := a.b.meta.Image().Topic(changelog)
@@ -100,8 +102,8 @@ func TestMembersAreToldWhyATopicCannotBeCreated(t *testing.T) {
 func TestTopicsOfAnApplicationNeedNames(t *testing.T) {
 	a := newAPICaller(t)
 	for topic, want := range map[string]string{
-		offsetsTopic: "Use of Kafka internal topics __consumer_offsets in a Kafka Streams topology is prohibited.",
-		"a b":        "Topic names a b are not valid topic names.",
+		topicname.Offsets: "Use of Kafka internal topics __consumer_offsets in a Kafka Streams topology is prohibited.",
+		"a b":             "Topic names a b are not valid topic names.",
 	} {
 		join := a.valid(int16(kmsg.StreamsGroupHeartbeat), 0).(*kmsg.StreamsGroupHeartbeatRequest)
 		join.Topology.Subtopologies[0].RepartitionSinkTopics = []string{topic}

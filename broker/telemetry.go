@@ -6,6 +6,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/errcode"
+	"millrace/broker/request"
 	"millrace/broker/telemetry"
 	"millrace/raft"
 
@@ -45,7 +46,7 @@ func (b *Broker) followSubscriptions(old, img *raft.Image) {
 	b.telemetry.Subscribe(all)
 }
 
-func (c *call) telemetryClient(rc *requestContext, instance [16]byte) telemetry.Client {
+func (c *call) telemetryClient(rc *request.Context, instance [16]byte) telemetry.Client {
 	s, remote := c.conn.Data.(*session), c.conn.RemoteAddr()
 	return telemetry.Client{
 		Instance: instance, ID: rc.ClientID, SoftwareName: s.software, SoftwareVersion: s.softwareVersion,
@@ -54,7 +55,7 @@ func (c *call) telemetryClient(rc *requestContext, instance [16]byte) telemetry.
 }
 
 // GetTelemetrySubscriptions, version 0.
-func (b *Broker) getTelemetrySubscriptions(rc *requestContext, c *call, req *kmsg.GetTelemetrySubscriptionsRequest) {
+func (b *Broker) getTelemetrySubscriptions(rc *request.Context, c *call, req *kmsg.GetTelemetrySubscriptionsRequest) {
 	resp := kmsg.NewPtrGetTelemetrySubscriptionsResponse()
 	wanted, code := b.telemetry.Subscriptions(c.telemetryClient(rc, req.ClientInstanceID))
 	if resp.ErrorCode = code; code == errcode.None {
@@ -62,19 +63,19 @@ func (b *Broker) getTelemetrySubscriptions(rc *requestContext, c *call, req *kms
 		resp.RequestedMetrics, resp.PushIntervalMillis = wanted.Metrics, int32(wanted.Interval.Milliseconds())
 		resp.AcceptedCompressionTypes, resp.TelemetryMaxBytes, resp.DeltaTemporality = wanted.Codecs, int32(wanted.MaxBytes), true
 	}
-	c.respond(resp)
+	c.Respond(resp)
 }
 
 // PushTelemetry, version 0. A worker decompresses and reads the metrics.
-func (b *Broker) pushTelemetry(rc *requestContext, c *call, req *kmsg.PushTelemetryRequest) {
+func (b *Broker) pushTelemetry(rc *request.Context, c *call, req *kmsg.PushTelemetryRequest) {
 	client := c.telemetryClient(rc, req.ClientInstanceID)
 	b.workers.Go(func(context.Context) {
-		work := b.effortFor(rc.payer)
+		work := b.clock.Effort(rc.Payer)
 		resp := kmsg.NewPtrPushTelemetryResponse()
 		resp.ErrorCode = b.telemetry.Push(client, telemetry.Pushed{
 			SubscriptionID: req.SubscriptionID, Ending: req.Terminating, Codec: req.CompressionType, Metrics: req.Metrics,
 		})
-		work.end()
-		c.respond(resp)
+		work.End()
+		c.Respond(resp)
 	})
 }

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"net/netip"
-	"strconv"
 	"time"
 
 	"millrace/broker/config"
@@ -23,9 +22,6 @@ func newQuotas(conf *config.Broker) *quota.Table {
 	return quota.New(window(conf.QuotaWindow()), window(conf.MutationWindow()))
 }
 
-// quotaTime returns the clock of the quotas: the time since the start.
-func (b *Broker) quotaTime() time.Duration { return time.Duration(b.elapsed()) }
-
 // followQuotas applies the quotas of an image. old is the previous image, nil for the first one.
 func (b *Broker) followQuotas(old, img *raft.Image) {
 	b.quotas.LimitConnections(float64(b.conf.MaxConnectionRate()))
@@ -44,28 +40,13 @@ func (b *Broker) followQuotas(old, img *raft.Image) {
 			b.log.Warn("quota ignored: a newer version of the broker wrote it", "resource", r.Name, "error", err)
 			continue
 		}
-		b.quotas.Set(e, quotaLimits(e, img.Config(r)))
+		b.quotas.Set(e, e.Limits(img.Config(r)))
 	}
-}
-
-// quotaLimits parses the limits of an entity in the metadata. It skips values that this version does not support.
-func quotaLimits(e quota.Entity, kept map[string]string) map[quota.Kind]float64 {
-	limits := map[quota.Kind]float64{}
-	for key, text := range kept {
-		kind, ok := e.KindOf(key)
-		if !ok {
-			continue
-		}
-		if value, err := strconv.ParseFloat(text, 64); err == nil && kind.Check(value) == nil {
-			limits[kind] = value
-		}
-	}
-	return limits
 }
 
 // pace implements the connection quotas. netpoll calls it for each new connection.
 func (b *Broker) pace(peer netip.Addr) (refuse, rest time.Duration) {
-	return b.quotas.Connect(peer, b.quotaTime())
+	return b.quotas.Connect(peer, b.clock.Elapsed())
 }
 
 // slowMax limits the time for which a connection is paused, whatever the throttle time. The broker does not notice when a
@@ -104,7 +85,7 @@ func (b *Broker) throttle(payer *quota.Client, r kmsg.Response) time.Duration {
 	if payer == nil {
 		return 0
 	}
-	wait := payer.Overtime(b.quotaTime())
+	wait := payer.Overtime(b.clock.Elapsed())
 	t, ok := r.(kmsg.ThrottleResponse)
 	if !ok {
 		return wait
@@ -118,43 +99,6 @@ func (b *Broker) throttle(payer *quota.Client, r kmsg.Response) time.Duration {
 
 // throttleMillis converts a throttle time for an answer.
 func throttleMillis(d time.Duration) int32 { return int32(d.Milliseconds()) }
-
-// mutations applies the controller mutation quota to a request that creates or deletes partitions. Each broker counts by
-// itself, so a client may use the full quota at every broker.
-type mutations struct {
-	b      *Broker
-	payer  *quota.Client
-	strict bool
-	until  time.Duration
-}
-
-// mutations returns the counter for a request. From version strictFrom on, requests above the quota get an error. Older
-// ones only get a throttle time.
-func (b *Broker) mutations(rc *requestContext, strictFrom int16) *mutations {
-	return &mutations{b: b, payer: rc.payer, strict: rc.Version >= strictFrom}
-}
-
-// take counts partitions that are about to be created or deleted. It returns an error if they must not be.
-func (m *mutations) take(partitions int) error {
-	now := m.b.quotaTime()
-	wait := m.payer.Mutate(partitions, m.strict, now)
-	if wait == 0 {
-		return nil
-	}
-	m.until = now + wait
-	if !m.strict {
-		return nil
-	}
-	return faultf(errcode.ThrottlingQuotaExceeded, "The throttling quota has been exceeded.")
-}
-
-// millis returns the throttle time for the answer.
-func (m *mutations) millis() int32 {
-	if m.until == 0 {
-		return 0
-	}
-	return throttleMillis(max(m.until-m.b.quotaTime(), 0))
-}
 
 // fetchPartBytes is the approximate size of a partition in an answer to Fetch, without its records.
 const fetchPartBytes = 48

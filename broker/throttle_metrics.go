@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"millrace/broker/quota"
+	"millrace/broker/request"
 )
 
 // throttledSeriesMax limits the clients in the metrics.
@@ -13,7 +14,7 @@ const throttledSeriesMax = 20
 
 // writeQuotaMetrics writes the metrics of quotas.
 func (b *Broker) writeQuotaMetrics(w io.Writer) {
-	waiting := b.quotas.Waiting(b.quotaTime())
+	waiting := b.quotas.Waiting(b.clock.Elapsed())
 	var now [len(quota.Kinds)]int
 	for i := range waiting {
 		now[waiting[i].Kind]++
@@ -34,10 +35,10 @@ func (b *Broker) writeQuotaMetrics(w io.Writer) {
 func (b *Broker) writeThrottledClients(w io.Writer, named bool) {
 	const name = "throttled_client_seconds"
 	writeType(w, name)
-	waiting, label := b.quotas.Waiting(b.quotaTime()), quotaLabel
+	waiting, label := b.quotas.Waiting(b.clock.Elapsed()), quotaLabel
 	if !named {
-		kinds := seenSet[quota.Kind]{}
-		waiting = slices.DeleteFunc(waiting, func(q quota.Waiting) bool { return !kinds.add(q.Kind) })
+		kinds := request.Seen[quota.Kind]{}
+		waiting = slices.DeleteFunc(waiting, func(q quota.Waiting) bool { return !kinds.Add(q.Kind) })
 		label = func(quota.Name) string { return HiddenName }
 	}
 	for i := range waiting[:min(len(waiting), throttledSeriesMax)] {

@@ -1,12 +1,16 @@
 package broker
 
 import (
+	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"millrace/broker/errcode"
 	"millrace/broker/group"
+	"millrace/broker/producerid"
+	"millrace/broker/topicname"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -72,7 +76,7 @@ func TestTransactionsBeginWithTheirMetadataLevel(t *testing.T) {
 			t.Errorf("%s: error code %d, want %v", software, r.ErrorCode, want)
 		}
 	}
-	if err := b.propose(testContext(t), raft.FinalizeLevel{Level: raft.TransactionsLevel}); err != nil {
+	if err := b.view.Propose(testContext(t), raft.FinalizeLevel{Level: raft.TransactionsLevel}); err != nil {
 		t.Fatal(err)
 	}
 	c := transactional(t, b, "tx")
@@ -106,8 +110,8 @@ func TestCommittedTransactionsAreReadAfterARestart(t *testing.T) {
 func TestTheStateOfTransactionsCannotBeDeleted(t *testing.T) {
 	b, _ := startBroker(t, t.TempDir())
 	write(t, transactional(t, b, "tx"), "t", "v", true)
-	r, err := kadm.NewClient(client(t, b)).DeleteTopics(testContext(t), transactionStateTopic)
-	if err != nil || r[transactionStateTopic].Err != kerr.InvalidRequest { // the client returns the value itself
+	r, err := kadm.NewClient(client(t, b)).DeleteTopics(testContext(t), topicname.TransactionState)
+	if err != nil || r[topicname.TransactionState].Err != kerr.InvalidRequest { // the client returns the value itself
 		t.Errorf("%+v, %v", r, err)
 	}
 }
@@ -129,9 +133,9 @@ func TestAFencedProducerIsTold(t *testing.T) {
 // transaction has ended since.
 func TestACoordinatorThatWasReplacedTakesNothing(t *testing.T) {
 	a := newAPICaller(t)
-	var asked *groupCoordinator
-	a.b.groups.find(a.group(), func(code int16) { t.Fatalf("error %d", code) }, func(s *groupCoordinator) { asked = s })
-	a.b.groups.lead(asked.part) // the broker has lost the partition, and leads it again
+	name := a.group()
+	asked, _ := a.b.coordinators.GroupCoordinator(name)
+	a.reload(name) // the broker has lost the partition, and leads it again
 	code := asked.Run(func(time.Time, *group.Machine) group.Effects {
 		t.Error("it went on")
 		return group.Effects{}
@@ -144,13 +148,22 @@ func TestACoordinatorThatWasReplacedTakesNothing(t *testing.T) {
 // A producer that its coordinator knows gets its next epoch while no producer ids are available. A new one gets an id with its first
 // request, as soon as there is one.
 func TestOnlyNewProducersWaitForIDs(t *testing.T) {
-	a := newTxnCaller(t)
+	var slow atomic.Bool // a reservation waits until reserved is closed
+	reserving, reserved := make(chan struct{}, 1), make(chan struct{})
+	a := newTxnCaller(t, func(o *Options) {
+		o.reserveIDs = func(reserve producerid.Reserve) producerid.Reserve {
+			return func(ctx context.Context) (int64, error) {
+				if slow.Swap(false) {
+					reserving <- struct{}{}
+					<-reserved
+				}
+				return reserve(ctx)
+			}
+		}
+	})
 	known, epoch := a.producer, a.epoch
-	ids := &a.b.producerIDs
-	for !ids.empty() {
-		ids.pop()
-	}
-	ids.fetching.Lock() // a fetch that does not end
+	slow.Store(true)
+	a.b.producerIDs.Discard()
 	a.init()
 	if a.producer != known || a.epoch != epoch+1 {
 		t.Errorf("producer %d, epoch %d after %d, %d", a.producer, a.epoch, known, epoch)
@@ -159,10 +172,8 @@ func TestOnlyNewProducersWaitForIDs(t *testing.T) {
 	other := "another"
 	req.Version, req.TransactionalID, req.TransactionTimeoutMillis, req.ProducerID, req.ProducerEpoch = 5, &other, 60_000, -1, -1
 	a.send(req)
-	for !ids.ordered.Load() { // the coordinator has seen the request
-		time.Sleep(time.Millisecond)
-	}
-	ids.fetching.Unlock()
+	<-reserving // the coordinator has seen the request
+	close(reserved)
 	if r := a.answer(req, a.seq).(*kmsg.InitProducerIDResponse); r.ErrorCode != errcode.None || r.ProducerID == known {
 		t.Errorf("%+v", r)
 	}

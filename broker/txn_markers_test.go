@@ -1,50 +1,16 @@
 package broker
 
 import (
-	"maps"
 	"slices"
 	"testing"
 
 	"millrace/broker/errcode"
+	"millrace/broker/topicname"
 	"millrace/broker/txn"
-	"millrace/raft"
+	"millrace/engine/producer"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// A topic was deleted, or is new, and no controller can be asked. Its partitions hid those behind them, whose markers were never sent again.
-func TestEveryMarkerIsAnswered(t *testing.T) {
-	a := newAPICaller(t)
-	here, absent, other := txn.Partition{Topic: apisTopic}, txn.Partition{Topic: "absent"}, txn.Partition{Topic: "absent", Partition: 1}
-	m := &txn.Markers{ID: "id", Transaction: txn.Transaction{ProducerID: 1 << 40, Start: 1}, MarkerEpoch: 1, Partitions: []txn.Partition{absent, here, other}}
-	for name, c := range map[string]struct {
-		newest *raft.Image
-		want   map[txn.Partition]int16
-	}{
-		"no controller": {nil, map[txn.Partition]int16{absent: errcode.UnknownTopicOrPartition, here: errcode.None, other: errcode.UnknownTopicOrPartition}},
-		"deleted":       {a.b.meta.Image(), map[txn.Partition]int16{absent: errcode.None, here: errcode.None, other: errcode.None}},
-	} {
-		type answer struct {
-			p    txn.Partition
-			code int16
-		}
-		answers, asked := make(chan answer, 2*len(m.Partitions)), 0
-		newest := func(*raft.Image) *raft.Image { asked++; return c.newest }
-		a.b.txns.distribute(m, newest, func(p txn.Partition, code int16) { answers <- answer{p, code} })
-		got := map[txn.Partition]int16{}
-		for range m.Partitions {
-			select {
-			case x := <-answers:
-				got[x.p] = x.code
-			case <-testContext(t).Done():
-				t.Fatalf("%s: only %v", name, got)
-			}
-		}
-		if !maps.Equal(got, c.want) || asked != 1 {
-			t.Errorf("%s: %v, want %v; the newest metadata was asked for %d times", name, got, c.want, asked)
-		}
-	}
-}
 
 // An unclean election has taken the marker, and with it what the log knew of the producer's epoch. DescribeProducers shows epoch -1, with
 // which tools were refused, so nothing could end the transaction.
@@ -83,4 +49,23 @@ func TestTransactionOfAnUnknownEpochCanBeAborted(t *testing.T) {
 	if open = producer(); open.CurrentTxnStartOffset != -1 {
 		t.Errorf("%+v: the transaction is still open", open)
 	}
+}
+
+// TxnOffsetCommit takes the lock of a group coordinator while it holds that of a transaction coordinator. The response to a
+// marker took the two locks in the other order, which could stop both coordinators for ever.
+func TestGroupCoordinatorIsFreeWhileItsMarkerIsAcknowledged(t *testing.T) {
+	a := newAPICaller(t)
+	name := a.group()
+	c, _ := a.b.coordinators.GroupCoordinator(name)
+	acknowledged, release := make(chan int16), make(chan struct{})
+	defer close(release)
+	marker := producer.Marker{Transaction: producer.Transaction{ProducerID: 1 << 40, Start: 1}, MarkerEpoch: 1}
+	go a.b.coordinators.Router().WriteMarker(txn.Partition{Topic: topicname.Offsets, Partition: a.offsetsOf(name).Index}, marker, func(code int16) {
+		acknowledged <- code
+		<-release
+	})
+	if code := <-acknowledged; code != errcode.None {
+		t.Fatalf("error code %d", code)
+	}
+	eventually(t, "the group coordinator's lock is free", func() bool { return !c.Busy() })
 }

@@ -16,6 +16,20 @@ var layers = map[string][]string{
 	"perf":  {"tools", "broker", "engine", "netpoll", "raft"},
 
 	"broker": {"broker", "engine", "netpoll", "raft"},
+	// The parts of the shell. None of them imports package broker.
+	"broker/request": {"broker/acl", "broker/auth", "broker/config", "broker/logging", "broker/quota", "broker/replica", "engine", "raft"},
+	"broker/topicname": {"broker/request"},
+	"broker/view": {"broker/config", "broker/membership", "broker/replica", "broker/request", "raft"},
+	"broker/producerid": {"broker/request", "broker/view", "raft"},
+	"broker/certwatch": {"broker/certs", "broker/membership"},
+	"broker/adminapi": {"broker/acl", "broker/auth", "broker/config", "broker/logging", "broker/membership", "broker/quota", "broker/request", "broker/topicname", "broker/view", "raft"},
+	"broker/partitionapi": {"broker/acl", "broker/config", "broker/replica", "broker/request", "broker/topicname", "broker/view", "engine", "raft"},
+	"broker/route": {"broker/coordinator", "broker/group", "broker/replica", "broker/request", "broker/share", "broker/topicname", "broker/txn", "broker/wire", "engine", "raft"},
+	"broker/coordinatorapi": {
+		"broker/acl", "broker/adminapi", "broker/config", "broker/coordinator", "broker/group", "broker/logging", "broker/pattern", "broker/peercall", "broker/producerid",
+		"broker/recordlog", "broker/replica", "broker/request", "broker/route", "broker/topicname", "broker/txn", "broker/view", "engine", "raft",
+	},
+
 	// The state of this broker's partitions.
 	"broker/replica":               {"broker/replica/disabledrules", "engine", "raft"},
 	"broker/replica/disabledrules": {},
@@ -136,6 +150,10 @@ func TestLayerRuleCatches(t *testing.T) {
 		{"engine/disk/uring", module + "/engine", false},
 		{"broker", module + "/tools/lint", false},
 		{"broker/group", module + "/engine", false},
+		{"broker/group", module + "/broker/errcode", true},
+		{"broker/adminapi", module + "/broker", false},
+		{"broker/adminapi", module + "/broker/coordinatorapi", false},
+		{"broker/coordinatorapi", module + "/netpoll", false},
 		{"broker", module + "/raft", true},
 		{"raft", module + "/engine/disk", true},
 		{"raft", module + "/engine", false},

@@ -106,8 +106,8 @@ func TestEveryAPIFileHasItsRowInTheDispatchTable(t *testing.T) {
 	}
 	found := 0
 	for _, f := range goFiles(t) {
-		name, ok := strings.CutPrefix(f.path, "broker/api_")
-		if !ok || strings.HasSuffix(f.path, "_test.go") {
+		name, ok := strings.CutPrefix(filepath.Base(f.path), "api_")
+		if !ok || !within(f.folder, "broker") || strings.HasSuffix(f.path, "_test.go") {
 			continue
 		}
 		found++
@@ -115,7 +115,11 @@ func TestEveryAPIFileHasItsRowInTheDispatchTable(t *testing.T) {
 		if special := other[handler]; special != "" {
 			handler = special
 		}
-		if !strings.Contains(rows, "(*broker)."+handler) {
+		receiver := "(*broker)."
+		if f.folder != "broker" {
+			receiver = "(*" + filepath.Base(f.folder) + ".handlers)."
+		}
+		if !strings.Contains(rows, receiver+handler) {
 			t.Errorf("%s: the dispatch table has no row for %s", f.path, handler)
 		}
 	}

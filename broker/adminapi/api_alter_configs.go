@@ -1,0 +1,234 @@
+package adminapi
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"millrace/broker/acl"
+	"millrace/broker/config"
+	"millrace/broker/errcode"
+	"millrace/broker/logging"
+	"millrace/broker/request"
+	"millrace/broker/topicname"
+	"millrace/raft"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// AlterConfigs handles versions 0-2: replaces all dynamic settings of a resource. Only old clients use it; its successor is
+// IncrementalAlterConfigs.
+func (h *Handlers) AlterConfigs(ctx context.Context, rc *request.Context, req *kmsg.AlterConfigsRequest) *kmsg.AlterConfigsResponse {
+	ctx, cancel := request.AdminDeadline(ctx, 0)
+	defer cancel()
+	resp := kmsg.NewPtrAlterConfigsResponse()
+	list := make([]alteration, len(req.Resources))
+	for i := range req.Resources {
+		q := &req.Resources[i]
+		a := alteration{kind: q.ResourceType, name: q.ResourceName, replace: true}
+		for j := range q.Configs {
+			a.ops = append(a.ops, config.Alteration{Name: q.Configs[j].Name, Op: config.OpSet, Value: q.Configs[j].Value})
+		}
+		list[i] = a
+	}
+	h.alterResources(ctx, rc, list, req.ValidateOnly)
+	for i := range list {
+		r := kmsg.NewAlterConfigsResponseResource()
+		r.ResourceType, r.ResourceName = list[i].kind, list[i].name
+		r.ErrorCode, r.ErrorMessage = request.Outcome(list[i].err)
+		resp.Resources = append(resp.Resources, r)
+	}
+	return resp
+}
+
+// IncrementalAlterConfigs handles versions 0-1: sets and removes single settings, appends to and subtracts from lists. The
+// alterations of one resource take effect together or not at all.
+func (h *Handlers) IncrementalAlterConfigs(ctx context.Context, rc *request.Context, req *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
+	ctx, cancel := request.AdminDeadline(ctx, 0)
+	defer cancel()
+	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
+	list := make([]alteration, len(req.Resources))
+	for i := range req.Resources {
+		q := &req.Resources[i]
+		a := alteration{kind: q.ResourceType, name: q.ResourceName}
+		for j := range q.Configs {
+			c := &q.Configs[j]
+			a.ops = append(a.ops, config.Alteration{Name: c.Name, Op: config.Op(c.Op), Value: c.Value})
+		}
+		list[i] = a
+	}
+	h.alterResources(ctx, rc, list, req.ValidateOnly)
+	for i := range list {
+		r := kmsg.NewIncrementalAlterConfigsResponseResource()
+		r.ResourceType, r.ResourceName = list[i].kind, list[i].name
+		r.ErrorCode, r.ErrorMessage = request.Outcome(list[i].err)
+		resp.Resources = append(resp.Resources, r)
+	}
+	return resp
+}
+
+// alteration is the change of one resource in a request, and its outcome.
+type alteration struct {
+	kind    kmsg.ConfigResourceType
+	name    string
+	replace bool
+	ops     []config.Alteration
+	err     error
+}
+
+// settings describes the alteration for the log.
+func (a *alteration) settings() string {
+	var all []string
+	for _, o := range a.ops {
+		all = append(all, o.String())
+	}
+	return logging.List(all)
+}
+
+// alterResources checks and changes each resource.
+func (h *Handlers) alterResources(ctx context.Context, rc *request.Context, list []alteration, validateOnly bool) {
+	type resource struct {
+		kind kmsg.ConfigResourceType
+		name string
+	}
+	seen := map[resource]int{}
+	for i := range list {
+		seen[resource{list[i].kind, list[i].name}]++
+	}
+	for i := range list {
+		a := &list[i]
+		if seen[resource{a.kind, a.name}] > 1 {
+			a.err = request.Errorf(errcode.InvalidRequest, "Each resource must appear at most once.")
+			continue
+		}
+		if a.err = h.configFault(rc, acl.AlterConfigs, a.kind, a.name); a.err == nil {
+			a.err = h.alterResource(ctx, a, validateOnly)
+		}
+		if a.err == nil && !validateOnly {
+			h.log.Info("settings altered", "type", a.kind, "name", a.name, "settings", a.settings(), "client", rc.ClientID, "host", rc.ClientHost)
+		}
+	}
+}
+
+// alterAttempts is how often a change is tried if other requests change the same settings at the same time.
+const alterAttempts = 5
+
+func (h *Handlers) alterResource(ctx context.Context, a *alteration, validateOnly bool) error {
+	if a.kind == kmsg.ConfigResourceTypeBrokerLogger && !a.replace {
+		if f := h.ownBrokerFault(a.name); f != nil {
+			return f
+		}
+		return h.logLevel.alter(a.ops, validateOnly)
+	}
+	var err error
+	for range alterAttempts {
+		img := h.view.Image()
+		var res raft.ConfigResource
+		if res, err = h.configResource(img, a); err != nil {
+			return err
+		}
+		current := img.Config(res)
+		if a.replace {
+			current = nil
+		}
+		var c config.Change
+		switch res.Type {
+		case raft.ConfigTopic:
+			c, err = h.conf.AlterTopic(current, a.ops)
+		case raft.ConfigClient:
+			c, err = config.AlterClientMetrics(current, a.ops)
+		case raft.ConfigGroup:
+			c, err = h.conf.AlterGroup(current, a.ops)
+		default:
+			c, err = h.conf.AlterBroker(current, a.ops)
+		}
+		if err != nil {
+			return err
+		}
+		if validateOnly {
+			return nil
+		}
+		err = h.view.Propose(ctx, raft.AlterConfigs{Resources: []raft.ConfigChange{{
+			Resource: res, Replace: a.replace, Set: c.Set, Delete: c.Delete, Expect: c.Expect, ExpectAbsent: c.ExpectAbsent,
+		}}})
+		if err == nil {
+			h.warnUnflushed(a.name, c.Set)
+		}
+		if !errors.Is(err, raft.ConfigMismatch) {
+			return err
+		}
+	}
+	return err
+}
+
+// configResource returns the key of the resource in the metadata.
+func (h *Handlers) configResource(img *raft.Image, a *alteration) (raft.ConfigResource, error) {
+	switch a.kind {
+	case kmsg.ConfigResourceTypeTopic:
+		if a.name == "" {
+			return raft.ConfigResource{}, request.Errorf(errcode.InvalidRequest, "Default topic resources are not allowed.")
+		}
+		if f := topicname.Check(a.name); f != nil {
+			return raft.ConfigResource{}, f
+		}
+		if img.Topic(a.name) == nil {
+			return raft.ConfigResource{}, request.Errorf(errcode.UnknownTopicOrPartition, "The topic '%s' does not exist.", a.name)
+		}
+		return raft.ConfigResource{Type: raft.ConfigTopic, Name: a.name}, nil
+	case kmsg.ConfigResourceTypeBroker:
+		if a.name != "" {
+			if f := h.ownBrokerFault(a.name); f != nil {
+				return raft.ConfigResource{}, f
+			}
+			if f := h.checkSharedSettings(a.ops); f != nil {
+				return raft.ConfigResource{}, f
+			}
+		}
+		return raft.ConfigResource{Type: raft.ConfigBroker, Name: a.name}, nil
+	case kmsg.ConfigResourceTypeClientMetrics:
+		return raft.ConfigResource{Type: raft.ConfigClient, Name: a.name}, subscriptionNameFault(a.name)
+	case kmsg.ConfigResourceTypeGroupConfig:
+		return raft.ConfigResource{Type: raft.ConfigGroup, Name: a.name}, groupNameFault(a.name)
+	default:
+		return raft.ConfigResource{}, resourceTypeFault(a.kind)
+	}
+}
+
+// subscriptionNameFault returns an error for a client metrics subscription without a name.
+func subscriptionNameFault(name string) error {
+	if name == "" {
+		return request.Errorf(errcode.InvalidRequest, "Subscription name can't be empty")
+	}
+	return nil
+}
+
+// groupNameFault returns an error for settings of a group without a name. The group need not exist.
+func groupNameFault(name string) error {
+	if name == "" {
+		return request.Errorf(errcode.InvalidRequest, "Group name can't be empty")
+	}
+	return nil
+}
+
+// checkSharedSettings returns an error if a single broker's alterations include a setting that is cluster-wide.
+func (h *Handlers) checkSharedSettings(ops []config.Alteration) error {
+	shared := h.member.SharedSettings()
+	for i := range ops {
+		switch name := ops[i].Name; {
+		case ops[i].Op == config.OpDelete:
+		case slices.Contains(shared, name):
+			return request.Errorf(errcode.InvalidConfig, "%s has one value for the whole cluster: alter it for the default broker entity, or for topics.", name)
+		case name == config.TransactionVersion:
+			return request.Errorf(errcode.InvalidConfig, "%s has one value for the whole cluster: alter it for the default broker entity.", name)
+		}
+	}
+	return nil
+}
+
+// warnUnflushed logs a warning if new settings allow acknowledgements before the flush. Users of Kafka may set
+// flush.messages to lose fewer records, but here it has the opposite effect.
+func (h *Handlers) warnUnflushed(name string, set map[string]string) {
+	if config.AcksBeforeFlush(set) {
+		h.log.Warn("flush.messages above 1: records are acknowledged before they are flushed, and a power cut may lose them; with 1, the default, they are flushed first", "name", name)
+	}
+}

@@ -1,0 +1,131 @@
+package adminapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"millrace/broker/acl"
+	"millrace/broker/config"
+	"millrace/broker/request"
+	"millrace/broker/topicname"
+	"millrace/raft"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// FirstUseTimeout limits the creation of a topic on its first use. It is short, because the client did not ask for that and
+// retries.
+const FirstUseTimeout = 3 * time.Second
+
+// createTopicAuto creates a topic on first use, with the broker's defaults.
+func (h *Handlers) createTopicAuto(ctx context.Context, name string) error {
+	if name == topicname.Offsets {
+		return h.CreateOffsetsTopic(ctx)
+	}
+	img := h.view.Image()
+	rf := h.member.ReplicationFactor(h.conf.DefaultReplicationFactor(knownBrokers(img)))
+	return h.createTopicNow(ctx, img, raft.NewTopic{Name: name}, h.conf.NumPartitions(), rf)
+}
+
+// CreateOffsetsTopic creates __consumer_offsets on first use.
+func (h *Handlers) CreateOffsetsTopic(ctx context.Context) error {
+	return h.createInternalTopic(ctx, topicname.Offsets, h.conf.OffsetsTopicConfigs(), h.conf.OffsetsTopicPartitions(), h.conf.OffsetsTopicReplicationFactor)
+}
+
+// CreateTransactionTopic creates __transaction_state on first use.
+func (h *Handlers) CreateTransactionTopic(ctx context.Context) error {
+	return h.createInternalTopic(ctx, topicname.TransactionState, h.conf.TransactionTopicConfigs(), h.conf.TransactionTopicPartitions(), h.conf.TransactionTopicReplicationFactor)
+}
+
+// MendTransactionTopic corrects the settings of __transaction_state. Older brokers, without transactions, let clients
+// create the topic with any settings.
+func (h *Handlers) MendTransactionTopic(ctx context.Context, t *raft.Topic) {
+	have, set := h.view.Image().TopicConfig(t.Name), map[string]string{}
+	if have[config.CleanupPolicy] == "compact" {
+		return
+	}
+	for name, value := range h.conf.TransactionTopicConfigs() {
+		if have[name] != value {
+			set[name] = value
+		}
+	}
+	err := h.view.Propose(ctx, raft.AlterConfigs{Resources: []raft.ConfigChange{{Resource: raft.ConfigResource{Type: raft.ConfigTopic, Name: t.Name}, Set: set}}})
+	h.log.Warn("settings of internal topic corrected: a client had created it", "topic", t.Name, "settings", fmt.Sprint(set), "error", err)
+}
+
+// createInternalTopic creates the topic of a coordinator. If there are too few brokers for its replication factor, the
+// topic gets fewer replicas.
+func (h *Handlers) createInternalTopic(ctx context.Context, name string, configs map[string]string, partitions int32, factor func(brokers int) int) error {
+	img := h.view.Image()
+	known := knownBrokers(img)
+	rf := factor(known)
+	if rf > known && known > 0 {
+		h.log.Warn("internal topic created with fewer replicas than configured, because there are too few brokers", "topic", name, "wanted", rf, "brokers", known)
+		rf = known
+	}
+	return h.createTopicNow(ctx, img, raft.NewTopic{Name: name, Internal: true, Configs: configs}, partitions, rf)
+}
+
+// createTopicNow creates a topic and waits until this broker has applied the change. It succeeds if another request has
+// created the topic meanwhile.
+func (h *Handlers) createTopicNow(ctx context.Context, img *raft.Image, t raft.NewTopic, partitions int32, rf int) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, FirstUseTimeout)
+	defer cancel()
+	t.ID = raft.NewUUID()
+	places := placer{index: &h.topicIndex, img: img}
+	if t.Assignments, err = places.place(t.Name, 0, int(partitions), rf); err != nil {
+		return err
+	}
+	err = h.view.Propose(ctx, raft.CreateTopics{Topics: []raft.NewTopic{t}})
+	if errors.Is(err, raft.TopicExists) {
+		return nil
+	}
+	if err == nil {
+		h.log.Info("topic created on its first use", "topic", t.Name, "partitions", partitions, "replicas", rf)
+	}
+	return err
+}
+
+// AutoCreate creates the missing topics of a Metadata request if that is allowed. After an error the answer has
+// UNKNOWN_TOPIC_OR_PARTITION for the topic. It returns the topics that the client may describe but not create.
+func (h *Handlers) AutoCreate(ctx context.Context, rc *request.Context, req *kmsg.MetadataRequest, changes *request.Mutations) (forbidden request.Seen[string]) {
+	if rc.Version >= 4 && !req.AllowAutoTopicCreation || !h.conf.AutoCreateTopics() {
+		return nil
+	}
+	img := h.view.Image()
+	taken := collisions{index: &h.topicIndex, img: img}
+	for i := range req.Topics {
+		name := req.Topics[i].Topic
+		if name == nil || img.Topic(*name) != nil || !h.acls.Allowed(rc, acl.Describe, acl.Topic, *name) {
+			continue
+		}
+		if !h.acls.AuthorizeTopicCreation(rc, *name) {
+			if forbidden == nil {
+				forbidden = request.Seen[string]{}
+			}
+			forbidden.Add(*name)
+			continue
+		}
+		if topicname.Check(*name) != nil || topicname.IsReserved(*name) {
+			continue
+		}
+		if other := taken.add(*name); other != "" {
+			if h.collided.Allow(h.now()) {
+				h.log.Warn("topic not created on first use: its name differs from that of an existing one only in '.' and '_'", "topic", *name, "existing", other)
+			}
+			continue
+		}
+		if changes.Take(int(h.conf.NumPartitions())) != nil {
+			continue
+		}
+		if err := h.createTopicAuto(ctx, *name); err != nil && !errors.Is(err, context.Canceled) {
+			h.log.Warn("topic not created on first use", "topic", *name, "error", err)
+			if errors.Is(err, raft.ErrNotReady) || errors.Is(err, context.DeadlineExceeded) {
+				return forbidden // the others would fail too
+			}
+		}
+	}
+	return forbidden
+}

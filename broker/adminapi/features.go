@@ -1,0 +1,66 @@
+package adminapi
+
+import (
+	"math"
+
+	"millrace/broker/config"
+	"millrace/raft"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// The names of the features. All but the first are Kafka's. Its other features are not listed, because they would promise
+// clients more than the broker supports.
+const (
+	levelFeature       = "metadata.level"                   // can only rise
+	elrFeature         = "eligible.leader.replicas.version" // KIP-966, always on
+	transactionFeature = "transaction.version"              // tells clients which protocol to use; brokers serve both at any version
+	groupFeature       = "group.version"                    // consumer groups of KIP-848
+	shareFeature       = "share.version"
+	streamsFeature     = "streams.version"
+)
+
+// feature has the versions of a feature that the broker supports, and the one that is in force.
+type feature struct {
+	name           string
+	min, max, have int16
+}
+
+// featuresOf returns the features at the metadata level of an image.
+func featuresOf(img *raft.Image) []feature {
+	all := []feature{
+		{levelFeature, 1, int16(raft.MaxLevel), int16(img.Level)},
+		{elrFeature, 1, 1, 1},
+	}
+	if img.Level >= raft.TransactionsLevel {
+		all = append(all, feature{transactionFeature, 0, config.MaxTransactionVersion, config.TransactionVersionOf(img)})
+	}
+	if img.Level >= raft.GroupsLevel {
+		all = append(all, feature{groupFeature, 0, 1, 1})
+	}
+	if img.Level >= raft.ShareGroupsLevel {
+		all = append(all, feature{shareFeature, 0, 1, 1})
+	}
+	if img.Level >= raft.StreamsGroupsLevel {
+		all = append(all, feature{streamsFeature, 0, 1, 1})
+	}
+	return all
+}
+
+// SetFeatures adds the supported and the finalized features to an answer. Versions below 4 leave out what may be off: the Java clients that
+// ask in them cannot read a lowest version of 0, and never connect (KAFKA-17492). A feature at version 0 is not finalized, as in Kafka.
+func SetFeatures(resp *kmsg.ApiVersionsResponse, img *raft.Image) {
+	for _, x := range featuresOf(img) {
+		if x.min > 0 || resp.Version >= 4 {
+			s := kmsg.NewApiVersionsResponseSupportedFeature()
+			s.Name, s.MinVersion, s.MaxVersion = x.name, x.min, x.max
+			resp.SupportedFeatures = append(resp.SupportedFeatures, s)
+		}
+		if x.have > 0 {
+			f := kmsg.NewApiVersionsResponseFinalizedFeature()
+			f.Name, f.MinVersionLevel, f.MaxVersionLevel = x.name, x.have, x.have
+			resp.FinalizedFeatures = append(resp.FinalizedFeatures, f)
+		}
+	}
+	resp.FinalizedFeaturesEpoch = int64(min(img.Index, math.MaxInt64))
+}

@@ -1,0 +1,57 @@
+// Package adminapi handles the requests that read or change the cluster's metadata: topics, settings, ACLs, users, quotas,
+// reassignments, elections and features.
+//
+// Every broker handles them. It proposes a change, and responds when it has applied the change itself, so that the client's
+// next request finds it. Handlers that take a context block, and must run on request.Workers.
+package adminapi
+
+import (
+	"log/slog"
+	"time"
+
+	"millrace/broker/config"
+	"millrace/broker/logging"
+	"millrace/broker/membership"
+	"millrace/broker/request"
+	"millrace/broker/view"
+	"millrace/raft"
+)
+
+// Options are the parts of a broker that the handlers use.
+type Options struct {
+	NodeID     int32
+	Config     *config.Broker
+	Logger     *slog.Logger
+	LogLevel   *LogLevel // the handler of Logger
+	Now        func() time.Time
+	Listeners  []config.Listener
+	View       *view.View
+	Meta       *raft.Node
+	Member     membership.Member
+	Authorizer *request.Authorizer
+}
+
+// Handlers has a method for each API. Any goroutine may call them.
+type Handlers struct {
+	nodeID    int32
+	conf      *config.Broker
+	log       *slog.Logger
+	logLevel  *LogLevel
+	now       func() time.Time
+	listeners []config.Listener
+	view      *view.View
+	meta      *raft.Node
+	member    membership.Member
+	acls      *request.Authorizer
+
+	topicIndex topicIndex
+	collided   logging.Limiter // limits the log lines about colliding topic names
+}
+
+// New returns the handlers of a broker.
+func New(o Options) *Handlers {
+	return &Handlers{
+		nodeID: o.NodeID, conf: o.Config, log: o.Logger, logLevel: o.LogLevel, now: o.Now,
+		listeners: o.Listeners, view: o.View, meta: o.Meta, member: o.Member, acls: o.Authorizer,
+	}
+}

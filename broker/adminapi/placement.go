@@ -1,0 +1,48 @@
+package adminapi
+
+import (
+	"errors"
+	"hash/fnv"
+
+	"millrace/broker/errcode"
+	"millrace/broker/request"
+	"millrace/raft"
+	"millrace/raft/controller"
+)
+
+// placer assigns replicas to the new partitions of one request. It gets the brokers' load on first use.
+type placer struct {
+	index *topicIndex
+	img   *raft.Image
+	p     *controller.Placer
+}
+
+// place assigns rf replicas to each of count new partitions of a topic that already has some; have is their number. The
+// error is for the client.
+func (p *placer) place(topic string, have, count, rf int) ([][]int32, error) {
+	if p.p == nil {
+		p.p = p.index.placer(p.img)
+	}
+	h := fnv.New64a()
+	h.Write([]byte(topic))
+	out, err := p.p.Grow(p.img.Topic(topic), count, rf, h.Sum64()+uint64(have))
+	switch {
+	case errors.Is(err, controller.ErrTooFewBrokers):
+		return nil, request.Errorf(errcode.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): The target replication factor of %d cannot be reached because only %d broker(s) are registered.", rf, rf, knownBrokers(p.img))
+	case errors.Is(err, controller.ErrNoBrokerAlive):
+		return nil, request.Errorf(errcode.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): All brokers are currently fenced.", rf)
+	}
+	return out, err
+}
+
+// knownBrokers returns the number of brokers that may get new replicas. Registered brokers that have never started count
+// too, so that topics created before all nodes have started are fully replicated later. Drained brokers do not count.
+func knownBrokers(img *raft.Image) int {
+	n := 0
+	for _, b := range img.Brokers {
+		if !b.Draining {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,150 @@
+// Package certwatch reloads the certificates of a running broker, and logs when they are about to expire.
+package certwatch
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"millrace/broker/certs"
+	"millrace/broker/membership"
+)
+
+const (
+	// Interval is the time between two checks of the files.
+	Interval = time.Minute
+	// remindEvery is the time between two log lines about a certificate that expires soon, or has expired.
+	remindEvery = 24 * time.Hour
+)
+
+// Watcher watches the certificates of one broker. Only one goroutine may call Run, Refresh and Announce.
+type Watcher struct {
+	log     *slog.Logger
+	cluster *membership.ClusterOptions // nil if the broker is standalone
+
+	mu     sync.Mutex              // guards stores
+	stores map[string]*certs.Store // by listener name
+
+	announced map[membership.Certificate]time.Time // time of the last line about each certificate
+	refused   string                               // why the cluster port's files cannot be used; "" if they can
+}
+
+// New returns a Watcher of the cluster port's certificates, if there are any. Add adds those of the listeners.
+func New(log *slog.Logger, cluster *membership.ClusterOptions) *Watcher {
+	return &Watcher{log: log, cluster: cluster, stores: map[string]*certs.Store{}}
+}
+
+// Add watches the certificates of a listener.
+func (w *Watcher) Add(listener string, s *certs.Store) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.stores[listener] = s
+}
+
+// Store returns the certificates of a listener, or nil.
+func (w *Watcher) Store(listener string) *certs.Store { return w.listeners()[listener] }
+
+func (w *Watcher) listeners() map[string]*certs.Store {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return maps.Clone(w.stores)
+}
+
+// Run reloads changed certificate files and announces their expiry, until ctx ends.
+func (w *Watcher) Run(ctx context.Context, now func() time.Time) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(w.Announce(now())):
+			w.Refresh()
+		}
+	}
+}
+
+// Dates returns when the certificates of the listeners and of the cluster port expire.
+func (w *Watcher) Dates() (all []membership.Certificate) {
+	add := func(listener string, ca bool, expires time.Time) {
+		if !expires.IsZero() {
+			all = append(all, membership.Certificate{Listener: listener, CA: ca, Expires: expires})
+		}
+	}
+	stores := w.listeners()
+	for _, name := range slices.Sorted(maps.Keys(stores)) {
+		add(name, false, stores[name].Expiry())
+		add(name, true, stores[name].TrustExpiry())
+	}
+	if c := w.cluster; c != nil && c.TLS != nil {
+		e := c.TLS.Expiry()
+		add(membership.ClusterPort, false, e.Node)
+		add(membership.ClusterPort, true, e.CA)
+	}
+	return all
+}
+
+// refreshClusterCertificates logs once that new files of the cluster port cannot be used.
+func (w *Watcher) refreshClusterCertificates() {
+	c := w.cluster
+	if c == nil || c.TLS == nil {
+		return
+	}
+	reason := ""
+	if err := c.TLS.Refresh(); err != nil {
+		reason = err.Error()
+	}
+	if reason != "" && reason != w.refused {
+		w.log.Warn("the new certificate or its key cannot be used: the old one stays in force", "listener", membership.ClusterPort, "reason", reason)
+	}
+	w.refused = reason
+}
+
+// Announce logs each certificate that expires soon or has expired: when it is first seen so, when it expires, and once
+// a day. It returns the time until the next call is due.
+func (w *Watcher) Announce(now time.Time) (next time.Duration) {
+	next = Interval
+	announced := map[membership.Certificate]time.Time{}
+	for _, c := range w.Dates() {
+		left, last := c.Expires.Sub(now), w.announced[c]
+		if left > 0 {
+			next = min(next, left)
+		}
+		what := "a certificate"
+		if c.CA {
+			what = "a CA certificate"
+		}
+		attrs := []any{"listener", c.Listener, "expires", c.Expires.UTC().Format(time.RFC3339)}
+		const advice = ": a new one in the same file is taken over within a minute"
+		switch due := now.Sub(last) >= remindEvery; {
+		case left <= 0 && (due || last.Before(c.Expires)):
+			w.log.Error(what+" has expired, and new connections fail"+advice, attrs...)
+			last = now
+		case left < membership.ExpiryWarning && due:
+			w.log.Warn(what+" ends soon, and new connections fail then"+advice, append(attrs, "days_left", int(left.Hours())/24)...)
+			last = now
+		}
+		announced[c] = last
+	}
+	w.announced = announced
+	return next
+}
+
+// Refresh reloads the files of the listeners and of the cluster port that have changed.
+func (w *Watcher) Refresh() {
+	w.refreshClusterCertificates()
+	stores := w.listeners()
+	for _, name := range slices.Sorted(maps.Keys(stores)) {
+		s := stores[name]
+		changed, err := s.Refresh()
+		if err != nil {
+			w.log.Warn("the new certificate or its key cannot be used: the old one stays in force", "listener", name, "reason", err)
+		} else if changed {
+			w.log.Info("new certificates are in force", "listener", name, "until", s.Expiry().Format(time.DateOnly))
+			for _, text := range s.Warnings() {
+				w.log.Warn(text, "listener", name)
+			}
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package coordinatorapi
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"millrace/broker/errcode"
+	"millrace/broker/peercall"
+	"millrace/broker/route"
+	"millrace/broker/txn"
+	"millrace/raft"
+	"millrace/raft/transport"
+)
+
+// methodTransactions is the method of the cluster port for messages between brokers about transactions and share groups.
+const methodTransactions = raft.FirstFreeMethod + 17
+
+// callPeer sends a message to another broker and returns the answer.
+func (h *Handlers) callPeer(ctx context.Context, broker int32, body []byte) ([]byte, error) {
+	to, ok := h.meta.Target(broker)
+	if !ok {
+		return nil, errNoPeer
+	}
+	return h.meta.Port().Call(ctx, to, methodTransactions, body)
+}
+
+var errNoPeer = errors.New("the address of the broker's cluster port is unknown")
+
+// servePeers handles the messages of other brokers.
+func (h *Handlers) servePeers() {
+	port := h.meta.Port()
+	if port == nil {
+		return // a standalone broker has no cluster port
+	}
+	port.Serve(methodTransactions, func(ctx context.Context, _ transport.Identity, body []byte) ([]byte, error) {
+		return peercall.Serve(ctx, body, h.router.Serve)
+	})
+}
+
+// routeNode implements route.Node for a running broker.
+type routeNode struct {
+	h     *Handlers
+	peers *peercall.Caller
+}
+
+func (n routeNode) Image() *raft.Image { return n.h.view.Image() }
+
+func (n routeNode) Newest(ctx context.Context) *raft.Image { return n.h.view.Newest(ctx) }
+
+func (n routeNode) Partition(topic string, index int32) (route.Partition, int16) {
+	if p := n.h.partitions.Get(topic, index); p != nil {
+		return p, errcode.None
+	}
+	return nil, n.h.view.Absent(topic, [16]byte{}, false, index)
+}
+
+func (n routeNode) OffsetsCoordinator(partition int32) *route.GroupCoordinator {
+	if c := n.h.groups.of(partition); c != nil {
+		return c.Runner
+	}
+	return nil
+}
+
+func (n routeNode) GroupCoordinator(id string) *route.GroupCoordinator {
+	if c, _ := n.h.groups.coordinatorOf(id); c != nil {
+		return c.Runner
+	}
+	return nil
+}
+
+func (n routeNode) OnTransactionalID(id string, refuse func(int16), step func(time.Time, *txn.Machine) txn.Effects) {
+	n.h.txns.at(id, refuse, step)
+}
+
+func (n routeNode) Ask(broker int32, body []byte, done func([]byte, error)) {
+	n.peers.Ask(broker, body, done)
+}
+
+func (n routeNode) Go(f func()) { n.h.workers.Await(func(context.Context) { f() }) }

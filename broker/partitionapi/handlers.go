@@ -1,0 +1,45 @@
+// Package partitionapi handles the requests about single partitions, other than those that carry records: ListOffsets,
+// OffsetForLeaderEpoch, DeleteRecords and DescribeProducers.
+//
+// The handlers block, and must run on request.Workers.
+package partitionapi
+
+import (
+	"log/slog"
+
+	"millrace/broker/config"
+	"millrace/broker/replica"
+	"millrace/broker/request"
+	"millrace/broker/view"
+	"millrace/raft"
+)
+
+// Options are the parts of a broker that the handlers use.
+type Options struct {
+	Config     *config.Broker
+	Logger     *slog.Logger
+	View       *view.View
+	Meta       *raft.Node
+	Partitions *replica.Set
+	Authorizer *request.Authorizer
+	Workers    *request.Workers
+}
+
+// Handlers has a method for each API. Any goroutine may call them.
+type Handlers struct {
+	conf       *config.Broker
+	log        *slog.Logger
+	view       *view.View
+	meta       *raft.Node
+	partitions *replica.Set
+	acls       *request.Authorizer
+	workers    *request.Workers
+}
+
+// New returns the handlers of a broker.
+func New(o Options) *Handlers {
+	return &Handlers{
+		conf: o.Config, log: o.Logger, view: o.View, meta: o.Meta, partitions: o.Partitions,
+		acls: o.Authorizer, workers: o.Workers,
+	}
+}

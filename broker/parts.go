@@ -1,0 +1,68 @@
+package broker
+
+import (
+	"millrace/broker/adminapi"
+	"millrace/broker/coordinatorapi"
+	"millrace/broker/partitionapi"
+	"millrace/broker/producerid"
+	"millrace/broker/replica"
+	"millrace/broker/share/delivery"
+	"millrace/engine"
+	"millrace/raft"
+)
+
+// openPartitions creates the partitions of an image, and the parts that handle requests for them.
+func (b *Broker) openPartitions(img *raft.Image) error {
+	o := replica.Options{
+		Engine: b.engine, NodeID: b.nodeID, Now: b.now,
+		Settings: func(img *raft.Image, topic string) *replica.Settings { return settingsOf(b.conf, img, topic) },
+		OnLead:   func(p *replica.Partition) { b.coordinators.Lead(p) },
+		OnResign: func(p *replica.Partition) {
+			b.shares.Resign(p)
+			b.coordinators.Resign(p)
+		},
+	}
+	b.member.ReplicaOptions(&o)
+	b.partitions = replica.NewSet(o)
+	b.view.Serve(b.partitions, b.advertised)
+	b.openHandlers(img)
+	if err := b.partitions.Apply(img); err != nil {
+		return err
+	}
+	for _, l := range b.partitions.Stray() {
+		b.log.Warn("log on disk belongs to no topic: kept, not served", "topic_id", raft.UUID(l.TopicID()), "partition", l.Partition())
+	}
+	b.applyIndex(img.Index)
+	return nil
+}
+
+// openHandlers creates the parts in the dispatch table. The broker is registered, and leads no partition yet.
+func (b *Broker) openHandlers(img *raft.Image) {
+	b.admin = adminapi.New(adminapi.Options{
+		NodeID: b.nodeID, Config: b.conf, Logger: b.log, LogLevel: b.opts.logLevel, Now: b.now, Listeners: b.opts.Listeners,
+		View: b.view, Meta: b.meta, Member: b.member, Authorizer: b.acls,
+	})
+	b.partitionAPI = partitionapi.New(partitionapi.Options{
+		Config: b.conf, Logger: b.log, View: b.view, Meta: b.meta, Partitions: b.partitions, Authorizer: b.acls, Workers: b.workers,
+	})
+	reserve := producerid.InMetadata(b.view, b.nodeID, b.brokerEpoch)
+	if b.opts.reserveIDs != nil {
+		reserve = b.opts.reserveIDs(reserve)
+	}
+	b.producerIDs = producerid.New(reserve, b.workers, b.log)
+	b.coordinators = coordinatorapi.New(coordinatorapi.Options{
+		NodeID: b.nodeID, Config: b.conf, Logger: b.log, Now: b.now, Image: img, View: b.view, Meta: b.meta, Partitions: b.partitions,
+		Storage: b.engine, Repaired: b.repairedLogs(), Authorizer: b.acls, Admin: b.admin, ProducerIDs: b.producerIDs,
+		Workers: b.workers, Loaders: b.loaders, AdjustGroups: b.opts.groups,
+	})
+	b.shares = delivery.New(b.shareOptions())
+}
+
+// repairedLogs returns the logs in which recovery found damage at this start, so that newer records may be missing. A node of
+// a cluster has none: a leader fills such a log up, or its loss is part of the metadata (replica.Partition.LostSince).
+func (b *Broker) repairedLogs() []*engine.Log {
+	if b.member.MayBeBehind() {
+		return nil
+	}
+	return b.engine.Recovery().Repaired
+}

@@ -1,0 +1,125 @@
+package request
+
+import (
+	"context"
+	"errors"
+
+	"millrace/broker/config"
+	"millrace/broker/errcode"
+	"millrace/broker/replica"
+	"millrace/engine"
+	"millrace/engine/producer"
+	"millrace/raft"
+)
+
+// CodeOf returns the Kafka error code for an error of the engine or of package replica. AdminCode adds those of the
+// metadata.
+func CodeOf(err error) int16 {
+	switch {
+	case err == nil:
+		return errcode.None
+	case errors.Is(err, replica.ErrNotLeader):
+		return errcode.NotLeaderOrFollower
+	case errors.Is(err, replica.ErrFencedEpoch), errors.Is(err, engine.ErrStaleEpoch):
+		return errcode.FencedLeaderEpoch
+	case errors.Is(err, replica.ErrUnknownEpoch):
+		return errcode.UnknownLeaderEpoch
+	case errors.Is(err, replica.ErrTimedOut):
+		return errcode.RequestTimedOut
+	case errors.Is(err, replica.ErrNotAvailable):
+		return errcode.OffsetNotAvailable
+	case errors.Is(err, replica.ErrNotEnoughAfter):
+		return errcode.NotEnoughReplicasAfterAppend
+	case errors.Is(err, replica.ErrStopped):
+		return errcode.KafkaStorageError
+	case errors.Is(err, replica.ErrNotEnough):
+		return errcode.NotEnoughReplicas
+	case errors.Is(err, replica.ErrPartitionGone), errors.Is(err, engine.ErrDropped):
+		return errcode.UnknownTopicOrPartition
+	case errors.Is(err, engine.ErrOffsetOutOfRange):
+		return errcode.OffsetOutOfRange
+	case errors.Is(err, engine.ErrTooLarge):
+		return errcode.MessageTooLarge
+	case errors.Is(err, producer.ErrOutOfOrderSequence):
+		return errcode.OutOfOrderSequenceNumber
+	case errors.Is(err, producer.ErrInvalidEpoch):
+		return errcode.InvalidProducerEpoch
+	case errors.Is(err, producer.ErrInvalidTxnState):
+		return errcode.InvalidTxnState
+	case errors.Is(err, producer.ErrCoordinatorFenced):
+		return errcode.TransactionCoordinatorFenced
+	case errors.Is(err, producer.ErrNotAdmitted), errors.Is(err, producer.ErrStaleAdmission):
+		return errcode.NotEnoughReplicas // retriable
+	case errors.Is(err, producer.ErrOlderOpen):
+		return errcode.TransactionAbortable
+	case errors.Is(err, engine.ErrDiskFull), errors.Is(err, engine.ErrFailed), errors.Is(err, engine.ErrQuarantined):
+		return errcode.KafkaStorageError
+	default:
+		return errcode.UnknownServerError
+	}
+}
+
+// AdminCode returns the Kafka error code for an error of an admin request.
+func AdminCode(err error) int16 {
+	var f *Error
+	var c raft.Code
+	var i *config.Invalid
+	switch {
+	case errors.As(err, &f):
+		return f.Code
+	case errors.As(err, &i) && i.Malformed:
+		return errcode.InvalidRequest
+	case errors.Is(err, config.ErrInvalid):
+		return errcode.InvalidConfig
+	case errors.As(err, &c):
+		return metadataCode(c)
+	case errors.Is(err, raft.ErrCommandTooLarge):
+		return errcode.PolicyViolation
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, raft.ErrOutcomeUnknown):
+		return errcode.RequestTimedOut
+	case errors.Is(err, raft.ErrNotReady), errors.Is(err, raft.ErrClosed), errors.Is(err, engine.ErrClosed):
+		return errcode.NotController
+	default:
+		return CodeOf(err)
+	}
+}
+
+// metadataCode returns the Kafka error code for a refusal by the metadata.
+func metadataCode(c raft.Code) int16 {
+	switch c {
+	case raft.OK:
+		return errcode.None
+	case raft.InvalidCommand:
+		return errcode.InvalidRequest
+	case raft.TopicExists:
+		return errcode.TopicAlreadyExists
+	case raft.UnknownTopic, raft.UnknownPartition:
+		return errcode.UnknownTopicOrPartition
+	case raft.InvalidReplicaAssignment:
+		return errcode.InvalidReplicaAssignment
+	case raft.InvalidPartitions:
+		return errcode.InvalidPartitions
+	case raft.LimitExceeded:
+		return errcode.PolicyViolation
+	case raft.ConfigMismatch:
+		return errcode.NotController // every admin client retries after this code
+	case raft.UnsupportedLevel:
+		return errcode.UnsupportedVersion
+	case raft.UnknownBroker:
+		return errcode.BrokerIDNotRegistered
+	case raft.LevelNotSupported:
+		return errcode.FeatureUpdateFailed
+	case raft.NoReassignment:
+		return errcode.NoReassignmentInProgress
+	case raft.UnknownUser:
+		return errcode.ResourceNotFound
+	case raft.EligibleLeaderMissing:
+		return errcode.EligibleLeadersNotAvailable
+	case raft.ElectionNotNeeded:
+		return errcode.ElectionNotNeeded
+	case raft.NotFormed, raft.Halted:
+		return errcode.NotController
+	default:
+		return errcode.UnknownServerError
+	}
+}
