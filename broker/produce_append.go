@@ -53,38 +53,15 @@ func (p *produceRequest) appendPart() (later func(ready func())) {
 	i := len(p.results) - 1
 	r := &p.results[i]
 	at := &p.topics[len(p.topics)-1]
-	if p.refuse != 0 {
-		p.reject(r, p.refuse, "")
-		return nil
-	}
-	t := at.parts
-	if at.write == unasked {
-		at.write = p.b.topicVerdict(p.s, acl.Write, t, at.name, p.version >= 13)
-	}
-	if at.write == refused {
-		p.reject(r, errcode.TopicAuthorizationFailed, "")
-		return nil
-	}
-	var part *replica.Partition
-	if t != nil {
-		part = t.Partition(r.Partition)
-	}
+	part, later := p.findPart(at, r)
 	if part == nil {
-		if later := p.catchUp(at, r.Partition); later != nil {
-			return later
-		}
-		p.reject(r, p.b.view.Absent(at.name, at.id, p.version >= 13, r.Partition), "")
-		return nil
-	}
-	if t.Internal {
-		p.reject(r, errcode.InvalidTopicException, "clients may not write to an internal topic")
-		return nil
+		return later
 	}
 	var h batch.Header
 	switch {
 	case staged == nil:
 		var ok bool
-		if h, later, ok = p.check(t.Settings(), r); !ok {
+		if h, later, ok = p.check(at.parts.Settings(), r); !ok {
 			return later
 		}
 	case staged.err != nil:
@@ -116,42 +93,72 @@ func (p *produceRequest) appendPart() (later func(ready func())) {
 		}
 		return p.stage(part.Log(), h)
 	}
+	return p.append(part, i, &h, admission)
+}
+
+// findPart returns the partition of a result if the client may write to it. Otherwise it rejects the batch, or returns later
+// if newer metadata may help.
+func (p *produceRequest) findPart(at *produceTopic, r *wire.ProduceResult) (part *replica.Partition, later func(ready func())) {
+	if p.refuse != 0 {
+		p.reject(r, p.refuse, "")
+		return nil, nil
+	}
+	t := at.parts
+	if at.write == unasked {
+		at.write = p.b.topicVerdict(p.s, acl.Write, t, at.name, p.version >= 13)
+	}
+	if at.write == refused {
+		p.reject(r, errcode.TopicAuthorizationFailed, "")
+		return nil, nil
+	}
+	if t != nil {
+		part = t.Partition(r.Partition)
+	}
+	if part == nil {
+		if later := p.catchUp(at, r.Partition); later != nil {
+			return nil, later
+		}
+		p.reject(r, p.b.view.Absent(at.name, at.id, p.version >= 13, r.Partition), "")
+		return nil, nil
+	}
+	if t.Internal {
+		p.reject(r, errcode.InvalidTopicException, "clients may not write to an internal topic")
+		return nil, nil
+	}
+	return part, nil
+}
+
+// append appends the checked batch of result i, which is the newest one. If it has to wait, it returns later.
+func (p *produceRequest) append(part *replica.Partition, i int, h *batch.Header, admission *producer.Admission) (later func(ready func())) {
 	var waiter replica.AckWaiter
 	if p.acks != 0 {
 		waiter = p
 		p.pending.Add(1)
 	}
-	if part.Log().Shard().Driver() != any(p.conn.Loop()) {
+	local := part.Log().Shard().Driver() == any(p.conn.Loop())
+	if !local {
 		p.remote.Store(true)
 	}
-	res, acked, err := part.Append(engine.AppendRequest{
-		Batch: p.part.Records, Header: h, Admission: admission, NoKick: part.Log().Shard().Driver() == any(p.conn.Loop()),
-	}, p.wait, waiter, i)
-	switch {
-	case errors.Is(err, engine.ErrBusy):
-		if waiter != nil {
-			p.pending.Add(-1)
-		}
-		return part.Log().OnRoom
-	case err != nil:
-		if waiter != nil {
-			p.pending.Add(-1)
-		}
-		if errors.Is(err, replica.ErrNotLeader) {
-			if later := p.catchUp(at, r.Partition); later != nil {
-				return later
-			}
-		}
-		p.rejectAppend(r, err)
-		return nil
-	}
-	r.BaseOffset, r.LogStartOffset = res.BaseOffset, res.LogStart
-	if h.LogAppendTime() {
-		r.LogAppendMillis = res.AppendTime // for a duplicate, the time of the original
-	}
-	if acked && waiter != nil {
+	res, acked, err := part.Append(engine.AppendRequest{Batch: p.part.Records, Header: *h, Admission: admission, NoKick: local}, p.wait, waiter, i)
+	if waiter != nil && (acked || err != nil) {
 		p.pending.Add(-1)
 	}
+	r := &p.results[i]
+	switch {
+	case err == nil:
+		r.BaseOffset, r.LogStartOffset = res.BaseOffset, res.LogStart
+		if h.LogAppendTime() {
+			r.LogAppendMillis = res.AppendTime // for a duplicate, the time of the original
+		}
+		return nil
+	case errors.Is(err, engine.ErrBusy):
+		return part.Log().OnRoom
+	case errors.Is(err, replica.ErrNotLeader):
+		if later := p.catchUp(&p.topics[len(p.topics)-1], r.Partition); later != nil {
+			return later
+		}
+	}
+	p.rejectAppend(r, err)
 	return nil
 }
 

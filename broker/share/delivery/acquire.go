@@ -77,8 +77,8 @@ const (
 // acquireFrom reads some batches from an offset on and gives their records to a member. reading must be held.
 func (q *Queue) acquireFrom(from, upTo int64, want Want) (records []byte, got []share.Range, code int16) {
 	size := min(want.Bytes, max(readMin, want.Records*recordBytes))
-	spans, info, err := q.part.Log().Read(engine.ReadRequest{Offset: from, UpTo: upTo, MaxBytes: size, MinOne: true, MayBlock: true}, nil)
-	if err != nil || info.Bytes == 0 {
+	spans, found, err := q.part.Read(engine.ReadRequest{Offset: from, UpTo: upTo, MaxBytes: size, MinOne: true, MayBlock: true}, q.committed, nil)
+	if err != nil || found.Bytes == 0 {
 		if errors.Is(err, engine.ErrOffsetOutOfRange) {
 			return nil, nil, errcode.None // retention has deleted the records; the next call begins at the new log start offset
 		}
@@ -88,7 +88,7 @@ func (q *Queue) acquireFrom(from, upTo int64, want Want) (records []byte, got []
 	if err != nil {
 		return nil, nil, q.o.Code(err)
 	}
-	batches, ends, err := q.batches(raw, from, info.NextOffset)
+	batches, ends, err := listBatches(raw, found.Aborted)
 	if err != nil {
 		return nil, nil, errcode.CorruptMessage
 	}
@@ -105,13 +105,10 @@ func (q *Queue) acquireFrom(from, upTo int64, want Want) (records []byte, got []
 	return cutBatches(raw, batches, ends, got), share.SplitRanges(got, batches, want.Size), errcode.None
 }
 
-// batches returns the batches of raw, and the position where each of them ends.
-func (q *Queue) batches(raw []byte, from, to int64) (list []share.Batch, ends []int, err error) {
+// listBatches returns the batches of raw, and the position where each of them ends. The batches of the aborted transactions
+// in coming are hidden.
+func listBatches(raw []byte, coming []engine.AbortedTxn) (list []share.Batch, ends []int, err error) {
 	aborted := map[int64]bool{} // producers with an aborted transaction at the current position
-	var coming []engine.AbortedTxn
-	if q.committed {
-		coming = q.part.Log().AbortedTxns(from, to)
-	}
 	for at := 0; at < len(raw); {
 		h, err := batch.ParseHeader(raw[at:])
 		if err != nil {
