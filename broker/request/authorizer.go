@@ -76,7 +76,7 @@ func (a *Authorizer) WarnLockedOut(conf *config.Broker) {
 }
 
 // Authorize reports whether the client of a request has a permission on a resource. If not, it counts and logs a denial. Without an
-// Authorizer all clients have all permissions.
+// authorizer all clients have all permissions.
 func (a *Authorizer) Authorize(rc *Context, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
 	if a.Allowed(rc, op, kind, name) {
 		return true

@@ -11,6 +11,7 @@ import (
 	groupshare "millrace/broker/group/share"
 	"millrace/broker/recordlog"
 	"millrace/broker/replica"
+	"millrace/broker/topicname"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -89,8 +90,8 @@ type groupWorld struct {
 func (w *world) join() {
 	g := &groupWorld{w: w, topic: w.plan.topics[0], pause: time.Duration(w.rng.IntN(2)) * time.Second, inline: 1000 * w.rng.IntN(2)}
 	w.groups = g
-	w.create(&topicPlan{name: offsetsTopic, partitions: 1, rf: 3, minISR: 2, internal: true})
-	g.offsets = w.ledger.named(offsetsTopic, 0)
+	w.create(&topicPlan{name: topicname.Offsets, partitions: 1, rf: 3, minISR: 2, internal: true})
+	g.offsets = w.ledger.named(topicname.Offsets, 0)
 	g.readers = newConsumerGroup(g)
 	w.after(0, newClassicMember(g.readers).run)
 	g.sharers = newShareGroup(g)

@@ -12,6 +12,7 @@ import (
 	"millrace/broker/coordinator"
 	"millrace/broker/group"
 	"millrace/broker/replica"
+	"millrace/broker/route"
 	"millrace/broker/share/delivery"
 	"millrace/broker/txn"
 	"millrace/engine"
@@ -61,6 +62,8 @@ type node struct {
 	// The coordinators of all transactional ids, and of all groups, while it leads their partitions.
 	coordinator *coordinator.Runner[*txn.Machine]
 	groups      *coordinator.Runner[*group.Machine]
+	router      *route.Router
+	marking     bool             // the router is sending markers
 	topics      *raft.TopicView  // of the groups
 	shares      *delivery.Shares // of share groups in the partitions that it leads
 }
@@ -304,6 +307,7 @@ func (n *node) follow() {
 	first := n.set == nil
 	if first {
 		n.streams = newStreams(n)
+		n.openRouter()
 		n.set = replica.NewSet(replica.Options{
 			Engine: n.e, NodeID: n.id, Settings: n.settings, Now: n.w.wall, Replicator: n.streams.replicator(),
 			Lease:        func() bool { return n.lease.Valid(n.w.now) },

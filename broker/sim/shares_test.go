@@ -4,22 +4,18 @@ import (
 	"time"
 
 	"millrace/broker/config"
-	"millrace/broker/coordinator"
-	"millrace/broker/group"
-	"millrace/broker/group/record"
 	"millrace/broker/replica"
+	"millrace/broker/request"
 	"millrace/broker/share"
 	"millrace/broker/share/delivery"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The broker's part of share groups on the leaders of partitions. See broker/shares.go, share_state.go and api_share_fetch.go.
+// The broker's part of share groups on the leaders of partitions. See broker/shares.go and api_share_fetch.go.
 
 func (n *node) openShares() {
 	n.shares = delivery.New(delivery.Options{
 		Limits: share.SessionLimits{Sessions: 100, Places: 100, AllPlaces: 10_000},
-		Now:    n.w.wall, Settings: func(string) config.ShareGroup { return n.w.groups.sharers.settings }, Ask: n.askShareState, Code: codeOf,
+		Now:    n.w.wall, Settings: func(string) config.ShareGroup { return n.w.groups.sharers.settings }, Ask: n.router.AskShareState, Code: request.CodeOf,
 		Find: func(at share.Place) (*replica.Partition, int16) {
 			if t := n.set.TopicByID(at.Topic); t != nil && t.Partition(at.Partition) != nil {
 				return t.Partition(at.Partition), codeNone
@@ -30,35 +26,6 @@ func (n *node) openShares() {
 		After: func(pause time.Duration, f func()) { n.after(pause, f) },
 	})
 	n.every(50*ms, n.shares.Tick)
-}
-
-// askShareState asks the coordinator of a share group to load or to save its state. Now and then it gives up early, and the question arrives
-// after later ones.
-func (n *node) askShareState(q *delivery.Question, done func(delivery.Answer)) {
-	patience := 2 * time.Second
-	if n.w.chance(map[bool]int{false: 10, true: 60}[n.w.plan.hasty]) {
-		patience = n.w.between(0, 20*ms)
-	}
-	var state *record.ShareState
-	n.peer(n.w.groups.offsets, patience, func(to *node, answer func(int16)) {
-		runAt(to.groups, func(now time.Time, s *group.Machine, token any) coordinator.Effects {
-			if q.Save == nil {
-				return s.LoadShareState(now, token, q.Group, q.Topic, q.Partition, q.LeaderEpoch)
-			}
-			return s.SaveShareState(now, token, q.Group, q.Topic, q.Partition, q.Save)
-		}, func(r kmsg.Response, code int16) {
-			if code == codeNone {
-				a := r.(*group.ShareState)
-				code, state = a.Code, a.State
-			}
-			answer(code)
-		})
-	}, func(code int16) {
-		if code == codeNoAnswer {
-			code = codeNotAvailable
-		}
-		done(delivery.Answer{Code: code, State: state})
-	})
 }
 
 // sharedFetch is a ShareFetch for one partition of a session.

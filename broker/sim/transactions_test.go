@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -12,6 +11,9 @@ import (
 	"millrace/broker/group"
 	"millrace/broker/recordlog"
 	"millrace/broker/replica"
+	"millrace/broker/request"
+	"millrace/broker/route"
+	"millrace/broker/topicname"
 	"millrace/broker/txn"
 	"millrace/engine"
 	"millrace/engine/batch"
@@ -20,13 +22,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The broker's part of transactions: coordinators, which run in the nodes that lead their partition, markers, and the question that a leader
-// asks before it takes the first batch. See broker/transactions.go, txn_markers.go and produce_transaction.go.
-
-const (
-	stateTopic   = "__transaction_state"
-	offsetsTopic = "__consumer_offsets"
-)
+// Transactions: the coordinators, which run in the nodes that lead their partition, and the handling of transactional batches
+// (see broker/produce_transaction.go). The messages between them are those of package route.
 
 // Error codes that the broker gives for them.
 const (
@@ -36,13 +33,11 @@ const (
 	codeLoading            int16 = 14
 	codeNotAvailable       int16 = 15
 	codeNotCoordinator     int16 = 16
-	codeNotEnough          int16 = 19
 	codeUnknownMember      int16 = 25
 	codeOutOfOrder         int16 = 45
 	codeInvalidEpoch       int16 = 47
 	codeInvalidState       int16 = 48
 	codeInvalidProducer    int16 = 49
-	codeOtherCoordinator   int16 = 52
 	codeFenced             int16 = 90
 	codeFencedMember       int16 = 110
 	codeUnreleasedInstance int16 = 111
@@ -50,21 +45,6 @@ const (
 	codeNoSession          int16 = 122
 	codeSessionEpoch       int16 = 123
 )
-
-func codeOf(err error) int16 {
-	for code, reason := range map[int16]error{
-		codeOutOfOrder: sequence.ErrOutOfOrderSequence, codeInvalidEpoch: sequence.ErrInvalidEpoch, codeInvalidState: sequence.ErrInvalidTxnState,
-		codeOtherCoordinator: sequence.ErrCoordinatorFenced, codeAbortable: sequence.ErrOlderOpen,
-	} {
-		if errors.Is(err, reason) {
-			return code
-		}
-	}
-	if err != nil {
-		return codeNotLeader
-	}
-	return codeNone
-}
 
 // missingRule is a rule of transactions that the simulation itself leaves out, in place of the product, for a negative control.
 type missingRule uint8
@@ -119,10 +99,10 @@ func (w *world) transact() {
 	t := &txnWorld{w: w, ids: 1 << 30, marked: map[marked]bool{}, holders: map[string]holder{}}
 	w.txns = t
 	pages := slices.Clone(w.ledger.order)
-	for _, name := range []string{stateTopic, offsetsTopic} {
+	for _, name := range []string{topicname.TransactionState, topicname.Offsets} {
 		w.create(&topicPlan{name: name, partitions: 1, rf: 3, minISR: 2, internal: true})
 	}
-	t.state, t.offsets = w.ledger.named(stateTopic, 0), w.ledger.named(offsetsTopic, 0)
+	t.state, t.offsets = w.ledger.named(topicname.TransactionState, 0), w.ledger.named(topicname.Offsets, 0)
 	for i := range 3 {
 		c := &txnClient{requests: newRequests(w), t: t, number: i, id: fmt.Sprint("id-", i%2), newer: w.chance(60) && !w.plan.older, pages: pages, producer: -1}
 		t.clients = append(t.clients, c) // the first and the last one have the same id, and fence each other
@@ -138,9 +118,9 @@ func (w *world) transact() {
 // coordinates begins a coordinator when the node leads the partition of its log.
 func (n *node) coordinates(p *replica.Partition) {
 	switch p.Topic {
-	case stateTopic:
+	case topicname.TransactionState:
 		n.coordinateTransactions(p)
-	case offsetsTopic:
+	case topicname.Offsets:
 		n.coordinateGroups(p)
 	}
 }
@@ -159,8 +139,12 @@ func (n *node) coordinateTransactions(p *replica.Partition) {
 	}
 	c = coordinator.New(log, coordinator.Options[*txn.Machine]{
 		New: func() *txn.Machine { return txn.NewMachine(cfg) }, Now: n.w.wall, Code: func(error) int16 { return codeNotCoordinator },
-		Go:     func(load func()) { n.after(n.w.between(0, 100*ms), load) },
-		Call:   func(call any) { n.after(0, func() { n.mark(c, call) }) },
+		Go: func(load func()) { n.after(n.w.between(0, 100*ms), load) },
+		Call: func(call any) {
+			if m, ok := call.(*txn.Markers); ok {
+				n.after(0, func() { n.sendMarkers(c, m) })
+			}
+		},
 		Logger: slog.New(slog.DiscardHandler),
 	})
 	n.coordinator = c
@@ -171,21 +155,15 @@ func (n *node) resigns(p *replica.Partition) {
 	if n.shares != nil {
 		n.shares.Resign(p)
 	}
-	if p.Topic == stateTopic && n.coordinator != nil {
+	if p.Topic == topicname.TransactionState && n.coordinator != nil {
 		n.coordinator.Stop()
 		n.coordinator = nil
 	}
-	if p.Topic == offsetsTopic && n.groups != nil {
+	if p.Topic == topicname.Offsets && n.groups != nil {
 		n.groups.Stop()
 		n.groups = nil
 	}
 }
-
-// replyTo is a request at a coordinator.
-type replyTo func(kmsg.Response)
-
-// Reply implements coordinator.Caller.
-func (f replyTo) Reply(r kmsg.Response) { f(r) }
 
 type txnStep func(now time.Time, s *txn.Machine, token any) coordinator.Effects
 
@@ -195,130 +173,20 @@ func runAt[M coordinator.Machine](c *coordinator.Runner[M], step func(now time.T
 		answer(nil, codeNotCoordinator)
 		return
 	}
-	token := replyTo(func(r kmsg.Response) { answer(r, codeNone) })
+	token := coordinator.ReplyTo(func(r kmsg.Response) { answer(r, codeNone) })
 	if code := c.Run(func(now time.Time, m M) coordinator.Effects { return step(now, m, token) }); code != codeNone {
 		answer(nil, code)
 	}
 }
 
-// peer has another node do something, if the network lets it. then is called once in this process, with codeNoAnswer if there was none.
-func (n *node) peer(p *partLedger, patience time.Duration, do func(to *node, answer func(code int16)), then func(code int16)) {
-	done, inc := false, n.inc
-	once := func(code int16) {
-		if !done && n.inc == inc {
-			done = true
-			then(code)
-		}
-	}
-	n.after(patience, func() { once(codeNoAnswer) })
-	rp := n.w.log.At(n.follows).TopicByID(p.topicID).Partition(p.id.index)
-	if rp == nil || n.w.node(rp.Leader) == nil {
-		return
-	}
-	to := n.w.node(rp.Leader)
-	n.w.net.send(n, to, func() {
-		do(to, func(code int16) { n.w.net.send(to, n, func() { once(code) }) })
-	})
-}
-
-// mark has the markers of a transaction written.
-func (n *node) mark(c *coordinator.Runner[*txn.Machine], call any) {
-	m, ok := call.(*txn.Markers)
-	if !ok {
-		return
-	}
-	marker := sequence.Marker{Transaction: sequence.Transaction(m.Transaction), MarkerEpoch: m.MarkerEpoch, Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch}
-	for _, p := range m.Partitions {
-		page := n.w.ledger.named(p.Topic, p.Partition)
-		send := func() {
-			n.peer(page, 2*time.Second, func(to *node, answer func(int16)) { to.endTransaction(page, marker, answer) }, func(code int16) {
-				n.w.tracef("node %d hears of the marker of %+v for %s: %d", n.id, marker, page, code)
-				c.Run(func(now time.Time, s *txn.Machine) coordinator.Effects {
-					return s.MarkerAnswered(now, m, p, code)
-				})
-			})
-		}
-		if n.w.plan.lateMarkers > 0 && n.w.chance(n.w.plan.lateMarkers) {
-			n.after(n.w.between(0, time.Second), send)
-			continue
-		}
-		send()
-	}
-}
-
-// endTransaction is the broker's.
-func (n *node) endTransaction(page *partLedger, m sequence.Marker, answer func(int16)) {
-	if n.set == nil || n.replica(page) == nil {
-		answer(codeNotLeader)
-		return
-	}
-	if page == n.w.txns.offsets {
-		n.endOffsets(m, answer)
-		return
-	}
-	p := n.replica(page)
-	ended := func(err error) {
-		if err == nil {
-			n.w.txns.marked[marked{page, m.Transaction}] = true
-		}
-		answer(codeOf(err))
-	}
-	acked, err := p.EndTransaction(&m, &acker{n: n, then: ended}, 0)
-	switch {
-	case errors.Is(err, engine.ErrBusy):
-		inc := n.inc
-		p.Log().OnRoom(func() { n.w.after(0, func() { n.run(inc, func() { n.endTransaction(page, m, answer) }) }) })
-	case err != nil || acked:
-		ended(err)
-	}
-}
-
-// endOffsets ends a transaction in the partition of the groups, whose coordinator writes the marker.
-func (n *node) endOffsets(m sequence.Marker, answer func(int16)) {
-	if n.groups == nil {
-		answer(codeNotCoordinator)
-		return
-	}
-	token := replyTo(func(r kmsg.Response) { answer(r.(*kmsg.EndTxnResponse).ErrorCode) })
-	marker := group.Marker{Transaction: group.Transaction(m.Transaction), MarkerEpoch: m.MarkerEpoch, Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch}
-	if code := n.groups.Run(func(now time.Time, s *group.Machine) coordinator.Effects { return s.EndTransaction(now, token, marker) }); code != codeNone {
-		answer(code)
-	}
-}
-
 // commitOffset takes an offset that a transaction commits.
-func (n *node) commitOffset(c *txnClient, version int16, req *kmsg.TxnOffsetCommitRequest, answer func(int16)) {
+func (n *node) commitOffset(version int16, req *kmsg.TxnOffsetCommitRequest, answer func(int16)) {
 	if n.groups == nil {
 		answer(codeNotCoordinator)
 		return
 	}
-	n.ask(c, req.ProducerID, req.ProducerEpoch, n.w.txns.offsets, func(t txn.Transaction, code int16) {
-		if code != codeNone || n.groups == nil {
-			answer(max(code, codeNotEnough))
-			return
-		}
-		token := replyTo(func(r kmsg.Response) { answer(r.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode) })
-		if code := n.groups.Run(func(now time.Time, s *group.Machine) coordinator.Effects {
-			return s.TxnOffsetCommit(now, token, version, req, group.Transaction(t))
-		}); code != codeNone {
-			answer(code)
-		}
-	})
-}
-
-// ask asks the coordinator whether a partition belongs to a producer's transaction, or has it added.
-func (n *node) ask(c *txnClient, producerID int64, epoch int16, page *partLedger, then func(t txn.Transaction, code int16)) {
-	q := &txn.Question{ID: c.id, ProducerID: producerID, Epoch: epoch, Add: c.newer, Partitions: []txn.Partition{{Topic: page.id.topic, Partition: page.id.index}}}
-	var t txn.Transaction
-	n.peer(n.w.txns.state, 2*time.Second, func(to *node, reply func(int16)) {
-		runAt(to.coordinator, func(now time.Time, s *txn.Machine, token any) coordinator.Effects { return s.Ask(now, token, q) }, func(r kmsg.Response, code int16) {
-			if code == codeNone {
-				a := r.(*txn.Answer)
-				t, code = a.Transaction, a.Codes[0]
-			}
-			reply(code)
-		})
-	}, func(code int16) { then(t, code) })
+	to := coordinator.ReplyTo(func(r kmsg.Response) { answer(r.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode) })
+	n.router.CommitOffsets(n.groups, version, req, to, answer)
 }
 
 // handleTransactional takes a batch. Before the first one of a transaction it asks the coordinator.
@@ -333,15 +201,15 @@ func (n *node) handleTransactional(c *txnClient, b *txnBatch, answer func(int16)
 		return
 	}
 	epoch, _ := p.LeaderEpoch()
-	n.ask(c, b.h.ProducerID, b.h.ProducerEpoch, b.page, func(t txn.Transaction, code int16) {
-		switch code {
-		case codeNone:
-			n.appendTransactional(p, b, &sequence.Admission{Transaction: sequence.Transaction(t), LeaderEpoch: epoch, RaisesEpoch: c.newer}, answer)
-		case codeNoAnswer:
-			answer(codeNotEnough)
-		default:
-			answer(code)
-		}
+	q := txn.Question{ID: c.id, ProducerID: b.h.ProducerID, Epoch: b.h.ProducerEpoch, Add: c.newer, Partitions: []txn.Partition{{Topic: b.page.id.topic, Partition: b.page.id.index}}}
+	n.router.AskTransaction(q, func(a route.Confirmation) {
+		n.after(0, func() { // a broker continues on the connection's event loop
+			if a.Codes[0] != codeNone {
+				answer(a.Codes[0])
+				return
+			}
+			n.appendTransactional(p, b, &sequence.Admission{Transaction: a.Transaction, LeaderEpoch: epoch, RaisesEpoch: c.newer}, answer)
+		})
 	})
 }
 
@@ -352,7 +220,7 @@ func (n *node) appendTransactional(p *replica.Partition, b *txnBatch, a *sequenc
 		if err == nil {
 			b.base, b.epoch = res.BaseOffset, epoch
 		}
-		answer(codeOf(err))
+		answer(request.CodeOf(err))
 	}
 	res, done, err := p.Append(engine.AppendRequest{Batch: b.raw, Header: b.h, Admission: a},
 		replica.Acks{All: true, Deadline: (n.w.now + 2*time.Second).Nanoseconds()}, &acker{n: n, then: acked}, 0)

@@ -6,6 +6,7 @@ import (
 
 	"millrace/broker/coordinator"
 	"millrace/broker/group"
+	"millrace/broker/topicname"
 	"millrace/broker/txn"
 	"millrace/engine/batch"
 
@@ -222,7 +223,7 @@ func (c *txnClient) addOffsets() {
 	req := kmsg.NewPtrAddOffsetsToTxnRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = c.id, c.producer, c.epoch, c.group()
 	c.coordinate(func(now time.Time, s *txn.Machine, token any) coordinator.Effects {
-		return s.AddOffsetsToTxn(now, token, 3, req, txn.Partition{Topic: offsetsTopic})
+		return s.AddOffsetsToTxn(now, token, 3, req, txn.Partition{Topic: topicname.Offsets})
 	}, func(r kmsg.Response) int16 { return r.(*kmsg.AddOffsetsToTxnResponse).ErrorCode },
 		func(code int16) { c.after(code, c.write, c.addOffsets) })
 }
@@ -241,7 +242,7 @@ func (c *txnClient) commitOffset() {
 	t.Topic, t.Partitions = "input", append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
 	sent := c.w.now
-	c.request(c.t.offsets, func(n *node, answer func(int16)) { n.commitOffset(c, version, req, answer) }, func(code int16) {
+	c.request(c.t.offsets, func(n *node, answer func(int16)) { n.commitOffset(version, req, answer) }, func(code int16) {
 		if c.x.kept = code == codeNone; c.x.kept {
 			c.accepted("offset", sent)
 		}
