@@ -134,3 +134,21 @@ func TestOldClientsSeeNoFeatureThatMayBeOff(t *testing.T) {
 		}
 	}
 }
+
+// Kafbat UI chooses its screens by metadata.version, and kafka-features.sh upgrade --release-version names every feature.
+func TestClusterHasTheFeaturesOfKafkaRelease43(t *testing.T) {
+	a := newAPICaller(t)
+	for name, want := range map[string]int16{
+		"metadata.version": 30, "kraft.version": 1, transactionFeature: 2, groupFeature: 1, elrFeature: 1, shareFeature: 1, streamsFeature: 1,
+	} {
+		if have, _ := a.finalized(name); have != want {
+			t.Errorf("%s is %d, want %d", name, have, want)
+		}
+		if code := a.updateFeature(name, want, 1); code != errcode.None {
+			t.Errorf("%s: error code %d", name, code)
+		}
+	}
+	if code := a.updateFeature("metadata.version", 29, unsafeDowngrade); code != errcode.InvalidUpdateVersion {
+		t.Errorf("a downgrade: error code %d", code)
+	}
+}

@@ -9,8 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The names of the features. All but the first are Kafka's. Its other features are not listed, because they would promise
-// clients more than the broker supports.
+// The names of the features. All but the first are Kafka's.
 const (
 	levelFeature       = "metadata.level"                   // can only rise
 	elrFeature         = "eligible.leader.replicas.version" // KIP-966, always on
@@ -18,7 +17,12 @@ const (
 	groupFeature       = "group.version"                    // consumer groups of KIP-848
 	shareFeature       = "share.version"
 	streamsFeature     = "streams.version"
+	metadataFeature    = "metadata.version" // tools choose their functions by it
+	kraftFeature       = "kraft.version"    // 1: the voters can change (KIP-853)
 )
+
+// kafkaMetadataVersion is 4.3-IV0. The broker reports it from the metadata level on that has all group protocols of that release.
+const kafkaMetadataVersion = 30
 
 // feature has the versions of a feature that the broker supports, and the one that is in force.
 type feature struct {
@@ -42,7 +46,8 @@ func featuresOf(img *raft.Image) []feature {
 		all = append(all, feature{shareFeature, 0, 1, 1})
 	}
 	if img.Level >= raft.StreamsGroupsLevel {
-		all = append(all, feature{streamsFeature, 0, 1, 1})
+		all = append(all, feature{streamsFeature, 0, 1, 1}, feature{kraftFeature, 0, 1, 1},
+			feature{metadataFeature, kafkaMetadataVersion, kafkaMetadataVersion, kafkaMetadataVersion})
 	}
 	return all
 }
