@@ -11,6 +11,13 @@ import (
 
 // TxnOffsetCommit commits offsets in a transaction.
 func (h *Handlers) TxnOffsetCommit(rc *request.Context, c request.Responder, req *kmsg.TxnOffsetCommitRequest) {
+	costly := manyEntries(req.Topics, func(t *kmsg.TxnOffsetCommitRequestTopic) int { return len(t.Partitions) })
+	h.runGroupRequest(c, req.Group, costly, func() { h.commitInTransaction(rc, c, req) })
+}
+
+// commitInTransaction refuses offsets of partitions that do not exist or that the client may not read, and passes the others to
+// the group's coordinator.
+func (h *Handlers) commitInTransaction(rc *request.Context, c request.Responder, req *kmsg.TxnOffsetCommitRequest) {
 	refused := h.takeUncommittable(rc, req)
 	respond := func(r kmsg.Response) {
 		resp := r.(*kmsg.TxnOffsetCommitResponse)
