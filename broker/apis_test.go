@@ -45,7 +45,7 @@ var kafkaAPIs = []kafkaAPI{
 	{15, 0, 6, "DescribeGroups", ""},
 	{16, 0, 5, "ListGroups", ""},
 	{17, 0, 1, "SaslHandshake", ""},
-	{18, 0, 4, "ApiVersions", "a version above is answered in version 0 with error 35"},
+	{18, 0, 4, "ApiVersions", "a higher version gets a response of version 0 with UNSUPPORTED_VERSION"},
 	{19, 2, 7, "CreateTopics", ""},
 	{20, 1, 6, "DeleteTopics", ""},
 	{21, 0, 2, "DeleteRecords", ""},
@@ -57,7 +57,7 @@ var kafkaAPIs = []kafkaAPI{
 	{27, 1, 2, "WriteTxnMarkers", "for kafka-transactions.sh abort"},
 	{28, 0, 5, "TxnOffsetCommit", ""},
 	{29, 1, 3, "DescribeAcls", ""},
-	{30, 1, 3, "CreateAcls", "the rules of one request come into force together"},
+	{30, 1, 3, "CreateAcls", "the ACLs of one request take effect together"},
 	{31, 1, 3, "DeleteAcls", ""},
 	{32, 1, 4, "DescribeConfigs", ""},
 	{33, 0, 2, "AlterConfigs", ""},
@@ -65,10 +65,10 @@ var kafkaAPIs = []kafkaAPI{
 	{35, 1, 5, "DescribeLogDirs", ""},
 	{36, 0, 2, "SaslAuthenticate", ""},
 	{37, 0, 3, "CreatePartitions", ""},
-	{38, 1, 3, "CreateDelegationToken", "no delegation tokens yet: answered with DELEGATION_TOKEN_AUTH_DISABLED"},
-	{39, 1, 2, "RenewDelegationToken", "no delegation tokens yet: answered with DELEGATION_TOKEN_AUTH_DISABLED"},
-	{40, 1, 2, "ExpireDelegationToken", "no delegation tokens yet: answered with DELEGATION_TOKEN_AUTH_DISABLED"},
-	{41, 1, 3, "DescribeDelegationToken", "no delegation tokens yet: answered with DELEGATION_TOKEN_AUTH_DISABLED"},
+	{38, 1, 3, "CreateDelegationToken", "not supported yet: returns DELEGATION_TOKEN_AUTH_DISABLED"},
+	{39, 1, 2, "RenewDelegationToken", "not supported yet: returns DELEGATION_TOKEN_AUTH_DISABLED"},
+	{40, 1, 2, "ExpireDelegationToken", "not supported yet: returns DELEGATION_TOKEN_AUTH_DISABLED"},
+	{41, 1, 3, "DescribeDelegationToken", "not supported yet: returns DELEGATION_TOKEN_AUTH_DISABLED"},
 	{42, 0, 2, "DeleteGroups", ""},
 	{43, 0, 2, "ElectLeaders", "an unclean election takes the live replica whose log ends last"},
 	{44, 0, 1, "IncrementalAlterConfigs", ""},
@@ -96,8 +96,8 @@ var kafkaAPIs = []kafkaAPI{
 	{77, 1, 1, "ShareGroupDescribe", ""},
 	{78, 1, 2, "ShareFetch", ""},
 	{79, 1, 2, "ShareAcknowledge", ""},
-	{80, 0, 1, "AddRaftVoter", "nodes join by themselves and are promoted by their operator (millrace cluster)"},
-	{81, 0, 0, "RemoveRaftVoter", "nodes are removed by their operator (millrace cluster)"},
+	{80, 0, 1, "AddRaftVoter", "use raft-cluster --join and millrace cluster add"},
+	{81, 0, 0, "RemoveRaftVoter", "use millrace cluster remove"},
 	{83, 0, 0, "InitializeShareGroupState", "between Kafka's brokers"},
 	{84, 0, 0, "ReadShareGroupState", "between Kafka's brokers"},
 	{85, 0, 1, "WriteShareGroupState", "between Kafka's brokers"},
@@ -127,16 +127,16 @@ func apiDocument() string {
 			fmt.Fprintf(&not, "| %d | %s | %s | %s |\n", k.key, k.name, versionRange(k.min, k.max), k.note)
 		}
 	}
-	return `# The Kafka APIs of this broker
+	return `# Kafka APIs
 
-Written by a test from the dispatch table (` + "`make docs`" + ` does it again). "Kafka" is the broker listener of Apache Kafka 4.3.
-What is listed is advertised by ApiVersions and works as far as the remark says. Everything else closes the
-connection, as in Kafka, except a version of ApiVersions that is not known: it is answered, so that the client can ask again.
+Generated from the dispatch table by ` + "`make docs`" + `; do not edit. The column "Kafka" has the versions of Apache Kafka 4.3's broker listener.
+ApiVersions advertises the APIs in the first table. Any other API or version closes the connection, as in Kafka.
+The exception is an unknown version of ApiVersions, which gets an error response so that the client can retry.
 
 | key | API | versions | Kafka | remark |
 |---|---|---|---|---|
 ` + there.String() + `
-Not there:
+Not supported:
 
 | key | API | Kafka | why |
 |---|---|---|---|

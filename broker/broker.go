@@ -170,7 +170,7 @@ func (b *Broker) openEngine(sizes config.Sizes) error {
 	}
 	moved, err := offline.PlaceWAL(b.opts.DataDir, b.conf.WALDir(), o.Shards)
 	for _, to := range moved {
-		b.log.Info("write-ahead log moved", "to", to)
+		b.log.Info("WAL moved", "to", to)
 	}
 	if err != nil {
 		return err
@@ -187,10 +187,10 @@ func (b *Broker) reportRecovery(r engine.RecoveryReport) {
 	b.log.Info("log recovered", "dir", b.opts.DataDir, "took", r.Duration.Round(time.Millisecond), "partitions", r.Logs,
 		"replayed_commits", r.Commits, "wal_bytes", r.WALBytes, "checkpoint_bytes", r.CheckpointBytes, "unfinished_commits", r.TornCommits)
 	for _, d := range r.Damage {
-		b.log.Error("the log is damaged; see: millrace log check", "file", d.File, "position", d.Pos, "reason", d.Reason)
+		b.log.Error("stored data is damaged; see: millrace log check", "file", d.File, "position", d.Pos, "reason", d.Reason)
 	}
 	for _, q := range r.Quarantined {
-		b.log.Error("partition refuses new records because of damage; check the log with: millrace log check", "topic", q.Topic, "partition", q.Partition,
+		b.log.Error("partition is damaged and refuses new records; see: millrace log check", "topic", q.Topic, "partition", q.Partition,
 			"readable_up_to", q.Offset, "reason", q.Reason)
 	}
 }

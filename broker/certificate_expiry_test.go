@@ -40,12 +40,12 @@ func TestExpiryIsLoggedBeforeAndAtTheEnd(t *testing.T) {
 		{-24 * time.Hour, certwatch.Interval, 2, 2},
 	} {
 		next := w.Announce(end.Add(-step.left))
-		if soon, expired := lines("a certificate ends soon"), lines("a certificate has expired"); soon != step.soon || expired != step.expired || next > step.next {
+		if soon, expired := lines("a certificate expires soon"), lines("a certificate has expired"); soon != step.soon || expired != step.expired || next > step.next {
 			t.Fatalf("with %v left: %d warnings, %d errors, next check in %v:\n%s", step.left, soon, expired, next, logged)
 		}
 	}
 	start().Announce(end.Add(time.Hour))
-	if lines("a certificate ends soon") != 2 || lines("a certificate has expired") != 3 {
+	if lines("a certificate expires soon") != 2 || lines("a certificate has expired") != 3 {
 		t.Errorf("a start with an expired certificate:\n%s", logged)
 	}
 }

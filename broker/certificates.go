@@ -23,7 +23,7 @@ func openCertificates(conf *config.Broker, l config.Listener) (*certs.Store, []s
 	o, err := certs.FromSettings(func(setting string) (string, bool) {
 		if setting == "ssl.client.auth" && l.Protocol == config.SASLSSL && !scope.Own(setting) {
 			if scope.Text(setting) != "none" {
-				warnings = append(warnings, fmt.Sprintf("ssl.client.auth has no effect on %s, whose clients log in with SASL; listener.name.*.ssl.client.auth has", l.Name))
+				warnings = append(warnings, fmt.Sprintf("ssl.client.auth has no effect on %s, whose clients authenticate with SASL; use listener.name.*.ssl.client.auth", l.Name))
 			}
 			return "", false
 		}
@@ -32,7 +32,7 @@ func openCertificates(conf *config.Broker, l config.Listener) (*certs.Store, []s
 	})
 	if err == nil && o.Keys.File == "" && o.Keys.PEM == "" {
 		return nil, nil, &config.Invalid{
-			Name: "listeners", Reason: fmt.Sprintf("listeners: %s has %s: its certificate and private key belong into ssl.keystore.location", l.Name, l.Protocol),
+			Name: "listeners", Reason: fmt.Sprintf("listeners: %s has %s: set ssl.keystore.location to its certificate and private key", l.Name, l.Protocol),
 		}
 	}
 	var s *certs.Store
@@ -97,7 +97,7 @@ func (b *Broker) handshakeFailed(listener string, client netip.AddrPort, err err
 	}
 	text := "client disconnected: TLS handshake failed"
 	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
-		text = "client disconnected: it does not speak TLS, and this listener does: security.protocol=SSL or SASL_SSL makes a client do so"
+		text = "client disconnected: this listener requires TLS; set the client's security.protocol to SSL or SASL_SSL"
 	}
 	reason, _, _ := strings.Cut(err.Error(), ": current time") // of an expired certificate
 	b.warnOfStranger(reason, text, listener, client.Addr().Unmap().String(), reason)

@@ -76,7 +76,7 @@ func TestClientsOfTLSListeners(t *testing.T) {
 	if err := plain.Ping(testContext(t)); err == nil {
 		t.Error("plain text on a listener with TLS")
 	}
-	eventually(t, "the log names the plain client", func() bool { return strings.Contains(logged.String(), "it does not speak TLS, and this listener does") })
+	eventually(t, "the log names the plain client", func() bool { return strings.Contains(logged.String(), "this listener requires TLS") })
 }
 
 var expiryLine = regexp.MustCompile(`millrace_certificate_expiry_seconds{listener="SSL"} (-?\d+)`)
@@ -98,14 +98,14 @@ func TestCertificatesAreRenewedWhileTheBrokerRuns(t *testing.T) {
 	put("trust.pem")
 	b.certificates.Refresh()
 	b.certificates.Refresh()
-	if n := strings.Count(logged.String(), "the old one stays in force"); n != 1 || !strings.Contains(logged.String(), "no private key") {
+	if n := strings.Count(logged.String(), "the old certificate remains in use"); n != 1 || !strings.Contains(logged.String(), "no private key") {
 		t.Errorf("%d warnings of a bad file in:\n%s", n, logged)
 	}
 	put("keys.p12")
 	b.certificates.Refresh() // without its password
 	put("keys.pem")
 	b.certificates.Refresh()
-	if !strings.Contains(logged.String(), "new certificates are in force") {
+	if !strings.Contains(logged.String(), "certificates reloaded") {
 		t.Errorf("nothing of the good file in:\n%s", logged)
 	}
 
@@ -125,7 +125,7 @@ func TestCertificatesAreRenewedWhileTheBrokerRuns(t *testing.T) {
 
 func TestListenersWithoutUsableCertificatesNameTheLine(t *testing.T) {
 	for text, want := range map[string]string{
-		"listeners=SSL://:1": "f:1: listeners: SSL has SSL: its certificate and private key belong into ssl.keystore.location",
+		"listeners=SSL://:1": "f:1: listeners: SSL has SSL: set ssl.keystore.location to its certificate and private key",
 		"listeners=SSL://:1\nlistener.name.ssl.ssl.keystore.location=/none/x.jks":                                              "f:2: listener.name.ssl.ssl.keystore.location: open /none/x.jks",
 		"listeners=SSL://:1\n\nssl.keystore.password=hunter2\nssl.keystore.location=" + testStores + "keys.p12":                "f:4: ssl.keystore.location: " + testStores + "keys.p12: the password is wrong",
 		"listeners=SSL://:1\nssl.cipher.suites=TLS_DHE_RSA_WITH_AES_128_GCM_SHA256\nssl.keystore.location=" + testStores + "x": "f:2: ssl.cipher.suites: none of these",

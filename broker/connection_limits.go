@@ -20,7 +20,7 @@ func (b *Broker) limitConnections() {
 	files := openFilesMax()
 	most := connectionsMax(limits.Total, files)
 	if most < limits.Total {
-		b.log.Info("max.connections reduced because of the limit of open files (LimitNOFILE, ulimit -n)", "connections", most, "open_files", files)
+		b.log.Info("max.connections reduced to fit the open file limit (LimitNOFILE, ulimit -n)", "connections", most, "open_files", files)
 	}
 	b.net.LimitConns(most, limits.PerIP, b.limitsByAddress(limits.OfHosts()))
 }
@@ -33,7 +33,7 @@ func (b *Broker) limitsByAddress(hosts map[string]int) map[netip.Addr]int {
 	for host, limit := range hosts {
 		addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // an address is not looked up
 		if err != nil {
-			b.log.Warn("a host of max.connections.per.ip.overrides has no address: max.connections.per.ip holds for it", "host", host, "err", err)
+			b.log.Warn("cannot resolve a host in max.connections.per.ip.overrides: max.connections.per.ip applies to it", "host", host, "err", err)
 		}
 		for _, a := range addresses {
 			a = a.Unmap().WithZone("")

@@ -81,7 +81,7 @@ func TestRecordsThatRotAreTold(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	b, _ = startBroker(t, dir, func(o *Options) {
 		o.Logger = slog.New(slog.NewTextHandler(writerFunc(func(line []byte) {
-			if bytes.Contains(line, []byte("have gone bad")) {
+			if bytes.Contains(line, []byte("stored records are corrupt")) {
 				if !bytes.Contains(line, []byte(segment)) {
 					t.Errorf("the file is not named: %s", line)
 				}

@@ -17,8 +17,8 @@ import (
 
 // Reasons for which connections are closed.
 var (
-	errLoginFailed    = errors.New("login failed")
-	errSessionExpired = errors.New("the client did not log in again in time")
+	errLoginFailed    = errors.New("authentication failed")
+	errSessionExpired = errors.New("the client did not re-authenticate in time")
 )
 
 const (
@@ -54,9 +54,9 @@ func (b *Broker) admit(s *session, h wire.RequestHeader, row *api) bool {
 		s.conn.Close(errSessionExpired)
 	case auth.IllegalState:
 		c, answer := refusal(s, h, row, errcode.IllegalSASLState)
-		b.failLogin(s, c, answer, fmt.Errorf("%s in the middle of the login", kmsg.NameForKey(h.Key)))
+		b.failLogin(s, c, answer, fmt.Errorf("%s during authentication", kmsg.NameForKey(h.Key)))
 	default:
-		err := fmt.Errorf("%s before the login: the client is not configured for SASL", kmsg.NameForKey(h.Key))
+		err := fmt.Errorf("%s before authentication: the client is not configured for SASL", kmsg.NameForKey(h.Key))
 		b.countFailure(s, err)
 		s.conn.Close(fmt.Errorf("%w: %w", errLoginFailed, err))
 	}
@@ -172,7 +172,7 @@ func (b *Broker) loggedIn(s *session, c *auth.Client) {
 	s.principal = auth.User(c.Name)
 	s.conn.Trust()
 	b.logins.succeeded.Add(1)
-	b.log.Debug("client logged in", "principal", s.principal, "mechanism", s.login.Mechanism(), "listener", s.listener, "host", "/"+s.host)
+	b.log.Debug("client authenticated", "principal", s.principal, "mechanism", s.login.Mechanism(), "listener", s.listener, "host", "/"+s.host)
 	b.keepUser(s.conn, c)
 }
 
@@ -219,6 +219,6 @@ func (b *Broker) countFailure(s *session, reason error) {
 		fields = append(fields, "principal", auth.User(fmt.Sprintf("%.100s", known.Name)))
 	}
 	if b.logins.told.Allow(b.now(), fmt.Sprint(fields...)) {
-		b.log.Warn("login failed", fields...)
+		b.log.Warn("authentication failed", fields...)
 	}
 }

@@ -89,7 +89,7 @@ func (b *Broker) loginModule(scope config.Scope) (auth.LoginModule, error) {
 		return module, fmt.Errorf("%s: %w", name, err)
 	}
 	if module.Warning != "" {
-		b.log.Warn("a JAAS text probably has a mistake", "setting", name, "reason", module.Warning)
+		b.log.Warn("a JAAS configuration is probably wrong", "setting", name, "reason", module.Warning)
 	}
 	return module, nil
 }

@@ -332,7 +332,7 @@ func TestFailedLoginsAreLogged(t *testing.T) {
 		"wrong password":    {func(c *rawConn) { c.logIn("alice", "guess") }, []string{`reason="wrong password"`, "mechanism=PLAIN", "principal=User:alice", "host=/127.0.0.1", "listener=SASL_PLAINTEXT"}},
 		"unknown user":      {func(c *rawConn) { c.logIn("bob", "guess") }, []string{`reason="unknown user"`, "principal=User:bob"}},
 		"unknown mechanism": {func(c *rawConn) { c.handshake("GSSAPI", 1) }, []string{`GSSAPI`, "does not offer"}},
-		"no login":          {func(c *rawConn) { _, _ = c.Write(framed(kmsg.NewPtrMetadataRequest(), 1)); c.wantClosed() }, []string{"Metadata before the login: the client is not configured for SASL"}},
+		"no login":          {func(c *rawConn) { _, _ = c.Write(framed(kmsg.NewPtrMetadataRequest(), 1)); c.wantClosed() }, []string{"Metadata before authentication: the client is not configured for SASL"}},
 		"TLS": {func(c *rawConn) {
 			_, _ = c.Write([]byte("\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"))
 			c.wantClosed()

@@ -59,7 +59,7 @@ const (
 
 func (b *Broker) writeLatencies(w io.Writer) {
 	const name = "millrace_request_latency_seconds"
-	writeHead(w, name, "histogram", "Time from a request's arrival to its answer; of Fetch without the wait for new records.")
+	writeHead(w, name, "histogram", "Time from a request's arrival to its response; for Fetch, without the wait for new records.")
 	for kind, api := range []string{latencyProduce: "Produce", latencyFetch: "Fetch"} {
 		writeHistogram(w, name, fmt.Sprintf("api=%q", api), b.net.Latency(netpoll.LatencyKind(kind)))
 	}

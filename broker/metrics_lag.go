@@ -82,7 +82,7 @@ func (b *Broker) writeGroups(ctx context.Context, w *bufio.Writer) {
 	}
 	writeHead(w, committed, "gauge", "Offset that a consumer group has committed.")
 	write(committed, func(o groupOffset) (int64, bool) { return o.offset, true })
-	writeHead(w, lag, "gauge", "Records after the offset that a consumer group has committed; missing while the partition's leader does not answer.")
+	writeHead(w, lag, "gauge", "Records after the offset that a consumer group has committed; missing while the partition's leader does not respond.")
 	write(lag, ends.lag)
 }
 

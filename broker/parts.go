@@ -30,7 +30,7 @@ func (b *Broker) openPartitions(img *raft.Image) error {
 		return err
 	}
 	for _, l := range b.partitions.Stray() {
-		b.log.Warn("log on disk belongs to no topic: kept, not served", "topic_id", raft.UUID(l.TopicID()), "partition", l.Partition())
+		b.log.Warn("partition log on disk belongs to no topic: it is kept, but not served", "topic_id", raft.UUID(l.TopicID()), "partition", l.Partition())
 	}
 	b.applyIndex(img.Index)
 	return nil

@@ -207,7 +207,7 @@ func TestACLsAreCreatedShownAndDeleted(t *testing.T) {
 	if got := errorsIn(reflect.ValueOf(resp), "CreateACLs"); !slices.Equal(got, want) || *resp.Results[2].ErrorMessage != "Invalid empty resource name" {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if !logged.have("an ACL never applies") {
+	if !logged.have("ACL never matches") {
 		t.Error("nothing is said of the rule for localhost")
 	}
 	ann := acl.Client{Principal: "User:ann"}
@@ -279,7 +279,7 @@ func TestRefusalsAreCountedAndLogged(t *testing.T) {
 	b, _ := startBroker(t, t.TempDir(), authorized(t), func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(logged, nil)) })
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "orders", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{}}}}
-	if !logged.have("no client may do anything", "millrace acl allow") {
+	if !logged.have("all client requests are denied", "millrace acl allow") {
 		t.Error("nothing is said of an authorizer that refuses everyone")
 	}
 	before := b.acls.Denials()
@@ -289,10 +289,10 @@ func TestRefusalsAreCountedAndLogged(t *testing.T) {
 	if n := b.acls.Denials() - before; n != 20 {
 		t.Errorf("%d refusals were counted", n)
 	}
-	if !logged.have("refused", "principal=User:ANONYMOUS", "host=/127.0.0.1", "operation=DESCRIBE", `resource="TOPIC orders"`, "listener=PLAINTEXT") {
+	if !logged.have("authorization failed", "principal=User:ANONYMOUS", "host=/127.0.0.1", "operation=DESCRIBE", `resource="TOPIC orders"`, "listener=PLAINTEXT") {
 		t.Errorf("the log does not tell what was refused: %q", logged.all)
 	}
-	if n := strings.Count(strings.Join(logged.all, ""), "client refused"); n > 5 {
+	if n := strings.Count(strings.Join(logged.all, ""), "authorization failed"); n > 5 {
 		t.Errorf("%d lines in a moment", n)
 	}
 }

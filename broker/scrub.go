@@ -41,7 +41,7 @@ func (b *Broker) scrubAll(ctx context.Context, rest time.Duration) {
 			if err := scrubLog(ctx, p, rest); errors.As(err, &damage) {
 				damaged++
 				b.damaged.Store(max(damaged, b.damaged.Load())) // now, because reading a large disk takes days
-				b.log.Error("stored records have gone bad: stop this broker and run: millrace log repair", "topic", p.Topic, "partition", p.Index, "reason", err)
+				b.log.Error("stored records are corrupt: stop this broker and run: millrace log repair", "topic", p.Topic, "partition", p.Index, "reason", err)
 			}
 		}
 	}

@@ -311,7 +311,7 @@ func (w *segmentWriter) unlink() error {
 		}
 		for _, err := range []error{err, e.fs.Remove(g.indexPath())} {
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
-				e.o.Warn("delete a segment's file: %v", err)
+				e.o.Warn("cannot delete a segment file: %v", err)
 			}
 		}
 		if g.log.stable.dropped {

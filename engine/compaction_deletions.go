@@ -31,7 +31,7 @@ func (j *cleanJob) removesDeletions(h *batch.Header) bool {
 		return false
 	}
 	if from := j.l.DeletionsHeldFrom(); h.NextOffset() > from {
-		j.warn("tombstones and transaction markers from offset %d on stay until a replica has copied them; if its broker is gone for good, reassign the partition", from)
+		j.warn("tombstones and transaction markers from offset %d on are retained until a replica has copied them; if its broker is gone for good, reassign the partition", from)
 		return false
 	}
 	j.removedBelow = h.NextOffset()

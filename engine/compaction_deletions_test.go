@@ -90,7 +90,7 @@ func TestTombstonesStayBehindABatchThatCannotBeRead(t *testing.T) {
 	if left := s.recordsBelow(3); !slices.Equal(left, []int64{1, 2}) {
 		t.Errorf("the batches at %v have records", left)
 	}
-	if len(*warnings) != 1 || !strings.Contains((*warnings)[0], "offset 1 stays") {
+	if len(*warnings) != 1 || !strings.Contains((*warnings)[0], "offset 1 is not compacted") {
 		t.Errorf("warnings: %q", *warnings)
 	}
 }

@@ -464,7 +464,7 @@ func (j *cleanJob) filter(b []byte, h *batch.Header, lastOfGroup bool) ([]byte, 
 	if err != nil {
 		// Usually the records are from a version that did not check them.
 		if !j.unfiltered {
-			j.warn("the batch at offset %d stays as it is, and so do all tombstones and transaction markers behind it: %v", h.BaseOffset, err)
+			j.warn("the batch at offset %d is not compacted, and all tombstones and transaction markers after it are retained: %v", h.BaseOffset, err)
 		}
 		j.unfiltered = true
 		return b, batch.FilterResult{}

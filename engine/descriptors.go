@@ -48,7 +48,7 @@ func (p patientFS) try(open func() error) error {
 			return err
 		}
 		if !warned {
-			p.e.o.Warn("waiting for a file descriptor; raise the limit of open files (LimitNOFILE, ulimit -n): %v", err)
+			p.e.o.Warn("waiting for a file descriptor; raise the open file limit (LimitNOFILE, ulimit -n): %v", err)
 		}
 		select {
 		case <-p.e.quit:

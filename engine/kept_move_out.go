@@ -66,10 +66,10 @@ func (m *moveOut) step() bool {
 		return true
 	case errors.Is(err, ErrClosed), errors.Is(err, ErrFailed):
 	case errors.As(err, &damage):
-		e.o.Warn("kept files of shard %d stay, because %s is damaged; see: millrace log check: %v", g.log.s.id, g.log, err)
+		e.o.Warn("kept WAL files of shard %d cannot be deleted, because %s is damaged; see: millrace log check: %v", g.log.s.id, g.log, err)
 		m.era.stuck, m.left = true, nil
 	case noSpace(err), errors.Is(err, errMoveOutRoom), errors.As(err, &reading):
-		e.o.Warn("kept files of shard %d stay for now, because %s cannot be copied: %v", g.log.s.id, g.log, err)
+		e.o.Warn("kept WAL files of shard %d cannot be deleted yet, because %s cannot be copied: %v", g.log.s.id, g.log, err)
 		m.retryAt, m.left = now.Add(moveOutRetry), nil
 	default:
 		e.fail(err) // a failed write or flush of this directory

@@ -17,7 +17,7 @@ func openMeta(o *Options) (m format.Meta, sameBoot bool, err error) {
 	path := o.path(format.MetaName)
 	boot, err := o.FS.BootID()
 	if err != nil {
-		o.Warn("boot id unknown (%v): every start counts as after a power cut", err)
+		o.Warn("boot id unknown (%v): every startup recovers as after a power loss", err)
 		boot = ""
 	}
 	m, err = format.ReadMeta(o.FS, path)

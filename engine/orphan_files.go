@@ -96,7 +96,7 @@ func (e *Engine) noteUnknown(name string, id uint64) {
 	e.unknownIDs[id] = true
 	e.report.Unknown = append(e.report.Unknown, path)
 	if given := e.nextLogID.Load(); id > given {
-		e.o.Warn("%s is kept: log id %d is above the highest id of the checkpoint, %d, so the folder belongs to another checkpoint", path, id, given)
+		e.o.Warn("%s is kept: log id %d is above the highest id of the checkpoint, %d, so the directory belongs to another checkpoint", path, id, given)
 		return
 	}
 	e.o.Warn("%s is kept: neither checkpoint nor WAL has log %d, or a record that it was dropped", path, id)
@@ -148,7 +148,7 @@ func (e *Engine) deleteOrphanFiles(goOn func() bool) {
 			return
 		}
 		if err := e.fs.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			e.o.Warn("delete folder of a dropped log: %v", err)
+			e.o.Warn("cannot delete the directory of a dropped log: %v", err)
 		}
 	}
 	for _, s := range found.logs {

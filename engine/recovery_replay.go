@@ -362,7 +362,7 @@ func (r *recovery) growRing(full error) error {
 	s := r.s
 	if full != nil && !r.grown {
 		r.grown = true
-		s.e.o.Warn("shard %d: %v; records that are read back stay in memory until there is room", s.id, full)
+		s.e.o.Warn("shard %d: %v; recovered records stay in memory until the disk has free space", s.id, full)
 	}
 	more, err := newSlabs(int64(s.slabBytes), s.slabBytes)
 	if err != nil {

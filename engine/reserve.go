@@ -106,15 +106,15 @@ func (e *Engine) checkSpace() {
 	users, internal := mebibytes(again(reserve)+moveOut), mebibytes(again(reserve/lastShare))
 	switch {
 	case now == roomForAll:
-		e.o.Warn("the disk of %s has room again, with %d MiB left: producers are served", dir, free>>20)
+		e.o.Warn("the disk of %s has free space again, with %d MiB left: producers are accepted", dir, free>>20)
 	case now == roomForNone:
-		e.o.Warn("the disk of %s is full, with %d MiB left: consumer groups are refused until %d MiB are free, producers until %d; reads go on; delete topics or records, or lower retention",
+		e.o.Warn("the disk of %s is full, with %d MiB left: consumer groups are refused until %d MiB are free, producers until %d; reads continue; delete topics or records, or lower retention",
 			dir, free>>20, internal, users)
 	case was == roomForAll:
 		e.o.Warn("the disk of %s is almost full, with %d MiB left: producers are refused until %d MiB are free; delete topics or records, or lower retention",
 			dir, free>>20, users)
 	default:
-		e.o.Warn("the disk of %s has some room again, with %d MiB left: consumer groups are served, producers are not until %d MiB are free",
+		e.o.Warn("the disk of %s has some free space again, with %d MiB left: consumer groups are served, producers are not until %d MiB are free",
 			dir, free>>20, users)
 	}
 }

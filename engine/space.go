@@ -70,7 +70,7 @@ func (e *Engine) unmoved() (bytes int64) {
 // must reach their segments before they can be deleted. So it makes room by deleting a WAL file that is not needed now.
 func (s *Shard) handleDiskFull(err error) {
 	if s.e.room.Swap(roomForNone) != roomForNone {
-		s.e.o.Warn("the disk of %s is full: producers and consumer groups are refused until there is room: %v", s.e.o.Dir, err)
+		s.e.o.Warn("the disk of %s is full: producers and consumer groups are refused until space is freed: %v", s.e.o.Dir, err)
 	}
 	s.mu.Lock()
 	all := s.freeFiles

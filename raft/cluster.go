@@ -33,7 +33,7 @@ var (
 	// ErrRemoved: this node's replica was removed while it ran.
 	ErrRemoved = errors.New("raft: this node was removed from the cluster")
 	// ErrClusterDirectory: the directory of a cluster of several nodes was opened without a cluster port.
-	ErrClusterDirectory = errors.New("raft: this data directory is of a cluster of several nodes and cannot run alone")
+	ErrClusterDirectory = errors.New("raft: this data directory belongs to a cluster of several nodes and cannot run standalone")
 )
 
 // Cluster holds the options of a node with a cluster port.

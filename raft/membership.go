@@ -199,7 +199,7 @@ func (k *clusterNode) joined(b []byte) error {
 		m.addr = d.string()
 	})
 	if err := d.finish(); err != nil || id == 0 {
-		return fmt.Errorf("raft: answer to --join: %w", ErrDecode)
+		return fmt.Errorf("raft: response to --join: %w", ErrDecode)
 	}
 	if slices.Contains(k.book.left(k.c.DirectoryID), id) {
 		return fmt.Errorf("%w: it still has replica %d, which this node gave up: remove the node from the cluster first", ErrReplaced, id)

@@ -36,13 +36,13 @@ func (d Decision) String() string {
 	case d.Super:
 		return "allowed: super users may do everything"
 	case d.Rule != nil && d.Allowed:
-		return "allowed by the rule: " + Text(d.Rule)
+		return "allowed by the ACL: " + Text(d.Rule)
 	case d.Rule != nil:
-		return "denied by the rule: " + Text(d.Rule)
+		return "denied by the ACL: " + Text(d.Rule)
 	case d.Allowed:
-		return "allowed: no rule is about the resource, and allow.everyone.if.no.acl.found is true"
+		return "allowed: the resource has no ACLs, and allow.everyone.if.no.acl.found is true"
 	default:
-		return "denied: no rule allows it"
+		return "denied: no ACL allows it"
 	}
 }
 

@@ -92,7 +92,7 @@ func (h *Handlers) CreateACLs(ctx context.Context, rc *request.Context, req *kms
 		h.logACLs(rc, "ACLs created", add)
 		for i := range add {
 			if acl.IsIdle(&add[i]) {
-				h.log.Warn("an ACL never applies: its host is neither * nor an IP address", "host", add[i].Host, "acl", acl.Text(&add[i]))
+				h.log.Warn("ACL never matches: its host is neither * nor an IP address", "host", add[i].Host, "acl", acl.Text(&add[i]))
 			}
 		}
 	}
@@ -180,7 +180,7 @@ func (h *Handlers) proposeACLs(ctx context.Context, parts [][]raft.ACL, command 
 	for _, part := range parts {
 		err := h.view.Propose(ctx, command(part))
 		if err != nil && done > 0 {
-			h.log.Warn("a large change of ACLs took effect in part", "acls", done, "error", err)
+			h.log.Warn("large ACL change was applied only in part", "acls", done, "error", err)
 			return fmt.Errorf("%w; the change of %d ACLs has taken effect", err, done)
 		}
 		if err != nil {

@@ -105,7 +105,7 @@ func (h *Handlers) alterResources(ctx context.Context, rc *request.Context, list
 			a.err = h.alterResource(ctx, a, validateOnly)
 		}
 		if a.err == nil && !validateOnly {
-			h.log.Info("settings altered", "type", a.kind, "name", a.name, "settings", a.settings(), "client", rc.ClientID, "host", rc.ClientHost)
+			h.log.Info("configs altered", "type", a.kind, "name", a.name, "settings", a.settings(), "client", rc.ClientID, "host", rc.ClientHost)
 		}
 	}
 }
@@ -229,6 +229,6 @@ func (h *Handlers) checkSharedSettings(ops []config.Alteration) error {
 // flush.messages to lose fewer records, but here it has the opposite effect.
 func (h *Handlers) warnUnflushed(name string, set map[string]string) {
 	if config.AcksBeforeFlush(set) {
-		h.log.Warn("flush.messages above 1: records are acknowledged before they are flushed, and a power cut may lose them; with 1, the default, they are flushed first", "name", name)
+		h.log.Warn("flush.messages above 1: records are acknowledged before they are flushed, and a power failure may lose them; with 1, the default, they are flushed first", "name", name)
 	}
 }

@@ -89,7 +89,7 @@ func (h *Handlers) AlterUserScramCredentials(ctx context.Context, rc *request.Co
 		resp.Results = append(resp.Results, r)
 	}
 	if len(done) > 0 {
-		h.log.Info("credentials of users changed", "users", logging.List(done), "principal", rc.Principal, "host", rc.ClientHost)
+		h.log.Info("SCRAM credentials changed", "users", logging.List(done), "principal", rc.Principal, "host", rc.ClientHost)
 	}
 	return resp
 }

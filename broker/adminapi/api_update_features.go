@@ -95,7 +95,7 @@ func (h *Handlers) changeFeatures(ctx context.Context, rc *request.Context, want
 			return err
 		}
 		h.meta.Settle(ctx) // clients may use the new features at any broker
-		h.log.Info("metadata level finalised", "level", level, "client", rc.ClientID, "host", rc.ClientHost)
+		h.log.Info("metadata level finalized", "level", level, "client", rc.ClientID, "host", rc.ClientHost)
 	}
 	if version, ok := wanted[transactionFeature]; ok {
 		if err := h.view.Propose(ctx, raft.AlterConfigs{Resources: []raft.ConfigChange{{

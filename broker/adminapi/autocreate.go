@@ -83,7 +83,7 @@ func (h *Handlers) createTopicNow(ctx context.Context, img *raft.Image, t raft.N
 		return nil
 	}
 	if err == nil {
-		h.log.Info("topic created on its first use", "topic", t.Name, "partitions", partitions, "replicas", rf)
+		h.log.Info("topic auto-created", "topic", t.Name, "partitions", partitions, "replicas", rf)
 	}
 	return err
 }
@@ -113,7 +113,7 @@ func (h *Handlers) AutoCreate(ctx context.Context, rc *request.Context, req *kms
 		}
 		if other := taken.add(*name); other != "" {
 			if h.collided.Allow(h.now()) {
-				h.log.Warn("topic not created on first use: its name differs from that of an existing one only in '.' and '_'", "topic", *name, "existing", other)
+				h.log.Warn("topic not auto-created: its name differs from an existing topic's only in '.' and '_'", "topic", *name, "existing", other)
 			}
 			continue
 		}
@@ -121,7 +121,7 @@ func (h *Handlers) AutoCreate(ctx context.Context, rc *request.Context, req *kms
 			continue
 		}
 		if err := h.createTopicAuto(ctx, *name); err != nil && !errors.Is(err, context.Canceled) {
-			h.log.Warn("topic not created on first use", "topic", *name, "error", err)
+			h.log.Warn("topic not auto-created", "topic", *name, "error", err)
 			if errors.Is(err, raft.ErrNotReady) || errors.Is(err, context.DeadlineExceeded) {
 				return forbidden // the others would fail too
 			}

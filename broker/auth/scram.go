@@ -66,7 +66,7 @@ func (x *scramExchange) finish(message string) Step {
 	// Both forms contain the server's fresh nonce and are covered by the proof, so neither can be replayed. Nonces are no
 	// secrets.
 	if final.nonce != x.nonce && final.nonce != x.repeated {
-		return failed(&LoginError{x.name, errors.New("the nonce is not that of this login")})
+		return failed(&LoginError{x.name, errors.New("the nonce does not belong to this authentication")})
 	}
 	covered := x.exchanged + "," + final.unproven
 	// The proof is the client's key, hidden by a signature that only the owner of the key and this server can compute.

@@ -96,7 +96,7 @@ func (w *Watcher) refreshClusterCertificates() {
 		reason = err.Error()
 	}
 	if reason != "" && reason != w.refused {
-		w.log.Warn("the new certificate or its key cannot be used: the old one stays in force", "listener", membership.ClusterPort, "reason", reason)
+		w.log.Warn("cannot use the new certificate or its key: the old certificate remains in use", "listener", membership.ClusterPort, "reason", reason)
 	}
 	w.refused = reason
 }
@@ -116,13 +116,13 @@ func (w *Watcher) Announce(now time.Time) (next time.Duration) {
 			what = "a CA certificate"
 		}
 		attrs := []any{"listener", c.Listener, "expires", c.Expires.UTC().Format(time.RFC3339)}
-		const advice = ": a new one in the same file is taken over within a minute"
+		const advice = ": replace it in the same file, which is reloaded within a minute"
 		switch due := now.Sub(last) >= remindEvery; {
 		case left <= 0 && (due || last.Before(c.Expires)):
 			w.log.Error(what+" has expired, and new connections fail"+advice, attrs...)
 			last = now
 		case left < membership.ExpiryWarning && due:
-			w.log.Warn(what+" ends soon, and new connections fail then"+advice, append(attrs, "days_left", int(left.Hours())/24)...)
+			w.log.Warn(what+" expires soon, and new connections will then fail"+advice, append(attrs, "days_left", int(left.Hours())/24)...)
 			last = now
 		}
 		announced[c] = last
@@ -139,9 +139,9 @@ func (w *Watcher) Refresh() {
 		s := stores[name]
 		changed, err := s.Refresh()
 		if err != nil {
-			w.log.Warn("the new certificate or its key cannot be used: the old one stays in force", "listener", name, "reason", err)
+			w.log.Warn("cannot use the new certificate or its key: the old certificate remains in use", "listener", name, "reason", err)
 		} else if changed {
-			w.log.Info("new certificates are in force", "listener", name, "until", s.Expiry().Format(time.DateOnly))
+			w.log.Info("certificates reloaded", "listener", name, "until", s.Expiry().Format(time.DateOnly))
 			for _, text := range s.Warnings() {
 				w.log.Warn(text, "listener", name)
 			}

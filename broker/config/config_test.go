@@ -252,7 +252,7 @@ func TestBrokerAlterationsMustBeDynamic(t *testing.T) {
 	for name, want := range map[string]string{
 		"listeners":         "read when the broker starts",
 		"ssl.keystore.type": "read when the broker starts", "listener.name.a.ssl.keystore.type": "read when the broker starts",
-		"listener.name.a.ssl.keystore.location": "taken over within a minute",
+		"listener.name.a.ssl.keystore.location": "reloaded within a minute",
 		"ssl.engine.factory.class":              "does not honour",
 		"retention.ms":                          "log.retention.ms",
 		"log.retention.mss":                     "did you mean log.retention.ms?",
@@ -431,7 +431,7 @@ func TestListeners(t *testing.T) {
 	for _, c := range []struct{ text, want, err string }{
 		{"PLAINTEXT://:9092", ":9092", ""},
 		{"PLAINTEXT://[::1]:9092, CLIENT://127.0.0.1:9093", "[::1]:9092 127.0.0.1:9093", ""},
-		{"SASL_SSL://:9093", "", "GSSAPI, is not there yet"},
+		{"SASL_SSL://:9093", "", "GSSAPI, is not supported yet"},
 		{"SSL://:9093", ":9093", ""},
 		{"localhost:9092", "", "PLAINTEXT://host:port"},
 		{"PLAINTEXT://::1:9092", "", "brackets"},

@@ -53,7 +53,7 @@ func (s Sources) Parse(r io.Reader, name string, overridden ...string) (*File, e
 	}
 	f := &File{Values: map[string]string{}, name: name, lines: map[string]int{}, dirs: map[string]string{}, providers: providers}
 	if len(lines) == 0 {
-		f.Warnings = append(f.Warnings, name+" has no settings: everything has its default")
+		f.Warnings = append(f.Warnings, name+" has no settings: the defaults apply")
 	}
 	var mistakes []mistake
 	var left leftOut
@@ -321,5 +321,5 @@ func (o *leftOut) idleLine(file string) string {
 	if len(o.idle) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s: %d settings of Kafka change nothing here and need no action: %s", file, len(o.idle), joinComma(o.idle))
+	return fmt.Sprintf("%s: %d Kafka settings have no effect here and need no action: %s", file, len(o.idle), joinComma(o.idle))
 }

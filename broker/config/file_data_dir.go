@@ -23,7 +23,7 @@ func (f *File) ChooseDataDir(hasData func(dir string) bool) error {
 	}
 	used := slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return !hasData(dir) })
 	if len(used) > 1 {
-		return f.at(f.lines[key], invalid(key, "%s: data is kept in one directory, and both %s and %s have some or cannot be read: name only the one of this broker",
+		return f.at(f.lines[key], invalid(key, "%s: data is kept in one directory, but both %s and %s contain data or cannot be read: list only this broker's directory",
 			key, shown(used[0]), shown(used[1])))
 	}
 	if len(used) == 1 {

@@ -16,15 +16,15 @@ const (
 var aclSettings = []Setting{
 	{
 		Name: "allow.everyone.if.no.acl.found", Type: Boolean, Default: "false",
-		Doc: "Whether all clients have all rights on a resource without ACLs.",
+		Doc: "Whether all clients have all permissions on a resource without ACLs.",
 	},
 	{
 		Name: "authorizer.class.name", Type: String, Default: "", Valid: oneOf("", standardAuthorizer, aclAuthorizer),
-		Doc: "The authorizer that checks ACLs. Empty means that all clients have all rights. Both names select the same authorizer, which gives the same results as Kafka's. Other classes cannot be loaded.",
+		Doc: "The authorizer that checks ACLs. Empty means that all clients have all permissions. Both names select the same authorizer, which gives the same results as Kafka's. Other classes cannot be loaded.",
 	},
 	{
 		Name: "super.users", Type: String, Default: "", Valid: principals(),
-		Doc: "Users who have all rights regardless of ACLs, as User:NAME, separated by semicolons.",
+		Doc: "Users who have all permissions regardless of ACLs, as User:NAME, separated by semicolons.",
 	},
 }
 

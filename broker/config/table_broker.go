@@ -65,7 +65,7 @@ var brokerSettings = []Setting{
 	},
 	{
 		Name: "listeners", Type: List, Default: "PLAINTEXT://127.0.0.1:9092",
-		Doc: "Addresses to listen on, as NAME://host:port. IPv6 addresses are in brackets; an empty host means all addresses. Each listener has any name and its own port. With several listeners, --bind-addr, --kafka-port, --advertised-addr and --advertised-port are errors, because they are ambiguous. The default is for clients on this machine only, because without authentication all clients have all rights.",
+		Doc: "Addresses to listen on, as NAME://host:port. IPv6 addresses are in brackets; an empty host means all addresses. Each listener has any name and its own port. With several listeners, --bind-addr, --kafka-port, --advertised-addr and --advertised-port are errors, because they are ambiguous. The default is for clients on this machine only, because without authentication all clients have all permissions.",
 	},
 	{
 		Name: "log.cleaner.backoff.ms", Type: Long, Default: "15000", Valid: atLeast(0), Update: ClusterWide,
@@ -105,7 +105,7 @@ var brokerSettings = []Setting{
 	},
 	{
 		Name: perIPOverrides, Type: String, Default: "", Valid: hostLimitsRule(), Update: ClusterWide,
-		Doc: "Addresses and host names with a limit of their own instead of max.connections.per.ip, such as 192.0.2.7:200,gateway:1000. Names are looked up at the start and when a limit of connections changes.",
+		Doc: "Addresses and host names with a limit of their own instead of max.connections.per.ip, such as 192.0.2.7:200,gateway:1000. Names are resolved at startup and when a connection limit changes.",
 	},
 	{
 		Name: "max.incremental.fetch.session.cache.slots", Type: Int, Default: "1000", Valid: atLeast(0),
@@ -158,7 +158,7 @@ var brokerSettings = []Setting{
 	{
 		Name: "replica.lag.max.messages", Type: Long, Default: "0", Valid: atLeast(0), Update: ClusterWide, Synonyms: lagFamily,
 		Doc:    "The old name of millrace.replica.lag.max.messages, for values that were set while the broker ran.",
-		InFile: "gone since Kafka 0.9, whose files may still have it; millrace.replica.lag.max.messages bounds how many records a follower may lack",
+		InFile: "removed in Kafka 0.9, but old files may still have it; millrace.replica.lag.max.messages bounds how many records a follower may lack",
 	},
 	{
 		Name: "replica.lag.time.max.ms", Type: Long, Default: "30000", Valid: atLeast(100), Update: ClusterWide,

@@ -59,7 +59,7 @@ var consumerGroupSettings = []Setting{
 	},
 	{
 		Name: "group.consumer.regex.refresh.interval.ms", Type: Int, Default: "600000", Valid: atLeast(10_000),
-		Doc: "How often regular expressions are matched against all topics, for clients whose rights have changed. After topics were created or deleted it happens within ten seconds.",
+		Doc: "How often regular expressions are matched against all topics, for clients whose permissions have changed. After topics were created or deleted it happens within ten seconds.",
 	},
 	{
 		Name: "group.consumer.session.timeout.ms", Type: Int, Default: "45000", Valid: atLeast(1),

@@ -12,11 +12,11 @@ import (
 var loginSettings = []Setting{
 	{
 		Name: "connection.failed.authentication.delay.ms", Type: Int, Default: "100", Valid: atLeast(0),
-		Doc: "Delay of the response to a failed login. It slows down clients that retry immediately or guess passwords.",
+		Doc: "Delay of the response to a failed authentication. It slows down clients that retry immediately or guess passwords.",
 	},
 	{
 		Name: "connections.max.reauth.ms", Type: Long, Default: "0", PerListener: true, PerMechanism: true,
-		Doc: "After this time a client must log in again on the same connection (KIP-368); otherwise its next request closes the connection. All but old clients do that automatically. 0 means never, except when a client's token expires.",
+		Doc: "After this time a client must re-authenticate on the same connection (KIP-368); otherwise its next request closes the connection. All but old clients do that automatically. 0 means never, except when a client's token expires.",
 	},
 	{
 		Name: "millrace.oauthbearer.reserved.names", Type: List, Default: "",
@@ -24,7 +24,7 @@ var loginSettings = []Setting{
 	},
 	{
 		Name: "sasl.enabled.mechanisms", Type: List, Default: "GSSAPI", PerListener: true,
-		Doc: "The mechanisms for logins on listeners with SASL: " + joinComma(auth.Mechanisms) + ". Kafka's default, GSSAPI, is not supported yet, so this must be set. SCRAM and PLAIN have the same users, which `millrace user` and `kafka-configs.sh` manage. PLAIN sends passwords, so it needs SASL_SSL.",
+		Doc: "The mechanisms for authentication on listeners with SASL: " + joinComma(auth.Mechanisms) + ". Kafka's default, GSSAPI, is not supported yet, so this must be set. SCRAM and PLAIN have the same users, which `millrace user` and `kafka-configs.sh` manage. PLAIN sends passwords, so it needs SASL_SSL.",
 	},
 	{
 		Name: "sasl.jaas.config", Type: Password, Unset: true, PerListener: true, PerMechanism: true, Valid: jaas(),
@@ -60,7 +60,7 @@ var loginSettings = []Setting{
 	},
 	{
 		Name: "sasl.oauthbearer.jwt.validator.class", Type: String, Default: oauthPackage + "DefaultJwtValidator", PerListener: true, PerMechanism: true,
-		Valid: oneOf(oauthPackage+"DefaultJwtValidator", oauthPackage+"BrokerJwtValidator"), Inert: "these two check what is always checked here",
+		Valid: oneOf(oauthPackage+"DefaultJwtValidator", oauthPackage+"BrokerJwtValidator"), Inert: "the broker always makes the checks of these two classes",
 		Doc: "The class that validates tokens.",
 	},
 	{
@@ -73,8 +73,8 @@ var loginSettings = []Setting{
 	},
 	{
 		Name: "sasl.server.callback.handler.class", Type: String, Unset: true, PerListener: true, PerMechanism: true, Valid: standardHandler(),
-		Inert: "this one checks what is always checked here",
-		Doc:   "The class that checks logins. Only the name of Kafka's handler for OAUTHBEARER tokens is accepted. Other Java classes cannot be loaded.",
+		Inert: "the broker always makes the checks of this class",
+		Doc:   "The class that checks credentials. Only the name of Kafka's handler for OAUTHBEARER tokens is accepted. Other Java classes cannot be loaded.",
 	},
 	{
 		Name: "sasl.server.max.receive.size", Type: Int, Default: "524288", PerListener: true,
@@ -136,11 +136,11 @@ func (s Scope) checkMechanisms(l Listener) error {
 	list := s.List(setting)
 	switch i := slices.IndexFunc(list, func(m string) bool { return !slices.Contains(auth.Mechanisms, m) }); {
 	case !given:
-		return invalid("listeners", "listeners: %s has %s, and its default mechanism, GSSAPI, is not there yet: set %s", l.Name, l.Protocol, instead)
+		return invalid("listeners", "listeners: %s has %s, and its default mechanism, GSSAPI, is not supported yet: set %s", l.Name, l.Protocol, instead)
 	case len(list) == 0:
 		return invalid(as, "%s names no mechanism for listener %s: write %s", as, l.Name, instead)
 	case i >= 0 && list[i] == "GSSAPI":
-		return invalid(as, "%s: GSSAPI (Kerberos) is not there yet: leave it out and give its users passwords, with %s", as, instead)
+		return invalid(as, "%s: GSSAPI (Kerberos) is not supported yet: leave it out and give its users passwords, with %s", as, instead)
 	case i >= 0:
 		return invalid(as, "%s: %s is not one of %s", as, shown(list[i]), joinComma(auth.Mechanisms))
 	}
@@ -161,7 +161,7 @@ func (s Scope) checkTokens(l Listener) error {
 	url := strings.ToLower(s.Text(setting))
 	isFile := strings.HasPrefix(url, "file:///") || strings.HasPrefix(url, "file:/") && !strings.HasPrefix(url, "file://")
 	if !strings.HasPrefix(url, "https://") && !isFile {
-		return invalid(as, "%s: %s is no https address, and no file:///PATH", as, shown(s.Text(setting)))
+		return invalid(as, "%s: %s is neither an https URL nor file:///PATH", as, shown(s.Text(setting)))
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.commit.max.bytes", Type: Int, Default: "4194304", Valid: blocks(16<<10, 16<<20),
-		Doc: "Maximum size of one commit of the write-ahead log. A larger batch needs several, which is slower. The ring (millrace.ring.bytes) has room for at least four.",
+		Doc: "Maximum size of one commit of the write-ahead log. A larger batch needs several, which is slower. The ring (millrace.tail.ring.bytes) has room for at least four.",
 	},
 	{
 		Name: "millrace.connection.memory.bytes", Type: Long, Default: "0", Valid: atLeast(0),
@@ -60,11 +60,11 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.log.format", Type: String, Default: "text", Valid: oneOf("text", "json"),
-		Doc: "Format of the process's log.",
+		Doc: "Format of the broker log.",
 	},
 	{
 		Name: "millrace.log.level", Type: String, Default: "info", Valid: oneOf("debug", "info", "warn", "error"),
-		Doc: "Lowest level of messages in the process's log.",
+		Doc: "Lowest level of messages in the broker log.",
 	},
 	{
 		Name: "millrace.max.inflight.requests.per.connection", Type: Int, Default: "0", Valid: atLeast(0),
@@ -80,11 +80,11 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.shards", Type: Int, Default: "0", Valid: between(0, 256),
-		Doc: "Number of shards. Each shard has its own write-ahead log, ring and thread. New partitions are distributed over the shards. 0 means one for every four cores, from 1 to 16, if the sizes of log and ring allow it.",
+		Doc: "Number of shards. Each shard has its own write-ahead log, ring and thread. New partitions are distributed over the shards. 0 means one for every four cores, from 1 to 16, if the sizes of WAL and ring allow it.",
 	},
 	{
 		Name: "millrace.shutdown.timeout.ms", Type: Long, Default: "30000", Valid: atLeast(0),
-		Doc: "Time limit for a clean shutdown. After it the process exits anyway. Acknowledged records are not lost.",
+		Doc: "Time limit for a graceful shutdown. After it the process exits anyway. Acknowledged records are not lost.",
 	},
 	{
 		Name: "millrace.tail.ring.bytes", Type: Long, Default: "0", Valid: sizeOrZero(64 << 10),
@@ -96,7 +96,7 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.wal.dir", Type: String, Unset: true,
-		Doc: "Directory for the write-ahead log on a separate disk, so that producers do not wait for writes of segments. The broker moves the log there when it starts. If the setting is removed, the log stays where it is; to move it back, set this to the data directory.",
+		Doc: "Directory for the write-ahead log on a separate disk, so that producers do not wait for writes of segments. The broker moves the WAL there at startup. If the setting is removed, the WAL stays where it is; to move it back, set this to the data directory.",
 	},
 	{
 		Name: "millrace.wal.file.bytes", Type: Long, Default: "0", Valid: sizeOrZero(64 << 10),
@@ -108,11 +108,11 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.wal.keep.batch.bytes", Type: Int, Default: "8192", Valid: sizeOrOff(512),
-		Doc: "Size from which on a batch is written to the disk only once: a busy shard keeps its full WAL files, and segments point into them. Consumers of old records then make reads of this size, so choose 65536 or more on a disk with few IOPS. -1 writes every batch twice, and copies the batches that were kept into their segments.",
+		Doc: "Minimum size of a batch that is written to the disk only once: a busy shard keeps its full WAL files, and segments point into them. Consumers of old records then make reads of this size, so choose 65536 or more on a disk with few IOPS. -1 writes every batch twice, and copies the batches that were kept into their segments.",
 	},
 	{
 		Name: "millrace.wal.keep.bytes.per.second", Type: Long, Default: "16777216", Valid: atLeast(1024),
-		Doc: "Rate of such batches, over all shards, from which on WAL files are kept. Below it the WAL overwrites its files, which makes small flushes faster.",
+		Doc: "Minimum rate of such batches, over all shards, at which WAL files are kept. Below it the WAL overwrites its files, which makes small flushes faster.",
 	},
 	{
 		Name: "millrace.wal.erase.ms", Type: Long, Default: "864000000", Valid: between(10_000, 100*365*24*3600*1000),

@@ -26,7 +26,7 @@ var listenerSettings = []Setting{
 	},
 	{
 		Name: "ssl.client.auth", Type: String, Default: "none", Valid: oneOf("required", "requested", "none"), PerListener: true,
-		Doc: "Whether clients need a certificate that ssl.truststore.* trusts; with requested it is optional. On listeners with SSL the certificate's subject is the client's principal. On listeners with SASL_SSL only listener.name.NAME.ssl.client.auth applies, and the principal is the user name of the login.",
+		Doc: "Whether clients need a certificate that ssl.truststore.* trusts; with requested it is optional. On listeners with SSL the certificate's subject is the client's principal. On listeners with SASL_SSL only listener.name.NAME.ssl.client.auth applies, and the principal is the SASL user name.",
 	},
 	{
 		Name: "ssl.enabled.protocols", Type: List, Default: "TLSv1.2,TLSv1.3", Valid: oneOf("TLSv1.3", "TLSv1.2", "TLSv1.1", "TLSv1", "SSLv3", "SSLv2Hello"), PerListener: true,

@@ -5,9 +5,9 @@ import "time"
 // streamsGroupSettings has the broker settings for streams groups (KIP-1071).
 var streamsGroupSettings = append(
 	boundedFor("streams", []boundedSetting{
-		{"assignment.interval.ms", "1000", "0", "15000", "The least time between two assignments of a streams group."},
+		{"assignment.interval.ms", "1000", "0", "15000", "Minimum time between two assignments of a streams group."},
 		{"heartbeat.interval.ms", "5000", "5000", "15000", "How often members of streams groups send heartbeats."},
-		{"session.timeout.ms", "45000", "45000", "60000", "How long a member of a streams group may be silent before the group goes on without it."},
+		{"session.timeout.ms", "45000", "45000", "60000", "Time without a heartbeat after which a member is removed from its streams group."},
 	}),
 	Setting{
 		Name: "group.streams.assignor.offload.enable", Type: Boolean, Default: "true",
@@ -19,11 +19,11 @@ var streamsGroupSettings = append(
 	},
 	Setting{
 		Name: "group.streams.max.size", Type: Int, Default: "2147483647", Valid: atLeast(1),
-		Doc: "The most members of one streams group.",
+		Doc: "Maximum number of members in a streams group.",
 	},
 	Setting{
 		Name: "group.streams.max.standby.replicas", Type: Int, Default: "2", Valid: atLeast(0),
-		Doc: "The most that a group's own streams.num.standby.replicas may be.",
+		Doc: "Maximum of streams.num.standby.replicas of a group.",
 	},
 	Setting{
 		Name: "group.streams.num.standby.replicas", Type: Int, Default: "0", Valid: atLeast(0),

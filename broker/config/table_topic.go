@@ -68,7 +68,7 @@ var topicSettings = []Setting{
 	},
 	{
 		Name: CompressionType, Type: String, Default: "producer", Valid: oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"), Synonyms: under("compression.type"),
-		Doc: "Codec of the stored batches. producer: batches are stored as the producer has compressed them, which needs no processor time in the broker. With other values, the broker recompresses batches that have another codec.",
+		Doc: "Codec of the stored batches. producer: batches are stored as the producer has compressed them, which needs no CPU time in the broker. With other values, the broker recompresses batches that have another codec.",
 	},
 	{
 		Name: "compression.zstd.level", Type: Int, Default: "3", Valid: between(-131072, 22), Synonyms: under("compression.zstd.level"),

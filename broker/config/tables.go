@@ -19,7 +19,7 @@ var brokerTables = []struct {
 }{
 	{"Broker settings", brokerSettings},
 	{"Listeners and TLS", listenerSettings},
-	{"Logins", loginSettings},
+	{"Authentication", loginSettings},
 	{"Transactions", transactionSettings},
 	{"Consumer groups of the newer protocol", consumerGroupSettings},
 	{"Share groups", shareGroupSettings},

@@ -26,17 +26,17 @@ type unsupported struct {
 }
 
 const (
-	noTokens       = "delegation tokens are not there: clients log in with a name or a certificate of their own"
-	noBuilder      = "principal builders are Java classes and cannot be loaded: ssl.principal.mapping.rules gives the clients with certificates their names"
-	otherProviders = "only Kafka's own configuration providers are there, for files, directories and environment variables"
+	noTokens       = "delegation tokens are not supported: clients authenticate with their own user name or certificate"
+	noBuilder      = "principal builders are Java classes and cannot be loaded: ssl.principal.mapping.rules maps certificates to user names"
+	otherProviders = "only Kafka's own configuration providers are supported, for files, directories and environment variables"
 	noClass        = "it names a Java class, which cannot be loaded"
-	forAll         = "one listener cannot have its own: the general setting holds for all"
+	forAll         = "it cannot be set per listener: the general setting applies to all listeners"
 	noKRaft        = "Millrace keeps its metadata with its own replicated log, standalone included"
 	noZK           = "there is no ZooKeeper here"
 	noDelay        = "requests that wait have no purgatory to tune"
 	noCleaner      = "compaction sizes its buffers itself"
 	oldQuota       = "gone since Kafka 3: give users or client ids a default quota, with millrace quota or kafka-configs.sh"
-	noFetcher      = "followers do not fetch here: leaders push"
+	noFetcher      = "followers do not fetch: leaders push records to them"
 	noReason       = "it has no counterpart here"
 	noSuchSetting  = "neither Millrace nor Kafka 4.3 has this setting"
 	noPolicy       = "policies are Java classes and cannot be loaded: topics are created and altered without their approval"
@@ -62,13 +62,13 @@ var unsupportedSettings = []unsupported{
 	{"password.encoder.", idle, noZK, ""},
 	{"principal.builder.class", ignore, noBuilder, "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"},
 	{"sasl.", idle, asClient, ""},
-	{"sasl.kerberos.", idle, "GSSAPI is not there yet", ""},
+	{"sasl.kerberos.", idle, "GSSAPI is not supported yet", ""},
 	{"security.inter.broker.protocol", ignore, "nodes talk on the cluster port; see millrace.cluster.tls.certificate.file", "PLAINTEXT"},
 	{"security.providers", ignore, noClass, ""},
 	{"ssl.engine.factory.class", refuse, noClass + ": leave it out and use ssl.keystore.*", ""},
 
-	{"controlled.shutdown.enable", ignore, "a stop is always orderly", "true"},
-	{"controlled.shutdown.", idle, "a stop is always orderly", ""},
+	{"controlled.shutdown.enable", ignore, "shutdown is always controlled", "true"},
+	{"controlled.shutdown.", idle, "shutdown is always controlled", ""},
 	{"control.plane.listener.name", idle, "gone since Kafka 4: nodes talk on the cluster port", ""},
 	{"controller.listener.names", idle, noKRaft, ""},
 	{"controller.quorum.", idle, "the quorum's members are in millrace.cluster.peers", ""},
@@ -96,11 +96,11 @@ var unsupportedSettings = []unsupported{
 	{"alter.config.policy.class.name", ignore, noPolicy, ""},
 	{"create.topic.policy.class.name", ignore, noPolicy, ""},
 	{"alter.log.dirs.replication.quota.", idle, oneDir, ""},
-	{"client.quota.callback.", ignore, "callbacks are Java classes and cannot be loaded: the quotas of users, client ids and ips hold", ""},
+	{"client.quota.callback.", ignore, "callbacks are Java classes and cannot be loaded: the quotas of users, client ids and IP addresses apply", ""},
 	{"quota.", ignore, oldQuota, maxLong},
-	{"replication.quota.window.", idle, "throttled replicas are evened out over a second", ""},
+	{"replication.quota.window.", idle, "replication throttles are measured over one second", ""},
 
-	{"leader.imbalance.", idle, "preferred leaders come back by themselves", ""},
+	{"leader.imbalance.", idle, "leadership returns to the preferred replicas automatically", ""},
 	{"num.replica.fetchers", idle, noFetcher, ""},
 	{"replica.", idle, noFetcher, ""},
 	{"follower.fetch.last.tiered.offset.enable", idle, noTiers, ""},
@@ -110,7 +110,7 @@ var unsupportedSettings = []unsupported{
 	{"num.io.threads", idle, "the event loops of num.network.threads do this work", ""},
 	{"num.recovery.threads.per.data.dir", idle, "a restart reads the write-ahead log, not the segments", ""},
 	{"num.replica.alter.log.dirs.threads", idle, oneDir, ""},
-	{"queued.max.requests", idle, "what is under way is bounded for each connection and by queued.max.request.bytes", ""},
+	{"queued.max.requests", idle, "requests in progress are limited per connection and by queued.max.request.bytes", ""},
 	{"request.timeout.ms", idle, noReason, ""},
 	{"socket.connection.setup.", idle, noFetcher, ""},
 	{"socket.listen.backlog.size", idle, "the kernel's limit (net.core.somaxconn) is used", ""},
@@ -124,7 +124,7 @@ var unsupportedSettings = []unsupported{
 	{"log.cleaner.enable", ignore, "compaction is always on: topics with cleanup.policy=compact are compacted", "true"},
 	{"log.cleaner.", idle, noCleaner, ""},
 	{"log.dir.failure.timeout.ms", idle, "a failed data directory ends the process at once", ""},
-	{"cordoned.log.dirs", ignore, "new partitions come here all the same: millrace cluster drain keeps them away", ""},
+	{"cordoned.log.dirs", ignore, "new partitions are still placed on this broker: millrace cluster drain prevents that", ""},
 	{"log.flush.offset.checkpoint.interval.ms", idle, "checkpoints are written as the write-ahead log fills", ""},
 	{"log.flush.start.offset.checkpoint.interval.ms", idle, "log start offsets are in the write-ahead log", ""},
 	{"log.initial.task.delay.ms", idle, noReason, ""},
@@ -136,11 +136,11 @@ var unsupportedSettings = []unsupported{
 	{"remote.log.storage.system.enable", ignore, noTiers + ": everything that retention keeps stays on the disk of the data directory", ""},
 	{"rlmm.config.", idle, noTiers, ""},
 	{"rsm.config.", idle, noTiers, ""},
-	{"offsets.commit.", idle, "an offset commit is answered when its record is durable on every in-sync replica", ""},
+	{"offsets.commit.", idle, "an offset commit is acknowledged when its record is durable on every in-sync replica", ""},
 	{"offsets.load.buffer.size", idle, noReason, ""},
 	{"offsets.topic.compression.codec", idle, "the records of __consumer_offsets are not compressed", ""},
 	{"add.partitions.to.txn.", idle, noDelay, ""},
-	{"transaction.two.phase.commit.enable", ignore, "two-phase commits of other systems (KIP-939) are not there", "false"},
+	{"transaction.two.phase.commit.enable", ignore, "two-phase commits of other systems (KIP-939) are not supported", "false"},
 	{"transaction.", ignore, noSuchSetting, ""},
 	{"group.consumer.", ignore, noSuchSetting, ""},
 	{"group.coordinator.", idle, noReason, ""},
@@ -272,7 +272,7 @@ func unknownBroker(name string) error {
 func readOnly(name string) error {
 	instead := "set it in its configuration file"
 	if strings.HasSuffix(name, "store.location") {
-		instead = "a new certificate in the same file is taken over within a minute"
+		instead = "a new certificate in the same file is reloaded within a minute"
 	}
 	return invalid(name, "Cannot update these configs dynamically: %s is read when the broker starts: %s", shown(name), instead)
 }

@@ -75,7 +75,7 @@ func (h *Handlers) findOne(ctx context.Context, rc *request.Context, kind int8, 
 	t := img.Topic(topic)
 	if t == nil {
 		if err := create(ctx); err != nil {
-			h.log.Warn("internal topic of a coordinator could not be created", "topic", topic, "error", err)
+			h.log.Warn("cannot create a coordinator's internal topic", "topic", topic, "error", err)
 			return refuse(errcode.CoordinatorNotAvailable, topic+" could not be created")
 		}
 		img = h.view.Image()

@@ -30,7 +30,7 @@ type LogPlace struct {
 // logPlacesMax bounds one question.
 const logPlacesMax = 10_000
 
-var errLogEnds = errors.New("malformed question or answer about the ends of logs")
+var errLogEnds = errors.New("malformed request or response about log end offsets")
 
 func appendLogPlaces(b []byte, places []LogPlace) []byte {
 	for _, p := range places {

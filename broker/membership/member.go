@@ -139,7 +139,7 @@ type node struct {
 func (n *node) metadataDir() string {
 	dir := filepath.Join(n.o.DataDir, MetadataDir)
 	if err := disk.MakePrivate(dir); err != nil {
-		n.log.Warn("other users of this machine may be able to read the metadata, which has the credentials of clients: give the folder and its files to the broker's user (chown -R)", "dir", dir, "error", err)
+		n.log.Warn("other users of this machine may be able to read the metadata, which contains client credentials: make the broker's user the owner of the directory (chown -R)", "dir", dir, "error", err)
 	}
 	return dir
 }

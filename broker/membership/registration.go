@@ -126,7 +126,7 @@ func (c *clustered) Register(ctx context.Context, advertised []raft.Listener) (i
 	found := c.engine.Recovery()
 	var unflushed []*engine.Log
 	if last.powerLost(c.meta.Image(), c.o.NodeID, c.directory, c.boot) {
-		c.log.Warn("the machine lost power, or was restarted, without a clean stop: this broker leaves the in-sync replicas of topics with flush.messages above 1")
+		c.log.Warn("the machine restarted without a graceful shutdown: this broker leaves the ISRs of topics with flush.messages above 1")
 		if found.UnflushedKnown && len(found.Unflushed) <= namedMax {
 			unflushed = found.Unflushed
 		} else {

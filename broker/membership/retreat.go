@@ -47,9 +47,9 @@ func (c *clustered) watchDisk(ctx context.Context) {
 		active := hold.update(c.o.Now(), full)
 		switch was := c.retreat.active.Swap(active); {
 		case active && !was:
-			c.log.Warn("the disk is full: this broker hands over its leaderships and leaves the ISRs wherever other replicas have room; it returns by itself when the disk has room")
+			c.log.Warn("the disk is full: this broker hands over its leaderships and leaves the ISRs wherever other replicas have free space; it rejoins automatically when space is freed")
 		case was && !active:
-			c.log.Info("the disk has room again: this broker catches up and rejoins its ISRs")
+			c.log.Info("the disk has free space again: this broker catches up and rejoins its ISRs")
 			c.retreat.others.Store(nil)
 		}
 		if !active {
@@ -164,5 +164,5 @@ func (c *clustered) refuseStream(key replication.Key, leaderLogStart int64) erro
 	if t := plan.img.TopicByID(key.Topic); t.Partition(key.Partition) == nil || !plan.staysOut(t, t.Partition(key.Partition)) {
 		return nil
 	}
-	return fmt.Errorf("the disk of broker %d is full: it stays out of the ISR until it has room", c.o.NodeID)
+	return fmt.Errorf("the disk of broker %d is full: it stays out of the ISR until it has free space", c.o.NodeID)
 }

@@ -19,7 +19,7 @@ func (c *clustered) Open(ctx context.Context, e *engine.Engine) error {
 	c.engine, c.directory, c.incarnation = e, e.DirectoryID(), raft.NewUUID()
 	var err error
 	if c.boot, err = disk.OS().BootID(); err != nil {
-		c.log.Warn("boot id unknown: every unclean stop counts as a power cut", "error", err)
+		c.log.Warn("boot id unknown: every unclean shutdown is treated as a power loss", "error", err)
 	}
 	l, err := c.o.Cluster.listen()
 	if err != nil {

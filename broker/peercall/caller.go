@@ -9,7 +9,7 @@ import (
 )
 
 // ErrNoAnswer is the result of a question that the other broker has not answered in time.
-var ErrNoAnswer = errors.New("the broker did not answer in time")
+var ErrNoAnswer = errors.New("the broker did not respond in time")
 
 const (
 	callsAtOnce  = 4 // to one broker

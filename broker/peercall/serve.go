@@ -11,7 +11,7 @@ import (
 // Patience limits the time for the answers of one call.
 const Patience = 250 * time.Millisecond
 
-var errMalformed = errors.New("malformed question or answer of another broker")
+var errMalformed = errors.New("malformed request or response from another broker")
 
 // Serve answers the questions of one call. It calls handle for each of them. handle must not block, and must call
 // done once, at any time.

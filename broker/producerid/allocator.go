@@ -114,7 +114,7 @@ func (p *Allocator) Fill(ctx context.Context) error {
 	first, p.err = p.reserve(ctx)
 	p.fetches.Add(1)
 	if p.err != nil {
-		p.log.Warn("new producers wait: no producer ids available", "error", p.err)
+		p.log.Warn("no producer ids available: new producers must retry", "error", p.err)
 		return p.err
 	}
 	p.mu.Lock()

@@ -71,7 +71,7 @@ func (a *Authorizer) Follow(conf *config.Broker, img *raft.Image) {
 func (a *Authorizer) WarnLockedOut(conf *config.Broker) {
 	settings, on := conf.Authorizer()
 	if on && len(settings.SuperUsers) == 0 && !settings.AllowIfNoACL && a.Rules().Len() == 0 {
-		a.log.Warn("no client may do anything: there are no ACLs and no super.users; to add ACLs, run on this machine: millrace acl allow")
+		a.log.Warn("all client requests are denied: there are no ACLs and no super.users; to add ACLs, run on this machine: millrace acl allow")
 	}
 }
 
@@ -146,7 +146,7 @@ func (a *Authorizer) NoteDenied(who auth.Principal, host, listener string, op km
 	a.denials.Add(1)
 	resource := fmt.Sprintf("%v %.200s", kind, name)
 	if a.logged.Allow(a.now(), fmt.Sprint(who, op, resource)) {
-		a.log.Warn("client refused by the ACLs", "principal", who, "host", host, "operation", op, "resource", resource, "listener", listener)
+		a.log.Warn("authorization failed", "principal", who, "host", host, "operation", op, "resource", resource, "listener", listener)
 	}
 }
 

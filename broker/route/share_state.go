@@ -29,7 +29,7 @@ func (rt *Router) AskShareState(q *delivery.Question, done func(delivery.Answer)
 		rt.node.Ask(leader, appendShareQuestion(nil, q), func(body []byte, err error) {
 			a, malformed := decodeShareAnswer(body)
 			if err = errors.Join(err, malformed); err != nil {
-				rt.log.Debug("coordinator of a share group did not answer", "group", q.Group, "broker", leader, "error", err)
+				rt.log.Debug("share group coordinator did not respond", "group", q.Group, "broker", leader, "error", err)
 				a = delivery.Answer{Code: errcode.CoordinatorNotAvailable}
 			}
 			done(a)

@@ -36,7 +36,7 @@ func (rt *Router) AskTransaction(q txn.Question, done func(Confirmation)) {
 		rt.node.Ask(leader, appendQuestion(nil, &q), func(body []byte, err error) {
 			a, malformed := decodeAnswer(body, len(q.Partitions))
 			if err = errors.Join(err, malformed); err != nil {
-				rt.log.Debug("transaction coordinator did not answer", "broker", leader, "error", err)
+				rt.log.Debug("transaction coordinator did not respond", "broker", leader, "error", err)
 				refuse(errcode.CoordinatorNotAvailable)
 				return
 			}

@@ -51,7 +51,7 @@ func Await(ctx context.Context, meta *raft.Node, self int32, log *slog.Logger) {
 	for logged := ""; ; {
 		why := t.try(ctx)
 		if ctx.Err() != nil {
-			log.Warn("stopping without waiting any longer: acks=all may be refused until nodes are back", "reason", logged)
+			log.Warn("stopping although the cluster needs this node: acks=all may be refused until nodes are back", "reason", logged)
 			return
 		}
 		if why == "" {

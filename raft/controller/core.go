@@ -228,7 +228,7 @@ func (c *Core) sessions(now time.Duration, m *raft.Image, epoch uint64) (out []D
 			out = append(out, Decision{raft.FenceBroker{ID: b.ID, BrokerEpoch: b.Epoch, ControllerEpoch: epoch}, fmt.Sprintf("broker %d fenced: %s", b.ID, sick), !b.ShuttingDown})
 		case sick != "" || o.beat == nil || o.epoch != b.Epoch || o.beat.BrokerEpoch != b.Epoch:
 		case !b.Fenced && !b.ShuttingDown && o.beat.Stopping:
-			out = append(out, Decision{raft.ControlledShutdown{ID: b.ID, BrokerEpoch: b.Epoch, ControllerEpoch: epoch}, fmt.Sprintf("broker %d shuts down", b.ID), false})
+			out = append(out, Decision{raft.ControlledShutdown{ID: b.ID, BrokerEpoch: b.Epoch, ControllerEpoch: epoch}, fmt.Sprintf("broker %d is shutting down", b.ID), false})
 		case b.Fenced && !b.ShuttingDown && o.beat.Ready && !o.beat.Stopping && o.beat.Index >= max(uint64(b.Epoch), o.knows):
 			// A broker that has not seen its fencing yet would continue to lead, with a lease, partitions that have
 			// other leaders by now.
@@ -300,7 +300,7 @@ func (c *Core) scan(now time.Duration, m *raft.Image, epoch uint64) (out []Decis
 		out = append(out, Decision{unclean, fmt.Sprintf("UNCLEAN election, acknowledged records may be lost, as the topics allow: %v", lossy), true})
 	}
 	for _, command := range Commands(ripe) {
-		out = append(out, Decision{command, "reassignments ended: the new replicas are in sync", false})
+		out = append(out, Decision{command, "reassignments completed: the new replicas are in sync", false})
 	}
 	if reassigning < c.c.ReassignLimit {
 		if moves, left := Drain(m, c.c.ReassignLimit-reassigning); len(moves) > 0 {

@@ -114,7 +114,7 @@ func Open(o Options) (*DB, error) {
 		}
 	}
 	if r.cut > 0 {
-		o.Logger.Info("raft log: cut a torn last frame, never acknowledged", "bytes", r.cut, "frame", r.nextSeq)
+		o.Logger.Info("raft log: removed a torn last frame, which was never acknowledged", "bytes", r.cut, "frame", r.nextSeq)
 	}
 	db := &DB{o: o, deferred: map[nodeID]bool{}, state: r.state, abort: make(chan struct{})}
 	h := fileHeader{generation: r.header.generation + 1, firstSeq: r.nextSeq, salt: o.Salt()}

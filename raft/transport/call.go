@@ -37,7 +37,7 @@ func (e *CallError) Error() string { return e.Text }
 // Errors of calls. After ErrNoAnswer the method may have run.
 var (
 	ErrNoMethod = errors.New("transport: the peer does not know this method")
-	ErrNoAnswer = errors.New("transport: no answer")
+	ErrNoAnswer = errors.New("transport: no response")
 )
 
 // Serve makes m answer the calls of a method. The package that owns the method assigns its number.

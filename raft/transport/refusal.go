@@ -28,7 +28,7 @@ const (
 )
 
 var refusalNames = [...]string{
-	"not refused", "no wire version in common", "another cluster", "another node answers at this address",
+	"not refused", "no wire version in common", "another cluster", "another node responds at this address",
 	"a known replica with another data directory", "the replica was removed from the cluster",
 	"the lists of bootstrap members differ", "the cluster secrets differ", "starting or ending, this kind of stream is not served",
 	"not a member of this cluster", "too many connections", "a node called itself", "shutting down",

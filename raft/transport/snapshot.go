@@ -78,7 +78,7 @@ func (r *raftTransport) receiveSnapshot(c *Conn) {
 	case r.receiving <- struct{}{}:
 		defer func() { <-r.receiving }()
 	default:
-		r.t.o.Logger.Warn("snapshot refused: others are under way", "from", c.Peer().String())
+		r.t.o.Logger.Warn("snapshot refused: other transfers are in progress", "from", c.Peer().String())
 		return
 	}
 	go c.KeepAlive(r.t.o.PingInterval, r.t.o.SilenceTimeout)

@@ -257,7 +257,7 @@ func (t *Transport) accept() {
 			if t.closing.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			t.o.Logger.Warn("cluster port cannot accept", "err", err) // most likely the process has no file descriptors left
+			t.o.Logger.Warn("cluster port cannot accept connections", "err", err) // most likely the process has no file descriptors left
 			select {
 			case <-after(wait):
 			case <-t.closing.Done():

@@ -57,15 +57,15 @@ func (c *clusterOptions) flagSet() *pflag.FlagSet {
 	fs.SortFlags = false
 	fs.StringVar(&c.raftAddr, "raft-addr", defaultRaftAddr, "address of the cluster port, host:port: metadata and replication between the nodes; 0.0.0.0:port opens it to other machines")
 	fs.StringVar(&c.raftAdvertisedAddr, "raft-advertised-addr", "", "host:port where the other nodes reach the cluster port (default: --raft-addr; if that is a wildcard, the advertised host or the host name)")
-	fs.StringVar(&c.peers, "peers", "", "the other nodes as \"2@host:port,3@host:port\": all first ones for --bootstrap, some members for --join, later only hints; this one may be among them")
-	fs.BoolVar(&c.bootstrap, "bootstrap", false, "make an empty data directory one of the first nodes; ignored once it belongs to a cluster")
-	fs.BoolVar(&c.join, "join", false, "have an empty data directory admitted by a running cluster, without a vote at first; ignored once it belongs to one")
-	fs.StringVar(&c.secretFile, "cluster-secret-file", "", "`file` with the secret that nodes prove to each other; not readable by everyone")
+	fs.StringVar(&c.peers, "peers", "", "the other nodes as \"2@host:port,3@host:port\": all initial nodes for --bootstrap, some members for --join, afterwards only hints; may include this node")
+	fs.BoolVar(&c.bootstrap, "bootstrap", false, "form a new cluster with the --peers; ignored once the data directory belongs to a cluster")
+	fs.BoolVar(&c.join, "join", false, "join a running cluster as a non-voter; ignored once the data directory belongs to a cluster")
+	fs.StringVar(&c.secretFile, "cluster-secret-file", "", "`file` with the shared secret that authenticates nodes to each other; must not be world-readable")
 	fs.StringVar(&c.tlsCert, "cluster-tls-cert", "", "PEM `file` of this node's certificate: mutual TLS on the cluster port")
-	fs.StringVar(&c.tlsKey, "cluster-tls-key", "", "PEM `file` of its key")
-	fs.StringVar(&c.tlsCA, "cluster-tls-ca", "", "PEM `file` of the CA that signs the nodes' certificates and nothing else's")
-	fs.BoolVar(&c.tlsOptional, "cluster-tls-optional", false, "also talk to nodes without TLS: while those of a running cluster get their certificates one after the other")
-	fs.Var(&c.stopWait, "stop-wait", "after SIGTERM, go on serving for at most this long while the quorum or min.insync.replicas of a partition depends on this node; a second signal ends the process")
+	fs.StringVar(&c.tlsKey, "cluster-tls-key", "", "PEM `file` of the certificate's private key")
+	fs.StringVar(&c.tlsCA, "cluster-tls-ca", "", "PEM `file` of the CA for the nodes' certificates; it must sign no others")
+	fs.BoolVar(&c.tlsOptional, "cluster-tls-optional", false, "also accept nodes without TLS, for enabling TLS in a rolling restart")
+	fs.Var(&c.stopWait, "stop-wait", "after SIGTERM, keep serving for at most this long while the quorum or min.insync.replicas of a partition depends on this node; a second signal ends the process")
 	c.set = withEnvironment(fs)
 	return fs
 }
@@ -165,7 +165,7 @@ func (c *clusterOptions) resolve(p *plan) (*membership.ClusterOptions, error) {
 		return nil, usagef(`--bootstrap needs --peers "2@host:port,3@host:port": the other first nodes. ` +
 			"A single node is millrace standalone; its directory can become the first one of a cluster later")
 	case c.bootstrap && len(peers)+1 > raft.MaxVoters:
-		return nil, usagef("--bootstrap with %d nodes: at most %d are first ones, start the others with --join", len(peers)+1, raft.MaxVoters)
+		return nil, usagef("--bootstrap with %d nodes: at most %d can be initial nodes, start the others with --join", len(peers)+1, raft.MaxVoters)
 	case c.join && len(peers) == 0:
 		return nil, usagef(`--join needs --peers "1@host:port": a member of the cluster`)
 	}
@@ -276,11 +276,11 @@ func readSecret(name string) ([]byte, error) {
 	case err != nil:
 		return fail("%w", err)
 	case !info.Mode().IsRegular():
-		return fail("%s is no ordinary file", name)
+		return fail("%s is not a regular file", name)
 	case info.Mode().Perm()&0o007 != 0:
 		return fail("%s has mode %04o, so that everyone on this machine can use it: chmod 600 %s", name, info.Mode().Perm(), name)
 	case info.Size() > secretMax:
-		return fail("%s has %d bytes, at most %d are a secret", name, info.Size(), secretMax)
+		return fail("%s has %d bytes, but a secret may have at most %d", name, info.Size(), secretMax)
 	}
 	text, err := os.ReadFile(name)
 	if err != nil {

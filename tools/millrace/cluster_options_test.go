@@ -142,7 +142,7 @@ func TestMistakesOfAClusterAreUsageErrorsThatHelp(t *testing.T) {
 		{append(slices.Clone(first), "--cluster-secret-file="+open), "chmod 600"},
 		{append(slices.Clone(first), "--cluster-secret-file="+short), "urandom"},
 		{append(slices.Clone(first), "--cluster-secret-file=/does/not/exist"), "secret"},
-		{append(slices.Clone(first), "--cluster-secret-file="+t.TempDir()), "ordinary file"},
+		{append(slices.Clone(first), "--cluster-secret-file="+t.TempDir()), "regular file"},
 		{append(slices.Clone(first), "--cluster-tls-cert=x"), "no key file"},
 		{append(slices.Clone(first), "--cluster-tls-cert=x", "--cluster-tls-key=x", "--cluster-tls-ca=x"), "cluster TLS"},
 	} {

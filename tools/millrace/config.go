@@ -15,7 +15,7 @@ import (
 func newConfigCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "config", GroupID: groupClient, Short: "Show and change the settings of topics, groups and brokers", RunE: needSubcommand,
-		Long: `Show and change the settings of topics, groups and brokers while they run.
+		Long: `Show and change the settings of topics, groups and brokers at run time.
 
 A resource is topic:NAME, group:NAME, broker:ID, broker for the default of all brokers, or client-metrics:NAME for a
 subscription to the metrics of clients.`,
@@ -49,11 +49,11 @@ func parseResource(text string) (resource, error) {
 	case word == "broker":
 		id, err := strconv.ParseInt(name, 10, 32)
 		if err != nil {
-			return resource{}, usagef("%s: a broker has a number", text)
+			return resource{}, usagef("%s: a broker id must be a number", text)
 		}
 		return brokerResource(int32(id)), nil
 	}
-	return resource{}, usagef("%q is no resource: write topic:NAME, group:NAME, broker:ID, broker or client-metrics:NAME", text)
+	return resource{}, usagef("%q is not a resource: write topic:NAME, group:NAME, broker:ID, broker or client-metrics:NAME", text)
 }
 
 func brokerResource(id int32) resource {
@@ -125,14 +125,14 @@ func newConfigDescribe(o *clientOptions) *cobra.Command {
 					t.row(c.Name, value, strings.ToLower(c.Source.String()))
 				}
 				if len(t.rows) == 0 && !all && !asJSON {
-					fmt.Fprintln(cmd.ErrOrStderr(), "everything has its default: --all shows that, too")
+					fmt.Fprintln(cmd.ErrOrStderr(), "all settings have their defaults; --all shows them")
 					return nil
 				}
 				return t.write(cmd.OutOrStdout(), asJSON)
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "also what has its default")
+	cmd.Flags().BoolVar(&all, "all", false, "also show settings that have their default")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
@@ -154,14 +154,14 @@ func newConfigSet(o *clientOptions) *cobra.Command {
 			return alter(cmd.Context(), o, args[0], dry, changes)
 		},
 	}
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "only ask the broker whether it would do it")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "only validate the request; change nothing")
 	return cmd
 }
 
 func newConfigUnset(o *clientOptions) *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
-		Use: "unset RESOURCE KEY...", Short: "Give settings their defaults back", Args: atLeast(2),
+		Use: "unset RESOURCE KEY...", Short: "Reset settings to their defaults", Args: atLeast(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var changes []change
 			for _, key := range args[1:] {
@@ -170,7 +170,7 @@ func newConfigUnset(o *clientOptions) *cobra.Command {
 			return alter(cmd.Context(), o, args[0], dry, changes)
 		},
 	}
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "only ask the broker whether it would do it")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "only validate the request; change nothing")
 	return cmd
 }
 

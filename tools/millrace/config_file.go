@@ -64,15 +64,15 @@ func (p *plan) checkRoles(f *config.File) error {
 			return usagef("process.roles=controller: Millrace has no separate controllers, its brokers keep the metadata themselves. Do not start this node; " +
 				"to make a broker of it, take process.roles and controller.listener.names out of the file and say in listeners where clients connect")
 		}
-		p.warnings = append(p.warnings, "process.roles=controller: there are no separate controllers; this node goes on as a broker, as its data directory is one's. "+
-			"Without process.roles the file says the same")
+		p.warnings = append(p.warnings, "process.roles=controller: there are no separate controllers; this node continues as a broker, because its data directory belongs to one. "+
+			"Remove process.roles to avoid this warning")
 		return nil
 	}
 	alone := len(f.Quorum) == 1 && (len(f.Roles) == 0 || slices.Contains(f.Roles, "controller"))
 	if p.clustered || len(f.Quorum) == 0 || alone {
 		return nil
 	}
-	p.warnings = append(p.warnings, fmt.Sprintf("this broker runs alone and knows no other: the file is of a cluster whose controllers are %s. "+
+	p.warnings = append(p.warnings, fmt.Sprintf("this broker runs standalone, but the file belongs to a cluster whose controllers are %s. "+
 		"Here the brokers form the cluster themselves: millrace raft-cluster --help", joinShort(f.Quorum)))
 	return nil
 }
@@ -109,7 +109,7 @@ func (p *plan) warnLoops() {
 func (p *plan) warnUnflushed() {
 	const name = "log.flush.interval.messages"
 	if n, _ := p.config.Static(name); config.AcksBeforeFlush(map[string]string{name: n}) {
-		p.warnings = append(p.warnings, fmt.Sprintf("%s=%s: records are acknowledged before they are flushed, and a power cut may lose them. "+
+		p.warnings = append(p.warnings, fmt.Sprintf("%s=%s: records are acknowledged before they are flushed, and a power failure may lose them. "+
 			"Without the setting every record is flushed first", name, n))
 	}
 }

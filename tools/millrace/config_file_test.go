@@ -34,7 +34,7 @@ func TestTheOrderOfLogDirsDoesNotHideTheData(t *testing.T) {
 	beginDataDir(t, b, 1)
 	uses(b)
 	beginDataDir(t, a, 1)
-	if _, err := planOf(t, "--config", name); !isUsage(err) || !strings.Contains(err.Error(), "name only the one of this broker") {
+	if _, err := planOf(t, "--config", name); !isUsage(err) || !strings.Contains(err.Error(), "list only this broker's directory") {
 		t.Errorf("two directories with data: %v", err)
 	}
 }
@@ -59,7 +59,7 @@ func TestAControllersFileStartsNoBroker(t *testing.T) {
 	// What an earlier version has begun goes on.
 	beginDataDir(t, dir, 3000)
 	p, err := planOf(t, "--config", name)
-	if err != nil || len(p.warnings) != 1 || !strings.Contains(p.warnings[0], "goes on as a broker") {
+	if err != nil || len(p.warnings) != 1 || !strings.Contains(p.warnings[0], "continues as a broker") {
 		t.Errorf("%+v, %v", p, err)
 	}
 }
@@ -72,7 +72,7 @@ func TestABrokerOfACluster(t *testing.T) {
 		"process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@localhost:9093\nnum.partitions=3": false,
 	} {
 		p, err := planOf(t, "--config", file(t, text+"\n"))
-		if err != nil || strings.Contains(fmt.Sprint(p.warnings), "runs alone and knows no other") != warn {
+		if err != nil || strings.Contains(fmt.Sprint(p.warnings), "runs standalone, but the file belongs to a cluster") != warn {
 			t.Errorf("%s: %+v, %v", text, p, err)
 		}
 		p, err = clusterPlanOf(t, "raft-cluster", "--config", file(t, text+"\n"))

@@ -14,11 +14,11 @@ func newDoctorCommand(o *serverOptions, c *clusterOptions, serverFlags, clusterF
 	var asJSON bool
 	measure := seconds(time.Second)
 	cmd := &cobra.Command{
-		Use: "doctor", GroupID: groupMachine, Short: "Say what this machine gives a broker, and what to change", Args: noArgs,
-		Long: `Say in plain words what this machine gives a broker, and what to change: kernel, io_uring, processor, memory,
-limits, file system, device, the cost of a flush, addresses, who may use them, certificates. It takes the server's flags, so that it looks at the
-directory and addresses that the server would use; with the flags of raft-cluster also at the cluster port and whether
-the peers answer. It exits with 1 if something is bad.`,
+		Use: "doctor", GroupID: groupMachine, Short: "Check this machine for a broker, and recommend changes", Args: noArgs,
+		Long: `Check this machine for a broker, and recommend changes: kernel, io_uring, CPU, memory, limits, file system, disk,
+flush latency, addresses, authentication and certificates. The command takes the server's flags and checks the
+directory and addresses that the server would use. With the flags of raft-cluster it also checks the cluster port
+and the peers. It exits with 1 if a check fails.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			p, err := c.planIfSaid(o)
 			if err != nil {

@@ -23,11 +23,11 @@ func (p *plan) prepareLogins(ctx context.Context, n node, log *slog.Logger) {
 	operator := n.Operator()
 	if before := operator.Level(); before < int(raft.SecurityLevel) {
 		if p.cluster != nil {
-			log.Warn("no user can log in yet: the metadata takes users and ACLs once every node runs this version and its level is final; run: millrace cluster finalize", "level", before, "needed", raft.SecurityLevel)
+			log.Warn("no user can authenticate yet: users and ACLs need a higher metadata level; upgrade all nodes, then run: millrace cluster finalize", "level", before, "needed", raft.SecurityLevel)
 			return
 		}
 		if err := operator.Finalize(ctx, 0); err != nil {
-			log.Error("no user can log in: the metadata level could not be raised", "error", err)
+			log.Error("no user can authenticate: the metadata level could not be raised", "error", err)
 			return
 		}
 		log.Warn("metadata level raised for users and ACLs: versions before this one can no longer open the data directory", "before", before, "level", operator.Level())
@@ -45,7 +45,7 @@ func (p *plan) addFirstUser(ctx context.Context, r kmsg.Requestor, log *slog.Log
 	}
 	if p.adminPassword == "" {
 		access, _ := p.config.Authorizer()
-		log.Info("there is no user yet: millrace user add NAME, on this machine, adds one", "super_users", access.SuperUsers)
+		log.Info("no users exist yet; to add one, run on this machine: millrace user add NAME", "super_users", access.SuperUsers)
 		return nil
 	}
 	if err := setPassword(ctx, r, adminUser, p.adminPassword); err != nil {

@@ -53,7 +53,7 @@ func (g *memoryGovernor) afterCollection() {
 
 // adjust sets the limit for so many needed bytes, and warns if they come near a limit that cannot rise. mu must be held.
 func (g *memoryGovernor) adjust(needed int64, now time.Time) {
-	warning, ceiling := "the live heap takes most of the memory: give the broker more", g.machine
+	warning, ceiling := "the live heap takes most of the machine's memory: give the broker more memory", g.machine
 	if g.fixed {
 		warning, ceiling = "the live heap is near GOMEMLIMIT, so the garbage collector takes much CPU time: raise GOMEMLIMIT, or unset it", debug.SetMemoryLimit(-1)
 	} else {

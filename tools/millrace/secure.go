@@ -52,8 +52,8 @@ func secureListeners(values map[string]string) error {
 			values[protocolMap] = strings.TrimPrefix(values[protocolMap]+","+name+":"+protected, ",")
 			speaks[name] = protected
 		default:
-			return &config.Invalid{Name: "listeners", Reason: fmt.Sprintf("with --secure clients log in over TLS on every listener, and %s speaks %s: "+
-				"call it %s://HOST:PORT in listeners and advertised.listeners, or leave --secure out and protect the broker by the settings of the file", name, protocol, protected)}
+			return &config.Invalid{Name: "listeners", Reason: fmt.Sprintf("--secure requires SASL_SSL on every listener, but %s uses %s: "+
+				"call it %s://HOST:PORT in listeners and advertised.listeners, or omit --secure and configure security in the file", name, protocol, protected)}
 		}
 	}
 	return nil
@@ -75,7 +75,7 @@ func (o *serverOptions) protect(p *plan, values map[string]string) error {
 		named = named || strings.HasSuffix(name, keystoreFile) || strings.HasSuffix(name, "ssl.keystore.key")
 	}
 	if p.clustered && values["millrace.cluster.tls.optional"] == "true" {
-		return usagef("--secure and --cluster-tls-optional contradict each other: restart every node with its certificate first, then each with --secure and without the other")
+		return usagef("--secure and --cluster-tls-optional contradict each other: restart every node with its certificate first, then restart each with --secure and without --cluster-tls-optional")
 	}
 	needed := p.clustered && values[clusterTLSKey] == ""
 	if named && !needed {
@@ -100,7 +100,7 @@ func (o *serverOptions) protect(p *plan, values map[string]string) error {
 	}
 	ca := filepath.Join(o.certDir, authority.ClusterCAFile)
 	if node.ClusterFile == "" {
-		return usagef("--secure: the nodes of a cluster prove to each other who they are: %s lacks the second certificate of %s (*.cluster.pem) that millrace cert create makes; or set --cluster-tls-cert, -key and -ca", o.certDir, node.Hosts[0])
+		return usagef("--secure: the nodes of a cluster need certificates for mutual TLS: %s lacks the second certificate of %s (*.cluster.pem) that millrace cert create makes; or set --cluster-tls-cert, -key and -ca", o.certDir, node.Hosts[0])
 	}
 	values["millrace.cluster.tls.certificate.file"], values[clusterTLSKey], values["millrace.cluster.tls.ca.file"] = node.ClusterFile, node.ClusterFile, ca
 	return nil

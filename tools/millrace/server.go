@@ -59,7 +59,7 @@ func runServer(ctx context.Context, p *plan, warnings []string) (err error) {
 	}
 	n, err := startNode(ctx, p, log)
 	if err != nil && ctx.Err() != nil {
-		log.Info("stopped before the start was complete")
+		log.Info("stopped before startup was complete")
 		return nil
 	}
 	if err != nil {
@@ -68,7 +68,7 @@ func runServer(ctx context.Context, p *plan, warnings []string) (err error) {
 	web.Attach(n)
 	web.AttachCluster(n.Operator())
 	if err := web.ListenSocket(p.config.DataDir(), log); err != nil {
-		log.Warn("commands on this machine cannot reach the broker without a login", "error", err)
+		log.Warn("cannot open admin.sock: commands on this machine must authenticate", "error", err)
 	}
 	p.prepareLogins(ctx, n, log)
 	p.warnOpen(log)
@@ -110,15 +110,15 @@ func advised(err error) error {
 	_, name := errors.AsType[*net.DNSError](err)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		advice = ", by a broker that runs already? Otherwise --kafka-port, --admin-addr and --raft-addr choose others"
+		advice = ", by a broker that runs already? Otherwise choose other ports with --kafka-port, --admin-addr and --raft-addr"
 	case errors.Is(err, syscall.EADDRNOTAVAIL), name:
-		advice = "; listen on an address of this machine (--bind-addr, --admin-addr, --raft-addr); what clients connect to is --advertised-addr"
+		advice = "; listen on an address of this machine (--bind-addr, --admin-addr, --raft-addr); --advertised-addr sets the address that clients connect to"
 	case errors.Is(err, fs.ErrPermission) && file:
 		advice = "; the data directory and every file in it must belong to the user that the broker runs as (chown -R)"
 	case errors.Is(err, syscall.EMFILE):
 		advice = "; raise the limit (LimitNOFILE, ulimit -n)"
 	case errors.Is(err, syscall.ENOMEM):
-		advice = "; --ring-bytes and --network-bytes set what is taken"
+		advice = "; lower --ring-bytes and --network-bytes"
 	case errors.Is(err, syscall.ENOSPC):
 		advice = "; free some space, or lower --wal-bytes"
 	default:
@@ -132,7 +132,7 @@ func advised(err error) error {
 func (p *plan) warnUnknown(ctx context.Context, log *slog.Logger) {
 	for _, l := range p.advertised {
 		if _, err := net.DefaultResolver.LookupHost(ctx, l.Host); err != nil && ctx.Err() == nil {
-			log.Warn("clients are told to connect to a name that this machine cannot resolve; if they cannot either, --advertised-addr tells them another", "name", l.Host, "error", err)
+			log.Warn("this machine cannot resolve the advertised host name; if clients cannot either, set --advertised-addr", "name", l.Host, "error", err)
 		}
 	}
 }
@@ -141,15 +141,15 @@ func (p *plan) warnUnknown(ctx context.Context, log *slog.Logger) {
 // Kafka.
 func (p *plan) warnOpen(log *slog.Logger) {
 	if p.reachable && !slices.ContainsFunc(p.advertised, func(l config.Listener) bool { return !isLoopback(l.Host) }) {
-		log.Warn("clients on other machines cannot connect: they are told an address that is their own; --advertised-addr names this machine", "told", p.advertised[0].Address())
+		log.Warn("clients on other machines cannot connect: the advertised address is a loopback address; set --advertised-addr", "told", p.advertised[0].Address())
 	}
 	switch open := p.openAddresses(); {
 	case len(open) > 0:
-		log.Warn("no authentication: everyone who can reach these addresses can read and write all topics; --secure has clients log in", "addresses", open)
+		log.Warn("no authentication: everyone who can reach these addresses can read and write all topics; --secure requires authentication", "addresses", open)
 	case !p.reachable && p.hasAuthorizer():
 		log.Info("listening on loopback only; --bind-addr opens it to other machines", "addresses", p.listen)
 	case !p.reachable:
-		log.Info("listening on loopback only, as clients do not log in; --bind-addr opens it to other machines, --secure protects it", "addresses", p.listen)
+		log.Info("listening on loopback only, without authentication; --bind-addr opens it to other machines, --secure protects it", "addresses", p.listen)
 	}
 	if p.cluster.Open() {
 		log.Warn("cluster port unprotected: everyone who can reach it can act as a node; use --cluster-secret-file, or --cluster-tls-cert, -key and -ca without --cluster-tls-optional", "address", p.cluster.RaftAddr)
@@ -182,7 +182,7 @@ func shutdown(ctx context.Context, n node, timeout time.Duration, log *slog.Logg
 			return fmt.Errorf("shutdown: %w", err)
 		}
 	case <-over.C:
-		return fmt.Errorf("shutdown: not done within %v; what was acknowledged is on the device", timeout)
+		return fmt.Errorf("shutdown: not done within %v; all acknowledged records are on disk", timeout)
 	}
 	log.Info("ended", "after", time.Since(began).Round(time.Millisecond))
 	return nil

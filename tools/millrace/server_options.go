@@ -69,27 +69,27 @@ func newServerOptions() *serverOptions {
 func (o *serverOptions) flagSet() *pflag.FlagSet {
 	fs := pflag.NewFlagSet("server", pflag.ContinueOnError)
 	fs.SortFlags = false
-	fs.StringVar(&o.dataDir, "data-dir", defaultDataDir, "directory of the data; one process a directory")
+	fs.StringVar(&o.dataDir, "data-dir", defaultDataDir, "data directory; only one process can use it")
 	fs.IntVar(&o.kafkaPort, "kafka-port", defaultKafkaPort, "port for Kafka clients (0: any free one)")
-	fs.StringVar(&o.bindAddr, "bind-addr", defaultBindAddr, "address to listen on for Kafka clients; several separated by commas; --secure has clients log in")
-	fs.BoolVar(&o.secure, "secure", false, "protect the broker: clients log in over TLS and may do only what millrace acl allow gives them, nodes of a cluster show certificates")
+	fs.StringVar(&o.bindAddr, "bind-addr", defaultBindAddr, "addresses to listen on for Kafka clients, separated by commas; unauthenticated without --secure")
+	fs.BoolVar(&o.secure, "secure", false, "require TLS, SASL authentication and ACLs (millrace acl allow) for clients, and mutual TLS between nodes")
 	fs.StringVar(&o.certDir, "certs", defaultCertDir, "directory of the certificates that millrace cert create made, for --secure")
 	fs.StringVar(&o.passwordFile, "admin-password-file", "", "`file` with the password of the super user "+adminUser+", who is added if there is no user yet")
 	fs.StringVar(&o.advertisedAddr, "advertised-addr", "", "host name or address that clients are told to connect to (default: the bind address, or the host name if that is a wildcard)")
 	fs.IntVar(&o.advertisedPort, "advertised-port", 0, "port that clients are told to connect to (default: the Kafka port)")
 	fs.StringVar(&o.adminAddr, "admin-addr", defaultAdminAddr, "address of /metrics, /healthz, /readyz, /cluster and /debug/pprof; \"off\" for none")
 	fs.StringSliceVar(&o.adminHosts, "admin-hosts", nil, "further DNS `names` under which browsers may use the admin address, separated by commas; *.example.com: all below it; *: any")
-	fs.Int32Var(&o.nodeID, "node-id", defaultNodeID, "number of this node; fixed once the data directory exists")
+	fs.Int32Var(&o.nodeID, "node-id", defaultNodeID, "id of this node; fixed once the data directory exists")
 	fs.StringVar(&o.configFile, "config", "", "configuration `file` with Kafka's names (key=value lines)")
 	fs.StringVar(&o.logLevel, "log-level", "info", "debug, info, warn or error")
 	fs.StringVar(&o.logFormat, "log-format", "text", "text or json")
-	fs.StringVar(&o.io, "io", "auto", "how the log is written: auto, uring or pwrite")
-	fs.IntVar(&o.shards, "shards", 0, "log shards, each with its own write-ahead log and thread (0: by the machine's cores)")
-	fs.Var(&o.ringBytes, "ring-bytes", "memory for the tail of the logs, over all shards (0: by the machine's memory)")
-	fs.Var(&o.networkBytes, "network-bytes", "memory for requests and answers, over all connections (0: by socket.request.max.bytes)")
-	fs.Var(&o.walBytes, "wal-bytes", "disk space of the write-ahead log, over all shards; bounds the work of a restart (0: by the disk)")
-	fs.StringVar(&o.walDir, "wal-dir", "", "directory of the write-ahead log, on a disk of its own; the start moves it there, and the data directory brings it back (default: where it is)")
-	fs.Var(&o.shutdownTimeout, "shutdown-timeout", "how long an orderly end may take before the process ends anyway")
+	fs.StringVar(&o.io, "io", "auto", "how the write-ahead log (WAL) is written: auto, uring or pwrite")
+	fs.IntVar(&o.shards, "shards", 0, "number of shards, each with its own WAL and thread (0: based on the number of cores)")
+	fs.Var(&o.ringBytes, "ring-bytes", "memory for the newest records, over all shards (0: based on the machine's memory)")
+	fs.Var(&o.networkBytes, "network-bytes", "memory for requests and responses, over all connections (0: based on socket.request.max.bytes)")
+	fs.Var(&o.walBytes, "wal-bytes", "disk space for the WAL, over all shards; limits what a restart must read (0: based on the disk's size)")
+	fs.StringVar(&o.walDir, "wal-dir", "", "directory for the WAL on a separate disk; the WAL is moved there at startup; pass the data directory to move it back (default: its current place)")
+	fs.Var(&o.shutdownTimeout, "shutdown-timeout", "time limit for a graceful shutdown, after which the process exits anyway")
 	o.set = withEnvironment(fs)
 	return fs
 }
@@ -216,10 +216,10 @@ func (o *serverOptions) overlay(values map[string]string) error {
 		}
 	}
 	if o.said("kafka-port") && (o.kafkaPort < 0 || o.kafkaPort > math.MaxUint16) {
-		return usagef("--kafka-port %d is no port", o.kafkaPort)
+		return usagef("--kafka-port %d is not a valid port", o.kafkaPort)
 	}
 	if o.advertisedPort < 0 || o.advertisedPort > math.MaxUint16 {
-		return usagef("--advertised-port %d is no port", o.advertisedPort)
+		return usagef("--advertised-port %d is not a valid port", o.advertisedPort)
 	}
 	if err := o.overlayListeners(values); err != nil {
 		return err

@@ -89,7 +89,7 @@ func (s *Set) Run(ctx context.Context) {
 			wait = s.o.Retry
 		} else {
 			if ctx.Err() == nil {
-				s.o.Logger.Warn("the keys for tokens of OAUTHBEARER could not be read: clients whose tokens have an unknown key are disconnected", "url", s.shown, "error", err)
+				s.o.Logger.Warn("cannot read the OAUTHBEARER issuer's keys (JWKS): clients whose tokens have an unknown key are disconnected", "url", s.shown, "error", err)
 			}
 			pause, wait = wait, min(2*wait, s.o.RetryMax)
 		}
@@ -183,7 +183,7 @@ func (s *Set) load(ctx context.Context) (keySet, error) {
 		if errors.Is(k.reason, errEncryptionKey) {
 			level = slog.LevelInfo
 		}
-		s.o.Logger.Log(ctx, level, "a key of the token issuer is left out", "url", s.shown, "key", fmt.Sprintf("%.100s", k.id), "reason", k.reason)
+		s.o.Logger.Log(ctx, level, "ignoring a key of the token issuer", "url", s.shown, "key", fmt.Sprintf("%.100s", k.id), "reason", k.reason)
 	}
 	s.told = set.leftOut
 	if len(set.keys) == 0 {

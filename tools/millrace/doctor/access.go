@@ -6,7 +6,7 @@ import "context"
 func accessCheck(_ context.Context, o Options) []Finding {
 	var findings []Finding
 	for _, address := range o.Open {
-		findings = append(findings, weak("access", address+": everyone who reaches it from another machine can read, change and delete everything",
+		findings = append(findings, weak("access", address+": everyone who can reach it from another machine can read, change and delete everything",
 			"millrace cert create --host NAME, then start the broker with --secure: docs/security.md"))
 	}
 	if len(findings) == 0 {

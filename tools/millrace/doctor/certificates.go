@@ -18,14 +18,14 @@ func certificatesCheck(_ context.Context, o Options) []Finding {
 	for _, name := range slices.Sorted(maps.Keys(o.Certificates)) {
 		end := o.Certificates[name]
 		left, day := time.Until(end), end.Format(time.DateOnly)
-		const advice = "put a new one into the same file: a running broker takes it over within a minute"
+		const advice = "replace it in the same file: a running broker reloads it within a minute"
 		switch {
 		case left <= 0:
-			findings = append(findings, bad("certificate", fmt.Sprintf("that of %s has expired on %s: new connections fail", name, day), advice))
+			findings = append(findings, bad("certificate", fmt.Sprintf("the certificate of %s has expired on %s: new connections fail", name, day), advice))
 		case left < renewSoon:
-			findings = append(findings, weak("certificate", fmt.Sprintf("that of %s ends in %d days, on %s", name, int(left.Hours())/24, day), advice))
+			findings = append(findings, weak("certificate", fmt.Sprintf("the certificate of %s expires in %d days, on %s", name, int(left.Hours())/24, day), advice))
 		default:
-			findings = append(findings, good("certificate", "that of %s is good for %d days", name, int(left.Hours())/24))
+			findings = append(findings, good("certificate", "the certificate of %s is valid for %d days", name, int(left.Hours())/24))
 		}
 	}
 	return findings

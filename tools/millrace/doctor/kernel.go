@@ -40,16 +40,16 @@ func uringCheck(context.Context, Options) []Finding {
 		if warning != "" {
 			return []Finding{weak("io_uring", warning, "")}
 		}
-		return []Finding{good("io_uring", "available: the log is written without a thread waiting for the device")}
+		return []Finding{good("io_uring", "available: the WAL is written without a thread waiting for the device")}
 	}
 	if errors.Is(err, uring.ErrLeftOut) {
-		return []Finding{weak("io_uring", "left out of this binary: the log is written by threads instead, at more CPU per write",
+		return []Finding{weak("io_uring", "left out of this binary: the WAL is written by threads instead, which takes more CPU time",
 			"build it with make build, or with "+uring.BuildFlags)}
 	}
-	text := fmt.Sprintf("not available (%v): the log is written by threads instead, at more CPU per write", err)
+	text := fmt.Sprintf("not available (%v): the WAL is written by threads instead, which takes more CPU time", err)
 	advice := "is a container's seccomp profile in the way? Allow io_uring_setup, io_uring_enter and io_uring_register (docker: --security-opt seccomp=...)"
 	if value := readWord(uringDisabled); value != "" && value != "0" {
-		text = fmt.Sprintf("switched off on this machine (%s is %s): the log is written by threads instead, at more CPU per write", uringDisabled, value)
+		text = fmt.Sprintf("switched off on this machine (%s is %s): the WAL is written by threads instead, which takes more CPU time", uringDisabled, value)
 		advice = "sysctl -w kernel.io_uring_disabled=0, if your policy allows it"
 	}
 	return []Finding{weak("io_uring", text, advice)}
@@ -92,7 +92,7 @@ func throttleFindings(share float64, limited bool) []Finding {
 	if !limited || share <= throttledShare {
 		return nil
 	}
-	return []Finding{weak("processor", fmt.Sprintf("the container's processor time was used up in %.0f%% of the periods: everything stands still for the rest of such a period", share*100),
+	return []Finding{weak("processor", fmt.Sprintf("the container's CPU limit was reached in %.0f%% of the periods: the broker is paused for the rest of such a period", share*100),
 		"raise the limit or leave it out (Kubernetes: resources.limits.cpu), and ask for whole cores instead")}
 }
 

@@ -26,7 +26,7 @@ func memoryCheck(_ context.Context, o Options) []Finding {
 		findings = append(findings, bad("memory", fmt.Sprintf("the budgets (%s) take more than half of it", sizeText(o.Budgets)), "lower --ring-bytes and --network-bytes"))
 	}
 	if huge := readWord("/sys/kernel/mm/transparent_hugepage/enabled"); strings.Contains(huge, "[never]") {
-		findings = append(findings, note("memory", "transparent huge pages are off: the rings cost more of the processor's address cache",
+		findings = append(findings, note("memory", "transparent huge pages are off: the rings cause more TLB misses",
 			"echo madvise > /sys/kernel/mm/transparent_hugepage/enabled"))
 	}
 	return findings

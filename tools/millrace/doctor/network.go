@@ -23,7 +23,7 @@ func networkCheck(_ context.Context, o Options) []Finding {
 			_ = l.Close() // listening has shown that the address is free
 			findings = append(findings, good("network", "%s is free", address))
 		case errors.Is(err, syscall.EADDRINUSE):
-			findings = append(findings, note("network", address+" is in use", "by a broker that runs already? Otherwise --kafka-port, --admin-addr and --raft-addr choose others"))
+			findings = append(findings, note("network", address+" is in use", "by a broker that runs already? Otherwise choose other ports with --kafka-port, --admin-addr and --raft-addr"))
 		default:
 			findings = append(findings, bad("network", fmt.Sprintf("%s: %v", address, err), "--bind-addr chooses another"))
 		}

@@ -61,7 +61,7 @@ func fileSystemCheck(o Options, freeWanted int64) []Finding {
 	case "nfs", "9p", "fuse":
 		findings = append(findings, weak("data", text+": flushes and locks over it promise less than those of a local file system", "use a local ext4 or XFS"))
 	default:
-		findings = append(findings, weak("data", text+": direct writes over written blocks are not what it does well, it copies on write or caches", "use ext4 or XFS"))
+		findings = append(findings, weak("data", text+": it copies on write or caches, so direct overwrites are slow", "use ext4 or XFS"))
 	}
 	if free < freeWanted {
 		findings = append(findings, weak("data", fmt.Sprintf("only %s free", sizeText(free)), "free some space: a full disk refuses records"))
@@ -73,7 +73,7 @@ func fileSystemCheck(o Options, freeWanted int64) []Finding {
 func directCheck(o Options) []Finding {
 	file, remove, err := scratch(o.DataDir, 0)
 	if err != nil {
-		return []Finding{bad("data", err.Error(), "give this user the right to write there, or choose another directory with --data-dir")}
+		return []Finding{bad("data", err.Error(), "give this user write permission there, or choose another directory with --data-dir")}
 	}
 	defer remove()
 	direct, err := disk.OS().OpenFile(file, os.O_RDWR|disk.Direct, 0o600)
@@ -87,7 +87,7 @@ func directCheck(o Options) []Finding {
 	case err != nil || st.Mask&unix.STATX_DIOALIGN == 0:
 		return []Finding{good("data", "direct writes work (the kernel does not tell their alignment; 4096 is used)")}
 	case st.Dio_offset_align > disk.Alignment || st.Dio_mem_align > disk.Alignment:
-		return []Finding{bad("data", fmt.Sprintf("direct writes need an alignment of %d bytes, the log uses %d", max(st.Dio_offset_align, st.Dio_mem_align), disk.Alignment), "use another device or file system block size")}
+		return []Finding{bad("data", fmt.Sprintf("direct writes need an alignment of %d bytes, the WAL uses %d", max(st.Dio_offset_align, st.Dio_mem_align), disk.Alignment), "use another device or file system block size")}
 	}
 	return []Finding{good("data", "direct writes work, aligned to %d bytes (4096 is used)", st.Dio_offset_align)}
 }
@@ -139,10 +139,10 @@ func deviceCheck(o Options) []Finding {
 	case cache == "write back" && fua != "1":
 		findings = append(findings, note("device", "it caches writes and has no FUA: each commit costs a write and a flush of the whole cache", "a device with power-loss protection needs neither"))
 	case cache == "write through":
-		findings = append(findings, good("device", "it says that what it acknowledged is stable; a flush costs little"))
+		findings = append(findings, good("device", "it reports completed writes as durable, so a flush is cheap"))
 	}
 	if discards {
-		findings = append(findings, note("device", "the file system tells it of every deleted block (mounted with discard): while others delete large files, commits wait for tenths of a second",
+		findings = append(findings, note("device", "the file system is mounted with discard: while other programs delete large files, commits wait for tenths of a second",
 			"mount without discard, and enable fstrim.timer"))
 	}
 	return append(findings, readAheadCheck(filepath.Join("/sys/block", filepath.Base(link), "queue/read_ahead_kb"))...)
@@ -203,9 +203,9 @@ func flushCheck(ctx context.Context, o Options) []Finding {
 		written.median, written.p99, float64(time.Second)/float64(written.median), growing.median)
 	switch {
 	case written.median < suspiciousFlush:
-		return []Finding{note("flush", text, "that is faster than a medium: either the device protects its cache from power loss, or something (a hypervisor, a controller) ignores flushes. Make sure which")}
+		return []Finding{note("flush", text, "that is faster than a storage medium: either the device protects its cache from power loss, or something (a hypervisor, a controller) ignores flushes. Make sure which")}
 	case written.median > slowFlush:
-		return []Finding{weak("flush", text, "a device with power-loss protection answers in microseconds; flush.messages per topic trades safety for latency")}
+		return []Finding{weak("flush", text, "a device with power-loss protection flushes in microseconds; flush.messages per topic trades safety for latency")}
 	}
 	return []Finding{good("flush", "%s", text)}
 }
