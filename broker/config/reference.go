@@ -10,26 +10,40 @@ import (
 func WriteReference(w io.Writer) error {
 	var b strings.Builder
 	b.WriteString("# Settings\n\n")
-	b.WriteString("Made from the tables in `broker/config`; do not edit.\n\n")
-	b.WriteString("Names, units and rules are Kafka's; defaults that differ say so. A topic's value is the first found in: the topic's own\n")
-	b.WriteString("setting; the dynamic value of the broker, then of all brokers, then the configuration file, for each broker setting\n")
-	b.WriteString("named under \"broker's default\", in order; the default. An unknown name is an error, except below the prefixes at the end of this page.\n\n")
-	b.WriteString("## Topic settings\n\nChange at any time, with `kafka-configs` or `millrace config`.\n\n")
+	b.WriteString("Generated from the tables in `broker/config` by `make docs`; do not edit.\n\n")
+	b.WriteString("Names and units are Kafka's. [Differences from Apache Kafka](../differences.md#defaults) lists defaults that differ.\n" +
+		"An unknown name is an error, except below the [prefixes of unsupported settings](#unsupported-kafka-settings).\n\n")
+	b.WriteString("## Topic settings\n\nChange these at any time, with `kafka-configs.sh` or `millrace config`. If a topic has no value of its own, the broker tries\n" +
+		"each setting under \"broker's default\" in order: its dynamic value for this broker, then for all brokers, then the configuration file.\n" +
+		"If none is set, the default applies.\n\n")
 	for i := range topicSettings {
 		topicSettings[i].reference(&b, true)
 	}
-	b.WriteString("Broker settings that are the default of a topic setting are listed there. Those that *one listener* may have for itself are called\n" +
-		"`listener.name.NAME.SETTING` then, with the listener's name in small letters.\n\n")
+	b.WriteString("The broker settings below exclude the defaults of topic settings, which are listed above. To set a value for one listener,\n" +
+		"where that is allowed, write `listener.name.NAME.SETTING` with the listener's name in lower case.\n\n")
 	for _, t := range brokerTables {
 		fmt.Fprintf(&b, "## %s\n\n", t.title)
 		for i := range t.settings {
 			t.settings[i].reference(&b, false)
 		}
 	}
-	b.WriteString("## Settings of Kafka that are not honoured\n\n")
-	b.WriteString("A name that ends in a dot stands for all that begin with it. *Idle*: nothing follows from its absence; one line at start names all of\n" +
-		"these. *Ignored*: a warning at start. *Refused*: the broker does not start.\n\n")
-	b.WriteString("| Setting | | Why |\n|---|---|---|\n")
+	b.WriteString("## Group settings\n\nChange these for one group, with `millrace config set group:NAME` or `kafka-configs.sh --entity-type groups`.\n\n")
+	for _, s := range ownGroupSettings {
+		if len(s.Synonyms) > 0 { // the broker's setting is the default
+			s.Default = s.Synonyms[0].Name
+		}
+		s.describe(&b)
+		b.WriteString("\n")
+	}
+	b.WriteString("## Client metrics settings\n\nThese define a [subscription to client metrics](../operations.md#client-metrics).\n\n")
+	for i := range clientMetricsSettings {
+		clientMetricsSettings[i].describe(&b)
+		b.WriteString("\n")
+	}
+	b.WriteString("## Unsupported Kafka settings\n\n")
+	b.WriteString("A name that ends in a dot is a prefix. *Idle* settings need no action, and one log line lists them at startup.\n" +
+		"*Ignored* settings cause a warning. *Refused* settings prevent startup.\n\n")
+	b.WriteString("| Setting | Handling | Reason |\n|---|---|---|\n")
 	for _, u := range unsupportedSettings {
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", u.name, [...]string{idle: "idle", ignore: "ignored", refuse: "refused"}[u.verdict], u.why)
 	}
@@ -37,7 +51,8 @@ func WriteReference(w io.Writer) error {
 	return err
 }
 
-func (s *Setting) reference(b *strings.Builder, topic bool) {
+// describe writes the heading, description, type, default and range of a setting.
+func (s *Setting) describe(b *strings.Builder) {
 	fmt.Fprintf(b, "### `%s`\n\n%s\n", s.Name, s.Doc)
 	if s.Inert != "" {
 		fmt.Fprintf(b, "\n**Accepted, without effect:** %s.\n", s.Inert)
@@ -58,6 +73,11 @@ func (s *Setting) reference(b *strings.Builder, topic bool) {
 		fmt.Fprintf(b, "; valid: `%s`", s.Valid.Text)
 	}
 	b.WriteString("\n")
+}
+
+// reference writes the entry of a topic setting or a broker setting.
+func (s *Setting) reference(b *strings.Builder, topic bool) {
+	s.describe(b)
 	if topic {
 		var names []string
 		for _, syn := range s.Synonyms {
@@ -70,9 +90,9 @@ func (s *Setting) reference(b *strings.Builder, topic bool) {
 		fmt.Fprintf(b, "- update: %v", s.Update)
 		switch {
 		case s.PerMechanism:
-			b.WriteString("; one listener may have its own, and one mechanism there (`listener.name.NAME.scram-sha-256.`)")
+			b.WriteString("; can be set per listener and per mechanism (`listener.name.NAME.scram-sha-256.`)")
 		case s.PerListener:
-			b.WriteString("; one listener may have its own")
+			b.WriteString("; can be set per listener")
 		}
 		b.WriteString("\n")
 	}
