@@ -26,6 +26,7 @@ import (
 	"millrace/broker/telemetry"
 	"millrace/broker/view"
 	"millrace/engine"
+	"millrace/engine/dirs"
 	"millrace/engine/offline"
 	"millrace/netpoll"
 	"millrace/raft"
@@ -40,7 +41,7 @@ type Broker struct {
 	nodeID int32
 	conf   *config.Broker
 
-	engine     *engine.Engine
+	dirs       *dirs.Dirs
 	meta       *raft.Node
 	net        *netpoll.Server
 	partitions *replica.Set
@@ -151,7 +152,7 @@ func (b *Broker) start(ctx context.Context) error {
 	if err := b.openNet(sizes); err != nil {
 		return err
 	}
-	b.engine.Start()
+	b.dirs.Start()
 	b.net.StartLoops()
 	if err := b.openMeta(ctx); err != nil {
 		return err
@@ -175,10 +176,12 @@ func (b *Broker) openEngine(sizes config.Sizes) error {
 	if err != nil {
 		return err
 	}
-	if b.engine, err = engine.Open(o); err != nil {
+	e, err := engine.Open(o)
+	if err != nil {
 		return fmt.Errorf("data directory %s: %w", b.opts.DataDir, err)
 	}
-	b.reportRecovery(b.engine.Recovery())
+	b.dirs = dirs.Of(e)
+	b.reportRecovery(b.dirs.Home().Recovery())
 	return nil
 }
 
@@ -204,7 +207,7 @@ func (b *Broker) openNet(sizes config.Sizes) error {
 	}
 	b.net = srv
 	loops := srv.Loops()
-	for i, s := range b.engine.Shards() {
+	for i, s := range b.dirs.Shards() {
 		if i >= len(loops) {
 			break // the engine starts a thread for each of the others
 		}
@@ -225,7 +228,7 @@ func (b *Broker) openNet(sizes config.Sizes) error {
 // epoch of all its partitions) and applies every image from then on. In a cluster it returns when the controller has
 // unfenced the broker. The listeners accept connections only after that.
 func (b *Broker) openMeta(ctx context.Context) error {
-	if err := b.member.Open(ctx, b.engine); err != nil {
+	if err := b.member.Open(ctx, b.dirs); err != nil {
 		return err
 	}
 	if err := b.bind(); err != nil {
@@ -235,7 +238,7 @@ func (b *Broker) openMeta(ctx context.Context) error {
 	if b.brokerEpoch, err = b.member.Register(ctx, b.advertised); err != nil {
 		return fmt.Errorf("register broker %d: %w", b.nodeID, err)
 	}
-	if err := b.engine.ClearRepairNote(); err != nil {
+	if err := b.dirs.Home().ClearRepairNote(); err != nil {
 		return err
 	}
 	img := b.meta.Image()
@@ -310,7 +313,7 @@ func (b *Broker) fail(err error) {
 		b.serving.Store(false)
 		b.failure.Store(&err)
 		what := "fatal error: the broker shuts down"
-		if b.engine != nil && b.engine.Failed() != nil {
+		if b.dirs != nil && b.dirs.Home().Failed() != nil {
 			what = "fatal error in the data directory: the broker acknowledges no more records and shuts down"
 		}
 		b.log.Error(what, "error", err)
@@ -372,8 +375,8 @@ func (b *Broker) shutdown(ctx context.Context) error {
 		errs = append(errs, b.meta.Close())
 	}
 	// The event loops must run until the engine has flushed, because they drive its shards.
-	if b.engine != nil {
-		err := b.engine.Close(ctx)
+	if b.dirs != nil {
+		err := b.dirs.Close(ctx)
 		if err == nil {
 			err = b.member.NoteCleanStop()
 		}

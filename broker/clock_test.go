@@ -48,7 +48,7 @@ func TestOffsetsGoByTheClockOfRetention(t *testing.T) {
 		return startBroker(t, dir, func(o *Options) { o.Now, o.groups = clock.Now, func(c *group.Config) { groups = c } })
 	}
 	b, stop := start()
-	b.engine.ApplyRetention()
+	b.dirs.Home().ApplyRetention()
 	if !groups.TrustsClock() {
 		t.Error("not at the first start")
 	}

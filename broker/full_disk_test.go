@@ -48,7 +48,7 @@ func TestGroupsOnAFullDisk(t *testing.T) {
 	}
 
 	free.Store(reserve * 3 / 4)
-	eventually(t, "producers are refused", a.b.engine.DiskFull)
+	eventually(t, "producers are refused", a.b.dirs.Home().DiskFull)
 	if code := commit(group, id, generation); code != 0 {
 		t.Errorf("commit: %v", kerr.ErrorForCode(code))
 	}
@@ -197,7 +197,7 @@ func TestNodesThatAreAllFullKeepServingGroups(t *testing.T) {
 		eventually(t, "the node leaves the ISR", func() bool { return !slices.Contains(f.b(1).meta.Image().Partition("t", 0).ISR, id) })
 	}
 	disks.fill(1)
-	eventually(t, "the last disk is full", f.b(1).engine.DiskFull)
+	eventually(t, "the last disk is full", f.b(1).dirs.Home().DiskFull)
 	commit(2)
 	consumeAll(t, f.client(1, kgo.ConsumeTopics("t")), 10)
 }

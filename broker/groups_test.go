@@ -312,7 +312,7 @@ func TestAGroupMayBeLargerThanACommit(t *testing.T) {
 	name := a.fresh("group")
 	member := a.call(a.join(name, 5)).(*kmsg.JoinGroupResponse)
 	req := a.sync(name, member.MemberID, member.Generation, 3)
-	said := bytes.Repeat([]byte("a-topic-of-many "), a.b.engine.CommitBatchBytes()/8)
+	said := bytes.Repeat([]byte("a-topic-of-many "), a.b.dirs.Home().CommitBatchBytes()/8)
 	req.GroupAssignment[0].MemberAssignment = said
 	if code := a.call(req).(*kmsg.SyncGroupResponse).ErrorCode; code != 0 {
 		t.Fatalf("error code %d", code)

@@ -142,11 +142,11 @@ func (b *Broker) writeClusterMetrics(w io.Writer) {
 }
 
 func (b *Broker) writeEngineMetrics(w io.Writer) {
-	st := b.engine.Stats()
+	st := b.dirs.Home().Stats()
 	flag := map[bool]int{true: 1}
 	writeMetric(w, "logs", st.Logs)
-	writeMetric(w, "disk_free_bytes", b.engine.FreeBytes())
-	writeMetric(w, "wal_disk_free_bytes", b.engine.WALFreeBytes())
+	writeMetric(w, "disk_free_bytes", b.dirs.Home().FreeBytes())
+	writeMetric(w, "wal_disk_free_bytes", b.dirs.Home().WALFreeBytes())
 	writeMetric(w, "disk_full", flag[st.DiskFull])
 	writeMetric(w, "disk_failed", flag[st.Failed])
 	writeMetric(w, "partitions_damaged", b.damaged.Load())

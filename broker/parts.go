@@ -14,7 +14,7 @@ import (
 // openPartitions creates the partitions of an image, and the parts that handle requests for them.
 func (b *Broker) openPartitions(img *raft.Image) error {
 	o := replica.Options{
-		Engine: b.engine, NodeID: b.nodeID, Now: b.now,
+		Dirs: b.dirs, NodeID: b.nodeID, Now: b.now,
 		Settings: func(img *raft.Image, topic string) *replica.Settings { return settingsOf(b.conf, img, topic) },
 		OnLead:   func(p *replica.Partition) { b.coordinators.Lead(p) },
 		OnResign: func(p *replica.Partition) {
@@ -52,7 +52,7 @@ func (b *Broker) openHandlers(img *raft.Image) {
 	b.producerIDs = producerid.New(reserve, b.workers, b.log)
 	b.coordinators = coordinatorapi.New(coordinatorapi.Options{
 		NodeID: b.nodeID, Config: b.conf, Logger: b.log, Now: b.now, Image: img, View: b.view, Meta: b.meta, Partitions: b.partitions,
-		Storage: b.engine, Repaired: b.repairedLogs(), Authorizer: b.acls, Admin: b.admin, ProducerIDs: b.producerIDs,
+		Storage: b.dirs.Home(), Repaired: b.repairedLogs(), Authorizer: b.acls, Admin: b.admin, ProducerIDs: b.producerIDs,
 		Workers: b.workers, Loaders: b.loaders, AdjustGroups: b.opts.groups,
 	})
 	b.shares = delivery.New(b.shareOptions())
@@ -64,5 +64,5 @@ func (b *Broker) repairedLogs() []*engine.Log {
 	if b.member.MayBeBehind() {
 		return nil
 	}
-	return b.engine.Recovery().Repaired
+	return b.dirs.Home().Recovery().Repaired
 }

@@ -88,7 +88,7 @@ func (p *produceRequest) appendPart() (later func(ready func())) {
 	if staged == nil && part.Log().IsLarge(p.part.Records) {
 		if p.b.meta.Image().Level < replica.WALFeaturesLevel {
 			p.reject(r, errcode.MessageTooLarge, fmt.Sprintf("batches above %d bytes need metadata level %d; when all nodes run this version, run: millrace cluster finalize",
-				p.b.engine.CommitBatchBytes(), replica.WALFeaturesLevel))
+				p.b.dirs.Home().CommitBatchBytes(), replica.WALFeaturesLevel))
 			return nil
 		}
 		return p.stage(part.Log(), h)

@@ -26,7 +26,7 @@ func TestLargeBatchesBeginWithTheirMetadataLevel(t *testing.T) {
 		if level < replica.WALFeaturesLevel {
 			want = kerr.MessageTooLarge
 		}
-		err := c.ProduceSync(testContext(t), &kgo.Record{Topic: "large", Value: make([]byte, b.engine.CommitBatchBytes())}).FirstErr()
+		err := c.ProduceSync(testContext(t), &kgo.Record{Topic: "large", Value: make([]byte, b.dirs.Home().CommitBatchBytes())}).FirstErr()
 		if !errors.Is(err, want) {
 			t.Errorf("level %d: %v, want %v", level, err, want)
 		}

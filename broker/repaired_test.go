@@ -45,7 +45,7 @@ func TestRepairIsToldToTheCluster(t *testing.T) {
 		return img.Partition(topic, 0).Leader != raft.NoLeader
 	}
 	f.start(nil, 1)
-	if b := f.b(1); len(b.engine.Recovery().Repaired) == 0 || len(b.repairedLogs()) > 0 {
+	if b := f.b(1); len(b.dirs.Home().Recovery().Repaired) == 0 || len(b.repairedLogs()) > 0 {
 		t.Error("each time that it coordinates transactions it would fence their producers")
 	}
 	if leads("cut") || !leads("whole") {

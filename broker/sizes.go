@@ -102,7 +102,7 @@ func (b *Broker) loopCPUs(loops int) []int {
 	if loops != 1 || b.opts.Cluster != nil || b.conf.LoopAnywhere() {
 		return nil
 	}
-	if cpu, ok := disk.InterruptCPU(b.engine.WALDir()); ok {
+	if cpu, ok := disk.InterruptCPU(b.dirs.Home().WALDir()); ok {
 		return []int{cpu}
 	}
 	return nil

@@ -47,10 +47,10 @@ func (c *clustered) uncleanLease() bool { return c.session != nil && c.session.V
 // sessionStatus is the content of the next heartbeat. logWaits reports that the raft log has no space left. The node can
 // then neither learn of changes nor hand over its roles, so it asks to be fenced until there is space.
 func (c *clustered) sessionStatus(logWaits bool) controller.Status {
-	failed := c.engine.Failed() != nil || logWaits
+	failed := c.dirs.Home().Failed() != nil || logWaits
 	return controller.Status{
 		Ready: !failed && c.o.Failure() == nil, Stopping: c.stopping.Load(), Failed: failed,
-		FlushAge: c.engine.FlushAge(), Index: c.o.Applied(),
+		FlushAge: c.dirs.Home().FlushAge(), Index: c.o.Applied(),
 	}
 }
 

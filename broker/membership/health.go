@@ -30,7 +30,7 @@ type health struct {
 
 func (c *clustered) health() health {
 	_, authorizes := c.o.Config.Authorizer()
-	return health{DiskFull: c.engine.DiskFull(), Retreated: c.retreated(), Certificates: c.o.Certificates(), Authorizer: &authorizes}
+	return health{DiskFull: c.dirs.Home().DiskFull(), Retreated: c.retreated(), Certificates: c.o.Certificates(), Authorizer: &authorizes}
 }
 
 func (c *clustered) serveHealth() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/engine"
+	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 )
@@ -22,7 +23,7 @@ func TestHeartbeatsTellOfTheDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &clustered{node: node{engine: e, o: Options{Applied: func() uint64 { return 1 }, Failure: func() error { return nil }}}}
+	c := &clustered{node: node{dirs: dirs.Of(e), o: Options{Applied: func() uint64 { return 1 }, Failure: func() error { return nil }}}}
 	if s := c.sessionStatus(false); !s.Ready || s.Failed || s.FlushAge != 0 {
 		t.Fatalf("of a healthy disk: %+v", s)
 	}

@@ -83,7 +83,7 @@ func (c *clustered) runHousekeeping(ctx context.Context) {
 			return
 		case <-c.o.Partitions().StartsPoke():
 		}
-		if err := c.o.Partitions().Housekeep(); err != nil && ctx.Err() == nil && c.engine.Failed() == nil {
+		if err := c.o.Partitions().Housekeep(); err != nil && ctx.Err() == nil && c.dirs.Home().Failed() == nil {
 			c.log.Warn("follower could not apply the leader's log start", "error", err)
 		}
 	}

@@ -99,7 +99,7 @@ func (n *node) ServeLogEnds() {
 func (n *node) ownLogEnds(places []LogPlace) []byte {
 	var out []byte
 	for _, p := range places {
-		if l := n.engine.Log(p.Topic, p.Partition); l != nil && l.Quarantined() == "" && !n.stopped(p) {
+		if l := n.dirs.Log(p.Topic, p.Partition); l != nil && l.Quarantined() == "" && !n.stopped(p) {
 			out = appendLogEnd(out, l.LastEpoch(), l.AppendedEnd())
 		} else {
 			out = appendLogEnd(out, -1, -1)

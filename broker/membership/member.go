@@ -9,7 +9,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/replica"
-	"millrace/engine"
+	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/raft"
 	"millrace/raft/controller"
@@ -18,7 +18,7 @@ import (
 // Member is what a broker needs to know and do as a node of its cluster.
 type Member interface {
 	// Open opens the metadata, forms the cluster if there is none, and checks that the data directory belongs to it.
-	Open(ctx context.Context, e *engine.Engine) error
+	Open(ctx context.Context, d *dirs.Dirs) error
 	// Register registers this process with the addresses for its clients, and returns its broker epoch.
 	Register(ctx context.Context, advertised []raft.Listener) (int64, error)
 	// ReplicaOptions sets what the partitions need of the other nodes.
@@ -126,10 +126,10 @@ func New(o Options) Member {
 
 // node is the part that both implementations of Member have in common.
 type node struct {
-	o      Options
-	log    *slog.Logger
-	engine *engine.Engine
-	meta   *raft.Node
+	o    Options
+	log  *slog.Logger
+	dirs *dirs.Dirs
+	meta *raft.Node
 
 	unclean atomic.Int64 // elections that made this broker a leader, possibly without acknowledged records
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"millrace/engine"
+	"millrace/engine/dirs"
 	"millrace/raft"
 )
 
@@ -51,7 +52,7 @@ func TestReplicaWithoutItsLogIsNotInSync(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	register(1, missing(img, 1, e))
+	register(1, missing(img, 1, dirs.Of(e)))
 	for n, want := range [][]int32{{1, 2}, {2}} {
 		if isr := img.Partition("t", int32(n)).ISR; !slices.Equal(isr, want) {
 			t.Errorf("partition %d: in sync are %v, not %v", n, isr, want)

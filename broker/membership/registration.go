@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"millrace/engine"
+	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/raft"
 )
@@ -123,7 +124,7 @@ func (c *clustered) Register(ctx context.Context, advertised []raft.Listener) (i
 		Addr: c.addr, Listeners: advertised,
 		RelaxedByDefault: c.o.Config.Topic(nil).FlushMessages > 1,
 	}
-	found := c.engine.Recovery()
+	found := c.dirs.Home().Recovery()
 	var unflushed []*engine.Log
 	if last.powerLost(c.meta.Image(), c.o.NodeID, c.directory, c.boot) {
 		c.log.Warn("the machine restarted without a graceful shutdown: this broker leaves the ISRs of topics with flush.messages above 1")
@@ -135,7 +136,7 @@ func (c *clustered) Register(ctx context.Context, advertised []raft.Listener) (i
 	}
 	cmd.Damaged = incomplete(found.Quarantined, slices.Concat(unflushed, found.Repaired))
 	if len(found.Damage)+len(found.Unknown) > 0 || found.SinceRepair {
-		cmd.Damaged = append(cmd.Damaged, missing(c.meta.Image(), c.o.NodeID, c.engine)...)
+		cmd.Damaged = append(cmd.Damaged, missing(c.meta.Image(), c.o.NodeID, c.dirs)...)
 	}
 	if last == nil {
 		if err := (Registration{BrokerEpoch: noRegistration, BootID: c.boot}).Write(fsys, c.o.DataDir); err != nil {
@@ -185,12 +186,12 @@ func incomplete(damaged []engine.QuarantinedLog, unflushed []*engine.Log) []raft
 
 // missing returns the partitions that have this broker in their ISR or ELR although it has no log of them. Damage may have
 // destroyed the log with its records. This broker will begin an empty log, and must not be elected with it.
-func missing(img *raft.Image, id int32, e *engine.Engine) []raft.TopicPartitions {
+func missing(img *raft.Image, id int32, d *dirs.Dirs) []raft.TopicPartitions {
 	var out []raft.TopicPartitions
 	for _, t := range img.SortedTopics() {
 		lost := raft.TopicPartitions{TopicID: t.ID}
 		for i, p := range t.Partitions.All() {
-			if (slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)) && e.Log(t.ID, int32(i)) == nil {
+			if (slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)) && d.Log(t.ID, int32(i)) == nil {
 				lost.Partitions = append(lost.Partitions, int32(i))
 			}
 		}
@@ -204,7 +205,7 @@ func missing(img *raft.Image, id int32, e *engine.Engine) []raft.TopicPartitions
 // NoteCleanStop changes nothing if this process never registered, because the note of the last one still holds, or if the
 // engine has failed.
 func (c *clustered) NoteCleanStop() error {
-	if c.session == nil || c.engine.Failed() != nil {
+	if c.session == nil || c.dirs.Home().Failed() != nil {
 		return nil
 	}
 	return Registration{BrokerEpoch: c.brokerEpoch, BootID: c.boot, CleanStop: true}.Write(disk.OS(), c.o.DataDir)

@@ -36,7 +36,7 @@ func (c *clustered) watchRejoin() {
 // countRejoining updates and returns the result of Rejoining. A broker with a full disk waits for nothing: its replicas
 // cannot catch up, and operators must reach it to delete records.
 func (c *clustered) countRejoining() (n int) {
-	if !c.engine.DiskFull() {
+	if !c.dirs.Home().DiskFull() {
 		n = rejoining(c.meta.Image(), c.o.NodeID, c.outOfService)
 	}
 	c.rejoining.Store(int64(n))
@@ -45,7 +45,7 @@ func (c *clustered) countRejoining() (n int) {
 
 // outOfService reports whether this broker's replica of a partition is quarantined or stopped.
 func (c *clustered) outOfService(topic raft.UUID, partition int32) bool {
-	l := c.engine.Log(topic, partition)
+	l := c.dirs.Log(topic, partition)
 	return l != nil && l.Quarantined() != "" || c.stopped(LogPlace{Topic: topic, Partition: partition})
 }
 

@@ -37,13 +37,13 @@ type retreat struct {
 }
 
 // retreated reports whether this broker's disk is full, or has not had room for long enough since.
-func (c *clustered) retreated() bool { return c.engine.DiskFull() || c.retreat.active.Load() }
+func (c *clustered) retreated() bool { return c.dirs.Home().DiskFull() || c.retreat.active.Load() }
 
 // watchDisk retreats while the disk is full, until ctx ends.
 func (c *clustered) watchDisk(ctx context.Context) {
 	var hold holdDown
 	for pause(ctx, retreatInterval) == nil {
-		full := c.engine.DiskFull()
+		full := c.dirs.Home().DiskFull()
 		active := hold.update(c.o.Now(), full)
 		switch was := c.retreat.active.Swap(active); {
 		case active && !was:
@@ -89,7 +89,7 @@ func (c *clustered) giveUpRoles(ctx context.Context, roomy map[int32]bool) {
 	}
 	// The broker leaves the ISRs after each command of elections, before the controller can return those leaderships.
 	left, handed := c.leaveISRs(ctx, plan()), 0
-	for c.engine.DiskFull() {
+	for c.dirs.Home().DiskFull() {
 		elections := plan().elections()
 		if len(elections.Partitions) == 0 {
 			break
@@ -156,11 +156,11 @@ func (c *clustered) refuseStream(key replication.Key, leaderLogStart int64) erro
 	if !c.retreated() {
 		return nil
 	}
-	if l := c.engine.Log(key.Topic, key.Partition); l != nil && l.LogStartOffset() < leaderLogStart {
+	if l := c.dirs.Log(key.Topic, key.Partition); l != nil && l.LogStartOffset() < leaderLogStart {
 		return nil
 	}
 	others := c.retreatedOthers()
-	plan := retreatPlan{img: c.meta.Image(), self: c.o.NodeID, full: c.engine.DiskFull(), hasRoom: func(id int32) bool { return !others[id] }}
+	plan := retreatPlan{img: c.meta.Image(), self: c.o.NodeID, full: c.dirs.Home().DiskFull(), hasRoom: func(id int32) bool { return !others[id] }}
 	if t := plan.img.TopicByID(key.Topic); t.Partition(key.Partition) == nil || !plan.staysOut(t, t.Partition(key.Partition)) {
 		return nil
 	}

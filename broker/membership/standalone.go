@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/replica"
-	"millrace/engine"
+	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/raft"
 )
@@ -23,11 +23,11 @@ type standalone struct {
 }
 
 // Open implements Member.
-func (s *standalone) Open(ctx context.Context, e *engine.Engine) (err error) {
-	s.engine, s.directory = e, e.DirectoryID()
+func (s *standalone) Open(ctx context.Context, d *dirs.Dirs) (err error) {
+	s.dirs, s.directory = d, d.Home().DirectoryID()
 	s.meta, err = raft.Open(raft.Options{
 		Dir: s.metadataDir(), FS: disk.OS(), NodeID: s.o.NodeID, ReplicaID: standaloneReplica,
-		ExpectFormed: e.ClusterID() != "", Logger: s.log, OnFailed: s.o.Fail,
+		ExpectFormed: d.Home().ClusterID() != "", Logger: s.log, OnFailed: s.o.Fail,
 	})
 	s.o.Opened(s.meta)
 	if err != nil {
@@ -36,7 +36,7 @@ func (s *standalone) Open(ctx context.Context, e *engine.Engine) (err error) {
 	if err := s.form(ctx); err != nil {
 		return err
 	}
-	if err := e.SetClusterID(s.meta.Image().ClusterID); err != nil {
+	if err := d.Home().SetClusterID(s.meta.Image().ClusterID); err != nil {
 		return fmt.Errorf("data directory %s: %w", s.o.DataDir, err)
 	}
 	return nil

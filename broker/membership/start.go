@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"millrace/engine"
+	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/raft"
 	"millrace/raft/controller"
@@ -15,8 +15,8 @@ import (
 )
 
 // Open returns when a quorum of the voters answers and the cluster is formed.
-func (c *clustered) Open(ctx context.Context, e *engine.Engine) error {
-	c.engine, c.directory, c.incarnation = e, e.DirectoryID(), raft.NewUUID()
+func (c *clustered) Open(ctx context.Context, d *dirs.Dirs) error {
+	c.dirs, c.directory, c.incarnation = d, d.Home().DirectoryID(), raft.NewUUID()
 	var err error
 	if c.boot, err = disk.OS().BootID(); err != nil {
 		c.log.Warn("boot id unknown: every unclean shutdown is treated as a power loss", "error", err)
@@ -49,7 +49,7 @@ func (c *clustered) Open(ctx context.Context, e *engine.Engine) error {
 	if err := c.untilAnswered(ctx, func() error { return explain(c.meta.Form(ctx)) }); err != nil {
 		return fmt.Errorf("form the cluster: %w", err)
 	}
-	if err := c.engine.SetClusterID(c.meta.Image().ClusterID); err != nil {
+	if err := c.dirs.Home().SetClusterID(c.meta.Image().ClusterID); err != nil {
 		return fmt.Errorf("data directory %s: %w", c.o.DataDir, err)
 	}
 	return c.proposeSettings(ctx)
@@ -71,7 +71,7 @@ func (c *clustered) openNode(ctx context.Context, l net.Listener) error {
 	}
 	go func() {
 		n, err := raft.Open(raft.Options{
-			Dir: c.metadataDir(), FS: disk.OS(), NodeID: c.o.NodeID, ExpectFormed: c.engine.ClusterID() != "",
+			Dir: c.metadataDir(), FS: disk.OS(), NodeID: c.o.NodeID, ExpectFormed: c.dirs.Home().ClusterID() != "",
 			Logger: c.log, OnFailed: func(err error) { c.o.Fail(explain(err)) }, Cluster: cluster,
 		})
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"millrace/engine"
 	"millrace/engine/batch"
+	"millrace/engine/dirs"
 	"millrace/raft"
 )
 
@@ -53,9 +54,9 @@ func (t *Topic) Partition(index int32) *Partition {
 // Partitions returns the topic's partitions by index; entries may be nil.
 func (t *Topic) Partitions() []*Partition { return *t.parts.Load() }
 
-// Options are the options of NewSet. Engine, NodeID, Settings and Now are required.
+// Options are the options of NewSet. Dirs, NodeID, Settings and Now are required.
 type Options struct {
-	Engine   *engine.Engine
+	Dirs     *dirs.Dirs
 	NodeID   int32
 	Settings func(img *raft.Image, topic string) *Settings
 	Now      func() time.Time
@@ -125,7 +126,7 @@ const NoLeader = raft.NoLeader
 
 // Set holds every partition of which this broker has a replica.
 type Set struct {
-	engine       *engine.Engine
+	dirs         *dirs.Dirs
 	nodeID       int32
 	settings     func(img *raft.Image, topic string) *Settings
 	now          func() time.Time
@@ -165,7 +166,7 @@ type Set struct {
 func NewSet(o Options) *Set {
 	o = o.withDefaults()
 	return &Set{
-		engine: o.Engine, nodeID: o.NodeID, settings: o.Settings, now: o.Now, onLead: o.OnLead, onResign: o.OnResign, between: o.Between,
+		dirs: o.Dirs, nodeID: o.NodeID, settings: o.Settings, now: o.Now, onLead: o.OnLead, onResign: o.OnResign, between: o.Between,
 		replicator: o.Replicator, leaseValid: o.Lease, uncleanLease: o.UncleanLease, lag: o.Lag, stopped: o.Stopped, isrPoke: make(chan struct{}, 1), startsPoke: make(chan struct{}, 1),
 		byName: map[string]*Topic{}, byID: map[[16]byte]*Topic{},
 	}
@@ -248,7 +249,7 @@ func (s *Set) Apply(img *raft.Image) error {
 	}
 	s.level.Store(uint32(img.Level))
 	if img.Level >= raft.KeptFilesLevel {
-		s.engine.AllowKeeping()
+		s.dirs.AllowKeeping()
 	}
 	if b := img.Broker(s.nodeID); b != nil {
 		s.brokerEpoch.Store(b.Epoch)
@@ -291,7 +292,7 @@ func (s *Set) create(img *raft.Image, changes []raft.TopicChange) error {
 	var create []engine.LogSpec
 	for _, c := range changes {
 		for i, p := range c.Partitions() {
-			if s.hasReplica(p) && s.engine.Log(c.New.ID, int32(i)) == nil {
+			if s.hasReplica(p) && s.dirs.Log(c.New.ID, int32(i)) == nil {
 				create = append(create, engine.LogSpec{
 					TopicID: c.New.ID, Topic: c.New.Name, Partition: int32(i), Config: s.settings(img, c.New.Name).Engine,
 				})
@@ -301,7 +302,7 @@ func (s *Set) create(img *raft.Image, changes []raft.TopicChange) error {
 	if len(create) == 0 {
 		return nil
 	}
-	if _, err := s.engine.CreateLogs(create); err != nil {
+	if err := s.dirs.CreateLogs(create); err != nil {
 		return fmt.Errorf("create %d logs: %w", len(create), err)
 	}
 	return nil
@@ -359,7 +360,7 @@ func (s *Set) remove(gone []*Partition, why error) error {
 	if len(logs) == 0 {
 		return nil
 	}
-	if err := s.engine.DropLogs(logs); err != nil {
+	if err := s.dirs.DropLogs(logs); err != nil {
 		return fmt.Errorf("drop %d logs: %w", len(logs), err)
 	}
 	return nil
@@ -447,7 +448,7 @@ func (s *Set) moves(t *Topic, c raft.TopicChange) bool {
 
 // openPartition returns the partition for an existing log.
 func (s *Set) openPartition(t *Topic, index int32) (*Partition, error) {
-	log := s.engine.Log(t.ID, index)
+	log := s.dirs.Log(t.ID, index)
 	if log == nil {
 		return nil, fmt.Errorf("%s-%d: the log could not be found after it was created", t.Name, index)
 	}
@@ -459,7 +460,7 @@ func (s *Set) openPartition(t *Topic, index int32) (*Partition, error) {
 	log.SetConfig(t.Settings().Engine)
 	log.SetObserver(p)
 	p.stable = p.LastStableOffset()
-	p.stale = isStale(log, s.engine.Recovery().Away)
+	p.stale = isStale(log, s.dirs.Home().Recovery().Away)
 	return p, nil
 }
 
@@ -598,7 +599,7 @@ func (s *Set) reconfigure(img *raft.Image, topics []*Topic) {
 // and moved replicas, which remain if the process ended during the deletion. The others are kept as stray logs.
 func (s *Set) findStray(img *raft.Image) error {
 	var deleted []*engine.Log
-	for _, l := range s.engine.Logs() {
+	for _, l := range s.dirs.Logs() {
 		t := img.TopicByID(l.TopicID())
 		switch {
 		case t.Partition(l.Partition()) != nil && s.hasReplica(t.Partition(l.Partition())):
@@ -613,7 +614,7 @@ func (s *Set) findStray(img *raft.Image) error {
 	if len(deleted) == 0 {
 		return nil
 	}
-	if err := s.engine.DropLogs(deleted); err != nil {
+	if err := s.dirs.DropLogs(deleted); err != nil {
 		return fmt.Errorf("drop %d logs of deleted topics: %w", len(deleted), err)
 	}
 	return nil
@@ -632,7 +633,7 @@ func (s *Set) dropReplaced(img *raft.Image) error {
 		return nil
 	}
 	s.stray = slices.DeleteFunc(slices.Clone(s.stray), func(l *engine.Log) bool { return slices.Contains(replaced, l) })
-	if err := s.engine.DropLogs(replaced); err != nil {
+	if err := s.dirs.DropLogs(replaced); err != nil {
 		return fmt.Errorf("drop %d logs of partitions that were lost: %w", len(replaced), err)
 	}
 	return nil

@@ -37,7 +37,7 @@ func TestReplicasComeAndGo(t *testing.T) {
 // another cluster's, or older.
 func TestLogIsKeptUntilTheMetadataHasDeletedIt(t *testing.T) {
 	w := newWorld(t, 2, 1)
-	e, log := w.nodes[1].set.engine, w.at(1).log
+	e, log := w.nodes[1].set.dirs.Home(), w.at(1).log
 	known := w.img
 	w.img = raft.EmptyImage()
 	w.do(raft.FormCluster{ClusterID: "test", Level: raft.MaxLevel})
@@ -157,7 +157,7 @@ func BenchmarkFollowISRChange(b *testing.B) {
 
 func TestKeptFilesBeginWithTheirMetadataLevel(t *testing.T) {
 	w := newWorldOfLevel(t, raft.KeptFilesLevel-1, 1, 1)
-	e := w.nodes[1].set.engine
+	e := w.nodes[1].set.dirs.Home()
 	before := e.KeepingAllowed()
 	w.do(raft.FinalizeLevel{Level: raft.KeptFilesLevel})
 	if w.follow(); before || !e.KeepingAllowed() {

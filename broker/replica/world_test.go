@@ -8,6 +8,7 @@ import (
 
 	"millrace/engine"
 	"millrace/engine/batch"
+	"millrace/engine/dirs"
 	"millrace/raft"
 )
 
@@ -64,7 +65,7 @@ func newWorldOfLevel(t testing.TB, level uint16, n int32, minISR int) *world {
 		w.nodes[id] = &testNode{id: id, news: &news{}}
 		w.register(id)
 		w.nodes[id].set = NewSet(Options{
-			Engine: openEngine(t), NodeID: id, Now: func() time.Time { return w.clock }, Replicator: w.nodes[id].news,
+			Dirs: dirs.Of(openEngine(t)), NodeID: id, Now: func() time.Time { return w.clock }, Replicator: w.nodes[id].news,
 			Settings: func(*raft.Image, string) *Settings { return &Settings{} },
 			Lag:      func() Lag { return Lag{Time: 10 * time.Second} },
 		})
@@ -136,7 +137,7 @@ func (w *world) follow(ids ...int32) {
 func (w *world) restart(id int32) *Set {
 	w.t.Helper()
 	old := w.nodes[id].set
-	s := NewSet(Options{Engine: old.engine, NodeID: id, Now: old.now, Replicator: w.nodes[id].news, Settings: old.settings, Lag: old.lag})
+	s := NewSet(Options{Dirs: old.dirs, NodeID: id, Now: old.now, Replicator: w.nodes[id].news, Settings: old.settings, Lag: old.lag})
 	if err := s.Apply(w.img); err != nil {
 		w.t.Fatal(err)
 	}

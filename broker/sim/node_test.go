@@ -16,6 +16,7 @@ import (
 	"millrace/broker/share/delivery"
 	"millrace/broker/txn"
 	"millrace/engine"
+	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/raft"
@@ -309,7 +310,7 @@ func (n *node) follow() {
 		n.streams = newStreams(n)
 		n.openRouter()
 		n.set = replica.NewSet(replica.Options{
-			Engine: n.e, NodeID: n.id, Settings: n.settings, Now: n.w.wall, Replicator: n.streams.replicator(),
+			Dirs: dirs.Of(n.e), NodeID: n.id, Settings: n.settings, Now: n.w.wall, Replicator: n.streams.replicator(),
 			Lease:        func() bool { return n.lease.Valid(n.w.now) },
 			UncleanLease: func() bool { return n.lease.ValidUnclean(n.w.plan.controller.UncleanAfter, n.w.now) },
 			Lag:          func() replica.Lag { return n.w.plan.lag },

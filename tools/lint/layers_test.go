@@ -17,14 +17,14 @@ var layers = map[string][]string{
 
 	"broker": {"broker", "engine", "netpoll", "raft"},
 	// The parts of the shell. None of them imports package broker.
-	"broker/request": {"broker/acl", "broker/auth", "broker/config", "broker/logging", "broker/quota", "broker/replica", "engine", "raft"},
-	"broker/topicname": {"broker/request"},
-	"broker/view": {"broker/config", "broker/membership", "broker/replica", "broker/request", "raft"},
-	"broker/producerid": {"broker/request", "broker/view", "raft"},
-	"broker/certwatch": {"broker/certs", "broker/membership"},
-	"broker/adminapi": {"broker/acl", "broker/auth", "broker/config", "broker/logging", "broker/membership", "broker/quota", "broker/request", "broker/topicname", "broker/view", "raft"},
+	"broker/request":      {"broker/acl", "broker/auth", "broker/config", "broker/logging", "broker/quota", "broker/replica", "engine", "raft"},
+	"broker/topicname":    {"broker/request"},
+	"broker/view":         {"broker/config", "broker/membership", "broker/replica", "broker/request", "raft"},
+	"broker/producerid":   {"broker/request", "broker/view", "raft"},
+	"broker/certwatch":    {"broker/certs", "broker/membership"},
+	"broker/adminapi":     {"broker/acl", "broker/auth", "broker/config", "broker/logging", "broker/membership", "broker/quota", "broker/request", "broker/topicname", "broker/view", "raft"},
 	"broker/partitionapi": {"broker/acl", "broker/config", "broker/replica", "broker/request", "broker/topicname", "broker/view", "engine", "raft"},
-	"broker/route": {"broker/coordinator", "broker/group", "broker/replica", "broker/request", "broker/share", "broker/topicname", "broker/txn", "broker/wire", "engine", "raft"},
+	"broker/route":        {"broker/coordinator", "broker/group", "broker/replica", "broker/request", "broker/share", "broker/topicname", "broker/txn", "broker/wire", "engine", "raft"},
 	"broker/coordinatorapi": {
 		"broker/acl", "broker/adminapi", "broker/config", "broker/coordinator", "broker/group", "broker/logging", "broker/pattern", "broker/peercall", "broker/producerid",
 		"broker/recordlog", "broker/replica", "broker/request", "broker/route", "broker/topicname", "broker/txn", "broker/view", "engine", "raft",
@@ -74,6 +74,7 @@ var layers = map[string][]string{
 	"broker/telemetry": {"engine/batch"},
 
 	"engine":                        {"engine/batch", "engine/disk", "engine/epoch", "engine/format", "engine/index", "engine/producer"},
+	"engine/dirs":                   {"engine"},
 	"engine/offline":                {"engine/batch", "engine/disk", "engine/epoch", "engine/format", "engine/producer"},
 	"engine/format":                 {"engine/batch", "engine/disk", "engine/epoch", "engine/index", "engine/producer"},
 	"engine/batch":                  {},
