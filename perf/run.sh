@@ -7,8 +7,8 @@ perf/run.sh [--cluster] [--quick] [--rows LIST] [--out DIR] [--dir DIR] [more]
 
 Builds Millrace and its load generators, measures what this machine can do, runs the workloads of record against
 Millrace and against brokers that do nothing, and prints a table. About 25 minutes, or 3 with --quick. No argument is
-needed. Results are left in perf/out/<time>/: result.json, result.csv, table.txt, plots (SVG), and profiles/ with a
-processor and an allocation profile of every row, and flame graphs where perf is installed.
+needed. Results are left in perf/out/<time>/: result.json, result.csv, table.txt, and profiles/ with a
+CPU profile and an allocation profile of every row, and flame graphs where perf is installed.
 
   --quick          fewer rows, one short round, with counts and profiles taken during it
   --rows LIST      only these, separated by commas; W3* means all that begin so (perf/README.md lists them)

@@ -8,12 +8,15 @@ import (
 
 // The layout of the picture.
 const (
+	pictureWidth  = 960
 	pictureHeader = 118
 	pictureLine   = 17
 	pictureGap    = 30 // between two rows, with the title of the second
 	pictureNames  = 150
 	pictureLabel  = 130 // room for the figure behind the longest bar
 )
+
+var systemColors = map[string]string{sysD2: "#3d8bd0", sysD2Log: "#6aa3d4", sysOther: "#8fa8bd", sysKafka1: "#e0a87f", sysKafka2: "#c2571a"}
 
 // panel is a column of the picture.
 type panel struct {
@@ -68,7 +71,7 @@ func (d *comparisonFile) picture() string {
 		y += len(row.Systems)*pictureLine + pictureGap
 	}
 	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">`+"\n"+
-		`<rect width="100%%" height="100%%" fill="white"/>`+"\n%s</svg>\n", plotWidth, y-pictureGap/2, b.String())
+		`<rect width="100%%" height="100%%" fill="white"/>`+"\n%s</svg>\n", pictureWidth, y-pictureGap/2, b.String())
 }
 
 // draw draws the bars of a row, with their top left corner at x and y.

@@ -1,7 +1,7 @@
 // Command suite runs the benchmarks: it starts brokers, loads them, and compares the results with the limits of the
 // machine and with a null broker, which parses requests and stores nothing. The scripts in perf/ build and call it.
 //
-//	machine --> limits --> round 1: all rows, round 2: in reverse order, ... --> medians --> table, JSON, plots
+//	machine --> limits --> round 1: all rows, round 2: in reverse order, ... --> medians --> table, JSON, CSV
 //	                         |
 //	                         +- a row and a system: new directory, start, load, sample, read back, stop
 //

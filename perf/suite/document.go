@@ -49,7 +49,7 @@ func (s *suite) finish(began time.Time, raw []*result) (*document, error) {
 	for name, data := range map[string][]byte{"result.json": text, "table.txt": table.Bytes(), "result.csv": figures.Bytes()} {
 		err = errors.Join(err, os.WriteFile(filepath.Join(s.opts.out, name), data, 0o644))
 	}
-	return d, errors.Join(err, s.plots(rows))
+	return d, err
 }
 
 func commit() string {
