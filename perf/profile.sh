@@ -5,7 +5,7 @@ usage() {
   cat <<'TEXT'
 perf/profile.sh [ROW [SYSTEM [SECONDS]]] [more flags of perf/run.sh]
 
-Runs one row (default W1) on one system (default D2) for a window of SECONDS (default 20), with Go's processor and
+Runs one row (default W1) on one system (default D2) for a window of SECONDS (default 20), with Go's CPU and
 allocation profiles, a flame graph and counts of system calls where perf is installed, and prints the functions that
 cost most. The profiles are left in perf/out/<time>/profiles/; open one with: go tool pprof -http=: FILE
 TEXT
@@ -20,7 +20,7 @@ out=$here/out/profile-$(date +%Y%m%d-%H%M%S)
 "$here/run.sh" --quick --rows "$row" --systems "$system" --duration "${seconds}s" --warmup 3s --slice 50ms --out "$out" --flames=true "$@"
 for f in "$out"/profiles/*.cpu.pprof; do
   [ -e "$f" ] || { echo "profile.sh: $system leaves no profile of Go's" >&2; exit 1; }
-  printf '\nprocessor, by function and by what it calls (%s)\n' "$f"
+  printf '\nCPU time, by function and by what it calls (%s)\n' "$f"
   go tool pprof -top -nodecount=25 "$f" 2>/dev/null | tail -n +5
   go tool pprof -top -cum -nodecount=40 "$f" 2>/dev/null | tail -n +6
 done

@@ -19,6 +19,6 @@ func (r *run) kernel() error {
 	if err != nil {
 		return err
 	}
-	r.add("eventfd_ping_pong", float64(trip.Nanoseconds())/1000, "us", "there and back between threads that sleep on two processors; median")
+	r.add("eventfd_ping_pong", float64(trip.Nanoseconds())/1000, "us", "there and back between threads that sleep on two cores; median")
 	return nil
 }

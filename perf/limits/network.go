@@ -116,7 +116,7 @@ func (r *run) loopback(key string, send func(fd int) (int, error)) error {
 	}
 	gb := float64(sent) / 1e9
 	r.add(key, gb/took.Seconds(), "GB/s", "one connection")
-	r.add(key+"_cpu", cpu.Seconds()/gb, "s/GB", "processor time of the sending thread")
+	r.add(key+"_cpu", cpu.Seconds()/gb, "s/GB", "CPU time of the sending thread")
 	r.add(key+"_cpu_reader", s.cpu.Seconds()/gb, "s/GB", "of the receiving thread")
 	return nil
 }

@@ -15,7 +15,7 @@ const stopMin = 5 * time.Millisecond
 type span struct{ from, to time.Duration }
 
 // stops measures for how long the whole machine stands still while its processors and its disk are busy. A host or a container with
-// a limit of processor time stops it in each period until the next one begins, and every record under way waits for that.
+// a limit of CPU time stops it in each period until the next one begins, and every record under way waits for that.
 func (r *run) stops() error {
 	f, err := r.open("written", writtenFile)
 	if err != nil {
@@ -50,7 +50,7 @@ func (r *run) stops() error {
 		sum += s.to - s.from
 		longest = max(longest, s.to-s.from)
 	}
-	r.add("stopped", 100*sum.Seconds()/patience.Seconds(), "%", "of the time, while processors and disk are busy; "+longest.Round(100*time.Microsecond).String()+" at most")
+	r.add("stopped", 100*sum.Seconds()/patience.Seconds(), "%", "of the time, while cores and disk are busy; "+longest.Round(100*time.Microsecond).String()+" at most")
 	return nil
 }
 

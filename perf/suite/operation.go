@@ -50,7 +50,7 @@ var operations = []operation{
 	{"members", "members of one group, with a partition each", fixed(0), false, true},
 	{"joined_s", "until all had joined", inSeconds, true, false},
 	{"settled_s", "until each had its partition", inSeconds, true, false},
-	{"settling_cpu", "of the broker's processor time until then", inSeconds, true, false},
+	{"settling_cpu", "of the broker's CPU time until then", inSeconds, true, false},
 	{"settling_turn", "longest turn of an event loop until then, at most", inMillis, true, false},
 	{"settling_turns", "turns until then that took more than 5 ms", fixed(0), true, false},
 	{"alert_core", "% of a core that the broker used in the half minute after that", percent, true, false},

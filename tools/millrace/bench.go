@@ -71,7 +71,7 @@ moment. --verify reads every acknowledged record back at its acknowledged offset
 				o.TLS = c.settings.store.Client
 			}
 			if o.Raw && c.settings != nil && c.settings.login != nil {
-				return usagef("--raw does not log in: use a listener without logins, or leave out --raw")
+				return usagef("--raw does not support SASL authentication: use a listener without it, or leave out --raw")
 			}
 			o.BootstrapServers, o.Access = c.bootstrap, c.access()
 			report, err := bench.Run(cmd.Context(), o)
@@ -112,7 +112,7 @@ moment. --verify reads every acknowledged record back at its acknowledged offset
 	fs.IntVar(&o.Topics, "topics", 1, "with --raw: topics to write to; the others are called TOPIC-1 and so on")
 	fs.BoolVar(&o.Verify, "verify", false, "read every acknowledged record back at its offset afterwards")
 	fs.IntVar(&o.BrokerPID, "broker-pid", 0, "process whose CPU time and memory are reported, too")
-	fs.Var(&drain, "drain", "how long to wait for the last answers")
+	fs.Var(&drain, "drain", "how long to wait for the last responses")
 	fs.Var(&every, "progress", "time between progress lines (0: none)")
 	fs.StringVar(&jsonFile, "json", "", "write the result as JSON to this `file` (-: to the output, instead of text)")
 	return cmd

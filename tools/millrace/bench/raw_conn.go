@@ -172,7 +172,7 @@ func (c *rawConn) fill(buf []byte, take func(answer []byte) error) error {
 	for len(data) >= 4 {
 		size := int(binary.BigEndian.Uint32(data))
 		if size < 4 || size > rawResponseMax {
-			return fmt.Errorf("an answer announces %d bytes", size)
+			return fmt.Errorf("a response announces %d bytes", size)
 		}
 		if len(data) < 4+size {
 			break
@@ -190,7 +190,7 @@ func (c *rawConn) fill(buf []byte, take func(answer []byte) error) error {
 func (c *rawConn) pop(answer []byte) (rawSent, error) {
 	want := c.correlation - uint32(c.n)
 	if got := binary.BigEndian.Uint32(answer); c.n == 0 || got != want {
-		return rawSent{}, fmt.Errorf("answer %d came where %d was due", got, want)
+		return rawSent{}, fmt.Errorf("response %d arrived where %d was expected", got, want)
 	}
 	s := c.under[c.first]
 	if c.first++; c.first == len(c.under) {

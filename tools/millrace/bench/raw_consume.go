@@ -158,7 +158,7 @@ func (r *rawReader) answer(correlation int32) error {
 	}
 	r.seen.records, r.seen.bytes, r.seen.batches = 0, 0, r.seen.batches[:0]
 	if got := int32(s.uint32()); s.err == nil && got != correlation {
-		return fmt.Errorf("answer %d came where %d was due", got, correlation)
+		return fmt.Errorf("response %d arrived where %d was expected", got, correlation)
 	}
 	s.tags()
 	s.skip(4) // throttle time

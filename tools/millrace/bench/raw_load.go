@@ -179,7 +179,7 @@ func (t *rawThread) run(loading context.Context) {
 	}
 	for _, c := range t.conns {
 		if c.n > 0 && !c.broken {
-			t.fail(c, errors.New("no answer before the drain was over"))
+			t.fail(c, errors.New("no response arrived within --drain"))
 		}
 	}
 }
@@ -290,7 +290,7 @@ func (t *rawThread) fail(c *rawConn, err error) {
 	t.live--
 	t.under -= c.n
 	if c.n > 0 {
-		err = fmt.Errorf("%d request(s) without an answer: %w", c.n, err)
+		err = fmt.Errorf("%d request(s) without a response: %w", c.n, err)
 	}
 	t.l.failures.addMany(err, max(1, int64(c.n)*int64(c.batch.records)))
 	_ = unix.Close(c.fd)

@@ -87,7 +87,7 @@ func newRawHead(o *Options, at place, batch []byte) (*rawHead, error) {
 // outcome returns the base offset in an answer, or the error for its error code.
 func (h *rawHead) outcome(answer []byte) (base int64, err error) {
 	if len(answer) < h.responseAt+10 {
-		return 0, fmt.Errorf("an answer of %d bytes", len(answer))
+		return 0, fmt.Errorf("a response of only %d bytes", len(answer))
 	}
 	if err := kerr.ErrorForCode(int16(binary.BigEndian.Uint16(answer[h.responseAt:]))); err != nil {
 		return 0, err

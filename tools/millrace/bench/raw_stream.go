@@ -28,7 +28,7 @@ func (s *rawStream) begin(max int) error {
 	s.left = 4
 	n := int(int32(s.uint32()))
 	if s.err == nil && (n < 4 || n > max) {
-		s.err = fmt.Errorf("an answer announces %d bytes", n)
+		s.err = fmt.Errorf("a response announces %d bytes", n)
 	}
 	s.left = n
 	return s.err
