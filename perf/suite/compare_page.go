@@ -73,7 +73,8 @@ func (d *comparisonFile) section() string {
 	}
 	fmt.Fprintf(&b, "Each figure is the median of %d alternating rounds of %g s, with the lowest and the highest in parentheses.\n", d.Rounds, d.Window)
 	b.WriteString("*Ratio* is Millrace's rate divided by the rate in that line: below 1, Millrace is slower. A ~ means that the ranges of the two overlap.\n")
-	b.WriteString("*Written* is the bytes that the device wrote for each accepted byte.\n\n")
+	b.WriteString("*Written* is the bytes that the device wrote per accepted byte.\n")
+	fmt.Fprintf(&b, "A † marks a ratio above %d to a flushing Kafka. Kafka flushes a partition's file once per batch, and Millrace shares one flush among all waiting requests.\n\n", ratioLarge)
 	b.WriteString(d.table() + "\n")
 	for _, row := range d.Rows {
 		if remarks := row.remarks(); remarks != "" {
@@ -104,9 +105,9 @@ func (d *comparisonFile) table() string {
 			if s.Warmup.Capped {
 				warm += ", capped"
 			}
-			cpu := spread(r, "us_per_msg", 1, " µs a record")
+			cpu := spread(r, "us_per_msg", 1, " µs/record")
 			if row.Unit == unitMB {
-				cpu = spread(r, "cpu_per_gb", 1, " s a GB")
+				cpu = spread(r, "cpu_per_gb", 1, " s/GB")
 			}
 			written := ""
 			if v := r.get("written"); v > 0 {
@@ -154,6 +155,9 @@ func (row *rowRecord) rateFigure() string {
 	return "rate"
 }
 
+// ratioLarge is the ratio above which the page names a cause.
+const ratioLarge = 5
+
 // ratio returns Millrace's rate relative to that of another system, or "" if there is none.
 func (row *rowRecord) ratio(s *systemRecord) string {
 	i := slices.IndexFunc(row.Systems, func(s *systemRecord) bool { return single(s.System) == sysD2 })
@@ -164,7 +168,11 @@ func (row *rowRecord) ratio(s *systemRecord) string {
 	if ours.get("rate") == 0 || theirs.get("rate") == 0 {
 		return ""
 	}
-	text := digits(ours.get("rate") / theirs.get("rate"))
+	ratio := ours.get("rate") / theirs.get("rate")
+	text := digits(ratio)
+	if ratio > ratioLarge && single(s.System) == sysKafka2 {
+		text += " †"
+	}
 	if a, b := ours.Ranges["rate"], theirs.Ranges["rate"]; a[0] <= b[1] && b[0] <= a[1] {
 		return "~" + text
 	}

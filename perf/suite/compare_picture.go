@@ -30,9 +30,9 @@ var panels = []panel{
 	{"p99 latency (less is better)", 230, func(*rowRecord) (string, float64, string) { return "p99", 1e3, "ms" }},
 	{"Broker CPU time (less is better)", 250, func(row *rowRecord) (string, float64, string) {
 		if row.Unit == unitMB {
-			return "cpu_per_gb", 1, "s a GB"
+			return "cpu_per_gb", 1, "s/GB"
 		}
-		return "us_per_msg", 1, "µs a record"
+		return "us_per_msg", 1, "µs/record"
 	}},
 }
 

@@ -146,6 +146,7 @@ func inventedComparison() *comparisonFile {
 			system(sysD2, 1000, 1200, 900), system(sysKafka1, 2000, 1900, 123_456), system(sysKafka2, 1100, 800, 500),
 		}},
 		{ID: "B", Title: "Lossy", Unit: unitRecords, Pictured: true, Systems: []*systemRecord{lost}},
+		{ID: "D", Title: "Far ahead", Unit: unitRecords, Systems: []*systemRecord{system(sysD2, 6000), system(sysKafka1, 1000), system(sysKafka2, 500)}},
 		{ID: "C", Title: "Late", Error: "the time budget was used up"},
 	}}
 }
@@ -160,8 +161,8 @@ func TestThePageShowsLossesLikeWins(t *testing.T) {
 	page, _ := os.ReadFile(filepath.Join(root, pageFile))
 	for _, want := range []string{
 		"before\n" + sectionBegin, sectionEnd + "after\n",
-		"| Small & fast (A) | Millrace, flushing | 1,000 records/s (900 to 1,200) |  | 2.50 (2.50 to 2.50) | 3.00 µs a record (3.00 to 3.00) | 1.10 | 60 s |",
-		"| Kafka, not flushing | 2,000 records/s (1,900 to 123,000) | 0.50 |", "| ~1.25 |", "60 s, capped", "VOID: a record is missing", "| Late (C) | not measured |",
+		"| Small & fast (A) | Millrace, flushing | 1,000 records/s (900 to 1,200) |  | 2.50 (2.50 to 2.50) | 3.00 µs/record (3.00 to 3.00) | 1.10 | 60 s |",
+		"| Kafka, not flushing | 2,000 records/s (1,900 to 123,000) | 0.50 |", "| ~1.25 |", "| 6.00 |", "| 12.0 † |", "60 s, capped", "VOID: a record is missing", "| Late (C) | not measured |",
 	} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("%q is not in %s", want, page)
