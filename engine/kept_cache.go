@@ -13,7 +13,8 @@ import (
 //
 //   - A dense read takes huge pages, and a thread stays a file ahead of it. That costs as little as reading a segment, and other
 //     partitions and groups then find their batches in the cache.
-//   - A sparse read asks for its batches alone, all at once, and waits for each.
+//   - A sparse read asks for its batches alone, all at once, and waits for each. The same thread then asks for the batches of the
+//     log's next read, so that the device works while the response is sent.
 //
 // A log's share is the bytes that its read wants, divided by the stretch of kept files that they span. A read is dense where the shares
 // of the logs that have lately read a file add up to denseShare. So the device never reads much more than 1/denseShare of what is wanted.
@@ -26,15 +27,25 @@ const (
 	residentKept = time.Second
 	// stretchMin keeps a few neighbouring batches from passing for a dense read.
 	stretchMin = 256 << 10
+	// nextReadsMax bounds the sparse reads that wait for their prefetch. Further ones get none.
+	nextReadsMax = 16
 )
 
 // keptReads is what a shard knows of recent reads of its kept files. It is safe for concurrent use.
 type keptReads struct {
 	ahead chan format.KeptPlace // where dense reads will go on
+	next  chan nextRead         // where sparse reads will go on
 
 	mu     sync.Mutex
 	files  map[uint64]*fileReads
 	tidied time.Time
+}
+
+// nextRead is the read that is expected after a sparse one: the same request, from pos of the segment on.
+type nextRead struct {
+	g   *segment
+	pos int64
+	q   ReadRequest
 }
 
 // fileReads is the recent reads of one file.
@@ -46,7 +57,7 @@ type fileReads struct {
 }
 
 func newKeptReads() keptReads {
-	return keptReads{ahead: make(chan format.KeptPlace, 1), files: make(map[uint64]*fileReads)}
+	return keptReads{ahead: make(chan format.KeptPlace, 1), next: make(chan nextRead, nextReadsMax), files: make(map[uint64]*fileReads)}
 }
 
 // of returns the reads of a file. mu must be held.
@@ -77,6 +88,14 @@ func (c *keptReads) dense(logID uint64, share float64, files []keptOpen, now tim
 	return c.files[files[0].number].sum >= denseShare || before != nil && before.sum >= denseShare
 }
 
+// expect queues the prefetch of a read. It never blocks.
+func (c *keptReads) expect(n nextRead) {
+	select {
+	case c.next <- n:
+	default:
+	}
+}
+
 // bringPage makes the huge page at pos of a file resident. An error is left to the read that needs the page.
 func (k *keptLog) bringPage(f keptOpen, pos int64) bool {
 	c, now := &k.reads, k.s.e.now()
@@ -95,43 +114,60 @@ func (k *keptLog) bringPage(f keptOpen, pos int64) bool {
 	return true
 }
 
-// bringIn brings the kept batches of the read into the page cache, or at least asks the device for them.
-func (x *keptRead) bringIn() {
+// bringIn brings the kept batches of the read into the page cache. If it only asks the device for them, the read is sparse.
+func (x *keptRead) bringIn() (sparse bool) {
 	if len(x.files) == 0 || x.files[0].Fd() == disk.NoFD {
-		return
+		return false
 	}
 	share, end := x.share()
-	dense := x.k.reads.dense(x.r.g.log.id, share, x.files, x.k.s.e.now())
-	var page format.KeptPlace // the last one that was brought in
-	asked := 0
+	if !x.k.reads.dense(x.r.g.log.id, share, x.files, x.k.s.e.now()) {
+		x.askForBatches()
+		return true
+	}
+	x.resident = x.bringPages()
+	select {
+	case x.k.reads.ahead <- end:
+	default:
+	}
+	return false
+}
+
+// cachedBatches yields the batches of the read that go through the page cache, with their files.
+func (x *keptRead) cachedBatches(yield func(*keptOpen, *format.Item) bool) {
 	for i := range x.pieces {
 		item := &x.pieces[i].item
-		f := x.file(item.Kept.File)
-		if f == nil || !f.cached {
-			continue
+		if f := x.file(item.Kept.File); f != nil && f.cached && !yield(f, item) {
+			return
 		}
+	}
+}
+
+// askForBatches asks the device for the batches of the read, and does not wait for them. It lets a commit pass before each MiB.
+func (x *keptRead) askForBatches() {
+	asked := 0
+	for f, item := range x.cachedBatches {
+		if asked%(1<<20) < item.Size() {
+			x.k.s.waitForCommit()
+		}
+		disk.Ask(f, item.Kept.Pos, item.Kept.Pos+int64(item.Size()))
+		asked += item.Size()
+	}
+}
+
+// bringPages makes the huge pages resident in which the batches of the read lie. It reports whether all of them are.
+func (x *keptRead) bringPages() bool {
+	all := true
+	var last format.KeptPlace
+	for f, item := range x.cachedBatches {
 		from, to := item.Kept.Pos, item.Kept.Pos+int64(item.Size())
-		if !dense {
-			if asked%(1<<20) < item.Size() {
-				x.k.s.waitForCommit()
-			}
-			disk.Ask(f, from, to)
-			asked += item.Size()
-			continue
-		}
 		for pos := from - from%disk.HugePage; pos < to; pos += disk.HugePage {
-			if next := (format.KeptPlace{File: f.number, Pos: pos}); next != page {
-				page = next
-				x.k.bringPage(*f, pos)
+			if page := (format.KeptPlace{File: f.number, Pos: pos}); page != last {
+				last = page
+				all = x.k.bringPage(*f, pos) && all
 			}
 		}
 	}
-	if dense {
-		select {
-		case x.k.reads.ahead <- end:
-		default:
-		}
-	}
+	return all
 }
 
 // share returns the share of the read, and the place where its stretch ends.
@@ -154,16 +190,32 @@ func (x *keptRead) share() (share float64, end format.KeptPlace) {
 	return min(1, float64(bytes)/float64(max(stretch, stretchMin))), end
 }
 
-// runReadAhead is the thread that stays a file ahead of dense reads.
+// runReadAhead is the thread that stays a file ahead of dense reads, and one read ahead of sparse ones.
 func (k *keptLog) runReadAhead(quit <-chan struct{}) {
 	for {
 		select {
 		case <-quit:
 			return
+		case n := <-k.reads.next:
+			k.prefetch(&n)
 		case at := <-k.reads.ahead:
 			k.readAhead(at.File, at.Pos-at.Pos%disk.HugePage, k.s.e.o.WALFileBytes)
 			k.readAhead(at.File+1, 0, at.Pos)
 		}
+	}
+}
+
+// prefetch asks the device for the batches of a read that is expected. An error is left to that read.
+func (k *keptLog) prefetch(n *nextRead) {
+	r, err := n.g.log.openSegment(n.g)
+	if err != nil {
+		return
+	}
+	defer r.close()
+	x := keptRead{r: r, k: k}
+	defer x.close()
+	if x.collect(n.pos, &n.q) == nil {
+		x.askForBatches()
 	}
 }
 

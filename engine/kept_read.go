@@ -31,6 +31,8 @@ type keptRead struct {
 	behind format.KeptPlace // of the first stub that the read leaves out, if it has come to one
 	files  []keptOpen       // by ascending number
 	head   []byte
+
+	resident bool // bringIn has waited for all batches
 }
 
 // keptOpen is a kept file that a read has open.
@@ -48,7 +50,7 @@ func (r *segmentReader) readStubs(dst []Span, pos int64, q *ReadRequest, inMemor
 	if err := x.collect(pos, q); err != nil {
 		return dst, info, pos, err
 	}
-	x.bringIn()
+	sparse := x.bringIn()
 	first := len(dst)
 	for i := range x.pieces {
 		p := &x.pieces[i]
@@ -65,6 +67,9 @@ func (r *segmentReader) readStubs(dst []Span, pos int64, q *ReadRequest, inMemor
 		}
 		info.Bytes += p.bytes
 		info.NextOffset, end = p.next, p.end
+	}
+	if sparse && !inMemory && x.behind.File != 0 {
+		x.k.reads.expect(nextRead{r.g, end, *q})
 	}
 	return dst, info, end, nil
 }
@@ -156,7 +161,7 @@ func (x *keptRead) keptSpan(dst []Span, first int, item *format.Item, inMemory b
 		return append(dst, Span{Mem: mem, Len: size, Owner: noRelease{}}), nil
 	}
 	err := format.ReadFull(f, x.head, at)
-	if err == nil {
+	if err == nil && !x.resident {
 		err = disk.Await(f, at, at+int64(size))
 	}
 	if err := x.r.g.checkBatch(f, item, x.head, err); err != nil {

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -532,6 +534,61 @@ func TestReadsAreDenseWhereMostOfAFileIsWanted(t *testing.T) {
 	}
 	if c.dense(1, 0.1, files, now.Add(2*sharesKept)) {
 		t.Error("shares are remembered for ever")
+	}
+}
+
+// deviceReads returns the bytes that f has asked the device for.
+func deviceReads(t *testing.T, f func()) int64 {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	count := func() (n int64) {
+		text, _ := os.ReadFile("/proc/thread-self/io")
+		_, rest, _ := strings.Cut(string(text), "read_bytes:")
+		if _, err := fmt.Sscan(rest, &n); err != nil {
+			t.Skipf("the kernel does not count a thread's reads: %v", err)
+		}
+		return n
+	}
+	before := count()
+	f()
+	return count() - before
+}
+
+func TestTheReadAfterASparseOneIsPrefetched(t *testing.T) {
+	r := newKeptRig(t, 8, func(o *Options) {
+		o.Dir, o.FS, o.NewQueue, o.IO = t.TempDir(), nil, nil, disk.ModePwrite
+		o.Keep.anyDisk, o.Keep.grown, o.Keep.eraBytes = true, 1, 16<<20
+	})
+	r.write(8 << 20)
+	l := r.e.Logs()[0]
+	for l.s.durableLSN.Load() < l.s.nextLSN-1 {
+		r.work()
+	}
+	r.work()
+	if err := l.s.writer.mover.moveLog(l); err != nil {
+		t.Fatal(err)
+	}
+	l.forgetBefore(l.AppendedEnd())
+	k, offset := l.s.kept, r.firstStub(l).BaseOffset
+	read := func() {
+		spans, info, err := l.Read(ReadRequest{Offset: offset, UpTo: l.AppendedEnd(), MaxBytes: 50 << 10, MayBlock: true}, nil)
+		if want := slices.Concat(r.want[0][offset], r.want[0][offset+1], r.want[0][offset+2]); err != nil || !bytes.Equal(spanBytes(t, spans), want) {
+			t.Fatalf("the read at %d has other batches: %v", offset, err)
+		}
+		offset = info.NextOffset
+	}
+	if deviceReads(t, read) == 0 {
+		t.Skip("the temporary folder is not on a block device")
+	}
+	if len(k.reads.next) != 1 {
+		t.Fatalf("%d reads are expected", len(k.reads.next))
+	}
+	next := <-k.reads.next
+	if n := deviceReads(t, func() { k.prefetch(&next) }); n < 48<<10 || n > 96<<10 {
+		t.Errorf("the prefetch of three batches of 16 KiB has read %d bytes", n)
+	}
+	if n := deviceReads(t, read); n >= 16<<10 {
+		t.Errorf("the next read has still asked the device for %d bytes", n)
 	}
 }
 
