@@ -42,7 +42,7 @@ func (t *syncTuner) wantsDsync(bytes int) bool {
 
 // observe takes the latency of a finished group.
 func (t *syncTuner) observe(g *group, now int64) {
-	if !g.flush || g.waited || len(g.commits) == 0 || g.bytes > tunerBytesMax || g.file.kept != nil {
+	if !g.flush || g.waited || len(g.commits) == 0 || g.bytes > tunerBytesMax {
 		return
 	}
 	kind := 1

@@ -5,8 +5,13 @@ import "testing"
 // commitAll lets the tuner decide for n groups of a device on which each way takes so long, in nanoseconds. It returns how many
 // were written with RWF_DSYNC.
 func commitAll(t *syncTuner, n int, dsync, flush int64) (dsyncs int) {
+	return commitTo(&walFile{}, t, n, dsync, flush)
+}
+
+// commitTo is commitAll for groups in the file w.
+func commitTo(w *walFile, t *syncTuner, n int, dsync, flush int64) (dsyncs int) {
 	for range n {
-		g := &group{file: &walFile{}, commits: []*commit{nil}, bytes: 4096, flush: true, dsync: t.wantsDsync(4096)}
+		g := &group{file: w, commits: []*commit{nil}, bytes: 4096, flush: true, dsync: t.wantsDsync(4096)}
 		took := flush
 		if g.dsync {
 			dsyncs++
@@ -34,5 +39,13 @@ func TestTheFasterWayToCommitIsFound(t *testing.T) {
 	}
 	if n := tuner.switches.Load(); n != 2 {
 		t.Errorf("%d changes", n)
+	}
+}
+
+func TestATrialEndsInKeptFilesToo(t *testing.T) {
+	tuner := newSyncTuner()
+	const n = 8 * tunerPeriod
+	if dsyncs := commitTo(&walFile{kept: &keptFile{}}, &tuner, n, 100_000, 500_000); dsyncs < n*9/10 {
+		t.Errorf("only %d of %d groups went the fast way", dsyncs, n)
 	}
 }
