@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"millrace/tools/millrace/authority"
+	"millrace/tools/millrace/units"
 )
 
 // defaultCertDir is where millrace cert writes, and where a broker with --secure looks.
@@ -24,7 +25,7 @@ func newCertCommand() *cobra.Command {
 func newCertCreate() *cobra.Command {
 	var dir string
 	var hosts, clients []string
-	var days int
+	validity := days(825)
 	cmd := &cobra.Command{
 		Use: "create --host NAME", Short: "Make the certificate of a broker or a client, and the CA that signs it", Args: noArgs,
 		Long: `Make the certificate of a broker for the names under which clients reach it, and the CA that signs it if there is none yet.
@@ -45,10 +46,10 @@ keep them elsewhere. Whoever has cluster-ca.key can become a node of the cluster
 					return usagef("--host: %w", err)
 				}
 			}
-			if days < 1 {
-				return usagef("--days %d: write 1 or more", days)
+			if validity < 1 {
+				return usagef("--days %d: write 1 or more", validity)
 			}
-			now, lifetime := time.Now(), time.Duration(days)*24*time.Hour
+			now, lifetime := time.Now(), time.Duration(validity)*units.Day
 			a, out := authority.New(dir, now, lifetime), cmd.OutOrStdout()
 			until := now.Add(lifetime).Format(time.DateOnly)
 			if len(hosts) > 0 {
@@ -72,7 +73,7 @@ keep them elsewhere. Whoever has cluster-ca.key can become a node of the cluster
 	cmd.Flags().StringSliceVar(&hosts, "host", nil, "name or address of the broker; may be repeated, the first one names the file. localhost is always among them")
 	cmd.Flags().StringSliceVar(&clients, "client", nil, "name of a client that is to log in with a certificate; may be repeated")
 	cmd.Flags().StringVar(&dir, "certs", defaultCertDir, "directory of the files")
-	cmd.Flags().IntVar(&days, "days", 825, "how long the certificate holds")
+	cmd.Flags().Var(&validity, "days", "how long the certificate holds")
 	return cmd
 }
 

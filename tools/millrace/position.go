@@ -9,11 +9,12 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/tools/millrace/units"
 )
 
 // resetTarget says where to go in a partition, by time or by offset.
@@ -24,6 +25,7 @@ type resetTarget struct {
 	relative   bool                                  // +N or -N
 	future     bool                                  // time has not come yet
 	resembles  time.Time                             // the time that an offset may be meant as; mostly zero
+	notice     string                                // says how an ambiguous time was read; mostly empty
 }
 
 // parseReset reads the value of a flag that takes an offset or a time.
@@ -39,53 +41,29 @@ func parseReset(flag, text string, now time.Time) (resetTarget, error) {
 		t.relative = true
 		t.offset = func(_, _, current int64) int64 { return current + min(n, math.MaxInt64-max(current, 0)) }
 	case notNumber == nil:
-		t.offset, t.resembles = func(_, _, _ int64) int64 { return n }, recentTime(n, now)
+		t.offset, t.resembles = func(_, _, _ int64) int64 { return n }, units.RecentTime(n, now)
 	default:
 		var err error
-		if t.time, err = parseTime(text, now); err != nil {
-			return t, usagef("%s %s: %w", flag, text, err)
+		t.time, t.notice, err = units.Time(text, now)
+		if errors.Is(err, units.ErrNotATime) {
+			return t, usagef("%s %s: write start, end, an offset, a time such as '2026-01-31 12:00 UTC' or @1769860800000, or an age such as 15m or 7d", flag, text)
+		} else if err != nil {
+			return t, usagef("%s: %w", flag, err)
+		}
+		if epoch := time.UnixMilli(0); t.time.Before(epoch) {
+			t.time = epoch // ListOffsets gives negative timestamps other meanings, such as the end
 		}
 		t.future = t.time.After(now)
 	}
 	return t, nil
 }
 
-// parseTime reads a date, a date with a time, an age, or milliseconds since 1970 behind an @.
-func parseTime(text string, now time.Time) (time.Time, error) {
-	if digits, ok := strings.CutPrefix(text, "@"); ok {
-		n, err := strconv.ParseInt(digits, 10, 64)
-		if err != nil || n < 0 {
-			return time.Time{}, errors.New("@ takes milliseconds since 1970, like @1769860800000")
-		}
-		if meant := recentTime(n, now); !meant.IsZero() && meant.UnixMilli() != n {
-			return time.Time{}, fmt.Errorf("@ takes milliseconds since 1970: %s is @%d", timeText(meant), meant.UnixMilli())
-		}
-		return time.UnixMilli(n), nil
+// noteZone prints the notice about the time zone, if there is one.
+func (t *resetTarget) noteZone(notices io.Writer) {
+	if t.notice != "" {
+		notef(notices, "%s %s", t.flag, t.notice)
 	}
-	if age, err := time.ParseDuration(text); err == nil && age > 0 {
-		return now.Add(-age), nil
-	}
-	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05", time.DateOnly} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return t, nil
-		}
-	}
-	return time.Time{}, errors.New("use start, end, an offset, +N, -N, a time like 2026-01-31T12:00:00Z or @1769860800000, or an age like 15m")
 }
-
-// recentTime returns the time that n is in seconds, milliseconds, microseconds or nanoseconds since 1970, if one of them lies
-// between 2010 and a year from now, and otherwise zero. Round numbers that scripts use for "the end" lie outside.
-func recentTime(n int64, now time.Time) time.Time {
-	from, to := time.Date(2010, 1, 1, 0, 0, 0, 0, time.UTC), now.AddDate(1, 0, 0)
-	for _, t := range []time.Time{time.Unix(n, 0), time.UnixMilli(n), time.UnixMicro(n), time.Unix(0, n)} {
-		if t.After(from) && t.Before(to) {
-			return t
-		}
-	}
-	return time.Time{}
-}
-
-func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 // ranges are what the partitions of some topics hold, and where in them a target is.
 type ranges struct {
@@ -164,8 +142,9 @@ func (r *ranges) check(notices io.Writer) error {
 		return err
 	}
 	t := &r.target
+	t.noteZone(notices)
 	if t.future {
-		notef(notices, "%s %s is in the future (%s)", t.flag, t.text, timeText(t.time))
+		notef(notices, "%s %s is in the future (%s)", t.flag, t.text, units.FormatTime(t.time))
 	}
 	if len(r.beyond) > 0 {
 		notef(notices, "%s %s is beyond the end of %s: the end is taken", t.flag, t.text, describePlaces(r.beyond, r.ends))
@@ -188,7 +167,7 @@ func (r *ranges) refuseTimeAsOffset() error {
 		return nil
 	}
 	return usagef("%s %s looks like a time (%s), and the highest offset is %d: write %s @%d for that time",
-		t.flag, t.text, timeText(t.resembles), highest, t.flag, t.resembles.UnixMilli())
+		t.flag, t.text, units.FormatTime(t.resembles), highest, t.flag, t.resembles.UnixMilli())
 }
 
 // describePlaces names the first of some partitions with its offset, and counts the others.

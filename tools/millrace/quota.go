@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/quota"
+	"millrace/tools/millrace/units"
 )
 
 func newQuotaCommand() *cobra.Command {
@@ -118,11 +119,11 @@ func (l *quotaLimit) Set(text string) error {
 	var err error
 	switch l.kind {
 	case quota.Produce, quota.Fetch:
-		var size byteSize
-		if err = size.Set(strings.TrimSuffix(text, "/s")); err != nil {
-			return fmt.Errorf("%q is no amount a second: write 10MB, 10485760, or none", text)
+		rate, err := units.Rate(text)
+		if err != nil {
+			return fmt.Errorf("the quota is bytes per second, or none: %w", err)
 		}
-		l.value = float64(size)
+		l.value = float64(rate)
 	default:
 		if l.value, err = strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64); err != nil || math.IsNaN(l.value) {
 			return fmt.Errorf("%q is no number: write 50, or none", text)

@@ -27,7 +27,7 @@ func TestQuotaCommands(t *testing.T) {
 	for command, words := range map[string]string{
 		"set --produce 10MB":                      "say whom",
 		"set --user alice":                        "say how much",
-		"set --user alice --produce much":         "no amount a second",
+		"set --user alice --produce much":         "bytes per second",
 		"set --user alice --produce 0":            "must be greater than 0",
 		"set --user alice --request-time x":       "no number",
 		"set --user a --default-user --produce 1": "default-user",

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -29,9 +28,9 @@ func newTopicCreate(o *clientOptions) *cobra.Command {
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			configs := map[string]*string{}
 			for _, s := range settings {
-				key, value, ok := strings.Cut(s, "=")
-				if !ok {
-					return usagef("--config %s: write key=value", s)
+				key, value, err := parseSetting(s, cmd.ErrOrStderr())
+				if err != nil {
+					return err
 				}
 				configs[key] = &value
 			}
@@ -55,7 +54,7 @@ func newTopicCreate(o *clientOptions) *cobra.Command {
 	}
 	cmd.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions (-1: the broker's default)")
 	cmd.Flags().Int16VarP(&replicas, "replication-factor", "r", -1, "number of replicas (-1: the broker's default)")
-	cmd.Flags().StringArrayVar(&settings, "config", nil, "topic setting `key=value`; may be repeated")
+	cmd.Flags().StringArrayVar(&settings, "config", nil, "topic setting `key=value`, such as retention.ms=7d or retention.bytes=1GB; may be repeated")
 	cmd.Flags().BoolVar(&ifNotExists, "if-not-exists", false, "an existing topic is no error")
 	return cmd
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/tools/millrace/units"
 )
 
 func newTopicTrim(o *clientOptions) *cobra.Command {
@@ -22,6 +24,7 @@ func newTopicTrim(o *clientOptions) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			target.noteZone(cmd.ErrOrStderr())
 			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
 				offsets := kadm.Offsets{}
 				for _, arg := range args {
@@ -50,12 +53,12 @@ func newTopicTrim(o *clientOptions) *cobra.Command {
 func parseTrim(before string, now time.Time) (resetTarget, error) {
 	target, err := parseReset("--before", strings.TrimPrefix(before, "+"), now)
 	switch {
-	case err != nil && strings.HasPrefix(before, "@"):
+	case err != nil:
 		return target, err
-	case err != nil || target.relative:
+	case target.relative:
 		return target, usagef("--before %s: write an offset, end, a time like 2026-01-31T12:00:00Z or @1769860800000, or an age like 48h", before)
 	case target.future:
-		return target, usagef("--before %s is in the future (%s): --before end deletes everything", before, timeText(target.time))
+		return target, usagef("--before %s is in the future (%s): --before end deletes everything", before, units.FormatTime(target.time))
 	}
 	return target, nil
 }

@@ -189,14 +189,14 @@ func abortHanging(ctx context.Context, cmd *cobra.Command, admin *kadm.Client, t
 func newTxnFindHanging(o *clientOptions) *cobra.Command {
 	var asJSON bool
 	var topics []string
-	var age time.Duration
+	olderThan := age(20 * time.Minute)
 	cmd := &cobra.Command{
 		Use: "find-hanging", Short: "Find transactions that no coordinator will end", Args: noArgs,
 		Long: `Find transactions that are open in a partition and that no coordinator will end. Consumers with
 isolation.level=read_committed do not get past them. They can be left behind by unclean elections and lost disks.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
-				hanging, err := findHanging(ctx, admin, topics, time.Now().Add(-age))
+				hanging, err := findHanging(ctx, admin, topics, time.Now().Add(-time.Duration(olderThan)))
 				if err != nil {
 					return err
 				}
@@ -210,7 +210,7 @@ isolation.level=read_committed do not get past them. They can be left behind by 
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.Flags().StringSliceVar(&topics, "topic", nil, "topics to look at (default: all)")
-	cmd.Flags().DurationVar(&age, "older-than", 20*time.Minute, "leave out transactions that have written something since; transaction.max.timeout.ms and a few minutes")
+	cmd.Flags().Var(&olderThan, "older-than", "leave out transactions that have written something since; transaction.max.timeout.ms and a few minutes")
 	return cmd
 }
 

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+	"strings"
 	"testing"
 	"time"
 )
@@ -37,6 +39,35 @@ func TestSizesTakeUnits(t *testing.T) {
 	for _, text := range []string{"", "x", "-1", "1TiBs", "9999999999GiB"} {
 		if new(byteSize).Set(text) == nil {
 			t.Errorf("%q is taken for a size", text)
+		}
+	}
+}
+
+func TestAgesAndDaysTakeUnits(t *testing.T) {
+	var a age
+	var d days
+	if err := errors.Join(a.Set("-1d"), d.Set("2w")); err != nil || time.Duration(a) != -24*time.Hour || d != 14 {
+		t.Errorf("%v, %v, %v", &a, d, err)
+	}
+	if a.Set("20") == nil || d.Set("36h") == nil {
+		t.Error("an age without a unit, or a part of a day, is accepted")
+	}
+}
+
+func TestSettingsAndPositionsTakeUnits(t *testing.T) {
+	s, first := timedShell(t)
+	s.run("topic", "create", "b", "-r", "1", "--config", "retention.ms=7d", "--config", "retention.bytes=1GB")
+	if got := s.run("config", "describe", "topic:b"); !strings.Contains(got, " 604800000 ") || !strings.Contains(got, " 1073741824 ") {
+		t.Errorf("the topic has\n%s", got)
+	}
+	if _, _, err := s.try("", "topic", "create", "c", "--config", "retention.ms=1M"); err == nil || !strings.Contains(err.Error(), "retention.ms: \"1M\" is ambiguous") {
+		t.Errorf("1M: %v", err)
+	}
+	// The protocol takes the millisecond before 1970 for the end of a partition.
+	s.run("topic", "trim", "a", "--before", "1969-12-31T23:59:59.999Z")
+	for from, want := range map[string]string{"1d": "0\n1\n2\n", "0001-01-01": "0\n1\n2\n", first.Add(time.Second).UTC().Format("2006-01-02 15:04:05 UTC"): "1\n2\n"} {
+		if got := s.run("consume", "a", "-e", "--from", from); got != want {
+			t.Errorf("--from %s printed %q", from, got)
 		}
 	}
 }
