@@ -2,20 +2,19 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
 	"slices"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -26,23 +25,34 @@ func newConsumeCommand() *cobra.Command {
 	o := new(clientOptions)
 	cmd := &cobra.Command{
 		Use: "consume TOPIC...", GroupID: groupClient, Short: "Read records and print them", Args: atLeast(1),
-		Long: `Read records and print their values, one a line.
+		Long: `Read records and print their values, one per line.
 
---format prints other things: %t topic, %p partition, %o offset, %k key, %v value, %T timestamp (ms), %h headers,
-%n newline, \t tab, %% a percent sign. --format json prints an object a line. A key or a value that is not UTF-8, of
-the record or of a header, is in base64, and "key_encoding" or "value_encoding" beside it is "base64".
+--format takes these fields: %t topic, %p partition, %o offset, %k key, %v or %s value, %K and %S the lengths of key and value
+(-1 for null), %d time in UTC, %T timestamp in milliseconds, %h headers, %n newline, \t tab, %% a percent sign.
 
---from takes: start, end, an offset, -N before the end, a time (2026-01-31T12:00:00Z, or @1769860800000 in milliseconds), or an age (15m).
+--format json prints one object per line, which produce --format json writes back. A key or a value that is not UTF-8, of the
+record or of a header, is in base64, and "key_encoding" or "value_encoding" beside it is "base64".
+
+--from and --until take start, end, an offset, -N for N records before the end, a time ('2026-01-31 12:00 UTC', or @1769860800000
+in milliseconds), or an age (15m, 7d). --until +N is N offsets after --from. Each partition is read up to the first record at or
+after --until, which is not printed, and at most to its current end. With --until the default of --from is start.
 
 With --group or --share a record counts as consumed once it is written to the output. A program such as head reads more of a pipe
 than it shows: use --max to take a number of records.`,
+		Example: `  millrace consume orders --from -10 -e -f '%d %k %v\n'
+  millrace consume orders --from 2h --until 1h --json
+  millrace consume orders --group billing`,
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			c.topics, c.notices = topics, cmd.ErrOrStderr()
+			if err := c.check(cmd.Flags()); err != nil {
+				return err
+			}
 			return delaySIGPIPE(cmd.OutOrStdout(), func() error { return c.run(cmd.Context(), o, cmd.OutOrStdout()) })
 		},
 	}
 	o.register(cmd)
 	cmd.Flags().StringVarP(&c.from, "from", "o", "end", "where to start: start, end, an offset, -N before the end, a time or an age")
+	cmd.Flags().StringVar(&c.until, "until", "", "where to stop, exclusive: end, an offset, +N, -N, a time or an age")
 	cmd.Flags().BoolVar(&c.fromBeginning, "from-beginning", false, "the same as --from start")
 	cmd.Flags().Int64VarP(&c.count, "max", "n", 0, "stop after so many records (0: never)")
 	cmd.Flags().BoolVarP(&c.exitAtEnd, "exit-at-end", "e", false, "stop at the end that the topic has now")
@@ -50,6 +60,7 @@ than it shows: use --max to take a number of records.`,
 	cmd.Flags().StringVar(&c.share, "share", "", "take records as a member of this share group, and acknowledge each that was printed")
 	cmd.Flags().Int32VarP(&c.partition, "partition", "p", -1, "only this partition")
 	cmd.Flags().StringVarP(&c.format, "format", "f", "%v%n", "what to print of a record, or json")
+	cmd.Flags().BoolVar(&c.json, "json", false, "the same as --format json")
 	cmd.Flags().BoolVar(&c.committed, "read-committed", false, "leave out what open and aborted transactions wrote")
 	return cmd
 }
@@ -57,7 +68,7 @@ than it shows: use --max to take a number of records.`,
 // consumer is one run of consume.
 type consumer struct {
 	topics        []string
-	from          string
+	from, until   string
 	fromBeginning bool
 	count         int64
 	exitAtEnd     bool
@@ -65,6 +76,8 @@ type consumer struct {
 	share         string
 	partition     int32
 	format        string
+	json          bool
+	print         recordFormat // set by check
 	committed     bool
 	notices       io.Writer
 }
@@ -82,11 +95,24 @@ func delaySIGPIPE(w io.Writer, f func() error) error {
 	return err
 }
 
-func (c *consumer) run(ctx context.Context, o *clientOptions, w io.Writer) error {
+// check validates the flags and resolves those that stand for others.
+func (c *consumer) check(flags *pflag.FlagSet) (err error) {
 	switch {
+	case c.json && flags.Changed("format") && c.format != "json":
+		return usagef("--json and --format %s differ: leave one out", c.format)
+	case c.json:
+		c.format = "json"
+	}
+	if c.print, err = parseFormat(c.format, c.notices); err != nil {
+		return err
+	}
+	c.exitAtEnd = c.exitAtEnd || c.until != ""
+	switch {
+	case flags.Changed("until") && c.until == "":
+		return usagef("--until is empty: write an offset or a time")
 	case c.fromBeginning && c.from != "end" && c.from != "start":
 		return usagef("--from-beginning and --from %s differ: leave one out", c.from)
-	case c.fromBeginning:
+	case c.fromBeginning, c.until != "" && !flags.Changed("from"):
 		c.from = "start"
 	}
 	switch {
@@ -95,11 +121,18 @@ func (c *consumer) run(ctx context.Context, o *clientOptions, w io.Writer) error
 	case c.count < 0:
 		return usagef("--max %d: write how many records, or 0 for all", c.count)
 	case c.share != "":
-		return c.runShare(ctx, o, w)
+		return c.checkShare()
 	case c.group != "" && c.partition >= 0:
 		return usagef("a group decides about partitions itself: leave --partition out")
 	case c.group != "" && !slices.Contains([]string{"start", "earliest", "end", "latest"}, c.from):
 		return usagef("a group goes on where it was, and else at the start or the end: --from %s is for millrace group reset-offsets", c.from)
+	}
+	return nil
+}
+
+func (c *consumer) run(ctx context.Context, o *clientOptions, w io.Writer) error {
+	if c.share != "" {
+		return c.runShare(ctx, o, w)
 	}
 	opts, ends, err := c.plan(ctx, o)
 	if err != nil {
@@ -137,6 +170,9 @@ func (c *consumer) run(ctx context.Context, o *clientOptions, w io.Writer) error
 			return err
 		}
 		records, passed := c.pick(fetches, left, ends)
+		if c.until != "" {
+			pauseFinished(client, fetches, ends)
+		}
 		if err := c.printAll(out, records); err != nil {
 			return err
 		}
@@ -160,17 +196,28 @@ func (c *consumer) pick(fetches kgo.Fetches, limit int64, ends map[place]int64) 
 		r := iter.Next()
 		at := place{r.Topic, r.Partition}
 		end, bounded := ends[at]
+		if bounded && r.Offset >= end-1 { // compaction or an abort may have removed the last offset
+			delete(ends, at)
+		}
 		if c.exitAtEnd && (!bounded || r.Offset >= end) {
 			continue // it came after the end, or its partition is done
 		}
 		if passed = append(passed, r); !r.Attrs.IsControl() {
 			records = append(records, r)
 		}
-		if bounded && r.Offset == end-1 {
-			delete(ends, at)
-		}
 	}
 	return records, passed
+}
+
+// pauseFinished stops fetching the partitions of a poll that have reached their end, which may be followed by many records.
+func pauseFinished(client *kgo.Client, fetches kgo.Fetches, ends map[place]int64) {
+	finished := map[string][]int32{}
+	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+		if _, open := ends[place{p.Topic, p.Partition}]; !open {
+			finished[p.Topic] = append(finished[p.Topic], p.Partition)
+		}
+	})
+	client.PauseFetchPartitions(finished)
 }
 
 // leaveTimeout is how long the end of consume may take to leave the group. Without that the group misses the member after its session.
@@ -181,12 +228,19 @@ type place struct {
 	partition int32
 }
 
-// plan finds where to start and, when the end matters, where the topic ends now.
+// plan finds where to start and, when the end matters, where to stop.
 func (c *consumer) plan(ctx context.Context, o *clientOptions) (opts []kgo.Opt, ends map[place]int64, err error) {
-	ends = map[place]int64{}
-	target, err := parseReset("--from", c.from, time.Now())
+	now := time.Now()
+	from, err := parseReset("--from", c.from, now)
 	if err != nil {
 		return nil, nil, err
+	}
+	until, err := parseReset("--until", cmp.Or(c.until, "end"), now)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !until.time.IsZero() && until.time.Before(from.time) {
+		return nil, nil, usagef("--until %s is earlier than --from %s", c.until, c.from)
 	}
 	// The last offset of a partition may be the marker of a transaction.
 	opts = []kgo.Opt{kgo.FetchMaxWait(time.Second), kgo.KeepControlRecords()}
@@ -199,106 +253,74 @@ func (c *consumer) plan(ctx context.Context, o *clientOptions) (opts []kgo.Opt, 
 			start = kgo.NewOffset().AtStart()
 		}
 		opts = append(opts, kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(c.topics...), kgo.ConsumeResetOffset(start), kgo.AutoCommitMarks())
-		if !c.exitAtEnd {
-			return opts, ends, nil
-		}
 	}
 	err = o.admin(ctx, func(ctx context.Context, admin *kadm.Client) error {
-		has, err := rangesOf(ctx, admin, target, c.topics)
-		if err != nil {
-			return err
-		}
-		var committed kadm.OffsetResponses
 		if c.group != "" {
-			if committed, err = admin.FetchOffsets(ctx, c.group); err != nil {
-				return fmt.Errorf("%s: %w", c.group, err)
+			noteNewGroup(ctx, admin, c.notices, c.group, "consuming creates it")
+			if !c.exitAtEnd {
+				return nil
 			}
 		}
-		if c.committed { // an open transaction is behind the end
-			stable, err := admin.ListCommittedOffsets(ctx, c.topics...)
-			if err := errors.Join(err, stable.Error()); err != nil {
-				return err
-			}
-			stable.Each(func(o kadm.ListedOffset) { has.ends[o.Topic][o.Partition] = o })
-		}
-		from := map[string]map[int32]kgo.Offset{}
-		for _, topic := range c.topics {
-			from[topic] = map[int32]kgo.Offset{}
-			for p, end := range has.ends[topic] {
-				if c.partition >= 0 && p != c.partition {
-					continue
-				}
-				at := has.find(topic, p, end.Offset)
-				if was, ok := committed.Lookup(topic, p); ok && was.At >= 0 {
-					at = has.within(topic, p, was.At)
-				}
-				from[topic][p] = kgo.NewOffset().At(at)
-				if end.Offset > at {
-					ends[place{topic, p}] = end.Offset
-				}
-			}
-			if len(from[topic]) == 0 {
-				return fmt.Errorf("%s has no partition %d", topic, c.partition)
-			}
-		}
+		var starts map[string]map[int32]kgo.Offset
+		starts, ends, err = c.bounds(ctx, admin, from, until)
 		if c.group == "" {
-			opts = append(opts, kgo.ConsumePartitions(from))
+			opts = append(opts, kgo.ConsumePartitions(starts))
 		}
-		return has.check(c.notices)
+		return err
 	})
 	return opts, ends, err
 }
 
-// print writes one record in the wanted format.
-func (c *consumer) print(w *bufio.Writer, r *kgo.Record) error {
-	if c.format == "json" {
-		return json.NewEncoder(w).Encode(newJSONRecord(r))
+// bounds returns the first offset to read in each partition, and the offset to stop at in those that have records to read.
+func (c *consumer) bounds(ctx context.Context, admin *kadm.Client, from, until resetTarget) (starts map[string]map[int32]kgo.Offset, ends map[place]int64, err error) {
+	first, err := rangesOf(ctx, admin, from, c.topics)
+	if err != nil {
+		return nil, nil, err
 	}
-	for i := 0; i < len(c.format); i++ {
-		if pair := c.format[i:min(i+2, len(c.format))]; len(pair) == 2 {
-			if text, ok := formatField(pair, r); ok {
-				if _, err := w.WriteString(text); err != nil {
-					return err
-				}
-				i++
+	var committed kadm.OffsetResponses
+	if c.group != "" {
+		if committed, err = admin.FetchOffsets(ctx, c.group); err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", c.group, err)
+		}
+	}
+	if c.committed { // an open transaction is behind the end
+		stable, err := admin.ListCommittedOffsets(ctx, c.topics...)
+		if err := errors.Join(err, stable.Error()); err != nil {
+			return nil, nil, err
+		}
+		stable.Each(func(o kadm.ListedOffset) { first.ends[o.Topic][o.Partition] = o })
+	}
+	last := ranges{target: until, starts: first.starts, ends: first.ends}
+	if !until.time.IsZero() {
+		if last.byTime, err = admin.ListOffsetsAfterMilli(ctx, until.time.UnixMilli(), c.topics...); cmp.Or(err, last.byTime.Error()) != nil {
+			return nil, nil, unlisted(cmp.Or(err, last.byTime.Error()))
+		}
+	}
+	starts, ends = map[string]map[int32]kgo.Offset{}, map[place]int64{}
+	for _, topic := range c.topics {
+		starts[topic] = map[int32]kgo.Offset{}
+		for p, end := range first.ends[topic] {
+			if c.partition >= 0 && p != c.partition {
 				continue
 			}
+			at := first.find(topic, p, end.Offset)
+			if was, ok := committed.Lookup(topic, p); ok && was.At >= 0 {
+				at = first.within(topic, p, was.At)
+			}
+			starts[topic][p] = kgo.NewOffset().At(at)
+			base := end.Offset
+			if c.until != "" && c.until[0] == '+' {
+				base = at
+			}
+			if stop := last.find(topic, p, base); stop > at {
+				ends[place{topic, p}] = stop
+			}
 		}
-		if err := w.WriteByte(c.format[i]); err != nil {
-			return err
+		if len(starts[topic]) == 0 {
+			return nil, nil, fmt.Errorf("%s has no partition %d", topic, c.partition)
 		}
 	}
-	return nil
-}
-
-func formatField(pair string, r *kgo.Record) (string, bool) {
-	switch pair {
-	case "%t":
-		return r.Topic, true
-	case "%p":
-		return strconv.Itoa(int(r.Partition)), true
-	case "%o":
-		return strconv.FormatInt(r.Offset, 10), true
-	case "%k":
-		return string(r.Key), true
-	case "%v":
-		return string(r.Value), true
-	case "%T":
-		return strconv.FormatInt(r.Timestamp.UnixMilli(), 10), true
-	case "%h":
-		var all []string
-		for _, h := range r.Headers {
-			all = append(all, h.Key+"="+string(h.Value))
-		}
-		return strings.Join(all, ","), true
-	case "%n", `\n`:
-		return "\n", true
-	case `\t`:
-		return "\t", true
-	case "%%":
-		return "%", true
-	}
-	return "", false
+	return starts, ends, errors.Join(first.check(c.notices), last.check(c.notices))
 }
 
 // fetchErrors returns the errors of a poll, except those of the command's own end. Errors of the group have no partition.

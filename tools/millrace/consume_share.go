@@ -8,29 +8,38 @@ import (
 	"math"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // shareFetchMax is how many records of a share group consume holds at a time.
 const shareFetchMax = 500
 
-// runShare reads as a member of a share group. It acquires no more records than it may still print, because a record that
-// is released has used up one of its deliveries. A record is accepted when it has been written to w.
-func (c *consumer) runShare(ctx context.Context, o *clientOptions, w io.Writer) error {
+// checkShare refuses the flags that do not apply to a share group.
+func (c *consumer) checkShare() error {
 	switch {
 	case c.group != "":
 		return usagef("--share and --group name two groups: leave one out")
 	case c.partition >= 0:
-		return usagef("a share group decides about partitions itself: leave --partition out")
+		return usagef("the broker assigns the partitions of a share group: leave --partition out")
 	case c.from != "end" || c.exitAtEnd || c.committed:
-		return usagef("--share goes on where the group is: leave --from, --exit-at-end and --read-committed out (the group's settings share.auto.offset.reset and share.isolation.level decide: millrace config set %s share.auto.offset.reset=earliest)", quoted("group:"+c.share))
+		return usagef("--share continues at the group's offsets: leave --from, --until, --exit-at-end and --read-committed out (the group's settings share.auto.offset.reset and share.isolation.level decide: millrace config set %s share.auto.offset.reset=earliest)", quoted("group:"+c.share))
 	}
+	return nil
+}
+
+// runShare reads as a member of a share group. It acquires no more records than it may still print, because a record that
+// is released has used up one of its deliveries. A record is accepted when it has been written to w.
+func (c *consumer) runShare(ctx context.Context, o *clientOptions, w io.Writer) error {
 	client, err := o.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	noteMissingTopics(ctx, o, client, c.notices, c.topics)
+	looking, cancel := o.within(ctx)
+	noteNewGroup(looking, kadm.NewClient(client), c.notices, c.share, "consuming creates it")
+	cancel()
 	m := newShareMember(client, c.share, c.topics, time.Duration(o.timeout))
 	defer m.leave(ctx)
 	out := bufio.NewWriter(w)

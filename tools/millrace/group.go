@@ -172,17 +172,9 @@ func planReset(ctx context.Context, admin *kadm.Client, group string, topics []s
 		return resetPlan{}, err
 	}
 	if len(committed) == 0 && !share {
-		noteNewGroup(ctx, admin, notices, group)
+		noteNewGroup(ctx, admin, notices, group, "the reset creates it")
 	}
 	return plan, nil
-}
-
-// noteNewGroup says that a commit would create a group.
-func noteNewGroup(ctx context.Context, admin *kadm.Client, notices io.Writer, group string) {
-	groups, err := admin.ListGroups(ctx)
-	if _, exists := groups[group]; err == nil && !exists {
-		notef(notices, "there is no group %s, so the reset creates it%s", group, suggestion(group, groups.Groups()))
-	}
 }
 
 func newGroupDelete(o *clientOptions) *cobra.Command {

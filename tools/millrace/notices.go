@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -47,6 +48,14 @@ func noteMissingTopics(ctx context.Context, o *clientOptions, r kmsg.Requestor, 
 	defer cancel()
 	for _, topic := range missingTopics(ctx, r, topics) {
 		notef(w, "there is no topic %s: waiting for it to be created", topic)
+	}
+}
+
+// noteNewGroup says that a group does not exist, and what follows from that.
+func noteNewGroup(ctx context.Context, admin *kadm.Client, w io.Writer, group, consequence string) {
+	groups, err := admin.ListGroups(ctx)
+	if _, exists := groups[group]; err == nil && !exists {
+		notef(w, "there is no group %s, so %s%s", group, consequence, suggestion(group, groups.Groups()))
 	}
 }
 

@@ -50,6 +50,7 @@ func TestCreationByTheWayGetsANotice(t *testing.T) {
 		{"group reset-offsets biling --topic orders --to start", "there is no group biling, so the reset creates it; did you mean billing?"},
 		{"group reset-offsets billing --topic orders --to start --execute", ""},
 		{"consume orders odrers --group billing --max 1", "there is no topic odrers: waiting for it to be created"},
+		{"consume orders --group biling --exit-at-end", "there is no group biling, so consuming creates it; did you mean billing?"},
 	} {
 		if _, said, err := s.try("", strings.Fields(c.args)...); err != nil || notesIn(said) != c.want {
 			t.Errorf("%s: %v, said %q, want %q", c.args, err, said, c.want)
