@@ -80,12 +80,16 @@ type CheckReport struct {
 
 // Check reads everything in a data directory that no process has open, and compares it with docs/internals/storage-format.md. It
 // writes nothing. An error means that the directory could not be read; damage is in the report.
-func Check(fsys disk.FS, dir string) (*CheckReport, error) {
+func Check(fsys disk.FS, dir string) (*CheckReport, error) { return CheckWithProgress(fsys, dir, nil) }
+
+// CheckWithProgress is Check for a caller that shows the progress.
+func CheckWithProgress(fsys disk.FS, dir string, progress Progress) (*CheckReport, error) {
 	x, err := inspect(fsys, dir)
 	if err != nil {
 		return nil, err
 	}
 	defer x.close()
+	x.progress.report = progress
 	c, err := x.check()
 	if err != nil {
 		return nil, err
@@ -174,10 +178,8 @@ func (x *inspector) check() (*checker, error) {
 		}
 	}
 	c.twins()
-	for _, st := range c.sorted() {
-		if err := c.segments(st); err != nil {
-			return nil, err
-		}
+	if err := c.allSegments(); err != nil {
+		return nil, err
 	}
 	if err := c.files(ids); err != nil {
 		return nil, err

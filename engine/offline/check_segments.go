@@ -10,6 +10,24 @@ import (
 	"millrace/engine/format"
 )
 
+// allSegments verifies the segments of all logs.
+func (c *checker) allSegments() error {
+	logs, progress := c.sorted(), &c.x.progress
+	var total, done int64
+	for _, st := range logs {
+		total += st.segmentBytes()
+	}
+	progress.begin("checking segments"+progress.pass, total)
+	for _, st := range logs {
+		if err := c.segments(st); err != nil {
+			return err
+		}
+		done += st.segmentBytes()
+		progress.reach(done)
+	}
+	return nil
+}
+
 // segments verifies the segments of a log's checkpoint entry, and finds their damaged parts.
 func (c *checker) segments(st *checkedState) error {
 	e := st.entry
@@ -89,6 +107,7 @@ func (c *checker) segment(st *checkedState, i int) (whole []wholeRun, ok bool, e
 	visit := func(b inspectedBatch) error {
 		c.report.Batches++
 		c.report.Bytes += int64(len(b.raw))
+		c.x.progress.add(int64(len(b.raw)))
 		if p := st.epochProblem(&b.h, lastEpoch); p != "" {
 			return &format.CorruptionError{File: s.path, Pos: b.pos, Reason: p}
 		}

@@ -210,6 +210,11 @@ func (w *walCheck) run(files []*inspectedWAL) error {
 	for begin > 0 && used[begin].firstLSN > w.again {
 		begin--
 	}
+	var total, done int64
+	for _, f := range used[begin:] {
+		total += f.size
+	}
+	c.x.progress.begin(fmt.Sprintf("checking the WAL of shard %d%s", w.shard, c.x.progress.pass), total)
 	for i := begin; i >= 0 && i < len(used); i++ {
 		limit := uint64(0)
 		if i+1 < len(used) {
@@ -218,6 +223,8 @@ func (w *walCheck) run(files []*inspectedWAL) error {
 		if err := w.file(used[i], limit); err != nil {
 			return err
 		}
+		done += used[i].size // the rest of the file has no commits
+		c.x.progress.reach(done)
 	}
 	if w.next <= w.floor {
 		w.gap(dir, -1, w.next, w.floor+1, "the WAL ends before its last flushed commit")
@@ -254,6 +261,7 @@ func (w *walCheck) file(f *inspectedWAL, limit uint64) error {
 		c.report.Commits++
 		c.report.Records += len(k.rows)
 		c.report.Bytes += int64(k.head.Size)
+		c.x.progress.add(int64(k.head.Size))
 		how := ""
 		if !k.byHeader {
 			how = "; the commit was read by its trailer"

@@ -30,6 +30,8 @@ type inspector struct {
 	metaErr, copyErr error
 
 	kept map[string]disk.File // open kept files, by path
+
+	progress tracker
 }
 
 // inspect locks the directory and identifies it.

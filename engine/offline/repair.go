@@ -61,6 +61,8 @@ type RepairOptions struct {
 	// Recover opens the directory that m identifies with the engine, and closes it again, which leaves a checkpoint of
 	// everything that can be proved.
 	Recover func(ctx context.Context, m format.Meta) error
+	// Progress may be nil.
+	Progress Progress
 }
 
 // repair is one run.
@@ -70,6 +72,7 @@ type repair struct {
 	x      *inspector // nil while the engine has the directory
 	aside  string     // folder of this run, made at the first use
 	wal    map[string]uint64
+	checks int // number of checks that were begun
 }
 
 // Repair repairs the directory o.Dir. With accept false it changes nothing.
@@ -138,6 +141,10 @@ func (r *repair) check() (*checker, error) {
 			return nil, err
 		}
 		r.x = x
+	}
+	r.x.progress.report = r.o.Progress
+	if r.checks++; r.checks > 1 {
+		r.x.progress.pass = fmt.Sprintf(", pass %d of 3", r.checks)
 	}
 	return r.x.check()
 }
@@ -297,6 +304,7 @@ func (c *inspectedCheckpoint) resume() format.FrameHead {
 // recover makes the engine open the directory and close it with a checkpoint of everything.
 func (r *repair) recover(ctx context.Context) error {
 	m := r.x.meta
+	r.x.progress.begin("replaying the WAL", 0)
 	r.unlock()
 	return r.o.Recover(ctx, m)
 }

@@ -190,6 +190,11 @@ func (r *repair) copyWhole(w *segmentCopy, st *checkedState, e *format.LogEntry,
 			return err
 		}
 		defer s.close()
+		r.x.progress.begin(fmt.Sprintf("rewriting %s of %s", g.FileName("log"), st.Name()), g.Kept.RecordBytes(g.Size))
+		add := func(b inspectedBatch) error {
+			r.x.progress.add(int64(len(b.raw)))
+			return w.add(b.raw, &b.h)
+		}
 		for _, run := range whole {
 			if run.base >= end {
 				break
@@ -199,7 +204,7 @@ func (r *repair) copyWhole(w *segmentCopy, st *checkedState, e *format.LogEntry,
 			}
 			scan := s.scanner()
 			scan.Pos, scan.Size = run.pos, run.end
-			if err := s.walkOn(scan, func(b inspectedBatch) error { return w.add(b.raw, &b.h) }); err != nil {
+			if err := s.walkOn(scan, add); err != nil {
 				return err
 			}
 		}

@@ -63,6 +63,7 @@ func (r *repair) lostMarkers(st *checkedState, e *format.LogEntry) ([]lostMarker
 		return nil, err
 	}
 	x := &txnHistory{e: e, producers: make(map[int64]txnProducer)}
+	r.x.progress.begin("reading the transactions of "+st.Name(), st.segmentBytes())
 	damaged := st.damaged
 	for i := range e.Segments {
 		g := &e.Segments[i]
@@ -92,7 +93,11 @@ func (r *repair) readTransactions(st *checkedState, e *format.LogEntry, g *forma
 	defer s.close()
 	scan := s.scanner()
 	scan.Pos, scan.Size = run.pos, run.end
-	return s.walkOn(scan, func(b inspectedBatch) error { x.apply(&b); return nil })
+	return s.walkOn(scan, func(b inspectedBatch) error {
+		r.x.progress.add(int64(len(b.raw)))
+		x.apply(&b)
+		return nil
+	})
 }
 
 func (x *txnHistory) gap(from, to int64) {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,7 +18,11 @@ import (
 	"millrace/engine/format"
 	"millrace/engine/offline"
 	"millrace/raft"
+	"millrace/tools/millrace/meter"
 )
+
+// logProgressDelay is how long a check or a repair runs before it shows its progress.
+const logProgressDelay = time.Second
 
 // newLogCommand returns the commands for the data directory of a stopped broker.
 func newLogCommand() *cobra.Command {
@@ -63,7 +68,9 @@ file and position. Remains of a crash that the next start removes are printed as
 
 It exits with 0 if nothing is broken, 1 if something is, 2 if the check could not run.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			r, err := offline.Check(nil, *dir)
+			m := meter.New(cmd.ErrOrStderr(), logProgressDelay)
+			r, err := offline.CheckWithProgress(nil, *dir, m.Update)
+			m.Close()
 			if err != nil {
 				return logError(err)
 			}
@@ -127,8 +134,14 @@ A partition with other replicas ends where it is damaged, and fetches the rest f
 less, add --only-copy: it keeps everything behind the damage here, too. In a cluster the node leaves the ISR of repaired
 partitions. One without another in-sync replica has no leader until "millrace topic elect-leader TOPIC --unclean".`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			warn := func(format string, args ...any) { fmt.Fprintf(cmd.ErrOrStderr(), format+"\n", args...) }
-			o := offline.RepairOptions{Dir: *dir, NodeID: nodeID}
+			bar := meter.New(cmd.ErrOrStderr(), logProgressDelay)
+			var mu sync.Mutex // the engine warns from goroutines of its own, while no progress is reported
+			warn := func(format string, args ...any) {
+				mu.Lock()
+				defer mu.Unlock()
+				bar.Printf(format, args...)
+			}
+			o := offline.RepairOptions{Dir: *dir, NodeID: nodeID, Progress: bar.Update}
 			o.Recover = func(ctx context.Context, m format.Meta) error {
 				return recoverLogs(ctx, engine.Options{Dir: *dir, NodeID: m.NodeID, ClusterID: m.ClusterID, Warn: warn})
 			}
@@ -136,6 +149,7 @@ partitions. One without another in-sync replica has no leader until "millrace to
 				o.Replicated = replicated(*dir, warn)
 			}
 			r, err := offline.Repair(cmd.Context(), o, accept)
+			bar.Close()
 			if r == nil {
 				return logError(err)
 			}

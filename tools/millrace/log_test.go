@@ -14,6 +14,7 @@ import (
 
 	"millrace/engine"
 	"millrace/engine/batch"
+	"millrace/engine/format"
 	"millrace/engine/offline"
 	"millrace/tools/millrace/admin"
 )
@@ -214,5 +215,35 @@ func TestLogCommandsRefuseADirectoryInUse(t *testing.T) {
 	var cannot *cannotRun
 	if _, err := runLog(t, "check", "--data-dir", t.TempDir()); !errors.As(err, &cannot) {
 		t.Errorf("an empty folder: %v", err)
+	}
+}
+
+func TestRepairReportsEveryStepToItsEnd(t *testing.T) {
+	dir := logDir(t)
+	hurtSegment(t, dir)
+	var steps []string
+	percent := map[string]int64{}
+	_, err := offline.Repair(t.Context(), offline.RepairOptions{
+		Dir: dir,
+		Recover: func(ctx context.Context, m format.Meta) error {
+			return recoverLogs(ctx, engine.Options{Dir: dir, NodeID: m.NodeID, ClusterID: m.ClusterID, Warn: t.Logf})
+		},
+		Progress: func(step string, done, total int64) {
+			if done == 0 {
+				steps = append(steps, step)
+			}
+			percent[step] = 100 * done / max(total, 1)
+		},
+	}, true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []string{"checking the WAL of shard 0", "checking segments", "checking segments, pass 3 of 3"} {
+		if percent[step] != 100 {
+			t.Errorf("%s ended at %d%%", step, percent[step])
+		}
+	}
+	if all := strings.Join(steps, "\n"); !strings.Contains(all, "rewriting ") || !strings.Contains(all, "replaying the WAL") {
+		t.Errorf("the steps are\n%s", all)
 	}
 }

@@ -7,20 +7,27 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/tools/millrace/units"
 )
 
 func newTopicReassign(o *clientOptions) *cobra.Command {
 	var replicas string
-	var cancel, asJSON bool
+	var cancel, wait, asJSON bool
+	interval := seconds(time.Second)
 	cmd := &cobra.Command{
 		Use: "reassign TOPIC", Short: "Move the replicas of partitions to other nodes", Args: exactly(1),
-		Long: `Move the replicas of partitions to other nodes. The first node of each list is the preferred leader. The command starts
-the move; without --replicas it shows the moves that are under way, and --cancel ends them where they are.`,
-		Example: `  millrace topic reassign orders --replicas "0:1,2,3;1:2,3,1"
+		Long: `Move the replicas of partitions to other nodes. The first node of each list is the preferred leader. With --replicas the
+command starts a reassignment; without it, it lists the reassignments in progress. --cancel reverts those.
+
+--wait shows the bytes copied, the rate and the time left until the topic has no reassignment in progress. Ctrl-C ends the
+waiting, not the reassignment.`,
+		Example: `  millrace topic reassign orders --replicas "0:1,2,3;1:2,3,1" --wait
   millrace topic reassign orders`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			topic := args[0]
@@ -31,53 +38,71 @@ the move; without --replicas it shows the moves that are under way, and --cancel
 			if err != nil {
 				return err
 			}
-			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
+			err = o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
 				moving, err := reassignments(ctx, admin, topic)
-				if err != nil {
-					return err
-				}
 				switch {
+				case err != nil:
+					return err
+				case cancel && len(moving) == 0:
+					return fmt.Errorf("%s: no reassignment is in progress", topic)
 				case cancel:
-					if len(moving) == 0 {
-						return fmt.Errorf("%s: nothing is under way", topic)
-					}
-					wanted = map[int32][]int32{}
 					for _, m := range moving {
 						wanted[m.Partition] = nil
 					}
 				case replicas == "":
-					t := newTable("TOPIC", "PARTITION", "REPLICAS", "ADDING", "REMOVING")
-					for _, m := range moving {
-						t.row(m.Topic, m.Partition, m.Replicas, m.AddingReplicas, m.RemovingReplicas)
-					}
-					if len(t.rows) == 0 && !asJSON {
-						fmt.Fprintln(cmd.ErrOrStderr(), "nothing is under way")
-						return nil
-					}
-					return t.write(cmd.OutOrStdout(), asJSON)
+					return writeReassignments(ctx, cmd, admin, moving, asJSON)
 				}
-				var req kadm.AlterPartitionAssignmentsReq
-				for p, nodes := range wanted {
-					req.Assign(topic, p, nodes)
-				}
-				done, err := admin.AlterPartitionAssignments(ctx, req)
-				if err != nil {
-					return err
-				}
-				err = partitionErrors(done.Sorted(), func(r kadm.AlterPartitionAssignmentsResponse) (string, int32, error) {
-					return r.Topic, r.Partition, explain(r.Err, r.ErrMessage)
-				})
-				if err == nil && !cancel {
-					fmt.Fprintf(cmd.ErrOrStderr(), "started: millrace topic reassign %s shows what is under way\n", topic)
-				}
-				return err
+				return alterReassignments(ctx, admin, topic, wanted)
 			})
+			switch {
+			case err == nil && wait:
+				return awaitReassignments(cmd.Context(), o, cmd.ErrOrStderr(), topic, time.Duration(interval))
+			case err == nil && replicas != "":
+				fmt.Fprintf(cmd.ErrOrStderr(), "the reassignment has started: millrace topic reassign %s --wait shows its progress\n", topic)
+			}
+			return err
 		},
 	}
 	cmd.Flags().StringVar(&replicas, "replicas", "", "nodes of each partition, the preferred leader first: \"0:1,2,3;1:2,3,1\"")
-	cmd.Flags().BoolVar(&cancel, "cancel", false, "end the moves of this topic that are under way")
+	cmd.Flags().BoolVar(&cancel, "cancel", false, "cancel the reassignments of this topic that are in progress")
+	cmd.Flags().BoolVar(&wait, "wait", false, "show the progress until the reassignments are complete")
+	cmd.Flags().Var(&interval, "interval", "with --wait: time between two checks of the progress")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
+}
+
+// writeReassignments lists the reassignments in progress, and says how much they have left to copy.
+func writeReassignments(ctx context.Context, cmd *cobra.Command, admin *kadm.Client, moving []kadm.ListPartitionReassignmentsResponse, asJSON bool) error {
+	if len(moving) == 0 && !asJSON {
+		fmt.Fprintln(cmd.ErrOrStderr(), "no reassignment is in progress")
+		return nil
+	}
+	t := newTable("TOPIC", "PARTITION", "REPLICAS", "ADDING", "REMOVING")
+	for _, m := range moving {
+		t.row(m.Topic, m.Partition, m.Replicas, m.AddingReplicas, m.RemovingReplicas)
+	}
+	if err := t.write(cmd.OutOrStdout(), asJSON); err != nil || asJSON {
+		return err
+	}
+	if remaining, known := bytesToCopy(ctx, admin, moving); known {
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s remain to be copied\n", units.FormatSize(remaining))
+	}
+	return nil
+}
+
+// alterReassignments sets the replicas of some partitions of a topic. nil cancels the reassignment of a partition.
+func alterReassignments(ctx context.Context, admin *kadm.Client, topic string, wanted map[int32][]int32) error {
+	var req kadm.AlterPartitionAssignmentsReq
+	for p, nodes := range wanted {
+		req.Assign(topic, p, nodes)
+	}
+	done, err := admin.AlterPartitionAssignments(ctx, req)
+	if err != nil {
+		return err
+	}
+	return partitionErrors(done.Sorted(), func(r kadm.AlterPartitionAssignmentsResponse) (string, int32, error) {
+		return r.Topic, r.Partition, explain(r.Err, r.ErrMessage)
+	})
 }
 
 // parseReplicas reads "0:1,2,3;1:2,3,1": the nodes of each partition.

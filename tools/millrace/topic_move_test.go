@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -165,5 +166,34 @@ func TestTopicDescribeShowsEligibleReplicas(t *testing.T) {
 	var rows []struct{ ELR []int32 }
 	if err := json.Unmarshal([]byte(s.run("topic", "describe", "a", "--json")), &rows); err != nil || len(rows) != 2 || !slices.Equal(rows[1].ELR, []int32{7, 9}) {
 		t.Errorf("%v %v", rows, err)
+	}
+}
+
+func TestTopicReassignWaitsAndCountsBytes(t *testing.T) {
+	var looks, sizes atomic.Int64
+	s := newShellOf(t, map[kmsg.Key]func(kmsg.Request) (kmsg.Response, error, bool){
+		kmsg.ListPartitionReassignments: func(r kmsg.Request) (kmsg.Response, error, bool) {
+			resp := r.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
+			if looks.Add(1) <= 3 {
+				resp.Topics = []kmsg.ListPartitionReassignmentsResponseTopic{{Topic: "a", Partitions: []kmsg.ListPartitionReassignmentsResponseTopicPartition{
+					{Replicas: []int32{0, 1, 2}, AddingReplicas: []int32{0, 1, 2}},
+				}}}
+			}
+			return resp, nil, true
+		},
+		kmsg.DescribeLogDirs: func(r kmsg.Request) (kmsg.Response, error, bool) {
+			resp := r.ResponseKind().(*kmsg.DescribeLogDirsResponse)
+			dir := kmsg.NewDescribeLogDirsResponseDir()
+			if sizes.Add(1)%3 == 0 { // one of the three brokers has the records
+				dir.Topics = []kmsg.DescribeLogDirsResponseDirTopic{{Topic: "a", Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{{Size: 3 << 20}}}}
+			}
+			resp.Dirs = append(resp.Dirs, dir)
+			return resp, nil, true
+		},
+	})
+	s.run("topic", "create", "a", "-p", "1", "-r", "3")
+	_, said, err := s.try("", "topic", "reassign", "a", "--wait", "--interval", "1ms")
+	if err != nil || !strings.Contains(said, "6.0 MiB remain to be copied\n1 partition(s) moving: 0 B of 6.0 MiB (0%)\n") || !strings.Contains(said, "0 partition(s) moving: 6.0 MiB of 6.0 MiB (100%)") {
+		t.Errorf("%v\n%s", err, said)
 	}
 }
