@@ -31,6 +31,20 @@ contents:
     dst: /etc/millrace/environment
     type: config|noreplace
     file_info: {mode: 0644}
+  - src: ${ROOT}/tools/completion/millrace.bash
+    dst: /usr/share/bash-completion/completions/millrace
+    file_info: {mode: 0644}
+  - src: ${ROOT}/tools/completion/millrace.zsh
+    dst: /usr/share/zsh/vendor-completions/_millrace
+    packager: deb
+    file_info: {mode: 0644}
+  - src: ${ROOT}/tools/completion/millrace.zsh
+    dst: /usr/share/zsh/site-functions/_millrace
+    packager: rpm
+    file_info: {mode: 0644}
+  - src: ${ROOT}/tools/completion/millrace.fish
+    dst: /usr/share/fish/vendor_completions.d/millrace.fish
+    file_info: {mode: 0644}
   - src: ${ROOT}/README.md
     dst: /usr/share/doc/millrace/README.md
     file_info: {mode: 0644}

@@ -124,6 +124,9 @@ if [ "$first" != "$version" ]; then
   quietly millrace produce orders -b "127.0.0.1:$port" 'third record'
   holds 'first record' 'second record' 'third record'
 fi
+# The installed file gives bash the completion, which asks the broker.
+bash -c '. /usr/share/bash-completion/completions/millrace && complete -p millrace' >/dev/null || fail "bash has no completion"
+[ "$(millrace __complete consume -b "127.0.0.1:$port" or 2>/dev/null | sed -n 1p)" = orders ] || fail "the topic is not completed"
 stop
 
 # After make install, systemd makes the parent of a node's directory, with mode 755.
@@ -136,7 +139,7 @@ data() { (cd /var/lib/millrace && find . -type f -exec sha256sum {} + | sort); }
 before=$(data)
 quietly dpkg --remove millrace
 quietly dpkg --purge millrace
-for path in /usr/bin/millrace /usr/lib/systemd/system/millrace.service /etc/millrace; do
+for path in /usr/bin/millrace /usr/lib/systemd/system/millrace.service /etc/millrace /usr/share/bash-completion/completions/millrace; do
   [ ! -e "$path" ] || fail "the package left $path"
 done
 [ -n "$before" ] || fail "there was no data"

@@ -20,7 +20,9 @@ func newRootCommand() *cobra.Command {
 		Long: `Millrace is a durable broker for Linux that speaks Kafka's protocol.
 
 Without a subcommand it starts a standalone broker: data in ./data, Kafka clients on
-127.0.0.1:9092, metrics and health on http://127.0.0.1:9644.`,
+127.0.0.1:9092, metrics and health on http://127.0.0.1:9644.
+
+The shell can complete commands, topics and groups: source <(millrace completion bash).`,
 		Version:          versionLine(),
 		Args:             rootArgs,
 		TraverseChildren: true,
@@ -30,7 +32,7 @@ Without a subcommand it starts a standalone broker: data in ./data, Kafka client
 			return runStandalone(cmd, o)
 		},
 	}
-	root.CompletionOptions.HiddenDefaultCmd = true
+	root.SetCompletionCommandGroupID(groupMachine)
 	root.SuggestionsMinimumDistance = 2
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.SetFlagErrorFunc(flagError)
@@ -56,6 +58,7 @@ Without a subcommand it starts a standalone broker: data in ./data, Kafka client
 		newVersionCommand(),
 	)
 	explainRights(root)
+	addCompletions(root)
 	// Kafka's own tools write it without the s.
 	root.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name == "bootstrap-server" {

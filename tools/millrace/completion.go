@@ -1,0 +1,119 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// completionTimeout bounds the whole look-up of names, because the user's shell waits for it.
+var completionTimeout = time.Second
+
+// nameLister asks a broker for the names that an argument or a flag may have.
+type nameLister func(ctx context.Context, admin *kadm.Client) []string
+
+// completedNames says which names the shell offers for the arguments of a command, or for one of its flags. Whether more than
+// one argument is offered follows from the command's usage line.
+var completedNames = map[string]nameLister{
+	"produce": topicNames, "consume": topicNames, "consume --group": groupNames, "consume --share": groupNames, "bench --topic": topicNames,
+
+	"topic describe": topicNames, "topic add-partitions": topicNames, "topic trim": topicNames, "topic reassign": topicNames,
+	"topic elect-leader": topicNames, "topic delete": topicNames,
+
+	"group describe": groupNames, "group delete": groupNames, "group reset-offsets": groupNames, "group reset-offsets --topic": topicNames,
+
+	"txn abort --topic": topicNames, "txn find-hanging --topic": topicNames,
+
+	"config describe": resourceArguments, "config set": resourceArguments, "config unset": resourceArguments,
+
+	"acl allow --produce": topicNames, "acl allow --consume": topicNames, "acl allow --topic": topicNames, "acl allow --group": groupNames,
+}
+
+// completedWords are the keywords that the shell offers for flags.
+var completedWords = map[string][]string{
+	"consume --from": {"start", "end"}, "consume --until": {"end", "now"}, "consume --format": {"json"}, "group reset-offsets --to": {"start", "end"},
+	"produce --format": {"text", "json"}, "produce --compression": {"none", "gzip", "snappy", "lz4", "zstd"},
+}
+
+// addCompletions registers completedWords and completedNames with the commands below root.
+func addCompletions(root *cobra.Command) {
+	for where, words := range completedWords {
+		path, flag, _ := strings.Cut(where, " --")
+		cmd, _, _ := root.Find(strings.Fields(path))
+		_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
+	}
+	for where, list := range completedNames {
+		path, flag, isFlag := strings.Cut(where, " --")
+		cmd, _, _ := root.Find(strings.Fields(path)) // a test checks that the commands and their flags exist
+		if isFlag {
+			_ = cmd.RegisterFlagCompletionFunc(flag, func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+				return complete(cmd, list, nil, typed), cobra.ShellCompDirectiveNoFileComp
+			})
+			continue
+		}
+		several := strings.Contains(strings.Fields(cmd.Use)[1], "...")
+		cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+			if len(args) > 0 && !several {
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			}
+			return complete(cmd, list, args, typed), cobra.ShellCompDirectiveNoFileComp
+		}
+	}
+}
+
+// complete returns the names that begin with typed and are not among given. It returns none if the broker does not respond.
+// Names that a shell would need quoted are left out: any client can name a group, and shells expand what they are offered.
+func complete(cmd *cobra.Command, list nameLister, given []string, typed string) []string {
+	if setFromEnvironment(cmd) != nil {
+		return nil
+	}
+	o := clientOptions{set: cmd.Flags(), timeout: seconds(completionTimeout)}
+	o.bootstrap, _ = o.set.GetStringSlice("bootstrap-servers") // every command that lists names has these flags
+	o.configFile, _ = o.set.GetString("command-config")
+	ctx, cancel := o.within(cmd.Context())
+	defer cancel()
+	// The client ignores ctx while it waits for the first response of a connection, so the look-up is abandoned instead.
+	found := make(chan []string, 1)
+	go func() {
+		defer close(found)
+		_ = o.admin(ctx, func(ctx context.Context, admin *kadm.Client) error {
+			found <- list(ctx, admin)
+			return nil
+		})
+	}()
+	var names []string
+	select {
+	case names = <-found:
+	case <-ctx.Done():
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(names, func(name string) bool {
+		return !strings.HasPrefix(name, typed) || !plainWord.MatchString(name) || slices.Contains(given, name)
+	})
+}
+
+func topicNames(ctx context.Context, admin *kadm.Client) []string {
+	topics, _ := admin.ListTopics(ctx)
+	return topics.Names()
+}
+
+func groupNames(ctx context.Context, admin *kadm.Client) []string {
+	groups, _ := admin.ListGroups(ctx) // the groups of the brokers that responded
+	return groups.Groups()
+}
+
+// resourceArguments lists the resources of millrace config.
+func resourceArguments(ctx context.Context, admin *kadm.Client) []string {
+	names := []string{"broker"}
+	for _, topic := range topicNames(ctx, admin) {
+		names = append(names, "topic:"+topic)
+	}
+	for _, group := range groupNames(ctx, admin) {
+		names = append(names, "group:"+group)
+	}
+	return names
+}
