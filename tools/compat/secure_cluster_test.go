@@ -113,7 +113,7 @@ func TestARunningClusterIsProtectedWithoutAStop(t *testing.T) {
 	restart(func(i int) string { return listenAt("SASL_SSL", guarded[i]) }, "--secure", "--certs", certs)
 	acked += after.end()
 
-	if _, err := tryMillrace(t, "topic", "list", "-b", "localhost:"+guarded[0]); err == nil || !strings.Contains(err.Error(), "speaks TLS") {
+	if _, err := tryMillrace(t, "topic", "list", "-b", "localhost:"+guarded[0]); err == nil || !strings.Contains(err.Error(), "uses TLS") {
 		t.Errorf("without a login: %v", err)
 	}
 	reader, err := kgo.NewClient(append(s.login("alice", password), address(guarded), kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("count"))...)

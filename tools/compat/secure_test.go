@@ -32,10 +32,10 @@ func TestSecuredBrokerGivesEachUserItsRights(t *testing.T) {
 		t.Errorf("bob reads in another group: %v", err)
 	}
 	for name, c := range map[string]struct{ file, want string }{
-		"a wrong password": {s.clientFile("alice", "guess", "SCRAM-SHA-512"), "wrong user name or password"},
-		"no such user":     {s.clientFile("carol", "guess", "SCRAM-SHA-256"), "wrong user name or password"},
+		"a wrong password": {s.clientFile("alice", "guess", "SCRAM-SHA-512"), "the user name or password is wrong"},
+		"no such user":     {s.clientFile("carol", "guess", "SCRAM-SHA-256"), "the user name or password is wrong"},
 		"PLAIN":            {s.clientFile("alice", alice, "PLAIN"), "sasl.mechanism"},
-		"no TLS":           {"", "speaks TLS"},
+		"no TLS":           {"", "uses TLS"},
 	} {
 		args := []string{"topic", "list", "-b", s.addr}
 		if c.file != "" {
@@ -91,8 +91,8 @@ func TestRefusalsNameTheRuleThatIsMissing(t *testing.T) {
 		command := append(strings.Fields(c.command), "-b", s.addr, "--command-config", alice, "--timeout", "10")
 		if c.lacks != "" {
 			_, err := tryMillrace(t, command...)
-			want := "millrace: alice lacks the right " + c.lacks + " ("
-			if err == nil || strings.Count(err.Error(), "lacks the right") != 1 || !strings.Contains(err.Error(), want) || !strings.HasSuffix(err.Error(), "; this gives it: millrace acl allow alice "+c.rule+"\n") {
+			want := "millrace: alice lacks the permission " + c.lacks + " ("
+			if err == nil || strings.Count(err.Error(), "lacks the permission") != 1 || !strings.Contains(err.Error(), want) || !strings.HasSuffix(err.Error(), "; this command grants it: millrace acl allow alice "+c.rule+"\n") {
 				t.Errorf("%s: %v", c.command, err)
 				continue
 			}

@@ -18,13 +18,13 @@ import (
 
 func newACLCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "acl", GroupID: groupSecurity, Short: "Say what users may do, and show why they may", RunE: needSubcommand,
-		Long: `Say what users may do. With an authorizer (--secure) a user may do only what a rule allows, and what a rule denies is denied whatever
-others allow. A user is a login's name (alice), the subject of a certificate (CN=alice), or * for all.
+		Use: "acl", GroupID: groupSecurity, Short: "Create, list, delete and check ACLs", RunE: needSubcommand,
+		Long: `Manage ACLs. With an authorizer (--secure) a user may do only what an ACL allows, and a deny ACL overrides every allow ACL.
+A user is a SASL user name (alice), the subject of a certificate (CN=alice), or * for all users.
 
-A name with a star at its end stands for all that begin so: --consume 'logs-*'. A star alone is every name.
+A resource name that ends with a star is a prefix: --consume 'logs-*'. A star alone matches every name.
 
-On the machine of a broker these commands need no login, as millrace user.`,
+On a broker's machine these commands need no authentication, like millrace user.`,
 	}
 	o := new(operatorClient).register(cmd)
 	cmd.AddCommand(newACLChange(o, true), newACLChange(o, false), newACLList(o), newACLDelete(o), newACLCheck(o))
@@ -34,7 +34,7 @@ On the machine of a broker these commands need no login, as millrace user.`,
 func newACLChange(o *operatorClient, allow bool) *cobra.Command {
 	s := new(ruleSelection)
 	cmd := &cobra.Command{
-		Use: "allow USER", Short: "Allow a user something", Args: exactly(1),
+		Use: "allow USER", Short: "Create ACLs that allow operations", Args: exactly(1),
 		Example: `  millrace acl allow alice --produce orders
   millrace acl allow billing --consume orders,payments --group billing
   millrace acl allow ops --topic '*' --operation describe,describe_configs --host 10.0.0.7`,
@@ -44,7 +44,7 @@ func newACLChange(o *operatorClient, allow bool) *cobra.Command {
 				return err
 			}
 			if len(rules) == 0 {
-				return usagef("say what: --produce TOPIC, --consume TOPIC --group GROUP, or --topic, --group, --transactional-id or --cluster with --operation")
+				return usagef("no operation is given: write --produce TOPIC, --consume TOPIC --group GROUP, or --topic, --group, --transactional-id or --cluster with --operation")
 			}
 			return o.request(cmd.Context(), func(ctx context.Context, r kmsg.Requestor) error {
 				if err := createRules(ctx, r, rules); err != nil {
@@ -59,7 +59,7 @@ func newACLChange(o *operatorClient, allow bool) *cobra.Command {
 		},
 	}
 	if !allow {
-		cmd.Use, cmd.Short = "deny USER", "Deny a user something, whatever other rules allow"
+		cmd.Use, cmd.Short = "deny USER", "Create ACLs that deny operations, whatever other ACLs allow"
 		cmd.Example = "  millrace acl deny CN=lost-laptop --all\n  millrace acl deny alice --topic payments"
 	}
 	s.register(cmd, !allow)
@@ -81,7 +81,7 @@ func namedTopics(rules []raft.ACL) (topics []string) {
 func newACLList(o *operatorClient) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "list [USER]", Aliases: []string{"ls"}, Short: "List the rules, all or those of a user", Args: atMost(1),
+		Use: "list [USER]", Aliases: []string{"ls"}, Short: "List all ACLs, or those of a user", Args: atMost(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.request(cmd.Context(), func(ctx context.Context, r kmsg.Requestor) error {
 				rules, err := describeRules(ctx, r)
@@ -105,9 +105,9 @@ func newACLList(o *operatorClient) *cobra.Command {
 func newACLDelete(o *operatorClient) *cobra.Command {
 	s := new(ruleSelection)
 	cmd := &cobra.Command{
-		Use: "delete USER", Aliases: []string{"rm"}, Short: "Delete rules of a user", Args: exactly(1),
-		Long: `Delete rules of a user, those that allow and those that deny: the flags of millrace acl allow say which ones, --all means every rule of the
-user. It prints what it deleted.`,
+		Use: "delete USER", Aliases: []string{"rm"}, Short: "Delete ACLs of a user", Args: exactly(1),
+		Long: `Delete allow and deny ACLs of a user. The flags of millrace acl allow select them, and --all selects every ACL of the user.
+The command prints the deleted ACLs.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			filters, err := s.filters(args[0])
 			if err != nil {
@@ -116,7 +116,7 @@ user. It prints what it deleted.`,
 			return o.request(cmd.Context(), func(ctx context.Context, r kmsg.Requestor) error {
 				deleted, err := deleteRules(ctx, r, filters)
 				if len(deleted) == 0 {
-					return cmp.Or(err, errors.New("no rule is like that: millrace acl list shows all"))
+					return cmp.Or(err, errors.New("no ACL matches: millrace acl list shows all ACLs"))
 				}
 				return errors.Join(err, writeRules(cmd.OutOrStdout(), deleted, false))
 			})
@@ -157,7 +157,7 @@ func createRules(ctx context.Context, r kmsg.Requestor, rules []raft.ACL) error 
 // noAuthorizer says what to do where there is none.
 func noAuthorizer(err error) error {
 	if errors.Is(err, kerr.SecurityDisabled) {
-		return fmt.Errorf("%w Rules are for a broker with an authorizer: start it with --secure", err)
+		return fmt.Errorf("%w ACLs need a broker with an authorizer: start it with --secure", err)
 	}
 	return err
 }

@@ -18,9 +18,10 @@ func newACLCheck(o *operatorClient) *cobra.Command {
 	s := new(ruleSelection)
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "check USER", Short: "Show what a user may do, and which rule says so", Args: exactly(1),
-		Long: `Show what a user may do, and which rule says so. Without further flags that is everything that rules are about. With those of millrace acl
-allow it answers whether the user may do that, and exits with 1 if not. Rules for certain addresses count only with --host.`,
+		Use: "check USER", Short: "Show a user's permissions and the ACLs that decide them", Args: exactly(1),
+		Long: `Show a user's permissions and the ACLs that decide them. Without flags the command covers every resource that an ACL of the user
+names. With the flags of millrace acl allow it checks those operations, and exits with 1 if one is denied. ACLs for specific hosts
+apply only with --host.`,
 		Example: "  millrace acl check alice\n  millrace acl check alice --produce orders",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			asked, err := s.rules(args[0], true)
@@ -29,7 +30,7 @@ allow it answers whether the user may do that, and exits with 1 if not. Rules fo
 			}
 			user := acl.Client{Principal: principal(args[0])}
 			if len(s.hosts) > 1 {
-				return usagef("--host: one address at a time")
+				return usagef("--host takes a single address here")
 			} else if len(s.hosts) == 1 {
 				user.Addr, _ = netip.ParseAddr(s.hosts[0]) // the star stands for no address
 			}
@@ -76,7 +77,7 @@ func answerCheck(cmd *cobra.Command, rules *acl.Rules, user acl.Client, asked []
 		return err
 	}
 	if refused > 0 {
-		return fmt.Errorf("%d of %d: no", refused, len(asked))
+		return fmt.Errorf("%d of %d operations are denied", refused, len(asked))
 	}
 	return nil
 }

@@ -30,17 +30,17 @@ func (s *ruleSelection) register(cmd *cobra.Command, everything bool) {
 	fs.SortFlags = false
 	fs.StringSliceVar(&s.produce, "produce", nil, "topics to write to: WRITE, DESCRIBE and CREATE; with --transactional-id in transactions")
 	fs.StringSliceVar(&s.consume, "consume", nil, "topics to read from: READ and DESCRIBE; needs --group")
-	fs.StringSliceVar(&s.groups, "group", nil, "consumer groups: READ, or what --operation says")
-	fs.StringSliceVar(&s.ids, "transactional-id", nil, "transactional ids: WRITE and DESCRIBE, or what --operation says")
+	fs.StringSliceVar(&s.groups, "group", nil, "consumer groups: READ, unless --operation is given")
+	fs.StringSliceVar(&s.ids, "transactional-id", nil, "transactional ids: WRITE and DESCRIBE, unless --operation is given")
 	fs.StringSliceVar(&s.topics, "topic", nil, "topics, with --operation")
 	fs.BoolVar(&s.cluster, "cluster", false, "the cluster itself, with --operation")
 	usage := "read, write, create, delete, alter, describe, cluster_action, describe_configs, alter_configs, idempotent_write or all"
 	if everything {
 		usage += " (default: all)"
-		fs.BoolVar(&s.all, "all", false, "everything")
+		fs.BoolVar(&s.all, "all", false, "all resources")
 	}
 	fs.StringSliceVar(&s.operations, "operation", nil, usage)
-	fs.StringSliceVar(&s.hosts, "host", nil, "addresses that the user must come from (default: any)")
+	fs.StringSliceVar(&s.hosts, "host", nil, "IP addresses that the client connects from (default: any)")
 }
 
 // grant is a set of operations on a set of names.
@@ -68,9 +68,9 @@ func (s *ruleSelection) grants() ([]grant, error) {
 	case shortcut && len(s.operations) > 0:
 		return nil, usagef("--operation is for --topic, --group, --transactional-id and --cluster: --produce and --consume stand for several operations")
 	case len(s.consume) > 0 && len(s.groups) == 0:
-		return nil, usagef("--consume needs --group GROUP: consumers are in one ('*' for any)")
+		return nil, usagef("--consume needs --group GROUP: write the consumer group, or '*' for any")
 	case (len(s.topics) > 0 || s.cluster) && len(operations) == 0:
-		return nil, usagef("--operation is missing: what may be done there?")
+		return nil, usagef("--operation is missing: --topic and --cluster need it")
 	}
 	of := func(otherwise ...kmsg.ACLOperation) []kmsg.ACLOperation {
 		if shortcut || len(operations) == 0 {
@@ -104,7 +104,7 @@ func (s *ruleSelection) from() ([]string, error) {
 	}
 	for _, h := range s.hosts {
 		if _, err := netip.ParseAddr(h); err != nil && h != "*" {
-			return nil, usagef("--host %s: write an address; rules know no names and no ranges", h)
+			return nil, usagef("--host %s: write an IP address; ACLs support neither host names nor ranges", h)
 		}
 	}
 	return s.hosts, nil
@@ -136,7 +136,7 @@ func (s *ruleSelection) rules(user string, allow bool) (rules []raft.ACL, err er
 		for _, n := range g.names {
 			name, kind := pattern(n)
 			if name == "" {
-				return nil, usagef("a name is empty")
+				return nil, usagef("a resource name is empty")
 			}
 			for _, op := range g.operations {
 				for _, host := range hosts {
@@ -184,7 +184,7 @@ func (s *ruleSelection) filters(user string) ([]kmsg.DeleteACLsRequestFilter, er
 		filters = append(filters, f)
 	}
 	if len(filters) == 0 {
-		return nil, usagef("say which rules, or --all")
+		return nil, usagef("no ACL is selected: write the flags of millrace acl allow, or --all")
 	}
 	return filters, nil
 }

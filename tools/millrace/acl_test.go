@@ -65,7 +65,7 @@ func TestDenyMeansEveryOperation(t *testing.T) {
 
 func TestMistakenRulesAreUsageErrors(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
-		{"allow alice", "say what"},
+		{"allow alice", "no operation is given"},
 		{"allow alice --consume a", "--group"},
 		{"allow alice --topic a", "--operation is missing"},
 		{"allow alice --produce a --operation read", "several operations"},

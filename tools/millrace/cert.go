@@ -17,7 +17,7 @@ import (
 const defaultCertDir = "./certs"
 
 func newCertCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "cert", GroupID: groupMachine, Short: "Make certificates for brokers and clients", RunE: needSubcommand}
+	cmd := &cobra.Command{Use: "cert", GroupID: groupMachine, Short: "Create certificates for brokers and clients", RunE: needSubcommand}
 	cmd.AddCommand(newCertCreate())
 	return cmd
 }
@@ -27,13 +27,13 @@ func newCertCreate() *cobra.Command {
 	var hosts, clients []string
 	validity := days(825)
 	cmd := &cobra.Command{
-		Use: "create --host NAME", Short: "Make the certificate of a broker or a client, and the CA that signs it", Args: noArgs,
-		Long: `Make the certificate of a broker for the names under which clients reach it, and the CA that signs it if there is none yet.
-Run it again, in the same directory, for every other node: all get the same CA. For a name that has a certificate it makes a new one, which a
-running broker takes into use by itself.
+		Use: "create --host NAME", Short: "Create the certificate of a broker or a client, and the CA that signs it", Args: noArgs,
+		Long: `Create the certificate of a broker for the host names that clients connect to. The first run also creates the CA. Run the command
+in the same directory for every other node, so that all have the same CA. For a host that has a certificate the command renews it, and a
+running broker reloads the file.
 
-Brokers with --secure find the files. Clients need ca.pem, which is no secret. The files *.key make further certificates: no broker needs them,
-keep them elsewhere. Whoever has cluster-ca.key can become a node of the cluster.`,
+Brokers with --secure read these files. Clients need ca.pem, which is public. The *.key files are the private keys of the CAs. No
+broker needs them, so keep them elsewhere: anyone who has cluster-ca.key can add a node to the cluster.`,
 		Example: `  millrace cert create --host kafka1.example.com
   millrace cert create --host kafka2.example.com --host 10.0.0.2
   millrace cert create --client billing`,
@@ -70,10 +70,10 @@ keep them elsewhere. Whoever has cluster-ca.key can become a node of the cluster
 			return nil
 		},
 	}
-	cmd.Flags().StringSliceVar(&hosts, "host", nil, "name or address of the broker; may be repeated, the first one names the file. localhost is always among them")
-	cmd.Flags().StringSliceVar(&clients, "client", nil, "name of a client that is to log in with a certificate; may be repeated")
+	cmd.Flags().StringSliceVar(&hosts, "host", nil, "name or address of the broker; may be repeated, the first one names the file. localhost is always included")
+	cmd.Flags().StringSliceVar(&clients, "client", nil, "name of a client that authenticates with a certificate; may be repeated")
 	cmd.Flags().StringVar(&dir, "certs", defaultCertDir, "directory of the files")
-	cmd.Flags().Var(&validity, "days", "how long the certificate holds")
+	cmd.Flags().Var(&validity, "days", "validity period of the certificate")
 	return cmd
 }
 

@@ -35,8 +35,8 @@ func (o *clientOptions) register(cmd *cobra.Command) *clientOptions {
 	o.timeout = seconds(defaultClientTimeout)
 	fs := pflag.NewFlagSet("client", pflag.ContinueOnError)
 	fs.StringSliceVarP(&o.bootstrap, "bootstrap-servers", "b", []string{defaultBootstrap}, "brokers to connect to first, host:port separated by commas")
-	fs.StringVar(&o.configFile, "command-config", "", "`file` with Kafka's client settings for TLS and the login: security.protocol, sasl.*, ssl.*")
-	fs.Var(&o.timeout, "timeout", "how long an answer may take")
+	fs.StringVar(&o.configFile, "command-config", "", "`file` with Kafka's client settings for TLS and authentication: security.protocol, sasl.*, ssl.*")
+	fs.Var(&o.timeout, "timeout", "how long to wait for a response")
 	o.set = withEnvironment(fs)
 	cmd.PersistentFlags().AddFlagSet(o.set)
 	return o
@@ -129,7 +129,7 @@ func (o *clientOptions) client(ctx context.Context, f func(context.Context, *kgo
 	defer cancel()
 	err = f(ctx, client)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("no answer within %v: %w", time.Duration(o.timeout), err)
+		return fmt.Errorf("no response within %v: %w", time.Duration(o.timeout), err)
 	}
 	return adviseFinalize(ctx, client, err)
 }

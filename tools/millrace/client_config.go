@@ -72,7 +72,7 @@ func newClientSettings(values map[string]string) (*clientSettings, error) {
 	switch s.protocol {
 	case "PLAINTEXT", "SSL":
 		if values["sasl.jaas.config"] != "" {
-			return nil, fmt.Errorf("sasl.jaas.config has a login, and security.protocol, %s, uses none: write SASL_SSL", s.protocol)
+			return nil, fmt.Errorf("sasl.jaas.config has credentials, but security.protocol %s does not use SASL: write SASL_SSL", s.protocol)
 		}
 	case "SASL_PLAINTEXT", "SASL_SSL":
 		if err := s.readLogin(values); err != nil {
@@ -120,7 +120,7 @@ func (s *clientSettings) readLogin(values map[string]string) (err error) {
 		return errors.New("sasl.mechanism is missing: write SCRAM-SHA-512")
 	}
 	if !slices.Contains(auth.Mechanisms, name) {
-		return fmt.Errorf("sasl.mechanism %.50s is not there: write one of %s", config.WithoutSecrets(name), strings.Join(auth.Mechanisms, ", "))
+		return fmt.Errorf("sasl.mechanism %.50s is not supported: write one of %s", config.WithoutSecrets(name), strings.Join(auth.Mechanisms, ", "))
 	}
 	var module auth.LoginModule
 	if text := values["sasl.jaas.config"]; text != "" {

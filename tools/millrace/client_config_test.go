@@ -75,8 +75,8 @@ func TestCommandsLogInOverTLS(t *testing.T) {
 	}{
 		"a wrong password":  {[]string{"security.protocol=SASL_SSL", "sasl.mechanism=SCRAM-SHA-512", login("guess"), trust}, "password right"},
 		"an unknown CA":     {[]string{"security.protocol=SASL_SSL", "sasl.mechanism=SCRAM-SHA-512", login("secret"), "ssl.truststore.location=" + filepath.Join(other, "ca.pem")}, "does not trust"},
-		"no TLS":            {[]string{"security.protocol=SASL_PLAINTEXT", "sasl.mechanism=SCRAM-SHA-512", login("secret")}, "speaks TLS"},
-		"no login":          {[]string{"security.protocol=SSL", trust}, "ask for a login"},
+		"no TLS":            {[]string{"security.protocol=SASL_PLAINTEXT", "sasl.mechanism=SCRAM-SHA-512", login("secret")}, "uses TLS"},
+		"no credentials":    {[]string{"security.protocol=SSL", trust}, "requires authentication"},
 		"another mechanism": {[]string{"security.protocol=SASL_SSL", "sasl.mechanism=SCRAM-SHA-256", login("secret"), trust}, "password right"},
 	} {
 		_, _, err := s.try("", "topic", "list", "--command-config", settingsFile(t, c.lines...))
@@ -84,10 +84,10 @@ func TestCommandsLogInOverTLS(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, _, err := s.try("", "topic", "list"); err == nil || !strings.Contains(err.Error(), "speaks TLS") || !strings.Contains(err.Error(), "--command-config") {
+	if _, _, err := s.try("", "topic", "list"); err == nil || !strings.Contains(err.Error(), "uses TLS") || !strings.Contains(err.Error(), "--command-config") {
 		t.Errorf("without a configuration: %v", err)
 	}
-	if _, _, err := (shell{t, closing(t)}).try("", "topic", "list", "--command-config", file); err == nil || !strings.Contains(err.Error(), "does not speak TLS") {
+	if _, _, err := (shell{t, closing(t)}).try("", "topic", "list", "--command-config", file); err == nil || !strings.Contains(err.Error(), "does not use TLS") {
 		t.Errorf("TLS with a plain port: %v", err)
 	}
 }
@@ -96,10 +96,10 @@ func TestMistakesInClientSettingsAreNamed(t *testing.T) {
 	for _, c := range []struct{ lines, want string }{
 		{"security.protocol=SASL", "write PLAINTEXT, SSL"},
 		{"security.protocol=SASL_SSL", "sasl.mechanism is missing"},
-		{"security.protocol=SASL_SSL\nsasl.mechanism=GSSAPI\n" + login("x"), "GSSAPI is not there"},
+		{"security.protocol=SASL_SSL\nsasl.mechanism=GSSAPI\n" + login("x"), "GSSAPI is not supported"},
 		{"security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.jaas.config=x required;", "username="},
 		{"security.protocol=SASL_PLAINTEXT\nsasl.mechansim=PLAIN", "did you mean sasl.mechanism"},
-		{login("x"), "security.protocol, PLAINTEXT, uses none"},
+		{login("x"), "security.protocol PLAINTEXT does not use SASL"},
 		{"security.protocol=SSL\nssl.truststore.location=/nowhere", "/nowhere"},
 		{"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER", tokenEndpoint},
 	} {

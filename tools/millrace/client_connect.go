@@ -53,11 +53,11 @@ func (e *handshakeError) Error() string {
 	case isUnknown:
 		return fmt.Sprintf("the certificate of %s is signed by %q, which ssl.truststore.location does not trust", e.address, unknown.Cert.Issuer)
 	case isNamed:
-		return fmt.Sprintf("%s shows a certificate for another name (%s): connect to that one, or give the broker a certificate with %s as a subject alternative name", e.address, hostsOf(named.Certificate), named.Host)
+		return fmt.Sprintf("%s presents a certificate for another name (%s): connect to that name, or give the broker a certificate with %s as a subject alternative name", e.address, hostsOf(named.Certificate), named.Host)
 	case isInvalid && invalid.Reason == x509.Expired:
-		return fmt.Sprintf("the certificate of %s has expired, or is not valid yet: it holds from %s to %s", e.address, invalid.Cert.NotBefore.Format(time.DateTime), invalid.Cert.NotAfter.Format(time.DateTime))
+		return fmt.Sprintf("the certificate of %s has expired, or is not valid yet: it is valid from %s to %s", e.address, invalid.Cert.NotBefore.Format(time.DateTime), invalid.Cert.NotAfter.Format(time.DateTime))
 	case noRecord, cutOff(e.err), errors.Is(e.err, context.DeadlineExceeded):
-		return fmt.Sprintf("%s does not speak TLS, and security.protocol asks for it: try another port, or SASL_PLAINTEXT or PLAINTEXT", e.address)
+		return fmt.Sprintf("%s does not use TLS, but security.protocol requires it: try another port, or SASL_PLAINTEXT or PLAINTEXT", e.address)
 	default:
 		return fmt.Sprintf("TLS with %s: %v", e.address, e.err)
 	}
@@ -94,25 +94,25 @@ func (o *clientOptions) explainConnect(ctx context.Context, err error) error {
 	}
 	switch {
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		return fmt.Errorf("the broker at %s refuses the login: wrong user name or password, or the user was deleted: %w%s", at, err, warning)
+		return fmt.Errorf("authentication failed at %s: the user name or password is wrong, or the user was deleted: %w%s", at, err, warning)
 	case strings.Contains(err.Error(), "unexpected data in oauth response"): // of franz-go: the broker's answer is a status
-		return fmt.Errorf("the broker at %s refuses the token; its log says why", at)
+		return fmt.Errorf("the broker at %s rejects the token; the broker log has the reason", at)
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
 		return fmt.Errorf("the broker at %s does not offer the sasl.mechanism of --command-config: %w", at, err)
 	case errors.Is(err, kerr.IllegalSaslState):
-		return fmt.Errorf("the broker at %s asks for no login there: security.protocol=%s, or another port: %w", at, strings.TrimPrefix(protocol, "SASL_"), err)
+		return fmt.Errorf("the broker at %s does not use SASL on that port: set security.protocol=%s, or use another port: %w", at, strings.TrimPrefix(protocol, "SASL_"), err)
 	case alert != 0, strings.Contains(err.Error(), "remote error: tls"):
-		return fmt.Errorf("the broker at %s refuses the client's certificate, or asks for one: see ssl.keystore.location: %w", at, err)
+		return fmt.Errorf("the broker at %s rejects the client's certificate, or requires one: see ssl.keystore.location: %w", at, err)
 	case protocol != "SSL" && protocol != "SASL_SSL" && (early || cutOff(err) || strings.Contains(err.Error(), "tls alert")) && o.speaksTLS(ctx):
-		return fmt.Errorf("the broker at %s speaks TLS, and this client does not: --command-config FILE with security.protocol=SASL_SSL (SSL without a login) and the login", at)
+		return fmt.Errorf("the broker at %s uses TLS, but this client does not: pass --command-config FILE with security.protocol=SASL_SSL and credentials, or with SSL if the broker needs no SASL", at)
 	case (early || cutOff(err)) && o.settings != nil && o.settings.login != nil && o.settings.login.Name() == auth.OAuthBearer:
-		return fmt.Errorf("the broker at %s closes the connection without a verdict on the token: it may lack the issuer's keys, or the token is too large; its log says why: %w", at, err)
+		return fmt.Errorf("the broker at %s closes the connection before it has validated the token: it may lack the issuer's keys, or the token is too large; the broker log has the reason: %w", at, err)
 	case (early || cutOff(err)) && o.settings != nil && o.settings.login != nil:
-		return fmt.Errorf("the broker at %s closes the connection during the login: is the password right, and sasl.mechanism one that it offers? %w%s", at, err, warning)
+		return fmt.Errorf("the broker at %s closes the connection during authentication: is the password right, and is sasl.mechanism enabled there? %w%s", at, err, warning)
 	case early || cutOff(err):
-		return fmt.Errorf("the broker at %s closes the connection. Does it ask for a login? --command-config FILE with security.protocol=%s and the login: %w", at, "SASL_"+strings.TrimPrefix(protocol, "SASL_"), err)
+		return fmt.Errorf("the broker at %s closes the connection. If it requires authentication, pass --command-config FILE with security.protocol=%s and credentials: %w", at, "SASL_"+strings.TrimPrefix(protocol, "SASL_"), err)
 	default:
-		return fmt.Errorf("no broker answers at %s: %w", at, err)
+		return fmt.Errorf("no broker responds at %s: %w", at, err)
 	}
 }
 

@@ -40,7 +40,7 @@ type clientLogin struct {
 const caSuffix = ".ca.pem"
 
 func (f *clientFiles) register(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.java, "client-file", "", "`file` to write instead of printing the password: all settings with which a client logs in, for --command-config and Java")
+	cmd.Flags().StringVar(&f.java, "client-file", "", "`file` to write instead of printing the password: all settings that a client needs to authenticate, for --command-config and Java")
 	cmd.Flags().StringVar(&f.librdkafka, "librdkafka-file", "", "`file` like --client-file, for kcat -F and other clients of librdkafka; it refers to a copy of the CA, FILE"+caSuffix)
 	cmd.Flags().StringVar(&f.certDir, "certs", defaultCertDir, "with --client-file or --librdkafka-file: directory with the brokers' "+authority.CAFile)
 }

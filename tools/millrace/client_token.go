@@ -42,7 +42,7 @@ type tokenSource struct {
 func newTokenSource(values, options map[string]string) (*tokenSource, error) {
 	endpoint, err := url.Parse(values[tokenEndpoint])
 	if err != nil || endpoint.Scheme != "file" && endpoint.Scheme != "https" && endpoint.Scheme != "http" {
-		return nil, fmt.Errorf("%s is missing or wrong: write file:///PATH of a token, or the https address that gives them", tokenEndpoint)
+		return nil, fmt.Errorf("%s is missing or wrong: write file:///PATH of a token, or the https URL of the token endpoint", tokenEndpoint)
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	if transport.TLSClientConfig, err = certs.ClientOf(options); err != nil {
@@ -53,7 +53,7 @@ func newTokenSource(values, options map[string]string) (*tokenSource, error) {
 		scope: cmp.Or(values[scopeSetting], options["scope"]),
 	}
 	if endpoint.Scheme != "file" && (s.id == "" || s.secret == "") {
-		return nil, fmt.Errorf("%s wants %s and %s", tokenEndpoint, clientIDSetting, clientSecretSetting)
+		return nil, fmt.Errorf("%s needs %s and %s", tokenEndpoint, clientIDSetting, clientSecretSetting)
 	}
 	return s, nil
 }
@@ -96,10 +96,10 @@ func (s *tokenSource) token(ctx context.Context) (oauth.Auth, error) {
 	if resp.StatusCode != http.StatusOK {
 		// Only the fields of RFC 6749, section 5.2, are shown: error pages may repeat the request with its credentials.
 		reason := strings.ReplaceAll(strings.TrimSpace(answer.Error+" "+answer.Description), s.secret, "[hidden]")
-		return oauth.Auth{}, errors.New(strings.TrimSuffix(fmt.Sprintf("token: %s answers %s: %.200s", s.endpoint.Host, resp.Status, reason), ": "))
+		return oauth.Auth{}, errors.New(strings.TrimSuffix(fmt.Sprintf("token: %s responds with %s: %.200s", s.endpoint.Host, resp.Status, reason), ": "))
 	}
 	if err != nil || answer.Token == "" {
-		return oauth.Auth{}, errors.New("token: the answer of " + s.endpoint.Host + " has no access_token")
+		return oauth.Auth{}, errors.New("token: the response of " + s.endpoint.Host + " has no access_token")
 	}
 	return oauth.Auth{Token: answer.Token}, nil
 }

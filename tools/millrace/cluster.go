@@ -16,7 +16,7 @@ import (
 func newClusterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "cluster", GroupID: groupCluster, Short: "Show and change the nodes of a cluster", RunE: needSubcommand,
-		Long: `Show and change the nodes of a cluster. Any node can answer: it asks a quorum first.`,
+		Long: `Show and change the nodes of a cluster. The commands work through any node, which reads the metadata from a quorum.`,
 	}
 	c := new(clusterClient).register(cmd)
 	cmd.AddCommand(newClusterStatus(c), newClusterAdd(c), newClusterRemove(c), newClusterDrain(c), newClusterBalance(c),
@@ -27,14 +27,14 @@ func newClusterCommand() *cobra.Command {
 func newClusterFinalize(c *clusterClient) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "finalize [LEVEL]", Short: "Raise the metadata level after a rolling upgrade", Args: atMost(1),
-		Long: `Raise the metadata level, to the highest that all nodes support if no level is given. Do this when every node runs the new
-version and you will not go back: afterwards older versions cannot start. It works on a standalone broker, too.`,
+		Long: `Raise the metadata level, to the highest that all nodes support if no level is given. Run this command when every node has the new
+version and you will not downgrade: older versions cannot start afterwards. It also works on a standalone broker.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			wanted := 0
 			if len(args) == 1 {
 				var err error
 				if wanted, err = strconv.Atoi(args[0]); err != nil || wanted < 1 {
-					return usagef("%q is no level: write a number from 1", args[0])
+					return usagef("%q is not a metadata level: write a number from 1", args[0])
 				}
 			}
 			s, err := c.status(cmd.Context())
@@ -52,7 +52,7 @@ version and you will not go back: afterwards older versions cannot start. It wor
 			case level == s.Level:
 				return c.done(cmd, outcome{Level: level}, "level %d is in force already", level)
 			case level > s.LevelPossible:
-				return fmt.Errorf("level %d is more than every node knows (%d): upgrade the others first%s", level, s.LevelPossible, behind(&s, level))
+				return fmt.Errorf("level %d is above the level that all nodes support (%d): upgrade the others first%s", level, s.LevelPossible, behind(&s, level))
 			}
 			if err := c.finalize(cmd, level); err != nil {
 				return err
@@ -96,7 +96,7 @@ func everyNodeHasHeard() func(membership.ClusterStatus) (progress, error) {
 		if behind == 0 {
 			return progress{done: true}, nil
 		}
-		return progress{text: fmt.Sprintf("%d nodes have not applied it yet", behind)}, nil
+		return progress{text: fmt.Sprintf("%d node(s) have not applied the new level yet", behind)}, nil
 	}
 }
 
@@ -145,7 +145,7 @@ func (c *clusterClient) done(cmd *cobra.Command, o outcome, format string, args 
 func nodeArgument(text string) (int32, error) {
 	id, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || id < 0 {
-		return 0, usagef("%q is no node: write its number", text)
+		return 0, usagef("%q is not a node id: write a number", text)
 	}
 	return int32(id), nil
 }

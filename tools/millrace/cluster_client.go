@@ -42,9 +42,9 @@ const (
 func (c *clusterClient) register(cmd *cobra.Command) *clusterClient {
 	c.timeout, c.interval = seconds(defaultClientTimeout), seconds(time.Second)
 	fs := pflag.NewFlagSet("admin", pflag.ContinueOnError)
-	fs.StringSliceVar(&c.addrs, "admin-addr", []string{defaultAdminAddr}, "admin addresses of nodes, separated by commas; the first one that answers is used (node N of a local cluster: 9643+N)")
-	fs.StringVar(&c.dataDir, "data-dir", "", "data directory of a node on this machine, to use its "+admin.SocketName+", as a node with an authorizer requires (default: the usual directories, if no --admin-addr is given or answers)")
-	fs.Var(&c.timeout, "timeout", "how long an answer may take, and how long a waiting command goes on without answers")
+	fs.StringSliceVar(&c.addrs, "admin-addr", []string{defaultAdminAddr}, "admin addresses of nodes, separated by commas; the first one that responds is used (node N of a local cluster: 9643+N)")
+	fs.StringVar(&c.dataDir, "data-dir", "", "data directory of a node on this machine, to use its "+admin.SocketName+", as a node with an authorizer requires (default: the usual directories, if no --admin-addr is given or responds)")
+	fs.Var(&c.timeout, "timeout", "how long to wait for a response; a waiting command retries for this long")
 	c.set = withEnvironment(fs)
 	cmd.PersistentFlags().AddFlagSet(c.set)
 	return c
@@ -52,7 +52,7 @@ func (c *clusterClient) register(cmd *cobra.Command) *clusterClient {
 
 // waiting adds the flags of commands that start an operation and wait for its end.
 func (c *clusterClient) waiting(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&c.noWait, "no-wait", false, "only start it")
+	cmd.Flags().BoolVar(&c.noWait, "no-wait", false, "start the operation and return at once")
 	cmd.Flags().Var(&c.interval, "interval", "time between two checks of the progress")
 	c.json(cmd)
 }
@@ -124,7 +124,7 @@ func (c *clusterClient) overTCP(ctx context.Context, method, path string, body [
 		var dial *net.OpError
 		if !errors.As(err, &dial) || dial.Op != "dial" {
 			if errors.Is(err, context.DeadlineExceeded) {
-				return fmt.Errorf("%s: no answer within %v: %w", addr, time.Duration(c.timeout), err)
+				return fmt.Errorf("%s: no response within %v: %w", addr, time.Duration(c.timeout), err)
 			}
 			if errors.Is(err, io.EOF) {
 				return fmt.Errorf("%w: is that a node's admin address, and not its port for Kafka clients? (--admin-addr; node N of a local cluster: %d+N)", err, adminPortBase)
@@ -134,7 +134,7 @@ func (c *clusterClient) overTCP(ctx context.Context, method, path string, body [
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			err = nothingListens{}
 		}
-		all = append(all, fmt.Errorf("no node answers at %s: %w (--admin-addr; node N of a local cluster: %d+N)", addr, err, adminPortBase))
+		all = append(all, fmt.Errorf("no node responds at %s: %w (--admin-addr; node N of a local cluster: %d+N)", addr, err, adminPortBase))
 	}
 	if len(all) == 0 {
 		return usagef("--admin-addr is empty")
@@ -185,7 +185,7 @@ func ask(ctx context.Context, client *http.Client, method, url string, body []by
 		return nil
 	}
 	if err := json.Unmarshal(text, answer); err != nil {
-		return fmt.Errorf("answer of %s: %w", url, err)
+		return fmt.Errorf("response of %s: %w", url, err)
 	}
 	return nil
 }

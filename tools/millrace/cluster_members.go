@@ -13,10 +13,10 @@ import (
 
 func newClusterAdd(c *clusterClient) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "add NODE", Short: "Make a node that has joined a voter", Args: exactly(1),
-		Long: fmt.Sprintf(`Make a node that has joined (millrace raft-cluster --join) a voter of the metadata. A node without a vote holds and leads
-partitions like any other. The voters determine how many nodes may fail before the metadata cannot change any more: one of
-three, two of five. At most %d nodes vote.`, raft.MaxVoters),
+		Use: "add NODE", Short: "Promote a node that has joined to a voter", Args: exactly(1),
+		Long: fmt.Sprintf(`Promote a node that has joined (millrace raft-cluster --join) to a voter of the metadata quorum. A node that is not a voter
+hosts and leads partitions like any other. The quorum tolerates the failure of one of three voters, or two of five. A cluster has
+at most %d voters.`, raft.MaxVoters),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := nodeArgument(args[0])
 			if err != nil {
@@ -61,7 +61,7 @@ func hintAtVotes(w io.Writer, s *membership.ClusterStatus, changed int32, voters
 			break
 		}
 	}
-	fmt.Fprintf(w, "%d voters stand no more failures than %d: %s\n", voters, voters-1, advice)
+	fmt.Fprintf(w, "%d voters tolerate no more failures than %d: %s\n", voters, voters-1, advice)
 }
 
 // joinCommand returns the command that starts a new node of the cluster.
@@ -82,9 +82,9 @@ func joinCommand(s *membership.ClusterStatus, id int32) string {
 func newClusterRemove(c *clusterClient) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use: "remove NODE", Short: "Remove a drained or dead node from the cluster for good", Args: exactly(1),
-		Long: `Remove a node from the cluster for good. Drain it first, also if it is dead, so that its replicas move to other nodes. The
-cluster never accepts its data directory again; a new one may join under the same number.
+		Use: "remove NODE", Short: "Remove a drained or dead node from the cluster permanently", Args: exactly(1),
+		Long: `Remove a node from the cluster permanently. Drain it first, even if it is dead, so that its replicas move to other nodes. The
+cluster never accepts its data directory again; a node with an empty directory may join with the same id.
 
 --force removes the vote of a node that still holds replicas, and drains it; run the command again when that is done. It also
 removes a voter if the remaining ones may not form a quorum.`,
@@ -121,7 +121,7 @@ removes a voter if the remaining ones may not form a quorum.`,
 			return c.done(cmd, outcome{Node: &id}, "node %d is out; if its process still runs it ends by itself. The cluster does not accept its data directory again: delete it before the node joins anew", id)
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "also if it holds replicas, or if the remaining voters may not form a quorum")
+	cmd.Flags().BoolVar(&force, "force", false, "remove the node even if it hosts replicas, or if the remaining voters may not form a quorum")
 	c.json(cmd)
 	return cmd
 }

@@ -11,15 +11,15 @@ import (
 )
 
 // throttleHint names a cause of slow moves: throttles that other tools have left behind after a reassignment.
-const throttleHint = "a throttle (leader. and follower.replication.throttled.rate of the brokers) slows copies down, or stops them"
+const throttleHint = "a throttle (leader. and follower.replication.throttled.rate of the brokers) slows replication down, or stops it"
 
 func newClusterDrain(c *clusterClient) *cobra.Command {
 	var undo bool
 	cmd := &cobra.Command{
-		Use: "drain NODE", Short: "Move everything away from a node: leaderships first, then replicas", Args: exactly(1),
-		Long: `Move everything away from a node, so that it can be removed: it gets no new partition, leads none, and its replicas are
-copied to other nodes. The command waits until the node holds nothing; Ctrl-C ends the waiting, not the drain. For a restart
-no drain is needed: a clean stop hands the leaderships over by itself.`,
+		Use: "drain NODE", Short: "Move all leaderships and replicas off a node", Args: exactly(1),
+		Long: `Move all leaderships and replicas off a node, so that it can be removed. The node gets no new partitions. The command waits until
+the node hosts no replica; Ctrl-C ends the waiting, not the drain. A restart needs no drain, because a graceful shutdown hands
+the leaderships over.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := nodeArgument(args[0])
 			if err != nil {
@@ -35,14 +35,14 @@ no drain is needed: a clean stop hands the leaderships over by itself.`,
 				return c.done(cmd, outcome{Node: &id, Pending: true}, "node %d is being drained", id)
 			}
 			hint := fmt.Sprintf("nothing has moved for a while: are there enough other nodes, live and not draining, for the replication factor? "+
-				"Add a node, or lower it with millrace cluster set-rf; %s; millrace cluster drain %d --undo takes the drain back", throttleHint, id)
+				"Add a node, or lower it with millrace cluster set-rf; %s; millrace cluster drain %d --undo cancels the drain", throttleHint, id)
 			err = c.wait(cmd.Context(), cmd.ErrOrStderr(), hint, func(s membership.ClusterStatus) (progress, error) {
 				n, known := s.Node(id)
 				switch {
 				case !known:
 					return progress{}, fmt.Errorf("node %d has left the cluster", id)
 				case !n.Draining:
-					return progress{}, fmt.Errorf("the drain of node %d was taken back", id)
+					return progress{}, fmt.Errorf("the drain of node %d was cancelled", id)
 				}
 				return progress{fmt.Sprintf("node %d leads %d partition(s), holds %d replica(s)", id, n.Leads, n.Replicas), n.Leads == 0 && n.Replicas == 0}, nil
 			})
@@ -52,7 +52,7 @@ no drain is needed: a clean stop hands the leaderships over by itself.`,
 			return c.done(cmd, outcome{Node: &id}, "node %d holds nothing any more: it can be stopped and removed (millrace cluster remove %d)", id, id)
 		},
 	}
-	cmd.Flags().BoolVar(&undo, "undo", false, "let the node take partitions again")
+	cmd.Flags().BoolVar(&undo, "undo", false, "cancel the drain, so that the node gets partitions again")
 	c.waiting(cmd)
 	return cmd
 }
@@ -89,26 +89,26 @@ return to preferred leaders by themselves, within some seconds. The command wait
 
 func newClusterSetRF(c *clusterClient) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "set-rf FACTOR [TOPIC...]", Short: "Change the number of replicas of topics", Args: atLeast(1),
-		Long: `Change the number of replicas of topics; without topics, of all of them including internal ones. This is how the topics of a
-broker that started alone get their copies. From three replicas up, the command sets min.insync.replicas to 2 for the cluster
+		Use: "set-rf FACTOR [TOPIC...]", Short: "Change the replication factor of topics", Args: atLeast(1),
+		Long: `Change the replication factor of some topics, or without arguments of all topics, including internal ones. Use this command after a
+standalone broker has become a cluster. From three replicas up, the command sets min.insync.replicas to 2 for the cluster
 unless it has a value: acks=all then needs two in-sync replicas. The command waits until nothing moves.`,
 		Example: `  millrace cluster set-rf 3
   millrace cluster set-rf 3 orders payments --no-wait`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			rf, err := strconv.ParseInt(args[0], 10, 16)
 			if err != nil || rf < 1 {
-				return usagef("%q is no replication factor: write a number from 1", args[0])
+				return usagef("%q is not a replication factor: write a number from 1", args[0])
 			}
 			s, err := c.status(cmd.Context())
 			if err != nil {
 				return err
 			}
 			if int(rf) > len(s.Nodes) {
-				return fmt.Errorf("replication factor %d needs as many nodes, there are %d", rf, len(s.Nodes))
+				return fmt.Errorf("replication factor %d needs as many nodes, but there are %d", rf, len(s.Nodes))
 			}
 			if rf == 1 && len(s.Nodes) > 1 {
-				fmt.Fprintln(cmd.ErrOrStderr(), "warning: one replica: each record is on a single node, and lost with its disk; a higher factor copies it again")
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning: one replica keeps each record on a single node, so a disk failure loses records")
 			}
 			if err := c.post(cmd.Context(), "set-rf", admin.ReplicationRequest{Topics: args[1:], ReplicationFactor: int(rf)}, nil); err != nil {
 				return err

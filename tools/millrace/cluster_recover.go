@@ -33,11 +33,11 @@ func newClusterRecover(c *clusterClient) *cobra.Command {
 	var dir string
 	var accept, rejoin bool
 	cmd := &cobra.Command{
-		Use: "recover --data-dir DIR", Short: "Continue with one node after a majority of the voters is lost for good", Args: noArgs,
-		Long: `Bring a cluster back to service that has lost the data directories of a majority of its voters for good. While a majority
-can still be started, start it: nothing is lost then, and this command is the wrong one.
+		Use: "recover --data-dir DIR", Short: "Continue with one node after a majority of the voters is lost permanently", Args: noArgs,
+		Long: `Recover a cluster that has permanently lost the data directories of a majority of its voters. If a majority can still be
+started, start those nodes instead: that loses nothing.
 
-It works on the data directory of a stopped node, without other nodes. Without --accept-loss it changes nothing and prints how
+The command works on the data directory of a stopped node, without other nodes. Without --accept-loss it changes nothing and prints how
 complete the node's metadata is. Run it on every survivor, and choose the one with the greatest term, then the greatest index:
 --accept-loss makes it the only voter, with all topics, settings and partitions in its metadata. Changes that only other nodes
 had are lost.
@@ -49,7 +49,7 @@ partitions, and must then be started with --join. Do the same with a lost direct
   millrace cluster recover --data-dir data/node-5 --rejoin --accept-loss   # on the others; then start them with --join`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if dir == "" {
-				return usagef("which node? --data-dir names its directory")
+				return usagef("--data-dir is missing: write the data directory of the stopped node")
 			}
 			n, err := membership.OpenStopped(dir)
 			if err != nil {
@@ -73,7 +73,7 @@ partitions, and must then be started with --join. Do the same with a lost direct
 			return s.write(cmd.OutOrStdout(), rejoin)
 		},
 	}
-	cmd.Flags().StringVar(&dir, "data-dir", "", "directory of the data of a stopped node")
+	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of a stopped node")
 	cmd.Flags().BoolVar(&rejoin, "rejoin", false, "let this node join a cluster that was recovered with another one")
 	cmd.Flags().BoolVar(&accept, "accept-loss", false, "make the change: metadata that only other nodes had is lost")
 	c.json(cmd)

@@ -158,7 +158,7 @@ func TestClusterStatusNamesOpenNodes(t *testing.T) {
 func TestClusterAddPromotesOrSaysHowToStartTheNode(t *testing.T) {
 	f := newFakeAdmin(t, three())
 	out, errs, err := f.try(t.Context(), "add", "4")
-	if err != nil || !slices.Equal(f.posts, []string{`/cluster/promote {"node":4}`}) || !strings.Contains(out, "node 4 votes now, one of 4") || !strings.Contains(errs, "4 voters stand no more failures than 3") {
+	if err != nil || !slices.Equal(f.posts, []string{`/cluster/promote {"node":4}`}) || !strings.Contains(out, "node 4 votes now, one of 4") || !strings.Contains(errs, "4 voters tolerate no more failures than 3") {
 		t.Errorf("%v, %v\n%s%s", err, f.posts, out, errs)
 	}
 	f.posts = nil
@@ -205,7 +205,7 @@ func TestClusterDrainWaitsForLeadershipsThenReplicas(t *testing.T) {
 	if _, _, err = f.try(t.Context(), "drain", "3", "--undo"); err != nil || f.looks != 0 || f.posts[1] != `/cluster/drain {"node":3,"undo":true}` {
 		t.Errorf("--undo: %v, %v", err, f.posts)
 	}
-	if _, _, err = newFakeAdmin(t, three()).try(t.Context(), "drain", "3"); err == nil || !strings.Contains(err.Error(), "taken back") {
+	if _, _, err = newFakeAdmin(t, three()).try(t.Context(), "drain", "3"); err == nil || !strings.Contains(err.Error(), "was cancelled") {
 		t.Errorf("a drain that somebody else took back: %v", err)
 	}
 }
@@ -256,7 +256,7 @@ func TestClusterRemoveSaysWhatIsLeftToDo(t *testing.T) {
 	} {
 		f := newFakeAdmin(t, but(three(), 3, change))
 		out, errs, err := f.try(t.Context(), "remove", "3")
-		if err != nil || f.posts[0] != `/cluster/remove {"node":3,"force":false}` || !strings.Contains(out, "node 3 is out") || !strings.Contains(errs, "2 voters stand no more failures than 1: millrace cluster add 4") {
+		if err != nil || f.posts[0] != `/cluster/remove {"node":3,"force":false}` || !strings.Contains(out, "node 3 is out") || !strings.Contains(errs, "2 voters tolerate no more failures than 1: millrace cluster add 4") {
 			t.Errorf("%v, %v: %s%s", err, f.posts, out, errs)
 		}
 	}

@@ -61,7 +61,7 @@ func (c *clusterClient) wait(ctx context.Context, w io.Writer, hint string, look
 
 // interrupted returns the error for an interrupted wait. The operation itself continues.
 func interrupted(ctx context.Context) error {
-	return fmt.Errorf("stopped waiting, the cluster goes on with it: %w", ctx.Err())
+	return fmt.Errorf("the command has stopped waiting, but the operation goes on: %w", ctx.Err())
 }
 
 // isFinal reports whether repeating a request is useless: it is invalid, or the node belongs to no cluster.

@@ -319,11 +319,11 @@ func TestTyposAreAnsweredWithTheNearestName(t *testing.T) {
 		{"topic create a --partition 3", "did you mean --partitions?"},
 		{"topik list", `did you mean "topic"?`},
 		{"topic lsit", "it has add-partitions"},
-		{"--data-dir x log repair", "stands behind it"}, // it would repair ./data
+		{"--data-dir x log repair", "go after the command"}, // it would repair ./data
 		{"topic trim a", `required flag(s) "before" not set`},
 		{"topic what", `topic has no "what"`},
-		{"topic create a -p x", `invalid argument "x" for "-p, --partitions" flag: that is no number`},
-		{"--kafka-port 99999999999999999999", `"--kafka-port" flag: that is too much`},
+		{"topic create a -p x", `invalid argument "x" for "-p, --partitions" flag: must be an integer`},
+		{"--kafka-port 99999999999999999999", `"--kafka-port" flag: must be an integer`},
 		{"produce a x --compression lz5", "use none, gzip, snappy, lz4 or zstd"},
 	} {
 		root := newRootCommand()

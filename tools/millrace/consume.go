@@ -54,14 +54,14 @@ than it shows: use --max to take a number of records.`,
 	cmd.Flags().StringVarP(&c.from, "from", "o", "end", "where to start: start, end, an offset, -N before the end, a time or an age")
 	cmd.Flags().StringVar(&c.until, "until", "", "where to stop, exclusive: end, an offset, +N, -N, a time or an age")
 	cmd.Flags().BoolVar(&c.fromBeginning, "from-beginning", false, "the same as --from start")
-	cmd.Flags().Int64VarP(&c.count, "max", "n", 0, "stop after so many records (0: never)")
-	cmd.Flags().BoolVarP(&c.exitAtEnd, "exit-at-end", "e", false, "stop at the end that the topic has now")
-	cmd.Flags().StringVarP(&c.group, "group", "g", "", "read as a member of this consumer group and commit")
+	cmd.Flags().Int64VarP(&c.count, "max", "n", 0, "stop after this many records (0: never)")
+	cmd.Flags().BoolVarP(&c.exitAtEnd, "exit-at-end", "e", false, "stop at the current end offsets")
+	cmd.Flags().StringVarP(&c.group, "group", "g", "", "read as a member of this consumer group, and commit offsets")
 	cmd.Flags().StringVar(&c.share, "share", "", "take records as a member of this share group, and acknowledge each that was printed")
-	cmd.Flags().Int32VarP(&c.partition, "partition", "p", -1, "only this partition")
-	cmd.Flags().StringVarP(&c.format, "format", "f", "%v%n", "what to print of a record, or json")
+	cmd.Flags().Int32VarP(&c.partition, "partition", "p", -1, "read only this partition")
+	cmd.Flags().StringVarP(&c.format, "format", "f", "%v%n", "fields to print for each record, or json")
 	cmd.Flags().BoolVar(&c.json, "json", false, "the same as --format json")
-	cmd.Flags().BoolVar(&c.committed, "read-committed", false, "leave out what open and aborted transactions wrote")
+	cmd.Flags().BoolVar(&c.committed, "read-committed", false, "skip the records of open and aborted transactions (isolation.level=read_committed)")
 	return cmd
 }
 
@@ -123,9 +123,9 @@ func (c *consumer) check(flags *pflag.FlagSet) (err error) {
 	case c.share != "":
 		return c.checkShare()
 	case c.group != "" && c.partition >= 0:
-		return usagef("a group decides about partitions itself: leave --partition out")
+		return usagef("the group assigns the partitions: leave --partition out")
 	case c.group != "" && !slices.Contains([]string{"start", "earliest", "end", "latest"}, c.from):
-		return usagef("a group goes on where it was, and else at the start or the end: --from %s is for millrace group reset-offsets", c.from)
+		return usagef("a group continues at its committed offsets, or else at the start or the end: millrace group reset-offsets moves it to %s", c.from)
 	}
 	return nil
 }

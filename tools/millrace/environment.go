@@ -52,7 +52,7 @@ func setFromEnvironment(cmd *cobra.Command) error {
 			return
 		}
 		if setErr := cmd.Flags().Set(f.Name, value); setErr != nil {
-			err = usagef("%s=%q: %w", name[0], value, plainly(setErr))
+			err = usagef("%s=%q: %w", name[0], value, setErr)
 			if strings.Contains(value, "://") {
 				// Kubernetes sets <SERVICE>_PORT=tcp://... in every container of the namespace.
 				err = usagef("%s=%q is not a value for --%s: is it Kubernetes' variable for a service named like it? "+

@@ -16,7 +16,7 @@ import (
 )
 
 func newGroupCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "group", GroupID: groupClient, Short: "List, describe, rewind and delete consumer groups", RunE: needSubcommand}
+	cmd := &cobra.Command{Use: "group", GroupID: groupClient, Short: "List, describe and delete consumer groups, and reset their offsets", RunE: needSubcommand}
 	o := new(clientOptions).register(cmd)
 	cmd.AddCommand(newGroupList(o), newGroupDescribe(o), newGroupReset(o), newGroupDelete(o))
 	return cmd

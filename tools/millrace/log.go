@@ -27,12 +27,12 @@ const logProgressDelay = time.Second
 // newLogCommand returns the commands for the data directory of a stopped broker.
 func newLogCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "log", GroupID: groupMachine, Short: "Print, check and repair the log of a stopped broker", RunE: needSubcommand,
-		Long: `Print, check and repair what is in a data directory. The broker must be stopped. Only "repair --accept-loss"
-writes anything. What the files hold is described in docs/internals/storage-format.md.`,
+		Use: "log", GroupID: groupMachine, Short: "Dump, check and repair the data directory of a stopped broker", RunE: needSubcommand,
+		Long: `Dump, check and repair a data directory. The broker must be stopped. Only "repair --accept-loss" writes anything.
+docs/internals/storage-format.md describes the files.`,
 	}
 	var dir string
-	cmd.PersistentFlags().StringVar(&dir, "data-dir", defaultDataDir, "directory of the data")
+	cmd.PersistentFlags().StringVar(&dir, "data-dir", defaultDataDir, "data directory")
 	withEnvironment(cmd.PersistentFlags())
 	cmd.AddCommand(newLogDump(&dir), newLogCheck(&dir), newLogRepair(&dir))
 	return cmd
@@ -41,9 +41,9 @@ writes anything. What the files hold is described in docs/internals/storage-form
 func newLogDump(dir *string) *cobra.Command {
 	o := offline.DumpOptions{Partition: -1}
 	cmd := &cobra.Command{
-		Use: "dump", Short: "Print checkpoint, segments and write-ahead log", Args: noArgs,
-		Long: `Print what is in the data directory: identity, checkpoints with the state of each log, segments, write-ahead log files. With
---topic also the batches of its segments, with --records every record, with --wal every commit of the write-ahead log.`,
+		Use: "dump", Short: "Print the checkpoints, segments and WAL", Args: noArgs,
+		Long: `Print the identity of the data directory, the checkpoints with the state of each partition log, the segments and the WAL files.
+--topic adds the batches of a topic, --records adds every record, and --wal adds every commit of the WAL.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return logError(offline.Dump(cmd.OutOrStdout(), nil, *dir, o))
 		},
@@ -52,10 +52,10 @@ func newLogDump(dir *string) *cobra.Command {
 	f.SortFlags = false
 	f.StringVar(&o.Topic, "topic", "", "only this topic, with its batches")
 	f.Int32Var(&o.Partition, "partition", -1, "only this partition (-1: all)")
-	f.Int64Var(&o.From, "from", 0, "leave out what is below this `offset`")
+	f.Int64Var(&o.From, "from", 0, "skip batches below this `offset`")
 	f.BoolVar(&o.Records, "records", false, "print keys and values of the records")
-	f.BoolVar(&o.WAL, "wal", false, "print the commits of the write-ahead log")
-	f.BoolVar(&o.JSON, "json", false, "print JSON, one object a line")
+	f.BoolVar(&o.WAL, "wal", false, "print the commits of the WAL")
+	f.BoolVar(&o.JSON, "json", false, "print JSON, one object per line")
 	return cmd
 }
 
@@ -63,10 +63,10 @@ func newLogCheck(dir *string) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use: "check", Short: "Verify every checksum and invariant", Args: noArgs,
-		Long: `Read everything in the data directory and verify every checksum and invariant. Each broken one is printed with
-file and position. Remains of a crash that the next start removes are printed as notes.
+		Long: `Read the whole data directory and verify every checksum and invariant. Each violation is printed with its file and position.
+Leftovers of a crash, which the next start removes, are printed as notes. Progress goes to standard error.
 
-It exits with 0 if nothing is broken, 1 if something is, 2 if the check could not run.`,
+The exit code is 0 if nothing is corrupt, 1 if something is, and 2 if the check could not run.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			m := meter.New(cmd.ErrOrStderr(), logProgressDelay)
 			r, err := offline.CheckWithProgress(nil, *dir, m.Update)
@@ -121,18 +121,17 @@ func newLogRepair(dir *string) *cobra.Command {
 	var accept, onlyCopy, asJSON bool
 	var nodeID int32
 	cmd := &cobra.Command{
-		Use: "repair", Short: "Bring a damaged directory back to service, without what is lost", Args: noArgs,
-		Long: `Bring a damaged directory back to service. Without --accept-loss nothing is changed, and it only says what would be done
-and lost. It can be interrupted and run again.
+		Use: "repair", Short: "Repair a damaged data directory by removing corrupt records", Args: noArgs,
+		Long: `Repair a damaged data directory. Without --accept-loss the command changes nothing, and prints what it would do and which
+records would be lost. It can be interrupted and run again.
 
-Damaged batches are cut out of their segments; everything before and behind them stays at its offsets, and consumers skip
-what is gone. Where the write-ahead log is damaged, a log ends at the last offset that can be proved. What is taken out of
-use is moved to the folder set-aside of the data directory: delete that when you do not need it any more. A damaged segment is
-written again, and needs its size in free space.
+Corrupt batches are removed from their segments. All other records keep their offsets, and consumers skip the gap. If the WAL is
+corrupt, a partition log is truncated to the last offset that can be verified. Replaced files are moved to the folder set-aside in
+the data directory, which you can delete afterwards. Rewriting a segment needs as much free space as the segment has.
 
-A partition with other replicas ends where it is damaged, and fetches the rest from them. If they are lost for good, or have
-less, add --only-copy: it keeps everything behind the damage here, too. In a cluster the node leaves the ISR of repaired
-partitions. One without another in-sync replica has no leader until "millrace topic elect-leader TOPIC --unclean".`,
+A partition with other replicas is truncated at the corruption, and fetches the rest from the leader. If the other replicas are
+lost or have fewer records, --only-copy keeps the records after the corruption. In a cluster the node leaves the ISR of repaired
+partitions. A partition without another in-sync replica has no leader until "millrace topic elect-leader TOPIC --unclean".`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			bar := meter.New(cmd.ErrOrStderr(), logProgressDelay)
 			var mu sync.Mutex // the engine warns from goroutines of its own, while no progress is reported
@@ -170,7 +169,7 @@ partitions. One without another in-sync replica has no leader until "millrace to
 	}
 	cmd.Flags().BoolVar(&accept, "accept-loss", false, "make the repair: records that cannot be verified are lost")
 	cmd.Flags().BoolVar(&onlyCopy, "only-copy", false, "no other replica has the records after the damage: keep them")
-	cmd.Flags().Int32Var(&nodeID, "node-id", -1, "number of the node, if the directory no longer has it")
+	cmd.Flags().Int32Var(&nodeID, "node-id", -1, "node id, if the directory has lost it")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }

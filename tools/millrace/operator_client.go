@@ -27,7 +27,7 @@ type operatorClient struct {
 func (o *operatorClient) register(cmd *cobra.Command) *operatorClient {
 	o.clientOptions.register(cmd)
 	fs := pflag.NewFlagSet("operator", pflag.ContinueOnError)
-	fs.StringVar(&o.dataDir, "data-dir", "", "data directory of a broker on this machine: it is asked over its "+admin.SocketName+", without a login (default: where brokers usually have it; with --bootstrap-servers or --command-config none)")
+	fs.StringVar(&o.dataDir, "data-dir", "", "data directory of a broker on this machine: the command uses its "+admin.SocketName+" without authentication (default: the usual directories, unless --bootstrap-servers or --command-config is given)")
 	o.set.AddFlagSet(withEnvironment(fs))
 	cmd.PersistentFlags().AddFlagSet(fs)
 	return o
@@ -45,7 +45,7 @@ func (o *operatorClient) request(ctx context.Context, f func(context.Context, km
 	}
 	dir, err := findBroker(ctx, o.dataDir)
 	if errors.Is(err, errNoBrokerHere) { // and not whatever answers at the usual port, which would get the password of a new user
-		return fmt.Errorf("%w; --bootstrap-servers and --command-config ask a broker elsewhere", err)
+		return fmt.Errorf("%w; --bootstrap-servers and --command-config connect to a broker elsewhere", err)
 	}
 	if err != nil {
 		return err
@@ -85,7 +85,7 @@ func dial(ctx context.Context, dir string) error {
 	case err == nil:
 		return conn.Close()
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%s: only the broker's user and root may use it (sudo), or log in with --command-config: %w", filepath.Join(dir, admin.SocketName), fs.ErrPermission)
+		return fmt.Errorf("%s: only the broker's user and root may use it (sudo), or authenticate with --command-config: %w", filepath.Join(dir, admin.SocketName), fs.ErrPermission)
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("%w: none runs on the data directory %s", errNoBrokerHere, dir)
 	default:

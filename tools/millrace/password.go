@@ -22,7 +22,7 @@ type passwordChoice struct {
 }
 
 func (p *passwordChoice) register(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&p.from, "password-file", "", "`file` with the password, whose last line end does not count (-: the input). Default: one is made up")
+	cmd.Flags().StringVar(&p.from, "password-file", "", "`file` with the password, without its final newline (-: standard input; default: a random password)")
 	p.files.register(cmd)
 }
 
@@ -49,16 +49,16 @@ func (p *passwordChoice) give(ctx context.Context, cmd *cobra.Command, r kmsg.Re
 	}
 	if len(files) > 0 {
 		if err = writeClientFiles(files); err == nil {
-			fmt.Fprintf(cmd.ErrOrStderr(), "%s can log in with the settings in %s\n", user, p.files.names())
+			fmt.Fprintf(cmd.ErrOrStderr(), "%s can authenticate with the settings in %s\n", user, p.files.names())
 			return nil
 		}
 		fmt.Fprintf(cmd.ErrOrStderr(), "the file was not written: %v\n", err)
 	}
 	if !madeUp {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%s can log in\n", user)
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s can authenticate\n", user)
 		return nil
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "%s can log in with this password, which is not shown again:\n", user)
+	fmt.Fprintf(cmd.ErrOrStderr(), "%s can authenticate with this password, which is not shown again:\n", user)
 	_, err = fmt.Fprintln(cmd.OutOrStdout(), password)
 	return err
 }
@@ -99,7 +99,7 @@ func readPassword(stdin io.Reader, from string) (string, error) {
 	case strings.HasPrefix(password, markUTF16LE), strings.HasPrefix(password, markUTF16BE):
 		return "", usagef("--password-file %s: it is text in UTF-16: save it as UTF-8", from)
 	case password == "":
-		return "", usagef("--password-file %s: it holds no password", from)
+		return "", usagef("--password-file %s: the file is empty", from)
 	case len(text) > passwordBytesMax, strings.ContainsAny(password, "\r\n"):
 		return "", usagef("--password-file %s: a password is one line of at most %d bytes", from, passwordBytesMax)
 	}

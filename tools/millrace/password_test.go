@@ -11,7 +11,7 @@ func TestPasswordFilesAsEditorsSaveThem(t *testing.T) {
 	if got, err := readPassword(strings.NewReader("\ufeffpässwörd\r\n"), "-"); err != nil || got != "pässwörd" {
 		t.Errorf("with a byte order mark: %q, %v", got, err)
 	}
-	for text, want := range map[string]string{"\ufeff\n": "no password", "\xff\xfep\x00w\x00": "UTF-16", "\xfe\xff\x00p\x00w": "UTF-16"} {
+	for text, want := range map[string]string{"\ufeff\n": "is empty", "\xff\xfep\x00w\x00": "UTF-16", "\xfe\xff\x00p\x00w": "UTF-16"} {
 		if _, err := readPassword(strings.NewReader(text), "-"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", text, err)
 		}

@@ -147,10 +147,10 @@ func (r *ranges) check(notices io.Writer) error {
 		notef(notices, "%s %s is in the future (%s)", t.flag, t.text, units.FormatTime(t.time))
 	}
 	if len(r.beyond) > 0 {
-		notef(notices, "%s %s is beyond the end of %s: the end is taken", t.flag, t.text, describePlaces(r.beyond, r.ends))
+		notef(notices, "%s %s is beyond the end of %s: the end is used instead", t.flag, t.text, describePlaces(r.beyond, r.ends))
 	}
 	if len(r.deleted) > 0 {
-		notef(notices, "%s %s is before the start of %s: the start is taken", t.flag, t.text, describePlaces(r.deleted, r.starts))
+		notef(notices, "%s %s is before the start of %s: the start is used instead", t.flag, t.text, describePlaces(r.deleted, r.starts))
 	}
 	return nil
 }

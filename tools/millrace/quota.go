@@ -17,12 +17,12 @@ import (
 
 func newQuotaCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "quota", GroupID: groupSecurity, Short: "Limit what users, client ids and addresses may use, and show who is throttled", RunE: needSubcommand,
-		Long: `Limit what users, client ids and addresses may use, and show who is throttled.
+		Use: "quota", GroupID: groupSecurity, Short: "Set, list and delete client quotas, and show throttled clients", RunE: needSubcommand,
+		Long: `Set, list and delete client quotas, and show throttled clients.
 
-A quota is for a user, for a client id, for one client id of a user, or for an ip; or for each of them that has none of its own (--default-user
-and so on). Of the quotas for users and client ids the one that says most of the user counts: user and client id, user, default user, client id.
-It holds for each broker by itself. Clients above it are told to wait, and the broker does not read them until then.`,
+A quota applies to a user, a client id, a client id of one user, or an IP address. A default quota (--default-user and so on) applies to
+each one that has no quota of its own. The most specific quota wins: user and client id, user, default user, client id. Each broker
+enforces a quota separately. It sends a throttle time to a client that exceeds it, and reads no requests of that client for that long.`,
 	}
 	cmd.AddCommand(newQuotaSet(), newQuotaList(), newQuotaDelete(), newQuotaThrottled())
 	return cmd
@@ -36,9 +36,9 @@ type quotaEntity struct {
 
 // quotaTypes are the types of an entity's parts, in the order of the flags.
 var quotaTypes = [3]struct{ name, one, what string }{
-	{quota.TypeUser, "user", "user, as the broker's log names it; without logins all are ANONYMOUS"},
+	{quota.TypeUser, "user", "user principal; unauthenticated clients are ANONYMOUS"},
 	{quota.TypeClientID, "client id", "client id, which clients choose themselves (client.id)"},
-	{quota.TypeIP, "address", "address that clients connect from"},
+	{quota.TypeIP, "address", "IP address that clients connect from"},
 }
 
 func (e *quotaEntity) register(cmd *cobra.Command) {
@@ -78,7 +78,7 @@ func (e *quotaEntity) String() string {
 
 func (e *quotaEntity) check() error {
 	if e.String() == "" {
-		return usagef("say whom the quota is for: --user, --client-id, both, or --ip")
+		return usagef("the quota needs an entity: write --user, --client-id, both, or --ip")
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (l *quotaLimit) Set(text string) error {
 		l.value = float64(rate)
 	default:
 		if l.value, err = strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64); err != nil || math.IsNaN(l.value) {
-			return fmt.Errorf("%q is no number: write 50, or none", text)
+			return fmt.Errorf("%q is not a number: write 50, or none", text)
 		}
 	}
 	return l.kind.Check(l.value)
@@ -134,18 +134,18 @@ func (l *quotaLimit) Set(text string) error {
 
 // quotaFlags are the names of the limits, which are also the heads of their columns.
 var quotaFlags = [...]struct{ name, what string }{
-	quota.Produce:     {"produce", "bytes a second that may be produced"},
-	quota.Fetch:       {"consume", "bytes a second that may be consumed"},
-	quota.RequestTime: {"request-time", "time that requests may take, in percent of one thread"},
-	quota.Mutations:   {"mutations", "partitions that may be created and deleted a second"},
-	quota.Connections: {"connections", "connections that an address may open a second"},
+	quota.Produce:     {"produce", "bytes per second that may be produced (producer_byte_rate)"},
+	quota.Fetch:       {"consume", "bytes per second that may be fetched (consumer_byte_rate)"},
+	quota.RequestTime: {"request-time", "request handling time, in percent of one thread (request_percentage)"},
+	quota.Mutations:   {"mutations", "partitions that may be created or deleted per second (controller_mutation_rate)"},
+	quota.Connections: {"connections", "connections that an IP address may open per second (connection_creation_rate)"},
 }
 
 func newQuotaSet() *cobra.Command {
 	var e quotaEntity
 	var limits [len(quotaFlags)]quotaLimit
 	cmd := &cobra.Command{
-		Use: "set", Short: "Give a user, client id or address a quota", Args: noArgs,
+		Use: "set", Short: "Set quotas of a user, client id or IP address", Args: noArgs,
 		Example: `  millrace quota set --user alice --produce 10MB
   millrace quota set --user alice --client-id reports --consume 1MB --request-time 20
   millrace quota set --default-user --produce 50MB --mutations 10
@@ -173,7 +173,7 @@ func newQuotaSet() *cobra.Command {
 			}
 		}
 		if len(ops) == 0 {
-			return usagef("say how much: --produce, --consume, --request-time, --mutations, or --connections for an ip")
+			return usagef("no limit is given: write --produce, --consume, --request-time, --mutations, or --connections for an ip")
 		}
 		return o.request(cmd.Context(), func(ctx context.Context, r kmsg.Requestor) error {
 			if err := alterQuota(ctx, r, &e, ops); err != nil {
@@ -234,7 +234,7 @@ func wordsOf(message *string) string {
 func newQuotaDelete() *cobra.Command {
 	var e quotaEntity
 	cmd := &cobra.Command{
-		Use: "delete", Aliases: []string{"rm"}, Short: "Take all limits of a user, client id or address away", Args: noArgs,
+		Use: "delete", Aliases: []string{"rm"}, Short: "Delete all quotas of a user, client id or IP address", Args: noArgs,
 		Example: "  millrace quota delete --user alice\n  millrace quota delete --default-user",
 	}
 	o := new(operatorClient).register(cmd)
@@ -272,7 +272,7 @@ func newQuotaDelete() *cobra.Command {
 func newQuotaList() *cobra.Command {
 	var e quotaEntity
 	var asJSON bool
-	cmd := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List quotas, all or those of a user, client id or address", Args: noArgs}
+	cmd := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List all quotas, or those of a user, client id or IP address", Args: noArgs}
 	o := new(operatorClient).register(cmd)
 	e.register(cmd)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")

@@ -25,11 +25,11 @@ func TestQuotaCommands(t *testing.T) {
 		t.Errorf("list as JSON:\n%s", out)
 	}
 	for command, words := range map[string]string{
-		"set --produce 10MB":                      "say whom",
-		"set --user alice":                        "say how much",
+		"set --produce 10MB":                      "needs an entity",
+		"set --user alice":                        "no limit is given",
 		"set --user alice --produce much":         "bytes per second",
 		"set --user alice --produce 0":            "must be greater than 0",
-		"set --user alice --request-time x":       "no number",
+		"set --user alice --request-time x":       "not a number",
 		"set --user a --default-user --produce 1": "default-user",
 		"delete --user alicia":                    "user alicia has no quota",
 	} {

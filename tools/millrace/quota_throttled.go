@@ -34,9 +34,9 @@ func newQuotaThrottled() *cobra.Command {
 	var asJSON bool
 	timeout := seconds(defaultClientTimeout)
 	cmd := &cobra.Command{
-		Use: "throttled", Short: "Show who has to wait now because of a quota", Args: noArgs,
-		Long: `Show who has to wait now because of a quota. Each broker slows its clients by itself: name the admin addresses of all of them. Of many
-clients each broker names those that wait longest.`,
+		Use: "throttled", Short: "Show the clients that are being throttled", Args: noArgs,
+		Long: `Show the clients that are being throttled. Each broker throttles separately, so pass the admin addresses of all brokers. If many
+clients are throttled, a broker reports those with the longest throttle times.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), time.Duration(timeout))
 			defer cancel()
@@ -53,7 +53,7 @@ clients each broker names those that wait longest.`,
 			case len(all) == 0 && err != nil:
 				return err
 			case len(all) == 0 && !asJSON:
-				fmt.Fprintln(cmd.ErrOrStderr(), "nobody has to wait")
+				fmt.Fprintln(cmd.ErrOrStderr(), "no client is throttled")
 				return nil
 			}
 			return errors.Join(err, t.write(cmd.OutOrStdout(), asJSON))
@@ -61,8 +61,8 @@ clients each broker names those that wait longest.`,
 	}
 	o.set = pflag.NewFlagSet("throttled", pflag.ContinueOnError)
 	o.set.StringSliceVar(&o.addrs, "admin-addr", []string{defaultAdminAddr}, "admin addresses of the brokers, separated by commas; all are asked (node N of a local cluster: 9643+N)")
-	o.set.StringVar(&o.dataDir, "data-dir", "", "data directory of a broker on this machine, to ask over its "+admin.SocketName+" (default: where brokers usually have it, if no --admin-addr is given or answers)")
-	o.set.Var(&timeout, "timeout", "how long the answers may take")
+	o.set.StringVar(&o.dataDir, "data-dir", "", "data directory of a broker on this machine, to ask over its "+admin.SocketName+" (default: the usual directories, if no --admin-addr is given or responds)")
+	o.set.Var(&timeout, "timeout", "how long to wait for the responses")
 	cmd.Flags().AddFlagSet(withEnvironment(o.set))
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd

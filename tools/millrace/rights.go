@@ -188,11 +188,11 @@ func explainRight(cmd *cobra.Command, args []string, needed []neededRight, err e
 	if group := groupsOf(cmd, args, needed); kind == kmsg.ACLResourceTypeTopic && r.operation == kmsg.ACLOperationRead && len(names) > 0 && group != "" {
 		flags = "--consume " + quoted(strings.Join(names, ",")) + " --group " + group
 	}
-	who, user := "this login", "USER"
+	who, user := "this principal", "USER"
 	if name := loginOf(cmd); name != "" {
 		who, user = name, quoted(name)
 	}
-	return &missingRight{code, fmt.Sprintf("%s lacks the right %s on %s (%s); this gives it: millrace acl allow %s %s", who, r.operation, what, code.Message, user, flags)}
+	return &missingRight{code, fmt.Sprintf("%s lacks the permission %s on %s (%s); this command grants it: millrace acl allow %s %s", who, r.operation, what, code.Message, user, flags)}
 }
 
 // groupsOf returns the groups that a command is about, for a shell.

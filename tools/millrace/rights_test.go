@@ -46,15 +46,15 @@ func TestRefusalsInWords(t *testing.T) {
 		err           error
 		want          string
 	}{
-		{"produce orders", "", topic, "ANONYMOUS lacks the right WRITE on topic orders (TOPIC_AUTHORIZATION_FAILED); this gives it: millrace acl allow ANONYMOUS --produce orders"},
-		{"produce orders", scram, topic, "admin lacks the right WRITE on topic orders (TOPIC_AUTHORIZATION_FAILED); this gives it: millrace acl allow admin --produce orders"},
-		{"produce orders", certificate, topic, "CN=billing lacks the right WRITE on topic orders (TOPIC_AUTHORIZATION_FAILED); this gives it: millrace acl allow CN=billing --produce orders"},
-		{"produce orders", token, topic, "this login lacks the right WRITE on topic orders (TOPIC_AUTHORIZATION_FAILED); this gives it: millrace acl allow USER --produce orders"},
-		{"consume a b", scram, fmt.Errorf("b:2: %w", topic), "admin lacks the right READ on topic b (TOPIC_AUTHORIZATION_FAILED); this gives it: millrace acl allow admin --topic b --operation read"},
-		{"group delete team:7", scram, fmt.Errorf("team:7: %w", group), "admin lacks the right DELETE on group team:7 (GROUP_AUTHORIZATION_FAILED); this gives it: millrace acl allow admin --group team:7 --operation delete"},
-		{"group describe it's", scram, group, `admin lacks the right DESCRIBE on group it's (GROUP_AUTHORIZATION_FAILED); this gives it: millrace acl allow admin --group 'it'\''s' --operation describe`},
-		{"group describe team", scram, fmt.Errorf("orders:0: %w", topic), "admin lacks the right DESCRIBE on topic orders (TOPIC_AUTHORIZATION_FAILED); this gives it: millrace acl allow admin --topic orders --operation describe"},
-		{"group describe team", scram, topic, "admin lacks the right DESCRIBE on a topic (TOPIC_AUTHORIZATION_FAILED); this gives it: millrace acl allow admin --topic NAME --operation describe"},
+		{"produce orders", "", topic, "ANONYMOUS lacks the permission WRITE on topic orders (TOPIC_AUTHORIZATION_FAILED); this command grants it: millrace acl allow ANONYMOUS --produce orders"},
+		{"produce orders", scram, topic, "admin lacks the permission WRITE on topic orders (TOPIC_AUTHORIZATION_FAILED); this command grants it: millrace acl allow admin --produce orders"},
+		{"produce orders", certificate, topic, "CN=billing lacks the permission WRITE on topic orders (TOPIC_AUTHORIZATION_FAILED); this command grants it: millrace acl allow CN=billing --produce orders"},
+		{"produce orders", token, topic, "this principal lacks the permission WRITE on topic orders (TOPIC_AUTHORIZATION_FAILED); this command grants it: millrace acl allow USER --produce orders"},
+		{"consume a b", scram, fmt.Errorf("b:2: %w", topic), "admin lacks the permission READ on topic b (TOPIC_AUTHORIZATION_FAILED); this command grants it: millrace acl allow admin --topic b --operation read"},
+		{"group delete team:7", scram, fmt.Errorf("team:7: %w", group), "admin lacks the permission DELETE on group team:7 (GROUP_AUTHORIZATION_FAILED); this command grants it: millrace acl allow admin --group team:7 --operation delete"},
+		{"group describe it's", scram, group, `admin lacks the permission DESCRIBE on group it's (GROUP_AUTHORIZATION_FAILED); this command grants it: millrace acl allow admin --group 'it'\''s' --operation describe`},
+		{"group describe team", scram, fmt.Errorf("orders:0: %w", topic), "admin lacks the permission DESCRIBE on topic orders (TOPIC_AUTHORIZATION_FAILED); this command grants it: millrace acl allow admin --topic orders --operation describe"},
+		{"group describe team", scram, topic, "admin lacks the permission DESCRIBE on a topic (TOPIC_AUTHORIZATION_FAILED); this command grants it: millrace acl allow admin --topic NAME --operation describe"},
 		{"produce orders", scram, kerr.NotController, kerr.NotController.Error()},
 		{"produce orders", scram, errors.New("cut off"), "cut off"},
 	} {

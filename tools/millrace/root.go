@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -45,7 +44,7 @@ The shell can complete commands, topics and groups: source <(millrace completion
 		&cobra.Group{ID: groupServer, Title: "Server:"},
 		&cobra.Group{ID: groupClient, Title: "Clients (any Kafka-compatible broker):"},
 		&cobra.Group{ID: groupCluster, Title: "Cluster (over a node's admin address):"},
-		&cobra.Group{ID: groupSecurity, Title: "Users and rights (over a broker's socket, or as a client):"},
+		&cobra.Group{ID: groupSecurity, Title: "Users, ACLs and quotas (over a broker's socket, or as a client):"},
 		&cobra.Group{ID: groupMachine, Title: "This machine and its data:"},
 	)
 	root.AddCommand(
@@ -87,7 +86,7 @@ The shell can complete commands, topics and groups: source <(millrace completion
 func refuseStrayFlags(root, cmd *cobra.Command) (err error) {
 	root.Flags().Visit(func(f *pflag.Flag) {
 		if err == nil && cmd.Flags().Lookup(f.Name) != f {
-			err = usagef("--%s before a command is for the server; what %q takes stands behind it", f.Name, cmd.CommandPath())
+			err = usagef("--%s before a command is for the server; the flags of %q go after the command", f.Name, cmd.CommandPath())
 		}
 	})
 	return err
@@ -110,22 +109,10 @@ func flagError(cmd *cobra.Command, err error) error {
 			return usagef("%w; did you mean --%s?", err, near)
 		}
 	}
-	return &usageError{plainly(err)}
-}
-
-// plainly says in words what Go's functions for numbers say about a flag's value: "strconv.ParseInt: parsing ...".
-func plainly(err error) error {
-	flag, reason, ours := strings.Cut(err.Error(), ": strconv.Parse")
-	switch {
-	case !ours:
-		return err
-	case strings.HasSuffix(reason, "value out of range"):
-		return fmt.Errorf("%s: that is too much", flag)
-	case strings.HasPrefix(reason, "Bool"):
-		return fmt.Errorf("%s: write true or false", flag)
-	default:
-		return fmt.Errorf("%s: that is no number", flag)
+	if flag, _, isList := strings.Cut(err.Error(), ": strconv.ParseInt"); isList { // pflag words this only for single numbers
+		return usagef("%s: must be integers separated by commas", flag)
 	}
+	return &usageError{err}
 }
 
 // rootArgs turns an unknown subcommand into a usage error that names the nearest known one.

@@ -83,7 +83,7 @@ func TestUsersAndRightsAreGivenOverTheSocket(t *testing.T) {
 	if again := run("user", "password", "alice"); again == first || !password.MatchString(again) {
 		t.Errorf("the new password is %q after %q", again, first)
 	}
-	if out, errs, err := try("secret\n", "user", "add", "bob", "--password-file", "-"); err != nil || out != "" || !strings.Contains(errs, "bob can log in") {
+	if out, errs, err := try("secret\n", "user", "add", "bob", "--password-file", "-"); err != nil || out != "" || !strings.Contains(errs, "bob can authenticate") {
 		t.Errorf("a given password: %v, printed %q and %q", err, out, errs)
 	}
 	var users []map[string]any
@@ -96,8 +96,8 @@ func TestUsersAndRightsAreGivenOverTheSocket(t *testing.T) {
 	run("acl", "allow", "alice", "--consume", "logs-*", "--group", "billing", "--host", "10.0.0.1")
 	run("acl", "deny", "alice", "--topic", "logs-secret")
 	run("acl", "check", "alice", "--produce", "orders")
-	refused("6 of 6: no", "acl", "check", "alice", "--produce", "payments", "--consume", "x", "--group", "y")
-	refused("2 of 3: no", "acl", "check", "alice", "--consume", "logs-secret", "--group", "billing", "--host", "10.0.0.1")
+	refused("6 of 6 operations are denied", "acl", "check", "alice", "--produce", "payments", "--consume", "x", "--group", "y")
+	refused("2 of 3 operations are denied", "acl", "check", "alice", "--consume", "logs-secret", "--group", "billing", "--host", "10.0.0.1")
 	run("acl", "check", "alice", "--consume", "logs-web", "--group", "billing", "--host", "10.0.0.1")
 	run("acl", "check", "admin", "--produce", "anything")
 	all := run("acl", "check", "alice", "--host", "10.0.0.1")
@@ -109,7 +109,7 @@ func TestUsersAndRightsAreGivenOverTheSocket(t *testing.T) {
 	if out := run("acl", "delete", "alice", "--produce", "orders"); strings.Count(out, "orders") != 3 {
 		t.Errorf("deleted\n%s", out)
 	}
-	refused("no rule is like that", "acl", "delete", "alice", "--produce", "orders")
+	refused("no ACL matches", "acl", "delete", "alice", "--produce", "orders")
 	run("acl", "delete", "alice", "--all")
 	if out := run("acl", "list"); strings.Contains(out, "alice") {
 		t.Errorf("left:\n%s", out)
@@ -120,7 +120,7 @@ func TestUsersAndRightsAreGivenOverTheSocket(t *testing.T) {
 	if _, _, err := (shell{t, "localhost:1"}).try("", "user", "disconnect", "bob"); !isUsage(err) || !strings.Contains(err.Error(), "on the machine of any broker") {
 		t.Errorf("a broker elsewhere: %v", err)
 	}
-	if out, errs, err := try("", "quota", "throttled"); err != nil || out != "" || !strings.Contains(errs, "nobody has to wait") {
+	if out, errs, err := try("", "quota", "throttled"); err != nil || out != "" || !strings.Contains(errs, "no client is throttled") {
 		t.Errorf("throttled clients over the socket: %v, %s%s", err, out, errs)
 	}
 	if out := run("user", "delete", "alice", "bob"); out != "deleted alice\ndeleted bob\n" {

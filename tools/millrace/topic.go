@@ -55,7 +55,7 @@ func newTopicCreate(o *clientOptions) *cobra.Command {
 	cmd.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions (-1: the broker's default)")
 	cmd.Flags().Int16VarP(&replicas, "replication-factor", "r", -1, "number of replicas (-1: the broker's default)")
 	cmd.Flags().StringArrayVar(&settings, "config", nil, "topic setting `key=value`, such as retention.ms=7d or retention.bytes=1GB; may be repeated")
-	cmd.Flags().BoolVar(&ifNotExists, "if-not-exists", false, "an existing topic is no error")
+	cmd.Flags().BoolVar(&ifNotExists, "if-not-exists", false, "do not fail if the topic exists")
 	return cmd
 }
 
@@ -80,7 +80,7 @@ func newTopicList(o *clientOptions) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&internal, "internal", false, "also the broker's own topics")
+	cmd.Flags().BoolVar(&internal, "internal", false, "include internal topics")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
@@ -91,7 +91,7 @@ func newTopicAddPartitions(o *clientOptions) *cobra.Command {
 		Use: "add-partitions TOPIC...", Short: "Raise the number of partitions", Args: atLeast(1),
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			if total <= 0 {
-				return usagef("say how many there should be: --partitions N")
+				return usagef("--partitions N is missing: write the new total number of partitions")
 			}
 			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
 				done, err := admin.UpdatePartitions(ctx, total, topics...)
@@ -102,7 +102,7 @@ func newTopicAddPartitions(o *clientOptions) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().IntVarP(&total, "partitions", "p", 0, "number of partitions afterwards")
+	cmd.Flags().IntVarP(&total, "partitions", "p", 0, "new total number of partitions")
 	return cmd
 }
 

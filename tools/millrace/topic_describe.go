@@ -16,9 +16,9 @@ func newTopicDescribe(o *clientOptions) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use: "describe TOPIC...", Short: "Show the partitions of topics: leader, replicas, offsets, size", Args: atLeast(1),
-		Long: `Show the partitions of topics. ISR are the replicas that are in sync: a record is acknowledged with acks=all once all
-of them have it. ELR are those that left the ISR when it was at its least and hold everything acknowledged all the same: one of
-them may lead. OFFLINE replicas are on nodes that cannot be reached. EPOCH counts the leaders. A leader of -1 is none.`,
+		Long: `Show the partitions of topics. ISR lists the in-sync replicas, all of which have a record before it is acknowledged with
+acks=all. ELR lists the eligible leader replicas: they left the ISR while it was below min.insync.replicas, and still have every
+acknowledged record. OFFLINE lists the replicas on unreachable nodes. EPOCH is the leader epoch. LEADER is -1 if there is no leader.`,
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			return o.client(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
 				admin := kadm.NewClient(client)

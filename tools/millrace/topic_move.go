@@ -123,7 +123,7 @@ func parseReplicas(text string) (map[int32][]int32, error) {
 		for node := range strings.SplitSeq(list, ",") {
 			id, err := strconv.ParseInt(strings.TrimSpace(node), 10, 32)
 			if err != nil || id < 0 {
-				return nil, usagef("--replicas: %q of partition %d is no node", node, partition)
+				return nil, usagef("--replicas: %q of partition %d is not a node id", node, partition)
 			}
 			if slices.Contains(wanted[int32(partition)], int32(id)) {
 				return nil, usagef("--replicas names node %d twice for partition %d", id, partition)
@@ -165,11 +165,11 @@ func newTopicElectLeader(o *clientOptions) *cobra.Command {
 	var unclean bool
 	var partitions []int32
 	cmd := &cobra.Command{
-		Use: "elect-leader TOPIC", Short: "Give partitions their preferred leader, or any at all", Args: exactly(1),
-		Long: `Give the partitions of a topic their preferred leader, the first of their replicas, if it is in sync.
+		Use: "elect-leader TOPIC", Short: "Run a preferred or an unclean leader election", Args: exactly(1),
+		Long: `Elect the preferred leader, which is the first replica, for each partition of a topic in which that replica is in sync.
 
---unclean elects a leader for partitions that have none and no replica that is known to hold everything: what only the
-missing ones hold is LOST, also if it was acknowledged. Bring one of those back if you can.`,
+--unclean elects an out-of-sync replica for partitions that have no leader. Records that only the unavailable replicas have
+are LOST, even if they were acknowledged. Restart one of those replicas instead if you can.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			topic, how := args[0], kadm.ElectPreferredReplica
 			if unclean {
@@ -209,7 +209,7 @@ missing ones hold is LOST, also if it was acknowledged. Bring one of those back 
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&unclean, "unclean", false, "elect whatever replica lives; acknowledged records may be lost")
-	cmd.Flags().Int32SliceVar(&partitions, "partitions", nil, "only these, separated by commas")
+	cmd.Flags().BoolVar(&unclean, "unclean", false, "elect any live replica; acknowledged records may be lost")
+	cmd.Flags().Int32SliceVar(&partitions, "partitions", nil, "only these partitions, separated by commas")
 	return cmd
 }

@@ -44,7 +44,7 @@ func newTopicTrim(o *clientOptions) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&before, "before", "", "delete what stands before this offset or time (2026-01-31T12:00:00Z, @MILLIS, an age like 48h); end: everything")
+	cmd.Flags().StringVar(&before, "before", "", "delete the records before this offset, time ('2026-01-31 12:00 UTC', @MILLIS) or age (7d); end deletes all records")
 	_ = cmd.MarkFlagRequired("before") // fails only if there is no such flag
 	return cmd
 }

@@ -60,7 +60,7 @@ func newTxnDescribe(o *clientOptions) *cobra.Command {
 				err = each(ids, func(id string) error {
 					x, ok := found[id]
 					if !ok {
-						return errors.New("no answer for it")
+						return errors.New("the coordinator's response omits the transactional id")
 					}
 					if x.Err != nil {
 						return x.Err
@@ -97,14 +97,14 @@ func newTxnAbort(o *clientOptions) *cobra.Command {
 	var producer int64
 	cmd := &cobra.Command{
 		Use: "abort [ID]", Short: "Abort the running transaction of a transactional id, or one that hangs in a partition", Args: atMost(1),
-		Long: `Abort the running transaction of a transactional id. Its producer is fenced: the program that has it must start a new one.
+		Long: `Abort the running transaction of a transactional id. Its producer is fenced, so the application must create a new producer.
 
-With --topic, --partition and --producer-id it ends a transaction that hangs in a partition, as "millrace txn find-hanging"
-lists them. No coordinator knows such a transaction any more.`,
+With --topic, --partition and --producer-id the command aborts a hanging transaction, which no coordinator knows any more.
+"millrace txn find-hanging" lists those.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			hanging := cmd.Flags().Changed("producer-id")
 			if hanging == (len(args) == 1) || hanging && topic == "" {
-				return usagef("say which transaction: a transactional id, or --topic, --partition and --producer-id")
+				return usagef("no transaction is selected: write a transactional id, or --topic, --partition and --producer-id")
 			}
 			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
 				if hanging {
@@ -115,8 +115,8 @@ lists them. No coordinator knows such a transaction any more.`,
 		},
 	}
 	cmd.Flags().StringVar(&topic, "topic", "", "topic in which a transaction hangs")
-	cmd.Flags().Int32Var(&partition, "partition", 0, "partition in which it hangs")
-	cmd.Flags().Int64Var(&producer, "producer-id", 0, "its producer")
+	cmd.Flags().Int32Var(&partition, "partition", 0, "partition in which the transaction hangs")
+	cmd.Flags().Int64Var(&producer, "producer-id", 0, "producer id of the hanging transaction")
 	return cmd
 }
 
@@ -191,9 +191,9 @@ func newTxnFindHanging(o *clientOptions) *cobra.Command {
 	var topics []string
 	olderThan := age(20 * time.Minute)
 	cmd := &cobra.Command{
-		Use: "find-hanging", Short: "Find transactions that no coordinator will end", Args: noArgs,
+		Use: "find-hanging", Short: "Find hanging transactions", Args: noArgs,
 		Long: `Find transactions that are open in a partition and that no coordinator will end. Consumers with
-isolation.level=read_committed do not get past them. They can be left behind by unclean elections and lost disks.`,
+isolation.level=read_committed cannot read past them. Unclean elections and lost disks can cause them.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
 				hanging, err := findHanging(ctx, admin, topics, time.Now().Add(-time.Duration(olderThan)))
@@ -210,7 +210,7 @@ isolation.level=read_committed do not get past them. They can be left behind by 
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.Flags().StringSliceVar(&topics, "topic", nil, "topics to look at (default: all)")
-	cmd.Flags().Var(&olderThan, "older-than", "leave out transactions that have written something since; transaction.max.timeout.ms and a few minutes")
+	cmd.Flags().Var(&olderThan, "older-than", "report only transactions whose last record is older; choose a few minutes more than transaction.max.timeout.ms")
 	return cmd
 }
 

@@ -158,7 +158,7 @@ func TestHangingTransactionsAreFoundAndAborted(t *testing.T) {
 func TestAbortNeedsOneTransaction(t *testing.T) {
 	s := newShell(t)
 	for _, args := range [][]string{{}, {"tx", "--producer-id", "1", "--topic", "t"}, {"--producer-id", "1"}} {
-		if _, _, err := s.try("", append([]string{"txn", "abort"}, args...)...); err == nil || !strings.Contains(err.Error(), "say which transaction") {
+		if _, _, err := s.try("", append([]string{"txn", "abort"}, args...)...); err == nil || !strings.Contains(err.Error(), "no transaction is selected") {
 			t.Errorf("%v: %v", args, err)
 		}
 	}

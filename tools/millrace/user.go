@@ -19,11 +19,11 @@ import (
 
 func newUserCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "user", GroupID: groupSecurity, Short: "Add, list, disconnect and delete the users that clients log in as", RunE: needSubcommand,
-		Long: `Add, list, disconnect and delete the users that clients log in as (SCRAM-SHA-256, SCRAM-SHA-512 and PLAIN).
+		Use: "user", GroupID: groupSecurity, Short: "Add, list, disconnect and delete SASL users", RunE: needSubcommand,
+		Long: `Add, list, disconnect and delete the users that clients authenticate as (SCRAM-SHA-256, SCRAM-SHA-512 and PLAIN).
 
-On the machine of a broker these commands need no login: they ask it over admin.sock in its data directory, which only the broker's user and
-root can open. Elsewhere --bootstrap-servers and --command-config say which broker to ask, and as whom.`,
+On a broker's machine these commands need no authentication: they use admin.sock in the data directory, which only the broker's user and
+root can open. Elsewhere, pass --bootstrap-servers and --command-config.`,
 	}
 	o := new(operatorClient).register(cmd)
 	cmd.AddCommand(newUserAdd(o), newUserList(o), newUserPassword(o), newUserDisconnect(o), newUserDelete(o))
@@ -34,8 +34,8 @@ func newUserAdd(o *operatorClient) *cobra.Command {
 	p := new(passwordChoice)
 	cmd := &cobra.Command{
 		Use: "add USER", Short: "Add a user, and print the password", Args: exactly(1),
-		Long: `Add a user. The password is made up and printed, this once: the brokers keep no copy from which it could be read. A new user may do
-nothing until millrace acl allow gives it rights.`,
+		Long: `Add a user. The command generates a password and prints it once; the brokers store only salted hashes. A new user has no
+permissions until millrace acl allow grants some.`,
 		Example: `  millrace user add alice
   millrace user add admin --client-file admin.properties && millrace topic list --command-config admin.properties
   millrace user add bob --librdkafka-file bob.conf && kcat -F bob.conf -L
@@ -61,8 +61,8 @@ func newUserPassword(o *operatorClient) *cobra.Command {
 	p := new(passwordChoice)
 	cmd := &cobra.Command{
 		Use: "password USER", Short: "Give a user a new password, and print it", Args: exactly(1),
-		Long: `Give a user a new password. Clients that are connected stay so, and log in with the new one the next time; millrace user disconnect
-ends their connections.`,
+		Long: `Give a user a new password. Open connections stay open, and new connections need the new password. millrace user disconnect
+closes the open connections.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.request(cmd.Context(), func(ctx context.Context, r kmsg.Requestor) error {
 				if err := mustExist(ctx, r, args[0]); err != nil {
@@ -163,8 +163,8 @@ func newUserList(o *operatorClient) *cobra.Command {
 
 func newUserDelete(o *operatorClient) *cobra.Command {
 	return &cobra.Command{
-		Use: "delete USER...", Aliases: []string{"rm"}, Short: "Delete users and end their connections", Args: atLeast(1),
-		Long: `Delete users and end their connections, on every broker. Their rules stay: a new user of the same name would have the same rights.
+		Use: "delete USER...", Aliases: []string{"rm"}, Short: "Delete users and close their connections", Args: atLeast(1),
+		Long: `Delete users and close their connections on every broker. Their ACLs remain, and would apply to a new user of the same name.
 millrace acl delete USER --all removes them.`,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return o.request(cmd.Context(), func(ctx context.Context, r kmsg.Requestor) error {
@@ -195,12 +195,12 @@ millrace acl delete USER --all removes them.`,
 
 func newUserDisconnect(o *operatorClient) *cobra.Command {
 	return &cobra.Command{
-		Use: "disconnect USER...", Short: "End the connections of users, on every broker", Args: atLeast(1),
-		Long: `End the connections of users, on every broker, after a new password for example. Their clients connect again if they know it.
-This is no request of Kafka's protocol: type it on the machine of any broker of the cluster.`,
+		Use: "disconnect USER...", Short: "Close the connections of users on every broker", Args: atLeast(1),
+		Long: `Close the connections of users on every broker, for example after a password change. Clients with valid credentials reconnect.
+Kafka's protocol has no such request, so run this command on the machine of any broker of the cluster.`,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if o.elsewhere() && !o.set.Changed("data-dir") { // a broker here may belong to another cluster
-				return usagef("a broker that is reached with --bootstrap-servers or --command-config cannot be asked for this: type it on the machine of any broker of the cluster; --data-dir names its directory")
+				return usagef("user disconnect does not work with --bootstrap-servers or --command-config: run it on the machine of any broker of the cluster; --data-dir names its directory")
 			}
 			dir, err := findBroker(cmd.Context(), o.dataDir)
 			if err != nil {
