@@ -1,0 +1,12 @@
+// Package lag defines the lag of a consumer group. The metrics, the admin page and the commands all compute it here.
+//
+//	log start           committed                 high watermark
+//	    |--------------------|--------------------------|
+//	                         |<------- Records -------->|
+//	                         ^ Age is that of this record
+//
+// A group has a lag in every partition of each topic in which it has committed an offset or in which a member is
+// assigned a partition. Without a committed offset, the whole partition is unread.
+//
+// The package does no I/O and has no state.
+package lag

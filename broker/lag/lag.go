@@ -1,0 +1,53 @@
+package lag
+
+import "time"
+
+// Unknown stands for an offset, a number of records, a timestamp or an age that is not known.
+const Unknown = -1
+
+// Records returns the lag in one partition: the offsets from the committed offset up to the high watermark, end. As in
+// Kafka's tools, that includes transaction markers and deleted records. Without a committed offset they are counted from
+// the log start offset.
+func Records(committed, start, end int64) int64 {
+	if committed < 0 {
+		committed = start
+	}
+	if committed < 0 || end < 0 {
+		return Unknown
+	}
+	return max(end-committed, 0)
+}
+
+// Position returns the offset from which a partition still has records that a group has not read.
+func Position(committed, start int64) int64 { return max(committed, start) }
+
+// Age returns the lag in time: how long ago the oldest unread record was written. timestamp is a result of Oldest.
+func Age(timestamp int64, now time.Time) time.Duration {
+	if timestamp < 0 {
+		return Unknown
+	}
+	return time.Duration(max(now.UnixMilli()-timestamp, 0)) * time.Millisecond
+}
+
+// Total is the lag of a group over its partitions.
+type Total struct {
+	// Records is the sum over the partitions whose lag is known. Partial is set if there are others.
+	Records int64 `json:"records"`
+	Partial bool  `json:"partial,omitempty"`
+	// Age is the greatest age that is known. It is Unknown if records are unread and no age above 0 is known.
+	Age time.Duration `json:"age"`
+}
+
+// Add adds the lag of one partition.
+func (t *Total) Add(records int64, age time.Duration) {
+	if records < 0 {
+		t.Partial = true
+	} else {
+		t.Records += records
+	}
+	if age > 0 {
+		t.Age = max(t.Age, age)
+	} else if age < 0 && t.Age == 0 {
+		t.Age = Unknown
+	}
+}
