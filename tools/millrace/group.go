@@ -6,13 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/lag"
+	"millrace/tools/millrace/units"
 )
 
 func newGroupCommand() *cobra.Command {
@@ -25,9 +28,11 @@ func newGroupCommand() *cobra.Command {
 func newGroupList(o *clientOptions) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List consumer groups", Args: noArgs,
+		Use: "list", Aliases: []string{"ls"}, Short: "List consumer groups with their lag", Args: noArgs,
+		Long: `List consumer groups. LAG is the number of records that a group has not read, summed over its partitions.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
+			return o.client(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
+				admin := kadm.NewClient(client)
 				groups, err := admin.ListGroups(ctx)
 				if err != nil {
 					return err
@@ -42,9 +47,10 @@ func newGroupList(o *clientOptions) *cobra.Command {
 						kinds[name] = kind
 					}
 				}
-				t := newTable("GROUP", "STATE", "PROTOCOL", "COORDINATOR", "TYPE")
+				lags := totalLags(ctx, client, cmd.ErrOrStderr(), groups.Groups())
+				t := newTable("GROUP", "STATE", "PROTOCOL", "COORDINATOR", "TYPE", "LAG")
 				for _, g := range groups.Sorted() {
-					t.row(g.Group, g.State, g.ProtocolType, g.Coordinator, cmp.Or(kinds[g.Group], "classic"))
+					t.row(g.Group, g.State, g.ProtocolType, g.Coordinator, cmp.Or(kinds[g.Group], "classic"), lags[g.Group])
 				}
 				return t.write(cmd.OutOrStdout(), asJSON)
 			})
@@ -54,127 +60,118 @@ func newGroupList(o *clientOptions) *cobra.Command {
 	return cmd
 }
 
+// totalLags returns the lag of those groups whose lag is known in every partition. A notice counts the others.
+func totalLags(ctx context.Context, client *kgo.Client, notices io.Writer, names []string) map[string]any {
+	groups, _, err := describeGroups(ctx, client, names)
+	if err != nil {
+		notef(notices, "the lag is not known: %v", err)
+		return nil
+	}
+	lags := map[string]any{}
+	for name, g := range groups {
+		if total := g.total(); !total.Partial {
+			lags[name] = total.Records
+		}
+	}
+	if n := len(names) - len(lags); n > 0 {
+		notef(notices, "the lag of %d group(s) is not known in every partition: millrace group describe shows the others", n)
+	}
+	return lags
+}
+
 func newGroupDescribe(o *clientOptions) *cobra.Command {
-	var asJSON bool
+	var all, asJSON bool
 	cmd := &cobra.Command{
-		Use: "describe GROUP...", Aliases: []string{"lag"}, Short: "Show committed offsets, lag and members", Args: atLeast(1),
+		Use: "describe GROUP...", Aliases: []string{"lag"}, Short: "Show committed offsets, lag and members",
+		Long: `Show the committed offset, the lag and the member of each partition of some groups, or with --all of all groups.
+
+LAG is the number of records that the group has not read. AGE is the age of the oldest of them, and needs the permission to read
+the topic. The total of each group is printed on standard error, so that the table has only partitions. With --json every
+object has its group's total_lag instead.`,
+		Args: func(cmd *cobra.Command, names []string) error {
+			if all == (len(names) > 0) {
+				return usagef("group describe takes either the names of groups or --all")
+			}
+			return nil
+		},
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return o.client(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
+				if all {
+					listed, err := kadm.NewClient(client).ListGroups(ctx)
+					if err != nil {
+						return err
+					}
+					names = listed.Groups()
+				}
 				groups, failed, err := describeGroups(ctx, client, names)
 				if err != nil {
 					return err
 				}
-				t := newTable("GROUP", "STATE", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "MEMBER", "CLIENT", "HOST", "EPOCH", "TYPE")
-				err = each(names, func(name string) error {
-					if err := failed[name]; err != nil {
-						return err
-					}
-					g := groups[name]
-					for _, l := range g.lines {
-						t.row(name, g.state, l.topic, l.partition, l.committed, l.end, l.lag, l.member, l.client, l.host, l.epoch, g.kind)
-					}
-					if len(g.lines) == 0 {
-						t.row(name, g.state, nil, nil, nil, nil, nil, nil, nil, nil, nil, g.kind)
-					}
-					return nil
-				})
-				if err != nil && len(t.rows) == 0 {
+				addAges(ctx, client, groups)
+				err = each(names, func(name string) error { return failed[name] })
+				names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return failed[name] != nil })
+				if err != nil && len(names) == 0 {
 					return err
 				}
-				return errors.Join(t.write(cmd.OutOrStdout(), asJSON), err)
+				return errors.Join(writeGroups(cmd, names, groups, asJSON), err)
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&all, "all", false, "describe all groups")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
 
-func newGroupReset(o *clientOptions) *cobra.Command {
-	var to string
-	var topics []string
-	var execute bool
-	cmd := &cobra.Command{
-		Use: "reset-offsets GROUP", Short: "Move a group's committed offsets (the group must have no members)", Args: exactly(1),
-		Long: `Move the committed offsets of a group that has no members. Without --execute it only shows what it would do.
-
---to takes: start, end, an offset, +N or -N from where the group is, or a time (2026-01-31T12:00:00Z, @1769860800000 in
-milliseconds, or 15m for a quarter of an hour ago). An offset that a partition does not have becomes its start or its end.`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			group := args[0]
-			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
-				moves, err := planReset(ctx, admin, group, topics, to, cmd.ErrOrStderr())
-				if err != nil {
-					return err
-				}
-				if execute {
-					if err := moves.move(ctx, admin, group); err != nil {
-						return fmt.Errorf("%s: %w (a group with members cannot be moved)", group, err)
-					}
-				}
-				if err := moves.table.write(cmd.OutOrStdout(), false); err != nil {
-					return err
-				}
-				if !execute {
-					fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed: add --execute to do it")
-				}
-				return nil
-			})
-		},
+// writeGroups prints the lines of the named groups, and their totals.
+func writeGroups(cmd *cobra.Command, names []string, groups map[string]describedGroup, asJSON bool) error {
+	t := newTable("GROUP", "STATE", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "MEMBER", "CLIENT", "HOST", "EPOCH", "TYPE", "AGE")
+	if asJSON {
+		t.columns = append(t.columns[:len(t.columns)-1], "AGE MS", "TOTAL LAG")
 	}
-	cmd.Flags().StringVar(&to, "to", "", "where to: start, end, an offset, +N, -N, a time or an age")
-	cmd.Flags().StringSliceVar(&topics, "topic", nil, "topics (default: all that the group has committed)")
-	cmd.Flags().BoolVar(&execute, "execute", false, "do it")
-	_ = cmd.MarkFlagRequired("to") // fails only if there is no such flag
-	return cmd
-}
-
-// resetPlan is what a reset would commit.
-type resetPlan struct {
-	share   bool // the group is a share group
-	offsets kadm.Offsets
-	table   *table
-}
-
-// planReset works out the new offsets. Each is kept between the partition's start and end.
-func planReset(ctx context.Context, admin *kadm.Client, group string, topics []string, to string, notices io.Writer) (resetPlan, error) {
-	committed, share, err := positions(ctx, admin, group)
-	if err != nil {
-		return resetPlan{}, fmt.Errorf("%s: %w", group, err)
-	}
-	if len(topics) == 0 {
-		topics = slices.Sorted(maps.Keys(committed))
-	}
-	if len(topics) == 0 {
-		return resetPlan{}, fmt.Errorf("%s has committed nothing: say which topics with --topic", group)
-	}
-	target, err := parseReset("--to", to, time.Now())
-	if err != nil {
-		return resetPlan{}, err
-	}
-	has, err := rangesOf(ctx, admin, target, topics)
-	if err != nil {
-		return resetPlan{}, err
-	}
-	plan := resetPlan{share: share, offsets: kadm.Offsets{}, table: newTable("TOPIC", "PARTITION", "FROM", "TO")}
-	for _, topic := range topics {
-		for p := int32(0); int(p) < len(has.ends[topic]); p++ {
-			var from any
-			current := has.starts[topic][p].Offset
-			if c, ok := committed.Lookup(topic, p); ok && c.At >= 0 {
-				from, current = c.At, c.At
-			}
-			at := has.find(topic, p, current)
-			plan.offsets.AddOffset(topic, p, at, -1)
-			plan.table.row(topic, p, from, at)
+	var totals strings.Builder
+	for _, name := range names {
+		g := groups[name]
+		total := g.total()
+		fmt.Fprintf(&totals, "%s: %s\n", name, totalText(total, g.members))
+		if len(g.lines) == 0 {
+			g.lines = make([]groupLag, 1)
+		}
+		for _, l := range g.lines {
+			row := []any{name, g.state, l.topic, l.partition, l.committed, l.end, l.lag, l.member, l.client, l.host, l.epoch, g.kind}
+			t.row(append(row, lastCells(l.age, total, asJSON)...)...)
 		}
 	}
-	if err := has.check(notices); err != nil {
-		return resetPlan{}, err
+	err := t.write(cmd.OutOrStdout(), asJSON)
+	if !asJSON {
+		fmt.Fprint(cmd.ErrOrStderr(), totals.String())
 	}
-	if len(committed) == 0 && !share {
-		noteNewGroup(ctx, admin, notices, group, "the reset creates it")
+	return err
+}
+
+// lastCells returns the cell AGE, or for JSON the age in milliseconds and the group's total. An unknown value is nil.
+func lastCells(lineAge any, total lag.Total, asJSON bool) []any {
+	var text, millis, records any
+	if d, known := lineAge.(time.Duration); known {
+		text, millis = units.FormatDuration(d), d.Milliseconds()
 	}
-	return plan, nil
+	if !total.Partial {
+		records = total.Records
+	}
+	if asJSON {
+		return []any{millis, records}
+	}
+	return []any{text}
+}
+
+func totalText(total lag.Total, members int) string {
+	text := fmt.Sprintf("total lag %d", total.Records)
+	if total.Partial {
+		text += " or more"
+	}
+	if total.Age > 0 {
+		text += ", oldest unread record " + units.FormatDuration(total.Age) + " old"
+	}
+	return fmt.Sprintf("%s, %d member(s)", text, members)
 }
 
 func newGroupDelete(o *clientOptions) *cobra.Command {
