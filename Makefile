@@ -61,6 +61,9 @@ dist: ## packages into ./dist: tarball, deb and rpm for ARCHS, container image, 
 .PHONY: install
 install: $(if $(shell command -v $(GO)),build) ## binary, systemd units and manual below PREFIX (/usr/local); DESTDIR goes before all paths
 	install -D -m 755 $(BIN) $(DESTDIR)$(PREFIX)/bin/millrace
+	install -D -m 644 tools/completion/millrace.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/millrace
+	install -D -m 644 tools/completion/millrace.zsh $(DESTDIR)$(PREFIX)/share/zsh/site-functions/_millrace
+	install -D -m 644 tools/completion/millrace.fish $(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d/millrace.fish
 	install -d $(DESTDIR)$(UNITDIR) $(DESTDIR)$(DOCDIR)
 	@for unit in tools/systemd/*.service; do \
 	  sed 's|/usr/local/|$(PREFIX)/|g' "$$unit" >$(DESTDIR)$(UNITDIR)/$${unit##*/} && chmod 644 $(DESTDIR)$(UNITDIR)/$${unit##*/} || exit 1; done

@@ -86,6 +86,8 @@ type PartitionSummary struct {
 	Moving          int `json:"moving"`           // being reassigned
 	// LeadersToMove counts the partitions that the controller will soon give back to their preferred leader.
 	LeadersToMove int `json:"leaders_to_move"`
+	// BytesToCopy is what reassignments and drains have left to copy; nil if a node has not reported its sizes.
+	BytesToCopy *int64 `json:"bytes_to_copy,omitempty"`
 	// Leaderless names the first of the partitions without a leader.
 	Leaderless []LeaderlessPartition `json:"leaderless,omitempty"`
 }

@@ -79,6 +79,7 @@ func (o *Operator) Status(ctx context.Context) (ClusterStatus, error) {
 	o.addHealth(ctx, nodes)
 	s.Partitions = countPartitions(img, nodes)
 	s.Partitions.LeadersToMove = leadersToMove(img)
+	s.Partitions.BytesToCopy = o.bytesToCopy(ctx, img)
 	for id, n := range nodes {
 		if ago, ok := o.heartbeatAge(id); ok {
 			n.Heard = Milliseconds(ago.Milliseconds())

@@ -18,7 +18,7 @@ func newBenchCommand() *cobra.Command {
 	o := bench.Options{}
 	var mode, acks, jsonFile string
 	var inflight int
-	var batch byteSize
+	batch, size := byteSize(0), byteSize(256)
 	duration, warmup, drain, every := seconds(30*time.Second), seconds(2*time.Second), seconds(10*time.Second), seconds(time.Second)
 	linger := milliseconds(0)
 	cmd := &cobra.Command{
@@ -55,7 +55,7 @@ moment. --verify reads every acknowledged record back at its acknowledged offset
 					o.Inflight = 1
 				}
 			}
-			o.BatchBytes = int(batch)
+			o.BatchBytes, o.MessageSize = int(batch), int(size)
 			o.Duration, o.Warmup, o.Drain = time.Duration(duration), time.Duration(warmup), time.Duration(drain)
 			o.Linger, o.ProgressEvery, o.Timeout = time.Duration(linger), time.Duration(every), time.Duration(c.timeout)
 			o.Progress = cmd.ErrOrStderr()
@@ -97,7 +97,7 @@ moment. --verify reads every acknowledged record back at its acknowledged offset
 	fs.IntVar(&o.Clients, "clients", 1, "clients that the tasks share")
 	fs.BoolVar(&o.Stream, "stream", false, "one task that does not wait: --concurrency records are under way, and the client fills its batches")
 	fs.Float64Var(&o.Rate, "rate", 0, "records a second: an open loop (0: closed loop)")
-	fs.IntVarP(&o.MessageSize, "message-size", "s", 256, "bytes of a record's value")
+	fs.VarP(&size, "message-size", "s", "bytes of a record's value")
 	fs.BoolVar(&o.JSON, "json-values", false, "fill values with JSON text, which can be compressed, instead of random bytes")
 	fs.IntVar(&o.Keys, "keys", 0, "number of different keys (0: no keys)")
 	fs.StringVar(&acks, "acks", "all", "0, 1 or all")

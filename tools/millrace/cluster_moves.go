@@ -44,7 +44,8 @@ the leaderships over.`,
 				case !n.Draining:
 					return progress{}, fmt.Errorf("the drain of node %d was cancelled", id)
 				}
-				return progress{fmt.Sprintf("node %d leads %d partition(s), holds %d replica(s)", id, n.Leads, n.Replicas), n.Leads == 0 && n.Replicas == 0}, nil
+				text := fmt.Sprintf("node %d leads %d partition(s), holds %d replica(s)", id, n.Leads, n.Replicas)
+				return progress{text: text, done: n.Leads == 0 && n.Replicas == 0, copies: true}, nil
 			})
 			if err != nil {
 				return err
@@ -143,6 +144,6 @@ func (c *clusterClient) settled(cmd *cobra.Command, leaders bool) error {
 				text += fmt.Sprintf(", %d leadership(s) to hand over", toMove)
 			}
 		}
-		return progress{text, p.Moving == 0 && toMove == 0}, nil
+		return progress{text: text, done: p.Moving == 0 && toMove == 0, copies: true}, nil
 	})
 }

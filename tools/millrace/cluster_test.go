@@ -402,3 +402,18 @@ func TestClusterStatusNamesDisksCertificatesAndRejections(t *testing.T) {
 		}
 	}
 }
+
+func TestClusterDrainShowsBytes(t *testing.T) {
+	left := func(replicas int, bytes *int64) membership.ClusterStatus {
+		s := but(three(), 3, func(n *membership.NodeStatus) { n.Draining, n.Leads, n.Replicas = true, 0, replicas })
+		s.Partitions.BytesToCopy = bytes
+		return s
+	}
+	f := newFakeAdmin(t, left(3, new(int64(4<<30))), left(2, new(int64(3<<30))), left(1, nil), left(0, new(int64(0))))
+	_, said, err := f.try(t.Context(), "drain", "3", "--interval", "1ms")
+	for _, want := range []string{"3 replica(s): 0 B of 4.0 GiB (0%)", "2 replica(s): 1.0 GiB of 4.0 GiB (25%)", "1 replica(s): 1.0 GiB of", "0 replica(s): 4.0 GiB of 4.0 GiB (100%)"} {
+		if err != nil || !strings.Contains(said, want) {
+			t.Errorf("%v; no %q in\n%s", err, want, said)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"millrace/broker/membership"
 	"millrace/tools/millrace/admin"
+	"millrace/tools/millrace/meter"
 )
 
 // stuckAfter is how many checks may have the same result before a hint is printed.
@@ -18,13 +20,17 @@ const stuckAfter = 30
 type progress struct {
 	text string // state of the operation; printed when it changes
 	done bool
+	// copies says that the operation copies replicas, so that its bytes are shown.
+	copies bool
 }
 
-// wait checks the cluster until look reports that the operation is done, and prints every change of its state.
+// wait checks the cluster until look reports that the operation is done, and shows its state and the bytes that it copies.
 // Requests that fail are repeated for as long as the timeout, because nodes restart and controllers change. hint is
 // printed if nothing changes for a while.
 func (c *clusterClient) wait(ctx context.Context, w io.Writer, hint string, look func(membership.ClusterStatus) (progress, error)) error {
 	last, same, answered := "", 0, time.Now()
+	m := meter.New(w, 0)
+	defer m.Close()
 	tick := time.NewTicker(max(time.Duration(c.interval), time.Millisecond))
 	defer tick.Stop()
 	for {
@@ -40,15 +46,23 @@ func (c *clusterClient) wait(ctx context.Context, w io.Writer, hint string, look
 			if err != nil {
 				return err
 			}
-			if p.text != last {
+			before := m.Remaining()
+			switch bytes := s.Partitions.BytesToCopy; {
+			case p.copies && bytes != nil:
+				m.UpdateRemaining(p.text, *bytes)
+			case p.done:
+				m.UpdateRemaining(cmp.Or(p.text, last), 0)
+			default: // the last known bytes stay
+				m.UpdateRemaining(p.text, before)
+			}
+			if p.text != last || m.Remaining() < before {
 				last, same = p.text, 0
-				fmt.Fprintln(w, p.text)
 			}
 			if p.done {
 				return nil
 			}
 			if same++; same == stuckAfter {
-				fmt.Fprintln(w, hint)
+				m.Printf("%s", hint)
 			}
 		}
 		select {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -141,17 +142,17 @@ func newConfigSet(o *clientOptions) *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
 		Use: "set RESOURCE KEY=VALUE...", Short: "Change settings", Args: atLeast(2),
-		Example: "  millrace config set topic:orders retention.ms=86400000\n  millrace config set group:queue share.auto.offset.reset=earliest\n  millrace config set broker log.retention.hours=24",
+		Example: "  millrace config set topic:orders retention.ms=7d retention.bytes=1GB\n  millrace config set group:queue share.auto.offset.reset=earliest\n  millrace config set broker log.retention.hours=24",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var changes []change
 			for _, s := range args[1:] {
-				key, value, ok := strings.Cut(s, "=")
-				if !ok {
-					return usagef("%s: write key=value", s)
+				key, value, err := parseSetting(s, cmd.ErrOrStderr())
+				if err != nil {
+					return err
 				}
 				changes = append(changes, change{Op: kmsg.IncrementalAlterConfigOpSet, Name: key, Value: &value})
 			}
-			return alter(cmd.Context(), o, args[0], dry, changes)
+			return alter(cmd, o, args[0], dry, changes)
 		},
 	}
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "only validate the request; change nothing")
@@ -167,21 +168,24 @@ func newConfigUnset(o *clientOptions) *cobra.Command {
 			for _, key := range args[1:] {
 				changes = append(changes, change{Op: kmsg.IncrementalAlterConfigOpDelete, Name: key})
 			}
-			return alter(cmd.Context(), o, args[0], dry, changes)
+			return alter(cmd, o, args[0], dry, changes)
 		},
 	}
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "only validate the request; change nothing")
 	return cmd
 }
 
-func alter(ctx context.Context, o *clientOptions, name string, dry bool, changes []change) error {
+func alter(cmd *cobra.Command, o *clientOptions, name string, dry bool, changes []change) error {
 	r, err := parseResource(name)
 	if err != nil {
 		return err
 	}
-	return o.client(ctx, func(ctx context.Context, client *kgo.Client) error {
+	return o.client(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
 		if err := r.alter(ctx, client, dry, changes); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
+		}
+		if r.kind == kmsg.ConfigResourceTypeGroupConfig {
+			noteNewGroup(ctx, kadm.NewClient(client), cmd.ErrOrStderr(), r.name, "the settings apply once it exists")
 		}
 		return nil
 	})
