@@ -61,8 +61,8 @@ func TestSecureSaysWhatIsMissing(t *testing.T) {
 		{"", "--certs " + none, "millrace cert create --host"},
 		{"", "--certs " + certs, "several brokers"},
 		{"", "--bind-addr 0.0.0.0 --advertised-addr c.example.com --certs " + certs, "millrace cert create --host c.example.com"},
-		{"\nlisteners=PLAINTEXT://127.0.0.1:9092", "--certs " + certs, "server.properties:2: with --secure clients log in over TLS on every listener, and PLAINTEXT speaks PLAINTEXT: call it SASL_SSL://"},
-		{"listeners=A://127.0.0.1:9092\nlistener.security.protocol.map=A:SSL", "--certs " + certs, "A speaks SSL"},
+		{"\nlisteners=PLAINTEXT://127.0.0.1:9092", "--certs " + certs, "server.properties:2: --secure requires SASL_SSL on every listener, but PLAINTEXT uses PLAINTEXT: call it SASL_SSL://"},
+		{"listeners=A://127.0.0.1:9092\nlistener.security.protocol.map=A:SSL", "--certs " + certs, "A uses SSL"},
 		{"", "--admin-password-file /does/not/exist --advertised-addr a.example.com --certs " + certs, "/does/not/exist"},
 	} {
 		_, err := planOf(t, append(strings.Fields(c.flags), "--secure", "--config", file(t, c.file))...)
