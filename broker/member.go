@@ -28,6 +28,7 @@ func (b *Broker) newMember() membership.Member {
 			return b.view.ProposeItems(ctx, c)
 		},
 		CheckPorts: b.checkPorts, OpenListeners: b.openListeners, Protocols: protocols, Certificates: b.certificates.Dates,
+		HangingTransactions: b.hangingTransactions, DamagedPartitions: b.damaged.Load,
 		Clients: func() int { return int(b.net.Stats().Conns) },
 		Go:      func(f func(context.Context)) { b.tickers.Go(func() { f(b.workers.Context()) }) },
 	})

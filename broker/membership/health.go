@@ -26,11 +26,19 @@ type health struct {
 	// Certificates and Authorizer are as in NodeStatus.
 	Certificates []Certificate `json:"certificates,omitempty"`
 	Authorizer   *bool         `json:"authorizer,omitempty"`
+	Faults
 }
 
 func (c *clustered) health() health {
-	_, authorizes := c.o.Config.Authorizer()
-	return health{DiskFull: c.dirs.Home().DiskFull(), Retreated: c.retreated(), Certificates: c.o.Certificates(), Authorizer: &authorizes}
+	h := c.ownHealth()
+	h.Retreated = c.retreated()
+	return h
+}
+
+// ownHealth is the part of the health that a standalone broker has too.
+func (n *node) ownHealth() health {
+	_, authorizes := n.o.Config.Authorizer()
+	return health{DiskFull: n.dirs.Home().DiskFull(), Certificates: n.o.Certificates(), Authorizer: &authorizes, Faults: n.faults()}
 }
 
 func (c *clustered) serveHealth() {

@@ -108,6 +108,9 @@ type Options struct {
 	OpenListeners func() []string
 	// Certificates returns when the node's certificates expire. It may be called as soon as Open runs.
 	Certificates func() []Certificate
+	// HangingTransactions and DamagedPartitions are as in Faults. They are called only once Applied is above 0.
+	HangingTransactions func() int
+	DamagedPartitions   func() int64
 	// Protocols are the protocols that clients use, by the names of the advertised listeners.
 	Protocols map[string]string
 	// Clients counts the open connections of clients.

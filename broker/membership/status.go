@@ -45,6 +45,7 @@ type NodeStatus struct {
 	Certificates []Certificate `json:"certificates,omitempty"`
 	// Authorizer says whether it checks ACLs; nil if it has not told.
 	Authorizer *bool `json:"authorizer,omitempty"`
+	Faults
 	// Rejection is why it and the node that made this status refuse each other.
 	Rejection string `json:"rejection,omitempty"`
 	// Heard is the age of its last heartbeat, -1 if the node that made this status has received none.

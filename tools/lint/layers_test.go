@@ -39,6 +39,10 @@ var layers = map[string][]string{
 	"broker/membership": {"broker/config", "broker/logging", "broker/replica", "broker/replication", "engine", "raft"},
 	"broker/logging":    {},
 	"broker/errcode":    {},
+	// What operators are shown: the lag of groups, problems in words, and the state of the whole cluster.
+	"broker/lag":      {"engine/batch"},
+	"broker/health":   {"broker/membership"},
+	"broker/overview": {"broker/config", "broker/group", "broker/lag", "broker/membership", "broker/recordlog", "broker/replica", "broker/topicname", "engine", "raft"},
 	// When a node may stop.
 	"broker/stopturn": {"raft"},
 	// Questions to other brokers; the cluster port is passed in.

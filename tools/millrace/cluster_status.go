@@ -3,26 +3,30 @@ package main
 import (
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"millrace/broker/health"
 	"millrace/broker/membership"
 )
 
 func newClusterStatus(c *clusterClient) *cobra.Command {
 	var check bool
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show nodes, controller, partitions", Args: noArgs,
-		Long: `Show the nodes of a cluster, its controller, and the state of its partitions.
+		Use: "status", Short: "Show the nodes, the controller, and partitions that are offline or under-replicated", Args: noArgs,
+		Long: `Show the nodes of a cluster, its controller, and the state of its partitions. Problems follow the table, on lines
+that begin with "!". The admin page shows the same lines.
 
-STATE: live, fenced (silent, starting, or its disk failed: it leads nothing), stopping, stopped (in order), absent (never
-started), draining, and disk full (it keeps only what no other node can take).
-ROLE: voters decide on the metadata, the others follow it; a removed node has left it, but its
-replicas must still be moved. HEARD is the age of the last heartbeat that the answering node (marked with *) received.`,
+STATE     live; fenced (the node sends no heartbeats, is starting, or its disk failed, so it leads no partition);
+          stopping or stopped (controlled shutdown); absent (never started); draining; disk full.
+ROLE      voter (a member of the metadata quorum); follows (an observer of the quorum); removed (the node has left the
+          quorum, but its replicas must still be reassigned).
+LEADS, IN SYNC, REPLICAS
+          the number of partitions that the node leads, is in the ISR of, and has a replica of.
+HEARD     the age of the last heartbeat that the responding node (marked with *) received.
+METADATA  the node's position in the metadata log.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := c.status(cmd.Context())
 			if err != nil {
@@ -40,7 +44,7 @@ replicas must still be moved. HEARD is the age of the last heartbeat that the an
 		},
 	}
 	c.json(cmd)
-	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 if a node, a partition or a certificate is not as it should be")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with status 1 if the cluster has a problem")
 	return cmd
 }
 
@@ -89,7 +93,7 @@ func writeStatus(w io.Writer, s *membership.ClusterStatus) error {
 	for _, wrong := range troubles(s) {
 		fmt.Fprintf(w, "! %s\n", wrong)
 	}
-	for _, line := range slices.Concat(expiringCertificates(s, time.Now()), openNodes(s)) {
+	for _, line := range health.Warnings(s, time.Now()) {
 		fmt.Fprintln(w, line)
 	}
 	if s.LevelPossible > s.Level {
@@ -100,74 +104,5 @@ func writeStatus(w io.Writer, s *membership.ClusterStatus) error {
 	return nil
 }
 
-// openNodes returns a line for each node whose clients may do everything. That is not a trouble, because a cluster may run in
-// a trusted network. A node that listens on loopback only is named while others have an authorizer.
-func openNodes(s *membership.ClusterStatus) (lines []string) {
-	protected := slices.ContainsFunc(s.Nodes, func(n membership.NodeStatus) bool { return n.Authorizer != nil && *n.Authorizer })
-	for _, n := range s.Nodes {
-		switch {
-		case len(n.Open) > 0:
-			lines = append(lines, fmt.Sprintf("node %d is open: whoever reaches %s may do everything, in the whole cluster; --secure protects it", n.ID, strings.Join(n.Open, " or ")))
-		case protected && n.Authorizer != nil && !*n.Authorizer:
-			lines = append(lines, fmt.Sprintf("node %d is open: it has no authorizer, so its clients, also those on loopback, may do everything, in the whole cluster; --secure protects it", n.ID))
-		}
-	}
-	return lines
-}
-
-// troubles returns the problems that an operator should solve, the worst first.
-func troubles(s *membership.ClusterStatus) (wrong []string) {
-	say := func(format string, args ...any) { wrong = append(wrong, fmt.Sprintf(format, args...)) }
-	// Causes come before their effects.
-	wrong = expiredCertificates(s, time.Now())
-	for _, n := range s.Nodes {
-		if n.Rejection != "" {
-			say("nodes %d and %d refuse each other: %s", s.AnsweredBy, n.ID, n.Rejection)
-		}
-	}
-	if n := s.Partitions.Offline; n > 0 {
-		say("%d partition(s) without a leader cannot be read or written%s", n, leaderless(&s.Partitions))
-	}
-	if n := s.Partitions.UnderMinISR; n > 0 {
-		say("%d partition(s) refuse acks=all: fewer replicas are in sync than min.insync.replicas wants", n)
-	}
-	if s.Controller < 0 {
-		say("there is no controller: nothing can be created, elected or moved, and the states and leaders shown here may be outdated")
-	}
-	if all, up := s.Voters(); up < all {
-		say("%d of %d voters can be reached; the metadata needs %d", up, all, all/2+1)
-		if up <= all/2 {
-			say("start the missing voters; if too many of their directories are lost for good, see millrace cluster recover --help")
-		}
-	}
-	for _, n := range s.Nodes {
-		if n.State != membership.NodeLive {
-			say("node %d is %s", n.ID, n.State)
-		}
-		if n.DiskFull {
-			say("the disk of node %d is full: it refuses records for the %d partition(s) that it still leads, and returns by itself "+
-				"when it has room; delete topics or records, or lower retention", n.ID, n.Leads)
-		}
-	}
-	if n := s.Partitions.UnderReplicated; n > 0 {
-		say("%d partition(s) have fewer replicas in sync than they should", n)
-	}
-	return wrong
-}
-
-// leaderless names the partitions without a leader, and how to get one.
-func leaderless(p *membership.PartitionSummary) string {
-	if len(p.Leaderless) == 0 { // an older node does not list them
-		return ": start the nodes that hold them"
-	}
-	var names []string
-	for _, l := range p.Leaderless {
-		names = append(names, fmt.Sprintf("%s:%d %v", l.Topic, l.Partition, l.Nodes))
-	}
-	text := strings.Join(names, ", ")
-	if more := p.Offline - len(names); more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return fmt.Sprintf(": %s. Start one of the nodes in brackets. If they are lost for good, millrace topic elect-leader %s --unclean "+
-		"goes on with what another replica has, where there is one", text, p.Leaderless[0].Topic)
-}
+// troubles returns the problems that make --check fail.
+func troubles(s *membership.ClusterStatus) []string { return health.Problems(s, time.Now()) }

@@ -1,0 +1,153 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"millrace/broker/membership"
+)
+
+// report collects sentences about one status.
+type report struct {
+	*membership.ClusterStatus
+	now   time.Time
+	lines []string
+}
+
+func (r *report) add(format string, args ...any) {
+	r.lines = append(r.lines, fmt.Sprintf(format, args...))
+}
+
+// checks has a function for each kind of problem. Causes come before their effects, and worse problems before milder ones.
+var checks = []func(*report){
+	expiredCertificates,
+	rejections,
+	noController,
+	cutOff,
+	unavailablePartitions,
+	voters,
+	nodeStates,
+	fullDisks,
+	damagedRecords,
+	hangingTransactions,
+	underReplicated,
+}
+
+// Problems returns what an operator should solve, the worst first.
+func Problems(s *membership.ClusterStatus, now time.Time) []string {
+	r := report{ClusterStatus: s, now: now}
+	for _, check := range checks {
+		check(&r)
+	}
+	return r.lines
+}
+
+func rejections(r *report) {
+	for _, n := range r.Nodes {
+		if n.Rejection != "" {
+			r.add("nodes %d and %d refuse each other: %s", r.AnsweredBy, n.ID, n.Rejection)
+		}
+	}
+}
+
+func unavailablePartitions(r *report) {
+	if n := r.Partitions.Offline; n > 0 {
+		r.add("%d partition(s) without a leader cannot be read or written%s", n, leaderless(&r.Partitions))
+	}
+	if n := r.Partitions.UnderMinISR; n > 0 {
+		r.add("%d partition(s) refuse acks=all: fewer replicas are in sync than min.insync.replicas wants", n)
+	}
+}
+
+// leaderless names the partitions without a leader, and how to get one.
+func leaderless(p *membership.PartitionSummary) string {
+	if len(p.Leaderless) == 0 { // an older node does not list them
+		return ": start the nodes that hold them"
+	}
+	var names []string
+	for _, l := range p.Leaderless {
+		names = append(names, fmt.Sprintf("%s:%d %v", l.Topic, l.Partition, l.Nodes))
+	}
+	text := strings.Join(names, ", ")
+	if more := p.Offline - len(names); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return fmt.Sprintf(": %s. Start one of the nodes in brackets. If they are lost for good, millrace topic elect-leader %s --unclean "+
+		"goes on with what another replica has, where there is one", text, p.Leaderless[0].Topic)
+}
+
+func noController(r *report) {
+	if r.Controller < 0 {
+		r.add("there is no controller: nothing can be created, elected or moved, and the states and leaders shown here may be outdated")
+	}
+}
+
+func voters(r *report) {
+	if all, up := r.Voters(); up < all {
+		r.add("%d of %d voters can be reached; the metadata needs %d", up, all, all/2+1)
+		if up <= all/2 {
+			r.add("start the missing voters; if too many of their directories are lost for good, see millrace cluster recover --help")
+		}
+	}
+}
+
+// cutOff reports a node that reaches no other. It cannot tell whether the others have a quorum without it.
+func cutOff(r *report) {
+	others := 0
+	for _, n := range r.Nodes {
+		if n.ID == r.AnsweredBy || n.ReplicaID == 0 {
+			continue
+		}
+		if n.Reachable {
+			return
+		}
+		others++
+	}
+	if others > 0 && r.Controller < 0 {
+		r.add("node %d reaches no other node: either they are down, or it is cut off and they run without it; ask another node", r.AnsweredBy)
+	}
+}
+
+func nodeStates(r *report) {
+	for _, n := range r.Nodes {
+		switch {
+		case n.State != membership.NodeLive:
+			r.add("node %d is %s", n.ID, n.State)
+		case n.ReplicaID != 0 && !n.Reachable: // without a controller a dead node is not fenced
+			r.add("node %d cannot be reached from node %d", n.ID, r.AnsweredBy)
+		}
+	}
+}
+
+func fullDisks(r *report) {
+	for _, n := range r.Nodes {
+		if n.DiskFull {
+			r.add("the disk of node %d is full: it refuses records for the %d partition(s) that it still leads, and returns by itself "+
+				"when it has room; delete topics or records, or lower retention", n.ID, n.Leads)
+		}
+	}
+}
+
+func damagedRecords(r *report) {
+	for _, n := range r.Nodes {
+		if n.DamagedPartitions > 0 {
+			r.add("%d partition(s) on node %d have damaged records: its broker log names them; stop the node and run millrace log repair", n.DamagedPartitions, n.ID)
+		}
+	}
+}
+
+func hangingTransactions(r *report) {
+	for _, n := range r.Nodes {
+		if n.HangingTransactions > 0 {
+			r.add("%d transaction(s) hang in partitions that node %d leads: read_committed consumers do not get past them; "+
+				"millrace txn find-hanging lists them", n.HangingTransactions, n.ID)
+		}
+	}
+}
+
+func underReplicated(r *report) {
+	if n := r.Partitions.UnderReplicated; n > 0 {
+		r.add("%d partition(s) have fewer replicas in sync than they should", n)
+	}
+}
