@@ -254,22 +254,11 @@ func (s *Machine) drop(g *group) {
 // Committed calls f with every committed offset, and with the start offsets of share groups, in no order. It omits offsets of a
 // deleted topic whose name is used by a new one.
 func (s *Machine) Committed(f func(group, topic string, partition int32, offset int64)) {
-	for group, topics := range s.offsets {
-		for topic, partitions := range topics {
-			id := s.cfg.TopicID(topic)
-			for p, o := range partitions {
-				if o.of(id) {
-					f(group, topic, p, o.offset)
-				}
+	for _, id := range s.groupIDs() {
+		for _, t := range s.summary(id, false).Topics {
+			for _, c := range t.Commits {
+				f(id, t.Topic, c.Partition, c.Offset)
 			}
 		}
-	}
-	for group, g := range s.shares {
-		topics := s.cfg.Topics()
-		g.Starts(func(id record.TopicID, partition int32, start int64) {
-			if topic, ok := topics.Name(id); ok {
-				f(group, topic, partition, start)
-			}
-		})
 	}
 }

@@ -23,7 +23,7 @@ type Operator struct {
 	heartbeatAge func(node int32) (ago time.Duration, ok bool)
 	// open lists what everyone may use of this node.
 	open func() []string
-	// askHealth returns the health of the nodes that answer; nil on a standalone broker.
+	// askHealth returns the health of the nodes that answer.
 	askHealth func(ctx context.Context, nodes []int32) map[int32]health
 }
 

@@ -75,7 +75,9 @@ var ErrAlone = errors.New("this broker runs alone (standalone): it belongs to no
 
 // Operator implements Member.
 func (s *standalone) Operator() *Operator {
-	return s.operator(ErrAlone, func(int32) (time.Duration, bool) { return 0, false })
+	o := s.operator(ErrAlone, func(int32) (time.Duration, bool) { return 0, false })
+	o.askHealth = s.askHealth
+	return o
 }
 
 // These methods answer for a cluster of one node.

@@ -188,14 +188,3 @@ func (g *Group) forget(s *Step, topic record.TopicID) {
 		g.write(s, record.KindShareState, record.PartitionKey(p.topic, p.partition), nil)
 	}
 }
-
-// Starts calls f with the start offset in each partition that the group has read, in no order.
-func (g *Group) Starts(f func(topic record.TopicID, partition int32, start int64)) {
-	for topic, partitions := range g.states {
-		for partition, st := range partitions {
-			if st.Start != ByPolicy {
-				f(topic, partition, st.Start)
-			}
-		}
-	}
-}

@@ -1,0 +1,76 @@
+package overview
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+
+	"millrace/broker/group"
+)
+
+// WriteGroupMetrics writes the committed offsets and the lag of the groups that this broker coordinates, in Prometheus' text
+// format. It writes line by line, so w should be buffered, and it allocates nothing for a line.
+func (c *Collector) WriteGroupMetrics(ctx context.Context, w io.Writer, escape func(label string) string) {
+	groups, _ := c.summaries()
+	m := c.measure(ctx, groups)
+	s := sampleWriter{w: w}
+	each := func(name, help string, write func(g *group.Summary, t *group.TopicCommits)) {
+		fmt.Fprintf(w, "# HELP %s %s\n# TYPE %s gauge\n", name, help, name)
+		for _, g := range groups {
+			if ctx.Err() != nil { // the client has disconnected
+				return
+			}
+			label := escape(g.ID)
+			for i := range g.Topics {
+				s.begin(name, label, g.Topics[i].Topic)
+				write(g, &g.Topics[i])
+			}
+		}
+	}
+	each("millrace_group_committed_offset", "Offset that a consumer group has committed.", func(_ *group.Summary, t *group.TopicCommits) {
+		for _, commit := range t.Commits {
+			s.partition(commit.Partition, commit.Offset)
+		}
+	})
+	each("millrace_group_lag", "Records from a consumer group's committed offset, or else from the log start offset, to the high watermark; "+
+		"missing while the partition's leader does not respond.", func(g *group.Summary, t *group.TopicCommits) {
+		for _, p := range m.partitions(g, t) {
+			if p.Records >= 0 {
+				s.partition(p.Partition, p.Records)
+			}
+		}
+	})
+	each("millrace_group_lag_seconds", "Age of the oldest record of a topic that a consumer group has not read; missing while it is not known.",
+		func(g *group.Summary, t *group.TopicCommits) {
+			if total := m.total(g, t); total.Age >= 0 && m.img.Topic(t.Topic) != nil {
+				s.topic(int64(total.Age.Seconds()))
+			}
+		})
+}
+
+// sampleWriter writes the samples of one group and topic at a time. It ignores errors, which mean that the client has disconnected.
+type sampleWriter struct {
+	w      io.Writer
+	line   []byte
+	prefix int // length of the name and the labels group and topic in line
+}
+
+func (s *sampleWriter) begin(name, group, topic string) {
+	s.line = s.line[:0]
+	for _, text := range [...]string{name, `{group="`, group, `",topic="`, topic} {
+		s.line = append(s.line, text...)
+	}
+	s.prefix = len(s.line)
+}
+
+func (s *sampleWriter) partition(index int32, value int64) {
+	s.line = strconv.AppendInt(append(s.line[:s.prefix], `",partition="`...), int64(index), 10)
+	s.line = append(strconv.AppendInt(append(s.line, `"} `...), value, 10), '\n')
+	_, _ = s.w.Write(s.line)
+}
+
+func (s *sampleWriter) topic(value int64) {
+	s.line = append(strconv.AppendInt(append(s.line[:s.prefix], `"} `...), value, 10), '\n')
+	_, _ = s.w.Write(s.line)
+}
