@@ -17,6 +17,7 @@ import (
 	"millrace/broker/coordinatorapi"
 	"millrace/broker/logging"
 	"millrace/broker/membership"
+	"millrace/broker/overview"
 	"millrace/broker/partitionapi"
 	"millrace/broker/producerid"
 	"millrace/broker/quota"
@@ -53,6 +54,7 @@ type Broker struct {
 	coordinators *coordinatorapi.Handlers
 	partitionAPI *partitionapi.Handlers
 	producerIDs  *producerid.Allocator
+	overview     *overview.Collector
 
 	certificates *certwatch.Watcher
 	connLimits   config.ConnectionLimits // as given to net; used by the metadata's goroutine only
@@ -369,6 +371,9 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.inspectors.Wait()
 	if b.logins != nil {
 		b.logins.checkers.Wait()
+	}
+	if b.overview != nil {
+		b.overview.Close(ctx)
 	}
 	b.member.Close()
 	if b.meta != nil {

@@ -12,21 +12,12 @@ import (
 )
 
 // WritePartitionMetrics writes, in Prometheus' text format, four metrics for each partition that this broker leads, and
-// two for each committed offset of the groups that it coordinates. So each partition and each group of a cluster has
+// the committed offsets and the lag of the groups that it coordinates. So each partition and each group of a cluster has
 // metrics on exactly one broker.
 func (b *Broker) WritePartitionMetrics(ctx context.Context, w io.Writer) {
 	out := bufio.NewWriterSize(w, 64<<10)
 	b.writePartitions(out)
-	b.writeGroups(ctx, out)
-	_ = out.Flush() // an error means that the client has disconnected
-}
-
-// WritePageMetrics is WritePartitionMetrics for the admin page. In place of the committed offsets it writes the number of
-// groups and the total lag of those that lag most, so that its size does not grow with the groups.
-func (b *Broker) WritePageMetrics(ctx context.Context, w io.Writer) {
-	out := bufio.NewWriterSize(w, 64<<10)
-	b.writePartitions(out)
-	b.writeGroupSums(ctx, out)
+	b.overview.WriteGroupMetrics(ctx, out, labelValue)
 	_ = out.Flush() // an error means that the client has disconnected
 }
 

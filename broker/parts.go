@@ -26,6 +26,7 @@ func (b *Broker) openPartitions(img *raft.Image) error {
 	b.partitions = replica.NewSet(o)
 	b.view.Serve(b.partitions, b.advertised)
 	b.openHandlers(img)
+	b.overview = b.newOverview()
 	if err := b.partitions.Apply(img); err != nil {
 		return err
 	}

@@ -1,20 +1,29 @@
 package compat
 
 import (
+	"bufio"
+	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The page for people at the admin address, in a browser: it shows a topic and a group with its lag, its charts move under load,
-// names stay text, and nothing comes from elsewhere.
-func TestPageInABrowser(t *testing.T) {
-	need(t, "node", "npm", "chromium")
+// markup is a name that would change the page's title if it became HTML. It also has the characters that URLs reserve.
+const markup = `<img src=x onerror="document.title='run'">/?#%&`
+
+// browse runs a scene of node/page.js in Chromium. It passes each line that the script prints to asked.
+func browse(t *testing.T, asked func(line string), scene string, urls ...string) {
+	t.Helper()
 	chromium, err := exec.LookPath("chromium")
 	if err != nil {
 		t.Fatal(err)
@@ -26,34 +35,125 @@ func TestPageInABrowser(t *testing.T) {
 		}
 		return nil
 	})
-	script, err := os.ReadFile("node/page.js")
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	var complaints strings.Builder
+	cmd := exec.CommandContext(ctx, "node", append([]string{"node/page.js", chromium, scene, markup}, urls...)...)
+	cmd.Env, cmd.Stderr, cmd.WaitDelay = append(os.Environ(), "NODE_PATH="+filepath.Join(dir, "node_modules")), &complaints, 5*time.Second
+	for lines := startPrinting(t, cmd); lines.Scan(); {
+		asked(lines.Text())
+	}
+	if err := cmd.Wait(); err != nil {
+		t.Fatalf("%v\n%s", err, complaints.String())
+	}
+}
+
+// startPrinting starts a program and returns the lines of its stdout.
+func startPrinting(t *testing.T, cmd *exec.Cmd) *bufio.Scanner {
+	t.Helper()
+	out, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "page.js"), script, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	return bufio.NewScanner(out)
+}
 
-	const markup = `<img src=x onerror="document.title='run'">`
-	const records, read = 1500, 266
-	server := newServer(t, fastGroups...)
-	topic := createTopic(t, server.addr, 1)
-	producer := franz(t, server.addr, kgo.DefaultProduceTopic(topic), kgo.ClientID(markup))
-	for range records {
-		producer.Produce(t.Context(), kgo.StringRecord("record"), nil)
-	}
-	if err := producer.Flush(within(t, 30*time.Second)); err != nil {
+// fillForPage creates what node/page.js expects: 5,000 records of two hours ago in orders, of which the groups have read a part.
+func fillForPage(t *testing.T, replicas int16, c *kgo.Client) {
+	t.Helper()
+	ctx, admin := within(t, time.Minute), kadm.NewClient(c)
+	if _, err := admin.CreateTopic(ctx, 6, replicas, map[string]*string{"retention.ms": new("259200000")}, "orders"); err != nil {
 		t.Fatal(err)
 	}
-	Run(t, time.Minute, nil, "", binary(t), "consume", topic, "-b", server.addr, "--group", markup, "--from-beginning", "--max", fmt.Sprint(read))
+	var records []*kgo.Record
+	for i := range 5000 {
+		records = append(records, &kgo.Record{Topic: "orders", Partition: int32(i % 5), Value: []byte("order"), Timestamp: time.Now().Add(-2 * time.Hour)})
+	}
+	if err := c.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	for group, offset := range map[string]int64{markup: 766, "not text \xff\n" + strings.Repeat("long", 5000): 900} {
+		var offsets kadm.Offsets
+		offsets.AddOffset("orders", 0, offset, -1)
+		if err := admin.CommitAllOffsets(ctx, group, offsets); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// The page of one node shows the whole cluster, and tells the truth while the nodes die one after the other.
+func TestPageInABrowser(t *testing.T) {
+	need(t, "node", "npm", "chromium")
+	nodes := newCluster(t, fastGroups...)
+	c := franz(t, nodes[0].addr, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	fillForPage(t, 3, c)
+	var single []string // these go offline with their node
+	for i := range 60 {
+		single = append(single, fmt.Sprintf("single-%02d", i))
+	}
+	if _, err := kadm.NewClient(c).CreateTopics(within(t, time.Minute), 1, 1, nil, single...); err != nil {
+		t.Fatal(err)
+	}
+	franz(t, nodes[0].addr, kgo.ConsumerGroup("running"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(), kgo.ClientID(markup),
+		kgo.OnPartitionsRevoked(func(context.Context, *kgo.Client, map[string][]int32) {}))
 
 	// The load goes to another topic, so that the lag stands still.
-	load := franz(t, server.addr, kgo.DefaultProduceTopic(createTopic(t, server.addr, 1)))
+	loading, stopLoad := context.WithCancel(t.Context())
+	defer stopLoad()
 	go func() {
-		for t.Context().Err() == nil {
-			_ = load.ProduceSync(t.Context(), kgo.StringRecord("load")).FirstErr() // the page tells whether records arrive
-			time.Sleep(time.Millisecond)
+		for loading.Err() == nil {
+			_ = c.ProduceSync(loading, &kgo.Record{Topic: "single-07", Value: []byte("load")}).FirstErr() // the page tells whether records arrive
+			time.Sleep(10 * time.Millisecond)
 		}
 	}()
-	Run(t, 3*time.Minute, nil, dir, "node", "page.js", chromium, "http://"+server.admin+"/", topic, markup, fmt.Sprintf("%d,%03d", (records-read)/1000, (records-read)%1000))
+	browse(t, func(line string) {
+		id, err := strconv.Atoi(strings.TrimPrefix(line, "kill "))
+		if err != nil {
+			t.Fatalf("the script prints %q", line)
+		}
+		stopLoad()
+		nodes[id-1].kill()
+	}, "cluster", "http://"+nodes[0].admin+"/")
+}
+
+// The open address of a secured broker names nothing, and millrace page serves the rest.
+func TestPageOfASecuredBroker(t *testing.T) {
+	need(t, "node", "npm", "chromium")
+	s := newSecured(t)
+	password := s.user("alice")
+	s.here("acl", "allow", "alice", "--operation", "all", "--topic", "*", "--group", "*", "--cluster")
+	fillForPage(t, 1, franz(t, s.addr, append(s.login("alice", password), kgo.RecordPartitioner(kgo.ManualPartitioner()))...))
+
+	for _, path := range []string{"status", "topics", "topic?name=orders", "groups", "group?name=g", "cluster"} {
+		resp, err := http.Get("http://" + s.admin + "/page/" + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(resp.Body)
+		_ = resp.Body.Close() // it has been read
+		if err != nil || (resp.StatusCode == http.StatusOK) != (path == "status") {
+			t.Errorf("%s: %s, %v", path, resp.Status, err)
+		}
+		for _, name := range []string{"orders", "alice", "onerror", s.addr} {
+			if strings.Contains(string(body), name) {
+				t.Errorf("%s names %s: %s", path, name, body)
+			}
+		}
+	}
+
+	page := exec.CommandContext(t.Context(), binary(t), "page", "--port", "0", "--data-dir", filepath.Join(s.dir, "data"))
+	address := startPrinting(t, page)
+	if !address.Scan() {
+		t.Fatalf("millrace page prints no address: %v", page.Wait())
+	}
+	browse(t, func(string) {}, "secured", "http://"+s.admin+"/", address.Text())
+	if err := page.Process.Signal(os.Interrupt); err != nil {
+		t.Fatal(err)
+	}
+	if err := page.Wait(); err != nil {
+		t.Errorf("millrace page after Ctrl-C: %v", err)
+	}
 }

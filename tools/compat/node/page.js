@@ -1,38 +1,158 @@
-// Looks at the admin address as a person does: page.js CHROMIUM URL TOPIC GROUP LAG. It ends with 1 and the reason if something is wrong.
+// Uses the admin page as an operator does: page.js CHROMIUM SCENE HOSTILE-NAME URL... It exits with 1 and the reason if something is
+// wrong, and prints "kill N" when node N should die. With MILLRACE_SCREENSHOTS it saves screenshots in that directory.
+const assert = require("node:assert/strict");
 const {chromium} = require("playwright-core");
-const [executablePath, url, topic, group, lag] = process.argv.slice(2);
+const [executablePath, scene, markup, ...urls] = process.argv.slice(2);
 
 const flags = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"];
 if (process.getuid() === 0) flags.push("--no-sandbox"); // Chromium refuses to run as root with it
 
+let page;
+let requestsMayFail = false;
+
+const row = (within, ...texts) => texts.reduce((rows, text) => rows.filter({has: page.getByText(text, {exact: true})}), page.locator(`${within} tbody tr`));
+const see = (within, text) => page.locator(within).getByText(text).first().waitFor();
+const click = (name) => page.getByRole("link", {name, exact: true}).first().click();
+const color = (selector) => page.locator(selector).first().evaluate((e) => getComputedStyle(e).color.match(/\d+/g).map(Number));
+
+// check is run on each view.
+async function check(name) {
+  if (process.env.MILLRACE_SCREENSHOTS) await page.screenshot({path: `${process.env.MILLRACE_SCREENSHOTS}/${name}.png`, fullPage: true});
+  assert.equal(await page.locator("img").count(), 0, "a name has become an element");
+  assert.match(await page.title(), /Millrace$/, "a name has run as a script");
+  assert.doesNotMatch(await page.locator("body").innerText(), /undefined|NaN|\bnull\b|\[object/);
+  await page.setViewportSize({width: 390, height: 844});
+  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth) <= 390, `${name}: a phone must scroll sideways`);
+  await page.setViewportSize({width: 1280, height: 720});
+}
+
+async function healthyOverview() {
+  await see("#state", "Healthy");
+  await see(".facts", "3 of 3");
+  await row("#nodes", "this node", "live").waitFor();
+  await row("#groups", markup, "4,234").waitFor();
+  await row("#topics", "single-07").and(page.locator("tr:first-child")).waitFor(); // the busiest
+  for (const title of ["Received", "Requests", "Produce latency", "Written to disk"]) {
+    await page.locator("figure", {hasText: title}).locator("polyline[points*=' ']").first().waitFor({state: "attached"});
+    assert.match(await page.locator("figure", {hasText: title}).locator("b").innerText(), /[1-9]/);
+  }
+  await check("overview");
+}
+
+async function topics() {
+  await click("Topics");
+  await see(".pager", "1–50 of 62");
+  await click("Next");
+  await row("main", "single-59").waitFor();
+  await click("Partitions");
+  await row("main", "__consumer_offsets").and(page.locator("tr:first-child")).waitFor();
+  await check("topics");
+
+  // By keyboard, and the search survives a reload.
+  await page.keyboard.press("/");
+  await page.keyboard.type("ORD");
+  await page.locator(".pager").waitFor({state: "detached"});
+  await page.reload();
+  await row("main", "orders", "6", "5,000").waitFor();
+  assert.equal(await page.locator("tbody tr").count(), 1);
+  for (const key of ["/", "ArrowDown", "Enter"]) await page.keyboard.press(key);
+  await page.waitForURL(/#\/topics\/orders$/);
+  await row("#partitions", "In sync", "1,000").nth(4).waitFor();
+  await row("#settings", "retention.ms", "3 d").waitFor();
+  await row("#groups", markup, "4,234").waitFor();
+  await check("topic");
+}
+
+async function groups() {
+  await click(markup);
+  await page.reload();
+  await row("#partitions", "766", "1,000", "234").getByText(/^2 h/).waitFor();
+  await row("#partitions", "none", "1,000").nth(3).waitFor();
+  await see("h1", "Empty");
+  await check("stopped-group");
+
+  await click("Groups");
+  await row("main", "running", "Stable", "5,000").waitFor();
+  await check("groups");
+  await page.getByRole("link", {name: "not text"}).click();
+  await see(".facts", "4,100");
+  await check("long-name");
+  await page.goBack();
+  await click("running");
+  await row("#members", markup, "6", "5,000").waitFor();
+  await check("group");
+
+  requestsMayFail = true;
+  await page.goto(urls[0] + "#/groups/" + encodeURIComponent(markup + "?"));
+  await see("#failed", "There is no such group.");
+  await check("no-group");
+}
+
+async function failures() {
+  await click("Overview");
+  console.log("kill 3");
+  await see("#problems", "node 3 is fenced");
+  await see("#problems", /partition\(s\) without a leader cannot be read or written: single-/);
+  const [red, green] = await color("#problems li");
+  assert.ok(red > 2 * green, "problems are not red");
+  await check("one-node-down");
+  await page.goto(urls[0] + "#/topics?sort=-state");
+  await row("main", "1 offline").first().waitFor();
+  await page.goto(urls[0] + "#/topics/orders");
+  await row("#partitions", "Under-replicated").nth(5).waitFor();
+  await page.emulateMedia({colorScheme: "dark"});
+  assert.ok((await color("body"))[0] > 200, "the text is not light in the dark scheme");
+  await check("under-replicated-dark");
+  await page.emulateMedia({colorScheme: "light"});
+
+  await click("Overview");
+  console.log("kill 2");
+  for (const line of ["there is no controller", "1 of 3 voters can be reached", "node 1 reaches no other node"]) await see("#problems", line);
+  await see("#missing", "node 2");
+  await row("#nodes", "unreachable").nth(1).waitFor();
+  assert.equal(await page.locator("#nodes").getByText("live", {exact: true}).count(), 1);
+  await check("no-quorum");
+  await page.goto(urls[0] + "#/topics");
+  await row("main", "single-07").waitFor();
+  assert.equal(await page.locator("main .good").count(), 0, "outdated metadata is shown in green");
+
+  console.log("kill 1");
+  await see("#silent", /What is shown below is from \d\d:\d\d:\d\d/);
+  await see("#state", "No response");
+  await check("no-response");
+}
+
+const scenes = {
+  async cluster() {
+    await page.goto(urls[0]);
+    for (const step of [healthyOverview, topics, groups, failures]) await step();
+  },
+  async secured() {
+    await page.goto(urls[0] + "#/topics/orders");
+    await see("#restricted", "millrace page");
+    await see("#state", "Healthy");
+    assert.doesNotMatch(await page.content(), /orders|alice/);
+    await check("restricted");
+    await page.goto(urls[1]);
+    await row("#nodes", "standalone").waitFor();
+    await click(markup);
+    await see(".facts", "4,234");
+    await check("secured-group");
+  },
+};
+
 async function main() {
   const browser = await chromium.launch({executablePath, args: flags});
   try {
-    const page = await browser.newPage();
+    page = await browser.newPage();
     const wrong = [];
-    page.on("console", (m) => { if (["error", "warning"].includes(m.type())) wrong.push(`console: ${m.text()}`); });
+    page.on("console", (m) => {
+      if (["error", "warning"].includes(m.type()) && !(requestsMayFail && m.text().startsWith("Failed to load resource"))) wrong.push(`console: ${m.text()}`);
+    });
     page.on("pageerror", (e) => wrong.push(`script: ${e.message}`));
-    page.on("request", (r) => { if (!r.url().startsWith(url)) wrong.push(`loads ${r.url()}`); });
+    page.on("request", (r) => { if (r.method() !== "GET" || !urls.some((url) => r.url().startsWith(url))) wrong.push(`${r.method()} ${r.url()}`); });
     page.setDefaultTimeout(60_000);
-    await page.goto(url);
-
-    const row = (table, name) => page.locator(`#${table} tbody tr`).filter({has: page.getByRole("cell", {name, exact: true})});
-    await row("topics", topic).waitFor();
-    await row("groups", group).getByText(lag, {exact: true}).waitFor();
-    await page.getByText("serving", {exact: true}).waitFor();
-
-    // Each chart of the load has a point more with each look, and they are not all the same.
-    for (const title of ["Received", "Requests", "Time to produce", "Written to disk"]) {
-      const line = await page.locator("figure", {hasText: title}).locator("polyline").elementHandle();
-      await page.waitForFunction((l) => {
-        const heights = (l.getAttribute("points") || "").split(" ").map((p) => p.split(",")[1]);
-        return heights.length >= 3 && new Set(heights).size > 1;
-      }, line);
-    }
-    if (await page.locator("img").count()) wrong.push("a name has become an element");
-    if (await page.title() !== "Millrace") wrong.push("a name has run as a script");
-    const width = await page.setViewportSize({width: 390, height: 844}).then(() => page.evaluate(() => document.documentElement.scrollWidth));
-    if (width > 390) wrong.push(`a phone must scroll sideways: ${width} pixels`);
+    await scenes[scene]().catch(async (e) => wrong.push(e.stack, await page.locator("body").innerText()));
     if (wrong.length) throw new Error(wrong.join("\n"));
   } finally {
     await browser.close();

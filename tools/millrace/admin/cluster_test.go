@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/membership"
+	"millrace/broker/overview"
 )
 
 // fakeCluster notes what it was asked for; err is what it answers.
@@ -61,9 +62,10 @@ func (f *fakeCluster) Finalize(_ context.Context, level int) error {
 // fakeNode is a broker that is ready.
 type fakeNode struct{}
 
-func (fakeNode) Ready() bool              { return true }
-func (fakeNode) NotReady() string         { return "" }
-func (fakeNode) WriteMetrics(w io.Writer) { fmt.Fprintln(w, "fake 1") }
+func (fakeNode) Ready() bool                   { return true }
+func (fakeNode) Overview() *overview.Collector { return nil }
+func (fakeNode) NotReady() string              { return "" }
+func (fakeNode) WriteMetrics(w io.Writer)      { fmt.Fprintln(w, "fake 1") }
 func (fakeNode) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
 	resp := req.ResponseKind()
 	switch r := resp.(type) {

@@ -1,7 +1,8 @@
 // Package admin is the broker's HTTP server: /metrics, /healthz, /readyz, /cluster, /debug/pprof, and a page for
 // people.
 //
-//	GET /              live charts and tables for a browser, the list of routes for others
+//	GET /              the page for a browser, the list of routes for others
+//	GET /page/...      the page's files, and its data in JSON from package overview; not a stable interface
 //	GET /metrics       Prometheus text; counters of the broker and of the Go process, as many on every broker
 //	GET /metrics/partitions  the same, for each partition that it leads and each offset that was committed with it
 //	GET /healthz       200 while the process should be left alone (also while it recovers), 503 once it has failed
@@ -23,7 +24,7 @@
 // The server starts before the broker, so that a supervisor does not take a long recovery for a dead process. It has
 // no authentication, so it listens on the loopback address by default: every client that can connect may use all of
 // the above. On a broker with an authorizer the address is protected: it serves /metrics, /healthz and /readyz, and
-// the part of the page that /metrics is enough for. An address that is not protected answers browsers only under
+// the page with its problems and charts only. An address that is not protected answers browsers only under
 // names that a foreign web page cannot have (see AllowHosts).
 //
 // # The socket
@@ -32,5 +33,6 @@
 //
 //	POST /kafka?key=N&version=N   one admin request of Kafka's protocol with every right
 //
-// The bodies are those of the protocol, without length and header. Client implements it.
+// The bodies are those of the protocol, without length and header. Client implements it. PageProxy brings the page from
+// the socket to a browser.
 package admin

@@ -25,7 +25,7 @@ func TestBrowsersAreServedOnlyUnderKnownNames(t *testing.T) {
 	}{
 		{foreign, details, browser, false},
 		{foreign, "/cluster", browser, false},
-		{foreign, "/page/metrics", browser, false},
+		{foreign, "/page/topics", browser, false},
 		{foreign, "/debug/pprof/cmdline", browser, false},
 		{foreign, details, http.Header{"Accept-Encoding": {"gzip, deflate"}, "User-Agent": {"Prometheus/3.0"}, HeaderGuard: {"1"}}, false},
 		{foreign, details, http.Header{"Accept-Encoding": {"identity"}, "Range": {"bytes=0-"}}, false},

@@ -9,16 +9,19 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"net/url"
 	"strings"
+	"time"
 
 	"millrace/broker/membership"
+	"millrace/broker/overview"
 )
 
 //go:embed page
 var pageFiles embed.FS
 
 // pagePolicy allows the page to load only its own files and data.
-const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; frame-ancestors 'none'; base-uri 'none'"
+const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'"
 
 // The routes that are listed for scripts that request /. The public ones need no rights.
 var (
@@ -26,8 +29,7 @@ var (
 	allRoutes    = []string{"/metrics", "/metrics/partitions", "/healthz", "/readyz", "/cluster", "/debug/pprof/"}
 )
 
-// routePage serves the page for people at / and its files under /page/. The page omits parts for which a protected
-// address has no data.
+// routePage serves the page for people at / and its files under /page/.
 func (s *Server) routePage(mux *http.ServeMux, routes []string) {
 	files, err := fs.Sub(pageFiles, "page")
 	if err != nil {
@@ -44,16 +46,87 @@ func (s *Server) routePage(mux *http.ServeMux, routes []string) {
 	})
 }
 
-// pageMetrics returns the figures for the page's tables of topics and groups.
-func (s *Server) pageMetrics(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Content-Type", metricsType)
-	if n := s.node.Load(); n != nil {
-		(*n).WritePageMetrics(r.Context(), w)
+// pageData has the routes below /page/ that name topics and groups.
+var pageData = map[string]pageSource{"topics": pageTopics, "topic": pageTopic, "groups": pageGroups, "group": pageGroup}
+
+// pageSource returns the JSON value for a request of the page.
+type pageSource func(ctx context.Context, n Node, query url.Values) (any, error)
+
+// routeFullPage adds the routes from which the page loads its data.
+func (s *Server) routeFullPage(mux *http.ServeMux) {
+	mux.Handle("GET /page/status", s.onPage(pageStatus))
+	for name, source := range pageData {
+		mux.Handle("GET /page/"+name, s.onPage(source))
 	}
 }
 
-// pageCluster returns the state of the cluster for the page. It is null where GET /cluster returns 404, because
-// browsers log each 404 as an error.
+// routePublicPage is routeFullPage for a protected address.
+func (s *Server) routePublicPage(mux *http.ServeMux) {
+	mux.Handle("GET /page/status", s.onPage(publicPageStatus))
+	for name := range pageData {
+		mux.HandleFunc("GET /page/"+name, elsewhere)
+	}
+}
+
+func (s *Server) onPage(source pageSource) http.Handler {
+	return withPolicy(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Cache-Control", "no-store")
+		n, err := s.running()
+		var data any
+		if err == nil {
+			data, err = source(r.Context(), n, r.URL.Query())
+		}
+		_, bad := errors.AsType[badRequest](err)
+		switch {
+		case bad:
+			answerError(w, http.StatusBadRequest, err)
+		case errors.Is(err, overview.ErrNotFound):
+			answerError(w, http.StatusNotFound, err)
+		case err != nil:
+			answerError(w, http.StatusServiceUnavailable, err)
+		default:
+			w.Header().Set("Content-Type", "application/json")
+			enc := json.NewEncoder(w)
+			enc.SetEscapeHTML(false) // it could make names six times as long
+			_ = enc.Encode(data)     // fails only if the client has disconnected
+		}
+	}))
+}
+
+// running returns the broker, or an error while it starts or ends and after it has failed.
+func (s *Server) running() (Node, error) {
+	switch why, err, n := s.state.Load(), s.failed.Load(), s.node.Load(); {
+	case err != nil:
+		return nil, fmt.Errorf("failed: %w", *err)
+	case why != nil:
+		return nil, errors.New(*why)
+	case n == nil:
+		return nil, errors.New("not ready")
+	default:
+		return *n, nil
+	}
+}
+
+// freshness is a part of each response to the page.
+type freshness struct {
+	Age     int64    `json:"age_ms"`
+	Missing []string `json:"missing,omitempty"`
+}
+
+func freshnessOf(c overview.Collected) freshness {
+	return freshness{time.Since(c.At).Milliseconds(), firstLines(c.Missing)}
+}
+
+// firstLines bounds a list of messages.
+func firstLines(lines []string) []string {
+	const most = 20
+	if len(lines) <= most {
+		return lines
+	}
+	return append(lines[:most:most], fmt.Sprintf("and %d more", len(lines)-most))
+}
+
+// pageCluster is GET /cluster with null in place of 404. The page of version 0.2.0 loaded it.
 func pageCluster(ctx context.Context, c Cluster, _ io.Reader) (any, error) {
 	status, err := c.Status(ctx)
 	if errors.Is(err, membership.ErrAlone) {
@@ -66,6 +139,7 @@ func withPolicy(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Security-Policy", pagePolicy)
 		w.Header().Set("X-Content-Type-Options", "nosniff")
+		w.Header().Set("Referrer-Policy", "no-referrer")
 		w.Header().Set("Cache-Control", "no-cache")
 		next.ServeHTTP(w, r)
 	})

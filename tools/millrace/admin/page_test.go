@@ -1,8 +1,6 @@
 package admin
 
 import (
-	"context"
-	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -10,16 +8,6 @@ import (
 
 	"millrace/broker/membership"
 )
-
-func (fakeNode) WritePageMetrics(_ context.Context, w io.Writer) { fmt.Fprintln(w, "fake_sum 1") }
-
-func TestPageGetsSums(t *testing.T) {
-	s := listen(t)
-	s.Attach(fakeNode{})
-	if code, text := send(t, s, http.MethodGet, "/page/metrics", ""); code != http.StatusOK || strings.TrimSpace(text) != "fake_sum 1" {
-		t.Errorf("%d %q", code, text)
-	}
-}
 
 // A browser gets the page, scripts get the list of routes as ever.
 func TestRootIsForPeopleAndForScripts(t *testing.T) {

@@ -14,6 +14,8 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/overview"
 )
 
 // Node is the part of a broker that the server uses.
@@ -23,7 +25,7 @@ type Node interface {
 	WriteMetrics(w io.Writer)
 	WriteClientMetrics(w io.Writer, named bool)
 	WritePartitionMetrics(ctx context.Context, w io.Writer)
-	WritePageMetrics(ctx context.Context, w io.Writer)
+	Overview() *overview.Collector
 	kmsg.Requestor
 }
 
@@ -70,6 +72,7 @@ func (s *Server) Listen(addr string, protected bool) error {
 	s.routeHealth(mux, !protected)
 	if protected {
 		s.routePage(mux, publicRoutes)
+		s.routePublicPage(mux)
 		mux.HandleFunc("/", elsewhere)
 	} else {
 		s.routePage(mux, allRoutes)
@@ -85,13 +88,17 @@ func (s *Server) Listen(addr string, protected bool) error {
 
 // serve answers the connections of l until it is closed.
 func (s *Server) serve(l net.Listener, handler http.Handler) *listening {
-	on := &listening{l, &http.Server{Handler: handler, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: headerBytesMax}}
+	on := &listening{l, newHTTPServer(handler)}
 	go func() {
 		if err := on.http.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {
 			s.Fail(fmt.Errorf("admin server: %w", err))
 		}
 	}()
 	return on
+}
+
+func newHTTPServer(handler http.Handler) *http.Server {
+	return &http.Server{Handler: handler, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: headerBytesMax}
 }
 
 // routeHealth adds the routes for supervisors and Prometheus. The metrics name clients only if named is set.
@@ -105,7 +112,7 @@ func (s *Server) routeHealth(mux *http.ServeMux, named bool) {
 func (s *Server) routeDetails(mux *http.ServeMux) {
 	mux.HandleFunc("GET /metrics/partitions", s.partitionMetrics)
 	s.routeCluster(mux)
-	mux.HandleFunc("GET /page/metrics", s.pageMetrics)
+	s.routeFullPage(mux)
 	mux.HandleFunc("GET /page/cluster", s.onCluster(pageCluster))
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
@@ -116,7 +123,7 @@ func (s *Server) routeDetails(mux *http.ServeMux) {
 
 // elsewhere answers all other requests to a protected address.
 func elsewhere(w http.ResponseWriter, _ *http.Request) {
-	answerError(w, http.StatusForbidden, errors.New("this broker has an authorizer, so that this address serves "+strings.Join(publicRoutes, ", ")+" only. The rest is at "+SocketName+" in its data directory, for the broker's user and root: curl --unix-socket DIRECTORY/"+SocketName+" http://localhost/"))
+	answerError(w, http.StatusForbidden, errors.New("this broker has an authorizer, so that this address serves "+strings.Join(publicRoutes, ", ")+" only. The rest is at "+SocketName+" in its data directory, for the broker's user and root: curl --unix-socket DIRECTORY/"+SocketName+" http://localhost/, or in a browser: millrace page"))
 }
 
 // Addr returns the address that the server listens on, nil if there is none.

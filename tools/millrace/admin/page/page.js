@@ -1,192 +1,203 @@
-// The first look at a broker. It reads /metrics, figures of partitions and groups, and the state of the cluster. Names of
-// topics, groups and addresses are only ever set as text.
-"use strict";
+// The admin page: it polls the broker, and shows the problems above the view that the URL names. A view has a title, the
+// sources that it loads, and a function that renders their data.
+import {h, show} from "./dom.js";
+import {clock, duration} from "./format.js";
+import {group, groups} from "./groups.js";
+import {overview, restricted} from "./overview.js";
+import {metadata} from "./parts.js";
+import {here, route} from "./route.js";
+import {topic, topics} from "./topics.js";
 
-const every = 2000; // ms between two looks
-const kept = 150; // samples a chart shows: five minutes
-const wide = 30; // samples a chart has room for from the start
-const rows = 20; // of a table
-const slow = 5; // looks between two at what grows with the number of partitions
+const pause = 2000; // ms between a response and the next request
+const staleAfter = 10_000; // ms without a response after which data counts as outdated
+const charted = 300_000; // ms of history
 
-const count = (n) => n < 1000 ? n.toFixed(n < 10 && n % 1 ? 1 : 0) : n < 1e6 ? (n / 1e3).toFixed(1) + " k" : (n / 1e6).toFixed(1) + " M";
-const bytes = (n) => {
-  let unit = 0;
-  while (n >= 1024 && unit < 5) { n /= 1024; unit++; }
-  return n.toFixed(unit && n < 100 ? 1 : 0) + " " + ["B", "KiB", "MiB", "GiB", "TiB", "PiB"][unit];
-};
+const $ = (selector) => document.querySelector(selector);
 
-// parse reads Prometheus' text form: {name: [{labels, value}]}.
-function parse(text) {
-  const out = new Map();
-  for (const line of text.split("\n")) {
-    const m = /^([a-z0-9_]+)(?:\{(.*)\})? ([^ ]+)$/i.exec(line);
-    if (!m) continue;
-    const labels = {};
-    for (const [, key, value] of (m[2] || "").matchAll(/([a-z_]+)="((?:[^"\\]|\\.)*)"/g)) {
-      labels[key] = value.replace(/\\(.)/g, (_, c) => c === "n" ? "\n" : c);
+// Source polls one route of the broker while the page is visible. It keeps its last data after an error.
+class Source {
+  data; // of the last response
+  received; // when it arrived
+  error; // of the last request: {status, message}; status is 0 if there was no response
+  #asked; // when the pending request was sent
+  #url;
+  #timer;
+  #abort;
+
+  constructor(onData = () => {}) {
+    this.onData = onData;
+  }
+
+  follow(name, params) {
+    const url = `page/${name}?${new URLSearchParams(params)}`;
+    if (url === this.#url) return;
+    this.#url = url;
+    this.poll();
+  }
+
+  stop() {
+    clearTimeout(this.#timer);
+    this.#abort?.abort();
+    this.#asked = undefined;
+  }
+
+  async poll() {
+    this.stop();
+    if (document.hidden) return;
+    const {signal} = this.#abort = new AbortController();
+    this.#asked = Date.now();
+    try {
+      const response = await fetch(this.#url, {signal: AbortSignal.any([signal, AbortSignal.timeout(30_000)])});
+      const body = await response.json();
+      this.error = response.ok ? undefined : {status: response.status, message: body.error};
+      if (response.ok) [this.data, this.received] = [body, Date.now()];
+      if (response.status === 404) this.data = undefined;
+    } catch {
+      if (signal.aborted) return;
+      this.error = {status: 0};
     }
-    if (!out.has(m[1])) out.set(m[1], []);
-    out.get(m[1]).push({labels, value: Number(m[3])});
+    this.#asked = undefined;
+    this.#timer = setTimeout(() => this.poll(), pause);
+    if (!this.error) this.onData(this.data);
+    render();
   }
-  return out;
-}
 
-const series = (metrics, name) => metrics.get("millrace_" + name) || [];
-const sum = (metrics, name, where = () => true) =>
-  series(metrics, name).reduce((n, s) => where(s.labels) ? n + s.value : n, 0);
-
-// Chart is a line over the last samples, with the newest value beside its title.
-class Chart {
-  constructor(title, show) {
-    this.show = show;
-    this.values = [];
-    const figure = document.createElement("figure");
-    const caption = document.createElement("figcaption");
-    this.now = document.createElement("b");
-    this.now.textContent = "–";
-    caption.append(title, this.now);
-    this.svg = document.createElementNS("http://www.w3.org/2000/svg", "svg");
-    this.svg.setAttribute("preserveAspectRatio", "none");
-    this.svg.setAttribute("aria-hidden", "true");
-    this.area = document.createElementNS("http://www.w3.org/2000/svg", "path");
-    this.line = document.createElementNS("http://www.w3.org/2000/svg", "polyline");
-    this.svg.append(this.area, this.line);
-    figure.append(caption, this.svg);
-    document.getElementById("charts").append(figure);
+  // failing: the last request has failed, or the pending one takes too long.
+  get failing() {
+    return Boolean(this.error) || Date.now() - this.#asked > staleAfter;
   }
-  add(value) {
-    if (!Number.isFinite(value)) return;
-    this.values.push(value);
-    if (this.values.length > kept) this.values.shift();
-    this.now.textContent = this.show(value);
-    const most = Math.max(...this.values) || 1;
-    const width = Math.max(wide, this.values.length) - 1;
-    const from = width + 1 - this.values.length;
-    const points = this.values.map((v, i) => `${from + i},${(98 - v / most * 94).toFixed(1)}`).join(" ");
-    this.svg.setAttribute("viewBox", `0 0 ${width} 100`);
-    this.line.setAttribute("points", points);
-    this.area.setAttribute("d", `M${from},100 L${points} L${width},100 Z`);
+
+  // stale: the data cannot be trusted. That is also so for a moment after the page was hidden.
+  get stale() {
+    return Boolean(this.data) && (this.failing || Date.now() - this.received > staleAfter);
+  }
+
+  // collected is when the broker collected the data, by this browser's clock.
+  get collected() {
+    return this.received - this.data.age_ms;
   }
 }
 
-function fill(id, lines, none, total = lines.length) {
-  const body = document.querySelector(`#${id} tbody`);
-  body.replaceChildren(...lines.slice(0, rows).map((cells) => {
-    const row = document.createElement("tr");
-    for (const text of cells) row.appendChild(document.createElement("td")).textContent = text;
-    return row;
-  }));
-  const rest = total - rows;
-  if (lines.length && rest <= 0) return;
-  const cell = body.appendChild(document.createElement("tr")).appendChild(document.createElement("td"));
-  cell.className = "none";
-  cell.colSpan = 5;
-  cell.textContent = lines.length ? `and ${rest} more` : none;
+let statuses = []; // oldest first
+let view; // undefined until the first status tells whether this address is restricted
+let place; // identifies what the view shows
+let sources = {}; // of the view
+
+const status = new Source((s) => {
+  statuses = [...statuses.filter((old) => old.collected < s.collected && old.collected > s.collected - charted), s];
+  metadata.outdated = s.cluster?.controller < 0;
+  navigate();
+});
+
+// navigate chooses the view for the URL, and loads its sources.
+function navigate() {
+  if (!status.data) return;
+  const at = route();
+  const wanted = !status.data.cluster ? restricted : at.section === "topics" ? (at.name ? topic : topics) : at.section === "groups" ? (at.name ? group : groups) : overview;
+  const id = JSON.stringify([at.name, at.params.get("id"), at.params.get("topic")]);
+  if (wanted !== view || id !== place) {
+    for (const source of Object.values(sources)) source.stop();
+    [view, place, sources] = [wanted, id, {}];
+    $("main").replaceChildren();
+    scrollTo(0, 0);
+  }
+  for (const [key, [name, params]] of Object.entries(view.sources(at))) (sources[key] ??= new Source()).follow(name, params);
 }
 
-const charts = {
-  in: new Chart("Received", (n) => bytes(n) + "/s"),
-  out: new Chart("Sent", (n) => bytes(n) + "/s"),
-  requests: new Chart("Requests", (n) => count(n) + "/s"),
-  produce: new Chart("Time to produce", (n) => n ? n.toFixed(2) + " ms" : "–"),
-  disk: new Chart("Written to disk", (n) => bytes(n) + "/s"),
-  free: new Chart("Free disk space", bytes),
-};
-
-let before; // the last look at /metrics
-let partitionsBefore;
-
-async function get(path) {
-  const answer = await fetch(path, {cache: "no-store"});
-  if (!answer.ok) throw new Error(`${path}: ${answer.status}`);
-  return answer;
+function render() {
+  const s = status.data, at = route();
+  const data = Object.fromEntries(Object.entries(sources).map(([key, source]) => [key, source.data]));
+  const [tone, state] = status.failing ? ["bad", status.error?.status ? "Not serving" : "No response"] :
+    !s || status.stale ? ["", "Connecting"] : s.problems ? ["bad", "Unhealthy"] : ["good", "Healthy"];
+  $("#state").className = "badge " + tone;
+  show($("#state"), state);
+  show($("#source"), s && `Node ${s.node} · ${age()}`);
+  show($("#alerts"), alerts());
+  document.title = [tone === "bad" && state, view?.title(at, data), "Millrace"].filter(Boolean).join(" · ");
+  document.body.classList.toggle("limited", !s?.cluster);
+  $("#json").hidden = Boolean(s?.standalone);
+  for (const link of document.querySelectorAll("header nav a")) link.ariaCurrent = link.hash === "#/" + at.section ? "page" : null;
+  $("main").classList.toggle("stale", [status, ...Object.values(sources)].some((source) => source.stale));
+  if (view) show($("main"), view.render(data, at, statuses));
 }
 
-async function look() {
-  const now = {at: performance.now(), metrics: parse(await (await get("metrics")).text())};
-  const m = now.metrics;
-  const ready = sum(m, "ready");
-  const state = document.getElementById("state");
-  const troubles = [
-    [!ready, ready || (await (await fetch("readyz")).text()).trim()],
-    [sum(m, "disk_failed"), "the disk has failed"],
-    [sum(m, "disk_full"), "the disk is almost full: producers are refused"],
-    [sum(m, "partitions_damaged"), "partitions are damaged: see the log"],
-    [sum(m, "cluster_partitions_offline"), "partitions have no leader"],
-    [sum(m, "cluster_partitions_under_min_isr"), "partitions have too few in-sync replicas"],
-  ].filter(([is]) => is).map(([, text]) => text);
-  state.textContent = troubles.join("; ") || "serving";
-  state.className = troubles.length ? "bad" : "good";
-  if (before) {
-    const seconds = (now.at - before.at) / 1000;
-    const rate = (name) => Math.max(0, sum(m, name) - sum(before.metrics, name)) / seconds;
-    charts.in.add(rate("bytes_in_total"));
-    charts.out.add(rate("bytes_out_total"));
-    charts.requests.add(rate("requests_total"));
-    charts.disk.add(rate("shard_wal_bytes_total") + rate("shard_segment_bytes_total") + rate("shard_checkpoint_bytes_total"));
-    const produce = (l) => l.api === "Produce";
-    const grown = (name) => sum(m, name, produce) - sum(before.metrics, name, produce);
-    const requests = grown("request_latency_seconds_count");
-    charts.produce.add(requests > 0 ? 1000 * grown("request_latency_seconds_sum") / requests : 0);
-  }
-  if (series(m, "disk_free_bytes").length) charts.free.add(sum(m, "disk_free_bytes"));
-  before = now;
+// age tells when the oldest figures on the screen were collected.
+function age() {
+  const oldest = Math.min(...[status, ...Object.values(sources)].filter((source) => source.data).map((source) => source.collected));
+  const ms = Date.now() - oldest;
+  return ms < 5000 && !status.failing ? "updated just now" : `updated ${duration(ms)} ago`;
 }
 
-// A broker with an authorizer shows topics, groups and nodes to its own user only, not here.
-let details = true;
+// split separates what a message says from the explanation that follows.
+const split = (line) => /^(.*?)((?:[:;] .*)?)$/s.exec(line).slice(1);
+const emphasize = (line) => split(line).map((text, i) => i ? text : h("b", text));
 
-async function lookAtPartitions() {
-  const now = {at: performance.now(), ends: new Map()};
-  const answer = await fetch("page/metrics", {cache: "no-store"});
-  if (answer.status === 403) {
-    details = false;
-    for (const part of document.querySelectorAll("section:has(table), footer")) part.hidden = true;
-    return;
-  }
-  const m = parse(await answer.text());
-  const topics = new Map();
-  for (const {labels, value} of series(m, "partition_log_end_offset")) {
-    const t = topics.get(labels.topic) || {partitions: 0, end: 0, size: 0};
-    t.partitions++;
-    t.end += value;
-    topics.set(labels.topic, t);
-  }
-  for (const {labels, value} of series(m, "partition_size_bytes")) topics.get(labels.topic).size += value;
-  const lines = [];
-  for (const [name, t] of topics) {
-    now.ends.set(name, t.end);
-    const old = partitionsBefore && partitionsBefore.ends.get(name);
-    const rate = old === undefined ? NaN : Math.max(0, t.end - old) / ((now.at - partitionsBefore.at) / 1000);
-    lines.push({rate: rate || 0, size: t.size, cells: [name, t.partitions, Number.isNaN(rate) ? "" : count(rate), bytes(t.size)]});
-  }
-  lines.sort((a, b) => b.rate - a.rate || b.size - a.size);
-  fill("topics", lines.map((l) => l.cells), "No topics on this node yet.");
-  partitionsBefore = now;
-
-  // The broker sends only the groups with the highest lag, in that order.
-  fill("groups", series(m, "page_group_lag").map(({labels, value}) => [labels.group, labels.topics, value.toLocaleString("en")]),
-    "No group has committed offsets on this node yet.", sum(m, "page_groups"));
-
-  // null on a broker that runs alone; without a quorum an error in words.
-  const cluster = await (await fetch("page/cluster", {cache: "no-store"})).json();
-  const nodes = cluster?.nodes || [];
-  fill("nodes", nodes.map((n) => [n.id, n.address, n.state + (n.id === cluster.controller ? ", controller" : ""), n.leads, `${n.in_sync} of ${n.replicas}`]),
-    cluster ? cluster.error : "This broker runs alone.");
+function alerts() {
+  const s = status.data, all = Object.values(sources);
+  const brief = view !== overview && view !== restricted; // the overview has the explanations
+  const box = (tone, id, title, lines) => lines?.length > 0 && h("div.alert." + tone, {id}, h("h2", title), h("ul", lines.map((line) => h("li", emphasize(line)))));
+  const since = (source) => source.data ? ` What is shown below is from ${clock(source.collected)} and may be wrong by now.` : "";
+  const silent = status.failing && [
+    (status.error?.status ? `${status.error.message}.` : "The node is down or cannot be reached from here: open the page of another node, if there is one.") + since(status),
+  ];
+  const failed = status.failing ? [] : all.filter((source) => source.failing).map((source) =>
+    source.error?.status === 404 && view.notFound || (source.error?.message ?? "The node is slow to respond") + "." + since(source));
+  return [
+    box("bad", "silent", `${s ? "Node " + s.node : "This node"} ${status.error?.status ? "is not serving" : "does not respond"}`, silent || []),
+    box("bad", "problems", status.stale ? "Last known problems" : s?.standalone ? "The broker has problems" : "The cluster has problems",
+      brief ? s?.problems?.map((line) => split(line)[0]) : s?.problems),
+    box("warn", "failed", "This view could not be loaded", [...new Set(failed)]),
+    box("warn", "missing", "Some figures are missing", status.stale ? [] : [...new Set([status, ...all].flatMap((source) => source.data?.missing ?? []))]),
+    box("warn", "warnings", "Warnings", s?.warnings),
+  ];
 }
 
-let turn = 0;
-async function run() {
-  try {
-    await look();
-    if (turn++ % slow === 0 && details) await lookAtPartitions();
-  } catch {
-    const state = document.getElementById("state");
-    state.textContent = "no answer from the broker";
-    state.className = "bad";
-    before = undefined;
-    turn = 0;
-  }
-  setTimeout(run, every);
+let typing;
+function applySearch(input) {
+  clearTimeout(typing);
+  history.replaceState(null, "", here({q: input.value, offset: ""}));
+  navigate();
 }
-run();
+
+addEventListener("input", ({target}) => {
+  clearTimeout(typing);
+  typing = setTimeout(() => target.isConnected && applySearch(target), 120);
+});
+
+addEventListener("keydown", (event) => {
+  if (event.ctrlKey || event.metaKey || event.altKey) return;
+  const input = $("main input"), focused = document.activeElement;
+  const rows = [...(focused.closest("section") ?? $("main")).querySelectorAll("a.open")];
+  let next;
+  if (event.key === "/" && focused !== input) {
+    next = input;
+    if (!input && status.data?.cluster) {
+      history.pushState(null, "", "#/topics");
+      navigate();
+      render();
+      next = $("main input");
+    }
+  } else if (focused === input && (event.key === "ArrowDown" || event.key === "Enter")) {
+    next = rows[0];
+  } else if (rows.includes(focused) && (event.key === "ArrowDown" || event.key === "ArrowUp")) {
+    next = rows[rows.indexOf(focused) + (event.key === "ArrowDown" ? 1 : -1)] ?? (event.key === "ArrowUp" ? input : null);
+  }
+  if (!next) return;
+  event.preventDefault();
+  next.focus();
+});
+
+addEventListener("hashchange", () => {
+  const input = $("main input");
+  if (input) input.value = route().params.get("q") ?? "";
+  navigate();
+  render();
+});
+
+// A hidden page asks for nothing, so that a forgotten tab costs the cluster nothing.
+document.addEventListener("visibilitychange", () => {
+  for (const source of [status, ...Object.values(sources)]) source.poll();
+});
+
+setInterval(() => document.hidden || render(), 1000);
+status.follow("status", {});

@@ -1,0 +1,36 @@
+package broker
+
+import (
+	"millrace/broker/group"
+	"millrace/broker/overview"
+)
+
+// newOverview must be called when the partitions and the coordinators exist.
+func (b *Broker) newOverview() *overview.Collector {
+	return overview.New(overview.Options{
+		Meta: b.meta, Member: b.member, Partitions: b.partitions, Config: b.conf, Now: b.now, Counters: b.counters,
+		Coordinators: func(visit func(*group.Machine)) {
+			for _, c := range b.coordinators.GroupCoordinators() {
+				c.View(visit)
+			}
+		},
+	})
+}
+
+// Overview returns the collector of the cluster's state, for the admin page.
+func (b *Broker) Overview() *overview.Collector { return b.overview }
+
+func (b *Broker) counters() overview.Counters {
+	net, produces := b.net.Stats(), b.net.Latency(latencyProduce)
+	c := overview.Counters{
+		Uptime: b.clock.Elapsed(), BytesIn: net.BytesIn, BytesOut: net.BytesOut, Requests: net.Frames, ProduceTime: produces.Sum,
+		Connections: int64(net.Conns), FreeBytes: int64(b.dirs.Home().FreeBytes()),
+	}
+	for _, n := range produces.Buckets {
+		c.Produces += n
+	}
+	for _, s := range b.dirs.Home().Stats().Shards {
+		c.DiskBytes += s.WALBytes + s.SegmentBytes + s.CheckpointBytes
+	}
+	return c
+}

@@ -1,0 +1,84 @@
+// The list of groups, and one group.
+import {h} from "./dom.js";
+import {atLeast, duration, plural, unknown, whole} from "./format.js";
+import {badge, facts, search, section, table} from "./parts.js";
+import {groupURL, topicURL} from "./route.js";
+
+// groupState tells a group that nobody runs from one that is slow.
+function groupState(g) {
+  if (g.state === "Empty") return badge(g.lag > 0 ? "warn" : "", "Empty");
+  return badge(g.state === "Stable" ? "good" : "warn", g.state);
+}
+
+const lagText = (x) => atLeast(x.partial, x.lag, whole);
+const ageText = (x) => atLeast(x.partial, x.lag_ms, duration);
+const topicLink = (name) => h("a.plain", {href: topicURL(name)}, name);
+
+export const groupColumns = {
+  name: {title: "Group", sort: "name", kind: "name", cell: (g) => h("a.open", {href: groupURL(g)}, h("bdi", g.name))},
+  state: {title: "State", sort: "state", cell: groupState},
+  type: {title: "Type", sort: "type", kind: "minor", cell: (g) => g.type},
+  topics: {
+    title: "Topics", kind: "name.minor",
+    cell: (g) => g.topic_count ? [g.topics.map((name, i) => [i > 0 && ", ", topicLink(name)]), g.topic_count > g.topics.length && h("span.tag", `+${g.topic_count - g.topics.length}`)] : unknown,
+  },
+  members: {title: "Members", sort: "-members", kind: "number.minor", cell: (g) => whole(g.members)},
+  lag: {title: "Lag", sort: "-lag", kind: "number", hint: "Records that are not read yet", cell: lagText},
+  age: {title: "Lag in time", sort: "-age", kind: "number", hint: "Age of the oldest record that is not read yet", cell: ageText},
+};
+
+export const groups = {
+  title: () => "Groups",
+  sources: ({params}) => ({list: ["groups", {sort: "-lag", ...Object.fromEntries(params)}]}),
+  render: ({list}, {params}) => [
+    h("div.head", h("h1", params.get("topic") ? `Groups that read ${params.get("topic")}` : "Groups", list && h("span.count", atLeast(list.missing, list.groups.total, whole))),
+      search("Search groups and their topics")),
+    list && table(Object.values(groupColumns), list.groups, {sorted: "-lag", empty: list.missing ? "No group is known." : "There are no groups yet."}),
+  ],
+};
+
+function committed(p) {
+  if (p.committed < 0) return h("span.quiet", {title: "Without a committed offset, the lag counts from the start of the log"}, "none");
+  return [p.committed < p.start && h("span.badge.warn", {title: "These records were deleted before the group read them"}, `${whole(p.start - p.committed)} deleted`), " ", whole(p.committed)];
+}
+
+const partitionColumns = [
+  {title: "Topic", sort: "topic", kind: "name", cell: (p) => h("a.open", {href: topicURL(p.topic)}, p.topic)},
+  {title: "Partition", sort: "partition", kind: "number", cell: (p) => h("span", p.partition)},
+  {title: "Committed", kind: "number.minor", cell: committed},
+  {title: "End offset", kind: "number.minor", hint: "High watermark", cell: (p) => whole(p.end)},
+  groupColumns.lag,
+  groupColumns.age,
+  {title: "Member", kind: "minor.apart", cell: (p) => p.readers > 1 ? plural(p.readers, "member") : p.readers ? h("bdi", {title: p.member}, p.member) : unknown},
+];
+
+const memberColumns = [
+  {title: "Member", sort: "member", kind: "name", cell: (m) => [h("bdi", m.id), m.instance && h("bdi.tag", {title: "group.instance.id"}, m.instance)]},
+  {title: "Client ID", sort: "client", kind: "name.minor", cell: (m) => h("bdi", m.client)},
+  {title: "Host", sort: "host", kind: "minor", cell: (m) => m.host.replace(/^\//, "")},
+  {title: "Partitions", sort: "-partitions", kind: "number", cell: (m) => whole(m.partitions)},
+  groupColumns.lag,
+  groupColumns.age,
+];
+
+function groupDetails({group: g, members, partitions}) {
+  return [
+    facts(["Lag", lagText(g)], ["Lag in time", ageText(g)], ["Members", whole(g.members), !g.members && g.lag > 0 ? "warn" : ""],
+      ["Topics", whole(g.topic_count)], ["Type", g.type], ["Coordinator", `node ${g.coordinator}`]),
+    section("members", "Members", null, table(memberColumns, members, {
+      sorted: "member", prefix: "members.", empty: "The group has no members. Its consumers are stopped, or they assign their partitions themselves.",
+    })),
+    section("partitions", "Partitions", search("Search topics and members"),
+      table(partitionColumns, partitions, {sorted: "topic", empty: "The group has no committed offsets and no assigned partitions."})),
+  ];
+}
+
+export const group = {
+  title: ({name}, {one}) => one?.group.name ?? name,
+  notFound: "There is no such group.",
+  sources: ({name, params}) => ({one: ["group", {"members.limit": 20, ...Object.fromEntries(params), name}]}),
+  render: ({one}, {name}) => [
+    h("div.head", h("h1", h("a", {href: "#/groups"}, "Groups"), h("bdi", one?.group.name ?? name), one && groupState(one.group))),
+    one && groupDetails(one),
+  ],
+};

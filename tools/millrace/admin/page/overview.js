@@ -1,0 +1,91 @@
+// The first view: the cluster's size and load, its nodes, and the busiest topics and slowest groups.
+import {h} from "./dom.js";
+import {atLeast, byteRate, bytes, plural, rate, unknown, whole} from "./format.js";
+import {groupColumns} from "./groups.js";
+import {badge, chart, facts, metadata, section, table} from "./parts.js";
+import {topicColumns} from "./topics.js";
+
+// charts draws the statuses that this page has received.
+function charts(history) {
+  const of = (name, value, format) => chart(name, history.map((s) => ({at: s.collected, value: value(s)})), format);
+  return h("section.charts", {"aria-label": "The load of all nodes that respond, over up to five minutes"},
+    of("Received", (s) => s.load?.bytes_in, byteRate),
+    of("Sent", (s) => s.load?.bytes_out, byteRate),
+    of("Requests", (s) => s.load?.requests, (n) => n == null ? unknown : rate(n) + "/s"),
+    of("Produce latency", (s) => s.load?.produce_ms, (n) => n == null ? unknown : n.toFixed(2) + " ms"),
+    of("Written to disk", (s) => s.load?.disk_bytes, byteRate),
+    of(history.at(-1)?.standalone ? "Free disk space" : "Least free disk space", (s) => s.free_bytes, bytes));
+}
+
+function nodeState(n) {
+  const lost = n.replica_id > 0 && !n.reachable; // without a controller a dead node stays "live"
+  return [
+    lost && badge("bad", "unreachable"), !(lost && n.state === "live") && badge(n.state === "live" ? "good" : "bad", n.state),
+    n.draining && badge("warn", "draining"), n.disk_full && badge("bad", "disk full"),
+  ];
+}
+
+function inSync(n) {
+  if (metadata.outdated) return `? of ${whole(n.replicas)}`;
+  return h("span." + (n.in_sync < n.replicas ? "bad" : ""), `${whole(n.in_sync)} of ${whole(n.replicas)}`);
+}
+
+const nodeColumns = ({node, standalone, cluster}) => [
+  {title: "Node", cell: (n) => [h("b", n.id), n.id === node && !standalone && h("span.tag", "this node")]},
+  {title: "State", cell: nodeState},
+  {title: "Role", kind: "minor", cell: (n) => standalone ? "standalone" : n.id === cluster.controller ? "controller" : n.voter ? "voter" : n.replica_id ? "follows" : "removed"},
+  {title: "Address", kind: "minor", cell: (n) => [n.address || unknown, n.rack && h("span.tag", n.rack)]},
+  {title: "Leads", kind: "number", hint: "Partitions that it leads", cell: (n) => whole(n.leads)},
+  {title: "In sync", kind: "number", hint: "Its replicas that are in the ISR", cell: inSync},
+  {title: "Connections", kind: "number.minor", cell: (n) => whole(n.connections)},
+  {title: "Received", kind: "number.minor", cell: (n) => byteRate(n.load?.bytes_in)},
+  {title: "Sent", kind: "number.minor", cell: (n) => byteRate(n.load?.bytes_out)},
+  {title: "Free disk", kind: "number.minor", cell: (n) => bytes(n.free_bytes)},
+];
+
+function totals({cluster: {nodes, partitions: p}}, topics, groups) {
+  const up = nodes.filter((n) => n.reachable && n.state === "live").length;
+  const count = (n) => metadata.outdated ? ["unknown", "bad"] : [whole(n), n ? "bad" : ""];
+  return facts(
+    ["Nodes up", `${up} of ${nodes.length}`, up < nodes.length ? "bad" : ""],
+    ["Topics", whole(topics?.topics.total)],
+    ["Groups", atLeast(groups?.missing, groups?.groups.total, whole)],
+    ["Partitions", whole(p.total)],
+    ["Offline", ...count(p.offline)],
+    ["Under-replicated", ...count(p.under_replicated)],
+    p.moving > 0 && ["Reassigning", whole(p.moving)]);
+}
+
+export const overview = {
+  title: () => "",
+  sources: () => ({topics: ["topics", {sort: "-rate", limit: 5}], groups: ["groups", {sort: "-lag", limit: 5}]}),
+  render({topics, groups}, _, history) {
+    const status = history.at(-1), t = topicColumns, g = groupColumns;
+    const all = (href, page, noun) => page?.total > 0 && h("a", {href}, page.total > 1 ? `All ${plural(page.total, noun)}` : `1 ${noun}`);
+    return [
+      totals(status, topics, groups),
+      charts(history),
+      section("nodes", "Nodes", h("span.quiet", `Cluster ID ${status.cluster.id}`), table(nodeColumns(status), status.cluster.nodes, {})),
+      h("div.pair",
+        section("topics", "Busiest topics", all("#/topics", topics?.topics, "topic"),
+          topics && table([t.name, t.partitions, t.rate, t.size], topics.topics, {empty: "There are no topics yet."})),
+        section("groups", "Groups with the highest lag", all("#/groups", groups?.groups, "group"),
+          groups && table([g.name, g.state, g.lag, g.age], groups.groups, {empty: groups.missing ? "No group is known." : "There are no groups yet."}))),
+    ];
+  },
+};
+
+// restricted replaces all views on the admin address of a broker with an authorizer.
+export const restricted = {
+  title: () => "",
+  sources: () => ({}),
+  render: (_, __, history) => [
+    charts(history),
+    h("section.card.restricted", {id: "restricted"},
+      h("h2", "Topics, groups and nodes are hidden here"),
+      h("p", "This broker has an authorizer (", h("code", "--secure"), "), and this address does not authenticate you. For the full page, run this on the broker's machine and open the address that it prints:"),
+      h("pre", "sudo millrace page"),
+      h("p", "From another machine:"),
+      h("pre", "ssh -t -L 9640:127.0.0.1:9640 HOST sudo millrace page")),
+  ],
+};

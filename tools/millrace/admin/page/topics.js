@@ -1,0 +1,107 @@
+// The list of topics, and one topic.
+import {h} from "./dom.js";
+import {atLeast, bytes, duration, plural, rate, unknown, whole} from "./format.js";
+import {groupColumns} from "./groups.js";
+import {badge, facts, metadata, search, section, table} from "./parts.js";
+import {topicURL} from "./route.js";
+
+const inSync = () => metadata.outdated ? badge("", "Unknown") : badge("good", "In sync");
+
+function topicState(t) {
+  if (t.offline) return badge("bad", `${whole(t.offline)} offline`);
+  if (t.unreported) return badge("bad", `${whole(t.unreported)} not reported`);
+  if (t.under_min_isr) return badge("bad", `${whole(t.under_min_isr)} under min ISR`);
+  if (t.under_replicated) return badge("warn", `${whole(t.under_replicated)} under-replicated`);
+  return inSync();
+}
+
+const sum = (t, n, format) => atLeast(t.offline || t.unreported, n, format);
+
+export const topicColumns = {
+  name: {title: "Topic", sort: "name", kind: "name", cell: (t) => [h("a.open", {href: topicURL(t.name)}, t.name), t.internal && h("span.tag", "internal")]},
+  state: {title: "State", sort: "-state", cell: topicState},
+  partitions: {title: "Partitions", sort: "-partitions", kind: "number", cell: (t) => whole(t.partitions)},
+  replicas: {title: "Replicas", sort: "-replicas", kind: "number.minor", hint: "Replication factor", cell: (t) => whole(t.replication_factor)},
+  records: {title: "Records", sort: "-records", kind: "number.minor", hint: "Offsets from the log start to the high watermark", cell: (t) => sum(t, t.records, whole)},
+  rate: {title: "Records/s", sort: "-rate", kind: "number", cell: (t) => sum(t, t.rate, rate)},
+  size: {title: "Size", sort: "-size", kind: "number", hint: "Of one replica of each partition", cell: (t) => sum(t, t.bytes, bytes)},
+};
+
+export const topics = {
+  title: () => "Topics",
+  sources: ({params}) => ({list: ["topics", {sort: "name", ...Object.fromEntries(params)}]}),
+  render: ({list}) => [
+    h("div.head", h("h1", "Topics", list && h("span.count", whole(list.topics.total))), search("Search topics")),
+    list && table(Object.values(topicColumns), list.topics, {sorted: "name", empty: ["There are no topics yet. ", h("code", "millrace topic create NAME"), " creates one."]}),
+  ],
+};
+
+function partitionState(p) {
+  if (p.leader < 0) return badge("bad", "Offline");
+  if (p.bytes < 0) return badge("bad", "Not reported");
+  if (p.under_min_isr) return badge("bad", "Under min ISR");
+  if (p.under_replicated) return badge("warn", "Under-replicated");
+  return p.adding || p.removing ? badge("", "Reassigning") : inSync();
+}
+
+function replica(p, node) {
+  const [kind, state] = p.isr?.includes(node) ? ["", "in sync"] : p.adding?.includes(node) ? ["adding", "being added"] : ["out", "not in the ISR"];
+  return h("span.replica." + kind, {title: `Node ${node}: ${state}${p.removing?.includes(node) ? ", being removed" : ""}`}, node);
+}
+
+const partitionColumns = [
+  {title: "Partition", sort: "partition", cell: (p) => h("b", p.index)},
+  {title: "State", sort: "-state", cell: partitionState},
+  {title: "Leader", sort: "leader", cell: (p) => p.leader < 0 ? unknown : h("span", p.leader)},
+  {title: "Replicas", cell: (p) => p.replicas.map((node) => replica(p, node))},
+  {title: "ISR", hint: "In-sync replicas", cell: (p) => p.isr?.length ? h("span", p.isr.join(", ")) : "none"},
+  {title: "Start offset", kind: "number.minor", cell: (p) => whole(p.start)},
+  {title: "End offset", sort: "-end", kind: "number", hint: "High watermark", cell: (p) => whole(p.end)},
+  {title: "Records/s", sort: "-rate", kind: "number.minor", cell: (p) => rate(p.rate)},
+  {title: "Size", sort: "-size", kind: "number", hint: "Of the leader's log", cell: (p) => bytes(p.bytes)},
+];
+
+// meaning explains the value of a setting in milliseconds or bytes.
+function meaning({name, value}) {
+  const n = Number(value), format = name.endsWith(".ms") ? duration : name.endsWith(".bytes") ? bytes : null;
+  if (!format) return null;
+  return n >= 2 ** 62 || n === -1 && name.startsWith("retention.") ? "unlimited" : n >= 1000 ? format(n) : null;
+}
+
+const settingColumns = [
+  {title: "Setting", kind: "name", cell: (s) => s.source === "topic" ? h("b", s.name) : s.name},
+  {title: "Value", kind: "name", cell: (s) => [s.value || unknown, meaning(s) && h("span.tag", meaning(s))]},
+  {title: "Set by", cell: (s) => s.source},
+];
+
+function retention(settings) {
+  const setting = (name) => settings.find((s) => s.name === name)?.value;
+  if (!setting("cleanup.policy")?.includes("delete")) return setting("cleanup.policy") ? "compacted" : "unlimited";
+  const limits = [duration(Number(setting("retention.ms"))), bytes(Number(setting("retention.bytes")))].filter((text) => text !== unknown);
+  return (limits.join(" or ") || "unlimited") + (setting("cleanup.policy").includes("compact") ? ", compacted" : "");
+}
+
+function topicDetails({topic: t, partitions, settings}, readers) {
+  const changed = settings.filter((s) => s.source !== "default"), defaults = settings.filter((s) => s.source === "default");
+  const {name, state, members, lag, age} = groupColumns;
+  return [
+    facts(["Partitions", whole(t.partitions)], ["Replication factor", whole(t.replication_factor)], ["Records", topicColumns.records.cell(t)],
+      ["Records/s", topicColumns.rate.cell(t)], ["Size", topicColumns.size.cell(t)], ["Retention", retention(settings)]),
+    section("partitions", "Partitions", null, table(partitionColumns, partitions, {sorted: "partition"})),
+    section("groups", "Groups that read it", readers?.groups.matched > readers?.groups.limit &&
+      h("a", {href: "#/groups?topic=" + encodeURIComponent(t.name)}, `All ${plural(readers.groups.matched, "group")}`),
+    readers && table([name, state, members, lag, age], readers.groups, {empty: readers.missing ? "No group is known to read this topic." : "No group reads this topic."})),
+    section("settings", "Settings", null, table(settingColumns, changed, {empty: "All settings have their default values."}),
+      h("details", h("summary", plural(defaults.length, "default")), table(settingColumns, defaults, {}))),
+  ];
+}
+
+export const topic = {
+  title: ({name}) => name,
+  notFound: "There is no such topic.",
+  sources: ({name, params}) => ({one: ["topic", {...Object.fromEntries(params), name}], readers: ["groups", {topic: name, sort: "-lag", limit: 10}]}),
+  render: ({one, readers}, {name}) => [
+    h("div.head", h("h1", h("a", {href: "#/topics"}, "Topics"), h("bdi", name), one && topicState(one.topic)), one && h("span.quiet", `Topic ID ${one.id}`)),
+    one && topicDetails(one, readers),
+  ],
+};
