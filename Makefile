@@ -147,7 +147,7 @@ sim: ## whole clusters in one process, and the simulated disk under the engine a
 
 .PHONY: chaos
 chaos: build ## kill -9 under load with a ledger, for DURATION; ARGS=-power cuts the power of a disk instead (root)
-	$(GO) run ./tools/crashtest -bin $(BIN) -duration $(DURATION) $(ARGS)
+	$(GO) run ./tools/chaos -crash -rate 1000 -bin $(BIN) -duration $(DURATION) $(ARGS)
 
 .PHONY: chaos-cluster
 chaos-cluster: build ## three nodes taken apart under load for DURATION, then judged; ARGS="-network -disks" cuts wires and power, too (root)

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,28 +16,49 @@ import (
 	"millrace/tools/powercut"
 )
 
-// build makes a program of the tree; MILLRACE_BIN is the broker, if it is there.
+// programs is the directory of the programs that the tests build.
+var programs string
+
+func TestMain(m *testing.M) {
+	var err error
+	if programs, err = os.MkdirTemp("", "chaos-programs-"); err != nil {
+		panic(err)
+	}
+	defer func() { _ = os.RemoveAll(programs) }()
+	m.Run()
+}
+
+// building serializes the builds of parallel tests.
+var building sync.Mutex
+
+// build builds a program of the tree once; MILLRACE_BIN is the broker, if it is set.
 func build(t *testing.T, name string) string {
 	t.Helper()
 	if bin := os.Getenv("MILLRACE_BIN"); bin != "" && name == "millrace" {
 		return bin
 	}
-	bin := filepath.Join(t.TempDir(), name)
+	building.Lock()
+	defer building.Unlock()
+	bin := filepath.Join(programs, name)
+	if _, err := os.Stat(bin); err == nil {
+		return bin
+	}
 	if out, err := exec.Command("go", "build", "-tags=uring", "-ldflags=-checklinkname=0", "-o", bin, "millrace/tools/"+name).CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
 	return bin
 }
 
-// testOptions are those of a short run; MILLRACE_CHAOS_SEED repeats one.
+// testOptions are those of a short run; MILLRACE_CHAOS_SEED repeats one. The runs mostly wait, so they overlap.
 func testOptions(t *testing.T) options {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("runs real brokers for many seconds, and as root mounts disks and creates network namespaces")
+	}
+	t.Parallel()
 	o := defaults()
 	o.binary, o.dir, o.log = build(t, "millrace"), t.TempDir(), slog.New(slog.NewTextHandler(t.Output(), nil))
 	o.duration, o.partitions, o.rate = 25*time.Second, 2, 50
-	if testing.Short() {
-		o.duration = 8 * time.Second
-	}
 	o.args = []string{"--ring-bytes", "64MiB", "--wal-bytes", "128MiB"}
 	o.seed = uint64(time.Now().UnixNano())
 	if text := os.Getenv("MILLRACE_CHAOS_SEED"); text != "" {
@@ -66,12 +88,38 @@ func TestABrokerThatIsKilledKeepsItsPromises(t *testing.T) {
 	}
 }
 
+// crashEachLayout runs a crash test with the WAL in the data directory, and with the WAL on a disk of its own.
+func crashEachLayout(t *testing.T, rounds int, power bool) {
+	for name, logDisk := range map[string]bool{"one disk": false, "a disk for the WAL": true} {
+		t.Run(name, func(t *testing.T) {
+			o := testOptions(t)
+			o.crashTest(power)
+			o.rounds, o.duration, o.logDisk = rounds, 2*time.Minute, logDisk
+			o.partitions, o.rate, o.size = 4, 1000, 400
+			if err := run(t.Context(), o); err != nil {
+				t.Fatalf("MILLRACE_CHAOS_SEED=%d: %v", o.seed, err)
+			}
+		})
+	}
+}
+
+func TestNothingAcknowledgedIsLostToKill(t *testing.T) { crashEachLayout(t, 4, false) }
+
+// TestNothingAcknowledgedIsLostToAPowerCut puts the data on a disk that forgets what was not flushed: a real
+// filesystem with a journal, real O_DIRECT and io_uring, and the broker as users run it.
+func TestNothingAcknowledgedIsLostToAPowerCut(t *testing.T) {
+	if err := powercut.Available(); err != nil {
+		t.Skipf("SKIPPED, NO POWER WAS CUT: %v", err)
+	}
+	crashEachLayout(t, 6, true)
+}
+
 // TestAClusterThatIsCutApartKeepsItsPromises runs the program itself: it needs a network namespace of its own.
 func TestAClusterThatIsCutApartKeepsItsPromises(t *testing.T) {
+	o := testOptions(t)
 	if err := cluster.NamespacesAvailable(); err != nil {
 		t.Skipf("SKIPPED, NO NETWORK WAS CUT: %v", err)
 	}
-	o := testOptions(t)
 	cmd := exec.CommandContext(t.Context(), build(t, "chaos"), "-network", "-bin", o.binary, "-dir", o.dir, "-duration", (o.duration / 2).String(),
 		"-seed", strconv.FormatUint(o.seed, 10), "-partitions", "2", "-rate", "50", "-faults", "isolate,mute,deafen,bridge,unplug")
 	cmd.Args = append(append(cmd.Args, "--"), o.args...)

@@ -18,6 +18,8 @@
 //	chaos -bin bin/millrace -duration 5m                  on loopback: kill, pause, restart
 //	chaos -network -disks                                 with network partitions and power cuts (root)
 //	chaos -nodes 1                                        a standalone broker
+//	chaos -crash                                          the same, with frequent kill -9 and immediate restarts
+//	chaos -power -log-disk                                the same, with power cuts of a data disk and a WAL disk (root)
 //	chaos -other bin/millrace-1.0                         nodes are upgraded and downgraded at each start
 //	chaos -faults kill,pause -seed 7                      only some faults; the seed of an earlier run
 //	chaos -expect-violation any                           the broker is broken on purpose, and the run must detect it
@@ -35,6 +37,9 @@
 // The clients are franz-go's, and librdkafka's if their program was built (make chaos-cluster builds it). Each library
 // has its own consumer group, whose members join, leave and crash during the faults. Some clients append to lists in
 // transactions: all elements of a transaction must be in the lists, or none, according to the answer that the client got.
-// Faults that this machine does not support are skipped with a warning. tools/crashtest does the same with a single
-// broker, more often and in less time.
+// Faults that this machine does not support are skipped with a warning.
+//
+// A standalone broker is held to stricter rules. Records with acks=1 must survive too, and no record may fail. After each
+// fault a new client reads the records back, and committed offsets and created and deleted topics are checked. A kill -9
+// detects acknowledgements of records that were only in the process's memory; only a power cut detects a missing flush.
 package main

@@ -106,7 +106,7 @@ func measure(ctx context.Context, o options, rounds int, out io.Writer) (err err
 		return err
 	}
 	o.log.Info("failover", "seed", o.seed, "dir", dir, "rounds", rounds)
-	c, err := cluster.New(cluster.Options{Binary: o.binary, Dir: dir, Nodes: 3, Namespaces: o.network, Disks: o.disks, Args: o.args})
+	c, err := cluster.New(cluster.Options{Binary: o.binary, Dir: dir, Nodes: 3, Namespaces: o.network, Disks: o.disks, LogDisk: o.logDisk, Args: o.args})
 	if err != nil {
 		return err
 	}

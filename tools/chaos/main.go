@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -28,9 +29,8 @@ func main() {
 func command() (int, error) {
 	o := defaults()
 	var (
-		faults, expect, check string
-		failover              bool
-		rounds                int
+		faults, expect, check  string
+		failover, crash, power bool
 	)
 	flag.StringVar(&o.binary, "bin", "bin/millrace", "the broker's binary")
 	flag.StringVar(&o.other, "other", "", "binary of another version: nodes start with it first, and change the version at each further start")
@@ -40,16 +40,19 @@ func command() (int, error) {
 	flag.IntVar(&o.nodes, "nodes", o.nodes, "number of nodes; 1 is a standalone broker")
 	flag.IntVar(&o.partitions, "partitions", o.partitions, "partitions per topic")
 	flag.IntVar(&o.producers, "producers", o.producers, "number of producers: half are idempotent, a quarter use acks=all, a quarter acks=1")
-	flag.Float64Var(&o.rate, "rate", o.rate, "records per second of each producer")
+	flag.Float64Var(&o.rate, "rate", o.rate, "records per second of each producer; 0 means no limit")
 	flag.IntVar(&o.size, "message-size", o.size, "maximum size of a value in bytes")
 	flag.BoolVar(&o.network, "network", false, "a network namespace for each node, and partitions between them (root, ip)")
 	flag.BoolVar(&o.disks, "disks", false, "a disk for each node, with power cuts and full disks (root, FUSE, loop devices)")
+	flag.BoolVar(&o.logDisk, "log-disk", false, "a directory of its own for the WAL, and with -disks or -power a disk")
+	flag.BoolVar(&crash, "crash", false, "crash test of a standalone broker: frequent kill -9 with an immediate restart; implies -nodes 1")
+	flag.BoolVar(&power, "power", false, "the crash test with power cuts in place of kill -9; implies -crash and -disks")
 	flag.BoolVar(&o.lie, "lie", false, "with -disks: flushes do nothing and succeed; the run must detect that")
 	flag.StringVar(&faults, "faults", "", "comma-separated faults, or with -failover kinds of outages (default: all that this machine supports)")
 	flag.StringVar(&expect, "expect-violation", "", "exit with 0 only if one of these rules is violated: comma-separated, or any (all but harness)")
 	flag.StringVar(&check, "check", "", "check this recorded history instead of a cluster")
 	flag.BoolVar(&failover, "failover", false, "measure how long acknowledgements pause for each kind of fault, and print JSON")
-	flag.IntVar(&rounds, "rounds", 20, "with -failover: number of faults of each kind")
+	flag.IntVar(&o.rounds, "rounds", 0, "stop after this number of faults; with -failover, the number of each kind (default 20)")
 	flag.StringVar(&o.librdkafka, "librdkafka", "bin/rdkafkaload", "program of tools/compat/rdkafkaload, for additional clients with librdkafka; ignored if it does not exist")
 	flag.BoolVar(&o.keptFiles, "kept-files", false, "make the brokers keep their WAL files, with a further load that retention and topic deletion remove")
 	flag.BoolVar(&o.keep, "keep", false, "keep data, logs and history after a successful run, too")
@@ -63,6 +66,9 @@ func command() (int, error) {
 	o.log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	if faults != "" {
 		o.faults = strings.Split(faults, ",")
+	}
+	if crash || power {
+		o.crashTest(power)
 	}
 	for rule := range strings.SplitSeq(expect, ",") {
 		switch rule {
@@ -88,7 +94,7 @@ func command() (int, error) {
 	defer stop()
 	var err error
 	if failover {
-		err = measure(ctx, o, rounds, os.Stdout)
+		err = measure(ctx, o, cmp.Or(o.rounds, 20), os.Stdout)
 	} else {
 		err = run(ctx, o)
 	}

@@ -18,11 +18,14 @@ type options struct {
 	nodes      int
 	partitions int
 	producers  int
-	rate       float64 // records per second of each producer
+	rate       float64 // records per second of each producer; 0 means no limit
 	size       int
 	network    bool
 	disks      bool
+	logDisk    bool
 	lie        bool
+	crash      bool     // see crashTest
+	rounds     int      // maximum number of faults; 0 means no limit
 	faults     []string // nil means all
 	expect     []history.Rule
 	anyRule    bool

@@ -68,6 +68,7 @@ type test struct {
 	admin    *kadm.Client
 	target   *load.Target
 	prober   *load.Prober
+	auditor  *load.Auditor
 	foreign  *os.File // log of the clients with librdkafka
 
 	producers []*load.Producer
@@ -91,7 +92,7 @@ func (t *test) attempt(ctx context.Context) (finished bool, err error) {
 		}
 		t.o.args = append(flags, t.o.args...)
 	}
-	t.cluster, err = cluster.New(cluster.Options{Binary: t.o.binary, Other: t.o.other, Dir: t.dir, Nodes: t.o.nodes, Namespaces: t.o.network, Disks: t.o.disks, Args: t.o.args})
+	t.cluster, err = cluster.New(cluster.Options{Binary: t.o.binary, Other: t.o.other, Dir: t.dir, Nodes: t.o.nodes, Namespaces: t.o.network, Disks: t.o.disks, LogDisk: t.o.logDisk, Args: t.o.args})
 	if err != nil {
 		return false, err
 	}
@@ -115,7 +116,8 @@ func (t *test) attempt(ctx context.Context) (finished bool, err error) {
 		return false, fmt.Errorf("new topics: %w", err)
 	}
 	t.target = &load.Target{Seeds: t.cluster.Seeds(), Topics: t.o.topicNames(), Partitions: int32(t.o.partitions), Recorder: t.recorder}
-	t.prober = &load.Prober{Target: t.target}
+	t.target.Standalone = t.o.nodes == 1 && !t.o.lie // new topics on a lying disk could damage the filesystem, not only records
+	t.prober, t.auditor = &load.Prober{Target: t.target}, &load.Auditor{Target: t.target}
 	if err := t.addLists(ctx); err != nil {
 		return false, err
 	}
@@ -248,6 +250,9 @@ func (t *test) startLoad(loading, working context.Context) (producing, consuming
 		background("kept files", func(context.Context) error { return t.keepFiles(loading) })
 	}
 	background("committer", (&load.Committer{Target: t.target}).Run)
+	if t.target.Standalone {
+		background("churner", (&load.Churner{Target: t.target}).Run)
+	}
 	for _, n := range t.cluster.Nodes {
 		background("watcher", (&load.Watcher{Target: t.target, Node: n.ID, Kafka: n.Kafka}).Run)
 	}
@@ -269,13 +274,16 @@ func (t *test) keepFiles(ctx context.Context) error {
 // warmUp is how long the load runs before the first fault.
 const warmUp = 2 * time.Second
 
-// breakThings injects faults until the duration is over or there is a violation.
+// breakThings injects faults until the duration or the rounds are over, or there is a violation.
 func (t *test) breakThings(ctx context.Context) error {
 	faults, err := t.chosen()
 	if err != nil {
 		return err
 	}
 	plan := fault.NewPlan(faults, t.o.nodes, t.o.seed)
+	if t.o.crash {
+		plan = fault.NewCrashPlan(faults, t.o.seed)
+	}
 	began := time.Now()
 	t.pause(ctx, warmUp)
 	if t.o.lie {
@@ -291,7 +299,7 @@ func (t *test) breakThings(ctx context.Context) error {
 			return nil
 		}
 		t.recorder.Add(history.Event{Kind: history.Begin, Op: number, Text: step.String()})
-		t.o.log.Info("fault begins", "n", number, "what", step.String())
+		t.o.log.Info("fault begins", "n", number, "what", step.String(), "peak_rss_mib", t.cluster.PeakMemory()>>20)
 		started := time.Now()
 		err := step.Do(ctx, t.cluster)
 		t.recorder.Add(history.Event{Kind: history.End, Op: number, Text: step.String()})
@@ -301,6 +309,12 @@ func (t *test) breakThings(ctx context.Context) error {
 		}
 		counts := t.recorder.Counts()
 		t.o.log.Info("fault is over", "n", number, "took", time.Since(started).Round(time.Millisecond), "acknowledged", counts.Acked, "shown", counts.Shown)
+		if t.target.Standalone {
+			t.audit(ctx)
+		}
+		if number == int64(t.o.rounds) {
+			break
+		}
 	}
 	return nil
 }
@@ -308,17 +322,17 @@ func (t *test) breakThings(ctx context.Context) error {
 // chosen returns the faults of this run.
 func (t *test) chosen() ([]fault.Fault, error) {
 	faults, skipped := fault.Catalog(t.cluster)
-	for _, s := range skipped {
-		t.o.log.Warn("SKIPPED: " + s)
-	}
 	if t.o.faults == nil {
+		for _, s := range skipped {
+			t.o.log.Warn("SKIPPED: " + s)
+		}
 		return faults, nil
 	}
 	var some []fault.Fault
 	for _, name := range t.o.faults {
 		f, ok := fault.Find(faults, name)
 		if !ok {
-			return nil, fmt.Errorf("no fault %q on this kind of cluster", name)
+			return nil, fmt.Errorf("no fault %q on this kind of cluster, which lacks %q", name, skipped)
 		}
 		some = append(some, f)
 	}

@@ -23,6 +23,7 @@ type Options struct {
 	Nodes      int    // 1 means a standalone broker
 	Namespaces bool   // a network namespace for each node; needs a process that Isolate started
 	Disks      bool   // a disk for each node
+	LogDisk    bool   // the WAL has a directory of its own, and with Disks a disk
 	Args       []string
 }
 
@@ -58,7 +59,7 @@ func New(o Options) (c *Cluster, err error) {
 	raft := make([]string, o.Nodes)
 	for i := range o.Nodes {
 		n := &Node{ID: i + 1, binary: o.Binary, other: o.Other}
-		if n.Volume, err = newVolume(filepath.Join(o.Dir, fmt.Sprintf("node-%d", n.ID)), o.Disks); err != nil {
+		if n.Volume, err = newVolume(filepath.Join(o.Dir, fmt.Sprintf("node-%d", n.ID)), o.Disks, o.LogDisk); err != nil {
 			return c, err
 		}
 		c.Nodes = append(c.Nodes, n)
@@ -82,6 +83,9 @@ func (c *Cluster) command(o Options, n *Node, raft []string, i int) []string {
 	}
 	command = append(command, o.Binary, "--node-id", fmt.Sprint(n.ID), "--kafka-port", port, "--advertised-addr", host, "--bind-addr", host,
 		"--data-dir", n.Volume.Data(), "--admin-addr", n.Admin)
+	if o.LogDisk {
+		command = append(command, "--wal-dir", n.Volume.WAL())
+	}
 	command = append(command, o.Args...)
 	if o.Nodes == 1 {
 		return append(command, "standalone")
@@ -151,6 +155,16 @@ func (c *Cluster) Alive() error {
 	return errors.Join(errs...)
 }
 
+// PeakMemory returns the highest peak of resident memory among the running nodes, in bytes.
+func (c *Cluster) PeakMemory() (peak int64) {
+	for _, n := range c.Nodes {
+		if n.Running() {
+			peak = max(peak, n.Memory())
+		}
+	}
+	return peak
+}
+
 // Operate retries `millrace cluster` with these arguments until it succeeds or ctx ends.
 func (c *Cluster) Operate(ctx context.Context, args ...string) error {
 	var admins []string
@@ -184,7 +198,7 @@ func (c *Cluster) Seeds() []string {
 func (c *Cluster) Namespaces() bool { return c.network != nil }
 
 // Disks reports whether power can be cut.
-func (c *Cluster) Disks() bool { return c.Nodes[0].Volume.disk != nil }
+func (c *Cluster) Disks() bool { return len(c.Nodes[0].Volume.disks) > 0 }
 
 // Disturb delays or drops packets that a node sends, until calm is called. calm must be called once.
 func (c *Cluster) Disturb(node int, t Trouble) (calm func() error, err error) {

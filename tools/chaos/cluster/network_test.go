@@ -12,6 +12,9 @@ import (
 
 // TestWaysAreCut runs itself again in a namespace of its own.
 func TestWaysAreCut(t *testing.T) {
+	if testing.Short() {
+		t.Skip("creates network namespaces")
+	}
 	if err := NamespacesAvailable(); err != nil {
 		t.Skipf("SKIPPED, NO NETWORK WAS CUT: %v", err)
 	}

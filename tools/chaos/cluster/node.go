@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -77,5 +78,5 @@ func (n *Node) Renew() error {
 			n.Command[i] = "--join"
 		}
 	}
-	return os.RemoveAll(n.Volume.Data())
+	return errors.Join(os.RemoveAll(n.Volume.Data()), os.RemoveAll(n.Volume.WAL()))
 }

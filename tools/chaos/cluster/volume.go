@@ -17,38 +17,67 @@ import (
 
 // Volume has the data of a node.
 type Volume struct {
-	path string
-	disk *powercut.Disk // nil for a directory in the machine's own filesystem
-	lies bool
+	path, walPath string           // walPath is "" if the WAL is in the data directory
+	disks         []*powercut.Disk // none for directories in the machine's own filesystem
+	lies          bool
 }
 
 // diskBytes is the size of a node's disk, which is a sparse file.
 const diskBytes = 4 << 30
 
-func newVolume(dir string, disk bool) (*Volume, error) {
-	if !disk {
-		v := &Volume{path: dir}
-		return v, os.MkdirAll(dir, 0o755)
+// newVolume creates a volume in dir. With disks it mounts a disk for the data, and with logDisk another one for the WAL.
+func newVolume(dir string, disks, logDisk bool) (v *Volume, err error) {
+	v = &Volume{}
+	v.path, err = v.add(dir, disks)
+	if err == nil && logDisk {
+		v.walPath, err = v.add(filepath.Join(dir, "log-disk"), disks)
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, err
+	if err != nil {
+		return nil, errors.Join(err, v.Release())
+	}
+	return v, nil
+}
+
+// add creates a directory, or a disk in it, and returns the path for the node's files.
+func (v *Volume) add(dir string, disk bool) (string, error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil || !disk {
+		return dir, err
 	}
 	d, err := powercut.New(dir, diskBytes)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	return &Volume{path: d.Path(), disk: d}, d.Start()
+	v.disks = append(v.disks, d)
+	return d.Path(), d.Start()
 }
 
 // Data returns the data directory.
 func (v *Volume) Data() string { return filepath.Join(v.path, "data") }
 
-// CutPower discards everything that was not flushed. All operations fail until Restore.
-func (v *Volume) CutPower(r *rand.Rand) error { return v.disk.Cut(r) }
+// WAL returns the directory of the WAL.
+func (v *Volume) WAL() string {
+	if v.walPath == "" {
+		return v.Data()
+	}
+	return filepath.Join(v.walPath, "wal")
+}
 
-// Restore mounts the disk with the surviving data. The volume must not be in use.
+// CutPower discards everything that was not flushed, on one disk shortly after the other. All operations fail until Restore.
+func (v *Volume) CutPower(r *rand.Rand) error {
+	for _, i := range r.Perm(len(v.disks)) {
+		if err := v.disks[i].Cut(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Restore mounts the disks with the surviving data. The volume must not be in use.
 func (v *Volume) Restore() error {
-	err := errors.Join(v.disk.Stop(), v.disk.Start())
+	err := v.Release()
+	for _, d := range v.disks {
+		err = errors.Join(err, d.Start())
+	}
 	v.SetFaults(powercut.Faults{})
 	return err
 }
@@ -59,16 +88,18 @@ func (v *Volume) Lie() {
 	v.SetFaults(powercut.Faults{})
 }
 
-// SetFaults sets the disk's faults until the next Restore.
+// SetFaults sets the disks' faults until the next Restore.
 func (v *Volume) SetFaults(f powercut.Faults) {
 	f.LieFsync = v.lies
-	v.disk.SetFaults(f)
+	for _, d := range v.disks {
+		d.SetFaults(f)
+	}
 }
 
 // ballastName is the file with which Fill fills the disk.
 const ballastName = "ballast"
 
-// Fill fills the disk except for leave bytes.
+// Fill fills the disk of the data directory except for leave bytes.
 func (v *Volume) Fill(leave int64) error {
 	var s unix.Statfs_t
 	if err := unix.Statfs(v.path, &s); err != nil {
@@ -104,10 +135,10 @@ func (v *Volume) Unfill() error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// Release unmounts the disk. Its data is no longer accessible.
-func (v *Volume) Release() error {
-	if v.disk == nil {
-		return nil
+// Release unmounts the disks. Their data is no longer accessible.
+func (v *Volume) Release() (err error) {
+	for _, d := range v.disks {
+		err = errors.Join(err, d.Stop())
 	}
-	return v.disk.Stop()
+	return err
 }

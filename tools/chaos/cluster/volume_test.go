@@ -15,10 +15,13 @@ import (
 
 // A power cut brought back what had filled a disk, and nothing could be written for the rest of the run.
 func TestSpaceThatIsGivenBackSurvivesAPowerCut(t *testing.T) {
+	if testing.Short() {
+		t.Skip("mounts a filesystem")
+	}
 	if err := powercut.Available(); err != nil {
 		t.Skipf("SKIPPED, NO POWER WAS CUT: %v", err)
 	}
-	v, err := newVolume(t.TempDir(), true)
+	v, err := newVolume(t.TempDir(), true, false)
 	if err != nil {
 		t.Fatal(err)
 	}

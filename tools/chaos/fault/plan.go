@@ -17,11 +17,20 @@ type Plan struct {
 	faults []Fault
 	nodes  int
 	random *rand.Rand
+	inTurn bool // see NewCrashPlan
+	steps  int
 }
 
 // NewPlan returns a plan with these faults.
 func NewPlan(faults []Fault, nodes int, seed uint64) *Plan {
 	return &Plan{faults: faults, nodes: nodes, random: rand.New(rand.NewPCG(seed, 0x6661756c74))}
+}
+
+// NewCrashPlan returns a plan for one node that takes the faults in turn, and reverts each of them at once.
+func NewCrashPlan(faults []Fault, seed uint64) *Plan {
+	p := NewPlan(faults, 1, seed)
+	p.inTurn = true
+	return p
 }
 
 // Step is one step of a plan: all Parts happen at the same time, after Pause.
@@ -56,11 +65,22 @@ const (
 	pauseMax   = 5 * time.Second
 )
 
+// The time between two steps of a crash plan.
+const (
+	crashPauseMin = 100 * time.Millisecond
+	crashPauseMax = 3 * time.Second
+)
+
 // pairEvery is the average number of steps of which one has faults of two nodes.
 const pairEvery = 4
 
 // Next returns the next step.
 func (p *Plan) Next() Step {
+	if p.inTurn {
+		part := Part{Fault: p.faults[p.steps%len(p.faults)], Node: 1, seed: p.random.Uint64()}
+		p.steps++
+		return Step{Pause: between(p.random, crashPauseMin, crashPauseMax), Parts: []Part{part}}
+	}
 	s := Step{Pause: between(p.random, 0, pauseShort)}
 	if p.random.IntN(2) == 0 {
 		s.Pause = between(p.random, pauseShort, pauseMax)

@@ -72,3 +72,12 @@ func TestFaultsAreFoundByName(t *testing.T) {
 		t.Error("a fault that is not there is found")
 	}
 }
+
+func TestCrashPlanTakesItsFaultsInTurn(t *testing.T) {
+	p := NewCrashPlan(processes[:3], 1)
+	for i := range 7 {
+		if got, want := p.Next().String(), processes[i%3].Name+" node 1 for 0s"; got != want {
+			t.Errorf("step %d is %q, want %q", i, got, want)
+		}
+	}
+}

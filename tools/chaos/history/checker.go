@@ -19,6 +19,7 @@ type Checker struct {
 	counts     Counts
 	finished   bool
 	lists      *lists
+	topics     topics
 }
 
 // Counts has the numbers of events by kind.
@@ -32,6 +33,7 @@ type Counts struct {
 	Twice                int64 // duplicates of producers that are not idempotent
 	UnknownFound         int64 // of Unknown, those that are in the log
 	Faults               int64
+	Fetched, TopicLists  int64 // committed offsets that were read back, and listings of all topics
 
 	Committed, Aborted, Undecided int64 // transactions
 	Elements                      int64 // elements of lists that consumers have read during the run
@@ -51,6 +53,7 @@ type fault struct{ begin, end time.Duration }
 func NewChecker() *Checker {
 	c := &Checker{partitions: map[Where]*partition{}, sent: map[int32]*producer{}, faults: map[int64]*fault{}, count: map[Rule]int{}}
 	c.lists = newLists(c)
+	c.topics = topics{created: map[string]bool{}, deleted: map[string]bool{}}
 	return c
 }
 
@@ -107,6 +110,7 @@ func (c *Checker) Add(e *Event) {
 		p := c.partition(e.Where)
 		p.commit[e.Text] = max(p.commit[e.Text], e.Offset)
 	case Fetched:
+		c.counts.Fetched++
 		if want, ok := c.partition(e.Where).commit[e.Text]; ok && e.Offset < want {
 			c.broke(CommitBack, e.Where, e.Offset, "group %s is there, %d was acknowledged before", e.Text, want)
 		}
@@ -131,6 +135,12 @@ func (c *Checker) Add(e *Event) {
 		c.partition(e.Where).end = e.Offset
 	case Append, Committed, Aborted, Undecided, Element, FinalElement, FinalList:
 		c.lists.add(e)
+	case Audit:
+		for _, p := range c.partitions {
+			p.knows(e.Client, int64(len(p.places)))
+		}
+	case Created, Deleting, Deleted, Topics:
+		c.topic(e)
 	case Note:
 	default:
 		c.broke(Harness, e.Where, e.Offset, "an event of unknown kind %q", e.Kind)

@@ -108,7 +108,7 @@ func TestAGoodHistoryIsLeftAlone(t *testing.T) {
 	if len(violations) != 0 {
 		t.Fatal(violations)
 	}
-	want := Counts{Sent: 6, Acked: 5, Unknown: 1, AckedOne: 1, Shown: 7, Final: 5, Lists: 2, Leaders: 3, Faults: 1}
+	want := Counts{Sent: 6, Acked: 5, Unknown: 1, AckedOne: 1, Shown: 7, Final: 5, Lists: 2, Leaders: 3, Faults: 1, Fetched: 1}
 	if got := c.Counts(); got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
@@ -166,6 +166,11 @@ func TestEachRuleFires(t *testing.T) {
 		"changed bytes":                           {[]Event{{Kind: Corrupt, Client: reader, Where: t0, Offset: 1, Text: "x"}}, nil, []Rule{Unsent}},
 		"a client is told of a loss":              {[]Event{{Kind: Lost, Client: reader, Where: t0, Offset: 1, Text: "x"}}, nil, []Rule{DataLoss}},
 		"acks=1 is lost near a fault":             {nil, replace(4, final(3, 1, 1)), nil},
+		"an audit finds all records":              {[]Event{{Kind: Audit, Client: other + 1}, {Kind: List, Client: other + 1, Where: t0, Offset: 5}}, nil, nil},
+		"an audit misses a record":                {[]Event{{Kind: Audit, Client: other + 1}, {Kind: List, Client: other + 1, Where: t0, Offset: 4}}, nil, []Rule{ListBack}},
+		"a created topic is missing":              {[]Event{{Kind: Created, Text: "a"}, {Kind: Topics, Text: "t ab"}}, nil, []Rule{LostTopic}},
+		"a deleted topic is back":                 {[]Event{{Kind: Deleted, Text: "a"}, {Kind: Topics, Text: "t a"}}, nil, []Rule{RevivedTopic}},
+		"a deletion has no response":              {[]Event{{Kind: Created, Text: "a"}, {Kind: Deleting, Text: "a"}, {Kind: Topics, Text: "a"}, {Kind: Topics}}, nil, nil},
 		"replicas differ":                         {[]Event{{Kind: Differ, Text: "x"}}, nil, []Rule{Replicas}},
 		"no progress":                             {[]Event{{Kind: Broken, Text: "x"}}, nil, []Rule{Harness}},
 		"no end":                                  {nil, ending()[1:], []Rule{Harness}},

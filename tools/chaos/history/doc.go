@@ -28,13 +28,15 @@
 //	two-epochs       one offset with two leader epochs
 //	two-leaders      two leaders in one epoch of one partition
 //	commit-back      a committed offset of a group is older than an acknowledged commit, when read back or used by a member
-//	unsent           a record that no client has sent, or whose bytes have changed
+//	unsent           a record or committed offset that no client has sent, or a record whose bytes have changed
 //	data-loss        the client library reports that records it had read were truncated
 //	unexplained-loss a lost acks=1 record without a fault near it
 //	lost-append      a transaction was committed, and some of its elements are not in their lists
 //	aborted-read     a consumer with read_committed has read an element of an aborted transaction (Jepsen's G1a)
 //	torn             some elements of a transaction are in their lists, and some are not (G1b)
 //	append-order     a transaction began after another one was committed, and is before it in a list (G0, as far as Kafka forbids it)
+//	lost-topic       a topic is missing although its creation was acknowledged
+//	revived-topic    a topic exists although its deletion was acknowledged
 //	replicas         two replicas differ, or a data directory is damaged
 //	harness          the run could not continue: no progress, or a node that does not start again
 //

@@ -43,6 +43,12 @@ const (
 	Element      Kind = 'r' // a consumer with read_committed reads an element [Where, ID, Offset]
 	FinalElement Kind = 'R' // the last reader reads an element [as Element]
 	FinalList    Kind = 'L' // the last reader has reached the end of a list [Where, Offset]
+
+	Audit    Kind = 'u' // a client learns of every record that any client has seen so far
+	Created  Kind = 'T' // the creation of a topic is acknowledged [Text: the topic]
+	Deleting Kind = 'X' // a client requests the deletion of a topic [Text]
+	Deleted  Kind = 'D' // the deletion is acknowledged [Text]
+	Topics   Kind = 't' // a client lists all topics, after all its changes [Text: their names, with spaces between]
 )
 
 // Acks is the type of acknowledgement that a producer requests.

@@ -31,6 +31,8 @@ const (
 	AbortedRead     Rule = "aborted-read"
 	Torn            Rule = "torn"
 	AppendOrder     Rule = "append-order"
+	LostTopic       Rule = "lost-topic"
+	RevivedTopic    Rule = "revived-topic"
 	Replicas        Rule = "replicas"
 	Harness         Rule = "harness"
 )

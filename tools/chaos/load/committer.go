@@ -2,16 +2,19 @@ package load
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/tools/chaos/history"
 )
 
 // Committer commits increasing offsets of a group and reads them back. If a commit gets no answer, it may still arrive
 // later, after newer commits, and nothing fences it. So the Committer continues with another group.
+// It commits for two partitions in turn, so that a commit after a restart does not hide the loss of the one before.
 type Committer struct{ Target *Target }
 
 const (
@@ -27,24 +30,20 @@ func (c *Committer) Run(ctx context.Context) error {
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
-	w := history.Where{Topic: c.Target.Topics[0]}
+	partitions := []history.Where{{Topic: c.Target.Topics[0]}, {Topic: c.Target.Topics[1]}}
 	group, at := 0, int64(0)
 	for ctx.Err() == nil {
-		e := history.Event{Kind: history.Commit, Client: FirstCommitter, Where: w, Offset: at, Text: fmt.Sprintf("commits-%d", group)}
+		e := history.Event{Kind: history.Commit, Client: FirstCommitter, Where: partitions[at%2], Offset: at, Text: fmt.Sprintf("commits-%d", group)}
 		if c.commit(ctx, admin, &e) == nil {
 			c.Target.Recorder.Add(e)
 			at++
 		} else {
 			group, at = group+1, 0
 		}
-		if offset, ok := c.fetch(ctx, admin, &e); ok {
-			e.Kind, e.Offset = history.Fetched, offset
-			c.Target.Recorder.Add(e)
+		for ctx.Err() == nil && c.readBack(ctx, admin, e.Text, partitions, e.Offset) != nil {
+			rest(ctx, commitEvery)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(commitEvery):
-		}
+		rest(ctx, commitEvery)
 	}
 	return nil
 }
@@ -57,20 +56,26 @@ func (c *Committer) commit(ctx context.Context, admin *kadm.Client, e *history.E
 	return admin.CommitAllOffsets(ctx, e.Text, offsets)
 }
 
-// fetch returns the group's committed offset; -1 if there is none.
-func (c *Committer) fetch(ctx context.Context, admin *kadm.Client, e *history.Event) (int64, bool) {
+// readBack records a group's committed offsets, with -1 for a missing one. None may be above the last one that was sent.
+func (c *Committer) readBack(ctx context.Context, admin *kadm.Client, group string, partitions []history.Where, sent int64) error {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	offsets, err := admin.FetchOffsets(ctx, e.Text)
-	if err != nil {
-		return 0, false
+	offsets, err := admin.FetchOffsets(ctx, group)
+	if err == nil {
+		err = offsets.Error()
 	}
-	at, ok := offsets.Lookup(e.Where.Topic, e.Where.Partition)
-	switch {
-	case !ok:
-		return -1, true
-	case at.Err != nil:
-		return 0, false
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return err
 	}
-	return at.At, true
+	for _, w := range partitions {
+		e := history.Event{Kind: history.Fetched, Client: FirstCommitter, Where: w, Offset: -1, Text: group}
+		if at, ok := offsets.Lookup(w.Topic, w.Partition); ok {
+			e.Offset = at.At
+		}
+		if e.Offset > sent {
+			e.Kind, e.Text = history.Corrupt, fmt.Sprintf("group %s is there, and its last commit was for %d", group, sent)
+		}
+		c.Target.Recorder.Add(e)
+	}
+	return nil
 }

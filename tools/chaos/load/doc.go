@@ -5,6 +5,8 @@
 //	Member     is a member of a consumer group whose members come and go
 //	Foreign*   are a producer, a reader and members whose client is another program, with messages in JSON
 //	Committer  commits increasing offsets of a group and reads them back
+//	Churner    creates, deletes and lists topics of a standalone broker
+//	Auditor    reads back what a standalone broker has recovered after each fault
 //	Appender   appends to lists in transactions, some of which it commits, aborts or leaves open
 //	ListReader reads the lists with read_committed
 //	Watcher    asks each node for the leaders

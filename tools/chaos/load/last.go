@@ -62,50 +62,57 @@ func Last(ctx context.Context, t *Target) (map[history.Where]int64, error) {
 	if err != nil {
 		return nil, err
 	}
-	from, open := map[string]map[int32]kgo.Offset{}, map[history.Where]int64{}
 	for w, end := range ends {
 		t.Recorder.Add(history.Event{Kind: history.FinalEnd, Client: LastReader, Where: w, Offset: end})
-		if end == 0 {
+	}
+	return ends, t.readTo(ctx, ends, &positions{}, LastReader, history.Final)
+}
+
+// readTo reads each partition with a new client, from its position in at to at least its end, and records events of one kind.
+func (t *Target) readTo(ctx context.Context, ends map[history.Where]int64, at *positions, number int32, kind history.Kind) error {
+	from, open := map[string]map[int32]kgo.Offset{}, map[history.Where]int64{}
+	for w, end := range ends {
+		if at.Position(w) >= end {
 			continue
 		}
 		open[w] = end
 		if from[w.Topic] == nil {
 			from[w.Topic] = map[int32]kgo.Offset{}
 		}
-		from[w.Topic][w.Partition] = kgo.NewOffset().At(0)
+		from[w.Topic][w.Partition] = kgo.NewOffset().At(at.Position(w))
 	}
 	if len(open) == 0 {
-		return ends, nil
+		return nil
 	}
 	client, err := t.client(append(consuming(), kgo.ConsumePartitions(from))...)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer client.Close()
 	heard := time.Now()
-	for op := int64(1); len(open) > 0; op++ {
+	for op := int64(1); len(open) > 0 && ctx.Err() == nil; op++ {
 		polling, cancel := context.WithTimeout(ctx, time.Second)
 		fetches := client.PollFetches(polling)
 		cancel()
-		events := shown(fetches, LastReader, op, history.Final)
+		events := shown(fetches, number, op, kind)
 		t.Recorder.Add(events...)
 		for i := range events {
-			if e := &events[i]; e.Kind == history.Final && e.Offset >= open[e.Where]-1 {
-				delete(open, e.Where)
+			if e := &events[i]; e.Kind == kind {
+				at.passed(e.Where, e.Offset)
+				if end, ok := open[e.Where]; ok { // the records of finished partitions do not count as progress
+					heard = time.Now()
+					if e.Offset >= end-1 {
+						delete(open, e.Where)
+					}
+				}
 			}
 		}
-		switch {
-		case len(events) > 0:
-			heard = time.Now()
-		case time.Since(heard) > lastStall:
+		if time.Since(heard) > lastStall {
 			for w, end := range open {
 				t.Recorder.Brokef("%v cannot be read to its end %d within %v", w, end, lastStall)
 			}
-			return ends, nil
-		}
-		if err := ctx.Err(); err != nil {
-			return ends, err
+			return nil
 		}
 	}
-	return ends, nil
+	return ctx.Err()
 }

@@ -22,6 +22,8 @@ type Producer struct {
 	client  producing
 	random  *rand.Rand
 	waiting atomic.Int64
+	// mustDeliver is set if the client retries without a limit and the broker has no reason to refuse a record.
+	mustDeliver bool
 }
 
 // producing is the part of kgo.Client that a Producer needs.
@@ -56,10 +58,10 @@ func acksOf(number int) history.Acks {
 	}
 }
 
-// NewProducer returns a producer that sends rate records per second, with values of up to size bytes.
+// NewProducer returns a producer that sends rate records per second, with values of up to size bytes. Rate 0 means no limit.
 func NewProducer(t *Target, number int, rate float64, size int, seed uint64) (*Producer, error) {
 	p := newProducer(t, number, acksOf(number), rate, size, seed)
-	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
+	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(), kgo.GzipCompression()}
 	opts := []kgo.Opt{
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(time.Duration(p.random.IntN(8)) * time.Millisecond), kgo.MaxBufferedRecords(1000),
 		kgo.ProduceRequestTimeout(3 * time.Second), kgo.ProducerBatchCompression(codecs[number%len(codecs)]),
@@ -68,12 +70,18 @@ func NewProducer(t *Target, number int, rate float64, size int, seed uint64) (*P
 	switch p.acks {
 	case history.Idempotent: // retries without a limit, because it must not lose track of a record
 	case history.All:
-		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(4), kgo.RecordDeliveryTimeout(10*time.Second))
+		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(4))
 	case history.One:
-		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()), kgo.MaxProduceRequestsInflightPerBroker(4), kgo.RecordDeliveryTimeout(10*time.Second))
+		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()), kgo.MaxProduceRequestsInflightPerBroker(4))
+	}
+	switch {
+	case t.Standalone && p.acks == history.One:
+		p.acks = history.All // the leader is the only replica, so the history holds it to the same rules
+	case !t.Standalone && p.acks != history.Idempotent:
+		opts = append(opts, kgo.RecordDeliveryTimeout(10*time.Second))
 	}
 	client, err := t.client(opts...)
-	p.client = client
+	p.client, p.mustDeliver = client, t.Standalone
 	return p, err
 }
 
@@ -96,9 +104,8 @@ func (p *Producer) Run(loading, draining context.Context) {
 			p.send(draining, w, testrecords.New(p.number, next), op)
 			next++
 		}
-		select {
-		case <-loading.Done():
-		case <-time.After(time.Duration(float64(n) / rate * float64(time.Second))):
+		if rate > 0 {
+			rest(loading, time.Duration(float64(n)/rate*float64(time.Second)))
 		}
 	}
 	_ = p.client.Flush(draining) // Waiting returns the number of unanswered records
@@ -117,6 +124,9 @@ func (p *Producer) send(ctx context.Context, w history.Where, i testrecords.ID, 
 			e.Kind, e.Offset, e.Text = history.Fail, 0, err.Error()
 		}
 		p.target.Recorder.Add(e)
+		if err != nil && p.mustDeliver && ctx.Err() == nil {
+			p.target.Recorder.Brokef("%v has failed in spite of retries: %v", i, err)
+		}
 	})
 }
 

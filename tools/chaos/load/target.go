@@ -1,6 +1,7 @@
 package load
 
 import (
+	"context"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -14,6 +15,8 @@ type Target struct {
 	Topics     []string
 	Partitions int32 // of each topic
 	Recorder   *history.Recorder
+	// Standalone is set for a single broker. It must keep records with acks=1 as well, and no record may fail.
+	Standalone bool
 }
 
 // The client numbers in the history. Producers start at 0.
@@ -24,6 +27,8 @@ const (
 	FirstCommitter     = 3000
 	FirstWatcher       = 4000
 	FirstListReader    = 5000
+	ChurnerNumber      = 6000
+	AuditorNumber      = 7000
 	FirstAppender      = 800 // in the range of producers
 	LastReader         = 9000
 	ProberNumber       = 900 // in the range of producers
@@ -59,4 +64,12 @@ func (t *Target) client(opts ...kgo.Opt) (*kgo.Client, error) {
 		kgo.DialTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(3 * time.Second),
 		kgo.RetryBackoffFn(func(tries int) time.Duration { return min(20*time.Millisecond<<min(tries, 6), 500*time.Millisecond) }),
 	}, opts...)...)
+}
+
+// rest waits for d, or until ctx ends.
+func rest(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
 }

@@ -3,9 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -13,66 +11,32 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/tools/process"
+	"millrace/tools/chaos/cluster"
 )
-
-// node is a broker process with the address for its clients.
-type node struct {
-	process.Process
-	addr string
-}
-
-// startNodes starts a broker alone, or the nodes of a cluster.
-func startNodes(t *testing.T, n int) (nodes []*node) {
-	t.Helper()
-	bin := builtBinary(t)
-	addresses, err := process.FreeAddresses(3 * n)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var peers []string
-	for i := range n {
-		peers = append(peers, fmt.Sprintf("%d@%s", i+1, addresses[3*i+2]))
-	}
-	for i := range n {
-		client, admin, raft, dir := addresses[3*i], addresses[3*i+1], addresses[3*i+2], t.TempDir()
-		args := []string{"standalone"}
-		if n > 1 {
-			args = []string{"raft-cluster", "--raft-addr", raft, "--peers", strings.Join(peers, ","), "--bootstrap"}
-		}
-		args = append(args, "--node-id", fmt.Sprint(i+1), "--data-dir", filepath.Join(dir, "data"), "--kafka-port", client[strings.LastIndexByte(client, ':')+1:],
-			"--admin-addr", admin, "--ring-bytes", "64MiB", "--wal-bytes", "128MiB")
-		p := &node{process.Process{Command: append([]string{bin}, args...), LogFile: filepath.Join(dir, "log"), Admin: admin}, client}
-		if err := p.Launch(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = p.Kill() })
-		nodes = append(nodes, p)
-	}
-	for _, p := range nodes {
-		if err := p.AwaitReady(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return nodes
-}
 
 // Programs that read, process and write in transactions write each record once, although brokers are killed meanwhile.
 func TestReadProcessWriteIsExactlyOnce(t *testing.T) {
 	for name, nodes := range map[string]int{"alone": 1, "cluster": 3} {
-		t.Run(name, func(t *testing.T) { readProcessWrite(t, startNodes(t, nodes)) })
+		t.Run(name, func(t *testing.T) {
+			o := testOptions(t)
+			c, err := cluster.New(cluster.Options{Binary: o.binary, Dir: o.dir, Nodes: nodes, Args: o.args})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = c.Close() })
+			if err := c.Start(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			readProcessWrite(t, c.Nodes, c.Seeds())
+		})
 	}
 }
 
-func readProcessWrite(t *testing.T, nodes []*node) {
+func readProcessWrite(t *testing.T, nodes []*cluster.Node, brokers []string) {
 	const n, workers, kills, in, out = 6000, 3, 4, "in", "out"
-	var brokers []string
-	for _, p := range nodes {
-		brokers = append(brokers, p.addr)
-	}
 	ctx, done := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer done()
-	reader := connect(t, brokers, kgo.ConsumeTopics(out), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(200*time.Millisecond))
+	reader := newClient(t, brokers, kgo.ConsumeTopics(out), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(200*time.Millisecond))
 	defer reader.Close()
 	if _, err := kadm.NewClient(reader).CreateTopics(ctx, 4, -1, nil, in, out); err != nil {
 		t.Fatal(err)
@@ -128,7 +92,7 @@ func readProcessWrite(t *testing.T, nodes []*node) {
 	}
 }
 
-func connect(t *testing.T, brokers []string, opts ...kgo.Opt) *kgo.Client {
+func newClient(t *testing.T, brokers []string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(brokers...), kgo.MetadataMinAge(50 * time.Millisecond)}, opts...)...)
 	if err != nil {
@@ -143,7 +107,7 @@ func writeInTransactions(ctx context.Context, t *testing.T, brokers []string, to
 	var c *kgo.Client
 	for from, tries := 0, 0; from < n && ctx.Err() == nil; tries++ {
 		if c == nil {
-			c = connect(t, brokers, kgo.TransactionalID("writer-"+topic), kgo.DefaultProduceTopic(topic), kgo.TransactionTimeout(20*time.Second))
+			c = newClient(t, brokers, kgo.TransactionalID("writer-"+topic), kgo.DefaultProduceTopic(topic), kgo.TransactionTimeout(20*time.Second))
 		}
 		if err := c.BeginTransaction(); err != nil {
 			c.Close()
@@ -174,14 +138,14 @@ func writeInTransactions(ctx context.Context, t *testing.T, brokers []string, to
 
 // committedUpTo returns the number after the greatest one that has been committed.
 func committedUpTo(ctx context.Context, t *testing.T, brokers []string, topic string) (next int) {
-	fence := connect(t, brokers, kgo.TransactionalID("writer-"+topic))
+	fence := newClient(t, brokers, kgo.TransactionalID("writer-"+topic))
 	defer fence.Close()
 	for ctx.Err() == nil {
 		if _, _, err := fence.ProducerID(ctx); err == nil {
 			break
 		}
 	}
-	c := connect(t, brokers, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(200*time.Millisecond))
+	c := newClient(t, brokers, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(200*time.Millisecond))
 	defer c.Close()
 	for quiet := 0; quiet < 3 && ctx.Err() == nil; quiet++ {
 		poll, cancel := context.WithTimeout(ctx, time.Second)
