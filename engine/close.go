@@ -61,18 +61,6 @@ func (e *Engine) shutdown(ctx context.Context) error {
 	return err
 }
 
-// Detach returns an attached shard to the engine. Its driver must not call Poll any more.
-func (s *Shard) Detach() {
-	if !s.attached {
-		return
-	}
-	s.attached = false
-	s.driver = nil
-	if s.e.started.Load() {
-		s.e.startDriver(s)
-	}
-}
-
 // drain waits until everything that was appended is durable.
 func (s *Shard) drain(ctx context.Context) error {
 	return s.waitUntil(ctx, func() bool {

@@ -38,7 +38,6 @@ type Disk struct {
 
 	capacity  int64 // bytes
 	allocated int64 // bytes of blocks written or reserved
-	maxDelay  int   // Reap calls that an operation may stay in flight
 
 	faults func(Op) Fault
 	ops    uint64 // mutating operations begun
@@ -53,8 +52,8 @@ type Disk struct {
 // defaultCapacity is large enough never to matter; see SetCapacity.
 const defaultCapacity = 1 << 40
 
-// defaultMaxDelay bounds how many Reap calls an operation stays in flight.
-const defaultMaxDelay = 3
+// maxDelay bounds how many Reap calls an operation stays in flight.
+const maxDelay = 3
 
 // New returns an empty disk. The same seed and the same calls give the same disk.
 func New(seed uint64) *Disk {
@@ -63,7 +62,6 @@ func New(seed uint64) *Disk {
 		root:     newFolder(),
 		locks:    make(map[*inode]*file),
 		capacity: defaultCapacity,
-		maxDelay: defaultMaxDelay,
 		effect:   14695981039346656037,
 	}
 }

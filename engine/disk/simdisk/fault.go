@@ -99,14 +99,6 @@ func (d *Disk) SetCapacity(bytes int64) {
 	d.capacity = bytes
 }
 
-// SetMaxDelay bounds the Reap calls that a queue's operation stays in flight. 0:
-// everything that was submitted is delivered, in random order, by the next Reap.
-func (d *Disk) SetMaxDelay(reaps int) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.maxDelay = reaps
-}
-
 // CutAfter cuts the power during the n-th operation from now (n >= 1; 0: never). That one and all later ones return
 // ErrPowerCut until Crash is called. onCut, if not nil, is called with the operation; it must not call the disk.
 func (d *Disk) CutAfter(n uint64, onCut func(Op)) {

@@ -135,9 +135,7 @@ func (q *queue) submit(o queueOp) {
 	}
 	o.fault = d.fault(o.op)
 	o.due += o.fault.Delay
-	if d.maxDelay > 0 {
-		o.due += d.rng.IntN(d.maxDelay + 1)
-	}
+	o.due += d.rng.IntN(maxDelay + 1)
 	if o.op.Kind == Write {
 		o.sum = o.checksum()
 		// A read during the write may see the bytes or not.
