@@ -2,27 +2,23 @@ package compat
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
+	"strings"
 	"sync"
-	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
+
+	"millrace/tools/process"
 )
 
-// Time limits for a broker to start and to stop.
-const (
-	readyTimeout = 30 * time.Second
-	endTimeout   = 20 * time.Second
-)
+// readyTimeout is the time limit for a running cluster to create a topic or to get its replicas in sync.
+const readyTimeout = 30 * time.Second
 
 // Broker starts the binary with an empty data directory and returns its host:port. At the end of the test the broker must
 // exit with status 0 after SIGTERM.
@@ -38,13 +34,11 @@ func Broker(t testing.TB, args ...string) string {
 type server struct {
 	t    testing.TB
 	addr string
-	stop func() // stops the broker cleanly; further calls do nothing
 
 	command    string // standalone or raft-cluster
 	admin, dir string
 	args       []string
-	process    *os.Process
-	exited     chan error
+	process    process.Process
 }
 
 func newServer(t testing.TB, args ...string) *server {
@@ -63,8 +57,8 @@ func newServer(t testing.TB, args ...string) *server {
 func newServerWith(t testing.TB, args ...string) *server {
 	t.Helper()
 	s := &server{t: t, command: "standalone", admin: freeAddress(t), dir: t.TempDir(), args: args}
+	t.Cleanup(s.stop)
 	s.start()
-	t.Cleanup(func() { s.stop() })
 	return s
 }
 
@@ -75,117 +69,63 @@ func (s *server) start() {
 }
 
 func (s *server) launch() {
-	t := s.t
-	t.Helper()
-	log, err := os.OpenFile(filepath.Join(s.dir, "broker.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
-	if err != nil {
-		t.Fatal(err)
+	s.t.Helper()
+	command := []string{binary(s.t), s.command, "--data-dir", filepath.Join(s.dir, "data"), "--admin-addr", s.admin}
+	s.process = process.Process{Command: append(command, s.args...), LogFile: filepath.Join(s.dir, "broker.log"), Admin: s.admin, InSync: true}
+	if err := s.process.Launch(); err != nil {
+		s.t.Fatal(err)
 	}
-	cmd := exec.Command(binary(t), append([]string{s.command, "--data-dir", filepath.Join(s.dir, "data"), "--admin-addr", s.admin}, s.args...)...)
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
+}
+
+// await waits until the broker serves clients.
+func (s *server) await() {
+	s.t.Helper()
+	if err := s.process.AwaitReady(s.t.Context()); err != nil {
+		s.t.Fatal(err)
 	}
-	exited := make(chan error, 1)
-	go func() { exited <- cmd.Wait() }()
-	_ = log.Close() // the process has its own descriptor
-	s.process, s.exited, s.stop = cmd.Process, exited, sync.OnceFunc(func() { end(t, cmd, exited, log.Name()) })
 }
 
 // kill ends the broker with SIGKILL.
 func (s *server) kill() {
 	s.t.Helper()
-	if err := s.process.Kill(); err != nil {
-		s.t.Fatalf("the broker cannot be killed: %v", err)
-	}
-	<-s.exited // the error is that the process was killed
-	s.stop = func() {}
-}
-
-// await waits until the broker serves clients.
-func (s *server) await() {
-	t := s.t
-	t.Helper()
-	deadline := time.Now().Add(readyTimeout)
-	for !ready(s.admin) {
-		select {
-		case err := <-s.exited:
-			s.exited <- err
-			t.Fatalf("the broker ended instead of starting: %v", err)
-		case <-time.After(10 * time.Millisecond):
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the broker is not ready after %v", readyTimeout)
-		}
+	if err := errors.Join(s.process.Alive(), s.process.Kill()); err != nil {
+		s.t.Fatal(err)
 	}
 }
 
-func end(t testing.TB, cmd *exec.Cmd, exited chan error, log string) {
-	t.Helper()
-	_ = cmd.Process.Signal(syscall.SIGTERM) // fails only if the broker has exited, which Wait reports
-	select {
-	case err := <-exited:
-		if err != nil {
-			t.Errorf("the broker ended with %v", err)
-		}
-	case <-time.After(endTimeout):
-		t.Errorf("the broker is still there %v after SIGTERM", endTimeout)
-		_ = cmd.Process.Signal(syscall.SIGQUIT) // writes the stacks of all goroutines to the log
-		time.Sleep(time.Second)
-		_ = cmd.Process.Kill()
-		<-exited // the error is that the process was killed
+// stop stops the broker gracefully if it is running, and shows its log if the test has failed.
+func (s *server) stop() {
+	s.t.Helper()
+	if !s.process.Running() {
+		return
 	}
-	if t.Failed() {
-		text, _ := os.ReadFile(log) // an unreadable log is not another failure
-		t.Logf("the broker's log:\n%s", tail(text, 16<<10))
+	if _, err := s.process.Terminate(); err != nil {
+		s.t.Error(errors.Join(err, s.process.Alive(), s.process.Kill()))
+	}
+	if s.t.Failed() {
+		text, _ := os.ReadFile(s.process.LogFile) // an unreadable log is not another failure
+		s.t.Logf("the broker's log:\n%s", tail(text, 16<<10))
 	}
 }
-
-func ready(admin string) bool {
-	resp, err := http.Get("http://" + admin + "/readyz")
-	if err != nil {
-		return false
-	}
-	_, _ = io.Copy(io.Discard, resp.Body)
-	_ = resp.Body.Close()
-	return resp.StatusCode == http.StatusOK
-}
-
-// Brokers listen below the ports that the kernel gives to outgoing connections, so that no client takes the port of a
-// broker that is down.
-const (
-	firstPort = 20000
-	ports     = 12000
-)
-
-// portsTried counts from a random start, so that a process gives no port twice and rarely one that another process gives.
-var portsTried = func() *atomic.Int32 {
-	var n atomic.Int32
-	n.Store(rand.Int32N(ports))
-	return &n
-}()
 
 // freeAddress returns a loopback address on which nothing listens.
 func freeAddress(t testing.TB) string {
 	t.Helper()
-	var err error
-	for range ports {
-		var l net.Listener
-		if l, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", firstPort+portsTried.Add(1)%ports)); err == nil {
-			_ = l.Close() // it has accepted nothing
-			return l.Addr().String()
-		}
+	addresses, err := process.FreeAddresses(1)
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal(err)
-	return ""
+	return addresses[0]
 }
 
 var buildOnce = sync.OnceValues(func() (string, error) {
+	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "millrace").Output()
+	if err != nil {
+		return "", fmt.Errorf("find the broker's module: %w", err)
+	}
 	out := filepath.Join(os.TempDir(), fmt.Sprintf("millrace-compat-%d", os.Getuid()), "millrace")
 	cmd := exec.Command("go", "build", "-tags=uring", "-ldflags=-checklinkname=0", "-o", out, "./tools/millrace")
-	_, self, _, _ := runtime.Caller(0)
-	cmd.Dir = filepath.Join(filepath.Dir(self), "../..")
+	cmd.Dir = strings.TrimSpace(string(root))
 	if text, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build: %w\n%s", err, text)
 	}

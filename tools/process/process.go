@@ -27,6 +27,7 @@ type Process struct {
 	Command []string // the program and its arguments, the same in every run
 	LogFile string   // the output of all runs is appended here
 	Admin   string   // host:port of /readyz
+	InSync  bool     // a node that is still catching up does not count as ready
 
 	cmd    *exec.Cmd
 	exited chan error // result of the current run
@@ -82,8 +83,8 @@ func (p *Process) AwaitReady(ctx context.Context) error {
 	}
 }
 
-// Ready checks once whether the broker serves clients. A node that is still catching up counts, so that tests can strike it
-// in that state.
+// Ready checks once whether the broker serves clients. A node that is still catching up counts unless InSync is set, so that
+// tests can strike it in that state.
 func (p *Process) Ready(ctx context.Context) bool {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.Admin+"/readyz", nil)
 	if err != nil {
@@ -95,7 +96,7 @@ func (p *Process) Ready(ctx context.Context) bool {
 	}
 	reason, _ := io.ReadAll(resp.Body)
 	_ = resp.Body.Close()
-	return resp.StatusCode == http.StatusOK || strings.HasPrefix(string(reason), "catching up")
+	return resp.StatusCode == http.StatusOK || !p.InSync && strings.HasPrefix(string(reason), "catching up")
 }
 
 // Alive returns an error if the broker has ended by itself. A broker that is not started is no error.
