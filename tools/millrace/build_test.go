@@ -16,7 +16,11 @@ func TestGoBuildNeedsNoFlags(t *testing.T) {
 	}
 	bin := filepath.Join(t.TempDir(), "millrace")
 	build := exec.Command("go", "build", "-o", bin, ".")
-	build.Env = append(os.Environ(), "GOFLAGS=-buildvcs=false")
+	flags := "GOFLAGS=-buildvcs=false"
+	if strings.Contains(os.Getenv("GOFLAGS"), "-trimpath") {
+		flags += " -trimpath" // without it, every package would be compiled again
+	}
+	build.Env = append(os.Environ(), flags)
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

@@ -1,0 +1,51 @@
+#!/usr/bin/env bash
+# Runs make targets one after the other, also after a failure, and ends with a summary: steps.sh 'TARGET...' ['TARGET...'].
+# The second list runs meanwhile at the lowest priority, on the CPU time that the first one leaves while it waits. Its targets
+# must not depend on the clock. The output of each target is kept in bin/logs.
+set -uo pipefail
+cd "$(dirname "$0")/../.." || exit
+read -ra foreground <<<"$1"
+read -ra background <<<"${2:-}"
+logs=bin/logs
+mkdir -p "$logs"
+for target in "${foreground[@]}" "${background[@]}"; do rm -f "$logs/$target".{log,result}; done
+
+duration() { printf '%d:%02d' $(($1 / 60)) $(($1 % 60)); }
+
+# step TARGET [PREFIX...] runs one target and records its line of the summary.
+step() {
+  local target=$1 began=$SECONDS result=ok
+  shift
+  echo "== make $target"
+  "$@" "${MAKE:-make}" --no-print-directory "$target" 2>&1 | tee "$logs/$target.log" || result=FAILED
+  printf '%-7s %6s  make %s\n' "$result" "$(duration $((SECONDS - began)))" "$target" >"$logs/$target.result"
+}
+
+set -m # the second list gets a process group of its own, which can be ended as a whole
+(for target in "${background[@]}"; do step "$target" nice -n 19; done) </dev/null >/dev/null &
+lane=$!
+set +m
+trap 'kill -- "-$lane" 2>/dev/null; exit 130' INT TERM HUP
+
+for target in "${foreground[@]}"; do step "$target"; done
+wait "$lane"
+for target in "${background[@]}"; do
+  echo "== make $target"
+  cat "$logs/$target.log"
+done
+
+echo
+echo "== Summary"
+failed=0
+for target in "${foreground[@]}" "${background[@]}"; do
+  cat "$logs/$target.result"
+  grep -ho 'SKIPPED.*' "$logs/$target.log" | sort -u | cut -c1-150 | sed 's/^/                  /'
+  grep -q '^ok' "$logs/$target.result" && continue
+  failed=$((failed + 1))
+  { grep -E '^(--- FAIL|FAIL.|panic:)' "$logs/$target.log" | head -n 20; echo "The whole output is in $logs/$target.log."; } | sed 's/^/                  /'
+done
+if [ "$failed" -gt 0 ]; then
+  echo "FAILED: $failed of $((${#foreground[@]} + ${#background[@]})) steps, after $(duration $SECONDS)."
+  exit 1
+fi
+echo "All steps passed in $(duration $SECONDS)."
