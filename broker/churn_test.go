@@ -362,6 +362,9 @@ func (c *churn) check() (looked int) {
 // Requests of many APIs meet topics that are deleted, made anew, moved and given other leaders at that moment. Each is answered, no broker
 // ends, and what was acknowledged is there for as long as its topic is.
 func TestRequestsMeetChangingTopics(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a cluster for seconds")
+	}
 	seed, changes := uint64(time.Now().UnixNano()), 150
 	if s := os.Getenv("CHURN_SEED"); s != "" {
 		seed, _ = strconv.ParseUint(s, 10, 64)

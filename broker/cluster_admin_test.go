@@ -230,6 +230,9 @@ func TestElectionsAndReassignments(t *testing.T) {
 // TestUncleanElectionOfATopicTakesWhoLacksLeast: the controller elects by itself where a topic allows it. The last replica that was in
 // sync is gone; of the others one stopped earlier. Who has most does not answer at first.
 func TestUncleanElectionOfATopicTakesWhoLacksLeast(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a cluster for seconds")
+	}
 	f := newFleet(t, 1)
 	f.start(func(o *Options) { o.Cluster.Bootstrap, o.Cluster.Controller.UncleanAfter = true, time.Millisecond }, 1)
 	for id := range int32(3) {
@@ -273,6 +276,9 @@ func TestStatusNamesPartitionsWithoutALeader(t *testing.T) {
 }
 
 func TestOperatorDrainsBalancesAndRemoves(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a cluster for seconds")
+	}
 	f := newFleet(t, 1, 2, 3)
 	f.start(bootstrap, 1, 2, 3)
 	f.add(4)

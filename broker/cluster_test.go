@@ -112,6 +112,9 @@ func TestThreeBrokersFormACluster(t *testing.T) {
 }
 
 func TestStopGivesLeadershipsAway(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a cluster for seconds")
+	}
 	f := newFleet(t, 1, 2, 3)
 	f.start(bootstrap, 1, 2, 3)
 	f.create(1, newTopicRequest("moved", 6, 3))

@@ -23,6 +23,9 @@ func nodeTLS(t *testing.T, optional bool) func(*Options) {
 
 // A running cluster gets TLS on its cluster port node by node, and keeps serving.
 func TestClusterPortChangesToTLSNodeByNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a cluster for seconds")
+	}
 	f := newFleet(t, 1, 2, 3)
 	f.start(bootstrap, 1, 2, 3)
 	f.create(1, newTopicRequest("kept", 1, 3))

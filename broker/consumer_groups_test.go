@@ -74,6 +74,9 @@ func (a *audience) count() int {
 
 // A rolling change of running consumers to the newer protocol and back: every record is read, and no consumer hears an error.
 func TestRunningConsumersChangeTheirProtocol(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a cluster for seconds")
+	}
 	b, _ := startBroker(t, t.TempDir(), quickGroups(t))
 	adm := kadm.NewClient(client(t, b))
 	if _, err := adm.CreateTopic(testContext(t), 6, 1, nil, "t"); err != nil {

@@ -118,6 +118,9 @@ func (f *fleet) inSync(id int32) (n int) {
 }
 
 func TestNodeWithAFullDiskRetreatsAndReturns(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a cluster for seconds")
+	}
 	f, disks, logged := newFleet(t, 1, 2, 3), newFleetDisks(), &logLines{}
 	f.start(func(o *Options) {
 		disks.use(o)

@@ -69,6 +69,9 @@ func validFrames(a *apiCaller, versions func(row *api) []int16) (frames [][]byte
 // A request that ends too early, wherever it does, closes its connection: it is
 // never waited for, and never half carried out and answered.
 func TestRequestsCutAtEveryByteCloseTheirConnection(t *testing.T) {
+	if testing.Short() {
+		t.Skip("sends thousands of requests")
+	}
 	a := newAPICaller(t)
 	var cuts [][]byte
 	for _, f := range validFrames(a, func(row *api) (all []int16) {
@@ -94,6 +97,9 @@ func TestRequestsCutAtEveryByteCloseTheirConnection(t *testing.T) {
 
 // Wherever a request says a length or a number, it may lie.
 func TestRequestsThatLieAtEveryByteAreAnsweredOrClosed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("sends thousands of requests")
+	}
 	a := newAPICaller(t)
 	var lies [][]byte
 	for _, f := range validFrames(a, func(row *api) []int16 { return []int16{row.min, row.max} }) {
@@ -136,6 +142,9 @@ func TestOtherProtocolsAreTurnedAway(t *testing.T) {
 
 // Clients that come and go by the thousand, some with requests under way.
 func TestConnectionStormLeavesNothingBehind(t *testing.T) {
+	if testing.Short() {
+		t.Skip("sends thousands of requests")
+	}
 	b, _ := startBroker(t, t.TempDir())
 	p, c := honest(t, b)
 	fetch := fetchOf(11, "honest", 0)

@@ -325,6 +325,9 @@ func TestGarbageClosesOnlyItsConnection(t *testing.T) {
 // Well-formed requests of every api and version, with random content, are
 // answered in a form that a client can read, or close their connection.
 func TestRandomRequestsAreAnsweredOrClosed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("sends thousands of requests")
+	}
 	b, _ := startBroker(t, t.TempDir())
 	honest(t, b)
 	seed := uint64(time.Now().UnixNano())

@@ -170,6 +170,9 @@ func TestALostMemberAcquiresNothing(t *testing.T) {
 }
 
 func TestAShareGroupTakesEachRecordOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for real timers for seconds")
+	}
 	dir := t.TempDir()
 	b, stop := startBroker(t, dir)
 	adm := kadm.NewClient(client(t, b))

@@ -14,6 +14,9 @@ import (
 // Two of three data directories are lost for good. The third node was not in sync at the end: its partition waits for an
 // operator's word, and then serves what it holds, to two new nodes as well.
 func TestOneSurvivorServesWhatItHolds(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a cluster for seconds")
+	}
 	f := newFleet(t, 1, 2, 3)
 	f.start(bootstrap, 1, 2, 3)
 	f.create(1, newTopicRequest("kept", 1, 3))

@@ -120,6 +120,9 @@ func bytesWithin(t *testing.T, n, perSecond int, took time.Duration) {
 
 // The clients wait by themselves, or the broker does not read them: their rate is bounded either way.
 func TestClientsAreSlowedToTheirQuota(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for real timers for seconds")
+	}
 	const rate, size, n = 100_000, 10_000, 24
 	b, _ := startBroker(t, t.TempDir(), func(o *Options) { o.Config = testConfig(t, "quota.window.num", "2") })
 	mustCreate(t, client(t, b), "t", 1)

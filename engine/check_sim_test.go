@@ -21,7 +21,7 @@ var (
 
 // eachCheckSeed runs f for some seeds, each on a simulation that has worked and crashed a few times.
 func eachCheckSeed(t *testing.T, f func(t *testing.T, seed uint64)) {
-	first, last := uint64(1), uint64(*checkSeeds)
+	first, last := uint64(1), seedsOf(*checkSeeds)
 	if *checkSeed != 0 {
 		first, last = *checkSeed, *checkSeed
 	}

@@ -559,7 +559,7 @@ func (s *compactionSim) verifyCommittedRead(batches [][]byte, start int64) {
 }
 
 func TestCompactionKeepsTheNewestOfEachKey(t *testing.T) {
-	first, count := uint64(1), uint64(compactionSeeds)
+	first, count := uint64(1), seedsOf(compactionSeeds)
 	if *compactionSeed != 0 {
 		first, count = *compactionSeed, 1
 	}

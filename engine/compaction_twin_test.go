@@ -62,7 +62,7 @@ func (l twinLog) offsets() []int64 {
 // cut between two passes the log is as the last checkpoint had it. The next pass goes on where the files say that it was clean: were that too far, older
 // records would stay.
 func TestPassesWithFewKeysAgreeWithATwin(t *testing.T) {
-	first, count := uint64(1), uint64(compactionSeeds)
+	first, count := uint64(1), seedsOf(compactionSeeds)
 	if *compactionSeed != 0 {
 		first, count = *compactionSeed, 1
 	}

@@ -12,7 +12,7 @@ import (
 // TestReadInAnOffsetHoleGoesOnBehindIt: from every offset between start and end a read returns the batch that holds it, or the next
 // one, or nothing at the end; wherever the batches and the holes lie.
 func TestReadInAnOffsetHoleGoesOnBehindIt(t *testing.T) {
-	for seed := uint64(1); seed <= 40 && !t.Failed(); seed++ {
+	for seed := uint64(1); seed <= seedsOf(40) && !t.Failed(); seed++ {
 		s := newCompactionSim(t, seed)
 		s.cfg.Compact, s.cfg.SegmentBytes = false, 6<<10
 		s.l.SetConfig(s.cfg)

@@ -122,6 +122,9 @@ func TestInPlaceBatchesOfRelease020AreRecovered(t *testing.T) {
 }
 
 func TestInPlaceCrashesNoticeMissingRules(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a negative control searches many seeds")
+	}
 	controls := map[string]sabotage{"files are taken for orphans": {orphanInPlace: true}, "needed blocks are padded": {padInPlace: true}}
 next:
 	for name, without := range controls {

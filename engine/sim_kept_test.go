@@ -183,13 +183,16 @@ func TestKeptFilesAreErased(t *testing.T) {
 		s.keeps = true
 		files += s.erase()
 	})
-	if files < *checkSeeds && *checkSeed == 0 {
+	if (files == 0 || files < *checkSeeds && !testing.Short()) && *checkSeed == 0 {
 		t.Errorf("only %d files were kept", files)
 	}
 }
 
 // TestSimulationNoticesMissingRulesOfKeptFiles runs engines that break one rule each.
 func TestSimulationNoticesMissingRulesOfKeptFiles(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a negative control searches many seeds")
+	}
 	for _, without := range []sabotage{
 		{keptNameNotFlushed: true},
 		{slabHasOnePlace: true},

@@ -1431,7 +1431,7 @@ func TestCrashesLoseNothingAcknowledged(t *testing.T) {
 // TestSimulationRepeatsItself runs seeds twice: the same calls must reach the disk, with the
 // same bytes.
 func TestSimulationRepeatsItself(t *testing.T) {
-	for seed := uint64(1); seed <= 25; seed++ {
+	for seed := uint64(1); seed <= seedsOf(25); seed++ {
 		var hashes [2]uint64
 		for i := range hashes {
 			s := newSim(t, seed)
@@ -1446,6 +1446,9 @@ func TestSimulationRepeatsItself(t *testing.T) {
 
 // TestSimulationNoticesMissingPromises runs engines that break one rule each.
 func TestSimulationNoticesMissingPromises(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a negative control searches many seeds")
+	}
 	controls := map[string]func(*sabotage){
 		"flush removed":              func(s *sabotage) { s.noFlush = true },
 		"CRC ignored":                func(s *sabotage) { s.ignoreCRC = true },

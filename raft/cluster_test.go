@@ -604,6 +604,9 @@ func TestMovedNodeIsReachedWhereItIs(t *testing.T) {
 
 // Up to five voters, further ones without a vote; change -> snapshot -> restart -> catch-up.
 func TestVotersAreAddedAndRemoved(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for real timers for seconds")
+	}
 	t.Parallel()
 	g := newGroup(t, 1)
 	g.snapshots = 20
@@ -814,6 +817,9 @@ func TestPeerLists(t *testing.T) {
 // power, partitions come and go, one-way ones too, while clients propose at any node. What was acknowledged is there
 // afterwards, on every node alike; a read after an acknowledgement sees it wherever it is made.
 func TestClusterSurvivesCrashesAndPartitions(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for real timers for seconds")
+	}
 	// In a process of its own, as TestNodePowerCuts: abandoned nodes hold locks that dragonboat's nodes share.
 	const own = "MILLRACE_RAFT_CLUSTER_CRASHES"
 	if os.Getenv(own) == "" {

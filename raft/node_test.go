@@ -426,6 +426,9 @@ func TestNodeStartsOnAFullDisk(t *testing.T) {
 // TestNodePowerCuts runs the whole node, dragonboat's snapshots included, on the simulated disk, and cuts the
 // power while topics are created: every acknowledged one is there afterwards.
 func TestNodePowerCuts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for real timers for seconds")
+	}
 	// In a process of its own: nodes that are abandoned on a dead disk hold a lock that dragonboat's nodes
 	// share, and real processes have one node and end then.
 	const own = "MILLRACE_RAFT_POWER_CUTS"

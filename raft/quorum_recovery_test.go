@@ -38,6 +38,9 @@ func (g *group) refusedAtLast(id int32) {
 // Three of five voters are lost for good: one survivor goes on alone with all that it has, the other one joins it under
 // a new replica, what is left of the old quorum ends, and empty nodes take the places of the dead.
 func TestOneSurvivorGoesOnAlone(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for real timers for seconds")
+	}
 	t.Parallel()
 	g := newGroup(t, 1, 2, 3, 4, 5)
 	g.snapshots = 20

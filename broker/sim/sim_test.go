@@ -219,6 +219,9 @@ func report(t *testing.T, seed uint64, fault string) {
 
 // TestClustersRepeatThemselves runs seeds twice: every effect must be the same.
 func TestClustersRepeatThemselves(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs 32 simulations")
+	}
 	for seed := uint64(1); seed <= 8; seed++ {
 		for _, shape := range []func(uint64) func(*plan){crowded, func(uint64) func(*plan) { return grouped }} {
 			a, b := simulate(seed, false, shape(seed)), simulate(seed, true, shape(seed))

@@ -338,6 +338,9 @@ func TestTransactionsAreWholeOrAbsent(t *testing.T) {
 }
 
 func TestTheSimulationNoticesMissingRules(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a negative control searches many seeds")
+	}
 	for name, c := range map[string]controls{
 		"markers before the outcome is committed":    {earlyCalls: true},
 		"markers that are dropped while they wait":   {lostCalls: true},

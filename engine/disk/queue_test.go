@@ -418,6 +418,9 @@ func TestQueueCloseWaitsForWrites(t *testing.T) {
 // TestWritesToWrittenFilesStayInTheRing counts what the kernel hands to its own
 // workers: overwrites of written blocks must never go there.
 func TestWritesToWrittenFilesStayInTheRing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("as root it mounts tracefs and enables a tracepoint")
+	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	q, _, err := NewQueue(ModeUring, 32)

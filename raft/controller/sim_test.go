@@ -379,6 +379,9 @@ func runSim(seed uint64, lies bool) *sim {
 func TestNoElectionLosesAcknowledgedRecords(t *testing.T) {
 	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("MILLRACE_CONTROLLER_SEEDS"), "100"))
 	must(t, err)
+	if testing.Short() {
+		seeds /= 5
+	}
 	acked, fences, old := 0, 0, 0
 	for range seeds {
 		seed := rand.Uint64()

@@ -199,6 +199,9 @@ func crashes(seed uint64, lies simdisk.Lies, windows map[string]int) error {
 
 func TestPowerCutsLoseNothingAcknowledged(t *testing.T) {
 	seeds := 2000 // MILLRACE_SIM_SEEDS=5000 go test ... for a night
+	if testing.Short() {
+		seeds /= 10
+	}
 	if n, err := strconv.Atoi(os.Getenv("MILLRACE_SIM_SEEDS")); err == nil {
 		seeds = n
 	}

@@ -80,6 +80,9 @@ func refusing(t *testing.T, answer kmsg.ProduceResponseTopicPartition) shell {
 
 // A refusal that lasts is the error, and not the end of the time that was waited for it.
 func TestProduceSaysWhyRecordsAreRefused(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for real timers for seconds")
+	}
 	t.Parallel()
 	answer := kmsg.NewProduceResponseTopicPartition()
 	answer.ErrorCode, answer.ErrorMessage = kerr.KafkaStorageError.Code, kmsg.StringPtr("the disk is full")
@@ -425,6 +428,9 @@ func TestNoBrokerIsSaidAtOnce(t *testing.T) {
 
 // A missing quorum is what the command says, also when little time is given: it said that no answer had come.
 func TestNoQuorumIsSaidBeforeTheTimeIsOver(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for real timers for seconds")
+	}
 	c, err := kfake.NewCluster(kfake.NumBrokers(1))
 	if err != nil {
 		t.Fatal(err)

@@ -66,6 +66,9 @@ type fullDisk struct{}
 func (fullDisk) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
 
 func TestGroupsKeepWhatTheOutputDidNotTake(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for real timers for seconds")
+	}
 	t.Parallel()
 	s := newRealShell(t)
 	queue(s, 3)
