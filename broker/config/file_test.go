@@ -27,7 +27,7 @@ func TestWhatAFileAsksForAndDoesNotGetIsWarnedOf(t *testing.T) {
 		"replica.lag.max.messages=4000":             "millrace.replica.lag.max.messages",
 		"replica.selector.class=a.B":                "consumers read from the leaders",
 		"security.providers=a.B":                    "it names a Java class",
-		"listener.name.a.num.partitions=3":          "listener.name.a.num.partitions (line 1): one listener cannot have its own",
+		"listener.name.a.num.partitions=3":          "listener.name.a.num.partitions (line 1): it cannot be set per listener",
 		"ssl.keystore.password=abc #old":            "f:1: ssl.keystore.password: what begins with # is part of the value",
 		"broker.rack=az-1   # the first":            "f:1: broker.rack: # the first is part of the value: a comment needs a line of its own",
 		"log.dirs=\"/data\"":                        "f:1: log.dirs: the quotes are part of the value",

@@ -69,7 +69,7 @@ func TestOneOfSeveralDataDirectoriesIsUsed(t *testing.T) {
 		}
 	}
 	err := parse(t, "log.dirs=/a,/b").ChooseDataDir(func(string) bool { return true })
-	if err == nil || !strings.Contains(err.Error(), "f:1: log.dirs: data is kept in one directory, and both /a and /b have some") {
+	if err == nil || !strings.Contains(err.Error(), "f:1: log.dirs: data is kept in one directory, but both /a and /b contain data") {
 		t.Errorf("two directories with data: %v", err)
 	}
 }

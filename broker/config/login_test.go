@@ -16,7 +16,7 @@ func TestListenersNeedALoginThatChecksClients(t *testing.T) {
 		"sasl.enabled.mechanisms=OAUTHBEARER":                                                                                         "needs sasl.oauthbearer.jwks.endpoint.url",
 		"sasl.enabled.mechanisms=OAUTHBEARER" + strings.Replace(tokens, "expected.issuer", "scope.claim.name", 1):                     "needs sasl.oauthbearer.expected.issuer",
 		"sasl.enabled.mechanisms=OAUTHBEARER" + strings.Replace(tokens, "=kafka", "=", 1):                                             "needs sasl.oauthbearer.expected.audience",
-		"sasl.enabled.mechanisms=OAUTHBEARER" + strings.Replace(tokens, "https://a/keys", "file://keys", 1):                           "f:3: sasl.oauthbearer.jwks.endpoint.url: file://keys is no https address",
+		"sasl.enabled.mechanisms=OAUTHBEARER" + strings.Replace(tokens, "https://a/keys", "file://keys", 1):                           "f:3: sasl.oauthbearer.jwks.endpoint.url: file://keys is neither an https URL",
 		"sasl.enabled.mechanisms=OAUTHBEARER,PLAIN,SCRAM-SHA-256,SCRAM-SHA-512" + tokens:                                              "",
 		"sasl.enabled.mechanisms=OAUTHBEARER" + strings.ReplaceAll(tokens, "sasl.", "listener.name.sasl_plaintext.oauthbearer.sasl."): "",
 	} {

@@ -15,7 +15,7 @@ func TestMistakesInAFileShowNoSecret(t *testing.T) {
 		"ssl.client.auth=required\\\nssl.key.password=horse":                "requiredssl.key.password=[hidden]",
 		"listeners=SSL://:9093,\\\nssl.key.password=horse":                  "listeners",
 		"sasl.jaas.config=a.B required user_a=“correct horse”;":             "character 21 is a typographic quote",
-		tokens + "sasl.oauthbearer.jwks.endpoint.url=http://me:horse@idp/k": "http://[hidden]@idp/k is no https address",
+		tokens + "sasl.oauthbearer.jwks.endpoint.url=http://me:horse@idp/k": "http://[hidden]@idp/k is neither an https URL",
 	} {
 		f, err := Parse(strings.NewReader(text), "f")
 		if err == nil {
