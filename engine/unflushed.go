@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"millrace/engine/disk"
@@ -18,9 +19,11 @@ const unflushedMax = 32 << 20 // bytes of the file
 // show it afterwards, because they may have changed since. A log with flush.messages above 1 waits for flushes until
 // the file names it. It stays named until its setting is 1 again and everything that it acknowledged is flushed.
 type unflushed struct {
-	due   atomic.Bool // the file may have to change: a log was given settings
-	known bool        // the file exists and could be read
-	logs  []uint64    // the ids that the file names, in order. Housekeeping only, once the engine is open
+	due atomic.Bool // the file may have to change: a log was given settings
+
+	mu    sync.Mutex // guards known and logs once the engine is open, and is held while the file is written
+	known bool       // the file exists and could be read
+	logs  []uint64   // the ids that the file names, in order
 }
 
 // unset are the settings of a log that was given none since the directory was opened. The file still names such a log,
@@ -56,6 +59,8 @@ func (e *Engine) readUnflushed() error {
 // noteUnflushed updates the file after settings have changed. It blocks on the device.
 func (e *Engine) noteUnflushed() {
 	u := &e.unflushed
+	u.mu.Lock()
+	defer u.mu.Unlock()
 	if e.refusal() != nil || !u.due.Swap(false) {
 		return
 	}
