@@ -32,6 +32,7 @@ type Shard struct {
 	waited   bool       // the driver has written a group itself; the next Reap returns its completion
 	polling  sync.Mutex // held by Poll, and while Close frees queue and wake: a later Poll finds no queue
 	wake     *wakeup    // nil in a simulation
+	kicks    atomic.Uint64
 	queue    disk.Queue
 
 	// mu guards the fields from here to large. Log.mu may be held when mu is taken. No lock may be taken while mu is
@@ -157,6 +158,7 @@ func (s *Shard) OnRoom(f func()) {
 
 // kick wakes the driver.
 func (s *Shard) kick() {
+	s.kicks.Add(1)
 	if s.wake != nil {
 		s.wake.kick()
 	}

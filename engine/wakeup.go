@@ -18,6 +18,8 @@ type wakeup struct {
 	event  int
 	queue  int // the queue's eventfd, which the queue closes
 	kicked atomic.Bool
+
+	signals atomic.Uint64 // writes to event
 }
 
 func newWakeup(queueFD int) (*wakeup, error) {
@@ -52,6 +54,7 @@ func (w *wakeup) kick() {
 
 // signal makes event readable. Only the thread that has set kicked may call it.
 func (w *wakeup) signal() {
+	w.signals.Add(1)
 	var one [8]byte
 	binary.NativeEndian.PutUint64(one[:], 1)
 	for {
@@ -99,6 +102,14 @@ func (w *wakeup) wait() {
 func (w *wakeup) close() {
 	_ = unix.Close(w.event)
 	_ = unix.Close(w.set)
+}
+
+// Kicks returns how often the driver was asked to poll, and how many of these kicks wrote to EventFD.
+func (s *Shard) Kicks() (kicks, signals uint64) {
+	if s.wake != nil {
+		signals = s.wake.signals.Load()
+	}
+	return s.kicks.Load(), signals
 }
 
 // workCount is what Shard.Worked needs beside the shard's other counters. Driver only.

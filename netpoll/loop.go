@@ -12,6 +12,9 @@ import (
 // Task is something to be done on a loop's thread.
 type Task interface{ Run() }
 
+// cacheLine keeps the fields before and after it in different cache lines.
+type cacheLine [64]byte
+
 // Loop is one epoll instance and the thread that serves it. See the package
 // documentation for its turn.
 type Loop struct {
@@ -51,10 +54,15 @@ type Loop struct {
 
 	// inbox has the tasks that other threads have posted. The loop sets asleep before it looks at the inbox for the
 	// last time and sleeps. The thread that clears asleep must write the eventfd that wakes the loop.
+	_       cacheLine // other threads write these fields, and must not take the lines of the loop's own
 	mu      sync.Mutex
 	inbox   []Task
-	ended   bool // guarded by mu: no task is accepted any more
+	ended   bool   // guarded by mu: no task is accepted any more
+	posts   uint64 // guarded by mu; see Stats
 	asleep  atomic.Bool
+	wakeups atomic.Uint64 // see Stats
+	_       cacheLine
+
 	outbox  []Task // the inbox of the last turn, reused
 	stopped bool
 	drain   bool
@@ -119,8 +127,15 @@ func (l *Loop) Post(t Task) {
 		return
 	}
 	l.inbox = append(l.inbox, t)
+	l.posts++
 	l.mu.Unlock()
+	l.wakeIfAsleep()
+}
+
+// wakeIfAsleep ends the loop's sleep. The caller must first have left something that sleep looks for.
+func (l *Loop) wakeIfAsleep() {
 	if l.asleep.Load() && l.asleep.CompareAndSwap(true, false) {
+		l.wakeups.Add(1)
 		l.poller.wake()
 	}
 }

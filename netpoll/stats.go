@@ -37,6 +37,9 @@ type Stats struct {
 	// EmptyTurns are the turns without traffic, a timer or a call of Loop.Worked. A readable descriptor and a posted task
 	// are not work by themselves, because a loop that spins has one of them in every turn.
 	EmptyTurns uint64
+
+	Posts   uint64 // times that tasks were put into a loop's inbox
+	Wakeups uint64 // system calls with which other threads ended a loop's sleep
 }
 
 // counts are a loop's own, since the last turn.
@@ -143,6 +146,10 @@ func (s *Server) Stats() Stats {
 		out.Starved += a.starved.Load()
 		out.Turns += a.turns.Load()
 		out.EmptyTurns += a.emptyTurns.Load()
+		out.Wakeups += l.wakeups.Load()
+		l.mu.Lock()
+		out.Posts += l.posts
+		l.mu.Unlock()
 	}
 	return out
 }
