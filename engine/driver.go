@@ -1,8 +1,14 @@
 package engine
 
 import (
+	"context"
 	"runtime"
+	"runtime/pprof"
+	"strconv"
 	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // Start starts the threads of the engine: a driver for every shard that is not attached, and those for segments,
@@ -15,18 +21,18 @@ func (e *Engine) Start() {
 		if !s.attached {
 			e.startDriver(s)
 		}
-		e.background(s.writer.run)
-		e.background(s.writer.runRounds)
-		e.background(s.warmSlabs)
-		e.background(s.kept.run)
-		e.background(s.kept.runReadAhead)
+		e.backgroundAs("mover", s.writer.run)
+		e.backgroundAs("checkpointer", s.writer.runRounds)
+		e.backgroundAs("ring", s.warmSlabs)
+		e.backgroundAs("keeper", s.kept.run)
+		e.backgroundAs("read-ahead", s.kept.runReadAhead)
 	}
-	e.background(e.runHousekeeping)
-	e.background(e.runRetention)
-	e.background(e.runCompaction)
-	e.background(e.runMoveOut)
-	e.background(e.runOrphanDeletion)
-	e.background(e.eraser.Run)
+	e.backgroundAs("housekeeping", e.runHousekeeping)
+	e.backgroundAs("retention", e.runRetention)
+	e.backgroundAs("compaction", e.runCompaction)
+	e.backgroundAs("move-out", e.runMoveOut)
+	e.backgroundAs("eraser", e.runOrphanDeletion)
+	e.backgroundAs("eraser", e.eraser.Run)
 }
 
 // background runs f until quit is closed.
@@ -38,13 +44,36 @@ func (e *Engine) background(f func(quit <-chan struct{})) {
 	}()
 }
 
+// backgroundAs is background for a goroutine with a role.
+func (e *Engine) backgroundAs(role string, f func(quit <-chan struct{})) {
+	e.background(func(quit <-chan struct{}) {
+		setRole(role)
+		f(quit)
+	})
+}
+
+// setRole labels the calling goroutine, and those that it starts, in Go's profiles.
+func setRole(role string) {
+	pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels("role", role)))
+}
+
+// nameThread names the calling thread, which must be locked, for top -H and perf. The main thread keeps its name, which
+// is that of the process.
+func nameThread(name string) {
+	if unix.Gettid() != unix.Getpid() {
+		text := []byte(name + "\x00")
+		_, _, _ = unix.RawSyscall(unix.SYS_PRCTL, unix.PR_SET_NAME, uintptr(unsafe.Pointer(&text[0])), 0)
+	}
+}
+
 // startDriver starts a thread that drives the shard.
 func (e *Engine) startDriver(s *Shard) {
 	e.drivers.Add(1)
 	go func() {
 		defer e.drivers.Done()
-		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
+		runtime.LockOSThread() // never unlocked: the thread has a name, and ends with the goroutine
+		setRole("driver")
+		nameThread("driver-" + strconv.Itoa(s.id))
 		s.wake.drive(&e.stopDrivers, s.Woken)
 	}()
 }

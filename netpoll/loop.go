@@ -145,6 +145,7 @@ func (l *Loop) run() {
 	// The thread belongs to the loop, so that it can drive a ring with a single issuer, and no other goroutine delays
 	// requests. It ends with the goroutine.
 	runtime.LockOSThread()
+	l.nameThread()
 	claim := l.keepToCPU()
 	l.tick()
 	for !l.stopped {
