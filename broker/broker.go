@@ -73,13 +73,12 @@ type Broker struct {
 	member        membership.Member // the broker as a standalone node or as a member of a cluster
 	brokerEpoch   int64
 	fetchMaxBytes int32
-	// Partitions of waiting Fetch requests, and their limit.
-	fetchWaiting    atomic.Int64
+	// fetchWaitingMax limits the partitions of waiting Fetch requests.
 	fetchWaitingMax int64
+	threads
 
-	requests  [100]atomic.Int64 // by api key
-	damaged   atomic.Int64      // partitions with damaged records on disk; see scrub
-	serving   atomic.Bool       // the start is complete, and no shutdown or failure has begun
+	damaged   atomic.Int64 // partitions with damaged records on disk; see scrub
+	serving   atomic.Bool  // the start is complete, and no shutdown or failure has begun
 	failed    chan error
 	failure   atomic.Pointer[error] // the error sent to failed
 	failOnce  sync.Once
@@ -200,29 +199,14 @@ func (b *Broker) reportRecovery(r engine.RecoveryReport) {
 	}
 }
 
-// openNet makes the event loops. The first ones also drive the engine's shards, so that on a small machine one thread
-// parses, appends, submits and answers.
+// openNet makes the event loops.
 func (b *Broker) openNet(sizes config.Sizes) error {
 	srv, err := netpoll.New(b.netOptions(sizes), b)
 	if err != nil {
 		return err
 	}
 	b.net = srv
-	loops := srv.Loops()
-	for i, s := range b.dirs.Shards() {
-		if i >= len(loops) {
-			break // the engine starts a thread for each of the others
-		}
-		s.Attach(loops[i])
-		loops[i].AddFD(s.EventFD(), s.Woken)
-		loops[i].OnTurnEnd(func() {
-			s.Poll() // first, so that the leader's own write begins before the records go to the followers
-			b.member.Flush()
-			if s.Worked() {
-				loops[i].Worked()
-			}
-		})
-	}
+	b.driveShards(b.dirs.Shards(), sizes)
 	return nil
 }
 

@@ -42,6 +42,7 @@ func (b *Broker) WriteMetrics(w io.Writer) {
 	b.writeClusterMetrics(w)
 	b.writeEngineMetrics(w)
 	b.writeNetMetrics(w)
+	b.writeThreadMetrics(w)
 	b.writeCertificateMetrics(w)
 	b.telemetry.WriteTo(w, func(name string) { writeType(w, name) })
 	var m runtime.MemStats

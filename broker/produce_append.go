@@ -138,6 +138,7 @@ func (p *produceRequest) append(part *replica.Partition, i int, h *batch.Header,
 	local := part.Log().Shard().Driver() == any(p.conn.Loop())
 	if !local {
 		p.remote.Store(true)
+		p.b.remoteBatches.Add(p.conn.Loop(), 1)
 	}
 	res, acked, err := part.Append(engine.AppendRequest{Batch: p.part.Records, Header: *h, Admission: admission, NoKick: local}, p.wait, waiter, i)
 	if waiter != nil && (acked || err != nil) {
