@@ -116,6 +116,7 @@ func (s *Server) routeDetails(mux *http.ServeMux) {
 	mux.HandleFunc("GET /page/cluster", s.onCluster(pageCluster))
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
+	mux.HandleFunc("/debug/pprof/mutex", mutexProfile)
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
 	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
