@@ -31,7 +31,11 @@ func (l *Lease) Valid(now time.Duration) bool { return now < l.until }
 // heartbeat, for example because a flush hangs. The time therefore counts from that heartbeat, not from the end of
 // the lease.
 func (l *Lease) ValidUnclean(uncleanAfter, now time.Duration) bool {
-	return l.until > 0 && now < l.until-l.length+uncleanAfter-leaseMargin
+	return l.until > 0 && now < l.uncleanUntil(uncleanAfter)
+}
+
+func (l *Lease) uncleanUntil(uncleanAfter time.Duration) time.Duration {
+	return l.until - l.length + uncleanAfter - leaseMargin
 }
 
 // leaseMargin allows for clocks that run at different speeds, and for pauses that a controller does not notice

@@ -36,8 +36,12 @@ type SessionOptions struct {
 
 // Session sends the broker's heartbeats to every voter, and keeps the broker's lease.
 type Session struct {
-	n      *raft.Node
-	o      SessionOptions
+	n *raft.Node
+	o SessionOptions
+	// view is the lease for readers without mu; nil if there is none. It is replaced under mu whenever lease changes.
+	view   atomic.Pointer[leaseView]
+	moment func() moment // nil: Clock is not the machine's, so there is no view
+
 	mu     sync.Mutex
 	lease  Lease
 	last   Answer // last answer of a controller
@@ -75,15 +79,16 @@ func NewSession(n *raft.Node, o SessionOptions) *Session {
 	if o.Lease == 0 {
 		o.Lease = leaseTime
 	}
+	var now func() moment
 	if o.Clock == nil {
-		o.Clock = bootClock
+		o.Clock, now = bootClock, thisMoment
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Session{
 		n: n, o: o, lease: NewLease(o.Lease), asking: map[uint64]bool{}, mayStop: make(chan struct{}), done: make(chan struct{}),
-		poke: make(chan struct{}, 1),
+		poke: make(chan struct{}, 1), moment: now,
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
@@ -97,8 +102,12 @@ func (s *Session) Close() {
 	<-s.done
 }
 
-// Valid reports whether the lease holds. Without it the broker must refuse acks=0 and acks=1.
+// Valid reports whether the lease holds. Without it the broker must refuse acks=0 and acks=1. While the lease
+// holds, the call takes no lock and makes no system call.
 func (s *Session) Valid() bool {
+	if v := s.view.Load(); v != nil && v.within(v.valid, s.moment()) {
+		return true
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.lease.Valid(s.o.Clock())
@@ -126,6 +135,9 @@ func (s *Session) AwaitLease(ctx context.Context) {
 // ValidUnclean reports whether no unclean election can have replaced a leader on this broker yet. Later the broker
 // must refuse acks=all for topics that allow such elections. A change of the controller takes less time than that.
 func (s *Session) ValidUnclean() bool {
+	if v := s.view.Load(); v != nil && v.within(v.unclean, s.moment()) {
+		return true
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.lease.ValidUnclean(uncleanAfter, s.o.Clock())
@@ -162,6 +174,9 @@ func (s *Session) run(ctx context.Context) {
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	for {
+		s.mu.Lock()
+		s.renewView() // also without an answer: a view whose clocks have parted confirms nothing
+		s.mu.Unlock()
 		st := s.o.Status()
 		h := Heartbeat{
 			BrokerID: s.o.BrokerID, BrokerEpoch: s.o.BrokerEpoch, Index: st.Index, Ready: st.Ready, Stopping: st.Stopping,
@@ -226,7 +241,7 @@ func (s *Session) take(a Answer, sent time.Duration) {
 	defer s.mu.Unlock()
 	if a.Stale && !s.stale {
 		s.stale = true
-		s.lease.End()
+		s.endLease()
 		s.o.Logger.Error("this process is not registered as the broker any more", "broker", s.o.BrokerID, "epoch", s.o.BrokerEpoch)
 	}
 	if !a.Controller || a.Epoch < s.last.Epoch {
@@ -235,9 +250,10 @@ func (s *Session) take(a Answer, sent time.Duration) {
 	s.last = a
 	s.answers.Add(1)
 	if a.Fenced {
-		s.lease.End()
+		s.endLease()
 	} else if !s.stale {
 		s.lease.Extend(sent)
+		s.renewView()
 		if s.extended != nil {
 			close(s.extended)
 			s.extended = nil
@@ -245,5 +261,19 @@ func (s *Session) take(a Answer, sent time.Duration) {
 	}
 	if a.MayStop {
 		s.stopped.Do(func() { close(s.mayStop) })
+	}
+}
+
+// endLease ends the lease and its view. mu must be held.
+func (s *Session) endLease() {
+	s.lease.End()
+	s.view.Store(nil)
+}
+
+// renewView publishes the lease as of now. mu must be held.
+func (s *Session) renewView() {
+	if s.moment != nil {
+		at := s.moment() // first; see Lease.view
+		s.view.Store(s.lease.view(at, s.o.Clock()))
 	}
 }
