@@ -152,10 +152,9 @@ type Set struct {
 	startsMu   sync.Mutex   // last in the lock order
 	startsDue  []*Partition // partitions that must take over their leader's log start
 
-	mu     sync.RWMutex // guards the fields up to sorted
-	byName map[string]*Topic
-	byID   map[[16]byte]*Topic
-	sorted []*Topic // by name; nil if it must be computed again
+	topics topicTable
+	mu     sync.RWMutex // guards sorted, and changes of topics
+	sorted []*Topic     // by name; nil if it must be computed again
 
 	applying sync.Mutex    // held by Apply; guards last and stray
 	last     *raft.Image   // image of the last Apply
@@ -168,30 +167,17 @@ func NewSet(o Options) *Set {
 	return &Set{
 		dirs: o.Dirs, nodeID: o.NodeID, settings: o.Settings, now: o.Now, onLead: o.OnLead, onResign: o.OnResign, between: o.Between,
 		replicator: o.Replicator, leaseValid: o.Lease, uncleanLease: o.UncleanLease, lag: o.Lag, stopped: o.Stopped, isrPoke: make(chan struct{}, 1), startsPoke: make(chan struct{}, 1),
-		byName: map[string]*Topic{}, byID: map[[16]byte]*Topic{},
 	}
 }
 
 // TopicByName returns a topic by name without allocating, or nil.
-func (s *Set) TopicByName(name []byte) *Topic {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.byName[string(name)]
-}
+func (s *Set) TopicByName(name []byte) *Topic { return s.topics.byBytes(name) }
 
 // Topic returns a topic by name, or nil.
-func (s *Set) Topic(name string) *Topic {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.byName[name]
-}
+func (s *Set) Topic(name string) *Topic { return s.topics.byName(name) }
 
 // TopicByID returns a topic by id, or nil.
-func (s *Set) TopicByID(id [16]byte) *Topic {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.byID[id]
-}
+func (s *Set) TopicByID(id [16]byte) *Topic { return s.topics.byID(id) }
 
 // Find returns a topic by its id, or by its name if the id is zero.
 func (s *Set) Find(name string, id [16]byte) *Topic {
@@ -219,10 +205,7 @@ func (s *Set) Topics() []*Topic {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all = make([]*Topic, 0, len(s.byName))
-	for _, t := range s.byName {
-		all = append(all, t)
-	}
+	all = s.topics.all()
 	slices.SortFunc(all, func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
 	s.sorted = all
 	return all
@@ -335,10 +318,7 @@ func (s *Set) drop(changes []raft.TopicChange) error {
 		}
 		s.mu.Lock()
 		s.sorted = nil
-		delete(s.byID, t.ID)
-		if s.byName[t.Name] == t {
-			delete(s.byName, t.Name)
-		}
+		s.topics.remove(t)
 		s.mu.Unlock()
 		for _, p := range t.Partitions() {
 			if p != nil {
@@ -410,7 +390,8 @@ func (s *Set) update(img *raft.Image, c raft.TopicChange) error {
 	t.parts.Store(&parts)
 	if !known {
 		s.mu.Lock()
-		s.byName[t.Name], s.byID[t.ID], s.sorted = t, t, nil
+		s.topics.add(t)
+		s.sorted = nil
 		s.mu.Unlock()
 	}
 	for _, p := range resigned {
