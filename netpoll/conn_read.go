@@ -256,15 +256,15 @@ func (c *Conn) keep(b []byte) {
 		c.Close(err)
 		return
 	}
-	m := c.srv.memory
-	want := len(b)
-	if known && end > want && c.expects(end) && c.admit(sizeFor(end), sizeFor(end), end) {
-		want = end
-	} else {
-		m.charge(sizeFor(want))
-		c.claim(sizeFor(want))
+	var k *chunk
+	if known && end > len(b) && c.expects(end) {
+		k = c.admitChunk(sizeFor(end), end)
 	}
-	c.in = m.alloc(want)
+	if k == nil {
+		k = c.loop.stock.obtain(len(b))
+		c.claim(len(k.mem))
+	}
+	c.in = k
 	c.r, c.w = 0, copy(c.in.mem, b)
 	c.began = c.loop.now
 	c.loop.half.pushBack(c)
@@ -276,16 +276,14 @@ func (c *Conn) keep(b []byte) {
 func (c *Conn) extend(b []byte) {
 	if len(c.in.mem)-c.w < len(b) {
 		n := c.w - c.r + len(b)
-		c.srv.memory.charge(sizeFor(n))
 		c.claim(sizeFor(n))
-		c.move(n)
+		c.move(c.loop.stock.obtain(n))
 	}
 	c.w += copy(c.in.mem[c.w:], b)
 }
 
-// move copies a half frame to a new chunk of at least n bytes, whose size was charged.
-func (c *Conn) move(n int) {
-	in := c.srv.memory.alloc(n)
+// move copies a half frame to another chunk.
+func (c *Conn) move(in *chunk) {
 	have := copy(in.mem, c.in.mem[c.r:c.w])
 	c.in.Release()
 	c.in, c.r, c.w = in, 0, have
@@ -295,33 +293,56 @@ func (c *Conn) move(n int) {
 // least half that size before. Batches of one producer differ in size, and a chunk that grows step by step is copied at each step.
 func (c *Conn) expects(end int) bool { return end <= 2*c.lastBig && c.srv.memory.plenty() }
 
-// admit charges n more bytes for a half frame, whose chunk then has size bytes. end is the frame's length. If all half frames
-// together claim too much for that length, this one must claim more than all others. Once a part of it has come, a peer that was
-// answered before claims the whole frame. Otherwise several that come at once would each wait for what the others hold.
+// admit charges n more bytes for a half frame, whose chunk then has size bytes. end is the frame's length.
 func (c *Conn) admit(n, size, end int) bool {
-	m := c.srv.memory
-	whole := sizeFor(end)
-	if size > c.claimed {
-		others := m.half.Load() - int64(c.claimed)
-		limit := max(m.share(c.known()), m.total-4*int64(end))
-		fits := func(size int) bool { return others+int64(size) <= limit || int64(size) > others }
-		if !fits(size) || !fits(whole) {
-			return false
-		}
-	}
-	if !m.admit(n, end) {
+	if !c.mayClaim(size, end) || !c.srv.memory.admit(n, end) {
 		return false
 	}
+	c.claimFor(size, end)
+	return true
+}
+
+// admitChunk is admit for a new chunk of size bytes, which it returns; nil if the budget refuses.
+func (c *Conn) admitChunk(size, end int) *chunk {
+	if !c.mayClaim(size, end) {
+		return nil
+	}
+	k := c.loop.stock.take(size)
+	if k == nil {
+		if !c.srv.memory.admit(size, end) {
+			return nil
+		}
+		k = c.loop.stock.alloc(size)
+	}
+	c.claimFor(size, end)
+	return k
+}
+
+// mayClaim reports whether a half frame of the length end may have size bytes. If all half frames together claim too much
+// for that length, this one must claim more than all others.
+func (c *Conn) mayClaim(size, end int) bool {
+	if size <= c.claimed {
+		return true
+	}
+	m := c.srv.memory
+	others := m.half.Load() - int64(c.claimed)
+	limit := max(m.share(c.known()), m.total-4*int64(end))
+	fits := func(size int) bool { return others+int64(size) <= limit || int64(size) > others }
+	return fits(size) && fits(sizeFor(end))
+}
+
+// claimFor raises the claim of a half frame that has got size bytes. Once a part of it has come, a peer that was answered
+// before claims the whole frame. Otherwise several that come at once would each wait for what the others hold.
+func (c *Conn) claimFor(size, end int) {
 	if c.known() && c.w-c.r >= end/claimPart {
-		size = whole
+		size = sizeFor(end)
 	}
 	c.claim(max(size, c.claimed))
-	return true
 }
 
 // claim sets how much the half frame counts in memory.half.
 func (c *Conn) claim(n int) {
-	c.srv.memory.half.Add(int64(n - c.claimed))
+	c.loop.stock.claim(int64(n - c.claimed))
 	c.claimed = n
 }
 
@@ -357,14 +378,15 @@ func (c *Conn) widen() bool {
 		}
 		m.grow(k, size)
 	} else {
-		if !c.admit(size, size, end) {
+		in := c.admitChunk(size, end)
+		if in == nil {
 			if room > 0 {
 				return true
 			}
 			c.loop.waitForMemory(c)
 			return false
 		}
-		c.move(size)
+		c.move(in)
 	}
 	c.loop.gotMemory(c)
 	return true

@@ -116,6 +116,9 @@
 //   - The landing chunks have their own reserve on top of T, so whole small frames are served whatever half frames
 //     hold.
 //
+// With several loops each keeps a stock of the chunks that it has used, a sixteenth of T over all, so that it needs no lock
+// or counter of the others (stock.go). Stocks exist only while less than a quarter of T is in use.
+//
 // Frames that the handler keeps, and answers that the peer has not taken, count
 // against Options.ConnMemory; above it the connection is not read.
 //

@@ -63,6 +63,8 @@ type Loop struct {
 	wakeups atomic.Uint64 // see Stats
 	_       cacheLine
 
+	stock stock
+
 	outbox  []Task // the inbox of the last turn, reused
 	stopped bool
 	drain   bool
@@ -81,6 +83,9 @@ func newLoop(s *Server, index int) (*Loop, error) {
 		conns: map[int32]*Conn{}, files: map[int32]func(){},
 		half: list{which: listHalf}, blocked: list{which: listBlocked}, waiting: list{which: listWaiting},
 		done: make(chan struct{}),
+	}
+	if l.stock.srv = s; s.opts.Loops > 1 {
+		l.stock.limit = s.opts.TotalMemory / stockShare / int64(s.opts.Loops)
 	}
 	if err := l.poller.open(); err != nil {
 		return nil, err
@@ -300,15 +305,18 @@ func (l *Loop) window(n int) []byte {
 		if l.landing != nil && l.landing.refs.Load() == 1 {
 			l.landingAt = 0
 		} else {
-			m := l.srv.memory
-			if m.used.Add(landingBytes)-m.reserve > m.total {
+			k := l.stock.take(landingBytes)
+			if m := l.srv.memory; k == nil && m.used.Add(landingBytes)-m.reserve > m.total {
 				m.used.Add(-landingBytes) // as in admit
 				return nil
 			}
 			if l.landing != nil {
 				l.landing.Release()
 			}
-			l.landing, l.landingAt = m.alloc(landingBytes), 0
+			if k == nil {
+				k = l.stock.alloc(landingBytes)
+			}
+			l.landing, l.landingAt = k, 0
 			l.srv.scheduleTrim()
 		}
 	}
@@ -334,6 +342,7 @@ func (l *Loop) end() {
 		l.landing.Release()
 		l.landing = nil
 	}
+	l.stock.close()
 	l.stats.add(&l.counts)
 	l.poller.close()
 }

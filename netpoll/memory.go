@@ -26,13 +26,16 @@ type chunk struct {
 	class   int
 	mapping []byte // of a mappedClass chunk: mem and unused pages behind it
 	pool    *memory
+	home    *stock // takes it when it is free; nil: pool does
 }
 
 // Release implements Releaser.
 func (k *chunk) Release() {
 	n := k.refs.Add(-1)
 	if n == 0 {
-		k.pool.free(k)
+		if k.home == nil || !k.home.put(k) {
+			k.pool.free(k)
+		}
 	} else if n < 0 {
 		panic(fmt.Sprintf("BUG: chunk of %d bytes released %d times too often", len(k.mem), -n))
 	}
@@ -237,6 +240,7 @@ func (m *memory) freeMapped(k *chunk) {
 
 func (m *memory) free(k *chunk) {
 	size := len(k.mem)
+	k.home = nil
 	if k.class == mappedClass {
 		m.freeMapped(k)
 	} else {

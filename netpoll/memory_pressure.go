@@ -12,6 +12,7 @@ func (l *Loop) waitForMemory(c *Conn) {
 		l.waitingSince = max(l.now, 1)
 	}
 	l.srv.memory.waiting.Store(true)
+	l.srv.emptyStocks()
 	l.sweepSoon()
 }
 

@@ -292,8 +292,9 @@ func TestMemoryLeavesRoomForSmallFrames(t *testing.T) {
 func TestLargeHalfFramesShareAPartButForOne(t *testing.T) {
 	m := newMemory(64<<20, 1)
 	srv := &Server{memory: m}
+	loop := &Loop{stock: stock{srv: srv}}
 	half := func(answered bool, announced int) bool {
-		return (&Conn{srv: srv, sentAny: answered, trusted: true}).admit(1<<20, 1<<20, announced)
+		return (&Conn{loop: loop, srv: srv, sentAny: answered, trusted: true}).admit(1<<20, 1<<20, announced)
 	}
 	for half(false, 100<<20) {
 	}
@@ -303,10 +304,10 @@ func TestLargeHalfFramesShareAPartButForOne(t *testing.T) {
 	if !half(false, 1<<20) {
 		t.Error("a frame of 1 MiB was refused")
 	}
-	if !(&Conn{srv: srv}).admit(10<<20, 10<<20, 100<<20) {
+	if !(&Conn{loop: loop, srv: srv}).admit(10<<20, 10<<20, 100<<20) {
 		t.Error("the one that has more than all others was refused")
 	}
-	known := &Conn{srv: srv, sentAny: true, trusted: true, w: 2 << 20}
+	known := &Conn{loop: loop, srv: srv, sentAny: true, trusted: true, w: 2 << 20}
 	if !known.admit(2<<20, 2<<20, 20<<20) || known.claimed != 20<<20 {
 		t.Errorf("a peer that was answered before claims %d, want its whole frame", known.claimed)
 	}

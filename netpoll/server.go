@@ -339,6 +339,7 @@ func (k *trimming) Run() {
 func (s *Server) trim() {
 	more := s.memory.trim()
 	s.trimming.Store(false)
+	s.emptyStocks()                                                  // after the flag, so that whatever a stock takes from now on schedules the next trim
 	inUse := s.memory.used.Load() > int64(len(s.loops)*landingBytes) // will be idle some time
 	if more || inUse || s.memory.idle.Load() > 0 {
 		s.scheduleTrim()
