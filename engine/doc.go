@@ -71,7 +71,7 @@
 //   - Append, reads and getters: any goroutine. Append holds the log's mu for a copy.
 //   - The driver of a shard (the event loop that attached it, or a thread of the engine): Poll, OnRoom callbacks,
 //     Observer.Progress, OnCommit. It waits for nothing but a small commit that it writes itself (wait_tuner.go).
-//     EventFD wakes it; the commit path waits for no channel or mutex.
+//     EventFD or Waker.Wake wakes it, with a system call only if it sleeps. The commit path waits for no channel or mutex.
 //   - Five goroutines a shard, which may block: the mover (segmentWriter.run), the checkpointer (runRounds), the keeper
 //     (keptLog.run), the read-ahead of kept files, and warmSlabs, which faults in free slabs.
 //   - One goroutine each for housekeeping, retention, compaction, move-outs, orphan files, and the space of deleted files.

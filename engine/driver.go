@@ -18,6 +18,9 @@ func (e *Engine) Start() {
 		return
 	}
 	for _, s := range e.shards {
+		s.waker, _ = s.driver.(Waker) // before any thread can kick
+	}
+	for _, s := range e.shards {
 		if !s.attached {
 			e.startDriver(s)
 		}

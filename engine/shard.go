@@ -28,6 +28,7 @@ type Shard struct {
 
 	driver   any // given to Attach; nil: a thread of the engine
 	attached bool
+	waker    Waker      // driver, if it is one, from Engine.Start on
 	mayWait  bool       // the driver may write the next group itself
 	waited   bool       // the driver has written a group itself; the next Reap returns its completion
 	polling  sync.Mutex // held by Poll, and while Close frees queue and wake: a later Poll finds no queue
@@ -128,6 +129,10 @@ func (s *Shard) walPath(name string) string { return filepath.Join(s.walDir, nam
 
 func (s *Shard) ID() int { return s.id }
 
+// Waker is a driver that can be woken without EventFD, which then announces only completions. After Wake, on any
+// thread, it must call Poll.
+type Waker interface{ Wake() }
+
 // Attach makes driver, an event loop, responsible for calling Poll. It may be called only before Engine.Start.
 func (s *Shard) Attach(driver any) {
 	s.driver = driver
@@ -159,7 +164,10 @@ func (s *Shard) OnRoom(f func()) {
 // kick wakes the driver.
 func (s *Shard) kick() {
 	s.kicks.Add(1)
-	if s.wake != nil {
+	switch {
+	case s.waker != nil:
+		s.waker.Wake()
+	case s.wake != nil:
 		s.wake.kick()
 	}
 }

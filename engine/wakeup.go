@@ -19,6 +19,9 @@ type wakeup struct {
 	queue  int // the queue's eventfd, which the queue closes
 	kicked atomic.Bool
 
+	// For drive: it sets awake while it polls, and kick sets news. See kick.
+	awake, news atomic.Bool
+
 	signals atomic.Uint64 // writes to event
 }
 
@@ -45,9 +48,13 @@ func newWakeup(queueFD int) (*wakeup, error) {
 
 func (w *wakeup) fd() int { return w.set }
 
-// kick makes fd readable. Any thread; one system call until the next clear.
+// kick makes fd readable, unless drive is awake. Any thread; one system call until the next clear.
+//
+// Invariant: a poll begins after each kick. kick sets news and then reads awake; drive clears awake and then reads news.
+// So either drive sees the news and does not wait, or kick makes fd readable. drive clears news only before a poll.
 func (w *wakeup) kick() {
-	if !w.kicked.Swap(true) {
+	w.news.Store(true)
+	if !w.awake.Load() && !w.kicked.Swap(true) {
 		w.signal()
 	}
 }
@@ -64,15 +71,19 @@ func (w *wakeup) signal() {
 	}
 }
 
-// drive calls poll whenever fd is readable, until stop. poll must begin with clear.
+// drive calls poll whenever fd is readable or kick was called, until stop. poll must begin with clear.
 func (w *wakeup) drive(stop *atomic.Bool, poll func()) {
 	for {
+		w.awake.Store(true)
+		w.news.Store(false)
 		poll()
 		// Checked between clear and wait, like everything that a kick announces: clear may have taken the kick that came with stop.
 		if stop.Load() {
 			return
 		}
-		w.wait()
+		if w.awake.Store(false); !w.news.Load() {
+			w.wait()
+		}
 	}
 }
 

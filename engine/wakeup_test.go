@@ -51,6 +51,50 @@ func TestAStopReachesTheDriver(t *testing.T) {
 	}
 }
 
+func TestAKickWhileTheDriverPollsBringsAnotherPollAndNoSystemCall(t *testing.T) {
+	w := testWakeup(t)
+	var stop atomic.Bool
+	polls := 0
+	w.drive(&stop, func() {
+		w.clear()
+		w.kick()
+		polls++
+		stop.Store(polls == 100)
+	})
+	if n := w.signals.Load(); n != 0 {
+		t.Errorf("%d writes to the eventfd of a driver that never slept", n)
+	}
+}
+
+func TestNoKickIsLost(t *testing.T) {
+	w := testWakeup(t)
+	var stop, news atomic.Bool
+	seen := make(chan struct{}, 1)
+	go func() {
+		defer close(seen)
+		w.drive(&stop, func() {
+			if w.clear(); news.Swap(false) {
+				seen <- struct{}{}
+			}
+		})
+	}()
+	for i := range 10_000 {
+		for range i % 3 {
+			w.kick() // a poll without news
+		}
+		news.Store(true)
+		w.kick()
+		select {
+		case <-seen:
+		case <-time.After(20 * time.Second):
+			t.Fatalf("the driver sleeps on after kick %d", i)
+		}
+	}
+	stop.Store(true)
+	w.kick()
+	<-seen
+}
+
 // The driver polls in every turn of its loop, so it may clear while a thread is between the two steps of kick.
 func TestAKickThatOverlapsAClearWakesTheDriverOnlyOnce(t *testing.T) {
 	w := testWakeup(t)

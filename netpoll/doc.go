@@ -144,6 +144,6 @@
 // # Threads
 //
 // A loop is a goroutine locked to its thread. Everything here is for that thread
-// only, except Loop.Post, Conn.Close, Conn.Closed, Frame.Release and the methods of
+// only, except Loop.Post, Loop.Wake, Conn.Close, Conn.Closed, Frame.Release and the methods of
 // Server.
 package netpoll

@@ -60,6 +60,7 @@ type Loop struct {
 	ended   bool   // guarded by mu: no task is accepted any more
 	posts   uint64 // guarded by mu; see Stats
 	asleep  atomic.Bool
+	woken   atomic.Bool   // see Wake
 	wakeups atomic.Uint64 // see Stats
 	_       cacheLine
 
@@ -137,6 +138,18 @@ func (l *Loop) Post(t Task) {
 	l.wakeIfAsleep()
 }
 
+// Wake makes the loop call the functions of OnTurnEnd once more. Any thread may call it. It takes no lock, and makes a
+// system call only if the loop sleeps.
+//
+// Invariant: these functions begin after the call, so they see what the caller did before it. The caller sets woken and
+// then reads asleep; the loop sets asleep and then reads woken, so one of them sees the other. The loop clears woken
+// only just before it calls the functions.
+func (l *Loop) Wake() {
+	if !l.woken.Load() && !l.woken.Swap(true) {
+		l.wakeIfAsleep()
+	}
+}
+
 // wakeIfAsleep ends the loop's sleep. The caller must first have left something that sleep looks for.
 func (l *Loop) wakeIfAsleep() {
 	if l.asleep.Load() && l.asleep.CompareAndSwap(true, false) {
@@ -191,7 +204,7 @@ func (l *Loop) sleep() int {
 		timeout = int(min(max(at-l.now, 0), 1<<30))
 	}
 	l.asleep.Store(true)
-	if l.hasMail() || timeout == 0 {
+	if l.woken.Load() || l.hasMail() || timeout == 0 {
 		l.asleep.Store(false)
 		return 0
 	}
@@ -231,6 +244,9 @@ func (l *Loop) turn() {
 		}
 		t.Run()
 		l.worked = true
+	}
+	if l.woken.Load() {
+		l.woken.Store(false)
 	}
 	for _, f := range l.onTurn {
 		f()

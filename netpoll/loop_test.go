@@ -1,6 +1,7 @@
 package netpoll
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -30,5 +31,37 @@ func TestEmptyTurnsAreThoseWithoutProgress(t *testing.T) {
 		if n := l.stats.emptyTurns.Load(); n != c.empty+1 {
 			t.Errorf("%s: the idle turn after it was not counted", c.name)
 		}
+	}
+}
+
+// The waker does not wait for the loop to fall asleep, so that Wake meets it at every point of a turn.
+func TestNoWakeIsLost(t *testing.T) {
+	s := newServer(t, Options{}, &hooks{})
+	l := s.Loops()[0]
+	var news atomic.Bool
+	seen := make(chan struct{}, 1)
+	l.OnTurnEnd(func() {
+		if news.Swap(false) {
+			seen <- struct{}{}
+		}
+	})
+	s.Start()
+	for i := range 10_000 {
+		for range i % 3 {
+			l.Wake() // a turn without news
+		}
+		news.Store(true)
+		l.Wake()
+		select {
+		case <-seen:
+		case <-time.After(20 * time.Second):
+			t.Fatalf("the loop sleeps on after wake %d", i)
+		}
+	}
+	release := hold(l)
+	defer release()
+	before := s.Stats().Wakeups
+	if l.Wake(); s.Stats().Wakeups != before {
+		t.Error("a loop that is awake was woken with a system call")
 	}
 }
