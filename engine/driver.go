@@ -11,6 +11,39 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// DriverHooks are called on the driver thread of a shard, so that their owner can pass on at once what it has gathered
+// there. They must not block.
+type DriverHooks interface {
+	// Notified follows each series of Observer.Progress calls, before the driver does anything else.
+	Notified()
+	// Polled follows each Poll that a thread of the engine makes. An attached driver knows its own.
+	Polled()
+}
+
+// SetHooks sets the shard's hooks. It may be called only before Engine.Start.
+func (s *Shard) SetHooks(h DriverHooks) { s.hooks = h }
+
+// Hooks returns what SetHooks was given.
+func (s *Shard) Hooks() DriverHooks { return s.hooks }
+
+// Announce wakes the driver for the batches that the caller has appended with NoKick, if they are worth a group now, or if
+// always is set. Any thread.
+//
+// Invariant: each such batch reaches submitNext. Under mu one of these holds: the driver has taken the batch; a group is
+// in flight, whose completion brings a Poll; a kick is under way that submitNext has not seen; or this call kicks.
+func (s *Shard) Announce(always bool) {
+	if !always {
+		s.mu.Lock()
+		due := !s.kickPending && (s.open != nil || len(s.closed) > 0) && s.worthGroup()
+		s.kickPending = s.kickPending || due
+		s.mu.Unlock()
+		if !due {
+			return
+		}
+	}
+	s.kick()
+}
+
 // Start starts the threads of the engine: a driver for every shard that is not attached, and those for segments,
 // checkpoints, housekeeping, retention, compaction, kept files and the deletion of files.
 func (e *Engine) Start() {
@@ -77,7 +110,11 @@ func (e *Engine) startDriver(s *Shard) {
 		runtime.LockOSThread() // never unlocked: the thread has a name, and ends with the goroutine
 		setRole("driver")
 		nameThread("driver-" + strconv.Itoa(s.id))
-		s.wake.drive(&e.stopDrivers, s.Woken)
+		s.wake.drive(&e.stopDrivers, func() {
+			if s.Woken(); s.hooks != nil {
+				s.hooks.Polled()
+			}
+		})
 	}()
 }
 

@@ -30,7 +30,8 @@ type AppendRequest struct {
 	// Marker identifies the transaction that a control batch ends. If the log does not need the marker, Append adds
 	// nothing and reports a duplicate with the offset of the newest record.
 	Marker *producer.Marker
-	// NoKick: the caller is the driver and calls Shard.Poll at the end of this turn, so Append need not wake it.
+	// NoKick: Append need not wake the driver. The caller is the driver and calls Shard.Poll at the end of its turn, or it
+	// calls Shard.Announce then.
 	NoKick bool
 }
 

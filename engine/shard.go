@@ -28,11 +28,12 @@ type Shard struct {
 
 	driver   any // given to Attach; nil: a thread of the engine
 	attached bool
-	waker    Waker      // driver, if it is one, from Engine.Start on
-	mayWait  bool       // the driver may write the next group itself
-	waited   bool       // the driver has written a group itself; the next Reap returns its completion
-	polling  sync.Mutex // held by Poll, and while Close frees queue and wake: a later Poll finds no queue
-	wake     *wakeup    // nil in a simulation
+	hooks    DriverHooks // nil: none
+	waker    Waker       // driver, if it is one, from Engine.Start on
+	mayWait  bool        // the driver may write the next group itself
+	waited   bool        // the driver has written a group itself; the next Reap returns its completion
+	polling  sync.Mutex  // held by Poll, and while Close frees queue and wake: a later Poll finds no queue
+	wake     *wakeup     // nil in a simulation
 	kicks    atomic.Uint64
 	queue    disk.Queue
 
@@ -307,6 +308,9 @@ func (s *Shard) notifyObservers(notify []*Log) {
 		if o := l.observer.Load(); o != nil {
 			(*o).Progress(l)
 		}
+	}
+	if s.hooks != nil && len(notify) > 0 {
+		s.hooks.Notified()
 	}
 	clear(notify)
 	s.notify = notify[:0]

@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -207,5 +208,60 @@ func TestWorkedTellsProgressFromAnIdlePoll(t *testing.T) {
 	}
 	if s.Poll(); s.Worked() {
 		t.Error("work counts twice")
+	}
+}
+
+func TestAnnounceKicksOnceForBatchesThatAreWorthAGroup(t *testing.T) {
+	l := handDriven(t)
+	s := l.s
+	raw, h := testBatch(1, "v", 1)
+	kicks := func(what string, want uint64, appends int, always bool) {
+		t.Helper()
+		before, _ := s.Kicks()
+		for range appends {
+			if _, err := l.Append(AppendRequest{Batch: raw, Header: h, NoKick: true}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s.Announce(always)
+		if after, _ := s.Kicks(); after-before != want {
+			t.Errorf("%s: %d kicks, want %d", what, after-before, want)
+		}
+	}
+	kicks("nothing was appended", 0, 0, false)
+	kicks("the device is idle", 1, 10, false)
+	kicks("the driver has not polled since", 0, 10, false)
+	s.Poll()
+	kicks("a larger group is in flight", 0, 1, false)
+	kicks("followers wait for the batch", 1, 1, true)
+	for s.e.Step() {
+	}
+	if l.AckEnd() != 22 {
+		t.Errorf("%d of 22 records are acknowledged", l.AckEnd())
+	}
+}
+
+// progressLog records the calls of an observer and of hooks.
+type progressLog []string
+
+func (p *progressLog) Progress(*Log) { *p = append(*p, "progress") }
+func (p *progressLog) Deleted(*Log)  {}
+func (p *progressLog) Notified()     { *p = append(*p, "notified") }
+func (p *progressLog) Polled()       {}
+
+func TestNotifiedFollowsTheObserversOfAGroup(t *testing.T) {
+	first := handDriven(t)
+	var calls progressLog
+	raw, h := testBatch(1, "v", 1)
+	logs := []*Log{first, mustCreate(t, first.e, "u", 1)[0]}
+	first.s.SetHooks(&calls)
+	for _, l := range logs {
+		l.SetObserver(&calls)
+		appendOne(t, l, raw, h)
+	}
+	for first.e.Step() {
+	}
+	if !slices.Equal(calls, progressLog{"progress", "progress", "notified"}) {
+		t.Errorf("calls: %v", calls)
 	}
 }

@@ -126,13 +126,15 @@ func (l *Loop) Worked() { l.worked = true }
 // Post runs t soon on the loop's thread, in the order of posting. Any thread may call it. It takes a short lock and at
 // most one eventfd write, and does nothing once the loop has ended. The queue has no bound, but callers post at most
 // one task for each request under way.
-func (l *Loop) Post(t Task) {
+func (l *Loop) Post(t Task) { l.post(t) }
+
+func (l *Loop) post(tasks ...Task) {
 	l.mu.Lock()
 	if l.ended {
 		l.mu.Unlock()
 		return
 	}
-	l.inbox = append(l.inbox, t)
+	l.inbox = append(l.inbox, tasks...)
 	l.posts++
 	l.mu.Unlock()
 	l.wakeIfAsleep()
