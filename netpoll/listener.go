@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// listener is one listening socket. Loop 0 accepts its connections and gives each to the loop that has the fewest. With
+// listener is one listening socket. Loop 0 accepts its connections and gives each to the loop with the least load. With
 // SO_REUSEPORT the kernel would spread them by hash, unevenly for the few connections that carry most of the load.
 type listener struct {
 	srv  *Server

@@ -75,12 +75,13 @@ type Loop struct {
 	stats     atomicCounts
 	latencies [latencyKinds]latency
 	turnTimes histogram
+	load      load
 	done      chan struct{}
 }
 
-func newLoop(s *Server, index int) (*Loop, error) {
+func newLoop(s *Server, index int, start time.Time) (*Loop, error) {
 	l := &Loop{
-		srv: s, index: index, start: time.Now(), // the loop's own clock
+		srv: s, index: index, start: start,
 		conns: map[int32]*Conn{}, files: map[int32]func(){},
 		half: list{which: listHalf}, blocked: list{which: listBlocked}, waiting: list{which: listWaiting},
 		done: make(chan struct{}),
@@ -269,6 +270,7 @@ func (l *Loop) turn() {
 	l.stats.add(&l.counts)
 	l.tick()
 	l.turnTimes.add(l.time-began, 1)
+	l.load.add(l.time-began, l.time)
 	for i := range l.latencies {
 		l.latencies[i].endTurn(l.time)
 	}

@@ -37,6 +37,9 @@ type Server struct {
 	spare     spareFile
 	nextID    atomic.Uint64
 	open      []atomic.Int64 // connections of each loop
+	// measured is the number of connections that have caused the loops' load, as of measuredAt. Loop 0 only.
+	measured   int64
+	measuredAt time.Duration
 
 	trimming atomic.Bool
 
@@ -63,8 +66,9 @@ func New(o Options, h Handler) (*Server, error) {
 		spare:    spareFile{fd: -1},
 		open:     make([]atomic.Int64, o.Loops),
 	}
+	start := time.Now() // the origin of all loops' clocks
 	for i := range o.Loops {
-		l, err := newLoop(s, i)
+		l, err := newLoop(s, i, start)
 		if err != nil {
 			for _, l := range s.loops {
 				l.poller.close()
@@ -127,14 +131,9 @@ func (s *Server) LimitConns(total, perIP int, ofIP map[netip.Addr]int) {
 	s.limits.set(total, perIP, ofIP)
 }
 
-// assign gives the socket fd, which from accepted, to the loop with the fewest connections.
+// assign gives the socket fd, which from accepted, to the loop with the least load.
 func (s *Server) assign(fd int, from *listener, remote netip.AddrPort) {
-	least := 0
-	for i := range s.open {
-		if s.open[i].Load() < s.open[least].Load() {
-			least = i
-		}
-	}
+	least := s.leastLoaded(s.loops[0].time)
 	s.open[least].Add(1)
 	l := s.loops[least]
 	id := s.nextID.Add(1)
