@@ -299,6 +299,8 @@ func (l *Log) forgetSlab(b *slab) {
 	for i, e := range l.tail.live() {
 		if e.slab == b {
 			n = i + 1
+		} else if n > 0 && e.slab.first == 0 {
+			break // slabs of the ring are filled one after the other; only a large batch lies between the entries of one
 		}
 	}
 	if n > 0 {
