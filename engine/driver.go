@@ -136,6 +136,7 @@ func (e *Engine) runHousekeeping(quit <-chan struct{}) {
 		e.noteUnflushed()
 		if now.Sub(lastSpace) >= spaceTick || now.Before(lastSpace) {
 			lastSpace = now
+			e.measureRate()
 			e.checkSpace()
 		}
 	}

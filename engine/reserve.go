@@ -1,6 +1,9 @@
 package engine
 
-import "fmt"
+import (
+	"fmt"
+	"sync/atomic"
+)
 
 // room is how much room the disk has left, which decides what logs accept appends. Reads, deletions, new logs and epochs
 // are served in every state.
@@ -88,7 +91,7 @@ func (e *Engine) checkSpace() {
 	}
 	e.diskBytes.Store(total)
 	e.lowDisk.Store(free < total/lowShare)
-	reserve, moveOut := e.o.DiskReserveBytes, e.moveOutRoom()
+	reserve, moveOut := e.o.DiskReserveBytes, e.moveOutRoom()+e.rateRoom(total)
 	if free < again(reserve)+moveOut+e.o.RingBytes*int64(len(e.shards)) {
 		free = max(0, free-e.unmoved())
 	}
@@ -118,6 +121,45 @@ func (e *Engine) checkSpace() {
 			dir, free>>20, users)
 	}
 }
+
+// intake is how fast a shard takes bytes.
+type intake struct {
+	seen uint64       // WAL bytes at the last measurement; housekeeping only
+	peak atomic.Int64 // most bytes between two checks of the space, recently
+}
+
+// peakFade makes a peak fall to a third within that many checks.
+const peakFade = 100
+
+// measureRate notes what has arrived since the last check of the space. The peak stays while producers are refused:
+// they would come back at the same rate.
+func (e *Engine) measureRate() {
+	for _, s := range e.shards {
+		in, now := &s.intake, s.stats.walBytes.Load()
+		peak := in.peak.Load()
+		if !e.DiskFull() {
+			peak -= peak / peakFade
+		}
+		in.peak.Store(max(peak, int64(now-in.seen)))
+		in.seen = now
+	}
+}
+
+// rateRoom is what producers must leave free beyond the reserve, so that what arrives within two checks stays out of its
+// lower half. It is 0 up to 640 MiB/s, and for a disk so small that it has a smaller reserve.
+func (e *Engine) rateRoom(total int64) int64 {
+	if e.o.DiskReserveBytes < reserveMax {
+		return 0
+	}
+	var peak int64
+	for _, s := range e.shards {
+		peak += s.intake.peak.Load()
+	}
+	return min(max(2*peak-e.o.DiskReserveBytes/lastShare, 0), total/rateRoomShare)
+}
+
+// rateRoomShare bounds rateRoom to a part of the disk.
+const rateRoomShare = 32
 
 // moveOutRoom is what producers must leave free beyond the reserve: a disk that is full of dead bytes needs room to free them.
 func (e *Engine) moveOutRoom() (bytes int64) {

@@ -12,24 +12,60 @@ import (
 // retentionTick is the longest interval between two applications of retention.bytes. A fast producer fills a disk within minutes.
 const retentionTick = 30 * time.Second
 
-// runRetention applies retention.ms every Options.RetentionInterval, and everything else every retentionTick.
+// Retention is also applied when 1/retentionShare of the free space has been written since the last time, and at least
+// retentionBytesMin. That is checked every retentionLook.
+const (
+	retentionShare    = 16
+	retentionBytesMin = 1 << 30
+	retentionLook     = time.Second
+)
+
+// runRetention applies retention.ms every Options.RetentionInterval, and everything else every retentionTick. Both come
+// earlier while the disk fills fast.
 func (e *Engine) runRetention(quit <-chan struct{}) {
 	interval := min(retentionTick, e.o.RetentionInterval)
-	tick := time.NewTicker(interval) // wakes a thread; what it does then has its time from Options.Now
+	tick, look := time.NewTicker(interval), time.NewTicker(retentionLook) // wake a thread; what it does then has its time from Options.Now
 	defer tick.Stop()
-	for passed := interval; ; passed += interval {
+	defer look.Stop()
+	var passed time.Duration
+	var written int64 // at the last pass that did all that an early one does
+	for {
 		select {
 		case <-quit:
 			return
+		case <-look.C:
+			if e.retentionIsUrgent(written) {
+				written = e.written()
+				e.applyRetention(e.agesEarly())
+			}
 		case <-tick.C:
-		}
-		due := passed >= e.o.RetentionInterval
-		e.applyRetention(due)
-		if due {
-			passed = 0
+			passed += interval
+			due := passed >= e.o.RetentionInterval
+			if due {
+				passed, written = 0, e.written()
+			}
+			e.applyRetention(due)
 		}
 	}
 }
+
+// written returns the bytes that the WALs have taken since the start.
+func (e *Engine) written() (bytes int64) {
+	for _, s := range e.shards {
+		bytes += int64(s.stats.walBytes.Load())
+	}
+	return bytes
+}
+
+// retentionIsUrgent reports whether so much was written since an earlier result of written that retention should not wait.
+func (e *Engine) retentionIsUrgent(before int64) bool {
+	n := e.written() - before
+	return n >= retentionBytesMin && n >= e.FreeBytes()/retentionShare
+}
+
+// agesEarly reports whether an early pass applies retention.ms too. It does not if an operator has chosen an interval
+// above Kafka's default, which is a way to put deletions off.
+func (e *Engine) agesEarly() bool { return e.o.RetentionInterval <= 5*time.Minute }
 
 // ApplyRetention deletes what retention.bytes and retention.ms no longer keep, and forgets producers that have been
 // silent for too long. It blocks.

@@ -94,6 +94,7 @@ type Shard struct {
 	waiter waitTuner
 	now    disk.NowWriter // queue, if an event loop drives the shard and the queue can write on its thread; else nil
 	stats  shardStats
+	intake intake
 	writer *segmentWriter
 	kept   *keptLog
 }
