@@ -105,5 +105,6 @@
 //	engine/index       segment indexes, aborted transactions
 //	engine/epoch       leader epochs of a log
 //	engine/producer    producers of a log
+//	engine/numa        NUMA nodes of CPUs and disks
 //	engine/disk        files and queues, and a simulated disk for tests
 package engine

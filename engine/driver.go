@@ -9,6 +9,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/engine/numa"
 )
 
 // DriverHooks are called on the driver thread of a shard, so that their owner can pass on at once what it has gathered
@@ -25,6 +27,13 @@ func (s *Shard) SetHooks(h DriverHooks) { s.hooks = h }
 
 // Hooks returns what SetHooks was given.
 func (s *Shard) Hooks() DriverHooks { return s.hooks }
+
+// WALDir is the folder of the shard's WAL files.
+func (s *Shard) WALDir() string { return s.walDir }
+
+// Bind keeps the engine's driver of the shard to some CPUs, and has the ring's pages taken from their NUMA node. It may be
+// called only before Engine.Start.
+func (s *Shard) Bind(cpus []int) { s.cpus = cpus }
 
 // Announce wakes the driver for the batches that the caller has appended with NoKick, if they are worth a group now, or if
 // always is set. Any thread.
@@ -108,6 +117,7 @@ func (e *Engine) startDriver(s *Shard) {
 	go func() {
 		defer e.drivers.Done()
 		runtime.LockOSThread() // never unlocked: the thread has a name, and ends with the goroutine
+		numa.Bind(s.cpus)
 		setRole("driver")
 		nameThread("driver-" + strconv.Itoa(s.id))
 		s.wake.drive(&e.stopDrivers, func() {

@@ -1,11 +1,21 @@
 package engine
 
+import (
+	"runtime"
+
+	"millrace/engine/numa"
+)
+
 // warmAhead is how many of the next free slabs have their pages in memory.
 const warmAhead = 2
 
 // warmSlabs faults in the slabs that come next, until quit. Otherwise the first pass through the ring would fault on
 // the thread that appends, which zeroes each slab there.
 func (s *Shard) warmSlabs(quit <-chan struct{}) {
+	if s.cpus != nil {
+		runtime.LockOSThread() // a page comes from the node of the thread that faults it in
+		numa.Bind(s.cpus)
+	}
 	for {
 		select {
 		case <-quit:

@@ -28,6 +28,7 @@ type Shard struct {
 
 	driver   any // given to Attach; nil: a thread of the engine
 	attached bool
+	cpus     []int       // see Bind; nil: any
 	hooks    DriverHooks // nil: none
 	waker    Waker       // driver, if it is one, from Engine.Start on
 	mayWait  bool        // the driver may write the next group itself

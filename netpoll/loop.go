@@ -167,6 +167,9 @@ func (l *Loop) run() {
 	// requests. It ends with the goroutine.
 	runtime.LockOSThread()
 	l.nameThread()
+	if f := l.srv.opts.OnThread; f != nil {
+		f(l.index)
+	}
 	claim := l.keepToCPU()
 	l.tick()
 	for !l.stopped {

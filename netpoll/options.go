@@ -11,7 +11,9 @@ type Options struct {
 	Loops int // event loops, each with a thread; default 1
 	// CPUs are the CPUs to which the first loops are bound, one each. A loop stays unbound if another process's loop
 	// has its CPU, or if this process may not run there, or only there. Loops beyond the end of the list are unbound.
-	CPUs          []int
+	CPUs []int
+	// OnThread, if set, is called on the locked thread of each loop before its first turn, for example to bind it.
+	OnThread      func(loop int)
 	MaxFrameBytes int // payload of the largest frame; default 100 MiB (socket.request.max.bytes)
 	MaxConns      int // connections over all; default 20,000
 	// MaxConnsPerIP limits the connections of one address (of one /64 for IPv6); default MaxConns.

@@ -77,8 +77,9 @@ var layers = map[string][]string{
 	// What clients push.
 	"broker/telemetry": {"engine/batch"},
 
-	"engine":                        {"engine/batch", "engine/disk", "engine/epoch", "engine/format", "engine/index", "engine/producer"},
+	"engine":                        {"engine/batch", "engine/disk", "engine/epoch", "engine/format", "engine/index", "engine/numa", "engine/producer"},
 	"engine/dirs":                   {"engine"},
+	"engine/numa":                   {},
 	"engine/offline":                {"engine/batch", "engine/disk", "engine/epoch", "engine/format", "engine/producer"},
 	"engine/format":                 {"engine/batch", "engine/disk", "engine/epoch", "engine/index", "engine/producer"},
 	"engine/batch":                  {},
