@@ -1,14 +1,8 @@
 package engine
 
 import (
-	"context"
-	"runtime"
-	"runtime/pprof"
 	"strconv"
 	"time"
-	"unsafe"
-
-	"golang.org/x/sys/unix"
 
 	"millrace/engine/numa"
 )
@@ -97,35 +91,19 @@ func (e *Engine) backgroundAs(role string, f func(quit <-chan struct{})) {
 	})
 }
 
-// setRole labels the calling goroutine, and those that it starts, in Go's profiles.
-func setRole(role string) {
-	pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels("role", role)))
-}
-
-// nameThread names the calling thread, which must be locked, for top -H and perf. The main thread keeps its name, which
-// is that of the process.
-func nameThread(name string) {
-	if unix.Gettid() != unix.Getpid() {
-		text := []byte(name + "\x00")
-		_, _, _ = unix.RawSyscall(unix.SYS_PRCTL, unix.PR_SET_NAME, uintptr(unsafe.Pointer(&text[0])), 0)
-	}
-}
-
 // startDriver starts a thread that drives the shard.
 func (e *Engine) startDriver(s *Shard) {
 	e.drivers.Add(1)
-	go func() {
+	goOnThread("driver-"+strconv.Itoa(s.id), func() {
 		defer e.drivers.Done()
-		runtime.LockOSThread() // never unlocked: the thread has a name, and ends with the goroutine
 		numa.Bind(s.cpus)
 		setRole("driver")
-		nameThread("driver-" + strconv.Itoa(s.id))
 		s.wake.drive(&e.stopDrivers, func() {
 			if s.Woken(); s.hooks != nil {
 				s.hooks.Polled()
 			}
 		})
-	}()
+	})
 }
 
 // runHousekeeping does what has a deadline: flushes, Marks and the check of the disk's room.

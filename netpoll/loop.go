@@ -161,12 +161,9 @@ func (l *Loop) wakeIfAsleep() {
 	}
 }
 
-// run is the loop's goroutine.
+// run is the loop's goroutine. Its thread belongs to it, so that it can drive a ring with a single issuer, and no other
+// goroutine delays requests.
 func (l *Loop) run() {
-	// The thread belongs to the loop, so that it can drive a ring with a single issuer, and no other goroutine delays
-	// requests. It ends with the goroutine.
-	runtime.LockOSThread()
-	l.nameThread()
 	if f := l.srv.opts.OnThread; f != nil {
 		f(l.index)
 	}

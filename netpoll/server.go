@@ -107,7 +107,7 @@ func (s *Server) startLoops() {
 	}
 	s.running = true
 	for _, l := range s.loops {
-		go l.run()
+		goOnThread(fmt.Sprint("loop-", l.index), l.run)
 	}
 }
 

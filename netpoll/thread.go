@@ -2,19 +2,28 @@ package netpoll
 
 import (
 	"context"
+	"runtime"
 	"runtime/pprof"
-	"strconv"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
-// nameThread gives the loop the label role=loop in Go's profiles, and its thread a name for top -H and perf. The thread
-// must be locked. The main thread keeps its name, which is that of the process.
-func (l *Loop) nameThread() {
-	pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels("role", "loop")))
-	if unix.Gettid() != unix.Getpid() {
-		name := []byte("loop-" + strconv.Itoa(l.index) + "\x00")
-		_, _, _ = unix.RawSyscall(unix.SYS_PRCTL, unix.PR_SET_NAME, uintptr(unsafe.Pointer(&name[0])), 0)
-	}
+// goOnThread runs f on a locked thread that ends with it. The thread has a name for top -H and perf, and the goroutine the
+// label role=loop in Go's profiles. It is never the main thread, whose name and CPUs count as those of the process.
+func goOnThread(name string, f func()) {
+	go func() {
+		runtime.LockOSThread()
+		if unix.Gettid() == unix.Getpid() {
+			defer runtime.UnlockOSThread()
+			elsewhere := make(chan struct{})
+			goOnThread(name, func() { close(elsewhere); f() })
+			<-elsewhere
+			return
+		}
+		text := []byte(name + "\x00")
+		_, _, _ = unix.RawSyscall(unix.SYS_PRCTL, unix.PR_SET_NAME, uintptr(unsafe.Pointer(&text[0])), 0)
+		pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels("role", "loop")))
+		f()
+	}()
 }

@@ -13,7 +13,7 @@ func TestALoopHasANameAndARole(t *testing.T) {
 	s, _ := serve(t, Options{Loops: 2}, &hooks{})
 	do(s.Loops()[1], func() {
 		name, err := os.ReadFile("/proc/thread-self/comm")
-		if err != nil || (string(name) == "loop-1\n") == (unix.Gettid() == unix.Getpid()) {
+		if err != nil || string(name) != "loop-1\n" || unix.Gettid() == unix.Getpid() {
 			t.Errorf("the thread is called %q (%v)", name, err)
 		}
 	})
