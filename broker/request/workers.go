@@ -2,6 +2,7 @@ package request
 
 import (
 	"context"
+	"runtime/pprof"
 	"sync"
 )
 
@@ -18,11 +19,15 @@ func NewWorkers(ctx context.Context, limit int) *Workers {
 	return &Workers{ctx: ctx, slots: make(chan struct{}, limit)}
 }
 
+// workerRole labels workers in Go's profiles. They would have the label of the event loop that started them.
+var workerRole = pprof.WithLabels(context.Background(), pprof.Labels("role", "worker"))
+
 // Go runs f on a new goroutine as soon as fewer than the limit run.
 func (w *Workers) Go(f func(context.Context)) {
 	w.wg.Add(1)
 	go func() {
 		defer w.wg.Done()
+		pprof.SetGoroutineLabels(workerRole)
 		w.slots <- struct{}{}
 		defer func() { <-w.slots }()
 		f(w.ctx)
