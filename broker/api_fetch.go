@@ -54,7 +54,7 @@ type fetchRequest struct {
 	ready   bool         // a worker has read the answer
 	lag     view.CatchUp
 	behind  func(context.Context) // waits until the partitions have applied newer metadata; nil if that is not needed
-	charged bool                  // b.fetchWaiting includes its partitions
+	charged waitCharge            // where b.fetchWaiting counts its partitions
 	timer   netpoll.Timer
 }
 
@@ -88,7 +88,7 @@ type fetchPart struct {
 }
 
 func (b *Broker) fetch(s *session, f netpoll.Frame, body []byte, version int16, corr int32) {
-	b.requests[fetchKey].Add(1)
+	b.requests[fetchKey].Add(s.conn.Loop(), 1)
 	defer f.Release()
 	since := s.since
 	if s.since = (time.Time{}); since.IsZero() {
@@ -212,23 +212,16 @@ func (r *fetchRequest) wait() {
 // request is answered as if max.wait were over.
 func (r *fetchRequest) charge() bool {
 	n := int64(len(r.parts))
-	if r.charged || n <= fetchFreePartitions {
+	if r.charged != uncharged || n <= fetchFreePartitions {
 		return true
 	}
-	if r.b.fetchWaiting.Add(n) > r.b.fetchWaitingMax {
-		r.b.fetchWaiting.Add(-n)
-		return false
-	}
-	r.charged = true
-	return true
+	r.charged = r.b.fetchWaiting.add(r.conn.Loop(), n)
+	return r.charged != uncharged
 }
 
 // end ends the request after its answer: the connection and the fetch session may be used by the next one.
 func (r *fetchRequest) end() {
-	if r.charged {
-		r.charged = false
-		r.b.fetchWaiting.Add(-int64(len(r.parts)))
-	}
+	r.b.fetchWaiting.remove(r.conn.Loop(), int64(len(r.parts)), r.charged)
 	r.b.sessions.finish(r)
 	r.s.fetching = nil
 	r.s.leave()
@@ -247,7 +240,7 @@ func (r *fetchRequest) recycle() {
 	clear(parts)
 	clear(r.own[:min(len(parts), len(r.own))])
 	r.b, r.s, r.conn, r.payer, r.session, r.named = nil, nil, nil, nil, nil, wire.FetchPartition{}
-	r.full, r.sid, r.expired, r.ready, r.charged, r.rules = false, 0, false, false, false, nil
+	r.full, r.sid, r.expired, r.ready, r.charged, r.rules = false, 0, false, false, uncharged, nil
 	r.partial, r.misses = false, 0
 	r.parts, r.spans, r.timer, r.lag = parts[:0], spans[:0], netpoll.Timer{}, view.CatchUp{}
 	fetchPool.Put(r)

@@ -75,7 +75,7 @@ var producePool = sync.Pool{New: func() any { return new(produceRequest) }}
 
 // produce starts a Produce request on the connection's loop.
 func (b *Broker) produce(s *session, f netpoll.Frame, body []byte, version int16, corr int32) {
-	b.requests[kmsg.Produce].Add(1)
+	b.requests[kmsg.Produce].Add(s.conn.Loop(), 1)
 	h, err := s.produce.Reset(body, version)
 	if err != nil {
 		f.Release()

@@ -240,7 +240,7 @@ func (b *Broker) handleDecoded(s *session, row *api, f netpoll.Frame, r *wire.Re
 	}
 	c := newCall(s, h, flexible)
 	c.b, c.payer = b, s.payer
-	b.requests[h.Key].Add(1)
+	b.requests[h.Key].Add(s.conn.Loop(), 1)
 	if row.inline == nil || row.lane != alone {
 		s.enter(row.lane)
 		c.ends = s

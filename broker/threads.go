@@ -3,7 +3,6 @@ package broker
 import (
 	"fmt"
 	"io"
-	"sync/atomic"
 
 	"millrace/broker/config"
 	"millrace/engine"
@@ -15,8 +14,8 @@ type threads struct {
 	drivers       []*shardDriver
 	remoteBatches netpoll.Counter // appended by a loop that does not drive their shard
 
-	requests     [100]atomic.Int64 // by api key
-	fetchWaiting atomic.Int64      // partitions of waiting Fetch requests
+	requests     [100]netpoll.Counter // by api key
+	fetchWaiting waitingParts
 }
 
 // shardDriver is the broker's side of the thread that drives one shard.
@@ -31,6 +30,10 @@ type shardDriver struct {
 func (b *Broker) driveShards(shards []*engine.Shard, sizes config.Sizes) {
 	loops := b.net.Loops()
 	b.remoteBatches = b.net.NewCounter()
+	for key := range b.requests {
+		b.requests[key] = b.net.NewCounter()
+	}
+	b.fetchWaiting.limit(b.net, b.fetchWaitingMax)
 	for i, s := range shards {
 		d := &shardDriver{b: b, shard: s}
 		b.drivers = append(b.drivers, d)
