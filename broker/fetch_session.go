@@ -14,14 +14,19 @@ import (
 // requests and answers have only changes.
 //
 // Invariant: at most one request uses a session at a time. Another one gets INVALID_FETCH_SESSION_EPOCH, as in Kafka.
+//
+// A request that neither adds nor forgets a partition takes only the lock of its own session. Lock order: fetchSession.mu,
+// then mu.
 type fetchSessions struct {
-	mu       sync.Mutex // guards everything below and every session's fields
-	byID     map[int32]*fetchSession
 	slots    int
-	parts    int // number in all sessions
 	partsMax int
 	now      func() time.Time
 	names    topicNames
+	byID     sync.Map // of *fetchSession
+
+	mu       sync.Mutex // guards what follows, and changes of byID
+	sessions int
+	parts    int // number in all sessions
 }
 
 // topicNames converts a topic's name to a string. It does not allocate if the topic exists.
@@ -39,7 +44,12 @@ func (b *Broker) topicName(name []byte) string {
 const fetchSessionEvictAfter = 2 * time.Minute
 
 type fetchSession struct {
-	id    int32
+	id int32
+	// counted is its share of fetchSessions.parts, and dropped tells that the cache no longer has it. fetchSessions.mu guards both.
+	counted int
+	dropped bool
+
+	mu    sync.Mutex // guards what follows
 	epoch int32
 	busy  bool
 	used  time.Time
@@ -95,7 +105,7 @@ func (p *sessionPart) sameTopic(q *sessionPart) bool {
 }
 
 func newFetchSessions(slots, partsMax int, now func() time.Time, names topicNames) *fetchSessions {
-	return &fetchSessions{byID: map[int32]*fetchSession{}, slots: slots, partsMax: partsMax, now: now, names: names}
+	return &fetchSessions{slots: slots, partsMax: partsMax, now: now, names: names}
 }
 
 // open reads the partitions of a request and finds or creates its session. It sets r.parts, r.session, r.sid and r.full.
@@ -178,13 +188,13 @@ func (c *fetchSessions) create(r *fetchRequest) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.now()
-	for len(r.parts) > c.partsMax-c.parts || len(c.byID) >= c.slots {
+	for len(r.parts) > c.partsMax-c.parts || c.sessions >= c.slots {
 		if len(r.parts) > c.partsMax || !c.evict(now) {
 			return
 		}
 	}
 	s := &fetchSession{epoch: 1, busy: true, used: now, index: make(map[partKey]*sessionPart, len(r.parts))}
-	for s.id == 0 || c.byID[s.id] != nil {
+	for s.id == 0 || c.find(s.id) != nil {
 		s.id = rand.Int32()
 	}
 	for i := range r.parts {
@@ -192,20 +202,47 @@ func (c *fetchSessions) create(r *fetchRequest) {
 		s.parts = append(s.parts, p)
 		s.index[p.key()] = p
 	}
-	c.byID[s.id] = s
-	c.parts += len(s.parts)
+	s.counted = len(s.parts)
+	c.sessions, c.parts = c.sessions+1, c.parts+s.counted
+	c.byID.Store(s.id, s)
 	r.session, r.sid = s, s.id
+}
+
+// find returns a session, or nil. It takes no lock.
+func (c *fetchSessions) find(id int32) *fetchSession {
+	v, _ := c.byID.Load(id)
+	s, _ := v.(*fetchSession)
+	return s
+}
+
+// resize counts n more partitions for a session, or fewer. If there is no room for them, or the session was dropped
+// meanwhile, it returns false, and the session is gone.
+func (c *fetchSessions) resize(s *fetchSession, n int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s.dropped || c.parts+n > c.partsMax || s.counted+n > fetchPartitionsMax {
+		c.drop(s)
+		return false
+	}
+	s.counted, c.parts = s.counted+n, c.parts+n
+	return true
 }
 
 // evict drops the least recently used session if it has been idle for fetchSessionEvictAfter. mu must be held.
 func (c *fetchSessions) evict(now time.Time) bool {
 	var oldest *fetchSession
-	for _, s := range c.byID {
-		if !s.busy && (oldest == nil || s.used.Before(oldest.used)) {
-			oldest = s
+	var used time.Time
+	for _, v := range c.byID.Range {
+		s := v.(*fetchSession)
+		if !s.mu.TryLock() { // against the lock order; a session that is locked is in use
+			continue
 		}
+		if !s.busy && (oldest == nil || s.used.Before(used)) {
+			oldest, used = s, s.used
+		}
+		s.mu.Unlock()
 	}
-	if oldest == nil || now.Sub(oldest.used) < fetchSessionEvictAfter {
+	if oldest == nil || now.Sub(used) < fetchSessionEvictAfter {
 		return false
 	}
 	c.drop(oldest)
@@ -214,12 +251,12 @@ func (c *fetchSessions) evict(now time.Time) bool {
 
 // resume applies an incremental request to its session.
 func (c *fetchSessions) resume(r *fetchRequest, in *wire.FetchReader) int16 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	s := c.byID[r.h.SessionID]
+	s := c.find(r.h.SessionID)
 	if s == nil {
 		return errcode.FetchSessionIDNotFound
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.epoch != r.h.SessionEpoch || s.busy {
 		return errcode.InvalidFetchSessionEpoch
 	}
@@ -234,14 +271,12 @@ func (c *fetchSessions) resume(r *fetchRequest, in *wire.FetchReader) int16 {
 			p.take(f)
 			continue
 		}
-		if c.parts >= c.partsMax || len(s.parts) >= fetchPartitionsMax {
-			c.drop(s) // the client then sends a full request, which is answered without a session
+		if !c.resize(s, 1) { // the client then sends a full request, which is answered without a session
 			return errcode.FetchSessionIDNotFound
 		}
 		p := newSessionPart(f, c.names(f.Topic))
 		s.parts = append(s.parts, p)
 		s.index[p.key()] = p
-		c.parts++
 	}
 	forgot := false
 	for in.NextForgotten(f) {
@@ -252,9 +287,11 @@ func (c *fetchSessions) resume(r *fetchRequest, in *wire.FetchReader) int16 {
 		}
 	}
 	if forgot {
-		c.parts -= len(s.parts)
+		before := len(s.parts)
 		s.parts = slices.DeleteFunc(s.parts, func(p *sessionPart) bool { return p.dropped })
-		c.parts += len(s.parts)
+		if !c.resize(s, len(s.parts)-before) {
+			return errcode.FetchSessionIDNotFound
+		}
 	}
 	r.session, r.sid = s, s.id
 	if r.partial = s.front > 0 && s.front < len(s.parts); r.partial {
@@ -267,8 +304,8 @@ func (c *fetchSessions) resume(r *fetchRequest, in *wire.FetchReader) int16 {
 
 // widen adds the partitions behind the front of r's session to r.
 func (c *fetchSessions) widen(r *fetchRequest) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	r.session.mu.Lock()
+	defer r.session.mu.Unlock()
 	r.addParts(r.session.parts[len(r.parts):])
 	r.partial = false
 }
@@ -286,9 +323,9 @@ func (c *fetchSessions) finish(r *fetchRequest) {
 	if r.session == nil {
 		return
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	s := r.session
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.busy = false
 	if len(s.parts) < len(r.parts) || len(s.parts) < 2 {
 		return
@@ -315,15 +352,18 @@ func (c *fetchSessions) finish(r *fetchRequest) {
 func (c *fetchSessions) remove(id int32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s := c.byID[id]; s != nil {
+	if s := c.find(id); s != nil {
 		c.drop(s)
 	}
 }
 
 // drop removes a session. A request that uses it is not affected. mu must be held.
 func (c *fetchSessions) drop(s *fetchSession) {
-	delete(c.byID, s.id)
-	c.parts -= len(s.parts)
+	if !s.dropped {
+		s.dropped = true
+		c.byID.Delete(s.id)
+		c.sessions, c.parts = c.sessions-1, c.parts-s.counted
+	}
 }
 
 // abandon removes the session of a malformed request, because the client cannot know which of its changes were applied.
@@ -337,7 +377,7 @@ func (c *fetchSessions) abandon(r *fetchRequest) {
 func (c *fetchSessions) count() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.byID)
+	return c.sessions
 }
 
 // resolve sets p.part to the partition, or returns the error code.

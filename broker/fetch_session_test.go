@@ -97,3 +97,44 @@ func TestALargeSessionWithABacklogIsReadFromItsFront(t *testing.T) {
 		t.Errorf("records of %d partitions have arrived, %d of the first", len(offsets), offsets[0])
 	}
 }
+
+func TestAnIncrementalFetchTakesOnlyTheLockOfItsSession(t *testing.T) {
+	b, _ := startBroker(t, t.TempDir())
+	mustCreate(t, client(t, b), "t", 3)
+	c, req := dialRaw(t, b), fetchOf(12, "t", 0, 1)
+	req.SessionEpoch, req.MaxWaitMillis = 0, 0
+	fetch := func(partitions ...int32) {
+		t.Helper()
+		req.Topics = fetchOf(12, "t", partitions...).Topics
+		resp := c.fetch(req, clientPatience)
+		if resp.ErrorCode != 0 || resp.SessionID == 0 {
+			t.Fatalf("error %d, session %d", resp.ErrorCode, resp.SessionID)
+		}
+		req.SessionID, req.SessionEpoch = resp.SessionID, req.SessionEpoch+1
+	}
+	counted := func(want int) {
+		t.Helper()
+		b.sessions.mu.Lock()
+		defer b.sessions.mu.Unlock()
+		if b.sessions.parts != want {
+			t.Errorf("%d partitions are counted, want %d", b.sessions.parts, want)
+		}
+	}
+	fetch(0, 1)
+	func() {
+		b.sessions.mu.Lock()
+		defer b.sessions.mu.Unlock()
+		fetch(1)
+		fetch()
+	}()
+	fetch(2)
+	counted(3)
+	req.ForgottenTopics = []kmsg.FetchRequestForgottenTopic{{Topic: "t", Partitions: []int32{0, 2}}}
+	fetch()
+	counted(1)
+	s := b.sessions.find(req.SessionID)
+	if b.sessions.remove(s.id); b.sessions.resize(s, 1) || b.sessions.count() != 0 {
+		t.Error("a session that was dropped still grows")
+	}
+	counted(0)
+}
