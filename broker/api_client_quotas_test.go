@@ -216,7 +216,7 @@ func TestQuotasAreKept(t *testing.T) {
 	if got := describeQuotas(t, client(t, b), false); !slices.Equal(got, []string{"user=alice producer_byte_rate:1000"}) {
 		t.Errorf("%q", got)
 	}
-	if wait := b.quotas.Of(nil, "alice", nil).Produced(1_000_000, b.clock.Elapsed()); wait == 0 {
+	if wait := b.quotas.Of(nil, "alice", nil, 0).Produced(1_000_000, b.clock.Elapsed()); wait == 0 {
 		t.Error("the quota does not hold after a restart")
 	}
 }

@@ -17,7 +17,7 @@ func TestPublicMetricsNameNoThrottledClient(t *testing.T) {
 	b, _ := startBroker(t, t.TempDir())
 	setQuota(t, b, "producer_byte_rate", 1, "user", "", "client-id", "")
 	for _, user := range []string{"alice", "bob"} {
-		b.quotas.Of(nil, user, []byte("payroll")).Produced(10_000, b.clock.Elapsed())
+		b.quotas.Of(nil, user, []byte("payroll"), 0).Produced(10_000, b.clock.Elapsed())
 	}
 	public := publicMetrics(b)
 	for _, name := range []string{"alice", "bob", "payroll"} {

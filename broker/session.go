@@ -193,7 +193,7 @@ func (b *Broker) OnFrame(c *netpoll.Conn, f netpoll.Frame) {
 	}
 	flexible := h.Version >= row.flexible
 	r.Tags(flexible, nil)
-	s.payer = b.quotas.Of(s.payer, s.principal.Name, h.ClientID)
+	s.payer = b.quotas.Of(s.payer, s.principal.Name, h.ClientID, c.Loop().Index())
 	work := b.clock.Effort(s.payer)
 	if row.raw != nil {
 		row.raw(b, s, f, r.Rest(), h.Version, h.CorrelationID)

@@ -49,34 +49,42 @@ func (c *Counter) waitFor(n float64, now time.Duration) time.Duration {
 
 // countBytes counts n bytes without a throttle time. The next request gets it.
 func (c *Counter) countBytes(n float64, now time.Duration) {
-	c.mu.Lock()
+	c.lock()
 	defer c.mu.Unlock()
 	c.spend(n, now)
 }
 
 // addBytes counts n bytes and returns the throttle time.
-func (c *Counter) addBytes(n float64, now time.Duration) time.Duration {
-	c.mu.Lock()
+func (c *Counter) addBytes(loop int, n float64, now time.Duration) time.Duration {
+	if c.useCredit(loop, n, now) {
+		return 0
+	}
+	c.lock()
 	defer c.mu.Unlock()
 	c.spend(n, now)
+	c.offerCredit(now)
 	return c.waitFor(0, now)
 }
 
 // tryBytes returns the throttle time for n bytes, and counts them if there is none and wanted is true. More bytes than
 // a window allows need the room of one window, because they would exceed the limit every time.
-func (c *Counter) tryBytes(n float64, wanted bool, now time.Duration) time.Duration {
-	c.mu.Lock()
+func (c *Counter) tryBytes(loop int, n float64, wanted bool, now time.Duration) time.Duration {
+	if wanted && c.useCredit(loop, n, now) {
+		return 0
+	}
+	c.lock()
 	defer c.mu.Unlock()
 	d := c.waitFor(min(n, c.most()), now)
 	if d == 0 && wanted {
 		c.spend(n, now)
+		c.offerCredit(now)
 	}
 	return d
 }
 
 // room returns the bytes that may be counted without a throttle time, or the current throttle time.
 func (c *Counter) room(now time.Duration) (bytes float64, wait time.Duration) {
-	c.mu.Lock()
+	c.lock()
 	defer c.mu.Unlock()
 	if wait = c.waitFor(0, now); wait > 0 {
 		return 0, wait

@@ -47,7 +47,7 @@ var connectionKinds = map[string]func(c *Client, size int) *connection{
 func limitedClient() *Client {
 	q := New(DefaultWindow, DefaultWindow)
 	q.Set(Entity{User: Default}, map[Kind]float64{Produce: testRate, Fetch: testRate})
-	return q.Of(nil, "alice", nil)
+	return q.Of(nil, "alice", nil, 0)
 }
 
 // compete runs connections for testTime, and returns the bytes of all of them.
@@ -115,9 +115,9 @@ func TestADebtOutlastsTheWindowAndHasAnEnd(t *testing.T) {
 	c := limitedClient()
 	c.Delivered(1e9, new(Turn), 0)
 	c.table.Expire(time.Minute)
-	c = c.table.Of(c, "alice", nil)
+	c = c.table.Of(c, "alice", nil, 0)
 	want(t, "after a minute", c.Fetched(1, new(Turn), time.Minute), debtMax-time.Minute)
 	c.table.Set(Entity{User: Default}, map[Kind]float64{Fetch: testRate + 1})
-	c = c.table.Of(c, "alice", nil)
+	c = c.table.Of(c, "alice", nil, 0)
 	want(t, "with another quota", c.Fetched(1, new(Turn), time.Minute), 0)
 }

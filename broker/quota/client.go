@@ -11,6 +11,7 @@ type Client struct {
 	table    *Table
 	gen      uint64 // generation of the table's limits
 	user, id string
+	loop     int                   // the event loop of its connection
 	counters [clientKinds]*Counter // nil for kinds without a quota
 }
 
@@ -32,7 +33,7 @@ func (c *Client) Produced(bytes int, now time.Duration) time.Duration {
 	if c == nil || c.counters[Produce] == nil {
 		return 0
 	}
-	return c.table.tell(Produce, c.counters[Produce].addBytes(float64(bytes), now))
+	return c.table.tell(Produce, c.counters[Produce].addBytes(c.loop, float64(bytes), now))
 }
 
 // FetchMost returns the most bytes that one Fetch may ask for: the quota of a whole window.
@@ -40,10 +41,7 @@ func (c *Client) FetchMost() int32 {
 	if c == nil || c.counters[Fetch] == nil {
 		return math.MaxInt32
 	}
-	n := c.counters[Fetch]
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return int32(min(n.most(), math.MaxInt32))
+	return c.counters[Fetch].whole.Load()
 }
 
 // Fetched counts the bytes of a response to Fetch. They are not counted if the client is throttled, because it gets an
@@ -58,7 +56,7 @@ func (c *Client) Fetched(bytes int, turn *Turn, now time.Duration) time.Duration
 	}
 	wait := c.Overtime(now)
 	if n := c.counters[Fetch]; n != nil {
-		wait = max(wait, c.table.tell(Fetch, n.tryBytes(float64(bytes), wait == 0, now)))
+		wait = max(wait, c.table.tell(Fetch, n.tryBytes(c.loop, float64(bytes), wait == 0, now)))
 	}
 	if wait > 0 {
 		turn.book(now)
@@ -97,13 +95,13 @@ func (c *Client) Timed() bool { return c != nil && c.counters[RequestTime] != ni
 // Took counts the time for which a request used a thread.
 func (c *Client) Took(d, now time.Duration) {
 	if c.Timed() {
-		c.counters[RequestTime].count(100*d.Seconds(), now)
+		c.counters[RequestTime].count(c.loop, 100*d.Seconds(), now)
 	}
 }
 
 // Overtime returns the throttle time for the time that the client's requests have used.
 func (c *Client) Overtime(now time.Duration) time.Duration {
-	if !c.Timed() {
+	if !c.Timed() || c.counters[RequestTime].useCredit(c.loop, 0, now) {
 		return 0
 	}
 	return c.table.tell(RequestTime, c.counters[RequestTime].add(0, now))

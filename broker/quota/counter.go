@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,12 +17,17 @@ type Counter struct {
 	who    Entity
 	window Window
 	gone   atomic.Bool // dropped: the next request gets another counter
+	credit atomic.Pointer[credit]
+	whole  atomic.Int32 // most, for readers without mu
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards what follows; taken with lock
 	limit  float64
 	rate   rate
 	bucket bucket
 	until  time.Duration // end of the last throttle time that a client got
+
+	calls      int // requests since callsSince; see offerCredit
+	callsSince time.Duration
 }
 
 // charge counts n and returns the throttle time. mu must be held.
@@ -39,22 +45,26 @@ func (c *Counter) charge(n float64, now time.Duration) time.Duration {
 }
 
 // count counts n without a throttle time. The next request gets it.
-func (c *Counter) count(n float64, now time.Duration) {
-	c.mu.Lock()
+func (c *Counter) count(loop int, n float64, now time.Duration) {
+	if c.useCredit(loop, n, now) {
+		return
+	}
+	c.lock()
 	defer c.mu.Unlock()
 	c.rate.add(c.window, n, now)
+	c.offerCredit(now)
 }
 
 // add counts n and returns the throttle time.
 func (c *Counter) add(n float64, now time.Duration) time.Duration {
-	c.mu.Lock()
+	c.lock()
 	defer c.mu.Unlock()
 	return c.note(c.charge(n, now), now)
 }
 
 // try counts n unless that exceeds the limit.
 func (c *Counter) try(n float64, now time.Duration) time.Duration {
-	c.mu.Lock()
+	c.lock()
 	defer c.mu.Unlock()
 	d := c.charge(n, now)
 	if d > 0 {
@@ -65,7 +75,7 @@ func (c *Counter) try(n float64, now time.Duration) time.Duration {
 
 // take takes n tokens. If strict is true and tokens are missing, it takes none.
 func (c *Counter) take(n float64, strict bool, now time.Duration) time.Duration {
-	c.mu.Lock()
+	c.lock()
 	defer c.mu.Unlock()
 	c.bucket.fill(c.window, c.limit, now)
 	if strict && c.bucket.tokens < 0 {
@@ -89,7 +99,7 @@ func (c *Counter) note(d, now time.Duration) time.Duration {
 // spent reports whether the counter has the same effect as a new one. Unless short is true, no client may be
 // throttled by it any more either.
 func (c *Counter) spent(now time.Duration, short bool) bool {
-	c.mu.Lock()
+	c.lock()
 	defer c.mu.Unlock()
 	switch {
 	case c.until > now && !short:
@@ -105,10 +115,11 @@ func (c *Counter) spent(now time.Duration, short bool) bool {
 
 // setLimit sets the limit. A debt of bytes ends with the limit under which it was made.
 func (c *Counter) setLimit(limit float64) {
-	c.mu.Lock()
+	c.lock()
 	defer c.mu.Unlock()
 	if limit != c.limit && c.kind != Mutations {
 		c.bucket = bucket{}
 	}
 	c.limit = limit
+	c.whole.Store(int32(min(c.most(), math.MaxInt32)))
 }

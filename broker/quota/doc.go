@@ -21,5 +21,5 @@
 // # Threads
 //
 // A Table is safe for concurrent use. No lock is held for longer than a check of some hundred counters. Lock order:
-// Table.mu, Counter.mu.
+// Table.mu, Counter.mu. A busy counter that is well below its limit gives each event loop credit, which needs no lock (credit.go).
 package quota

@@ -30,7 +30,7 @@ func want(t *testing.T, what string, got, want time.Duration) {
 // The figures are those of Kafka's ClientQuotaManagerTest.testQuotaViolation.
 func TestBytesAboveTheQuotaWaitAsInKafka(t *testing.T) {
 	var c clock
-	p := only(Produce, Entity{ClientID: Default}, 500).Of(nil, "ANONYMOUS", []byte("unknown"))
+	p := only(Produce, Entity{ClientID: Default}, 500).Of(nil, "ANONYMOUS", []byte("unknown"), 0)
 	for range 10 {
 		want(t, "below the quota", p.Produced(400, c.now), 0)
 		c.sleep(time.Second)
@@ -49,7 +49,7 @@ func TestBytesAboveTheQuotaWaitAsInKafka(t *testing.T) {
 // The figures are those of Kafka's ClientRequestQuotaManagerTest.
 func TestTimeAboveTheQuotaWaitsASecondAtMost(t *testing.T) {
 	var c clock
-	p := only(RequestTime, Entity{User: Named("ANONYMOUS"), ClientID: Named("test-client")}, 1).Of(nil, "ANONYMOUS", []byte("test-client"))
+	p := only(RequestTime, Entity{User: Named("ANONYMOUS"), ClientID: Named("test-client")}, 1).Of(nil, "ANONYMOUS", []byte("test-client"), 0)
 	took := func(d time.Duration) time.Duration {
 		p.Took(d, c.now)
 		return p.Overtime(c.now)
@@ -85,7 +85,7 @@ func TestMutationsTakeTokens(t *testing.T) {
 	}
 	t.Run("strict", func(t *testing.T) {
 		var c clock
-		p := table().Of(nil, "alice", nil)
+		p := table().Of(nil, "alice", nil, 0)
 		for range 10 {
 			want(t, "below the quota", p.Mutate(10, true, c.now), 0)
 			c.sleep(time.Second)
@@ -97,7 +97,7 @@ func TestMutationsTakeTokens(t *testing.T) {
 	})
 	t.Run("not strict", func(t *testing.T) {
 		var c clock
-		p := table().Of(nil, "alice", nil)
+		p := table().Of(nil, "alice", nil, 0)
 		want(t, "with 100 tokens", p.Mutate(90, false, c.now), 0)
 		want(t, "with 10 tokens", p.Mutate(90, false, c.now), 8*time.Second)
 		want(t, "with -80 tokens", p.Mutate(90, false, c.now), 17*time.Second)
@@ -114,7 +114,7 @@ func TestExcess(t *testing.T) {
 
 // limit is what counts for a client, and who shares its counter.
 func limit(t *Table, user, id string) (float64, Entity) {
-	c := t.Of(nil, user, []byte(id))
+	c := t.Of(nil, user, []byte(id), 0)
 	if c == nil || c.counters[Produce] == nil {
 		return 0, Entity{}
 	}
@@ -173,24 +173,24 @@ func TestTheFirstMatchCounts(t *testing.T) {
 func TestAChangedQuotaCountsAtOnce(t *testing.T) {
 	e := Entity{User: Named("alice")}
 	q := only(Produce, e, 2000)
-	p := q.Of(nil, "alice", nil)
+	p := q.Of(nil, "alice", nil, 0)
 	if p.Produced(2500*11, 0) == 0 {
 		t.Error("too much did not have to wait")
 	}
 	for limit, waits := range map[float64]bool{3000: false, 500: true} {
 		q.Set(e, map[Kind]float64{Produce: limit})
-		if p = q.Of(p, "alice", nil); p.Produced(0, 0) > 0 != waits {
+		if p = q.Of(p, "alice", nil, 0); p.Produced(0, 0) > 0 != waits {
 			t.Errorf("with a quota of %v: waits %t", limit, !waits)
 		}
 	}
-	if q.Set(e, nil); q.Of(p, "alice", nil) != nil {
+	if q.Set(e, nil); q.Of(p, "alice", nil, 0) != nil {
 		t.Error("there is a quota after the last was taken away")
 	}
 }
 
 func TestFetchAboveTheQuotaIsNotCounted(t *testing.T) {
 	var c clock
-	p := only(Fetch, Entity{User: Default}, 1000).Of(nil, "alice", nil)
+	p := only(Fetch, Entity{User: Default}, 1000).Of(nil, "alice", nil, 0)
 	if most := p.FetchMost(); most != 10_000 {
 		t.Errorf("one fetch gets %d bytes", most)
 	}
@@ -204,7 +204,7 @@ func TestFetchAboveTheQuotaIsNotCounted(t *testing.T) {
 
 // A batch may be larger than the quota of a window: it would never come.
 func TestOneLargeAnswerPasses(t *testing.T) {
-	p := only(Fetch, Entity{User: Default}, 1000).Of(nil, "alice", nil)
+	p := only(Fetch, Entity{User: Default}, 1000).Of(nil, "alice", nil, 0)
 	want(t, "the first", p.Fetched(100_000, new(Turn), 0), 0)
 	want(t, "the next", p.Fetched(1, new(Turn), 0), 90001*time.Millisecond)
 }
@@ -212,7 +212,7 @@ func TestOneLargeAnswerPasses(t *testing.T) {
 func TestFetchAnswersNothingInOvertime(t *testing.T) {
 	q := New(DefaultWindow, DefaultWindow)
 	q.Set(Entity{User: Default}, map[Kind]float64{Fetch: 1000, RequestTime: 1})
-	p := q.Of(nil, "alice", nil)
+	p := q.Of(nil, "alice", nil, 0)
 	p.Took(time.Second, 0)
 	want(t, "in overtime", p.Fetched(9000, new(Turn), 0), time.Second)
 	p.counters[RequestTime].rate = rate{}
@@ -270,9 +270,9 @@ func TestConnectionsOfAnAddress(t *testing.T) {
 func TestCountersOfClientsThatAreGone(t *testing.T) {
 	var c clock
 	q := only(Produce, Entity{ClientID: Default}, 1000)
-	known := q.Of(nil, "alice", []byte("known"))
+	known := q.Of(nil, "alice", []byte("known"), 0)
 	for i := range countersMax + 1000 {
-		q.Of(nil, "alice", fmt.Appendf(nil, "client %d", i)).Produced(1, c.now)
+		q.Of(nil, "alice", fmt.Appendf(nil, "client %d", i), 0).Produced(1, c.now)
 	}
 	if n := len(q.all); n != countersMax+1 {
 		t.Errorf("%d counters", n)
@@ -287,7 +287,7 @@ func TestCountersOfClientsThatAreGone(t *testing.T) {
 	if len(q.all) != 0 || len(q.counters) != 0 {
 		t.Errorf("%d counters are left", len(q.all))
 	}
-	if again := q.Of(known, "alice", []byte("known")); again == known || again.Produced(100_000, c.now) == 0 {
+	if again := q.Of(known, "alice", []byte("known"), 0); again == known || again.Produced(100_000, c.now) == 0 {
 		t.Error("a client uses a counter that was dropped")
 	}
 	if w := q.Waiting(c.now); len(w) != 1 || w[0].Who != (Entity{ClientID: Named("known")}) || w[0].Left <= 0 || w[0].Limit != 1000 {
@@ -297,7 +297,7 @@ func TestCountersOfClientsThatAreGone(t *testing.T) {
 
 func TestAFullTableKeepsWhoWaits(t *testing.T) {
 	q := only(Produce, Entity{ClientID: Default}, 1)
-	q.Of(nil, "alice", nil).Produced(1000, 0)
+	q.Of(nil, "alice", nil, 0).Produced(1000, 0)
 	for range 3 {
 		q.Expire(20 * time.Second)
 	}
@@ -312,13 +312,13 @@ func TestRequestsAllocateNothing(t *testing.T) {
 	var now time.Duration
 	var turn Turn
 	id := []byte("client")
-	p := q.Of(nil, "alice", id)
+	p := q.Of(nil, "alice", id, 0)
 	p.Took(0, now)
 	p.Produced(0, now)
 	p.Fetched(0, new(Turn), now)
 	if n := testing.AllocsPerRun(1000, func() {
 		now += time.Millisecond
-		p = q.Of(p, "alice", id)
+		p = q.Of(p, "alice", id, 0)
 		p.Took(time.Microsecond, now)
 		p.Produced(100, now)
 		p.Fetched(100, &turn, now)

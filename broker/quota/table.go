@@ -93,14 +93,15 @@ func canonicalIP(n Name) Name {
 // LimitConnections limits the new connections of all clients, per second.
 func (t *Table) LimitConnections(rate float64) { t.total.setLimit(rate) }
 
-// Of returns the quotas of a user and client id. known is the result for the connection's last request, or nil.
-// Without any quota the call costs one atomic load, and while nothing changes it allocates nothing.
+// Of returns the quotas of a user and client id. known is the result for the connection's last request, or nil;
+// loop is the index of its event loop. Without any quota the call costs one atomic load, and while nothing changes it
+// allocates nothing.
 //
 // For each kind of quota, the first of these applies: user and client id, user and default client id, user, default
 // user and client id, default user and default client id, default user, client id, default client id. All clients of
 // a user share the counter of a user's quota, and all users share that of a client id's quota. A default quota gives
 // each user, or client id, its own counter.
-func (t *Table) Of(known *Client, user string, id []byte) *Client {
+func (t *Table) Of(known *Client, user string, id []byte, loop int) *Client {
 	gen := t.gen.Load()
 	if gen == 0 {
 		return nil
@@ -113,7 +114,7 @@ func (t *Table) Of(known *Client, user string, id []byte) *Client {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c := &Client{table: t, gen: t.lastGen, user: user, id: string(id)}
+	c := &Client{table: t, gen: t.lastGen, user: user, id: string(id), loop: loop}
 	u, i := Named(user), Named(c.id)
 	for k := range clientKinds {
 		c.counters[k] = t.first(k, Entity{User: u, ClientID: i}, []Entity{
