@@ -135,12 +135,12 @@ func (p *produceRequest) append(part *replica.Partition, i int, h *batch.Header,
 		waiter = p
 		p.pending.Add(1)
 	}
-	local := part.Log().Shard().Driver() == any(p.conn.Loop())
-	if !local {
+	d := driverOf(part.Log())
+	p.b.appends(p.conn.Loop(), d)
+	if d.loop != p.conn.Loop() {
 		p.remote.Store(true)
-		p.b.remoteBatches.Add(p.conn.Loop(), 1)
 	}
-	res, acked, err := part.Append(engine.AppendRequest{Batch: p.part.Records, Header: *h, Admission: admission, NoKick: local}, p.wait, waiter, i)
+	res, acked, err := part.Append(engine.AppendRequest{Batch: p.part.Records, Header: *h, Admission: admission, NoKick: true}, p.wait, waiter, i)
 	if waiter != nil && (acked || err != nil) {
 		p.pending.Add(-1)
 	}

@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"millrace/broker/config"
 	"millrace/engine"
@@ -12,6 +13,7 @@ import (
 // threads has what the broker keeps for its event loops and for the drivers of its shards. driveShards sets it up.
 type threads struct {
 	drivers       []*shardDriver
+	turns         []*dueDrivers     // by loop
 	remoteBatches netpoll.Counter // appended by a loop that does not drive their shard
 
 	requests     [100]netpoll.Counter // by api key
@@ -34,8 +36,14 @@ func (b *Broker) driveShards(shards []*engine.Shard, sizes config.Sizes) {
 		b.requests[key] = b.net.NewCounter()
 	}
 	b.fetchWaiting.limit(b.net, b.fetchWaitingMax)
+	for _, l := range loops {
+		t := &dueDrivers{due: make([]*shardDriver, 0, max(len(shards), 16)), replicates: b.opts.Cluster != nil}
+		b.turns = append(b.turns, t)
+		l.OnTurnEnd(t.announce) // before the Poll of the loop's own shard, which may wait for the device
+	}
 	for i, s := range shards {
 		d := &shardDriver{b: b, shard: s}
+		s.SetHooks(d)
 		b.drivers = append(b.drivers, d)
 		if i < len(loops) { // the engine starts a thread for each of the others
 			d.attach(loops[i])
@@ -50,11 +58,50 @@ func (d *shardDriver) attach(l *netpoll.Loop) {
 	l.AddFD(d.shard.EventFD(), d.shard.Woken)
 	l.OnTurnEnd(func() {
 		d.shard.Poll() // first, so that the leader's own write begins before the records go to the followers
-		d.b.member.Flush()
+		d.Polled()
 		if d.shard.Worked() {
 			l.Worked()
 		}
 	})
+}
+
+// driverOf returns the driver of a log's shard.
+func driverOf(l *engine.Log) *shardDriver { return l.Shard().Hooks().(*shardDriver) }
+
+// Polled implements engine.DriverHooks. It sends the followers what the loops have appended.
+func (d *shardDriver) Polled() { d.b.member.Flush() }
+
+// Notified implements engine.DriverHooks.
+func (d *shardDriver) Notified() {}
+
+// dueDrivers has the drivers that one event loop must wake at the end of its turn. Only that loop uses it.
+//
+// Invariant: every append of a Produce request is followed by a Poll and a Flush on its shard's driver. The append wakes
+// nobody, and runs in a turn of a loop. At the end of the same turn the loop polls its own shard and announces the others.
+type dueDrivers struct {
+	due []*shardDriver
+	// replicates: the driver is woken even if the batches are not worth a commit group yet, because it sends them to the
+	// followers.
+	replicates bool
+	_          [64]byte // the turns of two loops share no cache line
+}
+
+// appends notes that loop l appends a batch with NoKick to the shard of d.
+func (t *threads) appends(l *netpoll.Loop, d *shardDriver) {
+	if d.loop == l {
+		return
+	}
+	t.remoteBatches.Add(l, 1)
+	if turn := t.turns[l.Index()]; !slices.Contains(turn.due, d) {
+		turn.due = append(turn.due, d)
+	}
+}
+
+func (t *dueDrivers) announce() {
+	for _, d := range t.due {
+		d.shard.Announce(t.replicates)
+	}
+	t.due = t.due[:0]
 }
 
 // writeThreadMetrics writes how often work crosses from one thread to another.
