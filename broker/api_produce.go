@@ -60,7 +60,6 @@ type produceRequest struct {
 	// pending counts the partitions that wait for their acknowledgement, plus one until walk has read the whole request.
 	// The step that brings it to zero finishes the request.
 	pending atomic.Int32
-	remote  atomic.Bool // an acknowledgement may arrive on a thread other than the connection's loop
 }
 
 type produceTopic struct {
@@ -163,21 +162,32 @@ func (p *produceRequest) giveUp(err error) {
 	p.broken = true
 }
 
+// resultBits is how many low bits of the tag of a waiting batch have the index of its result, which is below
+// producePartitionsMax. The others have the index of its shard's driver.
+const resultBits = 20
+
 // Acked implements replica.AckWaiter.
-func (p *produceRequest) Acked(i int, err error, driver bool) {
+//
+// Invariant: the request is answered once, on its loop, after its last batch was acknowledged. A driver calls Acked only
+// from Observer.Progress, which Notified follows, so nothing stays in its outbox. The outbox can only delay an answer, and
+// the slots of the connection keep the answers in order.
+func (p *produceRequest) Acked(tag int, err error, driver bool) {
 	if err != nil {
 		p.mu.Lock()
-		p.results[i].ErrorCode = request.CodeOf(err) // no other field: the loop may still be writing them
+		p.results[tag&(1<<resultBits-1)].ErrorCode = request.CodeOf(err) // no other field: the loop may still be writing them
 		p.mu.Unlock()
 	}
 	if p.pending.Add(-1) != 0 {
 		return
 	}
-	if !driver || p.remote.Load() {
-		p.conn.Loop().Post(p)
-		return
+	switch loop, d := p.conn.Loop(), p.b.drivers[tag>>resultBits]; {
+	case !driver:
+		loop.Post(p)
+	case d.loop != loop:
+		d.outbox.Add(loop, p)
+	default:
+		p.finish()
 	}
-	p.finish()
 }
 
 // Run implements netpoll.Task. On the connection's loop it continues a parked request, or answers a finished one.
@@ -230,7 +240,6 @@ func (p *produceRequest) finish() {
 		p.topics[i] = produceTopic{}
 	}
 	p.part, p.look = wire.ProducePartition{}, look{}
-	p.remote.Store(false)
 	if cap(p.results) <= 4096 { // do not pool the memory of a rare, very large request
 		producePool.Put(p)
 	}

@@ -137,10 +137,7 @@ func (p *produceRequest) append(part *replica.Partition, i int, h *batch.Header,
 	}
 	d := driverOf(part.Log())
 	p.b.appends(p.conn.Loop(), d)
-	if d.loop != p.conn.Loop() {
-		p.remote.Store(true)
-	}
-	res, acked, err := part.Append(engine.AppendRequest{Batch: p.part.Records, Header: *h, Admission: admission, NoKick: true}, p.wait, waiter, i)
+	res, acked, err := part.Append(engine.AppendRequest{Batch: p.part.Records, Header: *h, Admission: admission, NoKick: true}, p.wait, waiter, d.index<<resultBits|i)
 	if waiter != nil && (acked || err != nil) {
 		p.pending.Add(-1)
 	}

@@ -25,6 +25,9 @@ type shardDriver struct {
 	b     *Broker
 	shard *engine.Shard
 	loop  *netpoll.Loop // nil: a thread of the engine
+	index int           // in threads.drivers
+	// outbox has the requests that the current commit group has finished for other loops. The driver's thread only.
+	outbox *netpoll.Outbox
 }
 
 // driveShards connects the event loops with all shards, before either starts. The first loops also drive the shards, so
@@ -42,7 +45,7 @@ func (b *Broker) driveShards(shards []*engine.Shard, sizes config.Sizes) {
 		l.OnTurnEnd(t.announce) // before the Poll of the loop's own shard, which may wait for the device
 	}
 	for i, s := range shards {
-		d := &shardDriver{b: b, shard: s}
+		d := &shardDriver{b: b, shard: s, index: i, outbox: b.net.NewOutbox()}
 		s.SetHooks(d)
 		b.drivers = append(b.drivers, d)
 		if i < len(loops) { // the engine starts a thread for each of the others
@@ -71,8 +74,8 @@ func driverOf(l *engine.Log) *shardDriver { return l.Shard().Hooks().(*shardDriv
 // Polled implements engine.DriverHooks. It sends the followers what the loops have appended.
 func (d *shardDriver) Polled() { d.b.member.Flush() }
 
-// Notified implements engine.DriverHooks.
-func (d *shardDriver) Notified() {}
+// Notified implements engine.DriverHooks. It returns the finished requests to their loops.
+func (d *shardDriver) Notified() { d.outbox.Post() }
 
 // dueDrivers has the drivers that one event loop must wake at the end of its turn. Only that loop uses it.
 //

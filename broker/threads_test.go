@@ -107,3 +107,29 @@ func TestDriversReplicateWhatLoopsHaveAppended(t *testing.T) {
 	}
 	consumeCount(t, f.client(2, kgo.ConsumeTopics("t")), 200)
 }
+
+func TestATurnOfRequestsCrossesThreadsOnce(t *testing.T) {
+	const requests = 100
+	b, _ := startBroker(t, t.TempDir(), func(o *Options) { o.Config = shapeConfig(t, 2, 1) })
+	mustCreate(t, client(t, b), "t", 1)
+	// One of the connections is on the loop that does not drive the shard.
+	var c *rawConn
+	for before := b.remoteBatches.Load(); b.remoteBatches.Load() == before; {
+		c = dialRaw(t, b)
+		c.produce(produceOf("t", -1, batchOf(10)))
+	}
+	crossings := func() (n uint64) {
+		n, _ = b.drivers[0].shard.Kicks()
+		return n + b.net.Stats().Posts
+	}
+	still := make(stillness)
+	b.net.Loops()[1].Post(still)
+	c.pipeline(requests, 1)
+	before := crossings()
+	close(still)
+	c.acknowledgements(requests, func(int32, int64) {})
+	// A driver that polls for another reason splits the turn's batches into several commit groups.
+	if n := crossings() - before; n > requests/5 {
+		t.Errorf("%d kicks and posts for %d requests that came in one turn", n, requests)
+	}
+}
