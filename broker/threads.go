@@ -30,8 +30,9 @@ type shardDriver struct {
 	outbox *netpoll.Outbox
 }
 
-// driveShards connects the event loops with all shards, before either starts. The first loops also drive the shards, so
-// that on a small machine one thread parses, appends, submits and answers.
+// driveShards connects the event loops with all shards, before either starts. On a small machine the first loops also
+// drive the shards, so that one thread parses, appends, submits and answers. On a large one a driver serves no connection,
+// because all loops wait for it.
 func (b *Broker) driveShards(shards []*engine.Shard, sizes config.Sizes) {
 	loops := b.net.Loops()
 	b.remoteBatches = b.net.NewCounter()
@@ -48,7 +49,7 @@ func (b *Broker) driveShards(shards []*engine.Shard, sizes config.Sizes) {
 		d := &shardDriver{b: b, shard: s, index: i, outbox: b.net.NewOutbox()}
 		s.SetHooks(d)
 		b.drivers = append(b.drivers, d)
-		if i < len(loops) { // the engine starts a thread for each of the others
+		if i < len(loops) && !sizes.DriversApart { // the engine starts a thread for each of the others
 			d.attach(loops[i])
 		}
 	}

@@ -394,7 +394,7 @@ func TestSizesFollowTheMachine(t *testing.T) {
 		t.Errorf("%+v", small)
 	}
 	large := b.Sizes(Machine{Cores: 64, MemoryBytes: 1 << 40, DiskBytes: 1 << 40})
-	if large.Shards != 16 || large.NetworkThreads != 32 || large.RingBytes*16 != 8<<30 || large.WALBytes != 256<<20 || large.WALFileBytes != 16<<20 {
+	if large.Shards != 16 || large.NetworkThreads != 48 || large.RingBytes != 1<<30 || large.WALBytes != 1<<30 || large.WALFileBytes != 64<<20 {
 		t.Errorf("%+v", large)
 	}
 	for _, m := range []Machine{

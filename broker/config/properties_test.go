@@ -124,7 +124,7 @@ func TestKafkasSampleFileStartsWithWarnings(t *testing.T) {
 		t.Errorf("warnings: %q, idle: %s", f.Warnings, f.Idle)
 	}
 	// Its three network threads leave most of the work to eight others, which are not there.
-	if n := b.Sizes(Machine{Cores: 32, MemoryBytes: 64 << 30, DiskBytes: 1 << 40}).NetworkThreads; n != 16 {
+	if n := b.Sizes(Machine{Cores: 32, MemoryBytes: 64 << 30, DiskBytes: 1 << 40}).NetworkThreads; n != 24 {
 		t.Errorf("%d loops on 32 cores", n)
 	}
 }

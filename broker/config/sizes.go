@@ -23,6 +23,8 @@ type Sizes struct {
 	RingBytes          int64
 	CommitBytesMax     int
 	NetworkMemoryBytes int64
+	// DriversApart: each shard has a thread of its own instead of an event loop, which would also serve connections.
+	DriversApart bool
 }
 
 // The lowest default sizes of the ring and the write-ahead log.
@@ -31,6 +33,16 @@ const (
 	walBytesMin  = 64 << 20
 )
 
+// A machine is large from largeCores on. Its ring and write-ahead log may have largeShardBytes for each shard, which is
+// about a second of what a shard can write.
+const (
+	largeCores      = 8
+	largeShardBytes = 1 << 30
+)
+
+// loopMemoryBytes is the default network memory for each event loop.
+const loopMemoryBytes = 64 << 20
+
 // Sizes returns the configured sizes. For others it uses the rules in the settings' documentation.
 func (b *Broker) Sizes(m Machine) Sizes {
 	s := Sizes{
@@ -38,9 +50,7 @@ func (b *Broker) Sizes(m Machine) Sizes {
 		WALFileBytes: b.long("millrace.wal.file.bytes"), CommitBytesMax: b.CommitBytesMax(),
 		NetworkMemoryBytes: b.long("queued.max.request.bytes"),
 	}
-	if s.NetworkThreads == 0 {
-		s.NetworkThreads = min(max(m.Cores/2, 1), 64)
-	}
+	large := m.Cores >= largeCores
 	shards := s.Shards
 	if shards == 0 {
 		shards = max(min(m.Cores/4, 16), 1)
@@ -51,10 +61,17 @@ func (b *Broker) Sizes(m Machine) Sizes {
 		if m.LogBytes > 0 {
 			room = m.LogBytes / 2
 		}
-		wal = max(min(max(1<<30, int64(shards)<<28), room), walBytesMin)
+		each := int64(256 << 20)
+		if large {
+			each = largeShardBytes
+		}
+		wal = max(min(max(1<<30, int64(shards)*each), room), walBytesMin)
 	}
 	if ring == 0 {
 		ring = min(max(m.MemoryBytes/96, ringBytesMin), 8<<30)
+		if large {
+			ring = max(ring, min(m.MemoryBytes/16, int64(shards)*largeShardBytes))
+		}
 	}
 	commits := int64(4 * s.CommitBytesMax) // smallest size of a ring and of a file of the log
 	if s.Shards == 0 {
@@ -62,6 +79,13 @@ func (b *Broker) Sizes(m Machine) Sizes {
 		room := min(wal/(3*max(commits, s.WALFileBytes)), ring/commits)
 		s.Shards = max(min(shards, int(room)), 1)
 	}
+	if s.NetworkThreads == 0 {
+		s.NetworkThreads = max(m.Cores/2, 1)
+		if large {
+			s.NetworkThreads = min(max(m.Cores-s.Shards, m.Cores/2), 64)
+		}
+	}
+	s.DriversApart = large || s.NetworkThreads >= largeCores
 	s.WALBytes, s.RingBytes = wal/int64(s.Shards), ring/int64(s.Shards)
 	if s.WALFileBytes == 0 {
 		// Some files are always being emptied, and appends use the others. So appends wait less with many small files.
@@ -73,9 +97,9 @@ func (b *Broker) Sizes(m Machine) Sizes {
 		s.NetworkMemoryBytes = b.long("millrace.network.memory.bytes")
 	}
 	if s.NetworkMemoryBytes == 0 {
-		// It does not depend on the machine: clients can use all of it, whatever its size.
+		// Clients can make the broker use all of it, so it stays a small part of the memory.
 		frame := int64(b.SocketRequestMaxBytes())
-		s.NetworkMemoryBytes = max(frame+frame/8, 64<<20)
+		s.NetworkMemoryBytes = max(frame+frame/8, loopMemoryBytes, min(int64(s.NetworkThreads)*loopMemoryBytes, m.MemoryBytes/32))
 	}
 	return s
 }

@@ -93,7 +93,7 @@ var brokerSettings = []Setting{
 	},
 	{
 		Name: "log.retention.check.interval.ms", Type: Long, Default: "300000", Valid: atLeast(1),
-		Doc: "How often segments are checked for retention.ms. retention.bytes is applied every 30 seconds, or more often if this is shorter.",
+		Doc: "How often segments are checked for retention.ms. retention.bytes is applied every 30 seconds, or more often if this is shorter. Both checks come earlier once 1/16 of the free disk space has been written; that of retention.ms only if this is not above its default.",
 	},
 	{
 		Name: "max.connections", Type: Int, Default: "20000", Valid: atLeast(1), Update: ClusterWide, InKafka: atLeast(0),
@@ -117,7 +117,7 @@ var brokerSettings = []Setting{
 	},
 	{
 		Name: "num.network.threads", Type: Int, Unset: true, Valid: between(1, 1024), InKafka: atLeast(1),
-		Doc: "Event loops for client connections. Default: one for every two cores, 1 to 64. They also do the work of Kafka's num.io.threads. If a file has that setting, too, the value 3 is ignored, because it comes from Kafka's example files.",
+		Doc: "Event loops for client connections. Default: one for every two cores; from 8 cores on, one for each core that no shard's thread needs, at most 64. They also do the work of Kafka's num.io.threads. If a file has that setting, too, the value 3 is ignored, because it comes from Kafka's example files.",
 	},
 	{
 		Name: "num.partitions", Type: Int, Default: "1", Valid: between(1, maxPartitions), Update: ClusterWide, InKafka: atLeast(1),

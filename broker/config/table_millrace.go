@@ -72,7 +72,7 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.network.memory.bytes", Type: Long, Default: "0", Valid: atLeast(0),
-		Doc: "Memory for requests and responses, over all connections. Above it the broker reads no further requests. The minimum, which 0 selects, is 7/6 of socket.request.max.bytes plus 4 MiB.",
+		Doc: "Memory for requests and responses, over all connections. Above it the broker reads no further requests. 0 means 64 MiB for each event loop, but at most 1/32 of the machine's memory. The minimum is 7/6 of socket.request.max.bytes plus 4 MiB.",
 	},
 	{
 		Name: "millrace.replica.lag.max.messages", Type: Long, Unset: true, Valid: atLeast(0), Update: ClusterWide, Synonyms: lagFamily,
@@ -88,11 +88,11 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.tail.ring.bytes", Type: Long, Default: "0", Valid: sizeOrZero(64 << 10),
-		Doc: "Memory for the newest records of all partitions, over all shards. Commits are built in it, and consumers at the end of partitions read from it. 0 means 1/96 of the machine's memory, from 64 MiB to 8 GiB.",
+		Doc: "Memory for the newest records of all partitions, over all shards. Commits are built in it, and consumers at the end of partitions read from it. 0 means 1/96 of the machine's memory, from 64 MiB to 8 GiB. From 8 cores on it means 1 GiB per shard, up to 1/16 of the memory, if that is more.",
 	},
 	{
 		Name: "millrace.wal.bytes", Type: Long, Default: "0", Valid: sizeOrZero(256 << 10),
-		Doc: "Disk space for the write-ahead log, over all shards. It limits what a restart must read. 0 means 1 GiB, or 256 MiB per shard if that is more, but at most 1/16 of the disk (half of a separate disk), and at least 64 MiB.",
+		Doc: "Disk space for the write-ahead log, over all shards. It limits what a restart must read. 0 means 1 GiB, or 256 MiB per shard (1 GiB from 8 cores on) if that is more, but at most 1/16 of the disk (half of a separate disk), and at least 64 MiB.",
 	},
 	{
 		Name: "millrace.wal.dir", Type: String, Unset: true,

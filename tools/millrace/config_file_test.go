@@ -109,7 +109,7 @@ func TestUnusualNumbersOfLoopsAreWarnedOf(t *testing.T) {
 	}{
 		"few":   {32, "num.network.threads=3", true},
 		"many":  {2, "num.network.threads=3", true},
-		"half":  {32, "num.network.threads=8", false},
+		"half":  {32, "num.network.threads=12", false},
 		"stock": {32, "num.network.threads=3\nnum.io.threads=8", false},
 		"none":  {32, "num.partitions=3", false},
 	} {
