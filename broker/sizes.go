@@ -50,11 +50,15 @@ func openFilesMax() int {
 // because the broker cannot work without them.
 func connectionsMax(wanted, files int) int {
 	const others = 4096
-	return min(wanted, max(files-others, files/2))
+	return min(wanted, max(files-others-moreSegmentFiles(files), files/2))
 }
 
 // segmentFilesMax returns how many segment files may stay open.
-func segmentFilesMax(files int) int { return min(1024, files/8) }
+func segmentFilesMax(files int) int { return min(1024, files/8) + moreSegmentFiles(files) }
+
+// moreSegmentFiles returns what segments get of a high limit of open files: an eighth of what exceeds 65,536. With many
+// partitions each write would otherwise open its file again.
+func moreSegmentFiles(files int) int { return min(max(files-1<<16, 0)/8, 63<<10) }
 
 func (b *Broker) engineOptions(s config.Sizes) (engine.Options, error) {
 	io := b.opts.IO
