@@ -73,6 +73,10 @@
 //
 // A connection's session, its requests and their answers belong to its event loop; other goroutines use Loop.Post.
 //
+// Any loop appends to any shard. It wakes the shards' drivers at the end of its turn, and a driver returns the acknowledged
+// requests of a commit group as one list for each loop (threads.go). Produce and Fetch take no lock and write no counter
+// that all loops share, except near a quota, under memory pressure, and for reads from the disk.
+//
 // Lock order: coordinatorapi's list of coordinators, coordinator.Runner.mu, replica.Set.mu, replica.Partition.mu, then the engine's locks.
 //
 // Invariant: no goroutine blocks while it holds one of them.

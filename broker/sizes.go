@@ -89,7 +89,7 @@ func (b *Broker) engineOptions(s config.Sizes) (engine.Options, error) {
 func (b *Broker) netOptions(s config.Sizes) netpoll.Options {
 	c := b.conf
 	return netpoll.Options{
-		Loops: s.NetworkThreads, CPUs: b.loopCPUs(s.NetworkThreads),
+		Loops: s.NetworkThreads, CPUs: b.loopCPUs(s.NetworkThreads), OnThread: b.bindLoop,
 		MaxFrameBytes: c.SocketRequestMaxBytes(), MaxInflight: c.MaxInflightRequests(),
 		Pace:       b.pace,
 		ConnMemory: c.ConnectionMemoryBytes(), TotalMemory: s.NetworkMemoryBytes,

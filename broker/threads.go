@@ -13,7 +13,8 @@ import (
 // threads has what the broker keeps for its event loops and for the drivers of its shards. driveShards sets it up.
 type threads struct {
 	drivers       []*shardDriver
-	turns         []*dueDrivers     // by loop
+	nodes         threadNodes
+	turns         []*dueDrivers   // by loop
 	remoteBatches netpoll.Counter // appended by a loop that does not drive their shard
 
 	requests     [100]netpoll.Counter // by api key
@@ -53,6 +54,7 @@ func (b *Broker) driveShards(shards []*engine.Shard, sizes config.Sizes) {
 			d.attach(loops[i])
 		}
 	}
+	b.bindThreads(sizes)
 }
 
 // attach makes an event loop the driver.

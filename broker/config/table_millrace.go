@@ -56,7 +56,7 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.loop.cpu", Type: String, Default: "auto", Valid: oneOf("auto", "any"),
-		Doc: "The CPU for the event loop of a standalone broker, on small machines with only one event loop. auto: the CPU that handles the disk's interrupts, if it is always the same one and no other broker uses it. any: no fixed CPU.",
+		Doc: "Where event loops and the threads of shards run. auto: on a large machine with several NUMA nodes, each shard runs on the node of its disk, and the loops are spread over the nodes. The only loop of a standalone broker runs on the CPU that handles the disk's interrupts, if it is always the same one and no other broker uses it. any: no fixed CPUs.",
 	},
 	{
 		Name: "millrace.log.format", Type: String, Default: "text", Valid: oneOf("text", "json"),
