@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"net"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/errcode"
 	"millrace/engine/batch"
+	"millrace/tools/process"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -57,6 +59,9 @@ func testConfig(t testing.TB, settings ...string) *config.Broker {
 	values := map[string]string{"group.initial.rebalance.delay.ms": "0", "millrace.wal.bytes": "268435456", "millrace.tail.ring.bytes": "33554432"}
 	for i := 0; i < len(settings); i += 2 {
 		values[settings[i]] = settings[i+1]
+	}
+	if values["millrace.shards"] == "" { // else the test has a shape of its own
+		maps.Copy(values, process.ManyCores())
 	}
 	c, err := config.New(values)
 	if err != nil {
