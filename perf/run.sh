@@ -11,7 +11,8 @@ needed. Results are left in perf/out/<time>/: result.json, result.csv, table.txt
 CPU profile and an allocation profile of every row, and flame graphs where perf is installed.
 
   --quick          fewer rows, one short round, with counts and profiles taken during it
-  --rows LIST      only these, separated by commas; W3* means all that begin so (perf/README.md lists them)
+  --rows LIST      only these, separated by commas; W3* means all that begin so (perf/README.md lists them);
+                   cores: the costs of each thread with 16 loops and 8 shards, and a model of 16 and 64 cores
   --systems LIST   only these: null, null+write, null+flush, null+wait, D1, D2, D2+log; with --cluster null, D2, D2x3
   --out DIR        where the results go
   --dir DIR        directory on the disk to measure (default: $TMPDIR, or /tmp); it needs about 20 GB

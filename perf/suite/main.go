@@ -65,6 +65,9 @@ func runProfile(ctx context.Context, args []string) error {
 		}
 		s.note("limits: %v", err)
 	}
+	if err := s.runCores(ctx); err != nil || len(s.tasks()) == 0 && s.wantsCores() {
+		return err
+	}
 	if len(s.tasks()) == 0 {
 		return fmt.Errorf("no row is called %s", strings.Join(s.opts.rows, ","))
 	}
