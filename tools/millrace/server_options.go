@@ -86,7 +86,7 @@ func (o *serverOptions) flagSet() *pflag.FlagSet {
 	fs.StringVar(&o.io, "io", "auto", "how the write-ahead log (WAL) is written: auto, uring or pwrite")
 	fs.IntVar(&o.shards, "shards", 0, "number of shards, each with its own WAL and thread (0: based on the number of cores)")
 	fs.Var(&o.ringBytes, "ring-bytes", "memory for the newest records, over all shards (0: based on the machine's memory)")
-	fs.Var(&o.networkBytes, "network-bytes", "memory for requests and responses, over all connections (0: based on socket.request.max.bytes)")
+	fs.Var(&o.networkBytes, "network-bytes", "memory for requests and responses, over all connections (0: based on the machine and socket.request.max.bytes)")
 	fs.Var(&o.walBytes, "wal-bytes", "disk space for the WAL, over all shards; limits what a restart must read (0: based on the disk's size)")
 	fs.StringVar(&o.walDir, "wal-dir", "", "directory for the WAL on a separate disk; the WAL is moved there at startup; pass the data directory to move it back (default: its current place)")
 	fs.Var(&o.shutdownTimeout, "shutdown-timeout", "time limit for a graceful shutdown, after which the process exits anyway")
