@@ -104,6 +104,8 @@ func apply(m *Image, index uint64, c decodable) (*Image, Result, error) {
 		now.alterUsers(c, &r)
 	case *AlterACLs:
 		now.alterACLs(c, &r)
+	case *AlterOffline:
+		now.alterOffline(c, &r)
 	default:
 		panic(fmt.Sprintf("BUG: no apply for %T", c))
 	}

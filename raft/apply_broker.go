@@ -40,6 +40,7 @@ func (m *Image) register(c *RegisterBroker, x *RegisterBrokerV2, r *Result) {
 		ID: c.ID, Epoch: int64(m.Index), DirectoryID: c.DirectoryID, IncarnationID: c.IncarnationID,
 		Host: c.Host, Port: c.Port, Rack: c.Rack, Fenced: c.Fenced, MaxLevel: c.MaxLevel,
 	}
+	b.Cordoned = old != nil && old.Cordoned
 	addr := ""
 	if x != nil {
 		b.Listeners, addr = x.Listeners, x.Addr
@@ -50,7 +51,7 @@ func (m *Image) register(c *RegisterBroker, x *RegisterBrokerV2, r *Result) {
 	r.Value = b.Epoch
 	lost := x.lost(m)
 	m.changePartitions(func(t *Topic, p *Partition) *Partition {
-		n := p
+		n := p.online(b.ID)
 		if disabledrules.ResumeOwnEpoch && p.Leader == b.ID {
 			return p
 		}
@@ -223,7 +224,7 @@ func (m *Image) begin(t *Topic, p *Partition, id int32) *Partition {
 		n.LeaderEpoch++
 		n.PartitionEpoch++
 		return &n
-	case p.Leader == NoLeader && (contains(p.ISR, id) || contains(p.ELR, id)):
+	case p.Leader == NoLeader && (contains(p.ISR, id) || contains(p.ELR, id)) && !contains(p.Offline, id):
 		n := *p
 		n.PartitionEpoch++
 		n.lead(id, m.effectiveMinISR(t, p))
@@ -295,7 +296,7 @@ func (p *Partition) elect(minISR int, may ...func(int32) bool) {
 	for _, ids := range [][]int32{p.ISR, p.ELR} {
 		for i := len(may) - 1; i >= 0; i-- {
 			for _, id := range p.Replicas {
-				if contains(ids, id) && may[i](id) {
+				if contains(ids, id) && may[i](id) && !contains(p.Offline, id) {
 					p.lead(id, minISR)
 					return
 				}

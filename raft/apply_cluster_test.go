@@ -514,7 +514,7 @@ func randomClusterCommand(rng *rand.Rand, m *Image) Command {
 		b = &Broker{ID: id, Epoch: 3}
 	}
 	t := m.TopicByID(testUUID(rng.IntN(12) + 1))
-	switch rng.IntN(26) {
+	switch rng.IntN(29) {
 	case 0, 1, 2:
 		c := RegisterBrokerV2{RegisterBroker: RegisterBroker{
 			ID: id, ReplicaID: uint64(rng.IntN(8)), DirectoryID: testUUID(rng.IntN(2) + 1), IncarnationID: testUUID(rng.IntN(1000) + 1), Host: "h",
@@ -574,6 +574,12 @@ func randomClusterCommand(rng *rand.Rand, m *Image) Command {
 			return ACL{2, int8(rng.IntN(2) + 3), fmt.Sprint("t", rng.IntN(4)), "User:u", "*", int8(rng.IntN(3) + 2), int8(rng.IntN(2) + 2)}
 		}
 		return AlterACLs{Add: []ACL{rule(), rule()}, Delete: []ACL{rule()}}
+	case 20, 21, 22:
+		c := AlterOffline{BrokerID: id, BrokerEpoch: b.Epoch, Cordoned: rng.IntN(4) == 0}
+		if t != nil {
+			*[]*[]TopicPartitions{&c.Offline, &c.Offline, &c.Online, &c.Renew}[rng.IntN(4)] = []TopicPartitions{{t.ID, []int32{0, 1}}}
+		}
+		return c
 	default:
 		return randomCommand(rng, m)
 	}

@@ -38,7 +38,11 @@ func (e *topicEdits) topic(id UUID) *Topic {
 	return e.m.TopicByID(id)
 }
 
+// put replaces a partition by p, which must not be published yet.
 func (e *topicEdits) put(t *Topic, partition int32, p *Partition) {
+	if len(p.Offline) > 0 {
+		p.Offline = minus(p.Offline, minus(p.Offline, p.Replicas)) // a reassignment may have removed the replica
+	}
 	old := e.m.TopicByID(t.ID)
 	if t == old {
 		t = old.edit()
@@ -78,7 +82,7 @@ func (e *topicEdits) alterISR(leader int32, c *ISRChangeV2) ItemResult {
 		if !contains(p.Replicas, member.ID) || contains(isr, member.ID) {
 			return item(InvalidCommand, "%s-%d: isr member %d is doubled or no replica", t.Name, c.Partition, member.ID)
 		}
-		if !m.Live(member.ID) || m.Brokers[member.ID].Epoch != member.BrokerEpoch {
+		if !m.Serves(p, member.ID) || m.Brokers[member.ID].Epoch != member.BrokerEpoch {
 			return item(IneligibleReplica, "%s-%d: broker %d", t.Name, c.Partition, member.ID)
 		}
 		isr = append(isr, member.ID)
@@ -127,7 +131,7 @@ func (e *topicEdits) electLeader(c *Election) ItemResult {
 	}
 	n := *p
 	n.PartitionEpoch++
-	clean := func(id int32) bool { return m.Live(id) && (c.Leader == NoBroker || id == c.Leader) }
+	clean := func(id int32) bool { return m.Serves(p, id) && (c.Leader == NoBroker || id == c.Leader) }
 	n.elect(m.effectiveMinISR(t, p), clean, func(id int32) bool { return clean(id) && m.willing(id) })
 	unclean := n.Leader == NoLeader && c.Unclean
 	if unclean {

@@ -45,6 +45,7 @@ func oneOfEach() []Command {
 		RecoverCluster{7},
 		AlterUsers{[]UserChange{{"u", []Credential{{ScramSHA512, 4096, []byte("salt"), []byte("stored"), []byte("server")}}, []Mechanism{ScramSHA256}, true}}, []byte("secret")},
 		AlterACLs{[]ACL{{2, 3, "t", "User:u", "*", 3, 3}}, []ACL{{2, 4, "t", "User:*", "::1", 2, 2}}},
+		AlterOffline{1, 2, []TopicPartitions{{testUUID(1), []int32{0}}}, []TopicPartitions{{testUUID(2), []int32{1, 2}}}, []TopicPartitions{{testUUID(3), []int32{3}}}, true},
 	}
 }
 

@@ -65,6 +65,9 @@ const (
 	// Level 4: users and ACLs.
 	kindAlterUsers kind = 24
 	kindAlterACLs  kind = 25
+
+	// Level 10: several data directories.
+	kindAlterOffline kind = 26
 )
 
 // kinds lists all commands: the level from which each may be applied, and its constructor.
@@ -99,6 +102,8 @@ var kinds = map[kind]struct {
 
 	kindAlterUsers: {SecurityLevel, func() decodable { return new(AlterUsers) }},
 	kindAlterACLs:  {SecurityLevel, func() decodable { return new(AlterACLs) }},
+
+	kindAlterOffline: {SeveralDirsLevel, func() decodable { return new(AlterOffline) }},
 }
 
 // MaxLevel is the highest metadata level that this version can apply.
@@ -112,7 +117,8 @@ var kinds = map[kind]struct {
 //	7  share groups
 //	8  streams groups
 //	9  kept WAL files
-const MaxLevel uint16 = 9
+//	10 several data directories: offline replicas, cordoned brokers; snapshot version 4
+const MaxLevel uint16 = 10
 
 // TransactionsLevel is the level from which brokers accept transactions. Below it some brokers may not support them.
 const TransactionsLevel uint16 = 5
@@ -131,6 +137,9 @@ const StreamsGroupsLevel uint16 = 8
 
 // KeptFilesLevel is the level from which brokers keep WAL files. Versions below it cannot open such a data directory.
 const KeptFilesLevel uint16 = 9
+
+// SeveralDirsLevel is the level from which a broker uses several data directories. Versions below it would see only one.
+const SeveralDirsLevel uint16 = 10
 
 // clusterLevel is the level from which the metadata has the fields for clusters.
 const clusterLevel uint16 = 2

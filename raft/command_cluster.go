@@ -122,10 +122,7 @@ func (c RegisterBrokerV2) encode(e *encoder) {
 	list(e, c.Listeners, encodeListener)
 	e.bool(c.PowerLost)
 	e.bool(c.RelaxedByDefault)
-	list(e, c.Damaged, func(e *encoder, t *TopicPartitions) {
-		e.uuid(t.TopicID)
-		e.int32s(t.Partitions)
-	})
+	list(e, c.Damaged, encodeTopicPartitions)
 }
 
 func (c *RegisterBrokerV2) decode(d *decoder) {
@@ -134,10 +131,7 @@ func (c *RegisterBrokerV2) decode(d *decoder) {
 	c.Listeners = unlist(d, 3, decodeListener)
 	c.PowerLost = d.bool()
 	c.RelaxedByDefault = d.bool()
-	c.Damaged = unlist(d, 17, func(d *decoder, t *TopicPartitions) {
-		t.TopicID = d.uuid()
-		t.Partitions = d.int32s()
-	})
+	c.Damaged = unlist(d, 17, decodeTopicPartitions)
 }
 
 func (c AddReplica) encode(e *encoder) {

@@ -79,7 +79,9 @@ type Broker struct {
 	// registration clears it.
 	ShuttingDown bool
 	// Draining: an operator wants the broker to lead no partition and to hold no replica.
-	Draining  bool
+	Draining bool
+	// Cordoned: all data directories of the broker are cordoned, so it gets no new replicas (KIP-1066).
+	Cordoned  bool
 	Listeners []Listener // all advertised addresses; Host and Port are the first one's
 }
 
@@ -122,6 +124,9 @@ type Partition struct {
 	UncleanEpoch int32
 	// Recovering: the leader was elected uncleanly, and stays alone in the ISR until it sends ISRChangeV2.Recovered.
 	Recovering bool
+	// Offline are replicas whose data directory is out of service (KIP-112). They neither lead nor are in the ISR, but may
+	// be in the ELR. A registration of their broker clears the mark.
+	Offline []int32
 }
 
 // Reassigning reports whether a reassignment is under way.

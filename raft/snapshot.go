@@ -14,13 +14,13 @@ import (
 
 // A snapshot is the whole image in a fixed order, so that equal images have equal bytes:
 //
-//	magic    8 bytes  "MRIMAGE" and the version: 1 below level 2, 2 below level 4, else 3, so that every
-//	                  replica that supports the level can read it
+//	magic    8 bytes  "MRIMAGE" and the version: 1 below level 2, 2 below level 4, 3 below level 10,
+//	                  else 4, so that every replica that supports the level can read it
 //	body              see appendImage
 //	crc      4 bytes  CRC-32C of everything before it, little endian
 const (
 	snapshotMagic    = "MRIMAGE"
-	snapshotVersion  = 3
+	snapshotVersion  = 4
 	maxSnapshotBytes = 1 << 30
 )
 
@@ -84,8 +84,10 @@ func snapshotVersionOf(level uint16) byte {
 		return 1
 	case level < SecurityLevel:
 		return 2
-	default:
+	case level < SeveralDirsLevel:
 		return 3
+	default:
+		return 4
 	}
 }
 
@@ -111,8 +113,8 @@ func appendImage(e *encoder, m *Image) {
 			e.bool((*r).Removed)
 		}
 	})
-	list(e, m.SortedBrokers(), func(e *encoder, b **Broker) { encodeBroker(e, *b, v2) })
-	list(e, m.SortedTopics(), func(e *encoder, t **Topic) { encodeTopic(e, *t, v2) })
+	list(e, m.SortedBrokers(), func(e *encoder, b **Broker) { encodeBroker(e, *b, m.Level) })
+	list(e, m.SortedTopics(), func(e *encoder, t **Topic) { encodeTopic(e, *t, m.Level) })
 	list(e, m.SortedConfigs(), func(e *encoder, r *ConfigResource) {
 		encodeResource(e, *r)
 		e.stringMap(m.Config(*r))
@@ -148,11 +150,11 @@ func readImage(d *decoder) (*Image, error) {
 		m.Replicas[r.ID] = &r
 	}
 	for range d.count(40) {
-		b := decodeBroker(d, v2)
+		b := decodeBroker(d, m.Level)
 		m.Brokers[b.ID] = b
 	}
 	for range d.count(20) {
-		t := decodeTopic(d, v2)
+		t := decodeTopic(d, m.Level)
 		if d.Bad || m.Topic(t.Name) != nil || m.TopicByID(t.ID) != nil {
 			d.Fail()
 			break
@@ -183,7 +185,7 @@ func readImage(d *decoder) (*Image, error) {
 	return m, nil
 }
 
-func encodeBroker(e *encoder, b *Broker, v2 bool) {
+func encodeBroker(e *encoder, b *Broker, level uint16) {
 	e.int32(b.ID)
 	e.int(b.Epoch)
 	e.uuid(b.DirectoryID)
@@ -193,26 +195,32 @@ func encodeBroker(e *encoder, b *Broker, v2 bool) {
 	e.string(b.Rack)
 	e.bool(b.Fenced)
 	e.uint(uint64(b.MaxLevel))
-	if v2 {
+	if level >= clusterLevel {
 		e.bool(b.ShuttingDown)
 		e.bool(b.Draining)
 		list(e, b.Listeners, encodeListener)
 	}
+	if level >= SeveralDirsLevel {
+		e.bool(b.Cordoned)
+	}
 }
 
-func decodeBroker(d *decoder, v2 bool) *Broker {
+func decodeBroker(d *decoder, level uint16) *Broker {
 	b := &Broker{
 		ID: d.Int32(), Epoch: d.Int(), DirectoryID: d.uuid(), IncarnationID: d.uuid(),
 		Host: d.string(), Port: d.Int32(), Rack: d.string(), Fenced: d.bool(), MaxLevel: d.Uint16(),
 	}
-	if v2 {
+	if level >= clusterLevel {
 		b.ShuttingDown, b.Draining = d.bool(), d.bool()
 		b.Listeners = unlist(d, 3, decodeListener)
+	}
+	if level >= SeveralDirsLevel {
+		b.Cordoned = d.bool()
 	}
 	return b
 }
 
-func encodeTopic(e *encoder, t *Topic, v2 bool) {
+func encodeTopic(e *encoder, t *Topic, level uint16) {
 	e.string(t.Name)
 	e.uuid(t.ID)
 	e.bool(t.Internal)
@@ -225,24 +233,30 @@ func encodeTopic(e *encoder, t *Topic, v2 bool) {
 		e.int32(p.LeaderEpoch)
 		e.int32(p.PartitionEpoch)
 		e.int32(p.LastLeader)
-		if v2 {
+		if level >= clusterLevel {
 			e.int32s(p.Adding)
 			e.int32s(p.Removing)
 			e.int32(p.UncleanEpoch)
 			e.bool(p.Recovering)
 		}
+		if level >= SeveralDirsLevel {
+			e.int32s(p.Offline)
+		}
 	}
 }
 
-func decodeTopic(d *decoder, v2 bool) *Topic {
+func decodeTopic(d *decoder, level uint16) *Topic {
 	t := &Topic{Name: d.string(), ID: d.uuid(), Internal: d.bool()}
 	partitions := unlist(d, 7, func(d *decoder, p **Partition) {
 		n := &Partition{Replicas: d.int32s(), ISR: d.int32s(), ELR: d.int32s()}
 		n.Leader, n.LeaderEpoch = d.Int32(), d.Int32()
 		n.PartitionEpoch, n.LastLeader = d.Int32(), d.Int32()
-		if v2 {
+		if level >= clusterLevel {
 			n.Adding, n.Removing = d.int32s(), d.int32s()
 			n.UncleanEpoch, n.Recovering = d.Int32(), d.bool()
+		}
+		if level >= SeveralDirsLevel {
+			n.Offline = d.int32s()
 		}
 		if slices.Equal(n.Replicas, n.ISR) {
 			n.ISR = n.Replicas // share one slice, as addPartitions does

@@ -272,7 +272,7 @@ func (c *Core) scan(now time.Duration, m *raft.Image, epoch uint64) (out []Decis
 				if o, ok := c.offline[id]; !ok || o.epoch != p.LeaderEpoch {
 					c.offline[id] = leaderless{p.LeaderEpoch, now}
 				}
-				if now-c.offline[id].since >= c.c.UncleanAfter && (m.MayBeUnclean(t) || disabledrules.UncleanElection) && slices.ContainsFunc(p.Replicas, func(r int32) bool { return m.Live(r) }) {
+				if now-c.offline[id].since >= c.c.UncleanAfter && (m.MayBeUnclean(t) || disabledrules.UncleanElection) && slices.ContainsFunc(p.Replicas, func(r int32) bool { return m.Serves(p, r) }) {
 					if len(unclean.Partitions) == uncleanAtOnce {
 						c.scanSoon = true
 						break
@@ -335,7 +335,7 @@ func (c *Core) better(now time.Duration, m *raft.Image, p *raft.Partition, prefe
 }
 
 func eligible(m *raft.Image, p *raft.Partition) bool {
-	may := func(id int32) bool { return m.Live(id) }
+	may := func(id int32) bool { return m.Serves(p, id) }
 	return slices.ContainsFunc(p.ISR, may) || slices.ContainsFunc(p.ELR, may)
 }
 

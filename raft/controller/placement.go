@@ -97,11 +97,11 @@ func mix(seed uint64, id int32) uint64 {
 	return h ^ h>>32
 }
 
-// candidates returns the brokers that may hold new replicas. alive has the live brokers that are not being drained.
-// If these are fewer than want, all also has brokers that are away, such as a node that starts later.
+// candidates returns the brokers that may hold new replicas. alive has the live brokers that are neither being drained
+// nor cordoned. If these are fewer than want, all also has brokers that are away, such as a node that starts later.
 func candidates(m *raft.Image, want int) (alive, all []int32) {
 	for _, b := range m.SortedBrokers() {
-		if b.Draining {
+		if b.Draining || b.Cordoned {
 			continue
 		}
 		if m.Live(b.ID) {

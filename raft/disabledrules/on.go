@@ -17,4 +17,6 @@ var (
 	// UncleanElection: any live replica may lead a partition without an eligible one, whatever the topic's settings
 	// are.
 	UncleanElection = false
+	// OfflineKeepsRoles: a replica whose data directory is out of service stays the leader, and in the ISR.
+	OfflineKeepsRoles = false
 )
