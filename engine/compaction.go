@@ -68,7 +68,8 @@ type cleanState struct {
 	retryAt  time.Time
 	warnAt   time.Time // see cleanJob.warn
 
-	hold atomic.Int64 // NoHold less the offset of HoldDeletions; needs no lock
+	hold   atomic.Int64 // NoHold less the offset of HoldDeletions; needs no lock
+	copied atomic.Bool  // see HoldForCopy; needs no lock
 }
 
 // cleanPoint is the offset up to which a log has been cleaned. It holds as long as the segment that ended there is part

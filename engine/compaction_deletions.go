@@ -25,6 +25,14 @@ func (l *Log) HoldDeletions(from int64) { l.clean.hold.Store(NoHold - max(from, 
 // DeletionsHeldFrom returns the offset that HoldDeletions was last given.
 func (l *Log) DeletionsHeldFrom() int64 { return NoHold - l.clean.hold.Load() }
 
+// heldFrom returns the offset from which deletions stay, for followers or for a copy in another directory.
+func (l *Log) heldFrom() int64 {
+	if l.clean.copied.Load() {
+		return 0
+	}
+	return l.DeletionsHeldFrom()
+}
+
 // removesDeletions reports whether the job removes the tombstones or the marker of a batch.
 func (j *cleanJob) removesDeletions(h *batch.Header) bool {
 	if !j.expired(h) || j.unfiltered || h.NumRecords == 0 {
@@ -32,6 +40,8 @@ func (j *cleanJob) removesDeletions(h *batch.Header) bool {
 	}
 	if from := j.l.DeletionsHeldFrom(); h.NextOffset() > from {
 		j.warn("tombstones and transaction markers from offset %d on are retained until a replica has copied them; if its broker is gone for good, reassign the partition", from)
+	}
+	if h.NextOffset() > j.l.heldFrom() {
 		return false
 	}
 	j.removedBelow = h.NextOffset()

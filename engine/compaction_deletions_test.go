@@ -114,6 +114,21 @@ func TestHeldDeletionsStay(t *testing.T) {
 	}
 }
 
+func TestDeletionsStayWhileTheLogIsCopied(t *testing.T) {
+	s := newCompactionSim(t, 1)
+	s.fill([][]byte{one(0, "a", "1"), one(0, "a", "")})
+	s.l.HoldForCopy(true)
+	s.compactLater(3)
+	if left := s.recordsBelow(2); !slices.Equal(left, []int64{1}) {
+		t.Errorf("during the copy the batches at %v have records", left)
+	}
+	s.l.HoldForCopy(false)
+	s.compactLater(1)
+	if left := s.recordsBelow(2); len(left) > 0 {
+		t.Errorf("after the copy the batches at %v have records", left)
+	}
+}
+
 func TestHoldThatBeginsDuringACompactionCounts(t *testing.T) {
 	s := newCompactionSim(t, 1)
 	s.fill([][]byte{one(0, "a", "")})

@@ -520,7 +520,7 @@ func (j *cleanJob) swap(at, count int, g *segment, markers []int64) error {
 	st.mu.Lock()
 	first := slices.Index(st.segments, j.segments[at])
 	// Not only the group: the keys behind it decided which records are old. And a replica may have begun to copy the log.
-	if first < 0 || first+len(j.segments)-at > len(st.segments) || j.removedBelow > j.l.DeletionsHeldFrom() {
+	if first < 0 || first+len(j.segments)-at > len(st.segments) || j.removedBelow > j.l.heldFrom() {
 		st.mu.Unlock()
 		return errCompactionConflict
 	}

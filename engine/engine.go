@@ -300,6 +300,9 @@ func (e *Engine) SetClusterID(id string) error {
 // Shards returns the shards, those of earlier settings included.
 func (e *Engine) Shards() []*Shard { return e.shards }
 
+// Engine returns the engine of the log's data directory.
+func (l *Log) Engine() *Engine { return l.e }
+
 // Log returns the log of a partition, nil if there is none.
 func (e *Engine) Log(id TopicID, partition int32) *Log {
 	e.mu.RLock()

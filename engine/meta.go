@@ -44,9 +44,14 @@ func openMeta(o *Options) (m format.Meta, sameBoot bool, err error) {
 	if m.ClusterID == "" {
 		m.ClusterID = o.ClusterID
 	}
-	if m.Features, err = features(o); err != nil {
+	if o.Home != (format.ID{}) {
+		m.Home, m.Features = o.Home, m.Features|format.SeveralDirs
+	}
+	bits, err := features(o)
+	if err != nil {
 		return m, false, err
 	}
+	m.Features = bits | m.Features&format.SeveralDirs
 	m.BootID = boot
 	m.Incarnation += format.IncarnationsTaken
 	err = disk.WriteFileAtomic(o.FS, path, m.Encode())
@@ -84,6 +89,21 @@ func features(o *Options) (uint64, error) {
 		}
 	}
 	return bits, nil
+}
+
+// MarkSeveralDirs sets the feature bit format.SeveralDirs for good, and the id of the node's home directory, which is zero
+// in the home itself.
+func (e *Engine) MarkSeveralDirs(home format.ID) error {
+	e.metaMu.Lock()
+	defer e.metaMu.Unlock()
+	if m := e.meta; m.Features&format.SeveralDirs == 0 || m.Home != home {
+		m.Features, m.Home = m.Features|format.SeveralDirs, home
+		if err := disk.WriteFileAtomic(e.fs, e.o.path(format.MetaName), m.Encode()); err != nil {
+			return fmt.Errorf("engine: %w", err)
+		}
+		e.meta.Features, e.meta.Home = m.Features, home
+	}
+	return e.keepMetaCopy()
 }
 
 // keepMetaCopy writes a copy of the fields of meta that do not change, once the directory has opened with them. If the

@@ -33,6 +33,7 @@ type Options struct {
 	Shards    int // for new logs; existing shard folders are always recovered
 	NodeID    int32
 	ClusterID string
+	Home      format.ID // of the node's home directory, if this is another one; zero leaves meta as it is
 
 	WALBytes       int64 // all WAL files of a shard
 	WALFileBytes   int64

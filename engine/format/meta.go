@@ -39,6 +39,8 @@ type Meta struct {
 	ClockMillis int64 `json:"clock_ms,omitempty"`
 	// Shards have a write-ahead log, all below this number. 0 if an earlier version wrote the file.
 	Shards int `json:"shards,omitempty"`
+	// Home is the id of the node's home directory, if this is another one of several; zero in the home itself.
+	Home ID `json:"home,omitzero"`
 }
 
 // FirstGeneration is above every generation that earlier openings gave to files.
@@ -59,8 +61,11 @@ var ErrLaterVersion = errors.New("written by a later version")
 // ID is a random 128-bit id.
 type ID [16]byte
 
+// String returns the id in hexadecimal.
+func (id ID) String() string { return hex.EncodeToString(id[:]) }
+
 // MarshalText writes the id in hexadecimal.
-func (id ID) MarshalText() ([]byte, error) { return []byte(hex.EncodeToString(id[:])), nil }
+func (id ID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }
 
 // UnmarshalText is the inverse of MarshalText.
 func (id *ID) UnmarshalText(b []byte) error {
@@ -77,28 +82,42 @@ func (m *Meta) Encode() []byte {
 	if err != nil {
 		panic(fmt.Sprintf("BUG: meta: %v", err))
 	}
-	b := append([]byte(MetaMagic+"\n"), body...)
+	return seal(MetaMagic, body)
+}
+
+// seal returns a text file of a line with magic, the body, and a line with the checksum of both.
+func seal(magic string, body []byte) []byte {
+	b := append([]byte(magic+"\n"), body...)
 	return fmt.Appendf(b, "\ncrc32c %08x\n", crc32.Checksum(b, Castagnoli))
+}
+
+// unseal returns the body of a file that seal made. kind names the file in errors.
+func unseal(magic, kind string, b []byte) ([]byte, error) {
+	const sumLen = len("\ncrc32c 00000000\n")
+	if len(b) < len(magic)+1+sumLen || !bytes.HasPrefix(b, []byte(magic+"\n")) {
+		return nil, fmt.Errorf("not a millrace %s file", kind)
+	}
+	body, sum := b[:len(b)-sumLen], b[len(b)-sumLen:]
+	if string(sum) != fmt.Sprintf("\ncrc32c %08x\n", crc32.Checksum(body, Castagnoli)) {
+		return nil, errors.New("checksum mismatch")
+	}
+	return body[len(magic)+1:], nil
 }
 
 // DecodeMeta reads the bytes of a meta file.
 func DecodeMeta(b []byte) (Meta, error) {
 	var m Meta
-	const sumLen = len("\ncrc32c 00000000\n")
-	if len(b) < len(MetaMagic)+1+sumLen || !bytes.HasPrefix(b, []byte(MetaMagic+"\n")) {
-		return m, errors.New("not a millrace meta file")
+	body, err := unseal(MetaMagic, "meta", b)
+	if err != nil {
+		return m, err
 	}
-	body, sum := b[:len(b)-sumLen], b[len(b)-sumLen:]
-	if string(sum) != fmt.Sprintf("\ncrc32c %08x\n", crc32.Checksum(body, Castagnoli)) {
-		return m, errors.New("checksum mismatch")
-	}
-	if err := json.Unmarshal(body[len(MetaMagic)+1:], &m); err != nil {
+	if err := json.Unmarshal(body, &m); err != nil {
 		return m, err
 	}
 	if m.Format != MetaVersion {
 		return m, fmt.Errorf("%w: format %d, this one knows %d", ErrLaterVersion, m.Format, MetaVersion)
 	}
-	if unknown := m.Features &^ (KnownFeatures | WALElsewhere | KeptFiles); unknown != 0 {
+	if unknown := m.Features &^ (KnownFeatures | WALElsewhere | KeptFiles | SeveralDirs); unknown != 0 {
 		return m, fmt.Errorf("%w: unknown features %#x", ErrLaterVersion, unknown)
 	}
 	return m, nil

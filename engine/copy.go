@@ -1,0 +1,114 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/engine/batch"
+	"millrace/engine/format"
+)
+
+// The calls here copy a log to another data directory of the same node (package engine/dirs). ReadCopy, AppendCopy and
+// Flush block.
+
+// Cuts returns a number that changes with every Truncate that removes something, and with every Reset.
+func (l *Log) Cuts() uint64 {
+	l.endMu.Lock()
+	defer l.endMu.Unlock()
+	return l.cutSeq
+}
+
+// HoldForCopy keeps compaction from removing any tombstone or transaction marker while on is true. The hold is not stored.
+func (l *Log) HoldForCopy(on bool) { l.clean.copied.Store(on) }
+
+// ReadCopy returns about maxBytes of verified batches from an offset on, none of which reaches beyond upTo.
+func (l *Log) ReadCopy(offset, upTo int64, maxBytes int) ([]byte, error) {
+	spans, info, err := l.Read(ReadRequest{Offset: offset, UpTo: upTo, MaxBytes: maxBytes, MinOne: true, MayBlock: true}, nil)
+	b := make([]byte, 0, info.Bytes)
+	for i := range spans {
+		if err == nil {
+			b, err = spans[i].appendTo(b)
+		}
+		spans[i].Owner.Release()
+	}
+	if err != nil {
+		return nil, err
+	}
+	for rest := b; len(rest) > 0; {
+		var h batch.Header
+		n, err := batch.PeekSize(rest)
+		if err == nil && n > len(rest) {
+			err = batch.ErrShort
+		}
+		if err == nil {
+			h, err = batch.Validate(rest[:n])
+		}
+		if err != nil {
+			return nil, l.Corrupt(offset, err)
+		}
+		offset, rest = h.NextOffset(), rest[n:]
+	}
+	return b, nil
+}
+
+// appendTo appends the bytes of the span to b.
+func (s *Span) appendTo(b []byte) ([]byte, error) {
+	if s.Mem != nil {
+		return append(b, s.Mem...), nil
+	}
+	at := len(b)
+	b = append(b, make([]byte, s.Len)...)
+	for done := 0; done < s.Len; {
+		n, err := unix.Pread(s.FD, b[at+done:], s.Pos+int64(done))
+		switch {
+		case errors.Is(err, unix.EINTR):
+		case err != nil:
+			return b, fmt.Errorf("engine: read a segment: %w", err)
+		case n == 0:
+			return b, fmt.Errorf("engine: read a segment: %w", io.ErrUnexpectedEOF)
+		default:
+			done += n
+		}
+	}
+	return b, nil
+}
+
+// AppendCopy appends batches that ReadCopy of another log returned. After ErrBusy or ErrDiskFull the log has some of them.
+// It does not wait for room, which on a full disk may come only when the caller goes on and drops logs.
+func (l *Log) AppendCopy(b []byte) error {
+	for len(b) > 0 {
+		n, err := batch.PeekSize(b)
+		if err != nil {
+			return err
+		}
+		release, err := l.Stage(b[:n])
+		if err != nil {
+			return err
+		}
+		err = l.AppendAt(l.AppendedEnd(), b[:n], -1)
+		release()
+		if err != nil {
+			return err
+		}
+		b = b[n:]
+	}
+	return nil
+}
+
+// Flush returns when everything that was appended is durable, with a log start of at least start.
+func (l *Log) Flush(start int64) error {
+	start = max(start, l.logStart.Load())
+	err := l.change(logOp{kind: format.RecordStartOffset, base: start, epoch: l.leaderEpoch.Load()}, func() (bool, error) {
+		if start > l.end {
+			return false, fmt.Errorf("%w: log start %d above the end %d", ErrOffsetOutOfRange, start, l.end)
+		}
+		return true, nil
+	})
+	if err == nil {
+		l.startFlushed(start)
+	}
+	return err
+}
