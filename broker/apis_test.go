@@ -61,7 +61,7 @@ var kafkaAPIs = []kafkaAPI{
 	{31, 1, 3, "DeleteAcls", ""},
 	{32, 1, 4, "DescribeConfigs", ""},
 	{33, 0, 2, "AlterConfigs", ""},
-	{34, 1, 2, "AlterReplicaLogDirs", "there is one data directory: any other is refused"},
+	{34, 1, 2, "AlterReplicaLogDirs", ""},
 	{35, 1, 5, "DescribeLogDirs", ""},
 	{36, 0, 2, "SaslAuthenticate", ""},
 	{37, 0, 3, "CreatePartitions", ""},

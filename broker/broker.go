@@ -28,7 +28,6 @@ import (
 	"millrace/broker/view"
 	"millrace/engine"
 	"millrace/engine/dirs"
-	"millrace/engine/offline"
 	"millrace/netpoll"
 	"millrace/raft"
 )
@@ -147,15 +146,13 @@ func (b *Broker) start(ctx context.Context) error {
 	if err := b.openLogins(b.workers.Context()); err != nil {
 		return err
 	}
-	if err := b.openEngine(sizes); err != nil {
+	if err := b.openDirs(sizes); err != nil {
 		return err
 	}
 	if err := b.openNet(sizes); err != nil {
 		return err
 	}
-	b.dirs.Start()
-	b.net.StartLoops()
-	if err := b.openMeta(ctx); err != nil {
+	if err := b.openMeta(ctx, sizes); err != nil {
 		return err
 	}
 	b.tickers.Add(1)
@@ -165,30 +162,9 @@ func (b *Broker) start(ctx context.Context) error {
 	return nil
 }
 
-func (b *Broker) openEngine(sizes config.Sizes) error {
-	o, err := b.engineOptions(sizes)
-	if err != nil {
-		return err
-	}
-	moved, err := offline.PlaceWAL(b.opts.DataDir, b.conf.WALDir(), o.Shards)
-	for _, to := range moved {
-		b.log.Info("WAL moved", "to", to)
-	}
-	if err != nil {
-		return err
-	}
-	e, err := engine.Open(o)
-	if err != nil {
-		return fmt.Errorf("data directory %s: %w", b.opts.DataDir, err)
-	}
-	b.dirs = dirs.Of(e)
-	b.reportRecovery(b.dirs.Home().Recovery())
-	return nil
-}
-
 // reportRecovery logs what recovery found. Damage is logged as errors.
-func (b *Broker) reportRecovery(r engine.RecoveryReport) {
-	b.log.Info("log recovered", "dir", b.opts.DataDir, "took", r.Duration.Round(time.Millisecond), "partitions", r.Logs,
+func (b *Broker) reportRecovery(dir string, r engine.RecoveryReport) {
+	b.log.Info("log recovered", "dir", dir, "took", r.Duration.Round(time.Millisecond), "partitions", r.Logs,
 		"replayed_commits", r.Commits, "wal_bytes", r.WALBytes, "checkpoint_bytes", r.CheckpointBytes, "unfinished_commits", r.TornCommits)
 	for _, d := range r.Damage {
 		b.log.Error("stored data is damaged; see: millrace log check", "file", d.File, "position", d.Pos, "reason", d.Reason)
@@ -206,15 +182,17 @@ func (b *Broker) openNet(sizes config.Sizes) error {
 		return err
 	}
 	b.net = srv
-	b.driveShards(b.dirs.Shards(), sizes)
 	return nil
 }
 
 // openMeta opens the metadata, forms the cluster on the first start, registers this process (which raises the leader
 // epoch of all its partitions) and applies every image from then on. In a cluster it returns when the controller has
 // unfenced the broker. The listeners accept connections only after that.
-func (b *Broker) openMeta(ctx context.Context) error {
+func (b *Broker) openMeta(ctx context.Context, sizes config.Sizes) error {
 	if err := b.member.Open(ctx, b.dirs); err != nil {
+		return err
+	}
+	if err := b.startDirs(sizes); err != nil {
 		return err
 	}
 	if err := b.bind(); err != nil {
@@ -224,7 +202,7 @@ func (b *Broker) openMeta(ctx context.Context) error {
 	if b.brokerEpoch, err = b.member.Register(ctx, b.advertised); err != nil {
 		return fmt.Errorf("register broker %d: %w", b.nodeID, err)
 	}
-	if err := b.dirs.Home().ClearRepairNote(); err != nil {
+	if err := b.dirs.Registered(); err != nil {
 		return err
 	}
 	img := b.meta.Image()

@@ -6,6 +6,7 @@ import (
 	"millrace/broker/adminapi"
 	"millrace/broker/coordinatorapi"
 	"millrace/broker/errcode"
+	"millrace/broker/logdirs"
 	"millrace/broker/partitionapi"
 	"millrace/broker/request"
 	"millrace/broker/wire"
@@ -121,8 +122,8 @@ func table() []api {
 		{key: int16(kmsg.DeleteACLs), min: 1, max: 3, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DeleteACLs)},
 		{key: int16(kmsg.DescribeConfigs), min: 1, max: 4, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DescribeConfigs)},
 		{key: int16(kmsg.AlterConfigs), min: 0, max: 2, blocking: onWorker(ofAdmin, (*adminapi.Handlers).AlterConfigs)},
-		{key: int16(kmsg.AlterReplicaLogDirs), min: 1, max: 2, blocking: onWorker(ofShell, (*Broker).alterReplicaLogDirs)},
-		{key: int16(kmsg.DescribeLogDirs), min: 1, max: 5, blocking: onWorker(ofShell, (*Broker).describeLogDirs)},
+		{key: int16(kmsg.AlterReplicaLogDirs), min: 1, max: 2, blocking: onWorker(ofLogDirs, (*logdirs.Handlers).AlterReplicaLogDirs)},
+		{key: int16(kmsg.DescribeLogDirs), min: 1, max: 5, blocking: onWorker(ofLogDirs, (*logdirs.Handlers).DescribeLogDirs)},
 		{key: int16(kmsg.SASLAuthenticate), min: 0, max: 2, inline: onConnection((*Broker).saslAuthenticate)},
 		{key: int16(kmsg.CreatePartitions), min: 0, max: 3, blocking: onWorker(ofAdmin, (*adminapi.Handlers).CreatePartitions)},
 		{key: int16(kmsg.CreateDelegationToken), min: 1, max: 3, inline: onLoop(ofAdmin, (*adminapi.Handlers).CreateDelegationToken)},

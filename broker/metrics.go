@@ -143,7 +143,8 @@ func (b *Broker) writeClusterMetrics(w io.Writer) {
 }
 
 func (b *Broker) writeEngineMetrics(w io.Writer) {
-	st := b.dirs.Home().Stats()
+	ofLogDirs(b).WriteMetrics(w)
+	st := b.dirs.Stats()
 	flag := map[bool]int{true: 1}
 	writeMetric(w, "logs", st.Logs)
 	writeMetric(w, "disk_free_bytes", b.dirs.Home().FreeBytes())

@@ -12,6 +12,7 @@ import (
 	"millrace/broker/membership"
 	"millrace/broker/producerid"
 	"millrace/engine"
+	"millrace/engine/dirs"
 	"millrace/engine/offline"
 	"millrace/raft"
 )
@@ -19,7 +20,8 @@ import (
 // Options has the options of a broker process. The zero value of a field means its default, except that NodeID 0 is node
 // 0.
 type Options struct {
-	DataDir    string            // required; created when missing
+	DataDir    string            // required; created when missing. With MoreDirs it must be the home: dirs.FindHome
+	MoreDirs   []string          // further data directories
 	NodeID     int32             // from 0; fixed for the life of a data directory
 	Listeners  []config.Listener // addresses for clients; default PLAINTEXT://127.0.0.1:9092
 	Advertised []config.Listener // addresses in answers to clients, by listener name; default Listeners, which must have hosts then
@@ -78,6 +80,11 @@ func (o *Options) complete() error {
 			return err
 		}
 		o.Config = c
+	}
+	if home, err := dirs.FindHome(append([]string{o.DataDir}, o.MoreDirs...)); err != nil {
+		return err
+	} else if home != o.DataDir {
+		return fmt.Errorf("broker: the home directory is %s, not %s", home, o.DataDir)
 	}
 	o.keepNodeOne()
 	o.Config = o.Config.WithNodeID(o.NodeID)

@@ -29,7 +29,7 @@ func (b *Broker) counters() overview.Counters {
 	for _, n := range produces.Buckets {
 		c.Produces += n
 	}
-	for _, s := range b.dirs.Home().Stats().Shards {
+	for _, s := range b.dirs.Stats().Shards {
 		c.DiskBytes += s.WALBytes + s.SegmentBytes + s.CheckpointBytes
 	}
 	return c

@@ -30,8 +30,8 @@ func (b *Broker) openPartitions(img *raft.Image) error {
 	if err := b.partitions.Apply(img); err != nil {
 		return err
 	}
-	for _, l := range b.partitions.Stray() {
-		b.log.Warn("partition log on disk belongs to no topic: it is kept, but not served", "topic_id", raft.UUID(l.TopicID()), "partition", l.Partition())
+	for _, k := range b.partitions.Stray() {
+		b.log.Warn("partition log on disk belongs to no topic: it is kept, but not served", "topic_id", raft.UUID(k.Topic), "partition", k.Partition)
 	}
 	b.applyIndex(img.Index)
 	return nil
@@ -65,5 +65,5 @@ func (b *Broker) repairedLogs() []*engine.Log {
 	if b.member.MayBeBehind() {
 		return nil
 	}
-	return b.dirs.Home().Recovery().Repaired
+	return b.dirs.Repaired()
 }

@@ -34,8 +34,8 @@ func (b *Broker) scrubAll(ctx context.Context, rest time.Duration) {
 	damaged := int64(0)
 	for _, t := range b.partitions.Topics() {
 		for _, p := range t.Partitions() {
-			if p == nil || p.Log().Quarantined() != "" {
-				continue // reported by recovery
+			if p == nil || p.Stopped() || p.Log().Quarantined() != "" {
+				continue // reported already
 			}
 			var damage *engine.CorruptionError
 			if err := scrubLog(ctx, p, rest); errors.As(err, &damage) {

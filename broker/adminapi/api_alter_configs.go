@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 
 	"millrace/broker/acl"
 	"millrace/broker/config"
@@ -140,7 +141,9 @@ func (h *Handlers) alterResource(ctx context.Context, a *alteration, validateOnl
 		case raft.ConfigGroup:
 			c, err = h.conf.AlterGroup(current, a.ops)
 		default:
-			c, err = h.conf.AlterBroker(current, a.ops)
+			if c, err = h.conf.AlterBroker(current, a.ops); err == nil {
+				err = h.conf.CheckCordoned(c.Set, res.Name, res.Name == strconv.Itoa(int(h.nodeID)))
+			}
 		}
 		if err != nil {
 			return err

@@ -140,7 +140,7 @@ func preferred(img *raft.Image, p *raft.Partition) (int32, error) {
 
 // mayElectUncleanly reports whether the election may choose a replica that lacks committed records.
 func mayElectUncleanly(img *raft.Image, p *raft.Partition) (bool, error) {
-	may := func(id int32) bool { return img.Live(id) }
+	may := func(id int32) bool { return img.Serves(p, id) }
 	switch {
 	case p.Leader != raft.NoLeader:
 		return false, request.Errorf(errcode.ElectionNotNeeded, "Leader election not needed for topic partition.")

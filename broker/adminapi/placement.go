@@ -26,13 +26,26 @@ func (p *placer) place(topic string, have, count, rf int) ([][]int32, error) {
 	h := fnv.New64a()
 	h.Write([]byte(topic))
 	out, err := p.p.Grow(p.img.Topic(topic), count, rf, h.Sum64()+uint64(have))
-	switch {
+	switch cordoned := cordonedBrokers(p.img); {
+	case err != nil && cordoned == len(p.img.Brokers):
+		return nil, request.Errorf(errcode.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): All brokers are currently fenced, or have all their log directories cordoned.", rf)
+	case errors.Is(err, controller.ErrTooFewBrokers) && cordoned > 0:
+		return nil, request.Errorf(errcode.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): The target replication factor of %d cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.", rf, rf, knownBrokers(p.img))
 	case errors.Is(err, controller.ErrTooFewBrokers):
 		return nil, request.Errorf(errcode.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): The target replication factor of %d cannot be reached because only %d broker(s) are registered.", rf, rf, knownBrokers(p.img))
 	case errors.Is(err, controller.ErrNoBrokerAlive):
 		return nil, request.Errorf(errcode.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): All brokers are currently fenced.", rf)
 	}
 	return out, err
+}
+
+func cordonedBrokers(img *raft.Image) (n int) {
+	for _, b := range img.Brokers {
+		if b.Cordoned {
+			n++
+		}
+	}
+	return n
 }
 
 // knownBrokers returns the number of brokers that may get new replicas. Registered brokers that have never started count

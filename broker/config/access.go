@@ -10,13 +10,8 @@ import (
 // NodeID returns node.id, or its old name broker.id.
 func (b *Broker) NodeID() int32 { return int32(b.long("node.id")) }
 
-// DataDir returns log.dirs, or log.dir if that is not set.
-func (b *Broker) DataDir() string {
-	if v := b.get("log.dirs"); v.set {
-		return v.list[0]
-	}
-	return b.get("log.dir").text
-}
+// DataDir returns the first of DataDirs.
+func (b *Broker) DataDir() string { return b.DataDirs()[0] }
 
 // AdminAddress returns the address of the admin HTTP server; "" if it is off.
 func (b *Broker) AdminAddress() string {

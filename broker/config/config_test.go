@@ -213,12 +213,12 @@ func TestDescribedValuesAreThoseInForce(t *testing.T) {
 		t.Errorf("retention.ms: %s, %v", *e.Value, e.Source)
 	}
 	// Kafka's tools take the rate of a throttle that is there for one that somebody has set.
-	throttles := []string{"leader.replication.throttled.rate", "follower.replication.throttled.rate"}
+	throttles := []string{"leader.replication.throttled.rate", "follower.replication.throttled.rate", "replica.alter.log.dirs.io.max.bytes.per.second"}
 	if n := len(b.DescribeBroker(throttles)); n != 0 {
 		t.Errorf("%d throttles that nobody has set", n)
 	}
-	b.SetDynamic(dynamic{all: map[string]string{throttles[0]: "1000", throttles[1]: "2000"}})
-	if list := b.DescribeBroker(throttles); len(list) != 2 || *list[1].Value != "1000" {
+	b.SetDynamic(dynamic{all: map[string]string{throttles[0]: "1000", throttles[1]: "2000", throttles[2]: "3000"}})
+	if list := b.DescribeBroker(throttles); len(list) != 3 || *list[1].Value != "1000" {
 		t.Errorf("throttles: %+v", list)
 	}
 	brokers := b.DescribeBroker(nil)
@@ -270,10 +270,10 @@ func TestBrokerAlterationsMustBeDynamic(t *testing.T) {
 	}
 }
 
-// TestWhatNobodyCanSetMayBeRemoved: kafka-reassign-partitions.sh --verify removes three throttles, of which one does not exist here.
+// TestWhatNobodyCanSetMayBeRemoved: kafka-reassign-partitions.sh --verify removes three throttles, and other tools remove settings that do not exist here.
 func TestWhatNobodyCanSetMayBeRemoved(t *testing.T) {
 	b := mustNew(t, nil)
-	const rate, none = "leader.replication.throttled.rate", "replica.alter.log.dirs.io.max.bytes.per.second"
+	const rate, none = "leader.replication.throttled.rate", "num.replica.alter.log.dirs.threads"
 	c, err := b.AlterBroker(map[string]string{rate: "1000"}, []Alteration{{rate, OpDelete, nil}, {none, OpDelete, nil}})
 	if err != nil || len(c.Values) != 0 {
 		t.Errorf("%v, %v", c.Values, err)

@@ -1,13 +1,14 @@
 package config
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 )
 
-// ChooseDataDir chooses the data directory if the file names several: the one for which hasData is true, or else the
-// first. The order means nothing to Kafka, so a change of it must not start an empty broker.
-func (f *File) ChooseDataDir(hasData func(dir string) bool) error {
+// ListDataDirs makes log.dirs the list of all data directories that the file names, there or in log.dir. hasData reports
+// whether a broker has used a path.
+func (f *File) ListDataDirs(hasData func(dir string) bool) {
 	key := "log.dirs"
 	if f.Values[key] == "" {
 		key = "log.dir"
@@ -15,21 +16,52 @@ func (f *File) ChooseDataDir(hasData func(dir string) bool) error {
 	text := f.dirs[key]
 	if key == "log.dir" && strings.Contains(text, ",") && hasData(text) {
 		f.Values[key] = text // release 0.1.0 took the whole text for one path
+		return
+	}
+	if dirs := splitList(withoutRepeats(text)); len(dirs) > 1 {
+		f.Values["log.dirs"], f.lines["log.dirs"] = strings.Join(dirs, ","), f.lines[key]
+	}
+}
+
+// DataDirs returns log.dirs, or log.dir if that is not set.
+func (b *Broker) DataDirs() []string {
+	if v := b.get("log.dirs"); v.set {
+		return v.list
+	}
+	return []string{b.get("log.dir").text}
+}
+
+const cordonedDirs = "cordoned.log.dirs"
+
+// CordonedDirs returns cordoned.log.dirs. The slice is read-only.
+func (b *Broker) CordonedDirs() []string { return b.get(cordonedDirs).list }
+
+// MoveRate returns the limit in bytes a second for moves between this broker's data directories; 0 means no limit.
+func (b *Broker) MoveRate() int64 { return b.rate("replica.alter.log.dirs.io.max.bytes.per.second") }
+
+// CheckCordoned checks cordoned.log.dirs among new dynamic values. broker is the name of their resource: a node id, or ""
+// for all brokers. own reports that it names this broker, whose directories are known.
+func (b *Broker) CheckCordoned(values map[string]string, broker string, own bool) error {
+	text, set := values[cordonedDirs]
+	list := splitList(text)
+	switch {
+	case !set:
 		return nil
+	case broker == "":
+		return malformed(cordonedDirs, "Cannot update these configs at default cluster level, broker id must be specified: %s", cordonedDirs)
+	case slices.Contains(list, "*") && len(list) > 1:
+		return malformed(cordonedDirs, "When %s is set to *, it must not contain other values", cordonedDirs)
 	}
-	dirs := splitList(withoutRepeats(text))
-	if len(dirs) < 2 {
-		return nil
+	for _, dir := range list {
+		if own && dir != "*" && !slices.ContainsFunc(b.DataDirs(), func(known string) bool { return samePath(dir, known) }) {
+			return malformed(cordonedDirs, "Invalid entry in %s: %s. All cordoned log dirs must be entries of log.dirs or log.dir.", cordonedDirs, shown(dir))
+		}
 	}
-	used := slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return !hasData(dir) })
-	if len(used) > 1 {
-		return f.at(f.lines[key], invalid(key, "%s: data is kept in one directory, but both %s and %s contain data or cannot be read: list only this broker's directory",
-			key, shown(used[0]), shown(used[1])))
-	}
-	if len(used) == 1 {
-		f.Values[key] = used[0]
-	}
-	f.warn(property{number: f.lines[key]}, "%s: data is kept in one directory: of these %d only %s is used. To use all disks, join them in one file system",
-		key, len(dirs), shown(f.Values[key]))
 	return nil
+}
+
+func samePath(a, b string) bool {
+	absA, errA := filepath.Abs(a)
+	absB, errB := filepath.Abs(b)
+	return errA == nil && errB == nil && absA == absB
 }

@@ -60,5 +60,5 @@ func (f *File) protects() bool {
 // Racks and directories of release 0.1.0 may have such names.
 func (f *File) takesLiterally(s *Setting, value string) bool {
 	_, err := s.parse(value)
-	return err == nil && !f.providers && (s.Name == "log.dirs" || s.Type == String && !among(protective, s.Name))
+	return err == nil && !f.providers && (s.Name == "log.dirs" || s.Name == cordonedDirs || s.Type == String && !among(protective, s.Name))
 }

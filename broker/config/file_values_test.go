@@ -40,36 +40,41 @@ func TestAnIgnoredValueLeavesTheDefault(t *testing.T) {
 	}
 }
 
-func TestOneOfSeveralDataDirectoriesIsUsed(t *testing.T) {
+func TestAllDataDirectoriesAreUsed(t *testing.T) {
 	for _, c := range []struct {
 		text     string
 		withData []string
-		want     string
+		want     []string
 		warning  string
 	}{
-		{"log.dirs=/a, /b", nil, "/a", "f:1: log.dirs: data is kept in one directory: of these 2 only /a is used"},
-		{"log.dirs=/a,/b,/c", []string{"/b"}, "/b", "of these 3 only /b is used"},
-		{"log.dir=/a,/b", []string{"/b"}, "/b", "f:1: log.dir: "},
-		{"log.dirs=/a,/a", []string{"/a"}, "/a", ""},
-		{"log.dir=/a,b", []string{"/a,b"}, "/a,b", ""}, // as release 0.1.0 has named it
-		{"log.dir=/a,", []string{"/a,"}, "/a,", ""},
-		{"log.dir=/a,/a,", []string{"/a"}, "/a", ""},
-		{"log.dirs=/c\nlog.dir=/a,/b", []string{"/b"}, "/c", ""},
-		{"log.dirs=/a,/b\nlog.dirs=/c", []string{"/b"}, "/c", "this line wins"},
+		{"log.dirs=/a, /b", nil, []string{"/a", "/b"}, ""},
+		{"log.dir=/a,/b", []string{"/b"}, []string{"/a", "/b"}, ""},
+		{"log.dirs=/a,/a", []string{"/a"}, []string{"/a"}, ""},
+		{"log.dir=/a,b", []string{"/a,b"}, []string{"/a,b"}, ""}, // as release 0.1.0 has named it
+		{"log.dir=/a,", []string{"/a,"}, []string{"/a,"}, ""},
+		{"log.dir=/a,/a,", []string{"/a"}, []string{"/a"}, ""},
+		{"log.dirs=/c\nlog.dir=/a,/b", []string{"/b"}, []string{"/c"}, ""},
+		{"log.dirs=/a,/b\nlog.dirs=/c", []string{"/b"}, []string{"/c"}, "this line wins"},
 	} {
 		f := parse(t, c.text)
-		if err := f.ChooseDataDir(func(dir string) bool { return slices.Contains(c.withData, dir) }); err != nil {
-			t.Fatalf("%q: %v", c.text, err)
-		}
-		if dir := mustNew(t, f.Values).DataDir(); dir != c.want {
-			t.Errorf("%q: directory %s, want %s", c.text, dir, c.want)
+		f.ListDataDirs(func(dir string) bool { return slices.Contains(c.withData, dir) })
+		if dirs := mustNew(t, f.Values).DataDirs(); !slices.Equal(dirs, c.want) {
+			t.Errorf("%q: directories %q, want %q", c.text, dirs, c.want)
 		}
 		if got := strings.Join(f.Warnings, "\n"); len(f.Warnings) != min(len(c.warning), 1) || !strings.Contains(got, c.warning) {
 			t.Errorf("%q: warnings %q, want %q", c.text, got, c.warning)
 		}
 	}
-	err := parse(t, "log.dirs=/a,/b").ChooseDataDir(func(string) bool { return true })
-	if err == nil || !strings.Contains(err.Error(), "f:1: log.dirs: data is kept in one directory, but both /a and /b contain data") {
-		t.Errorf("two directories with data: %v", err)
+}
+
+func TestOnlyOwnDirectoriesAreCordoned(t *testing.T) {
+	b := mustNew(t, map[string]string{"log.dirs": "/a,/b"})
+	for text, ok := range map[string]bool{"": true, "*": true, "/a/,/b": true, "/c": false, "*,/a": false} {
+		if err := b.CheckCordoned(map[string]string{cordonedDirs: text}, "1", true); (err == nil) != ok {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+	if b.CheckCordoned(map[string]string{cordonedDirs: "*"}, "", false) == nil {
+		t.Error("the directories of all brokers can be cordoned at once")
 	}
 }

@@ -49,18 +49,14 @@ func addressOrOff() Rule {
 	}
 }
 
-func oneDirectory() Rule {
+func someDirectories() Rule {
 	return Rule{
-		Text: "one directory",
+		Text: "one or more directories",
 		check: func(v value) error {
-			switch len(splitList(v.text)) {
-			case 0:
+			if len(splitList(v.text)) == 0 {
 				return errors.New("value must not be empty")
-			case 1:
-				return nil
-			default:
-				return errors.New("data is kept in one directory so far: name the one with the most room, or join their disks")
 			}
+			return nil
 		},
 	}
 }

@@ -28,6 +28,10 @@ var brokerSettings = []Setting{
 		Doc: "Connections without a request for this time are closed. Negative values disable this.",
 	},
 	{
+		Name: cordonedDirs, Type: List, Default: "", Update: ClusterWide,
+		Doc: "Data directories that get no new replicas; * means all. A broker whose directories are all cordoned is left out when partitions are placed. It is set for one broker, not for the cluster.",
+	},
+	{
 		Name: "default.replication.factor", Type: Int, Default: "3", Valid: between(1, 32767), Update: ClusterWide, InKafka: anyValue(),
 		Doc: "Replication factor of topics for which the request has none. If this is not set, a cluster with fewer brokers uses one replica per broker.",
 	},
@@ -88,8 +92,8 @@ var brokerSettings = []Setting{
 		Doc: "The data directory, if log.dirs is not set.",
 	},
 	{
-		Name: "log.dirs", Type: List, Unset: true, Valid: oneDirectory(), Synonyms: logDirFamily,
-		Doc: "The data directory. If a file names several, the broker uses the one that has its data, or else the first, and logs a warning.",
+		Name: "log.dirs", Type: List, Unset: true, Valid: someDirectories(), Synonyms: logDirFamily,
+		Doc: "The data directories, one for each disk. New partitions are spread over them. The order does not matter.",
 	},
 	{
 		Name: "log.retention.check.interval.ms", Type: Long, Default: "300000", Valid: atLeast(1),
@@ -159,6 +163,10 @@ var brokerSettings = []Setting{
 		Name: "replica.lag.max.messages", Type: Long, Default: "0", Valid: atLeast(0), Update: ClusterWide, Synonyms: lagFamily,
 		Doc:    "The old name of millrace.replica.lag.max.messages, for values that were set while the broker ran.",
 		InFile: "removed in Kafka 0.9, but old files may still have it; millrace.replica.lag.max.messages bounds how many records a follower may lack",
+	},
+	{
+		Name: "replica.alter.log.dirs.io.max.bytes.per.second", Type: Long, Default: maxLong, Valid: atLeast(0), Update: ClusterWide, Hidden: true,
+		Doc: "Maximum bytes per second that this broker copies between its data directories.",
 	},
 	{
 		Name: "replica.lag.time.max.ms", Type: Long, Default: "30000", Valid: atLeast(100), Update: ClusterWide,

@@ -45,7 +45,6 @@ const (
 	ownMetrics     = "metrics are served at /metrics of the admin address"
 	useListener    = "gone since Kafka 4: use listeners"
 	useTold        = "gone since Kafka 4: use advertised.listeners"
-	oneDir         = "there is one data directory"
 	maxInt         = "2147483647"
 )
 
@@ -95,7 +94,7 @@ var unsupportedSettings = []unsupported{
 
 	{"alter.config.policy.class.name", ignore, noPolicy, ""},
 	{"create.topic.policy.class.name", ignore, noPolicy, ""},
-	{"alter.log.dirs.replication.quota.", idle, oneDir, ""},
+	{"alter.log.dirs.replication.quota.", idle, "moves between data directories are evened out over a tenth of a second", ""},
 	{"client.quota.callback.", ignore, "callbacks are Java classes and cannot be loaded: the quotas of users, client ids and IP addresses apply", ""},
 	{"quota.", ignore, oldQuota, maxLong},
 	{"replication.quota.window.", idle, "replication throttles are measured over one second", ""},
@@ -109,7 +108,7 @@ var unsupportedSettings = []unsupported{
 	{"background.threads", idle, noReason, ""},
 	{"num.io.threads", idle, "the event loops of num.network.threads do this work", ""},
 	{"num.recovery.threads.per.data.dir", idle, "a restart reads the write-ahead log, not the segments", ""},
-	{"num.replica.alter.log.dirs.threads", idle, oneDir, ""},
+	{"num.replica.alter.log.dirs.threads", idle, "replicas move between data directories one after the other", ""},
 	{"queued.max.requests", idle, "requests in progress are limited per connection and by queued.max.request.bytes", ""},
 	{"request.timeout.ms", idle, noReason, ""},
 	{"socket.connection.setup.", idle, noFetcher, ""},
@@ -123,8 +122,7 @@ var unsupportedSettings = []unsupported{
 
 	{"log.cleaner.enable", ignore, "compaction is always on: topics with cleanup.policy=compact are compacted", "true"},
 	{"log.cleaner.", idle, noCleaner, ""},
-	{"log.dir.failure.timeout.ms", idle, "a failed data directory ends the process at once", ""},
-	{"cordoned.log.dirs", ignore, "new partitions are still placed on this broker: millrace cluster drain prevents that", ""},
+	{"log.dir.failure.timeout.ms", idle, "a broker that cannot report a failed data directory within two seconds is fenced", ""},
 	{"log.flush.offset.checkpoint.interval.ms", idle, "checkpoints are written as the write-ahead log fills", ""},
 	{"log.flush.start.offset.checkpoint.interval.ms", idle, "log start offsets are in the write-ahead log", ""},
 	{"log.initial.task.delay.ms", idle, noReason, ""},

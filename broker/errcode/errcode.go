@@ -11,6 +11,7 @@ const (
 	LeaderNotAvailable                 int16 = 5
 	NotLeaderOrFollower                int16 = 6
 	RequestTimedOut                    int16 = 7
+	ReplicaNotAvailable                int16 = 9
 	MessageTooLarge                    int16 = 10
 	OffsetMetadataTooLarge             int16 = 12
 	CoordinatorLoadInProgress          int16 = 14

@@ -45,11 +45,13 @@ func (c *clustered) AwaitLease(ctx context.Context) {
 func (c *clustered) uncleanLease() bool { return c.session != nil && c.session.ValidUnclean() }
 
 // sessionStatus is the content of the next heartbeat. logWaits reports that the raft log has no space left. The node can
-// then neither learn of changes nor hand over its roles, so it asks to be fenced until there is space.
+// then neither learn of changes nor hand over its roles, so it asks to be fenced until there is space. It does
+// the same while the home directory hangs, and when offline replicas keep their roles for too long.
 func (c *clustered) sessionStatus(logWaits bool) controller.Status {
-	failed := c.dirs.Home().Failed() != nil || logWaits
+	unreported, overdue := c.o.Partitions().Unreported()
+	failed := c.dirs.Home().Failed() != nil || logWaits || overdue
 	return controller.Status{
-		Ready: !failed && c.o.Failure() == nil, Stopping: c.stopping.Load(), Failed: failed,
+		Ready: !failed && !unreported && c.o.Failure() == nil, Stopping: c.stopping.Load(), Failed: failed,
 		FlushAge: c.dirs.Home().FlushAge(), Index: c.o.Applied(),
 	}
 }

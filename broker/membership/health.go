@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
+	"millrace/engine/dirs"
 	"millrace/raft"
 	"millrace/raft/transport"
 )
@@ -21,24 +23,29 @@ const healthTimeout = time.Second
 // health is the answer to MethodHealth. A node of a version without that method counts as healthy.
 type health struct {
 	DiskFull bool `json:"disk_full,omitempty"`
-	// Retreated: the disk is full, or was so a short time ago. Other nodes hand no roles to this one.
+	// Retreated: a disk is full, or was so a short time ago. Other nodes hand no roles to this one.
 	Retreated bool `json:"retreated,omitempty"`
 	// Certificates and Authorizer are as in NodeStatus.
 	Certificates []Certificate `json:"certificates,omitempty"`
 	Authorizer   *bool         `json:"authorizer,omitempty"`
+	// Dirs is as in NodeStatus.
+	Dirs []dirs.Status `json:"dirs,omitempty"`
 	Faults
 }
 
 func (c *clustered) health() health {
 	h := c.ownHealth()
-	h.Retreated = c.retreated()
+	h.Retreated = slices.ContainsFunc(c.dirs.List(), c.retreated)
 	return h
 }
 
 // ownHealth is the part of the health that a standalone broker has too.
 func (n *node) ownHealth() health {
 	_, authorizes := n.o.Config.Authorizer()
-	return health{DiskFull: n.dirs.Home().DiskFull(), Certificates: n.o.Certificates(), Authorizer: &authorizes, Faults: n.faults()}
+	return health{
+		DiskFull: slices.ContainsFunc(n.dirs.List(), (*dirs.Dir).Full), Certificates: n.o.Certificates(), Authorizer: &authorizes,
+		Dirs: n.directories(), Faults: n.faults(),
+	}
 }
 
 func (c *clustered) serveHealth() {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/replica"
 	"millrace/engine"
 	"millrace/engine/dirs"
 	"millrace/engine/disk"
@@ -23,7 +24,10 @@ func TestHeartbeatsTellOfTheDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &clustered{node: node{dirs: dirs.Of(e), o: Options{Applied: func() uint64 { return 1 }, Failure: func() error { return nil }}}}
+	set := replica.NewSet(replica.Options{Dirs: dirs.Of(e)})
+	c := &clustered{node: node{dirs: dirs.Of(e), o: Options{
+		Applied: func() uint64 { return 1 }, Failure: func() error { return nil }, Partitions: func() *replica.Set { return set },
+	}}}
 	if s := c.sessionStatus(false); !s.Ready || s.Failed || s.FlushAge != 0 {
 		t.Fatalf("of a healthy disk: %+v", s)
 	}

@@ -106,7 +106,7 @@ func (c *clustered) passLeaderships(ctx context.Context) {
 			continue
 		}
 		others := slices.Concat(rp.ISR, rp.ELR)
-		if to := slices.IndexFunc(others, func(id int32) bool { return id != c.o.NodeID && img.Live(id) }); to >= 0 {
+		if to := slices.IndexFunc(others, func(id int32) bool { return id != c.o.NodeID && img.Serves(rp, id) }); to >= 0 {
 			cmd.Partitions = append(cmd.Partitions, raft.Election{
 				TopicID: p.TopicID, Partition: p.Index, PartitionEpoch: rp.PartitionEpoch, Leader: others[to],
 			})

@@ -175,7 +175,7 @@ func (n *node) ChooseGreatest(ctx context.Context, list []raft.Election) (all bo
 			continue
 		}
 		for _, id := range p.Replicas {
-			if img.Live(id) {
+			if img.Serves(p, id) {
 				ask[id] = append(ask[id], LogPlace{list[i].TopicID, list[i].Partition})
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/logging"
 	"millrace/broker/replica"
 	"millrace/engine/dirs"
 	"millrace/engine/disk"
@@ -93,13 +94,16 @@ type Options struct {
 	// ProposeItems is Propose for a command about several things, each of which has a result of its own.
 	ProposeItems func(context.Context, raft.Command) ([]raft.ItemResult, error)
 
+	Now func() time.Time
+	// Go runs f on a goroutine until the broker shuts down, which cancels its context.
+	Go func(f func(context.Context))
+
 	// The options below are for a node of a cluster.
 
 	File       *config.Broker // the settings of the configuration file and the command line
 	ClientHost string         // the first host that clients connect to
-	Now        func() time.Time
-	Elapsed    func() int64 // nanoseconds since the start of the broker
-	Failure    func() error // why the broker's service has ended, or nil
+	Elapsed    func() int64   // nanoseconds since the start of the broker
+	Failure    func() error   // why the broker's service has ended, or nil
 	// AwaitApplied waits until Applied returns index or more.
 	AwaitApplied func(ctx context.Context, index uint64) error
 	// CheckPorts returns an error if the listeners for clients cannot be opened.
@@ -115,8 +119,6 @@ type Options struct {
 	Protocols map[string]string
 	// Clients counts the open connections of clients.
 	Clients func() int
-	// Go runs f on a goroutine until the broker shuts down, which cancels its context.
-	Go func(f func(context.Context))
 }
 
 // New returns the Member of a broker.
@@ -135,6 +137,8 @@ type node struct {
 	meta *raft.Node
 
 	unclean atomic.Int64 // elections that made this broker a leader, possibly without acknowledged records
+
+	reportLines logging.Limiter // about reports of offline replicas that must be repeated
 }
 
 // metadataDir returns the folder of the metadata, which has the users' credentials. Older versions let every user of

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"syscall"
 
-	"millrace/engine"
+	"millrace/broker/replica"
 	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/raft"
@@ -101,6 +101,18 @@ func (r *Registration) powerLost(img *raft.Image, id int32, directory raft.UUID,
 	}
 }
 
+// stop returns how the last process ended.
+func (r *Registration) stop(img *raft.Image, id int32, directory raft.UUID, boot string) dirs.Stop {
+	switch known := img.Broker(id); {
+	case r.powerLost(img, id, directory, boot):
+		return dirs.PowerLost
+	case r != nil && r.CleanStop && known != nil && known.Epoch == r.BrokerEpoch:
+		return dirs.CleanStop
+	default:
+		return dirs.Killed
+	}
+}
+
 // namedMax bounds the partitions that a registration names after a power cut, because a command has a maximum size. With more
 // of them the current settings of the topics decide.
 const namedMax = 40_000
@@ -124,19 +136,12 @@ func (c *clustered) Register(ctx context.Context, advertised []raft.Listener) (i
 		Addr: c.addr, Listeners: advertised,
 		RelaxedByDefault: c.o.Config.Topic(nil).FlushMessages > 1,
 	}
-	found := c.dirs.Home().Recovery()
-	var unflushed []*engine.Log
-	if last.powerLost(c.meta.Image(), c.o.NodeID, c.directory, c.boot) {
+	stop := last.stop(c.meta.Image(), c.o.NodeID, c.directory, c.boot)
+	if stop == dirs.PowerLost {
 		c.log.Warn("the machine restarted without a graceful shutdown: this broker leaves the ISRs of topics with flush.messages above 1")
-		if found.UnflushedKnown && len(found.Unflushed) <= namedMax {
-			unflushed = found.Unflushed
-		} else {
-			cmd.PowerLost = true
-		}
 	}
-	cmd.Damaged = incomplete(found.Quarantined, slices.Concat(unflushed, found.Repaired))
-	if len(found.Damage)+len(found.Unknown) > 0 || found.SinceRepair {
-		cmd.Damaged = append(cmd.Damaged, missing(c.meta.Image(), c.o.NodeID, c.dirs)...)
+	if err := NameLosses(&cmd, c.meta.Image(), c.dirs, stop); err != nil {
+		return 0, err
 	}
 	if last == nil {
 		if err := (Registration{BrokerEpoch: noRegistration, BootID: c.boot}).Write(fsys, c.o.DataDir); err != nil {
@@ -168,20 +173,21 @@ func (c *clustered) Register(ctx context.Context, advertised []raft.Listener) (i
 	return res.Value, nil
 }
 
-// incomplete returns the partitions that may lack acknowledged records, by topic.
-func incomplete(damaged []engine.QuarantinedLog, unflushed []*engine.Log) []raft.TopicPartitions {
-	byTopic := map[raft.UUID][]int32{}
-	for _, q := range damaged {
-		byTopic[raft.UUID(q.TopicID)] = append(byTopic[raft.UUID(q.TopicID)], q.Partition)
+// NameLosses adds to a registration the replicas that may lack acknowledged records.
+func NameLosses(cmd *raft.RegisterBrokerV2, img *raft.Image, d *dirs.Dirs, last dirs.Stop) error {
+	losses, err := d.Losses(last)
+	if err != nil {
+		return err
 	}
-	for _, l := range unflushed {
-		byTopic[l.TopicID()] = append(byTopic[l.TopicID()], l.Partition())
+	lost := losses.Damaged
+	if cmd.PowerLost = losses.UnflushedUnknown || len(losses.Unflushed) > namedMax; !cmd.PowerLost {
+		lost = append(lost, losses.Unflushed...)
 	}
-	var out []raft.TopicPartitions
-	for id, partitions := range byTopic {
-		out = append(out, raft.TopicPartitions{TopicID: id, Partitions: partitions})
+	slices.SortFunc(lost, dirs.Key.Compare)
+	if cmd.Damaged = replica.ByTopic(lost); losses.Unknown {
+		cmd.Damaged = append(cmd.Damaged, missing(img, cmd.ID, d)...)
 	}
-	return out
+	return nil
 }
 
 // missing returns the partitions that have this broker in their ISR or ELR although it has no log of them. Damage may have
@@ -191,7 +197,7 @@ func missing(img *raft.Image, id int32, d *dirs.Dirs) []raft.TopicPartitions {
 	for _, t := range img.SortedTopics() {
 		lost := raft.TopicPartitions{TopicID: t.ID}
 		for i, p := range t.Partitions.All() {
-			if (slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)) && d.Log(t.ID, int32(i)) == nil {
+			if (slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)) && !d.Has(dirs.Key{Topic: t.ID, Partition: int32(i)}) {
 				lost.Partitions = append(lost.Partitions, int32(i))
 			}
 		}
@@ -203,7 +209,7 @@ func missing(img *raft.Image, id int32, d *dirs.Dirs) []raft.TopicPartitions {
 }
 
 // NoteCleanStop changes nothing if this process never registered, because the note of the last one still holds, or if the
-// engine has failed.
+// home directory has failed.
 func (c *clustered) NoteCleanStop() error {
 	if c.session == nil || c.dirs.Home().Failed() != nil {
 		return nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/engine/dirs"
 	"millrace/raft"
 )
 
@@ -33,19 +34,20 @@ func (c *clustered) watchRejoin() {
 	})
 }
 
-// countRejoining updates and returns the result of Rejoining. A broker with a full disk waits for nothing: its replicas
-// cannot catch up, and operators must reach it to delete records.
-func (c *clustered) countRejoining() (n int) {
-	if !c.dirs.Home().DiskFull() {
-		n = rejoining(c.meta.Image(), c.o.NodeID, c.outOfService)
-	}
+// countRejoining updates and returns the result of Rejoining.
+func (c *clustered) countRejoining() int {
+	n := rejoining(c.meta.Image(), c.o.NodeID, c.outOfService)
 	c.rejoining.Store(int64(n))
 	return n
 }
 
-// outOfService reports whether this broker's replica of a partition is quarantined or stopped.
+// outOfService reports whether this broker's replica of a partition is quarantined, stopped or offline, or lies on
+// a full disk. There it cannot catch up, and operators must reach the broker to delete records.
 func (c *clustered) outOfService(topic raft.UUID, partition int32) bool {
-	l := c.dirs.Log(topic, partition)
+	l, dir := c.dirs.Log(topic, partition), c.dirs.Where(dirs.Key{Topic: topic, Partition: partition})
+	if dir != nil && (l == nil || dir.Full()) {
+		return true
+	}
 	return l != nil && l.Quarantined() != "" || c.stopped(LogPlace{Topic: topic, Partition: partition})
 }
 

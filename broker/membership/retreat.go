@@ -5,14 +5,16 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"millrace/broker/replication"
+	"millrace/engine/dirs"
 	"millrace/raft"
 )
 
-// A broker whose disk is full retreats: it gives up every role that a node with room can take, and keeps the others. It is
+// A broker whose disk is full retreats: it gives up every role on that disk that a node with room can take. It is
 // not fenced, so it still serves reads of the partitions that it keeps. It does all of this itself, with commands and
 // messages that every version of the other nodes understands:
 //
@@ -28,38 +30,55 @@ const (
 
 // retreat is the state of a broker's retreat.
 type retreat struct {
-	// active is set from when watchDisk sees a full disk until the end of the hold-down.
-	active atomic.Bool
+	// active has each *dirs.Dir from when watchDisks sees it full until the end of its hold-down.
+	active sync.Map
 	// others has the other brokers whose last answer said that they have retreated. The map is immutable.
 	others atomic.Pointer[map[int32]bool]
-	// transferred is the time of the last transfer of the metadata's leadership. Only watchDisk uses it.
+	// transferred is the time of the last transfer of the metadata's leadership. Only watchDisks uses it.
 	transferred time.Time
 }
 
-// retreated reports whether this broker's disk is full, or has not had room for long enough since.
-func (c *clustered) retreated() bool { return c.dirs.Home().DiskFull() || c.retreat.active.Load() }
+// retreated reports whether a directory is full, or has not had room for long enough since.
+func (c *clustered) retreated(dir *dirs.Dir) bool {
+	_, active := c.retreat.active.Load(dir)
+	return active || dir.Full()
+}
 
-// watchDisk retreats while the disk is full, until ctx ends.
-func (c *clustered) watchDisk(ctx context.Context) {
-	var hold holdDown
+// watchDisks retreats from each directory while it is full, until ctx ends.
+func (c *clustered) watchDisks(ctx context.Context) {
+	holds := make([]holdDown, len(c.dirs.List()))
 	for pause(ctx, retreatInterval) == nil {
-		full := c.dirs.Home().DiskFull()
-		active := hold.update(c.o.Now(), full)
-		switch was := c.retreat.active.Swap(active); {
-		case active && !was:
-			c.log.Warn("the disk is full: this broker hands over its leaderships and leaves the ISRs wherever other replicas have free space; it rejoins automatically when space is freed")
-		case was && !active:
-			c.log.Info("the disk has free space again: this broker catches up and rejoins its ISRs")
-			c.retreat.others.Store(nil)
+		var full []*dirs.Dir
+		for i, dir := range c.dirs.List() {
+			if c.updateRetreat(dir, &holds[i]) {
+				full = append(full, dir)
+			}
 		}
-		if !active {
+		if !slices.ContainsFunc(holds, func(h holdDown) bool { return h.active }) {
+			c.retreat.others.Store(nil)
 			continue
 		}
 		roomy := c.findRoom(ctx)
-		if full && c.LeaseValid() { // without a lease there is no quorum that could accept the commands
-			c.giveUpRoles(ctx, roomy)
+		for _, dir := range full {
+			if c.LeaseValid() { // without a lease there is no quorum that could accept the commands
+				c.giveUpRoles(ctx, dir, roomy)
+			}
 		}
 	}
+}
+
+// updateRetreat begins or ends the retreat from a directory, and reports whether it is full now.
+func (c *clustered) updateRetreat(dir *dirs.Dir, hold *holdDown) (full bool) {
+	full, was := dir.Full(), hold.active
+	switch active := hold.update(c.o.Now(), full); {
+	case active && !was:
+		c.retreat.active.Store(dir, true)
+		c.log.Warn("the disk is full: this broker hands over its leaderships and leaves the ISRs wherever other replicas have free space; it rejoins automatically when space is freed", "dir", dir.Path())
+	case was && !active:
+		c.retreat.active.Delete(dir)
+		c.log.Info("the disk has free space again: this broker catches up and rejoins its ISRs", "dir", dir.Path())
+	}
+	return full
 }
 
 // findRoom asks the other live brokers for their disks, and returns those that have just answered that they have room.
@@ -82,14 +101,17 @@ func (c *clustered) retreatedOthers() map[int32]bool {
 	return nil
 }
 
-// giveUpRoles hands this broker's roles to the brokers in roomy. The next call repeats what has failed.
-func (c *clustered) giveUpRoles(ctx context.Context, roomy map[int32]bool) {
+// giveUpRoles hands the roles of the replicas in a directory to the brokers in roomy. The next call repeats what has failed.
+func (c *clustered) giveUpRoles(ctx context.Context, dir *dirs.Dir, roomy map[int32]bool) {
+	elsewhere := func(topic raft.UUID, partition int32) bool {
+		return c.dirs.Where(dirs.Key{Topic: topic, Partition: partition}) != dir
+	}
 	plan := func() retreatPlan {
-		return retreatPlan{img: c.meta.Image(), self: c.o.NodeID, full: true, hasRoom: func(id int32) bool { return roomy[id] }}
+		return retreatPlan{img: c.meta.Image(), self: c.o.NodeID, full: true, hasRoom: func(id int32) bool { return roomy[id] }, elsewhere: elsewhere}
 	}
 	// The broker leaves the ISRs after each command of elections, before the controller can return those leaderships.
 	left, handed := c.leaveISRs(ctx, plan()), 0
-	for c.dirs.Home().DiskFull() {
+	for dir.Full() {
 		elections := plan().elections()
 		if len(elections.Partitions) == 0 {
 			break
@@ -102,9 +124,11 @@ func (c *clustered) giveUpRoles(ctx context.Context, roomy map[int32]bool) {
 		left += c.leaveISRs(ctx, plan())
 	}
 	if left+handed > 0 {
-		c.log.Warn("partitions handed over because the disk is full", "leaderships", handed, "isrs_left", left)
+		c.log.Warn("partitions handed over because the disk is full", "dir", dir.Path(), "leaderships", handed, "isrs_left", left)
 	}
-	c.transferMetadata(roomy)
+	if dir.IsHome() {
+		c.transferMetadata(roomy)
+	}
 }
 
 // leaveISRs removes this broker from the ISRs of the partitions that it follows and that can do without it, and returns
@@ -153,14 +177,15 @@ func (c *clustered) transferMetadata(roomy map[int32]bool) {
 //
 // A stream whose leader has deleted records that this replica still has is accepted, because the deletion makes room.
 func (c *clustered) refuseStream(key replication.Key, leaderLogStart int64) error {
-	if !c.retreated() {
+	dir := c.dirs.Where(dirs.Key{Topic: key.Topic, Partition: key.Partition})
+	if dir == nil || !c.retreated(dir) {
 		return nil
 	}
 	if l := c.dirs.Log(key.Topic, key.Partition); l != nil && l.LogStartOffset() < leaderLogStart {
 		return nil
 	}
 	others := c.retreatedOthers()
-	plan := retreatPlan{img: c.meta.Image(), self: c.o.NodeID, full: c.dirs.Home().DiskFull(), hasRoom: func(id int32) bool { return !others[id] }}
+	plan := retreatPlan{img: c.meta.Image(), self: c.o.NodeID, full: dir.Full(), hasRoom: func(id int32) bool { return !others[id] }}
 	if t := plan.img.TopicByID(key.Topic); t.Partition(key.Partition) == nil || !plan.staysOut(t, t.Partition(key.Partition)) {
 		return nil
 	}

@@ -14,6 +14,8 @@ type retreatPlan struct {
 	self    int32
 	full    bool             // the disk is full now; false during the hold-down
 	hasRoom func(int32) bool // of another broker
+	// elsewhere reports whether a replica lies on another disk than the full one; nil: none does.
+	elsewhere func(topic raft.UUID, partition int32) bool
 }
 
 // retreatItemsMax bounds the partitions in one command.
@@ -43,12 +45,17 @@ func (r retreatPlan) staysOut(t *raft.Topic, p *raft.Partition) bool {
 	return needed <= 0
 }
 
+// givesUp is staysOut for the replicas on the full disk, and false for the others.
+func (r retreatPlan) givesUp(t *raft.Topic, index int, p *raft.Partition) bool {
+	return r.staysOut(t, p) && (r.elsewhere == nil || !r.elsewhere(t.ID, int32(index)))
+}
+
 // elections returns the next command that elects other leaders for this broker's partitions.
 func (r retreatPlan) elections() raft.ElectLeaders {
 	cmd := raft.ElectLeaders{ControllerEpoch: r.img.Controller.Epoch}
 	r.img.EachTopic(func(t *raft.Topic) bool {
 		for i, p := range t.Partitions.All() {
-			if p.Leader != r.self || !r.staysOut(t, p) {
+			if p.Leader != r.self || !r.givesUp(t, i, p) {
 				continue
 			}
 			to := slices.IndexFunc(p.Replicas, func(id int32) bool { return slices.Contains(p.ISR, id) && r.takesOver(id) })
@@ -68,7 +75,7 @@ func (r retreatPlan) departures() (commands []raft.AlterPartitionsV2) {
 	byLeader := map[int32][]raft.ISRChangeV2{}
 	r.img.EachTopic(func(t *raft.Topic) bool {
 		for i, p := range t.Partitions.All() {
-			if p.Leader == r.self || p.Leader == raft.NoLeader || !slices.Contains(p.ISR, r.self) || !r.staysOut(t, p) {
+			if p.Leader == r.self || p.Leader == raft.NoLeader || !slices.Contains(p.ISR, r.self) || !r.givesUp(t, i, p) {
 				continue
 			}
 			change := raft.ISRChange{TopicID: t.ID, Partition: int32(i), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}

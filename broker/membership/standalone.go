@@ -36,10 +36,7 @@ func (s *standalone) Open(ctx context.Context, d *dirs.Dirs) (err error) {
 	if err := s.form(ctx); err != nil {
 		return err
 	}
-	if err := d.Home().SetClusterID(s.meta.Image().ClusterID); err != nil {
-		return fmt.Errorf("data directory %s: %w", s.o.DataDir, err)
-	}
-	return nil
+	return d.SetClusterID(s.meta.Image().ClusterID)
 }
 
 // form creates the cluster if there is none.
@@ -70,6 +67,12 @@ func (s *standalone) Register(ctx context.Context, advertised []raft.Listener) (
 	return res.Value, err
 }
 
+// Enter implements Member.
+func (s *standalone) Enter(ctx context.Context) error {
+	s.keepDirectories(ctx)
+	return nil
+}
+
 // ErrAlone is the answer to operators' calls about the nodes of a cluster.
 var ErrAlone = errors.New("this broker runs alone (standalone): it belongs to no cluster")
 
@@ -92,7 +95,6 @@ func (s *standalone) ReplicationFactor(int) int             { return 1 }
 // There is no other node to replicate to, to wait for or to leave.
 
 func (s *standalone) ReplicaOptions(*replica.Options) {}
-func (s *standalone) Enter(context.Context) error     { return nil }
 func (s *standalone) Rejoining() int                  { return 0 }
 func (s *standalone) ImageApplied()                   {}
 func (s *standalone) Flush()                          {}

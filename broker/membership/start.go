@@ -50,8 +50,8 @@ func (c *clustered) Open(ctx context.Context, d *dirs.Dirs) error {
 	if err := c.untilAnswered(ctx, func() error { return explain(c.meta.Form(ctx)) }); err != nil {
 		return fmt.Errorf("form the cluster: %w", err)
 	}
-	if err := c.dirs.Home().SetClusterID(c.meta.Image().ClusterID); err != nil {
-		return fmt.Errorf("data directory %s: %w", c.o.DataDir, err)
+	if err := c.dirs.SetClusterID(c.meta.Image().ClusterID); err != nil {
+		return err
 	}
 	return c.proposeSettings(ctx)
 }
@@ -141,11 +141,12 @@ func (c *clustered) untilAnswered(ctx context.Context, f func() error) error {
 func (c *clustered) Enter(ctx context.Context) error {
 	c.o.Go(c.keepISR)
 	c.o.Go(c.runHousekeeping)
+	c.keepDirectories(ctx)
 	c.session = controller.NewSession(c.meta, controller.SessionOptions{
 		BrokerID: c.o.NodeID, BrokerEpoch: c.brokerEpoch, Local: c.controller, Logger: c.log,
 		Status: func() controller.Status { return c.sessionStatus(c.meta.Stats().Waiting) },
 	})
-	c.o.Go(c.watchDisk)
+	c.o.Go(c.watchDisks)
 	done := c.waitingFor("the controller to unfence this broker")
 	defer done()
 	for img := c.meta.Image(); ; {

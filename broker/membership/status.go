@@ -1,6 +1,10 @@
 package membership
 
-import "time"
+import (
+	"time"
+
+	"millrace/engine/dirs"
+)
 
 // ClusterStatus is the state of the cluster as one broker knows it after it has asked the other nodes.
 type ClusterStatus struct {
@@ -41,6 +45,8 @@ type NodeStatus struct {
 	Open []string `json:"open,omitempty"`
 	// DiskFull: the node refuses records for lack of space, and has handed over what other nodes can take.
 	DiskFull bool `json:"disk_full,omitempty"`
+	// Dirs are its data directories, if it has several.
+	Dirs []dirs.Status `json:"dirs,omitempty"`
 	// Certificates are those of its listeners and its cluster port.
 	Certificates []Certificate `json:"certificates,omitempty"`
 	// Authorizer says whether it checks ACLs; nil if it has not told.

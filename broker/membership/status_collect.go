@@ -101,7 +101,7 @@ func (o *Operator) addHealth(ctx context.Context, nodes map[int32]*NodeStatus) {
 	for id, h := range o.askHealth(ctx, reachable) {
 		n := nodes[id]
 		n.DiskFull, n.Certificates, n.Authorizer = h.DiskFull, h.Certificates, h.Authorizer
-		n.Faults = h.Faults
+		n.Dirs, n.Faults = h.Dirs, h.Faults
 	}
 }
 

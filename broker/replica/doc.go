@@ -37,14 +37,17 @@
 // A follower that has missed the removal of tombstones or transaction markers begins again with an empty log
 // (deletions.go).
 //
+// A replica whose data directory fails, hangs or is missing is offline: it serves nothing, and Set.Report takes its roles
+// away in the metadata (set_offline.go).
+//
 // # Threads
 //
 // All methods are safe for concurrent use. Progress runs on the driver thread of the log's shard, Acknowledged on
 // that of the stream. Both call waiters, which must not block and must not call the partition's waiting methods.
-// Apply, Follow, CutTo and Housekeep block on the device.
+// Apply, Follow, CutTo, Housekeep, Tend and StepMoves block on the device.
 //
-// The package has no clock and no goroutine: the time comes from Options.Now, and the broker calls ISRChanges and
-// Expire.
+// The package has no clock and no goroutine: the time comes from Options.Now, and the broker calls ISRChanges,
+// Expire and Tend.
 //
 // Lock order: Set.applying, Partition.transitionMu, Set.mu, Partition.mu, then the engine's locks. No blocking call of the
 // engine may be made under Partition.mu.

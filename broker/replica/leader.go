@@ -48,7 +48,8 @@ type leading struct {
 type followerProgress struct {
 	id          int32
 	brokerEpoch int64  // from the newest image; -1 if the broker is not registered
-	live        bool   // neither fenced nor shutting down
+	live        bool   // neither fenced, nor shutting down, nor offline
+	offline     bool   // its data directory is out of service, so it gets no stream
 	generation  uint64 // StreamID.Generation of the newest stream; 0 if there is none
 	agreed      bool   // the handshake of this generation is complete
 	agreedAt    int64  // end of the follower's log at the last complete handshake
@@ -155,7 +156,9 @@ func (p *Partition) refresh(img *raft.Image, t *raft.Topic, rp *raft.Partition, 
 	var others []int32
 	if changed {
 		for i := range l.followers {
-			others = append(others, l.followers[i].id)
+			if !l.followers[i].offline {
+				others = append(others, l.followers[i].id)
+			}
 		}
 	}
 	p.settleAndUnlock(false)
@@ -186,14 +189,14 @@ func (p *Partition) refreshFollowers(img *raft.Image, rp *raft.Partition, now ti
 			changed = true
 		}
 		b := img.Broker(id)
-		live := b != nil && !b.Fenced && !b.ShuttingDown
+		live, offline := img.Serves(rp, id), slices.Contains(rp.Offline, id)
 		if b != nil && b.Epoch != r.brokerEpoch {
 			// Another process has registered, perhaps with another log, so earlier acknowledgements do not count.
 			r = newFollowerProgress(id, b.Epoch, p.log.AppendedEnd(), now)
 			changed = true
 		}
-		changed = changed || live != r.live
-		r.live = live
+		changed = changed || live != r.live || offline != r.offline
+		r.live, r.offline = live, offline
 		next = append(next, r)
 	}
 	changed = changed || len(next) != len(old)

@@ -115,7 +115,8 @@ func (s *Set) Housekeep() error {
 	s.startsMu.Unlock()
 	var errs []error
 	for _, p := range due {
-		if err := p.applyLeaderLogStart(); err != nil && !errors.Is(err, engine.ErrDropped) {
+		err := s.dirs.DirOf(p.log).Do(p.applyLeaderLogStart)
+		if err != nil && !errors.Is(err, engine.ErrDropped) && !errors.Is(err, ErrOffline) {
 			errs = append(errs, fmt.Errorf("%s-%d: %w", p.Topic, p.Index, err))
 		}
 	}

@@ -13,6 +13,13 @@ type Records struct {
 // r.UpTo must not be above the high watermark, or above the last stable offset if committedOnly is set.
 func (p *Partition) Read(r engine.ReadRequest, committedOnly bool, dst []engine.Span) ([]engine.Span, Records, error) {
 	log := p.Log()
+	if r.MayBlock {
+		dir := p.set.dirs.DirOf(log)
+		if err := dir.BeginRead(); err != nil {
+			return dst, Records{ReadInfo: engine.ReadInfo{NextOffset: r.Offset}}, err
+		}
+		defer dir.EndRead()
+	}
 	spans, info, err := log.Read(r, dst)
 	found := Records{ReadInfo: info}
 	if err == nil && committedOnly && info.Bytes > 0 {

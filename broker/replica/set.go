@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"sync"
@@ -146,7 +147,9 @@ type Set struct {
 	lastLook    time.Time // time of the last ISRChanges
 	shrinks     atomic.Int64
 	expands     atomic.Int64
-	unhealthy   atomic.Int64 // number of partitions that were ever in Unhealthy
+	unhealthy   atomic.Int64              // number of partitions that were ever in Unhealthy
+	offline     atomic.Int64              // number of replicas in outages.offline
+	unreported  atomic.Pointer[time.Time] // see Unreported
 
 	startsPoke chan struct{}
 	startsMu   sync.Mutex   // last in the lock order
@@ -156,9 +159,10 @@ type Set struct {
 	mu     sync.RWMutex // guards sorted, and changes of topics
 	sorted []*Topic     // by name; nil if it must be computed again
 
-	applying sync.Mutex    // held by Apply; guards last and stray
-	last     *raft.Image   // image of the last Apply
-	stray    []*engine.Log // see Stray
+	applying sync.Mutex  // held by Apply; guards the fields below
+	last     *raft.Image // image of the last Apply
+	stray    []dirs.Key  // see Stray
+	outages  outages
 }
 
 // NewSet returns an empty set; Apply fills it.
@@ -167,6 +171,7 @@ func NewSet(o Options) *Set {
 	return &Set{
 		dirs: o.Dirs, nodeID: o.NodeID, settings: o.Settings, now: o.Now, onLead: o.OnLead, onResign: o.OnResign, between: o.Between,
 		replicator: o.Replicator, leaseValid: o.Lease, uncleanLease: o.UncleanLease, lag: o.Lag, stopped: o.Stopped, isrPoke: make(chan struct{}, 1), startsPoke: make(chan struct{}, 1),
+		outages: outages{offline: map[dirs.Key]*Partition{}, marked: map[dirs.Key]bool{}, spent: map[dirs.Key]int32{}},
 	}
 }
 
@@ -211,9 +216,9 @@ func (s *Set) Topics() []*Topic {
 	return all
 }
 
-// Stray returns the logs on disk that the metadata does not have. They are kept offline until an operator removes
+// Stray returns the partitions with a log on disk that the metadata does not have. They are kept offline until an operator removes
 // them.
-func (s *Set) Stray() []*engine.Log {
+func (s *Set) Stray() []dirs.Key {
 	s.applying.Lock()
 	defer s.applying.Unlock()
 	return s.stray
@@ -225,6 +230,7 @@ func (s *Set) Stray() []*engine.Log {
 func (s *Set) Apply(img *raft.Image) error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
+	defer s.noteOffline()
 	old := s.last
 	first := old == nil
 	if first {
@@ -251,7 +257,7 @@ func (s *Set) Apply(img *raft.Image) error {
 		if c.New == nil {
 			continue
 		}
-		if err := s.update(img, c); err != nil {
+		if err := s.update(img, c.New, c.Partitions()); err != nil {
 			return err
 		}
 	}
@@ -275,7 +281,7 @@ func (s *Set) create(img *raft.Image, changes []raft.TopicChange) error {
 	var create []engine.LogSpec
 	for _, c := range changes {
 		for i, p := range c.Partitions() {
-			if s.hasReplica(p) && s.dirs.Log(c.New.ID, int32(i)) == nil {
+			if s.hasReplica(p) && !s.dirs.Has(dirs.Key{Topic: c.New.ID, Partition: int32(i)}) {
 				create = append(create, engine.LogSpec{
 					TopicID: c.New.ID, Topic: c.New.Name, Partition: int32(i), Config: s.settings(img, c.New.Name).Engine,
 				})
@@ -307,7 +313,7 @@ func (s *Set) hasReplica(p *raft.Partition) bool { return slices.Contains(p.Repl
 
 // drop removes the partitions of deleted topics.
 func (s *Set) drop(changes []raft.TopicChange) error {
-	var gone []*Partition
+	var gone removals
 	for _, c := range changes {
 		if c.New != nil {
 			continue
@@ -320,35 +326,47 @@ func (s *Set) drop(changes []raft.TopicChange) error {
 		s.sorted = nil
 		s.topics.remove(t)
 		s.mu.Unlock()
-		for _, p := range t.Partitions() {
-			if p != nil {
-				gone = append(gone, p)
-			}
+		for i, p := range t.Partitions() {
+			s.addRemoval(&gone, t, int32(i), p)
 		}
 	}
 	return s.remove(gone, ErrPartitionGone)
 }
 
+// removals are replicas that the broker no longer has.
+type removals struct {
+	partitions []*Partition
+	logs       []dirs.Key // of those, and of offline replicas without a Partition
+}
+
+// addRemoval adds a partition of a topic, if this broker has a replica of it. p may be nil.
+func (s *Set) addRemoval(r *removals, t *Topic, index int32, p *Partition) {
+	if p != nil {
+		r.partitions = append(r.partitions, p)
+	}
+	if k := (dirs.Key{Topic: t.ID, Partition: index}); s.outages.forget(k) || p != nil {
+		r.logs = append(r.logs, k)
+	}
+}
+
 // remove stops partitions, answers their waiting requests with why, and drops their logs.
-func (s *Set) remove(gone []*Partition, why error) error {
-	var logs []*engine.Log
-	for _, p := range gone {
+func (s *Set) remove(gone removals, why error) error {
+	for _, p := range gone.partitions {
 		p.resign(why, true)
 		s.onResign(p)
-		logs = append(logs, p.log)
 	}
-	if len(logs) == 0 {
+	if len(gone.logs) == 0 {
 		return nil
 	}
-	if err := s.dirs.DropLogs(logs); err != nil {
-		return fmt.Errorf("drop %d logs: %w", len(logs), err)
+	if err := s.dirs.DropLogs(gone.logs); err != nil {
+		return fmt.Errorf("drop %d logs: %w", len(gone.logs), err)
 	}
 	return nil
 }
 
-// update applies the changes of one topic's partitions and their roles.
-func (s *Set) update(img *raft.Image, c raft.TopicChange) error {
-	rt, t := c.New, s.TopicByID(c.New.ID)
+// update applies the changed partitions of one topic, and their roles.
+func (s *Set) update(img *raft.Image, rt *raft.Topic, changed iter.Seq2[int, *raft.Partition]) error {
+	t := s.TopicByID(rt.ID)
 	known := t != nil
 	if !known {
 		t = &Topic{Name: rt.Name, ID: rt.ID, Internal: rt.Internal}
@@ -356,27 +374,28 @@ func (s *Set) update(img *raft.Image, c raft.TopicChange) error {
 		t.parts.Store(&[]*Partition{})
 	}
 	parts := t.Partitions()
-	if s.moves(t, c) {
+	if s.moves(t, rt, changed) {
 		parts = make([]*Partition, rt.Partitions.Len())
 		copy(parts, t.Partitions())
 	}
-	var leads, resigned, gone []*Partition
-	for i, rp := range c.Partitions() {
-		p := parts[i]
+	var leads, resigned []*Partition
+	var gone removals
+	for i, rp := range changed {
 		if !s.hasReplica(rp) {
-			if p != nil {
-				gone, parts[i] = append(gone, p), nil
+			if s.addRemoval(&gone, t, int32(i), parts[i]); parts[i] != nil {
+				parts[i] = nil
 			}
 			continue
 		}
+		p := s.replicaOf(t, parts, int32(i), rp)
 		if p == nil {
-			var err error
-			if p, err = s.openPartition(t, int32(i)); err != nil {
-				return err
-			}
-			parts[i] = p
+			continue
 		}
 		began, ended, err := s.applyRole(p, rp)
+		if errors.Is(err, ErrOffline) {
+			s.suspend(p, ErrOffline)
+			continue
+		}
 		if err != nil {
 			return fmt.Errorf("%s-%d: begin leader epoch %d: %w", rt.Name, i, rp.LeaderEpoch, err)
 		}
@@ -399,7 +418,7 @@ func (s *Set) update(img *raft.Image, c raft.TopicChange) error {
 	}
 	s.between()
 	now := s.now()
-	for i, rp := range c.Partitions() {
+	for i, rp := range changed {
 		if p := parts[i]; p != nil {
 			p.refresh(img, rt, rp, now)
 		}
@@ -415,11 +434,11 @@ func (s *Set) update(img *raft.Image, c raft.TopicChange) error {
 
 // moves reports whether a change adds partitions to a topic, or moves replicas to or from this broker. Other changes
 // keep the slice of partitions.
-func (s *Set) moves(t *Topic, c raft.TopicChange) bool {
-	if len(t.Partitions()) != c.New.Partitions.Len() {
+func (s *Set) moves(t *Topic, rt *raft.Topic, changed iter.Seq2[int, *raft.Partition]) bool {
+	if len(t.Partitions()) != rt.Partitions.Len() {
 		return true
 	}
-	for i, rp := range c.Partitions() {
+	for i, rp := range changed {
 		if s.hasReplica(rp) != (t.Partition(int32(i)) != nil) {
 			return true
 		}
@@ -427,22 +446,36 @@ func (s *Set) moves(t *Topic, c raft.TopicChange) bool {
 	return false
 }
 
-// openPartition returns the partition for an existing log.
-func (s *Set) openPartition(t *Topic, index int32) (*Partition, error) {
+// replicaOf returns the Partition of a replica of this broker, and adds it to parts if it is new. It returns nil for a new
+// one that is offline.
+func (s *Set) replicaOf(t *Topic, parts []*Partition, index int32, rp *raft.Partition) *Partition {
+	k := dirs.Key{Topic: t.ID, Partition: index}
+	s.outages.see(k, rp, s.nodeID)
+	if parts[index] != nil {
+		return parts[index]
+	}
 	log := s.dirs.Log(t.ID, index)
 	if log == nil {
-		return nil, fmt.Errorf("%s-%d: the log could not be found after it was created", t.Name, index)
+		s.outages.offline[k] = nil
+		return nil
 	}
+	delete(s.outages.offline, k)
+	parts[index] = s.openPartition(t, index, log)
+	return parts[index]
+}
+
+// openPartition returns the partition for a log.
+func (s *Set) openPartition(t *Topic, index int32, log *engine.Log) *Partition {
 	p := &Partition{Topic: t.Name, TopicID: t.ID, Index: index, set: s, log: log, epoch: NoEpoch}
 	// The recorded high watermark is a lower bound; the leader or the followers will report a newer one.
 	hw := min(max(log.HighWatermarkHint(), log.LogStartOffset()), log.AppendedEnd())
 	p.hw.Store(hw)
 	log.SetHighWatermarkHint(hw) // also 0, because compaction treats all records of a log without a hint as committed
 	log.SetConfig(t.Settings().Engine)
-	log.SetObserver(p)
 	p.stable = p.LastStableOffset()
-	p.stale = isStale(log, s.dirs.Home().Recovery().Away)
-	return p, nil
+	p.stale = isStale(log, log.Engine().Recovery().Away)
+	log.SetObserver(p)
+	return p
 }
 
 // applyRole gives the partition the role that an image has for this broker.
@@ -457,13 +490,12 @@ func (s *Set) applyRole(p *Partition, rp *raft.Partition) (began, ended bool, er
 	if left {
 		p.WakeWatchers() // consumers must read from the leader now
 	}
-	switch {
-	case failed != nil:
+	switch _, spent := s.outages.spent[p.key()]; {
+	case failed != nil, spent:
 	case rp.Leader == s.nodeID && (!leads || rp.LeaderEpoch > epoch):
-		return true, leads, p.begin(rp.LeaderEpoch)
+		return true, leads, s.dirs.DirOf(p.log).Do(func() error { return p.begin(rp.LeaderEpoch) })
 	case rp.Leader != s.nodeID:
-		p.follow(rp.Leader, rp.LeaderEpoch)
-		return false, leads, nil
+		return false, leads, s.dirs.DirOf(p.log).Do(func() error { p.follow(rp.Leader, rp.LeaderEpoch); return nil })
 	}
 	return false, false, nil
 }
@@ -499,7 +531,7 @@ func (s *Set) Unhealthy() (list []*Partition) {
 		return nil
 	}
 	s.eachPartition(func(p *Partition) bool {
-		if p.Stopped() || p.log.Quarantined() != "" {
+		if p.stoppedByDamage() || p.log.Quarantined() != "" {
 			list = append(list, p)
 		}
 		return true
@@ -507,8 +539,7 @@ func (s *Set) Unhealthy() (list []*Partition) {
 	return list
 }
 
-// Stopped reports whether the partition was stopped. It then accepts and serves nothing until the broker starts
-// again.
+// Stopped reports whether the partition was stopped or suspended. It then accepts and serves nothing.
 func (p *Partition) Stopped() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -530,7 +561,7 @@ func (s *Set) Stats() Stats {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		st.Replicas++
-		if p.failed != nil {
+		if errors.Is(p.failed, ErrStopped) {
 			st.Stopped++
 		}
 		if p.role != leader {
@@ -579,17 +610,17 @@ func (s *Set) reconfigure(img *raft.Image, topics []*Topic) {
 // findStray finds logs whose partition the metadata does not have on this broker. It drops those of deleted topics
 // and moved replicas, which remain if the process ended during the deletion. The others are kept as stray logs.
 func (s *Set) findStray(img *raft.Image) error {
-	var deleted []*engine.Log
-	for _, l := range s.dirs.Logs() {
-		t := img.TopicByID(l.TopicID())
+	var deleted []dirs.Key
+	for _, k := range s.dirs.Keys() {
+		t := img.TopicByID(k.Topic)
 		switch {
-		case t.Partition(l.Partition()) != nil && s.hasReplica(t.Partition(l.Partition())):
-		case t.Partition(l.Partition()) != nil:
-			deleted = append(deleted, l) // the replica was moved to another broker
-		case t == nil && img.Deleted(l.TopicID()) != nil:
-			deleted = append(deleted, l)
+		case t.Partition(k.Partition) != nil && s.hasReplica(t.Partition(k.Partition)):
+		case t.Partition(k.Partition) != nil:
+			deleted = append(deleted, k) // the replica was moved to another broker
+		case t == nil && img.Deleted(k.Topic) != nil:
+			deleted = append(deleted, k)
 		default:
-			s.stray = append(s.stray, l)
+			s.stray = append(s.stray, k)
 		}
 	}
 	if len(deleted) == 0 {
@@ -604,16 +635,16 @@ func (s *Set) findStray(img *raft.Image) error {
 // dropReplaced drops stray logs whose partition exists again. It is a new one, because the cluster was recovered
 // without the metadata of the old one.
 func (s *Set) dropReplaced(img *raft.Image) error {
-	var replaced []*engine.Log
-	for _, l := range s.stray {
-		if img.TopicByID(l.TopicID()).Partition(l.Partition()) != nil {
-			replaced = append(replaced, l)
+	var replaced []dirs.Key
+	for _, k := range s.stray {
+		if img.TopicByID(k.Topic).Partition(k.Partition) != nil {
+			replaced = append(replaced, k)
 		}
 	}
 	if len(replaced) == 0 {
 		return nil
 	}
-	s.stray = slices.DeleteFunc(slices.Clone(s.stray), func(l *engine.Log) bool { return slices.Contains(replaced, l) })
+	s.stray = slices.DeleteFunc(slices.Clone(s.stray), func(k dirs.Key) bool { return slices.Contains(replaced, k) })
 	if err := s.dirs.DropLogs(replaced); err != nil {
 		return fmt.Errorf("drop %d logs of partitions that were lost: %w", len(replaced), err)
 	}

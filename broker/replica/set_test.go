@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"millrace/engine/dirs"
 	"millrace/raft"
 )
 
@@ -41,7 +42,7 @@ func TestLogIsKeptUntilTheMetadataHasDeletedIt(t *testing.T) {
 	known := w.img
 	w.img = raft.EmptyImage()
 	w.do(raft.FormCluster{ClusterID: "test", Level: raft.MaxLevel})
-	if stray := w.restart(1).Stray(); len(stray) != 1 || stray[0] != log || e.Log(w.topic, 0) != log {
+	if stray := w.restart(1).Stray(); len(stray) != 1 || stray[0] != dirs.KeyOf(log) || e.Log(w.topic, 0) != log {
 		t.Fatalf("kept aside is %v, the engine has %v", stray, e.Log(w.topic, 0))
 	}
 	w.img = known
@@ -64,7 +65,7 @@ func TestNewPartitionDoesNotBeginWithAStrayLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.img = recovered
-	if stray := w.restart(1).Stray(); len(stray) != 1 || stray[0] != p.log {
+	if stray := w.restart(1).Stray(); len(stray) != 1 || stray[0] != p.key() {
 		t.Fatalf("kept aside is %v", stray)
 	}
 	w.do(add)

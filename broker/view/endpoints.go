@@ -48,7 +48,7 @@ func (v *View) AbsentForClients(n *raft.Broker) bool {
 func (v *View) OfflineReplicas(img *raft.Image, p *raft.Partition, listener string) []int32 {
 	offline := []int32{}
 	for _, id := range p.Replicas {
-		if n := img.Broker(id); v.Endpoint(n, listener) == nil || v.AbsentForClients(n) {
+		if n := img.Broker(id); v.Endpoint(n, listener) == nil || v.AbsentForClients(n) || slices.Contains(p.Offline, id) {
 			offline = append(offline, id)
 		}
 	}

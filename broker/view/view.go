@@ -2,6 +2,7 @@ package view
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -85,8 +86,8 @@ func (v *View) ShareSettings(group string) config.ShareGroup {
 	return v.conf.ShareGroup(v.meta.Image().Config(raft.ConfigResource{Type: raft.ConfigGroup, Name: group}))
 }
 
-// Absent returns the error code for a partition that this broker has no replica of: the partition does not exist, or other
-// brokers have it. The topic is found by id if byID is set, else by name.
+// Absent returns the error code for a partition that this broker has no replica of: the partition does not exist, other
+// brokers have it, or its data directory is missing. The topic is found by id if byID is set, else by name.
 func (v *View) Absent(name string, id [16]byte, byID bool, index int32) int16 {
 	img := v.meta.Image()
 	t := img.Topic(name)
@@ -95,8 +96,12 @@ func (v *View) Absent(name string, id [16]byte, byID bool, index int32) int16 {
 			return errcode.UnknownTopicID
 		}
 	}
-	if t.Partition(index) == nil {
+	switch p := t.Partition(index); {
+	case p == nil:
 		return errcode.UnknownTopicOrPartition
+	case slices.Contains(p.Offline, v.nodeID):
+		return errcode.KafkaStorageError
+	default:
+		return errcode.NotLeaderOrFollower
 	}
-	return errcode.NotLeaderOrFollower
 }

@@ -24,6 +24,7 @@ var layers = map[string][]string{
 	"broker/certwatch":    {"broker/certs", "broker/membership"},
 	"broker/adminapi":     {"broker/acl", "broker/auth", "broker/config", "broker/logging", "broker/membership", "broker/quota", "broker/request", "broker/topicname", "broker/view", "raft"},
 	"broker/partitionapi": {"broker/acl", "broker/config", "broker/replica", "broker/request", "broker/topicname", "broker/view", "engine", "raft"},
+	"broker/logdirs":      {"broker/replica", "broker/request", "engine", "raft"},
 	"broker/route":        {"broker/coordinator", "broker/group", "broker/replica", "broker/request", "broker/share", "broker/topicname", "broker/txn", "broker/wire", "engine", "raft"},
 	"broker/coordinatorapi": {
 		"broker/acl", "broker/adminapi", "broker/config", "broker/coordinator", "broker/group", "broker/logging", "broker/pattern", "broker/peercall", "broker/producerid",
@@ -78,6 +79,7 @@ var layers = map[string][]string{
 	"broker/telemetry": {"engine/batch"},
 
 	"engine":                        {"engine/batch", "engine/disk", "engine/epoch", "engine/format", "engine/index", "engine/numa", "engine/producer"},
+	"engine/dirs/disabledrules":     {},
 	"engine/dirs":                   {"engine"},
 	"engine/numa":                   {},
 	"engine/offline":                {"engine/batch", "engine/disk", "engine/epoch", "engine/format", "engine/producer"},

@@ -50,9 +50,7 @@ func (o *serverOptions) readFile() (*config.File, error) {
 	if err != nil {
 		return nil, &usageError{err}
 	}
-	if err := file.ChooseDataDir(func(dir string) bool { return !isNew(dir) }); err != nil {
-		return nil, &usageError{err}
-	}
+	file.ListDataDirs(func(dir string) bool { return !isNew(dir) })
 	return file, nil
 }
 

@@ -26,7 +26,7 @@ func TestTheOrderOfLogDirsDoesNotHideTheData(t *testing.T) {
 		t.Helper()
 		p, err := planOf(t, "--config", name)
 		must(t, err)
-		if p.config.DataDir() != want || len(p.warnings) != 1 || !strings.Contains(p.warnings[0], "only "+want+" is used") {
+		if p.config.DataDir() != want || len(p.config.DataDirs()) != 2 || len(p.warnings) != 0 {
 			t.Errorf("directory %s, want %s; warnings %q", p.config.DataDir(), want, p.warnings)
 		}
 	}
@@ -34,8 +34,12 @@ func TestTheOrderOfLogDirsDoesNotHideTheData(t *testing.T) {
 	beginDataDir(t, b, 1)
 	uses(b)
 	beginDataDir(t, a, 1)
-	if _, err := planOf(t, "--config", name); !isUsage(err) || !strings.Contains(err.Error(), "list only this broker's directory") {
+	if _, err := planOf(t, "--config", name); !isUsage(err) || !strings.Contains(err.Error(), "name only the directories of this broker") {
 		t.Errorf("two directories with data: %v", err)
+	}
+	p, err := planOf(t, "--data-dir", a, "--data-dir", b) // the last flag used to replace the others
+	if err != nil || len(p.config.DataDirs()) != 1 || p.config.DataDir() != b || len(p.warnings) != 1 {
+		t.Errorf("two flags for directories with data: %+v, %v", p, err)
 	}
 }
 

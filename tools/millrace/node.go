@@ -11,6 +11,7 @@ import (
 func startNode(ctx context.Context, p *plan, log *slog.Logger) (node, error) {
 	b, err := broker.Start(ctx, broker.Options{
 		DataDir:    p.config.DataDir(),
+		MoreDirs:   p.config.DataDirs()[1:],
 		NodeID:     p.config.NodeID(),
 		Listeners:  p.listeners,
 		Advertised: p.advertised,

@@ -53,7 +53,7 @@ The shell can complete commands, topics and groups: source <(millrace completion
 		newClusterCommand(),
 		newUserCommand(), newACLCommand(), newQuotaCommand(),
 		newCertCommand(),
-		newDoctorCommand(o, c, serverFlags, clusterFlags), newLogCommand(), newPageCommand(),
+		newDoctorCommand(o, c, serverFlags, clusterFlags), newLogCommand(), newDiskCommand(), newPageCommand(),
 		newVersionCommand(),
 	)
 	explainRights(root)

@@ -27,7 +27,7 @@ import (
 
 // serverOptions is what a command line says about a server.
 type serverOptions struct {
-	dataDir         string
+	dataDirs        pathList
 	kafkaPort       int
 	bindAddr        string
 	advertisedAddr  string
@@ -69,7 +69,8 @@ func newServerOptions() *serverOptions {
 func (o *serverOptions) flagSet() *pflag.FlagSet {
 	fs := pflag.NewFlagSet("server", pflag.ContinueOnError)
 	fs.SortFlags = false
-	fs.StringVar(&o.dataDir, "data-dir", defaultDataDir, "data directory; only one process can use it")
+	o.dataDirs = pathList{paths: []string{defaultDataDir}}
+	fs.Var(&o.dataDirs, "data-dir", "data directory; to use several disks, repeat the flag or separate the paths by commas")
 	fs.IntVar(&o.kafkaPort, "kafka-port", defaultKafkaPort, "port for Kafka clients (0: any free one)")
 	fs.StringVar(&o.bindAddr, "bind-addr", defaultBindAddr, "addresses to listen on for Kafka clients, separated by commas; unauthenticated without --secure")
 	fs.BoolVar(&o.secure, "secure", false, "require TLS, SASL authentication and ACLs (millrace acl allow) for clients, and mutual TLS between nodes")
@@ -155,6 +156,9 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 	if err := complete(p, values); err != nil {
 		return nil, err
 	}
+	if err := o.homeFirst(p, values); err != nil {
+		return nil, err
+	}
 	if o.secure {
 		if err := o.protect(p, values); err != nil {
 			return nil, err
@@ -190,13 +194,13 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 // overlay puts what the flags say over what the file says, under Kafka's names.
 func (o *serverOptions) overlay(values map[string]string) error {
 	// Mostly a variable of a script that is not set. No address would be every address, open to the network.
-	for flag, value := range map[string]string{"bind-addr": o.bindAddr, "data-dir": o.dataDir, "wal-dir": o.walDir} {
+	for flag, value := range map[string]string{"bind-addr": o.bindAddr, "data-dir": o.dataDirs.last(), "wal-dir": o.walDir} {
 		if o.said(flag) && value == "" {
 			return usagef("--%s is empty: leave it out for its default", flag)
 		}
 	}
 	for flag, set := range map[string]func(){
-		"data-dir":      func() { delete(values, "log.dir"); values["log.dirs"] = o.dataDir },
+		"data-dir":      func() { delete(values, "log.dir"); values["log.dirs"] = o.dataDirs.String() },
 		"admin-addr":    func() { values["millrace.admin.address"] = o.adminAddr },
 		"node-id":       func() { delete(values, "broker.id"); values["node.id"] = strconv.Itoa(int(o.nodeID)) },
 		"log-level":     func() { values["millrace.log.level"] = o.logLevel },

@@ -1,0 +1,88 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"millrace/engine/dirs"
+)
+
+// tendInterval is the time between two looks at the data directories.
+const tendInterval = 100 * time.Millisecond
+
+// keepDirectories starts the work that makes partitions and metadata follow the data directories. The first report is made
+// at once.
+func (n *node) keepDirectories(ctx context.Context) {
+	n.report(ctx)
+	n.repeat(n.report)
+	if !n.dirs.Several() {
+		return
+	}
+	n.repeat(func(ctx context.Context) { n.failUnlessEnding(ctx, n.o.Partitions().Tend()) })
+	n.repeat(n.moveReplicas)
+}
+
+// repeat calls f every tendInterval, on a goroutine of its own, until the broker shuts down.
+func (n *node) repeat(f func(context.Context)) {
+	n.o.Go(func(ctx context.Context) {
+		for pause(ctx, tendInterval) == nil {
+			f(ctx)
+		}
+	})
+}
+
+func (n *node) failUnlessEnding(ctx context.Context, err error) {
+	if err != nil && ctx.Err() == nil {
+		n.o.Fail(fmt.Errorf("data directories: %w", err))
+	}
+}
+
+// report tells the metadata which replicas are offline or back, and whether all directories are cordoned.
+func (n *node) report(ctx context.Context) {
+	cmd, due := n.o.Partitions().Report()
+	if !due {
+		return
+	}
+	limit, cancel := context.WithTimeout(ctx, isrTimeout)
+	defer cancel()
+	if err := n.o.Propose(limit, cmd); err != nil && ctx.Err() == nil && n.reportLines.Allow(n.o.Now()) {
+		n.log.Info("report of offline replicas not confirmed by the metadata, will retry", "error", err)
+	}
+}
+
+// moveReplicas copies replicas to other data directories, at the rate that the settings allow, while there is work.
+func (n *node) moveReplicas(ctx context.Context) {
+	for busy := true; busy && ctx.Err() == nil; {
+		began, budget := n.o.Now(), 0
+		if rate := n.o.Config.MoveRate(); rate > 0 {
+			budget = int(max(rate/int64(time.Second/tendInterval), 1))
+		}
+		bytes, more, err := n.o.Partitions().StepMoves(budget)
+		n.failUnlessEnding(ctx, err)
+		if busy = more; busy {
+			n.report(ctx) // a moved replica may wait for a new leader epoch
+		}
+		for ctx.Err() == nil { // in short pauses, because an operator may raise the rate
+			rate := n.o.Config.MoveRate()
+			if rate == 0 {
+				break
+			}
+			left := time.Duration(float64(bytes)/float64(rate)*float64(time.Second)) - n.o.Now().Sub(began)
+			if left <= 0 || pause(ctx, min(left, tendInterval)) != nil {
+				break
+			}
+		}
+	}
+}
+
+// directories returns the status of each data directory; nil for a node with one.
+func (n *node) directories() (all []dirs.Status) {
+	if !n.dirs.Several() {
+		return nil
+	}
+	for _, dir := range n.dirs.List() {
+		all = append(all, dir.Status())
+	}
+	return all
+}

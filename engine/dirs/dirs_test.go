@@ -1,0 +1,316 @@
+package dirs
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"millrace/engine"
+	"millrace/engine/disk/simdisk"
+	"millrace/engine/format"
+)
+
+// threeDisks returns a node with one partition of topic 1 on each of three disks.
+func threeDisks(t *testing.T) *node {
+	n := newNode(t, "/a", "/b", "/c")
+	n.start(Killed)
+	n.must(n.CreateLogs(specs(1, 3)))
+	n.wantLayout("/a online 1; /b online 1; /c online 1; ")
+	return n
+}
+
+func TestOneDirectoryStaysAsEarlierVersionsKnowItUntilOthersMayJoin(t *testing.T) {
+	n := newNode(t, "/b")
+	n.start(Killed)
+	n.must(n.CreateLogs(specs(1, 4)))
+	n.paths = []string{"/a", "/b", "/c"}
+	n.must(n.open())
+	n.must(n.Grow(false))
+	n.wantLayout("/b online 4; /a unused 0; /c unused 0; ")
+	if home := look(n.disk("/b"), "/b"); home.meta.Features != 0 || home.has(format.TableName) || n.disk("/a").Ops() > 0 {
+		t.Fatalf("the disks have changed: %+v", home.meta)
+	}
+	n.start(Killed)
+	n.must(n.CreateLogs(specs(2, 4)))
+	n.wantLayout("/b online 5; /a online 2; /c online 1; ")
+	for _, path := range n.paths {
+		if m := look(n.disk(path), path).meta; m.Features != format.SeveralDirs {
+			t.Errorf("%s has the features %#x", path, m.Features)
+		}
+	}
+}
+
+func TestNewReplicasAvoidFullAndCordonedDirectoriesAndFollowWishes(t *testing.T) {
+	n := threeDisks(t)
+	n.Wish("t2", 1, n.List()[2])
+	n.Wish("t2", 0, n.List()[2])
+	n.must(n.CreateLogs(specs(2, 2)))
+	n.wantLayout("/a online 1; /b online 1; /c online 3; ")
+	n.cordoned = []string{"/a/"}
+	n.disk("/b").SetCapacity(1)
+	n.List()[1].e.StepClock()
+	n.must(n.CreateLogs(specs(3, 2)))
+	n.wantLayout("/a online 1; /b online 1; /c online 5; ")
+	if _, err := n.Target("/a"); !errors.Is(err, ErrCordoned) || n.AllCordoned() {
+		t.Errorf("a cordoned target: %v", err)
+	}
+}
+
+func TestDirectoriesAreKnownByTheirIDs(t *testing.T) {
+	n := threeDisks(t)
+	n.kill()
+	a, c := n.disk("/a"), n.disk("/c")
+	n.must(errors.Join(a.RenameFolder("/a", "/c"), c.RenameFolder("/c", "/a")))
+	n.disks["/a"], n.disks["/c"] = c, a
+	if losses := n.start(Killed); len(losses.Damaged) > 0 || n.Where(key(1, 0)).Path() != "/c" || !n.Where(key(1, 0)).IsHome() {
+		t.Errorf("after a swap: %s, %+v", n.layout(), losses)
+	}
+}
+
+func TestStartIsRefusedWithoutTheHomeOrWithAForeignDirectory(t *testing.T) {
+	n, other := threeDisks(t), threeDisks(t)
+	other.kill()
+	refused := func(want string) {
+		t.Helper()
+		if err := n.open(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("want %q: %v", want, err)
+		}
+	}
+	own := n.disks["/c"]
+	n.disks["/c"] = other.disks["/c"]
+	refused("/c belongs to node 1 with the home directory")
+	n.disks["/c"], n.disks["/a"] = own, nil
+	refused("none of the paths has their home directory")
+	if n.disk("/a").Ops() > 0 {
+		t.Error("the empty mount point of the home was written to")
+	}
+}
+
+func TestMissingDirectoryIsNeitherFormattedNorReplaced(t *testing.T) {
+	n := threeDisks(t)
+	n.write(key(1, 1), 0, 3, 10)
+	n.stop()
+	b := n.disks["/b"]
+	n.disks["/b"], n.paths = nil, append(n.paths, "/d")
+	if losses := n.start(CleanStop); len(losses.Damaged) > 0 || !n.Has(key(1, 1)) || n.log(key(1, 1)) != nil {
+		t.Fatalf("without the disk: %+v", losses)
+	}
+	n.must(n.CreateLogs(specs(2, 2)))
+	n.wantLayout("/a online 2; /b missing 1; /c online 2; /d unused 0; ")
+	if n.disk("/b").Ops()+n.disk("/d").Ops() > 0 {
+		t.Error("an empty path was written to")
+	}
+	n.disks["/b"] = b
+	n.start(Killed)
+	n.wantLayout("/a online 2; /b online 1; /c online 2; /d online 0; ")
+	if end := n.log(key(1, 1)).AppendedEnd(); end != 3 {
+		t.Errorf("the log ends at %d", end)
+	}
+	n.paths = n.paths[:3]
+	n.start(Killed)
+	n.wantLayout("/a online 2; /b online 1; /c online 2; ")
+}
+
+func TestUnflushedRecordsCountAsLostAfterAFailureOrAnUncleanAbsence(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		end  func(*node)
+		lost bool
+	}{
+		{"killed", func(*node) {}, false},
+		{"failed", func(n *node) {
+			n.disk("/b").SetFaults(func(simdisk.Op) simdisk.Fault { return simdisk.Fault{Err: syscall.EIO} })
+			n.must(n.CreateLogs(specs(2, 3)))
+			n.wantLayout("/a online 3; /b failed 1; /c online 2; ")
+			n.disk("/b").SetFaults(nil)
+		}, true},
+		{"absent after a power cut", func(n *node) { n.absent(PowerLost) }, true},
+		{"absent after a clean stop", func(n *node) { n.absent(CleanStop); n.absent(PowerLost) }, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			n := threeDisks(t)
+			for i, dir := range n.List() {
+				n.log(key(1, i)).SetConfig(engine.LogConfig{FlushMessages: 100})
+				dir.e.StepClock()
+			}
+			c.end(n)
+			if got := n.start(Killed).Unflushed; c.lost != slices.Equal(got, []Key{key(1, 1)}) || len(got) > 1 {
+				t.Errorf("reported: %v", got)
+			}
+			if got := n.start(Killed).Unflushed; got != nil {
+				t.Errorf("reported again: %v", got)
+			}
+		})
+	}
+}
+
+// absent starts the node once without the disk /b.
+func (n *node) absent(last Stop) {
+	n.kill()
+	b := n.disks["/b"]
+	n.disks["/b"] = nil
+	n.start(last)
+	n.kill()
+	n.disks["/b"] = b
+}
+
+func TestRemovedDirectoryIsReportedUntilARegistrationAndNeverReturns(t *testing.T) {
+	n := threeDisks(t)
+	id := n.List()[1].id
+	if err := Remove(n.disk("/a"), "/a", id); !errors.Is(err, ErrInUse) {
+		t.Fatalf("while the broker runs: %v", err)
+	}
+	n.stop()
+	n.must(Remove(n.disk("/a"), "/a", id))
+	n.must(n.open()) // a start that ends before its registration
+	if losses := n.start(CleanStop); !slices.Equal(losses.Damaged, []Key{key(1, 1)}) || n.Has(key(1, 1)) {
+		t.Fatalf("reported: %+v", losses)
+	}
+	n.wantLayout("/a online 1; /b removed 0; /c online 1; /b unused 0; ")
+	n.disks["/b"] = nil
+	if losses := n.start(Killed); losses.Damaged != nil {
+		t.Fatalf("reported again: %+v", losses)
+	}
+	n.wantLayout("/a online 1; /b removed 0; /c online 1; /b online 0; ")
+}
+
+func TestLostTableIsMadeAgainOnlyFromAllDirectories(t *testing.T) {
+	n := threeDisks(t)
+	n.kill()
+	n.must(n.disk("/a").Rot("/a/dirs", 40, 1))
+	b := n.disks["/b"]
+	n.disks["/b"] = nil
+	if err := n.open(); !errors.Is(err, format.ErrBadTable) {
+		t.Fatalf("with a disk missing: %v", err)
+	}
+	n.disks["/b"] = b
+	n.must(n.open())
+	if losses := n.start(Killed); !losses.Unknown {
+		t.Errorf("reported: %+v", losses)
+	}
+	n.wantLayout("/a online 1; /b online 1; /c online 1; ")
+}
+
+func TestNewHomeAdoptsReleasedDirectories(t *testing.T) {
+	n := threeDisks(t)
+	old := n.Home().DirectoryID()
+	n.kill()
+	n.disks["/a"] = nil
+	n.must(errors.Join(Release(n.disk("/b"), "/b"), Release(n.disk("/c"), "/c")))
+	n.start(Killed)
+	n.wantLayout("/a online 0; /b online 1; /c online 1; ")
+	if home := n.Home().DirectoryID(); home == old || look(n.disk("/b"), "/b").meta.Home != home {
+		t.Error("the adopted directory does not name a new home")
+	}
+}
+
+func TestLogIsNotServedWhileAFullHomeLacksItsEntry(t *testing.T) {
+	n := threeDisks(t)
+	n.disk("/a").SetCapacity(1)
+	n.Home().StepClock()
+	n.must(n.CreateLogs(specs(2, 1)))
+	if !n.Has(key(2, 0)) || n.log(key(2, 0)) != nil {
+		t.Fatal("the log is served")
+	}
+	n.disk("/a").SetCapacity(1 << 30)
+	if n.must(n.Tidy()); n.log(key(2, 0)) == nil {
+		t.Error("the log is not served although the home has room")
+	}
+}
+
+// finishMoves copies and switches until no move is left.
+func (n *node) finishMoves() error {
+	for steps := 0; n.Moving() > 0; steps++ {
+		if _, complete := n.Copy(5000); complete != nil {
+			if err := n.Switch(complete); err != nil {
+				return err
+			}
+		}
+		if err := n.Tidy(); err != nil {
+			return err
+		}
+		for _, dir := range n.opened() {
+			dir.e.Step()
+			dir.e.StepBackground()
+		}
+		if steps > 1000 {
+			n.t.Fatal("the moves do not end")
+		}
+	}
+	return nil
+}
+
+func (n *node) move(k Key, path string) {
+	n.t.Helper()
+	to, err := n.Target(path)
+	n.must(err)
+	_, err = n.Move(k, to)
+	n.must(err)
+}
+
+func TestMoveFollowsTruncationsAndDeletionsAndCopiesLargeBatches(t *testing.T) {
+	n, k := threeDisks(t), key(1, 1)
+	n.write(k, 1, 20, 1000)
+	n.move(k, "/c")
+	n.Copy(15_000)
+	n.must(n.log(k).Truncate(5, 2))
+	n.write(k, 2, 20, 900)
+	n.write(k, 2, 1, 40_000)
+	n.Copy(3000)
+	n.must(n.log(k).SetLogStart(4))
+	want := n.content(k)
+	n.must(n.finishMoves())
+	n.start(Killed)
+	if n.wantLayout("/a online 1; /b online 0; /c online 2; "); n.content(k) != want || n.copies(k) != 1 {
+		t.Errorf("the moved log differs, or has %d copies", n.copies(k))
+	}
+}
+
+// TestPowerCutAtEveryStep cuts the power at each operation of each disk while a node grows, creates, moves and deletes.
+func TestPowerCutAtEveryStep(t *testing.T) {
+	k := key(1, 0)
+	for _, path := range []string{"/a", "/b"} {
+		for at, cut := uint64(1), true; cut; at++ {
+			n := newNode(t, "/a")
+			n.start(Killed)
+			n.must(n.CreateLogs(specs(1, 2)))
+			n.write(k, 1, 10, 1000)
+			want := n.content(k)
+			n.paths = []string{"/a", "/b"}
+			n.must(n.open())
+			n.disk(path).CutAfter(at, nil)
+			if n.Grow(true) == nil && n.CreateLogs(specs(2, 2)) == nil && n.DropLogs([]Key{key(1, 1)}) == nil {
+				if to, err := n.Target("/b"); err == nil {
+					_, _ = n.Move(k, to)
+					_ = n.finishMoves() // fails if the power is out
+				}
+			}
+			cut = n.disk(path).PowerIsOut()
+			for _, d := range []*simdisk.Disk{n.disk("/a"), n.disk("/b")} {
+				d.Crash(d.RandomPolicy())
+			}
+			if losses := n.start(PowerLost); losses.Damaged != nil || losses.Unknown {
+				t.Fatalf("%s, operation %d: %+v", path, at, losses)
+			}
+			n.must(n.finishMoves())
+			if n.content(k) != want || strings.Count(n.layout(), "online") != 2 || !cut && n.Where(k).Path() != "/b" {
+				t.Fatalf("%s, operation %d: the log differs, or is misplaced: %s", path, at, n.layout())
+			}
+			for _, k := range n.Keys() {
+				if n.copies(k) != 1 || n.log(k) == nil {
+					t.Fatalf("%s, operation %d: %v has %d logs", path, at, k, n.copies(k))
+				}
+			}
+			n.kill()
+		}
+	}
+}
+
+func TestDirectoriesShareShardsAndMemory(t *testing.T) {
+	o := Divide(engine.Options{Shards: 16, RingBytes: 90 << 20, CommitBytesMax: 4 << 20, OpenFilesMax: 900}, 3)
+	if o.Shards != 6 || o.RingBytes != 80<<20 || o.OpenFilesMax != 300 {
+		t.Errorf("%+v", o)
+	}
+}

@@ -1,0 +1,163 @@
+package dirs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"millrace/engine"
+	"millrace/engine/batch"
+	"millrace/engine/disk"
+	"millrace/engine/disk/simdisk"
+)
+
+// node is a machine with simulated disks, by their mount points. A path without one is an empty folder.
+type node struct {
+	*Dirs
+	t        *testing.T
+	disks    map[string]*simdisk.Disk
+	paths    []string
+	cordoned []string
+	random   *rand.ChaCha8
+}
+
+var nodes byte
+
+func newNode(t *testing.T, paths ...string) *node {
+	nodes++
+	n := &node{t: t, disks: map[string]*simdisk.Disk{}, paths: paths, random: rand.NewChaCha8([32]byte{nodes})}
+	t.Cleanup(n.kill)
+	return n
+}
+
+func (n *node) disk(path string) *simdisk.Disk {
+	if n.disks[path] == nil {
+		n.disks[path] = simdisk.New(n.random.Uint64())
+	}
+	return n.disks[path]
+}
+
+func (n *node) open() (err error) {
+	n.kill()
+	n.Dirs, err = Open(Options{
+		Paths: n.paths, Cordoned: func() []string { return n.cordoned },
+		Simulation: &engine.Simulation{Random: func(b []byte) { _, _ = n.random.Read(b) }, ChunkBytes: 16 << 10},
+		Engine: func(path string) engine.Options {
+			d := n.disk(path)
+			return engine.Options{
+				FS: d, NodeID: 1, NewQueue: func(disk.Mode, int) (disk.Queue, string, error) { return d.NewQueue(64), "", nil },
+				CommitBytesMax: 16 << 10, RingBytes: 128 << 10, WALFileBytes: 64 << 10, WALBytes: 256 << 10, DiskReserveBytes: 1,
+				Now: func() time.Time { return time.Unix(1e9, 0) },
+			}
+		},
+	})
+	return err
+}
+
+// start does what a broker does up to its registration, and returns what that reports.
+func (n *node) start(last Stop) Losses {
+	n.t.Helper()
+	n.must(n.open())
+	n.must(n.Grow(true))
+	losses, err := n.Losses(last)
+	n.must(err)
+	n.must(n.Registered())
+	n.must(n.Tidy())
+	return losses
+}
+
+func (n *node) must(err error) {
+	n.t.Helper()
+	if err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+func (n *node) kill() {
+	for _, d := range n.disks {
+		if d != nil {
+			d.Kill()
+		}
+	}
+	if n.Dirs != nil {
+		for _, dir := range n.opened() {
+			dir.e.Abandon()
+		}
+	}
+	n.Dirs = nil
+}
+
+func (n *node) stop() {
+	n.t.Helper()
+	n.must(n.Close(context.Background()))
+	n.Dirs = nil
+}
+
+func key(topic byte, partition int) Key { return Key{engine.TopicID{topic}, int32(partition)} }
+
+func specs(topic byte, partitions int) (list []engine.LogSpec) {
+	for i := range partitions {
+		list = append(list, engine.LogSpec{TopicID: engine.TopicID{topic}, Topic: fmt.Sprint("t", topic), Partition: int32(i)})
+	}
+	return list
+}
+
+func (n *node) log(k Key) *engine.Log { return n.Log(k.Topic, k.Partition) }
+
+// write appends committed and flushed batches of one record each.
+func (n *node) write(k Key, epoch int32, batches, size int) {
+	n.t.Helper()
+	l := n.log(k)
+	for range batches {
+		b := batch.NewBuilder(l.AppendedEnd(), epoch)
+		b.Append(1, nil, fmt.Appendf(nil, "%*d", size, l.AppendedEnd()), nil)
+		for err := l.AppendCopy(b.Build()); err != nil; err = l.AppendCopy(b.Build()) {
+			if !errors.Is(err, engine.ErrBusy) {
+				n.t.Fatal(err)
+			}
+			n.must(l.WaitRoom())
+		}
+	}
+	l.SetHighWatermarkHint(l.AppendedEnd())
+	n.must(l.Flush(0))
+}
+
+func (n *node) content(k Key) (all string) {
+	n.t.Helper()
+	l := n.log(k)
+	for at := l.LogStartOffset(); at < l.AppendedEnd(); at++ {
+		b, err := l.ReadCopy(at, l.AppendedEnd(), 1)
+		n.must(err)
+		all += string(b)
+	}
+	return all
+}
+
+// copies counts the logs of a partition in all directories.
+func (n *node) copies(k Key) (count int) {
+	for _, dir := range n.opened() {
+		if dir.e.Log(k.Topic, k.Partition) != nil {
+			count++
+		}
+	}
+	return count
+}
+
+// layout returns the conditions and the replicas of the directories.
+func (n *node) layout() (text string) {
+	for _, dir := range n.List() {
+		s := dir.Status()
+		text += fmt.Sprintf("%s %s %d; ", s.Path, s.Condition, s.Replicas)
+	}
+	return text
+}
+
+func (n *node) wantLayout(want string) {
+	n.t.Helper()
+	if got := n.layout(); got != want {
+		n.t.Fatalf("the directories are %q, want %q", got, want)
+	}
+}
