@@ -24,12 +24,12 @@ func (w *world) spoil(n *node) {
 	})
 }
 
-// fill leaves a disk next to no room for a while.
-func (w *world) fill(n *node) {
+// fillDisk leaves a disk next to no room for a while.
+func (w *world) fillDisk(n *node, d *simdisk.Disk) {
 	if n.full {
 		return
 	}
-	free, total, err := n.disk.Statfs(dataDir)
+	free, total, err := d.Statfs(dataDir)
 	if err != nil {
 		return
 	}
@@ -37,13 +37,15 @@ func (w *world) fill(n *node) {
 	w.stats.full++
 	room := w.rng.Int64N(200 << 10)
 	w.tracef("the disk of node %d is full but for %d bytes", n.id, room)
-	n.disk.SetCapacity(total - free + room)
+	d.SetCapacity(total - free + room)
 	w.after(w.between(100*ms, 8*time.Second), n.makeRoom)
 }
 
 // makeRoom ends that, also when the process can do nothing but wait for it.
 func (n *node) makeRoom() {
-	n.disk.SetCapacity(1 << 40)
+	for _, d := range n.disks() {
+		d.SetCapacity(1 << 40)
+	}
 	n.full = false
 }
 

@@ -23,6 +23,8 @@
 // each key. Nothing of a deleted topic is left on any disk, or in the topic that has its name now.
 //
 // A process ends only by a fault of its disk, or when another one is registered in its place. A full disk refuses, and loses nothing.
+// A node may have three disks (several_disks_test.go): one that fails, hangs or is missing takes only its own replicas offline, and in the end
+// each replica has one log.
 // Records that rot are lost with their replica only: a replica that has them whole leads.
 //
 // A transaction is whole or absent, each input of transactions has one committed output, and a fenced producer gets nothing done.

@@ -22,6 +22,12 @@ const (
 	finalize = 32
 )
 
+// Trouble of nodes with several disks.
+const (
+	driveFault  = 33
+	replicaMove = 34
+)
+
 // drawFaults chooses what a run's trouble is: everything, or a few kinds that meet each other the more often.
 func (w *world) drawFaults() (faults []int) {
 	few := w.rng.IntN(2) == 0
@@ -104,7 +110,7 @@ func (w *world) trouble() {
 	case 25:
 		w.spoil(n)
 	case 26:
-		w.fill(n)
+		w.fillDisk(n, n.disk)
 	case 27:
 		w.recreate()
 	case 28:
@@ -115,6 +121,10 @@ func (w *world) trouble() {
 		w.rot(n)
 	case policy:
 		w.policy()
+	case driveFault:
+		w.driveTrouble(n)
+	case replicaMove:
+		w.moveReplica(n)
 	case finalize:
 		w.log.Commit(raft.FinalizeLevel{Level: raft.MaxLevel})
 	}
@@ -138,11 +148,13 @@ func (w *world) power(n *node) {
 	switch {
 	case n.up && !w.relaxed() && w.chance(70):
 		within := uint64(1 + w.rng.IntN(200))
-		n.disk.CutAfter(within, func(op simdisk.Op) { w.tracef("the power goes out at node %d in %v", n.id, op) })
+		n.anyDisk().CutAfter(within, func(op simdisk.Op) { w.tracef("the power goes out at node %d in %v", n.id, op) })
 	case n.up:
 		n.crash(true)
 	default:
-		n.disk.Crash(n.disk.RandomPolicy())
+		for _, d := range n.disks() {
+			d.Crash(d.RandomPolicy())
+		}
 		w.tracef("node %d loses power while it is down", n.id)
 	}
 	w.after(w.between(100*ms, 6*time.Second), n.start)

@@ -343,11 +343,7 @@ func newest(has map[int64]entry) map[byte]int64 {
 // check is the end of a run: all is healed and quiet.
 func (l *ledger) check() {
 	for _, n := range l.w.nodes {
-		for _, log := range n.e.Logs() {
-			if rp := l.w.log.Head().TopicByID(log.TopicID()).Partition(log.Partition()); rp == nil || !slices.Contains(rp.Replicas, n.id) {
-				l.w.fail("node %d still has %s", n.id, log)
-			}
-		}
+		l.w.checkLogs(n)
 	}
 	for _, p := range l.order {
 		rp := l.image(p)

@@ -17,7 +17,6 @@ import (
 	"millrace/broker/txn"
 	"millrace/engine"
 	"millrace/engine/dirs"
-	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/raft"
 	"millrace/raft/controller"
@@ -27,13 +26,16 @@ import (
 type node struct {
 	w      *world
 	id     int32
-	disk   *simdisk.Disk
+	disk   *simdisk.Disk // of its home directory
+	drives []*drive
 	rng    *rand.Rand // of the ids and salts that its processes draw
 	slow   int        // how many times slower its disk is than usual
 	dirs   int        // directories so far: more than 1 after a disk was replaced
 	full   bool       // it has next to no room
 	bare   bool       // the cluster does not know yet that it was replaced
 	rotten bool       // some of what it has stored went bad
+
+	holdsMoves bool // its processes do not go on with moves between disks
 
 	inc      int // counts processes, also those that ended: what was meant for another one does not arrive
 	up       bool
@@ -43,8 +45,9 @@ type node struct {
 	// Of the process.
 	incarnation raft.UUID
 	directory   raft.UUID
-	e           *engine.Engine
-	set         *replica.Set // nil before the registration is in the process's image
+	store       *dirs.Dirs
+	e           *engine.Engine // of the home directory
+	set         *replica.Set   // nil before the registration is in the process's image
 	streams     *streams
 	seen        int    // images that its raft replica has: an index of world.log
 	follows     int    // of those, what the partitions follow; -1: none
@@ -84,6 +87,7 @@ func (n *node) newDisk() {
 	n.rng = rand.New(rand.NewPCG(seed, 3))
 	n.dirs++
 	n.full, n.rotten = false, false
+	n.newDrives()
 }
 
 func (n *node) random(b []byte) {
@@ -126,7 +130,7 @@ func (n *node) afterwards(inc int) {
 	if n.streams != nil {
 		n.streams.pump()
 	}
-	if n.disk.PowerIsOut() {
+	if n.powerIsOut() {
 		n.crash(true)
 		return
 	}
@@ -146,7 +150,7 @@ func (n *node) afterwards(inc int) {
 // failed is Broker.fail: the process ends. Only a fault of the disk is a reason.
 func (n *node) failed(what string, err error) {
 	switch {
-	case err == nil || n.disk.PowerIsOut():
+	case err == nil || n.powerIsOut():
 	case n.refused || n.full:
 		n.w.tracef("node %d ends: %s: %v", n.id, what, err)
 		n.ending = true
@@ -181,9 +185,11 @@ func (n *node) kick() {
 
 func (n *node) step() {
 	n.stepping = true // afterwards must not ask for one more
-	busy := n.e.Step()
+	busy := n.stepEngines()
 	if n.w.rng.IntN(4) == 0 {
-		n.e.StepBackground()
+		for _, e := range n.engines() {
+			e.StepBackground()
+		}
 	}
 	n.stepping = false
 	if !busy {
@@ -232,14 +238,9 @@ func (n *node) start() {
 	n.frozen, n.deferred, n.waits, n.refused, n.ending, n.applied = 0, nil, nil, false, false, 0
 	n.lease = controller.NewLease(1500 * ms)
 	n.random(n.incarnation[:])
-	e, err := engine.OpenSimulated(engine.Options{
-		Dir: dataDir, FS: n.disk, NodeID: n.id, NewQueue: func(disk.Mode, int) (disk.Queue, string, error) { return n.disk.NewQueue(64), "", nil },
-		CommitBytesMax: 16 << 10, RingBytes: 8 * 16 << 10, WALFileBytes: 128 << 10, WALBytes: 4 * 128 << 10, DiskReserveBytes: 1, OpenFilesMax: 8,
-		Now:  n.w.wall,
-		Warn: func(f string, a ...any) { n.w.tracef("node %d: "+f, append([]any{n.id}, a...)...) },
-	}, engine.Simulation{Random: n.random, ChunkBytes: 16 << 10, Stalled: n.makeRoom})
+	store, err := n.openDirs()
 	if err != nil {
-		if n.rotten && !n.disk.PowerIsOut() {
+		if n.rotten && !n.powerIsOut() {
 			n.w.tracef("node %d does not open: %v", n.id, err)
 			n.w.stats.closed++
 			n.ending = true
@@ -251,16 +252,23 @@ func (n *node) start() {
 		n.crash(true)
 		return
 	}
+	e := store.Home()
 	n.e = e
-	if r := e.Recovery(); len(r.Quarantined)+len(r.Damage)+len(r.Unknown) > 0 && !n.rotten {
-		n.w.fail("node %d: recovery found damage where there is none: %+v %+v %v", n.id, r.Quarantined, r.Damage, r.Unknown)
+	for _, e := range n.engines() {
+		if r := e.Recovery(); len(r.Quarantined)+len(r.Damage)+len(r.Unknown) > 0 && !n.rotten {
+			n.w.fail("node %d: recovery found damage where there is none: %+v %+v %v", n.id, r.Quarantined, r.Damage, r.Unknown)
+		}
 	}
 	if len(e.Recovery().Damage) > 0 {
 		n.w.tracef("node %d finds damage: %+v %+v", n.id, e.Recovery().Damage, e.Recovery().Quarantined)
 		n.w.stats.damaged++
 	}
 	n.directory = e.DirectoryID()
-	n.every(100*ms, n.e.StepClock)
+	n.every(100*ms, func() {
+		for _, e := range n.engines() {
+			e.StepClock()
+		}
+	})
 	n.every(400*ms, n.catchUp)
 	for _, v := range n.w.voters {
 		if v.n == n {
@@ -310,7 +318,7 @@ func (n *node) follow() {
 		n.streams = newStreams(n)
 		n.openRouter()
 		n.set = replica.NewSet(replica.Options{
-			Dirs: dirs.Of(n.e), NodeID: n.id, Settings: n.settings, Now: n.w.wall, Replicator: n.streams.replicator(),
+			Dirs: n.store, NodeID: n.id, Settings: n.settings, Now: n.w.wall, Replicator: n.streams.replicator(),
 			Lease:        func() bool { return n.lease.Valid(n.w.now) },
 			UncleanLease: func() bool { return n.lease.ValidUnclean(n.w.plan.controller.UncleanAfter, n.w.now) },
 			Lag:          func() replica.Lag { return n.w.plan.lag },
@@ -350,13 +358,16 @@ func (n *node) between() {
 		}
 	}
 	for range 20 {
-		n.e.Step()
+		n.stepEngines()
 	}
 }
 
 // serve begins what a registered broker does all the time.
 func (n *node) serve() {
 	n.serves = true
+	if len(n.drives) > 0 {
+		n.keepDirectories()
+	}
 	n.beat()
 	n.every(300*ms, n.beat)
 	n.every(50*ms, n.proposeISR)
@@ -378,7 +389,7 @@ func (n *node) serve() {
 	}
 	n.every(100*ms, func() {
 		n.set.Expire(n.w.now.Nanoseconds())
-		if err := n.set.Housekeep(); err != nil && !n.disk.PowerIsOut() && !n.refused && !n.full {
+		if err := n.set.Housekeep(); err != nil && !n.powerIsOut() && !n.refused && !n.full {
 			n.w.fail("node %d: housekeep: %v", n.id, err)
 		}
 	})
@@ -386,8 +397,10 @@ func (n *node) serve() {
 
 // clean does what the engine's own threads do now and then.
 func (n *node) clean() {
-	n.e.ApplyRetention()
-	n.e.Compact()
+	for _, e := range n.engines() {
+		e.ApplyRetention()
+		e.Compact()
+	}
 	n.after(n.w.between(200*ms, 3*time.Second), n.clean)
 }
 
@@ -417,7 +430,8 @@ func (n *node) settings(img *raft.Image, topic string) *replica.Settings {
 
 // beat sends heartbeats to every voter: see controller.Session.
 func (n *node) beat() {
-	h := controller.Heartbeat{BrokerID: n.id, BrokerEpoch: n.epoch, Index: n.w.log.At(n.follows).Index, Ready: true, Stopping: n.stopping}
+	unreported, overdue := n.set.Unreported()
+	h := controller.Heartbeat{BrokerID: n.id, BrokerEpoch: n.epoch, Index: n.w.log.At(n.follows).Index, Ready: !unreported, Failed: overdue, Stopping: n.stopping}
 	sent := n.w.now
 	for _, v := range n.w.voters {
 		n.w.net.send(n, v.n, func() {
@@ -468,12 +482,12 @@ func (n *node) stop() {
 func (n *node) close() {
 	ctx := context.Background()
 	boot, _ := n.disk.BootID()
-	err := n.e.Close(ctx)
-	n.e = nil
+	err := n.store.Close(ctx)
+	n.e, n.store = nil, nil
 	if err == nil {
 		n.writeRegistration(registration{epoch: n.epoch, boot: boot, clean: true})
 	}
-	if n.disk.PowerIsOut() {
+	if n.powerIsOut() {
 		n.crash(true)
 		return
 	}
@@ -498,16 +512,18 @@ func (n *node) crash(power bool) {
 		p := n.disk.RandomPolicy()
 		n.w.tracef("node %d loses power: %+v", n.id, p)
 		n.w.stats.powerCuts++
-		n.disk.Crash(p)
+		for _, d := range n.disks() {
+			d.Crash(p)
+		}
 	} else {
 		n.w.tracef("node %d is killed", n.id)
 		n.w.stats.kills++
-		n.disk.Kill()
+		for _, d := range n.disks() {
+			d.Kill()
+		}
 	}
-	n.disk.CutAfter(0, nil)
-	if n.e != nil {
-		n.e.Abandon()
-	}
+	n.cancelCuts()
+	n.abandon()
 	n.end()
 }
 
@@ -515,6 +531,13 @@ func (n *node) crash(power bool) {
 func (n *node) propose(c raft.Command, answer func(raft.Result, error)) {
 	inc := n.inc
 	n.w.propose(n, c, func(r raft.Result, err error) { n.run(inc, func() { answer(r, err) }) })
+}
+
+// cancelCuts takes back a power cut that is to come.
+func (n *node) cancelCuts() {
+	for _, d := range n.disks() {
+		d.CutAfter(0, nil)
+	}
 }
 
 var errNoAnswer = errors.New("no answer")

@@ -2,9 +2,9 @@ package sim
 
 import (
 	"fmt"
-	"slices"
 
-	"millrace/engine"
+	"millrace/broker/membership"
+	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/raft"
 )
@@ -32,11 +32,10 @@ func (n *node) register() {
 			ReplaceDirectory: n.dirs > 1, // an operator's word
 		},
 	}
-	var unflushed []*engine.Log
-	if last.powerLost(img, n.id, n.directory, boot) {
-		unflushed, cmd.PowerLost = n.e.Recovery().Unflushed, !n.e.Recovery().UnflushedKnown
+	if err := membership.NameLosses(&cmd, img, n.store, last.stop(img, n.id, n.directory, boot)); err != nil {
+		n.failed("losses", err)
+		return
 	}
-	cmd.Damaged = n.incomplete(img, unflushed)
 	if last == nil {
 		n.writeRegistration(registration{epoch: -1, boot: boot})
 	}
@@ -55,7 +54,7 @@ func (n *node) tryRegister(cmd raft.RegisterBrokerV2, boot string) {
 		if n.writeRegistration(registration{epoch: r.Value, boot: boot}); n.ending {
 			return
 		}
-		if err := n.e.ClearRepairNote(); err != nil {
+		if err := n.store.Registered(); err != nil {
 			n.failed("told of damage", err)
 			return
 		}
@@ -65,29 +64,14 @@ func (n *node) tryRegister(cmd raft.RegisterBrokerV2, boot string) {
 	})
 }
 
-// incomplete are the partitions that may lack what this replica acknowledged: see membership.Registration.
-func (n *node) incomplete(img *raft.Image, unflushed []*engine.Log) (out []raft.TopicPartitions) {
-	found := n.e.Recovery()
-	add := func(topic raft.UUID, index int32) {
-		out = append(out, raft.TopicPartitions{TopicID: topic, Partitions: []int32{index}})
+func (r *registration) stop(img *raft.Image, id int32, directory raft.UUID, boot string) dirs.Stop {
+	switch known := img.Broker(id); {
+	case r.powerLost(img, id, directory, boot):
+		return dirs.PowerLost
+	case r != nil && r.clean && known != nil && known.Epoch == r.epoch:
+		return dirs.CleanStop
 	}
-	for _, q := range found.Quarantined {
-		add(raft.UUID(q.TopicID), q.Partition)
-	}
-	for _, l := range slices.Concat(unflushed, found.Repaired) {
-		add(l.TopicID(), l.Partition())
-	}
-	if len(found.Damage)+len(found.Unknown) == 0 && !found.SinceRepair {
-		return out
-	}
-	for _, t := range img.SortedTopics() {
-		for i, p := range t.Partitions.All() {
-			if (slices.Contains(p.ISR, n.id) || slices.Contains(p.ELR, n.id)) && n.e.Log(t.ID, int32(i)) == nil {
-				add(t.ID, int32(i))
-			}
-		}
-	}
-	return out
+	return dirs.Killed
 }
 
 func (r *registration) powerLost(img *raft.Image, id int32, directory raft.UUID, boot string) bool {

@@ -30,12 +30,17 @@ type outcome struct {
 	now    time.Duration
 }
 
-// simulate runs one seed. A panic of the code under test is a fault, too.
-func simulate(seed uint64, verbose bool, shape ...func(*plan)) (o outcome) {
+// simulate runs one seed.
+func simulate(seed uint64, verbose bool, shape ...func(*plan)) outcome {
 	w := newWorld(seed, verbose)
 	for _, f := range shape {
 		f(&w.plan)
 	}
+	return w.try(w.run)
+}
+
+// try does a run. A panic of the code under test is a fault, too.
+func (w *world) try(run func()) (o outcome) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
@@ -43,19 +48,19 @@ func simulate(seed uint64, verbose bool, shape ...func(*plan)) (o outcome) {
 			o.fault = string(r)
 		default:
 			o.fault = fmt.Sprintf("at %v: panic: %v", w.now, r)
-			if verbose {
+			if w.verbose {
 				o.fault += "\n" + stack()
 			}
 		}
 		for _, n := range w.nodes {
-			if n.e != nil {
-				n.disk.Kill()
-				n.e.Abandon()
+			for _, d := range n.disks() {
+				d.Kill()
 			}
+			n.abandon()
 		}
 		o.effect, o.events, o.stats, o.trace, o.now = w.effect, w.events, w.stats, w.trace, w.now
 	}()
-	w.run()
+	run()
 	return o
 }
 

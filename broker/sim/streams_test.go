@@ -107,7 +107,7 @@ func (st *streams) applied(*raft.Image) { st.node.ImageChanged() }
 
 // pump lets every machine do what it can.
 func (st *streams) pump() {
-	for rounds := 0; st.dirty && st.n.up && st.n.streams == st && !st.n.disk.PowerIsOut(); rounds++ {
+	for rounds := 0; st.dirty && st.n.up && st.n.streams == st && !st.n.powerIsOut(); rounds++ {
 		if rounds > 10_000 {
 			st.n.w.fail("node %d: its streams never come to rest", st.n.id)
 		}

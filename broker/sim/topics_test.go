@@ -50,7 +50,7 @@ func (w *world) relax() {
 	if w.log.Head().TopicConfig(t.name)["flush.messages"] != relaxed {
 		t.relaxed = true
 		for _, n := range w.nodes {
-			n.disk.CutAfter(0, nil) // a cut that is to come would not spare the topic's last copy
+			n.cancelCuts() // a cut that is to come would not spare the topic's last copy
 		}
 		w.set(t, "flush.messages", relaxed)
 		return

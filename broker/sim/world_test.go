@@ -47,6 +47,7 @@ type world struct {
 // plan is what a seed decides once.
 type plan struct {
 	nodes       int
+	drives      int // disks of each node beside the first
 	topics      []*topicPlan
 	lag         replica.Lag
 	controller  controller.Config
@@ -102,6 +103,8 @@ type stats struct {
 	transactions, outputs                   int // committed ones; inputs with a committed output
 	grants, commits                         int // partitions of a group that got another owner; committed offsets
 	shared, accepted                        int // records given to members of share groups; those that they were done with
+	failedDrives, hangs, unmounts, swaps    int // of further disks
+	givenUp, moved                          int // further disks; replicas between disks, or their moves cancelled
 }
 
 func (s *stats) add(o stats) {
@@ -139,6 +142,12 @@ func (s *stats) add(o stats) {
 	s.commits += o.commits
 	s.shared += o.shared
 	s.accepted += o.accepted
+	s.failedDrives += o.failedDrives
+	s.hangs += o.hangs
+	s.unmounts += o.unmounts
+	s.swaps += o.swaps
+	s.givenUp += o.givenUp
+	s.moved += o.moved
 }
 
 func (w *world) next() int { w.ids++; return w.ids }
@@ -371,7 +380,10 @@ func (w *world) heal() {
 	w.tracef("all is healed")
 	w.calm()
 	began := w.now
-	if !w.until(60*time.Second, func() bool { w.rescue(w.now - began); return w.allLive() && w.allInSync() && !w.rotten() }) {
+	if !w.until(60*time.Second, func() bool {
+		w.rescue(w.now - began)
+		return w.allLive() && w.allInSync() && !w.rotten() && w.settled()
+	}) {
 		w.fail("the cluster does not recover: %s", w.describe())
 	}
 	healed := w.now
@@ -400,7 +412,9 @@ func (w *world) heal() {
 		w.txns.checkProducers()
 	}
 	for _, n := range w.nodes {
-		w.note(int64(n.disk.EffectHash()))
+		for _, d := range n.disks() {
+			w.note(int64(d.EffectHash()))
+		}
 	}
 }
 
@@ -415,8 +429,11 @@ func (w *world) calm() {
 	}
 	for _, n := range w.nodes {
 		n.slow = 1
-		n.disk.CutAfter(0, nil)
-		n.disk.SetFaults(nil)
+		n.cancelCuts()
+		for _, d := range n.disks() {
+			d.SetFaults(nil)
+		}
+		n.mendDrives()
 		n.makeRoom()
 		if n.frozen > w.now {
 			n.frozen = w.now
@@ -430,6 +447,12 @@ func (w *world) calm() {
 func (w *world) rescue(after time.Duration) {
 	m := w.log.Head()
 	if !w.allLive() {
+		return
+	}
+	if slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.whole() }) {
+		for _, n := range w.nodes {
+			w.restartIfNotWhole(n)
+		}
 		return
 	}
 	for _, n := range w.nodes {
@@ -463,6 +486,11 @@ func (w *world) allInSync() bool {
 		}
 	}
 	return true
+}
+
+// settled reports whether every node has all its disks, and no replica moves between them.
+func (w *world) settled() bool {
+	return !slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.whole() || n.store.Moving() > 0 })
 }
 
 // quiet reports whether nobody waits, all replicas have all, and their leaders know what they have deleted.
