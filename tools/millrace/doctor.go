@@ -17,7 +17,7 @@ func newDoctorCommand(o *serverOptions, c *clusterOptions, serverFlags, clusterF
 		Use: "doctor", GroupID: groupMachine, Short: "Check this machine for a broker, and recommend changes", Args: noArgs,
 		Long: `Check this machine for a broker, and recommend changes: kernel, io_uring, CPU, memory, limits, file system, disk,
 flush latency, addresses, authentication and certificates. The command takes the server's flags and checks the
-directory and addresses that the server would use. With the flags of raft-cluster it also checks the cluster port
+directories and addresses that the server would use. With the flags of raft-cluster it also checks the cluster port
 and the peers. It exits with 1 if a check fails.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			p, err := c.planIfSaid(o)
@@ -47,7 +47,7 @@ and the peers. It exits with 1 if a check fails.`,
 			findings := doctor.Examine(cmd.Context(), doctor.Options{
 				DataDir: p.config.DataDir(), WALDir: walDir(p.config), Addresses: addresses, Certificates: certificates, Peers: peers,
 				Budgets: p.sizes.RingBytes*int64(p.sizes.Shards) + p.sizes.NetworkMemoryBytes, Measure: time.Duration(measure),
-				Open: open,
+				Open: open, MoreDirs: p.config.DataDirs()[1:],
 			})
 			if asJSON {
 				err = writeJSON(cmd.OutOrStdout(), findings)

@@ -25,11 +25,13 @@ type Finding struct {
 	Verdict Verdict `json:"verdict"`
 	Text    string  `json:"text"`
 	Advice  string  `json:"advice,omitempty"` // what to change
+	Dir     string  `json:"dir,omitempty"`    // the directory whose disk was checked
 }
 
 // Options are the options of Examine.
 type Options struct {
-	DataDir   string
+	DataDir   string   // the home, if the broker has several directories
+	MoreDirs  []string // the other data directories
 	WALDir    string   // of the write-ahead log, if that is not in DataDir
 	Addresses []string // that the broker will listen on
 	// Certificates are the expiry times of the listeners' certificates, by listener name.
@@ -44,7 +46,8 @@ type Options struct {
 func Examine(ctx context.Context, o Options) []Finding {
 	var all []Finding
 	for _, check := range []func(context.Context, Options) []Finding{
-		kernelCheck, uringCheck, processorCheck, memoryCheck, limitsCheck, storageChecks, networkCheck, certificatesCheck, peersCheck, accessCheck,
+		kernelCheck, uringCheck, processorCheck, memoryCheck, limitsCheck, storageChecks, dirsCheck,
+		networkCheck, certificatesCheck, peersCheck, accessCheck,
 	} {
 		if ctx.Err() != nil {
 			break
@@ -84,6 +87,14 @@ func good(subject, format string, args ...any) Finding {
 	return Finding{Subject: subject, Verdict: Good, Text: fmt.Sprintf(format, args...)}
 }
 
-func note(subject, text, advice string) Finding { return Finding{subject, Note, text, advice} }
-func weak(subject, text, advice string) Finding { return Finding{subject, Weak, text, advice} }
-func bad(subject, text, advice string) Finding  { return Finding{subject, Bad, text, advice} }
+func note(subject, text, advice string) Finding {
+	return Finding{Subject: subject, Verdict: Note, Text: text, Advice: advice}
+}
+
+func weak(subject, text, advice string) Finding {
+	return Finding{Subject: subject, Verdict: Weak, Text: text, Advice: advice}
+}
+
+func bad(subject, text, advice string) Finding {
+	return Finding{Subject: subject, Verdict: Bad, Text: text, Advice: advice}
+}

@@ -25,17 +25,25 @@ const freeWanted = 4 << 30
 // checkpoints need more space.
 const logFreeWanted = 512 << 20
 
-// storageChecks checks the disk of the data directory and that of the write-ahead log.
+// storageChecks checks the disk of each data directory and that of the write-ahead log.
 func storageChecks(ctx context.Context, o Options) []Finding {
-	checks := func(o Options, free int64) []Finding {
-		return append(append(fileSystemCheck(o, free), deviceCheck(o)...), flushCheck(ctx, o)...)
+	checks := func(dir string, free int64) []Finding {
+		o := o
+		o.DataDir = dir
+		findings := slices.Concat(fileSystemCheck(o, free), deviceCheck(o), flushCheck(ctx, o))
+		for i := range findings {
+			findings[i].Dir = dir
+		}
+		return findings
 	}
-	all := checks(o, freeWanted)
+	all := checks(o.DataDir, freeWanted)
+	for _, dir := range o.MoreDirs {
+		all = append(all, checks(dir, freeWanted)...)
+	}
 	if o.WALDir == "" {
 		return all
 	}
-	o.DataDir = o.WALDir
-	for _, f := range checks(o, logFreeWanted) {
+	for _, f := range checks(o.WALDir, logFreeWanted) {
 		f.Subject = "log " + f.Subject
 		all = append(all, f)
 	}
