@@ -1,0 +1,225 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"millrace/engine"
+	"millrace/engine/dirs"
+	"millrace/engine/disk"
+	"millrace/engine/format"
+	"millrace/engine/offline"
+)
+
+// logDirs are the data directories that the commands below "log" work on. A command touches only the paths that it was
+// given, because they may be copies of those that the table names.
+type logDirs struct {
+	flags      *pflag.FlagSet
+	given      pathList
+	configFile string
+
+	// home is the path that has the broker's metadata; empty if none of the paths has it. It is set by each.
+	home string
+}
+
+// The JSON results of the commands, one for each directory.
+type (
+	checkedDir struct {
+		Dir string `json:"dir"`
+		*offline.CheckReport
+	}
+	repairedDir struct {
+		Dir string `json:"dir"`
+		*offline.RepairReport
+	}
+)
+
+// newLogDirs adds the flags that name the directories.
+func newLogDirs(flags *pflag.FlagSet) *logDirs {
+	d := &logDirs{flags: flags, given: pathList{paths: []string{defaultDataDir}}}
+	flags.Var(&d.given, "data-dir", "data directory; for a broker with several, repeat the flag or separate the paths by commas")
+	flags.StringVar(&d.configFile, "config", "", "take the data directories from log.dirs in the broker's configuration `file`")
+	return d
+}
+
+// paths returns the paths that the flags name. As for the server, --data-dir replaces what the file says.
+func (d *logDirs) paths() ([]string, error) {
+	if d.configFile != "" && !d.flags.Changed("data-dir") {
+		return d.configuredPaths()
+	}
+	var paths []string
+	for _, value := range d.given.paths {
+		parts := splitPaths(value)
+		if exists(value) { // a comma may be part of a name
+			parts = []string{value}
+		}
+		for _, path := range parts {
+			if !slices.ContainsFunc(paths, func(seen string) bool { return filepath.Clean(seen) == filepath.Clean(path) }) {
+				paths = append(paths, path)
+			}
+		}
+	}
+	if len(paths) == 0 {
+		return nil, usagef("--data-dir names no directory")
+	}
+	return paths, nil
+}
+
+func (d *logDirs) configuredPaths() ([]string, error) {
+	file, err := (&serverOptions{configFile: d.configFile}).readFile()
+	if err != nil {
+		return nil, err
+	}
+	if paths := splitPaths(file.Values["log.dirs"]); len(paths) > 0 {
+		return paths, nil
+	}
+	if path := file.Values["log.dir"]; path != "" {
+		return []string{path}, nil
+	}
+	return d.given.paths, nil
+}
+
+// each returns a command's function that calls run for each directory, the home first. It continues after a directory that
+// fails, unless a broker is running, and ends with the highest exit code.
+func (d *logDirs) each(run func(cmd *cobra.Command, dir string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, _ []string) error {
+		paths, err := d.survey(cmd.ErrOrStderr())
+		if err != nil {
+			return err
+		}
+		if len(paths) == 1 {
+			return run(cmd, paths[0])
+		}
+		asJSON, _ := cmd.Flags().GetBool("json") // each of the commands has the flag
+		var failures []error
+		var reported error
+		for _, path := range paths {
+			if !asJSON {
+				fmt.Fprintf(cmd.OutOrStdout(), "== %s\n", path)
+			}
+			switch err := run(cmd, path); {
+			case errors.Is(err, offline.ErrInUse), err != nil && cmd.Context().Err() != nil:
+				return err
+			case errors.Is(err, errReported):
+				reported = err
+			case errors.Is(err, fs.ErrNotExist), errors.Is(err, offline.ErrNoDataDirectory):
+				failures = append(failures, &cannotRun{fmt.Errorf("%s has no data directory: is its disk mounted?", path)})
+			case err != nil:
+				failures = append(failures, fmt.Errorf("%s: %w", path, err))
+			}
+		}
+		if len(failures) > 0 {
+			return errors.Join(failures...)
+		}
+		return reported
+	}
+}
+
+// survey returns the paths to work on, and sets d.home. It prints what the result of the command will not cover.
+func (d *logDirs) survey(notes io.Writer) ([]string, error) {
+	paths, err := d.paths()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := dirs.FindHome(paths); errors.Is(err, dirs.ErrSeveralHomes) {
+		if len(d.given.paths) < 2 || !isOnlyDir(d.given.last()) {
+			return nil, &cannotRun{err}
+		}
+		// Up to release 0.2.0 the last --data-dir replaced the others.
+		fmt.Fprintf(notes, "note: only the last --data-dir is used: %v\n", err)
+		paths = []string{d.given.last()}
+	}
+	i := slices.IndexFunc(paths, isHome)
+	if i < 0 {
+		return paths, nil
+	}
+	d.home = paths[i]
+	paths = append([]string{d.home}, slices.Delete(paths, i, i+1)...)
+	t, err := dirs.ReadTable(disk.OS(), d.home)
+	if errors.Is(err, format.ErrBadTable) {
+		fmt.Fprintf(notes, "note: %v; the broker makes it again at its next start, if all its disks are mounted\n", err)
+	}
+	if err != nil {
+		return paths, nil // the command reports what else is wrong with the directory
+	}
+	return matchTable(notes, t, paths), nil
+}
+
+// matchTable returns the paths without those that the broker does not use, and prints the directories that no path has.
+func matchTable(notes io.Writer, t *format.Table, paths []string) []string {
+	found := map[format.ID]bool{t.Dirs[0].ID: true}
+	used := paths[:1:1]
+	for _, path := range paths[1:] {
+		m, err := readIdentity(path)
+		row, unknown := dirs.Find(t, path)
+		if err == nil {
+			row, unknown = dirs.Find(t, m.DirectoryID.String())
+		}
+		switch {
+		case unknown == nil && row.State == format.DirRemoved:
+			fmt.Fprintf(notes, "note: %s is skipped: it was given up with millrace disk remove\n", path)
+			continue
+		case unknown == nil:
+			found[row.ID] = true
+		case errors.Is(err, fs.ErrNotExist) && exists(path) && !exists(filepath.Join(path, format.LogsName)):
+			fmt.Fprintf(notes, "note: %s is skipped: the broker has not used it yet\n", path)
+			continue
+		}
+		used = append(used, path)
+	}
+	for _, row := range t.Dirs {
+		if !found[row.ID] && row.State != format.DirRemoved {
+			fmt.Fprintf(notes, "note: the broker has another data directory, last seen at %s; name it with a further --data-dir\n", row.Path)
+		}
+	}
+	return used
+}
+
+// replicated returns the function that tells a repair of dir whether a partition has other replicas. Only the home knows
+// that, so a further directory without its home is refused.
+func (d *logDirs) replicated(dir string, warn func(format string, args ...any)) (func(engine.TopicID, int32) bool, error) {
+	m, err := readIdentity(dir)
+	switch {
+	case m.Home == format.AnyHome: // only a cluster's node adopts directories
+		warn("every partition counts as one with other replicas: the home directory of %s is lost", dir)
+		return func(engine.TopicID, int32) bool { return true }, nil
+	case d.home != "":
+		return replicated(d.home, warn), nil
+	case m.Home != format.ID{}:
+		return nil, &cannotRun{fmt.Errorf("%s is one of several data directories of node %d, and only their home directory knows which partitions have other replicas: "+
+			"name the home with a further --data-dir, or add --only-copy if no other broker has these records", dir, m.NodeID)}
+	case err != nil && exists(filepath.Join(dir, format.LogsName)):
+		warn("%s has no metadata, so its partitions count as the only copies; if the broker has several data directories, name them all", dir)
+	}
+	return replicated(dir, warn), nil
+}
+
+// isHome reports whether a path has a broker's metadata. Unlike dirs.FindHome it does not need an intact meta file.
+func isHome(path string) bool {
+	return exists(filepath.Join(path, "raft")) || exists(filepath.Join(path, format.TableName))
+}
+
+// readIdentity reads the meta file of a directory, or else its copy.
+func readIdentity(dir string) (format.Meta, error) {
+	m, err := format.ReadMeta(disk.OS(), filepath.Join(dir, format.MetaName))
+	if err == nil {
+		return m, nil
+	}
+	if m, copyErr := format.ReadMeta(disk.OS(), filepath.Join(dir, format.MetaCopyName)); copyErr == nil {
+		return m, nil
+	}
+	return format.Meta{}, err
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
