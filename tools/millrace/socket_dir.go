@@ -1,0 +1,42 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// joinedPaths is the value of --data-dir in commands that use a broker's socket. It collects repeated flags into a list with
+// commas, so that these commands take the same flags and variable as the server.
+type joinedPaths string
+
+// Set implements pflag.Value.
+func (j *joinedPaths) Set(path string) error {
+	if *j != "" {
+		path = "," + path
+	}
+	*j += joinedPaths(path)
+	return nil
+}
+
+// String implements pflag.Value.
+func (j *joinedPaths) String() string { return string(*j) }
+
+// Type implements pflag.Value.
+func (*joinedPaths) Type() string { return "string" }
+
+// findSocketDir returns the directory of a list with commas in which a broker runs. Only the home directory has the socket.
+// The last path is tried first, because up to release 0.2.0 the last --data-dir replaced the others.
+func findSocketDir(ctx context.Context, list string) (string, error) {
+	paths := splitPaths(list)
+	if len(paths) < 2 || exists(list) { // a comma may be part of a name
+		return list, dial(ctx, list)
+	}
+	for _, dir := range slices.Backward(paths) {
+		if err := dial(ctx, dir); err == nil || isHome(dir) && !errors.Is(err, errNoBrokerHere) {
+			return dir, err
+		}
+	}
+	return "", fmt.Errorf("%w: none runs on the data directories %s, or this user may not read them (sudo)", errNoBrokerHere, list)
+}
