@@ -33,6 +33,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BiFunction;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -70,6 +71,7 @@ public final class Cluster {
     private final Optional<Access> access;
     private final Map<Integer, Server> nodes = new TreeMap<>();
     private final List<String> complaints = new ArrayList<>();
+    private BiFunction<Integer, Path, List<Path>> dirs = (id, folder) -> List.of(folder);
     private Path data;
     private boolean serving;
     private boolean quorumLost;
@@ -87,6 +89,16 @@ public final class Cluster {
         this.size = size;
         this.settings = settings;
         this.access = access;
+    }
+
+    /**
+     * Gives the nodes of a test about log directories the ones that it asks for, from a node's id and its own folder. Other tests
+     * get one directory, which starts faster.
+     */
+    void useDirs(Class<?> test, String label, BiFunction<Integer, Path, List<Path>> wanted) {
+        if ((test.getName() + label).contains("LogDir")) {
+            dirs = wanted;
+        }
     }
 
     // ---------------------------------------------------------------- life
@@ -117,7 +129,7 @@ public final class Cluster {
         for (int i = 0; i < size; i++) {
             int id = first + i;
             Path log = logs().resolve(String.format("%03d-%s-broker%d.log", number, label, id));
-            nodes.put(id, new Server(id, Arrays.copyOfRange(ports, each * i, each * (i + 1)), data, log, access));
+            nodes.put(id, new Server(id, Arrays.copyOfRange(ports, each * i, each * (i + 1)), dirs.apply(id, data.resolve("node" + id)), log, access));
             Fence.open(ports[each * i]);
         }
         if (size > 1 && voters() == 1) {

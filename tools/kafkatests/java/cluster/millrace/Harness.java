@@ -28,6 +28,7 @@ import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 
 import org.junit.jupiter.api.TestInfo;
 
+import java.nio.file.Path;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
@@ -38,6 +39,7 @@ import java.util.TreeMap;
 import java.util.concurrent.ExecutionException;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 import scala.Option;
 import scala.jdk.javaapi.CollectionConverters;
@@ -135,6 +137,8 @@ public final class Harness extends KRaftQuorumImplementation {
         List<KafkaConfig> all = test instanceof KafkaServerTestHarness harness ? CollectionConverters.asJava(harness.configs()) : List.of(first);
         all.forEach(c -> configs.put(c.brokerId(), text(c.originals())));
         cluster = new Cluster(Collections.min(configs.keySet()), all.size(), new Cluster.Settings(controllers, configs), Optional.of(new HarnessListeners(configs)));
+        cluster.useDirs(test.getClass(), label, (id, folder) ->
+            Stream.of(configs.get(id).getOrDefault("log.dirs", folder.toString()).split(",")).map(dir -> Path.of(dir).toAbsolutePath()).toList());
         standIns = new StandIns(cluster, "", Map.of());
         cluster.start(label);
         cluster.useTransactionVersion(transactions.featureLevel());

@@ -7,6 +7,7 @@ import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.acl.AclBinding;
 import org.apache.kafka.common.acl.AclBindingFilter;
 import org.apache.kafka.common.internals.KafkaFutureImpl;
+import org.apache.kafka.common.message.DescribeLogDirsRequestData;
 import org.apache.kafka.common.message.DescribeProducersRequestData;
 import org.apache.kafka.common.message.DescribeProducersResponseData;
 import org.apache.kafka.common.message.FetchResponseData;
@@ -22,6 +23,8 @@ import org.apache.kafka.common.requests.DescribeAclsRequest;
 import org.apache.kafka.common.requests.DescribeAclsResponse;
 import org.apache.kafka.common.requests.DescribeClientQuotasRequest;
 import org.apache.kafka.common.requests.DescribeClientQuotasResponse;
+import org.apache.kafka.common.requests.DescribeLogDirsRequest;
+import org.apache.kafka.common.requests.DescribeLogDirsResponse;
 import org.apache.kafka.common.requests.DescribeProducersRequest;
 import org.apache.kafka.common.requests.DescribeProducersResponse;
 import org.apache.kafka.common.requests.FetchRequest;
@@ -52,6 +55,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
 
 /** One Millrace process: its ports, its log, and what it answers when asked for metadata. */
 final class Server {
@@ -64,7 +68,7 @@ final class Server {
     final int raftPort;
     private final int adminPort;
     private final int[] further;
-    private final Path dir;
+    private final List<Path> dirs;
     private final Path log;
     private final Optional<Access> access;
     /** The ports of further listeners, by name. */
@@ -74,13 +78,13 @@ final class Server {
     private int logStart;
 
     /** A process with three ports, and further ones for its access. Without access its clients need no login. */
-    Server(int id, int[] ports, Path data, Path log, Optional<Access> access) {
+    Server(int id, int[] ports, List<Path> dirs, Path log, Optional<Access> access) {
         this.id = id;
         port = ports[0];
         raftPort = ports[1];
         adminPort = ports[2];
         further = Arrays.copyOfRange(ports, 3, ports.length);
-        dir = data.resolve("node" + id);
+        this.dirs = dirs;
         this.log = log;
         this.access = access;
     }
@@ -113,16 +117,29 @@ final class Server {
 
     /** Whether it has been started before. */
     boolean hasData() {
-        return Files.exists(dir);
+        return Files.exists(dirs.get(0).resolve("meta"));
     }
 
-    Path dir() {
-        return dir;
+    /** The data directories, as the value of log.dirs. */
+    String logDirs() {
+        return dirs.stream().map(Path::toString).collect(Collectors.joining(","));
+    }
+
+    /** The data directory that has a replica. Of several, it is the one that the node names. */
+    Path dirOf(TopicPartition tp) {
+        if (dirs.size() == 1) {
+            return dirs.get(0);
+        }
+        var request = new DescribeLogDirsRequest.Builder(new DescribeLogDirsRequestData().setTopics(null)).build();
+        return ((DescribeLogDirsResponse) ask(ApiKeys.DESCRIBE_LOG_DIRS, request)).data().results().stream()
+            .filter(dir -> dir.topics().stream().filter(t -> t.name().equals(tp.topic())).flatMap(t -> t.partitions().stream())
+                .anyMatch(p -> p.partitionIndex() == tp.partition() && !p.isFutureKey()))
+            .map(dir -> Path.of(dir.logDir())).findFirst().orElseThrow(() -> new AssertionError("Millrace " + id + " has no log of " + tp));
     }
 
     /** Starts the process with "standalone" or "raft-cluster" and the flags that follow it. */
     void launch(Path settings, String mode, List<String> flags) throws IOException {
-        List<String> command = new ArrayList<>(List.of(BINARY.toString(), mode, "--node-id", "" + id, "--data-dir", dir.toString(),
+        List<String> command = new ArrayList<>(List.of(BINARY.toString(), mode, "--node-id", "" + id, "--data-dir", logDirs(),
             "--admin-addr", "127.0.0.1:" + adminPort,
             "--ring-bytes", "64MiB", "--config", settings.toString()));
         command.addAll(flags);

@@ -293,7 +293,7 @@ public final class StandIns {
             case "logStartOffset" -> node.fetch(tp).logStartOffset();
             case "logEndOffset" -> node.fetch(tp).highWatermark(); // tests compare it when all replicas have all records
             case "config" -> config(tp.topic());
-            case "dir" -> new File(node.dir().toFile(), tp.toString());
+            case "dir" -> new File(node.dirOf(tp).toFile(), tp.toString());
             case "producerStateManager" -> standIn(ProducerStateManager.class, "producers", (m, a) -> {
                 if (m.equals("activeProducers")) {
                     return node.producers(tp).stream().collect(Collectors.toMap(ProducerState::producerId, StandIns::entry));
@@ -349,7 +349,7 @@ public final class StandIns {
         p.put("listeners", listener + "://localhost:" + node.port + ",CONTROLLER://localhost:" + node.raftPort);
         p.put("inter.broker.listener.name", listener);
         p.put("listener.security.protocol.map", listener + ":PLAINTEXT,CONTROLLER:PLAINTEXT");
-        p.put("log.dirs", node.dir().toString());
+        p.put("log.dirs", node.logDirs());
         p.putIfAbsent("unstable.api.versions.enable", "false");
         return KafkaConfig.fromProps(p, false);
     }

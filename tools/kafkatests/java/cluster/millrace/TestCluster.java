@@ -27,6 +27,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.ExecutionException;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 
 /** The cluster that a test with the annotation ClusterTest sees. */
 public final class TestCluster implements ClusterInstance {
@@ -48,13 +49,15 @@ public final class TestCluster implements ClusterInstance {
         standIns = new StandIns(cluster, clientListener().value(), config.serverProperties());
     }
 
+    /** Gives the brokers as many data directories as the configuration has disks, if the test is about those. */
+    public void useDisks(Class<?> test) {
+        cluster.useDirs(test, label, (id, folder) -> IntStream.range(0, config.numDisksPerBroker()).mapToObj(n -> folder.resolve("disk" + n)).toList());
+    }
+
     /** Ends the test as skipped if its configuration asks for something that Millrace does not have. */
-    public void refuseWhatIsMissing(Class<?> test) {
+    public void refuseWhatIsMissing() {
         if (config.brokerSecurityProtocol() != SecurityProtocol.PLAINTEXT && config.brokerSecurityProtocol() != SecurityProtocol.SASL_PLAINTEXT) {
             throw Skip.missing("in these tests: listener with " + config.brokerSecurityProtocol());
-        }
-        if (config.numDisksPerBroker() > 1 && (test.getName() + label).contains("LogDir")) { // other tests take any directory
-            throw Skip.missing("several data directories");
         }
         if (config.numBrokers() == 0) {
             throw Skip.internals("controllers without a broker");

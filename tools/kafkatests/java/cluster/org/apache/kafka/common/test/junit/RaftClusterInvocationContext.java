@@ -59,7 +59,8 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
             if (!combined && config.clusterTypes().contains(Type.CO_KRAFT)) {
                 throw Skip.twin();
             }
-            cluster.refuseWhatIsMissing(context.getRequiredTestClass());
+            cluster.refuseWhatIsMissing();
+            cluster.useDisks(context.getRequiredTestClass());
             if (config.isAutoStart()) {
                 cluster.start();
             }
