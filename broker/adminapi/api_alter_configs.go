@@ -157,6 +157,9 @@ func (h *Handlers) alterResource(ctx context.Context, a *alteration, validateOnl
 		if err == nil {
 			h.warnUnflushed(a.name, c.Set)
 		}
+		if err == nil && a.kind == kmsg.ConfigResourceTypeBroker {
+			h.member.ReportDirs(ctx) // the client's next CreateTopics must see a change of cordoned.log.dirs
+		}
 		if !errors.Is(err, raft.ConfigMismatch) {
 			return err
 		}

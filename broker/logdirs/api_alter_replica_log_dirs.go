@@ -17,11 +17,15 @@ import (
 func (h *Handlers) AlterReplicaLogDirs(_ context.Context, _ *request.Context, req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
 	img := h.Meta.Image()
+	rows := map[string]int{} // the response names a topic once, as in Kafka
 	for _, d := range req.Dirs {
 		to, err := h.Dirs.Target(d.Dir)
 		for _, q := range d.Topics {
-			r := kmsg.NewAlterReplicaLogDirsResponseTopic()
-			r.Topic = q.Topic
+			if _, ok := rows[q.Topic]; !ok {
+				rows[q.Topic] = len(resp.Topics)
+				resp.Topics = append(resp.Topics, kmsg.AlterReplicaLogDirsResponseTopic{Topic: q.Topic})
+			}
+			r := &resp.Topics[rows[q.Topic]]
 			for _, index := range q.Partitions {
 				rp := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
 				if rp.Partition, rp.ErrorCode = index, codeOf(err); err == nil { // the directory comes first, as in Kafka
@@ -29,7 +33,6 @@ func (h *Handlers) AlterReplicaLogDirs(_ context.Context, _ *request.Context, re
 				}
 				r.Partitions = append(r.Partitions, rp)
 			}
-			resp.Topics = append(resp.Topics, r)
 		}
 	}
 	_ = h.Dirs.Tidy() // stores the moves; after a failure the broker ends

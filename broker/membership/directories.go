@@ -14,8 +14,8 @@ const tendInterval = 100 * time.Millisecond
 // keepDirectories starts the work that makes partitions and metadata follow the data directories. The first report is made
 // at once.
 func (n *node) keepDirectories(ctx context.Context) {
-	n.report(ctx)
-	n.repeat(n.report)
+	n.ReportDirs(ctx)
+	n.repeat(n.ReportDirs)
 	if !n.dirs.Several() {
 		return
 	}
@@ -38,8 +38,8 @@ func (n *node) failUnlessEnding(ctx context.Context, err error) {
 	}
 }
 
-// report tells the metadata which replicas are offline or back, and whether all directories are cordoned.
-func (n *node) report(ctx context.Context) {
+// ReportDirs tells the metadata which replicas are offline or back, and whether all directories are cordoned.
+func (n *node) ReportDirs(ctx context.Context) {
 	cmd, due := n.o.Partitions().Report()
 	if !due {
 		return
@@ -61,7 +61,7 @@ func (n *node) moveReplicas(ctx context.Context) {
 		bytes, more, err := n.o.Partitions().StepMoves(budget)
 		n.failUnlessEnding(ctx, err)
 		if busy = more; busy {
-			n.report(ctx) // a moved replica may wait for a new leader epoch
+			n.ReportDirs(ctx) // a moved replica may wait for a new leader epoch
 		}
 		for ctx.Err() == nil { // in short pauses, because an operator may raise the rate
 			rate := n.o.Config.MoveRate()

@@ -32,6 +32,9 @@ type Member interface {
 
 	// ImageApplied must be called when the partitions follow a newer image of the metadata.
 	ImageApplied()
+	// ReportDirs tells the metadata now what has changed about the data directories, which otherwise follows within a moment.
+	// It blocks.
+	ReportDirs(ctx context.Context)
 	// LeadersChanged logs the leaderships that a change of the metadata gave to this broker or ended, and counts the unclean
 	// elections.
 	LeadersChanged(changes []raft.TopicChange)
