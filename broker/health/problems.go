@@ -25,10 +25,12 @@ var checks = []func(*report){
 	rejections,
 	noController,
 	cutOff,
+	offlineDirs,
 	unavailablePartitions,
 	voters,
 	nodeStates,
 	fullDisks,
+	fullDirs,
 	damagedRecords,
 	hangingTransactions,
 	underReplicated,
@@ -122,7 +124,7 @@ func nodeStates(r *report) {
 
 func fullDisks(r *report) {
 	for _, n := range r.Nodes {
-		if n.DiskFull {
+		if n.DiskFull && len(n.Dirs) == 0 {
 			r.add("the disk of node %d is full: it refuses records for the %d partition(s) that it still leads, and returns by itself "+
 				"when it has room; delete topics or records, or lower retention", n.ID, n.Leads)
 		}

@@ -13,6 +13,7 @@ func Warnings(s *membership.ClusterStatus, now time.Time) []string {
 	r := report{ClusterStatus: s, now: now}
 	expiringCertificates(&r)
 	openNodes(&r)
+	unusedDirs(&r)
 	return r.lines
 }
 

@@ -42,7 +42,7 @@ var layers = map[string][]string{
 	"broker/errcode":    {},
 	// What operators are shown: the lag of groups, problems in words, and the state of the whole cluster.
 	"broker/lag":      {"engine/batch"},
-	"broker/health":   {"broker/membership"},
+	"broker/health":   {"broker/membership", "engine/dirs"},
 	"broker/overview": {"broker/config", "broker/group", "broker/lag", "broker/membership", "broker/recordlog", "broker/replica", "broker/topicname", "engine", "raft"},
 	// When a node may stop.
 	"broker/stopturn": {"raft"},

@@ -43,7 +43,7 @@ func (c *clusterClient) register(cmd *cobra.Command) *clusterClient {
 	c.timeout, c.interval = seconds(defaultClientTimeout), seconds(time.Second)
 	fs := pflag.NewFlagSet("admin", pflag.ContinueOnError)
 	fs.StringSliceVar(&c.addrs, "admin-addr", []string{defaultAdminAddr}, "admin addresses of nodes, separated by commas; the first one that responds is used (node N of a local cluster: 9643+N)")
-	fs.StringVar(&c.dataDir, "data-dir", "", "data directory of a node on this machine, to use its "+admin.SocketName+", as a node with an authorizer requires (default: the usual directories, if no --admin-addr is given or responds)")
+	fs.Var((*joinedPaths)(&c.dataDir), "data-dir", "data directory of a node on this machine, to use its "+admin.SocketName+", as a node with an authorizer requires (default: the usual directories, if no --admin-addr is given or responds)")
 	fs.Var(&c.timeout, "timeout", "how long to wait for a response; a waiting command retries for this long")
 	c.set = withEnvironment(fs)
 	cmd.PersistentFlags().AddFlagSet(c.set)

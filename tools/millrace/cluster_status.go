@@ -20,7 +20,7 @@ func newClusterStatus(c *clusterClient) *cobra.Command {
 that begin with "!". The admin page shows the same lines.
 
 STATE     live; fenced (the node sends no heartbeats, is starting, or its disk failed, so it leads no partition);
-          stopping or stopped (controlled shutdown); absent (never started); draining; disk full.
+          stopping or stopped (controlled shutdown); absent (never started); draining; disk full; disk offline.
 ROLE      voter (a member of the metadata quorum); follows (an observer of the quorum); removed (the node has left the
           quorum, but its replicas must still be reassigned).
 LEADS, IN SYNC, REPLICAS
@@ -68,6 +68,9 @@ func writeStatus(w io.Writer, s *membership.ClusterStatus) error {
 		}
 		if n.DiskFull {
 			state += ", disk full"
+		}
+		if health.HasOfflineDir(&n) {
+			state += ", disk offline"
 		}
 		switch {
 		case n.Voter:

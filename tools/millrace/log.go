@@ -29,24 +29,24 @@ func newLogCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "log", GroupID: groupMachine, Short: "Dump, check and repair the data directory of a stopped broker", RunE: needSubcommand,
 		Long: `Dump, check and repair a data directory. The broker must be stopped. Only "repair --accept-loss" writes anything.
+With several data directories the commands work on one after the other, and --json prints the results in that order.
 docs/internals/storage-format.md describes the files.`,
 	}
-	var dir string
-	cmd.PersistentFlags().StringVar(&dir, "data-dir", defaultDataDir, "data directory")
+	dirs := newLogDirs(cmd.PersistentFlags())
 	withEnvironment(cmd.PersistentFlags())
-	cmd.AddCommand(newLogDump(&dir), newLogCheck(&dir), newLogRepair(&dir))
+	cmd.AddCommand(newLogDump(dirs), newLogCheck(dirs), newLogRepair(dirs))
 	return cmd
 }
 
-func newLogDump(dir *string) *cobra.Command {
+func newLogDump(dirs *logDirs) *cobra.Command {
 	o := offline.DumpOptions{Partition: -1}
 	cmd := &cobra.Command{
 		Use: "dump", Short: "Print the checkpoints, segments and WAL", Args: noArgs,
 		Long: `Print the identity of the data directory, the checkpoints with the state of each partition log, the segments and the WAL files.
 --topic adds the batches of a topic, --records adds every record, and --wal adds every commit of the WAL.`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return logError(offline.Dump(cmd.OutOrStdout(), nil, *dir, o))
-		},
+		RunE: dirs.each(func(cmd *cobra.Command, dir string) error {
+			return logError(offline.Dump(cmd.OutOrStdout(), nil, dir, o))
+		}),
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
@@ -59,7 +59,7 @@ func newLogDump(dir *string) *cobra.Command {
 	return cmd
 }
 
-func newLogCheck(dir *string) *cobra.Command {
+func newLogCheck(dirs *logDirs) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use: "check", Short: "Verify every checksum and invariant", Args: noArgs,
@@ -67,15 +67,15 @@ func newLogCheck(dir *string) *cobra.Command {
 Leftovers of a crash, which the next start removes, are printed as notes. Progress goes to standard error.
 
 The exit code is 0 if nothing is corrupt, 1 if something is, and 2 if the check could not run.`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: dirs.each(func(cmd *cobra.Command, dir string) error {
 			m := meter.New(cmd.ErrOrStderr(), logProgressDelay)
-			r, err := offline.CheckWithProgress(nil, *dir, m.Update)
+			r, err := offline.CheckWithProgress(nil, dir, m.Update)
 			m.Close()
 			if err != nil {
 				return logError(err)
 			}
 			if asJSON {
-				err = writeJSON(cmd.OutOrStdout(), r)
+				err = writeJSON(cmd.OutOrStdout(), checkedDir{dir, r})
 			} else {
 				err = writeCheck(cmd.OutOrStdout(), r)
 			}
@@ -83,7 +83,7 @@ The exit code is 0 if nothing is corrupt, 1 if something is, and 2 if the check 
 				return errReported
 			}
 			return err
-		},
+		}),
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
@@ -117,7 +117,7 @@ func writeCheck(w io.Writer, r *offline.CheckReport) error {
 	return err
 }
 
-func newLogRepair(dir *string) *cobra.Command {
+func newLogRepair(dirs *logDirs) *cobra.Command {
 	var accept, onlyCopy, asJSON bool
 	var nodeID int32
 	cmd := &cobra.Command{
@@ -132,7 +132,7 @@ the data directory, which you can delete afterwards. Rewriting a segment needs a
 A partition with other replicas is truncated at the corruption, and fetches the rest from the leader. If the other replicas are
 lost or have fewer records, --only-copy keeps the records after the corruption. In a cluster the node leaves the ISR of repaired
 partitions. A partition without another in-sync replica has no leader until "millrace topic elect-leader TOPIC --unclean".`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: dirs.each(func(cmd *cobra.Command, dir string) (err error) {
 			bar := meter.New(cmd.ErrOrStderr(), logProgressDelay)
 			var mu sync.Mutex // the engine warns from goroutines of its own, while no progress is reported
 			warn := func(format string, args ...any) {
@@ -140,12 +140,14 @@ partitions. A partition without another in-sync replica has no leader until "mil
 				defer mu.Unlock()
 				bar.Printf(format, args...)
 			}
-			o := offline.RepairOptions{Dir: *dir, NodeID: nodeID, Progress: bar.Update}
+			o := offline.RepairOptions{Dir: dir, NodeID: nodeID, Progress: bar.Update}
 			o.Recover = func(ctx context.Context, m format.Meta) error {
-				return recoverLogs(ctx, engine.Options{Dir: *dir, NodeID: m.NodeID, ClusterID: m.ClusterID, Warn: warn})
+				return recoverLogs(ctx, engine.Options{Dir: dir, NodeID: m.NodeID, ClusterID: m.ClusterID, Warn: warn})
 			}
 			if !onlyCopy {
-				o.Replicated = replicated(*dir, warn)
+				if o.Replicated, err = dirs.replicated(dir, warn); err != nil {
+					return err
+				}
 			}
 			r, err := offline.Repair(cmd.Context(), o, accept)
 			bar.Close()
@@ -154,7 +156,7 @@ partitions. A partition without another in-sync replica has no leader until "mil
 			}
 			var werr error
 			if asJSON {
-				werr = writeJSON(cmd.OutOrStdout(), r)
+				werr = writeJSON(cmd.OutOrStdout(), repairedDir{dir, r})
 			} else {
 				werr = writeRepair(cmd.OutOrStdout(), r, accept)
 			}
@@ -165,7 +167,7 @@ partitions. A partition without another in-sync replica has no leader until "mil
 				return errReported
 			}
 			return err
-		},
+		}),
 	}
 	cmd.Flags().BoolVar(&accept, "accept-loss", false, "make the repair: records that cannot be verified are lost")
 	cmd.Flags().BoolVar(&onlyCopy, "only-copy", false, "no other replica has the records after the damage: keep them")

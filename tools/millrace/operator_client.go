@@ -27,7 +27,7 @@ type operatorClient struct {
 func (o *operatorClient) register(cmd *cobra.Command) *operatorClient {
 	o.clientOptions.register(cmd)
 	fs := pflag.NewFlagSet("operator", pflag.ContinueOnError)
-	fs.StringVar(&o.dataDir, "data-dir", "", "data directory of a broker on this machine: the command uses its "+admin.SocketName+" without authentication (default: the usual directories, unless --bootstrap-servers or --command-config is given)")
+	fs.Var((*joinedPaths)(&o.dataDir), "data-dir", "data directory of a broker on this machine: the command uses its "+admin.SocketName+" without authentication (default: the usual directories, unless --bootstrap-servers or --command-config is given)")
 	o.set.AddFlagSet(withEnvironment(fs))
 	cmd.PersistentFlags().AddFlagSet(fs)
 	return o
@@ -65,7 +65,7 @@ var errNoBrokerHere = errors.New("no broker of this machine was found")
 // findBroker returns the data directory whose broker runs: dir, or if that is empty the first of the usual ones.
 func findBroker(ctx context.Context, dir string) (string, error) {
 	if dir != "" {
-		return dir, dial(ctx, dir)
+		return findSocketDir(ctx, dir)
 	}
 	for _, pattern := range usualDataDirs {
 		found, _ := filepath.Glob(pattern) // fails only if the pattern is malformed

@@ -61,7 +61,7 @@ clients are throttled, a broker reports those with the longest throttle times.`,
 	}
 	o.set = pflag.NewFlagSet("throttled", pflag.ContinueOnError)
 	o.set.StringSliceVar(&o.addrs, "admin-addr", []string{defaultAdminAddr}, "admin addresses of the brokers, separated by commas; all are asked (node N of a local cluster: 9643+N)")
-	o.set.StringVar(&o.dataDir, "data-dir", "", "data directory of a broker on this machine, to ask over its "+admin.SocketName+" (default: the usual directories, if no --admin-addr is given or responds)")
+	o.set.Var((*joinedPaths)(&o.dataDir), "data-dir", "data directory of a broker on this machine, to ask over its "+admin.SocketName+" (default: the usual directories, if no --admin-addr is given or responds)")
 	o.set.Var(&timeout, "timeout", "how long to wait for the responses")
 	cmd.Flags().AddFlagSet(withEnvironment(o.set))
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")

@@ -39,11 +39,18 @@ groups:
           summary: "{{ $labels.instance }} has started more than three times in half an hour"
           action: "Its log says why it ends; a disk that fails ends the process each time."
       - alert: MillraceDiskFailed
-        expr: millrace_disk_failed == 1
+        expr: millrace_disk_failed == 1 unless on (job, instance) millrace_log_dir_online{id!=""} == 0
         labels: {severity: page}
         annotations:
           summary: "the disk of {{ $labels.instance }} failed"
           action: "The process ends, others lead. Replace the disk and let the node join anew: docs/cluster.md, Replace a dead node."
+      - alert: MillraceDataDirectoryOffline
+        expr: millrace_log_dir_online{id!=""} == 0 or on (job, instance) millrace_replicas_offline > 0
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "the data directory {{ $labels.dir }} of {{ $labels.instance }} has failed, hangs or is missing: its replicas are offline"
+          action: "The node serves its other disks. millrace cluster status names the cause and what to do: docs/disks.md, When a disk has a problem."
       - alert: MillraceRecordsDamaged
         expr: millrace_partitions_damaged > 0
         labels: {severity: ticket}

@@ -22,6 +22,7 @@ function nodeState(n) {
   return [
     lost && badge("bad", "unreachable"), !(lost && n.state === "live") && badge(n.state === "live" ? "good" : "bad", n.state),
     n.draining && badge("warn", "draining"), n.disk_full && badge("bad", "disk full"),
+    n.dirs?.some((d) => ["failed", "hanging", "missing"].includes(d.condition)) && badge("bad", "disk offline"),
   ];
 }
 
