@@ -87,6 +87,7 @@ type Transport struct {
 	kinds   map[Kind]Handler
 	methods map[uint16]Method
 	conns   map[*Conn]bool // true once a handler serves the accepted connection
+	inbound int            // accepted connections in conns
 	shaking chan struct{}  // one element for each unfinished handshake
 	callers map[Target]*caller
 	raft    *raftTransport
@@ -234,18 +235,24 @@ func (t *Transport) Close() error {
 }
 
 // add registers a connection so that Close can end it. It returns false if the transport is closed or has too many
-// connections.
+// accepted connections.
 func (t *Transport) add(c *Conn, accepted bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.closed || accepted && len(t.conns) >= t.o.MaxConns {
+	if t.closed || accepted && t.inbound >= t.o.MaxConns {
 		return false
 	}
 	t.conns[c] = false
+	if accepted {
+		t.inbound++
+	}
 	c.onClose = func() {
 		t.mu.Lock()
+		defer t.mu.Unlock()
 		delete(t.conns, c)
-		t.mu.Unlock()
+		if accepted {
+			t.inbound--
+		}
 	}
 	return true
 }
