@@ -3,6 +3,7 @@ package replication
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"time"
@@ -20,6 +21,7 @@ var errIdle = errors.New("replication: no streams")
 type link struct {
 	r     *Replication
 	s     *Sender
+	name  string // in profiles
 	out   *outlet
 	timer *time.Timer
 	image chan struct{} // notified after each new image
@@ -74,6 +76,7 @@ func wait(r *Replication, notify <-chan struct{}, timer *time.Timer, at time.Tim
 
 // run connects while streams need the connection, until Close.
 func (l *link) run() {
+	setRole(roleSend, l.name)
 	var next time.Duration
 	var malformed bool // the last connection ended with errMalformed
 	for l.r.ctx.Err() == nil {
@@ -84,7 +87,7 @@ func (l *link) run() {
 			continue
 		}
 		epoch := l.r.o.PeerEpoch(l.s.Peer())
-		conn, err := l.r.o.Dial(l.r.ctx, l.s.Peer(), l.s.Kind())
+		conn, err := l.r.dial(l.r.ctx, l.s.Peer(), l.s.Kind())
 		if err == nil && conn.Peer().NodeID != l.s.Peer() {
 			_ = conn.Close()
 			err = transport.Refuse(transport.RefusedNode, "%s answered", conn.Peer())
@@ -110,11 +113,7 @@ func (l *link) run() {
 		}
 		before := malformed
 		if malformed = errors.Is(err, errMalformed); next == 0 || malformed && !before {
-			level := slog.LevelWarn
-			if l.r.o.ShuttingDown != nil && l.r.o.ShuttingDown(l.s.Peer()) {
-				level = slog.LevelInfo
-			}
-			l.r.o.Logger.Log(l.r.ctx, level, "replication: no connection to a follower", "follower", l.s.Peer(), "kind", kindName(l.s.Kind()), "err", err)
+			l.logFailure(err)
 		}
 		var sleep time.Duration
 		next, sleep = backoff(next)
@@ -122,6 +121,18 @@ func (l *link) run() {
 			next = backoffMin
 		}
 	}
+}
+
+// logFailure logs why the link has no connection, unless another lane to the follower has just done so.
+func (l *link) logFailure(err error) {
+	if !l.r.peers.isNew(event{peer: l.s.Peer(), malformed: errors.Is(err, errMalformed)}, l.r.o.Now()) {
+		return
+	}
+	level := slog.LevelWarn
+	if l.r.o.ShuttingDown != nil && l.r.o.ShuttingDown(l.s.Peer()) {
+		level = slog.LevelInfo
+	}
+	l.r.o.Logger.Log(l.r.ctx, level, "replication: no connection to a follower", "follower", l.s.Peer(), "kind", kindName(l.s.Kind()), "err", err)
 }
 
 // rest waits before the next attempt. It ends early and returns true if the peer has registered again since it had an epoch:
@@ -162,6 +173,7 @@ func (l *link) serve(conn *transport.Conn) error {
 		conn.KeepAlive(l.r.o.PingInterval, l.r.o.SilenceTimeout)
 	}()
 	go func() {
+		setRole(roleReadAcks, l.name)
 		err := l.read(conn)
 		_ = conn.Close()
 		read <- err
@@ -234,6 +246,8 @@ func (r *Replication) serve(conn *transport.Conn) {
 	}
 	stop := context.AfterFunc(r.ctx, func() { _ = conn.Close() })
 	defer stop()
+	name := fmt.Sprintf("%s %d from broker %d", kindName(conn.Kind()), r.accepted.Add(1), conn.Peer().NodeID)
+	setRole(roleReceive, name)
 	v := r.Accept(conn.Peer().NodeID, conn.Kind())
 	out := newOutlet(r, v)
 	v.SetNotify(func() { wakeUp(out.notify) })
@@ -245,6 +259,7 @@ func (r *Replication) serve(conn *transport.Conn) {
 		conn.KeepAlive(r.o.PingInterval, r.o.SilenceTimeout)
 	}()
 	go func() {
+		setRole(roleAcknowledge, name)
 		defer close(wrote)
 		defer func() { _ = conn.Close() }()
 		timer := stoppedTimer()
@@ -265,7 +280,8 @@ func (r *Replication) serve(conn *transport.Conn) {
 			err = v.OnFrame(r.o.Now(), kind, head, bulk)
 		}
 		if err != nil {
-			if r.ctx.Err() == nil {
+			e := event{peer: conn.Peer().NodeID, leads: true, malformed: errors.Is(err, errMalformed)}
+			if r.ctx.Err() == nil && r.peers.isNew(e, r.o.Now()) {
 				r.o.Logger.Info("replication: connection from leader closed", "leader", conn.Peer().NodeID, "kind", kindName(conn.Kind()), "err", err)
 			}
 			break

@@ -53,9 +53,9 @@ func (b *breaker) breakAll() {
 	b.conns = nil
 }
 
-// wire opens nodes that replicate over real connections.
-func wire(t testing.TB, nodes, partitions int, o engine.Options, lc engine.LogConfig) []*wired {
-	c := &testCluster{t: t}
+// wire opens nodes that replicate over real connections. The first ones have the given numbers of shards.
+func wire(t testing.TB, nodes, partitions int, o engine.Options, lc engine.LogConfig, shards ...int) []*wired {
+	c := &testCluster{t: t, shards: shards}
 	all := make([]*wired, nodes)
 	for i := range all {
 		id := int32(i)
@@ -120,7 +120,7 @@ func TestReplicationOverLoopback(t *testing.T) {
 	const partitions = 6
 	o := smallEngine()
 	o.RingBytes = 1 << 20
-	nodes := wire(t, 3, partitions, o, engine.LogConfig{SegmentBytes: 1 << 20})
+	nodes := wire(t, 3, partitions, o, engine.LogConfig{SegmentBytes: 1 << 20}, 1, 2, 4)
 	lead := func(k, id int, epoch int32) {
 		var followers []int32
 		for _, w := range nodes {
@@ -200,13 +200,14 @@ func TestReplicationOverLoopback(t *testing.T) {
 	lead(1, 2, 2)
 	run()
 	settled()
-	reconnects := uint64(0)
+	reconnects, lanes := uint64(0), uint64(0)
 	for _, w := range nodes {
 		for _, st := range w.r.Stats() {
 			reconnects += st.Tail.Connects
+			lanes++
 		}
 	}
-	if reconnects <= 6 {
+	if reconnects <= lanes {
 		t.Errorf("%d connections in all: none was broken", reconnects)
 	}
 }

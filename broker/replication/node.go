@@ -37,9 +37,8 @@ type NodeOptions struct {
 	ImageIndex func() uint64
 	// Find returns this broker's replica of a partition, or nil.
 	Find func(Key) Partition
-	// OnPeer is called for each broker that gets its first stream. It is called under a lock, so it must not block
-	// and must not call the Node.
-	OnPeer func(*Peer)
+	// OnLane is called for each new lane. It is called under a lock, so it must not block and must not call the Node.
+	OnLane func(*Lane)
 	// RunBlocking runs f, which may block on the device: on a goroutine, or at once in a simulation.
 	RunBlocking func(f func())
 	// LeaderRate and FollowerRate return the bytes per second that throttled replicas share (Partition.Throttled):
@@ -53,28 +52,16 @@ type NodeOptions struct {
 	Flushed bool
 }
 
-// Peer is another broker that follows partitions of this one.
-type Peer struct {
-	ID            int32
-	Tail, CatchUp *Sender
-}
-
-// Sender returns the sender of one kind of connection.
-func (p *Peer) Sender(kind transport.Kind) *Sender {
-	if kind == KindCatchUp {
-		return p.CatchUp
-	}
-	return p.Tail
-}
-
 // Node holds the state machines of one broker: a Sender for each connection to a follower, a Receiver for each
 // connection from a leader, and the maps from partitions to their streams. It has no goroutine and no clock. All
 // methods are safe for concurrent use; those of replica.Replicator wait for leaf locks only.
 type Node struct {
 	o NodeOptions
 
-	mu           sync.Mutex // guards peers, receivers, and changes of the two maps below; a leaf lock except for OnPeer
-	peers        map[int32]*Peer
+	mu           sync.Mutex // guards the fields up to receivers, and changes of the maps; a leaf lock except for OnLane
+	lanes        []*Lane
+	shardCount   int
+	shards       sync.Map // *engine.Shard -> *shard
 	led          sync.Map // Partition -> *ledPartition
 	streamOwners sync.Map // Partition -> *streamOwner
 
@@ -88,10 +75,10 @@ type ledPartition struct {
 	streams atomic.Pointer[[]*followerStream]
 }
 
-// NewNode returns a node without peers.
+// NewNode returns a node without lanes.
 func NewNode(o NodeOptions) *Node {
-	if o.OnPeer == nil {
-		o.OnPeer = func(*Peer) {}
+	if o.OnLane == nil {
+		o.OnLane = func(*Lane) {}
 	}
 	unlimited := func() int64 { return 0 }
 	if o.LeaderRate == nil {
@@ -104,7 +91,7 @@ func NewNode(o NodeOptions) *Node {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	return &Node{
-		o: o, peers: map[int32]*Peer{}, receivers: map[*Receiver]struct{}{},
+		o: o, receivers: map[*Receiver]struct{}{},
 		leading: throttle{leads: true, rate: o.LeaderRate}, following: throttle{rate: o.FollowerRate},
 	}
 }
@@ -152,7 +139,7 @@ func (n *Node) lead(p Partition, key Key, followers []int32) {
 		o := streamTo(old, id)
 		if o == nil {
 			o = &followerStream{key: key, p: p, follower: id, index: -1}
-			o.home.Store(n.peer(id).Tail)
+			o.home.Store(n.lane(n.shardOf(p), id).Tail)
 		}
 		flows = append(flows, o)
 	}
@@ -175,30 +162,6 @@ func streamTo(flows []*followerStream, id int32) *followerStream {
 		}
 	}
 	return nil
-}
-
-// peer returns a peer, and creates it if necessary. mu must be held.
-func (n *Node) peer(id int32) *Peer {
-	p := n.peers[id]
-	if p == nil {
-		p = &Peer{ID: id}
-		p.Tail, p.CatchUp = newSender(n, id, KindTail), newSender(n, id, KindCatchUp)
-		p.Tail.other, p.CatchUp.other = p.CatchUp, p.Tail
-		n.peers[id] = p
-		n.o.OnPeer(p)
-	}
-	return p
-}
-
-// Peers returns all brokers that ever got a stream, in no order.
-func (n *Node) Peers() []*Peer {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	all := make([]*Peer, 0, len(n.peers))
-	for _, p := range n.peers {
-		all = append(all, p)
-	}
-	return all
 }
 
 func (n *Node) resign(p Partition) {

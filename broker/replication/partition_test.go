@@ -420,8 +420,9 @@ type testNode struct {
 
 // testCluster is several of them.
 type testCluster struct {
-	t     testing.TB
-	nodes []*testNode
+	t      testing.TB
+	nodes  []*testNode
+	shards []int // of the first nodes
 }
 
 func (c *testCluster) replicaOf(node int32, k Key) *testPartition {
@@ -438,6 +439,9 @@ func key(partition int) Key { return Key{Topic: [16]byte{7}, Partition: int32(pa
 // newTestNode opens an engine with logs and hangs test partitions on them; the caller gives it a Node.
 func (c *testCluster) newTestNode(id int32, partitions int, o engine.Options, lc engine.LogConfig) *testNode {
 	t := c.t
+	if int(id) < len(c.shards) {
+		o.Shards = c.shards[id]
+	}
 	o.Dir, o.DiskReserveBytes, o.Warn = t.TempDir(), 1, t.Logf
 	o.OnFailed = func(err error) { t.Errorf("node %d: directory failed: %v", id, err) }
 	e, err := engine.Open(o)

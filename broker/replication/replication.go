@@ -2,9 +2,11 @@ package replication
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/broker/replica"
@@ -50,7 +52,9 @@ type Replication struct {
 	links  []*link
 	wg     sync.WaitGroup
 
-	outlets outlets
+	outlets  outlets
+	peers    peers
+	accepted atomic.Uint64 // counts connections from leaders
 }
 
 var _ replica.Replicator = (*Replication)(nil)
@@ -83,10 +87,10 @@ func newReplication(o Options, find func(Key) Partition) *Replication {
 			*d.at = d.value
 		}
 	}
-	r := &Replication{o: o}
+	r := &Replication{o: o, peers: peers{dialing: map[int32]*sync.Mutex{}, logged: map[event]time.Time{}}}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.Node = NewNode(NodeOptions{
-		NodeID: o.NodeID, BrokerEpoch: o.BrokerEpoch, ImageIndex: o.ImageIndex, Find: find, OnPeer: r.onPeer, RunBlocking: r.runBlocking,
+		NodeID: o.NodeID, BrokerEpoch: o.BrokerEpoch, ImageIndex: o.ImageIndex, Find: find, OnLane: r.onLane, RunBlocking: r.runBlocking,
 		LeaderRate: o.LeaderRate, FollowerRate: o.FollowerRate, Logger: o.Logger, Flushed: o.Flushed, Refuse: o.Refuse,
 	})
 	return r
@@ -129,12 +133,19 @@ func (r *Replication) spawn(f func()) bool {
 }
 
 // runBlocking runs a function that blocks on the device. After Close it does not run, because its result would not be used.
-func (r *Replication) runBlocking(f func()) { r.spawn(f) }
+func (r *Replication) runBlocking(f func()) {
+	r.spawn(func() {
+		setRole(roleBlocking, "")
+		f()
+	})
+}
 
-// onPeer starts the two links of a new peer.
-func (r *Replication) onPeer(p *Peer) {
-	for _, s := range []*Sender{p.Tail, p.CatchUp} {
-		r.spawn(newLink(r, s).run)
+// onLane starts the two links of a new lane.
+func (r *Replication) onLane(lane *Lane) {
+	for _, s := range []*Sender{lane.Tail, lane.CatchUp} {
+		l := newLink(r, s)
+		l.name = fmt.Sprintf("%s %d to broker %d", kindName(s.Kind()), lane.Number, lane.Peer)
+		r.spawn(l.run)
 	}
 }
 

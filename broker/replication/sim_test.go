@@ -49,8 +49,9 @@ type sim struct {
 	frames int
 }
 
-func newSim(t *testing.T, seed uint64, nodes, partitions int, o engine.Options, lc engine.LogConfig) *sim {
-	c := &testCluster{t: t}
+// newSim returns a simulation whose first nodes have the given numbers of shards.
+func newSim(t *testing.T, seed uint64, nodes, partitions int, o engine.Options, lc engine.LogConfig, shards ...int) *sim {
+	c := &testCluster{t: t, shards: shards}
 	s := &sim{
 		testCluster: c, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), now: time.UnixMilli(1e12),
 		epochs: map[Key]int32{}, leader: map[Key]int32{},
@@ -61,8 +62,8 @@ func newSim(t *testing.T, seed uint64, nodes, partitions int, o engine.Options, 
 		n := c.newTestNode(id, partitions, o, lc)
 		n.n = NewNode(NodeOptions{
 			NodeID: id, BrokerEpoch: func() int64 { return int64(id) + 1 }, ImageIndex: func() uint64 { return 1 }, Find: n.find,
-			OnPeer: func(p *Peer) {
-				s.links = append(s.links, &simLink{s: p.Tail, from: n, to: c.nodes[p.ID]}, &simLink{s: p.CatchUp, from: n, to: c.nodes[p.ID]})
+			OnLane: func(l *Lane) {
+				s.links = append(s.links, &simLink{s: l.Tail, from: n, to: c.nodes[l.Peer]}, &simLink{s: l.CatchUp, from: n, to: c.nodes[l.Peer]})
 			},
 			RunBlocking: func(f func()) {
 				if s.sync.Load() {
@@ -246,7 +247,8 @@ func TestFollowersBecomeTheirLeaders(t *testing.T) {
 		}
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			s := newSim(t, seed, 3, 4, smallEngine(), engine.LogConfig{SegmentBytes: 256 << 10})
+			shards := [][]int{{1, 1, 1}, {1, 2, 3}, {4, 3, 2}}[seed%3]
+			s := newSim(t, seed, 3, 4, smallEngine(), engine.LogConfig{SegmentBytes: 256 << 10}, shards...)
 			for k := range s.nodes[0].parts {
 				s.lead(k, s.rng.Int32N(3))
 			}

@@ -1,6 +1,6 @@
 package replication
 
-// LinkStats are the counters of one kind of connection to one follower.
+// LinkStats are the counters of one connection of a lane.
 type LinkStats struct {
 	Connected     bool
 	Connects      uint64
@@ -11,18 +11,18 @@ type LinkStats struct {
 	BytesInFlight int // batches not acknowledged as received; on the catch-up connection, as stored
 }
 
-// PeerStats are the counters of one follower.
-type PeerStats struct {
+// LaneStats are the counters of one lane.
+type LaneStats struct {
 	Peer          int32
 	Tail, CatchUp LinkStats
 }
 
-// Stats returns the counters of every follower, in no order.
-func (n *Node) Stats() []PeerStats {
-	peers := n.Peers()
-	all := make([]PeerStats, 0, len(peers))
-	for _, p := range peers {
-		all = append(all, PeerStats{Peer: p.ID, Tail: p.Tail.stats(), CatchUp: p.CatchUp.stats()})
+// Stats returns the counters of every lane, oldest first.
+func (n *Node) Stats() []LaneStats {
+	lanes := n.Lanes()
+	all := make([]LaneStats, 0, len(lanes))
+	for _, l := range lanes {
+		all = append(all, LaneStats{Peer: l.Peer, Tail: l.Tail.stats(), CatchUp: l.CatchUp.stats()})
 	}
 	return all
 }

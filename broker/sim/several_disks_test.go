@@ -52,8 +52,18 @@ type story struct {
 }
 
 // tell runs a story, heals the cluster and checks it. It returns the fault.
-func tell(topic topicPlan, plot func(story)) string {
-	w := newWorld(1, false)
+func tell(topic topicPlan, plot func(story)) string { return tellWith(1, topic, plot) }
+
+// tellOften is tell with several seeds, for a story that needs a certain order of messages. It returns the first fault.
+func tellOften(topic topicPlan, plot func(story)) (fault string) {
+	for seed := uint64(1); seed <= 4 && fault == ""; seed++ {
+		fault = tellWith(seed, topic, plot)
+	}
+	return fault
+}
+
+func tellWith(seed uint64, topic topicPlan, plot func(story)) string {
+	w := newWorld(seed, false)
 	topic.name, topic.partitions = "t", 9
 	w.plan = plan{nodes: 3, drives: 2, lag: replica.Lag{Time: time.Hour}, controller: w.plan.controller, recordBytes: 200, topics: []*topicPlan{&topic}}
 	return w.try(func() {
@@ -171,7 +181,7 @@ var diskStories = map[string]func() string{
 	},
 	"a log is truncated while it moves": func() (fault string) {
 		for more := int64(5); more < 25 && fault == ""; more += 5 { // the copy must end between two batches of the new history
-			fault = tell(topicPlan{rf: 2, minISR: 1, unclean: true}, func(s story) {
+			fault = tellOften(topicPlan{rf: 2, minISR: 1, unclean: true}, func(s story) {
 				other := s.follower()
 				other.crash(false)
 				end := s.p.end
@@ -193,7 +203,7 @@ var diskStories = map[string]func() string{
 		return fault
 	},
 	"a follower switches with uncommitted records": func() string {
-		return tell(topicPlan{rf: 2, minISR: 2}, func(s story) {
+		return tellOften(topicPlan{rf: 2, minISR: 2}, func(s story) {
 			leader := s.n
 			s.n = s.follower()
 			if s.n.store.Where(s.p.key()).IsHome() {

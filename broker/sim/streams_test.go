@@ -14,7 +14,7 @@ import (
 type streams struct {
 	n     *node
 	node  *replication.Node
-	out   []*outlet // both kinds of each peer
+	out   []*outlet // both kinds of each lane
 	in    []*inlet
 	dirty bool // some machine has something to do
 }
@@ -56,7 +56,7 @@ func newStreams(n *node) *streams {
 			}
 			return nil
 		},
-		OnPeer:      st.meet,
+		OnLane:      st.meet,
 		RunBlocking: st.aside,
 		LeaderRate:  n.rate, FollowerRate: n.rate,
 	})
@@ -93,11 +93,11 @@ func (e eager) Lead(p *replica.Partition, followers []int32) {
 	}
 }
 
-// meet takes up a peer.
-func (st *streams) meet(p *replication.Peer) {
+// meet takes up a lane.
+func (st *streams) meet(p *replication.Lane) {
 	for _, s := range []*replication.Sender{p.Tail, p.CatchUp} {
 		s.SetNotify(func() { st.dirty = true })
-		st.out = append(st.out, &outlet{st: st, s: s, peer: st.n.w.node(p.ID)})
+		st.out = append(st.out, &outlet{st: st, s: s, peer: st.n.w.node(p.Peer)})
 	}
 	st.dirty = true
 }

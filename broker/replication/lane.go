@@ -1,0 +1,69 @@
+package replication
+
+import (
+	"slices"
+
+	"millrace/engine"
+)
+
+// lanesMax bounds the lanes of a node, apart from the first one to each peer. A lane has up to two connections, and a
+// cluster port accepts 1,024. Beyond the bound, shards share lanes.
+const lanesMax = 256
+
+// Lane carries the partitions of one of this broker's shards to one follower. It shares no connection, goroutine or
+// window with other lanes.
+type Lane struct {
+	Peer          int32 // the follower's broker id
+	Number        int   // counts the lanes to that peer
+	Tail, CatchUp *Sender
+}
+
+// shard is the state that a Node keeps for one shard of an engine.
+type shard struct {
+	number int             // counts the shards that the Node has seen, because those of two engines may have the same id
+	lanes  map[int32]*Lane // by peer; guarded by Node.mu
+}
+
+// shardOf returns the state of a partition's shard, and creates it if necessary. mu must be held.
+func (n *Node) shardOf(p Partition) *shard {
+	key := p.Log().Shard()
+	if s := n.knownShard(key); s != nil {
+		return s
+	}
+	s := &shard{number: n.shardCount, lanes: map[int32]*Lane{}}
+	n.shardCount++
+	n.shards.Store(key, s)
+	return s
+}
+
+// knownShard returns the state of a shard, or nil if none of its partitions has had a stream.
+func (n *Node) knownShard(key *engine.Shard) *shard {
+	v, _ := n.shards.Load(key)
+	s, _ := v.(*shard)
+	return s
+}
+
+// lane returns the lane from a shard to a peer, and creates it if necessary. mu must be held.
+func (n *Node) lane(from *shard, peer int32) *Lane {
+	if l := from.lanes[peer]; l != nil {
+		return l
+	}
+	others := slices.DeleteFunc(slices.Clone(n.lanes), func(l *Lane) bool { return l.Peer != peer })
+	if len(others) > 0 && len(n.lanes) >= lanesMax {
+		from.lanes[peer] = others[from.number%len(others)]
+		return from.lanes[peer]
+	}
+	l := &Lane{Peer: peer, Number: len(others), Tail: newSender(n, peer, KindTail), CatchUp: newSender(n, peer, KindCatchUp)}
+	l.Tail.other, l.CatchUp.other = l.CatchUp, l.Tail
+	from.lanes[peer] = l
+	n.lanes = append(n.lanes, l)
+	n.o.OnLane(l)
+	return l
+}
+
+// Lanes returns all lanes that ever got a stream, oldest first.
+func (n *Node) Lanes() []*Lane {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.lanes)
+}
