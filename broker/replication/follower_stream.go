@@ -59,8 +59,10 @@ type followerStream struct {
 	received int64 // end acknowledged as received
 	stored   int64 // end acknowledged as stored
 	sent     sentRuns
-	queued   bool // in the sender's ready queue
-	marked   bool // in the sender's list of marks
+	shard    int     // the follower's number for the shard of its replica
+	window   *window // of that shard; set when the logs agree
+	queuedIn *window // whose ready queue has the stream, or had it when a throttle delayed it; nil if none
+	marked   bool    // in the sender's list of marks
 
 	paused time.Time // until when the follower wants no batches
 

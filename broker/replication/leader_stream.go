@@ -52,6 +52,7 @@ type leaderStream struct {
 
 	state       leaderStreamState
 	p           Partition
+	shard       *shard // of p
 	streamOwner *streamOwner
 	in          replica.LeaderStream
 	end         int64 // start of the next run

@@ -249,6 +249,7 @@ func (r *Replication) serve(conn *transport.Conn) {
 	name := fmt.Sprintf("%s %d from broker %d", kindName(conn.Kind()), r.accepted.Add(1), conn.Peer().NodeID)
 	setRole(roleReceive, name)
 	v := r.Accept(conn.Peer().NodeID, conn.Kind())
+	v.SetWire(conn.Wire())
 	out := newOutlet(r, v)
 	v.SetNotify(func() { wakeUp(out.notify) })
 	out.open(conn)

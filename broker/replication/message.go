@@ -13,7 +13,7 @@ import (
 // Types of frames. The first two are sequences of messages; runs.go describes frameRuns.
 const (
 	frameToFollower byte = 1 // open, verdict, mark, close
-	frameToLeader   byte = 2 // offer, ack, fail, ready, pause
+	frameToLeader   byte = 2 // offer, ack, fail, ready, pause, shard
 	frameRuns       byte = 3
 )
 
@@ -21,16 +21,20 @@ const (
 type messageKind uint8
 
 const (
-	msgOpen    messageKind = 1 // stream, topic id, partition, epoch, generation, log start, hw, image index
-	msgVerdict messageKind = 2 // stream, verdict kind, verdict epoch, offset
-	msgMark    messageKind = 3 // stream, hw, log start
-	msgClose   messageKind = 4 // stream
-	msgOffer   messageKind = 5 // stream, broker epoch, last epoch, end, hw
-	msgAck     messageKind = 6 // stream, epoch, generation, received, stored, log start
-	msgFail    messageKind = 7 // stream, code, text
-	msgReady   messageKind = 8 // broker epoch
-	msgPause   messageKind = 9 // stream, milliseconds
+	msgOpen    messageKind = 1  // stream, topic id, partition, epoch, generation, log start, hw, image index
+	msgVerdict messageKind = 2  // stream, verdict kind, verdict epoch, offset
+	msgMark    messageKind = 3  // stream, hw, log start
+	msgClose   messageKind = 4  // stream
+	msgOffer   messageKind = 5  // stream, broker epoch, last epoch, end, hw
+	msgAck     messageKind = 6  // stream, epoch, generation, received, stored, log start
+	msgFail    messageKind = 7  // stream, code, text
+	msgReady   messageKind = 8  // broker epoch
+	msgPause   messageKind = 9  // stream, milliseconds
+	msgShard   messageKind = 10 // stream, number of the follower's shard; before the first offer, unless it is 0
 )
+
+// wireShards is the wire version from which a follower sends msgShard.
+const wireShards = 3
 
 var fromLeader = [...]bool{msgOpen: true, msgVerdict: true, msgMark: true, msgClose: true, msgReady: false}
 
@@ -56,6 +60,7 @@ const (
 	maxMessagesBytes = 1 << 20   // of one frame of messages
 	messagesBytes    = 128 << 10 // size from which a frame gets no further messages
 	maxTextBytes     = 512
+	maxShard         = 4095 // greatest number in msgShard
 	maxPauseMillis   = int(throttleDebt / time.Millisecond)
 )
 
@@ -77,6 +82,7 @@ type message struct {
 	text       string
 	broker     int64 // broker epoch of ready
 	millis     int   // of pause
+	shard      int
 }
 
 // errMalformed ends a connection because the peer sent an invalid frame.
@@ -123,6 +129,8 @@ func appendMessage(b []byte, m *message) []byte {
 		b = append(b, text...)
 	case msgPause:
 		b = binary.AppendUvarint(b, uint64(m.millis))
+	case msgShard:
+		b = binary.AppendUvarint(b, uint64(m.shard))
 	default: // close has only its stream
 	}
 	return b
@@ -204,6 +212,8 @@ func (d *decoder) message(m *message) {
 		}
 	case msgPause:
 		m.millis = d.size(maxPauseMillis)
+	case msgShard:
+		m.shard = d.size(maxShard)
 	default:
 		d.Fail()
 	}

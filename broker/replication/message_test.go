@@ -27,6 +27,7 @@ func samples() []message {
 			message{kind: msgFail, stream: u, code: failCorrupt, text: "what is wrong"},
 			message{kind: msgReady, broker: v},
 			message{kind: msgPause, stream: u, millis: int(min(v, int64(maxPauseMillis)))},
+			message{kind: msgShard, stream: u, shard: int(min(v, maxShard))},
 		)
 	}
 	return all
@@ -85,6 +86,7 @@ func TestMessagesStayAsTheyAre(t *testing.T) {
 		{message{kind: msgFail, stream: n, code: failStopped, text: "why"}, "07ac020703776879"},
 		{message{kind: msgReady, broker: n}, "08d804"},
 		{message{kind: msgPause, stream: n, millis: n}, "09ac02ac02"},
+		{message{kind: msgShard, stream: n, shard: n}, "0aac02ac02"},
 	} {
 		if got := fmt.Sprintf("%x", appendMessage(nil, &c.m)); got != c.want {
 			t.Errorf("%+v is written as %s, it was %s", c.m, got, c.want)

@@ -50,8 +50,7 @@ func (s *Sender) addPart(o *followerStream, h *runHeader, spans []engine.Span) (
 	}
 	o.partAt = 0
 	o.next, o.sentHW, o.sentLogStart = h.end, h.hw, h.logStart
-	o.sent.push(h.end, n, s.now)
-	s.inflight += n // only the last part counts in the window
+	s.inFlight(o, n) // only the last part counts in the window
 	return true
 }
 

@@ -16,7 +16,7 @@ import (
 // Limits of a receiver.
 const (
 	maxStreams = 1 << 18 // streams of one connection
-	// maxHeldBytes bounds the batches that wait for room. A leader that respects the window never reaches it.
+	// maxHeldBytes bounds the batches that wait for room in one shard. A leader that respects the window never reaches it.
 	maxHeldBytes = 2*windowBytes + maxFrameBytes
 	ackBytes     = 256 << 10 // received bytes after which an acknowledgement does not wait for the device
 )
@@ -38,8 +38,9 @@ type Receiver struct {
 	acks     []*leaderStream // streams with something to acknowledge
 	acksDue  time.Time       // when to send them, unless ackNow is set
 	ackNow   bool
-	received int // bytes since the last acknowledgements
-	held     int // bytes of batches that wait for room
+	received int            // bytes since the last acknowledgements
+	held     map[*shard]int // bytes of batches that wait for room
+	wire     uint16         // wire version of the connection
 	now      time.Time
 
 	frame Frame
@@ -47,13 +48,20 @@ type Receiver struct {
 }
 
 func newReceiver(n *Node, leader int32, kind transport.Kind) *Receiver {
-	r := &Receiver{n: n, leader: leader, kind: kind, streams: map[uint64]*leaderStream{}}
+	r := &Receiver{n: n, leader: leader, kind: kind, wire: transport.WireMax, streams: map[uint64]*leaderStream{}, held: map[*shard]int{}}
 	r.frame.from = -1
 	return r
 }
 
 // SetNotify is SetNotify of a Sender.
 func (r *Receiver) SetNotify(f func()) { r.inbox.notify.Store(&f) }
+
+// SetWire sets the wire version of the connection, before its first frame.
+func (r *Receiver) SetWire(version uint16) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.wire = version
+}
 
 // Leader returns the id of the leader's broker.
 func (r *Receiver) Leader() int32 { return r.leader }
@@ -161,6 +169,12 @@ func (r *Receiver) begin(in *leaderStream) bool {
 	if in.p == nil {
 		r.fail(in, failUnknown, errors.New("this broker has no replica of the partition"))
 		return true
+	}
+	r.n.mu.Lock()
+	in.shard = r.n.shardOf(in.p)
+	r.n.mu.Unlock()
+	if number := min(in.shard.number, maxShard); number != 0 && r.wire >= wireShards {
+		r.messages.push(message{kind: msgShard, stream: in.stream, shard: number})
 	}
 	in.state, in.streamOwner = following, r.n.acquireStreamOwner(in.p)
 	leader := r.leader // from the handshake of the connection, not from a message
@@ -274,10 +288,10 @@ func (r *Receiver) onRun(now time.Time, h *runHeader, batches []byte) error {
 		return nil // failed
 	}
 	if !owned { // a large batch does not count in the window, because its parts did
-		if run.bytes = len(run.Batches); r.held+run.bytes > maxHeldBytes {
+		if run.bytes = len(run.Batches); r.held[in.shard]+run.bytes > maxHeldBytes {
 			return fmt.Errorf("%w: the leader sends more than the window allows", errMalformed)
 		}
-		r.held += run.bytes
+		r.held[in.shard] += run.bytes
 		run.Batches = append(make([]byte, 0, run.bytes), run.Batches...)
 	}
 	in.held.push(run)
@@ -340,7 +354,7 @@ func (r *Receiver) onRoom(in *leaderStream) {
 			}
 			return
 		}
-		r.held -= run.bytes
+		r.held[in.shard] -= run.bytes
 		in.held.pop()
 	}
 }
@@ -394,7 +408,7 @@ func (r *Receiver) release(in *leaderStream) {
 	in.endStage()
 	in.parts = nil
 	for in.held.len() > 0 {
-		r.held -= in.held.pop().bytes
+		r.held[in.shard] -= in.held.pop().bytes
 	}
 	if in.streamOwner != nil && in.state != failed {
 		r.n.releaseStreamOwner(in.p, in.streamOwner, in)

@@ -27,7 +27,7 @@ const (
 	frameBytes      = 1 << 20   // size from which a frame gets no further runs
 	// maxFrameBytes bounds a frame, whose last run may be one batch that is larger than frameBytes.
 	maxFrameBytes = frameBytes + catchUpRunBytes + 16<<20
-	// windowBytes bounds the batches of a connection that are not acknowledged as received.
+	// windowBytes bounds the batches of a connection that are not acknowledged as received; see windows.
 	windowBytes = 8 << 20
 	maxRuns     = 4096 // of one frame
 )

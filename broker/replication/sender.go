@@ -43,18 +43,17 @@ type Sender struct {
 	last      uint64                       // last stream number
 	messages  queue[message]               // to send
 	opening   queue[*followerStream]       // streams to open
-	ready     queue[*followerStream]       // streams with batches to send
 	held      queue[*followerStream]       // streams with batches that a throttle delays
 	heldUntil time.Time                    // when to check held again
 	waiting   waitHeap
 	marks     []*followerStream // streams whose high watermark or log start may have moved
 	marksDue  time.Time         // when to send them
-	inflight  int               // bytes not acknowledged as received; on the catch-up connection, as stored
-	pace      pace              // window of the catch-up connection
-	now       time.Time         // time of the last call
-	wire      uint16            // wire version of the connection
-	partsFrom int               // size from which a batch is sent in parts
-	rearm     bool              // a back-off may end before the time that Next returned
+	windows   windows
+	pace      pace      // window of the catch-up connection
+	now       time.Time // time of the last call
+	wire      uint16    // wire version of the connection
+	partsFrom int       // size from which a batch is sent in parts
+	rearm     bool      // a back-off may end before the time that Next returned
 
 	frame     Frame
 	frameOut  bool
@@ -140,12 +139,11 @@ func (s *Sender) Lost(now time.Time) {
 	}
 	s.messages.clear()
 	s.opening.clear()
-	s.ready.clear()
 	s.held.clear()
 	s.marks, s.marksDue = nil, time.Time{}
-	s.inflight = 0
+	s.windows = windows{}
 	for o := range s.mine {
-		o.queued, o.marked = false, false
+		o.queuedIn, o.marked = nil, false
 	}
 	s.releaseFrame()
 }
@@ -194,6 +192,8 @@ func (s *Sender) onMessage(m *message) error {
 		s.onAck(o, m)
 	case msgFail:
 		s.onFail(o, m)
+	case msgShard:
+		o.shard = m.shard
 	case msgPause:
 		o.paused = s.now.Add(time.Duration(m.millis) * time.Millisecond)
 	default:
@@ -219,7 +219,7 @@ func (s *Sender) onOffer(o *followerStream, offer replica.Offer) {
 	}
 	s.messages.push(message{kind: msgVerdict, stream: o.stream, verdict: v})
 	if v.Kind == replica.Agreed {
-		o.state = flowing
+		o.state, o.window = flowing, s.windows.of(o.shard)
 		o.next, o.received, o.stored = offer.End, offer.End, 0
 		o.partAt = 0
 		o.epochEnd = 0
@@ -258,15 +258,21 @@ func (s *Sender) onAck(o *followerStream, m *message) {
 	s.moveDrained(o)
 }
 
+// inFlight adds a run that ends at o.next to the window.
+func (s *Sender) inFlight(o *followerStream, bytes int) {
+	o.sent.push(o.next, bytes, s.now)
+	s.windows.add(o.window, bytes)
+}
+
 // releaseWindow removes acknowledged runs from the window.
 func (s *Sender) releaseWindow(o *followerStream) {
 	if s.kind == KindTail {
 		n, _ := o.sent.acknowledged(o.received)
-		s.inflight -= n
+		s.windows.add(o.window, -n)
 		return
 	}
 	if n, at := o.sent.acknowledged(o.stored); n > 0 {
-		s.inflight -= n
+		s.windows.add(o.window, -n)
 		s.pace.stored(n, s.now.Sub(at))
 	}
 }
@@ -379,7 +385,7 @@ func (s *Sender) sendOpen(o *followerStream) {
 		return
 	}
 	s.last++
-	o.streamID, o.stream, o.rounds = streamID, s.last, 0
+	o.streamID, o.stream, o.rounds, o.shard = streamID, s.last, 0, 0
 	o.checked, o.checkNext = o.checkNext || o.p.Log().Config().Compact, false
 	s.streams[o.stream] = o
 	s.messages.push(message{
@@ -408,7 +414,9 @@ func (s *Sender) forget(o *followerStream) {
 		s.closed[o.stream] = o
 	}
 	o.stream = 0
-	s.inflight -= o.sent.clear()
+	if n := o.sent.clear(); n > 0 {
+		s.windows.add(o.window, -n)
+	}
 	o.p.CloseStream(o.streamID)
 }
 
@@ -445,7 +453,7 @@ func (s *Sender) moveDrained(o *followerStream) {
 	s.close(o)
 	s.setState(o, idle)
 	delete(s.mine, o)
-	o.queued, o.marked = false, false // this sender ignores the stream if it is still in its queues
+	o.queuedIn, o.marked = nil, false // this sender ignores the stream if it is still in its queues
 	o.home.Store(s.other)
 	o.notify(newsArrived)
 }
@@ -467,14 +475,25 @@ func (s *Sender) hold(o *followerStream) {
 	if s.held.len() == 0 {
 		s.heldUntil = s.now.Add(holdDelay)
 	}
-	o.queued = true
+	o.queuedIn = o.window
 	s.held.push(o)
 }
 
+// endHold makes a stream ready that a throttle has delayed.
+func (s *Sender) endHold(o *followerStream) {
+	if o.home.Load() != s {
+		return
+	}
+	if o.queuedIn = nil; o.state == flowing {
+		s.makeReady(o)
+	}
+}
+
+// makeReady queues a flowing stream that has batches to send.
 func (s *Sender) makeReady(o *followerStream) {
-	if !o.queued {
-		o.queued = true
-		s.ready.push(o)
+	if o.queuedIn != o.window {
+		o.queuedIn = o.window
+		o.window.ready.push(o)
 	}
 }
 

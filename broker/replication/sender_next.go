@@ -44,7 +44,7 @@ func (s *Sender) next(now time.Time) (f *Frame, again time.Time) {
 			s.open(s.waiting[0])
 		}
 		for s.held.len() > 0 && !s.heldUntil.After(now) {
-			s.ready.push(s.held.pop())
+			s.endHold(s.held.pop())
 		}
 		if s.messageFrame() || s.markFrame() || s.runsFrame() {
 			s.frameOut = true
@@ -64,8 +64,7 @@ func (s *Sender) next(now time.Time) (f *Frame, again time.Time) {
 
 // hasWork reports whether Next can fill a frame or must check something.
 func (s *Sender) hasWork() bool {
-	return s.messages.len() > 0 || s.opening.len() > 0 || s.rearm ||
-		s.ready.len() > 0 && s.inflight < s.window()
+	return s.messages.len() > 0 || s.opening.len() > 0 || s.rearm || s.windows.anyMaySend(s.window())
 }
 
 // idle returns how the writer may sleep, and until when.
@@ -86,7 +85,7 @@ func (s *Sender) idle() (how uint32, again time.Time) {
 	if s.held.len() > 0 {
 		sooner(s.heldUntil)
 	}
-	if s.ready.len() > 0 { // the window is full
+	if s.windows.allWait() { // the window is full
 		how = sleepFull
 		sooner(s.now.Add(markDelay)) // because moved high watermarks do not wake this writer
 	}
@@ -146,20 +145,22 @@ func (s *Sender) markFrame() bool {
 // runsFrame fills the frame with batches, one run of each stream in turn.
 func (s *Sender) runsFrame() bool {
 	f := &s.frame
-	if cap(f.copied) == 0 && s.ready.len() > 0 {
+	turns := s.windows.ready()
+	if cap(f.copied) == 0 && turns > 0 {
 		f.copied = make([]byte, 0, frameBytes)
 	}
 	s.runs, s.underCRC = s.runs[:0], s.underCRC[:0]
 	bytes := 0
-	for turns := s.ready.len(); turns > 0 && s.ready.len() > 0; turns-- {
-		if bytes >= frameBytes || len(s.runs) >= maxRuns || s.inflight >= s.window() {
+	for ; turns > 0 && bytes < frameBytes && len(s.runs) < maxRuns; turns-- {
+		w := s.windows.next(s.window())
+		if w == nil {
 			break
 		}
-		o := s.ready.pop()
-		if o.home.Load() != s {
-			continue
+		o := w.ready.pop()
+		if o.home.Load() != s || o.queuedIn != w {
+			continue // it has moved to the other connection, or to another shard of the follower
 		}
-		o.queued = false
+		o.queuedIn = nil
 		if o.state != flowing {
 			continue
 		}
@@ -263,8 +264,7 @@ func (s *Sender) addRun(o *followerStream, most int) int {
 	}
 	s.runs = append(s.runs, h)
 	o.next, o.sentHW, o.sentLogStart = h.end, hw, logStart
-	o.sent.push(h.end, h.length, s.now)
-	s.inflight += h.length
+	s.inFlight(o, h.length)
 	s.n.leading.take(o.p, h.length, s.now)
 	s.goOn(o, &h, end, inMemory)
 	return h.length

@@ -32,6 +32,6 @@ func (s *Sender) stats() LinkStats {
 	defer s.mu.Unlock()
 	return LinkStats{
 		Connected: s.connected, Connects: s.connects, Streams: len(s.mine), Open: len(s.streams), BytesSent: s.sentBytes,
-		FramesSent: s.sentCount, BytesInFlight: s.inflight,
+		FramesSent: s.sentCount, BytesInFlight: s.windows.inflight,
 	}
 }

@@ -29,10 +29,11 @@ const (
 	KindFirstFree Kind = 16
 )
 
-// Wire versions that this version supports. From 2 on replication sends large batches in parts.
+// Wire versions that this version supports. From 2 on replication sends large batches in parts. From 3 on a follower
+// tells its leader which shard holds a replica.
 const (
 	WireMin uint16 = 1
-	WireMax uint16 = 2
+	WireMax uint16 = 3
 )
 
 // Handler owns a connection until it returns. The connection is then closed.

@@ -1,0 +1,87 @@
+package replication
+
+import (
+	"testing"
+
+	"millrace/engine"
+)
+
+// roomyEngine has a ring that holds more than a window.
+func roomyEngine() engine.Options {
+	o := smallEngine()
+	o.RingBytes, o.WALFileBytes, o.WALBytes = 32<<20, 8<<20, 32<<20
+	return o
+}
+
+// TestAStalledShardOfTheFollowerStopsNoOther: both partitions share a lane, and the first one fills its window.
+func TestAStalledShardOfTheFollowerStopsNoOther(t *testing.T) {
+	for name, inSync := range map[string]bool{"tail": true, "catch-up": false} {
+		t.Run(name, func(t *testing.T) {
+			const batches, size = 250, 40 << 10 // more than a window
+			o := roomyEngine()
+			if !inSync {
+				o = smallEngine()
+			}
+			s := newSim(t, 16, 2, 2, o, engine.LogConfig{}, 1, 2)
+			stalled, healthy := s.replicaOf(0, key(0)), s.replicaOf(0, key(1))
+			for _, p := range []*testPartition{stalled, healthy} {
+				p.inSync = func(int32) bool { return inSync }
+				s.lead(p.key, 0)
+			}
+			stuck := s.replicaOf(1, key(0)).hasNoRoom()
+			mustAppend(t, stalled, batches, size)
+			l := s.link(0, 1, inSync).s
+			s.until("the window is full", func() bool { return l.stats().BytesInFlight >= l.window() })
+			mustAppend(t, healthy, batches, size)
+			s.until("the other shard has all records", func() bool {
+				if n := l.stats().BytesInFlight; n > 2*(windowBytes+catchUpRunBytes) {
+					t.Fatalf("%d bytes are in flight", n)
+				}
+				return healthy.HighWatermark() == batches
+			})
+			if hw := stalled.HighWatermark(); hw != 0 {
+				t.Errorf("the stalled shard has acknowledged %d records", hw)
+			}
+			stuck.Store(false)
+			s.settle()
+		})
+	}
+}
+
+// TestAFullWindowOfOneShardDoesNotKeepTheWriterAsleep when another shard gets batches.
+func TestAFullWindowOfOneShardDoesNotKeepTheWriterAsleep(t *testing.T) {
+	s := newSim(t, 17, 2, 2, roomyEngine(), engine.LogConfig{}, 1, 2)
+	stalled, healthy := s.replicaOf(0, key(0)), s.replicaOf(0, key(1))
+	stalled.inSync = func(int32) bool { return true }
+	s.lead(key(0), 0)
+	s.lead(key(1), 0)
+	mustAppend(t, healthy, 1, 100)
+	s.settle()
+	s.replicaOf(1, key(0)).hasNoRoom()
+	mustAppend(t, stalled, 250, 40<<10)
+	l := s.link(0, 1, true)
+	s.until("the window is full", func() bool { return l.s.stats().BytesInFlight >= windowBytes })
+	s.exchange(l, s.now)
+	woken := make(chan struct{}, 1)
+	l.s.SetNotify(func() { wakeUp(woken) })
+	mustAppend(t, healthy, 1, 100)
+	if len(woken) == 0 {
+		t.Error("the writer was not woken")
+	}
+}
+
+// TestOlderLeadersAreNotToldOfShards: an unknown message would end their connection.
+func TestOlderLeadersAreNotToldOfShards(t *testing.T) {
+	for wire, want := range map[uint16]int{wireShards - 1: 1, wireShards: 3} {
+		s := newSim(t, 18, 2, 3, smallEngine(), engine.LogConfig{}, 1, 3)
+		s.wire = wire
+		for k := range 3 {
+			s.lead(key(k), 0)
+			mustAppend(t, s.replicaOf(0, key(k)), 1, 100)
+		}
+		s.settle()
+		if got := len(s.link(0, 1, true).s.windows.list); got != want {
+			t.Errorf("with wire version %d the leader knows %d shards, not %d", wire, got, want)
+		}
+	}
+}
