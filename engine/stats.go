@@ -46,13 +46,20 @@ type Stats struct {
 // FlushAge is how long the oldest incomplete write or flush of a WAL has taken so far; 0: there is none. A device that
 // hangs shows here first.
 func (e *Engine) FlushAge() time.Duration {
-	now, oldest := int64(e.now().Sub(e.opened)), int64(0)
+	var oldest time.Duration
 	for _, s := range e.shards {
-		if since := s.oldest.Load(); since != 0 {
-			oldest = max(oldest, now-since)
-		}
+		oldest = max(oldest, s.FlushAge())
 	}
-	return time.Duration(oldest)
+	return oldest
+}
+
+// FlushAge is Engine.FlushAge of one shard.
+func (s *Shard) FlushAge() time.Duration {
+	since := s.oldest.Load()
+	if since == 0 {
+		return 0
+	}
+	return s.e.now().Sub(s.e.opened) - time.Duration(since)
 }
 
 // Stats returns the counters.

@@ -77,6 +77,7 @@ type followerStream struct {
 	pushed  bool  // the backlog was sent: the tail connection sends the rest, however much it is
 	lag     int64 // records that the follower lacked at the last check
 	since   int   // bytes sent since that check
+	ahead   readAhead
 
 	corrupt  int // consecutive reports of corrupt batches
 	verified error

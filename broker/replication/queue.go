@@ -19,6 +19,9 @@ func (q *queue[T]) push(item T) {
 
 func (q *queue[T]) front() *T { return &q.items[q.head] }
 
+// first returns up to n items from the front, without removing them.
+func (q *queue[T]) first(n int) []T { return q.items[q.head:][:min(n, q.len())] }
+
 func (q *queue[T]) back() *T { return &q.items[len(q.items)-1] }
 
 func (q *queue[T]) pop() T {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/broker/replica"
@@ -34,6 +35,8 @@ type Sender struct {
 	kind  transport.Kind
 	other *Sender // of the other kind of connection to the same follower
 	inbox inbox[*followerStream]
+
+	reading atomic.Int32 // reads ahead that are in flight
 
 	mu        sync.Mutex // held while partitions are called, but not while logs are read
 	connected bool
@@ -224,7 +227,7 @@ func (s *Sender) onOffer(o *followerStream, offer replica.Offer) {
 		o.partAt = 0
 		o.epochEnd = 0
 		o.backlog = o.p.Log().AppendedEnd()
-		o.lag, o.since = o.backlog-o.next, 0
+		o.lag, o.since, o.ahead = o.backlog-o.next, 0, readAhead{}
 		o.sentHW, o.sentLogStart = -1, -1 // the values in Open were for the handshake only
 		s.makeReady(o)
 		s.mark(o)

@@ -205,6 +205,9 @@ func (s *Sender) addRun(o *followerStream, most int) int {
 	stream, start := o.stream, o.next
 	r := s.request(o, most)
 	blocking := s.kind == KindCatchUp
+	if blocking {
+		s.readAhead(o)
+	}
 	s.mu.Unlock() // so that OnFrame can process acknowledgements during the read
 	end := o.p.Log().AppendedEnd()
 	spans, info, inMemory, err := readLog(o.p.Log(), r, blocking, s.spans[:0])
@@ -283,6 +286,7 @@ func (s *Sender) goOn(o *followerStream, h *runHeader, end int64, inMemory bool)
 		}
 		return
 	}
+	o.ahead.sent(h, inMemory)
 	if o.since += h.length; o.since >= windowBytes {
 		lag := end - h.end
 		s.pace.gained(lag < o.lag)
