@@ -26,7 +26,12 @@ func ReadAhead(f File, from, to int64, turn func()) error {
 		end := min(at-at%HugePage+HugePage, to)
 		// Do not try a read to see whether the range is there. If it is not, the kernel reads a single page, even with
 		// RWF_NOWAIT, and then no large page fits beside that one.
-		if askHuge(f, at, turn) != nil { // Linux before 5.14, or the file ends before
+		switch cached := cachedBytes(f, at, end); {
+		case cached >= end-at:
+		case cached > 0: // another read has taken small pages here
+			turn()
+			Ask(f, at, end)
+		case askHuge(f, at, turn) != nil: // Linux before 5.14, or the file ends before
 			Ask(f, at, end)
 		}
 		if err := Await(f, at, end); err != nil {
@@ -39,6 +44,7 @@ func ReadAhead(f File, from, to int64, turn func()) error {
 
 // askHuge makes the kernel read the huge page of the file in which at lies. On the first fault of a mapping with
 // MADV_HUGEPAGE the kernel reads a whole one, as one folio if it can, and nothing beyond it.
+// No other call makes the kernel read a huge page.
 func askHuge(f File, at int64, turn func()) error {
 	m, err := unix.Mmap(int(f.Fd()), at, Alignment, unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
@@ -52,6 +58,17 @@ func askHuge(f File, at int64, turn func()) error {
 	_ = unix.Madvise(m, unix.MADV_HUGEPAGE) // without it: small pages
 	_ = unix.Madvise(m, unix.MADV_RANDOM)   // nothing beyond the page
 	return unix.Madvise(m, unix.MADV_POPULATE_READ)
+}
+
+// cachedBytes returns the size of the pages of [at, end) that are in the page cache, or are being read. It returns 0 where
+// the kernel does not tell (before Linux 6.5). Unlike a mapping, it takes no lock of the address space, which all threads
+// share.
+func cachedBytes(f File, at, end int64) int64 {
+	var stat unix.Cachestat_t
+	if unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{Off: uint64(at), Len: uint64(end - at)}, &stat, 0) != nil {
+		return 0
+	}
+	return int64(stat.Cache) * int64(unix.Getpagesize())
 }
 
 // isResident reports whether the page at m is in memory, and with it the huge page that it is part of.

@@ -98,6 +98,24 @@ func TestReadAheadWaitsForTheWholeRange(t *testing.T) {
 	}
 }
 
+// TestReadAheadCompletesAPageThatIsPartlyCached, and counts cached pages without a mapping.
+func TestReadAheadCompletesAPageThatIsPartlyCached(t *testing.T) {
+	f := coldFile(t, HugePage)
+	if err := unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &unix.Cachestat_t{}, 0); err != nil {
+		t.Skip("SKIPPED, no cachestat here: ", err)
+	}
+	NoReadAhead(f)
+	if err := Await(f, 0, 1); err != nil {
+		t.Fatal(err)
+	}
+	if err := ReadAhead(f, 0, HugePage, noTurn); err != nil {
+		t.Fatal(err)
+	}
+	if n := cachedBytes(f, 0, HugePage); n != HugePage {
+		t.Errorf("%d bytes are cached", n)
+	}
+}
+
 // hugePages counts the huge pages of a file that are in the page cache as such.
 func hugePages(t *testing.T, f File, size int) (n int) {
 	t.Helper()
