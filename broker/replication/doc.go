@@ -10,7 +10,14 @@
 //	 Node -- followerStream -->  Sender  ==== Open, Verdict, runs, marks ====>  Receiver -- leaderStream
 //	   ^                    |     <=== Offer, acknowledgements, Fail ===    |
 //	   | OpenStream Offered |                                               |
-//	   +-- Acknowledged ----+      two connections a peer: tail, catch-up   |
+//	   +-- Acknowledged ----+      two connections a lane: tail, catch-up   |
+//
+// # Lanes
+//
+// Each shard of the leader has its own lane to each follower (lane.go), and a partition stays in its lane. The follower
+// does not know of lanes: it accepts any number of connections, and appends their batches to whichever of its own
+// shards holds the replica. It tells the leader which one that is, and the leader keeps a share of the connection's
+// window for each (window.go). So a shard that stalls, on either side, stops no other.
 //
 // # One stream
 //
@@ -18,6 +25,7 @@
 //	OpenStream
 //	Open{epoch, generation, log start, hw, image} -->  waits until its image is that far
 //	                                                   Follow: older streams are refused from now on
+//	            <------------------------------------- Shard, from wire version 3 on
 //	Offered  <------------------ Offer{last epoch, end, hw, broker epoch}
 //	Verdict: Cut, Restart ---------------------------> CutTo, flushed; offers again
 //	Verdict: Agreed ---------------------------------> Agree
@@ -35,7 +43,8 @@
 // A follower that is out of sync and lacks more than a run (256 KiB) gets those records over the catch-up connection.
 // The amount in flight there shrinks while storing takes more than twice the best time, and grows otherwise
 // (pace.go), because commits that producers wait for would queue behind it. If the follower falls further behind all
-// the same, it shrinks less. Records appended meanwhile follow on the tail connection.
+// the same, it shrinks less. Records appended meanwhile follow on the tail connection. Several reads run ahead of the
+// one that is sent (read_ahead.go).
 //
 // Throttles (KIP-73, throttle.go) are one rate for all listed replicas that a broker leads, and one for all that it
 // follows. The leader delays streams for its own rate; a follower sends a Pause for its own. Replicas in sync are
@@ -62,7 +71,7 @@
 //
 // Node, Sender and Receiver have no goroutine and no clock: Next returns frames to write, OnFrame processes received
 // ones, and both get the time as an argument. Calls that block on the device go through NodeOptions.RunBlocking: Follow,
-// CutTo, and reading the leader's records again. Reads for the catch-up connection block only its own Next.
+// CutTo, reading ahead, and reading the leader's records again. Reads for the catch-up connection block only its own Next.
 // Replication drives these state machines with a writer and a reader for each connection. The dialing end reconnects
 // with a back-off.
 //
@@ -73,6 +82,6 @@
 //
 //	Sender.mu, Receiver.mu, streamOwner.following    held while partitions are called; not while logs are read
 //	  Partition.mu                            (of package replica)
-//	    Node.mu                               peers and tables
+//	    Node.mu                               lanes and tables
 //	      inbox.mu, throttle.mu               leaves
 package replication
