@@ -67,6 +67,7 @@ type followerStream struct {
 	paused time.Time // until when the follower wants no batches
 
 	sentHW, sentLogStart int64
+	busy                 bool // it has sent a run since the marks were last checked, so the next run is likely to carry them
 
 	epoch     int32 // leader epoch of the batches below epochEnd, or epochChecked
 	epochEnd  int64

@@ -446,7 +446,8 @@ func (r *Receiver) next(now time.Time) (f *Frame, again time.Time) {
 			return &r.frame, time.Time{}
 		}
 		how, again := sleepDeep, time.Time{}
-		if len(r.acks) > 0 {
+		// The writer keeps its timer after the acknowledgements have left, so that the next frame need not wake it.
+		if len(r.acks) > 0 || r.acksDue.After(now) {
 			how, again = sleepMarks, r.acksDue
 		}
 		if r.inbox.sleep(how) && !r.image.Load() {

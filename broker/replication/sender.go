@@ -263,6 +263,7 @@ func (s *Sender) onAck(o *followerStream, m *message) {
 
 // inFlight adds a run that ends at o.next to the window.
 func (s *Sender) inFlight(o *followerStream, bytes int) {
+	o.busy = true
 	o.sent.push(o.next, bytes, s.now)
 	s.windows.add(o.window, bytes)
 }
@@ -508,7 +509,7 @@ func (s *Sender) mark(o *followerStream) {
 	if len(s.marks) == 0 {
 		s.marksDue = s.now.Add(markDelay)
 	}
-	o.marked = true
+	o.marked, o.busy = true, false
 	s.marks = append(s.marks, o)
 }
 

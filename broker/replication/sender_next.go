@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"millrace/engine"
@@ -112,34 +113,43 @@ func (s *Sender) messageFrame() bool {
 }
 
 // markFrame fills the frame with moved high watermarks and log starts, once the first of them has waited for
-// markDelay.
+// markDelay. Busy streams stay in the list for another markDelay: their runs carry both values, and a writer that
+// keeps its timer need not be woken when they move.
 func (s *Sender) markFrame() bool {
 	if len(s.marks) == 0 || s.marksDue.After(s.now) {
 		return false
 	}
 	f := &s.frame
 	f.Type = frameToFollower
-	n := 0
-	for ; n < len(s.marks) && len(f.Head) < messagesBytes; n++ {
-		o := s.marks[n]
-		if o.home.Load() != s {
-			continue
+	s.marksDue = s.now.Add(markDelay)
+	s.marks = slices.DeleteFunc(s.marks, func(o *followerStream) bool {
+		switch {
+		case o.home.Load() != s:
+			return true
+		case len(f.Head) >= messagesBytes:
+			s.marksDue = s.now // the next frame takes the rest
+			return false
+		case o.busy:
+			o.busy = false
+			return false
 		}
 		o.marked = false
-		if o.state != flowing && o.state != draining {
-			continue
-		}
-		hw, logStart := o.p.HighWatermark(), o.p.Log().LogStartOffset()
-		if hw == o.sentHW && logStart == o.sentLogStart {
-			continue // a run has sent both
-		}
-		o.sentHW, o.sentLogStart = hw, logStart
-		f.Head = appendMessage(f.Head, &message{kind: msgMark, stream: o.stream, hw: hw, logStart: logStart})
-	}
-	left := copy(s.marks, s.marks[n:])
-	clear(s.marks[left:])
-	s.marks = s.marks[:left]
+		s.addMark(o)
+		return true
+	})
 	return len(f.Head) > 0
+}
+
+// addMark adds a stream's high watermark and log start to the frame, unless a run has sent both.
+func (s *Sender) addMark(o *followerStream) {
+	if o.state != flowing && o.state != draining {
+		return
+	}
+	hw, logStart := o.p.HighWatermark(), o.p.Log().LogStartOffset()
+	if hw != o.sentHW || logStart != o.sentLogStart {
+		o.sentHW, o.sentLogStart = hw, logStart
+		s.frame.Head = appendMessage(s.frame.Head, &message{kind: msgMark, stream: o.stream, hw: hw, logStart: logStart})
+	}
 }
 
 // runsFrame fills the frame with batches, one run of each stream in turn.
