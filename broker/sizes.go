@@ -74,7 +74,7 @@ func (b *Broker) engineOptions(s config.Sizes) (engine.Options, error) {
 		WALBytes: s.WALBytes, WALFileBytes: s.WALFileBytes, RingBytes: s.RingBytes, CommitBytesMax: s.CommitBytesMax,
 		OpenFilesMax: segmentFilesMax(openFilesMax()), Cleaner: b.conf.Cleaner, RetentionInterval: b.conf.RetentionCheckInterval(),
 		Keep:   b.conf.Keep(),
-		NodeID: b.nodeID, Now: b.now, OnFailed: b.fail, OnCommit: func(*engine.Shard) { b.member.Flush() },
+		NodeID: b.nodeID, Now: b.now, OnFailed: b.fail, OnCommit: func(s *engine.Shard) { b.member.Flush(s) },
 		Warn: func(format string, args ...any) { b.log.Warn(fmt.Sprintf(format, args...)) },
 	}
 	if b.opts.Shards > 0 {

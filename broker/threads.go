@@ -75,7 +75,7 @@ func (d *shardDriver) attach(l *netpoll.Loop) {
 func driverOf(l *engine.Log) *shardDriver { return l.Shard().Hooks().(*shardDriver) }
 
 // Polled implements engine.DriverHooks. It sends the followers what the loops have appended.
-func (d *shardDriver) Polled() { d.b.member.Flush() }
+func (d *shardDriver) Polled() { d.b.member.Flush(d.shard) }
 
 // Notified implements engine.DriverHooks. It returns the finished requests to their loops.
 func (d *shardDriver) Notified() { d.outbox.Post() }

@@ -10,6 +10,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/logging"
 	"millrace/broker/replica"
+	"millrace/engine"
 	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/raft"
@@ -42,7 +43,7 @@ type Member interface {
 	UncleanElections() int64
 	// Flush sends the frames that replication has queued. Event loops call it at the end of a turn, and the engine
 	// after each commit of a shard that has its own thread.
-	Flush()
+	Flush(s *engine.Shard)
 	// Tick must be called every 50 ms, by one goroutine.
 	Tick()
 

@@ -6,6 +6,7 @@ import (
 
 	"millrace/broker/replica"
 	"millrace/broker/replication"
+	"millrace/engine"
 	"millrace/raft/transport"
 )
 
@@ -43,9 +44,9 @@ func (c *clustered) startReplication() replica.Replicator {
 }
 
 // Flush implements Member.
-func (c *clustered) Flush() {
+func (c *clustered) Flush(s *engine.Shard) {
 	if r := c.replication.Load(); r != nil {
-		r.Flush()
+		r.Flush(s)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/replica"
+	"millrace/engine"
 	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/raft"
@@ -97,7 +98,7 @@ func (s *standalone) ReplicationFactor(int) int             { return 1 }
 func (s *standalone) ReplicaOptions(*replica.Options) {}
 func (s *standalone) Rejoining() int                  { return 0 }
 func (s *standalone) ImageApplied()                   {}
-func (s *standalone) Flush()                          {}
+func (s *standalone) Flush(*engine.Shard)             {}
 func (s *standalone) Tick()                           {}
 func (s *standalone) Leave(context.Context)           {}
 func (s *standalone) Close()                          {}

@@ -41,6 +41,7 @@ type followerStream struct {
 	key      Key
 	p        Partition
 	follower int32
+	bell     *bell         // of the tail connection
 	news     atomic.Uint32 // reported events; not 0 while the stream is in an inbox, or about to be
 	unwanted atomic.Bool   // set once, before newsChanged is reported
 	home     atomic.Pointer[Sender]
@@ -98,7 +99,7 @@ func (o *followerStream) notifyOrDefer(news uint32, quiet bool) {
 		news = o.news.Load() // includes events that were added since, which an awake sender has not seen
 	}
 	if quiet && s.kind == KindTail && news == newsAppended {
-		s.inbox.quiet.Store(true)
+		o.bell.rung.Store(true)
 		return
 	}
 	switch {

@@ -19,7 +19,7 @@ type inbox[T any] struct {
 	list   []T
 	spare  []T
 	asleep atomic.Uint32
-	quiet  atomic.Bool // has events for which the writer was not woken
+	outlet atomic.Pointer[outlet] // that a bell flushes
 	notify atomic.Pointer[func()]
 }
 

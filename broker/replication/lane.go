@@ -2,6 +2,7 @@ package replication
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"millrace/engine"
 )
@@ -20,8 +21,14 @@ type Lane struct {
 
 // shard is the state that a Node keeps for one shard of an engine.
 type shard struct {
-	number int             // counts the shards that the Node has seen, because those of two engines may have the same id
-	lanes  map[int32]*Lane // by peer; guarded by Node.mu
+	number    int                     // counts the shards that the Node has seen, because those of two engines may have the same id
+	lanes     map[int32]*Lane         // by peer; guarded by Node.mu
+	tailBells map[int32]*bell         // of these lanes; guarded by Node.mu
+	bells     atomic.Pointer[[]*bell] // of all connections; changed under Node.mu
+}
+
+func newShard(number int) *shard {
+	return &shard{number: number, lanes: map[int32]*Lane{}, tailBells: map[int32]*bell{}}
 }
 
 // shardOf returns the state of a partition's shard, and creates it if necessary. mu must be held.
@@ -30,7 +37,7 @@ func (n *Node) shardOf(p Partition) *shard {
 	if s := n.knownShard(key); s != nil {
 		return s
 	}
-	s := &shard{number: n.shardCount, lanes: map[int32]*Lane{}}
+	s := newShard(n.shardCount)
 	n.shardCount++
 	n.shards.Store(key, s)
 	return s
@@ -45,17 +52,22 @@ func (n *Node) knownShard(key *engine.Shard) *shard {
 
 // lane returns the lane from a shard to a peer, and creates it if necessary. mu must be held.
 func (n *Node) lane(from *shard, peer int32) *Lane {
-	if l := from.lanes[peer]; l != nil {
-		return l
+	l := from.lanes[peer]
+	if l == nil {
+		l = n.newLane(from, peer)
+		from.lanes[peer], from.tailBells[peer] = l, from.newBell(&l.Tail.inbox.outlet)
 	}
+	return l
+}
+
+// newLane returns a new lane to a peer, or one to share if there are too many. mu must be held.
+func (n *Node) newLane(from *shard, peer int32) *Lane {
 	others := slices.DeleteFunc(slices.Clone(n.lanes), func(l *Lane) bool { return l.Peer != peer })
 	if len(others) > 0 && len(n.lanes) >= lanesMax {
-		from.lanes[peer] = others[from.number%len(others)]
-		return from.lanes[peer]
+		return others[from.number%len(others)]
 	}
 	l := &Lane{Peer: peer, Number: len(others), Tail: newSender(n, peer, KindTail), CatchUp: newSender(n, peer, KindCatchUp)}
 	l.Tail.other, l.CatchUp.other = l.CatchUp, l.Tail
-	from.lanes[peer] = l
 	n.lanes = append(n.lanes, l)
 	n.o.OnLane(l)
 	return l

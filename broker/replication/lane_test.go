@@ -70,7 +70,7 @@ func TestShardsShareLanesInALargeCluster(t *testing.T) {
 	const peers, shards = 50, 16
 	n := NewNode(NodeOptions{})
 	for number := range shards {
-		from := &shard{number: number, lanes: map[int32]*Lane{}}
+		from := newShard(number)
 		for peer := range int32(peers + number) { // some peers come after the bound is reached
 			if l := n.lane(from, peer); l.Peer != peer || l != n.lane(from, peer) {
 				t.Fatalf("shard %d got a lane to broker %d for broker %d, or two lanes", number, l.Peer, peer)
@@ -110,4 +110,40 @@ func TestLanesOfAnUnreachableFollowerDialInTurnAndLogOnce(t *testing.T) {
 	if n := lines.Load(); n != 1 {
 		t.Errorf("%d log lines", n)
 	}
+}
+
+// TestADriverFlushesOnlyItsOwnShard: the other shard's lane is left to its own driver.
+func TestADriverFlushesOnlyItsOwnShard(t *testing.T) {
+	nodes := wire(t, 2, 2, smallEngine(), engine.LogConfig{}, 2, 2)
+	leader, follower := nodes[0], nodes[1]
+	follower.n.o.Flushed = true
+	leadAll(t, leader.testNode)
+	for k, p := range leader.parts {
+		mustAppend(t, p, 1, 100)
+		eventually(t, "the record is committed", func() bool {
+			follower.r.Flush(follower.parts[k].log.Shard())
+			return p.HighWatermark() == 1
+		})
+	}
+	bellOf := func(p *testPartition) *bell { return leader.n.knownShard(p.log.Shard()).allBells()[0] }
+	own, other := leader.parts[key(0)], leader.parts[key(1)]
+	for _, p := range leader.parts {
+		raw, h := oneBatch(100)
+		if _, err := p.log.Append(engine.AppendRequest{Batch: raw, Header: h, LeaderEpoch: 1}); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the bell rings", func() bool { // a writer that is awake may take the event first
+			leader.n.notifyOrDefer(p, newsAppended, true)
+			return bellOf(p).rung.Load()
+		})
+	}
+	leader.r.Flush(own.log.Shard())
+	if bellOf(own).rung.Load() || !bellOf(other).rung.Load() {
+		t.Errorf("still to be flushed: the own shard %t, the other one %t", bellOf(own).rung.Load(), bellOf(other).rung.Load())
+	}
+	eventually(t, "the record has arrived", func() bool { return follower.parts[own.key].log.AppendedEnd() == 2 })
+	leader.r.Close()
+	eventually(t, "the follower's shards have forgotten the connections", func() bool {
+		return len(follower.n.knownShard(follower.parts[own.key].log.Shard()).allBells()) == 0
+	})
 }

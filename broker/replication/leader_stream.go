@@ -52,7 +52,7 @@ type leaderStream struct {
 
 	state       leaderStreamState
 	p           Partition
-	shard       *shard // of p
+	inlet       *inlet // into the shard of p
 	streamOwner *streamOwner
 	in          replica.LeaderStream
 	end         int64 // start of the next run
@@ -109,7 +109,7 @@ func (in *leaderStream) cut(v replica.Verdict) {
 type heldRun struct {
 	replica.Run
 	wireEnd int64 // end of the run, with offset holes after its last batch
-	bytes   int   // size that counts in Receiver.held
+	bytes   int   // size that counts in inlet.held
 }
 
 // notify reports events to the receiver. It may be called on any goroutine, under any lock.
@@ -121,7 +121,7 @@ func (in *leaderStream) notify(news uint32) {
 		in.r.inbox.put(in)
 	}
 	if news == newsStored && in.r.n.o.Flushed {
-		in.r.inbox.quiet.Store(true)
+		in.inlet.bell.rung.Store(true)
 		return
 	}
 	in.r.inbox.wake(sleepFull)

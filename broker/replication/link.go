@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"millrace/raft/transport"
@@ -30,7 +29,7 @@ type link struct {
 func newLink(r *Replication, s *Sender) *link {
 	l := &link{r: r, s: s, out: newOutlet(r, s), timer: stoppedTimer(), image: make(chan struct{}, 1)}
 	s.SetNotify(func() { wakeUp(l.out.notify) })
-	r.outlets.change(func(all []*outlet) []*outlet { return append(all, l.out) })
+	s.inbox.outlet.Store(l.out)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.links = append(r.links, l)
@@ -253,7 +252,7 @@ func (r *Replication) serve(conn *transport.Conn) {
 	out := newOutlet(r, v)
 	v.SetNotify(func() { wakeUp(out.notify) })
 	out.open(conn)
-	r.outlets.change(func(all []*outlet) []*outlet { return append(all, out) })
+	v.inbox.outlet.Store(out)
 	wrote, alive := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(alive)
@@ -291,9 +290,6 @@ func (r *Replication) serve(conn *transport.Conn) {
 	_ = conn.Close()
 	<-wrote
 	<-alive
-	r.outlets.change(func(all []*outlet) []*outlet {
-		return slices.DeleteFunc(all, func(o *outlet) bool { return o == out })
-	})
 	out.close()
 	v.Lost()
 }

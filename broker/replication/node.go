@@ -47,8 +47,8 @@ type NodeOptions struct {
 	Logger                   *slog.Logger
 	// Refuse returns why this broker does not accept a new stream of a partition, or nil. It must not block, and may be nil.
 	Refuse func(key Key, leaderLogStart int64) error
-	// Flushed: the caller promises to call Replication.Flush on the thread that calls Stored, after it, and on the
-	// thread that calls Appended with quiet.
+	// Flushed: the caller promises to call Replication.Flush for a partition's shard after Stored, and after Appended
+	// with quiet.
 	Flushed bool
 }
 
@@ -138,8 +138,10 @@ func (n *Node) lead(p Partition, key Key, followers []int32) {
 		}
 		o := streamTo(old, id)
 		if o == nil {
+			from := n.shardOf(p)
 			o = &followerStream{key: key, p: p, follower: id, index: -1}
-			o.home.Store(n.lane(n.shardOf(p), id).Tail)
+			o.home.Store(n.lane(from, id).Tail)
+			o.bell = from.tailBells[id]
 		}
 		flows = append(flows, o)
 	}

@@ -13,9 +13,7 @@ import (
 type machine interface {
 	Next(now time.Time) (f *Frame, again time.Time)
 	TryNext(now time.Time) (f *Frame, again time.Time, ok bool)
-	// takeQuiet reports whether there are events for which the writer was not woken. wake wakes it.
-	takeQuiet() bool
-	wake()
+	wake() // wakes the writer
 }
 
 // outlet writes the frames of a state machine to its connection. A goroutine waits for frames. The driver thread of a
@@ -133,40 +131,4 @@ func tryFrame(c *transport.Conn, f *Frame) (sent, rest bool, err error) {
 		return c.TryWrite(f.Type, f.Head, nil)
 	}
 	return c.TryWrite(f.Type, f.Head, &transport.Bulk{Pieces: f.Pieces})
-}
-
-// outlets are the outlets of all connections.
-type outlets struct {
-	mu   sync.Mutex // guards changes of list
-	list atomic.Pointer[[]*outlet]
-}
-
-func (s *outlets) change(f func([]*outlet) []*outlet) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var now []*outlet
-	if old := s.list.Load(); old != nil {
-		now = append(now, *old...)
-	}
-	now = f(now)
-	s.list.Store(&now)
-}
-
-// Flush sends what quiet calls of Appended, and calls of Stored, have reported. It does not block. A thread that
-// drives a shard must call it at the end of each turn and after each commit.
-func (r *Replication) Flush() {
-	list := r.outlets.list.Load()
-	if list == nil {
-		return
-	}
-	var now time.Time
-	for _, o := range *list {
-		if !o.m.takeQuiet() {
-			continue
-		}
-		if now.IsZero() {
-			now = r.o.Now()
-		}
-		o.flush(now)
-	}
 }

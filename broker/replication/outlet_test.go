@@ -16,8 +16,7 @@ func (l later) Next(now time.Time) (*Frame, time.Time) { return nil, now.Add(tim
 func (l later) TryNext(now time.Time) (*Frame, time.Time, bool) {
 	return nil, now.Add(time.Duration(l)), true
 }
-func (later) takeQuiet() bool { return false }
-func (later) wake()           {}
+func (later) wake() {}
 
 // A writer that was to sleep for a minute is woken for what is due in a moment, also when somebody has set the clock forward meanwhile.
 func TestWriterIsWokenAfterAStepOfTheClock(t *testing.T) {

@@ -38,17 +38,24 @@ type Receiver struct {
 	acks     []*leaderStream // streams with something to acknowledge
 	acksDue  time.Time       // when to send them, unless ackNow is set
 	ackNow   bool
-	received int            // bytes since the last acknowledgements
-	held     map[*shard]int // bytes of batches that wait for room
-	wire     uint16         // wire version of the connection
+	received int // bytes since the last acknowledgements
+	inlets   map[*shard]*inlet
+	wire     uint16 // wire version of the connection
 	now      time.Time
 
 	frame Frame
 	runs  []runHeader
 }
 
+// inlet is the state of a Receiver for one shard of this broker.
+type inlet struct {
+	shard *shard
+	bell  *bell
+	held  int // bytes of batches that wait for room
+}
+
 func newReceiver(n *Node, leader int32, kind transport.Kind) *Receiver {
-	r := &Receiver{n: n, leader: leader, kind: kind, wire: transport.WireMax, streams: map[uint64]*leaderStream{}, held: map[*shard]int{}}
+	r := &Receiver{n: n, leader: leader, kind: kind, wire: transport.WireMax, streams: map[uint64]*leaderStream{}, inlets: map[*shard]*inlet{}}
 	r.frame.from = -1
 	return r
 }
@@ -85,6 +92,9 @@ func (r *Receiver) Lost() {
 	r.n.mu.Lock()
 	defer r.n.mu.Unlock()
 	delete(r.n.receivers, r)
+	for s, i := range r.inlets { // no stream begins any more
+		s.removeBell(i.bell)
+	}
 }
 
 // OnFrame processes a frame from the leader. An error ends the connection. An error of one partition is reported to
@@ -170,16 +180,25 @@ func (r *Receiver) begin(in *leaderStream) bool {
 		r.fail(in, failUnknown, errors.New("this broker has no replica of the partition"))
 		return true
 	}
-	r.n.mu.Lock()
-	in.shard = r.n.shardOf(in.p)
-	r.n.mu.Unlock()
-	if number := min(in.shard.number, maxShard); number != 0 && r.wire >= wireShards {
+	in.inlet = r.inletOf(in.p)
+	if number := min(in.inlet.shard.number, maxShard); number != 0 && r.wire >= wireShards {
 		r.messages.push(message{kind: msgShard, stream: in.stream, shard: number})
 	}
 	in.state, in.streamOwner = following, r.n.acquireStreamOwner(in.p)
 	leader := r.leader // from the handshake of the connection, not from a message
 	r.runBlocking(in, newsFollowed, func() { in.follow(leader) })
 	return true
+}
+
+// inletOf returns the inlet into a partition's shard, and creates it if necessary.
+func (r *Receiver) inletOf(p Partition) *inlet {
+	r.n.mu.Lock()
+	defer r.n.mu.Unlock()
+	s := r.n.shardOf(p)
+	if r.inlets[s] == nil {
+		r.inlets[s] = &inlet{shard: s, bell: s.newBell(&r.inbox.outlet)}
+	}
+	return r.inlets[s]
 }
 
 // runBlocking runs f, which may block on the device, and then reports news to the stream.
@@ -288,10 +307,10 @@ func (r *Receiver) onRun(now time.Time, h *runHeader, batches []byte) error {
 		return nil // failed
 	}
 	if !owned { // a large batch does not count in the window, because its parts did
-		if run.bytes = len(run.Batches); r.held[in.shard]+run.bytes > maxHeldBytes {
+		if run.bytes = len(run.Batches); in.inlet.held+run.bytes > maxHeldBytes {
 			return fmt.Errorf("%w: the leader sends more than the window allows", errMalformed)
 		}
-		r.held[in.shard] += run.bytes
+		in.inlet.held += run.bytes
 		run.Batches = append(make([]byte, 0, run.bytes), run.Batches...)
 	}
 	in.held.push(run)
@@ -354,7 +373,7 @@ func (r *Receiver) onRoom(in *leaderStream) {
 			}
 			return
 		}
-		r.held[in.shard] -= run.bytes
+		in.inlet.held -= run.bytes
 		in.held.pop()
 	}
 }
@@ -408,7 +427,7 @@ func (r *Receiver) release(in *leaderStream) {
 	in.endStage()
 	in.parts = nil
 	for in.held.len() > 0 {
-		r.held[in.shard] -= in.held.pop().bytes
+		in.inlet.held -= in.held.pop().bytes
 	}
 	if in.streamOwner != nil && in.state != failed {
 		r.n.releaseStreamOwner(in.p, in.streamOwner, in)
@@ -432,8 +451,6 @@ func (r *Receiver) TryNext(now time.Time) (f *Frame, again time.Time, ok bool) {
 	f, again = r.next(now)
 	return f, again, true
 }
-
-func (r *Receiver) takeQuiet() bool { return r.inbox.quiet.Load() && r.inbox.quiet.Swap(false) }
 
 func (r *Receiver) wake() { r.inbox.wake(sleepFull) }
 

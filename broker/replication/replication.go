@@ -31,8 +31,7 @@ type Options struct {
 	Now                      func() time.Time
 	// Refuse is as in NodeOptions.
 	Refuse func(key Key, leaderLogStart int64) error
-	// Flushed: the caller promises to call Flush at the end of each turn of the threads that drive shards, and after
-	// each of their commits.
+	// Flushed: the caller promises to call Flush at the end of each turn of a shard's driver, and after each of its commits.
 	Flushed bool
 
 	PingInterval   time.Duration // 0 means 500 ms
@@ -52,7 +51,6 @@ type Replication struct {
 	links  []*link
 	wg     sync.WaitGroup
 
-	outlets  outlets
 	peers    peers
 	accepted atomic.Uint64 // counts connections from leaders
 }

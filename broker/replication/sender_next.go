@@ -29,8 +29,6 @@ func (s *Sender) TryNext(now time.Time) (f *Frame, again time.Time, ok bool) {
 	return f, again, true
 }
 
-func (s *Sender) takeQuiet() bool { return s.inbox.quiet.Load() && s.inbox.quiet.Swap(false) }
-
 func (s *Sender) wake() { s.inbox.wake(sleepMarks) }
 
 func (s *Sender) next(now time.Time) (f *Frame, again time.Time) {
