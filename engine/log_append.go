@@ -196,6 +196,15 @@ func (l *Log) applyToHead(b []byte, h *batch.Header) {
 // are missing before the first batch or between batches are holes that compaction left in the leader's log. All or none
 // of the batches are added, except with ErrBusy or ErrDiskFull: then the caller continues from AppendedEnd.
 func (l *Log) AppendAt(start int64, batches []byte, hw int64) error {
+	return l.appendAt(start, batches, hw, false)
+}
+
+// AppendAtNoKick is AppendAt for a caller that calls Shard.Announce afterwards, also after an error.
+func (l *Log) AppendAtNoKick(start int64, batches []byte, hw int64) error {
+	return l.appendAt(start, batches, hw, true)
+}
+
+func (l *Log) appendAt(start int64, batches []byte, hw int64, noKick bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if start != l.end {
@@ -217,7 +226,7 @@ func (l *Log) AppendAt(start int64, batches []byte, hw int64) error {
 			return err
 		}
 		n := h.Size()
-		if err := l.place(batches[:n], &h, false); err != nil {
+		if err := l.place(batches[:n], &h, noKick); err != nil {
 			return err
 		}
 		batches = batches[n:]

@@ -34,6 +34,8 @@ type Run struct {
 	Start, End              int64
 	LogStart, HighWatermark int64
 	Batches                 []byte
+	// NoKick: the caller wakes the log's shard with Announce, after this run and perhaps others.
+	NoKick bool
 }
 
 // Follow makes a stream the only one that may append to the partition. The caller must have applied the metadata up
@@ -190,7 +192,11 @@ func (p *Partition) AppendRun(in LeaderStream, run *Run) error {
 		return err
 	}
 	if len(run.Batches) > 0 {
-		if err := p.log.AppendAt(run.Start, run.Batches, min(run.HighWatermark, run.End)); err != nil {
+		appendAt := (*engine.Log).AppendAt
+		if run.NoKick {
+			appendAt = (*engine.Log).AppendAtNoKick
+		}
+		if err := appendAt(p.log, run.Start, run.Batches, min(run.HighWatermark, run.End)); err != nil {
 			run.trim(p.log.AppendedEnd())
 			p.updateWatermarksAndUnlock(run.HighWatermark, run.LogStart) // the leader's deletions make room on a full disk
 			return err

@@ -286,7 +286,11 @@ func (p *testPartition) AppendRun(in replica.LeaderStream, run *replica.Run) err
 	if p.busy != nil && p.busy() {
 		take = sizes[rand.IntN(len(sizes))]
 	}
-	err := p.log.AppendAt(run.Start, run.Batches[:take], min(run.HighWatermark, run.End))
+	appendAt := p.log.AppendAt
+	if run.NoKick {
+		appendAt = p.log.AppendAtNoKick
+	}
+	err := appendAt(run.Start, run.Batches[:take], min(run.HighWatermark, run.End))
 	p.upTo = p.log.AppendedEnd()
 	if err == nil && take < len(run.Batches) {
 		err = engine.ErrBusy

@@ -3,6 +3,7 @@ package replication
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,6 +46,8 @@ type Receiver struct {
 
 	frame Frame
 	runs  []runHeader
+	// fed are the shards that the frame being processed has appended to. Only the caller of OnFrame uses it.
+	fed []*engine.Shard
 }
 
 // inlet is the state of a Receiver for one shard of this broker.
@@ -102,6 +105,7 @@ func (r *Receiver) Lost() {
 func (r *Receiver) OnFrame(now time.Time, frameType byte, head, bulk []byte) error {
 	switch {
 	case frameType == frameRuns:
+		defer r.announce()
 		return decodeRuns(head, bulk, &r.runs, func(h *runHeader, batches []byte) error { return r.onRun(now, h, batches) })
 	case frameType != frameToFollower || len(bulk) > 0:
 		return fmt.Errorf("%w: type %d from a leader", errMalformed, frameType)
@@ -116,6 +120,14 @@ func (r *Receiver) OnFrame(now time.Time, frameType byte, head, bulk []byte) err
 	err := decodeMessages(head, true, &m, r.onMessage)
 	r.wakeForWork()
 	return err
+}
+
+// announce wakes each shard that a frame has appended to, once, so that the frame's batches share a commit.
+func (r *Receiver) announce() {
+	for _, s := range r.fed {
+		s.Announce(false)
+	}
+	r.fed = r.fed[:0]
 }
 
 func (r *Receiver) wakeForWork() {
@@ -296,6 +308,10 @@ func (r *Receiver) onRun(now time.Time, h *runHeader, batches []byte) error {
 	r.throttle(in, h.length)
 	run := heldRun{wireEnd: h.end}
 	run.Start, run.End, run.LogStart, run.HighWatermark, run.Batches = h.start, next, h.logStart, h.hw, batches
+	run.NoKick = true
+	if s := in.p.Log().Shard(); !slices.Contains(r.fed, s) {
+		r.fed = append(r.fed, s)
+	}
 	waits := in.state == stalled // after runs that wait already
 	switch {
 	case waits:
@@ -313,6 +329,7 @@ func (r *Receiver) onRun(now time.Time, h *runHeader, batches []byte) error {
 		in.inlet.held += run.bytes
 		run.Batches = append(make([]byte, 0, run.bytes), run.Batches...)
 	}
+	run.NoKick = false // it is appended after this frame
 	in.held.push(run)
 	if !waits {
 		r.awaitRoom(in)

@@ -58,3 +58,42 @@ func TestASteadyStreamWakesNoWriter(t *testing.T) {
 		}
 	}
 }
+
+// TestAFrameWakesEachShardOnce, after its last run: all its batches for a shard are in one commit.
+func TestAFrameWakesEachShardOnce(t *testing.T) {
+	const partitions, shards = 8, 2
+	s := newSim(t, 21, 2, partitions, smallEngine(), engine.LogConfig{}, 1, shards)
+	for k := range partitions {
+		s.lead(key(k), 0)
+		mustAppend(t, s.replicaOf(0, key(k)), 1, 100)
+	}
+	s.settle()
+	l, follower := s.link(0, 1, true), s.nodes[1]
+	commits := func() (n uint64) {
+		for _, st := range follower.e.Stats().Shards {
+			n += st.Commits
+		}
+		return n
+	}
+	for _, p := range follower.parts {
+		p.setRefuse(func() error {
+			time.Sleep(time.Millisecond) // a slow append: a driver that was woken would commit meanwhile
+			return nil
+		})
+	}
+	fewest := uint64(partitions)
+	for round := range int64(5) { // a shard may also write a Mark, or be awake already
+		for _, p := range s.nodes[0].parts {
+			mustAppend(t, p, 1, 100)
+		}
+		before := commits()
+		s.pass(l.s, l.r.OnFrame, map[byte]int{})
+		for _, p := range follower.parts {
+			eventually(t, "the record is stored", func() bool { return p.log.AckEnd() == round+2 })
+		}
+		fewest = min(fewest, commits()-before)
+	}
+	if fewest != shards {
+		t.Errorf("a frame for %d shards took %d commits", shards, fewest)
+	}
+}
