@@ -101,7 +101,9 @@ func writeType(w io.Writer, name string) {
 
 // writeHead writes the HELP and TYPE lines of a metric.
 func writeHead(w io.Writer, name, kind, help string) {
-	fmt.Fprintf(w, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, kind)
+	for _, text := range [...]string{"# HELP ", name, " ", help, "\n# TYPE ", name, " ", kind, "\n"} {
+		_, _ = io.WriteString(w, text) // an error means that the client has disconnected
+	}
 }
 
 // writeClusterMetrics writes the metrics of the cluster, according to this broker's image, and of its own replicas.

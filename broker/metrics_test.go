@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"testing"
@@ -127,5 +128,18 @@ func TestLatencyOfFetchLeavesOutTheWait(t *testing.T) {
 	// However slow the machine is: the rest of the time may have been the broker's.
 	if all := time.Since(began); counted > all-wait/2 {
 		t.Errorf("%v of %v were counted, with a wait of %v", counted, all, wait)
+	}
+}
+
+func TestScrapeAllocatesNothingForEachPartition(t *testing.T) {
+	b, _ := startBroker(t, t.TempDir())
+	scrape := func() float64 { return testing.AllocsPerRun(10, func() { b.WriteMetrics(io.Discard) }) }
+	const partitions = 500
+	before := scrape()
+	if _, err := kadm.NewClient(client(t, b)).CreateTopic(testContext(t), partitions, 1, nil, "wide"); err != nil {
+		t.Fatal(err)
+	}
+	if after := scrape(); after > before+partitions/2 {
+		t.Errorf("%v allocations with %d partitions, %v without", after, partitions, before)
 	}
 }
