@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The broker's part of groups: their coordinator, which runs in the node that leads the partition of their log. See broker/groups.go and
-// groups_topics.go.
+// The broker's part of groups: their coordinator, which runs in the node that leads the partition of their log. See
+// broker/coordinatorapi.
 
 type groupStep func(now time.Time, s *group.Machine, token any) coordinator.Effects
 
