@@ -689,7 +689,10 @@ func TestReplicasAreInTheOneLogDir(t *testing.T) {
 		req.Dirs = append(req.Dirs, kmsg.AlterReplicaLogDirsRequestDir{Dir: dir, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "c", Partitions: []int32{0, 1}}}})
 	}
 	resp := ask(t, c, req)
-	here, elsewhere := resp.Topics[0].Partitions, resp.Topics[1].Partitions
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 4 {
+		t.Fatalf("%+v, want the topic once, as in Kafka", resp.Topics)
+	}
+	here, elsewhere := resp.Topics[0].Partitions[:2], resp.Topics[0].Partitions[2:]
 	wantCode(t, "where it is", here[0].ErrorCode, nil)
 	wantCode(t, "no partition", here[1].ErrorCode, kerr.UnknownTopicOrPartition)
 	wantCode(t, "elsewhere", elsewhere[0].ErrorCode, kerr.LogDirNotFound)
