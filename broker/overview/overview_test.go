@@ -58,7 +58,8 @@ func TestCollectionOutlivesItsCaller(t *testing.T) {
 func TestResultsByNameAreBounded(t *testing.T) {
 	s := newSharedByName[int](time.Now)
 	for i := range 3 * namesMax {
-		if name := fmt.Sprint(i); s.of(name) != s.of(name) {
+		name := fmt.Sprint(i)
+		if first, second := s.of(name), s.of(name); first != second {
 			t.Fatalf("%s is not shared", name)
 		}
 	}
