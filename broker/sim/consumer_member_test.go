@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -27,6 +28,7 @@ type consumerMember struct {
 	tellAll bool            // the next heartbeat repeats everything: an answer was lost
 	beatAt  time.Duration   // its last heartbeat
 	goodAt  time.Duration   // the last one that the coordinator has accepted
+	unheard time.Duration   // when the first heartbeat without a response since goodAt was sent; 0 if there is none
 }
 
 const unknown int64 = -2
@@ -136,12 +138,13 @@ func (m *consumerMember) hear(code int16, r *kmsg.ConsumerGroupHeartbeatResponse
 		m.restart(false)
 		return
 	case codeNoAnswer, codeNotCoordinator, codeLoading, codeNotAvailable, codeUnreleasedInstance:
-		m.tellAll = m.epoch > 0
+		m.tellAll, m.unheard = m.epoch > 0, cmp.Or(m.unheard, sent)
 		return
 	default:
 		m.w.fail("%s got error %d: %s", m.id, code, *r.ErrorMessage)
 	}
-	m.tellAll, m.goodAt = false, sent
+	unheard := m.unheard
+	m.tellAll, m.goodAt, m.unheard = false, sent, 0
 	if r.Assignment != nil {
 		owns := map[int32]int64{}
 		for _, t := range r.Assignment.Topics {
@@ -152,6 +155,10 @@ func (m *consumerMember) hear(code int16, r *kmsg.ConsumerGroupHeartbeatResponse
 					}
 				}
 			}
+		}
+		if unheard != 0 && len(owns) < len(m.owns) {
+			// The lost response may have asked for the revocation already, and the rebalance timeout runs from then.
+			m.goodAt = unheard
 		}
 		m.owns = owns
 	}

@@ -83,7 +83,7 @@ func (r routeNode) Ask(broker int32, body []byte, done func([]byte, error)) {
 // the messages to that node go through the network.
 func (n *node) openRouter() {
 	own := n.id
-	if n.w.plan.lateMarkers > 0 || n.w.plan.hasty {
+	if n.w.plan.lateMarkers > 0 || n.w.plan.hasty || n.w.plan.lateShares {
 		own = 0
 	}
 	n.router = route.New(own, routeNode{n, n.inc}, slog.New(slog.DiscardHandler))

@@ -161,6 +161,7 @@ func grouped(p *plan) {
 func restless(p *plan) {
 	grouped(p)
 	p.faults, p.pause, p.troubles, p.lateImages = []int{15, 11}, 2*time.Second, 30, 50
+	p.lateShares = true
 }
 
 // TestGroups: no two members own a partition, no committed offset goes back, and in the end each partition has its owner. Members of share

@@ -71,6 +71,7 @@ type plan struct {
 	older       bool          // they speak the older protocol
 	hasty       bool          // they give up early
 	lateMarkers int           // of 100
+	lateShares  bool          // the state of share groups always goes through the network
 	groups      bool          // there are members of groups
 	missing     missingRule   // of transactions
 }
