@@ -1,4 +1,3 @@
-// Package certwatch reloads the certificates of a running broker, and logs when they are about to expire.
 package certwatch
 
 import (

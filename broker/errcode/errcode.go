@@ -1,4 +1,3 @@
-// Package errcode has the error codes of Kafka's protocol that the broker uses.
 package errcode
 
 // The codes have the names of Kafka's Errors.java.

@@ -1,4 +1,3 @@
-// Package producerid allocates the ids of idempotent and transactional producers, from blocks that the metadata reserves.
 package producerid
 
 import (

@@ -1,4 +1,3 @@
-// Package topicname has the rules for the names of topics.
 package topicname
 
 import (

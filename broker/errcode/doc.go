@@ -1,0 +1,2 @@
+// Package errcode has the error codes of Kafka's protocol that the broker uses.
+package errcode

@@ -1,0 +1,2 @@
+// Package topicname has the rules for the names of topics.
+package topicname
