@@ -35,8 +35,21 @@ func (h *Handlers) AlterReplicaLogDirs(_ context.Context, _ *request.Context, re
 			}
 		}
 	}
-	_ = h.Dirs.Tidy() // stores the moves; after a failure the broker ends
+	if h.Dirs.Tidy() != nil { // Tidy stores the moves
+		refuseAccepted(resp)
+	}
 	return resp
+}
+
+// refuseAccepted reports a storage error for the moves that were accepted, because they may not survive a restart.
+func refuseAccepted(resp *kmsg.AlterReplicaLogDirsResponse) {
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			if p := &t.Partitions[i]; p.ErrorCode == errcode.None {
+				p.ErrorCode = errcode.KafkaStorageError
+			}
+		}
+	}
 }
 
 // move moves one replica. If this broker has none, the directory is kept as a wish: a reassignment names the directory of
