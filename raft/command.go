@@ -118,7 +118,8 @@ var kinds = map[kind]struct {
 //	8  streams groups
 //	9  kept WAL files
 //	10 several data directories: offline replicas, cordoned brokers; snapshot version 4
-const MaxLevel uint16 = 10
+//	11 delegation tokens, mirrors and tiered storage; snapshot version 5
+const MaxLevel uint16 = 11
 
 // TransactionsLevel is the level from which brokers accept transactions. Below it some brokers may not support them.
 const TransactionsLevel uint16 = 5

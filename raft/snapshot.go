@@ -15,12 +15,12 @@ import (
 // A snapshot is the whole image in a fixed order, so that equal images have equal bytes:
 //
 //	magic    8 bytes  "MRIMAGE" and the version: 1 below level 2, 2 below level 4, 3 below level 10,
-//	                  else 4, so that every replica that supports the level can read it
+//	                  4 at level 10, else 5, so that every replica that supports the level can read it
 //	body              see appendImage
 //	crc      4 bytes  CRC-32C of everything before it, little endian
 const (
 	snapshotMagic    = "MRIMAGE"
-	snapshotVersion  = 4
+	snapshotVersion  = 5
 	maxSnapshotBytes = 1 << 30
 )
 
@@ -86,8 +86,10 @@ func snapshotVersionOf(level uint16) byte {
 		return 2
 	case level < SeveralDirsLevel:
 		return 3
-	default:
+	case level == SeveralDirsLevel:
 		return 4
+	default:
+		return 5
 	}
 }
 
