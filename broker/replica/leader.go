@@ -108,6 +108,9 @@ func (p *Partition) begin(epoch int32) error {
 	p.transitionMu.Lock()
 	defer p.transitionMu.Unlock()
 	p.resign(ErrNotLeader, false) // appends are refused while the epoch begins
+	if err := p.cutMirrored(epoch); err != nil {
+		return err
+	}
 	switch err := beginEpoch(p.log, epoch); {
 	case errors.Is(err, engine.ErrQuarantined):
 		p.set.unhealthy.Add(1) // the log can still be read until another replica leads, but has no records of the epoch
@@ -134,6 +137,9 @@ func (p *Partition) refresh(img *raft.Image, t *raft.Topic, rp *raft.Partition, 
 		return
 	}
 	p.role = leader
+	if p.gate == gateCompleting {
+		_ = p.passGate() // appends and the mirror try again
+	}
 	l := p.lead
 	l.image = img.Index
 	before := len(l.isr) >= l.minISR

@@ -1,0 +1,179 @@
+package raft
+
+const (
+	kindPutMirror            kind = 32
+	kindStopMirror           kind = 33
+	kindCreateMirrorTopics   kind = 34
+	kindNoteMirrorPartitions kind = 35
+	kindCutMirrorPartitions  kind = 36
+	kindSwitchMirrorTopics   kind = 37
+)
+
+// PutMirror creates, changes or resumes a mirror, and ends its switches. Mirror.Version must be that of the stored mirror, or
+// 0 if there is none. Stopped, Switched and Copied are ignored.
+type PutMirror struct {
+	Mirror Mirror
+	// FirstProducerID is a random number from 2^48 up. Only the cluster's first mirror uses it.
+	FirstProducerID int64
+}
+
+// StopMirror ends a mirror and its switches, and forgets its login.
+type StopMirror struct{ Name string }
+
+// CreateMirrorTopics creates topics of a mirror, or adds partitions to them. Result.Items has the outcome of each.
+type CreateMirrorTopics struct {
+	Mirror    string
+	NowMillis int64
+	Topics    []NewMirrorTopic
+}
+
+// NewMirrorTopic is one element of CreateMirrorTopics.
+type NewMirrorTopic struct {
+	Name         string
+	ID, SourceID UUID
+	// Count is the number of partitions that the topic has; 0 creates it, with Configs.
+	Count   int32
+	Configs map[string]string
+	// Assignments and Begins have the replicas and the MirrorPartition.Begin of each new partition.
+	Assignments [][]int32
+	Begins      []int64
+	// SourceEpoch is the highest leader epoch of the topic at the source.
+	SourceEpoch int32
+}
+
+// NoteMirrorPartitions stores what leaders have found while they copy. Result.Items has the outcome of each partition.
+type NoteMirrorPartitions struct{ Partitions []MirrorNote }
+
+// MirrorNote is one element of NoteMirrorPartitions. Fields with their zero value change nothing.
+type MirrorNote struct {
+	TopicID     UUID
+	Partition   int32
+	LeaderEpoch int32
+	// Notes are added if MirrorPartition.Noted is still Noted, so that a delayed proposal cannot follow a later one.
+	Notes                     []EpochNote
+	Noted                     uint64
+	CaughtUpMillis, SourceEnd int64
+	Fault                     MirrorFault
+	// Switch is stored if the topic is closing in Attempt.
+	Attempt uint64
+	Switch  MirrorSwitch
+}
+
+// CutMirrorPartitions clears the faults of partitions, and makes their leaders drop records. It records an unclean election
+// of the same leader, so that the followers drop them too. Result.Items has the outcome of each partition.
+type CutMirrorPartitions struct{ Partitions []PartitionCut }
+
+// PartitionCut is one element of CutMirrorPartitions. Cut.Epoch must be the partition's leader epoch plus one.
+type PartitionCut struct {
+	TopicID   UUID
+	Partition int32
+	Cut       MirrorCut
+}
+
+// SwitchMirrorTopics gives all its topics a new state, or none of them.
+//
+//	MirrorClosing   begins Attempt, which must be above all earlier ones of the topics
+//	MirrorCopying   ends Attempt, in those topics that are still closing in it
+//	MirrorSwitched  completes Attempt, if each partition's leader has noted its switch offset at index Seen or before
+type SwitchMirrorTopics struct {
+	IDs       []UUID
+	To        MirrorState
+	Attempt   uint64
+	Forced    bool
+	Seen      uint64
+	NowMillis int64
+}
+
+func (PutMirror) kind() kind            { return kindPutMirror }
+func (StopMirror) kind() kind           { return kindStopMirror }
+func (CreateMirrorTopics) kind() kind   { return kindCreateMirrorTopics }
+func (NoteMirrorPartitions) kind() kind { return kindNoteMirrorPartitions }
+func (CutMirrorPartitions) kind() kind  { return kindCutMirrorPartitions }
+func (SwitchMirrorTopics) kind() kind   { return kindSwitchMirrorTopics }
+
+func (c PutMirror) encode(e *encoder) {
+	encodeMirror(e, &c.Mirror)
+	e.int(c.FirstProducerID)
+}
+
+func (c *PutMirror) decode(d *decoder) { c.Mirror, c.FirstProducerID = decodeMirror(d), d.Int() }
+
+func (c StopMirror) encode(e *encoder)  { e.string(c.Name) }
+func (c *StopMirror) decode(d *decoder) { c.Name = d.string() }
+
+func (c CreateMirrorTopics) encode(e *encoder) {
+	e.string(c.Mirror)
+	e.int(c.NowMillis)
+	list(e, c.Topics, func(e *encoder, t *NewMirrorTopic) {
+		e.string(t.Name)
+		e.uuid(t.ID)
+		e.uuid(t.SourceID)
+		e.int32(t.Count)
+		e.stringMap(t.Configs)
+		list(e, t.Assignments, encodeAssignment)
+		list(e, t.Begins, func(e *encoder, o *int64) { e.int(*o) })
+		e.int32(t.SourceEpoch)
+	})
+}
+
+func (c *CreateMirrorTopics) decode(d *decoder) {
+	c.Mirror, c.NowMillis = d.string(), d.Int()
+	c.Topics = unlist(d, 38, func(d *decoder, t *NewMirrorTopic) {
+		*t = NewMirrorTopic{Name: d.string(), ID: d.uuid(), SourceID: d.uuid(), Count: d.Int32(), Configs: d.stringMap()}
+		t.Assignments = unlist(d, 1, decodeAssignment)
+		t.Begins = unlist(d, 1, func(d *decoder, o *int64) { *o = d.Int() })
+		t.SourceEpoch = d.Int32()
+	})
+}
+
+func (c NoteMirrorPartitions) encode(e *encoder) {
+	list(e, c.Partitions, func(e *encoder, n *MirrorNote) {
+		e.uuid(n.TopicID)
+		e.int32(n.Partition)
+		e.int32(n.LeaderEpoch)
+		list(e, n.Notes, encodeEpochNote)
+		e.uint(n.Noted)
+		e.int(n.CaughtUpMillis)
+		e.int(n.SourceEnd)
+		encodeMirrorFault(e, n.Fault)
+		e.uint(n.Attempt)
+		encodeMirrorSwitch(e, &n.Switch)
+	})
+}
+
+func (c *NoteMirrorPartitions) decode(d *decoder) {
+	c.Partitions = unlist(d, 31, func(d *decoder, n *MirrorNote) {
+		*n = MirrorNote{
+			TopicID: d.uuid(), Partition: d.Int32(), LeaderEpoch: d.Int32(), Notes: unlist(d, 3, decodeEpochNote), Noted: d.Uint(),
+			CaughtUpMillis: d.Int(), SourceEnd: d.Int(), Fault: decodeMirrorFault(d), Attempt: d.Uint(), Switch: decodeMirrorSwitch(d),
+		}
+	})
+}
+
+func (c CutMirrorPartitions) encode(e *encoder) {
+	list(e, c.Partitions, func(e *encoder, p *PartitionCut) {
+		e.uuid(p.TopicID)
+		e.int32(p.Partition)
+		encodeMirrorCut(e, &p.Cut)
+	})
+}
+
+func (c *CutMirrorPartitions) decode(d *decoder) {
+	c.Partitions = unlist(d, 20, func(d *decoder, p *PartitionCut) {
+		*p = PartitionCut{TopicID: d.uuid(), Partition: d.Int32(), Cut: decodeMirrorCut(d)}
+	})
+}
+
+func (c SwitchMirrorTopics) encode(e *encoder) {
+	list(e, c.IDs, func(e *encoder, id *UUID) { e.uuid(*id) })
+	e.byte(byte(c.To))
+	e.uint(c.Attempt)
+	e.bool(c.Forced)
+	e.uint(c.Seen)
+	e.int(c.NowMillis)
+}
+
+func (c *SwitchMirrorTopics) decode(d *decoder) {
+	c.IDs = unlist(d, 16, func(d *decoder, id *UUID) { *id = d.uuid() })
+	c.To, c.Attempt, c.Forced, c.Seen, c.NowMillis = MirrorState(d.Byte()), d.Uint(), d.bool(), d.Uint(), d.Int()
+}
