@@ -17,6 +17,7 @@ import (
 	"millrace/broker/coordinatorapi"
 	"millrace/broker/logging"
 	"millrace/broker/membership"
+	"millrace/broker/mirror"
 	"millrace/broker/overview"
 	"millrace/broker/partitionapi"
 	"millrace/broker/producerid"
@@ -54,6 +55,7 @@ type Broker struct {
 	partitionAPI *partitionapi.Handlers
 	producerIDs  *producerid.Allocator
 	overview     *overview.Collector
+	mirrors      *mirror.Service
 
 	certificates *certwatch.Watcher
 	connLimits   config.ConnectionLimits // as given to net; used by the metadata's goroutine only
@@ -216,6 +218,7 @@ func (b *Broker) openMeta(ctx context.Context, sizes config.Sizes) error {
 	}
 	b.followSubscriptions(nil, img)
 	b.meta.Updates(b.follow)
+	b.tickers.Go(func() { b.mirrors.Run(b.workers.Context()) })
 	b.tickers.Go(func() { b.scrub(b.workers.Context()) })
 	b.tickers.Go(func() { b.certificates.Run(b.workers.Context(), b.now) })
 	if err := b.member.Enter(ctx); err != nil {
@@ -241,6 +244,7 @@ func (b *Broker) follow(old, img *raft.Image) {
 	changes := raft.TopicChanges(old, img)
 	b.member.LeadersChanged(changes)
 	b.coordinators.Follow(img, changes)
+	b.mirrors.Follow()
 	if b.opts.followed != nil {
 		b.opts.followed(changes)
 	}

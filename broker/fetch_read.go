@@ -145,7 +145,7 @@ func (r *fetchRequest) readableEnd(p *fetchPart, leads bool) (upTo int64, err er
 	switch end := log.AppendedEnd(); {
 	case p.offset > end && (!leads || !r.b.member.LeaseValid()):
 		return 0, replica.ErrNotAvailable // the leader may have the offset, and without a lease another broker may lead now
-	case p.offset > end || p.offset < p.out.LogStartOffset:
+	case p.offset > end && !p.part.AwaitsCopy() || p.offset < p.out.LogStartOffset:
 		return 0, engine.ErrOffsetOutOfRange
 	}
 	if leads && r.rack != "" {

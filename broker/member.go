@@ -29,8 +29,9 @@ func (b *Broker) newMember() membership.Member {
 		},
 		CheckPorts: b.checkPorts, OpenListeners: b.openListeners, Protocols: protocols, Certificates: b.certificates.Dates,
 		HangingTransactions: b.hangingTransactions, DamagedPartitions: b.damaged.Load,
-		Clients: func() int { return int(b.net.Stats().Conns) },
-		Go:      func(f func(context.Context)) { b.tickers.Go(func() { f(b.workers.Context()) }) },
+		MirrorProblems: func() []string { return b.mirrors.Problems() },
+		Clients:        func() int { return int(b.net.Stats().Conns) },
+		Go:             func(f func(context.Context)) { b.tickers.Go(func() { f(b.workers.Context()) }) },
 	})
 }
 

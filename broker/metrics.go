@@ -44,6 +44,7 @@ func (b *Broker) WriteMetrics(w io.Writer) {
 	b.writeNetMetrics(w)
 	b.writeThreadMetrics(w)
 	b.writeCertificateMetrics(w)
+	writeMirrorMetrics(w, b.mirrors.Stats())
 	b.telemetry.WriteTo(w, func(name string) { writeType(w, name) })
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)

@@ -19,6 +19,14 @@ var metricHelp = map[string]string{
 	"throttled":                   "Users, client ids and addresses that are throttled now, by kind of quota.",
 	"throttled_client_seconds":    "Remaining throttle time of a user, client id or address; only the 20 longest.",
 
+	"mirror_partitions":            "Partitions that this broker leads and a mirror copies.",
+	"mirror_problems":              "Problems of mirrors that this broker knows; millrace mirror status names them.",
+	"mirror_lag_offsets":           "Offsets that the sources have shown and these partitions lack.",
+	"mirror_behind_seconds":        "Longest time since one of these partitions had all that its source showed.",
+	"mirror_copied_bytes_total":    "Bytes of batches copied from sources.",
+	"mirror_forwarded_bytes_total": "Bytes of batches forwarded to sources.",
+	"mirror_missed_offsets_total":  "Offsets that a source deleted before they were copied.",
+
 	"brokers_live":                        "Brokers that take part in the cluster.",
 	"brokers_fenced":                      "Brokers that are registered but may not lead: stopped, starting or unreachable.",
 	"is_controller":                       "1 on the node that is the controller.",

@@ -10,6 +10,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/group"
 	"millrace/broker/membership"
+	"millrace/broker/mirror"
 	"millrace/broker/producerid"
 	"millrace/engine"
 	"millrace/engine/dirs"
@@ -40,6 +41,8 @@ type Options struct {
 	engine func(*engine.Options)
 	// groups, if set, changes the settings of the group coordinators. For tests.
 	groups func(*group.Config)
+	// mirrors, if set, changes the options of the mirrors. For tests.
+	mirrors func(*mirror.Options)
 	// reserveIDs, if set, wraps the reservation of producer ids. For tests.
 	reserveIDs func(producerid.Reserve) producerid.Reserve
 	// followed, if set, is called when an image has been applied, before the next one is. For tests.

@@ -27,6 +27,7 @@ func (b *Broker) openPartitions(img *raft.Image) error {
 	b.view.Serve(b.partitions, b.advertised)
 	b.openHandlers(img)
 	b.overview = b.newOverview()
+	b.mirrors = newMirrors(b)
 	if err := b.partitions.Apply(img); err != nil {
 		return err
 	}

@@ -57,11 +57,17 @@ func (p *produceRequest) appendPart() (later func(ready func())) {
 	if part == nil {
 		return later
 	}
+	t := at.parts.Settings()
+	if t.Mirror.Ever && staged == nil {
+		if later, handled := p.toMirrored(part, t, i); handled {
+			return later
+		}
+	}
 	var h batch.Header
 	switch {
 	case staged == nil:
 		var ok bool
-		if h, later, ok = p.check(at.parts.Settings(), r); !ok {
+		if h, later, ok = p.check(t, r); !ok {
 			return later
 		}
 	case staged.err != nil:

@@ -56,8 +56,11 @@ func (p *produceRequest) noteRefusal(index int32, code int16) {
 	if err != nil || !h.HasProducer() {
 		return
 	}
-	now := p.b.now()
-	all, key := p.s.refused, p.refusedPartition(index, h.ProducerID)
+	p.s.noteRefusal(p.refusedPartition(index, h.ProducerID), &h, p.b.now())
+}
+
+func (s *session) noteRefusal(key refusedPartition, h *batch.Header, now time.Time) {
+	all := s.refused
 	next := refusedBatch{h.ProducerEpoch, h.BaseSequence, now.Add(refusalMemory)}
 	if first, ok := all[key]; ok && first.epoch == next.epoch && now.Before(first.until) {
 		next.sequence = first.sequence // keep the earliest refused batch: the producer will resume there
@@ -70,7 +73,7 @@ func (p *produceRequest) noteRefusal(index int32, code int16) {
 	}
 	if all == nil {
 		all = refusals{}
-		p.s.refused = all
+		s.refused = all
 	}
 	all[key] = next
 }

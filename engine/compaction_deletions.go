@@ -51,7 +51,7 @@ func (j *cleanJob) removesDeletions(h *batch.Header) bool {
 // expired reports whether a batch has a delete horizon that has passed.
 func (j *cleanJob) expired(h *batch.Header) bool {
 	horizon, ok := h.DeleteHorizon()
-	return ok && horizon <= j.now.UnixMilli()
+	return ok && horizon <= j.now.UnixMilli()-j.cfg.HorizonGraceMillis
 }
 
 // keepsTrace reports whether the header of a batch must stay if the batch loses all its records. A batch that is thinned

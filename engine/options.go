@@ -255,6 +255,8 @@ type LogConfig struct {
 	IndexIntervalBytes              int
 	ProducerExpirationMillis        int64
 	TimestampLogAppend              bool
+	// HorizonGraceMillis keeps tombstones and markers beyond their delete horizon, which another cluster may have set.
+	HorizonGraceMillis int64
 	// Internal marks a log that the broker writes for its own work. It may use the disk's reserve.
 	Internal bool
 }

@@ -106,6 +106,8 @@ func apply(m *Image, index uint64, c decodable) (*Image, Result, error) {
 		now.alterACLs(c, &r)
 	case *AlterOffline:
 		now.alterOffline(c, &r)
+	case mirrorCommand:
+		c.applyTo(now, &r)
 	default:
 		panic(fmt.Sprintf("BUG: no apply for %T", c))
 	}

@@ -112,7 +112,7 @@ func (m *Image) createPartitions(c *CreatePartitions, r *Result) {
 	}
 }
 
-func (m *Image) morePartitions(c *MorePartitions) ItemResult {
+func (m *Image) growTopic(c *MorePartitions) ItemResult {
 	t := m.TopicByID(c.ID)
 	switch {
 	case t == nil:

@@ -13,7 +13,7 @@ import (
 // oneOfEach holds every command with every field set.
 func oneOfEach() []Command {
 	m := map[string]string{"a": "1", "b": ""}
-	return []Command{
+	return append([]Command{
 		FormCluster{ClusterID: "x", Level: 1, Replicas: []Replica{{ID: 1, NodeID: 2, DirectoryID: testUUID(3)}}, Brokers: []int32{1, -5}},
 		RegisterBroker{1, 2, testUUID(3), testUUID(4), "host", 9092, "rack", 3, true, true},
 		FenceBroker{1, 2, 3},
@@ -46,7 +46,7 @@ func oneOfEach() []Command {
 		AlterUsers{[]UserChange{{"u", []Credential{{ScramSHA512, 4096, []byte("salt"), []byte("stored"), []byte("server")}}, []Mechanism{ScramSHA256}, true}}, []byte("secret")},
 		AlterACLs{[]ACL{{2, 3, "t", "User:u", "*", 3, 3}}, []ACL{{2, 4, "t", "User:*", "::1", 2, 2}}},
 		AlterOffline{1, 2, []TopicPartitions{{testUUID(1), []int32{0}}}, []TopicPartitions{{testUUID(2), []int32{1, 2}}}, []TopicPartitions{{testUUID(3), []int32{3}}}, true},
-	}
+	}, mirrorCommands()...)
 }
 
 func TestCommandsSurviveTheCodec(t *testing.T) {

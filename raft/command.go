@@ -104,6 +104,13 @@ var kinds = map[kind]struct {
 	kindAlterACLs:  {SecurityLevel, func() decodable { return new(AlterACLs) }},
 
 	kindAlterOffline: {SeveralDirsLevel, func() decodable { return new(AlterOffline) }},
+
+	kindPutMirror:            {MirrorLevel, func() decodable { return new(PutMirror) }},
+	kindStopMirror:           {MirrorLevel, func() decodable { return new(StopMirror) }},
+	kindCreateMirrorTopics:   {MirrorLevel, func() decodable { return new(CreateMirrorTopics) }},
+	kindNoteMirrorPartitions: {MirrorLevel, func() decodable { return new(NoteMirrorPartitions) }},
+	kindCutMirrorPartitions:  {MirrorLevel, func() decodable { return new(CutMirrorPartitions) }},
+	kindSwitchMirrorTopics:   {MirrorLevel, func() decodable { return new(SwitchMirrorTopics) }},
 }
 
 // MaxLevel is the highest metadata level that this version can apply.

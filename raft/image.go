@@ -37,6 +37,8 @@ type Image struct {
 	// LoginSecret generates the salts that clients get for unknown users. It is the same on every node, and empty
 	// before the first AlterUsers.
 	LoginSecret []byte
+	// Mirrors copy topics from other clusters.
+	Mirrors Mirrors
 
 	topics     trie[string, *Topic]
 	topicsByID trie[UUID, *Topic]
@@ -102,6 +104,7 @@ type Topic struct {
 	ID         UUID
 	Internal   bool
 	Partitions PartitionList
+	Mirror     *MirrorTopic // nil unless a mirror has created the topic
 }
 
 // Partition is the replicas and the leader of one partition (KIP-497, KIP-966).
@@ -127,6 +130,8 @@ type Partition struct {
 	// Offline are replicas whose data directory is out of service (KIP-112). They neither lead nor are in the ISR, but may
 	// be in the ELR. A registration of their broker clears the mark.
 	Offline []int32
+	// Mirror is nil unless a mirror has created the partition. It changes without PartitionEpoch.
+	Mirror *MirrorPartition
 }
 
 // Reassigning reports whether a reassignment is under way.

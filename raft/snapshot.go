@@ -129,6 +129,9 @@ func appendImage(e *encoder, m *Image) {
 	if m.Level >= SecurityLevel {
 		appendSecurity(e, m)
 	}
+	if m.Level >= MirrorLevel {
+		appendMirrors(e, m)
+	}
 }
 
 func readImage(d *decoder) (*Image, error) {
@@ -180,6 +183,9 @@ func readImage(d *decoder) (*Image, error) {
 	}
 	if m.Level >= SecurityLevel {
 		readSecurity(d, m)
+	}
+	if m.Level >= MirrorLevel {
+		readMirrors(d, m)
 	}
 	if err := d.finish(); err != nil {
 		return nil, err

@@ -108,7 +108,7 @@ func (h *Handlers) AutoCreate(ctx context.Context, rc *request.Context, req *kms
 			forbidden.Add(*name)
 			continue
 		}
-		if topicname.Check(*name) != nil || topicname.IsReserved(*name) {
+		if topicname.Check(*name) != nil || topicname.IsReserved(*name) || h.awaitsMirror(img, *name) {
 			continue
 		}
 		if other := taken.add(*name); other != "" {

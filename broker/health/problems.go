@@ -34,6 +34,7 @@ var checks = []func(*report){
 	damagedRecords,
 	hangingTransactions,
 	underReplicated,
+	mirrors,
 }
 
 // Problems returns what an operator should solve, the worst first.

@@ -31,6 +31,7 @@ type health struct {
 	// Dirs is as in NodeStatus.
 	Dirs []dirs.Status `json:"dirs,omitempty"`
 	Faults
+	MirrorProblems []string `json:"mirror_problems,omitempty"`
 }
 
 func (c *clustered) health() health {
@@ -44,7 +45,7 @@ func (n *node) ownHealth() health {
 	_, authorizes := n.o.Config.Authorizer()
 	return health{
 		DiskFull: slices.ContainsFunc(n.dirs.List(), (*dirs.Dir).Full), Certificates: n.o.Certificates(), Authorizer: &authorizes,
-		Dirs: n.directories(), Faults: n.faults(),
+		Dirs: n.directories(), Faults: n.faults(), MirrorProblems: n.mirrorProblems(),
 	}
 }
 

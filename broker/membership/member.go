@@ -119,6 +119,8 @@ type Options struct {
 	// HangingTransactions and DamagedPartitions are as in Faults. They are called only once Applied is above 0.
 	HangingTransactions func() int
 	DamagedPartitions   func() int64
+	// MirrorProblems is as in NodeStatus, and called likewise.
+	MirrorProblems func() []string
 	// Protocols are the protocols that clients use, by the names of the advertised listeners.
 	Protocols map[string]string
 	// Clients counts the open connections of clients.

@@ -52,6 +52,8 @@ type NodeStatus struct {
 	// Authorizer says whether it checks ACLs; nil if it has not told.
 	Authorizer *bool `json:"authorizer,omitempty"`
 	Faults
+	// MirrorProblems has a line for each problem of mirrors that the node knows.
+	MirrorProblems []string `json:"mirror_problems,omitempty"`
 	// Rejection is why it and the node that made this status refuse each other.
 	Rejection string `json:"rejection,omitempty"`
 	// Heard is the age of its last heartbeat, -1 if the node that made this status has received none.

@@ -102,6 +102,7 @@ func (o *Operator) addHealth(ctx context.Context, nodes map[int32]*NodeStatus) {
 		n := nodes[id]
 		n.DiskFull, n.Certificates, n.Authorizer = h.DiskFull, h.Certificates, h.Authorizer
 		n.Dirs, n.Faults = h.Dirs, h.Faults
+		n.MirrorProblems = h.MirrorProblems
 	}
 }
 

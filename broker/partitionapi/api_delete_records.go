@@ -78,6 +78,9 @@ func (h *Handlers) deleteRecordsOf(ctx context.Context, img *raft.Image, topic s
 	if code != errcode.None {
 		return nil, 0, request.Errorf(code, "%s-%d is not led here", topic, q.Partition)
 	}
+	if img.Topic(topic).Mirrored() {
+		return nil, 0, request.Errorf(errcode.PolicyViolation, "Topic %s is copied by a mirror: delete the records at the source", topic)
+	}
 	if t := h.conf.Topic(img.TopicConfig(topic)); t.Compact && !t.Delete {
 		return nil, 0, request.Errorf(errcode.PolicyViolation, "Records of partition %s-%d can not be deleted due to the configured policy", topic, q.Partition)
 	}

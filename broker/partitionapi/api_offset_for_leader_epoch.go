@@ -67,7 +67,7 @@ func (h *Handlers) endOfEpoch(latest func() (*raft.Image, error), topic string, 
 	} else {
 		// The end of the log, not the high watermark. The one of a new leader may be below that of the last leader, and a
 		// consumer takes an end below its position for lost records.
-		r.LeaderEpoch, r.EndOffset = p.Log().EndOffsetForEpoch(q.LeaderEpoch)
+		r.LeaderEpoch, r.EndOffset = p.EndOfEpoch(q.LeaderEpoch)
 	}
 	return r
 }

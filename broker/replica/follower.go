@@ -187,7 +187,7 @@ func (p *Partition) AppendRun(in LeaderStream, run *Run) error {
 		p.mu.Unlock()
 		return fmt.Errorf("%w: it starts at %d, the log ends at %d", ErrGap, run.Start, end)
 	}
-	if err := p.checkDeletions(signs); err != nil {
+	if err := p.checkDeletions(p.ownSigns(signs, run)); err != nil {
 		p.mu.Unlock()
 		return err
 	}

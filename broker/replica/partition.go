@@ -83,6 +83,8 @@ type Partition struct {
 	stableMoved bool      // stableWatchers must be called
 	// stableWatchers wait for the last stable offset, which may stay while the high watermark moves.
 	stableWatchers watchList
+	gate           mirrorGate
+	mirror         *raft.MirrorPartition // nil unless a mirror has created the partition
 }
 
 // Log returns the partition's log.
@@ -243,6 +245,11 @@ func (p *Partition) Append(r engine.AppendRequest, a Acks, w AckWaiter, tag int)
 func (p *Partition) append(r engine.AppendRequest, all bool) (res engine.AppendResult, err error) {
 	if err := p.mayAppend(all); err != nil {
 		return res, err
+	}
+	if p.gate != gateOpen {
+		if err := p.passGate(); err != nil {
+			return res, err
+		}
 	}
 	r.LeaderEpoch = p.epoch
 	if res, err = p.log.Append(r); err != nil {

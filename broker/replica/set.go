@@ -28,6 +28,7 @@ type Settings struct {
 	Engine                   engine.LogConfig
 
 	LeaderThrottled, FollowerThrottled *Throttled
+	Mirror                             MirrorSettings // the Set fills it in
 }
 
 // Topic is a topic of which this broker has replicas.
@@ -169,7 +170,7 @@ type Set struct {
 func NewSet(o Options) *Set {
 	o = o.withDefaults()
 	return &Set{
-		dirs: o.Dirs, nodeID: o.NodeID, settings: o.Settings, now: o.Now, onLead: o.OnLead, onResign: o.OnResign, between: o.Between,
+		dirs: o.Dirs, nodeID: o.NodeID, settings: withMirror(o.Settings), now: o.Now, onLead: o.OnLead, onResign: o.OnResign, between: o.Between,
 		replicator: o.Replicator, leaseValid: o.Lease, uncleanLease: o.UncleanLease, lag: o.Lag, stopped: o.Stopped, isrPoke: make(chan struct{}, 1), startsPoke: make(chan struct{}, 1),
 		outages: outages{offline: map[dirs.Key]*Partition{}, marked: map[dirs.Key]bool{}, spent: map[dirs.Key]int32{}},
 	}
@@ -373,6 +374,9 @@ func (s *Set) update(img *raft.Image, rt *raft.Topic, changed iter.Seq2[int, *ra
 		t.settings.Store(s.settings(img, rt.Name))
 		t.parts.Store(&[]*Partition{})
 	}
+	if known && rt.Mirror != nil && t.Settings().Mirror.Copying != rt.Mirrored() {
+		s.reconfigure(img, []*Topic{t})
+	}
 	parts := t.Partitions()
 	if s.moves(t, rt, changed) {
 		parts = make([]*Partition, rt.Partitions.Len())
@@ -391,6 +395,7 @@ func (s *Set) update(img *raft.Image, rt *raft.Topic, changed iter.Seq2[int, *ra
 		if p == nil {
 			continue
 		}
+		p.followMirror(rt, rp)
 		began, ended, err := s.applyRole(p, rp)
 		if errors.Is(err, ErrOffline) {
 			s.suspend(p, ErrOffline)

@@ -32,7 +32,7 @@ var layers = map[string][]string{
 	},
 
 	// The state of this broker's partitions.
-	"broker/replica":               {"broker/replica/disabledrules", "engine", "raft"},
+	"broker/replica":               {"broker/mirror/disabledrules", "broker/replica/disabledrules", "engine", "raft"},
 	"broker/replica/disabledrules": {},
 	// The streams between replicas: partitions, their logs, and the cluster port.
 	"broker/replication": {"broker/replica", "engine", "raft/transport", "raft/varint"},
@@ -75,6 +75,11 @@ var layers = map[string][]string{
 	"broker/share/disabledrules": {},
 	// The leaders of partitions, as share groups need them.
 	"broker/share/delivery": {"broker/config", "broker/group/record", "broker/group/share", "broker/recordlog", "broker/replica", "broker/share", "engine"},
+	// Copies of another cluster's topics.
+	"broker/mirror":               {"broker/acl", "broker/config", "broker/logging", "broker/mirror", "broker/replica", "broker/request", "broker/topicname", "broker/view", "engine", "raft"},
+	"broker/mirror/api":           {},
+	"broker/mirror/link":          {"broker/mirror/api", "raft"},
+	"broker/mirror/disabledrules": {},
 	// What clients push.
 	"broker/telemetry": {"engine/batch"},
 

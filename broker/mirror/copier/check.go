@@ -1,0 +1,226 @@
+package copier
+
+import (
+	"context"
+	"sort"
+	"time"
+
+	"millrace/broker/mirror/disabledrules"
+	"millrace/raft"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// question is one partition in a request of the ask lane.
+type question struct {
+	*part
+	current int32  // the source's leader epoch that the request names
+	attempt uint64 // the switch for which the end is wanted; 0 if the logs are compared
+	epoch   int32  // the epoch whose end is wanted
+	end     int64  // where that epoch ends here
+}
+
+// valid reports whether the response still concerns the partition.
+func (q *question) valid(l *lane) bool {
+	return q.copies() && q.leader == l.broker && q.leaderEpoch == q.current
+}
+
+// ask is a step of the ask lane.
+func (c *Copier) ask(ctx context.Context, l *lane) (pause time.Duration) {
+	var epochs, starts []question
+	c.mu.Lock()
+	now := c.Now()
+	for _, p := range l.parts {
+		switch q := (question{part: p, current: p.leaderEpoch}); {
+		case !p.copies() || now.Before(p.notBefore):
+		case !p.checked && p.busy:
+		case !p.checked:
+			if q.end = p.probe; q.end < 0 {
+				q.end = p.log.AppendedEnd()
+			}
+			if q.epoch = c.sourceEpochAt(p, q.end-1); q.epoch != noEpoch && !disabledrules.NoEpochCheck || p.probe >= 0 {
+				epochs = append(epochs, q)
+			} else {
+				p.checked = true
+				c.wake(p)
+			}
+		case p.needsStart:
+			starts = append(starts, q)
+		case p.wantsEnd():
+			q.attempt, q.epoch = p.topic.Attempt, p.leaderEpoch
+			epochs = append(epochs, q)
+		}
+	}
+	c.mu.Unlock()
+	if len(epochs) > 0 {
+		c.askEpochs(ctx, l, epochs)
+	}
+	if len(starts) > 0 {
+		c.askStarts(ctx, l, starts)
+	}
+	if len(epochs)+len(starts) > 0 {
+		return 0
+	}
+	return idle
+}
+
+// sourceEpochAt returns the source's leader epoch of an offset of the log; noEpoch if it has none, or the log lacks the offset.
+func (c *Copier) sourceEpochAt(p *part, offset int64) int32 {
+	rp := c.Image().TopicByID(p.key.topic).Partition(p.index)
+	if rp == nil || offset < p.log.LogStartOffset() {
+		return noEpoch
+	}
+	if notes := rp.Mirror.Notes; disabledrules.AnyNote && len(notes) > 0 {
+		return notes[len(notes)-1].SourceEpoch
+	}
+	epoch, _ := rp.Mirror.SourceEpochAt(p.log.EpochAt(offset), offset)
+	return epoch
+}
+
+// askEpochs asks where epochs end at the source: that of the last batch here, or the current one for a switch. ListOffsets
+// would not do for a switch, because it hides the records above the high watermark.
+func (c *Copier) askEpochs(ctx context.Context, l *lane, questions []question) {
+	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
+	req.ReplicaID = -1
+	for i, q := range questions {
+		if i == 0 || questions[i-1].name != q.name {
+			req.Topics = append(req.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: q.name})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, kmsg.OffsetForLeaderEpochRequestTopicPartition{Partition: q.index, CurrentLeaderEpoch: q.current, LeaderEpoch: max(q.epoch, 0)})
+	}
+	resp, err := request[*kmsg.OffsetForLeaderEpochResponse](ctx, c, l.laneKey, req)
+	results := map[place]kmsg.OffsetForLeaderEpochResponseTopicPartition{}
+	if err == nil {
+		for _, t := range resp.Topics {
+			for _, r := range t.Partitions {
+				results[place{name: t.Topic, index: r.Partition}] = r
+			}
+		}
+		err = errNoResult
+	}
+	var lost []question
+	c.mu.Lock()
+	for _, q := range questions {
+		switch r, ok := results[place{name: q.name, index: q.index}]; {
+		case !q.valid(l):
+		case !ok:
+			c.failed(q.part, err)
+		case r.ErrorCode != 0:
+			c.failed(q.part, kerr.ErrorForCode(r.ErrorCode))
+		case q.attempt != 0 && r.EndOffset >= 0:
+			q.sawEnd(q.attempt, r.EndOffset)
+			c.control.Notify()
+		case q.attempt != 0 || q.epoch != noEpoch && r.EndOffset < 0:
+			c.failed(q.part, kerr.UnknownLeaderEpoch)
+		case c.compare(&q, r.LeaderEpoch, r.EndOffset):
+			lost = append(lost, q)
+		}
+	}
+	c.mu.Unlock()
+	for _, q := range lost {
+		c.confirmLoss(ctx, l, q)
+	}
+}
+
+// compare takes the source's largest epoch up to the requested one, with its end. If the logs differ, it moves the probe back
+// for the next question. It reports a loss when the probe has reached records that both logs have. mu must be held.
+func (c *Copier) compare(q *question, epoch int32, end int64) (lost bool) {
+	p := q.part
+	if q.epoch != noEpoch && (epoch != q.epoch || end < q.end) {
+		start := p.log.LogStartOffset()
+		common := start + int64(sort.Search(int(q.end-1-start), func(i int) bool { return c.sourceEpochAt(p, start+int64(i)) > epoch }))
+		if epoch == q.epoch {
+			common = q.end
+		}
+		p.probe = min(common, end, q.end-1)
+		return false
+	}
+	if p.probe < 0 {
+		p.checked = true
+		c.wake(p)
+	}
+	return p.probe >= 0
+}
+
+// confirmLoss stops a partition, unless the source has another topic of this name by now: the question had no topic id.
+func (c *Copier) confirmLoss(ctx context.Context, l *lane, q question) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &q.name}}
+	resp, err := request[*kmsg.MetadataResponse](ctx, c, l.laneKey, req)
+	if err == nil && (len(resp.Topics) != 1 || resp.Topics[0].TopicID != q.sourceID) {
+		err = kerr.UnknownTopicID
+	}
+	if err == nil {
+		c.stop(ctx, q.part, raft.MirrorFault{Kind: raft.MirrorSourceLost, From: q.end, To: q.log.AppendedEnd()})
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	q.probe = -1
+	c.failed(q.part, err)
+}
+
+// stop records a fault in the metadata. If that fails, the fault is found again.
+func (c *Copier) stop(ctx context.Context, p *part, fault raft.MirrorFault) {
+	n := p.note()
+	n.Fault = fault
+	err := c.note(ctx, []raft.MirrorNote{n})[0]
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		p.fail(c.Now(), trouble{text: "the metadata cannot be changed: " + err.Error(), patience: passing})
+		return
+	}
+	p.stopped = true
+	c.failFlights(p)
+	problem := FaultProblem(c.Mirror.Name, p.name, p.index, fault)
+	c.Logger.Error("mirror: a partition is stopped", "mirror", c.Mirror.Name, "problem", problem.Text, "next", problem.Next)
+}
+
+// askStarts asks for the log starts of partitions whose position is out of range at the source. A fetch with the topic's id
+// confirms a start before anything is skipped.
+func (c *Copier) askStarts(ctx context.Context, l *lane, questions []question) {
+	const earliest = -2
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.ReplicaID, req.TimeoutMillis = -1, 5000
+	for i, q := range questions {
+		if i == 0 || questions[i-1].name != q.name {
+			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: q.name})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: q.index, CurrentLeaderEpoch: q.current, Timestamp: earliest})
+	}
+	resp, err := request[*kmsg.ListOffsetsResponse](ctx, c, l.laneKey, req)
+	results := map[place]kmsg.ListOffsetsResponseTopicPartition{}
+	if err == nil {
+		for _, t := range resp.Topics {
+			for _, r := range t.Partitions {
+				results[place{name: t.Topic, index: r.Partition}] = r
+			}
+		}
+		err = errNoResult
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, q := range questions {
+		switch r, ok := results[place{name: q.name, index: q.index}]; {
+		case !q.valid(l):
+		case !ok:
+			c.failed(q.part, err)
+		case r.ErrorCode != 0:
+			c.failed(q.part, kerr.ErrorForCode(r.ErrorCode))
+		case r.Offset > max(q.log.AppendedEnd(), q.meta.Begin):
+			q.needsStart, q.skipTo = false, r.Offset
+			c.wake(q.part)
+		default:
+			q.needsStart, q.skipTo = false, q.meta.Begin
+			c.uncheck(q.part)
+			q.fail(c.Now(), trouble{
+				text: "the source's log ends before the copy does", patience: passing,
+				next: "If its records do not return, delete the topic here, and the mirror copies it anew.",
+			})
+		}
+	}
+}

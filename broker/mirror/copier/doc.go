@@ -1,0 +1,27 @@
+// Package copier copies the partitions of one mirror that this broker leads, and forwards the batches that producers send to them.
+//
+//	control   follows the metadata: which partitions are led here, their switch, their log start
+//	locate    asks the source for its leaders
+//	lanes     for each broker of the source:
+//	            ask    compares the logs by epoch, and finds the source's log start and end
+//	            tail   fetches the partitions that have caught up, and waits there for records
+//	            bulk   fetches those that are far behind; two of them, so that one appends while the other receives
+//	            send   forwards batches
+//	watch     looks for records that the source gets after the switch
+//
+// # Rules
+//
+//   - The end of the log is the position. Batches keep their bytes, except for the leader epoch, which is this leader's. The
+//     source's epochs are noted in the metadata before their batches are appended.
+//   - After an election on either side, nothing is fetched before the source has confirmed the epoch of the last batch. Only that
+//     check proves a loss, and a loss stops the partition until the operator accepts it.
+//   - An empty response proves no hole. Only a later batch or the source's log start does.
+//   - A compacted partition stops at a hole if it is further behind than delete.retention.ms.
+//   - A forwarded batch is acknowledged when its own copy is below the high watermark here.
+//   - A leader notes its switch offset when the log has the source's end, no open transaction, and is committed.
+//
+// # Threads
+//
+// All goroutines come from link.Runtime. Copier.mu guards the state of the partitions. It is taken before the locks of package
+// replica, and is never held while a goroutine blocks or appends.
+package copier

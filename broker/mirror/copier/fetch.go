@@ -1,0 +1,180 @@
+package copier
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"millrace/broker/errcode"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// The responses that a node holds are at most tailBytes + bulksMax*bulkBytes, 64 MiB. A source exceeds the limit of a response
+// only for its first batch.
+const (
+	tailBytes = 16 << 20 // for all tail lanes together
+	bulkBytes = 8 << 20
+	bulksMax  = 6
+
+	// farBehind is when a partition leaves the tail lane, so that it does not delay the others.
+	farBehind = 2 * time.Second
+	fetchWait = 250 * time.Millisecond
+	// shortWait is used while a partition will soon join the lane's requests.
+	shortWait = 5 * time.Millisecond
+)
+
+// wanted is one partition in a Fetch request, and what is made of its response.
+type wanted struct {
+	*part
+	current   int32 // the source's leader epoch that the request names
+	end, from int64 // of the log, and of the request
+	result    *kmsg.FetchResponseTopicPartition
+	run       run
+}
+
+// laneOf returns the kind of lane that fetches a partition now.
+func (p *part) laneOf(now time.Time) laneKind {
+	if p.lag() == 0 || now.Sub(p.caughtUp) < farBehind {
+		return tailLane
+	}
+	return bulkLane + laneKind((p.index+int32(p.key.topic[0]))%2)
+}
+
+// urgent reports whether producers wait for the partition's copy.
+func (p *part) urgent() bool { return len(p.flights) > 0 || p.closing.known }
+
+// fetch is a step of a tail or bulk lane.
+func (c *Copier) fetch(ctx context.Context, l *lane) (pause time.Duration) {
+	maxBytes := min(tailBytes/max(c.Shared.tails.Load(), 1), bulkBytes/2)
+	if l.kind != tailLane {
+		maxBytes = bulkBytes
+	}
+	if c.Mirror.MaxRate > 0 {
+		maxBytes = min(maxBytes, max(c.Mirror.MaxRate/8, 16<<10))
+	}
+	parts, wait, pause := c.choose(l)
+	if len(parts) == 0 {
+		return pause
+	}
+	if l.kind != tailLane {
+		defer c.Shared.bulks.Add(-1)
+	}
+	resp, err := request[*kmsg.FetchResponse](ctx, c, l.laneKey, fetchRequest(parts, int32(maxBytes), wait))
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err == nil {
+		findResults(parts, resp)
+		err = errNoResult
+	}
+	at := c.Now()
+	c.store(ctx, l, c.accept(l, parts, err, at), at)
+	return 0
+}
+
+// choose returns the partitions for the next request of a lane, and how long the source may wait for records. Without
+// any, it returns when to try again. A bulk lane gets its share of the memory with the partitions.
+func (c *Copier) choose(l *lane) (parts []wanted, wait, pause time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now, wait, pause, urgent := c.Now(), fetchWait, idle, false
+	for _, p := range l.parts {
+		switch {
+		case !p.copies() || p.busy || p.laneOf(now) != l.kind || now.Before(p.notBefore):
+		case !p.checked || p.needsStart || p.replica.HighWatermark() < p.committed:
+			if p.trouble.text == "" && now.Sub(p.advancedAt) < time.Second {
+				wait, pause = shortWait, time.Millisecond
+			}
+		default:
+			end := p.log.AppendedEnd()
+			parts = append(parts, wanted{part: p, current: p.leaderEpoch, end: end, from: max(end, p.skipTo)})
+			urgent = urgent || p.urgent()
+		}
+	}
+	if debt := c.paidUntil.Sub(now); debt > 0 && !urgent {
+		return nil, 0, min(debt, idle)
+	}
+	if len(parts) > 0 && l.kind != tailLane && c.Shared.bulks.Add(1) > bulksMax {
+		c.Shared.bulks.Add(-1)
+		return nil, 0, shortWait
+	}
+	// The source fills a response in the order of the request, and exceeds its limits for the first partition only.
+	rank := func(w wanted) uint64 {
+		if w.urgent() {
+			return w.turn
+		}
+		return w.turn | 1<<63
+	}
+	slices.SortStableFunc(parts, func(a, b wanted) int { return cmp.Compare(rank(a), rank(b)) })
+	for _, w := range parts {
+		w.busy = true
+	}
+	return parts, wait, pause
+}
+
+func fetchRequest(parts []wanted, maxBytes int32, wait time.Duration) *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = -1, int32(wait.Milliseconds()), 1, maxBytes, -1
+	for i, w := range parts {
+		if i == 0 || parts[i-1].sourceID != w.sourceID {
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: w.name, TopicID: w.sourceID})
+		}
+		q := kmsg.NewFetchRequestTopicPartition()
+		q.Partition, q.CurrentLeaderEpoch, q.FetchOffset, q.PartitionMaxBytes = w.index, w.current, w.from, maxBytes
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, q)
+	}
+	return req
+}
+
+// findResults gives each partition its part of a response.
+func findResults(parts []wanted, resp *kmsg.FetchResponse) {
+	results := make(map[place]*kmsg.FetchResponseTopicPartition, len(parts))
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		for j := range t.Partitions {
+			results[place{id: t.TopicID, index: t.Partitions[j].Partition}] = &t.Partitions[j]
+		}
+	}
+	for i := range parts {
+		parts[i].result = results[place{id: parts[i].sourceID, index: parts[i].index}]
+	}
+}
+
+// accept handles the errors of a response, and returns the partitions that have something to store. err is for those without
+// a result.
+func (c *Copier) accept(l *lane, parts []wanted, err error, at time.Time) (good []wanted) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	good = parts[:0]
+	for _, w := range parts {
+		switch r := w.result; {
+		case !w.copies() || !w.checked || w.leaderEpoch != w.current:
+		case r == nil:
+			c.failed(w.part, err)
+		case r.ErrorCode == errcode.OffsetOutOfRange:
+			w.needsStart = true
+		case r.ErrorCode != errcode.None:
+			c.failed(w.part, kerr.ErrorForCode(r.ErrorCode))
+		case len(r.RecordBatches) > 0 || w.from > w.end || r.HighWatermark != w.end:
+			w.appending = true
+			good = append(good, w)
+			continue
+		default:
+			c.copied(&w, at)
+		}
+		c.release(l, w.part, at)
+	}
+	return good
+}
+
+// release ends a lane's use of a partition, and wakes the lane that is next. mu must be held.
+func (c *Copier) release(l *lane, p *part, now time.Time) {
+	p.busy, p.appending = false, false
+	if !p.checked || p.needsStart || p.leader != l.broker || p.laneOf(now) != l.kind {
+		c.wake(p)
+	}
+}

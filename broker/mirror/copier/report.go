@@ -1,0 +1,152 @@
+package copier
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"millrace/broker/mirror/api"
+	"millrace/raft"
+)
+
+// Report is the state of the partitions of a mirror that one node leads.
+type Report struct {
+	Partitions []Partition
+	Problems   []api.Problem
+}
+
+// Partition is the state of one partition. Durations are up to the time of the report.
+type Partition struct {
+	Topic                string
+	Index, Leader, Epoch int32
+	End, SourceEnd, Lag  int64
+	Behind               time.Duration
+	// Quiet is for how long the source was seen to get forwarded batches only.
+	Quiet time.Duration
+	// Rate is in bytes per second, and Gain in offsets per second by which Lag shrinks.
+	Rate, Gain float64
+	// Writers and Forwarded are producer ids.
+	Writers, Forwarded []int64
+	OpenTransactions   int
+	// Trouble is why nothing is copied; "" if that is not so.
+	Trouble string
+	// Stopped: the trouble is none that passes by itself.
+	Stopped bool
+}
+
+// stalled is how long a partition may lag without any record before that is reported.
+const stalled = 30 * time.Second
+
+// Report returns the state of the partitions.
+func (c *Copier) Report() (r Report) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.Now()
+	var problems problemList
+	if c.sourceErr != nil {
+		r.Problems = append(r.Problems, api.Problem{Text: sentence(c.sourceErr.Error()), Next: fmt.Sprintf(
+			"The mirror keeps trying. If the source is gone for good: millrace mirror promote %s --accept-loss", c.Mirror.Name)})
+	}
+	for _, p := range c.sorted {
+		s := Partition{
+			Topic: p.name, Index: p.index, Leader: c.ID, Epoch: p.epoch, End: p.replica.HighWatermark(), SourceEnd: max(p.sourceEnd, p.late.end),
+			Writers: recent(p.direct, now), Forwarded: recent(p.forwarded, now),
+		}
+		if p.topic.State == raft.MirrorSwitched {
+			r.Partitions = append(r.Partitions, s)
+			c.reportLate(p, &problems)
+			continue
+		}
+		s.Lag, s.Behind, s.Rate, s.Gain, s.OpenTransactions = p.lag(), max(now.Sub(p.caughtUp), 0), p.rate, p.closeIn, p.openTransactions()
+		if s.Trouble = p.trouble.text; p.heard {
+			s.Quiet = now.Sub(p.quietSince)
+		}
+		s.Stopped = p.trouble.text != "" && p.trouble.patience == 0
+		if c.sourceErr != nil {
+			s.Trouble = c.sourceErr.Error()
+		} else if c.copiesWith(p) {
+			reportTrouble(p, now, c.paidUntil, &problems)
+		}
+		if p.missed[1] > 0 {
+			problems.add(p, api.Problem{Text: fmt.Sprintf("%%s: the source deleted offsets %d to %d before they were copied.", p.missed[0], p.missed[1]-1), Next: "If this repeats, raise the retention at the source.", Notice: true})
+		}
+		r.Partitions = append(r.Partitions, s)
+	}
+	r.Problems = append(r.Problems, problems.list()...)
+	return r
+}
+
+func (c *Copier) copiesWith(p *part) bool { return !c.Mirror.Stopped && p.copies() }
+
+func reportTrouble(p *part, now, paidUntil time.Time, problems *problemList) {
+	switch t := p.trouble; {
+	case t.text != "" && now.Sub(p.troubleSince) >= t.patience:
+		problems.add(p, api.Problem{Text: "%s is not copied: " + strings.TrimSuffix(t.text, ".") + ".", Next: t.next})
+	case t.text == "" && p.heard && p.lag() > 0 && now.Sub(p.advancedAt) > stalled && now.Sub(paidUntil) > stalled:
+		problems.add(p, api.Problem{
+			Text: "%s makes no progress: the source shows further offsets and returns no records, or the replicas here do not keep up.",
+			Next: "If compaction has removed the last records there, write one more.",
+		})
+	}
+}
+
+func (c *Copier) reportLate(p *part, problems *problemList) {
+	switch from := p.meta.Switch.End; {
+	case p.late.direct > 0:
+		problems.add(p, api.Problem{
+			Text: fmt.Sprintf("%%s: the source has offsets %d to %d from beyond the switch. They are not here.", from, p.late.end-1),
+			Next: "Move their producers here, and copy these records if they are needed. Only an ACL at the source prevents such writes.",
+		})
+	case p.late.forwarded > 0:
+		problems.add(p, api.Problem{Text: "%s: the source took forwarded batches after the switch. They were not acknowledged, and their producers repeat them here.", Notice: true})
+	}
+}
+
+// problemList joins equal problems of a topic's partitions. Their text begins with %s, which stands for the partitions.
+type problemList struct {
+	order []api.Problem
+	parts map[api.Problem][]int32
+}
+
+func (l *problemList) add(p *part, problem api.Problem) {
+	if problem.Topic = p.name; l.parts == nil {
+		l.parts = map[api.Problem][]int32{}
+	}
+	if l.parts[problem] == nil {
+		l.order = append(l.order, problem)
+	}
+	l.parts[problem] = append(l.parts[problem], p.index)
+}
+
+func (l *problemList) list() (all []api.Problem) {
+	for _, p := range l.order {
+		name := fmt.Sprintf("%s-%d", p.Topic, l.parts[p][0])
+		if more := len(l.parts[p]) - 1; more > 0 {
+			name += fmt.Sprintf(" (and %d more of its topic)", more)
+		}
+		p.Text = strings.Replace(p.Text, "%s", name, 1)
+		all = append(all, p)
+	}
+	return all
+}
+
+// recent forgets the producers that have been silent for long, and returns the others.
+func recent(set map[int64]time.Time, now time.Time) []int64 {
+	maps.DeleteFunc(set, func(_ int64, at time.Time) bool { return now.Sub(at) > writerMemory })
+	return slices.Sorted(maps.Keys(set))
+}
+
+func sentence(text string) string { return "Nothing is copied: " + strings.TrimSuffix(text, ".") + "." }
+
+// FaultProblem describes a partition that is stopped.
+func FaultProblem(mirror, topic string, index int32, f raft.MirrorFault) api.Problem {
+	accept := fmt.Sprintf("millrace mirror start %s --topics %s --accept-loss", mirror, topic)
+	if f.Kind == raft.MirrorSourceLost {
+		return api.Problem{Topic: topic, Next: "To drop them: " + accept, Text: fmt.Sprintf(
+			"%s-%d is stopped: the source lost records %d to %d. They are still here.", topic, index, f.From, f.To-1)}
+	}
+	return api.Problem{Topic: topic, Next: "To copy the partition anew: " + accept, Text: fmt.Sprintf(
+		"%s-%d is stopped: the source compacted offsets %d to %d while the copy was further behind than delete.retention.ms, so deletions may be missing here.", topic, index, f.From, f.To-1)}
+}

@@ -1,0 +1,308 @@
+package copier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"millrace/broker/mirror/disabledrules"
+	"millrace/broker/mirror/legacy"
+	"millrace/engine"
+	"millrace/engine/batch"
+	"millrace/raft"
+)
+
+// run is the whole, valid batches of one partition in a response.
+type run struct {
+	bytes   []byte         // with the leader epoch of this broker
+	headers []batch.Header // with the source's
+	hole    [2]int64       // the first offsets that compaction may have removed; equal if there are none
+	newer   bool           // the next batch is from a later leader than the one that was checked
+	damage  error          // why the next batch cannot be copied
+}
+
+// parse checks the batches that continue a log at end, and gives them an epoch. A response may end inside a batch.
+func parse(b []byte, end int64, checked, epoch int32) (r run) {
+	if legacy.Is(b) {
+		b, r.damage = rebuild(b, end)
+	}
+	size := 0
+	for rest := b; len(rest) >= batch.HeaderSize && !legacy.Is(rest); rest = b[size:] {
+		h, err := batch.ParseHeader(rest)
+		if err == nil && h.Size() > len(rest) {
+			break
+		}
+		if err == nil {
+			h, err = batch.Validate(rest[:h.Size()])
+		}
+		if err == nil && size == 0 && h.NextOffset() <= end {
+			b = rest[h.Size():] // a source may begin before the requested offset
+			continue
+		}
+		if err == nil && h.BaseOffset < end {
+			err = fmt.Errorf("it begins at offset %d", h.BaseOffset)
+		}
+		if err != nil {
+			r.damage = fmt.Errorf("the source's batch at offset %d is damaged: %w", end, err)
+			break
+		}
+		if r.newer = h.LeaderEpoch > checked && !disabledrules.NoEpochCheck; r.newer {
+			break
+		}
+		switch {
+		case r.hole[0] != r.hole[1]:
+		case h.BaseOffset > end:
+			r.hole = [2]int64{end, h.BaseOffset}
+		case h.NumRecords <= h.LastOffsetDelta:
+			r.hole = [2]int64{end, h.NextOffset()}
+		}
+		batch.SetLeaderEpoch(rest, epoch)
+		r.headers, size, end = append(r.headers, h), size+h.Size(), h.NextOffset()
+	}
+	r.bytes = b[:size]
+	return r
+}
+
+// rebuild turns the messages of formats 0 and 1 at the start of b into batches.
+func rebuild(b []byte, from int64) (out []byte, err error) {
+	for legacy.Is(b) && len(out) < bulkBytes {
+		more, n, err := legacy.Convert(out, b, from, engine.MaxBatchBytes)
+		if err != nil {
+			return out, fmt.Errorf("the source's messages from offset %d on are damaged: %w", from, err)
+		}
+		if n == 0 {
+			break
+		}
+		out, b = more, b[n:]
+	}
+	return out, nil
+}
+
+// store appends the records of a response that arrived at a time.
+func (c *Copier) store(ctx context.Context, l *lane, parts []wanted, at time.Time) {
+	var notes []raft.MirrorNote
+	var noting []*wanted
+	for i := range parts {
+		w := &parts[i]
+		w.run = parse(w.result.RecordBatches, w.end, w.current, w.epoch)
+		if !c.admit(ctx, w, at) {
+			w.run = run{}
+			w.result = nil
+		} else if n := c.epochNotes(w); len(n.Notes) > 0 {
+			notes, noting = append(notes, n), append(noting, w)
+		}
+	}
+	for i, err := range c.note(ctx, notes) {
+		c.mu.Lock()
+		if w := noting[i]; err == nil {
+			w.noted = true
+		} else {
+			w.noted, w.run, w.result = false, run{}, nil
+			w.fail(at, trouble{text: "the metadata cannot be changed: " + err.Error(), patience: passing})
+		}
+		c.mu.Unlock()
+	}
+	for i := range parts {
+		w := &parts[i]
+		err := c.appendRun(ctx, l, w)
+		c.mu.Lock()
+		if w.result != nil {
+			c.copied(w, at)
+		}
+		if err != nil {
+			w.fail(at, troubleOfAppend(err))
+		}
+		c.release(l, w.part, c.Now())
+		c.mu.Unlock()
+	}
+}
+
+// admit decides about the offsets that a run skips, and reports whether it may be appended.
+func (c *Copier) admit(ctx context.Context, w *wanted, at time.Time) bool {
+	r, hw, empty := &w.run, w.result.HighWatermark, w.log.LogStartOffset() == w.end
+	c.mu.Lock()
+	start := max(w.result.LogStartOffset, w.meta.Begin)
+	if empty && len(r.headers) > 0 {
+		w.caughtUp, w.target, w.targetAt = at, 0, time.Time{} // the copy begins
+	}
+	behind := at.Sub(w.caughtUp)
+	c.mu.Unlock()
+	if len(w.result.RecordBatches) == 0 && hw > w.end && (hw == start || disabledrules.EmptyIsHole) {
+		*r = parse(batch.BuildEmpty(hw-1, hw, noEpoch), w.end, w.current, w.epoch) // nothing below is wanted, and the log must end there
+	}
+	if disabledrules.LossByHighWatermark && hw < w.end {
+		c.stop(ctx, w.part, raft.MirrorFault{Kind: raft.MirrorSourceLost, From: hw, To: w.end})
+		return false
+	}
+	if empty || len(r.headers) == 0 {
+		return true
+	}
+	if start > w.end && r.headers[0].BaseOffset > w.end {
+		return c.admitGap(ctx, w, r.headers[0].BaseOffset, start)
+	}
+	if conf := w.log.Config(); conf.Compact && r.hole[0] != r.hole[1] && behind.Milliseconds() > conf.DeleteRetentionMillis && !disabledrules.AnyHole {
+		c.stop(ctx, w.part, raft.MirrorFault{Kind: raft.MirrorMissedDeletions, From: r.hole[0], To: r.hole[1]})
+		return false
+	}
+	return true
+}
+
+// admitGap reports records that the source has deleted before their copy. If the marker of an open transaction may be among
+// them, the log begins anew, in a new leader epoch: the source has deleted all that it holds.
+func (c *Copier) admitGap(ctx context.Context, w *wanted, next, start int64) bool {
+	var err error
+	anew := w.openTransactions() > 0
+	if anew {
+		var items []raft.ItemResult
+		cut := raft.PartitionCut{TopicID: w.key.topic, Partition: w.index, Cut: raft.MirrorCut{Epoch: w.epoch + 1, Offset: min(next, start), Anew: true}}
+		if items, err = c.Propose(ctx, raft.CutMirrorPartitions{Partitions: []raft.PartitionCut{cut}}); err == nil {
+			err = items[0].Err()
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		w.fail(c.Now(), trouble{text: "the source has deleted the end of a transaction, and the copy cannot begin anew: " + err.Error(), patience: passing})
+		return false
+	}
+	if w.missed[0] != w.end {
+		c.Shared.MissedOffsets.Add(start - w.end)
+		c.Logger.Warn("mirror: the source deleted records before they were copied", "mirror", c.Mirror.Name, "topic", w.name, "partition", w.index, "from", w.end, "to", start-1)
+	}
+	w.missed, w.stopped = [2]int64{w.end, start}, anew
+	return !anew
+}
+
+func (p *part) openTransactions() (n int) {
+	if hw := p.replica.HighWatermark(); hw == p.log.AppendedEnd() && p.log.LastStableOffset(hw) == hw {
+		return 0
+	}
+	for _, e := range p.log.Producers() {
+		if e.TxnStartOffset >= 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// epochNotes returns the notes that the metadata lacks for a run. After a proposal with an unknown outcome there is always one,
+// which prevents that proposal from being applied later.
+func (c *Copier) epochNotes(w *wanted) raft.MirrorNote {
+	n := w.note()
+	rp := c.Image().TopicByID(w.key.topic).Partition(w.index)
+	if rp == nil {
+		return n // the append will fail
+	}
+	n.Noted = rp.Mirror.Noted
+	end := w.end
+	for _, h := range w.run.headers {
+		noted, ok := rp.Mirror.SourceEpochAt(w.epoch, h.LastOffset())
+		if len(n.Notes) > 0 {
+			noted, ok = n.Notes[len(n.Notes)-1].SourceEpoch, true
+		} else if !w.noted {
+			ok = false
+		}
+		if !ok || noted != h.LeaderEpoch {
+			n.Notes = append(n.Notes, raft.EpochNote{Epoch: w.epoch, Offset: end, SourceEpoch: h.LeaderEpoch})
+		}
+		end = h.NextOffset()
+	}
+	return n
+}
+
+// appendBytes is how much is appended at once, under the lock that the partition's readers take too.
+const appendBytes = 512 << 10
+
+// appendRun appends a run, and waits for room if necessary. It cuts the run to the batches that it has appended.
+func (c *Copier) appendRun(ctx context.Context, l *lane, w *wanted) (err error) {
+	headers, rest, done := w.run.headers, w.run.bytes, 0
+	defer func() { w.run.headers = headers[:done] }()
+	for end := w.end; done < len(headers) && ctx.Err() == nil; {
+		size := headers[done].Size()
+		for _, h := range headers[done+1:] {
+			if size+h.Size() > appendBytes {
+				break
+			}
+			size += h.Size()
+		}
+		release, err := w.log.Stage(rest[:size])
+		if err != nil {
+			return err
+		}
+		err = w.replica.Copy(w.epoch, end, rest[:size])
+		release()
+		if err != nil && !errors.Is(err, engine.ErrBusy) && !errors.Is(err, engine.ErrDiskFull) {
+			return err
+		}
+		for end = w.log.AppendedEnd(); done < len(headers) && headers[done].NextOffset() <= end; done++ {
+			rest = rest[headers[done].Size():]
+		}
+		if errors.Is(err, engine.ErrBusy) {
+			w.log.OnRoom(l.signal.Notify)
+			l.signal.Wait(ctx, idle)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func troubleOfAppend(err error) trouble {
+	if errors.Is(err, engine.ErrDiskFull) {
+		return trouble{text: "the disk here is full", next: "Make room, and the copy goes on."}
+	}
+	return trouble{text: "the records cannot be appended here: " + err.Error(), patience: passing}
+}
+
+// windowBytes bounds how far a log runs ahead of its flush and its followers: by about twice this much.
+const windowBytes = 32 << 20
+
+// copied updates a partition after a response of the source, whose run has been appended. mu must be held.
+func (c *Copier) copied(w *wanted, at time.Time) {
+	p, r, bytes := w.part, &w.run, int64(0)
+	if !p.heard {
+		p.freshFrom, p.quietSince = w.result.HighWatermark, at
+	}
+	for i := range r.headers {
+		h := &r.headers[i]
+		bytes += int64(h.Size())
+		if !p.matchFlights(h) && h.BaseOffset >= p.freshFrom && h.NumRecords > 0 && !c.givenOutHere(h.ProducerID) {
+			p.quietSince = at
+			remember(&p.direct, h.ProducerID, at)
+		}
+	}
+	if bytes > 0 {
+		c.turns++
+		p.turn, p.advancedAt = c.turns, at
+		p.bytes += bytes
+		c.Shared.CopiedBytes.Add(bytes)
+		if p.sinceMark += bytes; p.sinceMark >= windowBytes {
+			p.committed, p.marked, p.sinceMark = p.marked, p.log.AppendedEnd(), 0
+		}
+		if rate := float64(c.Mirror.MaxRate) * c.share; rate > 0 {
+			if c.paidUntil.Before(at) {
+				c.paidUntil = at
+			}
+			c.paidUntil = c.paidUntil.Add(time.Duration(float64(bytes) / rate * float64(time.Second)))
+		}
+		c.settleFlights(p)
+	}
+	p.sourceStart = max(p.sourceStart, w.result.LogStartOffset)
+	p.saw(w.result.HighWatermark, at)
+	switch {
+	case r.damage != nil:
+		p.fail(at, trouble{text: r.damage.Error(), next: "Repair the partition at the source, or move its leader."})
+	case r.newer:
+		c.uncheck(p)
+		c.failed(p, errors.New("the source has records of a later leader than its metadata names"))
+	default:
+		p.trouble = trouble{}
+	}
+}
+
+// givenOutHere reports whether a producer has its id from this cluster, so that its batches were forwarded.
+func (c *Copier) givenOutHere(producer int64) bool {
+	img := c.Image()
+	return producer >= img.Mirrors.FirstProducerID && producer < img.NextProducerID
+}

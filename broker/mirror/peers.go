@@ -1,0 +1,201 @@
+package mirror
+
+import (
+	"bytes"
+	"context"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"millrace/broker/mirror/api"
+	"millrace/broker/mirror/copier"
+	"millrace/raft"
+	"millrace/raft/transport"
+)
+
+// method is the mirrors' method of the cluster port. Its bodies are a call and a reply in gob, which matches fields by name.
+const method = raft.FirstFreeMethod + 50
+
+type step int
+
+const (
+	stepPartitions step = iota // reply.Partitions
+	stepReport                 // and reply.Report
+	stepCheck                  // link.Companion.Check
+	stepFinish                 // link.Companion.Finish
+)
+
+// timeout returns how long a node may take for a step.
+func (s step) timeout() time.Duration {
+	if s >= stepCheck {
+		return 15 * time.Second
+	}
+	return 3 * time.Second
+}
+
+type call struct {
+	Step    step
+	Mirror  string
+	Index   uint64 // of the metadata that the node must have applied
+	Topics  []string
+	Offsets bool
+}
+
+type reply struct {
+	Node       int32
+	Partitions []copier.Partition
+	Report     api.Report
+	Error      string
+}
+
+func (s *Service) servePeers() {
+	if port := s.o.Meta.Port(); port != nil {
+		port.Serve(method, func(ctx context.Context, _ transport.Identity, body []byte) ([]byte, error) {
+			var c call
+			if err := gob.NewDecoder(bytes.NewReader(body)).Decode(&c); err != nil {
+				return nil, err
+			}
+			return encode(s.respond(ctx, c))
+		})
+	}
+}
+
+func encode(v any) ([]byte, error) {
+	var b bytes.Buffer
+	err := gob.NewEncoder(&b).Encode(v)
+	return b.Bytes(), err
+}
+
+// respond does a step on this node.
+func (s *Service) respond(ctx context.Context, c call) (out reply) {
+	ctx, cancel := context.WithTimeout(ctx, c.Step.timeout())
+	defer cancel()
+	if err := s.o.Applied.Wait(ctx, c.Index); err != nil {
+		return reply{Error: fmt.Sprintf("node %d lacks the newest metadata", s.o.NodeID)}
+	}
+	r := s.get(c.Mirror)
+	if c.Step >= stepCheck {
+		if r == nil || r.session.Source == nil {
+			return reply{Error: fmt.Sprintf("the mirror does not run on node %d yet; repeat the command", s.o.NodeID)}
+		}
+		for _, companion := range s.o.Companions {
+			do := companion.Check
+			if c.Step == stepFinish {
+				do = companion.Finish
+			}
+			if err := do(ctx, r.session, c.Topics); err != nil {
+				return reply{Error: err.Error()}
+			}
+		}
+		return out
+	}
+	if r == nil {
+		return out
+	}
+	own := r.copier.Report()
+	if out.Partitions = own.Partitions; c.Step == stepReport {
+		out.Report = s.report(ctx, r, own, c.Offsets)
+	}
+	return out
+}
+
+// report returns what this node says about a mirror beside its partitions.
+func (s *Service) report(ctx context.Context, r *running, own copier.Report, offsets bool) api.Report {
+	s.mu.Lock()
+	out := api.Report{Problems: slices.Concat(own.Problems, r.topicProblems)}
+	s.mu.Unlock()
+	for _, companion := range s.o.Companions {
+		companion.Report(ctx, r.mirror.Name, offsets, &out)
+	}
+	return out
+}
+
+// callAll does a step on all nodes that are not fenced.
+func (s *Service) callAll(ctx context.Context, c call) []reply {
+	img := s.o.Meta.Image()
+	c.Index = img.Index
+	nodes := slices.DeleteFunc(img.SortedBrokers(), func(b *raft.Broker) bool { return b.Fenced && b.ID != s.o.NodeID })
+	replies := make([]reply, len(nodes))
+	var calls sync.WaitGroup
+	for i, b := range nodes {
+		calls.Go(func() {
+			var err error
+			if replies[i], err = s.callNode(ctx, b.ID, c); err != nil {
+				replies[i].Error = fmt.Sprintf("node %d does not respond: %v", b.ID, err)
+			}
+			replies[i].Node = b.ID
+		})
+	}
+	calls.Wait()
+	return replies
+}
+
+func (s *Service) callNode(ctx context.Context, node int32, c call) (out reply, err error) {
+	if node == s.o.NodeID {
+		return s.respond(ctx, c), nil
+	}
+	to, known := s.o.Meta.Target(node)
+	if !known {
+		return out, errors.New("its address is unknown")
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Step.timeout()+time.Second)
+	defer cancel()
+	body, err := encode(c)
+	if err == nil {
+		body, err = s.o.Meta.Port().Call(ctx, to, method, body)
+	}
+	if err == nil {
+		err = gob.NewDecoder(bytes.NewReader(body)).Decode(&out)
+	}
+	return out, err
+}
+
+// leaders returns the state of a mirror's partitions, from the nodes that respond.
+func (s *Service) leaders(ctx context.Context, mirror string) (all []copier.Partition) {
+	for _, r := range s.callAll(ctx, call{Step: stepPartitions, Mirror: mirror}) {
+		all = append(all, r.Partitions...)
+	}
+	return all
+}
+
+// ends implements link.Session.Ends.
+func (s *Service) ends(ctx context.Context, mirror string) map[string][]int64 {
+	ends := map[string][]int64{}
+	for _, t := range s.o.Meta.Image().MirrorTopics(mirror) {
+		ends[t.Name] = slices.Repeat([]int64{-1}, t.Partitions.Len())
+	}
+	for _, p := range s.leaders(ctx, mirror) {
+		if list := ends[p.Topic]; int(p.Index) < len(list) {
+			list[p.Index] = max(list[p.Index], p.End)
+		}
+	}
+	return ends
+}
+
+// withCompanions does a step of a switch on every node. Each node handles the coordinators that it leads, so these must all have
+// a leader, and the same one throughout.
+func (s *Service) withCompanions(ctx context.Context, c call) error {
+	before := s.o.Meta.Image()
+	for _, r := range s.callAll(ctx, c) {
+		if r.Error != "" {
+			return errors.New(r.Error)
+		}
+	}
+	after := s.o.View.Newest(ctx)
+	if after == nil {
+		return errors.New("the metadata has no quorum")
+	}
+	var err error
+	before.EachTopic(func(t *raft.Topic) bool {
+		for i := 0; t.Internal && i < t.Partitions.Len(); i++ {
+			if old, now := t.Partitions.At(i), after.Partition(t.Name, int32(i)); old.Leader == raft.NoLeader || now == nil || now.LeaderEpoch != old.LeaderEpoch {
+				err = fmt.Errorf("the coordinator %s-%d has no leader here, or a new one; repeat the command", t.Name, i)
+			}
+		}
+		return err == nil
+	})
+	return err
+}

@@ -1,0 +1,225 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"millrace/broker/config"
+	"millrace/broker/mirror/api"
+	"millrace/broker/mirror/copier"
+	"millrace/broker/mirror/link"
+	"millrace/broker/mirror/promote"
+	"millrace/broker/mirror/topics"
+	"millrace/broker/replica"
+	"millrace/broker/request"
+	"millrace/broker/view"
+	"millrace/engine/batch"
+	"millrace/raft"
+)
+
+// Options are the parts of the broker that mirrors use.
+type Options struct {
+	NodeID     int32
+	Config     *config.Broker
+	Logger     *slog.Logger
+	Now        func() time.Time
+	Meta       *raft.Node
+	View       *view.View
+	Applied    *view.Applied
+	Partitions *replica.Set
+	Authorizer *request.Authorizer
+	// Placer is as in topics.Syncer.
+	Placer func(*raft.Image) func(topic string, count int) ([][]int32, error)
+	// PlainCluster: the nodes talk to each other without TLS.
+	PlainCluster bool
+
+	Dial       link.Dial
+	Companions []link.Companion
+	// Survey describes a source for a dry run. The mirror is as it would be.
+	Survey func(ctx context.Context, source link.Source, m *raft.Mirror, topics []string) (any, error)
+	// Timing has its defaults if it is zero.
+	Timing Timing
+}
+
+// Timing has the durations that tests shorten.
+type Timing struct {
+	promote.Timing
+	// Topics is the time between two copies of the topics and their settings, and Reopen as in copier.Options.
+	Topics, Reopen time.Duration
+}
+
+var defaultTiming = Timing{promote.Timing{Quiet: 5 * time.Second, Ready: 12 * time.Second, Closing: 20 * time.Second}, 30 * time.Second, 30 * time.Second}
+
+// Service runs the mirrors on one node. Any goroutine may use it.
+type Service struct {
+	o       Options
+	node    link.Node
+	shared  copier.Shared
+	changed link.Signal
+
+	mu      sync.Mutex
+	running map[string]*running
+}
+
+// running is one version of a mirror on this node.
+type running struct {
+	mirror  *raft.Mirror
+	copier  *copier.Copier
+	session link.Session // its Source is nil if the mirror is stopped
+	cancel  context.CancelFunc
+	work    sync.WaitGroup
+
+	topicProblems []api.Problem // guarded by Service.mu
+}
+
+// New returns a Service that copies nothing before Run.
+func New(o Options) *Service {
+	if o.Timing == (Timing{}) {
+		o.Timing = defaultTiming
+	}
+	s := &Service{o: o, running: map[string]*running{}}
+	s.node = link.Node{
+		Runtime: runtime{o.Now}, ID: o.NodeID, Logger: o.Logger, Image: o.Meta.Image, Propose: o.View.ProposeItems,
+		Controls: func() bool { return o.Meta.Port() == nil || o.Meta.IsController() },
+	}
+	s.changed = s.node.NewSignal()
+	s.servePeers()
+	return s
+}
+
+// Follow must be called when the partitions have applied new metadata.
+func (s *Service) Follow() { s.changed.Notify() }
+
+// Run runs the mirrors of the metadata until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	for ; ; s.changed.Wait(ctx, time.Hour) {
+		img := s.o.Meta.Image()
+		for _, r := range s.all() {
+			if m := img.Mirror(r.mirror.Name); m != nil && m.Version == r.mirror.Version && ctx.Err() == nil {
+				r.copier.Follow()
+				continue
+			}
+			r.cancel()
+			r.work.Wait()
+			s.mu.Lock()
+			delete(s.running, r.mirror.Name)
+			s.mu.Unlock()
+		}
+		if ctx.Err() != nil && len(s.all()) == 0 {
+			return
+		}
+		for _, m := range img.SortedMirrors() {
+			if s.get(m.Name) == nil {
+				s.launch(ctx, m)
+			}
+		}
+	}
+}
+
+func (s *Service) get(name string) *running {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.running[name]
+}
+
+func (s *Service) all() (all []*running) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.running {
+		all = append(all, r)
+	}
+	slices.SortFunc(all, func(a, b *running) int { return int(a.mirror.Version) - int(b.mirror.Version) })
+	return all
+}
+
+// launch starts the work of a mirror. A stopped one has a copier too, for a forced switch.
+func (s *Service) launch(ctx context.Context, m *raft.Mirror) {
+	r := &running{mirror: m, copier: copier.New(copier.Options{
+		Node: s.node, Mirror: m, Partitions: s.o.Partitions, Dial: s.o.Dial, Shared: &s.shared, ReopenAfter: s.o.Timing.Reopen,
+	})}
+	ctx, r.cancel = context.WithCancel(ctx)
+	r.work.Go(func() { r.copier.Run(ctx) })
+	if !m.Stopped {
+		if source, err := s.o.Dial(m.Bootstrap, m.Login); err == nil { // the copier reports the error
+			r.session = link.Session{Mirror: m.Name, Source: source, Ends: func(ctx context.Context) map[string][]int64 { return s.ends(ctx, m.Name) }}
+			context.AfterFunc(ctx, source.Close)
+			r.work.Go(func() { s.followTopics(ctx, r) })
+			for _, c := range s.o.Companions {
+				r.work.Go(func() { c.Run(ctx, r.session) })
+			}
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.running[m.Name] = r
+}
+
+// followTopics copies the topics of a mirror while this node is the controller.
+func (s *Service) followTopics(ctx context.Context, r *running) {
+	var due time.Time
+	for timer := s.node.NewSignal(); ctx.Err() == nil; timer.Wait(ctx, min(s.o.Timing.Topics, time.Second)) {
+		var problems []api.Problem
+		if s.node.Controls() {
+			m := s.o.Meta.Image().Mirror(r.mirror.Name) // it has the newest list of switched topics
+			if m == nil || s.o.Now().Before(due) {
+				continue
+			}
+			var err error
+			if problems, err = s.syncer(m, r.session.Source).Sync(ctx); err != nil {
+				problems = append(problems, api.Problem{Text: "New topics, partitions and settings are not copied: " + err.Error()})
+			} else {
+				due = s.o.Now().Add(s.o.Timing.Topics)
+			}
+		}
+		s.mu.Lock()
+		for _, p := range problems {
+			if p.Topic != "" && !slices.Contains(r.topicProblems, p) {
+				s.o.Logger.Warn("mirror: a topic does not follow the source", "mirror", r.mirror.Name, "problem", p.Text, "next", p.Next)
+			}
+		}
+		r.topicProblems = problems
+		s.mu.Unlock()
+	}
+}
+
+func (s *Service) syncer(m *raft.Mirror, source link.Source) *topics.Syncer {
+	return &topics.Syncer{Node: s.node, Mirror: m, Source: source, Placer: s.o.Placer, Setting: s.setting, NewID: raft.NewUUID}
+}
+
+// setting implements topics.Syncer.Setting.
+func (s *Service) setting(name, value string) (isDefault bool, err error) {
+	if e := s.o.Config.DescribeTopic(nil, []string{name}); len(e) == 1 && e[0].Value != nil && *e[0].Value == value {
+		return true, nil
+	}
+	_, err = s.o.Config.AlterTopic(nil, []config.Alteration{{Name: name, Op: config.OpSet, Value: &value}})
+	return false, err
+}
+
+// ErrNoForwarding is the error of Forward for a batch that cannot be written before the switch.
+var ErrNoForwarding = errors.New("the topic is read-only until its switch (millrace mirror promote): a mirror copies it, and forwards writes only if it runs with --forward, and never those of transactions")
+
+// Forward sends a client's batch for a mirrored partition to the source; see copier.Copier.Forward. It does not block. After an
+// error done is not called.
+func (s *Service) Forward(p *replica.Partition, h batch.Header, b []byte, done func(copier.Outcome)) error {
+	img := s.o.Meta.Image()
+	var r *running
+	if t := img.TopicByID(p.TopicID); t.Mirrored() && t.Mirror.State == raft.MirrorCopying {
+		m := img.Mirror(t.Mirror.Mirror)
+		if !m.Forward || m.Stopped || h.IsTransactional() {
+			return ErrNoForwarding
+		}
+		if r = s.get(m.Name); r != nil && r.mirror.Version != m.Version {
+			r = nil
+		}
+	}
+	if r == nil {
+		done(copier.Retry("the topic is being switched, or its mirror is starting"))
+		return nil
+	}
+	r.copier.Forward(p.TopicID, p.Index, h, b, done)
+	return nil
+}

@@ -1,0 +1,165 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"millrace/broker/mirror/api"
+	"millrace/broker/mirror/copier"
+	"millrace/raft"
+)
+
+// status collects the state of a mirror from all nodes.
+func (s *Service) status(ctx context.Context, m *raft.Mirror, q api.Inquiry) api.Status {
+	out := api.Status{
+		Name: m.Name, From: m.Bootstrap, SourceClusterID: m.SourceClusterID, Patterns: m.Topics, Forward: m.Forward, Access: m.Access,
+		MaxRate: m.MaxRate, Stopped: m.Stopped, Topics: []api.TopicStatus{},
+	}
+	led := map[string]map[int32]copier.Partition{}
+	topics := s.o.Meta.Image().MirrorTopics(m.Name)
+	out.Problems = storedProblems(m, topics)
+	seen := map[api.Problem]bool{}
+	for _, r := range s.callAll(ctx, call{Step: stepReport, Mirror: m.Name, Offsets: q.Offsets}) {
+		if r.Error != "" {
+			r.Report.Problems = []api.Problem{{Text: "The status is incomplete: " + r.Error + "."}}
+		}
+		for _, p := range r.Report.Problems {
+			if !seen[p] {
+				seen[p], out.Problems = true, append(out.Problems, p)
+			}
+		}
+		out.Groups, out.Offsets = append(out.Groups, r.Report.Groups...), append(out.Offsets, r.Report.Offsets...)
+		out.ACLs, out.Quotas = out.ACLs+r.Report.ACLs, out.Quotas+r.Report.Quotas
+		for _, p := range r.Partitions {
+			if led[p.Topic] == nil {
+				led[p.Topic] = map[int32]copier.Partition{}
+			}
+			if p.Epoch >= led[p.Topic][p.Index].Epoch {
+				led[p.Topic][p.Index] = p
+			}
+		}
+	}
+	slices.SortFunc(out.Groups, func(a, b api.Group) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out.Offsets, func(a, b api.GroupOffset) int {
+		return cmp.Or(strings.Compare(a.Group, b.Group), strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	for _, t := range topics {
+		ts := topicStatus(t, led[t.Name], s.o.Now())
+		if m.Stopped && ts.State == api.Copying {
+			ts.State = api.Halted
+		}
+		if !q.Partitions && !q.Offsets {
+			ts.Details = nil
+		}
+		out.Topics = append(out.Topics, ts)
+	}
+	return out
+}
+
+// storedProblems returns the problems that the metadata records.
+func storedProblems(m *raft.Mirror, topics []*raft.Topic) (problems []api.Problem) {
+	for _, t := range topics {
+		for i, p := range t.Partitions.All() {
+			if t.Mirrored() && p.Mirror.Fault.Kind != raft.MirrorNoFault {
+				problems = append(problems, copier.FaultProblem(m.Name, t.Name, int32(i), p.Mirror.Fault))
+			}
+		}
+	}
+	return problems
+}
+
+// topicStatus sums up the partitions of a topic. The metadata stands in for leaders that have not responded.
+func topicStatus(t *raft.Topic, led map[int32]copier.Partition, now time.Time) api.TopicStatus {
+	out := api.TopicStatus{Name: t.Name, Partitions: t.Partitions.Len(), State: [...]string{api.Copying, api.Closing, api.Switched}[t.Mirror.State]}
+	writers, forwarded := map[int64]bool{}, map[int64]bool{}
+	var gain float64
+	for i, rp := range t.Partitions.All() {
+		if rp.Mirror == nil {
+			continue
+		}
+		p, ok := led[int32(i)]
+		if !ok {
+			p = copier.Partition{Leader: -1, End: -1, SourceEnd: rp.Mirror.SourceEnd}
+		}
+		if !ok && t.Mirrored() {
+			p.Behind = now.Sub(time.UnixMilli(rp.Mirror.CaughtUpMillis))
+		}
+		d := api.PartitionStatus{Partition: int32(i), Leader: p.Leader, End: p.End, SourceEnd: p.SourceEnd, BehindMillis: p.Behind.Milliseconds(), SwitchOffset: -1}
+		if !t.Mirrored() {
+			d.SwitchOffset = rp.Mirror.Switch.Offset
+		} else if p.Stopped || rp.Mirror.Fault.Kind != raft.MirrorNoFault {
+			out.State = api.Halted
+		}
+		out.Details, out.BehindMillis = append(out.Details, d), max(out.BehindMillis, d.BehindMillis)
+		out.Lag, out.Rate, gain = out.Lag+p.Lag, out.Rate+int64(p.Rate), gain+p.Gain
+		for _, id := range p.Writers {
+			writers[id] = true
+		}
+		for _, id := range p.Forwarded {
+			forwarded[id] = true
+		}
+	}
+	out.Writers, out.Forwarded = len(writers), len(forwarded)
+	switch {
+	case out.BehindMillis < 2000 && out.State != api.Halted:
+	case gain >= 1:
+		out.LeftMillis = int64(float64(out.Lag) / gain * 1000)
+	default:
+		out.LeftMillis = -1
+	}
+	return out
+}
+
+// problemsMax is how many problems of a mirror one node adds to the cluster's status.
+const problemsMax = 5
+
+// Problems returns what an operator should solve, as far as this node knows. The controller's node adds what the metadata records.
+func (s *Service) Problems() (lines []string) {
+	for _, r := range s.all() {
+		problems := s.problems(r, r.copier.Report())
+		for _, p := range problems[:min(len(problems), problemsMax)] {
+			lines = append(lines, strings.TrimSpace(fmt.Sprintf("mirror %s: %s %s", r.mirror.Name, p.Text, p.Next)))
+		}
+		if len(problems) > problemsMax {
+			lines = append(lines, fmt.Sprintf("mirror %s has more problems; see: millrace mirror status", r.mirror.Name))
+		}
+	}
+	return lines
+}
+
+func (s *Service) problems(r *running, own copier.Report) (problems []api.Problem) {
+	ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
+	defer cancel()
+	if s.node.Controls() {
+		problems = storedProblems(r.mirror, s.o.Meta.Image().MirrorTopics(r.mirror.Name))
+	}
+	return slices.DeleteFunc(append(problems, s.report(ctx, r, own, false).Problems...), func(p api.Problem) bool { return p.Notice })
+}
+
+// Stats are the figures of all mirrors on this node, for the partitions that it leads.
+type Stats struct {
+	Partitions, Problems                       int
+	Lag                                        int64
+	Behind                                     time.Duration // of the partition that is furthest behind
+	CopiedBytes, ForwardedBytes, MissedOffsets int64
+}
+
+// Stats returns the figures for metrics.
+func (s *Service) Stats() Stats {
+	st := Stats{CopiedBytes: s.shared.CopiedBytes.Load(), ForwardedBytes: s.shared.ForwardedBytes.Load(), MissedOffsets: s.shared.MissedOffsets.Load()}
+	img := s.o.Meta.Image()
+	for _, r := range s.all() {
+		own := r.copier.Report()
+		st.Problems += len(s.problems(r, own))
+		for _, p := range own.Partitions {
+			if img.Topic(p.Topic).Mirrored() {
+				st.Partitions, st.Lag, st.Behind = st.Partitions+1, st.Lag+p.Lag, max(st.Behind, p.Behind)
+			}
+		}
+	}
+	return st
+}

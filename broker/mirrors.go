@@ -1,0 +1,44 @@
+package broker
+
+import (
+	"context"
+	"io"
+
+	"millrace/broker/mirror"
+	"millrace/broker/mirror/link"
+	"millrace/broker/mirror/source"
+	"millrace/broker/request"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// newMirrors must be called when the partitions and the handlers exist.
+func newMirrors(b *Broker) *mirror.Service {
+	o := mirror.Options{
+		NodeID: b.nodeID, Config: b.conf, Logger: b.log, Now: b.now, Meta: b.meta, View: b.view, Applied: b.applied, Partitions: b.partitions,
+		Authorizer: b.acls, Placer: b.admin.Placer, PlainCluster: b.opts.Cluster != nil && b.opts.Cluster.TLS == nil,
+		Dial: func(bootstrap []string, login []byte) (link.Source, error) { return source.Open(bootstrap, login) },
+	}
+	if b.opts.mirrors != nil {
+		b.opts.mirrors(&o)
+	}
+	return mirror.New(o)
+}
+
+// describeCluster handles DescribeCluster, which also carries the mirror commands.
+func describeCluster(b *Broker, ctx context.Context, rc *request.Context, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
+	if resp := b.mirrors.Handle(ctx, rc, req); resp != nil {
+		return resp
+	}
+	return b.admin.DescribeCluster(ctx, rc, req)
+}
+
+func writeMirrorMetrics(w io.Writer, s mirror.Stats) {
+	writeMetric(w, "mirror_partitions", s.Partitions)
+	writeMetric(w, "mirror_problems", s.Problems)
+	writeMetric(w, "mirror_lag_offsets", s.Lag)
+	writeMetric(w, "mirror_behind_seconds", int64(s.Behind.Seconds()))
+	writeMetric(w, "mirror_copied_bytes_total", s.CopiedBytes)
+	writeMetric(w, "mirror_forwarded_bytes_total", s.ForwardedBytes)
+	writeMetric(w, "mirror_missed_offsets_total", s.MissedOffsets)
+}

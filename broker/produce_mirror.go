@@ -1,0 +1,75 @@
+package broker
+
+import (
+	"errors"
+
+	"millrace/broker/errcode"
+	"millrace/broker/mirror/copier"
+	"millrace/broker/replica"
+	"millrace/engine/batch"
+)
+
+// toMirrored handles the batch of result i for a topic that a mirror has created. It returns false if the batch is to be appended
+// as usual, because the topic is switched.
+func (p *produceRequest) toMirrored(part *replica.Partition, t *replica.Settings, i int) (later func(ready func()), handled bool) {
+	r := &p.results[i]
+	h, code, msg := checkHeader(p.part.Records, t)
+	switch {
+	case code == errcode.None && t.Mirror.RefusesProducer(h.ProducerID):
+		p.reject(r, errcode.PolicyViolation, "the producer got its id before the first mirror began, and the mirror's source may have the same one: restart the producer")
+		return nil, true
+	case !t.Mirror.Copying:
+		return nil, false
+	case code != errcode.None:
+		p.reject(r, code, msg)
+		return nil, true
+	}
+	if err := part.CheckLeads(); err != nil {
+		if errors.Is(err, replica.ErrNotLeader) {
+			later = p.catchUp(&p.topics[len(p.topics)-1], r.Partition)
+		}
+		if later == nil {
+			p.rejectAppend(r, err)
+		}
+		return later, true
+	}
+	if len(p.s.refused) > 0 && p.overtakes(part, &h) {
+		p.reject(r, errcode.OutOfOrderSequenceNumber, "an earlier batch of this producer was refused")
+		return nil, true
+	}
+	f := &forwarded{p: p, result: i, header: h, key: p.refusedPartition(r.Partition, h.ProducerID)}
+	loop := p.conn.Loop()
+	if err := p.b.mirrors.Forward(part, h, p.part.Records, func(o copier.Outcome) { f.outcome = o; loop.Post(f) }); err != nil {
+		p.reject(r, errcode.PolicyViolation, err.Error())
+		return nil, true
+	}
+	p.pending.Add(1)
+	p.s.hold() // a later batch must not overtake this one if the source refuses it
+	return nil, true
+}
+
+// forwarded is a batch that has gone to a mirror's source. Its connection is paused until the outcome is known.
+type forwarded struct {
+	p       *produceRequest
+	result  int
+	header  batch.Header
+	key     refusedPartition
+	outcome copier.Outcome
+}
+
+// Run implements netpoll.Task. It enters the outcome on the connection's loop.
+func (f *forwarded) Run() {
+	p, s, o := f.p, f.p.s, f.outcome
+	if r := &p.results[f.result]; o.Code == errcode.None {
+		r.BaseOffset, r.LogAppendMillis = o.BaseOffset, o.AppendTime
+	} else {
+		r.ErrorCode, r.ErrorMessage, p.failed = o.Code, o.Message, true
+	}
+	if o.Code == errcode.NotEnoughReplicas && f.header.HasProducer() {
+		s.noteRefusal(f.key, &f.header, p.b.now())
+	}
+	if p.pending.Add(-1) == 0 {
+		p.finish()
+	}
+	s.letGo()
+}
