@@ -108,6 +108,18 @@ func apply(m *Image, index uint64, c decodable) (*Image, Result, error) {
 		now.alterOffline(c, &r)
 	case mirrorCommand:
 		c.applyTo(now, &r)
+	case *CommitTier:
+		now.commitTier(c, &r)
+	case *AddTierMark:
+		now.addTierMark(c, &r)
+	case *StopTier:
+		now.stopTier(c, &r)
+	case *ClaimTier:
+		now.claimTier(c, &r)
+	case *FinishTierJob:
+		now.finishTierJob(c)
+	case *RestoreTier:
+		now.restoreTier(c, &r)
 	default:
 		panic(fmt.Sprintf("BUG: no apply for %T", c))
 	}

@@ -141,6 +141,7 @@ func (m *Image) recoverCluster(c *RecoverCluster, r *Result) {
 	}
 	m.putReplica(&Replica{ID: m.lastReplica() + lostHistory, NodeID: NoBroker, Removed: true})
 	m.NextProducerID += lostHistory * maxProducerBlock
+	m.stopTierAfterRecovery()
 	for _, b := range m.SortedBrokers() {
 		if b.ID != me.NodeID && !b.Fenced {
 			n := *b

@@ -30,6 +30,7 @@ func (m *Image) createTopic(c *NewTopic) ItemResult {
 	}
 	m.putTopic(t)
 	m.putConfig(ConfigResource{ConfigTopic, c.Name}, maps.Clone(c.Configs))
+	m.followTierSetting(t)
 	return ItemResult{}
 }
 
@@ -79,6 +80,7 @@ func (m *Image) deleteTopics(c *DeleteTopics, r *Result) {
 			r.Items[i] = item(UnknownTopic, "id %s", id)
 			continue
 		}
+		m.endTierRun(t)
 		m.dropTopic(t)
 		m.putConfig(ConfigResource{ConfigTopic, t.Name}, nil)
 		m.deleted = m.deleted.with(id, &DeletedTopic{ID: id, Name: t.Name, AtMillis: c.NowMillis})
@@ -169,6 +171,9 @@ func (m *Image) alterConfig(c *ConfigChange) ItemResult {
 	before := *m
 	m.putConfig(c.Resource, now)
 	m.clearELR(&before, c.Resource)
+	if c.Resource.Type == ConfigTopic {
+		m.followTierSetting(m.Topic(c.Resource.Name))
+	}
 	return ItemResult{}
 }
 

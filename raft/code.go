@@ -37,6 +37,7 @@ const (
 	NoReassignment           Code = 26 // there is no reassignment to cancel
 	ReplicaRemoved           Code = 27 // the raft replica was removed for good
 	UnknownUser              Code = 28 // no such user, or none with this mechanism
+	TierChanged              Code = 29 // a run, a pointer or the marks are not what the proposer saw
 )
 
 var codeNames = [...]string{
@@ -46,7 +47,7 @@ var codeNames = [...]string{
 	"not the leader", "ineligible replica", "invalid replica assignment", "invalid number of partitions",
 	"unknown partition", "broker id in use", "limit exceeded", "cluster is not formed", "election not needed",
 	"no eligible leader", "level not supported by every broker", "replica halted", "no reassignment under way",
-	"replica was removed", "unknown user",
+	"replica was removed", "unknown user", "state of tiered storage changed meanwhile",
 }
 
 // Error makes every Code except OK usable as an error; compare with errors.Is or ==.

@@ -46,6 +46,12 @@ func oneOfEach() []Command {
 		AlterUsers{[]UserChange{{"u", []Credential{{ScramSHA512, 4096, []byte("salt"), []byte("stored"), []byte("server")}}, []Mechanism{ScramSHA256}, true}}, []byte("secret")},
 		AlterACLs{[]ACL{{2, 3, "t", "User:u", "*", 3, 3}}, []ACL{{2, 4, "t", "User:*", "::1", 2, 2}}},
 		AlterOffline{1, 2, []TopicPartitions{{testUUID(1), []int32{0}}}, []TopicPartitions{{testUUID(2), []int32{1, 2}}}, []TopicPartitions{{testUUID(3), []int32{3}}}, true},
+		CommitTier{[]TierCommit{{testUUID(1), 2, 3, 4, TierPointer{}, fullPointer}}},
+		AddTierMark{1, TierMark{2, 3, 4}},
+		StopTier{1, "why"},
+		ClaimTier{1, TierMark{2, 3, 4}},
+		FinishTierJob{TierRun{testUUID(1), 2}},
+		RestoreTier{NewTopic{"a", testUUID(1), false, [][]int32{{1, 2}}, m}, 2, 3, []TierPointer{fullPointer}, 4, 5},
 	}, mirrorCommands()...)
 }
 

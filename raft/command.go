@@ -111,6 +111,13 @@ var kinds = map[kind]struct {
 	kindNoteMirrorPartitions: {MirrorLevel, func() decodable { return new(NoteMirrorPartitions) }},
 	kindCutMirrorPartitions:  {MirrorLevel, func() decodable { return new(CutMirrorPartitions) }},
 	kindSwitchMirrorTopics:   {MirrorLevel, func() decodable { return new(SwitchMirrorTopics) }},
+
+	kindCommitTier:    {TierLevel, func() decodable { return new(CommitTier) }},
+	kindAddTierMark:   {TierLevel, func() decodable { return new(AddTierMark) }},
+	kindStopTier:      {TierLevel, func() decodable { return new(StopTier) }},
+	kindClaimTier:     {TierLevel, func() decodable { return new(ClaimTier) }},
+	kindFinishTierJob: {TierLevel, func() decodable { return new(FinishTierJob) }},
+	kindRestoreTier:   {TierLevel, func() decodable { return new(RestoreTier) }},
 }
 
 // MaxLevel is the highest metadata level that this version can apply.

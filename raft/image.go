@@ -46,6 +46,7 @@ type Image struct {
 	deleted    trie[UUID, *DeletedTopic]
 	users      trie[string, *User]
 	acls       trie[ACL, struct{}]
+	tiers      tiers
 	partitions int   // number of partitions of all topics
 	prunedAt   int64 // when deleted was last swept, in Unix milliseconds of the commands' time
 }
@@ -178,6 +179,7 @@ func newImage() *Image {
 		deleted:    newTrie[UUID, *DeletedTopic](hashUUID),
 		users:      newTrie[string, *User](hashString),
 		acls:       newTrie[ACL, struct{}](hashACL),
+		tiers:      newTiers(),
 	}
 }
 

@@ -132,6 +132,9 @@ func appendImage(e *encoder, m *Image) {
 	if m.Level >= MirrorLevel {
 		appendMirrors(e, m)
 	}
+	if m.Level >= TierLevel {
+		appendTiers(e, m)
+	}
 }
 
 func readImage(d *decoder) (*Image, error) {
@@ -186,6 +189,9 @@ func readImage(d *decoder) (*Image, error) {
 	}
 	if m.Level >= MirrorLevel {
 		readMirrors(d, m)
+	}
+	if m.Level >= TierLevel {
+		readTiers(d, m)
 	}
 	if err := d.finish(); err != nil {
 		return nil, err

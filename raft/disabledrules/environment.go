@@ -11,7 +11,7 @@ import (
 // rules maps the names of rules to their switches.
 var rules = map[string]*bool{
 	"ResumeOwnEpoch": &ResumeOwnEpoch, "NoControllerEpoch": &NoControllerEpoch, "NoDirectoryID": &NoDirectoryID, "PowerLossForgiven": &PowerLossForgiven,
-	"StaleELR": &StaleELR, "UncleanElection": &UncleanElection, "OfflineKeepsRoles": &OfflineKeepsRoles,
+	"StaleELR": &StaleELR, "UncleanElection": &UncleanElection, "OfflineKeepsRoles": &OfflineKeepsRoles, "AnyTierCommit": &AnyTierCommit,
 }
 
 // init disables the rules that MILLRACE_BROKEN names, so that tools/chaos -expect-violation can test a whole broker.

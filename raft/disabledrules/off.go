@@ -19,4 +19,6 @@ const (
 	UncleanElection = false
 	// OfflineKeepsRoles: a replica whose data directory is out of service stays the leader, and in the ISR.
 	OfflineKeepsRoles = false
+	// AnyTierCommit: the pointer of a tiered partition is replaced whatever its leader epoch and its old value are.
+	AnyTierCommit = false
 )
