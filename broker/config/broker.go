@@ -55,6 +55,7 @@ func parseAll(values map[string]string) (*Broker, error) {
 		b.static[name] = v.text
 	}
 	b.nameNodeTwice()
+	b.deriveTierSwitch()
 	b.current.Store(b.resolve(nil, nil))
 	return b, nil
 }
@@ -87,7 +88,7 @@ func (b *Broker) check() error {
 	if err := connectionLimits(b.current.Load()).check(); err != nil {
 		return err
 	}
-	return b.checkTopic(b.Topic(nil))
+	return b.checkTopicDefaults()
 }
 
 // SetDynamic applies the dynamic settings of an image. It ignores unknown settings and invalid values, which other

@@ -91,7 +91,7 @@ func TestValuesFollowTheirTypeAndRule(t *testing.T) {
 		{CompressionType, "producer", "producer", ""},
 		{CompressionType, "lz4", "lz4", ""},
 		{CompressionType, "none", "", "String must be one of"},
-		{"remote.storage.enable", "true", "", "tiered storage"},
+		{"remote.storage.enable", "TRUE", "true", ""},
 		{"compression.gzip.level", "-1", "-1", ""},
 		{"compression.gzip.level", "0", "", "between 1 and 9"},
 		{"leader.replication.throttled.replicas", "0:1,1:2", "0:1,1:2", ""},

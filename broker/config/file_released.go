@@ -11,7 +11,7 @@ import (
 // uncheckedAtFirst has the supported settings, and their prefixes, that release 0.1.0 ignored with any value.
 var uncheckedAtFirst = []string{
 	"connection.failed.authentication.delay.ms", "controller.quota.", "group.consumer.", "group.share.", "group.streams.", "quota.",
-	"telemetry.", "transaction.", "transactional.id.expiration.ms",
+	"remote.", "telemetry.", "transaction.", "transactional.id.expiration.ms",
 }
 
 // protective has the settings, and their prefixes, that protect a broker. Release 0.1.0 accepted them only with a value

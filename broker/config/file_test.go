@@ -37,7 +37,7 @@ func TestWhatAFileAsksForAndDoesNotGetIsWarnedOf(t *testing.T) {
 		"group.consumer.assignors=unifrom":          "unifrom is not one of uniform, range",
 		"group.share.enable=false":                  "share groups are always available",
 		"# num.partitions=3\n":                      "f has no settings",
-		"remote.log.storage.system.enable=true":     "no tiered storage",
+		"remote.fetch.max.wait.ms=0":                "f:1: ignored: Invalid value 0",
 		"log.message.timestamp.difference.max.ms=5": "log.message.timestamp.before.max.ms",
 		"cruise.control.metrics.reporter.bootstrap.servers=a:1\ncontrol.plane.listener.name=X": "cruise.control.metrics",
 	} {

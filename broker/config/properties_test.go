@@ -130,7 +130,7 @@ func TestKafkasSampleFileStartsWithWarnings(t *testing.T) {
 }
 
 func TestRefusedSettingsSwitchedOffAreHarmless(t *testing.T) {
-	f, err := Parse(strings.NewReader("remote.log.storage.system.enable=false\nquota.producer.default=\nlog.cleaner.enable=true\n"), "f")
+	f, err := Parse(strings.NewReader("remote.log.reader.threads=0\nquota.producer.default=\nlog.cleaner.enable=true\n"), "f")
 	if err != nil || len(f.Warnings) != 0 || !strings.Contains(f.Idle, "3 Kafka settings") {
 		t.Errorf("%+v, %v", f, err)
 	}

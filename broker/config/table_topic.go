@@ -8,6 +8,8 @@ const (
 	FlushMessages            = "flush.messages"
 	FlushMs                  = "flush.ms"
 	IndexIntervalBytes       = "index.interval.bytes"
+	LocalRetentionBytes      = "local.retention.bytes"
+	LocalRetentionMs         = "local.retention.ms"
 	MaxCompactionLagMs       = "max.compaction.lag.ms"
 	MaxMessageBytes          = "max.message.bytes"
 	MessageTimestampAfterMs  = "message.timestamp.after.max.ms"
@@ -16,6 +18,9 @@ const (
 	MinCleanableDirtyRatio   = "min.cleanable.dirty.ratio"
 	MinCompactionLagMs       = "min.compaction.lag.ms"
 	MinInsyncReplicas        = "min.insync.replicas"
+	RemoteCopyDisable        = "remote.log.copy.disable"
+	RemoteDeleteOnDisable    = "remote.log.delete.on.disable"
+	RemoteStorageEnable      = "remote.storage.enable"
 	RetentionBytes           = "retention.bytes"
 	RetentionMs              = "retention.ms"
 	SegmentBytes             = "segment.bytes"
@@ -30,7 +35,6 @@ const (
 	// shutdown. Kafka's lower limit is one megabyte.
 	segmentBytesMin = 16 << 10
 
-	noTiers  = "Millrace has no tiered storage"
 	noLevels = "the broker always uses the default level of each codec"
 )
 
@@ -103,12 +107,12 @@ var topicSettings = []Setting{
 		Doc: "Replicas to which leader.replication.throttled.rate of their broker applies while they lead, as PARTITION:BROKER, separated by commas; * means all.",
 	},
 	{
-		Name: "local.retention.bytes", Type: Long, Default: "-2", Valid: atLeast(-2), Synonyms: under("log.local.retention.bytes"),
-		Doc: "With tiered storage: bytes per partition that are kept on the broker.", Inert: noTiers,
+		Name: LocalRetentionBytes, Type: Long, Default: "-2", Valid: atLeast(-2), Synonyms: under("log.local.retention.bytes"),
+		Doc: "With tiered storage: bytes per partition that are kept on the broker. Records that are not uploaded yet are always kept. -2 means retention.bytes, -1 no limit.",
 	},
 	{
-		Name: "local.retention.ms", Type: Long, Default: "-2", Valid: atLeast(-2), Synonyms: under("log.local.retention.ms"),
-		Doc: "With tiered storage: how long records are kept on the broker.", Inert: noTiers,
+		Name: LocalRetentionMs, Type: Long, Default: "-2", Valid: atLeast(-2), Synonyms: under("log.local.retention.ms"),
+		Doc: "With tiered storage: how long records are kept on the broker. Records that are not uploaded yet are always kept. -2 means retention.ms, -1 no limit.",
 	},
 	{
 		Name: MaxCompactionLagMs, Type: Long, Default: maxLong, Valid: atLeast(1), Synonyms: under("log.cleaner.max.compaction.lag.ms"),
@@ -147,16 +151,16 @@ var topicSettings = []Setting{
 		Doc: "Whether the file of a new segment is allocated in full.", Inert: "records are written to a preallocated write-ahead log first",
 	},
 	{
-		Name: "remote.log.copy.disable", Type: Boolean, Default: "false", Valid: only("false", noTiers),
-		Doc: "With tiered storage: stop copying.", Inert: noTiers,
+		Name: RemoteCopyDisable, Type: Boolean, Default: "false",
+		Doc: "With tiered storage: whether uploads are stopped. The store is still read, and its records expire. The local retention must be -2 or equal to the total retention.",
 	},
 	{
-		Name: "remote.log.delete.on.disable", Type: Boolean, Default: "false", Valid: only("false", noTiers),
-		Doc: "With tiered storage: remove what was copied when it is switched off.", Inert: noTiers,
+		Name: RemoteDeleteOnDisable, Type: Boolean, Default: "false",
+		Doc: "Must be true to switch remote.storage.enable off. The records that are only in the store are then deleted.",
 	},
 	{
-		Name: "remote.storage.enable", Type: Boolean, Default: "false", Valid: only("false", noTiers),
-		Doc: "Tiered storage.", Inert: noTiers,
+		Name: RemoteStorageEnable, Type: Boolean, Default: "false",
+		Doc: "Whether the topic's records are uploaded to the brokers' store (--tier). retention.ms and retention.bytes then count both tiers. The topic must not be compacted.",
 	},
 	{
 		Name: RetentionBytes, Type: Long, Default: "-1", Synonyms: under("log.retention.bytes"),

@@ -26,6 +26,7 @@ var brokerTables = []struct {
 	{"Streams groups", streamsGroupSettings},
 	{"ACLs", aclSettings},
 	{"Quotas of clients", quotaSettings},
+	{"Tiered storage", tierSettings},
 	{"Millrace's own settings", millraceSettings},
 }
 

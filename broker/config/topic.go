@@ -28,6 +28,7 @@ type Topic struct {
 	ProducerIDExpirationMillis int64
 	LeaderThrottled            []string // "*" alone, or partition:broker pairs
 	FollowerThrottled          []string
+	Tier                       TopicTier
 }
 
 // Topic returns a topic's settings. Invalid overrides, which another version may have written, are ignored.
@@ -54,6 +55,13 @@ func (b *Broker) Topic(overrides map[string]string) Topic {
 		ProducerIDExpirationMillis: sn.values["producer.id.expiration.ms"].n,
 		LeaderThrottled:            get("leader.replication.throttled.replicas").list,
 		FollowerThrottled:          get("follower.replication.throttled.replicas").list,
+		Tier: TopicTier{
+			Enabled:             get(RemoteStorageEnable).n == 1,
+			CopyDisabled:        get(RemoteCopyDisable).n == 1,
+			DeleteOnDisable:     get(RemoteDeleteOnDisable).n == 1,
+			LocalRetentionBytes: get(LocalRetentionBytes).n,
+			LocalRetentionMs:    get(LocalRetentionMs).n,
+		},
 	}
 	policy := get(CleanupPolicy).list
 	t.Compact, t.Delete = slices.Contains(policy, "compact"), slices.Contains(policy, "delete")
@@ -85,7 +93,16 @@ func (b *Broker) checkTopic(t Topic) error {
 		return invalid(MinCompactionLagMs, "conflict topic config setting %s (%d) > %s (%d)",
 			MinCompactionLagMs, t.MinCompactionLagMs, MaxCompactionLagMs, t.MaxCompactionLagMs)
 	}
-	return nil
+	return b.checkTier(t)
+}
+
+// checkTopicDefaults checks the settings of a topic without overrides.
+func (b *Broker) checkTopicDefaults() error {
+	t := b.Topic(nil)
+	if err := b.checkTopic(t); err != nil || b.TierURL() == "" {
+		return err
+	}
+	return t.checkLocalRetention()
 }
 
 // ValidateBroker checks dynamic broker settings, for one broker or for all. Each must be known, valid and changeable
@@ -108,5 +125,5 @@ func (b *Broker) ValidateBroker(values map[string]string) error {
 	merged := b.dynamic()
 	maps.Copy(merged, values)
 	trial.current.Store(trial.resolve(nil, merged))
-	return trial.checkTopic(trial.Topic(nil))
+	return trial.checkTopicDefaults()
 }

@@ -102,7 +102,7 @@ var unsupportedSettings = []unsupported{
 	{"leader.imbalance.", idle, "leadership returns to the preferred replicas automatically", ""},
 	{"num.replica.fetchers", idle, noFetcher, ""},
 	{"replica.", idle, noFetcher, ""},
-	{"follower.fetch.last.tiered.offset.enable", idle, noTiers, ""},
+	{"follower.fetch.last.tiered.offset.enable", idle, "a new replica of a tiered partition always copies only the local records", ""},
 	{"unclean.leader.election.interval.ms", idle, "unclean elections happen ten seconds after the last replica in sync is gone", ""},
 
 	{"background.threads", idle, noReason, ""},
@@ -130,10 +130,9 @@ var unsupportedSettings = []unsupported{
 	{"log.message.format.version", idle, "old message formats are gone since Kafka 4", ""},
 	{"log.message.timestamp.difference.max.ms", ignore, "gone since Kafka 4: use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms", maxLong},
 
-	{"remote.", idle, noTiers, ""},
-	{"remote.log.storage.system.enable", ignore, noTiers + ": everything that retention keeps stays on the disk of the data directory", ""},
-	{"rlmm.config.", idle, noTiers, ""},
-	{"rsm.config.", idle, noTiers, ""},
+	{"remote.", idle, noTierPlugins, ""},
+	{"rlmm.config.", idle, noTierPlugins, ""},
+	{"rsm.config.", idle, noTierPlugins, ""},
 	{"offsets.commit.", idle, "an offset commit is acknowledged when its record is durable on every in-sync replica", ""},
 	{"offsets.load.buffer.size", idle, noReason, ""},
 	{"offsets.topic.compression.codec", idle, "the records of __consumer_offsets are not compressed", ""},

@@ -80,6 +80,13 @@ var layers = map[string][]string{
 	"broker/mirror/api":           {},
 	"broker/mirror/link":          {"broker/mirror/api", "raft"},
 	"broker/mirror/disabledrules": {},
+	// Objects in a store, and what reads them.
+	"broker/tier/store":  {"broker/tier/store"},
+	"broker/tier/s3":     {"broker/tier/store"},
+	"broker/tier/object": {"broker/tier/store", "engine/batch", "engine/index", "raft/varint"},
+	"broker/tier/check":  {"broker/tier/object", "broker/tier/store"},
+	"broker/tier/cache":  {"broker/tier/object", "engine"},
+	"broker/tier/reader": {"broker/tier/cache", "broker/tier/object", "broker/tier/store", "engine"},
 	// What clients push.
 	"broker/telemetry": {"engine/batch"},
 
@@ -122,7 +129,9 @@ var foreign = map[string][]string{
 	"github.com/pierrec/lz4":          {"engine/batch", "tools"},
 	"github.com/klauspost/crc32":      {"engine", "raft", "broker", "tools"},
 	"github.com/go-jose/go-jose":      {"broker/auth"},
-	"net/http":                        {"tools", "perf", "broker/auth/jwks"},
+	"net/http":                        {"tools", "perf", "broker/auth/jwks", "broker/tier/s3"},
+	"github.com/aws":                  {"broker/tier/s3"},
+	"github.com/johannesboyne":        {"tools"},
 	"testing":                         {"tools", "netpoll"},
 	"github.com/twmb/franz-go/pkg/kg": {"tools", "perf"},
 }
