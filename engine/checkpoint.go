@@ -367,6 +367,7 @@ func (l *Log) snapshot(b []byte, dropLSN uint64) (_ []byte, features uint64) {
 		Epochs:     st.epochs,
 		Aborted:    st.aborted,
 	}
+	e.SetLocal(st.local, st.run)
 	for _, g := range st.segments {
 		if !g.sealed && g.size == 0 {
 			continue // a full disk kept its first batch out, and it may begin above the end

@@ -166,7 +166,7 @@ func (c *compactor) next(now time.Time) *cleanJob {
 	defer c.e.cleaning.Unlock()
 	var worst *cleanJob
 	for _, l := range c.e.Logs() {
-		if !l.config().Compact || l.Quarantined() != "" || l.clean.busy || now.Before(l.clean.retryAt) {
+		if !l.config().Compact || l.tiered() || l.Quarantined() != "" || l.clean.busy || now.Before(l.clean.retryAt) {
 			continue
 		}
 		if err := c.sealAged(l, now); err != nil {

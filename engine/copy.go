@@ -11,10 +11,10 @@ import (
 	"millrace/engine/format"
 )
 
-// The calls here copy a log to another data directory of the same node (package engine/dirs). ReadCopy, AppendCopy and
-// Flush block.
+// The calls here copy a log to another data directory of the same node (package engine/dirs). All but Cuts and HoldForCopy
+// block.
 
-// Cuts returns a number that changes with every Truncate that removes something, and with every Reset.
+// Cuts returns a number that changes with every Truncate that removes something, and with every reset.
 func (l *Log) Cuts() uint64 {
 	l.endMu.Lock()
 	defer l.endMu.Unlock()
@@ -30,7 +30,7 @@ func (l *Log) ReadCopy(offset, upTo int64, maxBytes int) ([]byte, error) {
 	b := make([]byte, 0, info.Bytes)
 	for i := range spans {
 		if err == nil {
-			b, err = spans[i].appendTo(b)
+			b, err = spans[i].AppendTo(b)
 		}
 		spans[i].Owner.Release()
 	}
@@ -54,8 +54,8 @@ func (l *Log) ReadCopy(offset, upTo int64, maxBytes int) ([]byte, error) {
 	return b, nil
 }
 
-// appendTo appends the bytes of the span to b.
-func (s *Span) appendTo(b []byte) ([]byte, error) {
+// AppendTo appends the bytes of the span to b.
+func (s *Span) AppendTo(b []byte) ([]byte, error) {
 	if s.Mem != nil {
 		return append(b, s.Mem...), nil
 	}
@@ -111,4 +111,28 @@ func (l *Log) Flush(start int64) error {
 		l.startFlushed(start)
 	}
 	return err
+}
+
+// ResetLike empties the log for a copy of src, which begins at src.FirstOffset or, without records, at its local start.
+// If src starts in the store, the log gets its log start, epochs and producers.
+func (l *Log) ResetLike(src *Log, first int64) error {
+	start, run := src.LogStartOffset(), src.LocalRun()
+	if run == 0 {
+		return l.Reset(first)
+	}
+	return l.ResetToSeed(src.SeedAt(first), start, run)
+}
+
+// FlushLike completes a copy that has all records of src: it is durable, with the log start and local start of src.
+func (l *Log) FlushLike(src *Log) error {
+	src.mu.Lock()
+	start, local, run := src.LogStartOffset(), src.LocalStart(), src.LocalRun()
+	src.mu.Unlock()
+	if b := src.tier.bound.Load(); b != nil {
+		l.SetTier(b.run, b.uploaded)
+	}
+	if err := l.Flush(start); err != nil || run == 0 {
+		return err
+	}
+	return l.moveLocalStart(local, run, func() error { return nil })
 }

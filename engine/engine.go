@@ -51,6 +51,7 @@ type Engine struct {
 	diskBytes atomic.Int64 // its size
 	lowDisk   atomic.Bool  // less than 1/lowShare of it is free
 	moveOut   moveOut
+	hasTiered atomic.Bool // a log has had a run; see SetTier
 
 	started     atomic.Bool
 	quit        chan struct{}

@@ -28,6 +28,8 @@ var (
 	ErrNotContiguous = errors.New("engine: offsets do not continue the log")
 	// ErrOffsetOutOfRange means that the offset is below the log start or above the end.
 	ErrOffsetOutOfRange = errors.New("engine: offset out of range")
+	// ErrNotLocal means that the offset is below the local start of a tiered log: the store has its record.
+	ErrNotLocal = errors.New("engine: the records are only in the object store")
 	// ErrWouldBlock means that the read needs a file: repeat it with MayBlock off the event loops.
 	ErrWouldBlock = errors.New("engine: read would block on a file")
 	// ErrExists means that a log of this topic id and partition is there already.

@@ -58,6 +58,7 @@ func (m *moveOut) step() bool {
 		return false
 	}
 	g := m.left[0]
+	g.dropInsteadOfMoveOut()
 	var damage *CorruptionError
 	var reading moveOutReadError
 	switch err := m.move(g); {
@@ -83,7 +84,11 @@ func (m *moveOut) choose(now int64) bool {
 	for _, s := range m.e.shards {
 		for _, r := range s.kept.listEras() {
 			if rank := m.rank(s, r, now); rank > best {
-				if left := r.movable(); len(left) > 0 {
+				left := r.movable()
+				if rank != math.MaxInt64 && m.e.Filling() && !slices.ContainsFunc(left, (*segment).isOnlyCopy) {
+					continue // giveWay drops the era if the disk needs its space
+				}
+				if len(left) > 0 {
 					best, m.era, m.left = rank, r, left
 				}
 			}

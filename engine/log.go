@@ -78,6 +78,7 @@ type Log struct {
 
 	stable stableState
 	clean  cleanState
+	tier   tierState
 }
 
 // Observer is called when the ends or the start of a log have moved.
@@ -103,6 +104,7 @@ type logOp struct {
 	// from is the LSN of the oldest batch that this record removed from the ring before it was moved; 0: none. A
 	// snapshot of the stable state before this record lacks the batch, so the WAL must be replayed from there.
 	from uint64
+	tier *format.TierPayload // nil unless kind is Tiered
 }
 
 func newLog(e *Engine, s *Shard, id uint64, c format.CreatePayload) *Log {
@@ -156,6 +158,7 @@ func (l *Log) SetConfig(c LogConfig) {
 	l.e.unflushed.due.Store(true)
 }
 
+// LogStartOffset is the first offset that clients may read. In a tiered log it may be below LocalStart.
 func (l *Log) LogStartOffset() int64 { return l.logStart.Load() }
 
 // DurableStart is the log start that survives a crash: records below it stay deleted.
@@ -220,7 +223,8 @@ func (l *Log) KnowsProducer(id int64) bool {
 	return l.producers != nil && l.producers.Knows(id)
 }
 
-// AbortedTxns returns the aborted transactions that overlap [from, to).
+// AbortedTxns returns the aborted transactions that overlap [from, to). They are complete if LocalStart has not passed from
+// when it returns.
 func (l *Log) AbortedTxns(from, to int64) []AbortedTxn {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -15,8 +15,8 @@ import (
 // leader does not know an epoch in which nothing was written. If there is nothing to remove, it changes nothing.
 func (l *Log) Truncate(end int64, epoch int32) error {
 	return l.change(logOp{kind: format.RecordTruncate, base: end, epoch: epoch}, func() (bool, error) {
-		if end < l.logStart.Load() {
-			return false, fmt.Errorf("%w: truncate to %d below log start %d", ErrOffsetOutOfRange, end, l.logStart.Load())
+		if end < l.LocalStart() {
+			return false, fmt.Errorf("%w: truncate to %d below log start %d", ErrOffsetOutOfRange, end, l.LocalStart())
 		}
 		newest, ok := l.epochs.Latest()
 		return end < l.end || end == l.end && ok && newest.StartOffset >= end, nil
@@ -134,8 +134,13 @@ func (l *Log) changeHead(op *logOp) {
 		l.end = op.base
 		l.lowerHighWater(op.base)
 		l.logStart.Store(op.base)
+		l.setLocalHead(0, 0)
 		l.cutEnds(op.base, op.seq)
 		l.raiseEpoch(op.epoch)
+	case format.RecordSeed:
+		l.seedHead(op)
+	case format.RecordLocalStart:
+		l.setLocalHead(op.base, op.tier.Run)
 	case format.RecordStartOffset:
 		if op.base > l.logStart.Load() {
 			l.logStart.Store(op.base)

@@ -3,6 +3,8 @@ package engine
 import (
 	"fmt"
 
+	"github.com/klauspost/crc32"
+
 	"millrace/engine/batch"
 	"millrace/engine/format"
 	"millrace/engine/producer"
@@ -285,16 +287,22 @@ func (l *Log) record(op logOp, durable *waiter) (logOp, error) {
 	if l.behindLarge {
 		return op, ErrBusy
 	}
-	res, err := l.s.reserve(l, 0, false, false)
+	var payload []byte
+	if op.tier != nil {
+		payload = op.tier.AppendTo(nil)
+	}
+	res, err := l.s.reserve(l, len(payload), false, false)
 	if err != nil {
 		return op, err
 	}
+	copy(res.payload(len(payload)), payload)
 	l.seq++
 	op.seq, op.lsn = l.seq, res.c.lsn
 	row := format.Row{LogID: l.id, Base: op.base, HW: l.highWater.Load(), Seq: l.seq, LeaderEpoch: op.epoch, Pos: uint32(res.pos), Kind: op.kind}
+	row.Length, row.CRC = uint32(len(payload)), crc32.Checksum(payload, format.Castagnoli)
 	res.c.putRow(res.row, &row)
 	end := int64(-1)
-	if op.kind == format.RecordReset || op.kind == format.RecordTruncate {
+	if op.kind == format.RecordReset || op.kind == format.RecordSeed || op.kind == format.RecordTruncate {
 		// Records before this one no longer move the ends (cutEnds). What they added below base is durable with it.
 		end = op.base
 	}

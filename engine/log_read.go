@@ -32,10 +32,16 @@ const copyBelow = 4 << 10
 const residentMax = 4 << 20
 
 // Read appends spans with whole batches to dst, none of which reaches beyond UpTo. Reading at the end returns no spans.
+// Between the log start and the local start it returns ErrNotLocal.
 func (l *Log) Read(r ReadRequest, dst []Span) ([]Span, ReadInfo, error) {
 	info := ReadInfo{NextOffset: r.Offset}
 	for range 8 {
 		done, out, info, err := l.readOnce(r, dst)
+		if l.onlyStored(r.Offset) {
+			// The local start may have passed the offset during the read, which then took the dropped records for a hole.
+			ReleaseSpans(out[len(dst):])
+			return dst, ReadInfo{NextOffset: r.Offset}, ErrNotLocal
+		}
 		if done {
 			return out, info, err
 		}
@@ -47,7 +53,7 @@ func (l *Log) Read(r ReadRequest, dst []Span) ([]Span, ReadInfo, error) {
 func (l *Log) readOnce(r ReadRequest, dst []Span) (done bool, out []Span, info ReadInfo, err error) {
 	info.NextOffset = r.Offset
 	end := l.appendedEnd.Load()
-	if r.Offset < l.logStart.Load() || r.Offset > end {
+	if r.Offset < l.LocalStart() || r.Offset > end {
 		return true, dst, info, ErrOffsetOutOfRange
 	}
 	r.UpTo = min(r.UpTo, end)
@@ -144,7 +150,7 @@ func (l *Log) segmentLimit() int64 {
 		switch op := &l.ops[i]; op.kind {
 		case format.RecordTruncate:
 			limit = min(limit, op.base)
-		case format.RecordReset, format.RecordDrop:
+		case format.RecordReset, format.RecordSeed, format.RecordDrop:
 			limit = 0
 		default: // the others take nothing away from the end
 		}
@@ -154,10 +160,14 @@ func (l *Log) segmentLimit() int64 {
 
 // FirstOffset is where a replica without records begins. DeleteRecords may put the log start inside a batch, but
 // replicas hold whole batches. FirstOffset is then at or below the beginning of that batch, with no other batch in
-// between. Read still takes only offsets from the log start on.
+// between. Read still takes only offsets from the log start on. A local start above the log start is never inside a batch.
 func (l *Log) FirstOffset() int64 {
 	l.mu.Lock()
 	start := l.logStart.Load()
+	if local := l.tier.start.Load(); local > start {
+		l.mu.Unlock()
+		return local
+	}
 	if i := l.tail.find(start); i >= 0 {
 		if e := l.tail.live()[i]; e.next() > start {
 			start = e.base

@@ -9,12 +9,25 @@ import (
 )
 
 // OffsetForTimestamp returns the first record whose timestamp is at or after ts: its
-// offset, timestamp and leader epoch. It may block.
+// offset, timestamp and leader epoch. It returns ErrNotLocal if the log starts in the store. It may block.
 func (l *Log) OffsetForTimestamp(ts int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
-	return l.firstSince(ts, l.logStart.Load())
+	return l.OffsetForTimestampFrom(ts, 0)
 }
 
-// MaxTimestampOffset returns the first record that has the largest timestamp. As in Kafka, a deleted record counts as
+// OffsetForTimestampFrom is OffsetForTimestamp among the records from an offset on. It returns ErrNotLocal if some of them
+// are only in the store.
+func (l *Log) OffsetForTimestampFrom(ts, from int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
+	from = max(from, l.logStart.Load())
+	if from >= l.tier.start.Load() {
+		offset, timestamp, epoch, ok, err = l.firstSince(ts, from)
+	}
+	if from < l.tier.start.Load() { // also if it has moved during the search
+		return 0, 0, -1, false, ErrNotLocal
+	}
+	return offset, timestamp, epoch, ok, err
+}
+
+// MaxTimestampOffset returns the first local record that has the largest timestamp. As in Kafka, a deleted record counts as
 // long as its segment exists, because clients ask for the time of the last write. It may block.
 func (l *Log) MaxTimestampOffset() (offset, timestamp int64, epoch int32, ok bool, err error) {
 	for last := int64(-1); ; { // again if the segment with the record is deleted meanwhile
@@ -34,7 +47,7 @@ func (l *Log) MaxTimestampOffset() (offset, timestamp int64, epoch int32, ok boo
 // oldestHeld is the first offset that counts for MaxTimestampOffset: the base of the segment in which the log starts,
 // or the first offset that has not been moved. The ring may hold records of deleted segments below it.
 func (l *Log) oldestHeld() int64 {
-	start := l.logStart.Load()
+	start := l.LocalStart()
 	st := &l.stable
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -152,7 +165,7 @@ func (l *Log) firstInTail(offset, limit int64, match func(*batch.Header) bool) (
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	live := l.tail.live()
-	if (len(live) == 0 || live[0].base > max(offset, l.logStart.Load())) && min(l.stable.lastNext(), limit) > offset {
+	if (len(live) == 0 || live[0].base > max(offset, l.LocalStart())) && min(l.stable.lastNext(), limit) > offset {
 		return nil, fs.ErrNotExist // moved and evicted meanwhile
 	}
 	for i := range live {

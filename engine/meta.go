@@ -51,7 +51,7 @@ func openMeta(o *Options) (m format.Meta, sameBoot bool, err error) {
 	if err != nil {
 		return m, false, err
 	}
-	m.Features = bits | m.Features&format.SeveralDirs
+	m.Features = bits | m.Features&(format.SeveralDirs|format.TieredLogs)
 	m.BootID = boot
 	m.Incarnation += format.IncarnationsTaken
 	err = disk.WriteFileAtomic(o.FS, path, m.Encode())

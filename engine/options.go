@@ -259,6 +259,10 @@ type LogConfig struct {
 	HorizonGraceMillis int64
 	// Internal marks a log that the broker writes for its own work. It may use the disk's reserve.
 	Internal bool
+	// Tiered marks a log whose records are uploaded (tier.go). The retention above then counts both tiers, and the local
+	// retention is what stays here.
+	Tiered                                    bool
+	LocalRetentionBytes, LocalRetentionMillis int64
 }
 
 func (c LogConfig) withDefaults() LogConfig {

@@ -161,6 +161,7 @@ func (r *recovery) adopt(c *format.LogEntry) error {
 	l := newLog(r.s.e, r.s, c.LogID, format.CreatePayload{TopicID: c.TopicID, Partition: c.Partition, Topic: c.Topic})
 	st := &l.stable
 	st.seq, st.start, st.end, st.hw, st.epoch = c.Seq, c.Start, c.End, c.HW, c.Epoch
+	st.local, st.run = c.Local, c.Run
 	st.written, st.tail = c.Written, c.Tail
 	st.epochs, st.aborted = c.Epochs, c.Aborted
 	st.quarantine = c.Quarantine
@@ -194,6 +195,8 @@ func (r *recovery) adopt(c *format.LogEntry) error {
 	l.aborted = c.Aborted.Clone()
 	l.quarantine = c.Quarantine
 	l.logStart.Store(c.Start)
+	l.tier.start.Store(c.Local)
+	l.tier.startRun.Store(c.Run)
 	l.highWater.Store(c.HW)
 	l.leaderEpoch.Store(c.Epoch)
 	r.register(l)

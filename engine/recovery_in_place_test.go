@@ -26,7 +26,12 @@ type crashedDirectory struct {
 // inPlaceCrashes reads testdata/in-place-crashes.tgz: directories with in-place records, as the engine of 0.2.0 left them when the
 // simulation cut the power in each of its windows. They are never made again.
 func inPlaceCrashes(t *testing.T) map[string]*crashedDirectory {
-	f, err := os.Open("testdata/in-place-crashes.tgz")
+	return crashedDirectories(t, "testdata/in-place-crashes.tgz")
+}
+
+// crashedDirectories reads an archive of directories onto simulated disks.
+func crashedDirectories(t *testing.T, archive string) map[string]*crashedDirectory {
+	f, err := os.Open(archive)
 	if err != nil {
 		t.Fatal(err)
 	}

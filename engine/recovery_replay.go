@@ -195,6 +195,12 @@ func (r *recovery) applyRow(c *format.Commit, row *format.Row, bad bool) error {
 		return fmt.Errorf("engine: %s created twice", l)
 	}
 	op := logOp{kind: row.Kind, seq: row.Seq, lsn: c.Head.LSN, base: row.Base, epoch: row.LeaderEpoch}
+	if row.Kind.Tiered() {
+		var err error
+		if op.tier, err = format.ParseTierPayload(row, c.Payload(row)); err != nil {
+			return fmt.Errorf("engine: commit %d: %v record of %s: %w", c.Head.LSN, row.Kind, l, err)
+		}
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.seq = row.Seq

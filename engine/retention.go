@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/engine/batch"
+	"millrace/engine/format"
 )
 
 // retentionTick is the longest interval between two applications of retention.bytes. A fast producer fills a disk within minutes.
@@ -29,11 +30,14 @@ func (e *Engine) runRetention(quit <-chan struct{}) {
 	defer look.Stop()
 	var passed time.Duration
 	var written int64 // at the last pass that did all that an early one does
-	for {
+	for looks := 0; ; {
 		select {
 		case <-quit:
 			return
 		case <-look.C:
+			if looks++; looks%giveWayLooks == 0 {
+				e.giveWay()
+			}
 			if e.retentionIsUrgent(written) {
 				written = e.written()
 				e.applyRetention(e.agesEarly())
@@ -68,10 +72,13 @@ func (e *Engine) retentionIsUrgent(before int64) bool {
 func (e *Engine) agesEarly() bool { return e.o.RetentionInterval <= 5*time.Minute }
 
 // ApplyRetention deletes what retention.bytes and retention.ms no longer keep, and forgets producers that have been
-// silent for too long. It blocks.
-func (e *Engine) ApplyRetention() { e.applyRetention(true) }
+// silent for too long. On a filling disk it drops local copies of uploaded records. It blocks.
+func (e *Engine) ApplyRetention() {
+	e.applyRetention(true)
+	e.giveWay()
+}
 
-// applyRetention is ApplyRetention, which leaves out retention.ms if byAge is false.
+// applyRetention applies the retention of all logs. It leaves out retention.ms if byAge is false.
 func (e *Engine) applyRetention(byAge bool) {
 	now, trusted := e.now(), e.TrustsClock()
 	if trusted {
@@ -89,9 +96,14 @@ func (e *Engine) applyRetention(byAge bool) {
 		if e.refusal() != nil {
 			return
 		}
-		if err := l.applyRetention(now.UnixMilli(), trusted, byAge, producersMillis); err != nil && !errors.Is(err, ErrDropped) && e.refusal() == nil {
-			e.o.Warn("retention of %s: %v", l, err)
-		}
+		e.warnOfRetention(l, l.applyRetention(now.UnixMilli(), trusted, byAge, producersMillis))
+	}
+}
+
+// warnOfRetention reports a failed deletion, unless the log or the directory has ended.
+func (e *Engine) warnOfRetention(l *Log, err error) {
+	if err != nil && !errors.Is(err, ErrDropped) && e.refusal() == nil {
+		e.o.Warn("retention of %s: %v", l, err)
 	}
 }
 
@@ -102,28 +114,33 @@ func (l *Log) applyRetention(now int64, trusted, byAge bool, producersMillis int
 	if !trusted {
 		producersMillis = math.MaxInt64
 	}
-	if !(trusted && byAge) && cfg.RetentionMillis > 0 {
-		c := *cfg
-		c.RetentionMillis = -1
-		cfg = &c
-	}
 	l.expireProducers(now, producersMillis)
-	if !cfg.Delete || l.Quarantined() != "" {
+	switch {
+	case l.Quarantined() != "":
+		return nil
+	case l.tiered():
+		return l.applyLocalRetention(now, trusted && byAge)
+	case !cfg.Delete:
 		return nil
 	}
+	cfg = cfg.withLimits(cfg.RetentionBytes, cfg.RetentionMillis, trusted && byAge)
 	if err := l.sealExpired(now, cfg); err != nil && !noSpace(err) { // deleting older segments makes room
 		return err
 	}
-	start := l.retainedFrom(now, cfg)
+	start := l.retainedFrom(now, cfg, 0, math.MaxInt64)
 	if start <= l.logStart.Load() {
 		return nil
 	}
 	return l.SetLogStart(start)
 }
 
-// producersMax bounds how many producers a log remembers. A client gets a new id with each start, and each checkpoint
-// entry of the log has all of them and must fit into a frame.
-const producersMax = 1 << 18
+// withLimits returns a copy with another retention. Without byAge no record is too old, unless none is kept.
+func (c LogConfig) withLimits(bytes, millis int64, byAge bool) *LogConfig {
+	if c.RetentionBytes, c.RetentionMillis = bytes, millis; !byAge && millis > 0 {
+		c.RetentionMillis = -1
+	}
+	return &c
+}
 
 // When all logs together remember producersCrowd producers, those are forgotten that have been silent for
 // crowdedMillis, which is longer than clients retry. Otherwise a thousand new ones a second would add up to 80 million
@@ -149,13 +166,13 @@ func (l *Log) expireProducers(now, expiration int64) {
 	l.mu.Lock()
 	if l.producers != nil {
 		l.producers.Expire(now, expiration)
-		l.producers.Shrink(producersMax)
+		l.producers.Shrink(format.ProducersMax)
 	}
 	l.mu.Unlock()
 	l.stable.writeMu.Lock()
 	if l.stable.producers != nil {
 		l.stable.producers.Expire(now, expiration)
-		l.stable.producers.Shrink(producersMax)
+		l.stable.producers.Shrink(format.ProducersMax)
 	}
 	l.stable.writeMu.Unlock()
 }
@@ -172,9 +189,9 @@ func (g *segment) expired(now int64, cfg *LogConfig) bool {
 	return now-newest > cfg.RetentionMillis
 }
 
-// retainedFrom is the log start that retention asks for. It deletes whole sealed segments from the front, if they are
-// flushed here and acknowledged by all in-sync replicas.
-func (l *Log) retainedFrom(now int64, cfg *LogConfig) int64 {
+// retainedFrom is the start that retention asks for, at least from. It deletes whole sealed segments that end above from
+// and not above upTo, oldest first, if they are flushed here and acknowledged by all in-sync replicas.
+func (l *Log) retainedFrom(now int64, cfg *LogConfig, from, upTo int64) int64 {
 	l.mu.Lock()
 	total := l.unmoved
 	l.mu.Unlock()
@@ -182,15 +199,15 @@ func (l *Log) retainedFrom(now int64, cfg *LogConfig) int64 {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	total += st.size
-	start := st.start
-	settled := min(l.durableEnd.Load(), l.highWater.Load())
+	start := max(st.start, from)
+	settled := min(l.durableEnd.Load(), l.highWater.Load(), upTo)
 	for _, g := range st.segments {
 		tooMuch := cfg.RetentionBytes >= 0 && total-g.bytes() >= cfg.RetentionBytes
-		if !g.sealed || g.next > settled || !tooMuch && !g.expired(now, cfg) {
+		if g.next > from && (!g.sealed || g.next > settled || !tooMuch && !g.expired(now, cfg)) {
 			break
 		}
 		total -= g.bytes()
-		start = g.next
+		start = max(start, g.next)
 	}
 	return start
 }

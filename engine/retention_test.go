@@ -118,13 +118,13 @@ func TestALogForgetsProducersBeyondABound(t *testing.T) {
 	defer e.Abandon()
 	l := logs[0]
 	l.producers = producer.New()
-	for id := range int64(producersMax + 2) {
+	for id := range int64(format.ProducersMax + 2) {
 		l.producers.Apply(batch.Header{BaseOffset: id, ProducerID: id, NumRecords: 1})
 	}
 	l.stable.producers = l.producers.Clone()
 	e.ApplyRetention()
 	for _, p := range []*producer.State{l.producers, l.stable.producers} {
-		if list := p.Entries(); len(list) != producersMax || list[0].ProducerID != 2 {
+		if list := p.Entries(); len(list) != format.ProducersMax || list[0].ProducerID != 2 {
 			t.Errorf("it remembers %d producers, from %d on", len(list), list[0].ProducerID)
 		}
 	}
@@ -152,7 +152,7 @@ func TestACrowdOfProducersIsForgottenEarly(t *testing.T) {
 	}
 	remembered(3)
 	for _, l := range logs[:2] {
-		for id := range int64(producersMax - 1) {
+		for id := range int64(format.ProducersMax - 1) {
 			l.producers.Apply(batch.Header{BaseOffset: 1 + id, ProducerID: 2 + id, NumRecords: 1})
 		}
 	}

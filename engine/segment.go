@@ -79,11 +79,13 @@ type stableState struct {
 	written  int64      // bytes of the active segment that are in its file; whole blocks
 	tail     []byte     // the bytes of the active segment after them; never changed in place
 	start    int64      // log start offset
+	local    int64      // local start, if it is above start
 	end      int64      // next offset
 	size     int64      // bytes of the batches of all segments
 
 	// writeMu only.
 	seq        uint64
+	run        uint64 // of local
 	hw         int64
 	epoch      int32
 	producers  *producer.State
@@ -181,14 +183,15 @@ func (st *stableState) activeSince(t int64) {
 	}
 }
 
-// moveStart removes the segments wholly below the new log start. The active one may be among them: on a full disk no
+// moveStart removes the segments wholly below the new log start or local start. The active one may be among them: on a full disk no
 // append would ever seal it. writeMu must be held.
-func (st *stableState) moveStart(start int64) {
+func (st *stableState) moveStart(start, local int64) {
 	st.mu.Lock()
-	st.start = max(st.start, start)
-	st.end = max(st.end, st.start) // the batches in between were removed by a Reset that comes next
+	st.start, st.local = max(st.start, start), max(st.local, local)
+	first := max(st.start, st.local)
+	st.end = max(st.end, first) // the batches in between were removed by a Reset that comes next
 	n := 0
-	for n < len(st.segments) && st.segments[n].next <= st.start {
+	for n < len(st.segments) && st.segments[n].next <= first {
 		st.size -= st.segments[n].bytes()
 		n++
 	}
@@ -200,7 +203,7 @@ func (st *stableState) moveStart(start int64) {
 	st.abandon(gone)
 	st.mu.Unlock()
 	st.epochs.TruncateFromStart(st.start)
-	st.aborted.DropBefore(st.start)
+	st.aborted.DropBefore(first)
 }
 
 // nextGeneration returns the generation for a new file, which no other file of the log has or had. writeMu must be held.
@@ -250,7 +253,7 @@ func (st *stableState) reset(start int64) {
 	st.abandon(st.segments)
 	st.segments = nil
 	st.written, st.tail, st.size = 0, nil, 0
-	st.start, st.end = start, start
+	st.start, st.local, st.end = start, 0, start
 	st.mu.Unlock()
 	st.producers = nil
 	st.epochs.Clear()

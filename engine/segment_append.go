@@ -441,7 +441,12 @@ func (m *mover) applyOp(l *Log, op *logOp) error {
 		st.epochs.Assign(op.epoch, op.base)
 		st.epoch = max(st.epoch, op.epoch)
 	case format.RecordStartOffset:
-		st.moveStart(op.base)
+		st.moveStart(op.base, 0)
+	case format.RecordLocalStart:
+		st.moveStart(0, op.base)
+		st.run = op.tier.Run
+	case format.RecordSeed:
+		st.seed(op)
 	case format.RecordTruncate:
 		if err := m.truncate(l, op.base); err != nil {
 			return err

@@ -11,6 +11,14 @@ type Span struct {
 	Owner Releaser // to be released exactly once, when the bytes were sent
 }
 
+// ReleaseSpans releases the owners of spans that will not be sent, and clears the spans.
+func ReleaseSpans(spans []Span) {
+	for i := range spans {
+		spans[i].Owner.Release()
+	}
+	clear(spans)
+}
+
 // growSpan extends the last span if the batch follows it in memory.
 func growSpan(dst []Span, first int, e *tailEntry) ([]Span, bool) {
 	if len(dst) == first {

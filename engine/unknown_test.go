@@ -44,7 +44,7 @@ func TestWhatIsUnknownDoesNotOpen(t *testing.T) {
 			h, _ := format.PeekCommit(b[format.BlockSize:])
 			var row format.Row
 			row.Get(b[format.BlockSize+format.CommitHeaderBytes:])
-			row.Kind = format.RecordInPlace + 1
+			row.Kind = format.RecordSeed + 1
 			row.Put(b[format.BlockSize+format.CommitHeaderBytes:])
 			h.Seal(b[format.BlockSize:][:h.Size], &s.cur.salt)
 		}},

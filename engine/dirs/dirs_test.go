@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"millrace/engine"
+	"millrace/engine/batch"
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
 )
@@ -312,5 +313,30 @@ func TestDirectoriesShareShardsAndMemory(t *testing.T) {
 	o := Divide(engine.Options{Shards: 16, RingBytes: 90 << 20, CommitBytesMax: 4 << 20, OpenFilesMax: 900}, 3)
 	if o.Shards != 6 || o.RingBytes != 80<<20 || o.OpenFilesMax != 300 {
 		t.Errorf("%+v", o)
+	}
+}
+
+func TestMoveKeepsLocalStartEpochsAndProducers(t *testing.T) {
+	n, k := threeDisks(t), key(1, 1)
+	b := batch.NewBuilder(0, 1)
+	b.SetProducer(7, 0, 0)
+	b.Append(1, nil, nil, nil)
+	n.must(n.log(k).AppendCopy(b.Build()))
+	n.write(k, 2, 20, 1000)
+	n.write(k, 3, 20, 1000)
+	n.log(k).SetTier(9, 40)
+	n.must(n.log(k).SetLocalStart(10))
+	n.move(k, "/c")
+	n.Copy(3000)
+	n.must(n.log(k).SetLocalStart(22)) // beyond the copy, which begins again
+	n.Copy(10_000)
+	n.must(n.log(k).SetLocalStart(25))
+	n.must(n.finishMoves())
+	n.start(Killed)
+	n.wantLayout("/a online 1; /b online 0; /c online 2; ")
+	l := n.log(k)
+	_, err := l.ReadCopy(25, 41, 1<<20)
+	if _, end := l.EndOffsetForEpoch(1); err != nil || l.LogStartOffset() != 0 || l.LocalStart() != 25 || l.LocalRun() != 9 || l.AppendedEnd() != 41 || end != 1 || !l.KnowsProducer(7) {
+		t.Errorf("offsets %d/%d/%d, run %d, epoch 1 ends at %d, producers %v: %v", l.LogStartOffset(), l.LocalStart(), l.AppendedEnd(), l.LocalRun(), end, l.Producers(), err)
 	}
 }

@@ -185,7 +185,7 @@ var errCutMeanwhile = errors.New("the log was truncated meanwhile")
 // passing reports whether a later step may succeed after err.
 func passing(err error) bool {
 	return errors.Is(err, ErrOffline) || errors.Is(err, engine.ErrDiskFull) || errors.Is(err, engine.ErrOffsetOutOfRange) ||
-		errors.Is(err, engine.ErrBusy) || errors.Is(err, engine.ErrClosed) || errors.Is(err, errCutMeanwhile)
+		errors.Is(err, engine.ErrNotLocal) || errors.Is(err, engine.ErrBusy) || errors.Is(err, engine.ErrClosed) || errors.Is(err, errCutMeanwhile)
 }
 
 // step makes the future log a prefix of its source, and appends the next batches below upTo. changing must be held.
@@ -197,7 +197,7 @@ func (d *Dirs) step(e *entry, upTo int64, most int) (bytes int, err error) {
 	if err := d.createFuture(e); err != nil {
 		return 0, err
 	}
-	dst, cuts, start := m.log, src.Cuts(), src.LogStartOffset()
+	dst, cuts, start := m.log, src.Cuts(), src.LocalStart()
 	first := start // where an empty copy begins
 	if start < src.AppendedEnd() {
 		first = min(start, src.FirstOffset())
@@ -205,7 +205,7 @@ func (d *Dirs) step(e *entry, upTo int64, most int) (bytes int, err error) {
 	// After a truncation or a restart, a compacted log may have lost deletions that its epochs do not show.
 	doubtful := src.Config().Compact && dst.LastEpoch() >= 0 && (!m.stepped || m.cuts != cuts)
 	if doubtful || !isPrefix(dst, src, first, start) {
-		if err := m.to.Do(func() error { return dst.Reset(first) }); err != nil {
+		if err := m.to.Do(func() error { return dst.ResetLike(src, first) }); err != nil {
 			return 0, err
 		}
 	}
@@ -229,7 +229,7 @@ func (d *Dirs) step(e *entry, upTo int64, most int) (bytes int, err error) {
 func (d *Dirs) createFuture(e *entry) error {
 	m, src := e.move, e.log
 	c := src.Config()
-	c.Compact, c.Delete, c.FlushMessages = false, false, 1
+	c.Compact, c.Delete, c.Tiered, c.FlushMessages = false, false, false, 1
 	if m.log != nil {
 		if m.log.Config() != c {
 			m.log.SetConfig(c)
@@ -246,13 +246,13 @@ func (d *Dirs) createFuture(e *entry) error {
 	return nil
 }
 
-// isPrefix reports whether src continues dst without a gap. src has its first batch at first, and its log start at start.
+// isPrefix reports whether src continues dst without a gap. src has its first batch at first, and its local start at start.
 func isPrefix(dst, src *engine.Log, first, start int64) bool {
 	last, end := dst.LastEpoch(), dst.AppendedEnd()
 	if last < 0 {
-		return end == first
+		return end == first && src.LocalRun() == 0
 	}
-	if end < start || dst.LogStartOffset() > start {
+	if end < start || dst.LocalStart() > start || dst.LogStartOffset() > src.LogStartOffset() {
 		return false
 	}
 	epoch, epochEnd := src.EndOffsetForEpoch(last)
@@ -328,5 +328,5 @@ func (d *Dirs) copyRest(e *entry) error {
 	if disabledrules.SwitchBeforeFlush {
 		return nil
 	}
-	return e.move.to.Do(func() error { return dst.Flush(src.LogStartOffset()) })
+	return e.move.to.Do(func() error { return dst.FlushLike(src) })
 }

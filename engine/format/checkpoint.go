@@ -154,6 +154,8 @@ type LogEntry struct {
 	Quarantine string
 	Seq        uint64
 	Start, End int64
+	Local      int64  // local start of a tiered log, if it is above Start; else 0
+	Run        uint64 // of the objects with the records below Local
 	HW         int64
 	Epoch      int32
 	Segments   []SegmentEntry
@@ -164,6 +166,13 @@ type LogEntry struct {
 	Producers  []byte // encoded; nil for none
 	Epochs     epoch.Cache
 	Aborted    index.Aborted
+}
+
+// SetLocal gives the entry a local start and its run, unless the log starts there or above.
+func (e *LogEntry) SetLocal(local int64, run uint64) {
+	if e.Local, e.Run = 0, 0; local > e.Start {
+		e.Local, e.Run = local, run
+	}
 }
 
 // Features are the feature bits that a checkpoint with this entry must have.
@@ -197,6 +206,7 @@ const (
 	entryDropped   = 1 << 0
 	entryActive    = 1 << 1
 	entryProducers = 1 << 2
+	entryLocal     = 1 << 3
 
 	segmentSealed  = 1 << 0
 	segmentHasFile = 1 << 1
@@ -217,6 +227,9 @@ func (e *LogEntry) AppendTo(b []byte) []byte {
 	}
 	if e.Producers != nil {
 		flags |= entryProducers
+	}
+	if e.Local != 0 {
+		flags |= entryLocal
 	}
 	b = binary.AppendUvarint(b, flags)
 	b = append(b, e.TopicID[:]...)
@@ -265,6 +278,9 @@ func (e *LogEntry) AppendTo(b []byte) []byte {
 	}
 	b = appendBytes(b, e.Epochs.AppendTo(nil))
 	b = appendBytes(b, e.Aborted.AppendTo(nil))
+	if e.Local != 0 {
+		b = binary.AppendUvarint(binary.AppendVarint(b, e.Local), e.Run)
+	}
 	binary.LittleEndian.PutUint32(b[at:], uint32(len(b)-at-4))
 	return b
 }
@@ -334,7 +350,7 @@ func DecodeLogEntry(b []byte) (*LogEntry, error) {
 	e := &LogEntry{LogID: binary.LittleEndian.Uint64(b)}
 	d := fields{b: b[8:]}
 	flags := d.uvarint()
-	if flags&^(entryDropped|entryActive|entryProducers) != 0 {
+	if flags&^(entryDropped|entryActive|entryProducers|entryLocal) != 0 {
 		d.fail("unknown flags")
 	}
 	e.Dropped = flags&entryDropped != 0
@@ -385,6 +401,11 @@ func DecodeLogEntry(b []byte) (*LogEntry, error) {
 	if e.Aborted, err = index.DecodeAborted(d.bytes()); err != nil {
 		d.fail(err.Error())
 	}
+	if flags&entryLocal != 0 {
+		if e.Local, e.Run = d.varint(), d.uvarint(); e.Local == 0 {
+			d.fail("local start 0")
+		}
+	}
 	if len(d.b) != 0 {
 		d.fail("bytes behind the entry")
 	}
@@ -420,6 +441,9 @@ func (g *SegmentEntry) decode(d *fields) {
 func (e *LogEntry) Check() error {
 	if e.Start < 0 || e.End < e.Start || e.Topic == "" || len(e.Topic) > MaxTopicBytes {
 		return errors.New("impossible offsets or topic")
+	}
+	if e.Local != 0 && (e.Local <= e.Start || e.Local > e.End || e.Run == 0) {
+		return errors.New("impossible local start")
 	}
 	last := int64(-1)
 	for i := range e.Segments {

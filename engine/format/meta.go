@@ -117,7 +117,7 @@ func DecodeMeta(b []byte) (Meta, error) {
 	if m.Format != MetaVersion {
 		return m, fmt.Errorf("%w: format %d, this one knows %d", ErrLaterVersion, m.Format, MetaVersion)
 	}
-	if unknown := m.Features &^ (KnownFeatures | WALElsewhere | KeptFiles | SeveralDirs); unknown != 0 {
+	if unknown := m.Features &^ (KnownFeatures | WALElsewhere | KeptFiles | SeveralDirs | TieredLogs); unknown != 0 {
 		return m, fmt.Errorf("%w: unknown features %#x", ErrLaterVersion, unknown)
 	}
 	return m, nil

@@ -55,6 +55,8 @@ const (
 	RecordPart        RecordType = 9  // a part of a batch that fits into no commit; ignored without its RecordWhole
 	RecordWhole       RecordType = 10 // closing record: makes a batch of the parts before it, without a payload of its own
 	RecordInPlace     RecordType = 11 // a batch that is in its segment already; the payload says where (InPlace)
+	RecordLocalStart  RecordType = 12 // the local start of a tiered log moves up to base (TierPayload)
+	RecordSeed        RecordType = 13 // like RecordReset, but log start, epochs and producers come from a TierPayload
 )
 
 func (t RecordType) String() string {
@@ -81,12 +83,19 @@ func (t RecordType) String() string {
 		return "append-parts"
 	case RecordInPlace:
 		return "append-in-place"
+	case RecordLocalStart:
+		return "local-start"
+	case RecordSeed:
+		return "seed"
 	}
 	return fmt.Sprintf("record-type-%d", uint8(t))
 }
 
 // Known reports whether this version knows the type.
-func (t RecordType) Known() bool { return t >= RecordAppend && t <= RecordInPlace }
+func (t RecordType) Known() bool { return t >= RecordAppend && t <= RecordSeed }
+
+// Tiered reports whether records of the type have a TierPayload.
+func (t RecordType) Tiered() bool { return t == RecordLocalStart || t == RecordSeed }
 
 // Row is one row of a commit's directory.
 type Row struct {

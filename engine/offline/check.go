@@ -38,6 +38,8 @@ type CheckedLog struct {
 	Shard     int      `json:"shard"`
 	Start     int64    `json:"start"`
 	End       int64    `json:"end"` // the log has everything in [Start, End) except Lost
+	// LocalStart is set if a tiered log has the records below it only in the object store.
+	LocalStart int64 `json:"local_start,omitempty"`
 	// LostTo > End: the offsets [End, LostTo) existed and are lost, or do not provably follow. More may be lost.
 	LostTo     int64         `json:"lost_to"`
 	Lost       []OffsetRange `json:"lost,omitempty"`       // parts of [Start, End) that are damaged in the log's segments
@@ -136,6 +138,7 @@ type checkedState struct {
 	epochs    epochCache
 	suspect   string
 	suspectAt Problem
+	run       uint64 // of LocalStart
 	dropped   bool
 	reset     bool // since the checkpoint: none of the checkpoint's segments counts
 

@@ -59,7 +59,7 @@ func (st *checkedState) lose(from, to int64) {
 	if st.truncated {
 		to = min(to, st.truncatedTo)
 	}
-	from = max(from, st.Start)
+	from = max(from, st.first())
 	if st.dropped || st.reset || from >= to {
 		return
 	}

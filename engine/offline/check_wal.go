@@ -105,10 +105,11 @@ func (c *checker) entry(shard int, cp *inspectedCheckpoint, id uint64, ie *inspe
 		return
 	}
 	st := &checkedState{
-		CheckedLog: CheckedLog{LogID: id, Topic: e.Topic, TopicID: e.TopicID, Partition: e.Partition, Shard: shard, Start: e.Start, End: e.End, LostTo: e.End},
+		CheckedLog: CheckedLog{LogID: id, Topic: e.Topic, TopicID: e.TopicID, Partition: e.Partition, Shard: shard, Start: e.Start, LocalStart: e.Local, End: e.End, LostTo: e.End},
 		dir:        format.LogDir(e.Topic, e.Partition, id),
 		entry:      e,
 		seq:        e.Seq,
+		run:        e.Run,
 		epochs:     e.Epochs.Clone(),
 	}
 	c.logs[id] = st
@@ -390,8 +391,8 @@ func (st *checkedState) change(c *checker, f *inspectedWAL, k *inspectedCommit, 
 		st.epochs.Assign(r.LeaderEpoch, r.Base)
 		st.End = r.Base + int64(r.LastDelta) + 1
 	case format.RecordTruncate:
-		if r.Base > st.End || r.Base < st.Start {
-			c.logProblem(st, f.path, k.pos, "commit %d truncates to %d, the log is %d to %d", k.head.LSN, r.Base, st.Start, st.End)
+		if r.Base > st.End || r.Base < st.first() {
+			c.logProblem(st, f.path, k.pos, "commit %d truncates to %d, the log is %d to %d", k.head.LSN, r.Base, st.first(), st.End)
 		}
 		if !st.truncated || r.Base < st.truncatedTo {
 			st.truncated, st.truncatedTo = true, r.Base
@@ -407,8 +408,10 @@ func (st *checkedState) change(c *checker, f *inspectedWAL, k *inspectedCommit, 
 		st.End = max(st.End, st.Start)
 		st.epochs.TruncateFromStart(st.Start)
 	case format.RecordReset:
-		st.Start, st.End, st.reset = r.Base, r.Base, true
+		st.Start, st.LocalStart, st.End, st.reset = r.Base, 0, r.Base, true
 		st.epochs.Clear()
+	case format.RecordLocalStart, format.RecordSeed:
+		st.changeTier(c, f, k, r)
 	case format.RecordEpochStart:
 		if r.Base != st.End || r.LeaderEpoch <= newest.Epoch {
 			c.logProblem(st, f.path, k.pos, "commit %d begins epoch %d at %d; the log ends at %d in epoch %d", k.head.LSN, r.LeaderEpoch, r.Base, st.End, newest.Epoch)
@@ -420,7 +423,27 @@ func (st *checkedState) change(c *checker, f *inspectedWAL, k *inspectedCommit, 
 		}
 	default: // a Mark belongs to no log, and a Drop was handled before
 	}
+	if st.LocalStart <= st.Start {
+		st.LocalStart = 0
+	}
 }
+
+// changeTier applies a record of a tiered log to the state.
+func (st *checkedState) changeTier(c *checker, f *inspectedWAL, k *inspectedCommit, r *format.Row) {
+	t, err := format.ParseTierPayload(r, k.payload(r))
+	if err != nil {
+		panic("BUG: a record of a tiered log was verified and cannot be read: " + err.Error())
+	}
+	if t.Seed != nil {
+		st.Start, st.End, st.reset, st.epochs = t.Start, r.Base, true, t.Seed.Epochs
+	} else if r.Base > st.End || r.Base <= st.first() {
+		c.logProblem(st, f.path, k.pos, "commit %d moves the local start to %d, the log is %d to %d", k.head.LSN, r.Base, st.first(), st.End)
+	}
+	st.LocalStart, st.run = min(r.Base, st.End), t.Run
+}
+
+// first returns the first offset that the directory must have.
+func (st *checkedState) first() int64 { return max(st.Start, st.LocalStart) }
 
 // applyUnknown handles a record of a log that no checkpoint has.
 func (w *walCheck) applyUnknown(f *inspectedWAL, k *inspectedCommit, r *format.Row, bad bool) {

@@ -152,7 +152,7 @@ func (d *dumper) checkpoint(shard int, cp *inspectedCheckpoint) error {
 func (d *dumper) entry(shard int, n dumpedName, e *format.LogEntry) error {
 	v := dumpedLog{
 		Kind: "log", Log: n.String(), LogID: e.LogID, TopicID: hex.EncodeToString(e.TopicID[:]), Dropped: e.Dropped, Quarantine: e.Quarantine, Seq: e.Seq,
-		Start: e.Start, End: e.End, HighWatermark: e.HW, LeaderEpoch: e.Epoch, TailBytes: len(e.Tail), ProducerBytes: len(e.Producers), AbortedTxns: e.Aborted.Len(),
+		Start: e.Start, LocalStart: e.Local, Run: dumpedRun(e.Run), End: e.End, HighWatermark: e.HW, LeaderEpoch: e.Epoch, TailBytes: len(e.Tail), ProducerBytes: len(e.Producers), AbortedTxns: e.Aborted.Len(),
 	}
 	for _, entry := range e.Epochs.Entries() {
 		v.Epochs = append(v.Epochs, [2]int64{int64(entry.Epoch), entry.StartOffset})
@@ -366,6 +366,8 @@ type (
 		Quarantine    string     `json:"quarantine,omitempty"`
 		Seq           uint64     `json:"seq"`
 		Start         int64      `json:"start"`
+		LocalStart    int64      `json:"local_start,omitempty"`
+		Run           string     `json:"run,omitempty"`
 		End           int64      `json:"end"`
 		HighWatermark int64      `json:"high_watermark"`
 		LeaderEpoch   int32      `json:"leader_epoch"`
@@ -474,6 +476,14 @@ func (b dumpedBytes) String() string {
 	return strconv.Quote(string(b))
 }
 
+// dumpedRun returns the run of a tiered log as the keys of its objects have it, or "" for none.
+func dumpedRun(run uint64) string {
+	if run == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%016x", run)
+}
+
 func dumpedTime(millis int64) string {
 	if millis < 0 {
 		return "no time"
@@ -498,6 +508,9 @@ func (v dumpedCheckpoint) text() string {
 
 func (v dumpedLog) text() string {
 	s := fmt.Sprintf("log %d %s (topic %s): offsets %d to %d, high watermark %d, leader epoch %d, record %d", v.LogID, v.Log, v.TopicID, v.Start, v.End, v.HighWatermark, v.LeaderEpoch, v.Seq)
+	if v.LocalStart != 0 {
+		s += fmt.Sprintf(", below %d only in the object store (run %s)", v.LocalStart, v.Run)
+	}
 	if len(v.Epochs) > 0 {
 		s += fmt.Sprintf(", epochs from %v", v.Epochs)
 	}

@@ -314,11 +314,16 @@ func (c *inspectedCommit) rowProblem(r *format.Row, want uint32) string {
 			return ""
 		}
 		return c.inPlace(r, c.payload(r))
-	case r.Length == 0 && r.Kind != format.RecordCreate && r.Kind != format.RecordPart:
+	case r.Length == 0 && r.Kind != format.RecordCreate && r.Kind != format.RecordPart && !r.Kind.Tiered():
 		return ""
 	case crc32.Checksum(c.payload(r), format.Castagnoli) != r.CRC:
 		return "payload checksum mismatch"
 	case r.Kind == format.RecordPart:
+		return ""
+	case r.Kind.Tiered():
+		if _, err := format.ParseTierPayload(r, c.payload(r)); err != nil {
+			return fmt.Sprintf("payload of the %v record: %v", r.Kind, err)
+		}
 		return ""
 	case r.Kind != format.RecordCreate:
 		return "a payload where none belongs"

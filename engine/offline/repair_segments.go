@@ -112,6 +112,7 @@ func (r *repair) mendLog(st *checkedState, e *format.LogEntry) (old []string, er
 	}
 	if end <= e.End {
 		endAt(e, st.Start, end)
+		e.SetLocal(st.LocalStart, st.run)
 		e.Quarantine = fmt.Sprintf("being repaired: it ends at offset %d", end) // recovery applies no later record to it
 		r.did("ended %s at offset %d: its other replicas have what follows", st.Name(), end)
 	}

@@ -1,0 +1,153 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+)
+
+// giveWayLooks is the number of retentionLooks between two passes of giveWay. The space of a dropped segment returns only
+// after a checkpoint.
+const giveWayLooks = 3
+
+// applyLocalRetention drops the uploaded segments of a tiered log that local retention no longer keeps. The total retention
+// is the leader's task, which sees both tiers.
+func (l *Log) applyLocalRetention(now int64, byAge bool) error {
+	cfg := l.config()
+	if !cfg.Tiered {
+		return nil // it is about to lose its run
+	}
+	if err := l.e.markTiered(); err != nil { // now, because a full disk may have no room for it
+		return err
+	}
+	local := cfg.withLimits(cfg.LocalRetentionBytes, cfg.LocalRetentionMillis, byAge)
+	sealing := cfg.withLimits(tighter(cfg.LocalRetentionBytes, cfg.RetentionBytes), tighter(cfg.LocalRetentionMillis, cfg.RetentionMillis), byAge)
+	if err := l.sealExpired(now, sealing); err != nil && !noSpace(err) {
+		return err
+	}
+	_, upTo := l.droppable()
+	return l.dropUploaded(l.retainedFrom(now, local, 0, upTo))
+}
+
+// dropUploaded is SetLocalStart for an offset that droppable has allowed. It does nothing if that has changed since.
+func (l *Log) dropUploaded(offset int64) error {
+	if err := l.SetLocalStart(offset); !errors.Is(err, ErrOffsetOutOfRange) {
+		return err
+	}
+	return nil
+}
+
+// tighter returns the smaller of two limits, where a negative one is none.
+func tighter(a, b int64) int64 {
+	if a < 0 || b < 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+// RetainedFrom applies the total retention of a tiered log to its local segments that end above from. It returns the end
+// of the last one that may go, or from. byAge says that all records below from are too old.
+func (l *Log) RetainedFrom(from int64, byAge bool) int64 {
+	cfg := l.config()
+	if !cfg.Delete {
+		return from
+	}
+	if cfg = cfg.withLimits(cfg.RetentionBytes, cfg.RetentionMillis, true); !byAge || !l.e.TrustsClock() {
+		cfg.RetentionMillis = -1
+	}
+	return l.retainedFrom(l.e.now().UnixMilli(), cfg, from, math.MaxInt64)
+}
+
+// Filling reports whether the disk is short of space: less than an eighth is free, or producers are refused. Local copies
+// of uploaded records then give way, whatever local retention says.
+func (e *Engine) Filling() bool { return e.lowDisk.Load() || e.DiskFull() }
+
+// shortfall returns how many bytes a filling disk must get back, with a margin.
+func (e *Engine) shortfall() int64 {
+	free, total, err := e.fs.Statfs(e.o.Dir)
+	if err != nil || !e.Filling() {
+		return 0
+	}
+	forProducers := again(e.o.DiskReserveBytes) + e.moveOutRoom() + e.rateRoom(total) + e.unmoved()
+	return max(total/lowShare, forProducers) + total/lowShare/lowShare - free
+}
+
+// localCopy is a segment whose records are all uploaded.
+type localCopy struct {
+	log         *Log
+	next, bytes int64
+	era         *era
+	since       int64 // when the segment began, or its era
+}
+
+// giveWay drops local copies on a filling disk, oldest first. It takes all that an era has at once, because its kept files
+// are freed only together.
+func (e *Engine) giveWay() {
+	if !e.hasTiered.Load() {
+		return
+	}
+	need := e.shortfall()
+	if need <= 0 {
+		return
+	}
+	logs := e.Logs()
+	var copies []localCopy
+	for _, l := range logs {
+		copies = l.appendLocalCopies(copies)
+	}
+	slices.SortStableFunc(copies, func(a, b localCopy) int { return cmp.Compare(a.since, b.since) })
+	starts, eras := map[*Log]int64{}, map[*era]bool{}
+	for _, c := range copies {
+		if need > 0 || eras[c.era] {
+			need -= c.bytes
+			starts[c.log], eras[c.era] = max(starts[c.log], c.next), c.era != nil
+		}
+	}
+	for _, l := range logs {
+		e.warnOfRetention(l, l.dropUploaded(starts[l]))
+	}
+}
+
+// appendLocalCopies appends the segments that the log may drop.
+func (l *Log) appendLocalCopies(list []localCopy) []localCopy {
+	_, upTo := l.droppable()
+	if upTo <= l.LocalStart() || l.Quarantined() != "" {
+		return list
+	}
+	first := len(list)
+	l.stable.mu.Lock()
+	for _, g := range l.stable.segments {
+		if g.next <= upTo && g.size > 0 {
+			list = append(list, localCopy{log: l, next: g.next, bytes: g.bytes(), era: g.era, since: g.created})
+		}
+	}
+	l.stable.mu.Unlock()
+	l.s.mu.Lock()
+	defer l.s.mu.Unlock()
+	for i := first; i < len(list); i++ {
+		if r := list[i].era; r != nil {
+			list[i].since = r.born
+		}
+	}
+	return list
+}
+
+// isOnlyCopy reports whether the segment has records that must stay here, because the store does not have them.
+func (g *segment) isOnlyCopy() bool {
+	_, upTo := g.log.droppable()
+	g.log.stable.mu.Lock()
+	defer g.log.stable.mu.Unlock()
+	return g.next > upTo
+}
+
+// dropInsteadOfMoveOut drops an uploaded segment that a filling disk would otherwise have to copy.
+func (g *segment) dropInsteadOfMoveOut() {
+	l := g.log
+	l.stable.mu.Lock()
+	next, gone := g.next, g.gone
+	l.stable.mu.Unlock()
+	if _, upTo := l.droppable(); !gone && next <= upTo && l.e.Filling() {
+		l.e.warnOfRetention(l, l.dropUploaded(next))
+	}
+}
