@@ -67,13 +67,13 @@ moment. --verify reads every acknowledged record back at its acknowledged offset
 				return err
 			}
 			client.Close() // it only showed that there is a broker
-			if c.settings != nil && c.settings.store != nil {
-				o.TLS = c.settings.store.Client
+			if c.settings != nil && c.settings.Store != nil {
+				o.TLS = c.settings.Store.Client
 			}
-			if o.Raw && c.settings != nil && c.settings.login != nil {
+			if o.Raw && c.settings != nil && c.settings.SASL != nil {
 				return usagef("--raw does not support SASL authentication: use a listener without it, or leave out --raw")
 			}
-			o.BootstrapServers, o.Access = c.bootstrap, c.access()
+			o.BootstrapServers, o.Access = c.bootstrap, c.settings.Options()
 			report, err := bench.Run(cmd.Context(), o)
 			if report != nil && report.Records+report.Failed > 0 {
 				err = errors.Join(err, writeReport(cmd.OutOrStdout(), report, jsonFile))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/clientconfig"
 )
 
 // clientOptions are what every command that talks to a broker needs.
@@ -21,13 +24,15 @@ type clientOptions struct {
 	timeout    seconds
 	configFile string
 	set        *pflag.FlagSet
-	settings   *clientSettings // out of configFile; nil: plain text, without a login
+	slow       bool                   // the broker may take the whole timeout for one response
+	settings   *clientconfig.Settings // out of configFile; nil: plain text, without a login
 }
 
 const (
 	defaultBootstrap     = "127.0.0.1:9092"
 	defaultClientTimeout = 30 * time.Second
-	quorumPatience       = 3 * time.Second // an election takes one or two
+	responseTimeoutMax   = 15 * time.Minute // franz-go allows no more
+	quorumPatience       = 3 * time.Second  // an election takes one or two
 )
 
 // register adds the flags to a command and to those below it.
@@ -40,6 +45,12 @@ func (o *clientOptions) register(cmd *cobra.Command) *clientOptions {
 	o.set = withEnvironment(fs)
 	cmd.PersistentFlags().AddFlagSet(o.set)
 	return o
+}
+
+// allow changes the default timeout, for commands whose requests take long.
+func (o *clientOptions) allow(timeout time.Duration) {
+	o.timeout, o.slow = seconds(timeout), true
+	o.set.Lookup("timeout").DefValue = o.timeout.String()
 }
 
 // connect opens a client and makes sure that a broker answers: a wrong address should say so at once
@@ -56,12 +67,15 @@ func (o *clientOptions) connect(ctx context.Context, opts ...kgo.Opt) (*kgo.Clie
 			o.bootstrap[i] = fmt.Sprintf("%s:%d", b, defaultKafkaPort)
 		}
 	}
+	if o.slow {
+		opts = append(opts, kgo.RequestTimeoutOverhead(min(max(time.Duration(o.timeout), time.Second), responseTimeoutMax)))
+	}
 	client, err := kgo.NewClient(slices.Concat([]kgo.Opt{
 		kgo.SeedBrokers(o.bootstrap...),
 		kgo.ClientID("millrace"),
 		kgo.DisableClientMetrics(),
 		kgo.RetryTimeoutFn(o.patience),
-	}, o.access(), opts)...)
+	}, o.settings.Options(), opts)...)
 	if err != nil {
 		return nil, &usageError{err}
 	}
@@ -72,7 +86,7 @@ func (o *clientOptions) connect(ctx context.Context, opts ...kgo.Opt) (*kgo.Clie
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		return nil, o.explainConnect(ctx, err)
+		return nil, o.settings.Explain(ctx, o.bootstrap, commandConfigFlag, err)
 	}
 	return client, nil
 }
@@ -82,19 +96,15 @@ func (o *clientOptions) readSettings() (err error) {
 	if o.configFile == "" || o.settings != nil {
 		return nil
 	}
-	if o.settings, err = readClientSettings(o.configFile); err == nil && len(o.settings.bootstrap) > 0 && !o.set.Changed("bootstrap-servers") {
-		o.bootstrap = o.settings.bootstrap
+	if o.settings, err = readClientSettings(commandConfigFlag, o.configFile); err == nil && len(o.settings.Bootstrap) > 0 && !o.set.Changed("bootstrap-servers") {
+		o.bootstrap = o.settings.Bootstrap
 	}
 	return err
 }
 
-// access are the client's options for TLS and the login.
-func (o *clientOptions) access() []kgo.Opt {
-	opts := []kgo.Opt{kgo.Dialer(o.dial)}
-	if o.settings != nil && o.settings.login != nil {
-		opts = append(opts, kgo.SASL(o.settings.login))
-	}
-	return opts
+// dial connects with the settings that are in use by then: they are read when the first client is opened.
+func (o *clientOptions) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return o.settings.Dial(ctx, network, address)
 }
 
 // patience is for how long a request is tried again. One that the cluster's quorum decides has waited for that at the broker already:

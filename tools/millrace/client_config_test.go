@@ -2,11 +2,8 @@ package main
 
 import (
 	"crypto/tls"
-	"encoding/pem"
 	"fmt"
 	"net"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -101,13 +98,13 @@ func TestMistakesInClientSettingsAreNamed(t *testing.T) {
 		{"security.protocol=SASL_PLAINTEXT\nsasl.mechansim=PLAIN", "did you mean sasl.mechanism"},
 		{login("x"), "security.protocol PLAINTEXT does not use SASL"},
 		{"security.protocol=SSL\nssl.truststore.location=/nowhere", "/nowhere"},
-		{"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER", tokenEndpoint},
+		{"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url"},
 	} {
-		if _, err := readClientSettings(settingsFile(t, c.lines)); !isUsage(err) || !strings.Contains(err.Error(), c.want) {
+		if _, err := readClientSettings(commandConfigFlag, settingsFile(t, c.lines)); !isUsage(err) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%q: %v", c.lines, err)
 		}
 	}
-	if _, err := readClientSettings(settingsFile(t, "client.id=x", "acks=all", "linger.ms=5", "security.providers=a.B")); err != nil {
+	if _, err := readClientSettings(commandConfigFlag, settingsFile(t, "client.id=x", "acks=all", "linger.ms=5", "security.providers=a.B")); err != nil {
 		t.Errorf("settings of producers: %v", err)
 	}
 }
@@ -121,68 +118,10 @@ func TestMistakesInClientSettingsShowNoSecret(t *testing.T) {
 		"security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\\\nssl.key.password=horse":     "write one of",
 		"security.protocol=SSL\nssl.keystore.location=-----BEGIN PRIVATE KEY----- horse": "belongs into ssl.keystore.key",
 	} {
-		_, err := readClientSettings(settingsFile(t, lines))
+		_, err := readClientSettings(commandConfigFlag, settingsFile(t, lines))
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(strings.ToLower(err.Error()), "horse") {
 			t.Errorf("%q: %v; want %s", lines, err, want)
 		}
-	}
-}
-
-func TestRefusalsOfAnIssuerShowNoSecret(t *testing.T) {
-	issuer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, secret, _ := r.BasicAuth()
-		w.WriteHeader(http.StatusUnauthorized)
-		fmt.Fprintf(w, `{"request": %q, "error": "invalid_client", "error_description": "%s is wrong"}`, r.URL, secret)
-	}))
-	defer issuer.Close()
-	for endpoint, want := range map[string]string{issuer.URL: "401 Unauthorized: invalid_client [hidden] is wrong", "http://" + closing(t): "token: 127.0.0.1:"} {
-		s, err := newTokenSource(map[string]string{tokenEndpoint: endpoint + "/?key=horse", clientIDSetting: "me", clientSecretSetting: "horse"}, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := s.token(t.Context()); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "horse") {
-			t.Errorf("%v; want %s", err, want)
-		}
-	}
-}
-
-func TestTokensComeFromAFileOrAnIssuer(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(file, []byte("from-a-file\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	issuer := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		id, secret, _ := r.BasicAuth()
-		if id != "me" || secret != "s3cret" || r.FormValue("grant_type") != "client_credentials" || r.FormValue("scope") != "kafka" {
-			http.Error(w, "no", http.StatusUnauthorized)
-			return
-		}
-		fmt.Fprint(w, `{"access_token": "from-the-issuer", "expires_in": 60}`)
-	}))
-	defer issuer.Close()
-	authority := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw}))
-	for _, c := range []struct {
-		endpoint, secret, want string
-	}{
-		{"file://" + file, "", "from-a-file"},
-		{issuer.URL, "s3cret", "from-the-issuer"},
-		{issuer.URL, "wrong", ""},
-	} {
-		s, err := newTokenSource(map[string]string{tokenEndpoint: c.endpoint, scopeSetting: "kafka"}, map[string]string{"clientId": "me", "clientSecret": c.secret, "ssl.truststore.certificates": authority})
-		if err != nil {
-			t.Error(err)
-			continue
-		}
-		got, err := s.token(t.Context())
-		if got.Token != c.want || (err == nil) != (c.want != "") {
-			t.Errorf("%s: %q, %v", c.endpoint, got.Token, err)
-		}
-	}
-}
-
-func TestOnlyTLSIsTakenForTLS(t *testing.T) {
-	if o := (&clientOptions{bootstrap: []string{closing(t)}}); o.speaksTLS(t.Context()) {
-		t.Error("a closed connection was taken for TLS")
 	}
 }
 

@@ -65,26 +65,31 @@ func addCompletions(root *cobra.Command) {
 	}
 }
 
-// complete returns the names that begin with typed and are not among given. It returns none if the broker does not respond.
-// Names that a shell would need quoted are left out: any client can name a group, and shells expand what they are offered.
+// complete returns the names of list that may be offered.
 func complete(cmd *cobra.Command, list nameLister, given []string, typed string) []string {
+	return offer(cmd, given, typed, func(ctx context.Context) (names []string) {
+		o := clientOptions{set: cmd.Flags(), timeout: seconds(completionTimeout)}
+		o.bootstrap, _ = o.set.GetStringSlice("bootstrap-servers") // every command that lists names has these flags
+		o.configFile, _ = o.set.GetString("command-config")
+		_ = o.admin(ctx, func(ctx context.Context, admin *kadm.Client) error {
+			names = list(ctx, admin)
+			return nil
+		})
+		return names
+	})
+}
+
+// offer returns the names of lookUp that begin with typed and are not among given. It returns none if the broker does not respond.
+// Names that a shell would need quoted are left out: any client can name a group, and shells expand what they are offered.
+func offer(cmd *cobra.Command, given []string, typed string, lookUp func(context.Context) []string) []string {
 	if setFromEnvironment(cmd) != nil {
 		return nil
 	}
-	o := clientOptions{set: cmd.Flags(), timeout: seconds(completionTimeout)}
-	o.bootstrap, _ = o.set.GetStringSlice("bootstrap-servers") // every command that lists names has these flags
-	o.configFile, _ = o.set.GetString("command-config")
-	ctx, cancel := o.within(cmd.Context())
+	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 	defer cancel()
 	// The client ignores ctx while it waits for the first response of a connection, so the look-up is abandoned instead.
 	found := make(chan []string, 1)
-	go func() {
-		defer close(found)
-		_ = o.admin(ctx, func(ctx context.Context, admin *kadm.Client) error {
-			found <- list(ctx, admin)
-			return nil
-		})
-	}()
+	go func() { found <- lookUp(ctx) }()
 	var names []string
 	select {
 	case names = <-found:

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/clientconfig"
 )
 
 // shareMember is a member of a share group (KIP-932) that has one fetch in flight at a time. The share consumer of
@@ -77,7 +79,7 @@ func (m *shareMember) acquire(ctx context.Context, limit int32) (acquired, error
 func isPassing(err error) bool {
 	_, network := errors.AsType[*net.OpError](err)
 	_, closed := errors.AsType[*kgo.ErrFirstReadEOF](err)
-	return network || closed || cutOff(err) || kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err) ||
+	return network || closed || clientconfig.CutOff(err) || kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err) ||
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.FencedMemberEpoch)
 }
 

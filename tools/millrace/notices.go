@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/clientconfig"
 	"millrace/broker/config"
 )
 
@@ -63,7 +64,7 @@ func noteNewGroup(ctx context.Context, admin *kadm.Client, w io.Writer, group, c
 // right: certificates, tokens and JAAS settings name users, too.
 func noteUnknownUser(ctx context.Context, r kmsg.Requestor, w io.Writer, user string) {
 	name := strings.TrimPrefix(user, "User:")
-	if name == "" || name == "*" || name == anonymous || strings.Contains(name, "=") { // the last is the subject of a certificate
+	if name == "" || name == "*" || name == clientconfig.Anonymous || strings.Contains(name, "=") { // the last is the subject of a certificate
 		return
 	}
 	users, err := describeUsers(ctx, r)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -49,7 +48,6 @@ func (r *refusals) dial(ctx context.Context, network, address string) (net.Conn,
 }
 
 const (
-	dialTimeout = 10 * time.Second
 	requestHead = 8       // key, version and correlation id
 	answerMax   = 1 << 20 // an answer that is longer is not read
 )

@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/clientconfig"
 )
 
 // neededRight is an operation that a command does on resources of a kind.
@@ -55,6 +57,7 @@ var neededRights = map[string][]neededRight{
 	"quota delete": {onCluster(kmsg.ACLOperationAlterConfigs)},
 
 	"user add":      {onCluster(kmsg.ACLOperationAlter)},
+	"user import":   {onCluster(kmsg.ACLOperationAlter)},
 	"user password": {onCluster(kmsg.ACLOperationAlter)},
 	"user list":     {onCluster(kmsg.ACLOperationDescribe)},
 	"user delete":   {onCluster(kmsg.ACLOperationAlter)},
@@ -248,13 +251,13 @@ func (r *neededRight) describe(names []string) (what, flags string) {
 func loginOf(cmd *cobra.Command) string {
 	file := cmd.Flag("command-config").Value.String()
 	if file == "" {
-		return anonymous
+		return clientconfig.Anonymous
 	}
-	settings, err := readClientSettings(file)
+	settings, err := readClientSettings(commandConfigFlag, file)
 	if err != nil {
 		return "" // it was changed meanwhile
 	}
-	return settings.user
+	return settings.User
 }
 
 // quoted is a word for a shell.

@@ -39,7 +39,7 @@ func TestRefusalsInWords(t *testing.T) {
 	}
 	scram := settingsFile(t, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=SCRAM-SHA-512", login("secret"))
 	certificate := settingsFile(t, "security.protocol=SSL", "ssl.keystore.type=PEM", "ssl.keystore.location="+filepath.Join(certs, key))
-	token := settingsFile(t, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=OAUTHBEARER", tokenEndpoint+"=http://127.0.0.1:1/", clientIDSetting+"=a", clientSecretSetting+"=b")
+	token := settingsFile(t, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url=http://127.0.0.1:1/", "sasl.oauthbearer.client.credentials.client.id=a", "sasl.oauthbearer.client.credentials.client.secret=b")
 	topic, group := kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed
 	for _, c := range []struct {
 		command, file string

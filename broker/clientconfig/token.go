@@ -1,4 +1,4 @@
-package main
+package clientconfig
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
+	"millrace/broker/auth"
 	"millrace/broker/certs"
 )
 
@@ -37,6 +38,15 @@ type tokenSource struct {
 	endpoint          *url.URL
 	id, secret, scope string
 	client            *http.Client
+}
+
+// useToken makes the client authenticate with OAUTHBEARER.
+func (s *Settings) useToken(values map[string]string, module auth.LoginModule) error {
+	source, err := newTokenSource(values, module.Options)
+	if err == nil {
+		s.SASL = oauth.Oauth(source.token)
+	}
+	return err
 }
 
 func newTokenSource(values, options map[string]string) (*tokenSource, error) {

@@ -1,4 +1,4 @@
-package main
+package clientconfig
 
 import (
 	"context"
@@ -19,14 +19,25 @@ import (
 	"millrace/broker/auth"
 )
 
-// dial connects the client, over TLS where the settings say so.
-func (o *clientOptions) dial(ctx context.Context, network, address string) (net.Conn, error) {
+const dialTimeout = 10 * time.Second
+
+// Options returns the options of a franz-go client for TLS and SASL.
+func (s *Settings) Options() []kgo.Opt {
+	opts := []kgo.Opt{kgo.Dialer(s.Dial)}
+	if s != nil && s.SASL != nil {
+		opts = append(opts, kgo.SASL(s.SASL))
+	}
+	return opts
+}
+
+// Dial connects to a broker, over TLS if the settings say so.
+func (s *Settings) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, address)
-	if err != nil || o.settings == nil || o.settings.store == nil {
+	if err != nil || s == nil || s.Store == nil {
 		return conn, err
 	}
 	host, _, _ := net.SplitHostPort(address) // it has been connected to
-	secured := tls.Client(conn, o.settings.store.Client(host))
+	secured := tls.Client(conn, s.Store.Client(host))
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	if err := secured.HandshakeContext(ctx); err != nil {
@@ -56,7 +67,7 @@ func (e *handshakeError) Error() string {
 		return fmt.Sprintf("%s presents a certificate for another name (%s): connect to that name, or give the broker a certificate with %s as a subject alternative name", e.address, hostsOf(named.Certificate), named.Host)
 	case isInvalid && invalid.Reason == x509.Expired:
 		return fmt.Sprintf("the certificate of %s has expired, or is not valid yet: it is valid from %s to %s", e.address, invalid.Cert.NotBefore.Format(time.DateTime), invalid.Cert.NotAfter.Format(time.DateTime))
-	case noRecord, cutOff(e.err), errors.Is(e.err, context.DeadlineExceeded):
+	case noRecord, CutOff(e.err), errors.Is(e.err, context.DeadlineExceeded):
 		return fmt.Sprintf("%s does not use TLS, but security.protocol requires it: try another port, or SASL_PLAINTEXT or PLAINTEXT", e.address)
 	default:
 		return fmt.Sprintf("TLS with %s: %v", e.address, e.err)
@@ -75,22 +86,37 @@ func hostsOf(c *x509.Certificate) string {
 	return strings.Join(hosts, ", ")
 }
 
-// cutOff reports a connection that the other end closed without a word.
-func cutOff(err error) bool {
+// CutOff reports a connection that the other end closed without a word.
+func CutOff(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// explainConnect says why no broker took the client in.
-func (o *clientOptions) explainConnect(ctx context.Context, err error) error {
-	at := strings.Join(o.bootstrap, ", ")
+// CredentialsError says why a SASL mechanism could not get its credentials. Explain returns it unchanged.
+type CredentialsError struct{ Err error }
+
+func (e *CredentialsError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the cause.
+func (e *CredentialsError) Unwrap() error { return e.Err }
+
+// ErrNoBroker is wrapped by the errors of Explain that have nothing to do with the settings.
+var ErrNoBroker = errors.New("no broker responds")
+
+// Explain says why none of the brokers at addresses accepted the client, which failed with err. flag is the one that
+// names the file of the settings. It may connect to the addresses, to learn whether they use TLS.
+func (s *Settings) Explain(ctx context.Context, addresses []string, flag string, err error) error {
+	at := strings.Join(addresses, ", ")
+	if failed, ok := errors.AsType[*CredentialsError](err); ok {
+		return failed
+	}
 	if failed, ok := errors.AsType[*handshakeError](err); ok {
 		return failed
 	}
 	alert, _ := errors.AsType[tls.AlertError](err)
 	_, early := errors.AsType[*kgo.ErrFirstReadEOF](err)
 	protocol, warning := "PLAINTEXT", ""
-	if o.settings != nil {
-		protocol, warning = o.settings.protocol, o.settings.warning
+	if s != nil {
+		protocol, warning = s.Protocol, s.warning
 	}
 	switch {
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
@@ -98,29 +124,29 @@ func (o *clientOptions) explainConnect(ctx context.Context, err error) error {
 	case strings.Contains(err.Error(), "unexpected data in oauth response"): // of franz-go: the broker's answer is a status
 		return fmt.Errorf("the broker at %s rejects the token; the broker log has the reason", at)
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
-		return fmt.Errorf("the broker at %s does not offer the sasl.mechanism of --command-config: %w", at, err)
+		return fmt.Errorf("the broker at %s does not offer the sasl.mechanism of %s: %w", at, flag, err)
 	case errors.Is(err, kerr.IllegalSaslState):
 		return fmt.Errorf("the broker at %s does not use SASL on that port: set security.protocol=%s, or use another port: %w", at, strings.TrimPrefix(protocol, "SASL_"), err)
 	case alert != 0, strings.Contains(err.Error(), "remote error: tls"):
 		return fmt.Errorf("the broker at %s rejects the client's certificate, or requires one: see ssl.keystore.location: %w", at, err)
-	case protocol != "SSL" && protocol != "SASL_SSL" && (early || cutOff(err) || strings.Contains(err.Error(), "tls alert")) && o.speaksTLS(ctx):
-		return fmt.Errorf("the broker at %s uses TLS, but this client does not: pass --command-config FILE with security.protocol=SASL_SSL and credentials, or with SSL if the broker needs no SASL", at)
-	case (early || cutOff(err)) && o.settings != nil && o.settings.login != nil && o.settings.login.Name() == auth.OAuthBearer:
+	case protocol != "SSL" && protocol != "SASL_SSL" && (early || CutOff(err) || strings.Contains(err.Error(), "tls alert")) && speaksTLS(ctx, addresses):
+		return fmt.Errorf("the broker at %s uses TLS, but this client does not: pass %s FILE with security.protocol=SASL_SSL and credentials, or with SSL if the broker needs no SASL", at, flag)
+	case (early || CutOff(err)) && s != nil && s.SASL != nil && s.SASL.Name() == auth.OAuthBearer:
 		return fmt.Errorf("the broker at %s closes the connection before it has validated the token: it may lack the issuer's keys, or the token is too large; the broker log has the reason: %w", at, err)
-	case (early || cutOff(err)) && o.settings != nil && o.settings.login != nil:
+	case (early || CutOff(err)) && s != nil && s.SASL != nil:
 		return fmt.Errorf("the broker at %s closes the connection during authentication: is the password right, and is sasl.mechanism enabled there? %w%s", at, err, warning)
-	case early || cutOff(err):
-		return fmt.Errorf("the broker at %s closes the connection. If it requires authentication, pass --command-config FILE with security.protocol=%s and credentials: %w", at, "SASL_"+strings.TrimPrefix(protocol, "SASL_"), err)
+	case early || CutOff(err):
+		return fmt.Errorf("the broker at %s closes the connection. If it requires authentication, pass %s FILE with security.protocol=%s and credentials: %w", at, flag, "SASL_"+strings.TrimPrefix(protocol, "SASL_"), err)
 	default:
-		return fmt.Errorf("no broker responds at %s: %w", at, err)
+		return fmt.Errorf("%w at %s: %w", ErrNoBroker, at, err)
 	}
 }
 
 // speaksTLS looks whether one of the addresses does. Nothing is sent over the connection, so that it does not matter who answers.
-func (o *clientOptions) speaksTLS(ctx context.Context) bool {
+func speaksTLS(ctx context.Context, addresses []string) bool {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout/5)
 	defer cancel()
-	for _, address := range o.bootstrap {
+	for _, address := range addresses {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 		if err != nil {
 			continue
