@@ -1,0 +1,123 @@
+package source
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"millrace/broker/clientconfig"
+)
+
+const (
+	// frameBytesMax is the most that franz-go allows. A response has at least one whole batch, however large.
+	frameBytesMax = 1 << 30
+	// retryTimeout is how long Request looks for a coordinator or a leader. Its callers repeat it.
+	retryTimeout = 3 * time.Second
+	// fetchByID is the first version of Fetch that names topics by id. Kafka 3.1 has introduced it.
+	fetchByID = 13
+)
+
+// Client is a client of a source.
+type Client struct {
+	kafka     *kgo.Client
+	settings  *clientconfig.Settings
+	bootstrap []string
+	addresses addresses
+	responded atomic.Bool // a request has succeeded since the last broken connection
+}
+
+// Open returns a client of the brokers at bootstrap, with a login of package clientconfig. It does not connect yet.
+func Open(bootstrap []string, login []byte) (*Client, error) {
+	settings, err := clientconfig.FromLogin(login)
+	if err != nil {
+		return nil, err
+	}
+	if len(bootstrap) == 0 { // franz-go would connect to this machine
+		return nil, errNoAddress
+	}
+	c := &Client{settings: settings, bootstrap: slices.Clone(bootstrap)}
+	var oldest kversion.Versions
+	oldest.SetMaxKeyVersion(kmsg.Fetch.Int16(), fetchByID)
+	c.kafka, err = kgo.NewClient(append(settings.Options(),
+		kgo.SeedBrokers(bootstrap...), kgo.ClientID("millrace-mirror"), kgo.DisableClientMetrics(), kgo.WithHooks(&c.addresses),
+		kgo.MinVersions(&oldest), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.RetryTimeout(retryTimeout),
+		kgo.BrokerMaxReadBytes(frameBytesMax), kgo.BrokerMaxWriteBytes(frameBytesMax),
+	)...)
+	if err != nil {
+		return nil, fmt.Errorf("--from: %w", err)
+	}
+	return c, nil
+}
+
+// Request sends a request to the responsible brokers, such as the coordinators of its groups, and merges their responses. If
+// some brokers fail, it returns the responses of the others with the error.
+func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := c.kafka.Request(ctx, req)
+	return resp, c.explain(ctx, req, c.bootstrap, err)
+}
+
+// Broker sends a request to one broker, once. Produce is sent with acks=all.
+func (c *Client) Broker(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := c.kafka.Broker(int(broker)).Request(ctx, req)
+	return resp, c.explain(ctx, req, c.addressOf(broker), err)
+}
+
+// Any sends a request that every broker can answer.
+func (c *Client) Any(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return c.Request(ctx, req)
+}
+
+// Sharded is like Request, with one result for each broker.
+func (c *Client) Sharded(ctx context.Context, req kmsg.Request) []kgo.ResponseShard {
+	shards := c.kafka.RequestSharded(ctx, req)
+	for i := range shards {
+		s := &shards[i]
+		s.Err = c.explain(ctx, req, c.addressOf(s.Meta.NodeID), s.Err)
+	}
+	return shards
+}
+
+// Check returns the cluster id, if the source responds, accepts the login and is new enough.
+func (c *Client) Check(ctx context.Context) (clusterID string, err error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{} // nil would ask for all
+	metadata, err := req.RequestWith(ctx, c)
+	if err != nil {
+		return "", err
+	}
+	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, c)
+	if err != nil {
+		return "", err
+	}
+	if fetch, _ := kversion.FromApiVersionsResponse(versions).LookupMaxKeyVersion(kmsg.Fetch.Int16()); fetch < fetchByID || metadata.ClusterID == nil {
+		return "", tooOld(c.bootstrap)
+	}
+	return *metadata.ClusterID, nil
+}
+
+func (c *Client) addressOf(broker int32) []string {
+	if address, known := c.addresses.byID.Load(broker); known {
+		return []string{address.(string)}
+	}
+	return c.bootstrap
+}
+
+// Close ends the requests under way, and closes the connections.
+func (c *Client) Close() { c.kafka.Close() }
+
+// addresses remembers where each broker was last looked for, so that an error names the address that the source advertises.
+type addresses struct{ byID sync.Map }
+
+// OnBrokerConnect implements kgo.HookBrokerConnect.
+func (a *addresses) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, _ net.Conn, _ error) {
+	a.byID.Store(b.NodeID, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+}
