@@ -121,16 +121,9 @@ func (a *userAlterations) delete(d *kmsg.AlterUserSCRAMCredentialsRequestDeletio
 }
 
 func (a *userAlterations) upsert(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) {
-	var err error
-	switch {
-	case u.Iterations < auth.MinIterations:
-		err = request.Errorf(errcode.UnacceptableCredential, "Too few iterations")
-	case u.Iterations > auth.MaxIterations:
-		err = request.Errorf(errcode.UnacceptableCredential, "Too many iterations")
-	}
+	credential, err := credentialOf(u)
 	if c := a.change(u.Name, auth.Scram(u.Mechanism), err); c != nil {
-		s := auth.Salted{Mechanism: auth.Scram(u.Mechanism), Iterations: u.Iterations, Salt: u.Salt, Password: u.SaltedPassword}
-		c.Set = append(c.Set, StoredCredential(s.Credential()))
+		c.Set = append(c.Set, StoredCredential(credential))
 	}
 }
 

@@ -68,6 +68,9 @@ var layers = map[string][]string{
 	"broker/quota":               {"broker/quota"},
 	"broker/pattern":             {},
 	"broker/certs":               {},
+	"broker/clientconfig":        {"broker/auth", "broker/certs", "broker/config"},
+	"broker/mirror/source":       {"broker/clientconfig"},
+	"broker/mirror/legacy":       {"engine/batch"},
 	"broker/config":              {"broker/auth", "engine"}, // it checks what auth parses, and fills engine.LogConfig
 	"broker/wire":                {"engine/batch"},
 	// Who has which record of a share group.
@@ -129,11 +132,11 @@ var foreign = map[string][]string{
 	"github.com/pierrec/lz4":          {"engine/batch", "tools"},
 	"github.com/klauspost/crc32":      {"engine", "raft", "broker", "tools"},
 	"github.com/go-jose/go-jose":      {"broker/auth"},
-	"net/http":                        {"tools", "perf", "broker/auth/jwks", "broker/tier/s3"},
+	"net/http":                        {"tools", "perf", "broker/auth/jwks", "broker/clientconfig", "broker/tier/s3"},
 	"github.com/aws":                  {"broker/tier/s3"},
 	"github.com/johannesboyne":        {"tools"},
 	"testing":                         {"tools", "netpoll"},
-	"github.com/twmb/franz-go/pkg/kg": {"tools", "perf"},
+	"github.com/twmb/franz-go/pkg/kg": {"tools", "perf", "broker/clientconfig", "broker/mirror/source"},
 }
 
 func TestImportsOnlyPointDownwards(t *testing.T) {

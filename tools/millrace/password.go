@@ -106,9 +106,16 @@ func readPassword(stdin io.Reader, from string) (string, error) {
 	return password, nil
 }
 
-// setPassword makes the credentials of both mechanisms, as clients of either kind may come.
 func setPassword(ctx context.Context, r kmsg.Requestor, user, password string) error {
 	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
+	if err := addPassword(req, user, password); err != nil {
+		return err
+	}
+	return alterUsers(ctx, r, req)
+}
+
+// addPassword makes req set the credentials of both mechanisms, as clients of either kind may come.
+func addPassword(req *kmsg.AlterUserSCRAMCredentialsRequest, user, password string) error {
 	for _, m := range auth.Scrams {
 		salted, err := auth.Salt(m, password, rand.Reader)
 		if err != nil {
@@ -118,5 +125,5 @@ func setPassword(ctx context.Context, r kmsg.Requestor, user, password string) e
 		u.Name, u.Mechanism, u.Iterations, u.Salt, u.SaltedPassword = user, int8(m), salted.Iterations, salted.Salt, salted.Password
 		req.Upsertions = append(req.Upsertions, u)
 	}
-	return alterUsers(ctx, r, req)
+	return nil
 }

@@ -26,7 +26,7 @@ On a broker's machine these commands need no authentication: they use admin.sock
 root can open. Elsewhere, pass --bootstrap-servers and --command-config.`,
 	}
 	o := new(operatorClient).register(cmd)
-	cmd.AddCommand(newUserAdd(o), newUserList(o), newUserPassword(o), newUserDisconnect(o), newUserDelete(o))
+	cmd.AddCommand(newUserAdd(o), newUserImport(o), newUserList(o), newUserPassword(o), newUserDisconnect(o), newUserDelete(o))
 	return cmd
 }
 
