@@ -46,6 +46,9 @@ type Config struct {
 	// Upgrade allows that a classic group becomes one of KIP-848 when a member with that protocol joins.
 	Upgrade bool
 
+	// Mirrors returns which topics are copies. It returns nil if the cluster never had a mirror.
+	Mirrors func() Mirrors
+
 	// TrustsClock reports whether the machine's clock is plausible. Offsets do not expire otherwise, because a wrong
 	// clock could delete all of them.
 	TrustsClock func() bool
@@ -67,6 +70,7 @@ func DefaultConfig() Config {
 		MetadataBytesMax:      4096,
 		PendingMembersMax:     10_000,
 		TopicID:               func(string) [16]byte { return [16]byte{} },
+		Mirrors:               func() Mirrors { return nil },
 		TrustsClock:           func() bool { return true },
 		NewMemberUUID:         randomUUID,
 	}

@@ -234,6 +234,8 @@ func (s *Machine) replayConsumers(rec Record) error {
 		return fmt.Errorf("%w: key version %d", ErrUnknownRecord, k.Kind)
 	case err != nil:
 		return err
+	case k.Kind == record.KindMove:
+		return s.replayMove(k, rec.Value)
 	case k.Kind.OfShareGroup():
 		return s.replayShares(k, rec.Value)
 	case k.Kind.OfStreamsGroup():

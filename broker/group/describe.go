@@ -100,6 +100,7 @@ func (s *Machine) DeleteGroups(now time.Time, token any, _ Client, version int16
 				s.forgetTopic(id, topic)
 			}
 			g.delete(s)
+			s.forgetMoves(id)
 		}
 		r.Groups = append(r.Groups, rg)
 	}

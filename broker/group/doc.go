@@ -46,6 +46,12 @@
 //     either form (versions 0-7 and 8 or later). The broker splits requests by PartitionFor, merges the answers, checks
 //     authorization and the existence of topics, and maps topic ids to names and back (version 10).
 //
+// # Mirrors
+//
+// CopyOffsets stores the offsets that a group has at the source of a mirror. The group has moved, for one topic, with its first commit
+// or acknowledgement in that topic here. A record says so, and lasts as long as the group has offsets in the topic. Until then the
+// copied offsets do not expire. The step that copies checks for the move, so a late copy never replaces a commit.
+//
 // # Time
 //
 // The package has no clock: time is an argument, and must not go back. Tick may be called before or after NextDeadline.

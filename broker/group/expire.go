@@ -1,5 +1,10 @@
 package group
 
+import (
+	"maps"
+	"slices"
+)
+
 const (
 	// These limit one step of a pass over all groups, because the Runner's lock is held meanwhile. A visit is a look at one offset or
 	// topic.
@@ -18,6 +23,11 @@ func (s *Machine) expireOffsets() {
 			return
 		}
 		s.sweep = s.groupIDs()
+		for _, id := range slices.Sorted(maps.Keys(s.mirrored)) {
+			if s.anyGroup(id) == nil { // its only commit was aborted
+				s.sweep = append(s.sweep, id)
+			}
+		}
 	}
 	visits := 0
 	for range sweepGroupsMax {
@@ -26,18 +36,8 @@ func (s *Machine) expireOffsets() {
 		}
 		id := s.sweep[0]
 		s.sweep = s.sweep[1:]
-		if g := s.shares[id]; g != nil { // it never expires, but may have missed the deletion of a topic while it had no coordinator
-			visits += s.forgetSharesOfDeletedTopics(g)
-			continue
-		}
-		g := s.anyGroup(id)
-		if g == nil {
-			continue
-		}
-		visits += s.expireGroup(id, g)
-		if len(s.offsets[id]) == 0 && !g.hasMembers() && !g.expectsMembers() && !s.hasUnstable(id) {
-			g.delete(s)
-		}
+		visits += s.sweepGroup(id)
+		s.forgetMoves(id)
 	}
 	if len(s.sweep) > 0 {
 		s.timers.arm(s.sweepTimer, s.now)
@@ -45,6 +45,22 @@ func (s *Machine) expireOffsets() {
 	}
 	s.sweep = nil
 	s.timers.arm(s.sweepTimer, s.now.Add(s.cfg.OffsetsCheckInterval))
+}
+
+// sweepGroup deletes what has expired of a group. It returns the number of topics and offsets that it has visited.
+func (s *Machine) sweepGroup(id string) (visits int) {
+	if g := s.shares[id]; g != nil { // it never expires, but may have missed the deletion of a topic while it had no coordinator
+		return s.forgetSharesOfDeletedTopics(g)
+	}
+	g := s.anyGroup(id)
+	if g == nil {
+		return 0
+	}
+	visits = s.expireGroup(id, g)
+	if len(s.offsets[id]) == 0 && !g.hasMembers() && !g.expectsMembers() && !s.hasUnstable(id) {
+		g.delete(s)
+	}
+	return visits
 }
 
 // expireGroup deletes the expired offsets of a group. It returns the number of topics and offsets that it has visited.
@@ -65,6 +81,10 @@ func (s *Machine) expireGroup(id string, g anyGroup) (visits int) {
 			continue
 		}
 		visits += len(s.offsets[id][topic])
+		if s.follows(id, topic) {
+			s.renewCopied(id, topic)
+			continue
+		}
 		topicID := s.cfg.TopicID(topic)
 		for _, k := range s.offsets.keys(id, topic) {
 			if o, _ := s.offsets.get(k); (expired(o) || !o.of(topicID)) && !s.unstable(k) {

@@ -28,6 +28,9 @@ type Machine struct {
 	pending   pendingOffsets
 	timers    timers
 
+	mirrored map[string]map[string]mirroredTopic // by group and topic
+	loadedAt time.Time
+
 	sweep      []string // remaining groups of the current search for expired offsets
 	sweepTimer *timer
 
@@ -50,6 +53,7 @@ func NewMachine(cfg Config) *Machine {
 		streams:    map[string]*streamsGroup{},
 		replayed:   newReplayed(),
 		offsets:    offsetTable{},
+		mirrored:   map[string]map[string]mirroredTopic{},
 		pending:    newPendingOffsets(),
 		sweepTimer: newTimer((*Machine).expireOffsets),
 	}
@@ -165,6 +169,7 @@ func (s *Machine) restore(g *group, r groupRecord) error {
 // rebalance.
 func (s *Machine) Loaded(now time.Time) Effects {
 	s.begin(now)
+	s.loadedAt = now
 	s.loadConsumers()
 	s.loadShares()
 	s.loadStreams()

@@ -64,7 +64,7 @@ func (s *Machine) OffsetCommit(now time.Time, token any, _ Client, version int16
 		rt := kmsg.NewOffsetCommitResponseTopic()
 		rt.Topic, rt.TopicID = t.Topic, t.TopicID
 		rt.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, 0, len(t.Partitions))
-		topicID := s.topicID(t.Topic, t.TopicID)
+		topicID, first := s.topicID(t.Topic, t.TopicID), true
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			rp := kmsg.NewOffsetCommitResponseTopicPartition()
@@ -93,8 +93,11 @@ func (s *Machine) OffsetCommit(now time.Time, token any, _ Client, version int16
 			if p.Metadata != nil {
 				o.metadata = strings.Clone(*p.Metadata)
 			}
+			if first {
+				s.beforeCommit(req.Group, t.Topic)
+			}
 			s.commitOffset(offsetKey{req.Group, t.Topic, p.Partition}, o)
-			committed = true
+			committed, first = true, false
 		}
 		r.Topics = append(r.Topics, rt)
 	}
@@ -346,6 +349,7 @@ func (s *Machine) OffsetDelete(now time.Time, token any, _ Client, version int16
 		}
 		r.Topics = append(r.Topics, rt)
 	}
+	s.forgetMoves(req.Group)
 	s.reply(token, version, r)
 	return s.take()
 }

@@ -104,6 +104,9 @@ func (s *Machine) AlterShareGroupOffsets(now time.Time, token any, _ Client, ver
 		s.reply(token, version, r)
 		return s.take()
 	}
+	for i := range req.Topics {
+		s.beforeCommit(req.GroupID, req.Topics[i].Topic)
+	}
 	s.onShares(g, func(st *share.Step) {
 		for i := range req.Topics {
 			r.Topics = append(r.Topics, setStarts(g, st, &req.Topics[i]))
@@ -152,6 +155,7 @@ func (s *Machine) DeleteShareGroupOffsets(now time.Time, token any, _ Client, ve
 		}
 		r.Topics = append(r.Topics, rt)
 	}
+	s.forgetMoves(req.GroupID)
 	s.reply(token, version, r)
 	return s.take()
 }

@@ -150,7 +150,16 @@ func (s *Machine) SaveShareState(now time.Time, token any, group string, topic r
 	s.begin(now)
 	r := &ShareState{Code: errcode.GroupIDNotFound}
 	if g := s.shares[group]; g != nil {
+		var name string
+		var move *record.Move
+		if s.cfg.Mirrors() != nil && g.Acknowledges(topic, partition, next) {
+			name, _ = s.cfg.Topics().Name(topic)
+			move = s.wouldMove(group, name)
+		}
 		s.onShares(g, func(st *share.Step) { r.Code = g.SaveState(st, topic, partition, next) })
+		if r.Code == errcode.None {
+			s.noteMove(group, name, move)
+		}
 	}
 	s.replyState(token, r)
 	return s.take()

@@ -95,7 +95,7 @@ func (s *Machine) TxnOffsetCommit(now time.Time, token any, version int16, req *
 	for i := range req.Topics {
 		rt := kmsg.NewTxnOffsetCommitResponseTopic()
 		rt.Topic = req.Topics[i].Topic
-		topicID := s.topicID(rt.Topic, [16]byte{})
+		topicID, first := s.topicID(rt.Topic, [16]byte{}), true
 		for j := range req.Topics[i].Partitions {
 			p := &req.Topics[i].Partitions[j]
 			rp := kmsg.NewTxnOffsetCommitResponseTopicPartition()
@@ -114,6 +114,10 @@ func (s *Machine) TxnOffsetCommit(now time.Time, token any, version int16, req *
 			o := offset{offset: p.Offset, leaderEpoch: max(p.LeaderEpoch, -1), commitTimestampMs: now.UnixMilli(), expireTimestampMs: -1, topicID: topicID}
 			if p.Metadata != nil {
 				o.metadata = strings.Clone(*p.Metadata)
+			}
+			if first {
+				s.beforeCommit(req.Group, rt.Topic)
+				first = false
 			}
 			k := offsetKey{strings.Clone(req.Group), strings.Clone(rt.Topic), p.Partition}
 			s.putPending(open, k, o)

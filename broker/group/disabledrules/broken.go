@@ -11,4 +11,5 @@ var (
 	AnyShareWrite         bool
 	AnyShareLeader        bool
 	AnyCoordinator        bool
+	CopyOverwritesCommits bool
 )

@@ -18,4 +18,6 @@ const (
 	AnyShareLeader = false
 	// AnyCoordinator lets a late marker of a replaced coordinator end the transaction that is open by then.
 	AnyCoordinator = false
+	// CopyOverwritesCommits stores the offsets of a mirror's source for a group that has moved.
+	CopyOverwritesCommits = false
 )

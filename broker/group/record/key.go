@@ -25,7 +25,7 @@ const (
 type Key struct {
 	Kind  Kind
 	Group string
-	// Of is the member id, or the expression of a KindRegex. It is empty for records of the group itself.
+	// Of is the member id, the expression of a KindRegex, or the topic of a KindMove. It is empty for records of the group itself.
 	Of string
 }
 
@@ -72,7 +72,7 @@ func DecodeKey(key []byte) (Key, error) {
 	switch k.Kind {
 	case KindEpoch, KindTargetEpoch, KindShareEpoch, KindStreamsEpoch, KindStreamsTargetEpoch, KindTopology:
 		k.Group = r.Text()
-	case KindMember, KindTarget, KindCurrent, KindRegex, KindShareMember, KindShareState, KindStreamsMember, KindStreamsTarget, KindStreamsCurrent:
+	case KindMember, KindTarget, KindCurrent, KindRegex, KindShareMember, KindShareState, KindStreamsMember, KindStreamsTarget, KindStreamsCurrent, KindMove:
 		k.Group, k.Of = r.Text(), r.Text()
 	default:
 		return k, fmt.Errorf("%w: key version %d", coordinator.ErrUnknownRecord, k.Kind)

@@ -192,6 +192,9 @@ func DecodeValue(k Key, value []byte) (Value, error) {
 		v = r.streamsCurrent()
 	case KindTopology:
 		v = r.topology()
+	case KindMove:
+		v = r.move()
+		r.Tags(true, nil)
 	default:
 		return nil, fmt.Errorf("%w: kind %d", ErrCorrupt, k.Kind)
 	}

@@ -141,6 +141,11 @@ func (g *Group) SetStart(s *Step, topic record.TopicID, partition int32, start i
 	if refused := g.mustBeEmpty(); refused != nil {
 		return refused
 	}
+	return g.Restart(s, topic, partition, start)
+}
+
+// Restart is SetStart for a topic that no member reads, even if the group has members.
+func (g *Group) Restart(s *Step, topic record.TopicID, partition int32, start int64) *consumer.Refusal {
 	if g.epoch == nil { // offsets may be set before the first member joins
 		g.write(s, record.KindShareEpoch, "", &record.ShareEpoch{Epoch: g.Epoch(), Hash: g.hash(s.Topics)})
 	}

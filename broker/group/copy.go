@@ -1,0 +1,149 @@
+package group
+
+import (
+	"strings"
+	"time"
+
+	"millrace/broker/errcode"
+	"millrace/broker/group/disabledrules"
+	"millrace/broker/group/record"
+	"millrace/broker/group/share"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// SourceOffsets are the offsets of a group in one topic, as they were read at the source of a mirror.
+type SourceOffsets struct {
+	Group, Topic string
+	TopicID      record.TopicID // of the topic here
+	Share        bool           // they are the start offsets of a share group
+	// ReadAt is when the read began, by the Machine's clock. Complete says that no open transaction had offsets in the topic.
+	ReadAt   time.Time
+	Complete bool
+	Offsets  []SourceOffset
+}
+
+// SourceOffset is a committed offset, or the start offset of a share group.
+type SourceOffset struct {
+	Partition int32
+	Offset    int64
+	Metadata  string
+}
+
+// CopyOutcome is what CopyOffsets did with one SourceOffsets.
+type CopyOutcome int8
+
+// The outcomes of a copy.
+const (
+	// Copied: the offsets are stored, or newer ones, or the topic is gone.
+	Copied CopyOutcome = iota
+	// CopyMoved: the group has moved, and the source has nothing new.
+	CopyMoved
+	// CopyConflict: the group has moved, and has committed at the source since.
+	CopyConflict
+	// CopyOtherType: the group is a share group on one side only.
+	CopyOtherType
+)
+
+// CopyResult is the response to CopyOffsets. The embedded kmsg.Response is nil.
+type CopyResult struct {
+	kmsg.Response
+	Code     int16
+	Outcomes []CopyOutcome // one for each SourceOffsets, if Code is 0
+}
+
+// CopyOffsets stores offsets of the source for groups that have not moved. It writes only those that have changed. It refuses
+// reads that began before this machine was loaded, because the previous coordinator may have stored newer ones.
+func (s *Machine) CopyOffsets(now time.Time, token any, list []SourceOffsets) Effects {
+	s.begin(now)
+	r := new(CopyResult)
+	for i := range list {
+		if list[i].ReadAt.Before(s.loadedAt) {
+			r.Code = errcode.CoordinatorLoadInProgress
+		}
+	}
+	for i := 0; i < len(list) && r.Code == errcode.None; i++ {
+		r.Outcomes = append(r.Outcomes, s.copyTopic(&list[i]))
+	}
+	s.fx.Replies = append(s.fx.Replies, Reply{Token: token, Response: r, Fail: func(r kmsg.Response, code int16) {
+		if a := r.(*CopyResult); a.Code == errcode.None {
+			a.Code, a.Outcomes = code, nil
+		}
+	}})
+	return s.take()
+}
+
+func (s *Machine) copyTopic(c *SourceOffsets) CopyOutcome {
+	if c.TopicID != s.cfg.TopicID(c.Topic) || len(c.Offsets) == 0 || len(c.Group) > stringBytesMax {
+		return Copied
+	}
+	if m := s.moveOf(c.Group, c.Topic); m != nil && !disabledrules.CopyOverwritesCommits {
+		return s.compareWithMove(c, m)
+	}
+	if s.anyGroup(c.Group) != nil && c.Share != (s.shares[c.Group] != nil) {
+		return CopyOtherType
+	}
+	// A read that was overtaken only adds the partitions that have no offset.
+	overtaken := c.ReadAt.Before(s.mirrored[c.Group][c.Topic].readAt)
+	if c.Share {
+		s.copyStarts(c, overtaken)
+	} else {
+		s.copyCommits(c, overtaken)
+	}
+	if t := s.mirrored[c.Group][c.Topic]; c.Complete && !overtaken {
+		t.readAt = c.ReadAt
+		s.changeMirrored(c.Group, c.Topic, t)
+	}
+	return Copied
+}
+
+// compareWithMove reports a conflict if the source has an offset that is neither the copied one nor the one committed here.
+func (s *Machine) compareWithMove(c *SourceOffsets, m *record.Move) CopyOutcome {
+	here := s.positions(c.Group, c.Topic)
+	for _, o := range c.Offsets {
+		copied := o.Partition >= record.MovePartitionsMax || int(o.Partition) < len(m.Offsets) && m.Offsets[o.Partition] == o.Offset
+		if at, ok := here[o.Partition]; !copied && (!ok || at != o.Offset) {
+			return CopyConflict
+		}
+	}
+	return CopyMoved
+}
+
+func (s *Machine) copyCommits(c *SourceOffsets, overtaken bool) {
+	for _, p := range c.Offsets {
+		k := offsetKey{c.Group, c.Topic, p.Partition}
+		if len(p.Metadata) > stringBytesMax {
+			p.Metadata = ""
+		}
+		if was, had := s.offsets.get(k); had && was.of(c.TopicID) && (overtaken || was.offset == p.Offset && was.metadata == p.Metadata) {
+			continue
+		}
+		// The source's leader epochs mean nothing here.
+		s.commitOffset(k, offset{
+			offset: p.Offset, leaderEpoch: -1, metadata: strings.Clone(p.Metadata), commitTimestampMs: s.now.UnixMilli(), expireTimestampMs: -1, topicID: c.TopicID,
+		})
+	}
+	if id := c.Group; s.anyGroup(id) == nil {
+		s.keepOffsetsOf(strings.Clone(id), s.now)
+		s.onReject(func(s *Machine) { delete(s.groups, id) })
+	}
+}
+
+// copyStarts changes nothing while members read the topic, because the leaders of its partitions then have the group's state.
+func (s *Machine) copyStarts(c *SourceOffsets, overtaken bool) {
+	g := s.shares[c.Group]
+	if g == nil {
+		g = s.makeShares(strings.Clone(c.Group))
+	}
+	if g.SubscribedTo(c.Topic) {
+		return
+	}
+	starts := g.Starts(c.TopicID)
+	s.onShares(g, func(st *share.Step) {
+		for _, p := range c.Offsets {
+			if was, had := starts[p.Partition]; !had || !overtaken && was != p.Offset {
+				g.Restart(st, c.TopicID, p.Partition, p.Offset) // it refuses only a partition that has gone
+			}
+		}
+	})
+}
