@@ -35,6 +35,7 @@
 //   - The log may refuse a step. Steps that no client would repeat (timeouts, the end of a transaction, expiry) are tried again.
 //   - If the record of an id may be older than the state of the partitions (see Config.Outdated), its producer is fenced: the
 //     epoch becomes the highest possible one, and the next InitProducerId gets a new producer id.
+//   - An id that is copied from the source of a mirror confirms a repeated commit and begins nothing; see CopyIDs.
 //
 // # Time and threads
 //

@@ -26,6 +26,10 @@ func (s *Machine) EndTxn(now time.Time, token any, version int16, req *kmsg.EndT
 		if t == nil {
 			return errcode.InvalidProducerIDMapping
 		}
+		if t.copied() {
+			r.ProducerID, r.ProducerEpoch = from.producerID, from.epoch
+			return t.endCopied(from, req.Commit)
+		}
 		if version < newerEndTxn {
 			return s.endOlder(t, from, req.Commit)
 		}

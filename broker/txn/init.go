@@ -72,7 +72,7 @@ func (s *Machine) create(id string) (*transactional, int16) {
 // renew prepares an id for its next producer, or for the same one with a new epoch.
 func (s *Machine) renew(t *transactional, named identity) int16 {
 	next := identity{t.producerID, t.epoch + 1}
-	if t.epoch >= lastEpoch {
+	if t.epoch >= lastEpoch || s.retired(t.producerID) {
 		id, ok := s.cfg.NewProducerID()
 		if !ok {
 			return errcode.CoordinatorLoadInProgress

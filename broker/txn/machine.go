@@ -25,6 +25,9 @@ type Config struct {
 	CoordinatorEpoch int32
 	// NewProducerID returns a new producer id, or false if none is available at once. It must not block.
 	NewProducerID func() (int64, bool)
+	// FirstProducerID, if set, returns the lowest producer id that is still given out. An id with a lower one gets a new one at
+	// its next InitProducerId.
+	FirstProducerID func() int64
 	// TrustsClock reports whether the machine's clock is plausible. Otherwise timestamps in records are not used to abort
 	// transactions or remove ids.
 	TrustsClock func() bool

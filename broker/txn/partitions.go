@@ -105,7 +105,7 @@ func (t *transactional) is(producer identity) int16 {
 	switch {
 	case t == nil || t.producerID != producer.producerID:
 		return errcode.InvalidProducerIDMapping
-	case t.epoch != producer.epoch:
+	case t.epoch != producer.epoch || t.copied():
 		return errcode.ProducerFenced
 	}
 	return errcode.None
