@@ -21,6 +21,7 @@ const BlockSize = 1000
 // Invariant: an id is allocated at most once in the life of the cluster.
 type Allocator struct {
 	reserve Reserve
+	first   func() int64
 	workers *request.Workers
 	log     *slog.Logger
 
@@ -44,9 +45,10 @@ func InMetadata(v *view.View, broker int32, brokerEpoch int64) Reserve {
 	}
 }
 
-// New returns an Allocator without ids.
-func New(reserve Reserve, workers *request.Workers, log *slog.Logger) *Allocator {
-	return &Allocator{reserve: reserve, workers: workers, log: log}
+// New returns an Allocator without ids. first returns the lowest id that may be given out. It rises when the cluster's first mirror
+// begins, and a block below it is given up.
+func New(reserve Reserve, first func() int64, workers *request.Workers, log *slog.Logger) *Allocator {
+	return &Allocator{reserve: reserve, first: first, workers: workers, log: log}
 }
 
 // Discard gives up the rest of the current block.
@@ -85,7 +87,7 @@ func (p *Allocator) Spare() (int64, bool) {
 func (p *Allocator) pop() (int64, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.next == p.end {
+	if p.exhausted() {
 		return 0, false
 	}
 	p.next++
@@ -95,8 +97,11 @@ func (p *Allocator) pop() (int64, bool) {
 func (p *Allocator) empty() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.next == p.end
+	return p.exhausted()
 }
+
+// exhausted reports whether the current block has no id that may be given out. mu must be held.
+func (p *Allocator) exhausted() bool { return p.next == p.end || p.next < p.first() }
 
 // Fill fetches a block if there are no ids left.
 func (p *Allocator) Fill(ctx context.Context) error {
