@@ -32,7 +32,7 @@ func (h *Handlers) AddPartitionsToTxn(rc *request.Context, c request.Responder, 
 		allowed := !topicname.IsInternal(t.Topic) && h.acls.Authorize(rc, acl.Write, acl.Topic, t.Topic)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			p.ErrorCode = enlistCode(img, allowed, t.Topic, p.Partition)
+			p.ErrorCode = enlistCode(img, allowed, req.ProducerID, t.Topic, p.Partition)
 			failed = failed || p.ErrorCode != errcode.None
 		}
 	}
@@ -47,12 +47,14 @@ func (h *Handlers) AddPartitionsToTxn(rc *request.Context, c request.Responder, 
 }
 
 // enlistCode returns why a partition cannot be part of a transaction, or 0.
-func enlistCode(img *raft.Image, allowed bool, topic string, partition int32) int16 {
+func enlistCode(img *raft.Image, allowed bool, producerID int64, topic string, partition int32) int16 {
 	switch {
 	case !allowed:
 		return errcode.TopicAuthorizationFailed
 	case img.Topic(topic).Partition(partition) == nil:
 		return errcode.UnknownTopicOrPartition
+	case !mayEnlist(img, topic, producerID):
+		return errcode.PolicyViolation
 	default:
 		return errcode.None
 	}
@@ -72,7 +74,7 @@ func (h *Handlers) addPartitionsToEachTxn(c request.Responder, req *kmsg.AddPart
 		for _, topic := range t.Topics {
 			allowed := topic.Topic == topicname.Offsets || !topicname.IsInternal(topic.Topic)
 			for _, p := range topic.Partitions {
-				code := enlistCode(img, allowed, topic.Topic, p)
+				code := enlistCode(img, allowed, t.ProducerID, topic.Topic, p)
 				q.Partitions = append(q.Partitions, txn.Partition{Topic: topic.Topic, Partition: p})
 				refusal.Codes = append(refusal.Codes, code)
 				failed = failed || code != errcode.None

@@ -35,6 +35,9 @@ func (h *Handlers) passConsumerHeartbeat(rc *request.Context, c request.Responde
 			return
 		}
 	}
+	if req.MemberEpoch == 0 && !h.admitted(c, req.Group, resp) {
+		return
+	}
 	slices.Sort(req.SubscribedTopicNames) // saves the step most of its time
 	mayDescribe := func(topic string) bool { return h.acls.Allowed(rc, acl.Describe, acl.Topic, topic) }
 	h.onGroup(c, req.Group, resp, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {

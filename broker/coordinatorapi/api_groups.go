@@ -37,7 +37,11 @@ func clientOf(rc *request.Context) group.Client {
 // JoinGroup passes the request to the group's coordinator.
 func (h *Handlers) JoinGroup(rc *request.Context, c request.Responder, req *kmsg.JoinGroupRequest) {
 	c.Offload(func() {
-		h.onGroup(c, req.Group, kmsg.NewPtrJoinGroupResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+		refusal := kmsg.NewPtrJoinGroupResponse()
+		if !h.admitted(c, req.Group, refusal) {
+			return
+		}
+		h.onGroup(c, req.Group, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.JoinGroup(now, t, clientOf(rc), rc.Version, req)
 		})
 	})

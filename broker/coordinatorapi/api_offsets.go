@@ -15,6 +15,13 @@ import (
 
 // OffsetCommit handles versions 2-10 (10: topic ids).
 func (h *Handlers) OffsetCommit(rc *request.Context, c request.Responder, req *kmsg.OffsetCommitRequest) {
+	if h.mirroring() {
+		c.Offload(func() {
+			h.refreshForCommit(rc, req)
+			h.commitOffsets(rc, c, req)
+		})
+		return
+	}
 	costly := manyEntries(req.Topics, func(t *kmsg.OffsetCommitRequestTopic) int { return len(t.Partitions) })
 	h.runGroupRequest(c, req.Group, costly, func() { h.commitOffsets(rc, c, req) })
 }
@@ -116,20 +123,24 @@ func (h *Handlers) topicOfOffsets(rc *request.Context, op kmsg.ACLOperation, nam
 // OffsetFetch handles OffsetFetch. From version 8 on a request may have several groups, and the coordinator of each one answers.
 func (h *Handlers) OffsetFetch(rc *request.Context, c request.Responder, req *kmsg.OffsetFetchRequest) {
 	switch {
+	case h.mirroring() && rc.Version < 8:
+		c.Offload(func() { h.offsetFetchOfOne(rc, c, req, h.refreshForFetch(rc, req)) })
+	case h.mirroring():
+		c.Offload(func() { h.offsetFetchOfEach(rc, c, req, h.refreshForFetch(rc, req)) })
 	case rc.Version < 8:
 		costly := req.Topics == nil || manyEntries(req.Topics, func(t *kmsg.OffsetFetchRequestTopic) int { return len(t.Partitions) })
-		h.runGroupRequest(c, req.Group, costly, func() { h.offsetFetchOfOne(rc, c, req) })
+		h.runGroupRequest(c, req.Group, costly, func() { h.offsetFetchOfOne(rc, c, req, nil) })
 	case len(req.Groups) == 1:
 		g := &req.Groups[0]
 		costly := g.Topics == nil || manyEntries(g.Topics, func(t *kmsg.OffsetFetchRequestGroupTopic) int { return len(t.Partitions) })
-		h.runGroupRequest(c, g.Group, costly, func() { h.offsetFetchOfEach(rc, c, req) })
+		h.runGroupRequest(c, g.Group, costly, func() { h.offsetFetchOfEach(rc, c, req, nil) })
 	default:
-		c.Offload(func() { h.offsetFetchOfEach(rc, c, req) })
+		c.Offload(func() { h.offsetFetchOfEach(rc, c, req, nil) })
 	}
 }
 
-// offsetFetchOfEach handles version 8 and later ones.
-func (h *Handlers) offsetFetchOfEach(rc *request.Context, c request.Responder, req *kmsg.OffsetFetchRequest) {
+// offsetFetchOfEach handles version 8 and later ones. refused has error codes by group.
+func (h *Handlers) offsetFetchOfEach(rc *request.Context, c request.Responder, req *kmsg.OffsetFetchRequest, refused map[string]int16) {
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	req.Groups = offsetsOnce(req.Groups)
 	all := request.NewMerger(len(req.Groups), func() { c.Respond(resp) })
@@ -142,8 +153,10 @@ func (h *Handlers) offsetFetchOfEach(rc *request.Context, c request.Responder, r
 		rg := kmsg.NewOffsetFetchResponseGroup()
 		rg.Group = id
 		refusal.Groups = append(refusal.Groups, rg)
-		if !h.acls.Authorize(rc, acl.Describe, acl.Group, id) {
+		if rg.ErrorCode = refused[id]; !h.acls.Authorize(rc, acl.Describe, acl.Group, id) {
 			rg.ErrorCode = errcode.GroupAuthorizationFailed
+		}
+		if rg.ErrorCode != errcode.None {
 			all.Part(func() { resp.Groups = append(resp.Groups, rg) })
 			continue
 		}
@@ -170,8 +183,8 @@ func (h *Handlers) offsetFetchOfEach(rc *request.Context, c request.Responder, r
 	}
 }
 
-// offsetFetchOfOne handles versions below 8, which have one group.
-func (h *Handlers) offsetFetchOfOne(rc *request.Context, c request.Responder, req *kmsg.OffsetFetchRequest) {
+// offsetFetchOfOne handles versions below 8, which have one group. refused has error codes by group.
+func (h *Handlers) offsetFetchOfOne(rc *request.Context, c request.Responder, req *kmsg.OffsetFetchRequest, refused map[string]int16) {
 	named := request.Seen[request.Partition]{}
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -181,8 +194,12 @@ func (h *Handlers) offsetFetchOfOne(rc *request.Context, c request.Responder, re
 	if rc.Version == 1 { // only partitions have an error code in version 1
 		refusal.Topics = offsetsWithout(req.Topics)
 	}
+	code := refused[req.Group]
 	if !h.acls.Authorize(rc, acl.Describe, acl.Group, req.Group) {
-		group.Fail(refusal, errcode.GroupAuthorizationFailed)
+		code = errcode.GroupAuthorizationFailed
+	}
+	if code != errcode.None {
+		group.Fail(refusal, code)
 		c.Respond(refusal)
 		return
 	}

@@ -26,6 +26,9 @@ func (h *Handlers) passShareHeartbeat(rc *request.Context, c request.Responder, 
 		c.Respond(resp)
 		return
 	}
+	if req.MemberEpoch == 0 && !h.admitted(c, req.GroupID, resp) {
+		return
+	}
 	slices.Sort(req.SubscribedTopicNames) // saves the step most of its time
 	h.onGroup(c, req.GroupID, resp, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.ShareGroupHeartbeat(now, t, clientOf(rc), rc.Version, req)

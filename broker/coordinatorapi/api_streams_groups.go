@@ -31,6 +31,9 @@ func (h *Handlers) passStreamsHeartbeat(rc *request.Context, c request.Responder
 		c.Respond(resp)
 		return
 	}
+	if req.MemberEpoch == 0 && !h.admitted(c, req.Group, resp) {
+		return
+	}
 	token := &groupCall{call: c, finish: func(r kmsg.Response) {
 		if beat, ok := r.(*group.StreamsHeartbeat); ok {
 			h.createMissing(rc, req.Group, beat)

@@ -43,6 +43,7 @@ func newGroups(h *Handlers, adjust func(*group.Config)) *groups {
 		return id
 	}
 	cfg.TrustsClock = h.storage.TrustsClock
+	cfg.Mirrors = func() group.Mirrors { return mirrorsOf(h.view.Image()) }
 	topics := new(atomic.Pointer[raft.TopicView])
 	cfg.Topics = func() consumer.Topics { return topics.Load() }
 	cfg.Consumers = func(id string) *consumer.Settings {

@@ -39,6 +39,7 @@ type Options struct {
 	Authorizer   *request.Authorizer
 	Admin        *adminapi.Handlers // creates internal topics
 	ProducerIDs  *producerid.Allocator
+	Sources      Sources
 	Workers      *request.Workers
 	Loaders      *request.Workers    // read the logs of new coordinators
 	Repaired     []*engine.Log       // logs that may lack their newest records, and that no other replica fills up
@@ -57,6 +58,7 @@ type Handlers struct {
 	acls        *request.Authorizer
 	admin       *adminapi.Handlers
 	producerIDs *producerid.Allocator
+	sources     Sources
 	workers     *request.Workers
 	loaders     *request.Workers
 	repaired    []*engine.Log
@@ -71,7 +73,7 @@ type Handlers struct {
 // New returns the handlers of a broker.
 func New(o Options) *Handlers {
 	h := &Handlers{
-		conf: o.Config, log: o.Logger, now: o.Now, view: o.View, meta: o.Meta,
+		conf: o.Config, log: o.Logger, now: o.Now, view: o.View, meta: o.Meta, sources: o.Sources,
 		partitions: o.Partitions, storage: o.Storage, acls: o.Authorizer, admin: o.Admin, producerIDs: o.ProducerIDs, workers: o.Workers, loaders: o.Loaders, repaired: o.Repaired,
 	}
 	h.groups, h.txns, h.internal = newGroups(h, o.AdjustGroups), newTransactions(h), newInternalTopics(h)

@@ -32,8 +32,9 @@ func (t *transactions) optionsOf(c *transactionCoordinator) coordinator.Options[
 	cfg := txn.Config{
 		MaxTimeout: h.conf.TransactionMaxTimeout(), IDExpiration: h.conf.TransactionalIDExpiration(), ExpiryInterval: h.conf.TransactionalIDExpiryInterval(),
 		CoordinatorEpoch: epoch, NewProducerID: func() (int64, bool) { return h.producerIDs.Spare() }, TrustsClock: h.storage.TrustsClock,
-		Outdated:   func(recordEpoch int32) bool { return repaired && recordEpoch < epoch || p.LostSince(recordEpoch) },
-		Partitions: h.reservablePartitions, ReserveBytesMax: min(reserveBytesMax, h.storage.CommitBatchBytes()/2, int(p.Log().Config().SegmentBytes/2)),
+		FirstProducerID: func() int64 { return h.view.Image().Mirrors.FirstProducerID },
+		Outdated:        func(recordEpoch int32) bool { return repaired && recordEpoch < epoch || p.LostSince(recordEpoch) },
+		Partitions:      h.reservablePartitions, ReserveBytesMax: min(reserveBytesMax, h.storage.CommitBatchBytes()/2, int(p.Log().Config().SegmentBytes/2)),
 	}
 	return coordinator.Options[*txn.Machine]{
 		New: func() *txn.Machine { return txn.NewMachine(cfg) }, Call: func(call any) { t.call(c, call) }, Code: groupCodeOf,

@@ -1,0 +1,113 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"millrace/broker/group"
+	"millrace/broker/mirror/api"
+	"millrace/broker/topicname"
+	"millrace/raft"
+)
+
+// problemsMax limits the problems of one kind that a node reports.
+const problemsMax = 20
+
+var errUnstable = errors.New("a transaction at the source is about to change them")
+
+// Report implements link.Companion.
+func (c *Copier) Report(_ context.Context, mirror string, offsets bool, r *api.Report) {
+	var st mirrorState
+	waits := map[string]string{}
+	c.mu.Lock()
+	if now := c.mirrors[mirror]; now != nil {
+		st = *now
+		for id, w := range now.waits {
+			if w.why != "" {
+				waits[id] = w.why
+			}
+		}
+	}
+	c.mu.Unlock()
+	r.Problems = append(r.Problems, problemsOf(&st)...)
+	for _, id := range first(slices.Sorted(maps.Keys(waits))) {
+		r.Problems = append(r.Problems, api.Problem{Text: fmt.Sprintf("Group %q waits to begin here: %s.", id, waits[id]), Notice: true})
+	}
+	for _, id := range slices.Sorted(maps.Keys(waits)) {
+		r.Groups = append(r.Groups, api.Group{Name: id, State: "waiting"})
+	}
+	img := c.o.Image()
+	t := img.Topic(topicname.Offsets)
+	for p := 0; t != nil && p < t.Partitions.Len(); p++ {
+		if runner := c.o.Groups(int32(p)); runner != nil {
+			runner.View(func(m *group.Machine) {
+				for _, id := range m.GroupIDs() {
+					if waits[id] == "" {
+						reportGroup(img, m, mirror, id, offsets, r)
+					}
+				}
+			})
+		}
+	}
+}
+
+// reportGroup adds a group if it has offsets in the topics of a mirror.
+func reportGroup(img *raft.Image, m *group.Machine, mirror, id string, offsets bool, r *api.Report) {
+	state := ""
+	for _, at := range m.MirroredTopics(id) {
+		if t := img.Topic(at.Topic); t == nil || t.Mirror == nil || t.Mirror.Mirror != mirror {
+			continue
+		}
+		if at.Moved {
+			state = "moved"
+		} else if state == "" {
+			state = "copied"
+		}
+		if at.Moved && offsets {
+			for _, p := range m.Positions(id, at.Topic) {
+				r.Offsets = append(r.Offsets, api.GroupOffset{Group: id, Topic: at.Topic, Partition: p.Partition, Offset: p.Offset})
+			}
+		}
+	}
+	if state != "" {
+		r.Groups = append(r.Groups, api.Group{Name: id, State: state})
+	}
+}
+
+func problemsOf(st *mirrorState) (problems []api.Problem) {
+	for _, at := range first(st.last.conflicts) {
+		problems = append(problems, conflictProblem(at))
+	}
+	for _, id := range first(st.last.otherType) {
+		problems = append(problems, api.Problem{
+			Text: fmt.Sprintf("The offsets of group %q are not copied: it is a share group in only one of the two clusters.", id),
+			Next: "Delete the group here.",
+		})
+	}
+	if st.silent {
+		return problems // the copy of the topics reports that
+	}
+	if err := st.last.listing; err != nil {
+		problems = append(problems, api.Problem{Text: "The offsets of some groups may be old: " + err.Error() + ".", Notice: true})
+	}
+	if err := firstFailure(st.last.failed); err != nil {
+		problems = append(problems, api.Problem{Text: "At the last attempt " + err.Error() + ".", Notice: true})
+	}
+	for _, text := range first(st.slow) {
+		problems = append(problems, api.Problem{Text: text, Notice: true})
+	}
+	return problems
+}
+
+func conflictProblem(at place) api.Problem {
+	return api.Problem{
+		Topic: at.topic,
+		Text:  fmt.Sprintf("Group %q has moved here, but has committed offsets of %s at the source since.", at.group, at.topic),
+		Next:  "Stop its consumers in the cluster whose offsets should not count, and delete the group there.",
+	}
+}
+
+func first[T any](list []T) []T { return list[:min(len(list), problemsMax)] }
