@@ -18,6 +18,7 @@ import (
 	"millrace/broker/logging"
 	"millrace/broker/membership"
 	"millrace/broker/mirror"
+	"millrace/broker/mirror/groups"
 	"millrace/broker/overview"
 	"millrace/broker/partitionapi"
 	"millrace/broker/producerid"
@@ -56,6 +57,7 @@ type Broker struct {
 	producerIDs  *producerid.Allocator
 	overview     *overview.Collector
 	mirrors      *mirror.Service
+	groupCopier  *groups.Copier
 
 	certificates *certwatch.Watcher
 	connLimits   config.ConnectionLimits // as given to net; used by the metadata's goroutine only

@@ -17,7 +17,8 @@ func newMirrors(b *Broker) *mirror.Service {
 	o := mirror.Options{
 		NodeID: b.nodeID, Config: b.conf, Logger: b.log, Now: b.now, Meta: b.meta, View: b.view, Applied: b.applied, Partitions: b.partitions,
 		Authorizer: b.acls, Placer: b.admin.Placer, PlainCluster: b.opts.Cluster != nil && b.opts.Cluster.TLS == nil,
-		Dial: func(bootstrap []string, login []byte) (link.Source, error) { return source.Open(bootstrap, login) },
+		Companions: mirrorCompanions(b),
+		Dial:       func(bootstrap []string, login []byte) (link.Source, error) { return source.Open(bootstrap, login) },
 	}
 	if b.opts.mirrors != nil {
 		b.opts.mirrors(&o)

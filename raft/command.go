@@ -111,6 +111,7 @@ var kinds = map[kind]struct {
 	kindNoteMirrorPartitions: {MirrorLevel, func() decodable { return new(NoteMirrorPartitions) }},
 	kindCutMirrorPartitions:  {MirrorLevel, func() decodable { return new(CutMirrorPartitions) }},
 	kindSwitchMirrorTopics:   {MirrorLevel, func() decodable { return new(SwitchMirrorTopics) }},
+	kindAlterMirrorCopied:    {MirrorLevel, func() decodable { return new(AlterMirrorCopied) }},
 
 	kindCommitTier:    {TierLevel, func() decodable { return new(CommitTier) }},
 	kindAddTierMark:   {TierLevel, func() decodable { return new(AddTierMark) }},

@@ -14,6 +14,7 @@ func mirrorCommands() []Command {
 	return []Command{
 		PutMirror{Mirror{"old", 3, "source", []string{"k:9092"}, Login("secret"), []string{"t*"}, true, true, 5, 6, true, []string{"s"}, []string{"c"}}, MirrorProducerIDs},
 		StopMirror{"old"},
+		AlterMirrorCopied{"old", []string{"a"}, []string{"q"}},
 		CreateMirrorTopics{"old", 1, []NewMirrorTopic{{"t", testUUID(1), testUUID(2), 3, map[string]string{"a": "b"}, [][]int32{{1}}, []int64{4}, 5}}},
 		NoteMirrorPartitions{[]MirrorNote{{testUUID(1), 1, 2, []EpochNote{{3, 4, 5}}, 6, 7, 8, MirrorFault{1, 2, 3}, 9, MirrorSwitch{1, 2, 3, 4, 5}}}},
 		CutMirrorPartitions{[]PartitionCut{{testUUID(1), 1, MirrorCut{2, 3, true}}}},

@@ -1,0 +1,174 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"millrace/broker/acl"
+	"millrace/broker/errcode"
+	"millrace/broker/mirror/api"
+	"millrace/broker/mirror/link"
+	"millrace/raft"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+var errNoAuthorizer = errors.New("the source has no authorizer")
+
+// readACLs returns all ACLs of the source, sorted.
+func readACLs(ctx context.Context, src link.Source) (all []raft.ACL, err error) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
+	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	raw, err := src.Any(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	resp := raw.(*kmsg.DescribeACLsResponse)
+	switch resp.ErrorCode {
+	case errcode.SecurityDisabled:
+		return nil, errNoAuthorizer
+	case errcode.ClusterAuthorizationFailed:
+		return nil, errors.New("the source denies Describe on the cluster")
+	}
+	for _, r := range resp.Resources {
+		for _, a := range r.ACLs {
+			all = append(all, raft.ACL{
+				ResourceType: int8(r.ResourceType), Pattern: int8(r.ResourcePatternType), Name: r.ResourceName,
+				Principal: a.Principal, Host: a.Host, Operation: int8(a.Operation), Permission: int8(a.PermissionType),
+			})
+		}
+	}
+	slices.SortFunc(all, func(a, b raft.ACL) int { return raft.CompareACLs(&a, &b) })
+	return all, errorOf(resp.ErrorCode, resp.ErrorMessage)
+}
+
+func aclKey(a *raft.ACL) string {
+	number := func(n int8) string { return strconv.Itoa(int(n)) }
+	return keyOf(aclKind, number(a.ResourceType), number(a.Pattern), a.Name, a.Principal, a.Host, number(a.Operation), number(a.Permission))
+}
+
+func denies(a *raft.ACL) bool { return a.Permission != int8(kmsg.ACLPermissionTypeAllow) }
+
+// aclChange is the difference between the source's ACLs and those here.
+type aclChange struct {
+	add, remove []raft.ACL
+	keep        map[string]bool // the keys that the mirror has afterwards, and others
+}
+
+func (r *round) copyACLs(ctx context.Context) error {
+	theirs, err := readACLs(ctx, r.src)
+	if errors.Is(err, errNoAuthorizer) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	change, err := r.compareACLs(theirs)
+	if err != nil {
+		return err
+	}
+	var keys []string
+	for i := range change.add {
+		keys = append(keys, aclKey(&change.add[i]))
+	}
+	if err := r.remember(ctx, keys); err != nil {
+		return err
+	}
+	if err := r.createACLs(ctx, change.add); err != nil {
+		return err
+	}
+	if err := r.deleteACLs(ctx, change.remove); err != nil {
+		return err
+	}
+	return r.forgetOthers(ctx, aclKind, change.keep)
+}
+
+// compareACLs returns an error if the source has a DENY that is not valid here, because no ALLOW may be copied without it.
+func (r *round) compareACLs(theirs []raft.ACL) (aclChange, error) {
+	img, change := r.Image(), aclChange{keep: make(map[string]bool, len(theirs))}
+	var invalid, held []string
+	for _, a := range theirs {
+		change.keep[aclKey(&a)] = true
+		switch why := acl.Fault(&a); {
+		case img.HasACL(a):
+		case why != "" && denies(&a):
+			return change, fmt.Errorf("%s is not valid here: %s", acl.Text(&a), why)
+		case why != "":
+			invalid = append(invalid, acl.Text(&a)+": "+why)
+		case denies(&a) && r.aboutSwitchedWrites(&a):
+			held = append(held, acl.Text(&a))
+		default:
+			change.add = append(change.add, a)
+		}
+	}
+	for _, a := range img.SortedACLs() {
+		switch key := aclKey(&a); {
+		case change.keep[key] || !r.copied(key):
+		case !denies(&a) && r.aboutSwitchedWrites(&a):
+			change.keep[key], held = true, append(held, acl.Text(&a))
+		default:
+			change.remove = append(change.remove, a)
+		}
+	}
+	if len(invalid) > 0 {
+		r.notices = append(r.notices, api.Problem{Notice: true, Text: fmt.Sprintf("ACLs that are not valid here are not copied (%d). The first is %s", len(invalid), invalid[0])})
+	}
+	if len(held) > 0 {
+		r.notices = append(r.notices, api.Problem{
+			Notice: true, Text: fmt.Sprintf("Changes of ACLs that would stop writes to switched topics are not copied (%d). The first concerns %s.", len(held), held[0]),
+		})
+	}
+	return change, nil
+}
+
+// aboutSwitchedWrites reports whether an ACL concerns writes to a topic that is switched.
+func (r *round) aboutSwitchedWrites(a *raft.ACL) bool {
+	op := kmsg.ACLOperation(a.Operation)
+	if a.ResourceType != int8(kmsg.ACLResourceTypeTopic) || op != kmsg.ACLOperationWrite && op != kmsg.ACLOperationAll {
+		return false
+	}
+	i, found := slices.BinarySearch(r.switched, a.Name)
+	if a.Pattern == int8(kmsg.ACLResourcePatternTypePrefixed) {
+		return i < len(r.switched) && strings.HasPrefix(r.switched[i], a.Name)
+	}
+	return found || a.Name == "*" && len(r.switched) > 0
+}
+
+// createACLs makes one request, whose handler adds no ALLOW before a DENY.
+func (r *round) createACLs(ctx context.Context, list []raft.ACL) error {
+	req := kmsg.NewPtrCreateACLsRequest()
+	for _, a := range list {
+		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+			ResourceType: kmsg.ACLResourceType(a.ResourceType), ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern), ResourceName: a.Name,
+			Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
+		})
+	}
+	for _, result := range r.Admin.CreateACLs(ctx, r.client, req).Results {
+		if err := errorOf(result.ErrorCode, result.ErrorMessage); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deleteACLs makes one request, whose handler removes no DENY before an ALLOW.
+func (r *round) deleteACLs(ctx context.Context, list []raft.ACL) error {
+	req := kmsg.NewPtrDeleteACLsRequest()
+	for _, a := range list {
+		req.Filters = append(req.Filters, kmsg.DeleteACLsRequestFilter{
+			ResourceType: kmsg.ACLResourceType(a.ResourceType), ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern), ResourceName: &a.Name,
+			Principal: &a.Principal, Host: &a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
+		})
+	}
+	for _, result := range r.Admin.DeleteACLs(ctx, r.client, req).Results {
+		if err := errorOf(result.ErrorCode, result.ErrorMessage); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,176 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"millrace/broker/errcode"
+	"millrace/broker/mirror/api"
+	"millrace/broker/mirror/link"
+	"millrace/broker/request"
+	"millrace/raft"
+	"millrace/raft/simraft"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// world is both clusters, with the topics t and u. The tests of package broker copy quotas, and use the real handlers.
+type world struct {
+	link.Source
+	Admin
+	t      *testing.T
+	meta   *simraft.Log
+	copier *Copier
+	theirs []raft.ACL
+	code   int16 // of the source's DescribeAcls
+	broken bool  // CreateAcls fails here
+}
+
+func newWorld(t *testing.T) *world {
+	w := &world{t: t, meta: simraft.New(nil)}
+	w.commit(raft.FormCluster{ClusterID: "here", Level: raft.MaxLevel})
+	w.commit(raft.RegisterBroker{ID: 1, DirectoryID: raft.UUID{1}, IncarnationID: raft.UUID{1}, Host: "h", Port: 1, MaxLevel: raft.MaxLevel})
+	w.commit(raft.PutMirror{Mirror: raft.Mirror{Name: "old", SourceClusterID: "source", Bootstrap: []string{"s:1"}, Access: true}, FirstProducerID: raft.MirrorProducerIDs})
+	for _, name := range []string{"t", "u"} {
+		w.commit(raft.CreateMirrorTopics{Mirror: "old", Topics: []raft.NewMirrorTopic{{Name: name, ID: raft.UUID{name[0]}, Assignments: [][]int32{{1}}, Begins: []int64{0}}}})
+	}
+	w.copier = New(Options{Image: w.meta.Head, Admin: w, Copies: func() bool { return true }, Propose: func(_ context.Context, c raft.Command) error {
+		w.commit(c)
+		return nil
+	}})
+	return w
+}
+
+func (w *world) commit(c raft.Command) {
+	w.t.Helper()
+	if r := w.meta.Commit(c); r.Code != raft.OK {
+		w.t.Fatalf("%T: %+v", c, r)
+	}
+}
+
+func (w *world) promote(name string) {
+	id := raft.UUID{name[0]}
+	c := raft.SwitchMirrorTopics{IDs: []raft.UUID{id}, To: raft.MirrorClosing, Attempt: 1}
+	w.commit(c)
+	w.commit(raft.NoteMirrorPartitions{Partitions: []raft.MirrorNote{{TopicID: id, LeaderEpoch: w.meta.Head().Partition(name, 0).LeaderEpoch, Attempt: 1}}})
+	c.To, c.Seen = raft.MirrorSwitched, w.meta.Head().Index
+	w.commit(c)
+}
+
+func (w *world) Check(context.Context) (string, error) { return "source", nil }
+
+func (w *world) Any(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, ok := req.ResponseKind().(*kmsg.DescribeACLsResponse)
+	if !ok {
+		return req.ResponseKind(), nil
+	}
+	resp.ErrorCode = w.code
+	for _, a := range w.theirs {
+		resp.Resources = append(resp.Resources, kmsg.DescribeACLsResponseResource{
+			ResourceType: kmsg.ACLResourceType(a.ResourceType), ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern), ResourceName: a.Name,
+			ACLs: []kmsg.DescribeACLsResponseResourceACL{{Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission)}},
+		})
+	}
+	return resp, nil
+}
+
+func (w *world) CreateACLs(_ context.Context, _ *request.Context, req *kmsg.CreateACLsRequest) *kmsg.CreateACLsResponse {
+	if w.broken {
+		return &kmsg.CreateACLsResponse{Results: []kmsg.CreateACLsResponseResult{{ErrorCode: errcode.RequestTimedOut}}}
+	}
+	for _, c := range req.Creations {
+		w.commit(raft.AlterACLs{Add: []raft.ACL{rule(c.PermissionType, c.Principal, c.Operation, c.ResourceName)}})
+	}
+	return new(kmsg.CreateACLsResponse)
+}
+
+func (w *world) DeleteACLs(_ context.Context, _ *request.Context, req *kmsg.DeleteACLsRequest) *kmsg.DeleteACLsResponse {
+	for _, f := range req.Filters {
+		w.commit(raft.AlterACLs{Delete: []raft.ACL{rule(f.PermissionType, *f.Principal, f.Operation, *f.ResourceName)}})
+	}
+	return new(kmsg.DeleteACLsResponse)
+}
+
+func (w *world) DescribeClientQuotas(context.Context, *request.Context, *kmsg.DescribeClientQuotasRequest) *kmsg.DescribeClientQuotasResponse {
+	return new(kmsg.DescribeClientQuotasResponse)
+}
+
+func rule(permission kmsg.ACLPermissionType, principal string, op kmsg.ACLOperation, topic string) raft.ACL {
+	return raft.ACL{
+		ResourceType: int8(kmsg.ACLResourceTypeTopic), Pattern: int8(kmsg.ACLResourcePatternTypeLiteral), Name: topic,
+		Principal: principal, Host: "*", Operation: int8(op), Permission: int8(permission),
+	}
+}
+
+// follow gives the source ACLs, runs a round, and compares those here.
+func (w *world) follow(why string, theirs []raft.ACL, want ...raft.ACL) error {
+	w.t.Helper()
+	w.theirs = theirs
+	err := w.copier.copy(w.t.Context(), link.Session{Mirror: "old", Source: w})
+	slices.SortFunc(want, func(a, b raft.ACL) int { return raft.CompareACLs(&a, &b) })
+	if have := w.meta.Head().SortedACLs(); !slices.Equal(have, want) {
+		w.t.Errorf("%s: ACLs %v, want %v", why, have, want)
+	}
+	return err
+}
+
+const allow, deny = kmsg.ACLPermissionTypeAllow, kmsg.ACLPermissionTypeDeny
+
+var (
+	allRead   = rule(allow, "User:*", kmsg.ACLOperationRead, "t")
+	notEve    = rule(deny, "User:eve", kmsg.ACLOperationRead, "t")
+	appWrites = rule(allow, "User:app", kmsg.ACLOperationWrite, "t")
+	noWrites  = rule(deny, "User:*", kmsg.ACLOperationWrite, "*")
+)
+
+func TestOnlyCopiedACLsAreRemoved(t *testing.T) {
+	w := newWorld(t)
+	w.commit(raft.AlterACLs{Add: []raft.ACL{appWrites}})
+	err := w.follow("the first copy", []raft.ACL{allRead, notEve, appWrites}, allRead, notEve, appWrites)
+	w.code = errcode.SecurityDisabled
+	err = errors.Join(err, w.follow("no authorizer", nil, allRead, notEve, appWrites))
+	w.code = errcode.ClusterAuthorizationFailed
+	if w.follow("a failed read", nil, allRead, notEve, appWrites) == nil {
+		t.Error("a failed read gives no error")
+	}
+	var r api.Report
+	if w.copier.Report(t.Context(), "old", false, &r); r.ACLs != 2 || len(r.Problems) != 1 || !strings.Contains(r.Problems[0].Text, "denies Describe") {
+		t.Errorf("%+v", r)
+	}
+	w.code = errcode.None
+	err = errors.Join(err, w.follow("all are deleted", nil, appWrites))
+	w.commit(raft.AlterACLs{Add: []raft.ACL{allRead}})
+	if err = errors.Join(err, w.follow("one is created here again", nil, appWrites, allRead)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestHalfACopyOpensNothing(t *testing.T) {
+	w := newWorld(t)
+	invalid := rule(deny, "eve", kmsg.ACLOperationRead, "t")
+	if w.follow("a DENY that is not valid here", []raft.ACL{allRead, invalid}) == nil {
+		t.Error("no error")
+	}
+	_ = w.follow("the first copy", []raft.ACL{allRead, notEve}, allRead, notEve)
+	w.broken = true
+	_ = w.follow("the DENY that replaces another fails", []raft.ACL{allRead, rule(deny, "User:eve", kmsg.ACLOperationAll, "t")}, allRead, notEve)
+}
+
+func TestClosingTheSourceDoesNotCloseSwitchedTopics(t *testing.T) {
+	w := newWorld(t)
+	_ = w.follow("the first copy", []raft.ACL{appWrites, allRead}, appWrites, allRead)
+	w.promote("t")
+	_ = w.follow("one topic is switched", []raft.ACL{noWrites, notEve}, appWrites, notEve)
+	w.promote("u")
+	_ = w.follow("all are switched", nil, appWrites, notEve)
+}
+
+// The keys are stored in the metadata.
+func TestKeysStayTheSame(t *testing.T) {
+	if have, want := aclKey(&allRead), "aArTUrAWy0inUBWmJ4RZN"; have != want {
+		t.Errorf("%s, want %s", have, want)
+	}
+}
