@@ -135,7 +135,7 @@ func (h *Handlers) alterResource(ctx context.Context, a *alteration, validateOnl
 		var c config.Change
 		switch res.Type {
 		case raft.ConfigTopic:
-			c, err = h.conf.AlterTopic(current, a.ops)
+			c, err = h.alterTopic(img, a.name, img.Config(res), current, a.ops)
 		case raft.ConfigClient:
 			c, err = config.AlterClientMetrics(current, a.ops)
 		case raft.ConfigGroup:

@@ -227,7 +227,7 @@ func (h *Handlers) newTopicConfigs(q *kmsg.CreateTopicsRequestTopic) (map[string
 		at[c.Name] = len(ops)
 		ops = append(ops, config.Alteration{Name: c.Name, Op: config.OpSet, Value: c.Value})
 	}
-	change, err := h.conf.AlterTopic(nil, ops)
+	change, err := h.alterTopic(h.view.Image(), q.Topic, nil, nil, ops)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 
 // EngineConfig converts a topic's settings to those of its logs in the engine.
 func EngineConfig(t Topic) engine.LogConfig {
+	localBytes, localMillis := t.LocalRetention()
 	return engine.LogConfig{
 		SegmentBytes:             t.SegmentBytes,
 		SegmentMillis:            t.SegmentMs,
@@ -26,6 +27,9 @@ func EngineConfig(t Topic) engine.LogConfig {
 		IndexIntervalBytes:       t.IndexIntervalBytes,
 		ProducerExpirationMillis: t.ProducerIDExpirationMillis,
 		TimestampLogAppend:       t.LogAppendTime,
+		Tiered:                   t.Tier.Enabled,
+		LocalRetentionBytes:      localBytes,
+		LocalRetentionMillis:     localMillis,
 	}
 }
 
