@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine"
+	"millrace/engine/batch"
 	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/raft"
@@ -154,6 +156,43 @@ func TestReplicaMovesAwayFromACordonedDirectoryWhileItTakesRecords(t *testing.T)
 	eventually(t, "the broker is cordoned", func() bool { return b.meta.Image().Broker(1).Cordoned })
 	if _, err := kadm.NewClient(c).CreateTopic(testContext(t), 1, 1, nil, "y"); err != kerr.InvalidReplicationFactor {
 		t.Errorf("a topic on a cordoned broker: %v", err)
+	}
+}
+
+// TestProducerWithoutRetriesSeesNoErrorWhenMovesEnd sends plain Produce requests on several connections, which nothing repeats.
+func TestProducerWithoutRetriesSeesNoErrorWhenMovesEnd(t *testing.T) {
+	home, second, _ := threePaths(t)
+	b, _ := startBroker(t, home, withDirs(t, second))
+	c := client(t, b)
+	produceN(t, c, "x", 0, 1)
+	var producers sync.WaitGroup
+	var stop atomic.Bool
+	defer producers.Wait()
+	defer stop.Store(true)
+	for range 4 {
+		broker := client(t, b).Broker(1)
+		producers.Go(func() {
+			for !stop.Load() {
+				records := batch.NewBuilder(0, -1)
+				records.Append(time.Now().UnixMilli(), nil, []byte("v"), nil)
+				req := kmsg.NewPtrProduceRequest()
+				req.Topics = []kmsg.ProduceRequestTopic{{
+					Topic: "x", TopicID: b.meta.Image().Topic("x").ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records.Build()}},
+				}}
+				resp, err := req.RequestWith(testContext(t), broker)
+				if err == nil {
+					err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+				}
+				if err != nil {
+					t.Errorf("Produce: %v", err)
+					return
+				}
+			}
+		})
+	}
+	for _, to := range []string{second, home, second, home} {
+		wantCode(t, "move", moveTo(t, c, "x", to), nil)
+		eventually(t, "the replica has moved and leads", func() bool { return b.dirOf("x").Path() == to && b.partitions.Get("x", 0).CheckLeads() == nil })
 	}
 }
 

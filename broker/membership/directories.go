@@ -11,6 +11,9 @@ import (
 // tendInterval is the time between two looks at the data directories.
 const tendInterval = 100 * time.Millisecond
 
+// drainPatience is how long the end of a move waits for the followers. Batches that they lack then get NOT_LEADER_OR_FOLLOWER.
+const drainPatience = 2 * time.Second
+
 // keepDirectories starts the work that makes partitions and metadata follow the data directories. The first report is made
 // at once.
 func (n *node) keepDirectories(ctx context.Context) {
@@ -38,8 +41,11 @@ func (n *node) failUnlessEnding(ctx context.Context, err error) {
 	}
 }
 
-// ReportDirs tells the metadata which replicas are offline or back, and whether all directories are cordoned.
+// ReportDirs tells the metadata which replicas are offline or back, and whether all directories are cordoned. One report is
+// under way at a time: a second request for a new leader epoch would end the epoch that the first has begun.
 func (n *node) ReportDirs(ctx context.Context) {
+	n.reporting.Lock()
+	defer n.reporting.Unlock()
 	cmd, due := n.o.Partitions().Report()
 	if !due {
 		return
@@ -58,7 +64,7 @@ func (n *node) moveReplicas(ctx context.Context) {
 		if rate := n.o.Config.MoveRate(); rate > 0 {
 			budget = int(max(rate/int64(time.Second/tendInterval), 1))
 		}
-		bytes, more, err := n.o.Partitions().StepMoves(budget)
+		bytes, more, err := n.o.Partitions().StepMoves(budget, drainPatience)
 		n.failUnlessEnding(ctx, err)
 		if busy = more; busy {
 			n.ReportDirs(ctx) // a moved replica may wait for a new leader epoch

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -144,6 +145,7 @@ type node struct {
 
 	unclean atomic.Int64 // elections that made this broker a leader, possibly without acknowledged records
 
+	reporting   sync.Mutex      // held from the making of a report of the directories until it is applied
 	reportLines logging.Limiter // about reports of offline replicas that must be repeated
 }
 

@@ -69,6 +69,7 @@ type Partition struct {
 	stale          bool         // the log may have missed deletions, and must begin anew; see deletions.go
 	catchUp        catchUp      // while this replica follows
 	ledUntil       time.Time    // when a leadership ended here; zero if none has since the broker started
+	switchEnd      int32        // leader epoch with which a switch of its log ends; 0 if there was none; see drain.go
 	leaderHW       int64        // the leader's last reported high watermark, while this replica follows
 	leaderLogStart int64        // the leader's log start, to which this log must delete records
 	startDue       bool         // leaderLogStart can be applied: this partition is in Set.startsDue
@@ -268,6 +269,8 @@ func (p *Partition) mayAppend(all bool) error {
 		return p.failed
 	case p.role != leader:
 		return ErrNotLeader
+	case p.switching():
+		return errSwitched
 	case all && len(p.lead.isr) < p.lead.minISR && !(disabledrules.MaximalISRIsEnough && len(p.lead.pending) >= p.lead.minISR):
 		return ErrNotEnough
 	case (!all || len(p.lead.isr) == 1) && p.mayBeReplaced():

@@ -139,7 +139,7 @@ func (s *Set) successor(t *Topic, index int32, rp *raft.Partition) *Partition {
 	p.epoch, p.unclean, p.outside, p.electable = old.epoch, old.unclean, old.outside, old.electable
 	p.stale, p.catchUp, p.ledUntil = old.stale, old.catchUp, old.ledUntil
 	if rp.Leader == s.nodeID && rp.LeaderEpoch <= old.epoch {
-		s.outages.spent[k] = old.epoch
+		s.outages.spent[k], p.switchEnd = old.epoch, old.switchEnd
 	}
 	return p
 }
@@ -161,11 +161,16 @@ func (s *Set) quiesce(p *Partition) error {
 }
 
 // StepMoves does one step of the moves between data directories, and returns the bytes that it has copied. budget is
-// that of dirs.Dirs.Copy. busy reports that the next step may follow at once. It blocks.
-func (s *Set) StepMoves(budget int) (bytes int, busy bool, err error) {
+// that of dirs.Dirs.Copy. The last step of a leader's move waits up to patience for the acknowledgements of its batches. busy
+// reports that the next step may follow at once. It blocks.
+func (s *Set) StepMoves(budget int, patience time.Duration) (bytes int, busy bool, err error) {
 	bytes, complete := s.dirs.Copy(budget)
 	if complete == nil {
 		return bytes, bytes > 0, nil
+	}
+	if p := s.partitionOf(complete); p != nil {
+		p.drain(patience)
+		defer p.undrain()
 	}
 	s.applying.Lock()
 	defer s.applying.Unlock()
@@ -176,13 +181,17 @@ func (s *Set) StepMoves(budget int) (bytes int, busy bool, err error) {
 	return bytes, s.dirs.Log(complete.TopicID(), complete.Partition()) != complete, s.resume()
 }
 
+// partitionOf returns the Partition with the topic and index of a log; nil if there is none.
+func (s *Set) partitionOf(log *engine.Log) *Partition {
+	if t := s.TopicByID(log.TopicID()); t != nil {
+		return t.Partition(log.Partition())
+	}
+	return nil
+}
+
 // switchLog suspends the partition of a log, and lets the log's copy take its place.
 func (s *Set) switchLog(log *engine.Log) error {
-	var p *Partition
-	if t := s.TopicByID(log.TopicID()); t != nil {
-		p = t.Partition(log.Partition())
-	}
-	switch {
+	switch p := s.partitionOf(log); {
 	case p == nil: // nothing appends to the log
 	case p.log != log:
 		return nil

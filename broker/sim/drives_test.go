@@ -148,7 +148,7 @@ func (n *node) keepDirectories() {
 
 func (n *node) stepMoves(budget int) {
 	before := n.store.Moving()
-	_, _, err := n.set.StepMoves(budget)
+	_, _, err := n.set.StepMoves(budget, 0)
 	n.failed("move", err)
 	n.w.stats.moved += before - n.store.Moving()
 }

@@ -45,12 +45,16 @@ func (v *View) Behind(c *CatchUp, name string, id [16]byte, index int32) (wait f
 	if left <= 0 || v.Draining() {
 		return nil
 	}
+	switching := v.switching(name, id, index) // first: the image that ends the switch must not come in between
 	img := v.meta.Image()
 	t := img.Topic(name)
 	if id != ([16]byte{}) {
 		t = img.TopicByID(id)
 	}
 	if p := t.Partition(index); p != nil && p.Leader == v.nodeID {
+		if img.Index <= c.index && switching {
+			return func(ctx context.Context) { v.follows(ctx, left, img.Index+1) }
+		}
 		if img.Index <= c.index {
 			return v.withoutLease(c) // the partitions have applied it, so there is another reason
 		}
@@ -71,6 +75,16 @@ func (v *View) Behind(c *CatchUp, name string, id [16]byte, index int32) (wait f
 			v.follows(ctx, left, newest.Index)
 		}
 	}
+}
+
+// switching reports whether this broker's replica waits for the leader epoch that ends its move to another data directory.
+func (v *View) switching(name string, id [16]byte, index int32) bool {
+	t := v.partitions.Find(name, id)
+	if t == nil {
+		return false
+	}
+	p := t.Partition(index)
+	return p != nil && p.Switching()
 }
 
 // withoutLease is Behind for a partition that this broker leads. A request that was refused for want of a lease waits for
