@@ -26,6 +26,8 @@ type Options struct {
 	Logger   *slog.Logger
 	// Simulation, if set, opens the engines with engine.OpenSimulated, and no goroutine is started.
 	Simulation *engine.Simulation
+
+	impatient bool // Open gives up on disks that hang although they are simulated; for tests
 }
 
 // Key names a partition.

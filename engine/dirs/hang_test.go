@@ -2,7 +2,12 @@ package dirs
 
 import (
 	"errors"
+	"io"
+	"io/fs"
 	"testing"
+	"testing/synctest"
+
+	"millrace/engine/disk"
 )
 
 // TestCallersLeaveADirectoryThatHangs: they do not wait for the disk, and it stays offline until their calls have returned.
@@ -29,5 +34,54 @@ func TestCallersLeaveADirectoryThatHangs(t *testing.T) {
 	close(release)
 	for n.log(key(1, 1)) == nil {
 		n.Check()
+	}
+}
+
+// hangingFS holds up the calls that write, and with reads also those that read, until the test ends.
+type hangingFS struct {
+	disk.FS
+	reads bool
+	end   <-chan struct{}
+}
+
+func (h hangingFS) Lock(string) (io.Closer, error) {
+	<-h.end
+	return nil, errors.New("too late")
+}
+
+func (h hangingFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
+	if h.reads {
+		<-h.end
+		return nil, errors.New("too late")
+	}
+	return h.FS.OpenFile(name, flag, perm)
+}
+
+func TestNodeStartsWithoutADiskThatHangs(t *testing.T) {
+	for condition, reads := range map[Condition]bool{Failed: false, Missing: true} {
+		synctest.Test(t, func(t *testing.T) {
+			n := threeDisks(t)
+			n.write(key(1, 1), 0, 3, 10)
+			want := n.content(key(1, 1))
+			n.stop()
+			n.wrap = func(path string, fsys disk.FS) disk.FS {
+				if path == "/b" {
+					return hangingFS{fsys, reads, t.Context().Done()}
+				}
+				return fsys
+			}
+			if losses := n.start(CleanStop); len(losses.Damaged) > 0 {
+				t.Errorf("lost: %v", losses.Damaged)
+			}
+			n.wantLayout("/a online 1; /b " + string(condition) + " 1; /c online 1; ")
+			if s := n.List()[1].Status(); s.Reason != "its disk has not answered for 10s" {
+				t.Errorf("the reason is %q", s.Reason)
+			}
+			n.wrap = nil
+			n.start(Killed)
+			if n.content(key(1, 1)) != want {
+				t.Error("the replica has other records after its disk is back")
+			}
+		})
 	}
 }

@@ -21,6 +21,7 @@ type node struct {
 	disks    map[string]*simdisk.Disk
 	paths    []string
 	cordoned []string
+	wrap     func(path string, fsys disk.FS) disk.FS // if set, Open gives up on disks that hang
 	random   *rand.ChaCha8
 }
 
@@ -43,12 +44,16 @@ func (n *node) disk(path string) *simdisk.Disk {
 func (n *node) open() (err error) {
 	n.kill()
 	n.Dirs, err = Open(Options{
-		Paths: n.paths, Cordoned: func() []string { return n.cordoned },
+		Paths: n.paths, Cordoned: func() []string { return n.cordoned }, impatient: n.wrap != nil,
 		Simulation: &engine.Simulation{Random: func(b []byte) { _, _ = n.random.Read(b) }, ChunkBytes: 16 << 10},
 		Engine: func(path string) engine.Options {
 			d := n.disk(path)
+			var fsys disk.FS = d
+			if n.wrap != nil {
+				fsys = n.wrap(path, d)
+			}
 			return engine.Options{
-				FS: d, NodeID: 1, NewQueue: func(disk.Mode, int) (disk.Queue, string, error) { return d.NewQueue(64), "", nil },
+				FS: fsys, NodeID: 1, NewQueue: func(disk.Mode, int) (disk.Queue, string, error) { return d.NewQueue(64), "", nil },
 				CommitBytesMax: 16 << 10, RingBytes: 128 << 10, WALFileBytes: 64 << 10, WALBytes: 256 << 10, DiskReserveBytes: 1,
 				Now: func() time.Time { return time.Unix(1e9, 0) },
 			}

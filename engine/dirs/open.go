@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"millrace/engine"
 	"millrace/engine/disk"
@@ -20,7 +21,7 @@ var errEmptyPath = errors.New("it is empty, and becomes a data directory at the 
 // has the directory of another broker. Any other directory that cannot be opened is offline.
 func Open(o Options) (*Dirs, error) {
 	d := newDirs(o)
-	sites := survey(o.Paths, func(path string) disk.FS { return d.engineOptions(path).FS })
+	sites := survey(o.Paths, func(path string) disk.FS { return d.engineOptions(path).FS }, d.patience())
 	home, err := findHome(sites)
 	if err != nil {
 		return nil, err
@@ -58,6 +59,30 @@ func (d *Dirs) engineOptions(path string) engine.Options {
 		o.OnFailed = func(error) {}
 	}
 	return o
+}
+
+// patience is how long Open waits for a first answer of a disk. A simulation waits without end, and needs no goroutine for it.
+func (d *Dirs) patience() time.Duration {
+	if d.o.Simulation != nil && !d.o.impatient {
+		return 0
+	}
+	return callPatience
+}
+
+// probe returns an error if a directory's disk hangs. Reads may come from the page cache, so it opens a file for writing, which
+// a frozen file system holds up, and flushes. Other errors are left to the engine, which reports them better.
+func (d *Dirs) probe(fsys disk.FS, path string) error {
+	if d.patience() == 0 {
+		return nil
+	}
+	_, err := within(d.patience(), func() error {
+		lock, err := hold(fsys, path)
+		if err != nil {
+			return err
+		}
+		return errors.Join(lock.Close(), fsys.SyncDir(path))
+	})
+	return err
 }
 
 // abort closes the engines after a failed Open, and returns why.
@@ -205,6 +230,9 @@ func (d *Dirs) mark() error {
 func (d *Dirs) openEngine(dir *Dir) (err error) {
 	o := d.engineOptions(dir.path)
 	if !dir.IsHome() {
+		if err := d.probe(o.FS, dir.path); err != nil {
+			return err
+		}
 		if o.OnFailed = func(err error) { dir.goOffline(Failed, err) }; !dir.unlisted {
 			o.Home = d.home.id
 		}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
@@ -48,14 +49,42 @@ func (s *site) hasLogs() bool {
 
 func (s *site) used() bool { return !s.empty && s.err == nil }
 
-// survey looks at each path once.
-func survey(paths []string, fsOf func(path string) disk.FS) (sites []site) {
+// survey looks at each path once. With several paths, it gives up on one that has not answered after patience, unless that
+// is 0.
+func survey(paths []string, fsOf func(path string) disk.FS, patience time.Duration) (sites []site) {
+	if len(paths) == 1 {
+		patience = 0
+	}
 	for _, path := range paths {
-		if abs := absolute(path); !slices.ContainsFunc(sites, func(s site) bool { return s.path == abs }) {
-			sites = append(sites, look(fsOf(abs), abs))
+		abs := absolute(path)
+		if slices.ContainsFunc(sites, func(s site) bool { return s.path == abs }) {
+			continue
 		}
+		fsys := fsOf(abs)
+		s, err := within(patience, func() site { return look(fsys, abs) })
+		if err != nil {
+			s = site{path: abs, fs: fsys, err: err}
+		}
+		sites = append(sites, s)
 	}
 	return sites
+}
+
+// within returns the result of f, or an error if f has not returned after patience; f goes on then. A patience of 0 has no end.
+func within[T any](patience time.Duration, f func() T) (result T, err error) {
+	if patience == 0 {
+		return f(), nil
+	}
+	done := make(chan T, 1)
+	go func() { done <- f() }()
+	limit := time.NewTimer(patience) // the disk needs real time
+	defer limit.Stop()
+	select {
+	case result = <-done:
+		return result, nil
+	case <-limit.C:
+		return result, fmt.Errorf("its disk has not answered for %v", patience)
+	}
 }
 
 // FindHome returns the path of the home among those of a node, as it was given. For a new node that is the first.
@@ -63,7 +92,7 @@ func FindHome(paths []string) (string, error) {
 	if len(paths) == 0 {
 		return "", errors.New("no data directory is named")
 	}
-	home, err := findHome(survey(paths, func(string) disk.FS { return disk.OS() }))
+	home, err := findHome(survey(paths, func(string) disk.FS { return disk.OS() }, callPatience))
 	if err != nil {
 		return "", err
 	}
