@@ -20,6 +20,10 @@ const (
 	// An era ends after 1/eraseParts of KeepOptions.EraseAfter, and moves out when eraseMoveParts of them have passed since it began.
 	eraseParts     = 16
 	eraseMoveParts = 13
+	// A move-out that is not urgent reads and writes gentleBytes at a time, so that commits wait little behind it. It is urgent on a
+	// low disk, and once eraseUrgentParts have passed.
+	gentleBytes      = 128 << 10
+	eraseUrgentParts = 14
 	// halfDeadMin is how long an era is less than half live, at least, before it moves out.
 	halfDeadMin = 10 * time.Minute
 	// On a low disk an era moves out if 1/lowDeadShare of it is dead.
@@ -33,6 +37,7 @@ const (
 type moveOut struct {
 	e       *Engine
 	era     *era       // nil: none is moving
+	born    int64      // when that era began
 	left    []*segment // of that era, oldest first
 	retryAt time.Time
 	buf     []byte // of the segment builder
@@ -89,7 +94,9 @@ func (m *moveOut) choose(now int64) bool {
 					continue // giveWay drops the era if the disk needs its space
 				}
 				if len(left) > 0 {
-					best, m.era, m.left = rank, r, left
+					s.mu.Lock()
+					best, m.era, m.born, m.left = rank, r, r.born, left
+					s.mu.Unlock()
 				}
 			}
 		}
@@ -157,7 +164,7 @@ func (m *moveOut) move(g *segment) error {
 	if m.buf == nil {
 		m.buf = disk.AlignedAlloc(e.o.chunkBytes)
 	}
-	w, err := e.newSegmentBuilder(next, m.buf)
+	w, err := e.newSegmentBuilder(next, m.buf[:m.pieceBytes()])
 	if err != nil {
 		return err
 	}
@@ -172,6 +179,15 @@ func (m *moveOut) move(g *segment) error {
 		w.discard()
 	}
 	return err
+}
+
+// pieceBytes returns how much the move-out reads and writes at a time.
+func (m *moveOut) pieceBytes() int {
+	e := m.e
+	if e.DiskFull() || e.lowDisk.Load() || e.now().UnixMilli()-m.born >= e.o.Keep.EraseAfter.Milliseconds()/eraseParts*eraseUrgentParts {
+		return len(m.buf)
+	}
+	return min(len(m.buf), gentleBytes)
 }
 
 // successor seals g, and returns the segment that is to take its place.
@@ -205,7 +221,7 @@ func (m *moveOut) copy(w *segmentBuilder, r *segmentReader) error {
 			return err
 		}
 		var err error
-		if spans, _, pos, err = r.readStubs(spans[:0], pos, &ReadRequest{UpTo: math.MaxInt64, MaxBytes: len(m.buf)}, true); err != nil {
+		if spans, _, pos, err = r.readStubs(spans[:0], pos, &ReadRequest{UpTo: math.MaxInt64, MaxBytes: len(w.buf)}, true); err != nil {
 			return moveOutReadError{err}
 		}
 		r.g.log.s.waitForCommit()
