@@ -190,6 +190,17 @@ func (p *produceRequest) Acked(tag int, err error, driver bool) {
 	}
 }
 
+// AckedInto implements replica.CollectedWaiter.
+func (p *produceRequest) AckedInto(c *replica.Collection) {
+	if p.pending.Add(-1) != 0 {
+		return
+	}
+	if c.Outbox == nil {
+		c.Outbox = p.b.net.NewOutbox()
+	}
+	c.Outbox.(*netpoll.Outbox).Add(p.conn.Loop(), p)
+}
+
 // Run implements netpoll.Task. On the connection's loop it continues a parked request, or answers a finished one.
 func (p *produceRequest) Run() {
 	work := p.b.clock.Effort(p.payer)

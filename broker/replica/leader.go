@@ -339,8 +339,8 @@ func (p *Partition) compareLogs(o Offer) Verdict {
 }
 
 // Acknowledged processes a cumulative acknowledgement of a follower: its appended end, its acknowledged end, and its
-// log start.
-func (p *Partition) Acknowledged(s StreamID, received, stored, logStart int64) error {
+// log start. Unless into is nil, the caller must post it before it waits for anything.
+func (p *Partition) Acknowledged(s StreamID, received, stored, logStart int64, into *Collection) error {
 	p.mu.Lock()
 	r, err := p.current(s)
 	if err == nil && !r.agreed && !disabledrules.AnyAcknowledgement {
@@ -364,7 +364,7 @@ func (p *Partition) Acknowledged(s StreamID, received, stored, logStart int64) e
 	if p.lead.pending == nil && !slices.Contains(p.lead.isr, r.id) && p.mayJoin(r) {
 		p.set.pokeISR()
 	}
-	p.settleAndUnlock(false)
+	p.settleInto(into, false)
 	return nil
 }
 

@@ -65,7 +65,7 @@ func TestHighWatermarkIsWhatEveryInSyncReplicaHasFlushed(t *testing.T) {
 		t.Fatalf("high watermark %d before the third replica has the record", hw)
 	}
 	three.push()
-	if err := w.at(1).Acknowledged(three.streamID, 1, 0, 0); err != nil { // received, not flushed
+	if err := w.at(1).Acknowledged(three.streamID, 1, 0, 0, nil); err != nil { // received, not flushed
 		t.Fatal(err)
 	}
 	if hw := w.at(1).HighWatermark(); hw != 0 {
@@ -325,7 +325,7 @@ func TestAcknowledgementCountsForItsStreamOnly(t *testing.T) {
 		t.Fatalf("high watermark %d", hw)
 	}
 	again.agree()
-	if err := w.at(1).Acknowledged(again.streamID, 2, 2, 0); !errors.Is(err, ErrStaleStreamID) {
+	if err := w.at(1).Acknowledged(again.streamID, 2, 2, 0, nil); !errors.Is(err, ErrStaleStreamID) {
 		t.Errorf("of more than there is: %v", err)
 	}
 	if err := again.acknowledge(); err != nil || w.at(1).HighWatermark() != 1 {
@@ -943,5 +943,27 @@ func TestReplicaThatWasMovedAwayAndBackBeginsAnew(t *testing.T) {
 	again.replicate()
 	if changes := set.ISRChanges(w.clock); len(changes) != 1 || len(changes[0].ISR) != 3 {
 		t.Fatalf("it has everything: %+v", changes)
+	}
+}
+
+// collected counts how a waiter is answered.
+type collected struct{ alone, into int }
+
+func (c *collected) Acked(int, error, bool) { c.alone++ }
+func (c *collected) AckedInto(*Collection)  { c.into++ }
+
+func TestAFollowersAcknowledgementCollectsTheRequestsThatItCompletes(t *testing.T) {
+	w := newWorld(t, 2, 2)
+	two := w.open(1, 2)
+	two.agree()
+	var waiter collected
+	for range 3 {
+		if _, acked, err := w.at(1).Append(oneRecord(-1, 0), Acks{All: true}, &waiter, 0); err != nil || acked {
+			t.Fatalf("acked %t, %v", acked, err)
+		}
+	}
+	w.settled(1)
+	if err := w.at(1).Acknowledged(two.streamID, 3, 3, 0, new(Collection)); err != nil || waiter != (collected{into: 3}) {
+		t.Errorf("%+v, %v", waiter, err)
 	}
 }

@@ -334,9 +334,13 @@ func (p *Partition) Progress(*engine.Log) {
 
 // settleAndUnlock moves the high watermark as far as possible, unlocks mu, which must be held, and answers waiting
 // requests. driver reports whether the caller is the driver thread of the log's shard.
-func (p *Partition) settleAndUnlock(driver bool) {
+func (p *Partition) settleAndUnlock(driver bool) { p.settleInto(nil, driver) }
+
+// settleInto is settleAndUnlock with a collection for the waiters, or nil.
+func (p *Partition) settleInto(into *Collection, driver bool) {
 	moved := p.raiseHighWatermark(p.lead.committedEnd(p.hw.Load(), p.log.AckEnd()))
 	done := takeWaiters()
+	done.into = into
 	done.entries = p.acks.take(p.hw.Load(), done.entries)
 	done.entries = p.stored.take(p.log.AckEnd(), done.entries)
 	done.entries = p.markers.take(p.flushedHighWatermark(), done.entries)

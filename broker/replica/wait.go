@@ -8,6 +8,26 @@ type AckWaiter interface {
 	Acked(tag int, err error, driver bool)
 }
 
+// CollectedWaiter is an AckWaiter that finishes on another thread. After a follower's acknowledgement, AckedInto is called in
+// place of a successful Acked.
+type CollectedWaiter interface {
+	AckedInto(*Collection)
+}
+
+// Collection holds the waiters that a frame of acknowledgements has satisfied, so that they reach each thread as one list.
+// The zero value is empty. Not safe for concurrent use.
+type Collection struct {
+	// Outbox is set by the first CollectedWaiter, and used by all.
+	Outbox interface{ Post() }
+}
+
+// Post hands the collected waiters to their threads.
+func (c *Collection) Post() {
+	if c.Outbox != nil {
+		c.Outbox.Post()
+	}
+}
+
 // atOnceWaiter waits for the leader's own device in place of w, and then requires that all in-sync replicas have the
 // records too (Acks.AtOnce).
 type atOnceWaiter struct {
@@ -141,7 +161,10 @@ func (l *waitList) expired(now int64, dst []waitEntry) []waitEntry {
 }
 
 // waiters are entries that were taken from a partition's lists. They must be called without its lock.
-type waiters struct{ entries []waitEntry }
+type waiters struct {
+	entries []waitEntry
+	into    *Collection // nil: each is called by itself
+}
 
 var waitersPool = sync.Pool{New: func() any { return new(waiters) }}
 
@@ -150,10 +173,16 @@ func takeWaiters() *waiters { return waitersPool.Get().(*waiters) }
 // call calls all waiters and returns w to the pool.
 func (w *waiters) call(err error, driver bool) {
 	for _, e := range w.entries {
+		if w.into != nil {
+			if c, ok := e.w.(CollectedWaiter); ok {
+				c.AckedInto(w.into)
+				continue
+			}
+		}
 		e.w.Acked(e.tag, err, driver)
 	}
 	clear(w.entries)
-	w.entries = w.entries[:0]
+	w.entries, w.into = w.entries[:0], nil
 	waitersPool.Put(w)
 }
 

@@ -244,7 +244,7 @@ func (s *stream) push() {
 
 func (s *stream) acknowledge() error {
 	p := s.w.at(s.to)
-	return s.w.at(s.from).Acknowledged(s.streamID, p.log.AppendedEnd(), p.AckEnd(), p.log.DurableStart())
+	return s.w.at(s.from).Acknowledged(s.streamID, p.log.AppendedEnd(), p.AckEnd(), p.log.DurableStart(), nil)
 }
 
 // replicate brings records to a follower and their acknowledgement back.

@@ -40,6 +40,7 @@ type Sender struct {
 
 	mu        sync.Mutex // held while partitions are called, but not while logs are read
 	connected bool
+	acked     replica.Collection           // the requests that the current frame has completed
 	mine      map[*followerStream]struct{} // streams whose home is this sender
 	streams   map[uint64]*followerStream   // open streams by their number on this connection
 	closed    map[uint64]*followerStream   // closed streams; only with disabledrules.AnyAcknowledgement
@@ -164,6 +165,7 @@ func (s *Sender) OnFrame(now time.Time, frameType byte, head, bulk []byte) error
 	s.now = now
 	var m message
 	err := decodeMessages(head, false, &m, s.onMessage)
+	s.acked.Post()
 	s.wakeForWork()
 	return err
 }
@@ -236,7 +238,7 @@ func (s *Sender) onOffer(o *followerStream, offer replica.Offer) {
 
 func (s *Sender) onAck(o *followerStream, m *message) {
 	if disabledrules.AnyAcknowledgement && o.stream != m.stream {
-		_ = o.p.Acknowledged(replica.StreamID{Follower: s.peer, LeaderEpoch: m.epoch, Generation: m.generation}, m.received, m.stored, m.logStart)
+		_ = o.p.Acknowledged(replica.StreamID{Follower: s.peer, LeaderEpoch: m.epoch, Generation: m.generation}, m.received, m.stored, m.logStart, &s.acked)
 		return
 	}
 	if o.state != flowing && o.state != draining || m.epoch != o.streamID.LeaderEpoch || m.generation != o.streamID.Generation {
@@ -254,7 +256,7 @@ func (s *Sender) onAck(o *followerStream, m *message) {
 	}
 	o.received, o.stored = m.received, m.stored
 	s.releaseWindow(o)
-	if err := o.p.Acknowledged(o.streamID, m.received, m.stored, m.logStart); err != nil {
+	if err := o.p.Acknowledged(o.streamID, m.received, m.stored, m.logStart, &s.acked); err != nil {
 		s.refused(o, err)
 		return
 	}
