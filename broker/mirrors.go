@@ -7,7 +7,9 @@ import (
 	"millrace/broker/mirror"
 	"millrace/broker/mirror/link"
 	"millrace/broker/mirror/source"
+	"millrace/broker/mirror/survey"
 	"millrace/broker/request"
+	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -19,6 +21,13 @@ func newMirrors(b *Broker) *mirror.Service {
 		Authorizer: b.acls, Placer: b.admin.Placer, PlainCluster: b.opts.Cluster != nil && b.opts.Cluster.TLS == nil,
 		Companions: mirrorCompanions(b),
 		Dial:       func(bootstrap []string, login []byte) (link.Source, error) { return source.Open(bootstrap, login) },
+	}
+	o.Survey = func(ctx context.Context, src link.Source, m *raft.Mirror, topics []string) (any, error) {
+		free, err := b.overview.FreeBytes(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return survey.Run(ctx, src, m, topics, survey.Here{Image: b.meta.Image(), Config: b.conf, FreeBytes: free})
 	}
 	if b.opts.mirrors != nil {
 		b.opts.mirrors(&o)

@@ -26,6 +26,11 @@ func (b *Broker) counters() overview.Counters {
 		Uptime: b.clock.Elapsed(), BytesIn: net.BytesIn, BytesOut: net.BytesOut, Requests: net.Frames, ProduceTime: produces.Sum,
 		Connections: int64(net.Conns), FreeBytes: int64(b.dirs.Home().FreeBytes()),
 	}
+	for _, dir := range b.dirs.List() {
+		if free, _, err := dir.Space(); err == nil {
+			c.DataFreeBytes += free
+		}
+	}
 	for _, n := range produces.Buckets {
 		c.Produces += n
 	}

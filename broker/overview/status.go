@@ -7,13 +7,14 @@ import (
 	"millrace/broker/membership"
 )
 
-// Counters are the totals of one broker since its start, and two gauges.
+// Counters are the totals of one broker since its start, and some gauges.
 type Counters struct {
 	Uptime                       time.Duration
 	BytesIn, BytesOut, DiskBytes uint64
 	Requests, Produces           uint64
 	ProduceTime                  time.Duration // of all Produces together
 	Connections, FreeBytes       int64
+	DataFreeBytes                int64 // of all data directories together
 }
 
 // Rates are counts per second between two collections.
@@ -66,6 +67,18 @@ func (c *Collector) Status(ctx context.Context) (*Status, error) {
 		// The status only counts the partitions, which is far cheaper than asking their leaders.
 		return s, cluster.Partitions.Total / 100, nil
 	})
+}
+
+// FreeBytes returns the free space in the data directories of the nodes that respond.
+func (c *Collector) FreeBytes(ctx context.Context) (free int64, err error) {
+	s, err := c.Status(ctx)
+	if err != nil {
+		return 0, err
+	}
+	for _, node := range s.Counters {
+		free += node.DataFreeBytes
+	}
+	return free, nil
 }
 
 func (c *Collector) ownCounters(context.Context, int32) Counters { return c.o.Counters() }

@@ -45,6 +45,7 @@ The shell can complete commands, topics and groups: source <(millrace completion
 		&cobra.Group{ID: groupClient, Title: "Clients (any Kafka-compatible broker):"},
 		&cobra.Group{ID: groupCluster, Title: "Cluster (over a node's admin address):"},
 		&cobra.Group{ID: groupSecurity, Title: "Users, ACLs and quotas (over a broker's socket, or as a client):"},
+		&cobra.Group{ID: groupMigration, Title: "Migration (over a broker's socket, or as a client):"},
 		&cobra.Group{ID: groupMachine, Title: "This machine and its data:"},
 	)
 	root.AddCommand(
@@ -52,6 +53,7 @@ The shell can complete commands, topics and groups: source <(millrace completion
 		newBenchCommand(), newTopicCommand(), newGroupCommand(), newTxnCommand(), newConfigCommand(), newProduceCommand(), newConsumeCommand(),
 		newClusterCommand(),
 		newUserCommand(), newACLCommand(), newQuotaCommand(),
+		newMirrorCommand(),
 		newCertCommand(),
 		newDoctorCommand(o, c, serverFlags, clusterFlags), newLogCommand(), newDiskCommand(), newPageCommand(),
 		newVersionCommand(),
@@ -93,11 +95,12 @@ func refuseStrayFlags(root, cmd *cobra.Command) (err error) {
 }
 
 const (
-	groupServer   = "server"
-	groupClient   = "client"
-	groupCluster  = "cluster"
-	groupSecurity = "security"
-	groupMachine  = "machine"
+	groupServer    = "server"
+	groupClient    = "client"
+	groupCluster   = "cluster"
+	groupSecurity  = "security"
+	groupMigration = "migration"
+	groupMachine   = "machine"
 )
 
 // flagError turns a mistake in the flags into a usage error. For an unknown flag it names the nearest known one.

@@ -8,9 +8,15 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/mirror/api"
 )
+
+// kafkaTimeout bounds one request. Those of the mirror commands take longest.
+const kafkaTimeout = api.Timeout + 5*time.Second
 
 // kafka executes one request of Kafka's protocol with all rights. The query has its key and version. The bodies are
 // those of the protocol, without length and header.
@@ -25,7 +31,7 @@ func (s *Server) kafka(w http.ResponseWriter, r *http.Request) {
 		answerError(w, http.StatusBadRequest, err)
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), clusterTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), kafkaTimeout)
 	defer cancel()
 	resp, err := (*n).Request(ctx, req)
 	if err != nil {

@@ -1,0 +1,76 @@
+package survey
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"millrace/broker/config"
+	"millrace/broker/mirror/api"
+	"millrace/broker/mirror/link"
+	"millrace/raft"
+)
+
+// Here describes the cluster that would take the copy.
+type Here struct {
+	Image  *raft.Image
+	Config *config.Broker
+	// FreeBytes is the free space of all brokers together.
+	FreeBytes int64
+}
+
+// setting returns the value of a broker setting.
+func (h *Here) setting(name string) string {
+	text, _ := h.Config.Static(name)
+	return text
+}
+
+// Result is what a survey has found.
+type Result struct {
+	// Bytes is the size of one replica of the topics; -1 if the source does not tell it.
+	Bytes     int64         `json:"bytes"`
+	FreeBytes int64         `json:"free_bytes"`
+	Groups    int           `json:"groups"`
+	ACLs      int           `json:"acls"`
+	Quotas    int           `json:"quotas"`
+	Problems  []api.Problem `json:"problems,omitempty"`
+}
+
+type surveyor struct {
+	Result
+	source     link.Source
+	mirror     *raft.Mirror
+	here       Here
+	topics     []string
+	partitions map[string][]int32 // of the topics
+}
+
+// Run surveys the topics that mirror would copy from source.
+func Run(ctx context.Context, source link.Source, mirror *raft.Mirror, topics []string, here Here) (Result, error) {
+	s := &surveyor{Result: Result{FreeBytes: here.FreeBytes}, source: source, mirror: mirror, here: here, topics: topics}
+	if err := s.checkPermissions(ctx); err != nil {
+		return Result{}, err
+	}
+	s.measure(ctx)
+	s.checkSettings(ctx)
+	s.findTransactions(ctx)
+	return s.Result, ctx.Err()
+}
+
+func (s *surveyor) report(next, format string, args ...any) {
+	s.Problems = append(s.Problems, api.Problem{Text: fmt.Sprintf(format, args...), Next: next})
+}
+
+// unknown reports what could not be found out.
+func (s *surveyor) unknown(what string, err error) {
+	s.report("", "The dry run could not find out %s: %v.", what, err)
+}
+
+// some lists the first few names.
+func some(names []string) string {
+	const most = 8
+	if len(names) <= most {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+}

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/mirror/api"
+)
+
+// mirrorClient sends the requests of the mirror commands.
+type mirrorClient struct {
+	operatorClient
+	asJSON bool
+}
+
+func newMirrorCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "mirror", GroupID: groupMigration, Short: "Copy a running Kafka cluster with the same offsets, and switch over", RunE: needSubcommand,
+		Long: `Copy topics and groups from a running cluster, the source, with the same offsets. The source is Apache Kafka 3.1 or newer, or
+Millrace. Copied topics can be read at once. They take writes after millrace mirror promote.
+
+On a broker's machine these commands use admin.sock in the data directory. Elsewhere, pass --bootstrap-servers and --command-config.`,
+	}
+	c := new(mirrorClient)
+	c.register(cmd)
+	c.allow(api.Timeout + 10*time.Second)
+	cmd.PersistentFlags().BoolVar(&c.asJSON, "json", false, "print JSON")
+	cmd.AddCommand(newMirrorStart(c), newMirrorStatus(c), newMirrorPromote(c), newMirrorStop(c))
+	c.addCompletions(cmd)
+	return cmd
+}
+
+func (c *mirrorClient) call(ctx context.Context, req api.Request) (resp api.Response, err error) {
+	err = c.request(ctx, func(ctx context.Context, r kmsg.Requestor) error {
+		resp, err = api.Call(ctx, r, req)
+		return err
+	})
+	if err != nil && resp.Error != "" {
+		err = mirrorRefusal(resp.Error)
+	}
+	return resp, err
+}
+
+// mirrorRefusal is the broker's reason, which may quote the source.
+type mirrorRefusal string
+
+func (r mirrorRefusal) Error() string {
+	lines := strings.Split(string(r), "\n")
+	for i := range lines {
+		lines[i] = withoutControls(lines[i])
+	}
+	return strings.Join(lines, "\n")
+}
+
+func newMirrorStop(c *mirrorClient) *cobra.Command {
+	return &cobra.Command{
+		Use: "stop NAME", Short: "End a mirror, and forget its credentials", Args: exactly(1),
+		Long: `End a mirror: nothing is copied, forwarded or watched any more, and the brokers forget the source's credentials. No topic is
+deleted. Topics that were not promoted stay read-only.`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			resp, err := c.call(cmd.Context(), api.Request{Mirror: args[0], Stop: &api.Stop{}})
+			if err != nil {
+				return err
+			}
+			w := cmd.OutOrStdout()
+			if c.asJSON {
+				return writeJSON(w, resp.Stopped)
+			}
+			fmt.Fprintf(w, "The mirror %s is stopped.\n", args[0])
+			if left := resp.Stopped.ReadOnly; len(left) > 0 {
+				writeProblems(w, []api.Problem{{
+					Text: "Not promoted, and still read-only: " + someOf(left) + ".",
+					Next: fmt.Sprintf("To go on copying: millrace mirror start %[1]s, with --from-config if it had one. To take writes: millrace mirror promote %[1]s --accept-loss", quoted(args[0])),
+				}})
+			}
+			return nil
+		},
+	}
+}
+
+func writeProblems(w io.Writer, problems []api.Problem) {
+	for _, p := range problems {
+		fmt.Fprintf(w, "! %s\n", withoutControls(p.Text))
+		if p.Next != "" {
+			fmt.Fprintf(w, "  %s\n", withoutControls(p.Next))
+		}
+	}
+}
+
+// addCompletions lets the shell offer the names of mirrors, and of the topics that are not promoted yet.
+func (c *mirrorClient) addCompletions(cmd *cobra.Command) {
+	completion := func(names func(*api.Status) []string) cobra.CompletionFunc {
+		return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+			return offer(cmd, nil, typed, func(ctx context.Context) (all []string) {
+				resp, _ := c.call(ctx, api.Request{Mirror: strings.Join(args, ""), Status: &api.Inquiry{}})
+				for i := range resp.Mirrors {
+					all = append(all, names(&resp.Mirrors[i])...)
+				}
+				return all
+			}), cobra.ShellCompDirectiveNoFileComp
+		}
+	}
+	mirrors := completion(func(m *api.Status) []string { return []string{m.Name} })
+	topics := completion(func(m *api.Status) (names []string) {
+		for _, t := range m.Topics {
+			if t.State != api.Switched {
+				names = append(names, t.Name)
+			}
+		}
+		return names
+	})
+	for _, sub := range cmd.Commands() {
+		sub.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+			if len(args) > 0 {
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			}
+			return mirrors(cmd, args, typed)
+		}
+		_ = sub.RegisterFlagCompletionFunc("topics", topics) // fails for the commands without that flag
+	}
+}

@@ -1,0 +1,181 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"millrace/broker/mirror/api"
+	"millrace/broker/mirror/survey"
+	"millrace/tools/millrace/units"
+)
+
+// mirrorStart has the flags of millrace mirror start.
+type mirrorStart struct {
+	from, topics                        []string
+	configFile, since, maxRate          string
+	forward, access, acceptLoss, dryRun bool
+}
+
+func newMirrorStart(c *mirrorClient) *cobra.Command {
+	o := new(mirrorStart)
+	cmd := &cobra.Command{
+		Use: "start NAME", Short: "Start, change or resume a mirror", Args: exactly(1),
+		Long: `Start copying from a source. NAME is yours to choose. For a mirror that exists, the command changes what the flags name and
+keeps the rest.
+
+The command reads --from-config, and the stores that it names, on this machine. The brokers keep their content and never show it.`,
+		Example: `  millrace mirror start old --from kafka1:9092 --dry-run
+  millrace mirror start old --from kafka1:9092 --from-config client.properties --forward --access
+  millrace mirror start old --topics 'orders*,!orders-test' --max-rate 50MB/s`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			start, err := o.request(cmd)
+			if err != nil {
+				return err
+			}
+			resp, err := c.call(cmd.Context(), api.Request{Mirror: args[0], Start: start})
+			switch {
+			case err != nil:
+				return err
+			case c.asJSON:
+				return writeJSON(cmd.OutOrStdout(), resp.Started)
+			case o.dryRun:
+				return writeSurvey(cmd.OutOrStdout(), resp.Started, o.access)
+			}
+			writeStarted(cmd.OutOrStdout(), args[0], resp.Started)
+			return nil
+		},
+	}
+	fs := cmd.Flags()
+	fs.SortFlags = false
+	fs.StringSliceVar(&o.from, "from", nil, "brokers of the source, host:port separated by commas (default: bootstrap.servers of --from-config)")
+	fs.StringVar(&o.configFile, "from-config", "", "`file` with Kafka's client settings for the source: TLS, and SASL with PLAIN or SCRAM")
+	fs.StringSliceVar(&o.topics, "topics", nil, "topics to copy: names with * and ?, or !name to exclude; a running mirror adds them (default: all but __*)")
+	fs.BoolVar(&o.forward, "forward", false, "send what producers write here to the source, so that they can move one by one")
+	fs.BoolVar(&o.access, "access", false, "copy ACLs and quotas too")
+	fs.StringVar(&o.since, "since", "", "begin at this `time`, such as 7d or 2026-01-31; not in compacted topics, and never above a group's offset")
+	fs.StringVar(&o.maxRate, "max-rate", "", "highest `rate` of the copy for all brokers together, such as 50MB/s; 0 removes the limit")
+	fs.BoolVar(&o.acceptLoss, "accept-loss", false, "let the stopped partitions of --topics go on, and drop what the source has lost")
+	fs.BoolVar(&o.dryRun, "dry-run", false, "change nothing: show what would be copied, and what is in the way")
+	return cmd
+}
+
+// request returns what the flags ask for. Flags that are not given stay empty.
+func (o *mirrorStart) request(cmd *cobra.Command) (_ *api.Start, err error) {
+	s := &api.Start{AcceptLoss: o.acceptLoss, DryRun: o.dryRun}
+	given := cmd.Flags().Changed
+	if s.Topics, err = topicPatterns(cmd, o.topics); err != nil {
+		return nil, err
+	}
+	if err := o.readSource(s, given("from")); err != nil {
+		return nil, err
+	}
+	if given("forward") {
+		s.Forward = &o.forward
+	}
+	if given("access") {
+		s.Access = &o.access
+	}
+	if given("since") {
+		since, notice, err := units.Time(o.since, time.Now())
+		if err != nil {
+			return nil, usagef("--since: %w", err)
+		}
+		if notice != "" {
+			notef(cmd.ErrOrStderr(), "%s", notice)
+		}
+		s.SinceMillis = new(since.UnixMilli())
+	}
+	if given("max-rate") {
+		rate, err := units.Rate(o.maxRate)
+		if err != nil {
+			return nil, usagef("--max-rate: %w", err)
+		}
+		s.MaxRate = &rate
+	}
+	return s, nil
+}
+
+// readSource sets the addresses and the login of s.
+func (o *mirrorStart) readSource(s *api.Start, hasFrom bool) error {
+	from := o.from
+	if o.configFile != "" {
+		settings, err := readClientSettings("--from-config", o.configFile)
+		if err != nil {
+			return err
+		}
+		if s.Login, err = settings.Login(); err != nil {
+			return usagef("--from-config %s: %w", o.configFile, err)
+		}
+		if !hasFrom {
+			from = settings.Bootstrap
+		}
+	}
+	for _, address := range from {
+		if _, rest, hasProtocol := strings.Cut(address, "://"); hasProtocol { // as Kafka's clients accept it
+			address = rest
+		}
+		if address = strings.TrimSpace(address); address == "" {
+			continue
+		}
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			address = net.JoinHostPort(strings.Trim(address, "[]"), strconv.Itoa(defaultKafkaPort))
+		}
+		s.From = append(s.From, address)
+	}
+	if hasFrom && len(s.From) == 0 {
+		return usagef("--from is empty: write host:port")
+	}
+	return nil
+}
+
+// topicPatterns checks the value of --topics. An empty one, as from an unset variable, must not mean all topics.
+func topicPatterns(cmd *cobra.Command, list []string) (patterns []string, err error) {
+	for _, p := range list {
+		if p = strings.TrimSpace(p); p != "" {
+			patterns = append(patterns, p)
+		}
+	}
+	if cmd.Flags().Changed("topics") && len(patterns) == 0 {
+		return nil, usagef("--topics is empty: name topics, or leave the flag out for all")
+	}
+	return patterns, nil
+}
+
+func writeStarted(w io.Writer, name string, s *api.Started) {
+	for _, sentence := range s.Accepted {
+		fmt.Fprintln(w, withoutControls(sentence))
+	}
+	fmt.Fprintf(w, "The mirror %s copies %s with %s. To follow it: millrace mirror status %s\n", name, numberOf(len(s.Topics), "topic"), numberOf(s.Partitions, "partition"), quoted(name))
+	writeProblems(w, s.Problems)
+}
+
+func writeSurvey(w io.Writer, s *api.Started, access bool) error {
+	found := survey.Result{Bytes: -1}
+	if len(s.Survey) > 0 {
+		if err := json.Unmarshal(s.Survey, &found); err != nil {
+			return fmt.Errorf("the broker's survey: %w", err)
+		}
+	}
+	parts := []string{numberOf(len(s.Topics), "topic"), numberOf(s.Partitions, "partition")}
+	if found.Bytes >= 0 {
+		parts = append(parts, fmt.Sprintf("%s (%s are free here)", units.FormatSize(found.Bytes), units.FormatSize(found.FreeBytes)))
+	}
+	parts = append(parts, numberOf(found.Groups, "group"))
+	if access || found.ACLs+found.Quotas > 0 {
+		parts = append(parts, numberOf(found.ACLs, "ACL"), numberOf(found.Quotas, "quota"))
+	}
+	fmt.Fprintln(w, strings.Join(parts, ", "))
+	for _, sentence := range s.Accepted {
+		fmt.Fprintln(w, withoutControls(sentence))
+	}
+	writeProblems(w, append(s.Problems, found.Problems...))
+	_, err := fmt.Fprintln(w, "This was a dry run. Nothing has changed.")
+	return err
+}
