@@ -37,7 +37,7 @@ func (s *session) oversizedLogin(reason error) string {
 	if _, large := errors.AsType[*netpoll.FrameSizeError](reason); !large || s.login == nil || s.login.Again() {
 		return ""
 	}
-	if s.login.Mechanism() == auth.OAuthBearer {
+	if s.login.MaxMessage() > 0 {
 		return "client disconnected: its token is larger than sasl.server.max.receive.size"
 	}
 	return "client disconnected: not a Kafka request, or larger than the 64 KiB that are allowed before authentication"
@@ -157,6 +157,9 @@ func (m *loginMessage) finish() {
 		m.b.loggedIn(s, step.Client)
 	}
 	if m.call == nil {
+		if step.Message == nil { // the client would take even an empty frame for the response to its first request
+			return
+		}
 		bare := s.conn.Loop().NewResponse()
 		bare.Append(step.Message)
 		s.conn.Reply(s.conn.Begin(), bare)

@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/auth"
 	"millrace/broker/auth/jwks"
+	"millrace/broker/auth/kerberos"
 	"millrace/broker/certs"
 	"millrace/broker/config"
 	"millrace/broker/request"
@@ -25,11 +26,12 @@ func (b *Broker) openLogins(run context.Context) error {
 	}
 	_, _ = rand.Read(l.decoys) // it never fails
 	b.logins = l
+	replays := kerberos.NewReplayCache() // one for all listeners, which may have the same keys
 	for _, at := range b.opts.Listeners {
 		scope := b.conf.ForListener(at.Name)
 		var err error
 		if at.Protocol.SASL() && l.offered[at.Name] == nil {
-			l.offered[at.Name], err = b.mechanisms(scope)
+			l.offered[at.Name], err = b.mechanisms(scope, replays)
 		} else if at.Protocol == config.SSL {
 			l.mappings[at.Name], err = auth.ParseMapping(scope.Text("ssl.principal.mapping.rules"))
 		}
@@ -41,13 +43,16 @@ func (b *Broker) openLogins(run context.Context) error {
 }
 
 // mechanisms returns the SASL mechanisms of a listener, in the order of the setting.
-func (b *Broker) mechanisms(listener config.Scope) ([]auth.Mechanism, error) {
+func (b *Broker) mechanisms(listener config.Scope, replays *kerberos.ReplayCache) ([]auth.Mechanism, error) {
 	var all []auth.Mechanism
 	for _, name := range listener.List("sasl.enabled.mechanisms") {
 		scope := listener.ForMechanism(name)
-		module, err := b.loginModule(scope)
+		module, source, err := scope.LoginModule(name)
 		if err != nil {
 			return nil, err
+		}
+		if module.Warning != "" {
+			b.log.Warn("a JAAS configuration is probably wrong", "setting", source, "reason", module.Warning)
 		}
 		m := auth.Mechanism{Name: name, MaxSession: scope.Millis("connections.max.reauth.ms")}
 		switch name {
@@ -64,6 +69,16 @@ func (b *Broker) mechanisms(listener config.Scope) ([]auth.Mechanism, error) {
 			}
 			m.MaxMessage = int(scope.Long("sasl.server.max.receive.size"))
 			m.New = func() auth.Exchange { return auth.NewBearer(rules.Verify) }
+		case auth.GSSAPI:
+			settings, err := scope.Kerberos()
+			if err != nil {
+				return nil, err
+			}
+			acceptor, err := kerberos.Open(settings, replays, b.now, b.log)
+			if err != nil {
+				return nil, err
+			}
+			m.MaxMessage, m.New = int(scope.Long("sasl.server.max.receive.size")), acceptor.NewExchange
 		case auth.SHA256.String():
 			m.New = func() auth.Exchange { return auth.NewScram(auth.SHA256, b.accounts(), rand.Reader) }
 		case auth.SHA512.String():
@@ -74,24 +89,6 @@ func (b *Broker) mechanisms(listener config.Scope) ([]auth.Mechanism, error) {
 		all = append(all, m)
 	}
 	return all, nil
-}
-
-// loginModule returns the sasl.jaas.config of a mechanism, which is empty if it is not set.
-func (b *Broker) loginModule(scope config.Scope) (auth.LoginModule, error) {
-	const setting = "sasl.jaas.config"
-	text := scope.Secret(setting)
-	if !text.IsSet() {
-		return auth.LoginModule{}, nil
-	}
-	name, _ := scope.Given(setting)
-	module, err := auth.ParseLoginModule(text.Reveal())
-	if err != nil {
-		return module, fmt.Errorf("%s: %w", name, err)
-	}
-	if module.Warning != "" {
-		b.log.Warn("a JAAS configuration is probably wrong", "setting", name, "reason", module.Warning)
-	}
-	return module, nil
 }
 
 // listedUsers returns the users that the settings file lists for PLAIN. Only salted credentials remain in memory, not

@@ -6,6 +6,7 @@
 //	                     allowed requests         plainExchange   ── PBKDF2, on a worker
 //	                     lifetime, KIP-368        scramExchange   ── on the event loop, a few HMACs
 //	                                              bearerExchange  ── TokenVerifier, on a worker
+//	                                              kerberos        ── tickets, on a worker
 //
 // Login behaves like Kafka's SaslServerAuthenticator. An Exchange is the server's side of one mechanism. A step that
 // takes long returns a function (Step.Later), which the caller runs on another goroutine. Until it ends, the caller must

@@ -3,6 +3,7 @@ package auth
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -34,9 +35,23 @@ func (m LoginModule) Users() map[string]string {
 	return users
 }
 
+// Serves reports whether the module's class is the one for a SASL mechanism.
+func (m LoginModule) Serves(mechanism string) bool {
+	switch mechanism {
+	case Plain:
+		return m.Class == plainModule
+	case OAuthBearer:
+		return strings.HasSuffix(m.Class, ".OAuthBearerLoginModule")
+	case GSSAPI:
+		return strings.HasSuffix(m.Class, ".Krb5LoginModule")
+	default:
+		return strings.HasSuffix(m.Class, ".ScramLoginModule")
+	}
+}
+
 // ParseLoginModule parses a sasl.jaas.config. Its errors contain no part of the text.
 func ParseLoginModule(text string) (m LoginModule, err error) {
-	words, err := jaasWords(text)
+	words, err := jaasWords(text, "=;", func(at int) string { return fmt.Sprint("at character ", position(text, at)) })
 	if err == nil {
 		m, err = moduleOf(text, words)
 	}
@@ -56,9 +71,7 @@ func moduleOf(text string, words []jaasWord) (m LoginModule, err error) {
 		return m, errors.New(`write MODULE required OPTION="VALUE";` + continued)
 	}
 	module, flag, rest := words[0], words[1], words[2:]
-	switch strings.ToLower(flag.text) {
-	case "required", "requisite", "sufficient", "optional":
-	default:
+	if !flag.isControlFlag() {
 		if strings.Contains(module.text, "{") || strings.HasPrefix(flag.text, "{") {
 			return m, errors.New("this is a section of a JAAS file: write only what is between its braces")
 		}
@@ -106,7 +119,7 @@ func lookalike(text string, words []jaasWord) string {
 	return ""
 }
 
-// jaasWord is a word, a quoted text, or one of the signs "=" and ";".
+// jaasWord is a word, a quoted text, or a sign such as "=" and ";".
 type jaasWord struct {
 	text         string
 	at           int // index of its first byte in the whole text
@@ -115,31 +128,36 @@ type jaasWord struct {
 
 func (w jaasWord) is(sign byte) bool { return w.sign && w.text[0] == sign }
 
-// jaasWords splits a text into words. With an error it returns the words before the mistake.
-func jaasWords(whole string) (words []jaasWord, err error) {
+func (w jaasWord) isControlFlag() bool {
+	return slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, strings.ToLower(w.text))
+}
+
+// jaasWords splits a text into words and the given signs. With an error it returns the words before the mistake. place
+// describes an index of the text for errors.
+func jaasWords(whole, signs string, place func(at int) string) (words []jaasWord, err error) {
 	for s := whole; s != ""; {
 		at := len(whole) - len(s)
 		switch c := s[0]; {
 		case c <= ' ':
 			s = s[1:]
-		case c == '=' || c == ';':
+		case strings.IndexByte(signs, c) >= 0:
 			words, s = append(words, jaasWord{text: s[:1], at: at, sign: true}), s[1:]
 		case c == '"' || c == '\'':
 			text, rest, ok := unquote(s)
 			if !ok {
-				return words, fmt.Errorf("the quoted text at character %d has no end: it needs a straight quote on the same line", position(whole, at))
+				return words, fmt.Errorf("the quoted text %s has no end: it needs a straight quote on the same line", place(at))
 			}
 			words, s = append(words, jaasWord{text: text, at: at, quoted: true}), rest
 		case strings.HasPrefix(s, "/*"):
 			_, rest, ok := strings.Cut(s[2:], "*/")
 			if !ok {
-				return words, fmt.Errorf("the comment at character %d has no end", position(whole, at))
+				return words, fmt.Errorf("the comment %s has no end", place(at))
 			}
 			s = rest
 		case c == '/':
 			_, s, _ = strings.Cut(s, "\n")
 		default:
-			end := strings.IndexFunc(s, func(r rune) bool { return r <= ' ' || strings.ContainsRune(`=;"'/`, r) })
+			end := strings.IndexFunc(s, func(r rune) bool { return r <= ' ' || strings.ContainsRune(`"'/`, r) || strings.ContainsRune(signs, r) })
 			if end < 0 {
 				end = len(s)
 			}

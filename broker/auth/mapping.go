@@ -85,7 +85,7 @@ func newMappingRule(pattern, with string) (mappingRule, error) {
 	if err != nil {
 		return mappingRule{}, fmt.Errorf("invalid rule: pattern %s: %w", pattern, err)
 	}
-	return mappingRule{whole: whole, any: part, with: parseReplacement(with, part)}, nil
+	return mappingRule{whole: whole, any: part, with: parseReplacement(with, part), fold: sameCase}, nil
 }
 
 // parseReplacement parses a replacement, in which $1 and ${name} are groups and a backslash quotes the next character. As in
@@ -129,29 +129,29 @@ func (m *Mapping) Name(subject string) (string, error) {
 		case r.whole == nil:
 			return subject, nil
 		case r.whole.MatchString(subject):
-			return r.apply(subject), nil
+			return r.fold(replace(subject, r.any, r.with, -1)), nil
 		}
 	}
 	return "", fmt.Errorf("no rule of ssl.principal.mapping.rules applies to %s", subject)
 }
 
-func (r *mappingRule) apply(subject string) string {
+// replace replaces the first n matches of a pattern, or all of them if n is negative.
+func replace(text string, pattern *regexp.Regexp, with []replacement, n int) string {
 	var b strings.Builder
 	at := 0
-	for _, found := range r.any.FindAllStringSubmatchIndex(subject, -1) {
-		b.WriteString(subject[at:found[0]])
-		for _, w := range r.with {
+	for _, found := range pattern.FindAllStringSubmatchIndex(text, n) {
+		b.WriteString(text[at:found[0]])
+		for _, w := range with {
 			if g := w.group - 1; g < 0 {
 				b.WriteString(w.text)
 			} else if found[2*g] >= 0 {
-				b.WriteString(subject[found[2*g]:found[2*g+1]])
+				b.WriteString(text[found[2*g]:found[2*g+1]])
 			}
 		}
 		at = found[1]
 	}
-	b.WriteString(subject[at:])
-	if r.fold != nil {
-		return r.fold(b.String())
-	}
+	b.WriteString(text[at:])
 	return b.String()
 }
+
+func sameCase(s string) string { return s }

@@ -8,8 +8,8 @@ import (
 func TestListenersNeedALoginThatChecksClients(t *testing.T) {
 	const tokens = "\nsasl.oauthbearer.jwks.endpoint.url=https://a/keys\nsasl.oauthbearer.expected.issuer=https://a\nsasl.oauthbearer.expected.audience=kafka"
 	for text, want := range map[string]string{
-		"":                                     "f:1: listeners: SASL_PLAINTEXT has SASL_PLAINTEXT, and its default mechanism, GSSAPI, is not supported yet: set sasl.enabled.mechanisms=SCRAM",
-		"sasl.enabled.mechanisms=GSSAPI,PLAIN": "f:2: sasl.enabled.mechanisms: GSSAPI (Kerberos) is not supported yet",
+		"":                                     "f:1: listeners: SASL_PLAINTEXT has SASL_PLAINTEXT, and its default mechanism, GSSAPI, needs a keytab",
+		"sasl.enabled.mechanisms=GSSAPI,PLAIN": "f:2: sasl.enabled.mechanisms: GSSAPI on listener SASL_PLAINTEXT needs a keytab",
 		"sasl.enabled.mechanisms=scram":        "f:2: sasl.enabled.mechanisms: scram is not one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER",
 		"sasl.enabled.mechanisms=":             "names no mechanism",
 		"sasl.enabled.mechanisms=PLAIN\nlistener.name.sasl_plaintext.sasl.enabled.mechanisms=GSSAPI":                                  "f:3: listener.name.sasl_plaintext.sasl.enabled.mechanisms: GSSAPI",

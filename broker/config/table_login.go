@@ -19,16 +19,33 @@ var loginSettings = []Setting{
 		Doc: "After this time a client must re-authenticate on the same connection (KIP-368); otherwise its next request closes the connection. All but old clients do that automatically. 0 means never, except when a client's token expires.",
 	},
 	{
+		Name: jaasFile, Type: String, Unset: true,
+		Doc: "A JAAS file, which Kafka gets with `-Djava.security.auth.login.config`. A listener takes the login modules of its mechanisms from the section `NAME.KafkaServer`, with its name in lower case, or else from `KafkaServer`. `sasl.jaas.config` takes precedence. The file is read at startup.",
+	},
+	{
+		Name: "millrace.kerberos.config.file", Type: String, Unset: true,
+		Doc: "The `krb5.conf`, which Kafka gets with `-Djava.security.krb5.conf`. By default it is the file in the environment variable KRB5_CONFIG, or else `/etc/krb5.conf` if that exists. The broker uses only its `default_realm`.",
+	},
+	{
+		Name: "millrace.kerberos.reserved.names", Type: List, Default: "",
+		Doc: "User names that Kerberos principals must not be mapped to. The rule DEFAULT would map `admin/anything@REALM` to `admin`, so `--secure` adds `admin`, unless the configuration has super.users.",
+	},
+	{
 		Name: "millrace.oauthbearer.reserved.names", Type: List, Default: "",
 		Doc: "User names that tokens of OAUTHBEARER must not have, so that the issuer cannot hand out the permissions of these users. `--secure` adds `admin`, unless the configuration has super.users.",
 	},
 	{
 		Name: "sasl.enabled.mechanisms", Type: List, Default: "GSSAPI", PerListener: true,
-		Doc: "The mechanisms for authentication on listeners with SASL: " + joinComma(auth.Mechanisms) + ". Kafka's default, GSSAPI, is not supported yet, so this must be set. SCRAM and PLAIN have the same users, which `millrace user` and `kafka-configs.sh` manage. PLAIN sends passwords, so it needs SASL_SSL.",
+		Doc: "The mechanisms for authentication on listeners with SASL: " + joinComma(auth.Mechanisms) + ". GSSAPI (Kerberos) needs a keytab in `sasl.jaas.config` or `millrace.jaas.file`. SCRAM and PLAIN have the same users, which `millrace user` and `kafka-configs.sh` manage. PLAIN sends passwords, so it needs SASL_SSL.",
 	},
 	{
 		Name: "sasl.jaas.config", Type: Password, Unset: true, PerListener: true, PerMechanism: true, Valid: jaas(),
-		Doc: "Additional users for PLAIN: `org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"PASSWORD\";`. They cannot be changed or disconnected while the broker runs. All other options, and values for other mechanisms, are ignored. Kafka needs them for connections between brokers. JAAS files are not read.",
+		Doc: "For GSSAPI, the broker's principal and keytab: `" + keytabModule + "`. For PLAIN, additional users: `org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"PASSWORD\";`. They cannot be changed or disconnected while the broker runs. All other options, and values for other mechanisms, are ignored. Kafka needs them for connections between brokers.",
+	},
+	{
+		// The value is checked only where a listener has GSSAPI, because release 0.2.0 ignored it.
+		Name: localRules, Type: List, Default: "DEFAULT", PerListener: true, PerMechanism: true,
+		Doc: "Rules that map Kerberos principals to user names, separated by commas: `RULE:[n:format](pattern)s/from/to/`, followed by g to replace all matches, and by L or U for lower or upper case. The first rule that matches is used. DEFAULT takes the first component of the principals in the default realm.",
 	},
 	{
 		Name: "sasl.oauthbearer.clock.skew.seconds", Type: Int, Default: "30", PerListener: true, PerMechanism: true,
@@ -78,7 +95,7 @@ var loginSettings = []Setting{
 	},
 	{
 		Name: "sasl.server.max.receive.size", Type: Int, Default: "524288", PerListener: true,
-		Doc: "Maximum size of a request with a token of OAUTHBEARER. Values below 65536 count as 65536, which is the limit for all other requests before authentication.",
+		Doc: "Maximum size of a request with a token of OAUTHBEARER or GSSAPI. Values below 65536 count as 65536, which is the limit for all other requests before authentication.",
 	},
 	{
 		Name: "ssl.principal.mapping.rules", Type: String, Default: "DEFAULT", PerListener: true, Valid: mappingRules(),
@@ -86,7 +103,10 @@ var loginSettings = []Setting{
 	},
 }
 
-const oauthPackage = "org.apache.kafka.common.security.oauthbearer."
+const (
+	oauthPackage  = "org.apache.kafka.common.security.oauthbearer."
+	withPasswords = "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512"
+)
 
 func jaas() Rule {
 	return Rule{Text: "a JAAS text", check: func(v value) error { _, err := auth.ParseLoginModule(v.text); return err }}
@@ -120,6 +140,11 @@ func (b *Broker) checkLogins() error {
 		if err := s.checkMechanisms(l); err != nil {
 			return err
 		}
+		if slices.Contains(s.List("sasl.enabled.mechanisms"), auth.GSSAPI) {
+			if err := s.ForMechanism(auth.GSSAPI).checkKerberos(l); err != nil {
+				return err
+			}
+		}
 		if slices.Contains(s.List("sasl.enabled.mechanisms"), auth.OAuthBearer) {
 			if err := s.ForMechanism(auth.OAuthBearer).checkTokens(l); err != nil {
 				return err
@@ -131,16 +156,11 @@ func (b *Broker) checkLogins() error {
 
 func (s Scope) checkMechanisms(l Listener) error {
 	const setting = "sasl.enabled.mechanisms"
-	const instead = setting + "=SCRAM-SHA-256,SCRAM-SHA-512"
-	as, given := s.Given(setting)
+	as, _ := s.Given(setting)
 	list := s.List(setting)
 	switch i := slices.IndexFunc(list, func(m string) bool { return !slices.Contains(auth.Mechanisms, m) }); {
-	case !given:
-		return invalid("listeners", "listeners: %s has %s, and its default mechanism, GSSAPI, is not supported yet: set %s", l.Name, l.Protocol, instead)
 	case len(list) == 0:
-		return invalid(as, "%s names no mechanism for listener %s: write %s", as, l.Name, instead)
-	case i >= 0 && list[i] == "GSSAPI":
-		return invalid(as, "%s: GSSAPI (Kerberos) is not supported yet: leave it out and give its users passwords, with %s", as, instead)
+		return invalid(as, "%s names no mechanism for listener %s: write %s", as, l.Name, withPasswords)
 	case i >= 0:
 		return invalid(as, "%s: %s is not one of %s", as, shown(list[i]), joinComma(auth.Mechanisms))
 	}

@@ -2,11 +2,14 @@ package main
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"millrace/broker/auth"
+	"millrace/broker/auth/kerberos"
 	"millrace/tools/millrace/doctor"
 )
 
@@ -16,7 +19,7 @@ func newDoctorCommand(o *serverOptions, c *clusterOptions, serverFlags, clusterF
 	cmd := &cobra.Command{
 		Use: "doctor", GroupID: groupMachine, Short: "Check this machine for a broker, and recommend changes", Args: noArgs,
 		Long: `Check this machine for a broker, and recommend changes: kernel, io_uring, CPU, memory, limits, file system, disk,
-flush latency, addresses, authentication and certificates. The command takes the server's flags and checks the
+flush latency, addresses, authentication, certificates and keytabs. The command takes the server's flags and checks the
 directories and addresses that the server would use. With the flags of raft-cluster it also checks the cluster port
 and the peers. It exits with 1 if a check fails.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -47,7 +50,7 @@ and the peers. It exits with 1 if a check fails.`,
 			findings := doctor.Examine(cmd.Context(), doctor.Options{
 				DataDir: p.config.DataDir(), WALDir: walDir(p.config), Addresses: addresses, Certificates: certificates, Peers: peers,
 				Budgets: p.sizes.RingBytes*int64(p.sizes.Shards) + p.sizes.NetworkMemoryBytes, Measure: time.Duration(measure),
-				Open: open, MoreDirs: p.config.DataDirs()[1:],
+				Open: open, MoreDirs: p.config.DataDirs()[1:], Keytabs: p.keytabs(),
 			})
 			if asJSON {
 				err = writeJSON(cmd.OutOrStdout(), findings)
@@ -66,4 +69,22 @@ and the peers. It exits with 1 if a check fails.`,
 	cmd.Flags().AddFlagSet(serverFlags)
 	cmd.Flags().AddFlagSet(clusterFlags)
 	return cmd
+}
+
+// keytabs reads the keys of the listeners with GSSAPI, as a start would.
+func (p *plan) keytabs() (all []doctor.Keytab) {
+	for _, l := range p.advertised {
+		scope := p.config.ForListener(l.Name)
+		if !l.Protocol.SASL() || !slices.Contains(scope.List("sasl.enabled.mechanisms"), auth.GSSAPI) ||
+			slices.ContainsFunc(all, func(k doctor.Keytab) bool { return k.Listener == l.Name }) {
+			continue
+		}
+		k := doctor.Keytab{Listener: l.Name, Host: l.Host}
+		settings, err := scope.ForMechanism(auth.GSSAPI).Kerberos()
+		if k.Err = err; err == nil {
+			k.Summary, k.Err = kerberos.Inspect(settings)
+		}
+		all = append(all, k)
+	}
+	return all
 }

@@ -20,6 +20,7 @@ const (
 	adminUser     = "admin"
 	keystoreFile  = "ssl.keystore.location"
 	reservedNames = "millrace.oauthbearer.reserved.names"
+	reservedLocal = "millrace.kerberos.reserved.names"
 	clusterTLSKey = "millrace.cluster.tls.key.file"
 )
 
@@ -62,8 +63,10 @@ func secureListeners(values map[string]string) error {
 // protect adds the rest: logins, rights and certificates.
 func (o *serverOptions) protect(p *plan, values map[string]string) error {
 	if values["super.users"] == "" {
-		// The operator has not chosen the name of this super user, and a token issuer may have a user of the same name.
-		values[reservedNames] = strings.TrimPrefix(values[reservedNames]+","+adminUser, ",")
+		// The operator has not chosen the name of this super user, and a token issuer or a KDC may have a user of the same name.
+		for _, setting := range []string{reservedNames, reservedLocal} {
+			values[setting] = strings.TrimPrefix(values[setting]+","+adminUser, ",")
+		}
 	}
 	for name, value := range secureDefaults {
 		if values[name] == "" {

@@ -128,5 +128,8 @@ func TestSecureKeepsItsOwnSuperUserFromTokens(t *testing.T) {
 		if got := p.config.ForListener(protected).List(reservedNames); !slices.Equal(got, want) {
 			t.Errorf("%q: reserved names %q, want %q", text, got, want)
 		}
+		if got := p.config.ForListener(protected).List(reservedLocal); slices.Contains(got, "admin") != (want != nil) {
+			t.Errorf("%q: names reserved from Kerberos %q", text, got)
+		}
 	}
 }

@@ -40,6 +40,7 @@ type Options struct {
 	Budgets      int64         // bytes of memory that the broker uses beside Go's heap
 	Measure      time.Duration // duration of each flush measurement; 0 means none
 	Open         []string      // addresses that anyone may use from other machines
+	Keytabs      []Keytab      // of the listeners with GSSAPI
 }
 
 // Examine runs every check.
@@ -47,7 +48,7 @@ func Examine(ctx context.Context, o Options) []Finding {
 	var all []Finding
 	for _, check := range []func(context.Context, Options) []Finding{
 		kernelCheck, uringCheck, processorCheck, memoryCheck, limitsCheck, storageChecks, dirsCheck,
-		networkCheck, certificatesCheck, peersCheck, accessCheck,
+		networkCheck, certificatesCheck, keytabsCheck, peersCheck, accessCheck,
 	} {
 		if ctx.Err() != nil {
 			break
