@@ -9,10 +9,11 @@ import (
 const (
 	Plain       = "PLAIN"
 	OAuthBearer = "OAUTHBEARER"
+	GSSAPI      = "GSSAPI"
 )
 
 // Mechanisms has all supported mechanisms.
-var Mechanisms = []string{Plain, SHA256.String(), SHA512.String(), OAuthBearer}
+var Mechanisms = []string{Plain, SHA256.String(), SHA512.String(), OAuthBearer, GSSAPI}
 
 // Exchange is the server's side of one SASL exchange. It must be used for one login only.
 type Exchange interface {
@@ -22,7 +23,7 @@ type Exchange interface {
 
 // Step is the server's reaction to a message of the client.
 type Step struct {
-	Message []byte  // answer to the client, which must send another message unless Client is set
+	Message []byte  // answer to the client, which must send another message unless Client is set; nil if there is none
 	Client  *Client // set by the last step of a login that has succeeded
 
 	Err     error  // why the login has failed; for the log only, because it may reveal which users exist

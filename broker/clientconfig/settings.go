@@ -36,13 +36,14 @@ var mechanisms = map[string]func(s *Settings, values map[string]string, module a
 	auth.SHA256.String(): (*Settings).usePassword,
 	auth.SHA512.String(): (*Settings).usePassword,
 	auth.OAuthBearer:     (*Settings).useToken,
+	auth.GSSAPI:          (*Settings).useKerberos,
 }
 
 // names has the settings that are used here. Others of the same families are errors if they look like one of these: ignoring a typo would
 // authenticate in another way than the file says.
 var names = []string{
 	"security.protocol", "bootstrap.servers",
-	"sasl.mechanism", "sasl.jaas.config", tokenEndpoint, clientIDSetting, clientSecretSetting, scopeSetting,
+	"sasl.mechanism", "sasl.jaas.config", tokenEndpoint, clientIDSetting, clientSecretSetting, scopeSetting, serviceSetting,
 	"ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.type", "ssl.truststore.certificates",
 	"ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.type", "ssl.keystore.key", "ssl.keystore.certificate.chain", "ssl.key.password",
 	"ssl.endpoint.identification.algorithm", "ssl.enabled.protocols", "ssl.cipher.suites", "ssl.protocol",
@@ -112,6 +113,9 @@ func (s *Settings) certified() string {
 // readLogin sets the SASL mechanism that a file describes, and the user's name.
 func (s *Settings) readLogin(values map[string]string) (err error) {
 	name := values["sasl.mechanism"]
+	if name == "" && strings.Contains(values["sasl.jaas.config"], "Krb5LoginModule") {
+		name = auth.GSSAPI // Kafka's default
+	}
 	if name == "" {
 		return errors.New("sasl.mechanism is missing: write SCRAM-SHA-512")
 	}

@@ -431,7 +431,7 @@ func TestListeners(t *testing.T) {
 	for _, c := range []struct{ text, want, err string }{
 		{"PLAINTEXT://:9092", ":9092", ""},
 		{"PLAINTEXT://[::1]:9092, CLIENT://127.0.0.1:9093", "[::1]:9092 127.0.0.1:9093", ""},
-		{"SASL_SSL://:9093", "", "GSSAPI, is not supported yet"},
+		{"SASL_SSL://:9093", "", "GSSAPI, needs a keytab"},
 		{"SSL://:9093", ":9093", ""},
 		{"localhost:9092", "", "PLAINTEXT://host:port"},
 		{"PLAINTEXT://::1:9092", "", "brackets"},

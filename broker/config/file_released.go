@@ -32,6 +32,8 @@ func among(list []string, name string) bool {
 // mistake in a protective setting is an error: an empty ssl.client.auth may be a variable that was not set.
 func (f *File) tolerated(l property) bool {
 	switch {
+	case f.ignoresKerberos(l.key):
+		return true
 	case among(protective, l.key):
 		return turnsOff(l.value) && !f.protects()
 	case l.key == "log.dir":

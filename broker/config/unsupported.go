@@ -61,7 +61,7 @@ var unsupportedSettings = []unsupported{
 	{"password.encoder.", idle, noZK, ""},
 	{"principal.builder.class", ignore, noBuilder, "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"},
 	{"sasl.", idle, asClient, ""},
-	{"sasl.kerberos.", idle, "GSSAPI is not supported yet", ""},
+	{"sasl.kerberos.", idle, "the broker only accepts tickets and never contacts the KDC", ""},
 	{"security.inter.broker.protocol", ignore, "nodes talk on the cluster port; see millrace.cluster.tls.certificate.file", "PLAINTEXT"},
 	{"security.providers", ignore, noClass, ""},
 	{"ssl.engine.factory.class", refuse, noClass + ": leave it out and use ssl.keystore.*", ""},

@@ -134,6 +134,7 @@ var foreign = map[string][]string{
 	"github.com/pierrec/lz4":          {"engine/batch", "tools"},
 	"github.com/klauspost/crc32":      {"engine", "raft", "broker", "tools"},
 	"github.com/go-jose/go-jose":      {"broker/auth"},
+	"github.com/jcmturner":            {"broker/auth/kerberos"},
 	"net/http":                        {"tools", "perf", "broker/auth/jwks", "broker/clientconfig", "broker/tier/s3"},
 	"github.com/aws":                  {"broker/tier/s3"},
 	"github.com/johannesboyne":        {"tools"},

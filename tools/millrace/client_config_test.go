@@ -93,7 +93,7 @@ func TestMistakesInClientSettingsAreNamed(t *testing.T) {
 	for _, c := range []struct{ lines, want string }{
 		{"security.protocol=SASL", "write PLAINTEXT, SSL"},
 		{"security.protocol=SASL_SSL", "sasl.mechanism is missing"},
-		{"security.protocol=SASL_SSL\nsasl.mechanism=GSSAPI\n" + login("x"), "GSSAPI is not supported"},
+		{"security.protocol=SASL_SSL\nsasl.mechanism=GSSAPI\n" + login("x"), "GSSAPI needs com.sun.security.auth.module.Krb5LoginModule"},
 		{"security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.jaas.config=x required;", "username="},
 		{"security.protocol=SASL_PLAINTEXT\nsasl.mechansim=PLAIN", "did you mean sasl.mechanism"},
 		{login("x"), "security.protocol PLAINTEXT does not use SASL"},

@@ -16,10 +16,12 @@ func (p *plan) warnOfJAASFile(getenv func(string) string) {
 	if !slices.ContainsFunc(p.listeners, func(l config.Listener) bool { return l.Protocol.SASL() }) {
 		return
 	}
+	if _, named := p.config.Static("millrace.jaas.file"); named {
+		return
+	}
 	for _, name := range javaOptionVariables {
 		if strings.Contains(getenv(name), "-Djava.security.auth.login.config") {
-			p.warnings = append(p.warnings, name+" names a JAAS file, which is not read: add its users with millrace user add, "+
-				"or copy the module in its section KafkaServer to listener.name.LISTENER.MECHANISM.sasl.jaas.config")
+			p.warnings = append(p.warnings, name+" names a JAAS file, which is not read: set millrace.jaas.file to its path")
 		}
 	}
 }
