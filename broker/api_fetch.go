@@ -47,15 +47,17 @@ type fetchRequest struct {
 	rack     string    // client's rack (KIP-392); empty if rack-aware reads are off
 	dead     time.Time // deadline from max.wait
 
-	state   atomic.Int32 // fetchIdle, fetchWaiting
-	expired bool         // it must not wait any longer: max.wait is over, or another request waits for its end
-	more    bool         // some records did not fit into the answer
-	misses  int          // partitions that have got none of their records because the response had no room left
-	ready   bool         // a worker has read the answer
-	lag     view.CatchUp
-	behind  func(context.Context) // waits until the partitions have applied newer metadata; nil if that is not needed
-	charged waitCharge            // where b.fetchWaiting counts its partitions
-	timer   netpoll.Timer
+	state     atomic.Int32 // fetchIdle, fetchWaiting
+	expired   bool         // it must not wait any longer: max.wait is over, or another request waits for its end
+	more      bool         // some records did not fit into the answer
+	misses    int          // partitions that have got none of their records because the response had no room left
+	ready     bool         // a worker has read the answer, unless starved is set
+	starved   bool         // the last read has found no records, and waits for a download
+	downloads fetchDownloads
+	lag       view.CatchUp
+	behind    func(context.Context) // waits until the partitions have applied newer metadata; nil if that is not needed
+	charged   waitCharge            // where b.fetchWaiting counts its partitions
+	timer     netpoll.Timer
 }
 
 const (
@@ -77,14 +79,15 @@ const fetchBytesMax = 1 << 30
 // fetchPart is one partition of a request and of its answer.
 type fetchPart struct {
 	*sessionPart
-	part   *replica.Partition
-	may    verdict // whether the client may read it
-	out    wire.FetchResult
-	first  int // its spans are spans[first:last]
-	last   int
-	seenHW int64
-	passed bool // it has records for the client, and the response has none of them
-	skip   bool // unchanged, so an incremental answer omits it
+	part         *replica.Partition
+	may          verdict // whether the client may read it
+	out          wire.FetchResult
+	first        int // its spans are spans[first:last]
+	last         int
+	seenHW       int64
+	downloadSeen uint64 // fetchDownloads.seen of the read that found its records missing; 0: none did
+	passed       bool   // it has records for the client, and the response has none of them
+	skip         bool   // unchanged, so an incremental answer omits it
 }
 
 func (b *Broker) fetch(s *session, f netpoll.Frame, body []byte, version int16, corr int32) {
@@ -187,7 +190,7 @@ func (r *fetchRequest) watch(p *fetchPart) bool {
 
 // wait waits until a partition has more records, max.wait is over or another request arrives on the connection.
 func (r *fetchRequest) wait() {
-	left := r.dead.Sub(r.b.now())
+	left := r.deadline().Sub(r.b.now())
 	if left <= 0 || r.s.pressed() || r.b.view.Draining() || !r.charge() {
 		r.expired = true
 		r.try()
@@ -202,8 +205,8 @@ func (r *fetchRequest) wait() {
 			break
 		}
 	}
-	if r.b.view.Draining() {
-		r.Progressed() // endWaits may have run before the request was registered
+	if r.b.view.Draining() || r.downloads.arrived() {
+		r.Progressed() // endWaits or the download may have ended before the request was registered
 	}
 	r.timer = r.conn.Loop().After(left, fetchExpiry{r})
 }
@@ -241,12 +244,12 @@ func (r *fetchRequest) recycle() {
 	clear(r.own[:min(len(parts), len(r.own))])
 	r.b, r.s, r.conn, r.payer, r.session, r.named = nil, nil, nil, nil, nil, wire.FetchPartition{}
 	r.full, r.sid, r.expired, r.ready, r.charged, r.rules = false, 0, false, false, uncharged, nil
-	r.partial, r.misses = false, 0
+	r.partial, r.misses, r.downloads.until = false, 0, time.Time{}
 	r.parts, r.spans, r.timer, r.lag = parts[:0], spans[:0], netpoll.Timer{}, view.CatchUp{}
 	fetchPool.Put(r)
 }
 
-var fetchPool = sync.Pool{New: func() any { return new(fetchRequest) }}
+var fetchPool = sync.Pool{New: func() any { return newFetchRequest() }}
 
 // giveUp ends a waiting request whose connection is closed, because its max.wait may be weeks.
 func (r *fetchRequest) giveUp() {
@@ -288,6 +291,14 @@ func (r *fetchRequest) Run() {
 		}
 	}
 	switch {
+	case r.ready && r.starved && !r.partial && !r.conn.Closed():
+		r.ready = false
+		r.wait()
+		return
+	case r.ready && r.starved:
+		if r.ready = false; r.partial {
+			r.b.sessions.widen(r)
+		}
 	case r.ready && r.rules == r.b.acls.Rules():
 		r.answer()
 		return

@@ -21,6 +21,7 @@ const fetchMissesMax = 16
 // with mayBlock.
 func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 	r.spans, r.more, r.misses = r.spans[:0], false, 0
+	r.downloads.begin()
 	left, total := int(r.h.MaxBytes), 0
 	room := r.conn.AnswerRoom()
 	failed := false
@@ -56,6 +57,9 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 	}
 	// A full answer is sent even if it is below the client's min.bytes.
 	full := total > 0 && r.more
+	if r.starved = r.downloads.some && total == 0 && !failed && !r.expired; r.starved {
+		return false, false
+	}
 	return failed || full || total >= int(r.h.MinBytes) || r.expired || r.h.MaxWaitMillis <= 0 || len(r.parts) == 0, false
 }
 
@@ -159,8 +163,8 @@ func (r *fetchRequest) readableEnd(p *fetchPart, leads bool) (upTo int64, err er
 
 // readRecords appends the records of a partition to r.spans. It returns the number of bytes.
 func (r *fetchRequest) readRecords(p *fetchPart, q engine.ReadRequest) (int, error) {
-	spans, found, err := p.part.Read(q, r.h.Isolation == 1, r.spans)
-	if err != nil {
+	spans, found, downloading, err := r.readTiers(p, q)
+	if err != nil || downloading {
 		return 0, err
 	}
 	more := found.NextOffset < q.UpTo
@@ -201,5 +205,5 @@ func (r *fetchRequest) readCold(ctx context.Context) {
 		r.b.workers.Waiting(ctx, func() { wait(ctx) })
 	}
 	r.read(true)
-	r.ready = true // the answer is sent, however little it has
+	r.ready = true // the answer is sent, however little it has, unless it waits for a download
 }

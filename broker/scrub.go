@@ -50,10 +50,10 @@ func (b *Broker) scrubAll(ctx context.Context, rest time.Duration) {
 	}
 }
 
-// scrubLog reads the committed records of one log.
+// scrubLog reads the committed records that one log has locally.
 func scrubLog(ctx context.Context, p *replica.Partition, rest time.Duration) (err error) {
 	var v replication.Verifier
-	for at, end := p.Log().LogStartOffset(), p.HighWatermark(); at < end && err == nil; {
+	for at, end := p.Log().LocalStart(), p.HighWatermark(); at < end && err == nil; {
 		if at, err = v.Next(p.Log(), at, end); err == nil {
 			err = pause(ctx, rest)
 		}

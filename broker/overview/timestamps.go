@@ -17,6 +17,8 @@ import (
 const (
 	// A leader reads readRate bytes a second for timestamps, and readBurst at once. A read counts as readCostMin at least.
 	readRate, readBurst, readCostMin = 16 << 20, 64 << 20, 8 << 10
+	// downloadsMax limits the chunks of the object store that one call waits for. A later call finds them in the cache.
+	downloadsMax = 4
 	// readTimeMax limits the reads of one call, and findTimeout the call with its wait for others.
 	readTimeMax, findTimeout = leaderTimeout / 6, leaderTimeout * 3 / 4
 	// timestampsMax bounds the cache. An entry is dropped if it is not used for timestampAge. It is read again after that
@@ -38,6 +40,7 @@ type timestamps struct {
 	turn            chan struct{} // holds an element while the log is read; guards the fields below
 	cache           map[position]cachedTimestamp
 	budget          int64 // bytes that may be read
+	downloads       int   // that the current call has begun or found in progress
 	refilled, swept time.Time
 }
 
@@ -89,6 +92,7 @@ func (t *timestamps) findAll(ctx context.Context, positions []position) []int64 
 	defer cancel()
 	now := t.now()
 	t.maintain(now)
+	t.downloads = 0
 	found := make([]int64, len(positions))
 	for i, at := range positions {
 		found[i] = lag.Unknown
@@ -122,10 +126,13 @@ func (t *timestamps) findOne(ctx context.Context, p *replica.Partition, at posit
 	if entry.timestamp == lag.Unknown || now-entry.read > int64(timestampAge.Seconds()) {
 		end := p.HighWatermark()
 		timestamp := lag.Oldest(at.Offset, end, func(offset int64) ([]byte, error) {
-			if t.budget <= 0 || ctx.Err() != nil {
+			if t.budget <= 0 || ctx.Err() != nil || t.downloads >= downloadsMax && offset < p.Log().LocalStart() {
 				return nil, errReadBudget
 			}
 			spans, info, err := p.Read(engine.ReadRequest{Offset: offset, UpTo: end, MaxBytes: 1, MinOne: true, MayBlock: true}, false, nil)
+			if errors.Is(err, replica.ErrDownloading) {
+				t.downloads++
+			}
 			t.budget -= int64(max(info.Bytes, readCostMin))
 			batches, gathering := recordlog.Gather(nil, spans)
 			return batches, errors.Join(err, gathering)

@@ -91,6 +91,12 @@ func (h *Handlers) deleteRecordsOf(ctx context.Context, img *raft.Image, topic s
 	if offset < 0 || offset > hw {
 		return nil, 0, request.Errorf(errcode.OffsetOutOfRange, "offset %d is not between 0 and the high watermark %d", offset, hw)
 	}
+	if p.Stored().Run != 0 && h.trim != nil {
+		var err error // the metadata first, or the next leader could look for deleted objects
+		if h.workers.Waiting(ctx, func() { err = h.trim(ctx, p, offset) }); err != nil {
+			return nil, 0, err
+		}
+	}
 	return p, offset, p.DeleteBefore(offset)
 }
 

@@ -2,6 +2,9 @@ package partitionapi
 
 import (
 	"context"
+	"errors"
+	"slices"
+	"time"
 
 	"millrace/broker/acl"
 	"millrace/broker/errcode"
@@ -22,11 +25,12 @@ const (
 	tsPendingUpload = -6 // KIP-1023, version 11
 )
 
-// ListOffsets handles versions 1-11 (4: leader epochs; 10: timeout, unused because there is no remote storage). The latest offset
+// ListOffsets handles versions 1-11 (4: leader epochs; 10: timeout of searches in the object store). The latest offset
 // is the high watermark, or the last stable offset for read_committed.
 func (h *Handlers) ListOffsets(ctx context.Context, rc *request.Context, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	resp := kmsg.NewPtrListOffsetsResponse()
 	var lag view.CatchUp
+	searches := newSearches()
 	times := map[request.Partition]int{}
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
@@ -48,14 +52,20 @@ func (h *Handlers) ListOffsets(ctx context.Context, rc *request.Context, req *km
 			}
 			name := request.Partition{Topic: qt.Topic, Index: q.Partition}
 			var r kmsg.ListOffsetsResponseTopicPartition
+			look := func() kmsg.ListOffsetsResponseTopicPartition {
+				return h.listOffset(rc, qt.Topic, q, req.IsolationLevel, searches.wake)
+			}
 			switch times[name] {
 			case 0:
 				continue // it has been refused
 			case 1:
 				h.view.UntilCaughtUp(ctx, &lag, qt.Topic, q.Partition, func() int16 {
-					r = h.listOffset(rc, qt.Topic, q, req.IsolationLevel)
+					r = look()
 					return r.ErrorCode
 				})
+				if r.ErrorCode == errcode.RequestTimedOut {
+					searches.waiting = append(searches.waiting, search{i, len(rt.Partitions), look})
+				}
 			default: // a duplicate, perhaps with another timestamp; the client could not assign the answers
 				times[name] = 0
 				r = noOffset(q.Partition)
@@ -65,7 +75,56 @@ func (h *Handlers) ListOffsets(ctx context.Context, rc *request.Context, req *km
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
+	if len(searches.waiting) > 0 {
+		timeout := h.conf.RemoteListOffsetsTimeout()
+		if req.Version >= 10 && req.TimeoutMillis > 0 {
+			timeout = time.Duration(req.TimeoutMillis) * time.Millisecond
+		}
+		h.workers.Waiting(ctx, func() { searches.complete(ctx, timeout, resp) })
+	}
 	return resp
+}
+
+// searches are the partitions of one request that wait for downloads from the object store, all at the same time.
+type searches struct {
+	waiting []search
+	woken   chan struct{}
+	wake    func()
+}
+
+// search is a partition that waits, by its place in the response.
+type search struct {
+	topic, partition int
+	look             func() kmsg.ListOffsetsResponseTopicPartition
+}
+
+func newSearches() *searches {
+	s := &searches{woken: make(chan struct{}, 1)}
+	s.wake = func() {
+		select {
+		case s.woken <- struct{}{}:
+		default:
+		}
+	}
+	return s
+}
+
+// complete repeats the searches after each download. Those that outlast the timeout keep their error.
+func (s *searches) complete(ctx context.Context, timeout time.Duration, resp *kmsg.ListOffsetsResponse) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for len(s.waiting) > 0 {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.woken:
+		}
+		s.waiting = slices.DeleteFunc(s.waiting, func(w search) bool {
+			r := w.look()
+			resp.Topics[w.topic].Partitions[w.partition] = r
+			return r.ErrorCode != errcode.RequestTimedOut
+		})
+	}
 }
 
 // noOffset returns the answer for a partition without a matching offset.
@@ -75,7 +134,8 @@ func noOffset(partition int32) kmsg.ListOffsetsResponseTopicPartition {
 	return r
 }
 
-func (h *Handlers) listOffset(rc *request.Context, topic string, q *kmsg.ListOffsetsRequestTopicPartition, isolation int8) kmsg.ListOffsetsResponseTopicPartition {
+// listOffset answers for one partition. After REQUEST_TIMED_OUT the search needs a download, and wake is called later.
+func (h *Handlers) listOffset(rc *request.Context, topic string, q *kmsg.ListOffsetsRequestTopicPartition, isolation int8, wake func()) kmsg.ListOffsetsResponseTopicPartition {
 	r := noOffset(q.Partition)
 	p := h.partitions.Get(topic, q.Partition)
 	if p == nil {
@@ -103,33 +163,43 @@ func (h *Handlers) listOffset(rc *request.Context, topic string, q *kmsg.ListOff
 	if isolation == 1 {
 		end = log.LastStableOffset(end)
 	}
-	found := func(offset, timestamp int64, epoch int32, ok bool, err error) {
+	found := func(f replica.Found, err error) {
 		switch {
+		case errors.Is(err, replica.ErrDownloading):
+			r.ErrorCode = errcode.RequestTimedOut
 		case err != nil:
 			r.ErrorCode = request.CodeOf(err)
-		case ok && offset < end:
-			r.Offset, r.Timestamp, r.LeaderEpoch = offset, timestamp, epoch
+		case f.OK && f.Offset < end:
+			r.Offset, r.Timestamp, r.LeaderEpoch = f.Offset, f.Timestamp, f.Epoch
 		default:
 			refuse()
 		}
 	}
-	switch {
+	at := func(offset int64) { r.Offset, r.LeaderEpoch = offset, log.EpochAt(offset) }
+	switch stored := p.Stored(); {
 	case q.Timestamp == tsLatest && unsure != nil:
 		refuse()
 	case q.Timestamp == tsLatest:
 		r.Offset = end
 		r.LeaderEpoch, _ = p.LeaderEpoch()
-	case q.Timestamp == tsEarliest, q.Timestamp == tsEarliestLocal && rc.Version >= 8:
-		r.Offset = log.LogStartOffset()
-		r.LeaderEpoch = log.EpochAt(r.Offset)
-	case q.Timestamp == tsLatestTiered && rc.Version >= 9, q.Timestamp == tsPendingUpload && rc.Version >= 11:
-		// There is no tiered storage, so there is no such offset.
+	case q.Timestamp == tsEarliest:
+		at(log.LogStartOffset())
+	case q.Timestamp == tsEarliestLocal && rc.Version >= 8:
+		at(log.LocalStart())
+	case q.Timestamp == tsLatestTiered && rc.Version >= 9:
+		if stored.HasObjects() {
+			at(stored.End - 1)
+		}
+	case q.Timestamp == tsPendingUpload && rc.Version >= 11:
+		if stored.Run != 0 {
+			at(max(stored.End, stored.Start))
+		}
 	case q.Timestamp == tsMaxTimestamp && rc.Version >= 7:
-		found(log.MaxTimestampOffset())
+		found(p.MaxTimestampOffset(wake))
 	case q.Timestamp < 0:
 		r.ErrorCode = errcode.UnsupportedVersion
 	default:
-		found(log.OffsetForTimestamp(q.Timestamp))
+		found(p.OffsetForTimestamp(q.Timestamp, wake))
 	}
 	return r
 }

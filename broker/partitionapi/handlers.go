@@ -1,6 +1,7 @@
 package partitionapi
 
 import (
+	"context"
 	"log/slog"
 
 	"millrace/broker/config"
@@ -19,6 +20,9 @@ type Options struct {
 	Partitions *replica.Set
 	Authorizer *request.Authorizer
 	Workers    *request.Workers
+	// Trim commits a new log start of a tiered partition in the metadata, and returns once it is applied. It is nil without
+	// an object store.
+	Trim func(ctx context.Context, p *replica.Partition, offset int64) error
 }
 
 // Handlers has a method for each API. Any goroutine may call them.
@@ -30,12 +34,13 @@ type Handlers struct {
 	partitions *replica.Set
 	acls       *request.Authorizer
 	workers    *request.Workers
+	trim       func(context.Context, *replica.Partition, int64) error
 }
 
 // New returns the handlers of a broker.
 func New(o Options) *Handlers {
 	return &Handlers{
 		conf: o.Config, log: o.Logger, view: o.View, meta: o.Meta, partitions: o.Partitions,
-		acls: o.Authorizer, workers: o.Workers,
+		acls: o.Authorizer, workers: o.Workers, trim: o.Trim,
 	}
 }

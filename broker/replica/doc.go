@@ -1,6 +1,6 @@
 // Package replica keeps the state of the partitions of which this broker has a replica: role, leader epoch, high
-// watermark, in-sync replicas, and waiting requests. Records are appended and truncated through it. Fetch requests
-// and searches read the log directly.
+// watermark, in-sync replicas, and waiting requests. Records are appended and truncated through it. Consumers
+// read and search through it, in the log or in the object store (read.go).
 //
 //	raft.Image ──> Set.Apply ──> Partition ── leader | follower | offline
 //
@@ -37,6 +37,8 @@
 // A follower that has missed the removal of tombstones or transaction markers begins again with an empty log
 // (deletions.go).
 //
+// A follower of a tiered partition copies only what its leader has locally, and starts from a seed for the rest (tier.go).
+//
 // A replica whose data directory fails, hangs or is missing is offline: it serves nothing, and Set.Report takes its roles
 // away in the metadata (set_offline.go).
 //
@@ -44,7 +46,7 @@
 //
 // All methods are safe for concurrent use. Progress runs on the driver thread of the log's shard, Acknowledged on
 // that of the stream. Both call waiters, which must not block and must not call the partition's waiting methods.
-// Apply, Follow, CutTo, Housekeep, Tend and StepMoves block on the device.
+// Apply, Resume, Follow, CutTo, Reseed, Housekeep, Tend and StepMoves block on the device.
 //
 // The package has no clock and no goroutine: the time comes from Options.Now, and the broker calls ISRChanges,
 // Expire and Tend.

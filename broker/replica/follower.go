@@ -117,7 +117,10 @@ func (p *Partition) checkAgreed(in LeaderStream) error {
 // CutTo truncates or restarts the log as a leader's verdict asks, and returns the new offer. The truncation is
 // flushed before it returns, so that removed records cannot return. Committed records are removed only if mayGiveUp
 // explains it; otherwise the partition is stopped.
-func (p *Partition) CutTo(in LeaderStream, v Verdict) (Offer, error) {
+func (p *Partition) CutTo(in LeaderStream, v Verdict) (Offer, error) { return p.cutTo(in, v, nil) }
+
+// cutTo is CutTo. For a verdict of kind Reseed it calls reseed to restart the log.
+func (p *Partition) cutTo(in LeaderStream, v Verdict, reseed func() error) (Offer, error) {
 	p.transitionMu.Lock()
 	defer p.transitionMu.Unlock()
 	p.mu.Lock()
@@ -125,7 +128,7 @@ func (p *Partition) CutTo(in LeaderStream, v Verdict) (Offer, error) {
 		p.mu.Unlock()
 		return Offer{}, err
 	}
-	to, restart := v.Offset, v.Kind == Restart
+	to, restart := v.Offset, v.Kind != Cut
 	if v.Kind == Cut {
 		epoch, own := p.log.EndOffsetForEpoch(v.Epoch)
 		switch {
@@ -137,7 +140,7 @@ func (p *Partition) CutTo(in LeaderStream, v Verdict) (Offer, error) {
 		to = max(to, p.log.LogStartOffset())
 	}
 	hw := p.hw.Load()
-	empty := p.log.AppendedEnd() == p.log.LogStartOffset() // there are no records to lose
+	empty := p.log.AppendedEnd() == p.log.LocalStart() // there are no records to lose
 	if to < hw && !empty && !p.mayGiveUp() && !(p.stale && restart) {
 		err := fmt.Errorf("%w: leader %d of epoch %d asks to truncate the log to %d, but records below %d are committed", ErrStopped, in.Leader, in.LeaderEpoch, to, hw)
 		p.mu.Unlock()
@@ -148,9 +151,15 @@ func (p *Partition) CutTo(in LeaderStream, v Verdict) (Offer, error) {
 	p.mu.Unlock()
 
 	var err error
-	if restart {
+	switch {
+	case v.Kind == Reseed:
+		err = reseed()
+	case restart:
 		err = p.log.Reset(to)
-	} else {
+	case to < p.log.LocalStart():
+		// The state at that offset is not known here. For the offer of an empty log the leader names a start.
+		restart, err = true, p.log.Reset(p.log.LogStartOffset())
+	default:
 		err = p.log.Truncate(to, in.LeaderEpoch)
 	}
 	if err != nil {
@@ -159,12 +168,18 @@ func (p *Partition) CutTo(in LeaderStream, v Verdict) (Offer, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.stale = p.stale && !restart
-	if end := p.log.AppendedEnd(); restart || end < hw {
-		p.hw.Store(end)
-		p.log.SetHighWatermarkHint(end)
-		p.stable = p.LastStableOffset()
+	if restart || p.log.AppendedEnd() < hw {
+		p.resetHighWatermark()
 	}
 	return p.offer(), p.check(in)
+}
+
+// resetHighWatermark sets the high watermark to the end of a log that was truncated or restarted. mu must be held.
+func (p *Partition) resetHighWatermark() {
+	end := p.log.AppendedEnd()
+	p.hw.Store(end)
+	p.log.SetHighWatermarkHint(end)
+	p.stable = p.LastStableOffset()
 }
 
 // AppendRun appends a run that starts at the end of the log. After engine.ErrBusy and ErrDiskFull the run has only

@@ -140,7 +140,7 @@ func TestKIP279TruncationTakesSeveralRounds(t *testing.T) {
 	w.append(2, 1) // 2 alone: epoch 3 from 8 to 9
 	back := w.open(2, 1)
 	verdicts := back.agree()
-	want := []Verdict{{Cut, 1, 8}, {Cut, 0, 5}, {Agreed, 0, 5}}
+	want := []Verdict{{Kind: Cut, Epoch: 1, Offset: 8}, {Kind: Cut, Epoch: 0, Offset: 5}, {Kind: Agreed, Epoch: 0, Offset: 5}}
 	if !slices.Equal(verdicts, want) {
 		t.Fatalf("verdicts %+v, want %+v", verdicts, want)
 	}

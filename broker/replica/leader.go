@@ -238,7 +238,7 @@ func (p *Partition) FollowerLag(id int32) (int64, bool) {
 	if r == nil {
 		return 0, false
 	}
-	return p.log.AppendedEnd() - max(r.stored, p.log.LogStartOffset()), true
+	return p.log.AppendedEnd() - max(r.stored, p.log.LocalStart()), true
 }
 
 // OpenStream begins a stream to a follower. Earlier streams to it become invalid.
@@ -289,7 +289,7 @@ func (p *Partition) Offered(s StreamID, o Offer) (Verdict, error) {
 	switch v.Kind {
 	case Cut:
 		keeps = min(keeps, v.Offset)
-	case Restart:
+	case Restart, Reseed:
 		keeps = -1
 	}
 	if (p.lead.inMaximalISR(r.id) || p.supportsLostReplicas() && p.lead.mayLead(r.id)) && keeps < max(r.stored, min(p.hw.Load(), p.log.AppendedEnd())) {
@@ -317,7 +317,11 @@ func (p *Partition) compareLogs(o Offer) Verdict {
 	}
 	restart := Verdict{Kind: Restart, Epoch: NoEpoch, Offset: start}
 	first := min(start, p.log.FirstOffset()) // the log start may be inside a batch
-	if o.LastEpoch == NoEpoch {
+	if local := p.log.LocalStart(); local > p.log.LogStartOffset() {
+		restart = Verdict{Kind: Reseed, Epoch: NoEpoch, Offset: local, LogStart: start}
+		start, first = local, local
+	}
+	if o.LastEpoch == NoEpoch && restart.Kind == Restart {
 		// No record of the follower's log has an epoch: the log is empty, or cannot be compared.
 		switch o.End {
 		case first:

@@ -53,12 +53,15 @@ type Partition struct {
 	log *engine.Log
 	hw  atomic.Int64 // high watermark; see the package documentation
 
+	pointer atomic.Pointer[Stored] // from the applied metadata; nil unless the partition is tiered
+
 	// transitionMu is held while the role changes or the log is truncated. Both may wait for the device.
 	transitionMu sync.Mutex
 
 	mu             sync.Mutex
 	role           role
 	epoch          int32        // leader epoch in which this replica leads, or the highest that it knows
+	held           bool         // elected in epoch, and not reconciled with the store yet; see tier.go
 	failed         error        // why the replica is stopped; nil while it is healthy
 	lead           *leading     // nil unless this replica leads
 	leaderStream   LeaderStream // the stream that may append, while this replica follows
@@ -394,7 +397,7 @@ func (p *Partition) resign(why error, stays bool) {
 	if led {
 		p.ledUntil = p.set.now()
 	}
-	p.role, p.lead, p.leaderStream, p.agreed = offline, nil, LeaderStream{}, false
+	p.role, p.lead, p.leaderStream, p.agreed, p.held = offline, nil, LeaderStream{}, false, false
 	p.log.HoldDeletions(engine.NoHold)
 	if stays {
 		p.failed = why

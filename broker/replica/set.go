@@ -79,6 +79,14 @@ type Options struct {
 	// Between is called in Apply after roles have changed and before the ISR is applied, without any lock of a
 	// partition. A simulation uses it to run other events at that moment.
 	Between func()
+	// BetweenReads is called in a read of committed records, between the batches and their aborted transactions. Tests use
+	// it to move the local start at that moment.
+	BetweenReads func(*Partition)
+	// Store reads the records of tiered partitions that are not local; nil if the broker has no object store.
+	Store Store
+	// Reconciled reports whether the log of a tiered partition agrees with the store. It is called in Apply and Resume when
+	// this broker is elected, and must not wait for the store. The partition is held until it returns true (tier.go).
+	Reconciled func(p *Partition, img *raft.Image) bool
 }
 
 func (o Options) withDefaults() Options {
@@ -105,6 +113,12 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Between == nil {
 		o.Between = func() {}
+	}
+	if o.BetweenReads == nil {
+		o.BetweenReads = func(*Partition) {}
+	}
+	if o.Reconciled == nil {
+		o.Reconciled = func(*Partition, *raft.Image) bool { return true }
 	}
 	return o
 }
@@ -135,6 +149,9 @@ type Set struct {
 	onLead       func(*Partition)
 	onResign     func(*Partition)
 	between      func()
+	betweenReads func(*Partition)
+	store        Store
+	reconciled   func(*Partition, *raft.Image) bool
 	replicator   Replicator
 	leaseValid   func() bool
 	uncleanLease func() bool // Options.UncleanLease
@@ -160,10 +177,11 @@ type Set struct {
 	mu     sync.RWMutex // guards sorted, and changes of topics
 	sorted []*Topic     // by name; nil if it must be computed again
 
-	applying sync.Mutex  // held by Apply; guards the fields below
-	last     *raft.Image // image of the last Apply
-	stray    []dirs.Key  // see Stray
-	outages  outages
+	applying       sync.Mutex  // held by Apply; guards the fields below
+	last           *raft.Image // image of the last Apply
+	stray          []dirs.Key  // see Stray
+	outages        outages
+	deletesLocally bool // see AllowLocalDeletion
 }
 
 // NewSet returns an empty set; Apply fills it.
@@ -172,6 +190,7 @@ func NewSet(o Options) *Set {
 	return &Set{
 		dirs: o.Dirs, nodeID: o.NodeID, settings: withMirror(o.Settings), now: o.Now, onLead: o.OnLead, onResign: o.OnResign, between: o.Between,
 		replicator: o.Replicator, leaseValid: o.Lease, uncleanLease: o.UncleanLease, lag: o.Lag, stopped: o.Stopped, isrPoke: make(chan struct{}, 1), startsPoke: make(chan struct{}, 1),
+		betweenReads: o.BetweenReads, store: o.Store, reconciled: o.Reconciled,
 		outages: outages{offline: map[dirs.Key]*Partition{}, marked: map[dirs.Key]bool{}, spent: map[dirs.Key]int32{}},
 	}
 }
@@ -254,6 +273,9 @@ func (s *Set) Apply(img *raft.Image) error {
 	if err := s.drop(changes); err != nil {
 		return err
 	}
+	if err := s.applyPointers(old, img); err != nil {
+		return err
+	}
 	for _, c := range changes {
 		if c.New == nil {
 			continue
@@ -261,6 +283,9 @@ func (s *Set) Apply(img *raft.Image) error {
 		if err := s.update(img, c.New, c.Partitions()); err != nil {
 			return err
 		}
+	}
+	if err := s.resumeHeld(old, img); err != nil {
+		return err
 	}
 	topics := s.reconfigured(old, img)
 	s.reconfigure(img, topics)
@@ -396,7 +421,7 @@ func (s *Set) update(img *raft.Image, rt *raft.Topic, changed iter.Seq2[int, *ra
 			continue
 		}
 		p.followMirror(rt, rp)
-		began, ended, err := s.applyRole(p, rp)
+		began, ended, err := s.applyRole(img, p, rp)
 		if errors.Is(err, ErrOffline) {
 			s.suspend(p, ErrOffline)
 			continue
@@ -473,7 +498,7 @@ func (s *Set) replicaOf(t *Topic, parts []*Partition, index int32, rp *raft.Part
 func (s *Set) openPartition(t *Topic, index int32, log *engine.Log) *Partition {
 	p := &Partition{Topic: t.Name, TopicID: t.ID, Index: index, set: s, log: log, epoch: NoEpoch}
 	// The recorded high watermark is a lower bound; the leader or the followers will report a newer one.
-	hw := min(max(log.HighWatermarkHint(), log.LogStartOffset()), log.AppendedEnd())
+	hw := min(max(log.HighWatermarkHint(), log.LocalStart()), log.AppendedEnd())
 	p.hw.Store(hw)
 	log.SetHighWatermarkHint(hw) // also 0, because compaction treats all records of a log without a hint as committed
 	log.SetConfig(t.Settings().Engine)
@@ -484,7 +509,10 @@ func (s *Set) openPartition(t *Topic, index int32, log *engine.Log) *Partition {
 }
 
 // applyRole gives the partition the role that an image has for this broker.
-func (s *Set) applyRole(p *Partition, rp *raft.Partition) (began, ended bool, err error) {
+func (s *Set) applyRole(img *raft.Image, p *Partition, rp *raft.Partition) (began, ended bool, err error) {
+	if err := s.applyPointer(img, p); err != nil {
+		return false, false, err
+	}
 	outside := !slices.Contains(rp.ISR, s.nodeID)
 	p.mu.Lock()
 	p.unclean = rp.UncleanEpoch
@@ -498,6 +526,11 @@ func (s *Set) applyRole(p *Partition, rp *raft.Partition) (began, ended bool, er
 	switch _, spent := s.outages.spent[p.key()]; {
 	case failed != nil, spent:
 	case rp.Leader == s.nodeID && (!leads || rp.LeaderEpoch > epoch):
+		if p.pointer.Load() != nil {
+			if err := s.dirs.DirOf(p.log).Do(func() error { p.hold(rp.LeaderEpoch); return nil }); err != nil || !s.reconciled(p, img) {
+				return false, leads, err
+			}
+		}
 		return true, leads, s.dirs.DirOf(p.log).Do(func() error { return p.begin(rp.LeaderEpoch) })
 	case rp.Leader != s.nodeID:
 		return false, leads, s.dirs.DirOf(p.log).Do(func() error { p.follow(rp.Leader, rp.LeaderEpoch); return nil })
@@ -576,7 +609,7 @@ func (s *Set) Stats() Stats {
 		end := p.log.AppendedEnd()
 		st.HWDistance = max(st.HWDistance, end-p.hw.Load())
 		for i := range p.lead.followers {
-			st.FollowerLagMax = max(st.FollowerLagMax, end-max(p.lead.followers[i].stored, p.log.LogStartOffset()))
+			st.FollowerLagMax = max(st.FollowerLagMax, end-max(p.lead.followers[i].stored, p.log.LocalStart()))
 		}
 		return true
 	})

@@ -105,14 +105,7 @@ func (s *Set) resume() error {
 			return p == nil
 		})
 		t.parts.Store(&parts)
-		err := s.update(s.last, rt, func(yield func(int, *raft.Partition) bool) {
-			for _, i := range replaced {
-				if !yield(int(i), rt.Partition(i)) {
-					return
-				}
-			}
-		})
-		if err != nil {
+		if err := s.update(s.last, rt, somePartitions(rt, replaced)); err != nil {
 			return err
 		}
 	}

@@ -29,13 +29,17 @@ const (
 	Cut
 	// Restart: no part of the follower's log can be used. It starts an empty log at Verdict.Offset and offers again.
 	Restart
+	// Reseed is Restart for a leader whose older records are only in the store. The follower starts from the seed of the
+	// first object that ends at or above Verdict.Offset. Only clusters with tiered topics use it.
+	Reseed
 )
 
 // Verdict is the leader's answer to an offer.
 type Verdict struct {
-	Kind   VerdictKind
-	Epoch  int32 // of Cut: the leader's largest epoch that is not above the offered one
-	Offset int64
+	Kind     VerdictKind
+	Epoch    int32 // of Cut: the leader's largest epoch that is not above the offered one
+	Offset   int64
+	LogStart int64 // of Reseed
 }
 
 // Replicator moves batches from leaders to followers (package replication). Its methods may be called on any

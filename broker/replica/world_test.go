@@ -204,7 +204,12 @@ func (s *stream) agree() (verdicts []Verdict) {
 			}
 			return verdicts
 		}
-		if s.offer, err = s.w.at(s.to).CutTo(s.in, v); err != nil {
+		if v.Kind == Reseed {
+			s.offer, err = s.w.at(s.to).Reseed(s.in, v, nil)
+		} else {
+			s.offer, err = s.w.at(s.to).CutTo(s.in, v)
+		}
+		if err != nil {
 			s.w.t.Fatal(err)
 		}
 	}

@@ -28,6 +28,7 @@
 //	            <------------------------------------- Shard, from wire version 3 on
 //	Offered  <------------------ Offer{last epoch, end, hw, broker epoch}
 //	Verdict: Cut, Restart ---------------------------> CutTo, flushed; offers again
+//	Verdict: Reseed ---------------------------------> Reseed, after the download of the seed; offers again
 //	Verdict: Agreed ---------------------------------> Agree
 //	runs, marks -------------------------------------> AppendRun, UpdateWatermarks
 //	            <------------------------------------- Pause, if a throttle requires it

@@ -15,6 +15,7 @@ const (
 	newsCut                         // CutTo has returned
 	newsReplaced                    // another stream has taken over the partition
 	newsDeleted                     // the log start has moved
+	newsSeed                        // the download of a seed has ended
 )
 
 // leaderStreamState is the state of a stream on the follower.
@@ -22,7 +23,7 @@ const (
 //	expected --image has come--> following --Follow--> offered --Agreed--> taking <--> stalled (no room)
 //	                                                    |  ^ Cut: CutTo
 //	                                                    v  |
-//	                                                   cutting
+//	                                                   cutting <--> downloading (the seed of a Reseed)
 //	any --error, Fail sent--> failed
 type leaderStreamState uint8
 
@@ -31,6 +32,7 @@ const (
 	following
 	offered
 	cutting
+	downloading
 	taking
 	stalled
 	failed
@@ -67,6 +69,9 @@ type leaderStream struct {
 	gone    atomic.Bool // the stream has ended
 	dirty   bool        // in Receiver.acks
 
+	verdict  replica.Verdict // that is being applied
+	seedNews bool            // newsSeed has come since Reseed was called
+
 	paused time.Time // until when the leader was asked to send nothing
 
 	result struct {
@@ -100,6 +105,10 @@ func (in *leaderStream) follow(leader int32) {
 func (in *leaderStream) cut(v replica.Verdict) {
 	if in.streamOwner.taken.Load() != in {
 		in.result.err = replica.ErrStaleStream
+		return
+	}
+	if v.Kind == replica.Reseed {
+		in.result.offer, in.result.err = in.p.Reseed(in.in, v, func() { in.notify(newsSeed) })
 		return
 	}
 	in.result.offer, in.result.err = in.p.CutTo(in.in, v)

@@ -22,7 +22,7 @@ type messageKind uint8
 
 const (
 	msgOpen    messageKind = 1  // stream, topic id, partition, epoch, generation, log start, hw, image index
-	msgVerdict messageKind = 2  // stream, verdict kind, verdict epoch, offset
+	msgVerdict messageKind = 2  // stream, verdict kind, verdict epoch, offset; for Reseed also the log start
 	msgMark    messageKind = 3  // stream, hw, log start
 	msgClose   messageKind = 4  // stream
 	msgOffer   messageKind = 5  // stream, broker epoch, last epoch, end, hw
@@ -108,6 +108,9 @@ func appendMessage(b []byte, m *message) []byte {
 		b = append(b, byte(m.verdict.Kind))
 		b = binary.AppendVarint(b, int64(m.verdict.Epoch))
 		b = binary.AppendVarint(b, m.verdict.Offset)
+		if m.verdict.Kind == replica.Reseed {
+			b = binary.AppendVarint(b, m.verdict.LogStart)
+		}
 	case msgMark:
 		b = binary.AppendVarint(b, m.hw)
 		b = binary.AppendVarint(b, m.logStart)
@@ -180,7 +183,10 @@ func (d *decoder) message(m *message) {
 		m.verdict.Kind = replica.VerdictKind(d.Byte())
 		m.verdict.Epoch = d.Int32()
 		m.verdict.Offset = d.offset()
-		if m.verdict.Kind > replica.Restart {
+		if m.verdict.Kind == replica.Reseed {
+			m.verdict.LogStart = d.offset()
+		}
+		if m.verdict.Kind > replica.Reseed || m.verdict.LogStart > m.verdict.Offset {
 			d.Fail()
 		}
 	case msgMark:

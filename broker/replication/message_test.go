@@ -20,6 +20,7 @@ func samples() []message {
 		all = append(all,
 			message{kind: msgOpen, stream: u, key: Key{Topic: [16]byte{1, 2, 255}, Partition: n}, epoch: n, generation: u, logStart: v, hw: v, index: u},
 			message{kind: msgVerdict, stream: u, verdict: replica.Verdict{Kind: replica.Cut, Epoch: n, Offset: v}},
+			message{kind: msgVerdict, stream: u, verdict: replica.Verdict{Kind: replica.Reseed, Epoch: -1, Offset: v, LogStart: v / 2}},
 			message{kind: msgMark, stream: u, hw: -1, logStart: v},
 			message{kind: msgClose, stream: u},
 			message{kind: msgOffer, stream: u, offer: replica.Offer{BrokerEpoch: v, LastEpoch: -1, End: v, HighWatermark: -v}},
@@ -79,6 +80,7 @@ func TestMessagesStayAsTheyAre(t *testing.T) {
 	}{
 		{message{kind: msgOpen, stream: n, key: key, epoch: n, generation: n, logStart: n, hw: n, index: n}, "01ac020102ff00000000000000000000000000d804d804ac02d804d804ac02"},
 		{message{kind: msgVerdict, stream: n, verdict: replica.Verdict{Kind: replica.Cut, Epoch: n, Offset: n}}, "02ac0201d804d804"},
+		{message{kind: msgVerdict, stream: n, verdict: replica.Verdict{Kind: replica.Reseed, Epoch: -1, Offset: n, LogStart: n}}, "02ac020301d804d804"},
 		{message{kind: msgMark, stream: n, hw: -1, logStart: n}, "03ac0201d804"},
 		{message{kind: msgClose, stream: n}, "04ac02"},
 		{message{kind: msgOffer, stream: n, offer: replica.Offer{BrokerEpoch: n, LastEpoch: -1, End: n, HighWatermark: -n}}, "05ac02d80401d804d704"},

@@ -35,6 +35,7 @@ type Partition interface {
 
 	Follow(leader, epoch int32, generation uint64) (replica.LeaderStream, replica.Offer, error)
 	CutTo(in replica.LeaderStream, v replica.Verdict) (replica.Offer, error)
+	Reseed(in replica.LeaderStream, v replica.Verdict, wake func()) (replica.Offer, error)
 	Agree(in replica.LeaderStream, v replica.Verdict) error
 	AppendRun(in replica.LeaderStream, run *replica.Run) error
 	UpdateWatermarks(in replica.LeaderStream, hw, logStart int64) error

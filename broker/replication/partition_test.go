@@ -213,6 +213,10 @@ func (p *testPartition) offer() replica.Offer {
 	return replica.Offer{LastEpoch: p.log.EpochAt(end), End: end, HighWatermark: p.hw}
 }
 
+func (p *testPartition) Reseed(replica.LeaderStream, replica.Verdict, func()) (replica.Offer, error) {
+	return replica.Offer{}, replica.ErrStore
+}
+
 func (p *testPartition) CutTo(in replica.LeaderStream, v replica.Verdict) (replica.Offer, error) {
 	p.surgery.Lock()
 	defer p.surgery.Unlock()

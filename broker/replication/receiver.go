@@ -254,17 +254,25 @@ func (r *Receiver) onVerdict(in *leaderStream, v replica.Verdict) {
 		in.end, in.appended, in.logEnd = v.Offset, v.Offset, v.Offset
 		r.acknowledge(in, true) // reports to the leader which records are stored already
 	default:
-		in.state = cutting
-		r.runBlocking(in, newsCut, func() { in.cut(v) })
+		r.cut(in, v)
 	}
 }
 
+// cut applies a verdict other than Agreed.
+func (r *Receiver) cut(in *leaderStream, v replica.Verdict) {
+	in.state, in.verdict, in.seedNews = cutting, v, false
+	r.runBlocking(in, newsCut, func() { in.cut(v) })
+}
+
 func (r *Receiver) onCut(in *leaderStream) {
-	if in.result.err != nil {
-		r.failed(in, in.result.err)
-		return
+	switch err := in.result.err; {
+	case errors.Is(err, replica.ErrDownloading):
+		in.state = downloading // for as long as the store is down
+	case err != nil:
+		r.failed(in, err)
+	default:
+		r.offer(in)
 	}
-	r.offer(in)
 }
 
 // onRun processes one run of a frame.
@@ -506,6 +514,9 @@ func (r *Receiver) takeNews() {
 		}
 		if news&newsCut != 0 && in.state == cutting {
 			r.onCut(in)
+		}
+		if in.seedNews = in.seedNews || news&newsSeed != 0; in.seedNews && in.state == downloading {
+			r.cut(in, in.verdict)
 		}
 		if news&newsRoom != 0 && in.state == stalled {
 			r.onRoom(in)

@@ -372,7 +372,7 @@ func (s *Sender) readFailed(o *followerStream, err error) {
 		s.setState(o, parked) // until Lead or Resign
 		return
 	}
-	if errors.Is(err, engine.ErrOffsetOutOfRange) {
+	if errors.Is(err, engine.ErrOffsetOutOfRange) || errors.Is(err, engine.ErrNotLocal) {
 		err = fmt.Errorf("the log start has moved past offset %d: %w", o.next, err) // the next handshake finds out
 		if s.kind == KindCatchUp {
 			s.pace.gained(false) // at the same pace, retention would overtake the stream again and again

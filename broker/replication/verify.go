@@ -61,7 +61,7 @@ type Verifier struct {
 // Next checks about a megabyte from an offset on, below to, and returns where to continue. An engine.CorruptionError
 // names the damage.
 func (v *Verifier) Next(l *engine.Log, from, to int64) (next int64, err error) {
-	from = max(from, l.LogStartOffset())
+	from = max(from, l.LocalStart())
 	var info engine.ReadInfo
 	v.spans, info, err = l.Read(engine.ReadRequest{Offset: from, UpTo: to, MaxBytes: frameBytes, MinOne: true, MayBlock: true}, v.spans[:0])
 	if err != nil {

@@ -30,7 +30,7 @@ func CodeOf(err error) int16 {
 		return errcode.OffsetNotAvailable
 	case errors.Is(err, replica.ErrNotEnoughAfter):
 		return errcode.NotEnoughReplicasAfterAppend
-	case errors.Is(err, replica.ErrStopped):
+	case errors.Is(err, replica.ErrStopped), errors.Is(err, replica.ErrStore), errors.Is(err, replica.ErrDownloading):
 		return errcode.KafkaStorageError
 	case errors.Is(err, replica.ErrNotEnough):
 		return errcode.NotEnoughReplicas

@@ -92,6 +92,7 @@ var layers = map[string][]string{
 	"broker/tier/check":  {"broker/tier/object", "broker/tier/store"},
 	"broker/tier/cache":  {"broker/tier/object", "engine"},
 	"broker/tier/reader": {"broker/tier/cache", "broker/tier/object", "broker/tier/store", "engine"},
+	"broker/tier/remote": {"broker/replica", "broker/tier/object", "broker/tier/reader", "engine"},
 	// What clients push.
 	"broker/telemetry": {"engine/batch"},
 

@@ -13,6 +13,7 @@ var rules = map[string]*bool{
 	"AckBeforeFlush": &AckBeforeFlush, "AnyAcknowledgement": &AnyAcknowledgement, "TruncateByHighWatermark": &TruncateByHighWatermark, "EarlyJoin": &EarlyJoin,
 	"EarlyLead":          &EarlyLead,
 	"MaximalISRIsEnough": &MaximalISRIsEnough, "NoContiguity": &NoContiguity, "AnyEpoch": &AnyEpoch,
+	"DropBeforeUpload": &DropBeforeUpload, "RestartWithoutSeed": &RestartWithoutSeed, "KeepEndedRun": &KeepEndedRun, "NoLocalRecheck": &NoLocalRecheck,
 }
 
 // init disables the rules that MILLRACE_BROKEN names, so that tools/chaos -expect-violation can test a whole broker.

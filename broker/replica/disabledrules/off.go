@@ -21,4 +21,12 @@ const (
 	NoContiguity = false
 	// AnyEpoch: a follower accepts streams of older leaders.
 	AnyEpoch = false
+	// DropBeforeUpload: local retention drops records that are not in the store.
+	DropBeforeUpload = false
+	// RestartWithoutSeed: a follower that starts above the log start does not get the producers of the records below.
+	RestartWithoutSeed = false
+	// KeepEndedRun: a replica keeps its log start although the objects below its local start are gone.
+	KeepEndedRun = false
+	// NoLocalRecheck: a read does not notice that the local start has passed it, and with it its aborted transactions.
+	NoLocalRecheck = false
 )

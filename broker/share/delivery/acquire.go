@@ -6,6 +6,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/errcode"
 	"millrace/broker/recordlog"
+	"millrace/broker/replica"
 	"millrace/broker/share"
 	"millrace/engine"
 	"millrace/engine/batch"
@@ -77,7 +78,10 @@ const (
 // acquireFrom reads some batches from an offset on and gives their records to a member. reading must be held.
 func (q *Queue) acquireFrom(from, upTo int64, want Want) (records []byte, got []share.Range, code int16) {
 	size := min(want.Bytes, max(readMin, want.Records*recordBytes))
-	spans, found, err := q.part.Read(engine.ReadRequest{Offset: from, UpTo: upTo, MaxBytes: size, MinOne: true, MayBlock: true}, q.committed, nil)
+	spans, found, err := q.part.ReadOrWake(engine.ReadRequest{Offset: from, UpTo: upTo, MaxBytes: size, MinOne: true, MayBlock: true}, q.committed, nil, q.downloaded)
+	if errors.Is(err, replica.ErrDownloading) {
+		return nil, nil, errcode.None
+	}
 	if err != nil || found.Bytes == 0 {
 		if errors.Is(err, engine.ErrOffsetOutOfRange) {
 			return nil, nil, errcode.None // retention has deleted the records; the next call begins at the new log start offset

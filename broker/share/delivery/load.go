@@ -1,12 +1,14 @@
 package delivery
 
 import (
+	"errors"
 	"time"
 
 	"millrace/broker/config"
 	"millrace/broker/errcode"
 	"millrace/broker/group/record"
 	groupshare "millrace/broker/group/share"
+	"millrace/broker/replica"
 	"millrace/broker/share/disabledrules"
 )
 
@@ -28,6 +30,10 @@ func (q *Queue) load() {
 // first record is delivered, because another leader could determine another offset.
 func (q *Queue) begin(st *record.ShareState) {
 	start, err := q.start()
+	if errors.Is(err, replica.ErrDownloading) {
+		q.opened(Answer{Code: errcode.CoordinatorLoadInProgress}) // the load is repeated after a pause
+		return
+	}
 	if err != nil {
 		q.opened(Answer{Code: q.o.Code(err)})
 		return
@@ -50,11 +56,11 @@ func (q *Queue) start() (int64, error) {
 	case 0:
 		return q.part.HighWatermark(), nil
 	default:
-		offset, _, _, ok, err := log.OffsetForTimestamp(q.o.Now().Add(-back).UnixMilli())
-		if err == nil && !ok {
-			offset = q.part.HighWatermark()
+		found, err := q.part.OffsetForTimestamp(q.o.Now().Add(-back).UnixMilli(), nil)
+		if err == nil && !found.OK {
+			return q.part.HighWatermark(), nil
 		}
-		return offset, err
+		return found.Offset, err
 	}
 }
 

@@ -23,6 +23,8 @@ type Queue struct {
 	part  *replica.Partition
 	epoch int32 // leader epoch in which the state was loaded
 
+	downloaded func() // calls wake; made once, so that a read allocates nothing
+
 	removed bool // it is no longer in Shares.queues; guarded by Shares.mu
 
 	reading   sync.Mutex // held while records are read for a member
@@ -91,6 +93,13 @@ func (q *Queue) wake() {
 	for w := range q.watchers {
 		w.Progressed()
 	}
+}
+
+// wakeLocking is wake for a caller that does not hold mu.
+func (q *Queue) wakeLocking() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.wake()
 }
 
 // watch makes the queue call w when records may have become available, until unwatch is called. The partition's progress

@@ -93,6 +93,7 @@ func (s *Shares) Queue(group string, at share.Place) (*Queue, int16) {
 		defer old.end(errcode.NotLeaderOrFollower)
 	}
 	n := &Queue{of: s, o: &s.o, key: key, part: p, epoch: epoch, watchers: map[replica.ProgressWaiter]struct{}{}}
+	n.downloaded = n.wakeLocking
 	s.queues[key] = n
 	s.inPart[p] = append(s.inPart[p], n)
 	s.order = append(s.order, n)
