@@ -79,6 +79,10 @@ func (s *Service) promote(ctx context.Context, m *raft.Mirror, req api.Promote) 
 			return nil, err
 		}
 		defer d.Source.Close()
+		if !req.DryRun {
+			// The newest topics, partitions and settings belong to the switch. The driver reports a source that fails.
+			_, _ = s.syncer(m, d.Source).Sync(ctx)
+		}
 	}
 	out, err := d.Run(ctx, req)
 	if err != nil {

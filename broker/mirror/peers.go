@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/copier"
+	"millrace/broker/topicname"
 	"millrace/raft"
 	"millrace/raft/transport"
 )
@@ -49,6 +50,7 @@ type reply struct {
 	Partitions []copier.Partition
 	Report     api.Report
 	Error      string
+	silent     bool // the node has not responded
 }
 
 func (s *Service) servePeers() {
@@ -124,7 +126,7 @@ func (s *Service) callAll(ctx context.Context, c call) []reply {
 		calls.Go(func() {
 			var err error
 			if replies[i], err = s.callNode(ctx, b.ID, c); err != nil {
-				replies[i].Error = fmt.Sprintf("node %d does not respond: %v", b.ID, err)
+				replies[i].Error, replies[i].silent = fmt.Sprintf("node %d does not respond: %v", b.ID, err), true
 			}
 			replies[i].Node = b.ID
 		})
@@ -179,23 +181,25 @@ func (s *Service) ends(ctx context.Context, mirror string) map[string][]int64 {
 // a leader, and the same one throughout.
 func (s *Service) withCompanions(ctx context.Context, c call) error {
 	before := s.o.Meta.Image()
-	for _, r := range s.callAll(ctx, c) {
-		if r.Error != "" {
-			return errors.New(r.Error)
-		}
-	}
+	replies := s.callAll(ctx, c)
 	after := s.o.View.Newest(ctx)
 	if after == nil {
 		return errors.New("the metadata has no quorum")
 	}
-	var err error
-	before.EachTopic(func(t *raft.Topic) bool {
-		for i := 0; t.Internal && i < t.Partitions.Len(); i++ {
-			if old, now := t.Partitions.At(i), after.Partition(t.Name, int32(i)); old.Leader == raft.NoLeader || now == nil || now.LeaderEpoch != old.LeaderEpoch {
-				err = fmt.Errorf("the coordinator %s-%d has no leader here, or a new one; repeat the command", t.Name, i)
+	coordinators := map[int32]bool{}
+	for _, name := range []string{topicname.Offsets, topicname.TransactionState} {
+		for i := int32(0); before.Partition(name, i) != nil; i++ {
+			old, now := before.Partition(name, i), after.Partition(name, i)
+			if old.Leader == raft.NoLeader || now == nil || now.LeaderEpoch != old.LeaderEpoch {
+				return fmt.Errorf("the coordinator %s-%d has no leader here, or a new one; repeat the command", name, i)
 			}
+			coordinators[old.Leader] = true
 		}
-		return err == nil
-	})
-	return err
+	}
+	for _, r := range replies {
+		if r.Error != "" && (!r.silent || coordinators[r.Node]) {
+			return errors.New(r.Error)
+		}
+	}
+	return nil
 }

@@ -30,6 +30,8 @@ const plainLogin = "{}"
 // patternsMax limits the patterns of a mirror, because each topic is compared with all of them.
 const patternsMax = 2000
 
+var errTooManyPatterns = fmt.Errorf("--topics: a mirror may have at most %d names; use wildcards", patternsMax)
+
 // changed returns a mirror as it is after a start. old is nil for a new one.
 func changed(name string, old *raft.Mirror, req *api.Start) (*raft.Mirror, error) {
 	m := raft.Mirror{Name: name}
@@ -50,17 +52,20 @@ func changed(name string, old *raft.Mirror, req *api.Start) (*raft.Mirror, error
 	if i := slices.IndexFunc(req.Topics, func(p string) bool { return !validPattern.MatchString(p) }); i >= 0 {
 		return nil, fmt.Errorf("--topics: %q is no topic name; it may have the wildcards * and ?, and begin with ! to exclude topics", req.Topics[i])
 	}
-	if len(req.Topics) > 0 && len(m.Topics)+len(req.Topics) <= patternsMax && (old == nil || !req.AcceptLoss) {
+	if len(req.Topics) > patternsMax {
+		return nil, errTooManyPatterns
+	}
+	if len(req.Topics) > 0 && (old == nil || !req.AcceptLoss) {
 		kept := slices.DeleteFunc(slices.Clone(m.Topics), func(p string) bool { return slices.Contains(req.Topics, p) })
 		if old != nil && !slices.ContainsFunc(old.Topics, func(p string) bool { return p[0] != '!' }) {
 			kept = slices.Insert(kept, 0, "*") // it had all topics
 		}
 		m.Topics = append(kept, req.Topics...)
 		m.Switched = slices.DeleteFunc(slices.Clone(m.Switched), func(t string) bool { return slices.Contains(req.Topics, t) })
-	} else if len(req.Topics) > 0 && !req.AcceptLoss {
-		return nil, fmt.Errorf("--topics: a mirror may have at most %d names; use wildcards", patternsMax)
 	}
 	switch {
+	case len(m.Topics) > patternsMax:
+		return nil, errTooManyPatterns
 	case !validName.MatchString(name):
 		return nil, fmt.Errorf("%q is no name for a mirror: use up to 64 letters, digits, dots, underscores and hyphens", name)
 	case len(m.Bootstrap) == 0:

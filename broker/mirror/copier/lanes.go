@@ -113,6 +113,9 @@ func request[R kmsg.Response](ctx context.Context, c *Copier, l laneKey, req kms
 	}
 	r, err := s.Broker(ctx, l.broker, req)
 	if err != nil {
+		if l.kind != askLane { // locate does this for that client
+			_, _ = s.Any(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}) // the client learns whether the broker has a new address
+		}
 		return resp, err
 	}
 	return r.(R), nil

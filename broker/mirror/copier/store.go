@@ -138,8 +138,8 @@ func (c *Copier) admit(ctx context.Context, w *wanted, at time.Time) bool {
 	if empty || len(r.headers) == 0 {
 		return true
 	}
-	if start > w.end && r.headers[0].BaseOffset > w.end {
-		return c.admitGap(ctx, w, r.headers[0].BaseOffset, start)
+	if first := &r.headers[0]; start > w.end && (first.BaseOffset > w.end || first.NumRecords == 0) {
+		return c.admitGap(ctx, w, first.BaseOffset, start)
 	}
 	if conf := w.log.Config(); conf.Compact && r.hole[0] != r.hole[1] && behind.Milliseconds() > conf.DeleteRetentionMillis && !disabledrules.AnyHole {
 		c.stop(ctx, w.part, raft.MirrorFault{Kind: raft.MirrorMissedDeletions, From: r.hole[0], To: r.hole[1]})

@@ -1,0 +1,60 @@
+package copier
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"millrace/engine/batch"
+)
+
+func batchAt(base int64, epoch int32, deltas ...int32) []byte {
+	b := batch.NewBuilder(base, epoch)
+	for _, d := range deltas {
+		b.AppendAt(d, 1000, nil, []byte("v"), nil)
+	}
+	return b.Build()
+}
+
+func TestParseTakesWholeValidBatchesOfCheckedEpochs(t *testing.T) {
+	damaged := batchAt(12, 3, 0)
+	damaged[len(damaged)-2] ^= 1
+	for name, c := range map[string]struct {
+		rest           []byte
+		batches        int
+		hole           [2]int64
+		newer, damaged bool
+	}{
+		"next":       {rest: batchAt(12, 4, 0), batches: 2},
+		"cut off":    {rest: batchAt(12, 4, 0)[:65], batches: 1},
+		"hole":       {rest: batchAt(15, 4, 0), batches: 2, hole: [2]int64{12, 15}},
+		"thinned":    {rest: batchAt(12, 4, 0, 2), batches: 2, hole: [2]int64{12, 15}},
+		"new leader": {rest: batchAt(12, 5, 0), batches: 1, newer: true},
+		"bad CRC":    {rest: damaged, batches: 1, damaged: true},
+		"overlap":    {rest: batchAt(11, 3, 0, 1), batches: 1, damaged: true},
+	} {
+		r := parse(slices.Concat(batchAt(8, 3, 0, 1), batchAt(10, 3, 0, 1), c.rest), 10, 4, 99)
+		if len(r.headers) != c.batches || r.hole != c.hole || r.newer != c.newer || (r.damage != nil) != c.damaged {
+			t.Errorf("%s: %d batches, hole %v, newer %t, %v", name, len(r.headers), r.hole, r.newer, r.damage)
+		}
+		if !bytes.HasPrefix(r.bytes, batchAt(10, 99, 0, 1)) || r.headers[0].LeaderEpoch != 3 {
+			t.Errorf("%s: the first batch differs in more than its epoch", name)
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add(slices.Concat(batchAt(10, 3, 0, 1), batchAt(15, 4, 0)))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		r, end := parse(slices.Clone(b), 10, 4, 99), int64(10)
+		for _, h := range r.headers {
+			if got, err := batch.Validate(r.bytes[:h.Size()]); err != nil || got.BaseOffset < end || got.LeaderEpoch != 99 {
+				t.Fatalf("%+v after %d: %v", got, end, err)
+			}
+			r.bytes, end = r.bytes[h.Size():], h.NextOffset()
+		}
+		if len(r.bytes) > 0 {
+			t.Fatalf("%d bytes have no header", len(r.bytes))
+		}
+	})
+}

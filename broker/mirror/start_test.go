@@ -1,0 +1,51 @@
+package mirror
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"millrace/broker/mirror/api"
+	"millrace/raft"
+)
+
+func TestStartAddsToTheSelection(t *testing.T) {
+	for _, c := range []struct {
+		have, add  string
+		acceptLoss bool
+		want       string
+	}{
+		{"", "a", false, "a b c"},
+		{"", "!a", false, "b c"},
+		{"!a !b", "a", false, "a c"},
+		{"a", "b", false, "a b"},
+		{"a b", "!a", false, "b"},
+		{"a", "b", true, "a"},
+	} {
+		m, err := changed("old", &raft.Mirror{Bootstrap: []string{"k:1"}, Topics: strings.Fields(c.have)}, &api.Start{Topics: strings.Fields(c.add), AcceptLoss: c.acceptLoss})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := slices.DeleteFunc([]string{"a", "b", "c"}, func(topic string) bool { return !m.Selects(topic) }); strings.Join(got, " ") != c.want {
+			t.Errorf("%+v selects %v", c, got)
+		}
+	}
+}
+
+func TestStartRefusesBadInput(t *testing.T) {
+	from := []string{"k:1"}
+	for want, req := range map[string]api.Start{
+		"--from":       {},
+		"no topic":     {From: from, Topics: []string{"a", ""}},
+		"wildcards *":  {From: from, Topics: []string{"[a"}},
+		"at most 2000": {From: from, Topics: slices.Repeat([]string{"a"}, patternsMax+1), AcceptLoss: true},
+		"negative":     {From: from, MaxRate: new(int64(-1))},
+	} {
+		if _, err := changed("old", nil, &req); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", want, err)
+		}
+	}
+	if _, err := changed("a b", nil, &api.Start{From: from}); err == nil {
+		t.Error("a name with a space")
+	}
+}
