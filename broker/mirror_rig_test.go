@@ -1,0 +1,223 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"millrace/broker/config"
+	"millrace/broker/mirror"
+	mirrorapi "millrace/broker/mirror/api"
+	"millrace/broker/mirror/link"
+	"millrace/broker/mirror/promote"
+	"millrace/engine"
+	"millrace/engine/batch"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// mirrorRig is a source, and the link through which the mirror "old" reaches it.
+type mirrorRig struct {
+	t          *testing.T
+	source     *Broker
+	sourceDir  string
+	stopSource func()
+	here       *Broker // gets the commands
+	down       atomic.Bool
+	before     atomic.Pointer[func(kmsg.Request)] // called before each request to one broker of the source
+	after      atomic.Pointer[func(*kmsg.FetchResponse)]
+}
+
+// newMirrorRig starts a source. The caller starts the brokers that mirror it.
+func newMirrorRig(t *testing.T) *mirrorRig {
+	if testing.Short() {
+		t.Skip("runs two clusters")
+	}
+	r := &mirrorRig{t: t, sourceDir: t.TempDir()}
+	r.startSource()
+	return r
+}
+
+// newMirrorPair is newMirrorRig with one broker that mirrors.
+func newMirrorPair(t *testing.T) *mirrorRig {
+	r := newMirrorRig(t)
+	r.here, _ = startBroker(t, t.TempDir(), r.options)
+	return r
+}
+
+// startSource starts the source, on the port that it had before.
+func (r *mirrorRig) startSource() {
+	r.source, r.stopSource = startBroker(r.t, r.sourceDir, func(o *Options) {
+		if r.source != nil {
+			o.Listeners = []config.Listener{{Name: "PLAINTEXT", Host: "127.0.0.1", Port: r.source.Addr().(*net.TCPAddr).Port}}
+		}
+	})
+}
+
+func (r *mirrorRig) options(o *Options) {
+	o.mirrors = func(m *mirror.Options) {
+		m.Timing = mirror.Timing{Timing: promote.Timing{Quiet: 200 * time.Millisecond, Ready: 10 * time.Second, Closing: 20 * time.Second}, Topics: 200 * time.Millisecond, Reopen: 30 * time.Second}
+		dial := m.Dial
+		m.Dial = func(bootstrap []string, login []byte) (link.Source, error) {
+			s, err := dial(bootstrap, login)
+			return riggedSource{s, r}, err
+		}
+	}
+}
+
+type riggedSource struct {
+	link.Source
+	r *mirrorRig
+}
+
+var errLinkDown = errors.New("the link is down")
+
+func (s riggedSource) Broker(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error) {
+	if f := s.r.before.Load(); f != nil {
+		(*f)(req)
+	}
+	if s.r.down.Load() {
+		return nil, errLinkDown
+	}
+	resp, err := s.Source.Broker(ctx, id, req)
+	if s.r.down.Load() {
+		return nil, errLinkDown
+	}
+	if fetched, ok := resp.(*kmsg.FetchResponse); ok && err == nil && s.r.after.Load() != nil {
+		(*s.r.after.Load())(fetched)
+	}
+	return resp, err
+}
+
+func (s riggedSource) Any(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if s.r.down.Load() {
+		return nil, errLinkDown
+	}
+	return s.Source.Any(ctx, req)
+}
+
+func (r *mirrorRig) try(req mirrorapi.Request) (mirrorapi.Response, error) {
+	req.Mirror = "old"
+	return mirrorapi.Call(testContext(r.t), r.here, req)
+}
+
+func (r *mirrorRig) do(req mirrorapi.Request) mirrorapi.Response {
+	r.t.Helper()
+	resp, err := r.try(req)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return resp
+}
+
+func (r *mirrorRig) start(s mirrorapi.Start) *mirrorapi.Started {
+	r.t.Helper()
+	s.From = []string{r.source.Addr().String()}
+	return r.do(mirrorapi.Request{Start: &s}).Started
+}
+
+func (r *mirrorRig) status() mirrorapi.Status {
+	r.t.Helper()
+	return r.do(mirrorapi.Request{Status: &mirrorapi.Inquiry{Partitions: true}}).Mirrors[0]
+}
+
+// awaitProblem waits until the status has a problem with these words.
+func (r *mirrorRig) awaitProblem(words string) {
+	r.t.Helper()
+	eventually(r.t, "the problem "+words, func() bool {
+		return slices.ContainsFunc(r.status().Problems, func(p mirrorapi.Problem) bool { return strings.Contains(p.Text, words) })
+	})
+}
+
+// batchesOf returns the committed batches of a replica, without their leader epochs.
+func batchesOf(b *Broker, topic string, index int32) (all []string) {
+	p := b.partitions.Get(topic, index)
+	if p == nil {
+		return nil
+	}
+	all = append(all, fmt.Sprint("from ", p.Log().LogStartOffset(), " to ", p.HighWatermark(), ", stable to ", p.LastStableOffset()))
+	for offset := p.Log().LogStartOffset(); offset < p.HighWatermark(); {
+		raw, err := p.Log().ReadCopy(offset, p.HighWatermark(), engine.MaxBatchBytes)
+		if err != nil || len(raw) == 0 {
+			return nil
+		}
+		for len(raw) > 0 {
+			h, _ := batch.ParseHeader(raw)
+			all, raw, offset = append(all, fmt.Sprint(h.BaseOffset, h.CRC)), raw[h.Size():], h.NextOffset()
+		}
+	}
+	return all
+}
+
+// awaitEqual waits until replicas have the source's batches at the same offsets.
+func (r *mirrorRig) awaitEqual(topic string, index int32, on ...*Broker) {
+	r.t.Helper()
+	if len(on) == 0 {
+		on = []*Broker{r.here}
+	}
+	for _, b := range on {
+		eventually(r.t, fmt.Sprintf("a copy of %s-%d on node %d", topic, index, b.nodeID), func() bool {
+			want := batchesOf(r.source, topic, index)
+			return want != nil && slices.Equal(want, batchesOf(b, topic, index))
+		})
+	}
+}
+
+// transact writes one record in a transaction, and leaves that open if end is nil.
+func (r *mirrorRig) transact(id, topic, value string, end *kgo.TransactionEndTry) {
+	r.t.Helper()
+	c, ctx := client(r.t, r.source, kgo.TransactionalID(id)), testContext(r.t)
+	err := c.BeginTransaction()
+	if err == nil {
+		err = c.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr()
+	}
+	if err == nil && end != nil {
+		err = c.EndTransaction(ctx, *end)
+	}
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *mirrorRig) trimSource(topic string, offset int64) {
+	r.t.Helper()
+	if err := r.source.partitions.Get(topic, 0).DeleteBefore(offset); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// produceSteadily writes numbered records to partition 0 until stop is called, which returns their number. Each must get its
+// number for an offset.
+func produceSteadily(t *testing.T, c *kgo.Client, topic string, from int) (acked *atomic.Int64, stop func() int) {
+	var stopping atomic.Bool
+	acked, sent := new(atomic.Int64), make(chan int)
+	ctx := testContext(t)
+	go func() {
+		i := from
+		for ; !stopping.Load() && ctx.Err() == nil; i++ {
+			want := int64(i)
+			c.Produce(ctx, &kgo.Record{Topic: topic, Key: fmt.Appendf(nil, "k%d", i), Value: fmt.Appendf(nil, "value %d", i)}, func(r *kgo.Record, err error) {
+				if acked.Add(1); err != nil || r.Offset != want {
+					t.Errorf("record %d: offset %d, %v", want, r.Offset, err)
+					stopping.Store(true)
+				}
+			})
+		}
+		sent <- i
+	}()
+	return acked, func() int {
+		stopping.Store(true)
+		n := <-sent
+		if err := c.Flush(ctx); err != nil {
+			t.Fatal(err)
+		}
+		return n
+	}
+}
