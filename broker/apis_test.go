@@ -65,10 +65,10 @@ var kafkaAPIs = []kafkaAPI{
 	{35, 1, 5, "DescribeLogDirs", ""},
 	{36, 0, 2, "SaslAuthenticate", ""},
 	{37, 0, 3, "CreatePartitions", ""},
-	{38, 1, 3, "CreateDelegationToken", "not supported yet: returns DELEGATION_TOKEN_AUTH_DISABLED"},
-	{39, 1, 2, "RenewDelegationToken", "not supported yet: returns DELEGATION_TOKEN_AUTH_DISABLED"},
-	{40, 1, 2, "ExpireDelegationToken", "not supported yet: returns DELEGATION_TOKEN_AUTH_DISABLED"},
-	{41, 1, 3, "DescribeDelegationToken", "not supported yet: returns DELEGATION_TOKEN_AUTH_DISABLED"},
+	{38, 1, 3, "CreateDelegationToken", "needs `delegation.token.secret.key`"},
+	{39, 1, 2, "RenewDelegationToken", "needs `delegation.token.secret.key`"},
+	{40, 1, 2, "ExpireDelegationToken", "needs `delegation.token.secret.key`"},
+	{41, 1, 3, "DescribeDelegationToken", "needs `delegation.token.secret.key`"},
 	{42, 0, 2, "DeleteGroups", ""},
 	{43, 0, 2, "ElectLeaders", "an unclean election takes the live replica whose log ends last"},
 	{44, 0, 1, "IncrementalAlterConfigs", ""},
@@ -682,7 +682,7 @@ func TestEveryAdvertisedVersionAnswersAValidRequest(t *testing.T) {
 			continue // TestRequestsAroundALogin
 		}
 		if row.key >= 38 && row.key <= 41 {
-			continue // TestThereAreNoDelegationTokens
+			continue // TestAnonymousClientsGetNoDelegationTokens
 		}
 		if row.level > a.b.meta.Image().Level {
 			continue
@@ -697,10 +697,10 @@ func TestEveryAdvertisedVersionAnswersAValidRequest(t *testing.T) {
 	}
 }
 
-func TestThereAreNoDelegationTokens(t *testing.T) {
+func TestAnonymousClientsGetNoDelegationTokens(t *testing.T) {
 	a := newAPICaller(t)
 	for key := int16(38); key <= 41; key++ {
-		want := []string{kmsg.NameForKey(key) + ": " + kerr.DelegationTokenAuthDisabled.Error()}
+		want := []string{kmsg.NameForKey(key) + ": " + kerr.DelegationTokenRequestNotAllowed.Error()}
 		for v := lookup(key).min; v <= lookup(key).max; v++ {
 			if got := errorsIn(reflect.ValueOf(a.call(a.valid(key, v))), kmsg.NameForKey(key)); !slices.Equal(got, want) {
 				t.Errorf("version %d: %q, want %q", v, got, want)

@@ -8,6 +8,7 @@ import (
 
 	"millrace/broker/auth"
 	"millrace/broker/auth/jwks"
+	"millrace/broker/delegation"
 	"millrace/broker/logging"
 	"millrace/broker/request"
 	"millrace/netpoll"
@@ -22,6 +23,7 @@ type logins struct {
 	delay    time.Duration               // before the answer to a failed login
 	decoys   []byte                      // secret for the salts of unknown users while the metadata has none
 	checkers *request.Workers            // workers that check passwords
+	tokens   *delegation.Handlers        // set before the first connection is accepted
 
 	mu    sync.Mutex
 	users map[string]map[*netpoll.Conn]uint64 // connections by user, with the user's session number at the login
@@ -37,7 +39,7 @@ var errUserDisconnected = errors.New("the user was deleted or disconnected")
 // accounts returns the users of the newest image.
 func (b *Broker) accounts() auth.Accounts {
 	img := b.meta.Image()
-	a := auth.Accounts{Secret: img.LoginSecret, Find: func(name string, m auth.Scram) (auth.Credential, uint64, bool) {
+	a := auth.Accounts{Secret: img.LoginSecret, Token: b.logins.tokens.Login, Find: func(name string, m auth.Scram) (auth.Credential, uint64, bool) {
 		u := img.User(name)
 		c := u.Credential(raft.Mechanism(m))
 		if c == nil {
@@ -54,6 +56,7 @@ func (b *Broker) accounts() auth.Accounts {
 // keepUser registers a connection under its user, so that endSessions closes it when the user is deleted. It then checks
 // the newest image, because endSessions may have handled a change of the user before the registration.
 func (b *Broker) keepUser(conn *netpoll.Conn, c *auth.Client) {
+	b.logins.tokens.Track(conn, c.Token)
 	if c.Session == 0 {
 		return
 	}
@@ -71,11 +74,12 @@ func (b *Broker) keepUser(conn *netpoll.Conn, c *auth.Client) {
 	}
 }
 
-// forget removes a closed connection from its user.
+// forget removes a closed connection from its user and its token. It may have both, after a re-authentication.
 func (l *logins) forget(conn *netpoll.Conn, c *auth.Client) {
-	if c == nil || c.Session == 0 {
+	if c == nil {
 		return
 	}
+	l.tokens.Track(conn, "")
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if delete(l.users[c.Name], conn); len(l.users[c.Name]) == 0 {
@@ -83,8 +87,9 @@ func (l *logins) forget(conn *netpoll.Conn, c *auth.Client) {
 	}
 }
 
-// endSessions closes the connections of users that an image lacks or has disconnected.
+// endSessions closes the connections of users that an image lacks or has disconnected, and of tokens that have ended.
 func (l *logins) endSessions(old, img *raft.Image) {
+	l.tokens.Follow(img)
 	if img.SameUsers(old) {
 		return
 	}

@@ -142,7 +142,7 @@ func TestEachAPINeedsItsRights(t *testing.T) {
 			continue // who asks has no rights yet: TestRequestsAroundALogin
 		}
 		if key >= kmsg.CreateDelegationToken && key <= kmsg.DescribeDelegationToken {
-			continue // TestThereAreNoDelegationTokens
+			continue // TestWhoMayUseADelegationToken
 		}
 		versions := slices.Compact([]int16{row.min, row.max})
 		if key == kmsg.AddPartitionsToTxn {

@@ -231,6 +231,9 @@ func (b *Broker) handleDecoded(s *session, row *api, f netpoll.Frame, r *wire.Re
 		ClientID: string(h.ClientID), ClientHost: "/" + s.host, Addr: s.addr, Listener: s.listener, Version: h.Version, Software: s.software,
 		Principal: s.principal, Private: s.conn.Secure() || s.addr.IsLoopback(), Payer: s.payer, Clock: b.clock,
 	}
+	if s.login != nil {
+		rc.Login = s.login.Client()
+	}
 	b.renewRights(s)
 	rc.Client = s.topics.client
 	f.Release()

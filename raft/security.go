@@ -65,7 +65,7 @@ type AlterUsers struct {
 	Secret []byte
 }
 
-// UserChange is one element of AlterUsers. A user without credentials is deleted.
+// UserChange is one element of AlterUsers. A user without credentials is deleted, with its delegation tokens.
 type UserChange struct {
 	Name       string
 	Set        []Credential
@@ -160,9 +160,14 @@ func (m *Image) alterUsers(c *AlterUsers, r *Result) {
 		m.LoginSecret = c.Secret
 	}
 	r.Items = make([]ItemResult, len(c.Users))
+	deleted := map[string]bool{}
 	for i := range c.Users {
 		r.Items[i] = m.alterUser(&c.Users[i])
+		if name := c.Users[i].Name; r.Items[i].Code == OK && m.User(name) == nil {
+			deleted[name] = true
+		}
 	}
+	m.deleteTokensOf(deleted)
 }
 
 func (m *Image) alterUser(c *UserChange) ItemResult {

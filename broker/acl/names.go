@@ -14,9 +14,13 @@ const (
 	AlterConfigs    = kmsg.ACLOperationAlterConfigs
 	ClusterAction   = kmsg.ACLOperationClusterAction // the permission of other brokers
 	IdempotentWrite = kmsg.ACLOperationIdempotentWrite
+	CreateTokens    = kmsg.ACLOperationCreateTokens
+	DescribeTokens  = kmsg.ACLOperationDescribeTokens
 
 	Topic           = kmsg.ACLResourceTypeTopic
 	Group           = kmsg.ACLResourceTypeGroup
 	TransactionalID = kmsg.ACLResourceTypeTransactionalId
 	Cluster         = kmsg.ACLResourceTypeCluster
+	DelegationToken = kmsg.ACLResourceTypeDelegationToken
+	User            = kmsg.ACLResourceTypeUser
 )

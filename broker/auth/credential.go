@@ -141,13 +141,19 @@ type Accounts struct {
 	Find func(name string, m Scram) (c Credential, session uint64, ok bool)
 	// Secret determines the pretended credentials of unknown users. They are constant while it is.
 	Secret []byte
+	// Token finds delegation tokens; nil if there are none.
+	Token TokenFinder
 }
+
+// TokenFinder looks up a delegation token. It returns the step of found, which gets the token's credential and the client
+// that it stands for, or a failure. It may do both in Step.Later.
+type TokenFinder func(id string, m Scram, found func(Credential, Client) Step) Step
 
 // account is the credential that a login is checked against. The one of an unknown user matches no password.
 type account struct {
 	Credential
-	session uint64
-	exists  bool
+	client Client // who is authenticated by the credential
+	exists bool
 }
 
 // lookup returns the account for a name. It takes the same time whether the user exists or not.
@@ -157,14 +163,15 @@ func (a *Accounts) lookup(name string, m Scram) account {
 		Mechanism: m, Iterations: MinIterations, Salt: randomText(seed), StoredKey: m.hash(seed), ServerKey: seed,
 	}}
 	if found, session, ok := a.Find(name, m); ok {
-		c = account{found, session, true}
+		c = account{found, Client{Name: name, Session: session}, true}
 	}
 	return c
 }
 
-// errWrongPassword and errUnknownUser differ only in the log. The client gets the same answer.
+// These errors differ only in the log. The client gets the same answer.
 var (
 	errWrongPassword = errors.New("wrong password")
+	errWrongHMAC     = errors.New("wrong HMAC of a delegation token, or it was created on a node with another delegation.token.secret.key")
 	errUnknownUser   = errors.New("unknown user")
 )
 
@@ -173,10 +180,12 @@ func (a *account) verdict(name string, proven bool, message []byte) Step {
 	switch {
 	case !a.exists:
 		return failed(&LoginError{name, errUnknownUser})
+	case !proven && a.client.Token != "":
+		return failed(&LoginError{name, errWrongHMAC})
 	case !proven:
 		return failed(&LoginError{name, errWrongPassword})
 	default:
-		return Step{Message: message, Client: &Client{Name: name, Session: a.session}}
+		return Step{Message: message, Client: new(a.client)}
 	}
 }
 

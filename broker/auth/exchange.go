@@ -48,5 +48,6 @@ func failed(err error) Step { return Step{Err: err} }
 type Client struct {
 	Name    string
 	Session uint64    // session number of the user at the login; 0 for users that are not in the metadata
+	Token   string    // id of the delegation token with which the client has authenticated; empty if it used none
 	Expires time.Time // when the client's token expires; zero if there is none
 }

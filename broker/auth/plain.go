@@ -35,7 +35,7 @@ func (x *plainExchange) lookup(name string) account {
 		a = other
 	}
 	if c, ok := x.listed[name]; ok {
-		a = account{Credential: c, exists: true}
+		a = account{c, Client{Name: name}, true}
 	}
 	return a
 }

@@ -43,16 +43,25 @@ func (x *scramExchange) begin(message string) Step {
 	if first.authorize != "" && first.authorize != first.name {
 		return failed(&LoginError{first.name, errOtherName})
 	}
-	if first.token {
-		return failed(&LoginError{first.name, errors.New("delegation tokens are not supported")})
+	switch {
+	case !first.token:
+		return x.challenge(first, x.accounts.lookup(first.name, x.mechanism))
+	case x.accounts.Token == nil:
+		return failed(&LoginError{first.name, errors.New("delegation tokens are not accepted")})
+	default: // ids are random, so an unknown one may fail at once without revealing anything
+		return x.accounts.Token(first.name, x.mechanism, func(c Credential, owner Client) Step { return x.challenge(first, account{c, owner, true}) })
 	}
+}
+
+// challenge returns the server's first message.
+func (x *scramExchange) challenge(first clientFirst, a account) Step {
 	seed := make([]byte, seedBytes)
 	if _, err := io.ReadFull(x.random, seed); err != nil {
 		return failed(fmt.Errorf("nonce: %w", err))
 	}
 	x.name, x.nonce = first.name, first.nonce+string(randomText(seed))
 	x.repeated = first.nonce + x.nonce
-	x.account = x.accounts.lookup(x.name, x.mechanism)
+	x.account = a
 	answer := "r=" + x.nonce + ",s=" + base64.StdEncoding.EncodeToString(x.account.Salt) + ",i=" + strconv.Itoa(int(x.account.Iterations))
 	x.exchanged = first.bare + "," + answer
 	return Step{Message: []byte(answer)}

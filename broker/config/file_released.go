@@ -8,9 +8,9 @@ import (
 // A file that started a release starts every later version. Release 0.1.0 ignored many settings that are supported now,
 // and did not check their names or values, so some mistakes in a file are warnings.
 
-// uncheckedAtFirst has the supported settings, and their prefixes, that release 0.1.0 ignored with any value.
+// uncheckedAtFirst has the supported settings, and their prefixes, that a release ignored with any value.
 var uncheckedAtFirst = []string{
-	"connection.failed.authentication.delay.ms", "controller.quota.", "group.consumer.", "group.share.", "group.streams.", "quota.",
+	"connection.failed.authentication.delay.ms", "controller.quota.", "delegation.token.", "group.consumer.", "group.share.", "group.streams.", "quota.",
 	"remote.", "telemetry.", "transaction.", "transactional.id.expiration.ms",
 }
 

@@ -57,6 +57,12 @@ const (
 	LogDirNotFound                     int16 = 57
 	SASLAuthenticationFailed           int16 = 58
 	DelegationTokenAuthDisabled        int16 = 61
+	DelegationTokenNotFound            int16 = 62
+	DelegationTokenOwnerMismatch       int16 = 63
+	DelegationTokenRequestNotAllowed   int16 = 64
+	DelegationTokenAuthorizationFailed int16 = 65
+	DelegationTokenExpired             int16 = 66
+	InvalidPrincipalType               int16 = 67
 	NonEmptyGroup                      int16 = 68
 	GroupIDNotFound                    int16 = 69
 	FetchSessionIDNotFound             int16 = 70

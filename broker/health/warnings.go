@@ -14,6 +14,7 @@ func Warnings(s *membership.ClusterStatus, now time.Time) []string {
 	expiringCertificates(&r)
 	openNodes(&r)
 	unusedDirs(&r)
+	otherTokenSecrets(&r)
 	return r.lines
 }
 
@@ -27,6 +28,28 @@ func openNodes(r *report) {
 			r.add("node %d is open: whoever reaches %s may do everything, in the whole cluster; --secure protects it", n.ID, strings.Join(n.Open, " or "))
 		case protected && n.Authorizer != nil && !*n.Authorizer:
 			r.add("node %d is open: it has no authorizer, so its clients, also those on loopback, may do everything, in the whole cluster; --secure protects it", n.ID)
+		}
+	}
+}
+
+// otherTokenSecrets reports the nodes that lack the secret for delegation tokens that most nodes have.
+func otherTokenSecrets(r *report) {
+	var usual *membership.NodeStatus
+	count := map[int]int{}
+	for i, n := range r.Nodes {
+		if n.TokenSecret != nil && *n.TokenSecret != 0 {
+			if count[*n.TokenSecret]++; usual == nil || count[*n.TokenSecret] > count[*usual.TokenSecret] {
+				usual = &r.Nodes[i]
+			}
+		}
+	}
+	for _, n := range r.Nodes {
+		switch {
+		case usual == nil || n.TokenSecret == nil:
+		case *n.TokenSecret == 0:
+			r.add("node %d has no delegation.token.secret.key, unlike node %d: clients with a delegation token cannot authenticate there", n.ID, usual.ID)
+		case *n.TokenSecret != *usual.TokenSecret:
+			r.add("node %d has another delegation.token.secret.key than node %d: each refuses the delegation tokens that the other has issued", n.ID, usual.ID)
 		}
 	}
 }

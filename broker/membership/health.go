@@ -28,6 +28,8 @@ type health struct {
 	// Certificates and Authorizer are as in NodeStatus.
 	Certificates []Certificate `json:"certificates,omitempty"`
 	Authorizer   *bool         `json:"authorizer,omitempty"`
+	// TokenSecret is the node's tokenSecretMark.
+	TokenSecret *string `json:"token_secret,omitempty"`
 	// Dirs is as in NodeStatus.
 	Dirs []dirs.Status `json:"dirs,omitempty"`
 	Faults
@@ -45,7 +47,7 @@ func (n *node) ownHealth() health {
 	_, authorizes := n.o.Config.Authorizer()
 	return health{
 		DiskFull: slices.ContainsFunc(n.dirs.List(), (*dirs.Dir).Full), Certificates: n.o.Certificates(), Authorizer: &authorizes,
-		Dirs: n.directories(), Faults: n.faults(), MirrorProblems: n.mirrorProblems(),
+		Dirs: n.directories(), Faults: n.faults(), MirrorProblems: n.mirrorProblems(), TokenSecret: n.tokenSecretMark(),
 	}
 }
 

@@ -51,6 +51,8 @@ type NodeStatus struct {
 	Certificates []Certificate `json:"certificates,omitempty"`
 	// Authorizer says whether it checks ACLs; nil if it has not told.
 	Authorizer *bool `json:"authorizer,omitempty"`
+	// TokenSecret is equal for nodes with the same delegation.token.secret.key, 0 if the node has none, nil if it has not told.
+	TokenSecret *int `json:"token_secret,omitempty"`
 	Faults
 	// MirrorProblems has a line for each problem of mirrors that the node knows.
 	MirrorProblems []string `json:"mirror_problems,omitempty"`

@@ -98,7 +98,9 @@ func (o *Operator) addHealth(ctx context.Context, nodes map[int32]*NodeStatus) {
 			reachable = append(reachable, id)
 		}
 	}
-	for id, h := range o.askHealth(ctx, reachable) {
+	answers := o.askHealth(ctx, reachable)
+	numberTokenSecrets(nodes, answers)
+	for id, h := range answers {
 		n := nodes[id]
 		n.DiskFull, n.Certificates, n.Authorizer = h.DiskFull, h.Certificates, h.Authorizer
 		n.Dirs, n.Faults = h.Dirs, h.Faults

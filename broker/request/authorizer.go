@@ -125,8 +125,8 @@ func (a *Authorizer) ClusterOperations(rc *Context) int32 {
 	return a.Operations(rc, acl.Cluster, acl.ClusterName)
 }
 
-// isSuper reports whether a principal is listed in super.users.
-func (a *Authorizer) isSuper(p auth.Principal) bool {
+// IsSuper reports whether a principal is listed in super.users.
+func (a *Authorizer) IsSuper(p auth.Principal) bool {
 	rules := a.Rules()
 	return rules != nil && rules.IsSuper(p.String())
 }
@@ -134,10 +134,10 @@ func (a *Authorizer) isSuper(p auth.Principal) bool {
 // AuthorizeUserChange reports whether the client may change the credentials of this user. Only super users may do that for a
 // super user. Otherwise every client with the permission to alter the cluster could become one.
 func (a *Authorizer) AuthorizeUserChange(rc *Context, user string) bool {
-	if rc.Root || !a.isSuper(auth.User(user)) || a.isSuper(rc.Principal) {
+	if rc.Root || !a.IsSuper(auth.User(user)) || a.IsSuper(rc.Principal) {
 		return true
 	}
-	a.NoteDenied(rc.Principal, rc.ClientHost, rc.Listener, acl.Alter, kmsg.ACLResourceTypeUser, user)
+	a.NoteDenied(rc.Principal, rc.ClientHost, rc.Listener, acl.Alter, acl.User, user)
 	return false
 }
 

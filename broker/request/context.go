@@ -21,6 +21,7 @@ type Context struct {
 	Version    int16
 	Software   string // name of the client library (KIP-511)
 	Principal  auth.Principal
+	Login      *auth.Client // nil on listeners without SASL
 	// Private is set on connections with TLS and on those from this machine: secrets may be sent there.
 	Private bool
 	Client  acl.Client // Principal and Addr
