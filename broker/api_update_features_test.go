@@ -22,6 +22,12 @@ func TestEligibleLeaderReplicasAreAFeatureThatIsOn(t *testing.T) {
 			t.Errorf("version %d: error code %d, want %d", level, got, want)
 		}
 	}
+	for _, want := range []int16{0, 1} {
+		code := a.updateFeature(elrFeature, want, 2)
+		if got, _ := a.finalized(elrFeature); code != 0 || got != want || a.b.meta.Image().ELRVersion() != want {
+			t.Errorf("version %d: error code %d, and clients see %d", want, code, got)
+		}
+	}
 }
 
 // updateFeature returns the error code of a request for one feature.

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"regexp"
+	"slices"
 
 	"millrace/broker/adminapi"
 	"millrace/broker/errcode"
@@ -43,6 +44,9 @@ func (b *Broker) apiVersions(_ *request.Context, c *call, req *kmsg.ApiVersionsR
 		resp.ApiKeys = b.advertisedAPIs()
 		adminapi.SetFeatures(resp, b.meta.Image())
 		s := c.conn.Data.(*session)
+		if s.controller {
+			resp.ApiKeys = slices.DeleteFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return !adminapi.OfController(k.ApiKey) })
+		}
 		s.software, s.softwareVersion = req.ClientSoftwareName, req.ClientSoftwareVersion
 		if s.login != nil {
 			s.login.VersionsTold()

@@ -80,7 +80,7 @@ var kafkaAPIs = []kafkaAPI{
 	{50, 0, 0, "DescribeUserScramCredentials", "from metadata level 4 on"},
 	{51, 0, 0, "AlterUserScramCredentials", "from metadata level 4 on"},
 	{55, 0, 2, "DescribeQuorum", "offsets are raft indexes of the replicas' images"},
-	{57, 0, 2, "UpdateFeatures", "raises metadata.level, raises and lowers transaction.version; eligible.leader.replicas.version is always 1; the versions of groups follow the level; from level 8 on, metadata.version is 30 (4.3-IV0) and kraft.version is 1"},
+	{57, 0, 2, "UpdateFeatures", "raises metadata.level, raises and lowers transaction.version and eligible.leader.replicas.version; the versions of groups follow the level; from level 8 on, metadata.version is 30 (4.3-IV0) and kraft.version is 1"},
 	{60, 0, 2, "DescribeCluster", ""},
 	{61, 0, 0, "DescribeProducers", ""},
 	{64, 0, 0, "UnregisterBroker", "of a fenced broker without replicas whose node was removed from the quorum"},

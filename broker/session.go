@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"millrace/broker/adminapi"
 	"millrace/broker/auth"
 	"millrace/broker/errcode"
 	"millrace/broker/quota"
@@ -22,10 +23,11 @@ import (
 
 // session is the broker's state of one connection. Only the connection's event loop may use it.
 type session struct {
-	conn     *netpoll.Conn
-	host     string
-	addr     netip.Addr // host, parsed
-	listener string     // name of the listener that accepted the connection
+	conn       *netpoll.Conn
+	host       string
+	addr       netip.Addr // host, parsed
+	listener   string     // name of the listener that accepted the connection
+	controller bool       // it is the controller listener, which serves only admin requests
 
 	software, softwareVersion string // name and version of the client library (KIP-511)
 
@@ -106,6 +108,7 @@ func (b *Broker) putBack(s *session, f netpoll.Frame, row *api) {
 func (b *Broker) OnOpen(c *netpoll.Conn) {
 	addr := c.RemoteAddr().Addr().Unmap()
 	s := &session{conn: c, host: addr.String(), addr: addr, listener: b.listenerName(c.Listener()), principal: auth.Anonymous}
+	s.controller = s.listener == b.conf.ControllerListener()
 	c.Data = s
 	if offered := b.logins.offered[s.listener]; offered != nil {
 		s.login = auth.NewLogin(offered)
@@ -163,6 +166,9 @@ func (b *Broker) OnFrame(c *netpoll.Conn, f netpoll.Frame) {
 	r := wire.NewReader(f.Data)
 	h := wire.ReadHeaderStart(&r)
 	row := b.offered(h.Key)
+	if s.controller && !adminapi.OfController(h.Key) {
+		row = &unknownAPI
+	}
 	if !s.mayBegin(row) {
 		if s.fetching != nil && row.key != fetchKey {
 			s.fetching.endWait()
@@ -210,9 +216,12 @@ func (b *Broker) refuse(s *session, h wire.RequestHeader, row *api) {
 	if row != &unknownAPI {
 		supported = fmt.Sprintf("%d-%d", row.min, row.max)
 	}
+	text := "client disconnected: unsupported request; if the client has a setting for Kafka's version, it must be 2.1 or newer"
+	if s.controller && row == &unknownAPI {
+		text = "client disconnected: the controller listener serves only admin requests of tools with --bootstrap-controller"
+	}
 	if b.unsupported.Allow(b.now()) {
-		b.log.Warn("client disconnected: unsupported request; if the client has a setting for Kafka's version, it must be 2.1 or newer",
-			"client", string(h.ClientID), "host", "/"+s.host, "api", name, "version", h.Version, "supported", supported)
+		b.log.Warn(text, "client", string(h.ClientID), "host", "/"+s.host, "api", name, "version", h.Version, "supported", supported)
 	}
 	s.conn.Close(fmt.Errorf("%w: %s (%d) version %d", errUnsupported, name, h.Key, h.Version))
 }

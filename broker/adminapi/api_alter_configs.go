@@ -121,6 +121,9 @@ func (h *Handlers) alterResource(ctx context.Context, a *alteration, validateOnl
 		}
 		return h.logLevel.alter(a.ops, validateOnly)
 	}
+	if a.kind == kmsg.ConfigResourceTypeBroker && a.name == strconv.Itoa(int(h.nodeID)) && slices.ContainsFunc(a.ops, h.conf.AsksForReload) {
+		return h.alterAndReload(ctx, *a, validateOnly)
+	}
 	var err error
 	for range alterAttempts {
 		img := h.view.Image()
@@ -165,6 +168,19 @@ func (h *Handlers) alterResource(ctx context.Context, a *alteration, validateOnl
 		}
 	}
 	return err
+}
+
+// alterAndReload handles alterations of this broker that ask for a reload of certificates. These are not stored. The other
+// alterations are checked first, and take effect only if the certificates can be used.
+func (h *Handlers) alterAndReload(ctx context.Context, rest alteration, validateOnly bool) error {
+	rest.ops = slices.DeleteFunc(slices.Clone(rest.ops), h.conf.AsksForReload)
+	if err := h.alterResource(ctx, &rest, true); err != nil || validateOnly {
+		return err
+	}
+	if err := h.reloadCertificates(); err != nil {
+		return request.Errorf(errcode.InvalidConfig, "The old certificates remain in use: %v", err)
+	}
+	return h.alterResource(ctx, &rest, false)
 }
 
 // configResource returns the key of the resource in the metadata.
@@ -224,7 +240,7 @@ func (h *Handlers) checkSharedSettings(ops []config.Alteration) error {
 		case ops[i].Op == config.OpDelete:
 		case slices.Contains(shared, name):
 			return request.Errorf(errcode.InvalidConfig, "%s has one value for the whole cluster: alter it for the default broker entity, or for topics.", name)
-		case name == config.TransactionVersion:
+		case name == config.TransactionVersion, name == config.ELRVersion:
 			return request.Errorf(errcode.InvalidConfig, "%s has one value for the whole cluster: alter it for the default broker entity.", name)
 		}
 	}

@@ -20,16 +20,22 @@ const (
 func (h *Handlers) DescribeCluster(_ context.Context, rc *request.Context, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.EndpointType = endpointBrokers
-	if rc.Version >= 1 && req.EndpointType != endpointBrokers {
-		err := request.Errorf(errcode.UnsupportedEndpointType, "Unsupported endpoint type %d", req.EndpointType)
-		if req.EndpointType == endpointControllers {
-			err = request.Errorf(errcode.MismatchedEndpointType, "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER")
-		}
-		resp.ErrorCode, resp.ErrorMessage = request.Outcome(err)
+	if rc.Listener == h.conf.ControllerListener() {
+		resp.EndpointType = endpointControllers
+	}
+	if resp.ErrorCode, resp.ErrorMessage = request.Outcome(checkEndpoint(rc.Version, req.EndpointType, resp.EndpointType)); resp.ErrorCode != errcode.None {
+		return resp
+	}
+	resp.ClusterID = h.view.Image().ClusterID
+	if req.IncludeClusterAuthorizedOperations {
+		resp.ClusterAuthorizedOperations = h.acls.ClusterOperations(rc)
+	}
+	if resp.EndpointType == endpointControllers {
+		h.describeControllers(rc, resp)
 		return resp
 	}
 	img, listener := h.view.Image(), h.describedListener(rc)
-	resp.ClusterID, resp.ControllerID = img.ClusterID, h.view.ControllerID(img, listener)
+	resp.ControllerID = h.view.ControllerID(img, listener)
 	for _, n := range img.SortedBrokers() {
 		at := h.view.Endpoint(n, listener)
 		if at == nil || h.view.AbsentForClients(n) && !req.IncludeFencedBrokers {
@@ -42,17 +48,30 @@ func (h *Handlers) DescribeCluster(_ context.Context, rc *request.Context, req *
 		}
 		resp.Brokers = append(resp.Brokers, r)
 	}
-	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = h.acls.ClusterOperations(rc)
-	}
 	return resp
+}
+
+// checkEndpoint returns an error if a client wants another type of endpoint than it has reached. Version 0 wants brokers.
+func checkEndpoint(version int16, wanted, reached int8) error {
+	names, code := map[int8]string{endpointBrokers: "BROKER", endpointControllers: "CONTROLLER"}, errcode.MismatchedEndpointType
+	if version == 0 {
+		wanted, code = endpointBrokers, errcode.InvalidRequest
+	}
+	switch {
+	case wanted == reached:
+		return nil
+	case names[wanted] == "":
+		return request.Errorf(errcode.UnsupportedEndpointType, "Unsupported endpoint type %d", wanted)
+	default:
+		return request.Errorf(code, "The request was sent to an endpoint of type %s, but we wanted an endpoint of type %s", names[reached], names[wanted])
+	}
 }
 
 // describedListener returns the listener whose addresses DescribeCluster reports: that of the request. The admin socket
 // belongs to no listener. It gets the first one with SASL_SSL, if there is one, whose addresses go into client files.
 func (h *Handlers) describedListener(rc *request.Context) string {
 	for _, l := range h.listeners {
-		if rc.Root && l.Protocol == config.SASLSSL {
+		if rc.Root && l.Protocol == config.SASLSSL && l.Name != h.conf.ControllerListener() {
 			return l.Name
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/config"
 	"millrace/broker/errcode"
 	"millrace/broker/request"
 	"millrace/raft"
@@ -21,7 +20,7 @@ const (
 )
 
 // UpdateFeatures handles versions 0-2 (1: types of upgrade, validation only; 2: one error for all). The metadata level can
-// rise up to the highest level that every registered broker supports, and transaction.version can rise and fall. Other
+// rise up to the highest level that every registered broker supports, and those in featureSettings can rise and fall. Other
 // features accept only the version that they have. Nothing changes if one update is invalid.
 func (h *Handlers) UpdateFeatures(ctx context.Context, rc *request.Context, req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
 	ctx, cancel := request.AdminDeadline(ctx, req.TimeoutMillis)
@@ -75,7 +74,7 @@ func featureFault(features []feature, u *kmsg.UpdateFeaturesRequestFeatureUpdate
 	switch f, version := features[i], u.MaxVersionLevel; {
 	case version == f.have:
 		return nil
-	case f.name != levelFeature && f.name != transactionFeature:
+	case f.name != levelFeature && featureSettings[f.name] == "":
 		return invalid("It is always %d here.", f.have)
 	case f.name == levelFeature && version < f.have:
 		return invalid("It is %d, and cannot be downgraded.", f.have)
@@ -97,15 +96,19 @@ func (h *Handlers) changeFeatures(ctx context.Context, rc *request.Context, want
 		h.meta.Settle(ctx) // clients may use the new features at any broker
 		h.log.Info("metadata level finalized", "level", level, "client", rc.ClientID, "host", rc.ClientHost)
 	}
-	if version, ok := wanted[transactionFeature]; ok {
+	for _, f := range featuresOf(h.view.Image()) {
+		version, ok := wanted[f.name]
+		if !ok || featureSettings[f.name] == "" || f.min == f.max { // older nodes would not know the setting
+			continue
+		}
 		if err := h.view.Propose(ctx, raft.AlterConfigs{Resources: []raft.ConfigChange{{
 			Resource: raft.ConfigResource{Type: raft.ConfigBroker},
-			Set:      map[string]string{config.TransactionVersion: strconv.Itoa(int(version))},
+			Set:      map[string]string{featureSettings[f.name]: strconv.Itoa(int(version))},
 		}}}); err != nil {
 			return err
 		}
 		h.meta.Settle(ctx)
-		h.log.Info("transaction.version set", "version", version, "client", rc.ClientID, "host", rc.ClientHost)
+		h.log.Info(f.name+" set", "version", version, "client", rc.ClientID, "host", rc.ClientHost)
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 // The names of the features. All but the first are Kafka's.
 const (
 	levelFeature       = "metadata.level"                   // can only rise
-	elrFeature         = "eligible.leader.replicas.version" // KIP-966, always on
+	elrFeature         = "eligible.leader.replicas.version" // KIP-966
 	transactionFeature = "transaction.version"              // tells clients which protocol to use; brokers serve both at any version
 	groupFeature       = "group.version"                    // consumer groups of KIP-848
 	shareFeature       = "share.version"
@@ -20,6 +20,9 @@ const (
 	metadataFeature    = "metadata.version" // tools choose their functions by it
 	kraftFeature       = "kraft.version"    // 1: the voters can change (KIP-853)
 )
+
+// featureSettings has the cluster-wide settings that store the features which can rise and fall. Read-only.
+var featureSettings = map[string]string{transactionFeature: config.TransactionVersion, elrFeature: config.ELRVersion}
 
 // kafkaMetadataVersion is 4.3-IV0. The broker reports it from the metadata level on that has all group protocols of that release.
 const kafkaMetadataVersion = 30
@@ -32,9 +35,13 @@ type feature struct {
 
 // featuresOf returns the features at the metadata level of an image.
 func featuresOf(img *raft.Image) []feature {
+	elr := feature{elrFeature, 1, 1, 1}
+	if img.Level >= raft.ELRVersionLevel {
+		elr.min, elr.have = 0, img.ELRVersion()
+	}
 	all := []feature{
 		{levelFeature, 1, int16(raft.MaxLevel), int16(img.Level)},
-		{elrFeature, 1, 1, 1},
+		elr,
 	}
 	if img.Level >= raft.TransactionsLevel {
 		all = append(all, feature{transactionFeature, 0, config.MaxTransactionVersion, config.TransactionVersionOf(img)})

@@ -24,6 +24,8 @@ type Options struct {
 	Meta       *raft.Node
 	Member     membership.Member
 	Authorizer *request.Authorizer
+	// ReloadCertificates reads the certificate files of the listeners again.
+	ReloadCertificates func() error
 }
 
 // Handlers has a method for each API. Any goroutine may call them.
@@ -39,6 +41,8 @@ type Handlers struct {
 	member    membership.Member
 	acls      *request.Authorizer
 
+	reloadCertificates func() error
+
 	topicIndex topicIndex
 	collided   logging.Limiter // limits the log lines about colliding topic names
 }
@@ -47,6 +51,6 @@ type Handlers struct {
 func New(o Options) *Handlers {
 	return &Handlers{
 		nodeID: o.NodeID, conf: o.Config, log: o.Logger, logLevel: o.LogLevel, now: o.Now,
-		listeners: o.Listeners, view: o.View, meta: o.Meta, member: o.Member, acls: o.Authorizer,
+		listeners: o.Listeners, view: o.View, meta: o.Meta, member: o.Member, acls: o.Authorizer, reloadCertificates: o.ReloadCertificates,
 	}
 }

@@ -20,8 +20,9 @@ type Store struct {
 	o       Options
 	current atomic.Pointer[loaded]
 
-	mu   sync.Mutex // held by Refresh; guards seen
-	seen [sha256.Size]byte
+	mu      sync.Mutex // held by Refresh; guards seen and failure
+	seen    [sha256.Size]byte
+	failure error // why the content in seen cannot be used
 }
 
 // loaded is the content of the files at one time. It is immutable.
@@ -44,6 +45,13 @@ func Open(o Options) (*Store, error) {
 	return s, err
 }
 
+// Failure returns why the files could not be used at the last Refresh, or nil.
+func (s *Store) Failure() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failure
+}
+
 // Refresh reads the files again. changed reports whether they have new content, which is in use from now on. If new
 // content is invalid, the old one remains in use, and Refresh returns an error once.
 func (s *Store) Refresh() (changed bool, err error) {
@@ -60,6 +68,7 @@ func (s *Store) Refresh() (changed bool, err error) {
 	} else {
 		s.seen = sum
 	}
+	defer func() { s.failure = err }()
 	if err := errors.Join(keysErr, trustErr); err != nil {
 		return false, err
 	}

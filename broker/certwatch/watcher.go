@@ -2,6 +2,8 @@ package certwatch
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -133,6 +135,13 @@ func (w *Watcher) Announce(now time.Time) (next time.Duration) {
 // Refresh reloads the files of the listeners and of the cluster port that have changed.
 func (w *Watcher) Refresh() {
 	w.refreshClusterCertificates()
+	_ = w.Reload() // which logs each failure once
+}
+
+// Reload reloads the files of the listeners that have changed, and returns an error while one of them cannot be used. Any
+// goroutine may call it.
+func (w *Watcher) Reload() error {
+	var errs []error
 	stores := w.listeners()
 	for _, name := range slices.Sorted(maps.Keys(stores)) {
 		s := stores[name]
@@ -145,5 +154,9 @@ func (w *Watcher) Refresh() {
 				w.log.Warn(text, "listener", name)
 			}
 		}
+		if err := s.Failure(); err != nil {
+			errs = append(errs, fmt.Errorf("listener %s: %w", name, err))
+		}
 	}
+	return errors.Join(errs...)
 }

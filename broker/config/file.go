@@ -223,8 +223,8 @@ func (f *File) readKafkasThreads(left *leftOut, ioThreads bool) {
 	}
 }
 
-// dropControllerListeners removes the listeners for Kafka's controller, which clients do not use and Millrace does not
-// have.
+// dropControllerListeners removes the listeners for Kafka's controller, except the one that the operator has
+// asked for.
 func (f *File) dropControllerListeners(lines []property, left *leftOut) {
 	var names []string
 	for _, l := range lines {
@@ -232,6 +232,7 @@ func (f *File) dropControllerListeners(lines []property, left *leftOut) {
 			names = splitList(l.value)
 		}
 	}
+	names = slices.DeleteFunc(names, func(name string) bool { return strings.EqualFold(name, f.Values[controllerListenerSetting]) })
 	for key := range f.Values {
 		_, listener := ofListener(key)
 		if slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, listener) }) {

@@ -52,7 +52,7 @@ func (b *Broker) Listeners() ([]Listener, error) {
 			}
 		}
 	}
-	return list, nil
+	return b.controllerLast(list)
 }
 
 // twoStacks reports whether one host is an IPv4 address and the other an IPv6 one.
@@ -92,13 +92,13 @@ func (b *Broker) AdvertisedListeners() ([]Listener, error) {
 		}
 		l.Protocol = listeners[slices.Index(names, l.Name)].Protocol
 	}
-	return list, nil
+	return b.advertiseController(list, listeners)
 }
 
 // ParseListeners returns the listeners and advertised listeners in values, which may be incomplete otherwise.
 func ParseListeners(values map[string]string) (listeners, advertised []Listener, err error) {
 	given := map[string]string{}
-	for _, name := range []string{"listeners", "advertised.listeners", "listener.security.protocol.map"} {
+	for _, name := range []string{"listeners", "advertised.listeners", "listener.security.protocol.map", controllerListenerSetting} {
 		if values[name] != "" {
 			given[name] = values[name]
 		}

@@ -13,6 +13,10 @@ var listenerSettings = []Setting{
 		Doc: "Protocols of the listeners, as NAME:PROTOCOL with PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. A listener without an entry has the protocol of its name, or else PLAINTEXT. The latter is an error if the map protects another listener with a custom name. A name must have the same protocol on every node, because clients connect to all of them.",
 	},
 	{
+		Name: controllerListenerSetting, Type: String, Unset: true,
+		Doc: "The name of a listener in `listeners` that serves tools with `--bootstrap-controller`. It accepts only admin requests, and has its own protocol like every listener. Without this setting the listeners in Kafka's controller.listener.names stay closed.",
+	},
+	{
 		Name: "ssl.allow.dn.changes", Type: Boolean, Default: "false", PerListener: true,
 		Doc: "Whether the subject may change when a certificate is replaced while the broker runs.",
 	},

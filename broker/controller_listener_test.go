@@ -1,0 +1,79 @@
+package broker
+
+import (
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"millrace/broker/errcode"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestControllerListenerServesAdminRequestsOnly(t *testing.T) {
+	b, _ := startBroker(t, t.TempDir(), func(o *Options) {
+		o.Config = testConfig(t, "listeners", "CONTROLLER://127.0.0.1:0,PLAINTEXT://127.0.0.1:0", "millrace.controller.listener.name", "controller")
+		o.Listeners, _ = o.Config.Listeners()
+	})
+	conn, err := net.Dial("tcp", b.Addrs()[1].String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	c := &rawConn{Conn: conn, t: t}
+	offers := func(c *rawConn, key kmsg.Key) bool {
+		keys := c.mustSend(versionsRequest(3, "ab")).(*kmsg.ApiVersionsResponse).ApiKeys
+		return slices.ContainsFunc(keys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == int16(key) })
+	}
+	if !offers(c, kmsg.CreateACLs) || offers(c, kmsg.Metadata) || !offers(dialRaw(t, b), kmsg.Metadata) {
+		t.Error("ApiVersions does not depend on the listener")
+	}
+	describe := func(c *rawConn, endpoint int8) *kmsg.DescribeClusterResponse {
+		return c.mustSend(&kmsg.DescribeClusterRequest{Version: 1, EndpointType: endpoint}).(*kmsg.DescribeClusterResponse)
+	}
+	if r := describe(c, 2); r.EndpointType != 2 || r.ControllerID != 1 || len(r.Brokers) != 1 || int(r.Brokers[0].Port) != b.Addrs()[1].(*net.TCPAddr).Port {
+		t.Errorf("controllers: %+v", r)
+	}
+	if a, b := describe(c, 1).ErrorCode, describe(dialRaw(t, b), 2).ErrorCode; a != errcode.MismatchedEndpointType || b != a {
+		t.Errorf("the other type of endpoint: error codes %d and %d", a, b)
+	}
+	_, _ = c.Write(framed(&kmsg.MetadataRequest{Version: 12}, 1))
+	c.wantClosed()
+}
+
+func TestTheUnchangedPathReloadsCertificates(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "keys.pem")
+	write := func(text []byte, err error) {
+		if err == nil {
+			err = os.WriteFile(path, text, 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	good, err := os.ReadFile(testStores + "keys.pem")
+	write(good, err)
+	var log logLines
+	b, _ := startBroker(t, t.TempDir(), secured(t, path), log.collect)
+	set := func(value string) int16 {
+		req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "1",
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "listener.name.ssl.ssl.keystore.location", Value: &value}},
+		}}}
+		return dialRaw(t, b).mustSend(req).(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode
+	}
+	write([]byte("no certificate"), nil)
+	if first, again := set(path), set(path); first != errcode.InvalidConfig || again != first {
+		t.Errorf("a damaged file: error codes %d and %d", first, again)
+	}
+	write(append(good, '\n'), nil)
+	if code := set(testStores + "keys.pem"); code == errcode.None || strings.Contains(log.String(), "certificates reloaded") {
+		t.Errorf("another path: error code %d", code)
+	}
+	if code := set(path); code != errcode.None || !strings.Contains(log.String(), "certificates reloaded") || b.meta.Image().BrokerConfig(1) != nil {
+		t.Errorf("error code %d, stored settings %v, log:\n%s", code, b.meta.Image().BrokerConfig(1), log.String())
+	}
+}
