@@ -5,6 +5,7 @@ import (
 
 	"millrace/broker/adminapi"
 	"millrace/broker/coordinatorapi"
+	"millrace/broker/delegation"
 	"millrace/broker/errcode"
 	"millrace/broker/logdirs"
 	"millrace/broker/partitionapi"
@@ -65,6 +66,7 @@ func ofShell(b *Broker) *Broker                         { return b }
 func ofAdmin(b *Broker) *adminapi.Handlers              { return b.admin }
 func ofCoordinators(b *Broker) *coordinatorapi.Handlers { return b.coordinators }
 func ofPartitions(b *Broker) *partitionapi.Handlers     { return b.partitionAPI }
+func ofTokens(b *Broker) *delegation.Handlers           { return b.logins.tokens }
 
 // onWorker makes a table entry from a blocking handler.
 func onWorker[H any, Q kmsg.Request, R kmsg.Response](part func(*Broker) H, h func(H, context.Context, *request.Context, Q) R) blockingHandler {
@@ -126,10 +128,10 @@ func table() []api {
 		{key: int16(kmsg.DescribeLogDirs), min: 1, max: 5, blocking: onWorker(ofLogDirs, (*logdirs.Handlers).DescribeLogDirs)},
 		{key: int16(kmsg.SASLAuthenticate), min: 0, max: 2, inline: onConnection((*Broker).saslAuthenticate)},
 		{key: int16(kmsg.CreatePartitions), min: 0, max: 3, blocking: onWorker(ofAdmin, (*adminapi.Handlers).CreatePartitions)},
-		{key: int16(kmsg.CreateDelegationToken), min: 1, max: 3, inline: onLoop(ofAdmin, (*adminapi.Handlers).CreateDelegationToken)},
-		{key: int16(kmsg.RenewDelegationToken), min: 1, max: 2, inline: onLoop(ofAdmin, (*adminapi.Handlers).RenewDelegationToken)},
-		{key: int16(kmsg.ExpireDelegationToken), min: 1, max: 2, inline: onLoop(ofAdmin, (*adminapi.Handlers).ExpireDelegationToken)},
-		{key: int16(kmsg.DescribeDelegationToken), min: 1, max: 3, inline: onLoop(ofAdmin, (*adminapi.Handlers).DescribeDelegationToken)},
+		{key: int16(kmsg.CreateDelegationToken), min: 1, max: 3, blocking: onWorker(ofTokens, (*delegation.Handlers).CreateDelegationToken)},
+		{key: int16(kmsg.RenewDelegationToken), min: 1, max: 2, blocking: onWorker(ofTokens, (*delegation.Handlers).RenewDelegationToken)},
+		{key: int16(kmsg.ExpireDelegationToken), min: 1, max: 2, blocking: onWorker(ofTokens, (*delegation.Handlers).ExpireDelegationToken)},
+		{key: int16(kmsg.DescribeDelegationToken), min: 1, max: 3, blocking: onWorker(ofTokens, (*delegation.Handlers).DescribeDelegationToken)},
 		{key: int16(kmsg.DeleteGroups), min: 0, max: 2, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).DeleteGroups)},
 		{key: int16(kmsg.ElectLeaders), min: 0, max: 2, blocking: onWorker(ofAdmin, (*adminapi.Handlers).ElectLeaders)},
 		{key: int16(kmsg.IncrementalAlterConfigs), min: 0, max: 1, blocking: onWorker(ofAdmin, (*adminapi.Handlers).IncrementalAlterConfigs)},

@@ -3,6 +3,7 @@ package broker
 import (
 	"millrace/broker/adminapi"
 	"millrace/broker/coordinatorapi"
+	"millrace/broker/delegation"
 	"millrace/broker/partitionapi"
 	"millrace/broker/producerid"
 	"millrace/broker/replica"
@@ -42,8 +43,12 @@ func (b *Broker) openPartitions(img *raft.Image) error {
 func (b *Broker) openHandlers(img *raft.Image) {
 	b.admin = adminapi.New(adminapi.Options{
 		NodeID: b.nodeID, Config: b.conf, Logger: b.log, LogLevel: b.opts.logLevel, Now: b.now, Listeners: b.opts.Listeners,
-		View: b.view, Meta: b.meta, Member: b.member, Authorizer: b.acls,
+		View: b.view, Meta: b.meta, Member: b.member, Authorizer: b.acls, ReloadCertificates: b.certificates.Reload,
 	})
+	b.logins.tokens = delegation.New(delegation.Options{
+		NodeID: b.nodeID, Settings: b.conf.DelegationTokens(), Logger: b.log, Now: b.now, View: b.view, Meta: b.meta, Authorizer: b.acls, Workers: b.workers,
+	})
+	b.tickers.Go(func() { b.logins.tokens.Run(b.workers.Context()) })
 	b.partitionAPI = partitionapi.New(partitionapi.Options{
 		Config: b.conf, Logger: b.log, View: b.view, Meta: b.meta, Partitions: b.partitions, Authorizer: b.acls, Workers: b.workers,
 	})

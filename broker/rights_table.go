@@ -36,11 +36,11 @@ var rightsOf = map[kmsg.Key]rights{
 	kmsg.GetTelemetrySubscriptions: {},
 	kmsg.PushTelemetry:             {},
 
-	// All clients get the same error.
-	kmsg.CreateDelegationToken:   {},
+	// A client needs no ACL for its own tokens.
+	kmsg.CreateDelegationToken:   {each: []right{{acl.CreateTokens, acl.User}}},
 	kmsg.RenewDelegationToken:    {},
 	kmsg.ExpireDelegationToken:   {},
-	kmsg.DescribeDelegationToken: {},
+	kmsg.DescribeDelegationToken: {each: []right{{acl.Describe, acl.DelegationToken}, {acl.DescribeTokens, acl.User}}},
 
 	kmsg.Produce:                 {each: []right{{acl.Write, acl.TransactionalID}, {acl.Write, acl.Topic}}},
 	kmsg.Fetch:                   {each: []right{{acl.Read, acl.Topic}}},

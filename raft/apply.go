@@ -120,6 +120,14 @@ func apply(m *Image, index uint64, c decodable) (*Image, Result, error) {
 		now.finishTierJob(c)
 	case *RestoreTier:
 		now.restoreTier(c, &r)
+	case *CreateToken:
+		now.createToken(c, &r)
+	case *SetTokenExpiry:
+		now.setTokenExpiry(c, &r)
+	case *DeleteToken:
+		now.deleteToken(c)
+	case *SweepTokens:
+		now.sweepTokens(c)
 	default:
 		panic(fmt.Sprintf("BUG: no apply for %T", c))
 	}

@@ -241,7 +241,7 @@ func (m *Image) leave(t *Topic, p *Partition, id int32) *Partition {
 		return p
 	}
 	n := *p
-	n.setISR(without(p.ISR, id), m.effectiveMinISR(t, p))
+	m.setISR(t, &n, without(p.ISR, id))
 	n.PartitionEpoch++
 	if p.Leader == id {
 		m.elect(t, &n)

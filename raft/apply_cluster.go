@@ -155,7 +155,7 @@ func (m *Image) recoverCluster(c *RecoverCluster, r *Result) {
 		if contains(p.ISR, me.NodeID) {
 			isr = []int32{me.NodeID}
 		}
-		n.setISR(isr, m.effectiveMinISR(t, p))
+		m.setISR(t, &n, isr)
 		if n.Leader != me.NodeID {
 			m.elect(t, &n)
 		}

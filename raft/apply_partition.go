@@ -94,7 +94,7 @@ func (e *topicEdits) alterISR(leader int32, c *ISRChangeV2) ItemResult {
 		return item(IneligibleReplica, "%s-%d: its leader is recovering and must be the only in-sync replica", t.Name, c.Partition)
 	}
 	n := *p
-	n.setISR(isr, m.effectiveMinISR(t, p))
+	m.setISR(t, &n, isr)
 	n.ELR = minus(n.ELR, c.Lost)
 	n.Recovering = p.Recovering && !c.Recovered
 	n.PartitionEpoch++

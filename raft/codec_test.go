@@ -52,6 +52,10 @@ func oneOfEach() []Command {
 		ClaimTier{1, TierMark{2, 3, 4}},
 		FinishTierJob{TierRun{testUUID(1), 2}},
 		RestoreTier{NewTopic{"a", testUUID(1), false, [][]int32{{1, 2}}, m}, 2, 3, []TierPointer{fullPointer}, 4, 5},
+		CreateToken{Token{"id", "owner", "requester", []string{"renewer"}, 1, 2, 3}, 4},
+		SetTokenExpiry{"id", 2, 3},
+		DeleteToken{"id"},
+		SweepTokens{1 << 60},
 	}, mirrorCommands()...)
 }
 

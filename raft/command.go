@@ -68,6 +68,12 @@ const (
 
 	// Level 10: several data directories.
 	kindAlterOffline kind = 26
+
+	// Level 11: delegation tokens.
+	kindCreateToken    kind = 27
+	kindSetTokenExpiry kind = 28
+	kindDeleteToken    kind = 29
+	kindSweepTokens    kind = 30
 )
 
 // kinds lists all commands: the level from which each may be applied, and its constructor.
@@ -119,6 +125,11 @@ var kinds = map[kind]struct {
 	kindClaimTier:     {TierLevel, func() decodable { return new(ClaimTier) }},
 	kindFinishTierJob: {TierLevel, func() decodable { return new(FinishTierJob) }},
 	kindRestoreTier:   {TierLevel, func() decodable { return new(RestoreTier) }},
+
+	kindCreateToken:    {TokensLevel, func() decodable { return new(CreateToken) }},
+	kindSetTokenExpiry: {TokensLevel, func() decodable { return new(SetTokenExpiry) }},
+	kindDeleteToken:    {TokensLevel, func() decodable { return new(DeleteToken) }},
+	kindSweepTokens:    {TokensLevel, func() decodable { return new(SweepTokens) }},
 }
 
 // MaxLevel is the highest metadata level that this version can apply.

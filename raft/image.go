@@ -39,6 +39,8 @@ type Image struct {
 	LoginSecret []byte
 	// Mirrors copy topics from other clusters.
 	Mirrors Mirrors
+	// Tokens has the delegation tokens.
+	Tokens Tokens
 
 	topics     trie[string, *Topic]
 	topicsByID trie[UUID, *Topic]
@@ -173,6 +175,7 @@ func newImage() *Image {
 		Controller: Controller{NodeID: NoBroker},
 		Brokers:    map[int32]*Broker{},
 		Replicas:   map[uint64]*Replica{},
+		Tokens:     NoTokens(),
 		topics:     newTrie[string, *Topic](hashString),
 		topicsByID: newTrie[UUID, *Topic](hashUUID),
 		configs:    newTrie[ConfigResource, map[string]string](hashResource),

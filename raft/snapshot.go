@@ -135,6 +135,9 @@ func appendImage(e *encoder, m *Image) {
 	if m.Level >= TierLevel {
 		appendTiers(e, m)
 	}
+	if m.Level >= TokensLevel {
+		appendTokens(e, m)
+	}
 }
 
 func readImage(d *decoder) (*Image, error) {
@@ -192,6 +195,9 @@ func readImage(d *decoder) (*Image, error) {
 	}
 	if m.Level >= TierLevel {
 		readTiers(d, m)
+	}
+	if m.Level >= TokensLevel {
+		readTokens(d, m)
 	}
 	if err := d.finish(); err != nil {
 		return nil, err

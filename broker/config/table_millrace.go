@@ -47,6 +47,11 @@ var millraceSettings = []Setting{
 		Doc: "Memory for the requests and responses of one connection. Above it the broker reads no further requests from the connection. 0 means enough for one request of socket.request.max.bytes.",
 	},
 	{
+		Name: ELRVersion, Type: Short, Default: "1", Valid: between(0, 1), Update: ClusterWide,
+		Doc:    "Kafka's feature eligible.leader.replicas.version. With 0, only the last member of a partition's ISR can lead it again without an unclean election, so partitions stay offline longer. It has an effect from metadata level 11 on.",
+		InFile: "it has one value for the whole cluster: use millrace config set broker, or kafka-features.sh",
+	},
+	{
 		Name: "millrace.frame.timeout.ms", Type: Long, Default: "30000", Valid: atLeast(1),
 		Doc: "A connection is closed if it stops in the middle of a request for this time.",
 	},
@@ -119,3 +124,6 @@ var millraceSettings = []Setting{
 		Doc: "Longest life of a kept WAL file, and so the longest time for which a deleted record stays on the disk there. Records that are retained for more than 13/16 of it are copied into their segments.",
 	},
 }
+
+// ELRVersion is the cluster-wide setting that stores Kafka's feature eligible.leader.replicas.version.
+const ELRVersion = "millrace.eligible.leader.replicas.version"

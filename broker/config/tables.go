@@ -20,6 +20,7 @@ var brokerTables = []struct {
 	{"Broker settings", brokerSettings},
 	{"Listeners and TLS", listenerSettings},
 	{"Authentication", loginSettings},
+	{"Delegation tokens", tokenSettings},
 	{"Transactions", transactionSettings},
 	{"Consumer groups of the newer protocol", consumerGroupSettings},
 	{"Share groups", shareGroupSettings},

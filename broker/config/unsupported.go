@@ -26,7 +26,6 @@ type unsupported struct {
 }
 
 const (
-	noTokens       = "delegation tokens are not supported: clients authenticate with their own user name or certificate"
 	noBuilder      = "principal builders are Java classes and cannot be loaded: ssl.principal.mapping.rules maps certificates to user names"
 	otherProviders = "only Kafka's own configuration providers are supported, for files, directories and environment variables"
 	noClass        = "it names a Java class, which cannot be loaded"
@@ -55,7 +54,7 @@ var generalOnly = unsupported{listenerPrefix, ignore, forAll, ""}
 // shorter one.
 var unsupportedSettings = []unsupported{
 	{"authorizer.", ignore, noReason, ""},
-	{"delegation.token.", ignore, noTokens, ""},
+	{"delegation.token.", ignore, "gone since Kafka 4, or unknown: delegation.token.secret.key enables tokens", ""},
 	{"early.start.listeners", idle, noKRaft, ""},
 	generalOnly,
 	{"password.encoder.", idle, noZK, ""},
@@ -69,12 +68,12 @@ var unsupportedSettings = []unsupported{
 	{"controlled.shutdown.enable", ignore, "shutdown is always controlled", "true"},
 	{"controlled.shutdown.", idle, "shutdown is always controlled", ""},
 	{"control.plane.listener.name", idle, "gone since Kafka 4: nodes talk on the cluster port", ""},
-	{"controller.listener.names", idle, noKRaft, ""},
+	{"controller.listener.names", idle, "its listeners stay closed, unless millrace.controller.listener.name names one", ""},
 	{"controller.quorum.", idle, "the quorum's members are in millrace.cluster.peers", ""},
 	{"controller.", idle, noKRaft, ""},
 	{"broker.heartbeat.interval.ms", idle, noKRaft, ""},
 	{"broker.session.timeout.ms", idle, noKRaft, ""},
-	{"eligible.leader.replicas.enable", idle, "eligible leader replicas are always kept", ""},
+	{"eligible.leader.replicas.enable", idle, "the feature eligible.leader.replicas.version decides that", ""},
 	{"initial.broker.registration.timeout.ms", idle, noKRaft, ""},
 	{"inter.broker.listener.name", idle, "nodes talk on the cluster port, see millrace.cluster.address", ""},
 	{"inter.broker.protocol.version", idle, noKRaft, ""},
@@ -269,7 +268,7 @@ func unknownBroker(name string) error {
 func readOnly(name string) error {
 	instead := "set it in its configuration file"
 	if strings.HasSuffix(name, "store.location") {
-		instead = "a new certificate in the same file is reloaded within a minute"
+		instead = "a new certificate in the same file is reloaded within a minute, or at once if listener.name.NAME.ssl.keystore.location of this broker is set to the path that it has"
 	}
 	return invalid(name, "Cannot update these configs dynamically: %s is read when the broker starts: %s", shown(name), instead)
 }

@@ -119,8 +119,6 @@ var features = []struct{ sign, name string }{
 	{"TELEMETRY", "client telemetry"},
 	{"QUOTAS", "quotas"},
 	{"SCRAM", "SCRAM"},
-	{"TOKEN", "delegation tokens"},
-	{"DelegationToken", "delegation tokens"},
 	{"ransactions are not supported", "transactions"},
 	{"TXN", "transactions"},
 }
@@ -174,11 +172,38 @@ func count(all map[string]expectation) (total, passed int) {
 	return len(all), passed
 }
 
+// readmeOthers finds the line of README.md that says why the other tests do not pass.
+var readmeOthers = regexp.MustCompile(`Of the others, .*`)
+
+// others returns that line for a list.
+func others(all map[string]expectation) string {
+	tests := map[string]int{}
+	for _, e := range all {
+		tests[e.outcome]++
+	}
+	var parts []string
+	for _, p := range []struct{ outcome, text string }{
+		{outcomeMissing, "need missing features"},
+		{outcomeInternals, "need the internals of Kafka's JVM"},
+		{outcomeDiffers, "check behaviour that [differs on purpose](docs/differences.md)"},
+		{outcomeFault, "show a [known fault](tools/kafkatests/expected.txt)"},
+	} {
+		if n := tests[p.outcome]; n > 0 {
+			parts = append(parts, fmt.Sprint(n, " ", p.text))
+		}
+	}
+	if last := len(parts) - 1; last > 0 {
+		parts[last] = "and " + parts[last]
+	}
+	return "Of the others, " + strings.Join(parts, ", ") + "."
+}
+
 func updateReadme(path string, all map[string]expectation) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
+	text = readmeOthers.ReplaceAllLiteral(text, []byte(others(all)))
 	total, passed := count(all)
 	sentence := fmt.Sprintf("Of the %d integration tests of Apache Kafka that $2, %d pass", total, passed)
 	return os.WriteFile(path, readmeCount.ReplaceAll(text, []byte(sentence)), 0o644)

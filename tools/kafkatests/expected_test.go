@@ -26,6 +26,9 @@ func TestReadmeSaysHowManyTestsPass(t *testing.T) {
 	if said == nil || said[1] != fmt.Sprint(total) || said[3] != fmt.Sprint(passed) {
 		t.Errorf("README.md says %q, and the list has %d tests, of which %d pass: make kafka-tests SHORT=1 UPDATE=1 corrects it", said, total, passed)
 	}
+	if said, want := readmeOthers.FindString(string(text)), others(listed(t)); said != want {
+		t.Errorf("README.md says\n%s\nand the list\n%s", said, want)
+	}
 }
 
 func TestListIsSortedAndShortRunHasEveryClass(t *testing.T) {

@@ -23,6 +23,7 @@ var layers = map[string][]string{
 	"broker/producerid":   {"broker/request", "broker/view", "raft"},
 	"broker/certwatch":    {"broker/certs", "broker/membership"},
 	"broker/adminapi":     {"broker/acl", "broker/auth", "broker/config", "broker/logging", "broker/membership", "broker/quota", "broker/request", "broker/topicname", "broker/view", "raft"},
+	"broker/delegation":   {"broker/acl", "broker/auth", "broker/config", "broker/logging", "broker/request", "broker/view", "raft"},
 	"broker/partitionapi": {"broker/acl", "broker/config", "broker/replica", "broker/request", "broker/topicname", "broker/view", "engine", "raft"},
 	"broker/logdirs":      {"broker/replica", "broker/request", "engine", "raft"},
 	"broker/route":        {"broker/coordinator", "broker/group", "broker/replica", "broker/request", "broker/share", "broker/topicname", "broker/txn", "broker/wire", "engine", "raft"},

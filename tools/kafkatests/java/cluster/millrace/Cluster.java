@@ -47,6 +47,7 @@ import java.util.stream.Stream;
  */
 public final class Cluster {
     private static final long WAIT_LIMIT_MS = 120_000;
+    private static final String CONTROLLER = "CONTROLLER";
     private static final int ATTEMPTS = 3;
     /** The longest time between two attempts of a client to connect again, reconnect.backoff.max.ms, and some more. */
     private static final long RECONNECT_MS = 1_300;
@@ -75,6 +76,7 @@ public final class Cluster {
     private Path data;
     private boolean serving;
     private boolean quorumLost;
+    private boolean controllerListener;
     /** All nodes were down, and some still are. */
     private boolean restartingAll;
 
@@ -124,7 +126,7 @@ public final class Cluster {
     private void tryStart(String label) throws IOException, InterruptedException {
         int number = NUMBER.incrementAndGet();
         data = Files.createTempDirectory(Files.createDirectories(Path.of(System.getProperty("kafkatests.data"))), "cluster");
-        int each = 3 + access.map(Access::ports).orElse(0);
+        int each = 4 + access.map(Access::ports).orElse(0);
         int[] ports = freePorts(each * size);
         for (int i = 0; i < size; i++) {
             int id = first + i;
@@ -269,8 +271,12 @@ public final class Cluster {
         }
         boolean alone = size == 1 || voters() == 1 && votes(node) && !node.hasData();
         List<String> flags = new ArrayList<>();
-        access.ifPresentOrElse(a -> a.complete(own, node), () ->
-            flags.addAll(List.of("--kafka-port", "" + node.port, "--advertised-addr", "localhost")));
+        access.ifPresent(a -> a.complete(own, node));
+        if (controllerListener) {
+            addControllerListener(own, node);
+        } else if (access.isEmpty()) {
+            flags.addAll(List.of("--kafka-port", "" + node.port, "--advertised-addr", "localhost"));
+        }
         if (!alone) {
             flags.addAll(List.of("--raft-addr", "127.0.0.1:" + node.raftPort));
             if (voters() > 1 || !votes(node)) { // three or five nodes found a cluster, the others join it
@@ -291,6 +297,42 @@ public final class Cluster {
                 throw new AssertionError("Millrace " + node.id + " did not start: " + node.output().lines().findFirst().orElse("no output"));
             }
         }
+    }
+
+    private static void addControllerListener(Map<String, String> own, Server node) {
+        own.putIfAbsent("listeners", "PLAINTEXT://127.0.0.1:" + node.port);
+        own.putIfAbsent("advertised.listeners", "PLAINTEXT://localhost:" + node.port);
+        Map.of("listeners", CONTROLLER + "://127.0.0.1:" + node.controllerPort, "advertised.listeners", CONTROLLER + "://localhost:" + node.controllerPort,
+            "listener.security.protocol.map", CONTROLLER + ":PLAINTEXT").forEach((key, entry) -> own.merge(key, entry, (had, more) -> had + "," + more));
+        own.put("millrace.controller.listener.name", CONTROLLER);
+        node.listen(CONTROLLER, node.controllerPort);
+    }
+
+    /** The port of a node's controller listener. Few tests need one, so the first call restarts the nodes with it. */
+    synchronized int controllerPort(int id) {
+        if (!controllerListener) {
+            controllerListener = true;
+            List<Server> running = living();
+            running.forEach(Server::terminate);
+            running.forEach(this::awaitEnd);
+            try {
+                for (Server node : running) {
+                    launch(node);
+                }
+                for (Server node : running) {
+                    awaitServing(node);
+                }
+                awaitBrokers();
+            } catch (IOException | InterruptedException e) {
+                throw new AssertionError("Millrace did not start with a controller listener", e);
+            }
+        }
+        return node(id).controllerPort;
+    }
+
+    /** The value of bootstrap.controllers. */
+    public String bootstrapControllers() {
+        return nodes.values().stream().filter(this::votes).map(n -> "localhost:" + controllerPort(n.id)).collect(Collectors.joining(","));
     }
 
     /** Notes which settings, by their lines in the file, the output complains of. */

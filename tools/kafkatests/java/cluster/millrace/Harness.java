@@ -1,6 +1,5 @@
 package millrace;
 
-import kafka.api.DelegationTokenEndToEndAuthorizationTest;
 import kafka.integration.KafkaServerTestHarness;
 import kafka.server.BrokerServer;
 import kafka.server.ControllerServer;
@@ -114,9 +113,6 @@ public final class Harness extends KRaftQuorumImplementation {
     public KafkaBroker createBroker(KafkaConfig config, Time time, boolean startup, Option<String> threadNamePrefix) {
         if (config.remoteLogManagerConfig().isRemoteStorageSystemEnabled()) {
             throw Skip.missing("tiered storage");
-        }
-        if (test instanceof DelegationTokenEndToEndAuthorizationTest) { // all of its clients log in with one
-            throw Skip.missing("delegation tokens");
         }
         if (time != Time.SYSTEM) {
             throw Skip.internals("a clock of the test's in the broker");

@@ -39,6 +39,9 @@ public final class HarnessListeners implements Access {
         "RULE:^O=A server,CN=.*$/server/,RULE:^O=A .*,CN=super-user$/server/,DEFAULT",
         "kafka.api.SslAdminIntegrationTest$TestPrincipalBuilder",
         "RULE:^O=A server,CN=.*$/server/,RULE:^O=A .*,CN=super-user$/server/,RULE:^O=A .*,CN=client$/client/,RULE:.*/ANONYMOUS/");
+    /** The names that principal builders give to clients later in a test. */
+    private static final Map<String, List<String>> LATER_NAMES = Map.of(
+        "kafka.server.ControllerMutationQuotaTest$TestPrincipalBuilder", List.of("ThrottledPrincipal", "UnboundedPrincipal"));
 
     private final Map<Integer, Map<String, String>> configs;
     private final int ports;
@@ -74,7 +77,7 @@ public final class HarnessListeners implements Access {
     @Override
     public void complete(Map<String, String> settings, Server node) {
         if (settings.keySet().stream().anyMatch(k -> k.endsWith(BrokerSecurityConfigs.SASL_SERVER_CALLBACK_HANDLER_CLASS_CONFIG))) {
-            throw Skip.missing("Java callbacks that check logins");
+            throw Skip.differs("Java classes cannot be loaded: a callback handler checks the passwords");
         }
         List<String> listeners = new ArrayList<>(List.of(OWN + "://127.0.0.1:" + node.port));
         List<String> advertised = new ArrayList<>(List.of(OWN + "://localhost:" + node.port));
@@ -92,14 +95,15 @@ public final class HarnessListeners implements Access {
             if (builder != null && protocol == SecurityProtocol.PLAINTEXT) {
                 protocol = SecurityProtocol.SASL_PLAINTEXT;
                 int behind = node.further(2 * i + 1);
-                String user = userOf(builder, name);
-                relays.computeIfAbsent(port, p -> new Relay(p, behind, user, PASSWORD));
+                relays.computeIfAbsent(port, p -> new Relay(p, behind, () -> userOf(builder, name), PASSWORD));
                 port = behind;
-                logins(settings, prefix, Map.of(user, PASSWORD));
+                Map<String, String> users = new HashMap<>(Map.of(userOf(builder, name), PASSWORD));
+                LATER_NAMES.getOrDefault(builder, List.of()).forEach(user -> users.put(user, PASSWORD));
+                logins(settings, prefix, users);
             } else if (builder != null) {
                 String rules = SAME_NAMES.get(builder);
                 if (rules == null || protocol != SecurityProtocol.SSL) {
-                    throw Skip.missing("Java principal builders");
+                    throw Skip.differs("Java classes cannot be loaded: a principal builder names the clients");
                 }
                 settings.put(prefix + "ssl.principal.mapping.rules", rules);
             } else if (protocol == SecurityProtocol.SASL_PLAINTEXT || protocol == SecurityProtocol.SASL_SSL) {

@@ -12,6 +12,7 @@ import org.apache.kafka.common.quota.ClientQuotaEntity;
 import org.apache.kafka.common.security.auth.KafkaPrincipal;
 import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 import org.apache.kafka.server.quota.ClientQuotaManager;
+import org.apache.kafka.server.quota.ControllerMutationQuotaManager;
 
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -30,7 +31,8 @@ final class Quotas {
 
     static QuotaManagers managers(Server node) {
         return new QuotaManagers(manager(ClientQuotaManager.class, node, "consumer_byte_rate"), manager(ClientQuotaManager.class, node, "producer_byte_rate"),
-            manager(ClientRequestQuotaManager.class, node, "request_percentage"), null, null, null, null, Optional.empty());
+            manager(ClientRequestQuotaManager.class, node, "request_percentage"),
+            manager(ControllerMutationQuotaManager.class, node, "controller_mutation_rate"), null, null, null, Optional.empty());
     }
 
     private static <T extends ClientQuotaManager> T manager(Class<T> type, Server node, String key) {

@@ -9,6 +9,7 @@ import java.net.ServerSocket;
 import java.net.Socket;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Supplier;
 
 /**
  * Stands before a listener and logs its clients in, who know of no login. A principal builder, which is a Java class and thus
@@ -17,12 +18,12 @@ import java.util.concurrent.ConcurrentHashMap;
 final class Relay {
     private final ServerSocket door;
     private final int target;
-    private final String user;
+    private final Supplier<String> user;
     private final String password;
     private final Set<Socket> open = ConcurrentHashMap.newKeySet();
 
-    /** Takes connections at one port of this machine and passes them on to another, as a user. */
-    Relay(int port, int target, String user, String password) {
+    /** Takes connections at one port of this machine and passes them on to another, as the user of that moment. */
+    Relay(int port, int target, Supplier<String> user, String password) {
         try {
             door = new ServerSocket(port, 0, InetAddress.getLoopbackAddress());
         } catch (IOException e) {
@@ -56,7 +57,7 @@ final class Relay {
             open.add(client);
             client.setTcpNoDelay(true);
             broker.setTcpNoDelay(true);
-            Logins.login(broker, user, password);
+            Logins.login(broker, user.get(), password);
             start(() -> copy(broker, client));
             copy(client, broker);
         } catch (IOException e) {

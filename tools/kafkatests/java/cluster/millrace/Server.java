@@ -66,6 +66,7 @@ final class Server {
     final int id;
     final int port;
     final int raftPort;
+    final int controllerPort;
     private final int adminPort;
     private final int[] further;
     private final List<Path> dirs;
@@ -77,13 +78,14 @@ final class Server {
     /** Where the output of the current process begins in the log. */
     private int logStart;
 
-    /** A process with three ports, and further ones for its access. Without access its clients need no login. */
+    /** A process with four ports, and further ones for its access. Without access its clients need no login. */
     Server(int id, int[] ports, List<Path> dirs, Path log, Optional<Access> access) {
         this.id = id;
         port = ports[0];
         raftPort = ports[1];
         adminPort = ports[2];
-        further = Arrays.copyOfRange(ports, 3, ports.length);
+        controllerPort = ports[3];
+        further = Arrays.copyOfRange(ports, 4, ports.length);
         this.dirs = dirs;
         this.log = log;
         this.access = access;

@@ -12,6 +12,11 @@ public final class Skip {
         return new TestAbortedException("MISSING " + feature);
     }
 
+    /** The test needs something that Millrace leaves out on purpose. */
+    public static TestAbortedException differs(String why) {
+        return new TestAbortedException("DIFFERS " + why);
+    }
+
     /** The test reaches into objects that only Kafka's own broker has. */
     public static TestAbortedException internals(String what) {
         return new TestAbortedException("INTERNALS " + what);

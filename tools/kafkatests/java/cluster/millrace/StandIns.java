@@ -28,6 +28,7 @@ import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopi
 import org.apache.kafka.common.metrics.Gauge;
 import org.apache.kafka.common.metrics.Metrics;
 import org.apache.kafka.common.network.ListenerName;
+import org.apache.kafka.common.security.token.delegation.internals.DelegationTokenCache;
 import org.apache.kafka.controller.Controller;
 import org.apache.kafka.coordinator.group.GroupCoordinator;
 import org.apache.kafka.metadata.BrokerState;
@@ -127,6 +128,7 @@ public final class StandIns {
         });
         return standIn(ControllerServer.class, "controller", (method, args) -> switch (method) {
             case "controller" -> topics;
+            case "quotaManagers" -> Quotas.managers(cluster.living().get(0));
             case "authorizerPlugin" -> authorizer(cluster.living().get(0));
             case "raftManager" -> standIn(KafkaRaftManager.class, "raft", (m, a) -> {
                 if (m.equals("raftLog")) {
@@ -134,7 +136,11 @@ public final class StandIns {
                 }
                 throw Skip.internals("KafkaRaftManager." + m);
             });
-            case "socketServer" -> throw Skip.missing("a listener of the controllers");
+            case "socketServer" -> standIn(SocketServer.class, "socket server", (m, a) -> switch (m) {
+                // Tests with a parent class only send admin requests there, as the user that the relay of their listener logs in.
+                case "boundPort" -> listener.isEmpty() ? cluster.living().get(0).port("PLAINTEXT") : cluster.controllerPort(cluster.living().get(0).id);
+                default -> throw Skip.internals("SocketServer." + m);
+            });
             default -> throw Skip.internals("ControllerServer." + method);
         });
     }
@@ -209,6 +215,7 @@ public final class StandIns {
         return standIn(BrokerServer.class, "Millrace " + node.id, (method, args) -> switch (method) {
             case "config" -> config;
             case "metrics" -> metrics(node);
+            case "quotaManagers" -> Quotas.managers(node);
             case "authorizerPlugin" -> authorizer(node);
             case "lifecycleManager" -> standIn(BrokerLifecycleManager.class, "life", (m, a) -> {
                 if (m.equals("initialUnfenceFuture")) {
@@ -237,6 +244,12 @@ public final class StandIns {
                 yield null;
             }
             case "metadataCache" -> metadata(node);
+            case "tokenCache" -> standIn(DelegationTokenCache.class, "tokens", (m, a) -> {
+                if (m.equals("tokens")) { // tests only count them
+                    return Collections.nCopies((int) node.metric("delegation_tokens"), null);
+                }
+                throw Skip.internals("DelegationTokenCache." + m);
+            });
             case "socketServer" -> standIn(SocketServer.class, "socket server", (m, a) -> {
                 if (m.equals("boundPort")) {
                     return node.port(((ListenerName) a[0]).value());

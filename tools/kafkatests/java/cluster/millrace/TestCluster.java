@@ -143,7 +143,7 @@ public final class TestCluster implements ClusterInstance {
 
     @Override
     public String bootstrapControllers() {
-        throw Skip.missing("a listener of the controllers (bootstrap.controllers)");
+        return cluster.bootstrapControllers();
     }
 
     @Override
@@ -168,7 +168,7 @@ public final class TestCluster implements ClusterInstance {
 
     @Override
     public List<Integer> controllerBoundPorts() {
-        throw Skip.missing("a listener of the controllers");
+        return cluster.nodes().keySet().stream().map(cluster::controllerPort).toList();
     }
 
     @Override

@@ -107,7 +107,7 @@ public class KafkaClusterTestKit implements AutoCloseable {
     }
 
     public String bootstrapControllers() {
-        throw Skip.missing("a listener of the controllers (bootstrap.controllers)");
+        return cluster.bootstrapControllers();
     }
 
     public Map<Integer, ControllerServer> controllers() {
