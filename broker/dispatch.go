@@ -144,7 +144,7 @@ func table() []api {
 		{key: int16(kmsg.AlterClientQuotas), min: 0, max: 1, blocking: onWorker(ofAdmin, (*adminapi.Handlers).AlterClientQuotas)},
 		{key: int16(kmsg.DescribeQuorum), min: 0, max: 2, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DescribeQuorum)},
 		{key: int16(kmsg.UpdateFeatures), min: 0, max: 2, blocking: onWorker(ofAdmin, (*adminapi.Handlers).UpdateFeatures)},
-		{key: int16(kmsg.DescribeCluster), min: 0, max: 2, blocking: onWorker(ofShell, describeCluster)},
+		{key: int16(kmsg.DescribeCluster), min: 0, max: 2, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DescribeCluster)},
 		{key: int16(kmsg.DescribeProducers), min: 0, max: 0, blocking: onWorker(ofPartitions, (*partitionapi.Handlers).DescribeProducers)},
 		{key: int16(kmsg.UnregisterBroker), min: 0, max: 0, blocking: onWorker(ofAdmin, (*adminapi.Handlers).UnregisterBroker)},
 		{key: int16(kmsg.ConsumerGroupHeartbeat), min: 0, max: 1, level: raft.GroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).ConsumerGroupHeartbeat)},

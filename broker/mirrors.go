@@ -8,10 +8,7 @@ import (
 	"millrace/broker/mirror/link"
 	"millrace/broker/mirror/source"
 	"millrace/broker/mirror/survey"
-	"millrace/broker/request"
 	"millrace/raft"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // newMirrors must be called when the partitions and the handlers exist.
@@ -32,15 +29,9 @@ func newMirrors(b *Broker) *mirror.Service {
 	if b.opts.mirrors != nil {
 		b.opts.mirrors(&o)
 	}
-	return mirror.New(o)
-}
-
-// describeCluster handles DescribeCluster, which also carries the mirror commands.
-func describeCluster(b *Broker, ctx context.Context, rc *request.Context, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
-	if resp := b.mirrors.Handle(ctx, rc, req); resp != nil {
-		return resp
-	}
-	return b.admin.DescribeCluster(ctx, rc, req)
+	s := mirror.New(o)
+	b.admin.ServeMirrors(s.Handle)
+	return s
 }
 
 func writeMirrorMetrics(w io.Writer, s mirror.Stats) {

@@ -17,7 +17,10 @@ const (
 )
 
 // DescribeCluster handles versions 0-2 (1: endpoint type; 2: fenced brokers).
-func (h *Handlers) DescribeCluster(_ context.Context, rc *request.Context, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
+func (h *Handlers) DescribeCluster(ctx context.Context, rc *request.Context, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
+	if resp := h.mirrorCommand(ctx, rc, req); resp != nil {
+		return resp
+	}
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.EndpointType = endpointBrokers
 	if rc.Listener == h.conf.ControllerListener() {

@@ -43,6 +43,7 @@ type Handlers struct {
 
 	reloadCertificates func() error
 
+	mirrors    MirrorHandler // nil before ServeMirrors
 	topicIndex topicIndex
 	collided   logging.Limiter // limits the log lines about colliding topic names
 }

@@ -1,6 +1,26 @@
 package adminapi
 
-import "millrace/raft"
+import (
+	"context"
+
+	"millrace/broker/request"
+	"millrace/raft"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// MirrorHandler handles the mirror command that a DescribeCluster request carries. It returns nil if there is none.
+type MirrorHandler func(context.Context, *request.Context, *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse
+
+// ServeMirrors sets the handler of the mirror commands. It must be called before the first request.
+func (h *Handlers) ServeMirrors(handle MirrorHandler) { h.mirrors = handle }
+
+func (h *Handlers) mirrorCommand(ctx context.Context, rc *request.Context, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
+	if h.mirrors == nil {
+		return nil
+	}
+	return h.mirrors(ctx, rc, req)
+}
 
 // awaitsMirror reports whether a topic must not be created on first use, because a mirror would copy a topic of this name.
 func (h *Handlers) awaitsMirror(img *raft.Image, topic string) bool {

@@ -22,6 +22,8 @@ const (
 	// farBehind is when a partition leaves the tail lane, so that it does not delay the others.
 	farBehind = 2 * time.Second
 	fetchWait = 250 * time.Millisecond
+	// tailCredit is how far the tail lanes may be ahead of the rate limit, which makes them go before the bulk lanes.
+	tailCredit = time.Second
 	// shortWait is used while a partition will soon join the lane's requests.
 	shortWait = 5 * time.Millisecond
 )
@@ -53,7 +55,9 @@ func (c *Copier) fetch(ctx context.Context, l *lane) (pause time.Duration) {
 		maxBytes = bulkBytes
 	}
 	if c.Mirror.MaxRate > 0 {
-		maxBytes = min(maxBytes, max(c.Mirror.MaxRate/8, 16<<10))
+		c.mu.Lock()
+		maxBytes = min(maxBytes, max(int64(float64(c.Mirror.MaxRate)*c.share/8), 16<<10))
+		c.mu.Unlock()
 	}
 	parts, wait, pause := c.choose(l)
 	if len(parts) == 0 {
@@ -94,7 +98,11 @@ func (c *Copier) choose(l *lane) (parts []wanted, wait, pause time.Duration) {
 			urgent = urgent || p.urgent()
 		}
 	}
-	if debt := c.paidUntil.Sub(now); debt > 0 && !urgent {
+	debt := c.paidUntil.Sub(now)
+	if l.kind == tailLane {
+		debt -= tailCredit
+	}
+	if debt > 0 && !urgent {
 		return nil, 0, min(debt, idle)
 	}
 	if len(parts) > 0 && l.kind != tailLane && c.Shared.bulks.Add(1) > bulksMax {

@@ -1,0 +1,87 @@
+package broker
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+
+	"millrace/broker/acl"
+	mirrorapi "millrace/broker/mirror/api"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func TestMirrorCommandsNeedTheirPermissions(t *testing.T) {
+	b, _ := startBroker(t, t.TempDir(), authorized(t))
+	c := client(t, b)
+	refused := func(r mirrorapi.Request) bool {
+		_, err := mirrorapi.Call(testContext(t), c, r)
+		return err != nil && strings.Contains(err.Error(), "needs the permission")
+	}
+	status := mirrorapi.Request{Status: &mirrorapi.Inquiry{}}
+	changes := []mirrorapi.Request{{Start: &mirrorapi.Start{}}, {Promote: &mirrorapi.Promote{}}, {Stop: &mirrorapi.Stop{}}, {Status: status.Status, Stop: &mirrorapi.Stop{}}}
+	if !refused(status) {
+		t.Error("the status needs no permission")
+	}
+	impose(b, grant(allowed, acl.Describe, acl.Cluster))
+	if refused(status) || slices.ContainsFunc(changes, func(r mirrorapi.Request) bool { return !refused(r) }) {
+		t.Error("Describe does not allow exactly the status")
+	}
+	impose(b, grant(allowed, acl.Alter, acl.Cluster))
+	if slices.ContainsFunc(changes, refused) {
+		t.Error("Alter is not enough")
+	}
+}
+
+func TestMirrorRefusesUnsafeStarts(t *testing.T) {
+	dir := t.TempDir()
+	unpack(t, "testdata/format-1.tgz", dir)
+	old, _ := startBroker(t, dir)
+	open, _ := startBroker(t, t.TempDir())
+	secured, _ := startBroker(t, t.TempDir(), authorized(t))
+	for want, pair := range map[string][2]*Broker{"millrace cluster finalize": {old, open}, "this cluster itself": {open, open}, "checks ACLs": {open, secured}} {
+		start := &mirrorapi.Start{From: []string{pair[1].Addr().String()}}
+		if _, err := mirrorapi.Call(testContext(t), pair[0], mirrorapi.Request{Mirror: "old", Start: start}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", want, err)
+		}
+	}
+}
+
+func TestMirrorGoesOnWhenItsReplicaMovesToAnotherDisk(t *testing.T) {
+	r := newMirrorRig(t)
+	home, second, _ := threePaths(t)
+	r.here, _ = startBroker(t, home, withDirs(t, second), r.options)
+	src := client(t, r.source)
+	produceN(t, src, "t", 0, 10)
+	r.start(mirrorapi.Start{})
+	r.awaitEqual("t", 0)
+	to := home
+	if r.here.dirOf("t").Path() == home {
+		to = second
+	}
+	wantCode(t, "move", moveTo(t, client(t, r.here), "t", to), nil)
+	n := 10
+	for ; r.here.dirOf("t").Path() != to; n += 10 {
+		produceN(t, src, "t", n, 10)
+	}
+	produceN(t, src, "t", n, 10)
+	r.awaitEqual("t", 0)
+}
+
+func TestMirrorKeepsToItsRate(t *testing.T) {
+	r := newMirrorPair(t)
+	src := client(t, r.source, kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for range 5 {
+		if err := src.ProduceSync(testContext(t), &kgo.Record{Topic: "t", Value: bytes.Repeat([]byte("x"), 100_000)}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.start(mirrorapi.Start{MaxRate: new(int64(1))}) // the first batch uses up a day
+	eventually(t, "a copy that falls behind", func() bool { s := r.status().Topics[0]; return s.Lag > 0 && s.BehindMillis > 500 })
+	if s := r.status().Topics[0]; s.Lag != 4 {
+		t.Errorf("%+v", s)
+	}
+	r.start(mirrorapi.Start{MaxRate: new(int64(0))})
+	r.awaitEqual("t", 0)
+}
