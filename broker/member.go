@@ -29,6 +29,7 @@ func (b *Broker) newMember() membership.Member {
 		},
 		CheckPorts: b.checkPorts, OpenListeners: b.openListeners, Protocols: protocols, Certificates: b.certificates.Dates,
 		HangingTransactions: b.hangingTransactions, DamagedPartitions: b.damaged.Load,
+		TierHealth:     func() membership.TierHealth { return b.tier.Health() },
 		MirrorProblems: func() []string { return b.mirrors.Problems() },
 		Clients:        func() int { return int(b.net.Stats().Conns) },
 		Go:             func(f func(context.Context)) { b.tickers.Go(func() { f(b.workers.Context()) }) },

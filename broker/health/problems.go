@@ -32,7 +32,10 @@ var checks = []func(*report){
 	fullDisks,
 	fullDirs,
 	damagedRecords,
+	damagedObjects,
 	hangingTransactions,
+	stoppedTier,
+	tierBacklog,
 	underReplicated,
 	mirrors,
 }

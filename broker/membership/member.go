@@ -117,9 +117,10 @@ type Options struct {
 	OpenListeners func() []string
 	// Certificates returns when the node's certificates expire. It may be called as soon as Open runs.
 	Certificates func() []Certificate
-	// HangingTransactions and DamagedPartitions are as in Faults. They are called only once Applied is above 0.
+	// HangingTransactions, DamagedPartitions and TierHealth are as in Faults. They are called only once Applied is above 0.
 	HangingTransactions func() int
 	DamagedPartitions   func() int64
+	TierHealth          func() TierHealth
 	// MirrorProblems is as in NodeStatus, and called likewise.
 	MirrorProblems func() []string
 	// Protocols are the protocols that clients use, by the names of the advertised listeners.

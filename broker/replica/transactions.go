@@ -13,14 +13,10 @@ import (
 // called exactly once when it is. That wait has no time limit. After engine.ErrBusy the caller tries again when there
 // is room.
 func (p *Partition) EndTransaction(m *producer.Marker, w AckWaiter, tag int) (acked bool, err error) {
-	raw := batch.BuildMarker(0, 0, m.ProducerID, m.MarkerEpoch, p.set.now().UnixMilli(), m.Kind(), m.CoordinatorEpoch)
-	h, err := batch.ParseHeader(raw)
-	if err != nil {
-		panic(fmt.Sprintf("BUG: built a bad marker: %v", err))
-	}
+	r := p.markerRequest(m)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	res, err := p.append(engine.AppendRequest{Batch: raw, Header: h, Marker: m}, true)
+	res, err := p.append(r, true)
 	if err != nil {
 		return false, err
 	}
@@ -30,6 +26,16 @@ func (p *Partition) EndTransaction(m *producer.Marker, w AckWaiter, tag int) (ac
 	}
 	p.markers.add(e)
 	return false, nil
+}
+
+// markerRequest builds the batch of a marker.
+func (p *Partition) markerRequest(m *producer.Marker) engine.AppendRequest {
+	raw := batch.BuildMarker(0, 0, m.ProducerID, m.MarkerEpoch, p.set.now().UnixMilli(), m.Kind(), m.CoordinatorEpoch)
+	h, err := batch.ParseHeader(raw)
+	if err != nil {
+		panic(fmt.Sprintf("BUG: built a bad marker: %v", err))
+	}
+	return engine.AppendRequest{Batch: raw, Header: h, Marker: m}
 }
 
 // flushedHighWatermark returns the end of the records that the in-sync replicas have acknowledged and this one has

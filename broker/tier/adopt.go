@@ -1,0 +1,160 @@
+package tier
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"millrace/broker/replica"
+	"millrace/broker/tier/object"
+	"millrace/broker/tier/store"
+	"millrace/engine"
+	"millrace/engine/batch"
+	"millrace/raft"
+)
+
+// hasHole reports whether a log has dropped records that a pointer does not lead to. The metadata must have gone back.
+func hasHole(p *replica.Partition, at raft.TierPointer) bool {
+	// The partition may have applied a newer pointer than the Manager, and is asked after the log.
+	log := p.Log()
+	first := log.LocalStart()
+	if first <= max(at.End, log.LogStartOffset()) {
+		return false
+	}
+	applied := p.Stored()
+	return first > applied.End && log.LocalRun() == applied.Run
+}
+
+// stopForHole stops uploads and deletion in the whole cluster, because the only copies of the records look like orphans.
+func (m *Manager) stopForHole(l *leader, p *replica.Partition) {
+	if m.owner.stopping {
+		return
+	}
+	m.owner.stopping = true
+	reason := fmt.Sprintf("the metadata is behind the store: it has %s uploaded to offset %d, but broker %d has dropped its copy up to %d",
+		l, l.pointer.End, m.o.NodeID, p.Log().LocalStart())
+	m.env.Propose(raft.StopTier{Claims: m.img.TierOwner().Claims, Reason: reason}, func(raft.Result, error) {
+		m.env.After(m.o.Timing.Commit, func() { m.owner.stopping = false })
+	})
+}
+
+// adopted reports whether a pointer was compared with the store since the last claim.
+func (m *Manager) adopted(l *leader) bool { return l.pointer.Claim == m.img.TierOwner().Claims }
+
+// adopt returns the task that looks for objects beyond the pointer after a claim.
+func (m *Manager) adopt(l *leader) task {
+	p := m.leading(l)
+	if p == nil || m.adopted(l) || !l.mayRevise() {
+		return task{}
+	}
+	m.abandonUploads(l, 0)
+	l.sweeps = sweeps{}
+	m.expectOrphans(l)
+	claims, partition := m.img.TierOwner().Claims, l.Partition
+	return m.revise(l, func(ctx context.Context, at raft.TierPointer) (raft.TierPointer, error) {
+		at = withStart(at, p.Log().LogStartOffset())
+		found, err := bestChain(ctx, m.o.Store, partition, at, func(ix *object.Index) (bool, error) { return agrees(ctx, m.o.Store, ix, p) })
+		if err == nil && hasHole(p, found) {
+			err = local(fmt.Errorf("the store lacks the offsets %d to %d, which this broker has dropped; millrace topic trim gives them up",
+				found.End, p.Log().LocalStart()-1))
+		}
+		found.Claim = claims
+		return found, err
+	})
+}
+
+// agrees reports whether a leader's log has the last record of an object. A copy of the cluster may have other records in
+// the same leader epoch, so it compares the checksums too, if it still has the batch.
+func agrees(ctx context.Context, s store.Store, ix *object.Index, p *replica.Partition) (bool, error) {
+	log, end := p.Log(), ix.Entry().End
+	if end > p.LastStableOffset() || log.EpochAt(end-1) != ix.LastEpoch {
+		return false, nil
+	}
+	if len(ix.Chunks) == 0 {
+		return true, nil
+	}
+	chunk, err := ix.ReadChunk(ctx, s, len(ix.Chunks)-1, nil)
+	if err != nil {
+		return false, err
+	}
+	var last batch.Header
+	for ; len(chunk) > 0; chunk = chunk[min(last.Size(), len(chunk)):] {
+		if last, err = batch.ParseHeader(chunk); err != nil {
+			return false, nil
+		}
+	}
+	own, err := log.ReadCopy(last.LastOffset(), end, 1)
+	if errors.Is(err, engine.ErrNotLocal) {
+		return true, nil
+	}
+	if err != nil {
+		return false, local(err)
+	}
+	h, err := batch.ParseHeader(own)
+	return err == nil && h.CRC == last.CRC, nil
+}
+
+// bestChain returns the pointer to the complete chain of objects that goes beyond at, has the greatest leader epoch and
+// then the greatest end, and that accept agrees with. It returns at if there is none.
+func bestChain(ctx context.Context, s store.Store, partition object.Partition, at raft.TierPointer, accept func(*object.Index) (bool, error)) (raft.TierPointer, error) {
+	listed := map[object.Name]bool{}
+	var heads []object.Key
+	err := store.Each(ctx, s, partition.Prefix(), func(o store.Info) error {
+		if key, ok := object.ParseKey(o.Key); ok && key.Partition == partition {
+			if listed[key.Name] = true; key.Begin >= at.End || !at.HasObjects() {
+				heads = append(heads, key)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return at, err
+	}
+	slices.SortFunc(heads, func(a, b object.Key) int {
+		return cmp.Or(cmp.Compare(b.Epoch, a.Epoch), cmp.Compare(b.Begin, a.Begin), cmp.Compare(b.Random, a.Random))
+	})
+	best, inBest := at, map[object.Name]bool{}
+	for _, head := range heads {
+		if best != at && head.Epoch < best.Newest.Epoch {
+			break
+		}
+		if inBest[head.Name] {
+			continue
+		}
+		ix, chain, err := readChain(ctx, s, head, at.Start, best.End, listed)
+		ok := ix != nil
+		if ok {
+			ok, err = accept(ix)
+		}
+		if ok && err == nil {
+			if best, err = pointerTo(ctx, s, ix, at, noLimits); err != nil {
+				return at, err
+			}
+			inBest = chain
+		}
+		if err != nil && !errors.Is(err, object.ErrDamaged) {
+			return at, err
+		}
+	}
+	return best, nil
+}
+
+// readChain returns the index of an object and the names in its manifest from start on. The index is nil unless the object
+// ends above end and all these names are listed.
+func readChain(ctx context.Context, s store.Store, head object.Key, start, end int64, listed map[object.Name]bool) (*object.Index, map[object.Name]bool, error) {
+	ix, err := object.ReadIndex(ctx, s, head)
+	if err != nil || ix.Entry().End <= end {
+		return nil, nil, err
+	}
+	chain, complete := map[object.Name]bool{}, true
+	err = object.Walk(ctx, s, head, start, func(e object.Entry) bool {
+		chain[e.Name], complete = true, listed[e.Name]
+		return complete
+	})
+	if err != nil || !complete {
+		return nil, nil, err
+	}
+	return ix, chain, nil
+}

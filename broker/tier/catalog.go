@@ -1,0 +1,176 @@
+package tier
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"millrace/broker/tier/store"
+	"millrace/raft"
+)
+
+const (
+	catalogsPrefix  = "catalogs/"
+	catalogVersion  = 1
+	catalogBytesMax = 512 << 20
+	// catalogsKept is how many catalogs stay in the store for each claim.
+	catalogsKept = 2
+	// claimShift: each claim begins the sequence of its marks at a new multiple of 1<<claimShift.
+	claimShift = 32
+)
+
+// catalog is what a restore needs of the metadata. It is stored as JSON, compressed with gzip, which has a checksum.
+type catalog struct {
+	Version        int            `json:"version"`
+	ClusterID      string         `json:"cluster_id"`
+	NextProducerID int64          `json:"next_producer_id"`
+	Topics         []catalogTopic `json:"topics"`
+}
+
+type catalogTopic struct {
+	Name     string            `json:"name"`
+	ID       []byte            `json:"id"`
+	Run      uint64            `json:"run"`
+	Replicas int               `json:"replicas"`
+	Configs  map[string]string `json:"configs"`
+	// Retention is Options.Retention of the topic. Another cluster has other defaults, which could delete the records.
+	Retention   map[string]string  `json:"retention"`
+	LeaderEpoch int32              `json:"leader_epoch"` // the greatest of its partitions
+	Partitions  []catalogPartition `json:"partitions"`
+}
+
+// catalogPartition is a pointer without what its newest object says.
+type catalogPartition struct {
+	Start  int64  `json:"start,omitempty"`
+	End    int64  `json:"end,omitempty"`
+	Begin  int64  `json:"begin,omitempty"`
+	Epoch  int32  `json:"epoch,omitempty"`
+	Random uint64 `json:"random,omitempty"`
+}
+
+func newCatalog(img *raft.Image, retention func(map[string]string) map[string]string) *catalog {
+	c := &catalog{Version: catalogVersion, ClusterID: img.ClusterID, NextProducerID: img.NextProducerID}
+	for _, run := range img.TierRuns() {
+		t := img.TopicByID(run.TopicID)
+		configs, first := img.TopicConfig(t.Name), t.Partition(0)
+		ct := catalogTopic{Name: t.Name, ID: t.ID[:], Run: run.ID, Replicas: len(first.Replicas) - len(first.Removing), Configs: configs, Retention: retention(configs)}
+		for i, rp := range t.Partitions.All() {
+			p, _ := img.TierPointer(t.ID, int32(i))
+			ct.LeaderEpoch = max(ct.LeaderEpoch, rp.LeaderEpoch)
+			ct.Partitions = append(ct.Partitions, catalogPartition{p.Start, p.End, p.Newest.Begin, p.Newest.Epoch, p.Newest.Random})
+		}
+		c.Topics = append(c.Topics, ct)
+	}
+	return c
+}
+
+func (c *catalog) encode() ([]byte, error) {
+	var b bytes.Buffer
+	z, err := gzip.NewWriterLevel(&b, gzip.BestSpeed)
+	if err == nil {
+		err = errors.Join(json.NewEncoder(z).Encode(c), z.Close())
+	}
+	return b.Bytes(), err
+}
+
+func decodeCatalog(b []byte) (*catalog, error) {
+	z, err := gzip.NewReader(bytes.NewReader(b))
+	if err != nil {
+		return nil, err
+	}
+	text, err := io.ReadAll(io.LimitReader(z, catalogBytesMax))
+	if err != nil {
+		return nil, err
+	}
+	c := new(catalog)
+	if err := json.Unmarshal(text, c); err != nil {
+		return nil, err
+	}
+	if c.Version != catalogVersion {
+		return nil, fmt.Errorf("it has format %d, and this version of Millrace reads format %d", c.Version, catalogVersion)
+	}
+	for _, t := range c.Topics {
+		if len(t.ID) != len(raft.UUID{}) || len(t.Partitions) == 0 || t.Replicas < 1 {
+			return nil, fmt.Errorf("topic %q lacks its id, partitions or replicas", t.Name)
+		}
+	}
+	return c, nil
+}
+
+// listCatalogs returns the keys of the catalogs, oldest first.
+func listCatalogs(ctx context.Context, s store.Store) (keys []string, err error) {
+	err = store.Each(ctx, s, catalogsPrefix, func(o store.Info) error {
+		keys = append(keys, o.Key)
+		return nil
+	})
+	return keys, err
+}
+
+// putCatalog writes the catalog of an image, and deletes older ones of the same claim. Those of earlier claims stay: they
+// may have topics that were not restored.
+func putCatalog(ctx context.Context, s store.Store, img *raft.Image, c *catalog) error {
+	b, err := c.encode()
+	if err != nil {
+		return err
+	}
+	claim := fmt.Sprintf("%s%08x-", catalogsPrefix, img.TierOwner().NewestMark().Sequence>>claimShift)
+	if err := s.Put(ctx, fmt.Sprintf("%s%016x.json.gz", claim, img.Index), store.Bytes(b)); err != nil {
+		return fmt.Errorf("write the catalog: %w", err)
+	}
+	keys, err := listCatalogs(ctx, s)
+	if err == nil {
+		keys = slices.DeleteFunc(keys, func(k string) bool { return !strings.HasPrefix(k, claim) })
+		_, err = deleteAll(ctx, s, keys[:max(0, len(keys)-catalogsKept)])
+	}
+	return err
+}
+
+// catalogs is the controller's state of writing the catalog.
+type catalogs struct {
+	topics   bool // topics or settings have changed since the last one
+	pointers bool
+	writing  bool
+	last     time.Duration // when the last one was tried; 0 if never
+}
+
+// note takes the changes between two images.
+func (c *catalogs) note(old, img *raft.Image, runs []raft.UUID, pointers []raft.TierPartition, topics []raft.TopicChange) {
+	c.pointers = c.pointers || len(pointers) > 0
+	if n, _ := img.TierCounts(); c.topics || n == 0 && len(runs) == 0 {
+		return
+	}
+	tiered := func(t *raft.Topic) bool { return t != nil && img.TierRun(t.ID) != 0 }
+	c.topics = len(runs) > 0 || old.Controller != img.Controller || old.TierOwner().Claims != img.TierOwner().Claims ||
+		slices.ContainsFunc(topics, func(t raft.TopicChange) bool {
+			return tiered(t.New) && t.Old != nil && t.Old.Partitions.Len() != t.New.Partitions.Len()
+		}) ||
+		slices.ContainsFunc(raft.ConfigChanges(old, img), func(r raft.ConfigResource) bool {
+			return r.Type == raft.ConfigBroker || r.Type == raft.ConfigTopic && tiered(img.Topic(r.Name))
+		})
+}
+
+// writeCatalog writes the catalog soon after topics have changed, and with each mark after pointers have. A restore finds
+// newer objects by itself.
+func (m *Manager) writeCatalog() {
+	c, now, img := &m.catalogs, m.env.Elapsed(), m.img
+	due := c.topics && (c.last == 0 || now-c.last >= 5*m.o.Timing.Commit) || c.pointers && now-c.last >= m.o.Timing.Mark
+	if !due || c.writing || !m.isController() || !m.owns() {
+		return
+	}
+	*c = catalogs{writing: true, last: now}
+	m.env.Go(func(ctx context.Context) error {
+		return putCatalog(ctx, m.o.Store, img, newCatalog(img, m.o.Retention))
+	}, func(err error) {
+		if c.writing = false; err != nil {
+			c.topics = true
+			m.failed(err)
+		}
+	})
+}

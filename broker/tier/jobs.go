@@ -1,0 +1,103 @@
+package tier
+
+import (
+	"context"
+	"time"
+
+	"millrace/broker/tier/object"
+	"millrace/raft"
+)
+
+// jobs is the controller's state of deleting the objects of runs that have ended. Another controller begins anew.
+type jobs struct {
+	known     map[raft.TierRun]*job
+	finishing bool // a proposal is in flight
+}
+
+// job deletes one run. It is complete when two listings, Timing.Delete apart, were empty: by then every upload has ended.
+type job struct {
+	at     time.Duration // not before
+	busy   bool
+	token  string // of the listing's next page
+	found  bool   // the present listing has found an object
+	clears int    // consecutive empty listings
+}
+
+func (m *Manager) isController() bool { return m.img.Controller.NodeID == m.o.NodeID }
+
+// startJobs queues the jobs that are due.
+func (m *Manager) startJobs() {
+	if _, n := m.img.TierCounts(); n == 0 || !m.isController() {
+		m.jobs.known = nil
+		return
+	}
+	now, known := m.env.Elapsed(), map[raft.TierRun]*job{}
+	for _, run := range m.img.TierJobs() {
+		j := m.jobs.known[run]
+		if j == nil {
+			j = &job{at: now + m.o.Timing.Delete}
+		}
+		switch known[run] = j; {
+		case j.busy || now < j.at:
+		case j.clears >= 2:
+			m.finishJob(run)
+		default:
+			m.queueJob(run, j)
+		}
+	}
+	m.jobs.known = known
+}
+
+func (m *Manager) queueJob(run raft.TierRun, j *job) {
+	j.busy = true
+	m.deletions.add(func() task { return m.deleteRun(run, j) })
+}
+
+// deleteRun returns the task that deletes the next page of a run's objects.
+func (m *Manager) deleteRun(run raft.TierRun, j *job) task {
+	token, listed, deleted := j.token, 0, 0
+	work := func(ctx context.Context) error {
+		page, err := m.o.Store.List(ctx, object.RunPrefix(run.TopicID, run.ID), token)
+		if err != nil {
+			return err
+		}
+		var keys []string
+		for _, o := range page.Objects {
+			keys = append(keys, o.Key)
+		}
+		token, listed = page.Next, len(keys)
+		deleted, err = deleteAll(ctx, m.o.Store, keys)
+		return err
+	}
+	return task{work, func(err error) {
+		m.reports.deleted += int64(deleted)
+		j.busy, j.found = false, j.found || listed > 0
+		if err != nil {
+			m.failed(err, "topic_id", run.TopicID)
+			return
+		}
+		switch j.token = token; {
+		case token != "":
+			m.queueJob(run, j)
+		case j.found:
+			j.found, j.clears = false, 0
+		default:
+			if j.clears++; j.clears == 1 {
+				j.at = m.env.Elapsed() + m.o.Timing.Delete
+			}
+		}
+	}}
+}
+
+// finishJob removes a complete job from the metadata, one at a time.
+func (m *Manager) finishJob(run raft.TierRun) {
+	if m.jobs.finishing {
+		return
+	}
+	m.jobs.finishing = true
+	m.env.Propose(raft.FinishTierJob{Run: run}, func(r raft.Result, err error) {
+		if m.jobs.finishing = false; err == nil && r.Code == raft.OK {
+			m.o.Logger.Info("the objects of a topic that was deleted or is no longer tiered are deleted", "prefix", object.RunPrefix(run.TopicID, run.ID))
+		}
+	})
+}

@@ -1,0 +1,238 @@
+package tier
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"millrace/broker/tier/disabledrules"
+	"millrace/broker/tier/store"
+	"millrace/raft"
+)
+
+const (
+	marksPrefix = "marks/"
+	markFormat  = marksPrefix + "%016x-%d-%016x"
+	// marksKept is how many marks stay in the store, so that a stale listing has one of them.
+	marksKept = 3
+)
+
+// Why a cluster does not use the store, as far as the marks tell.
+const (
+	foreignMarks = "another cluster has written to the store, or this one was started from a backup"
+	missingMarks = "the store has none of this cluster's marks: it is another store than before, or its mount is missing"
+)
+
+func markKey(mark raft.TierMark) string {
+	return fmt.Sprintf(markFormat, mark.Sequence, mark.Millis, mark.Random)
+}
+
+// listMarks returns the marks in the store.
+func listMarks(ctx context.Context, s store.Store) (marks []raft.TierMark, err error) {
+	err = store.Each(ctx, s, marksPrefix, func(o store.Info) error {
+		var mark raft.TierMark
+		if _, err := fmt.Sscanf(o.Key, markFormat, &mark.Sequence, &mark.Millis, &mark.Random); err == nil && markKey(mark) == o.Key {
+			marks = append(marks, mark)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list the marks: %w", err)
+	}
+	return marks, nil
+}
+
+// putMark writes a mark. Its content is for people: only its key counts.
+func putMark(ctx context.Context, s store.Store, img *raft.Image, mark raft.TierMark) error {
+	if err := s.Put(ctx, markKey(mark), store.Bytes(fmt.Appendf(nil, "Millrace cluster %s uses this store.\n", img.ClusterID))); err != nil {
+		return fmt.Errorf("write a mark: %w", err)
+	}
+	return nil
+}
+
+// sortMarks divides listed marks into those of the cluster and those of others. It leaves out obsolete ones. owner must
+// be from a quorum read after the listing, because a mark is committed before it is written.
+func sortMarks(listed []raft.TierMark, owner raft.TierOwner) (known, unknown []raft.TierMark) {
+	for _, mark := range listed {
+		switch {
+		case slices.Contains(owner.Marks, mark):
+			known = append(known, mark)
+		case len(owner.Marks) == 0 || mark.Sequence >= owner.Marks[0].Sequence:
+			unknown = append(unknown, mark)
+		}
+	}
+	return known, unknown
+}
+
+// ownership is what a broker knows about who uses the store.
+type ownership struct {
+	active   bool // a look is under way, or planned
+	looking  bool
+	round    int // counts the looks, so that only the newest timer counts
+	failures int
+	again    bool // the marks have changed during the present look
+
+	good    bool          // the newest listing had a mark of this cluster and none of another
+	until   time.Duration // end of the trust in that listing
+	claims  uint32        // at that listing
+	problem string
+
+	newest   raft.TierMark // the cluster's newest mark, and since when this broker knows it
+	newestAt time.Duration
+
+	allowed, allowing bool // see allowLocalDeletion
+	stopping          bool // a StopTier is in flight
+}
+
+// stopped reports whether the metadata forbids uploads and deletion until the next claim.
+func (m *Manager) stopped() bool { return m.img.TierOwner().Stopped != "" && !disabledrules.IgnoreStop }
+
+// ours reports whether the newest listing has shown that the store belongs to this cluster.
+func (m *Manager) ours() bool {
+	return m.owner.good && m.owner.claims == m.img.TierOwner().Claims && !m.stopped()
+}
+
+// owns reports whether this broker may write to the store and delete from it.
+func (m *Manager) owns() bool { return m.ours() && m.env.Elapsed() < m.owner.until }
+
+// followOwner takes the marks of a new image.
+func (m *Manager) followOwner(old *raft.Image) {
+	o, before, now := &m.owner, old.TierOwner(), m.img.TierOwner()
+	if now.Stopped != "" && now.Stopped != before.Stopped && now.Stopped != raft.TierRestoring {
+		m.reportStop(now.Stopped)
+	}
+	changed := now.NewestMark() != o.newest
+	if changed {
+		o.newest, o.newestAt = now.NewestMark(), m.env.Elapsed()
+	}
+	if m.inUse() && (!o.active || changed && !m.owns()) {
+		o.failures = 0
+		m.look()
+	}
+	m.allowLocalDeletion()
+}
+
+// look lists the marks, and judges them after a quorum read.
+func (m *Manager) look() {
+	o := &m.owner
+	if o.again, o.active = o.looking, m.inUse(); o.looking || !o.active {
+		return
+	}
+	o.looking = true
+	began := m.env.Elapsed()
+	var listed []raft.TierMark
+	m.env.Go(func(ctx context.Context) (err error) {
+		listed, err = listMarks(ctx, m.o.Store)
+		return err
+	}, func(err error) {
+		if m.listed(err); err != nil {
+			m.lookAgain(false)
+			return
+		}
+		m.env.Latest(func(img *raft.Image, err error) {
+			if err != nil {
+				m.lookAgain(false)
+				return
+			}
+			m.judge(listed, img, began)
+			m.tendMarks(listed, img)
+		})
+	})
+}
+
+// lookAgain ends a look, and plans the next one: soon, unless all is well.
+func (m *Manager) lookAgain(well bool) {
+	o, delay := &m.owner, m.o.Timing.listing()
+	if o.again || well {
+		o.failures = 0
+	}
+	if o.again || !well {
+		o.failures++
+		delay = m.backoff(o.failures)
+	}
+	o.looking = false
+	o.round++
+	round := o.round
+	m.env.After(delay, func() {
+		if o.round == round {
+			m.look()
+		}
+	})
+}
+
+// judge draws the conclusions from a listing that began at a time.
+func (m *Manager) judge(listed []raft.TierMark, img *raft.Image, began time.Duration) {
+	o, owner := &m.owner, img.TierOwner()
+	known, unknown := sortMarks(listed, owner)
+	if disabledrules.IgnoreMarks {
+		known, unknown = listed, nil
+	}
+	problem := ""
+	switch {
+	case len(unknown) > 0:
+		problem = foreignMarks
+	case len(listed) == 0 && img.HasTierObjects():
+		problem = missingMarks
+	}
+	if problem != "" && problem != o.problem && owner.Stopped == "" {
+		m.reportStop(problem)
+	}
+	o.problem, o.until, o.claims = problem, began+m.o.Timing.lease(), owner.Claims
+	o.good = len(known) > 0 && len(unknown) == 0 && (owner.Stopped == "" || disabledrules.IgnoreStop)
+	m.allowLocalDeletion()
+	for _, q := range []*queue{&m.adoptions, &m.puts, &m.builds, &m.deletions} {
+		q.pump()
+	}
+}
+
+// tendMarks is the controller's part of a look: it writes the newest mark, commits the next one when that is due, and
+// deletes old ones. A new process waits a whole period before its first mark. A copy of a running cluster therefore
+// usually meets a mark of the original first, and stops without disturbing it.
+func (m *Manager) tendMarks(listed []raft.TierMark, img *raft.Image) {
+	o, owner := &m.owner, img.TierOwner()
+	newest := owner.NewestMark()
+	done := func(err error) {
+		if err != nil {
+			m.failed(err)
+		}
+		m.lookAgain(err == nil && o.good)
+	}
+	switch {
+	case img.Controller.NodeID != m.o.NodeID || o.problem != "" || owner.Stopped != "":
+		done(nil)
+	case len(owner.Marks) > 0 && !slices.Contains(listed, newest):
+		m.env.Go(func(ctx context.Context) error { return putMark(ctx, m.o.Store, img, newest) }, done)
+	case len(owner.Marks) == 0 || newest == o.newest && m.env.Elapsed()-o.newestAt >= m.o.Timing.Mark-m.o.Timing.listing()/2:
+		next := raft.TierMark{Sequence: newest.Sequence + 1, Millis: m.env.Now().UnixMilli(), Random: m.env.Random()}
+		m.env.Propose(raft.AddTierMark{ControllerEpoch: img.Controller.Epoch, Mark: next}, func(raft.Result, error) { m.lookAgain(false) })
+	default:
+		var old []string
+		for _, mark := range listed {
+			if mark.Sequence+marksKept <= newest.Sequence && !disabledrules.IgnoreMarks {
+				old = append(old, markKey(mark))
+			}
+		}
+		m.env.Go(func(ctx context.Context) error {
+			_, err := deleteAll(ctx, m.o.Store, old)
+			return err
+		}, done)
+	}
+}
+
+// allowLocalDeletion tells the partitions whether the store is this cluster's. An outage does not change that, so a full
+// disk can still drop what is uploaded.
+func (m *Manager) allowLocalDeletion() {
+	o, allowed := &m.owner, m.ours()
+	if o.allowing || o.allowed == allowed {
+		return
+	}
+	o.allowing = true
+	m.env.Go(func(context.Context) error {
+		m.o.Partitions.AllowLocalDeletion(allowed)
+		return nil
+	}, func(error) {
+		o.allowing, o.allowed = false, allowed
+		m.allowLocalDeletion()
+	})
+}

@@ -1,0 +1,41 @@
+package tier
+
+import (
+	"fmt"
+	"io"
+	"strings"
+)
+
+// WriteMetrics writes the metrics of tiered storage in Prometheus' text format. It does not block.
+func (r *Runner) WriteMetrics(w io.Writer) {
+	f, stopped, failing := r.shown.Load(), int64(0), int64(0)
+	if f.Stopped != "" || f.NoStore {
+		stopped = 1
+	}
+	if f.Failing {
+		failing = 1
+	}
+	for _, m := range []struct {
+		name, help string
+		value      int64
+	}{
+		{"backlog_bytes", "Bytes that wait for their upload, in the tiered partitions that this broker leads.", f.BacklogBytes},
+		{"backlog_age_seconds", "How long the oldest of these records has waited under this leader.", f.BacklogMillis / 1000},
+		{"stopped", "1 while nothing is uploaded or deleted until an operator acts: see millrace tier status.", stopped},
+		{"failing", "1 while listings, uploads or other tasks of tiered storage fail.", failing},
+		{"damaged_objects", "Objects that reads have found missing or damaged within the last day.", int64(f.DamagedObjects)},
+		{"uploaded_bytes_total", "Bytes of the objects that this broker has uploaded.", f.uploaded},
+		{"deleted_objects_total", "Objects that this broker has deleted from the store.", f.deleted},
+		{"deletion_jobs", "Topics that were deleted or are no longer tiered, and may still have objects.", int64(f.jobs)},
+	} {
+		kind := "gauge"
+		if strings.HasSuffix(m.name, "_total") {
+			kind = "counter"
+		}
+		fmt.Fprintf(w, "# HELP millrace_tier_%[1]s %[2]s\n# TYPE millrace_tier_%[1]s %[3]s\nmillrace_tier_%[1]s %[4]d\n", m.name, m.help, kind, m.value)
+	}
+	if r.reads != nil {
+		r.o.Store.WriteMetrics(w)
+		r.reads.reader.WriteMetrics(w)
+	}
+}

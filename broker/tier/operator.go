@@ -1,0 +1,101 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"millrace/broker/tier/store"
+	"millrace/raft"
+)
+
+// ErrNoStore is the error of the operator's calls on a broker without a store.
+var ErrNoStore = errors.New("this broker has no object store: start every broker with --tier")
+
+// Metadata is the part of a raft.Node that an Operator uses.
+type Metadata interface {
+	Latest(context.Context) (*raft.Image, error)
+	ProposeAgain(context.Context, raft.Command) (raft.Result, error)
+}
+
+// Operator claims a store and restores topics from it. Its calls block, and may be repeated after an error.
+type Operator struct {
+	Store     store.Store
+	Metadata  Metadata
+	Timing    Timing
+	Now       func() time.Time
+	Random    func() uint64
+	Retention func(configs map[string]string) map[string]string // see Options
+	// Parallel is the number of partitions that a restore reads at a time. Below 2 it starts no goroutine.
+	Parallel int
+}
+
+// survey lists the marks, and then reads the metadata.
+func (o *Operator) survey(ctx context.Context) (listed []raft.TierMark, img *raft.Image, err error) {
+	if o.Store == nil {
+		return nil, nil, ErrNoStore
+	}
+	if listed, err = listMarks(ctx, o.Store); err != nil {
+		return nil, nil, err
+	}
+	if img, err = o.Metadata.Latest(ctx); err != nil {
+		return nil, nil, fmt.Errorf("read the metadata: %w", err)
+	}
+	if img.Level < raft.TierLevel {
+		return nil, nil, fmt.Errorf("tiered storage needs metadata level %d, and the cluster is at %d: run millrace cluster finalize", raft.TierLevel, img.Level)
+	}
+	return listed, img, nil
+}
+
+// checkAbandoned returns an error if another cluster has written a mark so recently that it may still run.
+func (o *Operator) checkAbandoned(unknown []raft.TierMark) error {
+	quiet, age := o.Timing.lease()+o.Timing.listing(), time.Duration(1<<63-1)
+	for _, mark := range unknown {
+		age = min(age, o.Now().Sub(time.UnixMilli(mark.Millis)))
+	}
+	if age < quiet {
+		return fmt.Errorf("another cluster may still use the store: it wrote a mark %v ago. Stop that cluster and try again in %v, or use --force if it has ended for good",
+			max(age, 0).Round(time.Second), (quiet - age).Round(time.Second))
+	}
+	return nil
+}
+
+// Claim makes the store this cluster's, and ends a stop. Unless force is set, it refuses while another cluster may still
+// use the store, and if the store seems to be the wrong one.
+func (o *Operator) Claim(ctx context.Context, force bool) error {
+	listed, img, err := o.survey(ctx)
+	if err != nil {
+		return err
+	}
+	owner := img.TierOwner()
+	known, unknown := sortMarks(listed, owner)
+	switch {
+	case owner.Stopped == "" && len(known) > 0 && len(unknown) == 0:
+		return nil
+	case force:
+	case len(listed) == 0 && img.HasTierObjects():
+		return fmt.Errorf("%s. Check --tier; --force claims it all the same", missingMarks)
+	default:
+		if err := o.checkAbandoned(unknown); err != nil {
+			return err
+		}
+	}
+	last := owner.NewestMark().Sequence
+	for _, mark := range unknown {
+		last = max(last, mark.Sequence)
+	}
+	mark := raft.TierMark{Sequence: (last>>claimShift + 1) << claimShift, Millis: o.Now().UnixMilli(), Random: o.Random()}
+	if err := o.propose(ctx, raft.ClaimTier{Claims: owner.Claims, Mark: mark}); err != nil {
+		return fmt.Errorf("claim the store: %w", err)
+	}
+	return putMark(ctx, o.Store, img, mark)
+}
+
+func (o *Operator) propose(ctx context.Context, c raft.Command) error {
+	r, err := o.Metadata.ProposeAgain(ctx, c)
+	if err == nil {
+		err = r.Err()
+	}
+	return err
+}

@@ -1,0 +1,144 @@
+package tier
+
+import (
+	"context"
+	"math"
+
+	"millrace/broker/replica"
+	"millrace/broker/tier/object"
+	"millrace/broker/tier/store"
+	"millrace/raft"
+)
+
+// limits say what the total retention of a partition lets go at one moment.
+type limits struct {
+	before int64 // what has only earlier timestamps has expired
+	bytes  int64 // the oldest object goes if the later ones have so much
+}
+
+var noLimits = limits{before: math.MinInt64, bytes: math.MaxInt64}
+
+func (c limits) due(timestamp, laterBytes int64) bool {
+	return timestamp < c.before || laterBytes >= c.bytes
+}
+
+// limitsOf returns the limits for the objects of a partition, which end at end.
+func (m *Manager) limitsOf(p *replica.Partition, end int64) limits {
+	c, cfg := noLimits, p.Log().Config()
+	if cfg.Delete && cfg.RetentionMillis >= 0 {
+		c.before = m.env.Now().UnixMilli() - cfg.RetentionMillis
+	}
+	if cfg.Delete && cfg.RetentionBytes >= 0 {
+		c.bytes = cfg.RetentionBytes - p.Log().BytesFrom(end)
+	}
+	return c
+}
+
+// considerRetention applies the total retention. The pointer alone tells whether anything is due, and whether all objects
+// are, so a partition keeps within its limits while the store is down.
+func (m *Manager) considerRetention(l *leader, p *replica.Partition) {
+	at := l.pointer
+	if !at.HasObjects() {
+		if p.HighWatermark() > at.End {
+			m.moveStart(l, p.Log().RetainedFrom(at.End, true))
+		}
+		return
+	}
+	c := m.limitsOf(p, at.End)
+	if at.OldestTimestamp < c.before && !m.o.TrustsClock() {
+		c.before = noLimits.before
+	}
+	switch {
+	case c.due(at.MaxTimestamp, 0):
+		m.moveStart(l, at.End)
+	case c.due(at.OldestTimestamp, at.Bytes-at.OldestBytes), at.Start >= at.OldestEnd:
+		m.run(&m.counts, l, &l.count, m.count)
+	}
+}
+
+// count returns the task that finds the first object to keep.
+func (m *Manager) count(l *leader) task {
+	p := m.leading(l)
+	if p == nil || !l.mayRevise() || !l.pointer.HasObjects() {
+		return task{}
+	}
+	c, newest := m.limitsOf(p, l.pointer.End), l.key(l.pointer.Newest)
+	if !m.o.TrustsClock() {
+		c.before = noLimits.before
+	}
+	return m.revise(l, func(ctx context.Context, at raft.TierPointer) (raft.TierPointer, error) {
+		ix, err := object.ReadIndex(ctx, m.o.Store, newest)
+		if err != nil {
+			return at, err
+		}
+		return pointerTo(ctx, m.o.Store, ix, at, c)
+	})
+}
+
+// pointerTo returns the pointer that has ix as its newest object, the claim of at, and a start that is not below that of
+// at, nor below what the limits let go. It reads only the page that has the new start, and that of the old one.
+func pointerTo(ctx context.Context, s store.Store, ix *object.Index, at raft.TierPointer, c limits) (raft.TierPointer, error) {
+	p := raft.TierPointer{
+		Start: max(at.Start, ix.Manifest.Begin()), End: ix.Entry().End, Epoch: ix.LastEpoch, Newest: raft.TierObject(ix.Key.Name), Claim: at.Claim,
+	}
+	rest := ix.Manifest.From(p.Start)
+	for _, page := range rest.Pages {
+		p.Bytes += page.Bytes
+	}
+	for _, e := range rest.Objects {
+		p.Bytes += e.Bytes
+	}
+	for i, page := range rest.Pages {
+		if c.due(ageTimestamp(page.MaxTimestamp, page.Holder), p.Bytes-page.Bytes) {
+			p.Start, p.Bytes = page.End, p.Bytes-page.Bytes
+			continue
+		}
+		holder, err := object.ReadIndex(ctx, s, object.Key{Partition: ix.Key.Partition, Name: page.Holder})
+		if err != nil {
+			return at, err
+		}
+		entries, err := holder.PageEntries(page)
+		if err != nil {
+			return at, err
+		}
+		if dropOldest(&p, entries, c) {
+			raiseMaxTimestamp(&p, rest.Pages[i+1:], rest.Objects)
+			return p, nil
+		}
+	}
+	dropOldest(&p, rest.Objects, c)
+	return withStart(p, p.Start), nil
+}
+
+// dropOldest moves the pointer's start past the leading entries that may go, and reports whether one stays. The pointer
+// then describes it as its oldest object.
+func dropOldest(p *raft.TierPointer, entries []object.Entry, c limits) (stays bool) {
+	for i, e := range entries {
+		timestamp := ageTimestamp(e.MaxTimestamp, e.Name)
+		if e.End > p.Start && !c.due(timestamp, p.Bytes-e.Bytes) {
+			p.OldestEnd, p.OldestBytes, p.OldestTimestamp, p.MaxTimestamp = e.End, e.Bytes, timestamp, timestamp
+			raiseMaxTimestamp(p, nil, entries[i:])
+			return true
+		}
+		p.Start, p.Bytes = max(p.Start, e.End), p.Bytes-e.Bytes
+	}
+	return false
+}
+
+func raiseMaxTimestamp(p *raft.TierPointer, pages []object.Page, entries []object.Entry) {
+	for _, page := range pages {
+		p.MaxTimestamp = max(p.MaxTimestamp, ageTimestamp(page.MaxTimestamp, page.Holder))
+	}
+	for _, e := range entries {
+		p.MaxTimestamp = max(p.MaxTimestamp, ageTimestamp(e.MaxTimestamp, e.Name))
+	}
+}
+
+// raiseLogStart returns the task that gives the log the pointer's start. Followers get it from their stream.
+func (m *Manager) raiseLogStart(l *leader) task {
+	p, start := m.leading(l), l.pointer.Start
+	if p == nil {
+		return task{}
+	}
+	return task{work: func(context.Context) error { return local(p.DeleteBefore(start)) }}
+}
