@@ -442,7 +442,13 @@ func (c *consumer) fetch(to *node, token int, leader bool) {
 			})
 			return
 		}
-		spans, info, err := p.Log().Read(engine.ReadRequest{Offset: from, UpTo: hw, MaxBytes: 4 << 10, MinOne: true, MayBlock: true}, nil)
+		q := engine.ReadRequest{Offset: from, UpTo: hw, MaxBytes: 4 << 10, MinOne: true, MayBlock: true}
+		spans, info, err := p.Log().Read(q, nil)
+		if errors.Is(err, engine.ErrNotLocal) {
+			var stored replica.Records
+			spans, stored, _ = p.Read(q, false, nil) // the auditor judges the errors
+			info, err = stored.ReadInfo, nil
+		}
 		if err != nil && !errors.Is(err, engine.ErrOffsetOutOfRange) {
 			c.w.fail("node %d: read %s at %d: %v", to.id, c.p, from, err)
 		}

@@ -33,6 +33,9 @@
 // No committed offset goes back. A record of a share group does not return once its member was told that it is done with it, delivery counts
 // do not fall, and each record is processed or given up in the end.
 //
+// Tiered topics (tier_test.go) have a store that is slow or down, loses answers and flips bits. What a pointer has led to survives unclean
+// elections, the loss of all disks, metadata that goes back, a copy of the cluster and a restore. In the end the store has no garbage.
+//
 // What cannot be held is excluded exactly: what an unclean election of a topic that allows it gives up, and what stood
 // on the devices of brokers that all lost it (a topic that acknowledges before the flush, a disk that was replaced). The
 // faults never take the last copy of anything else.

@@ -125,6 +125,14 @@ func (w *world) trouble() {
 		w.driveTrouble(n)
 	case replicaMove:
 		w.moveReplica(n)
+	case storeFault:
+		w.tiers.misbehave()
+	case tierSwitch:
+		w.tiers.switchOffAndOn()
+	case allDisksLost:
+		w.tiers.loseAllDisks()
+	case pointersBack:
+		w.tiers.rewind()
 	case finalize:
 		w.log.Commit(raft.FinalizeLevel{Level: raft.MaxLevel})
 	}

@@ -45,6 +45,8 @@ type partLedger struct {
 	start     int64           // what is below may have been deleted
 	deleted   int64           // what is below is: a client was told
 	gone      bool            // with its topic
+
+	firstProducer int // of its clients: above those of the cluster from which it was restored
 }
 
 type entry struct {
@@ -238,6 +240,9 @@ func (l *ledger) stopped(n *node, p *replica.Partition, err error) {
 
 // committed looks at new metadata: who is out of sync under a newer registration is trusted with what it gets from now on.
 func (l *ledger) committed(now *raft.Image) {
+	if l.w.tiers != nil {
+		l.w.tiers.committed(now)
+	}
 	for _, p := range l.order {
 		rp := now.TopicByID(p.topicID).Partition(p.id.index)
 		if rp == nil {
@@ -314,6 +319,10 @@ func (l *ledger) content(p *partLedger, log *engine.Log) map[int64]entry {
 
 // bytes reads a part of a log.
 func (l *ledger) bytes(log *engine.Log, at, upTo int64) (all []byte) {
+	if local := log.LocalStart(); l.w.tiers != nil && at < local {
+		all, _ = l.w.tiers.read(log.TopicID(), log.Partition(), at, min(local, upTo))
+		at = local
+	}
 	for at < upTo {
 		spans, info, err := log.Read(engine.ReadRequest{Offset: at, UpTo: upTo, MaxBytes: 64 << 10, MinOne: true, MayBlock: true}, nil)
 		if err != nil {

@@ -14,6 +14,7 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/route"
 	"millrace/broker/share/delivery"
+	"millrace/broker/tier"
 	"millrace/broker/txn"
 	"millrace/engine"
 	"millrace/engine/dirs"
@@ -70,6 +71,7 @@ type node struct {
 	marking     bool             // the router is sending markers
 	topics      *raft.TopicView  // of the groups
 	shares      *delivery.Shares // of share groups in the partitions that it leads
+	tier        *tier.Manager    // nil unless topics are tiered
 }
 
 const dataDir = "/data"
@@ -317,7 +319,7 @@ func (n *node) follow() {
 	if first {
 		n.streams = newStreams(n)
 		n.openRouter()
-		n.set = replica.NewSet(replica.Options{
+		o := replica.Options{
 			Dirs: n.store, NodeID: n.id, Settings: n.settings, Now: n.w.wall, Replicator: n.streams.replicator(),
 			Lease:        func() bool { return n.lease.Valid(n.w.now) },
 			UncleanLease: func() bool { return n.lease.ValidUnclean(n.w.plan.controller.UncleanAfter, n.w.now) },
@@ -326,7 +328,12 @@ func (n *node) follow() {
 			OnResign:     n.resigns,
 			Stopped:      func(p *replica.Partition, err error) { n.w.ledger.stopped(n, p, err) },
 			Between:      n.between,
-		})
+		}
+		if n.w.tiers != nil {
+			n.w.tiers.open(n, o)
+		} else {
+			n.set = replica.NewSet(o)
+		}
 	}
 	n.follows = n.seen
 	if n.w.plan.installs > 0 && n.w.chance(n.w.plan.installs) {
@@ -342,6 +349,9 @@ func (n *node) follow() {
 	}
 	n.applied = img.Index
 	n.streams.applied(img)
+	if n.tier != nil {
+		n.tier.Follow(img)
+	}
 	if first {
 		n.serve()
 	}
@@ -384,7 +394,7 @@ func (n *node) serve() {
 	if n.w.plan.groups {
 		n.openShares()
 	}
-	if slices.ContainsFunc(n.w.plan.topics, func(t *topicPlan) bool { return t.cleanup != "" }) {
+	if n.tier != nil || slices.ContainsFunc(n.w.plan.topics, func(t *topicPlan) bool { return t.cleanup != "" }) {
 		n.after(time.Second, n.clean)
 	}
 	n.every(100*ms, func() {
@@ -424,6 +434,9 @@ func (n *node) settings(img *raft.Image, topic string) *replica.Settings {
 		s.Engine.Delete, s.Engine.RetentionBytes, s.Engine.RetentionMillis, s.Engine.SegmentBytes = true, 16<<10, -1, 4<<10
 	case "compact":
 		s.Engine.Compact, s.Engine.SegmentBytes = true, 4<<10
+	}
+	if c[raft.TierKey] == "true" {
+		keepLittle(&s.Engine)
 	}
 	return s
 }
@@ -503,7 +516,7 @@ func (n *node) close() {
 func (n *node) end() {
 	n.inc++
 	n.up, n.set, n.streams, n.e, n.coordinator, n.groups, n.topics, n.shares = false, nil, nil, nil, nil, nil, nil, nil
-	n.deferred = nil
+	n.deferred, n.tier = nil, nil
 }
 
 // crash ends the process where it stands: by the power, or by a signal.

@@ -133,12 +133,20 @@ func (w *world) deleteRecords() {
 		w.tracef("node %d deletes %s up to %d", n.id, p, offset)
 		w.stats.deletions++
 		w.ledger.forget(p, offset)
-		if err := rp.DeleteBefore(offset); err != nil {
-			n.failed("delete records", err)
-			return
+		if n.tier != nil {
+			n.trim(p, rp, offset)
+		} else {
+			n.deleteBefore(p, rp, offset)
 		}
-		n.awaitDeleted(p, rp, offset)
 	})
+}
+
+func (n *node) deleteBefore(p *partLedger, rp *replica.Partition, offset int64) {
+	if err := rp.DeleteBefore(offset); err != nil {
+		n.failed("delete records", err)
+		return
+	}
+	n.awaitDeleted(p, rp, offset)
 }
 
 // lookDeleted asks whether a client would have its answer by now: context.Canceled means not yet.

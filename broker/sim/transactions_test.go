@@ -284,7 +284,7 @@ func (r *committedReader) readFrom(n *node) {
 		return
 	}
 	b := r.w.ledger.bytes(p.Log(), r.position, stable)
-	aborted := p.Log().AbortedTxns(r.position, stable)
+	aborted := r.w.ledger.aborted(p.Log(), r.position, stable)
 	r.hidden = map[int64]bool{}
 	for len(b) > 0 {
 		h, err := batch.ParseHeader(b)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/replica"
+	"millrace/broker/tier/store/simstore"
 	"millrace/raft"
 	"millrace/raft/controller"
 	"millrace/raft/simraft"
@@ -38,6 +39,7 @@ type world struct {
 	producers []*producer
 	txns      *txnWorld   // nil: there are no transactions
 	groups    *groupWorld // nil: there are no groups of the new protocols
+	tiers     *tierWorld  // nil: no topic is tiered
 
 	verbose bool
 	trace   []string
@@ -58,22 +60,24 @@ type plan struct {
 	dropFrames  int // of 1000
 	flips       int // of 1000
 	troubles    int
-	faults      []int         // kinds of trouble
-	pause       time.Duration // at most, between troubles
-	rushed      bool          // clients come while a broker takes its roles
-	returning   bool          // replicas that are moved away come back at once
-	aside       bool          // what blocks on the device takes its time, and others go on meanwhile
-	rate        int64         // see node.rate
-	looks       bool          // the controller looks whether silent processes are still there
-	installs    int           // of 100 images come as snapshots
-	level       uint16        // of the metadata at first; 0: the newest
-	txns        bool          // there are transactional producers
-	older       bool          // they speak the older protocol
-	hasty       bool          // they give up early
-	lateMarkers int           // of 100
-	lateShares  bool          // the state of share groups always goes through the network
-	groups      bool          // there are members of groups
-	missing     missingRule   // of transactions
+	faults      []int           // kinds of trouble
+	pause       time.Duration   // at most, between troubles
+	rushed      bool            // clients come while a broker takes its roles
+	returning   bool            // replicas that are moved away come back at once
+	aside       bool            // what blocks on the device takes its time, and others go on meanwhile
+	rate        int64           // see node.rate
+	looks       bool            // the controller looks whether silent processes are still there
+	installs    int             // of 100 images come as snapshots
+	level       uint16          // of the metadata at first; 0: the newest
+	txns        bool            // there are transactional producers
+	older       bool            // they speak the older protocol
+	hasty       bool            // they give up early
+	lateMarkers int             // of 100
+	lateShares  bool            // the state of share groups always goes through the network
+	groups      bool            // there are members of groups
+	missing     missingRule     // of transactions
+	tiered      bool            // all topics but the internal ones are
+	store       *simstore.Store // of another cluster; nil: an empty one
 }
 
 type topicPlan struct {
@@ -106,6 +110,7 @@ type stats struct {
 	shared, accepted                        int // records given to members of share groups; those that they were done with
 	failedDrives, hangs, unmounts, swaps    int // of further disks
 	givenUp, moved                          int // further disks; replicas between disks, or their moves cancelled
+	tier                                    tierStats
 }
 
 func (s *stats) add(o stats) {
@@ -149,6 +154,7 @@ func (s *stats) add(o stats) {
 	s.swaps += o.swaps
 	s.givenUp += o.givenUp
 	s.moved += o.moved
+	s.tier.add(o.tier)
 }
 
 func (w *world) next() int { w.ids++; return w.ids }
@@ -239,6 +245,9 @@ func newWorld(seed uint64, verbose bool) *world {
 // begin brings the cluster up.
 func (w *world) begin() {
 	w.log.Committed = w.committed
+	if w.plan.tiered {
+		w.tiers = newTierWorld(w, cmp.Or(w.plan.store, simstore.New(w.seed)))
+	}
 	later := w.plan.proposals
 	w.plan.proposals = simraft.Chances{}
 	form := raft.FormCluster{ClusterID: "sim", Level: cmp.Or(w.plan.level, raft.MaxLevel)}
@@ -288,6 +297,9 @@ func (w *world) create(t *topicPlan) {
 	if t.unclean {
 		c["unclean.leader.election.enable"] = "true"
 	}
+	if w.tiers != nil && !t.internal {
+		c[raft.TierKey] = "true"
+	}
 	before := len(w.ledger.order)
 	for i := range t.partitions {
 		w.ledger.add(t, int32(i), id)
@@ -309,7 +321,7 @@ func (w *world) clients(p *partLedger) {
 		w.every(w.between(30*ms, 120*ms), pr.produce)
 	}
 	for j := range 1 + w.rng.IntN(2) {
-		produce(&producer{id: int64(p.number*10 + j), acks: -1, inflightMax: 1 + w.rng.IntN(4)})
+		produce(&producer{id: int64(p.number*10 + p.firstProducer + j), acks: -1, inflightMax: 1 + w.rng.IntN(4)})
 	}
 	if w.rng.IntN(3) == 0 {
 		produce(&producer{id: int64(weakProducers + p.number), acks: 1, inflightMax: 2})
@@ -317,6 +329,9 @@ func (w *world) clients(p *partLedger) {
 	for j := range 2 {
 		c := &consumer{w: w, p: p, followers: j == 1, meta: metadata{raft.NoLeader, -1}, lines: lines{}, read: replica.NoEpoch}
 		w.every(w.between(40*ms, 150*ms), c.poll)
+	}
+	if w.tiers != nil {
+		w.tiers.clients(p)
 	}
 }
 
@@ -369,11 +384,16 @@ func (w *world) traceCommand(old, now *raft.Image, c raft.Command, r raft.Result
 // run is a whole run.
 func (w *world) run() {
 	w.begin()
-	for range w.plan.troubles {
+	w.suffer(w.plan.troubles)
+	w.heal()
+}
+
+// suffer does some bad things, with pauses.
+func (w *world) suffer(troubles int) {
+	for range troubles {
 		w.trouble()
 		w.pass(w.between(20*ms, w.plan.pause))
 	}
-	w.heal()
 }
 
 // heal ends all trouble and waits until all is well.
@@ -408,6 +428,9 @@ func (w *world) heal() {
 	if !w.until(20*time.Second, w.quiet) {
 		w.fail("the cluster does not come to rest: %s", w.describe())
 	}
+	if w.tiers != nil {
+		w.tiers.finish()
+	}
 	w.ledger.check()
 	if w.txns != nil && w.stats.unclean == 0 {
 		w.txns.checkProducers()
@@ -421,6 +444,9 @@ func (w *world) heal() {
 
 // calm takes every trouble away.
 func (w *world) calm() {
+	if w.tiers != nil {
+		w.tiers.calm()
+	}
 	clear(w.net.blocked)
 	clear(w.net.slow)
 	w.net.lossy, w.plan.lateImages, w.plan.lateMarkers, w.plan.clientLoss, w.plan.proposals = 0, 0, 0, 0, simraft.Chances{}

@@ -55,7 +55,11 @@ func (m *Manager) adopt(l *leader) task {
 	claims, partition := m.img.TierOwner().Claims, l.Partition
 	return m.revise(l, func(ctx context.Context, at raft.TierPointer) (raft.TierPointer, error) {
 		at = withStart(at, p.Log().LogStartOffset())
-		found, err := bestChain(ctx, m.o.Store, partition, at, func(ix *object.Index) (bool, error) { return agrees(ctx, m.o.Store, ix, p) })
+		from := at.End
+		if hasHole(p, at) {
+			from = 0 // another leader may have continued the pointer with objects that end elsewhere
+		}
+		found, err := bestChain(ctx, m.o.Store, partition, at, from, func(ix *object.Index) (bool, error) { return agrees(ctx, m.o.Store, ix, p) })
 		if err == nil && hasHole(p, found) {
 			err = local(fmt.Errorf("the store lacks the offsets %d to %d, which this broker has dropped; millrace topic trim gives them up",
 				found.End, p.Log().LocalStart()-1))
@@ -97,13 +101,14 @@ func agrees(ctx context.Context, s store.Store, ix *object.Index, p *replica.Par
 }
 
 // bestChain returns the pointer to the complete chain of objects that goes beyond at, has the greatest leader epoch and
-// then the greatest end, and that accept agrees with. It returns at if there is none.
-func bestChain(ctx context.Context, s store.Store, partition object.Partition, at raft.TierPointer, accept func(*object.Index) (bool, error)) (raft.TierPointer, error) {
+// then the greatest end, and that accept agrees with. Its newest object begins at or above from. It returns at
+// if there is none.
+func bestChain(ctx context.Context, s store.Store, partition object.Partition, at raft.TierPointer, from int64, accept func(*object.Index) (bool, error)) (raft.TierPointer, error) {
 	listed := map[object.Name]bool{}
 	var heads []object.Key
 	err := store.Each(ctx, s, partition.Prefix(), func(o store.Info) error {
 		if key, ok := object.ParseKey(o.Key); ok && key.Partition == partition {
-			if listed[key.Name] = true; key.Begin >= at.End || !at.HasObjects() {
+			if listed[key.Name] = true; key.Begin >= from || !at.HasObjects() {
 				heads = append(heads, key)
 			}
 		}

@@ -66,6 +66,14 @@ func (l *Log) Commit(c raft.Command) raft.Result {
 	return r
 }
 
+// Replace adds an image that no command has made. Committed gets a nil command.
+func (l *Log) Replace(now *raft.Image) {
+	old := l.Head()
+	if l.images = append(l.images, now); l.Committed != nil {
+		l.Committed(old, now, nil, raft.Result{Index: now.Index})
+	}
+}
+
 // Propose decides by chance what happens to a proposal. answered is false if the proposer gets no answer: the command
 // may have been committed, may be committed later, or never.
 func (l *Log) Propose(now time.Duration, c raft.Command, p Chances) (r raft.Result, answered bool) {

@@ -1,0 +1,49 @@
+//go:build broken
+
+package sim
+
+import (
+	"testing"
+
+	replicas "millrace/broker/replica/disabledrules"
+	"millrace/broker/tier/disabledrules"
+	meta "millrace/raft/disabledrules"
+)
+
+// TestSimulationNoticesEveryMissingRuleOfTiers is TestSimulationNoticesEveryMissingRule for tiered storage.
+func TestSimulationNoticesEveryMissingRuleOfTiers(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		rule *bool
+		seed uint64
+		run  scenario
+	}{
+		{"upload of an open transaction", &disabledrules.UploadUnstable, 1, shaped(tieredTransactions)},
+		{"object that is not read back", &disabledrules.NoReadBack, 1, shaped(tiered)},
+		{"commit without compare-and-set", &meta.AnyTierCommit, 1, shaped(tiered)},
+		{"local copy dropped before its upload", &replicas.DropBeforeUpload, 1, shaped(tiered)},
+		{"follower without the producers of a seed", &replicas.RestartWithoutSeed, 1, shaped(tiered)},
+		{"leader that disagrees with the store", &disabledrules.LogWins, 1, shaped(lossy)},
+		{"local start of a run that has ended", &replicas.KeepEndedRun, 1, shaped(switched)},
+		{"sweep above the store's end", &disabledrules.SweepAboveEnd, 1, shaped(tiered)},
+		{"marks of another cluster ignored", &disabledrules.IgnoreMarks, 1, cloned},
+		{"no stop when the metadata has gone back", &disabledrules.IgnoreStop, 1, shaped(rewound)},
+		{"local start that passes a read", &replicas.NoLocalRecheck, 1, shaped(tieredTransactions)},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			*c.rule = true
+			defer func() { *c.rule = false }()
+			for n := range uint64(*controlSeeds) {
+				seed := n
+				if n == 0 {
+					seed = c.seed
+				}
+				if o := c.run(seed, false); isLoss(o.fault) {
+					t.Logf("seed %d: %s", seed, firstLine(o.fault))
+					return
+				}
+			}
+			t.Fatal("nothing was noticed")
+		})
+	}
+}

@@ -1,0 +1,258 @@
+package sim
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"time"
+
+	"millrace/broker/replica"
+	"millrace/broker/tier"
+	"millrace/broker/tier/cache"
+	"millrace/broker/tier/object"
+	"millrace/broker/tier/reader"
+	"millrace/broker/tier/remote"
+	"millrace/broker/tier/store"
+	"millrace/broker/tier/store/simstore"
+	"millrace/engine"
+	"millrace/raft"
+)
+
+// tierTiming is far faster than a broker's. Objects stay for longer than a process stands still.
+var tierTiming = tier.Timing{Mark: time.Second, Delete: 6 * time.Second, Sweep: 12 * time.Second, Commit: 100 * ms}
+
+// tierWorld is what a run has of tiered storage. It is the store of its nodes.
+type tierWorld struct {
+	*simstore.Store
+	w       *world
+	pages   map[*partLedger]*storedPage
+	garbles int           // of 100 objects are stored with a flipped bit in their index
+	slow    time.Duration // at most, for a task
+	excused bool          // reads may have met damage: answers had flipped bits, or the metadata went back
+	copy    bool          // this is the copy of a cluster, which may lose its records
+}
+
+// tierStats prove that the runs met what they claim to test.
+type tierStats struct {
+	objects, swept, remoteReads, restarts, claims int
+}
+
+func (s *tierStats) add(o tierStats) {
+	s.objects += o.objects
+	s.swept += o.swept
+	s.remoteReads += o.remoteReads
+	s.restarts += o.restarts
+	s.claims += o.claims
+}
+
+func newTierWorld(w *world, s *simstore.Store) *tierWorld {
+	t := &tierWorld{Store: s, w: w, pages: map[*partLedger]*storedPage{}, slow: 10 * ms}
+	s.OnDelete = t.deleted
+	w.every(300*ms, func() {
+		if t.Late() > 0 {
+			t.LandOne()
+		}
+	})
+	return t
+}
+
+// Put implements store.Store.
+func (t *tierWorld) Put(ctx context.Context, key string, body store.Body) error {
+	err := t.Store.Put(ctx, key, body)
+	if _, isObject := object.ParseKey(key); isObject && err == nil && t.w.chance(t.garbles) {
+		t.Damage(key, int(body.Size)-50)
+	}
+	return err
+}
+
+// keepLittle gives a log of a tiered topic small segments, of which it keeps few.
+func keepLittle(c *engine.LogConfig) {
+	if c.Tiered = true; !c.Delete {
+		c.Delete, c.RetentionBytes, c.RetentionMillis = true, -1, -1
+	}
+	c.SegmentBytes, c.LocalRetentionBytes, c.LocalRetentionMillis = 2<<10, 2<<10, -1
+}
+
+// open creates the partitions of a process, with their access to the store, and its manager.
+func (t *tierWorld) open(n *node, o replica.Options) {
+	r := reader.New(reader.Options{
+		Store: t, Cache: cache.New(cache.Options{MemoryBytes: 32 << 10}), Seed: t.w.rng.Uint64(),
+		Schedule: func(d time.Duration, job func()) { n.after(d+t.delay(), job) },
+	})
+	o.Store = remote.New(r)
+	o.Reconciled = func(p *replica.Partition, img *raft.Image) bool {
+		ok := tier.Reconciled(p, img)
+		if !ok {
+			t.w.tracef("node %d is held in %s-%d", n.id, p.Topic, p.Index)
+			t.w.stats.tier.restarts++
+		}
+		return ok
+	}
+	o.BetweenReads = func(p *replica.Partition) {
+		if t.w.chance(10) {
+			p.Log().Engine().ApplyRetention()
+		}
+	}
+	n.set = replica.NewSet(o)
+	logger := slog.New(slog.DiscardHandler)
+	if t.w.verbose {
+		logger = slog.New(slog.NewTextHandler(nodeLog{n}, nil))
+	}
+	n.tier = tier.NewManager(tier.Options{
+		NodeID: n.id, Store: t, Partitions: n.set, Logger: logger, Timing: tierTiming, Forget: r.Forget, Retention: noRetention,
+		Settings: func() tier.Settings {
+			return tier.Settings{UploadEvery: time.Second, TaskInterval: time.Second, BytesPerSecond: 1 << 30}
+		},
+		TrustsClock: func() bool { return true }, Objects: object.Options{ChunkBytes: 1 << 10, PageObjects: 4},
+	}, tierEnv{n})
+}
+
+func noRetention(map[string]string) map[string]string { return nil }
+
+func (t *tierWorld) delay() time.Duration { return t.w.between(100*time.Microsecond, t.slow) }
+
+// nodeLog puts the log messages of a node into the trace.
+type nodeLog struct{ n *node }
+
+// Write implements io.Writer.
+func (l nodeLog) Write(line []byte) (int, error) {
+	_, text, _ := strings.Cut(strings.TrimSpace(string(line)), " ")
+	l.n.w.tracef("node %d logs: %s", l.n.id, text)
+	return len(line), nil
+}
+
+// tierEnv is the tier.Env of a process.
+type tierEnv struct{ n *node }
+
+func (e tierEnv) Go(work func(context.Context) error, then func(error)) {
+	t := e.n.w.tiers
+	e.n.after(t.delay(), func() {
+		err := work(context.Background())
+		e.n.after(t.delay(), func() { then(err) })
+	})
+}
+
+func (e tierEnv) Latest(then func(*raft.Image, error)) {
+	e.n.after(e.n.w.between(ms, 10*ms), func() {
+		if !e.n.w.raftReaches(e.n) {
+			e.n.after(time.Second, func() { then(nil, errNoAnswer) })
+			return
+		}
+		img := e.n.w.log.Head()
+		e.n.after(ms, func() { then(img, nil) })
+	})
+}
+
+func (e tierEnv) After(d time.Duration, then func())                    { e.n.after(d, then) }
+func (e tierEnv) Propose(c raft.Command, then func(raft.Result, error)) { e.n.propose(c, then) }
+func (e tierEnv) Elapsed() time.Duration                                { return e.n.w.now }
+func (e tierEnv) Now() time.Time                                        { return e.n.w.wall() }
+func (e tierEnv) Random() uint64                                        { return e.n.w.rng.Uint64() }
+
+// Latest implements tier.Metadata.
+func (t *tierWorld) Latest(context.Context) (*raft.Image, error) { return t.w.log.Head(), nil }
+
+// ProposeAgain implements tier.Metadata.
+func (t *tierWorld) ProposeAgain(_ context.Context, c raft.Command) (raft.Result, error) {
+	return t.w.log.Commit(c), nil
+}
+
+func (t *tierWorld) operator() *tier.Operator {
+	return &tier.Operator{Store: t, Metadata: t, Timing: tierTiming, Now: t.w.wall, Random: t.w.rng.Uint64, Retention: noRetention}
+}
+
+// Trouble of runs with tiered storage.
+const (
+	storeFault   = 40
+	tierSwitch   = 41
+	allDisksLost = 42
+	pointersBack = 43
+)
+
+// misbehave changes what is wrong with the store.
+func (t *tierWorld) misbehave() {
+	w, f := t.w, simstore.Faults{PageKeys: 7}
+	t.garbles, t.slow = 0, 10*ms
+	switch w.rng.IntN(7) {
+	case 0:
+		f.Down = true
+	case 1:
+		f.Fail, f.LoseAnswer, f.LatePut = 0.2, 0.2, 0.2
+	case 2:
+		f.StaleList, f.LatePut = 0.5, 0.1
+	case 3:
+		f.FlipBit, t.garbles, t.excused = 0.1, 30, true
+	case 4:
+		t.slow = time.Second
+	}
+	w.tracef("the store: %+v, garbles %d, takes up to %v", f, t.garbles, t.slow)
+	t.SetFaults(f)
+}
+
+// calm mends the store, and lets an operator claim it whenever a broker asks for that.
+func (t *tierWorld) calm() {
+	t.garbles, t.slow = 0, 10*ms
+	t.SetFaults(simstore.Faults{PageKeys: 7})
+	t.Settle()
+	t.w.every(time.Second, func() {
+		for _, n := range t.w.nodes {
+			if n.tier != nil && n.tier.Health().Stopped != "" {
+				before := t.w.log.Head().TierOwner().Claims
+				t.w.tracef("an operator claims the store: %v", t.operator().Claim(context.Background(), false))
+				t.w.stats.tier.claims += int(t.w.log.Head().TierOwner().Claims - before)
+				return
+			}
+		}
+	})
+}
+
+// switchOffAndOn ends the run of a topic, and begins another, often before all nodes have heard of the first.
+func (t *tierWorld) switchOffAndOn() {
+	w := t.w
+	topic := w.plan.topics[w.rng.IntN(len(w.plan.topics))]
+	for _, p := range w.ledger.order {
+		if at, _ := w.log.Head().TierPointer(p.topicID, p.id.index); p.t == topic {
+			w.ledger.forget(p, at.End)
+		}
+	}
+	w.set(topic, raft.TierKey, "false")
+	w.after(w.between(0, time.Second), func() { w.set(topic, raft.TierKey, "true") })
+}
+
+// loseAllDisks leaves only the store and the metadata.
+func (t *tierWorld) loseAllDisks() {
+	for _, n := range t.w.nodes {
+		t.w.empty(n)
+	}
+}
+
+// rewind ends all processes, and takes the pointers back by two seconds, as a recovery from one node or a backup of the
+// metadata does. Only the first says so.
+func (t *tierWorld) rewind() {
+	w := t.w
+	old := w.log.Head()
+	w.pass(2 * time.Second)
+	for _, n := range w.nodes {
+		w.kill(n)
+	}
+	w.tracef("the pointers go back to index %d", old.Index)
+	t.excused = true
+	for _, page := range t.pages {
+		page.pointer = raft.TierPointer{}
+	}
+	w.log.Replace(w.log.Head().WithTierPointersOf(old))
+	if w.chance(50) {
+		w.log.Commit(raft.StopTier{Claims: w.log.Head().TierOwner().Claims, Reason: "the cluster was recovered"})
+	}
+}
+
+// trim is DeleteRecords for a tiered partition: see api_delete_records.go.
+func (n *node) trim(p *partLedger, rp *replica.Partition, offset int64) {
+	n.tier.Trim(raft.TierPartition{TopicID: p.topicID, Partition: p.id.index}, offset, func(err error) {
+		n.after(0, func() {
+			if _, leads := rp.LeaderEpoch(); err == nil && leads && offset <= rp.HighWatermark() {
+				n.deleteBefore(p, rp, offset)
+			}
+		})
+	})
+}
