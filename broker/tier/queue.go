@@ -99,7 +99,8 @@ func (m *Manager) run(q *queue, l *leader, s *step, start func(*leader) task) {
 		return
 	}
 	s.busy = true
-	q.add(func() (t task) {
+	q.add(func() task {
+		var t task
 		if !l.ended {
 			t = start(l)
 		}
