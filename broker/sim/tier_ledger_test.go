@@ -346,7 +346,7 @@ func (t *tierWorld) compare(p *partLedger, log *engine.Log) {
 func producersFrom(log *engine.Log, from int64) map[int64]sequence.Entry {
 	known := map[int64]sequence.Entry{}
 	for _, e := range log.Producers() {
-		if e.LastTimestamp, e.CoordinatorEpoch = 0, 0; e.LastOffset >= from {
+		if e.LastTimestamp, e.CoordinatorEpoch = 0, 0; e.LastOffset >= from && e.LastSequence >= 0 {
 			known[e.ProducerID] = e
 		}
 	}

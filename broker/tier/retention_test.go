@@ -1,0 +1,121 @@
+package tier
+
+import (
+	"bytes"
+	"io"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"millrace/broker/tier/object"
+	"millrace/broker/tier/store"
+	"millrace/broker/tier/store/simstore"
+	"millrace/engine/batch"
+	"millrace/raft"
+)
+
+// putChain stores an object with two records for each timestamp, in pages of four.
+func putChain(t *testing.T, s store.Store, epoch int32, after *object.Index, timestamps ...int64) (chain []*object.Index) {
+	t.Helper()
+	for _, timestamp := range timestamps {
+		var trailer object.Trailer
+		var begin int64
+		if after != nil {
+			begin, trailer.Previous = after.Entry().End, after.Manifest
+		}
+		records := batch.NewBuilder(begin, epoch)
+		records.Append(timestamp, nil, make([]byte, rand.IntN(500)), nil)
+		records.Append(timestamp, nil, nil, nil)
+		raw := records.Build()
+		b := object.NewBuilder(object.Key{Name: newName(begin, epoch, time.Unix(7, 0), rand.Uint64())}, object.Options{PageObjects: 4})
+		if _, err := b.Add(raw); err != nil {
+			t.Fatal(err)
+		}
+		u, err := b.Finish(trailer)
+		if err == nil {
+			err = s.Put(t.Context(), u.Index.Key.String(), u.Body(func() io.Reader { return bytes.NewReader(raw) }))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		after, chain = u.Index, append(chain, u.Index)
+	}
+	return chain
+}
+
+// TestRetentionKeepsWhatAListOfAllObjectsWould compares the pointers from paged manifests with those from a plain list.
+func TestRetentionKeepsWhatAListOfAllObjectsWould(t *testing.T) {
+	r, s := rand.New(rand.NewPCG(1, 2)), simstore.New(1)
+	timestamps := make([]int64, 23)
+	for i := range timestamps {
+		timestamps[i] = int64(10*i + r.IntN(40))
+	}
+	chain := putChain(t, s, 0, nil, timestamps...)
+	for range 2000 {
+		start, c := r.Int64N(47), limits{before: r.Int64N(300), bytes: r.Int64N(12_000)}
+		var later int64
+		for _, ix := range chain {
+			later += ix.Entry().Bytes
+		}
+		var want raft.TierPointer
+		for _, ix := range chain {
+			e := ix.Entry()
+			if later -= e.Bytes; !want.HasObjects() && (e.End <= start || e.MaxTimestamp < c.before || later >= c.bytes) {
+				want = withStart(want, e.End)
+			} else {
+				want = withObject(want, &upload{entry: e})
+			}
+		}
+		got, err := pointerTo(t.Context(), s, chain[len(chain)-1], raft.TierPointer{Start: start}, c)
+		if want = withStart(want, start); err != nil || got != want {
+			t.Fatalf("from %d with %+v: %+v, %v; want %+v", start, c, got, err, want)
+		}
+	}
+}
+
+func TestObjectsWithoutTimestampsAgeFromTheirUpload(t *testing.T) {
+	s := simstore.New(1)
+	ix := putChain(t, s, 0, nil, -1)[0]
+	for before, stays := range map[int64]bool{7000: true, 7001: false} {
+		if p, err := pointerTo(t.Context(), s, ix, raft.TierPointer{}, limits{before, noLimits.bytes}); err != nil || p.HasObjects() != stays {
+			t.Errorf("what is older than %d goes: %+v, %v", before, p, err)
+		}
+	}
+}
+
+func TestTheBestChainIsCompleteAndOfTheGreatestEpoch(t *testing.T) {
+	s := simstore.New(1)
+	common := putChain(t, s, 1, nil, 1, 2, 3, 4, 5)
+	long := putChain(t, s, 1, common[4], 6, 7, 8, 9)
+	newer := putChain(t, s, 2, common[4], 6, 7)
+	broken := putChain(t, s, 3, common[4], 6, 7, 8)
+	s.Remove(broken[0].Key.String())
+	for _, c := range []struct {
+		upToEpoch int32
+		want      *object.Index
+	}{{3, newer[1]}, {1, long[3]}} {
+		p, err := bestChain(t.Context(), s, object.Partition{}, raft.TierPointer{}, 0, func(ix *object.Index) (bool, error) { return ix.Key.Epoch <= c.upToEpoch, nil })
+		if err != nil || object.Name(p.Newest) != c.want.Key.Name || p.End != c.want.Entry().End {
+			t.Errorf("up to epoch %d: %+v, %v; want %s", c.upToEpoch, p, err, c.want.Key)
+		}
+	}
+}
+
+func TestASweepStopsAtAnUnreadableManifest(t *testing.T) {
+	s := simstore.New(1)
+	chain := putChain(t, s, 1, nil, 1, 2, 3, 4, 5, 6)
+	orphan, uncommitted := putChain(t, s, 1, chain[2], 4)[0], putChain(t, s, 1, chain[5], 7)[0]
+	basis, err := pointerTo(t.Context(), s, chain[5], raft.TierPointer{Start: 3}, noLimits)
+	if err != nil {
+		t.Fatal(err)
+	}
+	full := sweep{basis: basis, below: basis.End}
+	garbage, err := full.nextGarbage(t.Context(), s, object.Partition{})
+	if err != nil || len(garbage) != 2 || garbage[0] != chain[0].Key.String() || garbage[1] != orphan.Key.String() {
+		t.Errorf("garbage %q, %v; %s must stay", garbage, err, uncommitted.Key)
+	}
+	s.Remove(chain[3].Key.String()) // it holds the first page
+	if garbage, err = full.nextGarbage(t.Context(), s, object.Partition{}); err == nil || len(garbage) > 0 {
+		t.Errorf("garbage %q, %v", garbage, err)
+	}
+}
