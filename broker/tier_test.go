@@ -104,7 +104,7 @@ func TestTierStopsWithoutItsMountAndNeedsItsStore(t *testing.T) {
 	eventually(t, "metrics and the cluster's status show the stop", func() bool {
 		var metrics strings.Builder
 		b.WriteMetrics(&metrics)
-		status, err := b.Operator().Status(testContext(t))
+		status, err := b.Operator().StatusOrOwn(testContext(t))
 		return err == nil && strings.Contains(metrics.String(), "millrace_tier_stopped 1\n") && strings.Contains(fmt.Sprint(health.Problems(&status, time.Now())), "mount")
 	})
 }
