@@ -27,6 +27,7 @@ import (
 	"millrace/broker/request"
 	"millrace/broker/share/delivery"
 	"millrace/broker/telemetry"
+	"millrace/broker/tier"
 	"millrace/broker/view"
 	"millrace/engine"
 	"millrace/engine/dirs"
@@ -58,6 +59,7 @@ type Broker struct {
 	overview     *overview.Collector
 	mirrors      *mirror.Service
 	groupCopier  *groups.Copier
+	tier         *tier.Runner
 
 	certificates *certwatch.Watcher
 	connLimits   config.ConnectionLimits // as given to net; used by the metadata's goroutine only
@@ -221,6 +223,7 @@ func (b *Broker) openMeta(ctx context.Context, sizes config.Sizes) error {
 	b.followSubscriptions(nil, img)
 	b.meta.Updates(b.follow)
 	b.tickers.Go(func() { b.mirrors.Run(b.workers.Context()) })
+	b.tickers.Go(func() { b.tier.Run(b.workers.Context(), b.partitions) })
 	b.tickers.Go(func() { b.scrub(b.workers.Context()) })
 	b.tickers.Go(func() { b.certificates.Run(b.workers.Context(), b.now) })
 	if err := b.member.Enter(ctx); err != nil {
@@ -241,6 +244,7 @@ func (b *Broker) follow(old, img *raft.Image) {
 		b.fail(fmt.Errorf("metadata could not be applied: %w", err))
 		return
 	}
+	b.tier.Follow(img)
 	b.logins.endSessions(old, img)
 	b.applyIndex(img.Index)
 	changes := raft.TopicChanges(old, img)

@@ -42,6 +42,7 @@ func (b *Broker) WriteMetrics(w io.Writer) {
 	b.writeQuotaMetrics(w)
 	b.writeClusterMetrics(w)
 	b.writeEngineMetrics(w)
+	b.tier.WriteMetrics(w)
 	b.writeNetMetrics(w)
 	b.writeThreadMetrics(w)
 	b.writeCertificateMetrics(w)

@@ -12,6 +12,8 @@ import (
 	"millrace/broker/membership"
 	"millrace/broker/mirror"
 	"millrace/broker/producerid"
+	"millrace/broker/tier"
+	"millrace/broker/tier/store"
 	"millrace/engine"
 	"millrace/engine/dirs"
 	"millrace/engine/offline"
@@ -34,6 +36,8 @@ type Options struct {
 	Now        func() time.Time // default time.Now
 	// Cluster makes the broker a member of a cluster. If it is nil the broker is standalone.
 	Cluster *membership.ClusterOptions
+	// TierStore is the object store for tiered topics; nil if there is none.
+	TierStore *store.Watched
 
 	logLevel *adminapi.LogLevel // the handler of Logger
 
@@ -49,6 +53,8 @@ type Options struct {
 	followed func([]raft.TopicChange)
 	// fetchParts, if set, replaces the result of fetchPartsMax. For tests.
 	fetchParts int64
+	// tierTiming, if set, replaces tier.DefaultTiming. For tests.
+	tierTiming tier.Timing
 }
 
 func (o *Options) complete() error {

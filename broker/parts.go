@@ -24,6 +24,9 @@ func (b *Broker) openPartitions(img *raft.Image) error {
 		},
 	}
 	b.member.ReplicaOptions(&o)
+	if err := b.openTier(img, &o); err != nil {
+		return err
+	}
 	b.partitions = replica.NewSet(o)
 	b.view.Serve(b.partitions, b.advertised)
 	b.openHandlers(img)
@@ -51,6 +54,7 @@ func (b *Broker) openHandlers(img *raft.Image) {
 	b.tickers.Go(func() { b.logins.tokens.Run(b.workers.Context()) })
 	b.partitionAPI = partitionapi.New(partitionapi.Options{
 		Config: b.conf, Logger: b.log, View: b.view, Meta: b.meta, Partitions: b.partitions, Authorizer: b.acls, Workers: b.workers,
+		Trim: b.tier.Trim,
 	})
 	reserve := producerid.InMetadata(b.view, b.nodeID, b.brokerEpoch)
 	if b.opts.reserveIDs != nil {

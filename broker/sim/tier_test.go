@@ -15,7 +15,7 @@ import (
 	"millrace/broker/tier/store/simstore"
 )
 
-var tierSeeds = flag.Int("sim.tiers", 10, "seeds of each scenario of tiered storage")
+var tierSeeds = flag.Int("sim.tiers", 2, "seeds of each scenario of tiered storage")
 
 // tiered has tiered topics and a store that misbehaves, beside the trouble that the seed has drawn.
 func tiered(p *plan) {

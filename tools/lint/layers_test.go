@@ -87,13 +87,15 @@ var layers = map[string][]string{
 	"broker/mirror/link":          {"broker/mirror/api", "raft"},
 	"broker/mirror/disabledrules": {},
 	// Objects in a store, and what reads them.
-	"broker/tier/store":  {"broker/tier/store"},
-	"broker/tier/s3":     {"broker/tier/store"},
-	"broker/tier/object": {"broker/tier/store", "engine/batch", "engine/index", "raft/varint"},
-	"broker/tier/check":  {"broker/tier/object", "broker/tier/store"},
-	"broker/tier/cache":  {"broker/tier/object", "engine"},
-	"broker/tier/reader": {"broker/tier/cache", "broker/tier/object", "broker/tier/store", "engine"},
-	"broker/tier/remote": {"broker/replica", "broker/tier/object", "broker/tier/reader", "engine"},
+	"broker/tier":               {"broker/config", "broker/logging", "broker/membership", "broker/replica", "broker/tier", "engine", "raft"},
+	"broker/tier/disabledrules": {},
+	"broker/tier/store":         {"broker/tier/store"},
+	"broker/tier/s3":            {"broker/tier/store"},
+	"broker/tier/object":        {"broker/tier/store", "engine/batch", "engine/index", "raft/varint"},
+	"broker/tier/check":         {"broker/tier/object", "broker/tier/store"},
+	"broker/tier/cache":         {"broker/tier/object", "engine"},
+	"broker/tier/reader":        {"broker/tier/cache", "broker/tier/object", "broker/tier/store", "engine"},
+	"broker/tier/remote":        {"broker/replica", "broker/tier/object", "broker/tier/reader", "engine"},
 	// What clients push.
 	"broker/telemetry": {"engine/batch"},
 
