@@ -117,6 +117,11 @@ func (r *Reader) WriteMetrics(w io.Writer) {
 	hits, misses := r.hits, r.misses
 	r.mu.Unlock()
 	s := r.options.Cache.Stats()
-	fmt.Fprintf(w, "millrace_tier_cache_hits_total %d\nmillrace_tier_cache_misses_total %d\n", hits, misses)
-	fmt.Fprintf(w, "millrace_tier_cache_bytes %d\nmillrace_tier_cache_disk_errors_total %d\n", s.Bytes, s.DiskErrors)
+	write := func(name, kind, help string, value int64) {
+		fmt.Fprintf(w, "# HELP %s %s\n# TYPE %[1]s %[3]s\n%[1]s %[4]d\n", name, help, kind, value)
+	}
+	write("millrace_tier_cache_hits_total", "counter", "Reads that were served from downloaded chunks.", hits)
+	write("millrace_tier_cache_misses_total", "counter", "Downloads of chunks for which a reader had to wait.", misses)
+	write("millrace_tier_cache_bytes", "gauge", "Size of the downloaded chunks, on disk or in memory.", s.Bytes)
+	write("millrace_tier_cache_disk_errors_total", "counter", "Failures of the cache's files. After one the cache uses memory for a minute.", s.DiskErrors)
 }

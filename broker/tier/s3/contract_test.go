@@ -201,3 +201,22 @@ func TestWrongURLsAreRefusedWithoutRepeatingSecrets(t *testing.T) {
 		}
 	}
 }
+
+func TestAddresses(t *testing.T) {
+	for _, c := range [][3]string{
+		{"s3://bucket", "eu-west-1", "https://bucket.s3.eu-west-1.amazonaws.com/a%20b%2B/c"},
+		{"s3://my.bucket", "cn-north-1", "https://s3.cn-north-1.amazonaws.com.cn/my.bucket/a%20b%2B/c"},
+		{"s3://bucket?endpoint=http://host:9000/base/", "any", "http://host:9000/base/bucket/a%20b%2B/c"},
+		{"s3://bucket?endpoint=https://host&path-style=false", "any", "https://bucket.host/a%20b%2B/c"},
+	} {
+		u, _ := url.Parse(c[0])
+		s, err := Open(u)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b := s.(*bucket)
+		if got, err := b.address(b.endpoint, c[1], "a b+/c"); err != nil || got.String() != c[2] {
+			t.Errorf("%s: %v, %v", c[0], got, err)
+		}
+	}
+}

@@ -4,14 +4,13 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"millrace/broker/tier/store"
 	"millrace/tools/process"
@@ -66,10 +65,7 @@ func startSeaweed(t *testing.T) store.Store {
 // awaitBucket creates the bucket, and waits until it takes objects.
 func awaitBucket(ctx context.Context, b *bucket) (err error) {
 	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-		_ = b.call(ctx, "", func(c *s3.Client) error {
-			_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &b.name})
-			return err
-		})
+		_ = b.call(ctx, request{method: http.MethodPut}, nil)
 		if err = b.Put(ctx, "ready", store.Bytes(make([]byte, 1<<20))); err == nil {
 			return b.Delete(ctx, "ready")
 		}

@@ -6,9 +6,8 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
-
-	"github.com/VictoriaMetrics/metrics"
 )
 
 const (
@@ -20,7 +19,6 @@ const (
 // Watched is a Store that gives each call a deadline, and keeps metrics and the last error.
 type Watched struct {
 	Store
-	set                    *metrics.Set
 	put, get, list, delete operation
 
 	mu      sync.Mutex
@@ -29,30 +27,30 @@ type Watched struct {
 }
 
 type operation struct {
-	name                    string
-	requests, errors, bytes *metrics.Counter
-	seconds                 *metrics.FloatCounter
+	name                           string
+	requests, errors, bytes, nanos atomic.Int64
 }
 
 // Watch returns s with deadlines and metrics.
 func Watch(s Store) *Watched {
-	w := &Watched{Store: s, set: metrics.NewSet()}
-	op := func(name string) operation {
-		label := fmt.Sprintf("{operation=%q}", name)
-		return operation{
-			name:     name,
-			requests: w.set.NewCounter("millrace_tier_requests_total" + label),
-			errors:   w.set.NewCounter("millrace_tier_request_errors_total" + label),
-			bytes:    w.set.NewCounter("millrace_tier_request_bytes_total" + label),
-			seconds:  w.set.NewFloatCounter("millrace_tier_request_seconds_total" + label),
-		}
-	}
-	w.put, w.get, w.list, w.delete = op("put"), op("get"), op("list"), op("delete")
+	w := &Watched{Store: s}
+	w.put.name, w.get.name, w.list.name, w.delete.name = "put", "get", "list", "delete"
 	return w
 }
 
 // WriteMetrics writes the metrics in Prometheus's text format.
-func (w *Watched) WriteMetrics(to io.Writer) { w.set.WritePrometheus(to) }
+func (w *Watched) WriteMetrics(to io.Writer) {
+	counter := func(name, help string, value func(*operation) any) {
+		fmt.Fprintf(to, "# HELP %s %s\n# TYPE %[1]s counter\n", name, help)
+		for _, op := range []*operation{&w.put, &w.get, &w.list, &w.delete} {
+			fmt.Fprintf(to, "%s{operation=%q} %v\n", name, op.name, value(op))
+		}
+	}
+	counter("millrace_tier_requests_total", "Requests to the store.", func(op *operation) any { return op.requests.Load() })
+	counter("millrace_tier_request_errors_total", "Requests to the store that failed.", func(op *operation) any { return op.errors.Load() })
+	counter("millrace_tier_request_bytes_total", "Bytes of objects that were sent to the store or received from it.", func(op *operation) any { return op.bytes.Load() })
+	counter("millrace_tier_request_seconds_total", "Time that the requests to the store have taken.", func(op *operation) any { return time.Duration(op.nanos.Load()).Seconds() })
+}
 
 // LastError returns the newest failure and its time. The text is empty if there was none.
 func (w *Watched) LastError() (string, time.Time) {
@@ -67,13 +65,13 @@ func (w *Watched) attempt(ctx context.Context, op *operation, size int64, call f
 	limited, cancel := context.WithTimeout(ctx, attemptBase+time.Duration(size/slowestRate)*time.Second)
 	defer cancel()
 	n, err := call(limited)
-	op.requests.Inc()
-	op.seconds.Add(time.Since(start).Seconds())
+	op.requests.Add(1)
+	op.nanos.Add(int64(time.Since(start)))
 	switch {
 	case err == nil:
-		op.bytes.AddInt64(n)
+		op.bytes.Add(n)
 	case ctx.Err() == nil && !errors.Is(err, ErrNotFound):
-		op.errors.Inc()
+		op.errors.Add(1)
 		w.mu.Lock()
 		w.lastErr, w.lastAt = op.name+": "+err.Error(), time.Now()
 		w.mu.Unlock()

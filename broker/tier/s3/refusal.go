@@ -1,0 +1,50 @@
+package s3
+
+import (
+	"cmp"
+	"encoding/xml"
+	"fmt"
+	"io"
+	"net/http"
+
+	"millrace/broker/tier/store"
+)
+
+// advice says what to do about the error codes whose own messages do not.
+var advice = map[string]string{
+	"AccessDenied":          "the broker needs s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket",
+	"InvalidAccessKeyId":    "check AWS_ACCESS_KEY_ID",
+	"InvalidObjectState":    "the object was archived: restore it, and remove the bucket's lifecycle rule",
+	"NoSuchBucket":          "create the bucket",
+	"RequestTimeTooSkewed":  "correct this machine's clock",
+	"SignatureDoesNotMatch": "check AWS_SECRET_ACCESS_KEY",
+}
+
+// refusal is an error response.
+type refusal struct {
+	Code, Message string
+	Region        string // of the bucket, if the server names it
+}
+
+func (r *refusal) Error() string {
+	text := fmt.Sprintf("%.100s: %.300s", r.Code, cmp.Or(r.Message, "the server refused the request"))
+	if advice[r.Code] != "" {
+		text += " (" + advice[r.Code] + ")"
+	}
+	return text
+}
+
+// refusalOf returns the error of a response. Only NoSuchKey means that an object is missing: another 404 may come from a proxy
+// or a missing bucket.
+func refusalOf(resp *http.Response) error {
+	var r refusal
+	_ = xml.NewDecoder(io.LimitReader(resp.Body, refusalMax)).Decode(&r) // a proxy may send any text
+	switch {
+	case r.Code == "NoSuchKey":
+		return store.ErrNotFound
+	case resp.StatusCode == http.StatusRequestedRangeNotSatisfiable:
+		return store.ErrShort
+	}
+	r.Code, r.Region = cmp.Or(r.Code, resp.Status), cmp.Or(resp.Header.Get("X-Amz-Bucket-Region"), r.Region)
+	return &r
+}
