@@ -18,6 +18,7 @@ func startNode(ctx context.Context, p *plan, log *slog.Logger) (node, error) {
 		Config:     p.config,
 		Machine:    p.machine,
 		Cluster:    p.cluster,
+		TierStore:  p.store,
 		Logger:     log,
 	})
 	if err != nil {

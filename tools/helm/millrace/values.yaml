@@ -20,6 +20,7 @@ image:
 config: {}
 #  num.partitions: 6
 #  log.retention.hours: 168
+#  millrace.tier.url: s3://bucket/prefix      # tiered storage; extraEnv passes the credentials
 
 # Clients log in over TLS and may do only what millrace acl allows, and the nodes show each other certificates. Names of secrets:
 secure:
@@ -58,6 +59,7 @@ seccompProfile: {type: RuntimeDefault}
 # Further variables, volumes and mounts of the nodes, as Kubernetes writes them.
 extraEnv: []
 #  - {name: SSL_CERT_DIR, value: /etc/company-ca}
+#  - {name: AWS_SECRET_ACCESS_KEY, valueFrom: {secretKeyRef: {name: tier, key: secret-key}}}
 extraVolumes: []
 #  - {name: company-ca, configMap: {name: company-ca}}
 extraVolumeMounts: []

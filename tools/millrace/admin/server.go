@@ -36,6 +36,7 @@ type Server struct {
 	tcp, socket *listening              // nil if not open
 	node        atomic.Pointer[Node]    // nil until Attach
 	cluster     atomic.Pointer[Cluster] // nil until AttachCluster
+	tier        atomic.Pointer[tiering] // nil until AttachTier
 	state       atomic.Pointer[string]  // why the broker is not ready, while it starts or ends
 	failed      atomic.Pointer[error]
 	started     time.Time
@@ -112,6 +113,7 @@ func (s *Server) routeHealth(mux *http.ServeMux, named bool) {
 func (s *Server) routeDetails(mux *http.ServeMux) {
 	mux.HandleFunc("GET /metrics/partitions", s.partitionMetrics)
 	s.routeCluster(mux)
+	s.routeTier(mux)
 	s.routeFullPage(mux)
 	mux.HandleFunc("GET /page/cluster", s.onCluster(pageCluster))
 	mux.HandleFunc("/debug/pprof/", pprof.Index)

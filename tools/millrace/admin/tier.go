@@ -1,0 +1,143 @@
+package admin
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"slices"
+	"sync"
+
+	"millrace/broker/tier"
+	"millrace/broker/tier/check"
+	"millrace/broker/tier/object"
+	"millrace/broker/tier/store"
+)
+
+// Tier is the part of a broker that manages tiered storage.
+type Tier interface {
+	Status(ctx context.Context, topics []string) (tier.Status, error)
+	Claim(ctx context.Context, force bool) error
+	Restore(ctx context.Context, r tier.RestoreRequest) (tier.Restored, error)
+}
+
+// Bodies of the requests below /cluster/tier.
+type (
+	// TierClaimRequest is the body of /cluster/tier/claim.
+	TierClaimRequest struct {
+		Force bool `json:"force"`
+	}
+	// TierCheckRequest is the body of /cluster/tier/check; no topics means all tiered ones.
+	TierCheckRequest struct {
+		Topics []string `json:"topics"`
+		Deep   bool     `json:"deep"`
+	}
+	// TierCheckAnswer is the response of /cluster/tier/check.
+	TierCheckAnswer struct {
+		Store      string             `json:"store"`
+		Probe      []check.Step       `json:"probe"`
+		Partitions []CheckedPartition `json:"partitions"`
+	}
+	// CheckedPartition is a partition in a TierCheckAnswer.
+	CheckedPartition struct {
+		Topic     string `json:"topic"`
+		Partition int32  `json:"partition"`
+		check.Result
+		Error string `json:"error,omitempty"` // why the check is incomplete
+	}
+)
+
+// checkers is the number of partitions that are checked at once.
+const checkers = 8
+
+type tiering struct {
+	Tier
+	store store.Store
+}
+
+// AttachTier sets what /cluster/tier uses. It is not called on a broker without a store.
+func (s *Server) AttachTier(t Tier, st store.Store) { s.tier.Store(&tiering{t, st}) }
+
+// routeTier adds the routes below /cluster/tier.
+func (s *Server) routeTier(mux *http.ServeMux) {
+	mux.HandleFunc("GET /cluster/tier", s.onTier(func(r *http.Request, t *tiering, _ io.Reader) (any, error) {
+		return t.Status(r.Context(), r.URL.Query()["topic"])
+	}))
+	mux.HandleFunc("POST /cluster/tier/claim", guarded(s.onTier(func(r *http.Request, t *tiering, body io.Reader) (any, error) {
+		var q TierClaimRequest
+		if err := read(body, &q, nil); err != nil {
+			return nil, err
+		}
+		return nil, t.Claim(r.Context(), q.Force)
+	})))
+	mux.HandleFunc("POST /cluster/tier/restore", guarded(s.onTier(func(r *http.Request, t *tiering, body io.Reader) (any, error) {
+		var q tier.RestoreRequest
+		if err := read(body, &q, nil); err != nil {
+			return nil, err
+		}
+		return t.Restore(r.Context(), q)
+	})))
+	mux.HandleFunc("POST /cluster/tier/check", guarded(s.onTier(func(r *http.Request, t *tiering, body io.Reader) (any, error) {
+		var q TierCheckRequest
+		if err := read(body, &q, nil); err != nil {
+			return nil, err
+		}
+		return t.check(r.Context(), q)
+	})))
+}
+
+// onTier is like onCluster, but f may run for as long as the client waits.
+func (s *Server) onTier(f func(r *http.Request, t *tiering, body io.Reader) (any, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		s.onCluster(func(_ context.Context, _ Cluster, body io.Reader) (any, error) {
+			t := s.tier.Load()
+			if t == nil {
+				return nil, tier.ErrNoStore
+			}
+			return f(r, t, body)
+		})(w, r)
+	}
+}
+
+// check runs on the broker, so that it tests the broker's credentials and mounts.
+func (t *tiering) check(ctx context.Context, q TierCheckRequest) (TierCheckAnswer, error) {
+	a := TierCheckAnswer{Store: t.store.String(), Partitions: []CheckedPartition{}}
+	status, err := t.Status(ctx, q.Topics)
+	if err != nil {
+		return a, err
+	}
+	if a.Probe = check.Probe(ctx, t.store); a.Probe[0].Error != "" {
+		if _, err := t.store.List(ctx, "checks/", ""); err != nil {
+			return a, nil // the store cannot be read either
+		}
+	}
+	stored := slices.DeleteFunc(status.Partitions, func(p tier.PartitionStatus) bool { return p.End <= p.Start })
+	a.Partitions = make([]CheckedPartition, len(stored))
+	var wg sync.WaitGroup
+	for first := range checkers {
+		wg.Go(func() {
+			for i := first; i < len(stored); i += checkers {
+				a.Partitions[i] = t.checkPartition(ctx, &stored[i], q.Deep)
+			}
+		})
+	}
+	wg.Wait()
+	return a, ctx.Err()
+}
+
+func (t *tiering) checkPartition(ctx context.Context, p *tier.PartitionStatus, deep bool) CheckedPartition {
+	newest := object.Key{Partition: object.Partition{Topic: p.TopicID, Run: p.Run, Index: p.Partition}, Name: p.Newest}
+	result, err := check.Partition(ctx, t.store, newest, p.Start, p.End, deep)
+	if len(result.Damage) > 0 { // retention may have deleted these objects during a long check
+		now, _ := t.Status(ctx, []string{p.Topic})
+		for _, q := range now.Partitions {
+			if q.Partition == p.Partition {
+				result.Damage = slices.DeleteFunc(result.Damage, func(d check.Damage) bool { return d.End <= q.Start })
+			}
+		}
+	}
+	c := CheckedPartition{Topic: p.Topic, Partition: p.Partition, Result: result}
+	if err != nil {
+		c.Error = err.Error()
+	}
+	return c
+}

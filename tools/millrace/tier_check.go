@@ -1,0 +1,95 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"millrace/broker/tier/check"
+	"millrace/tools/millrace/admin"
+	"millrace/tools/millrace/units"
+
+	"github.com/spf13/cobra"
+)
+
+func newTierCheck(c *clusterClient) *cobra.Command {
+	var q admin.TierCheckRequest
+	cmd := &cobra.Command{
+		Use: "check [URL | TOPIC...]", Short: "Test the store, and look for missing or damaged objects", ValidArgsFunction: c.completeTiered,
+		Long: `Test the store. A broker writes, reads, lists and deletes an object, and then checks that the objects of the tiered topics exist.
+With the URL of a store, the command itself makes the first test, with this shell's credentials and without a broker.
+The exit code is 1 if anything is wrong.`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			q.Topics = args
+			a, err := c.checkTier(cmd, q)
+			if err != nil {
+				return err
+			}
+			if c.asJSON {
+				err = writeJSON(cmd.OutOrStdout(), a)
+			} else {
+				printTierCheck(cmd.OutOrStdout(), &a, q.Deep)
+			}
+			if n := tierCheckProblems(&a); err == nil && n > 0 {
+				return fmt.Errorf("the check found %d problem(s)", n)
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&q.Deep, "deep", false, "download all objects and verify their checksums")
+	c.json(cmd)
+	return cmd
+}
+
+func (c *clusterClient) checkTier(cmd *cobra.Command, q admin.TierCheckRequest) (a admin.TierCheckAnswer, err error) {
+	if len(q.Topics) == 0 || !strings.ContainsAny(q.Topics[0], ":/") {
+		err = c.patiently().post(cmd.Context(), "tier/check", q, &a)
+		return a, err
+	}
+	if len(q.Topics) > 1 || q.Deep {
+		return a, usagef("topics and --deep need a broker: leave the URL out")
+	}
+	s, err := openStore(q.Topics[0])
+	if err != nil {
+		return a, &usageError{err}
+	}
+	return admin.TierCheckAnswer{Store: s.String(), Probe: check.Probe(cmd.Context(), s), Partitions: []admin.CheckedPartition{}}, nil
+}
+
+func tierCheckProblems(a *admin.TierCheckAnswer) (n int) {
+	for _, step := range a.Probe {
+		n += min(len(step.Error), 1)
+	}
+	for _, p := range a.Partitions {
+		n += min(len(p.Error), 1) + len(p.Damage)
+	}
+	return n
+}
+
+func printTierCheck(w io.Writer, a *admin.TierCheckAnswer, deep bool) {
+	fmt.Fprintf(w, "store: %s\n", oneLine(a.Store))
+	for _, step := range a.Probe {
+		fmt.Fprintf(w, "%-6s %6.0f ms  %s\n", step.Operation, step.Millis, cmp.Or(oneLine(step.Error), "ok"))
+	}
+	objects, bytes := 0, int64(0)
+	for _, p := range a.Partitions {
+		objects, bytes = objects+p.Objects, bytes+p.Bytes
+		for _, d := range p.Damage {
+			fmt.Fprintf(w, "%s-%d, offsets %d to %d: %s\n", p.Topic, p.Partition, d.Begin, d.End-1, oneLine(d.Error))
+		}
+		if n := len(p.Damage); n > 0 {
+			fmt.Fprintf(w, "  Put the object back from a backup, or give up all records below offset %d with: millrace topic trim\n", p.Damage[n-1].End)
+		}
+		if p.Error != "" {
+			fmt.Fprintf(w, "%s-%d could not be checked: %s\n", p.Topic, p.Partition, oneLine(p.Error))
+		}
+	}
+	if len(a.Partitions) > 0 {
+		verb := "looked for"
+		if deep {
+			verb = "read"
+		}
+		fmt.Fprintf(w, "%s %d object(s) of %d partition(s), %s\n", verb, objects, len(a.Partitions), units.FormatSize(bytes))
+	}
+}
