@@ -55,6 +55,7 @@ func command() (int, error) {
 	flag.IntVar(&o.rounds, "rounds", 0, "stop after this number of faults; with -failover, the number of each kind (default 20)")
 	flag.StringVar(&o.librdkafka, "librdkafka", "bin/rdkafkaload", "program of tools/compat/rdkafkaload, for additional clients with librdkafka; ignored if it does not exist")
 	flag.BoolVar(&o.keptFiles, "kept-files", false, "make the brokers keep their WAL files, with a further load that retention and topic deletion remove")
+	flag.BoolVar(&o.tiered, "tiered", false, "tier all topics to an S3 server on loopback, which is killed too")
 	flag.BoolVar(&o.keep, "keep", false, "keep data, logs and history after a successful run, too")
 
 	flag.Usage = func() {
@@ -81,6 +82,9 @@ func command() (int, error) {
 	}
 	if check != "" {
 		return checkFile(check)
+	}
+	if o.tiered && (o.network || o.keptFiles || o.other != "" || failover) {
+		return 2, errors.New("-tiered cannot be combined with -network, -kept-files, -other or -failover")
 	}
 	if o.network {
 		if err := cluster.NamespacesAvailable(); err != nil {

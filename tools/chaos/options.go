@@ -31,6 +31,7 @@ type options struct {
 	anyRule    bool
 	keep       bool
 	keptFiles  bool   // see package keptload
+	tiered     bool   // the topics are tiered, and the store is killed too
 	librdkafka string // program with librdkafka's clients; none if it does not exist
 	args       []string
 	log        *slog.Logger

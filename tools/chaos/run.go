@@ -65,6 +65,7 @@ type test struct {
 	dir      string
 	recorder *history.Recorder
 	cluster  *cluster.Cluster
+	store    *objectStore // nil without -tiered
 	admin    *kadm.Client
 	target   *load.Target
 	prober   *load.Prober
@@ -90,6 +91,14 @@ func (t *test) attempt(ctx context.Context) (finished bool, err error) {
 		if err != nil {
 			return false, err
 		}
+		t.o.args = append(flags, t.o.args...)
+	}
+	if t.o.tiered {
+		var flags []string
+		if t.store, flags, err = startStore(t.dir); err != nil {
+			return false, err
+		}
+		defer t.store.kill()
 		t.o.args = append(flags, t.o.args...)
 	}
 	t.cluster, err = cluster.New(cluster.Options{Binary: t.o.binary, Other: t.o.other, Dir: t.dir, Nodes: t.o.nodes, Namespaces: t.o.network, Disks: t.o.disks, LogDisk: t.o.logDisk, Args: t.o.args})
@@ -158,6 +167,11 @@ func (t *test) play(ctx context.Context) (finished bool, err error) {
 	stopWorking()
 	producing.Wait()
 	consuming.Wait()
+	if t.o.tiered {
+		if err := t.awaitTiering(ctx); err != nil {
+			return false, err
+		}
+	}
 	if ends, err = t.readAll(ctx); err != nil {
 		return false, fmt.Errorf("the last reading: %w", err)
 	}
@@ -284,6 +298,7 @@ func (t *test) breakThings(ctx context.Context) error {
 	if t.o.crash {
 		plan = fault.NewCrashPlan(faults, t.o.seed)
 	}
+	defer t.killStore(ctx)()
 	began := time.Now()
 	t.pause(ctx, warmUp)
 	if t.o.lie {

@@ -33,6 +33,11 @@ func createTopics(ctx context.Context, admin *kadm.Client, o options) error {
 		for k, v := range t.configs {
 			configs[k] = &v
 		}
+		if o.tiered {
+			for k, v := range tieredTopic {
+				configs[k] = &v
+			}
+		}
 		replicas := min(3, o.nodes)
 		if replicas < 3 {
 			delete(configs, "min.insync.replicas")

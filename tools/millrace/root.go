@@ -51,7 +51,7 @@ The shell can complete commands, topics and groups: source <(millrace completion
 	root.AddCommand(
 		newStandaloneCommand(o, serverFlags), newRaftClusterCommand(o, c, serverFlags, clusterFlags),
 		newBenchCommand(), newTopicCommand(), newGroupCommand(), newTxnCommand(), newConfigCommand(), newProduceCommand(), newConsumeCommand(),
-		newClusterCommand(),
+		newClusterCommand(), newTierCommand(),
 		newUserCommand(), newACLCommand(), newQuotaCommand(),
 		newMirrorCommand(),
 		newCertCommand(),

@@ -16,6 +16,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/membership"
+	"millrace/broker/tier"
 	"millrace/tools/millrace/admin"
 )
 
@@ -23,6 +24,7 @@ import (
 type node interface {
 	admin.Node // which takes admin requests, too
 	Operator() *membership.Operator
+	Tier() *tier.Runner
 	AwaitTurnToStop(ctx context.Context)
 	Shutdown(ctx context.Context) error
 	Failed() <-chan error
@@ -66,6 +68,9 @@ func runServer(ctx context.Context, p *plan, warnings []string) (err error) {
 		return err
 	}
 	web.Attach(n)
+	if p.store != nil {
+		web.AttachTier(n.Tier(), p.store)
+	}
 	web.AttachCluster(n.Operator())
 	if err := web.ListenSocket(p.config.DataDir(), log); err != nil {
 		log.Warn("cannot open admin.sock: commands on this machine must authenticate", "error", err)

@@ -21,6 +21,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/config"
 	"millrace/broker/membership"
+	"millrace/broker/tier/store"
 	"millrace/engine/offline"
 	"millrace/tools/millrace/machine"
 )
@@ -43,6 +44,7 @@ type serverOptions struct {
 	ringBytes       byteSize
 	walBytes        byteSize
 	walDir          string
+	tier            string
 	networkBytes    byteSize
 	shutdownTimeout seconds
 	secure          bool
@@ -90,6 +92,7 @@ func (o *serverOptions) flagSet() *pflag.FlagSet {
 	fs.Var(&o.networkBytes, "network-bytes", "memory for requests and responses, over all connections (0: based on the machine and socket.request.max.bytes)")
 	fs.Var(&o.walBytes, "wal-bytes", "disk space for the WAL, over all shards; limits what a restart must read (0: based on the disk's size)")
 	fs.StringVar(&o.walDir, "wal-dir", "", "directory for the WAL on a separate disk; the WAL is moved there at startup; pass the data directory to move it back (default: its current place)")
+	fs.StringVar(&o.tier, "tier", "", "`URL` of the store for tiered topics: s3://BUCKET/PREFIX, with ?endpoint=URL for other servers than Amazon's, or file:///PATH")
 	fs.Var(&o.shutdownTimeout, "shutdown-timeout", "time limit for a graceful shutdown, after which the process exits anyway")
 	o.set = withEnvironment(fs)
 	return fs
@@ -114,6 +117,7 @@ type plan struct {
 	listen     []string          // their addresses
 	advertised []config.Listener // what clients are told of them
 	reachable  bool              // from other machines, at some address
+	store      *store.Watched    // nil without tiered storage
 	adminHosts []string          // see admin.Server.AllowHosts
 	// certificates are when those of the listeners with TLS end.
 	certificates map[string]time.Time
@@ -169,6 +173,9 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 			return nil, err
 		}
 	}
+	if err := p.chooseStore(values); err != nil {
+		return nil, err
+	}
 	c, err := config.New(values)
 	if err != nil {
 		return nil, &usageError{file.Locate(err)}
@@ -194,7 +201,7 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 // overlay puts what the flags say over what the file says, under Kafka's names.
 func (o *serverOptions) overlay(values map[string]string) error {
 	// Mostly a variable of a script that is not set. No address would be every address, open to the network.
-	for flag, value := range map[string]string{"bind-addr": o.bindAddr, "data-dir": o.dataDirs.last(), "wal-dir": o.walDir} {
+	for flag, value := range map[string]string{"bind-addr": o.bindAddr, "data-dir": o.dataDirs.last(), "wal-dir": o.walDir, "tier": o.tier} {
 		if o.said(flag) && value == "" {
 			return usagef("--%s is empty: leave it out for its default", flag)
 		}
@@ -211,6 +218,7 @@ func (o *serverOptions) overlay(values map[string]string) error {
 		"network-bytes": func() { values["millrace.network.memory.bytes"] = strconv.FormatInt(int64(o.networkBytes), 10) },
 		"wal-bytes":     func() { values["millrace.wal.bytes"] = strconv.FormatInt(int64(o.walBytes), 10) },
 		"wal-dir":       func() { values["millrace.wal.dir"] = o.walDir },
+		"tier":          func() { values[config.TierURL] = o.tier },
 		"shutdown-timeout": func() {
 			values["millrace.shutdown.timeout.ms"] = strconv.FormatInt(time.Duration(o.shutdownTimeout).Milliseconds(), 10)
 		},

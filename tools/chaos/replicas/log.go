@@ -99,6 +99,7 @@ type line struct {
 	Log           string `json:"log"`
 	Dropped       bool   `json:"dropped"`
 	Start         int64  `json:"start"`
+	LocalStart    int64  `json:"local_start"`
 	End           int64  `json:"end"`
 	HighWatermark int64  `json:"high_watermark"`
 	Raw           []byte `json:"raw"`
@@ -134,7 +135,7 @@ func (d *Directory) parse(lines *json.Decoder, add func(*Log, *line) error) erro
 		case l.Kind == "log" && l.Dropped:
 			log = nil
 		case l.Kind == "log":
-			log = &Log{Start: l.Start, End: l.End, HighWatermark: l.HighWatermark, Newest: map[string]Record{}}
+			log = &Log{Start: max(l.Start, l.LocalStart), End: l.End, HighWatermark: l.HighWatermark, Newest: map[string]Record{}}
 			d.Logs[l.Log] = log
 		case l.Kind == "batch" && log != nil && l.Last >= log.Start && l.Base < log.End:
 			if err := add(log, &l); err != nil {
