@@ -24,11 +24,11 @@ func TestSimulationNoticesEveryMissingRuleOfTiers(t *testing.T) {
 		{"local copy dropped before its upload", &replicas.DropBeforeUpload, 1, shaped(tiered)},
 		{"follower without the producers of a seed", &replicas.RestartWithoutSeed, 1, shaped(tiered)},
 		{"leader that disagrees with the store", &disabledrules.LogWins, 1, shaped(lossy)},
-		{"local start of a run that has ended", &replicas.KeepEndedRun, 1, shaped(switched)},
-		{"sweep above the store's end", &disabledrules.SweepAboveEnd, 1, shaped(tiered)},
+		{"local start of a run that has ended", &replicas.KeepEndedRun, 3, shaped(switched)},
+		{"sweep above the store's end", &disabledrules.SweepAboveEnd, 3, shaped(tiered)},
 		{"marks of another cluster ignored", &disabledrules.IgnoreMarks, 1, cloned},
 		{"no stop when the metadata has gone back", &disabledrules.IgnoreStop, 1, shaped(rewound)},
-		{"local start that passes a read", &replicas.NoLocalRecheck, 1, shaped(tieredTransactions)},
+		{"local start that passes a read", &replicas.NoLocalRecheck, 13, shaped(tieredTransactions)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			*c.rule = true

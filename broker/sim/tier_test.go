@@ -15,7 +15,7 @@ import (
 	"millrace/broker/tier/store/simstore"
 )
 
-var tierSeeds = flag.Int("sim.tiers", 2, "seeds of each scenario of tiered storage")
+var tierSeeds = flag.Int("sim.tiers", 14, "seeds of each scenario of tiered storage")
 
 // tiered has tiered topics and a store that misbehaves, beside the trouble that the seed has drawn.
 func tiered(p *plan) {
@@ -90,7 +90,7 @@ func cloned(seed uint64, verbose bool) outcome {
 		*twin.rng = *rand.New(rand.NewPCG(seed, 5))
 		w.pass(w.between(0, 3*time.Second)) // the age of the backup
 		w.tracef("a copy of the cluster starts")
-		for end := w.now + 3*tierTiming.Delete; w.now < end; {
+		for end := w.now + 4*tierTiming.Delete; w.now < end; {
 			twin.pass(50 * ms)
 			w.pass(50 * ms)
 		}

@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -186,12 +187,22 @@ func (m *Manager) judge(listed []raft.TierMark, img *raft.Image, began time.Dura
 	}
 }
 
+// unnoticed reports whether a copy of this cluster has begun to write marks, and has none to see that it does not know.
+// Neither can tell which is the original, so both must stop.
+func unnoticed(known, unknown []raft.TierMark) bool {
+	if len(known) == 0 || len(unknown) == 0 {
+		return false
+	}
+	bySequence := func(a, b raft.TierMark) int { return cmp.Compare(a.Sequence, b.Sequence) }
+	own, other := slices.MaxFunc(known, bySequence).Sequence, slices.MinFunc(unknown, bySequence).Sequence
+	return own < other && own>>claimShift == other>>claimShift
+}
+
 // tendMarks is the controller's part of a look: it writes the newest mark, commits the next one when that is due, and
-// deletes old ones. A new process waits a whole period before its first mark. A copy of a running cluster therefore
-// usually meets a mark of the original first, and stops without disturbing it.
+// deletes old ones.
 func (m *Manager) tendMarks(listed []raft.TierMark, img *raft.Image) {
 	o, owner := &m.owner, img.TierOwner()
-	newest := owner.NewestMark()
+	newest, contest := owner.NewestMark(), unnoticed(sortMarks(listed, owner)) && !disabledrules.IgnoreMarks
 	done := func(err error) {
 		if err != nil {
 			m.failed(err)
@@ -199,17 +210,17 @@ func (m *Manager) tendMarks(listed []raft.TierMark, img *raft.Image) {
 		m.lookAgain(err == nil && o.good)
 	}
 	switch {
-	case img.Controller.NodeID != m.o.NodeID || o.problem != "" || owner.Stopped != "":
+	case img.Controller.NodeID != m.o.NodeID || o.problem != "" && !contest || owner.Stopped != "":
 		done(nil)
 	case len(owner.Marks) > 0 && !slices.Contains(listed, newest):
 		m.env.Go(func(ctx context.Context) error { return putMark(ctx, m.o.Store, img, newest) }, done)
-	case len(owner.Marks) == 0 || newest == o.newest && m.env.Elapsed()-o.newestAt >= m.o.Timing.Mark-m.o.Timing.listing()/2:
+	case len(owner.Marks) == 0 || contest || newest == o.newest && m.env.Elapsed()-o.newestAt >= m.o.Timing.Mark-m.o.Timing.listing()/2:
 		next := raft.TierMark{Sequence: newest.Sequence + 1, Millis: m.env.Now().UnixMilli(), Random: m.env.Random()}
 		m.env.Propose(raft.AddTierMark{ControllerEpoch: img.Controller.Epoch, Mark: next}, func(raft.Result, error) { m.lookAgain(false) })
 	default:
 		var old []string
 		for _, mark := range listed {
-			if mark.Sequence+marksKept <= newest.Sequence && !disabledrules.IgnoreMarks {
+			if mark.Sequence+marksKept <= newest.Sequence {
 				old = append(old, markKey(mark))
 			}
 		}
