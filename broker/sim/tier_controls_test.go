@@ -26,7 +26,7 @@ func TestSimulationNoticesEveryMissingRuleOfTiers(t *testing.T) {
 		{"leader that disagrees with the store", &disabledrules.LogWins, 1, shaped(lossy)},
 		{"local start of a run that has ended", &replicas.KeepEndedRun, 3, shaped(switched)},
 		{"sweep above the store's end", &disabledrules.SweepAboveEnd, 3, shaped(tiered)},
-		{"marks of another cluster ignored", &disabledrules.IgnoreMarks, 1, cloned},
+		{"marks of another cluster ignored", &disabledrules.IgnoreMarks, 6, cloned},
 		{"no stop when the metadata has gone back", &disabledrules.IgnoreStop, 1, shaped(rewound)},
 		{"local start that passes a read", &replicas.NoLocalRecheck, 13, shaped(tieredTransactions)},
 	} {
