@@ -1,0 +1,192 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"millrace/engine"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// trim deletes the records of partition 0 below an offset.
+func trim(t *testing.T, c *kgo.Client, topic string, offset int64) {
+	t.Helper()
+	var offsets kadm.Offsets
+	offsets.Add(kadm.Offset{Topic: topic, At: offset, LeaderEpoch: -1})
+	answers, err := kadm.NewClient(c).DeleteRecords(testContext(t), offsets)
+	if a, _ := answers.Lookup(topic, 0); err != nil || a.Err != nil || a.LowWatermark != offset {
+		t.Fatalf("delete records below %d: %+v, %v", offset, a, err)
+	}
+}
+
+func awaitLogStart(t *testing.T, b *Broker, topic string, start int64) {
+	t.Helper()
+	log := b.partitions.Get(topic, 0).Log()
+	eventually(t, fmt.Sprintf("%s starts at %d on broker %d", topic, start, b.nodeID), func() bool { return log.LogStartOffset() == start })
+}
+
+func TestTieredRetentionBySizeAndByTime(t *testing.T) {
+	s := newDirectoryStore(t)
+	b, _ := startBroker(t, t.TempDir(), s.use(t))
+	c, now := client(t, b, kgo.ProducerBatchCompression(kgo.NoCompression())), time.Now().UnixMilli()
+	for topic, limit := range map[string]map[string]string{"size": {"retention.bytes": "2000"}, "time": {"retention.ms": "3600000"}} {
+		mustCreate(t, c, topic, 1, tieredSettings()...)
+		for i, hours := range []int64{5, 3, 0, 0} { // an object each
+			produceAt(t, c, topic, now-hours*3_600_000)
+			offloaded(t, topic, 0, int64(i+1), b)
+		}
+		alterResource(t, c, kmsg.ConfigResourceTypeTopic, topic, limit, 0)
+		awaitLogStart(t, b, topic, 2)
+		wantCode(t, topic, dialRaw(t, b).fetch(fetchOf(11, topic, 0), time.Minute).Topics[0].Partitions[0].ErrorCode, kerr.OffsetOutOfRange)
+		if first := consumeN(t, client(t, b, kgo.ConsumeTopics(topic)), 2)[0]; first.Offset != 2 {
+			t.Errorf("%s begins with offset %d", topic, first.Offset)
+		}
+	}
+}
+
+func TestTieringIsPausedSwitchedOffAndOnAgain(t *testing.T) {
+	s := newDirectoryStore(t)
+	b, _ := startBroker(t, t.TempDir(), s.use(t))
+	c := client(t, b)
+	set := func(settings map[string]string) { alterResource(t, c, kmsg.ConfigResourceTypeTopic, "t", settings, 0) }
+	on := map[string]string{"remote.storage.enable": "true", "remote.log.copy.disable": "false", "local.retention.bytes": "0"}
+	mustCreate(t, c, "t", 1)
+	produceN(t, c, "t", 0, 10)
+	set(on)
+	offloaded(t, "t", 0, 10, b)
+	set(map[string]string{"remote.log.copy.disable": "true", "local.retention.bytes": "-2"})
+	produceN(t, c, "t", 10, 10)
+	consumeRange(t, b, "t", 0, 20)
+	set(map[string]string{"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"})
+	awaitLogStart(t, b, "t", 10)
+	consumeRange(t, b, "t", 10, 20)
+	set(on)
+	offload(t, c, "t", 20, 10, b)
+	consumeRange(t, b, "t", 10, 30)
+}
+
+func TestTieredTopicGetsMorePartitions(t *testing.T) {
+	s := newDirectoryStore(t)
+	b, _ := startBroker(t, t.TempDir(), s.use(t))
+	c := client(t, b)
+	mustCreate(t, c, "t", 1, tieredSettings()...)
+	offload(t, c, "t", 0, 5, b)
+	if r, err := kadm.NewClient(c).UpdatePartitions(testContext(t), 3, "t"); err != nil || r.Error() != nil {
+		t.Fatal(r, err)
+	}
+	manual := client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	for partition := int32(1); partition < 3; partition++ {
+		if err := manual.ProduceSync(testContext(t), &kgo.Record{Topic: "t", Partition: partition}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		offloaded(t, "t", partition, 1, b)
+	}
+	if n := len(consumeN(t, client(t, b, kgo.ConsumeTopics("t")), 7)); n != 7 {
+		t.Errorf("%d records", n)
+	}
+}
+
+func TestTieredReplicaMovesToAnotherDisk(t *testing.T) {
+	s := newDirectoryStore(t)
+	b, _ := startBroker(t, t.TempDir(), s.use(t), func(o *Options) { o.MoreDirs = []string{t.TempDir()} })
+	c := client(t, b)
+	mustCreate(t, c, "t", 1, tieredSettings()...)
+	offload(t, c, "t", 0, 10, b)
+	before := b.partitions.Get("t", 0).Log()
+	other := b.dirs.List()[1-slices.Index(b.dirs.List(), b.dirs.DirOf(before))]
+	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
+	req.Dirs = []kmsg.AlterReplicaLogDirsRequestDir{{Dir: other.Path(), Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "t", Partitions: []int32{0}}}}}
+	wantCode(t, "move", ask(t, c, req).Topics[0].Partitions[0].ErrorCode, nil)
+	eventually(t, "the replica has moved", func() bool { return b.partitions.Get("t", 0).Log() != before })
+	if log := b.partitions.Get("t", 0).Log(); log.LocalStart() != 10 || len(log.Producers()) != 1 {
+		t.Errorf("local start %d, producers %v", log.LocalStart(), log.Producers())
+	}
+	offload(t, c, "t", 10, 10, b)
+	consumeRange(t, b, "t", 0, 20)
+}
+
+func TestTieredRecordsGiveWayOnAFullDisk(t *testing.T) {
+	s := newDirectoryStore(t)
+	var free atomic.Int64
+	free.Store(50 << 30)
+	b, _ := startBroker(t, t.TempDir(), s.use(t), func(o *Options) {
+		o.engine = func(o *engine.Options) { o.FS = limitedDisk{o.FS, &free} }
+	})
+	c := client(t, b)
+	mustCreate(t, c, "t", 1, "remote.storage.enable", "true", "segment.ms", "1")
+	produceN(t, c, "t", 0, 100)
+	p := b.partitions.Get("t", 0)
+	eventually(t, "the records are uploaded", func() bool { return p.Stored().End == 100 })
+	if b.dirs.Home().ApplyRetention(); p.Log().LocalStart() != 0 {
+		t.Fatal("records were dropped from a disk with room")
+	}
+	free.Store(200 << 20)
+	offloaded(t, "t", 0, 100, b)
+	consumeRange(t, b, "t", 0, 100)
+	free.Store(50 << 30)
+	produceN(t, c, "t", 100, 1)
+}
+
+// placed returns the request for a tiered topic with one partition on these brokers.
+func placed(topic string, replicas ...int32) kmsg.CreateTopicsRequestTopic {
+	req := newTopicRequest(topic, -1, -1, tieredSettings()...)
+	req.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
+	return req
+}
+
+func TestTieredPartitionIsReassignedWithoutItsHistory(t *testing.T) {
+	s := newDirectoryStore(t)
+	f := s.startFleet(t)
+	f.create(1, placed("t", 1))
+	c := f.client(1)
+	offload(t, c, "t", 0, 1000, f.b(1))
+	alterResource(t, c, kmsg.ConfigResourceTypeTopic, "t", map[string]string{"local.retention.bytes": "-2"}, 0)
+	f.agree(1, 2, 3)
+	produceN(t, c, "t", 1000, 10)
+	eventually(t, "all is uploaded", func() bool { return f.b(1).partitions.Get("t", 0).Stored().End == 1010 })
+
+	s.unreadable.Store(true)
+	wantCode(t, "reassign", ask(t, c, reassign("t", []int32{2, 3}, true)).Topics[0].Partitions[0].ErrorCode, nil)
+	eventually(t, "the followers ask for the seed", func() bool { return s.refused.Load() > 1 })
+	produceN(t, c, "t", 1010, 10)
+	s.unreadable.Store(false)
+	eventually(t, "the first broker has no replica", func() bool { return f.b(1).partitions.Get("t", 0) == nil })
+	for _, id := range []int32{2, 3} {
+		if log := f.b(id).partitions.Get("t", 0).Log(); log.LogStartOffset() != 0 || log.LocalStart() != 1000 || len(log.Producers()) != 1 {
+			t.Errorf("broker %d: log start %d, local start %d, producers %v", id, log.LogStartOffset(), log.LocalStart(), log.Producers())
+		}
+	}
+	produceN(t, c, "t", 1020, 10)
+	consumeRange(t, f.b(2), "t", 0, 1030)
+}
+
+func TestTieredPartitionSurvivesLeaderChanges(t *testing.T) {
+	s := newDirectoryStore(t)
+	f := s.startFleet(t)
+	f.create(1, placed("t", 1, 2, 3))
+	c := f.client(2)
+	offload(t, c, "t", 0, 20, f.b(1), f.b(2), f.b(3))
+	follower := fetchOf(11, "t", 0)
+	follower.MaxWaitMillis = 60_000
+	if r := dialRaw(t, f.b(3)).fetch(follower, time.Minute).Topics[0].Partitions[0]; r.ErrorCode != 0 || len(r.RecordBatches) == 0 {
+		t.Errorf("a fetch from a follower: %+v", r)
+	}
+
+	f.stopNode(1)
+	offload(t, c, "t", 20, 20, f.b(2), f.b(3))
+	trim(t, c, "t", 5)
+	awaitLogStart(t, f.b(3), "t", 5)
+	f.start(s.use(t), 1) // far behind
+	eventually(t, "the first broker is in sync", func() bool { return len(f.b(2).meta.Image().Partition("t", 0).ISR) == 3 })
+	ask(t, c, elect(0, "t"))
+	eventually(t, "the first broker leads", func() bool { return f.b(1).partitions.Get("t", 0).CheckLatest() == nil })
+	offload(t, c, "t", 40, 20, f.b(1), f.b(2), f.b(3))
+	consumeRange(t, f.b(1), "t", 5, 60)
+}
