@@ -6,7 +6,9 @@ import (
 	"strings"
 
 	"millrace/broker/config"
+	"millrace/broker/mirror/access"
 	"millrace/broker/mirror/api"
+	"millrace/broker/mirror/groups"
 	"millrace/broker/mirror/link"
 	"millrace/raft"
 )
@@ -54,6 +56,14 @@ func Run(ctx context.Context, source link.Source, mirror *raft.Mirror, topics []
 	s.measure(ctx)
 	s.checkSettings(ctx)
 	s.findTransactions(ctx)
+	var err error
+	if s.Groups, err = groups.Survey(ctx, source); err != nil {
+		s.unknown("the groups", err)
+	}
+	if mirror.Access {
+		found := access.Survey(ctx, source, access.Here{CanLogIn: func(user string) bool { return here.Image.User(user) != nil }, Setting: here.setting})
+		s.ACLs, s.Quotas, s.Problems = found.ACLs, found.Quotas, append(s.Problems, found.Problems...)
+	}
 	return s.Result, ctx.Err()
 }
 
