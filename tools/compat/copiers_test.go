@@ -17,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+var flinkArtifacts = []string{"org.apache.flink:flink-clients:2.2.1", "org.apache.flink:flink-connector-base:2.2.1", "org.apache.flink:flink-connector-kafka:5.0.0-2.2"}
+
 // Kafka Streams with both of its group protocols, a read-process-write loop in a group of KIP-848, a share consumer, and
 // Kafka's own copier, which aborts some transactions on purpose.
 func TestJavaProgramsCopyThroughKills(t *testing.T) {
@@ -120,8 +122,7 @@ func (r *killRun) putConnector(url, settings string) {
 // Flink commits a transaction long after its last record, and after a failure from another producer than the one that
 // began it. The job also fails by itself every few checkpoints.
 func TestFlinkCopiesThroughKills(t *testing.T) {
-	args := javaProgram(t, "FlinkCopier", "org.apache.flink:flink-clients:2.2.1", "org.apache.flink:flink-connector-base:2.2.1",
-		"org.apache.flink:flink-connector-kafka:5.0.0-2.2")
+	args := javaProgram(t, "FlinkCopier", flinkArtifacts...)
 	r := newKillRun(t)
 	r.expect("incrementing", exactlyOnce)
 	r.expect("pooling", exactlyOnce)
