@@ -98,7 +98,7 @@ func (c *Copier) choose(l *lane) (parts []wanted, wait, pause time.Duration) {
 			urgent = urgent || p.urgent()
 		}
 	}
-	debt := c.paidUntil.Sub(now)
+	debt := max(c.paidUntil.Sub(now), 0) // the distance from the zero time would overflow below
 	if l.kind == tailLane {
 		debt -= tailCredit
 	}
