@@ -4,7 +4,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 )
 
 // Limits of mirrors.
@@ -216,7 +215,7 @@ func (c *CutMirrorPartitions) applyTo(m *Image, r *Result) {
 			switch {
 			case t.Mirror.State != MirrorCopying:
 				return item(ConfigMismatch, "topic %s is being switched", t.Name)
-			case strings.EqualFold(m.TopicConfig(t.Name)["remote.storage.enable"], "true"):
+			case m.TierRun(t.ID) != 0:
 				return item(InvalidCommand, "records in tiered storage cannot be dropped: delete topic %s here, and the mirror copies it anew", t.Name)
 			}
 			p.LeaderEpoch, p.UncleanEpoch = cut.Cut.Epoch, cut.Cut.Epoch

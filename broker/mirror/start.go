@@ -38,6 +38,10 @@ func changed(name string, old *raft.Mirror, req *api.Start) (*raft.Mirror, error
 	if old != nil {
 		m = *old
 	}
+	unknown := func(address string) bool { return !slices.Contains(m.Bootstrap, address) }
+	if req.Login == nil && len(m.Login) > len(plainLogin) && slices.ContainsFunc(req.From, unknown) {
+		return nil, errors.New("the stored login is never sent to a new address: give --from-config again with --from")
+	}
 	if len(req.From) > 0 {
 		m.Bootstrap = req.From
 	}

@@ -49,3 +49,15 @@ func TestStartRefusesBadInput(t *testing.T) {
 		t.Error("a name with a space")
 	}
 }
+
+func TestStoredLoginGoesToNoNewAddress(t *testing.T) {
+	old := &raft.Mirror{Bootstrap: []string{"a:1", "b:1"}, Login: raft.Login(`{"security.protocol":"SSL"}`)}
+	if _, err := changed("old", old, &api.Start{From: []string{"a:1", "c:1"}, DryRun: true}); err == nil {
+		t.Error("a new address without a login")
+	}
+	for _, req := range []api.Start{{}, {From: []string{"b:1"}}, {From: []string{"c:1"}, Login: []byte(plainLogin)}} {
+		if _, err := changed("old", old, &req); err != nil {
+			t.Errorf("%v: %v", req.From, err)
+		}
+	}
+}
