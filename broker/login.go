@@ -43,6 +43,14 @@ func (s *session) oversizedLogin(reason error) string {
 	return "client disconnected: not a Kafka request, or larger than the 64 KiB that are allowed before authentication"
 }
 
+var errNoHandshake = errors.New("the client sends a Kerberos token without SaslHandshake, which Kafka 4 refuses too: upgrade the client, or choose version 1 of the handshake")
+
+// skipsHandshake reports whether a frame is the first token of GSSAPI instead of a request. No API key begins with its
+// first byte.
+func (s *session) skipsHandshake(frame []byte) bool {
+	return s.login != nil && s.login.Mechanism() == "" && len(frame) > 0 && frame[0] == 0x60
+}
+
 // admit reports whether the session's login state allows a request. If not, it has answered the request or closed the
 // connection.
 func (b *Broker) admit(s *session, h wire.RequestHeader, row *api) bool {
