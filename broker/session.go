@@ -163,6 +163,11 @@ func (b *Broker) OnFrame(c *netpoll.Conn, f netpoll.Frame) {
 		b.takeBareMessage(s, f)
 		return
 	}
+	if s.skipsHandshake(f.Data) {
+		f.Release()
+		b.failLogin(s, nil, nil, errNoHandshake)
+		return
+	}
 	r := wire.NewReader(f.Data)
 	h := wire.ReadHeaderStart(&r)
 	row := b.offered(h.Key)

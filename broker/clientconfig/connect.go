@@ -119,6 +119,8 @@ func (s *Settings) Explain(ctx context.Context, addresses []string, flag string,
 		protocol, warning = s.Protocol, s.warning
 	}
 	switch {
+	case errors.Is(err, kerr.SaslAuthenticationFailed) && s != nil && s.SASL != nil && s.SASL.Name() == auth.GSSAPI:
+		return fmt.Errorf("the broker at %s rejects the Kerberos ticket; the broker log has the reason: %w", at, err)
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		return fmt.Errorf("authentication failed at %s: the user name or password is wrong, or the user was deleted: %w%s", at, err, warning)
 	case strings.Contains(err.Error(), "unexpected data in oauth response"): // of franz-go: the broker's answer is a status

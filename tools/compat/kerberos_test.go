@@ -121,18 +121,6 @@ func TestKerberosClientsWithEachKeyType(t *testing.T) {
 	}
 }
 
-func TestKerberosJavaClientsAuthenticateAgain(t *testing.T) {
-	k := newKDC(t)
-	args := append([]string{"-Djava.security.krb5.conf=" + k.conf}, javaProgram(t, "Reauthentication", "org.apache.kafka:kafka-clients:"+kafkaVersion)...)
-	s := k.broker("connections.max.reauth.ms=2000")
-	for _, keyType := range aesTypes {
-		k.rekey("broker", keyType)
-		file, topic := k.clientFile(s, ""), Topic("kerberos")
-		millrace(t, "topic", "create", topic, "--command-config", file)
-		t.Log(keyType, Run(t, javaRun, nil, "", "java", append(args, file, topic, "1")...))
-	}
-}
-
 func TestKerberosUsersOfASecondRealmGetTheirACLs(t *testing.T) {
 	k := newKDC(t)
 	s := k.broker("sasl.kerberos.principal.to.local.rules=RULE:[1:$1@$0](.*@PARTNER.TEST)s/@.*/-partner/,DEFAULT",

@@ -67,7 +67,11 @@ var libraries = []string{
 	"org.apache.logging.log4j:log4j-slf4j-impl:2.25.4",
 	"org.apache.logging.log4j:log4j-1.2-api:2.25.4",
 	"org.bouncycastle:bcpkix-jdk18on:1.83",
+	"org.apache.directory.api:api-all:1.0.2", // for directoryServer
 }
+
+// directoryServer has the parts of ApacheDS from which Kafka's MiniKdc makes a Kerberos server.
+var directoryServer = []string{"interceptor-kerberos", "jdbm-partition", "ldif-partition", "protocol-kerberos"}
 
 // pom lists the jars for Maven. Test jars come without what they depend on: the libraries have that.
 func pom() string {
@@ -91,6 +95,10 @@ func pom() string {
 	for _, library := range libraries {
 		part := strings.Split(library, ":")
 		dependency(part[0], part[1], part[2], "")
+	}
+	for _, part := range directoryServer { // without its own copy of api-all's content, because it refuses a schema that it finds twice
+		dependency("org.apache.directory.server", "apacheds-"+part, "2.0.0-M24",
+			"<exclusions><exclusion><groupId>org.apache.directory.api</groupId><artifactId>*</artifactId></exclusion></exclusions>")
 	}
 	b.WriteString("</dependencies></project>\n")
 	return b.String()

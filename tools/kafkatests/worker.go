@@ -72,6 +72,7 @@ func (r *run) startWorker(number, first, last int) (*worker, error) {
 	w.cmd = exec.Command("java", "-Xmx1500m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote", "-Djava.io.tmpdir="+data,
 		"-Dkafkatests.binary="+r.binary, "-Dkafkatests.data="+data, fmt.Sprintf("-Dkafkatests.ports=%d-%d", first, last),
 		fmt.Sprintf("-Dkafkatests.kafka=%v", r.kafka), fmt.Sprintf("-Dkafkatests.limit=%.0f", r.testLimit.Seconds()),
+		"--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED", "-Dnet.sf.ehcache.skipUpdateCheck=true", // for MiniKdc
 		"-cp", strings.Join(r.classPath, string(filepath.ListSeparator)), "kafkatests.Worker", "/dev/fd/3")
 	w.cmd.Stdout, w.cmd.Stderr = log, log
 	w.cmd.ExtraFiles = []*os.File{write}

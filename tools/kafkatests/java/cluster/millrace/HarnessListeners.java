@@ -139,6 +139,12 @@ public final class HarnessListeners implements Access {
 
     /** Takes the users that Kafka's broker finds in the JAAS configuration of its JVM. */
     private static void fromSystem(Map<String, String> settings, String prefix, String listener) {
+        String kerberos = System.getProperty("java.security.krb5.conf"); // while a MiniKdc runs
+        if (kerberos != null) {
+            settings.put("millrace.kerberos.config.file", kerberos);
+            settings.put("millrace.jaas.file", System.getProperty("java.security.auth.login.config"));
+            return;
+        }
         String key = prefix + "plain.sasl.jaas.config";
         if (settings.containsKey(key)) {
             return;
