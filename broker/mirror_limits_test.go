@@ -8,6 +8,8 @@ import (
 
 	"millrace/broker/acl"
 	mirrorapi "millrace/broker/mirror/api"
+	"millrace/broker/tier"
+	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -84,4 +86,34 @@ func TestMirrorKeepsToItsRate(t *testing.T) {
 	}
 	r.start(mirrorapi.Start{MaxRate: new(int64(0))})
 	r.awaitEqual("t", 0)
+}
+
+func TestMirrorOfATieredTopicFindsALossAndSwitches(t *testing.T) {
+	r := newMirrorRig(t)
+	r.here, _ = startBroker(t, t.TempDir(), withTier(t, t.TempDir()), r.options)
+	produceN(t, client(t, r.source), "t", 0, 10)
+	r.start(mirrorapi.Start{})
+	tiered := raft.ConfigChange{Resource: raft.ConfigResource{Type: raft.ConfigTopic, Name: "t"}, Set: map[string]string{"remote.storage.enable": "true", "local.retention.bytes": "0"}}
+	if err := r.here.view.Propose(testContext(t), raft.AlterConfigs{Resources: []raft.ConfigChange{tiered}}); err != nil {
+		t.Fatal(err)
+	}
+	stored := func(end int64) {
+		awaitTier(t, r.here, "records that are only in the store", func(s tier.Status) bool { return len(s.Partitions) == 1 && s.Partitions[0].LocalStart == end })
+	}
+	r.loseAtSource(func() {
+		produceN(t, client(t, r.source), "t", 10, 5)
+		stored(15)
+	})
+	produceN(t, client(t, r.source), "t", 10, 20)
+	r.down.Store(false)
+	r.awaitProblem("the source lost records 10 to 14")
+	if _, err := r.try(mirrorapi.Request{Start: &mirrorapi.Start{AcceptLoss: true}}); err == nil || !strings.Contains(err.Error(), "tiered storage") {
+		t.Errorf("a cut of stored records: %v", err)
+	}
+	next := r.do(mirrorapi.Request{Promote: &mirrorapi.Promote{AcceptLoss: true}}).Promoted.Losses[0].SwitchOffset
+	produceN(t, client(t, r.here), "t", 15, 1)
+	stored(next + 1)
+	if last := consumeN(t, client(t, r.here, kgo.ConsumeTopics("t")), 16)[15]; last.Offset != next {
+		t.Errorf("the first new record is at %d, not %d", last.Offset, next)
+	}
 }
