@@ -203,8 +203,9 @@ func TestMirrorSwitchOutlivesALeader(t *testing.T) {
 	eventually(t, "forwarded records", func() bool { return acked.Load() > 100 })
 	asked, stopped := make(chan struct{}), make(chan struct{})
 	var once sync.Once
+	leaders := f.b(leader).meta // its image may be ahead of the others
 	r.before.Store(new(func(req kmsg.Request) {
-		if req.Key() == int16(kmsg.OffsetForLeaderEpoch) && r.here.meta.Image().Topic("t").Mirror.State == raft.MirrorClosing {
+		if req.Key() == int16(kmsg.OffsetForLeaderEpoch) && leaders.Image().Topic("t").Mirror.State == raft.MirrorClosing {
 			once.Do(func() {
 				close(asked)
 				eventually(t, "a new leader", func() bool { return r.here.meta.Image().Partition("t", 0).Leader != leader })
@@ -217,7 +218,11 @@ func TestMirrorSwitchOutlivesALeader(t *testing.T) {
 		close(stopped)
 	}()
 	_, err := r.try(mirrorapi.Request{Promote: &mirrorapi.Promote{}})
-	<-stopped
+	select {
+	case <-stopped:
+	case <-testContext(t).Done():
+		t.Fatalf("the leader was not stopped during the switch: %v", err)
+	}
 	if err != nil { // the node was needed for the last copy of the groups
 		t.Log(err)
 		r.do(mirrorapi.Request{Promote: &mirrorapi.Promote{}})
