@@ -194,3 +194,30 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses {{ $value | humanize }} logins a second"
           action: "Its log has the names, addresses and reasons: a client with an old password or CA, or one that guesses."
+      - alert: MillraceTierStopped
+        expr: millrace_tier_stopped > 0
+        for: 15m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has stopped its uploads to the store, and its disk fills"
+          action: "millrace tier status has the reason. If another cluster has written to the store, stop that cluster and run millrace tier claim."
+      - alert: MillraceTierStoreFails
+        expr: millrace_tier_failing > 0 or sum by (job, instance) (rate(millrace_tier_request_errors_total[5m])) > 0.5 * sum by (job, instance) (rate(millrace_tier_requests_total[5m]))
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "requests of {{ $labels.instance }} to the store keep failing"
+          action: "millrace tier check names the cause. Producers go on until the disk is full; consumers of old records wait."
+      - alert: MillraceTierBacklogOld
+        expr: millrace_tier_backlog_age_seconds > 3 * 3600
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "records on {{ $labels.instance }} have waited for their upload for {{ $value | humanizeDuration }}"
+          action: "millrace tier status names the partition, and an open transaction that holds it up. The limit suits millrace.tier.upload.ms of up to an hour."
+      - alert: MillraceTierObjectDamaged
+        expr: millrace_tier_damaged_objects > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has found missing or damaged objects in the store"
+          action: "Consumers cannot read past them. millrace tier check --deep lists them: put them back from a backup, or give them up with millrace topic trim."

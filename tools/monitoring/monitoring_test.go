@@ -13,6 +13,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/config"
+	"millrace/broker/tier/store"
 	"millrace/tools/millrace/admin"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -34,7 +35,7 @@ func printed(t *testing.T) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := broker.Start(t.Context(), broker.Options{DataDir: t.TempDir(), NodeID: 1, Config: conf, Listeners: []config.Listener{
+	b, err := broker.Start(t.Context(), broker.Options{DataDir: t.TempDir(), NodeID: 1, Config: conf, TierStore: store.Watch(store.Dir(t.TempDir())), Listeners: []config.Listener{
 		{Name: "PLAINTEXT", Host: "127.0.0.1"}, {Name: "SSL", Host: "127.0.0.1", Protocol: config.SSL},
 	}})
 	if err != nil {

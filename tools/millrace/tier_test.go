@@ -1,0 +1,53 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"millrace/broker/config"
+	"millrace/broker/tier"
+)
+
+func TestStoreURLsAreCheckedWithoutRepeatingThem(t *testing.T) {
+	for _, text := range []string{"/mnt/hunter2", "file://mnt/hunter2", "file:hunter2", "gs://hunter2", "s3://key:hunter2@bucket", "s3://key:hunter2/x@bucket"} {
+		if err := new(plan).chooseStore(map[string]string{config.TierURL: text}); !isUsage(err) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestKafkasSwitchWithoutAStoreIsAWarning(t *testing.T) {
+	var p plan
+	if err := p.chooseStore(map[string]string{config.TierSwitch: "TRUE"}); err != nil || p.store != nil || len(p.warnings) != 1 {
+		t.Errorf("%v, warnings %q", err, p.warnings)
+	}
+}
+
+func TestTierCheckProbesAURLWithoutABroker(t *testing.T) {
+	check := func(url string) (string, error) {
+		var out strings.Builder
+		cmd := newTierCommand()
+		cmd.SetArgs([]string{"check", url})
+		cmd.SetOut(&out)
+		cmd.SetErr(&out)
+		err := cmd.ExecuteContext(t.Context())
+		return out.String(), err
+	}
+	url := "file://" + t.TempDir()
+	if out, err := check(url); err != nil || strings.Count(out, " ok\n") != 4 {
+		t.Errorf("%v\n%s", err, out)
+	}
+	if out, err := check(url + "/missing"); err == nil || !strings.Contains(out, "no such file or directory") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+func TestTierStatusKeepsTheStoresErrorsAsText(t *testing.T) {
+	node := tier.NodeStatus{ID: 2}
+	node.LastError, node.Failing = "slow\x1b[2J\ndown", true
+	var out strings.Builder
+	err := printTierStatus(&out, &tier.Status{Nodes: []tier.NodeStatus{node}, Partitions: []tier.PartitionStatus{{Topic: "orders", Leader: 2, LocalStart: -1, HighWatermark: -1}}})
+	if text := out.String(); err != nil || !strings.Contains(text, "slow [2J down") || strings.Contains(text, " -1 ") {
+		t.Errorf("%v\n%s", err, text)
+	}
+}
