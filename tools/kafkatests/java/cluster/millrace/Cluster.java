@@ -284,6 +284,9 @@ public final class Cluster {
                     nodes.values().stream().filter(n -> n != node && votes(n)).map(Server::raftPeer).collect(Collectors.joining(","))));
             }
         }
+        if ("true".equals(own.get("remote.log.storage.system.enable"))) { // in place of Kafka's plugins
+            flags.addAll(List.of("--tier", "file://" + Files.createDirectories(data.resolve("tier")).toAbsolutePath()));
+        }
         Path file = data.resolve("server" + node.id + ".properties");
         while (true) {
             own.entrySet().removeIf(e -> REFUSED.containsKey(e.getKey() + "=" + e.getValue()));

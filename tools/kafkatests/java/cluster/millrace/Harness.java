@@ -111,9 +111,6 @@ public final class Harness extends KRaftQuorumImplementation {
 
     @Override
     public KafkaBroker createBroker(KafkaConfig config, Time time, boolean startup, Option<String> threadNamePrefix) {
-        if (config.remoteLogManagerConfig().isRemoteStorageSystemEnabled()) {
-            throw Skip.missing("tiered storage");
-        }
         if (time != Time.SYSTEM) {
             throw Skip.internals("a clock of the test's in the broker");
         }
