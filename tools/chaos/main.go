@@ -45,6 +45,7 @@ func command() (int, error) {
 	flag.BoolVar(&o.network, "network", false, "a network namespace for each node, and partitions between them (root, ip)")
 	flag.BoolVar(&o.disks, "disks", false, "a disk for each node, with power cuts and full disks (root, FUSE, loop devices)")
 	flag.BoolVar(&o.logDisk, "log-disk", false, "a directory of its own for the WAL, and with -disks or -power a disk")
+	flag.IntVar(&o.dataDirs, "data-dirs", 1, "data directories of each node; with -disks they share its disk")
 	flag.BoolVar(&crash, "crash", false, "crash test of a standalone broker: frequent kill -9 with an immediate restart; implies -nodes 1")
 	flag.BoolVar(&power, "power", false, "the crash test with power cuts in place of kill -9; implies -crash and -disks")
 	flag.BoolVar(&o.lie, "lie", false, "with -disks: flushes do nothing and succeed; the run must detect that")

@@ -23,6 +23,7 @@ type options struct {
 	network    bool
 	disks      bool
 	logDisk    bool
+	dataDirs   int
 	lie        bool
 	crash      bool     // see crashTest
 	rounds     int      // maximum number of faults; 0 means no limit

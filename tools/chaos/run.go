@@ -101,7 +101,7 @@ func (t *test) attempt(ctx context.Context) (finished bool, err error) {
 		defer t.store.kill()
 		t.o.args = append(flags, t.o.args...)
 	}
-	t.cluster, err = cluster.New(cluster.Options{Binary: t.o.binary, Other: t.o.other, Dir: t.dir, Nodes: t.o.nodes, Namespaces: t.o.network, Disks: t.o.disks, LogDisk: t.o.logDisk, Args: t.o.args})
+	t.cluster, err = cluster.New(cluster.Options{Binary: t.o.binary, Other: t.o.other, Dir: t.dir, Nodes: t.o.nodes, Namespaces: t.o.network, Disks: t.o.disks, LogDisk: t.o.logDisk, DataDirs: t.o.dataDirs, Args: t.o.args})
 	if err != nil {
 		return false, err
 	}
@@ -496,7 +496,7 @@ func (t *test) compare(ctx context.Context, ends map[history.Where]int64) error 
 	}
 	directories := map[int32]*replicas.Directory{}
 	for _, n := range t.cluster.Nodes {
-		d, err := replicas.Read(n.Volume.Data(), plain, compacted)
+		d, err := replicas.ReadAll(n.Volume.Dirs(), plain, compacted)
 		if err != nil {
 			return fmt.Errorf("%v: %w", n, err)
 		}

@@ -24,6 +24,7 @@ type Options struct {
 	Namespaces bool   // a network namespace for each node; needs a process that Isolate started
 	Disks      bool   // a disk for each node
 	LogDisk    bool   // the WAL has a directory of its own, and with Disks a disk
+	DataDirs   int    // of each node; 0 means 1
 	Args       []string
 }
 
@@ -62,6 +63,7 @@ func New(o Options) (c *Cluster, err error) {
 		if n.Volume, err = newVolume(filepath.Join(o.Dir, fmt.Sprintf("node-%d", n.ID)), o.Disks, o.LogDisk); err != nil {
 			return c, err
 		}
+		n.Volume.further = max(o.DataDirs-1, 0)
 		c.Nodes = append(c.Nodes, n)
 		n.Kafka, n.Admin, raft[i] = free[3*i], free[3*i+1], free[3*i+2]
 		if o.Namespaces {
@@ -82,7 +84,7 @@ func (c *Cluster) command(o Options, n *Node, raft []string, i int) []string {
 		command = []string{"nsenter", "--net=/run/netns/" + c.namespace(n.ID)}
 	}
 	command = append(command, o.Binary, "--node-id", fmt.Sprint(n.ID), "--kafka-port", port, "--advertised-addr", host, "--bind-addr", host,
-		"--data-dir", n.Volume.Data(), "--admin-addr", n.Admin)
+		"--data-dir", strings.Join(n.Volume.Dirs(), ","), "--admin-addr", n.Admin)
 	if o.LogDisk {
 		command = append(command, "--wal-dir", n.Volume.WAL())
 	}

@@ -78,5 +78,9 @@ func (n *Node) Renew() error {
 			n.Command[i] = "--join"
 		}
 	}
-	return errors.Join(os.RemoveAll(n.Volume.Data()), os.RemoveAll(n.Volume.WAL()))
+	err := os.RemoveAll(n.Volume.WAL())
+	for _, dir := range n.Volume.Dirs() {
+		err = errors.Join(err, os.RemoveAll(dir))
+	}
+	return err
 }

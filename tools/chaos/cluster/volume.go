@@ -20,6 +20,7 @@ type Volume struct {
 	path, walPath string           // walPath is "" if the WAL is in the data directory
 	disks         []*powercut.Disk // none for directories in the machine's own filesystem
 	lies          bool
+	further       int // data directories beside the first
 }
 
 // diskBytes is the size of a node's disk, which is a sparse file.
@@ -53,6 +54,15 @@ func (v *Volume) add(dir string, disk bool) (string, error) {
 
 // Data returns the data directory.
 func (v *Volume) Data() string { return filepath.Join(v.path, "data") }
+
+// Dirs returns all data directories, which share one disk. The first is Data.
+func (v *Volume) Dirs() []string {
+	dirs := []string{v.Data()}
+	for i := range v.further {
+		dirs = append(dirs, fmt.Sprint(v.Data(), "-", i+2))
+	}
+	return dirs
+}
 
 // WAL returns the directory of the WAL.
 func (v *Volume) WAL() string {

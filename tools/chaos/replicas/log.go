@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"strconv"
 
 	"millrace/engine/batch"
@@ -91,6 +92,20 @@ func Read(dir string, topics, compacted []string) (*Directory, error) {
 		err = errors.Join(err, d.read(dir, topic, (*Log).compact))
 	}
 	return d, err
+}
+
+// ReadAll is Read for the data directories of one node.
+func ReadAll(dirs, topics, compacted []string) (*Directory, error) {
+	all := &Directory{Logs: map[string]*Log{}}
+	for _, dir := range dirs {
+		d, err := Read(dir, topics, compacted)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(all.Logs, d.Logs)
+		all.Problems = append(all.Problems, d.Problems...)
+	}
+	return all, nil
 }
 
 // line has the needed fields of a line of a dump.
