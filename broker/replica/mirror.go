@@ -110,11 +110,26 @@ func (p *Partition) Copy(epoch int32, start int64, batches []byte) error {
 
 // appendGiven appends batches that have their offsets, and notifies the replicator. mu must be held.
 func (p *Partition) appendGiven(start int64, batches []byte) error {
-	err := p.log.AppendAt(start, batches, p.hw.Load())
+	from, err := p.pinEpoch(start, batches)
+	if err == nil {
+		err = p.log.AppendAt(from, batches, p.hw.Load())
+	}
 	if len(p.lead.followers) > 0 && p.log.AppendedEnd() > start {
 		p.set.replicator.Appended(p, false)
 	}
 	return err
+}
+
+// pinEpoch appends an empty batch at start if the leader epoch would begin with a hole, and returns where the batches follow.
+// Followers learn an epoch's start from its first batch. Once one of them leads, a replica with records of an older epoch in that hole
+// would agree with it, and keep them. mu must be held.
+func (p *Partition) pinEpoch(start int64, batches []byte) (int64, error) {
+	h, err := batch.ParseHeader(batches)
+	firstCopy := start == p.log.LogStartOffset() && p.mirror.Cut == nil
+	if err != nil || h.BaseOffset <= start || firstCopy || p.log.EpochAt(start-1) == p.epoch {
+		return start, nil // AppendAt refuses a damaged batch
+	}
+	return start + 1, p.log.AppendAt(start, batch.BuildEmpty(start, start+1, p.epoch), p.hw.Load())
 }
 
 // FollowSourceStart deletes the committed records below offset, in a mirrored partition that this broker leads in epoch. It

@@ -287,7 +287,7 @@ func (s *Sender) onFail(o *followerStream, m *message) {
 	switch {
 	case m.code == failStale:
 		s.backOff(o, fmt.Errorf("%w: %s", replica.ErrStaleEpoch, m.text))
-	case m.code == failUnproven && !o.checked && o.state == flowing:
+	case m.code == failUnproven && !o.checked && (o.state == flowing || o.state == draining):
 		s.close(o)
 		o.checkNext = true // the run has offset holes, or a bit was flipped on the way
 		s.open(o)

@@ -40,5 +40,7 @@
 // on the devices of brokers that all lost it (a topic that acknowledges before the flush, a disk that was replaced). The
 // faults never take the last copy of anything else.
 //
+// A mirror runs against a model of Kafka: see mirror_test.go.
+//
 // Package broken's rules, removed one by one (-tags broken), must each be noticed: see docs/internals/replication-rules.md.
 package sim

@@ -46,6 +46,10 @@ const groupSession = 3 * time.Second
 
 func (n *node) groupConfig() group.Config {
 	cfg := group.DefaultConfig()
+	if n.w.mirror != nil {
+		cfg.TopicID = func(name string) [16]byte { id, _, _ := n.topics.Topic(name); return id }
+		cfg.Mirrors = func() group.Mirrors { return raft.MirroredTopics{Image: n.w.log.At(n.seen)} }
+	}
 	if n.w.groups == nil {
 		return cfg
 	}

@@ -355,6 +355,7 @@ func (n *node) follow() {
 	if first {
 		n.serve()
 	}
+	n.followMirror(img)
 }
 
 // between has producers come, and the device finish, in the middle of Apply.
@@ -428,6 +429,9 @@ func (n *node) settings(img *raft.Image, topic string) *replica.Settings {
 	s.LeaderThrottled, s.FollowerThrottled = everyReplica, everyReplica
 	if v, err := strconv.ParseInt(c["flush.messages"], 10, 64); err == nil {
 		s.Engine.FlushMessages = v
+	}
+	if v, err := strconv.ParseInt(c["delete.retention.ms"], 10, 64); err == nil {
+		s.Engine.DeleteRetentionMillis = v
 	}
 	switch c["cleanup.policy"] {
 	case "delete":

@@ -173,6 +173,9 @@ func (w *world) committed(old, now *raft.Image, c raft.Command, r raft.Result) {
 		w.fail("%T of controller epoch %d was taken, epoch is %d: a controller that was replaced acts", c, epoch, old.Controller.Epoch)
 	}
 	w.ledger.committed(now)
+	if w.mirror != nil {
+		w.mirror.committed(now, c)
+	}
 	at := w.log.Len() - 1
 	for _, n := range w.nodes {
 		d := w.between(ms, 15*ms)

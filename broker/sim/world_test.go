@@ -41,6 +41,8 @@ type world struct {
 	groups    *groupWorld // nil: there are no groups of the new protocols
 	tiers     *tierWorld  // nil: no topic is tiered
 
+	mirror *mirrorWorld // nil: there is no mirror
+
 	verbose bool
 	trace   []string
 	stats   stats
