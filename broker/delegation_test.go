@@ -224,6 +224,18 @@ func TestDelegationTokensNeedASecret(t *testing.T) {
 	wantTokenRefused(t, b, &delegationToken{TokenID: "id", HMAC: mac.Sum(nil)})
 }
 
+func TestDelegationTokensNeedTheirMetadataLevel(t *testing.T) {
+	dir := t.TempDir()
+	unpack(t, "testdata/format-1.tgz", dir)
+	b := startLogins(t, "PLAIN", func(o *Options) { o.DataDir = dir }, tokenSecretSetting, "key")
+	alice := dialAs(t, b, "alice")
+	wantTokenCode(t, "below the level", alice.createToken("").ErrorCode, errcode.UnsupportedVersion)
+	if err := b.view.Propose(testContext(t), raft.FinalizeLevel{Level: raft.TokensLevel}); err != nil {
+		t.Fatal(err)
+	}
+	wantTokenCode(t, "at the level", alice.createToken("").ErrorCode, errcode.None)
+}
+
 func TestDelegationTokensWithTheLargestLifetime(t *testing.T) {
 	forever := fmt.Sprint(math.MaxInt64)
 	b, _ := startTokens(t, "delegation.token.expiry.time.ms", forever, "delegation.token.max.lifetime.ms", forever, "delegation.token.expiry.check.interval.ms", "10")

@@ -73,8 +73,10 @@ type alteration struct {
 	kind    kmsg.ConfigResourceType
 	name    string
 	replace bool
-	ops     []config.Alteration
-	err     error
+	// anyBroker allows the settings of other brokers, which clients of the controller listener send to one node.
+	anyBroker bool
+	ops       []config.Alteration
+	err       error
 }
 
 // settings describes the alteration for the log.
@@ -98,6 +100,7 @@ func (h *Handlers) alterResources(ctx context.Context, rc *request.Context, list
 	}
 	for i := range list {
 		a := &list[i]
+		a.anyBroker = rc.Listener == h.conf.ControllerListener()
 		if seen[resource{a.kind, a.name}] > 1 {
 			a.err = request.Errorf(errcode.InvalidRequest, "Each resource must appear at most once.")
 			continue
@@ -199,7 +202,8 @@ func (h *Handlers) configResource(img *raft.Image, a *alteration) (raft.ConfigRe
 		return raft.ConfigResource{Type: raft.ConfigTopic, Name: a.name}, nil
 	case kmsg.ConfigResourceTypeBroker:
 		if a.name != "" {
-			if f := h.ownBrokerFault(a.name); f != nil {
+			named := func(n *raft.Broker) bool { return strconv.Itoa(int(n.ID)) == a.name }
+			if f := h.ownBrokerFault(a.name); f != nil && !(a.anyBroker && slices.ContainsFunc(img.SortedBrokers(), named)) {
 				return raft.ConfigResource{}, f
 			}
 			if f := h.checkSharedSettings(a.ops); f != nil {
