@@ -28,6 +28,8 @@ import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopi
 import org.apache.kafka.common.metrics.Gauge;
 import org.apache.kafka.common.metrics.Metrics;
 import org.apache.kafka.common.network.ListenerName;
+import org.apache.kafka.common.security.scram.ScramCredential;
+import org.apache.kafka.common.security.scram.internals.ScramMechanism;
 import org.apache.kafka.common.security.token.delegation.internals.DelegationTokenCache;
 import org.apache.kafka.controller.Controller;
 import org.apache.kafka.coordinator.group.GroupCoordinator;
@@ -38,6 +40,7 @@ import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.MetadataCache;
 import org.apache.kafka.raft.LogOffsetMetadata;
 import org.apache.kafka.raft.RaftLog;
+import org.apache.kafka.security.CredentialProvider;
 import org.apache.kafka.server.BrokerLifecycleManager;
 import org.apache.kafka.server.authorizer.AclCreateResult;
 import org.apache.kafka.server.authorizer.AclDeleteResult;
@@ -188,6 +191,19 @@ public final class StandIns {
         return Option.apply(Plugin.wrapInstance(authorizer, null, "authorizer"));
     }
 
+    /** The users that all nodes know, without their keys. */
+    private CredentialProvider credentials() {
+        CredentialProvider all = new CredentialProvider(ScramMechanism.mechanismNames(), null);
+        try (Admin admin = cluster.admin()) {
+            cluster.awaitMetadata();
+            admin.describeUserScramCredentials().all().get().forEach((user, has) -> has.credentialInfos().forEach(c ->
+                all.credentialCache.cache(c.mechanism().mechanismName(), ScramCredential.class).put(user, new ScramCredential(null, null, null, c.iterations()))));
+        } catch (InterruptedException | ExecutionException e) {
+            throw new AssertionError("describeUserScramCredentials", e);
+        }
+        return all;
+    }
+
     /** Metrics about quotas and logins under Kafka's names. */
     private static Metrics metrics(Server node) {
         Metrics all = new Metrics();
@@ -244,6 +260,7 @@ public final class StandIns {
                 yield null;
             }
             case "metadataCache" -> metadata(node);
+            case "credentialProvider" -> credentials();
             case "tokenCache" -> standIn(DelegationTokenCache.class, "tokens", (m, a) -> {
                 if (m.equals("tokens")) { // tests only count them
                     return Collections.nCopies((int) node.metric("delegation_tokens"), null);
