@@ -145,13 +145,14 @@ func (s *Settings) usePassword(values map[string]string, module auth.LoginModule
 		return errors.New(`sasl.jaas.config: write ...LoginModule required username="NAME" password="PASSWORD"; (JAAS files are not read)`)
 	}
 	s.User = user
+	a := scram.Auth{User: user, Pass: password, IsToken: strings.EqualFold(module.Options["tokenauth"], "true")}
 	switch values["sasl.mechanism"] {
 	case auth.Plain:
 		s.SASL = plain.Auth{User: user, Pass: password}.AsMechanism()
 	case auth.SHA256.String():
-		s.SASL = scram.Auth{User: user, Pass: password}.AsSha256Mechanism()
+		s.SASL = a.AsSha256Mechanism()
 	default:
-		s.SASL = scram.Auth{User: user, Pass: password}.AsSha512Mechanism()
+		s.SASL = a.AsSha512Mechanism()
 	}
 	return nil
 }
