@@ -237,7 +237,9 @@ func (a *auditor) readFrom(n *node, p *replica.Partition) {
 
 func (a *auditor) take(h *batch.Header, raw []byte, aborted []engine.AbortedTxn, epoch int32) {
 	w := a.t.w
-	if h.BaseOffset > a.position || h.NextOffset() <= a.position {
+	at, _ := w.log.Head().TierPointer(a.p.topicID, a.p.id.index)
+	// A new follower may begin below the log start, and gets no batch between the two.
+	if h.BaseOffset > max(a.position, a.p.start, at.Start) || h.NextOffset() <= a.position {
 		w.fail("%s: a read at offset %d returns the batch at %d", a.p, a.position, h.BaseOffset)
 	}
 	a.position = h.NextOffset()

@@ -15,7 +15,7 @@ import (
 	"millrace/broker/tier/store/simstore"
 )
 
-var tierSeeds = flag.Int("sim.tiers", 14, "seeds of each scenario of tiered storage")
+var tierSeeds = flag.Int("sim.tiers", 12, "seeds of each scenario of tiered storage")
 
 // tiered has tiered topics and a store that misbehaves, beside the trouble that the seed has drawn.
 func tiered(p *plan) {

@@ -128,7 +128,7 @@ func bestChain(ctx context.Context, s store.Store, partition object.Partition, a
 		if inBest[head.Name] {
 			continue
 		}
-		ix, chain, err := readChain(ctx, s, head, at.Start, best.End, listed)
+		ix, chain, err := readChain(ctx, s, head, at, best.End, listed)
 		ok := ix != nil
 		if ok {
 			ok, err = accept(ix)
@@ -146,19 +146,23 @@ func bestChain(ctx context.Context, s store.Store, partition object.Partition, a
 	return best, nil
 }
 
-// readChain returns the index of an object and the names in its manifest from start on. The index is nil unless the object
-// ends above end and all these names are listed.
-func readChain(ctx context.Context, s store.Store, head object.Key, start, end int64, listed map[object.Name]bool) (*object.Index, map[object.Name]bool, error) {
+// readChain returns the index of an object and the names in its manifest from a pointer's start on. The index is nil unless
+// the object ends above end and all these names are listed. The objects beyond the pointer must be readable too: their
+// upload may have failed after that of a later one had succeeded.
+func readChain(ctx context.Context, s store.Store, head object.Key, at raft.TierPointer, end int64, listed map[object.Name]bool) (*object.Index, map[object.Name]bool, error) {
 	ix, err := object.ReadIndex(ctx, s, head)
 	if err != nil || ix.Entry().End <= end {
 		return nil, nil, err
 	}
 	chain, complete := map[object.Name]bool{}, true
-	err = object.Walk(ctx, s, head, start, func(e object.Entry) bool {
-		chain[e.Name], complete = true, listed[e.Name]
-		return complete
+	var unreadable error
+	err = object.Walk(ctx, s, head, at.Start, func(e object.Entry) bool {
+		if chain[e.Name], complete = true, listed[e.Name]; complete && e.End > at.End && e.Name != head.Name {
+			_, unreadable = object.ReadIndex(ctx, s, object.Key{Partition: head.Partition, Name: e.Name})
+		}
+		return complete && unreadable == nil
 	})
-	if err != nil || !complete {
+	if err = cmp.Or(err, unreadable); err != nil || !complete {
 		return nil, nil, err
 	}
 	return ix, chain, nil

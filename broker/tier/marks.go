@@ -1,7 +1,6 @@
 package tier
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -75,6 +74,7 @@ type ownership struct {
 	again    bool // the marks have changed during the present look
 
 	good    bool          // the newest listing had a mark of this cluster and none of another
+	owned   bool          // some listing of this process was good
 	until   time.Duration // end of the trust in that listing
 	claims  uint32        // at that listing
 	problem string
@@ -181,28 +181,32 @@ func (m *Manager) judge(listed []raft.TierMark, img *raft.Image, began time.Dura
 	}
 	o.problem, o.until, o.claims = problem, began+m.o.Timing.lease(), owner.Claims
 	o.good = len(known) > 0 && len(unknown) == 0 && (owner.Stopped == "" || disabledrules.IgnoreStop)
+	o.owned = o.owned || o.good
 	m.allowLocalDeletion()
 	for _, q := range []*queue{&m.adoptions, &m.puts, &m.builds, &m.deletions} {
 		q.pump()
 	}
 }
 
-// unnoticed reports whether a copy of this cluster has begun to write marks, and has none to see that it does not know.
-// Neither can tell which is the original, so both must stop.
-func unnoticed(known, unknown []raft.TierMark) bool {
-	if len(known) == 0 || len(unknown) == 0 {
-		return false
-	}
-	bySequence := func(a, b raft.TierMark) int { return cmp.Compare(a.Sequence, b.Sequence) }
-	own, other := slices.MaxFunc(known, bySequence).Sequence, slices.MinFunc(unknown, bySequence).Sequence
-	return own < other && own>>claimShift == other>>claimShift
+// conflictMark returns the mark that stops every cluster with the same claim as that of a mark. No cluster knows it, the
+// next claim makes it obsolete, and its time does not delay that claim.
+func conflictMark(of raft.TierMark) raft.TierMark {
+	return raft.TierMark{Sequence: of.Sequence | (1<<claimShift - 1)}
 }
 
-// tendMarks is the controller's part of a look: it writes the newest mark, commits the next one when that is due, and
-// deletes old ones.
+// contests reports whether a copy of this cluster writes marks and must be stopped too, because neither can tell which is
+// the original. A cluster from an old backup, which has no mark left in the store, stops without disturbing the other.
+func (m *Manager) contests(listed []raft.TierMark, owner raft.TierOwner) bool {
+	known, unknown := sortMarks(listed, owner)
+	conflict := conflictMark(owner.NewestMark())
+	isCopy := func(mark raft.TierMark) bool { return conflictMark(mark) == conflict }
+	return (len(known) > 0 || m.owner.owned) && slices.ContainsFunc(unknown, isCopy) && !slices.Contains(listed, conflict) && !disabledrules.IgnoreMarks
+}
+
+// tendMarks ends a look. The controller writes the newest mark, commits the next one when that is due, and deletes old ones.
 func (m *Manager) tendMarks(listed []raft.TierMark, img *raft.Image) {
 	o, owner := &m.owner, img.TierOwner()
-	newest, contest := owner.NewestMark(), unnoticed(sortMarks(listed, owner)) && !disabledrules.IgnoreMarks
+	newest := owner.NewestMark()
 	done := func(err error) {
 		if err != nil {
 			m.failed(err)
@@ -210,11 +214,13 @@ func (m *Manager) tendMarks(listed []raft.TierMark, img *raft.Image) {
 		m.lookAgain(err == nil && o.good)
 	}
 	switch {
-	case img.Controller.NodeID != m.o.NodeID || o.problem != "" && !contest || owner.Stopped != "":
+	case m.contests(listed, owner):
+		m.env.Go(func(ctx context.Context) error { return putMark(ctx, m.o.Store, img, conflictMark(newest)) }, done)
+	case img.Controller.NodeID != m.o.NodeID || o.problem != "" || owner.Stopped != "":
 		done(nil)
 	case len(owner.Marks) > 0 && !slices.Contains(listed, newest):
 		m.env.Go(func(ctx context.Context) error { return putMark(ctx, m.o.Store, img, newest) }, done)
-	case len(owner.Marks) == 0 || contest || newest == o.newest && m.env.Elapsed()-o.newestAt >= m.o.Timing.Mark-m.o.Timing.listing()/2:
+	case len(owner.Marks) == 0 || newest == o.newest && m.env.Elapsed()-o.newestAt >= m.o.Timing.Mark-m.o.Timing.listing()/2:
 		next := raft.TierMark{Sequence: newest.Sequence + 1, Millis: m.env.Now().UnixMilli(), Random: m.env.Random()}
 		m.env.Propose(raft.AddTierMark{ControllerEpoch: img.Controller.Epoch, Mark: next}, func(raft.Result, error) { m.lookAgain(false) })
 	default:
