@@ -21,10 +21,14 @@ type Here struct {
 	FreeBytes int64
 }
 
-// setting returns the value of a broker setting.
+// setting returns the value of a broker setting, or its default.
 func (h *Here) setting(name string) string {
-	text, _ := h.Config.Static(name)
-	return text
+	for _, e := range h.Config.DescribeBroker([]string{name}) {
+		if e.Name == name && e.Value != nil {
+			return *e.Value
+		}
+	}
+	return ""
 }
 
 // Result is what a survey has found.
