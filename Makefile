@@ -114,10 +114,13 @@ QUICK_CLIENTS := ^Test(Sarama|KafkaGo|KcatProduces|FranzGo(Records|Deleted|Admin
 # Only the packages that link librdkafka are built with cgo.
 CGO_CLIENTS   := ./librdkafka ./rdkafkabench ./rdkafkaload
 
-.PHONY: compat quick-clients other-clients
+.PHONY: migration compat quick-clients other-clients
 compat: build ## Run all real clients against the binary. RUN=Kcat selects tests.
 	$(call clients,$(STATIC),.,-run '$(RUN)')
 	$(call clients,,$(CGO_CLIENTS),-run '$(RUN)')
+
+migration: build ## Move records, clients and applications in from real Apache Kafka brokers. RUN=Applications/Flink selects.
+	$(call clients,$(STATIC) TEST_MIGRATION=1,.,-run '^TestMigrat.*$(RUN)')
 
 quick-clients: build
 	$(call clients,$(STATIC),.,-run '$(QUICK_CLIENTS)')
