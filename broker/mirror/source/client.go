@@ -76,16 +76,6 @@ func (c *Client) Any(ctx context.Context, req kmsg.Request) (kmsg.Response, erro
 	return c.Request(ctx, req)
 }
 
-// Sharded is like Request, with one result for each broker.
-func (c *Client) Sharded(ctx context.Context, req kmsg.Request) []kgo.ResponseShard {
-	shards := c.kafka.RequestSharded(ctx, req)
-	for i := range shards {
-		s := &shards[i]
-		s.Err = c.explain(ctx, req, c.addressOf(s.Meta.NodeID), s.Err)
-	}
-	return shards
-}
-
 // Check returns the cluster id, if the source responds, accepts the login and is new enough.
 func (c *Client) Check(ctx context.Context) (clusterID string, err error) {
 	req := kmsg.NewPtrMetadataRequest()
