@@ -29,6 +29,7 @@ func TestMigration(t *testing.T) {
 	k := newKafka(t, java(t), 3, "PLAINTEXT")
 	t.Run("Copy", func(t *testing.T) { copyEverything(t, k) })
 	t.Run("Recreated", func(t *testing.T) { recreateTopic(t, k) })
+	t.Run("Unclean", func(t *testing.T) { electUncleanly(t, k) })
 }
 
 func TestMigrationOfApplications(t *testing.T) {
