@@ -82,7 +82,7 @@ func pom() string {
 		fmt.Fprintf(&b, "<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version>%s</dependency>\n", group, artifact, version, more)
 	}
 	const alone = "<exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>"
-	tests := []string{"kafka-clients", "kafka-server-common", "kafka-metadata", "kafka-group-coordinator", "kafka-streams"}
+	tests := []string{"kafka-clients", "kafka-server-common", "kafka-metadata", "kafka-group-coordinator", "kafka-storage-api", "kafka-streams"}
 	for _, s := range suites {
 		tests = append(tests, s.artifact)
 	}
