@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"millrace/broker/tier/store"
 )
 
 // adminMetrics describes the metrics that the admin server adds to those of the broker.
@@ -47,7 +49,7 @@ func labelsOf(text, name string) string {
 
 // metricsDocument is docs/reference/metrics.md, made from what a broker serves.
 func metricsDocument(t *testing.T) string {
-	b, _ := startBroker(t, t.TempDir())
+	b, _ := startBroker(t, t.TempDir(), func(o *Options) { o.TierStore = store.Watch(store.Dir(t.TempDir())) })
 	c := client(t, b)
 	produceN(t, c, "metrics", 0, 1)
 	var all, partitions bytes.Buffer
