@@ -118,12 +118,12 @@ func TestResultsSurviveTheCodec(t *testing.T) {
 }
 
 func TestEveryCodeHasWords(t *testing.T) {
-	for c := OK; c <= UnknownUser; c++ {
+	for c := OK; c <= TierChanged; c++ {
 		if s := c.Error(); strings.Contains(s, "code") || s == "" {
 			t.Errorf("code %d: %q", uint16(c), s)
 		}
 	}
-	if len(codeNames) != int(UnknownUser)+1 {
+	if len(codeNames) != int(TierChanged)+1 {
 		t.Error("codeNames is longer than the list of codes")
 	}
 }

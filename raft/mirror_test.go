@@ -151,3 +151,15 @@ func TestMatchTopic(t *testing.T) {
 		}
 	}
 }
+
+func TestAMirrorRemembersWhatItHasCopied(t *testing.T) {
+	w := mirroring(t)
+	w.ok(AlterMirrorCopied{"old", []string{"b", "a", "c"}, nil})
+	w.ok(AlterMirrorCopied{"old", []string{"a", "d"}, []string{"b", "x"}})
+	if got := w.m.Mirror("old").Copied; !slices.Equal(got, []string{"a", "c", "d"}) {
+		t.Errorf("copied: %v", got)
+	}
+	w.refused(ConfigMismatch, AlterMirrorCopied{"other", []string{"a"}, nil})
+	w.ok(StopMirror{"old"})
+	w.refused(ConfigMismatch, AlterMirrorCopied{"old", []string{"e"}, nil})
+}
