@@ -261,6 +261,9 @@ var provedElsewhere = map[kmsg.Key][]right{
 	kmsg.DescribeTransactions:    {{acl.Describe, acl.Topic}},
 	kmsg.ListTransactions:        {{acl.Describe, acl.TransactionalID}},
 	kmsg.StreamsGroupHeartbeat:   {{acl.Create, acl.Topic}, {acl.Create, acl.Cluster}},
+	// TestWhoMayUseADelegationToken proves these.
+	kmsg.CreateDelegationToken:   {{acl.CreateTokens, acl.User}},
+	kmsg.DescribeDelegationToken: {{acl.Describe, acl.DelegationToken}, {acl.DescribeTokens, acl.User}},
 }
 
 // No right is declared that no test takes away.

@@ -16,6 +16,7 @@ var (
 	flagSetting   = regexp.MustCompile("(?m)^\\| (`--.*`) \\| `([a-z.]+)` \\|$")
 	heading       = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	notInAnchor   = regexp.MustCompile(`[^a-z0-9 _-]`)
+	verbatim      = regexp.MustCompile("(?s:```.*?```)|`[^`\n]*`") // code, in which Markdown has no links
 	link          = regexp.MustCompile(`\]\(([^):#]*)(?:#([^)]+))?\)`)
 )
 
@@ -106,7 +107,7 @@ func hasAnchor(text, anchor string) bool {
 func TestLinksOfTheManualResolve(t *testing.T) {
 	pages := manual(t)
 	for path, text := range pages {
-		for _, m := range link.FindAllStringSubmatch(text, -1) {
+		for _, m := range link.FindAllStringSubmatch(verbatim.ReplaceAllString(text, ""), -1) {
 			target, anchor := path, m[2]
 			if m[1] != "" {
 				target = filepath.Join(filepath.Dir(path), m[1])
