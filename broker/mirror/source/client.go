@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"reflect"
 	"slices"
 	"strconv"
 	"sync"
@@ -62,6 +63,9 @@ func Open(bootstrap []string, login []byte) (*Client, error) {
 // some brokers fail, it returns the responses of the others with the error.
 func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := c.kafka.Request(ctx, req)
+	if resp != nil && reflect.ValueOf(resp).IsNil() { // as franz-go returns it for a failed Metadata request
+		resp = nil
+	}
 	return resp, c.explain(ctx, req, c.bootstrap, err)
 }
 

@@ -94,6 +94,9 @@ func TestASourceThatHasGoneIsUnreachable(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Close()
+	if resp, err := s.Any(t.Context(), kmsg.NewPtrMetadataRequest()); resp != nil || err == nil {
+		t.Errorf("the response is %#v, with the error %v", resp, err)
+	}
 	for range 2 { // on the broken connection, and without one
 		if _, err := s.Broker(t.Context(), 0, kmsg.NewPtrFetchRequest()); !errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), address) {
 			t.Error(err)
