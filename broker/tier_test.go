@@ -46,7 +46,9 @@ func produceTiered(t *testing.T, b *Broker, records int) {
 	defer c.Close()
 	mustCreate(t, c, "t", 1, "remote.storage.enable", "true", "local.retention.bytes", "0")
 	produceN(t, c, "t", 0, records)
-	awaitTier(t, b, "the records are only in the store", func(s tier.Status) bool { return len(s.Partitions) == 1 && s.Partitions[0].LocalStart == int64(records) })
+	awaitTier(t, b, "the records are only in the store", func(s tier.Status) bool {
+		return len(s.Partitions) == 1 && s.Partitions[0].LocalStart == int64(records)
+	})
 }
 
 func TestTierRestoreGivesAnEmptyBrokerTheTopics(t *testing.T) {
@@ -128,4 +130,22 @@ func TestTierDeletesTheObjectsOfADeletedTopicInACluster(t *testing.T) {
 	if left := objects(); len(left) > 0 {
 		t.Errorf("the store still has %v", left)
 	}
+}
+
+func TestTierAlarmEndsWhenTheObjectIsBack(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	b, _ := startBroker(t, t.TempDir(), withTier(t, dir))
+	produceTiered(t, b, 5)
+	objects, _ := filepath.Glob(dir + "/*.*/0/00000000000000000000-*")
+	if len(objects) != 1 || os.Rename(objects[0], dir+"/aside") != nil {
+		t.Fatalf("objects %v", objects)
+	}
+	consumer := client(t, b, kgo.ConsumeTopics("t"))
+	awaitTier(t, b, "the object is reported", func(s tier.Status) bool { return s.Nodes[0].DamagedObjects == 1 })
+	consumer.Close()
+	if err := os.Rename(dir+"/aside", objects[0]); err != nil {
+		t.Fatal(err)
+	}
+	awaitTier(t, b, "the alarm has ended", func(s tier.Status) bool { return s.Nodes[0].DamagedObjects == 0 })
 }

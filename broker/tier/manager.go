@@ -165,6 +165,7 @@ func (m *Manager) scan() {
 		m.consider(l)
 	}
 	m.measureBacklog()
+	m.recheckDamage()
 	m.startJobs()
 	m.writeCatalog()
 	if m.scanning = m.inUse(); m.scanning {

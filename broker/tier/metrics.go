@@ -23,7 +23,7 @@ func (r *Runner) WriteMetrics(w io.Writer) {
 		{"backlog_age_seconds", "How long the oldest of these records has waited under this leader.", f.BacklogMillis / 1000},
 		{"stopped", "1 while nothing is uploaded or deleted until an operator acts: see millrace tier status.", stopped},
 		{"failing", "1 while listings, uploads or other tasks of tiered storage fail.", failing},
-		{"damaged_objects", "Objects that reads have found missing or damaged within the last day.", int64(f.DamagedObjects)},
+		{"damaged_objects", "Objects that reads have found missing or damaged within the last day, and that are not repaired.", int64(f.DamagedObjects)},
 		{"uploaded_bytes_total", "Bytes of the objects that this broker has uploaded.", f.uploaded},
 		{"deleted_objects_total", "Objects that this broker has deleted from the store.", f.deleted},
 		{"deletion_jobs", "Topics that were deleted or are no longer tiered, and may still have objects.", int64(f.jobs)},

@@ -1,9 +1,13 @@
 package tier
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"math"
+	"slices"
 	"time"
 
 	"millrace/broker/logging"
@@ -36,13 +40,15 @@ type reports struct {
 	listingFails, uploadsFail bool
 	errorLines, damageLines   logging.Limiter
 
-	damaged map[object.Key]damage
+	damaged   map[object.Key]damage
+	recheckAt time.Duration // of the next look at a damaged object
 }
 
 // damage is a failed read of an object.
 type damage struct {
-	at    time.Duration
-	start int64 // of the partition at that time
+	at      time.Duration
+	start   int64         // of the partition at that time
+	checked time.Duration // when recheckDamage has last read it
 }
 
 // failed records the failure of a task, which will be repeated.
@@ -96,12 +102,38 @@ func (m *Manager) Damaged(key object.Key, err error) {
 		r.damaged = map[object.Key]damage{}
 	}
 	if _, known := r.damaged[key]; known || len(r.damaged) < damagedMax {
-		r.damaged[key] = damage{m.env.Elapsed(), p.Start}
+		r.damaged[key] = damage{m.env.Elapsed(), p.Start, r.damaged[key].checked}
 	}
 	if r.damageLines.Allow(m.env.Now()) {
 		m.o.Logger.Error("an object in the store is missing or damaged, and consumers cannot get past it; see: millrace tier check",
 			"topic", m.img.TopicByID(key.Topic).Name, "partition", key.Index, "error", err)
 	}
+}
+
+// recheckDamage now and then reads one of the damaged objects again, so that the alarm ends when an operator has put them back.
+func (m *Manager) recheckDamage() {
+	r, now := &m.reports, m.env.Elapsed()
+	if len(r.damaged) == 0 || now < r.recheckAt {
+		return
+	}
+	key := slices.MinFunc(slices.Collect(maps.Keys(r.damaged)), func(a, b object.Key) int {
+		return cmp.Or(cmp.Compare(r.damaged[a].checked, r.damaged[b].checked), cmp.Compare(a.Random, b.Random))
+	})
+	d := r.damaged[key]
+	d.checked = now
+	r.damaged[key], r.recheckAt = d, math.MaxInt64
+	m.env.Go(func(ctx context.Context) error {
+		ix, err := object.ReadIndex(ctx, m.o.Store, key)
+		if err != nil {
+			return err
+		}
+		return ix.Verify(ctx, m.o.Store)
+	}, func(err error) {
+		if r.recheckAt = m.env.Elapsed() + m.o.Timing.listing(); err == nil {
+			delete(r.damaged, key)
+			r.recheckAt = 0
+		}
+	})
 }
 
 // backlogOf returns the size and the age of the committed records of a partition that wait for their upload.
@@ -174,6 +206,8 @@ func (m *Manager) describe(s *PartitionStatus) {
 		s.Waiting = "the leader reads the store before it serves"
 	case m.copyDisabled(l):
 		s.Waiting = "remote.log.copy.disable is set"
+	case bytes > 0 && !m.owns() && m.Health().Stopped == "":
+		s.Waiting = "the leader has not yet found this cluster's mark in the store"
 	case !m.adopted(l):
 		s.Waiting = "the leader looks for newer objects after a claim"
 	case p.LastStableOffset() < s.HighWatermark && p.LastStableOffset() <= l.end():
