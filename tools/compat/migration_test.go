@@ -30,6 +30,7 @@ func TestMigration(t *testing.T) {
 	t.Run("Copy", func(t *testing.T) { copyEverything(t, k) })
 	t.Run("Recreated", func(t *testing.T) { recreateTopic(t, k) })
 	t.Run("Unclean", func(t *testing.T) { electUncleanly(t, k) })
+	t.Run("Kills", func(t *testing.T) { switchThroughKills(t, k) })
 }
 
 func TestMigrationOfApplications(t *testing.T) {
