@@ -196,7 +196,7 @@ vet:
 	$(STATIC) $(GO) vet $(PKGS)
 
 # The packages with files that only other build tags show.
-OTHER_TAGS := ./engine/disk/uring ./raft/disabledrules ./broker/replica/disabledrules ./engine/producer/disabledrules ./broker/coordinator/disabledrules ./broker/group/disabledrules ./broker/share/disabledrules ./broker/sim
+OTHER_TAGS := ./engine/disk/uring ./raft/disabledrules ./broker/replica/disabledrules ./engine/producer/disabledrules ./broker/coordinator/disabledrules ./broker/group/disabledrules ./broker/share/disabledrules ./broker/mirror/disabledrules ./broker/tier/disabledrules ./broker/sim
 
 .PHONY: lint
 lint: vet ## Check the format, and run vet, staticcheck and, where it is installed, shellcheck.

@@ -183,16 +183,3 @@ func oneOf(names ...string) Rule {
 		},
 	}
 }
-
-// only is the rule for settings with a single supported value. why is the reason.
-func only(allowed, why string) Rule {
-	return Rule{
-		Text: "only " + allowed,
-		check: func(v value) error {
-			if v.text != allowed {
-				return fmt.Errorf("only %q is supported here: %s", allowed, why)
-			}
-			return nil
-		},
-	}
-}
