@@ -18,7 +18,7 @@ import (
 // ErrMirrored refuses an append to a partition that only a mirror may write. Clients retry.
 var ErrMirrored = fmt.Errorf("the partition is copied by a mirror: %w", ErrNotEnough)
 
-// mirrorGate says who may append to a partition.
+// mirrorGate says whether the copy or producers may append to a partition.
 type mirrorGate uint8
 
 const (

@@ -65,7 +65,7 @@ func sortMarks(listed []raft.TierMark, owner raft.TierOwner) (known, unknown []r
 	return known, unknown
 }
 
-// ownership is what a broker knows about who uses the store.
+// ownership is what a broker knows about the clusters that use the store.
 type ownership struct {
 	active   bool // a look is under way, or planned
 	looking  bool

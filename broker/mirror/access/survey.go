@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Here describes who has access to this cluster.
+// Here describes the users and security settings of this cluster.
 type Here struct {
 	// CanLogIn reports whether this cluster knows a user's password.
 	CanLogIn func(user string) bool

@@ -4,8 +4,8 @@
 //	               `------------- indexes, in memory ------------------------------'   `- package cache
 //
 // No call waits for the store. A call that lacks an index or a chunk starts its download and returns ErrPending. The
-// download outlives the call, and is shared by all who need it. When it ends, or when the back-off after its failure has
-// passed, the callers are woken and call again. So an outage looks like a slow download, and retries stop when nobody asks.
+// download outlives the call, and is shared by all reads that need it. When it ends, or when the back-off after its failure has
+// passed, the callers are woken and call again. So an outage looks like a slow download, and retries stop when no read waits.
 //
 // A missing or damaged object is an error, never a gap. The error is remembered for some seconds, because clients retry.
 //
