@@ -5,7 +5,9 @@ import (
 	"crypto/sha512"
 	"encoding/base64"
 	"fmt"
+	"io"
 	"math"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -208,6 +210,38 @@ func TestWhoMayUseADelegationToken(t *testing.T) {
 	alterUser(t, b, raft.UserChange{Name: "bob", Delete: []raft.Mechanism{raft.ScramSHA256, raft.ScramSHA512}})
 	worker.wantClosed()
 	wantTokenRefused(t, b, bobs)
+}
+
+func TestTokensOfOtherUsersNeedAnACLEvenIfEveryoneIsAllowed(t *testing.T) {
+	b, _ := startTokens(t, "authorizer.class.name", standardAuthorizer, "allow.everyone.if.no.acl.found", "true")
+	wantTokenCode(t, "the client's own", dialAs(t, b, "alice").createToken("").ErrorCode, errcode.None)
+	eve := dialAs(t, b, "eve")
+	wantTokenCode(t, "another owner", eve.createToken("User:alice").ErrorCode, errcode.DelegationTokenAuthorizationFailed)
+	if seen := eve.tokenOwners(nil); seen != "" {
+		t.Errorf("eve sees the tokens of %s", seen)
+	}
+}
+
+func TestATokenThatIsDeletedDuringTheAuthenticationOpensNoSession(t *testing.T) {
+	b, _ := startTokens(t)
+	alice := dialAs(t, b, "alice")
+	token := alice.createToken("")
+	mechanism := scram.Auth{User: token.TokenID, Pass: base64.StdEncoding.EncodeToString(token.HMAC), IsToken: true}.AsSha256Mechanism()
+	session, message, err := mechanism.Authenticate(t.Context(), "")
+	worker := dialRaw(t, b)
+	worker.handshake(mechanism.Name(), 1)
+	if err == nil {
+		_, message, err = session.Challenge(worker.authenticate(message).SASLAuthBytes)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantTokenCode(t, "deletion", alice.expireToken(token, -1).ErrorCode, errcode.None)
+	_, _ = worker.Write(framed(&kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: message}, 1))
+	_ = worker.SetReadDeadline(time.Now().Add(time.Minute))
+	if _, err := io.Copy(io.Discard, worker.Conn); os.IsTimeout(err) { // the response may leave before the connection is closed
+		t.Error("the connection stays open")
+	}
 }
 
 func TestDelegationTokensNeedASecret(t *testing.T) {

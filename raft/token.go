@@ -152,10 +152,12 @@ func (m *Image) sweepTokens(c *SweepTokens) {
 	m.Tokens.removeIf(func(t *Token) bool { return t.Expired(c.Now) })
 }
 
-// deleteTokensOf removes the tokens that deleted users own or have requested, because those users know the HMACs.
+// deleteTokensOf removes the tokens that deleted users own, have requested or may renew, because those users know the HMACs.
 func (m *Image) deleteTokensOf(deleted map[string]bool) {
 	if len(deleted) > 0 {
-		m.Tokens.removeIf(func(t *Token) bool { return deleted[t.Owner] || deleted[t.Requester] })
+		m.Tokens.removeIf(func(t *Token) bool {
+			return deleted[t.Owner] || deleted[t.Requester] || slices.ContainsFunc(t.Renewers, func(name string) bool { return deleted[name] })
+		})
 	}
 }
 

@@ -56,9 +56,12 @@ func TestTokensEndWithTheirUser(t *testing.T) {
 	w.ok(newToken("owned", "ann", "bob", 100))
 	w.ok(newToken("requested", "bob", "ann", 100))
 	w.ok(newToken("other", "bob", "bob", 100))
+	renewed := newToken("renewed", "bob", "bob", 100)
+	renewed.Renewers = []string{"joe", "ann"}
+	w.ok(renewed)
 	w.ok(AlterUsers{Users: []UserChange{{Name: "ann", Delete: []Mechanism{ScramSHA256}}}})
 	w.do(AlterUsers{Users: []UserChange{{Name: "bob", Delete: []Mechanism{ScramSHA256}}}}) // who is no user of the metadata
-	if n := w.m.Tokens.Len(); n != 3 {
+	if n := w.m.Tokens.Len(); n != 4 {
 		t.Errorf("no user was deleted, but %d tokens are left", n)
 	}
 	w.ok(AlterUsers{Users: []UserChange{{Name: "ann", Delete: []Mechanism{ScramSHA512}}}})

@@ -178,11 +178,25 @@ func ofPrincipal(rules []*rule, who string) []*rule {
 
 // Operations returns all rights of a client on a resource. It does not allocate.
 func (r *Rules) Operations(c Client, kind kmsg.ACLResourceType, name string) Operations {
-	if r.IsSuper(c.Principal) {
+	operations, found := r.granted(c, kind, name)
+	if !found && r.options.AllowIfNone {
 		return everything
 	}
+	return operations
+}
+
+// Grants is like Allows, but a resource without ACLs is closed even with Options.AllowIfNone.
+func (r *Rules) Grants(c Client, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
+	operations, _ := r.granted(c, kind, name)
+	return operations.Has(op)
+}
+
+// granted returns the rights that a client has as a super user or through ACLs. found is false if neither decides.
+func (r *Rules) granted(c Client, kind kmsg.ACLResourceType, name string) (_ Operations, found bool) {
+	if r.IsSuper(c.Principal) {
+		return everything, true
+	}
 	var allowed, denied Operations
-	found := false
 	for rules := range r.about(kind, name) {
 		found = found || len(rules) > 0
 		for rule := range c.of(rules) {
@@ -193,10 +207,7 @@ func (r *Rules) Operations(c Client, kind kmsg.ACLResourceType, name string) Ope
 			}
 		}
 	}
-	if !found && r.options.AllowIfNone {
-		return everything
-	}
-	return allowed &^ denied
+	return allowed &^ denied, found
 }
 
 // Allows reports whether a client has a right on a resource.

@@ -59,7 +59,7 @@ func (h *Handlers) maySee(rc *request.Context, t *raft.Token) bool {
 	}
 	owner, acls := auth.User(t.Owner), h.o.Authorizer
 	return !h.outranks(owner, rc) &&
-		(acls.Allowed(rc, acl.Describe, acl.DelegationToken, t.ID) || acls.Allowed(rc, acl.DescribeTokens, acl.User, owner.String()))
+		(acls.Granted(rc, acl.Describe, acl.DelegationToken, t.ID) || acls.Granted(rc, acl.DescribeTokens, acl.User, owner.String()))
 }
 
 // names reports whether the owner, the requester or a renewer of a token matches.

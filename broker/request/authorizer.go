@@ -102,6 +102,13 @@ func (a *Authorizer) Allowed(rc *Context, op kmsg.ACLOperation, kind kmsg.ACLRes
 	return rules == nil || rc.Root || rules.Allows(rc.Client, op, kind, name)
 }
 
+// Granted is like Allowed, but ignores allow.everyone.if.no.acl.found. It guards permissions with which a client can act as
+// another user, because those would open the resources that do have ACLs.
+func (a *Authorizer) Granted(rc *Context, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
+	rules := a.Rules()
+	return rules == nil || rc.Root || rules.Grants(rc.Client, op, kind, name)
+}
+
 // AllowedSome reports whether the client has a permission on at least one resource of a type.
 func (a *Authorizer) AllowedSome(rc *Context, op kmsg.ACLOperation, kind kmsg.ACLResourceType) bool {
 	rules := a.Rules()
