@@ -77,3 +77,28 @@ func TestTheUnchangedPathReloadsCertificates(t *testing.T) {
 		t.Errorf("error code %d, stored settings %v, log:\n%s", code, b.meta.Image().BrokerConfig(1), log.String())
 	}
 }
+
+func TestControllerListenerAuthenticatesAndAuthorizes(t *testing.T) {
+	b := startLogins(t, "PLAIN", func(o *Options) { o.Listeners, _ = o.Config.Listeners() },
+		"listeners", "CONTROLLER://127.0.0.1:0,PLAINTEXT://127.0.0.1:0", "listener.security.protocol.map", "CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT",
+		"millrace.controller.listener.name", "CONTROLLER", "authorizer.class.name", standardAuthorizer, "super.users", "User:admin")
+	setPassword(t, b, "admin", "secret")
+	dial := func() *rawConn {
+		conn, err := net.Dial("tcp", b.Addrs()[1].String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		return &rawConn{Conn: conn, t: t}
+	}
+	describe := &kmsg.DescribeACLsRequest{Version: 3, ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1}
+	for user, want := range map[string]int16{"admin": errcode.None, "alice": errcode.ClusterAuthorizationFailed} {
+		c := dial()
+		if login, got := c.logIn(user, "secret").ErrorCode, c.mustSend(describe).(*kmsg.DescribeACLsResponse).ErrorCode; login != 0 || got != want {
+			t.Errorf("%s: error codes %d and %d, want 0 and %d", user, login, got, want)
+		}
+	}
+	anonymous := dial()
+	_, _ = anonymous.Write(framed(describe, 1))
+	anonymous.wantClosed()
+}

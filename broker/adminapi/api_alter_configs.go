@@ -148,7 +148,7 @@ func (h *Handlers) alterResource(ctx context.Context, a *alteration, validateOnl
 			c, err = h.conf.AlterGroup(current, a.ops)
 		default:
 			if c, err = h.conf.AlterBroker(current, a.ops); err == nil {
-				err = h.conf.CheckCordoned(c.Set, res.Name, res.Name == strconv.Itoa(int(h.nodeID)))
+				err = h.conf.CheckCordoned(c.Set, img.Config(res), res.Name, res.Name == strconv.Itoa(int(h.nodeID)))
 			}
 		}
 		if err != nil {

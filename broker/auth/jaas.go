@@ -19,7 +19,7 @@ const plainModule = "org.apache.kafka.common.security.plain.PlainLoginModule"
 type LoginModule struct {
 	Class   string
 	Options map[string]string
-	// Warning names a character that the text has by mistake, most likely, although it could be parsed; "" if it has none.
+	// Warning names a probable mistake in a text that could be parsed; "" if it has none.
 	Warning string
 }
 
@@ -47,6 +47,14 @@ func (m LoginModule) Serves(mechanism string) bool {
 	default:
 		return strings.HasSuffix(m.Class, ".ScramLoginModule")
 	}
+}
+
+// PluginWarning is the warning about a login module for which IsPlugin is true.
+const PluginWarning = "a login module is none of Kafka's own and is ignored, because Java classes cannot be loaded: its users cannot authenticate"
+
+// IsPlugin reports whether the module's class serves no mechanism, as that of a module for LDAP.
+func (m LoginModule) IsPlugin() bool {
+	return !slices.ContainsFunc([]string{Plain, OAuthBearer, GSSAPI, SHA256.String()}, m.Serves)
 }
 
 // ParseLoginModule parses a sasl.jaas.config. Its errors contain no part of the text.

@@ -44,6 +44,9 @@ func (f LoginFile) Module(mechanism string, sections ...string) (LoginModule, er
 			maps.Copy(found.Options, m.Options)
 		}
 	}
+	if found.Class == "" && slices.ContainsFunc(f[sections[i]], LoginModule.IsPlugin) {
+		found.Warning = PluginWarning
+	}
 	for _, value := range found.Options {
 		if _, rest, _ := strings.Cut(value, "${"); strings.Contains(rest, "}") { // as text it would be a password that anyone can guess
 			return LoginModule{}, fmt.Errorf("the module for %s in section %s has ${...}, a system property of Java: write the value itself", mechanism, sections[i])

@@ -89,7 +89,7 @@ func parseLocalRule(text string) (r localRule, err error) {
 	}
 	switch letterCase {
 	case "L":
-		r.fold = strings.ToLower
+		r.fold = toLower
 	case "U":
 		r.fold = strings.ToUpper
 	}

@@ -13,6 +13,7 @@ func TestLocalRules(t *testing.T) {
 		{"DEFAULT", "a/b/c@CORP", "must have the form"},
 		{"RULE:[1:$1@$0](.*@OTHER)s/@.*//L,DEFAULT", "Alice@OTHER", "alice"},
 		{"RULE:[1:$1@$0](.*@OTHER)s/@.*//L,DEFAULT", "Alice@CORP", "Alice"},
+		{"RULE:[1:$1]/L", "al\u0130ce@CORP", "ali\u0307ce"},
 		{"RULE:[2:$2-$1]s/[ab]/x/g/U", "ab/ba@CORP", "XX-XX"},
 		{"RULE:[2:$1]s/(a)/$1$1/", "aba/h@CORP", "aaba"},
 		{"RULE:[1:$1@$0],DEFAULT", "alice@CORP", "must not be empty or contain / or @"},

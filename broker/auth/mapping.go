@@ -43,7 +43,7 @@ func ParseMapping(text string) (*Mapping, error) {
 			rest = tail
 			switch {
 			case strings.HasPrefix(rest, "L"):
-				rule.fold, rest = strings.ToLower, rest[1:]
+				rule.fold, rest = toLower, rest[1:]
 			case strings.HasPrefix(rest, "U"):
 				rule.fold, rest = strings.ToUpper, rest[1:]
 			}
@@ -155,3 +155,9 @@ func replace(text string, pattern *regexp.Regexp, with []replacement, n int) str
 }
 
 func sameCase(s string) string { return s }
+
+// toLower is Java's toLowerCase for the rules that end with L. Go alone would turn the dotted capital I into a plain i, and
+// so give a principal the name of another user.
+func toLower(name string) string {
+	return strings.ToLower(strings.ReplaceAll(name, "\u0130", "i\u0307"))
+}

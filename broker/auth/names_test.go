@@ -46,6 +46,7 @@ func TestMappingRules(t *testing.T) {
 		{rules, "cn=duke,o=x", "DUKE"},
 		{rules, "OU=JavaSoft,O=Sun,C=US", "OU=JavaSoft,O=Sun,C=US"},
 		{"DEFAULT", "CN=a", "CN=a"},
+		{"RULE:CN=(.*)/$1/L", "CN=Adm\u0130n", "admi\u0307n"},
 		{`RULE:CN=(?<name>\w+),O=(?<org>\w+)/${name}@${org}.${none}/`, "CN=a,O=b", "a@b.${none}"},
 		{`RULE:CN=(\w+)/$1$12$9\$1\/x/`, "CN=a", "aa2$9$1/x"},
 		{`RULE:CN=([^\/,]+)\/(.*)/$2-$1/`, "CN=a/b", "b-a"},

@@ -40,8 +40,9 @@ func (b *Broker) CordonedDirs() []string { return b.get(cordonedDirs).list }
 func (b *Broker) MoveRate() int64 { return b.rate("replica.alter.log.dirs.io.max.bytes.per.second") }
 
 // CheckCordoned checks cordoned.log.dirs among new dynamic values. broker is the name of their resource: a node id, or ""
-// for all brokers. own reports that it names this broker, whose directories are known.
-func (b *Broker) CheckCordoned(values map[string]string, broker string, own bool) error {
+// for all brokers. own reports that it names this broker, whose directories are known. Of another broker's stored list,
+// directories can only be removed, as through a controller of Kafka.
+func (b *Broker) CheckCordoned(values, stored map[string]string, broker string, own bool) error {
 	text, set := values[cordonedDirs]
 	list := splitList(text)
 	switch {
@@ -53,6 +54,9 @@ func (b *Broker) CheckCordoned(values map[string]string, broker string, own bool
 		return malformed(cordonedDirs, "When %s is set to *, it must not contain other values", cordonedDirs)
 	}
 	for _, dir := range list {
+		if !own && !slices.Contains(splitList(stored[cordonedDirs]), dir) {
+			return malformed(cordonedDirs, "Only broker %s can cordon its directory %s: send the request to its listener for clients", broker, shown(dir))
+		}
 		if own && dir != "*" && !slices.ContainsFunc(b.DataDirs(), func(known string) bool { return samePath(dir, known) }) {
 			return malformed(cordonedDirs, "Invalid entry in %s: %s. All cordoned log dirs must be entries of log.dirs or log.dir.", cordonedDirs, shown(dir))
 		}

@@ -70,11 +70,25 @@ func TestAllDataDirectoriesAreUsed(t *testing.T) {
 func TestOnlyOwnDirectoriesAreCordoned(t *testing.T) {
 	b := mustNew(t, map[string]string{"log.dirs": "/a,/b"})
 	for text, ok := range map[string]bool{"": true, "*": true, "/a/,/b": true, "/c": false, "*,/a": false} {
-		if err := b.CheckCordoned(map[string]string{cordonedDirs: text}, "1", true); (err == nil) != ok {
+		if err := b.CheckCordoned(map[string]string{cordonedDirs: text}, nil, "1", true); (err == nil) != ok {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
-	if b.CheckCordoned(map[string]string{cordonedDirs: "*"}, "", false) == nil {
+	for text, ok := range map[string]bool{"": true, "/x": true, "/y,/x": true, "/a": false, "*": false} {
+		if err := b.CheckCordoned(map[string]string{cordonedDirs: text}, map[string]string{cordonedDirs: "/x,/y"}, "2", false); (err == nil) != ok {
+			t.Errorf("%q for another broker: %v", text, err)
+		}
+	}
+	if b.CheckCordoned(map[string]string{cordonedDirs: "*"}, nil, "", false) == nil {
 		t.Error("the directories of all brokers can be cordoned at once")
+	}
+}
+
+func TestAnAnonymousSuperUserLeavesAListenerOpen(t *testing.T) {
+	for users, open := range map[string]bool{"User:admin": false, "User:admin;User:ANONYMOUS": true} {
+		b := mustNew(t, map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": users})
+		if got := b.Open(Listener{Name: "CONTROLLER", Protocol: Plaintext}); got != open {
+			t.Errorf("super.users=%s: open is %v", users, got)
+		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"millrace/broker/auth"
 )
 
 // Listener is one address of listeners or advertised.listeners.
@@ -115,13 +117,13 @@ func ParseListeners(values map[string]string) (listeners, advertised []Listener,
 }
 
 // Open reports whether a listener is unprotected: other machines can connect, clients need no login or certificate, and
-// there is no authorizer.
+// there is no authorizer or anonymous clients are super users.
 func (b *Broker) Open(l Listener) bool {
 	ip := net.ParseIP(l.Host)
 	local := l.Host == "localhost" || ip != nil && ip.IsLoopback()
 	proven := l.Protocol.SASL() || l.Protocol == SSL && b.ForListener(l.Name).Text("ssl.client.auth") == "required"
-	_, authorizes := b.Authorizer()
-	return !local && !proven && !authorizes
+	authorizer, authorizes := b.Authorizer()
+	return !local && !proven && (!authorizes || slices.Contains(authorizer.SuperUsers, auth.Anonymous.String()))
 }
 
 // parseListeners parses elements of the form name://host:port.

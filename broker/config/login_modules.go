@@ -31,6 +31,9 @@ func (s Scope) LoginModule(mechanism string) (m auth.LoginModule, source string,
 		if m, err = auth.ParseLoginModule(text.Reveal()); err != nil {
 			return m, source, fmt.Errorf("%s: %w", source, err)
 		}
+		if m.Warning == "" && m.IsPlugin() {
+			m.Warning = auth.PluginWarning
+		}
 		if path == "" || m.Serves(mechanism) || source == s.prefixes[0]+jaasLine {
 			return m, source, nil
 		}

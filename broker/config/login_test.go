@@ -1,8 +1,12 @@
 package config
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"millrace/broker/auth"
 )
 
 func TestListenersNeedALoginThatChecksClients(t *testing.T) {
@@ -40,6 +44,22 @@ func TestLoginSettingsOfKafkaFiles(t *testing.T) {
 		f, err := Parse(strings.NewReader(text), "f")
 		if want == "" && (err != nil || len(f.Warnings) > 0) || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v, %+v, want %q", text, err, f, want)
+		}
+	}
+}
+
+func TestLoginModulesOfPluginsGetAWarning(t *testing.T) {
+	const ldap, plain = "com.example.LdapLoginModule required;", "org.apache.kafka.common.security.plain.PlainLoginModule required;"
+	for text, want := range map[string]string{ldap: auth.PluginWarning, plain: ""} {
+		path := filepath.Join(t.TempDir(), "jaas.conf")
+		if err := os.WriteFile(path, []byte("KafkaServer { "+text+" };"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for name, value := range map[string]string{jaasLine: text, jaasFile: path} {
+			scope := mustNew(t, map[string]string{name: value}).ForListener("SASL_SSL").ForMechanism(auth.Plain)
+			if m, _, err := scope.LoginModule(auth.Plain); err != nil || m.Warning != want {
+				t.Errorf("%s with %s: warning %q, %v", name, text, m.Warning, err)
+			}
 		}
 	}
 }
