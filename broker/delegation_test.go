@@ -237,10 +237,17 @@ func TestATokenThatIsDeletedDuringTheAuthenticationOpensNoSession(t *testing.T) 
 		t.Fatal(err)
 	}
 	wantTokenCode(t, "deletion", alice.expireToken(token, -1).ErrorCode, errcode.None)
-	_, _ = worker.Write(framed(&kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: message}, 1))
-	_ = worker.SetReadDeadline(time.Now().Add(time.Minute))
+	if err := worker.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := worker.Write(framed(&kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: message}, 1)); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := io.Copy(io.Discard, worker.Conn); os.IsTimeout(err) { // the response may leave before the connection is closed
 		t.Error("the connection stays open")
+	}
+	if n := b.logins.tokens.Disconnected(); n != 1 {
+		t.Errorf("%d connections were closed because their token had ended, want 1", n)
 	}
 }
 
