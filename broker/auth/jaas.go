@@ -50,7 +50,7 @@ func (m LoginModule) Serves(mechanism string) bool {
 }
 
 // PluginWarning is the warning about a login module for which IsPlugin is true.
-const PluginWarning = "a login module is none of Kafka's own and is ignored, because Java classes cannot be loaded: its users cannot authenticate"
+const PluginWarning = "a custom login module is ignored, because Java classes cannot be loaded: its users cannot authenticate"
 
 // IsPlugin reports whether the module's class serves no mechanism, as that of a module for LDAP.
 func (m LoginModule) IsPlugin() bool {
