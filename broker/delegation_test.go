@@ -240,11 +240,13 @@ func TestATokenThatIsDeletedDuringTheAuthenticationOpensNoSession(t *testing.T) 
 	if err := worker.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := worker.Write(framed(&kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: message}, 1)); err != nil {
+	last := framed(&kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: message}, 1)
+	if _, err := worker.Write(slices.Concat(last, framed(&kmsg.MetadataRequest{Version: 12}, 2))); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := io.Copy(io.Discard, worker.Conn); os.IsTimeout(err) { // the response may leave before the connection is closed
-		t.Error("the connection stays open")
+	// The response to the last message may leave before the connection is closed. Only the Metadata response names a host.
+	if got, err := io.ReadAll(worker); os.IsTimeout(err) || strings.Contains(string(got), "127.0.0.1") {
+		t.Errorf("the client has a session: %q, %v", got, err)
 	}
 	if n := b.logins.tokens.Disconnected(); n != 1 {
 		t.Errorf("%d connections were closed because their token had ended, want 1", n)
