@@ -89,11 +89,13 @@ func writeExpected(path string, all map[string]expectation) error {
 }
 
 // update makes the list say what a run has shown. What is in the list and did not pass keeps its reason; a test that used
-// to pass stays expected to.
+// to pass stays expected to. A test that needs Kafka's internals, or checks a difference, keeps its line even if it has passed,
+// because it may have won a race: its line must be deleted first.
 func update(all map[string]expectation, results []result) {
 	for _, r := range results {
 		had, listed := all[r.test]
 		switch {
+		case had.outcome == outcomeInternals || had.outcome == outcomeDiffers:
 		case r.outcome == outcomePass && had.outcome != outcomePass:
 			all[r.test] = expectation{outcome: outcomePass}
 		case r.outcome == outcomePass || r.outcome == outcomeOff || listed:
@@ -143,7 +145,7 @@ func choose(all map[string]expectation, results []result) {
 	for _, r := range results {
 		method := classOf(r.test) + "." + methodOf(r.test)
 		seconds[method] += r.seconds
-		spoilt[method] = spoilt[method] || r.outcome != outcomePass
+		spoilt[method] = spoilt[method] || r.outcome != outcomePass || all[r.test].outcome != outcomePass
 	}
 	best := map[string]string{}
 	for _, method := range slices.Sorted(maps.Keys(seconds)) {

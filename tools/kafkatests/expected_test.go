@@ -62,8 +62,11 @@ func TestUpdateKeepsWhatIsKnown(t *testing.T) {
 		"p.A.fails":   {outcomeMissing, "transactions"},
 		"p.A.mended":  {outcomeFault, "hangs"},
 		"p.A.notSeen": {outcomePass, ""},
+		"p.C.lucky":   {outcomeInternals, "most voters were down"},
 	}
+	lucky := result{test: "p.C.lucky", outcome: outcomePass}
 	update(all, []result{
+		lucky,
 		{test: "p.A.passes", outcome: outcomeFail, reason: "slow"},
 		{test: "p.A.fails", outcome: outcomeFail, reason: "no answer"},
 		{test: "p.A.mended", outcome: outcomePass},
@@ -71,7 +74,9 @@ func TestUpdateKeepsWhatIsKnown(t *testing.T) {
 		{test: "p.A.new", outcome: outcomeFail, reason: "wrong offset"},
 		{test: "p.A.new#2", outcome: outcomeInternals, reason: "UnifiedLog.read"},
 	})
+	choose(all, []result{lucky})
 	want := map[string]expectation{
+		"p.C.lucky":   {outcomeInternals, "most voters were down"},
 		"p.A.passes":  {outcomePass, short},
 		"p.A.fails":   {outcomeMissing, "transactions"},
 		"p.A.mended":  {outcomePass, ""},

@@ -124,7 +124,7 @@ func (v verdict) clean() bool {
 }
 
 func (v verdict) print() {
-	report("passed unexpectedly (make kafka-tests UPDATE=1 writes it into the list)", v.better)
+	report("passed unexpectedly (UPDATE=1 records it; if it is listed as internals or differs, delete its line first)", v.better)
 	report("did not pass, and is not in the list (UPDATE=1 adds it)", lines(v.unlisted))
 	report("not reached in time, which is no failure", v.unreached)
 	report("failed at first, and not when it ran again, which is no failure", lines(v.failedOnce))
