@@ -61,5 +61,9 @@ func (r *Runner) managerOptions(partitions *replica.Set) Options {
 
 func (r *Runner) operator() *Operator {
 	o := &r.o
-	return &Operator{Store: o.store(), Metadata: o.Meta, Timing: cmp.Or(o.Timing, DefaultTiming), Now: o.Now, Random: rand.Uint64, Retention: o.retention, Parallel: 32}
+	s := o.store()
+	if s != nil {
+		s = store.Retrying(s)
+	}
+	return &Operator{Store: s, Metadata: o.Meta, Timing: cmp.Or(o.Timing, DefaultTiming), Now: o.Now, Random: rand.Uint64, Retention: o.retention, Parallel: 32}
 }

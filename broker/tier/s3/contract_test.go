@@ -27,16 +27,27 @@ const (
 	testSecret = "test-secret"
 )
 
-// open returns the store at a loopback endpoint. The SDK gets fixed keys, and reads neither files nor instance metadata.
+// open returns the store at a loopback endpoint.
 func open(t *testing.T, endpoint string) store.Store {
 	t.Helper()
+	setAWS(t)
+	return openURL(t, &url.URL{Scheme: "s3", Host: "bucket", Path: "/a prefix+/x", RawQuery: "endpoint=" + endpoint})
+}
+
+// setAWS gives the SDK fixed keys, and lets it read neither files nor instance metadata.
+func setAWS(t *testing.T) {
 	for name, value := range map[string]string{
+		"AWS_ENDPOINT_URL": "", "AWS_ENDPOINT_URL_S3": "", "AWS_USE_FIPS_ENDPOINT": "", "AWS_USE_DUALSTACK_ENDPOINT": "", "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS": "",
 		"AWS_ACCESS_KEY_ID": testKey, "AWS_SECRET_ACCESS_KEY": testSecret, "AWS_SESSION_TOKEN": "", "AWS_PROFILE": "", "AWS_REGION": "us-east-1",
 		"AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": "/dev/null", "AWS_SHARED_CREDENTIALS_FILE": "/dev/null",
 	} {
 		t.Setenv(name, value)
 	}
-	s, err := Open(&url.URL{Scheme: "s3", Host: "bucket", Path: "/a prefix/x", RawQuery: "endpoint=" + endpoint})
+}
+
+func openURL(t *testing.T, u *url.URL) store.Store {
+	t.Helper()
+	s, err := Open(u)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,7 +166,7 @@ func refuse(w http.ResponseWriter, status int, code string) {
 }
 
 func TestRefusalsAreOneAttemptAndNoMissingObject(t *testing.T) {
-	for code, status := range map[string]int{"SlowDown": 503, "InternalError": 500, "AccessDenied": 403, "NoSuchBucket": 404, "InvalidObjectState": 403} {
+	for code, status := range map[string]int{"SlowDown": 503, "RequestTimeout": 400, "BadDigest": 400, "InternalError": 500, "AccessDenied": 403, "NoSuchBucket": 404, "InvalidObjectState": 403} {
 		requests := 0
 		s := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			requests++
@@ -194,7 +205,10 @@ func TestIncompleteResponsesAreErrors(t *testing.T) {
 }
 
 func TestWrongURLsAreRefusedWithoutRepeatingSecrets(t *testing.T) {
-	for _, text := range []string{"s3://key:hunter2@bucket", "s3://host:9000/bucket", "s3:///x", "s3://bucket?secret=hunter2", "s3://bucket?endpoint=host:9000", "s3://bucket?endpoint=http://key:hunter2@host", "s3://bucket?path-style=1"} {
+	for _, text := range []string{
+"s3://key:hunter2@bucket", "s3://host:9000/bucket", "s3:///x", "s3://bucket?secret=hunter2", "s3://bucket?endpoint=host:9000", "s3://bucket?endpoint=http://key:hunter2@host", "s3://bucket?path-style=1",
+		"s3://bucket/a/../b", "s3://bucket/a//b", "s3://bucket/a%0Db", "s3://bucket/%FF", "s3://bucket/" + strings.Repeat("x", prefixMax), "s3://fast--usw2-az1--x-s3",
+	} {
 		u, _ := url.Parse(text)
 		if _, err := Open(u); err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v", text, err)
@@ -202,21 +216,3 @@ func TestWrongURLsAreRefusedWithoutRepeatingSecrets(t *testing.T) {
 	}
 }
 
-func TestAddresses(t *testing.T) {
-	for _, c := range [][3]string{
-		{"s3://bucket", "eu-west-1", "https://bucket.s3.eu-west-1.amazonaws.com/a%20b%2B/c"},
-		{"s3://my.bucket", "cn-north-1", "https://s3.cn-north-1.amazonaws.com.cn/my.bucket/a%20b%2B/c"},
-		{"s3://bucket?endpoint=http://host:9000/base/", "any", "http://host:9000/base/bucket/a%20b%2B/c"},
-		{"s3://bucket?endpoint=https://host&path-style=false", "any", "https://bucket.host/a%20b%2B/c"},
-	} {
-		u, _ := url.Parse(c[0])
-		s, err := Open(u)
-		if err != nil {
-			t.Fatal(err)
-		}
-		b := s.(*bucket)
-		if got, err := b.address(b.endpoint, c[1], "a b+/c"); err != nil || got.String() != c[2] {
-			t.Errorf("%s: %v, %v", c[0], got, err)
-		}
-	}
-}

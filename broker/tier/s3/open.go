@@ -3,12 +3,12 @@ package s3
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/url"
 	"regexp"
 	"strings"
 	"sync"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
+	"unicode"
 
 	"millrace/broker/tier/store"
 )
@@ -30,7 +30,7 @@ type bucket struct {
 	pathStyle string // "true", "false", or empty: true for every server but Amazon's
 
 	mu     sync.Mutex
-	config *aws.Config // nil until it is loaded; replaced, never changed
+	session *session // nil until it is loaded
 }
 
 // Open returns the store for s3://BUCKET/PREFIX?endpoint=URL&region=NAME&path-style=BOOL. Its errors never repeat the URL,
@@ -48,6 +48,11 @@ func Open(u *url.URL) (store.Store, error) {
 		return nil, errors.New("write the options as ?NAME=VALUE&NAME=VALUE")
 	case !bucketName.MatchString(b.name):
 		return nil, errors.New("s3:// must be followed by the name of a bucket; ?endpoint=URL names the server")
+	case strings.HasSuffix(b.name, "--x-s3"):
+		return nil, errors.New("directory buckets (S3 Express One Zone) check no Content-MD5 and list keys unsorted: use a general purpose bucket")
+	case strings.ContainsFunc(b.prefix, unicode.IsControl) || !fs.ValidPath(b.prefix+"key"):
+		// Servers and proxies may resolve such a path to the prefix of another cluster.
+		return nil, errors.New("the prefix must be UTF-8 without control characters, and no part of it may be empty or only one or two dots")
 	case len(b.prefix) > prefixMax:
 		return nil, fmt.Errorf("the prefix has more than %d bytes", prefixMax)
 	}

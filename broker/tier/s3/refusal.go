@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
+	"time"
 
 	"millrace/broker/tier/store"
 )
@@ -13,6 +15,9 @@ import (
 // advice says what to do about the error codes whose own messages do not.
 var advice = map[string]string{
 	"AccessDenied":          "the broker needs s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket",
+	"ExpiredToken": "renew the temporary credentials, or give the broker a role",
+	"IllegalLocationConstraintException": "add ?region=NAME to the URL",
+	"PermanentRedirect": "add ?region=NAME to the URL",
 	"InvalidAccessKeyId":    "check AWS_ACCESS_KEY_ID",
 	"InvalidObjectState":    "the object was archived: restore it, and remove the bucket's lifecycle rule",
 	"NoSuchBucket":          "create the bucket",
@@ -20,10 +25,16 @@ var advice = map[string]string{
 	"SignatureDoesNotMatch": "check AWS_SECRET_ACCESS_KEY",
 }
 
+// staleCredentials has the error codes after which newer credentials may help.
+var staleCredentials = map[string]bool{"ExpiredToken": true, "TokenRefreshRequired": true, "InvalidToken": true, "InvalidAccessKeyId": true}
+
 // refusal is an error response.
 type refusal struct {
 	Code, Message string
 	Region        string // of the bucket, if the server names it
+
+	date     time.Time // by the server's clock; zero if unknown
+	redirect *url.URL  // nil unless the response is a temporary redirect
 }
 
 func (r *refusal) Error() string {
@@ -46,5 +57,9 @@ func refusalOf(resp *http.Response) error {
 		return store.ErrShort
 	}
 	r.Code, r.Region = cmp.Or(r.Code, resp.Status), cmp.Or(resp.Header.Get("X-Amz-Bucket-Region"), r.Region)
+	r.date, _ = http.ParseTime(resp.Header.Get("Date"))
+	if resp.StatusCode == http.StatusTemporaryRedirect {
+		r.redirect, _ = resp.Location()
+	}
 	return &r
 }

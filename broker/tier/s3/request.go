@@ -9,17 +9,11 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
-	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
-	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/smithy-go/encoding/httpbinding"
-	"github.com/aws/smithy-go/logging"
 
 	"millrace/broker/tier/store"
 )
@@ -31,6 +25,8 @@ const (
 	// like a broken connection.
 	askFirstBytes = 1 << 20
 	refusalMax    = 64 << 10
+	// correctionsMax lets one call correct its credentials, region, clock and address.
+	correctionsMax = 4
 )
 
 // signer takes paths as they are, which is how S3 differs from other services of AWS.
@@ -42,82 +38,63 @@ type request struct {
 	query     url.Values
 	byteRange string
 	body      *store.Body
+
+	redirect *url.URL // of a temporary redirect
+	reloaded bool     // the credentials were loaded again for this request
 }
 
-// configuration returns the AWS configuration, with the URL's options laid over it.
-func (b *bucket) configuration(ctx context.Context) (*aws.Config, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.config != nil {
-		return b.config, nil
-	}
-	client := awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
-		t.MaxIdleConnsPerHost, t.ResponseHeaderTimeout, t.DisableCompression = 32, time.Minute, true
-	})
-	c, err := config.LoadDefaultConfig(ctx, config.WithRegion(b.region), config.WithDefaultRegion("us-east-1"),
-		config.WithHTTPClient(client), config.WithLogger(logging.Nop{}))
-	if err != nil {
-		return nil, fmt.Errorf("AWS configuration: %w", err)
-	}
-	c.BaseEndpoint = new(cmp.Or(b.endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), aws.ToString(c.BaseEndpoint)))
-	b.config = &c
-	return b.config, nil
-}
-
-// address returns the URL of a key. An empty endpoint means Amazon, whose certificates do not cover buckets with dots.
-func (b *bucket) address(endpoint, region, key string) (*url.URL, error) {
-	inPath := b.pathStyle == "true" || b.pathStyle == "" && (endpoint != "" || strings.Contains(b.name, "."))
-	if endpoint == "" {
-		if endpoint = "https://s3." + region + ".amazonaws.com"; strings.HasPrefix(region, "cn-") {
-			endpoint += ".cn"
+// call sends a request, and passes a successful response to read, which may be nil. It sends the request again only if the
+// refusal says how to correct it. Callers retry all other failures.
+func (b *bucket) call(ctx context.Context, r request, read func(*http.Response) error) error {
+	for corrections := 0; ; corrections++ {
+		s, err := b.currentSession(ctx)
+		if err != nil {
+			return err
+		}
+		if err = b.send(ctx, s, r, read); err == nil {
+			return nil
+		}
+		if refused, ok := errors.AsType[*refusal](err); !ok || corrections == correctionsMax || !b.correct(s, &r, refused) {
+			return fmt.Errorf("s3://%s/%s: %w", b.name, cmp.Or(r.key, r.query.Get("prefix")), err)
 		}
 	}
-	u, err := url.Parse(strings.TrimSuffix(endpoint, "/"))
-	if err != nil {
-		return nil, errors.New("the endpoint or the region of the AWS configuration is malformed")
-	}
+}
+
+// correct changes the session or the request as a refusal asks, and reports whether the request is worth sending again.
+func (b *bucket) correct(s *session, r *request, refused *refusal) bool {
+	next := *s
 	switch {
-	case !inPath:
-		u.Host, u.Path = b.name+"."+u.Host, u.Path+"/"+key
-	case key == "":
-		u.Path += "/" + b.name
+	case refused.Region != s.region && regionName.MatchString(refused.Region):
+		next.region, r.redirect = refused.Region, nil
+	case refused.redirect != nil:
+		r.redirect = refused.redirect // for this request only, as S3 demands
+		return true
+	case refused.Code == "RequestTimeTooSkewed" && !refused.date.IsZero():
+		next.skew = time.Until(refused.date)
+	case staleCredentials[refused.Code] && !r.reloaded:
+		// The SDK reads a file of credentials only once, although a tool may renew it.
+		b.replaceSession(s, nil)
+		s.transport.CloseIdleConnections()
+		r.reloaded = true
+		return true
 	default:
-		u.Path += "/" + b.name + "/" + key
+		return false
 	}
-	u.RawPath = httpbinding.EscapePath(u.Path, false)
-	return u, nil
+	b.replaceSession(s, &next)
+	return true
 }
 
-// call sends a request, and passes a successful response to read, which may be nil. If the server says that the bucket is in
-// another region, call sends the request once more, to that region.
-func (b *bucket) call(ctx context.Context, r request, read func(*http.Response) error) error {
-	c, err := b.configuration(ctx)
-	if err != nil {
-		return err
-	}
-	err = b.send(ctx, c, r, read)
-	if refused, ok := errors.AsType[*refusal](err); ok && refused.Region != c.Region && regionName.MatchString(refused.Region) {
-		moved := c.Copy()
-		moved.Region = refused.Region
-		b.mu.Lock()
-		b.config = &moved
-		b.mu.Unlock()
-		err = b.send(ctx, &moved, r, read)
-	}
-	if err != nil {
-		return fmt.Errorf("s3://%s/%s: %w", b.name, cmp.Or(r.key, r.query.Get("prefix")), err)
-	}
-	return nil
-}
-
-func (b *bucket) send(ctx context.Context, c *aws.Config, r request, read func(*http.Response) error) (err error) {
-	credentials, err := c.Credentials.Retrieve(ctx)
+func (b *bucket) send(ctx context.Context, s *session, r request, read func(*http.Response) error) (err error) {
+	credentials, err := s.credentials.Retrieve(ctx)
 	if err != nil {
 		return fmt.Errorf("no credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the broker a role (%w)", err)
 	}
-	u, err := b.address(*c.BaseEndpoint, c.Region, r.key)
+	u, err := b.address(s, r.key)
 	if err != nil {
 		return err
+	}
+	if to := r.redirect; to != nil {
+		u.Host, u.Path, u.RawPath = to.Host, to.Path, httpbinding.EscapePath(to.Path, false)
 	}
 	u.RawQuery = r.query.Encode()
 	req := (&http.Request{Method: r.method, URL: u, Header: http.Header{"X-Amz-Content-Sha256": {unsigned}}}).WithContext(ctx)
@@ -128,13 +105,10 @@ func (b *bucket) send(ctx context.Context, c *aws.Config, r request, read func(*
 		content := attach(req, r.body)
 		defer func() { err = cmp.Or(content.takeBack(), err) }()
 	}
-	if err := signer.SignHTTP(ctx, credentials, req, unsigned, "s3", c.Region, time.Now()); err != nil {
+	if err := signer.SignHTTP(ctx, credentials, req, unsigned, "s3", s.region, time.Now().Add(s.skew)); err != nil {
 		return err
 	}
-	resp, err := c.HTTPClient.Do(req)
-	if failed, ok := errors.AsType[*url.Error](err); ok {
-		return failed.Err // without the URL, which call adds
-	}
+	resp, err := s.transport.RoundTrip(req)
 	if err != nil {
 		return err
 	}

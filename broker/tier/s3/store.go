@@ -43,7 +43,7 @@ func (b *bucket) get(ctx context.Context, key, byteRange string, read func(r io.
 	})
 }
 
-var errOtherRange = errors.New("the server did not send the requested range")
+var errOtherRange = errors.New("the server did not send the requested range: it must support range requests")
 
 func (b *bucket) Get(ctx context.Context, key string, pos int64, p []byte) error {
 	end := pos + int64(len(p))
@@ -78,14 +78,28 @@ func (b *bucket) Tail(ctx context.Context, key string, n int) (tail []byte, tota
 // listing is the response of ListObjectsV2.
 type listing struct {
 	XMLName               xml.Name `xml:"ListBucketResult"`
+	EncodingType string
 	IsTruncated           bool
 	NextContinuationToken string
 	Contents              []store.Info
 }
 
+// decode returns a listed key, and whether it begins with prefix. Keys are URL-encoded, because XML cannot hold all of them.
+// Amazon writes a space as a plus sign, and some other servers leave plus signs as they are.
+func (l *listing) decode(listed, prefix string) (string, bool) {
+	if l.EncodingType == "url" {
+		for _, unescape := range []func(string) (string, error){url.QueryUnescape, url.PathUnescape} {
+			if key, err := unescape(listed); err == nil && strings.HasPrefix(key, prefix) {
+				return key, true
+			}
+		}
+	}
+	return listed, strings.HasPrefix(listed, prefix)
+}
+
 func (b *bucket) List(ctx context.Context, prefix, token string) (page store.Page, err error) {
 	prefix = b.prefix + prefix
-	query := url.Values{"list-type": {"2"}, "prefix": {prefix}}
+	query := url.Values{"list-type": {"2"}, "prefix": {prefix}, "encoding-type": {"url"}}
 	if token != "" {
 		query.Set("continuation-token", token)
 	}
@@ -100,9 +114,11 @@ func (b *bucket) List(ctx context.Context, prefix, token string) (page store.Pag
 			}
 		}
 		for _, o := range l.Contents {
-			// Consoles create keys that end with a slash, to show folders.
-			if strings.HasPrefix(o.Key, prefix) && !strings.HasSuffix(o.Key, "/") {
-				page.Objects = append(page.Objects, store.Info{Key: o.Key[len(b.prefix):], Size: o.Size})
+			switch key, ok := l.decode(o.Key, prefix); {
+			case !ok: // without this key the listing might look empty
+				return fmt.Errorf("the listing has the key %.200q, which is not below the prefix", o.Key)
+			case !strings.HasSuffix(key, "/"): // consoles create such keys, to show folders
+				page.Objects = append(page.Objects, store.Info{Key: key[len(b.prefix):], Size: o.Size})
 			}
 		}
 		return nil

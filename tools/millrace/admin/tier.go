@@ -126,7 +126,7 @@ func (t *tiering) check(ctx context.Context, q TierCheckRequest) (TierCheckAnswe
 
 func (t *tiering) checkPartition(ctx context.Context, p *tier.PartitionStatus, deep bool) CheckedPartition {
 	newest := object.Key{Partition: object.Partition{Topic: p.TopicID, Run: p.Run, Index: p.Partition}, Name: p.Newest}
-	result, err := check.Partition(ctx, t.store, newest, p.Start, p.End, deep)
+	result, err := check.Partition(ctx, store.Retrying(t.store), newest, p.Start, p.End, deep)
 	if len(result.Damage) > 0 { // retention may have deleted these objects during a long check
 		now, _ := t.Status(ctx, []string{p.Topic})
 		for _, q := range now.Partitions {
