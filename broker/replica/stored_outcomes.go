@@ -9,12 +9,10 @@ import (
 	"millrace/engine/producer"
 )
 
-// EndStoredTransactions appends a marker for each of some open transactions, to a partition that is held in an epoch. The
-// transactions have ended on another replica: those in aborted by an abort, all others by a commit. It blocks on the device.
+// EndStoredTransactions begins the epoch in which a partition is held, and appends a marker for each of some open
+// transactions. They have ended on another replica: those in aborted by an abort, all others by a commit. It blocks on the
+// device.
 func (p *Partition) EndStoredTransactions(epoch int32, open []producer.Entry, aborted []engine.AbortedTxn) error {
-	if len(open) == 0 {
-		return nil
-	}
 	return p.set.dirs.DirOf(p.log).Do(func() error {
 		p.transitionMu.Lock()
 		defer p.transitionMu.Unlock()

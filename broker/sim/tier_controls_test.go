@@ -28,6 +28,7 @@ func TestSimulationNoticesEveryMissingRuleOfTiers(t *testing.T) {
 		{"sweep above the store's end", &disabledrules.SweepAboveEnd, 3, shaped(tiered)},
 		{"marks of another cluster ignored", &disabledrules.IgnoreMarks, 6, cloned},
 		{"no stop when the metadata has gone back", &disabledrules.IgnoreStop, 1, shaped(rewound)},
+		{"leader after a recovery that ignores newer objects", &disabledrules.LeadAfterRecovery, 1, recovered},
 		{"local start that passes a read", &replicas.NoLocalRecheck, 13, shaped(tieredTransactions)},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -128,6 +128,22 @@ func restored(seed uint64, verbose bool) outcome {
 	})
 }
 
+// recovered loses all nodes but one, whose logs and metadata are behind the store. Producers go on long before the claim.
+func recovered(seed uint64, verbose bool) outcome {
+	w := newWorld(seed, verbose)
+	return w.try(func() {
+		tieredWith(0, 5, 5, 15)(&w.plan)
+		for _, t := range w.plan.topics {
+			t.unclean, t.minISR = true, 1
+		}
+		w.begin()
+		w.suffer(4)
+		w.tiers.recoverFromOne()
+		w.suffer(6)
+		w.heal()
+	})
+}
+
 // takeOver restores the topics of another world, and expects all batches that it has committed in the store.
 func (w *world) takeOver(old *world) {
 	w.plan.topics = old.plan.topics
@@ -164,6 +180,7 @@ var tierScenarios = []struct {
 	{"rotting", shaped(rotting), func(s tierStats) bool { return s.objects > 0 }},
 	{"rewound", shaped(rewound), func(s tierStats) bool { return s.claims > 0 }},
 	{"cloned", cloned, func(s tierStats) bool { return s.objects > 0 }},
+	{"recovered", recovered, func(s tierStats) bool { return s.claims > 0 && s.restarts > 0 }},
 	{"restored", restored, func(s tierStats) bool { return s.restarts > 0 }},
 }
 

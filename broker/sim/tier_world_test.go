@@ -246,6 +246,33 @@ func (t *tierWorld) rewind() {
 	}
 }
 
+// recoverFromOne loses all nodes but one, which has been away while the others uploaded, and takes the pointers back to the
+// time when it left. The store is down for a while.
+func (t *tierWorld) recoverFromOne() {
+	w := t.w
+	survivor, old := w.nodes[w.rng.IntN(len(w.nodes))], w.log.Head()
+	for end := w.now + w.between(0, 10*time.Second); w.now < end; w.pass(10 * ms) {
+		w.kill(survivor)
+	}
+	for _, n := range w.nodes {
+		if w.kill(n); n != survivor {
+			w.empty(n)
+		}
+	}
+	w.tracef("the cluster is recovered from node %d, with the pointers of index %d", survivor.id, old.Index)
+	t.excused = true
+	for _, page := range t.pages {
+		page.pointer = raft.TierPointer{}
+	}
+	w.log.Replace(w.log.Head().WithTierPointersOf(old))
+	added := w.log.Commit(raft.AddReplica{NodeID: survivor.id, DirectoryID: raft.UUID{1}, Addr: "survivor:1"})
+	if err := w.log.Commit(raft.RecoverCluster{ReplicaID: uint64(added.Value)}).Err(); err != nil {
+		w.fail("recovery: %v", err)
+	}
+	t.SetFaults(simstore.Faults{Down: true})
+	w.after(w.between(0, 8*time.Second), func() { t.SetFaults(simstore.Faults{PageKeys: 7}) })
+}
+
 // trim is DeleteRecords for a tiered partition: see api_delete_records.go.
 func (n *node) trim(p *partLedger, rp *replica.Partition, offset int64) {
 	n.tier.Trim(raft.TierPartition{TopicID: p.topicID, Partition: p.id.index}, offset, func(err error) {

@@ -54,12 +54,9 @@ func (m *Manager) adopt(l *leader) task {
 	m.expectOrphans(l)
 	claims, partition := m.img.TierOwner().Claims, l.Partition
 	return m.revise(l, func(ctx context.Context, at raft.TierPointer) (raft.TierPointer, error) {
-		at = withStart(at, p.Log().LogStartOffset())
-		from := at.End
-		if hasHole(p, at) {
-			from = 0 // another leader may have continued the pointer with objects that end elsewhere
-		}
-		found, err := bestChain(ctx, m.o.Store, partition, at, from, func(ix *object.Index) (bool, error) { return agrees(ctx, m.o.Store, ix, p) })
+		found, err := m.bestChainFor(ctx, p, partition, at, func(ix *object.Index) (bool, error) {
+			return agrees(ctx, m.o.Store, ix, p.Log(), p.LastStableOffset())
+		})
 		if err == nil && hasHole(p, found) {
 			err = local(fmt.Errorf("the store lacks the offsets %d to %d, which this broker has dropped; millrace topic trim gives them up",
 				found.End, p.Log().LocalStart()-1))
@@ -69,11 +66,21 @@ func (m *Manager) adopt(l *leader) task {
 	})
 }
 
-// agrees reports whether a leader's log has the last record of an object. A copy of the cluster may have other records in
+// bestChainFor is bestChain for the pointer of a replica.
+func (m *Manager) bestChainFor(ctx context.Context, p *replica.Partition, partition object.Partition, at raft.TierPointer, accept func(*object.Index) (bool, error)) (raft.TierPointer, error) {
+	at = withStart(at, p.Log().LogStartOffset())
+	from := at.End
+	if hasHole(p, at) {
+		from = 0 // another leader may have continued the pointer with objects that end elsewhere
+	}
+	return bestChain(ctx, m.o.Store, partition, at, from, accept)
+}
+
+// agrees reports whether a log has the last record of an object below limit. A copy of the cluster may have other records in
 // the same leader epoch, so it compares the checksums too, if it still has the batch.
-func agrees(ctx context.Context, s store.Store, ix *object.Index, p *replica.Partition) (bool, error) {
-	log, end := p.Log(), ix.Entry().End
-	if end > p.LastStableOffset() || log.EpochAt(end-1) != ix.LastEpoch {
+func agrees(ctx context.Context, s store.Store, ix *object.Index, log *engine.Log, limit int64) (bool, error) {
+	end := ix.Entry().End
+	if end > limit || log.EpochAt(end-1) != ix.LastEpoch {
 		return false, nil
 	}
 	if len(ix.Chunks) == 0 {

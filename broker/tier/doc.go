@@ -14,7 +14,8 @@
 //
 //   - Only records below the last stable offset are uploaded, so an object knows the outcome of all its transactions.
 //   - Only a gapless prefix of stored objects is committed, by compare-and-set. A lost answer deletes nothing.
-//   - The store wins: a new leader whose log disagrees with the pointer restarts from the store (reconcile.go).
+//   - The store wins: a new leader whose log disagrees with the pointer restarts from the store (reconcile.go). After a
+//     recovery of the cluster it first looks for objects beyond the pointer (recovery.go).
 //   - An object is deleted only if it begins below the end of a pointer that does not list it, so that it can never be
 //     committed, and only Timing.Delete after that pointer was current.
 //   - A broker writes and deletes only while the store has a mark of its cluster and none of another (marks.go). After

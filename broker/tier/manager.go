@@ -51,6 +51,7 @@ type leader struct {
 	pointer   raft.TierPointer // as in Manager.img
 	ended     bool
 	lastError string
+	recovered *raft.TierPointer // the result of adoptAfterRecovery; nil before that
 
 	build, restart, count, start, adoption, sweep step
 

@@ -13,10 +13,16 @@ import (
 )
 
 // Reconciled is replica.Options.Reconciled: it reports whether a log that is about to lead continues what the store has.
-// That fails only after an unclean election, the loss of a disk or a restore. The Manager then repairs the log.
+// That fails only after an unclean election, the loss of a disk, a recovery or a restore. The Manager then repairs the log.
 func Reconciled(p *replica.Partition, img *raft.Image) bool {
 	at, _ := img.TierPointer(p.TopicID, p.Index)
-	return disabledrules.LogWins || reaches(p.Log(), at) && len(endedInStore(p.Log(), at)) == 0
+	epoch := img.TopicByID(p.TopicID).Partition(p.Index).LeaderEpoch
+	return disabledrules.LogWins || continues(p.Log(), at) && !predatesRecovery(p.Log(), img, at, epoch)
+}
+
+// continues reports whether a log has the records of the store, and the outcome of their transactions.
+func continues(log *engine.Log, at raft.TierPointer) bool {
+	return reaches(log, at) && len(endedInStore(log, at)) == 0
 }
 
 // matters reports whether a pointer has records that a log has not deleted.
@@ -48,10 +54,13 @@ func (m *Manager) reconcile(l *leader) task {
 		return task{}
 	}
 	rp, newest, log := m.img.TopicByID(l.Topic).Partition(l.Index), l.key(at.Newest), p.Log()
+	if predatesRecovery(log, m.img, at, l.epoch) && (l.recovered == nil || *l.recovered != at) {
+		return m.adoptAfterRecovery(l, p)
+	}
 	return task{work: func(ctx context.Context) error {
 		seed := &engine.Seed{Offset: at.End}
 		var aborted []engine.AbortedTxn
-		if at.HasObjects() {
+		if at.HasObjects() && !continues(log, at) {
 			ix, stored, err := readSeed(ctx, m.o.Store, newest)
 			if err != nil {
 				return fmt.Errorf("the partition has no leader until it has read its newest object: %w", err)
@@ -63,11 +72,11 @@ func (m *Manager) reconcile(l *leader) task {
 				return local(err)
 			}
 		}
-		if err := p.EndStoredTransactions(rp.LeaderEpoch, endedInStore(log, at), aborted); err != nil {
-			return local(err)
-		}
 		if !reaches(log, at) {
 			return local(fmt.Errorf("the seed of %s does not end at offset %d in leader epoch %d", newest, at.End, at.Epoch))
+		}
+		if err := p.EndStoredTransactions(rp.LeaderEpoch, endedInStore(log, at), aborted); err != nil {
+			return local(err)
 		}
 		return local(m.o.Partitions.Resume(p))
 	}}

@@ -10,4 +10,5 @@ var (
 	SweepAboveEnd  bool
 	IgnoreMarks    bool
 	IgnoreStop     bool
+	LeadAfterRecovery bool
 )

@@ -16,4 +16,6 @@ const (
 	IgnoreMarks = false
 	// IgnoreStop goes on although the metadata may be behind the store.
 	IgnoreStop = false
+	// LeadAfterRecovery lets a log lead after a recovery before it has looked for newer objects.
+	LeadAfterRecovery = false
 )
