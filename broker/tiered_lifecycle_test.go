@@ -51,6 +51,23 @@ func TestTieredRetentionBySizeAndByTime(t *testing.T) {
 	}
 }
 
+// TestTieredSegmentsOfOneRecord: only closed segments are uploaded and dropped before millrace.tier.upload.ms has passed.
+func TestTieredSegmentsOfOneRecord(t *testing.T) {
+	s := newDirectoryStore(t)
+	b, _ := startBroker(t, t.TempDir(), s.use(t, "millrace.tier.upload.ms", "3600000"))
+	c := client(t, b)
+	mustCreate(t, c, "t", 1, "remote.storage.enable", "true", "local.retention.bytes", "1", "internal.segment.bytes", "100")
+	for i := range 4 {
+		produceN(t, c, "t", i, 1)
+	}
+	offloaded(t, "t", 0, 3, b)
+	for timestamp, want := range map[int64]int64{-4: 3, -5: 2, -6: 3} {
+		if r := offsetAt(t, c, "t", timestamp, 60_000); r.ErrorCode != 0 || r.Offset != want {
+			t.Errorf("timestamp %d: %+v, want offset %d", timestamp, r, want)
+		}
+	}
+}
+
 func TestTieringIsPausedSwitchedOffAndOnAgain(t *testing.T) {
 	s := newDirectoryStore(t)
 	b, _ := startBroker(t, t.TempDir(), s.use(t))

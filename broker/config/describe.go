@@ -55,8 +55,9 @@ func (b *Broker) describeOverrides(list []Setting, overrides map[string]string, 
 		if len(s.Synonyms) == 0 {
 			e.Synonyms = append(e.Synonyms, EntrySynonym{s.Name, &s.Default, Default})
 		}
-		e.Source = e.Synonyms[0].Source
-		out = append(out, e)
+		if e.Source = e.Synonyms[0].Source; !s.Hidden || e.Source != Default {
+			out = append(out, e)
+		}
 	}
 	return out
 }

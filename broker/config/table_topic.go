@@ -24,6 +24,7 @@ const (
 	RetentionBytes           = "retention.bytes"
 	RetentionMs              = "retention.ms"
 	SegmentBytes             = "segment.bytes"
+	segmentBytesInternal = "internal.segment.bytes"
 	SegmentMs                = "segment.ms"
 )
 
@@ -101,6 +102,10 @@ var topicSettings = []Setting{
 	{
 		Name: IndexIntervalBytes, Type: Int, Default: "4096", Valid: atLeast(0), Synonyms: under("log.index.interval.bytes"),
 		Doc: "Approximate number of bytes between two entries of the offset index.",
+	},
+	{
+		Name: segmentBytesInternal, Type: Int, Default: "0", Valid: atLeast(0), Hidden: true,
+		Doc: "Only for tests: replaces segment.bytes without its lower limit, unless it is 0. Tiny segments slow down the whole broker.",
 	},
 	{
 		Name: "leader.replication.throttled.replicas", Type: List, Default: "", Valid: throttled(),

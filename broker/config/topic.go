@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -50,7 +51,7 @@ func (b *Broker) Topic(overrides map[string]string) Topic {
 		MinCompactionLagMs:         get(MinCompactionLagMs).n,
 		RetentionBytes:             get(RetentionBytes).n,
 		RetentionMs:                get(RetentionMs).n,
-		SegmentBytes:               get(SegmentBytes).n,
+		SegmentBytes:               cmp.Or(get(segmentBytesInternal).n, get(SegmentBytes).n),
 		SegmentMs:                  get(SegmentMs).n,
 		ProducerIDExpirationMillis: sn.values["producer.id.expiration.ms"].n,
 		LeaderThrottled:            get("leader.replication.throttled.replicas").list,
