@@ -11,6 +11,7 @@ import (
 	"millrace/broker/errcode"
 	"millrace/broker/quota"
 	"millrace/broker/replica"
+	"millrace/broker/tier/remote"
 	"millrace/broker/view"
 	"millrace/broker/wire"
 	"millrace/engine"
@@ -53,7 +54,7 @@ type fetchRequest struct {
 	misses    int          // partitions that have got none of their records because the response had no room left
 	ready     bool         // a worker has read the answer, unless starved is set
 	starved   bool         // the last read has found no records, and waits for a download
-	downloads fetchDownloads
+	downloads remote.Wait
 	lag       view.CatchUp
 	behind    func(context.Context) // waits until the partitions have applied newer metadata; nil if that is not needed
 	charged   waitCharge            // where b.fetchWaiting counts its partitions
@@ -85,7 +86,7 @@ type fetchPart struct {
 	first        int // its spans are spans[first:last]
 	last         int
 	seenHW       int64
-	downloadSeen uint64 // fetchDownloads.seen of the read that found its records missing; 0: none did
+	download remote.Asked
 	passed       bool   // it has records for the client, and the response has none of them
 	skip         bool   // unchanged, so an incremental answer omits it
 }
@@ -205,7 +206,7 @@ func (r *fetchRequest) wait() {
 			break
 		}
 	}
-	if r.b.view.Draining() || r.downloads.arrived() {
+	if r.b.view.Draining() || r.downloads.Arrived() {
 		r.Progressed() // endWaits or the download may have ended before the request was registered
 	}
 	r.timer = r.conn.Loop().After(left, fetchExpiry{r})
@@ -244,7 +245,8 @@ func (r *fetchRequest) recycle() {
 	clear(r.own[:min(len(parts), len(r.own))])
 	r.b, r.s, r.conn, r.payer, r.session, r.named = nil, nil, nil, nil, nil, wire.FetchPartition{}
 	r.full, r.sid, r.expired, r.ready, r.charged, r.rules = false, 0, false, false, uncharged, nil
-	r.partial, r.misses, r.downloads.until = false, 0, time.Time{}
+	r.partial, r.misses = false, 0
+	r.downloads.Reset()
 	r.parts, r.spans, r.timer, r.lag = parts[:0], spans[:0], netpoll.Timer{}, view.CatchUp{}
 	fetchPool.Put(r)
 }

@@ -21,7 +21,7 @@ const fetchMissesMax = 16
 // with mayBlock.
 func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 	r.spans, r.more, r.misses = r.spans[:0], false, 0
-	r.downloads.begin()
+	r.downloads.Begin()
 	left, total := int(r.h.MaxBytes), 0
 	room := r.conn.AnswerRoom()
 	failed := false
@@ -57,7 +57,7 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 	}
 	// A full answer is sent even if it is below the client's min.bytes.
 	full := total > 0 && r.more
-	if r.starved = r.downloads.some && total == 0 && !failed && !r.expired; r.starved {
+	if r.starved = r.downloads.Waiting() && total == 0 && !failed && !r.expired; r.starved {
 		return false, false
 	}
 	return failed || full || total >= int(r.h.MinBytes) || r.expired || r.h.MaxWaitMillis <= 0 || len(r.parts) == 0, false
