@@ -90,6 +90,21 @@ func TestTieredObjectThatIsDamagedIsAnErrorAndNeverSkipped(t *testing.T) {
 	consumeRange(t, b, "t", 10, 20)
 }
 
+func TestTieredObjectsAreReadWithoutTheNewestOne(t *testing.T) {
+	s := newDirectoryStore(t)
+	b, _ := startBroker(t, t.TempDir(), s.use(t))
+	c := client(t, b)
+	mustCreate(t, c, "t", 1, tieredSettings()...)
+	offload(t, c, "t", 0, 10, b)
+	offload(t, c, "t", 10, 1, b)
+	objects := s.objects(b.partitions.Get("t", 0))
+	if err := os.Remove(objects[len(objects)-1]); err != nil {
+		t.Fatal(err)
+	}
+	consumeRange(t, b, "t", 0, 10)
+	eventually(t, "the object is reported", func() bool { return b.Tier().Health().DamagedObjects == 1 })
+}
+
 func TestTieredTransactionsShowOnlyCommittedRecords(t *testing.T) {
 	s := newDirectoryStore(t)
 	b, _ := startBroker(t, t.TempDir(), s.use(t))

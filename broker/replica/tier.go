@@ -26,6 +26,8 @@ type Stored struct {
 	Index   int32
 	Run     uint64
 	raft.TierPointer
+	// Log is the replica's log, for its leader epochs. It is nil while that is about to be replaced.
+	Log *engine.Log
 }
 
 // Stored returns the partition's pointer in the applied metadata, with a start that is not below the log start.
@@ -33,7 +35,7 @@ func (p *Partition) Stored() Stored {
 	var at Stored
 	if applied := p.pointer.Load(); applied != nil {
 		at = *applied
-		at.Start = max(at.Start, p.log.LogStartOffset())
+		at.Start, at.Log = max(at.Start, p.log.LogStartOffset()), p.log
 	}
 	return at
 }

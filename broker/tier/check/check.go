@@ -101,10 +101,10 @@ func Partition(ctx context.Context, s store.Store, newest object.Key, start, end
 		return r, err
 	}
 	var outage error
-	err = object.Walk(ctx, s, newest, start, func(e object.Entry) bool {
+	err = object.Survey(ctx, s, newest, start, end, func(e object.Entry) bool {
 		r.Objects, r.Bytes, start = r.Objects+1, r.Bytes+e.Bytes, e.End
 		key := object.Key{Partition: newest.Partition, Name: e.Name}
-		if !deep && listed[key.String()] {
+		if !deep && listed[key.String()] && !e.IsStandIn() {
 			return true
 		}
 		ix, err := object.ReadIndex(ctx, s, key) // a listing may be stale

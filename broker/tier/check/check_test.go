@@ -46,4 +46,8 @@ func TestMissingObjectsAreFoundAndDamagedOnesWithDeep(t *testing.T) {
 			t.Errorf("deep %t: %+v, %v", deep, r, err)
 		}
 	}
+	s.Damage(newest.Key.String(), int(newest.Size)-1)
+	if r, err := Partition(t.Context(), s, newest.Key, 0, 4, false); err != nil || r.Objects != 4 || len(r.Damage) != 2 || r.Damage[1].Begin != 3 {
+		t.Errorf("with a damaged manifest: %+v, %v", r, err)
+	}
 }

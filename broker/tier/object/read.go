@@ -125,7 +125,12 @@ func (ix *Index) PageEntries(p Page) ([]Entry, error) {
 // Walk visits the objects that end above from, oldest first, until visit returns false. newest is the partition's newest
 // object.
 func Walk(ctx context.Context, s store.Store, newest Key, from int64, visit func(Entry) bool) error {
-	ix, err := ReadIndex(ctx, s, newest)
+	return walk(newest, from, visit, func(key Key, _ int64) (*Index, error) { return ReadIndex(ctx, s, key) })
+}
+
+// walk is Walk with a function that reads manifests. pageEnd is 0 for that of the newest object.
+func walk(newest Key, from int64, visit func(Entry) bool, read func(key Key, pageEnd int64) (*Index, error)) error {
+	ix, err := read(newest, 0)
 	if err != nil {
 		return err
 	}
@@ -133,7 +138,7 @@ func Walk(ctx context.Context, s store.Store, newest Key, from int64, visit func
 		return !slices.ContainsFunc(entries, func(e Entry) bool { return e.End > from && !visit(e) })
 	}
 	for _, p := range ix.Manifest.From(from).Pages {
-		holder, err := ReadIndex(ctx, s, Key{newest.Partition, p.Holder})
+		holder, err := read(Key{newest.Partition, p.Holder}, p.End)
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@
 // passed, the callers are woken and call again. So an outage looks like a slow download, and retries stop when no read waits.
 //
 // A missing or damaged object is an error, never a gap. The error is remembered for some seconds, because clients retry.
+// The objects that a damaged manifest lists are found through an object.StandIn.
 //
 // Memory is bounded: one buffer for each running download, and indexBytes of indexes.
 //

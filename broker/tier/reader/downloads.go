@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// These stand in place of a chunk's number for the object's index and its seed.
+	// These stand in place of a chunk's number for the object's index, its seed and its stand-in.
 	wholeIndex = -1
 	wholeSeed  = -2
+	wholeStandIn = -3
 
 	// downloadsMax is the number of downloads that run at once. Read-ahead begins only below aheadMax of them, which is also
 	// the greatest number of chunks that it fetches for one reader.
@@ -25,13 +26,13 @@ const (
 
 	roomInterval   = 50 * time.Millisecond // between attempts to reserve room
 	damageInterval = 10 * time.Second      // until a damaged object is read again
-	seedInterval   = time.Minute           // until a seed that nobody has taken is dropped
+	seedInterval   = time.Minute           // until a stand-in, or a seed that nobody has taken, is dropped
 	backoffSteps   = 6                     // limits the back-off to about three seconds, because clients wait
 )
 
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// download fetches an index, a seed or a chunk. Reader.mu guards awaited, waiters, damage and done.
+// download fetches an index, a seed, a stand-in or a chunk. Reader.mu guards awaited, waiters, damage and done.
 type download struct {
 	key     cache.Key
 	index   *object.Index // of the object, unless that is what it fetches
@@ -41,17 +42,19 @@ type download struct {
 	waiters []func()
 	damage  error
 	seed    []byte
-	done    bool // the seed is there
+	standIn object.StandIn
+	end int64 // of the object, for its stand-in
+	done    bool // the seed or the stand-in is there
 }
 
 func (d *download) isChunk() bool { return d.key.Chunk >= 0 }
 
 // need starts a download unless it exists, and returns ErrPending or the damage that it has found. mu must be held.
-func (r *Reader) need(key cache.Key, ix *object.Index, wake func()) error {
-	d := r.downloads[key]
+func (r *Reader) need(wanted download, wake func()) error {
+	d := r.downloads[wanted.key]
 	if d == nil {
-		d = &download{key: key, index: ix, ahead: 1}
-		r.downloads[key] = d
+		d = new(wanted)
+		d.ahead, r.downloads[d.key] = 1, d
 		if d.isChunk() {
 			r.chunkQueue = append(r.chunkQueue, d)
 		} else {
@@ -160,6 +163,8 @@ func (r *Reader) run(d *download) {
 		ix, err = object.ReadIndex(r.ctx, r.options.Store, d.key.Object)
 	case wholeSeed:
 		d.seed, err = d.index.ReadSeed(r.ctx, r.options.Store)
+	case wholeStandIn:
+		d.standIn, err = object.ReadStandIn(r.ctx, r.options.Store, d.key.Object, d.end)
 	default:
 		if err = r.fetchChunk(d); err != nil {
 			d.room.Cancel()
@@ -198,7 +203,7 @@ func (r *Reader) fetchChunk(d *download) error {
 func (r *Reader) finish(d *download, ix *object.Index, err error) []func() {
 	r.keepAging()
 	switch {
-	case err == nil && d.key.Chunk == wholeSeed:
+	case err == nil && (d.key.Chunk == wholeSeed || d.key.Chunk == wholeStandIn):
 		d.done = true
 		r.after(seedInterval, func() { r.retire(d) })
 	case err == nil:

@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"errors"
 	"fmt"
 	"sort"
 
@@ -25,7 +26,26 @@ func (r *Reader) index(key object.Key, wake func()) (*object.Index, error) {
 		r.recent.MoveToBack(e)
 		return e.Value.(*object.Index), nil
 	}
-	return nil, r.need(cache.Key{Object: key, Chunk: wholeIndex}, nil, wake)
+	return nil, r.need(download{key: cache.Key{Object: key, Chunk: wholeIndex}}, wake)
+}
+
+// lister is index for an object that ends at end, of which the caller needs only the manifest from offset on. If the object
+// is damaged and offset is below it, a stand-in that agrees with the log serves as well.
+func (r *Reader) lister(v View, name object.Name, end, offset int64, wake func()) (*object.Index, error) {
+	ix, damage := r.index(v.key(name), wake)
+	if !errors.Is(damage, object.ErrDamaged) || offset >= name.Begin || v.Log == nil {
+		return ix, damage
+	}
+	key := cache.Key{Object: v.key(name), Chunk: wholeStandIn}
+	switch d := r.downloads[key]; {
+	case d == nil || !d.done:
+		if err := r.need(download{key: key, end: end}, wake); errors.Is(err, ErrPending) {
+			return nil, err
+		}
+	case d.standIn.EpochBefore == v.Log.EpochAt(name.Begin-1):
+		return d.standIn.Index, nil
+	}
+	return nil, damage
 }
 
 func (r *Reader) keepIndex(ix *object.Index) {
@@ -55,11 +75,11 @@ func (r *Reader) Forget(p object.Partition) {
 // manifest returns a manifest that covers offset. Manifests only grow at their end, so an older one serves as well as the
 // newest. Otherwise a reader would wait after each upload, and for ever if uploads are faster than downloads.
 func (r *Reader) manifest(v View, offset int64, wake func()) (object.Manifest, error) {
-	newest := v.Newest
+	newest, end := v.Newest, v.End
 	if ix := r.furthest[v.Partition]; ix != nil && ix.Manifest.Begin() <= offset && offset < ix.Entry().End && ix.Entry().End <= v.Newest.Begin {
-		newest = ix.Key.Name
+		newest, end = ix.Key.Name, ix.Entry().End
 	}
-	ix, err := r.index(v.key(newest), wake)
+	ix, err := r.lister(v, newest, end, offset, wake)
 	if err != nil {
 		return object.Manifest{}, err
 	}
@@ -71,7 +91,7 @@ func (r *Reader) manifest(v View, offset int64, wake func()) (object.Manifest, e
 
 // page returns the objects of a page that end above offset.
 func (r *Reader) page(v View, p object.Page, offset int64, wake func()) ([]object.Entry, error) {
-	holder, err := r.index(v.key(p.Holder), wake)
+	holder, err := r.lister(v, p.Holder, p.End, offset, wake)
 	if err != nil {
 		return nil, err
 	}

@@ -63,7 +63,7 @@ func (r *Reader) pin(p place, wake func()) (*cache.Chunk, error) {
 	if k := r.options.Cache.Pin(p.key()); k != nil {
 		return k, nil
 	}
-	return nil, r.need(p.key(), p.index, wake)
+	return nil, r.need(download{key: p.key(), index: p.index}, wake)
 }
 
 // readChunk serves a request from a pinned chunk, reads ahead, and releases the chunk.
@@ -114,7 +114,7 @@ func (r *Reader) Seed(v View, atLeast int64, wake func()) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, r.need(key, ix, wake)
+	return nil, r.need(download{key: key, index: ix}, wake)
 }
 
 // overlapping returns the aborted transactions of an object that have records or their marker in [from, to).

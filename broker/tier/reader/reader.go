@@ -40,6 +40,8 @@ type View struct {
 	Partition  object.Partition
 	Start, End int64
 	Newest     object.Name
+	// Log has the partition's leader epochs. If it is nil, the objects that a damaged manifest lists cannot be read.
+	Log interface{ EpochAt(offset int64) int32 }
 }
 
 func (v View) key(n object.Name) object.Key { return object.Key{Partition: v.Partition, Name: n} }

@@ -87,7 +87,7 @@ func (r *Reader) eachChunk(v View, offset int64, wake func(), enter func(begin, 
 	if offset >= v.End {
 		return nil
 	}
-	newest, err := r.index(v.key(v.Newest), wake)
+	newest, err := r.lister(v, v.Newest, v.End, offset, wake)
 	if err != nil {
 		return err
 	}

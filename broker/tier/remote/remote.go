@@ -48,10 +48,14 @@ func (s remote) Seed(at replica.Stored, atLeast int64, wake func()) (*engine.See
 }
 
 func viewOf(at replica.Stored) reader.View {
-	return reader.View{
+	v := reader.View{
 		Partition: object.Partition{Topic: at.TopicID, Run: at.Run, Index: at.Index},
 		Start:     at.Start, End: at.End, Newest: object.Name(at.Newest),
 	}
+	if at.Log != nil {
+		v.Log = at.Log
+	}
+	return v
 }
 
 // translate returns the error of package replica for one of the reader.
