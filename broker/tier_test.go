@@ -111,6 +111,23 @@ func TestTierStopsWithoutItsMountAndNeedsItsStore(t *testing.T) {
 	})
 }
 
+func TestTierLeavesAStoreWithTheLowerMarksOfAnotherClusterAlone(t *testing.T) {
+	t.Parallel()
+	data, other := t.TempDir(), t.TempDir()
+	b, stop := startBroker(t, data, withTier(t, t.TempDir()))
+	produceTiered(t, b, 5)
+	stop()
+	if err := store.Dir(other).Put(t.Context(), fmt.Sprintf("marks/%016x-1-%016x", 0, 1), store.Bytes(nil)); err != nil {
+		t.Fatal(err)
+	}
+	b, _ = startBroker(t, data, withTier(t, other))
+	awaitTier(t, b, "uploads are stopped", func(s tier.Status) bool { return strings.Contains(s.Stopped, "another store") })
+	err := b.Tier().Claim(testContext(t), false)
+	if marks, _ := os.ReadDir(other + "/marks"); err == nil || len(marks) != 1 {
+		t.Errorf("the claim: %v; marks %v", err, marks)
+	}
+}
+
 func TestTierDeletesTheObjectsOfADeletedTopicInACluster(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

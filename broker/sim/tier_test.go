@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"millrace/broker/tier"
+	"millrace/broker/tier/disabledrules"
 	"millrace/broker/tier/store/simstore"
 )
 
@@ -93,6 +94,9 @@ func cloned(seed uint64, verbose bool) outcome {
 		for end := w.now + 4*tierTiming.Delete; w.now < end; {
 			twin.pass(50 * ms)
 			w.pass(50 * ms)
+		}
+		if twin.tiers.operator().Claim(context.Background(), false) == nil && !disabledrules.IgnoreMarks {
+			w.fail("the copy claims the store while the original runs")
 		}
 		w.heal()
 	})

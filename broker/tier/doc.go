@@ -19,7 +19,7 @@
 //   - An object is deleted only if it begins below the end of a pointer that does not list it, so that it can never be
 //     committed, and only Timing.Delete after that pointer was current.
 //   - A broker writes and deletes only while the store has a mark of its cluster and none of another (marks.go). After
-//     the metadata may have gone back, nothing is written or deleted until an operator claims the store (operator.go,
+//     the metadata may have gone back, only marks are written until an operator claims the store (operator.go,
 //     adopt.go).
 //   - No error of the store ends the broker. Every task is repeated with back-off.
 //

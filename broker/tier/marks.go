@@ -65,6 +65,17 @@ func sortMarks(listed []raft.TierMark, owner raft.TierOwner) (known, unknown []r
 	return known, unknown
 }
 
+// isAnotherStore reports whether a store has no mark of this cluster or of a later state of it, although it should. Marks
+// with lower sequences are then those of another cluster, unless a claim has just made them obsolete and has yet to write its own.
+func isAnotherStore(listed []raft.TierMark, img *raft.Image) bool {
+	owner := img.TierOwner()
+	if len(listed) == 0 {
+		return img.HasTierObjects()
+	}
+	known, unknown := sortMarks(listed, owner)
+	return len(known)+len(unknown) == 0 && !(owner.Claims > 0 && len(owner.Marks) == 1)
+}
+
 // ownership is what a broker knows about the clusters that use the store.
 type ownership struct {
 	active   bool // a look is under way, or planned
@@ -173,7 +184,7 @@ func (m *Manager) judge(listed []raft.TierMark, img *raft.Image, began time.Dura
 	switch {
 	case len(unknown) > 0:
 		problem = foreignMarks
-	case len(listed) == 0 && img.HasTierObjects():
+	case isAnotherStore(listed, img):
 		problem = missingMarks
 	}
 	if problem != "" && problem != o.problem && owner.Stopped == "" {
@@ -203,10 +214,18 @@ func (m *Manager) contests(listed []raft.TierMark, owner raft.TierOwner) bool {
 	return (len(known) > 0 || m.owner.owned) && slices.ContainsFunc(unknown, isCopy) && !slices.Contains(listed, conflict) && !disabledrules.IgnoreMarks
 }
 
+// stillContends reports whether a stopped cluster must go on writing marks, so that a claim by its copy is refused while it
+// runs. It must until another cluster has claimed the store.
+func stillContends(listed []raft.TierMark, owner raft.TierOwner) bool {
+	known, unknown := sortMarks(listed, owner)
+	claimed := func(mark raft.TierMark) bool { return mark.Sequence > conflictMark(owner.NewestMark()).Sequence }
+	return len(known) > 0 && !slices.ContainsFunc(unknown, claimed)
+}
+
 // tendMarks ends a look. The controller writes the newest mark, commits the next one when that is due, and deletes old ones.
 func (m *Manager) tendMarks(listed []raft.TierMark, img *raft.Image) {
 	o, owner := &m.owner, img.TierOwner()
-	newest := owner.NewestMark()
+	newest, stopped := owner.NewestMark(), o.problem != "" || owner.Stopped != ""
 	done := func(err error) {
 		if err != nil {
 			m.failed(err)
@@ -216,7 +235,7 @@ func (m *Manager) tendMarks(listed []raft.TierMark, img *raft.Image) {
 	switch {
 	case m.contests(listed, owner):
 		m.env.Go(func(ctx context.Context) error { return putMark(ctx, m.o.Store, img, conflictMark(newest)) }, done)
-	case img.Controller.NodeID != m.o.NodeID || o.problem != "" || owner.Stopped != "":
+	case img.Controller.NodeID != m.o.NodeID || stopped && !stillContends(listed, owner):
 		done(nil)
 	case len(owner.Marks) > 0 && !slices.Contains(listed, newest):
 		m.env.Go(func(ctx context.Context) error { return putMark(ctx, m.o.Store, img, newest) }, done)
@@ -226,7 +245,7 @@ func (m *Manager) tendMarks(listed []raft.TierMark, img *raft.Image) {
 	default:
 		var old []string
 		for _, mark := range listed {
-			if mark.Sequence+marksKept <= newest.Sequence {
+			if mark.Sequence+marksKept <= newest.Sequence && (!stopped || slices.Contains(owner.Marks, mark)) {
 				old = append(old, markKey(mark))
 			}
 		}

@@ -74,7 +74,7 @@ func (o *Operator) Claim(ctx context.Context, force bool) error {
 	case owner.Stopped == "" && len(known) > 0 && len(unknown) == 0:
 		return nil
 	case force:
-	case len(listed) == 0 && img.HasTierObjects():
+	case isAnotherStore(listed, img):
 		return fmt.Errorf("%s. Check --tier; --force claims it all the same", missingMarks)
 	default:
 		if err := o.checkAbandoned(unknown); err != nil {
