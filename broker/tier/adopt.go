@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"millrace/broker/replica"
@@ -73,7 +74,7 @@ func (m *Manager) bestChainFor(ctx context.Context, p *replica.Partition, partit
 	if hasHole(p, at) {
 		from = 0 // another leader may have continued the pointer with objects that end elsewhere
 	}
-	return bestChain(ctx, m.o.Store, partition, at, from, accept)
+	return bestChain(ctx, m.o.Store, partition, at, from, p.Log().LocalStart(), accept)
 }
 
 // agrees reports whether a log has the last record of an object below limit. A copy of the cluster may have other records in
@@ -109,13 +110,15 @@ func agrees(ctx context.Context, s store.Store, ix *object.Index, log *engine.Lo
 
 // bestChain returns the pointer to the complete chain of objects that goes beyond at, has the greatest leader epoch and
 // then the greatest end, and that accept agrees with. Its newest object begins at or above from. It returns at
-// if there is none.
-func bestChain(ctx context.Context, s store.Store, partition object.Partition, at raft.TierPointer, from int64, accept func(*object.Index) (bool, error)) (raft.TierPointer, error) {
-	listed := map[object.Name]bool{}
+// if there is none. The caller has no copy of the records below localStart.
+func bestChain(ctx context.Context, s store.Store, partition object.Partition, at raft.TierPointer, from, localStart int64, accept func(*object.Index) (bool, error)) (raft.TierPointer, error) {
+	listed, lowest := map[object.Name]bool{}, int64(math.MaxInt64)
 	var heads []object.Key
 	err := store.Each(ctx, s, partition.Prefix(), func(o store.Info) error {
 		if key, ok := object.ParseKey(o.Key); ok && key.Partition == partition {
-			if listed[key.Name] = true; key.Begin >= from || !at.HasObjects() {
+			listed[key.Name], lowest = true, min(lowest, key.Begin)
+			// An earlier leader's object beyond the pointer was never committed, and may be from before an unclean election.
+			if (key.Begin >= from || !at.HasObjects()) && key.Epoch >= at.Newest.Epoch {
 				heads = append(heads, key)
 			}
 		}
@@ -127,7 +130,7 @@ func bestChain(ctx context.Context, s store.Store, partition object.Partition, a
 	slices.SortFunc(heads, func(a, b object.Key) int {
 		return cmp.Or(cmp.Compare(b.Epoch, a.Epoch), cmp.Compare(b.Begin, a.Begin), cmp.Compare(b.Random, a.Random))
 	})
-	best, inBest := at, map[object.Name]bool{}
+	base, best, inBest := withoutExpired(at, lowest, localStart), at, map[object.Name]bool{}
 	for _, head := range heads {
 		if best != at && head.Epoch < best.Newest.Epoch {
 			break
@@ -135,13 +138,13 @@ func bestChain(ctx context.Context, s store.Store, partition object.Partition, a
 		if inBest[head.Name] {
 			continue
 		}
-		ix, chain, err := readChain(ctx, s, head, at, best.End, listed)
+		ix, chain, err := readChain(ctx, s, head, base, best.End, listed)
 		ok := ix != nil
 		if ok {
 			ok, err = accept(ix)
 		}
 		if ok && err == nil {
-			if best, err = pointerTo(ctx, s, ix, at, noLimits); err != nil {
+			if best, err = pointerTo(ctx, s, ix, base, noLimits); err != nil {
 				return at, err
 			}
 			inBest = chain
@@ -153,23 +156,35 @@ func bestChain(ctx context.Context, s store.Store, partition object.Partition, a
 	return best, nil
 }
 
+// withoutExpired raises the start of an outdated pointer to lowest, where the oldest object in the store begins, because
+// retention has deleted the earlier ones. It gives up local records only if all objects of the pointer are gone: otherwise
+// their upload may just have failed.
+func withoutExpired(at raft.TierPointer, lowest, localStart int64) raft.TierPointer {
+	if lowest <= localStart || at.HasObjects() && lowest > at.Newest.Begin {
+		return withStart(at, lowest)
+	}
+	return at
+}
+
 // readChain returns the index of an object and the names in its manifest from a pointer's start on. The index is nil unless
-// the object ends above end and all these names are listed. The objects beyond the pointer must be readable too: their
-// upload may have failed after that of a later one had succeeded.
+// the object ends above end and all these names are listed, except those that the pointer has too: reads report their loss.
+// The objects beyond the pointer must be readable: their upload may have failed after that of a later one had succeeded.
 func readChain(ctx context.Context, s store.Store, head object.Key, at raft.TierPointer, end int64, listed map[object.Name]bool) (*object.Index, map[object.Name]bool, error) {
 	ix, err := object.ReadIndex(ctx, s, head)
 	if err != nil || ix.Entry().End <= end {
 		return nil, nil, err
 	}
-	chain, complete := map[object.Name]bool{}, true
+	chain, missing := map[object.Name]bool{}, int64(0) // the end of the last object that is not listed
 	var unreadable error
-	err = object.Walk(ctx, s, head, at.Start, func(e object.Entry) bool {
-		if chain[e.Name], complete = true, listed[e.Name]; complete && e.End > at.End && e.Name != head.Name {
+	err = object.Survey(ctx, s, head, at.Start, ix.Entry().End, func(e object.Entry) bool {
+		if chain[e.Name] = true; !listed[e.Name] {
+			missing = e.End
+		} else if e.End > at.End && e.Name != head.Name {
 			_, unreadable = object.ReadIndex(ctx, s, object.Key{Partition: head.Partition, Name: e.Name})
 		}
-		return complete && unreadable == nil
+		return missing <= at.End && unreadable == nil
 	})
-	if err = cmp.Or(err, unreadable); err != nil || !complete {
+	if err = cmp.Or(err, unreadable); err != nil || missing > at.End || missing > 0 && !chain[object.Name(at.Newest)] {
 		return nil, nil, err
 	}
 	return ix, chain, nil

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -183,7 +184,7 @@ func (o *Operator) readTopic(ctx context.Context, t *catalogTopic) (raft.Restore
 // readPartition returns the pointer to a partition's newest records, which may be newer than the catalog.
 func (o *Operator) readPartition(ctx context.Context, partition object.Partition, p catalogPartition) (raft.TierPointer, error) {
 	known := raft.TierPointer{Start: p.Start, End: p.End, Newest: raft.TierObject{Begin: p.Begin, Epoch: p.Epoch, Random: p.Random}}
-	best, err := bestChain(ctx, o.Store, partition, known, known.End, func(*object.Index) (bool, error) { return true, nil })
+	best, err := bestChain(ctx, o.Store, partition, known, known.End, math.MaxInt64, func(*object.Index) (bool, error) { return true, nil })
 	if err != nil || best != known || !known.HasObjects() {
 		return best, err
 	}

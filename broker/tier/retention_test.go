@@ -94,7 +94,7 @@ func TestTheBestChainIsCompleteAndOfTheGreatestEpoch(t *testing.T) {
 		upToEpoch int32
 		want      *object.Index
 	}{{3, newer[1]}, {1, long[3]}} {
-		p, err := bestChain(t.Context(), s, object.Partition{}, raft.TierPointer{}, 0, func(ix *object.Index) (bool, error) { return ix.Key.Epoch <= c.upToEpoch, nil })
+		p, err := bestChain(t.Context(), s, object.Partition{}, raft.TierPointer{}, 0, 0, func(ix *object.Index) (bool, error) { return ix.Key.Epoch <= c.upToEpoch, nil })
 		if err != nil || object.Name(p.Newest) != c.want.Key.Name || p.End != c.want.Entry().End {
 			t.Errorf("up to epoch %d: %+v, %v; want %s", c.upToEpoch, p, err, c.want.Key)
 		}
