@@ -243,6 +243,13 @@ func (p *Partition) Reseed(in LeaderStream, v Verdict, wake func()) (Offer, erro
 		if p.Stored().Run != at.Run {
 			return fmt.Errorf("%w: tiering was switched off meanwhile", ErrStore)
 		}
-		return p.log.ResetToSeed(seed, v.LogStart, at.Run)
+		if err := p.log.ResetToSeed(seed, v.LogStart, at.Run); err != nil {
+			return err
+		}
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		// The log is empty although it has epochs, so it has missed nothing that compaction did before the topic was tiered.
+		p.catchUp.firstCopy, p.catchUp.skipped = true, false
+		return nil
 	})
 }

@@ -112,6 +112,10 @@ func TestANewFollowerStartsFromASeed(t *testing.T) {
 	w.wantOffsets(2, 0, 0, 0)
 	w.store.down = false
 	s.agree()
+	w.at(2).mu.Lock()
+	err = w.at(2).checkDeletions(compactionSigns{horizon: 1}) // as for a batch that was compacted long ago
+	w.at(2).mu.Unlock()
+	w.must(err)
 	s.replicate()
 	w.wantOffsets(2, 2, 15, 20)
 	if p := w.at(2); !p.log.KnowsProducer(7) || p.log.EpochAt(2) != w.at(1).log.EpochAt(2) || p.HighWatermark() < 15 {
