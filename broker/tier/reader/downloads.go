@@ -3,6 +3,7 @@ package reader
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,16 +14,20 @@ import (
 
 const (
 	// These stand in place of a chunk's number for the object's index, its seed and its stand-in.
-	wholeIndex = -1
-	wholeSeed  = -2
+	wholeIndex   = -1
+	wholeSeed    = -2
 	wholeStandIn = -3
 
 	// downloadsMax is the number of downloads that run at once. Read-ahead begins only below aheadMax of them, which is also
 	// the greatest number of chunks that it fetches for one reader.
 	downloadsMax = 12
 	aheadMax     = 8
-	// While chunkQueueMax chunks wait, no index is downloaded. It could be evicted before its chunk arrives.
+	// While chunkQueueMax chunks wait in a lane, it downloads no index, which could be evicted before its chunk arrives.
 	chunkQueueMax = 64
+	// A download with waitersMany waiters wakes them after waitersInterval. Most are of requests that were answered long ago,
+	// and the others ask again.
+	waitersMany     = 256
+	waitersInterval = time.Second
 
 	roomInterval   = 50 * time.Millisecond // between attempts to reserve room
 	damageInterval = 10 * time.Second      // until a damaged object is read again
@@ -32,35 +37,55 @@ const (
 
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// download fetches an index, a seed, a stand-in or a chunk. Reader.mu guards awaited, waiters, damage and done.
+// download fetches an index, a seed, a stand-in or a chunk. Reader.mu guards queued, awaited, waiters, damage and done.
 type download struct {
 	key     cache.Key
 	index   *object.Index // of the object, unless that is what it fetches
 	room    *cache.Room
-	ahead   int // how many chunks are read ahead when this one is read
+	ahead   int   // how many chunks are read ahead when this one is read
+	queued  *lane // nil once it has started
 	awaited bool
 	waiters []func()
 	damage  error
 	seed    []byte
 	standIn object.StandIn
-	end int64 // of the object, for its stand-in
-	done    bool // the seed or the stand-in is there
+	end     int64 // of the object, for its stand-in
+	done    bool  // the seed or the stand-in is there
 }
 
 func (d *download) isChunk() bool { return d.key.Chunk >= 0 }
 
+// lane is a queue of downloads.
+type lane struct{ indexes, chunks []*download }
+
+func (l *lane) queueOf(d *download) *[]*download {
+	if d.isChunk() {
+		return &l.chunks
+	}
+	return &l.indexes
+}
+
+// enqueue adds a download to a lane, and takes it out of another one.
+func (r *Reader) enqueue(d *download, l *lane) {
+	if d.queued != nil {
+		*d.queued.queueOf(d) = slices.DeleteFunc(*d.queued.queueOf(d), func(other *download) bool { return other == d })
+	}
+	d.queued, *l.queueOf(d) = l, append(*l.queueOf(d), d)
+	r.startQueued()
+}
+
 // need starts a download unless it exists, and returns ErrPending or the damage that it has found. mu must be held.
-func (r *Reader) need(wanted download, wake func()) error {
-	d := r.downloads[wanted.key]
+func (r *Reader) need(v View, wanted download, wake func()) error {
+	d, l := r.downloads[wanted.key], &r.reads
+	if v.lookUp {
+		l = &r.lookUps
+	}
 	if d == nil {
 		d = new(wanted)
 		d.ahead, r.downloads[d.key] = 1, d
-		if d.isChunk() {
-			r.chunkQueue = append(r.chunkQueue, d)
-		} else {
-			r.indexQueue = append(r.indexQueue, d)
-		}
-		r.startQueued()
+		r.enqueue(d, l)
+	} else if v.lookUp && d.queued == &r.reads {
+		r.enqueue(d, l)
 	}
 	if d.damage != nil {
 		return d.damage
@@ -70,7 +95,9 @@ func (r *Reader) need(wanted download, wake func()) error {
 	}
 	d.awaited = true
 	if wake != nil {
-		d.waiters = append(d.waiters, wake)
+		if d.waiters = append(d.waiters, wake); len(d.waiters) == waitersMany {
+			r.after(waitersInterval, func() { r.dismiss(d) })
+		}
 	}
 	return ErrPending
 }
@@ -78,20 +105,31 @@ func (r *Reader) need(wanted download, wake func()) error {
 // startQueued starts as many downloads as the limit and the cache's room allow. mu must be held.
 func (r *Reader) startQueued() {
 	for r.running < downloadsMax {
-		switch {
-		case len(r.indexQueue) > 0 && len(r.chunkQueue) < chunkQueueMax:
-			r.start(shift(&r.indexQueue))
-		case len(r.chunkQueue) > 0 && r.reserve(r.chunkQueue[0], false):
-			r.start(shift(&r.chunkQueue))
-		default:
+		if !r.startNext(&r.lookUps) && !r.startNext(&r.reads) {
 			r.awaitRoom()
 			return
 		}
 	}
 }
 
+// startNext starts a download of a lane, and reports whether it could.
+func (r *Reader) startNext(l *lane) bool {
+	switch {
+	case len(l.indexes) > 0 && len(l.chunks) < chunkQueueMax:
+		r.start(shift(&l.indexes))
+	case len(l.chunks) > 0 && r.reserve(l.chunks[0], false):
+		r.start(shift(&l.chunks))
+	default:
+		return false
+	}
+	return true
+}
+
+func (r *Reader) chunksWait() bool { return len(r.lookUps.chunks)+len(r.reads.chunks) > 0 }
+
 func shift(queue *[]*download) *download {
 	d := (*queue)[0]
+	d.queued = nil
 	(*queue)[0], *queue = nil, (*queue)[1:]
 	return d
 }
@@ -103,7 +141,7 @@ func (r *Reader) reserve(d *download, ahead bool) bool {
 
 // awaitRoom sets a timer while chunks wait for room, which the release of any span may free.
 func (r *Reader) awaitRoom() {
-	if len(r.chunkQueue) == 0 || r.awaitsRoom {
+	if !r.chunksWait() || r.awaitsRoom {
 		return
 	}
 	r.awaitsRoom = true
@@ -132,7 +170,7 @@ func (r *Reader) readAhead(v View, offset int64, n int) {
 		if err != nil {
 			return
 		}
-		ix, err := r.index(v.key(e.Name), nil)
+		ix, err := r.index(v, e.Name, nil)
 		if err != nil || firstChunk(ix, offset) == len(ix.Chunks) {
 			offset = e.End // so the indexes of small objects are downloaded in parallel
 			continue
@@ -151,7 +189,7 @@ func (r *Reader) readAhead(v View, offset int64, n int) {
 }
 
 func (r *Reader) mayReadAhead() bool {
-	return r.running < aheadMax && len(r.chunkQueue) == 0 && r.failures == 0
+	return r.running < aheadMax && !r.chunksWait() && r.failures == 0
 }
 
 // run makes one attempt at a download.
@@ -234,7 +272,15 @@ func (r *Reader) retire(d *download) {
 	if r.downloads[d.key] == d {
 		delete(r.downloads, d.key)
 	}
+	r.mu.Unlock()
+	r.dismiss(d)
+}
+
+// dismiss wakes the waiters of a download.
+func (r *Reader) dismiss(d *download) {
+	r.mu.Lock()
 	waiters := d.waiters
+	d.waiters = nil
 	r.mu.Unlock()
 	wakeAll(waiters)
 }

@@ -21,25 +21,26 @@ func weight(ix *object.Index) int {
 }
 
 // index returns the index of an object, or starts its download. mu must be held, as for all functions of this file but Forget.
-func (r *Reader) index(key object.Key, wake func()) (*object.Index, error) {
+func (r *Reader) index(v View, name object.Name, wake func()) (*object.Index, error) {
+	key := v.key(name)
 	if e := r.indexes[key]; e != nil {
 		r.recent.MoveToBack(e)
 		return e.Value.(*object.Index), nil
 	}
-	return nil, r.need(download{key: cache.Key{Object: key, Chunk: wholeIndex}}, wake)
+	return nil, r.need(v, download{key: cache.Key{Object: key, Chunk: wholeIndex}}, wake)
 }
 
 // lister is index for an object that ends at end, of which the caller needs only the manifest from offset on. If the object
 // is damaged and offset is below it, a stand-in that agrees with the log serves as well.
 func (r *Reader) lister(v View, name object.Name, end, offset int64, wake func()) (*object.Index, error) {
-	ix, damage := r.index(v.key(name), wake)
+	ix, damage := r.index(v, name, wake)
 	if !errors.Is(damage, object.ErrDamaged) || offset >= name.Begin || v.Log == nil {
 		return ix, damage
 	}
 	key := cache.Key{Object: v.key(name), Chunk: wholeStandIn}
 	switch d := r.downloads[key]; {
 	case d == nil || !d.done:
-		if err := r.need(download{key: key, end: end}, wake); errors.Is(err, ErrPending) {
+		if err := r.need(v, download{key: key, end: end}, wake); errors.Is(err, ErrPending) {
 			return nil, err
 		}
 	case d.standIn.EpochBefore == v.Log.EpochAt(name.Begin-1):
@@ -135,7 +136,7 @@ func (r *Reader) locate(v View, offset int64, wake func()) (place, error) {
 		if err != nil {
 			return place{}, err
 		}
-		ix, err := r.index(v.key(e.Name), wake)
+		ix, err := r.index(v, e.Name, wake)
 		if err != nil {
 			return place{}, err
 		}

@@ -31,7 +31,7 @@ func (r *Reader) Read(v View, q engine.ReadRequest, committedOnly bool, dst []en
 		p, err := r.locate(v, q.Offset, wake)
 		var k *cache.Chunk
 		if p.index != nil {
-			k, err = r.pin(p, wake)
+			k, err = r.pin(v, p, wake)
 		}
 		r.mu.Unlock()
 		switch {
@@ -59,11 +59,11 @@ func (r *Reader) Read(v View, q engine.ReadRequest, committedOnly bool, dst []en
 }
 
 // pin returns a chunk from the cache, or starts its download. mu must be held.
-func (r *Reader) pin(p place, wake func()) (*cache.Chunk, error) {
+func (r *Reader) pin(v View, p place, wake func()) (*cache.Chunk, error) {
 	if k := r.options.Cache.Pin(p.key()); k != nil {
 		return k, nil
 	}
-	return nil, r.need(download{key: p.key(), index: p.index}, wake)
+	return nil, r.need(v, download{key: p.key(), index: p.index}, wake)
 }
 
 // readChunk serves a request from a pinned chunk, reads ahead, and releases the chunk.
@@ -93,6 +93,7 @@ func (r *Reader) readChunk(v View, p place, k *cache.Chunk, q engine.ReadRequest
 // Seed returns the seed of the first object that ends at or above atLeast. The errors are ErrPending, object.ErrDamaged, and
 // engine.ErrOffsetOutOfRange if the view has no such object.
 func (r *Reader) Seed(v View, atLeast int64, wake func()) ([]byte, error) {
+	v.lookUp = true
 	offset := max(atLeast-1, v.Start)
 	if offset >= v.End {
 		return nil, engine.ErrOffsetOutOfRange
@@ -110,11 +111,11 @@ func (r *Reader) Seed(v View, atLeast int64, wake func()) ([]byte, error) {
 		d.seed = nil
 		return seed, nil
 	}
-	ix, err := r.index(key.Object, wake)
+	ix, err := r.index(v, e.Name, wake)
 	if err != nil {
 		return nil, err
 	}
-	return nil, r.need(download{key: key, index: ix}, wake)
+	return nil, r.need(v, download{key: key, index: ix}, wake)
 }
 
 // overlapping returns the aborted transactions of an object that have records or their marker in [from, to).

@@ -42,6 +42,8 @@ type View struct {
 	Newest     object.Name
 	// Log has the partition's leader epochs. If it is nil, the objects that a damaged manifest lists cannot be read.
 	Log interface{ EpochAt(offset int64) int32 }
+
+	lookUp bool // the call is a search, or for a seed
 }
 
 func (v View) key(n object.Name) object.Key { return object.Key{Partition: v.Partition, Name: n} }
@@ -59,13 +61,13 @@ type Reader struct {
 	indexBytes int
 	furthest   map[object.Partition]*object.Index // of each partition's indexes, the one with the greatest end
 	// The downloads. One is in downloads while it is queued, runs, backs off, or is remembered as damaged.
-	downloads              map[cache.Key]*download
-	indexQueue, chunkQueue []*download
-	running                int
-	failures               int // consecutive ones
-	random                 *rand.Rand
-	awaitsRoom, aging      bool // a timer is set
-	hits, misses           int64
+	downloads         map[cache.Key]*download
+	lookUps, reads    lane // searches and seeds go first, because consumers can keep their lane full
+	running           int
+	failures          int // consecutive ones
+	random            *rand.Rand
+	awaitsRoom, aging bool // a timer is set
+	hits, misses      int64
 }
 
 // New returns a Reader, and schedules the preparation of the cache.

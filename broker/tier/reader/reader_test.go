@@ -207,3 +207,43 @@ func TestCacheGivesWayToItsDisk(t *testing.T) {
 		t.Errorf("%+v after the files were lost", w.cache.Stats())
 	}
 }
+
+func TestWaitersOfAStuckDownloadDoNotPileUp(t *testing.T) {
+	w := newWorld(t, roomy, 1)
+	w.options.Throttle = func(int64) time.Duration { return time.Hour }
+	waiting := 0
+	for range 100 {
+		for range 1000 {
+			waiting++
+			_, _, _ = w.tryRead(w.from(0), func() { waiting-- })
+		}
+		w.options.Schedule(time.Second, func() {})
+		for end := w.now + time.Second; w.now < end; {
+			w.step()
+		}
+	}
+	if waiting > 3000 {
+		t.Errorf("%d calls wait", waiting)
+	}
+}
+
+func TestSearchPassesTheDownloadsOfConsumers(t *testing.T) {
+	w := newWorld(t, roomy, 60)
+	w.options.Throttle = func(int64) time.Duration { return time.Second }
+	for len(w.reads.chunks) < 2*chunkQueueMax {
+		for offset := int64(0); offset < w.view.End*9/10; offset += 10 {
+			_, _, _ = w.tryRead(w.from(offset), nil)
+		}
+		if w.step(); w.now > 0 {
+			break
+		}
+	}
+	queued, began := len(w.reads.chunks), w.now
+	err := w.await(func(wake func()) error {
+		_, err := w.Search(w.view, w.records[len(w.records)-1].Timestamp, wake)
+		return err
+	})
+	if err != nil || queued < chunkQueueMax || w.now-began > 3*time.Second {
+		t.Errorf("behind %d chunks the search takes %v: %v", queued, w.now-began, err)
+	}
+}

@@ -17,12 +17,14 @@ type Found struct {
 // Search returns the first record of the view whose timestamp is at least ts. It may wait for the disk. The errors are
 // ErrPending and object.ErrDamaged. After ErrPending the caller should repeat the call with the same view.
 func (r *Reader) Search(v View, ts int64, wake func()) (Found, error) {
+	v.lookUp = true
 	return r.search(v, ts, v.Start, wake)
 }
 
 // MaxTimestamp returns the first record with the greatest timestamp, like Search. A record below v.Start counts as long as its
 // chunk has records of the view, as it does in a local segment.
 func (r *Reader) MaxTimestamp(v View, wake func()) (Found, error) {
+	v.lookUp = true
 	greatest := int64(-1)
 	r.mu.Lock()
 	err := r.eachChunk(v, v.Start, wake, func(begin, maxTimestamp int64) bool {
@@ -56,7 +58,7 @@ func (r *Reader) search(v View, ts, from int64, wake func()) (Found, error) {
 			r.mu.Unlock()
 			return Found{}, err
 		}
-		k, err := r.pin(p, wake)
+		k, err := r.pin(v, p, wake)
 		r.keepAging()
 		r.mu.Unlock()
 		if err != nil {
@@ -113,7 +115,7 @@ func (r *Reader) eachChunkOf(v View, entries []object.Entry, offset int64, wake 
 		if !enter(e.Begin, e.MaxTimestamp) {
 			continue
 		}
-		ix, err := r.index(v.key(e.Name), wake)
+		ix, err := r.index(v, e.Name, wake)
 		if err != nil {
 			return false, err
 		}
