@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"millrace/broker/health"
 	"millrace/broker/tier"
+	"millrace/broker/tier/object"
 	"millrace/broker/tier/store"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -165,4 +167,39 @@ func TestTierAlarmEndsWhenTheObjectIsBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitTier(t, b, "the alarm has ended", func(s tier.Status) bool { return s.Nodes[0].DamagedObjects == 0 })
+}
+
+// forgetful is a store that accepts objects and then does not find them. It sends the time of each upload.
+type forgetful struct {
+	store.Store
+	uploads chan time.Time
+}
+
+func (s forgetful) Put(ctx context.Context, key string, body store.Body) error {
+	if _, ok := object.ParseKey(key); !ok {
+		return s.Store.Put(ctx, key, body)
+	}
+	select {
+	case s.uploads <- time.Now():
+	default:
+	}
+	return nil
+}
+
+func TestTierBacksOffWhenUploadsCannotBeReadBack(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	s := forgetful{store.Dir(dir), make(chan time.Time, 7)}
+	b, _ := startBroker(t, t.TempDir(), withTier(t, dir), func(o *Options) { o.TierStore, o.tierTiming.Delete = store.Watch(s), time.Hour })
+	c := client(t, b)
+	mustCreate(t, c, "t", 1, "remote.storage.enable", "true")
+	produceN(t, c, "t", 0, 1)
+	eventually(t, "seven uploads were tried", func() bool { return len(s.uploads) == cap(s.uploads) })
+	first, last := <-s.uploads, time.Time{}
+	for range 6 {
+		last = <-s.uploads
+	}
+	if least := 63 * b.opts.tierTiming.Commit; last.Sub(first) < least { // a lower bound, which no load can break
+		t.Errorf("the tries took %v, less than %v", last.Sub(first), least)
+	}
 }

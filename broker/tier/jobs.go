@@ -18,9 +18,9 @@ type jobs struct {
 type job struct {
 	at     time.Duration // not before
 	busy   bool
-	token  string // of the listing's next page
-	found  bool   // the present listing has found an object
-	clears int    // consecutive empty listings
+	found  bool // the present listing has found an object
+	clears int  // consecutive empty listings
+	progress
 }
 
 func (m *Manager) isController() bool { return m.img.Controller.NodeID == m.o.NodeID }
@@ -53,31 +53,29 @@ func (m *Manager) queueJob(run raft.TierRun, j *job) {
 	m.deletions.add(func() task { return m.deleteRun(run, j) })
 }
 
-// deleteRun returns the task that deletes the next page of a run's objects.
+// deleteRun returns the task that deletes the next part of a run's objects.
 func (m *Manager) deleteRun(run raft.TierRun, j *job) task {
-	token, listed, deleted := j.token, 0, 0
-	work := func(ctx context.Context) error {
-		page, err := m.o.Store.List(ctx, object.RunPrefix(run.TopicID, run.ID), token)
-		if err != nil {
-			return err
-		}
-		var keys []string
-		for _, o := range page.Objects {
-			keys = append(keys, o.Key)
-		}
-		token, listed = page.Next, len(keys)
-		deleted, err = deleteAll(ctx, m.o.Store, keys)
+	p, deleted := j.progress, 0
+	work := func(ctx context.Context) (err error) {
+		deleted, err = p.advance(ctx, m.o.Store, func() (keys []string, err error) {
+			page, err := m.o.Store.List(ctx, object.RunPrefix(run.TopicID, run.ID), p.token)
+			for _, o := range page.Objects {
+				keys = append(keys, o.Key)
+			}
+			p.token = page.Next
+			return keys, err
+		})
 		return err
 	}
 	return task{work, func(err error) {
 		m.reports.deleted += int64(deleted)
-		j.busy, j.found = false, j.found || listed > 0
+		j.busy, j.found = false, j.found || deleted > 0
 		if err != nil {
 			m.failed(err, "topic_id", run.TopicID)
 			return
 		}
-		switch j.token = token; {
-		case token != "":
+		switch j.progress = p; {
+		case !p.complete():
 			m.queueJob(run, j)
 		case j.found:
 			j.found, j.clears = false, 0

@@ -119,3 +119,17 @@ func TestASweepStopsAtAnUnreadableManifest(t *testing.T) {
 		t.Errorf("garbage %q, %v", garbage, err)
 	}
 }
+
+func TestALongListingIsDeletedInParts(t *testing.T) {
+	var p progress
+	s, listings := simstore.New(1), 0
+	for _, want := range []int{deletionsMax, deletionsMax, 1} {
+		deleted, err := p.advance(t.Context(), s, func() ([]string, error) {
+			listings++
+			return make([]string, 2*deletionsMax+1), nil
+		})
+		if err != nil || deleted != want || listings != 1 || p.complete() != (want == 1) {
+			t.Fatalf("%d deletions after %d listings: %v", deleted, listings, err)
+		}
+	}
+}

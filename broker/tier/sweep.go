@@ -26,7 +26,30 @@ type sweep struct {
 	basis raft.TierPointer
 	below int64 // only objects that begin below it are judged
 	at    time.Duration
-	token string // of the listing's next page
+	progress
+}
+
+// deletionsMax is the number of deletions in one task. Each task checks anew that the store belongs to this cluster.
+const deletionsMax = 1000
+
+// progress is the state of a deletion between two of its tasks.
+type progress struct {
+	token string   // of the listing's next page
+	keys  []string // listed and not yet deleted; a directory lists all its keys as one page
+}
+
+func (p *progress) complete() bool { return p.token == "" && len(p.keys) == 0 }
+
+// advance deletes some keys, and returns how many. If none is left of the last page, it first calls list for the next one.
+func (p *progress) advance(ctx context.Context, s store.Store, list func() ([]string, error)) (deleted int, err error) {
+	if len(p.keys) == 0 {
+		if p.keys, err = list(); err != nil {
+			return 0, fmt.Errorf("look for objects to delete: %w", err)
+		}
+	}
+	deleted, err = deleteAll(ctx, s, p.keys[:min(len(p.keys), deletionsMax)])
+	p.keys = p.keys[deleted:]
+	return deleted, err
 }
 
 // expectOrphans plans a full sweep for the time when the pointer has probably passed the uploads that have just failed.
@@ -54,19 +77,15 @@ func (m *Manager) considerSweep(l *leader) {
 	}
 }
 
-// sweep returns the task for the next page of the planned sweep.
+// sweep returns the task for the next part of the planned sweep.
 func (m *Manager) sweep(l *leader) task {
 	if l.planned == nil || !m.adopted(l) {
 		return task{}
 	}
 	planned, s, partition := l.planned, *l.planned, l.Partition
 	var deleted int
-	work := func(ctx context.Context) error {
-		garbage, err := s.nextGarbage(ctx, m.o.Store, partition)
-		if err != nil {
-			return fmt.Errorf("look for objects to delete: %w", err)
-		}
-		deleted, err = deleteAll(ctx, m.o.Store, garbage)
+	work := func(ctx context.Context) (err error) {
+		deleted, err = s.advance(ctx, m.o.Store, func() ([]string, error) { return s.nextGarbage(ctx, m.o.Store, partition) })
 		return err
 	}
 	return task{work, func(err error) {
@@ -77,10 +96,10 @@ func (m *Manager) sweep(l *leader) task {
 			l.planned = nil // a later pointer may not need the manifest
 			m.expectOrphans(l)
 		case err != nil:
-		case s.token == "":
+		case s.complete():
 			l.planned = nil
 		default:
-			planned.token = s.token
+			planned.progress = s.progress
 		}
 	}}
 }

@@ -33,6 +33,9 @@ type uploads struct {
 	tail    *tail     // of the last of them, or else of the pointer; nil if it must be read from the store
 	target  int64     // offset up to which uploads are due
 	backlog backlog
+
+	rejected    int // consecutive objects that could not be read back
+	pausedUntil time.Duration
 }
 
 // upload is one object on its way.
@@ -84,7 +87,7 @@ func (m *Manager) considerUpload(l *leader, p *replica.Partition) {
 func (m *Manager) uploadEnd(l *leader, p *replica.Partition) int64 {
 	from, limit := l.end(), uploadLimit(p)
 	switch {
-	case limit <= from, len(l.pending) >= pendingMax, m.copyDisabled(l):
+	case limit <= from, len(l.pending) >= pendingMax, m.copyDisabled(l), m.env.Elapsed() < l.pausedUntil:
 		return 0
 	case p.Log().LogStartOffset() > l.pointer.Start, l.tail == nil && len(l.pending) > 0:
 		return 0 // the next commit settles where and how the next object begins
@@ -195,7 +198,7 @@ func (m *Manager) putDone(l *leader, u *upload, err error) {
 	case u.object == nil: // it was given up meanwhile
 	case err == nil:
 		m.uploaded(l, u.object.Index.Size)
-		u.object, u.stored = nil, true
+		u.object, u.stored, l.rejected = nil, true, 0
 		m.unstored--
 		m.wantCommit(l)
 	case isOutage(err) && u.tries < putTries:
@@ -204,6 +207,11 @@ func (m *Manager) putDone(l *leader, u *upload, err error) {
 	default:
 		m.uploadFailed(l, err)
 		m.abandonUploads(l, slices.Index(l.pending, u))
+		if errors.Is(err, object.ErrDamaged) {
+			// Each try leaves an orphan, which no sweep deletes before the pointer has passed it.
+			l.pausedUntil = m.env.Elapsed() + min(m.o.Timing.Commit<<min(l.rejected, 16), m.o.Timing.Delete/4)
+			l.rejected++
+		}
 	}
 	m.builds.pump()
 }
