@@ -22,5 +22,8 @@ func (h *Handlers) alterTopic(img *raft.Image, topic string, stored, base map[st
 	case after.Enabled && img.Level < raft.TierLevel:
 		return c, request.Errorf(errcode.InvalidConfig, "Tiered storage needs metadata level %d, the cluster has level %d; when all nodes run this version, run: millrace cluster finalize", raft.TierLevel, img.Level)
 	}
+	if !after.Enabled && img.Level >= raft.TierLevel {
+		c.ExpectTier(stored)
+	}
 	return c, config.CheckTierChange(h.conf.Topic(stored).Tier, after)
 }

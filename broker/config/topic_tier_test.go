@@ -75,3 +75,11 @@ func TestSwitchingTieringOffNeedsConsent(t *testing.T) {
 		t.Error("only the step from on to off without remote.log.delete.on.disable must fail")
 	}
 }
+
+func TestAChangeExpectsTheTierSettingsThatWereChecked(t *testing.T) {
+	var c Change
+	c.ExpectTier(map[string]string{RemoteDeleteOnDisable: "true", RetentionMs: "1"})
+	if len(c.Expect) != 1 || c.Expect[RemoteDeleteOnDisable] != "true" || len(c.ExpectAbsent) != 1 || c.ExpectAbsent[0] != RemoteStorageEnable {
+		t.Errorf("%+v", c)
+	}
+}
