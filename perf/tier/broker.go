@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -15,6 +17,8 @@ import (
 	"millrace/tools/millrace/bench"
 	"millrace/tools/process"
 )
+
+const walBytes = 256 << 20
 
 const settings = `millrace.tier.upload.ms=2000
 millrace.tier.cache.bytes=4294967296
@@ -25,38 +29,50 @@ log.retention.check.interval.ms=200
 // tiered has the flags of topic create for a topic whose records leave the broker as soon as they are uploaded.
 const tiered = "--config remote.storage.enable=true --config local.retention.ms=1"
 
-// broker is a standalone broker with a new data directory.
+// broker is a broker with a new data directory.
 type broker struct {
 	*process.Process
 	dir, kafka string
 }
 
-// withBroker calls f with a running broker. With a prefix the broker has that part of the store.
-func (m *measurement) withBroker(ctx context.Context, binary, prefix string, f func(*broker) error) error {
-	dir, err := os.MkdirTemp(m.dir, "millrace-tier-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
+// startBroker starts a broker, which the caller must remove. With a prefix the broker has that part of the store. mode is the
+// command with its own flags, if that is not standalone.
+func (m *measurement) startBroker(ctx context.Context, binary, prefix string, mode ...string) (*broker, error) {
 	free, err := process.FreeAddresses(2)
 	if err != nil {
-		return err
+		return nil, err
+	}
+	dir, err := os.MkdirTemp(m.dir, "millrace-tier-")
+	if err != nil {
+		return nil, err
+	}
+	if len(mode) == 0 {
+		mode = []string{"standalone"}
 	}
 	_, port, _ := net.SplitHostPort(free[0])
-	command := []string{binary, "standalone", "--data-dir", filepath.Join(dir, "data"), "--kafka-port", port, "--admin-addr", free[1], "--wal-bytes", "256MiB"}
+	command := slices.Concat([]string{binary}, mode, []string{
+		"--data-dir", filepath.Join(dir, "data"), "--kafka-port", port, "--admin-addr", free[1], "--wal-bytes", strconv.Itoa(walBytes),
+	})
 	if prefix != "" {
 		file := filepath.Join(dir, "settings")
-		if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
-			return err
-		}
+		err = os.WriteFile(file, []byte(settings), 0o600)
 		command = append(command, "--config", file, "--tier", "s3://bucket/"+prefix+"?endpoint="+m.endpoint)
 	}
 	b := &broker{&process.Process{Command: command, LogFile: filepath.Join(dir, "log"), Admin: free[1]}, dir, free[0]}
-	defer func() { _ = b.Kill() }()
-	if err := b.Start(ctx); err != nil {
-		return err
+	if err == nil {
+		err = b.Start(ctx)
 	}
-	return f(b)
+	if err != nil {
+		b.remove()
+		return nil, err
+	}
+	return b, nil
+}
+
+// remove ends the broker, and deletes its directory.
+func (b *broker) remove() {
+	_ = b.Kill()
+	_ = os.RemoveAll(b.dir)
 }
 
 // command runs a command of millrace against the broker, and decodes its JSON output if into is not nil.
@@ -90,7 +106,7 @@ func (m *measurement) awaitOnlyStored(ctx context.Context, b *broker) error {
 		if err := m.command(ctx, b, "tier status --json", &s); err != nil {
 			return err
 		}
-		if p := s.Partitions[0]; p.HighWatermark > 0 && p.LocalStart == p.HighWatermark {
+		if !slices.ContainsFunc(s.Partitions, func(p tier.PartitionStatus) bool { return p.HighWatermark <= 0 || p.LocalStart < p.HighWatermark }) {
 			return nil
 		}
 		if time.Now().After(deadline) {

@@ -21,8 +21,8 @@ const (
 
 // modelStore serves one bucket with path-style addresses.
 type modelStore struct {
-	down      atomic.Bool
-	keepWhole atomic.Bool // otherwise only the end of an object is kept, which has its index
+	down      atomic.Pointer[string] // the prefix whose requests fail
+	keepWhole atomic.Bool            // otherwise only the end of an object is kept, which has its index
 	received  atomic.Int64
 	objects   sync.Map // path to *io.SectionReader
 }
@@ -38,8 +38,8 @@ func (t tail) ReadAt(p []byte, pos int64) (int, error) {
 }
 
 func (s *modelStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	switch {
-	case s.down.Load():
+	switch down := s.down.Load(); {
+	case down != nil && strings.Contains(r.URL.RequestURI(), *down):
 		w.WriteHeader(http.StatusServiceUnavailable)
 	case r.Method == http.MethodPut:
 		s.put(w, r)
