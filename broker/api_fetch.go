@@ -80,15 +80,15 @@ const fetchBytesMax = 1 << 30
 // fetchPart is one partition of a request and of its answer.
 type fetchPart struct {
 	*sessionPart
-	part         *replica.Partition
-	may          verdict // whether the client may read it
-	out          wire.FetchResult
-	first        int // its spans are spans[first:last]
-	last         int
-	seenHW       int64
+	part     *replica.Partition
+	may      verdict // whether the client may read it
+	out      wire.FetchResult
+	first    int // its spans are spans[first:last]
+	last     int
+	seenHW   int64
 	download remote.Asked
-	passed       bool   // it has records for the client, and the response has none of them
-	skip         bool   // unchanged, so an incremental answer omits it
+	passed   bool // it has records for the client, and the response has none of them
+	skip     bool // unchanged, so an incremental answer omits it
 }
 
 func (b *Broker) fetch(s *session, f netpoll.Frame, body []byte, version int16, corr int32) {

@@ -24,7 +24,7 @@ const (
 	RetentionBytes           = "retention.bytes"
 	RetentionMs              = "retention.ms"
 	SegmentBytes             = "segment.bytes"
-	segmentBytesInternal = "internal.segment.bytes"
+	segmentBytesInternal     = "internal.segment.bytes"
 	SegmentMs                = "segment.ms"
 )
 

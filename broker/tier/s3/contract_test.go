@@ -206,7 +206,7 @@ func TestIncompleteResponsesAreErrors(t *testing.T) {
 
 func TestWrongURLsAreRefusedWithoutRepeatingSecrets(t *testing.T) {
 	for _, text := range []string{
-"s3://key:hunter2@bucket", "s3://host:9000/bucket", "s3:///x", "s3://bucket?secret=hunter2", "s3://bucket?endpoint=host:9000", "s3://bucket?endpoint=http://key:hunter2@host", "s3://bucket?path-style=1",
+		"s3://key:hunter2@bucket", "s3://host:9000/bucket", "s3:///x", "s3://bucket?secret=hunter2", "s3://bucket?endpoint=host:9000", "s3://bucket?endpoint=http://key:hunter2@host", "s3://bucket?path-style=1",
 		"s3://bucket/a/../b", "s3://bucket/a//b", "s3://bucket/a%0Db", "s3://bucket/%FF", "s3://bucket/" + strings.Repeat("x", prefixMax), "s3://fast--usw2-az1--x-s3",
 	} {
 		u, _ := url.Parse(text)
@@ -215,4 +215,3 @@ func TestWrongURLsAreRefusedWithoutRepeatingSecrets(t *testing.T) {
 		}
 	}
 }
-

@@ -29,7 +29,7 @@ type bucket struct {
 	region    string // empty: that of the AWS configuration
 	pathStyle string // "true", "false", or empty: true for every server but Amazon's
 
-	mu     sync.Mutex
+	mu      sync.Mutex
 	session *session // nil until it is loaded
 }
 

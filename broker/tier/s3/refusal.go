@@ -14,15 +14,15 @@ import (
 
 // advice says what to do about the error codes whose own messages do not.
 var advice = map[string]string{
-	"AccessDenied":          "the broker needs s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket",
-	"ExpiredToken": "renew the temporary credentials, or give the broker a role",
+	"AccessDenied":                       "the broker needs s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket",
+	"ExpiredToken":                       "renew the temporary credentials, or give the broker a role",
 	"IllegalLocationConstraintException": "add ?region=NAME to the URL",
-	"PermanentRedirect": "add ?region=NAME to the URL",
-	"InvalidAccessKeyId":    "check AWS_ACCESS_KEY_ID",
-	"InvalidObjectState":    "the object was archived: restore it, and remove the bucket's lifecycle rule",
-	"NoSuchBucket":          "create the bucket",
-	"RequestTimeTooSkewed":  "correct this machine's clock",
-	"SignatureDoesNotMatch": "check AWS_SECRET_ACCESS_KEY",
+	"PermanentRedirect":                  "add ?region=NAME to the URL",
+	"InvalidAccessKeyId":                 "check AWS_ACCESS_KEY_ID",
+	"InvalidObjectState":                 "the object was archived: restore it, and remove the bucket's lifecycle rule",
+	"NoSuchBucket":                       "create the bucket",
+	"RequestTimeTooSkewed":               "correct this machine's clock",
+	"SignatureDoesNotMatch":              "check AWS_SECRET_ACCESS_KEY",
 }
 
 // staleCredentials has the error codes after which newer credentials may help.

@@ -78,7 +78,7 @@ func (b *bucket) Tail(ctx context.Context, key string, n int) (tail []byte, tota
 // listing is the response of ListObjectsV2.
 type listing struct {
 	XMLName               xml.Name `xml:"ListBucketResult"`
-	EncodingType string
+	EncodingType          string
 	IsTruncated           bool
 	NextContinuationToken string
 	Contents              []store.Info
