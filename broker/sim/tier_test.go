@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"millrace/broker/tier"
-	"millrace/broker/tier/disabledrules"
 	"millrace/broker/tier/store/simstore"
 )
 
@@ -91,12 +90,13 @@ func cloned(seed uint64, verbose bool) outcome {
 		*twin.rng = *rand.New(rand.NewPCG(seed, 5))
 		w.pass(w.between(0, 3*time.Second)) // the age of the backup
 		w.tracef("a copy of the cluster starts")
+		before := w.log.Head().TierOwner().NewestMark()
 		for end := w.now + 4*tierTiming.Delete; w.now < end; {
 			twin.pass(50 * ms)
 			w.pass(50 * ms)
 		}
-		if twin.tiers.operator().Claim(context.Background(), false) == nil && !disabledrules.IgnoreMarks {
-			w.fail("the copy claims the store while the original runs")
+		if newest := w.log.Head().TierOwner().NewestMark(); newest.Sequence < before.Sequence+3 {
+			w.fail("the original writes no marks after number %d, so the copy could claim the store", newest.Sequence)
 		}
 		w.heal()
 	})
