@@ -105,6 +105,8 @@ type logOp struct {
 	// snapshot of the stable state before this record lacks the batch, so the WAL must be replayed from there.
 	from uint64
 	tier *format.TierPayload // nil unless kind is Tiered
+	// reopens has the committed transactions whose markers a Truncate removes. It is not stored: see commitsCutAt.
+	reopens []producer.OpenTxn
 }
 
 func newLog(e *Engine, s *Shard, id uint64, c format.CreatePayload) *Log {

@@ -13,8 +13,9 @@ import (
 // Truncate removes everything from end on, as a follower does after the epoch handshake; epoch is the leader's. It returns when the
 // record is durable and the stable state has it. It also removes epochs that begin at end or above and have no batch, because the
 // leader does not know an epoch in which nothing was written. If there is nothing to remove, it changes nothing.
+// The caller must not append meanwhile.
 func (l *Log) Truncate(end int64, epoch int32) error {
-	return l.change(logOp{kind: format.RecordTruncate, base: end, epoch: epoch}, func() (bool, error) {
+	return l.change(logOp{kind: format.RecordTruncate, base: end, epoch: epoch, reopens: l.commitsCutAt(end)}, func() (bool, error) {
 		if end < l.LocalStart() {
 			return false, fmt.Errorf("%w: truncate to %d below log start %d", ErrOffsetOutOfRange, end, l.LocalStart())
 		}
@@ -190,7 +191,7 @@ func (l *Log) truncateHead(op *logOp) {
 	l.tail.cutFrom(keep, l.dropUnmoved)
 	l.end = op.base
 	l.lowerHighWater(op.base)
-	format.CutBatches(op.base, l.producers, &l.epochs, &l.aborted)
+	format.CutBatches(op.base, l.producers, &l.epochs, &l.aborted, op.reopens...)
 	l.raiseEpoch(op.epoch)
 	l.cutEnds(op.base, op.seq)
 }

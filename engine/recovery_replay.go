@@ -201,10 +201,14 @@ func (r *recovery) applyRow(c *format.Commit, row *format.Row, bad bool) error {
 			return fmt.Errorf("engine: commit %d: %v record of %s: %w", c.Head.LSN, row.Kind, l, err)
 		}
 	}
+	l.restoreHighWater(row.HW)
+	if row.Kind == format.RecordTruncate {
+		l.appendedEnd.Store(l.end) // the search reads the log
+		op.reopens = l.commitsCutAt(op.base)
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.seq = row.Seq
-	l.restoreHighWater(row.HW)
 	l.touched(op.lsn)
 	if s.e.o.sabotage.skipTruncate && op.kind == format.RecordTruncate || s.e.o.sabotage.skipDrop && op.kind == format.RecordDrop {
 		op.kind = format.RecordCreate // changes nothing

@@ -448,7 +448,7 @@ func (m *mover) applyOp(l *Log, op *logOp) error {
 	case format.RecordSeed:
 		st.seed(op)
 	case format.RecordTruncate:
-		if err := m.truncate(l, op.base); err != nil {
+		if err := m.truncate(l, op); err != nil {
 			return err
 		}
 		st.epoch = max(st.epoch, op.epoch)

@@ -50,12 +50,12 @@ func (l *Log) cutPosition(g *segment, offset int64) (cut, error) {
 	return c, nil
 }
 
-// truncate removes everything from end on. A segment that holds end is sealed at the cut, and the next batch begins a
+// truncate removes everything from the end that op names on. A segment that holds it is sealed at the cut, and the next batch begins a
 // new file. writeMu must be held.
-func (m *mover) truncate(l *Log, end int64) error {
+func (m *mover) truncate(l *Log, op *logOp) error {
 	m.s.e.o.onWindow(winTruncate)
 	defer m.s.e.o.onWindow(winIdle)
-	st := &l.stable
+	st, end := &l.stable, op.base
 	keep := len(st.segments)
 	for keep > 0 && st.segments[keep-1].base >= end {
 		keep--
@@ -107,7 +107,7 @@ func (m *mover) truncate(l *Log, end int64) error {
 		st.start = st.end
 	}
 	st.mu.Unlock()
-	format.CutBatches(end, st.producers, &st.epochs, &st.aborted)
+	format.CutBatches(end, st.producers, &st.epochs, &st.aborted, op.reopens...)
 	if g != nil && g.index != nil {
 		g.indexDirty = true
 		return m.s.e.writeIndexFile(g)

@@ -31,9 +31,10 @@ func ApplyBatch(b []byte, h *batch.Header, p *producer.State, epochs *epoch.Cach
 	return p
 }
 
-// CutBatches undoes the effects of the batches at end and above. A transaction that loses only its abort marker is open
-// again. Otherwise the next marker would find none, and aborted records would pass for committed ones.
-func CutBatches(end int64, p *producer.State, epochs *epoch.Cache, aborted *index.Aborted) {
+// CutBatches undoes the effects of the batches at end and above. A transaction that loses its marker and keeps records is open
+// again. Otherwise the next marker would find none, and aborted records would pass for committed ones. No state remembers the
+// transactions of settled commit markers, so the caller names them in committed, unless the same markers will follow again.
+func CutBatches(end int64, p *producer.State, epochs *epoch.Cache, aborted *index.Aborted, committed ...producer.OpenTxn) {
 	epochs.TruncateFromEnd(end)
 	cut := aborted.TruncateTo(end)
 	if p == nil {
@@ -42,7 +43,10 @@ func CutBatches(end int64, p *producer.State, epochs *epoch.Cache, aborted *inde
 	p.TruncateTo(end)
 	for _, t := range cut {
 		if t.FirstOffset < end {
-			p.Reopen(t)
+			p.Reopen(producer.OpenTxn{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset})
 		}
+	}
+	for _, t := range committed {
+		p.Reopen(t)
 	}
 }

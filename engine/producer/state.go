@@ -248,10 +248,12 @@ func (s *State) TruncateTo(end int64) {
 	})
 }
 
-// Reopen undoes an abort marker that was removed although it was settled, as after an unclean election. The producer's
-// state from before is no longer known, so any marker may end its transaction. A commit marker need not be undone,
-// because the transaction stays committed.
-func (s *State) Reopen(t index.AbortedTxn) {
+// OpenTxn is a transaction without a marker.
+type OpenTxn struct{ ProducerID, FirstOffset int64 }
+
+// Reopen undoes a marker that was removed although it was settled, as after an unclean election. The producer's state
+// from before is no longer known, so any marker may end its transaction.
+func (s *State) Reopen(t OpenTxn) {
 	e := s.entry(t.ProducerID)
 	if e.txnFirstOffset >= 0 {
 		return // TruncateTo has restored it

@@ -204,7 +204,7 @@ func TestSettledMarkerThatIsCutLetsAnyMarkerPass(t *testing.T) {
 	txn, _ := s.ApplyControl(data(1, m.MarkerEpoch, -1, 1), m.Kind(), 7)
 	s.Settle(2)
 	s.TruncateTo(1)
-	s.Reopen(txn)
+	s.Reopen(OpenTxn{txn.ProducerID, txn.FirstOffset})
 	wantUnstable(t, s, 0)
 	end(t, s, 1, Marker{Transaction: Transaction{ProducerID: 1, Epoch: 2, Start: Unnamed}, MarkerEpoch: 2})
 }
