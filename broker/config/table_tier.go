@@ -14,7 +14,7 @@ const noTierPlugins = "tiered storage is built in and needs no plugin: --tier na
 var tierSettings = []Setting{
 	{
 		Name: "millrace.tier.cache.bytes", Type: Long, Default: "1073741824", Valid: atLeast(16 << 20), Update: ClusterWide,
-		Doc: "Disk space for records that were downloaded from the store, in the folder tier-cache of the home directory. Each partition that is read from the store at the same time needs 4 MiB, and 36 MiB for full speed.",
+		Doc: "Disk space for records that were downloaded from the store, in the folder tier-cache of the home directory. Each partition that is read from the store at the same time needs 4 MiB, and 68 MiB for full speed.",
 	},
 	{
 		Name: "millrace.tier.upload.ms", Type: Long, Default: "3600000", Valid: atLeast(1), Update: ClusterWide,

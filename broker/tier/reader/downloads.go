@@ -18,10 +18,13 @@ const (
 	wholeSeed    = -2
 	wholeStandIn = -3
 
-	// downloadsMax is the number of downloads that run at once. Read-ahead begins only below aheadMax of them, which is also
-	// the greatest number of chunks that it fetches for one reader.
-	downloadsMax = 12
-	aheadMax     = 8
+	// downloadsMax is the number of downloads that run at once. Read-ahead begins only below aheadDownloads of them, of which
+	// fewer than aheadRequests wait for the store. The others write to the cache.
+	downloadsMax   = 16
+	aheadDownloads = 12
+	aheadRequests  = 8
+	// aheadMax is the greatest number of chunks that are read ahead for one reader, and that wait for it in the queue.
+	aheadMax = 16
 	// While chunkQueueMax chunks wait in a lane, it downloads no index, which could be evicted before its chunk arrives.
 	chunkQueueMax = 64
 	// A download with waitersMany waiters wakes them after waitersInterval. Most are of requests that were answered long ago,
@@ -84,7 +87,7 @@ func (r *Reader) need(v View, wanted download, wake func()) error {
 		d = new(wanted)
 		d.ahead, r.downloads[d.key] = 1, d
 		r.enqueue(d, l)
-	} else if v.lookUp && d.queued == &r.reads {
+	} else if d.queued == &r.ahead || v.lookUp && d.queued == &r.reads {
 		r.enqueue(d, l)
 	}
 	if d.damage != nil {
@@ -105,7 +108,7 @@ func (r *Reader) need(v View, wanted download, wake func()) error {
 // startQueued starts as many downloads as the limit and the cache's room allow. mu must be held.
 func (r *Reader) startQueued() {
 	for r.running < downloadsMax {
-		if !r.startNext(&r.lookUps) && !r.startNext(&r.reads) {
+		if !r.startNext(&r.lookUps) && !r.startNext(&r.reads) && !r.startAhead() {
 			r.awaitRoom()
 			return
 		}
@@ -121,6 +124,19 @@ func (r *Reader) startNext(l *lane) bool {
 		r.start(shift(&l.chunks))
 	default:
 		return false
+	}
+	return true
+}
+
+// startAhead starts the next download of the read-ahead, or drops it if the cache has no free room. It reports whether it did either.
+func (r *Reader) startAhead() bool {
+	if len(r.ahead.chunks) == 0 || r.running >= aheadDownloads || r.running-r.filling >= aheadRequests || !r.mayReadAhead() {
+		return false
+	}
+	if d := shift(&r.ahead.chunks); r.reserve(d, true) {
+		r.start(d)
+	} else {
+		delete(r.downloads, d.key) // it has no waiters, because need takes a download out of this lane
 	}
 	return true
 }
@@ -162,10 +178,10 @@ func (r *Reader) start(d *download) {
 	r.after(delay, func() { r.run(d) })
 }
 
-// readAhead starts the downloads of up to n chunks from offset on, as far as the cache has free room. The distance doubles
-// with each chunk that was read ahead and then used. mu must be held.
+// readAhead queues the downloads of up to n chunks from offset on. The distance grows
+// fourfold with each chunk that was read ahead and then used. mu must be held.
 func (r *Reader) readAhead(v View, offset int64, n int) {
-	for left := n; left > 0 && offset < v.End && r.mayReadAhead(); left-- {
+	for left := n; left > 0 && offset < v.End && len(r.ahead.chunks) < aheadMax && r.running < downloadsMax && r.mayReadAhead(); left-- {
 		e, err := r.entry(v, offset, nil)
 		if err != nil {
 			return
@@ -179,18 +195,13 @@ func (r *Reader) readAhead(v View, offset int64, n int) {
 		if offset = p.chunk().End; r.downloads[p.key()] != nil || r.options.Cache.Has(p.key()) {
 			continue
 		}
-		d := &download{key: p.key(), index: ix, ahead: min(2*n, aheadMax)}
-		if !r.reserve(d, true) {
-			return
-		}
+		d := &download{key: p.key(), index: ix, ahead: min(4*n, aheadMax)}
 		r.downloads[d.key] = d
-		r.start(d)
+		r.enqueue(d, &r.ahead)
 	}
 }
 
-func (r *Reader) mayReadAhead() bool {
-	return r.running < aheadMax && !r.chunksWait() && r.failures == 0
-}
+func (r *Reader) mayReadAhead() bool { return !r.chunksWait() && r.failures == 0 }
 
 // run makes one attempt at a download.
 func (r *Reader) run(d *download) {
@@ -213,7 +224,9 @@ func (r *Reader) run(d *download) {
 	}
 	r.mu.Lock()
 	waiters := r.finish(d, ix, err)
-	r.running--
+	if r.running--; d.isChunk() && err == nil {
+		r.filling--
+	}
 	r.startQueued()
 	r.mu.Unlock()
 	wakeAll(waiters)
@@ -233,6 +246,10 @@ func (r *Reader) fetchChunk(d *download) error {
 	if err != nil {
 		return fmt.Errorf("%w %s: chunk %d: %w", object.ErrDamaged, d.key.Object, d.key.Chunk, err)
 	}
+	r.mu.Lock()
+	r.filling++ // the store can serve the next download meanwhile
+	r.startQueued()
+	r.mu.Unlock()
 	d.room.Fill(data, &note{marks: marks, ahead: d.ahead})
 	return nil
 }

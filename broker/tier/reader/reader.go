@@ -63,8 +63,9 @@ type Reader struct {
 	// The downloads. One is in downloads while it is queued, runs, backs off, or is remembered as damaged.
 	downloads         map[cache.Key]*download
 	lookUps, reads    lane // searches and seeds go first, because consumers can keep their lane full
-	running           int
-	failures          int // consecutive ones
+	ahead             lane // chunks that no read waits for
+	running, filling  int  // downloads, and those of them that write to the cache
+	failures          int  // consecutive ones
 	random            *rand.Rand
 	awaitsRoom, aging bool // a timer is set
 	hits, misses      int64
