@@ -39,7 +39,11 @@ func run() (err error) {
 	flag.DurationVar(&m.slice, "slice", 400*time.Millisecond, "duration of one measurement of producers")
 	flag.IntVar(&m.rounds, "rounds", 3, "number of measurements of starts and reads")
 	flag.IntVar(&m.history, "history", 100, "how many times the long history, which the reads use too, has the 8 MiB of the short one")
+	only := flag.String("only", "", "produce or history: measure only these cases")
 	flag.Parse()
+	if !slices.Contains([]string{"", "produce", "history"}, *only) {
+		return errors.New("-only must be produce or history")
+	}
 	if min(m.slices, m.rounds, m.history) < 1 {
 		return errors.New("-slices, -rounds and -history must be 1 or more")
 	}
@@ -58,10 +62,13 @@ func run() (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	fmt.Printf("%-46s %9s %9s %6s  %-11s  %s\n", "case", "figure", "against", "ratio", "quartiles", "goal")
-	if err := m.produceRows(ctx); err != nil {
-		return err
+	if *only != "history" {
+		err = m.produceRows(ctx)
 	}
-	return m.historyRows(ctx)
+	if err == nil && *only != "produce" {
+		err = m.historyRows(ctx)
+	}
+	return err
 }
 
 // quartile returns the first quartile, the median (2) or the third quartile.

@@ -62,7 +62,7 @@ func (m *measurement) addNode(ctx context.Context, first *broker) (*broker, erro
 		return nil, err
 	}
 	first.Command[1] = "raft-cluster"
-	first.Command = append(first.Command, "--raft-addr", raft[0])
+	first.Command = append(first.Command, "--node-id", "1", "--raft-addr", raft[0])
 	if err := first.Start(ctx); err != nil {
 		return nil, err
 	}
