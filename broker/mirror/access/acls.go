@@ -91,7 +91,8 @@ func (r *round) copyACLs(ctx context.Context) error {
 // compareACLs returns an error if the source has a DENY that is not valid here, because no ALLOW may be copied without it.
 func (r *round) compareACLs(theirs []raft.ACL) (aclChange, error) {
 	img, change := r.Image(), aclChange{keep: make(map[string]bool, len(theirs))}
-	var invalid, held []string
+	var invalid []string
+	var held, missing []raft.ACL // changes that are not copied, and the DENYs among them
 	for _, a := range theirs {
 		change.keep[aclKey(&a)] = true
 		switch why := acl.Fault(&a); {
@@ -101,29 +102,68 @@ func (r *round) compareACLs(theirs []raft.ACL) (aclChange, error) {
 		case why != "":
 			invalid = append(invalid, acl.Text(&a)+": "+why)
 		case denies(&a) && r.aboutSwitchedWrites(&a):
-			held = append(held, acl.Text(&a))
+			held, missing = append(held, a), append(missing, a)
 		default:
 			change.add = append(change.add, a)
 		}
 	}
+	needsMissing := func(a *raft.ACL) bool {
+		return slices.ContainsFunc(missing, func(d raft.ACL) bool { return overlap(a, &d) })
+	}
 	for _, a := range img.SortedACLs() {
 		switch key := aclKey(&a); {
 		case change.keep[key] || !r.copied(key):
-		case !denies(&a) && r.aboutSwitchedWrites(&a):
-			change.keep[key], held = true, append(held, acl.Text(&a))
+		case !denies(&a) && r.aboutSwitchedWrites(&a), denies(&a) && needsMissing(&a):
+			change.keep[key], held = true, append(held, a)
 		default:
 			change.remove = append(change.remove, a)
 		}
 	}
+	var unsafe []raft.ACL
+	change.add = slices.DeleteFunc(change.add, func(a raft.ACL) bool {
+		if denies(&a) || !needsMissing(&a) {
+			return false
+		}
+		unsafe = append(unsafe, a)
+		return true
+	})
 	if len(invalid) > 0 {
 		r.notices = append(r.notices, api.Problem{Notice: true, Text: fmt.Sprintf("ACLs that are not valid here are not copied (%d). The first is %s", len(invalid), invalid[0])})
 	}
+	r.reportHeld(held, unsafe)
+	return change, nil
+}
+
+// reportHeld reports the changes that would stop writes to switched topics, and the ALLOWs that must not come without them.
+func (r *round) reportHeld(held, allows []raft.ACL) {
+	const next = "Make the changes that you want here, with millrace acl."
 	if len(held) > 0 {
 		r.notices = append(r.notices, api.Problem{
-			Notice: true, Text: fmt.Sprintf("Changes of ACLs that would stop writes to switched topics are not copied (%d). The first concerns %s.", len(held), held[0]),
+			Text: fmt.Sprintf("Changes of ACLs that would stop writes to switched topics are not copied (%d). The first concerns %s.", len(held), acl.Text(&held[0])), Next: next,
+			Notice: !slices.ContainsFunc(held, func(a raft.ACL) bool { return a.Operation == int8(kmsg.ACLOperationAll) }), // All concerns reads too
 		})
 	}
-	return change, nil
+	if len(allows) > 0 {
+		r.notices = append(r.notices, api.Problem{
+			Text: fmt.Sprintf("ACLs that would allow too much without a DENY that is not copied are not copied either (%d). The first is %s.", len(allows), acl.Text(&allows[0])), Next: next,
+		})
+	}
+}
+
+// overlap reports whether some request may match both ACLs. It ignores their hosts.
+func overlap(a, b *raft.ACL) bool {
+	either := func(covers func(x, y *raft.ACL) bool) bool { return covers(a, b) || covers(b, a) }
+	return a.ResourceType == b.ResourceType &&
+		either(func(x, y *raft.ACL) bool { return x.Principal == y.Principal || x.Principal == "User:*" }) &&
+		either(func(x, y *raft.ACL) bool {
+			return x.Operation == y.Operation || x.Operation == int8(kmsg.ACLOperationAll)
+		}) &&
+		either(func(x, y *raft.ACL) bool {
+			if x.Pattern == int8(kmsg.ACLResourcePatternTypePrefixed) {
+				return strings.HasPrefix(y.Name, x.Name)
+			}
+			return x.Name == y.Name || x.Name == "*"
+		})
 }
 
 // aboutSwitchedWrites reports whether an ACL concerns writes to a topic that is switched.

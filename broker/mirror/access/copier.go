@@ -49,14 +49,17 @@ type Admin interface {
 type Copier struct {
 	o Options
 
-	copying sync.Mutex // held during a round, so that an older read is never applied after a newer one
-
-	mu       sync.Mutex // guards problems
+	mu sync.Mutex // guards the maps, which are by mirror
+	// rounds has a channel for each round under way, which is closed at its end. The rounds of a mirror follow each other, so that
+	// an older read is never applied after a newer one.
+	rounds   map[string]chan struct{}
 	problems map[string][]api.Problem
 }
 
 // New returns a Copier.
-func New(o Options) *Copier { return &Copier{o: o, problems: map[string][]api.Problem{}} }
+func New(o Options) *Copier {
+	return &Copier{o: o, rounds: map[string]chan struct{}{}, problems: map[string][]api.Problem{}}
+}
 
 // Run implements link.Companion.
 func (c *Copier) Run(ctx context.Context, s link.Session) {
@@ -115,8 +118,11 @@ type round struct {
 
 // copy runs a round, if this node has to.
 func (c *Copier) copy(ctx context.Context, s link.Session) error {
-	c.copying.Lock()
-	defer c.copying.Unlock()
+	end, err := c.awaitTurn(ctx, s.Mirror)
+	if err != nil {
+		return err
+	}
+	defer end()
 	r := c.newRound(s)
 	if r == nil {
 		c.setProblems(s.Mirror, nil)
@@ -146,6 +152,31 @@ func (c *Copier) copy(ctx context.Context, s link.Session) error {
 	}
 	c.setProblems(s.Mirror, r.notices)
 	return errors.Join(aclErr, quotaErr)
+}
+
+// awaitTurn waits until a mirror has no round under way. The caller calls end after its own.
+func (c *Copier) awaitTurn(ctx context.Context, mirror string) (end func(), err error) {
+	for own := make(chan struct{}); ; {
+		c.mu.Lock()
+		other := c.rounds[mirror]
+		if other == nil {
+			c.rounds[mirror] = own
+		}
+		c.mu.Unlock()
+		if other == nil {
+			return func() {
+				c.mu.Lock()
+				defer c.mu.Unlock()
+				delete(c.rounds, mirror)
+				close(own)
+			}, nil
+		}
+		select {
+		case <-other:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
 }
 
 // newRound returns nil if this node has nothing to copy.

@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -105,8 +104,24 @@ func rule(permission kmsg.ACLPermissionType, principal string, op kmsg.ACLOperat
 	}
 }
 
-// follow gives the source ACLs, runs a round, and compares those here.
-func (w *world) follow(why string, theirs []raft.ACL, want ...raft.ACL) error {
+// follow is round for a round that must succeed.
+func (w *world) follow(why string, theirs []raft.ACL, want ...raft.ACL) {
+	w.t.Helper()
+	if err := w.round(why, theirs, want...); err != nil {
+		w.t.Errorf("%s: %v", why, err)
+	}
+}
+
+// fail is round for a round that must fail.
+func (w *world) fail(why string, theirs []raft.ACL, want ...raft.ACL) {
+	w.t.Helper()
+	if w.round(why, theirs, want...) == nil {
+		w.t.Errorf("%s: no error", why)
+	}
+}
+
+// round gives the source ACLs, runs a round, and compares those here.
+func (w *world) round(why string, theirs []raft.ACL, want ...raft.ACL) error {
 	w.t.Helper()
 	w.theirs = theirs
 	err := w.copier.copy(w.t.Context(), link.Session{Mirror: "old", Source: w})
@@ -129,48 +144,67 @@ var (
 func TestOnlyCopiedACLsAreRemoved(t *testing.T) {
 	w := newWorld(t)
 	w.commit(raft.AlterACLs{Add: []raft.ACL{appWrites}})
-	err := w.follow("the first copy", []raft.ACL{allRead, notEve, appWrites}, allRead, notEve, appWrites)
+	w.follow("the first copy", []raft.ACL{allRead, notEve, appWrites}, allRead, notEve, appWrites)
 	w.code = errcode.SecurityDisabled
-	err = errors.Join(err, w.follow("no authorizer", nil, allRead, notEve, appWrites))
+	w.follow("no authorizer", nil, allRead, notEve, appWrites)
 	w.code = errcode.ClusterAuthorizationFailed
-	if w.follow("a failed read", nil, allRead, notEve, appWrites) == nil {
-		t.Error("a failed read gives no error")
-	}
+	w.fail("a failed read", nil, allRead, notEve, appWrites)
 	var r api.Report
 	if w.copier.Report(t.Context(), "old", false, &r); r.ACLs != 2 || len(r.Problems) != 1 || !strings.Contains(r.Problems[0].Text, "denies Describe") {
 		t.Errorf("%+v", r)
 	}
 	w.code = errcode.None
-	err = errors.Join(err, w.follow("all are deleted", nil, appWrites))
+	w.follow("all are deleted", nil, appWrites)
 	w.commit(raft.AlterACLs{Add: []raft.ACL{allRead}})
-	if err = errors.Join(err, w.follow("one is created here again", nil, appWrites, allRead)); err != nil {
-		t.Error(err)
-	}
+	w.follow("one is created here again", nil, appWrites, allRead)
 }
 
 func TestHalfACopyOpensNothing(t *testing.T) {
 	w := newWorld(t)
 	invalid := rule(deny, "eve", kmsg.ACLOperationRead, "t")
-	if w.follow("a DENY that is not valid here", []raft.ACL{allRead, invalid}) == nil {
-		t.Error("no error")
-	}
-	_ = w.follow("the first copy", []raft.ACL{allRead, notEve}, allRead, notEve)
+	w.fail("a DENY that is not valid here", []raft.ACL{allRead, invalid})
+	w.follow("the first copy", []raft.ACL{allRead, notEve}, allRead, notEve)
 	w.broken = true
-	_ = w.follow("the DENY that replaces another fails", []raft.ACL{allRead, rule(deny, "User:eve", kmsg.ACLOperationAll, "t")}, allRead, notEve)
+	w.fail("the DENY that replaces another fails", []raft.ACL{allRead, rule(deny, "User:eve", kmsg.ACLOperationAll, "t")}, allRead, notEve)
 }
 
 func TestClosingTheSourceDoesNotCloseSwitchedTopics(t *testing.T) {
 	w := newWorld(t)
-	_ = w.follow("the first copy", []raft.ACL{appWrites, allRead}, appWrites, allRead)
+	w.follow("the first copy", []raft.ACL{appWrites, allRead}, appWrites, allRead)
 	w.promote("t")
-	_ = w.follow("one topic is switched", []raft.ACL{noWrites, notEve}, appWrites, notEve)
+	w.follow("one topic is switched", []raft.ACL{noWrites, notEve}, appWrites, notEve)
 	w.promote("u")
-	_ = w.follow("all are switched", nil, appWrites, notEve)
+	w.follow("all are switched", nil, appWrites, notEve)
 }
 
 // The keys are stored in the metadata.
 func TestKeysStayTheSame(t *testing.T) {
 	if have, want := aclKey(&allRead), "aArTUrAWy0inUBWmJ4RZN"; have != want {
 		t.Errorf("%s, want %s", have, want)
+	}
+}
+
+func TestNoAllowComesWithoutItsDeny(t *testing.T) {
+	w := newWorld(t)
+	guestAway := rule(deny, "User:guest", kmsg.ACLOperationAll, "u")
+	w.follow("the first copy", []raft.ACL{guestAway}, guestAway)
+	w.promote("t")
+	everything, noGuest := rule(allow, "User:*", kmsg.ACLOperationAll, "*"), rule(deny, "User:guest", kmsg.ACLOperationAll, "*")
+	w.follow("a DENY that is held", []raft.ACL{everything, noGuest, appWrites}, guestAway, appWrites)
+	var r api.Report
+	if w.copier.Report(t.Context(), "old", false, &r); len(r.Problems) != 2 || r.Problems[0].Notice || r.Problems[1].Notice {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestARoundWaitsOnlyForItsOwnMirror(t *testing.T) {
+	w := newWorld(t)
+	if _, err := w.copier.awaitTurn(t.Context(), "other"); err != nil {
+		t.Fatal(err)
+	}
+	w.follow("beside a round of another mirror", []raft.ACL{allRead}, allRead)
+	ended, cancel := context.WithCancel(t.Context())
+	if cancel(); w.copier.copy(ended, link.Session{Mirror: "other"}) == nil {
+		t.Error("a second round of a mirror has run")
 	}
 }

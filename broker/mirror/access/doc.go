@@ -8,7 +8,8 @@
 //   - Only what the mirror has created is changed or removed, and nothing after a failed read. raft.Mirror.Copied has a key for
 //     each such ACL and quota: it is added before the entry, and removed after it.
 //   - A change that would take the permission to write from a switched topic is not copied. Operators make such changes at the
-//     source to prevent late writes there.
+//     source to prevent late writes there. While such a DENY is missing here, no ALLOW that it limits is added, and no DENY that it
+//     replaces is removed.
 //   - Nothing is copied once all topics of the mirror are switched.
 //
 // Any goroutine may call a Copier.
