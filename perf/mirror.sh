@@ -7,16 +7,16 @@ perf/mirror.sh KAFKA_HOME [--rounds N] [--seconds S] [--warmup S] [--rows LIST] 
 
 Starts one Kafka broker and one Millrace broker, with their data below DIR (default: /var/tmp), and prints each round of the rows:
 
-  catch-up  a mirror copies batches of 1,000 KiB, beside producers that write them to Millrace
+  forward   the p99 of 500 forwarded records a second, beside acks=all at Kafka, which does not flush, and at Millrace
+  catch-up  a mirror copies batches of 1,000 KiB, beside producers that write them to Millrace and a consumer that discards them
   maker     a mirror copies lz4 batches of JSON, beside MirrorMaker 2 after a warm-up (default: 60 seconds)
-  forward   the p99 of 500 forwarded records a second, beside acks=all at Kafka
   switch    how long producers wait in the switch of 1,000 partitions
 
 Each row has N rounds (default 3), and each load lasts S seconds (default 3). KAFKA_HOME has Kafka's jars in libs/, with those of
 connect-mirror. The brokers use four ports from $PORT on (default 22400). The script needs curl.
 TEXT
 }
-rounds=3 seconds=3 warmup=60 rows=catch-up,maker,forward,switch dir=/var/tmp binary=$(dirname "$0")/../bin/millrace home=''
+rounds=3 seconds=3 warmup=60 rows=forward,catch-up,maker,switch dir=/var/tmp binary=$(dirname "$0")/../bin/millrace home=''
 while [ $# -gt 0 ]; do
   case $1 in
   -h | --help) usage; exit 0 ;;
@@ -46,15 +46,16 @@ await() {
   local end=$((SECONDS + 120))
   until "$@" >"$work/awaited" 2>&1; do
     ((SECONDS < end)) || { echo "waited in vain for: $*"; tail -n 20 "$work/awaited" "$work"/*.log; exit 1; } >&2
-    sleep 0.05
+    sleep 0.1
   done
 }
 mirror() { "$binary" mirror "$1" old "${@:2}" -b "$here"; }
 bench() { "$binary" bench --duration "$seconds" --warmup 0 --progress 0 --json "$work/result" "$@" >/dev/null; }
 field() { awk -F'[:,]' -v name="\"$1\"" '$1 ~ name {print $2 + 0; exit}' "$work/result"; }
 ticks() { awk '{print $14 + $15}' "/proc/$1/stat"; }
-# has succeeds if a topic here has a number of records.
-has() { curl -sf "$admin/metrics/partitions" | awk -v topic="topic=\"$1\"" -v n="$2" '/^millrace_partition_high_watermark/ && index($0, topic) {sum += $NF} END {exit sum < n}'; }
+# count prints the number of committed records of a topic here, and has succeeds if it has reached a number.
+count() { curl -sf "$admin/metrics/partitions" | awk -v topic="topic=\"$1\"" '/^millrace_partition_high_watermark/ && index($0, topic) {sum += $NF} END {printf "%.0f\n", sum}'; }
+has() { (($(count "$1") >= $2)); }
 drop() { for address in "${@:2}"; do "$binary" topic delete "$1" -b "$address" >/dev/null; done; }
 
 # begin and finish measure the time, and the CPU time of processes. finish sets rate (MB/s) and cost (CPU seconds for each GB) for
@@ -67,13 +68,27 @@ finish() {
 }
 ratio() { awk -v a="$1" -v b="$2" 'BEGIN {printf "%.2f", a / b}'; }
 
-# copy measures a mirror of a topic with a number of records.
+# sample is has, and notes the progress of a copy that has begun and not ended.
+sample() {
+  local n
+  n=$(count "$1")
+  ((n == 0 || n >= $2)) || echo "$EPOCHREALTIME $n" >>"$work/samples"
+  ((n >= $2))
+}
+
+# copy measures a mirror of a topic with a number of records, from the start command on. It also sets steady, the rate between the first
+# and the last sample, and source_cost, Kafka's CPU seconds for each GB.
 copy() {
   sync
+  : >"$work/samples"
+  local served
+  served=$(ticks "$source")
   begin "$broker"
   mirror start --from "$kafka" --topics "$1" >/dev/null
-  await has "$1" "$2"
+  await sample "$1" "$2"
   finish "$2"
+  source_cost=$(ratio $((($(ticks "$source") - served) * 1000000000 / $(getconf CLK_TCK))) $(($2 * 1024)))
+  steady=$(awk 'NR == 1 {t = $1; n = $2} END {printf "%.0f", (NR > 1 ? ($2 - n) * 1024 / 1e6 / ($1 - t) : 0)}' "$work/samples")
   mirror stop >/dev/null
   drop "$1" "$here" "$kafka"
 }
@@ -90,8 +105,13 @@ row_catch-up() {
     plain_rate=$(field mb_per_second)
     drop plain "$here"
     bench -b "$kafka" -t "large$round" "${large[@]}"
-    copy "large$round" "$(field acknowledged)"
+    local records
+    records=$(field acknowledged)
+    sync
+    bench -b "$kafka" -t "large$round" --mode consume --raw
+    copy "large$round" "$records"
     echo "catch-up  $rate MB/s, $cost CPU s/GB; produce ${plain_rate%.*} MB/s, $plain_cost CPU s/GB: rate x$(ratio "$rate" "$plain_rate") (goal 0.8), CPU x$(ratio "$cost" "$plain_cost") (goal 1.3)"
+    echo "          without the start-up $steady MB/s: x$(ratio "$steady" "$plain_rate"); Kafka used $source_cost CPU s/GB, and gives one consumer $(printf %.0f "$(field mb_per_second)") MB/s"
   done
 }
 
@@ -111,7 +131,7 @@ row_maker() {
   "$binary" topic create made -p 4 -b "$kafka" >/dev/null
   await "$binary" produce made first -b "$kafka"
   {
-    printf '%s\n' "clusters=old,new" "old.bootstrap.servers=$kafka" "new.bootstrap.servers=$here" "old->new.enabled=true" "old->new.topics=made" tasks.max=2 \
+    printf '%s\n' "clusters=old,new" "old.bootstrap.servers=$kafka" "new.bootstrap.servers=$here" "old->new.enabled=true" "old->new.topics=made" tasks.max=4 \
       emit.heartbeats.enabled=false emit.checkpoints.enabled=false plugin.discovery=service_load new.session.timeout.ms=60000 replication.factor=1 \
       new.producer.compression.type=lz4 new.producer.batch.size=262144 new.producer.linger.ms=20 old.consumer.max.poll.records=5000
     printf '%s.replication.factor=1\n' offset-syncs.topic config.storage offset.storage status.storage
@@ -134,15 +154,17 @@ row_maker() {
 }
 
 row_forward() {
-  local load=(-t forwarded --rate 500 --idempotent --warmup 1) direct
+  local load=(-t forwarded --rate 500 --idempotent --warmup 1) direct own
   bench -b "$kafka" -t forwarded --idempotent --concurrency 4 # lets the JVM compile the path of small requests
   mirror start --from "$kafka" --topics forwarded --forward >/dev/null
   await has forwarded "$(field acknowledged)"
   for ((round = 1; round <= rounds; round++)); do
     bench -b "$kafka" "${load[@]}"
     direct=$(field p99_us)
+    bench -b "$here" "${load[@]}" -t ordinary
+    own=$(field p99_us)
     bench -b "$here" "${load[@]}"
-    echo "forward   p99 $(field p99_us) us; at Kafka $direct us: x$(ratio "$(field p99_us)" "$direct") (goal 3)"
+    echo "forward   p99 $(field p99_us) us; at Kafka $direct us: x$(ratio "$(field p99_us)" "$direct") (goal 3); an ordinary topic here $own us"
   done
   mirror stop >/dev/null
 }
@@ -167,6 +189,7 @@ printf '%s\n' process.roles=broker,controller node.id=1 "controller.quorum.voter
   controller.listener.names=CONTROLLER "log.dirs=$work/kafka" offsets.topic.replication.factor=1 log.segment.delete.delay.ms=500 >"$work/kafka.properties"
 "${java[@]}" kafka.tools.StorageTool format -t MkU3OEVBNTcwNTJENDM2Qg -c "$work/kafka.properties" >"$work/kafka.log" 2>&1
 "${java[@]}" kafka.Kafka "$work/kafka.properties" >>"$work/kafka.log" 2>&1 &
+source=$!
 "$binary" standalone --data-dir "$work/data" --kafka-port "${here#*:}" --admin-addr "$admin" >"$work/millrace.log" 2>&1 &
 broker=$!
 await curl -sf "$admin/readyz"

@@ -194,6 +194,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses {{ $value | humanize }} logins a second"
           action: "Its log has the names, addresses and reasons: a client with an old password or CA, or one that guesses."
+      - alert: MillraceMirrorProblem
+        expr: millrace_mirror_problems > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "a mirror on {{ $labels.instance }} does not copy everything"
+          action: "millrace mirror status names the cause and the next step."
       - alert: MillraceTierStopped
         expr: millrace_tier_stopped > 0
         for: 15m
