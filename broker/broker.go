@@ -318,6 +318,7 @@ func (b *Broker) endWaits() {
 		return // start failed before they were opened
 	}
 	b.view.Drain()
+	b.mirrors.Drain()
 	for _, t := range b.partitions.Topics() {
 		for _, p := range t.Partitions() {
 			if p != nil {

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -22,7 +23,7 @@ func TestMirrorCommandsNeedTheirPermissions(t *testing.T) {
 		return err != nil && strings.Contains(err.Error(), "needs the permission")
 	}
 	status := mirrorapi.Request{Status: &mirrorapi.Inquiry{}}
-	changes := []mirrorapi.Request{{Start: &mirrorapi.Start{}}, {Promote: &mirrorapi.Promote{}}, {Stop: &mirrorapi.Stop{}}, {Status: status.Status, Stop: &mirrorapi.Stop{}}}
+	changes := []mirrorapi.Request{{Start: &mirrorapi.Start{}}, {Promote: &mirrorapi.Promote{}}, {Stop: &mirrorapi.Stop{}}, {Status: &mirrorapi.Inquiry{Offsets: true}}, {Status: status.Status, Stop: &mirrorapi.Stop{}}}
 	if !refused(status) {
 		t.Error("the status needs no permission")
 	}
@@ -116,4 +117,73 @@ func TestMirrorOfATieredTopicFindsALossAndSwitches(t *testing.T) {
 	if last := consumeN(t, client(t, r.here, kgo.ConsumeTopics("t")), 16)[15]; last.Offset != next {
 		t.Errorf("the first new record is at %d, not %d", last.Offset, next)
 	}
+}
+
+func TestMirrorGivesATieredCopyNoSettingThatTieringForbids(t *testing.T) {
+	r := newMirrorRig(t)
+	r.here, _ = startBroker(t, t.TempDir(), withTier(t, t.TempDir()), r.options)
+	produceN(t, client(t, r.source), "t", 0, 10)
+	r.start(mirrorapi.Start{})
+	set := func(b *Broker, name, value string) {
+		change := raft.ConfigChange{Resource: raft.ConfigResource{Type: raft.ConfigTopic, Name: "t"}, Set: map[string]string{name: value}}
+		if err := b.view.Propose(testContext(t), raft.AlterConfigs{Resources: []raft.ConfigChange{change}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	set(r.here, "remote.storage.enable", "true")
+	set(r.source, "cleanup.policy", "compact")
+	r.awaitProblem("t does not get the source's cleanup.policy")
+	if policy, ok := r.here.view.Image().TopicConfig("t")["cleanup.policy"]; ok {
+		t.Errorf("the tiered copy has the policy %s", policy)
+	}
+}
+
+func TestMirrorCopiesWhatTheSourceHasOnlyInItsStore(t *testing.T) {
+	r := newMirrorRig(t, withTier(t, t.TempDir()))
+	r.here, _ = startBroker(t, t.TempDir(), r.options)
+	produceTiered(t, r.source, 500)
+	produceN(t, client(t, r.source), "t", 500, 10)
+	r.start(mirrorapi.Start{})
+	r.do(mirrorapi.Request{Promote: &mirrorapi.Promote{}})
+	consumeAll(t, client(t, r.here, kgo.ConsumeTopics("t")), 510)
+}
+
+// The backlog is large enough for the bulk lanes, and each batch has bytes of its own, so that a buffer that is reused too early shows.
+func TestMirrorCopiesABacklogIntoKeptWALFiles(t *testing.T) {
+	r, dir := newMirrorRig(t), t.TempDir()
+	keeping := func(o *Options) {
+		o.Config = testConfig(t, "millrace.wal.keep.bytes.per.second", "1024", "millrace.wal.file.bytes", "4194304", "millrace.commit.max.bytes", "524288", "millrace.shards", "1")
+	}
+	var stop func()
+	r.here, stop = startBroker(t, dir, keeping, r.options)
+	src := client(t, r.source, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	mustCreate(t, src, "t", 2)
+	write := func() {
+		for i := range 200 {
+			value := bytes.Repeat(fmt.Appendf(nil, "%4d", i), 100_000+50_000*(i%11/10)) // every eleventh needs more than one commit
+			if err := src.ProduceSync(testContext(t), &kgo.Record{Topic: "t", Partition: int32(i % 2), Value: value}).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	copied := func() bool {
+		p, q := r.here.partitions.Get("t", 0), r.here.partitions.Get("t", 1)
+		return p.HighWatermark()+q.HighWatermark() == 2*r.source.partitions.Get("t", 0).HighWatermark()
+	}
+	write()
+	r.start(mirrorapi.Start{})
+	eventually(t, "kept files", func() bool {
+		if !copied() {
+			return false
+		}
+		if r.here.partitions.Get("t", 0).Log().Engine().Stats().Shards[0].KeptBytes > 0 {
+			return true
+		}
+		write() // the engine keeps files once it has measured the rate
+		return false
+	})
+	stop()
+	r.here, _ = startBroker(t, dir, keeping, r.options)
+	r.awaitEqual("t", 0)
+	r.awaitEqual("t", 1)
 }

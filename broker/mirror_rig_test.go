@@ -25,22 +25,23 @@ import (
 
 // mirrorRig is a source, and the link through which the mirror "old" reaches it.
 type mirrorRig struct {
-	t          *testing.T
-	source     *Broker
-	sourceDir  string
-	stopSource func()
-	here       *Broker // gets the commands
-	down       atomic.Bool
-	before     atomic.Pointer[func(kmsg.Request)] // called before each request to one broker of the source
-	after      atomic.Pointer[func(*kmsg.FetchResponse)]
+	t             *testing.T
+	source        *Broker
+	sourceDir     string
+	stopSource    func()
+	sourceOptions []func(*Options)
+	here          *Broker // gets the commands
+	down          atomic.Bool
+	before        atomic.Pointer[func(kmsg.Request)] // called before each request to one broker of the source
+	after         atomic.Pointer[func(*kmsg.FetchResponse)]
 }
 
 // newMirrorRig starts a source. The caller starts the brokers that mirror it.
-func newMirrorRig(t *testing.T) *mirrorRig {
+func newMirrorRig(t *testing.T, sourceOptions ...func(*Options)) *mirrorRig {
 	if testing.Short() {
 		t.Skip("runs two clusters")
 	}
-	r := &mirrorRig{t: t, sourceDir: t.TempDir()}
+	r := &mirrorRig{t: t, sourceDir: t.TempDir(), sourceOptions: sourceOptions}
 	r.startSource()
 	return r
 }
@@ -55,6 +56,9 @@ func newMirrorPair(t *testing.T) *mirrorRig {
 // startSource starts the source, on the port that it had before.
 func (r *mirrorRig) startSource() {
 	r.source, r.stopSource = startBroker(r.t, r.sourceDir, func(o *Options) {
+		for _, change := range r.sourceOptions {
+			change(o)
+		}
 		if r.source != nil {
 			o.Listeners = []config.Listener{{Name: "PLAINTEXT", Host: "127.0.0.1", Port: r.source.Addr().(*net.TCPAddr).Port}}
 		}
@@ -79,19 +83,29 @@ type riggedSource struct {
 
 var errLinkDown = errors.New("the link is down")
 
-func (s riggedSource) Broker(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error) {
-	if f := s.r.before.Load(); f != nil {
+// overLink sends a request to one broker, unless the link is down.
+func overLink[R kmsg.Response](r *mirrorRig, req kmsg.Request, send func() (R, error)) (none R, err error) {
+	if f := r.before.Load(); f != nil {
 		(*f)(req)
 	}
-	if s.r.down.Load() {
-		return nil, errLinkDown
+	if r.down.Load() {
+		return none, errLinkDown
 	}
-	resp, err := s.Source.Broker(ctx, id, req)
-	if s.r.down.Load() {
-		return nil, errLinkDown
+	resp, err := send()
+	if r.down.Load() {
+		return none, errLinkDown
 	}
-	if fetched, ok := resp.(*kmsg.FetchResponse); ok && err == nil && s.r.after.Load() != nil {
-		(*s.r.after.Load())(fetched)
+	return resp, err
+}
+
+func (s riggedSource) Broker(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error) {
+	return overLink(s.r, req, func() (kmsg.Response, error) { return s.Source.Broker(ctx, id, req) })
+}
+
+func (s riggedSource) Fetch(ctx context.Context, id int32, req *kmsg.FetchRequest, buffer *[]byte) (*kmsg.FetchResponse, error) {
+	resp, err := overLink(s.r, req, func() (*kmsg.FetchResponse, error) { return s.Source.Fetch(ctx, id, req, buffer) })
+	if f := s.r.after.Load(); f != nil && err == nil {
+		(*f)(resp)
 	}
 	return resp, err
 }

@@ -267,6 +267,7 @@ func TestMirrorBeginsAnewIfTheSourceDeletesAMarker(t *testing.T) {
 	if missed := r.here.mirrors.Stats().MissedOffsets; missed != 3 {
 		t.Errorf("%d offsets are reported", missed)
 	}
+	r.awaitProblem("deleted offsets 11 to 13")
 }
 
 func TestMirrorSinceStaysBelowTheOffsetsOfGroups(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"millrace/broker/errcode"
+	"millrace/broker/mirror"
 	"millrace/broker/mirror/copier"
 	"millrace/broker/replica"
 	"millrace/engine/batch"
@@ -16,7 +17,7 @@ func (p *produceRequest) toMirrored(part *replica.Partition, t *replica.Settings
 	h, code, msg := checkHeader(p.part.Records, t)
 	switch {
 	case code == errcode.None && t.Mirror.RefusesProducer(h.ProducerID):
-		p.reject(r, errcode.PolicyViolation, "the producer got its id before the first mirror began, and the mirror's source may have the same one: restart the producer")
+		p.reject(r, mirror.OldProducer.Code, mirror.OldProducer.Message)
 		return nil, true
 	case !t.Mirror.Copying:
 		return nil, false
@@ -39,10 +40,7 @@ func (p *produceRequest) toMirrored(part *replica.Partition, t *replica.Settings
 	}
 	f := &forwarded{p: p, result: i, header: h, key: p.refusedPartition(r.Partition, h.ProducerID)}
 	loop := p.conn.Loop()
-	if err := p.b.mirrors.Forward(part, h, p.part.Records, func(o copier.Outcome) { f.outcome = o; loop.Post(f) }); err != nil {
-		p.reject(r, errcode.PolicyViolation, err.Error())
-		return nil, true
-	}
+	p.b.mirrors.Forward(part, h, p.part.Records, func(o copier.Outcome) { f.outcome = o; loop.Post(f) })
 	p.pending.Add(1)
 	p.s.hold() // a later batch must not overtake this one if the source refuses it
 	return nil, true
@@ -65,7 +63,7 @@ func (f *forwarded) Run() {
 	} else {
 		r.ErrorCode, r.ErrorMessage, p.failed = o.Code, o.Message, true
 	}
-	if o.Code == errcode.NotEnoughReplicas && f.header.HasProducer() {
+	if o.Retries() && f.header.HasProducer() {
 		s.noteRefusal(f.key, &f.header, p.b.now())
 	}
 	if p.pending.Add(-1) == 0 {

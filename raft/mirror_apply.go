@@ -42,7 +42,7 @@ func (c *PutMirror) applyTo(m *Image, r *Result) {
 	if old != nil { // these lists change without the version
 		now.Copied = old.Copied
 		now.Switched = slices.DeleteFunc(slices.Clone(old.Switched), func(name string) bool {
-			return m.Topic(name) == nil && slices.Contains(now.Topics, name)
+			return m.Topic(name) == nil && slices.Contains(c.Mirror.Switched, name)
 		})
 	}
 	m.putMirror(&now)

@@ -10,7 +10,7 @@ const (
 )
 
 // PutMirror creates, changes or resumes a mirror, and ends its switches. Mirror.Version must be that of the stored mirror, or
-// 0 if there is none. Stopped, Switched and Copied are ignored.
+// 0 if there is none. Stopped and Copied are ignored. Switched has the topics that are to be mirrored again if they were deleted.
 type PutMirror struct {
 	Mirror Mirror
 	// FirstProducerID is a random number from 2^48 up. Only the cluster's first mirror uses it.

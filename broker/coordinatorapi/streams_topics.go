@@ -54,6 +54,10 @@ func (t *internalTopics) create(rc *request.Context, topics []topology.Topic, pa
 			}
 			continue
 		}
+		if m := t.h.view.Image().MirrorSelecting(x.Name); m != nil {
+			failed[x.Name] = "mirror " + m.Name + " selects its name; create it at the source, or with millrace topic create"
+			continue
+		}
 		t.asked[x.Name] = creation{}
 		req.Topics = append(req.Topics, creatable(x))
 	}

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"millrace/broker/acl"
 	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/copier"
 	"millrace/broker/mirror/promote"
+	"millrace/broker/mirror/topics"
 	"millrace/broker/request"
 	"millrace/raft"
 
@@ -21,14 +23,19 @@ func (s *Service) Handle(ctx context.Context, rc *request.Context, req *kmsg.Des
 	return api.Serve(req, func(r api.Request) (out api.Response, err error) {
 		ctx, cancel := context.WithTimeout(ctx, api.Timeout-20*time.Second) // a switch that fails must still be ended
 		defer cancel()
+		ctx, cancel = s.untilDrain(ctx, 0)
+		defer cancel()
 		operation, name := acl.Alter, "Alter"
-		if r.Start == nil && r.Promote == nil && r.Stop == nil {
+		if r.Start == nil && r.Promote == nil && r.Stop == nil && (r.Status == nil || !r.Status.Offsets) { // offsets belong to other users' groups
 			operation, name = acl.Describe, "Describe"
 		}
 		if !s.o.Authorizer.Authorize(rc, operation, acl.Cluster, acl.ClusterName) {
 			return out, fmt.Errorf("the command needs the permission %s on the cluster", name)
 		}
 		request.Uncounted(ctx, func() { out, err = s.command(ctx, r) })
+		if err != nil && s.life.Err() != nil {
+			err = fmt.Errorf("node %d shuts down; repeat the command: %w", s.o.NodeID, err)
+		}
 		return out, err
 	})
 }
@@ -62,6 +69,9 @@ func (s *Service) command(ctx context.Context, r api.Request) (out api.Response,
 	return out, err
 }
 
+// reopenGrace is how long a node that shuts down tries to end its switch. Otherwise the controller's node does that later.
+const reopenGrace = time.Second
+
 func (s *Service) promote(ctx context.Context, m *raft.Mirror, req api.Promote) (*api.Promoted, error) {
 	do := func(step step) func(context.Context, []string) error {
 		return func(ctx context.Context, topics []string) error {
@@ -70,6 +80,11 @@ func (s *Service) promote(ctx context.Context, m *raft.Mirror, req api.Promote) 
 	}
 	d := promote.Driver{Node: s.node, Timing: s.o.Timing.Timing, Mirror: m, Check: do(stepCheck), Finish: do(stepFinish)}
 	d.Leaders = func(ctx context.Context) []copier.Partition { return s.leaders(ctx, m.Name) }
+	d.Propose = func(ctx context.Context, c raft.Command) ([]raft.ItemResult, error) {
+		ctx, cancel := s.untilDrain(ctx, reopenGrace)
+		defer cancel()
+		return s.node.Propose(ctx, c)
+	}
 	if !req.AcceptLoss {
 		if m.Stopped {
 			return nil, fmt.Errorf("mirror %s is stopped; resume it with millrace mirror start, or force the switch with --accept-loss", m.Name)
@@ -79,9 +94,9 @@ func (s *Service) promote(ctx context.Context, m *raft.Mirror, req api.Promote) 
 			return nil, err
 		}
 		defer d.Source.Close()
-		if !req.DryRun {
-			// The newest topics, partitions and settings belong to the switch. The driver reports a source that fails.
-			_, _ = s.syncer(m, d.Source).Sync(ctx)
+		// The newest topics, partitions and settings belong to the switch. The driver's own refusals come first, because they say more.
+		if missing := s.followForSwitch(ctx, s.syncer(m, d.Source), req); missing != nil {
+			d.Check = func(context.Context, []string) error { return missing }
 		}
 	}
 	out, err := d.Run(ctx, req)
@@ -90,6 +105,26 @@ func (s *Service) promote(ctx context.Context, m *raft.Mirror, req api.Promote) 
 		return nil, err
 	}
 	return &out, nil
+}
+
+// followForSwitch copies the topics once more, except in a dry run. It returns an error if a chosen topic is missing here, or lacks
+// partitions or settings.
+func (s *Service) followForSwitch(ctx context.Context, syncer *topics.Syncer, req api.Promote) (err error) {
+	var problems []api.Problem
+	if req.DryRun {
+		_, problems, err = syncer.List(ctx)
+	} else {
+		problems, err = syncer.Sync(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("nothing was switched, because the source's newest topics could not be copied: %w", err)
+	}
+	for _, p := range problems {
+		if !p.Notice && (len(req.Topics) == 0 || raft.MatchTopic(req.Topics, p.Topic)) {
+			return fmt.Errorf("nothing was switched: %s", strings.TrimSpace(p.Text+" "+p.Next))
+		}
+	}
+	return nil
 }
 
 func (s *Service) stop(ctx context.Context, m *raft.Mirror) (*api.Stopped, error) {

@@ -75,6 +75,8 @@ func encode(v any) ([]byte, error) {
 func (s *Service) respond(ctx context.Context, c call) (out reply) {
 	ctx, cancel := context.WithTimeout(ctx, c.Step.timeout())
 	defer cancel()
+	ctx, cancel = s.untilDrain(ctx, 0)
+	defer cancel()
 	if err := s.o.Applied.Wait(ctx, c.Index); err != nil {
 		return reply{Error: fmt.Sprintf("node %d lacks the newest metadata", s.o.NodeID)}
 	}

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -17,7 +16,6 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/request"
 	"millrace/broker/view"
-	"millrace/engine/batch"
 	"millrace/raft"
 )
 
@@ -60,6 +58,9 @@ type Service struct {
 	node    link.Node
 	shared  copier.Shared
 	changed link.Signal
+	// life ends with Drain.
+	life  context.Context
+	drain context.CancelFunc
 
 	mu      sync.Mutex
 	running map[string]*running
@@ -87,6 +88,7 @@ func New(o Options) *Service {
 		Controls: func() bool { return o.Meta.Port() == nil || o.Meta.IsController() },
 	}
 	s.changed = s.node.NewSignal()
+	s.life, s.drain = context.WithCancel(context.Background())
 	s.servePeers()
 	return s
 }
@@ -94,8 +96,21 @@ func New(o Options) *Service {
 // Follow must be called when the partitions have applied new metadata.
 func (s *Service) Follow() { s.changed.Notify() }
 
-// Run runs the mirrors of the metadata until ctx ends.
+// Drain ends the copies and the commands, and makes the producers of forwarded batches retry. It must be called before the broker
+// waits for the responses of its requests, which could take as long as the source or the quorum is silent. It does not block.
+func (s *Service) Drain() { s.drain() }
+
+// untilDrain returns a context that also ends a while after Drain.
+func (s *Service) untilDrain(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(s.life, func() { time.AfterFunc(grace, cancel) })
+	return ctx, func() { stop(); cancel() }
+}
+
+// Run runs the mirrors of the metadata until ctx ends, or Drain is called.
 func (s *Service) Run(ctx context.Context) {
+	ctx, cancel := s.untilDrain(ctx, 0)
+	defer cancel()
 	for ; ; s.changed.Wait(ctx, time.Hour) {
 		img := s.o.Meta.Image()
 		for _, r := range s.all() {
@@ -191,35 +206,12 @@ func (s *Service) syncer(m *raft.Mirror, source link.Source) *topics.Syncer {
 }
 
 // setting implements topics.Syncer.Setting.
-func (s *Service) setting(name, value string) (isDefault bool, err error) {
-	if e := s.o.Config.DescribeTopic(nil, []string{name}); len(e) == 1 && e[0].Value != nil && *e[0].Value == value {
+func (s *Service) setting(have map[string]string, name, value string) (isDefault bool, err error) {
+	e := s.o.Config.DescribeTopic(nil, []string{name})
+	isDefault = len(e) == 1 && e[0].Value != nil && *e[0].Value == value
+	if _, overridden := have[name]; isDefault && !overridden {
 		return true, nil
 	}
-	_, err = s.o.Config.AlterTopic(nil, []config.Alteration{{Name: name, Op: config.OpSet, Value: &value}})
-	return false, err
-}
-
-// ErrNoForwarding is the error of Forward for a batch that cannot be written before the switch.
-var ErrNoForwarding = errors.New("the topic is read-only until its switch (millrace mirror promote): a mirror copies it, and forwards writes only if it runs with --forward, and never those of transactions")
-
-// Forward sends a client's batch for a mirrored partition to the source; see copier.Copier.Forward. It does not block. After an
-// error done is not called.
-func (s *Service) Forward(p *replica.Partition, h batch.Header, b []byte, done func(copier.Outcome)) error {
-	img := s.o.Meta.Image()
-	var r *running
-	if t := img.TopicByID(p.TopicID); t.Mirrored() && t.Mirror.State == raft.MirrorCopying {
-		m := img.Mirror(t.Mirror.Mirror)
-		if !m.Forward || m.Stopped || h.IsTransactional() {
-			return ErrNoForwarding
-		}
-		if r = s.get(m.Name); r != nil && r.mirror.Version != m.Version {
-			r = nil
-		}
-	}
-	if r == nil {
-		done(copier.Retry("the topic is being switched, or its mirror is starting"))
-		return nil
-	}
-	r.copier.Forward(p.TopicID, p.Index, h, b, done)
-	return nil
+	_, err = s.o.Config.AlterTopic(have, []config.Alteration{{Name: name, Op: config.OpSet, Value: &value}})
+	return isDefault, err
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -136,8 +137,32 @@ func (s *Service) start(ctx context.Context, name string, old *raft.Mirror, req 
 			problems = append(problems, api.Problem{Text: fmt.Sprintf("The source shows no topic %s to the mirror's user.", p), Next: "It is copied as soon as it appears.", Notice: true})
 		}
 	}
+	for _, t := range s.o.Meta.Image().MirrorTopics(name) {
+		if t.Mirrored() && !m.Selects(t.Name) {
+			problems = append(problems, api.Problem{Topic: t.Name, Text: t.Name + " is left out, but its copy has begun and goes on.", Next: "To end it: millrace topic delete " + t.Name, Notice: true})
+		}
+	}
+	if hidesGroups(ctx, source) {
+		problems = append(problems, api.Problem{
+			Text: "The source denies Describe on the cluster, so it may hide groups from the mirror. Their offsets are not copied.",
+			Next: "Allow Describe on the cluster, the groups and the transactional ids for the mirror's user.",
+		})
+	}
 	out.Problems = problems
 	return out, nil
+}
+
+// hidesGroups reports whether a source lists only the groups that the mirror's user may describe. It does so without an error.
+func hidesGroups(ctx context.Context, source link.Source) bool {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeClusterAuthorizedOperations = true
+	resp, err := source.Any(ctx, req)
+	if err != nil {
+		return false // the copy reports a source that fails
+	}
+	described := resp.(*kmsg.DescribeClusterResponse)
+	const unknown = math.MinInt32
+	return described.ErrorCode == errcode.None && described.ClusterAuthorizedOperations != unknown && described.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribe) == 0
 }
 
 // admit checks that a source may be mirrored, and gives a new mirror its cluster id.
@@ -175,9 +200,13 @@ func (s *Service) put(ctx context.Context, old *raft.Mirror, syncer *topics.Sync
 		return o != nil && !o.Stopped && slices.Equal(o.Bootstrap, m.Bootstrap) && slices.Equal(o.Login, m.Login) && slices.Equal(o.Topics, m.Topics) &&
 			o.Forward == m.Forward && o.Access == m.Access && o.SinceMillis == m.SinceMillis && o.MaxRate == m.MaxRate
 	}
-	if !same(old) || len(old.Switched) != len(m.Switched) {
+	var again []string // switched topics that this command names
+	if old != nil {
+		again = slices.DeleteFunc(slices.Clone(old.Switched), func(name string) bool { _, kept := slices.BinarySearch(m.Switched, name); return kept })
+	}
+	if !same(old) || len(again) > 0 {
 		put := raft.PutMirror{Mirror: *m, FirstProducerID: raft.MirrorProducerIDs + rand.Int64N(1<<61)}
-		put.Mirror.Switched, put.Mirror.Copied = nil, nil // they may not fit into a command
+		put.Mirror.Switched, put.Mirror.Copied = again, nil
 		err := s.o.View.Propose(ctx, put)
 		if errors.Is(err, raft.ConfigMismatch) {
 			if err = nil; !same(s.o.Meta.Image().Mirror(m.Name)) { // otherwise only the response was lost

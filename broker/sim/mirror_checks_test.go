@@ -157,8 +157,7 @@ func (m *mirrorWorld) checkPlanned(c *copied) {
 			m.w.fail("%s has acknowledged a batch at offset %d, and the planned switch at %d has lost it", c.from, b.BaseOffset, c.meta.Mirror.Switch.Offset)
 		}
 	}
-	markerLost := slices.ContainsFunc(c.from.all, func(b *sourceBatch) bool { return b.lost && b.IsControl() })
-	if !markerLost && slices.ContainsFunc(c.batches[len(old):], func(b copiedBatch) bool { return b.IsControl() }) {
+	if slices.ContainsFunc(c.batches[len(old):], func(b copiedBatch) bool { return b.IsControl() }) {
 		m.w.fail("the planned switch of %s has aborted a transaction that the source may commit", c.from)
 	}
 }

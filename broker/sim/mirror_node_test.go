@@ -84,7 +84,7 @@ func (s *service) launch(m *raft.Mirror) {
 			}
 			syncer := topics.Syncer{
 				Node: s.node, Mirror: s.node.Image().Mirror(mirrorName), Source: s, Placer: s.placer,
-				Setting: func(string, string) (bool, error) { return false, nil },
+				Setting: func(map[string]string, string, string) (bool, error) { return false, nil },
 				NewID:   func() raft.UUID { return raft.UUID{byte(w.next()), byte(w.ids >> 8), 3} },
 			}
 			_, _ = syncer.Sync(ctx) // the next round tries again
@@ -209,6 +209,12 @@ func (s *service) Broker(_ context.Context, id int32, req kmsg.Request) (resp km
 		s.n.w.mirror.source.send(s.n, id, req, 3*time.Second, func(r kmsg.Response, failed error) { resp, err = r, failed; done() })
 	})
 	return resp, err
+}
+
+func (s *service) Fetch(ctx context.Context, id int32, req *kmsg.FetchRequest, _ *[]byte) (*kmsg.FetchResponse, error) {
+	resp, err := s.Broker(ctx, id, req)
+	fetched, _ := resp.(*kmsg.FetchResponse)
+	return fetched, err
 }
 
 func (s *service) Any(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {

@@ -3,6 +3,8 @@ package compat
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -128,6 +130,54 @@ func moveFlink(t *testing.T, k *kafkaCluster) {
 		_, blob, _ := strings.Cut(freeAddress(t), ":")
 		return slices.Concat(program, []string{brokers, state, rest, blob})
 	})
+}
+
+// moveConnect moves a worker whose source connector copies a file exactly once. The connector and its position come along in the
+// worker's own topics.
+func moveConnect(t *testing.T, k *kafkaCluster) {
+	k.create(t, "lines", 1)
+	dir := t.TempDir()
+	input, settings := filepath.Join(dir, "input"), filepath.Join(dir, "worker.properties")
+	var want string
+	grow := func() {
+		for range 20 {
+			want += fmt.Sprintln("line", len(want))
+		}
+		writeFile(t, input, want)
+	}
+	work := func(brokers string, configure func(ctx context.Context, api string) error) {
+		api := freeAddress(t)
+		writeFile(t, settings, fmt.Sprintf(connectSettings, brokers, api)+
+			"config.storage.replication.factor = 1\noffset.storage.replication.factor = 1\nstatus.storage.replication.factor = 1\nstatus.storage.partitions = 1\n")
+		worker := startProgram(t, "java", slices.Concat(k.java, []string{"org.apache.kafka.connect.cli.ConnectDistributed", settings})...)
+		eventually(t, "the connector", func(ctx context.Context) error { worker.mustRun(t); return configure(ctx, api) })
+		reader, got := clientOf(t, brokers, kgo.ConsumeTopics("lines"), kgo.FetchIsolationLevel(kgo.ReadCommitted())), ""
+		eventually(t, "the lines", func(ctx context.Context) error {
+			worker.mustRun(t)
+			reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got += string(r.Value) + "\n" })
+			return orElse(nil, len(got) >= len(want), "%q", got)
+		})
+		if worker.end(syscall.SIGTERM); got != want {
+			t.Fatalf("%s has %q", brokers, got)
+		}
+	}
+	grow()
+	work(k.addr, func(ctx context.Context, api string) error {
+		request, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://"+api+"/connectors/lines/config", strings.NewReader(fmt.Sprintf(fileSource, input)))
+		check(t, err)
+		request.Header.Set("Content-Type", "application/json")
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			return err
+		}
+		return orElse(response.Body.Close(), response.StatusCode < http.StatusMultipleChoices, "%s", response.Status)
+	})
+	grow() // only the moved worker reads these lines
+	m := newTarget(t, newServer(t, smallNode...))
+	millrace(t, "config", "set", "broker", "millrace.transaction.version=1", "-b", m.addr) // see TestConnectAndMirrorMakerCopyThroughKills
+	m.start(k, "lines,connect-*")
+	m.run("promote")
+	work(m.addr, func(context.Context, string) error { return nil })
 }
 
 // moveCounter moves an application that writes the number of its input records so far, exactly once. It stops when its input is closed.

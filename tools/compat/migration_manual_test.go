@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -65,12 +66,12 @@ func (r reader) follow(heading string, n int, texts ...string) string {
 }
 
 // securedKafka starts one broker with TLS, SCRAM and ACLs, whose certificate is that of here. The user mirror has the permissions
-// that the manual lists, and alice may use the topic orders.
+// that the manual lists, alice may use the topic orders, and operator may change the cluster.
 func securedKafka(t *testing.T, here *secured) *kafkaCluster {
 	k := newKafka(t, java(t), 1, "SASL_SSL", "ssl.keystore.type=PEM", "ssl.keystore.location="+filepath.Join(here.certs, "localhost.pem"),
 		"sasl.enabled.mechanisms=SCRAM-SHA-512", "listener.name.outer.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
-	for _, user := range []string{"mirror", "alice"} {
+	for _, user := range []string{"mirror", "alice", "operator"} {
 		altered, err := k.admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: user, Mechanism: kadm.ScramSha512, Iterations: 8192, Password: user + "-secret"}})
 		check(t, err)
 		check(t, altered.Error())
@@ -83,6 +84,7 @@ func securedKafka(t *testing.T, here *secured) *kafkaCluster {
 		allow("mirror").Groups("*").Clusters().Operations(kadm.OpDescribe, kadm.OpDescribeConfigs),
 		allow("mirror").TransactionalIDs("*").Operations(kadm.OpDescribe),
 		allow("mirror").Groups("billing").Operations(kadm.OpRead), // for the way back
+		allow("operator").Clusters().Operations(kadm.OpAlter),
 		allow("alice").Topics("orders").Groups("billing").Operations(kadm.OpRead),
 		allow("alice").Topics("orders").Operations(kadm.OpWrite),
 	} {
@@ -93,6 +95,26 @@ func securedKafka(t *testing.T, here *secured) *kafkaCluster {
 	check(t, err)
 	writeFile(t, filepath.Join(here.dir, "kafka.properties"), string(settings))
 	return k
+}
+
+// commandMirrorOverTLS runs the commands as the imported users do from another machine.
+func commandMirrorOverTLS(t *testing.T, k *kafkaCluster, here *secured) {
+	as := func(user string, args ...string) []string {
+		return slices.Concat([]string{"mirror"}, args, []string{"--command-config", here.clientFile(user, user+"-secret", "SCRAM-SHA-512"), "-b", here.addr})
+	}
+	for _, args := range [][]string{as("alice", "status", "old"), as("mirror", "stop", "old")} {
+		if _, err := tryMillrace(t, args...); err == nil || !strings.Contains(err.Error(), "needs the permission") {
+			t.Errorf("%v: %v", args, err)
+		}
+	}
+	millrace(t, as("operator", "start", "old", "--from", k.nodes[0].outer, "--from-config", filepath.Join(here.dir, "kafka.properties"), "--max-rate", "1MiB/s")...)
+	if out := millrace(t, as("mirror", "status", "old", "--json")...); !strings.Contains(out, "1048576") || strings.Contains(out, "secret") {
+		t.Errorf("the status is %s", out)
+	}
+	if out := millrace(t, "mirror", "start", "limited", "--dry-run", "--from", k.nodes[0].outer, "--from-config", here.clientFile("alice", "alice-secret", "SCRAM-SHA-512"),
+		"--data-dir", filepath.Join(here.dir, "data")); !strings.Contains(out, "may hide groups") {
+		t.Errorf("the dry run of a user without Describe on the cluster prints %s", out)
+	}
 }
 
 func TestMigratingFromKafkaAsTheManualSays(t *testing.T) {
@@ -126,9 +148,11 @@ func TestMigratingFromKafkaAsTheManualSays(t *testing.T) {
 		t.Fatalf("the source has %d records", len(all))
 	}
 
+	commandMirrorOverTLS(t, k, here)
+
 	manual.follow("5. Switch", 0, "No record was lost", "switched")
 	millrace(t, append([]string{"produce", "orders", "new"}, alice...)...)
-	manual.follow("The way back", 0)
+	manual.follow("The way back before the switch", 0)
 	offsets, err := k.admin.FetchOffsets(t.Context(), "billing")
 	if at, _ := offsets.Lookup("orders", 0); err != nil || at.At != 4 {
 		t.Errorf("after the way back the group is at %d: %v", at.At, err)

@@ -39,6 +39,7 @@ func TestMigrationOfApplications(t *testing.T) {
 	t.Run("Clients", func(t *testing.T) { moveClients(t, k) })
 	t.Run("Streams", func(t *testing.T) { moveStreams(t, k) })
 	t.Run("Flink", func(t *testing.T) { moveFlink(t, k) })
+	t.Run("Connect", func(t *testing.T) { moveConnect(t, k) })
 	t.Run("WaysBack", func(t *testing.T) { goBack(t, k) })
 }
 

@@ -78,6 +78,54 @@ func (c *Copier) sourceEpochAt(p *part, offset int64) int32 {
 	return epoch
 }
 
+// answer is the source's response to a question.
+type answer struct {
+	code   int16
+	epoch  int32
+	offset int64
+}
+
+// put sends the request of some questions. It handles the errors, and calls take under mu for the other questions that are still valid.
+func (c *Copier) put(ctx context.Context, l *lane, req kmsg.Request, questions []question, take func(question, answer)) {
+	var answers map[place]answer
+	resp, err := request[kmsg.Response](ctx, c, l.laneKey, req)
+	if err == nil {
+		answers, err = answersIn(resp), errNoResult
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, q := range questions {
+		switch a, ok := answers[place{name: q.name, index: q.index}]; {
+		case !q.valid(l):
+		case !ok:
+			c.failed(q.part, err)
+		case a.code != 0:
+			c.failed(q.part, kerr.ErrorForCode(a.code))
+		default:
+			take(q, a)
+		}
+	}
+}
+
+func answersIn(resp kmsg.Response) map[place]answer {
+	answers := map[place]answer{}
+	switch resp := resp.(type) {
+	case *kmsg.OffsetForLeaderEpochResponse:
+		for _, t := range resp.Topics {
+			for _, r := range t.Partitions {
+				answers[place{name: t.Topic, index: r.Partition}] = answer{r.ErrorCode, r.LeaderEpoch, r.EndOffset}
+			}
+		}
+	case *kmsg.ListOffsetsResponse:
+		for _, t := range resp.Topics {
+			for _, r := range t.Partitions {
+				answers[place{name: t.Topic, index: r.Partition}] = answer{r.ErrorCode, r.LeaderEpoch, r.Offset}
+			}
+		}
+	}
+	return answers
+}
+
 // askEpochs asks where epochs end at the source: that of the last batch here, or the current one for a switch. ListOffsets
 // would not do for a switch, because it hides the records above the high watermark.
 func (c *Copier) askEpochs(ctx context.Context, l *lane, questions []question) {
@@ -90,35 +138,18 @@ func (c *Copier) askEpochs(ctx context.Context, l *lane, questions []question) {
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, kmsg.OffsetForLeaderEpochRequestTopicPartition{Partition: q.index, CurrentLeaderEpoch: q.current, LeaderEpoch: max(q.epoch, 0)})
 	}
-	resp, err := request[*kmsg.OffsetForLeaderEpochResponse](ctx, c, l.laneKey, req)
-	results := map[place]kmsg.OffsetForLeaderEpochResponseTopicPartition{}
-	if err == nil {
-		for _, t := range resp.Topics {
-			for _, r := range t.Partitions {
-				results[place{name: t.Topic, index: r.Partition}] = r
-			}
-		}
-		err = errNoResult
-	}
 	var lost []question
-	c.mu.Lock()
-	for _, q := range questions {
-		switch r, ok := results[place{name: q.name, index: q.index}]; {
-		case !q.valid(l):
-		case !ok:
-			c.failed(q.part, err)
-		case r.ErrorCode != 0:
-			c.failed(q.part, kerr.ErrorForCode(r.ErrorCode))
-		case q.attempt != 0 && r.EndOffset >= 0:
-			q.sawEnd(q.attempt, r.EndOffset)
+	c.put(ctx, l, req, questions, func(q question, a answer) {
+		switch {
+		case q.attempt != 0 && a.offset >= 0:
+			q.sawEnd(q.attempt, a.offset)
 			c.control.Notify()
-		case q.attempt != 0 || q.epoch != noEpoch && r.EndOffset < 0:
+		case q.attempt != 0 || q.epoch != noEpoch && a.offset < 0:
 			c.failed(q.part, kerr.UnknownLeaderEpoch)
-		case c.compare(&q, r.LeaderEpoch, r.EndOffset):
+		case c.compare(&q, a.epoch, a.offset):
 			lost = append(lost, q)
 		}
-	}
-	c.mu.Unlock()
+	})
 	for _, q := range lost {
 		c.confirmLoss(ctx, l, q)
 	}
@@ -182,6 +213,23 @@ func (c *Copier) stop(ctx context.Context, p *part, fault raft.MirrorFault) {
 // askStarts asks for the log starts of partitions whose position is out of range at the source. A fetch with the topic's id
 // confirms a start before anything is skipped.
 func (c *Copier) askStarts(ctx context.Context, l *lane, questions []question) {
+	c.put(ctx, l, startsRequest(questions), questions, func(q question, a answer) {
+		switch {
+		case a.offset > max(q.log.AppendedEnd(), q.meta.Begin):
+			q.needsStart, q.skipTo = false, a.offset
+			c.wake(q.part)
+		default:
+			q.needsStart, q.skipTo = false, q.meta.Begin
+			c.uncheck(q.part)
+			q.fail(c.Now(), trouble{
+				text: "the source's log ends before the copy does", patience: passing,
+				next: "If its records do not return, delete the topic here, and the mirror copies it anew.",
+			})
+		}
+	})
+}
+
+func startsRequest(questions []question) *kmsg.ListOffsetsRequest {
 	const earliest = -2
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID, req.TimeoutMillis = -1, 5000
@@ -192,35 +240,5 @@ func (c *Copier) askStarts(ctx context.Context, l *lane, questions []question) {
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: q.index, CurrentLeaderEpoch: q.current, Timestamp: earliest})
 	}
-	resp, err := request[*kmsg.ListOffsetsResponse](ctx, c, l.laneKey, req)
-	results := map[place]kmsg.ListOffsetsResponseTopicPartition{}
-	if err == nil {
-		for _, t := range resp.Topics {
-			for _, r := range t.Partitions {
-				results[place{name: t.Topic, index: r.Partition}] = r
-			}
-		}
-		err = errNoResult
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, q := range questions {
-		switch r, ok := results[place{name: q.name, index: q.index}]; {
-		case !q.valid(l):
-		case !ok:
-			c.failed(q.part, err)
-		case r.ErrorCode != 0:
-			c.failed(q.part, kerr.ErrorForCode(r.ErrorCode))
-		case r.Offset > max(q.log.AppendedEnd(), q.meta.Begin):
-			q.needsStart, q.skipTo = false, r.Offset
-			c.wake(q.part)
-		default:
-			q.needsStart, q.skipTo = false, q.meta.Begin
-			c.uncheck(q.part)
-			q.fail(c.Now(), trouble{
-				text: "the source's log ends before the copy does", patience: passing,
-				next: "If its records do not return, delete the topic here, and the mirror copies it anew.",
-			})
-		}
-	}
+	return req
 }

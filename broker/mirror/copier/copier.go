@@ -30,6 +30,7 @@ type Shared struct {
 	tails      atomic.Int64 // number of tail lanes
 	bulks      atomic.Int64 // number of bulk fetches under way
 	forwarding atomic.Int64 // bytes of the forwarded batches under way
+	buffers    buffers      // of the bulk fetches
 
 	// CopiedBytes and ForwardedBytes count batches. MissedOffsets counts offsets that a source deleted before their copy.
 	CopiedBytes, ForwardedBytes, MissedOffsets atomic.Int64
@@ -52,6 +53,8 @@ type Copier struct {
 	share     float64   // this node's part of the rate limit
 	turns     uint64    // counts the partitions that got records
 	closings  map[uint64]time.Time
+	missed    map[key][2]int64 // the newest range of offsets that the source deleted before their copy
+	troubled  map[string]bool  // the topics whose trouble has been logged
 }
 
 type key struct {
@@ -61,7 +64,7 @@ type key struct {
 
 // New returns a Copier that does nothing before Run.
 func New(o Options) *Copier {
-	return &Copier{Options: o, control: o.NewSignal(), locator: o.NewSignal(), parts: map[key]*part{}, lanes: map[laneKey]*lane{}}
+	return &Copier{Options: o, control: o.NewSignal(), locator: o.NewSignal(), parts: map[key]*part{}, lanes: map[laneKey]*lane{}, missed: map[key][2]int64{}}
 }
 
 // Follow must be called when the partitions have applied new metadata.
@@ -259,6 +262,7 @@ func (c *Copier) tend(ctx context.Context) (pause time.Duration) {
 			notes = append(notes, n)
 		}
 	}
+	c.logTroubles(now)
 	c.mu.Unlock()
 	if len(notes) > 0 {
 		c.note(ctx, notes) // what fails is due again

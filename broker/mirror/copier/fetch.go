@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/errcode"
+	"millrace/broker/mirror/link"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,7 +21,9 @@ const (
 	bulksMax  = 6
 
 	// farBehind is when a partition leaves the tail lane, so that it does not delay the others.
+	// A backlog of farBytes does so at once.
 	farBehind = 2 * time.Second
+	farBytes  = 4 * bulkBytes
 	fetchWait = 250 * time.Millisecond
 	// tailCredit is how far the tail lanes may be ahead of the rate limit, which makes them go before the bulk lanes.
 	tailCredit = time.Second
@@ -39,7 +42,7 @@ type wanted struct {
 
 // laneOf returns the kind of lane that fetches a partition now.
 func (p *part) laneOf(now time.Time) laneKind {
-	if p.lag() == 0 || now.Sub(p.caughtUp) < farBehind {
+	if lag := p.lag(); lag == 0 || now.Sub(p.caughtUp) < farBehind && float64(lag)*p.offsetBytes < farBytes {
 		return tailLane
 	}
 	return bulkLane + laneKind((p.index+int32(p.key.topic[0]))%2)
@@ -54,6 +57,7 @@ func (c *Copier) fetch(ctx context.Context, l *lane) (pause time.Duration) {
 	if l.kind != tailLane {
 		maxBytes = bulkBytes
 	}
+	room := maxBytes
 	if c.Mirror.MaxRate > 0 {
 		c.mu.Lock()
 		maxBytes = min(maxBytes, max(int64(float64(c.Mirror.MaxRate)*c.share/8), 16<<10))
@@ -63,19 +67,21 @@ func (c *Copier) fetch(ctx context.Context, l *lane) (pause time.Duration) {
 	if len(parts) == 0 {
 		return pause
 	}
+	buffer := &l.buffer
 	if l.kind != tailLane {
+		buffer = c.Shared.buffers.take()
 		defer c.Shared.bulks.Add(-1)
+		defer c.Shared.buffers.give(buffer)
 	}
-	resp, err := request[*kmsg.FetchResponse](ctx, c, l.laneKey, fetchRequest(parts, int32(maxBytes), wait))
+	err := c.fetchInto(ctx, l.laneKey, parts, fetchRequest(parts, int32(maxBytes), wait), buffer)
 	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	if err == nil {
-		findResults(parts, resp)
 		err = errNoResult
 	}
 	at := c.Now()
 	c.store(ctx, l, c.accept(l, parts, err, at), at)
+	if int64(cap(*buffer)) > room+room/4 {
+		*buffer = nil // it has grown for a large batch, or there are more tail lanes now
+	}
 	return 0
 }
 
@@ -138,8 +144,19 @@ func fetchRequest(parts []wanted, maxBytes int32, wait time.Duration) *kmsg.Fetc
 	return req
 }
 
-// findResults gives each partition its part of a response.
-func findResults(parts []wanted, resp *kmsg.FetchResponse) {
+// fetchInto sends a Fetch request, and gives each partition its part of the response. The records lie in *buffer.
+func (c *Copier) fetchInto(ctx context.Context, l laneKey, parts []wanted, req *kmsg.FetchRequest, buffer *[]byte) error {
+	var resp *kmsg.FetchResponse
+	err := c.withSource(ctx, l, func(s link.Source) (err error) {
+		resp, err = s.Fetch(ctx, l.broker, req, buffer)
+		return err
+	})
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return err
+	}
 	results := make(map[place]*kmsg.FetchResponseTopicPartition, len(parts))
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
@@ -150,6 +167,7 @@ func findResults(parts []wanted, resp *kmsg.FetchResponse) {
 	for i := range parts {
 		parts[i].result = results[place{id: parts[i].sourceID, index: parts[i].index}]
 	}
+	return nil
 }
 
 // accept handles the errors of a response, and returns the partitions that have something to store. err is for those without
@@ -172,7 +190,7 @@ func (c *Copier) accept(l *lane, parts []wanted, err error, at time.Time) (good 
 			good = append(good, w)
 			continue
 		default:
-			c.copied(&w, at)
+			c.copied(&w, at, nil)
 		}
 		c.release(l, w.part, at)
 	}

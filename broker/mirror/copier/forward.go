@@ -34,6 +34,9 @@ type Outcome struct {
 // Retry returns the outcome that makes a producer send its batch again.
 func Retry(why string) Outcome { return Outcome{Code: errcode.NotEnoughReplicas, Message: why} }
 
+// Retries reports whether the producer will send its batch again.
+func (o Outcome) Retries() bool { return o.Code == errcode.NotEnoughReplicas }
+
 // flight is a forwarded batch that has no outcome yet. Copier.mu guards it.
 type flight struct {
 	header   batch.Header

@@ -38,6 +38,7 @@ type lane struct {
 	laneKey
 	signal link.Signal
 	parts  []*part // guarded by Copier.mu; replaced, never changed
+	buffer []byte  // for the responses of a tail lane
 }
 
 // assign gives each lane its partitions, and starts those that are missing. mu must be held.
@@ -107,18 +108,24 @@ func (c *Copier) wakeLanes(broker int32, from, to laneKind) {
 
 // request sends a request to the broker of a lane.
 func request[R kmsg.Response](ctx context.Context, c *Copier, l laneKey, req kmsg.Request) (resp R, err error) {
+	err = c.withSource(ctx, l, func(s link.Source) error {
+		r, err := s.Broker(ctx, l.broker, req)
+		resp, _ = r.(R)
+		return err
+	})
+	return resp, err
+}
+
+// withSource calls send with the client of a lane.
+func (c *Copier) withSource(ctx context.Context, l laneKey, send func(link.Source) error) error {
 	s, err := c.source(l.kind)
 	if err != nil {
-		return resp, err
+		return err
 	}
-	r, err := s.Broker(ctx, l.broker, req)
-	if err != nil {
-		if l.kind != askLane { // locate does this for that client
-			_, _ = s.Any(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}) // the client learns whether the broker has a new address
-		}
-		return resp, err
+	if err = send(s); err != nil && l.kind != askLane { // locate does this for that client
+		_, _ = s.Any(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}) // the client learns whether the broker has a new address
 	}
-	return r.(R), nil
+	return err
 }
 
 // place names a partition in a response, by the topic's name or by its id at the source.

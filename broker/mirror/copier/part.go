@@ -86,6 +86,11 @@ func (p *part) fail(now time.Time, t trouble) {
 	p.notBefore = now.Add(min(50*time.Millisecond+now.Sub(p.troubleSince)/4, 2*time.Second))
 }
 
+// troubled reports whether the partition has a trouble that is to be reported.
+func (p *part) troubled(now time.Time) bool {
+	return p.trouble.text != "" && now.Sub(p.troubleSince) >= p.trouble.patience
+}
+
 // progress says how far a partition is behind the source.
 type progress struct {
 	sourceStart, sourceEnd int64
@@ -94,13 +99,13 @@ type progress struct {
 	target                 int64     // the source showed this end at targetAt
 	targetAt               time.Time
 	advancedAt             time.Time // when the log last grew or was complete
+	offsetBytes            float64   // bytes for each offset in the last run
 
 	notedAt       time.Time
 	bytes         int64 // copied since measuredAt
 	measuredLag   int64
 	measuredAt    time.Time
-	rate, closeIn float64  // bytes per second, and offsets per second by which the lag shrinks
-	missed        [2]int64 // the newest range of offsets that the source deleted before their copy
+	rate, closeIn float64 // bytes per second, and offsets per second by which the lag shrinks
 }
 
 // saw notes the end that the source showed at a time, after the records of that response were appended.

@@ -46,8 +46,7 @@ func (c *Copier) Report() (r Report) {
 	now := c.Now()
 	var problems problemList
 	if c.sourceErr != nil {
-		r.Problems = append(r.Problems, api.Problem{Text: sentence(c.sourceErr.Error()), Next: fmt.Sprintf(
-			"The mirror keeps trying. If the source is gone for good: millrace mirror promote %s --accept-loss", c.Mirror.Name)})
+		r.Problems = append(r.Problems, c.sourceProblem())
 	}
 	for _, p := range c.sorted {
 		s := Partition{
@@ -69,8 +68,11 @@ func (c *Copier) Report() (r Report) {
 		} else if c.copiesWith(p) {
 			reportTrouble(p, now, c.paidUntil, &problems)
 		}
-		if p.missed[1] > 0 {
-			problems.add(p, api.Problem{Text: fmt.Sprintf("%%s: the source deleted offsets %d to %d before they were copied.", p.missed[0], p.missed[1]-1), Next: "If this repeats, raise the retention at the source.", Notice: true})
+		if end := p.log.AppendedEnd(); p.checked && end > max(p.log.LogStartOffset(), p.sourceStart, p.meta.Begin) && c.sourceEpochAt(p, end-1) == noEpoch {
+			problems.add(p, api.Problem{Text: "%s ends in messages of an old format, which have no leader epoch, so the mirror would not notice if the source lost them.", Notice: true})
+		}
+		if missed := c.missed[p.key]; missed[1] > 0 {
+			problems.add(p, api.Problem{Text: fmt.Sprintf("%%s: the source deleted offsets %d to %d before they were copied.", missed[0], missed[1]-1), Next: "If this repeats, raise the retention at the source.", Notice: true})
 		}
 		r.Partitions = append(r.Partitions, s)
 	}
@@ -78,11 +80,45 @@ func (c *Copier) Report() (r Report) {
 	return r
 }
 
+// sourceProblem describes sourceErr. mu must be held.
+func (c *Copier) sourceProblem() api.Problem {
+	cause := strings.TrimSuffix(c.sourceErr.Error(), ".") + "."
+	if !slices.ContainsFunc(c.Image().MirrorTopics(c.Mirror.Name), (*raft.Topic).Mirrored) {
+		return api.Problem{Text: "Late writes to the source cannot be seen: " + cause, Next: "All topics are switched. If the source was turned off: millrace mirror stop " + c.Mirror.Name}
+	}
+	return api.Problem{Text: "Nothing is copied: " + cause, Next: fmt.Sprintf(
+		"The mirror keeps trying. If the source is gone for good: millrace mirror promote %s --accept-loss", c.Mirror.Name)}
+}
+
+// logTroubles logs when the first partition of a topic has a trouble to report, and when the last one has none. mu must be held.
+func (c *Copier) logTroubles(now time.Time) {
+	if c.sourceErr != nil {
+		return // noteSource has logged the cause of all troubles
+	}
+	troubled := map[string]bool{}
+	for _, p := range c.sorted {
+		if !c.copiesWith(p) || !p.troubled(now) {
+			continue
+		}
+		if !troubled[p.name] && !c.troubled[p.name] {
+			c.Logger.Warn("mirror: a partition is not copied", "mirror", c.Mirror.Name, "topic", p.name, "partition", p.index, "problem", p.trouble.text, "next", p.trouble.next)
+		}
+		troubled[p.name] = true
+	}
+	for _, p := range c.sorted {
+		if c.troubled[p.name] && !troubled[p.name] && c.copiesWith(p) && p.heard {
+			c.Logger.Info("mirror: a topic is copied again", "mirror", c.Mirror.Name, "topic", p.name)
+			delete(c.troubled, p.name)
+		}
+	}
+	c.troubled = troubled
+}
+
 func (c *Copier) copiesWith(p *part) bool { return !c.Mirror.Stopped && p.copies() }
 
 func reportTrouble(p *part, now, paidUntil time.Time, problems *problemList) {
 	switch t := p.trouble; {
-	case t.text != "" && now.Sub(p.troubleSince) >= t.patience:
+	case p.troubled(now):
 		problems.add(p, api.Problem{Text: "%s is not copied: " + strings.TrimSuffix(t.text, ".") + ".", Next: t.next})
 	case t.text == "" && p.heard && p.lag() > 0 && now.Sub(p.advancedAt) > stalled && now.Sub(paidUntil) > stalled:
 		problems.add(p, api.Problem{
@@ -99,6 +135,8 @@ func (c *Copier) reportLate(p *part, problems *problemList) {
 			Text: fmt.Sprintf("%%s: the source has offsets %d to %d from beyond the switch. They are not here.", from, p.late.end-1),
 			Next: "Move their producers here, and copy these records if they are needed. Only an ACL at the source prevents such writes.",
 		})
+	case p.late.denied:
+		problems.add(p, api.Problem{Text: "%s: the source denies Read, so late writes there cannot be seen.", Notice: true})
 	case p.late.forwarded > 0:
 		problems.add(p, api.Problem{Text: "%s: the source took forwarded batches after the switch. They were not acknowledged, and their producers repeat them here.", Notice: true})
 	}
@@ -137,8 +175,6 @@ func recent(set map[int64]time.Time, now time.Time) []int64 {
 	maps.DeleteFunc(set, func(_ int64, at time.Time) bool { return now.Sub(at) > writerMemory })
 	return slices.Sorted(maps.Keys(set))
 }
-
-func sentence(text string) string { return "Nothing is copied: " + strings.TrimSuffix(text, ".") + "." }
 
 // FaultProblem describes a partition that is stopped.
 func FaultProblem(mirror, topic string, index int32, f raft.MirrorFault) api.Problem {

@@ -108,10 +108,7 @@ func (c *Copier) store(ctx context.Context, l *lane, parts []wanted, at time.Tim
 		err := c.appendRun(ctx, l, w)
 		c.mu.Lock()
 		if w.result != nil {
-			c.copied(w, at)
-		}
-		if err != nil {
-			w.fail(at, troubleOfAppend(err))
+			c.copied(w, at, err)
 		}
 		c.release(l, w.part, c.Now())
 		c.mu.Unlock()
@@ -126,7 +123,8 @@ func (c *Copier) admit(ctx context.Context, w *wanted, at time.Time) bool {
 	if empty && len(r.headers) > 0 {
 		w.caughtUp, w.target, w.targetAt = at, 0, time.Time{} // the copy begins
 	}
-	behind := at.Sub(w.caughtUp)
+	behind, cut := at.Sub(w.caughtUp), w.meta.Cut
+	begins := empty && (w.end <= w.meta.Begin || cut != nil && cut.Anew && w.end == cut.Offset) // any offset may be the first
 	c.mu.Unlock()
 	if len(w.result.RecordBatches) == 0 && hw > w.end && (hw == start || disabledrules.EmptyIsHole) {
 		*r = parse(batch.BuildEmpty(hw-1, hw, noEpoch), w.end, w.current, w.epoch) // nothing below is wanted, and the log must end there
@@ -135,13 +133,13 @@ func (c *Copier) admit(ctx context.Context, w *wanted, at time.Time) bool {
 		c.stop(ctx, w.part, raft.MirrorFault{Kind: raft.MirrorSourceLost, From: hw, To: w.end})
 		return false
 	}
-	if empty || len(r.headers) == 0 {
+	if begins || len(r.headers) == 0 {
 		return true
 	}
 	if first := &r.headers[0]; start > w.end && (first.BaseOffset > w.end || first.NumRecords == 0) {
 		return c.admitGap(ctx, w, first.BaseOffset, start)
 	}
-	if conf := w.log.Config(); conf.Compact && r.hole[0] != r.hole[1] && behind.Milliseconds() > conf.DeleteRetentionMillis && !disabledrules.AnyHole {
+	if conf := w.log.Config(); conf.Compact && !empty && r.hole[0] != r.hole[1] && behind.Milliseconds() > conf.DeleteRetentionMillis && !disabledrules.AnyHole {
 		c.stop(ctx, w.part, raft.MirrorFault{Kind: raft.MirrorMissedDeletions, From: r.hole[0], To: r.hole[1]})
 		return false
 	}
@@ -166,11 +164,11 @@ func (c *Copier) admitGap(ctx context.Context, w *wanted, next, start int64) boo
 		w.fail(c.Now(), trouble{text: "the source has deleted the end of a transaction, and the copy cannot begin anew: " + err.Error(), patience: passing})
 		return false
 	}
-	if w.missed[0] != w.end {
+	if c.missed[w.key][0] != w.end {
 		c.Shared.MissedOffsets.Add(start - w.end)
 		c.Logger.Warn("mirror: the source deleted records before they were copied", "mirror", c.Mirror.Name, "topic", w.name, "partition", w.index, "from", w.end, "to", start-1)
 	}
-	w.missed, w.stopped = [2]int64{w.end, start}, anew
+	c.missed[w.key], w.stopped = [2]int64{w.end, start}, anew
 	return !anew
 }
 
@@ -258,8 +256,9 @@ func troubleOfAppend(err error) trouble {
 // windowBytes bounds how far a log runs ahead of its flush and its followers: by about twice this much.
 const windowBytes = 32 << 20
 
-// copied updates a partition after a response of the source, whose run has been appended. mu must be held.
-func (c *Copier) copied(w *wanted, at time.Time) {
+// copied updates a partition after a response of the source, whose run has been appended. err is why the rest of the response
+// was not. mu must be held.
+func (c *Copier) copied(w *wanted, at time.Time, err error) {
 	p, r, bytes := w.part, &w.run, int64(0)
 	if !p.heard {
 		p.freshFrom, p.quietSince = w.result.HighWatermark, at
@@ -275,7 +274,7 @@ func (c *Copier) copied(w *wanted, at time.Time) {
 	if bytes > 0 {
 		c.turns++
 		p.turn, p.advancedAt = c.turns, at
-		p.bytes += bytes
+		p.bytes, p.offsetBytes = p.bytes+bytes, float64(bytes)/float64(r.headers[len(r.headers)-1].NextOffset()-w.end)
 		c.Shared.CopiedBytes.Add(bytes)
 		if p.sinceMark += bytes; p.sinceMark >= windowBytes {
 			p.committed, p.marked, p.sinceMark = p.marked, p.log.AppendedEnd(), 0
@@ -291,6 +290,8 @@ func (c *Copier) copied(w *wanted, at time.Time) {
 	p.sourceStart = max(p.sourceStart, w.result.LogStartOffset)
 	p.saw(w.result.HighWatermark, at)
 	switch {
+	case err != nil:
+		p.fail(at, troubleOfAppend(err))
 	case r.damage != nil:
 		p.fail(at, trouble{text: r.damage.Error(), next: "Repair the partition at the source, or move its leader."})
 	case r.newer:

@@ -2,10 +2,18 @@ package copier
 
 import (
 	"bytes"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
+	"millrace/broker/mirror/link"
+	"millrace/engine"
 	"millrace/engine/batch"
+	"millrace/raft"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func batchAt(base int64, epoch int32, deltas ...int32) []byte {
@@ -40,6 +48,26 @@ func TestParseTakesWholeValidBatchesOfCheckedEpochs(t *testing.T) {
 		if !bytes.HasPrefix(r.bytes, batchAt(10, 99, 0, 1)) || r.headers[0].LeaderEpoch != 3 {
 			t.Errorf("%s: the first batch differs in more than its epoch", name)
 		}
+	}
+}
+
+func TestALastingAppendErrorIsLoggedOnceAndSparesTheSource(t *testing.T) {
+	var logged strings.Builder
+	p := &part{name: "t", log: new(engine.Log), topic: new(raft.MirrorTopic), meta: new(raft.MirrorPartition)}
+	c := &Copier{Options: Options{Node: link.Node{Logger: slog.New(slog.NewTextHandler(&logged, nil))}, Mirror: new(raft.Mirror)}, sorted: []*part{p}}
+	now := time.Unix(1_700_000_000, 0)
+	respond := func(err error) {
+		c.copied(&wanted{part: p, result: new(kmsg.FetchResponseTopicPartition)}, now, err)
+		c.logTroubles(now)
+	}
+	fetches := 0
+	for until := now.Add(time.Minute); now.Before(until); now = p.notBefore {
+		respond(engine.ErrQuarantined)
+		fetches++
+	}
+	respond(nil)
+	if text := logged.String(); fetches > 60 || strings.Count(text, "is not copied") != 1 || strings.Count(text, "is copied again") != 1 {
+		t.Errorf("%d fetches in a minute, and the log has:\n%s", fetches, text)
 	}
 }
 

@@ -70,6 +70,7 @@ func (c *Copier) closeStep(p *part) (n raft.MirrorNote, due bool) {
 type lateWrites struct {
 	read, end         int64 // up to where its batches were counted, and its end
 	direct, forwarded int64 // records
+	denied            bool  // the source has denied the last fetch
 }
 
 // watchEvery is how often the source is asked about switched partitions.
@@ -93,26 +94,50 @@ func (c *Copier) watch(ctx context.Context) {
 		c.mu.Unlock()
 		for _, broker := range brokers {
 			parts := byBroker[broker]
-			resp, err := request[*kmsg.FetchResponse](ctx, c, laneKey{broker, askLane}, fetchRequest(parts, 1<<20, 0))
-			if err != nil {
+			if c.fetchInto(ctx, laneKey{broker, askLane}, parts, fetchRequest(parts, 1<<20, 0), new([]byte)) != nil {
 				continue // locate reports the source
 			}
-			findResults(parts, resp)
+			starts := c.startsOfOutOfRange(ctx, laneKey{broker, askLane}, parts)
 			c.mu.Lock()
-			for i := range parts {
-				c.countLate(&parts[i])
+			for i, w := range parts {
+				c.countLate(&parts[i], starts[place{name: w.name, index: w.index}])
 			}
 			c.mu.Unlock()
 		}
 	}
 }
 
-// countLate counts the batches of a response. Once there is a direct write, the source's end is all that matters. mu must be held.
-func (c *Copier) countLate(w *wanted) {
-	if w.result == nil || w.result.ErrorCode != errcode.None {
+// startsOfOutOfRange returns the source's log starts of the partitions whose fetch was out of range, as far as it tells them.
+func (c *Copier) startsOfOutOfRange(ctx context.Context, l laneKey, parts []wanted) map[place]answer {
+	var questions []question
+	for _, w := range parts {
+		if w.result != nil && w.result.ErrorCode == errcode.OffsetOutOfRange {
+			questions = append(questions, question{part: w.part, current: noEpoch})
+		}
+	}
+	if len(questions) == 0 {
+		return nil
+	}
+	resp, err := request[kmsg.Response](ctx, c, l, startsRequest(questions))
+	if err != nil {
+		return nil
+	}
+	return answersIn(resp)
+}
+
+// countLate counts the batches of a response, or the offsets that the source has deleted before they were seen. Once there is a
+// direct write, the source's end is all that matters. mu must be held.
+func (c *Copier) countLate(w *wanted, start answer) {
+	if w.result == nil {
 		return
 	}
-	l, first := &w.late, w.late.direct == 0
+	l, first, end := &w.late, w.late.direct == 0, w.result.HighWatermark
+	l.denied = w.result.ErrorCode == errcode.TopicAuthorizationFailed
+	if start.code == errcode.None && start.offset > w.from {
+		l.direct, end = l.direct+start.offset-w.from, max(l.end, start.offset)
+	} else if w.result.ErrorCode != errcode.None {
+		return
+	}
 	for b := w.result.RecordBatches; ; {
 		h, err := batch.ParseHeader(b)
 		if err != nil || h.Size() > len(b) {
@@ -130,7 +155,7 @@ func (c *Copier) countLate(w *wanted) {
 		}
 		l.read = max(l.read, h.NextOffset())
 	}
-	if l.end = w.result.HighWatermark; l.direct == 0 {
+	if l.end = end; l.direct == 0 {
 		return
 	}
 	if l.read = max(l.read, l.end); first {

@@ -212,7 +212,12 @@ func (c *Copier) refresh(ctx context.Context, mirror string, groups []kmsg.Offse
 		found = c.copy(ctx, *st.session, asks, true)
 	}
 	for _, a := range asks {
-		if needed[a.group] && (st.session == nil || found.failed[a.group] != nil) {
+		// The source does not list a group that it denies, so such a group may have offsets there although it is not known.
+		denied := errors.Is(found.failed[a.group], errGroupDenied) && len(a.topics) > 0
+		if len(a.topics) > 0 {
+			c.noteDenial(mirror, a.group, denied)
+		}
+		if denied && sc.anyCopying(a.topics) || needed[a.group] && (st.session == nil || found.failed[a.group] != nil) {
 			refusals[a.group] = retry
 		}
 	}
@@ -220,6 +225,22 @@ func (c *Copier) refresh(ctx context.Context, mirror string, groups []kmsg.Offse
 		if !o.Complete {
 			refusals[o.Group] = retry
 		}
+	}
+}
+
+// noteDenial stores whether the source denies the offsets of a group that asks for them, and logs a new denial.
+func (c *Copier) noteDenial(mirror, id string, denied bool) {
+	var fresh bool
+	c.with(mirror, func(st *mirrorState) {
+		_, known := st.denied[id]
+		if fresh = denied && !known && len(st.denied) < problemsMax; fresh || denied && known {
+			st.denied[id] = c.o.Now()
+		} else {
+			delete(st.denied, id)
+		}
+	})
+	if fresh {
+		c.o.Logger.Warn("mirror: the source denies Describe on a group, so its offsets are not copied", "mirror", mirror, "group", id)
 	}
 }
 

@@ -63,6 +63,8 @@ type mirrorState struct {
 	last   findings        // of the last round
 	slow   []string        // problems of the last copy of settings and transactional ids
 	waits  map[string]*wait
+	// denied has the groups that have asked here for offsets which the source does not tell, with the time of their last request.
+	denied map[string]time.Time
 }
 
 // New returns a Copier.
@@ -76,7 +78,7 @@ func (c *Copier) with(mirror string, f func(*mirrorState)) {
 	defer c.mu.Unlock()
 	st := c.mirrors[mirror]
 	if st == nil {
-		st = &mirrorState{waits: map[string]*wait{}}
+		st = &mirrorState{waits: map[string]*wait{}, denied: map[string]time.Time{}}
 		c.mirrors[mirror] = st
 	}
 	f(st)
@@ -117,6 +119,7 @@ func (c *Copier) round(ctx context.Context, s link.Session, slow bool) {
 	c.with(s.Mirror, func(st *mirrorState) {
 		was, st.last, silent = st.last, found, st.silent
 		maps.DeleteFunc(st.waits, func(_ string, w *wait) bool { return !w.asking && c.o.Now().Sub(w.at) > waitForgotten })
+		maps.DeleteFunc(st.denied, func(_ string, at time.Time) bool { return c.o.Now().Sub(at) > waitForgotten })
 	})
 	for _, at := range first(found.conflicts) {
 		if !slices.Contains(first(was.conflicts), at) {

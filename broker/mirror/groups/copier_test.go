@@ -159,3 +159,21 @@ func TestManyGroupsCostFewRequests(t *testing.T) {
 		t.Errorf("%d requests in a round", w.src.requests)
 	}
 }
+
+// The source lists no group that it denies to the mirror's user.
+func TestADeniedGroupDoesNotLoseItsPlace(t *testing.T) {
+	w := newWorld(t)
+	w.runRound()
+	g := &fakeGroup{offset: 10, code: errcode.GroupAuthorizationFailed}
+	w.src.groups["g"] = g
+	w.wantRefresh("the source denies the group", "g", retry)
+	if r := w.report(); len(r.Problems) != 1 || r.Problems[0].Notice || !strings.Contains(r.Problems[0].Text, "denies Describe") {
+		t.Errorf("%+v", r)
+	}
+	g.code = errcode.None
+	w.wantRefresh("the source allows it", "g", errcode.None)
+	w.wantOffset("the source allows it", "g", 10)
+	if r := w.report(); len(r.Problems) != 0 {
+		t.Errorf("%+v", r)
+	}
+}

@@ -157,6 +157,7 @@ func (l *instantLog) Append(records []coordinator.Record) (int, int64, error) {
 
 // fakeSource is a source with the topic t.
 type fakeSource struct {
+	link.Source
 	topicID  raft.UUID
 	groups   map[string]*fakeGroup
 	down     bool

@@ -25,6 +25,7 @@ func (c *Copier) Report(_ context.Context, mirror string, offsets bool, r *api.R
 	c.mu.Lock()
 	if now := c.mirrors[mirror]; now != nil {
 		st = *now
+		st.denied = maps.Clone(now.denied)
 		for id, w := range now.waits {
 			if w.why != "" {
 				waits[id] = w.why
@@ -85,6 +86,12 @@ func problemsOf(st *mirrorState) (problems []api.Problem) {
 		problems = append(problems, api.Problem{
 			Text: fmt.Sprintf("The offsets of group %q are not copied: it is a share group in only one of the two clusters.", id),
 			Next: "Delete the group here.",
+		})
+	}
+	for _, id := range slices.Sorted(maps.Keys(st.denied)) {
+		problems = append(problems, api.Problem{
+			Text: fmt.Sprintf("The offsets of group %q are not copied: the source denies Describe on it. Its consumers here wait until their topics are switched.", id),
+			Next: "Allow that for the mirror's user, also if the group is new.",
 		})
 	}
 	if st.silent {

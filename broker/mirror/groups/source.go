@@ -1,9 +1,12 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"millrace/broker/errcode"
@@ -25,10 +28,15 @@ func send[R kmsg.Response](ctx context.Context, by func(context.Context, kmsg.Re
 	return resp.(R), err
 }
 
+var errGroupDenied = errors.New("the source denies Describe on the group; allow it there for the mirror's user")
+
 // refused returns err, or else the error of a code in a response of the source.
 func refused(err error, code int16) error {
 	if err != nil || code == errcode.None {
 		return err
+	}
+	if code == errcode.GroupAuthorizationFailed {
+		return errGroupDenied
 	}
 	return fmt.Errorf("the source responds with %s", kerr.TypedErrorForCode(code).Message)
 }
@@ -107,8 +115,17 @@ func describeClassic(ctx context.Context, coordinator func(context.Context, kmsg
 	return inState(resp.Groups[0].State), nil
 }
 
-// Survey counts the groups of a source, for a dry run.
-func Survey(ctx context.Context, src link.Source) (groups int, err error) {
+// Survey counts the groups of a source, for a dry run, and returns those whose offsets the mirror's user may not read.
+func Survey(ctx context.Context, src link.Source) (groups int, denied []string, err error) {
 	listed, err := listGroups(ctx, src)
-	return len(listed), err
+	for ids := range slices.Chunk(slices.Sorted(maps.Keys(listed)), groupsPerRequest) {
+		found, findErr := send[*kmsg.FindCoordinatorResponse](ctx, src.Any, &kmsg.FindCoordinatorRequest{CoordinatorKeys: ids})
+		for _, at := range found.Coordinators {
+			if at.ErrorCode == errcode.GroupAuthorizationFailed {
+				denied = append(denied, at.Key)
+			}
+		}
+		err = cmp.Or(err, findErr)
+	}
+	return len(listed), denied, err
 }

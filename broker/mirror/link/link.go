@@ -13,8 +13,11 @@ import (
 type Source interface {
 	// Check returns the cluster id if the source is reachable, accepts the login and is new enough.
 	Check(ctx context.Context) (clusterID string, err error)
-	// Broker sends a request to one broker, once. Fetch and Produce each have a connection of their own to it.
+	// Broker sends a request to one broker, once. Produce has a connection of its own to it.
 	Broker(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error)
+	// Fetch is Broker for a Fetch request, which has a connection of its own too. The records of the response lie in *buffer,
+	// which is replaced if it is too small.
+	Fetch(ctx context.Context, id int32, req *kmsg.FetchRequest, buffer *[]byte) (*kmsg.FetchResponse, error)
 	// Any sends a request to the first broker that responds.
 	Any(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
 	// Request sends a request to the brokers that are responsible for it, such as the coordinators of its groups, and merges

@@ -194,8 +194,17 @@ func (d *Driver) attempt(ctx context.Context, topics []*raft.Topic, names []stri
 	if _, unknown := d.Propose(context.WithoutCancel(ctx), c); unknown != nil {
 		return fmt.Errorf("the outcome of the switch is unknown (%w); millrace mirror status shows it, and topics that are closing are copied again within a minute", err)
 	}
-	if t := d.Image().TopicByID(c.IDs[0]); t != nil && !t.Mirrored() && t.Mirror.Attempt == c.Attempt {
+	img, switched := d.Image(), 0
+	for _, id := range c.IDs {
+		if t := img.TopicByID(id); t != nil && !t.Mirrored() && t.Mirror.Attempt == c.Attempt {
+			switched++
+		}
+	}
+	if switched == len(c.IDs) {
 		return nil // only the response to the last command was lost
+	}
+	if switched > 0 {
+		return fmt.Errorf("another command has switched %d of the %d topics meanwhile, and the others are copied again; repeat this one", switched, len(c.IDs))
 	}
 	return fmt.Errorf("nothing was switched, and the topics are copied again: %w", err)
 }

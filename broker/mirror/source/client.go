@@ -19,6 +19,7 @@ import (
 )
 
 const (
+	clientID = "millrace-mirror"
 	// frameBytesMax is the most that franz-go allows. A response has at least one whole batch, however large.
 	frameBytesMax = 1 << 30
 	// retryTimeout is how long Request looks for a coordinator or a leader. Its callers repeat it.
@@ -34,6 +35,9 @@ type Client struct {
 	bootstrap []string
 	addresses addresses
 	responded atomic.Bool // a request has succeeded since the last broken connection
+
+	mu       sync.Mutex
+	fetchers map[int32]*fetcher // the connections for Fetch that are not in use; nil after Close
 }
 
 // Open returns a client of the brokers at bootstrap, with a login of package clientconfig. It does not connect yet.
@@ -46,11 +50,10 @@ func Open(bootstrap []string, login []byte) (*Client, error) {
 		return nil, errNoAddress
 	}
 	c := &Client{settings: settings, bootstrap: slices.Clone(bootstrap)}
-	var oldest kversion.Versions
-	oldest.SetMaxKeyVersion(kmsg.Fetch.Int16(), fetchByID)
+	c.fetchers = map[int32]*fetcher{}
 	c.kafka, err = kgo.NewClient(append(settings.Options(),
-		kgo.SeedBrokers(bootstrap...), kgo.ClientID("millrace-mirror"), kgo.DisableClientMetrics(), kgo.WithHooks(&c.addresses),
-		kgo.MinVersions(&oldest), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.RetryTimeout(retryTimeout),
+		kgo.SeedBrokers(bootstrap...), kgo.ClientID(clientID), kgo.DisableClientMetrics(), kgo.WithHooks(&c.addresses),
+		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.RetryTimeout(retryTimeout),
 		kgo.BrokerMaxReadBytes(frameBytesMax), kgo.BrokerMaxWriteBytes(frameBytesMax),
 	)...)
 	if err != nil {
@@ -92,10 +95,15 @@ func (c *Client) Check(ctx context.Context) (clusterID string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if fetch, _ := kversion.FromApiVersionsResponse(versions).LookupMaxKeyVersion(kmsg.Fetch.Int16()); fetch < fetchByID || metadata.ClusterID == nil {
+	if !fetchesByID(versions) || metadata.ClusterID == nil {
 		return "", tooOld(c.bootstrap)
 	}
 	return *metadata.ClusterID, nil
+}
+
+func fetchesByID(versions *kmsg.ApiVersionsResponse) bool {
+	newest, _ := kversion.FromApiVersionsResponse(versions).LookupMaxKeyVersion(kmsg.Fetch.Int16())
+	return newest >= fetchByID
 }
 
 func (c *Client) addressOf(broker int32) []string {
@@ -106,7 +114,15 @@ func (c *Client) addressOf(broker int32) []string {
 }
 
 // Close ends the requests under way, and closes the connections.
-func (c *Client) Close() { c.kafka.Close() }
+func (c *Client) Close() {
+	c.kafka.Close()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, f := range c.fetchers {
+		f.close()
+	}
+	c.fetchers = nil
+}
 
 // addresses remembers where each broker was last looked for, so that an error names the address that the source advertises.
 type addresses struct{ byID sync.Map }

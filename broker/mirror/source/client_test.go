@@ -1,6 +1,8 @@
 package source
 
 import (
+	"bytes"
+	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -56,7 +58,7 @@ func TestRefusedLoginsAreNamed(t *testing.T) {
 			"sasl.jaas.config": `a.B required username="admin" password="` + password + `";`,
 		}
 	}
-	if _, err := dial(t, c, login("secret", string(ca))).Broker(t.Context(), 0, kmsg.NewPtrFetchRequest()); err != nil {
+	if _, err := dial(t, c, login("secret", string(ca))).Fetch(t.Context(), 0, kmsg.NewPtrFetchRequest(), new([]byte)); err != nil {
 		t.Fatal(err)
 	}
 	for want, login := range map[string]map[string]string{
@@ -76,7 +78,7 @@ func TestRefusedLoginsAreNamed(t *testing.T) {
 
 func TestAnOldSourceIsNamed(t *testing.T) {
 	s := dial(t, fake(t, kfake.MaxVersions(kversion.V3_0_0())), nil)
-	if _, err := s.Broker(t.Context(), 0, kmsg.NewPtrFetchRequest()); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "older than Kafka 3.1") {
+	if _, err := s.Fetch(t.Context(), 0, kmsg.NewPtrFetchRequest(), new([]byte)); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "older than Kafka 3.1") {
 		t.Error(err)
 	}
 	if _, err := s.Check(t.Context()); !errors.Is(err, errors.ErrUnsupported) {
@@ -90,7 +92,7 @@ func TestAnOldSourceIsNamed(t *testing.T) {
 func TestASourceThatHasGoneIsUnreachable(t *testing.T) {
 	c := fake(t)
 	s, address := dial(t, c, nil), c.ListenAddrs()[0]
-	if _, err := s.Broker(t.Context(), 0, kmsg.NewPtrFetchRequest()); err != nil {
+	if _, err := s.Fetch(t.Context(), 0, kmsg.NewPtrFetchRequest(), new([]byte)); err != nil {
 		t.Fatal(err)
 	}
 	c.Close()
@@ -98,7 +100,45 @@ func TestASourceThatHasGoneIsUnreachable(t *testing.T) {
 		t.Errorf("the response is %#v, with the error %v", resp, err)
 	}
 	for range 2 { // on the broken connection, and without one
-		if _, err := s.Broker(t.Context(), 0, kmsg.NewPtrFetchRequest()); !errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), address) {
+		if _, err := s.Fetch(t.Context(), 0, kmsg.NewPtrFetchRequest(), new([]byte)); !errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), address) {
+			t.Error(err)
+		}
+	}
+}
+
+func TestFetchReadsIntoTheBufferThatItIsGiven(t *testing.T) {
+	c, records := fake(t), bytes.Repeat([]byte("r"), 1<<20)
+	c.ControlKey(kmsg.Fetch.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		resp := req.ResponseKind().(*kmsg.FetchResponse)
+		resp.Topics = []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{{RecordBatches: records}}}}
+		return resp, nil, true
+	})
+	s, places := dial(t, c, nil), map[*byte]bool{}
+	var buffer []byte
+	for range 3 {
+		resp, err := s.Fetch(t.Context(), 0, kmsg.NewPtrFetchRequest(), &buffer)
+		if err != nil || !bytes.Equal(resp.Topics[0].Partitions[0].RecordBatches, records) {
+			t.Fatal("the records differ:", err)
+		}
+		places[&resp.Topics[0].Partitions[0].RecordBatches[0]] = true
+	}
+	if len(places) != 1 {
+		t.Errorf("the responses took %d buffers", len(places))
+	}
+}
+
+func TestAFetchEndsWithItsContextOrItsClient(t *testing.T) {
+	for _, closes := range []bool{false, true} {
+		c := fake(t)
+		s := dial(t, c, nil)
+		ctx, end := context.WithCancel(t.Context())
+		defer end()
+		c.ControlKey(kmsg.Fetch.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+			go map[bool]func(){false: end, true: s.Close}[closes]()
+			return nil, nil, true // no response
+		})
+		if _, err := s.Fetch(ctx, 0, kmsg.NewPtrFetchRequest(), new([]byte)); !errors.Is(err, context.Canceled) {
 			t.Error(err)
 		}
 	}

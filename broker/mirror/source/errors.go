@@ -64,11 +64,7 @@ func (c *Client) explain(ctx context.Context, req kmsg.Request, addresses []stri
 		return err
 	}
 	at := strings.Join(addresses, ", ")
-	// franz-go has no error values for versions.
-	switch text := err.Error(); {
-	case strings.Contains(text, "below the user defined min"):
-		return tooOld(addresses)
-	case strings.Contains(text, "broker is too old"):
+	if strings.Contains(err.Error(), "broker is too old") { // franz-go has no error values for versions
 		return &failure{fmt.Sprintf("the source at %s does not support %s", at, kmsg.NameForKey(req.Key())), errors.ErrUnsupported, err}
 	}
 	if c.refusesLogin(ctx, addresses[0], err) {

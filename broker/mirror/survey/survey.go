@@ -60,15 +60,22 @@ func Run(ctx context.Context, source link.Source, mirror *raft.Mirror, topics []
 	s.measure(ctx)
 	s.checkSettings(ctx)
 	s.findTransactions(ctx)
-	var err error
-	if s.Groups, err = groups.Survey(ctx, source); err != nil {
-		s.unknown("the groups", err)
-	}
+	s.checkGroups(ctx)
 	if mirror.Access {
 		found := access.Survey(ctx, source, access.Here{CanLogIn: func(user string) bool { return here.Image.User(user) != nil }, Setting: here.setting})
 		s.ACLs, s.Quotas, s.Problems = found.ACLs, found.Quotas, append(s.Problems, found.Problems...)
 	}
 	return s.Result, ctx.Err()
+}
+
+func (s *surveyor) checkGroups(ctx context.Context) {
+	count, denied, err := groups.Survey(ctx, s.source)
+	if s.Groups = count; err != nil {
+		s.unknown("the groups", err)
+	}
+	if len(denied) > 0 {
+		s.report("Allow it for the mirror's user, because a switch needs the offsets of all groups.", "The source denies Describe on the groups %s.", some(denied))
+	}
 }
 
 func (s *surveyor) report(next, format string, args ...any) {

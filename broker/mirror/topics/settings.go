@@ -58,7 +58,7 @@ func (s *Syncer) settingsChange(t Topic, have map[string]string) (change raft.Co
 		if !told || overridden && old == value {
 			continue
 		}
-		switch isDefault, err := s.Setting(name, value); {
+		switch isDefault, err := s.Setting(have, name, value); {
 		case err != nil:
 			refused = append(refused, api.Problem{Topic: t.Name, Notice: true, Text: fmt.Sprintf("%s does not get the source's %s: %v", t.Name, name, err)})
 		case !isDefault:

@@ -19,7 +19,7 @@ type partition struct {
 func (s *Syncer) begins(ctx context.Context, list []Topic) (map[partition]int64, error) {
 	var some []Topic
 	for _, t := range list {
-		if s.Mirror.SinceMillis > 0 && t.settings != nil && !strings.Contains(t.settings["cleanup.policy"], "compact") {
+		if s.beginsLater(t) {
 			some = append(some, t)
 		}
 	}
@@ -46,6 +46,10 @@ func (s *Syncer) begins(ctx context.Context, list []Topic) (map[partition]int64,
 		return nil, fmt.Errorf("read the groups' offsets for --since: %w", err)
 	}
 	return begins, nil
+}
+
+func (s *Syncer) beginsLater(t Topic) bool {
+	return s.Mirror.SinceMillis > 0 && t.settings != nil && !strings.Contains(t.settings["cleanup.policy"], "compact")
 }
 
 func (s *Syncer) listOffsets(ctx context.Context, list []Topic, timestamp int64, each func(string, int32, int64)) error {

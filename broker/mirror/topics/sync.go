@@ -24,8 +24,8 @@ type Syncer struct {
 	Source link.Source
 	// Placer returns a function that assigns replicas to new partitions of a topic.
 	Placer func(*raft.Image) func(topic string, count int) ([][]int32, error)
-	// Setting reports whether a topic setting may have a value here, and whether that is its default.
-	Setting func(name, value string) (isDefault bool, err error)
+	// Setting reports whether a topic with some settings may have a further value here, and whether that is the default.
+	Setting func(have map[string]string, name, value string) (isDefault bool, err error)
 	NewID   func() raft.UUID
 }
 
@@ -50,17 +50,22 @@ func (s *Syncer) List(ctx context.Context) (list []Topic, problems []api.Problem
 	}
 	for _, t := range resp.Topics {
 		if t.Topic == nil || t.ErrorCode != errcode.None || t.IsInternal || len(t.Partitions) == 0 || topicname.Check(*t.Topic) != nil ||
-			topicname.IsReserved(*t.Topic) || !s.Mirror.Selects(*t.Topic) {
+			topicname.IsReserved(*t.Topic) {
+			continue
+		}
+		here := img.Topic(*t.Topic)
+		copying := here.Mirrored() && here.Mirror.Mirror == s.Mirror.Name
+		if !copying && !s.Mirror.Selects(*t.Topic) { // a copy that has begun goes on
 			continue
 		}
 		topic := Topic{Name: *t.Topic, ID: t.TopicID, Partitions: len(t.Partitions)}
 		for _, p := range t.Partitions {
 			topic.epoch = max(topic.epoch, p.LeaderEpoch)
 		}
-		switch here := img.Topic(topic.Name); {
+		switch {
 		case topic.ID.IsZero():
 			problems = append(problems, problem(topic.Name, "it has no topic id at the source", "Set inter.broker.protocol.version to 2.8 or higher there."))
-		case here == nil || here.Mirrored() && here.Mirror.Mirror == s.Mirror.Name:
+		case here == nil || copying:
 			list = append(list, topic)
 		case here.Mirror == nil || here.Mirror.Mirror != s.Mirror.Name:
 			problems = append(problems, problem(topic.Name, "a topic of this name exists here",
@@ -85,10 +90,7 @@ func (s *Syncer) Sync(ctx context.Context) (problems []api.Problem, err error) {
 		return problems, err
 	}
 	img := s.Image()
-	begins, err := s.begins(ctx, slices.DeleteFunc(slices.Clone(list), func(t Topic) bool { return img.Topic(t.Name) != nil }))
-	if err != nil {
-		return problems, err
-	}
+	begins, beginErr := s.begins(ctx, slices.DeleteFunc(slices.Clone(list), func(t Topic) bool { return img.Topic(t.Name) != nil }))
 	place := s.Placer(img)
 	var grow []raft.NewMirrorTopic
 	var changes []raft.ConfigChange
@@ -103,6 +105,10 @@ func (s *Syncer) Sync(ctx context.Context) (problems []api.Problem, err error) {
 				p.Text = fmt.Sprintf("The source does not tell the settings of %s, so changes of them and new partitions are not copied.", t.Name)
 			}
 			problems = append(problems, p)
+			continue
+		}
+		if here == nil && beginErr != nil && s.beginsLater(t) {
+			problems = append(problems, problem(t.Name, beginErr.Error(), ""))
 			continue
 		}
 		change, refused := s.settingsChange(t, img.TopicConfig(t.Name))
