@@ -21,7 +21,7 @@ const (
 	bulksMax  = 6
 
 	// farBehind is when a partition leaves the tail lane, so that it does not delay the others.
-	// A backlog of farBytes does so at once.
+	// A backlog of farBytes does so at once, until all of it is copied: the tail lane may be waiting for other records.
 	farBehind = 2 * time.Second
 	farBytes  = 4 * bulkBytes
 	fetchWait = 250 * time.Millisecond
@@ -42,7 +42,7 @@ type wanted struct {
 
 // laneOf returns the kind of lane that fetches a partition now.
 func (p *part) laneOf(now time.Time) laneKind {
-	if lag := p.lag(); lag == 0 || now.Sub(p.caughtUp) < farBehind && float64(lag)*p.offsetBytes < farBytes {
+	if p.lag() == 0 || !p.far && now.Sub(p.caughtUp) < farBehind {
 		return tailLane
 	}
 	return bulkLane + laneKind((p.index+int32(p.key.topic[0]))%2)

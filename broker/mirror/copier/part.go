@@ -99,7 +99,7 @@ type progress struct {
 	target                 int64     // the source showed this end at targetAt
 	targetAt               time.Time
 	advancedAt             time.Time // when the log last grew or was complete
-	offsetBytes            float64   // bytes for each offset in the last run
+	far                    bool      // the backlog has reached farBytes, and is not copied yet
 
 	notedAt       time.Time
 	bytes         int64 // copied since measuredAt

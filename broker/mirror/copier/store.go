@@ -274,7 +274,7 @@ func (c *Copier) copied(w *wanted, at time.Time, err error) {
 	if bytes > 0 {
 		c.turns++
 		p.turn, p.advancedAt = c.turns, at
-		p.bytes, p.offsetBytes = p.bytes+bytes, float64(bytes)/float64(r.headers[len(r.headers)-1].NextOffset()-w.end)
+		p.bytes += bytes
 		c.Shared.CopiedBytes.Add(bytes)
 		if p.sinceMark += bytes; p.sinceMark >= windowBytes {
 			p.committed, p.marked, p.sinceMark = p.marked, p.log.AppendedEnd(), 0
@@ -289,6 +289,11 @@ func (c *Copier) copied(w *wanted, at time.Time, err error) {
 	}
 	p.sourceStart = max(p.sourceStart, w.result.LogStartOffset)
 	p.saw(w.result.HighWatermark, at)
+	if lag := p.lag(); lag == 0 {
+		p.far = false
+	} else if bytes > 0 && float64(lag)*float64(bytes) >= farBytes*float64(r.headers[len(r.headers)-1].NextOffset()-w.end) {
+		p.far = true
+	}
 	switch {
 	case err != nil:
 		p.fail(at, troubleOfAppend(err))
