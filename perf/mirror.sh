@@ -90,29 +90,29 @@ copy() {
   source_cost=$(ratio $((($(ticks "$source") - served) * 1000000000 / $(getconf CLK_TCK))) $(($2 * 1024)))
   steady=$(awk 'NR == 1 {t = $1; n = $2} END {printf "%.0f", (NR > 1 ? ($2 - n) * 1024 / 1e6 / ($1 - t) : 0)}' "$work/samples")
   mirror stop >/dev/null
-  drop "$1" "$here" "$kafka"
+  drop "$1" "$here"
 }
 
 large=(--raw --partitions 4 --concurrency 4 --inflight 5 --batch 1000KiB --message-size 1024)
+# row_catch-up fills the source once, so that no round pays for the writeback of Kafka's files.
 row_catch-up() {
-  bench -b "$here" -t plain "${large[@]}" # fills the WAL once
+  local records plain_rate plain_cost
+  bench -b "$kafka" -t large "${large[@]}"
+  records=$(field acknowledged)
+  copy large "$records" # warms up Kafka, and fills the WAL once
   for ((round = 1; round <= rounds; round++)); do
     sync
     begin "$broker"
     bench -b "$here" -t plain "${large[@]}"
     finish "$(field acknowledged)"
-    local plain_rate plain_cost=$cost
-    plain_rate=$(field mb_per_second)
+    plain_rate=$(field mb_per_second) plain_cost=$cost
     drop plain "$here"
-    bench -b "$kafka" -t "large$round" "${large[@]}"
-    local records
-    records=$(field acknowledged)
-    sync
-    bench -b "$kafka" -t "large$round" --mode consume --raw
-    copy "large$round" "$records"
+    bench -b "$kafka" -t large --mode consume --raw
+    copy large "$records"
     echo "catch-up  $rate MB/s, $cost CPU s/GB; produce ${plain_rate%.*} MB/s, $plain_cost CPU s/GB: rate x$(ratio "$rate" "$plain_rate") (goal 0.8), CPU x$(ratio "$cost" "$plain_cost") (goal 1.3)"
     echo "          without the start-up $steady MB/s: x$(ratio "$steady" "$plain_rate"); Kafka used $source_cost CPU s/GB, and gives one consumer $(printf %.0f "$(field mb_per_second)") MB/s"
   done
+  drop large "$kafka"
 }
 
 lz4=(--stream --partitions 4 --concurrency 8192 --batch 256KiB --linger 20 --message-size 1024 --json-values --compression lz4)
@@ -147,6 +147,7 @@ row_maker() {
     kill -STOP "$maker"
     bench -b "$kafka" -t "lz4$round" "${lz4[@]}"
     copy "lz4$round" "$(field acknowledged)"
+    drop "lz4$round" "$kafka"
     echo "maker     $rate MB/s, $cost CPU s/GB; MirrorMaker $maker_rate MB/s, $maker_cost CPU s/GB: rate x$(ratio "$rate" "$maker_rate") (goal 3), CPU x$(ratio "$cost" "$maker_cost") (goal 0.2)"
   done
   kill -9 "$maker"
