@@ -113,7 +113,7 @@ func (s *ticketSource) withCache() (_ *client.Client, err error) {
 		return nil, fmt.Errorf("ticket cache: %w: run kinit", err)
 	}
 	var cache credentials.CCache
-	if cache.Unmarshal(slices.Clip(content)) != nil { // gokrb5 would read on into the capacity
+	if !isWholeCache(content) || cache.Unmarshal(slices.Clip(content)) != nil { // gokrb5 would read on into the capacity
 		return nil, damaged
 	}
 	realm := cache.GetClientRealm()
