@@ -151,7 +151,7 @@ func (p *plan) warnOpen(log *slog.Logger) {
 	switch open := p.openAddresses(); {
 	case len(open) > 0:
 		log.Warn("no authentication: everyone who can reach these addresses can read and write all topics; --secure requires authentication", "addresses", open)
-	case !p.reachable && p.hasAuthorizer():
+	case !p.reachable && (p.hasAuthorizer() || slices.ContainsFunc(p.listeners, func(l config.Listener) bool { return l.Protocol.SASL() || l.Protocol.TLS() })):
 		log.Info("listening on loopback only; --bind-addr opens it to other machines", "addresses", p.listen)
 	case !p.reachable:
 		log.Info("listening on loopback only, without authentication; --bind-addr opens it to other machines, --secure protects it", "addresses", p.listen)
