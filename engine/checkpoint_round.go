@@ -314,7 +314,10 @@ func (w *segmentWriter) unlink() error {
 				e.o.Warn("cannot delete a segment file: %v", err)
 			}
 		}
-		if g.log.stable.dropped {
+		g.log.stable.writeMu.Lock()
+		dropped := g.log.stable.dropped
+		g.log.stable.writeMu.Unlock()
+		if dropped {
 			_ = e.fs.Remove(g.log.dir()) // succeeds with the last file
 		}
 	}
