@@ -110,7 +110,7 @@ type MirrorPartition struct {
 	Notes []EpochNote
 	// Noted counts the commands that have added notes.
 	Noted uint64
-	// CaughtUpMillis is a time at which the log had all that the source showed, or when the copy began. SourceEnd is the
+	// CaughtUpMillis is a time at which the committed log had all that the source showed, or when the copy began. SourceEnd is the
 	// highest end that the source was seen to have. Leaders note both from time to time, so they may be old.
 	CaughtUpMillis, SourceEnd int64
 	// Fault is why the copy of this partition waits for the operator.

@@ -247,6 +247,7 @@ func (c *Copier) tend(ctx context.Context) (pause time.Duration) {
 	for _, p := range c.sorted {
 		c.expireFlights(p, now)
 		p.measure(now)
+		p.followCommits()
 		switch {
 		case p.topic.State == raft.MirrorSwitched:
 			p.completed = p.completed || p.replica.CompleteSwitch() == nil && !p.replica.AwaitsCopy()
@@ -258,7 +259,7 @@ func (c *Copier) tend(ctx context.Context) (pause time.Duration) {
 		case p.progressDue(now):
 			p.notedAt = now
 			n := p.note()
-			n.CaughtUpMillis, n.SourceEnd = p.caughtUp.UnixMilli(), p.sourceEnd
+			n.CaughtUpMillis, n.SourceEnd = max(p.committedUp.UnixMilli(), 0), p.sourceEnd
 			notes = append(notes, n)
 		}
 	}

@@ -34,8 +34,9 @@ const (
 // wanted is one partition in a Fetch request, and what is made of its response.
 type wanted struct {
 	*part
-	current   int32 // the source's leader epoch that the request names
-	end, from int64 // of the log, and of the request
+	current   int32     // the source's leader epoch that the request names
+	end, from int64     // of the log, and of the request
+	due       time.Time // of the response, which is no newer than that however late it arrives
 	result    *kmsg.FetchResponseTopicPartition
 	run       run
 }
@@ -123,8 +124,8 @@ func (c *Copier) choose(l *lane) (parts []wanted, wait, pause time.Duration) {
 		return w.turn | 1<<63
 	}
 	slices.SortStableFunc(parts, func(a, b wanted) int { return cmp.Compare(rank(a), rank(b)) })
-	for _, w := range parts {
-		w.busy = true
+	for i := range parts {
+		parts[i].busy, parts[i].due = true, now.Add(wait)
 	}
 	return parts, wait, pause
 }

@@ -99,7 +99,10 @@ type progress struct {
 	target                 int64     // the source showed this end at targetAt
 	targetAt               time.Time
 	advancedAt             time.Time // when the log last grew or was complete
-	far                    bool      // the backlog has reached farBytes, and is not copied yet
+	committedUp            time.Time // caughtUp as of the high watermark, on which the next leader can rely
+	commitsUp              time.Time // becomes committedUp when the high watermark reaches commitsAt
+	commitsAt              int64
+	far                    bool // the backlog has reached farBytes, and is not copied yet
 
 	notedAt       time.Time
 	bytes         int64 // copied since measuredAt
@@ -126,6 +129,20 @@ func (p *part) saw(sourceEnd int64, at time.Time) {
 	p.target, p.targetAt = sourceEnd, at
 }
 
+// followCommits advances committedUp.
+func (p *part) followCommits() {
+	hw, end := p.replica.HighWatermark(), p.log.AppendedEnd()
+	switch {
+	case hw >= end:
+		p.committedUp = p.caughtUp
+	case hw >= p.commitsAt:
+		p.committedUp = p.commitsUp
+	default:
+		return
+	}
+	p.commitsUp, p.commitsAt = p.caughtUp, end
+}
+
 func (p *part) lag() int64 { return max(p.sourceEnd-max(p.log.AppendedEnd(), p.skipTo), 0) }
 
 // measure updates the rates, which are averages over a few seconds.
@@ -145,7 +162,7 @@ func (p *part) measure(now time.Time) {
 
 // progressDue reports whether the metadata should get the progress, which the next leader begins with.
 func (p *part) progressDue(now time.Time) bool {
-	if p.caughtUp.UnixMilli() <= p.meta.CaughtUpMillis && p.sourceEnd <= p.meta.SourceEnd {
+	if p.committedUp.UnixMilli() <= p.meta.CaughtUpMillis && p.sourceEnd <= p.meta.SourceEnd {
 		return false
 	}
 	every := 5 * time.Minute

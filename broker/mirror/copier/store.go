@@ -139,11 +139,17 @@ func (c *Copier) admit(ctx context.Context, w *wanted, at time.Time) bool {
 	if first := &r.headers[0]; start > w.end && (first.BaseOffset > w.end || first.NumRecords == 0) {
 		return c.admitGap(ctx, w, first.BaseOffset, start)
 	}
-	if conf := w.log.Config(); conf.Compact && !empty && r.hole[0] != r.hole[1] && behind.Milliseconds() > conf.DeleteRetentionMillis && !disabledrules.AnyHole {
+	if conf := w.log.Config(); conf.Compact && !empty && r.hole[0] != r.hole[1] && outlastsTombstones(behind, conf.DeleteRetentionMillis) && !disabledrules.AnyHole {
 		c.stop(ctx, w.part, raft.MirrorFault{Kind: raft.MirrorMissedDeletions, From: r.hole[0], To: r.hole[1]})
 		return false
 	}
 	return true
+}
+
+// outlastsTombstones reports whether the source may have removed a tombstone that a copy has not got yet. It keeps a margin, because
+// a deposed leader of the source shows an old end for a while, which makes the copy look complete.
+func outlastsTombstones(behind time.Duration, retentionMillis int64) bool {
+	return behind.Milliseconds() > retentionMillis-min(retentionMillis/2, time.Minute.Milliseconds())
 }
 
 // admitGap reports records that the source has deleted before their copy. If the marker of an open transaction may be among
@@ -288,7 +294,11 @@ func (c *Copier) copied(w *wanted, at time.Time, err error) {
 		c.settleFlights(p)
 	}
 	p.sourceStart = max(p.sourceStart, w.result.LogStartOffset)
-	p.saw(w.result.HighWatermark, at)
+	shown := at
+	if w.due.Before(at) {
+		shown = w.due
+	}
+	p.saw(w.result.HighWatermark, shown)
 	if lag := p.lag(); lag == 0 {
 		p.far = false
 	} else if bytes > 0 && float64(lag)*float64(bytes) >= farBytes*float64(r.headers[len(r.headers)-1].NextOffset()-w.end) {
