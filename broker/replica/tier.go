@@ -62,7 +62,7 @@ func (s *Set) setTier(p *Partition, at *Stored) {
 	switch {
 	case disabledrules.DropBeforeUpload:
 		p.log.SetTier(at.Run, math.MaxInt64)
-	case s.deletesLocally:
+	case s.deletesLocally && at.HasObjects(): // records that expire without an upload leave with the log start
 		p.log.SetTier(at.Run, at.End)
 	default:
 		p.log.SetTier(at.Run, 0)

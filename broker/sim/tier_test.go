@@ -223,3 +223,17 @@ func TestTieredRunsRepeatThemselves(t *testing.T) {
 		t.Errorf("%d events with hash %x, then %d with %x", a.events, a.effect, b.events, b.effect)
 	}
 }
+
+func TestRareSchedulesOfTieredStorage(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates two minutes")
+	}
+	for name, o := range map[string]outcome{
+		"the metadata goes back after records have expired without an upload": simulate(98, false, rewound),
+		"a copy deletes the marks that it shares with the original":           cloned(16, false),
+	} {
+		if o.fault != "" {
+			t.Errorf("%s: %s", name, o.fault)
+		}
+	}
+}

@@ -216,10 +216,11 @@ func (m *Manager) contests(listed []raft.TierMark, owner raft.TierOwner) bool {
 
 // stillContends reports whether a stopped cluster must go on writing marks, so that a claim by its copy is refused while it
 // runs. It must until another cluster has claimed the store.
-func stillContends(listed []raft.TierMark, owner raft.TierOwner) bool {
+func (m *Manager) stillContends(listed []raft.TierMark, owner raft.TierOwner) bool {
 	known, unknown := sortMarks(listed, owner)
 	claimed := func(mark raft.TierMark) bool { return mark.Sequence > conflictMark(owner.NewestMark()).Sequence }
-	return len(known) > 0 && !slices.ContainsFunc(unknown, claimed)
+	// The copy may have deleted the marks that the two share.
+	return (len(known) > 0 || m.owner.owned && slices.Contains(listed, conflictMark(owner.NewestMark()))) && !slices.ContainsFunc(unknown, claimed)
 }
 
 // tendMarks ends a look. The controller writes the newest mark, commits the next one when that is due, and deletes old ones.
@@ -235,7 +236,7 @@ func (m *Manager) tendMarks(listed []raft.TierMark, img *raft.Image) {
 	switch {
 	case m.contests(listed, owner):
 		m.env.Go(func(ctx context.Context) error { return putMark(ctx, m.o.Store, img, conflictMark(newest)) }, done)
-	case img.Controller.NodeID != m.o.NodeID || stopped && !stillContends(listed, owner):
+	case img.Controller.NodeID != m.o.NodeID || stopped && !m.stillContends(listed, owner):
 		done(nil)
 	case len(owner.Marks) > 0 && !slices.Contains(listed, newest):
 		m.env.Go(func(ctx context.Context) error { return putMark(ctx, m.o.Store, img, newest) }, done)
