@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"millrace/broker/tier/store"
@@ -34,7 +35,7 @@ type refusal struct {
 	Region        string // of the bucket, if the server names it
 
 	date     time.Time // by the server's clock; zero if unknown
-	redirect *url.URL  // nil unless the response is a temporary redirect
+	redirect string    // host and port of a temporary redirect that may be followed
 }
 
 func (r *refusal) Error() string {
@@ -47,7 +48,7 @@ func (r *refusal) Error() string {
 
 // refusalOf returns the error of a response. Only NoSuchKey means that an object is missing: another 404 may come from a proxy
 // or a missing bucket.
-func refusalOf(resp *http.Response) error {
+func refusalOf(asked *url.URL, resp *http.Response) error {
 	var r refusal
 	_ = xml.NewDecoder(io.LimitReader(resp.Body, refusalMax)).Decode(&r) // a proxy may send any text
 	switch {
@@ -58,8 +59,13 @@ func refusalOf(resp *http.Response) error {
 	}
 	r.Code, r.Region = cmp.Or(r.Code, resp.Status), cmp.Or(resp.Header.Get("X-Amz-Bucket-Region"), r.Region)
 	r.date, _ = http.ParseTime(resp.Header.Get("Date"))
-	if resp.StatusCode == http.StatusTemporaryRedirect {
-		r.redirect, _ = resp.Location()
+	if to, err := asked.Parse(resp.Header.Get("Location")); err == nil && resp.StatusCode == http.StatusTemporaryRedirect {
+		// Records and session tokens go only to the host that the operator has named. Amazon's redirects name the region too.
+		if strings.EqualFold(to.Hostname(), asked.Hostname()) && to.Path == asked.Path {
+			r.redirect = to.Host
+		} else {
+			r.Message = fmt.Sprintf("the broker does not follow a redirect to another host or path, here %.200q; name the right endpoint in the URL", to.Host+to.Path)
+		}
 	}
 	return &r
 }

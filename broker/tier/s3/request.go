@@ -13,7 +13,6 @@ import (
 	"time"
 
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
-	"github.com/aws/smithy-go/encoding/httpbinding"
 
 	"millrace/broker/tier/store"
 )
@@ -39,8 +38,8 @@ type request struct {
 	byteRange string
 	body      *store.Body
 
-	redirect *url.URL // of a temporary redirect
-	reloaded bool     // the credentials were loaded again for this request
+	redirect string // host and port of a temporary redirect
+	reloaded bool   // the credentials were loaded again for this request
 }
 
 // call sends a request, and passes a successful response to read, which may be nil. It sends the request again only if the
@@ -65,8 +64,8 @@ func (b *bucket) correct(s *session, r *request, refused *refusal) bool {
 	next := *s
 	switch {
 	case refused.Region != s.region && regionName.MatchString(refused.Region):
-		next.region, r.redirect = refused.Region, nil
-	case refused.redirect != nil:
+		next.region, r.redirect = refused.Region, ""
+	case refused.redirect != "":
 		r.redirect = refused.redirect // for this request only, as S3 demands
 		return true
 	case refused.Code == "RequestTimeTooSkewed" && !refused.date.IsZero():
@@ -93,9 +92,7 @@ func (b *bucket) send(ctx context.Context, s *session, r request, read func(*htt
 	if err != nil {
 		return err
 	}
-	if to := r.redirect; to != nil {
-		u.Host, u.Path, u.RawPath = to.Host, to.Path, httpbinding.EscapePath(to.Path, false)
-	}
+	u.Host = cmp.Or(r.redirect, u.Host)
 	u.RawQuery = r.query.Encode()
 	req := (&http.Request{Method: r.method, URL: u, Header: http.Header{"X-Amz-Content-Sha256": {unsigned}}}).WithContext(ctx)
 	if r.byteRange != "" {
@@ -115,7 +112,7 @@ func (b *bucket) send(ctx context.Context, s *session, r request, read func(*htt
 	defer resp.Body.Close()
 	switch {
 	case resp.StatusCode/100 != 2:
-		return refusalOf(resp)
+		return refusalOf(u, resp)
 	case read != nil:
 		return read(resp)
 	}

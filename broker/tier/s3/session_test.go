@@ -101,6 +101,20 @@ func TestRequestsAreSignedWithTheServersClock(t *testing.T) {
 	}
 }
 
+func TestARedirectToAnotherHostOrPathIsNotFollowed(t *testing.T) {
+	target := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("%s was requested", r.URL) }))
+	defer target.Close()
+	for _, to := range []string{strings.Replace(target.URL, "127.0.0.1", "localhost", 1), target.URL + "/other"} {
+		s := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Location", to+r.URL.RequestURI())
+			refuse(w, http.StatusTemporaryRedirect, "TemporaryRedirect")
+		}))
+		if err := s.Put(t.Context(), "k", store.Bytes([]byte("text"))); err == nil || !strings.Contains(err.Error(), "does not follow") {
+			t.Errorf("%s: %v", to, err)
+		}
+	}
+}
+
 func TestTemporaryRedirectIsSignedAnewAndNotRemembered(t *testing.T) {
 	signatures := make(chan string, 16)
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
