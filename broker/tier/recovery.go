@@ -56,7 +56,7 @@ func (m *Manager) adoptAfterRecovery(l *leader, p *replica.Partition) task {
 func (m *Manager) supersedes(ctx context.Context, ix *object.Index, log *engine.Log, leaderEpoch int32) (bool, error) {
 	end := log.AppendedEnd()
 	switch last := log.EpochAt(end - 1); {
-	case ix.Key.Epoch >= leaderEpoch:
+	case !raft.RecoveredBetween(ix.Key.Epoch, leaderEpoch):
 		return false, nil // it is from a copy that was recovered too
 	case ix.Key.Epoch > last, ix.Key.Epoch == last && ix.Entry().End > end:
 		return true, nil
