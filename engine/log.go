@@ -62,6 +62,7 @@ type Log struct {
 	durableEnd  atomic.Int64 // end of the records flushed there
 	ackEnd      atomic.Int64 // end of what may be acknowledged
 	highWater   atomic.Int64 // newest high watermark that was logged; the true one may be higher
+	adoptedHW   int64        // that of the checkpoint at the start, which replay may lower; it never changes
 	leaderEpoch atomic.Int32
 
 	// LastStableOffset reads these without mu. math.MaxInt64: none.

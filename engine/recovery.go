@@ -198,6 +198,7 @@ func (r *recovery) adopt(c *format.LogEntry) error {
 	l.tier.start.Store(c.Local)
 	l.tier.startRun.Store(c.Run)
 	l.highWater.Store(c.HW)
+	l.adoptedHW = c.HW
 	l.leaderEpoch.Store(c.Epoch)
 	r.register(l)
 	return nil

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -13,32 +15,45 @@ import (
 // transaction is then open again. Neither the producer state nor an index knows where that transaction began, so the batches are
 // read: before the truncation, and again when recovery replays it.
 
-// Sizes of the search: the offsets of its first step backwards, and the bytes of one read.
+// Sizes of the search: the offsets of its first step backwards, the bytes of one read, and those of all reads in one direction. The
+// last limit keeps the search short, because changes of the partition's role wait for it.
 const (
-	cutSearchOffsets = 1024
-	cutSearchBytes   = 1 << 20
+	cutSearchOffsets  = 1024
+	cutSearchBytes    = 1 << 20
+	cutSearchBytesMax = 256 << 20
 )
 
+var errSearchTooLong = errors.New("the search for them has reached its limit")
+
+// cutSearch reads a log in one direction.
+type cutSearch struct {
+	*Log
+	bytesLeft int
+}
+
 // commitsCutAt returns the transactions that begin below end and whose commit markers, at end or above, may be settled. It reads
-// nothing for a truncation above the high watermark. It blocks, and mu must not be held.
+// nothing for a truncation above the high watermark, or in a log without transactions. It blocks, and mu must not be held.
 func (l *Log) commitsCutAt(end int64) (open []producer.OpenTxn) {
 	l.mu.Lock()
-	upTo, hasProducers := l.end, l.producers != nil
-	l.mu.Unlock()
+	upTo := l.end
 	if hw := l.highWater.Load(); hw >= 0 {
-		upTo = min(upTo, hw)
+		upTo = min(upTo, max(hw, l.adoptedHW))
 	}
-	if !hasProducers || end >= upTo || end <= l.LocalStart() {
+	needed := end < upTo && l.producers != nil && l.producers.KnowsTransactions()
+	l.mu.Unlock()
+	if !needed || end <= l.LocalStart() {
 		return nil
 	}
-	sought, err := l.firstCommitters(end, upTo)
+	forward, backward := &cutSearch{l, cutSearchBytesMax}, &cutSearch{l, cutSearchBytesMax}
+	sought, forwardErr := forward.firstCommitters(end, upTo)
 	firsts := map[int64]int64{}
+	var err error
 	for to, step := end, int64(cutSearchOffsets); err == nil && len(sought) > 0 && to > l.LocalStart(); step *= 2 {
 		from := max(to-step, l.LocalStart())
-		err = l.findBeginnings(from, to, sought, firsts)
+		err = backward.findBeginnings(from, to, sought, firsts)
 		to = from
 	}
-	if err != nil { // the truncation must go on, because it may remove the damage
+	if err = cmp.Or(forwardErr, err); err != nil { // the truncation must go on, because it may remove the damage
 		l.e.o.Warn("%s: transactions that lose their commit markers at offset %d may stay committed: %v", l, end, err)
 	}
 	for _, id := range slices.Sorted(maps.Keys(firsts)) {
@@ -48,10 +63,10 @@ func (l *Log) commitsCutAt(end int64) (open []producer.OpenTxn) {
 }
 
 // firstCommitters returns the producers whose first marker in [from, to) commits a transaction that may begin below from.
-func (l *Log) firstCommitters(from, to int64) (map[int64]bool, error) {
+func (s *cutSearch) firstCommitters(from, to int64) (map[int64]bool, error) {
 	seen, committers := map[int64]bool{}, map[int64]bool{}
-	return committers, l.eachTransactional(from, to, func(h *batch.Header, b []byte) {
-		if seen[h.ProducerID] || !h.IsControl() && !l.beginsTransaction(h) {
+	return committers, s.eachTransactional(from, to, func(h *batch.Header, b []byte) {
+		if seen[h.ProducerID] || !h.IsControl() && !s.beginsTransaction(h) {
 			return
 		}
 		if seen[h.ProducerID] = true; h.IsControl() {
@@ -64,9 +79,9 @@ func (l *Log) firstCommitters(from, to int64) (map[int64]bool, error) {
 
 // findBeginnings lowers the first offsets of the sought producers' last transactions to their batches in [from, to). It removes
 // the producers whose transactions cannot begin earlier from sought.
-func (l *Log) findBeginnings(from, to int64, sought map[int64]bool, firsts map[int64]int64) error {
+func (s *cutSearch) findBeginnings(from, to int64, sought map[int64]bool, firsts map[int64]int64) error {
 	found, complete := map[int64]int64{}, map[int64]bool{}
-	err := l.eachTransactional(from, to, func(h *batch.Header, _ []byte) {
+	err := s.eachTransactional(from, to, func(h *batch.Header, _ []byte) {
 		id := h.ProducerID
 		switch _, known := found[id]; {
 		case !sought[id]:
@@ -75,7 +90,7 @@ func (l *Log) findBeginnings(from, to int64, sought map[int64]bool, firsts map[i
 			complete[id] = true
 		case !known:
 			found[id] = h.BaseOffset
-			complete[id] = complete[id] || l.beginsTransaction(h)
+			complete[id] = complete[id] || s.beginsTransaction(h)
 		}
 	})
 	if err == nil {
@@ -92,12 +107,16 @@ func (l *Log) beginsTransaction(h *batch.Header) bool {
 }
 
 // eachTransactional calls f with the transactional batches and markers whose last offsets are in [from, to).
-func (l *Log) eachTransactional(from, to int64, f func(h *batch.Header, b []byte)) error {
+func (s *cutSearch) eachTransactional(from, to int64, f func(h *batch.Header, b []byte)) error {
 	for from < to {
-		b, err := l.ReadCopy(from, to, cutSearchBytes)
+		if s.bytesLeft <= 0 {
+			return errSearchTooLong
+		}
+		b, err := s.ReadCopy(from, to, cutSearchBytes)
 		if err != nil || len(b) == 0 {
 			return err
 		}
+		s.bytesLeft -= len(b)
 		for len(b) > 0 {
 			h, _ := batch.ParseHeader(b) // ReadCopy has verified it
 			if h.IsTransactional() && h.HasProducer() {

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"maps"
 	"testing"
 
@@ -91,6 +92,9 @@ func TestCutOfSettledMarkersOpensTheirTransactionsAgain(t *testing.T) {
 			c.before(s)
 			if stable := s.l.LastStableOffset(hw); stable != hw {
 				t.Fatalf("the last stable offset is %d before the cut", stable)
+			}
+			if _, err := (&cutSearch{s.l, 0}).firstCommitters(cut, hw); !errors.Is(err, errSearchTooLong) {
+				t.Errorf("a search beyond its limit: %v", err)
 			}
 			if err := s.l.Truncate(cut, 0); err != nil {
 				t.Fatal(err)

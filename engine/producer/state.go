@@ -248,6 +248,16 @@ func (s *State) TruncateTo(end int64) {
 	})
 }
 
+// KnowsTransactions reports whether some producer has a marker or an open transaction.
+func (s *State) KnowsTransactions() bool {
+	for _, e := range s.entries {
+		if e.coordinatorEpoch >= 0 || e.txnFirstOffset >= 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // OpenTxn is a transaction without a marker.
 type OpenTxn struct{ ProducerID, FirstOffset int64 }
 
