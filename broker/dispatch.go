@@ -75,6 +75,14 @@ func onWorker[H any, Q kmsg.Request, R kmsg.Response](part func(*Broker) H, h fu
 	}
 }
 
+// asController is onWorker for the admin requests that a Kafka broker forwards to its controller.
+func asController[Q kmsg.Request, R kmsg.Response](h func(*adminapi.Handlers, context.Context, *request.Context, Q) R) blockingHandler {
+	return onWorker(ofAdmin, func(admin *adminapi.Handlers, ctx context.Context, rc *request.Context, req Q) R {
+		admin.CatchUp(ctx)
+		return h(admin, ctx, rc, req)
+	})
+}
+
 // onLoop makes a table entry from an inline handler.
 func onLoop[H any, Q kmsg.Request](part func(*Broker) H, h func(H, *request.Context, request.Responder, Q)) inlineHandler {
 	return func(b *Broker, rc *request.Context, c *call, req kmsg.Request) { h(part(b), rc, c, req.(Q)) }
@@ -107,8 +115,8 @@ func table() []api {
 		{key: int16(kmsg.ListGroups), min: 0, max: 5, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).ListGroups)},
 		{key: int16(kmsg.SASLHandshake), min: 0, max: 1, inline: onConnection((*Broker).saslHandshake)},
 		{key: int16(kmsg.ApiVersions), min: 0, max: 4, inline: onConnection((*Broker).apiVersions)},
-		{key: int16(kmsg.CreateTopics), min: 2, max: 7, blocking: onWorker(ofAdmin, (*adminapi.Handlers).CreateTopics)},
-		{key: int16(kmsg.DeleteTopics), min: 1, max: 6, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DeleteTopics)},
+		{key: int16(kmsg.CreateTopics), min: 2, max: 7, blocking: asController((*adminapi.Handlers).CreateTopics)},
+		{key: int16(kmsg.DeleteTopics), min: 1, max: 6, blocking: asController((*adminapi.Handlers).DeleteTopics)},
 		{key: int16(kmsg.DeleteRecords), min: 0, max: 2, blocking: onWorker(ofPartitions, (*partitionapi.Handlers).DeleteRecords)},
 		{key: int16(kmsg.InitProducerID), min: 0, max: 5, blocking: onWorker(ofCoordinators, (*coordinatorapi.Handlers).InitProducerID)},
 		{key: int16(kmsg.AddPartitionsToTxn), min: 0, max: 5, level: raft.TransactionsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).AddPartitionsToTxn)},
@@ -120,33 +128,33 @@ func table() []api {
 		{key: int16(kmsg.ListTransactions), min: 0, max: 2, level: raft.TransactionsLevel, blocking: onWorker(ofCoordinators, (*coordinatorapi.Handlers).ListTransactions)},
 		{key: int16(kmsg.OffsetForLeaderEpoch), min: 2, max: 4, blocking: onWorker(ofPartitions, (*partitionapi.Handlers).OffsetForLeaderEpoch)},
 		{key: int16(kmsg.DescribeACLs), min: 1, max: 3, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DescribeACLs)},
-		{key: int16(kmsg.CreateACLs), min: 1, max: 3, blocking: onWorker(ofAdmin, (*adminapi.Handlers).CreateACLs)},
-		{key: int16(kmsg.DeleteACLs), min: 1, max: 3, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DeleteACLs)},
+		{key: int16(kmsg.CreateACLs), min: 1, max: 3, blocking: asController((*adminapi.Handlers).CreateACLs)},
+		{key: int16(kmsg.DeleteACLs), min: 1, max: 3, blocking: asController((*adminapi.Handlers).DeleteACLs)},
 		{key: int16(kmsg.DescribeConfigs), min: 1, max: 4, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DescribeConfigs)},
-		{key: int16(kmsg.AlterConfigs), min: 0, max: 2, blocking: onWorker(ofAdmin, (*adminapi.Handlers).AlterConfigs)},
+		{key: int16(kmsg.AlterConfigs), min: 0, max: 2, blocking: asController((*adminapi.Handlers).AlterConfigs)},
 		{key: int16(kmsg.AlterReplicaLogDirs), min: 1, max: 2, blocking: onWorker(ofLogDirs, (*logdirs.Handlers).AlterReplicaLogDirs)},
 		{key: int16(kmsg.DescribeLogDirs), min: 1, max: 5, blocking: onWorker(ofLogDirs, (*logdirs.Handlers).DescribeLogDirs)},
 		{key: int16(kmsg.SASLAuthenticate), min: 0, max: 2, inline: onConnection((*Broker).saslAuthenticate)},
-		{key: int16(kmsg.CreatePartitions), min: 0, max: 3, blocking: onWorker(ofAdmin, (*adminapi.Handlers).CreatePartitions)},
+		{key: int16(kmsg.CreatePartitions), min: 0, max: 3, blocking: asController((*adminapi.Handlers).CreatePartitions)},
 		{key: int16(kmsg.CreateDelegationToken), min: 1, max: 3, blocking: onWorker(ofTokens, (*delegation.Handlers).CreateDelegationToken)},
 		{key: int16(kmsg.RenewDelegationToken), min: 1, max: 2, blocking: onWorker(ofTokens, (*delegation.Handlers).RenewDelegationToken)},
 		{key: int16(kmsg.ExpireDelegationToken), min: 1, max: 2, blocking: onWorker(ofTokens, (*delegation.Handlers).ExpireDelegationToken)},
 		{key: int16(kmsg.DescribeDelegationToken), min: 1, max: 3, blocking: onWorker(ofTokens, (*delegation.Handlers).DescribeDelegationToken)},
 		{key: int16(kmsg.DeleteGroups), min: 0, max: 2, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).DeleteGroups)},
-		{key: int16(kmsg.ElectLeaders), min: 0, max: 2, blocking: onWorker(ofAdmin, (*adminapi.Handlers).ElectLeaders)},
-		{key: int16(kmsg.IncrementalAlterConfigs), min: 0, max: 1, blocking: onWorker(ofAdmin, (*adminapi.Handlers).IncrementalAlterConfigs)},
-		{key: int16(kmsg.AlterPartitionAssignments), min: 0, max: 1, blocking: onWorker(ofAdmin, (*adminapi.Handlers).AlterPartitionReassignments)},
-		{key: int16(kmsg.ListPartitionReassignments), min: 0, max: 0, blocking: onWorker(ofAdmin, (*adminapi.Handlers).ListPartitionReassignments)},
+		{key: int16(kmsg.ElectLeaders), min: 0, max: 2, blocking: asController((*adminapi.Handlers).ElectLeaders)},
+		{key: int16(kmsg.IncrementalAlterConfigs), min: 0, max: 1, blocking: asController((*adminapi.Handlers).IncrementalAlterConfigs)},
+		{key: int16(kmsg.AlterPartitionAssignments), min: 0, max: 1, blocking: asController((*adminapi.Handlers).AlterPartitionReassignments)},
+		{key: int16(kmsg.ListPartitionReassignments), min: 0, max: 0, blocking: asController((*adminapi.Handlers).ListPartitionReassignments)},
 		{key: int16(kmsg.OffsetDelete), min: 0, max: 0, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).OffsetDelete)},
 		{key: int16(kmsg.DescribeUserSCRAMCredentials), min: 0, max: 0, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DescribeUserScramCredentials)},
-		{key: int16(kmsg.AlterUserSCRAMCredentials), min: 0, max: 0, blocking: onWorker(ofAdmin, (*adminapi.Handlers).AlterUserScramCredentials)},
+		{key: int16(kmsg.AlterUserSCRAMCredentials), min: 0, max: 0, blocking: asController((*adminapi.Handlers).AlterUserScramCredentials)},
 		{key: int16(kmsg.DescribeClientQuotas), min: 0, max: 1, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DescribeClientQuotas)},
-		{key: int16(kmsg.AlterClientQuotas), min: 0, max: 1, blocking: onWorker(ofAdmin, (*adminapi.Handlers).AlterClientQuotas)},
+		{key: int16(kmsg.AlterClientQuotas), min: 0, max: 1, blocking: asController((*adminapi.Handlers).AlterClientQuotas)},
 		{key: int16(kmsg.DescribeQuorum), min: 0, max: 2, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DescribeQuorum)},
-		{key: int16(kmsg.UpdateFeatures), min: 0, max: 2, blocking: onWorker(ofAdmin, (*adminapi.Handlers).UpdateFeatures)},
+		{key: int16(kmsg.UpdateFeatures), min: 0, max: 2, blocking: asController((*adminapi.Handlers).UpdateFeatures)},
 		{key: int16(kmsg.DescribeCluster), min: 0, max: 2, blocking: onWorker(ofAdmin, (*adminapi.Handlers).DescribeCluster)},
 		{key: int16(kmsg.DescribeProducers), min: 0, max: 0, blocking: onWorker(ofPartitions, (*partitionapi.Handlers).DescribeProducers)},
-		{key: int16(kmsg.UnregisterBroker), min: 0, max: 0, blocking: onWorker(ofAdmin, (*adminapi.Handlers).UnregisterBroker)},
+		{key: int16(kmsg.UnregisterBroker), min: 0, max: 0, blocking: asController((*adminapi.Handlers).UnregisterBroker)},
 		{key: int16(kmsg.ConsumerGroupHeartbeat), min: 0, max: 1, level: raft.GroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).ConsumerGroupHeartbeat)},
 		{key: int16(kmsg.ShareGroupHeartbeat), min: 1, max: 1, level: raft.ShareGroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).ShareGroupHeartbeat)},
 		{key: int16(kmsg.ShareGroupDescribe), min: 1, max: 1, level: raft.ShareGroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).ShareGroupDescribe)},

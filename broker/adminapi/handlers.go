@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
@@ -54,4 +55,11 @@ func New(o Options) *Handlers {
 		nodeID: o.NodeID, conf: o.Config, log: o.Logger, logLevel: o.LogLevel, now: o.Now,
 		listeners: o.Listeners, view: o.View, meta: o.Meta, member: o.Member, acls: o.Authorizer, reloadCertificates: o.ReloadCertificates,
 	}
+}
+
+// CatchUp waits until this broker has every change of the metadata that any broker has acknowledged. Clients expect that of
+// the requests that Kafka's controller handles: they create a topic through one broker, and change it through another.
+// Without a quorum CatchUp gives up, and the handler's proposal reports the cause.
+func (h *Handlers) CatchUp(ctx context.Context) {
+	request.Uncounted(ctx, func() { h.view.Newest(ctx) })
 }
