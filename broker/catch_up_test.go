@@ -15,6 +15,7 @@ import (
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -167,8 +168,8 @@ func (w gated) Write(b []byte) (int, error) {
 // ReadFrom hides that of a TCP connection, which would pass the gate by.
 func (w gated) ReadFrom(r io.Reader) (int64, error) { return io.Copy(struct{ io.Writer }{w}, r) }
 
-// The broker that leads has not even heard of the topic, as its client has from another one.
-func TestRequestsWaitForMetadataThatOthersHave(t *testing.T) {
+// startBehindGates starts three nodes, each behind a gate.
+func startBehindGates(t *testing.T) (*fleet, map[int32]*gate) {
 	f := newFleet(t, 1, 2, 3)
 	gates, ports := map[int32]*gate{}, map[int32]string{}
 	for id, n := range f.nodes {
@@ -179,6 +180,12 @@ func TestRequestsWaitForMetadataThatOthersHave(t *testing.T) {
 	f.start(func(o *Options) {
 		o.Cluster.Bootstrap, o.Cluster.AdvertisedAddr, o.Cluster.RaftAddr = true, o.Cluster.RaftAddr, ports[o.NodeID]
 	}, 1, 2, 3)
+	return f, gates
+}
+
+// The broker that leads has not even heard of the topic, as its client has from another one.
+func TestRequestsWaitForMetadataThatOthersHave(t *testing.T) {
+	f, gates := startBehindGates(t)
 	f.create(1, newTopicRequest(topicname.Offsets, 3, 3))
 	controller := f.agree(1, 2, 3).Controller.NodeID
 	others := slices.DeleteFunc([]int32{1, 2, 3}, func(id int32) bool { return id == controller })
@@ -194,6 +201,40 @@ func TestRequestsWaitForMetadataThatOthersHave(t *testing.T) {
 	eventually(t, "the first batch", func() bool { return late.requests[0].Load() > 0 })
 	release()
 	wantAppended(t, produced())
+}
+
+// Kafka's controller handles these requests, so clients send them to any broker right after they have created a topic.
+func TestAdminRequestsFindATopicThatAnotherBrokerCreated(t *testing.T) {
+	f, gates := startBehindGates(t)
+	controller := f.agree(1, 2, 3).Controller.NodeID
+	late := f.b(controller%3 + 1)
+	gates[late.nodeID].Lock()
+	release := sync.OnceFunc(gates[late.nodeID].Unlock)
+	defer release()
+	f.create(controller, on("elected", controller), on("moved", controller), on("grown", controller), on("altered", controller), on("deleted", controller))
+	if late.meta.Image().Topic("elected") != nil {
+		t.Fatal("it has heard of the topics: nothing is tested")
+	}
+
+	grow := &kmsg.CreatePartitionsRequest{TimeoutMillis: 30_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "grown", Count: 2}}}
+	alter := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "altered",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: kmsg.StringPtr("60000")}},
+	}}}
+	remove := &kmsg.DeleteTopicsRequest{Version: 1, TimeoutMillis: 30_000, TopicNames: []string{"deleted"}}
+	send := func(req kmsg.Request) (answers func() []kmsg.Response) {
+		answers = pipeline(t, late, req)
+		eventually(t, "the request", func() bool { return late.requests[req.Key()].Load() > 0 })
+		return answers
+	}
+	elected, moved := send(elect(electPreferred, "elected")), send(reassign("moved", nil, true))
+	grown, altered, deleted := send(grow), send(alter), send(remove)
+	release()
+	wantCode(t, "ElectLeaders", elected()[0].(*kmsg.ElectLeadersResponse).Topics[0].Partitions[0].ErrorCode, kerr.ElectionNotNeeded)
+	wantCode(t, "AlterPartitionReassignments", moved()[0].(*kmsg.AlterPartitionAssignmentsResponse).Topics[0].Partitions[0].ErrorCode, kerr.NoReassignmentInProgress)
+	wantCode(t, "CreatePartitions", grown()[0].(*kmsg.CreatePartitionsResponse).Topics[0].ErrorCode, nil)
+	wantCode(t, "IncrementalAlterConfigs", altered()[0].(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode, nil)
+	wantCode(t, "DeleteTopics", deleted()[0].(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode, nil)
 }
 
 // The broker that leads a group's partition may hear of that later than the member that was sent there.
