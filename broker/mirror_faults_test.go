@@ -55,7 +55,7 @@ func TestMirrorReportsDeletionsThatItHasNotSeen(t *testing.T) {
 	produceN(t, src, "t", 0, 10)
 	r.start(mirrorapi.Start{})
 	unseen := func(from int) {
-		r.down.Store(true)
+		r.takeDown()
 		produceN(t, src, "t", from, 5)
 		r.trimSource("t", int64(from+5))
 		r.down.Store(false)

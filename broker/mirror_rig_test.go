@@ -30,8 +30,9 @@ type mirrorRig struct {
 	sourceDir     string
 	stopSource    func()
 	sourceOptions []func(*Options)
-	here          *Broker // gets the commands
-	down          atomic.Bool
+	here          *Broker                            // gets the commands
+	down          atomic.Bool                        // see takeDown
+	outages       atomic.Int64                       // counts the calls of takeDown
 	before        atomic.Pointer[func(kmsg.Request)] // called before each request to one broker of the source
 	after         atomic.Pointer[func(*kmsg.FetchResponse)]
 }
@@ -83,16 +84,24 @@ type riggedSource struct {
 
 var errLinkDown = errors.New("the link is down")
 
+// takeDown takes the link to the source down. The responses to all requests in progress are lost, even if the link is up
+// again when they arrive.
+func (r *mirrorRig) takeDown() {
+	r.down.Store(true)
+	r.outages.Add(1)
+}
+
 // overLink sends a request to one broker, unless the link is down.
 func overLink[R kmsg.Response](r *mirrorRig, req kmsg.Request, send func() (R, error)) (none R, err error) {
 	if f := r.before.Load(); f != nil {
 		(*f)(req)
 	}
+	outages := r.outages.Load()
 	if r.down.Load() {
 		return none, errLinkDown
 	}
 	resp, err := send()
-	if r.down.Load() {
+	if r.outages.Load() != outages {
 		return none, errLinkDown
 	}
 	return resp, err

@@ -153,7 +153,7 @@ func (r *mirrorRig) loseAtSource(write func()) {
 	}
 	r.startSource()
 	write()
-	r.down.Store(true)
+	r.takeDown()
 	r.stopSource()
 	r.sourceDir = saved
 	r.startSource() // in the leader epoch of the lost records
@@ -257,7 +257,7 @@ func TestMirrorBeginsAnewIfTheSourceDeletesAMarker(t *testing.T) {
 	r.transact("x", "t", "open", nil)
 	r.start(mirrorapi.Start{})
 	r.awaitEqual("t", 0)
-	r.down.Store(true)
+	r.takeDown()
 	r.transact("x", "t", "next", new(kgo.TryCommit))
 	eventually(t, "the markers", func() bool { return r.source.partitions.Get("t", 0).LastStableOffset() == 14 })
 	r.trimSource("t", 14)
@@ -344,7 +344,7 @@ func TestMirrorTakesCompactedBatchesOnlyWhileItIsNear(t *testing.T) {
 	if p := r.here.meta.Image().Partition("near", 0); p.PartitionEpoch != 0 {
 		t.Errorf("a follower took the source's compaction for its leader's: %+v", p)
 	}
-	r.down.Store(true)
+	r.takeDown()
 	write("far", 2)
 	eventually(t, "a delay", func() bool { return r.status().Topics[0].BehindMillis > 300 })
 	r.down.Store(false)
