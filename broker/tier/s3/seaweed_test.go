@@ -53,20 +53,26 @@ func startSeaweed(t *testing.T) store.Store {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cmd.Wait() })
+	t.Cleanup(func() {
+		_ = cmd.Wait()
+		if t.Failed() {
+			text, _ := os.ReadFile(log.Name())
+			t.Logf("SeaweedFS logged:\n%s", text)
+		}
+	})
 	s := open(t, "http://"+free[0])
 	if err := awaitBucket(t.Context(), s.(*bucket)); err != nil {
-		text, _ := os.ReadFile(log.Name())
-		t.Fatalf("%v\n%s", err, text)
+		t.Fatal(err)
 	}
 	return s
 }
 
-// awaitBucket creates the bucket, and waits until it takes objects.
+// awaitBucket creates the bucket, and waits until it takes large objects. Right after its start, SeaweedFS can take a small
+// object and still answer InternalError to a large one.
 func awaitBucket(ctx context.Context, b *bucket) (err error) {
 	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 		_ = b.call(ctx, request{method: http.MethodPut}, nil)
-		if err = b.Put(ctx, "ready", store.Bytes(make([]byte, 1<<20))); err == nil {
+		if err = b.Put(ctx, "ready", store.Bytes(make([]byte, 32<<20))); err == nil {
 			return b.Delete(ctx, "ready")
 		}
 	}
