@@ -27,6 +27,7 @@ type commit struct {
 	fill       int  // end of the payload so far
 	appends    int  // rows that are batches
 	keepable   int  // bytes of those that may stay in a kept file
+	declined   int  // bytes of those that could, on demand
 	tight      bool // opened while only records other than batches had room in the WAL: takes no batches
 	features   uint64
 
@@ -202,8 +203,11 @@ func (s *Shard) reserve(l *Log, n int, isAppend, noKick bool) (reservation, erro
 		s.pressure()
 		return reservation{}, err
 	}
-	keepable := isAppend && l.keepable(n)
-	if keepable {
+	keepable := isAppend && l.keepableOnDemand(n)
+	if keepable && s.kept.declines(n) {
+		keepable = false
+		c.declined += n
+	} else if keepable {
 		c.keepable += n
 	}
 	if isAppend && n >= s.e.o.directBytes && !(keepable && len(s.kept.ready) > 0) { // a kept batch is not written again

@@ -119,8 +119,16 @@ func (e *Engine) AllowKeeping() { e.mayKeep.Store(true) }
 func (e *Engine) KeepingAllowed() bool { return e.mayKeep.Load() }
 
 // keepable reports whether a batch of n bytes may stay in a kept file.
-func (l *Log) keepable(n int) bool {
-	if o := &l.e.o.Keep; n < o.BatchBytes || o.BatchBytes == 0 || n < longBatch && o.OnDemand && !l.s.kept.keepsShort.Load() {
+func (l *Log) keepable(n int) bool { return l.keepableOnDemand(n) && !l.s.kept.declines(n) }
+
+// declines reports whether batches of n bytes are copied because the disk has bandwidth to spare.
+func (k *keptLog) declines(n int) bool {
+	return n < longBatch && k.s.e.o.Keep.OnDemand && !k.keepsShort.Load()
+}
+
+// keepableOnDemand is keepable for a disk without bandwidth to spare.
+func (l *Log) keepableOnDemand(n int) bool {
+	if o := &l.e.o.Keep; n < o.BatchBytes || o.BatchBytes == 0 {
 		return false
 	}
 	cfg := l.config()
@@ -137,8 +145,12 @@ func (k *keptLog) busyRate() float64 {
 func (k *keptLog) take(now int64) *walFile {
 	s := k.s
 	if w := s.wal.cur; w != nil {
-		k.busy = w.keepable > 0 && (w.keepable*4 >= w.pos*3 || s.e.o.Keep.anyShare) &&
-			float64(w.keepable) >= k.busyRate()*time.Duration(now-w.begun).Seconds()
+		keepable := w.keepable
+		if k.keepsShort.Load() { // then the file in which the demand began counts already
+			keepable += w.declined
+		}
+		k.busy = keepable > 0 && (keepable*4 >= w.pos*3 || s.e.o.Keep.anyShare) &&
+			float64(keepable) >= k.busyRate()*time.Duration(now-w.begun).Seconds()
 	}
 	k.poke()
 	if !k.busy || len(k.ready) == 0 {
@@ -167,6 +179,7 @@ func (k *keptLog) left(w *walFile) {
 func (k *keptLog) placed(c *commit) {
 	w := k.s.wal.cur
 	w.keepable += int64(c.keepable)
+	w.declined += int64(c.declined)
 	if w.kept == nil {
 		return
 	}

@@ -5,42 +5,45 @@ import (
 )
 
 // Consumers read short kept batches one by one, which is slower than reading a segment. Keeping them pays only where the disk could not
-// write them twice. With KeepOptions.OnDemand a shard therefore copies them, and measures how long its segment writes take. It keeps
-// them while copying what arrives would take nearly all of the time.
+// write them twice. With KeepOptions.OnDemand a shard therefore copies them, and measures what a byte of its background writes costs.
+// It keeps them while copying what arrives would take most of the time.
+//
+// The zeros of new WAL files count as background writes. So a new broker knows the cost before it has copied anything.
 
 const (
 	// longBatch is the size from which on a batch is kept whatever the demand is. It is a little below 64 KiB, a usual batch.size.
 	longBatch = 60_000
 	// demandTick is the time over which the demand is measured.
-	demandTick = 250 * time.Millisecond
-	// Short batches are kept when copying has needed keepAbove of the time in demandTicks measurements in a row, and copied again when
-	// it would need less than copyBelow.
-	keepAbove, copyBelow = 0.9, 0.45
-	demandTicks          = 3
-	// costLife is how long the measured cost of copying is trusted. Then the shard copies again to measure it.
+	demandTick = time.Second
+	// Short batches are kept when copying has needed keepAbove of the time, and copied again when it would have needed less than
+	// copyBelow in copyTicks measurements in a row.
+	keepAbove, copyBelow = 0.7, 0.35
+	copyTicks            = 2
+	// costLife is how long the measured cost is trusted. Then the shard copies again to measure it.
 	costLife = 5 * time.Minute
-	// costBytesMin is the least that a measurement of the cost must have copied.
+	// costBytesMin is the least that a measurement of the cost must have written.
 	costBytesMin = 2 << 20
 )
 
 // demand decides whether a shard keeps short batches. Only the keeper uses it.
 type demand struct {
 	last       writeCounts
-	cost       float64 // seconds of segment writes for each byte; 0: unknown
+	cost       float64 // seconds of background writes for each byte; 0: unknown
 	measured   time.Time
-	against    int // measurements in a row that ask for the other way
+	calm       int // measurements in a row that ask for copying
 	keepsShort bool
 }
 
 // writeCounts is a shard's counters at one time.
 type writeCounts struct {
-	at               time.Time
-	accepted, copied uint64 // bytes of the WAL and of segments
-	copying          uint64 // nanoseconds of segment writes
+	at                time.Time
+	accepted, written uint64 // bytes of the WAL and of background writes
+	writing           uint64 // nanoseconds of background writes
 }
 
 func (s *Shard) writeCounts(now time.Time) writeCounts {
-	return writeCounts{now, s.stats.walBytes.Load(), s.stats.segmentWrites.Bytes.Load(), s.stats.segmentWrites.Nanos.Load()}
+	copies, zeros := &s.stats.segmentWrites, &s.stats.zeroWrites
+	return writeCounts{now, s.stats.walBytes.Load(), copies.Bytes.Load() + zeros.Bytes.Load(), copies.Nanos.Load() + zeros.Nanos.Load()}
 }
 
 // observe takes the shard's counters, and reports whether it should keep short batches.
@@ -49,21 +52,21 @@ func (d *demand) observe(now writeCounts) bool {
 	if elapsed >= 0 && elapsed < demandTick {
 		return d.keepsShort
 	}
-	accepted, copied := float64(now.accepted-d.last.accepted), float64(now.copied-d.last.copied)
-	copying := time.Duration(now.copying - d.last.copying).Seconds()
+	accepted, written := float64(now.accepted-d.last.accepted), float64(now.written-d.last.written)
+	writing, seconds := time.Duration(now.writing-d.last.writing).Seconds(), elapsed.Abs().Seconds()
 	d.last = now
-	var change bool
-	if d.keepsShort {
-		change = accepted*d.cost < copyBelow*elapsed.Seconds() || now.at.Sub(d.measured).Abs() > costLife
-	} else if copied >= costBytesMin {
-		d.cost, d.measured = copying/copied, now.at
-		change = copying > keepAbove*elapsed.Seconds()
+	if !d.keepsShort && written >= costBytesMin {
+		d.cost, d.measured = writing/written, now.at
 	}
-	if d.against++; !change {
-		d.against = 0
-	}
-	if d.against == demandTicks {
-		d.keepsShort, d.against = !d.keepsShort, 0
+	// Background writes that are still going on slow the producers down, so the accepted bytes alone would understate the need.
+	switch needed := max(accepted*d.cost, writing) / seconds; {
+	case !d.keepsShort:
+		d.keepsShort, d.calm = written >= costBytesMin && needed > keepAbove, 0
+	case needed < copyBelow || now.at.Sub(d.measured).Abs() > costLife:
+		d.calm++
+		d.keepsShort = d.calm < copyTicks
+	default:
+		d.calm = 0
 	}
 	return d.keepsShort
 }

@@ -317,14 +317,15 @@ func TestShortBatchesAreKeptOnlyWhileCopyingWouldNotKeepUp(t *testing.T) {
 	d.observe(now)
 	// run lets a disk copy at a rate, as far as the shard does not keep, and returns whether it keeps in the end.
 	run := func(span time.Duration, arriving, copyRate float64) (keeps bool) {
-		for range span / demandTick {
-			bytes := arriving * demandTick.Seconds()
+		const step = 250 * time.Millisecond
+		for range span / step {
+			bytes := arriving * step.Seconds()
 			if !d.keepsShort {
-				bytes = min(arriving, copyRate) * demandTick.Seconds()
-				now.copied += uint64(bytes)
-				now.copying += uint64(bytes / copyRate * 1e9)
+				bytes = min(arriving, copyRate) * step.Seconds()
+				now.written += uint64(bytes)
+				now.writing += uint64(bytes / copyRate * 1e9)
 			}
-			now.at, now.accepted = now.at.Add(demandTick), now.accepted+uint64(bytes)
+			now.at, now.accepted = now.at.Add(step), now.accepted+uint64(bytes)
 			keeps = d.observe(now)
 		}
 		return keeps
@@ -335,18 +336,26 @@ func TestShortBatchesAreKeptOnlyWhileCopyingWouldNotKeepUp(t *testing.T) {
 		want               bool
 	}{
 		{time.Minute, 400e6, 1500e6, false},
-		{2 * demandTick, 400e6, 100e6, false}, // a hiccup
-		{time.Minute, 400e6, 1500e6, false},
+		{500 * time.Millisecond, 400e6, 100e6, false}, // a hiccup
+		{time.Minute + 500*time.Millisecond, 400e6, 1500e6, false},
 		{2 * time.Second, 270e6, 150e6, true},
 		{time.Minute, 100e6, 150e6, true}, // between the two limits it stays as it is
 		{2 * time.Second, 50e6, 150e6, false},
 		{time.Minute, 100e6, 150e6, false},
 		{2 * time.Second, 270e6, 150e6, true},
-		{costLife + time.Second, 270e6, 1500e6, false}, // the disk has become faster
+		{costLife + 3*time.Second, 270e6, 1500e6, false}, // the disk has become faster
 	} {
 		if got := run(step.time, step.arriving, step.copyRate); got != step.want {
 			t.Fatalf("step %d: keeping is %v", i, got)
 		}
+	}
+}
+
+func TestANewShardKeepsShortBatchesWhileItsWALFilesTakeTheDisk(t *testing.T) {
+	var d demand
+	d.observe(writeCounts{at: time.Unix(1, 0)})
+	if !d.observe(writeCounts{at: time.Unix(2, 0), accepted: 40e6, written: 160e6, writing: 0.8e9}) {
+		t.Error("the shard copies although the zeros of new WAL files have slowed its producers down")
 	}
 }
 

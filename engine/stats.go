@@ -11,7 +11,7 @@ import (
 // shardStats are a shard's counters.
 type shardStats struct {
 	commits, flushes, walBytes atomic.Uint64
-	segmentWrites              segments.Writes
+	segmentWrites, zeroWrites  segments.Writes // zeroWrites fill new WAL files
 	checkpointBytes            atomic.Uint64
 	recycled, evictions        atomic.Uint64
 }

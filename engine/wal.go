@@ -43,6 +43,7 @@ type walFile struct {
 	fresh      bool        // its header has not been submitted yet
 	begun      int64       // unix nanoseconds
 	keepable   int64       // bytes of batches that may stay in a kept file
+	declined   int64       // bytes of batches that could have, on demand
 	ending     bool        // a kept file that should not wait until it is full
 	header     []byte
 	damaged    bool // recovery found damage in it: kept, never reused
@@ -125,7 +126,7 @@ func (s *Shard) beginFile(firstLSN uint64) bool {
 		s.wal.full = append(s.wal.full, last)
 		s.kept.left(last)
 	}
-	w.begun, w.keepable = now, 0
+	w.begun, w.keepable, w.declined = now, 0, 0
 	s.wal.generation++
 	w.generation = s.wal.generation
 	w.firstLSN = firstLSN
@@ -173,7 +174,7 @@ func (s *Shard) createWALFile(size int64) (*walFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = fillZeros(f, size); err == nil {
+	if err = s.fillZeros(f, size); err == nil {
 		err = s.e.fs.Rename(temp, path)
 	}
 	if err != nil {
@@ -191,16 +192,17 @@ func (s *Shard) createWALFile(size int64) (*walFile, error) {
 	return &walFile{f: f, name: name, size: size}, nil
 }
 
-func fillZeros(f disk.File, size int64) error {
+func (s *Shard) fillZeros(f disk.File, size int64) error {
 	// The reservation keeps the extents together; the zeros turn them into written ones.
 	if err := f.Fallocate(0, size, false); err != nil && !unsupported(err) {
 		return err
 	}
 	for off := int64(0); off < size; off += int64(len(zeroChunk)) {
-		n := min(int64(len(zeroChunk)), size-off)
+		n, began := min(int64(len(zeroChunk)), size-off), s.e.now()
 		if _, err := f.WriteAt(zeroChunk[:n], off); err != nil {
 			return err
 		}
+		s.stats.zeroWrites.Add(n, s.e.now().Sub(began))
 	}
 	return f.Fdatasync()
 }

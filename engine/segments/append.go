@@ -3,6 +3,7 @@ package segments
 import (
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"millrace/disabledrules"
 	"millrace/engine/batch"
@@ -28,10 +29,16 @@ type Limits struct {
 	StubsFrom int64
 }
 
-// Writes counts what Appenders have written to files. It is safe for concurrent use.
+// Writes counts writes to files. It is safe for concurrent use.
 type Writes struct {
 	Bytes atomic.Uint64
 	Nanos atomic.Uint64 // how long the writes took
+}
+
+// Add counts one write.
+func (w *Writes) Add(bytes int64, took time.Duration) {
+	w.Bytes.Add(uint64(bytes))
+	w.Nanos.Add(uint64(max(took, 0)))
 }
 
 // Appender writes at the end of Lists. One goroutine at a time uses it, and holds the write lock of the List in each call.
@@ -42,6 +49,7 @@ type Appender struct {
 
 	// The run that is being written.
 	l         *List
+	now       int64         // at its start, in Unix milliseconds
 	placed    []placedBatch // not yet part of the List
 	published int
 	end       int64 // size of the segment after the last published batch
@@ -109,7 +117,7 @@ func (a *Appender) place(b *Batch, limits *Limits) error {
 
 // begin prepares a run at the end of the active segment.
 func (a *Appender) begin(l *List) {
-	a.l, a.seg, a.published = l, l.active(), 0
+	a.l, a.seg, a.published, a.now = l, l.active(), 0, l.store.o.Now().UnixMilli()
 	a.rewind()
 	if a.seg != nil {
 		a.written, a.pos, a.pins, a.kept = l.written, a.seg.size, a.seg.pins, a.seg.kept
@@ -149,7 +157,7 @@ func (a *Appender) mustRoll(limits *Limits, h *batch.Header) bool {
 	first := a.firstTime()
 	return a.kept.RecordBytes(a.pos)+int64(h.Size()) > limits.SegmentBytes ||
 		first >= 0 && h.MaxTimestamp-first > limits.SegmentMillis ||
-		Passed(a.l.store.o.Now().UnixMilli(), a.seg.created) >= limits.SegmentMillis ||
+		Passed(a.now, a.seg.created) >= limits.SegmentMillis ||
 		h.LastOffset()-a.seg.base >= 1<<31
 }
 
@@ -167,7 +175,7 @@ func (a *Appender) firstTime() int64 {
 
 func (a *Appender) newSegment(base int64) {
 	l := a.l
-	a.seg = l.newSegment(base, l.store.o.Now().UnixMilli(), l.NextGeneration())
+	a.seg = l.newSegment(base, a.now, l.NextGeneration())
 	a.rewind()
 	l.mu.Lock()
 	l.segments = append(l.segments, a.seg)
@@ -213,8 +221,7 @@ func (a *Appender) flush() error {
 			return err
 		}
 		a.written += int64(size)
-		a.writes.Bytes.Add(uint64(size))
-		a.writes.Nanos.Add(uint64(max(o.Now().Sub(began), 0)))
+		a.writes.Add(int64(size), o.Now().Sub(began))
 	}
 	a.chunk.next()
 	return nil
