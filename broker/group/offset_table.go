@@ -73,7 +73,9 @@ func (s *Machine) commitOffset(k offsetKey, o offset) {
 	s.rememberOffset(k)
 	s.supersede(k)
 	s.offsets.put(k, o)
-	s.write(Record{Key: appendOffsetKey(nil, k), Value: appendOffsetValue(nil, o)})
+	const fixedBytes = 64 // enough for the numbers and lengths of key and value, so that both take one allocation
+	key := appendOffsetKey(make([]byte, 0, fixedBytes+len(k.group)+len(k.topic)+len(o.metadata)), k)
+	s.write(Record{Key: slices.Clip(key), Value: appendOffsetValue(key[len(key):], o)})
 }
 
 // forgetOffset deletes an offset and writes its tombstone.

@@ -107,10 +107,13 @@ func (l *Log) build(records []coordinator.Record) []byte {
 		b.SetProducer(first.Producer.ID, first.Producer.Epoch, 0)
 		b.SetTransactional()
 	}
-	size := 0
+	keys, size := 0, 0
+	for _, r := range records {
+		keys, size = keys+len(r.Key), size+len(r.Value)
+	}
+	b.Grow(len(records), keys+size)
 	for _, r := range records {
 		b.Append(timestamp, r.Key, r.Value, nil)
-		size += len(r.Value)
 	}
 	if size > batchBytes {
 		// A single record this large is a group whose members repeat the same thousands of topic names: it compresses well.

@@ -3,6 +3,7 @@ package batch
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 )
 
 // Builder makes batches: for the broker's own topics (offsets, markers), for
@@ -34,6 +35,12 @@ func (b *Builder) Reset(baseOffset int64, leaderEpoch int32) {
 		BaseSequence:    NoSequence,
 	}
 	b.records, b.count = b.records[:0], 0
+}
+
+// Grow makes room for so many more records, whose keys and values have so many bytes in all.
+func (b *Builder) Grow(records, bytes int) {
+	const usualOverhead = 10
+	b.records = slices.Grow(b.records, records*usualOverhead+bytes)
 }
 
 // SetCodec sets the compression of the records.
