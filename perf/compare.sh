@@ -1,42 +1,57 @@
 #!/usr/bin/env bash
-# Millrace beside Apache Kafka, on this machine, under the same load.
+# The published benchmarks: Millrace beside Apache Kafka on this machine, and the cases of its features.
 set -euo pipefail
 usage() {
   cat <<'TEXT'
-perf/compare.sh KAFKA_HOME [--rows LIST] [--out DIR] [--dir DIR] [more]
+perf/compare.sh [KAFKA_HOME] [--rows LIST] [--out DIR] [--dir DIR] [more]
 
-Runs the same loads against Millrace (D2: it flushes before it acknowledges) and against Apache Kafka, with its defaults
-(K1: it flushes nothing) and with flush.messages=1 (K2). Each system is warmed up until it has stopped improving, and
-then measured in alternating rounds. KAFKA_HOME has Kafka's jars in libs/, as its download has; Java is needed.
-The run takes 40 minutes at most, and writes perf/out/<time>/kafka.json after each row.
+Runs the same loads against Millrace (D2: it flushes before it acknowledges) and against Apache Kafka with its defaults
+(K1: it flushes nothing). Each system is warmed up until it has stopped improving, and then measured in short alternating
+slices. Further rows measure mirrors, disks, tiered storage, failover, starts and large groups. KAFKA_HOME has Kafka's jars
+in libs/, as its download has; only rows with Kafka need it, and Java. All rows take about 90 minutes. The script writes
+perf/out/<time>/kafka.json after each row.
 
   --dry-run        print the rows and their times, and end
   --rows LIST      only these, separated by commas; B16* means all that begin so (perf/README.md lists them)
-  --cluster        only the rows of three nodes
-  --systems LIST   only these: D2, K1, K2, D2+log, other
+  --cluster        only the loads of three nodes
+  --systems LIST   only loads, on these: D2, K1, K2 (Kafka with flush.messages=1), D2+log, other
   --other FILE     another Millrace binary, such as the last release, which runs as the system "other"
-  --budget D       time for the whole run (40m); what the rows do not need goes to longer warm-ups
+  --binary FILE    the Millrace binary (default: a new build)
+  --budget D       time for the whole run (100m); what the rows do not need goes to longer warm-ups
   --warmup-cap D   longest warm-up of one system for one row (150s)
-  --rounds N       rounds of every row (3)
-  --duration D     measured time of one round (3s)
+  --rounds N       rounds of every row (10 in most)
+  --duration D     measured time of one slice (1.5s in most rows)
+  --long D         measured time of the row Steady (10m)
+  --backlog N      bytes that the consumers of backlogs read (1500000000)
+  --partitions N   partitions of the rows Start (10000) and Failover-large (100000)
+  --disk-rate MB   write limit of each disk in the row Disks (50)
+  --slices N       measurements of producers and of new replicas with tiered storage (20)
+  --history N      size of the long history in the row Tier-history, in units of 8 MiB (100)
+  --maker-warmup D warm-up of MirrorMaker 2 (1m)
   --quick          only show that everything runs: one short round, hardly any warm-up
   --out DIR        where the result file goes
   --dir DIR        directory on the disk to measure ($TMPDIR, or /tmp); an eighth of the disk and 20 GB should be free
   --ram-dir DIR    directory on a RAM disk (/dev/shm)
   --port N         the brokers listen on consecutive ports from N on (default: on free ones)
 
-`go run ./perf/suite page FILE` puts a result file into the repository, and generates the comparison in BENCHMARKS.md
-and perf/plots/kafka.svg from it.
+`go run ./perf/suite page FILE` puts a result file into the repository, and generates the figures of BENCHMARKS.md and
+README.md and the picture perf/plots/kafka.svg from it.
 TEXT
 }
-cluster=()
+first=()
 case ${1:-} in
 '' | -h | --help) usage; [ -n "${1:-}" ]; exit ;;
---cluster) cluster=(--cluster); shift ;;
+--cluster) first=(--cluster); shift ;;
 esac
-case ${1:-} in '' | -*) usage >&2; exit 2 ;; esac
-kafka=$(cd "$1" && pwd)
-shift
-ls "$kafka"/libs/kafka-clients-*.jar >/dev/null 2>&1 || { echo "compare.sh: no Kafka in $kafka/libs" >&2; exit 2; }
-command -v java >/dev/null || { echo "compare.sh: java is not installed" >&2; exit 2; }
-PERF_COMMAND=compare exec "$(dirname "$0")/run.sh" --kafka "$kafka" "${cluster[@]}" "$@"
+case ${1:-} in
+'') usage >&2; exit 2 ;;
+-*) ;;
+*)
+  kafka=$(cd "$1" && pwd)
+  shift
+  ls "$kafka"/libs/kafka-clients-*.jar >/dev/null 2>&1 || { echo "compare.sh: no Kafka in $kafka/libs" >&2; exit 2; }
+  command -v java >/dev/null || { echo "compare.sh: java is not installed" >&2; exit 2; }
+  first+=(--kafka "$kafka")
+  ;;
+esac
+PERF_COMMAND=compare exec "$(dirname "$0")/run.sh" "${first[@]}" "$@"

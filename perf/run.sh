@@ -46,7 +46,7 @@ for a in "$@"; do
   --rows | --systems | --rounds | --cluster | --kafka | -rows | -systems | -rounds | -cluster | -kafka) rows=yes ;;
   esac
 done
-[ -z "$rows" ] || survey=
+[ -z "$rows${PERF_COMMAND:-}" ] || survey=
 here=$(cd "$(dirname "$0")" && pwd)
 bin=$(mktemp -d "${TMPDIR:-/tmp}/perf-bin.XXXXXX")
 suite=

@@ -99,6 +99,9 @@ func (p *child) stop(patience time.Duration) {
 // interrupt sends SIGTERM and does not wait.
 func (p *child) interrupt() { _ = p.cmd.Process.Signal(syscall.SIGTERM) }
 
+// signal sends a signal.
+func (p *child) signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) } // fails only if the process has exited
+
 // kill sends SIGKILL, like a crash.
 func (p *child) kill() {
 	_ = p.cmd.Process.Kill() // fails only if the process has exited

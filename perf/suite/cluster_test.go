@@ -220,14 +220,14 @@ func TestCostsAreSplitBetweenLeaderAndFollowers(t *testing.T) {
 
 func TestFiguresOfOtherProgramsAreTaken(t *testing.T) {
 	r := &result{Figures: map[string]float64{}}
-	err := r.bookOutages([]byte(`{"nodes": 3, "outages": [
+	all, err := parseOutages([]byte(`{"nodes": 3, "outages": [
 		{"name": "kill the leader", "median_ms": 2100.5, "worst_ms": 2500, "gaps_ms": [2000, 2100.5, 2500], "failures": 0},
 		{"name": "pause the leader", "median_ms": 0, "worst_ms": 0, "gaps_ms": [], "failures": 2}]}`))
-	if err != nil || r.get(outsidePrefix+"kill the leader"+outsideUnit+"ms median") != 2100.5 || len(r.Marks) != 1 || len(r.Figures) != 3 {
+	if r.bookOutages(all); err != nil || r.get(outsidePrefix+"kill the leader"+outsideUnit+"ms median") != 2100.5 || len(r.Marks) != 1 || len(r.Figures) != 3 {
 		t.Errorf("%v, %+v", err, r)
 	}
 	for _, text := range []string{``, `{}`, `{"outages": []}`} {
-		if r.bookOutages([]byte(text)) == nil {
+		if _, err := parseOutages([]byte(text)); err == nil {
 			t.Errorf("%q was taken", text)
 		}
 	}

@@ -9,17 +9,22 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"millrace/tools/millrace/machine"
 )
 
-// comparison is one run of Millrace beside Apache Kafka.
+// comparison is one run of the published benchmarks.
 type comparison struct {
 	suite
-	plan    *plan
-	doc     *comparisonFile
-	setup   setup              // setup of the servers that run
-	servers map[string]*server // servers that run, by the system as which they were started
-	rested  bool               // the machine came to rest after the last load
-	topics  int                // number of topics so far
+	plan      *plan
+	doc       *comparisonFile
+	setup     setup              // setup of the servers that run
+	servers   map[string]*server // servers that run, by the system as which they were started
+	rested    bool               // the machine came to rest after the last load
+	diskSpeed float64            // the most bytes per second at which the page cache was written so far
+	row       *comparedRow       // the current one
+	record    *rowRecord         // of row
+	topics    int                // number of topics so far
 }
 
 // runComparison runs the rows of the comparison and writes the result file after each of them.
@@ -28,8 +33,8 @@ func runComparison(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	c := &comparison{suite: suite{opts: p.options}, plan: p, servers: map[string]*server{}}
-	c.doc = &comparisonFile{Commit: commit(), Command: p.command, Started: time.Now(), Window: p.duration.Seconds(), Rounds: p.rounds}
+	c := &comparison{suite: suite{opts: p.options, reached: map[string]float64{}}, plan: p, servers: map[string]*server{}}
+	c.doc = &comparisonFile{Commit: commit(), Command: p.command, Started: time.Now()}
 	if c.doc.Kafka, c.doc.Other, err = p.versions(ctx); err != nil {
 		return err
 	}
@@ -46,19 +51,20 @@ func runComparison(ctx context.Context, args []string) error {
 	}
 	defer c.stopServers()
 	file := filepath.Join(p.out, "kafka.json")
+	ticks := machine.CPUTicks()
 	for i := range p.chosen {
 		c.doc.Rows = append(c.doc.Rows, c.runRow(ctx, i))
-		c.doc.Seconds = time.Since(c.doc.Started).Seconds()
+		c.doc.Seconds, c.doc.Stolen = time.Since(c.doc.Started).Seconds(), machine.CPUTicks().StolenSince(ticks)
 		if err := errors.Join(c.doc.write(file), ctx.Err()); err != nil {
 			return err
 		}
 	}
-	fmt.Printf("\n%s\nThe result file is %s.\n", c.doc.table(), file)
+	fmt.Printf("\n%s\nThe result file is %s.\n", c.doc.tables(), file)
 	return c.doc.failure()
 }
 
 // spare returns the part of the budget that the rows from the i-th on do not need. It holds some back for rows that take
-// longer than estimated.
+// longer than estimated, or replace disturbed rounds.
 func (c *comparison) spare(i int) time.Duration {
 	return c.plan.budget - c.plan.budget/reserveShare - time.Since(c.doc.Started) - c.plan.needs(i, len(c.plan.chosen))
 }
@@ -66,48 +72,61 @@ func (c *comparison) spare(i int) time.Duration {
 // runRow runs the i-th row, unless the budget has no room for it.
 func (c *comparison) runRow(ctx context.Context, i int) *rowRecord {
 	row, began := c.plan.chosen[i], time.Now()
-	record := &rowRecord{ID: row.id, Title: row.title, Note: row.note, Unit: row.unit, Pictured: row.pictured}
+	record := &rowRecord{ID: row.id, Title: row.title, Section: row.section, Note: row.note, Unit: row.unit}
+	c.row, c.record = row, record
+	c.use(row.setup)
+	ticks := machine.CPUTicks()
 	elapsed, needs := began.Sub(c.doc.Started), c.plan.needs(i, i+1)
 	fmt.Printf("\n%s, row %d of %d: %.0f of %.0f s are used, the row needs %.0f s, %.0f s are spare\n",
 		row.id, i+1, len(c.plan.chosen), elapsed.Seconds(), c.plan.budget.Seconds(), needs.Seconds(), c.spare(i).Seconds())
 	if elapsed+needs > c.plan.budget {
 		record.Error = "the time budget was used up"
-	} else if err := c.measureRow(ctx, row, record, c.spare(i)); err != nil {
+	} else if err := c.measureRow(ctx, c.spare(i)); errors.Is(err, errSkipped) && len(c.plan.rows) == 0 {
+		fmt.Println(" ", err)
+		record.Note = "This machine cannot run the row " + row.id + "."
+	} else if err != nil {
 		record.Error = strings.ReplaceAll(err.Error(), "\n", " ")
 		c.stopServers() // the next row must not meet what this one has left
 	}
 	if record.Error != "" {
 		fmt.Println("  FAILED:", record.Error)
 	}
-	record.Seconds = time.Since(began).Seconds()
+	record.Seconds, record.Stolen = time.Since(began).Seconds(), machine.CPUTicks().StolenSince(ticks)
 	return record
 }
 
-// measureRow warms up each system, measures them in alternating rounds, and deletes their topics.
-func (c *comparison) measureRow(ctx context.Context, row *comparedRow, record *rowRecord, spare time.Duration) error {
-	all, err := c.contenders(ctx, row)
+// rounds returns the number of rounds of the current row.
+func (c *comparison) rounds() int { return c.plan.roundsOf(c.row) }
+
+// window returns the measured time of one slice of the current row.
+func (c *comparison) window() time.Duration { return c.plan.windowOf(c.row) }
+
+// measureRow runs the cases of the current row. For a load it warms up each system, gives each a slice in every round, in
+// alternating order, and deletes their topics.
+func (c *comparison) measureRow(ctx context.Context, spare time.Duration) error {
+	if c.row.cases != nil {
+		return c.row.cases(ctx, c)
+	}
+	all, err := c.contenders(ctx, c.row)
 	if err != nil {
 		return err
 	}
 	for _, p := range all {
-		record.Systems = append(record.Systems, p.record)
-		least := c.plan.leastWarmup(p.record.System, !p.srv.loaded)
-		if err := c.warmUp(ctx, p, all, least, min(c.plan.warmupCap, least+max(0, spare)/spareShare)); err != nil {
-			return fmt.Errorf("warm up %s: %w", p.record.System, err)
-		}
-		spare -= time.Duration(p.record.Warmup.Seconds*float64(time.Second)) - least
+		c.record.Systems = append(c.record.Systems, p.record)
 	}
-	order := slices.Clone(all)
-	for round := range c.plan.rounds {
+	if err := c.warmUpAll(ctx, all, spare); err != nil {
+		return err
+	}
+	c.record.Window = c.window().Seconds()
+	for order := slices.Clone(all); c.record.needsRound(c.rounds()); slices.Reverse(order) {
 		for _, p := range order {
-			r, err := c.round(ctx, p, all)
+			r, err := c.slice(ctx, p, all)
 			if err != nil {
 				return fmt.Errorf("%s: %w", p.record.System, err)
 			}
 			p.record.Rounds = append(p.record.Rounds, r)
-			fmt.Printf("  %-8s round %d  %s\n", r.System, round+1, progressLine(r))
+			fmt.Printf("  %-8s round %2d  %s, %.0f %% stolen\n", r.System, len(p.record.Rounds), progressLine(r), 100*r.get("steal"))
 		}
-		slices.Reverse(order)
 	}
 	for _, p := range all {
 		err = errors.Join(err, c.dropTopics(ctx, p))
@@ -115,9 +134,10 @@ func (c *comparison) measureRow(ctx context.Context, row *comparedRow, record *r
 	return err
 }
 
-// round measures one system once. The machine is at rest before it and after it.
-func (c *comparison) round(ctx context.Context, p *contender, all []*contender) (*result, error) {
-	t := &trial{contender: p, leadIn: c.plan.leadIn(p.row, p.hidingTime()), window: c.plan.duration, verify: p.srv.millrace()}
+// slice measures one system once. The machine is at rest before it and after it. Where the disk may be the limit, Millrace is
+// suspended instead, so that it does all its writes in its own slices, as under a load without pauses.
+func (c *comparison) slice(ctx context.Context, p *contender, all []*contender) (*result, error) {
+	t := &trial{contender: p, leadIn: leadIn, window: c.window(), verify: p.srv.millrace() && !p.row.counted && !p.row.deleting}
 	changed, err := c.makeReady(ctx, p, all)
 	if err != nil {
 		return nil, err
@@ -125,23 +145,24 @@ func (c *comparison) round(ctx context.Context, p *contender, all []*contender) 
 	if changed || !c.rested {
 		c.rest(ctx)
 	}
-	rested, began, idle := c.rested, time.Now(), c.cpuWithout(p.srv)
+	began, idle, ticks := time.Now(), c.cpuWithout(p.srv), machine.CPUTicks()
 	sectors, _ := deviceCounters(p.srv.dir)
+	p.srv.resume()
 	if err := c.try(ctx, t); err != nil {
 		return nil, err
 	}
+	if p.row.diskBound {
+		p.srv.suspend()
+	}
 	r := t.result
+	r.set("steal", machine.CPUTicks().StolenSince(ticks))
 	r.set("idle_cores", (c.cpuWithout(p.srv)-idle)/time.Since(began).Seconds())
-	synced := c.rest(ctx)
-	t.chargeWriteback(dirtyThreshold(), synced)
+	c.rest(ctx)
 	if after, _ := deviceCounters(p.srv.dir); after > sectors && t.acked > 0 {
 		r.set("written", (after-sectors)*sectorBytes/float64(t.acked*int64(p.row.size)))
 	}
-	if !rested {
-		r.mark("the machine was not at rest before a round")
-	}
-	if r.get("idle_cores") > restCores {
-		r.mark("idle brokers used CPU time during a round")
+	if isKafka(p.record.System) && p.row.diskBound {
+		r.limitToDisk(c.diskSpeed / float64(len(p.srv.nodes)))
 	}
 	if total, free := diskSpace(p.srv.dir); free < total/freeShare {
 		r.mark("less than an eighth of the disk was free")
@@ -158,7 +179,6 @@ func (c *comparison) try(ctx context.Context, t *trial) error {
 	}
 	t.srv.loaded = true
 	t.stored += t.acked
-	t.speed = t.result.get("mb") * 1e6
 	return t.srv.alive()
 }
 

@@ -19,7 +19,6 @@ type contender struct {
 	row    *comparedRow
 	srv    *server
 	record *systemRecord
-	speed  float64 // bytes per second in the last trial
 
 	topics         []string // topics that exist; loads use the last one
 	stored, failed int64    // records in these topics, and records that may be there
@@ -29,28 +28,45 @@ type contender struct {
 func (p *contender) topic() string { return p.topics[len(p.topics)-1] }
 
 // bytes returns the size of the values in the topics, on all replicas.
-func (p *contender) bytes() int64 { return p.stored * int64(p.row.size*len(p.srv.nodes)) }
+func (p *contender) bytes() int64 {
+	if p.row.deleting {
+		return 0 // deleting the topic would only interrupt retention
+	}
+	return p.stored * int64(p.row.size*len(p.srv.nodes))
+}
+
+// use stops the servers unless they have a setup.
+func (c *comparison) use(s setup) {
+	if s != c.setup {
+		c.stopServers()
+	}
+	c.setup, c.task.disk = s, diskOwn
+	if s == onRAM {
+		c.task.disk = diskRAM
+	}
+}
+
+// server returns the server of a system in the current setup. It starts the server if that does not run yet.
+func (c *comparison) server(ctx context.Context, system string) (*server, error) {
+	if c.servers[system] == nil {
+		srv, err := c.serve(ctx, system, &workload{asItComes: true, tls: c.setup == withTLS})
+		if err != nil {
+			return nil, err
+		}
+		c.servers[system], c.rested = srv, false
+	}
+	return c.servers[system], nil
+}
 
 // contenders returns the systems of a row, and starts the servers that do not run yet. Kafka with flushes is the process
 // of Kafka without them, on a topic with flush.messages=1, so that one JVM has to warm up instead of two.
 func (c *comparison) contenders(ctx context.Context, row *comparedRow) (all []*contender, err error) {
-	if row.setup != c.setup {
-		c.stopServers()
-	}
-	c.setup, c.task.disk = row.setup, diskOwn
-	if row.setup == onRAM {
-		c.task.disk = diskRAM
-	}
 	for _, system := range c.plan.systemsOf(row) {
-		process := strings.Replace(system, sysKafka2, sysKafka1, 1)
-		if c.servers[process] == nil {
-			srv, err := c.serve(ctx, process, &workload{asItComes: true})
-			if err != nil {
-				return nil, err
-			}
-			c.servers[process], c.rested = srv, false
+		srv, err := c.server(ctx, strings.Replace(system, sysKafka2, sysKafka1, 1))
+		if err != nil {
+			return nil, err
 		}
-		all = append(all, &contender{row: row, srv: c.servers[process], record: &systemRecord{System: system}})
+		all = append(all, &contender{row: row, srv: srv, record: &systemRecord{System: system}})
 	}
 	return all, nil
 }
@@ -78,6 +94,7 @@ func (c *comparison) makeReady(ctx context.Context, p *contender, all []*contend
 	if len(p.topics) > 0 && p.row.partitions > 0 {
 		return changed, nil
 	}
+	p.srv.resume()
 	c.topics++
 	p.topics = append(p.topics, fmt.Sprintf("compared-%04d", c.topics))
 	if p.row.partitions == 0 {
@@ -89,10 +106,17 @@ func (c *comparison) makeReady(ctx context.Context, p *contender, all []*contend
 	}
 	defer obs.close()
 	settings := map[string]*string{}
+	for name, value := range p.row.settings {
+		if p.srv.millrace() || !strings.HasPrefix(name, "millrace.") {
+			settings[name] = &value
+		}
+	}
 	if single(p.record.System) == sysKafka2 {
 		settings["flush.messages"] = kadm.StringPtr("1")
 	}
-	_, err = obs.makeTopicWith(ctx, topicShape{p.topic(), p.row.partitions}, settings)
+	if _, err = obs.makeTopicWith(ctx, topicShape{p.topic(), p.row.partitions}, settings); err == nil && p.row.backlog != nil {
+		err = c.fillBacklog(ctx, p)
+	}
 	return true, err
 }
 
@@ -106,6 +130,12 @@ const deleteTimeout = 90 * time.Second
 func (c *comparison) dropTopics(ctx context.Context, p *contender) error {
 	if len(p.topics) == 0 {
 		return nil
+	}
+	p.srv.resume()
+	if p.row.deleting {
+		if err := p.checkRetention(ctx); err != nil {
+			return err
+		}
 	}
 	if p.row.counted && p.srv.millrace() {
 		if err := c.readBack(ctx, p); err != nil {
@@ -132,6 +162,15 @@ func (c *comparison) dropTopics(ctx context.Context, p *contender) error {
 	}
 	p.topics, p.stored, p.failed, p.taken, c.rested = nil, 0, 0, 0, false
 	return nil
+}
+
+// checkRetention marks the last round unless retention has deleted records.
+func (p *contender) checkRetention(ctx context.Context) error {
+	left, err := storedRecords(ctx, p.srv, p.topic())
+	if rounds := p.record.Rounds; err == nil && left >= p.stored && len(rounds) > 0 {
+		rounds[len(rounds)-1].mark("retention deleted nothing")
+	}
+	return err
 }
 
 // hasFolderOf reports whether a folder below dir is named after one of the topics.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,22 +17,24 @@ type comparisonFile struct {
 	Other   string        `json:"other_version,omitempty"`
 	Started time.Time     `json:"started"`
 	Seconds float64       `json:"seconds"`
-	Window  float64       `json:"round_seconds"`
-	Rounds  int           `json:"rounds"`
+	Stolen  float64       `json:"stolen"` // share of the CPU time that the host gave to other guests
 	Machine *machineFacts `json:"machine"`
 	Rows    []*rowRecord  `json:"rows"`
 }
 
 // rowRecord has the results of one row.
 type rowRecord struct {
-	ID       string          `json:"id"`
-	Title    string          `json:"title"`
-	Note     string          `json:"note,omitempty"`
-	Unit     string          `json:"unit"`
-	Pictured bool            `json:"pictured"`
-	Seconds  float64         `json:"seconds"`
-	Error    string          `json:"error,omitempty"` // why the row did not run to its end
-	Systems  []*systemRecord `json:"systems"`
+	ID      string          `json:"id"`
+	Title   string          `json:"title,omitempty"`
+	Note    string          `json:"note,omitempty"`
+	Unit    string          `json:"unit,omitempty"`
+	Section string          `json:"section"`
+	Window  float64         `json:"slice_seconds,omitempty"`
+	Stolen  float64         `json:"stolen"`
+	Seconds float64         `json:"seconds"`
+	Error   string          `json:"error,omitempty"` // why the row did not run to its end
+	Systems []*systemRecord `json:"systems,omitempty"`
+	Cases   []*caseRecord   `json:"cases,omitempty"`
 }
 
 // systemRecord has the results of one system in one row.
@@ -70,9 +73,12 @@ func (d *comparisonFile) failure() (err error) {
 }
 
 func (d *comparisonFile) write(file string) error {
-	text, err := json.MarshalIndent(d, "", " ")
+	text, err := json.Marshal(d)
 	if err != nil {
 		return err
+	}
+	for _, first := range []string{`{"id":`, `{"system":`, `{"row":`, `{"name":`} { // a line for each row, system, slice and case
+		text = bytes.ReplaceAll(text, []byte(first), []byte("\n"+first))
 	}
 	return os.WriteFile(file, append(text, '\n'), 0o644)
 }
@@ -86,7 +92,7 @@ func readComparison(file string) (*comparisonFile, error) {
 	if err := json.Unmarshal(text, d); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	if d.Kafka == "" || d.Machine == nil {
+	if d.Machine == nil || d.Command == "" {
 		return nil, fmt.Errorf("%s is not a result file of perf/compare.sh", file)
 	}
 	return d, nil

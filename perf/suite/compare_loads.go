@@ -12,16 +12,15 @@ import (
 	"millrace/tools/millrace/bench"
 )
 
-// trial is one run of a row's load on one system: a slice of the warm-up, or a round.
+// trial is one run of a row's load on one system: a slice of the warm-up or of a round.
 type trial struct {
 	*contender
 	leadIn, window time.Duration
 	verify         bool // read the acknowledged records back
 
 	// The loader sets these.
-	result   *result
-	acked    int64  // records that were written, including those of the lead-in
-	from, to sample // counters at the ends of the measured time
+	result *result
+	acked  int64 // records that were written, including those of the lead-in
 }
 
 // loader runs the load of a trial.
@@ -29,7 +28,7 @@ type loader func(ctx context.Context, c *comparison, t *trial) error
 
 // loadBench runs `millrace bench`.
 func loadBench(ctx context.Context, c *comparison, t *trial) error {
-	args := append([]string{"bench"}, t.row.args...)
+	args := slices.Concat([]string{"bench", "--explain=false"}, t.row.args, t.srv.access.args)
 	if t.verify {
 		args = append(args, "--verify")
 	}
@@ -49,7 +48,7 @@ func loadTransactions(ctx context.Context, c *comparison, t *trial) error {
 // loadShares extends the backlog and runs a share group on it. Each batch has one record, as in queues of jobs.
 func loadShares(ctx context.Context, c *comparison, t *trial) error {
 	const perSecond = 15_000 // more than the group takes
-	if err := c.fillTo(ctx, t, t.taken+int64(perSecond*(t.leadIn+t.window).Seconds()), raw(16, 16)); err != nil {
+	if err := c.fillTo(ctx, t.contender, t.taken+int64(perSecond*(t.leadIn+t.window).Seconds()), raw(16, 16)); err != nil {
 		return err
 	}
 	err := c.generate(ctx, t, "clients", append([]string{"shares"}, t.row.args...))
@@ -71,30 +70,33 @@ func (c *comparison) generate(ctx context.Context, t *trial, program string, arg
 		return err
 	}
 	t.result.book(&workload{light: true}, t.srv, rep, o)
-	t.acked, t.from, t.to = rep.Acked, o.from, o.to
+	t.acked = rep.Acked
 	t.failed += rep.Failed
 	return nil
 }
 
-// fillTo writes to the topic of a trial until it has at least so many records.
-func (c *comparison) fillTo(ctx context.Context, t *trial, records int64, args []string) error {
-	if t.stored >= records {
+// fillTo writes to the topic of a system until it has at least so many records.
+func (c *comparison) fillTo(ctx context.Context, p *contender, records int64, args []string) error {
+	if p.stored >= records {
 		return nil
 	}
-	for t.stored < records {
-		rep, err := c.benchOnce(ctx, t.contender, slices.Concat(args, []string{"-w", "0", "-d", "1", "-s", strconv.Itoa(t.row.size)}))
+	for p.stored < records {
+		rep, err := c.benchOnce(ctx, p, slices.Concat([]string{"-w", "0", "-d", "1", "-s", strconv.Itoa(p.row.size)}, args))
 		if err != nil {
 			return fmt.Errorf("fill: %w", err)
 		}
-		t.stored += rep.Acked
+		p.stored += rep.Acked
 	}
 	c.rest(ctx)
 	return nil
 }
 
+// readAll has the arguments of a consumer that reads a whole topic.
+var readAll = []string{"-m", "consume", "--raw", "-w", "0", "-d", "300"}
+
 // readBack reads all records of a system's topic, and makes its rounds invalid if acknowledged ones are missing.
 func (c *comparison) readBack(ctx context.Context, p *contender) error {
-	rep, err := c.benchOnce(ctx, p, []string{"-m", "consume", "--raw", "-w", "0", "-d", "300"})
+	rep, err := c.benchOnce(ctx, p, readAll)
 	if err != nil {
 		return fmt.Errorf("read back: %w", err)
 	}
@@ -108,7 +110,7 @@ func (c *comparison) readBack(ctx context.Context, p *contender) error {
 // benchOnce runs `millrace bench` on a system's topic without observing it.
 func (c *comparison) benchOnce(ctx context.Context, p *contender, args []string) (*bench.Report, error) {
 	file := filepath.Join(p.srv.dir, "once.json")
-	_, err := output(ctx, c.bin("millrace"), append([]string{"bench", "-b", p.srv.addr, "-t", p.topic(), "--progress", "0", "--json", file}, args...)...)
+	_, err := output(ctx, c.bin("millrace"), slices.Concat([]string{"bench", "-b", p.srv.addr, "-t", p.topic(), "--progress", "0", "--explain=false", "--json", file}, p.srv.access.args, args)...)
 	if err != nil {
 		return nil, errors.Join(err, p.srv.alive())
 	}

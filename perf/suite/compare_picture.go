@@ -3,93 +3,92 @@ package main
 import (
 	"fmt"
 	"html"
+	"math"
 	"strings"
 )
 
 // The layout of the picture.
 const (
-	pictureWidth  = 960
-	pictureHeader = 118
-	pictureLine   = 17
-	pictureGap    = 30 // between two rows, with the title of the second
-	pictureNames  = 150
-	pictureLabel  = 130 // room for the figure behind the longest bar
+	pictureWidth, pictureHeight = 900, 350
+	plotTop, plotHeight         = 100, 210
+	plotLeft, plotWidth         = 70, 350 // of each half
+	plotInset                   = 35      // between the edge of a plot and its first point
 )
 
-var systemColors = map[string]string{sysD2: "#3d8bd0", sysD2Log: "#6aa3d4", sysOther: "#8fa8bd", sysKafka1: "#e0a87f", sysKafka2: "#c2571a"}
+var systemColors = map[string]string{sysD2: "#1f6fb5", sysD2Log: "#6aa3d4", sysOther: "#66788a", sysKafka1: "#c2571a", sysKafka2: "#8a5a00"}
 
-// panel is a column of the picture.
-type panel struct {
-	title  string
-	width  float64
-	figure func(row *rowRecord) (name string, scale float64, unit string)
+// percentiles are the points of a line: the name of the figure, and its label.
+var percentiles = [][2]string{{"p50", "median"}, {"p90", "p90"}, {"p99", "p99"}, {"p999", "p99.9"}, {"max", "longest"}}
+
+// plot draws latencies on a logarithmic scale, which reaches from 10^low to 10^high microseconds.
+type plot struct {
+	strings.Builder
+	row       *rowRecord
+	low, high float64
 }
 
-var panels = []panel{
-	{"Rate (more is better)", 320, func(row *rowRecord) (string, float64, string) { return row.rateFigure(), 1, row.Unit }},
-	{"p99 latency (less is better)", 230, func(*rowRecord) (string, float64, string) { return "p99", 1e3, "ms" }},
-	{"Broker CPU time (less is better)", 250, func(row *rowRecord) (string, float64, string) {
-		if row.Unit == unitMB {
-			return "cpu_per_gb", 1, "s/GB"
-		}
-		return "us_per_msg", 1, "µs/record"
-	}},
-}
-
-// picture returns the comparison as SVG. Each row has its own scales, which begin at zero.
+// picture returns the latencies of the steady row as SVG.
 func (d *comparisonFile) picture() string {
-	var b strings.Builder
-	text := func(x float64, y int, style, s string) {
-		fmt.Fprintf(&b, `<text x="%.0f" y="%d"%s>%s</text>`+"\n", x, y, style, html.EscapeString(s))
+	p := &plot{row: d.row(steadyID), low: math.Inf(1), high: math.Inf(-1)}
+	if p.row == nil {
+		p.row = &rowRecord{Title: "The row " + steadyID + " was not measured"}
 	}
-	text(10, 24, ` font-size="17"`, "Millrace beside Apache Kafka "+d.Kafka)
-	text(10, 43, ` fill="#555"`, fmt.Sprintf("Brokers and load share %s. Commit %s.", d.Machine.fact("processor"), d.Commit))
-	text(10, 59, ` fill="#555"`, fmt.Sprintf("Bars are medians of %d rounds, and lines show their range. A * marks a system that was still warming up.", d.Rounds))
-	x := float64(pictureNames)
-	for _, p := range panels {
-		text(x, 84, ` font-size="13"`, p.title)
-		x += p.width
-	}
-	y := pictureHeader
-	for _, row := range d.Rows {
-		if !row.Pictured || len(row.Systems) == 0 {
-			continue
-		}
-		text(10, y-6, ` font-weight="bold"`, row.Title)
-		for i, s := range row.Systems {
-			name := systemName(s.System)
-			if s.Warmup.Capped {
-				name += " *"
+	p.text(10, 24, `font-size="17"`, p.row.Title)
+	p.text(10, 44, `fill="#555"`, fmt.Sprintf("%.0f s for each broker. Apache Kafka %s. Broker and clients share %s. Lower is better.", p.row.Window, d.Kafka, d.Machine.fact("processor")))
+	for i, s := range p.row.Systems {
+		p.text(float64(10+170*i), 64, `font-weight="bold" fill="`+systemColors[single(s.System)]+`"`, systemName(s.System))
+		for _, figure := range []string{"p50", "max", "e2e_p50", "e2e_max"} {
+			if v := middle(p.row.values(s, figure)); v > 0 {
+				p.low, p.high = min(p.low, math.Floor(math.Log10(v))), max(p.high, math.Floor(math.Log10(v))+1)
 			}
-			text(10, y+i*pictureLine+12, "", name)
 		}
-		x = pictureNames
-		for _, p := range panels {
-			p.draw(&b, row, x, y)
-			x += p.width
-		}
-		y += len(row.Systems)*pictureLine + pictureGap
+	}
+	if p.low < p.high {
+		p.half(plotLeft, "Until the acknowledgement", "")
+		p.half(pictureWidth/2+plotLeft, "Until a consumer has the record", "e2e_")
 	}
 	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">`+"\n"+
-		`<rect width="100%%" height="100%%" fill="white"/>`+"\n%s</svg>\n", pictureWidth, y-pictureGap/2, b.String())
+		`<rect width="100%%" height="100%%" fill="white"/>`+"\n%s</svg>\n", pictureWidth, pictureHeight, p.String())
 }
 
-// draw draws the bars of a row, with their top left corner at x and y.
-func (p panel) draw(b *strings.Builder, row *rowRecord, x float64, y int) {
-	name, scale, unit := p.figure(row)
-	most := 1e-9
-	for _, s := range row.Systems {
-		most = max(most, s.medians().Ranges[name][1])
+func (p *plot) text(x, y float64, style, s string) {
+	fmt.Fprintf(p, `<text x="%.0f" y="%.0f" %s>%s</text>`+"\n", x, y, style, html.EscapeString(s))
+}
+
+func (p *plot) y(micros float64) float64 {
+	return plotTop + plotHeight*(p.high-math.Log10(micros))/(p.high-p.low)
+}
+
+// half draws the figures whose names have a prefix. The highest value of each percentile has its label above it.
+func (p *plot) half(left float64, title, prefix string) {
+	p.text(left, plotTop-12, `font-size="13"`, title)
+	for decade := p.low; decade <= p.high; decade++ {
+		v := math.Pow(10, decade)
+		fmt.Fprintf(p, `<path d="M%.0f %.0fh%d" stroke="#ddd"/>`, left, p.y(v), plotWidth)
+		p.text(left-6, p.y(v)+4, `text-anchor="end" fill="#555"`, fmt.Sprintf("%g ms", v/1e3))
 	}
-	at := func(v float64) float64 { return x + v/most*(p.width-pictureLabel) }
-	for i, s := range row.Systems {
-		r, top := s.medians(), y+i*pictureLine
-		ends, ok := r.Ranges[name]
-		if !ok {
-			continue
+	points := make([]string, len(p.row.Systems))
+	for i, percentile := range percentiles {
+		x := left + plotInset + float64(i*(plotWidth-2*plotInset)/(len(percentiles)-1))
+		p.text(x, plotTop+plotHeight+28, `text-anchor="middle"`, percentile[1])
+		highest := 0.0
+		for _, s := range p.row.Systems {
+			highest = max(highest, middle(p.row.values(s, prefix+percentile[0])))
 		}
-		fmt.Fprintf(b, `<rect x="%.0f" y="%d" width="%.1f" height="%d" fill="%s"/>`, x, top+1, max(1, at(r.get(name))-x), pictureLine-3, systemColors[single(s.System)])
-		fmt.Fprintf(b, `<path d="M%.1f %dH%.1f" stroke="black" stroke-width="1.5"/>`, at(ends[0]), top+pictureLine/2, at(ends[1]))
-		fmt.Fprintf(b, `<text x="%.1f" y="%d">%s %s</text>`+"\n", at(ends[1])+5, top+12, digits(r.get(name)/scale), html.EscapeString(unit))
+		for j, s := range p.row.Systems {
+			v, color, shift := middle(p.row.values(s, prefix+percentile[0])), systemColors[single(s.System)], 17.0
+			if v == 0 {
+				continue
+			}
+			if v == highest {
+				shift = -9
+			}
+			points[j] += fmt.Sprintf("%.0f,%.0f ", x, p.y(v))
+			fmt.Fprintf(p, `<circle cx="%.0f" cy="%.0f" r="3" fill="%s"/>`, x, p.y(v), color)
+			p.text(x, p.y(v)+shift, `text-anchor="middle" fill="`+color+`"`, digits(v/1e3))
+		}
+	}
+	for j, s := range p.row.Systems {
+		fmt.Fprintf(p, `<polyline points="%s" fill="none" stroke="%s" stroke-width="2"/>`+"\n", points[j], systemColors[single(s.System)])
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -20,8 +21,12 @@ type plan struct {
 	command   string // the command line without the paths of this machine
 	budget    time.Duration
 	warmupCap time.Duration
-	leadInCap time.Duration
 	dry       bool
+
+	long            time.Duration // measured time of the row that runs without a pause
+	makerWarmup     time.Duration // of MirrorMaker 2
+	slices, history int           // of the rows of tiered storage
+	diskRate        int           // MB/s of each disk in the row Disks
 }
 
 // comparedSystems has the systems that --systems may name. Rows of three nodes run them as clusters.
@@ -33,6 +38,7 @@ func parsePlan(args []string) (*plan, error) {
 	fs := flag.NewFlagSet("suite compare", flag.ContinueOnError)
 	fs.StringVar(&p.binDir, "bin", "bin", "directory of the programs")
 	fs.StringVar(&p.kafka, "kafka", "", "directory whose libs/ has the jars of Apache Kafka")
+	fs.StringVar(&p.binary, "binary", "", "the Millrace binary (default: that in --bin)")
 	fs.StringVar(&p.other, "other", "", "another Millrace binary, which runs as the system "+sysOther)
 	fs.StringVar(&p.out, "out", filepath.Join("perf", "out", time.Now().Format("20060102-150405")), "directory for the result file")
 	fs.StringVar(&p.dir, "dir", os.TempDir(), "directory on the disk to measure")
@@ -43,24 +49,37 @@ func parsePlan(args []string) (*plan, error) {
 	fs.BoolVar(&p.cluster, "cluster", false, "only the rows of three nodes")
 	fs.BoolVar(&p.quick, "quick", false, "only show that everything runs: one short round, hardly any warm-up")
 	fs.BoolVar(&p.dry, "dry-run", false, "print the budget and end")
-	fs.IntVar(&p.rounds, "rounds", 0, "rounds of every row (default 3)")
-	fs.DurationVar(&p.duration, "duration", 0, "measured time of one round (default 3s)")
-	fs.DurationVar(&p.budget, "budget", 40*time.Minute, "time for the whole run")
+	fs.IntVar(&p.rounds, "rounds", 0, "rounds of every row (default: 10 of most)")
+	fs.DurationVar(&p.duration, "duration", 0, "measured time of one slice (default: 1.5s in most rows)")
+	fs.DurationVar(&p.budget, "budget", 100*time.Minute, "time for the whole run")
 	fs.DurationVar(&p.warmupCap, "warmup-cap", 0, "longest warm-up of one system for one row (default 150s)")
+	fs.DurationVar(&p.long, "long", 0, "measured time of the row "+steadyID+" (default 10m)")
+	fs.DurationVar(&p.makerWarmup, "maker-warmup", 0, "warm-up of MirrorMaker 2 (default 1m)")
+	fs.Int64Var(&p.backlog, "backlog", 0, "bytes that the consumers of backlogs read (default 1500000000)")
+	fs.IntVar(&p.partitions, "partitions", 0, "partitions of the rows Start (default 10000) and Failover-large (default 100000)")
+	fs.IntVar(&p.diskRate, "disk-rate", 50, "MB/s of each disk in the row Disks")
+	fs.IntVar(&p.slices, "slices", 0, "measurements of producers and of new replicas with tiered storage (default 20)")
+	fs.IntVar(&p.history, "history", 0, "size of the long history of Tier-history, in units of 8 MiB (default 100)")
 	if err := fs.Parse(args); err != nil {
 		return nil, err
 	}
 	p.rows, p.systems = list(rows), list(systems)
-	pick(&p.options, &p.rounds, 3, 1)
-	pick(&p.options, &p.duration, 3*time.Second, time.Second)
+	pick(&p.options, &p.rounds, 0, 1)
+	pick(&p.options, &p.duration, 0, time.Second)
+	pick(&p.options, &p.partitions, 0, 300)
+	pick(&p.options, &p.long, 10*time.Minute, time.Second)
+	pick(&p.options, &p.makerWarmup, time.Minute, time.Second)
+	pick(&p.options, &p.backlog, 1.5e9, 2e7)
+	pick(&p.options, &p.fill, 3*time.Second, time.Second/2)
+	pick(&p.options, &p.slices, 20, 2)
+	pick(&p.options, &p.history, 100, 2)
 	pick(&p.options, &p.warmupCap, 150*time.Second, time.Second)
-	pick(&p.options, &p.leadInCap, 10*time.Second, shortLeadIn)
 	p.command = "perf/compare.sh KAFKA_HOME"
 	fs.Visit(func(f *flag.Flag) {
 		switch f.Name {
 		case "bin", "kafka", "out", "dir", "ram-dir", "port":
-		case "other":
-			p.command += " --other MILLRACE"
+		case "other", "binary":
+			p.command += " --" + f.Name + " MILLRACE"
 		default:
 			p.command += " --" + f.Name + "=" + f.Value.String()
 		}
@@ -89,7 +108,8 @@ func (p *plan) choose() error {
 	}
 	for _, r := range all {
 		named := slices.ContainsFunc(p.rows, func(name string) bool { return matches(r.id, name) })
-		if (named || len(p.rows) == 0 && !r.optional) && (!p.cluster || r.setup == threeNodes) && len(p.systemsOf(r)) > 0 {
+		usual := len(p.rows) == 0 && (!r.optional || p.cluster) && (r.cases == nil || len(p.systems) == 0)
+		if (named || usual) && (!p.cluster || r.setup == threeNodes) && len(p.systemsOf(r)) > 0 {
 			p.chosen = append(p.chosen, r)
 		}
 	}
@@ -101,8 +121,14 @@ func (p *plan) choose() error {
 
 // systemsOf returns the systems of a row. Kafka without flushes comes before Kafka with them, which is the same process.
 func (p *plan) systemsOf(r *comparedRow) (systems []string) {
+	switch {
+	case r.setup == ownServers:
+		return []string{sysD2}
+	case r.cases != nil:
+		return []string{sysD2, sysKafka1}
+	}
 	for _, system := range comparedSystems {
-		usual := system == sysD2 || system == sysKafka1 || system == sysKafka2 && r.setup != threeNodes || system == sysOther && p.other != ""
+		usual := system == sysD2 || system == sysKafka1 || system == sysOther && p.other != ""
 		wanted := slices.Contains(p.systems, system) || len(p.systems) == 0 && usual
 		if !wanted || system == sysKafka2 && r.unflushed {
 			continue
@@ -115,13 +141,35 @@ func (p *plan) systemsOf(r *comparedRow) (systems []string) {
 	return systems
 }
 
+// needsKafka reports whether a row runs Kafka or one of its tools.
+func (p *plan) needsKafka(r *comparedRow) bool {
+	return strings.HasPrefix(r.id, "K-") || slices.ContainsFunc(p.systemsOf(r), isKafka)
+}
+
+// roundsOf returns the number of undisturbed rounds that a row should have.
+func (p *plan) roundsOf(r *comparedRow) int {
+	if r.long {
+		return 1
+	}
+	return cmp.Or(p.rounds, r.rounds, 10)
+}
+
+// windowOf returns the measured time of one slice of a row.
+func (p *plan) windowOf(r *comparedRow) time.Duration {
+	if r.long {
+		return p.long
+	}
+	return cmp.Or(p.duration, r.window, 1500*time.Millisecond)
+}
+
 // versions returns the versions of Apache Kafka and of the other Millrace binary.
 func (p *plan) versions(ctx context.Context) (kafka, other string, err error) {
 	jars, _ := filepath.Glob(filepath.Join(p.kafka, "libs", "kafka-clients-*.jar")) // an error leaves no match
-	if len(jars) == 0 {
-		return "", "", fmt.Errorf("no Kafka in %s", filepath.Join(p.kafka, "libs"))
+	if p.kafka != "" && len(jars) > 0 {
+		kafka = strings.TrimSuffix(strings.TrimPrefix(filepath.Base(jars[0]), "kafka-clients-"), ".jar")
+	} else if i := slices.IndexFunc(p.chosen, p.needsKafka); i >= 0 {
+		return "", "", fmt.Errorf("the row %s needs KAFKA_HOME, a folder with Kafka's jars in libs/", p.chosen[i].id)
 	}
-	kafka = strings.TrimSuffix(strings.TrimPrefix(filepath.Base(jars[0]), "kafka-clients-"), ".jar")
 	if p.other == "" {
 		return kafka, "", nil
 	}
@@ -130,10 +178,10 @@ func (p *plan) versions(ctx context.Context) (kafka, other string, err error) {
 }
 
 const (
-	// shortLeadIn is the load before the measured time where no cache has to be filled.
-	shortLeadIn = 700 * time.Millisecond
+	// leadIn is the load before the measured time of a slice.
+	leadIn = 500 * time.Millisecond
 	// reserveShare is the inverse of the share of the budget that warm-ups leave alone.
-	reserveShare = 30
+	reserveShare = 6
 	// spareShare is the inverse of the share of the spare time that one warm-up may take.
 	spareShare = 4
 )
@@ -157,41 +205,35 @@ func (p *plan) leastWarmup(system string, first bool) time.Duration {
 	return min(least, p.warmupCap)
 }
 
-// leadIn returns how long the load of a row runs before the measured time. hiding is the time for which the system can
-// accept records without writing them to their segments.
-func (p *plan) leadIn(r *comparedRow, hiding time.Duration) time.Duration {
-	if !r.diskBound {
-		return shortLeadIn
-	}
-	return max(shortLeadIn, min(hiding, p.leadInCap))
-}
-
 // These estimates for two cores and a disk of 500 MB/s make the budget.
 const (
-	startEach     = 8 * time.Second         // start of one node of each system
-	topicEach     = 2 * time.Second         // creation and deletion of a topic
-	partitionEach = 5 * time.Millisecond    // the same for each replica
-	restEach      = 1200 * time.Millisecond // start of the load generator, and the rest after a round
-	usualHiding   = 6 * time.Second         // see leadIn
-	largeAfter    = 4 * time.Second         // reading back, or writing the page cache, after a load that the disk limits
+	startEach     = 8 * time.Second        // start of one node of each system
+	topicEach     = 2 * time.Second        // creation and deletion of a topic
+	partitionEach = 5 * time.Millisecond   // the same for each replica
+	restEach      = 800 * time.Millisecond // start of the load generator, and the rest after a slice
+	backlogEach   = 20 * time.Second       // filling a topic
 )
 
 // needs returns the time that the chosen rows from index from to before index to take with the shortest warm-ups.
 func (p *plan) needs(from, to int) (sum time.Duration) {
 	for i := from; i < to; i++ {
 		r := p.chosen[i]
+		if r.cases != nil {
+			sum += r.takes
+			continue
+		}
 		first := i == 0 || p.chosen[i-1].setup != r.setup
 		if first {
 			sum += startEach * time.Duration(r.setup.nodes())
 		}
 		for _, system := range p.systemsOf(r) {
-			round := shortLeadIn + p.duration + restEach + r.overhead
-			if r.diskBound && single(system) != sysKafka2 {
-				round += p.leadIn(r, usualHiding) + largeAfter
-			}
+			slice := leadIn + p.windowOf(r) + restEach + r.overhead
 			warmup := max(p.leastWarmup(system, first), min(p.warmupCap, 2*(p.sliceOf(r)+r.overhead)))
 			first = first && !isKafka(system)
-			sum += topicEach + partitionEach*time.Duration(r.partitions*r.setup.nodes()) + warmup + round*time.Duration(p.rounds)
+			sum += topicEach + partitionEach*time.Duration(r.partitions*r.setup.nodes()) + warmup + slice*time.Duration(p.roundsOf(r))
+			if r.backlog != nil {
+				sum += backlogEach
+			}
 		}
 	}
 	return sum
@@ -200,19 +242,19 @@ func (p *plan) needs(from, to int) (sum time.Duration) {
 // sliceOf returns the measured time of one slice of a warm-up.
 func (p *plan) sliceOf(r *comparedRow) time.Duration {
 	if r.overhead > 0 { // long slices keep its share small
-		return p.duration
+		return p.windowOf(r)
 	}
-	return min(p.duration, 2*time.Second)
+	return min(p.windowOf(r), 2*time.Second)
 }
 
 // printBudget prints the time of each row.
 func (p *plan) printBudget(out io.Writer) {
 	fmt.Fprintln(out, "Estimated times with the shortest warm-ups:")
 	for i, r := range p.chosen {
-		fmt.Fprintf(out, "  %-14s %4.0f s  %s\n", r.id, p.needs(i, i+1).Seconds(), strings.Join(p.systemsOf(r), ", "))
+		fmt.Fprintf(out, "  %-16s %4.0f s  %s\n", r.id, p.needs(i, i+1).Seconds(), strings.Join(p.systemsOf(r), ", "))
 	}
 	all := p.needs(0, len(p.chosen))
-	fmt.Fprintf(out, "  %-14s %4.0f s of %.0f s; the rest is for longer warm-ups\n", "all", all.Seconds(), p.budget.Seconds())
+	fmt.Fprintf(out, "  %-16s %4.0f s of %.0f s; the rest is for longer warm-ups\n", "all", all.Seconds(), p.budget.Seconds())
 	if all > p.budget {
 		fmt.Fprintln(out, "WARNING: the last rows will not run; raise --budget")
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -12,8 +13,10 @@ type setup int
 
 const (
 	oneNode setup = iota
+	withTLS
 	onRAM
 	threeNodes
+	ownServers // the row starts what it needs
 )
 
 func (s setup) nodes() int {
@@ -30,23 +33,41 @@ const (
 	unitTransactions = "transactions/s"
 )
 
-// comparedRow is a load that runs on Millrace and on Apache Kafka.
-type comparedRow struct {
-	id, title  string
-	note       string // what a reader must know to understand the figures
-	unit       string
-	setup      setup
-	load       loader
-	args       []string      // arguments for the load generator
-	size       int           // bytes of a record's value
-	partitions int           // 0 if the load generator creates a new topic for each trial
-	overhead   time.Duration // time that a trial takes beside its load
+// The sections of the page that have loads.
+const (
+	sectionProducers = "Producers at full speed"
+	sectionConsumers = "Consumers"
+	sectionFixed     = "Fixed rates"
+)
 
-	diskBound bool // the disk may be the limit
-	counted   bool // the load generator does not read records back, so the topic is read before it is deleted
-	unflushed bool // Kafka runs only without flushes
-	pictured  bool // the row is in the picture
-	optional  bool // the row runs only if --rows names it
+// comparedRow is a load that runs on Millrace and on Apache Kafka, or some cases that measure a feature of Millrace.
+type comparedRow struct {
+	id, title string
+	section   string
+	note      string // what a reader must know to understand the figures
+	setup     setup
+	rounds    int           // 0: as other rows
+	window    time.Duration // 0: as other rows
+	optional  bool          // the row runs only if --rows names it
+
+	// Of a load.
+	unit       string
+	load       loader
+	args       []string          // arguments for the load generator
+	size       int               // bytes of a record's value
+	partitions int               // 0 if the load generator creates a new topic for each trial
+	settings   map[string]string // of the topic
+	backlog    []string          // arguments of the producer that fills a new topic with backlogBytes
+	overhead   time.Duration     // time that a trial takes beside its load
+	diskBound  bool              // the disk may be the limit
+	counted    bool              // the load generator does not read records back, so the topic is read before it is deleted
+	deleting   bool              // retention deletes records, so they cannot be read back
+	unflushed  bool              // Kafka runs only without flushes
+	long       bool              // the row has one round of --long
+
+	// Of cases.
+	cases func(ctx context.Context, c *comparison) error
+	takes time.Duration // estimate
 }
 
 // toolRecord is the size of the records of Kafka's tools.
@@ -55,100 +76,148 @@ const toolRecord = 1000
 // comparedRows returns the rows of the comparison in the order in which they run.
 func comparedRows() []*comparedRow {
 	w1 := benchRow("W1", "One client, 128 tasks that each wait for a record of 256 B", 1, "-c", "128")
-	rows := []*comparedRow{
-		batchRow(16, 100, 4), batchRow(64, 100, 4), w1,
-		benchRow("W2", "128 connections, one record of 256 B a request", 1, raw(128, 1)...),
-		{id: "S1", title: "One librdkafka producer, 128 tasks, 256 B", unit: unitRecords, load: loadRdkafka, size: recordSmall, partitions: 1, counted: true},
-	}
-	rows = append(rows, toolRows()...)
-	for _, r := range rows {
-		r.pictured = true
-	}
+	secured := batchRow(64, 100, 4)
+	secured.id, secured.title, secured.setup = secured.id+securedSuffix, secured.title+", with TLS", withTLS
 	ram := *w1
-	ram.id, ram.title, ram.setup, ram.pictured = "W1-ram", "W1 on a RAM disk", onRAM, false
+	ram.id, ram.title, ram.setup = "W1-ram", "W1 on a RAM disk", onRAM
 	ram.note = "The RAM disk is a stand-in for a disk with power-loss protection, whose flush costs almost nothing. Nothing is durable in this row."
-	return slices.Concat(rows,
-		[]*comparedRow{batchRow(16, 1000, 4), batchRow(64, 1000, 4), jsonRow("lz4"), jsonRow("zstd")},
-		applicationRows(), optionalRows(),
-		[]*comparedRow{&ram, replicatedRow(batchRow(16, 100, 2*clusterNodes)), replicatedRow(w1)})
+	return slices.Concat(
+		batchRows(), []*comparedRow{w1}, clientRows(), jsonRows(), backlogRows(), toolRows(), applicationRows(),
+		[]*comparedRow{keyedRow(), steadyRow()}, mirrorRows(), []*comparedRow{secured},
+		optional(&ram, replicatedRow(batchRow(16, 100, 2*clusterNodes)), replicatedRow(w1)), []*comparedRow{replicatedRow(keyedRow())},
+		featureRows())
+}
+
+func optional(rows ...*comparedRow) []*comparedRow {
+	for _, r := range rows {
+		r.optional = true
+	}
+	return rows
 }
 
 func benchRow(id, title string, partitions int, args ...string) *comparedRow {
-	return &comparedRow{id: id, title: title, unit: unitRecords, load: loadBench, args: args, size: recordSmall, partitions: partitions}
+	return &comparedRow{id: id, title: title, section: sectionProducers, unit: unitRecords, load: loadBench, args: args, size: recordSmall, partitions: partitions}
 }
 
 func batchRow(kib, partitions, connections int) *comparedRow {
-	r := benchRow(fmt.Sprintf("B%d-%d", kib, partitions), fmt.Sprintf("Batches of %d KiB on %s partitions", kib, grouped(float64(partitions))),
+	r := benchRow(fmt.Sprintf("B%d-%d", kib, partitions), fmt.Sprintf("Batches of %s KiB on %s partitions", grouped(float64(kib)), grouped(float64(partitions))),
 		partitions, raw(connections, 5, "--batch", strconv.Itoa(kib<<10))...)
-	r.unit, r.size, r.diskBound = unitMB, recordLarge, true
+	r.unit, r.size, r.diskBound, r.counted = unitMB, recordLarge, true, true
 	return r
 }
 
-func jsonRow(codec string) *comparedRow {
-	r := benchRow("J-"+codec, "JSON in "+codec+" batches, one client, 16 partitions", 16,
-		"--stream", "-c", "30000", "--json-values", "--compression", codec, "--batch", "262144", "--linger", "5")
-	r.unit, r.size, r.overhead = unitMB, recordLarge, time.Second
-	r.note = "Bytes are counted before compression. The client compresses on the same cores."
+// batchRows returns the loads of full batches, which bypass the client library.
+func batchRows() []*comparedRow {
+	small, read, deleted := batchRow(64, 16, 4), batchRow(64, 16, 4), batchRow(64, 16, 4)
+	small.id, small.title, small.unit, small.size = "R100", "Records of 100 B in batches of 64 KiB", unitRecords, 100
+	read.id, read.title = "B64-read", "Batches of 64 KiB, and two consumers that read everything"
+	read.args = append(read.args, "-m", "end-to-end", "--consumers", "2")
+	deleted.id, deleted.title, deleted.counted, deleted.deleting = "B64-retention", "Batches of 64 KiB while retention deletes", false, true
+	deleted.settings = map[string]string{"segment.bytes": strconv.Itoa(16 << 20), "retention.bytes": strconv.Itoa(16 << 20)}
+	return append([]*comparedRow{batchRow(16, 100, 4), batchRow(64, 100, 4), small, batchRow(1000, 4, 4), batchRow(16, 1000, 4), read, deleted},
+		optional(batchRow(64, 1000, 4), batchRow(64, 4, 4))...)
+}
+
+// clientRows returns the loads of small requests and of client libraries.
+func clientRows() []*comparedRow {
+	many := benchRow("P50", "50 idempotent clients, 1 KiB, 100 partitions", 100, "-c", "2000", "--clients", "50", "--idempotent", "--linger", "5")
+	many.size = recordLarge
+	rdkafka := benchRow("S1", "One librdkafka producer, 128 tasks, 256 B", 1)
+	rdkafka.load, rdkafka.counted = loadRdkafka, true
+	stream := benchRow("W10", "One client that fills batches of up to 1 MB, 16 partitions", 16, "--stream", "-c", "30000")
+	stream.unit, stream.size, stream.diskBound, stream.counted = unitMB, recordLarge, true, true
+	return append([]*comparedRow{benchRow("W2", "128 connections, one record of 256 B a request", 1, raw(128, 1)...), many},
+		optional(rdkafka, stream, benchRow("W8", "128 tasks on 32 clients, 16 partitions, 256 B", 16, "-c", "128", "--clients", "32"))...)
+}
+
+func jsonRows() []*comparedRow {
+	row := func(codec string) *comparedRow {
+		r := benchRow("J-"+codec, "JSON in "+codec+" batches, counted before compression", 16,
+			"--stream", "-c", "30000", "--json-values", "--compression", codec, "--batch", "262144", "--linger", "5")
+		r.unit, r.size, r.counted = unitMB, recordLarge, true
+		return r
+	}
+	trusted := row("zstd")
+	trusted.id, trusted.title = "J-zstd-header", "JSON in zstd batches, of which Millrace checks only header and CRC"
+	trusted.settings = map[string]string{"millrace.compressed.validation": "header"}
+	return []*comparedRow{row("lz4"), row("zstd"), trusted}
+}
+
+// backlogRows returns the loads of one consumer that reads a topic from its start.
+func backlogRows() []*comparedRow {
+	row := func(id, title string, load loader, fill ...string) *comparedRow {
+		r := batchRow(16, 100, 4)
+		r.id, r.title, r.section, r.load, r.backlog = id, title, sectionConsumers, load, append(r.args, fill...)
+		r.diskBound, r.counted, r.unflushed = false, false, true
+		return r
+	}
+	live := row("C-live", "A backlog on the disk, beside a producer of 10 MB/s", loadBacklogLive)
+	live.note = "The backlog was written at full speed. The p99 is the producer's, and the CPU time includes the broker's work for it."
+	return []*comparedRow{
+		row("C-calm", "A cached backlog that was written at 50 MB/s", loadBacklog, "--rate", "50000"),
+		row("C-full", "A cached backlog that was written at full speed", loadBacklog),
+		live,
+	}
+}
+
+// keyedRow has the shape of the OpenMessaging Benchmark's load with keys, in which most batches have one record.
+func keyedRow() *comparedRow {
+	r := benchRow("Keys", "20,000 records of 1 KiB with keys a second, 100 partitions", 100,
+		"-m", "end-to-end", "--rate", "20000", "--keys", "100000", "--linger", "1", "--idempotent")
+	r.section, r.size = sectionFixed, recordLarge
+	return r
+}
+
+// steadyID is the row of the picture.
+const steadyID = "Steady"
+
+func steadyRow() *comparedRow {
+	r := benchRow(steadyID, "30,000 records of 1 KiB a second without a pause, while retention deletes", 16,
+		"-m", "end-to-end", "--rate", "30000", "--linger", "1", "--idempotent")
+	r.section, r.size, r.long, r.deleting, r.unflushed = sectionFixed, recordLarge, true, true, true
+	r.settings = map[string]string{"segment.bytes": strconv.Itoa(64 << 20), "retention.bytes": strconv.Itoa(192 << 20)}
 	return r
 }
 
 // replicatedRow returns a row for three nodes.
 func replicatedRow(single *comparedRow) *comparedRow {
 	r := *single
-	r.id, r.title, r.setup, r.pictured = r.id+"x3", r.title+", three nodes", threeNodes, r.diskBound
-	r.note = "Three replicas, `min.insync.replicas=2` and `acks=all`. The nodes share the cores and the disk, and CPU time and written bytes are those of all three."
+	r.id, r.title, r.setup = r.id+"x3", r.title+", three nodes", threeNodes
+	r.note = "The topic has three replicas and `min.insync.replicas=2`. The nodes share the cores and the disk, and CPU time and written bytes are those of all three."
 	return &r
 }
 
-// toolRows returns the rows of Kafka's own tools.
+// toolRows returns the rows of Kafka's own tools. Each slice starts a JVM, so they have fewer and longer ones.
 func toolRows() []*comparedRow {
 	row := func(id, title, unit string, load loader, note string) *comparedRow {
-		return &comparedRow{id: id, title: title, note: note, unit: unit, load: load, size: toolRecord, partitions: 1, overhead: 3 * time.Second, counted: true}
+		return &comparedRow{
+			id: id, title: title, section: sectionProducers, note: note, unit: unit, load: load, size: toolRecord, partitions: 1,
+			rounds: 5, window: 3 * time.Second, overhead: 3 * time.Second, counted: true,
+		}
 	}
-	const queued = "The tool sends as fast as it can, so its latency is mostly the wait in its own buffer. Each round starts a new JVM for the tool."
-	consumer := row("K-consumer", "kafka-consumer-perf-test.sh", unitMB, loadConsumerTool, "The rate is the tool's `fetch.nMsg.sec`, which leaves out the time to join the group. The records fit into the page cache.")
-	consumer.unflushed = true
-	return []*comparedRow{
-		row("K-producer", "kafka-producer-perf-test.sh", unitMB, loadProducerTool, queued+" It spends much of its time on making random records."),
-		row("K-payload", "kafka-producer-perf-test.sh with a payload file", unitMB, loadPayloadTool, queued),
-		consumer,
-		row("K-latency", "kafka-e2e-latency.sh", unitRecords, loadLatencyTool, "One record is on its way at a time, so the rate is the inverse of the mean latency. The tool rounds percentiles down to whole milliseconds."),
-	}
+	const queued = "The tool sends as fast as it can, so its latency is mostly the wait in its own buffer."
+	consumer := row("K-consumer", "`kafka-consumer-perf-test.sh`", unitMB, loadConsumerTool, "The rate is the tool's `fetch.nMsg.sec`, which leaves out the time to join the group. The records are in the page cache.")
+	consumer.section, consumer.unflushed = sectionConsumers, true
+	return append([]*comparedRow{row("K-producer", "`kafka-producer-perf-test.sh`", unitMB, loadProducerTool, queued), consumer}, optional(
+		row("K-payload", "`kafka-producer-perf-test.sh` with a payload file", unitMB, loadPayloadTool, queued),
+		row("K-latency", "`kafka-e2e-latency.sh`", unitRecords, loadLatencyTool, "One record is on its way at a time, so the rate is the inverse of the mean latency. The tool rounds percentiles down to whole milliseconds."),
+	)...)
 }
 
-func transactionRow(producers int, title string) *comparedRow {
-	n := strconv.Itoa(producers)
-	return &comparedRow{
-		id: "T" + n, title: title, unit: unitTransactions, load: loadTransactions, args: []string{"-c", n}, size: recordSmall, unflushed: true,
-		note: "Kafka answers a commit before it has written the markers, and retries the next transaction's first write after `add.partitions.to.txn.retry.backoff.ms`. " +
-			"The default of 20 ms would hold a producer below 50 transactions/s, so Kafka runs with 1 ms.",
-	}
-}
-
-// applicationRows returns the rows of transactions and share groups.
+// applicationRows returns the rows of transactions and share groups. Kafka needs minutes to warm up for each.
 func applicationRows() []*comparedRow {
-	return []*comparedRow{
-		transactionRow(1, "One producer, transactions of one record"),
-		{
-			id: "G16", title: "A share group of 16 consumers, one record at a time", unit: unitRecords, load: loadShares, args: []string{"-c", "16"},
-			size: recordSmall, partitions: 1, overhead: 4 * time.Second, counted: true, unflushed: true,
-			note: "The consumers set `fetch.max.bytes` to 4 KiB for both brokers. For each ShareFetch request Kafka reads the header of every batch within that size, " +
-				"one request at a time, so the default of 50 MB would measure that scan.",
-		},
+	transactions := func(producers int, title string) *comparedRow {
+		n := strconv.Itoa(producers)
+		return &comparedRow{
+			id: "T" + n, title: title, section: sectionProducers, unit: unitTransactions, load: loadTransactions, args: []string{"-c", n}, size: recordSmall, unflushed: true,
+			note: "Kafka answers a commit before it has written the markers, and retries the next transaction's first write after `add.partitions.to.txn.retry.backoff.ms`. " +
+				"The default of 20 ms would hold a producer below 50 transactions/s, so Kafka runs with 1 ms.",
+		}
 	}
-}
-
-// optionalRows returns the rows for which the budget has no room.
-func optionalRows() []*comparedRow {
-	stream := benchRow("W10", "One client that fills batches of up to 1 MB, 16 partitions", 16, "--stream", "-c", "30000")
-	stream.unit, stream.size, stream.diskBound = unitMB, recordLarge, true
-	rows := []*comparedRow{
-		batchRow(64, 4, 4), batchRow(1000, 4, 4), stream,
-		benchRow("W8", "128 tasks on 32 clients, 16 partitions, 256 B", 16, "-c", "128", "--clients", "32"),
-		transactionRow(16, "16 producers, transactions of one record"),
-	}
-	for _, r := range rows {
-		r.optional = true
-	}
-	return rows
+	return optional(transactions(1, "One producer, transactions of one record"), transactions(16, "16 producers, transactions of one record"), &comparedRow{
+		id: "G16", title: "A share group of 16 consumers, one record at a time", section: sectionConsumers, unit: unitRecords, load: loadShares, args: []string{"-c", "16"},
+		size: recordSmall, partitions: 1, overhead: 4 * time.Second, counted: true, unflushed: true,
+		note: "The consumers set `fetch.max.bytes` to 4 KiB for both brokers. For each ShareFetch request Kafka reads the header of every batch within that size, " +
+			"one request at a time, so the default of 50 MB would measure that scan.",
+	})
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
@@ -48,24 +47,60 @@ func TestOnlyCompilerThreadsCountAsCompiling(t *testing.T) {
 }
 
 func TestThePageCacheDoesNotHideASlowDisk(t *testing.T) {
-	const threshold, disk = 2000e6, 500e6
-	for _, c := range []struct{ from, to, want float64 }{
-		{2000e6, 3200e6, 500}, // 800 MB/s were accepted for 4 s, and the disk took 500
-		{2100e6, 2100e6, 800},
-		{2300e6, 2000e6, 800},
-		{100e6, 1900e6, 800}, // the kernel has not begun to write, so the disk was not slow
+	for disk, want := range map[float64]float64{500e6: 500, 800e6: 800, 2000e6: 800, 0: 800} {
+		r := &result{Figures: map[string]float64{"mb": 800, "rate": 8000}}
+		if r.limitToDisk(disk); r.get("mb") != want || r.get("rate") != 10*want || (len(r.Marks) > 0) != (want < 800) {
+			t.Errorf("a disk of %v bytes/s: %+v", disk, r)
+		}
+	}
+}
+
+func TestTheIntervalIsThatOfTheSignTest(t *testing.T) {
+	// The table of the binomial distribution gives the rank of the lower end for at least 90 %.
+	for pairs, rank := range map[int]float64{1: 1, 2: 1, 4: 1, 5: 1, 7: 1, 8: 2, 10: 2, 11: 3, 13: 4, 20: 6} {
+		var values, partners []float64
+		for i := pairs; i > 0; i-- {
+			values, partners = append(values, float64(i*i), 0), append(partners, float64(i), 1) // a pair without a value does not count
+		}
+		want := pairedRatio{float64(pairs+1) / 2, rank, float64(pairs+1) - rank, pairs}
+		if got := ratioOf(values, partners); got != want {
+			t.Errorf("%+v, want %+v", got, want)
+		}
+	}
+}
+
+func TestDisturbedPairsAreReplacedWhateverTheirResult(t *testing.T) {
+	for _, c := range []struct {
+		name             string
+		disturbed        func(round int) bool
+		run, counted     int
+		reportsDisturbed bool
+	}{
+		{"quiet", func(int) bool { return false }, 10, 10, false},
+		{"two rounds", func(i int) bool { return i == 3 || i == 4 }, 12, 10, false},
+		{"every second round", func(i int) bool { return i%2 == 1 }, 15, 8, false},
+		{"nearly all", func(i int) bool { return i > 3 }, 15, 15, true},
 	} {
-		began := time.Now()
-		tr := &trial{result: &result{Figures: map[string]float64{"mb": 800}}, from: sample{at: began, dirty: c.from}, to: sample{at: began.Add(4 * time.Second), dirty: c.to}}
-		if tr.chargeWriteback(threshold, disk); math.Abs(tr.result.get("mb")-c.want) > 1e-6 {
-			t.Errorf("%+v: %v MB/s", c, tr.result.get("mb"))
+		row := &rowRecord{Systems: []*systemRecord{{}, {}}}
+		for i := 0; row.needsRound(10); i++ {
+			for j, s := range row.Systems {
+				r := &result{Figures: map[string]float64{"rate": 1, "steal": stolenMax}}
+				if c.disturbed(i) && j == i/2%2 {
+					r.set("steal", 2*stolenMax)
+				}
+				s.Rounds = append(s.Rounds, r)
+			}
+		}
+		_, disturbed := row.counted()
+		if run, r := len(row.Systems[0].Rounds), row.ratio(row.Systems[0], row.Systems[1], "rate"); run != c.run || r.pairs != c.counted || disturbed != c.reportsDisturbed {
+			t.Errorf("%s: %d rounds ran, %d count, disturbed: %v", c.name, run, r.pairs, disturbed)
 		}
 	}
 }
 
 func TestTopicsAreDeletedBeforeAnEighthOfTheDiskIsLeft(t *testing.T) {
-	if shortOfRoom(256<<30, 41<<30) || !shortOfRoom(256<<30, 39<<30) || shortOfRoom(4<<30, 3<<30) {
-		t.Error("a trial needs 8 GiB, or a quarter of a small disk, above an eighth of the disk")
+	if shortOfRoom(256<<30, 37<<30) || !shortOfRoom(256<<30, 35<<30) || shortOfRoom(4<<30, 3<<30) {
+		t.Error("a trial needs 4 GiB, or a quarter of a small disk, above an eighth of the disk")
 	}
 }
 
@@ -87,7 +122,9 @@ func TestTheWholeComparisonFitsItsBudget(t *testing.T) {
 
 func TestFlagsChooseRowsAndSystems(t *testing.T) {
 	for args, want := range map[string]string{
-		"--rows B16-100,T1":                            "B16-100 D2 K1 K2; T1 D2 K1",
+		"--rows B16-100,T1":                            "B16-100 D2 K1; T1 D2 K1",
+		"--rows B16-100,T1 --systems D2,K2":            "B16-100 D2 K2; T1 D2",
+		"--rows Disks,Mirror-switch":                   "Mirror-switch D2 K1; Disks D2",
 		"--cluster --rows B* --other old":              "B16-100x3 D2x3 K1x3 otherx3",
 		"--rows W10 --systems D2,D2+log":               "W10 D2 D2+log",
 		"--rows W1x3 --systems K2,other --other older": "W1x3 K2x3 otherx3",
@@ -135,40 +172,46 @@ func inventedComparison() *comparisonFile {
 	system := func(name string, rates ...float64) *systemRecord {
 		s := &systemRecord{System: name, Warmup: warmup{Seconds: 60, Capped: name == sysKafka2}}
 		for _, rate := range rates {
-			s.Rounds = append(s.Rounds, &result{Rounds: 1, Figures: map[string]float64{"rate": rate, "p99": 2500, "us_per_msg": 3, "written": 1.1}})
+			s.Rounds = append(s.Rounds, &result{Rounds: 1, Figures: map[string]float64{"rate": rate, "p50": 900, "p99": 2500, "us_per_msg": 3, "written": 1.1}})
 		}
 		return s
 	}
 	lost := system(sysD2, 7777)
 	lost.Void = "a record is missing"
-	return &comparisonFile{Kafka: "4.0.0", Rounds: 3, Machine: &machineFacts{}, Rows: []*rowRecord{
-		{ID: "A", Title: "Small & fast", Unit: unitRecords, Pictured: true, Systems: []*systemRecord{
-			system(sysD2, 1000, 1200, 900), system(sysKafka1, 2000, 1900, 123_456), system(sysKafka2, 1100, 800, 500),
-		}},
-		{ID: "B", Title: "Lossy", Unit: unitRecords, Pictured: true, Systems: []*systemRecord{lost}},
-		{ID: "D", Title: "Far ahead", Unit: unitRecords, Systems: []*systemRecord{system(sysD2, 6000), system(sysKafka1, 1000), system(sysKafka2, 500)}},
-		{ID: "C", Title: "Late", Error: "the time budget was used up"},
+	load := func(id, title string, systems ...*systemRecord) *rowRecord {
+		return &rowRecord{ID: id, Title: title, Section: sectionProducers, Unit: unitRecords, Systems: systems}
+	}
+	steady, late := load(steadyID, "Slow & steady", system(sysD2, 10), system(sysKafka1, 10)), load("C", "Late")
+	steady.Section, late.Error = sectionFixed, "the time budget was used up"
+	return &comparisonFile{Kafka: "4.0.0", Command: "compare", Machine: &machineFacts{}, Rows: []*rowRecord{
+		load("W1", "Small", system(sysD2, 1000, 1200, 900), system(sysKafka1, 2000, 1500, 9000), system(sysKafka2, 500, 600, 450)),
+		load("B", "Lossy", lost), steady, late,
+		{ID: "E", Section: "Cases", Cases: []*caseRecord{{Name: "A start", Unit: "ms", Values: []float64{30, 10, 20}, Against: "another", Baseline: []float64{10, 10, 40}}}},
 	}}
 }
 
 func TestThePageShowsLossesLikeWins(t *testing.T) {
-	root, d := t.TempDir(), inventedComparison()
+	root, d, stale := t.TempDir(), inventedComparison(), []byte("before\n"+sectionBegin+"stale\n"+sectionEnd+"after\n")
 	if err := errors.Join(os.MkdirAll(filepath.Join(root, filepath.Dir(pictureFile)), 0o755),
-		os.WriteFile(filepath.Join(root, pageFile), []byte("before\n"+sectionBegin+"stale\n"+sectionEnd+"after\n"), 0o644), d.publish(root)); err != nil {
+		os.WriteFile(filepath.Join(root, pageFile), stale, 0o644), os.WriteFile(filepath.Join(root, readmeFile), stale, 0o644), d.publish(root)); err != nil {
 		t.Fatal(err)
 	}
 	checkPublished(t, root)
 	page, _ := os.ReadFile(filepath.Join(root, pageFile))
 	for _, want := range []string{
 		"before\n" + sectionBegin, sectionEnd + "after\n",
-		"| Small & fast (A) | Millrace, flushing | 1,000 records/s (900 to 1,200) |  | 2.50 (2.50 to 2.50) | 3.00 µs/record (3.00 to 3.00) | 1.10 | 60 s |",
-		"| Kafka, not flushing | 2,000 records/s (1,900 to 123,000) | 0.50 |", "| ~1.25 |", "| 6.00 |", "| 12.0 † |", "60 s, capped", "VOID: a record is missing", "| Late (C) | not measured |",
+		"| Small (W1) | 1,000 records/s | 2,000 records/s | 0.50 (0.10 to 0.80) | 2.50, 2.50 | 1.00 (1.00 to 1.00) | 1.10, 1.10 | 3 of 3 |",
+		"In place of Kafka: Kafka, flushing | 1,000 records/s | 500 records/s | 2.00 (2.00 to 2.00) |", "reached its cap",
+		"VOID: a record is missing", "| Late (C) | not measured |", "| A start | 20.0 ms | another: 10.0 | 1.00 (0.50 to 3.00) |",
 	} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("%q is not in %s", want, page)
 		}
 	}
-	if picture := d.picture(); strings.Contains(string(page)+picture, "7,780") || !strings.Contains(picture, "Small &amp; fast") || !strings.Contains(picture, "2,000 records/s") {
+	if want := "| Small | 1,000 records/s | 2,000 records/s | 0.50 (0.10 to 0.80) |"; !strings.Contains(d.summary(), want) {
+		t.Errorf("%q is not in %s", want, d.summary())
+	}
+	if picture := d.picture(); strings.Contains(string(page), "7,780") || !strings.Contains(picture, "Slow &amp; steady") || !strings.Contains(picture, ">2.50<") {
 		t.Errorf("%s\n%s", page, picture)
 	}
 	if err := d.failure(); err == nil || !strings.Contains(err.Error(), "B on D2") || !strings.Contains(err.Error(), "C: ") {
@@ -178,18 +221,23 @@ func TestThePageShowsLossesLikeWins(t *testing.T) {
 
 func TestPageAndPictureAreThoseOfTheResultFile(t *testing.T) { checkPublished(t, "../..") }
 
-// checkPublished compares page and picture with the result file. Without one, both must be empty.
+// checkPublished compares the pages and the picture with the result file.
 func checkPublished(t *testing.T, root string) {
 	t.Helper()
-	var wantSection, wantPicture string
-	if d, err := readComparison(filepath.Join(root, resultFile)); err == nil {
-		wantSection, wantPicture = d.section(), d.picture()
-	} else if !errors.Is(err, fs.ErrNotExist) {
+	d, err := readComparison(filepath.Join(root, resultFile))
+	if err != nil {
 		t.Fatal(err)
 	}
-	page, _ := os.ReadFile(filepath.Join(root, pageFile)) // a missing file has no section
+	got, want := map[string]string{}, d.sections()
+	for name := range want {
+		page, _ := os.ReadFile(filepath.Join(root, name)) // a missing file has no section
+		_, got[name], _, _ = cutSection(string(page))
+	}
 	picture, _ := os.ReadFile(filepath.Join(root, pictureFile))
-	if _, section, _, err := cutSection(string(page)); err != nil || section != wantSection || string(picture) != wantPicture {
-		t.Errorf("%s and %s are not what %s gives: run `go run ./perf/suite page` (%v)", pageFile, pictureFile, resultFile, err)
+	got[pictureFile], want[pictureFile] = string(picture), d.picture()
+	for name := range want {
+		if got[name] != want[name] {
+			t.Errorf("%s is not what %s gives: run `go run ./perf/suite page`", name, resultFile)
+		}
 	}
 }

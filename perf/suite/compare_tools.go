@@ -70,7 +70,7 @@ func loadPayloadTool(ctx context.Context, c *comparison, t *trial) error {
 
 func loadConsumerTool(ctx context.Context, c *comparison, t *trial) error {
 	records := t.records(consumerRecords)
-	if err := c.fillTo(ctx, t, records, raw(4, 5, "--batch", "16384")); err != nil {
+	if err := c.fillTo(ctx, t.contender, records, raw(4, 5, "--batch", "16384")); err != nil {
 		return err
 	}
 	return c.tool(ctx, t, "ConsumerPerformance", consumerOutput, records, "--timeout", "60000") // a busy machine may take 10 s to join
@@ -88,9 +88,9 @@ func (t *trial) records(perSecond float64) int64 { return int64(perSecond * t.wi
 func (c *comparison) tool(ctx context.Context, t *trial, class string, summary *regexp.Regexp, records int64, args ...string) error {
 	args = slices.Concat(c.javaArgs("-Xmx512M", "-Duser.language=en", "-Duser.country=US"),
 		[]string{"org.apache.kafka.tools." + class, "--bootstrap-server", t.srv.addr, "--topic", t.topic(), "--num-records", strconv.FormatInt(records, 10)}, args)
-	t.from = t.srv.sample()
+	from := t.srv.sample()
 	text, err := output(ctx, "java", args...)
-	t.to = t.srv.sample()
+	to := t.srv.sample()
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (c *comparison) tool(ctx context.Context, t *trial, class string, summary *
 	if err := parseSummary(summary, text, records, r); err != nil {
 		return err
 	}
-	used := t.to.nodes[0].seconds - t.from.nodes[0].seconds
+	used := to.nodes[0].seconds - from.nodes[0].seconds
 	r.set("mb", r.get("rate")*float64(t.row.size)/1e6)
 	r.set("us_per_msg", used/float64(records)*1e6)
 	r.set("cpu_per_gb", used/float64(records*int64(t.row.size))*1e9)

@@ -78,6 +78,27 @@ func (w *warmup) add(s warmSlice, elapsed, least, limit time.Duration) (over boo
 	return warm || w.Capped
 }
 
+// warmUpAll warms up the systems of a row. Millrace comes last, because it does not stay warm through a pause: its load has to
+// fill the WAL and the tail ring. spare is the part of the budget that no row needs.
+func (c *comparison) warmUpAll(ctx context.Context, all []*contender, spare time.Duration) error {
+	for _, millrace := range []bool{false, true} {
+		for _, p := range all {
+			if p.srv.millrace() != millrace {
+				continue
+			}
+			least := c.plan.leastWarmup(p.record.System, !p.srv.loaded)
+			if err := c.warmUp(ctx, p, all, least, min(c.plan.warmupCap, least+max(0, spare)/spareShare)); err != nil {
+				return fmt.Errorf("warm up %s: %w", p.record.System, err)
+			}
+			spare -= time.Duration(p.record.Warmup.Seconds*float64(time.Second)) - least
+			if p.row.diskBound {
+				p.srv.suspend()
+			}
+		}
+	}
+	return nil
+}
+
 // warmUp runs the load of a row on one system until the system has stopped improving.
 func (c *comparison) warmUp(ctx context.Context, p *contender, all []*contender, least, limit time.Duration) error {
 	if !c.rested {

@@ -11,10 +11,11 @@
 // (D2x3, K1x3) with separate rows. Their results are valid only if all replicas stayed in sync and are equal after the
 // run.
 //
-// The comparison with Apache Kafka (the files compare*.go) keeps its processes for many rows, because a JVM needs minutes
-// to reach its best rate:
+// The comparison (the files compare*.go) makes all published figures. It keeps its processes for many rows, because a JVM
+// needs minutes to reach its best rate. A row is a load, or some cases that measure a feature (cases*.go):
 //
-//	plan, budget --> a row: warm up each system, alternating rounds, delete topics --> result file --> page, picture
+//	plan, budget --> a load: warm up each system, alternating slices, delete topics --> result file --> pages, picture
+//	             +-> cases: each beside the figure that it is compared with ----------+
 //
 // The survey (survey*.go) sends a few loads to one broker, or to brokers that run elsewhere, and names the limit of each.
 //

@@ -11,42 +11,55 @@ import (
 	"strings"
 )
 
-// runFailover runs `chaos -failover`, which measures the pauses of acknowledgements on a cluster of its own.
-func runFailover(ctx context.Context, s *suite, _ *server, _ *workload, r *result) error {
+// outage is the pauses of acknowledgements at one kind of fault, as `chaos -failover` prints them.
+type outage struct {
+	Name     string    `json:"name"`
+	Median   float64   `json:"median_ms"`
+	Worst    float64   `json:"worst_ms"`
+	Gaps     []float64 `json:"gaps_ms"`
+	Failures int       `json:"failures"`
+}
+
+// outages runs `chaos -failover`, which causes so many faults of each kind on a cluster of its own.
+func (s *suite) outages(ctx context.Context, faults int) ([]outage, error) {
 	program := s.bin("chaos")
 	if _, err := os.Stat(program); err != nil {
-		return errors.New("SKIPPED: tools/chaos was not built")
+		return nil, fmt.Errorf("%w: tools/chaos was not built", errSkipped)
 	}
 	dir, err := scratch(s.opts.dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // the directory is temporary
-	out, err := output(ctx, program, "-failover", "-rounds", strconv.Itoa(s.opts.kills), "-bin", s.bin("millrace"), "-dir", dir)
+	out, err := output(ctx, program, "-failover", "-rounds", strconv.Itoa(faults), "-bin", s.bin("millrace"), "-dir", dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return r.bookOutages([]byte(out))
+	return parseOutages([]byte(out))
 }
 
-// bookOutages adds the output of `chaos -failover` to the result.
-func (r *result) bookOutages(text []byte) error {
+func parseOutages(text []byte) ([]outage, error) {
 	var measured struct {
-		Outages []struct {
-			Name     string    `json:"name"`
-			Median   float64   `json:"median_ms"`
-			Worst    float64   `json:"worst_ms"`
-			Gaps     []float64 `json:"gaps_ms"`
-			Failures int       `json:"failures"`
-		} `json:"outages"`
+		Outages []outage `json:"outages"`
 	}
 	if err := json.Unmarshal(text, &measured); err != nil {
-		return fmt.Errorf("chaos: %w", err)
+		return nil, fmt.Errorf("chaos: %w", err)
 	}
 	if len(measured.Outages) == 0 {
-		return errors.New("chaos: no outages in its output")
+		return nil, errors.New("chaos: no outages in its output")
 	}
-	for _, o := range measured.Outages {
+	return measured.Outages, nil
+}
+
+// runFailover measures the pauses of acknowledgements.
+func runFailover(ctx context.Context, s *suite, _ *server, _ *workload, r *result) error {
+	all, err := s.outages(ctx, s.opts.kills)
+	r.bookOutages(all)
+	return err
+}
+
+func (r *result) bookOutages(all []outage) {
+	for _, o := range all {
 		if len(o.Gaps) > 0 {
 			r.outside(o.Name, "ms median", o.Median)
 			r.outside(o.Name, "ms worst", o.Worst)
@@ -56,7 +69,6 @@ func (r *result) bookOutages(text []byte) error {
 			r.mark(fmt.Sprintf("%s: %d of %d times no acknowledgement came again", o.Name, o.Failures, o.Failures+len(o.Gaps)))
 		}
 	}
-	return nil
 }
 
 // metadataBenchmarks selects the benchmarks of package raft.

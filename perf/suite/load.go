@@ -18,7 +18,7 @@ import (
 // progressEvery is the interval of the load generator's progress lines.
 const progressEvery = 200 * time.Millisecond
 
-// settle is the time at both ends of a window that is not measured.
+// settle is the longest time at both ends of a window that is not measured.
 const settle = 200 * time.Millisecond
 
 // countFor is how long system calls are counted. Profiles are taken after that.
@@ -176,9 +176,10 @@ func (s *suite) observe(ctx context.Context, srv *server, program, profile strin
 
 // watch reads the counters at the beginning and the end of the measured time.
 func (s *suite) watch(ctx context.Context, srv *server, o *observed) {
-	sleep(ctx, settle)
+	margin := min(settle, s.task.window/10)
+	sleep(ctx, margin)
 	o.from = srv.sample()
-	sleep(ctx, s.task.window-progressEvery-2*settle)
+	sleep(ctx, s.task.window-progressEvery-2*margin)
 	o.to = srv.sample()
 }
 

@@ -17,13 +17,13 @@ const (
 	diskLoop = "loop-ext4" // an ext4 with a journal, in a file on the same disk
 )
 
-// loopBytes is the size of the filesystem in a sparse file.
+// loopBytes is the size of the filesystem of diskLoop, in a sparse file.
 const loopBytes = 12 << 30
 
 // loopDisk is a mounted filesystem in a file. It is ext4 with a journal, which the machine's own filesystem may not be.
 type loopDisk struct{ image, device, mount string }
 
-func mountLoop(ctx context.Context, base string) (*loopDisk, error) {
+func mountLoop(ctx context.Context, base string, bytes int64) (*loopDisk, error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("it takes root to mount")
 	}
@@ -32,14 +32,14 @@ func mountLoop(ctx context.Context, base string) (*loopDisk, error) {
 		return nil, err
 	}
 	d := &loopDisk{image: filepath.Join(dir, "image"), mount: filepath.Join(dir, "mount")}
-	if err := d.make(ctx); err != nil {
+	if err := d.make(ctx, bytes); err != nil {
 		d.close()
 		return nil, err
 	}
 	return d, nil
 }
 
-func (d *loopDisk) make(ctx context.Context) error {
+func (d *loopDisk) make(ctx context.Context, bytes int64) error {
 	if err := os.Mkdir(d.mount, 0o755); err != nil {
 		return err
 	}
@@ -47,10 +47,10 @@ func (d *loopDisk) make(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.Truncate(loopBytes), f.Close()); err != nil {
+	if err := errors.Join(f.Truncate(bytes), f.Close()); err != nil {
 		return err
 	}
-	if out, err := output(ctx, "mkfs.ext4", "-q", "-F", "-J", "size=128", d.image); err != nil {
+	if out, err := output(ctx, "mkfs.ext4", "-q", "-F", "-T", "largefile", "-J", "size=128", "-E", "lazy_journal_init=1,nodiscard", d.image); err != nil {
 		return fmt.Errorf("mkfs.ext4: %w: %s", err, out)
 	}
 	// Without direct I/O on the file, the benchmark would measure the page cache.
@@ -59,7 +59,7 @@ func (d *loopDisk) make(ctx context.Context) error {
 		return fmt.Errorf("losetup: %w", err)
 	}
 	d.device = strings.TrimSpace(device)
-	if out, err := output(ctx, "mount", "-t", "ext4", d.device, d.mount); err != nil {
+	if out, err := output(ctx, "mount", "-t", "ext4", "-o", "noinit_itable", d.device, d.mount); err != nil {
 		return fmt.Errorf("mount: %w: %s", err, out)
 	}
 	return nil

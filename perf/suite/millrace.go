@@ -25,7 +25,7 @@ func (s *suite) prepareMillrace(srv *server, w *workload) error {
 		settings = "millrace.wal.keep.batch.bytes=-1\n"
 	}
 	if s.opts.kafka != "" { // as in kafkaProperties
-		settings += "group.initial.rebalance.delay.ms=0\n"
+		settings += "group.initial.rebalance.delay.ms=0\nlog.retention.check.interval.ms=1000\n"
 	}
 	if w.tls {
 		keystore, _, err := srv.secure()

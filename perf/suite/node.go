@@ -20,7 +20,8 @@ type node struct {
 
 	name, path string // name and path of the program
 	args       []string
-	proc       *child // nil before the first start
+	watch      func(line string) // gets the log; may be nil
+	proc       *child            // nil before the first start
 }
 
 // readyTimeout is enough for three Java virtual machines on two busy cores.
@@ -28,7 +29,7 @@ const readyTimeout = 3 * time.Minute
 
 // start starts the program without waiting until the broker is ready.
 func (n *node) start(ctx context.Context) error {
-	p, err := launch(ctx, n.name, nil, nil, n.path, n.args...)
+	p, err := launch(ctx, n.name, nil, n.watch, n.path, n.args...)
 	if err == nil {
 		n.proc = p
 	}
@@ -48,7 +49,7 @@ func (n *node) ready(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(30 * time.Millisecond):
+		case <-time.After(10 * time.Millisecond):
 		}
 	}
 	return fmt.Errorf("not ready after %v: %s", readyTimeout, n.proc.tail.text())

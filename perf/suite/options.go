@@ -17,6 +17,7 @@ type options struct {
 	rows    []string
 	systems []string
 	kafka   string
+	binary  string // path of the Millrace binary, if it is not the one in binDir
 	other   string // path of another Millrace binary
 	ram     string // directory on a RAM disk
 	port    int    // first port of the brokers; 0 means free ones

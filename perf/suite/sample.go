@@ -20,7 +20,6 @@ type sample struct {
 	metrics map[string]float64 // Millrace's metrics, summed over nodes and labels except for the API
 	sectors float64            // sectors written to the device
 	flushes float64            // flushes of the device
-	dirty   float64            // bytes in the page cache that are not written yet
 	cpu     machine.Ticks
 }
 
@@ -38,7 +37,7 @@ func (srv *server) sample() sample {
 		cpu, _ := machine.ProcessCPU(n.proc.pid()) // alive reports brokers that have exited
 		s.nodes[i].seconds = cpu.Seconds()
 	}
-	s.cpu, s.dirty = machine.CPUTicks(), dirtyBytes()
+	s.cpu = machine.CPUTicks()
 	for i, n := range srv.nodes {
 		nd := &s.nodes[i]
 		nd.metrics = map[string]float64{}

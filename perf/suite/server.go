@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"millrace/tools/process"
@@ -48,14 +49,15 @@ func single(system string) string { return strings.TrimSuffix(system, "x3") }
 
 // server is a system under test: one broker, or the nodes of a cluster.
 type server struct {
-	system string
-	nodes  []*node
-	addr   string // bootstrap servers: the addresses of all nodes, separated by commas
-	dir    string
-	access access
-	wal    int64 // size of a node's write-ahead log in bytes; 0 for other systems
-	loaded bool  // a load of a comparison has run on it
-	lead   int   // index of the node that is profiled: the leader of partition 0
+	system    string
+	nodes     []*node
+	addr      string // bootstrap servers: the addresses of all nodes, separated by commas
+	dir       string
+	access    access
+	wal       int64 // size of a node's write-ahead log in bytes; 0 for other systems
+	loaded    bool  // a load of a comparison has run on it
+	suspended bool
+	lead      int // index of the node that is profiled: the leader of partition 0
 }
 
 // cluster reports whether there are several brokers.
@@ -74,12 +76,20 @@ func (srv *server) flushing() bool {
 
 // serve starts a system with an empty directory and waits until it is ready.
 func (s *suite) serve(ctx context.Context, system string, w *workload) (*server, error) {
+	return s.serveWith(ctx, system, w, func(*server) error { return nil })
+}
+
+// serveWith is serve for a system whose commands and settings adjust changes before the start.
+func (s *suite) serveWith(ctx context.Context, system string, w *workload, adjust func(*server) error) (*server, error) {
 	dir, err := scratch(s.dataBase())
 	if err != nil {
 		return nil, err
 	}
 	srv := &server{system: system, dir: dir}
 	if err = s.prepare(ctx, srv, w); err == nil {
+		err = adjust(srv)
+	}
+	if err == nil {
 		err = srv.start(ctx)
 	}
 	if err != nil {
@@ -160,8 +170,25 @@ func (srv *server) alive() error {
 	return nil
 }
 
+// suspend stops the threads of a single Millrace until resume, so that it does no work outside of its turns. Other systems have
+// sessions that would expire, and go on.
+func (srv *server) suspend() {
+	if srv.millrace() && !srv.cluster() {
+		srv.leader().proc.signal(syscall.SIGSTOP)
+		srv.suspended = true
+	}
+}
+
+func (srv *server) resume() {
+	if srv.suspended {
+		srv.leader().proc.signal(syscall.SIGCONT)
+		srv.suspended = false
+	}
+}
+
 // close stops the nodes and removes their data.
 func (srv *server) close() {
+	srv.resume()
 	var all sync.WaitGroup
 	for _, n := range srv.nodes {
 		all.Go(func() { n.proc.stop(10 * time.Second) })

@@ -34,7 +34,13 @@ type suite struct {
 	ports   int // number of ports from --port on that were given out
 }
 
-func (s *suite) bin(name string) string { return filepath.Join(s.opts.binDir, name) }
+// bin returns the path of a program.
+func (s *suite) bin(name string) string {
+	if name == "millrace" && s.opts.binary != "" {
+		return s.opts.binary
+	}
+	return filepath.Join(s.opts.binDir, name)
+}
 
 // note adds a note to the results.
 func (s *suite) note(format string, args ...any) {
@@ -75,7 +81,7 @@ func (s *suite) begin(ctx context.Context) {
 	}
 	if s.opts.loop {
 		var err error
-		if s.loop, err = mountLoop(ctx, s.opts.dir); err != nil {
+		if s.loop, err = mountLoop(ctx, s.opts.dir, loopBytes); err != nil {
 			s.note("SKIPPED: rows on an ext4 with a journal: %v", err)
 		}
 	}

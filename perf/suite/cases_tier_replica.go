@@ -9,23 +9,21 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"millrace/tools/process"
 )
 
-// replicaRow turns the broker with the long history into a cluster of two nodes. It measures the time until a new replica is in
+// measureNewReplicas turns the broker with the long history into a cluster of two nodes. It measures the time until a new replica is in
 // sync, for that history and for a short one. Both partitions have another 8 MiB on the leader's disk.
-func (m *measurement) replicaRow(ctx context.Context, b *broker) error {
-	err := errors.Join(m.command(ctx, b, "topic create short "+tiered, nil), fill(ctx, b, "short", 1), m.awaitOnlyStored(ctx, b))
+func (t *tiering) measureNewReplicas(ctx context.Context, srv *server) error {
+	err := errors.Join(t.command(ctx, srv, "topic create short "+tieredTopic, nil), fillHistory(ctx, srv, "short", 1), t.awaitOnlyStored(ctx, srv))
 	if err != nil {
 		return err
 	}
-	second, err := m.addNode(ctx, b)
+	second, err := t.addNode(ctx, srv)
 	if err != nil {
 		return err
 	}
-	defer second.remove()
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.kafka), kgo.MetadataMinAge(10*time.Millisecond))
+	defer second.close()
+	client, err := kgo.NewClient(kgo.SeedBrokers(srv.addr), kgo.MetadataMinAge(10*time.Millisecond))
 	if err != nil {
 		return err
 	}
@@ -34,39 +32,40 @@ func (m *measurement) replicaRow(ctx context.Context, b *broker) error {
 	if _, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "local.retention.ms", Value: new("-2")}}, topics...); err != nil {
 		return err
 	}
-	if err := errors.Join(fill(ctx, b, "old", 1), fill(ctx, b, "short", 1)); err != nil {
+	if err := errors.Join(fillHistory(ctx, srv, "old", 1), fillHistory(ctx, srv, "short", 1)); err != nil {
 		return err
 	}
-	for range m.slices {
+	for range t.plan.slices {
 		for _, topic := range topics {
 			began := time.Now()
 			err := reassign(ctx, admin, topic, 1, 2)
-			millis[topic] = append(millis[topic], time.Since(began).Seconds()*1000)
+			millis[topic] = append(millis[topic], millisSince(began))
 			if err = errors.Join(err, reassign(ctx, admin, topic, 1)); err != nil {
 				return err
 			}
 		}
 		slices.Reverse(topics)
 	}
-	row(fmt.Sprintf("new replica with %d times the history, ms", m.history), millis["old"], millis["short"], "<= 1.2")
+	t.addPairs("A new replica with "+t.longHistory(), "ms", millis["old"], shortHistory, millis["short"])
 	return nil
 }
 
 // addNode restarts a standalone broker as the first node of a cluster, and returns a second node.
-func (m *measurement) addNode(ctx context.Context, first *broker) (*broker, error) {
-	raft, err := process.FreeAddresses(2)
+func (t *tiering) addNode(ctx context.Context, first *server) (*server, error) {
+	raft, err := t.addresses(2)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := first.Terminate(); err != nil {
+	n := first.leader()
+	if err := n.terminate(ctx); err != nil {
 		return nil, err
 	}
-	first.Command[1] = "raft-cluster"
-	first.Command = append(first.Command, "--node-id", "1", "--raft-addr", raft[0])
-	if err := first.Start(ctx); err != nil {
+	n.args[0] = "raft-cluster"
+	n.args = append(n.args, "--node-id", "1", "--raft-addr", raft[0])
+	if err := first.start(ctx); err != nil {
 		return nil, err
 	}
-	return m.startBroker(ctx, m.binary, historyPrefix, "raft-cluster", "--node-id", "2", "--raft-addr", raft[1], "--peers", "1@"+raft[0], "--join")
+	return t.startBroker(ctx, sysD2, historyPrefix, "raft-cluster", "--node-id", "2", "--raft-addr", raft[1], "--peers", "1@"+raft[0], "--join")
 }
 
 // reassign gives partition 0 of a topic these replicas, and waits until they are in sync.
