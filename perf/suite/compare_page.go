@@ -112,10 +112,10 @@ func (d *comparisonFile) section() string {
 	fmt.Fprintf(&b, `
 - A figure is the median of a system's slices. A ratio is Millrace's figure divided by the other one, as the median of paired slices, so it can differ from the ratio of the two medians.
 - The parentheses have the %.0f %% confidence interval of the ratio, or the range of fewer than five pairs. An interval that includes 1 shows no difference.
-- A pair is dropped if the host took more than %.0f %% of the CPU time during one of its slices. *Pairs* is how many count, of how many.
+- A pair is dropped if the host took more than %.0f %% of the CPU time during one of its slices, but the %d least disturbed ones always count. *Pairs* is how many count, of how many.
 - *CPU time* is the brokers' for each record. *Written* is the bytes that the device wrote for each accepted byte.
 
-`, 100*confidence, 100*stolenMax)
+`, 100*confidence, 100*stolenMax, calmMin)
 	b.WriteString(d.tables())
 	b.WriteString("## The machine\n\n```\n")
 	for _, f := range d.Machine.Lines {

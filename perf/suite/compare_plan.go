@@ -181,7 +181,7 @@ const (
 	// leadIn is the load before the measured time of a slice.
 	leadIn = 500 * time.Millisecond
 	// reserveShare is the inverse of the share of the budget that warm-ups leave alone.
-	reserveShare = 6
+	reserveShare = 15
 	// spareShare is the inverse of the share of the spare time that one warm-up may take.
 	spareShare = 4
 )

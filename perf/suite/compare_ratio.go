@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -9,10 +10,10 @@ import (
 // The rule for disturbed rounds. It looks only at the host, never at a result.
 const (
 	// stolenMax is the share of the CPU time that the host may give to other guests during a slice.
-	stolenMax = 0.05
+	stolenMax = 0.1
 	// spareRounds is the inverse of the share of rounds that a row may add to replace disturbed ones.
-	spareRounds = 2
-	// calmMin is the least number of undisturbed rounds that stand for a row.
+	spareRounds = 3
+	// calmMin is the least number of rounds that stand for a row.
 	calmMin = 5
 )
 
@@ -22,11 +23,19 @@ func (row *rowRecord) calmRounds() (calm []int, complete int) {
 		if slices.ContainsFunc(row.Systems, func(s *systemRecord) bool { return len(s.Rounds) <= complete }) {
 			break
 		}
-		if !slices.ContainsFunc(row.Systems, func(s *systemRecord) bool { return s.Rounds[complete].get("steal") > stolenMax }) {
+		if row.stolenIn(complete) <= stolenMax {
 			calm = append(calm, complete)
 		}
 	}
 	return calm, complete
+}
+
+// stolenIn returns the largest share of the CPU time that the host took during a slice of a complete round.
+func (row *rowRecord) stolenIn(round int) (most float64) {
+	for _, s := range row.Systems {
+		most = max(most, s.Rounds[round].get("steal"))
+	}
+	return most
 }
 
 // needsRound reports whether a row that should have so many undisturbed rounds gets another one.
@@ -35,7 +44,8 @@ func (row *rowRecord) needsRound(wanted int) bool {
 	return len(calm) < wanted && complete < wanted+wanted/spareRounds
 }
 
-// counted returns the numbers of the rounds that the figures come from. If too few are undisturbed, all count, and disturbed is set.
+// counted returns the numbers of the rounds that the figures come from. If too few are undisturbed, the least disturbed ones
+// count, and disturbed is set.
 func (row *rowRecord) counted() (rounds []int, disturbed bool) {
 	calm, complete := row.calmRounds()
 	if len(calm) >= min(calmMin, complete) {
@@ -44,7 +54,8 @@ func (row *rowRecord) counted() (rounds []int, disturbed bool) {
 	for i := range complete {
 		rounds = append(rounds, i)
 	}
-	return rounds, true
+	slices.SortStableFunc(rounds, func(a, b int) int { return cmp.Compare(row.stolenIn(a), row.stolenIn(b)) })
+	return rounds[:min(calmMin, complete)], true
 }
 
 // values returns a figure of a system for each round that counts. It is 0 where the figure is missing or the round is invalid.

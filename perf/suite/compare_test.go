@@ -78,8 +78,8 @@ func TestDisturbedPairsAreReplacedWhateverTheirResult(t *testing.T) {
 	}{
 		{"quiet", func(int) bool { return false }, 10, 10, false},
 		{"two rounds", func(i int) bool { return i == 3 || i == 4 }, 12, 10, false},
-		{"every second round", func(i int) bool { return i%2 == 1 }, 15, 8, false},
-		{"nearly all", func(i int) bool { return i > 3 }, 15, 15, true},
+		{"every second round", func(i int) bool { return i%2 == 1 }, 13, 7, false},
+		{"nearly all", func(i int) bool { return i < 9 }, 13, 5, true},
 	} {
 		row := &rowRecord{Systems: []*systemRecord{{}, {}}}
 		for i := 0; row.needsRound(10); i++ {
@@ -87,12 +87,13 @@ func TestDisturbedPairsAreReplacedWhateverTheirResult(t *testing.T) {
 				r := &result{Figures: map[string]float64{"rate": 1, "steal": stolenMax}}
 				if c.disturbed(i) && j == i/2%2 {
 					r.set("steal", 2*stolenMax)
+					r.set("rate", 100)
 				}
 				s.Rounds = append(s.Rounds, r)
 			}
 		}
 		_, disturbed := row.counted()
-		if run, r := len(row.Systems[0].Rounds), row.ratio(row.Systems[0], row.Systems[1], "rate"); run != c.run || r.pairs != c.counted || disturbed != c.reportsDisturbed {
+		if run, r := len(row.Systems[0].Rounds), row.ratio(row.Systems[0], row.Systems[1], "rate"); run != c.run || r.pairs != c.counted || r.median != 1 || disturbed != c.reportsDisturbed {
 			t.Errorf("%s: %d rounds ran, %d count, disturbed: %v", c.name, run, r.pairs, disturbed)
 		}
 	}
