@@ -13,6 +13,7 @@ perf/out/<time>/kafka.json after each row.
 
   --dry-run        print the rows and their times, and end
   --rows LIST      only these, separated by commas; B16* means all that begin so (perf/README.md lists them)
+  --repeat FILE    measure the failed and the disturbed rows of that result file again, and write it with them
   --cluster        only the loads of three nodes
   --systems LIST   only loads, on these: D2, K1, K2 (Kafka with flush.messages=1), D2+log, other
   --other FILE     another Millrace binary, such as the last release, which runs as the system "other"

@@ -55,7 +55,7 @@ func runComparison(ctx context.Context, args []string) error {
 	for i := range p.chosen {
 		c.doc.Rows = append(c.doc.Rows, c.runRow(ctx, i))
 		c.doc.Seconds, c.doc.Stolen = time.Since(c.doc.Started).Seconds(), machine.CPUTicks().StolenSince(ticks)
-		if err := errors.Join(c.doc.write(file), ctx.Err()); err != nil {
+		if err := errors.Join(c.doc.over(p.earlier).write(file), ctx.Err()); err != nil {
 			return err
 		}
 	}

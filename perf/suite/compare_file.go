@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 )
 
@@ -35,6 +36,8 @@ type rowRecord struct {
 	Error   string          `json:"error,omitempty"` // why the row did not run to its end
 	Systems []*systemRecord `json:"systems,omitempty"`
 	Cases   []*caseRecord   `json:"cases,omitempty"`
+
+	RepeatedAt string `json:"repeated_at,omitempty"` // commit of the --repeat that has measured the row
 }
 
 // systemRecord has the results of one system in one row.
@@ -55,6 +58,23 @@ func (s *systemRecord) medians() *result {
 		return &result{}
 	}
 	return join(s.Rounds)
+}
+
+// over returns an earlier result in which the rows of d replace their first measurements. Without an earlier result it returns d.
+func (d *comparisonFile) over(earlier *comparisonFile) *comparisonFile {
+	if earlier == nil {
+		return d
+	}
+	all := *earlier
+	all.Rows = slices.Clone(earlier.Rows)
+	for i, first := range all.Rows {
+		if row := d.row(first.ID); row != nil {
+			again := *row
+			again.RepeatedAt = d.Commit
+			all.Rows[i] = &again
+		}
+	}
+	return &all
 }
 
 // failure returns an error for each row that did not run to its end or has an invalid round.

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -106,6 +107,15 @@ func (d *comparisonFile) section() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\nAll figures below are from one run of `%s`: commit %s, Apache Kafka %s, %s, %.0f minutes. [%s](%[6]s) has every slice.\n",
 		d.Command, d.Commit, d.Kafka, d.Started.Format("2006-01-02"), d.Seconds/60, resultFile)
+	repeated := map[string][]string{}
+	for _, row := range d.Rows {
+		if row.RepeatedAt != "" {
+			repeated[row.RepeatedAt] = append(repeated[row.RepeatedAt], row.ID)
+		}
+	}
+	for _, commit := range slices.Sorted(maps.Keys(repeated)) {
+		fmt.Fprintf(&b, "These rows failed or were disturbed in that run, and `--repeat` measured them again at commit %s: %s.\n", commit, strings.Join(repeated[commit], ", "))
+	}
 	if d.Other != "" {
 		fmt.Fprintf(&b, "The other Millrace is `%s`.\n", d.Other)
 	}

@@ -22,6 +22,7 @@ type plan struct {
 	budget    time.Duration
 	warmupCap time.Duration
 	dry       bool
+	earlier   *comparisonFile // the result whose spoiled rows are repeated; nil in a new run
 
 	long            time.Duration // measured time of the row that runs without a pause
 	makerWarmup     time.Duration // of MirrorMaker 2
@@ -34,7 +35,7 @@ var comparedSystems = []string{sysD2, sysKafka1, sysKafka2, sysD2Log, sysOther}
 
 func parsePlan(args []string) (*plan, error) {
 	p := &plan{}
-	var rows, systems string
+	var rows, systems, repeat string
 	fs := flag.NewFlagSet("suite compare", flag.ContinueOnError)
 	fs.StringVar(&p.binDir, "bin", "bin", "directory of the programs")
 	fs.StringVar(&p.kafka, "kafka", "", "directory whose libs/ has the jars of Apache Kafka")
@@ -46,6 +47,7 @@ func parsePlan(args []string) (*plan, error) {
 	fs.IntVar(&p.port, "port", 0, "first of the consecutive ports of the brokers (default: free ones)")
 	fs.StringVar(&rows, "rows", "", "rows to run, separated by commas; B16* means all that begin so")
 	fs.StringVar(&systems, "systems", "", "systems to run: "+strings.Join(comparedSystems, ", "))
+	fs.StringVar(&repeat, "repeat", "", "result file of a run whose failed and disturbed loads are measured again")
 	fs.BoolVar(&p.cluster, "cluster", false, "only the rows of three nodes")
 	fs.BoolVar(&p.quick, "quick", false, "only show that everything runs: one short round, hardly any warm-up")
 	fs.BoolVar(&p.dry, "dry-run", false, "print the budget and end")
@@ -87,7 +89,32 @@ func parsePlan(args []string) (*plan, error) {
 	if fs.NArg() > 0 {
 		return nil, fmt.Errorf("%q is not a flag", fs.Arg(0))
 	}
+	if repeat != "" {
+		if err := p.repeatSpoiled(repeat); err != nil {
+			return nil, err
+		}
+	}
 	return p, p.choose()
+}
+
+// repeatSpoiled selects the rows of an earlier run that failed, and its loads that the host disturbed. It refuses --rows, so that
+// no row is repeated for its result.
+func (p *plan) repeatSpoiled(file string) (err error) {
+	if len(p.rows) > 0 {
+		return errors.New("--repeat selects the rows itself: leave out --rows")
+	}
+	if p.earlier, err = readComparison(file); err != nil {
+		return err
+	}
+	for _, row := range p.earlier.Rows {
+		if _, disturbed := row.counted(); disturbed || row.Error != "" {
+			p.rows = append(p.rows, row.ID)
+		}
+	}
+	if len(p.rows) == 0 {
+		return fmt.Errorf("%s has no row that failed or was disturbed", file)
+	}
+	return nil
 }
 
 // choose checks the names of rows and systems, and selects the rows.

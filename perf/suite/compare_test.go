@@ -220,6 +220,26 @@ func TestThePageShowsLossesLikeWins(t *testing.T) {
 	}
 }
 
+func TestARepetitionReplacesOnlyFailedAndDisturbedRows(t *testing.T) {
+	first, file := inventedComparison(), filepath.Join(t.TempDir(), "first.json")
+	first.Rows[0].Systems[1].Rounds[0].set("steal", 2*stolenMax)
+	first.Rows[3].ID = "W2"
+	if err := first.write(file); err != nil {
+		t.Fatal(err)
+	}
+	p, err := parsePlan([]string{"--repeat", file})
+	if err != nil || !slices.Equal(p.rows, []string{"W1", "W2"}) {
+		t.Fatalf("%v, %+v", err, p)
+	}
+	again := &comparisonFile{Commit: "later", Rows: []*rowRecord{{ID: "W2", Section: sectionProducers}}}
+	if all := again.over(p.earlier); len(all.Rows) != len(first.Rows) || all.row("W2").Error != "" || !strings.Contains(all.section(), "at commit later: W2.") {
+		t.Error(all.section())
+	}
+	if _, err := parsePlan([]string{"--repeat", file, "--rows", steadyID}); err == nil {
+		t.Error("a row can be repeated for its result")
+	}
+}
+
 func TestPageAndPictureAreThoseOfTheResultFile(t *testing.T) { checkPublished(t, "../..") }
 
 // checkPublished compares the pages and the picture with the result file.

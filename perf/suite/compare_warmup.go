@@ -78,8 +78,8 @@ func (w *warmup) add(s warmSlice, elapsed, least, limit time.Duration) (over boo
 	return warm || w.Capped
 }
 
-// warmUpAll warms up the systems of a row. Millrace comes last, because it does not stay warm through a pause: its load has to
-// fill the WAL and the tail ring. spare is the part of the budget that no row needs.
+// warmUpAll warms up the systems of a row. Millrace comes last, so that it is never suspended for a whole warm-up.
+// spare is the part of the budget that no row needs.
 func (c *comparison) warmUpAll(ctx context.Context, all []*contender, spare time.Duration) error {
 	for _, millrace := range []bool{false, true} {
 		for _, p := range all {

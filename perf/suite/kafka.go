@@ -12,7 +12,8 @@ import (
 // kafkaProperties is a broker and its controller in one process, on this machine only. Its arguments are the node's
 // number, the voters, the client's and the controller's address, the directory, the replicas of internal topics,
 // how many of those must be in sync, and the protocol of clients. The short back-off is explained in applicationRows, and the
-// short delays let the files of deleted topics go at once.
+// short delays let the files of deleted topics go at once. With the default listen backlog of 50, some of 128 new connections
+// would wait for TCP's retransmission, which takes longer than a slice.
 const kafkaProperties = `process.roles=broker,controller
 node.id=%[1]d
 controller.quorum.voters=%[2]s
@@ -32,6 +33,7 @@ add.partitions.to.txn.retry.backoff.ms=1
 log.segment.delete.delay.ms=500
 log.initial.task.delay.ms=500
 log.retention.check.interval.ms=1000
+socket.listen.backlog.size=1024
 `
 
 // javaArgs returns the options that Kafka's scripts give a JVM, after some others. A fixed number of compiler threads
