@@ -77,6 +77,8 @@ install: $(if $(shell command -v $(GO)),build) ## Install the binary, the system
 	  sed 's|/usr/local/|$(PREFIX)/|g' "$$unit" >$(DESTDIR)$(UNITDIR)/$${unit##*/} && chmod 644 $(DESTDIR)$(UNITDIR)/$${unit##*/} || exit 1; done
 	cp -R README.md CHANGELOG.md SECURITY.md LICENSE $(LICENSES) docs tools/systemd/node.env.example \
 	  tools/monitoring/alerts.yaml tools/monitoring/dashboard.json $(DESTDIR)$(DOCDIR)/
+	@for linked in BENCHMARKS.md perf/README.md perf/kafka.json perf/plots/kafka.svg perf/openmessaging/README.md tools/kafkatests/expected.txt; do \
+	  install -D -m 644 $$linked $(DESTDIR)$(DOCDIR)/$$linked || exit 1; done
 
 ##@ Test (see docs/internals/testing.md)
 

@@ -69,6 +69,24 @@ contents:
   - src: ${ROOT}/docs/internals/*.md
     dst: /usr/share/doc/millrace/docs/internals/
     file_info: {mode: 0644}
+  - src: ${ROOT}/BENCHMARKS.md
+    dst: /usr/share/doc/millrace/BENCHMARKS.md
+    file_info: {mode: 0644}
+  - src: ${ROOT}/perf/README.md
+    dst: /usr/share/doc/millrace/perf/README.md
+    file_info: {mode: 0644}
+  - src: ${ROOT}/perf/kafka.json
+    dst: /usr/share/doc/millrace/perf/kafka.json
+    file_info: {mode: 0644}
+  - src: ${ROOT}/perf/plots/kafka.svg
+    dst: /usr/share/doc/millrace/perf/plots/kafka.svg
+    file_info: {mode: 0644}
+  - src: ${ROOT}/perf/openmessaging/README.md
+    dst: /usr/share/doc/millrace/perf/openmessaging/README.md
+    file_info: {mode: 0644}
+  - src: ${ROOT}/tools/kafkatests/expected.txt
+    dst: /usr/share/doc/millrace/tools/kafkatests/expected.txt
+    file_info: {mode: 0644}
   - src: ${ROOT}/tools/systemd/node.env.example
     dst: /usr/share/doc/millrace/node.env.example
     file_info: {mode: 0644}

@@ -14,7 +14,10 @@ import (
 )
 
 // shipped are the files beside the binary, from the source tree. Folders are taken whole.
-var shipped = []string{"LICENSE", "README.md", "CHANGELOG.md", "SECURITY.md", "docs", "tools/systemd", "tools/monitoring/alerts.yaml", "tools/monitoring/dashboard.json"}
+var shipped = []string{
+	"LICENSE", "README.md", "CHANGELOG.md", "SECURITY.md", "docs", "tools/systemd", "tools/monitoring/alerts.yaml", "tools/monitoring/dashboard.json",
+	"BENCHMARKS.md", "perf/README.md", "perf/kafka.json", "perf/plots", "perf/openmessaging/README.md", "tools/kafkatests/expected.txt", // the manual links to these
+}
 
 // completions are the files of tools/completion, with the places below a prefix at which the shells look for them.
 var completions = []struct{ from, to string }{
