@@ -97,7 +97,7 @@ func (p *child) stop(patience time.Duration) {
 }
 
 // interrupt sends SIGTERM and does not wait.
-func (p *child) interrupt() { _ = p.cmd.Process.Signal(syscall.SIGTERM) }
+func (p *child) interrupt() { p.signal(syscall.SIGTERM) }
 
 // signal sends a signal.
 func (p *child) signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) } // fails only if the process has exited

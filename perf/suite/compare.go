@@ -164,6 +164,9 @@ func (c *comparison) slice(ctx context.Context, p *contender, all []*contender) 
 	if isKafka(p.record.System) && p.row.diskBound {
 		r.limitToDisk(c.diskSpeed / float64(len(p.srv.nodes)))
 	}
+	if r.get("idle_cores") > restCores {
+		r.mark("idle brokers used CPU time during a slice")
+	}
 	if total, free := diskSpace(p.srv.dir); free < total/freeShare {
 		r.mark("less than an eighth of the disk was free")
 	}
