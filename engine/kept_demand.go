@@ -17,21 +17,25 @@ const (
 	demandTick = time.Second
 	// Short batches are kept when copying has needed keepAbove of the time, and copied again when it would have needed less than
 	// copyBelow in copyTicks measurements in a row.
-	keepAbove, copyBelow = 0.7, 0.35
+	keepAbove, copyBelow = 0.7, 0.5
 	copyTicks            = 2
 	// costLife is how long the measured cost is trusted. Then the shard copies again to measure it.
 	costLife = 5 * time.Minute
 	// costBytesMin is the least that a measurement of the cost must have written.
 	costBytesMin = 2 << 20
+	// costBytesPast is the weight of all earlier measurements beside a new one, so that one slow write does not decide.
+	costBytesPast = 128 << 20
 )
 
 // demand decides whether a shard keeps short batches. Only the keeper uses it.
 type demand struct {
 	last       writeCounts
-	cost       float64 // seconds of background writes for each byte; 0: unknown
+	cost       float64 // seconds of background writes for each byte
+	costBytes  float64 // the bytes from which cost is known
 	measured   time.Time
 	calm       int // measurements in a row that ask for copying
 	keepsShort bool
+	hasKept    bool
 }
 
 // writeCounts is a shard's counters at one time.
@@ -56,17 +60,34 @@ func (d *demand) observe(now writeCounts) bool {
 	writing, seconds := time.Duration(now.writing-d.last.writing).Seconds(), elapsed.Abs().Seconds()
 	d.last = now
 	if !d.keepsShort && written >= costBytesMin {
-		d.cost, d.measured = writing/written, now.at
+		d.measure(written, writing, now.at)
 	}
-	// Background writes that are still going on slow the producers down, so the accepted bytes alone would understate the need.
-	switch needed := max(accepted*d.cost, writing) / seconds; {
+	needed, busy := accepted*d.cost/seconds, writing/seconds
+	switch known := d.knowsCost(now.at); {
 	case !d.keepsShort:
-		d.keepsShort, d.calm = written >= costBytesMin && needed > keepAbove, 0
-	case needed < copyBelow || now.at.Sub(d.measured).Abs() > costLife:
+		// The zeros of a new shard slow its producers down, so the accepted bytes understate the need until it has tried keeping.
+		// Later a busy second proves nothing: the copying comes in bursts at any rate.
+		d.keepsShort, d.calm = known && (needed > keepAbove || !d.hasKept && busy > keepAbove), 0
+		d.hasKept = d.hasKept || d.keepsShort
+	case max(needed, busy) < copyBelow || !known:
 		d.calm++
 		d.keepsShort = d.calm < copyTicks
 	default:
 		d.calm = 0
 	}
 	return d.keepsShort
+}
+
+func (d *demand) knowsCost(now time.Time) bool {
+	return d.costBytes > 0 && now.Sub(d.measured).Abs() <= costLife
+}
+
+// measure adds background writes to the mean cost.
+func (d *demand) measure(bytes, seconds float64, now time.Time) {
+	var past float64
+	if d.knowsCost(now) {
+		past = min(d.costBytes, costBytesPast)
+	}
+	d.costBytes, d.measured = past+bytes, now
+	d.cost = (d.cost*past + seconds) / d.costBytes
 }

@@ -338,12 +338,14 @@ func TestShortBatchesAreKeptOnlyWhileCopyingWouldNotKeepUp(t *testing.T) {
 		{time.Minute, 400e6, 1500e6, false},
 		{500 * time.Millisecond, 400e6, 100e6, false}, // a hiccup
 		{time.Minute + 500*time.Millisecond, 400e6, 1500e6, false},
+		{time.Minute, 100e6, 150e6, false},
 		{2 * time.Second, 270e6, 150e6, true},
 		{time.Minute, 100e6, 150e6, true}, // between the two limits it stays as it is
 		{2 * time.Second, 50e6, 150e6, false},
 		{time.Minute, 100e6, 150e6, false},
 		{2 * time.Second, 270e6, 150e6, true},
 		{costLife + 3*time.Second, 270e6, 1500e6, false}, // the disk has become faster
+		{3 * time.Second, 270e6, 150e6, true},            // and slower again
 	} {
 		if got := run(step.time, step.arriving, step.copyRate); got != step.want {
 			t.Fatalf("step %d: keeping is %v", i, got)
@@ -356,6 +358,37 @@ func TestANewShardKeepsShortBatchesWhileItsWALFilesTakeTheDisk(t *testing.T) {
 	d.observe(writeCounts{at: time.Unix(1, 0)})
 	if !d.observe(writeCounts{at: time.Unix(2, 0), accepted: 40e6, written: 160e6, writing: 0.8e9}) {
 		t.Error("the shard copies although the zeros of new WAL files have slowed its producers down")
+	}
+}
+
+func TestAShardAtACalmRateReturnsToCopyingAndStaysThere(t *testing.T) {
+	var d demand
+	now := writeCounts{at: time.Unix(1, 0)}
+	d.observe(now)
+	// These are the first seconds of a new broker at 60 MB/s, on a disk that copies 150 MB/s.
+	for i, second := range []struct {
+		written, writing float64
+		want             bool
+	}{
+		{147e6, 0.66, false},
+		{140e6, 0.95, true}, // it tries whether the producers were held back
+		{111e6, 1.08, true},
+		{14e6, 0.07, true},
+		{0, 0, false},
+		{150e6, 1, false}, // a burst of copying
+		{150e6, 1, false},
+		{3e6, 0.3, false}, // a slow write
+		{0, 0, false},
+	} {
+		now.at, now.accepted = now.at.Add(time.Second), now.accepted+60e6
+		now.written, now.writing = now.written+uint64(second.written), now.writing+uint64(second.writing*1e9)
+		if got := d.observe(now); got != second.want {
+			t.Fatalf("second %d: keeping is %v", i, got)
+		}
+	}
+	now.at, now.accepted = now.at.Add(time.Second), now.accepted+200e6
+	if !d.observe(now) {
+		t.Error("the shard waits for the next burst of copying, although it knows that the disk cannot write this rate twice")
 	}
 }
 
