@@ -90,6 +90,7 @@ func (w *segmentWriter) cover(logs []*Log) (n int, err error) {
 			return n, err
 		}
 		n++
+		w.roundMover.pace.rest()
 	}
 	if err := c.flush.Sync(); err != nil {
 		return n, err

@@ -14,6 +14,7 @@ type mover struct {
 	s    *Shard
 	out  *segments.Appender
 	runs uint64 // runs moved and other records applied so far
+	pace pace   // of the thread
 
 	// The run that is being written.
 	entries []tailEntry
@@ -37,6 +38,7 @@ func newMover(s *Shard) *mover {
 // a WAL file does not wait until producers pause.
 func (m *mover) moveLog(l *Log) error {
 	return m.moveAll(l, func(durable uint64) (bool, error) {
+		m.pace.rest()
 		l.stable.Lock()
 		defer l.stable.Unlock()
 		return m.moveSome(l, durable)

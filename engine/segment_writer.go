@@ -74,6 +74,7 @@ func (w *segmentWriter) poke() {
 
 // run is the mover's thread.
 func (w *segmentWriter) run(quit <-chan struct{}) {
+	w.mover.pace = pace{s: w.s, hasRoom: w.s.ringHasRoom}
 	w.loop(quit, w.wake, func() bool {
 		w.step()
 		return false
@@ -82,7 +83,9 @@ func (w *segmentWriter) run(quit <-chan struct{}) {
 
 // runRounds is the checkpointer's thread.
 func (w *segmentWriter) runRounds(quit <-chan struct{}) {
+	w.roundMover.pace = pace{s: w.s, hasRoom: func() bool { return w.s.walHasRoom() && !w.urgent.Load() }}
 	w.loop(quit, w.roundWake, w.stepRound)
+	w.roundMover.pace = pace{} // for the final round
 }
 
 // loop calls step whenever wake or a tick asks for it, and again at once while step returns true.
@@ -288,7 +291,7 @@ func (w *segmentWriter) stepWAL() (bool, error) {
 	// Make the last files before they are needed: the first round leaves no time for it.
 	case unmade > 0 && (free < walFilesReady || free+unmade <= ahead || short),
 		short && full == 0 && !s.e.DiskFull(): // beyond the budget: the batch is larger than all of it
-		f, err := s.createWALFile(size)
+		f, err := s.createWALFile(size, &w.roundMover.pace)
 		if err != nil {
 			return false, err
 		}

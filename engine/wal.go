@@ -163,7 +163,7 @@ func randomBytes(b []byte) {
 var zeroChunk = disk.AlignedAlloc(writeBytesMax)
 
 // createWALFile makes a file of the given size with every block written, durable under its name. It blocks on the device.
-func (s *Shard) createWALFile(size int64) (*walFile, error) {
+func (s *Shard) createWALFile(size int64, p *pace) (*walFile, error) {
 	s.e.o.onWindow(window.WALCreate)
 	defer s.e.o.onWindow(window.Idle)
 	s.wal.number++
@@ -174,7 +174,7 @@ func (s *Shard) createWALFile(size int64) (*walFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = s.fillZeros(f, size); err == nil {
+	if err = s.fillZeros(f, size, p); err == nil {
 		err = s.e.fs.Rename(temp, path)
 	}
 	if err != nil {
@@ -192,7 +192,7 @@ func (s *Shard) createWALFile(size int64) (*walFile, error) {
 	return &walFile{f: f, name: name, size: size}, nil
 }
 
-func (s *Shard) fillZeros(f disk.File, size int64) error {
+func (s *Shard) fillZeros(f disk.File, size int64, p *pace) error {
 	// The reservation keeps the extents together; the zeros turn them into written ones.
 	if err := f.Fallocate(0, size, false); err != nil && !unsupported(err) {
 		return err
@@ -203,6 +203,7 @@ func (s *Shard) fillZeros(f disk.File, size int64) error {
 			return err
 		}
 		s.stats.zeroWrites.Add(n, s.e.now().Sub(began))
+		p.rest()
 	}
 	return f.Fdatasync()
 }

@@ -138,7 +138,7 @@ func TestNoWALFileIsLeftBehind(t *testing.T) {
 		}
 		return simdisk.Fault{}
 	})
-	if _, err := s.createWALFile(1 << 20); !disk.NoSpace(err) {
+	if _, err := s.createWALFile(1<<20, new(pace)); !disk.NoSpace(err) {
 		t.Fatal(err)
 	}
 	if after, err := sim.ReadDir(s.dir); err != nil || !slices.Equal(after, before) {
@@ -186,7 +186,7 @@ func TestAFailedCommitIsFinal(t *testing.T) {
 func TestANewWALFileIsLocked(t *testing.T) {
 	e, sim := openByHand(t)
 	s := e.shards[0]
-	w, err := s.createWALFile(1 << 20)
+	w, err := s.createWALFile(1<<20, new(pace))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -216,7 +216,7 @@ func TestWALFilesAreWrittenThrough(t *testing.T) {
 		}
 		return simdisk.Fault{}
 	})
-	w, err := e.shards[0].createWALFile(1 << 20)
+	w, err := e.shards[0].createWALFile(1<<20, new(pace))
 	if err != nil {
 		t.Fatal(err)
 	}
