@@ -94,7 +94,7 @@ CHECK_BUILDS := race-build arm64-build
 check: ## Run everything else that CI runs. This takes much longer. SKIP="lint vm-test" leaves out steps.
 	@N=$(or $(N),50000) $(STEPS) '$(filter-out $(SKIP),$(CHECK_STEPS))' '$(filter-out $(SKIP),$(CHECK_BUILDS))'
 
-RELEASE_STEPS := dist dist-test chart-test authorizer slow-clients migration chaos chaos-cluster many-cores-full vm-full race-full kafka-full
+RELEASE_STEPS := dist dist-test chart-test authorizer slow-clients migration upgrade-test chaos chaos-cluster many-cores-full vm-full race-full kafka-full
 
 .PHONY: release-check many-cores-full vm-full race-full kafka-full
 release-check: ## Run everything that is too slow for CI. This takes hours, and as root it installs and removes the deb.
@@ -145,13 +145,17 @@ SLOW_CLIENTS  := ^Test(ConnectAndMirrorMakerCopy|FlinkCopies|SpringCopies|JavaPr
 # Only the packages that link librdkafka are built with cgo.
 CGO_CLIENTS   := ./librdkafka ./rdkafkabench ./rdkafkaload
 
-.PHONY: migration compat quick-clients other-clients slow-clients
+.PHONY: migration upgrade-test compat quick-clients other-clients slow-clients
 compat: build ## Run all real clients against the binary. RUN=Kcat selects tests.
 	$(call clients,$(STATIC),.,-run '$(RUN)')
 	$(call clients,,$(CGO_CLIENTS),-run '$(RUN)')
 
 migration: build ## Move records, clients and applications in from real Apache Kafka brokers. RUN=Applications/Flink selects.
 	$(call clients,$(STATIC) TEST_MIGRATION=1,.,-run '^TestMigrat.*$(RUN)')
+
+upgrade-test: build ## Upgrade a loaded cluster of the previous release node by node, go back after a crash, and finalize.
+	@tools/dev/previous-release.sh >/dev/null
+	$(call clients,$(STATIC) TEST_PREVIOUS_RELEASE=$$($(CURDIR)/tools/dev/previous-release.sh),.,-run '^TestUpgrade')
 
 quick-clients: build
 	$(call clients,$(STATIC),.,-run '$(QUICK_CLIENTS)')

@@ -68,10 +68,16 @@ func (s *server) start() {
 	s.await()
 }
 
+// ownFolder stands for the server's folder in its flags.
+const ownFolder = "{folder}"
+
 func (s *server) launch() {
 	s.t.Helper()
 	command := []string{binary(s.t), s.command, "--data-dir", filepath.Join(s.dir, "data"), "--admin-addr", s.admin}
-	s.process = process.Process{Command: append(command, s.args...), LogFile: filepath.Join(s.dir, "broker.log"), Admin: s.admin, InSync: true}
+	for _, arg := range s.args {
+		command = append(command, strings.ReplaceAll(arg, ownFolder, s.dir))
+	}
+	s.process = process.Process{Command: command, LogFile: filepath.Join(s.dir, "broker.log"), Admin: s.admin, InSync: true}
 	if err := s.process.Launch(); err != nil {
 		s.t.Fatal(err)
 	}

@@ -219,6 +219,11 @@ type load struct {
 }
 
 func startLoad(t *testing.T, brokers, topic, name string, opts ...kgo.Opt) *load {
+	return startPaddedLoad(t, brokers, topic, name, 200, opts...)
+}
+
+// startPaddedLoad is startLoad with so many bytes behind the number of each record.
+func startPaddedLoad(t *testing.T, brokers, topic, name string, padding int, opts ...kgo.Opt) *load {
 	l := &load{t: t, topic: topic, acked: map[string]string{}}
 	l.client = clientOf(t, brokers, append(opts, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.UnknownTopicRetries(-1))...)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -229,7 +234,7 @@ func startLoad(t *testing.T, brokers, topic, name string, opts ...kgo.Opt) *load
 		for ; ctx.Err() == nil; pause(ctx, 20*time.Millisecond) {
 			l.mu.Lock()
 			l.sent++
-			value := fmt.Sprintf("%s %d %s", name, l.sent, strings.Repeat("x", 200))
+			value := fmt.Sprintf("%s %d %s", name, l.sent, strings.Repeat("x", padding))
 			l.mu.Unlock()
 			l.client.Produce(t.Context(), kgo.StringRecord(value), func(r *kgo.Record, err error) {
 				l.mu.Lock()

@@ -8,9 +8,6 @@ bin=$(realpath "$1") version=$2
 port=${MILLRACE_TEST_PORT:-29092}
 arch=$(go env GOARCH)
 
-# The release before this one: its version, and the commit that it was made from.
-old_version=0.3.0 old_commit=05ce06bf
-
 skip() { echo "SKIPPED: $*"; exit 0; }
 fail() { echo "FAILED: $*"; [ ! -s "$work/log" ] || tail -n 20 "$work/log"; exit 1; }
 
@@ -87,22 +84,13 @@ install_deb() {
   [[ "$(millrace version)" == "millrace $1 "* ]] || fail "installed $1, but it is $(millrace version)"
 }
 
-# The binary of the release before is built once and kept outside of the tree.
-old=${XDG_CACHE_HOME:-$HOME/.cache}/millrace-dist/$old_commit-$arch
-if [ ! -x "$old" ] && git cat-file -e "$old_commit^{commit}" 2>/dev/null; then
-  mkdir -p "$work/source" "$(dirname "$old")"
-  git archive "$old_commit" | tar -x -C "$work/source"
-  (cd "$work/source" && go build -trimpath -ldflags=-checklinkname=0 -o "$work/old" ./tools/millrace)
-  mv "$work/old" "$old"
-fi
-
 pack "$version" "$bin"
 first=$version
-if [ -x "$old" ]; then
-  pack "$old_version" "$old"
-  first=$old_version
+if old=$(tools/dev/previous-release.sh); then
+  read -r _ first _ < <("$old" version)
+  pack "$first" "$old"
 else
-  echo "SKIPPED: the upgrade from $old_version: commit $old_commit is not in this clone"
+  echo "SKIPPED: the upgrade from the previous release, which cannot be built"
 fi
 
 install_deb "$first"
