@@ -68,6 +68,7 @@ func (e *Engine) Start() {
 		if !s.attached {
 			e.startDriver(s)
 		}
+		s.writer.allowRests()
 		e.backgroundAs("mover", s.writer.run)
 		e.backgroundAs("checkpointer", s.writer.runRounds)
 		e.backgroundAs("ring", s.warmSlabs)

@@ -15,7 +15,7 @@ const (
 	paceLead = 1.5
 )
 
-// pace makes one background thread rest. The zero value never rests, which suits simulations and the work of a shutdown.
+// pace makes one background thread rest. The zero value never rests, which suits simulations and recovery.
 type pace struct {
 	s       *Shard
 	hasRoom func() bool // whether producers can do without the thread for now; Shard.mu is held

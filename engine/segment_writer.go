@@ -26,6 +26,7 @@ type segmentWriter struct {
 
 	roundWake  chan struct{} // capacity 1
 	roundMover *mover        // of stepRound
+	zeroPace   pace          // of the zeros that fill new WAL files
 	checkpoint *checkpointFile
 	urgent     atomic.Bool         // a call waits for the next round, or files wait for their deletion
 	deletes    bool                // this round frees space, so logs whose batches find none do not stop it
@@ -72,9 +73,15 @@ func (w *segmentWriter) poke() {
 	}
 }
 
+// allowRests lets both threads rest. It runs before they start, because recovery must not rest.
+func (w *segmentWriter) allowRests() {
+	w.mover.pace = pace{s: w.s, hasRoom: w.s.ringHasRoom}
+	w.roundMover.pace = pace{s: w.s, hasRoom: func() bool { return w.s.walHasRoom() && !w.urgent.Load() }}
+	w.zeroPace = w.roundMover.pace
+}
+
 // run is the mover's thread.
 func (w *segmentWriter) run(quit <-chan struct{}) {
-	w.mover.pace = pace{s: w.s, hasRoom: w.s.ringHasRoom}
 	w.loop(quit, w.wake, func() bool {
 		w.step()
 		return false
@@ -83,9 +90,7 @@ func (w *segmentWriter) run(quit <-chan struct{}) {
 
 // runRounds is the checkpointer's thread.
 func (w *segmentWriter) runRounds(quit <-chan struct{}) {
-	w.roundMover.pace = pace{s: w.s, hasRoom: func() bool { return w.s.walHasRoom() && !w.urgent.Load() }}
 	w.loop(quit, w.roundWake, w.stepRound)
-	w.roundMover.pace = pace{} // for the final round
 }
 
 // loop calls step whenever wake or a tick asks for it, and again at once while step returns true.
@@ -291,7 +296,7 @@ func (w *segmentWriter) stepWAL() (bool, error) {
 	// Make the last files before they are needed: the first round leaves no time for it.
 	case unmade > 0 && (free < walFilesReady || free+unmade <= ahead || short),
 		short && full == 0 && !s.e.DiskFull(): // beyond the budget: the batch is larger than all of it
-		f, err := s.createWALFile(size, &w.roundMover.pace)
+		f, err := s.createWALFile(size, &w.zeroPace)
 		if err != nil {
 			return false, err
 		}
