@@ -106,7 +106,7 @@ var kafkaAPIs = []kafkaAPI{
 	{90, 0, 1, "DescribeShareGroupOffsets", ""},
 	{91, 0, 0, "AlterShareGroupOffsets", ""},
 	{92, 0, 0, "DeleteShareGroupOffsets", ""},
-	{93, 0, 0, "StreamsGroupTopologyDescriptionUpdate", "clients send it only to a Kafka with a plugin that stores descriptions"},
+	{93, 0, 0, "StreamsGroupTopologyDescriptionUpdate", "refused with UNSUPPORTED_VERSION, as in Kafka without a plugin; clients send it only when a broker asks for it"},
 	{94, 0, 0, "UnregisterController", "use millrace cluster remove"},
 }
 
@@ -182,6 +182,9 @@ func TestEveryAdvertisedVersionAnswersAValidRequest(t *testing.T) {
 		}
 		if row.Key >= 38 && row.Key <= 41 {
 			continue // TestAnonymousClientsGetNoDelegationTokens
+		}
+		if row.Key == int16(kmsg.StreamsGroupTopologyDescriptionUpdate) {
+			continue // TestTopologyDescriptionsAreRefusedLikeInAKafkaWithoutAPlugin
 		}
 		if row.Level > a.Broker.Meta.Image().Level {
 			continue

@@ -165,6 +165,7 @@ func table() []api {
 		{key: int16(kmsg.DeleteShareGroupOffsets), min: 0, max: 0, level: raft.ShareGroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).DeleteShareGroupOffsets)},
 		{key: int16(kmsg.StreamsGroupHeartbeat), min: 0, max: 1, level: raft.StreamsGroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).StreamsGroupHeartbeat)},
 		{key: int16(kmsg.StreamsGroupDescribe), min: 0, max: 1, level: raft.StreamsGroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).StreamsGroupDescribe)},
+		{key: int16(kmsg.StreamsGroupTopologyDescriptionUpdate), min: 0, max: 0, level: raft.StreamsGroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).StreamsGroupTopologyDescriptionUpdate)},
 		{key: int16(kmsg.ConsumerGroupDescribe), min: 0, max: 1, level: raft.GroupsLevel, inline: onLoop(ofCoordinators, (*coordinatorapi.Handlers).ConsumerGroupDescribe)},
 		{key: int16(kmsg.GetTelemetrySubscriptions), min: 0, max: 0, inline: onConnection((*Broker).getTelemetrySubscriptions)},
 		{key: int16(kmsg.PushTelemetry), min: 0, max: 0, inline: onConnection((*Broker).pushTelemetry)},

@@ -82,6 +82,8 @@ var neededRights = map[kmsg.Key][]needed{
 	kmsg.StreamsGroupHeartbeat: {needs(acl.Read, acl.Group), needs(acl.Describe, acl.Topic)},
 	kmsg.StreamsGroupDescribe:  {needs(acl.Describe, acl.Group), needs(acl.Describe, acl.Topic)},
 
+	kmsg.StreamsGroupTopologyDescriptionUpdate: {needs(acl.Read, acl.Group)},
+
 	kmsg.InitProducerID:       {needs(acl.IdempotentWrite, acl.Cluster, right{acl.Write, acl.Topic})},
 	kmsg.AddPartitionsToTxn:   {needs(acl.Write, acl.TransactionalID), needs(acl.Write, acl.Topic)},
 	kmsg.AddOffsetsToTxn:      {needs(acl.Write, acl.TransactionalID), needs(acl.Read, acl.Group)},
@@ -129,6 +131,9 @@ func TestEachAPINeedsItsRights(t *testing.T) {
 		if key >= kmsg.CreateDelegationToken && key <= kmsg.DescribeDelegationToken {
 			continue // TestWhoMayUseADelegationToken
 		}
+		if key == kmsg.StreamsGroupTopologyDescriptionUpdate {
+			continue // TestTopologyDescriptionsAreRefusedLikeInAKafkaWithoutAPlugin
+		}
 		versions := slices.Compact([]int16{row.Min, row.Max})
 		if key == kmsg.AddPartitionsToTxn {
 			versions[1] = coordinatorapi.BatchedAddPartitions - 1
@@ -138,6 +143,15 @@ func TestEachAPINeedsItsRights(t *testing.T) {
 			last, some := placeless[key]
 			checkRights(a, kmsg.NameForKey(row.Key), all, some && v <= last, func() kmsg.Request { return a.Valid(row.Key, v) })
 		}
+	}
+}
+
+func TestTopologyDescriptionsAreRefusedLikeInAKafkaWithoutAPlugin(t *testing.T) {
+	a := testcluster.NewCaller(t, testcluster.Authorized(t, "allow.everyone.if.no.acl.found", "true"))
+	for op, want := range map[kmsg.ACLOperation]error{acl.Read: kerr.UnsupportedVersion, acl.Describe: kerr.GroupAuthorizationFailed} {
+		testcluster.Impose(a.Broker, testcluster.Grant(3, op, acl.Group))
+		resp := a.Call(a.Valid(int16(kmsg.StreamsGroupTopologyDescriptionUpdate), 0)).(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse)
+		testcluster.WantCode(t, "with "+op.String(), resp.ErrorCode, want)
 	}
 }
 

@@ -28,6 +28,8 @@ func refuseWith(req kmsg.Request, code int16, text string) kmsg.Response {
 		r.ErrorCode = code
 	case *kmsg.StreamsGroupHeartbeatResponse:
 		group.Fail(r, code)
+	case *kmsg.StreamsGroupTopologyDescriptionUpdateResponse:
+		r.ErrorCode = code
 	case *kmsg.ShareFetchResponse:
 		r.ErrorCode = code
 	case *kmsg.ShareAcknowledgeResponse:

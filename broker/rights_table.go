@@ -106,6 +106,9 @@ var rightsOf = map[kmsg.Key]rights{
 		whole: of(acl.Read, acl.Group, func(q *kmsg.StreamsGroupHeartbeatRequest) string { return q.Group }),
 		each:  []right{{acl.Describe, acl.Topic}, {acl.Create, acl.Cluster}, {acl.Create, acl.Topic}},
 	},
+	kmsg.StreamsGroupTopologyDescriptionUpdate: {
+		whole: of(acl.Read, acl.Group, func(q *kmsg.StreamsGroupTopologyDescriptionUpdateRequest) string { return q.Group }),
+	},
 	kmsg.StreamsGroupDescribe:  {each: []right{{acl.Describe, acl.Group}, {acl.Describe, acl.Topic}}},
 	kmsg.ConsumerGroupDescribe: {each: []right{{acl.Describe, acl.Group}, {acl.Describe, acl.Topic}}},
 

@@ -111,7 +111,7 @@ func reassignment(img *raft.Image, topic string, q *kmsg.AlterPartitionAssignmen
 		}
 		return c, nil
 	}
-	if f := replicasFault(img, q.Replicas); f != nil {
+	if f := replicasFault(img, q.Replicas, p.Replicas); f != nil {
 		return c, f
 	}
 	if has := len(p.Replicas) - len(p.Removing); !anyFactor && len(q.Replicas) != has {

@@ -105,7 +105,7 @@ func morePartitions(places *placer, q *kmsg.CreatePartitionsRequestTopic) (more 
 	}
 	for i := range q.Assignment {
 		replicas := q.Assignment[i].Replicas
-		if f := replicasFault(img, replicas); f != nil {
+		if f := replicasFault(img, replicas, nil); f != nil {
 			return more, f
 		}
 		if len(replicas) != rf {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 
 	"millrace/broker/acl"
 	"millrace/broker/config"
@@ -180,7 +181,7 @@ func manualAssignment(img *raft.Image, q *kmsg.CreateTopicsRequestTopic) ([][]in
 		if out[a.Partition] != nil {
 			return nil, request.Errorf(errcode.InvalidReplicaAssignment, "Found multiple manual partition assignments for partition %d", a.Partition)
 		}
-		if f := replicasFault(img, a.Replicas); f != nil {
+		if f := replicasFault(img, a.Replicas, nil); f != nil {
 			return nil, f
 		}
 		out[a.Partition] = a.Replicas
@@ -193,8 +194,8 @@ func manualAssignment(img *raft.Image, q *kmsg.CreateTopicsRequestTopic) ([][]in
 	return out, nil
 }
 
-// replicasFault checks one partition's replicas.
-func replicasFault(img *raft.Image, replicas []int32) *request.Error {
+// replicasFault checks one partition's replicas. current has those that it has already, which may stay on a cordoned broker.
+func replicasFault(img *raft.Image, replicas, current []int32) *request.Error {
 	if len(replicas) == 0 {
 		return request.Errorf(errcode.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")
 	}
@@ -202,6 +203,9 @@ func replicasFault(img *raft.Image, replicas []int32) *request.Error {
 	for _, id := range replicas {
 		if img.Broker(id) == nil {
 			return request.Errorf(errcode.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but no such broker is registered.", id)
+		}
+		if img.Broker(id).Cordoned && !slices.Contains(current, id) {
+			return request.Errorf(errcode.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but all its log directories are cordoned.", id)
 		}
 		if seen[id] {
 			return request.Errorf(errcode.InvalidReplicaAssignment, "The manual partition assignment includes the broker %d more than once.", id)

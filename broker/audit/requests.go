@@ -85,6 +85,8 @@ var unrecorded = []kmsg.Key{
 	kmsg.DescribeQuorum, kmsg.ListPartitionReassignments, kmsg.DescribeACLs, kmsg.DescribeUserSCRAMCredentials,
 	kmsg.DescribeDelegationToken, kmsg.DescribeClientQuotas, kmsg.ListGroups, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe,
 	kmsg.ShareGroupDescribe, kmsg.StreamsGroupDescribe, kmsg.DescribeShareGroupOffsets, kmsg.DescribeTransactions, kmsg.ListTransactions,
+	// This one is always refused.
+	kmsg.StreamsGroupTopologyDescriptionUpdate,
 	// These are the daily work of producers and consumers. So is StreamsGroupHeartbeat, whose topics are recorded like those of Metadata.
 	kmsg.Produce, kmsg.Fetch, kmsg.ShareFetch, kmsg.ShareAcknowledge, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat,
 	kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat, kmsg.StreamsGroupHeartbeat, kmsg.InitProducerID, kmsg.AddPartitionsToTxn,

@@ -99,7 +99,7 @@ type Setting struct {
 	InKafka Rule
 	// Respell converts other spellings that Kafka accepts in a file; nil if there are none.
 	Respell func(text string) string
-	// Hidden is set if the description of a broker or topic omits the setting while it has its default, as in Kafka.
+	// Hidden is set if the description of a broker, topic or group omits the setting while it has its default, as in Kafka.
 	Hidden bool
 	// PerListener is set if a listener may have its own value (see Scope), PerMechanism if one of its SASL mechanisms
 	// may.

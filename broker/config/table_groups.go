@@ -111,11 +111,11 @@ var ownGroupSettings = []Setting{
 	ownOfGroup("share.session.timeout.ms", 1),
 	{
 		Name: "streams.acceptable.recovery.lag", Type: Long, Valid: atLeast(0), Synonyms: under("group.streams.acceptable.recovery.lag"),
-		Doc: "See group.streams.acceptable.recovery.lag.", Inert: noWarmups,
+		Doc: "See group.streams.acceptable.recovery.lag.", Inert: noWarmups, Hidden: true,
 	},
 	ownOfGroup("streams.assignment.interval.ms", 0),
 	{
-		Name: "streams.assignor.name", Type: String, Default: "sticky", Valid: oneOf("sticky"),
+		Name: "streams.assignor.name", Type: String, Default: "sticky", Valid: Rule{Text: "[sticky]", check: streamsAssignor},
 		Doc: "The assignor of a streams group.",
 	},
 	{
@@ -127,17 +127,27 @@ var ownGroupSettings = []Setting{
 	ownOfGroup("streams.num.standby.replicas", 0),
 	{
 		Name: "streams.num.warmup.replicas", Type: Int, Valid: atLeast(0), Synonyms: under("group.streams.num.warmup.replicas"),
-		Doc: "See group.streams.num.warmup.replicas.", Inert: noWarmups,
+		Doc: "See group.streams.num.warmup.replicas.", Inert: noWarmups, Hidden: true,
 	},
 	{
 		Name: "streams.rack.aware.assignment.tags", Type: List, Synonyms: under("group.streams.rack.aware.assignment.tags"),
 		Doc: "See group.streams.rack.aware.assignment.tags.", Inert: noTags,
 	},
 	ownOfGroup("streams.session.timeout.ms", 1),
-	ownOfGroup("streams.task.offset.interval.ms", 1),
+	{
+		Name: "streams.task.offset.interval.ms", Type: Int, Valid: atLeast(1), Synonyms: under("group.streams.task.offset.interval.ms"),
+		Doc: "Like group.streams.task.offset.interval.ms, which is its default.", Hidden: true,
+	},
 }
 
 const sharesAtOnce = "share groups are assigned at once"
+
+func streamsAssignor(v value) error {
+	if v.text != "sticky" {
+		return fmt.Errorf("'%s' is not a registered task assignor; there is only sticky", shown(v.text))
+	}
+	return nil
+}
 
 func ownOfGroup(name string, least int64) Setting {
 	return Setting{
@@ -231,13 +241,17 @@ func (b *Broker) checkOwnOfGroup(s *Setting, text string) error {
 		return err
 	}
 	lowest, highest := boundsOfGroup(s.Name)
-	if least := b.bound(lowest, v.n); v.n < least {
-		return invalid(s.Name, "%s must be greater than or equal to %s, which is %d", s.Name, lowest, least)
+	// Each message begins with Kafka's sentence.
+	switch least, most := b.bound(lowest, v.n), b.bound(highest, v.n); {
+	case least <= v.n && v.n <= most:
+		return nil
+	case brokerByName[highest] == nil:
+		return invalid(s.Name, "%s must be greater than or equal to %d. The limit is the broker's %s.", s.Name, least, lowest)
+	case brokerByName[lowest] == nil:
+		return invalid(s.Name, "%s must be less than or equal to %d. The limit is the broker's %s.", s.Name, most, highest)
+	default:
+		return invalid(s.Name, "%s must be in the range %d to %d inclusive. The limits are the broker's %s and %s.", s.Name, least, most, lowest, highest)
 	}
-	if most := b.bound(highest, v.n); v.n > most {
-		return invalid(s.Name, "%s must be less than or equal to %s, which is %d", s.Name, highest, most)
-	}
-	return nil
 }
 
 // boundsOfGroup returns the names of the broker settings that limit a group's own one. They need not exist.

@@ -27,3 +27,20 @@ func TestSessionsOfAGroupOutlastItsHeartbeatInterval(t *testing.T) {
 		refused(c.Values, Alteration{session, OpDelete, nil})
 	}
 }
+
+func TestAGroupsSettingStaysWithinTheBrokersLimits(t *testing.T) {
+	b := mustNew(t, nil)
+	for _, c := range []struct{ name, accepted, refused, message string }{
+		{"share.session.timeout.ms", "45000", "44999", "must be in the range 45000 to 60000 inclusive. The limits are the broker's group.share.min.session.timeout.ms and"},
+		{"consumer.session.timeout.ms", "60000", "60001", "must be in the range 45000 to 60000 inclusive."},
+		{"streams.num.standby.replicas", "2", "3", "must be less than or equal to 2. The limit is the broker's group.streams.max.standby.replicas."},
+		{"streams.task.offset.interval.ms", "15000", "14999", "must be greater than or equal to 15000."},
+	} {
+		if _, err := b.AlterGroup(nil, []Alteration{{c.name, OpSet, str(c.accepted)}}); err != nil {
+			t.Error(err)
+		}
+		if _, err := b.AlterGroup(nil, []Alteration{{c.name, OpSet, str(c.refused)}}); err == nil || !strings.Contains(err.Error(), c.name+" "+c.message) {
+			t.Errorf("%s=%s: %v", c.name, c.refused, err)
+		}
+	}
+}

@@ -113,6 +113,13 @@ func addDetail(beat *group.StreamsHeartbeat, detail string) {
 	}
 }
 
+// StreamsGroupTopologyDescriptionUpdate handles version 0 as Kafka does without a plugin that stores the descriptions (KIP-1331).
+func (*Handlers) StreamsGroupTopologyDescriptionUpdate(_ *request.Context, c request.Responder, _ *kmsg.StreamsGroupTopologyDescriptionUpdateRequest) {
+	resp := kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateResponse()
+	resp.ErrorCode, resp.ErrorMessage = errcode.UnsupportedVersion, kmsg.StringPtr("The broker does not store descriptions of topologies.")
+	c.Respond(resp)
+}
+
 // StreamsGroupDescribe handles versions 0-1 (1: the assignor, and whether a description of the topology is stored). Each group is answered by its own coordinator.
 func (h *Handlers) StreamsGroupDescribe(rc *request.Context, c request.Responder, req *kmsg.StreamsGroupDescribeRequest) {
 	resp := kmsg.NewPtrStreamsGroupDescribeResponse()

@@ -109,6 +109,27 @@ func TestMissingMountTakesOnlyItsPartitionsOffline(t *testing.T) {
 	testcluster.ConsumeAll(t, testcluster.Client(t, b, kgo.ConsumeTopics("y")), 10)
 }
 
+func TestACordonedBrokerKeepsItsReplicasAndIsAssignedNoOthers(t *testing.T) {
+	b, _ := testcluster.StartBroker(t, t.TempDir())
+	c := testcluster.Client(t, b)
+	testcluster.ProduceN(t, c, "x", 0, 1)
+	setOnBroker(t, c, "cordoned.log.dirs", "*")
+
+	create, topic := kmsg.NewPtrCreateTopicsRequest(), kmsg.NewCreateTopicsRequestTopic()
+	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "y", -1, -1
+	topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1}}}
+	create.Topics = append(create.Topics, topic)
+	testcluster.WantCode(t, "a new topic", testcluster.Ask(t, c, create).Topics[0].ErrorCode, kerr.InvalidReplicaAssignment)
+
+	grow := kmsg.NewPtrCreatePartitionsRequest()
+	grow.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "x", Count: 2, Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: []int32{1}}}}}
+	testcluster.WantCode(t, "a new partition", testcluster.Ask(t, c, grow).Topics[0].ErrorCode, kerr.InvalidReplicaAssignment)
+
+	stay := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	stay.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: "x", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{1}}}}}
+	testcluster.WantCode(t, "the same replica", testcluster.Ask(t, c, stay).Topics[0].Partitions[0].ErrorCode, nil)
+}
+
 func TestReplicaMovesAwayFromACordonedDirectoryWhileItTakesRecords(t *testing.T) {
 	home, second, _ := testcluster.ThreePaths(t)
 	b, _ := testcluster.StartBroker(t, home, testcluster.WithDirs(t, second))

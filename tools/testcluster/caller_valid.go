@@ -93,6 +93,8 @@ func (a *Caller) Valid(key, version int16) kmsg.Request {
 		t := kmsg.NewStreamsGroupHeartbeatRequestTopology()
 		t.Subtopologies = append(t.Subtopologies, s)
 		r.Topology = &t
+	case *kmsg.StreamsGroupTopologyDescriptionUpdateRequest:
+		r.Group, r.MemberID = a.Fresh("streams"), "member"
 	case *kmsg.StreamsGroupDescribeRequest:
 		join := a.Valid(int16(kmsg.StreamsGroupHeartbeat), 0).(*kmsg.StreamsGroupHeartbeatRequest)
 		a.Call(join)
