@@ -48,6 +48,10 @@ func (l *Limit) writeText(w io.Writer) {
 // saturated is the share of the time from which a thread or a disk counts as always busy.
 const saturated = 0.85
 
+// longQueue is the number of bytes in the sockets from which they count as backed up. TCP may delay the acknowledgement of a few
+// segments until the response, so a shorter queue proves nothing.
+const longQueue = 128 << 10
+
 // verdict finds the limit of one run.
 type verdict struct {
 	*Evidence
@@ -140,8 +144,6 @@ func (v verdict) unwatched() *Limit {
 	if v.Producer != nil {
 		return nil
 	}
-	// TCP may delay the acknowledgement of a few segments until the response, so a short queue proves nothing.
-	const longQueue = 128 << 10
 	if n, half := v.Network, v.recordMillis()/2; half > 0 && (n.RoundTripMillis >= half || n.QueuedBytes >= longQueue && n.QueuedMillis >= half) {
 		return v.network(max(n.RoundTripMillis, n.QueuedMillis), v.recordMillis())
 	}
@@ -168,12 +170,15 @@ func (v verdict) longestWait() *Limit {
 	p := v.Producer
 	broker := p.RequestMillis
 	network := max(v.Network.RoundTripMillis, v.Network.QueuedMillis-broker)
+	if v.Network.QueuedBytes >= longQueue && p.Waiting < saturated { // the broker was ready to read what waited in the sockets
+		network = max(network, v.Network.QueuedMillis)
+	}
 	client := max(0, v.recordMillis()-broker-network)
 	if v.clientIsHeldBack(broker + network) {
 		client = 0
 	}
 	all := client + network + broker
-	if client > max(network, broker) || v.o.Acks == 0 && v.Network.QueuedBytes < 128<<10 {
+	if client > max(network, broker) || v.o.Acks == 0 && v.Network.QueuedBytes < longQueue {
 		return limit(CauseClient, "the client, which sends too little at a time", v.moreLoad(),
 			"a record spent %s in the client, %s on the network and %s in the broker", millis(client), millis(network), millis(broker))
 	}
@@ -195,8 +200,11 @@ func (v verdict) longestWait() *Limit {
 }
 
 // clientIsHeldBack reports whether records wait in the client library only because it may not send more requests, or
-// because the disk would not take them sooner.
+// because its sockets or the disk would not take them sooner.
 func (v verdict) clientIsHeldBack(requestMillis float64) bool {
+	if n := v.Network; n.QueuedBytes >= longQueue && n.QueuedMillis > 2*n.RoundTripMillis {
+		return true
+	}
 	p, allowed := v.Producer, float64(v.o.Inflight)
 	if v.o.Idempotent {
 		allowed = 5

@@ -54,6 +54,15 @@ func TestLimitFollowsFromTheEvidence(t *testing.T) {
 		{"a linger time", func(v *verdict) { idleDisk(v); v.o.Linger = 5 * time.Millisecond }, CauseClient, "--linger 0"},
 		{"a distant broker", func(v *verdict) { idleDisk(v); v.Network = Network{5.5, 20_000, 5.8} }, CauseNetwork, "round trip"},
 		{"a slow link", func(v *verdict) { idleDisk(v); v.Network = Network{0.1, 500_000, 5.8} }, CauseNetwork, "bandwidth"},
+		{"a backlog in the client behind a slow link", func(v *verdict) {
+			idleDisk(v)
+			v.Network, v.r.Latency.Mean, v.Producer.RequestsPerSecond = Network{0.1, 1_600_000, 77}, 240_000, 25
+		}, CauseNetwork, "bandwidth"},
+		{"a few huge requests on a slow link", func(v *verdict) {
+			idleDisk(v)
+			v.Network, v.r.Latency.Mean, v.Producer.RequestMillis, v.Nodes[0].BytesPerFlush = Network{0.1, 1_300_000, 130}, 4_000_000, 97, 4<<20
+		}, CauseNetwork, "bandwidth"},
+		{"full sockets before a busy broker", func(v *verdict) { v.Network, v.r.Latency.Mean = Network{0.1, 1_300_000, 8}, 240_000 }, CauseFlush, ""},
 		{"decompression", func(v *verdict) { v.Producer.Checking = 0.9 }, CauseChecks, "validation=header"},
 		{"a quota", func(v *verdict) { v.Producer.Throttled = 0.9 }, CauseQuota, ""},
 		{"a rate that is reached", func(v *verdict) { v.o.Rate = 20_000 }, CauseRate, ""},
