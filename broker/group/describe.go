@@ -83,7 +83,7 @@ func filterOf(filter []string) func(value string) bool {
 	}
 }
 
-// DeleteGroups handles versions 0-3 (KIP-229; 3: error messages). It deletes groups without members, with their offsets.
+// DeleteGroups handles versions 0-3 (KIP-229; 3: error messages, which Kafka leaves null for these errors). It deletes groups without members, with their offsets.
 func (s *Machine) DeleteGroups(now time.Time, token any, _ Client, version int16, req *kmsg.DeleteGroupsRequest) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrDeleteGroupsResponse()
@@ -92,9 +92,9 @@ func (s *Machine) DeleteGroups(now time.Time, token any, _ Client, version int16
 		rg.Group = id
 		switch g := s.anyGroup(id); {
 		case g == nil:
-			rg.ErrorCode, rg.ErrorMessage = errcode.GroupIDNotFound, new(fmt.Sprintf("Group %.60s not found.", id))
+			rg.ErrorCode = errcode.GroupIDNotFound
 		case g.hasMembers():
-			rg.ErrorCode, rg.ErrorMessage = errcode.NonEmptyGroup, new(fmt.Sprintf("Group %.60s has members: stop its consumers first.", id))
+			rg.ErrorCode = errcode.NonEmptyGroup
 		default:
 			for _, topic := range s.offsets.topics(id) {
 				s.forgetTopic(id, topic)
