@@ -116,7 +116,7 @@ func addDetail(beat *group.StreamsHeartbeat, detail string) {
 // StreamsGroupTopologyDescriptionUpdate handles version 0 as Kafka does without a plugin that stores the descriptions (KIP-1331).
 func (*Handlers) StreamsGroupTopologyDescriptionUpdate(_ *request.Context, c request.Responder, _ *kmsg.StreamsGroupTopologyDescriptionUpdateRequest) {
 	resp := kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateResponse()
-	resp.ErrorCode, resp.ErrorMessage = errcode.UnsupportedVersion, kmsg.StringPtr("The broker does not store descriptions of topologies.")
+	resp.ErrorCode, resp.ErrorMessage = errcode.UnsupportedVersion, kmsg.StringPtr("The broker has no streams group topology description plugin configured.")
 	c.Respond(resp)
 }
 

@@ -35,11 +35,11 @@ func (o options) compareDecisions(ctx context.Context, seed uint64) error {
 	if err := os.MkdirAll(o.work, 0o755); err != nil {
 		return err
 	}
-	jars, err := fetchJars(ctx, o.work)
+	jars, err := releases[0].fetchJars(ctx, o.work)
 	if err != nil {
 		return err
 	}
-	classes, err := compile(ctx, jars, filepath.Join(here, "java", "authorizer"), o.work)
+	classes, err := releases[0].compile(ctx, jars, filepath.Join(here, "java", "authorizer"), o.work)
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,7 @@
 // Kafka publishes its tests as jars on Maven Central. They ask for a cluster, which Kafka starts inside the JVM. The
 // classes in java/cluster come before Kafka's on the class path and start Millrace processes instead. No file of Kafka's
 // is part of this project: Maven fetches the jars into its usual place, and without Maven, a JDK or a network the command
-// says so and ends with 0.
+// says so and ends with 0. The tests come from more than one release (releases.go), and each JVM has the jars of one.
 //
 // expected.txt has a line for each test, sorted: the test, one word, and a reason. The words are
 //
@@ -26,8 +26,8 @@
 // class, KafkaServerTestHarness. For the last kind, java/cluster/millrace/Harness.java starts the brokers with the listeners, key
 // stores, users and authorizer of the test's configuration, and with a listener more, through which the stand-ins for Kafka's
 // objects ask. Where a test names its clients with a Java class (principal.builder.class), mapping rules do the same, or a relay
-// logs the clients in under that name. Brokers of tests with the annotation may ask for SASL_PLAINTEXT, and have Kafka's two test
-// users then.
+// logs the clients in under that name. Brokers of tests with the annotation may ask for SSL, or for SASL_PLAINTEXT with Kafka's two
+// test users.
 //
 // --decisions N runs no tests: Kafka's StandardAuthorizer and package broker/acl decide N times about the same rules and clients
 // (java/authorizer). The first difference ends the command with 1, and is printed with its rules.

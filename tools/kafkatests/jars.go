@@ -18,7 +18,6 @@ import (
 )
 
 const (
-	kafkaVersion = "4.3.1"
 	oldestJava   = 17
 	fetchTimeout = 5 * time.Minute
 )
@@ -50,14 +49,8 @@ var (
 // harnesses are the classes from which other tests inherit their cluster.
 var harnesses = []string{"kafka/integration/KafkaServerTestHarness", "kafka/api/IntegrationTestHarness"}
 
-// libraries are the other jars that the tests need, as group:artifact:version.
+// libraries are the jars of other projects that the tests need, as group:artifact:version.
 var libraries = []string{
-	"org.apache.kafka:kafka_2.13:" + kafkaVersion,
-	"org.apache.kafka:kafka-tools:" + kafkaVersion,
-	"org.apache.kafka:kafka-streams:" + kafkaVersion,
-	"org.apache.kafka:kafka-streams-scala_2.13:" + kafkaVersion,
-	"org.apache.kafka:connect-runtime:" + kafkaVersion,
-	"org.apache.kafka:connect-mirror:" + kafkaVersion,
 	"org.junit.platform:junit-platform-launcher:1.13.1",
 	"org.junit.jupiter:junit-jupiter:5.13.1",
 	"org.hamcrest:hamcrest:3.0",
@@ -74,7 +67,7 @@ var libraries = []string{
 var directoryServer = []string{"interceptor-kerberos", "jdbm-partition", "ldif-partition", "protocol-kerberos"}
 
 // pom lists the jars for Maven. Test jars come without what they depend on: the libraries have that.
-func pom() string {
+func (r release) pom() string {
 	var b strings.Builder
 	b.WriteString(`<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>` +
 		"<groupId>millrace</groupId><artifactId>kafkatests</artifactId><version>1</version><packaging>pom</packaging><dependencies>\n")
@@ -82,15 +75,22 @@ func pom() string {
 		fmt.Fprintf(&b, "<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version>%s</dependency>\n", group, artifact, version, more)
 	}
 	const alone = "<exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>"
-	tests := []string{"kafka-clients", "kafka-server-common", "kafka-metadata", "kafka-group-coordinator", "kafka-storage-api", "kafka-streams"}
-	for _, s := range suites {
+	tests := slices.Clone(r.testHelpers)
+	for _, s := range r.suites() {
 		tests = append(tests, s.artifact)
 	}
 	for _, artifact := range tests {
-		dependency("org.apache.kafka", artifact, kafkaVersion, "<classifier>test</classifier>"+alone)
+		dependency("org.apache.kafka", artifact, r.version, "<classifier>test</classifier>"+alone)
 	}
-	for _, artifact := range []string{"kafka-test-common-runtime", "kafka-test-common-internal-api", "kafka-test-common-util"} {
-		dependency("org.apache.kafka", artifact, kafkaVersion, alone)
+	for _, artifact := range r.fixtures {
+		dependency("org.apache.kafka", artifact, r.version, "<classifier>test-fixtures</classifier>"+alone)
+	}
+	for _, artifact := range []string{"kafka-test-common-runtime", "kafka-test-common-internal-api"} {
+		dependency("org.apache.kafka", artifact, r.version, alone)
+	}
+	dependency("org.apache.kafka", "kafka-test-common-util", utilVersion, alone)
+	for _, artifact := range r.programs {
+		dependency("org.apache.kafka", artifact, r.version, "")
 	}
 	for _, library := range libraries {
 		part := strings.Split(library, ":")
@@ -108,7 +108,7 @@ func pom() string {
 var errNotToBeHad = errors.New("cannot be had")
 
 // fetchJars lets Maven fetch the jars and returns their paths.
-func fetchJars(ctx context.Context, work string) ([]string, error) {
+func (r release) fetchJars(ctx context.Context, work string) ([]string, error) {
 	for _, program := range []string{"java", "javac", "mvn"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return nil, fmt.Errorf("%w: %s is not installed", errNotToBeHad, program)
@@ -119,7 +119,7 @@ func fetchJars(ctx context.Context, work string) ([]string, error) {
 	if _, scan := fmt.Sscanf(string(version), "javac %d", &major); err != nil || scan != nil || major < oldestJava {
 		return nil, fmt.Errorf("%w: a JDK of version %d or newer is needed, not %q", errNotToBeHad, oldestJava, bytes.TrimSpace(version))
 	}
-	wanted := []byte(pom())
+	wanted := []byte(r.pom())
 	list := filepath.Join(work, fmt.Sprintf("classpath-%.6x.txt", sha256.Sum256(wanted)))
 	if !allThere(list) {
 		building, err := os.MkdirTemp(work, "building")
@@ -157,8 +157,8 @@ func allThere(list string) bool {
 }
 
 // classes returns the names of the suite's classes that start a cluster.
-func (s suite) classes(jars []string) ([]string, error) {
-	i := slices.IndexFunc(jars, func(jar string) bool { return filepath.Base(jar) == s.artifact+"-"+kafkaVersion+"-test.jar" })
+func (s suite) classes(jars []string, version string) ([]string, error) {
+	i := slices.IndexFunc(jars, func(jar string) bool { return filepath.Base(jar) == s.artifact+"-"+version+"-test.jar" })
 	if i < 0 {
 		return nil, fmt.Errorf("no test jar of %s", s.artifact)
 	}
@@ -211,17 +211,18 @@ func descends(name string, parents map[string]string) bool {
 	return false
 }
 
-// compile compiles a folder of Java sources, unless an earlier run has, and returns the folder of the classes.
-func compile(ctx context.Context, jars []string, source, work string) (string, error) {
+// compile compiles a folder of Java sources for the release, unless an earlier run has, and returns the folder of the classes.
+func (r release) compile(ctx context.Context, jars []string, source, work string) (string, error) {
 	hash := sha256.New()
-	var files []string
+	texts := map[string]string{} // by file name
 	err := filepath.WalkDir(source, func(path string, _ os.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".java") {
 			return err
 		}
 		text, err := os.ReadFile(path)
-		_, _ = fmt.Fprintf(hash, "%s %d\n%s", path, len(text), text) // a hash takes everything
-		files = append(files, path)
+		name := filepath.Base(path)
+		texts[name] = strings.NewReplacer(r.oldNames...).Replace(string(text))
+		_, _ = fmt.Fprintf(hash, "%s %d\n%s", path, len(texts[name]), texts[name]) // a hash takes everything
 		return err
 	})
 	if err != nil {
@@ -237,7 +238,13 @@ func compile(ctx context.Context, jars []string, source, work string) (string, e
 		return "", err
 	}
 	defer func() { _ = os.RemoveAll(building) }()
-	args := append([]string{"-proc:none", "-nowarn", "-cp", strings.Join(jars, string(filepath.ListSeparator)), "-d", building}, files...)
+	args := []string{"-proc:none", "-nowarn", "-cp", strings.Join(jars, string(filepath.ListSeparator)), "-d", building}
+	for name, text := range texts {
+		args = append(args, filepath.Join(building, name))
+		if err := os.WriteFile(args[len(args)-1], []byte(text), 0o644); err != nil {
+			return "", err
+		}
+	}
 	if out, err := exec.CommandContext(ctx, "javac", args...).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("javac %s: %w\n%s", source, err, out)
 	}

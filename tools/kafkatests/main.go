@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -20,7 +21,7 @@ const here = "tools/kafkatests"
 
 type options struct {
 	binary, suite, class, only, work string
-	ports                            string
+	ports, release                   string
 	jobs                             int
 	limit                            time.Duration
 	decisions                        int
@@ -32,6 +33,7 @@ func main() {
 	var o options
 	flag.StringVar(&o.binary, "bin", "bin/millrace", "the broker's binary")
 	flag.StringVar(&o.suite, "suite", ".", "regular expression of suites: clients, core, server, storage, tools, streams, connect, mirror")
+	flag.StringVar(&o.release, "release", "", "only the classes that come from this version of Kafka")
 	flag.StringVar(&o.class, "class", ".", "regular expression of test classes")
 	flag.StringVar(&o.only, "only", "", "only tests whose expected outcome and reason match this regular expression, as \"missing KIP-848\"")
 	flag.BoolVar(&o.short, "short", false, "only the tests that the list marks as short")
@@ -95,15 +97,14 @@ func (o options) run(ctx context.Context) error {
 	if r.firstPort, r.lastPort, err = o.portRange(); err != nil {
 		return err
 	}
-	jars, err := fetchJars(ctx, o.work)
+	if r.library, err = fetchLibrary(ctx, o.work); err != nil {
+		return err
+	}
+	jobs, err := o.plan(r.library, expected)
 	if err != nil {
 		return err
 	}
-	jobs, err := o.plan(jars, expected)
-	if err != nil {
-		return err
-	}
-	if err := r.prepare(ctx, jars, o.work, o.kafka); err != nil {
+	if err := r.prepare(ctx, o.work); err != nil {
 		return err
 	}
 	if r.results, err = os.MkdirTemp(o.work, time.Now().Format("0102-150405-")); err != nil {
@@ -160,25 +161,31 @@ func (o options) portRange() (first, last int, err error) {
 	return first, last, nil
 }
 
-// prepare compiles our Java classes and makes the class path, on which they come before Kafka's.
-func (r *run) prepare(ctx context.Context, jars []string, work string, kafka bool) error {
+// prepare compiles our Java classes for each release and makes its class path, on which they come before Kafka's.
+func (r *run) prepare(ctx context.Context, work string) error {
 	folders := []string{"worker", "cluster"}
-	if kafka {
+	if r.kafka {
 		folders = folders[:1]
 	}
-	for _, folder := range folders {
-		classes, err := compile(ctx, slices.Concat(r.classPath, jars), filepath.Join(here, "java", folder), work)
-		if err != nil {
-			return err
+	r.classPaths = map[string][]string{}
+	for _, release := range releases {
+		version, jars := release.version, r.library.jars[release.version]
+		var ours []string
+		for _, folder := range folders {
+			classes, err := release.compile(ctx, slices.Concat(ours, jars), filepath.Join(here, "java", folder), work)
+			if err != nil {
+				return fmt.Errorf("for Kafka %s: %w", version, err)
+			}
+			ours = append(ours, classes)
 		}
-		r.classPath = append(r.classPath, classes)
+		r.classPaths[version] = slices.Concat(ours, jars)
 	}
-	r.classPath = append(r.classPath, jars...)
 	return nil
 }
 
 // plan returns the jobs of a run, those with the most tests first, so that the JVMs end at about the same time.
-func (o options) plan(jars []string, expected map[string]expectation) ([]job, error) {
+// The jobs of one release stay together, because a JVM has the jars of only one.
+func (o options) plan(l *library, expected map[string]expectation) ([]job, error) {
 	suitePattern, err := regexp.Compile(o.suite)
 	if err != nil {
 		return nil, err
@@ -208,18 +215,11 @@ func (o options) plan(jars []string, expected map[string]expectation) ([]job, er
 		}
 	}
 	var jobs []job
-	for _, s := range suites {
-		if !suitePattern.MatchString(s.name) {
-			continue
-		}
-		classes, err := s.classes(jars)
-		if err != nil {
-			return nil, err
-		}
-		for _, class := range classes {
-			if classPattern.MatchString(class) && (only == "" || chosen[class] != nil) && (!o.sample || slices.Contains(sample, class)) {
-				jobs = append(jobs, job{class, chosen[class]}) // no methods: all of them
-			}
+	for _, class := range l.classes {
+		from := l.sources[class]
+		if suitePattern.MatchString(from.suite) && (o.release == "" || o.release == from.version) && classPattern.MatchString(class) &&
+			(only == "" || chosen[class] != nil) && (!o.sample || slices.Contains(sample, class)) {
+			jobs = append(jobs, job{class, chosen[class]}) // no methods: all of them
 		}
 	}
 	if len(jobs) == 0 {
@@ -230,5 +230,6 @@ func (o options) plan(jars []string, expected map[string]expectation) ([]job, er
 	} else {
 		slices.SortStableFunc(jobs, func(a, b job) int { return tests[b.class] - tests[a.class] })
 	}
+	slices.SortStableFunc(jobs, func(a, b job) int { return strings.Compare(l.sources[a.class].version, l.sources[b.class].version) })
 	return jobs, nil
 }

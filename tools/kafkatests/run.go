@@ -17,7 +17,8 @@ const secondLimit = 6 * time.Minute
 // run is one run of the tests.
 type run struct {
 	binary, results, data string
-	classPath             []string
+	library               *library
+	classPaths            map[string][]string // by version of Kafka
 	firstPort, lastPort   int
 	testLimit             time.Duration
 	kafka                 bool // against Kafka's own brokers
@@ -59,7 +60,7 @@ func (r *run) pass(ctx context.Context, jobs []job, atOnce int, limit time.Durat
 	return p, errors.Join(errs...)
 }
 
-// work runs jobs from the queue in one JVM, and in a new one after one that was lost.
+// work runs jobs from the queue in one JVM, and in a new one after one that was lost or has the jars of another release.
 func (r *run) work(ctx context.Context, p *pass, number, first, last int, queue <-chan job) error {
 	var w *worker
 	defer func() {
@@ -72,9 +73,14 @@ func (r *run) work(ctx context.Context, p *pass, number, first, last int, queue 
 			return nil
 		}
 		begin := time.Now()
+		version := r.library.sources[j.class].version
+		if w != nil && w.version != version {
+			w.end()
+			w = nil
+		}
 		if w == nil {
 			var err error
-			if w, err = r.startWorker(number, first, last); err != nil {
+			if w, err = r.startWorker(version, number, first, last); err != nil {
 				return err
 			}
 		}

@@ -21,7 +21,6 @@ var sample = []string{
 	"kafka.server.OffsetDeleteRequestTest",
 	"kafka.server.OffsetFetchRequestTest",
 	"kafka.server.OffsetsForLeaderEpochRequestTest",
-	"kafka.server.ProduceRequestTest",
 	"kafka.server.SaslApiVersionsRequestTest",
 	"kafka.server.ShareGroupDescribeRequestTest",
 	"kafka.server.TxnOffsetCommitRequestTest",
@@ -30,6 +29,7 @@ var sample = []string{
 	"org.apache.kafka.clients.consumer.PlaintextConsumerCommitTest",
 	"org.apache.kafka.clients.consumer.PlaintextConsumerFetchTest",
 	"org.apache.kafka.server.quota.ClientQuotasRequestTest",
+	"org.apache.kafka.server.requests.ProduceRequestTest",
 	"org.apache.kafka.tools.AclCommandTest",
 	"org.apache.kafka.tools.TopicCommandTest",
 }

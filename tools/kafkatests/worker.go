@@ -43,6 +43,7 @@ func (j job) has(test string) bool {
 
 // worker is a JVM that runs one job after the other.
 type worker struct {
+	version string // of Kafka
 	cmd     *exec.Cmd
 	orders  io.WriteCloser
 	results chan string // closed when the JVM has ended
@@ -54,7 +55,7 @@ type worker struct {
 var errNoJVM = errors.New("the JVM does not start")
 
 // startWorker starts a JVM. Its brokers listen on the ports from first to last.
-func (r *run) startWorker(number, first, last int) (*worker, error) {
+func (r *run) startWorker(version string, number, first, last int) (*worker, error) {
 	read, write, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -68,12 +69,12 @@ func (r *run) startWorker(number, first, last int) (*worker, error) {
 	if err := os.MkdirAll(data, 0o755); err != nil {
 		return nil, err
 	}
-	w := &worker{log: log, results: make(chan string)}
+	w := &worker{version: version, log: log, results: make(chan string)}
 	w.cmd = exec.Command("java", "-Xmx1500m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote", "-Djava.io.tmpdir="+data,
 		"-Dkafkatests.binary="+r.binary, "-Dkafkatests.data="+data, fmt.Sprintf("-Dkafkatests.ports=%d-%d", first, last),
 		fmt.Sprintf("-Dkafkatests.kafka=%v", r.kafka), fmt.Sprintf("-Dkafkatests.limit=%.0f", r.testLimit.Seconds()),
 		"--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED", "-Dnet.sf.ehcache.skipUpdateCheck=true", // for MiniKdc
-		"-cp", strings.Join(r.classPath, string(filepath.ListSeparator)), "kafkatests.Worker", "/dev/fd/3")
+		"-cp", strings.Join(r.classPaths[version], string(filepath.ListSeparator)), "kafkatests.Worker", "/dev/fd/3")
 	w.cmd.Stdout, w.cmd.Stderr = log, log
 	w.cmd.ExtraFiles = []*os.File{write}
 	w.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

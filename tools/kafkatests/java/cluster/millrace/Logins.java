@@ -8,8 +8,8 @@ import org.apache.kafka.common.requests.SaslAuthenticateRequest;
 import org.apache.kafka.common.requests.SaslAuthenticateResponse;
 import org.apache.kafka.common.requests.SaslHandshakeRequest;
 import org.apache.kafka.common.security.auth.SecurityProtocol;
-import org.apache.kafka.common.test.JaasModule;
 import org.apache.kafka.common.test.JaasUtils;
+import org.apache.kafka.security.JaasModule;
 
 import java.io.IOException;
 import java.net.Socket;

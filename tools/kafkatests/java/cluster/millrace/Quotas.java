@@ -1,8 +1,5 @@
 package millrace;
 
-import kafka.server.ClientRequestQuotaManager;
-import kafka.server.QuotaFactory.QuotaManagers;
-
 import com.yammer.metrics.core.Histogram;
 
 import org.apache.kafka.common.metrics.Gauge;
@@ -12,7 +9,9 @@ import org.apache.kafka.common.quota.ClientQuotaEntity;
 import org.apache.kafka.common.security.auth.KafkaPrincipal;
 import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 import org.apache.kafka.server.quota.ClientQuotaManager;
+import org.apache.kafka.server.quota.ClientRequestQuotaManager;
 import org.apache.kafka.server.quota.ControllerMutationQuotaManager;
+import org.apache.kafka.server.quota.QuotaFactory.QuotaManagers;
 
 import java.util.HashMap;
 import java.util.LinkedHashMap;

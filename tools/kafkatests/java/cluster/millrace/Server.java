@@ -250,8 +250,8 @@ final class Server {
 
     /** The producers that this node's replica knows. */
     List<DescribeProducersResponseData.ProducerState> producers(TopicPartition tp) {
-        DescribeProducersRequestData question = new DescribeProducersRequestData().setTopics(List.of(
-            new DescribeProducersRequestData.TopicRequest().setName(tp.topic()).setPartitionIndexes(List.of(tp.partition()))));
+        DescribeProducersRequestData question = new DescribeProducersRequestData();
+        question.topics().add(new DescribeProducersRequestData.TopicRequest().setName(tp.topic()).setPartitionIndexes(List.of(tp.partition())));
         DescribeProducersResponse answer = (DescribeProducersResponse) ask(ApiKeys.DESCRIBE_PRODUCERS, new DescribeProducersRequest.Builder(question).build());
         return answer.data().topics().get(0).partitions().get(0).activeProducers();
     }

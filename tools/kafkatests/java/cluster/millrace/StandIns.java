@@ -1,7 +1,6 @@
 package millrace;
 
 import kafka.cluster.Partition;
-import kafka.log.LogManager;
 import kafka.network.SocketServer;
 import kafka.raft.KafkaRaftManager;
 import kafka.server.BrokerServer;
@@ -46,6 +45,7 @@ import org.apache.kafka.server.authorizer.AclCreateResult;
 import org.apache.kafka.server.authorizer.AclDeleteResult;
 import org.apache.kafka.server.authorizer.Authorizer;
 import org.apache.kafka.storage.internals.log.LogConfig;
+import org.apache.kafka.storage.internals.log.LogManager;
 import org.apache.kafka.storage.internals.log.ProducerStateEntry;
 import org.apache.kafka.storage.internals.log.ProducerStateManager;
 import org.apache.kafka.storage.internals.log.UnifiedLog;
@@ -69,6 +69,7 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 import scala.Option;
+import scala.jdk.javaapi.OptionConverters;
 
 /**
  * Objects of Kafka's broker and controller classes that answer from outside what a request to Millrace can tell, and end
@@ -90,7 +91,9 @@ public final class StandIns {
     static <T> T standIn(Class<T> type, String name, BiFunction<String, Object[], Object> answers) {
         return Mockito.mock(type, Mockito.withSettings().stubOnly().defaultAnswer(call -> {
             String method = call.getMethod().getName();
-            return method.equals("toString") ? name : answers.apply(method, call.getArguments());
+            Object answer = method.equals("toString") ? name : answers.apply(method, call.getArguments());
+            // Kafka moves classes from Scala to Java from release to release.
+            return answer instanceof Option<?> option && call.getMethod().getReturnType() == Optional.class ? OptionConverters.toJava(option) : answer;
         }));
     }
 

@@ -19,6 +19,7 @@ import org.apache.kafka.server.common.Feature;
 import org.apache.kafka.server.fault.FaultHandlerException;
 
 import java.util.Collection;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -36,6 +37,7 @@ public final class TestCluster implements ClusterInstance {
     private final String label;
     private final Cluster cluster;
     private final StandIns standIns;
+    private Optional<Certificates> certificates = Optional.empty();
     private boolean started;
     private boolean stopped;
 
@@ -44,9 +46,19 @@ public final class TestCluster implements ClusterInstance {
         this.config = config;
         this.type = type;
         this.label = label;
-        cluster = new Cluster(config.numBrokers(), new Cluster.Settings(config.serverProperties(), config.perServerOverrideProperties()),
-            config.brokerSecurityProtocol() == SecurityProtocol.SASL_PLAINTEXT ? Optional.of(new Logins(clientListener().value())) : Optional.empty());
-        standIns = new StandIns(cluster, clientListener().value(), config.serverProperties());
+        String listener = clientListener().value();
+        Map<String, String> settings = new HashMap<>(config.serverProperties());
+        Optional<Access> access = Optional.empty();
+        if (config.brokerSecurityProtocol() == SecurityProtocol.SASL_PLAINTEXT) {
+            access = Optional.of(new Logins(listener));
+        } else if (config.brokerSecurityProtocol() == SecurityProtocol.SSL) {
+            certificates = Optional.of(new Certificates());
+            certificates.get().server().forEach(settings::putIfAbsent);
+            access = Optional.of(HarnessListeners.one(listener, Map.of("listener.security.protocol.map", listener + ":SSL"),
+                IntStream.range(0, config.numBrokers()).boxed().toList()));
+        }
+        cluster = new Cluster(config.numBrokers(), new Cluster.Settings(settings, config.perServerOverrideProperties()), access);
+        standIns = new StandIns(cluster, listener, config.serverProperties());
     }
 
     /** Gives the brokers as many data directories as the configuration has disks, if the test is about those. */
@@ -56,7 +68,7 @@ public final class TestCluster implements ClusterInstance {
 
     /** Ends the test as skipped if its configuration asks for something that Millrace does not have. */
     public void refuseWhatIsMissing() {
-        if (config.brokerSecurityProtocol() != SecurityProtocol.PLAINTEXT && config.brokerSecurityProtocol() != SecurityProtocol.SASL_PLAINTEXT) {
+        if (config.brokerSecurityProtocol() == SecurityProtocol.SASL_SSL) {
             throw Skip.missing("in these tests: listener with " + config.brokerSecurityProtocol());
         }
         if (config.numBrokers() == 0) {
@@ -101,6 +113,22 @@ public final class TestCluster implements ClusterInstance {
         cluster.start(id);
     }
 
+    // The next three methods have no annotation Override, because Kafka 4.3 lacks some of them.
+
+    public void restartBroker(int id, Map<String, Object> changes) {
+        throw Skip.missing("in these tests: a restart with other settings");
+    }
+
+    public void restartBrokersWithSwappedClientListenerPorts(int one, int other) {
+        throw Skip.missing("in these tests: brokers that swap their ports");
+    }
+
+    public Map<String, Object> setClientSslConfig(Map<String, Object> settings) {
+        Map<String, Object> all = new HashMap<>(settings);
+        certificates.ifPresent(c -> all.putAll(c.client()));
+        return all;
+    }
+
     /** Whether brokers had to go on without a quorum, which Kafka's tests have apart from the brokers. */
     public boolean quorumLost() {
         return cluster.quorumLost();
@@ -138,7 +166,7 @@ public final class TestCluster implements ClusterInstance {
 
     @Override
     public String bootstrapServers() {
-        return cluster.bootstrapServers();
+        return certificates.isPresent() ? cluster.bootstrapServers(clientListener().value()) : cluster.bootstrapServers();
     }
 
     @Override

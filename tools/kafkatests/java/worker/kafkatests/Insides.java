@@ -12,11 +12,15 @@ import static net.bytebuddy.matcher.ElementMatchers.named;
  * behind, and here classes share a JVM.
  */
 final class Insides {
+    private static final String SHARE_TESTS = "org.apache.kafka.clients.consumer.ShareConsumerTest";
+
     private Insides() {
     }
 
     static void install() throws ClassNotFoundException {
-        leaveOut("org.apache.kafka.clients.consumer.ShareConsumerTest", "verifyShareGroupStateTopicRecordsProduced");
+        if (ClassLoader.getSystemResource(SHARE_TESTS.replace('.', '/') + ".class") != null) { // not every release has the suite
+            leaveOut(SHARE_TESTS, "verifyShareGroupStateTopicRecordsProduced");
+        }
         leaveOut("kafka.server.QuorumTestHarness$", "verifyNoUnexpectedThreads");
     }
 
