@@ -23,6 +23,9 @@ import (
 // patience is the time limit for each thing that a migration waits for.
 const patience = 6 * time.Minute
 
+// sourceVersion is the version of the Kafka brokers that are mirrored.
+const sourceVersion = "4.4.0"
+
 // kafkaSettings are those of every Kafka broker that is the source of a mirror. The arguments are the node id, its roles, the
 // controller's address, the data directory and the replication factor.
 const kafkaSettings = `node.id=%d
@@ -48,12 +51,13 @@ replica.fetch.max.bytes=9000000
 
 // kafkaCluster is Apache Kafka. Node 1 is its only controller, so that the other two can be down together.
 type kafkaCluster struct {
-	t     *testing.T
-	java  []string
-	nodes []*kafkaNode
-	addr  string
-	admin *kadm.Client
-	gate  *gate
+	t      *testing.T
+	java   []string // the arguments of clients and tools
+	broker []string // those of brokers
+	nodes  []*kafkaNode
+	addr   string
+	admin  *kadm.Client
+	gate   *gate
 }
 
 // kafkaNode has two listeners: addr for the test's clients, and outer for the mirror.
@@ -66,6 +70,7 @@ type kafkaNode struct {
 func newKafka(t *testing.T, java []string, n int, protocol string, settings ...string) *kafkaCluster {
 	t.Helper()
 	k := &kafkaCluster{t: t, java: java, gate: new(gate)}
+	k.broker = javaArguments(jars(t, "kafka-broker", "org.apache.kafka:kafka_2.13:"+sourceVersion))
 	controller := freeAddress(t)
 	for id := 1; id <= n; id++ {
 		inner := freeAddress(t)
@@ -78,7 +83,7 @@ func newKafka(t *testing.T, java []string, n int, protocol string, settings ...s
 			"listeners=" + listeners, "advertised.listeners=PLAINTEXT://" + node.addr + ",OUTER://" + node.outer,
 			"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,OUTER:" + protocol,
 		}, settings...), "\n"))
-		Run(t, javaRun, nil, "", "java", slices.Concat(java, []string{"kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", node.file()})...)
+		Run(t, javaRun, nil, "", "java", slices.Concat(k.broker, []string{"kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", node.file()})...)
 		k.nodes = append(k.nodes, node)
 		k.launch(id)
 	}
@@ -95,7 +100,7 @@ func (n *kafkaNode) logs() string { return filepath.Join(n.dir, "logs") }
 
 func (k *kafkaCluster) launch(id int) {
 	n := k.nodes[id-1]
-	n.program = startProgram(k.t, "java", slices.Concat(k.java, []string{"-Xmx512m", "kafka.Kafka", n.file()})...)
+	n.program = startProgram(k.t, "java", slices.Concat(k.broker, []string{"-Xmx512m", "kafka.Kafka", n.file()})...)
 }
 
 // await waits until a broker says that it is a live member.
