@@ -30,7 +30,7 @@ group.initial.rebalance.delay.ms=0
 func TestUpgradeFromThePreviousRelease(t *testing.T) {
 	previous, current := os.Getenv("TEST_PREVIOUS_RELEASE"), binary(t)
 	if previous == "" {
-		t.Skip("make upgrade-test runs this test")
+		t.Skip("TEST_PREVIOUS_RELEASE names no binary of the previous release; make upgrade-test builds one and runs this test")
 	}
 	u := startUpgradeRun(t, previous)
 	u.roll(current)
