@@ -186,7 +186,8 @@ func TestServerAnswersLikeItsDumbTwin(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		eventually.True(t, "every request was worked on", func() bool { return under.Load() == 0 })
+		// A client does not wait for silent requests at the end of its script, so they can arrive until its connection has ended.
+		eventually.True(t, "every request was worked on", func() bool { return s.Stats().Conns == 0 && under.Load() == 0 })
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		if err := s.Shutdown(ctx); err != nil {
 			t.Errorf("shutdown: %v", err)
