@@ -84,8 +84,7 @@ func (a *Appender) transact(ctx context.Context) error {
 		return nil // the next transaction creates a new client
 	}
 	a.transactions++
-	records := a.elements()
-	failed := a.client.ProduceSync(ctx, records...).FirstErr()
+	failed := a.produce(ctx, a.elements())
 	outcome := history.Event{Kind: history.Aborted, Client: int32(a.number), Op: a.transactions}
 	switch choice := a.random.IntN(10); {
 	case failed != nil || choice == 0: // the next client with this transactional id aborts the transaction
@@ -103,6 +102,19 @@ func (a *Appender) transact(ctx context.Context) error {
 	}
 	a.target.Recorder.Add(outcome)
 	return nil
+}
+
+// produce waits for the responses to the records, or until ctx ends. ProduceSync would wait beyond that, because franz-go
+// gives up an idempotent record that it has sent only when its client is closed.
+func (a *Appender) produce(ctx context.Context, records []*kgo.Record) error {
+	var first kgo.FirstErrPromise
+	for _, r := range records {
+		a.client.Produce(ctx, r, first.Promise())
+	}
+	if err := a.client.Flush(ctx); err != nil {
+		return err
+	}
+	return first.Err()
 }
 
 // elements creates the records of a transaction, each for a random list, and records that they will be appended.
