@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,6 +29,10 @@ func newTxnList(o *clientOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "List transactional ids", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			states, err := parseTxnStates(states)
+			if err != nil {
+				return err
+			}
 			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
 				list, err := admin.ListTransactions(ctx, nil, states)
 				if err != nil {
@@ -44,6 +49,21 @@ func newTxnList(o *clientOptions) *cobra.Command {
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.Flags().StringSliceVar(&states, "state", nil, "only ids in these states: Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort")
 	return cmd
+}
+
+// txnStates are the states of a transactional id. Only Kafka's brokers have the last two.
+var txnStates = []string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "PrepareEpochFence", "Dead"}
+
+// parseTxnStates returns states as brokers spell them, because any other spelling matches no transaction.
+func parseTxnStates(typed []string) (states []string, err error) {
+	for _, name := range typed {
+		i := slices.IndexFunc(txnStates, func(s string) bool { return strings.EqualFold(s, strings.TrimSpace(name)) })
+		if i < 0 {
+			return nil, usagef("--state: %q is not a state of a transaction%s", name, suggestion(name, txnStates))
+		}
+		states = append(states, txnStates[i])
+	}
+	return states, nil
 }
 
 func newTxnDescribe(o *clientOptions) *cobra.Command {

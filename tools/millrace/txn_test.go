@@ -32,6 +32,12 @@ func (s shell) openTransaction(id, topic string, opts ...kgo.Opt) {
 func TestTransactionsAreListedDescribedAndAborted(t *testing.T) {
 	s := newShell(t)
 	s.openTransaction("tx", "t")
+	if out := s.run("txn", "list", "--state", "empty, ongoing"); !strings.Contains(out, "Ongoing") {
+		t.Errorf("states in lower case list\n%s", out)
+	}
+	if _, _, err := s.try("", "txn", "list", "--state", "Ongoin"); !isUsage(err) || !strings.Contains(err.Error(), "did you mean Ongoing?") {
+		t.Errorf("a mistyped state: %v", err)
+	}
 	if out := s.run("txn", "list", "--state", "Ongoing"); !strings.Contains(out, "tx") || !strings.Contains(out, "Ongoing") {
 		t.Errorf("list:\n%s", out)
 	}
