@@ -166,8 +166,8 @@ func (p *producer) flush(ctx context.Context, client *kgo.Client, out *output) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	if reason := out.reasons.any(); reason != "" {
-		err = fmt.Errorf("the broker has rejected records for %v: %s", time.Duration(p.client.timeout), reason)
+	if reason := out.reasons.any(); reason != nil {
+		err = fmt.Errorf("the broker has rejected records for %v: %w", time.Duration(p.client.timeout), reason)
 	}
 	out.waited = fmt.Errorf("not all records were acknowledged: %w", err)
 }

@@ -112,6 +112,15 @@ func TestRefusedRecordsAreExplained(t *testing.T) {
 	}
 }
 
+func TestTimeoutNamesARefusalWithoutAMessage(t *testing.T) {
+	t.Parallel()
+	answer := kmsg.NewProduceResponseTopicPartition()
+	answer.ErrorCode = kerr.NotEnoughReplicas.Code
+	if _, _, err := refusing(t, answer).try("", "produce", "a", "x", "--timeout", "2s"); !errors.Is(err, kerr.NotEnoughReplicas) {
+		t.Errorf("the error is %v", err)
+	}
+}
+
 func TestFramesAreCutFromAnyPieces(t *testing.T) {
 	stream := []byte("\x00\x00\x00\x03abc\x00\x00\x00\x00\x00\x00\x00\x06defghi")
 	for size := 1; size <= len(stream); size++ {

@@ -15,27 +15,33 @@ import (
 type refusals struct {
 	connect func(ctx context.Context, network, address string) (net.Conn, error)
 
-	mu    sync.Mutex
-	words map[int32]string // of each partition whose last answer was a refusal
+	mu   sync.Mutex
+	last map[int32]partitionRefusal // of each partition whose last answer was a refusal
+}
+
+// partitionRefusal is the error of a partition in a Produce response. The words may be empty.
+type partitionRefusal struct {
+	code  int16
+	words string
 }
 
 // of returns what the broker said last about a partition; empty if it said nothing.
 func (r *refusals) of(partition int32) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.words[partition]
+	return r.last[partition].words
 }
 
-// any returns what a broker said last about one of the partitions that it refuses.
-func (r *refusals) any() string {
+// any returns the last error of one of the refused partitions, preferably one with words; nil if none is refused.
+func (r *refusals) any() (err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, words := range r.words {
-		if words != "" {
-			return words
+	for _, last := range r.last {
+		if err == nil || last.words != "" {
+			err = refusedBecause(last.code, &last.words)
 		}
 	}
-	return ""
+	return err
 }
 
 // dial connects the client, and listens in.
@@ -109,13 +115,13 @@ func (r *refusals) note(answer *kmsg.ProduceResponse) {
 	for _, t := range answer.Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 {
-				delete(r.words, p.Partition)
+				delete(r.last, p.Partition)
 				continue
 			}
-			if r.words == nil {
-				r.words = map[int32]string{}
+			if r.last == nil {
+				r.last = map[int32]partitionRefusal{}
 			}
-			r.words[p.Partition] = refusalWords(&p)
+			r.last[p.Partition] = partitionRefusal{p.ErrorCode, refusalWords(&p)}
 		}
 	}
 }
