@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -55,6 +56,17 @@ func TestClientFileForLibrdkafka(t *testing.T) {
 		if _, err := l.forLibrdkafka("/ca.pem"); !isUsage(err) || strings.Contains(err.Error(), l.password) {
 			t.Errorf("%q, which kcat would change: %v", l.password, err)
 		}
+	}
+}
+
+func TestUnwrittenClientFileIsAFailureThatKeepsThePassword(t *testing.T) {
+	var out, said strings.Builder
+	cmd := newRootCommand()
+	cmd.SetOut(&out)
+	cmd.SetErr(&said)
+	err := new(passwordChoice).deliver(cmd, "bob", "secret", []clientFile{{name: filepath.Join(t.TempDir(), "missing", "bob")}})
+	if !errors.Is(err, os.ErrNotExist) || out.String() != "secret\n" {
+		t.Errorf("%v, printed %q and %q", err, out.String(), said.String())
 	}
 }
 

@@ -28,8 +28,7 @@ func (p *passwordChoice) register(cmd *cobra.Command) {
 // scripts can take it.
 func (p *passwordChoice) give(ctx context.Context, cmd *cobra.Command, r kmsg.Requestor, user string) error {
 	password, err := cli.ReadPassword(cmd.InOrStdin(), p.from)
-	madeUp := p.from == ""
-	if madeUp {
+	if p.from == "" {
 		password, err = auth.NewPassword(rand.Reader)
 	}
 	if err != nil {
@@ -45,20 +44,27 @@ func (p *passwordChoice) give(ctx context.Context, cmd *cobra.Command, r kmsg.Re
 	if err := setPassword(ctx, r, user, password); err != nil {
 		return err
 	}
-	if len(files) > 0 {
-		if err = writeClientFiles(files); err == nil {
-			linef(cmd.ErrOrStderr(), "%s can authenticate with the settings in %s", user, p.files.names())
-			return nil
-		}
-		fmt.Fprintf(cmd.ErrOrStderr(), "the file was not written: %v\n", err)
+	return p.deliver(cmd, user, password, files)
+}
+
+// deliver hands out a password that is set. If its files cannot be written, it fails, but still prints one that was made up.
+func (p *passwordChoice) deliver(cmd *cobra.Command, user, password string, files []clientFile) error {
+	unwritten := writeClientFiles(files)
+	if unwritten != nil {
+		unwritten = fmt.Errorf("the password is set, but the file was not written: %w", unwritten)
 	}
-	if !madeUp {
+	switch {
+	case len(files) > 0 && unwritten == nil:
+		linef(cmd.ErrOrStderr(), "%s can authenticate with the settings in %s", user, p.files.names())
+	case p.from != "":
 		linef(cmd.ErrOrStderr(), "%s can authenticate", user)
-		return nil
+	default:
+		linef(cmd.ErrOrStderr(), "%s can authenticate with this password, which is not shown again:", user)
+		if _, err := fmt.Fprintln(cmd.OutOrStdout(), password); err != nil {
+			return err
+		}
 	}
-	linef(cmd.ErrOrStderr(), "%s can authenticate with this password, which is not shown again:", user)
-	_, err = fmt.Fprintln(cmd.OutOrStdout(), password)
-	return err
+	return unwritten
 }
 
 func setPassword(ctx context.Context, r kmsg.Requestor, user, password string) error {
