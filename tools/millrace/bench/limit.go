@@ -218,6 +218,8 @@ func (v verdict) moreLoad() string {
 	switch {
 	case v.o.Raw:
 		return "a higher --inflight, --batch or --concurrency"
+	case v.o.Stream && v.o.BatchBytes > 0 && v.o.Concurrency*v.o.MessageSize > v.o.BatchBytes*v.o.Inflight*int(max(v.o.Partitions, 1)):
+		return "a higher --batch" // the records in flight fill all requests already
 	case v.o.Rate > 0:
 		return "a higher --inflight, or --raw"
 	case v.o.Linger > 0 && !v.o.Stream:

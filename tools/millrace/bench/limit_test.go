@@ -52,6 +52,10 @@ func TestLimitFollowsFromTheEvidence(t *testing.T) {
 			v.ClientRunning, v.ClientQueued, v.Nodes[0].LoopRunning, v.Nodes[0].LoopQueued = 3, 1, 0.5, 0.4
 		}, CauseClient, ""},
 		{"a linger time", func(v *verdict) { idleDisk(v); v.o.Linger = 5 * time.Millisecond }, CauseClient, "--linger 0"},
+		{"more records than small batches can carry", func(v *verdict) {
+			idleDisk(v)
+			v.o.Stream, v.o.Concurrency, v.o.MessageSize, v.o.BatchBytes, v.o.Partitions = true, 50_000, 100, 1024, 1
+		}, CauseClient, "--batch"},
 		{"a distant broker", func(v *verdict) { idleDisk(v); v.Network = Network{5.5, 20_000, 5.8} }, CauseNetwork, "round trip"},
 		{"a slow link", func(v *verdict) { idleDisk(v); v.Network = Network{0.1, 500_000, 5.8} }, CauseNetwork, "bandwidth"},
 		{"a backlog in the client behind a slow link", func(v *verdict) {
