@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Type is the type of a setting's value. The numbers are those of DescribeConfigs.
@@ -173,7 +174,7 @@ func oneOf(names ...string) Rule {
 		check: func(v value) error {
 			for i, s := range v.elements() {
 				if !slices.Contains(names, s) {
-					return fmt.Errorf("string must be one of: %s", joinComma(names))
+					return fmt.Errorf("string must be one of: %s", strings.TrimPrefix(joinComma(names), ", ")) // the first may be empty
 				}
 				if slices.Contains(v.elements()[:i], s) {
 					return fmt.Errorf("the value %s is given twice", s)

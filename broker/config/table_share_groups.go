@@ -18,11 +18,11 @@ var shareGroupSettings = append(
 		{"session.timeout.ms", "45000", "45000", "60000", "Time without a heartbeat after which a member is removed from its share group."},
 	}),
 	Setting{
-		Name: "errors.deadletterqueue.auto.create.topics.enable", Type: Boolean, Default: "false", Update: ClusterWide,
+		Name: CreatesDeadLetterTopics, Type: Boolean, Default: "false", Update: ClusterWide,
 		Doc: "Whether the dead-letter topic of a share group is created when it is first needed.",
 	},
 	Setting{
-		Name: "errors.deadletterqueue.topic.name.prefix", Type: String, Default: "dlq.", Update: ClusterWide,
+		Name: DeadLetterPrefix, Type: String, Default: "dlq.", Update: ClusterWide,
 		Doc: "The prefix that the names of dead-letter topics must have. Empty allows any name.",
 	},
 	Setting{
@@ -99,9 +99,15 @@ const (
 	TakesDeadLetters = "errors.deadletterqueue.group.enable"
 )
 
+// The broker settings for dead-letter topics.
+const (
+	DeadLetterPrefix        = "errors.deadletterqueue.topic.name.prefix"
+	CreatesDeadLetterTopics = "errors.deadletterqueue.auto.create.topics.enable"
+)
+
 // DeadLetterRules returns the prefix that dead-letter topics must have, and whether missing ones are created.
 func (b *Broker) DeadLetterRules() (prefix string, create bool) {
-	return b.get("errors.deadletterqueue.topic.name.prefix").text, b.get("errors.deadletterqueue.auto.create.topics.enable").text == "true"
+	return b.get(DeadLetterPrefix).text, b.get(CreatesDeadLetterTopics).text == "true"
 }
 
 // TakesDeadLetters reports whether share groups may write to a topic with these settings.

@@ -186,6 +186,7 @@ func alter(cmd *cobra.Command, o *clientOptions, name string, dry bool, changes 
 		}
 		if r.kind == kmsg.ConfigResourceTypeGroupConfig {
 			noteNewGroup(ctx, kadm.NewClient(client), cmd.ErrOrStderr(), r.name, "the settings apply once it exists")
+			noteDroppedLetters(ctx, client, cmd.ErrOrStderr(), changes)
 		}
 		return nil
 	})

@@ -144,6 +144,9 @@ func (c *consumer) run(ctx context.Context, o *clientOptions, w io.Writer) error
 		return err
 	}
 	if c.exitAtEnd && len(ends) == 0 {
+		if c.from == "end" && c.group == "" {
+			notef(c.notices, "reading starts and stops at the end, so nothing is printed: add --from start")
+		}
 		return nil
 	}
 	clients, abort := context.WithCancel(context.WithoutCancel(ctx))

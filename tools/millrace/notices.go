@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/clientconfig"
@@ -56,6 +58,24 @@ func noteNewGroup(ctx context.Context, admin *kadm.Client, w io.Writer, group, c
 	groups, err := admin.ListGroups(ctx)
 	if _, exists := groups[group]; err == nil && !exists {
 		notef(w, "there is no group %s, so %s%s", group, consequence, suggestion(group, groups.Groups()))
+	}
+}
+
+// noteDroppedLetters says that the changes of a group's settings name a dead-letter topic that brokers do not write to.
+func noteDroppedLetters(ctx context.Context, client *kgo.Client, w io.Writer, changes []change) {
+	i := slices.IndexFunc(changes, func(c change) bool { return c.Name == config.DeadLetterTopic && wordsOf(c.Value) != "" })
+	if i < 0 {
+		return
+	}
+	topic := *changes[i].Value
+	rules, _ := brokerSettings(ctx, client, config.DeadLetterPrefix, config.CreatesDeadLetterTopics)
+	switch prefix := rules[config.DeadLetterPrefix]; {
+	case !strings.HasPrefix(topic, prefix):
+		notef(w, "dead letters will be dropped: the name %s does not begin with %s (%s)", topic, prefix, config.DeadLetterPrefix)
+	case rules[config.CreatesDeadLetterTopics] == "false" && len(missingTopics(ctx, client, []string{topic})) > 0:
+		notef(w, "dead letters will be dropped: there is no topic %s", topic)
+	case topicSettings(ctx, client, topic, config.TakesDeadLetters)[config.TakesDeadLetters] == "false":
+		notef(w, "dead letters will be dropped: topic %s lacks %s=true", topic, config.TakesDeadLetters)
 	}
 }
 

@@ -58,6 +58,39 @@ func TestCreationByTheWayGetsANotice(t *testing.T) {
 	}
 }
 
+func TestUnfitDeadLetterTopicGetsANotice(t *testing.T) {
+	t.Parallel()
+	s := newRealShell(t)
+	s.run("topic", "create", "dlq.jobs", "-r", "1")
+	const use = "group:queue errors.deadletterqueue.topic.name="
+	for _, c := range []struct{ args, want string }{
+		{use + "jobs", "the name jobs does not begin with dlq. (errors.deadletterqueue.topic.name.prefix)"},
+		{use + "dlq.jbos", "there is no topic dlq.jbos"},
+		{use + "dlq.jobs", "topic dlq.jobs lacks errors.deadletterqueue.group.enable=true"},
+		{"topic:dlq.jobs errors.deadletterqueue.group.enable=true", ""},
+		{use + "dlq.jobs", ""},
+		{use, ""},
+		{"broker errors.deadletterqueue.auto.create.topics.enable=true", ""},
+		{use + "dlq.new", ""},
+	} {
+		_, said, err := s.try("", strings.Fields("config set "+c.args)...)
+		if _, reason, _ := strings.Cut(notesIn(said), "dead letters will be dropped: "); err != nil || reason != c.want {
+			t.Errorf("%s: %v, said %q, want %q", c.args, err, said, c.want)
+		}
+	}
+}
+
+func TestConsumingFromTheEndToTheEndGetsANotice(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.run("topic", "create", "a", "-r", "1")
+	for args, want := range map[string]bool{"-e": true, "-e --from start": false, "--until end": false} {
+		if _, said, err := s.try("", strings.Fields("consume a "+args)...); err != nil || strings.Contains(notesIn(said), "--from start") != want {
+			t.Errorf("%s: %v, said %q", args, err, said)
+		}
+	}
+}
+
 func TestInternalTopicIsDeletedOnlyByForce(t *testing.T) {
 	t.Parallel()
 	s := newRealShell(t)
