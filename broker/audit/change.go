@@ -41,9 +41,8 @@ func (t *Trail) Begin(who Actor, action string, items ...Item) (*Change, error) 
 	if err == nil && len(items) > itemsMax {
 		err = errTooMany
 	}
-	if err == nil && c.store() != nil {
-		t.pending.remove(c.record.Request)
-		err = errPending
+	if err == nil {
+		err = c.storeOrRefuse()
 	}
 	if err != nil {
 		t.mu.Lock()
@@ -93,7 +92,20 @@ func (t *Trail) Backlogged() bool {
 	return t.changeBytes >= backlogBytesMax
 }
 
-// store writes the pending file, unless the lines are flushed.
+// storeOrRefuse is the first store of a change. It logs the cause of a failure, which the client does not get.
+func (c *Change) storeOrRefuse() error {
+	err := c.store()
+	if err == nil {
+		return nil
+	}
+	if c.complete(); c.t.unstored.Allow(c.t.o.Now()) {
+		c.t.o.Logger.Error("the audit trail cannot store a change in the data directory, so the change is refused", "action", c.record.Action, "error", err)
+	}
+	return errPending
+}
+
+// store writes the pending file, unless the lines are flushed. On a full disk it uses the reserve, but not for a hurried
+// change: clients could fill the reserve with those.
 func (c *Change) store() error {
 	c.t.storing <- struct{}{}
 	defer func() { <-c.t.storing }()
@@ -103,15 +115,28 @@ func (c *Change) store() error {
 	case <-c.flushed:
 		return nil
 	default:
-		return c.t.pending.store(&c.record)
 	}
+	t, r := c.t, &c.record
+	err := t.pending.store(r)
+	switch {
+	case c.hurried:
+	case err == nil:
+		t.reserve.remove(r.Request)
+		t.reserve.grow() // the disk may have been full at the start
+	case isFull(err):
+		if err = t.reserve.store(r); err == nil {
+			t.pending.remove(r.Request)
+		}
+	}
+	return err
 }
 
-// complete removes the pending file. It is called once.
+// complete removes the pending file, or the record in the reserve. It is called once.
 func (c *Change) complete() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.t.pending.remove(c.record.Request)
+	c.t.reserve.remove(c.record.Request)
 	close(c.flushed)
 }
 

@@ -7,7 +7,8 @@
 //
 // A change is stored twice. Before it takes effect, Begin flushes a file with its description to the directory
 // PendingName. The writer removes that file when the lines with the results are flushed. Open turns the files that are
-// left into lines, so neither a crash nor a full disk loses a change. A change that cannot be stored is refused.
+// left into lines, so neither a crash nor a full disk loses a change. If the data disk has no room for a file, the
+// description goes into the file ReserveName. A change that cannot be stored is refused.
 //
 // Events that a client can repeat without any permission are never stored one by one beyond a limit: a tally counts
 // them. So their memory and their lines are bounded.

@@ -1,11 +1,12 @@
 package audit
 
 import (
-	"errors"
 	"log/slog"
+	"path/filepath"
 	"sync"
-	"syscall"
 	"time"
+
+	"millrace/broker/logging"
 )
 
 // Options are the options of Open.
@@ -31,14 +32,16 @@ const (
 type Trail struct {
 	o       Options
 	pending pending
+	reserve reserve
 	file    file // belongs to the writer
 
 	wake  chan struct{} // has room for one signal
 	quit  chan struct{} // closed by Close
 	ended chan struct{} // closed by the writer
 	// storing limits the pending files that are flushed at a time, so that clients cannot flood the data disk with flushes.
-	storing chan struct{}
-	waiters sync.WaitGroup // calls of Change.await
+	storing  chan struct{}
+	waiters  sync.WaitGroup // calls of Change.await
+	unstored logging.Limiter
 
 	mu                      sync.Mutex
 	queue                   []entry
@@ -61,14 +64,20 @@ type entry struct {
 // must not keep the broker from serving producers.
 func Open(o Options) (*Trail, error) {
 	t := &Trail{
-		o: o, pending: pending(o.Pending), file: file{path: o.File},
+		o: o, pending: pending(o.Pending), file: file{path: o.File}, reserve: reserve{path: filepath.Join(filepath.Dir(o.Pending), ReserveName)},
 		wake: make(chan struct{}, 1), quit: make(chan struct{}), ended: make(chan struct{}), storing: make(chan struct{}, 4),
 		refusals: tally{window: 10 * time.Second, burst: 10}, commits: tally{window: 5 * time.Minute},
 	}
-	if err := t.file.follow(); err != nil && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
+	if err := t.file.follow(); err != nil && !isFull(err) {
 		return nil, err
 	}
 	records, damage := t.pending.load()
+	reserved, err := t.reserve.load()
+	if err != nil {
+		damage = append(damage, err)
+	}
+	records = append(records, reserved...)
+	t.reserve.grow()
 	for _, err := range damage {
 		o.Logger.Error("a pending change of the audit trail cannot be read: inspect the file, then remove it", "error", err)
 	}

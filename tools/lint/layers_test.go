@@ -17,7 +17,7 @@ var layers = map[string][]string{
 
 	"broker": {"broker", "engine", "netpoll", "raft"},
 	// The parts of the shell. None of them imports package broker.
-	"broker/audit":        {"broker/auth", "broker/config", "broker/mirror/api", "broker/printable"},
+	"broker/audit":        {"broker/auth", "broker/config", "broker/logging", "broker/mirror/api", "broker/printable"},
 	"broker/request":      {"broker/acl", "broker/audit", "broker/auth", "broker/config", "broker/logging", "broker/quota", "broker/replica", "engine", "raft"},
 	"broker/topicname":    {"broker/request"},
 	"broker/view":         {"broker/config", "broker/membership", "broker/replica", "broker/request", "raft"},

@@ -1,0 +1,71 @@
+package audit
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"millrace/tools/eventually"
+	"millrace/tools/must"
+)
+
+// denyNextFile makes the creation of the next change's pending file fail as on a full disk.
+func (p *place) denyNextFile(trail *Trail) {
+	must.OK(p.t, trail.pending.create())
+	p.elapsed.Add(1000)
+	name := fmt.Sprintf("%016x", trail.o.Now().UnixNano()) + unfinished
+	must.OK(p.t, os.Symlink("/dev/full", filepath.Join(p.dir, PendingName, name)))
+}
+
+func TestChangesGoOnWhenTheDataDiskIsFull(t *testing.T) {
+	p := newPlace(t)
+	trail, done := p.open()
+	for range 5 { // together they exceed the reserve
+		p.denyNextFile(trail)
+		must.OK(t, deleteTopic(trail, "t", Fields{"partitions": make([]int, reserveBytes/8)}))
+		eventually.True(t, "the reserve is free", func() bool { return len(must.Get((&reserve{path: trail.reserve.path}).load())) == 0 })
+	}
+	p.denyNextFile(trail)
+	must.Get(trail.Begin(alice, "DeleteTopics", NewItem(topic("interrupted"), nil)))
+	if p.pendingFiles() != 0 {
+		t.Fatal("the change has a pending file")
+	}
+	done()
+	for range 2 { // only the first start adds the interrupted change
+		_, done = p.open()
+		done()
+	}
+	if lines := p.lines("DeleteTopics"); len(lines) != 6 || lines[4].Result != OK || lines[5].Result != Unknown || lines[5].Resource != "Topic:interrupted" {
+		t.Errorf("the trail has %d lines, or other results", len(lines))
+	}
+}
+
+func TestReserveKeepsTheLastRecordOfEachRequest(t *testing.T) {
+	v := &reserve{path: filepath.Join(t.TempDir(), ReserveName)}
+	restart := func(want ...string) {
+		t.Helper()
+		v = &reserve{path: v.path}
+		var got []string
+		for _, r := range must.Get(v.load()) {
+			got = append(got, r.Request+" "+r.Action)
+		}
+		if v.grow(); !slices.Equal(got, want) {
+			t.Fatalf("the reserve has %q, want %q", got, want)
+		}
+	}
+	must.OK(t, os.WriteFile(v.path, []byte(`{"request":"torn`+strings.Repeat("x", 1000)), 0o600))
+	restart()
+	for _, r := range []record{{Request: "1", Action: "begun"}, {Request: "2", Action: "begun"}, {Request: "1", Action: "ended"}} {
+		must.OK(t, v.store(&r))
+	}
+	restart("2 begun", "1 ended")
+	if err := v.store(&record{Request: "3", Action: strings.Repeat("x", reserveBytes)}); !isFull(err) {
+		t.Errorf("a record that does not fit: %v", err)
+	}
+	v.remove("1")
+	must.OK(t, v.store(&record{Request: "4", Action: "begun"}))
+	restart("2 begun", "4 begun")
+}
