@@ -86,6 +86,14 @@ func TestChartMakesACluster(t *testing.T) {
 	}
 }
 
+func TestChartTakesSettingsAsPeopleWriteThem(t *testing.T) {
+	k := installed(t, "config.log.retention.hours=3", "config.log.cleanup.policy={compact,delete}", "config.millrace.balance.mode=false")
+	_, lines, _ := strings.Cut(find[corev1.ConfigMap](k, fullName).Data["server.properties"], "\n")
+	if strings.TrimSpace(lines) != "log.cleanup.policy=compact,delete\nlog.retention.hours=3\nmillrace.balance.mode=off" {
+		t.Errorf("the configuration file is %q", lines)
+	}
+}
+
 func TestChartProtectsTheNodes(t *testing.T) {
 	k := installed(t, "secure.certificates=certs", "secure.adminPassword=admin")
 	v, mounts := k.variables(k.pods[node0]), map[string]string{}
@@ -128,6 +136,7 @@ func TestChartMakesABrokerAlone(t *testing.T) {
 func TestChartRefusesValuesThatCannotWork(t *testing.T) {
 	const both = "secure.certificates=certs,secure.keepPlaintext=true"
 	for set, text := range map[string]string{
+		"secure.certificate=certs":  "the cluster is open",
 		"nodes=4":                   "nodes must be 1, 3 or 5",
 		"nodes=1,extraNodes=1":      "extraNodes need a cluster",
 		"bootstrap=no":              "bootstrap must be true, false or empty",

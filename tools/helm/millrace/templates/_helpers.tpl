@@ -62,6 +62,19 @@ kafka-{{ $port }}: {{ $port }}
 any.{{ include "millrace.name" . }}-nodes.{{ .Release.Namespace }}.svc
 {{- end }}
 
+{{- /* Puts the settings of the dictionary .from into .into, under their whole names. --set makes nested dictionaries of a name
+with dots, and YAML reads off as false. */ -}}
+{{- define "millrace.flatten" -}}
+{{- range $key, $value := .from }}
+  {{- $name := print $.prefix $key }}
+  {{- if kindIs "map" $value }}{{ include "millrace.flatten" (dict "from" $value "into" $.into "prefix" (print $name ".")) }}
+  {{- else if kindIs "slice" $value }}{{ $_ := set $.into $name (join "," $value) }}
+  {{- else if and (eq $name "millrace.balance.mode") (eq (toString $value) "false") }}{{ $_ := set $.into $name "off" }}
+  {{- else }}{{ $_ := set $.into $name $value }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
 {{- /* Lines of a configuration file, from a dictionary. Helm reads all numbers as floating-point ones; JSON writes large ones out. */ -}}
 {{- define "millrace.properties" -}}
 # Made by the chart from its value "config".

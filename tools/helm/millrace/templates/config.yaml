@@ -1,5 +1,7 @@
 {{- $bootstrap := include "millrace.bootstrap" . }}
 {{- $port := include "millrace.securePort" . }}
+{{- $config := dict }}
+{{- include "millrace.flatten" (dict "from" .Values.config "into" $config "prefix" "") }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -14,12 +16,12 @@ data:
     "advertised.listeners" (printf "PLAINTEXT://${pod:POD_HOST}:9092,SASL_SSL://${pod:POD_HOST}:%s" $port)
     "config.providers.pod.class" "org.apache.kafka.common.config.provider.EnvVarConfigProvider" }}
   {{- $defaults := dict "config.providers" "pod" "sasl.enabled.mechanisms" "SCRAM-SHA-256,SCRAM-SHA-512" }}
-  {{- if not (keys (.Values.config | default dict) | join " " | regexMatch "ssl\\.keystore\\.(location|key)") }}
+  {{- if not (keys $config | join " " | regexMatch "ssl\\.keystore\\.(location|key)") }}
   {{- $_ := merge $defaults (dict "ssl.keystore.type" "PEM" "ssl.keystore.location" (printf "/etc/millrace/certs/%s.pem" (include "millrace.certificate" .))) }}
   {{- end }}
   # For secure.keepPlaintext. It stays afterwards, because a pod that is not replaced yet may restart.
   both.properties: |
-    {{- include "millrace.properties" (merge $listeners (.Values.config | default dict) $defaults) | nindent 4 }}
+    {{- include "millrace.properties" (merge $listeners $config $defaults) | nindent 4 }}
   {{- end }}
   server.properties: |
-    {{- include "millrace.properties" .Values.config | nindent 4 }}
+    {{- include "millrace.properties" $config | nindent 4 }}
