@@ -9,10 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"millrace/broker"
 	"millrace/broker/config"
 	"millrace/tools/millrace/admin"
 	"millrace/tools/millrace/server"
+	"millrace/tools/must"
 )
 
 // authorizing starts a broker with an authorizer and returns what runs commands against it over its socket.
@@ -131,5 +134,19 @@ func TestUsersAndRightsAreGivenOverTheSocket(t *testing.T) {
 	refused("no user alice", "user", "password", "alice")
 	if out := run("cluster", "finalize"); !strings.Contains(out, "is in force already") {
 		t.Errorf("finalize: %s", out)
+	}
+}
+
+func TestUsersOfABrokerThatTakesOneMechanismAtATime(t *testing.T) {
+	s := newShell(t)
+	client := must.Get(kgo.NewClient(kgo.SeedBrokers(s.seeds)))
+	defer client.Close()
+	s.run("user", "add", "alice")
+	if users := must.Get(describeUsers(t.Context(), client, "alice")); len(users) != 1 || len(users[0].CredentialInfos) != 2 {
+		t.Errorf("the users are %+v", users)
+	}
+	s.run("user", "delete", "alice")
+	if users := must.Get(describeUsers(t.Context(), client, "alice")); len(users) != 0 {
+		t.Errorf("after the deletion the users are %+v", users)
 	}
 }

@@ -80,7 +80,23 @@ closes the open connections.`,
 	return cmd
 }
 
+// alterUsers changes credentials. Kafka refuses a request that names a user twice, so it then gets one for each mechanism.
 func alterUsers(ctx context.Context, r kmsg.Requestor, req *kmsg.AlterUserSCRAMCredentialsRequest) error {
+	if err := alterUsersAtOnce(ctx, r, req); !errors.Is(err, kerr.DuplicateResource) {
+		return err
+	}
+	for _, m := range auth.Scrams {
+		part := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
+		part.Upsertions = slices.DeleteFunc(slices.Clone(req.Upsertions), func(u kmsg.AlterUserSCRAMCredentialsRequestUpsertion) bool { return u.Mechanism != int8(m) })
+		part.Deletions = slices.DeleteFunc(slices.Clone(req.Deletions), func(d kmsg.AlterUserSCRAMCredentialsRequestDeletion) bool { return d.Mechanism != int8(m) })
+		if err := alterUsersAtOnce(ctx, r, part); err != nil {
+			return fmt.Errorf("%v: %w", m, err)
+		}
+	}
+	return nil
+}
+
+func alterUsersAtOnce(ctx context.Context, r kmsg.Requestor, req *kmsg.AlterUserSCRAMCredentialsRequest) error {
 	resp, err := req.RequestWith(ctx, r)
 	if err != nil {
 		return err
@@ -111,6 +127,7 @@ func usersExist(ctx context.Context, r kmsg.Requestor) (bool, error) {
 // describeUsers returns the users with credentials, or those of them that are named.
 func describeUsers(ctx context.Context, r kmsg.Requestor, names ...string) ([]kmsg.DescribeUserSCRAMCredentialsResponseResult, error) {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{} // all; if Kafka denies a request with null, it never responds
 	for _, name := range names {
 		u := kmsg.NewDescribeUserSCRAMCredentialsRequestUser()
 		u.Name = name

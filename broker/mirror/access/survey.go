@@ -79,7 +79,9 @@ func (f *Found) unknown(what string, err error) {
 }
 
 func (f *Found) compareUsers(ctx context.Context, src link.Source, here Here) error {
-	raw, err := src.Any(ctx, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
+	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{} // all; if Kafka denies a request with null, it never responds
+	raw, err := src.Any(ctx, req)
 	if err != nil {
 		return err
 	}
