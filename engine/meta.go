@@ -130,7 +130,7 @@ func refuseForeign(o *Options) error {
 	}
 	for _, name := range names {
 		if name == "meta.properties" {
-			return fmt.Errorf("engine: %s holds the data of Apache Kafka (%s), which is not read: use another directory, and copy the topics from broker to broker, with MirrorMaker for example",
+			return fmt.Errorf("engine: %s holds the data of Apache Kafka (%s), which is not read: use another directory, and copy the topics from the running Kafka with millrace mirror",
 				o.Dir, name)
 		}
 		if name == format.LogsName || name == format.ShardDir(0) {

@@ -69,3 +69,14 @@ func TestPublicNamesNothingButStaysRed(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestTwoVotersBesideAThirdNodeGetAWarning(t *testing.T) {
+	s := healthy()
+	if got := Warnings(s, now); len(got) != 0 {
+		t.Errorf("three voters: %q", got)
+	}
+	s.Nodes[2].Voter = false
+	if got := Warnings(s, now); len(got) != 1 || !strings.Contains(got[0], "millrace cluster add 3") {
+		t.Errorf("two voters: %q", got)
+	}
+}

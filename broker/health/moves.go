@@ -14,16 +14,24 @@ func nextStep(s *membership.ClusterStatus, n *membership.NodeStatus) string {
 	if s.Balance == nil || n.State == membership.NodeStopping || !n.MaintenanceUntil.IsZero() {
 		return ""
 	}
-	replace := fmt.Sprintf("millrace cluster remove %d --force, start an empty node %d with --join, then millrace cluster drain %d --undo", n.ID, n.ID, n.ID)
 	switch {
 	case n.Replicas == 0:
 		return fmt.Sprintf(", and holds no replica: start it, or remove it with millrace cluster remove %d", n.ID)
 	case n.Draining:
 		return fmt.Sprintf(", and is being drained: when it holds no replica, run millrace cluster remove %d", n.ID)
 	case lacksNodes(s, n.ID):
-		return ": start it. If it is lost, replace it: " + replace
+		return ": start it. If it is lost, replace it: " + replacement(n)
 	}
 	return fmt.Sprintf(": start it. If it is lost, run millrace cluster drain %d, then millrace cluster remove %d", n.ID, n.ID)
+}
+
+// replacement returns the steps that replace a lost node by an empty one with the same id.
+func replacement(n *membership.NodeStatus) string {
+	vote := ""
+	if n.Voter {
+		vote = fmt.Sprintf("millrace cluster add %d and ", n.ID)
+	}
+	return fmt.Sprintf("millrace cluster remove %[1]d --force, start an empty node %[1]d with --join, then %[2]smillrace cluster drain %[1]d --undo", n.ID, vote)
 }
 
 // lacksNodes reports whether some replicas of a node have no other node to go to.

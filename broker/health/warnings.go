@@ -12,11 +12,20 @@ import (
 func Warnings(s *membership.ClusterStatus, now time.Time) []string {
 	r := report{ClusterStatus: s, now: now}
 	expiringCertificates(&r)
+	twoVoters(&r)
 	openNodes(&r)
 	unusedDirs(&r)
 	obstacles(&r)
 	otherTokenSecrets(&r)
 	return r.lines
+}
+
+// twoVoters reports a quorum that survives no failure, although another node could vote.
+func twoVoters(r *report) {
+	spare := slices.IndexFunc(r.Nodes, func(n membership.NodeStatus) bool { return !n.Voter && !n.Draining && n.State == membership.NodeLive })
+	if voters, _ := r.Voters(); voters == 2 && spare >= 0 {
+		r.add("only 2 nodes vote, so the loss of either stops the metadata; millrace cluster add %d adds a third", r.Nodes[spare].ID)
+	}
 }
 
 // openNodes reports the nodes whose clients may do everything. That is not a problem, because a cluster may run in a

@@ -349,6 +349,9 @@ func (r *round) nameUneven(groups []*group, part float64) {
 
 // whyUneven returns the likeliest reason why no move evens out a figure of a bin.
 func (r *round) whyUneven(g *group, b *bin, f figure) string {
+	if b.dir == nil && f == stored && r.allOnEveryNode(g) {
+		return "every node has a replica of every partition"
+	}
 	for i := range r.parts {
 		if p := &r.parts[i]; p.weight(true)[f] > b.goal[f]*(1+near) && (b.dir == nil || p.at(b.node) >= 0) {
 			return fmt.Sprintf("the partition %s:%d alone exceeds the mean; give its topic more partitions", p.topic.Name, p.index)
@@ -366,4 +369,14 @@ func (r *round) whyUneven(g *group, b *bin, f figure) string {
 		return "the remaining moves would unbalance something else, or must wait; millrace cluster balance does not wait"
 	}
 	return "every further move would unbalance another figure, reduce racks or move an exempt topic"
+}
+
+// allOnEveryNode reports whether each node of a group has a replica of every partition.
+func (r *round) allOnEveryNode(g *group) bool {
+	for i := range r.parts {
+		if slices.ContainsFunc(g.bins, func(b *bin) bool { return r.parts[i].at(b.node) < 0 }) {
+			return false
+		}
+	}
+	return true
 }

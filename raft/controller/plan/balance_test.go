@@ -117,6 +117,16 @@ func TestWhatStaysUnevenIsNamed(t *testing.T) {
 	})
 }
 
+func TestUnequalDisksWithAllPartitionsGetNoUselessAdvice(t *testing.T) {
+	mustPlay(t, func(w *world) {
+		w.join("", 100*gib)
+		w.join("", 10_000*gib)
+		w.create("t", 4, records{size: gib}, ring(2, 2)...)
+		f := w.command()
+		w.expect(len(f.Obstacles) > 0 && strings.Contains(f.Obstacles[0].String(), "every node has a replica"), "%v", f.Obstacles)
+	})
+}
+
 func TestAutomaticBalanceWaits(t *testing.T) { mustPlay(t, waitingBalance) }
 
 func waitingBalance(w *world) {
