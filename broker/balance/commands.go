@@ -132,6 +132,7 @@ func (b *Balancer) balance(ctx context.Context, dryRun bool) (*plan.Forecast, er
 	case in.Policy.Paused:
 		return nil, b.errPaused()
 	case b.leads():
+		b.memory.Observe(in.Image, in.Policy, in.Now) // the first observation of a term would forget the request
 		b.memory.Ask(in.Now)
 		b.round(ctx)
 	default:

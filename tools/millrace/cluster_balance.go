@@ -1,8 +1,10 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -76,8 +78,12 @@ func (c *clusterClient) awaitBalance(cmd *cobra.Command, epoch *uint64) (complet
 		complete = s.Controller == *epoch
 		return progress{text: fmt.Sprintf("%d partition(s) moving", len(s.Moves)), done: !s.Balancing, copies: true}, nil
 	})
-	if err == nil && *epoch > 0 { // a standalone broker has no epoch, and leads everything
-		err = c.settled(cmd, true)
+	if err != nil {
+		return false, err
+	}
+	err = c.settled(cmd, true)
+	if refused, ok := errors.AsType[*admin.Refusal](err); ok && refused.Code == http.StatusNotFound {
+		return complete, nil // a standalone broker has no status, and leads everything
 	}
 	return complete, err
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"millrace/broker/membership"
 	"millrace/raft"
 	"millrace/raft/controller/plan"
@@ -13,18 +15,14 @@ import (
 	"millrace/tools/testcluster"
 )
 
-func TestCommandsShowEmptyAndBalanceTheDisksOfABroker(t *testing.T) {
-	home, second, _ := testcluster.ThreePaths(t)
-	b, _ := testcluster.StartBroker(t, home, testcluster.WithDirs(t, second))
-	for _, topic := range []string{"a", "b"} {
-		testcluster.ProduceN(t, testcluster.Client(t, b), topic, 0, 10)
-	}
+// operate serves the admin address of b. It returns a function that runs a command there, whose output must have a text.
+func operate(t *testing.T, b *testcluster.Broker) func(want string, args ...string) string {
 	web := admin.New()
 	must.OK(t, web.Listen("127.0.0.1:0", false))
 	t.Cleanup(func() { _ = web.Close(testcluster.Context(t)) })
 	web.Attach(b)
 	web.AttachCluster(b.Operator())
-	expect := func(want string, args ...string) string {
+	return func(want string, args ...string) string {
 		t.Helper()
 		var out strings.Builder
 		root := newRootCommand()
@@ -39,6 +37,30 @@ func TestCommandsShowEmptyAndBalanceTheDisksOfABroker(t *testing.T) {
 		}
 		return out.String()
 	}
+}
+
+func TestBalanceFillsTheNewDiskOfABrokerThatHasJustStarted(t *testing.T) {
+	home, second, _ := testcluster.ThreePaths(t)
+	b, stop := testcluster.StartBroker(t, home)
+	c := testcluster.Client(t, b, kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for i := range 16 {
+		record := &kgo.Record{Topic: []string{"a", "b"}[i%2], Value: make([]byte, 900_000)}
+		must.OK(t, c.ProduceSync(testcluster.Context(t), record).FirstErr())
+	}
+	stop()
+	b, _ = testcluster.StartBroker(t, home, testcluster.WithDirs(t, second))
+	expect := operate(t, b)
+	expect("1 move(s): done", "cluster", "balance", "--interval", "0.01")
+	expect(second+" 1 1", "cluster", "disks")
+}
+
+func TestCommandsShowEmptyAndBalanceTheDisksOfABroker(t *testing.T) {
+	home, second, _ := testcluster.ThreePaths(t)
+	b, _ := testcluster.StartBroker(t, home, testcluster.WithDirs(t, second))
+	for _, topic := range []string{"a", "b"} {
+		testcluster.ProduceN(t, testcluster.Client(t, b), topic, 0, 10)
+	}
+	expect := operate(t, b)
 	expect(second+" 1 1", "cluster", "disks")
 	expect("leader "+second, "cluster", "replicas", "b")
 	expect("error: unknown topic", "cluster", "replicas", "c")
@@ -75,7 +97,7 @@ func TestDeadNodeGetsANextStepAndAnEndlessDrainItsReason(t *testing.T) {
 	status("42%", "orders:3 and 8 more", "If it is lost, run millrace cluster drain 3")
 	obstacle := plan.Obstacle{Reason: raft.MoveRepair, Kind: plan.Impossible, Place: plan.Place{Node: 3}, Why: "no fourth node", NeedsNode: true, Partitions: 9}
 	s.Balance.Obstacles = []plan.Obstacle{obstacle}
-	status("replace it: millrace cluster remove 3 --force", "repair of node 3: 9 partition(s) cannot move")
+	status("replace it: millrace cluster remove 3 --force", "then millrace cluster add 3 and", "repair of node 3: 9 partition(s) cannot move")
 
 	s.Nodes[2].Draining, s.Balance.Obstacles[0].Reason = true, raft.MoveDrain
 	if _, _, err := newFakeAdmin(t, s).try(t.Context(), "drain", "3", "--force", "--interval", "0.001"); err == nil || !strings.Contains(err.Error(), "no fourth node") {
