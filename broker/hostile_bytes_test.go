@@ -201,8 +201,14 @@ func TestConnectionStormLeavesNothingBehind(t *testing.T) {
 	close(stop)
 	wg.Wait()
 	t.Logf("slowest record of another client %v", worst)
-	// The storm's connections are gone once the last of them has been looked at.
-	eventually.True(t, "the storm is over", func() bool { return b.Net.Stats().Conns <= 10 })
+	// Thousands of connections can still be in the listen queue, so the wait begins again with each one that is accepted.
+	for last := b.Net.Stats(); last.Conns > 10; {
+		accepted := last.Accepted
+		eventually.True(t, "the storm is over", func() bool {
+			last = b.Net.Stats()
+			return last.Conns <= 10 || last.Accepted > accepted
+		})
+	}
 }
 
 // badBatch is one way in which a produced batch can be wrong. change gets a batch
