@@ -33,7 +33,7 @@ func (c *Client) Produced(bytes int, now time.Duration) time.Duration {
 	if c == nil || c.counters[Produce] == nil {
 		return 0
 	}
-	return c.table.tell(Produce, c.counters[Produce].addBytes(c.loop, float64(bytes), now))
+	return c.table.use(c.counters[Produce], func(n *Counter) time.Duration { return n.addBytes(c.loop, float64(bytes), now) })
 }
 
 // FetchMost returns the most bytes that one Fetch may ask for: the quota of a whole window.
@@ -56,7 +56,7 @@ func (c *Client) Fetched(bytes int, turn *Turn, now time.Duration) time.Duration
 	}
 	wait := c.Overtime(now)
 	if n := c.counters[Fetch]; n != nil {
-		wait = max(wait, c.table.tell(Fetch, n.tryBytes(c.loop, float64(bytes), wait == 0, now)))
+		wait = max(wait, c.table.use(n, func(n *Counter) time.Duration { return n.tryBytes(c.loop, float64(bytes), wait == 0, now) }))
 	}
 	if wait > 0 {
 		turn.book(now)
@@ -70,7 +70,11 @@ func (c *Client) FetchRoom(turn *Turn, longest, now time.Duration) (bytes int, w
 	if c == nil || c.counters[Fetch] == nil {
 		return math.MaxInt32, 0
 	}
-	room, wait := c.counters[Fetch].room(now)
+	var room float64
+	c.table.use(c.counters[Fetch], func(n *Counter) time.Duration {
+		room, wait = n.room(now)
+		return 0 // the turn decides below whether the client is throttled
+	})
 	if wait == 0 || turn.isDue(now) {
 		return int(min(max(room, 1), math.MaxInt32)), 0
 	}
@@ -85,7 +89,10 @@ func (c *Client) Delivered(bytes int, turn *Turn, now time.Duration) {
 	}
 	turn.end()
 	if n := c.counters[Fetch]; n != nil {
-		n.countBytes(float64(bytes), now)
+		c.table.use(n, func(n *Counter) time.Duration {
+			n.countBytes(float64(bytes), now)
+			return 0
+		})
 	}
 }
 
@@ -95,7 +102,10 @@ func (c *Client) Timed() bool { return c != nil && c.counters[RequestTime] != ni
 // Took counts the time for which a request used a thread.
 func (c *Client) Took(d, now time.Duration) {
 	if c.Timed() {
-		c.counters[RequestTime].count(c.loop, 100*d.Seconds(), now)
+		c.table.use(c.counters[RequestTime], func(n *Counter) time.Duration {
+			n.count(c.loop, 100*d.Seconds(), now)
+			return 0
+		})
 	}
 }
 
@@ -104,7 +114,7 @@ func (c *Client) Overtime(now time.Duration) time.Duration {
 	if !c.Timed() || c.counters[RequestTime].useCredit(c.loop, 0, now) {
 		return 0
 	}
-	return c.table.tell(RequestTime, c.counters[RequestTime].add(0, now))
+	return c.table.use(c.counters[RequestTime], func(n *Counter) time.Duration { return n.add(0, now) })
 }
 
 // Mutate counts partitions that a request creates or deletes. If a strict quota throttles the client, it counts none,
@@ -113,5 +123,5 @@ func (c *Client) Mutate(partitions int, strict bool, now time.Duration) time.Dur
 	if c == nil || c.counters[Mutations] == nil {
 		return 0
 	}
-	return c.table.tell(Mutations, c.counters[Mutations].take(float64(partitions), strict, now))
+	return c.table.use(c.counters[Mutations], func(n *Counter) time.Duration { return n.take(float64(partitions), strict, now) })
 }

@@ -15,6 +15,7 @@ import (
 type Counter struct {
 	kind   Kind
 	who    Entity
+	rule   Entity // the entity whose limit applied when the counter was created
 	window Window
 	gone   atomic.Bool // dropped: the next request gets another counter
 	credit atomic.Pointer[credit]
@@ -96,11 +97,21 @@ func (c *Counter) note(d, now time.Duration) time.Duration {
 	return d
 }
 
-// spent reports whether the counter has the same effect as a new one. Unless short is true, no client may be
-// throttled by it any more either.
-func (c *Counter) spent(now time.Duration, short bool) bool {
+// drop marks the counter as gone if it is spent, and reports that. Both happen under mu, so whoever counts afterwards
+// sees the mark: see Table.use.
+func (c *Counter) drop(now time.Duration, short bool) bool {
 	c.lock()
 	defer c.mu.Unlock()
+	if !c.spent(now, short) {
+		return false
+	}
+	c.gone.Store(true)
+	return true
+}
+
+// spent reports whether the counter has the same effect as a new one. Unless short is true, no client may be
+// throttled by it any more either. mu must be held.
+func (c *Counter) spent(now time.Duration, short bool) bool {
 	switch {
 	case c.until > now && !short:
 		return false

@@ -164,12 +164,34 @@ func (t *Table) counter(k Kind, client, rule Entity) *Counter {
 			return t.counters[key]
 		}
 	}
-	c := &Counter{kind: k, who: key.who, window: t.requests}
+	c := &Counter{kind: k, who: key.who, rule: rule, window: t.requests}
 	if k == Mutations {
 		c.window = t.mutations
 	}
 	t.counters[key] = c
 	t.all = append(t.all, c)
+	return c
+}
+
+// use calls count with a counter, and records and returns the resulting throttle time. Expire may have dropped the
+// counter since the request arrived. What it counts then is lost, so use calls count again with its successor.
+func (t *Table) use(c *Counter, count func(*Counter) time.Duration) time.Duration {
+	for ; ; c = t.successor(c) {
+		if wait := count(c); !c.gone.Load() {
+			return t.tell(c.kind, wait)
+		}
+	}
+}
+
+// successor returns the counter that replaces a dropped one. A new one has the same limit.
+func (t *Table) successor(dropped *Counter) *Counter {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	had := len(t.all)
+	c := t.counter(dropped.kind, dropped.who, dropped.rule)
+	if len(t.all) > had {
+		c.setLimit(dropped.limit) // the limit of a dropped counter never changes
+	}
 	return c
 }
 
@@ -179,7 +201,7 @@ func (t *Table) counter(k Kind, client, rule Entity) *Counter {
 // A default quota counts all addresses of an IPv6 /64 network together, because one client can have all of them.
 func (t *Table) Connect(from netip.Addr, now time.Duration) (refuse, rest time.Duration) {
 	if c := t.ofIP(from.Unmap().WithZone("")); c != nil {
-		if refuse = t.tell(Connections, c.try(1, now)); refuse > 0 {
+		if refuse = t.use(c, func(c *Counter) time.Duration { return c.try(1, now) }); refuse > 0 {
 			return refuse, 0
 		}
 	}
@@ -213,11 +235,10 @@ func (t *Table) Expire(now time.Duration) {
 			t.hand = 0
 		}
 		c := t.all[t.hand]
-		if !c.spent(now, len(t.all) > countersMax/2) {
+		if !c.drop(now, len(t.all) > countersMax/2) {
 			t.hand++
 			continue
 		}
-		c.gone.Store(true)
 		delete(t.counters, counterKey{c.kind, c.who})
 		last := len(t.all) - 1
 		t.all[t.hand] = t.all[last]
