@@ -67,10 +67,9 @@ func acksOf(number int) history.Acks {
 // NewProducer returns a producer that sends rate records per second, with values of up to size bytes. Rate 0 means no limit.
 func NewProducer(t *Target, number int, rate float64, size int, seed uint64) (*Producer, error) {
 	p := newProducer(t, number, acksOf(number), rate, size, seed)
-	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(), kgo.GzipCompression()}
 	opts := []kgo.Opt{
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(time.Duration(p.random.IntN(8)) * time.Millisecond), kgo.MaxBufferedRecords(1000),
-		kgo.ProduceRequestTimeout(3 * time.Second), kgo.ProducerBatchCompression(codecs[number%len(codecs)]),
+		kgo.ProduceRequestTimeout(3 * time.Second), compressionOf(number),
 		kgo.RecordRetries(1 << 30), kgo.UnknownTopicRetries(-1),
 	}
 	switch p.acks {
