@@ -13,7 +13,7 @@ const itemsMax = 200_000
 // Reasons for which Begin refuses a change. Clients see them.
 var (
 	errBacklog = errors.New("the audit trail cannot be written, so the broker refuses changes: see its log")
-	errPending = errors.New("the data directory has no room for the audit trail, or has failed, so the broker refuses changes")
+	errPending = errors.New("the data directory has no room for the audit trail, or has failed, so the broker refuses changes: free some space there, or see its log")
 	errClosed  = errors.New("the broker shuts down, and its audit trail is closed")
 	errTooMany = fmt.Errorf("the audit trail records at most %d changes of one request: split the request", itemsMax)
 )
@@ -63,7 +63,7 @@ func (t *Trail) BeginHurried(who Actor, action string, items ...Item) *Change {
 	c, _ := t.open(who, action, items)
 	c.hurried = true
 	if len(items) <= itemsMax {
-		_ = c.store()
+		_ = c.store(beginBytes)
 	}
 	return c
 }
@@ -94,7 +94,7 @@ func (t *Trail) Backlogged() bool {
 
 // storeOrRefuse is the first store of a change. It logs the cause of a failure, which the client does not get.
 func (c *Change) storeOrRefuse() error {
-	err := c.store()
+	err := c.store(beginBytes)
 	if err == nil {
 		return nil
 	}
@@ -104,9 +104,12 @@ func (c *Change) storeOrRefuse() error {
 	return errPending
 }
 
-// store writes the pending file, unless the lines are flushed. On a full disk it uses the reserve, but not for a hurried
-// change: clients could fill the reserve with those.
-func (c *Change) store() error {
+// store writes the pending file, unless the lines are flushed. On a full disk it uses the reserve up to limit, and for a
+// hurried change at most up to hurriedBytes.
+func (c *Change) store(limit int) error {
+	if c.hurried {
+		limit = min(limit, hurriedBytes)
+	}
 	c.t.storing <- struct{}{}
 	defer func() { <-c.t.storing }()
 	c.mu.Lock()
@@ -119,12 +122,10 @@ func (c *Change) store() error {
 	t, r := c.t, &c.record
 	err := t.pending.store(r)
 	switch {
-	case c.hurried:
 	case err == nil:
 		t.reserve.remove(r.Request)
-		t.reserve.grow() // the disk may have been full at the start
 	case isFull(err):
-		if err = t.reserve.store(r); err == nil {
+		if err = t.reserve.store(r, limit); err == nil {
 			t.pending.remove(r.Request)
 		}
 	}
@@ -173,7 +174,7 @@ func (c *Change) End(results ...Item) {
 	t.mu.Unlock()
 	switch {
 	case closed:
-		_ = c.store() // the file of Begin remains otherwise
+		_ = c.store(reserveBytes) // the file of Begin remains otherwise
 	case c.hurried:
 		go c.await(stuck)
 	default:
@@ -191,5 +192,5 @@ func (c *Change) await(stuck bool) {
 		case <-time.After(patience):
 		}
 	}
-	_ = c.store() // the file of Begin remains otherwise
+	_ = c.store(reserveBytes) // the file of Begin remains otherwise
 }

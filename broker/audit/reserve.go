@@ -15,8 +15,14 @@ import (
 // new files. Without it an operator could not make the deletions that free a full disk.
 const ReserveName = "audit-reserve"
 
-// reserveBytes is the size of that file.
-const reserveBytes = 1 << 20
+const (
+	// reserveBytes is the size of that file.
+	reserveBytes = 1 << 20
+	// beginBytes is how far new changes may fill it. The rest takes the results of those that are in progress.
+	beginBytes = reserveBytes / 8 * 7
+	// hurriedBytes is how far hurried changes may fill it, so that clients cannot crowd out an operator's deletions.
+	hurriedBytes = reserveBytes / 2
+)
 
 // reserve is the file ReserveName. It has a line of JSON for each record, and line feeds everywhere else. It is overwritten
 // in place, which needs no new blocks.
@@ -63,15 +69,16 @@ func (v *reserve) grow() {
 	}
 }
 
-// store writes a record behind all others, and then erases the earlier one of its request.
-func (v *reserve) store(r *record) error {
+// store writes a record behind all others, and then erases the earlier one of its request. The record must end
+// within the first limit bytes.
+func (v *reserve) store(r *record, limit int) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	start, line := 0, append(bytes.TrimSpace(marshal(r)), '\n')
 	for _, spans := range v.lines {
 		start = max(start, spans[len(spans)-1].end)
 	}
-	if start+len(line) > v.size {
+	if start+len(line) > min(v.size, limit) {
 		return &fs.PathError{Op: "write", Path: v.path, Err: syscall.ENOSPC}
 	}
 	if err := v.write(line, start); err != nil {

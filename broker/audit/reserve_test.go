@@ -16,8 +16,12 @@ import (
 func (p *place) denyNextFile(trail *Trail) {
 	must.OK(p.t, trail.pending.create())
 	p.elapsed.Add(1000)
-	name := fmt.Sprintf("%016x", trail.o.Now().UnixNano()) + unfinished
-	must.OK(p.t, os.Symlink("/dev/full", filepath.Join(p.dir, PendingName, name)))
+	p.denyFile(fmt.Sprintf("%016x", trail.o.Now().UnixNano()))
+}
+
+// denyFile makes the next write of a request's pending file fail as on a full disk.
+func (p *place) denyFile(request string) {
+	must.OK(p.t, os.Symlink("/dev/full", filepath.Join(p.dir, PendingName, request+unfinished)))
 }
 
 func TestChangesGoOnWhenTheDataDiskIsFull(t *testing.T) {
@@ -59,13 +63,60 @@ func TestReserveKeepsTheLastRecordOfEachRequest(t *testing.T) {
 	must.OK(t, os.WriteFile(v.path, []byte(`{"request":"torn`+strings.Repeat("x", 1000)), 0o600))
 	restart()
 	for _, r := range []record{{Request: "1", Action: "begun"}, {Request: "2", Action: "begun"}, {Request: "1", Action: "ended"}} {
-		must.OK(t, v.store(&r))
+		must.OK(t, v.store(&r, reserveBytes))
 	}
 	restart("2 begun", "1 ended")
-	if err := v.store(&record{Request: "3", Action: strings.Repeat("x", reserveBytes)}); !isFull(err) {
+	if err := v.store(&record{Request: "3", Action: strings.Repeat("x", reserveBytes)}, reserveBytes); !isFull(err) {
 		t.Errorf("a record that does not fit: %v", err)
 	}
 	v.remove("1")
-	must.OK(t, v.store(&record{Request: "4", Action: "begun"}))
+	must.OK(t, v.store(&record{Request: "4", Action: "begun"}, reserveBytes))
 	restart("2 begun", "4 begun")
+}
+
+func TestReserveTakesHurriedChangesAndAllResults(t *testing.T) {
+	p := newPlace(t)
+	p.fill()
+	trail, done := p.open()
+	eventually.True(t, "the trail fails", func() bool { return trail.Stats().Failing })
+	large := NewItem(topic("t"), Fields{"partitions": make([]int, reserveBytes/31)})
+	for range 20 { // together they exceed the reserve
+		p.denyNextFile(trail)
+		trail.BeginHurried(alice, "AutoCreateTopics", large)
+	}
+	accepted := 0
+	for _, item := range []Item{large, NewItem(topic("t"), Fields{"partitions": make([]int, reserveBytes/400)})} {
+		for ; ; accepted++ {
+			p.denyNextFile(trail)
+			c, err := trail.Begin(alice, "DeleteTopics", item)
+			if err != nil {
+				break
+			}
+			p.denyFile(c.record.Request)
+			c.End(item.WithCode(0))
+		}
+	}
+	done()
+	must.OK(t, os.Remove(p.file))
+	_, done = p.open()
+	done()
+	if n := len(p.lines("AutoCreateTopics")); n != 7 {
+		t.Errorf("%d hurried changes have survived, want the 7 that fit into half of the reserve", n)
+	}
+	succeeded := slices.DeleteFunc(p.lines("DeleteTopics"), func(l Line) bool { return l.Result != OK })
+	if accepted == 0 || len(succeeded) != accepted {
+		t.Errorf("%d of %d accepted deletions have their result", len(succeeded), accepted)
+	}
+}
+
+func TestReserveIsCreatedWhenTheDiskTakesIt(t *testing.T) {
+	p := newPlace(t)
+	path := filepath.Join(p.dir, ReserveName)
+	must.OK(t, os.Symlink("missing/file", path))
+	p.open()
+	must.OK(t, os.Remove(path))
+	eventually.True(t, "the reserve has its size", func() bool {
+		info, err := os.Stat(path)
+		return err == nil && info.Size() == reserveBytes
+	})
 }

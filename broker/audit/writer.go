@@ -23,6 +23,7 @@ func (t *Trail) write() {
 			t.closeTallies(false)
 			t.mu.Unlock()
 			_ = t.file.follow() // releases a file that was rotated away; the next write reports an error
+			t.reserve.grow()    // the disk may have been full at the start
 		case <-t.quit:
 			t.drain()
 			return
