@@ -35,15 +35,16 @@ start() { # N and the flags that every node has
 }
 
 finish() {
-  trap - EXIT INT TERM
-  echo "ending the nodes"
   local pid
   for pid in "${pids[@]}"; do kill "$pid" 2>/dev/null || true; done
+  trap - EXIT INT
+  echo "ending the nodes"
   for pid in "${pids[@]}"; do wait "$pid" 2>/dev/null || true; done
   if [[ -n $temp ]]; then rm -rf "$temp"; fi
 }
 trap finish EXIT
-trap 'exit 130' INT TERM
+# make passes on a signal that this script may have got itself. The second one must not keep finish from ending the nodes.
+trap 'trap "" INT TERM HUP; exit 130' INT TERM HUP
 
 ready() { # whether /readyz at this port says so
   local line
