@@ -97,8 +97,8 @@ func (c *Counter) note(d, now time.Duration) time.Duration {
 	return d
 }
 
-// drop marks the counter as gone if it is spent, and reports that. Both happen under mu, so whoever counts afterwards
-// sees the mark: see Table.use.
+// drop marks the counter as gone if it is spent, and reports that. Both happen under mu, so Table.use sees the mark
+// after every later charge.
 func (c *Counter) drop(now time.Duration, short bool) bool {
 	c.lock()
 	defer c.mu.Unlock()
