@@ -63,7 +63,7 @@ func (t *Trail) BeginHurried(who Actor, action string, items ...Item) *Change {
 	c, _ := t.open(who, action, items)
 	c.hurried = true
 	if len(items) <= itemsMax {
-		_ = c.store(beginBytes)
+		c.storeOrWarn(beginBytes)
 	}
 	return c
 }
@@ -102,6 +102,14 @@ func (c *Change) storeOrRefuse() error {
 		c.t.o.Logger.Error("the audit trail cannot store a change in the data directory, so the change is refused", "action", c.record.Action, "error", err)
 	}
 	return errPending
+}
+
+// storeOrWarn stores a change that cannot be refused. After a failure its earlier record remains, if it has one.
+func (c *Change) storeOrWarn(limit int) {
+	if err := c.store(limit); err != nil && c.t.atRisk.Allow(c.t.o.Now()) {
+		c.t.o.Logger.Warn("the audit trail cannot store a change in the data directory: the change or its result is lost from the trail if the broker stops before its line is written",
+			"action", c.record.Action, "error", err)
+	}
 }
 
 // store writes the pending file, unless the lines are flushed. On a full disk it uses the reserve up to limit, and for a
@@ -174,7 +182,7 @@ func (c *Change) End(results ...Item) {
 	t.mu.Unlock()
 	switch {
 	case closed:
-		_ = c.store(reserveBytes) // the file of Begin remains otherwise
+		c.storeOrWarn(reserveBytes)
 	case c.hurried:
 		go c.await(stuck)
 	default:
@@ -192,5 +200,5 @@ func (c *Change) await(stuck bool) {
 		case <-time.After(patience):
 		}
 	}
-	_ = c.store(reserveBytes) // the file of Begin remains otherwise
+	c.storeOrWarn(reserveBytes)
 }

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -119,4 +120,20 @@ func TestReserveIsCreatedWhenTheDiskTakesIt(t *testing.T) {
 		info, err := os.Stat(path)
 		return err == nil && info.Size() == reserveBytes
 	})
+}
+
+func TestHurriedChangeThatCannotBeStoredIsLoggedOnce(t *testing.T) {
+	p := newPlace(t)
+	var log strings.Builder
+	o := p.options()
+	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	trail := must.Get(Open(o))
+	for range 3 {
+		p.denyNextFile(trail)
+		trail.BeginHurried(alice, "AutoCreateTopics", NewItem(topic("t"), Fields{"partitions": make([]int, hurriedBytes)}))
+	}
+	trail.Close()
+	if got := log.String(); strings.Count(got, "action=AutoCreateTopics") != 1 || !strings.Contains(got, "no space left") {
+		t.Errorf("the log has %q", got)
+	}
 }

@@ -42,6 +42,7 @@ type Trail struct {
 	storing  chan struct{}
 	waiters  sync.WaitGroup // calls of Change.await
 	unstored logging.Limiter
+	atRisk   logging.Limiter
 
 	mu                      sync.Mutex
 	queue                   []entry
