@@ -49,6 +49,8 @@ type testPartition struct {
 	inSync    func(follower int32) bool
 	// heard is the log start of whoever is at the other end of a stream, as a mark or an acknowledgement said last.
 	heard atomic.Int64
+	// progressing counts the calls of Progress that have not returned.
+	progressing atomic.Int32
 	// onLeaderEpoch, if set, runs when LeaderEpoch is called. A sender calls that after a read, without its lock.
 	onLeaderEpoch func()
 }
@@ -61,6 +63,12 @@ func (p *testPartition) HighWatermark() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.hw
+}
+
+// announced reports whether the high watermark is hw and the senders have been notified of it. The engine's thread
+// does the one before the other, and any amount of simulated time can pass in between.
+func (p *testPartition) announced(hw int64) bool {
+	return p.HighWatermark() == hw && p.progressing.Load() == 0
 }
 
 func (p *testPartition) LeaderEpoch() (int32, bool) {
@@ -187,6 +195,8 @@ func (p *testPartition) raise() bool {
 
 // Progress implements engine.Observer.
 func (p *testPartition) Progress(*engine.Log) {
+	p.progressing.Add(1)
+	defer p.progressing.Add(-1)
 	p.mu.Lock()
 	moved := p.raise()
 	p.mu.Unlock()

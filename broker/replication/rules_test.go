@@ -282,7 +282,7 @@ func TestTheHighWatermarkIsToldSoon(t *testing.T) {
 	s.lead(key(0), 0)
 	p, follower := s.replicaOf(0, key(0)), s.replicaOf(1, key(0))
 	mustAppend(t, p, 1, 100)
-	s.until("the record is committed", func() bool { return p.HighWatermark() == 1 })
+	s.until("the record is committed", func() bool { return p.announced(1) })
 	from := s.now
 	s.until("the follower knows", func() bool { return follower.HighWatermark() == 1 })
 	if d := s.now.Sub(from); d > 10*markDelay {
@@ -386,7 +386,7 @@ func TestMarksWaitForTheRunsBeforeThem(t *testing.T) {
 	p.followers = nil // it is not in sync any more
 	p.mu.Unlock()
 	p.Progress(p.log)
-	s.until("they are committed", func() bool { return p.HighWatermark() == 3 })
+	s.until("they are committed", func() bool { return p.announced(3) })
 	from := s.now
 	s.until("the follower has heard of that", func() bool { return s.now.Sub(from) > time.Second })
 	stuck.Store(false)

@@ -36,7 +36,7 @@ func TestASteadyStreamWakesNoWriter(t *testing.T) {
 		s.pass(l.s, l.r.OnFrame, frames)
 		eventually.True(t, "the record is committed", func() bool {
 			s.pass(l.r, l.s.OnFrame, frames)
-			return p.HighWatermark() == i+2
+			return p.announced(i + 2)
 		})
 		s.pass(l.s, l.r.OnFrame, frames)
 		// The next frame would wake a receiver that sleeps without a timer, the next acknowledgement such a sender.
