@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // broker starts a fake broker. It keeps everything in memory, so runs against it are short.
@@ -173,10 +174,18 @@ func TestRunReportsFailuresInsteadOfHidingThem(t *testing.T) {
 
 func TestInterruptedRunReportsWhatItHas(t *testing.T) {
 	for _, rate := range []float64{0, 1000} {
-		o := options(broker(t))
-		o.Duration, o.Rate = time.Minute, rate
-		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		c := broker(t)
+		o := options(c)
+		o.Warmup, o.Duration, o.Rate = 0, time.Minute, rate
+		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
+		requests := 0
+		c.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+			if requests++; requests == 50 { // more than can be in flight, so some have been acknowledged
+				cancel()
+			}
+			return nil, nil, false
+		})
 		began := time.Now()
 		r, err := Run(ctx, o)
 		if err != nil {
