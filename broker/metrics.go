@@ -5,6 +5,7 @@ import (
 	"io"
 	"math"
 	"runtime"
+	"strconv"
 	"strings"
 
 	"millrace/broker/membership"
@@ -19,7 +20,7 @@ func (b *Broker) WriteMetrics(w io.Writer) {
 	writeType(w, "requests_total", "Requests by API.")
 	for i := range apis {
 		key := apis[i].key
-		fmt.Fprintf(w, "millrace_requests_total{api=%q} %d\n", kmsg.NameForKey(key), b.requests[key].Load())
+		writeSample(w, b.requests[key].Load(), `millrace_requests_total{api="`, kmsg.NameForKey(key), `"}`)
 	}
 	b.writeLatencies(w)
 	writeMetric(w, "fetch_sessions", b.sessions.count(), "Incremental fetch sessions (KIP-227) that are open.")
@@ -85,7 +86,7 @@ func writeHistogram(w io.Writer, name, label string, h netpoll.Latency) {
 		if i < len(netpoll.LatencyBounds) {
 			bound = netpoll.LatencyBounds[i].Seconds()
 		}
-		fmt.Fprintf(w, "%s_bucket{%s%sle=\"%g\"} %d\n", name, label, comma, bound, total)
+		writeSample(w, total, name, "_bucket{", label, comma, `le="`, strconv.FormatFloat(bound, 'g', -1, 64), `"}`)
 	}
 	fmt.Fprintf(w, "%s_sum%s %g\n%s_count%s %d\n", name, own, h.Sum.Seconds(), name, own, total)
 }
@@ -93,7 +94,13 @@ func writeHistogram(w io.Writer, name, label string, h netpoll.Latency) {
 // writeMetric writes a metric without labels.
 func writeMetric[N int | uint32 | int64 | uint64](w io.Writer, name string, n N, help string) {
 	writeType(w, name, help)
-	fmt.Fprintf(w, "millrace_%s %d\n", name, n)
+	writeSample(w, n, "millrace_", name)
+}
+
+// writeSample writes the line of a series, whose name and labels are given in parts.
+func writeSample[N int | uint32 | int64 | uint64](w io.Writer, n N, series ...string) {
+	writeStrings(w, series...)
+	fmt.Fprintf(w, " %d\n", n)
 }
 
 // writeType writes the HELP and TYPE lines of a gauge, or of a counter if the name ends with _total.
@@ -107,7 +114,12 @@ func writeType(w io.Writer, name, help string) {
 
 // writeHead writes the HELP and TYPE lines of a metric.
 func writeHead(w io.Writer, name, kind, help string) {
-	for _, text := range [...]string{"# HELP ", name, " ", help, "\n# TYPE ", name, " ", kind, "\n"} {
+	writeStrings(w, "# HELP ", name, " ", help, "\n# TYPE ", name, " ", kind, "\n")
+}
+
+// writeStrings writes texts one after the other. Unlike fmt, it does not allocate for each of them.
+func writeStrings(w io.Writer, texts ...string) {
+	for _, text := range texts {
 		_, _ = io.WriteString(w, text) // an error means that the client has disconnected
 	}
 }
@@ -162,7 +174,7 @@ func (b *Broker) writeEngineMetrics(w io.Writer) {
 	for _, c := range shardMetrics {
 		writeType(w, "shard_"+c.name, c.help)
 		for _, s := range st.Shards {
-			fmt.Fprintf(w, "millrace_shard_%s{shard=\"%d\",io=%q} %d\n", c.name, s.Shard, s.Backend, c.n(s))
+			writeSample(w, c.n(s), "millrace_shard_", c.name, `{shard="`, strconv.Itoa(s.Shard), `",io="`, s.Backend, `"}`)
 		}
 	}
 }
