@@ -36,6 +36,7 @@ disk's bandwidth or a follower.`,
   millrace bench --rate 20000 --message-size 1024 --partitions 16 --json result.json
   millrace bench --mode end-to-end --rate 5000
   millrace bench --raw --concurrency 4 --inflight 5 --batch 64KiB --message-size 1024 --partitions 4
+  millrace bench --raw -c 8 --inflight 5 -p 48 --request-partitions 16 --idempotent --replay orders
   millrace bench --mode consume --raw`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.BootstrapServers, o.Mode = c.bootstrap, bench.Mode(mode)
@@ -63,6 +64,9 @@ disk's bandwidth or a follower.`,
 			o.Duration, o.Warmup, o.Drain = time.Duration(duration), time.Duration(warmup), time.Duration(drain)
 			o.Linger, o.ProgressEvery, o.Timeout = time.Duration(linger), time.Duration(every), time.Duration(c.timeout)
 			o.Progress = cmd.ErrOrStderr()
+			if o.Replay != "" && cmd.Flags().Changed("message-size") {
+				return usagef("--replay sends batches as they are: leave out --message-size")
+			}
 			if err := o.Validate(); err != nil {
 				return cli.Usage(err)
 			}
@@ -74,8 +78,8 @@ disk's bandwidth or a follower.`,
 			if c.settings != nil && c.settings.Store != nil {
 				o.TLS = c.settings.Store.Client
 			}
-			if o.Raw && c.settings != nil && c.settings.SASL != nil {
-				return usagef("--raw does not support SASL authentication: use a listener without it, or leave out --raw")
+			if c.settings != nil {
+				o.SASL = c.settings.SASL
 			}
 			o.BootstrapServers, o.Access = c.bootstrap, c.settings.Options()
 			report, err := bench.Run(cmd.Context(), o)
@@ -107,13 +111,17 @@ disk's bandwidth or a follower.`,
 	fs.StringVar(&acks, "acks", "all", "0, 1 or all")
 	fs.Var(&linger, "linger", "how long the client waits for more records before it sends: 5, 5ms")
 	fs.Var(&batch, "batch", "largest batch in bytes (0: the client's default, 1 MB; with --raw one record)")
-	fs.IntVar(&inflight, "inflight", 0, "requests under way a connection, when not idempotent (0: 5; with --raw 1)")
+	fs.IntVar(&inflight, "inflight", 0, "requests under way a connection, with --raw or when not idempotent (0: 5; with --raw 1)")
 	fs.BoolVar(&o.Idempotent, "idempotent", false, "idempotent producer")
 	fs.StringVar(&o.Compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	fs.IntVar(&o.Consumers, "consumers", 1, "readers, each of which reads everything")
 	fs.BoolVar(&o.Raw, "raw", false, "leave the client library out: --concurrency connections, pre-encoded requests, --inflight on each")
 	fs.IntVar(&o.Threads, "threads", 1, "with --raw: threads that share the connections")
 	fs.IntVar(&o.Topics, "topics", 1, "with --raw: topics to write to; the others are called TOPIC-1 and so on")
+	fs.IntVar(&o.BatchRecords, "batch-records", 0, "with --raw: records of a batch, in place of --batch")
+	fs.IntVar(&o.RequestPartitions, "request-partitions", 0, "with --raw: batches of a request; each connection then writes to all partitions of its broker")
+	fs.IntVar(&o.Headers, "headers", 0, "with --raw: headers of a record")
+	fs.StringVar(&o.Replay, "replay", "", "with --raw: send the oldest 64 MiB of this `topic`'s batches again and again")
 	fs.BoolVar(&o.Verify, "verify", false, "read every acknowledged record back at its offset afterwards")
 	fs.BoolVar(&o.Explain, "explain", true, "end with what limited the run; the brokers are watched for up to 10 s, as by millrace producers")
 	fs.IntVar(&o.BrokerPID, "broker-pid", 0, "process whose CPU time and memory are reported, too")

@@ -23,8 +23,10 @@
 //
 //	epoll loop --> answers --> ledger, latency --> next requests of each window: stamp, one write a connection
 //
-// A request is encoded once. Each send changes only the number and the time in its first record, 24 bytes, and
-// computes the checksum from theirs. Raw readers decode batch headers only. The raw verification also checks the
+// Batches are encoded and connections opened before the clock starts (raw_plan.go). Each send changes only the head of a
+// batch, and combines its checksum with that of the rest. A batch of plain random values gets a number and a time in its
+// first record. Other batches come from package sample and get new timestamps; the verification recognizes them by
+// their records, producer and sequence. Raw readers decode batch headers only. The raw verification also checks the
 // checksums of all bytes.
 //
 // With Options.Explain the report ends with the run's Limit. Near the end of the window, evidence.go measures this

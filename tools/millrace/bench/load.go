@@ -17,10 +17,10 @@ type load struct {
 	o       *Options
 	w       window
 	payload *payload
-	acks    *recorder  // latency of acknowledgements
-	ledger  *ledger    // nil unless the run is verified
-	places  []place    // raw: the partitions that are written to
-	heads   []*rawHead // raw: the start of the requests, by place
+	acks    *recorder // latency of acknowledgements
+	ledger  *ledger   // nil unless the run is verified
+	raw     *rawPlan  // nil unless the run is raw
+	volume  rawVolume // raw: acknowledged inside the window; set when the run ends
 
 	sockets sockets
 

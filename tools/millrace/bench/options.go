@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
 )
 
 // Mode is what a run measures.
@@ -23,8 +25,9 @@ const (
 // Options are the options of one run.
 type Options struct {
 	BootstrapServers []string
-	Access           []kgo.Opt                       // client options for TLS and login; none means plain text
-	TLS              func(server string) *tls.Config // raw: TLS of a connection, for which there is no other login; nil means plain text
+	Access           []kgo.Opt                       // client options for TLS and authentication; none means plain text
+	TLS              func(server string) *tls.Config // raw: TLS of a connection; nil means plain text
+	SASL             sasl.Mechanism                  // raw: authentication of a connection; nil means none
 	Mode             Mode
 	Topic            string
 	Partitions       int32 // number of partitions if the topic must be created; 0 means 1
@@ -42,6 +45,11 @@ type Options struct {
 	JSON        bool    // values are JSON text behind their header, which can be compressed, instead of random bytes
 	Keys        int     // distinct keys; 0 means records without a key
 	Consumers   int     // consume, end-to-end: number of readers, each of which reads everything
+
+	BatchRecords      int    // raw: records of a batch, in place of BatchBytes
+	RequestPartitions int    // raw: batches of a request; above 0, a connection writes to all partitions of its leader
+	Headers           int    // raw: headers of a record
+	Replay            string // raw: topic whose batches are sent in place of generated ones
 
 	Acks          int // 0, 1 or -1 (all)
 	Linger        time.Duration
@@ -65,6 +73,8 @@ const (
 	concurrencyMax = 100_000
 	messageSizeMax = 64 << 20
 	threadsMax     = 64
+	headersMax     = 1000
+	batchBytesMax  = 1 << 30   // before compression
 	bufferedMax    = 1_000_000 // records of an open loop that may wait in the client
 )
 
@@ -97,10 +107,6 @@ func (o *Options) Validate() error {
 		return fmt.Errorf("in-flight requests %d: use 1 or more", o.Inflight)
 	case o.Consumers < 1:
 		return fmt.Errorf("consumers %d: use 1 or more", o.Consumers)
-	case o.Raw && (o.Acks == 0 || o.Idempotent || o.Compression != "none" || o.Keys > 0):
-		return errors.New("raw mode waits for acknowledgements, is not idempotent, not compressed and has no keys")
-	case o.Raw && o.JSON:
-		return errors.New("raw mode sends random bytes: leave out --raw to send JSON")
 	case o.Topics > 1 && (!o.Raw || o.Mode != Produce):
 		return errors.New("several topics need raw mode and produce")
 	case o.Clients < 0 || o.Clients > o.Concurrency:
@@ -110,8 +116,49 @@ func (o *Options) Validate() error {
 	case o.Threads < 0 || o.Threads > threadsMax:
 		return fmt.Errorf("threads %d: use 1 to %d", o.Threads, threadsMax)
 	}
-	_, err := Codec(o.Compression)
-	return err
+	if _, err := Codec(o.Compression); err != nil {
+		return err
+	}
+	return o.validateRaw()
+}
+
+// idempotentInflightMax is the number of batches that a broker remembers of a producer.
+const idempotentInflightMax = 5
+
+// validateRaw returns an error for the first invalid option of raw mode.
+func (o *Options) validateRaw() error {
+	const overhead = 32 // bytes of a header, or of a record without its value, rounded up
+	switch {
+	case (!o.Raw || o.Mode == Consume) && (o.BatchRecords != 0 || o.RequestPartitions != 0 || o.Headers != 0 || o.Replay != ""):
+		return errors.New("--batch-records, --request-partitions, --headers and --replay need --raw and a mode that produces")
+	case !o.Raw:
+		return nil
+	case o.Acks == 0:
+		return errors.New("raw mode waits for acknowledgements: use acks 1 or all")
+	case o.BatchRecords < 0 || o.RequestPartitions < 0:
+		return errors.New("--batch-records and --request-partitions cannot be negative")
+	case o.Headers < 0 || o.Headers > headersMax:
+		return fmt.Errorf("headers %d: use 0 to %d", o.Headers, headersMax)
+	case o.BatchRecords > 0 && o.BatchBytes > 0:
+		return errors.New("--batch and --batch-records both set the size of a batch: use one of them")
+	case rawRecords(o) > batchBytesMax/(o.MessageSize+overhead*(1+o.Headers)):
+		return fmt.Errorf("a batch of %d such records exceeds %d MiB", rawRecords(o), batchBytesMax>>20)
+	case o.Idempotent && o.Inflight > idempotentInflightMax:
+		return fmt.Errorf("in-flight requests %d: an idempotent producer has at most %d", o.Inflight, idempotentInflightMax)
+	case o.Mode == EndToEnd && (o.shapesRecords() || o.Replay != ""):
+		return errors.New("raw end-to-end mode needs plain records: leave out --compression, --json-values, --keys, --headers and --replay")
+	case o.Replay != "" && (o.shapesRecords() || o.BatchRecords > 0 || o.BatchBytes > 0):
+		return errors.New("--replay sends batches as they are: leave out --compression, --json-values, --keys, --headers, --batch and --batch-records")
+	case o.Replay != "" && slices.Contains(rawTopics(o), o.Replay):
+		return fmt.Errorf("the run would write to %s, which it replays: name another --topic", o.Replay)
+	}
+	return nil
+}
+
+// shapesRecords reports whether the options ask for more than uncompressed random values.
+func (o *Options) shapesRecords() bool {
+	_, compressed := rawCodecs[o.Compression]
+	return compressed || o.JSON || o.Keys > 0 || o.Headers > 0
 }
 
 // Codec returns the compression with this name.

@@ -1,12 +1,13 @@
 package bench
 
 import (
+	"context"
 	"encoding/binary"
-	"errors"
 	"hash/crc32"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"millrace/engine/batch"
+	"millrace/tools/millrace/bench/internal/sample"
 )
 
 // Positions in a record batch (version 2) that raw mode reads or changes.
@@ -15,6 +16,11 @@ const (
 	batchCRCAt       = 17
 	batchCRCFrom     = 21 // the checksum covers everything from here on
 	batchLastDeltaAt = 23
+	batchBaseTimeAt  = 27
+	batchMaxTimeAt   = 35
+	batchProducerAt  = 43
+	batchEpochAt     = 51
+	batchSequenceAt  = 53
 	batchCountAt     = 57
 	batchHeaderSize  = 61
 	batchOverhead    = 12 // base offset and length, which the length does not count
@@ -22,115 +28,138 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// rawBatch is a record batch that is encoded once. For every send its first record gets the batch's number and the
-// time at which it was due, and the checksum is updated. The cost does not depend on the batch's size, because the
-// checksum of the unchanged part is combined with that of the changed one.
+// rawBatch is a record batch that is encoded once, and that all threads read. Every send changes a copy of its head. The
+// cost does not depend on the batch's size, because the checksum of the body is combined with that of the head.
 type rawBatch struct {
-	data    []byte // the batch
-	records int
-	valueAt int    // position in data of the first value, which begins with the changed header
-	rest    uint32 // checksum of the unchanged part
-	shift   *crcShift
+	head, body []byte
+	records    int32
+	payload    int   // bytes of the uncompressed keys and values
+	span       int64 // milliseconds from the base timestamp to the largest one
+	bodyCRC    uint32
+	shift      uint32 // crcShift of the body's size
 }
+
+func newRawBatch(s sample.Batch, headSize int) rawBatch {
+	body := s.Data[headSize:]
+	return rawBatch{
+		head: s.Data[:headSize], body: body, records: int32(binary.BigEndian.Uint32(s.Data[batchCountAt:])), payload: s.Payload, span: s.Span,
+		bodyCRC: crc32.Checksum(body, castagnoli), shift: crcShift(len(body)),
+	}
+}
+
+func (b *rawBatch) size() int { return len(b.head) + len(b.body) }
+
+// numbered reports whether the head ends with the header of the first value, which gets a number and a time at every send.
+func (b *rawBatch) numbered() bool { return len(b.head) > batchHeaderSize }
 
 // rawRecords returns how many records of the run's size a batch has.
 func rawRecords(o *Options) int {
-	if o.BatchBytes > 0 {
-		return max(1, o.BatchBytes/o.MessageSize)
-	}
-	return 1
+	return max(1, o.BatchRecords, o.BatchBytes/o.MessageSize)
 }
 
-func newRawBatch(o *Options, p *payload) (*rawBatch, error) {
-	b := &rawBatch{records: rawRecords(o)}
+var rawCodecs = map[string]batch.Codec{"gzip": batch.Gzip, "snappy": batch.Snappy, "lz4": batch.LZ4, "zstd": batch.Zstd}
+
+// rawBatches returns the batches that a raw run sends in turn.
+func rawBatches(ctx context.Context, o *Options) (all []rawBatch, err error) {
+	var from []sample.Batch
+	switch {
+	case o.Replay != "":
+		from, err = readSample(ctx, *o)
+	case o.shapesRecords():
+		from = sample.Generate(sample.Shape{
+			Records: rawRecords(o), ValueSize: o.MessageSize, JSON: o.JSON, Keys: o.Keys, Headers: o.Headers, Codec: rawCodecs[o.Compression],
+		})
+	default:
+		return []rawBatch{newNumberedBatch(o)}, nil
+	}
+	all = make([]rawBatch, len(from))
+	for i, s := range from {
+		all[i] = newRawBatch(s, batchHeaderSize)
+	}
+	return all, err
+}
+
+// newNumberedBatch returns an uncompressed batch of random values.
+func newNumberedBatch(o *Options) rawBatch {
 	now := time.Now()
-	var body []byte
-	value := make([]byte, o.MessageSize)
-	for i := range b.records {
+	p, builder, value := newPayload(0, now, o.MessageSize, 0), batch.NewBuilder(0, -1), make([]byte, o.MessageSize)
+	for i := range rawRecords(o) {
 		p.put(value, uint64(i), now)
-		r := kmsg.Record{OffsetDelta: int32(i), Value: value}
-		// The length is the size of what follows it; a length of 0 takes one byte itself.
-		r.Length = int32(len(r.AppendTo(nil)) - 1)
-		body = r.AppendTo(body)
-		if i == 0 {
-			b.valueAt = batchHeaderSize + len(body) - 1 - o.MessageSize // an empty header count ends the record
+		builder.Append(now.UnixMilli(), nil, value, nil)
+	}
+	return newRawBatch(sample.Batch{Data: builder.Build(), Payload: rawRecords(o) * o.MessageSize}, rawValueAt(o)+headerSize)
+}
+
+// rawValueAt returns the position of the first value in a numbered batch.
+func rawValueAt(o *Options) int {
+	builder := batch.NewBuilder(0, -1)
+	builder.Append(0, nil, make([]byte, o.MessageSize), nil)
+	return len(builder.Build()) - 1 - o.MessageSize // an empty header count ends the record
+}
+
+// rawStamp is what differs between two sends of a batch.
+type rawStamp struct {
+	number   uint64
+	due      time.Time
+	producer int64
+	epoch    int16
+	sequence int32
+}
+
+// appendHead appends the head for one send. By identity, the verification recognizes that send.
+func (b *rawBatch) appendHead(dst []byte, p *payload, s *rawStamp) (out []byte, identity uint64) {
+	out = append(dst, b.head...)
+	head := out[len(dst):]
+	binary.BigEndian.PutUint64(head[batchProducerAt:], uint64(s.producer))
+	binary.BigEndian.PutUint16(head[batchEpochAt:], uint16(s.epoch))
+	binary.BigEndian.PutUint32(head[batchSequenceAt:], uint32(s.sequence))
+	if b.numbered() {
+		p.putHeader(head[len(head)-headerSize:], s.number, s.due)
+		identity = s.number
+	} else {
+		millis := s.due.UnixMilli()
+		binary.BigEndian.PutUint64(head[batchBaseTimeAt:], uint64(millis-b.span))
+		binary.BigEndian.PutUint64(head[batchMaxTimeAt:], uint64(millis))
+		identity = fingerprint(b.bodyCRC, stampCRC(head))
+	}
+	crc := crc32.Checksum(head[batchCRCFrom:], castagnoli)
+	if len(b.body) <= crcDirectMax {
+		crc = crc32.Update(crc, castagnoli, b.body)
+	} else {
+		crc = crcMultiply(crc, b.shift) ^ b.bodyCRC
+	}
+	binary.BigEndian.PutUint32(head[batchCRCAt:], crc)
+	return out, identity
+}
+
+// stampCRC returns the checksum of a header's producer, sequence and count. It leaves out the timestamps, which a broker may replace.
+func stampCRC(header []byte) uint32 {
+	return crc32.Checksum(header[batchProducerAt:batchHeaderSize], castagnoli)
+}
+
+// fingerprint returns the identity of a batch without a number.
+func fingerprint(body, stamp uint32) uint64 { return uint64(body)<<32 | uint64(stamp) }
+
+// crcDirectMax is the size up to which computing a checksum is cheaper than combining two.
+const crcDirectMax = 512
+
+// crcShift returns the factor by which a checksum changes when size bytes follow: x to the power of their bits.
+func crcShift(size int) uint32 {
+	power, step := uint32(1<<31), uint32(1<<(31-8))
+	for ; size > 0; size >>= 1 {
+		if size&1 != 0 {
+			power = crcMultiply(power, step)
 		}
+		step = crcMultiply(step, step)
 	}
-	encoded := kmsg.RecordBatch{
-		PartitionLeaderEpoch: -1, Magic: 2, LastOffsetDelta: int32(b.records - 1),
-		FirstTimestamp: now.UnixMilli(), MaxTimestamp: now.UnixMilli(),
-		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: int32(b.records), Records: body,
-	}
-	b.data = encoded.AppendTo(nil)
-	binary.BigEndian.PutUint32(b.data[batchLengthAt:], uint32(len(b.data)-batchOverhead))
-	if binary.BigEndian.Uint64(b.data[b.valueAt:]) != p.run {
-		return nil, errors.New("BUG: the first value is not where the batch should have it")
-	}
-	tail := b.data[b.valueAt+headerSize:]
-	b.rest, b.shift = crc32.Checksum(tail, castagnoli), newCRCShift(len(tail))
-	return b, nil
+	return power
 }
 
-// clone returns a copy.
-func (b *rawBatch) clone() *rawBatch {
-	c := *b
-	c.data = append([]byte(nil), b.data...)
-	return &c
-}
-
-// stamp changes the batch to the one with a number.
-func (b *rawBatch) stamp(p *payload, number uint64, due time.Time) {
-	p.putHeader(b.data[b.valueAt:], number, due)
-	first := crc32.Checksum(b.data[batchCRCFrom:b.valueAt+headerSize], castagnoli)
-	binary.BigEndian.PutUint32(b.data[batchCRCAt:], b.shift.combine(first, b.rest))
-}
-
-// crcShift computes how a checksum changes when a fixed number of bytes follows. Checksums are linear, so this is a
-// 32x32 matrix over one bit. It is stored as a table for each byte of the checksum.
-type crcShift [4][256]uint32
-
-func newCRCShift(size int) *crcShift {
-	// The matrix for one zero byte is a step. That for n bytes is its n-th power, computed by squaring.
-	var step, power [32]uint32
-	for i := range 32 {
-		crc := uint32(1) << i
-		for range 8 {
-			crc = crc>>1 ^ crc32.Castagnoli&-(crc&1)
-		}
-		step[i], power[i] = crc, uint32(1)<<i
+// crcMultiply multiplies two polynomials modulo Castagnoli's. The highest bit is the constant term.
+func crcMultiply(a, b uint32) (product uint32) {
+	for ; a != 0; a <<= 1 {
+		product ^= b & -(a >> 31)
+		b = b>>1 ^ crc32.Castagnoli&-(b&1)
 	}
-	for n := size; n > 0; n >>= 1 {
-		if n&1 != 0 {
-			power = multiply(&step, &power)
-		}
-		step = multiply(&step, &step)
-	}
-	t := new(crcShift)
-	for i := range t {
-		for v := range 256 {
-			t[i][v] = apply(&power, uint32(v)<<(8*i))
-		}
-	}
-	return t
-}
-
-func apply(m *[32]uint32, v uint32) (out uint32) {
-	for i := 0; v != 0; i, v = i+1, v>>1 {
-		if v&1 != 0 {
-			out ^= m[i]
-		}
-	}
-	return out
-}
-
-func multiply(a, b *[32]uint32) (out [32]uint32) {
-	for i := range b {
-		out[i] = apply(a, b[i])
-	}
-	return out
-}
-
-// combine returns the checksum of two pieces. The second one must have the size that t was created for.
-func (t *crcShift) combine(first, second uint32) uint32 {
-	return t[0][first&0xff] ^ t[1][first>>8&0xff] ^ t[2][first>>16&0xff] ^ t[3][first>>24] ^ second
+	return product
 }

@@ -5,8 +5,8 @@ import (
 	"crypto/tls"
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"net"
-	"strconv"
 	"sync"
 	"time"
 
@@ -77,14 +77,23 @@ func (r *reading) book(shard int, s *seen) {
 	}
 }
 
-// dialLeader opens a connection with Go's net package.
+// dialLeader opens and authenticates a connection with Go's net package.
 func (o *Options) dialLeader(ctx context.Context, leader kadm.BrokerDetail) (net.Conn, error) {
 	var d net.Dialer
-	conn, err := d.DialContext(ctx, "tcp", net.JoinHostPort(leader.Host, strconv.Itoa(int(leader.Port))))
-	if err != nil || o.TLS == nil {
-		return conn, err
+	conn, err := d.DialContext(ctx, "tcp", addressOf(leader))
+	if err != nil {
+		return nil, err
 	}
-	return tls.Client(conn, o.TLS(leader.Host)), nil
+	if o.TLS != nil {
+		conn = tls.Client(conn, o.TLS(leader.Host))
+	}
+	if o.SASL != nil {
+		if _, err := (session{conn}).authenticate(ctx, o.SASL, addressOf(leader)); err != nil {
+			_ = conn.Close()
+			return nil, fmt.Errorf("authenticate at %s: %w", addressOf(leader), err)
+		}
+	}
+	return conn, nil
 }
 
 // rawReader is one connection that reads partitions of one leader.
@@ -112,6 +121,8 @@ type rawSeen struct {
 	records   int32
 	value     [headerSize]byte
 	intact    bool
+	bodyCRC   uint32
+	stampCRC  uint32
 }
 
 // run reads until all partitions are at their end or ctx ends, and calls report for every answer.
@@ -122,7 +133,7 @@ func (r *rawReader) run(ctx context.Context, report func(*seen)) error {
 	r.stream = newRawStream(r.conn)
 	var frame []byte
 	for correlation := int32(0); len(r.at) > 0 && ctx.Err() == nil; correlation++ {
-		frame = formatter.AppendRequest(frame[:0], r.request(), correlation)
+		frame = formatter.AppendRequest(frame[:0], fetchRequest(r.topic, r.at), correlation)
 		if _, err := r.conn.Write(frame); err != nil {
 			return err
 		}
@@ -135,13 +146,14 @@ func (r *rawReader) run(ctx context.Context, report func(*seen)) error {
 	return nil
 }
 
-func (r *rawReader) request() *kmsg.FetchRequest {
+// fetchRequest returns a request for partitions of a topic, each at its offset.
+func fetchRequest(name string, offsets map[int32]int64) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = rawFetchVersion, 500, 1, rawFetchBytes
 	req.ReplicaID, req.SessionID, req.SessionEpoch = -1, 0, -1
 	topic := kmsg.NewFetchRequestTopic()
-	topic.Topic = r.topic
-	for p, at := range r.at {
+	topic.Topic = name
+	for p, at := range offsets {
 		part := kmsg.NewFetchRequestTopicPartition()
 		part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch = p, at, rawFetchPartitionBytes, -1
 		topic.Partitions = append(topic.Partitions, part)
@@ -236,12 +248,19 @@ func (r *rawReader) batch(partition int32, left int) int {
 	r.seen.records += int64(b.records)
 	r.seen.bytes += int64(size)
 	want := binary.BigEndian.Uint32(h[batchCRCAt:])
+	var crc uint32
+	if r.check {
+		crc, b.stampCRC = crc32.Checksum(h[batchCRCFrom:], castagnoli), stampCRC(h)
+	}
 	if end := r.valueAt + headerSize; r.valueAt > 0 && size >= end {
-		copy(b.value[:], s.peek(end)[r.valueAt:])
+		if head := s.peek(end); head != nil {
+			copy(b.value[:], head[r.valueAt:])
+		}
 	}
 	if r.check {
-		s.skip(batchCRCFrom)
-		b.intact = s.checksum(size-batchCRCFrom) == want
+		s.skip(batchHeaderSize)
+		crc, b.bodyCRC = s.checksum(crc, size-batchHeaderSize)
+		b.intact = crc == want
 	} else {
 		s.skip(size)
 	}

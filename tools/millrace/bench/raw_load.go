@@ -4,12 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"runtime"
-	"strconv"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sys/unix"
 )
 
@@ -23,10 +22,19 @@ type rawThread struct {
 	buf   []byte
 	dirty []*rawConn // to be written at the end of the turn
 
-	due   int64 // open loop: index of the next request that is due
+	due   int64 // open loop: records of the whole run that are due before the next request
 	turn  int   // next connection to check for room
 	live  int   // working connections
-	under int   // requests without an answer
+	under int   // requests without a response
+
+	volume rawVolume // inside the window
+}
+
+// rawVolume counts acknowledged batches.
+type rawVolume struct{ batches, bytes, payload int64 }
+
+func (v *rawVolume) add(w rawVolume) {
+	v.batches, v.bytes, v.payload = v.batches+w.batches, v.bytes+w.bytes, v.payload+w.payload
 }
 
 const (
@@ -39,23 +47,8 @@ const (
 func (l *load) runRaw(ctx context.Context) error {
 	loading, cancel := l.w.loading(ctx)
 	defer cancel()
-	template, err := newRawBatch(l.o, l.payload)
-	if err != nil {
-		return err
-	}
-	byLeader := map[int32][]int{}
-	var leaders []int32
-	for i, p := range l.places {
-		head, err := newRawHead(l.o, p, template.data)
-		if err != nil {
-			return err
-		}
-		l.heads = append(l.heads, head)
-		if byLeader[p.leader.NodeID] == nil {
-			leaders = append(leaders, p.leader.NodeID)
-		}
-		byLeader[p.leader.NodeID] = append(byLeader[p.leader.NodeID], i)
-	}
+	defer l.raw.close()
+	perRequest := l.raw.conns[0].producer.width * int(l.raw.batches[0].records)
 	threads := make([]*rawThread, min(max(1, l.o.Threads), l.o.Concurrency))
 	defer func() {
 		for _, t := range threads {
@@ -67,32 +60,13 @@ func (l *load) runRaw(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		threads[i] = &rawThread{l: l, index: i, count: len(threads), ep: ep, buf: make([]byte, rawReadBuf), due: int64(i)}
+		threads[i] = &rawThread{l: l, index: i, count: len(threads), ep: ep, buf: make([]byte, rawReadBuf), due: int64(i * perRequest)}
 	}
-	for i := range l.o.Concurrency {
-		// A connection writes to its share of the partitions that its broker leads, or to one of them if there are
-		// more connections than partitions.
-		led := byLeader[leaders[i%len(leaders)]]
-		nth, of := i/len(leaders), (l.o.Concurrency+len(leaders)-1)/len(leaders)
-		var mine []int
-		for k := nth % len(led); k < len(led); k += max(of, 1) {
-			mine = append(mine, led[k])
-		}
-		leader := l.places[led[0]].leader
-		fd, err := dialRaw(net.JoinHostPort(leader.Host, strconv.Itoa(int(leader.Port))))
-		if err != nil {
-			return err
-		}
-		l.sockets.add(func(f func(uintptr)) error { f(uintptr(fd)); return nil })
-		c := &rawConn{fd: fd, places: mine, batch: template.clone(), under: make([]rawSent, l.o.Inflight)}
+	for i, c := range l.raw.conns {
+		fd := uintptr(c.fd)
+		l.sockets.add(func(f func(uintptr)) error { f(fd); return nil })
 		if err := threads[i%len(threads)].add(c); err != nil {
 			return err
-		}
-		if l.o.TLS != nil {
-			c.tls = &rawTLS{fd: fd}
-			if err := c.tls.handshake(l.o.TLS(leader.Host)); err != nil {
-				return fmt.Errorf("TLS with %s: %w", leader.Host, err)
-			}
 		}
 	}
 	var running sync.WaitGroup
@@ -100,6 +74,9 @@ func (l *load) runRaw(ctx context.Context) error {
 		running.Go(func() { t.run(loading) })
 	}
 	running.Wait()
+	for _, t := range threads {
+		l.volume.add(t.volume)
+	}
 	return nil
 }
 
@@ -111,18 +88,12 @@ func (t *rawThread) add(c *rawConn) error {
 }
 
 func (t *rawThread) close() {
-	if t == nil {
-		return
+	if t != nil {
+		_ = unix.Close(t.ep)
 	}
-	for _, c := range t.conns {
-		if c.fd >= 0 {
-			_ = unix.Close(c.fd)
-		}
-	}
-	_ = unix.Close(t.ep)
 }
 
-// run sends until loading ends, and then waits for the answers, at most Drain.
+// run sends until loading ends, and then waits for the responses, at most Drain.
 func (t *rawThread) run(loading context.Context) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -164,7 +135,7 @@ func (t *rawThread) run(loading context.Context) {
 				continue
 			}
 			if e.Events&^unix.EPOLLOUT != 0 {
-				if err := c.fill(t.buf, func(answer []byte) error { return t.finish(c, answer, now) }); err != nil {
+				if err := c.fill(t.buf, func(response []byte) error { return t.finish(c, response, now) }); err != nil {
 					t.fail(c, err)
 					continue
 				}
@@ -187,9 +158,9 @@ func (t *rawThread) run(loading context.Context) {
 
 // sendDue queues every request that is due, and returns the time until the next one.
 func (t *rawThread) sendDue(now time.Time) time.Duration {
-	l, records := t.l, float64(rawRecords(t.l.o))
+	l := t.l
 	for {
-		due := l.w.began.Add(time.Duration(float64(t.due) * records * float64(time.Second) / l.o.Rate))
+		due := l.w.began.Add(time.Duration(float64(t.due) * float64(time.Second) / l.o.Rate))
 		if wait := due.Sub(now); wait > 0 {
 			return wait
 		}
@@ -207,14 +178,13 @@ func (t *rawThread) sendDue(now time.Time) time.Duration {
 			}
 		}
 		if c == nil {
-			return rawIdle // due requests wait for an answer, which counts in their latency
+			return rawIdle // due requests wait for a response, which counts in their latency
 		}
-		t.due += int64(t.count)
 		l.lagMu.Lock()
 		_ = l.lag.RecordValue(min(max(now.Sub(due).Microseconds(), latencyMin), latencyMax)) // clamped
 		l.lagMu.Unlock()
-		t.push(c, due)
-		if c.large != nil {
+		t.due += t.push(c, due) * int64(t.count)
+		if len(c.large) > 0 {
 			t.serve(c, now, false) // a large batch blocks the connection until it is written
 		} else {
 			t.dirty = append(t.dirty, c)
@@ -222,11 +192,15 @@ func (t *rawThread) sendDue(now time.Time) time.Duration {
 	}
 }
 
-func (t *rawThread) push(c *rawConn, at time.Time) {
-	count := uint64(c.batch.records)
-	c.push(t.l, t.l.numbers.Add(count)-count, at)
-	t.l.sent.Add(int64(count))
+// push queues the next request of a connection, and returns the number of its records.
+func (t *rawThread) push(c *rawConn, at time.Time) int64 {
+	r := c.request(c.n)
+	c.producer.compose(r, t.l.raw.batches, at)
+	c.encode(t.l, r)
+	c.n++
 	t.under++
+	t.l.sent.Add(r.records)
+	return r.records
 }
 
 // serve queues requests while the connection has room, in a closed loop, and writes.
@@ -257,28 +231,39 @@ func (t *rawThread) serve(c *rawConn, now time.Time, closed bool) {
 	}
 }
 
-// finish records the answer to the oldest request of a connection.
-func (t *rawThread) finish(c *rawConn, answer []byte, now time.Time) error {
-	s, err := c.pop(answer)
+// finish records the response to the oldest request of a connection.
+func (t *rawThread) finish(c *rawConn, response []byte, now time.Time) error {
+	l := t.l
+	r, err := c.pop(response, l.raw)
 	if err != nil {
 		return err
 	}
 	t.under--
-	l, count := t.l, int64(c.batch.records)
-	base, err := l.heads[s.place].outcome(answer)
-	if err != nil {
-		l.failures.addMany(err, count)
-		c.refused = now.Add(failureBackoff)
+	var records int64
+	var volume rawVolume
+	for i := range r.parts {
+		part, b := &r.parts[i], r.parts[i].batch
+		if part.code != 0 {
+			l.failures.addMany(kerr.ErrorForCode(part.code), int64(b.records))
+			c.refused = now.Add(failureBackoff)
+			c.producer.restart(r)
+			continue
+		}
+		records += int64(b.records)
+		volume.add(rawVolume{batches: 1, bytes: int64(b.size()), payload: int64(b.payload)})
+		if l.rawLedger != nil {
+			l.rawLedger.acknowledge(t.index, part.place, rawEntry{offset: part.offset, identity: part.identity, records: int64(b.records)})
+		}
+	}
+	if records == 0 {
 		return nil
 	}
-	l.acked.Add(count)
+	l.acked.Add(records)
 	if l.w.measures(now) {
-		l.counted.Add(count)
+		l.counted.Add(records)
+		t.volume.add(volume)
 	}
-	l.acks.record(t.index, s.at, now) // one sample per request
-	if l.rawLedger != nil {
-		l.rawLedger.acknowledge(t.index, s.place, base, s.number)
-	}
+	l.acks.record(t.index, r.at, now) // one sample per request
 	return nil
 }
 
@@ -293,7 +278,10 @@ func (t *rawThread) fail(c *rawConn, err error) {
 	if c.n > 0 {
 		err = fmt.Errorf("%d request(s) without a response: %w", c.n, err)
 	}
-	t.l.failures.addMany(err, max(1, int64(c.n)*int64(c.batch.records)))
-	_ = unix.Close(c.fd)
-	c.fd = -1
+	var records int64
+	for i := range c.n {
+		records += c.request(i).records
+	}
+	t.l.failures.addMany(err, max(1, records))
+	c.close()
 }

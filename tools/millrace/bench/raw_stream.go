@@ -79,14 +79,15 @@ func (s *rawStream) skip(n int) {
 	}
 }
 
-// checksum discards n bytes and returns their CRC-32C.
-func (s *rawStream) checksum(n int) (crc uint32) {
+// checksum discards n bytes and returns their CRC-32C, both as the continuation of before and alone.
+func (s *rawStream) checksum(before uint32, n int) (continued, alone uint32) {
+	continued = before
 	for n > 0 && s.err == nil {
 		b := s.some(n)
-		crc = crc32.Update(crc, castagnoli, b)
+		continued, alone = crc32.Update(continued, castagnoli, b), crc32.Update(alone, castagnoli, b)
 		n -= len(b)
 	}
-	return crc
+	return continued, alone
 }
 
 func (s *rawStream) uint16() uint16 {

@@ -13,13 +13,11 @@ func TestStampedBatchHasTheChecksumOfItsBytes(t *testing.T) {
 		for _, batch := range []int{0, 1000, 100_000} {
 			o := &Options{MessageSize: size, BatchBytes: batch}
 			p := newPayload(42, time.Now(), size, 0)
-			b, err := newRawBatch(o, p)
-			if err != nil {
-				t.Fatal(err)
-			}
+			b := newNumberedBatch(o)
 			for number := range uint64(3) {
-				b.stamp(p, number*1_000_003, time.Now())
-				if got, want := binary.BigEndian.Uint32(b.data[batchCRCAt:]), crc32.Checksum(b.data[batchCRCFrom:], castagnoli); got != want {
+				data, _ := b.appendHead(nil, p, &rawStamp{number: number * 1_000_003, due: time.Now()})
+				data = append(data, b.body...)
+				if got, want := binary.BigEndian.Uint32(data[batchCRCAt:]), crc32.Checksum(data[batchCRCFrom:], castagnoli); got != want {
 					t.Fatalf("size %d, batch %d, number %d: checksum %08x, want %08x", size, batch, number, got, want)
 				}
 			}
@@ -57,18 +55,30 @@ func TestRawOpenLoopKeepsItsRateAndRawReadersSeeEverything(t *testing.T) {
 }
 
 func TestRawVerificationFindsWhatIsMissingAndWrong(t *testing.T) {
-	c := broker(t)
-	o := options(c)
+	for _, codec := range []string{"none", "lz4"} {
+		t.Run(codec, func(t *testing.T) { verifyFalseLedger(t, codec) })
+	}
+}
+
+func verifyFalseLedger(t *testing.T, codec string) {
+	o := options(broker(t))
+	o.Compression = codec
 	o.Raw, o.Partitions, o.BatchBytes, o.Concurrency = true, 1, 1000, 2
 	tgt, err := prepareTopic(t.Context(), &o, true)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := newWindow(time.Now(), 0, 100*time.Millisecond)
-	l := newLoad(&o, w, newPayload(9, w.began, o.MessageSize, 0))
-	if l.places, err = places(t.Context(), &o, tgt); err != nil {
+	plan := new(rawPlan)
+	defer plan.close()
+	if plan.batches, err = rawBatches(t.Context(), &o); err != nil {
 		t.Fatal(err)
 	}
+	if err := plan.connect(t.Context(), &o, tgt); err != nil {
+		t.Fatal(err)
+	}
+	w := newWindow(time.Now(), 0, 100*time.Millisecond)
+	l := newLoad(&o, w, newPayload(9, w.began, o.MessageSize, 0))
+	l.raw = plan
 	if err := l.run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -76,8 +86,8 @@ func TestRawVerificationFindsWhatIsMissingAndWrong(t *testing.T) {
 	if len(entries) < 3 {
 		t.Fatalf("only %d batches", len(entries))
 	}
-	l.rawLedger.threads = []map[int][]entry{{0: entries}}
-	entries[1].number++    // another one is there
+	l.rawLedger.threads = []map[int][]rawEntry{{0: entries}}
+	entries[1].identity++  // another one is there
 	entries[2].offset += 5 // nothing begins there
 	v, err := l.verifyRaw(t.Context())
 	if err != nil {

@@ -5,19 +5,20 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// rawTLS is the net.Conn below crypto/tls on a raw connection. The descriptor is non-blocking: an empty socket is an
-// error after which crypto/tls can continue, and written bytes wait in out.
-type rawTLS struct {
-	fd      int
-	conn    *tls.Conn
-	shaking bool // during the handshake, calls may wait
-	out     []byte
-	outAt   int
+// rawSocket is the net.Conn of a raw connection while it is opened, and below crypto/tls. The descriptor is non-blocking: an
+// empty socket is an error after which crypto/tls can continue, and written bytes wait in out.
+type rawSocket struct {
+	fd       int
+	conn     *tls.Conn
+	blocking bool // while the connection is opened, Read sends out and waits
+	out      []byte
+	outAt    int
 }
 
 // rawAgain is the error of Read on an empty socket.
@@ -29,23 +30,16 @@ func (rawAgain) Temporary() bool { return true }
 
 var errRawAgain net.Error = rawAgain{}
 
-func (t *rawTLS) handshake(config *tls.Config) error {
-	t.conn, t.shaking = tls.Client(t, config), true
-	err := t.conn.Handshake()
-	t.shaking = false
-	return errors.Join(err, t.flushAll())
-}
-
-func (t *rawTLS) Read(p []byte) (int, error) {
+func (t *rawSocket) Read(p []byte) (int, error) {
 	for {
-		if t.shaking {
+		if t.blocking {
 			if err := errors.Join(t.flushAll(), wait(t.fd, unix.POLLIN)); err != nil {
 				return 0, err
 			}
 		}
 		n, err := read(t.fd, p)
 		switch {
-		case errors.Is(err, unix.EAGAIN) && t.shaking:
+		case errors.Is(err, unix.EAGAIN) && t.blocking:
 			continue
 		case errors.Is(err, unix.EAGAIN):
 			return 0, errRawAgain
@@ -56,13 +50,13 @@ func (t *rawTLS) Read(p []byte) (int, error) {
 	}
 }
 
-func (t *rawTLS) Write(b []byte) (int, error) {
+func (t *rawSocket) Write(b []byte) (int, error) {
 	t.out = append(t.out, b...)
 	return len(b), nil
 }
 
 // flush writes the waiting bytes. more is true if the socket accepted all of them.
-func (t *rawTLS) flush() (more bool, err error) {
+func (t *rawSocket) flush() (more bool, err error) {
 	for t.outAt < len(t.out) {
 		part := [1]unix.Iovec{{Base: &t.out[t.outAt]}}
 		part[0].SetLen(len(t.out) - t.outAt)
@@ -80,7 +74,7 @@ func (t *rawTLS) flush() (more bool, err error) {
 }
 
 // flushAll is flush, but waits until the socket has accepted all bytes.
-func (t *rawTLS) flushAll() error {
+func (t *rawSocket) flushAll() error {
 	for {
 		more, err := t.flush()
 		if more || err != nil {
@@ -94,7 +88,10 @@ func (t *rawTLS) flushAll() error {
 
 func wait(fd int, events int16) error {
 	for {
-		_, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: events}}, int(10*time.Second/time.Millisecond))
+		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: events}}, int(callWait.Milliseconds()))
+		if n == 0 && err == nil {
+			return os.ErrDeadlineExceeded
+		}
 		if !errors.Is(err, unix.EINTR) {
 			return err
 		}
@@ -102,7 +99,7 @@ func wait(fd int, events int16) error {
 }
 
 // read decrypts received data until buf is full or the socket is empty.
-func (t *rawTLS) read(buf []byte) (n int, err error) {
+func (t *rawSocket) read(buf []byte) (n int, err error) {
 	for n < len(buf) {
 		var m int
 		m, err = t.conn.Read(buf[n:])
@@ -128,27 +125,23 @@ func (c *rawConn) flushTLS() (more bool, err error) {
 		if more, err := t.flush(); !more || err != nil {
 			return more, err
 		}
-		if len(c.out) == 0 && c.large == nil {
+		if len(c.out) == 0 {
 			return true, nil
 		}
-		parts := [][]byte{c.out}
-		if c.large != nil {
-			parts = append(parts, c.large, rawTail[:])
-		}
-		for _, p := range parts {
+		for p := range c.unwritten {
 			if _, err := t.conn.Write(p); err != nil {
 				return false, err
 			}
 		}
-		c.out, c.large = c.out[:0], nil
+		c.out, c.large = c.out[:0], c.large[:0]
 	}
 }
 
 // The other methods of net.Conn.
 
-func (t *rawTLS) Close() error                     { return nil }
-func (t *rawTLS) LocalAddr() net.Addr              { return nil }
-func (t *rawTLS) RemoteAddr() net.Addr             { return nil }
-func (t *rawTLS) SetDeadline(time.Time) error      { return nil }
-func (t *rawTLS) SetReadDeadline(time.Time) error  { return nil }
-func (t *rawTLS) SetWriteDeadline(time.Time) error { return nil }
+func (t *rawSocket) Close() error                     { return nil }
+func (t *rawSocket) LocalAddr() net.Addr              { return nil }
+func (t *rawSocket) RemoteAddr() net.Addr             { return nil }
+func (t *rawSocket) SetDeadline(time.Time) error      { return nil }
+func (t *rawSocket) SetReadDeadline(time.Time) error  { return nil }
+func (t *rawSocket) SetWriteDeadline(time.Time) error { return nil }

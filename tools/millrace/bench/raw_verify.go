@@ -9,53 +9,73 @@ import (
 
 // rawLedger records the acknowledged batches, one entry each. Each thread writes to its own part.
 type rawLedger struct {
-	threads []map[int][]entry // by place
+	threads []map[int][]rawEntry // by place
+}
+
+// rawEntry is an acknowledged batch.
+type rawEntry struct {
+	offset, records int64
+	identity        uint64 // the batch's number, or its fingerprint
+}
+
+// report counts the batch's records in a counter of v, and describes what is wrong with it.
+func (e rawEntry) report(v *Verification, counter *int64, partition int32, what string) {
+	v.find(counter, "partition %d offset %d: a batch of %d record(s) was acknowledged, and %s", partition, e.offset, e.records, what)
+	*counter += e.records - 1
 }
 
 func newRawLedger(threads int) *rawLedger {
 	l := &rawLedger{}
 	for range threads {
-		l.threads = append(l.threads, map[int][]entry{})
+		l.threads = append(l.threads, map[int][]rawEntry{})
 	}
 	return l
 }
 
-func (l *rawLedger) acknowledge(thread, place int, offset int64, number uint64) {
-	l.threads[thread][place] = append(l.threads[thread][place], entry{offset, number})
+func (l *rawLedger) acknowledge(thread, place int, e rawEntry) {
+	l.threads[thread][place] = append(l.threads[thread][place], e)
 }
 
 // of returns the acknowledged batches of a place, by offset.
-func (l *rawLedger) of(place int) []entry {
-	var all []entry
+func (l *rawLedger) of(place int) []rawEntry {
+	var all []rawEntry
 	for _, t := range l.threads {
 		all = append(all, t[place]...)
 	}
-	slices.SortFunc(all, func(a, b entry) int { return cmp.Or(cmp.Compare(a.offset, b.offset), cmp.Compare(a.number, b.number)) })
+	slices.SortFunc(all, func(a, b rawEntry) int {
+		return cmp.Or(cmp.Compare(a.offset, b.offset), cmp.Compare(a.identity, b.identity))
+	})
 	return all
 }
 
-// rawValueAt returns the position of the first value in the batches of a run.
-func rawValueAt(o *Options) int {
-	b, err := newRawBatch(o, newPayload(0, time.Now(), o.MessageSize, 0))
-	if err != nil {
-		return 0
+// identifier returns a function that gives the identity of a stored batch, and whether the run sends such a batch.
+func (l *load) identifier() func(*rawSeen) (identity uint64, ours bool) {
+	if l.raw.batches[0].numbered() {
+		return func(b *rawSeen) (uint64, bool) {
+			h, ours := l.payload.parse(b.value[:])
+			return h.number, ours
+		}
 	}
-	return b.valueAt
+	bodies := map[uint32]bool{}
+	for i := range l.raw.batches {
+		bodies[l.raw.batches[i].bodyCRC] = true
+	}
+	return func(b *rawSeen) (uint64, bool) { return fingerprint(b.bodyCRC, b.stampCRC), bodies[b.bodyCRC] }
 }
 
-// verifyRaw reads every acknowledged batch at its offset, and checks its checksum and number.
+// verifyRaw reads every acknowledged batch at its offset, and checks its checksum and identity.
 func (l *load) verifyRaw(ctx context.Context) (*Verification, error) {
 	v := &Verification{}
 	var list []int
-	for i := range l.places {
+	for i := range l.raw.places {
 		list = append(list, i)
 	}
 	// Places of one topic and one leader share a connection.
 	for len(list) > 0 {
-		first := l.places[list[0]]
+		first := l.raw.places[list[0]]
 		var these, others []int
 		for _, i := range list {
-			if p := l.places[i]; p.topic == first.topic && p.leader.NodeID == first.leader.NodeID {
+			if p := l.raw.places[i]; p.topic == first.topic && p.leader.NodeID == first.leader.NodeID {
 				these = append(these, i)
 			} else {
 				others = append(others, i)
@@ -71,22 +91,24 @@ func (l *load) verifyRaw(ctx context.Context) (*Verification, error) {
 }
 
 func (l *load) verifyPlaces(ctx context.Context, these []int, v *Verification) error {
-	count := int64(rawRecords(l.o))
-	conn, err := l.o.dialLeader(ctx, l.places[these[0]].leader)
+	identify := l.identifier()
+	conn, err := l.o.dialLeader(ctx, l.raw.places[these[0]].leader)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	r := &rawReader{conn: conn, topic: l.places[these[0]].topic, at: map[int32]int64{}, ends: map[int32]int64{}, valueAt: rawValueAt(l.o), check: true}
-	left := map[int32][]entry{}
+	r := &rawReader{conn: conn, topic: l.raw.places[these[0]].topic, at: map[int32]int64{}, ends: map[int32]int64{}, valueAt: rawValueAt(l.o), check: true}
+	left := map[int32][]rawEntry{}
 	for _, i := range these {
 		entries := l.rawLedger.of(i)
 		if len(entries) == 0 {
 			continue
 		}
-		p := l.places[i].partition
-		left[p], r.at[p], r.ends[p] = entries, entries[0].offset, entries[len(entries)-1].offset+count
-		v.Acknowledged += count * int64(len(entries))
+		p := l.raw.places[i].partition
+		left[p], r.at[p], r.ends[p] = entries, entries[0].offset, entries[len(entries)-1].offset+1
+		for _, e := range entries {
+			v.Acknowledged += e.records
+		}
 	}
 	// A reader that gets nothing for verifyStall has read everything that is readable.
 	reading, cancel := context.WithCancel(ctx)
@@ -98,7 +120,9 @@ func (l *load) verifyPlaces(ctx context.Context, these []int, v *Verification) e
 			stalled.Reset(verifyStall)
 		}
 		for i := range s.batches {
-			l.compare(&s.batches[i], left, count, v)
+			b := &s.batches[i]
+			identity, ours := identify(b)
+			left[b.partition] = b.compare(identity, ours, left[b.partition], v)
 		}
 	})
 	if err != nil && reading.Err() == nil {
@@ -106,45 +130,33 @@ func (l *load) verifyPlaces(ctx context.Context, these []int, v *Verification) e
 	}
 	for p, entries := range left {
 		for _, e := range entries {
-			v.find(&v.Unread, "partition %d offset %d: batch %d was acknowledged and cannot be read", p, e.offset, e.number)
-			v.Unread += count - 1
+			e.report(v, &v.Unread, p, "cannot be read")
 		}
 	}
 	return ctx.Err()
 }
 
-// compare compares one stored batch with the acknowledged ones.
-func (l *load) compare(b *rawSeen, left map[int32][]entry, count int64, v *Verification) {
-	entries := left[b.partition]
-	for len(entries) > 0 && entries[0].offset < b.offset {
-		v.find(&v.Missing, "partition %d offset %d: batch %d was acknowledged and is not there", b.partition, entries[0].offset, entries[0].number)
-		v.Missing += count - 1
-		entries = entries[1:]
+// compare compares a stored batch with the acknowledged ones of its partition, and returns those at later offsets.
+func (b *rawSeen) compare(identity uint64, ours bool, entries []rawEntry, v *Verification) []rawEntry {
+	for ; len(entries) > 0 && entries[0].offset < b.offset; entries = entries[1:] {
+		entries[0].report(v, &v.Missing, b.partition, "is not there")
 	}
-	h, ours := l.payload.parse(b.value[:])
-	if len(entries) > 0 && entries[0].offset == b.offset {
-		e := entries[0]
-		entries = entries[1:]
-		what := ""
-		switch {
-		case !ours || h.number != e.number:
-			what = "another one is there"
-		case !b.intact || int64(b.records) != count:
-			what = "it has changed"
+	if len(entries) == 0 || entries[0].offset != b.offset {
+		if ours {
+			v.Unaccounted += int64(b.records)
 		}
-		if what == "" {
-			v.Found += count
-		} else {
-			v.find(&v.Wrong, "partition %d offset %d: batch %d was acknowledged, %s", b.partition, b.offset, e.number, what)
-			v.Wrong += count - 1
-		}
-		for len(entries) > 0 && entries[0].offset == b.offset {
-			v.find(&v.Wrong, "partition %d offset %d: acknowledged twice, for %d and %d", b.partition, b.offset, e.number, entries[0].number)
-			v.Wrong += count - 1
-			entries = entries[1:]
-		}
-	} else if ours {
-		v.Unaccounted += int64(b.records)
+		return entries
 	}
-	left[b.partition] = entries
+	switch e := entries[0]; {
+	case !ours || identity != e.identity:
+		e.report(v, &v.Wrong, b.partition, "another one is there")
+	case !b.intact || int64(b.records) != e.records:
+		e.report(v, &v.Wrong, b.partition, "has changed")
+	default:
+		v.Found += e.records
+	}
+	for entries = entries[1:]; len(entries) > 0 && entries[0].offset == b.offset; entries = entries[1:] {
+		entries[0].report(v, &v.Wrong, b.partition, "so was another one")
+	}
+	return entries
 }

@@ -37,6 +37,9 @@ type Report struct {
 	CPU        CPU              `json:"cpu"`
 	Machine    Machine          `json:"machine"`
 	Started    time.Time        `json:"started"`
+
+	BatchMBPerSec  float64 `json:"batch_mb_per_second,omitempty"` // raw: 1e6 bytes of batches as they were sent
+	MeanBatchBytes float64 `json:"mean_batch_bytes,omitempty"`
 }
 
 // Settings are the options that shape the load.
@@ -57,6 +60,12 @@ type Settings struct {
 	Topics      int     `json:"topics,omitempty"`
 	Consumers   int     `json:"consumers,omitempty"`
 	WarmupSec   float64 `json:"warmup_seconds"`
+
+	BatchRecords      int    `json:"batch_records,omitempty"`
+	RequestPartitions int    `json:"request_partitions,omitempty"`
+	Headers           int    `json:"headers,omitempty"`
+	Replay            string `json:"replay,omitempty"`
+	ReplayBatches     int    `json:"replay_batches,omitempty"` // batches that were taken from that topic
 }
 
 // CPU is the CPU time and memory used in the window.
@@ -100,6 +109,8 @@ func (r *Report) cost(before, after usage) {
 	r.CPU.BrokerCores = r.CPU.BrokerSeconds / elapsed
 	if r.Records > 0 {
 		r.CPU.BrokerPerMillion = r.CPU.BrokerSeconds / float64(r.Records) * 1e6
+	}
+	if r.MBPerSec > 0 { // replayed records may be empty
 		r.CPU.BrokerPerGB = r.CPU.BrokerSeconds / (r.MBPerSec * r.Seconds) * 1e3
 	}
 	r.CPU.BrokerMemory, r.CPU.BrokerMemoryPeak, _ = machine.ProcessMemory(after.pid) // 0 if the broker has ended since
@@ -114,6 +125,12 @@ func (r *Report) WriteText(w io.Writer) error {
 	}
 	fmt.Fprintf(&b, "%s, %s loop, topic %s, %d partition(s), durability %s\n", r.Mode, r.Loop, r.Topic, r.Settings.Partitions, class)
 	fmt.Fprintf(&b, "  throughput  %s records/s  %.2f MB/s  (%d records in %.2f s)\n", thousands(r.PerSecond), r.MBPerSec, r.Records, r.Seconds)
+	if r.MeanBatchBytes > 0 {
+		fmt.Fprintf(&b, "  batches     %.2f MB/s as sent, %s bytes each\n", r.BatchMBPerSec, thousands(r.MeanBatchBytes))
+	}
+	if r.Settings.Replay != "" {
+		fmt.Fprintf(&b, "  replayed    the oldest %d batch(es) of topic %s, in a cycle\n", r.Settings.ReplayBatches, r.Settings.Replay)
+	}
 	for _, l := range []struct {
 		name string
 		of   *Latency

@@ -21,6 +21,15 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
+	var raw *rawPlan
+	if o.Raw && o.Mode != Consume {
+		batches, err := rawBatches(ctx, &o)
+		if err != nil {
+			return nil, err
+		}
+		raw = &rawPlan{batches: batches}
+		defer raw.close()
+	}
 	t, err := prepareTopic(ctx, &o, o.Mode != Consume)
 	if err != nil {
 		return nil, err
@@ -31,7 +40,11 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 			MessageSize: o.MessageSize, JSON: o.JSON, Keys: o.Keys, Partitions: len(t.partitions), Acks: acksName(o.Acks),
 			LingerMS: float64(o.Linger.Microseconds()) / 1e3, BatchBytes: o.BatchBytes, Inflight: o.Inflight, Idempotent: o.Idempotent,
 			Compression: o.Compression, Raw: o.Raw, Topics: o.Topics, WarmupSec: o.Warmup.Seconds(),
+			BatchRecords: o.BatchRecords, RequestPartitions: o.RequestPartitions, Headers: o.Headers, Replay: o.Replay,
 		},
+	}
+	if o.Replay != "" {
+		r.Settings.MessageSize, r.Settings.Compression, r.Settings.ReplayBatches = 0, "source", len(raw.batches)
 	}
 	switch {
 	case o.Mode == Consume:
@@ -42,7 +55,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	default:
 		r.Loop, r.Settings.Concurrency = "closed", o.Concurrency
 	}
-	return r, produce(ctx, &o, t, r)
+	return r, produce(ctx, &o, t, raw, r)
 }
 
 func acksName(acks int) string {
@@ -52,8 +65,8 @@ func acksName(acks int) string {
 	return strconv.Itoa(acks)
 }
 
-// produce runs the producing modes.
-func produce(ctx context.Context, o *Options, t target, r *Report) error {
+// produce runs the producing modes. raw is nil unless the run is raw.
+func produce(ctx context.Context, o *Options, t target, raw *rawPlan, r *Report) error {
 	var ends map[int32]int64
 	if o.Mode == EndToEnd {
 		var err error
@@ -61,17 +74,17 @@ func produce(ctx context.Context, o *Options, t target, r *Report) error {
 			return err
 		}
 	}
-	var to []place
+	keys := o.Keys
 	if o.Raw {
-		var err error
-		if to, err = places(ctx, o, t); err != nil {
+		keys = 0 // the batches have theirs
+		if err := raw.connect(ctx, o, t); err != nil {
 			return err
 		}
 	}
 	w := newWindow(time.Now(), o.Warmup, o.Duration)
-	l := newLoad(o, w, newPayload(rand.Uint64(), w.began, o.MessageSize, o.Keys))
-	l.places = to
-	if o.JSON {
+	l := newLoad(o, w, newPayload(rand.Uint64(), w.began, o.MessageSize, keys))
+	l.raw = raw
+	if o.JSON && !o.Raw {
 		copy(l.payload.pool, JSONEvents(len(l.payload.pool)))
 	}
 
@@ -106,6 +119,10 @@ func produce(ctx context.Context, o *Options, t target, r *Report) error {
 	r.Latency = l.acks.measured()
 	r.Records = l.counted.Load()
 	r.throughput(r.Records, float64(l.payload.size)+l.payload.keyMean())
+	if v := l.volume; v.batches > 0 {
+		r.throughput(r.Records, float64(v.payload)/float64(r.Records))
+		r.BatchMBPerSec, r.MeanBatchBytes = float64(v.bytes)/r.Seconds/1e6, float64(v.bytes)/float64(v.batches)
+	}
 	r.Sent, r.Acked, r.Failed, r.Failures = l.sent.Load(), l.acked.Load(), l.failures.total(), l.failures.byReason()
 	if o.Rate > 0 {
 		r.Unsent = max(0, l.planned(end)-r.Sent)
