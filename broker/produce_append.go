@@ -9,7 +9,6 @@ import (
 	"millrace/broker/errcode"
 	"millrace/broker/producers"
 	"millrace/broker/replica"
-	"millrace/broker/request"
 	"millrace/broker/route"
 	"millrace/broker/wire"
 	"millrace/engine"
@@ -77,8 +76,7 @@ func (p *produceRequest) appendPart() (later func(ready func())) {
 	default:
 		h = staged.h // not checked again: a new timestamp would change the staged bytes
 	}
-	if len(p.s.refused) > 0 && p.overtakes(part, &h) {
-		p.reject(r, errcode.OutOfOrderSequenceNumber, "an earlier batch of this producer was refused")
+	if p.s.refused.Any() && p.rejectOvertaking(part, &h, r) {
 		return nil
 	}
 	var admission *producer.Admission
@@ -215,7 +213,7 @@ func (p *produceRequest) rejectAppend(r *wire.ProduceResult, err error) {
 	if errors.Is(err, engine.ErrDiskFull) {
 		msg = "the broker's disk is full" // the error code is the same for a failed disk
 	}
-	code := request.CodeOf(err)
+	code := appendCode(err)
 	if code == errcode.TransactionAbortable && p.version < route.AbortableProduce {
 		code = errcode.NotEnoughReplicas // retriable: the client tries again until the older transaction has ended
 	}
@@ -225,5 +223,5 @@ func (p *produceRequest) rejectAppend(r *wire.ProduceResult, err error) {
 func (p *produceRequest) reject(r *wire.ProduceResult, code int16, msg string) {
 	r.ErrorCode, r.ErrorMessage = code, msg
 	p.failed = true
-	p.noteRefusal(r.Partition, code)
+	p.noteRefusal(r)
 }

@@ -6,6 +6,7 @@ import (
 	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/broker/wire"
+	"millrace/engine"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -26,5 +27,19 @@ func TestBatchThatIsRefusedAfterItsAppendHasNoOffset(t *testing.T) {
 	}
 	if r := resp.Topics[0].Partitions[0]; r.ErrorCode != errcode.UnknownTopicOrPartition || r.BaseOffset != -1 {
 		t.Errorf("answer %+v", r)
+	}
+}
+
+// librdkafka and sarama give up a batch and raise their epoch after most other codes.
+func TestPassingFailureOfAnAppendHasACodeThatAllClientsRetry(t *testing.T) {
+	for _, err := range []error{
+		engine.ErrClosed, engine.ErrStaleEpoch, engine.ErrDiskFull, engine.ErrFailed, engine.ErrQuarantined, engine.ErrDropped,
+		replica.ErrNotLeader, replica.ErrNotEnough, replica.ErrOffline, replica.ErrStopped, replica.ErrMirrored,
+	} {
+		switch code := appendCode(err); code {
+		case errcode.NotLeaderOrFollower, errcode.KafkaStorageError, errcode.NotEnoughReplicas, errcode.UnknownTopicOrPartition:
+		default:
+			t.Errorf("%v: error %d", err, code)
+		}
 	}
 }

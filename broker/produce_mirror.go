@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"millrace/broker/errcode"
+	"millrace/broker/internal/inflight"
 	"millrace/broker/mirror"
 	"millrace/broker/mirror/copier"
 	"millrace/broker/replica"
@@ -34,11 +35,10 @@ func (p *produceRequest) toMirrored(part *replica.Partition, t *replica.Settings
 		}
 		return later, true
 	}
-	if len(p.s.refused) > 0 && p.overtakes(part, &h) {
-		p.reject(r, errcode.OutOfOrderSequenceNumber, "an earlier batch of this producer was refused")
+	if p.s.refused.Any() && p.rejectOvertaking(part, &h, r) {
 		return nil, true
 	}
-	f := &forwarded{p: p, result: i, header: h, key: p.refusedPartition(r.Partition, h.ProducerID)}
+	f := &forwarded{p: p, result: i, header: h, key: p.refusalKey(r.Partition, h.ProducerID)}
 	loop := p.conn.Loop()
 	p.b.mirrors.Forward(part, h, p.part.Records, func(o copier.Outcome) { f.outcome = o; loop.Post(f) })
 	p.pending.Add(1)
@@ -51,20 +51,20 @@ type forwarded struct {
 	p       *produceRequest
 	result  int
 	header  batch.Header
-	key     refusedPartition
+	key     inflight.Key
 	outcome copier.Outcome
 }
 
 // Run implements netpoll.Task. It enters the outcome on the connection's loop.
 func (f *forwarded) Run() {
 	p, s, o := f.p, f.p.s, f.outcome
+	if (o.Retries() || o.Code == errcode.OutOfOrderSequenceNumber) && f.header.HasProducer() {
+		o.Code = s.refused.After(f.key, &f.header, o.Code, nil, p.b.now())
+	}
 	if r := &p.results[f.result]; o.Code == errcode.None {
 		r.BaseOffset, r.LogAppendMillis = o.BaseOffset, o.AppendTime
 	} else {
 		r.ErrorCode, r.ErrorMessage, p.failed = o.Code, o.Message, true
-	}
-	if o.Retries() && f.header.HasProducer() {
-		s.noteRefusal(f.key, &f.header, p.b.now())
 	}
 	if p.pending.Add(-1) == 0 {
 		p.finish()

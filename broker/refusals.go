@@ -1,97 +1,63 @@
 package broker
 
 import (
-	"maps"
-	"time"
+	"errors"
 
 	"millrace/broker/errcode"
+	"millrace/broker/internal/inflight"
 	"millrace/broker/replica"
+	"millrace/broker/request"
+	"millrace/broker/wire"
+	"millrace/engine"
 	"millrace/engine/batch"
 )
 
-// An idempotent producer sends several batches without waiting for the answers. If one of them gets a retriable error, the
-// later ones must be refused too. A log that has state of the producer detects the gap in the sequence numbers. Without
-// state it accepts any first sequence number, as Kafka does. It would then accept a later batch, and refuse the earlier one
-// for good when it is sent again. So the session keeps the sequence number that must come next.
-
-const (
-	// refusalMemory is how long a refusal is kept. It must exceed the age of batches that the client sent before it got the
-	// error.
-	refusalMemory = 30 * time.Second
-	refusalsMax   = 1000 // for one connection; further ones are not kept
-)
-
 // refusals has the refused batches of one connection. Only the connection's event loop may use it.
-type refusals map[refusedPartition]refusedBatch
+type refusals = inflight.Memory
 
-type refusedPartition struct {
-	topic    string // empty if the request's version has ids instead
-	id       [16]byte
-	index    int32
-	producer int64
-}
+const earlierBatchMissing = "an earlier batch of this producer must be sent again first"
 
-type refusedBatch struct {
-	epoch    int16
-	sequence int32
-	until    time.Time
-}
-
-func (p *produceRequest) refusedPartition(index int32, producer int64) refusedPartition {
+// refusalKey names a producer in a partition of the topic that the request is reading.
+func (p *produceRequest) refusalKey(index int32, producer int64) inflight.Key {
 	t := &p.topics[len(p.topics)-1]
 	if p.version >= 13 {
-		return refusedPartition{id: t.id, index: index, producer: producer}
+		return inflight.Key{TopicID: t.id, Partition: index, Producer: producer}
 	}
-	return refusedPartition{topic: t.name, index: index, producer: producer}
+	return inflight.Key{Topic: t.name, Partition: index, Producer: producer}
 }
 
-// noteRefusal records a refused batch if the error is retriable.
-func (p *produceRequest) noteRefusal(index int32, code int16) {
-	switch code {
-	case errcode.NotLeaderOrFollower, errcode.UnknownTopicOrPartition, errcode.UnknownTopicID, errcode.NotEnoughReplicas, errcode.KafkaStorageError, errcode.ConcurrentTransactions:
-	default:
-		return
-	}
+// noteRefusal records that the current batch was refused. It replaces the error in r if an earlier failure has caused it.
+func (p *produceRequest) noteRefusal(r *wire.ProduceResult) {
 	h, err := batch.ParseHeader(p.part.Records)
 	if err != nil || !h.HasProducer() {
 		return
 	}
-	p.s.noteRefusal(p.refusedPartition(index, h.ProducerID), &h, p.b.now())
-}
-
-func (s *session) noteRefusal(key refusedPartition, h *batch.Header, now time.Time) {
-	all := s.refused
-	next := refusedBatch{h.ProducerEpoch, h.BaseSequence, now.Add(refusalMemory)}
-	if first, ok := all[key]; ok && first.epoch == next.epoch && now.Before(first.until) {
-		next.sequence = first.sequence // keep the earliest refused batch: the producer will resume there
-	}
-	if len(all) >= refusalsMax {
-		maps.DeleteFunc(all, func(_ refusedPartition, r refusedBatch) bool { return !now.Before(r.until) })
-		if len(all) >= refusalsMax {
-			return
+	var part inflight.Replica
+	if t := p.topics[len(p.topics)-1].parts; t != nil {
+		if found := t.Partition(r.Partition); found != nil {
+			part = found
 		}
 	}
-	if all == nil {
-		all = refusals{}
-		s.refused = all
+	if code := p.s.refused.After(p.refusalKey(r.Partition, h.ProducerID), &h, r.ErrorCode, part, p.b.now()); code != r.ErrorCode {
+		r.ErrorCode, r.ErrorMessage = code, earlierBatchMissing
 	}
-	all[key] = next
 }
 
-// overtakes reports whether the log would accept a batch as the first one of its producer although an earlier one was
-// refused. When the refused batch itself is sent again, overtakes removes the refusal.
-func (p *produceRequest) overtakes(part *replica.Partition, h *batch.Header) bool {
-	if !h.HasProducer() {
+// rejectOvertaking rejects a batch that the log would accept ahead of a refused one, and reports whether it did.
+func (p *produceRequest) rejectOvertaking(part *replica.Partition, h *batch.Header, r *wire.ProduceResult) bool {
+	code := p.s.refused.Before(p.refusalKey(part.Index, h.ProducerID), h, part.Log(), p.b.now)
+	if code == errcode.None {
 		return false
 	}
-	key := p.refusedPartition(part.Index, h.ProducerID)
-	r, ok := p.s.refused[key]
-	if !ok {
-		return false
+	r.ErrorCode, r.ErrorMessage, p.failed = code, earlierBatchMissing, true
+	return true
+}
+
+// appendCode returns the error code for a failed append. librdkafka and sarama do not retry a batch after FENCED_LEADER_EPOCH or
+// UNKNOWN_SERVER_ERROR, and raise their epoch, so a cause that passes must not have these codes.
+func appendCode(err error) int16 {
+	if errors.Is(err, engine.ErrStaleEpoch) || errors.Is(err, engine.ErrClosed) {
+		return errcode.NotLeaderOrFollower
 	}
-	if r.epoch == h.ProducerEpoch && r.sequence != h.BaseSequence && p.b.now().Before(r.until) && !part.Log().KnowsProducer(h.ProducerID) {
-		return true
-	}
-	delete(p.s.refused, key)
-	return false
+	return request.CodeOf(err)
 }

@@ -5,6 +5,7 @@ import (
 
 	"millrace/broker/errcode"
 	"millrace/raft"
+	"millrace/tools/eventually"
 	"millrace/tools/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,8 +24,8 @@ func TestNoBatchOvertakesARefusedOne(t *testing.T) {
 	send(a, 0, errcode.UnknownTopicOrPartition, -1)
 	send(a, 1, errcode.UnknownTopicOrPartition, -1)
 	testcluster.CreateTopic(t, testcluster.Client(t, a.Broker), "late", 1)
-	send(a, 2, errcode.OutOfOrderSequenceNumber, -1)
-	send(a, 1, errcode.OutOfOrderSequenceNumber, -1)
+	send(a, 2, errcode.UnknownTopicOrPartition, -1)
+	send(a, 1, errcode.UnknownTopicOrPartition, -1)
 	for i := range batches {
 		send(a, i, 0, int64(i))
 	}
@@ -33,4 +34,35 @@ func TestNoBatchOvertakesARefusedOne(t *testing.T) {
 	batches = idempotentBatches("other", raft.UUID{}, 3)
 	testcluster.CreateTopic(t, testcluster.Client(t, a.Broker), "other", 1)
 	send(a, 2, 0, 0)
+}
+
+// librdkafka would raise its epoch after OUT_OF_ORDER_SEQUENCE_NUMBER, and store its unacknowledged batches twice.
+func TestGapBehindARefusedBatchIsRetriable(t *testing.T) {
+	f := testcluster.StartThree(t)
+	f.Create(1, testcluster.TopicOn("t", 1, 2))
+	testcluster.AlterResource(t, f.Client(1), kmsg.ConfigResourceTypeTopic, "t", map[string]string{"min.insync.replicas": "2"}, 0)
+	a, batches := testcluster.CallerOf(t, f.Broker(1)), idempotentBatches("t", raft.UUID{}, 6)
+	expect := func(code int16, numbers ...int) {
+		t.Helper()
+		for _, i := range numbers {
+			if p := a.Call(batches[i]).(*kmsg.ProduceResponse).Topics[0].Partitions[0]; p.ErrorCode != code || code == 0 && p.BaseOffset != int64(i) {
+				t.Fatalf("batch %d: %+v, want error %d", i, p, code)
+			}
+		}
+	}
+	awaitISR := func(n int) {
+		eventually.True(t, "the size of the ISR", func() bool {
+			_, isr := f.Broker(1).Partitions.Get("t", 0).Followers()
+			return len(isr) == n
+		})
+	}
+	expect(errcode.None, 0)
+	f.StopNode(2)
+	awaitISR(1)
+	expect(errcode.NotEnoughReplicas, 1)
+	f.Start(testcluster.Bootstrap, 2)
+	awaitISR(2)
+	expect(errcode.NotEnoughReplicas, 2, 3)
+	expect(errcode.None, 0, 1, 2, 3)
+	expect(errcode.OutOfOrderSequenceNumber, 5)
 }

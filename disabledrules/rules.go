@@ -207,6 +207,14 @@ const (
 	UnsavedStart = false
 )
 
+// Rules for idempotent producers.
+const (
+	// GapAfterRefusal reports every gap in a producer's sequence, also behind a batch that has got a retriable error.
+	GapAfterRefusal = false
+	// GapAfterTruncation reports the gap behind a batch that the leader has truncated between two of its epochs.
+	GapAfterTruncation = false
+)
+
 // Mirrors.
 const (
 	// AnyNote: a note counts for the batches of later leader epochs too.

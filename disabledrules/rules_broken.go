@@ -119,6 +119,12 @@ var (
 	UnsavedStart      = named("UnsavedStart")
 )
 
+// Rules for idempotent producers.
+var (
+	GapAfterRefusal    = named("GapAfterRefusal")
+	GapAfterTruncation = named("GapAfterTruncation")
+)
+
 // Mirrors. rules.go describes each switch.
 var (
 	AnyNote               = named("AnyNote")

@@ -154,6 +154,11 @@ func (pr *producer) build(s *sent) *sent {
 // that never had it does not know it. What did survive comes twice.
 func (pr *producer) bump(unclean int32) {
 	pr.bumped, pr.p.doubles = unclean, true
+	pr.renumber()
+}
+
+// renumber raises the epoch, and gives the unacknowledged batches its first sequence numbers.
+func (pr *producer) renumber() {
 	pr.epoch++
 	pr.sequence = 0
 	for i, s := range pr.queue {

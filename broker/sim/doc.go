@@ -22,6 +22,8 @@
 // makes progress, has its full ISR, and all its replicas are byte for byte the same; compacted ones have the same newest record of
 // each key. Nothing of a deleted topic is left on any disk, or in the topic that has its name now.
 //
+// No fault that passes makes a producer with the reactions of librdkafka raise its epoch (librdkafka_test.go).
+//
 // While one node is sick (sick_test.go), running clients that ask for metadata only where they are connected go on within a stated time.
 //
 // A process ends only by a fault of its disk, or when another one is registered in its place. A full disk refuses, and loses nothing.

@@ -38,6 +38,7 @@ type world struct {
 	ledger    *ledger
 	producers []*producer
 	sticky    []*sticky   // empty unless the plan has such clients
+	rdkafka   *rdkafka    // nil unless the plan has that client
 	txns      *txnWorld   // nil: there are no transactions
 	groups    *groupWorld // nil: there are no groups of the new protocols
 	tiers     *tierWorld  // nil: no topic is tiered
@@ -83,6 +84,7 @@ type plan struct {
 	missing     missingRule     // of transactions
 	watchful    bool            // brokers watch their contact with the voters and their followers: see sick_node_test.go
 	sticky      bool            // clients ask for metadata where they are connected, and wait long for an answer
+	librdkafka  bool            // a further producer reacts to errors as librdkafka does
 	tiered      bool            // all topics but the internal ones are
 	store       *simstore.Store // of another cluster; nil: an empty one
 }
@@ -118,6 +120,7 @@ type stats struct {
 	shared, accepted                        int // records given to members of share groups; those that they were done with
 	failedDrives, hangs, unmounts, swaps    int // of further disks
 	givenUp, moved                          int // further disks; replicas between disks, or their moves cancelled
+	retried, epochsRaised                   int // by the rdkafka client
 	tier                                    tierStats
 }
 
@@ -164,6 +167,8 @@ func (s *stats) add(o stats) {
 	s.swaps += o.swaps
 	s.givenUp += o.givenUp
 	s.moved += o.moved
+	s.retried += o.retried
+	s.epochsRaised += o.epochsRaised
 	s.tier.add(o.tier)
 }
 
@@ -258,6 +263,9 @@ func (w *world) begin() {
 	if w.plan.tiered {
 		w.tiers = newTierWorld(w, cmp.Or(w.plan.store, simstore.New(w.seed)))
 	}
+	if w.plan.librdkafka {
+		w.rdkafka = &rdkafka{w: w, conns: map[int32]*rdkafkaConn{}}
+	}
 	later := w.plan.proposals
 	w.plan.proposals = simraft.Chances{}
 	form := raft.FormCluster{ClusterID: cmp.Or(w.plan.clusterID, "sim"), Level: cmp.Or(w.plan.level, raft.MaxLevel)}
@@ -336,6 +344,9 @@ func (w *world) clients(p *partLedger) {
 	}
 	if w.rng.IntN(3) == 0 {
 		produce(&producer{id: int64(weakProducers + p.number), acks: 1, inflightMax: 2})
+	}
+	if w.rdkafka != nil {
+		w.rdkafka.add(p)
 	}
 	for j := range 2 {
 		c := &consumer{w: w, p: p, followers: j == 1, meta: metadata{raft.NoLeader, -1}, lines: lines{}, read: replica.NoEpoch}

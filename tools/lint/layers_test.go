@@ -34,6 +34,8 @@ var layers = map[string][]string{
 		"broker/recordlog", "broker/replica", "broker/request", "broker/route", "broker/topicname", "broker/txn", "broker/view", "engine", "raft",
 	},
 
+	// The errors for batches behind a refused one.
+	"broker/internal/inflight": {"engine/batch"},
 	// The state of this broker's partitions.
 	"broker/replica": {"engine", "raft"},
 	// The streams between replicas: partitions, their logs, and the cluster port.

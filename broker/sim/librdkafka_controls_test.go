@@ -1,0 +1,37 @@
+//go:build broken
+
+package sim
+
+import (
+	"strings"
+	"testing"
+
+	"millrace/disabledrules"
+)
+
+// TestSimulationNoticesTheDuplicatesOfLibrdkafka reports gaps that the producer would have closed. The search begins with the
+// seed that found the duplicate when the case was written.
+func TestSimulationNoticesTheDuplicatesOfLibrdkafka(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		rule  *bool
+		shape func(*plan)
+		topic string
+		seed  uint64
+	}{
+		{"gap behind a refused batch", &disabledrules.GapAfterRefusal, passing, "three", 1},
+		{"graceful stop of the only replica", &disabledrules.GapAfterRefusal, stopping, "one", 1},
+		{"gap behind a truncated batch", &disabledrules.GapAfterTruncation, reelecting, "three", 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			disabledrules.Disable(t, c.rule)
+			for n := range uint64(*controlSeeds) {
+				if fault := firstLine(simulate(c.seed+n, false, c.shape).fault); strings.Contains(fault, "is there twice") && strings.Contains(fault, c.topic) {
+					t.Logf("seed %d: %s", c.seed+n, fault)
+					return
+				}
+			}
+			t.Fatal("nothing was noticed")
+		})
+	}
+}
