@@ -266,6 +266,13 @@ chaos-cluster: build ## Inject faults into three nodes under load for DURATION. 
 	-cd tools/compat && CGO_ENABLED=1 $(GO) build -o $(CURDIR)/bin/rdkafkaload ./rdkafkaload # clients on librdkafka, where it is available
 	$(RUNGO) ./tools/chaos -bin $(BIN) -duration $(DURATION) $(ARGS)
 
+.PHONY: idempotence
+idempotence: DURATION = 20m
+idempotence: build ## Restart and pause three nodes for 20 minutes, or DURATION. Producers of four libraries must store each record once.
+	$(STATIC) $(GO) build -o bin/chaos ./tools/chaos
+	cd tools/compat && $(STATIC) $(GO) build -o $(CURDIR)/bin/ ./saramaload && CGO_ENABLED=1 $(GO) build -o $(CURDIR)/bin/ ./rdkafkaload
+	$(call clients,$(STATIC) TEST_IDEMPOTENCE='-duration $(DURATION) -partitions 3 -message-size 100 $(ARGS)',.,-timeout 0 -run '^TestIdempotentProducers')
+
 ##@ Lint and generate
 
 .PHONY: vet

@@ -20,6 +20,7 @@
 //	chaos -nodes 1                                        a standalone broker
 //	chaos -crash                                          the same, with frequent kill -9 and immediate restarts
 //	chaos -power -log-disk                                the same, with power cuts of a data disk and a WAL disk (root)
+//	chaos -idempotence -producer bin/saramaload           idempotent producers through restarts and pauses (make idempotence)
 //	chaos -tiered                                         with tiered topics, and a store that is killed too
 //	chaos -other bin/millrace-1.0                         nodes are upgraded and downgraded at each start
 //	chaos -faults kill,pause -seed 7                      only some faults; the seed of an earlier run

@@ -55,6 +55,15 @@ func command() (int, error) {
 	flag.BoolVar(&failover, "failover", false, "measure how long acknowledgements pause for each kind of fault, and print JSON")
 	flag.IntVar(&o.rounds, "rounds", 0, "stop after this number of faults; with -failover, the number of each kind (default 20)")
 	flag.StringVar(&o.librdkafka, "librdkafka", "bin/rdkafkaload", "program of tools/compat/rdkafkaload, for additional clients with librdkafka; ignored if it does not exist")
+	flag.BoolVar(&o.idempotence, "idempotence", false, "only idempotent producers, restarts and pauses, and also a topic with one replica")
+	flag.Func("producer", "`command` of a further idempotent producer that behaves like rdkafkaload; may be repeated", func(command string) error {
+		words := strings.Fields(command)
+		if len(words) == 0 {
+			return errors.New("the command is empty")
+		}
+		o.programs = append(o.programs, words)
+		return nil
+	})
 	flag.BoolVar(&o.keptFiles, "kept-files", false, "make the brokers keep their WAL files, with a further load that retention and topic deletion remove")
 	flag.BoolVar(&o.tiered, "tiered", false, "tier all topics to an S3 server on loopback, which is killed too")
 	flag.BoolVar(&o.balance, "balance", false, "let the controller repair and balance after seconds; needs -nodes 4 or more")
@@ -72,6 +81,9 @@ func command() (int, error) {
 	}
 	if crash || power {
 		o.crashTest(power)
+	}
+	if o.idempotence {
+		o.idempotenceTest()
 	}
 	for rule := range strings.SplitSeq(expect, ",") {
 		switch rule {

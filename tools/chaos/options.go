@@ -10,33 +10,35 @@ import (
 
 // options has the flags of a run.
 type options struct {
-	binary     string
-	other      string
-	dir        string
-	duration   time.Duration
-	seed       uint64
-	nodes      int
-	partitions int
-	producers  int
-	rate       float64 // records per second of each producer; 0 means no limit
-	size       int
-	network    bool
-	disks      bool
-	logDisk    bool
-	dataDirs   int
-	lie        bool
-	crash      bool     // see crashTest
-	rounds     int      // maximum number of faults; 0 means no limit
-	faults     []string // nil means all
-	expect     []history.Rule
-	anyRule    bool
-	keep       bool
-	keptFiles  bool   // see package keptload
-	tiered     bool   // the topics are tiered, and the store is killed too
-	balance    bool   // the controller repairs and balances all the time
-	librdkafka string // program with librdkafka's clients; none if it does not exist
-	args       []string
-	log        *slog.Logger
+	binary      string
+	other       string
+	dir         string
+	duration    time.Duration
+	seed        uint64
+	nodes       int
+	partitions  int
+	producers   int
+	rate        float64 // records per second of each producer; 0 means no limit
+	size        int
+	network     bool
+	disks       bool
+	logDisk     bool
+	dataDirs    int
+	lie         bool
+	crash       bool     // see crashTest
+	rounds      int      // maximum number of faults; 0 means no limit
+	faults      []string // nil means all
+	expect      []history.Rule
+	anyRule     bool
+	keep        bool
+	keptFiles   bool       // see package keptload
+	tiered      bool       // the topics are tiered, and the store is killed too
+	balance     bool       // the controller repairs and balances all the time
+	librdkafka  string     // program with librdkafka's clients; none if it does not exist
+	idempotence bool       // see idempotenceTest
+	programs    [][]string // commands of further idempotent producers
+	args        []string
+	log         *slog.Logger
 }
 
 func defaults() options {
@@ -62,6 +64,9 @@ var topics = []topic{
 
 // topics returns the topics that must not lose records with the faults of this run.
 func (o *options) topics() []topic {
+	if o.idempotence {
+		return []topic{topics[0], unreplicated}
+	}
 	if !o.disks {
 		return topics
 	}

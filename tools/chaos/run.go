@@ -70,7 +70,7 @@ type test struct {
 	target   *load.Target
 	prober   *load.Prober
 	auditor  *load.Auditor
-	foreign  *os.File // log of the clients with librdkafka
+	foreign  *os.File // log of the clients with other libraries
 
 	producers []*load.Producer
 	readers   []reader
@@ -107,7 +107,7 @@ func (t *test) attempt(ctx context.Context) (finished bool, err error) {
 	}
 	defer func() { err = errors.Join(err, t.cluster.Close()) }()
 	defer t.alarms()
-	if t.foreign, err = os.Create(filepath.Join(t.dir, "librdkafka.log")); err != nil {
+	if t.foreign, err = os.Create(filepath.Join(t.dir, "clients.log")); err != nil {
 		return false, err
 	}
 	defer func() { _ = t.foreign.Close() }()
@@ -219,7 +219,13 @@ func (t *test) startLoad(loading, working context.Context) (producing, consuming
 		if err != nil {
 			return nil, nil, err
 		}
+		if t.o.idempotence {
+			p.ProbeIdempotence()
+		}
 		t.producers = append(t.producers, p)
+	}
+	if err := t.addPrograms(); err != nil {
+		return nil, nil, err
 	}
 	var readers []*load.Reader
 	for i := range 2 {
@@ -428,6 +434,9 @@ func (t *test) drain(ctx context.Context, producing *sync.WaitGroup) {
 	select {
 	case <-ctx.Done():
 	case <-done:
+		for i, p := range t.producers {
+			t.o.log.Info("producer has finished", "number", i, "records", p.Sent())
+		}
 	case <-time.After(drainTimeout):
 		for i, p := range t.producers {
 			if n := p.Waiting(); n > 0 {

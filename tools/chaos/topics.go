@@ -43,6 +43,9 @@ func createTopics(ctx context.Context, admin *kadm.Client, o options) error {
 			}
 		}
 		replicas := min(replicationFactor, o.nodes)
+		if t.name == unreplicated.name {
+			replicas = 1
+		}
 		if replicas < 3 {
 			delete(configs, "min.insync.replicas")
 		}

@@ -61,6 +61,7 @@ var processes = []Fault{
 	{"kill in turn", true, 0, 300 * time.Millisecond, killInTurn},
 	{"kill all", true, 0, 2 * time.Second, killAll},
 	{"kill a majority", true, 0, 5 * time.Second, killMajority},
+	{"pause a majority", true, time.Second, 6 * time.Second, pauseMajority},
 }
 
 // partitions has the faults that need network namespaces.
@@ -159,6 +160,19 @@ func pause(s *strike) error {
 	}
 	s.wait()
 	return s.node.Resume()
+}
+
+// pauseMajority pauses so many nodes that the others lose their leases. They often get them back without an election.
+func pauseMajority(s *strike) (err error) {
+	order := s.random.Perm(len(s.cluster.Nodes))[:len(s.cluster.Nodes)/2+1]
+	for _, i := range order {
+		err = errors.Join(err, s.cluster.Nodes[i].Pause())
+	}
+	s.wait()
+	for _, i := range order {
+		err = errors.Join(err, s.cluster.Nodes[i].Resume())
+	}
+	return err
 }
 
 func restart(s *strike) error {

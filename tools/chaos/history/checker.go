@@ -127,6 +127,8 @@ func (c *Checker) Add(e *Event) {
 		}
 	case Broken:
 		c.broke(Harness, Where{}, 0, "%s", e.Text)
+	case Renumbered:
+		c.broke(RaisedEpoch, e.Where, e.Offset, "%v has producer epoch %d", e.ID, e.Epoch)
 	case Differ:
 		c.broke(Replicas, Where{}, 0, "%s", e.Text)
 	case Final:
@@ -164,6 +166,10 @@ func (c *Checker) send(e *Event) {
 func (c *Checker) ack(e *Event) {
 	c.counts.Acked++
 	p := c.partition(e.Where)
+	if e.Offset == Implied && e.Acks == Idempotent {
+		p.implied = append(p.implied, e.ID)
+		return
+	}
 	if e.Offset < 0 {
 		c.broke(Harness, e.Where, e.Offset, "%v was acknowledged without an offset", e.ID)
 		return
@@ -331,6 +337,11 @@ func (c *Checker) judge(w Where, p *partition) {
 		c.broke(Unseen, w, i, "the partition ends at %d, and this offset cannot be read", p.end)
 	}
 	c.judgeOnes(w, p, first)
+	for _, value := range p.implied {
+		if _, ok := first[value]; !ok {
+			c.broke(LostWrite, w, Implied, "%v was acknowledged with a later batch, and is nowhere", value)
+		}
+	}
 }
 
 func (c *Checker) judgePlace(w Where, p *partition, offset int64, at *place) {

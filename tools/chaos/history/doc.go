@@ -17,6 +17,7 @@
 //	unseen           an offset below the end offset cannot be read
 //	short            the end offset is below an acknowledged or read record
 //	duplicate        a value of an idempotent producer at two offsets
+//	raised-epoch     an idempotent producer has raised its epoch, which risks duplicates, although no record was lost
 //	order            the records of one idempotent producer are not in the order in which they were sent
 //	nonmonotonic-send      a later record was acknowledged at a lower offset (another batch of the same client)
 //	int-nonmonotonic-send  the same inside one batch

@@ -36,6 +36,8 @@ const (
 	Final    Kind = 'F' // the last reader reads a record [as Poll]
 	FinalEnd Kind = 'E' // the last reader gets the end offset of a partition [Where, Offset]
 
+	Renumbered Kind = 'N' // a stored record shows that its producer has raised its epoch [Where, ID, Offset, Epoch: the producer's]
+
 	Append       Kind = '+' // a transaction appends an element to a list [Where: the list, ID, Op: the transaction]
 	Committed    Kind = 'C' // the client knows that the transaction is committed [Op]
 	Aborted      Kind = 'A' // the client has not tried to commit the transaction, and will not [Op]
@@ -50,6 +52,9 @@ const (
 	Deleted  Kind = 'D' // the deletion is acknowledged [Text]
 	Topics   Kind = 't' // a client lists all topics, after all its changes [Text: their names, with spaces between]
 )
+
+// Implied is the offset in the Ack of a record that librdkafka reports as stored because a later batch was acknowledged.
+const Implied = -1001
 
 // Acks is the type of acknowledgement that a producer requests.
 type Acks byte

@@ -8,15 +8,16 @@ import (
 
 // partition is the state of one partition.
 type partition struct {
-	places []place // by offset
-	leader map[int32]int64
-	end    int64                         // end offset for the last reader; -1 if it is unknown
-	ones   map[testrecords.ID]loneRecord // records acknowledged with acks=1
-	sent   map[int32]lastSent            // by producer
-	seen   map[consumer]position         // by consumer
-	known  map[int32]int64               // by client: the lowest possible end offset, after all that the client has seen
-	groups map[string]int64              // by group: the offset after the last one that a member has read
-	commit map[string]int64              // by group: the last acknowledged commit
+	places  []place // by offset
+	leader  map[int32]int64
+	end     int64                         // end offset for the last reader; -1 if it is unknown
+	ones    map[testrecords.ID]loneRecord // records acknowledged with acks=1
+	implied []testrecords.ID              // records acknowledged with the offset Implied
+	sent    map[int32]lastSent            // by producer
+	seen    map[consumer]position         // by consumer
+	known   map[int32]int64               // by client: the lowest possible end offset, after all that the client has seen
+	groups  map[string]int64              // by group: the offset after the last one that a member has read
+	commit  map[string]int64              // by group: the last acknowledged commit
 }
 
 // place is the state of one offset.

@@ -13,6 +13,7 @@ const (
 	Unseen          Rule = "unseen"
 	Short           Rule = "short"
 	Duplicate       Rule = "duplicate"
+	RaisedEpoch     Rule = "raised-epoch"
 	Order           Rule = "order"
 	SendBack        Rule = "nonmonotonic-send"
 	IntSendBack     Rule = "int-nonmonotonic-send"

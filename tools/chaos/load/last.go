@@ -96,6 +96,7 @@ func (t *Target) readTo(ctx context.Context, ends map[history.Where]int64, at *p
 		cancel()
 		events := shown(fetches, number, op, kind)
 		t.Recorder.Add(events...)
+		t.Recorder.Add(t.raisedEpochs(fetches)...)
 		for i := range events {
 			if e := &events[i]; e.Kind == kind {
 				at.passed(e.Where, e.Offset)

@@ -30,6 +30,7 @@ type Producer struct {
 
 	// mustDeliver is set if the client retries without a limit and the broker has no reason to refuse a record.
 	mustDeliver bool
+	drips       bool // see ProbeIdempotence
 }
 
 // producing is the part of kgo.Client that a Producer needs.
@@ -108,8 +109,11 @@ func (p *Producer) Run(loading, draining context.Context) {
 		for range n {
 			p.send(draining, w, testrecords.New(p.number, next), op)
 			next++
+			if p.drips && rate > 0 {
+				rest(loading, max(dripMin, time.Duration(float64(time.Second)/rate)))
+			}
 		}
-		if rate > 0 {
+		if !p.drips && rate > 0 {
 			rest(loading, time.Duration(float64(n)/rate*float64(time.Second)))
 		}
 	}

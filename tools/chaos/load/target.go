@@ -17,6 +17,8 @@ type Target struct {
 	Recorder   *history.Recorder
 	// Standalone is set for a single broker. It must keep records with acks=1 as well, and no record may fail.
 	Standalone bool
+
+	keepEpoch []int // numbers of the producers that must not raise their epoch
 }
 
 // The client numbers in the history. Producers start at 0.
