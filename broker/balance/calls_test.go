@@ -1,0 +1,14 @@
+package balance
+
+import (
+	"testing"
+
+	"millrace/tools/testcalls"
+)
+
+func TestCallsOfReleases(t *testing.T) {
+	var b Balancer
+	testcalls.Gob(t, methodReport, encode, b.report)
+	testcalls.Gob(t, methodPlace, encode, b.place)
+	testcalls.Gob(t, methodController, encode, b.asController)
+}

@@ -1,0 +1,28 @@
+package stopturn_test
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+
+	"millrace/broker/stopturn"
+	"millrace/raft/transport"
+	"millrace/tools/eventually"
+	"millrace/tools/must"
+	"millrace/tools/testcalls"
+	"millrace/tools/testcluster"
+)
+
+func TestCallsOfReleases(t *testing.T) {
+	f, ctx := testcluster.StartThree(t), testcluster.Context(t)
+	f.Agree(1, 2, 3)
+	asking, stopping := f.Broker(1).Meta, f.Broker(2).Meta
+	stopturn.Await(ctx, stopping, 2, slog.New(slog.DiscardHandler))
+	to, _ := asking.Target(2)
+	testcalls.Sent(t, stopturn.Method, "response-going", must.Get(asking.Port().Call(ctx, to, stopturn.Method, nil)))
+	eventually.True(t, "node 2 counts as going", func() bool { return stopturn.IntentOf(ctx, asking, 2) == stopturn.Going })
+
+	waiting := testcalls.Sent(t, stopturn.Method, "response-waiting", []byte{byte(stopturn.Waiting)})
+	stopping.Port().Serve(stopturn.Method, func(context.Context, transport.Identity, []byte) ([]byte, error) { return waiting, nil })
+	eventually.True(t, "node 2 counts as waiting", func() bool { return stopturn.IntentOf(ctx, asking, 2) == stopturn.Waiting })
+}

@@ -1,0 +1,12 @@
+package tier
+
+import (
+	"testing"
+
+	"millrace/tools/testcalls"
+)
+
+func TestCallsOfReleases(t *testing.T) {
+	testcalls.JSON(t, methodStatus, "request", nodeReport{})
+	testcalls.JSON(t, methodStatus, "response", nodeReport{})
+}

@@ -1,0 +1,42 @@
+package raft
+
+import (
+	"testing"
+
+	"millrace/raft/transport"
+	"millrace/tools/eventually"
+	"millrace/tools/must"
+	"millrace/tools/testcalls"
+)
+
+func TestCallsOfReleases(t *testing.T) {
+	g := newGroup(t, 7)
+	first := g.bootstrap(7)
+	must.Get(first.AwaitReady(patient(t)))
+	propose(t, first, FormCluster{ClusterID: "recorded", Level: MaxLevel, Replicas: []Replica{{ID: first.replicaID(), NodeID: 7}}, Brokers: []int32{7}})
+	must.OK(t, first.Form(patient(t)))
+	g.registered()
+	second := g.join(9)
+	must.Get(second.AwaitReady(patient(t)))
+	call := func(method uint16) []byte {
+		return must.Get(second.Port().Call(patient(t), transport.Target{Addr: nodeName(7), NodeID: 7}, method, nil))
+	}
+
+	// A repeated request to join gets the same response. A node that knows nothing else reads it.
+	fresh := &clusterNode{n: new(Node), c: second.cluster.c, book: &peerBook{fs: g.member(9).fs, path: "/data/raft/fresh", peers: map[uint64]peerEntry{}}}
+	must.OK(t, fresh.joined(testcalls.Sent(t, methodJoin, "response", call(methodJoin))))
+	want := peerEntry{directory: g.member(7).dir, address: nodeName(7)}
+	if fresh.n.replicaID() != second.replicaID() || fresh.book.cluster != "recorded" || fresh.book.peers[first.replicaID()] != want {
+		t.Errorf("the node joins cluster %q as replica %d, with the peers %+v", fresh.book.cluster, fresh.n.replicaID(), fresh.book.peers)
+	}
+
+	const index = 200 // it takes two bytes
+	for i := 1; first.Image().Index < index; i++ {
+		propose(t, first, newTopicOn(i, 7))
+	}
+	testcalls.Sent(t, methodStatus, "response", call(methodStatus))
+	eventually.True(t, "the status arrives", func() bool { // statusOf has a short timeout
+		got, votes, err := second.cluster.statusOf(patient(t), first.replicaID())
+		return err == nil && got == index && votes
+	})
+}
