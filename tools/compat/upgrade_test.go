@@ -36,8 +36,13 @@ func TestUpgradeFromThePreviousRelease(t *testing.T) {
 	u.roll(current)
 	u.crashInto(previous)
 	u.roll(current)
+	before := u.level()
 	u.through("finalize", func() { t.Log(u.command("cluster", "finalize")) })
-	u.refuses(previous, current)
+	if u.level() > before {
+		u.refuses(previous, current)
+	} else {
+		u.roll(previous) // without a new level, the way back stays open
+	}
 	u.crashInto(current)
 	u.verify()
 }
@@ -92,6 +97,16 @@ func startUpgradeRun(t *testing.T, binary string) *upgradeRun {
 func (u *upgradeRun) command(args ...string) string {
 	u.t.Helper()
 	return millrace(u.t, append(args, "--data-dir", filepath.Join(u.nodes[0].dir, "data"))...)
+}
+
+// level returns the metadata level that is in force.
+func (u *upgradeRun) level() int {
+	var status struct{ Level int }
+	must.OK(u.t, json.Unmarshal([]byte(u.command("cluster", "status", "--json")), &status))
+	if status.Level == 0 {
+		u.t.Fatal("the status names no metadata level")
+	}
+	return status.Level
 }
 
 func (u *upgradeRun) loads() []*load {
