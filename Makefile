@@ -88,7 +88,7 @@ test: ## Run the short Go tests and a few real clients. This takes minutes and i
 
 # The second list only compiles, at the lowest priority. A test or a simulation in it would run beside real clusters.
 CHECK_STEPS  := lint long-tests other-clients cluster-controls many-cores authorizer kafka-sample vm-test race-sample sim-controls
-CHECK_BUILDS := race-build arm64-build
+CHECK_BUILDS := race-build arm64-build chart-build
 
 .PHONY: check
 check: ## Run everything else that CI runs. This takes much longer. SKIP="lint vm-test" leaves out steps.
@@ -209,6 +209,7 @@ chart-test: build ## Render the Helm chart and run its pods as processes, with r
 	cd tools/dist && $(TEST) -count=1 -timeout 15m -run '$(RUN)' . -binary $(CURDIR)/$(BIN) $(ARGS)
 
 chart-build:
+	cd tools/dist && $(STATIC) $(GO) vet ./...
 	cd tools/dist && $(TEST) -c -o /dev/null .
 
 .PHONY: authorizer
@@ -282,8 +283,13 @@ vet:
 # The packages with files that only other build tags show.
 OTHER_TAGS = ./engine/disk/uring ./disabledrules $(CONTROL_PKGS)
 
-.PHONY: lint
-lint: vet ## Check the format, and run vet, staticcheck and, where it is installed, shellcheck.
+.PHONY: apidiff
+apidiff:
+	@$(STATIC) GO='$(GO)' tools/dev/apidiff.sh
+
+.PHONY: lint golangci
+golangci: lint
+lint: vet apidiff ## Check the format, and run vet, apidiff, staticcheck and, where it is installed, shellcheck.
 	@unformatted=$$($(TOOL) gofumpt -l .); if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):"; echo "$$unformatted"; exit 1; fi
 	$(TOOL) staticcheck $(PKGS)
 	$(TOOL) staticcheck -tags broken $(OTHER_TAGS) # without io_uring, and with what make controls takes out

@@ -1,16 +1,26 @@
 package lint
 
 import (
+	"cmp"
+	"flag"
+	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"millrace/tools/must"
 )
 
-// surfaces are what releases offered, one line each: commands, flags, variables, settings, metrics, HTTP routes and API versions.
-var surfaces = []string{"testdata/surface-0.1.0.txt", "testdata/surface-0.2.0.txt", "testdata/surface-0.3.0.txt"}
+// surfaces are what releases offered, one line each: commands, flags, variables, settings, metrics, HTTP routes, API versions, make targets
+// and the scripts in perf.
+var surfaces = []string{"testdata/surface-0.1.0.txt", "testdata/surface-0.2.0.txt", "testdata/surface-0.3.0.txt", "testdata/surface-0.4.0.txt"}
+
+var recordSurface = flag.String("surface", "", "write the surface of this tree to this file, for a release")
 
 var (
 	commandHead = regexp.MustCompile("^## `(.*)`$")
@@ -33,7 +43,7 @@ func page(t *testing.T, name string) []string {
 
 // present is the surface of this tree, from the reference pages. Other tests hold these against the code.
 func present(t *testing.T) map[string]bool {
-	has := map[string]bool{}
+	has := developerSurface(t)
 	command, flags := "", map[string][]string{}
 	for _, line := range page(t, "commands.md") {
 		if m := commandHead.FindStringSubmatch(line); m != nil {
@@ -107,9 +117,23 @@ func inherits(has map[string]bool, line string) bool {
 	return false
 }
 
+func writeSurface(t *testing.T, has map[string]bool, file string) {
+	lines := slices.Collect(maps.Keys(has))
+	for _, line := range page(t, "kafka-apis.md") {
+		if m := apiRow.FindStringSubmatch(line); m != nil {
+			lines = append(lines, fmt.Sprintf("api %s %s %s-%s", m[1], m[2], m[3], cmp.Or(m[4], m[3])))
+		}
+	}
+	slices.Sort(lines)
+	must.OK(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o644))
+}
+
 // TestNothingThatAReleaseOfferedIsGone keeps users' scripts, files and dashboards working.
 func TestNothingThatAReleaseOfferedIsGone(t *testing.T) {
 	has, apis := present(t), versions(t)
+	if *recordSurface != "" {
+		writeSurface(t, has, *recordSurface)
+	}
 	for _, file := range surfaces {
 		text, err := os.ReadFile(file)
 		if err != nil {
