@@ -167,7 +167,13 @@ func TestRecompressedBatchHasTheSameRecords(t *testing.T) {
 	for _, from := range codecs {
 		for _, to := range codecs {
 			got, newest, bad, err := Recompress(build(from), to, &anyRecord, limit, limit)
-			if err != nil || bad != nil || newest != 1099 || !bytes.Equal(got, build(to)) {
+			want := build(to)
+			if to == Snappy { // as Kafka writes it
+				h, _ := ParseHeader(want)
+				want = append(want[:HeaderSize], xerial(build(None)[HeaderSize:], streamPiece)...)
+				seal(want, h)
+			}
+			if err != nil || bad != nil || newest != 1099 || !bytes.Equal(got, want) {
 				t.Errorf("%v to %v: %d bytes, %v", from, to, len(got), err)
 			}
 		}

@@ -18,4 +18,6 @@ var (
 	ErrTooLarge  = errors.New("batch: uncompressed records exceed the limit")
 	ErrOversized = errors.New("batch: the batch would exceed the limit")
 	ErrControl   = errors.New("batch: malformed control record")
+
+	ErrNotPortable = errors.New("batch: some consumers cannot decompress the records")
 )

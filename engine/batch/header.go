@@ -119,38 +119,41 @@ func (h *Header) Thinned() bool {
 
 // ParseHeader decodes the header of the batch at the start of b and makes the checks that need no records. b may hold
 // less or more than the whole batch, but at least HeaderSize bytes.
-func ParseHeader(b []byte) (Header, error) {
+func ParseHeader(b []byte) (h Header, err error) {
+	err = h.Parse(b)
+	return h, err
+}
+
+// Parse is ParseHeader into h. It spares the copy of the result, which takes longer than the parsing.
+func (h *Header) Parse(b []byte) error {
 	if len(b) < HeaderSize {
-		return Header{}, ErrShort
+		return ErrShort
 	}
-	_ = b[HeaderSize-1]
-	h := Header{
-		BaseOffset:      int64(binary.BigEndian.Uint64(b[posBaseOffset:])),
-		Length:          int32(binary.BigEndian.Uint32(b[posLength:])),
-		LeaderEpoch:     int32(binary.BigEndian.Uint32(b[posLeaderEpoch:])),
-		Magic:           int8(b[posMagic]),
-		CRC:             binary.BigEndian.Uint32(b[posCRC:]),
-		Attributes:      int16(binary.BigEndian.Uint16(b[posAttributes:])),
-		LastOffsetDelta: int32(binary.BigEndian.Uint32(b[posLastOffsetDelta:])),
-		BaseTimestamp:   int64(binary.BigEndian.Uint64(b[posBaseTimestamp:])),
-		MaxTimestamp:    int64(binary.BigEndian.Uint64(b[posMaxTimestamp:])),
-		ProducerID:      int64(binary.BigEndian.Uint64(b[posProducerID:])),
-		ProducerEpoch:   int16(binary.BigEndian.Uint16(b[posProducerEpoch:])),
-		BaseSequence:    int32(binary.BigEndian.Uint32(b[posBaseSequence:])),
-		NumRecords:      int32(binary.BigEndian.Uint32(b[posNumRecords:])),
-	}
+	h.BaseOffset = int64(binary.BigEndian.Uint64(b[posBaseOffset:]))
+	h.Length = int32(binary.BigEndian.Uint32(b[posLength:]))
+	h.LeaderEpoch = int32(binary.BigEndian.Uint32(b[posLeaderEpoch:]))
+	h.Magic = int8(b[posMagic])
+	h.CRC = binary.BigEndian.Uint32(b[posCRC:])
+	h.Attributes = int16(binary.BigEndian.Uint16(b[posAttributes:]))
+	h.LastOffsetDelta = int32(binary.BigEndian.Uint32(b[posLastOffsetDelta:]))
+	h.BaseTimestamp = int64(binary.BigEndian.Uint64(b[posBaseTimestamp:]))
+	h.MaxTimestamp = int64(binary.BigEndian.Uint64(b[posMaxTimestamp:]))
+	h.ProducerID = int64(binary.BigEndian.Uint64(b[posProducerID:]))
+	h.ProducerEpoch = int16(binary.BigEndian.Uint16(b[posProducerEpoch:]))
+	h.BaseSequence = int32(binary.BigEndian.Uint32(b[posBaseSequence:]))
+	h.NumRecords = int32(binary.BigEndian.Uint32(b[posNumRecords:]))
 	switch {
 	case h.Magic != 2:
-		return h, ErrMagic
+		return ErrMagic
 	case h.Length < minLength:
-		return h, ErrLength
+		return ErrLength
 	case h.Codec() >= codecCount:
-		return h, ErrCodec
+		return ErrCodec
 	case h.LastOffsetDelta < 0, h.NumRecords < 0, int64(h.NumRecords) > int64(h.LastOffsetDelta)+1:
 		// Compaction leaves fewer records than offsets. More are never valid.
-		return h, ErrCount
+		return ErrCount
 	}
-	return h, nil
+	return nil
 }
 
 // PeekSize returns the size of the batch at the start of b from its length field. b needs 12 bytes. The result is at
@@ -177,21 +180,24 @@ func PeekMaxTimestamp(b []byte) int64 {
 }
 
 // Validate parses b as exactly one whole batch and checks its CRC. It does not check the records: see Inspect and CheckRecords.
-func Validate(b []byte) (Header, error) {
-	h, err := ParseHeader(b)
-	if err != nil {
-		return h, err
+func Validate(b []byte) (h Header, err error) {
+	if err = h.Parse(b); err == nil {
+		err = h.Verify(b)
 	}
-	if h.Size() != len(b) {
-		if h.Size() > len(b) {
-			return h, ErrShort
-		}
-		return h, ErrLength
+	return h, err
+}
+
+// Verify checks the length and the CRC of the batch b, whose header is h.
+func (h *Header) Verify(b []byte) error {
+	switch {
+	case h.Size() > len(b):
+		return ErrShort
+	case h.Size() < len(b):
+		return ErrLength
+	case crc32.Checksum(b[posAttributes:], castagnoli) != h.CRC:
+		return ErrCRC
 	}
-	if crc32.Checksum(b[posAttributes:], castagnoli) != h.CRC {
-		return h, ErrCRC
-	}
-	return h, nil
+	return nil
 }
 
 // CheckProduced checks what only batches of a producer must fulfil: no gaps, at least one record, no control batch, and

@@ -32,6 +32,12 @@ func (r *Rules) PlausibleByHeader(h *Header) bool {
 		max(r.OldestMillis, 0) <= h.BaseTimestamp && h.BaseTimestamp <= h.MaxTimestamp && h.MaxTimestamp <= r.NewestMillis
 }
 
+func (r *Rules) limitsRecords(h *Header) bool { return r.RecordBytesMax > 0 && h.Codec() != None }
+
+func (r *Rules) allowsTime(t int64) bool {
+	return r.OldestMillis <= t && t <= r.NewestMillis || t == NoTimestamp
+}
+
 // BadRecord is a record that breaks a rule.
 type BadRecord struct {
 	Index     int32
@@ -62,36 +68,56 @@ func Inspect(b []byte, rules *Rules, maxUncompressed int) (newest int64, bad []B
 	return s.inspect(&h, rules)
 }
 
+// InspectPortable is Inspect for a batch whose header h has been parsed and verified. Go's decoders accept more than those
+// of the Java client and librdkafka, so it returns ErrNotPortable unless the records are compressed in a form that all
+// of them read. Recompress then either makes such a form, or says what is damaged.
+func InspectPortable(b []byte, h *Header, rules *Rules, maxUncompressed int) (newest int64, bad []BadRecord, err error) {
+	records := b[HeaderSize:]
+	if h.Codec() == None {
+		if size, count, newest := skim(records, h, rules, 0, NoTimestamp); count == h.NumRecords && size == len(records) {
+			return newest, nil, nil
+		}
+	}
+	s := streams.Get().(*stream)
+	defer s.close()
+	s.portable = true
+	if err := s.open(records, h.Codec(), maxUncompressed); err != nil {
+		return NoTimestamp, nil, err
+	}
+	return s.inspect(h, rules)
+}
+
+// DecoderBytes returns the memory for the window or the largest block, when Inspect or Recompress reads the whole batch b
+// with the header h. It is 0 for gzip and lz4, whose formats limit them to a few MiB.
+func DecoderBytes(b []byte, h *Header, maxUncompressed int) (memory int) {
+	switch h.Codec() {
+	case Zstd:
+		_, memory = shapeOfZstd(b[HeaderSize:]).decoding(maxUncompressed)
+	case Snappy:
+		memory = min(largestSnappyBlock(b[HeaderSize:]), maxUncompressed)
+	}
+	return memory
+}
+
 func (s *stream) inspect(h *Header, rules *Rules) (newest int64, bad []BadRecord, err error) {
 	newest = NoTimestamp
-	limited := rules.RecordBytesMax > 0 && h.Codec() != None
-	for i := range h.NumRecords {
-		if limited {
-			if err := s.checkLength(i, rules.RecordBytesMax); errors.Is(err, ErrRecord) {
-				return newest, append(bad, BadRecord{Index: i, Err: err}), err
-			} else if err != nil {
-				return newest, bad, err
-			}
+	for i := int32(0); i < h.NumRecords; i++ {
+		if err := s.fill(1); err != nil {
+			return newest, bad, err
 		}
-		offset, delta, hasKey, what, err := s.record()
+		var size int
+		size, i, newest = skim(s.buf[s.pos:], h, rules, i, newest)
+		if s.pos += size; i == h.NumRecords {
+			break
+		}
+		t, wrong, err := s.inspectRecord(h, rules, i)
+		if errors.Is(err, ErrRecord) {
+			bad = append(bad, BadRecord{Index: i, Err: err})
+		}
 		if err != nil {
 			return newest, bad, err
 		}
-		if what != "" {
-			err = fmt.Errorf("%w: record %d: %s", ErrRecord, i, what)
-			return newest, append(bad, BadRecord{Index: i, Err: err}), err
-		}
-		t := h.BaseTimestamp + delta
-		newest = max(newest, t)
-		var wrong error
-		switch {
-		case offset != i:
-			wrong = fmt.Errorf("%w: record %d has the offset delta %d", ErrRecord, i, offset)
-		case rules.Keys && !hasKey:
-			wrong = ErrNoKey
-		case (t < rules.OldestMillis || t > rules.NewestMillis) && t != NoTimestamp:
-			wrong = ErrTimestamp
-		default:
+		if newest = max(newest, t); wrong == nil {
 			continue
 		}
 		if bad = append(bad, BadRecord{Index: i, Timestamp: t, Err: wrong}); len(bad) >= rules.BadMax {
@@ -99,6 +125,29 @@ func (s *stream) inspect(h *Header, rules *Rules) (newest int64, bad []BadRecord
 		}
 	}
 	return newest, bad, s.checkEnd(h)
+}
+
+// inspectRecord reads the next record, which has the index i. It returns its timestamp and the rule that it breaks, or
+// an error if the walk cannot go on.
+func (s *stream) inspectRecord(h *Header, rules *Rules, i int32) (t int64, wrong, err error) {
+	if rules.limitsRecords(h) {
+		if err := s.checkLength(i, rules.RecordBytesMax); err != nil {
+			return 0, nil, err
+		}
+	}
+	offset, delta, hasKey, what, err := s.record()
+	switch t = h.BaseTimestamp + delta; {
+	case err != nil:
+	case what != "":
+		err = fmt.Errorf("%w: record %d: %s", ErrRecord, i, what)
+	case offset != i:
+		wrong = fmt.Errorf("%w: record %d has the offset delta %d", ErrRecord, i, offset)
+	case rules.Keys && !hasKey:
+		wrong = ErrNoKey
+	case !rules.allowsTime(t):
+		wrong = ErrTimestamp
+	}
+	return t, wrong, err
 }
 
 // checkLength returns an error if the next record, which has the index i, announces more than most bytes.

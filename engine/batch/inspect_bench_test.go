@@ -36,3 +36,22 @@ func BenchmarkInspect(b *testing.B) {
 		}
 	}
 }
+
+func BenchmarkPlainRecord(b *testing.B) {
+	const count = 250
+	for _, headers := range [][]RecordHeader{nil, {{Key: "traceparent", Value: make([]byte, 55)}, {Key: "type", Value: []byte("event")}}} {
+		builder := NewBuilder(0, -1)
+		for i := range count {
+			builder.Append(1_700_000_000_000+int64(i/50), fmt.Appendf(nil, "user-%d", i*i), make([]byte, 180+i%20), headers)
+		}
+		raw := builder.Build()
+		b.Run(fmt.Sprintf("headers=%d", len(headers)), func(b *testing.B) {
+			for b.Loop() {
+				if _, bad, err := Inspect(raw, &anyRecord, NoLimit); err != nil || bad != nil {
+					b.Fatal(bad, err)
+				}
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N*count), "ns/record")
+		})
+	}
+}

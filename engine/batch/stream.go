@@ -1,29 +1,16 @@
 package batch
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"sync"
-
-	"github.com/klauspost/compress/zstd"
 )
 
 const (
 	// streamPiece is how much is decompressed at a time. With this size, lz4 blocks as most clients write them need no copy.
 	streamPiece = 64 << 10
-
-	// zstdWholeMax is the uncompressed size up to which decoding zstd in one piece costs less than a stream, and no
-	// more memory than the window of one.
-	zstdWholeMax = 1 << 20
-
-	// zstdWindowMax is the largest window of Kafka's own decoder (its windowLog 27).
-	zstdWindowMax = 128 << 20
-
-	// zstdWindowKept is the largest window with which a decoder returns to the pool. It is that of zstd's level 19.
-	zstdWindowKept = 8 << 20
 
 	// keyBytesMax bounds the memory for the key of a record that is larger than a piece.
 	keyBytesMax = 256 << 20
@@ -38,100 +25,50 @@ type stream struct {
 	codec Codec
 	left  int          // bytes that src may still return
 	tee   *batchWriter // gets all that src returns; may be nil
+	// portable makes the stream fail with ErrNotPortable at a form of compression that some consumers cannot read.
+	portable bool
 
 	window  []byte // memory of buf, once src was set
 	scratch []byte // a snappy block, or a small zstd frame
 	xerial  xerialReader
+	blocks  lz4Blocks
 	gzip    *gzipSource
 	lz4     *lz4Source
 	zstd    *zstdSource
 }
 
-type zstdSource struct {
-	in bytes.Reader
-	d  *zstd.Decoder
-	// large is set if the decoder may hold a window above zstdWindowKept. A later frame may have a larger window than the
-	// first, but uses no more of it than the stream has returned.
-	large bool
-	read  int
-}
-
-// Read implements io.Reader.
-func (z *zstdSource) Read(p []byte) (int, error) {
-	n, err := z.d.Read(p)
-	z.read += n
-	z.large = z.large || z.read > zstdWindowKept
-	return n, err
-}
-
-var (
-	streams = sync.Pool{New: func() any { return new(stream) }}
-
-	zstdStreams = sync.Pool{New: func() any {
-		d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(zstdWindowMax))
-		if err != nil {
-			panic("BUG: zstd decoder options: " + err.Error())
-		}
-		return &zstdSource{d: d}
-	}}
-)
+var streams = sync.Pool{New: func() any { return new(stream) }}
 
 // openStream begins with the compressed records of a batch, which may have sizeMax bytes uncompressed. The caller must
 // call close, after an error too.
 func openStream(packed []byte, codec Codec, sizeMax int) (*stream, error) {
 	s := streams.Get().(*stream)
-	if codec == None {
-		s.buf = packed
-		return s, nil
-	}
+	return s, s.open(packed, codec, sizeMax)
+}
+
+func (s *stream) open(packed []byte, codec Codec, sizeMax int) (err error) {
 	s.codec, s.left = codec, sizeMax
-	var err error
 	switch codec {
+	case None:
+		s.buf = packed
 	case Gzip:
-		s.gzip = gzipReaders.Get().(*gzipSource)
-		s.gzip.in.Reset(packed)
-		if err = s.gzip.gz.Reset(&s.gzip.in); err != nil {
-			return s, damaged(Gzip, err)
-		}
-		s.src = &s.gzip.gz
+		err = s.openGzip(packed)
 	case Snappy:
-		if !bytes.HasPrefix(packed, xerialMagic) {
-			s.scratch, err = unsnappyBlock(s.scratch[:0], packed, sizeMax)
-			s.buf = s.scratch
-			return s, err
-		}
-		if len(packed) < xerialHeaderSize {
-			return s, errXerialHeader
-		}
-		s.xerial = xerialReader{src: packed[xerialHeaderSize:], buf: s.scratch[:0], left: sizeMax}
-		s.src = &s.xerial
+		err = s.openSnappy(packed)
 	case LZ4:
-		s.lz4 = lz4Readers.Get().(*lz4Source)
-		s.lz4.in.Reset(packed)
-		s.lz4.lz.Reset(&s.lz4.in)
-		s.src = s.lz4.lz
+		err = s.openLZ4(packed)
 	case Zstd:
-		if sizeMax <= zstdWholeMax {
-			s.scratch, err = unzstd(s.scratch, packed, sizeMax)
-			s.buf = s.scratch
-			return s, err
-		}
-		s.zstd = zstdStreams.Get().(*zstdSource)
-		s.zstd.in.Reset(packed)
-		var frame zstd.Header
-		s.zstd.read, s.zstd.large = 0, frame.Decode(packed) != nil || max(frame.WindowSize, frame.FrameContentSize) > zstdWindowKept
-		if err = s.zstd.d.Reset(&s.zstd.in); err != nil {
-			return s, damaged(Zstd, err)
-		}
-		s.src = s.zstd
+		err = s.openZstd(packed)
 	default:
-		return s, fmt.Errorf("%w: %d", ErrCodec, codec)
+		err = fmt.Errorf("%w: %d", ErrCodec, codec)
 	}
-	if s.window == nil {
-		s.window = make([]byte, 2*streamPiece)
+	if s.src != nil {
+		if s.window == nil {
+			s.window = make([]byte, 2*streamPiece)
+		}
+		s.buf = s.window[:0]
 	}
-	s.buf = s.window[:0]
-	return s, nil
+	return err
 }
 
 // close drops the references to the batch and returns the stream to the pool, without large buffers.
@@ -155,7 +92,7 @@ func (s *stream) close() {
 	if s.xerial.buf != nil {
 		s.scratch = s.xerial.buf
 	}
-	if cap(s.scratch) > keptBuffer {
+	if cap(s.scratch) > zstdWholeMax+zstdBlockMax {
 		s.scratch = nil
 	}
 	*s = stream{window: s.window, scratch: s.scratch[:0]}
@@ -373,33 +310,4 @@ func (l *longRecord) pass(size int, sink func([]byte) error) {
 	if l.err = err; err == nil && !ok {
 		l.fail("length exceeds the batch")
 	}
-}
-
-// xerialReader decompresses the blocks that follow a xerial header.
-type xerialReader struct {
-	src  []byte
-	buf  []byte // memory of one decompressed block
-	out  []byte // the part of it that has not been read
-	left int    // uncompressed bytes that further blocks may have
-}
-
-// Read implements io.Reader.
-func (x *xerialReader) Read(p []byte) (int, error) {
-	for len(x.out) == 0 {
-		if len(x.src) == 0 {
-			return 0, io.EOF
-		}
-		block, rest, err := cutXerialBlock(x.src)
-		if err != nil {
-			return 0, err
-		}
-		if x.buf, err = unsnappyBlock(x.buf[:0], block, x.left); err != nil {
-			return 0, err
-		}
-		x.src, x.out = rest, x.buf
-		x.left -= len(x.out)
-	}
-	n := copy(p, x.out)
-	x.out = x.out[n:]
-	return n, nil
 }

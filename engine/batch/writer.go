@@ -15,13 +15,14 @@ import (
 
 // batchWriter appends one batch to a buffer, and compresses its records as they are written. Records of up to
 // keptBuffer bytes are compressed in one piece, larger ones as a stream, so it never holds more of them than that.
+// Snappy is always a stream in xerial's framing, as Kafka writes it: some readers know no other.
 type batchWriter struct {
 	out     appendWriter
 	start   int // of the batch in out
 	sizeMax int // of the batch
 	codec   Codec
 	pending []byte              // records that are not compressed yet
-	encoder io.WriteCloser      // nil until the records exceed keptBuffer; not pooled, so that its memory comes back
+	encoder io.WriteCloser      // nil until the stream begins; not pooled, so that its memory comes back
 	head    [recordHeadMax]byte // for stream.copyRecord
 }
 
@@ -50,7 +51,7 @@ func (w *batchWriter) write(p []byte) error {
 		return nil
 	}
 	if w.encoder == nil {
-		if len(w.pending)+len(p) <= keptBuffer {
+		if len(w.pending)+len(p) <= keptBuffer && w.codec != Snappy {
 			w.pending = append(w.pending, p...)
 			return nil
 		}
