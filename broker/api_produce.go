@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/errcode"
+	"millrace/broker/internal/check"
 	"millrace/broker/producers"
 	"millrace/broker/quota"
 	"millrace/broker/replica"
@@ -25,8 +26,9 @@ import (
 // waits for this broker's flush, with acks=all for the high watermark. A request with acks=0 gets no answer, and an error
 // closes the connection, as in Kafka.
 
-// produceRequest is one Produce request in progress. It is pooled. It is parked while its next partition cannot be
-// appended yet: then it keeps its frame, and its connection is paused.
+// produceRequest is one Produce request in progress. It is pooled. It keeps its frame until its last batch is appended,
+// and is in its connection's check.Line for as long. It is parked, with its connection paused, while its next partition waits
+// for anything but a checker.
 type produceRequest struct {
 	b        *Broker
 	s        *session
@@ -48,18 +50,18 @@ type produceRequest struct {
 	producer        int64  // producer id of the transactional batches so far; batch.NoProducerID if there were none
 	admitted        []admittedPartition
 
+	reader  wire.ProduceReader
+	job     check.Job
 	topics  []produceTopic
 	mu      sync.Mutex // guards results, because Acked may set an error on another thread
 	results []wire.ProduceResult
 	part    wire.ProducePartition
 	again   bool         // part has been read but not appended yet
-	look    look         // result of checking the records of part
 	staged  *stagedBatch // part, if it is a large batch that stage has prepared
-	named   int          // number of RecordErrors in the answer so far
 	parked  bool
 	failed  bool // some partition failed
 	broken  bool // the request is malformed and gets no answer
-	// pending counts the partitions that wait for their acknowledgement, plus one until walk has read the whole request.
+	// pending counts the partitions that wait for their acknowledgement, plus one until Append has read the whole request.
 	// The step that brings it to zero finishes the request.
 	pending atomic.Int32
 }
@@ -77,18 +79,18 @@ var producePool = sync.Pool{New: func() any { return new(produceRequest) }}
 // produce starts a Produce request on the connection's loop.
 func (b *Broker) produce(s *session, f netpoll.Frame, body []byte, version int16, corr int32) {
 	b.requests[kmsg.Produce].Add(s.conn.Loop(), 1)
-	h, err := s.produce.Reset(body, version)
+	p := producePool.Get().(*produceRequest)
+	h, err := p.reader.Reset(body, version)
 	if err != nil {
 		f.Release()
 		s.conn.Close(fmt.Errorf("request Produce version %d: %w", version, err))
 		return
 	}
 	s.enter(producing)
-	p := producePool.Get().(*produceRequest)
 	p.b, p.s, p.conn, p.slot, p.came = b, s, s.conn, s.conn.Begin(), s.conn.Loop().Time()
 	p.version, p.corr, p.acks, p.frame, p.lag = version, corr, h.Acks, f, view.CatchUp{}
 	p.topics, p.results = p.topics[:0], p.results[:0]
-	p.again, p.parked, p.failed, p.broken, p.refuse, p.named = false, false, false, false, 0, 0
+	p.again, p.parked, p.failed, p.broken, p.refuse = false, false, false, false, 0
 	if p.payer, p.throttle = s.payer, 0; p.payer != nil {
 		p.throttle = p.payer.Produced(len(f.Data), b.clock.Elapsed())
 		s.slow(p.throttle)
@@ -110,7 +112,8 @@ func (b *Broker) produce(s *session, f netpoll.Frame, body []byte, version int16
 	if h.Acks < -1 || h.Acks > 1 {
 		p.refuse = errcode.InvalidRequiredAcks
 	}
-	p.walk()
+	p.job.Sender = p.sender()
+	s.line.Enter(&p.job, p)
 }
 
 // nameTransaction sets the request's transactional id. A producer uses the same one for all its requests, so the session
@@ -126,10 +129,14 @@ func (p *produceRequest) nameTransaction(id []byte) {
 	p.transactionalID = p.s.transactionalID
 }
 
-// walk appends the partitions in order. If one has to wait it parks the request, and Run calls walk again.
-func (p *produceRequest) walk() {
-	s := p.s
-	for p.again || s.produce.Next(&p.part) {
+// Append implements check.Request. It appends the partitions in order, until one has to wait.
+func (p *produceRequest) Append() (done bool) {
+	p.trace.Resume()
+	if p.s.abandoned {
+		p.broken = true
+		return true
+	}
+	for p.again || p.reader.Next(&p.part) {
 		if !p.again {
 			if len(p.results) == producePartitionsMax {
 				p.giveUp(errTooManyPartitions)
@@ -138,16 +145,18 @@ func (p *produceRequest) walk() {
 			p.enter()
 			p.trace.Sent(p.part.Records)
 		}
-		p.again = false
-		if later := p.appendPart(); later != nil {
-			p.again = true
-			p.park(later)
-			return
+		if p.again = !p.appendPart(); p.again {
+			return false
 		}
 	}
-	if err := s.produce.Err(); err != nil {
+	if err := p.reader.Err(); err != nil {
 		p.giveUp(err)
 	}
+	return true
+}
+
+// Appended implements check.Request.
+func (p *produceRequest) Appended() {
 	p.frame.Release()
 	p.frame = netpoll.Frame{}
 	if p.pending.Add(-1) == 0 {
@@ -164,7 +173,7 @@ var errTooManyPartitions = fmt.Errorf("%w: Produce may have at most %d partition
 // giveUp closes the connection of a malformed request. Batches before the damage stay appended. The client gets no
 // answer, so it cannot assume either outcome.
 func (p *produceRequest) giveUp(err error) {
-	p.conn.Close(fmt.Errorf("request Produce version %d: %w", p.version, err))
+	p.s.abandon(fmt.Errorf("request Produce version %d: %w", p.version, err))
 	p.broken = true
 }
 
@@ -207,27 +216,39 @@ func (p *produceRequest) AckedInto(c *replica.Collection) {
 	c.Outbox.(*netpoll.Outbox).Add(p.conn.Loop(), p)
 }
 
-// Run implements netpoll.Task. On the connection's loop it continues a parked request, or answers a finished one.
+// Run implements netpoll.Task. It answers a finished request on the connection's loop.
 func (p *produceRequest) Run() {
 	work := p.b.clock.Effort(p.payer)
-	defer work.End()
-	if !p.parked {
-		p.finish()
-		return
-	}
-	// After walk, p may be parked again or back in the pool: it must not be used.
-	s := p.s
-	p.parked = false
-	p.trace.Resume()
-	p.walk()
-	s.letGo()
+	p.finish()
+	work.End()
 }
 
-// park pauses the connection until the partition can be tried again. The partition may have left this broker by then.
-func (p *produceRequest) park(later func(ready func())) {
+// settled reports whether a step has ended, which is so if it has returned no later. Otherwise it parks the request until
+// later calls ready. The partition may have left this broker by then.
+func (p *produceRequest) settled(later func(ready func())) bool {
+	if later == nil {
+		return true
+	}
 	p.parked = true
 	p.s.hold()
-	later(func() { p.conn.Loop().Post(p) })
+	later(p.resume)
+	return false
+}
+
+// resume ends the wait of the request. Any goroutine may call it.
+func (p *produceRequest) resume() { p.conn.Loop().Post((*resumedProduce)(p)) }
+
+type resumedProduce produceRequest
+
+// Run implements netpoll.Task.
+func (p *resumedProduce) Run() {
+	work := p.b.clock.Effort(p.payer)
+	if p.parked {
+		p.parked = false
+		defer p.s.letGo()
+	}
+	p.job.Resume() // afterwards p may be back in the pool
+	work.End()
 }
 
 // finish answers the request and returns it to the pool. It must run on the connection's loop.
@@ -239,7 +260,7 @@ func (p *produceRequest) finish() {
 		p.conn.Skip(p.slot)
 		if p.failed {
 			// The producer expects no answer, so this is the only signal.
-			p.conn.Close(errAcksZero)
+			p.s.abandon(errAcksZero)
 		}
 	default:
 		if p.payer.Timed() {
@@ -262,7 +283,7 @@ func (p *produceRequest) finish() {
 	for i := range p.topics {
 		p.topics[i] = produceTopic{}
 	}
-	p.part, p.look = wire.ProducePartition{}, look{}
+	p.part, p.reader = wire.ProducePartition{}, wire.ProduceReader{}
 	if cap(p.results) <= 4096 { // do not pool the memory of a rare, very large request
 		producePool.Put(p)
 	}

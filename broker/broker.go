@@ -16,6 +16,7 @@ import (
 	"millrace/broker/certwatch"
 	"millrace/broker/config"
 	"millrace/broker/coordinatorapi"
+	"millrace/broker/internal/check"
 	"millrace/broker/listener"
 	"millrace/broker/logging"
 	"millrace/broker/membership"
@@ -78,7 +79,8 @@ type Broker struct {
 	workers      *request.Workers
 	loaders      *request.Workers
 	stagers      *request.Workers // wait until the engine can copy a large batch
-	inspectors   *request.Workers // check large batches, and recompress batches
+	checkers     *check.Pool
+	checkTurns   []check.Turn // by event loop
 
 	member        membership.Member // the broker as a standalone node or as a member of a cluster
 	brokerEpoch   int64
@@ -116,7 +118,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	b := &Broker{
 		opts: o, log: o.Logger, now: o.Now, clock: request.NewClock(o.Now), nodeID: o.NodeID, conf: membership.Config(o.Config, o.Cluster),
 		workers: request.NewWorkers(run, workersMax), loaders: request.NewWorkers(run, loadersMax),
-		stagers: request.NewWorkers(run, 64), inspectors: request.NewWorkers(run, max(4, runtime.GOMAXPROCS(0)/2)),
+		stagers:      request.NewWorkers(run, 64),
 		certificates: certwatch.New(o.Logger, o.Cluster), applied: view.NewApplied(), acls: request.NewAuthorizer(o.Logger, o.Now),
 		failed: make(chan error, 1), cancel: cancel,
 	}
@@ -163,7 +165,7 @@ func (b *Broker) start(ctx context.Context) error {
 	if err := b.openAudit(); err != nil {
 		return err
 	}
-	if err := b.openNet(sizes); err != nil {
+	if err := b.openNet(sizes, m.Cores); err != nil {
 		return err
 	}
 	if err := b.openMeta(ctx, sizes); err != nil {
@@ -195,13 +197,18 @@ func (b *Broker) listenerOptions() listener.Options {
 	return listener.Options{Listeners: b.opts.Listeners, Advertised: b.opts.Advertised, Config: b.conf, Logger: b.log, Now: b.now, Certificates: b.certificates}
 }
 
-// openNet makes the event loops.
-func (b *Broker) openNet(sizes config.Sizes) error {
+// openNet makes the event loops, and a checker for each core. The checkers leave one of Go's processors to the loops.
+func (b *Broker) openNet(sizes config.Sizes, cores int) error {
 	srv, err := netpoll.New(b.netOptions(sizes), b)
 	if err != nil {
 		return err
 	}
 	b.net = srv
+	b.checkers = check.Start(max(min(cores, runtime.GOMAXPROCS(0)-1), 1), sizes.NetworkMemoryBytes, b.clock)
+	b.checkTurns = make([]check.Turn, len(srv.Loops()))
+	for i, l := range srv.Loops() {
+		l.OnTurnEnd(b.checkTurns[i].End)
+	}
 	return nil
 }
 
@@ -357,7 +364,9 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.tickers.Wait()
 	b.workers.Wait()
 	b.loaders.Wait()
-	b.inspectors.Wait()
+	if b.checkers != nil {
+		b.checkers.Close()
+	}
 	if b.logins != nil {
 		b.logins.Checkers.Wait()
 	}

@@ -17,7 +17,8 @@
 // # Life of a produce request
 //
 // The event loop delivers the frame to OnFrame. The request is read in place. Each batch is checked (length, CRC-32C,
-// counts, timestamps), gets its offsets under the engine's lock and is copied into the open commit. At the end of the
+// counts, timestamps), by the loop or by the checkers of internal/check. On the loop, and in the order of its connection,
+// it then gets its offsets under the engine's lock and is copied into the open commit. At the end of the
 // turn the loop submits the commit. After the flush the shard calls Partition.Progress, which moves the high watermark
 // and answers the requests that waited for it, in the order of their connections. A request with acks=0 takes the same
 // path without an answer.
@@ -60,8 +61,8 @@
 // A request begins when all earlier ones have been answered. Until then its frame, and all later ones, stay in netpoll
 // (Broker.putBack), so that a client has one request in progress however many it sends. The exceptions:
 //
-//   - Consecutive Produce requests run together: the batches of one have their offsets before the next begins. Only
-//     the waits for acknowledgements overlap.
+//   - Consecutive Produce requests run together: their checks and their waits for acknowledgements overlap. The batches
+//     of one have their offsets before those of the next.
 //   - A Fetch that waits for records is answered at once when another request arrives, unless that is a Fetch too: a
 //     client that keeps two in progress would get empty answers as fast as it asks.
 //   - Consecutive JoinGroup, SyncGroup and LeaveGroup requests run together: the group's state machine handles them in
@@ -75,7 +76,7 @@
 //
 // Any loop appends to any shard. It wakes the shards' drivers at the end of its turn, and a driver returns the acknowledged
 // requests of a commit group as one list for each loop (threads.go). Produce and Fetch take no lock and write no counter
-// that all loops share, except near a quota, under memory pressure, and for reads from the disk.
+// that all loops share, except near a quota, under memory pressure, to reach the checkers, and for reads from the disk.
 //
 // Lock order: coordinatorapi's list of coordinators, coordinator.Runner.mu, replica.Set.mu, replica.Partition.mu, then the engine's locks.
 //

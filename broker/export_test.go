@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/acl"
 	"millrace/broker/auth"
+	"millrace/broker/internal/check"
 	"millrace/broker/replica"
 	"millrace/broker/share"
 	"millrace/broker/share/delivery"
@@ -26,7 +27,7 @@ const (
 	FetchPartitionsMax   = fetchPartitionsMax
 	LatencyFetch         = latencyFetch
 	LatencyProduce       = latencyProduce
-	LoopBytesMax         = loopBytesMax
+	LoopBytesMax         = check.LoopBytesMax
 	MaxLargeTokens       = maxLargeTokens
 	ProducePartitionsMax = producePartitionsMax
 	ShareThrottleMax     = shareThrottleMax

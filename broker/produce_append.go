@@ -18,7 +18,6 @@ import (
 
 // enter adds a result for the partition that was just read, and its topic if it is the first one there.
 func (p *produceRequest) enter() {
-	p.look = look{}
 	if p.part.FirstPart {
 		t := produceTopic{id: p.part.TopicID, first: len(p.results), parts: p.topicOf(&p.part)}
 		if t.parts != nil {
@@ -43,9 +42,8 @@ func (p *produceRequest) topicOf(part *wire.ProducePartition) *replica.Topic {
 	return p.b.partitions.TopicByName(part.Topic)
 }
 
-// appendPart checks and appends one partition's batch. If it has to wait, it returns later, which calls ready when
-// appendPart should be tried again.
-func (p *produceRequest) appendPart() (later func(ready func())) {
+// appendPart appends or rejects one partition's batch. If it returns false, it must be called again when the request is resumed.
+func (p *produceRequest) appendPart() (done bool) {
 	staged := p.staged
 	if p.staged = nil; staged != nil && staged.err == nil {
 		defer staged.release()
@@ -55,50 +53,50 @@ func (p *produceRequest) appendPart() (later func(ready func())) {
 	at := &p.topics[len(p.topics)-1]
 	part, later := p.findPart(at, r)
 	if part == nil {
-		return later
+		return p.settled(later)
 	}
 	t := at.parts.Settings()
 	if t.Mirror.Ever && staged == nil {
 		if later, handled := p.toMirrored(part, t, i); handled {
-			return later
+			return p.settled(later)
 		}
 	}
-	var h batch.Header
+	var h *batch.Header
 	switch {
 	case staged == nil:
-		var ok bool
-		if h, later, ok = p.check(t, r); !ok {
-			return later
+		var waits bool
+		if h, waits = p.checked(i, t); h == nil {
+			return !waits
 		}
 	case staged.err != nil:
 		p.rejectAppend(r, staged.err)
-		return nil
+		return true
 	default:
-		h = staged.h // not checked again: a new timestamp would change the staged bytes
+		h = &staged.h // not checked again: a new timestamp would change the staged bytes
 	}
-	if p.s.refused.Any() && p.rejectOvertaking(part, &h, r) {
-		return nil
+	if p.s.refused.Any() && p.rejectOvertaking(part, h, r) {
+		return true
 	}
 	var admission *producer.Admission
 	if h.IsTransactional() {
 		var code int16
-		if admission, code, later = p.admit(i, part, &h); later != nil {
-			return later
+		if admission, code, later = p.admit(i, part, h); later != nil {
+			return p.settled(later)
 		}
 		if code != errcode.None {
 			p.reject(r, code, "")
-			return nil
+			return true
 		}
 	}
 	if staged == nil && part.Log().IsLarge(p.part.Records) {
 		if p.b.meta.Image().Level < replica.WALFeaturesLevel {
 			p.reject(r, errcode.MessageTooLarge, fmt.Sprintf("batches above %d bytes need metadata level %d; when all nodes run this version, run: millrace cluster finalize",
 				p.b.dirs.Home().CommitBatchBytes(), replica.WALFeaturesLevel))
-			return nil
+			return true
 		}
-		return p.stage(part.Log(), h)
+		return p.settled(p.stage(part.Log(), *h))
 	}
-	return p.append(part, i, &h, admission)
+	return p.settled(p.append(part, i, h, admission))
 }
 
 // findPart returns the partition of a result if the client may write to it. Otherwise it rejects the batch, or returns later

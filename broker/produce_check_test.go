@@ -178,7 +178,7 @@ func TestWhatIsWrongWithABatch(t *testing.T) {
 	}
 }
 
-// Batches above loopBytesMax get the same checks and timestamps from a worker, also those that go to the log in parts.
+// Batches above LoopBytesMax get the same checks and timestamps from a checker, also those that go to the log in parts.
 func TestHugeBatchesAreCheckedAndStamped(t *testing.T) {
 	a := testcluster.NewCaller(t)
 	c := testcluster.Client(t, a.Broker)

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"millrace/broker/errcode"
+	"millrace/broker/internal/check"
 	"millrace/broker/internal/inflight"
 	"millrace/broker/mirror"
 	"millrace/broker/mirror/copier"
@@ -15,7 +16,8 @@ import (
 // as usual, because the topic is switched.
 func (p *produceRequest) toMirrored(part *replica.Partition, t *replica.Settings, i int) (later func(ready func()), handled bool) {
 	r := &p.results[i]
-	h, code, msg := checkHeader(p.part.Records, t)
+	var h batch.Header
+	code, msg := check.Header(&h, p.part.Records, t)
 	switch {
 	case code == errcode.None && t.Mirror.RefusesProducer(h.ProducerID):
 		p.reject(r, mirror.OldProducer.Code, mirror.OldProducer.Message)
@@ -42,7 +44,7 @@ func (p *produceRequest) toMirrored(part *replica.Partition, t *replica.Settings
 	loop := p.conn.Loop()
 	p.b.mirrors.Forward(part, h, p.part.Records, func(o copier.Outcome) { f.outcome = o; loop.Post(f) })
 	p.pending.Add(1)
-	p.s.hold() // a later batch must not overtake this one if the source refuses it
+	p.s.line.Block() // a later batch must not overtake this one if the source refuses it
 	return nil, true
 }
 
@@ -69,5 +71,5 @@ func (f *forwarded) Run() {
 	if p.pending.Add(-1) == 0 {
 		p.finish()
 	}
-	s.letGo()
+	s.line.Unblock()
 }

@@ -6,7 +6,6 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/route"
 	"millrace/broker/txn"
-	"millrace/broker/wire"
 	"millrace/engine/batch"
 	"millrace/engine/producer"
 )
@@ -67,20 +66,12 @@ func (p *produceRequest) askCoordinator(result int, part *replica.Partition, h *
 		}})
 	}
 	ask(result, part)
-	t, rest := p.topics[len(p.topics)-1].parts, p.s.produce // a copy, so that p.s.produce keeps its position
-	for next := (wire.ProducePartition{}); rest.Next(&next) && result < producePartitionsMax; {
-		result++
-		if next.FirstPart {
-			t = p.topicOf(&next)
+	p.writableAhead(func(result int, _ *replica.Topic, part *replica.Partition, records []byte) {
+		other, err := batch.ParseHeader(records)
+		if err == nil && other.ProducerID == h.ProducerID && other.ProducerEpoch == h.ProducerEpoch && part.Log().NeedsAdmission(other) {
+			ask(result, part)
 		}
-		if t == nil || t.Internal || t.Partition(next.Partition) == nil || p.s.topics.verdict(acl.Write, t, t.Name, false) == refused {
-			continue
-		}
-		other, err := batch.ParseHeader(next.Records)
-		if err == nil && other.ProducerID == h.ProducerID && other.ProducerEpoch == h.ProducerEpoch && t.Partition(next.Partition).Log().NeedsAdmission(other) {
-			ask(result, t.Partition(next.Partition))
-		}
-	}
+	})
 	p.admitted = admitted
 	return func(ready func()) {
 		p.b.coordinators.Router().AskTransaction(q, func(a route.Confirmation) {

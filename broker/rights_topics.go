@@ -94,9 +94,14 @@ func (r *topicRights) ofTopic(t *replica.Topic) acl.Operations {
 
 // sessionMay is like may, for handlers without a request.Context. They must have called renewRights.
 func (b *Broker) sessionMay(s *session, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
-	if rules := s.topics.rules; rules == nil || rules.Allows(s.topics.client, op, kind, name) {
+	if s.topics.allows(op, kind, name) {
 		return true
 	}
 	b.acls.NoteDenied(s.context(), op, kind, name)
 	return false
+}
+
+// allows is like sessionMay, but does not count or log a refusal.
+func (r *topicRights) allows(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
+	return r.rules == nil || r.rules.Allows(r.client, op, kind, name)
 }

@@ -315,6 +315,12 @@ const (
 	PauseLooksStuck = false
 )
 
+// The checks of produced batches.
+const (
+	// AppendWhenChecked: a request whose check ends first overtakes an earlier one of its connection.
+	AppendWhenChecked = false
+)
+
 // Authorization.
 const (
 	// TrustedSessions: the partitions that a fetch session remembers are not asked about again.

@@ -181,6 +181,11 @@ var (
 	PauseLooksStuck       = named("PauseLooksStuck")
 )
 
+// The checks of produced batches. rules.go describes each switch.
+var (
+	AppendWhenChecked = named("AppendWhenChecked")
+)
+
 // Authorization. rules.go describes each switch.
 var (
 	TrustedSessions = named("TrustedSessions")

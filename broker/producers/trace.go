@@ -20,12 +20,12 @@ type Request struct {
 	Throttle time.Duration
 }
 
-// Pause is a reason for which a request pauses its connection.
+// Pause is a reason for which a request holds up its connection.
 type Pause int
 
 // The reasons.
 const (
-	Checking Pause = iota // a worker checks or recompresses a batch
+	Checking Pause = iota // the request is the first of its connection, and waits for the checkers
 	Stalled               // the WAL has no room
 	pauses
 )

@@ -51,6 +51,8 @@ var layers = map[string][]string{
 	"broker/overview": {"broker/config", "broker/group", "broker/lag", "broker/membership", "broker/producers", "broker/recordlog", "broker/replica", "broker/topicname", "engine", "raft"},
 	// What producers send, and what they should change.
 	"broker/producers": {"broker/replica", "engine", "netpoll"},
+	// The checks of produced batches, and their order.
+	"broker/internal/check": {"broker/quota", "broker/replica", "broker/request", "broker/wire", "engine/batch"},
 	// When a node may stop.
 	"broker/stopturn": {"raft"},
 	// Questions to other brokers; the cluster port is passed in.
