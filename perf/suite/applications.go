@@ -11,25 +11,25 @@ import (
 
 // applications returns the rows with transactions and share groups. Their load generator is perf/clients.
 func applications() (rows []*workload) {
-	row := func(id, title string, run runner, args ...string) {
-		rows = append(rows, &workload{id: id, title: title, args: args, size: recordSmall, systems: []string{sysD2}, light: true, run: run})
+	row := func(id, title string, generator []string, run runner, args ...string) {
+		rows = append(rows, &workload{id: id, title: title, generator: generator, args: args, size: recordSmall, systems: []string{sysD2}, light: true, run: run})
 	}
 	const offsets = "; each also commits what was consumed"
 	for _, n := range []int{1, 16, 128} {
 		id, title, producers := "T"+strconv.Itoa(n), "transactional producers, each with one transaction of a record after another: "+strconv.Itoa(n), strconv.Itoa(n)
-		row(id, title, runTransactions, "-c", producers)
+		row(id, title, withTransactions, runTransactions, "-c", producers)
 		if n == 1 {
-			row(id+"-100", "one transactional producer, transactions of 100 records over two partitions", runTransactions, "-c", producers, "-records", "100")
+			row(id+"-100", "one transactional producer, transactions of 100 records over two partitions", withTransactions, runTransactions, "-c", producers, "-records", "100")
 		}
-		row(id+"-offsets", title+offsets, runTransactions, "-c", producers, "-offsets")
+		row(id+"-offsets", title+offsets, withTransactions, runTransactions, "-c", producers, "-offsets")
 	}
-	row("G16", "a share group: 16 consumers that take and accept one record after another of a backlog", runShares, "-c", "16", "-t", "backlog")
+	row("G16", "a share group: 16 consumers that take and accept one record after another of a backlog", withShares, runShares, "-c", "16")
 	return rows
 }
 
 // runTransactions measures transactional producers. It also counts all records that the transactions leave in logs.
 func runTransactions(ctx context.Context, s *suite, srv *server, w *workload, r *result) error {
-	acked, err := s.runClients(ctx, srv, w, r, "transactions")
+	rep, err := s.runTrial(ctx, s.trialOf(srv, w, r, "bench"))
 	if err != nil {
 		return err
 	}
@@ -37,9 +37,10 @@ func runTransactions(ctx context.Context, s *suite, srv *server, w *workload, r 
 	if err != nil {
 		return err
 	}
+	r.set("tx_rate", float64(rep.Latency.Samples)/rep.Seconds)
 	perTx := r.get("rate") / r.get("tx_rate")
 	r.set("flush_per_tx", r.get("flush_rate")/r.get("tx_rate"))
-	r.set("log_per_tx", float64(stored-acked)/float64(acked)*perTx)
+	r.set("log_per_tx", float64(stored-rep.Acked)/float64(rep.Acked)*perTx)
 	return nil
 }
 
@@ -50,22 +51,8 @@ func runShares(ctx context.Context, s *suite, srv *server, w *workload, r *resul
 	if err := s.fill(ctx, srv, &fill, r); err != nil {
 		return err
 	}
-	_, err := s.runClients(ctx, srv, w, r, "shares")
-	delete(r.Figures, "tx_rate")
+	_, err := s.runTrial(ctx, s.trialOf(srv, w, r, "backlog"))
 	return err
-}
-
-// runClients runs perf/clients and returns the number of acknowledged records.
-func (s *suite) runClients(ctx context.Context, srv *server, w *workload, r *result, mode string) (acked int64, err error) {
-	profile := s.profileName(w, srv.system)
-	args := append([]string{mode, "-b", srv.addr, "-s", strconv.Itoa(w.size), "-w", s.beforeWindow(profile).String(), "-d", s.task.window.String()}, w.args...)
-	rep, o, err := s.observe(ctx, srv, s.bin("clients"), profile, args...)
-	if rep == nil {
-		return 0, err
-	}
-	r.book(w, srv, rep, o)
-	r.set("tx_rate", float64(rep.Latency.Samples)/rep.Seconds)
-	return rep.Acked, err
 }
 
 // allRecords returns the number of records in all logs of a new broker, with internal topics.

@@ -5,13 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"millrace/tools/millrace/bench"
+	"millrace/tools/process"
 )
 
 // caseRecord has the measurements of one case. If the case is compared with something, Baseline has a partner for each value.
@@ -24,9 +23,9 @@ type caseRecord struct {
 }
 
 // featureRows returns the rows of cases that need no Kafka.
-func featureRows() []*comparedRow {
+func featureRows() []*workload {
 	const model = "The store is a model of S3 on the same cores, in which a read waits for 20 ms and then runs at 100 MB/s."
-	rows := []*comparedRow{
+	rows := []*workload{
 		{
 			id: "Disks", section: "Disks", cases: measureDisks, window: 12 * time.Second, takes: 100 * time.Second,
 			note: "Each disk is a loop device whose writes are limited to the same rate, and the load is batches of 16 KiB.",
@@ -80,23 +79,13 @@ var errSkipped = errors.New("SKIPPED")
 // defaultSizes is the workload of servers whose WAL and tail ring have their default sizes.
 var defaultSizes = &workload{asItComes: true}
 
-// configure appends lines to the configuration file of a node.
-func (n *node) configure(lines string) error {
-	file := filepath.Join(n.dir, "server.properties")
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(file, append(text, lines...), 0o600)
-}
-
 // command runs a command of millrace against a server, and decodes its JSON output unless into is nil.
 func (c *comparison) command(ctx context.Context, srv *server, line string, into any) error {
 	address := []string{"-b", srv.addr}
 	if strings.HasPrefix(line, "tier ") {
-		address = []string{"--admin-addr", srv.nodes[0].admin}
+		address = []string{"--admin-addr", srv.nodes[0].Admin}
 	}
-	out, err := output(ctx, c.bin("millrace"), append(strings.Fields(line), address...)...)
+	out, err := process.Output(ctx, c.broker(), append(strings.Fields(line), address...)...)
 	if err != nil {
 		return fmt.Errorf("millrace %s: %w", line, err)
 	}
@@ -130,13 +119,4 @@ func (srv *server) timedStart(ctx context.Context) (float64, error) {
 	began := time.Now()
 	err := srv.start(ctx)
 	return millisSince(began), err
-}
-
-// stopTimeout is how long a broker may take for a graceful shutdown.
-const stopTimeout = 2 * time.Minute
-
-// terminate shuts a node down gracefully.
-func (n *node) terminate(ctx context.Context) error {
-	n.proc.stop(stopTimeout)
-	return n.proc.wait(ctx)
 }

@@ -56,20 +56,20 @@ func (c *comparison) produceOn(ctx context.Context, system string, disks []*loop
 	}
 	srv, err := c.serveWith(ctx, system, defaultSizes, func(srv *server) error {
 		n := srv.nodes[0]
-		at := slices.Index(n.args, "--data-dir")
-		n.args = slices.Delete(n.args, at, at+2)
+		at := slices.Index(n.Command, "--data-dir")
+		n.Command = slices.Delete(n.Command, at, at+2)
 		for _, d := range disks {
-			n.args = append(n.args, "--data-dir", filepath.Join(d.mount, "data"))
+			n.addArgs("--data-dir", filepath.Join(d.mount, "data"))
 		}
 		// A new WAL file is filled with zeros first. A small WAL is complete before the warm-up ends.
-		n.args = append(n.args, "--shards", strconv.Itoa(len(disks)), "--wal-bytes", strconv.Itoa(len(disks)*128<<20))
+		n.addArgs("--shards", strconv.Itoa(len(disks)), "--wal-bytes", strconv.Itoa(len(disks)*128<<20))
 		return nil
 	})
 	if err != nil {
 		return 0, err
 	}
 	defer srv.close()
-	if err := limit.apply(srv.leader().proc.pid()); err != nil {
+	if err := limit.apply(srv.leader().Child().PID()); err != nil {
 		return 0, err
 	}
 	r, err := c.bench(ctx, srv, fmt.Sprintf("--raw -p 8 -c 64 --inflight 5 --batch 16KiB -s 1024 -w %s -d %s", c.window()*2/3, c.window()))

@@ -46,7 +46,7 @@ func measureLargeFailover(ctx context.Context, c *comparison) error {
 	logs := make([]leaderships, clusterNodes)
 	srv, err := c.serveWith(ctx, sysD2x3, defaultSizes, func(srv *server) error {
 		for i, n := range srv.nodes {
-			n.args, n.watch = append(n.args, "--log-level", "info"), logs[i].read
+			n.Command, n.Watch = append(n.Command, "--log-level", "info"), logs[i].read
 		}
 		return nil
 	})
@@ -117,14 +117,14 @@ func (c *comparison) killAndRestart(ctx context.Context, name string, srv *serve
 		logs[i].reset()
 	}
 	n, began := srv.nodes[victim], time.Now()
-	n.proc.kill()
+	n.Child().Kill()
 	took, err := await(began, func(i int) bool { return i != victim })
 	if err != nil {
 		return err
 	}
 	c.add(name+"new leaders accept records", "s", took)
 	began = time.Now()
-	if err := n.start(ctx); err != nil {
+	if err := n.Launch(); err != nil {
 		return err
 	}
 	if err := eventually(ctx, func() error { _, err := n.get("/readyz", time.Second); return err }); err != nil {

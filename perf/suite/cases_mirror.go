@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"millrace/tools/millrace/machine"
+	"millrace/tools/process"
 )
 
 // mirrorRows returns the cases in which Millrace mirrors the Kafka of the other rows.
-func mirrorRows() []*comparedRow {
-	row := func(id string, takes time.Duration, note string, measure func(*mirroring, context.Context) error) *comparedRow {
-		return &comparedRow{id: "Mirror-" + id, section: "Mirrors", note: note, rounds: 3, window: 3 * time.Second, takes: takes, cases: func(ctx context.Context, c *comparison) error {
+func mirrorRows() []*workload {
+	row := func(id string, takes time.Duration, note string, measure func(*mirroring, context.Context) error) *workload {
+		return &workload{id: "Mirror-" + id, section: "Mirrors", note: note, rounds: 3, window: 3 * time.Second, takes: takes, cases: func(ctx context.Context, c *comparison) error {
 			source, sourceErr := c.server(ctx, sysKafka1)
 			here, err := c.server(ctx, sysD2)
 			if err = errors.Join(sourceErr, err); err != nil {
@@ -25,7 +25,7 @@ func mirrorRows() []*comparedRow {
 	}
 	maker := row("maker", 2*time.Minute, "A mirror moves compressed batches as they are. MirrorMaker 2 decompresses them, handles each record and compresses it again.", (*mirroring).besideMaker)
 	maker.optional = true
-	return []*comparedRow{
+	return []*workload{
 		row("forward", time.Minute, "A forwarded write waits for two round trips to Kafka and for a flush here.", (*mirroring).forward),
 		row("catch-up", time.Minute, "A copy counts from the start command until the last record is flushed.", (*mirroring).catchUp),
 		maker,
@@ -74,11 +74,10 @@ func (m *mirroring) awaitRecords(ctx context.Context, topic string, records int6
 type cost struct{ rate, cpu float64 }
 
 // costOf measures work, which returns the number of records that some processes have moved.
-func costOf(work func() (int64, error), processes ...*child) (cost, error) {
+func costOf(work func() (int64, error), processes ...*process.Child) (cost, error) {
 	used := func() (sum time.Duration) {
 		for _, p := range processes {
-			cpu, _ := machine.ProcessCPU(p.pid()) // work fails if a process has exited
-			sum += cpu
+			sum += p.CPU()
 		}
 		return sum
 	}
@@ -101,7 +100,7 @@ func (m *mirroring) copyTopic(ctx context.Context, topic string, records int64) 
 			return 0, err
 		}
 		return records, m.awaitRecords(ctx, topic, records)
-	}, m.here.leader().proc)
+	}, m.here.leader().Child())
 	if err != nil {
 		return took, err
 	}
@@ -120,7 +119,7 @@ func (m *mirroring) catchUp(ctx context.Context) error {
 		plain, plainErr := costOf(func() (int64, error) {
 			r, err := m.bench(ctx, m.here, load+" -t plain")
 			return r.Acked, err
-		}, m.here.leader().proc)
+		}, m.here.leader().Child())
 		if err := errors.Join(plainErr, m.drop(ctx, m.here, "plain")); err != nil {
 			return err
 		}
@@ -173,11 +172,11 @@ func (m *mirroring) switchOver(ctx context.Context) error {
 
 // promoteUnderLoad promotes a topic that has a record in each partition, and returns the milliseconds that producers waited.
 func (m *mirroring) promoteUnderLoad(ctx context.Context, t topicShape) (float64, error) {
-	load, err := launchLoad(ctx, m.here, m.bin("millrace"), "bench", "-b", m.here.addr, "-t", t.name, "--rate", "200", "--keys", "10000", "--idempotent", "-d", "1h")
+	load, err := launchLoad(m.here, m.bin("millrace"), "bench", "-b", m.here.addr, "-t", t.name, "--rate", "200", "--keys", "10000", "--idempotent", "-d", "1h")
 	if err != nil {
 		return 0, err
 	}
-	defer load.proc.stop(stopTimeout)
+	defer load.proc.Stop(stopTimeout)
 	if err := m.awaitRecords(ctx, t.name, int64(t.partitions)+400); err != nil {
 		return 0, err
 	}

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"millrace/tools/process"
 )
 
 // makerProperties has a task for each partition and large batches. Its arguments are the addresses of the source and of the target.
@@ -43,16 +45,16 @@ func (m *mirroring) besideMaker(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	maker, err := launch(ctx, "MirrorMaker", nil, nil, "java", append(m.javaArgs("-Xms1G", "-Xmx1G"), "org.apache.kafka.connect.mirror.MirrorMaker", file)...)
+	maker, err := process.Spawn(nil, nil, "java", append(m.javaArgs("-Xms1G", "-Xmx1G"), "org.apache.kafka.connect.mirror.MirrorMaker", file)...)
 	if err != nil {
 		return err
 	}
-	defer maker.kill()
+	defer maker.Kill()
 	made := int64(4)
 	if err := m.awaitRecords(ctx, "old.made", made); err != nil {
-		return fmt.Errorf("%w: %s", err, maker.tail.text())
+		return fmt.Errorf("%w: %s", err, maker.Tail())
 	}
-	maker.signal(syscall.SIGSTOP)
+	maker.Signal(syscall.SIGSTOP)
 	for began, round := time.Now(), 0; round < m.rounds(); {
 		records, err := m.produceJSON(ctx, "made")
 		if err != nil {
@@ -60,10 +62,10 @@ func (m *mirroring) besideMaker(ctx context.Context) error {
 		}
 		made += records
 		theirs, err := costOf(func() (int64, error) {
-			maker.signal(syscall.SIGCONT)
-			defer maker.signal(syscall.SIGSTOP)
+			maker.Signal(syscall.SIGCONT)
+			defer maker.Signal(syscall.SIGSTOP)
 			return records, m.awaitRecords(ctx, "old.made", made)
-		}, maker, m.here.leader().proc)
+		}, maker, m.here.leader().Child())
 		if err == nil && time.Since(began) > m.plan.makerWarmup {
 			round++
 			err = m.copyJSON(ctx, "lz4-"+strconv.Itoa(round), theirs)

@@ -29,7 +29,7 @@ func measureStarts(ctx context.Context, c *comparison) error {
 		after, began := "The start after that", time.Now()
 		if !graceful {
 			after = "The start after `kill -9`"
-			n.proc.kill()
+			n.Child().Kill()
 		} else if err := n.terminate(ctx); err != nil {
 			return err
 		} else {
@@ -42,7 +42,7 @@ func measureStarts(ctx context.Context, c *comparison) error {
 		}
 		now := srv.sample()
 		c.add(after, "ms", took)
-		c.add(after, "MB read", bytesRead(n.proc.pid())/1e6)
+		c.add(after, "MB read", bytesRead(n.Child().PID())/1e6)
 		c.add(after, "MB resident", now.rss()/1e6)
 	}
 	return nil

@@ -51,13 +51,13 @@ func (t *tiering) startBroker(ctx context.Context, system, prefix string, mode .
 	return t.serveWith(ctx, system, defaultSizes, func(srv *server) error {
 		n := srv.nodes[0]
 		if len(mode) > 0 {
-			n.args = slices.Concat(mode, n.args[1:])
+			n.Command = slices.Concat(n.Command[:1], mode, n.Command[2:])
 		}
-		n.args = append(n.args, "--wal-bytes", strconv.Itoa(tierWALBytes))
+		n.addArgs("--wal-bytes", strconv.Itoa(tierWALBytes))
 		if prefix == "" {
 			return nil
 		}
-		n.args = append(n.args, "--tier", "s3://bucket/"+prefix+"?endpoint="+t.http.URL)
+		n.addArgs("--tier", "s3://bucket/"+prefix+"?endpoint="+t.http.URL)
 		return n.configure(tierSettings)
 	})
 }

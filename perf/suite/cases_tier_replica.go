@@ -60,8 +60,8 @@ func (t *tiering) addNode(ctx context.Context, first *server) (*server, error) {
 	if err := n.terminate(ctx); err != nil {
 		return nil, err
 	}
-	n.args[0] = "raft-cluster"
-	n.args = append(n.args, "--node-id", "1", "--raft-addr", raft[0])
+	n.Command[1] = "raft-cluster"
+	n.addArgs("--node-id", "1", "--raft-addr", raft[0])
 	if err := first.start(ctx); err != nil {
 		return nil, err
 	}

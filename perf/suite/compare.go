@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -22,7 +21,7 @@ type comparison struct {
 	servers   map[string]*server // servers that run, by the system as which they were started
 	rested    bool               // the machine came to rest after the last load
 	diskSpeed float64            // the most bytes per second at which the page cache was written so far
-	row       *comparedRow       // the current one
+	row       *workload          // the current one
 	record    *rowRecord         // of row
 	topics    int                // number of topics so far
 }
@@ -118,15 +117,17 @@ func (c *comparison) measureRow(ctx context.Context, spare time.Duration) error 
 		return err
 	}
 	c.record.Window = c.window().Seconds()
-	for order := slices.Clone(all); c.record.needsRound(c.rounds()); slices.Reverse(order) {
-		for _, p := range order {
-			r, err := c.slice(ctx, p, all)
-			if err != nil {
-				return fmt.Errorf("%s: %w", p.record.System, err)
-			}
-			p.record.Rounds = append(p.record.Rounds, r)
-			fmt.Printf("  %-8s round %2d  %s, %.0f %% stolen\n", r.System, len(p.record.Rounds), progressLine(r), 100*r.get("steal"))
+	err = inRounds(all, func(int) bool { return c.record.needsRound(c.rounds()) }, func(round int, p *contender) error {
+		r, err := c.slice(ctx, p, all)
+		if err != nil {
+			return fmt.Errorf("%s: %w", p.record.System, err)
 		}
+		p.record.Rounds = append(p.record.Rounds, r)
+		fmt.Printf("  %-8s round %2d  %s, %.0f %% stolen\n", r.System, round+1, progressLine(r), 100*r.get("steal"))
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	for _, p := range all {
 		err = errors.Join(err, c.dropTopics(ctx, p))
@@ -176,7 +177,7 @@ func (c *comparison) slice(ctx context.Context, p *contender, all []*contender) 
 // try runs the load of a trial and sets its result.
 func (c *comparison) try(ctx context.Context, t *trial) error {
 	t.result = &result{Row: t.row.id, System: t.record.System, Rounds: 1, Figures: map[string]float64{}}
-	c.task.window, c.rested = t.window, false
+	c.rested = false
 	if err := t.row.load(ctx, c, t); err != nil {
 		return errors.Join(err, t.srv.alive())
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"syscall"
 	"time"
 )
 
@@ -34,7 +35,7 @@ func loadBacklog(ctx context.Context, c *comparison, t *trial) error {
 // loadBacklogLive is loadBacklog from the disk, while a producer extends the topic. The latencies are the producer's.
 func loadBacklogLive(ctx context.Context, c *comparison, t *trial) error {
 	forget(t.srv.dir)
-	producer, err := launchLoad(ctx, t.srv, c.bin("millrace"), slices.Concat([]string{"bench"}, t.row.args, []string{
+	producer, err := launchLoad(t.srv, c.bin("millrace"), slices.Concat([]string{"bench"}, t.row.args, []string{
 		"-b", t.srv.addr, "-t", t.topic(), "-s", strconv.Itoa(t.row.size), "--rate", "10000", "-w", sliceLeadIn.String(), "-d", time.Hour.String(),
 	})...)
 	if err != nil {
@@ -43,7 +44,7 @@ func loadBacklogLive(ctx context.Context, c *comparison, t *trial) error {
 	if producer.reached(ctx, producer.opened) {
 		err = loadBacklog(ctx, c, t)
 	}
-	producer.proc.interrupt()
+	producer.proc.Signal(syscall.SIGTERM)
 	rep, producerErr := producer.report(ctx)
 	if rep == nil {
 		return errors.Join(err, producerErr)

@@ -16,7 +16,7 @@ import (
 
 // contender is one system in one row.
 type contender struct {
-	row    *comparedRow
+	row    *workload
 	srv    *server
 	record *systemRecord
 
@@ -60,7 +60,7 @@ func (c *comparison) server(ctx context.Context, system string) (*server, error)
 
 // contenders returns the systems of a row, and starts the servers that do not run yet. Kafka with flushes is the process
 // of Kafka without them, on a topic with flush.messages=1, so that one JVM has to warm up instead of two.
-func (c *comparison) contenders(ctx context.Context, row *comparedRow) (all []*contender, err error) {
+func (c *comparison) contenders(ctx context.Context, row *workload) (all []*contender, err error) {
 	for _, system := range c.plan.systemsOf(row) {
 		srv, err := c.server(ctx, strings.Replace(system, sysKafka2, sysKafka1, 1))
 		if err != nil {

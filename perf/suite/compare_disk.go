@@ -96,8 +96,7 @@ func (c *comparison) cpuWithout(busy *server) (sum float64) {
 			continue
 		}
 		for _, n := range srv.nodes {
-			used, _ := machine.ProcessCPU(n.proc.pid()) // alive reports brokers that have exited
-			sum += used.Seconds()
+			sum += n.Child().CPU().Seconds()
 		}
 	}
 	return sum

@@ -12,12 +12,14 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"millrace/tools/process"
 )
 
 // plan has the command line of a comparison, and computes its time budget.
 type plan struct {
 	options
-	chosen    []*comparedRow
+	chosen    []*workload
 	command   string // the command line without the paths of this machine
 	budget    time.Duration
 	warmupCap time.Duration
@@ -129,7 +131,7 @@ func (p *plan) choose() error {
 	}
 	all := comparedRows()
 	for _, name := range p.rows {
-		if !slices.ContainsFunc(all, func(r *comparedRow) bool { return matches(r.id, name) }) {
+		if !slices.ContainsFunc(all, func(r *workload) bool { return matches(r.id, name) }) {
 			return fmt.Errorf("no row is called %s", name)
 		}
 	}
@@ -147,7 +149,7 @@ func (p *plan) choose() error {
 }
 
 // systemsOf returns the systems of a row. Kafka without flushes comes before Kafka with them, which is the same process.
-func (p *plan) systemsOf(r *comparedRow) (systems []string) {
+func (p *plan) systemsOf(r *workload) (systems []string) {
 	switch {
 	case r.setup == ownServers:
 		return []string{sysD2}
@@ -169,12 +171,12 @@ func (p *plan) systemsOf(r *comparedRow) (systems []string) {
 }
 
 // needsKafka reports whether a row runs Kafka or one of its tools.
-func (p *plan) needsKafka(r *comparedRow) bool {
+func (p *plan) needsKafka(r *workload) bool {
 	return strings.HasPrefix(r.id, "K-") || slices.ContainsFunc(p.systemsOf(r), isKafka)
 }
 
 // roundsOf returns the number of undisturbed rounds that a row should have.
-func (p *plan) roundsOf(r *comparedRow) int {
+func (p *plan) roundsOf(r *workload) int {
 	if r.long {
 		return 1
 	}
@@ -182,7 +184,7 @@ func (p *plan) roundsOf(r *comparedRow) int {
 }
 
 // windowOf returns the measured time of one slice of a row.
-func (p *plan) windowOf(r *comparedRow) time.Duration {
+func (p *plan) windowOf(r *workload) time.Duration {
 	if r.long {
 		return p.long
 	}
@@ -200,7 +202,7 @@ func (p *plan) versions(ctx context.Context) (kafka, other string, err error) {
 	if p.other == "" {
 		return kafka, "", nil
 	}
-	text, err := output(ctx, p.other, "version")
+	text, err := process.Output(ctx, p.other, "version")
 	return kafka, strings.TrimSpace(text), err
 }
 
@@ -267,7 +269,7 @@ func (p *plan) needs(from, to int) (sum time.Duration) {
 }
 
 // sliceOf returns the measured time of one slice of a warm-up.
-func (p *plan) sliceOf(r *comparedRow) time.Duration {
+func (p *plan) sliceOf(r *workload) time.Duration {
 	if r.overhead > 0 { // long slices keep its share small
 		return p.windowOf(r)
 	}

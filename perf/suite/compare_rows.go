@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -40,41 +39,11 @@ const (
 	sectionFixed     = "Fixed rates"
 )
 
-// comparedRow is a load that runs on Millrace and on Apache Kafka, or some cases that measure a feature of Millrace.
-type comparedRow struct {
-	id, title string
-	section   string
-	note      string // what a reader must know to understand the figures
-	setup     setup
-	rounds    int           // 0: as other rows
-	window    time.Duration // 0: as other rows
-	optional  bool          // the row runs only if --rows names it
-
-	// Of a load.
-	unit       string
-	load       loader
-	args       []string          // arguments for the load generator
-	size       int               // bytes of a record's value
-	partitions int               // 0 if the load generator creates a new topic for each trial
-	settings   map[string]string // of the topic
-	backlog    []string          // arguments of the producer that fills a new topic with backlogBytes
-	overhead   time.Duration     // time that a trial takes beside its load
-	diskBound  bool              // the disk may be the limit
-	counted    bool              // the load generator does not read records back, so the topic is read before it is deleted
-	deleting   bool              // retention deletes records, so they cannot be read back
-	unflushed  bool              // Kafka runs only without flushes
-	long       bool              // the row has one round of --long
-
-	// Of cases.
-	cases func(ctx context.Context, c *comparison) error
-	takes time.Duration // estimate
-}
-
 // toolRecord is the size of the records of Kafka's tools.
 const toolRecord = 1000
 
 // comparedRows returns the rows of the comparison in the order in which they run.
-func comparedRows() []*comparedRow {
+func comparedRows() []*workload {
 	w1 := benchRow("W1", "One client, 128 tasks that each wait for a record of 256 B", 1, "-c", "128")
 	secured := batchRow(64, 100, 4)
 	secured.id, secured.title, secured.setup = secured.id+securedSuffix, secured.title+", with TLS", withTLS
@@ -82,24 +51,24 @@ func comparedRows() []*comparedRow {
 	ram.id, ram.title, ram.setup = "W1-ram", "W1 on a RAM disk", onRAM
 	ram.note = "The RAM disk is a stand-in for a disk with power-loss protection, whose flush costs almost nothing. Nothing is durable in this row."
 	return slices.Concat(
-		batchRows(), []*comparedRow{w1}, clientRows(), jsonRows(), backlogRows(), toolRows(), applicationRows(),
-		[]*comparedRow{keyedRow(), steadyRow()}, mirrorRows(), []*comparedRow{secured},
-		optional(&ram, replicatedRow(batchRow(16, 100, 2*clusterNodes)), replicatedRow(w1)), []*comparedRow{replicatedRow(keyedRow())},
+		batchRows(), []*workload{w1}, clientRows(), jsonRows(), backlogRows(), toolRows(), applicationRows(),
+		[]*workload{keyedRow(), steadyRow()}, mirrorRows(), []*workload{secured},
+		optional(&ram, replicatedRow(batchRow(16, 100, 2*clusterNodes)), replicatedRow(w1)), []*workload{replicatedRow(keyedRow())},
 		featureRows())
 }
 
-func optional(rows ...*comparedRow) []*comparedRow {
+func optional(rows ...*workload) []*workload {
 	for _, r := range rows {
 		r.optional = true
 	}
 	return rows
 }
 
-func benchRow(id, title string, partitions int, args ...string) *comparedRow {
-	return &comparedRow{id: id, title: title, section: sectionProducers, unit: unitRecords, load: loadBench, args: args, size: recordSmall, partitions: partitions}
+func benchRow(id, title string, partitions int, args ...string) *workload {
+	return &workload{id: id, title: title, section: sectionProducers, unit: unitRecords, load: loadGenerated, args: args, size: recordSmall, partitions: partitions}
 }
 
-func batchRow(kib, partitions, connections int) *comparedRow {
+func batchRow(kib, partitions, connections int) *workload {
 	r := benchRow(fmt.Sprintf("B%d-%d", kib, partitions), fmt.Sprintf("Batches of %s KiB on %s partitions", grouped(float64(kib)), grouped(float64(partitions))),
 		partitions, raw(connections, 5, "--batch", strconv.Itoa(kib<<10))...)
 	r.unit, r.size, r.diskBound, r.counted = unitMB, recordLarge, true, true
@@ -107,31 +76,31 @@ func batchRow(kib, partitions, connections int) *comparedRow {
 }
 
 // batchRows returns the loads of full batches, which bypass the client library.
-func batchRows() []*comparedRow {
+func batchRows() []*workload {
 	small, read, deleted := batchRow(64, 16, 4), batchRow(64, 16, 4), batchRow(64, 16, 4)
 	small.id, small.title, small.unit, small.size = "R100", "Records of 100 B in batches of 64 KiB", unitRecords, 100
 	read.id, read.title = "B64-read", "Batches of 64 KiB, and two consumers that read everything"
 	read.args = append(read.args, "-m", "end-to-end", "--consumers", "2")
 	deleted.id, deleted.title, deleted.counted, deleted.deleting = "B64-retention", "Batches of 64 KiB while retention deletes", false, true
 	deleted.settings = map[string]string{"segment.bytes": strconv.Itoa(16 << 20), "retention.bytes": strconv.Itoa(16 << 20)}
-	return append([]*comparedRow{batchRow(16, 100, 4), batchRow(64, 100, 4), small, batchRow(1000, 4, 4), batchRow(16, 1000, 4), read, deleted},
+	return append([]*workload{batchRow(16, 100, 4), batchRow(64, 100, 4), small, batchRow(1000, 4, 4), batchRow(16, 1000, 4), read, deleted},
 		optional(batchRow(64, 1000, 4), batchRow(64, 4, 4))...)
 }
 
 // clientRows returns the loads of small requests and of client libraries.
-func clientRows() []*comparedRow {
+func clientRows() []*workload {
 	many := benchRow("P50", "50 idempotent clients, 1 KiB, 100 partitions", 100, "-c", "2000", "--clients", "50", "--idempotent", "--linger", "5")
 	many.size = recordLarge
 	rdkafka := benchRow("S1", "One librdkafka producer, 128 tasks, 256 B", 1)
-	rdkafka.load, rdkafka.counted = loadRdkafka, true
+	rdkafka.generator, rdkafka.counted = withRdkafka, true
 	stream := benchRow("W10", "One client that fills batches of up to 1 MB, 16 partitions", 16, "--stream", "-c", "30000")
 	stream.unit, stream.size, stream.diskBound, stream.counted = unitMB, recordLarge, true, true
-	return append([]*comparedRow{benchRow("W2", "128 connections, one record of 256 B a request", 1, raw(128, 1)...), many},
+	return append([]*workload{benchRow("W2", "128 connections, one record of 256 B a request", 1, raw(128, 1)...), many},
 		optional(rdkafka, stream, benchRow("W8", "128 tasks on 32 clients, 16 partitions, 256 B", 16, "-c", "128", "--clients", "32"))...)
 }
 
-func jsonRows() []*comparedRow {
-	row := func(codec string) *comparedRow {
+func jsonRows() []*workload {
+	row := func(codec string) *workload {
 		r := benchRow("J-"+codec, "JSON in "+codec+" batches, counted before compression", 16,
 			"--stream", "-c", "30000", "--json-values", "--compression", codec, "--batch", "262144", "--linger", "5")
 		r.unit, r.size, r.counted = unitMB, recordLarge, true
@@ -140,12 +109,12 @@ func jsonRows() []*comparedRow {
 	trusted := row("zstd")
 	trusted.id, trusted.title = "J-zstd-header", "JSON in zstd batches, of which Millrace checks only header and CRC"
 	trusted.settings = map[string]string{"millrace.compressed.validation": "header"}
-	return []*comparedRow{row("lz4"), row("zstd"), trusted}
+	return []*workload{row("lz4"), row("zstd"), trusted}
 }
 
 // backlogRows returns the loads of one consumer that reads a topic from its start.
-func backlogRows() []*comparedRow {
-	row := func(id, title string, load loader, fill ...string) *comparedRow {
+func backlogRows() []*workload {
+	row := func(id, title string, load loader, fill ...string) *workload {
 		r := batchRow(16, 100, 4)
 		r.id, r.title, r.section, r.load, r.backlog = id, title, sectionConsumers, load, append(r.args, fill...)
 		r.diskBound, r.counted, r.unflushed = false, false, true
@@ -153,7 +122,7 @@ func backlogRows() []*comparedRow {
 	}
 	live := row("C-live", "A backlog on the disk, beside a producer of 10 MB/s", loadBacklogLive)
 	live.note = "The backlog was written at full speed. The p99 is the producer's, and the CPU time includes the broker's work for it."
-	return []*comparedRow{
+	return []*workload{
 		row("C-calm", "A cached backlog that was written at 50 MB/s", loadBacklog, "--rate", "50000"),
 		row("C-full", "A cached backlog that was written at full speed", loadBacklog),
 		live,
@@ -161,7 +130,7 @@ func backlogRows() []*comparedRow {
 }
 
 // keyedRow has the shape of the OpenMessaging Benchmark's load with keys, in which most batches have one record.
-func keyedRow() *comparedRow {
+func keyedRow() *workload {
 	r := benchRow("Keys", "20,000 records of 1 KiB with keys a second, 100 partitions", 100,
 		"-m", "end-to-end", "--rate", "20000", "--keys", "100000", "--linger", "1", "--idempotent")
 	r.section, r.size = sectionFixed, recordLarge
@@ -171,7 +140,7 @@ func keyedRow() *comparedRow {
 // steadyID is the row of the picture.
 const steadyID = "Steady"
 
-func steadyRow() *comparedRow {
+func steadyRow() *workload {
 	r := benchRow(steadyID, "30,000 records of 1 KiB a second without a pause, while retention deletes", 16,
 		"-m", "end-to-end", "--rate", "30000", "--linger", "1", "--idempotent")
 	r.section, r.size, r.long, r.deleting, r.unflushed = sectionFixed, recordLarge, true, true, true
@@ -180,7 +149,7 @@ func steadyRow() *comparedRow {
 }
 
 // replicatedRow returns a row for three nodes.
-func replicatedRow(single *comparedRow) *comparedRow {
+func replicatedRow(single *workload) *workload {
 	r := *single
 	r.id, r.title, r.setup = r.id+"x3", r.title+", three nodes", threeNodes
 	r.note = "The topic has three replicas and `min.insync.replicas=2`. The nodes share the cores and the disk, and CPU time and written bytes are those of all three."
@@ -188,9 +157,9 @@ func replicatedRow(single *comparedRow) *comparedRow {
 }
 
 // toolRows returns the rows of Kafka's own tools. Each slice starts a JVM, so they have fewer and longer ones.
-func toolRows() []*comparedRow {
-	row := func(id, title, unit string, load loader, note string) *comparedRow {
-		return &comparedRow{
+func toolRows() []*workload {
+	row := func(id, title, unit string, load loader, note string) *workload {
+		return &workload{
 			id: id, title: title, section: sectionProducers, note: note, unit: unit, load: load, size: toolRecord, partitions: 1,
 			rounds: 5, window: 3 * time.Second, overhead: 3 * time.Second, counted: true,
 		}
@@ -198,25 +167,26 @@ func toolRows() []*comparedRow {
 	const queued = "The tool sends as fast as it can, so its latency is mostly the wait in its own buffer."
 	consumer := row("K-consumer", "`kafka-consumer-perf-test.sh`", unitMB, loadConsumerTool, "The rate is the tool's `fetch.nMsg.sec`, which leaves out the time to join the group. The records are in the page cache.")
 	consumer.section, consumer.unflushed = sectionConsumers, true
-	return append([]*comparedRow{row("K-producer", "`kafka-producer-perf-test.sh`", unitMB, loadProducerTool, queued), consumer}, optional(
+	return append([]*workload{row("K-producer", "`kafka-producer-perf-test.sh`", unitMB, loadProducerTool, queued), consumer}, optional(
 		row("K-payload", "`kafka-producer-perf-test.sh` with a payload file", unitMB, loadPayloadTool, queued),
 		row("K-latency", "`kafka-e2e-latency.sh`", unitRecords, loadLatencyTool, "One record is on its way at a time, so the rate is the inverse of the mean latency. The tool rounds percentiles down to whole milliseconds."),
 	)...)
 }
 
 // applicationRows returns the rows of transactions and share groups. Kafka needs minutes to warm up for each.
-func applicationRows() []*comparedRow {
-	transactions := func(producers int, title string) *comparedRow {
+func applicationRows() []*workload {
+	transactions := func(producers int, title string) *workload {
 		n := strconv.Itoa(producers)
-		return &comparedRow{
-			id: "T" + n, title: title, section: sectionProducers, unit: unitTransactions, load: loadTransactions, args: []string{"-c", n}, size: recordSmall, unflushed: true,
+		return &workload{
+			id: "T" + n, title: title, section: sectionProducers, unit: unitTransactions, load: loadGenerated, generator: withTransactions,
+			args: []string{"-c", n}, size: recordSmall, unflushed: true,
 			note: "Kafka answers a commit before it has written the markers, and retries the next transaction's first write after `add.partitions.to.txn.retry.backoff.ms`. " +
 				"The default of 20 ms would hold a producer below 50 transactions/s, so Kafka runs with 1 ms.",
 		}
 	}
-	return optional(transactions(1, "One producer, transactions of one record"), transactions(16, "16 producers, transactions of one record"), &comparedRow{
-		id: "G16", title: "A share group of 16 consumers, one record at a time", section: sectionConsumers, unit: unitRecords, load: loadShares, args: []string{"-c", "16"},
-		size: recordSmall, partitions: 1, overhead: 4 * time.Second, counted: true, unflushed: true,
+	return optional(transactions(1, "One producer, transactions of one record"), transactions(16, "16 producers, transactions of one record"), &workload{
+		id: "G16", title: "A share group of 16 consumers, one record at a time", section: sectionConsumers, unit: unitRecords, load: loadShares,
+		generator: withShares, args: []string{"-c", "16"}, size: recordSmall, partitions: 1, overhead: 4 * time.Second, counted: true, unflushed: true,
 		note: "The consumers set `fetch.max.bytes` to 4 KiB for both brokers. For each ShareFetch request Kafka reads the header of every batch within that size, " +
 			"one request at a time, so the default of 50 MB would measure that scan.",
 	})

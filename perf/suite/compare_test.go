@@ -113,7 +113,7 @@ func TestTheWholeComparisonFitsItsBudget(t *testing.T) {
 	if needs := p.needs(0, len(p.chosen)); needs > p.budget*9/10 || p.command != "perf/compare.sh KAFKA_HOME" {
 		t.Errorf("%s needs %v of %v", p.command, needs, p.budget)
 	}
-	if !slices.IsSortedFunc(p.chosen, func(a, b *comparedRow) int { return int(a.setup - b.setup) }) {
+	if !slices.IsSortedFunc(p.chosen, func(a, b *workload) int { return int(a.setup - b.setup) }) {
 		t.Error("the order of the rows would start a process twice")
 	}
 	if least := p.leastWarmup(sysKafka1x3, true); least < time.Minute {

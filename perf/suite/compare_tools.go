@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"millrace/tools/millrace/bench"
+	"millrace/tools/process"
 )
 
 // Kafka's tools take a number of records and no duration. They get so many records for each second of a round.
@@ -89,7 +90,7 @@ func (c *comparison) tool(ctx context.Context, t *trial, class string, summary *
 	args = slices.Concat(c.javaArgs("-Xmx512M", "-Duser.language=en", "-Duser.country=US"),
 		[]string{"org.apache.kafka.tools." + class, "--bootstrap-server", t.srv.addr, "--topic", t.topic(), "--num-records", strconv.FormatInt(records, 10)}, args)
 	from := t.srv.sample()
-	text, err := output(ctx, "java", args...)
+	text, err := process.Output(ctx, "java", args...)
 	to := t.srv.sample()
 	if err != nil {
 		return err

@@ -134,7 +134,7 @@ func (c *comparison) warmUp(ctx context.Context, p *contender, all []*contender,
 // compilerSeconds returns the CPU time of the JIT compiler's threads, as the mean of the nodes. It is 0 for Millrace.
 func (srv *server) compilerSeconds() (sum float64) {
 	for _, n := range srv.nodes {
-		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", n.proc.pid())) // the pattern is valid
+		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", n.Child().PID())) // the pattern is valid
 		for _, file := range files {
 			if text, err := os.ReadFile(file); err == nil { // otherwise the thread has ended
 				sum += compilerTime(string(text))

@@ -10,9 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
-
-	"millrace/tools/millrace/bench"
 )
 
 // The section on many cores runs a broker with the threads of a large machine. A small machine cannot show their rate, but it
@@ -26,9 +23,9 @@ const (
 // coresLoads returns the loads of the section. Each has a partition on every shard.
 func coresLoads() []*workload {
 	return []*workload{
-		{title: "one record a request, 128 connections", args: raw(128, 1, "-p", "64"), size: recordSmall},
-		{title: "the same, 8 in flight on 32 connections", args: raw(32, 8, "-p", "64"), size: recordSmall},
-		{title: "batches of 16 KiB, 5 in flight on 32", args: raw(32, 5, "-p", "64", "--batch", "16384"), size: recordLarge},
+		{title: "one record a request, 128 connections", partitions: 64, args: raw(128, 1), size: recordSmall},
+		{title: "the same, 8 in flight on 32 connections", partitions: 64, args: raw(32, 8), size: recordSmall},
+		{title: "batches of 16 KiB, 5 in flight on 32", partitions: 64, args: raw(32, 5, "--batch", "16384"), size: recordLarge},
 	}
 }
 
@@ -66,65 +63,41 @@ func (s *suite) runCores(ctx context.Context) error {
 	return os.WriteFile(filepath.Join(s.opts.out, "cores.txt"), []byte(text.String()), 0o644)
 }
 
-// serveLarge starts the system of the current task with the loops and shards of a large machine.
-func (s *suite) serveLarge(ctx context.Context, srv *server) error {
-	if err := s.prepare(ctx, srv, s.task.w); err != nil {
-		return err
-	}
+// enlarge gives the nodes of a server the loops and shards of a large machine.
+func enlarge(srv *server) (err error) {
 	for _, n := range srv.nodes {
-		config := filepath.Join(n.dir, "cores.properties")
-		if err := os.WriteFile(config, fmt.Appendf(nil, "num.network.threads=%d\n", coresLoops), 0o600); err != nil {
-			return err
-		}
-		n.args = append(n.args, "--config", config, "--shards", strconv.Itoa(coresShards), "--ring-bytes", "256MiB")
+		n.addArgs("--shards", strconv.Itoa(coresShards), "--ring-bytes", "256MiB")
+		err = errors.Join(err, n.configure(fmt.Sprintf("num.network.threads=%d\n", coresLoops)))
 	}
-	return srv.start(ctx)
+	return err
 }
 
-// measureThreads runs the current task on a new server.
+// measureThreads runs the current task on a new server, and reads the threads of the first node in the middle of its window.
 func (s *suite) measureThreads(ctx context.Context) (c threadCosts, err error) {
-	w, srv := s.task.w, &server{system: s.task.system}
-	if srv.dir, err = scratch(s.dataBase()); err != nil {
-		return c, err
-	}
-	defer srv.close()
-	if err := s.serveLarge(ctx, srv); err != nil {
-		return c, err
-	}
-	topic, err := topicOf(w.args)
+	w := s.task.w
+	srv, err := s.serveWith(ctx, s.task.system, w, enlarge)
 	if err != nil {
 		return c, err
 	}
+	defer srv.close()
 	var from, to threadSample
-	_, _, err = srv.replicated(ctx, topic, false, func() (report *bench.Report, _ *observed, err error) {
-		report, from, to, err = s.loadThreads(ctx, srv)
-		return report, nil, err
-	})
+	t := s.trialOf(srv, w, newResult(w, srv.system, diskOwn), "bench")
+	t.sameReplicas = false
+	t.meanwhile = func(load *running) {
+		if load.reached(ctx, load.opened) {
+			from = sampleThreads(srv.nodes[0])
+			sleep(ctx, t.window-progressEvery-2*settle)
+			to = sampleThreads(srv.nodes[0])
+		}
+	}
+	_, err = s.runTrial(ctx, t)
+	if t.failed > 0 || t.result.void() {
+		err = errors.Join(err, errors.New(strings.Join(t.result.Marks, "; ")))
+	}
 	if err = errors.Join(err, srv.alive()); err != nil {
 		return c, err
 	}
 	return costsBetween(w.title, from, to)
-}
-
-// loadThreads runs the load, and reads the threads of the first node in the middle of its window.
-func (s *suite) loadThreads(ctx context.Context, srv *server) (report *bench.Report, from, to threadSample, err error) {
-	w := s.task.w
-	args := []string{"bench", "-b", srv.addr, "--warmup", seconds(s.warmup()), "-d", seconds(s.task.window), "--verify", "-s", strconv.Itoa(w.size)}
-	load, err := launchLoad(ctx, srv, s.bin("millrace"), append(args, w.args...)...)
-	if err != nil {
-		return nil, from, to, err
-	}
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		if load.reached(ctx, load.opened) {
-			from = sampleThreads(srv.nodes[0])
-			sleep(ctx, s.task.window-progressEvery-2*settle)
-			to = sampleThreads(srv.nodes[0])
-		}
-	})
-	report, err = load.report(ctx)
-	watching.Wait()
-	return report, from, to, err
 }
 
 // writeThreadCosts prints what was measured.

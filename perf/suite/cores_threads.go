@@ -25,7 +25,7 @@ type threadSample struct {
 
 func sampleThreads(n *node) threadSample {
 	page, _ := n.get("/metrics", 2*time.Second) // costsBetween reports that no request was counted
-	return threadSample{parseMetrics(page), readThreads(n.proc.pid())}
+	return threadSample{parseMetrics(page), readThreads(n.Child().PID())}
 }
 
 // readThreads reads the threads of a process. The first field of schedstat is the CPU time in nanoseconds

@@ -52,7 +52,7 @@ func (p *probes) watchDevice(ctx context.Context, srv *server, d time.Duration) 
 	}
 	var log []span
 	for _, n := range srv.nodes {
-		log = append(log, logExtents(n.proc.pid(), first)...)
+		log = append(log, logExtents(n.Child().PID(), first)...)
 	}
 	return func() map[string]float64 {
 		defer remove()

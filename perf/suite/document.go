@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"millrace/tools/process"
 )
 
 // document is the JSON result of a run.
@@ -51,7 +53,7 @@ func (s *suite) finish(began time.Time, raw []*result) (*document, string, error
 }
 
 func commit() string {
-	out, err := output(context.Background(), "git", "describe", "--always", "--dirty", "--tags")
+	out, err := process.Output(context.Background(), "git", "describe", "--always", "--dirty", "--tags")
 	if err != nil {
 		return "unknown"
 	}

@@ -9,6 +9,8 @@ import (
 	"os"
 	"strconv"
 	"strings"
+
+	"millrace/tools/process"
 )
 
 // outage is the pauses of acknowledgements at one kind of fault, as `chaos -failover` prints them.
@@ -31,7 +33,7 @@ func (s *suite) outages(ctx context.Context, faults int) ([]outage, error) {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // the directory is temporary
-	out, err := output(ctx, program, "-failover", "-rounds", strconv.Itoa(faults), "-bin", s.bin("millrace"), "-dir", dir)
+	out, err := process.Output(ctx, program, "-failover", "-rounds", strconv.Itoa(faults), "-bin", s.broker(), "-dir", dir)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +86,7 @@ func runMetadata(ctx context.Context, s *suite, _ *server, _ *workload, r *resul
 	if s.opts.quick {
 		length = "200ms"
 	}
-	out, err := output(ctx, program, "-test.run", "^$", "-test.bench", metadataBenchmarks, "-test.benchtime", length, "-test.benchmem")
+	out, err := process.Output(ctx, program, "-test.run", "^$", "-test.bench", metadataBenchmarks, "-test.benchtime", length, "-test.benchmem")
 	if err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}

@@ -46,6 +46,9 @@ func (r *result) book(w *workload, srv *server, rep *bench.Report, o *observed) 
 	gb := rep.MBPerSec * span / 1e3
 	r.processors(srv, rep, o, span, records, gb)
 	r.set("steal", o.to.cpu.StolenSince(o.from.cpu))
+	if w.id == soakID {
+		r.set("rss_mb_per_min", (o.to.rss()-o.from.rss())/1e6/(span/60))
+	}
 	r.set("workers", o.to.most(func(n nodeSample) float64 { return float64(n.workers) }))
 	delta := func(name string) float64 { return o.to.metrics[name] - o.from.metrics[name] }
 	requests := delta(metricProduce)
@@ -160,7 +163,7 @@ func (r *result) engines(w *workload, srv *server, o *observed, requests, gb flo
 		wraps = min(wraps, written/float64(srv.wal))
 	}
 	r.set("wraps", wraps)
-	if srv.flushing() && !w.light && wraps < wrapsWanted {
+	if srv.flushing() && w.run != nil && !w.light && wraps < wrapsWanted { // only the profile has new brokers for each trial
 		r.mark(fmt.Sprintf("WAL only %.1fx", wraps))
 	}
 }

@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
+
+	"millrace/tools/process"
 )
 
 // kafkaProperties is a broker and its controller in one process, on this machine only. Its arguments are the node's
@@ -65,17 +68,17 @@ func (s *suite) prepareKafka(ctx context.Context, srv *server, w *workload) erro
 	}
 	java := s.javaArgs("-Xms1G", "-Xmx1G")
 	for i, n := range srv.nodes {
-		text := fmt.Sprintf(kafkaProperties, n.id, strings.Join(voters, ","), n.addr, controllers[i], filepath.Join(n.dir, "logs"),
+		text := fmt.Sprintf(kafkaProperties, n.id, strings.Join(voters, ","), n.Kafka, controllers[i], filepath.Join(n.dir, "logs"),
 			len(srv.nodes), len(srv.nodes)/2+1, protocol) + more
 		config := filepath.Join(n.dir, "server.properties")
 		if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 			return err
 		}
 		format := append(append([]string{}, java...), "kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", config)
-		if out, err := output(ctx, "java", format...); err != nil {
+		if out, err := process.Output(ctx, "java", format...); err != nil {
 			return fmt.Errorf("format: %w: %s", err, strings.TrimSpace(out))
 		}
-		n.name, n.path, n.args = "kafka", "java", append(append([]string{}, java...), "kafka.Kafka", config)
+		n.Command = slices.Concat([]string{"java"}, java, []string{"kafka.Kafka", config})
 	}
 	return nil
 }

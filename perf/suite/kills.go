@@ -89,7 +89,7 @@ func (o *observer) kill(ctx context.Context, topic, role string, loop *load.Open
 	}
 	sleep(ctx, rand.N(killsPhase))
 	killed := time.Now()
-	victim.proc.kill()
+	victim.Child().Kill()
 	if err := loop.Flows(ctx, killed, probeMax); err != nil {
 		return 0, err
 	}
@@ -97,8 +97,8 @@ func (o *observer) kill(ctx context.Context, topic, role string, loop *load.Open
 		return 0, err
 	}
 	gap := loop.Pause(killed)
-	if err := victim.start(ctx); err != nil {
+	if err := victim.Launch(); err != nil {
 		return 0, err
 	}
-	return gap, victim.ready(ctx)
+	return gap, victim.AwaitReady(ctx)
 }

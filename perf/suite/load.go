@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"millrace/tools/millrace/bench"
+	"millrace/tools/process"
 )
 
 // progressEvery is the interval of the load generator's progress lines.
@@ -35,37 +36,6 @@ type observed struct {
 	void            []string // reasons why the run is invalid, apart from the load generator's report
 }
 
-// benchRun runs the load generator and reads the counters during its window. On a cluster it creates the topic first, and
-// checks the replicas during and after the load.
-func (s *suite) benchRun(ctx context.Context, srv *server, w *workload, verify bool, profile string, args ...string) (*bench.Report, *observed, error) {
-	topic, err := topicOf(args)
-	if err != nil {
-		return nil, nil, err
-	}
-	args = slices.Concat([]string{"bench", "-b", srv.addr, "--warmup", seconds(s.beforeWindow(profile)), "-d", seconds(s.task.window)}, srv.access.args, args)
-	if verify && !isNull(srv.system) {
-		args = append(args, "--verify")
-	}
-	args = append(args, "-s", strconv.Itoa(w.size))
-	return srv.replicated(ctx, topic, verify, func() (*bench.Report, *observed, error) {
-		return s.observe(ctx, srv, s.bin("millrace"), profile, args...)
-	})
-}
-
-// topicOf returns the topic that a load writes to, according to its arguments.
-func topicOf(args []string) (t topicShape, err error) {
-	t = topicShape{name: "bench", partitions: 1}
-	for i := 0; i+1 < len(args); i++ {
-		switch args[i] {
-		case "-t":
-			t.name = args[i+1]
-		case "-p":
-			t.partitions, err = strconv.Atoi(args[i+1])
-		}
-	}
-	return t, err
-}
-
 // warmup returns how long the current load runs before it is profiled or measured.
 func (s *suite) warmup() time.Duration { return max(s.opts.warmup, s.task.w.warmup) }
 
@@ -82,7 +52,7 @@ func seconds(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), '
 
 // running is a load generator that runs.
 type running struct {
-	proc   *child
+	proc   *process.Child
 	begun  chan struct{} // closed when records are sent
 	opened chan struct{} // closed when the window begins
 	file   string        // path of the report
@@ -93,18 +63,18 @@ func (l *running) reached(ctx context.Context, phase <-chan struct{}) bool {
 	select {
 	case <-phase:
 		return true
-	case <-l.proc.done:
+	case <-l.proc.Done():
 	case <-ctx.Done():
 	}
 	return false
 }
 
 // launchLoad starts a load generator with the progress lines and the report of `millrace bench`.
-func launchLoad(ctx context.Context, srv *server, program string, args ...string) (*running, error) {
+func launchLoad(srv *server, program string, args ...string) (*running, error) {
 	l := &running{begun: make(chan struct{}), opened: make(chan struct{}), file: filepath.Join(srv.dir, "report-"+strconv.FormatInt(time.Now().UnixNano(), 36)+".json")}
 	args = append(args, "--progress", progressEvery.String(), "--json", l.file)
 	if len(srv.nodes) > 0 {
-		args = append(args, "--broker-pid", strconv.Itoa(srv.leader().proc.pid()))
+		args = append(args, "--broker-pid", strconv.Itoa(srv.leader().Child().PID()))
 	}
 	var begin, open sync.Once
 	watch := func(line string) {
@@ -117,13 +87,13 @@ func launchLoad(ctx context.Context, srv *server, program string, args ...string
 		}
 	}
 	var err error
-	l.proc, err = launch(ctx, "load", nil, watch, program, args...)
+	l.proc, err = process.Spawn(nil, watch, program, args...)
 	return l, err
 }
 
 // report waits until the load ends. It may return a report together with an error.
 func (l *running) report(ctx context.Context) (*bench.Report, error) {
-	err := l.proc.wait(ctx)
+	err := l.proc.Wait(ctx)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -143,49 +113,18 @@ func readReport(file string) (*bench.Report, error) {
 	return r, json.Unmarshal(text, r)
 }
 
-// observe runs a load and reads the counters in the middle of its window. If profile is not empty, it takes profiles with
-// this name before the window.
-func (s *suite) observe(ctx context.Context, srv *server, program, profile string, args ...string) (*bench.Report, *observed, error) {
-	o := &observed{start: srv.sample()}
-	load, err := launchLoad(ctx, srv, program, args...)
-	if err != nil {
-		return nil, nil, err
-	}
-	draw := func() spent { return spent{} }
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		if profile != "" && load.reached(ctx, load.begun) {
-			sleep(ctx, s.warmup()-progressEvery)
-			o.counted = s.count(ctx, srv)
-			draw = s.profile(ctx, srv, load.proc, profile, s.opts.probe)
-		}
-	})
-	watching.Go(func() { // independent of the profiles, which may take longer than planned on a busy machine
-		if load.reached(ctx, load.opened) {
-			s.watch(ctx, srv, o)
-		}
-	})
-	report, err := load.report(ctx)
-	watching.Wait()
-	o.spent = draw()
-	if report == nil {
-		return nil, nil, err
-	}
-	return report, o, err
-}
-
-// watch reads the counters at the beginning and the end of the measured time.
-func (s *suite) watch(ctx context.Context, srv *server, o *observed) {
-	margin := min(settle, s.task.window/10)
-	sleep(ctx, margin)
-	o.from = srv.sample()
-	sleep(ctx, s.task.window-progressEvery-2*margin)
-	o.to = srv.sample()
-}
-
 func sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():
 	case <-time.After(d):
 	}
+}
+
+// benchReport runs `millrace bench` without observing it. It may return a report together with an error.
+func (s *suite) benchReport(ctx context.Context, srv *server, args ...string) (*bench.Report, error) {
+	load, err := launchLoad(srv, s.bin("millrace"), slices.Concat([]string{"bench", "-b", srv.addr, "--explain=false"}, srv.access.args, args)...)
+	if err != nil {
+		return nil, err
+	}
+	return load.report(ctx)
 }

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"millrace/tools/process"
 )
 
 // The disks on which a row can run.
@@ -50,16 +52,16 @@ func (d *loopDisk) make(ctx context.Context, bytes int64) error {
 	if err := errors.Join(f.Truncate(bytes), f.Close()); err != nil {
 		return err
 	}
-	if out, err := output(ctx, "mkfs.ext4", "-q", "-F", "-T", "largefile", "-J", "size=128", "-E", "lazy_journal_init=1,nodiscard", d.image); err != nil {
+	if out, err := process.Output(ctx, "mkfs.ext4", "-q", "-F", "-T", "largefile", "-J", "size=128", "-E", "lazy_journal_init=1,nodiscard", d.image); err != nil {
 		return fmt.Errorf("mkfs.ext4: %w: %s", err, out)
 	}
 	// Without direct I/O on the file, the benchmark would measure the page cache.
-	device, err := output(ctx, "losetup", "--find", "--show", "--direct-io=on", d.image)
+	device, err := process.Output(ctx, "losetup", "--find", "--show", "--direct-io=on", d.image)
 	if err != nil {
 		return fmt.Errorf("losetup: %w", err)
 	}
 	d.device = strings.TrimSpace(device)
-	if out, err := output(ctx, "mount", "-t", "ext4", "-o", "noinit_itable", d.device, d.mount); err != nil {
+	if out, err := process.Output(ctx, "mount", "-t", "ext4", "-o", "noinit_itable", d.device, d.mount); err != nil {
 		return fmt.Errorf("mount: %w: %s", err, out)
 	}
 	return nil
@@ -72,9 +74,9 @@ func (d *loopDisk) close() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	_, _ = output(ctx, "umount", d.mount) // fails if it is not mounted
+	_, _ = process.Output(ctx, "umount", d.mount) // fails if it is not mounted
 	if d.device != "" {
-		_, _ = output(ctx, "losetup", "-d", d.device)
+		_, _ = process.Output(ctx, "losetup", "-d", d.device)
 	}
 	_ = os.RemoveAll(filepath.Dir(d.image))
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"strconv"
 	"strings"
-
-	"millrace/tools/millrace/machine"
 )
 
 // memberships returns the rows with large consumer groups of the newer protocol (KIP-848).
@@ -26,7 +24,7 @@ type meter struct {
 }
 
 func (srv *server) meter() meter {
-	cpu, _ := machine.ProcessCPU(srv.leader().proc.pid()) // alive reports brokers that have exited
+	cpu := srv.leader().Child().CPU()
 	now := srv.sample()
 	return meter{cpu.Seconds(), now.turns()}
 }

@@ -4,8 +4,10 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
-	"strings"
+
+	"millrace/tools/process"
 )
 
 // unflushedSettings make a broker of system D1. The largest value of the setting would not: it is Kafka's default, and counts as not set.
@@ -15,7 +17,7 @@ const unflushedSettings = "log.flush.interval.messages=1000000000\n"
 func (s *suite) prepareMillrace(srv *server, w *workload) error {
 	srv.wal = w.walBytes()
 	settings := ""
-	program := s.bin("millrace")
+	program := s.broker()
 	switch single(srv.system) {
 	case sysOther:
 		program = s.opts.other
@@ -40,35 +42,24 @@ func (s *suite) prepareMillrace(srv *server, w *workload) error {
 	}
 	rafts := admins[len(srv.nodes):]
 	for i, n := range srv.nodes {
-		n.name, n.path, n.admin = "millrace", program, admins[i]
+		n.Admin = admins[i]
 		config := filepath.Join(n.dir, "server.properties")
 		if err := os.WriteFile(config, []byte(settings), 0o600); err != nil {
 			return err
 		}
-		_, port, err := net.SplitHostPort(n.addr)
+		_, port, err := net.SplitHostPort(n.Kafka)
 		if err != nil {
 			return err
 		}
-		n.args = []string{"standalone"}
+		n.Command = []string{program, "standalone"}
 		if srv.cluster() {
-			n.args = []string{"raft-cluster", "--node-id", strconv.Itoa(int(n.id)), "--raft-addr", rafts[i], "--peers", peers(rafts, i), "--bootstrap"}
+			n.Command = slices.Concat([]string{program}, process.BootstrapArgs(i+1, rafts), []string{"--node-id", strconv.Itoa(i + 1)})
 		}
-		n.args = append(n.args, "--config", config, "--data-dir", filepath.Join(n.dir, "data"), "--kafka-port", port,
-			"--admin-addr", n.admin, "--log-level", "warn", "--wal-bytes", strconv.FormatInt(srv.wal, 10))
+		n.addArgs("--config", config, "--data-dir", filepath.Join(n.dir, "data"), "--kafka-port", port,
+			"--admin-addr", n.Admin, "--log-level", "warn", "--wal-bytes", strconv.FormatInt(srv.wal, 10))
 		if ring := w.ringBytes(); ring > 0 {
-			n.args = append(n.args, "--ring-bytes", strconv.FormatInt(ring, 10))
+			n.addArgs("--ring-bytes", strconv.FormatInt(ring, 10))
 		}
 	}
 	return nil
-}
-
-// peers returns the value of --peers: the cluster ports of all nodes but one.
-func peers(rafts []string, without int) string {
-	var list []string
-	for i, addr := range rafts {
-		if i != without {
-			list = append(list, strconv.Itoa(i+1)+"@"+addr)
-		}
-	}
-	return strings.Join(list, ",")
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"millrace/tools/process"
 )
 
 // probes has the features of perf that this machine supports.
@@ -88,7 +90,7 @@ type counted struct {
 // count counts the system calls of a broker under load.
 func (s *suite) count(ctx context.Context, srv *server) counted {
 	before := srv.sample()
-	c := s.probes.count(ctx, srv.leader().proc.pid(), countFor)
+	c := s.probes.count(ctx, srv.leader().Child().PID(), countFor)
 	after := srv.sample()
 	c.requests = (after.metrics[metricProduce] - before.metrics[metricProduce]) / after.at.Sub(before.at).Seconds()
 	return c
@@ -152,7 +154,7 @@ func parseCounts(out []byte) map[string]float64 {
 // profile takes a processor profile for d, then the allocation profile, and with perf the stacks of broker and load
 // generator for flame graphs. load is nil if the suite itself makes the load. The function that it returns draws the
 // graphs, which needs processor time, and returns how the processes and the device spent their time.
-func (s *suite) profile(ctx context.Context, srv *server, load *child, name string, d time.Duration) (draw func() spent) {
+func (s *suite) profile(ctx context.Context, srv *server, load *process.Child, name string, d time.Duration) (draw func() spent) {
 	draw = func() spent { return spent{} }
 	dir := filepath.Join(s.opts.out, "profiles")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -171,9 +173,9 @@ func (s *suite) profile(ctx context.Context, srv *server, load *child, name stri
 	if s.probes.perf != "" && s.opts.flames {
 		var flame, client *recording
 		device := func() map[string]float64 { return nil }
-		both.Go(func() { flame = s.probes.record(ctx, srv.leader().proc.pid(), d) })
+		both.Go(func() { flame = s.probes.record(ctx, srv.leader().Child().PID(), d) })
 		if load != nil {
-			both.Go(func() { client = s.probes.record(ctx, load.pid(), d) })
+			both.Go(func() { client = s.probes.record(ctx, load.PID(), d) })
 		}
 		both.Go(func() { device = s.probes.watchDevice(ctx, srv, d) })
 		draw = func() spent {

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/millrace/bench"
+	"millrace/tools/process"
 )
 
 // rate returns the arguments for a row with a given rate, which is a share of the rate that another row has reached in
@@ -56,34 +55,38 @@ func (s *suite) profileName(w *workload, system string) string {
 
 // runProduce runs one load generator that produces, or produces and consumes.
 func runProduce(ctx context.Context, s *suite, srv *server, w *workload, r *result) error {
-	args := append(append([]string{}, w.args...), s.rate(w, srv.system)...)
-	rep, o, err := s.benchRun(ctx, srv, w, true, s.profileName(w, srv.system), args...)
-	if rep == nil {
-		return err
+	_, err := s.runTrial(ctx, s.trialOf(srv, w, r, "bench"))
+	return err
+}
+
+// runTrial runs a trial at the rate of its row. It fails if no record got through.
+func (s *suite) runTrial(ctx context.Context, t *trial, more ...string) (*bench.Report, error) {
+	rep, err := s.generate(ctx, t, append(s.rate(t.row, t.srv.system), more...)...)
+	if err == nil && rep.Records == 0 {
+		return nil, fmt.Errorf("no record got through: %v", rep.Failures)
 	}
-	if rep.Records == 0 {
-		return fmt.Errorf("no record got through: %v", rep.Failures)
+	return rep, err
+}
+
+// runAlone runs the producer of a row without its consumers, profiles and verification.
+func (s *suite) runAlone(ctx context.Context, srv *server, w *workload, topic string) (*bench.Report, error) {
+	t := s.trialOf(srv, w, newResult(w, srv.system, s.task.disk), topic)
+	t.leadIn, t.profile, t.verify = s.warmup(), "", false
+	rep, err := s.runTrial(ctx, t, "-m", "produce")
+	if err == nil && rep.Failed > 0 {
+		return nil, fmt.Errorf("the producer alone: %v", rep.Failures)
 	}
-	r.book(w, srv, rep, o)
-	if err != nil && rep.Failed == 0 && (rep.Verify == nil || rep.Verify.OK) {
-		return err
-	}
-	return nil
+	return rep, err
 }
 
 // runTail measures a producer whose records are read by tail readers, and then the producer alone. The difference is the
 // cost of the readers.
 func runTail(ctx context.Context, s *suite, srv *server, w *workload, r *result) error {
-	args := append(append([]string{}, w.args...), s.rate(w, srv.system)...)
-	rep, o, err := s.benchRun(ctx, srv, w, true, s.profileName(w, srv.system), args...)
-	if rep == nil {
-		return err
-	}
-	r.book(w, srv, rep, o)
+	rep, err := s.runTrial(ctx, s.trialOf(srv, w, r, "bench"))
 	if err != nil {
 		return err
 	}
-	alone, _, err := s.benchRun(ctx, srv, w, false, "", append(args, "-t", "alone", "-m", "produce")...)
+	alone, err := s.runAlone(ctx, srv, w, "alone")
 	if err != nil {
 		return err
 	}
@@ -102,14 +105,10 @@ func (r *result) beside(alone, rep *bench.Report) {
 
 // fill writes the topic "backlog", and checks that it has all acknowledged records.
 func (s *suite) fill(ctx context.Context, srv *server, w *workload, r *result) error {
-	file := filepath.Join(srv.dir, "fill.json")
-	args := []string{"bench", "-b", srv.addr, "--warmup", "0", "-d", seconds(s.opts.fill), "--progress", "0", "-t", "backlog", "-s", strconv.Itoa(w.size), "--json", file}
-	if out, err := output(ctx, s.bin("millrace"), slices.Concat(args, srv.access.args, w.args)...); err != nil {
-		return fmt.Errorf("fill: %w: %s", err, out)
-	}
-	rep, err := readReport(file)
+	args := []string{"-w", "0", "-d", seconds(s.opts.fill), "-t", "backlog", "-s", strconv.Itoa(w.size), "-p", strconv.Itoa(max(1, w.partitions))}
+	rep, err := s.benchReport(ctx, srv, append(args, w.args...)...)
 	if err != nil {
-		return err
+		return fmt.Errorf("fill: %w", err)
 	}
 	return r.stored(ctx, srv, "backlog", rep)
 }
@@ -121,7 +120,7 @@ func (s *suite) backlog(ctx context.Context, srv *server, w *workload, r *result
 	}
 	filled := directoryBytes(srv.dir)
 	forget(srv.dir)
-	if !s.limitMemory(srv.leader().proc.pid(), max(int64(filled)/4, 192<<20)) {
+	if !s.limitMemory(srv.leader().Child().PID(), max(int64(filled)/4, 192<<20)) {
 		r.mark("memory not limited")
 	}
 	sleep(ctx, settle)
@@ -136,32 +135,23 @@ func runCatchUp(ctx context.Context, s *suite, srv *server, w *workload, r *resu
 	name := s.profileName(w, srv.system)
 	draw := func() spent { return spent{} }
 	before := srv.sample()
-	file := filepath.Join(srv.dir, "read.json")
-	reader, err := launch(ctx, "load", nil, nil, s.bin("millrace"), append([]string{
-		"bench", "-b", srv.addr, "-m", "consume", "--raw", "-t", "backlog", "--consumers", strconv.Itoa(w.consumers),
-		"-d", "60", "--progress", "0", "--broker-pid", strconv.Itoa(srv.leader().proc.pid()), "--json", file,
-	}, srv.access.args...)...)
+	args := []string{"bench", "-b", srv.addr, "-m", "consume", "--raw", "-t", "backlog", "--consumers", strconv.Itoa(w.consumers), "-d", "60"}
+	reader, err := launchLoad(srv, s.bin("millrace"), append(args, srv.access.args...)...)
 	if err != nil {
 		return err
 	}
 	var profiling sync.WaitGroup
 	if name != "" {
-		profiling.Go(func() { draw = s.profile(ctx, srv, reader, name, time.Second) })
+		profiling.Go(func() { draw = s.profile(ctx, srv, reader.proc, name, time.Second) })
 	}
-	err = reader.wait(ctx)
+	rep, err := reader.report(ctx)
 	profiling.Wait()
 	r.spent(draw())
 	if err != nil {
 		return err
 	}
-	rep, err := readReport(file)
-	if err != nil {
-		return err
-	}
 	after := srv.sample()
-	r.set("rate", rep.PerSecond)
-	r.set("mb", rep.MBPerSec)
-	r.set("client_cores", rep.CPU.ClientCores)
+	r.bookReport(rep)
 	r.set("broker_cores", rep.CPU.BrokerCores)
 	r.set("cpu_per_gb", rep.CPU.BrokerPerGB)
 	r.set("us_per_msg", rep.CPU.BrokerPerMillion)
@@ -176,21 +166,19 @@ func runCatchUpLive(ctx context.Context, s *suite, srv *server, w *workload, r *
 	if err := s.backlog(ctx, srv, w, r); err != nil {
 		return err
 	}
-	args := append(append([]string{"-t", "live"}, w.args...), s.rate(w, srv.system)...)
-	alone, _, err := s.benchRun(ctx, srv, w, false, "", args...)
+	alone, err := s.runAlone(ctx, srv, w, "live")
 	if err != nil {
 		return err
 	}
 	reading, stop := context.WithCancel(ctx)
 	var readers sync.WaitGroup
 	readers.Go(func() { s.keepReading(reading, srv, "backlog") })
-	rep, o, err := s.benchRun(ctx, srv, w, true, s.profileName(w, srv.system), args...)
+	rep, err := s.runTrial(ctx, s.trialOf(srv, w, r, "live"))
 	stop()
 	readers.Wait()
-	if rep == nil {
+	if err != nil {
 		return err
 	}
-	r.book(w, srv, rep, o)
 	r.beside(alone, rep)
 	return nil
 }
@@ -198,7 +186,7 @@ func runCatchUpLive(ctx context.Context, s *suite, srv *server, w *workload, r *
 // keepReading repeatedly reads a topic from start to end.
 func (s *suite) keepReading(ctx context.Context, srv *server, topic string) {
 	for ctx.Err() == nil {
-		_, err := output(ctx, s.bin("millrace"), "bench", "-b", srv.addr, "-m", "consume", "--raw", "-t", topic, "-d", "60", "--progress", "0")
+		_, err := process.Output(ctx, s.bin("millrace"), "bench", "-b", srv.addr, "-m", "consume", "--raw", "-t", topic, "-d", "60", "--progress", "0")
 		if err != nil {
 			sleep(ctx, settle) // the topic may not exist yet
 		}
@@ -214,19 +202,14 @@ func runMixed(ctx context.Context, s *suite, srv *server, w *workload, r *result
 	var commitErr error
 	others.Go(func() { commitErr = commitOffsets(beside, srv.addr, &commits) })
 	began := time.Now()
-	args := append(append([]string{"-t", "mixed"}, w.args...), s.rate(w, srv.system)...)
-	rep, o, err := s.benchRun(ctx, srv, w, true, s.profileName(w, srv.system), args...)
+	_, err := s.runTrial(ctx, s.trialOf(srv, w, r, "mixed"))
 	took := time.Since(began)
 	stop()
 	others.Wait()
-	if rep == nil {
+	if err != nil {
 		return err
 	}
-	r.book(w, srv, rep, o)
 	r.set("commits_per_s", float64(commits.Load())/took.Seconds())
-	if minutes := o.to.at.Sub(o.from.at).Minutes(); minutes > 0 {
-		r.set("rss_mb_per_min", (o.to.rss()-o.from.rss())/1e6/minutes)
-	}
 	if commitErr != nil && beside.Err() == nil {
 		return commitErr
 	}
@@ -260,18 +243,10 @@ func commitOffsets(ctx context.Context, addr string, done *atomic.Int64) error {
 
 // runRdkafka runs the load generator with librdkafka.
 func runRdkafka(ctx context.Context, s *suite, srv *server, w *workload, r *result) error {
-	program := s.bin("rdkafka-bench")
-	if _, err := os.Stat(program); err != nil {
+	if _, err := os.Stat(s.bin(w.generator[0])); err != nil {
 		return errors.New("SKIPPED: the librdkafka load generator was not built (see the start of the output)")
 	}
-	profile := s.profileName(w, srv.system)
-	rep, o, err := srv.replicated(ctx, topicShape{name: "bench", partitions: 1}, true, func() (*bench.Report, *observed, error) {
-		return s.observe(ctx, srv, program, profile, "-b", srv.addr, "-s", strconv.Itoa(w.size), "-w", s.beforeWindow(profile).String(), "-d", s.task.window.String())
-	})
-	if rep == nil {
-		return err
-	}
-	r.book(w, srv, rep, o)
+	rep, err := s.runTrial(ctx, s.trialOf(srv, w, r, "bench"))
 	if err != nil || isNull(srv.system) {
 		return err
 	}

@@ -6,11 +6,10 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"millrace/tools/millrace/bench"
 )
 
 // liveRate is the rate of the open loop during the catch-up of a follower, in records per second. It is the same for all
@@ -44,7 +43,7 @@ func runFollower(ctx context.Context, s *suite, srv *server, _ *workload, r *res
 	if err != nil {
 		return err
 	}
-	follower.proc.stop(30 * time.Second)
+	follower.Child().Stop(30 * time.Second)
 	without := func(s *topicState) string {
 		for i, p := range s.partitions {
 			if p.leader < 0 || slices.Contains(p.isr, follower.id) {
@@ -64,23 +63,23 @@ func runFollower(ctx context.Context, s *suite, srv *server, _ *workload, r *res
 	}
 	r.set("filled_mb", missed/1e6)
 
-	load, err := launchLoad(ctx, srv, s.bin("millrace"), append([]string{"bench", "-b", srv.addr, "-d", seconds(catchUpMax), "--warmup", "1"}, liveLoad...)...)
+	load, err := launchLoad(srv, s.bin("millrace"), append([]string{"bench", "-b", srv.addr, "-d", seconds(catchUpMax), "--warmup", "1"}, liveLoad...)...)
 	if err != nil {
 		return err
 	}
-	defer load.proc.stop(time.Second) // after a success it has already exited
+	defer load.proc.Stop(time.Second) // after a success it has already exited
 	select {
 	case <-load.opened:
-	case <-load.proc.done:
-		return fmt.Errorf("the open loop has ended: %s", load.proc.tail.text())
+	case <-load.proc.Done():
+		return fmt.Errorf("the open loop has ended: %s", load.proc.Tail())
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	began := time.Now()
-	if err := follower.start(ctx); err != nil {
+	if err := follower.Launch(); err != nil {
 		return err
 	}
-	if err := follower.ready(ctx); err != nil {
+	if err := follower.AwaitReady(ctx); err != nil {
 		return err
 	}
 	ready := time.Since(began)
@@ -99,7 +98,7 @@ func runFollower(ctx context.Context, s *suite, srv *server, _ *workload, r *res
 		}
 	}
 	took := time.Since(began)
-	load.proc.interrupt()
+	load.proc.Signal(syscall.SIGTERM)
 	rep, err := load.report(ctx)
 	if rep == nil {
 		return fmt.Errorf("the open loop left no report: %w", err)
@@ -151,15 +150,6 @@ func (s *suite) fillBacklog(ctx context.Context, srv *server) (written float64, 
 		step = min(fillStep, max(100*time.Millisecond, time.Duration(left*float64(time.Second))))
 	}
 	return written, nil
-}
-
-// benchReport runs the load generator and returns its report.
-func (s *suite) benchReport(ctx context.Context, srv *server, args ...string) (*bench.Report, error) {
-	load, err := launchLoad(ctx, srv, s.bin("millrace"), append([]string{"bench", "-b", srv.addr}, args...)...)
-	if err != nil {
-		return nil, err
-	}
-	return load.report(ctx)
 }
 
 // victim returns a node other than those in without, and not the controller if possible.
@@ -232,7 +222,7 @@ func runPartitions(ctx context.Context, s *suite, srv *server, _ *workload, r *r
 	}
 	r.set("led", float64(len(led)))
 	began = time.Now()
-	victim.proc.kill()
+	victim.Child().Kill()
 	if times, err = writeEach(ctx, client, "many", led); err != nil {
 		return err
 	}
@@ -240,7 +230,7 @@ func runPartitions(ctx context.Context, s *suite, srv *server, _ *workload, r *r
 	r.set("failover_s", times[len(times)-1].Sub(began).Seconds())
 
 	began = time.Now()
-	if err := victim.start(ctx); err != nil {
+	if err := victim.Launch(); err != nil {
 		return err
 	}
 	if _, err := obs.await(ctx, "many", catchUpMax, inSync(clusterNodes)); err != nil {

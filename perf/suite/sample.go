@@ -34,14 +34,13 @@ type nodeSample struct {
 func (srv *server) sample() sample {
 	s := sample{at: time.Now(), metrics: map[string]float64{}, nodes: make([]nodeSample, len(srv.nodes))}
 	for i, n := range srv.nodes {
-		cpu, _ := machine.ProcessCPU(n.proc.pid()) // alive reports brokers that have exited
-		s.nodes[i].seconds = cpu.Seconds()
+		s.nodes[i].seconds = n.Child().CPU().Seconds()
 	}
 	s.cpu = machine.CPUTicks()
 	for i, n := range srv.nodes {
 		nd := &s.nodes[i]
 		nd.metrics = map[string]float64{}
-		if n.admin != "" {
+		if n.Admin != "" {
 			if page, err := n.get("/metrics", 2*time.Second); err == nil {
 				nd.metrics = parseMetrics(page)
 			}
@@ -49,8 +48,8 @@ func (srv *server) sample() sample {
 		for name, v := range nd.metrics {
 			s.metrics[name] += v
 		}
-		memory, _, _ := machine.ProcessMemory(n.proc.pid()) // as above
-		nd.workers, nd.rss = ringWorkers(n.proc.pid()), float64(memory)
+		memory, _, _ := machine.ProcessMemory(n.Child().PID()) // alive reports brokers that have exited
+		nd.workers, nd.rss = ringWorkers(n.Child().PID()), float64(memory)
 	}
 	s.sectors, s.flushes = deviceCounters(srv.dir)
 	return s

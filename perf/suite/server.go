@@ -67,7 +67,7 @@ func (srv *server) cluster() bool { return len(srv.nodes) > 1 }
 func (srv *server) leader() *node { return srv.nodes[srv.lead] }
 
 // millrace reports whether the brokers are Millrace's.
-func (srv *server) millrace() bool { return srv.nodes[0].admin != "" }
+func (srv *server) millrace() bool { return srv.nodes[0].Admin != "" }
 
 // flushing reports whether the brokers are Millrace's and flush before they acknowledge.
 func (srv *server) flushing() bool {
@@ -99,6 +99,9 @@ func (s *suite) serveWith(ctx context.Context, system string, w *workload, adjus
 	return srv, nil
 }
 
+// scratch creates a directory for one server.
+func scratch(base string) (string, error) { return os.MkdirTemp(base, "perf-*") }
+
 // addresses returns n addresses on the loopback interface for brokers to listen on.
 func (s *suite) addresses(n int) (all []string, err error) {
 	if s.opts.port == 0 {
@@ -123,7 +126,8 @@ func (s *suite) prepare(ctx context.Context, srv *server, w *workload) error {
 	}
 	srv.addr = strings.Join(clients, ",")
 	for i, addr := range clients {
-		nd := &node{id: int32(i) + 1, addr: addr, dir: filepath.Join(srv.dir, "node-"+strconv.Itoa(i+1))}
+		nd := &node{id: int32(i) + 1, dir: filepath.Join(srv.dir, "node-"+strconv.Itoa(i+1))}
+		nd.Kafka, nd.Patience = addr, readyTimeout
 		if err := os.Mkdir(nd.dir, 0o755); err != nil {
 			return err
 		}
@@ -134,9 +138,9 @@ func (s *suite) prepare(ctx context.Context, srv *server, w *workload) error {
 		return s.prepareMillrace(srv, w)
 	case sysNull, sysNullWrite, sysNullFlush, sysNullWait:
 		nd := srv.nodes[0]
-		nd.name, nd.path, nd.args = "null broker", s.bin("nullbroker"), []string{"--addr", nd.addr, "--dir", nd.dir}
+		nd.Command = []string{s.bin("nullbroker"), "--addr", nd.Kafka, "--dir", nd.dir}
 		if doing, ok := strings.CutPrefix(srv.system, sysNull+"+"); ok {
-			nd.args = append(nd.args, "--"+doing, "--file-bytes", strconv.Itoa(64<<20))
+			nd.addArgs("--"+doing, "--file-bytes", strconv.Itoa(64<<20))
 		}
 		return nil
 	case sysKafka1:
@@ -148,12 +152,12 @@ func (s *suite) prepare(ctx context.Context, srv *server, w *workload) error {
 // start starts all nodes and waits until they are ready.
 func (srv *server) start(ctx context.Context) error {
 	for _, n := range srv.nodes {
-		if err := n.start(ctx); err != nil {
+		if err := n.Launch(); err != nil {
 			return err
 		}
 	}
 	for _, n := range srv.nodes {
-		if err := n.ready(ctx); err != nil {
+		if err := n.AwaitReady(ctx); err != nil {
 			return err
 		}
 	}
@@ -163,8 +167,8 @@ func (srv *server) start(ctx context.Context) error {
 // alive returns an error if a node has exited.
 func (srv *server) alive() error {
 	for _, n := range srv.nodes {
-		if !n.proc.alive() {
-			return fmt.Errorf("broker %d has ended: %s", n.id, n.proc.tail.text())
+		if err := n.Alive(); err != nil {
+			return fmt.Errorf("node %d: %w", n.id, err)
 		}
 	}
 	return nil
@@ -174,14 +178,14 @@ func (srv *server) alive() error {
 // sessions that would expire, and go on.
 func (srv *server) suspend() {
 	if srv.millrace() && !srv.cluster() {
-		srv.leader().proc.signal(syscall.SIGSTOP)
+		srv.leader().Child().Signal(syscall.SIGSTOP)
 		srv.suspended = true
 	}
 }
 
 func (srv *server) resume() {
 	if srv.suspended {
-		srv.leader().proc.signal(syscall.SIGCONT)
+		srv.leader().Child().Signal(syscall.SIGCONT)
 		srv.suspended = false
 	}
 }
@@ -191,7 +195,9 @@ func (srv *server) close() {
 	srv.resume()
 	var all sync.WaitGroup
 	for _, n := range srv.nodes {
-		all.Go(func() { n.proc.stop(10 * time.Second) })
+		if n.Running() {
+			all.Go(func() { n.Child().Stop(10 * time.Second) })
+		}
 	}
 	all.Wait()
 	_ = os.RemoveAll(srv.dir) // a leftover is in the temporary directory

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"millrace/tools/process"
 )
 
 // figure is one limit of the machine, as in the output of perf/limits.
@@ -35,12 +38,11 @@ type suite struct {
 }
 
 // bin returns the path of a program.
-func (s *suite) bin(name string) string {
-	if name == "millrace" && s.opts.binary != "" {
-		return s.opts.binary
-	}
-	return filepath.Join(s.opts.binDir, name)
-}
+func (s *suite) bin(name string) string { return filepath.Join(s.opts.binDir, name) }
+
+// broker returns the Millrace binary under test. The load generator of a row is always that of this tree, since an older one may
+// lack flags.
+func (s *suite) broker() string { return cmp.Or(s.opts.binary, s.bin("millrace")) }
 
 // note adds a note to the results.
 func (s *suite) note(format string, args ...any) {
@@ -90,29 +92,24 @@ func (s *suite) begin(ctx context.Context) {
 // markVoid is the prefix of marks that make a run invalid.
 const markVoid = "VOID"
 
-// measure runs all tasks, in reverse order in every second round. The first round takes profiles and counts.
-func (s *suite) measure(ctx context.Context) []*result {
-	var all []*result
-	tasks := s.tasks()
-	for round := range s.opts.rounds {
+// measure runs all tasks in rounds, until ctx ends. The first round takes profiles and counts.
+func (s *suite) measure(ctx context.Context) (all []*result) {
+	more := func(round int) bool {
+		if round > 0 {
+			s.lookAgain(ctx, round)
+		}
+		if round < s.opts.rounds {
+			fmt.Printf("\nround %d of %d\n", round+1, s.opts.rounds)
+		}
+		return round < s.opts.rounds
+	}
+	_ = inRounds(s.tasks(), more, func(round int, t task) error { // the only error is that of ctx
 		s.probing = round == 0
-		order := slices.Clone(tasks)
-		if round > 0 && !s.opts.every {
-			order = slices.DeleteFunc(order, func(t task) bool { return !t.again() })
-		}
-		order = slices.DeleteFunc(order, func(t task) bool { return t.rounds > 0 && round >= t.rounds })
-		if round%2 == 1 {
-			slices.Reverse(order)
-		}
-		fmt.Printf("\nround %d of %d: %d runs\n", round+1, s.opts.rounds, len(order))
-		for _, t := range order {
-			if ctx.Err() != nil {
-				return all
-			}
+		if (round == 0 || s.opts.every || t.again()) && (t.rounds == 0 || round < t.rounds) {
 			all = append(all, s.one(ctx, t))
 		}
-		s.lookAgain(ctx, round+1)
-	}
+		return ctx.Err()
+	})
 	return all
 }
 
@@ -130,7 +127,7 @@ func (s *suite) lookAgain(ctx context.Context, round int) {
 
 // one runs a task once.
 func (s *suite) one(ctx context.Context, t task) *result {
-	r := &result{Row: t.w.id, Title: t.w.title, System: t.system, Disk: t.disk, Rounds: 1, Figures: map[string]float64{}}
+	r := newResult(t.w, t.system, t.disk)
 	s.task = t
 	err := s.attempt(ctx, t, r)
 	if r.void() {
@@ -166,9 +163,9 @@ func (s *suite) attempt(ctx context.Context, t task, r *result) error {
 func (s *suite) runLimits(ctx context.Context, only string) error {
 	var out bytes.Buffer
 	show := func(line string) { fmt.Println(line) }
-	proc, err := launch(ctx, "limits", &out, show, s.bin("limits"), "-dir", s.opts.dir, "-slice", s.opts.slice.String(), "-only", only)
+	proc, err := process.Spawn(&out, show, s.bin("limits"), "-dir", s.opts.dir, "-slice", s.opts.slice.String(), "-only", only)
 	if err == nil {
-		err = proc.wait(ctx)
+		err = proc.Wait(ctx)
 	}
 	if err != nil {
 		return err

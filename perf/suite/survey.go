@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,37 +12,35 @@ import (
 	"time"
 
 	"millrace/tools/millrace/bench"
+	"millrace/tools/process"
 )
 
 // The survey is the short run for an owner of a machine. It sends a few typical loads to one broker with default settings, or to
 // brokers that run elsewhere, and says what limited each of them.
 
-// surveyLoad is one load of the survey.
-type surveyLoad struct {
-	id, title  string
-	size       int
-	partitions int
-	args       []string
-	read       bool // the records are then read as a backlog
-}
-
 // surveyRate is the rate of the load that measures latency, in records per second.
 const surveyRate = 5000
 
-func surveyLoads() []surveyLoad {
+// surveyLoads returns the loads of the survey. A consumer reads the records of its load afterwards.
+func surveyLoads() []*workload {
 	stream := func(more ...string) []string {
 		return append([]string{"--stream", "-c", "30000", "--linger", "5"}, more...)
 	}
-	return []surveyLoad{
+	load := func(id, title string, size, partitions int, args []string) *workload {
+		return &workload{id: id, title: title, size: size, partitions: partitions, args: args}
+	}
+	read := load("W3-64K", "1 KiB in batches of 64 KiB", recordLarge, 4, raw(4, 5, "--batch", "64KiB"))
+	read.consumers = 1
+	return []*workload{
 		// The load that measures latency is the first, because the deletion of a large topic keeps the disk busy.
-		{"steady", "a steady 5,000 records/s", recordLarge, 16, []string{"--rate", strconv.Itoa(surveyRate)}, false},
-		{"W3-64K", "1 KiB in batches of 64 KiB", recordLarge, 4, raw(4, 5, "--batch", "64KiB"), true},
-		{"B64-small", "100 B in batches of 64 KiB", 100, 4, raw(4, 5, "--batch", "64KiB"), false},
-		{"B16-100", "1 KiB, 100 partitions", recordLarge, 100, raw(4, 5, "--batch", "16KiB"), false},
-		{"keyed", "1 KiB with keys, one client", recordLarge, 100, stream("--keys", "100000"), false},
-		{"J-zstd", "JSON in zstd, one client", recordLarge, 16, stream("--json-values", "--compression", "zstd", "--batch", "256KiB"), false},
-		{"W1", "128 tasks that wait, 256 B", recordSmall, 1, []string{"-c", "128"}, false},
-		{"W2", "128 connections, no batches", recordSmall, 1, raw(128, 1), false},
+		load("steady", "a steady 5,000 records/s", recordLarge, 16, []string{"--rate", strconv.Itoa(surveyRate)}),
+		read,
+		load("B64-small", "100 B in batches of 64 KiB", 100, 4, raw(4, 5, "--batch", "64KiB")),
+		load("B16-100", "1 KiB, 100 partitions", recordLarge, 100, raw(4, 5, "--batch", "16KiB")),
+		load("keyed", "1 KiB with keys, one client", recordLarge, 100, stream("--keys", "100000")),
+		load("J-zstd", "JSON in zstd, one client", recordLarge, 16, stream("--json-values", "--compression", "zstd", "--batch", "256KiB")),
+		load("W1", "128 tasks that wait, 256 B", recordSmall, 1, []string{"-c", "128"}),
+		load("W2", "128 connections, no batches", recordSmall, 1, raw(128, 1)),
 	}
 }
 
@@ -89,7 +86,7 @@ func (s *suite) runSurvey(ctx context.Context, began time.Time) error {
 
 // surveyedServer starts a broker, or stands for those of --brokers.
 func (s *suite) surveyedServer(ctx context.Context) (*server, error) {
-	s.task = task{w: &workload{asItComes: true, light: true}, system: sysD2, disk: diskOwn, window: s.opts.duration}
+	s.task = task{w: defaultSizes, system: sysD2, disk: diskOwn, window: s.opts.duration}
 	if s.opts.brokers == "" {
 		return s.serve(ctx, sysD2, s.task.w)
 	}
@@ -102,9 +99,9 @@ func (s *suite) surveyedServer(ctx context.Context) (*server, error) {
 }
 
 // survey runs a load on a topic of its own. The error is that of creating or deleting the topic; those of the load are in the findings.
-func (s *suite) survey(ctx context.Context, srv *server, load surveyLoad, topic string) (found []finding, err error) {
+func (s *suite) survey(ctx context.Context, srv *server, load *workload, topic string) (found []finding, err error) {
 	manage := func(ctx context.Context, args ...string) error {
-		_, err := output(ctx, s.bin("millrace"), slices.Concat([]string{"topic"}, args, []string{topic, "-b", srv.addr}, srv.access.args)...)
+		_, err := process.Output(ctx, s.bin("millrace"), slices.Concat([]string{"topic"}, args, []string{topic, "-b", srv.addr}, srv.access.args)...)
 		return err
 	}
 	create := []string{"create", "-p", strconv.Itoa(load.partitions)}
@@ -114,12 +111,12 @@ func (s *suite) survey(ctx context.Context, srv *server, load surveyLoad, topic 
 	if err := manage(ctx, create...); err != nil {
 		return nil, fmt.Errorf("create the topic %s: %w", topic, err)
 	}
-	s.task.w.id, s.task.w.size = load.id, load.size
-	profile := s.profileName(s.task.w, srv.system)
-	found = append(found, s.surveyOnce(ctx, srv, load.id, load.title, profile, topic,
-		slices.Concat(load.args, []string{"--verify", "-s", strconv.Itoa(load.size), "-w", seconds(s.beforeWindow(profile))})))
-	if load.read {
-		found = append(found, s.surveyOnce(ctx, srv, load.id+"-read", "one consumer of these", "", topic, []string{"-m", "consume", "--raw", "-w", "0"}))
+	found = append(found, s.surveyOnce(ctx, s.trialOf(srv, load, newResult(load, srv.system, diskOwn), topic)))
+	if load.consumers > 0 {
+		read := &workload{id: load.id + "-read", title: "one consumer of these", size: load.size, args: []string{"-m", "consume", "--raw"}}
+		t := s.trialOf(srv, read, newResult(read, srv.system, diskOwn), topic)
+		t.leadIn, t.profile, t.verify = 0, "", false
+		found = append(found, s.surveyOnce(ctx, t))
 	}
 	if err := manage(context.WithoutCancel(ctx), "delete"); err != nil { // also after Ctrl-C
 		return nil, fmt.Errorf("the topic %s is left behind: %w", topic, err)
@@ -127,24 +124,14 @@ func (s *suite) survey(ctx context.Context, srv *server, load surveyLoad, topic 
 	return found, nil
 }
 
-func (s *suite) surveyOnce(ctx context.Context, srv *server, id, title, profile, topic string, args []string) finding {
-	f := finding{result: &result{Row: id, Title: title, System: srv.system, Disk: diskOwn, Figures: map[string]float64{}}}
-	args = slices.Concat([]string{"bench", "-b", srv.addr, "-t", topic, "-d", seconds(s.task.window)}, srv.access.args, args)
-	rep, o, err := s.observe(ctx, srv, s.bin("millrace"), profile, args...)
-	if rep == nil || rep.Records == 0 {
-		f.Errors = append(f.Errors, lastLine(cmp.Or(err, errors.New("no record got through"))))
-		return f
+func (s *suite) surveyOnce(ctx context.Context, t *trial) finding {
+	t.explain = true
+	rep, err := s.runTrial(ctx, t)
+	if err != nil {
+		t.result.Rounds, t.result.Errors = 0, []string{lastLine(err)}
+		return finding{result: t.result}
 	}
-	f.Rounds, f.limit = 1, rep.Limit
-	if len(srv.nodes) > 0 && rep.Mode == bench.Produce {
-		f.book(s.task.w, srv, rep, o)
-	} else {
-		f.bookReport(rep)
-	}
-	if err != nil && len(f.Marks) == 0 {
-		f.Errors = append(f.Errors, lastLine(err))
-	}
-	return f
+	return finding{t.result, rep.Limit}
 }
 
 // lastLine returns the end of an error, where a program gives its reason.

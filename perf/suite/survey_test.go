@@ -15,7 +15,7 @@ func fastSurvey() *surveyReport {
 		r.findings = append(r.findings, finding{&result{Title: title, Figures: figures}, &bench.Limit{Cause: bench.CauseChecks, What: "checks", Because: "they ran"}})
 	}
 	for _, load := range surveyLoads() {
-		if add(load.title); load.read {
+		if add(load.title); load.consumers > 0 {
 			add("one consumer of these")
 		}
 	}

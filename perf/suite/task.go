@@ -32,7 +32,7 @@ func (s *suite) tasks() (all []task) {
 			systems = append(slices.Clone(systems), sysD2Log)
 		}
 		window := max(s.opts.duration, w.window)
-		if w.id == "W9" && s.opts.soak > 0 {
+		if w.id == soakID && s.opts.soak > 0 {
 			window = s.opts.soak
 		}
 		for _, system := range systems {

@@ -7,34 +7,66 @@ import (
 	"time"
 )
 
-// workload is a row of the benchmarks: a load that can run on different systems.
+// workload is a row of the profile, the survey or the comparison: a load that can run on different systems, or some cases that
+// measure a feature of Millrace.
 type workload struct {
-	id, title  string
-	args       []string      // arguments for `millrace bench`
-	size       int           // bytes of a record's value
-	perRequest int           // records per request; 0 if the client library decides
-	systems    []string      // systems in the order of a round
-	quick      bool          // part of --quick
-	large      bool          // writes hundreds of megabytes per run
-	main       bool          // other rows are compared with it, so it runs in all rounds of a full run, and also on the loop disk
-	tls        bool          // see secured
-	cold       bool          // reads records that are not in memory
-	asItComes  bool          // the write-ahead log and the tail ring have their default sizes
-	light      bool          // writes too little to fill the write-ahead log
-	window     time.Duration // minimum window; 0 means the same as for other rows
-	warmup     time.Duration // minimum warm-up; 0 as above
+	id, title string
+	rounds    int           // 0: as other rows
+	window    time.Duration // measured time of a trial; 0: as other rows
+
+	// The load.
+	generator  []string // program and command of the load generator; nil means `millrace bench`
+	args       []string // its arguments
+	size       int      // bytes of a record's value
+	partitions int      // 0: the load generator chooses, and the comparison has a new topic for each trial
+	perRequest int      // records per request; 0 if the client library decides
+	producers  int      // connections to each broker; 0 if args has them
 	consumers  int
-	share      float64 // for rows with a given rate: share of the rate of the row `of`
-	of         string
-	run        runner
 
-	once bool // measures operations and not a load
+	// The brokers.
+	tls       bool // clients connect with TLS
+	asItComes bool // the write-ahead log and the tail ring have their default sizes
+	large     bool // a trial writes hundreds of megabytes
+	cold      bool // a trial reads records that are not in memory
 
-	// For rows of clusters.
-	beside string // the row with the same load on one broker
-	rounds int    // number of rounds in a full run
-	bare   bool   // needs no server
+	// In the profile, where each trial has new brokers.
+	run     runner
+	systems []string      // in the order of a round
+	warmup  time.Duration // minimum warm-up
+	share   float64       // for rows with a given rate: share of the rate of the row `of`
+	of      string
+	beside  string // for a cluster: the row with the same load on one broker
+	quick   bool   // part of --quick
+	main    bool   // other rows are compared with it, so it runs in all rounds of a full run, and also on the loop disk
+	light   bool   // writes too little to fill the write-ahead log
+	once    bool   // measures operations and not a load
+	bare    bool   // needs no server
+
+	// In the comparison, which keeps its brokers for many rows.
+	section, unit string
+	note          string // what a reader must know to understand the figures
+	setup         setup
+	load          loader
+	partner       string                                         // a further system, unless --systems is set
+	settings      map[string]string                              // of the topic
+	backlog       []string                                       // arguments of the producer that fills a new topic with --backlog bytes
+	overhead      time.Duration                                  // time that a trial takes beside its load
+	optional      bool                                           // the row runs only if --rows names it
+	diskBound     bool                                           // the disk may be the limit
+	counted       bool                                           // the load generator does not read records back, so the topic is read before it is deleted
+	deleting      bool                                           // retention deletes records, so they cannot be read back
+	unflushed     bool                                           // Kafka runs only without flushes
+	long          bool                                           // the row has one round of --long
+	cases         func(ctx context.Context, c *comparison) error // in place of load
+	takes         time.Duration                                  // estimate for cases
 }
+
+// The load generators beside `millrace bench`. They have its main flags and its report.
+var (
+	withRdkafka      = []string{"rdkafka-bench"}
+	withTransactions = []string{"clients", "transactions"}
+	withShares       = []string{"clients", "shares"}
+)
 
 // runner runs a row on a server and sets the figures.
 type runner func(ctx context.Context, s *suite, srv *server, w *workload, r *result) error
@@ -79,15 +111,18 @@ func raw(connections, inflight int, more ...string) []string {
 
 const recordLarge, recordSmall = 1024, 256
 
+// soakID is the row that --soak makes longer.
+const soakID = "W9"
+
 // workloads returns all rows in the order of printing. README.md describes W1 to W9.
 func workloads() []*workload {
 	kib := func(n int) []string {
-		return []string{"--batch", strconv.Itoa(n << 10), "-s", strconv.Itoa(recordLarge)}
+		return []string{"--batch", strconv.Itoa(n << 10)}
 	}
 	batched := func(id string, n, producers, partitions int, systems []string, quick bool) *workload {
 		return &workload{
 			id: id, title: strconv.Itoa(producers) + " producers, 5 in flight, batches of " + strconv.Itoa(n) + " KiB, " + strconv.Itoa(partitions) + " partitions",
-			args: append(raw(producers, 5, "-p", strconv.Itoa(partitions)), kib(n)...), size: recordLarge, perRequest: n,
+			partitions: partitions, args: append(raw(producers, 5), kib(n)...), size: recordLarge, perRequest: n,
 			systems: systems, quick: quick, main: quick && n >= 64, large: true, run: runProduce,
 		}
 	}
@@ -101,7 +136,7 @@ func workloads() []*workload {
 	rows := []*workload{
 		{id: "W1", title: "one client (franz-go), 128 tasks, 256 B, no linger", args: []string{"-c", "128"}, size: recordSmall, systems: all6, quick: true, main: true, run: runProduce},
 		{id: "W1-raw", title: "one connection, 128 requests of one record in flight", args: raw(1, 128), size: recordSmall, perRequest: 1, systems: all5, quick: true, run: runProduce},
-		{id: "W1-16p", title: "as W1, 16 partitions", args: []string{"-c", "128", "-p", "16"}, size: recordSmall, systems: bounds3, run: runProduce},
+		{id: "W1-16p", title: "as W1, 16 partitions", partitions: 16, args: []string{"-c", "128"}, size: recordSmall, systems: bounds3, run: runProduce},
 		{id: "W1-acks1", title: "as W1, acks=1", args: []string{"-c", "128", "--acks", "1"}, size: recordSmall, systems: bounds3, run: runProduce},
 		{id: "W2", title: "128 connections, one record a request, one in flight", args: raw(128, 1), size: recordSmall, perRequest: 1, systems: all5, quick: true, main: true, run: runProduce},
 		{id: "W2-acks1", title: "as W2, acks=1", args: raw(128, 1, "--acks", "1"), size: recordSmall, perRequest: 1, systems: bounds3, run: runProduce},
@@ -115,35 +150,35 @@ func workloads() []*workload {
 		spread("W4-1", 1, bounds2, true),
 		spread("W4-16", 16, bounds2, false),
 		spread("W4-1000", 1000, bounds2, true),
-		{id: "W8", title: "128 tasks on 32 clients (franz-go), 16 partitions, 256 B", args: []string{"-c", "128", "--clients", "32", "-p", "16"}, size: recordSmall, systems: simple2, run: runProduce},
-		{id: "W10", title: "one client (franz-go) that does not wait, batches of up to 1 MB, 16 partitions, 1 KiB", args: []string{"--stream", "-c", "30000", "-p", "16"}, size: recordLarge, systems: simple2, large: true, run: runProduce},
-		{id: "W10-256", title: "as W10, 256 B", args: []string{"--stream", "-c", "100000", "-p", "16"}, size: recordSmall, systems: simple2, large: true, run: runProduce},
-		{id: "W4-keyed", title: "1000 partitions, requests of one record over 16 connections, 8 in flight", args: raw(16, 8, "-p", "1000"), size: recordSmall, perRequest: 1, systems: bounds3, quick: true, large: true, window: 10 * time.Second, run: runProduce},
+		{id: "W8", title: "128 tasks on 32 clients (franz-go), 16 partitions, 256 B", partitions: 16, args: []string{"-c", "128", "--clients", "32"}, size: recordSmall, systems: simple2, run: runProduce},
+		{id: "W10", title: "one client (franz-go) that does not wait, batches of up to 1 MB, 16 partitions, 1 KiB", partitions: 16, args: []string{"--stream", "-c", "30000"}, size: recordLarge, systems: simple2, large: true, run: runProduce},
+		{id: "W10-256", title: "as W10, 256 B", partitions: 16, args: []string{"--stream", "-c", "100000"}, size: recordSmall, systems: simple2, large: true, run: runProduce},
+		{id: "W4-keyed", title: "1000 partitions, requests of one record over 16 connections, 8 in flight", partitions: 1000, args: raw(16, 8), size: recordSmall, perRequest: 1, systems: bounds3, quick: true, large: true, window: 10 * time.Second, run: runProduce},
 	}
 	for _, n := range []int{1, 4, 16} {
 		rows = append(rows, &workload{
 			id: "W5-" + strconv.Itoa(n), title: "tail: a producer at half of W3-64K's rate, " + strconv.Itoa(n) + " readers of everything",
-			args: append(raw(4, 5, "-p", "4", "-m", "end-to-end", "--consumers", strconv.Itoa(n)), kib(64)...), size: recordLarge, perRequest: 64, consumers: n,
+			partitions: 4, args: append(raw(4, 5, "-m", "end-to-end", "--consumers", strconv.Itoa(n)), kib(64)...), size: recordLarge, perRequest: 64, consumers: n,
 			share: 0.5 / float64(max(1, n/4)), of: "W3-64K", systems: classes, quick: n < 16, large: true, run: runTail,
 		})
 	}
 	for _, n := range []int{1, 4} {
 		rows = append(rows, &workload{
 			id: "W6-" + strconv.Itoa(n), title: "catch-up of a backlog larger than memory, " + strconv.Itoa(n) + " readers", consumers: n, size: recordLarge,
-			args: append(raw(4, 5, "-p", "4"), kib(64)...), systems: classes, quick: n == 1, large: true, cold: true, run: runCatchUp,
+			partitions: 4, args: append(raw(4, 5), kib(64)...), systems: classes, quick: n == 1, large: true, cold: true, run: runCatchUp,
 		})
 	}
 	rows = append(rows,
 		&workload{
 			id: "W6-live", title: "produce at a quarter of W3-64K's rate, while one reader catches up", consumers: 1, size: recordLarge, perRequest: 64,
-			args: append(raw(4, 5, "-p", "4"), kib(64)...), share: 0.25, of: "W3-64K", systems: classes, large: true, cold: true, run: runCatchUpLive,
+			partitions: 4, args: append(raw(4, 5), kib(64)...), share: 0.25, of: "W3-64K", systems: classes, large: true, cold: true, run: runCatchUpLive,
 		},
 		&workload{
-			id: "W9", title: "mixed: W3 at 0.3, a tail reader, a reader that catches up, metadata and offset commits", consumers: 1, size: recordLarge, perRequest: 64,
-			args:  append(raw(4, 5, "-p", "4", "-m", "end-to-end"), kib(64)...),
+			id: soakID, title: "mixed: W3 at 0.3, a tail reader, a reader that catches up, metadata and offset commits", consumers: 1, size: recordLarge, perRequest: 64,
+			partitions: 4, args: append(raw(4, 5, "-m", "end-to-end"), kib(64)...),
 			share: 0.3, of: "W3-64K", systems: classes, quick: true, large: true, run: runMixed,
 		},
-		&workload{id: "S1", title: "one librdkafka producer, 128 tasks, 256 B, linger 0", size: recordSmall, systems: all5, quick: true, main: true, run: runRdkafka},
+		&workload{id: "S1", title: "one librdkafka producer, 128 tasks, 256 B, linger 0", generator: withRdkafka, size: recordSmall, systems: all5, quick: true, main: true, run: runRdkafka},
 	)
 	for _, percent := range []int{50, 70, 90} {
 		rows = append(rows, &workload{

@@ -32,14 +32,6 @@ var ports = &portPool{path: portLocks}
 // package while this one lives.
 func FreeAddresses(n int) ([]string, error) { return ports.addresses(n) }
 
-// ReservePorts reserves n consecutive ports until this process ends, and returns the first. Programs that do not use this
-// package may listen on some of them.
-func ReservePorts(n int) (first int, err error) {
-	ports.mu.Lock()
-	defer ports.mu.Unlock()
-	return ports.reserve(n)
-}
-
 // portPool has the reservations of one process.
 type portPool struct {
 	path string

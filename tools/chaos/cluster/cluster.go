@@ -70,14 +70,14 @@ func New(o Options) (c *Cluster, err error) {
 			n.Kafka, n.Admin, raft[i] = hostOf(n.ID)+":9092", hostOf(n.ID)+":9643", hostOf(n.ID)+":"+clusterPort
 		}
 	}
-	for i, n := range c.Nodes {
-		n.Process = &process.Process{Command: c.command(o, n, raft, i), LogFile: filepath.Join(o.Dir, fmt.Sprintf("node-%d.log", n.ID)), Admin: n.Admin}
+	for _, n := range c.Nodes {
+		n.Process = &process.Process{Command: c.command(o, n, raft), LogFile: filepath.Join(o.Dir, fmt.Sprintf("node-%d.log", n.ID)), Admin: n.Admin}
 	}
 	return c, nil
 }
 
 // command returns the command line of a node.
-func (c *Cluster) command(o Options, n *Node, raft []string, i int) []string {
+func (c *Cluster) command(o Options, n *Node, raft []string) []string {
 	host, port, _ := net.SplitHostPort(n.Kafka) // we made it
 	var command []string
 	if c.network != nil {
@@ -92,13 +92,7 @@ func (c *Cluster) command(o Options, n *Node, raft []string, i int) []string {
 	if o.Nodes == 1 {
 		return append(command, "standalone")
 	}
-	var peers []string
-	for j, address := range raft {
-		if j != i {
-			peers = append(peers, fmt.Sprintf("%d@%s", j+1, address))
-		}
-	}
-	return append(command, "raft-cluster", "--raft-addr", raft[i], "--peers", strings.Join(peers, ","), "--bootstrap")
+	return append(command, process.BootstrapArgs(n.ID, raft)...)
 }
 
 // each calls do for all nodes concurrently.
