@@ -94,7 +94,7 @@ CHECK_BUILDS := race-build arm64-build chart-build
 check: ## Run everything else that CI runs. This takes much longer. SKIP="lint vm-test" leaves out steps.
 	@N=$(or $(N),50000) $(STEPS) '$(filter-out $(SKIP),$(CHECK_STEPS))' '$(filter-out $(SKIP),$(CHECK_BUILDS))'
 
-RELEASE_STEPS := dist dist-test chart-test authorizer slow-clients migration upgrade-test chaos chaos-cluster many-cores-full vm-full race-full kafka-full
+RELEASE_STEPS := perf-gate dist dist-test chart-test authorizer slow-clients migration upgrade-test chaos chaos-cluster many-cores-full vm-full race-full kafka-full
 
 .PHONY: release-check many-cores-full vm-full race-full kafka-full
 release-check: ## Run everything that is too slow for CI. This takes hours, and as root it installs and removes the deb.
@@ -319,10 +319,6 @@ bench: build ## Start a broker on a temporary directory and run the standard ben
 perf: ## Measure the machine's limits and all workloads. This takes 25 minutes; ARGS=--quick is a survey of 3.
 	perf/run.sh $(ARGS)
 
-# The rows of the gate: requests of one record, and batches, with both ways to acknowledge and the null brokers.
-GATE_ROWS := W1-raw,W2,W3-64K,W4-keyed
-
 .PHONY: perf-gate
-perf-gate: ## Compare the counts and ratios of a short run with the recorded ones. UPDATE=1 records them.
-	perf/run.sh --quick --rows $(GATE_ROWS) --rounds 3 --out perf/out/gate $(ARGS)
-	$(GO) run ./perf/suite gate --result perf/out/gate/result.json $(if $(UPDATE),--update)
+perf-gate: ## Compare speed with the previous release, and counts with their record. UPDATE=1 records the counts.
+	perf/gate.sh $(if $(UPDATE),--update) $(if $(GATE_ROWS),--rows $(GATE_ROWS)) $(ARGS)

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Go micro-benchmarks of this tree against the last tag.
+# Go micro-benchmarks of this tree against the previous release.
 set -euo pipefail
 usage() {
   cat <<'TEXT'
 perf/bench.sh [--base COMMIT] [--count N] [--time T] [--bench REGEXP] [PACKAGES...]
 
-Runs the Go benchmarks of this tree and of COMMIT (default: the last tag, or the first commit if there is none), in
+Runs the Go benchmarks of this tree and of COMMIT (default: the previous release), in
 turn and N times each (default 6, 100ms), and prints the comparison by benchstat. COMMIT is checked out beside the
 tree, into a temporary directory. PACKAGES default to ./engine/... ./netpoll/... ./broker/... ./raft.
 For the replicated metadata alone: perf/bench.sh --bench 'Commit|AlterPartition|Snapshot' ./raft
@@ -27,7 +27,7 @@ done
 cd "$(dirname "$0")/.."
 tree=$PWD
 if [ -z "$base" ]; then
-  base=$(git describe --tags --abbrev=0 2>/dev/null) || base=$(git rev-list --max-parents=0 HEAD | tail -1)
+  base=$(sed -n 's/^commit=\([0-9a-f]*\).*/\1/p' tools/dev/previous-release.sh)
 fi
 work=$(mktemp -d "${TMPDIR:-/tmp}/perf-bench.XXXXXX")
 trap 'rm -rf "$work"' EXIT

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds what the profile runs into a directory: build.sh DIR [--survey]. Called by the other scripts.
+# Builds what the profile runs into a directory: build.sh DIR [--survey | --gate]. Called by the other scripts.
 set -euo pipefail
 case ${1:-} in
 '' | -h | --help) sed -n '2s/^# //p' "$0"; exit 0 ;;
@@ -16,6 +16,7 @@ go build "${flags[@]}" -o "$bin/suite" ./perf/suite
 [ "${2:-}" != --survey ] || exit 0
 go build "${flags[@]}" -o "$bin/nullbroker" ./tools/nullbroker
 go build "${flags[@]}" -o "$bin/clients" ./perf/clients
+[ "${2:-}" != --gate ] || exit 0
 # The cluster's rows have faults made by a tool of its own, and print the benchmarks of the metadata.
 go build "${flags[@]}" -o "$bin/chaos" ./tools/chaos
 go test -c "${flags[@]}" -o "$bin/raft.test" ./raft

@@ -8,17 +8,17 @@ perf/compare.sh [KAFKA_HOME] [--rows LIST] [--out DIR] [--dir DIR] [more]
 Runs the same loads against Millrace (D2: it flushes before it acknowledges) and against Apache Kafka with its defaults
 (K1: it flushes nothing). Each system is warmed up until it has stopped improving, and then measured in short alternating
 slices. Further rows measure mirrors, disks, tiered storage, failover, starts and large groups. KAFKA_HOME has Kafka's jars
-in libs/, as its download has; only rows with Kafka need it, and Java. All rows take about 90 minutes. The script writes
+in libs/, as its download has; only rows with Kafka need it, and Java. All rows take about two hours. The script writes
 perf/out/<time>/kafka.json after each row.
 
   --dry-run        print the rows and their times, and end
   --rows LIST      only these, separated by commas; B16* means all that begin so (perf/README.md lists them)
   --repeat FILE    measure the failed and the disturbed rows of that result file again, and write it with them
   --cluster        only the loads of three nodes
-  --systems LIST   only loads, on these: D2, K1, K2 (Kafka with flush.messages=1), D2+log, other
+  --systems LIST   only loads, on these: D2, K1, K2 (Kafka with flush.messages=1), D2+log, D2+header, other
   --other FILE     another Millrace binary, such as the last release, which runs as the system "other"
   --binary FILE    the Millrace binary (default: a new build)
-  --budget D       time for the whole run (100m); what the rows do not need goes to longer warm-ups
+  --budget D       time for the whole run (130m); what the rows do not need goes to longer warm-ups
   --warmup-cap D   longest warm-up of one system for one row (150s)
   --rounds N       rounds of every row (10 in most)
   --duration D     measured time of one slice (1.5s in most rows)
@@ -29,6 +29,7 @@ perf/out/<time>/kafka.json after each row.
   --slices N       measurements of producers and of new replicas with tiered storage (20)
   --history N      size of the long history in the row Tier-history, in units of 8 MiB (100)
   --maker-warmup D warm-up of MirrorMaker 2 (1m)
+  --brief          five rounds, after warm-ups of a fixed length: about a minute for each load
   --quick          only show that everything runs: one short round, hardly any warm-up
   --out DIR        where the result file goes
   --dir DIR        directory on the disk to measure ($TMPDIR, or /tmp); an eighth of the disk and 20 GB should be free

@@ -14,10 +14,12 @@ CPU profile and an allocation profile of every row, and flame graphs where perf 
                    with --rows, --systems, --rounds or --cluster: fewer rows, in one short round
   --brokers LIST   the survey against running brokers, at full speed; it creates topics named millrace-perf-* and deletes them
   --replicas N     with --brokers: replicas of those topics (default: that of the brokers)
-  --command-config FILE   with --brokers: Kafka's client settings for TLS
+  --command-config FILE   with --brokers: Kafka's client settings for TLS and SASL
   --rows LIST      only these, separated by commas; W3* means all that begin so (perf/README.md lists them);
                    cores: the costs of each thread with 16 loops and 8 shards, and a model of 16 and 64 cores
   --systems LIST   only these: null, null+write, null+flush, null+wait, D1, D2, D2+log; with --cluster null, D2, D2x3
+  --binary FILE    the Millrace binary (default: a new build)
+  --port N         the brokers listen on consecutive ports from N on (default: on free ones)
   --out DIR        where the results go
   --dir DIR        directory on the disk to measure (default: $TMPDIR, or /tmp); it needs about 20 GB
   --rounds N       rounds of every row, each in the other direction (default: 3 of the rows
@@ -38,15 +40,16 @@ CPU profile and an allocation profile of every row, and flame graphs where perf 
 Every produce run ends by reading back all acknowledged records; the exit code is not 0 if one is missing.
 TEXT
 }
-survey='' rows=''
+part='' rows=''
 for a in "$@"; do
   case ${a%%=*} in
   -h | --help) usage; exit 0 ;;
-  --quick | --brokers) survey=--survey ;;
+  --quick | --brokers) part=--survey ;;
   --rows | --systems | --rounds | --cluster | --kafka | -rows | -systems | -rounds | -cluster | -kafka) rows=yes ;;
   esac
 done
-[ -z "$rows${PERF_COMMAND:-}" ] || survey=
+[ -z "$rows${PERF_COMMAND:-}" ] || part=
+[ "${PERF_COMMAND:-}" != gate ] || part=--gate
 here=$(cd "$(dirname "$0")" && pwd)
 bin=$(mktemp -d "${TMPDIR:-/tmp}/perf-bin.XXXXXX")
 suite=
@@ -62,7 +65,7 @@ finish() {
 trap finish EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
-"$here/build.sh" "$bin" $survey
+"$here/build.sh" "$bin" $part
 cd "$here/.."
 "$bin/suite" "${PERF_COMMAND:-run}" --bin "$bin" "$@" &
 suite=$!

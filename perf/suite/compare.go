@@ -15,15 +15,21 @@ import (
 // comparison is one run of the published benchmarks.
 type comparison struct {
 	suite
-	plan      *plan
-	doc       *comparisonFile
-	setup     setup              // setup of the servers that run
-	servers   map[string]*server // servers that run, by the system as which they were started
-	rested    bool               // the machine came to rest after the last load
-	diskSpeed float64            // the most bytes per second at which the page cache was written so far
-	row       *workload          // the current one
-	record    *rowRecord         // of row
-	topics    int                // number of topics so far
+	plan    *plan
+	doc     *comparisonFile
+	setup   setup              // setup of the servers that run
+	servers map[string]*server // servers that run, by the system as which they were started
+	rested  bool               // the machine came to rest after the last load
+	row     *workload          // the current one
+	record  *rowRecord         // of row
+	topics  int                // number of topics so far
+}
+
+func newComparison(p *plan) *comparison {
+	return &comparison{
+		suite: suite{opts: p.options, reached: map[string]float64{}}, plan: p, servers: map[string]*server{},
+		doc: &comparisonFile{Commit: commit(), Command: p.command, Started: time.Now()},
+	}
 }
 
 // runComparison runs the rows of the comparison and writes the result file after each of them.
@@ -32,8 +38,7 @@ func runComparison(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	c := &comparison{suite: suite{opts: p.options, reached: map[string]float64{}}, plan: p, servers: map[string]*server{}}
-	c.doc = &comparisonFile{Commit: commit(), Command: p.command, Started: time.Now()}
+	c := newComparison(p)
 	if c.doc.Kafka, c.doc.Other, err = p.versions(ctx); err != nil {
 		return err
 	}
@@ -65,6 +70,9 @@ func runComparison(ctx context.Context, args []string) error {
 // spare returns the part of the budget that the rows from the i-th on do not need. It holds some back for rows that take
 // longer than estimated, or replace disturbed rounds.
 func (c *comparison) spare(i int) time.Duration {
+	if c.plan.brief {
+		return 0
+	}
 	return c.plan.budget - c.plan.budget/reserveShare - time.Since(c.doc.Started) - c.plan.needs(i, len(c.plan.chosen))
 }
 
@@ -117,6 +125,7 @@ func (c *comparison) measureRow(ctx context.Context, spare time.Duration) error 
 		return err
 	}
 	c.record.Window = c.window().Seconds()
+	c.measureDisk(ctx)
 	err = inRounds(all, func(int) bool { return c.record.needsRound(c.rounds()) }, func(round int, p *contender) error {
 		r, err := c.slice(ctx, p, all)
 		if err != nil {
@@ -129,6 +138,7 @@ func (c *comparison) measureRow(ctx context.Context, spare time.Duration) error 
 	if err != nil {
 		return err
 	}
+	c.measureDisk(ctx)
 	for _, p := range all {
 		err = errors.Join(err, c.dropTopics(ctx, p))
 	}
@@ -138,7 +148,10 @@ func (c *comparison) measureRow(ctx context.Context, spare time.Duration) error 
 // slice measures one system once. The machine is at rest before it and after it. Where the disk may be the limit, Millrace is
 // suspended instead, so that it does all its writes in its own slices, as under a load without pauses.
 func (c *comparison) slice(ctx context.Context, p *contender, all []*contender) (*result, error) {
-	t := &trial{contender: p, leadIn: leadIn, window: c.window(), verify: p.srv.millrace() && !p.row.counted && !p.row.deleting}
+	t := &trial{contender: p, leadIn: leadIn, window: c.window(), verify: !c.plan.speedOnly && !p.row.counted && !p.row.deleting}
+	if c.plan.speedOnly {
+		t.leadIn = sliceLeadIn
+	}
 	changed, err := c.makeReady(ctx, p, all)
 	if err != nil {
 		return nil, err
@@ -146,7 +159,7 @@ func (c *comparison) slice(ctx context.Context, p *contender, all []*contender) 
 	if changed || !c.rested {
 		c.rest(ctx)
 	}
-	began, idle, ticks := time.Now(), c.cpuWithout(p.srv), machine.CPUTicks()
+	began, cpu, idle, ticks := time.Now(), p.srv.cpu(), c.cpuWithout(p.srv), machine.CPUTicks()
 	sectors, _ := deviceCounters(p.srv.dir)
 	p.srv.resume()
 	if err := c.try(ctx, t); err != nil {
@@ -158,12 +171,14 @@ func (c *comparison) slice(ctx context.Context, p *contender, all []*contender) 
 	r := t.result
 	r.set("steal", machine.CPUTicks().StolenSince(ticks))
 	r.set("idle_cores", (c.cpuWithout(p.srv)-idle)/time.Since(began).Seconds())
-	c.rest(ctx)
+	if writeback := c.rest(ctx); p.row.diskBound {
+		r.countWriteback(t.leadIn+t.window, writeback)
+	}
+	if c.plan.speedOnly && t.acked > 0 { // nothing was read back, so the whole slice can count, which varies less than its middle
+		r.set("us_per_msg", (p.srv.cpu()-cpu)/float64(t.acked)*1e6)
+	}
 	if after, _ := deviceCounters(p.srv.dir); after > sectors && t.acked > 0 {
 		r.set("written", (after-sectors)*sectorBytes/float64(t.acked*int64(p.row.size)))
-	}
-	if isKafka(p.record.System) && p.row.diskBound {
-		r.limitToDisk(c.diskSpeed / float64(len(p.srv.nodes)))
 	}
 	if r.get("idle_cores") > restCores {
 		r.mark("idle brokers used CPU time during a slice")
@@ -189,6 +204,9 @@ func (c *comparison) try(ctx context.Context, t *trial) error {
 // progressLine describes the result of a trial in one line.
 func progressLine(r *result) string {
 	line := fmt.Sprintf("%9s records/s %7.1f MB/s  p99 %8s  %7.2f us of CPU time a record", grouped(r.get("rate")), r.get("mb"), millis(r.get("p99")), r.get("us_per_msg"))
+	if small := r.get(figureSmall + "p50"); small > 0 {
+		line += ", small producer's p50 " + millis(small)
+	}
 	for _, m := range r.Marks {
 		line += "  ! " + m
 	}

@@ -58,11 +58,21 @@ func (c *comparison) server(ctx context.Context, system string) (*server, error)
 	return c.servers[system], nil
 }
 
-// contenders returns the systems of a row, and starts the servers that do not run yet. Kafka with flushes is the process
-// of Kafka without them, on a topic with flush.messages=1, so that one JVM has to warm up instead of two.
+// topicVariants are the systems that differ from another one only in a setting of the topic. They share its process, so that one JVM
+// has to warm up instead of two.
+var topicVariants = map[string]struct{ of, name, value string }{
+	sysKafka2:   {sysKafka1, "flush.messages", "1"},
+	sysD2Header: {sysD2, "millrace.compressed.validation", "header"},
+}
+
+// contenders returns the systems of a row, and starts the servers that do not run yet.
 func (c *comparison) contenders(ctx context.Context, row *workload) (all []*contender, err error) {
 	for _, system := range c.plan.systemsOf(row) {
-		srv, err := c.server(ctx, strings.Replace(system, sysKafka2, sysKafka1, 1))
+		started := system
+		if v, ok := topicVariants[single(system)]; ok {
+			started = strings.Replace(system, single(system), v.of, 1)
+		}
+		srv, err := c.server(ctx, started)
 		if err != nil {
 			return nil, err
 		}
@@ -111,8 +121,8 @@ func (c *comparison) makeReady(ctx context.Context, p *contender, all []*contend
 			settings[name] = &value
 		}
 	}
-	if single(p.record.System) == sysKafka2 {
-		settings["flush.messages"] = kadm.StringPtr("1")
+	if v, ok := topicVariants[single(p.record.System)]; ok {
+		settings[v.name] = &v.value
 	}
 	if _, err = obs.makeTopicWith(ctx, topicShape{p.topic(), p.row.partitions}, settings); err == nil && p.row.backlog != nil {
 		err = c.fillBacklog(ctx, p)
@@ -137,7 +147,7 @@ func (c *comparison) dropTopics(ctx context.Context, p *contender) error {
 			return err
 		}
 	}
-	if p.row.counted && p.srv.millrace() {
+	if p.row.counted && p.srv.millrace() && !c.plan.speedOnly {
 		if err := c.readBack(ctx, p); err != nil {
 			return err
 		}

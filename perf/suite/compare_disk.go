@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"os"
-	"strconv"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -28,32 +26,26 @@ func diskSpace(dir string) (total, free int64) {
 // shortOfRoom reports whether a trial could leave less than an eighth of a disk free.
 func shortOfRoom(total, free int64) bool { return free-min(trialBytes, total/4) < total/freeShare }
 
-// vmstat returns the sum of some counters of pages in /proc/vmstat, in bytes.
-func vmstat(names ...string) (bytes float64) {
-	text, _ := os.ReadFile("/proc/vmstat") // without it the sum is 0
-	for _, name := range names {
-		_, rest, _ := strings.Cut(string(text), "\n"+name+" ")
-		value, _, _ := strings.Cut(rest, "\n")
-		pages, _ := strconv.ParseFloat(value, 64) // as above
-		bytes += pages * float64(os.Getpagesize())
-	}
-	return bytes
+// countWriteback sets the rate that counts the time until the bytes of a load are on the disk, because the page cache can hide a slow
+// disk for a slice, but not for long.
+func (r *result) countWriteback(load, writeback time.Duration) {
+	r.set(figureStored, r.sentMB()*load.Seconds()/(load+writeback).Seconds())
 }
 
-// dirtyBytes returns how much of the page cache is not on its disk yet.
-func dirtyBytes() float64 { return vmstat("nr_dirty", "nr_writeback") }
+// figureStored is that rate, in MB/s of batches.
+const figureStored = "stored_mb"
 
-// limitToDisk lowers the rate of a slice to the bytes per second that the disk writes, because the page cache can hide a slow disk
-// for a slice, but not for long. A speed of 0 is unknown.
-func (r *result) limitToDisk(speed float64) {
-	share := speed / (r.get("mb") * 1e6)
-	if speed == 0 || share >= 1 {
+// measureDisk adds the disk's own rate to the current row, if the disk may limit that row.
+func (c *comparison) measureDisk(ctx context.Context) {
+	if !c.row.diskBound || c.plan.speedOnly {
 		return
 	}
-	r.set("acknowledged_rate", r.get("rate"))
-	r.set("rate", r.get("rate")*share)
-	r.set("mb", r.get("mb")*share)
-	r.mark("in some slices it accepted more than the disk ever wrote, and the disk's rate counts")
+	c.rest(ctx)
+	c.bounds, c.rested = nil, false
+	if err := c.runLimits(ctx, "device"); err != nil {
+		c.note("the disk's own rate was not measured: %v", err)
+	}
+	c.record.DiskRates = append(c.record.DiskRates, c.limit(figureDeviceRate))
 }
 
 // The machine is at rest if the disk gets less than restBytes per second and all brokers together use less than
@@ -65,18 +57,15 @@ const (
 	restTimeout = 3 * time.Second
 )
 
-// rest writes the page cache to the disk and waits until the machine is at rest. It sets c.rested and c.diskSpeed.
-func (c *comparison) rest(ctx context.Context) {
-	const telling = 64 << 20 // dirty bytes whose writeback shows the speed of the disk
-	dir, dirty, began := c.dataBase(), dirtyBytes(), time.Now()
+// rest writes the page cache to the disk and waits until the machine is at rest. It sets c.rested, and returns the time that
+// the writing took.
+func (c *comparison) rest(ctx context.Context) (writeback time.Duration) {
+	dir, began := c.dataBase(), time.Now()
 	if f, err := os.Open(dir); err == nil {
 		_ = unix.Syncfs(int(f.Fd())) // after an error the disk does not come to rest, which the result says
 		_ = f.Close()
 	}
-	if dirty >= telling {
-		c.diskSpeed = max(c.diskSpeed, dirty/time.Since(began).Seconds())
-	}
-	c.rested = false
+	writeback, c.rested = time.Since(began), false
 	for deadline := time.Now().Add(min(restTimeout, c.plan.warmupCap)); !c.rested && time.Now().Before(deadline) && ctx.Err() == nil; {
 		sectors, _ := deviceCounters(dir)
 		_, free := diskSpace(dir)
@@ -87,16 +76,14 @@ func (c *comparison) rest(ctx context.Context) {
 		moved := max((sectorsNow-sectors)*sectorBytes, float64(freeNow-free)) // free space grows while files are removed
 		c.rested = moved < restBytes*restPoll.Seconds() && c.cpuWithout(nil)-cpu < restCores*restPoll.Seconds()
 	}
+	return writeback
 }
 
 // cpuWithout returns the CPU time in seconds of all servers but one.
 func (c *comparison) cpuWithout(busy *server) (sum float64) {
 	for _, srv := range c.servers {
-		if srv == busy {
-			continue
-		}
-		for _, n := range srv.nodes {
-			sum += n.Child().CPU().Seconds()
+		if srv != busy {
+			sum += srv.cpu()
 		}
 	}
 	return sum

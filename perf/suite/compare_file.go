@@ -37,7 +37,8 @@ type rowRecord struct {
 	Systems []*systemRecord `json:"systems,omitempty"`
 	Cases   []*caseRecord   `json:"cases,omitempty"`
 
-	RepeatedAt string `json:"repeated_at,omitempty"` // commit of the --repeat that has measured the row
+	DiskRates  []float64 `json:"disk_mb,omitempty"`     // MB/s that the disk itself wrote with flushes, before and after the rounds
+	RepeatedAt string    `json:"repeated_at,omitempty"` // commit of the --repeat that has measured the row
 }
 
 // systemRecord has the results of one system in one row.
@@ -104,13 +105,9 @@ func (d *comparisonFile) write(file string) error {
 }
 
 func readComparison(file string) (*comparisonFile, error) {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
 	d := new(comparisonFile)
-	if err := json.Unmarshal(text, d); err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
+	if err := readJSON(file, d); err != nil {
+		return nil, err
 	}
 	if d.Machine == nil || d.Command == "" {
 		return nil, fmt.Errorf("%s is not a result file of perf/compare.sh", file)

@@ -141,7 +141,7 @@ func (d *comparisonFile) section() string {
 // systemName returns what the page calls a system.
 func systemName(system string) string {
 	return map[string]string{
-		sysD2: "Millrace, flushing", sysD2Log: "Millrace, writing twice", sysOther: "The other Millrace",
+		sysD2: "Millrace, flushing", sysD2Log: "Millrace, writing twice", sysOther: "The other Millrace", sysD2Header: "Millrace, checking only headers",
 		sysKafka1: "Kafka, not flushing", sysKafka2: "Kafka, flushing",
 	}[single(system)]
 }

@@ -15,7 +15,9 @@ const (
 	plotInset                   = 35      // between the edge of a plot and its first point
 )
 
-var systemColors = map[string]string{sysD2: "#1f6fb5", sysD2Log: "#6aa3d4", sysOther: "#66788a", sysKafka1: "#c2571a", sysKafka2: "#8a5a00"}
+var systemColors = map[string]string{
+	sysD2: "#1f6fb5", sysD2Log: "#6aa3d4", sysD2Header: "#3d9a8b", sysOther: "#66788a", sysKafka1: "#c2571a", sysKafka2: "#8a5a00",
+}
 
 // percentiles are the points of a line: the name of the figure, and its label.
 var percentiles = [][2]string{{"p50", "median"}, {"p90", "p90"}, {"p99", "p99"}, {"p999", "p99.9"}, {"max", "longest"}}

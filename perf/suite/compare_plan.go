@@ -24,6 +24,8 @@ type plan struct {
 	budget    time.Duration
 	warmupCap time.Duration
 	dry       bool
+	brief     bool            // fewer rounds, and warm-ups of a fixed length
+	speedOnly bool            // records are not read back, and the disk's own rate is not measured
 	earlier   *comparisonFile // the result whose spoiled rows are repeated; nil in a new run
 
 	long            time.Duration // measured time of the row that runs without a pause
@@ -33,7 +35,7 @@ type plan struct {
 }
 
 // comparedSystems has the systems that --systems may name. Rows of three nodes run them as clusters.
-var comparedSystems = []string{sysD2, sysKafka1, sysKafka2, sysD2Log, sysOther}
+var comparedSystems = []string{sysD2, sysKafka1, sysKafka2, sysD2Log, sysD2Header, sysOther}
 
 func parsePlan(args []string) (*plan, error) {
 	p := &plan{}
@@ -52,10 +54,11 @@ func parsePlan(args []string) (*plan, error) {
 	fs.StringVar(&repeat, "repeat", "", "result file of a run whose failed and disturbed loads are measured again")
 	fs.BoolVar(&p.cluster, "cluster", false, "only the rows of three nodes")
 	fs.BoolVar(&p.quick, "quick", false, "only show that everything runs: one short round, hardly any warm-up")
+	fs.BoolVar(&p.brief, "brief", false, "five rounds, after warm-ups of a fixed length")
 	fs.BoolVar(&p.dry, "dry-run", false, "print the budget and end")
 	fs.IntVar(&p.rounds, "rounds", 0, "rounds of every row (default: 10 of most)")
 	fs.DurationVar(&p.duration, "duration", 0, "measured time of one slice (default: 1.5s in most rows)")
-	fs.DurationVar(&p.budget, "budget", 100*time.Minute, "time for the whole run")
+	fs.DurationVar(&p.budget, "budget", 130*time.Minute, "time for the whole run")
 	fs.DurationVar(&p.warmupCap, "warmup-cap", 0, "longest warm-up of one system for one row (default 150s)")
 	fs.DurationVar(&p.long, "long", 0, "measured time of the row "+steadyID+" (default 10m)")
 	fs.DurationVar(&p.makerWarmup, "maker-warmup", 0, "warm-up of MirrorMaker 2 (default 1m)")
@@ -68,7 +71,12 @@ func parsePlan(args []string) (*plan, error) {
 		return nil, err
 	}
 	p.rows, p.systems = list(rows), list(systems)
+	p.unpinned = p.other != "" || slices.Contains(p.systems, sysD2Log)
 	pick(&p.options, &p.rounds, 0, 1)
+	if p.brief {
+		p.rounds = cmp.Or(p.rounds, calmMin)
+	}
+	pick(&p.options, &p.slice, 400*time.Millisecond, 150*time.Millisecond)
 	pick(&p.options, &p.duration, 0, time.Second)
 	pick(&p.options, &p.partitions, 0, 300)
 	pick(&p.options, &p.long, 10*time.Minute, time.Second)
@@ -138,7 +146,7 @@ func (p *plan) choose() error {
 	for _, r := range all {
 		named := slices.ContainsFunc(p.rows, func(name string) bool { return matches(r.id, name) })
 		usual := len(p.rows) == 0 && (!r.optional || p.cluster) && (r.cases == nil || len(p.systems) == 0)
-		if (named || usual) && (!p.cluster || r.setup == threeNodes) && len(p.systemsOf(r)) > 0 {
+		if (named || usual) && (!p.cluster || r.setup.nodes() > 1) && len(p.systemsOf(r)) > 0 {
 			p.chosen = append(p.chosen, r)
 		}
 	}
@@ -159,13 +167,19 @@ func (p *plan) systemsOf(r *workload) (systems []string) {
 	for _, system := range comparedSystems {
 		usual := system == sysD2 || system == sysKafka1 || system == sysOther && p.other != ""
 		wanted := slices.Contains(p.systems, system) || len(p.systems) == 0 && usual
-		if !wanted || system == sysKafka2 && r.unflushed {
+		if !wanted || system == sysKafka2 && r.unflushed || isKafka(system) && r.section == sectionReplicas {
 			continue
 		}
-		if r.setup == threeNodes {
+		if r.setup.nodes() > 1 {
 			system += "x3"
 		}
+		if r.setup == withPeerTLS {
+			system += peerTLSSuffix
+		}
 		systems = append(systems, system)
+	}
+	if r.partner != "" && len(p.systems) == 0 {
+		systems = append(systems, r.partner)
 	}
 	return systems
 }
@@ -179,6 +193,9 @@ func (p *plan) needsKafka(r *workload) bool {
 func (p *plan) roundsOf(r *workload) int {
 	if r.long {
 		return 1
+	}
+	if p.speedOnly && r.backlog != nil { // reading the short backlog takes a fraction of a slice
+		return 3 * p.rounds
 	}
 	return cmp.Or(p.rounds, r.rounds, 10)
 }
@@ -220,6 +237,7 @@ const (
 	leastFirstJVM = time.Minute
 	leastJVM      = 14 * time.Second
 	leastOthers   = 7 * time.Second // Millrace, and Kafka with flushes right after it has run the load without them
+	leastBrief    = 3 * time.Second // the same with --brief, after the first load
 )
 
 // leastWarmup returns the shortest warm-up of a system. first is set for the first load of its processes.
@@ -230,6 +248,8 @@ func (p *plan) leastWarmup(system string, first bool) time.Duration {
 		least = leastFirstJVM
 	case single(system) == sysKafka1:
 		least = leastJVM
+	case p.brief && !first:
+		least = leastBrief
 	}
 	return min(least, p.warmupCap)
 }

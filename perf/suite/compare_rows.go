@@ -15,11 +15,13 @@ const (
 	withTLS
 	onRAM
 	threeNodes
-	ownServers // the row starts what it needs
+	besideOne   // three nodes of Millrace, compared with one
+	withPeerTLS // three nodes of Millrace with TLS between them
+	ownServers  // the row starts what it needs
 )
 
 func (s setup) nodes() int {
-	if s == threeNodes {
+	if s == threeNodes || s == besideOne || s == withPeerTLS {
 		return clusterNodes
 	}
 	return 1
@@ -34,9 +36,12 @@ const (
 
 // The sections of the page that have loads.
 const (
-	sectionProducers = "Producers at full speed"
-	sectionConsumers = "Consumers"
-	sectionFixed     = "Fixed rates"
+	sectionProducers  = "Producers at full speed"
+	sectionConsumers  = "Consumers"
+	sectionFixed      = "Fixed rates"
+	sectionRequests   = "Requests of real producers"
+	sectionNeighbours = "A small producer beside a bulk producer"
+	sectionReplicas   = "The cost of three replicas"
 )
 
 // toolRecord is the size of the records of Kafka's tools.
@@ -51,10 +56,10 @@ func comparedRows() []*workload {
 	ram.id, ram.title, ram.setup = "W1-ram", "W1 on a RAM disk", onRAM
 	ram.note = "The RAM disk is a stand-in for a disk with power-loss protection, whose flush costs almost nothing. Nothing is durable in this row."
 	return slices.Concat(
-		batchRows(), []*workload{w1}, clientRows(), jsonRows(), backlogRows(), toolRows(), applicationRows(),
+		batchRows(), []*workload{w1}, clientRows(), jsonRows(), requestRows(), neighbourRows(), backlogRows(), toolRows(), applicationRows(),
 		[]*workload{keyedRow(), steadyRow()}, mirrorRows(), []*workload{secured},
 		optional(&ram, replicatedRow(batchRow(16, 100, 2*clusterNodes)), replicatedRow(w1)), []*workload{replicatedRow(keyedRow())},
-		featureRows())
+		replicaRows(w1), featureRows())
 }
 
 func optional(rows ...*workload) []*workload {
@@ -148,11 +153,14 @@ func steadyRow() *workload {
 	return r
 }
 
+const replicatedNote = "The topic has three replicas and `min.insync.replicas=2`. " +
+	"The nodes share the cores and the disk, and CPU time and written bytes are those of all three."
+
 // replicatedRow returns a row for three nodes.
 func replicatedRow(single *workload) *workload {
 	r := *single
 	r.id, r.title, r.setup = r.id+"x3", r.title+", three nodes", threeNodes
-	r.note = "The topic has three replicas and `min.insync.replicas=2`. The nodes share the cores and the disk, and CPU time and written bytes are those of all three."
+	r.note = replicatedNote
 	return &r
 }
 

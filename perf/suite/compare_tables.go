@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,13 +19,18 @@ func (d *comparisonFile) tables() string {
 		rows := slices.DeleteFunc(slices.Clone(d.Rows), func(r *rowRecord) bool { return r.Section != first.Section })
 		fmt.Fprintf(&b, "## %s\n\n", first.Section)
 		switch first.Section {
-		case sectionProducers, sectionConsumers:
+		case sectionProducers, sectionRequests, sectionConsumers:
 			writeLoads(&b, rows, "| Millrace | Kafka | Ratio | p99, ms: Millrace, Kafka ", (*rowRecord).rateCells)
 		case sectionFixed:
 			writeLoads(&b, rows, "| p99 of acknowledgements, ms: Millrace, Kafka | p99 until the consumer, ms | Ratio of the latter ", (*rowRecord).latencyCells)
+		case sectionNeighbours:
+			writeLoads(&b, rows, "| Small producer's median, ms: Millrace, Kafka | Ratio | Millrace's flush, ms | Bulk records/s ", (*rowRecord).neighbourCells)
+		case sectionReplicas:
+			writeReplicas(&b, rows)
 		default:
 			writeCases(&b, rows)
 		}
+		writeDiskShares(&b, rows)
 		for _, row := range rows {
 			if remarks := row.remarks(); remarks != "" {
 				fmt.Fprintf(&b, "\n- **%s**: %s", row.ID, remarks)
@@ -72,6 +78,45 @@ func (row *rowRecord) rateCells(ours, theirs *systemRecord) []string {
 
 func (row *rowRecord) latencyCells(ours, theirs *systemRecord) []string {
 	return []string{row.both(ours, theirs, "p99", 1e3), row.both(ours, theirs, "e2e_p99", 1e3), row.ratio(ours, theirs, "e2e_p99").String()}
+}
+
+func (row *rowRecord) neighbourCells(ours, theirs *systemRecord) []string {
+	const p50 = figureSmall + "p50"
+	flush := digits(middle(row.values(ours, "flush_us")) / 1e3)
+	return []string{row.both(ours, theirs, p50, 1e3), row.ratio(ours, theirs, p50).String(), flush, row.both(ours, theirs, "rate", 1)}
+}
+
+// writeReplicas writes a line for each load and each system that the first cluster is compared with.
+func writeReplicas(b *strings.Builder, rows []*rowRecord) {
+	b.WriteString("| Load | Three nodes | Compared with | Ratio | Ratio of CPU time |\n|---|---|---|---|---|\n")
+	for _, row := range rows {
+		if len(row.Systems) < 2 {
+			fmt.Fprintf(b, "| %s (%s) | %s | | | |\n", row.Title, row.ID, cmp.Or(row.rate(row.system(sysD2)), "not measured"))
+			continue
+		}
+		ours := row.Systems[0]
+		for _, theirs := range row.Systems[1:] {
+			name := cmp.Or(map[string]string{sysD2: "One node", sysD2x3: "Without TLS"}[theirs.System], systemName(theirs.System))
+			fmt.Fprintf(b, "| %s (%s) | %s | %s: %s | %s | %s |\n", row.Title, row.ID, row.rate(ours), name, row.rate(theirs),
+				row.ratio(ours, theirs, "rate"), row.ratio(ours, theirs, "us_per_msg"))
+		}
+	}
+}
+
+// writeDiskShares writes a table of the loads that the disk may limit, if there are any.
+func writeDiskShares(b *strings.Builder, rows []*rowRecord) {
+	header := "\nThe disk may limit these loads. Here the time until a broker's bytes are on the disk counts too, and the bytes are those of batches.\n\n" +
+		"| Load | The disk itself, MB/s | Stored, MB/s: Millrace, Kafka | Share of the disk's rate | Ratio |\n|---|---|---|---|---|\n"
+	for _, row := range rows {
+		ours, theirs, disk := row.system(sysD2), row.system(sysKafka1), middle(row.DiskRates)
+		if disk == 0 {
+			continue
+		}
+		replicas := float64(max(1, ours.medians().Brokers)) // they share the disk
+		fmt.Fprintf(b, "%s| %s | %s | %s | %s | %s |\n", header, row.ID, digits(disk), row.both(ours, theirs, figureStored, 1),
+			row.both(ours, theirs, figureStored, disk/replicas), row.ratio(ours, theirs, figureStored))
+		header = ""
+	}
 }
 
 // rate returns the rate of a system in the unit of the row. Transactions have one record each.

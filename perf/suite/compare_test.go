@@ -47,10 +47,37 @@ func TestOnlyCompilerThreadsCountAsCompiling(t *testing.T) {
 }
 
 func TestThePageCacheDoesNotHideASlowDisk(t *testing.T) {
-	for disk, want := range map[float64]float64{500e6: 500, 800e6: 800, 2000e6: 800, 0: 800} {
-		r := &result{Figures: map[string]float64{"mb": 800, "rate": 8000}}
-		if r.limitToDisk(disk); r.get("mb") != want || r.get("rate") != 10*want || (len(r.Marks) > 0) != (want < 800) {
-			t.Errorf("a disk of %v bytes/s: %+v", disk, r)
+	system := func(name string, mb float64, writeback time.Duration) *systemRecord {
+		r := &result{Figures: map[string]float64{"mb": 4 * mb, "batch_mb": mb, "rate": mb}}
+		r.countWriteback(2*time.Second, writeback)
+		return &systemRecord{System: name, Rounds: []*result{r}}
+	}
+	d := &comparisonFile{Rows: []*rowRecord{{
+		ID: "Q", Section: sectionRequests, Unit: unitRecords, DiskRates: []float64{450, 550},
+		Systems: []*systemRecord{system(sysD2, 400, 0), system(sysKafka1, 800, 3*time.Second)},
+	}}}
+	for _, want := range []string{"| 400 records/s | 800 records/s | 0.50 |", "| Q | 500 | 400, 320 | 0.80, 0.64 | 1.25 |"} {
+		if !strings.Contains(d.tables(), want) {
+			t.Errorf("%q is not in %s", want, d.tables())
+		}
+	}
+}
+
+func TestNeighboursAndReplicasAreComparedWithTheirPartners(t *testing.T) {
+	system := func(name string, rate, cpu float64) *systemRecord {
+		figures := map[string]float64{"rate": rate, "us_per_msg": cpu, "small_p50": 1000 * cpu, "flush_us": 500}
+		return &systemRecord{System: name, Rounds: []*result{{Figures: figures}}}
+	}
+	d := &comparisonFile{Rows: []*rowRecord{
+		{Section: sectionNeighbours, Systems: []*systemRecord{system(sysD2, 100, 6), system(sysD2Header, 200, 2)}},
+		{Section: sectionReplicas, Unit: unitRecords, Systems: []*systemRecord{system(sysD2x3, 100, 8), system(sysD2, 250, 2)}},
+		{Section: sectionReplicas, Unit: unitRecords, Systems: []*systemRecord{system(sysD2x3+peerTLSSuffix, 100, 3), system(sysD2x3, 125, 2)}},
+	}}
+	for _, want := range []string{
+		"only headers | 6.00, 2.00 | 3.00 | 0.50 | 100, 200 |", "| One node: 250 records/s | 0.40 | 4.00 |", "| Without TLS: 125 records/s | 0.80 | 1.50 |",
+	} {
+		if !strings.Contains(d.tables(), want) {
+			t.Errorf("%q is not in %s", want, d.tables())
 		}
 	}
 }
@@ -129,6 +156,8 @@ func TestFlagsChooseRowsAndSystems(t *testing.T) {
 		"--cluster --rows B* --other old":              "B16-100x3 D2x3 K1x3 otherx3",
 		"--rows W10 --systems D2,D2+log":               "W10 D2 D2+log",
 		"--rows W1x3 --systems K2,other --other older": "W1x3 K2x3 otherx3",
+		"--rows N-full,X-W1,X-tls":                     "N-full D2 K1 D2+header; X-W1 D2x3 D2; X-tls D2x3+tls D2x3",
+		"--rows X-tls --systems D2,other --other old":  "X-tls D2x3+tls otherx3+tls",
 		"--rows W99":      "no row is called W99",
 		"--systems other": "the system other needs --other",
 	} {

@@ -12,6 +12,9 @@ import (
 func (r *result) bookReport(rep *bench.Report) {
 	r.set("rate", rep.PerSecond)
 	r.set("mb", rep.MBPerSec)
+	if rep.BatchMBPerSec > 0 {
+		r.set("batch_mb", rep.BatchMBPerSec)
+	}
 	r.latency("", rep.Latency)
 	r.latency("e2e_", rep.EndToEnd)
 	r.latency("lag_", rep.Generator)
@@ -20,6 +23,7 @@ func (r *result) bookReport(rep *bench.Report) {
 		r.mark("not sustained")
 	}
 	if rep.Failed > 0 {
+		r.set("failed", float64(rep.Failed))
 		r.mark(fmt.Sprintf("%d failed", rep.Failed))
 	}
 	switch v := rep.Verify; {
@@ -30,6 +34,9 @@ func (r *result) bookReport(rep *bench.Report) {
 		r.mark(markVoid + ": lost or wrong records")
 	}
 }
+
+// sentMB returns the MB/s of batches as they were sent. With a client library, only that of keys and values is known.
+func (r *result) sentMB() float64 { return cmp.Or(r.get("batch_mb"), r.get("mb")) }
 
 // book computes the figures of a load from the load generator's report and the counters.
 func (r *result) book(w *workload, srv *server, rep *bench.Report, o *observed) {

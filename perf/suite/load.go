@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -97,20 +95,11 @@ func (l *running) report(ctx context.Context) (*bench.Report, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	report, readErr := readReport(l.file)
-	if readErr != nil {
+	report := new(bench.Report)
+	if readErr := readJSON(l.file, report); readErr != nil {
 		return nil, errors.Join(err, readErr)
 	}
 	return report, err
-}
-
-func readReport(file string) (*bench.Report, error) {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
-	r := new(bench.Report)
-	return r, json.Unmarshal(text, r)
 }
 
 func sleep(ctx context.Context, d time.Duration) {

@@ -37,7 +37,7 @@ func run(ctx context.Context, args []string) error {
 	case "page":
 		return runPage(args[1:])
 	case "gate":
-		return runGate(args[1:])
+		return runGate(ctx, args[1:])
 	}
 	return fmt.Errorf("%q is not run, compare, page or gate", args[0])
 }
@@ -48,7 +48,7 @@ func runProfile(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	s := &suite{opts: *o, commit: commit(), reached: map[string]float64{}}
+	s := newSuite(*o)
 	began := time.Now()
 	if s.opts.out == "" {
 		s.opts.out = filepath.Join("perf", "out", began.Format("20060102-150405"))

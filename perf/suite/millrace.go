@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 
 	"millrace/tools/process"
 )
@@ -28,6 +29,9 @@ func (s *suite) prepareMillrace(srv *server, w *workload) error {
 	}
 	if s.opts.kafka != "" { // as in kafkaProperties
 		settings += "group.initial.rebalance.delay.ms=0\nlog.retention.check.interval.ms=1000\n"
+	}
+	if s.opts.unpinned {
+		settings += "millrace.loop.cpu=any\n"
 	}
 	if w.tls {
 		keystore, _, err := srv.secure()
@@ -60,6 +64,9 @@ func (s *suite) prepareMillrace(srv *server, w *workload) error {
 		if ring := w.ringBytes(); ring > 0 {
 			n.addArgs("--ring-bytes", strconv.FormatInt(ring, 10))
 		}
+	}
+	if strings.HasSuffix(srv.system, peerTLSSuffix) {
+		return srv.securePeers()
 	}
 	return nil
 }

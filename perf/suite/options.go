@@ -11,21 +11,26 @@ import (
 
 // options has the values of the command line.
 type options struct {
-	binDir  string
-	out     string
-	dir     string
-	rows    []string
-	systems []string
-	kafka   string
-	binary  string // path of the Millrace binary, if it is not the one in binDir
-	other   string // path of another Millrace binary
-	ram     string // directory on a RAM disk
-	port    int    // first port of the brokers; 0 means free ones
-	quick   bool
-	flames  bool
-	loop    bool
-	rounds  int
-	every   bool // run all rows in all rounds
+	binDir      string
+	out         string
+	dir         string
+	rows        []string
+	systems     []string
+	kafka       string
+	binary      string // path of the Millrace binary, if it is not the one in binDir
+	other       string // path of another Millrace binary
+	ram         string // directory on a RAM disk
+	port        int    // first port of the brokers; 0 means free ones
+	quick       bool
+	flames      bool
+	loop        bool
+	rounds      int
+	profileNull bool // null brokers are profiled too
+	every       bool // run all rows in all rounds
+
+	// unpinned lets event loops run on any CPU. Only the first Millrace on a machine gets the CPU of the disk's interrupts, which would
+	// favour it over a second one.
+	unpinned bool
 
 	survey       bool   // run the survey in place of rows
 	brokers      string // bootstrap servers of running brokers, for the survey
@@ -49,8 +54,14 @@ type options struct {
 
 func parseOptions(args []string) (*options, error) {
 	o := &options{}
+	return o, o.parse(flag.NewFlagSet("suite run", flag.ContinueOnError), args)
+}
+
+// parse adds the flags of the profile to fs, and parses args.
+func (o *options) parse(fs *flag.FlagSet, args []string) error {
 	var rows, systems string
-	fs := flag.NewFlagSet("suite run", flag.ContinueOnError)
+	fs.IntVar(&o.port, "port", 0, "first of the consecutive ports of the brokers (default: free ones)")
+	fs.StringVar(&o.binary, "binary", "", "the Millrace binary (default: that in --bin)")
 	fs.StringVar(&o.binDir, "bin", "bin", "directory of the programs")
 	fs.StringVar(&o.out, "out", "", "directory for the results (default perf/out/<time>)")
 	fs.StringVar(&o.dir, "dir", os.TempDir(), "directory on the disk to measure")
@@ -59,7 +70,7 @@ func parseOptions(args []string) (*options, error) {
 	fs.StringVar(&o.kafka, "kafka", "", "compare the rows of operations with the Apache Kafka whose jars are in libs/ of this directory")
 	fs.BoolVar(&o.quick, "quick", false, "the survey of three minutes; with rows, systems or rounds: one short round of fewer rows")
 	fs.StringVar(&o.brokers, "brokers", "", "run the survey against these running brokers, host:port separated by commas")
-	fs.StringVar(&o.clientConfig, "command-config", "", "with --brokers: file with Kafka's client settings for TLS")
+	fs.StringVar(&o.clientConfig, "command-config", "", "with --brokers: file with Kafka's client settings for TLS and SASL")
 	fs.IntVar(&o.replicas, "replicas", 0, "with --brokers: replicas of the topics (default: that of the brokers)")
 	fs.BoolVar(&o.flames, "flames", true, "flame graphs, where perf is there")
 	fs.BoolVar(&o.loop, "loop", true, "disk rows also on an ext4 with a journal in a file, where root may (not with --quick)")
@@ -74,17 +85,18 @@ func parseOptions(args []string) (*options, error) {
 	fs.IntVar(&o.partitions, "partitions", 0, "partitions of W7-partitions (default 3000; with --quick 300)")
 	fs.IntVar(&o.kills, "kills", 0, "faults of each kind in W7-kill and W7-failover (default 20; with --quick 2)")
 	if err := fs.Parse(args); err != nil {
-		return nil, err
+		return err
 	}
 	o.rows, o.systems = list(rows), list(systems)
+	o.profileNull = len(o.systems) > 0
 	said := map[string]bool{}
 	fs.Visit(func(f *flag.Flag) { said[f.Name] = true })
 	selects := o.cluster || said["rows"] || said["systems"] || said["kafka"] || said["rounds"]
 	switch {
 	case o.brokers != "" && selects:
-		return nil, errors.New("--brokers runs only the survey: leave out --rows, --systems, --rounds, --cluster and --kafka")
+		return errors.New("--brokers runs only the survey: leave out --rows, --systems, --rounds, --cluster and --kafka")
 	case o.brokers == "" && (said["command-config"] || said["replicas"]):
-		return nil, errors.New("--command-config and --replicas need --brokers")
+		return errors.New("--command-config and --replicas need --brokers")
 	}
 	if o.survey = o.brokers != "" || o.quick && !selects; o.survey {
 		o.quick, o.duration, o.warmup = true, cmp.Or(o.duration, 4*time.Second), cmp.Or(o.warmup, time.Second)
@@ -93,7 +105,7 @@ func parseOptions(args []string) (*options, error) {
 		o.flames, o.loop = o.flames && said["flames"], o.loop && said["loop"]
 	}
 	o.defaults()
-	return o, nil
+	return nil
 }
 
 func list(text string) []string {

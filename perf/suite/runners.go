@@ -43,7 +43,7 @@ func defaultRate(w *workload) float64 {
 // profileName returns the name for the profiles of a row, or "" if there are none. Null brokers are profiled only if they
 // are on the command line.
 func (s *suite) profileName(w *workload, system string) string {
-	if !s.probing || isNull(system) && len(s.opts.systems) == 0 {
+	if !s.probing || isNull(system) && !s.opts.profileNull {
 		return ""
 	}
 	name := w.id + "-" + strings.ReplaceAll(system, "+", "-")

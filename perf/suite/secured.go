@@ -61,6 +61,20 @@ func (srv *server) secure() (keystore, trusted string, err error) {
 	return filepath.Join(dir, broker), trusted, nil
 }
 
+// securePeers makes the nodes of Millrace use mutual TLS on their cluster ports.
+func (srv *server) securePeers() error {
+	dir := filepath.Join(srv.dir, "certs")
+	_, name, err := authority.New(dir, time.Now(), 24*time.Hour).Node([]string{"127.0.0.1"})
+	if err != nil {
+		return err
+	}
+	file := filepath.Join(dir, name)
+	for _, n := range srv.nodes {
+		n.addArgs("--cluster-tls-cert", file, "--cluster-tls-key", file, "--cluster-tls-ca", filepath.Join(dir, authority.ClusterCAFile))
+	}
+	return nil
+}
+
 // limitSecured computes the limit of a row with TLS from the processor time per GB of the row without TLS.
 func (s *suite) limitSecured(r *result, all []*result) {
 	plain, cipher := find(all, strings.TrimSuffix(r.Row, securedSuffix), r.System), s.limit("aes_gcm_16k_cpu")

@@ -18,6 +18,7 @@ import (
 const (
 	sysD2        = "D2"         // Millrace with its defaults: it flushes records before it acknowledges them
 	sysD2Log     = "D2+log"     // as D2, and large batches go through the write-ahead log, too; only if it is asked for
+	sysD2Header  = "D2+header"  // as D2, on a topic with millrace.compressed.validation=header
 	sysOther     = "other"      // as D2, with the Millrace binary of --other
 	sysD1        = "D1"         // Millrace with acknowledgements after the write, without a flush
 	sysNull      = "null"       // a null broker: it parses requests and stores nothing
@@ -32,6 +33,9 @@ const (
 	sysKafka1x3 = "K1x3" // the same with K1
 )
 
+// peerTLSSuffix ends the name of a cluster with TLS between its nodes.
+const peerTLSSuffix = "+tls"
+
 // systemOrder is the order of systems in tables.
 var systemOrder = []string{sysNull, sysNullWrite, sysNullFlush, sysNullWait, sysD1, sysD2, sysD2Log, sysKafka1, sysD2x3, sysKafka1x3}
 
@@ -45,7 +49,9 @@ func isNull(system string) bool { return strings.HasPrefix(system, sysNull) }
 func isKafka(system string) bool { return single(system) == sysKafka1 || single(system) == sysKafka2 }
 
 // single returns the system of each broker in a cluster. For other systems it returns the system itself.
-func single(system string) string { return strings.TrimSuffix(system, "x3") }
+func single(system string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(system, peerTLSSuffix), "x3")
+}
 
 // server is a system under test: one broker, or the nodes of a cluster.
 type server struct {
@@ -172,6 +178,14 @@ func (srv *server) alive() error {
 		}
 	}
 	return nil
+}
+
+// cpu returns the CPU time of all nodes so far, in seconds.
+func (srv *server) cpu() (sum float64) {
+	for _, n := range srv.nodes {
+		sum += n.Child().CPU().Seconds()
+	}
+	return sum
 }
 
 // suspend stops the threads of a single Millrace until resume, so that it does no work outside of its turns. Other systems have

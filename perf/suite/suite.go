@@ -37,6 +37,10 @@ type suite struct {
 	ports   int // number of ports from --port on that were given out
 }
 
+func newSuite(o options) *suite {
+	return &suite{opts: o, commit: commit(), reached: map[string]float64{}}
+}
+
 // bin returns the path of a program.
 func (s *suite) bin(name string) string { return filepath.Join(s.opts.binDir, name) }
 
@@ -78,7 +82,8 @@ func (s *suite) begin(ctx context.Context) {
 	for _, m := range s.probes.missing {
 		fmt.Println("  MISSING:", m)
 	}
-	if _, err := os.Stat(s.bin("rdkafka-bench")); err != nil {
+	needed := slices.ContainsFunc(s.tasks(), func(t task) bool { return slices.Equal(t.w.generator, withRdkafka) })
+	if _, err := os.Stat(s.bin(withRdkafka[0])); err != nil && needed {
 		s.note("SKIPPED: S1, since the load generator over librdkafka could not be built (it needs a C compiler and the modules of tools/compat)")
 	}
 	if s.opts.loop {

@@ -31,6 +31,11 @@ func surveyLoads() []*workload {
 	}
 	read := load("W3-64K", "1 KiB in batches of 64 KiB", recordLarge, 4, raw(4, 5, "--batch", "64KiB"))
 	read.consumers = 1
+	requests := func(codec string, records int) *workload {
+		r := requestRow(codec, records)
+		r.title = fmt.Sprintf("8 producers, %s, %d/batch", codec, records)
+		return r
+	}
 	return []*workload{
 		// The load that measures latency is the first, because the deletion of a large topic keeps the disk busy.
 		load("steady", "a steady 5,000 records/s", recordLarge, 16, []string{"--rate", strconv.Itoa(surveyRate)}),
@@ -39,6 +44,7 @@ func surveyLoads() []*workload {
 		load("B16-100", "1 KiB, 100 partitions", recordLarge, 100, raw(4, 5, "--batch", "16KiB")),
 		load("keyed", "1 KiB with keys, one client", recordLarge, 100, stream("--keys", "100000")),
 		load("J-zstd", "JSON in zstd, one client", recordLarge, 16, stream("--json-values", "--compression", "zstd", "--batch", "256KiB")),
+		requests("lz4", fullBatch), requests("zstd", fullBatch), requests("lz4", 8),
 		load("W1", "128 tasks that wait, 256 B", recordSmall, 1, []string{"-c", "128"}),
 		load("W2", "128 connections, no batches", recordSmall, 1, raw(128, 1)),
 	}

@@ -37,7 +37,7 @@ func (r *surveyReport) headline() string {
 	var records, mb float64
 	for _, f := range r.findings {
 		if f.get("verified") > 0 && !f.void() {
-			records, mb = max(records, f.get("rate")), max(mb, f.get("mb"))
+			records, mb = max(records, f.get("rate")), max(mb, min(f.get("mb"), f.sentMB())) // compression must not raise it
 		}
 	}
 	switch {

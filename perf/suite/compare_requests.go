@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"millrace/tools/millrace/bench"
+)
+
+// eventBytes is the size of a JSON event in the requests of real producers.
+const eventBytes = 200
+
+// fullBatch is the number of events in the batch of a tuned producer, 53 kB before compression.
+const fullBatch = 250
+
+// requestRow returns the load of eight idempotent producers with keys, whose requests have batches for 16 of 48 partitions. The load
+// generator builds the batches beforehand, so the row measures the broker and not a client library.
+func requestRow(codec string, records int) *workload {
+	title := fmt.Sprintf("%s, %d events a batch", strings.Replace(codec, "none", "Uncompressed", 1), records)
+	if records == 1 {
+		title = strings.Replace(title, "1 events", "one event", 1)
+	}
+	r := benchRow(fmt.Sprintf("Q-%s-%d", codec, records), title, 48, "--raw", "--inflight", "5", "--json-values", "--keys", "1000000", "--idempotent",
+		"--compression", codec, "--batch-records", strconv.Itoa(records), "--request-partitions", "16")
+	r.section, r.size, r.producers, r.counted, r.diskBound = sectionRequests, eventBytes, 8, true, records == fullBatch
+	return r
+}
+
+// requestRows begins with small batches, because a JVM's first warm-up is its longest and they need it most.
+func requestRows() []*workload {
+	alone := requestRow("zstd", fullBatch)
+	alone.id, alone.title, alone.producers = "Q-zstd-alone", alone.title+", one connection", 1
+	return []*workload{
+		requestRow("lz4", 8), requestRow("zstd", 8), requestRow("none", 1),
+		requestRow("lz4", fullBatch), requestRow("snappy", fullBatch), requestRow("gzip", fullBatch), requestRow("zstd", fullBatch), alone,
+	}
+}
+
+// neighbourRows returns the loads that measure the latency of a small producer beside a bulk producer.
+func neighbourRows() []*workload {
+	row := func(id, title, codec string, producers int, args ...string) *workload {
+		r := requestRow(codec, fullBatch)
+		r.id, r.title, r.section, r.load, r.producers, r.args = id, title, sectionNeighbours, loadWithNeighbour, producers, append(r.args, args...)
+		r.diskBound, r.unflushed = false, true
+		return r
+	}
+	fixed := row("N-fixed", "One connection with lz4 at 400,000 records/s", "lz4", 1, "--request-partitions", "48", "--rate", "400000")
+	full := row("N-full", "One connection with lz4 at full speed", "lz4", 1, "--request-partitions", "48")
+	many := row("N-zstd", "Eight connections with zstd at full speed", "zstd", 8)
+	full.partner, many.partner, many.optional = sysD2Header, sysD2Header, true
+	return []*workload{fixed, full, many}
+}
+
+// figureSmall is the prefix of the small producer's latencies.
+const figureSmall = "small_"
+
+// loadWithNeighbour runs the bulk load of a row. Within its window, a franz-go producer sends 500 records/s to another topic.
+func loadWithNeighbour(ctx context.Context, c *comparison, t *trial) error {
+	obs, err := t.srv.observer()
+	if err != nil {
+		return err
+	}
+	defer obs.close()
+	topic := topicShape{"neighbour", 1}
+	if _, err := obs.makeTopic(ctx, topic); err != nil {
+		return err
+	}
+	var small *bench.Report
+	smallErr := errors.New("the bulk load ended before the small producer began")
+	t.meanwhile = func(bulk *running) {
+		if bulk.reached(ctx, bulk.begun) {
+			small, smallErr = c.benchReport(ctx, t.srv, "-t", topic.name, "-s", strconv.Itoa(eventBytes), "--rate", "500",
+				"-w", seconds(t.leadIn-progressEvery), "-d", seconds(t.window*3/4)) // the rest of the window is for its start
+		}
+	}
+	err = loadGenerated(ctx, c, t)
+	if err = errors.Join(err, smallErr); err != nil {
+		return err
+	}
+	t.result.latency(figureSmall, small.Latency)
+	if unsustained(small) {
+		t.result.mark("the small producer was not sustained")
+	}
+	return nil
+}
+
+// replicaRows returns the loads that show what replication costs Millrace. waiting is the row of 128 waiting tasks.
+func replicaRows(waiting *workload) []*workload {
+	row := func(id string, load *workload, s setup, partner string) *workload {
+		r := *load
+		r.id, r.section, r.setup, r.partner, r.diskBound = id, sectionReplicas, s, partner, false
+		return &r
+	}
+	founding, secured := row("X-W1", waiting, besideOne, sysD2), row("X-tls", requestRow("none", fullBatch), withPeerTLS, sysD2x3)
+	founding.note, secured.title = replicatedNote, secured.title+", with TLS between the nodes"
+	return []*workload{founding, row("X-none-1", requestRow("none", 1), besideOne, sysD2), secured}
+}
