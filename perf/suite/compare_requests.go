@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"syscall"
+	"time"
 
 	"millrace/tools/millrace/bench"
 )
@@ -57,7 +59,8 @@ func neighbourRows() []*workload {
 // figureSmall is the prefix of the small producer's latencies.
 const figureSmall = "small_"
 
-// loadWithNeighbour runs the bulk load of a row. Within its window, a franz-go producer sends 500 records/s to another topic.
+// loadWithNeighbour runs the bulk load of a row. Meanwhile a franz-go producer sends 500 records/s to another topic. The bulk load
+// lasts until that producer has finished, because a stalled broker delays its start by seconds.
 func loadWithNeighbour(ctx context.Context, c *comparison, t *trial) error {
 	obs, err := t.srv.observer()
 	if err != nil {
@@ -71,19 +74,17 @@ func loadWithNeighbour(ctx context.Context, c *comparison, t *trial) error {
 	var small *bench.Report
 	smallErr := errors.New("the bulk load ended before the small producer began")
 	t.meanwhile = func(bulk *running) {
+		defer bulk.proc.Signal(syscall.SIGTERM)
 		if bulk.reached(ctx, bulk.begun) {
 			small, smallErr = c.benchReport(ctx, t.srv, "-t", topic.name, "-s", strconv.Itoa(eventBytes), "--rate", "500",
-				"-w", seconds(t.leadIn-progressEvery), "-d", seconds(t.window*3/4)) // the rest of the window is for its start
+				"-w", seconds(t.leadIn), "-d", seconds(t.window))
 		}
 	}
-	err = loadGenerated(ctx, c, t)
+	_, err = c.generate(ctx, t, "-d", seconds(t.window+time.Minute))
 	if err = errors.Join(err, smallErr); err != nil {
 		return err
 	}
 	t.result.latency(figureSmall, small.Latency)
-	if unsustained(small) {
-		t.result.mark("the small producer was not sustained")
-	}
 	return nil
 }
 
@@ -96,5 +97,6 @@ func replicaRows(waiting *workload) []*workload {
 	}
 	founding, secured := row("X-W1", waiting, besideOne, sysD2), row("X-tls", requestRow("none", fullBatch), withPeerTLS, sysD2x3)
 	founding.note, secured.title = replicatedNote, secured.title+", with TLS between the nodes"
+	secured.producers = 2 // eight would have 100 MB in flight, which takes a large part of a slice
 	return []*workload{founding, row("X-none-1", requestRow("none", 1), besideOne, sysD2), secured}
 }

@@ -114,6 +114,11 @@ func (c *comparison) warmUp(ctx context.Context, p *contender, all []*contender,
 		began, compiled := time.Now(), p.srv.compilerSeconds()
 		if err := c.try(ctx, t); errors.Is(err, fs.ErrNotExist) && empty < emptyMax {
 			empty++
+			if p.row.counted { // no report counts the records that were acknowledged after the window
+				if p.stored, err = storedRecords(ctx, p.srv, p.topic()); err != nil {
+					return err
+				}
+			}
 			continue
 		} else if err != nil {
 			return err
