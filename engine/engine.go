@@ -58,6 +58,7 @@ type Engine struct {
 	rotates     bool         // the disk seeks, so that reads of kept files would be slow
 	diskBytes   atomic.Int64 // its size
 	lowDisk     atomic.Bool  // less than 1/lowShare of it is free
+	device      device
 	puncher     puncher
 	moveOut     moveOut
 	hasTiered   atomic.Bool // a log has had a run; see SetTier

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"millrace/disabledrules"
@@ -34,7 +33,7 @@ type KeepOptions struct {
 	BatchBytes int
 	// BytesPerSecond of such batches, over all shards, is the rate from which on files are kept. Default: 16 MiB.
 	BytesPerSecond int64
-	// OnDemand keeps short batches only while the disk could not write them twice (kept_demand.go).
+	// OnDemand copies short batches once a load has shown that the disk can write them twice (kept_demand.go).
 	OnDemand bool
 	// EraseAfter is the longest life of a kept file. Default: ten days.
 	EraseAfter time.Duration
@@ -75,9 +74,6 @@ type keptLog struct {
 	announced   bool      // the folder and the feature bit are durable
 	unsupported bool      // the filesystem cannot reserve space or has no hard links
 	retryAt     time.Time // no file is prepared before: the disk was full
-	demand      demand
-
-	keepsShort atomic.Bool // the result of demand
 }
 
 // keptFile is one kept file. Shard.mu guards size, residue, inWAL and deleted.
@@ -123,7 +119,7 @@ func (l *Log) keepable(n int) bool { return l.keepableOnDemand(n) && !l.s.kept.d
 
 // declines reports whether batches of n bytes are copied because the disk has bandwidth to spare.
 func (k *keptLog) declines(n int) bool {
-	return n < longBatch && k.s.e.o.Keep.OnDemand && !k.keepsShort.Load()
+	return n < longBatch && k.s.e.device.copiesShort.Load()
 }
 
 // keepableOnDemand is keepable for a disk without bandwidth to spare.
@@ -146,7 +142,7 @@ func (k *keptLog) take(now int64) *walFile {
 	s := k.s
 	if w := s.wal.cur; w != nil {
 		keepable := w.keepable
-		if k.keepsShort.Load() { // then the file in which the demand began counts already
+		if !s.e.device.copiesShort.Load() { // then the file in which the demand began counts already
 			keepable += w.declined
 		}
 		k.busy = keepable > 0 && (keepable*4 >= w.pos*3 || s.e.o.Keep.anyShare) &&
@@ -180,6 +176,7 @@ func (k *keptLog) placed(c *commit) {
 	w := k.s.wal.cur
 	w.keepable += int64(c.keepable)
 	w.declined += int64(c.declined)
+	k.s.stats.keepableBytes.Add(uint64(c.keepable + c.declined))
 	if w.kept == nil {
 		return
 	}

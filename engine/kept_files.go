@@ -40,7 +40,7 @@ func (k *keptLog) step() bool {
 		return false
 	}
 	if e.o.Keep.OnDemand {
-		k.keepsShort.Store(k.demand.observe(k.s.writeCounts(e.now())))
+		e.judgeDemand()
 	}
 	prepare, unused, ending := k.decide(e.now())
 	if ending && k.s.mark() {

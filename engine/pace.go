@@ -15,10 +15,24 @@ const (
 	paceLead = 1.5
 )
 
+// writeCounts is the counters of a shard or a device at one time.
+type writeCounts struct {
+	at                time.Time
+	accepted, written uint64 // bytes of the WAL and of background writes
+	writing           uint64 // nanoseconds of background writes
+	keepable          uint64 // accepted bytes of batches that may be kept; of a device only
+}
+
+func (s *Shard) writeCounts() writeCounts {
+	copies, zeros := &s.stats.segmentWrites, &s.stats.zeroWrites
+	return writeCounts{accepted: s.stats.walBytes.Load(), written: copies.Bytes.Load() + zeros.Bytes.Load(), writing: copies.Nanos.Load() + zeros.Nanos.Load()}
+}
+
 // pace makes one background thread rest. The zero value never rests, which suits simulations and recovery.
 type pace struct {
 	s       *Shard
 	hasRoom func() bool // whether producers can do without the thread for now; Shard.mu is held
+	sleep   func(time.Duration)
 	since   writeCounts // the start of the stretch
 }
 
@@ -27,7 +41,7 @@ func (p *pace) rest() {
 	if p.s == nil {
 		return
 	}
-	d := p.due(p.s.writeCounts(time.Time{}))
+	d := p.due(p.s.writeCounts())
 	if d == 0 {
 		return
 	}
@@ -35,8 +49,8 @@ func (p *pace) rest() {
 	room := !p.s.commits.wantRoom && p.hasRoom()
 	p.s.mu.Unlock()
 	if room {
-		time.Sleep(d)
-		p.since = p.s.writeCounts(time.Time{})
+		p.sleep(d)
+		p.since = p.s.writeCounts()
 	}
 }
 

@@ -75,8 +75,8 @@ func (w *segmentWriter) poke() {
 
 // allowRests lets both threads rest. It runs before they start, because recovery must not rest.
 func (w *segmentWriter) allowRests() {
-	w.mover.pace = pace{s: w.s, hasRoom: w.s.ringHasRoom}
-	w.roundMover.pace = pace{s: w.s, hasRoom: func() bool { return w.s.walHasRoom() && !w.urgent.Load() }}
+	w.mover.pace = pace{s: w.s, sleep: time.Sleep, hasRoom: w.s.ringHasRoom}
+	w.roundMover.pace = pace{s: w.s, sleep: time.Sleep, hasRoom: func() bool { return w.s.walHasRoom() && !w.urgent.Load() }}
 	w.zeroPace = w.roundMover.pace
 }
 

@@ -75,6 +75,7 @@ func newShard(e *Engine, id int) (*Shard, error) {
 	if err := s.ring.allocate(e.o.RingBytes, e.o.CommitBytesMax); err != nil {
 		return nil, fmt.Errorf("engine: tail ring: %w", err)
 	}
+	s.stats.segmentWrites.Device, s.stats.zeroWrites.Device = &e.device.writes, &e.device.writes
 	s.writer, s.kept = newSegmentWriter(s), newKeptLog(s)
 	return s, nil
 }

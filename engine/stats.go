@@ -12,6 +12,7 @@ import (
 type shardStats struct {
 	commits, flushes, walBytes atomic.Uint64
 	segmentWrites, zeroWrites  segments.Writes // zeroWrites fill new WAL files
+	keepableBytes              atomic.Uint64   // of batches in the WAL that may be kept, at least on demand
 	checkpointBytes            atomic.Uint64
 	recycled, evictions        atomic.Uint64
 }

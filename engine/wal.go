@@ -159,9 +159,6 @@ func randomBytes(b []byte) {
 	}
 }
 
-// zeroChunk is what new WAL files are filled with. Read only.
-var zeroChunk = disk.AlignedAlloc(writeBytesMax)
-
 // createWALFile makes a file of the given size with every block written, durable under its name. It blocks on the device.
 func (s *Shard) createWALFile(size int64, p *pace) (*walFile, error) {
 	s.e.o.onWindow(window.WALCreate)
@@ -190,20 +187,4 @@ func (s *Shard) createWALFile(size int64, p *pace) (*walFile, error) {
 		return nil, err
 	}
 	return &walFile{f: f, name: name, size: size}, nil
-}
-
-func (s *Shard) fillZeros(f disk.File, size int64, p *pace) error {
-	// The reservation keeps the extents together; the zeros turn them into written ones.
-	if err := f.Fallocate(0, size, false); err != nil && !unsupported(err) {
-		return err
-	}
-	for off := int64(0); off < size; off += int64(len(zeroChunk)) {
-		n, began := min(int64(len(zeroChunk)), size-off), s.e.now()
-		if _, err := f.WriteAt(zeroChunk[:n], off); err != nil {
-			return err
-		}
-		s.stats.zeroWrites.Add(n, s.e.now().Sub(began))
-		p.rest()
-	}
-	return f.Fdatasync()
 }

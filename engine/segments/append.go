@@ -2,8 +2,6 @@ package segments
 
 import (
 	"fmt"
-	"sync/atomic"
-	"time"
 
 	"millrace/disabledrules"
 	"millrace/engine/batch"
@@ -27,18 +25,6 @@ type Limits struct {
 	SegmentBytes, SegmentMillis int64
 	// StubsFrom is the size that one of a log's last two segments must have before a stub begins another segment.
 	StubsFrom int64
-}
-
-// Writes counts writes to files. It is safe for concurrent use.
-type Writes struct {
-	Bytes atomic.Uint64
-	Nanos atomic.Uint64 // how long the writes took
-}
-
-// Add counts one write.
-func (w *Writes) Add(bytes int64, took time.Duration) {
-	w.Bytes.Add(uint64(bytes))
-	w.Nanos.Add(uint64(max(took, 0)))
 }
 
 // Appender writes at the end of Lists. One goroutine at a time uses it, and holds the write lock of the List in each call.
@@ -221,7 +207,7 @@ func (a *Appender) flush() error {
 			return err
 		}
 		a.written += int64(size)
-		a.writes.Add(int64(size), o.Now().Sub(began))
+		a.writes.Record(int64(size), began, o.Now())
 	}
 	a.chunk.next()
 	return nil
