@@ -31,6 +31,7 @@ type Receiver struct {
 
 	mu       sync.Mutex // held while partitions are called
 	lost     bool
+	decoded  message // buffer of OnFrame
 	streams  map[uint64]*leaderStream
 	expected []*leaderStream
 	image    atomic.Bool // the image has changed
@@ -116,8 +117,7 @@ func (r *Receiver) OnFrame(now time.Time, frameType byte, head, bulk []byte) err
 		return nil
 	}
 	r.now = now
-	var m message
-	err := decodeMessages(head, true, &m, r.onMessage)
+	err := decodeMessages(head, true, &r.decoded, r.onMessage)
 	r.wakeForWork()
 	return err
 }

@@ -40,6 +40,7 @@ type Sender struct {
 
 	mu        sync.Mutex // held while partitions are called, but not while logs are read
 	connected bool
+	decoded   message                      // buffer of OnFrame
 	acked     replica.Collection           // the requests that the current frame has completed
 	mine      map[*followerStream]struct{} // streams whose home is this sender
 	streams   map[uint64]*followerStream   // open streams by their number on this connection
@@ -163,8 +164,7 @@ func (s *Sender) OnFrame(now time.Time, frameType byte, head, bulk []byte) error
 		return nil
 	}
 	s.now = now
-	var m message
-	err := decodeMessages(head, false, &m, s.onMessage)
+	err := decodeMessages(head, false, &s.decoded, s.onMessage)
 	s.acked.Post()
 	s.wakeForWork()
 	return err

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"net"
 	"os"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -59,6 +59,29 @@ func (p *Piece) size() int {
 	return p.Len
 }
 
+func isFile(p Piece) bool { return p.Mem == nil && p.Len > 0 }
+
+// cut removes up to n bytes from the front of a piece and returns them. Those of a file are read into *buf.
+func (p *Piece) cut(n int, buf *[]byte) (b []byte, err error) {
+	if n = min(n, p.size()); !isFile(*p) {
+		b, p.Mem = p.Mem[:n], p.Mem[n:]
+		return b, nil
+	}
+	*buf = slices.Grow((*buf)[:0], n)[:n]
+	n, err = syscall.Pread(p.FD, *buf, p.Pos)
+	switch {
+	case errors.Is(err, syscall.EINTR):
+		return nil, nil
+	case err == nil && n == 0:
+		err = io.ErrUnexpectedEOF
+	}
+	if err != nil {
+		return nil, fmt.Errorf("transport: read a file to send: %w", err)
+	}
+	p.Pos, p.Len = p.Pos+int64(n), p.Len-n
+	return (*buf)[:n], nil
+}
+
 // WriteBulk writes one frame of a head and a bulk. On plain TCP, file ranges are sent with sendfile. A file that is
 // shorter than its range ends the connection, because the header has announced the length.
 func (c *Conn) WriteBulk(frameType byte, head []byte, bulk *Bulk) error {
@@ -70,19 +93,11 @@ func (c *Conn) WriteBulk(frameType byte, head []byte, bulk *Bulk) error {
 	if err := c.flushRest(); err != nil {
 		return err
 	}
-	var prefix [frameHeader + bulkPrefix]byte
-	lead := append(append(c.write.lead[:0], prefix[:]...), head...)
-	if cap(lead) <= joinBelow {
-		c.write.lead = lead
-	}
+	lead := c.lead(frameHeader+bulkPrefix, head)
 	if err := putBulkHeader(lead, frameType, bulk.Size()); err != nil {
 		return err
 	}
-	err := c.writeBulk(lead, bulk)
-	if err != nil {
-		c.close(err) // a part of the frame may have been sent
-	}
-	return err
+	return c.writePieces(append(append(c.write.pieces[:0], Piece{Mem: lead}), bulk.Pieces...), bulk.Patience, bulk.Slow)
 }
 
 // putBulkHeader fills in the header and the length of the head, which lead ends with. size is that of the bulk.
@@ -100,160 +115,93 @@ func putBulkHeader(lead []byte, frameType byte, size int) error {
 	return nil
 }
 
-// writeBulk writes a frame. The write lock must be held.
-func (c *Conn) writeBulk(lead []byte, bulk *Bulk) error {
-	if err := c.net.SetWriteDeadline(now().Add(c.write.timeout)); err != nil {
-		return err
+// writePieces writes the pieces of a frame, and keeps the slice for the next frame. patience and slow are those of a Bulk. An error
+// closes the connection. The write lock must be held.
+func (c *Conn) writePieces(pieces []Piece, patience time.Duration, slow func()) error {
+	c.write.pieces = pieces
+	defer clear(pieces)
+	files := slices.ContainsFunc(pieces, isFile)
+	if files && slow != nil {
+		copyMemory(pieces[1:]) // memory beside files is small, and reading them may take long
+		slow()
 	}
-	tcp, plain := c.net.(*net.TCPConn)
-	if !plain {
-		return c.writeCopied(lead, bulk)
+	if files || slow == nil || patience <= 0 || patience >= c.write.timeout {
+		patience, slow = c.write.timeout, nil
 	}
-	files := false
-	for i := range bulk.Pieces {
-		files = files || bulk.Pieces[i].Mem == nil
+	err := c.socket.SetWriteDeadline(now().Add(patience))
+	switch {
+	case err != nil:
+	case c.sealer != nil:
+		err = c.sealer.writeFrame(pieces, slow)
+	case files:
+		err = c.writeFiles(pieces)
+	default:
+		err = c.writeMemory(pieces, slow)
 	}
-	if !files {
-		return c.writeMemory(lead, bulk)
-	}
-	raw, err := tcp.SyscallConn()
 	if err != nil {
-		return err
+		c.close(err) // a part of the frame may have been sent
 	}
-	if bulk.Slow != nil {
-		// Memory beside files is small. It is copied at once, because sendfile may take long.
-		for i := range bulk.Pieces {
-			if m := bulk.Pieces[i].Mem; m != nil {
-				bulk.Pieces[i].Mem = append(make([]byte, 0, len(m)), m...)
-			}
-		}
-		bulk.Slow()
-	}
-	// TCP_CORK keeps the head from being sent in a packet of its own.
-	cork(raw, 1)
-	defer cork(raw, 0)
-	if _, err := c.net.Write(lead); err != nil {
-		return err
-	}
-	for i := range bulk.Pieces {
-		p := &bulk.Pieces[i]
-		if p.Mem != nil {
-			_, err = c.net.Write(p.Mem)
-		} else {
-			err = sendFile(raw, p)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// writeMemory writes everything with one writev, and copies the part that the socket does not accept in time.
-func (c *Conn) writeMemory(lead []byte, bulk *Bulk) error {
-	all := append(c.write.parts[:0], lead)
-	for i := range bulk.Pieces {
-		all = append(all, bulk.Pieces[i].Mem)
-	}
-	c.write.parts = all
-	defer clear(all) // WriteTo may leave references
-	parts := &c.write.left
-	*parts = all
-	impatient := bulk.Slow != nil && bulk.Patience > 0 && bulk.Patience < c.write.timeout
-	if impatient {
-		if err := c.net.SetWriteDeadline(now().Add(bulk.Patience)); err != nil {
-			return err
-		}
-	}
-	_, err := parts.WriteTo(c.net)
-	if err == nil || !impatient || !errors.Is(err, os.ErrDeadlineExceeded) {
-		return err
-	}
-	size := 0
-	for _, p := range *parts { // WriteTo has removed the parts that it wrote
-		size += len(p)
-	}
-	rest := make([]byte, 0, size)
-	for _, p := range *parts {
-		rest = append(rest, p...)
-	}
-	bulk.Slow()
-	if err := c.net.SetWriteDeadline(now().Add(c.write.timeout)); err != nil {
-		return err
-	}
-	_, err = c.net.Write(rest)
 	return err
 }
 
-// copyStep is how many bytes are copied at a time for TLS.
-const copyStep = 256 << 10
+// copyMemory replaces the memory of pieces by copies.
+func copyMemory(pieces []Piece) {
+	for i := range pieces {
+		pieces[i].Mem = slices.Clone(pieces[i].Mem)
+	}
+}
 
-// writeCopied copies the frame before it writes it: TLS encrypts from that copy, and cannot continue after a
-// deadline.
-func (c *Conn) writeCopied(lead []byte, bulk *Bulk) error {
-	size := bulk.Size()
-	if bulk.Slow != nil { // releases the memory of the pieces before a write can block
-		mem := make([]byte, 0, size)
-		pieces := make([]Piece, 0, len(bulk.Pieces))
-		for _, p := range bulk.Pieces {
-			if p.Mem != nil {
-				at := len(mem)
-				mem = append(mem, p.Mem...)
-				p.Mem = mem[at:len(mem):len(mem)]
-			}
-			pieces = append(pieces, p)
-		}
-		bulk.Slow()
-		bulk = &Bulk{Pieces: pieces}
+// writeFiles writes a frame that includes ranges of files in plain text.
+func (c *Conn) writeFiles(pieces []Piece) (err error) {
+	raw := c.write.try.raw
+	if raw != nil {
+		// TCP_CORK keeps the head from being sent in a packet of its own.
+		cork(raw, 1)
+		defer cork(raw, 0)
 	}
-	buf := make([]byte, 0, min(len(lead)+size, copyStep))
-	put := func(b []byte) error {
-		for len(b) > 0 {
-			n := min(cap(buf)-len(buf), len(b))
-			buf = append(buf, b[:n]...)
-			b = b[n:]
-			if len(buf) == cap(buf) {
-				if _, err := c.net.Write(buf); err != nil {
-					return err
-				}
-				buf = buf[:0]
-			}
+	for i := 0; i < len(pieces) && err == nil; i++ {
+		switch p := &pieces[i]; {
+		case !isFile(*p):
+			_, err = c.socket.Write(p.Mem)
+		case raw != nil:
+			err = sendFile(raw, p)
+		default:
+			err = c.copyFile(p)
 		}
-		return nil
 	}
-	if err := put(lead); err != nil {
+	return err
+}
+
+// copyFile writes a range of a file to a connection that is no TCP socket.
+func (c *Conn) copyFile(p *Piece) (err error) {
+	for p.Len > 0 && err == nil {
+		var b []byte
+		if b, err = p.cut(sendFileMax, &c.write.file); err == nil {
+			_, err = c.socket.Write(b)
+		}
+	}
+	return err
+}
+
+// writeMemory writes everything with one writev. Unless slow is nil, it copies the part that the socket does not accept before
+// its deadline.
+func (c *Conn) writeMemory(pieces []Piece, slow func()) error {
+	all := c.write.parts[:0]
+	for i := range pieces {
+		all = append(all, pieces[i].Mem)
+	}
+	c.write.parts, c.write.left = all, all
+	defer clear(all) // WriteTo may leave references
+	_, err := c.write.left.WriteTo(c.socket)
+	if slow == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
 		return err
 	}
-	var step []byte
-	for i := range bulk.Pieces {
-		p := &bulk.Pieces[i]
-		if p.Mem != nil {
-			if err := put(p.Mem); err != nil {
-				return err
-			}
-			continue
-		}
-		if step == nil {
-			step = make([]byte, 64<<10)
-		}
-		for at := 0; at < p.Len; {
-			n, err := syscall.Pread(p.FD, step[:min(len(step), p.Len-at)], p.Pos+int64(at))
-			if errors.Is(err, syscall.EINTR) {
-				continue
-			}
-			if err == nil && n == 0 {
-				err = io.ErrUnexpectedEOF
-			}
-			if err != nil {
-				return fmt.Errorf("transport: read a file to send: %w", err)
-			}
-			if err := put(step[:n]); err != nil {
-				return err
-			}
-			at += n
-		}
+	rest := slices.Concat(c.write.left...) // WriteTo has removed the parts that it wrote
+	slow()
+	if err := c.socket.SetWriteDeadline(now().Add(c.write.timeout)); err != nil {
+		return err
 	}
-	_, err := c.net.Write(buf)
+	_, err = c.socket.Write(rest)
 	return err
 }
 
@@ -316,7 +264,8 @@ func (c *Conn) ReadBulk(limit int, buf *[]byte) (frameType byte, head, bulk []by
 
 // readBulk reads one frame of either form.
 func readBulk(r io.Reader, limit int, buf *[]byte) (kind byte, head, bulk []byte, err error) {
-	h, err := readHeader(r, limit)
+	*buf = slices.Grow((*buf)[:0], frameHeader)[:frameHeader]
+	h, err := readHeader(r, limit, (*[frameHeader]byte)(*buf))
 	if err != nil {
 		return 0, nil, nil, err
 	}

@@ -158,20 +158,21 @@ func TestBulksArriveAsTheyWereSent(t *testing.T) {
 // TestASlowPeerDoesNotHoldTheMemoryOfABulk: the peer takes nothing until the writer has let go of its memory, which is
 // then overwritten; what arrives is what it was.
 func TestASlowPeerDoesNotHoldTheMemoryOfABulk(t *testing.T) {
-	a, b := open(t, identity(1), nil), open(t, identity(2), nil)
+	withAndWithoutTLS(t, slowPeerHoldsNoMemory)
+}
+
+func slowPeerHoldsNoMemory(t *testing.T, c, peer *Conn) {
 	released := make(chan struct{})
 	sum := make(chan []byte, 1)
-	b.Register(KindFirstFree, func(c *Conn) {
+	go func() {
 		<-released
 		var buf []byte
-		_, _, bulk, err := c.ReadBulk(MaxFrameBytes, &buf)
+		_, _, bulk, err := peer.ReadBulk(MaxFrameBytes, &buf)
 		if err == nil {
-			sum <- bytes.Clone(bulk)
+			sum <- bulk
 		}
 		close(sum)
-	})
-	c, err := a.Dial(within(t, 10*time.Second), to(b, 2), KindFirstFree)
-	must.OK(t, err)
+	}()
 	mem := make([]byte, 48<<20) // more than the sockets hold
 	for i := 0; i < len(mem); i += 8 {
 		binary.LittleEndian.PutUint64(mem[i:], uint64(i))
@@ -215,14 +216,18 @@ func TestAFileThatIsTooShortEndsTheConnection(t *testing.T) {
 }
 
 // TestTriedFramesArriveInOrder: what a socket does not take at once goes before the next frame, whoever writes it.
-func TestTriedFramesArriveInOrder(t *testing.T) {
-	a, b := tcpPair(t)
-	from, to := newConn(a, 10*time.Second), newConn(b, 10*time.Second)
+func TestTriedFramesArriveInOrder(t *testing.T) { withAndWithoutTLS(t, triedFramesArriveInOrder) }
+
+func triedFramesArriveInOrder(t *testing.T, from, to *Conn) {
 	r := rand.New(rand.NewPCG(5, 5))
 	var want [][]byte
 	sent, refused, rests := 0, 0, 0
-	for len(want) < 200 {
-		body := make([]byte, 1+r.IntN(100<<10))
+	most := 100 << 10
+	if from.sealer != nil {
+		most = trySealedMax / 2
+	}
+	for len(want) < 2000 {
+		body := make([]byte, 1+r.IntN(most))
 		for i := range body {
 			body[i] = byte(r.Uint32())
 		}

@@ -2,9 +2,9 @@ package transport
 
 import (
 	"bufio"
-	"crypto/tls"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,16 +13,19 @@ import (
 // Conn is one stream between two nodes that have identified each other. It must have one reader; writers share a
 // lock.
 type Conn struct {
-	net   net.Conn
-	in    *bufio.Reader
-	peer  Identity
-	kind  Kind
-	wire  uint16
-	write struct {
+	net    net.Conn // socket, or the TLS above it
+	socket net.Conn
+	sealer *sealer // nil without TLS
+	in     *bufio.Reader
+	peer   Identity
+	kind   Kind
+	wire   uint16
+	write  struct {
 		sync.Mutex
 		timeout time.Duration
-		// Memory of WriteBulk. left is a field because net.Buffers.WriteTo would move a variable to the heap.
-		lead        []byte
+		// Memory that each frame uses again. left is a field because net.Buffers.WriteTo would move a variable to the heap.
+		lead, file  []byte
+		pieces      []Piece
 		parts, left net.Buffers
 		try         tryState
 	}
@@ -40,8 +43,9 @@ var (
 )
 
 func newConn(c net.Conn, writeTimeout time.Duration) *Conn {
-	conn := &Conn{net: c, in: bufio.NewReaderSize(c, 64<<10), closed: make(chan struct{})}
+	conn := &Conn{net: c, socket: c, in: bufio.NewReaderSize(c, 64<<10), closed: make(chan struct{})}
 	conn.write.timeout = writeTimeout
+	conn.write.try.open(c)
 	return conn
 }
 
@@ -94,51 +98,35 @@ func (c *Conn) WriteFrame(frameType byte, parts ...[]byte) error {
 	return c.writeFrame(frameType, parts...)
 }
 
-const joinBelow = 16 << 10
+// leadMax is the size of the largest buffer for a header and a head that is kept for the next frame.
+const leadMax = 64 << 10
+
+// lead returns n bytes for a header, followed by a copy of head. The write lock must be held.
+func (c *Conn) lead(n int, head []byte) []byte {
+	lead := append(slices.Grow(c.write.lead[:0], n+len(head))[:n], head...)
+	if cap(lead) <= leadMax {
+		c.write.lead = lead
+	}
+	return lead
+}
 
 func (c *Conn) writeFrame(frameType byte, parts ...[]byte) error {
-	var h [frameHeader]byte
-	if err := putHeader(&h, frameType, parts...); err != nil {
-		return err
-	}
-	size := 0
-	for _, p := range parts {
-		size += len(p)
-	}
 	c.write.Lock()
 	defer c.write.Unlock()
 	if err := c.flushRest(); err != nil {
 		return err
 	}
-	err := c.net.SetWriteDeadline(now().Add(c.write.timeout))
-	if err != nil {
-		c.close(err)
+	lead := c.lead(frameHeader, nil)
+	if err := putHeader((*[frameHeader]byte)(lead), frameType, parts...); err != nil {
 		return err
 	}
-	if _, isTLS := c.net.(*tls.Conn); isTLS && size > joinBelow {
-		// For large parts a TLS record each costs little.
-		if _, err = c.net.Write(h[:]); err == nil {
-			for _, p := range parts {
-				if _, err = c.net.Write(p); err != nil {
-					break
-				}
-			}
+	pieces := append(c.write.pieces[:0], Piece{Mem: lead})
+	for _, p := range parts {
+		if len(p) > 0 {
+			pieces = append(pieces, Piece{Mem: p})
 		}
-	} else if size <= joinBelow {
-		b := make([]byte, 0, frameHeader+size)
-		b = append(b, h[:]...)
-		for _, p := range parts {
-			b = append(b, p...)
-		}
-		_, err = c.net.Write(b)
-	} else {
-		bufs := append(net.Buffers{h[:]}, parts...)
-		_, err = bufs.WriteTo(c.net)
 	}
-	if err != nil {
-		c.close(err) // a part of the frame may have been sent
-	}
-	return err
+	return c.writePieces(pieces, 0, nil)
 }
 
 // Done returns a channel that is closed when the connection ends.

@@ -73,9 +73,8 @@ type header struct {
 	crc         uint32
 }
 
-// readHeader reads and checks the header of a frame of at most limit bytes.
-func readHeader(r io.Reader, limit int) (header, error) {
-	var h [frameHeader]byte
+// readHeader reads and checks the header of a frame of at most limit bytes. h is its buffer.
+func readHeader(r io.Reader, limit int, h *[frameHeader]byte) (header, error) {
 	if _, err := io.ReadFull(r, h[:1]); err != nil {
 		return header{}, err
 	}
@@ -103,7 +102,7 @@ func readHeader(r io.Reader, limit int) (header, error) {
 // readFrame reads one frame of at most limit bytes. The payload is a new slice. It refuses bulk frames, whose payload
 // is only partly checked; readBulk reads those.
 func readFrame(r io.Reader, limit int) (kind byte, payload []byte, err error) {
-	h, err := readHeader(r, limit)
+	h, err := readHeader(r, limit, new([frameHeader]byte))
 	if err != nil {
 		return 0, nil, err
 	}

@@ -340,16 +340,7 @@ func (t *Transport) secureServer(ctx context.Context, c *Conn) error {
 			return err
 		}
 	}
-	return c.secure(ctx, tls.Server(raw, t.o.TLS.server()))
-}
-
-func (c *Conn) secure(ctx context.Context, secured *tls.Conn) error {
-	if err := secured.HandshakeContext(ctx); err != nil {
-		return explainTLS(err)
-	}
-	c.net = secured
-	c.in.Reset(secured)
-	return nil
+	return c.secure(ctx, raw, tls.Server, t.o.TLS.server())
 }
 
 func mac(secret []byte, label string, parts ...[]byte) (sum [32]byte) {
@@ -510,7 +501,7 @@ func (t *Transport) greet(ctx context.Context, c *Conn, to Target, kind Kind, se
 	}
 	if secured != nil {
 		host, _, _ := net.SplitHostPort(to.Addr)
-		if err := c.secure(ctx, tls.Client(c.net, secured.client(host))); err != nil {
+		if err := c.secure(ctx, c.socket, tls.Client, secured.client(host)); err != nil {
 			return err
 		}
 	}

@@ -2,29 +2,41 @@ package transport
 
 import (
 	"net"
+	"slices"
 	"syscall"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
-// tryMax bounds a frame of TryWrite, because the part that a socket does not accept at once is copied.
-const tryMax = 256 << 10
+const (
+	// tryMax bounds a frame of TryWrite, because the part that a socket does not accept at once is copied.
+	tryMax = 256 << 10
+	// trySealedMax bounds it with TLS, where the caller's thread also encrypts the frame.
+	trySealedMax = 128 << 10
+)
 
 // tryState is the state that TryWrite keeps between calls. The write lock guards it.
 type tryState struct {
-	raw    syscall.RawConn  // nil before the first try, and unless the connection is plain TCP
-	asked  bool             // raw has been determined
+	raw    syscall.RawConn  // nil unless the socket is one of TCP
 	send   func(fd uintptr) // sendOnce; kept because a closure per call would be an allocation
-	bufs   [][]byte
+	iov    []unix.Iovec
 	n      int
 	failed error
-	rest   []byte // remainder of a frame; it must be written before any other frame
+	rest   []byte // bytes for the socket that end a frame; they must be written before any other frame
+}
+
+func (t *tryState) open(socket net.Conn) {
+	if tcp, ok := socket.(*net.TCPConn); ok {
+		t.raw, _ = tcp.SyscallConn()
+		t.send = t.sendOnce
+	}
 }
 
 // TryWrite writes one frame without blocking. It is a bulk frame if bulk is not nil.
 //
 // sent is false if nothing was written: another goroutine is writing, the frame is large or includes files, or the
-// connection is not plain TCP. The caller then uses WriteFrame or WriteBulk. rest is true if the socket accepted only
+// connection is not TCP. The caller then uses WriteFrame or WriteBulk. rest is true if the socket accepted only
 // a part: the remainder was copied, and the caller must arrange for a call of Flush. head and bulk may be reused in
 // any case.
 func (c *Conn) TryWrite(frameType byte, head []byte, bulk *Bulk) (sent, rest bool, err error) {
@@ -39,93 +51,92 @@ func (c *Conn) TryWrite(frameType byte, head []byte, bulk *Bulk) (sent, rest boo
 	if len(t.rest) > 0 || !c.mayTry(head, bulk) {
 		return false, false, nil
 	}
-	if err := c.putFrame(frameType, head, bulk); err != nil {
+	parts, err := c.frameParts(frameType, head, bulk)
+	if err != nil {
 		return false, false, err
 	}
-	t.n, t.failed = 0, nil
-	if err := t.raw.Control(t.send); err != nil {
-		t.failed = err
+	defer clear(parts)
+	if c.sealer != nil {
+		err = c.sealer.try(parts)
+	} else {
+		err = t.write(parts...)
 	}
-	defer clear(t.bufs)
-	if t.failed != nil {
-		c.close(t.failed)
-		return false, false, t.failed
+	if err != nil {
+		c.close(err)
+		return false, false, err
 	}
-	t.keep()
 	return true, len(t.rest) > 0, nil
 }
 
 // mayTry reports whether a frame can be sent without blocking. The write lock must be held.
 func (c *Conn) mayTry(head []byte, bulk *Bulk) bool {
-	t := &c.write.try
-	if !t.asked {
-		t.asked = true
-		if tcp, plain := c.net.(*net.TCPConn); plain {
-			t.raw, _ = tcp.SyscallConn()
-			t.send = t.sendOnce
-		}
-	}
 	size := len(head)
 	if bulk != nil {
-		for i := range bulk.Pieces {
-			if bulk.Pieces[i].Mem == nil {
-				return false
-			}
-			size += len(bulk.Pieces[i].Mem)
+		if slices.ContainsFunc(bulk.Pieces, isFile) {
+			return false
 		}
+		size += bulk.Size()
 	}
-	return t.raw != nil && size <= tryMax
+	return c.write.try.raw != nil && size <= tryMax && (c.sealer == nil || size <= trySealedMax)
 }
 
-// putFrame puts the parts of a frame into bufs. The write lock must be held.
-func (c *Conn) putFrame(frameType byte, head []byte, bulk *Bulk) error {
-	t := &c.write.try
-	t.bufs = t.bufs[:0]
+// frameParts returns the parts of a frame without files. The write lock must be held.
+func (c *Conn) frameParts(frameType byte, head []byte, bulk *Bulk) ([][]byte, error) {
+	w := &c.write
 	if bulk == nil {
-		var h [frameHeader]byte
-		if err := putHeader(&h, frameType, head); err != nil {
-			return err
-		}
-		c.write.lead = append(append(c.write.lead[:0], h[:]...), head...)
-		t.bufs = append(t.bufs, c.write.lead)
-		return nil
+		lead := c.lead(frameHeader, head)
+		w.parts = append(w.parts[:0], lead)
+		return w.parts, putHeader((*[frameHeader]byte)(lead), frameType, head)
 	}
-	var prefix [frameHeader + bulkPrefix]byte
-	lead := append(append(c.write.lead[:0], prefix[:]...), head...)
-	if err := putBulkHeader(lead, frameType, bulk.Size()); err != nil {
+	lead := c.lead(frameHeader+bulkPrefix, head)
+	w.parts = append(w.parts[:0], lead)
+	for i := range bulk.Pieces {
+		w.parts = append(w.parts, bulk.Pieces[i].Mem)
+	}
+	return w.parts, putBulkHeader(lead, frameType, bulk.Size())
+}
+
+// write passes parts to the socket without blocking, and keeps the bytes that it does not accept.
+func (t *tryState) write(parts ...[]byte) error {
+	t.iov, t.n, t.failed = t.iov[:0], 0, nil
+	for _, p := range parts {
+		v := unix.Iovec{Base: unsafe.SliceData(p)}
+		v.SetLen(len(p))
+		t.iov = append(t.iov, v)
+	}
+	defer clear(t.iov)
+	if err := t.raw.Control(t.send); err != nil {
 		return err
 	}
-	if cap(lead) <= joinBelow {
-		c.write.lead = lead
+	if t.failed == nil {
+		t.keep(parts)
 	}
-	t.bufs = append(t.bufs, lead)
-	for i := range bulk.Pieces {
-		t.bufs = append(t.bufs, bulk.Pieces[i].Mem)
-	}
-	return nil
+	return t.failed
 }
 
-// sendOnce passes the parts to the socket, which may accept a part of them.
+// sendOnce sends iov, or a part of it. The call cannot block, so it bypasses the scheduler.
 func (t *tryState) sendOnce(fd uintptr) {
+	msg := unix.Msghdr{Iov: &t.iov[0]}
+	msg.SetIovlen(len(t.iov))
 	for {
-		n, err := unix.SendmsgBuffers(int(fd), t.bufs, nil, nil, unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL)
-		switch err {
-		case nil:
-			t.n = n
+		n, _, errno := unix.RawSyscall(unix.SYS_SENDMSG, fd, uintptr(unsafe.Pointer(&msg)), unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL)
+		switch errno {
+		case 0:
+			t.n = int(n)
 		case unix.EINTR:
 			continue
 		case unix.EAGAIN:
 		default:
-			t.failed = err
+			t.failed = errno
 		}
 		return
 	}
 }
 
 // keep copies the bytes that the socket did not accept.
-func (t *tryState) keep() {
+func (t *tryState) keep(parts [][]byte) {
 	n := t.n
-	for _, b := range t.bufs {
+	for _, b := range parts {
 		if n >= len(b) {
 			n -= len(b)
 			continue
@@ -148,14 +159,11 @@ func (c *Conn) flushRest() error {
 	if len(t.rest) == 0 {
 		return nil
 	}
-	err := c.net.SetWriteDeadline(now().Add(c.write.timeout))
+	err := c.socket.SetWriteDeadline(now().Add(c.write.timeout))
 	if err == nil {
-		_, err = c.net.Write(t.rest)
+		_, err = c.socket.Write(t.rest)
 	}
 	t.rest = t.rest[:0]
-	if cap(t.rest) > joinBelow {
-		t.rest = nil
-	}
 	if err != nil {
 		c.close(err) // a part of the frame was sent
 	}
