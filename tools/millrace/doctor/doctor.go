@@ -54,7 +54,7 @@ func Examine(ctx context.Context, o Options) []Finding {
 	var all []Finding
 	for _, check := range []func(context.Context, Options) []Finding{
 		kernelCheck, asService(uringCheck), processorCheck, memoryCheck, limitsCheck, settingsCheck, asService(storageChecks), dirsCheck, serviceCheck,
-		networkCheck, certificatesCheck, keytabsCheck, peersCheck, accessCheck,
+		networkCheck, buffersCheck, certificatesCheck, keytabsCheck, peersCheck, accessCheck,
 	} {
 		if ctx.Err() != nil {
 			break

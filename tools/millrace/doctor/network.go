@@ -34,6 +34,31 @@ func networkCheck(_ context.Context, o Options) []Finding {
 	return findings
 }
 
+// socketBufferWanted holds the 8 MiB that a leader may have in flight on one connection, and the kernel's bookkeeping for them.
+const socketBufferWanted = 16 << 20
+
+// buffersCheck checks whether the kernel lets a connection between nodes use the whole window of replication.
+func buffersCheck(_ context.Context, o Options) (findings []Finding) {
+	if len(o.Peers) == 0 {
+		return nil
+	}
+	for _, name := range []string{"tcp_wmem", "tcp_rmem"} {
+		findings = append(findings, bufferFindings("net.ipv4."+name, readWord("/proc/sys/net/ipv4/"+name))...)
+	}
+	return findings
+}
+
+// bufferFindings judges a kernel setting that has the smallest, the initial and the largest size of a socket's buffer.
+func bufferFindings(setting, value string) []Finding {
+	var least, initial, most int
+	if _, err := fmt.Sscan(value, &least, &initial, &most); err != nil || most >= socketBufferWanted {
+		return nil
+	}
+	return []Finding{note("network",
+		fmt.Sprintf("%s limits a connection to less than %.1f MiB per round trip, which can slow replication between distant nodes", setting, float64(most)/(1<<20)),
+		fmt.Sprintf("sysctl -w %s='%d %d %d'", setting, least, initial, socketBufferWanted))}
+}
+
 // peerTimeout is how long a peer may take to accept a connection.
 const peerTimeout = 2 * time.Second
 
