@@ -28,7 +28,8 @@ var errSealedFull = errors.New("transport: the peer has asked for too many TLS m
 type sealer struct {
 	net.Conn
 	c   *Conn
-	tls *tls.Conn // nil during the handshake
+	tls *tls.Conn     // nil during the handshake
+	in  *bufio.Reader // nil until the connection carries large frames; the reader only
 
 	// The write lock of c guards these fields.
 	plain  []byte // less than a record that is not encrypted yet
@@ -48,6 +49,19 @@ func (c *Conn) secure(ctx context.Context, raw net.Conn, side func(net.Conn, *tl
 	s.tls, c.net, c.sealer = secured, secured, s
 	c.in = bufio.NewReaderSize(secured, frameHeader) // crypto/tls has a buffer, and a second one would only copy
 	return nil
+}
+
+// Read implements net.Conn for crypto/tls, which asks for about one record at a time. Once the socket has had more than that, many
+// records share a system call.
+func (s *sealer) Read(b []byte) (int, error) {
+	if s.in != nil {
+		return s.in.Read(b)
+	}
+	n, err := s.Conn.Read(b)
+	if n == len(b) && n >= recordBytes && s.tls != nil {
+		s.in = bufio.NewReaderSize(s.Conn, sealBytes)
+	}
+	return n, err
 }
 
 // Write implements net.Conn for crypto/tls. It blocks only during the handshake.
