@@ -218,9 +218,9 @@ func (l *Log) appendAt(start int64, batches []byte, hw int64, noKick bool) error
 	if hw > l.highWater.Load() {
 		l.highWater.Store(hw)
 	}
+	var h batch.Header
 	for len(batches) > 0 {
-		h, err := batch.ParseHeader(batches)
-		if err != nil {
+		if err := h.Parse(batches); err != nil {
 			return err
 		}
 		// Epochs below the newest begun one are right here: the batches are the leader's history.
@@ -239,9 +239,9 @@ func (l *Log) appendAt(start int64, batches []byte, hw int64, noKick bool) error
 // checkGiven verifies that batches continue the log. mu must be held.
 func (l *Log) checkGiven(batches []byte) error {
 	next, leaderEpoch := l.end, l.newestEpoch()
+	var h batch.Header
 	for len(batches) > 0 {
-		h, err := batch.ParseHeader(batches)
-		if err != nil {
+		if err := h.Parse(batches); err != nil {
 			return err
 		}
 		n := h.Size()

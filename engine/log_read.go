@@ -95,7 +95,7 @@ func (l *Log) readTail(r *ReadRequest, dst []Span) (_ []Span, info ReadInfo, ok 
 		i = 0 // an offset hole: the next batch is the first in the ring
 	}
 	live := l.tail.live()
-	if i < len(live) && live[i].next() <= r.Offset {
+	if i < len(live) && live[i].base < r.Offset && live[i].next() <= r.Offset {
 		i++ // an offset hole behind a batch
 	}
 	first := len(dst)
@@ -121,8 +121,9 @@ func (l *Log) readTail(r *ReadRequest, dst []Span) (_ []Span, info ReadInfo, ok 
 				// The slab is being evicted, so the batch is in a segment.
 				break
 			}
-			mem := e.slab.mem[e.pos : e.pos+e.size : e.pos+e.size]
-			dst = append(dst, Span{Mem: mem, Len: size, Owner: e.slab})
+			dst = append(dst, Span{}) // filled in place, which is faster than the copy of a literal
+			s := &dst[len(dst)-1]
+			s.Mem, s.Len, s.Owner = e.slab.mem[e.pos:e.pos+e.size:e.pos+e.size], size, e.slab
 		}
 		info.Bytes += size
 		info.NextOffset = next

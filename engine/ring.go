@@ -220,10 +220,14 @@ func (t *tailIndex) cutFrom(n int, drop func(*tailEntry)) {
 	t.moved = min(t.moved, len(t.entries))
 }
 
-// find returns the index of the last live entry with base <= offset, or -1.
+// find returns the index of the last live entry with base <= offset, or -1. It searches from the end in growing steps, because most
+// readers want the newest entries, and the others are not in the CPU's cache.
 func (t *tailIndex) find(offset int64) int {
 	live := t.live()
-	lo, hi := 0, len(live)
+	lo, hi := len(live), len(live)
+	for step := 4; lo > 0 && live[lo-1].base > offset; step *= 4 {
+		lo, hi = max(lo-step, 0), lo-1
+	}
 	for lo < hi {
 		mid := int(uint(lo+hi) / 2)
 		if live[mid].base <= offset {

@@ -227,13 +227,11 @@ func (p *Partition) AppendRun(in LeaderStream, run *Run) error {
 // checkRun verifies every batch of a run.
 func checkRun(run *Run) (compactionSigns, error) {
 	signs, end := noCompactionSigns(), run.Start
+	var h batch.Header
 	for b := run.Batches; len(b) > 0; {
-		h, err := batch.ParseHeader(b)
-		if err == nil && h.Size() > len(b) {
-			err = batch.ErrShort
-		}
+		err := h.Parse(b)
 		if err == nil {
-			h, err = batch.Validate(b[:h.Size()])
+			err = h.Verify(b[:min(h.Size(), len(b))])
 		}
 		if err != nil {
 			return signs, fmt.Errorf("%w: at %d: %w", ErrCorrupt, end, err)

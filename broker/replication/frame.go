@@ -115,8 +115,8 @@ func (f *Frame) copy(b []byte) {
 		f.Pieces = append(f.Pieces, transport.Piece{})
 	}
 	f.copied = append(f.copied, b...)
-	mem := f.copied[f.from:]
-	f.Pieces[len(f.Pieces)-1] = transport.Piece{Mem: mem, Len: len(mem)}
+	last := &f.Pieces[len(f.Pieces)-1]
+	last.Mem, last.Len = f.copied[f.from:], len(f.copied)-f.from
 }
 
 // take appends the bytes of spans to dst and releases the spans.

@@ -134,9 +134,9 @@ const (
 // checksums when it appends the batches.
 func prove(h *runHeader, batches []byte) (next int64, p proof) {
 	next = h.start
+	var b batch.Header
 	for len(batches) > 0 {
-		b, err := batch.ParseHeader(batches)
-		if err != nil || b.Size() > len(batches) {
+		if b.Parse(batches) != nil || b.Size() > len(batches) {
 			return next, damaged
 		}
 		if h.epoch != epochChecked && (b.LeaderEpoch != h.epoch || b.BaseOffset != next) {
