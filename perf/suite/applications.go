@@ -19,7 +19,8 @@ func applications() (rows []*workload) {
 		id, title, producers := "T"+strconv.Itoa(n), "transactional producers, each with one transaction of a record after another: "+strconv.Itoa(n), strconv.Itoa(n)
 		row(id, title, withTransactions, runTransactions, "-c", producers)
 		if n == 1 {
-			row(id+"-100", "one transactional producer, transactions of 100 records over two partitions", withTransactions, runTransactions, "-c", producers, "-records", "100")
+			row(id+"-100", "one transactional producer, transactions of 100 records over two partitions",
+				withTransactions, runTransactions, "-c", producers, "-records", "100")
 		}
 		row(id+"-offsets", title+offsets, withTransactions, runTransactions, "-c", producers, "-offsets")
 	}

@@ -79,7 +79,7 @@ func (c *comparison) spare(i int) time.Duration {
 // runRow runs the i-th row, unless the budget has no room for it.
 func (c *comparison) runRow(ctx context.Context, i int) *rowRecord {
 	row, began := c.plan.chosen[i], time.Now()
-	record := &rowRecord{ID: row.id, Title: row.title, Section: row.section, Note: row.note, Unit: row.unit}
+	record := &rowRecord{ID: row.id, Title: row.title, Section: row.section, Note: row.note, Unit: row.unit, AllCount: c.plan.speedOnly}
 	c.row, c.record = row, record
 	c.use(row.setup)
 	ticks := machine.CPUTicks()

@@ -37,6 +37,7 @@ type rowRecord struct {
 	Systems []*systemRecord `json:"systems,omitempty"`
 	Cases   []*caseRecord   `json:"cases,omitempty"`
 
+	AllCount   bool      `json:"all_count,omitempty"`   // disturbed rounds count too: the gate has too few to drop any
 	DiskRates  []float64 `json:"disk_mb,omitempty"`     // MB/s that the disk itself wrote with flushes, before and after the rounds
 	RepeatedAt string    `json:"repeated_at,omitempty"` // commit of the --repeat that has measured the row
 }

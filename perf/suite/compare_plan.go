@@ -25,7 +25,7 @@ type plan struct {
 	warmupCap time.Duration
 	dry       bool
 	brief     bool            // fewer rounds, and warm-ups of a fixed length
-	speedOnly bool            // records are not read back, and the disk's own rate is not measured
+	speedOnly bool            // for the gate: no records are read back, no rounds are dropped, and the disk's own rate is not measured
 	earlier   *comparisonFile // the result whose spoiled rows are repeated; nil in a new run
 
 	long            time.Duration // measured time of the row that runs without a pause

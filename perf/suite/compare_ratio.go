@@ -23,7 +23,7 @@ func (row *rowRecord) calmRounds() (calm []int, complete int) {
 		if slices.ContainsFunc(row.Systems, func(s *systemRecord) bool { return len(s.Rounds) <= complete }) {
 			break
 		}
-		if row.stolenIn(complete) <= stolenMax {
+		if row.AllCount || row.stolenIn(complete) <= stolenMax {
 			calm = append(calm, complete)
 		}
 	}

@@ -70,7 +70,9 @@ func optional(rows ...*workload) []*workload {
 }
 
 func benchRow(id, title string, partitions int, args ...string) *workload {
-	return &workload{id: id, title: title, section: sectionProducers, unit: unitRecords, load: loadGenerated, args: args, size: recordSmall, partitions: partitions}
+	return &workload{
+		id: id, title: title, section: sectionProducers, unit: unitRecords, load: loadGenerated, args: args, size: recordSmall, partitions: partitions,
+	}
 }
 
 func batchRow(kib, partitions, connections int) *workload {

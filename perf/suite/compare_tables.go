@@ -82,7 +82,10 @@ func (row *rowRecord) latencyCells(ours, theirs *systemRecord) []string {
 
 func (row *rowRecord) neighbourCells(ours, theirs *systemRecord) []string {
 	const p50 = figureSmall + "p50"
-	flush := digits(middle(row.values(ours, "flush_us")) / 1e3)
+	flush := "not known" // the broker times only small commits
+	if v := middle(row.values(ours, "flush_us")); v > 0 {
+		flush = digits(v / 1e3)
+	}
 	return []string{row.both(ours, theirs, p50, 1e3), row.ratio(ours, theirs, p50).String(), flush, row.both(ours, theirs, "rate", 1)}
 }
 

@@ -28,7 +28,8 @@ const doubtsUntil = 6 * time.Minute
 
 // speedPlan returns the comparison of the two binaries, with more flags.
 func speedPlan(args []string) (*plan, error) {
-	p, err := parsePlan(append([]string{"--systems", sysD2 + "," + sysOther, "--brief", "--duration", "1s", "--warmup-cap", "2s", "--backlog", "400000000"}, args...))
+	usual := []string{"--systems", sysD2 + "," + sysOther, "--brief", "--duration", "1s", "--warmup-cap", "2s", "--backlog", "400000000"}
+	p, err := parsePlan(append(usual, args...))
 	if err != nil {
 		return nil, err
 	}

@@ -34,10 +34,10 @@ func TestGateRefusesASpinInAnyRound(t *testing.T) {
 
 // pairsOf returns a row in which a figure of the tested binary has these ratios to that of the other one.
 func pairsOf(figure string, ratios ...float64) *rowRecord {
-	row := &rowRecord{Systems: []*systemRecord{{System: sysD2}, {System: sysOther}}}
+	row := &rowRecord{AllCount: true, Systems: []*systemRecord{{System: sysD2}, {System: sysOther}}}
 	for i, ratio := range ratios {
 		for _, s := range row.Systems {
-			s.Rounds = append(s.Rounds, &result{Figures: map[string]float64{"rate": 1, "us_per_msg": 1}})
+			s.Rounds = append(s.Rounds, &result{Figures: map[string]float64{"rate": 1, "us_per_msg": 1, "steal": 2 * stolenMax}})
 		}
 		row.Systems[0].Rounds[i].set(figure, ratio)
 	}

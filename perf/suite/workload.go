@@ -150,10 +150,22 @@ func workloads() []*workload {
 		spread("W4-1", 1, bounds2, true),
 		spread("W4-16", 16, bounds2, false),
 		spread("W4-1000", 1000, bounds2, true),
-		{id: "W8", title: "128 tasks on 32 clients (franz-go), 16 partitions, 256 B", partitions: 16, args: []string{"-c", "128", "--clients", "32"}, size: recordSmall, systems: simple2, run: runProduce},
-		{id: "W10", title: "one client (franz-go) that does not wait, batches of up to 1 MB, 16 partitions, 1 KiB", partitions: 16, args: []string{"--stream", "-c", "30000"}, size: recordLarge, systems: simple2, large: true, run: runProduce},
-		{id: "W10-256", title: "as W10, 256 B", partitions: 16, args: []string{"--stream", "-c", "100000"}, size: recordSmall, systems: simple2, large: true, run: runProduce},
-		{id: "W4-keyed", title: "1000 partitions, requests of one record over 16 connections, 8 in flight", partitions: 1000, args: raw(16, 8), size: recordSmall, perRequest: 1, systems: bounds3, quick: true, large: true, window: 10 * time.Second, run: runProduce},
+		{
+			id: "W8", title: "128 tasks on 32 clients (franz-go), 16 partitions, 256 B",
+			partitions: 16, args: []string{"-c", "128", "--clients", "32"}, size: recordSmall, systems: simple2, run: runProduce,
+		},
+		{
+			id: "W10", title: "one client (franz-go) that does not wait, batches of up to 1 MB, 16 partitions, 1 KiB",
+			partitions: 16, args: []string{"--stream", "-c", "30000"}, size: recordLarge, systems: simple2, large: true, run: runProduce,
+		},
+		{
+			id: "W10-256", title: "as W10, 256 B",
+			partitions: 16, args: []string{"--stream", "-c", "100000"}, size: recordSmall, systems: simple2, large: true, run: runProduce,
+		},
+		{
+			id: "W4-keyed", title: "1000 partitions, requests of one record over 16 connections, 8 in flight",
+			partitions: 1000, args: raw(16, 8), size: recordSmall, perRequest: 1, systems: bounds3, quick: true, large: true, window: 10 * time.Second, run: runProduce,
+		},
 	}
 	for _, n := range []int{1, 4, 16} {
 		rows = append(rows, &workload{
@@ -174,11 +186,15 @@ func workloads() []*workload {
 			partitions: 4, args: append(raw(4, 5), kib(64)...), share: 0.25, of: "W3-64K", systems: classes, large: true, cold: true, run: runCatchUpLive,
 		},
 		&workload{
-			id: soakID, title: "mixed: W3 at 0.3, a tail reader, a reader that catches up, metadata and offset commits", consumers: 1, size: recordLarge, perRequest: 64,
+			id: soakID, title: "mixed: W3 at 0.3, a tail reader, a reader that catches up, metadata and offset commits",
+			consumers: 1, size: recordLarge, perRequest: 64,
 			partitions: 4, args: append(raw(4, 5, "-m", "end-to-end"), kib(64)...),
 			share: 0.3, of: "W3-64K", systems: classes, quick: true, large: true, run: runMixed,
 		},
-		&workload{id: "S1", title: "one librdkafka producer, 128 tasks, 256 B, linger 0", generator: withRdkafka, size: recordSmall, systems: all5, quick: true, main: true, run: runRdkafka},
+		&workload{
+			id: "S1", title: "one librdkafka producer, 128 tasks, 256 B, linger 0",
+			generator: withRdkafka, size: recordSmall, systems: all5, quick: true, main: true, run: runRdkafka,
+		},
 	)
 	for _, percent := range []int{50, 70, 90} {
 		rows = append(rows, &workload{
