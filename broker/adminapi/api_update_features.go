@@ -19,7 +19,7 @@ const (
 	unsafeDowngrade = 3
 )
 
-// UpdateFeatures handles versions 0-2 (1: types of upgrade, validation only; 2: one error for all). The metadata level can
+// UpdateFeatures handles versions 0-2 (1: types of upgrade, validation only; 2: no result per feature). The metadata level can
 // rise up to the highest level that every registered broker supports, and those in featureSettings can rise and fall. Other
 // features accept only the version that they have. Nothing changes if one update is invalid.
 func (h *Handlers) UpdateFeatures(ctx context.Context, rc *request.Context, req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
@@ -42,8 +42,8 @@ func (h *Handlers) UpdateFeatures(ctx context.Context, rc *request.Context, req 
 	if failed == nil && !(rc.Version >= 1 && req.ValidateOnly) {
 		failed = h.changeFeatures(ctx, rc, wanted)
 	}
+	resp.ErrorCode, resp.ErrorMessage = request.Outcome(failed)
 	if rc.Version >= 2 {
-		resp.ErrorCode, resp.ErrorMessage = request.Outcome(failed)
 		return resp
 	}
 	for i := range req.FeatureUpdates {

@@ -159,3 +159,15 @@ func TestClusterHasTheFeaturesOfKafkaRelease43(t *testing.T) {
 		t.Errorf("a downgrade: error code %d", code)
 	}
 }
+
+func TestRefusedUpdateHasATopLevelErrorInEveryVersion(t *testing.T) {
+	a := testcluster.NewCaller(t)
+	for version := range int16(3) {
+		req := kmsg.NewPtrUpdateFeaturesRequest()
+		req.Version, req.FeatureUpdates = version, []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "unknown", MaxVersionLevel: 1, UpgradeType: 1}}
+		resp := a.Call(req).(*kmsg.UpdateFeaturesResponse)
+		if resp.ErrorCode != errcode.InvalidUpdateVersion || version < 2 && resp.Results[0].ErrorCode != resp.ErrorCode {
+			t.Errorf("version %d: %+v", version, resp)
+		}
+	}
+}
