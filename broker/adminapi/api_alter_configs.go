@@ -3,8 +3,11 @@ package adminapi
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"millrace/broker/acl"
 	"millrace/broker/config"
@@ -17,8 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AlterConfigs handles versions 0-2: replaces all dynamic settings of a resource. Only old clients use it; its successor is
-// IncrementalAlterConfigs.
+// AlterConfigs handles versions 0-2: replaces all dynamic settings of a resource, except those of config.Remainder. Only old
+// clients use it; its successor is IncrementalAlterConfigs.
 func (h *Handlers) AlterConfigs(ctx context.Context, rc *request.Context, req *kmsg.AlterConfigsRequest) *kmsg.AlterConfigsResponse {
 	ctx, cancel := request.AdminDeadline(ctx, 0)
 	defer cancel()
@@ -134,36 +137,16 @@ func (h *Handlers) alterResource(ctx context.Context, a *alteration, validateOnl
 		if res, err = h.configResource(img, a); err != nil {
 			return err
 		}
-		current := img.Config(res)
-		if a.replace {
-			current = nil
-		}
 		var c config.Change
-		switch res.Type {
-		case raft.ConfigTopic:
-			c, err = h.alterTopic(img, a.name, img.Config(res), current, a.ops)
-		case raft.ConfigClient:
-			c, err = config.AlterClientMetrics(current, a.ops)
-		case raft.ConfigGroup:
-			if c, err = h.conf.AlterGroup(current, a.ops); err == nil {
-				err = deadLetterTopicFault(img, c.Set[config.DeadLetterTopic])
-			}
-		default:
-			if c, err = h.conf.AlterBroker(current, a.ops); err == nil {
-				err = h.conf.CheckCordoned(c.Set, img.Config(res), res.Name, res.Name == strconv.Itoa(int(h.nodeID)))
-			}
-		}
-		if err != nil {
+		if c, err = h.changeOf(img, res, a); err != nil || validateOnly {
 			return err
-		}
-		if validateOnly {
-			return nil
 		}
 		err = h.view.Propose(ctx, raft.AlterConfigs{Resources: []raft.ConfigChange{{
 			Resource: res, Replace: a.replace, Set: c.Set, Delete: c.Delete, Expect: c.Expect, ExpectAbsent: c.ExpectAbsent,
 		}}})
 		if err == nil {
 			h.warnUnflushed(a.name, c.Set)
+			h.logOmitted(a, img.Config(res), c.Set)
 		}
 		if err == nil && a.kind == kmsg.ConfigResourceTypeBroker {
 			h.member.ReportDirs(ctx) // the client's next CreateTopics must see a change of cordoned.log.dirs
@@ -173,6 +156,80 @@ func (h *Handlers) alterResource(ctx context.Context, a *alteration, validateOnl
 		}
 	}
 	return err
+}
+
+// changeOf checks an alteration, and returns what it changes in an image.
+func (h *Handlers) changeOf(img *raft.Image, res raft.ConfigResource, a *alteration) (c config.Change, err error) {
+	base, remainder := img.Config(res), &config.Remainder{}
+	if a.replace {
+		remainder = h.remainderOf(img, res)
+		base = remainder.Values
+	}
+	switch res.Type {
+	case raft.ConfigTopic:
+		c, err = h.alterTopic(img, a.name, img.Config(res), base, a.ops)
+	case raft.ConfigClient:
+		c, err = config.AlterClientMetrics(base, a.ops)
+	case raft.ConfigGroup:
+		if c, err = h.conf.AlterGroup(base, a.ops); err == nil {
+			err = deadLetterTopicFault(img, c.Set[config.DeadLetterTopic])
+		}
+	default:
+		c, err = h.alterBroker(img, res, base, a.ops)
+	}
+	if err == nil {
+		remainder.AddTo(&c)
+	}
+	return c, err
+}
+
+// remainderOf returns what a replacement leaves of a resource's settings.
+func (h *Handlers) remainderOf(img *raft.Image, res raft.ConfigResource) *config.Remainder {
+	switch {
+	case res.Type == raft.ConfigTopic:
+		return h.conf.TopicRemainder(img.Config(res), topicname.IsInternal(res.Name))
+	case res.Type != raft.ConfigBroker:
+		return &config.Remainder{}
+	case res.Name == "":
+		return h.conf.BrokerRemainder(img.ClusterConfig(), nil)
+	default:
+		return h.conf.BrokerRemainder(img.Config(res), img.ClusterConfig())
+	}
+}
+
+// alterBroker applies ops to the settings in base, of one broker or of all. A deletion of the cluster's min.insync.replicas
+// stores its default, because the metadata takes a missing value for 1.
+func (h *Handlers) alterBroker(img *raft.Image, res raft.ConfigResource, base map[string]string, ops []config.Alteration) (config.Change, error) {
+	c, err := h.conf.AlterBroker(base, ops)
+	if err != nil {
+		return c, err
+	}
+	if res.Name == "" && slices.Contains(c.Delete, config.MinInsyncReplicas) {
+		if value := h.member.DefaultMinISR(); value != "" {
+			c.Set[config.MinInsyncReplicas] = value
+		}
+	}
+	return c, h.conf.CheckCordoned(c.Set, img.Config(res), res.Name, res.Name == strconv.Itoa(int(h.nodeID)))
+}
+
+// logOmitted logs the settings that a replacement has omitted, with their values, so that an operator can restore them.
+func (h *Handlers) logOmitted(a *alteration, before, after map[string]string) {
+	if !a.replace {
+		return
+	}
+	var removed, kept []string
+	level := slog.LevelInfo
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		if _, stays := after[name]; !stays {
+			removed, level = append(removed, name+"="+before[name]), slog.LevelWarn
+		} else if !slices.ContainsFunc(a.ops, func(o config.Alteration) bool { return o.Name == name }) {
+			kept = append(kept, name+"="+before[name])
+		}
+	}
+	if len(removed)+len(kept) > 0 {
+		h.log.Log(context.Background(), level, "AlterConfigs replaces all settings, and the request omitted some",
+			"type", a.kind, "name", a.name, "removed", strings.Join(removed, ", "), "kept", strings.Join(kept, ", "))
+	}
 }
 
 // alterAndReload handles alterations of this broker that ask for a reload of certificates. These are not stored. The other

@@ -9,7 +9,7 @@ import (
 )
 
 // alterTopic applies ops to the overrides in base, and checks that the topic may change from its stored overrides to the
-// result. base is empty if the request replaces all settings.
+// result. base has only those that stay if the request replaces all settings.
 func (h *Handlers) alterTopic(img *raft.Image, topic string, stored, base map[string]string, ops []config.Alteration) (config.Change, error) {
 	c, err := h.conf.AlterTopic(base, ops)
 	if err != nil {

@@ -55,6 +55,19 @@ type Change struct {
 	ExpectAbsent []string
 }
 
+// expect makes the change fail unless a setting is still as in stored.
+func (c *Change) expect(stored map[string]string, name string) {
+	text, ok := stored[name]
+	if !ok {
+		c.ExpectAbsent = append(c.ExpectAbsent, name)
+		return
+	}
+	if c.Expect == nil {
+		c.Expect = map[string]string{}
+	}
+	c.Expect[name] = text
+}
+
 // AlterTopic applies alterations to a topic's overrides, and checks the result.
 func (b *Broker) AlterTopic(current map[string]string, ops []Alteration) (Change, error) {
 	c, err := alter(current, ops, topicByName, unknownTopic, func(s *Setting) string {

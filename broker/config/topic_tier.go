@@ -75,17 +75,8 @@ func (t Topic) checkLocalRetention() error {
 // ExpectTier makes a change fail unless the settings on which CheckTierChange relies are still as stored. Otherwise a broker
 // with outdated metadata could switch tiering off, and so delete records, without consent.
 func (c *Change) ExpectTier(stored map[string]string) {
-	for _, name := range []string{RemoteStorageEnable, RemoteDeleteOnDisable} {
-		value, ok := stored[name]
-		if !ok {
-			c.ExpectAbsent = append(c.ExpectAbsent, name)
-			continue
-		}
-		if c.Expect == nil {
-			c.Expect = map[string]string{}
-		}
-		c.Expect[name] = value
-	}
+	c.expect(stored, RemoteStorageEnable)
+	c.expect(stored, RemoteDeleteOnDisable)
 }
 
 // CheckTierChange checks the step from one set of a topic's settings to the next.

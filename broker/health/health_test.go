@@ -80,3 +80,14 @@ func TestTwoVotersBesideAThirdNodeGetAWarning(t *testing.T) {
 		t.Errorf("two voters: %q", got)
 	}
 }
+
+func TestMinimumOfOneIsAWarning(t *testing.T) {
+	s := healthy()
+	s.Partitions.MinISROne, s.Partitions.MinISROneTopics = 4, []string{"orders"}
+	if got := Warnings(s, now); len(got) != 1 || !strings.HasPrefix(got[0], "4 partition(s) have three") || !strings.HasSuffix(got[0], "orders") {
+		t.Errorf("the warnings are %q", got)
+	}
+	if problems, warnings := Public(s, now); len(problems) != 0 || len(warnings) != 1 || strings.Contains(warnings[0], "orders") {
+		t.Errorf("the public problems are %q, and the warnings %q", problems, warnings)
+	}
+}

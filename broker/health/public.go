@@ -14,7 +14,9 @@ func Public(s *membership.ClusterStatus, now time.Time) (problems, warnings []st
 	p := s.Partitions
 	public := membership.ClusterStatus{
 		AnsweredBy: s.AnsweredBy, Controller: s.Controller,
-		Partitions: membership.PartitionSummary{Total: p.Total, Offline: p.Offline, UnderMinISR: p.UnderMinISR, UnderReplicated: p.UnderReplicated},
+		Partitions: membership.PartitionSummary{
+			Total: p.Total, Offline: p.Offline, UnderMinISR: p.UnderMinISR, UnderReplicated: p.UnderReplicated, MinISROne: p.MinISROne,
+		},
 	}
 	for _, n := range s.Nodes {
 		public.Nodes = append(public.Nodes, membership.NodeStatus{

@@ -13,6 +13,7 @@ func Warnings(s *membership.ClusterStatus, now time.Time) []string {
 	r := report{ClusterStatus: s, now: now}
 	expiringCertificates(&r)
 	twoVoters(&r)
+	minISROne(&r)
 	openNodes(&r)
 	unusedDirs(&r)
 	obstacles(&r)
@@ -26,6 +27,19 @@ func twoVoters(r *report) {
 	if voters, _ := r.Voters(); voters == 2 && spare >= 0 {
 		r.add("only 2 nodes vote, so the loss of either stops the metadata; millrace cluster add %d adds a third", r.Nodes[spare].ID)
 	}
+}
+
+// minISROne reports partitions that could keep two copies of each record through the loss of a node, but do not insist on it.
+func minISROne(r *report) {
+	if r.Partitions.MinISROne == 0 {
+		return
+	}
+	own := ""
+	if topics := r.Partitions.MinISROneTopics; len(topics) > 0 {
+		own = ", and topic:NAME in place of broker does so for topics with a value of their own, such as " + strings.Join(topics, ", ")
+	}
+	r.add("%d partition(s) have three or more replicas but min.insync.replicas=1, so acks=all can succeed with a single copy; "+
+		"millrace config set broker min.insync.replicas=2 requires two%s", r.Partitions.MinISROne, own)
 }
 
 // openNodes reports the nodes whose clients may do everything. That is not a problem, because a cluster may run in a

@@ -36,6 +36,17 @@ func sharedSettingsIn(file *config.Broker) map[string]string {
 	return out
 }
 
+// DefaultMinISR implements Member. It is the value with which a new cluster of this size would begin.
+func (c *clustered) DefaultMinISR() string {
+	if value, ok := c.o.File.Static(config.MinInsyncReplicas); ok {
+		return value
+	}
+	if len(c.meta.Image().Brokers) >= 3 {
+		return "2"
+	}
+	return ""
+}
+
 // proposeSettings proposes the shared settings of this node's file that the cluster has no value for, and logs those that have no
 // effect.
 func (c *clustered) proposeSettings(ctx context.Context) error {

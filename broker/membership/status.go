@@ -110,6 +110,10 @@ type PartitionSummary struct {
 	Leaderless []LeaderlessPartition `json:"leaderless,omitempty"`
 	// Lagging names the first of the under-replicated partitions, as TOPIC:PARTITION.
 	Lagging []string `json:"lagging,omitempty"`
+	// MinISROne counts the partitions with three or more replicas and min.insync.replicas=1. MinISROneTopics names the first
+	// of their topics that do not inherit the value from the cluster.
+	MinISROne       int      `json:"min_isr_one,omitempty"`
+	MinISROneTopics []string `json:"min_isr_one_topics,omitempty"`
 }
 
 // LeaderlessPartition is a partition that waits for a node that may lead it.

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"millrace/broker/balance"
+	"millrace/broker/config"
 	"millrace/raft"
 )
 
 const (
 	// statusPatience limits the wait for a quorum. Without one the status says so, which helps more than an error.
 	statusPatience = 2 * time.Second
-	leaderlessMax  = 10 // partitions in PartitionSummary.Leaderless and Lagging
+	leaderlessMax  = 10 // entries in each list of PartitionSummary
 )
 
 // Status asks the other nodes, for a few seconds at most, and returns the state of the cluster.
@@ -143,8 +144,12 @@ func countPartitions(img *raft.Image, nodes map[int32]*NodeStatus) (s PartitionS
 					s.Lagging = append(s.Lagging, t.Name+":"+strconv.Itoa(index))
 				}
 			}
-			if len(p.ISR) < img.MinISR(t, p) {
+			minISR := img.MinISR(t, p)
+			if len(p.ISR) < minISR {
 				s.UnderMinISR++
+			}
+			if minISR == 1 && len(p.Target()) >= 3 {
+				s.countMinISROne(img, t.Name)
 			}
 			for _, id := range p.Replicas {
 				if n := nodes[id]; n != nil {
@@ -158,6 +163,13 @@ func countPartitions(img *raft.Image, nodes map[int32]*NodeStatus) (s PartitionS
 		return true
 	})
 	return s
+}
+
+func (s *PartitionSummary) countMinISROne(img *raft.Image, topic string) {
+	s.MinISROne++
+	if len(s.MinISROneTopics) < leaderlessMax && img.TopicConfig(topic)[config.MinInsyncReplicas] != "" && !slices.Contains(s.MinISROneTopics, topic) {
+		s.MinISROneTopics = append(s.MinISROneTopics, topic)
+	}
 }
 
 // leadersToMove counts the partitions that the controller will soon give back to their preferred leader, or take from a node
