@@ -5,13 +5,17 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/cockroachdb/errors/oserror"
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/config"
 	"github.com/lni/dragonboat/v4/raftio"
 	"github.com/lni/dragonboat/v4/statemachine"
 
+	"millrace/raft/internal/closeddir"
 	"millrace/raft/logdb"
 )
+
+func init() { closeddir.Restore(&oserror.ErrNotExist) }
 
 // start starts dragonboat on its own goroutine, because a disk may block it for good.
 func (n *Node) start() error {

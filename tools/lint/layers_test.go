@@ -123,6 +123,8 @@ var layers = map[string][]string{
 
 	"disabledrules": {},
 
+	"raft/internal/closeddir": {},
+
 	"raft":                 {"raft", "engine/disk"},
 	"raft/logdb":           {"engine/disk"},
 	"raft/transport":       {"raft/transport", "raft/varint"},

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -63,6 +64,10 @@ func (p *plan) checkDataPaths(values map[string]string) error {
 		paths = []string{values["log.dir"]}
 	}
 	for _, path := range paths {
+		if _, err := os.Stat("."); err != nil && !filepath.IsAbs(path) {
+			return fmt.Errorf("%s: %s is in the working directory, which this user cannot enter (%w): change to another one, or write an absolute path",
+				setting, cmp.Or(path, DefaultDataDir), errors.Unwrap(err))
+		}
 		if err := CheckNewPath(setting, path); err != nil {
 			return err
 		}
