@@ -389,7 +389,33 @@ func TestStandaloneDirectoryBecomesTheFirstNode(t *testing.T) {
 	} else {
 		t.Log(err)
 	}
-	f.Start(nil, 1)
+	f.Start(testcluster.Bootstrap, 1) // a node of several ignores the flag
+}
+
+func TestStandaloneDirectoryDoesNotRunBesideASecondCluster(t *testing.T) {
+	f := testcluster.New(t, 1, 2, 3)
+	small := func(o *broker.Options) { o.Config = testcluster.SmallConfig(t) }
+	b, stop := testcluster.StartBroker(t, f.Nodes[1].Dir, small)
+	testcluster.ProduceN(t, testcluster.Client(t, b), "old", 0, 10)
+	stop()
+	wantRefusal := func(flag func(*broker.Options)) {
+		t.Helper()
+		if err := <-f.Launch(1, flag); !errors.Is(err, raft.ErrStandaloneDirectory) || !strings.Contains(err.Error(), "To grow it") {
+			t.Fatalf("the start ended with %v", err)
+		}
+	}
+	wantRefusal(testcluster.Bootstrap)
+	f.Start(testcluster.Bootstrap, 2, 3)
+	wantRefusal(testcluster.Bootstrap)
+	wantRefusal(testcluster.Join)
+	f.StopAll()
+
+	b, stop = testcluster.StartBroker(t, f.Nodes[1].Dir, small)
+	testcluster.ProduceN(t, testcluster.Client(t, b), "old", 10, 10)
+	stop()
+	f.Add(2) // with an empty directory
+	f.Start(testcluster.Join, 1, 2)
+	testcluster.ConsumeAll(t, f.Client(2, kgo.ConsumeTopics("old")), 20)
 }
 
 func TestSecondProcessEndsTheFirst(t *testing.T) {

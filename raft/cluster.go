@@ -32,6 +32,8 @@ var (
 	ErrSecret = errors.New("raft: the other nodes do not share this node's cluster secret")
 	// ErrRemoved: this node's replica was removed while it ran.
 	ErrRemoved = errors.New("raft: this node was removed from the cluster")
+	// ErrStandaloneDirectory: Bootstrap or Join would leave the directory's own cluster running beside that of the peers.
+	ErrStandaloneDirectory = errors.New("raft: this data directory has a cluster of its own, and cannot form or join another one")
 	// ErrClusterDirectory: the directory of a cluster of several nodes was opened without a cluster port.
 	ErrClusterDirectory = errors.New("raft: this data directory belongs to a cluster of several nodes and cannot run standalone")
 )
@@ -47,8 +49,11 @@ type Cluster struct {
 	// as further addresses.
 	Peers []Peer
 	// Bootstrap makes an empty directory one of the first voters. Join asks a running cluster to admit it as a
-	// non-voting node. Both are ignored once the directory belongs to a cluster.
+	// non-voting node. Both are ignored once the directory belongs to a cluster of several nodes.
 	Bootstrap, Join bool
+	// ClusterID is the id that the data directory records, if any. Handshakes use it until the log is replayed, so that a
+	// directory which has only run standalone admits no node of another cluster.
+	ClusterID string
 	// DirectoryID is the random id of the data directory, IncarnationID that of this process.
 	DirectoryID, IncarnationID UUID
 	// Settings are cluster-wide settings that Form gives to a new cluster.
@@ -174,7 +179,7 @@ func (k *clusterNode) open() error {
 	k.port.Start()
 	switch {
 	case len(known) == 1:
-		return nil
+		return k.refuseSecondCluster()
 	case n.replicaID() != 0:
 		return k.probe()
 	default:
@@ -182,22 +187,51 @@ func (k *clusterNode) open() error {
 	}
 }
 
-// probe asks the peers of an empty directory whether the cluster refuses it. It ignores peers that are down, because
-// nodes start in any order.
-func (k *clusterNode) probe() error {
+// refuseSecondCluster returns ErrStandaloneDirectory if the only node of a cluster is told to form or join another one. A node
+// that has had a cluster port before, or that has Join, may be waiting for its peers to join it, so their responses decide.
+func (k *clusterNode) refuseSecondCluster() error {
+	if len(k.members) != 1 || len(k.c.Peers) == 0 || !k.c.Bootstrap && !k.c.Join {
+		return nil
+	}
+	voters, others, err := membersOnDisk(k.n.log, k.n.replicaID())
+	if err != nil || len(voters)+len(others) > 1 {
+		return err
+	}
+	if k.c.Bootstrap && k.book.clusterID() == "" {
+		return fmt.Errorf("%w: --bootstrap on the directory of a standalone broker", ErrStandaloneDirectory)
+	}
+	for err := range k.greetPeers {
+		if r, ok := errors.AsType[*transport.Refusal](err); ok && r.Code == transport.RefusedCluster {
+			return fmt.Errorf("%w: %w", ErrStandaloneDirectory, err)
+		}
+	}
+	return nil
+}
+
+// greetPeers calls all peers at once, and yields the outcome of each call.
+func (k *clusterNode) greetPeers(yield func(error) bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()
-	answers := make(chan error, len(k.c.Peers))
+	outcomes := make(chan error, len(k.c.Peers))
 	for _, p := range k.c.Peers {
 		go func() {
 			_, err := k.port.Call(ctx, transport.Target{Addr: p.Addr, NodeID: p.NodeID}, methodStatus, nil)
-			answers <- err
+			outcomes <- err
 		}()
 	}
-	strangers := 0
 	for range k.c.Peers {
-		var refused *transport.Refusal
-		if err := <-answers; errors.As(err, &refused) {
+		if !yield(<-outcomes) {
+			return
+		}
+	}
+}
+
+// probe asks the peers of an empty directory whether the cluster refuses it. It ignores peers that are down, because
+// nodes start in any order.
+func (k *clusterNode) probe() error {
+	strangers := 0
+	for err := range k.greetPeers {
+		if refused, ok := errors.AsType[*transport.Refusal](err); ok {
 			switch refused.Code {
 			case transport.RefusedDirectory, transport.RefusedRemoved, transport.RefusedUnknown, transport.RefusedCluster,
 				transport.RefusedMembers, transport.RefusedSelf:
@@ -223,7 +257,7 @@ func (k *clusterNode) identity() transport.Identity {
 		Incarnation: transport.ID(k.c.IncarnationID), BrokerEpoch: k.epoch.Load(), Addr: k.advertised(),
 	}
 	if id.ClusterID == "" {
-		id.ClusterID = k.book.clusterID()
+		id.ClusterID = cmp.Or(k.book.clusterID(), k.c.ClusterID)
 	}
 	if id.ClusterID == "" && len(k.memberIDs) > 0 {
 		id.Members = strings.Trim(strings.ReplaceAll(fmt.Sprint(k.memberIDs), " ", ","), "[]")

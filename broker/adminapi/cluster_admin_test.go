@@ -267,6 +267,36 @@ func TestUncleanElectionOfATopicTakesWhoLacksLeast(t *testing.T) {
 	testcluster.ConsumeN(t, f.Client(1, kgo.ConsumeTopics("a")), 100)
 }
 
+// Broker 1 is being added to both topics. All logs are empty, so its id would win the comparison with broker 3.
+func TestOnlyAnOperatorElectsAReplicaThatIsBeingAdded(t *testing.T) {
+	f := testcluster.New(t, 1)
+	f.Start(func(o *broker.Options) {
+		o.Cluster.Bootstrap, o.Cluster.Controller.UncleanAfter = true, time.Millisecond
+	}, 1)
+	f.Add(2)
+	f.Add(3)
+	f.Start(testcluster.Join, 2, 3)
+	f.Create(1, testcluster.TopicOn("one", 2), testcluster.TopicOn("two", 2, 3))
+	f.StopNode(3)
+	f.StopNode(2)
+	c := f.Client(1)
+	testcluster.AlterResource(t, c, brokerResource, "", map[string]string{"auto.leader.rebalance.enable": "false"}, 0)
+	for topic, target := range map[string][]int32{"one": {1}, "two": {1, 3}} {
+		testcluster.WantCode(t, topic, testcluster.Ask(t, c, testcluster.ReassignRequest(topic, target, true)).Topics[0].Partitions[0].ErrorCode, nil)
+	}
+	f.Start(nil, 3)
+	if code, text := alter(t, c, brokerResource, "", "unclean.leader.election.enable", opSet, new("true")); code != 0 {
+		t.Fatal(text)
+	}
+	leader := func(topic string) int32 { return f.Broker(1).Meta.Image().Partition(topic, 0).Leader }
+	eventually.True(t, "a leader", func() bool { return leader("two") != raft.NoLeader })
+	if leader("two") != 3 || leader("one") != raft.NoLeader {
+		t.Fatalf("the leaders are %d and %d", leader("one"), leader("two"))
+	}
+	f.ElectUncleanly(1, "one")
+	eventually.True(t, "the operator's election", func() bool { return leader("one") == 1 })
+}
+
 func TestStatusNamesPartitionsWithoutALeader(t *testing.T) {
 	f := testcluster.StartThree(t)
 	f.Create(1, testcluster.TopicOn("lone", 3))

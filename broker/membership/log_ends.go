@@ -167,6 +167,17 @@ func (n *node) logEndsOf(ctx context.Context, id int32, places []LogPlace) (map[
 
 // ChooseGreatest implements Member.
 func (n *node) ChooseGreatest(ctx context.Context, list []raft.Election) (all bool) {
+	return n.chooseAmong(ctx, list, (*raft.Image).Serves)
+}
+
+// chooseForController is ChooseGreatest for the elections that no operator has asked for.
+func (n *node) chooseForController(ctx context.Context, list []raft.Election) (all bool) {
+	return n.chooseAmong(ctx, list, controller.UncleanCandidate)
+}
+
+// chooseAmong names the candidate with the greatest log in each unclean election. It leaves an election as it is if no
+// candidate has responded.
+func (n *node) chooseAmong(ctx context.Context, list []raft.Election, candidate func(*raft.Image, *raft.Partition, int32) bool) (all bool) {
 	img := n.meta.Image()
 	ask := map[int32][]LogPlace{}
 	for i := range list {
@@ -175,7 +186,7 @@ func (n *node) ChooseGreatest(ctx context.Context, list []raft.Election) (all bo
 			continue
 		}
 		for _, id := range p.Replicas {
-			if img.Serves(p, id) {
+			if candidate(img, p, id) {
 				ask[id] = append(ask[id], LogPlace{list[i].TopicID, list[i].Partition})
 			}
 		}
@@ -192,8 +203,8 @@ func (n *node) ChooseGreatest(ctx context.Context, list []raft.Election) (all bo
 		}
 	}
 	for i := range list {
-		if list[i].Unclean {
-			list[i].Leader = controller.Recover(found[LogPlace{list[i].TopicID, list[i].Partition}])
+		if ends := found[LogPlace{list[i].TopicID, list[i].Partition}]; list[i].Unclean && len(ends) > 0 {
+			list[i].Leader = controller.Recover(ends)
 		}
 	}
 	return all

@@ -40,7 +40,7 @@ func (c *clustered) Open(ctx context.Context, d *dirs.Dirs) error {
 	c.serveHealth()
 	c.serveLogSizes()
 	c.openBalancer()
-	c.controller = controller.Run(c.meta, controller.Options{Config: c.o.Cluster.Controller, Logger: c.log, Choose: c.ChooseGreatest})
+	c.controller = controller.Run(c.meta, controller.Options{Config: c.o.Cluster.Controller, Logger: c.log, Choose: c.chooseForController})
 	done := c.waitingFor("a quorum of the cluster's voters")
 	_, err = c.meta.AwaitReady(ctx)
 	done()
@@ -67,7 +67,7 @@ func (c *clustered) openNode(ctx context.Context, l net.Listener) error {
 	}
 	done := make(chan result, 1)
 	cluster := &raft.Cluster{
-		Listener: l, Advertise: c.addr, Peers: o.Peers, Bootstrap: o.Bootstrap, Join: o.Join,
+		Listener: l, Advertise: c.addr, Peers: o.Peers, Bootstrap: o.Bootstrap, Join: o.Join, ClusterID: c.dirs.Home().ClusterID(),
 		DirectoryID: c.directory, IncarnationID: c.incarnation, Settings: sharedSettingsIn(c.o.File),
 		TLS: o.TLS, Secret: o.Secret, TickMillis: o.TickMillis, ElectionTicks: o.ElectionTicks,
 	}
@@ -108,6 +108,10 @@ func (c *clustered) openNode(ctx context.Context, l net.Listener) error {
 func explain(err error) error {
 	refused, _ := errors.AsType[*transport.Refusal](err)
 	switch {
+	case errors.Is(err, raft.ErrStandaloneDirectory):
+		return fmt.Errorf("%w; its records are intact. To grow it, start this node without --bootstrap and --join, and the others with --join and "+
+			"empty data directories; then run millrace cluster add for each, and millrace cluster set-rf 3. If the others have started with "+
+			"--bootstrap, they are a separate cluster: keep clients away from it, and copy any records that it has taken", err)
 	case errors.Is(err, raft.ErrRemoved), refused != nil && refused.Code == transport.RefusedRemoved:
 		return fmt.Errorf("%w; the cluster does not accept this data directory again: start the node with --join and an empty one; "+
 			"if the cluster was recovered without this node, millrace cluster recover --rejoin lets it return with its partitions", err)

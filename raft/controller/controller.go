@@ -24,7 +24,7 @@ type Options struct {
 	// Clock reads a clock that continues while the machine sleeps; nil means CLOCK_BOOTTIME.
 	Clock  func() time.Duration
 	Logger *slog.Logger
-	// Choose sets the Leader of unclean elections to the replica that lacks the fewest records, according to the live
+	// Choose sets the Leader of unclean elections to the UncleanCandidate that lacks the fewest records, according to the live
 	// replicas. It reports whether all of them answered. If Choose is nil, the last leader is elected, or else the
 	// first live replica.
 	Choose func(ctx context.Context, unclean []raft.Election) (all bool)

@@ -282,7 +282,14 @@ func (c *Core) scan(now time.Duration, m *raft.Image, epoch uint64) (out []Decis
 				if o, ok := c.offline[id]; !ok || o.epoch != p.LeaderEpoch {
 					c.offline[id] = leaderless{p.LeaderEpoch, now}
 				}
-				if now-c.offline[id].since >= c.c.UncleanAfter && (m.MayBeUnclean(t) || disabledrules.UncleanElection) && slices.ContainsFunc(p.Replicas, func(r int32) bool { return m.Serves(p, r) }) {
+				if now-c.offline[id].since >= c.c.UncleanAfter && (m.MayBeUnclean(t) || disabledrules.UncleanElection) {
+					first := slices.IndexFunc(p.Replicas, func(r int32) bool { return UncleanCandidate(m, p, r) })
+					if first < 0 {
+						break
+					}
+					if len(p.Adding) > 0 {
+						e.Leader = p.Replicas[first] // an election that names no leader admits every live replica
+					}
 					if len(unclean.Partitions) == uncleanAtOnce {
 						c.scanSoon = true
 						break
@@ -355,6 +362,12 @@ func (c *Core) better(now time.Duration, m *raft.Image, p *raft.Partition, yield
 func eligible(m *raft.Image, p *raft.Partition) bool {
 	may := func(id int32) bool { return m.Serves(p, id) }
 	return slices.ContainsFunc(p.ISR, may) || slices.ContainsFunc(p.ELR, may)
+}
+
+// UncleanCandidate reports whether the controller may elect a replica uncleanly without an operator's command. A replica that a
+// reassignment is still filling is no candidate: its election would end the reassignment, which deletes the complete replica.
+func UncleanCandidate(m *raft.Image, p *raft.Partition, id int32) bool {
+	return m.Serves(p, id) && !slices.Contains(p.Adding, id)
 }
 
 func isFalse(s string) bool { return s == "false" }

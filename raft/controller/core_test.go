@@ -623,3 +623,22 @@ func TestFencedBrokerIsUnfencedOnceItKnowsThatItWas(t *testing.T) {
 		t.Error("it knows, and is still fenced")
 	}
 }
+
+func TestReplicaThatIsBeingFilledIsNotElected(t *testing.T) {
+	for _, reason := range []raft.MoveReason{raft.MoveByOperator, raft.MoveRepair, raft.MoveRelief} {
+		for _, back := range []int32{1, 2} { // the replica that is in sync, and the one that is not
+			w, c := deserted(t)
+			w.register(3, "", false)
+			move := raft.Move{Reassignment: raft.Reassignment{TopicID: id(1), Replicas: []int32{3, 2}, PartitionEpoch: -1}, Reason: reason}
+			w.ok(raft.MovePartitions{ControllerEpoch: w.m.Controller.Epoch, Moves: []raft.Move{move}})
+			w.run(c, 3*time.Second, time.Minute, 3)
+			if p := w.m.Partition("a", 0); p.Leader != raft.NoLeader {
+				t.Fatalf("%v: only the new replica is live: %+v", reason, p)
+			}
+			w.run(c, time.Minute, time.Minute+2*time.Second, 3, back)
+			if p := w.m.Partition("a", 0); p.Leader != back || !p.Reassigning() {
+				t.Errorf("%v: broker %d is back: %+v", reason, back, p)
+			}
+		}
+	}
+}

@@ -69,7 +69,7 @@ func exitCode(err error) int {
 	if cannot := new(cannotRun); errors.As(err, &cannot) {
 		return exitUsage
 	}
-	if errors.Is(err, raft.ErrRemoved) || errors.Is(err, raft.ErrReplaced) || errors.Is(err, raft.ErrTooOld) {
+	if errors.Is(err, raft.ErrRemoved) || errors.Is(err, raft.ErrReplaced) || errors.Is(err, raft.ErrTooOld) || errors.Is(err, raft.ErrStandaloneDirectory) {
 		return exitRefused
 	}
 	return exitError
