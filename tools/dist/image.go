@@ -27,8 +27,9 @@ const rootsFile = "etc/ssl/certs/ca-certificates.crt"
 // docDir has the licences.
 const docDir = "usr/share/doc/millrace/"
 
-// imageVariables is the environment of a container that sets none itself.
-var imageVariables = []string{"MILLRACE_DATA_DIR=/data", "MILLRACE_BIND_ADDR=0.0.0.0", "PATH=/usr/bin"}
+// imageVariables is the environment of a container that sets none itself. The broker lets a configuration file replace
+// these defaults, unlike the variables that a user sets.
+var imageVariables = []string{"MILLRACE_IMAGE_DATA_DIR=/data", "MILLRACE_IMAGE_BIND_ADDR=0.0.0.0", "PATH=/usr/bin"}
 
 // image writes one archive in OCI layout with an image for each architecture, which podman, skopeo, containerd and
 // docker load. It holds the static binary, its licences, the public root certificates and an empty /data.
@@ -70,7 +71,8 @@ func (r *release) image() error {
 func (r *release) imageFor(arch string) (v1.Image, error) {
 	var content bytes.Buffer
 	t := tarWriter{tar.NewWriter(&content), r.time}
-	data := &tar.Header{Typeflag: tar.TypeDir, Name: "data/", Mode: 0o750, Uid: 65532, Gid: 65532, ModTime: r.time}
+	// Another user, whose log.dirs is elsewhere, must be able to see that /data has no records.
+	data := &tar.Header{Typeflag: tar.TypeDir, Name: "data/", Mode: 0o751, Uid: 65532, Gid: 65532, ModTime: r.time}
 	if err := errors.Join(
 		t.file("usr/bin/millrace", r.bins[arch], 0o755),
 		t.file(docDir+"LICENSE", filepath.Join(r.root, "LICENSE"), 0o644),

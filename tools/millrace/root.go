@@ -76,6 +76,9 @@ The shell can complete commands, topics and groups: source <(millrace completion
 			return err
 		}
 		preferTypedFlags(cmd.Flags())
+		if err := server.FollowImageConfig(cmd.Flags()); err != nil {
+			return err
+		}
 		if err := cli.SetFromEnvironment(cmd); err != nil {
 			return err
 		}

@@ -28,6 +28,19 @@ const AnnotationEnvironment = "millrace_environment"
 // AnnotationFromVariable marks the flags whose value came from their variable.
 const AnnotationFromVariable = "millrace_from_variable"
 
+// ImageDataDir is the variable with the container image's default of --data-dir.
+const ImageDataDir = "MILLRACE_IMAGE_DATA_DIR"
+
+// imageVariables has the variables with which the container image changes the defaults of flags. Each applies only if the
+// flag's own variable is not defined. Read-only.
+var imageVariables = map[string]string{"data-dir": ImageDataDir, "bind-addr": "MILLRACE_IMAGE_BIND_ADDR"}
+
+// FromImage reports whether a flag has the default of the container image, which the user has not chosen.
+func FromImage(fs *pflag.FlagSet, flag string) bool {
+	f := fs.Lookup(flag)
+	return f != nil && slices.Contains(f.Annotations[AnnotationFromVariable], imageVariables[flag])
+}
+
 // WithEnvironment gives every flag of fs its MILLRACE_* variable and says so in its help.
 func WithEnvironment(fs *pflag.FlagSet) *pflag.FlagSet {
 	fs.VisitAll(func(f *pflag.Flag) {
@@ -49,6 +62,9 @@ func SetFromEnvironment(cmd *cobra.Command) error {
 		name := f.Annotations[AnnotationEnvironment]
 		if err != nil || f.Changed || len(name) == 0 {
 			return
+		}
+		if _, defined := os.LookupEnv(name[0]); !defined && imageVariables[f.Name] != "" {
+			name = []string{imageVariables[f.Name]}
 		}
 		// A file with the line ends of Windows, read by a shell, leaves a carriage return at the end of each value.
 		value := strings.TrimSpace(os.Getenv(name[0]))
@@ -91,6 +107,9 @@ func UnknownVariables(root *cobra.Command, environment []string) (warnings []str
 	}
 	collect(root)
 	names := slices.Sorted(maps.Values(flags))
+	for flag, name := range imageVariables {
+		flags[name] = flag
+	}
 	for _, variable := range slices.Sorted(slices.Values(environment)) {
 		name, value, _ := strings.Cut(variable, "=")
 		flag, ours := strings.CutPrefix(name, EnvironmentPrefix)

@@ -44,12 +44,12 @@ func (o *serverOptions) readFile() (*config.File, error) {
 	}
 	var replaced []string
 	for flag, names := range overrides {
-		if o.said(flag) && (flag != "data-dir" || o.serviceDir() == "") {
+		if o.said(flag) && (flag != "data-dir" || o.packagedDir() == "") {
 			replaced = append(replaced, names...)
 		}
 	}
 	file, err := Variables.Parse(bytes.NewReader(text), o.configFile, replaced...)
-	if dir := o.serviceDir(); err != nil && dir != "" && !isNew(dir) { // up to release 0.3.0 the service started with any log.dirs
+	if dir := o.packagedDir(); err != nil && dir != "" && !isNew(dir) { // earlier releases started with any log.dirs
 		if without, again := Variables.Parse(bytes.NewReader(text), o.configFile, append(replaced, overrides["data-dir"]...)...); again == nil {
 			without.Warnings = append(without.Warnings, fmt.Sprintf("log.dirs is not used: %v", err))
 			return without, nil
@@ -62,8 +62,8 @@ func (o *serverOptions) readFile() (*config.File, error) {
 	return file, nil
 }
 
-// checkRoles looks at what the node was in a cluster of Kafka's. There are no separate controllers here, and a broker alone knows of
-// no other: to start each node of a cluster with its old file gives as many brokers without a word of each other.
+// checkRoles looks at what the node was in a cluster of Kafka's. There are no separate controllers here, and each node that
+// starts with only its old file would become a standalone broker.
 func (p *plan) checkRoles(f *config.File) error {
 	if slices.Equal(f.Roles, []string{"controller"}) {
 		if isNew(p.config.DataDir()) {

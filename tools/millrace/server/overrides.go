@@ -41,9 +41,9 @@ func (o *serverOptions) sourceOf(setting string) string {
 	o.visitSaid(func(f *pflag.Flag, fromVariable bool) {
 		switch {
 		case overlaid[f.Name] != setting && !slices.Contains(overrides[f.Name], setting):
-		case f.Name == "data-dir" && o.serviceDir() != "": // yieldServiceDir gives the reason
+		case f.Name == "data-dir" && o.packagedDir() != "": // yieldServiceDir or yieldImageDefaults gives the reason
 		case fromVariable:
-			sources = append(sources, cli.EnvironmentName(f.Name))
+			sources = append(sources, f.Annotations[cli.AnnotationFromVariable]...)
 		default:
 			sources = append(sources, "--"+f.Name)
 		}
@@ -70,6 +70,14 @@ func (p *plan) warnOverridden(log *slog.Logger) {
 	}
 }
 
+// packagedDir returns the data directory if it is only the default of the image or of a systemd unit, and "" otherwise.
+func (o *serverOptions) packagedDir() string {
+	if o.fromImage("data-dir") {
+		return o.dataDirs.String()
+	}
+	return o.serviceDir()
+}
+
 // serviceDir returns the data directory if it is only the default of a systemd unit, and "" otherwise. The units set
 // MILLRACE_DATA_DIR to their StateDirectory, which systemd passes as STATE_DIRECTORY.
 func (o *serverOptions) serviceDir() string {
@@ -81,15 +89,12 @@ func (o *serverOptions) serviceDir() string {
 
 // yieldServiceDir lets log.dirs of the file take the place of the unit's default, unless records would be left behind or lost.
 func (o *serverOptions) yieldServiceDir(p *plan, values map[string]string) {
-	dir, paths := o.serviceDir(), cli.SplitPaths(values["log.dirs"])
-	if len(paths) == 0 && values["log.dir"] != "" {
-		paths = []string{values["log.dir"]}
-	}
+	dir, paths := o.serviceDir(), dataDirsIn(values)
 	// Up to release 0.3.0 the unit's directory always won, so it may have the data of a service whose file names others.
 	leftBehind := dir != "" && !slices.ContainsFunc(paths, func(path string) bool { return filepath.Clean(path) == dir }) && !isNew(dir)
 	switch {
 	case dir == "" || len(paths) == 0:
-	case leftBehind && slices.ContainsFunc(paths, func(path string) bool { return cli.Exists(filepath.Join(path, format.MetaName)) }):
+	case leftBehind && slices.ContainsFunc(paths, hasMeta):
 		p.warnings = append(p.warnings, fmt.Sprintf("log.dirs is not used, because the service's data is in %[1]s. log.dirs has the data of a broker too: "+
 			"to serve that instead, stop the service and rename %[1]s", dir))
 	case leftBehind:
@@ -101,6 +106,17 @@ func (o *serverOptions) yieldServiceDir(p *plan, values map[string]string) {
 		o.fileHasDirs = true
 	}
 }
+
+// dataDirsIn returns the data directories that a file names.
+func dataDirsIn(values map[string]string) []string {
+	paths := cli.SplitPaths(values["log.dirs"])
+	if len(paths) == 0 && values["log.dir"] != "" {
+		return []string{values["log.dir"]}
+	}
+	return paths
+}
+
+func hasMeta(dir string) bool { return cli.Exists(filepath.Join(dir, format.MetaName)) }
 
 func isTemporary(path string) bool {
 	path = filepath.Clean(path) + "/"

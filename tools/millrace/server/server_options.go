@@ -55,7 +55,7 @@ type serverOptions struct {
 	passwordFile    string
 	set             *pflag.FlagSet
 	clusterSet      *pflag.FlagSet // the flags of raft-cluster, if the plan is for a node
-	fileHasDirs     bool           // log.dirs of the file takes the place of the service's default; see yieldServiceDir
+	fileHasDirs     bool           // log.dirs of the file takes the place of packagedDir
 }
 
 // The defaults of a standalone broker, for the help text; the configuration's tables have the same.
@@ -164,6 +164,7 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 		}
 	}
 	o.yieldServiceDir(p, values)
+	o.yieldImageDefaults(p, values)
 	if err := o.overlay(values); err != nil {
 		return nil, err
 	}
