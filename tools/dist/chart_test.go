@@ -64,7 +64,7 @@ func TestChartMakesACluster(t *testing.T) {
 	for _, o := range k.objects {
 		kinds[o.GetObjectKind().GroupVersionKind().Kind]++
 	}
-	for kind, want := range map[string]int{"StatefulSet": 1, "Service": 2, "PodDisruptionBudget": 1, "ConfigMap": 2, "Secret": 1, "NetworkPolicy": 1} {
+	for kind, want := range map[string]int{"StatefulSet": 1, "Service": 2, "PodDisruptionBudget": 1, "ConfigMap": 3, "Secret": 1, "NetworkPolicy": 1} {
 		if kinds[kind] != want {
 			t.Errorf("%d objects of kind %s, want %d", kinds[kind], kind, want)
 		}
@@ -166,6 +166,32 @@ func TestChartRefusesToProtectAClusterInOneStep(t *testing.T) {
 		k.rollOut()
 		wantRefusal(t, k.upgrade("secure.certificates="), "first")
 	}
+}
+
+func TestChartChangesNodesOnlyByJoining(t *testing.T) {
+	for _, c := range []struct{ before, change, text string }{
+		{"nodes=1", "nodes=3", "--set growFrom=1"},
+		{"nodes=1", "nodes=5,growFrom=3", "--set growFrom=1"},
+		{"nodes=3", "nodes=5,bootstrap=false", "--set growFrom=3"},
+		{"nodes=3", "nodes=1", "cannot be lowered"},
+		{"nodes=5", "nodes=3,growFrom=1", "cannot be lowered"},
+		{"nodes=3", "growFrom=3", "growFrom must be"},
+		{"extraNodes=1", "nodes=5,growFrom=3", "raise extraNodes"},
+	} {
+		wantRefusal(t, installed(t, c.before).upgrade(c.change), c.text)
+	}
+
+	k := installed(t, "nodes=1,clusterSecret=own,bootstrap=true")
+	k.template = true
+	wantRefusal(t, k.upgrade("nodes=3"), "raise-nodes-only-with-grow-from")
+	must.OK(t, k.upgrade("nodes=3,growFrom=1"))
+	k.rollOut()
+	k.wantEntry(node1, "JOIN")
+
+	k = newKube(t) // after helm uninstall of a standalone broker
+	k.objects["PersistentVolumeClaim/data-"+node0] = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-" + node0}}
+	wantRefusal(t, k.upgrade(), "--set growFrom=1")
+	must.OK(t, k.upgrade("nodes=1"))
 }
 
 func TestChartEndsBootstrapOnceTheClusterHasRun(t *testing.T) {

@@ -130,6 +130,23 @@ func TestNodesTakeTurnsInAnUpdateWithExtraNodes(t *testing.T) {
 	k.until("the end of all pods", func() bool { return len(k.pods) == 0 })
 }
 
+// The steps are those of docs/kubernetes.md.
+func TestStandaloneReleaseGrowsIntoOneCluster(t *testing.T) {
+	k := newRunningKube(t)
+	k.install("nodes=1")
+	must.OK(t, k.upgrade("nodes=3,growFrom=1"))
+	k.pods[node0].delete()
+	k.rollOut()
+	for _, step := range []string{"cluster add 1", "cluster add 2", "cluster set-rf 3"} {
+		k.run(node0, step)
+	}
+	must.OK(t, k.upgrade("growFrom=0,bootstrap=false"))
+	k.awaitWell()
+	if list := k.run(node2, "topic list -b "+k.address(k.pods[node2], "kafka")); !strings.Contains(list, topic) {
+		t.Errorf("a new node does not know the topic:\n%s", list)
+	}
+}
+
 // createSecrets makes the secrets certs and admin as docs/kubernetes.md says, and returns the options of a client of the user admin.
 func (k *kube) createSecrets() []kgo.Opt {
 	dir := k.t.TempDir()

@@ -1,5 +1,7 @@
-# Nodes with a vote: 3 or 5; three stand one failure. 1 is a broker alone. Do not change it later; use extraNodes to grow a cluster.
+# Nodes with a vote: 3 or 5; three stand one failure. 1 is a broker alone. The chart refuses a later change without growFrom.
 nodes: 3
+# The former value of nodes, in the upgrade that raises it. The new nodes then join, whatever bootstrap says. See docs/kubernetes.md.
+growFrom: 0
 # Nodes without a vote that join later. They hold and lead partitions like the others.
 extraNodes: 0
 

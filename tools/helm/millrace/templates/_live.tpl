@@ -28,9 +28,32 @@ waits (for its turn to stop, which pods of 0.2.0 do not). */ -}}
 {{- toJson $pods }}
 {{- end }}
 
+{{- /* The value of nodes with which the release runs, or 1 if a standalone broker has left its volume behind; empty if it is not
+known. The list of peers counts, because kubectl scale changes the number of replicas. */ -}}
+{{- define "millrace.liveNodes" -}}
+{{- $name := include "millrace.name" . }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+  {{- $nodes := 1 }}
+  {{- range .spec.template.spec.containers }}
+    {{- range .env }}
+      {{- if eq .name "MILLRACE_PEERS" }}{{ $nodes = splitList "," .value | len }}{{ end }}
+    {{- end }}
+  {{- end }}
+  {{- $nodes }}
+{{- else }}
+  {{- $claims := list }}
+  {{- range $i := until 3 }}
+    {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name $i) }}{{ $claims = append $claims $i }}{{ end }}
+  {{- end }}
+  {{- if eq (join "," $claims) "0" }}1{{ end }}
+{{- end }}
+{{- end }}
+
 {{- /* Whether voters with empty volumes may form a cluster: true or false. */ -}}
 {{- define "millrace.bootstrap" -}}
-{{- if has (toString .Values.bootstrap) (list "true" "false") }}
+{{- if .Values.growFrom }}
+  {{- false }}
+{{- else if has (toString .Values.bootstrap) (list "true" "false") }}
   {{- .Values.bootstrap }}
 {{- else if .Values.bootstrap }}
   {{- fail "bootstrap must be true, false or empty" }}

@@ -84,7 +84,7 @@ spec:
             - {name: MILLRACE_ADMIN_ADDR, value: "0.0.0.0:9644"}
             - {name: MILLRACE_CONFIG, value: /etc/millrace/server.properties}
             {{- if eq $protection "both" }}
-            # The file names the two listeners. The image sets this variable, which is for a single one.
+            # The file names the two listeners. Images up to 0.4.0 set this variable, which is for a single one.
             - {name: MILLRACE_BIND_ADDR, value: ""}
             {{- else }}
             - {name: MILLRACE_BIND_ADDR, value: 0.0.0.0}
