@@ -114,13 +114,6 @@ func (in *leaderStream) cut(v replica.Verdict) {
 	in.result.offer, in.result.err = in.p.CutTo(in.in, v)
 }
 
-// heldRun is a run that waits for room, with its own copy of the batches.
-type heldRun struct {
-	replica.Run
-	wireEnd int64 // end of the run, with offset holes after its last batch
-	bytes   int   // size that counts in inlet.held
-}
-
 // notify reports events to the receiver. It may be called on any goroutine, under any lock.
 func (in *leaderStream) notify(news uint32) {
 	if in.news.Load()&news == news {

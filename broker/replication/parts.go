@@ -112,6 +112,7 @@ func (r *Receiver) awaitRoom(in *leaderStream) {
 		l.OnRoom(func() { in.notify(newsRoom) })
 		return
 	}
+	in.held.front().buffer = nil // the engine knows a staged batch by its address, so no other run may get it
 	r.n.o.RunBlocking(func() {
 		if unstage, err := l.Stage(b); err == nil { // after an error the append reports what is wrong
 			in.unstage.Store(&unstage)

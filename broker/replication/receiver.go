@@ -32,6 +32,7 @@ type Receiver struct {
 	mu       sync.Mutex // held while partitions are called
 	lost     bool
 	decoded  message // buffer of OnFrame
+	run      heldRun // buffer of onRun; zero between its calls
 	streams  map[uint64]*leaderStream
 	expected []*leaderStream
 	image    atomic.Bool // the image has changed
@@ -318,7 +319,9 @@ func (r *Receiver) onRun(now time.Time, h *runHeader, batches []byte) error {
 	}
 	in.end = h.end
 	r.throttle(in, h.length)
-	run := heldRun{wireEnd: h.end}
+	run := &r.run
+	defer func() { *run = heldRun{} }()
+	run.wireEnd = h.end
 	run.Start, run.End, run.LogStart, run.HighWatermark, run.Batches = h.start, next, h.logStart, h.hw, batches
 	run.NoKick = true
 	if s := in.p.Log().Shard(); !slices.Contains(r.fed, s) {
@@ -329,7 +332,7 @@ func (r *Receiver) onRun(now time.Time, h *runHeader, batches []byte) error {
 	case waits:
 	case owned && in.p.Log().IsLarge(batches):
 		in.state = stalled // until the batch is staged
-	case r.append(in, &run):
+	case r.append(in, run):
 		return nil
 	case in.state != stalled:
 		return nil // failed
@@ -339,10 +342,10 @@ func (r *Receiver) onRun(now time.Time, h *runHeader, batches []byte) error {
 			return fmt.Errorf("%w: the leader sends more than the window allows", errMalformed)
 		}
 		in.inlet.held += run.bytes
-		run.Batches = append(make([]byte, 0, run.bytes), run.Batches...)
+		run.copyBatches()
 	}
 	run.NoKick = false // it is appended after this frame
-	in.held.push(run)
+	in.held.push(*run)
 	if !waits {
 		r.awaitRoom(in)
 	}
@@ -403,6 +406,7 @@ func (r *Receiver) onRoom(in *leaderStream) {
 			return
 		}
 		in.inlet.held -= run.bytes
+		run.recycle()
 		in.held.pop()
 	}
 }
