@@ -156,7 +156,7 @@ func (c *comparison) slice(ctx context.Context, p *contender, all []*contender) 
 	if err != nil {
 		return nil, err
 	}
-	if changed || !c.rested {
+	if changed || !c.rested && (!c.plan.speedOnly || len(p.record.Rounds) == 0) { // the gate has no time to wait twice between slices
 		c.rest(ctx)
 	}
 	began, cpu, idle, ticks := time.Now(), p.srv.cpu(), c.cpuWithout(p.srv), machine.CPUTicks()
