@@ -19,9 +19,9 @@ func TestSimulationNoticesTheDuplicatesOfLibrdkafka(t *testing.T) {
 		topic string
 		seed  uint64
 	}{
-		{"gap behind a refused batch", &disabledrules.GapAfterRefusal, passing, "three", 1},
+		{"gap behind a refused batch", &disabledrules.GapAfterRefusal, passing, "three", 9},
 		{"graceful stop of the only replica", &disabledrules.GapAfterRefusal, stopping, "one", 1},
-		{"gap behind a truncated batch", &disabledrules.GapAfterTruncation, reelecting, "three", 1},
+		{"gap behind a truncated batch", &disabledrules.GapAfterTruncation, reelecting, "three", 17},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			disabledrules.Disable(t, c.rule)

@@ -205,10 +205,11 @@ func passing(p *plan) {
 	p.topics = []*topicPlan{{name: "three", partitions: 2, rf: 3, minISR: 2}, {name: "one", partitions: 2, rf: 1, minISR: 1}}
 }
 
-// stopping is passing with graceful stops as the only fault.
+// stopping is passing with graceful stops and slow disks as the only faults. The ledger checks the single replicas first.
 func stopping(p *plan) {
 	passing(p)
-	p.faults, p.pause = []int{16, 5, 6}, time.Second
+	p.faults, p.pause = []int{16, 16, 5, 6, 7, 13}, time.Second
+	slices.Reverse(p.topics)
 }
 
 // reelecting is passing with leaders that lose a partition and get it back while requests are in flight.

@@ -101,7 +101,11 @@ func (t *test) attempt(ctx context.Context) (finished bool, err error) {
 		defer t.store.kill()
 		t.o.args = append(flags, t.o.args...)
 	}
-	t.cluster, err = cluster.New(cluster.Options{Binary: t.o.binary, Other: t.o.other, Dir: t.dir, Nodes: t.o.nodes, Namespaces: t.o.network, Disks: t.o.disks, LogDisk: t.o.logDisk, DataDirs: t.o.dataDirs, Args: t.o.args})
+	t.cluster, err = cluster.New(cluster.Options{
+		Binary: t.o.binary, Other: t.o.other, Dir: t.dir, Nodes: t.o.nodes, Namespaces: t.o.network,
+		Disks: t.o.disks, LogDisk: t.o.logDisk, DataDirs: t.o.dataDirs,
+		Relays: t.o.idempotence && !t.o.network, Seed: t.o.seed, Args: t.o.args,
+	})
 	if err != nil {
 		return false, err
 	}

@@ -26,7 +26,9 @@ type leader struct {
 	followers []int32
 }
 
-func newLeader(t *testing.T) *leader { return &leader{t: t, state: producer.New(), now: time.Unix(1, 0)} }
+func newLeader(t *testing.T) *leader {
+	return &leader{t: t, state: producer.New(), now: time.Unix(1, 0)}
+}
 
 func (l *leader) KnowsProducer(id int64) bool      { return l.state.Knows(id) }
 func (l *leader) LeaderEpoch() (int32, bool)       { return l.epoch, true }

@@ -25,6 +25,8 @@ type Options struct {
 	Disks      bool   // a disk for each node
 	LogDisk    bool   // the WAL has a directory of its own, and with Disks a disk
 	DataDirs   int    // of each node; 0 means 1
+	Relays     bool   // clients reach the nodes through relays that delay Produce requests; not with Namespaces
+	Seed       uint64 // of the relays
 	Args       []string
 }
 
@@ -32,6 +34,7 @@ type Options struct {
 type Cluster struct {
 	Nodes    []*Node
 	binary   string
+	relays   []net.Listener
 	*network // nil if all nodes are on loopback
 }
 
@@ -53,7 +56,7 @@ func New(o Options) (c *Cluster, err error) {
 			return c, err
 		}
 	}
-	free, err := process.FreeAddresses(3 * o.Nodes)
+	free, err := process.FreeAddresses(4 * o.Nodes)
 	if err != nil {
 		return c, err
 	}
@@ -70,8 +73,13 @@ func New(o Options) (c *Cluster, err error) {
 			n.Kafka, n.Admin, raft[i] = hostOf(n.ID)+":9092", hostOf(n.ID)+":9643", hostOf(n.ID)+":"+clusterPort
 		}
 	}
-	for _, n := range c.Nodes {
+	for i, n := range c.Nodes {
 		n.Process = &process.Process{Command: c.command(o, n, raft), LogFile: filepath.Join(o.Dir, fmt.Sprintf("node-%d.log", n.ID)), Admin: n.Admin}
+		if o.Relays {
+			if err := c.addRelay(n, free[3*o.Nodes+i], o.Seed); err != nil {
+				return c, err
+			}
+		}
 	}
 	return c, nil
 }
@@ -208,6 +216,9 @@ func (c *Cluster) Disturb(node int, t Trouble) (calm func() error, err error) {
 // Close kills all nodes and removes mounts and namespaces. It keeps the data, except on disks.
 func (c *Cluster) Close() error {
 	err := c.Kill()
+	for _, l := range c.relays {
+		err = errors.Join(err, l.Close())
+	}
 	for _, n := range c.Nodes {
 		if n.Volume != nil {
 			err = errors.Join(err, n.Volume.Release())
