@@ -205,11 +205,22 @@ func passing(p *plan) {
 	p.topics = []*topicPlan{{name: "three", partitions: 2, rf: 3, minISR: 2}, {name: "one", partitions: 2, rf: 1, minISR: 1}}
 }
 
-// stopping is passing with graceful stops and slow disks as the only faults. The ledger checks the single replicas first.
-func stopping(p *plan) {
-	passing(p)
-	p.faults, p.pause = []int{16, 16, 5, 6, 7, 13}, time.Second
-	slices.Reverse(p.topics)
+// stopOnlyReplica stops the only replica of a partition gracefully while batches wait for its disk, so that they are stored but
+// not acknowledged. Other partitions change their leaders before it returns.
+func stopOnlyReplica(seed uint64) outcome {
+	w := newWorld(seed, false)
+	reelecting(&w.plan)
+	slices.Reverse(w.plan.topics) // the ledger checks the first partition first
+	return w.try(func() {
+		w.begin()
+		n := w.node(w.ledger.image(w.ledger.order[0]).Leader)
+		n.slow = 200
+		w.pass(time.Second)
+		n.stop()
+		w.pass(time.Second)
+		w.suffer(15)
+		w.heal()
+	})
 }
 
 // reelecting is passing with leaders that lose a partition and get it back while requests are in flight.
@@ -222,9 +233,17 @@ var rdkafkaSeeds = flag.Int("sim.librdkafka", 30, "seeds of the simulation with 
 
 func TestLibrdkafkaKeepsItsEpochThroughPassingFaults(t *testing.T) {
 	all := runSeeds(t, *rdkafkaSeeds, func(seed uint64) []func(*plan) {
-		return [][]func(*plan){{passing}, {stopping}, {reelecting}}[seed%3]
+		return [][]func(*plan){{passing}, {passing}, {reelecting}}[seed%3]
 	})
 	if all.epochsRaised > 0 || all.retried == 0 && !testseed.Replaying() {
 		t.Errorf("the client raised its epoch %d times, and retried %d batches", all.epochsRaised, all.retried)
+	}
+}
+
+func TestLibrdkafkaKeepsItsEpochWhileAnOnlyReplicaIsStopped(t *testing.T) {
+	for seed := range testseed.Range(t, 4) {
+		if o := stopOnlyReplica(seed); o.fault != "" || o.stats.epochsRaised > 0 {
+			t.Errorf("seed %d: the client raised its epoch %d times: %s", seed, o.stats.epochsRaised, o.fault)
+		}
 	}
 }
