@@ -148,6 +148,11 @@ func (p *Partition) cutTo(in LeaderStream, v Verdict, reseed func() error) (Offe
 		p.set.reportStopped(p, err)
 		return Offer{}, err
 	}
+	if epoch, own := p.log.EndOffsetForEpoch(v.Epoch); v.Kind == Cut && epoch != NoEpoch && epoch < v.Epoch {
+		// This log lacks the leader's epoch, so the leader's offset may be inside one of its batches, where no leader could
+		// continue. Only the later epochs are removed, and the next offer finds the common end.
+		to = max(to, own)
+	}
 	p.mu.Unlock()
 
 	var err error
