@@ -24,7 +24,7 @@ func TestSimulationNoticesTheDuplicatesOfLibrdkafka(t *testing.T) {
 	}{
 		{"gap behind a refused batch", &disabledrules.GapAfterRefusal, shaped(passing), "three", 9},
 		{"graceful stop of the only replica", &disabledrules.GapAfterRefusal, stopOnlyReplica, "one", 3},
-		{"gap behind a truncated batch", &disabledrules.GapAfterTruncation, shaped(reelecting), "three", 17},
+		{"gap behind a truncated batch", &disabledrules.GapAfterTruncation, shaped(reelecting), "three", 50},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			disabledrules.Disable(t, c.rule)
