@@ -134,24 +134,18 @@ func (l *Log) place(b []byte, h *batch.Header, noKick bool) error {
 // putBatch writes the row of a batch that has been copied into its reservation, and makes the batch part of the head. mu must be held.
 func (l *Log) putBatch(res *reservation, b []byte, h *batch.Header) {
 	l.seq++
-	row := format.Row{
-		LogID:       l.id,
-		Base:        h.BaseOffset,
-		HW:          l.highWater.Load(),
-		Seq:         l.seq,
-		Length:      uint32(len(b)),
-		CRC:         h.CRC,
-		LeaderEpoch: h.LeaderEpoch,
-		Pos:         uint32(res.pos),
-		LastDelta:   h.LastOffsetDelta,
-		Kind:        format.RecordAppend,
-		Flags:       format.RowFlags(h),
-		MaxTime:     h.MaxTimestamp,
-	}
+	// The fields are set one by one, because the copy of a literal waits for all earlier stores, those of the batch included.
+	var row format.Row
+	row.LogID, row.Seq, row.Kind, row.HW = l.id, l.seq, format.RecordAppend, l.highWater.Load()
+	row.Pos, row.Length, row.CRC, row.Flags = uint32(res.pos), uint32(len(b)), h.CRC, format.RowFlags(h)
+	row.Base, row.LastDelta, row.LeaderEpoch, row.MaxTime = h.BaseOffset, h.LastOffsetDelta, h.LeaderEpoch, h.MaxTimestamp
 	res.c.putRow(res.row, &row)
 	l.end = h.NextOffset()
-	res.c.rows[res.row] = rowRef{log: l, seq: l.seq, end: l.end, msgs: h.NumRecords, wait: l.flushedAtOnce(h)}
-	l.tail.push(tailEntry{base: h.BaseOffset, seq: l.seq, lsn: res.c.lsn, slab: res.c.slab, pos: uint32(res.c.start + res.pos), size: uint32(len(b))})
+	res.c.rows[res.row] = rowRef{}
+	ref := &res.c.rows[res.row]
+	ref.log, ref.seq, ref.end, ref.msgs, ref.wait = l, l.seq, l.end, h.NumRecords, l.flushedAtOnce(h)
+	e := l.tail.extend()
+	e.base, e.seq, e.lsn, e.slab, e.pos, e.size = h.BaseOffset, l.seq, res.c.lsn, res.c.slab, uint32(res.c.start+res.pos), uint32(len(b))
 	l.waits(len(b))
 	l.touched(res.c.lsn)
 	l.applyToHead(b, h)

@@ -186,6 +186,12 @@ func (t *tailIndex) unmoved() []tailEntry { return t.entries[t.moved:] }
 
 func (t *tailIndex) push(e tailEntry) { t.entries = append(t.entries, e) }
 
+// extend adds an empty entry, which the caller must fill.
+func (t *tailIndex) extend() *tailEntry {
+	t.entries = append(t.entries, tailEntry{})
+	return &t.entries[len(t.entries)-1]
+}
+
 // dropFront removes the first n live entries; all must have been moved.
 func (t *tailIndex) dropFront(n int) {
 	t.head += n

@@ -43,7 +43,6 @@ func forms(t testing.TB) map[string]form {
 	r, front, back := formRecord, formRecord[:9], formRecord[9:]
 	skippable := []byte{0x50, 0x2a, 0x4d, 0x18, 1, 0, 0, 0, 0}
 	s2Block := slices.Concat([]byte{24, 6 << 2}, r[:7], []byte{17, 1, 17, 0, 0, 0}) // the distance 0 repeats the last one
-	with := func(b []byte, at int, v byte) []byte { b[at] = v; return b }
 	written := func(options ...lz4.Option) []byte {
 		var out bytes.Buffer
 		w := lz4.NewWriter(&out)
@@ -56,7 +55,6 @@ func forms(t testing.TB) map[string]form {
 		"gzip of two members":        {Gzip, compress(compress(nil, front, Gzip), back, Gzip), false},
 		"snappy":                     {Snappy, compress(nil, r, Snappy), true},
 		"xerial":                     {Snappy, xerial(r, 9), true},
-		"xerial of version 0":        {Snappy, with(xerial(r, 9), 11, 0), false},
 		"S2":                         {Snappy, s2Block, false},
 		"S2 in xerial":               {Snappy, slices.Concat(xerial(nil, 1), []byte{0, 0, 0, byte(len(s2Block))}, s2Block), false},
 		"lz4":                        {LZ4, compress(nil, r, LZ4), true},

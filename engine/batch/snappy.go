@@ -31,8 +31,6 @@ func (s *stream) openSnappy(packed []byte) (err error) {
 		return err
 	case len(packed) < xerialHeaderSize:
 		return errXerialHeader
-	case s.portable && int32(binary.BigEndian.Uint32(packed[len(xerialMagic):])) < 1:
-		return ErrNotPortable // snappy-java refuses the version
 	}
 	s.xerial = xerialReader{src: packed[xerialHeaderSize:], buf: s.scratch[:0], left: s.left, portable: s.portable}
 	s.src = &s.xerial

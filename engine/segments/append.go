@@ -32,6 +32,8 @@ type Appender struct {
 	chunk  *chunk // begins with the active segment's partial block
 	out    disk.PartWriter
 	writes *Writes
+	// prefetched takes the result of prefetch, so that the compiler keeps its loads.
+	prefetched byte
 
 	// The run that is being written.
 	l         *List
@@ -67,6 +69,9 @@ func (a *Appender) Append(l *List, run []Batch, limits Limits) (n int, end int64
 	a.begin(l)
 	defer a.finish()
 	for i := range run {
+		if i%prefetchBatches == 0 {
+			a.prefetched = prefetch(run[i:min(i+prefetchBatches, len(run))])
+		}
 		if err := a.place(&run[i], &limits); err != nil {
 			return a.published, a.end, err
 		}
@@ -77,10 +82,25 @@ func (a *Appender) Append(l *List, run []Batch, limits Limits) (n int, end int64
 	return a.published, a.end, err
 }
 
+const prefetchBatches = 16
+
+// prefetch loads the first cache lines of batches. The batches of one log are scattered over the ring, and have left the
+// CPU's caches. These loads do not depend on each other, so they wait for the memory together.
+func prefetch(run []Batch) (sum byte) {
+	const line, lines = 64, 6
+	for i := range run {
+		b := run[i].Bytes
+		for at := 0; at < min(len(b), lines*line); at += line {
+			sum += b[at]
+		}
+	}
+	return sum
+}
+
 // place adds a batch or its stub to the chunk, in a new segment if the active one must end.
 func (a *Appender) place(b *Batch, limits *Limits) error {
-	h, err := batch.ParseHeader(b.Bytes)
-	if err != nil || h.Size() != len(b.Bytes) {
+	var h batch.Header
+	if err := h.Parse(b.Bytes); err != nil || h.Size() != len(b.Bytes) {
 		panic(fmt.Sprintf("BUG: record %d of %s is no batch: %v", b.Seq, a.l, err))
 	}
 	if b.Pins != nil && !a.takesStubs(b.Pins, limits.StubsFrom) {
