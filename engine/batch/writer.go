@@ -15,14 +15,14 @@ import (
 
 // batchWriter appends one batch to a buffer, and compresses its records as they are written. Records of up to
 // keptBuffer bytes are compressed in one piece, larger ones as a stream, so it never holds more of them than that.
-// Snappy is always a stream in xerial's framing, as Kafka writes it: some readers know no other.
+// Snappy always gets xerial's framing, as Kafka writes it: some readers know no other.
 type batchWriter struct {
 	out     appendWriter
 	start   int // of the batch in out
 	sizeMax int // of the batch
 	codec   Codec
 	pending []byte              // records that are not compressed yet
-	encoder io.WriteCloser      // nil until the stream begins; not pooled, so that its memory comes back
+	encoder io.WriteCloser      // nil until the records exceed keptBuffer; not pooled, so that its memory comes back
 	head    [recordHeadMax]byte // for stream.copyRecord
 }
 
@@ -51,7 +51,7 @@ func (w *batchWriter) write(p []byte) error {
 		return nil
 	}
 	if w.encoder == nil {
-		if len(w.pending)+len(p) <= keptBuffer && w.codec != Snappy {
+		if len(w.pending)+len(p) <= keptBuffer {
 			w.pending = append(w.pending, p...)
 			return nil
 		}
@@ -83,7 +83,9 @@ func (w *batchWriter) fits(more int) error {
 
 // finish gives the batch the header h, with its own codec, length and CRC, and returns the buffer.
 func (w *batchWriter) finish(h Header) ([]byte, error) {
-	if w.encoder == nil {
+	if w.encoder == nil && w.codec == Snappy {
+		w.out.b = appendXerialBlock(appendXerialHeader(w.out.b), s2.EncodeSnappy(nil, w.pending))
+	} else if w.encoder == nil {
 		w.out.b = compress(w.out.b, w.pending, w.codec)
 	} else if err := w.encoder.Close(); err != nil {
 		return nil, err
@@ -109,7 +111,7 @@ func newEncoder(out *appendWriter, codec Codec) io.WriteCloser {
 	case Gzip:
 		return gzip.NewWriter(out)
 	case Snappy:
-		out.b = append(append(out.b, xerialMagic...), 0, 0, 0, 1, 0, 0, 0, 1) // version, and the oldest compatible one
+		out.b = appendXerialHeader(out.b)
 		return &xerialWriter{out: out}
 	case LZ4:
 		w := lz4.NewWriter(out)
@@ -161,6 +163,14 @@ func (x *xerialWriter) Close() error {
 
 func (x *xerialWriter) flush() {
 	x.packed = s2.EncodeSnappy(x.packed[:cap(x.packed)], x.block)
-	x.out.b = append(binary.BigEndian.AppendUint32(x.out.b, uint32(len(x.packed))), x.packed...)
+	x.out.b = appendXerialBlock(x.out.b, x.packed)
 	x.block = x.block[:0]
+}
+
+func appendXerialHeader(dst []byte) []byte {
+	return append(append(dst, xerialMagic...), 0, 0, 0, 1, 0, 0, 0, 1) // version, and the oldest compatible one
+}
+
+func appendXerialBlock(dst, packed []byte) []byte {
+	return append(binary.BigEndian.AppendUint32(dst, uint32(len(packed))), packed...)
 }

@@ -106,6 +106,14 @@ func TestRecompressionStopsAtTheSizeLimit(t *testing.T) {
 	}
 }
 
+func TestRecompressionToSnappyFindsDistantRepeats(t *testing.T) {
+	noise := make([]byte, 40_000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	raw := packedBatch(None, 1, appendRecord(nil, 0, 0, nil, bytes.Repeat(noise, 22), nil))
+	_, _, _, err := Recompress(raw, Snappy, &anyRecord, NoLimit, 256<<10)
+	must.OK(t, err)
+}
+
 func TestDecodersKeepNoLargeBuffers(t *testing.T) {
 	packed := compress(nil, make([]byte, 32<<20), Zstd)
 	heap := func() int64 {

@@ -33,6 +33,9 @@ type Batch struct {
 	index int // of the partition in the request
 	topic *replica.Settings
 	holds int // memory of the result, beside the frame
+	// checkerStamps means that the batch may be too large to get its append time and its new CRC on the event loop. It is
+	// not checked ahead, because earlier batches would then get later times.
+	checkerStamps bool
 }
 
 // BadRecordsMax limits the invalid records that a response lists.
@@ -45,6 +48,7 @@ func (b *Batch) begin(index int, raw []byte, t *replica.Settings) {
 	if code, msg := Header(&b.Header, raw, t); code != errcode.None {
 		b.refuse(code, msg)
 	}
+	b.checkerStamps = t.LogAppendTime && (len(raw) > LoopBytesMax || b.changesCodec() && t.MaxMessageBytes > LoopBytesMax)
 }
 
 func (b *Batch) refuse(code int16, msg string) { b.Code, b.Message, b.done = code, msg, true }
@@ -120,9 +124,8 @@ func (b *Batch) name(index int32, msg string) {
 	b.holds += entryBytes + len(msg)
 }
 
-// NeedsAppendTime reports whether the caller must call SetAppendTime just before it appends the valid batch. A batch
-// above LoopBytesMax has got its time from a checker.
-func (b *Batch) NeedsAppendTime() bool { return b.topic.LogAppendTime && len(b.Bytes) <= LoopBytesMax }
+// NeedsAppendTime reports whether the caller must call SetAppendTime just before it appends the valid batch.
+func (b *Batch) NeedsAppendTime() bool { return b.topic.LogAppendTime && !b.checkerStamps }
 
 // SetAppendTime makes millis the timestamp of all records.
 func (b *Batch) SetAppendTime(millis int64) {

@@ -183,8 +183,11 @@ func (p *Pool) check(b *Batch, s *share) (window int) {
 		if window = batch.DecoderBytes(b.Bytes, &b.Header, b.uncompressedMax()); window > max(smallWindow, s.window) {
 			return window
 		}
-		if b.checkFully(&j.Sender, p.clock.Now); b.holds > 0 && !j.needed {
+		if b.checkFully(&j.Sender); b.holds > 0 && !j.needed {
 			j.hold(int64(b.holds))
+		}
+		if b.checkerStamps && b.Code == errcode.None {
+			b.SetAppendTime(p.clock.Now().UnixMilli())
 		}
 	}
 	return 0

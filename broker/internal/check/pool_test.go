@@ -98,8 +98,21 @@ func TestAnUnauthorizedTransactionIsNotDecompressed(t *testing.T) {
 	for may, want := range map[bool]int16{false: errcode.TransactionalIDAuthorizationFailed, true: errcode.InvalidRecord} {
 		var b Batch
 		b.begin(0, raw, samples()["cheap"].topic)
-		if b.checkFully(&Sender{Version: 9, MayTransact: may}, time.Now); b.Code != want || !b.HeaderValid {
+		if b.checkFully(&Sender{Version: 9, MayTransact: may}); b.Code != want || !b.HeaderValid {
 			t.Errorf("authorized %t: error %d, want %d", may, b.Code, want)
 		}
+	}
+}
+
+func TestALargeBatchGetsItsAppendTimeAfterTheEarlierOnesAreAppended(t *testing.T) {
+	w := newWorld(1, 1<<30)
+	c, seen := w.connect(), []int(nil)
+	w.pool.clock = request.NewClock(func() time.Time { seen = append(seen, c.appended); return time.UnixMilli(arrival) })
+	seen = nil
+	w.send(c, "slow", "stamped")
+	w.send(c, "stamped")
+	must.OK(t, w.finish(c))
+	if !slices.Equal(seen, []int{1, 2}) {
+		t.Errorf("the clock was read after %v appends", seen)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"time"
 
 	"millrace/broker/errcode"
 	"millrace/engine/batch"
@@ -23,7 +22,7 @@ func (b *Batch) checkOnLoop(s *Sender) {
 }
 
 // checkFully checks a batch, however long that takes.
-func (b *Batch) checkFully(s *Sender, now func() time.Time) {
+func (b *Batch) checkFully(s *Sender) {
 	if !b.checkSent(s) {
 		return
 	}
@@ -33,9 +32,6 @@ func (b *Batch) checkFully(s *Sender, now func() time.Time) {
 		b.recompress(s, b.Header.Codec())
 	} else {
 		b.judge(newest, bad, err)
-	}
-	if b.Code == errcode.None && b.topic.LogAppendTime && !b.NeedsAppendTime() {
-		b.SetAppendTime(now().UnixMilli())
 	}
 }
 
