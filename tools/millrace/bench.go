@@ -119,7 +119,7 @@ disk's bandwidth or a follower.`,
 	fs.IntVar(&o.Threads, "threads", 1, "with --raw: threads that share the connections")
 	fs.IntVar(&o.Topics, "topics", 1, "with --raw: topics to write to; the others are called TOPIC-1 and so on")
 	fs.IntVar(&o.BatchRecords, "batch-records", 0, "with --raw: records of a batch, in place of --batch")
-	fs.IntVar(&o.RequestPartitions, "request-partitions", 0, "with --raw: batches of a request; each connection then writes to all partitions of its broker")
+	fs.IntVar(&o.RequestPartitions, "request-partitions", 0, "with --raw: batches of a request, at most one for each partition; a connection then writes to all of its broker")
 	fs.IntVar(&o.Headers, "headers", 0, "with --raw: headers of a record")
 	fs.StringVar(&o.Replay, "replay", "", "with --raw: send the oldest 64 MiB of this `topic`'s batches again and again")
 	fs.BoolVar(&o.Verify, "verify", false, "read every acknowledged record back at its offset afterwards")

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/clientconfig"
+	"millrace/tools/millrace/bench"
 )
 
 // neededRight is an operation that a command does on resources of a kind.
@@ -21,6 +22,7 @@ type neededRight struct {
 	operation kmsg.ACLOperation
 	names     resourceNames
 	flags     []string // it is needed with one of these flags; nil: always
+	step      error    // it explains only errors that wrap this one; nil: all
 }
 
 // resourceNames finds the names of resources in a command line.
@@ -30,7 +32,10 @@ type resourceNames func(cmd *cobra.Command, args []string) []string
 var neededRights = map[string][]neededRight{
 	"produce": {onTopic(kmsg.ACLOperationWrite, firstArgument)},
 	"consume": {onTopic(kmsg.ACLOperationRead, arguments), onGroup(kmsg.ACLOperationRead, flagValues("group", "share"))},
-	"bench":   {onTopic(kmsg.ACLOperationAll, flagValues("topic"), "mode", "verify"), onTopic(kmsg.ACLOperationWrite, flagValues("topic"))},
+	"bench": {
+		{kind: kmsg.ACLResourceTypeTopic, operation: kmsg.ACLOperationRead, names: flagValues("replay"), step: bench.ErrReplay},
+		onTopic(kmsg.ACLOperationAll, flagValues("topic"), "mode", "verify"), onTopic(kmsg.ACLOperationWrite, flagValues("topic")),
+	},
 
 	"topic create":         {onTopic(kmsg.ACLOperationCreate, arguments), onCluster(kmsg.ACLOperationCreate)},
 	"topic describe":       {onTopic(kmsg.ACLOperationDescribe, arguments), onCluster(kmsg.ACLOperationDescribe)},
@@ -180,7 +185,7 @@ func explainRight(cmd *cobra.Command, args []string, needed []neededRight, err e
 	}
 	kind, ok := refusedKinds[code]
 	i := slices.IndexFunc(needed, func(r neededRight) bool {
-		return r.kind == kind && (r.flags == nil || slices.ContainsFunc(r.flags, cmd.Flags().Changed))
+		return r.kind == kind && (r.step == nil || errors.Is(err, r.step)) && (r.flags == nil || slices.ContainsFunc(r.flags, cmd.Flags().Changed))
 	})
 	if !ok || i < 0 {
 		return err

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/tools/millrace/authority"
+
+	"millrace/tools/millrace/bench"
 )
 
 func TestNeededRightsBelongToCommands(t *testing.T) {
@@ -55,6 +57,7 @@ func TestRefusalsInWords(t *testing.T) {
 		{"group describe it's", scram, group, `admin lacks the permission DESCRIBE on group it's (GROUP_AUTHORIZATION_FAILED); this command grants it: millrace acl allow admin --group 'it'\''s' --operation describe`},
 		{"group describe team", scram, fmt.Errorf("orders:0: %w", topic), "admin lacks the permission DESCRIBE on topic orders (TOPIC_AUTHORIZATION_FAILED); this command grants it: millrace acl allow admin --topic orders --operation describe"},
 		{"group describe team", scram, topic, "admin lacks the permission DESCRIBE on a topic (TOPIC_AUTHORIZATION_FAILED); this command grants it: millrace acl allow admin --topic NAME --operation describe"},
+		{"bench --replay a", scram, fmt.Errorf("%w: %w", bench.ErrReplay, topic), "admin lacks the permission READ on topic a (TOPIC_AUTHORIZATION_FAILED); this command grants it: millrace acl allow admin --topic a --operation read"},
 		{"produce orders", scram, kerr.NotController, kerr.NotController.Error()},
 		{"produce orders", scram, errors.New("cut off"), "cut off"},
 	} {
@@ -63,7 +66,7 @@ func TestRefusalsInWords(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := cmd.ParseFlags([]string{"--command-config", c.file}); err != nil {
+		if err := cmd.ParseFlags(append([]string{"--command-config", c.file}, args...)); err != nil {
 			t.Fatal(err)
 		}
 		got := explainRight(cmd, args, neededRights[strings.TrimPrefix(cmd.CommandPath(), "millrace ")], c.err)

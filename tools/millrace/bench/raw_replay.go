@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -17,8 +18,16 @@ const (
 	readCommitted    = 1        // the isolation level
 )
 
+// ErrReplay is wrapped by the errors of reading the topic Options.Replay.
+var ErrReplay = errors.New("--replay")
+
 // readSample returns the oldest batches of the topic o.Replay, up to replayBytes. Its partitions take turns.
-func readSample(ctx context.Context, o Options) ([]sample.Batch, error) {
+func readSample(ctx context.Context, o Options) (_ []sample.Batch, err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%w: %w", ErrReplay, err)
+		}
+	}()
 	o.Topic, o.Partitions = o.Replay, 0
 	t, err := prepareTopic(ctx, &o, false)
 	if err != nil {

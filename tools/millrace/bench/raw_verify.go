@@ -148,7 +148,9 @@ func (b *rawSeen) compare(identity uint64, ours bool, entries []rawEntry, v *Ver
 		return entries
 	}
 	switch e := entries[0]; {
-	case !ours || identity != e.identity:
+	case !ours:
+		e.report(v, &v.Wrong, b.partition, "another one is there, unless the topic's compression.type has recompressed it")
+	case identity != e.identity:
 		e.report(v, &v.Wrong, b.partition, "another one is there")
 	case !b.intact || int64(b.records) != e.records:
 		e.report(v, &v.Wrong, b.partition, "has changed")
