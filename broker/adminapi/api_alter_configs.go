@@ -13,6 +13,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/errcode"
 	"millrace/broker/logging"
+	"millrace/broker/membership"
 	"millrace/broker/request"
 	"millrace/broker/topicname"
 	"millrace/raft"
@@ -205,7 +206,7 @@ func (h *Handlers) alterBroker(img *raft.Image, res raft.ConfigResource, base ma
 		return c, err
 	}
 	if res.Name == "" && slices.Contains(c.Delete, config.MinInsyncReplicas) {
-		if value := h.member.DefaultMinISR(); value != "" {
+		if value := membership.DefaultMinISR(h.member); value != "" {
 			c.Set[config.MinInsyncReplicas] = value
 		}
 	}

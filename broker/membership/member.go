@@ -69,9 +69,6 @@ type Member interface {
 	Operator() *Operator
 	// SharedSettings returns the names of the settings that have one value for all nodes.
 	SharedSettings() []string
-	// DefaultMinISR returns the min.insync.replicas that the metadata must store when an operator deletes the cluster's value,
-	// or "" if it needs none.
-	DefaultMinISR() string
 	// ReplicationFactor limits the replicas of a topic that is created on its first use.
 	ReplicationFactor(wanted int) int
 

@@ -36,8 +36,13 @@ func sharedSettingsIn(file *config.Broker) map[string]string {
 	return out
 }
 
-// DefaultMinISR implements Member. It is the value with which a new cluster of this size would begin.
-func (c *clustered) DefaultMinISR() string {
+// DefaultMinISR returns the min.insync.replicas that the metadata must store when an operator deletes the cluster's value,
+// or "" if it needs none. It is the value with which a new cluster of this size would begin.
+func DefaultMinISR(m Member) string {
+	c, ok := m.(*clustered)
+	if !ok {
+		return ""
+	}
 	if value, ok := c.o.File.Static(config.MinInsyncReplicas); ok {
 		return value
 	}

@@ -93,7 +93,6 @@ func (s *standalone) Standing() controller.Standing         { return controller.
 func (s *standalone) AwaitLease(context.Context)            {}
 func (s *standalone) MayBeBehind() bool                     { return false }
 func (s *standalone) AwaitController(context.Context) error { return nil }
-func (s *standalone) DefaultMinISR() string                 { return "" }
 func (s *standalone) SharedSettings() []string              { return nil }
 func (s *standalone) ReplicationFactor(int) int             { return 1 }
 

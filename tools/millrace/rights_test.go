@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/tools/millrace/authority"
-
 	"millrace/tools/millrace/bench"
 )
 

@@ -101,7 +101,7 @@ func appendFields(lines []string, path string, v reflect.Value) []string {
 			lines = appendFields(lines, path+fmt.Sprint(appendFields(nil, "key", key)), value)
 		}
 	case v.CanInt() || v.CanUint():
-		return append(lines, fmt.Sprintf("%s = %d", path, v))
+		return append(lines, fmt.Sprintf("%s = %d", path, v.Interface()))
 	default:
 		return append(lines, fmt.Sprintf("%s = %#v", path, v))
 	}
