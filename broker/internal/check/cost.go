@@ -12,9 +12,9 @@ const LoopBytesMax = 2 << 20
 
 const (
 	// jobOnLoop is the largest cost of a job that the event loop checks itself. A hand-over delays a request about as long.
-	jobOnLoop = 100 * time.Microsecond
+	jobOnLoop = 200 * time.Microsecond
 	// turnOnLoop is the cost of all such jobs in one turn, during which the loop's other connections wait.
-	turnOnLoop = 200 * time.Microsecond
+	turnOnLoop = 800 * time.Microsecond
 	// shareCost is the cost after which a checker turns to the next connection.
 	shareCost = 200 * time.Microsecond
 

@@ -15,7 +15,7 @@ import (
 
 const (
 	// waitingPerChecker is the size of the waiting requests that keep one checker busy while the loops read further ones.
-	waitingPerChecker = 1 << 20
+	waitingPerChecker = 4 << 20
 	// smallWindow is the largest decoder window that a checker uses without asking for it. It is that of zstd's default level.
 	smallWindow = 2 << 20
 )

@@ -15,7 +15,7 @@ import (
 func TestSmallRequestsStayOnTheLoopUntilItsTurnIsSpent(t *testing.T) {
 	w := newWorld(1, 1<<30)
 	busy, other := w.connect(), w.connect()
-	for busy.sent < 1000 && !w.pool.hasWork() {
+	for busy.sent < 10_000 && !w.pool.hasWork() {
 		w.send(busy, "fast")
 	}
 	w.send(other, "cheap", "trusted")
