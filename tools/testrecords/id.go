@@ -38,6 +38,13 @@ func Put(v []byte, i ID) {
 	binary.BigEndian.PutUint32(v[8:], crc32.Checksum(v[Header:], castagnoli))
 }
 
+// PutCompressible is Put with zeros in a quarter of the filler. franz-go sends a batch uncompressed if it would not shrink.
+func PutCompressible(v []byte, i ID) {
+	Put(v, i)
+	clear(v[Header : Header+(len(v)-Header)/4])
+	binary.BigEndian.PutUint32(v[8:], crc32.Checksum(v[Header:], castagnoli))
+}
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Parse returns the ID of a value, and an error when its bytes are not those that Put wrote.

@@ -122,7 +122,7 @@ func (p *Producer) Run(loading, draining context.Context) {
 
 func (p *Producer) send(ctx context.Context, w history.Where, i testrecords.ID, op int64) {
 	value := make([]byte, testrecords.Header+p.random.IntN(p.size))
-	testrecords.Put(value, i)
+	testrecords.PutCompressible(value, i)
 	e := history.Event{Kind: history.Send, Client: int32(p.number), Where: w, ID: i, Op: op, Acks: p.acks}
 	p.mu.Lock()
 	number := p.sent
