@@ -15,8 +15,11 @@ const (
 	jobOnLoop = 200 * time.Microsecond
 	// turnOnLoop is the cost of all such jobs in one turn, during which the loop's other connections wait.
 	turnOnLoop = 800 * time.Microsecond
-	// shareCost is the cost after which a checker turns to the next connection.
+	// shareCost is how much of a job one checker takes at a time.
 	shareCost = 200 * time.Microsecond
+	// visitCost is how much of a job the checkers take before they turn to the next connection. It covers a usual request.
+	// Otherwise the requests of all connections would end together, and the checkers would idle during their commit.
+	visitCost = 2 * time.Millisecond
 
 	// The event loop gives a batch up when it has decompressed loopRatio times its size, and at least loopOutputMin.
 	loopRatio     = 16

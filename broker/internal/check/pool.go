@@ -20,7 +20,7 @@ const (
 	smallWindow = 2 << 20
 )
 
-// Pool is a fixed set of checkers. They serve the connections in a round, a share of about equal cost at a time.
+// Pool is a fixed set of checkers. They serve the connections in a round, one request or visitCost at a time.
 type Pool struct {
 	clock *request.Clock
 
@@ -32,10 +32,11 @@ type Pool struct {
 
 	mu          sync.Mutex
 	wake        sync.Cond
-	first, last *Line   // the round
-	wide        []share // batches that wait for the memory of their window, oldest first
-	windowBytes int     // of the shares in progress
-	tookWide    bool    // wide and the round take turns
+	first, last *Line         // the round
+	visited     time.Duration // cost of the shares that first has had in this round
+	wide        []share       // batches that wait for the memory of their window, oldest first
+	windowBytes int           // of the shares in progress
+	tookWide    bool          // wide and the round take turns
 	checkers    sync.WaitGroup
 }
 
@@ -133,17 +134,19 @@ func (p *Pool) take() share {
 		p.windowBytes, p.tookWide = p.windowBytes+s.window, true
 		return s
 	}
+	p.tookWide = false
 	l := p.first
-	p.first, l.next, p.tookWide = l.next, nil, false
 	j, n := l.work[0], 0
-	for cost := time.Duration(0); n < len(j.untaken) && cost < shareCost; n++ {
-		cost += j.untaken[n].cost()
+	for end := p.visited + shareCost; n < len(j.untaken) && p.visited < end; n++ {
+		p.visited += j.untaken[n].cost()
 	}
 	s := share{job: j, batches: j.untaken[:n]}
 	if j.untaken = j.untaken[n:]; len(j.untaken) == 0 {
 		l.work = slices.Delete(l.work, 0, 1)
+	} else if p.visited < visitCost {
+		return s
 	}
-	if len(l.work) > 0 {
+	if p.first, l.next, p.visited = l.next, nil, 0; len(l.work) > 0 {
 		p.join(l)
 	}
 	return s

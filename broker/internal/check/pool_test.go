@@ -30,10 +30,11 @@ func TestSmallRequestsStayOnTheLoopUntilItsTurnIsSpent(t *testing.T) {
 func TestCheckersShareOneConnectionAndServeAllInTurn(t *testing.T) {
 	w := newWorld(1, 1<<30)
 	bulk, small := w.connect(), w.connect()
-	w.send(bulk, "slow", "slow")
+	w.send(bulk, slices.Repeat([]string{"slow"}, 10)...) // nine of them fill a visit
 	w.send(bulk, "slow")
 	w.send(small, "slow")
-	for i, want := range []*client{bulk, small, bulk, bulk} {
+	w.send(small, "slow")
+	for i, want := range append(slices.Repeat([]*client{bulk}, 9), small, bulk, small, bulk) {
 		if w.running = append(w.running, w.pool.take()); w.running[i].job.line != want.line {
 			t.Errorf("share %d belongs to the other connection", i)
 		}
