@@ -83,7 +83,7 @@ disk's bandwidth or a follower.`,
 			}
 			o.BootstrapServers, o.Access = c.bootstrap, c.settings.Options()
 			report, err := bench.Run(cmd.Context(), o)
-			if report != nil && report.Records+report.Failed > 0 {
+			if report != nil && (err == nil || report.Records+report.Failed > 0) {
 				err = errors.Join(err, writeReport(cmd.OutOrStdout(), report, jsonFile))
 			}
 			if err == nil && report.Failed > 0 {
