@@ -179,4 +179,36 @@ type State struct {
 	Moves     []Move                  `json:"moves"`
 	Obstacles []Obstacle              `json:"obstacles"`
 	Disks     []Usage                 `json:"disks"`
+	// Progress has an element for each reason with moves that run or wait their turn, in the order of the reasons.
+	Progress []Progress `json:"progress,omitempty"`
+	// Repairs has the nodes whose repair waits only for its time.
+	Repairs []Countdown `json:"repairs,omitempty"`
+}
+
+// Progress says how far the moves of one reason are.
+type Progress struct {
+	Reason raft.MoveReason `json:"reason"`
+	// Running counts the moves under way, and Queued those that wait their turn. Moves behind an Obstacle are in neither.
+	Running int `json:"running"`
+	Queued  int `json:"queued"`
+	// BytesLeft is what both have to copy. BytesDone is what has been copied since there was no such move, under this controller.
+	BytesLeft int64 `json:"bytes_left"`
+	BytesDone int64 `json:"bytes_done"`
+	// Rate is the recent fall of BytesLeft by copying, in bytes per second. It is 0 if that is not known, or the moves gain nothing.
+	Rate int64 `json:"bytes_per_second"`
+}
+
+// TimeLeft estimates how long the moves will take. It returns false if they have no rate.
+func (p Progress) TimeLeft() (time.Duration, bool) {
+	if p.Rate <= 0 {
+		return 0, false
+	}
+	return time.Duration(min(p.BytesLeft/p.Rate+1, 1<<32)) * time.Second, true
+}
+
+// Countdown says when the repair of a node's replicas begins, unless they return.
+type Countdown struct {
+	Node int32 `json:"node"`
+	// Seconds count from the round.
+	Seconds int64 `json:"begins_in_seconds"`
 }
