@@ -98,6 +98,21 @@ func appendIn(t testing.TB, l *Log, epoch int32, raw []byte, h batch.Header) App
 	}
 }
 
+// giveOne appends a batch as a follower does.
+func giveOne(t testing.TB, l *Log, raw []byte) {
+	t.Helper()
+	err := l.AppendAt(l.AppendedEnd(), raw, -1)
+	for errors.Is(err, ErrBusy) {
+		room := make(chan struct{})
+		l.OnRoom(func() { close(room) })
+		<-room
+		err = l.AppendAt(l.AppendedEnd(), raw, -1)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 func awaitAck(t testing.TB, l *Log, end int64) {
 	t.Helper()
 	deadline := time.Now().Add(eventually.Patience)

@@ -54,9 +54,7 @@ func TestTruncateAcknowledgesWhatStays(t *testing.T) {
 		for at := start; at < start+10; at++ {
 			b := batch.NewBuilder(at, int32(round))
 			b.Append(0, nil, []byte("value"), nil)
-			if err := l.AppendAt(at, b.Build(), -1); err != nil {
-				t.Fatal(err)
-			}
+			giveOne(t, l, b.Build())
 		}
 		if err := l.Truncate(start+6, int32(round)); err != nil {
 			t.Fatal(err)
