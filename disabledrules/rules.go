@@ -41,6 +41,16 @@ const (
 	SweepAll = false
 )
 
+// Damaged segments.
+const (
+	// TrustHeaders: reads take the base offset and the leader epoch of a stored batch on trust.
+	TrustHeaders = false
+	// SpliceAnyEpoch: healing takes batches from a replica whose log has diverged.
+	SpliceAnyEpoch = false
+	// SpliceAnyCopy: healing takes a range from a replica that has compacted it differently.
+	SpliceAnyCopy = false
+)
+
 // Kept WAL files.
 const (
 	// KeptNameNotFlushed: a kept file takes commits before its name in the folder is durable.

@@ -22,6 +22,13 @@ var (
 	SweepAll        = named("SweepAll")
 )
 
+// Damaged segments. rules.go describes each switch.
+var (
+	TrustHeaders   = named("TrustHeaders")
+	SpliceAnyEpoch = named("SpliceAnyEpoch")
+	SpliceAnyCopy  = named("SpliceAnyCopy")
+)
+
 // Kept WAL files. rules.go describes each switch.
 var (
 	KeptNameNotFlushed    = named("KeptNameNotFlushed")

@@ -229,7 +229,7 @@ func (e *Engine) open() error {
 func (e *Engine) newStore() *segments.Store {
 	return segments.NewStore(segments.Options{
 		FS: e.fs, Dir: e.o.path(format.LogsName), FirstGeneration: e.meta.FirstGeneration(),
-		OpenFilesMax: e.o.OpenFilesMax, SyncWorkers: e.o.syncWorkers, Eraser: e.eraser, Memory: e.o.ReadMemory,
+		OpenFilesMax: e.o.OpenFilesMax, SyncWorkers: e.o.syncWorkers, Eraser: e.eraser, Memory: e.o.ReadMemory, Heals: e.o.Heals,
 		OpenDirect: e.openDirect, SyncDir: e.syncDir, CheckLinked: e.checkLinked,
 		Now: e.now, Warn: e.warn, OnWindow: func(w window.ID) { e.o.onWindow(w) },
 	})

@@ -37,5 +37,5 @@ var (
 	ErrExists = errors.New("engine: log exists")
 )
 
-// CorruptionError means that bytes on disk are not what was written. Reading never goes on past the damage.
+// CorruptionError means that bytes on disk are not what was written. No read passes over damage in silence.
 type CorruptionError = format.CorruptionError

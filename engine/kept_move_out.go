@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"math"
 	"slices"
-	"syscall"
 	"time"
 
 	"millrace/engine/disk"
@@ -63,8 +62,8 @@ func (m *moveOut) step() bool {
 		}
 		return true
 	case e.refusal() != nil:
-	case errors.As(err, &damage), errors.As(err, &reading) && errors.Is(err, syscall.EIO):
-		e.o.Warn("kept WAL files of shard %d cannot be deleted, because %s is damaged; see: millrace log check: %v", l.s.id, l, err)
+	case errors.As(err, &damage), errors.As(err, &reading) && format.Unreadable(err):
+		e.o.Warn("kept WAL files of shard %d cannot be deleted, because %s is damaged; see: millrace log check: %v", l.s.id, l, l.stable.Report(g.Base, g.Next, err))
 		m.era.markStuck(g.Segment)
 		m.era.Ask(math.MaxUint64)
 		m.left = nil
@@ -184,7 +183,7 @@ func (m *moveOut) move(l *Log, g *segments.Segment) error {
 	}
 	e := m.e
 	l.dropInsteadOfMoveOut(g.Info())
-	old, err := sealForMoveOut(l, g)
+	old, err := sealForCopy(l, g)
 	if err != nil {
 		return err
 	}
@@ -210,7 +209,7 @@ func (m *moveOut) move(l *Log, g *segments.Segment) error {
 		err = w.Finish(old.Next, 0)
 	}
 	if err == nil {
-		err = swapMovedOut(l, old, w)
+		err = swapCopy(l, old, w)
 	}
 	if err != nil {
 		w.Discard()
@@ -227,14 +226,14 @@ func (m *moveOut) pieceBytes() int {
 	return min(len(m.buf), gentleBytes)
 }
 
-// sealForMoveOut seals a segment of l, and returns its state then.
-func sealForMoveOut(l *Log, g *segments.Segment) (now segments.Info, err error) {
+// sealForCopy seals a segment of l, and returns its state then.
+func sealForCopy(l *Log, g *segments.Segment) (now segments.Info, err error) {
 	l.stable.Lock()
 	defer l.stable.Unlock()
 	switch now = g.Info(); {
 	case now.Gone:
 		err = fs.ErrNotExist
-	case l.stable.Damaged():
+	case l.stable.Quarantine != "":
 		err = &CorruptionError{File: g.Path(), Pos: -1, Reason: "its log is quarantined"}
 	case !now.Sealed:
 		err = newMover(l.s).out.Seal(l.stable)
@@ -242,8 +241,8 @@ func sealForMoveOut(l *Log, g *segments.Segment) (now segments.Info, err error) 
 	return g.Info(), err
 }
 
-// swapMovedOut puts what w has built in the place of old, unless that is gone or was cut meanwhile.
-func swapMovedOut(l *Log, old segments.Info, w *segments.Builder) error {
+// swapCopy puts what w has built in the place of old, unless that is gone or was cut meanwhile.
+func swapCopy(l *Log, old segments.Info, w *segments.Builder) error {
 	l.stable.Lock()
 	defer l.stable.Unlock()
 	if !w.Replace([]segments.Info{old}, 1, func() bool { return true }) {

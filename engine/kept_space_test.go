@@ -206,7 +206,7 @@ func recordsBehindACut(t *testing.T) int64 {
 	l := r.e.Logs()[0]
 	all := l.stable.View().Segments
 	g := all[len(all)-1]
-	old := must.Get(sealForMoveOut(l, g.Segment))
+	old := must.Get(sealForCopy(l, g.Segment))
 	reader := must.Get(g.Open())
 	w := must.Get(l.stable.NewBuilder([]segments.Info{old}, disk.AlignedAlloc(1<<20), window.MoveOut))
 	must.OK(t, errors.Join(w.Copy(reader, r.e.refusal), w.Finish(old.Next, 0)))
@@ -214,7 +214,7 @@ func recordsBehindACut(t *testing.T) int64 {
 	end := old.Next - 10
 	must.OK(t, l.Truncate(end, 0))
 	r.work()
-	if swapMovedOut(l, old, w) != nil {
+	if swapCopy(l, old, w) != nil {
 		w.Discard()
 	}
 	all = l.stable.View().Segments

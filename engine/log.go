@@ -114,6 +114,9 @@ func newLog(e *Engine, s *Shard, id uint64, c format.CreatePayload) *Log {
 	l.stable = s.kept.files.NewList(segments.Identity{
 		ID: id, Name: fmt.Sprintf("%s-%d (log %d)", l.topic, l.partition, id), Folder: format.LogDir(l.topic, l.partition, id), Seed: format.NewStubSeed(e.meta.DirectoryID, id),
 	})
+	if e.o.Suspect != nil {
+		l.stable.Suspect = func(from, to int64, cause error) { e.o.Suspect(l, from, to, cause) }
+	}
 	l.stable.SetIndexInterval(indexInterval(&unset))
 	l.cfg.Store(&unset)
 	l.leaderEpoch.Store(-1)

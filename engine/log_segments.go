@@ -34,7 +34,7 @@ func (l *Log) Segments() []SegmentInfo {
 	return list
 }
 
-// Corrupt returns the error for a bad batch that a reader has found at an offset. It names the file that has the batch, and may block.
+// Corrupt reports a bad batch that a reader has found at an offset, and returns the error. That names the file with the batch. Corrupt may block.
 func (l *Log) Corrupt(offset int64, reason error) error { return l.stable.Corrupt(offset, reason) }
 
 // askForCheckpoint asks for a round that covers this log.

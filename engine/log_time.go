@@ -108,7 +108,7 @@ func (l *Log) firstBatch(ts, from int64, match func(*batch.Header) bool) ([]byte
 		if g.MaxTime >= ts && g.Next > from && g.Base < limit {
 			b, err := g.FirstBatch(ts, inSegment)
 			if b != nil || err != nil {
-				return b, err
+				return b, l.stable.Report(g.Base, g.Next, err)
 			}
 		}
 		seen = max(seen, min(g.Next, limit))

@@ -54,6 +54,12 @@ type Options struct {
 	RetentionInterval time.Duration
 	// Cleaner is asked before each pass of compaction.
 	Cleaner func() CleanerOptions
+	// Suspect is told when a read has met damage near the offsets [from, to) of a log, which Log.Verify then finds exactly. It is called from
+	// any goroutine, also during the opening and many times for one place. It must not block, and may be nil.
+	Suspect func(l *Log, from, to int64, cause error)
+	// Heals says that the caller heals segments from other copies. A log then stays in service if it lacks a sealed segment or a kept file at the
+	// opening (Log.DamageAtOpening), or if its files are deleted later.
+	Heals bool
 
 	Now      func() time.Time
 	OnFailed func(error)  // the directory failed; called once, from any goroutine

@@ -11,7 +11,8 @@ import (
 // verifyFiles checks that the files that the checkpoint names exist and are long enough. Their content is checked when it is read.
 //
 // A log that misses a sealed segment still gets the records of the WAL. Then it is quarantined, by each opening until the file is
-// back or repaired. Without its active segment a log has no place for these records: it is quarantined as of its checkpoint.
+// back or repaired, unless Options.Heals is set.
+// Without its active segment a log has no place for these records: it is quarantined as of its checkpoint.
 func (r *recovery) verifyFiles() error {
 	for _, id := range slices.Sorted(maps.Keys(r.logs)) {
 		l := r.logs[id]

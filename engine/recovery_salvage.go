@@ -82,7 +82,7 @@ func (r *recovery) quarantineSuspects() {
 		}
 	}
 	for id, reason := range r.holed {
-		if l := r.logs[id]; l.quarantine == "" {
+		if l := r.logs[id]; l.quarantine == "" && !r.s.e.o.Heals {
 			l.quarantine = reason // not in the checkpoint: the log is healthy again when its file is back
 		}
 	}

@@ -191,7 +191,7 @@ func (p *Partition) resetHighWatermark() {
 // the batches that were not appended: the caller waits for room and calls again. AppendRun keeps no reference to the
 // run.
 func (p *Partition) AppendRun(in LeaderStream, run *Run) error {
-	signs, err := checkRun(run)
+	signs, err := checkRun(run, in.LeaderEpoch)
 	if err != nil {
 		return err
 	}
@@ -229,9 +229,9 @@ func (p *Partition) AppendRun(in LeaderStream, run *Run) error {
 	return nil
 }
 
-// checkRun verifies every batch of a run.
-func checkRun(run *Run) (compactionSigns, error) {
-	signs, end := noCompactionSigns(), run.Start
+// checkRun verifies every batch of a run from the leader of an epoch. A log that has stored a later epoch would refuse every leader.
+func checkRun(run *Run, leaderEpoch int32) (compactionSigns, error) {
+	signs, end, epoch := noCompactionSigns(), run.Start, int32(NoEpoch)
 	var h batch.Header
 	for b := run.Batches; len(b) > 0; {
 		err := h.Parse(b)
@@ -244,8 +244,11 @@ func checkRun(run *Run) (compactionSigns, error) {
 		if h.BaseOffset < end {
 			return signs, fmt.Errorf("%w: batch at %d after %d", ErrCorrupt, h.BaseOffset, end)
 		}
+		if h.LeaderEpoch < epoch || h.LeaderEpoch > leaderEpoch {
+			return signs, fmt.Errorf("%w: batch at %d has epoch %d, after %d and from the leader of %d", ErrCorrupt, h.BaseOffset, h.LeaderEpoch, epoch, leaderEpoch)
+		}
 		signs.add(&h, end)
-		end = h.NextOffset()
+		end, epoch = h.NextOffset(), h.LeaderEpoch
 		b = b[h.Size():]
 	}
 	if end != run.End {

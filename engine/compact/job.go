@@ -256,9 +256,9 @@ func (j *job) walk(i int, visit func(b []byte, h batch.Header, last bool) error)
 	if j.frozen[i].size == 0 {
 		return nil
 	}
-	r, err := g.Open()
+	r, err := g.OpenJudged()
 	if err != nil {
-		return fmt.Errorf("%w %s: %w", format.ErrScan, g.Path(), err)
+		return fmt.Errorf("%w %s: %w", format.ErrScan, g.Path(), j.list.Report(g.Base, g.Next, err))
 	}
 	defer r.Close()
 	r.Scan(&j.scan, g)
@@ -267,8 +267,11 @@ func (j *job) walk(i int, visit func(b []byte, h batch.Header, last bool) error)
 		if err == io.EOF { // a wrapped one is a file that is too short, not the end
 			return nil
 		}
+		if err != nil && g.Info().Length != g.Length {
+			return errConflict // the epochs are those after a truncation
+		}
 		if err != nil {
-			return err
+			return j.list.Report(j.scan.Last, j.scan.Last+1, err)
 		}
 		if err := j.w.spend(len(b)); err != nil {
 			return err

@@ -1,9 +1,13 @@
 package format
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+
+	"github.com/klauspost/crc32"
 
 	"millrace/engine/batch"
 )
@@ -13,7 +17,7 @@ var ErrScan = errors.New("engine: compaction cannot read")
 
 const scanBytes = 1 << 20
 
-// BatchScanner reads the batches of a segment in order and verifies their checksums.
+// BatchScanner reads the batches of a segment in order, and verifies their checksums and what its Judge checks.
 type BatchScanner struct {
 	file string
 	r    io.ReaderAt
@@ -31,11 +35,20 @@ type BatchScanner struct {
 	SkipKept bool
 	Kept     KeptPlace    // of the batch that was read last
 	stub     batch.Header // likewise
+
+	// Judge may be given the log's epochs and the segment's index after Reset.
+	Judge Judge
+	// ReadBytes is the least size of a read; 0 means 1 MiB.
+	ReadBytes int
+
+	lenient   *LenientReader // r, if it is one
+	misplaced bool           // only the Judge has refused the batch at Pos
 }
 
 // Reset begins with a segment of size bytes that holds the offsets [base, next). It keeps the buffer.
 func (s *BatchScanner) Reset(file string, r io.ReaderAt, base, next, size int64) {
-	*s = BatchScanner{file: file, r: r, Next: next, Size: size, Last: base, Buf: s.Buf[:0]}
+	*s = BatchScanner{file: file, r: r, Next: next, Size: size, Last: base, Buf: s.Buf[:0], Judge: Judge{Segment: (*buffered)(s), Size: size, Next: next}}
+	s.lenient, _ = r.(*LenientReader)
 }
 
 // Scan returns the next batch, io.EOF at the end. The bytes are valid until the next call.
@@ -43,7 +56,11 @@ func (s *BatchScanner) Scan() ([]byte, batch.Header, error) {
 	if s.Pos == s.Size {
 		return nil, batch.Header{}, io.EOF
 	}
+	s.Judge.Seed, s.misplaced = s.Seed, false
 	b, n, err := s.item()
+	if problem := s.lenient.problem(s.Pos, s.Pos+int64(max(n, batch.HeaderSize))); problem != "" {
+		err = s.damaged(problem)
+	}
 	if err != nil {
 		return nil, batch.Header{}, err
 	}
@@ -57,8 +74,9 @@ func (s *BatchScanner) Scan() ([]byte, batch.Header, error) {
 		}
 		return nil, h, s.damaged(err.Error())
 	}
-	if h.BaseOffset < s.Last || h.NextOffset() > s.Next {
-		return nil, h, s.damaged(fmt.Sprintf("offsets %d to %d do not follow %d or go beyond %d", h.BaseOffset, h.LastOffset(), s.Last, s.Next))
+	if problem := s.Judge.Problem(&Item{Header: h, Kept: s.Kept}, s.Pos, s.Last); problem != "" {
+		s.misplaced = true
+		return nil, h, s.damaged(problem)
 	}
 	s.Pos += int64(n)
 	s.Last = h.NextOffset()
@@ -75,7 +93,9 @@ func (s *BatchScanner) item() (b []byte, n int, err error) {
 		if n, err = batch.PeekSize(b); err != nil {
 			return nil, 0, s.damaged(err.Error())
 		}
-		b, err = s.Window(n)
+		if err = s.verifyLarge(b, n); err == nil {
+			b, err = s.Window(n)
+		}
 		return b, n, err
 	}
 	if b, err = s.Window(StubBytes); err != nil {
@@ -98,25 +118,57 @@ func (s *BatchScanner) item() (b []byte, n int, err error) {
 	return b, StubBytes, nil
 }
 
+// verifyLarge verifies a large batch at Pos piece by piece, so that a wrong length cannot take the memory for a whole segment.
+func (s *BatchScanner) verifyLarge(head []byte, n int) error {
+	const covered = MagicPos + 5 // the CRC follows the magic byte, and covers the rest
+	if n <= MaxCommitBytes || int64(n) > s.Size-s.Pos {
+		return nil
+	}
+	sum := crc32.New(Castagnoli)
+	if _, err := io.CopyBuffer(sum, io.NewSectionReader(s.r, s.Pos+covered, int64(n-covered)), make([]byte, scanBytes)); err != nil {
+		return fmt.Errorf("%w %s: %w", ErrScan, s.file, err)
+	}
+	if !slices.Equal(sum.Sum(nil), head[MagicPos+1:covered]) {
+		return s.damaged(batch.ErrCRC.Error())
+	}
+	return nil
+}
+
 // Window returns n bytes at Pos.
 func (s *BatchScanner) Window(n int) ([]byte, error) {
 	if int64(n) > s.Size-s.Pos {
 		return nil, s.damaged("a batch is cut off")
 	}
-	if s.Pos < s.At || s.Pos+int64(n) > s.At+int64(len(s.Buf)) {
-		want := int(min(max(int64(n), scanBytes), s.Size-s.Pos))
-		if cap(s.Buf) < want {
-			s.Buf = make([]byte, want)
-		}
-		s.Buf = s.Buf[:want]
-		if err := ReadFull(s.r, s.Buf, s.Pos); err != nil {
+	if have := s.bufferFrom(s.Pos); len(have) < n {
+		kept, want := copy(s.Buf, have), int(min(int64(max(n, cmp.Or(s.ReadBytes, scanBytes))), s.Size-s.Pos))
+		s.Buf, s.At = slices.Grow(s.Buf[:kept], want-kept)[:want], s.Pos
+		if err := ReadFull(s.r, s.Buf[kept:], s.Pos+int64(kept)); err != nil {
 			s.Buf = s.Buf[:0]
 			return nil, fmt.Errorf("%w %s: %w", ErrScan, s.file, err)
 		}
-		s.At = s.Pos
 	}
-	from := int(s.Pos - s.At)
-	return s.Buf[from : from+n : from+n], nil
+	return s.bufferFrom(s.Pos)[:n:n], nil
+}
+
+func (s *BatchScanner) bufferFrom(pos int64) []byte {
+	if pos < s.At || pos > s.At+int64(len(s.Buf)) {
+		return nil
+	}
+	return s.Buf[pos-s.At:]
+}
+
+// buffered lets the Judge look ahead without moving the scanner's window. A caller may have lowered Size to an intact part.
+type buffered BatchScanner
+
+// ReadAt implements io.ReaderAt.
+func (b *buffered) ReadAt(p []byte, pos int64) (int, error) {
+	if pos >= b.Size {
+		return 0, io.EOF
+	}
+	if have := (*BatchScanner)(b).bufferFrom(pos); len(have) >= len(p) {
+		return copy(p, have), nil
+	}
+	return b.r.ReadAt(p, pos)
 }
 
 func (s *BatchScanner) damaged(reason string) error {

@@ -2,8 +2,7 @@ package format
 
 import "fmt"
 
-// CorruptionError means that bytes on disk are not what was written. A caller must not answer it by reading on behind the
-// damage.
+// CorruptionError means that bytes on disk are not what was written. A caller must not pass over the damage in silence.
 type CorruptionError struct {
 	File   string
 	Pos    int64 // -1: the file as a whole

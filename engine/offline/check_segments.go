@@ -2,10 +2,8 @@ package offline
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 
-	"millrace/engine/batch"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 )
@@ -102,19 +100,12 @@ func (c *checker) segment(st *checkedState, i int) (whole []wholeRun, ok bool, e
 	}
 	left := wholeRuns{next: e.Base}
 	newest, withRecords := int64(-1), int64(minTime)
-	lastEpoch := int32(-1)
 	var places []batchPlace
 	var stubs format.KeptRange
 	visit := func(b inspectedBatch) error {
 		c.report.Batches++
 		c.report.Bytes += int64(b.h.Size())
 		c.x.progress.add(int64(len(b.raw)))
-		if p := st.epochProblem(&b.h, lastEpoch); p != "" {
-			return &format.CorruptionError{File: s.path, Pos: b.pos, Reason: p}
-		}
-		if b.h.NextOffset() > st.entry.Start {
-			lastEpoch = b.h.LeaderEpoch
-		}
 		newest = max(newest, b.h.MaxTimestamp)
 		if b.h.NumRecords > 0 {
 			withRecords = max(withRecords, b.h.MaxTimestamp)
@@ -127,7 +118,14 @@ func (c *checker) segment(st *checkedState, i int) (whole []wholeRun, ok bool, e
 		return nil
 	}
 	scan := s.scanner()
-	scan.SkipKept = c.keptIntact[e]
+	scan.SkipKept, scan.Judge.Epochs, scan.Judge.Start = c.keptIntact[e], st.entry.Epochs, st.entry.Start
+	x, indexErr := st.entry.Active, error(nil)
+	if e.Sealed {
+		x, indexErr = c.x.readIndexFile(st.dir, e)
+	}
+	if x != nil && indexErr == nil {
+		scan.Judge.Index = x.Offsets.LookupPosition
+	}
 	for more := true; more; {
 		var damage *format.CorruptionError
 		c.x.keptDamage = nil
@@ -159,36 +157,19 @@ func (c *checker) segment(st *checkedState, i int) (whole []wholeRun, ok bool, e
 	if e.MaxTime > newest || e.MaxTime < min(withRecords, newest) {
 		c.logProblem(st, s.path, -1, "the newest timestamp is %d, the checkpoint says %d", newest, e.MaxTime)
 	}
-	c.index(st, e, places)
+	c.index(st, e, x, indexErr, places)
 	return nil, true, nil
 }
 
-// epochProblem compares the epoch of a batch, which its checksum does not cover, with the checkpoint. It ignores
-// batches below the log start.
-func (st *checkedState) epochProblem(h *batch.Header, last int32) string {
-	e := st.entry
-	if h.NextOffset() <= e.Start {
-		return ""
-	}
-	if h.LeaderEpoch < last {
-		return fmt.Sprintf("offset %d has epoch %d, the batch before it %d", h.BaseOffset, h.LeaderEpoch, last)
-	}
-	if want, ok := e.Epochs.EpochAt(max(h.BaseOffset, e.Start)); ok && h.LeaderEpoch != want {
-		return fmt.Sprintf("offset %d has epoch %d, the checkpoint says %d", h.BaseOffset, h.LeaderEpoch, want)
-	}
-	return ""
-}
-
-// index compares a segment's index with its batches.
-func (c *checker) index(st *checkedState, e *format.SegmentEntry, places []batchPlace) {
+// index compares a segment's index x with its batches. err is the error of reading x.
+func (c *checker) index(st *checkedState, e *format.SegmentEntry, x *format.SegmentIndex, err error, places []batchPlace) {
 	if !e.Sealed {
-		if p := indexProblem(st.entry.Active, places, e.Next); p != "" {
+		if p := indexProblem(x, places, e.Next); p != "" {
 			c.logProblem(st, c.x.path(format.LogsName, st.dir, e.FileName("log")), -1, "its index in the checkpoint: %s", p)
 		}
 		return
 	}
 	path := c.x.path(format.LogsName, st.dir, e.FileName("index"))
-	x, err := c.x.readIndexFile(st.dir, e)
 	switch {
 	case err != nil:
 		c.logProblem(st, path, -1, "%v; it can be rebuilt", err)

@@ -25,8 +25,6 @@ type inspectedSegment struct {
 
 	seed   format.StubSeed
 	follow func(*format.Item) ([]byte, error) // nil if the segment has no stubs
-
-	unreadable map[int64]error // by position of the block
 }
 
 // openSegmentFile opens a segment of a log. If the file is missing, the error
@@ -57,29 +55,6 @@ func (s *inspectedSegment) close() {
 	}
 }
 
-// ReadAt reads logical bytes: the file, then the tail block. Lost bytes of the file are zeros.
-func (s *inspectedSegment) ReadAt(p []byte, pos int64) (int, error) {
-	done := 0
-	if pos < s.file {
-		n := int(min(int64(len(p)), s.file-pos))
-		if err := s.readFile(p[:n], pos); err != nil {
-			return 0, err
-		}
-		done = n
-	}
-	if done < len(p) {
-		at := pos + int64(done) - s.file
-		if at < 0 || at >= int64(len(s.tail)) {
-			return done, io.EOF
-		}
-		done += copy(p[done:], s.tail[at:])
-	}
-	if done < len(p) {
-		return done, io.EOF
-	}
-	return done, nil
-}
-
 // inspectedBatch is one batch of a segment. The bytes are valid until the next one.
 type inspectedBatch struct {
 	pos, end int64 // of the batch or its stub
@@ -95,7 +70,7 @@ func (s *inspectedSegment) walk(visit func(inspectedBatch) error) error {
 
 func (s *inspectedSegment) scanner() *format.BatchScanner {
 	scan := new(format.BatchScanner)
-	scan.Reset(s.path, s, s.e.Base, s.e.Next, s.e.Size)
+	scan.Reset(s.path, format.NewLenientReader(s.f, s.file, s.tail), s.e.Base, s.e.Next, s.e.Size)
 	scan.Seed, scan.Follow = s.seed, s.follow
 	return scan
 }
@@ -109,7 +84,7 @@ func (s *inspectedSegment) walkOn(scan *format.BatchScanner, visit func(inspecte
 			return nil
 		}
 		if err != nil {
-			return s.explain(err)
+			return err
 		}
 		if err := visit(inspectedBatch{pos: pos, end: scan.Pos, kept: scan.Kept, raw: b, h: h}); err != nil {
 			return err

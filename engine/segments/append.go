@@ -243,7 +243,7 @@ func (a *Appender) open() error {
 			return err
 		}
 	}
-	f, err := a.l.store.files.acquire(a.seg, true, !a.seg.hasFile)
+	f, err := a.seg.openForWrite(!a.seg.hasFile)
 	if err != nil {
 		return err
 	}

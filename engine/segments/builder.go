@@ -33,7 +33,11 @@ func (l *List) NewBuilder(old []Info, buf []byte, w window.ID) (*Builder, error)
 	for _, o := range old {
 		g.created = min(g.created, o.Created)
 	}
-	f, err := l.store.o.OpenDirect(g.Path(), os.O_RDWR|os.O_CREATE|os.O_TRUNC)
+	var f disk.File
+	err := l.inFolder(func() (err error) {
+		f, err = l.store.o.OpenDirect(g.Path(), os.O_RDWR|os.O_CREATE|os.O_TRUNC)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -107,6 +111,7 @@ func (w *Builder) addAll(b []byte, r *Reader, pos int64) error {
 		}
 		if _, err := batch.Validate(b[:h.Size()]); err != nil {
 			w.g.list.store.o.Warn("%s: the batch at offset %d is damaged; see: millrace log check: %v", w.g.list, h.BaseOffset, err)
+			_ = w.g.list.Corrupt(h.BaseOffset, err) // only for the report
 		}
 		if err := w.Add(b[:h.Size()], &h); err != nil {
 			return err

@@ -8,6 +8,7 @@
 //	Appender  adds batches to a List, seals and truncates      Reader   reads a snapshot of one segment
 //	Builder   writes a segment that replaces others            Flush    makes Lists durable for a checkpoint
 //	Pins      the segments that need a run of kept files       Needed   the blocks of those files that they need
+//	walk      verifies a segment on the device, around damage  Splice   fills that damage from other copies
 //
 // # Contract
 //

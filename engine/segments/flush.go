@@ -125,7 +125,7 @@ func (f *Flush) syncFiles() error {
 
 func (g *Segment) sync() error {
 	s := g.list.store
-	f, err := s.files.acquire(g, true, false)
+	f, err := g.openForWrite(false)
 	if err != nil {
 		return err
 	}
@@ -133,7 +133,10 @@ func (g *Segment) sync() error {
 	if err := f.Fdatasync(); err != nil {
 		return disk.Final(err)
 	}
-	return s.o.CheckLinked(f)
+	if err = s.o.CheckLinked(f); err != nil && s.o.Heals {
+		return g.restore(f)
+	}
+	return err
 }
 
 // syncNames makes the names of new files durable in their logs' folders, and those of new folders in Options.Dir.
@@ -143,7 +146,7 @@ func (f *Flush) syncNames() error {
 		if i > 0 && f.named[i-1].list == g.list {
 			continue
 		}
-		if err := s.o.SyncDir(g.list.dir); err != nil {
+		if err := g.list.inFolder(func() error { return s.o.SyncDir(g.list.dir) }); err != nil {
 			return err
 		}
 	}

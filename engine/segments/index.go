@@ -14,8 +14,11 @@ import (
 // writeIndexFile writes the index of a sealed segment to its file. It can be rebuilt from the segment, so a full disk
 // only postpones it. A small segment with stubs gets none, because the end of a run of kept files seals many of them at once. The write lock must be held.
 func (g *Segment) writeIndexFile() error {
-	s, x := g.list.store, g.index
-	if !g.indexDirty || !g.hasFile || x == nil {
+	if !g.indexDirty || !g.hasFile {
+		return nil
+	}
+	s, x := g.list.store, g.loadedIndex()
+	if x == nil {
 		return nil
 	}
 	if g.pins != nil && g.size <= format.StubsUnindexedMax {
@@ -23,7 +26,7 @@ func (g *Segment) writeIndexFile() error {
 		s.indexes.add(g, x)
 		return nil
 	}
-	err := s.writeWhole(g.indexPath(), format.EncodeIndexFile(x, g.base, g.generation))
+	err := g.list.inFolder(func() error { return s.writeWhole(g.indexPath(), format.EncodeIndexFile(x, g.base, g.generation)) })
 	if disk.NoSpace(err) {
 		// An existing file may be from before a crash and have batches that were cut off since.
 		g.dirDirty = true
@@ -62,28 +65,51 @@ func (s *Store) writeWhole(path string, data []byte) error {
 	return s.o.FS.Rename(temp, path)
 }
 
+// loadedIndex returns the index if it is in memory. Readers load and drop it without the write lock.
+func (g *Segment) loadedIndex() *format.SegmentIndex {
+	g.list.mu.Lock()
+	defer g.list.mu.Unlock()
+	return g.index
+}
+
+func (g *Segment) readIndexFile() (*format.SegmentIndex, error) {
+	data, err := disk.ReadFile(g.list.store.o.FS, g.indexPath(), format.IndexBytesMax)
+	if err != nil {
+		return nil, err
+	}
+	return format.DecodeIndexFile(data, g.base, g.generation)
+}
+
+// mendIndexFile replaces a damaged index file by the index in memory. It takes the write lock.
+func (g *Segment) mendIndexFile() {
+	if _, err := g.readIndexFile(); err == nil || isMissing(err) {
+		return
+	}
+	g.list.Lock()
+	defer g.list.Unlock()
+	if g.gone || !g.sealed {
+		return
+	}
+	g.indexDirty = true
+	if err := g.writeIndexFile(); err != nil {
+		g.list.store.o.Warn("the damaged index %s cannot be replaced: %v", g.indexPath(), err)
+	}
+}
+
 // loadIndex returns the segment's index, reading or rebuilding it for a sealed segment. It may block.
 func (g *Segment) loadIndex() (*format.SegmentIndex, error) {
 	l, s := g.list, g.list.store
-	l.mu.Lock()
-	x := g.index
-	l.mu.Unlock()
+	x := g.loadedIndex()
 	if x != nil {
 		s.indexes.touch(g)
 		return x, nil
 	}
 	g.loading.Lock()
 	defer g.loading.Unlock()
-	l.mu.Lock()
-	x = g.index
-	l.mu.Unlock()
-	if x != nil {
+	if x = g.loadedIndex(); x != nil {
 		return x, nil
 	}
-	data, err := disk.ReadFile(s.o.FS, g.indexPath(), format.IndexBytesMax)
-	if err == nil {
-		x, err = format.DecodeIndexFile(data, g.base, g.generation)
-	}
+	x, err := g.readIndexFile()
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
 			s.o.Warn("index %s is rebuilt: %v", g.indexPath(), err)
@@ -105,11 +131,7 @@ func (g *Segment) loadIndex() (*format.SegmentIndex, error) {
 // Cleaned returns the offset up to which the log was compacted when the segment was written. It is 0 for a segment that compaction
 // did not write, or whose index file cannot be read. It blocks.
 func (g *Segment) Cleaned() int64 {
-	data, err := disk.ReadFile(g.list.store.o.FS, g.indexPath(), format.IndexBytesMax)
-	if err != nil {
-		return 0
-	}
-	x, err := format.DecodeIndexFile(data, g.base, g.generation)
+	x, err := g.readIndexFile()
 	if err != nil {
 		return 0
 	}
@@ -124,34 +146,17 @@ func lastIndexed(x *format.SegmentIndex) int64 {
 	return offset + 1
 }
 
-// rebuildIndex makes the index of a segment by reading all of it.
+// rebuildIndex makes the index of a segment by reading all of it. It leaves out damaged batches.
 func (g *Segment) rebuildIndex() (*format.SegmentIndex, error) {
-	x := format.NewSegmentIndex(g.base)
-	interval := g.list.indexInterval.Load()
-	last, maxTime, maxBase := int64(-1), int64(-1), int64(-1)
-	r, err := g.Open()
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	for pos := int64(0); pos < r.size; {
-		h, err := r.item(pos)
-		if _, damaged := errors.AsType[*format.CorruptionError](err); damaged && r.kept.First != 0 {
-			break // it may never have had an index file, and the batches before the damage can be read
+	var made *Segment
+	begin := func() { made = g.list.newSegment(g.base, 0, 0); made.kept = g.Info().Kept }
+	err := g.eachStretch(nil, g.base, begin, func(s *stretch) bool {
+		if s.damage == nil {
+			made.addToIndex(&s.Header, s.pos, g.list.indexInterval.Load())
 		}
-		if err != nil {
-			return nil, err
-		}
-		if h.MaxTimestamp > maxTime {
-			maxTime, maxBase = h.MaxTimestamp, h.BaseOffset
-		}
-		if last < 0 || pos-last >= r.kept.IndexInterval(interval, x) {
-			x.Add(h.BaseOffset, pos, maxTime, maxBase)
-			last = pos
-		}
-		pos += h.Bytes()
-	}
-	return x, nil
+		return true
+	})
+	return made.index, err
 }
 
 // indexCache bounds the memory of sealed segments' indexes by dropping the least recently used ones. List.mu may

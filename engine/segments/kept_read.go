@@ -218,11 +218,13 @@ func (g *Segment) readBatch(f *keptOpen, item *format.Item) ([]byte, error) {
 
 // checkBatch turns the result of reading the start b of a stub's batch into an error. The header must be the stub's: a file from
 // another backup could have another topic's batch there, with a right checksum.
-func (g *Segment) checkBatch(f *keptOpen, item *format.Item, b []byte, err error) error {
+func (g *Segment) checkBatch(f disk.File, item *format.Item, b []byte, err error) error {
 	reason := ""
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		reason = "the file is too short"
+	case format.Unreadable(err):
+		reason = "the device cannot read it: " + err.Error()
 	case err != nil:
 		return err
 	case item.Matches(b):
@@ -230,7 +232,11 @@ func (g *Segment) checkBatch(f *keptOpen, item *format.Item, b []byte, err error
 	default:
 		reason = "the header differs from the stub in " + g.Name()
 	}
-	return &format.CorruptionError{File: f.Name(), Pos: item.Kept.Pos, Reason: fmt.Sprintf("the batch of %s at offset %d: %s", g.list, item.BaseOffset, reason)}
+	return g.keptDamage(f.Name(), item, reason)
+}
+
+func (g *Segment) keptDamage(path string, item *format.Item, reason string) error {
+	return &format.CorruptionError{File: path, Pos: item.Kept.Pos, Reason: fmt.Sprintf("the batch of %s at offset %d: %s", g.list, item.BaseOffset, reason)}
 }
 
 // follow returns the batch that a stub of the segment stands for.

@@ -29,6 +29,9 @@ type List struct {
 	// CheckpointDue is set when the next checkpoint must include the List although no record is uncovered.
 	CheckpointDue atomic.Bool
 
+	// Suspect is told of damage that a reader has met within the offsets [from, to). It is set before the List is used, and must not block.
+	Suspect func(from, to int64, cause error)
+
 	writeMu sync.Mutex
 
 	mu       sync.Mutex
@@ -39,8 +42,6 @@ type List struct {
 	local    int64      // local start, if it is above start
 	end      int64      // next offset
 	size     int64      // bytes of the batches of all segments
-
-	holed bool // a file is missing or too short; set only by recovery
 
 	// The write lock guards the rest.
 	State
@@ -158,7 +159,7 @@ func (l *List) Locate(offset int64) Info {
 }
 
 // Damaged reports whether the log misses a file or is quarantined in the checkpoint. The write lock must be held.
-func (l *List) Damaged() bool { return l.holed || l.Quarantine != "" }
+func (l *List) Damaged() bool { return l.Quarantine != "" || len(l.Incomplete()) > 0 }
 
 // HasObsolete reports whether files wait for a checkpoint that no longer names them. The write lock must be held.
 func (l *List) HasObsolete() bool { return len(l.obsolete) > 0 }

@@ -23,6 +23,9 @@ type Request struct {
 	MayMap bool
 	// Prefetch marks a read that only fills the page cache: its spans are released unread.
 	Prefetch bool
+	// Checked judges the offsets, the length and the leader epoch of every batch, which a reader that stores or replays them must ask for. The
+	// checksums are left to that reader.
+	Checked bool
 }
 
 // Result describes what a read returned.
@@ -47,7 +50,20 @@ const (
 
 // Read appends the spans of whole batches from one segment: ranges of its file and of kept files, and memory. A truncation that the
 // List does not have yet has removed the batches from limit on. Read returns fs.ErrNotExist if the segment has changed meanwhile.
+// It ends before damage that it notices, and fails with a CorruptionError if the first batch is damaged. The write lock must not be held.
 func (l *List) Read(q *Request, limit int64, dst []Span) ([]Span, Result, error) {
+	out, read, err := l.read(q, limit, dst)
+	if err == nil || !isDamage(err) {
+		return out, read, err
+	}
+	if q.Offset >= limit {
+		return dst, Result{NextOffset: q.Offset}, ErrCut
+	}
+	q.UpTo = min(q.UpTo, limit)
+	return l.readAround(q, dst, err)
+}
+
+func (l *List) read(q *Request, limit int64, dst []Span) ([]Span, Result, error) {
 	none := Result{NextOffset: q.Offset}
 	g := l.Locate(q.Offset).Segment
 	if g == nil {
@@ -56,7 +72,11 @@ func (l *List) Read(q *Request, limit int64, dst []Span) ([]Span, Result, error)
 	if !q.MayBlock && !g.inTailBlock() {
 		return dst, none, ErrWouldBlock
 	}
-	r, err := g.openIndexed()
+	open := (*Segment).openIndexed
+	if q.Checked && q.MayBlock { // otherwise the batches are in memory
+		open = (*Segment).OpenJudged
+	}
+	r, err := open(g)
 	if err != nil {
 		return dst, none, err
 	}
@@ -112,7 +132,7 @@ func (g *Segment) FirstBatch(ts int64, match func(*batch.Header) bool) ([]byte, 
 	pos, h, err := r.find(from)
 	for err == nil {
 		if match(&h.Header) {
-			return r.batch(&h, pos)
+			return r.verified(&h, pos)
 		}
 		if pos += h.Bytes(); pos >= r.size {
 			break
@@ -127,11 +147,17 @@ func (g *Segment) FirstBatch(ts int64, match func(*batch.Header) bool) ([]byte, 
 
 // Scan makes scan return the batches that the segment had when was was taken. The Reader must stay open meanwhile.
 func (r *Reader) Scan(scan *format.BatchScanner, was Info) {
-	scan.Reset(r.g.Path(), r.file, was.Base, was.Next, was.Length)
-	scan.Seed, scan.Follow = r.g.list.seed, r.g.follow
+	scan.Reset(r.g.Path(), format.NewLenientReader(r.file, was.Length, nil), was.Base, was.Next, was.Length)
+	r.prepare(scan)
 }
 
-// Corrupt returns the error for a bad batch that a reader has found at an offset. It names the file that has the batch, and may block.
+// prepare gives a scanner what the snapshot knows.
+func (r *Reader) prepare(scan *format.BatchScanner) {
+	scan.Seed, scan.Follow = r.g.list.seed, r.g.follow
+	scan.Judge.Epochs, scan.Judge.Start, scan.Judge.Index = r.judge.Epochs, r.judge.Start, r.judge.Index
+}
+
+// Corrupt reports a bad batch that a reader has found at an offset, and returns the error. That names the file with the batch. Corrupt may block.
 func (l *List) Corrupt(offset int64, reason error) error {
 	e := &format.CorruptionError{File: l.name, Pos: -1, Reason: fmt.Sprintf("the batch at offset %d: %v", offset, reason)}
 	if g := l.Locate(offset).Segment; g != nil {
@@ -140,5 +166,5 @@ func (l *List) Corrupt(offset int64, reason error) error {
 			e.File, e.Pos, e.Reason = l.kept.Path(at.File), at.Pos, fmt.Sprintf("the batch of %s at offset %d: %v", l, offset, reason)
 		}
 	}
-	return e
+	return l.Report(offset, max(offset, l.Locate(offset).Base)+1, e)
 }

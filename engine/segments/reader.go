@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"sync"
 
+	"millrace/disabledrules"
 	"millrace/engine/batch"
 	"millrace/engine/disk"
 	"millrace/engine/format"
@@ -18,7 +19,6 @@ type Reader struct {
 	x     *format.SegmentIndex // may be nil. Lookups take List.mu, because the index of an active segment grows
 	size  int64
 	disk  int64 // bytes that are in the file
-	end   int64 // bytes that can be read: less than size in a quarantined log whose file is too short
 	tail  []byte
 	next  int64
 	kept  format.KeptRange
@@ -28,6 +28,9 @@ type Reader struct {
 	at    int64
 	owned *[]byte
 	ahead int // size of the next window
+
+	judge       format.Judge
+	after, last int64 // position and offset behind the item that was read last
 }
 
 // A Reader reads headers through a window: firstWindowBytes at first, then twice as much each time, up to
@@ -40,46 +43,55 @@ const (
 var windows = sync.Pool{New: func() any { b := make([]byte, windowBytes); return &b }}
 
 // Open opens a snapshot of the segment, which the caller must close. It returns fs.ErrNotExist if the segment is gone.
-func (g *Segment) Open() (*Reader, error) {
+func (g *Segment) Open() (*Reader, error) { return withFile(g.snapshot()) }
+
+// OpenJudged is Open for a reader that also compares the batches with the index and the log's epochs. It takes the write lock for a moment.
+func (g *Segment) OpenJudged() (*Reader, error) { return withFile(g.judgedSnapshot()) }
+
+// snapshot is Open without the file.
+func (g *Segment) snapshot() (*Reader, error) {
 	l := g.list
 	l.mu.Lock()
-	r := &Reader{g: g, size: g.size, disk: g.size, end: g.size, next: g.next, kept: g.kept, cut: g.cut}
+	defer l.mu.Unlock()
+	if g.gone {
+		return nil, fs.ErrNotExist
+	}
+	r := &Reader{g: g, size: g.size, disk: g.size, next: g.next, kept: g.kept, cut: g.cut, last: g.base}
+	r.judge = format.Judge{Segment: (*windowed)(r), Seed: l.seed, Size: g.size, Next: g.next, Start: l.start}
 	if !g.sealed {
 		r.disk, r.tail = l.written, l.tail
 	}
-	gone := g.gone
-	if !gone {
-		g.users.Add(1)
+	g.users.Add(1)
+	return r, nil
+}
+
+// judgedSnapshot is OpenJudged without the file. Segments and epochs belong together only under the write lock.
+func (g *Segment) judgedSnapshot() (*Reader, error) {
+	x, err := g.loadIndex()
+	if err != nil {
+		return nil, err
 	}
-	l.mu.Unlock()
-	if gone {
-		return nil, fs.ErrNotExist
+	g.list.Lock()
+	defer g.list.Unlock()
+	r, err := g.snapshot()
+	if err == nil {
+		r.x, r.judge.Index, r.judge.Epochs = x, r.lookupPosition, g.list.Epochs.Clone()
 	}
-	if r.disk > 0 {
-		f, err := l.store.files.acquire(g, false, false)
-		if isMissing(err) {
-			l.mu.Lock()
-			gone = g.gone
-			l.mu.Unlock()
-			if !gone {
-				err = &format.CorruptionError{File: g.Path(), Pos: -1, Reason: "the segment's file is missing"}
-			}
-		}
-		if err != nil {
-			r.Close()
-			return nil, err
-		}
-		r.file = f
-		if l.holed {
-			have, err := f.Size()
-			if err != nil {
-				r.Close()
-				return nil, err
-			}
-			if have < r.disk {
-				r.end = have
-			}
-		}
+	return r, err
+}
+
+// withFile opens the file of a snapshot, or closes the snapshot.
+func withFile(r *Reader, err error) (*Reader, error) {
+	if err != nil || r.disk == 0 {
+		return r, err
+	}
+	g := r.g
+	if r.file, err = g.list.store.files.acquire(g, false, false); isMissing(err) && !g.Info().Gone {
+		err = r.damaged(-1, "the segment's file is missing")
+	}
+	if err != nil {
+		r.Close()
+		return nil, err
 	}
 	return r, nil
 }
@@ -115,9 +127,6 @@ func (r *Reader) readAt(p []byte, pos int64) error {
 	if pos < 0 || pos+int64(len(p)) > r.size {
 		return io.ErrUnexpectedEOF
 	}
-	if pos+int64(len(p)) > r.end {
-		return r.damaged(r.end, "the file ends here")
-	}
 	if pos < r.disk {
 		n := min(int64(len(p)), r.disk-pos)
 		if err := format.ReadFull(r.file, p[:n], pos); err != nil {
@@ -141,22 +150,37 @@ func (r *Reader) window(pos int64, n int) ([]byte, error) {
 		r.owned = windows.Get().(*[]byte)
 	}
 	r.ahead = min(max(2*r.ahead, firstWindowBytes), windowBytes)
-	b := (*r.owned)[:min(int64(r.ahead), max(r.end-pos, int64(n)))]
+	b := (*r.owned)[:min(int64(r.ahead), max(r.size-pos, int64(n)))]
 	if err := r.readAt(b, pos); err != nil {
+		r.buf = nil
 		return nil, err
 	}
 	r.buf, r.at = b, pos
 	return b, nil
 }
 
-// item reads the batch header or the stub at pos. It fails with a CorruptionError unless one begins there that ends within the segment.
+// windowed lets the Judge look ahead through a Reader's window.
+type windowed Reader
+
+// ReadAt implements io.ReaderAt.
+func (w *windowed) ReadAt(p []byte, pos int64) (int, error) {
+	b, err := (*Reader)(w).window(pos, len(p))
+	if err != nil { // the error may be of other bytes of the window
+		if err = (*Reader)(w).readAt(p, pos); err == nil {
+			return len(p), nil
+		}
+	}
+	return copy(p, b), err
+}
+
+// item reads the batch header or the stub at pos. It fails with a CorruptionError unless one begins there that the Judge accepts.
 func (r *Reader) item(pos int64) (format.Item, error) {
 	if pos+batch.HeaderSize > r.size {
 		return format.Item{}, r.damaged(pos, "a batch header is cut off")
 	}
 	n := batch.HeaderSize
 	if r.kept.First != 0 {
-		n = int(max(batch.HeaderSize, min(format.StubBytes, r.end-pos)))
+		n = int(max(batch.HeaderSize, min(format.StubBytes, r.size-pos)))
 	}
 	b, err := r.window(pos, n)
 	if err != nil {
@@ -166,19 +190,32 @@ func (r *Reader) item(pos int64) (format.Item, error) {
 	if err != nil {
 		return h, r.damaged(pos, err.Error())
 	}
-	if pos+h.Bytes() > r.size || h.BaseOffset < r.g.base || h.NextOffset() > r.next {
-		return h, r.damaged(pos, "a batch reaches beyond its segment")
+	last := r.last
+	if pos != r.after {
+		last, _ = r.lookupPosition(pos)
 	}
+	if problem := r.judge.Problem(&h, pos, last); problem != "" && !disabledrules.TrustHeaders {
+		return h, r.damaged(pos, problem)
+	}
+	r.after, r.last = pos+h.Bytes(), h.NextOffset()
 	return h, nil
 }
 
-// batch returns a copy of the batch of the item at pos.
-func (r *Reader) batch(item *format.Item, pos int64) ([]byte, error) {
+// verified returns a copy of the batch of the item at pos, whose checksum is right.
+func (r *Reader) verified(item *format.Item, pos int64) (b []byte, err error) {
 	if item.IsStub() {
-		return r.g.follow(item)
+		b, err = r.g.follow(item)
+	} else {
+		b = make([]byte, item.Size())
+		err = r.readAt(b, pos)
 	}
-	b := make([]byte, item.Size())
-	return b, r.readAt(b, pos)
+	if err != nil {
+		return nil, err
+	}
+	if err := item.Verify(b); err != nil {
+		return nil, r.damaged(pos, err.Error())
+	}
+	return b, nil
 }
 
 func (r *Reader) damaged(pos int64, reason string) error {
@@ -222,14 +259,17 @@ func (r *Reader) readAhead(q *Request) {
 // find returns the position of the batch that contains offset, or of the first one after it.
 func (r *Reader) find(offset int64) (pos int64, h format.Item, err error) {
 	_, pos = r.lookup(offset)
-	for pos < r.size {
+	for before := (format.Item{}); pos < r.size; before, pos = h, pos+h.Bytes() {
 		if h, err = r.item(pos); err != nil {
+			return pos, h, err
+		}
+		if h.BaseOffset > offset && before.Length > 0 && !before.IsStub() {
+			_, err = r.verified(&before, pos-before.Bytes()) // a wrong length or count would look like a hole
 			return pos, h, err
 		}
 		if h.NextOffset() > offset {
 			return pos, h, nil
 		}
-		pos += h.Bytes()
 	}
 	return pos, h, io.EOF
 }
@@ -237,11 +277,11 @@ func (r *Reader) find(offset int64) (pos int64, h format.Item, err error) {
 // extent finds the end of the range of whole batches that begins with h at start, in a segment without stubs.
 func (r *Reader) extent(start int64, h *format.Item, q *Request) (end, next int64, err error) {
 	end, next = start+int64(h.Size()), h.NextOffset()
-	limit := min(start+int64(min(q.MaxBytes, residentMax)), r.end)
+	limit := min(start+int64(min(q.MaxBytes, residentMax)), r.size)
 	if limit <= end {
 		return end, next, nil
 	}
-	if limit == r.size && r.next <= q.UpTo {
+	if limit == r.size && r.next <= q.UpTo && !q.Checked {
 		return r.size, r.next, nil
 	}
 	// Jump to the last index entry within both limits, then walk.
@@ -249,14 +289,11 @@ func (r *Reader) extent(start int64, h *format.Item, q *Request) (end, next int6
 	if offset > q.UpTo {
 		offset, pos = r.lookup(q.UpTo)
 	}
-	if pos > end && pos <= r.size {
+	if pos > end && pos <= r.size && !q.Checked {
 		end, next = pos, offset
 	}
 	for end < limit {
 		h, err := r.item(end)
-		if err != nil && r.end < r.size {
-			break // the file ends within a batch: those before it can be read
-		}
 		if err != nil {
 			return 0, 0, err
 		}
@@ -283,9 +320,6 @@ func (r *Reader) spans(dst []Span, start, end int64, inMemory bool) ([]Span, err
 			return dst, err
 		}
 		return append(dst, Span{Mem: mem, Len: len(mem), Owner: noRelease{}}), nil
-	}
-	if end > r.end {
-		return dst, r.damaged(r.end, "the file ends here")
 	}
 	if err := disk.ReadAhead(r.file, start, fileEnd, r.g.list.kept.turn); err != nil {
 		if errors.Is(err, io.EOF) {

@@ -46,7 +46,7 @@ func (g *Segment) Pin(p *Pins) {
 }
 
 // MarkIncomplete notes that a file which the segment needs is missing or too short.
-func (g *Segment) MarkIncomplete() { g.list.holed = true }
+func (g *Segment) MarkIncomplete() { g.incomplete = true }
 
 // CheckFile returns why the segment's file is missing or too short, or "". The content is checked when it is read.
 func (g *Segment) CheckFile() (problem string, err error) {

@@ -46,6 +46,8 @@ type Segment struct {
 	filled  int64  // the file's blocks up to here may be needed by them: only the same bytes may be written there
 	lastSeq uint64 // the newest one that needs the file
 
+	incomplete bool // a file was missing or too short; set only by recovery
+
 	users   atomic.Int32 // Readers, and spans that are ranges of kept files
 	loading sync.Mutex   // one loader of a sealed segment's index
 }

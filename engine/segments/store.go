@@ -20,6 +20,7 @@ type Options struct {
 	SyncWorkers     int // files that a Flush flushes at a time
 	Eraser          *disk.Eraser
 	Memory          *ReadMemory // nil: each kept batch is a range of its file
+	Heals           bool        // see lost_files.go
 
 	OpenDirect  func(path string, flag int) (disk.File, error)
 	SyncDir     func(dir string) error

@@ -14,39 +14,47 @@ type cut struct {
 	kept             format.KeptRange // likewise
 }
 
-// cutPosition finds the cut for a log that is to end at offset.
-func (g *Segment) cutPosition(offset int64) (cut, error) {
-	c := cut{next: g.base, maxTime: -1, maxBase: -1}
-	r, err := g.openIndexed()
+// cutPosition finds the cut for a log that is to end at offset. Damage that begins below the offset stays, so that it is healed.
+func (g *Segment) cutPosition(offset int64) (c cut, err error) {
+	x, err := g.loadIndex()
 	if err != nil {
 		return c, err
 	}
-	defer r.Close()
-	at, pos := r.lookup(offset)
+	at, pos := x.Offsets.Lookup(offset)
 	if pos > 0 {
 		// Begin one entry earlier: the batch before an entry may be the last to stay.
-		at, pos = r.lookupPosition(pos - 1)
+		at, pos = x.Offsets.LookupPosition(pos - 1)
 	}
-	early := r.x.Truncated(at + 1)
-	if t, o, ok := early.Times.Last(); ok {
-		c.maxTime, c.maxBase = t, o
+	first := cut{pos: pos, next: g.base, maxTime: -1, maxBase: -1, kept: g.kept}
+	if t, o, ok := x.Truncated(at + 1).Times.Last(); ok {
+		first.maxTime, first.maxBase = t, o
 	}
-	for c.pos = pos; c.pos < r.size; {
-		h, err := r.item(c.pos)
-		if err != nil {
-			return c, err
+	err = g.eachStretch(x, at, func() { c = first }, func(s *stretch) bool {
+		switch {
+		case s.from >= offset:
+			return false
+		case s.damage != nil:
+		case s.next > offset:
+			return true // the next batch shows whether the count of this one is right
+		case s.MaxTimestamp > c.maxTime:
+			c.maxTime, c.maxBase = s.MaxTimestamp, s.BaseOffset
 		}
-		if h.NextOffset() > offset {
-			break
-		}
-		if h.MaxTimestamp > c.maxTime {
-			c.maxTime, c.maxBase = h.MaxTimestamp, h.BaseOffset
-		}
-		c.pos += h.Bytes()
-		c.next = h.NextOffset()
+		c.pos, c.next = s.end, min(s.next, offset)
+		return true
+	})
+	if err != nil || g.kept.First == 0 {
+		return c, err
 	}
-	c.kept = r.keptBefore(c.pos)
-	return c, nil
+	r, err := g.Open()
+	if isDamage(err) {
+		c.kept.Stubs, c.kept.Bytes = 0, 0 // as keptBefore counts stubs that it cannot read
+		return c, nil
+	}
+	if err == nil {
+		c.kept = r.keptBefore(c.pos)
+		r.Close()
+	}
+	return c, err
 }
 
 // Truncate removes everything of l from end on, and opens the transactions again that lose their commit markers. A segment that has
@@ -106,7 +114,7 @@ func (a *Appender) Truncate(l *List, end int64, reopens []producer.OpenTxn) erro
 	}
 	l.mu.Unlock()
 	format.CutBatches(end, l.Producers, &l.Epochs, &l.Aborted, reopens...)
-	if g != nil && g.index != nil {
+	if g != nil && g.loadedIndex() != nil {
 		g.indexDirty = true
 		return g.writeIndexFile()
 	}
