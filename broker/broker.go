@@ -17,6 +17,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/coordinatorapi"
 	"millrace/broker/internal/check"
+	"millrace/broker/internal/heal"
 	"millrace/broker/listener"
 	"millrace/broker/logging"
 	"millrace/broker/membership"
@@ -36,6 +37,7 @@ import (
 	"millrace/broker/view"
 	"millrace/engine"
 	"millrace/engine/dirs"
+	"millrace/engine/disk"
 	"millrace/netpoll"
 	"millrace/raft"
 )
@@ -50,6 +52,7 @@ type Broker struct {
 	conf   *config.Broker
 
 	dirs       *dirs.Dirs
+	homeFS     disk.FS
 	meta       *raft.Node
 	net        *netpoll.Server
 	partitions *replica.Set
@@ -67,6 +70,7 @@ type Broker struct {
 	mirrors      *mirror.Service
 	groupCopier  *groups.Copier
 	tier         *tier.Runner
+	healer       *heal.Healer
 
 	certificates *certwatch.Watcher
 	listeners    *listener.Set
@@ -89,8 +93,7 @@ type Broker struct {
 	fetchWaitingMax int64
 	threads
 
-	damaged   atomic.Int64 // partitions with damaged records on disk; see scrub
-	serving   atomic.Bool  // the start is complete, and no shutdown or failure has begun
+	serving   atomic.Bool // the start is complete, and no shutdown or failure has begun
 	failed    chan error
 	failure   atomic.Pointer[error] // the error sent to failed
 	failOnce  sync.Once
@@ -120,7 +123,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 		workers: request.NewWorkers(run, workersMax), loaders: request.NewWorkers(run, loadersMax),
 		stagers:      request.NewWorkers(run, 64),
 		certificates: certwatch.New(o.Logger, o.Cluster), applied: view.NewApplied(), acls: request.NewAuthorizer(o.Logger, o.Now),
-		failed: make(chan error, 1), cancel: cancel,
+		failed: make(chan error, 1), cancel: cancel, healer: new(heal.Healer),
 	}
 	b.quotas = newQuotas(b.conf)
 	b.listeners = listener.New(b.listenerOptions())
@@ -186,7 +189,6 @@ func (b *Broker) reportRecovery(dir string, e *engine.Engine) {
 	for _, d := range r.Damage {
 		b.log.Error("stored data is damaged; see: millrace log check", "file", d.File, "position", d.Pos, "reason", d.Reason)
 	}
-	b.damaged.Add(int64(len(r.Quarantined)))
 	for _, q := range r.Quarantined {
 		b.log.Error("partition is damaged and refuses new records; see: millrace log check", "topic", q.Topic, "partition", q.Partition,
 			"readable_up_to", q.Offset, "reason", q.Reason)
@@ -245,7 +247,7 @@ func (b *Broker) openMeta(ctx context.Context, sizes config.Sizes) error {
 	b.meta.Updates(b.follow)
 	b.tickers.Go(func() { b.mirrors.Run(b.workers.Context()) })
 	b.tickers.Go(func() { b.tier.Run(b.workers.Context(), b.partitions) })
-	b.tickers.Go(func() { b.scrub(b.workers.Context()) })
+	b.tickers.Go(func() { b.healer.Run(b.workers.Context()) })
 	b.tickers.Go(func() { b.certificates.Run(b.workers.Context(), b.now) })
 	if err := b.member.Enter(ctx); err != nil {
 		return err

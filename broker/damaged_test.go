@@ -92,7 +92,7 @@ func TestRecordsThatRotAreTold(t *testing.T) {
 			}
 		}), nil))
 	})
-	if b.ScrubAll(ctx, 0); ctx.Err() == nil || b.Damaged.Load() != 1 {
+	if _ = b.Healer.Check(ctx); ctx.Err() == nil || b.Damaged.Load() != 1 {
 		t.Errorf("%d damaged partitions", b.Damaged.Load())
 	}
 }

@@ -16,7 +16,7 @@ func (b *Broker) openDirs(sizes config.Sizes) error {
 	if err != nil {
 		return err
 	}
-	o = dirs.Divide(o, len(paths))
+	o, b.homeFS = dirs.Divide(o, len(paths)), o.FS
 	moved, err := offline.PlaceWAL(b.opts.DataDir, b.conf.WALDir(), o.Shards)
 	for _, to := range moved {
 		b.log.Info("WAL moved", "to", to)

@@ -1,11 +1,9 @@
 package broker
 
 import (
-	"context"
 	"iter"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"millrace/broker/acl"
 	"millrace/broker/auth"
@@ -100,7 +98,6 @@ func (b *Broker) RemoteBatches() netpoll.Counter                        { return
 func (b *Broker) FirstShard() *engine.Shard                             { return b.drivers[0].shard }
 func (b *Broker) LoopNodes() []numa.Node                                { return b.nodes.loops }
 func (b *Broker) RepairedLogs() []*engine.Log                           { return b.repairedLogs() }
-func (b *Broker) ScrubAll(ctx context.Context, rest time.Duration)      { b.scrubAll(ctx, rest) }
 func (b *Broker) ShareOptions() delivery.Options                        { return b.shareOptions() }
 func (b *Broker) FindShared(at share.Place) (*replica.Partition, int16) { return b.findShared(at) }
 func (b *Broker) LargeTokens() *atomic.Int32                            { return &b.logins.LargeTokens }

@@ -35,7 +35,7 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 			return false, true
 		}
 		if err != nil {
-			if p.out.ErrorCode = request.CodeOf(err); p.out.ErrorCode == errcode.UnknownServerError {
+			if p.out.ErrorCode = request.CodeOf(err); p.out.ErrorCode == errcode.UnknownServerError || isDamage(err) {
 				r.b.cannotRead(err, "topic", p.part.Topic, "partition", p.part.Index, "offset", p.offset)
 			}
 			failed = true
@@ -65,10 +65,15 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 	return failed || full || total >= int(r.h.MinBytes) || r.expired || r.h.MaxWaitMillis <= 0 || len(r.parts) == 0, false
 }
 
+func isDamage(err error) bool {
+	_, is := errors.AsType[*engine.CorruptionError](err)
+	return is
+}
+
 // cannotRead logs a read error, at most once a minute, because clients retry.
 func (b *Broker) cannotRead(err error, where ...any) {
 	if b.unreadable.Allow(b.now()) {
-		b.log.Error("records unreadable; stop the broker and run: millrace log check", append(where, "error", err)...)
+		b.log.Error("records unreadable; see: millrace cluster verify", append(where, "error", err)...)
 	}
 }
 
@@ -83,6 +88,7 @@ func (r *fetchRequest) readPart(p *fetchPart, left int, minOne, mayBlock bool) (
 	if err != nil {
 		return 0, err
 	}
+	r.s.reads.Asks(r.b.healer, p.part.Log(), p.offset)
 	upTo, err := r.readableEnd(p, leads)
 	switch {
 	case err != nil || p.out.PreferredReplica >= 0:
@@ -168,6 +174,9 @@ func (r *fetchRequest) readRecords(p *fetchPart, q engine.ReadRequest) (int, err
 	spans, found, downloading, err := r.readTiers(p, q)
 	if err != nil || downloading {
 		return 0, err
+	}
+	if q.MayBlock && found.Bytes > 0 {
+		r.s.reads.Sent(r.b.healer, p.part.Log(), q.Offset, found.NextOffset, found.Bytes)
 	}
 	more := found.NextOffset < q.UpTo
 	r.spans, r.more = spans, r.more || more

@@ -11,6 +11,7 @@ import (
 	"millrace/broker/coordinatorapi"
 	"millrace/broker/delegation"
 	"millrace/broker/group"
+	"millrace/broker/internal/heal"
 	"millrace/broker/membership"
 	"millrace/broker/mirror"
 	"millrace/broker/producerid"
@@ -67,6 +68,7 @@ type Parts struct {
 	Admin        *adminapi.Handlers
 	Certificates *certwatch.Watcher
 	Coordinators *coordinatorapi.Handlers
+	Healer       *heal.Healer
 	Mirrors      *mirror.Service
 	ProducerIDs  *producerid.Allocator
 	Producers    *producers.Watcher
@@ -88,6 +90,6 @@ func (b *Broker) Parts() Parts {
 		Dirs: b.dirs, Meta: b.meta, Net: b.net, Member: b.member, Partitions: b.partitions, View: b.view, Applied: b.applied,
 		ACLs: b.acls, Admin: b.admin, Certificates: b.certificates, Coordinators: b.coordinators, Mirrors: b.mirrors,
 		ProducerIDs: b.producerIDs, Producers: b.producers, Quotas: b.quotas, Shares: b.shares, Telemetry: b.telemetry, Tokens: b.logins.Tokens,
-		Workers: b.workers, Loaders: b.loaders, LoadersMax: loadersMax, Requests: b.requests[:], Damaged: &b.damaged,
+		Workers: b.workers, Loaders: b.loaders, LoadersMax: loadersMax, Requests: b.requests[:], Damaged: &b.healer.Damaged, Healer: b.healer,
 	}
 }

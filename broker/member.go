@@ -28,7 +28,7 @@ func (b *Broker) newMember() membership.Member {
 		ProposeItems: func(ctx context.Context, c raft.Command) ([]raft.ItemResult, error) {
 			return b.view.ProposeItems(ctx, c)
 		},
-		CheckPorts: b.listeners.CheckPorts, Protocols: protocols, Report: b.report,
+		CheckPorts: b.listeners.CheckPorts, Protocols: protocols, Report: b.report, Damaged: b.healer.Shuns,
 		ProduceLatency: b.produceLatency,
 		Clients:        func() int { return int(b.net.Stats().Conns) },
 		Go:             func(f func(context.Context)) { b.tickers.Go(func() { f(b.workers.Context()) }) },
@@ -39,7 +39,10 @@ func (b *Broker) newMember() membership.Member {
 func (b *Broker) report() membership.Report {
 	r := membership.Report{OpenListeners: b.listeners.Unprotected(), Certificates: b.certificates.Dates()}
 	if b.applied.Index() > 0 { // the partitions, the mirrors and tiered storage exist
-		r.Faults = membership.Faults{HangingTransactions: b.hangingTransactions(), DamagedPartitions: b.damaged.Load(), Tier: b.tier.Health()}
+		r.Faults = membership.Faults{HangingTransactions: b.hangingTransactions(), DamagedPartitions: b.healer.Damaged.Load(), Tier: b.tier.Health()}
+		if r.Faults.Damage = b.healer.Report(); r.Faults.Damage == nil && r.Faults.DamagedPartitions > 0 {
+			r.Faults.Damage = new(membership.DamageReport) // it was healed just now; nil would stand for an older version
+		}
 		r.MirrorProblems = b.mirrors.Problems()
 	}
 	return r

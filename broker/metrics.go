@@ -170,7 +170,7 @@ func (b *Broker) writeEngineMetrics(w io.Writer) {
 	writeMetric(w, "wal_disk_free_bytes", b.dirs.Home().WALFreeBytes(), "Free space of the WAL's file system. It differs from disk_free_bytes only with --wal-dir on a separate disk.")
 	writeMetric(w, "disk_full", oneIf(st.DiskFull), "1 while producers are refused for lack of disk space.")
 	writeMetric(w, "disk_failed", oneIf(st.Failed), "1 after a write or flush has failed; the process ends.")
-	writeMetric(w, "partitions_damaged", b.damaged.Load(), "Partitions with damaged records on disk.")
+	b.healer.WriteMetrics(w)
 	for _, c := range shardMetrics {
 		writeType(w, "shard_"+c.name, c.help)
 		for _, s := range st.Shards {

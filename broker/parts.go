@@ -40,6 +40,7 @@ func (b *Broker) openPartitions(img *raft.Image) error {
 	for _, k := range b.partitions.Stray() {
 		b.log.Warn("partition log on disk belongs to no topic: it is kept, but not served", "topic_id", raft.UUID(k.Topic), "partition", k.Partition)
 	}
+	b.openHealer()
 	b.applyIndex(img.Index)
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"millrace/broker/auth"
 	"millrace/broker/errcode"
 	"millrace/broker/internal/check"
+	"millrace/broker/internal/heal"
 	"millrace/broker/quota"
 	"millrace/broker/replica/referral"
 	"millrace/broker/request"
@@ -63,6 +64,7 @@ type session struct {
 	under    int
 	lane     lane
 	fetching *fetchRequest // the Fetch in progress, nil if there is none
+	reads    heal.Reads    // only that Fetch uses it
 	sharer   sharer
 	next     *api      // API of the request that putBack returned to netpoll; nil if there is none
 	since    time.Time // when putBack returned a Fetch

@@ -331,6 +331,18 @@ const (
 	AppendWhenChecked = false
 )
 
+// Healing in the broker.
+const (
+	// ServeKnownDamage: consumers get ranges that are known to be damaged.
+	ServeKnownDamage = false
+	// HandOverBlindly: a damaged leader hands the lead to a replica that is damaged too.
+	HandOverBlindly = false
+	// RebuildUnverified: a replica gives up its records although the leader has not verified its own.
+	RebuildUnverified = false
+	// RebuildInSync: a replica gives up its records while it may still be elected.
+	RebuildInSync = false
+)
+
 // Authorization.
 const (
 	// TrustedSessions: the partitions that a fetch session remembers are not asked about again.

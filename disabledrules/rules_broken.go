@@ -193,6 +193,14 @@ var (
 	AppendWhenChecked = named("AppendWhenChecked")
 )
 
+// Healing in the broker. rules.go describes each switch.
+var (
+	ServeKnownDamage  = named("ServeKnownDamage")
+	HandOverBlindly   = named("HandOverBlindly")
+	RebuildUnverified = named("RebuildUnverified")
+	RebuildInSync     = named("RebuildInSync")
+)
+
 // Authorization. rules.go describes each switch.
 var (
 	TrustedSessions = named("TrustedSessions")

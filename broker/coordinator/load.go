@@ -46,7 +46,7 @@ func (r *Runner[M]) finishLoad(err error) {
 		return
 	}
 	if err != nil {
-		r.o.Logger.Error("coordinator not loaded, will retry; if its log is damaged, see: millrace log check", "error", err, "retry_in", r.pause)
+		r.o.Logger.Error("coordinator not loaded, will retry; if its log is damaged, see: millrace cluster status", "error", err, "retry_in", r.pause)
 		r.machine, r.retryAt = r.o.New(), r.o.Now().Add(r.pause)
 		r.pause = min(2*r.pause, loadPauseMax)
 		return

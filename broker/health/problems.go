@@ -143,14 +143,6 @@ func fullDisks(r *report) {
 	}
 }
 
-func damagedRecords(r *report) {
-	for _, n := range r.Nodes {
-		if n.DamagedPartitions > 0 {
-			r.add("%d partition(s) on node %d have damaged records: its broker log names them; stop the node and run millrace log repair", n.DamagedPartitions, n.ID)
-		}
-	}
-}
-
 func hangingTransactions(r *report) {
 	for _, n := range r.Nodes {
 		if n.HangingTransactions > 0 {

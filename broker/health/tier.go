@@ -52,5 +52,6 @@ func publicFaults(f membership.Faults) membership.Faults {
 	if f.Tier.LastError = hidden; f.Tier.Stopped != "" {
 		f.Tier.Stopped = hidden
 	}
+	f.Damage = publicDamage(f.Damage)
 	return f
 }

@@ -16,6 +16,7 @@ func Warnings(s *membership.ClusterStatus, now time.Time) []string {
 	minISROne(&r)
 	openNodes(&r)
 	unusedDirs(&r)
+	failingDirs(&r)
 	obstacles(&r)
 	otherTokenSecrets(&r)
 	return r.lines

@@ -18,6 +18,8 @@ type Faults struct {
 	HangingTransactions int `json:"hanging_transactions,omitempty"`
 	// DamagedPartitions have stored records that fail their checksum.
 	DamagedPartitions int64 `json:"damaged_partitions,omitempty"`
+	// Damage names them. It is nil if there is nothing to report, and for a node of an older version.
+	Damage *DamageReport `json:"damage,omitempty"`
 	// Tier is the zero value while no topic is tiered.
 	Tier TierHealth `json:"tier,omitzero"`
 }

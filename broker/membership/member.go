@@ -104,6 +104,8 @@ type Options struct {
 
 	// Report returns what the other parts of the broker know about its health. It may be called as soon as Open runs.
 	Report func() Report
+	// Damaged is as in controller.Options.
+	Damaged func(node int32, topic raft.UUID, partition int32) bool
 
 	// ProduceLatency is as in balance.Options.
 	ProduceLatency func() (count uint64, sum time.Duration)

@@ -40,7 +40,7 @@ func (c *clustered) Open(ctx context.Context, d *dirs.Dirs) error {
 	c.serveHealth()
 	c.serveLogSizes()
 	c.openBalancer()
-	c.controller = controller.Run(c.meta, controller.Options{Config: c.o.Cluster.Controller, Logger: c.log, Choose: c.chooseForController})
+	c.controller = controller.Run(c.meta, controller.Options{Config: c.o.Cluster.Controller, Logger: c.log, Choose: c.chooseForController, Damaged: c.o.Damaged})
 	done := c.waitingFor("a quorum of the cluster's voters")
 	_, err = c.meta.AwaitReady(ctx)
 	done()

@@ -40,11 +40,8 @@ func (l *Log) WaitFor(end int64, w coordinator.Waiter) (committed bool, err erro
 // OnRoom implements coordinator.Log. f runs on the driver thread of the log's shard.
 func (l *Log) OnRoom(f func()) { l.part.Log().OnRoom(f) }
 
-// Damaged implements coordinator.Log.
-func (l *Log) Damaged(err error) bool {
-	var damage *engine.CorruptionError
-	return errors.As(err, &damage) && l.part.Damaged(err)
-}
+// Damaged implements coordinator.Log. The engine has reported the damage, and the load is repeated until it is healed or the lead has moved.
+func (l *Log) Damaged(error) bool { return false }
 
 // batchBytes is the size from which the records of one step are split into several batches, so that the deletion of a large
 // group fits into commits.

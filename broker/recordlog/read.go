@@ -30,7 +30,7 @@ func (l *Log) Read(visit func(r coordinator.Record, offset int64)) error {
 	for from < to {
 		var info engine.ReadInfo
 		var err error
-		spans, info, err = log.Read(engine.ReadRequest{Offset: from, UpTo: to, MaxBytes: readBytes, MinOne: true, MayBlock: true}, spans[:0])
+		spans, info, err = log.Read(engine.ReadRequest{Offset: from, UpTo: to, MaxBytes: readBytes, MinOne: true, MayBlock: true, Checked: true}, spans[:0])
 		if errors.Is(err, engine.ErrOffsetOutOfRange) && from < log.LogStartOffset() {
 			from = log.LogStartOffset() // retention or compaction has moved it meanwhile
 			continue
@@ -42,7 +42,7 @@ func (l *Log) Read(visit func(r coordinator.Record, offset int64)) error {
 			return nil
 		}
 		if buf, err = Gather(buf[:0], spans); err != nil {
-			return err
+			return log.Corrupt(from, err)
 		}
 		for at, b := from, buf; len(b) > 0; {
 			h, err := batch.ParseHeader(b)

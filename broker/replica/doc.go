@@ -44,6 +44,8 @@
 // A replica whose data directory fails, hangs or is missing is offline: it serves nothing, and Set.Report takes its roles
 // away in the metadata (set_offline.go).
 //
+// A damaged replica refuses to read the damaged ranges, and may be replaced by an empty one (damage.go).
+//
 // # Threads
 //
 // All methods are safe for concurrent use. Progress runs on the driver thread of the log's shard, Acknowledged on

@@ -49,6 +49,8 @@ func (p *Partition) Follow(leaderID, epoch int32, generation uint64) (LeaderStre
 	switch {
 	case p.failed != nil:
 		return LeaderStream{}, Offer{}, p.failed
+	case p.withdrawn:
+		return LeaderStream{}, Offer{}, errWithdrawn
 	case (epoch < p.epoch || epoch < p.log.LeaderEpoch()) && !disabledrules.AnyEpoch || p.role == leader:
 		// This replica leads in an epoch of its own, and one epoch cannot have two leaders.
 		return LeaderStream{}, Offer{}, fmt.Errorf("%w: %d, known is %d", ErrStaleEpoch, epoch, max(p.epoch, p.log.LeaderEpoch()))

@@ -99,6 +99,16 @@ func (l *leading) mayLead(id int32) bool {
 	return slices.Contains(l.isr, id) || slices.Contains(l.elr, id)
 }
 
+// streamed returns the followers that get a stream.
+func (l *leading) streamed() (ids []int32) {
+	for i := range l.followers {
+		if !l.followers[i].offline {
+			ids = append(ids, l.followers[i].id)
+		}
+	}
+	return ids
+}
+
 func (l *leading) follower(id int32) *followerProgress {
 	for i := range l.followers {
 		if l.followers[i].id == id {
@@ -168,11 +178,7 @@ func (p *Partition) refresh(img *raft.Image, t *raft.Topic, rp *raft.Partition, 
 	}
 	var others []int32
 	if changed {
-		for i := range l.followers {
-			if !l.followers[i].offline {
-				others = append(others, l.followers[i].id)
-			}
-		}
+		others = l.streamed()
 	}
 	p.settleAndUnlock(false)
 	if fallen != nil {
@@ -420,9 +426,8 @@ func (p *Partition) FollowerStopped(s StreamID) {
 	}
 }
 
-// Damaged stops the partition because records in the leader's log are damaged, so that another replica leads that has
-// them. If no other replica can lead, it returns false and the partition goes on, to keep its other records
-// available.
+// Damaged stops the partition because records in the leader's memory are damaged, which healing does not reach, so that another
+// replica leads. If no other replica can lead, it returns false and the partition goes on, to keep its other records available.
 func (p *Partition) Damaged(err error) (stopped bool) {
 	if p.leadsAlone() {
 		return false

@@ -55,7 +55,8 @@ type Partition struct {
 
 	traffic traffic
 
-	pointer atomic.Pointer[Stored] // from the applied metadata; nil unless the partition is tiered
+	pointer atomic.Pointer[Stored]          // from the applied metadata; nil unless the partition is tiered
+	damage  atomic.Pointer[[]engine.Damage] // see SetDamage; nil if there is none
 
 	// transitionMu is held while the role changes or the log is truncated. Both may wait for the device.
 	transitionMu sync.Mutex
@@ -72,6 +73,7 @@ type Partition struct {
 	outside        bool         // the metadata does not have this replica in the ISR
 	electable      bool         // this replica is in the ISR or in the ELR
 	stale          bool         // the log may have missed deletions, and must begin anew; see deletions.go
+	withdrawn      bool         // see Withdraw
 	catchUp        catchUp      // while this replica follows
 	ledUntil       time.Time    // when a leadership ended here; zero if none has since the broker started
 	switchEnd      int32        // leader epoch with which a switch of its log ends; 0 if there was none; see drain.go

@@ -73,6 +73,12 @@ func (p *Partition) ReadOrWake(r engine.ReadRequest, committedOnly bool, dst []e
 // readLocal reads from the log.
 func (p *Partition) readLocal(r engine.ReadRequest, committedOnly bool, dst []engine.Span) ([]engine.Span, Records, error) {
 	log, none := p.Log(), Records{ReadInfo: engine.ReadInfo{NextOffset: r.Offset}}
+	if known := p.damage.Load(); known != nil && r.Offset >= log.LocalStart() {
+		var err error
+		if r.UpTo, err = endBeforeDamage(*known, r.Offset, r.UpTo); err != nil {
+			return dst, none, err
+		}
+	}
 	if r.MayBlock {
 		dir := p.set.dirs.DirOf(log)
 		if err := dir.BeginRead(); err != nil {

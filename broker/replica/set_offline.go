@@ -131,6 +131,9 @@ func (s *Set) successor(t *Topic, index int32, rp *raft.Partition) *Partition {
 	defer p.mu.Unlock()
 	p.epoch, p.unclean, p.outside, p.electable = old.epoch, old.unclean, old.outside, old.electable
 	p.stale, p.catchUp, p.ledUntil = old.stale, old.catchUp, old.ledUntil
+	if log == old.log {
+		p.damage.Store(old.damage.Load())
+	}
 	if rp.Leader == s.nodeID && rp.LeaderEpoch <= old.epoch {
 		s.outages.spent[k], p.switchEnd = old.epoch, old.switchEnd
 	}

@@ -66,9 +66,9 @@
 //   - Both ends send their log start when the logs agree and whenever it moves, also if there is nothing else to
 //     send.
 //   - A partition changes connections only when everything sent is acknowledged as stored, and gets a new StreamID.
-//   - After a Fail for corrupt batches the leader reads its own records again. If they are damaged, it resigns if
-//     another replica can lead (Damaged). If they are good, it sends them again: three times at once, then after a
-//     back-off.
+//   - After a Fail for corrupt batches the leader reads its own records again. If a segment is damaged, the stream backs
+//     off until that is healed. For damage in memory it resigns if another replica can lead (Damaged). If they are good,
+//     it sends them again: three times at once, then after a back-off.
 //
 // # State machines and threads
 //

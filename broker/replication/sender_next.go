@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"millrace/engine"
+	"millrace/engine/format"
 )
 
 // Next returns the next frame to write. If there is none, it returns the latest time of the next call; zero means
@@ -315,7 +316,7 @@ func (s *Sender) goOn(o *followerStream, h *runHeader, end int64, inMemory bool)
 
 // request returns the read request for a stream's next run.
 func (s *Sender) request(o *followerStream, most int) engine.ReadRequest {
-	r := engine.ReadRequest{Offset: o.next, UpTo: math.MaxInt64, MaxBytes: most, MinOne: true}
+	r := engine.ReadRequest{Offset: o.next, UpTo: math.MaxInt64, MaxBytes: most, MinOne: true, Checked: s.kind == KindCatchUp}
 	if l := o.p.Log(); o.next < l.LogStartOffset() && o.next >= l.FirstOffset() {
 		r.Offset = l.LogStartOffset() // the read returns the whole batch
 	}
@@ -365,13 +366,11 @@ func release(spans []engine.Span) {
 	}
 }
 
-// readFailed handles a log that cannot be read.
+// readFailed handles a log that cannot be read. The engine reports damage, and the stream goes on once that is healed.
 func (s *Sender) readFailed(o *followerStream, err error) {
-	var damage *engine.CorruptionError
-	if errors.As(err, &damage) && o.p.Damaged(err) {
-		s.close(o)
-		s.setState(o, parked) // until Lead or Resign
-		return
+	if l, at := o.p.Log(), o.next; format.Unreadable(err) {
+		cause := err
+		s.n.o.RunBlocking(func() { _ = l.Corrupt(at, cause) }) // the engine has not seen the failed copy of a span
 	}
 	if errors.Is(err, engine.ErrOffsetOutOfRange) || errors.Is(err, engine.ErrNotLocal) {
 		err = fmt.Errorf("the log start has moved past offset %d: %w", o.next, err) // the next handshake finds out

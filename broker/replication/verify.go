@@ -15,7 +15,7 @@ func (s *Sender) verify(o *followerStream) {
 	s.close(o)
 	s.setState(o, verifying)
 	s.n.o.RunBlocking(func() {
-		o.verified = verifyLog(l, from, to)
+		o.verified = locateDamage(l, from, to)
 		o.notify(newsVerified)
 	})
 }
@@ -24,9 +24,8 @@ func (s *Sender) verify(o *followerStream) {
 func (s *Sender) onVerified(o *followerStream) {
 	err := o.verified
 	o.verified = nil
-	var damage *engine.CorruptionError
 	switch {
-	case errors.As(err, &damage) && o.p.Damaged(err):
+	case errors.Is(err, errInMemory) && o.p.Damaged(err):
 		s.setState(o, parked) // until Lead or Resign
 	case err != nil:
 		s.backOff(o, fmt.Errorf("reading records that a follower found corrupt: %w", err))
@@ -42,6 +41,28 @@ func (s *Sender) onVerified(o *followerStream) {
 		}
 		s.open(o)
 	}
+}
+
+// errInMemory marks damage that no healing of a segment would remove.
+var errInMemory = errors.New("the damage is in memory, and not in a segment")
+
+// locateDamage is verifyLog, and adds errInMemory if the device does not have the damage.
+func locateDamage(l *engine.Log, from, to int64) error {
+	found := verifyLog(l, from, to)
+	if !errors.As(found, new(*engine.CorruptionError)) {
+		return found
+	}
+	for at := max(from, l.LocalStart()); at < to; {
+		v, err := l.Verify(at, to, frameBytes)
+		if err != nil || len(v.Damage) > 0 {
+			return found
+		}
+		at = v.Next
+	}
+	if found = verifyLog(l, from, to); !errors.As(found, new(*engine.CorruptionError)) {
+		return found // it was healed meanwhile
+	}
+	return fmt.Errorf("%w: %w", errInMemory, found)
 }
 
 // verifyLog checks every batch of a log in [from, to). It blocks on files.
@@ -63,7 +84,7 @@ type Verifier struct {
 func (v *Verifier) Next(l *engine.Log, from, to int64) (next int64, err error) {
 	from = max(from, l.LocalStart())
 	var info engine.ReadInfo
-	v.spans, info, err = l.Read(engine.ReadRequest{Offset: from, UpTo: to, MaxBytes: frameBytes, MinOne: true, MayBlock: true}, v.spans[:0])
+	v.spans, info, err = l.Read(engine.ReadRequest{Offset: from, UpTo: to, MaxBytes: frameBytes, MinOne: true, MayBlock: true, Checked: true}, v.spans[:0])
 	if err != nil {
 		return from, err
 	}

@@ -54,6 +54,8 @@ func CodeOf(err error) int16 {
 		return errcode.TransactionAbortable
 	case errors.Is(err, engine.ErrDiskFull), errors.Is(err, engine.ErrFailed), errors.Is(err, engine.ErrQuarantined):
 		return errcode.KafkaStorageError
+	case errors.As(err, new(*engine.CorruptionError)):
+		return errcode.KafkaStorageError // clients refresh their metadata and retry
 	default:
 		return errcode.UnknownServerError
 	}

@@ -74,7 +74,7 @@ func (n *node) openDirs() (*dirs.Dirs, error) {
 			return engine.Options{
 				FS: on, NodeID: n.id, NewQueue: func(disk.Mode, int) (disk.Queue, string, error) { return on.NewQueue(64), "", nil },
 				CommitBytesMax: 16 << 10, RingBytes: 8 * 16 << 10, WALFileBytes: 128 << 10, WALBytes: 4 * 128 << 10, DiskReserveBytes: 1, OpenFilesMax: 8, Shards: n.shards(),
-				Now:  n.w.wall,
+				Now: n.w.wall, Suspect: n.healing.Suspect, Heals: true,
 				Warn: func(f string, a ...any) { n.w.tracef("node %d: "+f, append([]any{n.id}, a...)...) },
 			}
 		},

@@ -36,6 +36,7 @@ type node struct {
 	bare   bool       // the cluster does not know yet that it was replaced
 	rotten bool       // some of what it has stored went bad
 
+	curedInc   int  // see cure
 	holdsMoves bool // its processes do not go on with moves between disks
 
 	inc      int // counts processes, also those that ended: what was meant for another one does not arrive
@@ -50,6 +51,7 @@ type node struct {
 	e           *engine.Engine // of the home directory
 	set         *replica.Set   // nil before the registration is in the process's image
 	streams     *streams
+	healing     *healing
 	seen        int    // images that its raft replica has: an index of world.log
 	follows     int    // of those, what the partitions follow; -1: none
 	applied     uint64 // raft index of the one that they have followed to the end
@@ -241,6 +243,7 @@ func (n *node) start() {
 	n.frozen, n.deferred, n.waits, n.refused, n.ending, n.applied = 0, nil, nil, false, false, 0
 	n.lease = controller.NewLease(1500 * ms)
 	n.random(n.incarnation[:])
+	n.healing = new(healing)
 	store, err := n.openDirs()
 	if err != nil {
 		if n.rotten && !n.powerIsOut() {
@@ -378,6 +381,7 @@ func (n *node) between() {
 // serve begins what a registered broker does all the time.
 func (n *node) serve() {
 	n.serves = true
+	n.keepHealing()
 	if len(n.drives) > 0 {
 		n.keepDirectories()
 	}

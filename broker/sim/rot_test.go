@@ -9,8 +9,8 @@ import (
 )
 
 // rot flips bits of what a node has stored: of a segment, or of the log that its next process replays. Somebody else has the
-// records, so that nothing may be lost: whoever leads with the bad copy, or begins without it, has to make way for him. An
-// operator replaces the disk in the end.
+// records, so that nothing may be lost: whoever leads with the bad copy, or begins without it, has to heal it or make way. An
+// operator replaces the disk in the end, unless the plan waits for the healing.
 func (w *world) rot(n *node) {
 	if w.rotten() && !n.rotten || !w.ledger.spare(n, true) {
 		return
@@ -38,6 +38,7 @@ func (w *world) rot(n *node) {
 	}
 	w.stats.rotten++
 	n.rotten = true
+	n.keepHealing()
 	for _, p := range w.ledger.order {
 		p.mayStrand = true // this replica may be the only one in sync by the time that it finds out
 	}
@@ -77,6 +78,10 @@ func (w *world) rotten() bool {
 // replace gives a node with bad records another disk, once others have all that it is trusted with. Where it leads alone with what it
 // cannot read they never will: that is given up in the end.
 func (w *world) replace(n *node, end bool) {
+	if w.plan.heals && !end {
+		w.cure(n)
+		return
+	}
 	if w.wipe(n); n.rotten && end {
 		w.empty(n)
 	}

@@ -52,6 +52,8 @@ type world struct {
 
 // plan is what a seed decides once.
 type plan struct {
+	heals bool // a disk with flipped bits is replaced only if it does not heal
+
 	nodes       int
 	drives      int // disks of each node beside the first
 	topics      []*topicPlan
@@ -113,6 +115,7 @@ type stats struct {
 	refusals, full, recreated, grown        int
 	deletions, deleted                      int
 	rotten, damaged, closed                 int // files with flipped bits; processes that found them, or did not begin with them
+	spliced, rebuilt, cured                 int // ranges that were healed; replicas that were emptied; disks that were whole again in the end
 	given                                   int // partitions that were given up for one
 	cleaned                                 int // acknowledged batches that retention or compaction took
 	transactions, outputs                   int // committed ones; inputs with a committed output
@@ -153,6 +156,7 @@ func (s *stats) add(o stats) {
 	s.cleaned += o.cleaned
 	s.rotten += o.rotten
 	s.given += o.given
+	s.spliced, s.rebuilt, s.cured = s.spliced+o.spliced, s.rebuilt+o.rebuilt, s.cured+o.cured
 	s.damaged += o.damaged
 	s.closed += o.closed
 	s.transactions += o.transactions

@@ -74,11 +74,7 @@ func (b *building) run(ctx context.Context) error {
 	default:
 		b.tail = &tail{seed: b.replica.Log().SeedAt(b.key.Begin)}
 	}
-	err := b.scan(ctx)
-	if errors.As(err, new(*engine.CorruptionError)) {
-		b.replica.Damaged(err) // so that a replica leads whose copy is whole
-	}
-	return local(err)
+	return local(b.scan(ctx))
 }
 
 // readSeed reads the index and the seed of an object.
@@ -185,11 +181,14 @@ func (r *logReader) fill() (err error) {
 		r.buffer = readBuffers.Get().(*[]byte)
 	}
 	var read replica.Records
-	r.spans, read, err = r.replica.Read(engine.ReadRequest{Offset: r.offset, UpTo: r.upTo, MaxBytes: readBytes, MinOne: true, MayBlock: true}, false, r.spans[:0])
+	q := engine.ReadRequest{Offset: r.offset, UpTo: r.upTo, MaxBytes: readBytes, MinOne: true, MayBlock: true, Checked: true}
+	r.spans, read, err = r.replica.Read(q, false, r.spans[:0])
 	defer engine.ReleaseSpans(r.spans)
 	b := (*r.buffer)[:0]
 	for i := 0; i < len(r.spans) && err == nil; i++ {
-		b, err = r.spans[i].AppendTo(b)
+		if b, err = r.spans[i].AppendTo(b); format.Unreadable(err) {
+			err = r.replica.Log().Corrupt(r.offset, err)
+		}
 	}
 	if *r.buffer, r.unread = b, b; err == nil && read.NextOffset <= r.offset {
 		err = fmt.Errorf("the log has no batch at offset %d", r.offset)

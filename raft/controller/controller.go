@@ -28,6 +28,8 @@ type Options struct {
 	// replicas. It reports whether all of them answered. If Choose is nil, the last leader is elected, or else the
 	// first live replica.
 	Choose func(ctx context.Context, unclean []raft.Election) (all bool)
+	// Damaged reports whether a replica is known to be damaged, so that a leadership does not return to it. It must not block, and may be nil.
+	Damaged func(node int32, topic raft.UUID, partition int32) bool
 }
 
 // Controller runs a Core beside a node. It observes heartbeats at all times, and decides while the node is the
@@ -57,6 +59,7 @@ func Run(n *raft.Node, o Options) *Controller {
 		o.Clock = bootClock
 	}
 	c := &Controller{n: n, o: o, c: NewCore(o.Config), asked: map[int32]bool{}, done: make(chan struct{}), poke: make(chan struct{}, 1)}
+	c.c.damaged = o.Damaged
 	c.round.ask = func(ctx context.Context) (*raft.Image, error) { return n.Latest(ctx) }
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel

@@ -57,6 +57,8 @@ type Core struct {
 	offline  map[partitionID]leaderless
 	replicas map[partitionID]*replicaAbsences // of the preferred replicas that were offline lately
 	scanSoon bool
+
+	damaged func(node int32, topic raft.UUID, partition int32) bool // Options.Damaged
 }
 
 // leaderless is a partition without an eligible leader.
@@ -271,6 +273,7 @@ func (c *Core) scan(now time.Duration, m *raft.Image, epoch uint64) (out []Decis
 			switch {
 			case p.Leader != raft.NoLeader:
 				if to := c.better(now, m, p, yielding, prefer && c.diskSettled(now, id, p.Replicas[0])); to != raft.NoBroker &&
+					(c.damaged == nil || yielding[p.Leader] || !c.damaged(to, t.ID, int32(i))) &&
 					(len(clean.Partitions) < movesMax || len(clean.Partitions) < maintenanceMovesAtOnce && m.InMaintenance(p.Leader)) {
 					e.Leader = to
 					clean.Partitions = append(clean.Partitions, e)

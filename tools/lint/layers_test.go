@@ -52,6 +52,7 @@ var layers = map[string][]string{
 	// What producers send, and what they should change.
 	"broker/producers": {"broker/replica", "engine", "netpoll"},
 	// The checks of produced batches, and their order.
+	"broker/internal/heal":  {"broker/membership", "broker/replica", "engine", "raft"},
 	"broker/internal/check": {"broker/quota", "broker/replica", "broker/request", "broker/wire", "engine/batch"},
 	// When a node may stop.
 	"broker/stopturn": {"raft"},

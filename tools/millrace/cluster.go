@@ -21,7 +21,7 @@ func newClusterCommand() *cobra.Command {
 	c := new(clusterClient).register(cmd)
 	cmd.AddCommand(newClusterStatus(c), newClusterAdd(c), newClusterRemove(c), newClusterDrain(c), newClusterBalance(c),
 		newClusterDisks(c), newClusterReplicas(c), newClusterMoves(c), newClusterPause(c), newClusterMaintenance(c),
-		newClusterSetRF(c), newClusterFinalize(c), newClusterRecover(c))
+		newClusterSetRF(c), newClusterVerify(c), newClusterFinalize(c), newClusterRecover(c))
 	return cmd
 }
 

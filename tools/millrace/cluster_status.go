@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"strconv"
 	"time"
@@ -35,7 +36,8 @@ METADATA  the node's position in the metadata log.
 DATA, USED
           the size of the node's replicas, and the used part of its fullest disk. millrace cluster disks has each disk.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := c.status(cmd.Context())
+			var s membership.ClusterStatus
+			err := c.do(cmd.Context(), http.MethodGet, "?standalone=true", nil, &s)
 			if err != nil {
 				return err
 			}

@@ -39,6 +39,7 @@ func startLocalBroker(t *testing.T, dirs ...string) localBroker {
 	stop := sync.OnceFunc(func() { must.OK(t, errors.Join(web.Close(context.Background()), b.Shutdown(context.Background()))) })
 	t.Cleanup(stop)
 	web.Attach(b)
+	web.AttachVerifier(b)
 	web.AttachCluster(b.Operator())
 	must.OK(t, errors.Join(web.Listen("127.0.0.1:0", false), web.ListenSocket(dirs[0], slog.New(slog.DiscardHandler))))
 	return localBroker{dirs[0], b.Addr().String(), web.Addr().String(), stop}

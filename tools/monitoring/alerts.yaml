@@ -53,10 +53,23 @@ groups:
           action: "The node serves its other disks. millrace cluster status names the cause and what to do: docs/disks.md, When a disk has a problem."
       - alert: MillraceRecordsDamaged
         expr: millrace_partitions_damaged > 0
+        for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "Stored records of {{ $value }} partition(s) on {{ $labels.instance }} have gone bad"
-          action: "Its log names them. Stop it, and run 'millrace log repair', which changes nothing yet: docs/operations.md, Repair damaged records."
+          summary: "Stored records of {{ $value }} partition(s) on {{ $labels.instance }} are damaged, and have not healed"
+          action: "millrace cluster status names the offsets, the obstacle and what to do: docs/operations.md, Repair damaged records."
+      - alert: MillraceDiskKeepsDamaging
+        expr: millrace_log_dir_failing == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "the disk of {{ $labels.dir }} on {{ $labels.instance }} keeps producing damage"
+          action: "Replace it while the other copies are intact: docs/disks.md, Replace a disk."
+      - alert: MillraceRecordsNotVerified
+        expr: millrace_log_dir_verified_age_seconds > 14 * 86400
+        labels: {severity: ticket}
+        annotations:
+          summary: "the weekly check of {{ $labels.dir }} on {{ $labels.instance }} has not ended for two weeks"
+          action: "The disk is too busy, or the broker log names an error. millrace cluster verify checks now: docs/operations.md, Repair damaged records."
       - alert: MillraceDiskFull
         expr: millrace_disk_full == 1
         labels: {severity: page}

@@ -144,7 +144,7 @@ func (c *cursor) load(offset int64) error {
 	if offset >= upTo {
 		return replica.ErrNotAvailable // a new leader's high watermark may lag
 	}
-	spans, found, err := c.part.Read(engine.ReadRequest{Offset: offset, UpTo: upTo, MaxBytes: 1, MinOne: true, MayBlock: true}, false, nil)
+	spans, found, err := c.part.Read(engine.ReadRequest{Offset: offset, UpTo: upTo, MaxBytes: 1, MinOne: true, MayBlock: true, Checked: true}, false, nil)
 	if _, damaged := errors.AsType[*engine.CorruptionError](err); damaged || errors.Is(err, engine.ErrOffsetOutOfRange) || err == nil && found.Bytes == 0 {
 		return nil
 	}
@@ -160,6 +160,7 @@ func (c *cursor) load(offset int64) error {
 		_, err = batch.Validate(raw[:min(h.Size(), len(raw))])
 	}
 	if err != nil {
+		_ = c.part.Log().Corrupt(offset, err) // reports the damage
 		return nil
 	}
 	if c.end = h.NextOffset(); c.reader.Reset(raw[:h.Size()], uncompressedMax) == nil {

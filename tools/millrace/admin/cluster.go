@@ -18,6 +18,8 @@ import (
 type Cluster interface {
 	Mover
 	Status(ctx context.Context) (membership.ClusterStatus, error)
+	// StatusOrOwn is Status, and describes a standalone broker as a cluster of one node.
+	StatusOrOwn(ctx context.Context) (membership.ClusterStatus, error)
 	// Promote makes a node that follows the metadata a voter.
 	Promote(ctx context.Context, node int32) error
 	// Remove removes a node for good. Without force the node must have no replica, and the remaining voters must be
@@ -122,6 +124,8 @@ func (s *Server) routeCluster(mux *http.ServeMux) {
 		return nil, c.Drain(ctx, *r.Node, !r.Undo)
 	})
 	s.routeMoves(mux, post)
+	post("verify", s.postVerify)
+	mux.HandleFunc("GET /cluster/verify", s.getVerify)
 	post("set-rf", func(ctx context.Context, c Cluster, body io.Reader) (any, error) {
 		var r ReplicationRequest
 		if err := read(body, &r, nil); err != nil {
@@ -154,7 +158,12 @@ func (s *Server) routeCluster(mux *http.ServeMux) {
 }
 
 func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) {
-	s.onCluster(func(ctx context.Context, c Cluster, _ io.Reader) (any, error) { return c.Status(ctx) })(w, r)
+	s.onCluster(func(ctx context.Context, c Cluster, _ io.Reader) (any, error) {
+		if r.URL.Query().Get("standalone") == "true" {
+			return c.StatusOrOwn(ctx)
+		}
+		return c.Status(ctx)
+	})(w, r)
 }
 
 // badRequest is an error in the request itself.

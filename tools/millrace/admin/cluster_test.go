@@ -45,6 +45,10 @@ func (f *fakeCluster) EmptyDisk(_ context.Context, node int32, path string, on b
 
 func (f *fakeCluster) NodeID() int32 { return 1 }
 
+func (f *fakeCluster) StatusOrOwn(ctx context.Context) (membership.ClusterStatus, error) {
+	return f.Status(ctx)
+}
+
 func (f *fakeCluster) Status(context.Context) (membership.ClusterStatus, error) {
 	return membership.ClusterStatus{ClusterID: "abc", Controller: 2, Nodes: []membership.NodeStatus{{ID: 1, State: membership.NodeLive, Voter: true, Reachable: true}}}, f.err
 }

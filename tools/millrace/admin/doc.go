@@ -7,7 +7,8 @@
 //	GET /metrics/partitions  the same, for each partition that it leads and each offset that was committed with it
 //	GET /healthz       200 while the process should be left alone (also while it recovers), 503 once it has failed
 //	GET /readyz        200 when clients are served and the replicas have caught up after the start, else 503 with the reason
-//	GET /cluster       the state of the cluster in JSON (membership.ClusterStatus); 404 on a broker that runs alone
+//	GET /cluster       the state of the cluster in JSON (membership.ClusterStatus); 404 on a broker that runs alone, without ?standalone=true
+//	GET /cluster/verify    the progress of a check; ?id= and node= come from the response that started it
 //	GET /cluster/moves     the disks of all nodes, the running moves and what cannot move (plan.State)
 //	GET /cluster/replicas  which replica is where; ?topic=, node= and under_replicated=true select some
 //	GET /debug/pprof/  Go's profiles
@@ -22,6 +23,7 @@
 //	POST /cluster/empty-disk   {"node": 4, "path": "/mnt/b"}       moves everything off a directory; also "undo" and "force"
 //	POST /cluster/pause        {"seconds": 3600}                   pauses the controller's moves; 0 ends the pause
 //	POST /cluster/maintenance  {"node": 4, "seconds": 3600}        puts a node into maintenance; 0 ends it
+//	POST /cluster/verify       {"topics": [], "node": 4}           starts a check of stored records (membership.VerifyRequest)
 //	POST /cluster/set-rf    {"topics": [], "replication_factor": 3}  no topics: all of them
 //	POST /cluster/disconnect  {"user": "alice"}                    ends the connections of a user; on a broker alone, too
 //	POST /cluster/finalize  {"level": 0}                           0: the highest possible level; answers {"level": 4, "before": 3}

@@ -38,6 +38,7 @@ type Server struct {
 	node        atomic.Pointer[Node]        // nil until Attach
 	cluster     atomic.Pointer[Cluster]     // nil until AttachCluster
 	tier        atomic.Pointer[tiering]     // nil until AttachTier
+	verifier    atomic.Pointer[Verifier]    // nil until AttachVerifier
 	trail       atomic.Pointer[audit.Trail] // nil until AttachAudit, and if there is none
 	state       atomic.Pointer[string]      // why the broker is not ready, while it starts or ends
 	failed      atomic.Pointer[error]

@@ -25,6 +25,7 @@ import (
 // node is the broker as this program sees it.
 type node interface {
 	admin.Node // which takes admin requests, too
+	admin.Verifier
 	Operator() *membership.Operator
 	Tier() *tier.Runner
 	Audit() *audit.Trail
@@ -76,6 +77,7 @@ func runServer(ctx context.Context, p *plan, warnings []string) (err error) {
 	if p.store != nil {
 		web.AttachTier(n.Tier(), p.store)
 	}
+	web.AttachVerifier(n)
 	web.AttachCluster(n.Operator())
 	if err := web.ListenSocket(p.config.DataDir(), log); err != nil {
 		log.Warn("cannot open admin.sock: commands on this machine must authenticate", "error", err)

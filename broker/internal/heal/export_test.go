@@ -1,0 +1,3 @@
+package heal
+
+const Tick = tick
