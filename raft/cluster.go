@@ -89,6 +89,7 @@ type clusterNode struct {
 	former    *formerAddresses
 	members   map[uint64]string // first voters, replica id to logical name; nil for a joined node
 	memberIDs []int32           // node ids of the first voters; nil unless this start bootstraps
+	exchanged uint64            // the replica that open has given up for one without a vote, or 0
 	epoch     atomic.Int64      // broker epoch of this process; 0 before its registration
 	wake      chan struct{}     // signals claim that the leader changed
 	done      atomic.Bool       // Close has begun
@@ -178,12 +179,14 @@ func (k *clusterNode) open() error {
 	k.serve()
 	k.port.Start()
 	switch {
+	case len(known) == 1 && k.voteHasMoved():
+		return k.rejoin()
 	case len(known) == 1:
 		return k.refuseSecondCluster()
 	case n.replicaID() != 0:
 		return k.probe()
 	default:
-		return k.join()
+		return k.join(k.c.Peers)
 	}
 }
 
@@ -289,7 +292,7 @@ func (k *clusterNode) admit(p transport.Identity, kind transport.Kind) *transpor
 	known := m.Replicas[p.ReplicaID]
 	switch {
 	case known != nil && known.Removed:
-		return transport.Refuse(transport.RefusedRemoved, "replica %d of node %d", p.ReplicaID, p.NodeID)
+		return refuseRemoved(m, p)
 	case known != nil && known.NodeID != p.NodeID:
 		return transport.Refuse(transport.RefusedUnknown, "replica %d is node %d, not %d: new nodes --join", p.ReplicaID, known.NodeID, p.NodeID)
 	case known != nil && !known.DirectoryID.IsZero() && known.DirectoryID != UUID(p.DirectoryID):
@@ -329,7 +332,13 @@ func (k *clusterNode) refused(to transport.Target, r *transport.Refusal) {
 	if k.n.host.Load() == nil {
 		return // still opening: probe reports it
 	}
-	k.n.fail(fmt.Errorf("%w: node %d: %w", ErrReplaced, to.NodeID, r))
+	switch {
+	case saysVoteMoved(r, k.n.replicaID()):
+		k.stopToRejoin(to)
+	case saysVoteMoved(r, k.exchanged): // a late response to open
+	default:
+		k.n.fail(fmt.Errorf("%w: node %d: %w", ErrReplaced, to.NodeID, r))
+	}
 }
 
 // Form gives a bootstrapped cluster its id and first settings, and returns once it has them. Every first node calls

@@ -44,6 +44,8 @@
 // node saves the directories of the replicas it has met (known_peers.go), and replica ids are never reused. So a
 // voter whose directory was wiped cannot vote again under its old id.
 //
+// A node that lost its vote while it was dead joins again as a new replica, with its directory (vote_move.go).
+//
 // When a majority of the voters is lost for good, Stopped (quorum_recovery.go) makes one survivor the only voter. Its
 // node must not run meanwhile.
 //

@@ -3,6 +3,7 @@ package raft
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/errors/oserror"
@@ -54,7 +55,7 @@ func (n *Node) startLibrary() (err error) {
 		RTTMillisecond: rttMillis,
 		RaftAddress:    replicaAddress(n.replicaID()),
 		Expert: config.ExpertConfig{
-			LogDBFactory:     logFactory{n.log},
+			LogDBFactory:     logFactory{closingLog{n.log, &n.writing}},
 			TransportFactory: transportFactory{},
 			// One group needs one worker of each kind.
 			Engine: config.EngineConfig{ExecShards: 1, CommitShards: 1, ApplyShards: 1, SnapshotShards: 1, CloseShards: 1},
@@ -152,16 +153,19 @@ func (n *Node) closeHost() error {
 }
 
 // logFactory gives the open log to dragonboat.
-type logFactory struct{ log *logdb.DB }
+type logFactory struct{ log closingLog }
 
 // Create is part of config.LogDBFactory.
 func (f logFactory) Create(config.NodeHostConfig, config.LogDBCallback, []string, []string) (raftio.ILogDB, error) {
-	return closingLog{f.log}, nil
+	return f.log, nil
 }
 
 // closingLog hides an error of the last flush from dragonboat, which would end the process. Everything that was
 // acknowledged is durable before it.
-type closingLog struct{ *logdb.DB }
+type closingLog struct {
+	*logdb.DB
+	writing *atomic.Pointer[time.Time] // Node.writing
+}
 
 // Close is part of raftio.ILogDB.
 func (l closingLog) Close() error {

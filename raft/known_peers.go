@@ -157,7 +157,8 @@ func (b *peerBook) noteAddr(replica uint64, dir UUID, addr string) error {
 	return b.save()
 }
 
-// leave notes that this directory gave up a replica. The directory may join again, but never as that replica.
+// leave notes that this directory gave up a replica. The directory may join again, but never as that replica. A zero
+// dir takes the note back.
 func (b *peerBook) leave(replica uint64, dir UUID) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -41,7 +41,7 @@ func (k *clusterNode) configure(host *config.NodeHostConfig, replica *config.Con
 	host.RaftEventListener = leaderListener{k}
 	host.SystemEventListener = removalListener{k: k}
 	replica.ElectionRTT, replica.HeartbeatRTT = k.c.ElectionTicks, max(1, min(clusterHeartbeat, k.c.ElectionTicks/5))
-	if k.members != nil {
+	if k.members != nil && k.exchanged == 0 {
 		return k.members, false, nil
 	}
 	// This node joined without a vote. A snapshot may already include its promotion; the log then has no entry that
@@ -144,16 +144,16 @@ func (k *clusterNode) admitJoiner(ctx context.Context, peer transport.Identity) 
 	return e.b, nil
 }
 
-// join asks the peers, one after another, to admit the empty directory.
-func (k *clusterNode) join() error {
+// join asks the peers, one after another, to admit a directory that has no replica.
+func (k *clusterNode) join(peers []Peer) error {
 	n := k.n
-	if len(k.c.Peers) == 0 {
+	if len(peers) == 0 {
 		return fmt.Errorf("%w: --join needs the address of a member", ErrPeers)
 	}
 	deadline := now().Add(n.o.ReadyTimeout)
 	var last error
 	for i := 0; now().Before(deadline); i++ {
-		p := k.c.Peers[i%len(k.c.Peers)]
+		p := peers[i%len(peers)]
 		ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 		b, err := k.port.Call(ctx, transport.Target{Addr: p.Addr, NodeID: p.NodeID}, methodJoin, nil)
 		cancel()
@@ -165,7 +165,7 @@ func (k *clusterNode) join() error {
 		if errors.As(err, &said) && !isPassing(said.Text) {
 			return fmt.Errorf("%w: --join: %w", ErrReplaced, err)
 		}
-		if i/len(k.c.Peers)%100 == 0 { // in the first round, then every ten seconds or less often
+		if i/len(peers)%100 == 0 { // in the first round, then every ten seconds or less often
 			n.o.Logger.Warn("member does not admit this node yet", "member", p.Addr, "err", err)
 		}
 		if n.isClosing() {
@@ -202,7 +202,7 @@ func (k *clusterNode) joined(b []byte) error {
 		return fmt.Errorf("raft: response to --join: %w", ErrDecode)
 	}
 	if slices.Contains(k.book.left(k.c.DirectoryID), id) {
-		return fmt.Errorf("%w: it still has replica %d, which this node gave up: remove the node from the cluster first", ErrReplaced, id)
+		return fmt.Errorf("%w: it still has replica %d, which this node gave up: %w", ErrReplaced, id, errStillMember)
 	}
 	if err := k.book.setCluster(cluster); err != nil {
 		return err

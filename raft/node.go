@@ -94,6 +94,7 @@ type Node struct {
 	holding sync.Mutex                          // guards the end of life against holders.Add
 	holders sync.WaitGroup                      // calls of host that are under way
 	sm      *stateMachine
+	writing atomic.Pointer[time.Time] // when the current write of the log began
 
 	failed   atomic.Pointer[error] // first failure; nil if there was none
 	ready    atomic.Bool           // Open has returned

@@ -51,6 +51,9 @@ func run(args []string) int {
 	if !errors.Is(err, errReported) {
 		fmt.Fprintf(cli.WithPriorities(os.Stderr), "millrace: %s\n", errorText(err))
 	}
+	if errors.Is(err, raft.ErrVoteMoved) && ctx.Err() == nil {
+		restart()
+	}
 	return exitCode(err)
 }
 
