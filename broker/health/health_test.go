@@ -70,13 +70,13 @@ func TestPublicNamesNothingButStaysRed(t *testing.T) {
 	}
 }
 
-func TestTwoVotersBesideAThirdNodeGetAWarning(t *testing.T) {
+func TestTwoVotersBesideAThirdNodeAreAProblem(t *testing.T) {
 	s := healthy()
-	if got := Warnings(s, now); len(got) != 0 {
+	if got := Problems(s, now); len(got) != 0 {
 		t.Errorf("three voters: %q", got)
 	}
 	s.Nodes[2].Voter = false
-	if got := Warnings(s, now); len(got) != 1 || !strings.Contains(got[0], "millrace cluster add 3") {
+	if got := Problems(s, now); len(got) != 1 || !strings.Contains(got[0], "millrace cluster add 3") {
 		t.Errorf("two voters: %q", got)
 	}
 }

@@ -6,23 +6,33 @@ import (
 
 	"millrace/broker/membership"
 	"millrace/raft"
+	"millrace/raft/controller/plan"
 )
 
 // nextStep says what to do about a node that is not live, as the end of a sentence. It is empty if the controller has not
-// reported.
+// reported, and the node does not run.
 func nextStep(s *membership.ClusterStatus, n *membership.NodeStatus) string {
-	if s.Balance == nil || n.State == membership.NodeStopping || !n.MaintenanceUntil.IsZero() {
-		return ""
-	}
 	switch {
+	case n.DiskHangs():
+		return ", because its disk hangs"
+	case n.State == membership.NodeStopping || !n.MaintenanceUntil.IsZero():
+		return ""
+	case n.Reachable:
+		return ", although it runs: it is starting, or its log says what it waits for"
+	case s.Balance == nil:
+		return ""
+	case n.VoteMoved && n.Replicas == 0:
+		return ", and is repaired: it holds no replica and no vote. Start it as usual, or remove it with " + removal(s, n)
 	case n.Replicas == 0:
-		return fmt.Sprintf(", and holds no replica: start it, or remove it with millrace cluster remove %d", n.ID)
+		return ", and holds no replica: start it, or remove it with " + removal(s, n)
 	case n.Draining:
-		return fmt.Sprintf(", and is being drained: when it holds no replica, run millrace cluster remove %d", n.ID)
+		return ", and is being drained: when it holds no replica, run " + removal(s, n)
+	case beingRepaired(s, n.ID):
+		return ", and its replicas are being rebuilt on other nodes: start it if you can"
 	case lacksNodes(s, n.ID):
 		return ": start it. If it is lost, replace it: " + replacement(n)
 	}
-	return fmt.Sprintf(": start it. If it is lost, run millrace cluster drain %d, then millrace cluster remove %d", n.ID, n.ID)
+	return fmt.Sprintf(": start it. If it is lost, run millrace cluster drain %d, then %s", n.ID, removal(s, n))
 }
 
 // replacement returns the steps that replace a lost node by an empty one with the same id.
@@ -58,6 +68,9 @@ func obstacles(r *report) {
 		r.add("moves are paused until %s; millrace cluster pause --undo ends that", until.UTC().Format(time.RFC3339))
 	}
 	for _, o := range r.Balance.Obstacles {
+		if n, _ := r.Node(o.Node); o.NeedsNode && o.Reason == raft.MoveRepair && n.Reachable && (o.Kind == plan.Waiting || n.DiskHangs()) {
+			continue // the node runs, so neither another node nor fewer replicas are the remedy
+		}
 		r.add("%s", o)
 	}
 }

@@ -23,6 +23,7 @@ func (r *report) add(format string, args ...any) {
 var checks = []func(*report){
 	expiredCertificates,
 	rejections,
+	hangingDisks,
 	noController,
 	cutOff,
 	offlineDirs,
@@ -36,7 +37,11 @@ var checks = []func(*report){
 	hangingTransactions,
 	stoppedTier,
 	tierBacklog,
+	slowDisks,
 	underReplicated,
+	fewVoters,
+	crowdedVoters,
+	crowdedPartitions,
 	mirrors,
 }
 
@@ -92,14 +97,18 @@ func leaderless(p *membership.PartitionSummary) string {
 }
 
 func noController(r *report) {
-	if r.Controller < 0 {
+	switch own, _ := r.Node(r.AnsweredBy); {
+	case r.Controller >= 0:
+	case own.DiskHangs():
+		r.add("node %d cannot follow the metadata while its disk hangs, so the states and leaders shown here may be outdated; ask another node", own.ID)
+	default:
 		r.add("there is no controller: nothing can be created, elected or moved, and the states and leaders shown here may be outdated")
 	}
 }
 
 func voters(r *report) {
 	if all, up := r.Voters(); up < all {
-		r.add("%d of %d voters can be reached; the metadata needs %d", up, all, all/2+1)
+		r.add("%d of %d voters can be reached; the metadata needs %d%s", up, all, all/2+1, missingVoteAdvice(r.ClusterStatus))
 		if up <= all/2 {
 			r.add("start the missing voters; if too many of their directories are lost for good, see millrace cluster recover --help")
 		}

@@ -13,7 +13,7 @@ func Public(s *membership.ClusterStatus, now time.Time) (problems, warnings []st
 	// Fields are copied one by one, so that a new field stays hidden until it is added here.
 	p := s.Partitions
 	public := membership.ClusterStatus{
-		AnsweredBy: s.AnsweredBy, Controller: s.Controller,
+		AnsweredBy: s.AnsweredBy, Controller: s.Controller, Tolerance: publicTolerance(s.Tolerance),
 		Partitions: membership.PartitionSummary{
 			Total: p.Total, Offline: p.Offline, UnderMinISR: p.UnderMinISR, UnderReplicated: p.UnderReplicated, MinISROne: p.MinISROne,
 		},
@@ -21,7 +21,8 @@ func Public(s *membership.ClusterStatus, now time.Time) (problems, warnings []st
 	for _, n := range s.Nodes {
 		public.Nodes = append(public.Nodes, membership.NodeStatus{
 			ID: n.ID, State: n.State, Voter: n.Voter, ReplicaID: n.ReplicaID, Reachable: n.Reachable, Leads: n.Leads, DiskFull: n.DiskFull,
-			Certificates: n.Certificates, Faults: publicFaults(n.Faults), Dirs: publicDirs(n.Dirs),
+			Certificates: n.Certificates, Faults: publicFaults(n.Faults), Dirs: publicDirs(n.Dirs), Stalls: publicStalls(n.Stalls),
+			InSync: n.InSync, Draining: n.Draining, MaintenanceUntil: n.MaintenanceUntil,
 		})
 	}
 	problems = Problems(&public, now)

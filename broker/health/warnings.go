@@ -12,7 +12,7 @@ import (
 func Warnings(s *membership.ClusterStatus, now time.Time) []string {
 	r := report{ClusterStatus: s, now: now}
 	expiringCertificates(&r)
-	twoVoters(&r)
+	busyDisks(&r)
 	minISROne(&r)
 	openNodes(&r)
 	unusedDirs(&r)
@@ -20,14 +20,6 @@ func Warnings(s *membership.ClusterStatus, now time.Time) []string {
 	obstacles(&r)
 	otherTokenSecrets(&r)
 	return r.lines
-}
-
-// twoVoters reports a quorum that survives no failure, although another node could vote.
-func twoVoters(r *report) {
-	spare := slices.IndexFunc(r.Nodes, func(n membership.NodeStatus) bool { return !n.Voter && !n.Draining && n.State == membership.NodeLive })
-	if voters, _ := r.Voters(); voters == 2 && spare >= 0 {
-		r.add("only 2 nodes vote, so the loss of either stops the metadata; millrace cluster add %d adds a third", r.Nodes[spare].ID)
-	}
 }
 
 // minISROne reports partitions that could keep two copies of each record through the loss of a node, but do not insist on it.

@@ -53,7 +53,7 @@ func (c *clustered) sessionStatus(logWaits bool) controller.Status {
 	failed := c.dirs.Home().Failed() != nil || logWaits || overdue || c.steppingDown.Load()
 	return controller.Status{
 		Ready: !failed && !unreported && c.o.Failure() == nil, Stopping: c.stopping.Load(), Failed: failed,
-		FlushAge: c.dirs.Home().FlushAge(), Index: c.o.Applied(),
+		FlushAge: c.dirs.Home().FlushAge(), Index: c.o.Applied(), DiskWaits: logWaits || c.diskHolds.Load(),
 	}
 }
 
@@ -72,7 +72,9 @@ func (c *clustered) Tick() {
 // Operator implements Member.
 func (c *clustered) Operator() *Operator {
 	o := c.operator(nil, c.heartbeatAge)
-	o.askHealth = c.askHealth
+	o.askHealth = func(ctx context.Context, nodes []int32) map[int32]health {
+		return c.addHeardHangs(nodes, c.askHealth(ctx, nodes))
+	}
 	return o
 }
 

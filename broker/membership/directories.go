@@ -21,6 +21,7 @@ func (n *node) keepDirectories(ctx context.Context) {
 	n.ReportDirs(ctx)
 	n.repeat(n.ReportDirs)
 	n.runBalancer()
+	n.watchStalls()
 	if !n.dirs.Several() {
 		return
 	}

@@ -32,13 +32,16 @@ type health struct {
 	TokenSecret *string `json:"token_secret,omitempty"`
 	// Dirs is as in NodeStatus.
 	Dirs []dirs.Status `json:"dirs,omitempty"`
+	// Stalls is as in NodeStatus. MovesVotes means that the node's version moves the votes of dead nodes.
+	Stalls     []DiskStall `json:"disk_stalls,omitempty"`
+	MovesVotes bool        `json:"moves_votes,omitempty"`
 	Faults
 	MirrorProblems []string `json:"mirror_problems,omitempty"`
 }
 
 func (c *clustered) health() health {
 	h := c.ownHealth()
-	h.Retreated = slices.ContainsFunc(c.dirs.List(), c.retreated)
+	h.Retreated, h.MovesVotes = slices.ContainsFunc(c.dirs.List(), c.retreated), true
 	return h
 }
 
@@ -48,7 +51,7 @@ func (n *node) ownHealth() health {
 	r := n.o.Report()
 	return health{
 		DiskFull: slices.ContainsFunc(n.dirs.List(), (*dirs.Dir).Full), Certificates: r.Certificates, Authorizer: &authorizes,
-		Dirs: n.directories(), Faults: r.Faults, MirrorProblems: r.MirrorProblems, TokenSecret: n.tokenSecretMark(),
+		Dirs: n.directories(), Faults: r.Faults, MirrorProblems: r.MirrorProblems, TokenSecret: n.tokenSecretMark(), Stalls: n.diskStalls(),
 	}
 }
 

@@ -147,6 +147,9 @@ type node struct {
 
 	balancer *balance.Balancer // nil until the metadata is open
 
+	stalls    atomic.Pointer[[]DiskStall] // immutable; see watchStalls
+	diskHolds atomic.Bool                 // the home disk stalls now, which explains a fencing and outdated metadata
+
 	unclean atomic.Int64 // elections that made this broker a leader, possibly without acknowledged records
 
 	reporting   sync.Mutex      // held from the making of a report of the directories until it is applied

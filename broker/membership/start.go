@@ -155,6 +155,7 @@ func (c *clustered) Enter(ctx context.Context) error {
 	})
 	c.o.Go(c.keepISR)
 	c.o.Go(c.watchDisks)
+	c.o.Go(c.moveVotes)
 	done := c.waitingFor("the controller to unfence this broker")
 	defer done()
 	for img := c.meta.Image(); ; {

@@ -22,6 +22,10 @@ type ClusterStatus struct {
 	Partitions    PartitionSummary `json:"partitions"`
 	// Balance has the disks of all nodes, the running moves and what cannot move; nil if the controller has not told.
 	Balance *plan.State `json:"balance,omitempty"`
+	// Tolerance is nil without a controller, and for a standalone broker.
+	Tolerance *Tolerance `json:"tolerance,omitempty"`
+	// VotesMove means that the controller's version moves the votes of dead nodes.
+	VotesMove bool `json:"votes_move,omitempty"`
 }
 
 // NodeStatus is one node of a cluster.
@@ -44,6 +48,12 @@ type NodeStatus struct {
 	Leads    int `json:"leads"`
 	Replicas int `json:"replicas"`
 	InSync   int `json:"in_sync"`
+	// Copying counts those of its replicas that a move is still filling.
+	Copying int `json:"copying,omitempty"`
+	// VoteMoved means that it lost its vote and its ReplicaID while it was dead. It rejoins without a vote when it starts.
+	VoteMoved bool `json:"vote_moved,omitempty"`
+	// Stalls has its data directories whose flushes have stalled lately.
+	Stalls []DiskStall `json:"disk_stalls,omitempty"`
 	// Open lists the addresses of the node that anyone may use from other machines without a login.
 	Open []string `json:"open,omitempty"`
 	// DiskFull: the node refuses records for lack of space, and has handed over what other nodes can take.

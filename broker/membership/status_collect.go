@@ -44,6 +44,7 @@ func (o *Operator) Status(ctx context.Context) (ClusterStatus, error) {
 	for id, n := range img.Brokers {
 		st := &NodeStatus{
 			ID: id, Rack: n.Rack, Draining: n.Draining, Cordoned: n.Cordoned, BrokerEpoch: n.Epoch, MaxLevel: int(n.MaxLevel), State: NodeLive, Heard: -1,
+			VoteMoved: n.Fenced && img.VoteMoved(id),
 		}
 		if st.MaintenanceUntil = balance.MaintenanceEnd(img, id); n.Host != "" {
 			st.Address = net.JoinHostPort(n.Host, strconv.Itoa(int(n.Port)))
@@ -78,7 +79,7 @@ func (o *Operator) Status(ctx context.Context) (ClusterStatus, error) {
 		}
 	}
 	o.askOpen(ctx, nodes)
-	o.addHealth(ctx, nodes)
+	s.VotesMove = o.addHealth(ctx, nodes)[s.Controller].MovesVotes
 	o.addMoves(ctx, &s)
 	s.Partitions = countPartitions(img, nodes)
 	s.Partitions.LeadersToMove = leadersToMove(img)
@@ -90,11 +91,14 @@ func (o *Operator) Status(ctx context.Context) (ClusterStatus, error) {
 		s.Nodes = append(s.Nodes, *n)
 	}
 	slices.SortFunc(s.Nodes, func(a, b NodeStatus) int { return cmp.Compare(a.ID, b.ID) })
+	if s.Controller != raft.NoBroker {
+		s.Tolerance = toleranceOf(img, s.Nodes)
+	}
 	return s, nil
 }
 
-// addHealth adds what the reachable nodes report about themselves.
-func (o *Operator) addHealth(ctx context.Context, nodes map[int32]*NodeStatus) {
+// addHealth adds what the reachable nodes report about themselves, and returns their reports.
+func (o *Operator) addHealth(ctx context.Context, nodes map[int32]*NodeStatus) map[int32]health {
 	var reachable []int32
 	for id, n := range nodes {
 		if n.Reachable {
@@ -107,8 +111,9 @@ func (o *Operator) addHealth(ctx context.Context, nodes map[int32]*NodeStatus) {
 		n := nodes[id]
 		n.DiskFull, n.Certificates, n.Authorizer = h.DiskFull, h.Certificates, h.Authorizer
 		n.Dirs, n.Faults = h.Dirs, h.Faults
-		n.MirrorProblems = h.MirrorProblems
+		n.MirrorProblems, n.Stalls = h.MirrorProblems, h.Stalls
 	}
+	return answers
 }
 
 // possibleLevel is the highest level that every broker can apply.
@@ -156,6 +161,8 @@ func countPartitions(img *raft.Image, nodes map[int32]*NodeStatus) (s PartitionS
 					n.Replicas++
 					if slices.Contains(p.ISR, id) {
 						n.InSync++
+					} else if slices.Contains(p.Adding, id) {
+						n.Copying++
 					}
 				}
 			}

@@ -17,6 +17,8 @@ type Status struct {
 	Stopping bool
 	Failed   bool
 	FlushAge time.Duration
+	// DiskWaits means that the node's own disk holds up its metadata, so that the network is not to blame. It is not sent.
+	DiskWaits bool
 	// Index is the raft index of the image that the broker acts on; 0 means the node's newest.
 	Index uint64
 }
@@ -222,7 +224,7 @@ func (s *Session) heartbeat() Heartbeat {
 	s.mu.Lock()
 	deaf := s.contact.Deaf(index)
 	s.mu.Unlock()
-	if deaf && !s.deaf {
+	if deaf && !s.deaf && !st.DiskWaits {
 		s.o.Logger.Warn("the controller answers heartbeats, but its metadata does not arrive: this broker asks to be fenced; check that the other nodes can connect to this cluster port, and the MTU", "metadata_index", index)
 	}
 	s.deaf = deaf

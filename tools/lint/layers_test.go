@@ -36,18 +36,19 @@ var layers = map[string][]string{
 
 	// The errors for batches behind a refused one.
 	"broker/internal/inflight": {"engine/batch"},
+	"broker/internal/quorum":   {"raft"},
 	// The state of this broker's partitions.
 	"broker/replica": {"engine", "raft"},
 	// The streams between replicas: partitions, their logs, and the cluster port.
 	"broker/replication": {"broker/replica", "engine", "raft/transport", "raft/varint"},
 	// What makes a broker a node of its cluster.
-	"broker/membership": {"broker/balance", "broker/config", "broker/logging", "broker/replica", "broker/replication", "engine", "raft"},
+	"broker/membership": {"broker/balance", "broker/config", "broker/internal/quorum", "broker/logging", "broker/replica", "broker/replication", "engine", "raft"},
 	"broker/balance":    {"broker/config", "broker/logging", "broker/replica", "engine/dirs", "raft"},
 	"broker/logging":    {},
 	"broker/errcode":    {},
 	// What operators are shown: the lag of groups, problems in words, and the state of the whole cluster.
 	"broker/lag":      {"engine/batch"},
-	"broker/health":   {"broker/membership", "engine/dirs", "raft"},
+	"broker/health":   {"broker/internal/quorum", "broker/membership", "engine/dirs", "raft"},
 	"broker/overview": {"broker/config", "broker/group", "broker/lag", "broker/membership", "broker/producers", "broker/recordlog", "broker/replica", "broker/topicname", "engine", "raft"},
 	// What producers send, and what they should change.
 	"broker/producers": {"broker/replica", "engine", "netpoll"},

@@ -50,7 +50,7 @@ at most %d voters.`, raft.MaxVoters),
 }
 
 // hintAtVotes prints a hint if the number of voters is even after a change: one more voter or one less would tolerate
-// as many failures. It names a node that could become a voter, because no node does so by itself.
+// as many failures. It names a node that could become a voter, because none does so by itself after a command.
 func hintAtVotes(w io.Writer, s *membership.ClusterStatus, changed int32, voters int) {
 	if voters%2 != 0 {
 		return

@@ -21,12 +21,13 @@ func newClusterStatus(c *clusterClient) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show the nodes, the controller, and partitions that are offline or under-replicated", Args: noArgs,
 		Long: `Show the nodes of a cluster, its controller, and the state of its partitions. Problems follow the table, on lines
-that begin with "!". The admin page shows the same lines.
+that begin with "!". The line "may fail now" names the nodes and racks of which one may fail without stopping the quorum, a
+partition or acks=all. The admin page shows the same lines.
 
 STATE     live; fenced (the node sends no heartbeats, is starting, or its disk failed, so it leads no partition);
           stopping or stopped (controlled shutdown); absent (never started); unreachable (the node does not respond, and there
           is no controller to fence it); draining; maintenance; disk full; disk offline; cordoned (no data directory takes new replicas);
-          disk cordoned.
+          disk cordoned; disk slow; disk hangs.
 ROLE      voter (a member of the metadata quorum); follows (an observer of the quorum); removed (the node has left the
           quorum, but its replicas must still be reassigned).
 LEADS, IN SYNC, REPLICAS
@@ -78,7 +79,7 @@ func writeStatus(w io.Writer, s *membership.ClusterStatus) error {
 		switch {
 		case n.Voter:
 			role = "voter"
-		case n.ReplicaID == 0:
+		case n.ReplicaID == 0 && !n.VoteMoved:
 			role = "removed"
 		}
 		var heard, metadata any = "-", n.MetadataIndex
@@ -86,7 +87,7 @@ func writeStatus(w io.Writer, s *membership.ClusterStatus) error {
 			heard = n.Heard.Duration().Round(100 * time.Millisecond)
 		}
 		switch {
-		case n.ReplicaID == 0:
+		case n.ReplicaID == 0 && !n.VoteMoved:
 			metadata = nil
 		case !n.Reachable:
 			metadata = "unreachable"
@@ -98,6 +99,14 @@ func writeStatus(w io.Writer, s *membership.ClusterStatus) error {
 	}
 	if s.Balance != nil {
 		linef(w, "%s", movesLine(s.Balance))
+	}
+	for _, repair := range health.Repairs(s) {
+		linef(w, "%s", repair.Text)
+	}
+	indent := ""
+	for _, line := range health.MayFail(s) {
+		linef(w, "%s%s", indent, line)
+		indent = "  "
 	}
 	for _, wrong := range troubles(s) {
 		linef(w, "! %s", wrong)
@@ -145,6 +154,11 @@ func nodeState(s *membership.ClusterStatus, n *membership.NodeStatus) string {
 	}
 	if n.DiskFull {
 		state += ", disk full"
+	}
+	if n.DiskHangs() {
+		state += ", disk hangs"
+	} else if slices.ContainsFunc(n.Stalls, membership.DiskStall.Sick) {
+		state += ", disk slow"
 	}
 	if health.HasOfflineDir(n) {
 		state += ", disk offline"

@@ -153,6 +153,13 @@ groups:
         annotations:
           summary: "a flush on {{ $labels.instance }} takes {{ $value | humanize }} ns in the median: every acknowledgement waits for one"
           action: "millrace doctor measures the device; look for another writer on it."
+      - alert: MillraceDiskStalls
+        expr: quantile_over_time(0.7, millrace_log_dir_flush_age_seconds[5m]) > 0.25
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the disk of {{ $labels.dir }} on {{ $labels.instance }} is slow or hangs"
+          action: "Check the device and the kernel's log. millrace cluster status says whether the cluster can do without the node."
       - alert: MillraceProduceSlow
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(millrace_request_latency_seconds_bucket{api="Produce"}[5m]))) > 1
         for: 10m

@@ -21,6 +21,8 @@ type statusData struct {
 	Standalone bool     `json:"standalone"`
 	Problems   []string `json:"problems"`
 	Warnings   []string `json:"warnings"`
+	// Repairs come before the problems on the page.
+	Repairs []health.Repair `json:"repairs"`
 	// Load is nil until two collections have been made. FreeBytes is that of the fullest node.
 	Load      *loadData `json:"load"`
 	FreeBytes *int64    `json:"free_bytes"`
@@ -44,6 +46,7 @@ type clusterData struct {
 	Partitions membership.PartitionSummary `json:"partitions"`
 	Nodes      []nodeData                  `json:"nodes"`
 	Balance    *plan.State                 `json:"balance"`
+	MayFail    []string                    `json:"may_fail"`
 }
 
 type nodeData struct {
@@ -61,6 +64,7 @@ func pageStatus(ctx context.Context, n Node, _ url.Values) (any, error) {
 	now := time.Now()
 	data := newStatusData(n, s, health.Problems(&s.ClusterStatus, now), health.Warnings(&s.ClusterStatus, now))
 	data.Cluster = &clusterData{ID: s.ClusterID, Controller: s.Controller, Partitions: s.Partitions, Balance: s.Balance}
+	data.Cluster.MayFail = firstLines(health.MayFail(&s.ClusterStatus))
 	for _, status := range s.Nodes {
 		node := nodeData{NodeStatus: status}
 		node.Certificates = nil // the problems and warnings have those that matter
@@ -91,7 +95,7 @@ func newStatusData(n Node, s *overview.Status, problems, warnings []string) *sta
 	}
 	data := &statusData{
 		freshness: freshnessOf(s.Collected), Collected: s.At.UnixMilli(), Node: s.AnsweredBy, Standalone: s.Standalone,
-		Problems: firstLines(problems), Warnings: firstLines(warnings),
+		Problems: firstLines(problems), Warnings: firstLines(warnings), Repairs: health.Repairs(&s.ClusterStatus),
 	}
 	var sum overview.Rates
 	for _, rates := range s.Rates {

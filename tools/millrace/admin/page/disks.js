@@ -10,10 +10,11 @@ function used(d) {
   return h("span." + (share > 0.8 ? "bad" : ""), Math.round(100 * share) + " %");
 }
 
-const diskColumns = [
+// The controller counts a moving replica at its target.
+const diskColumns = (moving) => [
   {title: "Node", cell: (d) => h("b", d.node)},
   {title: "Directory", cell: (d) => [d.dir ?? unknown, " ", d.state && badge(["offline", "full"].includes(d.state) ? "bad" : "warn", d.state)]},
-  {title: "Replicas", kind: "number", cell: (d) => whole(d.replicas)},
+  {title: moving ? "Replicas after moves" : "Replicas", kind: "number", cell: (d) => whole(d.replicas)},
   {title: "Data", kind: "number", hint: "The size of its replicas", cell: sized((d) => bytes(d.bytes))},
   {title: "Used", kind: "number", hint: "Of its file system", cell: sized(used)},
   {title: "Free", kind: "number.minor", cell: sized((d) => bytes(d.free_bytes))},
@@ -36,11 +37,18 @@ export function nodeBytes(balance, node) {
   return own.length ? own.reduce((sum, d) => sum + d.bytes, 0) : null;
 }
 
-export function diskSections(balance) {
-  if (!balance) return null;
-  const moving = Object.values(balance.moving ?? {}).reduce((sum, n) => sum + n, 0);
-  return [
-    section("disks", "Disks", h("span.quiet", `Balance mode ${balance.mode}`), table(diskColumns, balance.disks, {})),
-    moving > 0 && section("moves", "Moves", h("span.quiet", `${plural(moving, "move")}, ${bytes(balance.bytes_to_copy)} to copy`), table(moveColumns, balance.moves, {})),
+const total = (numbers) => numbers.reduce((sum, n) => sum + n, 0);
+const running = (balance) => total(Object.values(balance?.moving ?? {}));
+
+export const diskSection = (balance) => balance &&
+  section("disks", "Disks", h("span.quiet", `Balance mode ${balance.mode}`), table(diskColumns(running(balance) > 0), balance.disks, {}));
+
+export function moveSection(balance) {
+  if (!running(balance)) return null;
+  const sum = (field) => total(balance.progress?.map((p) => p[field]) ?? []); // an older controller reports no progress
+  const summary = [
+    `${plural(running(balance), "move")} running`, sum("queued") && `${whole(sum("queued"))} waiting`,
+    `${bytes(sum("bytes_left") || balance.bytes_to_copy)} to copy`, sum("bytes_per_second") && byteRate(sum("bytes_per_second")),
   ];
+  return section("moves", "Moves", h("span.quiet", summary.filter(Boolean).join(", ")), table(moveColumns, balance.moves, {}));
 }

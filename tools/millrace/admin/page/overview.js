@@ -1,5 +1,5 @@
 // The first view: the cluster's size and load, its nodes, and the busiest topics and slowest groups.
-import {diskSections, nodeBytes} from "./disks.js";
+import {diskSection, moveSection, nodeBytes} from "./disks.js";
 import {h} from "./dom.js";
 import {atLeast, byteRate, bytes, plural, rate, unknown, whole} from "./format.js";
 import {groupColumns} from "./groups.js";
@@ -18,24 +18,31 @@ function charts(history) {
     of(history.at(-1)?.standalone ? "Free disk space" : "Least free disk space", (s) => s.free_bytes, bytes));
 }
 
+const isMember = (n) => n.replica_id > 0 || n.vote_moved;
+
 function nodeState(n) {
-  const lost = n.replica_id > 0 && !n.reachable; // without a controller a dead node stays "live"
+  const lost = isMember(n) && !n.reachable; // without a controller a dead node stays "live"
   return [
     lost && badge("bad", "unreachable"), !(lost && n.state === "live") && badge(n.state === "live" ? "good" : "bad", n.state),
     n.draining && badge("warn", "draining"), n.maintenance_until && badge("warn", "maintenance"), n.disk_full && badge("bad", "disk full"),
     n.dirs?.some((d) => ["failed", "hanging", "missing"].includes(d.condition)) && badge("bad", "disk offline"),
+    n.disk_stalls?.some((d) => d.hangs_ms) ? badge("bad", "disk hangs") : n.disk_stalls?.some((d) => d.slow) && badge("warn", "disk slow"),
   ];
 }
 
+// inSync counts the replicas that a move is filling apart, because they are no fault of their node.
 function inSync(n) {
   if (metadata.outdated) return `? of ${whole(n.replicas)}`;
-  return h("span." + (n.in_sync < n.replicas ? "bad" : ""), `${whole(n.in_sync)} of ${whole(n.replicas)}`);
+  const due = n.replicas - (n.copying ?? 0);
+  return [h("span." + (n.in_sync < due ? "bad" : ""), `${whole(n.in_sync)} of ${whole(due)}`), n.copying > 0 && h("span.tag", `+${whole(n.copying)} copying`)];
 }
+
+const tolerance = (lines) => lines && h("div.card", {id: "tolerance"}, lines.map((line, i) => i ? h("p.quiet", line) : h("p", h("b", line))));
 
 const nodeColumns = ({node, standalone, cluster}) => [
   {title: "Node", cell: (n) => [h("b", n.id), n.id === node && !standalone && h("span.tag", "this node")]},
   {title: "State", cell: nodeState},
-  {title: "Role", kind: "minor", cell: (n) => standalone ? "standalone" : n.id === cluster.controller ? "controller" : n.voter ? "voter" : n.replica_id ? "follows" : "removed"},
+  {title: "Role", kind: "minor", cell: (n) => standalone ? "standalone" : n.id === cluster.controller ? "controller" : n.voter ? "voter" : isMember(n) ? "follows" : "removed"},
   {title: "Address", kind: "minor", cell: (n) => [n.address || unknown, n.rack && h("span.tag", n.rack)]},
   {title: "Leads", kind: "number", hint: "Partitions that it leads", cell: (n) => whole(n.leads)},
   {title: "In sync", kind: "number", hint: "Its replicas that are in the ISR", cell: inSync},
@@ -67,9 +74,11 @@ export const overview = {
     const all = (href, page, noun) => page?.total > 0 && h("a", {href}, page.total > 1 ? `All ${plural(page.total, noun)}` : `1 ${noun}`);
     return [
       totals(status, topics, groups),
+      tolerance(status.cluster.may_fail),
+      moveSection(status.cluster.balance),
       charts(history),
       section("nodes", "Nodes", h("span.quiet", `Cluster ID ${status.cluster.id}`), table(nodeColumns(status), status.cluster.nodes, {})),
-      diskSections(status.cluster.balance),
+      diskSection(status.cluster.balance),
       h("div.pair",
         section("topics", "Busiest topics", all("#/topics", topics?.topics, "topic"),
           topics && table([t.name, t.partitions, t.rate, t.size], topics.topics, {empty: "There are no topics yet."})),

@@ -146,6 +146,9 @@ function alerts() {
     source.error?.status === 404 && view.notFound || (source.error?.message ?? "The node is slow to respond") + "." + since(source));
   return [
     box("bad", "silent", `${s ? "Node " + s.node : "This node"} ${status.error?.status ? "is not serving" : "does not respond"}`, silent || []),
+    !status.stale && s?.repairs && h("div.alert.busy", {id: "repairs", "aria-live": "off"}, s.repairs.map((r) => [
+      h("p", emphasize(r.text)), r.percent != null && h("progress", {max: 100, value: r.percent, "aria-label": "Bytes copied"}),
+    ])),
     box("bad", "problems", status.stale ? "Last known problems" : s?.standalone ? "The broker has problems" : "The cluster has problems",
       brief ? s?.problems?.map((line) => split(line)[0]) : s?.problems),
     box("warn", "failed", "This view could not be loaded", [...new Set(failed)]),

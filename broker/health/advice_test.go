@@ -1,0 +1,87 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"millrace/broker/membership"
+	"millrace/raft"
+	"millrace/raft/controller/plan"
+)
+
+type status = membership.ClusterStatus
+
+// inRacks returns a healthy cluster with a node for each letter. The first three vote.
+func inRacks(racks string) *status {
+	s := healthy()
+	s.Nodes, s.Balance, s.Tolerance, s.VotesMove = nil, &plan.State{Mode: plan.Repair}, &membership.Tolerance{}, true
+	for i, rack := range racks {
+		s.Nodes = append(s.Nodes, membership.NodeStatus{
+			ID: int32(i + 1), ReplicaID: uint64(i + 1), Rack: string(rack), State: membership.NodeLive, Voter: i < 3, Reachable: true, Replicas: 9, InSync: 9,
+		})
+	}
+	return s
+}
+
+func TestAdviceFitsTheCause(t *testing.T) {
+	kill := func(s *status) { s.Nodes[2].State, s.Nodes[2].Reachable = membership.NodeFenced, false }
+	oneVoter := func(s *status) { s.Nodes[1].Voter, s.Nodes[2].Voter = false, false }
+	slow := func(s *status) {
+		s.Nodes[2].Stalls = []membership.DiskStall{{Path: "/secret", Percent: 90, Longest: 1200, Slow: true}}
+	}
+	for _, c := range []struct {
+		name, racks string
+		change      func(*status)
+		want, not   string // texts, separated by |; a problem begins with !
+	}{
+		{"two racks", "aabb", func(*status) {}, "", "!"},
+		{"one node", "a", func(*status) {}, "", "!"},
+		{"crowded voters", "aabbc", func(*status) {}, "! the metadata depends on rack a|add 5 and millrace cluster add 4", ""},
+		{"crowded voters of four", "aabc", func(*status) {}, "run millrace cluster add 4, then drain and remove one", ""},
+		{"one voter", "abc", oneVoter, "! only 1 node votes|add 2 and millrace cluster add 3", ""},
+		{"one voter and single replicas", "abc", func(s *status) { oneVoter(s); s.Tolerance.NoSpare.Count = 9 }, "", "!"},
+		{"crowded partitions", "abc", func(s *status) {
+			s.Tolerance.Crowded = membership.PartitionCount{Count: 2, Examples: []string{"secret:0"}}
+		}, "! 2 partition(s) (secret:0, ...) depend on one rack", ""},
+		{"a dead voter", "abcc", kill, "moves by itself|remove 3 and millrace cluster add 4", ""},
+		{"in mode off", "abcc", func(s *status) { kill(s); s.Balance.Mode = plan.Off }, "cluster add 4", "by itself"},
+		{"under an older controller", "abcc", func(s *status) { kill(s); s.VotesMove = false }, "cluster add 4", "by itself"},
+		{"the last of its rack", "abcab", kill, "run millrace cluster add 4 and millrace cluster add 5", "by itself"},
+		{"a repair", "abcc", func(s *status) {
+			kill(s)
+			s.Balance.Moving = map[raft.MoveReason]int{raft.MoveRepair: 2}
+			s.Balance.Progress = []plan.Progress{{Reason: raft.MoveRepair, Running: 2, Queued: 4, BytesDone: 1 << 30, BytesLeft: 3 << 30, Rate: 32 << 20}}
+		}, "a repair is running, 25% done, about 1m37s left: 6 partition(s) have 3.0 GiB to copy, at 32.0 MiB/s", "cluster drain"},
+		{"a hanging disk", "abc", func(s *status) {
+			s.Nodes[2].State, s.Nodes[2].Stalls = membership.NodeFenced, []membership.DiskStall{{Path: "/secret", Hangs: 9000}}
+			s.Balance.Obstacles = []plan.Obstacle{{Reason: raft.MoveRepair, Kind: plan.Impossible, Place: plan.Place{Node: 3}, NeedsNode: true, Why: "set-rf"}}
+		}, "! the disk of node 3 (/secret) hangs", "start it|set-rf|cluster remove"},
+		{"the own disk hangs", "abc", func(s *status) {
+			s.Controller, s.Nodes[0].Stalls = -1, []membership.DiskStall{{Hangs: 9000}}
+		}, "! the disk of node 1 hangs|ask another node", "there is no controller"},
+		{"a slow disk that is needed", "abc", slow, "! the disk of node 3 (/secret) is slow", "Stopping"},
+		{"a slow disk that is not", "abc", func(s *status) {
+			slow(s)
+			s.Tolerance.Nodes = []membership.Outage{{Node: new(int32(3)), MayFail: true}}
+		}, "Stopping the node", ""},
+		{"overloaded disks", "abc", func(s *status) { slow(s); s.Nodes[0].Stalls = []membership.DiskStall{{Percent: 25}} }, "may be overloaded", "!"},
+	} {
+		s := inRacks(c.racks)
+		c.change(s)
+		text := strings.Join(append([]string{fmt.Sprint(Repairs(s), Warnings(s, now))}, Problems(s, now)...), "\n! ")
+		for want := range strings.SplitSeq(c.want, "|") {
+			if !strings.Contains(text, want) {
+				t.Errorf("%s: no %q in %s", c.name, want, text)
+			}
+		}
+		for not := range strings.SplitSeq(c.not, "|") {
+			if not != "" && strings.Contains(text, not) {
+				t.Errorf("%s: %q in %s", c.name, not, text)
+			}
+		}
+		if problems, warnings := Public(s, now); len(problems) != len(Problems(s, now)) || strings.Contains(fmt.Sprint(problems, warnings), "secret") {
+			t.Errorf("%s: the public lines are %q and %q", c.name, problems, warnings)
+		}
+	}
+}
