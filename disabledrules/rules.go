@@ -23,6 +23,18 @@ const (
 	SkipDrop = false
 	// LoseTail: the checkpoint leaves out the tail blocks.
 	LoseTail = false
+	// CheckpointCopyLags: the copy of the checkpoint gets no further frames.
+	CheckpointCopyLags = false
+	// StaleCopyTrusted: the copy of a checkpoint or journal counts although an earlier version has run since.
+	StaleCopyTrusted = false
+	// RewriteUnchecked: a new checkpoint takes the entries of the old one without verifying them.
+	RewriteUnchecked = false
+	// SkippedRecordsFreed: WAL files with records of a quarantined log are used again.
+	SkippedRecordsFreed = false
+	// WALUseUnrecorded: the checkpoint does not show that the newest WAL file has commits.
+	WALUseUnrecorded = false
+	// ForgottenReplicaReturns: a node that has lost its raft log joins without the removal of its old replica.
+	ForgottenReplicaReturns = false
 	// NoSegmentSync: segments are not flushed before the checkpoint.
 	NoSegmentSync = false
 	// NoRecoveryFlush: recovery trusts what it read without flushing it.

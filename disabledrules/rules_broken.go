@@ -29,6 +29,16 @@ var (
 	SpliceAnyCopy  = named("SpliceAnyCopy")
 )
 
+// Damage to a single copy. rules.go describes each switch.
+var (
+	CheckpointCopyLags      = named("CheckpointCopyLags")
+	StaleCopyTrusted        = named("StaleCopyTrusted")
+	RewriteUnchecked        = named("RewriteUnchecked")
+	SkippedRecordsFreed     = named("SkippedRecordsFreed")
+	ForgottenReplicaReturns = named("ForgottenReplicaReturns")
+	WALUseUnrecorded        = named("WALUseUnrecorded")
+)
+
 // Kept WAL files. rules.go describes each switch.
 var (
 	KeptNameNotFlushed    = named("KeptNameNotFlushed")

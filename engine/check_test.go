@@ -323,13 +323,15 @@ func damageKinds() []damageKind {
 			}
 			return path
 		}},
+		{name: "checkpoint with a copy", noLoss: true, hurt: remove("shard-000/checkpoint-00000001")},
+		{name: "copy of the checkpoint", noLoss: true, hurt: replace(format.CheckpointCopyName(0), nil)},
 		{name: "checkpoint head", noLoss: true, hurt: func(t *testing.T, d *checkDir) string {
-			path := oneFile(t, d, 0, "shard-000/checkpoint-*")
+			path := oneFile(t, d.withoutCopy(t), 0, "shard-000/checkpoint-*")
 			flip(t, path, 30)
 			return path
 		}},
 		{name: "first checkpoint frame", noLoss: true, hurt: func(t *testing.T, d *checkDir) string {
-			path := oneFile(t, d, 0, "shard-000/checkpoint-*")
+			path := oneFile(t, d.withoutCopy(t), 0, "shard-000/checkpoint-*")
 			flip(t, path, format.CheckpointHeadBytes+20)
 			return path
 		}},

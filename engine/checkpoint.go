@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"encoding/binary"
 	"errors"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -18,6 +20,7 @@ import (
 type checkpointFile struct {
 	s      *Shard
 	f      disk.File
+	second disk.File // its copy; nil while the disk has no room for one
 	name   string
 	number uint64
 	size   int64
@@ -28,6 +31,7 @@ type checkpointFile struct {
 	features uint64 // bits that its head names; its entries may use no others
 
 	replayLSN uint64
+	floor     uint64 // LSNFloor of the newest frame
 	// least is the newest frame head of earlier processes. No frame goes below its values. Otherwise the one that is written
 	// at the start, before the WAL is read, could let LSNs and log ids be given out again.
 	least format.FrameHead
@@ -38,11 +42,13 @@ type checkpointFile struct {
 type entryPlace struct {
 	pos     int64
 	length  uint32 // with its own length field
+	sum     uint32 // see entrySum
 	dropped bool
 	dropLSN uint64
 }
 
 func (c *checkpointFile) close() {
+	c.closeCopy()
 	if c.f != nil {
 		_ = c.f.Close()
 		c.f = nil
@@ -63,6 +69,7 @@ func (c *checkpointFile) frame(entries []byte, count int, replayLSN uint64) []by
 		Count:      uint32(count),
 	}
 	s.mu.Unlock()
+	c.floor = h.LSNFloor
 	b := make([]byte, format.FrameHeadBytes, format.FrameHeadBytes+len(entries))
 	b = append(b, entries...)
 	h.Put(b)
@@ -94,8 +101,12 @@ func (c *checkpointFile) append(entries []byte, places []entryPlace, ids []uint6
 	if err := c.s.e.checkLinked(c.f); err != nil {
 		return err
 	}
+	if err := c.appendToCopy(b); err != nil {
+		return err
+	}
 	for i, id := range ids {
 		p := places[i]
+		p.sum = entrySum(entries[p.pos:][4:p.length])
 		p.pos += c.size + format.FrameHeadBytes
 		c.at[id] = p
 	}
@@ -150,13 +161,13 @@ func (c *checkpointFile) rewriteWith(features uint64) error {
 	old := *c
 	*c = *next
 	if old.f != nil {
-		_ = old.f.Close()
+		old.close()
 		// The new file is durable under its name. If the old one stays, its lower number makes it ignored.
 		if err := c.s.e.fs.Remove(c.s.path(old.name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return nil
+	return c.writeCopy()
 }
 
 // needed returns the logs whose entries must be kept, in order. The entry of a dropped log is what allows to delete its
@@ -210,9 +221,10 @@ func (c *checkpointFile) fill(old *checkpointFile) error {
 		p := old.at[id]
 		at := len(entries)
 		entries = append(entries, make([]byte, p.length)...)
-		if _, err := old.f.ReadAt(entries[at:], p.pos); err != nil {
+		if err := old.readEntry(entries[at:], p); err != nil {
 			return err
 		}
+		binary.LittleEndian.PutUint32(entries[at:], p.length-4)
 		p.pos = c.size + format.FrameHeadBytes + int64(at)
 		c.at[id] = p
 		if len(entries) >= c.s.e.o.frameBytes {
@@ -243,31 +255,48 @@ func (s *Shard) loadCheckpoint() (map[uint64][]byte, format.FrameHead, error) {
 	}
 	c := &checkpointFile{s: s, at: make(map[uint64]entryPlace), base: -1, replayLSN: 1}
 	s.writer.checkpoint = c
+	pair, err := format.CompareCheckpoints(s.e.fs, s.e.o.Dir, &s.e.meta, s.id, newest)
+	if err != nil {
+		return nil, format.FrameHead{}, err
+	}
+	path := s.path(format.CheckpointName(newest))
+	if pair.UseCopy {
+		newest, path = pair.Copy.Number, pair.Copy.Path
+		s.e.o.Warn("%s is damaged or missing, and is restored from its copy %s", pair.Original.Path, path)
+	}
+	if newest == 0 && format.NewestRetired(s.e.fs, s.dir).FirstLSN != 0 {
+		return nil, format.FrameHead{}, &CorruptionError{File: s.dir, Pos: -1, Reason: "the checkpoint is lost, and the WAL no longer has what it covered"}
+	}
 	if newest == 0 {
 		return nil, format.FrameHead{ReplayLSN: 1}, nil // recover makes it, unless the WAL shows that one is lost
 	}
 	c.number = newest
 	c.name = format.CheckpointName(newest)
-	if c.f, err = s.e.fs.OpenFile(s.path(c.name), os.O_RDWR, 0); err != nil {
+	if c.f, err = s.e.fs.OpenFile(path, os.O_RDWR, 0); err != nil {
 		return nil, format.FrameHead{}, err
 	}
-	entries, head, err := c.load()
+	entries, head, err := c.load(path)
 	if err != nil || disabledrules.NoRecoveryFlush {
 		return entries, head, err
 	}
 	// What was read must survive a later power cut. A flush is not enough: after one that failed in an earlier process,
 	// Linux shows the bytes but never writes them.
 	err = c.rewrite()
-	if disk.NoSpace(err) {
-		c.base = -1                        // no frame may follow in this file; the next round tries again
-		err = renew(c.f, c.newest, c.size) // all frames before the last were flushed
+	if !disk.NoSpace(err) {
+		return entries, head, err
 	}
-	return entries, head, err
+	c.base = -1 // no frame may follow in this file; the next round tries again
+	if !pair.UseCopy {
+		if err := c.dropCopy(err); err != nil { // it may lack the last frame
+			return nil, head, err
+		}
+	}
+	return entries, head, renew(c.f, c.newest, c.size) // all frames before the last were flushed
 }
 
 // load reads all frames.
-func (c *checkpointFile) load() (map[uint64][]byte, format.FrameHead, error) {
-	path := c.s.path(c.name)
+func (c *checkpointFile) load(path string) (map[uint64][]byte, format.FrameHead, error) {
+	f := &format.Readable{F: c.f}
 	damaged := func(pos int64, reason string) error {
 		return &CorruptionError{File: path, Pos: pos, Reason: reason}
 	}
@@ -289,9 +318,10 @@ func (c *checkpointFile) load() (map[uint64][]byte, format.FrameHead, error) {
 	c.features = head.Features
 	entries := make(map[uint64][]byte)
 	last := format.FrameHead{ReplayLSN: 1}
+	based := false // a short frame ends the base frames
 	c.size = format.CheckpointHeadBytes
 	for c.size+format.FrameHeadBytes <= size {
-		frame, h, err := format.ReadFrame(c.f, c.size, size)
+		frame, h, err := format.ReadFrame(f, c.size, size)
 		if err != nil {
 			return nil, format.FrameHead{}, err
 		}
@@ -309,33 +339,40 @@ func (c *checkpointFile) load() (map[uint64][]byte, format.FrameHead, error) {
 				return nil, format.FrameHead{}, damaged(pos, err.Error())
 			}
 			entries[e.LogID] = entry
-			c.at[e.LogID] = entryPlace{pos: pos, length: uint32(len(entry) + 4), dropped: e.Dropped, dropLSN: e.DropLSN}
+			c.at[e.LogID] = entryPlace{pos: pos, length: uint32(len(entry) + 4), sum: entrySum(entry), dropped: e.Dropped, dropLSN: e.DropLSN}
 			pos += int64(len(entry) + 4)
 		}
 		c.newest, c.size = c.size, pos
 		c.seq++
-		last = h
+		last, based = h, based || h.Length < format.FrameBytesTarget
 	}
 	c.replayLSN, c.least = last.ReplayLSN, last
 	c.s.e.report.CheckpointBytes += size
-	if c.seq == 0 {
-		return nil, format.FrameHead{}, damaged(c.size, "no valid frame")
+	switch {
+	case len(f.Bad) > 0:
+		return nil, last, damaged(f.Bad[0], "the device cannot read the block")
+	case !based:
+		return nil, last, damaged(c.size, "no valid frame")
+	case c.size == size:
+		c.base = c.size
+		return entries, last, nil
 	}
-	c.base = c.size
-	if c.size < size {
-		if behind, err := frameBehind(c.f, c.size, size, c.seq); err != nil {
-			return nil, format.FrameHead{}, err
-		} else if behind {
-			return nil, format.FrameHead{}, damaged(c.size, "damaged frame, followed by valid ones")
-		}
-		// A torn frame. If it had been flushed, replayAll finds that the WAL begins too late. New frames must not follow it.
-		c.base = -1
+	if behind, err := frameBehind(f, c.size, size, c.seq); err != nil {
+		return nil, last, err
+	} else if behind {
+		return nil, last, damaged(c.size, "damaged frame, followed by valid ones")
 	}
+	if late, err := c.s.walBeginsAfter(last.ReplayLSN); err != nil {
+		return nil, last, err
+	} else if late || format.NewestRetired(c.s.e.fs, c.s.dir).FirstLSN >= last.ReplayLSN {
+		return nil, last, damaged(c.size, format.CheckpointCutReason)
+	}
+	c.base = -1 // new frames must not follow a torn one
 	return entries, last, nil
 }
 
 // frameBehind reports whether a valid frame follows pos. Then the bytes there are a damaged frame that was flushed, not a torn one.
-func frameBehind(f disk.File, pos, size int64, seq uint64) (bool, error) {
+func frameBehind(f io.ReaderAt, pos, size int64, seq uint64) (bool, error) {
 	for at := pos; ; {
 		next, frame, h, err := format.NextFrame(f, at, size)
 		if err != nil || frame == nil {

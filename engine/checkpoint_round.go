@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"millrace/disabledrules"
 	"millrace/engine/disk"
@@ -34,10 +35,10 @@ func (w *segmentWriter) roundWithin(ctx context.Context, limit uint64) (bool, er
 	if limit != ^uint64(0) && limit > durable {
 		return false, errNotReady
 	}
-	if w.checkpoint.outgrown() {
-		if err := w.checkpoint.rewrite(); err != nil {
-			return false, err
-		}
+	w.framing.Lock()
+	defer w.framing.Unlock()
+	if err := w.checkpoint.prepare(); err != nil {
+		return false, err
 	}
 	var due []*Log
 	for _, l := range s.e.logsOf(s) {
@@ -58,8 +59,40 @@ func (w *segmentWriter) roundWithin(ctx context.Context, limit uint64) (bool, er
 	if err := w.advanceReplay(durable); err != nil {
 		return false, err
 	}
+	w.deleteHealed()
 	w.rounds.Add(1)
 	return true, w.unlink()
+}
+
+// walUseInterval is the least time between two frames of recordWALUse.
+const walUseInterval = time.Second
+
+// recordWALUse writes an empty frame once the current WAL file has durable records that no entry covers. Without it an opening could
+// not tell that the newest file is missing. A kept file needs no frame, because it has two names.
+func (w *segmentWriter) recordWALUse() error {
+	s, c := w.s, w.checkpoint
+	if !w.framing.TryLock() {
+		return nil
+	}
+	defer w.framing.Unlock()
+	from := uint64(0)
+	s.mu.Lock()
+	if f := s.wal.cur; f != nil && f.kept == nil {
+		from = max(f.firstLSN, c.replayLSN)
+	}
+	s.mu.Unlock()
+	if c.floor >= from || min(s.dataLSN.Load(), s.durableLSN.Load()) < from || s.e.DiskFull() || disabledrules.WALUseUnrecorded {
+		return nil
+	}
+	now := s.e.now()
+	if now.Sub(w.recordedAt).Abs() < walUseInterval {
+		return nil
+	}
+	w.recordedAt = now
+	if err := c.prepare(); err != nil {
+		return err
+	}
+	return c.append(nil, nil, nil, c.replayLSN)
 }
 
 // coverage is what one frame of a round needs.
@@ -212,7 +245,7 @@ func (w *segmentWriter) recycle(replay uint64) error {
 		case f.damaged:
 			s.wal.damaged = append(s.wal.damaged, f) // log repair needs it
 		case f.kept != nil:
-		case s.isSmall(f):
+		case s.isSmall(f), f.held:
 			small = append(small, f)
 		default:
 			s.wal.free = append(s.wal.free, f)

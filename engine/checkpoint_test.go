@@ -47,9 +47,17 @@ func TestLogIDsAreNeverReused(t *testing.T) {
 	mustClose(t, e)
 }
 
+// withoutCopy removes the copy of the checkpoint, which earlier versions do not write.
+func (d *checkDir) withoutCopy(t *testing.T) *checkDir {
+	if err := os.Remove(d.path(format.CheckpointCopyName(0))); err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
 // TestRepairReplaysAWALThatHasEverything: a lost checkpoint costs nothing while the WAL goes back to the first commit.
 func TestRepairReplaysAWALThatHasEverything(t *testing.T) {
-	d := newCheckDir(t, true)
+	d := newCheckDir(t, true).withoutCopy(t)
 	if err := os.Remove(oneFile(t, d, 0, "shard-000/checkpoint-*")); err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +85,7 @@ func TestLostCheckpointIsNoEmptyDirectory(t *testing.T) {
 	if err := e.Close(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	if err := o.FS.Remove(s.path(s.writer.checkpoint.name)); err != nil {
+	if err := errors.Join(o.FS.Remove(s.path(s.writer.checkpoint.name)), o.FS.Remove(s.writer.checkpoint.copyPath())); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
@@ -101,7 +109,7 @@ func TestLostCheckpointIsNoEmptyDirectory(t *testing.T) {
 
 // TestRepairDeletesNothing: with checkpoint and WAL gone no log can be proved, and every segment is set aside.
 func TestRepairDeletesNothing(t *testing.T) {
-	d := newCheckDir(t, true)
+	d := newCheckDir(t, true).withoutCopy(t)
 	segments, err := filepath.Glob(d.path("logs/*/*.log"))
 	if err != nil || len(segments) < 5 {
 		t.Fatal(segments, err)
@@ -139,7 +147,7 @@ func TestRepairDeletesNothing(t *testing.T) {
 
 // TestOpenRefusesACheckpointWithADamagedFrame: going on from the frames before it would bring back states that are long gone.
 func TestOpenRefusesACheckpointWithADamagedFrame(t *testing.T) {
-	d := newCheckDir(t, false)
+	d := newCheckDir(t, false).withoutCopy(t)
 	path := oneFile(t, d, 0, "shard-000/checkpoint-*")
 	flip(t, path, format.CheckpointHeadBytes+20)
 	var damage *CorruptionError

@@ -190,6 +190,9 @@ func (e *Engine) open() error {
 		}
 		e.shards = append(e.shards, s)
 		if err := s.recover(); err != nil {
+			if _, damaged := errors.AsType[*CorruptionError](err); damaged {
+				err = fmt.Errorf("%w; see: millrace log repair --data-dir %s", err, e.o.Dir)
+			}
 			return fmt.Errorf("engine: shard %d: %w", id, err)
 		}
 	}

@@ -478,7 +478,7 @@ func TestKeptFilesOutliveALostCheckpoint(t *testing.T) {
 	first := r.firstStub(r.e.Logs()[0]).Kept.File
 	checkpoint := r.e.shards[0].path(r.e.shards[0].writer.checkpoint.name)
 	r.crash()
-	if err := r.disk.Remove(checkpoint); err != nil {
+	if err := errors.Join(r.disk.Remove(checkpoint), r.disk.Remove(r.o.path(format.CheckpointCopyName(0)))); err != nil {
 		t.Fatal(err)
 	}
 	if e, err := Open(r.o); err == nil {

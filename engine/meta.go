@@ -31,7 +31,7 @@ func openMeta(o *Options) (m format.Meta, sameBoot bool, err error) {
 	case errors.Is(err, format.ErrLaterVersion):
 		return m, false, fmt.Errorf("engine: %s: %w", path, err)
 	case err != nil:
-		return m, false, fmt.Errorf("engine: %s: %w; see: millrace log repair", path, err)
+		return m, false, fmt.Errorf("engine: %s: %w; see: millrace log repair --data-dir %s", path, err, o.Dir)
 	default:
 		sameBoot = boot != "" && m.BootID == boot
 	}
@@ -52,7 +52,12 @@ func openMeta(o *Options) (m format.Meta, sameBoot bool, err error) {
 		return m, false, err
 	}
 	m.Features = bits | m.Features&(format.SeveralDirs|format.TieredLogs)
-	m.BootID = boot
+	if !m.CheckpointCopies {
+		if err := removeStaleCopies(o); err != nil {
+			return m, false, err
+		}
+	}
+	m.BootID, m.CheckpointCopies = boot, true
 	m.Incarnation += format.IncarnationsTaken
 	err = disk.WriteFileAtomic(o.FS, path, m.Encode())
 	if disk.NoSpace(err) && o.FS.Remove(o.path(format.SpareName)) == nil {
@@ -111,7 +116,7 @@ func (e *Engine) MarkSeveralDirs(home format.ID) error {
 func (e *Engine) keepMetaCopy() error {
 	path := e.o.path(format.MetaCopyName)
 	m := e.meta
-	m.BootID, m.Incarnation, m.ClockMillis = "", 0, 0
+	m.BootID, m.Incarnation, m.ClockMillis, m.CheckpointCopies = "", 0, 0, false
 	if old, err := format.ReadMeta(e.fs, path); err == nil && old == m {
 		return nil
 	}
@@ -135,7 +140,7 @@ func refuseForeign(o *Options) error {
 		}
 		if name == format.LogsName || name == format.ShardDir(0) {
 			if sub, err := o.FS.ReadDir(o.path(name)); err != nil || len(sub) > 0 && !slices.Equal(sub, []string{format.WALFolder}) {
-				return fmt.Errorf("engine: %s has data (%s) but no meta file; see: millrace log repair", o.Dir, name)
+				return fmt.Errorf("engine: %s has data (%s) but no meta file; see: millrace log repair --data-dir %[1]s", o.Dir, name)
 			}
 		}
 	}

@@ -128,6 +128,9 @@ func (r *recovery) readWAL() error {
 	}
 	r.endParts()
 	r.quarantineSuspects()
+	if err := r.holdSkipped(); err != nil {
+		return err
+	}
 	if err := r.flush(); err != nil {
 		return err
 	}
@@ -218,7 +221,7 @@ func (r *recovery) finish() error {
 	for _, w := range r.used {
 		// A file with a part of the tail ends at or above the replay LSN: it is kept until the tail is in other files.
 		switch {
-		case w.lastLSN >= r.replay, w.kept != nil:
+		case w.lastLSN >= r.replay, w.kept != nil, w.held:
 			s.wal.full = append(s.wal.full, w)
 		case w.damaged:
 			s.wal.damaged = append(s.wal.damaged, w)

@@ -64,11 +64,20 @@ func (r *recovery) replayAll() error {
 // replayFile applies the commits of one file. limit is the first LSN of the next file, 0 for the last one. stop means
 // that the WAL ends here.
 func (r *recovery) replayFile(w *walFile, limit uint64) (stop bool, err error) {
-	v := &format.WALWindow{F: w.f, Size: w.end()}
-	defer func() { r.s.e.report.WALBytes += v.Read }()
+	v := format.NewWALWindow(w.f, w.size, w.cut)
 	r.reading = w
 	pos := int64(format.BlockSize)
 	expected := w.firstLSN
+	defer func() {
+		r.s.e.report.WALBytes += v.Read
+		if bad := v.Unreadable(); len(bad) > 0 {
+			r.damage(w, bad[0], fmt.Sprintf("the device cannot read %d block(s)", len(bad)))
+		}
+		if limit == 0 && expected >= r.replay && v.HidesCommits(pos, w.generation, expected) {
+			r.damage(w, pos, "the end of the WAL is cut off or unreadable")
+			r.flushedUpTo(expected) // replayAll reports the gap
+		}
+	}()
 	for {
 		if limit != 0 && expected >= limit {
 			return false, nil
@@ -151,6 +160,7 @@ func (r *recovery) apply(c *format.Commit) error {
 		if err := r.applyRow(c, row, c.Bad != nil && c.Bad[i]); err != nil {
 			return err
 		}
+		r.noteSkipped(row)
 	}
 	// From now on the mover may take what was applied out of the ring.
 	s.durableLSN.Store(c.Head.LSN)

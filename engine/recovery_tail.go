@@ -24,7 +24,7 @@ func (r *recovery) readTail(t *tailCommit, inline bool) (*format.Commit, error) 
 		r.tailBuf = disk.AlignedAlloc(int(t.head.Size))
 	}
 	b := r.tailBuf[:t.head.Size]
-	if err := format.ReadFull(t.file.f, b, t.head.FilePos); err != nil {
+	if err := format.ReadFull(&format.Readable{F: t.file.f}, b, t.head.FilePos); err != nil {
 		return nil, err
 	}
 	c := &format.Commit{Mem: b}

@@ -29,11 +29,15 @@ func (r *recovery) openFiles() error {
 		if !ok {
 			continue
 		}
-		w, err := r.openFile(name)
+		w, err := s.openWALFile(name)
 		if err != nil {
 			return err
 		}
 		w.damaged, w.named = damaged, damaged
+		if !format.IsWALSize(w.size) {
+			r.damage(w, w.size, "the file is cut off")
+			w.size = disk.AlignDown(w.size)
+		}
 		if format.IsKeptWALFile(name) {
 			r.keptInWAL(w, uint64(n))
 		} else {
@@ -66,47 +70,71 @@ func (r *recovery) openFiles() error {
 	return nil
 }
 
-// openFile opens one WAL file. Its generation stays 0 if it has no header.
-func (r *recovery) openFile(name string) (*walFile, error) {
-	s := r.s
-	path := s.walPath(name)
-	f, err := s.e.openDirect(path, os.O_RDWR)
+// walBeginsAfter reports whether the shard has WAL files in use, and all of them begin above lsn.
+func (s *Shard) walBeginsAfter(lsn uint64) (late bool, err error) {
+	names, err := s.e.fs.ReadDir(s.walDir)
+	for _, name := range names {
+		if _, _, ok := format.ParseWALFile(name); !ok {
+			continue
+		}
+		w, err := s.openWALFile(name)
+		if err != nil {
+			return false, err
+		}
+		_ = w.f.Close() // nothing was written
+		if w.generation != 0 && w.firstLSN <= lsn {
+			return false, nil
+		}
+		late = late || w.generation != 0
+	}
+	return late, err
+}
+
+// openWALFile opens and locks one WAL file. Its generation stays 0 if it has no header.
+func (s *Shard) openWALFile(name string) (*walFile, error) {
+	f, err := s.e.openDirect(s.walPath(name), os.O_RDWR)
 	if err != nil {
 		return nil, err
 	}
 	w := &walFile{f: f, name: name}
-	if err := format.LockWhenFree(f); err != nil {
-		_ = f.Close()
-		return nil, fmt.Errorf("engine: %s: %w", path, err)
+	if err = format.LockWhenFree(f); err != nil {
+		err = fmt.Errorf("engine: %s: %w", s.walPath(name), err)
+	} else if w.size, err = f.Size(); err == nil {
+		err = s.readWALHeaders(w)
 	}
-	if w.size, err = f.Size(); err != nil {
+	if err != nil {
 		_ = f.Close()
 		return nil, err
 	}
-	if w.size < 4*format.BlockSize || w.size%format.BlockSize != 0 {
-		_ = f.Close()
-		return nil, &CorruptionError{File: path, Pos: w.size, Reason: "impossible size of a WAL file"}
-	}
-	b := disk.AlignedAlloc(format.BlockSize)
-	for _, pos := range []int64{0, w.end()} {
+	return w, nil
+}
+
+func (s *Shard) readWALHeaders(w *walFile) error {
+	path, f, b := s.walPath(w.name), &format.Readable{F: w.f}, disk.AlignedAlloc(format.BlockSize)
+	for _, pos := range format.WALHeaderPlaces(w.size) {
 		if err := format.ReadFull(f, b, pos); err != nil {
-			_ = f.Close()
-			return nil, err
+			return err
 		}
 		h, ok, err := format.ParseWALFileHeader(b)
 		if err == nil && ok && (h.DirectoryID != s.e.meta.DirectoryID || h.Shard != uint32(s.id)) {
 			err = &CorruptionError{File: path, Pos: pos, Reason: "WAL file of another directory or shard"}
 		}
 		if err != nil {
-			_ = f.Close()
-			return nil, err
+			return err
 		}
 		// If the headers differ, the newest use of the file did not get beyond its first commits.
 		if ok && h.Generation > w.generation {
 			w.generation, w.firstLSN, w.salt = h.Generation, h.FirstLSN, h.Salt
 		}
+		w.cut = !ok || pos == 0
 	}
-	return w, nil
+	switch {
+	case w.generation == 0 && !format.IsWALSize(w.size):
+		return &CorruptionError{File: path, Pos: w.size, Reason: "impossible size of a WAL file"}
+	case len(f.Bad) > 1:
+		return &CorruptionError{File: path, Pos: 0, Reason: "the device can read neither header"}
+	}
+	return nil
 }
 
 // readCommit reads and verifies the commit at pos.

@@ -27,13 +27,17 @@ type segmentWriter struct {
 	roundWake  chan struct{} // capacity 1
 	roundMover *mover        // of stepRound
 	zeroPace   pace          // of the zeros that fill new WAL files
+	framing    sync.Mutex    // guards checkpoint and recordedAt; it is taken before all other locks
 	checkpoint *checkpointFile
+	recordedAt time.Time           // of the last frame of recordWALUse
 	urgent     atomic.Bool         // a call waits for the next round, or files wait for their deletion
 	deletes    bool                // this round frees space, so logs whose batches find none do not stop it
 	rounds     atomic.Uint64       // number of completed rounds
 	doomed     []*segments.Segment // files that the newest checkpoint no longer names
 	retryAt    time.Time           // no step before: the disk was full
 	coveredAt  time.Time           // when a round last covered everything; see apartRoundTime
+	holds      bool                // there may be held files
+	hasOrphans bool                // damaged WAL files have records of a log whose Create record is lost
 }
 
 func newSegmentWriter(s *Shard) *segmentWriter {
@@ -224,6 +228,9 @@ func (w *segmentWriter) stepRound() bool {
 		return false
 	}
 	more, err := w.stepWAL()
+	if err == nil && !more {
+		err = w.recordWALUse()
+	}
 	if disk.NoSpace(err) {
 		s.handleDiskFull(err)
 		w.retryAt = s.e.now().Add(500 * time.Millisecond)

@@ -217,7 +217,7 @@ func TestOpeningWithoutRoomForTheWAL(t *testing.T) {
 	o.Now = func() time.Time { return now }
 	o.RingBytes, o.WALFileBytes, o.WALBytes = 64<<10, 64<<10, 16*64<<10
 	o.DiskReserveBytes, o.chunkBytes = 128<<10, 16<<10
-	sim.SetCapacity(3300 << 10)
+	sim.SetCapacity(3308 << 10)
 	e, err := Open(o)
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
@@ -38,10 +39,12 @@ func (e *Engine) readUnflushed() error {
 		e.report.UnflushedKnown = len(e.byID) == 0
 		return nil
 	}
-	if err != nil {
+	if err == nil {
+		err = json.Unmarshal(b, &e.unflushed.logs)
+	} else if !errors.Is(err, syscall.EIO) {
 		return fmt.Errorf("engine: %w", err)
 	}
-	if err := json.Unmarshal(b, &e.unflushed.logs); err != nil {
+	if err != nil {
 		e.o.Warn("%s is damaged: %v", format.UnflushedName, err)
 		e.unflushed.logs = nil
 		return nil

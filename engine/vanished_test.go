@@ -68,7 +68,11 @@ func TestWALIsNotGivenUpForADeletedFile(t *testing.T) {
 			raw, h := testBatch(1, string(make([]byte, 9000)), 1)
 			must.Get(l.Append(AppendRequest{Batch: raw, Header: h}))
 			must.OK(t, l.s.drain(t.Context()))
-			if _, err := l.s.writer.round(^uint64(0)); err == nil || !strings.Contains(err.Error(), "was deleted") {
+			if _, err := l.s.writer.round(^uint64(0)); name == "checkpoint" { // it is written again
+				if _, _, entries := checkpointOf(t, disk.OS(), l.e.o.Dir); err != nil || entries[l.id].End != 2 {
+					t.Errorf("the round returns %v, and leaves %+v", err, entries[l.id])
+				}
+			} else if err == nil || !strings.Contains(err.Error(), "was deleted") {
 				t.Errorf("the round returns %v", err)
 			}
 		})

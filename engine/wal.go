@@ -48,6 +48,8 @@ type walFile struct {
 	header     []byte
 	damaged    bool // recovery found damage in it: kept, never reused
 	named      bool // its name marks it as damaged
+	held       bool // it has a second name for log repair: deleted, not reused
+	cut        bool // recovery found no header in its last block
 }
 
 // end is where commits must stop: the last block repeats the file header.

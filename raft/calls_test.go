@@ -30,6 +30,9 @@ func TestCallsOfReleases(t *testing.T) {
 		t.Errorf("the node joins cluster %q as replica %d, with the peers %+v", fresh.book.cluster, fresh.n.replicaID(), fresh.book.peers)
 	}
 
+	ask := testcalls.Sent(t, methodRetire, "request", retireRequest(300)) // the caller has another replica, so nothing is removed
+	testcalls.Sent(t, methodRetire, "response", must.Get(first.cluster.serveRetire(patient(t), first.cluster.identity(), ask)))
+
 	const index = 200 // it takes two bytes
 	for i := 1; first.Image().Index < index; i++ {
 		propose(t, first, newTopicOn(i, 7))

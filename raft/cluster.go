@@ -141,6 +141,8 @@ func (k *clusterNode) open() error {
 		if !b.Join {
 			k.members = b.Addresses
 		}
+	case exists(n.o.FS, k.refetchPath()):
+		n.replica.Store(0)
 	case len(k.book.left(k.c.DirectoryID)) > 0:
 		if !k.c.Join {
 			return ErrLeft
@@ -183,6 +185,8 @@ func (k *clusterNode) open() error {
 		return k.rejoin()
 	case len(known) == 1:
 		return k.refuseSecondCluster()
+	case exists(n.o.FS, k.refetchPath()):
+		return k.refetch()
 	case n.replicaID() != 0:
 		return k.probe()
 	default:

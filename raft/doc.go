@@ -49,6 +49,8 @@
 // When a majority of the voters is lost for good, Stopped (quorum_recovery.go) makes one survivor the only voter. Its
 // node must not run meanwhile.
 //
+// The journal and the snapshot are stored twice. Stored (stored.go) checks the files of a stopped node, and replaces lost ones.
+//
 // Any node may call Propose. A proposal that was forwarded to a leader that died is never answered: Propose returns
 // ErrOutcomeUnknown after two seconds, and ProposeAgain repeats the command. Latest repeats its reads itself.
 // docs/internals/replication-rules.md names the test of each rule.

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 
 	"millrace/engine/disk"
 )
@@ -40,7 +41,7 @@ type savedAddresses struct {
 func openFormerAddresses(fsys disk.FS, dir string) (*formerAddresses, error) {
 	f := &formerAddresses{fs: fsys, path: filepath.Join(dir, formerAddressesName)}
 	raw, err := disk.ReadFile(fsys, f.path, maxBookBytes)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.EIO) {
 		return nil, fmt.Errorf("raft: %w", err)
 	}
 	if json.Unmarshal(raw, &f.saved) != nil {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 
 	"millrace/engine/disk"
 )
@@ -47,7 +48,7 @@ func openPeerBook(fsys disk.FS, dir string) (*peerBook, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return b, nil
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, syscall.EIO) {
 		return nil, fmt.Errorf("raft: %w", err)
 	}
 	if err := b.decode(raw); err != nil {

@@ -17,6 +17,7 @@ import (
 const (
 	methodStatus uint16 = 1
 	methodJoin   uint16 = 2
+	methodRetire uint16 = 3
 
 	// FirstFreeMethod is the first method number that other packages may pass to Port().Serve.
 	FirstFreeMethod uint16 = 16
@@ -59,6 +60,7 @@ func (k *clusterNode) configure(host *config.NodeHostConfig, replica *config.Con
 
 // serve registers the calls that other nodes make.
 func (k *clusterNode) serve() {
+	k.port.Serve(methodRetire, k.serveRetire)
 	k.port.Serve(methodStatus, func(context.Context, transport.Identity, []byte) ([]byte, error) {
 		var e encoder
 		e.uint(k.n.Image().Index)

@@ -147,7 +147,7 @@ func Open(o Options) (*Node, error) {
 	n.sm = newStateMachine(n.fail, n.mayWriteSnapshot)
 	if err := n.open(); err != nil {
 		_ = n.Close()
-		return nil, err
+		return nil, adviseRepair(err, dir)
 	}
 	return n, nil
 }
@@ -164,12 +164,18 @@ func (n *Node) open() (err error) {
 		return fmt.Errorf("raft: this machine has no usable host name (%q): %w", name, err)
 	}
 	n.log, err = logdb.Open(logdb.Options{
-		Dir: filepath.Join(n.o.Dir, "log"), FS: n.o.FS, OnFailed: n.fail, Logger: n.o.Logger,
+		Dir: filepath.Join(n.o.Dir, logDir), FS: n.o.FS, OnFailed: n.fail, Logger: n.o.Logger,
+		MustExist: n.o.ExpectFormed && !exists(n.o.FS, filepath.Join(n.o.Dir, refetchName)),
 		SumFile: func(s raftpb.Snapshot) (logdb.FileSum, error) {
 			return sumFile(n.o.FS, snapshotPath(n.o.Dir, s))
 		},
+		OnSnapshot: func(s raftpb.Snapshot, before uint64) {
+			storedAt(n.o.FS, n.o.Dir, s, logdb.FileSum{}).writeCopy(n.o.Logger, snapshotCopyName(before))
+		},
 	})
-	if err != nil {
+	if errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("%w: %s", ErrMetadataLost, n.o.Dir)
+	} else if err != nil {
 		return err
 	}
 	if n.cluster != nil {
@@ -180,9 +186,10 @@ func (n *Node) open() (err error) {
 	if err != nil {
 		return err
 	}
-	if err := n.log.VerifySnapshot(shardID, n.replicaID()); err != nil {
+	if err := newestSnapshot(n.o.FS, n.o.Dir, n.log, n.replicaID()).restore(n.o.Logger); err != nil {
 		return err
 	}
+	removeSnapshotFlags(n.o.FS, filepath.Join(n.o.Dir, snapshotDir))
 	n.files = &libraryFS{
 		fs: n.o.FS, dir: n.o.Dir, host: name, log: n.o.Logger, fail: n.fail, aborted: n.log.Aborted(),
 	}
@@ -191,6 +198,9 @@ func (n *Node) open() (err error) {
 	}
 	if n.cluster != nil {
 		n.workers.Go(n.cluster.claim)
+		if exists(n.o.FS, n.cluster.refetchPath()) {
+			n.workers.Go(n.cluster.regainVote)
+		}
 		n.ready.Store(true)
 		if err := n.failed.Load(); err != nil {
 			return *err

@@ -184,12 +184,26 @@ func TestNodeRestartsFromSnapshots(t *testing.T) {
 		t.Fatalf("%d topics", n.Image().TopicCount())
 	}
 	must.OK(t, n.Close())
+	for _, harm := range []func(string) error{os.Remove, func(path string) error { return os.Truncate(path, 2000) }} {
+		file := snapshotFiles(t, dir)[0]
+		must.OK(t, errors.Join(harm(file), os.WriteFile(filepath.Join(filepath.Dir(file), snapshotFlagName), []byte("damaged"), 0o600)))
+		if c := must.Get(CheckStored(dir, nil, UUID{}, true)); len(c.Restorable) != 1 || !exists(disk.OS(), c.Restorable[0].File) {
+			t.Fatalf("the check finds %v, and %v", c.Restorable, c.Lost)
+		}
+		if n = openTest(t, Options{Dir: dir}); n.Image().TopicCount() != 400 {
+			t.Fatalf("%d topics from the copy", n.Image().TopicCount())
+		}
+		must.OK(t, n.Close())
+	}
+	for _, second := range must.Get(filepath.Glob(filepath.Join(dir, logDir, snapshotCopyPrefix+"*"))) {
+		must.OK(t, os.Remove(second))
+	}
 	files = snapshotFiles(t, dir)
 	b, err := os.ReadFile(files[0])
 	must.OK(t, err)
 	b[len(b)/2] ^= 4
 	must.OK(t, os.WriteFile(files[0], b, 0o644))
-	if _, err := Open(Options{Dir: dir, NodeID: 1}); !errors.Is(err, logdb.ErrDamaged) {
+	if _, err := Open(Options{Dir: dir, NodeID: 1}); !errors.Is(err, logdb.ErrDamaged) || !strings.Contains(err.Error(), files[0]) {
 		t.Fatalf("a damaged snapshot: %v", err)
 	}
 	must.OK(t, os.Remove(files[0]))

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/lni/dragonboat/v4/raftio"
 	"github.com/lni/dragonboat/v4/raftpb"
 
 	"millrace/engine/disk"
@@ -42,6 +43,8 @@ type Stopped struct {
 	fs   disk.FS
 	lock io.Closer
 	term uint64 // newest term in which this replica has voted
+
+	snapshot storedSnapshot
 }
 
 // OpenStopped reads dir, the Options.Dir of a node. fsys nil means the operating system's files.
@@ -49,7 +52,7 @@ func OpenStopped(dir string, fsys disk.FS) (_ *Stopped, err error) {
 	if fsys == nil {
 		fsys = disk.OS()
 	}
-	s := &Stopped{dir: dir, fs: fsys}
+	s := &Stopped{dir: dir, fs: disk.Private(fsys)}
 	if _, err := fsys.Stat(dir); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoMetadata, err)
 	}
@@ -57,7 +60,7 @@ func OpenStopped(dir string, fsys disk.FS) (_ *Stopped, err error) {
 		return nil, fmt.Errorf("raft: %w", err)
 	}
 	if err := s.read(); err != nil {
-		return nil, errors.Join(err, s.Close())
+		return nil, errors.Join(adviseRepair(err, dir), s.Close())
 	}
 	return s, nil
 }
@@ -66,7 +69,7 @@ func OpenStopped(dir string, fsys disk.FS) (_ *Stopped, err error) {
 func (s *Stopped) Close() error { return s.lock.Close() }
 
 func (s *Stopped) logOptions() logdb.Options {
-	return logdb.Options{Dir: filepath.Join(s.dir, "log"), FS: s.fs, SumFile: func(snapshot raftpb.Snapshot) (logdb.FileSum, error) {
+	return logdb.Options{Dir: filepath.Join(s.dir, logDir), FS: s.fs, SumFile: func(snapshot raftpb.Snapshot) (logdb.FileSum, error) {
 		return sumFile(s.fs, snapshotPath(s.dir, snapshot))
 	}}
 }
@@ -84,7 +87,9 @@ func (s *Stopped) read() error {
 		return fmt.Errorf("%w: %s names no replica", ErrNoMetadata, s.dir)
 	}
 	s.ReplicaID = known[0].ReplicaID
-	if err := log.VerifySnapshot(shardID, s.ReplicaID); err != nil {
+	s.snapshot = newestSnapshot(s.fs, s.dir, log, s.ReplicaID)
+	snapshotFile, err := s.snapshot.intact()
+	if err != nil {
 		return err
 	}
 	voters, _, err := membersOnDisk(log, s.ReplicaID)
@@ -98,7 +103,7 @@ func (s *Stopped) read() error {
 	}
 	s.Image, s.LastTerm, s.LastIndex = newImage(), snapshot.Term, snapshot.Index
 	if snapshot.Index > 0 {
-		b, err := disk.ReadFile(s.fs, snapshotPath(s.dir, snapshot), 2*maxSnapshotBytes)
+		b, err := disk.ReadFile(s.fs, snapshotFile, 2*maxSnapshotBytes)
 		if err != nil {
 			return fmt.Errorf("raft: %w", err)
 		}
@@ -125,7 +130,7 @@ func (s *Stopped) read() error {
 		}
 	}
 	state, err := log.ReadRaftState(shardID, s.ReplicaID, snapshot.Index)
-	if err != nil {
+	if err != nil && !errors.Is(err, raftio.ErrNoSavedLog) {
 		return err
 	}
 	s.Agreed, s.term = state.State.Commit, state.State.Term

@@ -34,10 +34,10 @@ const (
 	noRegistration = -1
 )
 
-// ReadRegistration returns nil if the file is missing or malformed. powerLost then assumes the worst.
+// ReadRegistration returns nil if the file is missing, unreadable or malformed. powerLost then assumes the worst.
 func ReadRegistration(fsys disk.FS, dir string) (*Registration, error) {
 	b, err := disk.ReadFile(fsys, filepath.Join(dir, registrationName), registrationMax)
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EIO) {
 		return nil, nil
 	}
 	if err != nil {

@@ -119,7 +119,7 @@ func explain(err error) error {
 		return err // its text says what to do
 	case errors.Is(err, raft.ErrReplaced):
 		return fmt.Errorf("%w; if the old data directory is lost for good, remove its node from the cluster (millrace cluster remove) and start this one with --join", err)
-	case errors.Is(err, raft.ErrMetadataLost), errors.Is(err, raft.ErrOldCopy):
+	case errors.Is(err, raft.ErrOldCopy):
 		return fmt.Errorf("%w; its other nodes have it: remove this node from the cluster (millrace cluster remove) and let it --join with an empty directory", err)
 	case errors.Is(err, raft.ErrTooOld):
 		return fmt.Errorf("%w; start the version that the other nodes run: nothing is lost", err)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"syscall"
 
 	"millrace/engine/disk"
 )
@@ -115,7 +116,9 @@ func (t *Table) check() error {
 // ReadTable reads the table's file at path.
 func ReadTable(fsys disk.FS, path string) (*Table, error) {
 	b, err := disk.ReadFile(fsys, path, tableMax)
-	if err != nil {
+	if errors.Is(err, syscall.EIO) {
+		return nil, fmt.Errorf("%w: %w", ErrBadTable, err)
+	} else if err != nil {
 		return nil, err
 	}
 	return DecodeTable(b)

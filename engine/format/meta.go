@@ -41,6 +41,9 @@ type Meta struct {
 	Shards int `json:"shards,omitempty"`
 	// Home is the id of the node's home directory, if this is another one of several; zero in the home itself.
 	Home ID `json:"home,omitzero"`
+	// CheckpointCopies says that the copies of the checkpoints are up to date. Versions that do not keep them drop the field when they
+	// open the directory.
+	CheckpointCopies bool `json:"checkpoint_copies,omitempty"`
 }
 
 // FirstGeneration is above every generation that earlier openings gave to files.

@@ -24,6 +24,8 @@ const (
 	SocketName = "admin.sock"
 
 	CheckpointPrefix = "checkpoint-"
+	// CheckpointCutReason is the reason with which a checkpoint is reported whose bad last frame cannot be a torn one.
+	CheckpointCutReason = "the last frames are damaged, and the WAL no longer has what they covered"
 
 	// WALFolder, in the folder of a shard, has the shard's WAL files if they are on another disk.
 	WALFolder = "wal"
@@ -93,6 +95,14 @@ func ParseWALFile(name string) (number int, damaged, ok bool) {
 	n, err := strconv.Atoi(strings.TrimSuffix(digits, walKeptSuffix))
 	return n, damaged, err == nil && n > 0
 }
+
+const heldPrefix = "held-"
+
+// HeldFile is the second name of the WAL file of this generation, if it has records that recovery did not apply to a quarantined log.
+func HeldFile(generation uint64) string { return fmt.Sprintf("%s%06d", heldPrefix, generation) }
+
+// IsHeldFile reports whether a name in a WAL's folder is that of a held file.
+func IsHeldFile(name string) bool { return strings.HasPrefix(name, heldPrefix) }
 
 // LogDir is the folder of a log. Only its end, the log id, has a meaning; the topic is for readers.
 func LogDir(topic string, partition int32, id uint64) string {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"millrace/engine/disk"
 )
@@ -28,7 +29,7 @@ func ReadRepaired(fsys disk.FS, dir string) (ids []uint64, there bool, err error
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, false, nil
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, syscall.EIO) {
 		return nil, false, fmt.Errorf("engine: read %s: %w", path, err)
 	}
 	if json.Unmarshal(b, &ids) != nil {

@@ -118,6 +118,9 @@ const (
 	rowControl       = 1 << 1
 )
 
+// IsControl reports whether the row is that of a control batch.
+func (r *Row) IsControl() bool { return r.Flags&rowControl != 0 }
+
 // Put encodes the row into the first RowBytes of b.
 func (r *Row) Put(b []byte) {
 	_ = b[RowBytes-1]

@@ -1,8 +1,10 @@
 package format
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
+	"syscall"
 
 	"millrace/engine/disk"
 )
@@ -32,10 +34,10 @@ func WriteWALOwner(fsys disk.FS, folder, dir string, incarnation uint64) error {
 	return disk.WriteFileAtomic(fsys, filepath.Join(folder, WALMark), fmt.Appendf(nil, walOwnerText, dir, incarnation))
 }
 
-// ReadWALOwner reads the mark of a WAL folder. The result is zero if the mark names no owner.
+// ReadWALOwner reads the mark of a WAL folder. The result is zero if the mark names no owner, or the device cannot read it.
 func ReadWALOwner(fsys disk.FS, folder string) (WALOwner, error) {
 	text, err := disk.ReadFile(fsys, filepath.Join(folder, WALMark), walOwnerBytesMax)
-	if err != nil {
+	if err != nil && !errors.Is(err, syscall.EIO) {
 		return WALOwner{}, err
 	}
 	var o WALOwner

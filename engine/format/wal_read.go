@@ -2,6 +2,7 @@ package format
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/klauspost/crc32"
@@ -25,10 +26,18 @@ func LockWhenFree(f disk.File) error {
 	}
 }
 
+// IsWALSize reports whether a WAL file can have been made with this size.
+func IsWALSize(size int64) bool { return size >= 4*BlockSize && size%BlockSize == 0 }
+
+// WALHeaderPlaces returns the positions of the headers that a WAL file of this size can have.
+func WALHeaderPlaces(size int64) []int64 {
+	return []int64{0, disk.AlignDown(size) - BlockSize}[:min(2, size/BlockSize)]
+}
+
 // walReadBytes is how much a WALWindow reads at once.
 const walReadBytes = 1 << 20
 
-// WALWindow reads a WAL file through one aligned buffer.
+// WALWindow reads a WAL file through one aligned buffer. Blocks that the device cannot read are zeros.
 type WALWindow struct {
 	F    disk.File
 	Size int64
@@ -36,6 +45,35 @@ type WALWindow struct {
 	at   int64 // position of buf[0]
 	n    int
 	Read int64 // bytes read so far
+	// Cut is set if the file does not end with a header, so that it may have lost its end. Size then includes the last block.
+	Cut bool
+
+	file Readable
+}
+
+// NewWALWindow returns the window on the commits of a file of size bytes.
+func NewWALWindow(f disk.File, size int64, cut bool) *WALWindow {
+	if !cut {
+		size -= BlockSize
+	}
+	return &WALWindow{F: f, Size: size, Cut: cut}
+}
+
+// Unreadable returns the positions of the blocks that the device could not read so far.
+func (v *WALWindow) Unreadable() []int64 { return v.file.Bad }
+
+// HidesCommits reports whether a WAL that seems to end at pos, before commit lsn, may have gone on. No crash explains a commit that
+// reaches into the file's last block, and two unreadable blocks may be a commit and the Mark that declares it flushed.
+func (v *WALWindow) HidesCommits(pos int64, generation, lsn uint64) bool {
+	if pos >= v.Size {
+		return v.Cut
+	}
+	h, _, err := v.Peek(pos)
+	begins := err == nil && h.Generation == generation && h.LSN == lsn && h.FilePos == pos
+	if begins && v.Cut && pos+int64(h.Size) > v.Size {
+		return true
+	}
+	return len(v.file.Bad) > 1 && (begins || slices.Contains(v.file.Bad, pos))
 }
 
 // Get returns n bytes at pos; both are multiples of BlockSize. The bytes are valid until the next call. Get does not
@@ -60,7 +98,8 @@ func (v *WALWindow) Get(pos int64, n int) ([]byte, error) {
 		copy(v.buf[:kept], old[pos-v.at:])
 	}
 	v.at, v.n = pos, kept
-	if err := ReadFull(v.F, v.buf[kept:want], pos+int64(kept)); err != nil {
+	v.file.F = v.F
+	if err := ReadFull(&v.file, v.buf[kept:want], pos+int64(kept)); err != nil {
 		return nil, err
 	}
 	v.n = want

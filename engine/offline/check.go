@@ -44,6 +44,10 @@ type CheckedLog struct {
 	LostTo     int64         `json:"lost_to"`
 	Lost       []OffsetRange `json:"lost,omitempty"`       // parts of [Start, End) that are damaged in the log's segments
 	Quarantine string        `json:"quarantine,omitempty"` // why the log is, or will be, out of service
+
+	// Hole is the first range of offsets that no batch covers, and Epoch the newest leader epoch. Only the metadata can judge them.
+	Hole  OffsetRange `json:"-"`
+	Epoch int32       `json:"-"`
 }
 
 // OffsetRange are the offsets in [From, To). Not all of them need to have records, because compaction removes some.
@@ -104,10 +108,10 @@ type checker struct {
 	x      *inspector
 	report *CheckReport
 	logs   map[uint64]*checkedState
-	gone   map[uint64]uint64 // dropped logs: number of their newest record
-	nextID uint64            // highest log id that was given out
-	strays bool              // unknown files are strays, because nothing that could have named them is damaged
-	unread map[uint64]bool   // logs whose Create record is lost
+	gone   map[uint64]uint64   // dropped logs: number of their newest record
+	nextID uint64              // highest log id that was given out
+	strays bool                // unknown files are strays, because nothing that could have named them is damaged
+	unread map[uint64]*remains // logs whose Create record is lost
 	bad    *badFiles
 
 	kept          map[int][]uint64              // numbers of the kept files, by shard
@@ -117,6 +121,8 @@ type checker struct {
 	incarnation   uint64 // newest incarnation of all segments
 	pending       int    // records that are only in the WAL
 	walGeneration map[string]uint64
+	floors, ends  map[int]uint64 // by shard: the highest LSN that is known to be flushed, and the one behind the WAL
+	ofSegments    [2]int         // the range of report.Problems that is about segments
 }
 
 // badFiles are the files that prevent an opening or a clean check. Repair sets them aside.
@@ -144,9 +150,18 @@ type checkedState struct {
 	dropped   bool
 	reset     bool // since the checkpoint: none of the checkpoint's segments counts
 
+	walked int64 // offset behind the last batch that the check has read in its segments
+
 	truncated   bool  // since the checkpoint
 	truncatedTo int64 // smallest end of these truncations
 	damaged     []damagedSegment
+}
+
+// noteHole notes that a batch at offset base follows one that ends at end.
+func (st *checkedState) noteHole(end, base int64) {
+	if end = max(end, st.first()); end < base && (st.Hole.To <= st.first() || end < st.Hole.From) {
+		st.Hole = OffsetRange{end, base}
+	}
 }
 
 // damagedSegment is a damaged segment of a log's checkpoint entry, with its intact parts.
@@ -161,7 +176,9 @@ func (x *inspector) check() (*checker, error) {
 		report:        &CheckReport{},
 		logs:          make(map[uint64]*checkedState),
 		gone:          make(map[uint64]uint64),
-		unread:        make(map[uint64]bool),
+		unread:        make(map[uint64]*remains),
+		floors:        make(map[int]uint64),
+		ends:          make(map[int]uint64),
 		strays:        true,
 		kept:          make(map[int][]uint64),
 		keptLosses:    make(map[[2]string]*keptLoss),
@@ -184,14 +201,21 @@ func (x *inspector) check() (*checker, error) {
 		}
 	}
 	c.twins()
+	c.ofSegments[0] = len(c.report.Problems)
 	if err := c.allSegments(); err != nil {
 		return nil, err
 	}
+	c.ofSegments[1] = len(c.report.Problems)
 	if err := c.files(ids); err != nil {
 		return nil, err
 	}
 	for _, st := range c.sorted() {
 		if !st.dropped {
+			newest, _ := st.epochs.Latest()
+			st.Epoch = newest.Epoch
+			if st.Hole.To <= st.first() || st.Hole.To > st.End || len(st.damaged) > 0 {
+				st.Hole = OffsetRange{}
+			}
 			c.report.Logs = append(c.report.Logs, st.CheckedLog)
 		}
 	}

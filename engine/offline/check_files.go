@@ -22,6 +22,7 @@ func (c *checker) files(shards []int) error {
 		_, isShard := format.ParseShardDir(name)
 		switch {
 		case isShard, name == format.MetaName, name == format.MetaCopyName, name == format.LockName, name == format.LogsName, name == setAsideName, name == format.RaftName, name == format.UnflushedName, name == format.RepairedName, name == format.SpareName, name == format.SocketName, name == format.TableName, name == format.StampsName, name == "registration", name == "tier-cache", name == "audit-pending", name == "audit-reserve", name == "lost+found":
+		case format.IsCheckpointCopy(name), strings.TrimSuffix(name, disk.TempSuffix) == "damage":
 		case name == format.MetaName+disk.TempSuffix, name == format.MetaCopyName+disk.TempSuffix, name == format.UnflushedName+disk.TempSuffix, name == format.RepairedName+disk.TempSuffix, name == format.SpareName+disk.TempSuffix, name == format.TableName+disk.TempSuffix, name == format.StampsName+disk.TempSuffix, name == "registration"+disk.TempSuffix:
 			c.note(c.x.path(name), -1, "left by a crash")
 		default:
@@ -52,6 +53,9 @@ func (c *checker) shardFiles(shard int) error {
 		_, _, isWAL := format.ParseWALFile(name)
 		switch {
 		case isWAL:
+		case format.IsHeldFile(name):
+			c.note(path, -1, "a WAL file with records of a quarantined log; the first start without such a log deletes it")
+			c.bad.strays[path] = true
 		case name == format.WALFolder:
 			if err := c.walFolder(shard, path); err != nil {
 				return err

@@ -113,6 +113,8 @@ func (c *checker) segment(st *checkedState, i int) (whole []wholeRun, ok bool, e
 		if b.kept.File != 0 {
 			stubs.Add(b.kept.File, b.h.Size())
 		}
+		st.noteHole(st.walked, b.h.BaseOffset)
+		st.walked = b.h.NextOffset()
 		left.add(&b)
 		places = append(places, batchPlace{pos: b.pos, base: b.h.BaseOffset, newest: newest, newestWithRecord: withRecords})
 		return nil

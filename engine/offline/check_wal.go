@@ -2,6 +2,7 @@ package offline
 
 import (
 	"fmt"
+	"slices"
 
 	"millrace/engine/epoch"
 	"millrace/engine/format"
@@ -16,27 +17,49 @@ func (c *checker) shard(id int) error {
 	if err != nil {
 		return err
 	}
-	head := c.checkpoint(id, cp)
+	if cp == nil {
+		cp = c.x.emptyCheckpoint(id, 0)
+	}
 	files, err := c.x.openWAL(id)
 	if err != nil {
 		return err
 	}
 	defer closeWAL(files)
+	c.checkpointCopy(cp)
+	head := c.checkpoint(id, cp, files)
 	w := &walCheck{c: c, shard: id, replay: head.ReplayLSN, again: head.ReplayLSN, floor: head.LSNFloor}
 	if cp := c.bad.checkpoints[id]; cp != nil {
-		w.again = min(w.again, cp.resume().ReplayLSN)
+		w.again, w.floor = min(w.again, cp.resume().ReplayLSN), max(w.floor, cp.resume().LSNFloor)
 	}
-	return w.run(files)
+	err = w.run(files)
+	c.floors[id], c.ends[id] = w.floor, w.next
+	return err
+}
+
+// checkpointCopy compares a checkpoint with its copy, which a crash leaves at most one frame or one file behind.
+func (c *checker) checkpointCopy(cp *inspectedCheckpoint) {
+	switch original, second := &cp.pair.Original, &cp.pair.Copy; {
+	case cp.pair.UseCopy:
+		c.problem(original.Path, original.End, "the checkpoint is damaged or missing; the next start restores it from %s", cp.name)
+		c.bad.unusable[original.Path] = true
+	case !second.Exists:
+	case second.Frames == 0, second.Number == original.Number && second.Frames+1 < original.Frames:
+		c.problem(second.Path, second.End, "the copy of the checkpoint is damaged; the next start writes it again")
+		c.bad.unusable[second.Path] = true
+	case second.Number != original.Number || second.Frames != original.Frames:
+		c.note(second.Path, second.End, "the copy lacks the last change of the checkpoint; the next start writes it again")
+	}
+}
+
+// beginsAfter reports whether some WAL files are in use, and all of them begin above lsn.
+func beginsAfter(files []*inspectedWAL, lsn uint64) bool {
+	reaches := func(f *inspectedWAL) bool { return f.generation != 0 && f.firstLSN <= lsn }
+	return len(files) > 0 && files[0].generation != 0 && !slices.ContainsFunc(files, reaches)
 }
 
 // checkpoint verifies a checkpoint and takes over its entries.
-func (c *checker) checkpoint(shard int, cp *inspectedCheckpoint) format.FrameHead {
+func (c *checker) checkpoint(shard int, cp *inspectedCheckpoint, wal []*inspectedWAL) format.FrameHead {
 	head := format.FrameHead{ReplayLSN: 1}
-	if cp == nil {
-		c.problem(c.x.path(format.ShardDir(shard)), -1, "there is no checkpoint")
-		c.strays = false
-		return head
-	}
 	c.report.Bytes += cp.size
 	before := len(c.report.Problems)
 	if cp.headErr != nil {
@@ -44,18 +67,24 @@ func (c *checker) checkpoint(shard int, cp *inspectedCheckpoint) format.FrameHea
 	}
 	last, ok := cp.last()
 	switch {
+	case cp.number == 0:
+		c.problem(c.x.path(format.ShardDir(shard)), -1, "there is no checkpoint")
+	case len(cp.unreadable) > 0:
+		c.problem(cp.path, cp.unreadable[0], "the device cannot read the block")
 	case cp.broken != 0:
 		c.problem(cp.path, cp.broken, "damaged frame, followed by valid ones")
 	case !ok:
 		c.problem(cp.path, cp.end, "no valid frame")
+	case cp.end < cp.size && (beginsAfter(wal, last.ReplayLSN) || cp.retired.FirstLSN >= last.ReplayLSN):
+		c.problem(cp.path, cp.end, format.CheckpointCutReason)
 	case cp.end < cp.size:
 		c.note(cp.path, cp.end, "an unfinished frame")
 	}
-	if ok {
+	if last.Seq != 0 {
 		head = last
 	}
 	c.frames(cp)
-	if len(c.report.Problems) > before {
+	if len(c.report.Problems) > before || len(cp.rebuilt) > 0 {
 		c.strays = false
 		c.bad.checkpoints[shard] = cp
 	}
@@ -174,6 +203,10 @@ func (w *walCheck) run(files []*inspectedWAL) error {
 			c.problem(f.path, -1, "%s", f.problem)
 			c.bad.unusable[f.path] = true
 		}
+		if f.oddSize != 0 && f.problem == "" {
+			c.problem(f.path, f.oddSize, "the file is cut off")
+			c.bad.wal[f.path] = f.generation
+		}
 		if f.damaged && f.problem == "" {
 			c.problem(f.path, -1, format.WALDamagedReason)
 			c.bad.wal[f.path] = f.generation
@@ -199,13 +232,11 @@ func (w *walCheck) run(files []*inspectedWAL) error {
 		case len(used) > 0:
 			w.gap(used[0].path, format.BlockSize, w.replay, used[0].firstLSN, "the WAL begins too late")
 			w.next = used[0].firstLSN
-			first = 0
 		case w.floor >= w.replay:
 			w.gap(dir, -1, w.replay, w.floor+1, "no WAL file is left")
 			w.next = w.floor + 1
-		default:
-			first = 0
 		}
+		first = 0
 	}
 	begin := first
 	for begin > 0 && used[begin].firstLSN > w.again {
@@ -287,7 +318,14 @@ func (w *walCheck) file(f *inspectedWAL, limit uint64) error {
 		return fmt.Errorf("engine: %w", err)
 	}
 	w.floor = max(w.floor, e.flushed)
-	if e.torn {
+	if len(e.unreadable) > 0 {
+		c.problem(f.path, e.unreadable[0], "the device cannot read %d block(s)", len(e.unreadable))
+		c.bad.wal[f.path] = f.generation
+	}
+	if e.hidden {
+		c.problem(f.path, e.pos, "the end of the WAL is cut off or unreadable")
+		c.bad.wal[f.path], w.floor = f.generation, max(w.floor, e.next) // run reports the gap
+	} else if e.torn {
 		c.note(f.path, e.pos, "commit %d is unfinished: the WAL ends before it", e.next)
 	}
 	return nil
@@ -388,6 +426,7 @@ func (st *checkedState) change(c *checker, f *inspectedWAL, k *inspectedCommit, 
 		if r.LeaderEpoch < newest.Epoch {
 			c.logProblem(st, f.path, k.pos, "commit %d: offset %d has epoch %d, epoch %d had begun", k.head.LSN, r.Base, r.LeaderEpoch, newest.Epoch)
 		}
+		st.noteHole(st.End, r.Base)
 		st.epochs.Assign(r.LeaderEpoch, r.Base)
 		st.End = r.Base + int64(r.LastDelta) + 1
 	case format.RecordTruncate:
@@ -453,11 +492,12 @@ func (w *walCheck) applyUnknown(f *inspectedWAL, k *inspectedCommit, r *format.R
 	}
 	if r.Kind != format.RecordCreate || bad {
 		c.bad.wal[f.path] = f.generation
-		if !c.unread[r.LogID] {
-			c.unread[r.LogID] = true
+		if c.unread[r.LogID] == nil {
+			c.unread[r.LogID] = &remains{shard: w.shard}
 			c.strays = false
 			c.problem(f.path, k.pos, "commit %d has a record (%v, offset %d) of log %d, whose create record is lost", k.head.LSN, r.Kind, r.Base, r.LogID)
 		}
+		c.unread[r.LogID].note(r)
 		return
 	}
 	p, ok := format.ParseCreatePayload(k.payload(r))

@@ -11,10 +11,11 @@
 //  1. Check. Without accept Repair ends here, and the report says what it would do.
 //  2. Set aside the files that keep the directory from opening, and replace a damaged or missing meta file
 //     (identity.go). Copy the intact parts of damaged segments to new files (repair_segments.go). Write a new checkpoint
-//     that names these; it also replaces one that cannot be read to its end.
+//     that names these; it also replaces one that cannot be read to its end, with rebuilt entries (rebuild.go).
 //  3. Recovery by the engine (RepairOptions.Recover). The checkpoint then has everything that can be proved, and the WAL
 //     is not needed.
-//  4. Write a new checkpoint in which no log is quarantined. The note of the repair names the logs that come back to
+//  4. Append the intact batches behind damage in the WAL to their logs (repair_rescue.go).
+//     Write a new checkpoint in which no log is quarantined. The note of the repair names the logs that come back to
 //     service before that, so that the cluster is informed (format.RepairedName).
 //  5. Set aside damaged WAL files, bad indexes and files that no checkpoint names. Check.
 //

@@ -33,6 +33,8 @@ type inspector struct {
 	second     map[int]map[uint64]string // results of secondNames, by shard
 	keptDamage *format.CorruptionError   // what follow has met last, with the whole path
 
+	rebuilt map[int][][]byte // by shard: encoded entries that count as the newest of its checkpoint; see rebuild.go
+
 	progress tracker
 }
 

@@ -3,9 +3,10 @@ package offline
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
+	"path/filepath"
 
-	"millrace/engine/disk"
 	"millrace/engine/format"
 )
 
@@ -21,6 +22,11 @@ type inspectedCheckpoint struct {
 	end     int64 // end of the last frame before any damage
 	// broken is the position of a damaged frame that intact ones follow, 0 if there is none.
 	broken int64
+
+	pair       format.CheckpointPair // with UseCopy, path is that of the copy
+	unreadable []int64
+	retired    format.WALFileHeader // see format.NewestRetired
+	rebuilt    [][]byte             // as in inspector
 }
 
 // inspectedFrame is a frame with a valid checksum.
@@ -58,11 +64,19 @@ func (x *inspector) newestCheckpoint(shard int) (uint64, error) {
 // readCheckpoint reads the newest checkpoint of a shard, nil when there is none.
 func (x *inspector) readCheckpoint(shard int) (*inspectedCheckpoint, error) {
 	number, err := x.newestCheckpoint(shard)
-	if err != nil || number == 0 {
+	if err != nil {
 		return nil, err
 	}
-	c := &inspectedCheckpoint{name: format.CheckpointName(number), number: number}
-	c.path = x.path(format.ShardDir(shard), c.name)
+	c := x.emptyCheckpoint(shard, number)
+	if c.pair, err = format.CompareCheckpoints(x.fs, x.dir, &x.meta, shard, number); err != nil {
+		return nil, fmt.Errorf("engine: %w", err)
+	}
+	if c.pair.UseCopy {
+		c.number, c.name, c.path = c.pair.Copy.Number, format.CheckpointCopyName(shard), c.pair.Copy.Path
+	}
+	if c.number == 0 {
+		return nil, nil
+	}
 	f, err := x.fs.OpenFile(c.path, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, fmt.Errorf("engine: %w", err)
@@ -72,18 +86,27 @@ func (x *inspector) readCheckpoint(shard int) (*inspectedCheckpoint, error) {
 		return nil, fmt.Errorf("engine: %w", err)
 	}
 	b := make([]byte, min(c.size, format.CheckpointHeadBytes))
-	if err := format.ReadFull(f, b, 0); err != nil {
+	readable := &format.Readable{F: f}
+	if err := format.ReadFull(readable, b, 0); err != nil {
 		return nil, fmt.Errorf("engine: %w", err)
 	}
 	if c.head, c.headErr = format.DecodeCheckpointHead(b); c.headErr == nil &&
-		(c.head.DirectoryID != x.meta.DirectoryID || c.head.Shard != uint32(shard) || c.head.Number != number) {
+		(c.head.DirectoryID != x.meta.DirectoryID || c.head.Shard != uint32(shard) || c.head.Number != c.number) {
 		c.headErr = errors.New("checkpoint of another directory or shard")
 	}
-	return c, c.readFrames(f)
+	err = c.readFrames(readable)
+	c.unreadable = readable.Bad
+	return c, err
+}
+
+// emptyCheckpoint returns a checkpoint of which nothing is read yet. Number 0 stands for a missing one.
+func (x *inspector) emptyCheckpoint(shard int, number uint64) *inspectedCheckpoint {
+	name, dir := format.CheckpointName(number), x.path(format.ShardDir(shard))
+	return &inspectedCheckpoint{name: name, number: number, path: filepath.Join(dir, name), rebuilt: x.rebuilt[shard], retired: format.NewestRetired(x.fs, dir)}
 }
 
 // readFrames reads the frames in order, then searches for more after the first bad one.
-func (c *inspectedCheckpoint) readFrames(f disk.File) error {
+func (c *inspectedCheckpoint) readFrames(f io.ReaderAt) error {
 	pos, seq := int64(format.CheckpointHeadBytes), uint64(1)
 	for {
 		b, h, err := format.ReadFrame(f, pos, c.size)
@@ -140,13 +163,13 @@ func inspectFrame(pos int64, h format.FrameHead, b []byte) inspectedFrame {
 	return fr
 }
 
-// last returns the head of the last frame before any damage.
+// last returns the head of the last frame before any damage, and whether the base frames are complete: a short one ends them.
 func (c *inspectedCheckpoint) last() (format.FrameHead, bool) {
 	var h format.FrameHead
 	ok := false
 	for i := range c.frames {
 		if !c.frames[i].after {
-			h, ok = c.frames[i].head, true
+			h, ok = c.frames[i].head, ok || c.frames[i].head.Length < format.FrameBytesTarget
 		}
 	}
 	return h, ok
@@ -161,6 +184,13 @@ func (c *inspectedCheckpoint) newest() map[uint64]*inspectedEntry {
 				m[e.log.LogID] = e
 			}
 		}
+	}
+	for _, raw := range c.rebuilt {
+		e, err := format.DecodeLogEntry(raw)
+		if err != nil {
+			panic("BUG: a rebuilt entry cannot be read: " + err.Error())
+		}
+		m[e.LogID] = &inspectedEntry{pos: -1, raw: raw, log: e}
 	}
 	return m
 }

@@ -25,7 +25,8 @@ type inspectedWAL struct {
 	size int64
 	busy bool // locked: the last writes of a killed process are not complete
 
-	damaged bool // its name marks it: an opening has found damage in it
+	oddSize int64 // its size before it was rounded down, if no WAL file is made with that
+	damaged bool  // its name marks it: an opening has found damage in it
 
 	replay uint64 // the checkpoint covers the commits below; 0: unknown
 	// inPlace returns the problem of an in-place record in a commit from inPlaceFrom on; nil: those are not read.
@@ -107,14 +108,10 @@ func (x *inspector) openWALFile(shard int, dir, name string) (*inspectedWAL, err
 		w.close()
 		return nil, fmt.Errorf("engine: %w", err)
 	}
-	w.busy = errors.Is(format.LockWhenFree(f), disk.ErrLocked)
-	if w.size < 4*format.BlockSize || w.size%format.BlockSize != 0 {
-		w.problem = fmt.Sprintf("impossible size of a WAL file: %d bytes", w.size)
-		return w, nil
-	}
-	b := disk.AlignedAlloc(format.BlockSize)
-	for i, pos := range []int64{0, w.end()} {
-		if err := format.ReadFull(f, b, pos); err != nil {
+	w.busy = !format.IsHeldFile(name) && errors.Is(format.LockWhenFree(f), disk.ErrLocked) // a held file may be open under its other name
+	b, readable := disk.AlignedAlloc(format.BlockSize), &format.Readable{F: f}
+	for i, pos := range format.WALHeaderPlaces(w.size) {
+		if err := format.ReadFull(readable, b, pos); err != nil {
 			w.close()
 			return nil, fmt.Errorf("engine: %w", err)
 		}
@@ -124,7 +121,7 @@ func (x *inspector) openWALFile(shard int, dir, name string) (*inspectedWAL, err
 			w.headError[i] = err.Error()
 			w.problem = err.Error()
 			continue
-		case !ok && allZero(b):
+		case !ok && allZero(b) && !slices.Contains(readable.Bad, pos):
 			w.headError[i] = "never written"
 			continue
 		case !ok:
@@ -137,6 +134,15 @@ func (x *inspector) openWALFile(shard int, dir, name string) (*inspectedWAL, err
 		if h.Generation > w.generation {
 			w.generation, w.firstLSN, w.salt = h.Generation, h.FirstLSN, h.Salt
 		}
+	}
+	switch {
+	case len(readable.Bad) > 1:
+		w.problem = "the device can read neither header"
+	case format.IsWALSize(w.size):
+	case w.generation == 0:
+		w.problem = fmt.Sprintf("impossible size of a WAL file: %d bytes", w.size)
+	default:
+		w.oddSize, w.size = w.size, disk.AlignDown(w.size)
 	}
 	if w.problem != "" {
 		w.generation = 0
@@ -187,12 +193,22 @@ type walEnd struct {
 	pos     int64
 	torn    bool // a commit there is unfinished
 	flushed uint64
+
+	hidden     bool // see format.WALWindow.HidesCommits
+	unreadable []int64
 }
 
 // walk visits the commits of a file in order. limit is the first LSN of the next file, 0 for the newest one;
 // floor the highest LSN that is known to have been flushed.
 func (w *inspectedWAL) walk(limit, floor uint64, visit func(*inspectedCommit) error) (walEnd, error) {
-	v := &format.WALWindow{F: w.f, Size: w.end()}
+	v := format.NewWALWindow(w.f, w.size, !w.headOK[1])
+	e, err := w.walkWindow(v, limit, floor, visit)
+	e.hidden = limit == 0 && e.next >= w.replay && v.HidesCommits(e.pos, w.generation, e.next)
+	e.unreadable = v.Unreadable()
+	return e, err
+}
+
+func (w *inspectedWAL) walkWindow(v *format.WALWindow, limit, floor uint64, visit func(*inspectedCommit) error) (walEnd, error) {
 	e := walEnd{next: w.firstLSN, pos: format.BlockSize, flushed: floor}
 	for {
 		if limit != 0 && e.next >= limit || limit == 0 && e.pos >= v.Size {

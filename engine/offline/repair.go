@@ -17,6 +17,7 @@ type RepairReport struct {
 	Before   *CheckReport `json:"before"`
 	Actions  []string     `json:"actions"` // done, or to be done
 	Lost     []LostRange  `json:"lost"`
+	Left     []LostRange  `json:"left,omitempty"`      // damaged offsets that stay for the running cluster to heal
 	After    *CheckReport `json:"after,omitempty"`     // nil when nothing was done
 	SetAside string       `json:"set_aside,omitempty"` // the folder
 	// NeedBytes is at most what the rewritten segments take, and RefillBytes what other replicas then send again. What they
@@ -41,6 +42,8 @@ type LostRange struct {
 func (r LostRange) String() string {
 	name, lost := fmt.Sprintf("%s-%d", r.Topic, r.Partition), OffsetRange{r.From, r.To}
 	switch {
+	case r.Topic == "":
+		return fmt.Sprintf("log %d, whose partition is unknown: %v; the WAL files that are set aside have them", r.LogID, lost)
 	case r.Elsewhere:
 		return fmt.Sprintf("%s: %v, of this replica; the log ends at %d until others send it the rest", name, lost, r.From)
 	case r.GoesOn:
@@ -63,6 +66,12 @@ type RepairOptions struct {
 	NodeID int32
 	// Replicated reports whether a partition has other replicas. nil: none has.
 	Replicated func(topicID [16]byte, partition int32) bool
+	// Heals leaves the damaged segments of such partitions as they are. Otherwise their logs end at the damage.
+	Heals bool
+	// LastCopy reports whether the other replicas may lack records of this one; see ErrLastCopy. nil: they have all.
+	LastCopy func(topicID [16]byte, partition int32) bool
+	// Partitions lists the partitions of the metadata, for logs whose entries are rebuilt. It may be nil.
+	Partitions func() []Partition
 	// Recover opens the directory that m identifies with the engine, and closes it again, which leaves a checkpoint of
 	// everything that can be proved.
 	Recover func(ctx context.Context, m format.Meta) error
@@ -78,11 +87,14 @@ type repair struct {
 	aside  string     // folder of this run, made at the first use
 	wal    map[string]uint64
 	checks int // number of checks that were begun
+
+	left    map[uint64]bool // logs whose damaged segments stay
+	rebuilt []string        // describes the entries that are rebuilt
 }
 
 // Repair repairs the directory o.Dir. With accept false it changes nothing.
 func Repair(ctx context.Context, o RepairOptions, accept bool) (*RepairReport, error) {
-	r := &repair{o: o, report: &RepairReport{}}
+	r := &repair{o: o, report: &RepairReport{}, left: make(map[uint64]bool)}
 	defer r.unlock()
 	c, err := r.check()
 	if err != nil {
@@ -90,11 +102,13 @@ func Repair(ctx context.Context, o RepairOptions, accept bool) (*RepairReport, e
 	}
 	r.report.Before = c.report
 	r.wal = maps.Clone(c.bad.wal)
-	r.plan(c)
+	if c, err = r.survey(c); err != nil {
+		return nil, err
+	}
 	if r.report.FreeBytes, _, err = r.x.fs.Statfs(r.x.dir); err != nil {
 		return nil, fmt.Errorf("engine: %w", err)
 	}
-	if len(c.report.Problems) == 0 {
+	if len(r.unsolved(c)) == 0 {
 		return r.report, nil
 	}
 	if accept {
@@ -108,6 +122,9 @@ func Repair(ctx context.Context, o RepairOptions, accept bool) (*RepairReport, e
 	}
 	if !accept {
 		return r.report, nil
+	}
+	if err := r.refuseLastCopy(c); err != nil {
+		return nil, err
 	}
 	if err := format.NoteRepaired(r.x.fs, r.x.dir); err != nil {
 		return r.report, err
@@ -128,8 +145,8 @@ func Repair(ctx context.Context, o RepairOptions, accept bool) (*RepairReport, e
 		return r.report, err
 	}
 	r.report.After = c.report
-	if len(c.report.Problems) > 0 {
-		return r.report, fmt.Errorf("%w: %v", ErrNotRepaired, c.report.Problems[0])
+	if problems := r.unsolved(c); len(problems) > 0 {
+		return r.report, fmt.Errorf("%w: %v", ErrNotRepaired, problems[0])
 	}
 	return r.report, nil
 }
@@ -161,36 +178,40 @@ func (r *repair) did(format string, args ...any) {
 	r.report.Actions = append(r.report.Actions, fmt.Sprintf(format, args...))
 }
 
+// survey finds what can be saved, and makes the plan. It returns the check of the directory with its rebuilt entries.
+func (r *repair) survey(c *checker) (*checker, error) {
+	if len(c.report.Problems) == 0 {
+		return c, nil
+	}
+	rebuilt, err := r.rebuildEntries(c)
+	if rebuilt {
+		c, err = r.x.check()
+	}
+	if err != nil {
+		return nil, err
+	}
+	rescues, err := r.rescues(c)
+	if err != nil {
+		return nil, fmt.Errorf("engine: %w", err)
+	}
+	r.plan(c, rescues)
+	return c, nil
+}
+
 // plan lists what repair would do.
-func (r *repair) plan(c *checker) {
+func (r *repair) plan(c *checker, rescues map[uint64]*rescue) {
+	for _, entry := range r.rebuilt {
+		r.did("rebuild %s", entry)
+	}
 	for _, st := range c.sorted() {
-		if st.dropped {
-			continue
-		}
-		r.planRoom(st)
-		lost := LostRange{LogID: st.LogID, Topic: st.Topic, Partition: st.Partition}
-		if r.endsAtDamage(st) {
-			lost.From, lost.To, lost.Elsewhere = st.Lost[0].From, max(st.End, st.LostTo), true
-			r.report.Lost = append(r.report.Lost, lost)
-			r.did("end %s at offset %d: its other replicas have what follows", st.Name(), lost.From)
-			continue
-		}
-		for _, d := range st.damaged {
-			r.did("write %s of %s again, without what is damaged", st.entry.Segments[d.segment].FileName("log"), st.Name())
-		}
-		for _, hole := range st.Lost {
-			lost.From, lost.To, lost.GoesOn = hole.From, hole.To, true
-			r.report.Lost = append(r.report.Lost, lost)
-		}
-		if st.Quarantine != "" || st.LostTo > st.End {
-			lost.From, lost.To, lost.GoesOn, lost.Reason = st.End, st.LostTo, false, st.Quarantine
-			r.report.Lost = append(r.report.Lost, lost)
-			r.did("end %s at offset %d and bring it back to service", st.Name(), st.End)
+		if !st.dropped {
+			r.planSegments(c, st)
+			r.planEnd(st, rescues[st.LogID])
 		}
 	}
 	r.report.Lost = append(r.report.Lost, c.bad.logs...)
 	for _, id := range slices.Sorted(maps.Keys(c.bad.checkpoints)) {
-		r.did("write a new checkpoint of shard %d from what can be read of %s", id, c.bad.checkpoints[id].name)
+		r.did("write a new checkpoint of shard %d from what can be read", id)
 	}
 	for _, shard := range c.bad.links {
 		r.did("begin a new write-ahead log of shard %d in the data directory", shard)
@@ -206,6 +227,61 @@ func (r *repair) plan(c *checker) {
 	if c.x.metaErr != nil {
 		r.did("write %s again", format.MetaName)
 	}
+}
+
+// lost returns a range of the log's offsets for the report.
+func (st *checkedState) lost(from, to int64, goesOn bool) LostRange {
+	return LostRange{LogID: st.LogID, Topic: st.Topic, Partition: st.Partition, From: from, To: to, GoesOn: goesOn}
+}
+
+// planSegments lists what becomes of a log's damaged segments.
+func (r *repair) planSegments(c *checker, st *checkedState) {
+	if r.leaves(c, st) {
+		r.left[st.LogID] = true
+		for _, hole := range st.Lost {
+			r.report.Left = append(r.report.Left, st.lost(hole.From, hole.To, true))
+		}
+		return
+	}
+	r.planRoom(st)
+	if r.endsAtDamage(st) {
+		lost := st.lost(st.Lost[0].From, max(st.End, st.LostTo), false)
+		lost.Elsewhere = true
+		r.report.Lost = append(r.report.Lost, lost)
+		r.did("end %s at offset %d: its other replicas have what follows", st.Name(), lost.From)
+		return
+	}
+	for _, d := range st.damaged {
+		r.did("write %s of %s again, without what is damaged", st.entry.Segments[d.segment].FileName("log"), st.Name())
+	}
+	for _, hole := range st.Lost {
+		r.report.Lost = append(r.report.Lost, st.lost(hole.From, hole.To, true))
+	}
+}
+
+// planEnd lists what becomes of a quarantined log. A replica takes nothing from its rescue, because it must have no hole.
+func (r *repair) planEnd(st *checkedState, s *rescue) {
+	if s == nil || r.endsAtDamage(st) {
+		return
+	}
+	end, replica := st.End, r.replicated(st)
+	if !replica {
+		end = s.end
+		for _, hole := range s.holes() {
+			r.report.Lost = append(r.report.Lost, st.lost(hole.From, hole.To, true))
+		}
+		for _, b := range s.batches {
+			for _, span := range b.spans {
+				r.report.NeedBytes += int64(span.length)
+			}
+		}
+	}
+	if replica || !s.complete {
+		lost := st.lost(end, max(s.end, st.LostTo), false)
+		lost.Reason, lost.Elsewhere = st.Quarantine, replica && lost.To > end
+		r.report.Lost = append(r.report.Lost, lost)
+	}
+	r.did("end %s at offset %d and bring it back to service", st.Name(), end)
 }
 
 // planRoom adds the space that the repair of a log takes.
@@ -264,6 +340,9 @@ func (r *repair) prepare(c *checker) error {
 			return err
 		}
 	}
+	for _, entry := range r.rebuilt {
+		r.did("rebuilt %s", entry)
+	}
 	return nil
 }
 
@@ -273,6 +352,7 @@ func (r *repair) replaceCheckpoint(shard int, cp *inspectedCheckpoint, edits map
 	h := cp.resume()
 	entries := cp.newest()
 	for id, e := range entries {
+		h.NextLogID = max(h.NextLogID, id)
 		if edited := edits[id]; edited != nil {
 			head.Features |= edited.Features()
 		} else {
@@ -306,13 +386,13 @@ func (r *repair) replaceCheckpoint(shard int, cp *inspectedCheckpoint, edits map
 	if err := disk.WriteFileAtomic(r.x.fs, path, b); err != nil {
 		return fmt.Errorf("engine: %w", err)
 	}
-	return nil
+	return r.remove(r.x.path(format.CheckpointCopyName(shard))) // the next opening writes it
 }
 
 // resume returns the head from which new frames continue. Replay begins where the entries are known to be complete. No
 // LSN, log id or generation is used a second time.
 func (c *inspectedCheckpoint) resume() format.FrameHead {
-	h := format.FrameHead{ReplayLSN: 1}
+	h := format.FrameHead{ReplayLSN: 1, LSNFloor: c.retired.FirstLSN, Generation: c.retired.Generation}
 	whole := true
 	for i := range c.frames {
 		f := &c.frames[i]
@@ -344,8 +424,12 @@ func (r *repair) release(c *checker) error {
 	if err != nil {
 		return err
 	}
+	rescues, err := r.rescues(c)
+	if err != nil {
+		return fmt.Errorf("engine: %w", err)
+	}
 	for _, id := range ids {
-		if err := r.releaseShard(id); err != nil {
+		if err := r.releaseShard(id, rescues); err != nil {
 			return err
 		}
 	}
@@ -385,7 +469,7 @@ func (c *checker) olderWAL() {
 }
 
 // releaseShard writes a checkpoint in which no log is quarantined.
-func (r *repair) releaseShard(shard int) error {
+func (r *repair) releaseShard(shard int, rescues map[uint64]*rescue) error {
 	cp, err := r.x.readCheckpoint(shard)
 	if err != nil {
 		return err
@@ -402,6 +486,13 @@ func (r *repair) releaseShard(shard int) error {
 	}
 	if len(edits) == 0 {
 		return nil
+	}
+	for _, id := range slices.Sorted(maps.Keys(edits)) {
+		if s := rescues[id]; s != nil && !r.replicated(s.st) {
+			if err := r.appendRescued(s, edits[id]); err != nil {
+				return fmt.Errorf("engine: keep the records of %s behind the damage: %w", s.st.Name(), err)
+			}
+		}
 	}
 	if err := format.NoteRepaired(r.x.fs, r.x.dir, slices.Collect(maps.Keys(edits))...); err != nil {
 		return err

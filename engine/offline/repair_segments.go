@@ -22,15 +22,14 @@ func (r *repair) mendShard(c *checker, shard int) error {
 		return err
 	}
 	if cp == nil {
-		// Without a checkpoint the engine refuses a WAL that does not go back to the first commit.
-		return r.replaceCheckpoint(shard, &inspectedCheckpoint{}, nil)
+		cp = r.x.emptyCheckpoint(shard, 0) // without one the engine refuses a WAL that does not go back to the first commit
 	}
 	edits := make(map[uint64]*format.LogEntry)
 	var lost []uint64
 	var old []string // files that the new checkpoint does not name
 	for id, ie := range cp.newest() {
 		st := c.logs[id]
-		if st == nil || len(st.damaged) == 0 {
+		if st == nil || len(st.damaged) == 0 || r.left[id] {
 			continue
 		}
 		files, err := r.mendLog(st, ie.log)
@@ -62,16 +61,10 @@ func (r *repair) mendShard(c *checker, shard int) error {
 		}
 	}
 	if c.bad.checkpoints[shard] != nil {
-		r.did("wrote a new checkpoint of shard %d from what can be read of %s", shard, cp.name)
+		r.did("wrote a new checkpoint of shard %d from what can be read", shard)
 		return r.setAside(cp.path)
 	}
 	return r.remove(cp.path)
-}
-
-// endsAtDamage reports whether a log must end where its segments are damaged. A follower fetches only what follows its
-// end, so the cluster would take a replica with a hole for complete.
-func (r *repair) endsAtDamage(st *checkedState) bool {
-	return len(st.Lost) > 0 && r.o.Replicated != nil && r.o.Replicated(st.TopicID, st.Partition)
 }
 
 // mendLog replaces the damaged segments of a log and updates its entry. It returns the files that are no longer needed.

@@ -175,7 +175,7 @@ func crashes(seed uint64, lies simdisk.Lies, windows map[string]int) error {
 	d.SetLies(lies)
 	o, l := crashOptions(d, seed), newLedger()
 	for life := range 6 {
-		d.CutAfter(uint64(rng.IntN(80))+1, func(op simdisk.Op) { windows[op.Kind.String()]++ })
+		d.CutAfter(uint64(rng.IntN(160))+1, func(op simdisk.Op) { windows[op.Kind.String()]++ })
 		if err := live(d, o, l, rng); err != nil {
 			return fmt.Errorf("life %d: %w", life, err)
 		}

@@ -221,6 +221,7 @@ func TestRotInTheLastFrameIsNoticedAfterAPowerCut(t *testing.T) {
 	db.flushMark()
 	d.Crash(simdisk.LoseAll())
 	must.OK(t, d.Rot(journalPath, at, 3))
+	must.OK(t, d.Remove(sealPath))
 	if _, err := Open(testOptions(d)); !errors.Is(err, ErrDamaged) {
 		t.Fatalf("rot in the last acknowledged frame: %v", err)
 	}

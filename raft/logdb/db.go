@@ -38,6 +38,8 @@ var errAborted = errors.New("raft log was aborted")
 type Options struct {
 	Dir string
 	FS  disk.FS
+	// MustExist makes Open fail with fs.ErrNotExist instead of creating a journal.
+	MustExist bool
 	// Salt returns the random part of a file's checksums; nil means crypto/rand.
 	Salt func() [16]byte
 	// RewriteBytes is the size from which a journal of mostly removed records is rewritten; 0 means 8 MiB.
@@ -48,6 +50,8 @@ type Options struct {
 	MarkDelay time.Duration
 	// SumFile returns size and checksum of a snapshot's file, for VerifySnapshot; nil means no checksums.
 	SumFile func(pb.Snapshot) (FileSum, error)
+	// OnSnapshot is called before a snapshot with a file is recorded in place of the one at index before. It may be nil.
+	OnSnapshot func(s pb.Snapshot, before uint64)
 	// OnFailed is called once, on its own goroutine, when nothing can be made durable any more. The call that met the
 	// failure and all later ones wait for Abort, because dragonboat would end the process on an error.
 	OnFailed func(error)
@@ -64,6 +68,7 @@ type DB struct {
 	// fields up to timer.
 	write    sync.Mutex
 	journal  *journal
+	second   *journal        // its copy; nil while there is no space for one
 	deferred map[nodeID]bool // replicas whose state or removedTo is newer in memory than in the journal
 	live     int64           // size of the journal after the last rewrite
 	failed   error
@@ -102,30 +107,35 @@ func Open(o Options) (*DB, error) {
 	if err := disk.MkdirAllDurable(o.FS, o.Dir, 0o755); err != nil {
 		return nil, fmt.Errorf("open raft log: %w", err)
 	}
-	r := &replayed{state: newState(), nextSeq: 1}
-	b, err := readJournal(o.FS, o.Dir)
+	path := filepath.Join(o.Dir, journalName)
+	r, bypassed, err := replayIntact(&o)
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
-	case err != nil:
+	case bypassed != nil:
+		o.Logger.Warn("raft log: the journal is damaged or missing, and is restored from its copy", "err", bypassed)
+		err = errors.Join(o.FS.Rename(filepath.Join(o.Dir, copyName), path), o.FS.SyncDir(o.Dir))
+	case errors.Is(err, fs.ErrNotExist) && !o.MustExist:
+		r, err = &replayed{state: newState(), nextSeq: 1}, nil
+	}
+	if err != nil {
 		return nil, fmt.Errorf("open raft log: %w", err)
-	default:
-		if r, err = replayJournal(filepath.Join(o.Dir, journalName), b); err != nil {
-			return nil, err
-		}
 	}
 	if r.cut > 0 {
 		o.Logger.Info("raft log: removed a torn last frame, which was never acknowledged", "bytes", r.cut, "frame", r.nextSeq)
 	}
 	db := &DB{o: o, deferred: map[nodeID]bool{}, state: r.state, abort: make(chan struct{})}
 	h := fileHeader{generation: r.header.generation + 1, firstSeq: r.nextSeq, salt: o.Salt()}
-	db.journal, err = writeJournal(o.FS, o.Dir, h, r.state)
-	if isNoSpace(err) && b != nil {
+	db.journal, err = writeJournal(o.FS, path, h, r.state)
+	if isNoSpace(err) && r.size > 0 {
 		// A full disk must not keep a broker from starting and serving reads. The old file has reserved space.
 		o.Logger.Warn("raft log: no space to rewrite the journal, continuing the old one", "err", err)
-		db.journal, err = continueJournal(o.FS, o.Dir, r, int64(len(b)))
+		db.journal, err = continueJournal(o.FS, o.Dir, r)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open raft log: %w", err)
+	}
+	if err := db.dropCopyIfFull(db.writeCopy()); err != nil {
+		db.closeCopy()
+		return nil, errors.Join(fmt.Errorf("open raft log: %w", err), db.journal.file.Close())
 	}
 	db.live, db.marked = db.journal.pos, db.journal.synced
 	db.size.Store(db.live)
@@ -135,13 +145,9 @@ func Open(o Options) (*DB, error) {
 // Read replays the journal of a directory that no process has open, and changes nothing. Writes to the store return
 // ErrClosed.
 func Read(o Options) (*DB, error) {
-	b, err := readJournal(o.FS, o.Dir)
+	r, _, err := replayIntact(&o)
 	if err != nil {
 		return nil, fmt.Errorf("read raft log: %w", err)
-	}
-	r, err := replayJournal(filepath.Join(o.Dir, journalName), b)
-	if err != nil {
-		return nil, err
 	}
 	return &DB{o: o, state: r.state, closed: true, abort: make(chan struct{})}, nil
 }
@@ -197,6 +203,7 @@ func (db *DB) Close() error {
 			err = db.journal.file.Fdatasync()
 		}
 	}
+	db.closeCopy()
 	return errors.Join(err, db.journal.file.Close())
 }
 
@@ -213,7 +220,7 @@ func (db *DB) commit(payload []byte, touched map[nodeID]bool) error {
 		db.failed = errAborted // later frames must not follow a gap
 	}
 	if db.failed == nil {
-		if err := db.journal.append(payload); err != nil {
+		if err := db.appendBoth(payload); err != nil {
 			db.fail(err)
 		}
 		db.size.Store(db.journal.pos)
@@ -230,6 +237,9 @@ func (db *DB) commit(payload []byte, touched map[nodeID]bool) error {
 	}
 	if db.failed == nil {
 		db.armMark()
+		if db.second == nil && db.journal.synced%copyRetryFrames == 0 {
+			db.renewCopy()
+		}
 	}
 	return nil
 }
@@ -320,7 +330,7 @@ func (db *DB) rewriteIfLarge() {
 	old := db.journal
 	h := fileHeader{generation: old.header.generation + 1, firstSeq: old.nextSeq, salt: db.o.Salt()}
 	db.mu.RLock()
-	j, err := writeJournal(db.o.FS, db.o.Dir, h, db.state)
+	j, err := writeJournal(db.o.FS, old.path, h, db.state)
 	db.mu.RUnlock()
 	var lost *directoryError
 	switch {
@@ -337,6 +347,7 @@ func (db *DB) rewriteIfLarge() {
 	clear(db.deferred)
 	db.journal, db.live, db.marked = j, j.pos, j.synced
 	db.size.Store(j.pos)
+	db.renewCopy()
 }
 
 // LastIndex returns the index up to which a replica's log is durable, 0 if it is empty.
@@ -422,7 +433,9 @@ func (db *DB) newerSnapshot(id nodeID, s pb.Snapshot) (savedSnapshot, bool) {
 		sum, err := db.o.SumFile(s)
 		switch {
 		case err == nil:
-			saved.sum = sum
+			if saved.sum = sum; db.o.OnSnapshot != nil {
+				db.o.OnSnapshot(s, known)
+			}
 		case !db.aborted():
 			db.fail(fmt.Errorf("checksum of snapshot %d: %w", s.Index, err))
 		}
@@ -456,12 +469,18 @@ func (db *DB) SaveSnapshots(updates []pb.Update) error {
 
 // GetSnapshot returns the newest snapshot's metadata, or an empty one.
 func (db *DB) GetSnapshot(shardID, replicaID uint64) (pb.Snapshot, error) {
+	s, _ := db.SnapshotWithSum(shardID, replicaID)
+	return s, nil
+}
+
+// SnapshotWithSum is GetSnapshot with the checksum that the file had when it was recorded, which is zero if there is none.
+func (db *DB) SnapshotWithSum(shardID, replicaID uint64) (pb.Snapshot, FileSum) {
 	db.mu.RLock()
 	defer db.mu.RUnlock()
 	if n := db.state.nodes[nodeID{shardID, replicaID}]; n != nil {
-		return n.snapshot.meta, nil
+		return n.snapshot.meta, n.snapshot.sum
 	}
-	return pb.Snapshot{}, nil
+	return pb.Snapshot{}, FileSum{}
 }
 
 // VerifySnapshot compares the newest snapshot's file with the checksum from when it was recorded.

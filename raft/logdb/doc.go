@@ -9,7 +9,7 @@
 // records it. So Open can tell two cases apart:
 //
 //   - A bad last frame after the marks was being written when the machine stopped. It is truncated.
-//   - A bad frame at or before a mark, or before a valid frame, is damage. Open refuses the journal.
+//   - A bad frame at or before a mark, or before a valid frame, is damage. Open takes the journal's copy (copy.go), or fails.
 //
 // Open and compaction write a new file with a new salt and rename it into place. A change of the commit index alone
 // is not flushed; the next frame includes it.

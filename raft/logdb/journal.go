@@ -3,7 +3,6 @@ package logdb
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -57,6 +56,7 @@ type replayed struct {
 	header  fileHeader
 	state   *state
 	nextSeq uint64
+	size    int64 // of the file
 	cut     int64 // length of the torn last frame, which is ignored
 }
 
@@ -89,7 +89,7 @@ func replayJournal(path string, b []byte) (*replayed, error) {
 		// Only one mark is written at a time, so a crash leaves the other one readable.
 		return nil, damaged(markOffset, "both marks are unreadable")
 	}
-	r := &replayed{header: h, state: newState(), nextSeq: h.firstSeq}
+	r := &replayed{header: h, state: newState(), nextSeq: h.firstSeq, size: int64(len(b))}
 	pos := frameOffset
 	for pos < len(b) {
 		f, ok := parseFrame(b[pos:], seed)
@@ -123,12 +123,12 @@ func replayJournal(path string, b []byte) (*replayed, error) {
 // writeJournal writes the state to a new file and durably replaces the old one. Every open and every compaction calls
 // it. So no journal continues after a torn frame, and data that was replayed from the page cache after a kill is
 // flushed before anything relies on it.
-func writeJournal(fsys disk.FS, dir string, h fileHeader, s *state) (_ *journal, err error) {
+func writeJournal(fsys disk.FS, path string, h fileHeader, s *state) (_ *journal, err error) {
 	j := &journal{
-		fs: fsys, path: filepath.Join(dir, journalName), header: h, seed: h.seed(),
+		fs: fsys, path: path, header: h, seed: h.seed(),
 		nextSeq: h.firstSeq, synced: h.firstSeq - 1, pos: frameOffset,
 	}
-	temp := j.path + disk.TempSuffix
+	temp := j.path + ".new" // see sealName
 	defer func() {
 		if err != nil && j.file != nil {
 			_ = j.file.Close()
@@ -169,7 +169,7 @@ func writeJournal(fsys disk.FS, dir string, h fileHeader, s *state) (_ *journal,
 	if err := fsys.Rename(temp, j.path); err != nil {
 		return nil, err
 	}
-	if err := fsys.SyncDir(dir); err != nil {
+	if err := fsys.SyncDir(filepath.Dir(path)); err != nil {
 		return nil, &directoryError{err}
 	}
 	return j, nil
@@ -184,7 +184,7 @@ func (e *directoryError) Unwrap() error { return e.err }
 
 // continueJournal continues an existing file after its last good frame, when there is no space for a new file. It
 // flushes everything that was replayed first.
-func continueJournal(fsys disk.FS, dir string, r *replayed, size int64) (*journal, error) {
+func continueJournal(fsys disk.FS, dir string, r *replayed) (*journal, error) {
 	path := filepath.Join(dir, journalName)
 	file, err := fsys.OpenFile(path, os.O_RDWR, 0o644)
 	if err != nil {
@@ -192,7 +192,7 @@ func continueJournal(fsys disk.FS, dir string, r *replayed, size int64) (*journa
 	}
 	j := &journal{
 		fs: fsys, path: path, file: file, header: r.header, seed: r.header.seed(),
-		nextSeq: r.nextSeq, synced: r.nextSeq - 1, pos: size - r.cut,
+		nextSeq: r.nextSeq, synced: r.nextSeq - 1, pos: r.size - r.cut,
 	}
 	if r.cut > 0 {
 		if err := file.Truncate(j.pos); err != nil {
@@ -272,13 +272,4 @@ func (j *journal) write(payload []byte) error {
 		j.buf = nil
 	}
 	return nil
-}
-
-// readJournal returns the bytes of the journal, or fs.ErrNotExist.
-func readJournal(fsys disk.FS, dir string) ([]byte, error) {
-	path := filepath.Join(dir, journalName)
-	if _, err := fsys.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	return disk.ReadFile(fsys, path, maxJournalBytes)
 }

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -18,7 +16,6 @@ import (
 	"millrace/engine"
 	"millrace/engine/format"
 	"millrace/engine/offline"
-	"millrace/raft"
 	"millrace/tools/millrace/meter"
 	"millrace/tools/millrace/units"
 )
@@ -69,8 +66,8 @@ func newLogCheck(dirs *logDirs) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use: "check", Short: "Verify every checksum and invariant", Args: noArgs,
-		Long: `Read the whole data directory and verify every checksum and invariant. Each violation is printed with its file and position.
-Leftovers of a crash, which the next start removes, are printed as notes. Progress goes to standard error.
+		Long: `Read the whole data directory with its metadata, and verify every checksum and invariant. Each violation is printed with its file and position.
+Leftovers of a crash, and offsets or epochs that the metadata does not explain, are printed as notes. Progress goes to standard error.
 
 The exit code is 0 if nothing is corrupt, 1 if something is, and 2 if the check could not run.`,
 		RunE: dirs.each(func(cmd *cobra.Command, dir string) error {
@@ -80,6 +77,11 @@ The exit code is 0 if nothing is corrupt, 1 if something is, and 2 if the check 
 			if err != nil {
 				return logError(err)
 			}
+			metadata, err := dirs.metadata(dir)
+			if err != nil {
+				return logError(err)
+			}
+			r.Problems, r.Notes = append(r.Problems, metadata.problems(dir)...), append(r.Notes, metadata.spreadNotes(r.Logs)...)
 			if asJSON {
 				err = writeJSON(cmd.OutOrStdout(), checkedDir{dir, r})
 			} else {
@@ -124,21 +126,32 @@ func writeCheck(w io.Writer, r *offline.CheckReport) error {
 }
 
 func newLogRepair(dirs *logDirs) *cobra.Command {
-	var accept, onlyCopy, asJSON bool
+	var accept, onlyCopy, truncate, asJSON bool
 	var nodeID int32
 	cmd := &cobra.Command{
 		Use: "repair", Short: "Repair a damaged data directory by removing corrupt records", Args: noArgs,
 		Long: `Repair a damaged data directory. Without --accept-loss the command changes nothing, and prints what it would do and which
 records would be lost. It can be interrupted and run again.
 
-Corrupt batches are removed from their segments. All other records keep their offsets, and consumers skip the gap. If the WAL is
-corrupt, a partition log is truncated to the last offset that can be verified. Replaced files are moved to the folder set-aside in
-the data directory, which you can delete afterwards. Rewriting a segment needs as much free space as the segment has.
+Corrupt batches are removed from segments and from the WAL. All other records keep their offsets, and consumers skip the gap. A lost
+checkpoint is rebuilt from the segments. Replaced files are moved to the folder set-aside in the data directory, which you can delete
+afterwards. Rewriting a segment needs as much free space as the segment has.
 
-A partition with other replicas is truncated at the corruption, and fetches the rest from the leader. If the other replicas are
-lost or have fewer records, --only-copy keeps the records after the corruption. In a cluster the node leaves the ISR of repaired
-partitions. A partition without another in-sync replica has no leader until "millrace topic elect-leader TOPIC --unclean".`,
-		RunE: dirs.each(func(cmd *cobra.Command, dir string) (err error) {
+The damaged segments of a partition with other replicas are left as they are, because the running cluster heals them. If no replica has
+the damaged batches, --only-copy removes them. With --truncate, or after damage in the WAL, the replica ends at the damage and fetches the
+rest from the leader. The node leaves the ISR of repaired partitions. A partition without another in-sync replica has no leader until
+"millrace topic elect-leader TOPIC --unclean".
+
+If both copies of the metadata are damaged, a cluster's node gets it from the other nodes at its next start. A standalone broker gets its
+topics back from their logs, without settings, users and ACLs.`,
+		RunE: dirs.each(func(cmd *cobra.Command, dir string) error {
+			if onlyCopy && truncate {
+				return usagef("--only-copy keeps the records after the damage, and --truncate gives them up: choose one")
+			}
+			metadata, err := dirs.metadata(dir)
+			if err != nil {
+				return logError(err)
+			}
 			bar := meter.New(cmd.ErrOrStderr(), logProgressDelay)
 			var mu sync.Mutex // the engine warns from goroutines of its own, while no progress is reported
 			warn := func(format string, args ...any) {
@@ -146,25 +159,34 @@ partitions. A partition without another in-sync replica has no leader until "mil
 				defer mu.Unlock()
 				bar.Printf(format, args...)
 			}
-			o := offline.RepairOptions{Dir: dir, NodeID: nodeID, Progress: bar.Update}
+			o := offline.RepairOptions{Dir: dir, NodeID: nodeID, Progress: bar.Update, Partitions: metadata.partitions}
+			if !truncate {
+				o.Heals, o.LastCopy = true, metadata.lastCopy
+			}
 			o.Recover = func(ctx context.Context, m format.Meta) error {
 				return recoverLogs(ctx, engine.Options{Dir: dir, NodeID: m.NodeID, ClusterID: m.ClusterID, Warn: warn})
 			}
 			if !onlyCopy {
-				if o.Replicated, err = dirs.replicated(dir, warn); err != nil {
+				if o.Replicated, err = dirs.replicated(dir, metadata, warn); err != nil {
 					return err
 				}
 			}
 			r, err := offline.Repair(cmd.Context(), o, accept)
 			bar.Close()
-			if r == nil {
+			if errors.Is(err, offline.ErrLastCopy) {
+				return fmt.Errorf("%w; nothing was changed: add --only-copy to keep them, or --truncate if another replica has them", err)
+			} else if r == nil {
 				return logError(err)
+			}
+			result := &repairedDir{Dir: dir, RepairReport: r}
+			if err == nil {
+				err = dirs.repairMetadata(cmd.Context(), metadata, result, accept)
 			}
 			var werr error
 			if asJSON {
-				werr = writeJSON(cmd.OutOrStdout(), repairedDir{dir, r})
+				werr = writeJSON(cmd.OutOrStdout(), result)
 			} else {
-				werr = writeRepair(cmd.OutOrStdout(), r, accept)
+				werr = writeRepair(cmd.OutOrStdout(), result, accept, err == nil)
 			}
 			if err == nil {
 				err = werr
@@ -177,6 +199,7 @@ partitions. A partition without another in-sync replica has no leader until "mil
 	}
 	cmd.Flags().BoolVar(&accept, "accept-loss", false, "make the repair: records that cannot be verified are lost")
 	cmd.Flags().BoolVar(&onlyCopy, "only-copy", false, "no other replica has the records after the damage: keep them")
+	cmd.Flags().BoolVar(&truncate, "truncate", false, "other replicas have all records: end this one at the damage")
 	cmd.Flags().Int32Var(&nodeID, "node-id", -1, "node id, if the directory has lost it")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
@@ -189,32 +212,6 @@ func recoverLogs(ctx context.Context, o engine.Options) error {
 		return fmt.Errorf("the directory still does not open: %w", err)
 	}
 	return e.Close(ctx)
-}
-
-// replicated returns a function that reports whether a partition has other replicas, from the metadata in a data
-// directory. If the metadata cannot be read, every partition counts as one with other replicas, unless the directory
-// was never in a cluster.
-func replicated(dir string, warn func(format string, args ...any)) func(engine.TopicID, int32) bool {
-	image := sync.OnceValue(func() *raft.Image {
-		n, err := raft.OpenStopped(filepath.Join(dir, "raft"), nil)
-		if err != nil {
-			warn("every partition counts as one with other replicas: %v", err)
-			return nil
-		}
-		defer func() { _ = n.Close() }()
-		return n.Image
-	})
-	return func(topic engine.TopicID, partition int32) bool {
-		if _, err := os.Stat(filepath.Join(dir, "registration")); errors.Is(err, fs.ErrNotExist) {
-			return false
-		}
-		img := image()
-		if img == nil {
-			return true
-		}
-		t := img.TopicByID(topic)
-		return t != nil && int(partition) < t.Partitions.Len() && len(t.Partitions.At(int(partition)).Replicas) > 1
-	}
 }
 
 // writeRoom says how much space a repair takes.
@@ -236,7 +233,7 @@ func writeRoom(w io.Writer, r *offline.RepairReport) {
 	}
 }
 
-func writeRepair(w io.Writer, r *offline.RepairReport, accept bool) error {
+func writeRepair(w io.Writer, r *repairedDir, accept, succeeded bool) error {
 	if len(r.Before.Problems) == 0 {
 		_, err := fmt.Fprintln(w, "nothing is broken")
 		return err
@@ -257,10 +254,21 @@ func writeRepair(w io.Writer, r *offline.RepairReport, accept bool) error {
 	if len(r.Lost) == 0 {
 		fmt.Fprintln(w, "no records are lost")
 	}
+	for _, what := range r.LostMetadata {
+		fmt.Fprintf(w, "not restored: %s\n", what)
+	}
+	for _, l := range r.Left {
+		fmt.Fprintf(w, "left: %s-%d: %v\n", l.Topic, l.Partition, offline.OffsetRange{From: l.From, To: l.To})
+	}
+	if len(r.Left) > 0 {
+		fmt.Fprintln(w, "what is left stays damaged, because the intact records around it may be the last copy: start the node and run millrace cluster verify, "+
+			"which heals it from the other replicas; if none has these offsets, repair with --only-copy")
+	}
 	var err error
 	switch {
+	case !succeeded:
 	case !accept:
-		writeRoom(w, r)
+		writeRoom(w, r.RepairReport)
 		if slices.ContainsFunc(r.Lost, func(l offline.LostRange) bool { return l.Elsewhere }) {
 			fmt.Fprintln(w, "other replicas are to have what this one loses; if they are lost themselves, or have less, add --only-copy")
 		}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -29,6 +30,10 @@ type logDirs struct {
 
 	// home is the path that has the broker's metadata; empty if none of the paths has it. It is set by each.
 	home string
+	// used are the paths that each works on, the home first. incomplete is set if the broker has others.
+	used       []string
+	incomplete bool
+	stored     *storedMetadata // of home, once it is read
 }
 
 // The JSON results of the commands, one for each directory.
@@ -40,6 +45,7 @@ type (
 	repairedDir struct {
 		Dir string `json:"dir"`
 		*offline.RepairReport
+		LostMetadata []string `json:"lost_metadata,omitempty"`
 	}
 )
 
@@ -96,7 +102,7 @@ func (d *logDirs) each(run func(cmd *cobra.Command, dir string) error) func(*cob
 		if err != nil {
 			return err
 		}
-		if len(paths) == 1 {
+		if d.used = paths; len(paths) == 1 {
 			return run(cmd, paths[0])
 		}
 		asJSON, _ := cmd.Flags().GetBool("json") // each of the commands has the flag
@@ -151,11 +157,11 @@ func (d *logDirs) survey(notes io.Writer) ([]string, error) {
 	if err != nil {
 		return paths, nil // the command reports what else is wrong with the directory
 	}
-	return matchTable(notes, t, paths), nil
+	return d.matchTable(notes, t, paths), nil
 }
 
 // matchTable returns the paths without those that the broker does not use, and prints the directories that no path has.
-func matchTable(notes io.Writer, t *format.Table, paths []string) []string {
+func (d *logDirs) matchTable(notes io.Writer, t *format.Table, paths []string) []string {
 	found := map[format.ID]bool{t.Dirs[0].ID: true}
 	used := paths[:1:1]
 	for _, path := range paths[1:] {
@@ -178,34 +184,43 @@ func matchTable(notes io.Writer, t *format.Table, paths []string) []string {
 	}
 	for _, row := range t.Dirs {
 		if !found[row.ID] && row.State != format.DirRemoved {
+			d.incomplete = true
 			fmt.Fprintf(notes, "note: the broker has another data directory, last seen at %s; name it with a further --data-dir\n", row.Path)
 		}
 	}
 	return used
 }
 
+// metadata returns the metadata that describes the logs of dir. It is empty without the home.
+func (d *logDirs) metadata(dir string) (_ *storedMetadata, err error) {
+	if d.stored == nil || d.home == "" {
+		d.stored, err = readMetadata(cmp.Or(d.home, dir))
+	}
+	return d.stored, err
+}
+
 // replicated returns the function that tells a repair of dir whether a partition has other replicas. Only the home knows
 // that, so a further directory without its home is refused.
-func (d *logDirs) replicated(dir string, warn func(format string, args ...any)) (func(engine.TopicID, int32) bool, error) {
+func (d *logDirs) replicated(dir string, metadata *storedMetadata, warn func(format string, args ...any)) (func(engine.TopicID, int32) bool, error) {
 	m, err := readIdentity(dir)
 	switch {
 	case m.Home == format.AnyHome: // only a cluster's node adopts directories
 		warn("every partition counts as one with other replicas: the home directory of %s is lost", dir)
 		return func(engine.TopicID, int32) bool { return true }, nil
 	case d.home != "":
-		return replicated(d.home, warn), nil
 	case m.Home != format.ID{}:
 		return nil, &cannotRun{fmt.Errorf("%s is one of several data directories of node %d, and only their home directory knows which partitions have other replicas: "+
 			"name the home with a further --data-dir, or add --only-copy if no other broker has these records", dir, m.NodeID)}
 	case err != nil && cli.Exists(filepath.Join(dir, format.LogsName)):
 		warn("%s has no metadata, so its partitions count as the only copies; if the broker has several data directories, name them all", dir)
 	}
-	return replicated(dir, warn), nil
+	return metadata.replicated, nil
 }
 
 // isHome reports whether a path has a broker's metadata. Unlike dirs.FindHome it does not need an intact meta file.
 func isHome(path string) bool {
-	return cli.Exists(filepath.Join(path, "raft")) || cli.Exists(filepath.Join(path, format.TableName))
+	m, _ := readIdentity(path) // zero after an error
+	return isFormedHome(m) || cli.Exists(filepath.Join(path, "raft")) || cli.Exists(filepath.Join(path, format.TableName))
 }
 
 // readIdentity reads the meta file of a directory, or else its copy.

@@ -103,7 +103,7 @@ func TestLogRepairAsksTheHomeForOtherReplicas(t *testing.T) {
 	}
 
 	putFile(t, filepath.Join(home, "registration"), nil) // of a cluster whose metadata is lost
-	if out, err := runLog(t, "repair", "--data-dir", other, "--data-dir", home, "--accept-loss"); err != nil || !strings.Contains(out, truncates) {
+	if out, err := runLog(t, "repair", "--data-dir", other, "--data-dir", home, "--accept-loss", "--truncate"); err != nil || !strings.Contains(out, truncates) {
 		t.Errorf("in a cluster: %v\n%s", err, out)
 	}
 	if m, err := readIdentity(other); err != nil || m.Home == (format.ID{}) || m.Features&format.SeveralDirs == 0 {

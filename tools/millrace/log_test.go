@@ -77,7 +77,7 @@ func TestLogDumpShowsRecordsAndWAL(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, out)
 		}
 	}
-	if strings.Contains(out, "dddd") {
+	if strings.Contains(out, `"dddd`) {
 		t.Error("prints what is below --from")
 	}
 	if out, err = runLog(t, "dump", "--data-dir", dir, "--records", "--wal", "--json"); err != nil {
@@ -153,7 +153,10 @@ func TestLogRepairOfTheOnlyCopyKeepsWhatFollows(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "registration"), nil, 0o644); err != nil { // of a cluster whose metadata is lost
 		t.Fatal(err)
 	}
-	out, err := runLog(t, "repair", "--data-dir", dir)
+	wantLog(t, dir, "repair --accept-loss", nil, "left: events-0: offset 4 (1 record)", "millrace cluster verify")
+	putFile(t, filepath.Join(dir, "meta"), nil) // the segment also stays if there is something else to repair
+	wantLog(t, dir, "repair --accept-loss", nil, "wrote meta again", "left: events-0: offset 4 (1 record)")
+	out, err := runLog(t, "repair", "--data-dir", dir, "--truncate")
 	if !errors.Is(err, errReported) || !strings.Contains(out, "the log ends at 4 until others send it the rest") || !strings.Contains(out, "--only-copy") {
 		t.Errorf("%v\n%s", err, out)
 	}

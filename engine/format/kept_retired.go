@@ -1,0 +1,33 @@
+package format
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+
+	"millrace/engine/disk"
+)
+
+// NewestRetired returns the header of the newest retired kept file in a shard's folder that can be read, or the zero value. A checkpoint
+// has covered that file, which no WAL file may show any more.
+func NewestRetired(fsys disk.FS, shardDir string) WALFileHeader {
+	names, _ := fsys.ReadDir(shardDir) // what cannot be read proves nothing
+	inWAL := KeptWALFiles(names)
+	names, _ = fsys.ReadDir(filepath.Join(shardDir, KeptFolder))
+	b := make([]byte, BlockSize)
+	for _, n := range slices.Backward(KeptNumbers(names)) {
+		if inWAL[n] != "" {
+			continue
+		}
+		f, err := fsys.OpenFile(filepath.Join(shardDir, KeptFolder, KeptFile(n)), os.O_RDONLY, 0)
+		if err != nil {
+			continue
+		}
+		err = ReadFull(f, b, 0)
+		_ = f.Close() // nothing was written
+		if h, ok, _ := ParseWALFileHeader(b); ok && err == nil {
+			return h
+		}
+	}
+	return WALFileHeader{}
+}

@@ -1,0 +1,42 @@
+package offline
+
+import (
+	"fmt"
+	"testing"
+
+	"millrace/engine/format"
+)
+
+func TestLeftoversInAFolderAreNotChosen(t *testing.T) {
+	for name, c := range map[string]struct {
+		files [][3]int64 // base, next, generation
+		want  string
+	}{
+		"compaction has replaced two": {[][3]int64{{0, 10, 1}, {10, 20, 2}, {20, 30, 3}, {0, 20, 4}}, "0-20.4 20-30.3 "},
+		"compaction has just begun":   {[][3]int64{{0, 10, 1}, {10, 20, 2}, {0, 5, 4}}, "0-10.1 10-20.2 "},
+		"compaction is half done":     {[][3]int64{{0, 10, 1}, {10, 20, 2}, {0, 15, 4}}, "0-10.4 10-20.2 "},
+		"truncation":                  {[][3]int64{{0, 10, 1}, {6, 8, 2}}, "0-6.1 6-8.2 "},
+	} {
+		var found []*foundSegment
+		for _, f := range c.files {
+			found = append(found, &foundSegment{SegmentEntry: format.SegmentEntry{Base: f[0], Next: f[1], Generation: uint64(f[2]), Sealed: true}})
+		}
+		got := ""
+		for _, f := range chooseSegments(found) {
+			got += fmt.Sprintf("%d-%d.%d ", f.Base, f.Next, f.Generation)
+		}
+		if got != c.want {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
+// TestRebuiltTieredLogKeepsItsStart guards the objects in the store, which are deleted below the log start.
+func TestRebuiltTieredLogKeepsItsStart(t *testing.T) {
+	for _, e := range []*format.LogEntry{{End: 90, Segments: []format.SegmentEntry{{Base: 60, Next: 90}}}, {}} {
+		new(remains).setStart(e, Partition{Run: 3, RemoteStart: 5, RemoteEnd: 60})
+		if e.Start != 5 || e.Local != 60 || e.Run != 3 || e.End < 60 {
+			t.Errorf("%+v", e)
+		}
+	}
+}
