@@ -335,6 +335,24 @@ const (
 	WavesUnlimited = false
 	// PauseLooksStuck: a pause counts as time without progress.
 	PauseLooksStuck = false
+	// ProgressByLowestLag: a move makes progress only when it lacks fewer bytes than ever, not counting uploaded ones.
+	ProgressByLowestLag = false
+	// MovesObeyThrottles: Kafka's throttles slow the controller's moves too.
+	MovesObeyThrottles = false
+	// MirrorsUncounted: what a mirror appends is not part of a partition's rate.
+	MirrorsUncounted = false
+	// FileSystemCountedTwice: each data directory counts as a file system.
+	FileSystemCountedTwice = false
+	// RetriesUnlimited: a move that fails again and again begins anew at once.
+	RetriesUnlimited = false
+	// RacksStayLost: only a balance restores the racks that a repair has given up.
+	RacksStayLost = false
+	// MovesOutliveReason: a move goes on after its reason has ended, and to a node in maintenance.
+	MovesOutliveReason = false
+	// RepairOwnsReassignment: a repair makes an operator's reassignment its own, and may cancel all of it.
+	RepairOwnsReassignment = false
+	// StalledReplicasStay: a replica on a live node is never repaired.
+	StalledReplicasStay = false
 )
 
 // The checks of produced batches.

@@ -196,6 +196,16 @@ var (
 	UploadedCountsAsUsed  = named("UploadedCountsAsUsed")
 	WavesUnlimited        = named("WavesUnlimited")
 	PauseLooksStuck       = named("PauseLooksStuck")
+
+	ProgressByLowestLag    = named("ProgressByLowestLag")
+	MovesObeyThrottles     = named("MovesObeyThrottles")
+	MirrorsUncounted       = named("MirrorsUncounted")
+	FileSystemCountedTwice = named("FileSystemCountedTwice")
+	RetriesUnlimited       = named("RetriesUnlimited")
+	RacksStayLost          = named("RacksStayLost")
+	MovesOutliveReason     = named("MovesOutliveReason")
+	RepairOwnsReassignment = named("RepairOwnsReassignment")
+	StalledReplicasStay    = named("StalledReplicasStay")
 )
 
 // The checks of produced batches. rules.go describes each switch.

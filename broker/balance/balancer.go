@@ -55,7 +55,7 @@ type Balancer struct {
 	stateAt time.Duration
 	changed chan struct{} // closed when state is replaced
 
-	uploaded atomic.Pointer[map[string]int64] // bytes by directory, at the last report
+	uploaded atomic.Pointer[map[string]int64] // bytes by fileSystem, at the last report
 }
 
 // New returns the Balancer of a node, which answers the other nodes from then on.

@@ -169,6 +169,32 @@ func TestMovesRespectSpaceAndTheCeiling(t *testing.T) {
 	eventually.True(t, "the end of the move", func() bool { return slices.Equal(r.partition("t").Replicas, []int32{1, 2, 4}) })
 }
 
+func TestCommandsCancelMovesBeforeTheyReturn(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for rounds of the planner in a cluster of four")
+	}
+	r, ctx := startFour(t), testcluster.Context(t)
+	r.Create(1, testcluster.TopicOn("t", 1, 2, 3))
+	r.StopNode(4) // so that no move can end
+	o := r.Broker(1).Operator()
+	latest := func() *raft.Image { return must.Get(r.Broker(1).Meta.Latest(ctx)) }
+	for name, command := range map[string]func() error{
+		"stop":        func() error { _, err := o.StopBalance(ctx); return err },
+		"maintenance": func() error { _, err := o.Maintain(ctx, 4, time.Hour); return err },
+	} {
+		must.Get(o.Maintain(ctx, 4, 0))
+		eventually.True(t, "a move", func() bool {
+			img := latest()
+			move := raft.Move{Reassignment: raft.Reassignment{TopicID: img.Topic("t").ID, Replicas: []int32{1, 2, 4}, PartitionEpoch: -1}, Reason: raft.MoveBalance}
+			return r.Broker(1).View.Propose(ctx, raft.MovePartitions{ControllerEpoch: img.Controller.Epoch, Moves: []raft.Move{move}}) == nil
+		})
+		eventually.True(t, name, func() bool { return command() == nil })
+		if p := latest().Partition("t", 0); !slices.Equal(p.Replicas, []int32{1, 2, 3}) {
+			t.Errorf("%s: %+v", name, p)
+		}
+	}
+}
+
 func TestStandaloneBrokerEmptiesAndBalancesItsDisks(t *testing.T) {
 	a, second, _ := testcluster.ThreePaths(t)
 	b, _ := testcluster.StartBroker(t, a, testcluster.WithDirs(t, second))
@@ -182,6 +208,10 @@ func TestStandaloneBrokerEmptiesAndBalancesItsDisks(t *testing.T) {
 		must.OK(t, err)
 		return len(slices.DeleteFunc(list, func(r balance.Replica) bool { return r.Dir != second }))
 	}
+	eventually.True(t, "two directories on one file system", func() bool {
+		s, err := o.State(ctx, 0)
+		return err == nil && len(s.Disks) == 2 && s.Disks[1].SharesWith == a
+	})
 	if err := o.CheckDrain(ctx, o.NodeID(), "/no/such"); err == nil || !strings.Contains(err.Error(), second) {
 		t.Errorf("an unknown directory: %v", err)
 	}

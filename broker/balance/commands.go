@@ -29,6 +29,9 @@ var ErrEndless = errors.New("--force moves what can move")
 type controllerRequest struct {
 	Moves           int
 	Balance, DryRun bool
+	// Review asks first for the cancellations that the metadata with this index calls for, and Stop also for the end of a balance.
+	Review uint64
+	Stop   bool
 }
 
 // Answer is the controller's response.
@@ -36,6 +39,8 @@ type Answer struct {
 	// State is nil for a dry run, and if the controller runs an older version.
 	State    *plan.State
 	Forecast *plan.Forecast
+	// Stop is nil unless a review was asked for and the controller knows that request.
+	Stop *Stop
 }
 
 func (b *Balancer) askController(ctx context.Context, q controllerRequest) (Answer, error) {
@@ -58,6 +63,11 @@ func (b *Balancer) askController(ctx context.Context, q controllerRequest) (Answ
 func (b *Balancer) asController(ctx context.Context, q controllerRequest) (a Answer, err error) {
 	if !b.leads() || b.o.Partitions() == nil {
 		return a, errNoController
+	}
+	if q.Review > 0 {
+		if a.Stop, err = b.review(ctx, q.Review, q.Stop); err != nil {
+			return a, err
+		}
 	}
 	if q.Balance {
 		if a.Forecast, err = b.balance(ctx, q.DryRun); err != nil || q.DryRun {
@@ -229,12 +239,19 @@ func (b *Balancer) Pause(ctx context.Context, d time.Duration) (until time.Time,
 	return b.setEnd(ctx, "", config.PausedUntil, d)
 }
 
-// Maintain puts a node into maintenance for a time from now, and returns the end. A time of 0 ends the maintenance.
+// Maintain puts a node into maintenance for a time from now, and returns the end. A time of 0 ends the maintenance. It returns when
+// the controller has cancelled its moves to the node, unless that runs 0.4.0.
 func (b *Balancer) Maintain(ctx context.Context, node int32, d time.Duration) (until time.Time, err error) {
 	if b.o.Meta.Image().Broker(node) == nil {
 		return until, fmt.Errorf("broker %d is not registered", node)
 	}
-	return b.setEnd(ctx, strconv.Itoa(int(node)), raft.MaintenanceKey, d)
+	if until, err = b.setEnd(ctx, strconv.Itoa(int(node)), raft.MaintenanceKey, d); err != nil || d == 0 || !receives(b.o.Meta.Image(), node) {
+		return until, err
+	}
+	if _, err = b.askForReview(ctx, false); err != nil && !errors.Is(err, errCannotCancel) {
+		return until, fmt.Errorf("node %d is in maintenance, but replicas may still be moving to it: %w", node, err)
+	}
+	return until, nil
 }
 
 func (b *Balancer) setEnd(ctx context.Context, broker, key string, d time.Duration) (until time.Time, err error) {

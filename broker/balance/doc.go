@@ -1,9 +1,9 @@
 // Package balance feeds the planner (raft/controller/plan) and carries out its moves. Every node has a Balancer:
 //
 //	every node   reports its directories and replicas (report.go), tells the metadata when it is short of space,
-//	             and limits the copying of the planner's moves (limit.go, throttle.go)
+//	             and limits the copying of the planner's moves (limit.go)
 //	controller   asks all nodes for their reports, plans a round, and starts its moves (round.go)
-//	any node     takes the commands of operators, and passes those to the controller that need its memory (commands.go)
+//	any node     takes the commands of operators, and passes those to the controller that need its memory (commands.go, stop.go)
 //
 // A standalone broker is its own controller. Reports and rates are never stored; the metadata has only the decisions.
 // Nodes of a version without this package refuse its calls, and the planner then counts their replicas.

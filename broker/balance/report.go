@@ -1,13 +1,14 @@
 package balance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"sync"
 
+	"millrace/broker/internal/inventory"
 	"millrace/engine/dirs"
-	"millrace/raft"
 	"millrace/raft/controller/plan"
 	"millrace/raft/transport"
 )
@@ -30,22 +31,9 @@ type reportPage struct {
 
 var errStarting = errors.New("the broker is starting")
 
-// directories describes the node's data directories, and returns the index of each. It blocks.
-func (b *Balancer) directories() (all []plan.Dir, index map[*dirs.Dir]int) {
-	index = map[*dirs.Dir]int{}
-	for _, dir := range b.o.Dirs.List() {
-		s := dir.Status()
-		if s.Condition == dirs.Removed || s.Condition == dirs.Unused {
-			continue
-		}
-		room, err := dir.Room()
-		index[dir] = len(all)
-		all = append(all, plan.Dir{
-			Path: s.Path, Total: room.Total, Free: room.Free, Reserve: room.Reserve, Offline: err != nil, Full: s.Full,
-			Cordoned: s.Cordoned, Emptying: slices.Contains(b.o.Config.DrainedDirs(), s.Path),
-		})
-	}
-	return all, index
+// describe reports the node's data directories, and some of its replicas. It blocks.
+func (b *Balancer) describe(keys []dirs.Key) plan.Report {
+	return inventory.Node{Dirs: b.o.Dirs, Partitions: b.o.Partitions(), Emptying: b.o.Config.DrainedDirs()}.Report(keys)
 }
 
 // report serves methodReport.
@@ -54,31 +42,24 @@ func (b *Balancer) report(ctx context.Context, q reportRequest) (reportPage, err
 		return reportPage{}, errStarting
 	}
 	if q.FromPlanner {
-		b.limit.following.Store(q.Following)
+		b.limit.Follow(q.Following)
 	}
 	return alone(ctx, b.reading, func() reportPage { return b.page(q.From) })
 }
 
 func (b *Balancer) page(from dirs.Key) (page reportPage) {
-	all, index := b.directories()
 	keys := b.o.Dirs.Keys()
 	first, _ := slices.BinarySearchFunc(keys, from, dirs.Key.Compare)
 	if keys = keys[first:]; len(keys) > pageReplicas {
 		keys, page.More, page.Next = keys[:pageReplicas], true, keys[pageReplicas]
 	}
-	var topics []plan.TopicReport
+	page.Report = b.describe(keys)
 	uploaded := map[string]int64{}
-	for _, k := range keys {
-		r, ok := b.replica(k, index)
-		if !ok {
-			continue
-		}
-		if len(topics) == 0 || topics[len(topics)-1].ID != raft.UUID(k.Topic) {
-			topics = append(topics, plan.TopicReport{ID: raft.UUID(k.Topic)})
-		}
-		t := &topics[len(topics)-1]
-		if t.Replicas = append(t.Replicas, r); r.Uploaded > 0 {
-			uploaded[all[r.Dir].Path] += r.Uploaded
+	for _, t := range page.Report.Topics {
+		for _, r := range t.Replicas {
+			if r.Uploaded > 0 {
+				uploaded[fileSystem(&page.Report.Dirs[r.Dir])] += r.Uploaded
+			}
 		}
 	}
 	if before := b.uploaded.Load(); first > 0 && before != nil {
@@ -87,36 +68,11 @@ func (b *Balancer) page(from dirs.Key) (page reportPage) {
 		}
 	}
 	b.uploaded.Store(&uploaded)
-	page.Report = plan.Report{Dirs: all, Topics: topics}
 	return page
 }
 
-// replica describes a replica of this node. It returns false if the node has dropped it meanwhile.
-func (b *Balancer) replica(k dirs.Key, index map[*dirs.Dir]int) (r plan.Replica, ok bool) {
-	r.Partition = k.Partition
-	if r.Dir, ok = index[b.o.Dirs.Where(k)]; !ok {
-		return r, false
-	}
-	log := b.o.Dirs.Log(k.Topic, k.Partition)
-	if log == nil {
-		return r, true
-	}
-	r.Bytes = log.SizeBytes()
-	if to, future := b.o.Dirs.Future(k); to != nil {
-		if r.To, r.Moving = index[to]; future != nil {
-			r.Copied = future.SizeBytes()
-		}
-	}
-	if t := b.o.Partitions().TopicByID(k.Topic); t != nil {
-		if p := t.Partition(k.Partition); p != nil {
-			r.In, r.Out = p.Traffic()
-			if end := p.Stored().End; end > log.LocalStart() {
-				r.Uploaded = max(r.Bytes-log.BytesFrom(end), 0)
-			}
-		}
-	}
-	return r, true
-}
+// fileSystem names the file system of a directory by the first directory on it.
+func fileSystem(d *plan.Dir) string { return cmp.Or(d.SharesWith, d.Path) }
 
 // gather asks the unfenced nodes for their reports, and omits those that do not answer in time. following is nil unless the
 // reports are for a round.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
+	"millrace/broker/internal/copyrate"
 	"millrace/broker/logging"
 	"millrace/engine/dirs"
 	"millrace/raft"
@@ -41,7 +41,8 @@ func (s *schedule) due(img *raft.Image, p plan.Policy, now time.Duration) bool {
 	case s.seen != img:
 		s.urgent = s.urgent || len(raft.ConfigChanges(s.seen, img)) > 0
 		for id, n := range img.Brokers {
-			s.urgent = s.urgent || n.Draining && s.seen.Broker(id) != n
+			old := s.seen.Broker(id)
+			s.urgent = s.urgent || old != n && (n.Draining || old != nil && old.Draining)
 		}
 	}
 	if s.seen = img; s.urgent {
@@ -70,21 +71,28 @@ func (b *Balancer) input(ctx context.Context) plan.Input {
 	return in
 }
 
-// round plans and starts moves. planning must be held.
-func (b *Balancer) round(ctx context.Context) {
+// round plans and starts moves, and returns those that have begun. r is nil if it could not plan. planning must be held.
+func (b *Balancer) round(ctx context.Context) (r *plan.Round, started []plan.Move) {
 	in := b.input(ctx)
 	if ctx.Err() != nil || !b.leads() || in.Image.Controller.Epoch != b.term {
-		return
+		return nil, nil
 	}
-	r := plan.Plan(in, b.memory)
-	started, err := b.start(ctx, &in, r.Moves, true)
+	r = new(plan.Plan(in, b.memory))
+	var err error
+	for i := 0; err == nil && i < len(r.Notes); i++ {
+		_, err = b.o.ProposeItems(ctx, r.Notes[i])
+	}
+	if err == nil {
+		started, err = b.start(ctx, &in, r.Moves, true)
+	}
 	if err != nil && ctx.Err() == nil && b.failures.Allow(b.o.Now()) {
 		b.o.Logger.Info("some moves have not started, will retry", "error", err)
 	}
 	b.logMoves(started)
 	b.logObstacles(r.Obstacles)
-	b.publish(&in, &r, started)
+	b.publish(&in, r, started)
 	b.following, b.schedule.last, b.schedule.urgent = r.Following, b.now(), r.Urgent
+	return r, started
 }
 
 // start carries out moves, and returns those that have begun. It skips the partitions that have changed since they were planned.
@@ -132,7 +140,8 @@ func (b *Balancer) placeAll(ctx context.Context, in *plan.Input, moves []plan.Mo
 	for _, v := range moves {
 		for _, to := range v.To {
 			if r := in.Reports[to.Node]; r != nil && len(r.Dirs) > 1 && (v.Action == plan.Reassign || v.Action == plan.ChangeDisk) {
-				lists[to.Node] = append(lists[to.Node], placement{dirs.Key{Topic: v.TopicID, Partition: v.Partition}, v.Topic, to.Dir, v.Action == plan.ChangeDisk, isUrgent(v.Reason)})
+				k := dirs.Key{Topic: v.TopicID, Partition: v.Partition}
+				lists[to.Node] = append(lists[to.Node], placement{k, v.Topic, to.Dir, v.Action == plan.ChangeDisk, copyrate.Urgent(v.Reason)})
 			}
 		}
 	}
@@ -182,7 +191,7 @@ func (b *Balancer) logMoves(moves []plan.Move) {
 		for _, v := range moves {
 			switch name := fmt.Sprintf("%s:%d", v.Topic, v.Partition); {
 			case v.Reason != reason:
-			case v.Action == plan.Cancel:
+			case v.Cancels():
 				b.o.Logger.Warn("move cancelled: "+v.Why, "reason", reason.String(), "partition", name)
 			default:
 				names, bytes = append(names, name), bytes+v.Bytes
@@ -222,13 +231,7 @@ func (b *Balancer) publish(in *plan.Input, r *plan.Round, started []plan.Move) {
 	if in.Policy.Paused {
 		s.PausedUntil = b.o.Config.Balance().PausedUntil
 	}
-	replaced := map[plan.Key]bool{}
-	for _, v := range started {
-		if replaced[plan.Key{TopicID: v.TopicID, Partition: v.Partition}] = true; v.Action == plan.Reassign || v.Action == plan.ChangeDisk {
-			s.Moves = append(s.Moves, v)
-		}
-	}
-	s.Moves = append(slices.DeleteFunc(r.Running, func(v plan.Move) bool { return replaced[plan.Key{TopicID: v.TopicID, Partition: v.Partition}] }), s.Moves...)
+	s.Moves, s.Progress, s.Repairs, s.Stopped = r.UnderWay(started), r.Progress, r.Repairs, r.Stopped
 	s.Moving = map[raft.MoveReason]int{}
 	for _, v := range s.Moves {
 		s.Bytes += v.Bytes

@@ -41,15 +41,14 @@ func (b *Balancer) space(before raft.Space) raft.Space {
 	if reported := b.uploaded.Load(); reported != nil {
 		uploaded = *reported
 	}
-	all, _ := b.directories()
 	best, found := raft.SpaceNone, false
-	for _, d := range all {
+	for _, d := range b.describe(nil).Dirs {
 		if d.Offline || d.Cordoned {
 			continue
 		}
 		switch found = true; {
 		case d.Full:
-		case d.Total-d.Free-uploaded[d.Path] > d.Limit(share):
+		case d.Total-d.Free-uploaded[fileSystem(&d)] > d.Limit(share):
 			best = raft.SpaceLow
 		default:
 			return raft.SpaceEnough

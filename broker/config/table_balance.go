@@ -28,7 +28,7 @@ var balanceSettings = []Setting{
 	},
 	{
 		Name: BalanceMode, Type: String, Unset: true, Valid: oneOf("off", "repair", "full"), Update: ClusterWide,
-		Doc: "What the cluster moves by itself. repair: it rebuilds the replicas of dead nodes and offline directories, and relieves filling disks. full: it also restores racks and evens out the load. Without a value, a cluster that began at metadata level 12 or later has repair, and an upgraded one has off. It has an effect from metadata level 12 on.",
+		Doc: "What the cluster moves by itself. repair: it rebuilds the replicas of dead nodes and offline directories, relieves filling disks, and restores the racks that it has given up. full: it also spreads all partitions over racks and evens out the load. Without a value, a cluster that began at metadata level 12 or later has repair, and an upgraded one has off. It has an effect from metadata level 12 on.",
 	},
 	{
 		Name: PausedUntil, Type: Long, Default: "0", Valid: between(0, lastMillis), Update: ClusterWide,
@@ -37,7 +37,7 @@ var balanceSettings = []Setting{
 	},
 	{
 		Name: RepairAfter, Type: Long, Default: "1800000", Valid: atLeast(100), Update: ClusterWide,
-		Doc: "How long a node must be fenced, or a data directory offline, before its replicas are rebuilt on other nodes.",
+		Doc: "How long a node must be fenced, a data directory offline, or a replica out of sync without progress, before the replicas are rebuilt on other nodes.",
 	},
 	{
 		Name: DrainedDirs, Type: List, Default: "", Update: ClusterWide,

@@ -41,6 +41,14 @@ func (o *Operator) Balance(ctx context.Context, dryRun bool) (balance.Answer, er
 	return o.Balancer.Balance(ctx, dryRun)
 }
 
+// StopBalance has the controller end a balance, and cancel its moves.
+func (o *Operator) StopBalance(ctx context.Context) (*balance.Stop, error) {
+	if o.alone != nil && (o.Balancer == nil || !o.HasChoices()) {
+		return nil, o.alone
+	}
+	return o.Balancer.StopBalance(ctx)
+}
+
 // CheckDrain returns why the drain of a node, or of one of its directories, could not end.
 func (o *Operator) CheckDrain(ctx context.Context, node int32, dir string) error {
 	if o.alone != nil && dir == "" {

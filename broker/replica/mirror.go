@@ -121,6 +121,9 @@ func (p *Partition) appendGiven(start int64, batches []byte) error {
 	if err == nil {
 		err = p.log.AppendAt(from, batches, p.hw.Load())
 	}
+	if err == nil && !disabledrules.MirrorsUncounted {
+		p.traffic.in.Add(int64(len(batches)))
+	}
 	if len(p.lead.followers) > 0 && p.log.AppendedEnd() > start {
 		p.set.replicator.Appended(p, false)
 	}

@@ -47,7 +47,7 @@
 // the same, it shrinks less. Records appended meanwhile follow on the tail connection. Several reads run ahead of the
 // one that is sent (read_ahead.go).
 //
-// The replicas that the controller's moves add share one more rate on each side (NodeOptions.CopyRate).
+// The replicas that the controller's moves add share another rate on each side instead (NodeOptions.CopyRate).
 //
 // Throttles (KIP-73, throttle.go) are one rate for all listed replicas that a broker leads, and one for all that it
 // follows. The leader delays streams for its own rate; a follower sends a Pause for its own. Replicas in sync are

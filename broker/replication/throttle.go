@@ -3,6 +3,8 @@ package replication
 import (
 	"sync"
 	"time"
+
+	"millrace/disabledrules"
 )
 
 // throttle is a token bucket for the rate that throttled replicas share (KIP-73): all listed ones that this broker
@@ -31,30 +33,37 @@ func (t *throttle) take(p Partition, bytes int, now time.Time) time.Duration {
 	return t.spend(rate, bytes, now)
 }
 
-// takeCopied is take for the moves of the controller (NodeOptions.CopyRate). It counts only the bytes for the replica that a
-// move adds on the node follower. While the rate is negative, it always asks for a short wait.
-func (n *Node) takeCopied(t *throttle, p Partition, follower int32, bytes int, now time.Time) time.Duration {
+// limit counts bytes for the replica on the node follower, and returns how long the next ones should wait. A replica that a move of
+// the controller fills has the throttle copies (NodeOptions.CopyRate) instead of Kafka's, so that a forgotten setting stops no repair.
+func (n *Node) limit(kafka, copies *throttle, p Partition, follower int32, bytes int, now time.Time) (wait time.Duration) {
 	if n.o.CopyRate == nil {
-		return 0
+		return kafka.take(p, bytes, now)
 	}
-	switch rate := n.o.CopyRate(); {
-	case rate == 0 || !n.o.Copies(p.Log().TopicID(), p.Log().Partition(), follower):
+	rate := n.o.CopyRate()
+	switch {
+	case rate == 0 && kafka.rate() == 0:
 		return 0
+	case !n.o.Copies(p.Log().TopicID(), p.Log().Partition(), follower):
+		return kafka.take(p, bytes, now)
 	case rate < 0:
-		return holdDelay
-	default:
-		return t.spend(float64(rate), bytes, now)
+		wait = holdDelay
+	case rate > 0:
+		wait = copies.spend(float64(rate), bytes, now)
 	}
+	if disabledrules.MovesObeyThrottles {
+		wait = max(wait, kafka.take(p, bytes, now))
+	}
+	return wait
 }
 
 // sent counts the bytes that a leader has sent to a follower, and returns how long the next ones should wait.
 func (n *Node) sent(p Partition, follower int32, bytes int, now time.Time) time.Duration {
-	return max(n.leading.take(p, bytes, now), n.takeCopied(&n.copiesOut, p, follower, bytes, now))
+	return n.limit(&n.leading, &n.copiesOut, p, follower, bytes, now)
 }
 
 // received is sent for a follower.
 func (n *Node) received(p Partition, bytes int, now time.Time) time.Duration {
-	return max(n.following.take(p, bytes, now), n.takeCopied(&n.copiesIn, p, n.o.NodeID, bytes, now))
+	return n.limit(&n.following, &n.copiesIn, p, n.o.NodeID, bytes, now)
 }
 
 func (t *throttle) spend(rate float64, bytes int, now time.Time) time.Duration {

@@ -174,6 +174,8 @@ func (dir *Dir) Space() (free, total int64, err error) {
 type Room struct {
 	// Total is what is used or free, as df counts it. Producers are refused while less than Reserve is free.
 	Total, Free, Reserve int64
+	// FileSystem is its disk.FileSystemID.
+	FileSystem string
 }
 
 // Room returns the space that replicas can have. It blocks.
@@ -181,7 +183,7 @@ func (dir *Dir) Room() (Room, error) {
 	return Call(dir, func() (Room, error) {
 		o := dir.all.engineOptions(dir.path)
 		free, total, err := o.FS.Statfs(dir.path)
-		return Room{total - disk.Withheld(o.FS, dir.path), free, cmp.Or(o.DiskReserveBytes, engine.DiskReserve(total))}, err
+		return Room{total - disk.Withheld(o.FS, dir.path), free, cmp.Or(o.DiskReserveBytes, engine.DiskReserve(total)), disk.FileSystemID(o.FS, dir.path)}, err
 	})
 }
 

@@ -24,6 +24,18 @@ func Devices(sysfs, dir string) []string {
 	return nil
 }
 
+// FileSystemID returns a name that the directories of one file system share on this machine. It is empty unless fsys is OS.
+func FileSystemID(fsys FS, dir string) string {
+	var st unix.Stat_t
+	if _, real := fsys.(osFS); !real || unix.Stat(dir, &st) != nil {
+		return ""
+	}
+	if id, ok := btrfsID(dir); ok {
+		return fmt.Sprintf("%x", id)
+	}
+	return fmt.Sprint(st.Dev)
+}
+
 // filesystemType returns the magic number of statfs(2), or 0.
 func filesystemType(dir string) uint32 {
 	var st unix.Statfs_t

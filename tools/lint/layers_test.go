@@ -41,9 +41,12 @@ var layers = map[string][]string{
 	"broker/replica": {"engine", "raft"},
 	// The streams between replicas: partitions, their logs, and the cluster port.
 	"broker/replication": {"broker/replica", "engine", "raft/transport", "raft/varint"},
+	// A node's side of the controller's moves.
+	"broker/internal/copyrate":  {"broker/config", "raft"},
+	"broker/internal/inventory": {"broker/replica", "engine/dirs", "raft"},
 	// What makes a broker a node of its cluster.
 	"broker/membership": {"broker/balance", "broker/config", "broker/internal/quorum", "broker/logging", "broker/replica", "broker/replication", "engine", "raft"},
-	"broker/balance":    {"broker/config", "broker/logging", "broker/replica", "engine/dirs", "raft"},
+	"broker/balance":    {"broker/config", "broker/internal/copyrate", "broker/internal/inventory", "broker/logging", "broker/replica", "engine/dirs", "raft"},
 	"broker/logging":    {},
 	"broker/errcode":    {},
 	// What operators are shown: the lag of groups, problems in words, and the state of the whole cluster.

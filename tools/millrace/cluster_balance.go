@@ -8,31 +8,54 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"millrace/broker/balance"
+	"millrace/raft"
 	"millrace/raft/controller/plan"
 	"millrace/tools/millrace/admin"
 	"millrace/tools/millrace/units"
 )
 
 func newClusterBalance(c *clusterClient) *cobra.Command {
-	var dryRun bool
+	var dryRun, stop bool
 	cmd := &cobra.Command{
 		Use: "balance", Short: "Even out bytes, traffic, replicas and leaderships over the nodes and their disks", Args: noArgs,
 		Long: `Even out the nodes by share of disk, produce rate, outgoing rate, replicas and leaders, and the disks of each node by share of
 disk and produce rate. The command also spreads partitions over racks and relieves filling disks. It works in every
 millrace.balance.mode, and on a standalone broker with several disks. It ends when every figure is within 10% of its mean, or
-says what stays uneven and why. Ctrl-C ends the waiting, not the moves.
+says what stays uneven and why. Ctrl-C ends the waiting, not the moves: --stop does that.
 
 --dry-run changes nothing. It prints each disk before and after, the moves with their reasons, and the bytes to copy.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if dryRun {
+			switch {
+			case dryRun && stop:
+				return usagef("--dry-run and --stop contradict each other")
+			case stop:
+				return c.stopBalance(cmd)
+			case dryRun:
 				return c.predictBalance(cmd)
 			}
 			return c.balance(cmd)
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the plan, and move nothing")
+	cmd.Flags().BoolVar(&stop, "stop", false, "end the running balance, and cancel its moves")
 	c.waiting(cmd)
 	return cmd
+}
+
+func (c *clusterClient) stopBalance(cmd *cobra.Command) error {
+	var s balance.Stop
+	if err := c.post(cmd.Context(), "stop-balance", struct{}{}, &s); err != nil {
+		return olderNode(err)
+	}
+	text := fmt.Sprintf("the balance is stopped, and %d move(s) were cancelled; what has moved stays where it is", s.Cancelled)
+	if s.Pending {
+		text += "; some moves cannot be cancelled yet: see millrace cluster moves"
+	}
+	if s.Mode == plan.Full {
+		text += "; the mode full balances again later, unless you set millrace.balance.mode=repair"
+	}
+	return c.done(cmd, outcome{Moves: s.Cancelled, Pending: s.Pending}, "%s", text)
 }
 
 // balance asks for a balance, and again after a change of the controller. An older version starts one batch at each request.
@@ -75,8 +98,11 @@ func (c *clusterClient) awaitBalance(cmd *cobra.Command, epoch *uint64) (complet
 		return false, c.settled(cmd, true)
 	}
 	err = c.waitForMoves(cmd, func(s *plan.State) (progress, error) {
-		complete = s.Controller == *epoch
-		return progress{text: fmt.Sprintf("%d partition(s) moving", len(s.Moves)), done: !s.Balancing, copies: true}, nil
+		if complete = s.Controller == *epoch; s.Stopped {
+			return progress{}, errors.New("the balance was stopped before the load was even")
+		}
+		text := fmt.Sprintf("%d partition(s) moving%s", len(s.Moves), whyWaiting(s, raft.MoveBalance, raft.MoveRacks, raft.MoveRelief))
+		return progress{text: text, done: !s.Balancing, copies: true}, nil
 	})
 	if err != nil {
 		return false, err

@@ -72,6 +72,8 @@ func TestCommandsShowEmptyAndBalanceTheDisksOfABroker(t *testing.T) {
 	expect("leader "+home, "cluster", "replicas", "b")
 	expect("add a node", "disk", "empty", home)
 	expect("takes replicas again", "disk", "empty", second, "--undo")
+	expect("the balance is stopped, and 0 move(s)", "cluster", "balance", "--stop")
+	expect("contradict", "cluster", "balance", "--stop", "--dry-run")
 	expect("balance mode repair", "cluster", "moves")
 	expect("nothing was changed", "cluster", "balance", "--dry-run")
 	var f plan.Forecast

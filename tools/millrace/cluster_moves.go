@@ -15,7 +15,7 @@ import (
 )
 
 // throttleHint names a cause of slow moves: throttles that other tools have left behind after a reassignment.
-const throttleHint = "a throttle (leader. and follower.replication.throttled.rate of the brokers) slows replication down, or stops it"
+const throttleHint = "a throttle (leader. and follower.replication.throttled.rate of the brokers) slows operators' reassignments down, or stops them"
 
 func newClusterDrain(c *clusterClient) *cobra.Command {
 	var undo, force bool
@@ -63,7 +63,7 @@ be in fewer racks without a node that is down, its move waits five minutes for t
 			return c.done(cmd, outcome{Node: &id}, "node %d holds nothing any more: it can be stopped and removed (millrace cluster remove %d)", id, id)
 		},
 	}
-	cmd.Flags().BoolVar(&undo, "undo", false, "cancel the drain, so that the node gets partitions again")
+	cmd.Flags().BoolVar(&undo, "undo", false, "cancel the drain and its moves, so that the node gets partitions again")
 	cmd.Flags().BoolVar(&force, "force", false, "move the leaderships and the replicas that can move, even if others cannot")
 	c.waiting(cmd)
 	return cmd
@@ -86,7 +86,7 @@ func (w *drainWatch) look(s *plan.State) (why string, err error) {
 	}
 	if len(own) == 0 {
 		w.stuck = 0
-		return "", nil
+		return whyWaiting(s, raft.MoveDrain), nil
 	}
 	passes := func(o plan.Obstacle) bool { return o.Kind == plan.Waiting || o.Kind == plan.Held }
 	if w.stuck++; s.Moving[raft.MoveDrain] > 0 || slices.ContainsFunc(own, passes) {
@@ -97,6 +97,24 @@ func (w *drainWatch) look(s *plan.State) (why string, err error) {
 	}
 	return "; " + printable.Escape(own[0].String()), nil
 }
+
+// whyWaiting returns what delays the moves of the first of some reasons that has a delay, as the end of a sentence. s may be nil.
+func whyWaiting(s *plan.State, reasons ...raft.MoveReason) string {
+	if s == nil {
+		return ""
+	}
+	for _, reason := range reasons {
+		for _, o := range s.Obstacles {
+			if o.Reason == reason && o.Node == raft.NoBroker {
+				return "; " + printable.Escape(o.String())
+			}
+		}
+	}
+	return ""
+}
+
+// whyLeadersWait explains the leaderships that remain when nothing moves.
+const whyLeadersWait = "a node that has just returned gets its leaderships after 5 s, or after up to 5 min if it has failed repeatedly"
 
 func newClusterSetRF(c *clusterClient) *cobra.Command {
 	cmd := &cobra.Command{
@@ -168,6 +186,12 @@ func (c *clusterClient) settled(cmd *cobra.Command, leaders bool) error {
 				text += fmt.Sprintf(", %d leadership(s) to hand over", toMove)
 			}
 		}
-		return progress{text: text, done: p.Moving == 0 && toMove == 0, copies: true}, nil
+		note := ""
+		if p.Moving > 0 {
+			text += whyWaiting(s.Balance, raft.MoveByOperator, raft.MoveRepair, raft.MoveDrain)
+		} else if toMove > 0 {
+			note = whyLeadersWait
+		}
+		return progress{text: text, note: note, done: p.Moving == 0 && toMove == 0, copies: true}, nil
 	})
 }

@@ -2,11 +2,13 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"millrace/broker/membership"
+	"millrace/raft/controller/plan"
 	"millrace/tools/millrace/admin"
 )
 
@@ -65,17 +67,19 @@ func newClusterMaintenance(c *clusterClient) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "maintenance NODE", Short: "Move the leaderships off a node and postpone its repair, for a while", Args: exactly(1),
 		Long: `Prepare a node for work that may take longer than millrace.balance.repair.ms. Its leaderships move to other nodes, it gets no new
-replicas, and its replicas are not rebuilt elsewhere. Nothing is copied. The command waits until the node leads only partitions
-that have no other replica in sync.`,
+replicas, and its replicas are not rebuilt elsewhere. The controller cancels its moves to the node. The command waits until
+the node leads only partitions that have no other replica in sync.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := nodeArgument(args[0])
 			if err != nil {
 				return err
 			}
 			until, err := flags.send(cmd, c, "maintenance", &id)
-			switch {
-			case err != nil:
+			if err != nil {
 				return err
+			}
+			c.warnOfMoves(cmd, id, flags.undo)
+			switch {
 			case flags.undo:
 				return c.done(cmd, outcome{Node: &id}, "the maintenance of node %d has ended", id)
 			case c.noWait:
@@ -99,4 +103,22 @@ that have no other replica in sync.`,
 	flags.register(cmd, "maintenance")
 	c.waiting(cmd)
 	return cmd
+}
+
+// warnOfMoves warns of the reassignments that go on to a node in maintenance, or of the repair that follows the maintenance's end.
+func (c *clusterClient) warnOfMoves(cmd *cobra.Command, id int32, ended bool) {
+	s, err := c.moveState(cmd.Context())
+	if err != nil {
+		return
+	}
+	down := func(u plan.Usage) bool { return u.Node == id && u.Dir == "" && u.Replicas > 0 }
+	adds := func(v plan.Move) bool {
+		return v.Action == plan.Reassign && slices.ContainsFunc(v.To, func(to plan.Place) bool { return to.Node == id })
+	}
+	switch {
+	case ended && s.Mode != plan.Off && slices.ContainsFunc(s.Disks, down):
+		linef(cmd.ErrOrStderr(), "warning: node %d is down, so its repair may begin within a minute; start a node before you end its maintenance", id)
+	case !ended && slices.ContainsFunc(s.Moves, adds):
+		linef(cmd.ErrOrStderr(), "warning: reassignments still move replicas to node %d; see millrace cluster moves, and millrace topic reassign --cancel", id)
+	}
 }

@@ -70,7 +70,9 @@ func nodeUsage(disks []plan.Usage, node int32) (sum plan.Usage, count int) {
 	for _, u := range disks {
 		if u.Node == node {
 			sum.Replicas, sum.Leaders, sum.In, sum.Out = sum.Replicas+u.Replicas, sum.Leaders+u.Leaders, sum.In+u.In, sum.Out+u.Out
-			sum.Bytes, sum.Total, sum.Free, count = sum.Bytes+u.Bytes, sum.Total+u.Total, sum.Free+u.Free, count+1
+			if sum.Bytes, count = sum.Bytes+u.Bytes, count+1; u.SharesWith == "" {
+				sum.Total, sum.Free = sum.Total+u.Total, sum.Free+u.Free
+			}
 		}
 	}
 	return sum, count
@@ -173,7 +175,15 @@ func movesLine(s *plan.State) string {
 	if slices.Sort(counts); len(counts) == 0 {
 		return text + ": no move is running"
 	}
-	return fmt.Sprintf("%s: moves for %s, with %s left to copy", text, strings.Join(counts, ", "), units.FormatSize(s.Bytes))
+	return fmt.Sprintf("%s: moves for %s, with %s left to copy", text, strings.Join(counts, ", "), units.FormatSize(bytesLeft(s)))
+}
+
+// bytesLeft returns what the running moves and those that wait their turn have to copy. An older controller counts only the former.
+func bytesLeft(s *plan.State) (bytes int64) {
+	for _, p := range s.Progress {
+		bytes += p.BytesLeft
+	}
+	return max(bytes, s.Bytes)
 }
 
 func movesTable(moves []plan.Move) *table {

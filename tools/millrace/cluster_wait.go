@@ -23,6 +23,7 @@ const stuckAfter = 30
 // progress is the result of one check of an operation.
 type progress struct {
 	text string // state of the operation; printed when it changes
+	note string // explains the state; printed once
 	done bool
 	// copies says that the operation copies replicas, so that its bytes are shown.
 	copies bool
@@ -39,16 +40,16 @@ func (c *clusterClient) wait(ctx context.Context, w io.Writer, hint string, look
 func (c *clusterClient) waitForMoves(cmd *cobra.Command, look func(*plan.State) (progress, error)) error {
 	get := func(ctx context.Context) (membership.ClusterStatus, error) {
 		s, err := c.moveState(ctx)
-		return membership.ClusterStatus{Balance: s, Partitions: membership.PartitionSummary{BytesToCopy: &s.Bytes}}, err
+		return membership.ClusterStatus{Balance: s, Partitions: membership.PartitionSummary{BytesToCopy: new(bytesLeft(s))}}, err
 	}
-	hint := "nothing has moved for a while: see millrace cluster moves; " + throttleHint
+	hint := "nothing has moved for a while: see millrace cluster moves"
 	return c.poll(cmd.Context(), cmd.ErrOrStderr(), hint, get, func(s membership.ClusterStatus) (progress, error) { return look(s.Balance) })
 }
 
 func (c *clusterClient) poll(ctx context.Context, w io.Writer, hint string, get func(context.Context) (membership.ClusterStatus, error),
 	look func(membership.ClusterStatus) (progress, error),
 ) error {
-	last, same, answered := "", 0, time.Now()
+	last, noted, same, answered := "", "", 0, time.Now()
 	m := meter.New(w, 0)
 	defer m.Close()
 	tick := time.NewTicker(max(time.Duration(c.interval), time.Millisecond))
@@ -65,6 +66,10 @@ func (c *clusterClient) poll(ctx context.Context, w io.Writer, hint string, get 
 			p, err := look(s)
 			if err != nil {
 				return err
+			}
+			if p.note != "" && p.note != noted {
+				noted = p.note
+				m.Printf("%s", noted)
 			}
 			before := m.Remaining()
 			switch bytes := s.Partitions.BytesToCopy; {

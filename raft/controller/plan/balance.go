@@ -26,6 +26,7 @@ func (r *round) improve() {
 		r.block(raft.MoveBalance, Held, everywhere, nil, whyPaused)
 		return
 	case !r.forecast && (r.rebuilding || r.silent()):
+		r.nameWait()
 		return
 	}
 	if r.spreadRacks(true); !mem.asked && !mem.active {
@@ -36,10 +37,40 @@ func (r *round) improve() {
 	}
 	r.allow()
 	r.balance(groups)
+	r.estimateRest(groups)
 	if r.forecast || len(r.Moves) == moves && !r.pending && !r.improving() {
 		r.nameUneven(groups, near)
 		mem.stalled, mem.asked, mem.active, mem.uneven = true, false, false, false
 	}
+}
+
+// nameWait says why a balance that has begun starts no move.
+func (r *round) nameWait() {
+	switch {
+	case !r.mem.asked && !r.mem.active:
+	case r.rebuilding:
+		r.block(raft.MoveBalance, Waiting, everywhere, nil, "a repair comes first")
+	default:
+		silent := r.nodes[slices.IndexFunc(r.nodes, (*node).silent)]
+		r.block(raft.MoveBalance, Waiting, everywhere, nil, fmt.Sprintf("node %d does not report its disks", silent.ID))
+	}
+}
+
+func (n *node) silent() bool { return n.live && n.open() && !n.reported }
+
+// estimateRest takes the bytes that bins lack as what a balance has yet to move, if it has moves that wait their turn.
+func (r *round) estimateRest(groups []*group) {
+	queued := &r.queued[raft.MoveBalance]
+	if queued.Queued == 0 {
+		return
+	}
+	var lacking float64
+	for _, g := range groups {
+		for _, b := range g.bins {
+			lacking += max((1-near)*b.goal[stored]-b.load[stored], 0)
+		}
+	}
+	queued.Queued, queued.BytesLeft = 1, max(int64(lacking), queued.BytesLeft/int64(queued.Queued))
 }
 
 // groups returns the nodes that can take replicas, and then the directories of each node that has several.
@@ -81,6 +112,9 @@ func (r *round) trigger(groups []*group) {
 // calm reports whether automatic balance may run: the controller has its averages, and all nodes with replicas have been up
 // for a while.
 func (r *round) calm() bool {
+	if r.mem.stopped && r.Now-r.mem.stoppedAt < r.Policy.rest() {
+		return false
+	}
 	restless := func(n *node) bool {
 		return (n.holds > 0 || n.live) && (!n.live || n.maintenance || r.Now-r.mem.nodes[n.ID].since < r.Policy.settled())
 	}
@@ -89,7 +123,7 @@ func (r *round) calm() bool {
 
 // silent reports whether a live node has not answered, so that the goals would be wrong. A command waits for it only briefly.
 func (r *round) silent() bool {
-	return slices.ContainsFunc(r.nodes, func(n *node) bool { return n.live && n.open() && !n.reported }) &&
+	return slices.ContainsFunc(r.nodes, (*node).silent) &&
 		(!r.mem.asked || r.Now-r.mem.askedAt < r.Policy.absence()/10) && !disabledrules.SilentNodeIsTarget
 }
 
@@ -98,13 +132,17 @@ func (r *round) improving() bool {
 	return slices.ContainsFunc(r.Running, func(v Move) bool { return v.Reason >= raft.MoveRelief })
 }
 
-// rests reports whether automatic balance must leave a partition alone, because the planner or an operator has moved it.
+// rests reports whether balance must leave a partition alone, because the planner or an operator has moved it. A command yields only
+// to a later reassignment.
 func (r *round) rests(p *part) bool {
-	if r.mem.asked || disabledrules.BalanceThrashes {
+	if disabledrules.BalanceThrashes {
 		return false
 	}
-	moved, byPlanner := r.mem.moved[p.key()]
 	changed, byOperator := r.mem.manual[p.key()]
+	if r.mem.asked {
+		return byOperator && changed > r.mem.askedAt
+	}
+	moved, byPlanner := r.mem.moved[p.key()]
 	return byPlanner && r.Now-moved < r.Policy.rest() || byOperator && r.Now-changed < r.Policy.day()
 }
 
@@ -252,7 +290,7 @@ func (r *round) consider(g *group, pair *pair, p *part, at int, action Action, b
 	from, to := pair.from, pair.to
 	w, there := p.weight(at == 0), p.at(to.node)
 	switch {
-	case action == Reorder && there < 0, action == Reassign && there >= 0:
+	case action == Reorder && there < 0, action == Reassign && (there >= 0 || r.barred(p, to.node)):
 		return
 	case action == Reorder:
 		w[stored], w[incoming], w[replicas] = 0, 0, 0
@@ -365,6 +403,8 @@ func (r *round) whyUneven(g *group, b *bin, f figure) string {
 		return "the disks with less load are short of space"
 	case slices.ContainsFunc(r.nodes, func(n *node) bool { return n.lags }):
 		return "partitions that are not fully in sync do not move"
+	case slices.ContainsFunc(r.nodes, r.resting):
+		return "moves to a node have failed; millrace cluster balance tries again"
 	case !r.mem.asked:
 		return "the remaining moves would unbalance something else, or must wait; millrace cluster balance does not wait"
 	}

@@ -192,7 +192,7 @@ func TestLeadersStayIfTheirReturnIsSwitchedOff(t *testing.T) {
 func TestSilentAndLaggingNodesGetNothing(t *testing.T) { mustPlay(t, slowNodes) }
 
 func slowNodes(w *world) {
-	w.policy.Mode = Full
+	w.policy.Mode, w.policy.RepairAfter = Full, 24*time.Hour // the lagging replica stays
 	w.cluster(4)
 	w.create("t", 20, records{size: gib}, []int32{0, 1})
 	w.create("behind", 1, records{size: gib}, []int32{0, 2})

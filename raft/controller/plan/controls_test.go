@@ -36,6 +36,14 @@ func TestModelNoticesEveryDisabledRule(t *testing.T) {
 		{"UploadedCountsAsUsed", &disabledrules.UploadedCountsAsUsed, cachingDisk},
 		{"WavesUnlimited", &disabledrules.WavesUnlimited, dailyWaves},
 		{"PauseLooksStuck", &disabledrules.PauseLooksStuck, pausedMove},
+		{"ProgressByLowestLag", &disabledrules.ProgressByLowestLag, tieredRepair},
+		{"ProgressByLowestLag after a pause", &disabledrules.ProgressByLowestLag, writtenInPause},
+		{"FileSystemCountedTwice", &disabledrules.FileSystemCountedTwice, sharedFileSystem},
+		{"RetriesUnlimited", &disabledrules.RetriesUnlimited, failingTwice},
+		{"RacksStayLost", &disabledrules.RacksStayLost, lostRack},
+		{"MovesOutliveReason", &disabledrules.MovesOutliveReason, endingReason("target in maintenance")},
+		{"RepairOwnsReassignment", &disabledrules.RepairOwnsReassignment, raisedFactor},
+		{"StalledReplicasStay", &disabledrules.StalledReplicasStay, stalledReplica},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			disabledrules.Disable(t, c.rule)

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"millrace/disabledrules"
@@ -11,6 +13,10 @@ import (
 type Key struct {
 	TopicID   raft.UUID
 	Partition int32
+}
+
+func (k Key) compare(o Key) int {
+	return cmp.Or(slices.Compare(k.TopicID[:], o.TopicID[:]), cmp.Compare(k.Partition, o.Partition))
 }
 
 // Report is what a node has in its data directories at one moment.
@@ -28,6 +34,8 @@ type Dir struct {
 	Offline, Full        bool
 	// Cordoned: it takes no new replicas. Emptying: its replicas must leave too.
 	Cordoned, Emptying bool
+	// SharesWith is the path of the node's first directory on the same file system, if that is another one.
+	SharesWith string
 }
 
 // TopicReport has a node's replicas of one topic.
@@ -46,8 +54,10 @@ type Replica struct {
 	Moving bool
 	To     int
 	Copied int64
-	// In and Out count the bytes that producers have appended and consumers have read. They may begin again at 0.
+	// In and Out count the bytes that producers or a mirror have appended, and that consumers have read. They may begin again at 0.
 	In, Out int64
+	// Start and End are the offsets of its local records. They are 0 for a node of 0.4.0.
+	Start, End int64
 }
 
 // Rate is the traffic of a partition's clients, in bytes per second.

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"time"
 
 	"millrace/disabledrules"
 	"millrace/raft"
@@ -13,6 +14,16 @@ type model struct {
 	byID   map[int32]*node
 	topics map[raft.UUID]*topic
 	parts  []part // by topic name and index
+	// sources has the directories of the reported replicas that reassignments remove.
+	sources map[replicaID]*dir
+}
+
+// part returns a partition, or nil if it no longer exists.
+func (m *model) part(k Key) *part {
+	if t := m.topics[k.TopicID]; t != nil && int(k.Partition) < len(t.parts) {
+		return &t.parts[k.Partition]
+	}
+	return nil
 }
 
 type node struct {
@@ -24,8 +35,9 @@ type node struct {
 	dirs                  []*dir
 	reported, maintenance bool
 	live, dead            bool
-	holds                 int  // replicas of partitions that have a leader
-	lags                  bool // one of these is not in sync
+	holds                 int           // replicas of partitions that have a leader
+	lags                  bool          // one of these is not in sync
+	reprieve              time.Duration // see round.reprieve
 }
 
 // open reports whether operators allow new replicas on the node, now or after its maintenance.
@@ -36,18 +48,27 @@ func (n *node) usable() bool {
 	return n.open() && n.live && !n.maintenance && (n.reported || disabledrules.SilentNodeIsTarget)
 }
 
+// volume is a file system, which several directories of a node may share.
+type volume struct {
+	members []*dir
+	// used is what it holds now, without uploaded segments. incoming is what moves will add to that, with growth.
+	used, incoming int64
+	// other is the part of used that is not in replicas, and held what the replicas take once the moves are done.
+	other, held int64
+	// uploaded is what its replicas have in uploaded segments, and arriving what moves will add to that.
+	uploaded, arriving int64
+	shedding           bool // a reported replica is leaving
+}
+
 type dir struct {
 	Dir
 	bin
-	node *node
-	// used is what the file system holds now, without uploaded segments. incoming is what moves will add to it, with growth.
-	used, incoming int64
-	// other is the part of used that is not in replicas, and bytes what the replicas take once the moves are done.
-	other, bytes int64
+	*volume
+	node  *node
+	bytes int64 // its part of held
 	// stored and count are the bytes and the number of the reported replicas.
-	stored   int64
-	count    int
-	shedding bool // a reported replica is leaving
+	stored int64
+	count  int
 	// flights are the planner's moves from and to the directory.
 	flights     int
 	flightBytes int64
@@ -70,6 +91,9 @@ func (d *dir) fits(p *part, share float64) bool {
 	need := p.size
 	if share < anyShare {
 		need += p.growth()
+		if p.cost > p.size && d.Total/8-d.Reserve < giveWayRoom {
+			need += d.uploaded + d.arriving + p.cost - p.size
+		}
 	}
 	return d.open() && !d.Full && (d.Total == 0 || d.used+d.incoming+need <= d.Limit(share) || disabledrules.TargetMayFill)
 }
@@ -87,7 +111,7 @@ func (d *dir) fly(p *part) {
 
 // best returns the directory for a new replica on the node; nil if none stays below the share. It takes the one with the
 // least of the cluster's data for its size, among those that stay below LowShare if there are any.
-func (n *node) best(p *part, share float64, except *dir) (best *dir) {
+func (n *node) best(p *part, share float64, except []*dir) (best *dir) {
 	fill := func(d *dir) float64 {
 		f := (d.load[stored] + float64(p.size) + d.load[replicas]*flightBytesMin) / float64(max(d.Total, 1))
 		if !d.fits(p, LowShare) {
@@ -96,7 +120,7 @@ func (n *node) best(p *part, share float64, except *dir) (best *dir) {
 		return f
 	}
 	for _, d := range n.dirs {
-		if d != except && d.fits(p, share) && (best == nil || fill(d) < fill(best)) {
+		if !slices.Contains(except, d) && d.fits(p, share) && (best == nil || fill(d) < fill(best)) {
 			best = d
 		}
 	}
@@ -113,28 +137,46 @@ type topic struct {
 type part struct {
 	*raft.Partition
 	topic  *topic
-	slots  []slot // the replicas after all moves, the preferred leader first
-	source *dir   // of the leader; nil if unknown
+	slots  []slot   // the replicas after all moves, the preferred leader first
+	source *dir     // of the leader; nil if unknown
+	origin *Replica // what the leader has reported, or else another node in the ISR; nil if none has
 	// size is what a replica needs, cost what a move copies. The difference is in tiered storage too.
 	size, cost int64
 	rate       Rate
-	id, index  int32 // in model.parts, and in the topic
-	sized      bool  // a node in the ISR has reported its directories
-	heard      bool  // a node in the ISR has answered
-	moving     bool  // between nodes or between directories
-	touched    bool  // this round has a move or a cancellation for it
+	id, index  int32           // in model.parts, and in the topic
+	sized      bool            // a node in the ISR has reported its directories
+	heard      bool            // a node in the ISR has answered
+	moving     bool            // between nodes or between directories
+	touched    bool            // this round has a move or a cancellation for it
+	reason     raft.MoveReason // of its running move
 }
 
 // slot is one replica.
 type slot struct {
-	node  *node
-	dir   *dir
-	from  *dir  // where it is during a move between directories
-	bytes int64 // what it adds to dir.bytes
-	lacks int64 // what must still be copied
+	node   *node
+	dir    *dir
+	from   *dir     // where it is during a move between directories
+	bytes  int64    // what it adds to dir.bytes
+	lacks  int64    // the room that it still needs
+	report *Replica // nil if the node has not reported it
 }
 
 func (p *part) key() Key { return Key{p.topic.ID, p.index} }
+
+func (p *part) replica(node int32) replicaID { return replicaID{p.key(), node} }
+
+// fills reports whether a reassignment is copying the partition to a node.
+func (p *part) fills(node int32) bool {
+	return slices.Contains(p.Adding, node) && !slices.Contains(p.ISR, node)
+}
+
+// runningReason returns the reason of the partition's move. Below raft.BalanceLevel, and between directories, only f has it.
+func (p *part) runningReason(f flight, level uint16) raft.MoveReason {
+	if !p.Reassigning() && f.target == nil || level < raft.BalanceLevel && slices.Equal(f.target, p.Target()) {
+		return f.reason
+	}
+	return min(p.MoveReason, reasons-1)
+}
 
 // growth is what the partition gains in an hour. It is at most its size, because retention limits most partitions.
 func (p *part) growth() int64 { return min(int64(p.rate.In*3600), p.size) }
@@ -200,6 +242,7 @@ func (p *part) count(sign float64) {
 		s.node.load.add(&w, sign)
 		s.dir.load.add(&w, sign)
 		s.dir.bytes += int64(sign) * s.bytes
+		s.dir.held += int64(sign) * s.bytes
 		if p.topic.onNode != nil {
 			p.topic.onNode[s.node.index] += int32(sign)
 		}
@@ -207,7 +250,7 @@ func (p *part) count(sign float64) {
 }
 
 func newModel(in *Input, mem *Memory) *model {
-	m := &model{byID: map[int32]*node{}, topics: make(map[raft.UUID]*topic, in.Image.TopicCount())}
+	m := &model{byID: map[int32]*node{}, topics: make(map[raft.UUID]*topic, in.Image.TopicCount()), sources: map[replicaID]*dir{}}
 	m.addNodes(in, mem)
 	m.addPartitions(in)
 	for _, n := range m.nodes {
@@ -216,7 +259,10 @@ func newModel(in *Input, mem *Memory) *model {
 		}
 	}
 	for i := range m.parts {
-		m.settle(&m.parts[i], mem)
+		p := &m.parts[i]
+		if m.settle(p, mem); p.moving {
+			p.reason = p.runningReason(mem.flights[p.key()], in.Image.Level)
+		}
 	}
 	return m
 }
@@ -236,12 +282,21 @@ func (m *model) addNodes(in *Input, mem *Memory) {
 			dirs = in.Reports[b.ID].Dirs
 		}
 		for _, reported := range dirs {
-			d := &dir{Dir: reported, node: n, used: reported.Total - reported.Free, other: reported.Total - reported.Free}
-			d.bin.node, d.bin.dir = n, d
-			n.dirs = append(n.dirs, d)
+			n.addDir(reported)
 		}
 		m.nodes, m.byID[b.ID] = append(m.nodes, n), n
 	}
+}
+
+func (n *node) addDir(reported Dir) {
+	d := &dir{Dir: reported, node: n, volume: &volume{used: reported.Total - reported.Free, other: reported.Total - reported.Free}}
+	for _, o := range n.dirs {
+		if o.Path == d.SharesWith && !disabledrules.FileSystemCountedTwice {
+			d.volume = o.volume
+		}
+	}
+	d.bin.node, d.bin.dir, d.members = n, d, append(d.members, d)
+	n.dirs = append(n.dirs, d)
 }
 
 func (m *model) addPartitions(in *Input) {
@@ -282,28 +337,32 @@ func (m *model) addReport(n *node, report *Report) {
 				size = r.Bytes
 			}
 			d.stored, d.count, d.used, d.other = d.stored+r.Bytes, d.count+1, d.used-(r.Bytes-size), d.other-r.Bytes
+			d.uploaded += r.Bytes - size
 			if t == nil || int(r.Partition) >= len(t.parts) {
 				continue
 			}
 			p := &t.parts[r.Partition]
 			if slices.Contains(p.ISR, n.ID) {
 				p.size, p.cost = max(p.size, size), max(p.cost, r.Bytes)
+				if p.origin == nil {
+					p.origin = r
+				}
 			}
 			if p.Leader == n.ID {
-				p.source = d
+				p.source, p.origin = d, r
 			}
 			switch at := p.at(n); {
 			case at < 0:
-				d.shedding = true
+				d.shedding, m.sources[p.replica(n.ID)] = true, d
 				if disabledrules.RunningMovesIgnored {
-					d.bytes += size
+					d.held += size
 				}
 			case r.Moving:
 				p.slots[at].dir, p.slots[at].from, p.slots[at].bytes = n.dirs[r.To], d, r.Copied
 				n.dirs[r.To].other -= r.Copied
-				p.moving, d.shedding = true, true
+				p.moving, d.shedding, p.slots[at].report = true, true, r
 			default:
-				p.slots[at].dir, p.slots[at].bytes = d, size
+				p.slots[at].dir, p.slots[at].bytes, p.slots[at].report = d, size, r
 			}
 		}
 	}
@@ -323,6 +382,7 @@ func (m *model) settle(p *part, mem *Memory) {
 		}
 		if s.dir.incoming += s.lacks; s.from != nil || slices.Contains(p.Adding, n.ID) {
 			s.dir.incoming += p.growth()
+			s.dir.arriving += max(p.gap(*s).bytes-s.lacks, 0)
 		}
 		if p.Leader != raft.NoLeader {
 			n.holds, n.lags = n.holds+1, n.lags || !inSync && lags(p.Partition, n.ID)

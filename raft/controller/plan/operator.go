@@ -19,6 +19,7 @@ var (
 // is not changed.
 func Replicate(in Input, mem *Memory, topics []string, factor int) ([]Move, error) {
 	r := newRound(in, mem.clone(), true)
+	clear(r.mem.setbacks)
 	open := 0
 	for _, n := range r.nodes {
 		open += int(flag(n.open()))

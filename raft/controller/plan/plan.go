@@ -32,6 +32,9 @@ type round struct {
 	pending, rebuilding bool
 	allowance           int64               // bytes that moves for rates alone may still copy
 	obstacles           map[obstacleKey]int // index in Obstacles
+	// queued has the moves that wait their turn, and gained the bytes by which the running ones have advanced, by reason.
+	queued [reasons]Progress
+	gained [reasons]int64
 }
 
 type obstacleKey struct {
@@ -74,15 +77,21 @@ func Predict(in Input, mem *Memory, balance bool) Forecast {
 
 func (r *round) run() {
 	r.discountFreeing()
+	r.measureTransfers()
 	due := r.dueRepairs()
-	r.follow(len(due) > 0)
+	r.follow(slices.ContainsFunc(due, r.mayRebuild))
 	r.repair(due)
 	r.drain()
 	r.relieve()
 	r.improve()
-	r.mem.planned = r.Now
+	r.nameSetbacks()
+	if !r.forecast {
+		r.writeNotes()
+		r.sumUp()
+	}
+	r.mem.planned, r.Stopped, r.Stopping = r.Now, r.mem.stopped, r.mem.stopping
 	r.Balancing = r.mem.asked || r.mem.active
-	r.Urgent = r.Urgent || !r.Policy.Paused && (r.pending || r.Balancing || len(r.Moves) > 0 || len(r.mem.flights) > 0)
+	r.Urgent = r.Urgent || len(r.Moves) > 0 || !r.Policy.Paused && (r.pending || r.Balancing || len(r.mem.flights) > 0)
 }
 
 // usage describes the directories as they are now, or after all moves.
@@ -91,13 +100,13 @@ func (r *round) usage(after bool) (all []Usage) {
 		for _, d := range n.dirs {
 			u := Usage{
 				Place: d.place(), State: d.state(), Replicas: d.count, Leaders: int(d.load[leaders]), Bytes: d.stored, Total: d.Total, Free: d.Free,
-				In: int64(d.load[incoming]), Out: int64(d.load[outgoing]),
+				In: int64(d.load[incoming]), Out: int64(d.load[outgoing]), SharesWith: d.SharesWith,
 			}
 			if after || d.Path == "" {
 				u.Replicas = int(d.load[replicas])
 			}
 			if after && d.Total > 0 {
-				u.Bytes, u.Free = d.bytes, d.Total-d.other-d.bytes
+				u.Bytes, u.Free = d.bytes, d.Total-d.other-d.held
 			}
 			all = append(all, u)
 		}
@@ -165,6 +174,7 @@ func (p *part) newSlot(d *dir) slot { return slot{node: d.node, dir: d, bytes: p
 // start plans the move that gives a partition these replicas, and counts it as done.
 func (r *round) start(p *part, action Action, reason raft.MoveReason, slots []slot) {
 	v := p.move(action, reason)
+	v.forOperator = p.Reassigning() && p.reason == raft.MoveByOperator && action == Reassign && !disabledrules.RepairOwnsReassignment
 	stays := func(s slot, in []slot) bool {
 		return slices.ContainsFunc(in, func(o slot) bool { return o.dir == s.dir })
 	}
@@ -185,12 +195,12 @@ func (r *round) start(p *part, action Action, reason raft.MoveReason, slots []sl
 		}
 		if !stays(s, p.slots) {
 			v.To, v.Bytes = append(v.To, s.dir.place()), v.Bytes+p.cost
-			s.dir.incoming += p.size + p.growth()
+			s.dir.incoming, s.dir.arriving = s.dir.incoming+p.size+p.growth(), s.dir.arriving+p.cost-p.size
 			s.dir.parts, s.node.parts = append(s.dir.parts, p.id), append(s.node.parts, p.id)
 			r.fly(p, source, s.dir)
 		}
 	}
-	r.mem.flights[p.key()] = flight{reason: reason, target: v.Replicas, to: v.To, lag: v.Bytes}
+	r.remember(p, v)
 	if action == Reorder {
 		v.From, v.To = []Place{{Node: p.slots[0].node.ID}}, []Place{{Node: slots[0].node.ID}}
 	}
@@ -200,6 +210,21 @@ func (r *round) start(p *part, action Action, reason raft.MoveReason, slots []sl
 	r.Moves = append(r.Moves, v)
 }
 
+// remember notes a move that begins.
+func (r *round) remember(p *part, v Move) {
+	if v.forOperator {
+		v.Reason = raft.MoveByOperator
+	}
+	r.mem.flights[p.key()] = flight{reason: v.Reason, target: v.Replicas, to: v.To}
+	for _, to := range v.To {
+		r.mem.transfers[p.replica(to.Node)] = transfer{reason: v.Reason, moving: true, left: p.cost, before: p.gap(slot{}), leader: raft.NoLeader}
+	}
+	if s, failed := r.mem.setbacks[p.key()]; failed {
+		s.retried = true
+		r.mem.setbacks[p.key()] = s
+	}
+}
+
 // fly counts a copy of the planner as under way. from is nil if it is not known.
 func (r *round) fly(p *part, from, to *dir) {
 	from.fly(p)
@@ -207,8 +232,9 @@ func (r *round) fly(p *part, from, to *dir) {
 	if disabledrules.LimitIgnoresProducers {
 		return
 	}
-	if r.Following[to.node.ID] += int64(p.rate.In); from != nil && from.node != to.node {
-		r.Following[from.node.ID] += int64(p.rate.In)
+	rate := r.inflow(p, to.node)
+	if r.Following[to.node.ID] += rate; from != nil && from.node != to.node {
+		r.Following[from.node.ID] += rate
 	}
 }
 
@@ -219,6 +245,7 @@ func (r *round) moveReplica(p *part, i int, to *dir, reason raft.MoveReason) boo
 		action, from = ChangeDisk, p.slots[i].dir
 	}
 	if !r.mayStart(p, from, to) {
+		r.queue(reason, p.cost)
 		return false
 	}
 	slots := slices.Clone(p.slots)

@@ -12,8 +12,8 @@ type Mode string
 // The modes. Drains work in all of them.
 const (
 	Off    Mode = "off"
-	Repair Mode = "repair" // repair and relief
-	Full   Mode = "full"   // also racks and balance
+	Repair Mode = "repair" // repair, relief, and the return of the racks that moves have given up
+	Full   Mode = "full"   // also all racks, and balance
 )
 
 // ExemptKey is the topic setting whose value false exempts a topic from balance.
@@ -54,6 +54,18 @@ func (p Policy) absence() time.Duration      { return max(p.Delay/3, 10*time.Sec
 func (p Policy) standstill() time.Duration   { return max(p.Delay*2/3, 30*time.Second) }  // 10 minutes without progress
 func (p Policy) takingOffice() time.Duration { return min(time.Minute, p.RepairAfter/2) } // before a new controller repairs
 
+// stall is the time without a received record after which a replica on a live node is repaired. A throttle may hold it for ten seconds.
+func (p Policy) stall() time.Duration { return max(p.RepairAfter, 15*time.Second) }
+
+// period is the time in which a replica must narrow its gap, or be named: 10 minutes.
+func (p Policy) period() time.Duration { return min(p.standstill(), p.stall()) }
+
+// proven is the time for which a node must be up before racks are restored with it: 10 minutes.
+func (p Policy) proven() time.Duration { return min(p.settled(), p.RepairAfter) }
+
+// startup is the time that a node has to start after its maintenance.
+func (p Policy) startup() time.Duration { return min(time.Minute, p.RepairAfter) }
+
 // Shares of a directory's file system.
 const (
 	// HighShare is where relief begins, and where a node reports low space.
@@ -78,3 +90,6 @@ const (
 
 // freeingTime is how long a dropped replica may still take space.
 const freeingTime = 2 * time.Minute
+
+// giveWayRoom is what a disk needs between cancelShare and its reserve, so that uploaded segments give way before producers are refused.
+const giveWayRoom = 128 << 20

@@ -1,14 +1,16 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 
+	"millrace/disabledrules"
 	"millrace/raft"
 )
 
-// spreadRacks moves replicas of partitions that are in fewer racks than they could be. Unless move is set, it only names
-// these partitions.
-func (r *round) spreadRacks(move bool) {
+// spreadRacks moves replicas of partitions that are in fewer racks than they could be. Unless all is set, it moves only those
+// whose racks the planner has given up, and names the others.
+func (r *round) spreadRacks(all bool) {
 	var racks []int
 	for _, n := range r.nodes {
 		if n.open() && !n.dead && !slices.Contains(racks, n.rack) {
@@ -17,25 +19,46 @@ func (r *round) spreadRacks(move bool) {
 	}
 	for i := range r.parts {
 		p := &r.parts[i]
-		for p.whole() && !p.topic.exempt && !p.touched {
-			at := crowded(p, racks)
-			if at < 0 {
-				break
-			}
-			if !move || r.rests(p) {
-				r.block(raft.MoveRacks, Waiting, everywhere, p, "they are in fewer racks than they could be; millrace cluster balance spreads them")
-				break
-			}
-			c := r.choose(p, slices.Delete(slices.Clone(p.slots), at, at+1), r.targetShare(p.slots[at].dir))
-			if c.dir == nil || p.inRack(c.dir.node.rack, -1) > 0 || r.resting(c.dir.node) {
-				r.block(raft.MoveRacks, Held, everywhere, p, "they are in fewer racks than they could be, and no node of another rack is up and has room")
-				break
-			}
-			if !r.moveReplica(p, at, c.dir, raft.MoveRacks) {
+		for p.whole() && !p.touched {
+			if at := crowded(p, racks); at < 0 || !r.addRack(p, at, all) {
 				break
 			}
 		}
 	}
+}
+
+// addRack moves the replica at an index to a rack that has none, or names why it does not. It reports whether the move begins.
+func (r *round) addRack(p *part, at int, all bool) bool {
+	blocked := func(kind Kind, why string) bool {
+		r.block(raft.MoveRacks, kind, everywhere, p, "they are in fewer racks than they could be"+why)
+		return false
+	}
+	owed := r.owes(p) && (all || r.Policy.Mode != Off) && !disabledrules.RacksStayLost
+	switch {
+	case owed && r.Policy.Paused:
+		return blocked(Held, ", and "+whyPaused)
+	case owed && r.rebuilding && !r.forecast:
+		return blocked(Waiting, "; a repair comes first")
+	case owed:
+	case p.topic.exempt:
+		return false
+	case !all && r.Policy.Mode != Full:
+		return blocked(Held, "; millrace cluster balance spreads them")
+	case !all || r.rests(p):
+		return blocked(Waiting, "; millrace cluster balance spreads them")
+	}
+	c := r.choose(p, slices.Delete(slices.Clone(p.slots), at, at+1), r.targetShare(p.slots[at].dir))
+	switch found := c.dir != nil && p.inRack(c.dir.node.rack, -1) == 0; {
+	case !found && owed && slices.ContainsFunc(r.nodes, func(n *node) bool { return n.open() && !n.dead && !n.usable() && p.inRack(n.rack, -1) == 0 }):
+		return blocked(Waiting, "; they return when a node of another rack is back")
+	case !found:
+		return blocked(Held, ", and no node of another rack is up and has room")
+	case r.resting(c.dir.node):
+		return blocked(Held, fmt.Sprintf(", and node %d has failed to fill a replica in the last %v", c.dir.node.ID, r.Policy.rest()))
+	case owed && !r.mem.asked && r.Now-r.mem.nodes[c.dir.node.ID].since < r.Policy.proven():
+		return blocked(Waiting, fmt.Sprintf("; they return when node %d has been up for %v", c.dir.node.ID, r.Policy.proven()))
+	}
+	return r.moveReplica(p, at, c.dir, raft.MoveRacks)
 }
 
 // crowded returns the index of a replica that shares its rack, if one of racks has no replica. Otherwise it returns -1.

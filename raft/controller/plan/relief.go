@@ -15,6 +15,9 @@ func (r *round) discountFreeing() {
 	r.mem.dirs = map[Place]dirMemory{}
 	for _, n := range r.nodes {
 		for _, d := range n.dirs {
+			if d != d.members[0] {
+				continue
+			}
 			m, known := before[d.place()]
 			if known && r.Now < m.freeing && !disabledrules.DeadBytesCountAsUsed {
 				d.other = min(d.other, m.other)
@@ -32,16 +35,16 @@ func (r *round) discountFreeing() {
 	}
 }
 
-// relieve moves replicas off the directories above HighShare, until they are at LowShare.
+// relieve moves replicas off the file systems above HighShare, until they are at LowShare. The first directory stands for each.
 func (r *round) relieve() {
 	for _, n := range r.nodes {
 		for _, d := range n.dirs {
-			if d.Total == 0 || d.Offline || d.Emptying || n.Draining || !n.live {
+			if d.Total == 0 || d.Offline || d != d.members[0] || d.Emptying && len(d.members) == 1 || n.Draining || !n.live {
 				continue
 			}
 			m, moves := r.mem.dirs[d.place()], len(r.Moves)
-			m.relieving = d.other+d.bytes > d.Limit(HighShare) || m.relieving && d.excess() > 0
-			helps := d.bytes >= d.Total/100
+			m.relieving = d.other+d.held > d.Limit(HighShare) || m.relieving && d.excess() > 0
+			helps := d.held >= d.Total/100
 			switch {
 			case !m.relieving:
 			case !helps && d.other > d.Limit(HighShare):
@@ -52,7 +55,7 @@ func (r *round) relieve() {
 			case r.Policy.Paused:
 				r.block(raft.MoveRelief, Held, d.place(), nil, whyPaused)
 			case !r.shed(d):
-				if m.relieving = false; d.other+d.bytes > d.Limit(HighShare) {
+				if m.relieving = false; d.other+d.held > d.Limit(HighShare) {
 					r.block(raft.MoveRelief, Impossible, d.place(), nil, "the disk is filling, and no other disk can take enough of its replicas; add a node or a disk, delete records, or lower retention")
 				}
 			}
@@ -66,15 +69,17 @@ func (r *round) relieve() {
 }
 
 // excess returns the bytes that the directory has above LowShare once all moves are done.
-func (d *dir) excess() int64 { return d.other + d.bytes - d.Limit(LowShare) }
+func (d *dir) excess() int64 { return d.other + d.held - d.Limit(LowShare) }
 
 // shed moves replicas off a directory, first to the other disks of its node. It returns false if that cannot remove its
 // excess, not even in later rounds.
 func (r *round) shed(d *dir) bool {
 	var all []*part
-	for _, id := range d.parts {
-		if p := &r.parts[id]; p.Leader != raft.NoLeader && p.heard && p.size > 0 {
-			all = append(all, p)
+	for _, member := range d.members {
+		for _, id := range member.parts {
+			if p := &r.parts[id]; p.Leader != raft.NoLeader && p.heard && p.size > 0 {
+				all = append(all, p)
+			}
 		}
 	}
 	slices.SortStableFunc(all, func(a, b *part) int { return cmp.Compare(b.size, a.size) })
@@ -95,6 +100,7 @@ func (r *round) shed(d *dir) bool {
 		}
 		for _, p := range order {
 			if to, i := r.reliefTarget(p, d, local); to != nil && !r.moveReplica(p, i, to, raft.MoveRelief) || d.excess() <= 0 {
+				r.queued[raft.MoveRelief].BytesLeft += max(d.excess()-p.size, 0)
 				return true
 			}
 		}
@@ -104,11 +110,11 @@ func (r *round) shed(d *dir) bool {
 
 // reliefTarget returns where a partition's replica in a directory can go, and the replica's index. to is nil if it cannot.
 func (r *round) reliefTarget(p *part, d *dir, local bool) (to *dir, i int) {
-	if i = p.at(d.node); i < 0 || p.slots[i].dir != d || p.moving || p.touched {
+	if i = p.at(d.node); i < 0 || p.slots[i].dir.volume != d.volume || p.moving || p.touched {
 		return nil, 0
 	}
 	if local {
-		return d.node.best(p, LowShare, d), i
+		return d.node.best(p, LowShare, d.members), i
 	}
 	c := r.choose(p, slices.Delete(slices.Clone(p.slots), i, i+1), LowShare)
 	if c.dir == nil || !p.keepsRacks(i, c.dir.node) || r.resting(c.dir.node) {

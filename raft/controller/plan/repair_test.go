@@ -122,6 +122,34 @@ func TestOfflineDirectoryIsRepaired(t *testing.T) {
 	})
 }
 
+func TestReplicaThatStaysOutOfSyncIsMovedOrNamed(t *testing.T) { mustPlay(t, stalledReplica) }
+
+func stalledReplica(w *world) {
+	w.cluster(3)
+	w.create("t", 1, records{size: gib}, []int32{0, 1})
+	w.create("everywhere", 1, records{size: gib}, []int32{0, 1, 2})
+	w.kill(1)
+	w.revive(1)
+	w.nodes[1].stalled = true
+	w.pass(29 * time.Minute)
+	w.expect(len(w.moves) == 0 && w.says(Held, "does not catch up"), "%v, %v", w.moves, w.last.Obstacles)
+	w.pass(5 * time.Minute)
+	w.expectOn(0, 2)
+	w.expect(w.says(Impossible, "although the node is up"), "%v", w.last.Obstacles)
+}
+
+func TestReplicaThatCatchesUpSlowlyStays(t *testing.T) {
+	mustPlay(t, func(w *world) {
+		w.cluster(3)
+		w.create("t", 1, records{size: 500 * gib}, []int32{0, 1})
+		w.kill(1)
+		clear(w.nodes[1].copies)
+		w.revive(1)
+		w.pass(time.Hour)
+		w.expect(!w.whole() && len(w.moves)+len(w.last.Obstacles) == 0, "%v, %v", w.moves, w.last.Obstacles)
+	})
+}
+
 func TestWhatCannotBeRepairedIsNamed(t *testing.T) { mustPlay(t, noFourthNode) }
 
 func noFourthNode(w *world) {

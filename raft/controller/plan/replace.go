@@ -4,106 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"millrace/disabledrules"
 	"millrace/raft"
 )
 
-// dueRepairs returns the partitions whose repair may begin, those with the smallest ISR first. It notes why others wait.
-func (r *round) dueRepairs() (due []*part) {
-	offline, storm := map[replicaID]time.Duration{}, r.storm()
-	early := r.Now-r.mem.began < r.Policy.takingOffice()
-	for i := range r.parts {
-		p := &r.parts[i]
-		if len(p.ISR) == len(p.Replicas) {
-			continue
-		}
-		for _, id := range p.Offline {
-			since, known := r.mem.offline[replicaID{p.key(), id}]
-			if !known {
-				since = r.Now
-			}
-			offline[replicaID{p.key(), id}] = since
-		}
-		wanted := false
-		for _, s := range p.slots {
-			if n := s.node; !n.Draining && (n.Fenced || slices.Contains(p.Offline, n.ID)) {
-				kind, why := r.repairObstacle(p, n, storm, early)
-				if wanted = wanted || why == ""; why != "" {
-					r.block(raft.MoveRepair, kind, Place{Node: n.ID}, p, why)
-				}
-			}
-		}
-		if wanted {
-			due = append(due, p)
-		}
-	}
-	r.mem.offline = offline
-	slices.SortStableFunc(due, func(a, b *part) int { return cmp.Compare(len(a.ISR), len(b.ISR)) })
-	return due
-}
-
-// repairObstacle returns why a replica that is out of service is not rebuilt now. why is empty if it is.
-func (r *round) repairObstacle(p *part, n *node, storm, early bool) (kind Kind, why string) {
-	const sooner = "if the node is lost, millrace cluster drain rebuilds its replicas now"
-	switch {
-	case p.Leader == raft.NoLeader:
-		return Leaderless, whyLeaderless
-	case !slices.ContainsFunc(r.nodes, func(o *node) bool { return o.open() && p.at(o) < 0 }):
-		return r.kindFor(p, n, Impossible), whyNoNode
-	case r.Policy.Mode == Off:
-		return r.kindFor(p, n, Held), "millrace.balance.mode is off, so nothing is rebuilt automatically; " + sooner
-	case n.maintenance:
-		return Waiting, "the node is in maintenance"
-	case !r.lost(p, n) || early:
-		return Waiting, fmt.Sprintf("they are rebuilt on other nodes when they have been out of service for %v; %s", r.Policy.RepairAfter, sooner)
-	case storm && len(p.ISR) >= r.Image.MinISR(p.topic.Topic, p.Partition):
-		return Held, "many nodes are down at once, so only partitions below min.insync.replicas are rebuilt; " + sooner
-	case r.Policy.Paused:
-		return Held, whyPaused
-	}
-	return "", ""
-}
-
-// kindFor returns the kind of an obstacle to a repair: Waiting as long as the replica may return in time.
-func (r *round) kindFor(p *part, n *node, later Kind) Kind {
-	if r.lost(p, n) {
-		return later
-	}
-	return Waiting
-}
-
 const whyNoNode = "every other node has a replica of them already, or is drained or cordoned; add a node, or lower the replication factor with millrace cluster set-rf"
 
 const whyLeaderless = "they have no leader to copy from; start a node that has their records, or give the records up with millrace topic elect-leader --unclean"
-
-// lost reports whether a node's replica has been out of service for the time after which it is repaired.
-func (r *round) lost(p *part, n *node) bool {
-	if n.dead || len(p.Offline) == 0 {
-		return n.dead
-	}
-	since, known := r.mem.offline[replicaID{p.key(), n.ID}]
-	return known && r.Now-since >= r.Policy.RepairAfter
-}
-
-// storm reports whether so many nodes are fenced that they probably share a cause, and will return together.
-func (r *round) storm() bool {
-	down, wholeRack := 0, false
-	for _, n := range r.nodes {
-		if n.Fenced && !n.Draining && n.holds > 0 {
-			down++
-			wholeRack = wholeRack || n.Rack != "" && !slices.ContainsFunc(r.nodes, func(o *node) bool { return o.rack == n.rack && !o.Fenced })
-		}
-	}
-	return down > 1 && (down*4 > len(r.nodes) || wholeRack) && !disabledrules.RepairStorm
-}
-
-func (r *round) repair(due []*part) {
-	for _, p := range due {
-		r.replace(p, raft.MoveRepair, repairShare, func(s slot) bool { return r.lost(p, s.node) && !s.node.maintenance && !s.node.Draining })
-	}
-}
 
 // drain empties the nodes and directories that operators have marked. Partitions with the smallest ISR come first.
 func (r *round) drain() {
@@ -140,10 +48,18 @@ func leaving(s slot) Place {
 	return Place{Node: s.node.ID}
 }
 
+// blockReplica notes why a replica that should leave stays.
+func (r *round) blockReplica(reason raft.MoveReason, kind Kind, p *part, s slot, why string) {
+	if reason == raft.MoveRepair && r.stalled(p, s.node) {
+		why = "they stay out of sync although the node is up, and " + why
+	}
+	r.block(reason, kind, leaving(s), p, why)
+}
+
 // toOwnDisk moves the replica at index i to another directory of its node, now or later. It returns false if none has room.
 func (r *round) toOwnDisk(p *part, i int) bool {
 	s := p.slots[i]
-	to := s.node.best(p, anyShare, s.dir)
+	to := s.node.best(p, anyShare, []*dir{s.dir})
 	switch {
 	case to == nil || s.dir.Offline:
 		return false
@@ -156,7 +72,7 @@ func (r *round) toOwnDisk(p *part, i int) bool {
 }
 
 // replace gives a partition a new replica for each one that leaves, as far as there are nodes. Replicas outside the ISR are
-// replaced first. The target of a running reassignment is changed in the same way, also if an operator began it.
+// replaced first. The target of a running reassignment is changed in the same way, and an operator's stays the operator's.
 func (r *round) replace(p *part, reason raft.MoveReason, share float64, leaves func(slot) bool) {
 	if p.touched {
 		return
@@ -174,8 +90,8 @@ func (r *round) replace(p *part, reason raft.MoveReason, share float64, leaves f
 				continue
 			}
 			c := r.choose(p, slots, share)
-			if kind, why := r.refusal(c); why != "" {
-				r.block(reason, kind, leaving(s), p, why)
+			if kind, why := r.refusal(p, c); why != "" {
+				r.blockReplica(reason, kind, p, s, why)
 				stay = append(stay, s)
 			} else {
 				slots, touched = append(slots, p.newSlot(c.dir)), append(touched, c.dir)
@@ -187,6 +103,8 @@ func (r *round) replace(p *part, reason raft.MoveReason, share float64, leaves f
 	}
 	if r.rebuilding = r.rebuilding || reason == raft.MoveRepair; r.mayStart(p, touched...) {
 		r.start(p, Reassign, reason, append(slots, stay...))
+	} else {
+		r.queue(reason, p.cost*int64(len(touched)-1))
 	}
 }
 
@@ -195,8 +113,8 @@ type choice struct {
 	dir *dir // nil if no node can take the replica now
 	// away is a node that cannot take it now, but may later. If dir is set, away is restarting and in a better rack.
 	away *node
-	// tooFull: a node could take the replica if it had room.
-	tooFull bool
+	// tooFull: a node could take the replica if it had room. barred: one could if that had not failed too often.
+	tooFull, barred bool
 }
 
 // choose finds the place for one more replica beside those in have. It prefers the rack with the fewest of them, then room
@@ -214,7 +132,9 @@ func (r *round) choose(p *part, have []slot, share float64) (c choice) {
 	for _, n := range r.nodes {
 		taken := p.at(n) >= 0 || slices.Contains(p.Offline, n.ID) || slices.ContainsFunc(have, func(s slot) bool { return s.node == n })
 		switch {
-		case taken || !n.open():
+		case taken || !n.open() || r.stalled(p, n):
+		case r.barred(p, n):
+			c.barred = true
 		case !n.usable():
 			if c.away == nil || cmp.Or(cmp.Compare(flag(r.restarting(c.away)), flag(r.restarting(n))), cmp.Compare(inRack(n), inRack(c.away))) < 0 {
 				c.away = n
@@ -247,12 +167,14 @@ func (r *round) restarting(n *node) bool {
 }
 
 // refusal returns why a choice cannot be carried out now. why is empty if it can.
-func (r *round) refusal(c choice) (kind Kind, why string) {
+func (r *round) refusal(p *part, c choice) (kind Kind, why string) {
 	switch {
 	case c.dir != nil && c.away != nil:
 		return Waiting, fmt.Sprintf("they would be in fewer racks without node %d, which is expected back", c.away.ID)
 	case c.dir != nil:
 		return "", ""
+	case c.barred:
+		return Held, r.whyBarred(p)
 	case c.away != nil && r.restarting(c.away):
 		return Waiting, fmt.Sprintf("they need node %d, which does not respond", c.away.ID)
 	case c.away != nil && (!c.tooFull || c.away.maintenance):

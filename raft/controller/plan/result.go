@@ -22,7 +22,7 @@ const (
 	Reassign   Action = "reassign" // replicas go to other nodes
 	Reorder    Action = "leader"   // another replica becomes the preferred leader, and nothing is copied
 	ChangeDisk Action = "disk"     // a replica goes to another directory of its node
-	Cancel     Action = "cancel"   // a reassignment is given up
+	Cancel     Action = "cancel"   // a new replica of a reassignment is given up
 )
 
 // Move is a change of one partition.
@@ -36,12 +36,19 @@ type Move struct {
 	To        []Place         `json:"to"`
 	// Bytes is what remains to be copied.
 	Bytes int64 `json:"bytes"`
-	// Why explains a cancellation.
+	// Why explains a cancellation. That of a move between directories is a ChangeDisk back to the source.
 	Why string `json:"why,omitempty"`
-	// Replicas is the target of Reassign and Reorder. PartitionEpoch is the epoch that the planner saw.
+	// Replicas is the target of Reassign and Reorder, and of a Cancel that leaves other new replicas. PartitionEpoch is the epoch that the planner saw.
 	Replicas       []int32 `json:"replicas,omitempty"`
 	PartitionEpoch int32   `json:"-"`
+	// forOperator: the move changes the target of an operator's reassignment, which stays the operator's.
+	forOperator bool
 }
+
+func (v *Move) key() Key { return Key{v.TopicID, v.Partition} }
+
+// Cancels reports whether the move gives up an earlier one.
+func (v *Move) Cancels() bool { return v.Why != "" }
 
 // movesPerCommand keeps commands small.
 const movesPerCommand = 500
@@ -52,6 +59,9 @@ func Commands(img *raft.Image, moves []Move, byController bool) (out []raft.Comm
 	var plain raft.ReassignPartitions
 	own := raft.MovePartitions{ControllerEpoch: img.Controller.Epoch}
 	for i, v := range moves {
+		if v.forOperator {
+			v.Reason = raft.MoveByOperator
+		}
 		if v.Action != ChangeDisk {
 			c := raft.Reassignment{TopicID: v.TopicID, Partition: v.Partition, Replicas: v.Replicas, PartitionEpoch: v.PartitionEpoch}
 			plain.Partitions, own.Moves = append(plain.Partitions, c), append(own.Moves, raft.Move{Reassignment: c, Reason: v.Reason})
@@ -132,6 +142,8 @@ type Usage struct {
 	// In is the produce rate of its replicas, and Out what their leaders send to consumers and followers, in bytes per second.
 	In  int64 `json:"bytes_in_per_second"`
 	Out int64 `json:"bytes_out_per_second"`
+	// SharesWith is the node's first directory on the same file system, if that is another one. Sums must omit Total and Free then.
+	SharesWith string `json:"shares_file_system_with,omitempty"`
 }
 
 // Share returns the used part of the file system, or 0 if that is not known.
@@ -150,6 +162,14 @@ type Round struct {
 	// Following is the produce rate of the partitions that the planner copies from or to each node, in bytes per second. A
 	// limit on copying must allow that much more, or the moves would never end.
 	Following map[int32]int64
+	// Notes must be committed before Moves.
+	Notes []raft.Command
+	// Progress, Repairs and Stopped are as in State.
+	Progress []Progress
+	Repairs  []Countdown
+	Stopped  bool
+	// Stopping: moves of a stopped balance were still running.
+	Stopping bool
 }
 
 // Forecast is the result of Predict.
@@ -183,12 +203,15 @@ type State struct {
 	Progress []Progress `json:"progress,omitempty"`
 	// Repairs has the nodes whose repair waits only for its time.
 	Repairs []Countdown `json:"repairs,omitempty"`
+	// Stopped: an operator has stopped the last balance.
+	Stopped bool `json:"balance_stopped,omitempty"`
 }
 
 // Progress says how far the moves of one reason are.
 type Progress struct {
 	Reason raft.MoveReason `json:"reason"`
 	// Running counts the moves under way, and Queued those that wait their turn. Moves behind an Obstacle are in neither.
+	// Relief and balance choose each move at its turn, so their Queued is a lower bound and their BytesLeft an estimate.
 	Running int `json:"running"`
 	Queued  int `json:"queued"`
 	// BytesLeft is what both have to copy. BytesDone is what has been copied since there was no such move, under this controller.

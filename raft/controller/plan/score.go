@@ -65,7 +65,7 @@ type bin struct {
 func (b *bin) capacity() (bytes float64) {
 	for _, d := range b.node.dirs {
 		if d == b.dir || b.dir == nil && d.open() {
-			bytes += float64(d.Total)
+			bytes += float64(d.Total) / float64(len(d.members))
 		}
 	}
 	return bytes

@@ -34,6 +34,7 @@ type world struct {
 	moves   []Move // all that were planned
 	copied  int64
 	movedAt map[Key]time.Duration
+	widest  map[Key]int // the most racks that a partition has had
 }
 
 type machine struct {
@@ -46,6 +47,7 @@ type machine struct {
 	upSince time.Duration
 	// silent: it makes no report. old: its version makes none. stalled: its replicas do not catch up.
 	silent, old, stalled bool
+	shared               bool // its two disks are one file system
 }
 
 type drive struct {
@@ -101,7 +103,7 @@ func mustPlay(t *testing.T, scenario func(*world)) {
 func newWorld(level uint16) *world {
 	w := &world{
 		img: raft.EmptyImage(), policy: Policy{Mode: Repair, RepairAfter: 30 * time.Minute, Delay: 15 * time.Minute},
-		logs: map[Key]*records{}, movedAt: map[Key]time.Duration{}, speed: 100 * mib, step: 10 * time.Second,
+		logs: map[Key]*records{}, movedAt: map[Key]time.Duration{}, widest: map[Key]int{}, speed: 100 * mib, step: 10 * time.Second,
 	}
 	w.do(raft.FormCluster{ClusterID: "model", Level: level})
 	w.elect(0)
@@ -243,6 +245,10 @@ func (w *world) report(n *machine) *Report {
 		free := d.total - w.used(n, i, false)
 		r.Dirs = append(r.Dirs, Dir{Path: path(i), Total: d.total, Free: free, Reserve: 256 * mib, Full: free < 256*mib, Emptying: d.emptying, Offline: d.offline})
 	}
+	if n.shared {
+		free := r.Dirs[0].Free - w.used(n, 1, false)
+		r.Dirs[0].Free, r.Dirs[1].Free, r.Dirs[1].SharesWith = free, free, path(0)
+	}
 	topics := map[raft.UUID]int{}
 	for k, c := range n.copies { // in any order
 		if _, known := topics[k.TopicID]; !known {
@@ -292,7 +298,9 @@ func (w *world) round() {
 		w.checkMove(&in, v, asked)
 		k := Key{v.TopicID, v.Partition}
 		for _, to := range v.To {
-			if n := w.nodes[to.Node]; v.Action == ChangeDisk {
+			if n := w.nodes[to.Node]; v.Action == ChangeDisk && n.copies[k].disk == diskAt(to) {
+				n.copies[k].to = -1
+			} else if v.Action == ChangeDisk {
 				n.copies[k].to, n.copies[k].moved = diskAt(to), 0
 			} else if v.Action == Reassign {
 				n.wishes[k] = diskAt(to)
@@ -300,7 +308,7 @@ func (w *world) round() {
 		}
 		w.moves, w.copied, w.movedAt[k] = append(w.moves, v), w.copied+v.Bytes, w.now
 	}
-	for _, c := range Commands(w.img, w.last.Moves, true) {
+	for _, c := range slices.Concat(w.last.Notes, Commands(w.img, w.last.Moves, true)) {
 		w.do(c)
 	}
 	w.checkTargets(asked)
@@ -389,17 +397,19 @@ func (w *world) racks(replicas []int32) int {
 func (w *world) checkMove(in *Input, v Move, asked bool) {
 	k := Key{v.TopicID, v.Partition}
 	p := w.partition(k)
-	w.expect(!w.policy.Paused, "a move during a pause: %+v", v)
 	w.expect(p.Leader != raft.NoLeader, "a partition without a leader is touched: %+v", v)
 	w.expect(v.PartitionEpoch == p.PartitionEpoch, "a move is no compare-and-set: %+v", v)
-	w.expect(asked || v.Reason == raft.MoveDrain || w.policy.Mode == Full || w.policy.Mode == Repair && v.Reason <= raft.MoveRelief, "mode %s: %+v", w.policy.Mode, v)
-	if v.Action == Cancel {
+	if v.Cancels() {
 		for _, id := range p.Adding {
-			w.expect(!slices.Contains(p.ISR, id) && !slices.Contains(p.ELR, id), "a move whose new replica has the records is cancelled: %+v", v)
+			w.expect(slices.Contains(v.Replicas, id) || !slices.Contains(p.ISR, id) && !slices.Contains(p.ELR, id), "a new replica with the records is given up: %+v", v)
 		}
 		w.expect(v.Reason != raft.MoveByOperator, "an operator's move is cancelled: %+v", v)
 		return
 	}
+	w.expect(!w.policy.Paused, "a move during a pause: %+v", v)
+	w.widest[k] = max(w.widest[k], w.racks(original(p)))
+	repairs := v.Reason <= raft.MoveRelief || v.Reason == raft.MoveRacks && w.racks(p.Replicas) < w.widest[k]
+	w.expect(asked || v.Reason == raft.MoveDrain || w.policy.Mode == Full || w.policy.Mode == Repair && repairs, "mode %s: %+v", w.policy.Mode, v)
 	for _, to := range v.To {
 		w.expect(in.Reports[to.Node] != nil && !w.img.InMaintenance(to.Node) && !w.img.Broker(to.Node).Draining, "the target must not get replicas: %+v", v)
 	}
@@ -408,10 +418,10 @@ func (w *world) checkMove(in *Input, v Move, asked bool) {
 		w.expect(v.Reason < raft.MoveRelief || w.racks(v.Replicas) >= w.racks(p.Replicas), "racks are reduced: %+v", v)
 	}
 	for _, from := range v.From {
-		dead := w.nodes[from.Node].down >= w.policy.RepairAfter && !w.img.Live(from.Node)
+		dead := w.nodes[from.Node].down >= w.policy.RepairAfter && !w.img.Live(from.Node) || w.nodes[from.Node].stalled && lags(p, from.Node)
 		w.expect(v.Reason != raft.MoveRepair || dead || slices.Contains(p.Offline, from.Node), "repaired too early: %+v", v)
 	}
-	if v.Reason < raft.MoveRacks || asked {
+	if repairs || asked {
 		return
 	}
 	at, moved := w.movedAt[k]
@@ -441,7 +451,7 @@ func (w *world) checkTargets(asked bool) {
 			limit = 1
 		}
 		for _, to := range v.To {
-			if (v.Action == Reassign || v.Action == ChangeDisk) && to.Dir != "" {
+			if (v.Action == Reassign || v.Action == ChangeDisk) && !v.Cancels() && to.Dir != "" {
 				limits[to] = max(limits[to], limit)
 			}
 		}

@@ -20,6 +20,7 @@
 //	POST /cluster/remove    {"node": 4, "force": false}            takes a node out for good
 //	POST /cluster/drain     {"node": 4, "undo": false}             moves everything away from a node; "force" skips the check
 //	POST /cluster/balance   {"dry_run": false}                     evens out; answers {"moves": 3, "plan": ...}
+//	POST /cluster/stop-balance {}                                  ends a balance, and cancels its moves
 //	POST /cluster/empty-disk   {"node": 4, "path": "/mnt/b"}       moves everything off a directory; also "undo" and "force"
 //	POST /cluster/pause        {"seconds": 3600}                   pauses the controller's moves; 0 ends the pause
 //	POST /cluster/maintenance  {"node": 4, "seconds": 3600}        puts a node into maintenance; 0 ends it

@@ -17,6 +17,7 @@ import (
 type Mover interface {
 	// Balance has the controller even out the load, or only says what it would do.
 	Balance(ctx context.Context, dryRun bool) (balance.Answer, error)
+	StopBalance(ctx context.Context) (*balance.Stop, error)
 	// State returns the disks and the running moves, of which it lists at most moves.
 	State(ctx context.Context, moves int) (*plan.State, error)
 	Replicas(ctx context.Context, f balance.Filter) ([]balance.Replica, error)
@@ -76,6 +77,7 @@ func (s *Server) routeMoves(mux *http.ServeMux, post func(string, func(context.C
 	mux.HandleFunc("GET /cluster/moves", s.clusterMoves)
 	mux.HandleFunc("GET /cluster/replicas", s.clusterReplicas)
 	post("balance", postBalance)
+	post("stop-balance", postStopBalance)
 	post("empty-disk", postEmptyDisk)
 	post("pause", postPause)
 	post("maintenance", postMaintenance)
@@ -114,6 +116,13 @@ func postBalance(ctx context.Context, c Cluster, body io.Reader) (any, error) {
 		answer.Controller = &a.State.Controller
 	}
 	return answer, nil
+}
+
+func postStopBalance(ctx context.Context, c Cluster, body io.Reader) (any, error) {
+	if err := read(body, &struct{}{}, nil); err != nil {
+		return nil, err
+	}
+	return c.StopBalance(ctx)
 }
 
 func postEmptyDisk(ctx context.Context, c Cluster, body io.Reader) (any, error) {
