@@ -44,6 +44,9 @@
 // on the devices of brokers that all lost it (a topic that acknowledges before the flush, a disk that was replaced). The
 // faults never take the last copy of anything else.
 //
+// With the real reports, limits and planner (moves_test.go), every move ends once the faults do, each partition has its replicas and racks again,
+// and moves copy at most twice the bytes that faults and commands have made necessary.
+//
 // A mirror runs against a model of Kafka: see mirror_test.go.
 //
 // The rules of package disabledrules, removed one by one (-tags broken), must each be noticed: see docs/internals/replication-rules.md.

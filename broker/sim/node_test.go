@@ -38,6 +38,7 @@ type node struct {
 
 	curedInc   int  // see cure
 	holdsMoves bool // its processes do not go on with moves between disks
+	absent     bool // no process starts
 
 	inc      int // counts processes, also those that ended: what was meant for another one does not arrive
 	up       bool
@@ -75,6 +76,7 @@ type node struct {
 	topics      *raft.TopicView  // of the groups
 	shares      *delivery.Shares // of share groups in the partitions that it leads
 	tier        *tier.Manager    // nil unless topics are tiered
+	balancer    *balancer        // nil without a movesWorld
 }
 
 const dataDir = "/data"
@@ -233,7 +235,7 @@ func (n *node) thaw() {
 
 // start begins a process.
 func (n *node) start() {
-	if n.up {
+	if n.up || n.absent {
 		return
 	}
 	n.w.tracef("node %d starts", n.id)
@@ -448,6 +450,9 @@ func (n *node) settings(img *raft.Image, topic string) *replica.Settings {
 	if c[raft.TierKey] == "true" {
 		keepLittle(&s.Engine)
 	}
+	if n.w.moves != nil { // a copy takes many runs, and includes uploaded segments
+		s.Engine.SegmentBytes, s.Engine.LocalRetentionBytes = 2<<10, -1
+	}
 	return s
 }
 
@@ -532,7 +537,7 @@ func (n *node) close() {
 func (n *node) end() {
 	n.inc++
 	n.up, n.set, n.streams, n.e, n.coordinator, n.groups, n.topics, n.shares = false, nil, nil, nil, nil, nil, nil, nil
-	n.deferred, n.tier = nil, nil
+	n.deferred, n.tier, n.balancer = nil, nil, nil
 }
 
 // crash ends the process where it stands: by the power, or by a signal.

@@ -32,6 +32,9 @@ func (n *node) register() {
 			ReplaceDirectory: n.dirs > 1, // an operator's word
 		},
 	}
+	if n.w.moves != nil {
+		cmd.Rack = rackOf(n.id)
+	}
 	if err := membership.NameLosses(&cmd, img, n.store, last.stop(img, n.id, n.directory, boot)); err != nil {
 		n.failed("losses", err)
 		return

@@ -45,7 +45,7 @@ type packet struct {
 
 func newStreams(n *node) *streams {
 	st := &streams{n: n}
-	st.node = replication.NewNode(replication.NodeOptions{
+	o := replication.NodeOptions{
 		NodeID: n.id, BrokerEpoch: func() int64 { return n.epoch },
 		ImageIndex: func() uint64 { return n.applied },
 		Find: func(k replication.Key) replication.Partition {
@@ -59,7 +59,11 @@ func newStreams(n *node) *streams {
 		OnLane:      st.meet,
 		RunBlocking: st.aside,
 		LeaderRate:  n.rate, FollowerRate: n.rate,
-	})
+	}
+	if n.w.moves != nil {
+		n.w.moves.attach(n, &o)
+	}
+	st.node = replication.NewNode(o)
 	n.every(50*ms, func() { st.dirty = true })
 	return st
 }
@@ -215,12 +219,14 @@ func (o *outlet) take(msg any) {
 func (i *inlet) take(msg any) {
 	p := msg.(packet)
 	i.st.dirty = true
+	defer i.st.n.countCopies()()
 	if err := i.r.OnFrame(i.st.n.w.wall(), p.kind, p.head, p.bulk); err != nil {
 		i.st.n.w.fail("node %d: a frame of node %d: %v", i.st.n.id, i.r.Leader(), err)
 	}
 }
 
 func (i *inlet) step() {
+	defer i.st.n.countCopies()()
 	for {
 		f, again := i.r.Next(i.st.n.w.wall())
 		if f == nil {

@@ -180,7 +180,7 @@ func (t *tierWorld) clients(p *partLedger) {
 		pr.produce()
 	})
 	a := &auditor{t: t, p: p}
-	w.every(w.between(20*ms, 60*ms), a.poll)
+	w.every(w.interval(20*ms, 60*ms), a.poll)
 }
 
 // auditor reads the committed records of a partition from its start, again and again, from any replica.
@@ -270,9 +270,9 @@ func (t *tierWorld) finish() {
 		}
 		for _, p := range w.ledger.order {
 			at, _ := w.log.Head().TierPointer(p.topicID, p.id.index)
-			if log := leaderOf(p).Log(); at.End < log.LocalStart() && !p.t.internal {
+			if log := leaderOf(p).Log(); at.End < log.LocalStart() && p.t.tiered() {
 				return "the records of " + p.String() + " are neither local nor in the store"
-			} else if !p.t.internal && (at.End < leaderOf(p).LastStableOffset() || at.Start != log.LogStartOffset()) {
+			} else if p.t.tiered() && (at.End < leaderOf(p).LastStableOffset() || at.Start != log.LogStartOffset()) {
 				return p.String() + " is not uploaded"
 			}
 		}
@@ -291,7 +291,7 @@ func (t *tierWorld) finish() {
 		w.fail("tiered storage is not in order after healing: %s; %q %s", why, health, w.describe())
 	}
 	for _, p := range w.ledger.order {
-		if !p.t.internal {
+		if p.t.tiered() {
 			t.compare(p, leaderOf(p).Log())
 		}
 	}

@@ -106,12 +106,17 @@ func (v *voter) tick() {
 	}
 }
 
-// planMoves runs a round of the planner every second: see package balance. The nodes report no sizes.
+// planMoves runs a round of the planner every second: see package balance. The nodes report sizes only in a movesWorld.
 func (v *voter) planMoves(m *raft.Image) {
 	if v.w.now-v.planned < time.Second {
 		return
 	}
-	v.planned = v.w.now
+	if v.planned = v.w.now; v.w.moves != nil {
+		if v.n.balancer != nil {
+			v.n.balancer.tick(v)
+		}
+		return
+	}
 	in := planner.Input{Image: m, Reports: map[int32]*planner.Report{}, Now: v.w.now, Policy: planner.Policy{Mode: planner.Off, RepairAfter: 3 * time.Second, Delay: time.Second}}
 	if v.w.plan.balances {
 		in.Policy.Mode = planner.Full
@@ -207,6 +212,9 @@ func (w *world) committed(old, now *raft.Image, c raft.Command, r raft.Result) {
 		w.fail("%T of controller epoch %d was taken, epoch is %d: a controller that was replaced acts", c, epoch, old.Controller.Epoch)
 	}
 	w.ledger.committed(now)
+	if w.moves != nil {
+		w.moves.committed(old, now)
+	}
 	if w.mirror != nil {
 		w.mirror.committed(now, c)
 	}

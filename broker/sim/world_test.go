@@ -44,6 +44,7 @@ type world struct {
 	tiers     *tierWorld  // nil: no topic is tiered
 
 	mirror *mirrorWorld // nil: there is no mirror
+	moves  *movesWorld  // nil: nodes report no sizes, and moves have no limit
 
 	verbose bool
 	trace   []string
@@ -88,6 +89,7 @@ type plan struct {
 	sticky      bool            // clients ask for metadata where they are connected, and wait long for an answer
 	librdkafka  bool            // a further producer reacts to errors as librdkafka does
 	tiered      bool            // all topics but the internal ones are
+	leisurely   bool            // clients come a quarter as often, so that minutes cost little
 	store       *simstore.Store // of another cluster; nil: an empty one
 }
 
@@ -100,7 +102,11 @@ type topicPlan struct {
 	unclean    bool
 	cleanup    string // cleanup.policy: "delete" what is more than some segments, "compact", or "" for neither
 	internal   bool   // clients neither write to it nor read it
+	local      bool   // it is not tiered although the plan is
 }
+
+// tiered reports whether the topic is tiered in a run that has a store.
+func (t *topicPlan) tiered() bool { return !t.internal && !t.local }
 
 // relaxed is the flush.messages of a topic that acknowledges before the flush.
 const relaxed = "1000"
@@ -319,7 +325,7 @@ func (w *world) create(t *topicPlan) {
 	if t.unclean {
 		c["unclean.leader.election.enable"] = "true"
 	}
-	if w.tiers != nil && !t.internal {
+	if w.tiers != nil && t.tiered() {
 		c[raft.TierKey] = "true"
 	}
 	before := len(w.ledger.order)
@@ -341,7 +347,7 @@ func (w *world) clients(p *partLedger) {
 		pr.w, pr.p, pr.meta, pr.lines = w, p, metadata{raft.NoLeader, -1}, lines{}
 		pr.sticky = w.newSticky(p, fmt.Sprintf("producer %d with acks=%d", pr.id, pr.acks))
 		w.producers = append(w.producers, pr)
-		w.every(w.between(30*ms, 120*ms), pr.produce)
+		w.every(w.interval(30*ms, 120*ms), pr.produce)
 	}
 	for j := range 1 + w.rng.IntN(2) {
 		produce(&producer{id: int64(p.number*10 + p.firstProducer + j), acks: -1, inflightMax: 1 + w.rng.IntN(4)})
@@ -355,11 +361,19 @@ func (w *world) clients(p *partLedger) {
 	for j := range 2 {
 		c := &consumer{w: w, p: p, followers: j == 1, meta: metadata{raft.NoLeader, -1}, lines: lines{}, read: replica.NoEpoch}
 		c.sticky = w.newSticky(p, fmt.Sprint("consumer ", j))
-		w.every(w.between(40*ms, 150*ms), c.poll)
+		w.every(w.interval(40*ms, 150*ms), c.poll)
 	}
-	if w.tiers != nil {
+	if w.tiers != nil && p.t.tiered() {
 		w.tiers.clients(p)
 	}
+}
+
+// interval draws the time between the requests of a client.
+func (w *world) interval(from, to time.Duration) time.Duration {
+	if w.plan.leisurely {
+		return 4 * w.between(from, to)
+	}
+	return w.between(from, to)
 }
 
 func (w *world) allLive() bool {
