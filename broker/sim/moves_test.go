@@ -17,6 +17,7 @@ var allTopics = []string{plainTopic, tieredTopic, compactedTopic, mirroredTopic}
 // anything draws faults and commands.
 var anything = episode{allTopics, func(m *movesWorld) {
 	w := m.w
+	m.patience = 20 * time.Minute // the logs grow about as fast as the lowest ceiling
 	m.ceiling, w.plan.rate = 2000<<w.rng.IntN(3), []int64{0, 500, 50_000}[w.rng.IntN(3)]
 	w.plan.proposals, w.plan.lateImages = usualProposals(), 5*w.rng.IntN(3)
 	w.pass(w.between(5*time.Second, 15*time.Second))

@@ -17,6 +17,7 @@ type movesWorld struct {
 	w           *world
 	ceiling     int64 // millrace.balance.bytes.per.second
 	repairAfter time.Duration
+	patience    time.Duration // for the end of all moves
 	accounts    map[planner.Key]*account
 	adding      map[int32][]planner.Key // the partitions that reassignments add to each node
 	last        planner.Round           // of the latest controller
@@ -40,7 +41,7 @@ type episode struct {
 
 func simulateMoves(seed uint64, verbose bool, s episode) (outcome, *movesWorld) {
 	w := newWorld(seed, verbose)
-	m := &movesWorld{w: w, repairAfter: 5 * time.Second, accounts: map[planner.Key]*account{}}
+	m := &movesWorld{w: w, repairAfter: 5 * time.Second, patience: 4 * time.Minute, accounts: map[planner.Key]*account{}}
 	w.moves = m
 	w.plan = plan{
 		nodes: 5, lag: w.plan.lag, controller: w.plan.controller, recordBytes: 100, tiered: slices.Contains(s.topics, tieredTopic), leisurely: true,
@@ -95,7 +96,7 @@ func (m *movesWorld) finish() {
 	w.plan.rate = throttle
 	w.pass(max(m.busyUntil-w.now, 0) + 2*time.Second)
 	w.tracef("the faults have ended")
-	if !w.until(4*time.Minute, func() bool { return m.unfinished() == "" }) {
+	if !w.until(m.patience, func() bool { return m.unfinished() == "" }) {
 		w.fail("%s; obstacles: %v%s", m.unfinished(), m.last.Obstacles, w.describe())
 	}
 	for _, n := range w.nodes {

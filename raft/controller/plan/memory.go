@@ -31,7 +31,7 @@ type Memory struct {
 	charges []charge // of the last day
 
 	transfers map[replicaID]transfer
-	received  map[int32]time.Duration // when a transfer to the node last received records
+	received  map[intake]time.Duration // when it last received records
 	setbacks  map[Key]setback
 	tallies   [reasons]tally
 	overruled map[Key]bool // an operator has chosen the replicas, so the note of racks must go
@@ -93,7 +93,7 @@ func NewMemory() *Memory {
 func (m *Memory) beginTerm(epoch uint64, now time.Duration) {
 	*m = Memory{
 		seen: m.seen, observed: m.observed, nodes: m.nodes, moved: m.moved, manual: m.manual, owed: m.owed, mode: m.mode, epoch: epoch, began: now, planned: now,
-		transfers: map[replicaID]transfer{}, received: map[int32]time.Duration{}, setbacks: map[Key]setback{}, overruled: map[Key]bool{},
+		transfers: map[replicaID]transfer{}, received: map[intake]time.Duration{}, setbacks: map[Key]setback{}, overruled: map[Key]bool{},
 		flights: map[Key]flight{}, offline: map[replicaID]time.Duration{}, failed: map[int32]time.Duration{}, dirs: map[Place]dirMemory{},
 	}
 }

@@ -57,8 +57,8 @@ func (p Policy) takingOffice() time.Duration { return min(time.Minute, p.RepairA
 // stall is the time without a received record after which a replica on a live node is repaired. A throttle may hold it for ten seconds.
 func (p Policy) stall() time.Duration { return max(p.RepairAfter, 15*time.Second) }
 
-// period is the time in which a replica must narrow its gap, or be named: 10 minutes.
-func (p Policy) period() time.Duration { return min(p.standstill(), p.stall()) }
+// period is the time in which a replica must narrow its gap, or be named: 10 minutes. It ends before a repair begins.
+func (p Policy) period() time.Duration { return min(p.standstill(), p.stall()*4/5) }
 
 // proven is the time for which a node must be up before racks are restored with it: 10 minutes.
 func (p Policy) proven() time.Duration { return min(p.settled(), p.RepairAfter) }

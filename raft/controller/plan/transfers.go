@@ -27,6 +27,15 @@ type transfer struct {
 	leader   int32
 }
 
+// intake is the transfers to a node that share a limit: those of the planner's moves, or all others.
+type intake struct {
+	node    int32
+	planned bool
+}
+
+// planned reports whether a move of the planner fills the replica.
+func (t *transfer) planned() bool { return t.moving && t.reason != raft.MoveByOperator }
+
 // gap is what a replica lacks. Compaction and retention distort either figure, so a fall of one is a gain.
 type gap struct{ bytes, offsets int64 }
 
@@ -83,7 +92,7 @@ func (r *round) advance(p *part, s slot, t *transfer) {
 		}
 		r.countGain(t, now.bytes)
 	}
-	paused := r.Policy.Paused && t.moving && t.reason != raft.MoveByOperator && !disabledrules.PauseLooksStuck
+	paused := r.Policy.Paused && t.planned() && !disabledrules.PauseLooksStuck
 	switch {
 	case paused || p.Leader == raft.NoLeader:
 		t.before, t.age, t.behind = now, 0, false
@@ -92,7 +101,7 @@ func (r *round) advance(p *part, s slot, t *transfer) {
 		t.before, t.age, t.behind, t.away = now, 0, false, t.away+passed
 		return
 	case received:
-		t.still, r.mem.received[s.node.ID] = 0, r.Now
+		t.still, r.mem.received[intake{s.node.ID, t.planned()}] = 0, r.Now
 	case measured:
 		t.still += passed
 	}
@@ -155,13 +164,13 @@ func (p *part) gap(s slot) gap {
 	return gap{min(bytes, from.Bytes), offsets}
 }
 
-// stillFor returns the time for which a replica has received nothing. While its node receives others, it only waits its turn.
+// stillFor returns the time for which a replica has received nothing. While its intake receives others, it only waits its turn.
 func (r *round) stillFor(p *part, n *node) time.Duration {
-	still := r.mem.transfers[p.replica(n.ID)].still
-	if at, known := r.mem.received[n.ID]; known {
-		return min(still, r.Now-at)
+	t := r.mem.transfers[p.replica(n.ID)]
+	if at, known := r.mem.received[intake{n.ID, t.planned()}]; known {
+		return min(t.still, r.Now-at)
 	}
-	return still
+	return t.still
 }
 
 // inflow returns the produce rate that the copy to a node must exceed. The long average alone would follow a rise too late.
@@ -172,5 +181,5 @@ func (r *round) inflow(p *part, to *node) int64 {
 // fallsBehind reports whether a replica has gained nothing for a period, although it does not wait its turn.
 func (r *round) fallsBehind(p *part, n *node) bool {
 	t, period := r.mem.transfers[p.replica(n.ID)], r.Policy.period()
-	return t.behind && (t.still < period || r.stillFor(p, n) >= period)
+	return t.behind && t.still < period || r.stillFor(p, n) >= period
 }
