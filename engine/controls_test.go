@@ -13,10 +13,11 @@ import (
 
 // rareSeeds has the seed that has noticed a missing rule before, where the search for it is long.
 var rareSeeds = map[*bool]uint64{
-	&disabledrules.SweepAll:              134,
+	&disabledrules.SweepAll:              140,
 	&disabledrules.UnpinEarly:            162,
-	&disabledrules.ActivePinsItsRange:    102,
-	&disabledrules.PunchBeforeCheckpoint: 162,
+	&disabledrules.ActivePinsItsRange:    39,
+	&disabledrules.CacheCurrentFile:      141,
+	&disabledrules.PunchBeforeCheckpoint: 443,
 }
 
 // seedsFor returns the seeds that a control tries: its rare one, and then 1 to last.

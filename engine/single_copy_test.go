@@ -285,6 +285,9 @@ func rewriteOverDamage(t *testing.T) error {
 	d.harm("flip", path, at)
 	must.OK(t, d.e.shards[0].writer.checkpoint.rewrite())
 	d.kill()
+	if problems := must.Get(offline.Check(d.disk, "/data")).Problems; len(problems) > 0 {
+		return errors.New(problems[0].String())
+	}
 	return d.opensWhole()
 }
 
@@ -398,6 +401,22 @@ func TestDamageInTheWALCostsOnlyItsBatches(t *testing.T) {
 					t.Error("intact batches are lost")
 				}
 			})
+		}
+	}
+}
+
+func TestCutCommitKeepsItsFirstBatch(t *testing.T) {
+	for _, size := range []int{100, 5000} {
+		d := newSingleCopy(t)
+		first, _ := testBatch(1, strings.Repeat("f", size), d.o.Now().UnixMilli())
+		must.OK(t, d.log(1).AppendAt(0, first, 0))
+		d.want[1] = [][]byte{first}
+		d.write(0, 1, 900)
+		d.kill()
+		path, at := d.inWAL([]byte("<0/0>"))
+		d.harm("cut", path, at)
+		if gone := d.repair(); len(gone) != 1 || d.log(0).AppendedEnd() != 1 {
+			t.Errorf("%d batches are lost, and the next offset is %d", len(gone), d.log(0).AppendedEnd())
 		}
 	}
 }

@@ -2,7 +2,6 @@ package raft
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -138,8 +137,8 @@ func (k *clusterNode) regainVote() {
 			err = n.Promote(n.life, n.replicaID())
 		}
 		if err == nil {
-			err = errors.Join(n.o.FS.Remove(k.refetchPath()), n.o.FS.SyncDir(n.o.Dir))
-			n.o.Logger.Info("this node has its metadata back", "votes", slices.Contains(n.Voters(), n.replicaID()), "error", err)
+			_ = n.o.FS.Remove(k.refetchPath()) // otherwise the next start does it
+			n.o.Logger.Info("this node has its metadata back", "votes", slices.Contains(n.Voters(), n.replicaID()))
 			return
 		}
 	}

@@ -11,7 +11,11 @@ import (
 // NewestRetired returns the header of the newest retired kept file in a shard's folder that can be read, or the zero value. A checkpoint
 // has covered that file, which no WAL file may show any more.
 func NewestRetired(fsys disk.FS, shardDir string) WALFileHeader {
-	names, _ := fsys.ReadDir(shardDir) // what cannot be read proves nothing
+	walDir, _ := WALDir(fsys, shardDir)
+	names, err := fsys.ReadDir(walDir)
+	if err != nil {
+		return WALFileHeader{} // what cannot be read proves nothing
+	}
 	inWAL := KeptWALFiles(names)
 	names, _ = fsys.ReadDir(filepath.Join(shardDir, KeptFolder))
 	b := make([]byte, BlockSize)

@@ -107,14 +107,14 @@ func (a *appender) addRescued(b rescuedBatch) error {
 	return a.add(raw)
 }
 
-// readSpan reads bytes of a WAL file.
+// readSpan reads bytes of a WAL file. Those that are unreadable or cut off are zeros.
 func (x *inspector) readSpan(s walSpan) ([]byte, error) {
 	f, err := x.fs.OpenFile(s.path, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err
 	}
 	b := make([]byte, s.length)
-	return b, errors.Join(format.ReadFull(&format.Readable{F: f}, b, s.pos), f.Close())
+	return b, errors.Join(format.ReadFull(format.NewLenientReader(f, s.pos+int64(s.length), nil), b, s.pos), f.Close())
 }
 
 // substitute returns the batch that takes the place of a damaged one. A marker has so few unknown fields that the checksum in its

@@ -94,7 +94,9 @@ func (x *inspector) collectRecords(shard int, floor uint64, logs map[uint64]*res
 			limit = used[i+1].firstLSN
 		}
 		end, err := f.walk(limit, floor, func(k *inspectedCommit) error {
-			lastGap = max(lastGap, k.lostTo)
+			if k.lostTo != 0 {
+				lastGap, k = max(lastGap, k.lostTo), x.cutCommit(f, k)
+			}
 			for j := range k.rows {
 				if s := logs[k.rows[j].LogID]; s != nil {
 					s.take(f, k, j, &large)
@@ -105,11 +107,30 @@ func (x *inspector) collectRecords(shard int, floor uint64, logs map[uint64]*res
 		if err != nil {
 			return 0, err
 		}
-		if end.hidden {
+		if end.hidden || limit == 0 && end.next <= floor {
 			lastGap = max(lastGap, end.next)
 		}
 	}
 	return lastGap, nil
+}
+
+// cutCommit returns the commit at a gap if the file was cut behind its rows, and otherwise the gap.
+func (x *inspector) cutCommit(f *inspectedWAL, gap *inspectedCommit) *inspectedCommit {
+	rest := max(f.size, f.oddSize) - gap.pos
+	if f.headOK[1] || rest <= 0 || rest >= format.MaxCommitBytes {
+		return gap
+	}
+	b, err := x.readSpan(walSpan{f.path, gap.pos, uint32(rest)})
+	h, problem := format.PeekCommit(b)
+	if err != nil || problem != format.CommitOK || h.LSN != gap.head.LSN || int(h.Size) <= len(b) {
+		return gap
+	}
+	if b = append(b, make([]byte, int(h.Size)-len(b))...); h.CheckHeader(b, &f.salt, gap.pos, f.generation) != format.CommitOK {
+		return gap
+	}
+	k := f.commit(gap.pos, h, b)
+	k.readRows(b[format.CommitHeaderBytes:])
+	return k
 }
 
 // openHeld opens the WAL files that an opening has held for the records of quarantined logs.
