@@ -25,6 +25,9 @@ func (w *world) rot(n *node) {
 		return
 	}
 	name := files[w.rng.IntN(len(files))]
+	if wal := n.files(path.Dir(name), "wal-*", nil); w.plan.heals && len(wal) > 0 && name == slices.Max(wal) {
+		return // flips are frequent in this plan, and would meet the last commit of another shard
+	}
 	info, err := n.disk.Stat(name)
 	if err != nil || info.Size == 0 {
 		return

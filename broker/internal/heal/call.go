@@ -17,7 +17,7 @@ import (
 // method of the cluster port carries a Request and its Response in gob, which matches fields by name.
 const method = raft.FirstFreeMethod + 110
 
-// Timeouts of calls: of those that read records for healing, and of those that consumers or an operator wait for.
+// Timeouts of calls. The brief one is for those of a handover, which consumers wait for.
 const (
 	callTimeout  = 20 * time.Second
 	briefTimeout = 3 * time.Second
@@ -93,9 +93,9 @@ func (h *Healer) Respond(ctx context.Context, from int32, q Request) (Response, 
 
 // call sends a request to a node, which may be this one.
 func (h *Healer) call(ctx context.Context, node int32, q Request) (Response, error) {
-	timeout := briefTimeout
-	if q.Op == opRead || q.Op == opVouch {
-		timeout = callTimeout
+	timeout := callTimeout
+	if q.Op == opServes || q.Op == opDamaged {
+		timeout = briefTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -92,9 +92,15 @@ func (h *Healer) checkDir(ctx context.Context, c *check, dir *dirs.Dir) (failure
 	}
 	pace := h.newPacer(dir, c.BytesPerSecond)
 	for _, k := range keys {
+		damagedTo := int64(-1) // long damage comes in pieces
 		err := h.readLog(k, 0, func(v engine.Verified) error {
-			c.read.Add(v.Bytes)
-			if c.found.Add(int64(len(v.Damage))); c.cancelled.Load() {
+			for _, d := range v.Damage {
+				if d.From > damagedTo {
+					c.found.Add(1)
+				}
+				damagedTo = d.To
+			}
+			if c.read.Add(v.Bytes); c.cancelled.Load() {
 				return errCancelled
 			}
 			return pace.rest(ctx, v.Bytes)

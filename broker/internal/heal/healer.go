@@ -42,6 +42,7 @@ type Healer struct {
 	suspicions suspicions
 	repeats    repeats
 	surveyed   []dirs.Key                 // the rest of the current round of surveySome
+	announced  time.Time                  // see announce
 	large      atomic.Pointer[largeBatch] // see serveBatches
 	commands   chan *check                // to Run
 
@@ -52,8 +53,7 @@ type Healer struct {
 	dirty     bool                     // the file is out of date
 	totals    Totals
 	shunned   map[int32]shunned
-	announced time.Time // see announce
-	commanded *check    // the newest check that an operator has started
+	commanded *check // the newest check that an operator has started
 }
 
 // Totals counts damaged ranges and logs since the start of the process.
