@@ -1,10 +1,12 @@
 package sim
 
 import (
+	"bytes"
 	"path"
 	"slices"
 	"time"
 
+	"millrace/engine/disk"
 	"millrace/raft"
 )
 
@@ -25,11 +27,12 @@ func (w *world) rot(n *node) {
 		return
 	}
 	name := files[w.rng.IntN(len(files))]
-	if wal := n.files(path.Dir(name), "wal-*", nil); w.plan.heals && len(wal) > 0 && name == slices.Max(wal) {
-		return // flips are frequent in this plan, and would meet the last commit of another shard
-	}
 	info, err := n.disk.Stat(name)
-	if err != nil || info.Size == 0 {
+	if w.plan.heals && path.Ext(name) != ".log" { // flips are so frequent in this plan that they would meet the last commits of other files
+		content, _ := disk.ReadFile(n.disk, name, info.Size)
+		info.Size = int64(len(bytes.TrimRight(content, "\x00"))) - 16<<10
+	}
+	if err != nil || info.Size <= 0 {
 		return
 	}
 	bits := 1 << w.rng.IntN(7)
