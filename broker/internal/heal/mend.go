@@ -15,7 +15,7 @@ import (
 const (
 	// The pause after a failed attempt doubles from retryMin to retryMax.
 	retryMin = 250 * time.Millisecond
-	retryMax = 30 * time.Second
+	retryMax = 8 * time.Second
 	// After stuckAfter failures in a row an operator is told what to do. The attempts go on.
 	stuckAfter = 5
 )
