@@ -43,7 +43,8 @@ func DescribeDamage(report *membership.DamageReport, most int) string {
 	if stuck < 0 {
 		return text + ". The node is healing them"
 	}
-	return fmt.Sprintf("%s. Healing fails, and nothing is removed: %s. If no intact copy can return, stop the node and run: %s", text, report.List[stuck].Stuck, report.Repair)
+	return fmt.Sprintf("%s. Healing fails, and nothing is removed: %s. If no intact copy can return, stop the node and run: %s",
+		text, report.List[stuck].Stuck, report.Repair)
 }
 
 func failingDirs(r *report) {

@@ -217,7 +217,8 @@ func TestCompactedReplicaThatDiffersIsRebuilt(t *testing.T) {
 		small(t, "log.cleaner.backoff.ms", map[bool]string{true: "3600000", false: "20"}[o.NodeID == 2])(o)
 	}
 	f := testcluster.StartThree(t, options)
-	f.Create(1, testcluster.Configured(testcluster.TopicOn("t", 1, 2), "cleanup.policy", "compact", "segment.bytes", "1048576", "min.cleanable.dirty.ratio", "0.01"))
+	f.Create(1, testcluster.Configured(testcluster.TopicOn("t", 1, 2),
+		"cleanup.policy", "compact", "segment.bytes", "1048576", "min.cleanable.dirty.ratio", "0.01"))
 	c := f.Client(1, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
 	for range 16 {
 		must.OK(t, c.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte("k"), Value: make([]byte, 100_000)}).FirstErr())
