@@ -40,7 +40,7 @@ func missingVoteAdvice(s *membership.ClusterStatus) (advice string) {
 		advice = fmt.Sprintf(". The vote of node %d moves by itself once that node is repaired", step.Node)
 	}
 	if more := votes.Promotions(quorum.Nodes.SurvivesAnyNode); more != nil {
-		advice += ". To survive another failure now, run " + addCommands(more)
+		advice += ". For a quorum that survives another failure now, run " + addCommands(more)
 	}
 	return advice
 }

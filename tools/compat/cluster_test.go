@@ -12,7 +12,12 @@ import (
 // newCluster starts three nodes with the same flags, and waits until all of them serve clients.
 func newCluster(t *testing.T, flags ...string) []*server {
 	t.Helper()
-	nodes := make([]*server, 3)
+	return newClusterOf(t, 3, flags...)
+}
+
+func newClusterOf(t *testing.T, voters int, flags ...string) []*server {
+	t.Helper()
+	nodes := make([]*server, voters)
 	var peers []string
 	for i := range nodes {
 		n := &server{t: t, command: "raft-cluster", addr: freeAddress(t), admin: freeAddress(t), dir: t.TempDir()}

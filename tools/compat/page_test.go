@@ -9,10 +9,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"millrace/tools/eventually"
+	"millrace/tools/must"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -117,6 +121,36 @@ func TestPageInABrowser(t *testing.T) {
 		stopLoad()
 		nodes[id-1].kill()
 	}, "cluster", "http://"+nodes[0].admin+"/")
+}
+
+func TestPageDuringARepair(t *testing.T) {
+	need(t, "node", "npm", "chromium")
+	nodes := newClusterOf(t, 4)
+	c := franz(t, nodes[0].addr, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	_, err := kadm.NewClient(c).CreateTopic(within(t, time.Minute), 4, 3, nil, "orders")
+	must.OK(t, err)
+	var records []*kgo.Record
+	for i := range 4 * 128 {
+		records = append(records, &kgo.Record{Topic: "orders", Partition: int32(i % 4), Value: make([]byte, 64<<10)})
+	}
+	must.OK(t, c.ProduceSync(within(t, time.Minute), records...).FirstErr())
+	set := func(setting string) {
+		eventually.NoError(t, setting, func() error {
+			_, err := tryMillrace(t, "config", "set", "broker", setting, "--bootstrap-servers", nodes[0].addr)
+			return err
+		})
+	}
+	// The ceiling keeps the repair running. The produce rate is added to it, so a short window must forget that rate.
+	set("millrace.balance.bytes.per.second=1")
+	set("millrace.balance.delay.ms=100")
+	unsettled := regexp.MustCompile(`"bytes": *0|"bytes_in_per_second": *[1-9]`)
+	eventually.True(t, "no produce rate", func() bool {
+		out, err := tryMillrace(t, "cluster", "status", "--json", "--admin-addr", nodes[0].admin)
+		return err == nil && strings.Contains(out, "bytes_in_per_second") && !unsettled.MatchString(out)
+	})
+	set("millrace.balance.delay.ms=900000")
+	nodes[3].kill()
+	browse(t, set, "repair", "http://"+nodes[0].admin+"/")
 }
 
 // The open address of a secured broker names nothing, and millrace page serves the rest.

@@ -1,5 +1,5 @@
 // Uses the admin page as an operator does: page.js CHROMIUM SCENE HOSTILE-NAME URL... It exits with 1 and the reason if something is
-// wrong, and prints "kill N" when node N should die. With MILLRACE_SCREENSHOTS it saves screenshots in that directory.
+// wrong, and prints "kill N" when node N should die, or a setting that should change. With MILLRACE_SCREENSHOTS it saves screenshots in that directory.
 const assert = require("node:assert/strict");
 const {chromium} = require("playwright-core");
 const [executablePath, scene, markup, ...urls] = process.argv.slice(2);
@@ -133,6 +133,21 @@ const scenes = {
   async cluster() {
     await page.goto(urls[0]);
     for (const step of [healthyOverview, topics, groups, producers, failures]) await step();
+  },
+  async repair() {
+    await page.goto(urls[0]);
+    await see("#repairs", /the repair of node 4 begins in \d+m/);
+    await see("#tolerance", "the metadata would lose its quorum");
+    await check("before-repair");
+
+    console.log("millrace.balance.repair.ms=2000");
+    await see("#alerts > :first-child", /a repair is running, \d+% done/);
+    await page.locator("#repairs progress").waitFor();
+    await see("#problems", "its replicas are being rebuilt");
+    await page.locator("#alerts", {hasNotText: "cluster drain"}).waitFor();
+    await see("#nodes", "copying");
+    await row("#nodes", "live").filter({hasNot: page.locator(".bad")}).nth(2).waitFor();
+    await check("repair");
   },
   async secured() {
     await page.goto(urls[0] + "#/topics/orders");
