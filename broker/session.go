@@ -158,6 +158,9 @@ func (b *Broker) OnClose(c *netpoll.Conn, err error) {
 	if errors.Is(err, syscall.EIO) { // a file that was being sent failed: sockets do not return EIO
 		b.cannotRead(err, "client", c.RemoteAddr())
 	}
+	if errors.Is(err, netpoll.ErrShed) || errors.Is(err, netpoll.ErrSlowReader) {
+		b.listeners.WarnOfStranger("", "client disconnected: the memory for requests and responses is used up; see --network-bytes", s.listener, s.host, err)
+	}
 	if isGarbage(err) {
 		text := cmp.Or(s.oversizedLogin(err), "client disconnected: not a Kafka request, or larger than socket.request.max.bytes")
 		if size, ok := errors.AsType[*netpoll.FrameSizeError](err); ok && size.IsTLS() {

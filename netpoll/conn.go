@@ -85,6 +85,10 @@ type Conn struct {
 	outBytes int // of answers replied and not sent, without file parts
 	charged  int // the part of them that is charged to the budget because the peer does not take it
 
+	written int64       // bytes that the socket has taken
+	askedAt int64       // written, when the peer last sent something
+	folios  *heldFolios // nil until a range of a file is sent
+
 	progressed int64 // when the peer last took bytes
 	links      [listCount]link
 	idle       Timer // for IdleTimeout, then for leaving
@@ -275,6 +279,7 @@ func (c *Conn) shut() {
 	}
 	c.outFront, c.outBack, c.outBytes = nil, nil, 0
 	c.recharge(0)
+	c.dropFolios()
 	c.idle.Stop()
 	l.counts.closed(c.reason)
 	c.srv.handler.OnClose(c, c.reason)

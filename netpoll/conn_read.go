@@ -241,7 +241,7 @@ func (c *Conn) recv(places int, first, second []byte) int {
 		return 0
 	}
 	l.counts.bytesIn += uint64(n)
-	c.active = l.now
+	c.active, c.askedAt = l.now, c.written
 	if n < len(first)+len(second) && !c.hup {
 		c.readable = false // the next byte brings an event
 	}

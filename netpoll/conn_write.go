@@ -15,20 +15,17 @@ func (c *Conn) flush() {
 		}
 		var n int
 		var errno unix.Errno
+		var err error
 		if c.tls != nil {
-			var err error
-			if n, errno, err = c.push(); err != nil {
-				c.fail(err)
-				return
-			}
+			n, errno, err = c.push()
 		} else if p := c.nextPart(); p.kind == partFile {
-			n, errno = sendfile(c.fd, p.fd, p.off, min(p.n, sendfileBytesMax))
-			if n == 0 && errno == 0 {
-				c.fail(ErrShortFile)
-				return
-			}
+			n, errno, err = c.sendRange(p)
 		} else {
 			n, errno = c.sendMemory(budget)
+		}
+		if err != nil {
+			c.fail(err)
+			return
 		}
 		if errno == unix.EAGAIN {
 			c.block()
@@ -39,6 +36,7 @@ func (c *Conn) flush() {
 			return
 		}
 		budget -= n
+		c.written += int64(n)
 		c.answered()
 		l.counts.bytesOut += uint64(n)
 		c.active, c.progressed = l.now, l.now
@@ -47,6 +45,7 @@ func (c *Conn) flush() {
 		}
 	}
 	l.blocked.remove(c)
+	c.setCopying(false)
 	if c.charged > 0 {
 		c.recharge(c.ownBytes()) // answers that wait for an earlier one stay charged
 	}

@@ -106,7 +106,8 @@
 //     others hold.
 //   - A connection that is refused memory is not read until some is free. If that takes longer than a second, the
 //     oldest half frames are closed (ErrShed) until half of what they claim is free. Each must be a second old, or five
-//     if its peer was answered before. An honest but slow sender on a machine under attack is closed like that too. If
+//     if its peer was answered before. The frame of such a peer does not age while it waits for its turn with little
+//     memory, or arrives at 4 MiB/s. An honest but slower sender on a machine under attack is closed too. If
 //     answers that wait for an earlier one have the memory, the connection with the most of them is closed
 //     (ErrSlowReader), one after the other.
 //   - A whole frame that was put back may wait long for an earlier request of its peer. It counts as a half frame and
@@ -133,7 +134,8 @@
 // for answers that wait for an earlier one. Answers that keep to Conn.AnswerRoom make that rare.
 //
 // File parts are sent by sendfile, at most 256 KiB a call, with MSG_MORE on the bytes before them. The caller must make
-// file ranges resident first, because a sendfile that reads from the disk blocks the loop.
+// file ranges resident first, because a sendfile that reads from the disk blocks the loop. The page cache that sockets
+// hold for such ranges is charged to Options.FileMemory (page_cache.go).
 //
 // # Deadlines
 //

@@ -47,6 +47,7 @@ type Loop struct {
 	msg          unix.Msghdr
 	sealed       []byte // buffer for encrypted bytes on their way to a socket; nil until a connection has TLS
 	plain        []byte // buffer for small parts of answers before their encryption; likewise
+	copied       []byte // buffer of copyRange; nil until it is needed
 	pinTimer     Timer
 	sweeping     bool  // the timer of sweeping is set
 	retrySoon    bool  // the timer of retry is set

@@ -100,7 +100,14 @@ func (k *sweeping) Run() {
 
 func (l *Loop) sweepHalf() {
 	timeout := l.srv.opts.FrameTimeout.Milliseconds()
+	queued := int(l.srv.memory.total) / queuedShare / len(l.srv.loops)
 	for c := l.half.front; c != nil; c = l.half.after(c) {
+		if c.known() && l.waiting.has(c) && c.claimed <= queued {
+			// The frame waits for its turn, and holds too little to be in the way. That time does not count.
+			queued -= c.claimed
+			c.began = l.now
+			continue
+		}
 		if c.muted() {
 			// The server does not read, so the time does not count. It does for a frame that was put back: see shed.
 			if !c.waits {
@@ -137,16 +144,24 @@ func (l *Loop) shed() {
 	}
 	excess := half / 2
 	for c := l.half.front; c != nil && excess > 0; c = l.half.after(c) {
-		age := l.srv.opts.shedAge.Milliseconds()
-		if c.known() {
-			age *= knownPatience
-		}
-		if l.now-c.began < age {
+		if l.now-c.began < c.patience() {
 			continue
 		}
 		excess -= int64(len(c.in.mem))
 		c.Close(ErrShed)
 	}
+}
+
+// patience is the age in ms from which the half frame of c may be shed. A known peer that keeps sending earns more with each byte.
+func (c *Conn) patience() int64 {
+	age := c.srv.opts.shedAge.Milliseconds()
+	if !c.known() {
+		return age
+	}
+	if age *= knownPatience; !c.waits && c.loop.now-c.active < age {
+		age += int64(c.w-c.r) * 1000 / knownRate
+	}
+	return age
 }
 
 // shedAnswers closes the connection with the most answers that wait for an earlier one, if all such answers are a good

@@ -27,7 +27,9 @@ type Options struct {
 	// TotalMemory limits half frames, delivered frames and unsent answers of all
 	// connections; default MaxFrameBytes + MaxFrameBytes/4, at least 32 MiB. It is
 	// raised to what one frame of MaxFrameBytes needs.
-	TotalMemory  int64
+	TotalMemory int64
+	// FileMemory limits the page cache that sockets hold for ranges of files. Beyond it ranges are copied. Default: no limit.
+	FileMemory   int64
 	IdleTimeout  time.Duration // default 10 minutes (connections.max.idle.ms)
 	FrameTimeout time.Duration // for a frame to be complete; default 30 s
 	WriteTimeout time.Duration // for a peer to take any byte of an answer; default 60 s
@@ -41,7 +43,8 @@ type Options struct {
 	MaxInflight  int           // frames delivered and not yet answered, per connection; default 128
 	Backlog      int           // of listen(2); default 4096, capped by net.core.somaxconn
 
-	shedAge time.Duration // a half frame older than this may be closed when others wait for memory; default 1 s
+	shedAge     time.Duration // a half frame older than this may be closed when others wait for memory; default 1 s
+	peersAreFar bool          // for tests: no peer counts as one on this machine
 }
 
 const (
@@ -63,6 +66,8 @@ const (
 	frameRateMin  = 32 << 10               // bytes a second that a half frame must bring after FrameTimeout
 	claimPart     = 128                    // a peer that was answered before claims a whole frame when this part of it has come
 	knownPatience = 5                      // multiplies Options.shedAge for a peer that was answered before
+	knownRate     = 4 << 20                // bytes a second at which the half frame of such a peer is not shed
+	queuedShare   = 24                     // the half frames that wait for their turn without ageing hold at most this part of the memory
 	retryPause    = 2                      // ms between two attempts of connections that were refused memory
 	acceptBackoff = 100                    // ms without accepting when the process has no descriptor left
 	lingerTime    = time.Second            // for a peer to take its last answers
@@ -96,7 +101,7 @@ func (o *Options) complete() error {
 	set(&o.MaxStrangers, 1000)
 	if o.Loops < 0 || o.MaxFrameBytes < 0 || o.MaxConns < 0 || o.MaxConnsPerIP < 0 || o.MaxInflight < 0 || o.Backlog < 0 ||
 		o.ConnMemory < 0 || o.TotalMemory < 0 || o.IdleTimeout < 0 || o.FrameTimeout < 0 || o.WriteTimeout < 0 ||
-		o.LoginTimeout < 0 || o.MaxStrangers < 0 {
+		o.LoginTimeout < 0 || o.MaxStrangers < 0 || o.FileMemory < 0 {
 		return fmt.Errorf("netpoll: a negative limit in %+v", *o)
 	}
 	if o.MaxFrameBytes > 1<<31-1 {

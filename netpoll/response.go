@@ -35,6 +35,7 @@ type part struct {
 	n        int
 	owner    Releaser // nil: none
 	kind     partKind
+	long     bool // a range that began with at least longRangeBytes
 }
 
 type partKind uint8
@@ -125,7 +126,7 @@ func (r *Response) AppendFile(fd int, off int64, n int, owner Releaser) {
 		return
 	}
 	r.cutOwn()
-	r.parts = append(r.parts, part{fd: fd, off: off, n: n, owner: owner, kind: partFile})
+	r.parts = append(r.parts, part{fd: fd, off: off, n: n, owner: owner, kind: partFile, long: n >= longRangeBytes})
 }
 
 // Len is the number of payload bytes so far.

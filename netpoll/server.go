@@ -43,6 +43,9 @@ type Server struct {
 
 	trimming atomic.Bool
 
+	_          cacheLine
+	fileMemory atomic.Int64 // what is used of Options.FileMemory
+
 	mu        sync.Mutex
 	listeners []*listener
 	running   bool
