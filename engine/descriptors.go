@@ -44,7 +44,7 @@ func (p patientFS) SyncDir(dir string) error {
 func (p patientFS) try(open func() error) error {
 	for warned := false; ; warned = true {
 		err := open()
-		if !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE) || !p.e.started.Load() {
+		if !disk.NoDescriptor(err) || !p.e.started.Load() {
 			return err
 		}
 		if !warned {

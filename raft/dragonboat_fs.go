@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/lni/vfs"
@@ -25,8 +24,8 @@ import (
 // <dir>/<host name>/... becomes <dir>/snapshots/.... Files in which dragonboat notes its identity are not written,
 // because the journal, the engine's meta file and the replicated state have it.
 //
-// Dragonboat ends the process when it cannot write a snapshot, so errors of changes do not reach it. On a full disk
-// the operation is repeated until there is space. Any other error is reported through fail, and its caller blocks.
+// Dragonboat ends the process when it cannot write a snapshot, so errors of changes do not reach it. Without space or a
+// file descriptor the operation is repeated. Any other error is reported through fail, and its caller blocks.
 // Once the log was aborted no file changes any more, and every writing goroutine ends: a pretended success would make
 // dragonboat fail at the missing file. It does not block, because it may hold a lock that all nodes of a process share.
 type libraryFS struct {
@@ -56,13 +55,15 @@ func (l *libraryFS) run(op func() error) error {
 			l.waiting.Store(false)
 			return err
 		}
-		noSpace := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-		if !l.waiting.Swap(true) && noSpace {
-			l.log.Error("metadata snapshot: no space, waiting", "err", err)
-		}
-		if !noSpace {
+		switch waited := l.waiting.Swap(true); {
+		case !disk.NoSpace(err) && !disk.NoDescriptor(err):
 			l.fail(fmt.Errorf("metadata snapshot: %w", err))
 			<-l.aborted
+		case waited:
+		case disk.NoSpace(err):
+			l.log.Error("metadata snapshot: no space, waiting", "err", err)
+		default:
+			l.log.Error(noDescriptorMessage, "err", err)
 		}
 		select {
 		case <-l.aborted:

@@ -164,10 +164,10 @@ func (n *Node) open() (err error) {
 		return fmt.Errorf("raft: this machine has no usable host name (%q): %w", name, err)
 	}
 	n.log, err = logdb.Open(logdb.Options{
-		Dir: filepath.Join(n.o.Dir, logDir), FS: n.o.FS, OnFailed: n.fail, Logger: n.o.Logger,
+		Dir: filepath.Join(n.o.Dir, logDir), FS: patientFS{n.o.FS, n}, OnFailed: n.fail, Logger: n.o.Logger,
 		MustExist: n.o.ExpectFormed && !exists(n.o.FS, filepath.Join(n.o.Dir, refetchName)),
 		SumFile: func(s raftpb.Snapshot) (logdb.FileSum, error) {
-			return sumFile(n.o.FS, snapshotPath(n.o.Dir, s))
+			return sumFile(patientFS{n.o.FS, n}, snapshotPath(n.o.Dir, s))
 		},
 		OnSnapshot: func(s raftpb.Snapshot, before uint64) {
 			storedAt(n.o.FS, n.o.Dir, s, logdb.FileSum{}).writeCopy(n.o.Logger, snapshotCopyName(before))

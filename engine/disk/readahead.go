@@ -49,12 +49,13 @@ func ReadAhead(f File, from, to int64, turn func()) error {
 // On the first fault of a mapping with MADV_HUGEPAGE the kernel reads a whole one, as one folio if it can, and nothing beyond it.
 // No other call makes the kernel read a huge page. Kernels before 5.18, and those without huge pages, read one small page or none.
 func askHuge(f File, at, end int64, turn func()) bool {
-	m, err := unix.Mmap(int(f.Fd()), at, int(AlignUp(end-at)), unix.PROT_READ, unix.MAP_SHARED)
+	base := at - at%HugePage // all of the page is mapped, because some kernels end the read at the end of the mapping
+	m, err := unix.Mmap(int(f.Fd()), base, HugePage, unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
 		return false
 	}
 	defer func() { _ = unix.Munmap(m) }()
-	first, last := m[:Alignment], m[len(m)-Alignment:]
+	first, last := m[at-base:][:Alignment], m[AlignDown(end-1)-base:][:Alignment]
 	if isResident(first) && isResident(last) {
 		return true
 	}

@@ -179,3 +179,16 @@ func BenchmarkReadAhead(b *testing.B) {
 		}
 	}
 }
+
+func TestReadAheadOfAPartTakesItsHugePage(t *testing.T) {
+	f := coldFile(t, 2*HugePage)
+	if !smallPages || !askHuge(f, 0, HugePage, noTurn) {
+		t.Skip("SKIPPED, this kernel reads no huge page at once")
+	}
+	if !askHuge(f, HugePage+64<<10, HugePage+100_000, noTurn) {
+		t.Error("the range is not in memory")
+	}
+	if n := cachedBytes(f, HugePage, 2*HugePage); n != 0 && n != HugePage { // 0: the kernel does not tell
+		t.Errorf("%d bytes are cached", n)
+	}
+}
