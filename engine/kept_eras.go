@@ -31,6 +31,7 @@ type era struct {
 	ended   int64       // when it took its last commit, unix milliseconds
 
 	// Of the reclaimer's thread only.
+	recovered     bool                       // the opening has found it, and askAgain has not asked for its space
 	halfDead      int64                      // since when less than half of it is live, unix milliseconds; 0: it is not
 	punchAt       time.Time                  // no pass of the puncher begins before
 	deletedAtPass int64                      // Deleted when the last pass began

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"math"
 	"time"
 
 	"millrace/engine/segments"
@@ -13,6 +14,7 @@ import (
 //
 // Neither happens at each deletion by retention, because the other segments of such an era usually expire soon. It happens
 //   - when a deletion has asked for its space (Pins.Ask): a dropped log, DeleteRecords, or a retention that was lowered,
+//   - after an opening, which does not know what was asked before (askAgain),
 //   - when the dead bytes of the directory near their bound (keptSpace.tooDead),
 //   - on a filling disk,
 //   - and when an era has been less than half live for long.
@@ -24,6 +26,10 @@ const (
 	halfDeadMin = 10 * time.Minute
 	// An era is worth reclaiming if 1/deadShare of it is dead.
 	deadShare = 8
+	// For askAgainFor after an opening, an era of which 1/askAgainShare is dead counts as asked for. A pass over all eras would read
+	// every stub of the directory at each start.
+	askAgainShare = 32
+	askAgainFor   = 5 * time.Minute
 )
 
 // runReclaimer is the reclaimer's thread. After punching a file it rests for as long as that took, unless the disk is filling.
@@ -96,6 +102,7 @@ func (k *keptLog) look(r *era, now int64) eraSpace {
 	x.dead = max(0, x.bytes-r.Live.Load())
 	x.unpunched = x.dead - r.residue
 	k.s.mu.Unlock()
+	k.askAgain(r, &x, now)
 	if x.halfDead = x.dead*2 > x.bytes; !x.halfDead || !x.settled {
 		r.halfDead = 0
 	} else if r.halfDead == 0 {
@@ -103,6 +110,16 @@ func (k *keptLog) look(r *era, now int64) eraSpace {
 	}
 	x.stale = r.halfDead != 0 && segments.Passed(now, r.halfDead) >= max(ended-r.Born.Load(), halfDeadMin.Milliseconds())
 	return x
+}
+
+// askAgain asks for the space of an era from which something may have been deleted just before the opening. Its dead bytes show only
+// once its files are measured, and the deletions in the WAL are applied.
+func (k *keptLog) askAgain(r *era, x *eraSpace, now int64) {
+	if r.recovered && x.unpunched*askAgainShare > x.bytes {
+		if r.recovered = false; segments.Passed(now, k.s.e.opened.UnixMilli()) < askAgainFor.Milliseconds() {
+			r.Ask(math.MaxUint64)
+		}
+	}
 }
 
 // askForSpace asks the reclaimer for the space of those segments that are gone by now.

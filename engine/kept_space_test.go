@@ -310,3 +310,23 @@ func TestCheckReadsKeptFilesInLongStretches(t *testing.T) {
 	}
 	r.open()
 }
+
+func TestADeletionFreesItsSpaceAfterARestart(t *testing.T) {
+	for _, checkpoint := range []bool{true, false} {
+		r := newKeptRig(t, 4)
+		r.write(12 << 20)
+		r.minute()
+		must.Get(r.e.shards[0].writer.round(^uint64(0)))
+		kept, l := r.stats().KeptBytes, r.e.Logs()[0]
+		must.OK(t, l.SetLogStart(l.AppendedEnd()))
+		if r.forgetDeleted(); checkpoint {
+			must.Get(r.e.shards[0].writer.round(^uint64(0)))
+		}
+		r.crash()
+		r.open()
+		if r.minute(); r.stats().KeptBytes > kept-kept/6 {
+			t.Errorf("checkpoint %v: %d of %d bytes are still kept", checkpoint, r.stats().KeptBytes, kept)
+		}
+		r.checkAfterCrash()
+	}
+}

@@ -42,6 +42,7 @@ func (r *recovery) loadKept() error {
 		}
 	}
 	for _, x := range eras {
+		x.era.recovered = true
 		k.eras = append(k.eras, x.era)
 	}
 	r.kept, r.unpinned = make(map[uint64]*keptFile, len(numbers)), newEra(0)
