@@ -208,8 +208,11 @@ func (p *produceRequest) stage(l *engine.Log, h batch.Header) (later func(ready 
 // rejectAppend enters the reason why a valid batch could not be appended.
 func (p *produceRequest) rejectAppend(r *wire.ProduceResult, err error) {
 	msg := ""
-	if errors.Is(err, engine.ErrDiskFull) {
-		msg = "the broker's disk is full" // the error code is the same for a failed disk
+	switch { // the error code is the same for a failed disk
+	case errors.Is(err, engine.ErrDiskFull):
+		msg = "the broker's disk is full"
+	case errors.Is(err, engine.ErrTooManyProducers):
+		msg = "the broker has no memory for more producers; reuse producers, or raise millrace.producer.memory.bytes"
 	}
 	code := appendCode(err)
 	if code == errcode.TransactionAbortable && p.version < route.AbortableProduce {

@@ -1,9 +1,11 @@
 package broker_test
 
 import (
+	"strings"
 	"testing"
 
 	"millrace/broker/errcode"
+	"millrace/engine/batch"
 	"millrace/raft"
 	"millrace/tools/eventually"
 	"millrace/tools/testcluster"
@@ -65,4 +67,28 @@ func TestGapBehindARefusedBatchIsRetriable(t *testing.T) {
 	expect(errcode.NotEnoughReplicas, 2, 3)
 	expect(errcode.None, 0, 1, 2, 3)
 	expect(errcode.OutOfOrderSequenceNumber, 5)
+}
+
+func TestAProducerBeyondTheMemoryGetsARetriableError(t *testing.T) {
+	const fit = 20
+	b, _ := testcluster.StartBroker(t, t.TempDir(), testcluster.With(t, "millrace.producer.memory.bytes", "12000"))
+	a := testcluster.CallerOf(t, b)
+	testcluster.CreateTopic(t, testcluster.Client(t, a.Broker), "t", 1)
+	send := func(id int64) kmsg.ProduceResponseTopicPartition {
+		req, build := idempotentBatches("t", raft.UUID{}, 1)[0], batch.NewBuilder(0, -1)
+		build.SetProducer(id, 0, 0)
+		build.Append(1, nil, nil, nil)
+		req.Topics[0].Partitions[0].Records = build.Build()
+		return a.Call(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+	}
+	for range 2 { // the second round has retries
+		for id := range int64(fit) {
+			if p := send(id); p.ErrorCode != errcode.None || p.BaseOffset != id {
+				t.Fatalf("producer %d: %+v", id, p)
+			}
+		}
+		if p := send(fit); p.ErrorCode != errcode.KafkaStorageError || !strings.Contains(*p.ErrorMessage, "millrace.producer.memory.bytes") {
+			t.Fatalf("one producer too many: %+v", p)
+		}
+	}
 }

@@ -41,6 +41,7 @@ type Engine struct {
 	logs      map[logKey]*Log
 	byID      map[uint64]*Log
 	nextLogID atomic.Uint64
+	producers atomic.Int64 // entries that the logs have charged to Options.ProducerMemory
 
 	report RecoveryReport
 	opened time.Time // Shard.oldest and clockSteps count from here
@@ -197,6 +198,7 @@ func (e *Engine) open() error {
 		}
 	}
 	for _, s := range e.shards {
+		s.ownWAL()
 		if err := s.openQueue(); err != nil {
 			return err
 		}

@@ -13,6 +13,8 @@ var (
 	ErrBusy = errors.New("engine: no room in the commit buffers")
 	// ErrDiskFull means that the filesystem has no room for more data. Reads are still served.
 	ErrDiskFull = errors.New("engine: disk full")
+	// ErrTooManyProducers means that the log takes no batch of this producer for now; see ProducerMemory.
+	ErrTooManyProducers = errors.New("engine: no memory for more producers")
 	// ErrFailed means that a write or flush failed: the data directory accepts no writes until it is reopened.
 	ErrFailed = errors.New("engine: data directory failed")
 	// ErrQuarantined means that damage was found that this log may be part of.

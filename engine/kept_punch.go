@@ -17,7 +17,7 @@ import (
 //
 // Invariants:
 //   - Only retired files are punched: recovery reads every commit of the others, and they may get more stubs.
-//   - A file with a second name is not punched. That may be the name of a damaged WAL file, or a backup made of hard links.
+//   - A file with a second name is not punched. That may be the name of a damaged WAL file, or one that an operator has made.
 //   - Nothing is punched beside the folder of an unknown log, whose stubs are not known.
 //   - A file keeps its size and both headers. Nothing reads a retired file but through stubs, so no release notices a hole, and it
 //     does not matter whether a crash undoes one.

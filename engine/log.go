@@ -39,6 +39,9 @@ type Log struct {
 	end           int64           // next offset; appendedEnd follows it
 	seq           uint64          // of the newest record of this log
 	producers     *producer.State // nil until a producer id was seen
+	charged       int             // entries of producers that Options.ProducerMemory counts
+	leads         bool            // the last batch of a producer came from its client, not from a leader or the WAL
+	evicted       producer.Forgotten
 	epochs        epoch.Cache
 	aborted       index.Aborted
 	tail          tailIndex

@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"millrace/engine/batch"
 	"millrace/engine/format"
@@ -120,6 +121,7 @@ func (l *Log) tryChange(op logOp, durable *waiter, admit func() (bool, error)) (
 func (l *Log) applyOpToHead(op *logOp) {
 	l.oldestRemoved = 0
 	l.changeHead(op)
+	l.fitProducers(math.MaxInt)
 	l.noteTransactions()
 	l.ops[len(l.ops)-1].from = l.oldestRemoved
 }

@@ -107,6 +107,10 @@ func (l *Log) checkProducer(h batch.Header, leaderEpoch int32, a *producer.Admis
 	if l.producers == nil {
 		l.producers = producer.New()
 	}
+	l.leads = true
+	if err := l.admitProducer(&h); err != nil {
+		return producer.Verdict{}, err
+	}
 	return l.producers.Check(h, leaderEpoch, a)
 }
 
@@ -183,6 +187,9 @@ func (l *Log) applyToHead(b []byte, h *batch.Header) {
 		l.producers.Settle(l.highWater.Load())
 	}
 	l.producers = format.ApplyBatch(b, h, l.producers, &l.epochs, &l.aborted)
+	if l.producers != nil && l.producers.Len() != l.charged {
+		l.fitProducers(evictedAtOnce)
+	}
 	if h.IsTransactional() {
 		l.noteTransactions()
 	}
@@ -209,6 +216,7 @@ func (l *Log) appendAt(start int64, batches []byte, hw int64, noKick bool) error
 	if err := l.checkGiven(batches); err != nil {
 		return err
 	}
+	l.leads = false
 	if hw > l.highWater.Load() {
 		l.highWater.Store(hw)
 	}

@@ -121,6 +121,7 @@ func (m *mover) writeRun(l *Log) error {
 	n, end, err := m.out.Append(l.stable, m.batches, limits)
 	if n > 0 {
 		l.settleStable()
+		l.fitStableProducers()
 		m.release(l, m.entries[:n], end)
 	}
 	return err

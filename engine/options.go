@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"math"
 	"path/filepath"
 	"time"
 
@@ -46,6 +47,8 @@ type Options struct {
 	Keep KeepOptions
 	// ReadMemory is the memory for reads of short kept batches. Directories may share it. Without it each batch is a range of its file.
 	ReadMemory *ReadMemory
+	// ProducerMemory limits the state of producers. Directories may share it. Default: no limit.
+	ProducerMemory *ProducerMemory
 	// DiskReserveBytes must stay free on the filesystem, or producers are refused. 0: see DiskReserve.
 	DiskReserveBytes int64
 	// OpenFilesMax bounds the descriptors of segment files.
@@ -106,6 +109,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.WALBytes == 0 {
 		o.WALBytes = 1 << 30
+	}
+	if o.ProducerMemory == nil {
+		o.ProducerMemory = NewProducerMemory(math.MaxInt64)
 	}
 	if o.OpenFilesMax == 0 {
 		o.OpenFilesMax = 1024

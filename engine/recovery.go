@@ -169,6 +169,8 @@ func (r *recovery) adopt(c *format.LogEntry) error {
 	}
 	if p := l.stable.Producers; p != nil {
 		l.producers = p.Clone()
+		l.fitProducers(math.MaxInt)
+		l.fitStableProducers()
 		l.noteTransactions()
 	}
 	l.seq = c.Seq

@@ -8,7 +8,6 @@ import (
 
 	"millrace/engine/batch"
 	"millrace/engine/disk"
-	"millrace/engine/format"
 	"millrace/engine/segments"
 )
 
@@ -95,15 +94,12 @@ func (e *Engine) applyRetention(byAge bool) {
 		}
 	}
 	logs := e.Logs()
-	producersMillis := int64(math.MaxInt64)
-	if countProducers(logs) >= producersCrowd {
-		producersMillis = crowdedMillis
-	}
+	e.expireProducers(logs, now.UnixMilli(), trusted)
 	for _, l := range logs {
 		if e.refusal() != nil {
 			return
 		}
-		e.warnOfRetention(l, l.applyRetention(now.UnixMilli(), trusted, byAge, producersMillis))
+		e.warnOfRetention(l, l.applyRetention(now.UnixMilli(), trusted, byAge))
 	}
 }
 
@@ -114,14 +110,9 @@ func (e *Engine) warnOfRetention(l *Log, err error) {
 	}
 }
 
-// applyRetention deletes by size, and by age if byAge is set. Without a trusted clock neither records nor producers are too old.
-func (l *Log) applyRetention(now int64, trusted, byAge bool, producersMillis int64) error {
+// applyRetention deletes by size, and by age if byAge is set. Without a trusted clock no record is too old.
+func (l *Log) applyRetention(now int64, trusted, byAge bool) error {
 	cfg := l.config()
-	producersMillis = min(producersMillis, cfg.ProducerExpirationMillis)
-	if !trusted {
-		producersMillis = math.MaxInt64
-	}
-	l.expireProducers(now, producersMillis)
 	switch {
 	case l.Quarantined() != "":
 		return nil
@@ -147,41 +138,6 @@ func (c LogConfig) withLimits(bytes, millis int64, byAge bool) *LogConfig {
 		c.RetentionMillis = -1
 	}
 	return &c
-}
-
-// When all logs together remember producersCrowd producers, those are forgotten that have been silent for
-// crowdedMillis, which is longer than clients retry. Otherwise a thousand new ones a second would add up to 80 million
-// within the default expiration of a day.
-const (
-	producersCrowd = 1 << 19
-	crowdedMillis  = 10 * 60 * 1000
-)
-
-func countProducers(logs []*Log) int {
-	n := 0
-	for _, l := range logs {
-		l.mu.Lock()
-		if l.producers != nil {
-			n += l.producers.Len()
-		}
-		l.mu.Unlock()
-	}
-	return n
-}
-
-func (l *Log) expireProducers(now, expiration int64) {
-	l.mu.Lock()
-	if l.producers != nil {
-		l.producers.Expire(now, expiration)
-		l.producers.Shrink(format.ProducersMax)
-	}
-	l.mu.Unlock()
-	l.stable.Lock()
-	if l.stable.Producers != nil {
-		l.stable.Producers.Expire(now, expiration)
-		l.stable.Producers.Shrink(format.ProducersMax)
-	}
-	l.stable.Unlock()
 }
 
 // expired reports whether every record of a segment is older than retention.ms, or retention.bytes is 0. ended is when the

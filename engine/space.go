@@ -15,14 +15,30 @@ import (
 const (
 	spareBytes    = 64 << 10
 	spareBytesMin = 8 << 10
+	// spareBytesXFS is its size on XFS, which creates no file unless some hundred KiB are free.
+	spareBytesXFS = 4 << 20
 )
 
 // keepSpare makes the spare file if it is missing or too small and the disk has room.
 func (e *Engine) keepSpare() error {
-	if info, err := e.fs.Stat(e.o.path(format.SpareName)); err == nil && info.Size >= spareBytes || e.DiskFull() {
+	if e.DiskFull() {
 		return nil
 	}
-	return writeSpare(&e.o, spareBytes)
+	info, err := e.fs.Stat(e.o.path(format.SpareName))
+	if err != nil || info.Size < spareBytes {
+		err = writeSpare(&e.o, spareBytes)
+	}
+	if err == nil && info.Allocated < spareBytesXFS && e.o.FS == disk.OS() && disk.OnXFS(e.o.Dir) {
+		e.extendSpare()
+	}
+	return err
+}
+
+// extendSpare gives the spare file unwritten blocks, which a copy of the directory does not share. The directory works without them.
+func (e *Engine) extendSpare() {
+	if f, err := e.fs.OpenFile(e.o.path(format.SpareName), os.O_WRONLY, 0); err == nil {
+		_ = errors.Join(f.Fallocate(0, spareBytesXFS, false), f.Close())
+	}
 }
 
 // writeSpare makes a spare file of n bytes, or none if there is no room.

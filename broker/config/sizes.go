@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 
 	"millrace/engine"
@@ -23,6 +24,10 @@ type Sizes struct {
 	RingBytes          int64
 	CommitBytesMax     int
 	NetworkMemoryBytes int64
+	// SendfileMemoryBytes is the page cache that the sockets of consumers may hold.
+	SendfileMemoryBytes int64
+	// ProducerMemoryBytes is the heap for the state of idempotent and transactional producers.
+	ProducerMemoryBytes int64
 	// DriversApart: each shard has a thread of its own instead of an event loop, which would also serve connections.
 	DriversApart bool
 }
@@ -40,6 +45,9 @@ const (
 	largeShardBytes = 1 << 30
 )
 
+// producerBytesMin is the lowest default of the memory for producers.
+const producerBytesMin = 16 << 20
+
 // loopMemoryBytes is the default network memory for each event loop.
 const loopMemoryBytes = 64 << 20
 
@@ -48,7 +56,9 @@ func (b *Broker) Sizes(m Machine) Sizes {
 	s := Sizes{
 		NetworkThreads: int(b.long("num.network.threads")), Shards: int(b.long("millrace.shards")),
 		WALFileBytes: b.long("millrace.wal.file.bytes"), CommitBytesMax: b.CommitBytesMax(),
-		NetworkMemoryBytes: b.long("queued.max.request.bytes"),
+		NetworkMemoryBytes:  b.long("queued.max.request.bytes"),
+		SendfileMemoryBytes: m.MemoryBytes / 4,
+		ProducerMemoryBytes: cmp.Or(b.long("millrace.producer.memory.bytes"), max(m.MemoryBytes/5, producerBytesMin)),
 	}
 	large := m.Cores >= largeCores
 	shards := s.Shards

@@ -52,7 +52,7 @@ func CodeOf(err error) int16 {
 		return errcode.NotEnoughReplicas // retriable
 	case errors.Is(err, producer.ErrOlderOpen):
 		return errcode.TransactionAbortable
-	case errors.Is(err, engine.ErrDiskFull), errors.Is(err, engine.ErrFailed), errors.Is(err, engine.ErrQuarantined):
+	case errors.Is(err, engine.ErrDiskFull), errors.Is(err, engine.ErrFailed), errors.Is(err, engine.ErrQuarantined), errors.Is(err, engine.ErrTooManyProducers):
 		return errcode.KafkaStorageError
 	case errors.As(err, new(*engine.CorruptionError)):
 		return errcode.KafkaStorageError // clients refresh their metadata and retry

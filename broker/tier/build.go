@@ -104,7 +104,7 @@ func (b *building) scan(ctx context.Context) error {
 	}
 	expiration := int64(math.MaxInt64)
 	if b.trustsClock {
-		expiration = log.Config().ProducerExpirationMillis
+		expiration = log.ProducerExpirationMillis()
 	}
 	lastEpoch := log.EpochAt(end - 1)
 	if lastEpoch > b.tail.seed.LastEpoch() { // the object ends in a hole

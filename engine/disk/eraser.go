@@ -45,7 +45,7 @@ func (e *Eraser) Remove(fsys FS, name string) error {
 	if err != nil {
 		return fsys.Remove(name)
 	}
-	if err := fsys.Remove(name); err != nil || f.Fd() == NoFD || IsLinked(f) { // another name, for example in a backup made of hard links, keeps the space
+	if err := fsys.Remove(name); err != nil || f.Fd() == NoFD || IsLinked(f) { // another name keeps the space
 		return errors.Join(err, f.Close())
 	}
 	select {

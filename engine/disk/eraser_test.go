@@ -81,7 +81,7 @@ func TestEraserTakesSoManyFiles(t *testing.T) {
 	}
 }
 
-// Segments never change, so a backup may be made of hard links. Deleting ours emptied it.
+// An operator may keep a sealed segment by a hard link. Deleting ours emptied it.
 func TestErasedFileKeepsItsBytesForOtherNames(t *testing.T) {
 	e, dir := NewEraser(), testDir(t)
 	defer e.Close()

@@ -23,7 +23,7 @@
 //     marker has come since. A batch never joins a transaction of an older epoch.
 //   - The state before a marker is kept until the high watermark has passed the marker (unstable.go). Until then its
 //     transaction holds the last stable offset back, and a truncation that removes the marker restores that state.
-//   - The state depends only on the batches that were applied, in their order, and on the calls to Expire and Settle.
+//   - The state depends only on the batches that were applied, in their order, and on the calls that settle or forget.
 //     Encoding is deterministic. The names that coordinators give to transactions are not encoded: only the leader that
 //     received them has them.
 //

@@ -2,6 +2,7 @@ package producer
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 )
@@ -50,6 +51,11 @@ func (s *State) renew(e *entry) {
 func (s *State) forget(e *entry) {
 	s.unlink(e)
 	delete(s.entries, e.producerID)
+	if s.removed++; s.removed > 64+4*len(s.entries) { // a map never gives its memory back
+		entries := make(map[int64]*entry, len(s.entries))
+		maps.Copy(entries, s.entries)
+		s.entries, s.removed = entries, 0
+	}
 }
 
 // linkAll links decoded entries, which are ordered by producer id.

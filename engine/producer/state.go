@@ -30,6 +30,7 @@ type State struct {
 	oldest, newest *entry     // ends of the list in silence.go
 	held           heldTxns   // transactions that hold the last stable offset back
 	ended          []endedTxn // markers that are not settled, in the order of the log
+	removed        int        // entries that were deleted since the map was made
 }
 
 // entry is the state of one producer.

@@ -16,6 +16,8 @@ const (
 	keptFor = 30 * time.Second
 	// entriesMax limits each map of a Memory.
 	entriesMax = 1000
+	// tidyPause keeps a full Memory from being searched for each refused batch.
+	tidyPause = 10 * time.Millisecond
 )
 
 // Key names one producer in one partition.
@@ -42,6 +44,7 @@ type Memory struct {
 	runs      map[Key]run
 	excused   map[Key]int32 // the leader epoch in which mayBeTruncated last explained a gap
 	fullUntil time.Time     // until then a refusal may be missing from runs, which had no room for it
+	tidied    time.Time     // when runs was last searched for expired entries
 }
 
 // run describes the batches that a producer has to send again.
@@ -126,7 +129,10 @@ func (m *Memory) note(k Key, h *batch.Header, code int16, now time.Time) {
 		r.first = old.first
 	}
 	if !known && len(m.runs) >= entriesMax {
-		maps.DeleteFunc(m.runs, func(_ Key, r run) bool { return !now.Before(r.until) })
+		if now.Sub(m.tidied).Abs() >= tidyPause {
+			m.tidied = now
+			maps.DeleteFunc(m.runs, func(_ Key, r run) bool { return !now.Before(r.until) })
+		}
 		if len(m.runs) >= entriesMax {
 			m.fullUntil = r.until
 			return

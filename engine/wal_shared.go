@@ -1,0 +1,48 @@
+package engine
+
+import (
+	"slices"
+
+	"millrace/engine/disk"
+)
+
+// ownWAL looks for recycled WAL files that a copy of the directory shares, because commits overwrite them in place. It runs at the
+// opening, after recovery. Shared blocks are copied now, since no commit may need free space. A second name is only reported:
+// the checkpoint and the active segments change in place too.
+func (s *Shard) ownWAL() {
+	var linked string
+	var shared int64
+	for _, w := range slices.Concat([]*walFile{s.wal.cur}, s.wal.free, s.wal.full) {
+		if w == nil || w.kept != nil || w.f.Fd() == disk.NoFD {
+			continue
+		}
+		if info, err := s.e.fs.Stat(s.walPath(w.name)); err == nil && info.Links > 1 {
+			linked = s.walPath(w.name)
+		}
+		shared += s.unshare(w)
+	}
+	if linked != "" {
+		s.e.o.Warn("%s has another hard link: a copy of the data directory that was made of links (cp -al) is damaged from now on, and must not be started; "+
+			"make backups with cp -a or rsync -aS", linked)
+	}
+	if shared > 0 {
+		s.e.o.Warn("%d MiB of the WAL in %s share their blocks with a copy, so the broker stops if the disk fills: delete the copy, or free space and restart",
+			mebibytes(shared), s.walDir)
+	}
+}
+
+// unshare gives a file blocks of its own if the disk has room for them. It returns the bytes that stay shared.
+func (s *Shard) unshare(w *walFile) int64 {
+	shared := disk.SharedBytes(w.f)
+	if shared == 0 {
+		return 0
+	}
+	if free, _, err := s.e.fs.Statfs(s.walDir); err != nil || free-shared < s.e.o.DiskReserveBytes/lastShare {
+		return shared
+	}
+	if err := disk.Unshare(w.f, w.size); err != nil {
+		s.e.o.Warn("%v", err)
+		return shared
+	}
+	return 0
+}
