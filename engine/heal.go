@@ -49,6 +49,16 @@ func (l *Log) Heal(offset int64, sources []Source, pace func(bytes int) error) e
 	return err
 }
 
+// Salvage is for the segment at an offset that Heal cannot make whole. It saves what the sources have of its damaged ranges, so that a
+// repair gives up only the rest. The log does not change. Compacted segments are left out, because their copies differ.
+func (l *Log) Salvage(offset int64, ranges []Damage, sources []Source) error {
+	g := l.stable.Locate(offset).Segment
+	if g == nil || len(sources) == 0 || l.config().Compact || g.Cleaned() != 0 || l.e.DiskFull() {
+		return nil
+	}
+	return g.Salvage(ranges, sources)
+}
+
 // healing is one call of Heal.
 type healing struct {
 	l       *Log

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -198,17 +199,17 @@ var harms = map[string]func(r *keptRig, path string, pos int64){
 func TestDamagedSegmentIsHealed(t *testing.T) {
 	other := newHealRig(t, healBatches())
 	for name, harm := range harms {
-		for _, where := range []string{"sealed", "sealed, before a start", "sealed, without an index", "active"} {
+		for _, where := range []string{"sealed", "sealed, before a start", "sealed, without an index", "active", "active, before a start"} {
 			t.Run(name+", "+where, func(t *testing.T) {
 				r := newHealRig(t, healBatches())
 				path, pos := r.place(13)
 				switch where {
-				case "active":
+				case "active", "active, before a start":
 					path, pos = r.place(50)
 				case "sealed, without an index":
 					must.OK(t, r.disk.Remove(path[:len(path)-len("log")]+"index"))
 				}
-				if harm(r.keptRig, path, pos); where == "sealed, before a start" {
+				if harm(r.keptRig, path, pos); strings.HasSuffix(where, "before a start") {
 					must.OK(t, r.disk.SyncDir(r.l.stable.Dir()))
 					r.restart()
 				}
@@ -271,6 +272,51 @@ func TestEachBatchNeedsOnlyOneIntactCopy(t *testing.T) {
 		}
 		for n, r := range rigs {
 			r.heal(rigs[(n+1)%3].source, rigs[(n+2)%3].source)
+		}
+	}
+}
+
+func TestWALIsReplayedBehindALostActiveSegment(t *testing.T) {
+	other := newHealRig(t, healBatches())
+	for _, name := range []string{"a cut file", "a deleted file"} {
+		r := newHealRig(t, other.batches[:54])
+		path, pos := r.place(50)
+		must.OK(t, r.l.AppendAt(r.l.AppendedEnd(), slices.Concat(other.batches[54:]...), -1))
+		must.OK(t, r.l.s.drain(t.Context()))
+		r.crash()
+		harms[name](r.keptRig, path, pos)
+		r.open()
+		r.l, r.batches = r.e.Logs()[0], other.batches
+		r.heal(other.source)
+		r.checkOffline()
+	}
+}
+
+func TestRepairGivesUpOnlyBatchesThatNoCopyHas(t *testing.T) {
+	for _, salvageRots := range []bool{false, true} {
+		r, other := newHealRig(t, healBatches()), newHealRig(t, healBatches())
+		for _, i := range []int{10, 11, 12, 13, 14, 15, 25} {
+			r.flip(i, 100, 0)
+		}
+		other.flip(11, 100, 0)
+		other.flip(12, 100, 0)
+		must.OK(t, r.l.Salvage(0, damageOf(r.l), []Source{other.source}))
+		want := []int64{11, 13}
+		if path, _ := r.place(0); salvageRots {
+			must.OK(t, r.disk.Rot(path+format.SalvageSuffix, 7, 0))
+			want = []int64{10, 16, 25, 26}
+		}
+		r.restart()
+		r.e.Abandon()
+		var lost []int64
+		for _, l := range slices.Backward(must.Get(offline.Repair(t.Context(), repairOptions(r.o), true)).Lost) {
+			lost = slices.Insert(lost, 0, l.From/healRecords, l.To/healRecords)
+			r.batches = slices.Delete(r.batches, int(lost[0]), int(lost[1]))
+		}
+		r.open()
+		got := slices.DeleteFunc(readAll(t, r.e.Logs()[0], 0), func(b []byte) bool { return len(b) == batch.HeaderSize })
+		if !slices.Equal(lost, want) || !slices.EqualFunc(got, r.batches, bytes.Equal) {
+			t.Errorf("the repair gives up the batches %v, not %v, and leaves %d", lost, want, len(got))
 		}
 	}
 }

@@ -21,7 +21,7 @@ type recovery struct {
 	dropped map[uint64]uint64 // log id -> number of the newest record, of logs that the checkpoint calls dropped
 	// suspects may have lost records in a gap, for the given reason. A record with the next sequence number clears a log.
 	suspects map[uint64]string
-	// holed are logs that miss a sealed segment, with the reason. They still get the records of the WAL and are quarantined then.
+	// holed are logs that miss a segment, with the reason. They still get the records of the WAL and are quarantined then.
 	holed    map[uint64]string
 	used     []*walFile // in order of generation
 	floor    uint64     // highest LSN known to have been flushed

@@ -254,9 +254,7 @@ func (r *repair) planSegments(c *checker, st *checkedState) {
 	for _, d := range st.damaged {
 		r.did("write %s of %s again, without what is damaged", st.entry.Segments[d.segment].FileName("log"), st.Name())
 	}
-	for _, hole := range st.Lost {
-		r.report.Lost = append(r.report.Lost, st.lost(hole.From, hole.To, true))
-	}
+	r.report.Lost = append(r.report.Lost, r.unsalvaged(st)...)
 }
 
 // planEnd lists what becomes of a quarantined log. A replica takes nothing from its rescue, because it must have no hole.

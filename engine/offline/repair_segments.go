@@ -137,7 +137,7 @@ func endAt(e *format.LogEntry, start, end int64) {
 // mendSegment writes a new file for the segment g, with its intact batches below end. Batches without records, as compaction leaves
 // them too, replace the lost ones, so that offsets and epochs stay continuous for consumers and followers.
 func (r *repair) mendSegment(st *checkedState, e *format.LogEntry, g *format.SegmentEntry, whole []wholeRun, end int64, markers []lostMarker) (format.SegmentEntry, error) {
-	w := segmentCopy{g: *g, markers: markers}
+	w := segmentCopy{g: *g, markers: markers, salvage: r.salvageOf(st, g)}
 	w.g.Size, w.g.Next, w.g.MaxTime, w.g.MaxBase, w.g.Sealed, w.g.HasFile = 0, g.Base, -1, -1, true, true
 	w.g.Kept = format.KeptRange{} // the copy has the batches themselves
 	dir := r.x.path(format.LogsName, st.dir)
@@ -193,7 +193,7 @@ func (r *repair) copyWhole(w *segmentCopy, st *checkedState, e *format.LogEntry,
 			if run.base >= end {
 				break
 			}
-			if err := w.fill(e, run.base); err != nil {
+			if err := w.bridge(e, run.base); err != nil {
 				return err
 			}
 			scan := s.scanner()
@@ -203,7 +203,7 @@ func (r *repair) copyWhole(w *segmentCopy, st *checkedState, e *format.LogEntry,
 			}
 		}
 	}
-	if err := w.fill(e, end); err != nil {
+	if err := w.bridge(e, end); err != nil {
 		return err
 	}
 	return w.finish()
@@ -219,6 +219,7 @@ type segmentCopy struct {
 	buf     []byte
 	at      int64 // position of buf
 	markers []lostMarker
+	salvage []format.Salvaged
 }
 
 func (w *segmentCopy) add(b []byte, h *batch.Header) error {

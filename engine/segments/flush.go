@@ -196,6 +196,9 @@ func (g *Segment) Delete() bool {
 	if errors.Is(err, disk.ErrErasing) {
 		return false
 	}
+	if g.salvaged.Load() {
+		_ = s.o.FS.Remove(g.Path() + format.SalvageSuffix) // otherwise the next start deletes it
+	}
 	for _, err := range []error{err, s.o.FS.Remove(g.indexPath())} {
 		if err != nil && !isMissing(err) {
 			s.o.Warn("cannot delete a segment file: %v", err)

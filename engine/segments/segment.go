@@ -48,6 +48,8 @@ type Segment struct {
 
 	incomplete bool // a file was missing or too short; set only by recovery
 
+	salvaged atomic.Bool // it may have a salvage file
+
 	users   atomic.Int32 // Readers, and spans that are ranges of kept files
 	loading sync.Mutex   // one loader of a sealed segment's index
 }

@@ -170,11 +170,20 @@ func awaitRebuilt(t *testing.T, b *testcluster.Broker) {
 	})
 }
 
+// quarantine opens a stopped node's directory as a version without healing does, which quarantines a log that lacks its active segment.
+func quarantine(t *testing.T, f *testcluster.Cluster, id int32) {
+	e := must.Get(engine.Open(engine.Options{
+		Dir: f.Nodes[id].Dir, NodeID: id, Shards: 1, WALBytes: 16 << 20, WALFileBytes: 4 << 20, CommitBytesMax: 512 << 10, Warn: t.Logf,
+	}))
+	must.OK(t, e.Close(t.Context()))
+}
+
 func TestUnusableReplicaIsRebuilt(t *testing.T) {
 	t.Parallel()
 	f := stoppedCluster(t, 1, 2, 3)
 	loseFolder := func(id int32) { must.OK(t, os.RemoveAll(filepath.Dir(firstSegment(f.Nodes[id].Dir, "t")))) }
 	loseFolder(2)
+	quarantine(t, f, 2)
 	f.Start(eager, 1, 2, 3)
 	awaitRebuilt(t, f.Broker(2))
 	awaitWhole(t, f)
@@ -199,6 +208,7 @@ func rebuildUnderDamagedLeader(t *testing.T) error {
 	f := stoppedCluster(t, 1, 2)
 	flip(t, f.Nodes[1].Dir, 3, inValue)
 	must.OK(t, os.Truncate(firstSegment(f.Nodes[2].Dir, "t"), 50_000))
+	quarantine(t, f, 2)
 	f.Start(eager, 1, 2, 3)
 	awaitRebuilt(t, f.Broker(2))
 	if _, err := contentOf(f.Broker(1)); err != nil {

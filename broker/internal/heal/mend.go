@@ -63,7 +63,7 @@ func (h *Healer) mendNext(ctx context.Context, dir *dirs.Dir) (worked bool) {
 // mend heals the ranges of a finding in place if it can, and otherwise does one step of a rebuild.
 func (h *Healer) mend(ctx context.Context, p *replica.Partition, f *finding) error {
 	if f.rebuild == nil && f.flaw == "" {
-		if err := h.splice(ctx, p, f.ranges); !errors.Is(err, engine.ErrCopiesDiffer) {
+		if err := h.splice(ctx, p, f.ranges, f.failures+1 >= stuckAfter); !errors.Is(err, engine.ErrCopiesDiffer) {
 			return err
 		}
 	}
@@ -107,8 +107,9 @@ func (h *Healer) attempted(tried *finding, peers peerState, took time.Duration, 
 	}
 }
 
-// splice heals the segments that have the ranges. One that fails does not hold up the others.
-func (h *Healer) splice(ctx context.Context, p *replica.Partition, ranges []engine.Damage) (failure error) {
+// splice heals the segments that have the ranges. One that fails does not hold up the others. With salvage, which must precede
+// the advice to accept a loss, it saves what the other copies have of such a segment.
+func (h *Healer) splice(ctx context.Context, p *replica.Partition, ranges []engine.Damage, salvage bool) (failure error) {
 	l, failedBelow := p.Log(), int64(0)
 	for _, d := range ranges {
 		if d.From < failedBelow {
@@ -120,6 +121,10 @@ func (h *Healer) splice(ctx context.Context, p *replica.Partition, ranges []engi
 			continue
 		}
 		failure, failedBelow = cmp.Or(failure, err), segmentEnd(l.Segments(), d.From)
+		if salvage {
+			sources, _ := h.sources(ctx, p, d.From, d.To) // those that lack the first offset may have others
+			failure = errors.Join(failure, l.Salvage(d.From, ranges, sources))
+		}
 	}
 	return failure
 }

@@ -56,7 +56,7 @@ func (h *Healer) sources(ctx context.Context, p *replica.Partition, from, to int
 	case len(refusals) == 0:
 		return nil, errOnlyCopy
 	}
-	return nil, fmt.Errorf("no intact copy of offset %d is in reach (%s)", from, strings.Join(refusals, "; "))
+	return all, fmt.Errorf("no intact copy of offset %d is in reach (%s)", from, strings.Join(refusals, "; "))
 }
 
 // replicaSource returns another node's replica as a source. A node that fails to respond is not asked again.
