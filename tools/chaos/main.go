@@ -67,6 +67,7 @@ func command() (int, error) {
 	flag.BoolVar(&o.keptFiles, "kept-files", false, "make the brokers keep their WAL files, with a further load that retention and topic deletion remove")
 	flag.BoolVar(&o.tiered, "tiered", false, "tier all topics to an S3 server on loopback, which is killed too")
 	flag.BoolVar(&o.balance, "balance", false, "let the controller repair and balance after seconds; needs -nodes 4 or more")
+	flag.BoolVar(&o.damage, "damage", false, "also damage blocks of stored records, which must heal; needs -nodes 3 or more")
 	flag.BoolVar(&o.keep, "keep", false, "keep data, logs and history after a successful run, too")
 
 	flag.Usage = func() {
@@ -102,6 +103,9 @@ func command() (int, error) {
 	}
 	if o.balance && o.nodes < 4 {
 		return 2, errors.New("-balance needs -nodes 4 or more, because every partition has three replicas")
+	}
+	if o.damage && (o.nodes < 3 || o.other != "" || failover) {
+		return 2, errors.New("-damage needs -nodes 3 or more, and cannot be combined with -other or -failover")
 	}
 	if o.network {
 		if err := cluster.NamespacesAvailable(); err != nil {

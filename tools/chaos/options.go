@@ -34,6 +34,7 @@ type options struct {
 	keptFiles   bool       // see package keptload
 	tiered      bool       // the topics are tiered, and the store is killed too
 	balance     bool       // the controller repairs and balances all the time
+	damage      bool       // see fault.Damage
 	librdkafka  string     // program with librdkafka's clients; none if it does not exist
 	idempotence bool       // see idempotenceTest
 	programs    [][]string // commands of further idempotent producers

@@ -76,6 +76,7 @@ type test struct {
 	readers   []reader
 	members   []*load.Member
 	lists     lists
+	damage    fault.Damage
 	isStuck   bool
 
 	stoodStill atomic.Bool
@@ -165,6 +166,10 @@ func (t *test) play(ctx context.Context) (finished bool, err error) {
 	}
 	if err := t.heal(ctx); err != nil || t.isStuck {
 		return false, err
+	}
+	if t.o.damage {
+		t.awaitHealing(ctx)
+		defer func() { err = errors.Join(err, t.countDamage()) }()
 	}
 	stopLoading()
 	t.drain(ctx, producing)
@@ -311,6 +316,9 @@ func (t *test) breakThings(ctx context.Context) error {
 	faults, err := t.chosen()
 	if err != nil {
 		return err
+	}
+	if t.o.damage {
+		faults = t.withDamage(faults)
 	}
 	plan := fault.NewPlan(faults, t.o.nodes, t.o.seed)
 	if t.o.crash {

@@ -18,6 +18,7 @@ type Node struct {
 	Admin  string
 	Volume *Volume
 	*process.Process
+	Renewals int // calls of Renew
 
 	binary, other string // binaries; other is "" if there is only one version
 	paused        bool
@@ -73,6 +74,7 @@ func (n *Node) Revive(ctx context.Context) error {
 
 // Renew removes the data of a dead node. From now on the node joins the cluster instead of forming it.
 func (n *Node) Renew() error {
+	n.Renewals++
 	for i, arg := range n.Command {
 		if arg == "--bootstrap" {
 			n.Command[i] = "--join"
