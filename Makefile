@@ -87,18 +87,21 @@ test: ## Run the short Go tests and a few real clients. This takes minutes and i
 	@$(STEPS) 'short-tests quick-clients'
 
 # The second list only compiles, at the lowest priority. A test or a simulation in it would run beside real clusters.
-CHECK_STEPS  := lint long-tests other-clients cluster-controls many-cores authorizer kafka-sample vm-test race-sample sim-controls
+CHECK_STEPS  := lint long-tests other-clients cluster-controls damage-sample many-cores authorizer kafka-sample vm-test race-sample sim-controls
 CHECK_BUILDS := race-build arm64-build chart-build
 
 .PHONY: check
 check: ## Run everything else that CI runs. This takes much longer. SKIP="lint vm-test" leaves out steps.
 	@N=$(or $(N),50000) $(STEPS) '$(filter-out $(SKIP),$(CHECK_STEPS))' '$(filter-out $(SKIP),$(CHECK_BUILDS))'
 
-RELEASE_STEPS := perf-gate dist dist-test chart-test authorizer slow-clients migration upgrade-test chaos chaos-cluster many-cores-full vm-full race-full kafka-full
+RELEASE_STEPS := perf-gate dist dist-test chart-test authorizer slow-clients migration upgrade-test damage-test chaos chaos-cluster chaos-damage many-cores-full vm-full race-full kafka-full
 
-.PHONY: release-check many-cores-full vm-full race-full kafka-full
+.PHONY: release-check chaos-damage many-cores-full vm-full race-full kafka-full
 release-check: ## Run everything that is too slow for CI. This takes hours, and as root it installs and removes the deb.
 	@$(STEPS) '$(filter-out $(SKIP),$(RELEASE_STEPS))'
+
+chaos-damage:
+	@$(MAKE) --no-print-directory chaos-cluster ARGS=-damage
 
 many-cores-full:
 	@$(MAKE) --no-print-directory many-cores FULL=1
@@ -257,6 +260,16 @@ sim: ## Run SEEDS new seeds of the simulated cluster and the simulated disk.
 	$(TEST) -count=1 -timeout 12h -run 'TestClusters' ./broker/sim -sim.seeds=$(SEEDS)
 	$(TEST) -count=1 -timeout 12h -run 'Crash|Simulation' ./engine -sim.seeds=$(SEEDS)
 	MILLRACE_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 12h -run 'Sim|Crash|PowerCutsLose|NoElectionLoses' ./raft/...
+
+# The trials mostly wait, so they overlap. Without a package in its arguments, go test prints the table also after a success.
+DAMAGE = cd tools/damage && $(TEST) -timeout 2h -binary $(CURDIR)/$(BIN)
+
+.PHONY: damage-test damage-sample
+damage-test: build ## Damage every kind of file of real brokers, and print what each fault costs. RUN selects trials. EIO needs root.
+	$(DAMAGE) -parallel 8 -run 'Matrix/($(RUN))' $(ARGS)
+
+damage-sample: build
+	$(DAMAGE) -parallel 2 -run 'Matrix/partitions,(standalone,stopped,zero|leader,running,zero|follower,stopped,cut)'
 
 .PHONY: chaos
 chaos: build ## Kill a broker under load for DURATION and check every record. ARGS=-power cuts the power instead (root).
