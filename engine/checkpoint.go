@@ -364,7 +364,7 @@ func (c *checkpointFile) load(path string) (map[uint64][]byte, format.FrameHead,
 	}
 	if late, err := c.s.walBeginsAfter(last.ReplayLSN); err != nil {
 		return nil, last, err
-	} else if late || format.NewestRetired(c.s.e.fs, c.s.dir).FirstLSN >= last.ReplayLSN {
+	} else if late {
 		return nil, last, damaged(c.size, format.CheckpointCutReason)
 	}
 	c.base = -1 // new frames must not follow a torn one

@@ -70,8 +70,10 @@ func (r *recovery) openFiles() error {
 	return nil
 }
 
-// walBeginsAfter reports whether the shard has WAL files in use, and all of them begin above lsn.
+// walBeginsAfter reports whether the shard has written commits above lsn, and its WAL no longer goes back to lsn.
 func (s *Shard) walBeginsAfter(lsn uint64) (late bool, err error) {
+	after := format.ReplayGeneration(format.NewestRetired(s.e.fs, s.dir), lsn)
+	late = after != 0
 	names, err := s.e.fs.ReadDir(s.walDir)
 	for _, name := range names {
 		if _, _, ok := format.ParseWALFile(name); !ok {
@@ -82,7 +84,7 @@ func (s *Shard) walBeginsAfter(lsn uint64) (late bool, err error) {
 			return false, err
 		}
 		_ = w.f.Close() // nothing was written
-		if w.generation != 0 && w.firstLSN <= lsn {
+		if w.generation > after && w.firstLSN <= lsn {
 			return false, nil
 		}
 		late = late || w.generation != 0

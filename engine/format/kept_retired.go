@@ -35,3 +35,12 @@ func NewestRetired(fsys disk.FS, shardDir string) WALFileHeader {
 	}
 	return WALFileHeader{}
 }
+
+// ReplayGeneration returns the generation above which a WAL file must be to have commit lsn and all that follow, or 0. A retired file
+// that begins above lsn is no gap if a recovery has written the commits before it again, to a newer file.
+func ReplayGeneration(retired WALFileHeader, lsn uint64) uint64 {
+	if retired.FirstLSN > lsn {
+		return retired.Generation
+	}
+	return 0
+}

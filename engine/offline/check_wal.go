@@ -51,10 +51,11 @@ func (c *checker) checkpointCopy(cp *inspectedCheckpoint) {
 	}
 }
 
-// beginsAfter reports whether some WAL files are in use, and all of them begin above lsn.
-func beginsAfter(files []*inspectedWAL, lsn uint64) bool {
-	reaches := func(f *inspectedWAL) bool { return f.generation != 0 && f.firstLSN <= lsn }
-	return len(files) > 0 && files[0].generation != 0 && !slices.ContainsFunc(files, reaches)
+// beginsAfter reports whether a shard has written commits above lsn, and its WAL no longer goes back to lsn.
+func beginsAfter(files []*inspectedWAL, retired format.WALFileHeader, lsn uint64) bool {
+	after := format.ReplayGeneration(retired, lsn)
+	reaches := func(f *inspectedWAL) bool { return f.generation > after && f.firstLSN <= lsn }
+	return (after != 0 || len(files) > 0 && files[0].generation != 0) && !slices.ContainsFunc(files, reaches)
 }
 
 // checkpoint verifies a checkpoint and takes over its entries.
@@ -75,7 +76,7 @@ func (c *checker) checkpoint(shard int, cp *inspectedCheckpoint, wal []*inspecte
 		c.problem(cp.path, cp.broken, "damaged frame, followed by valid ones")
 	case !ok:
 		c.problem(cp.path, cp.end, "no valid frame")
-	case cp.end < cp.size && (beginsAfter(wal, last.ReplayLSN) || cp.retired.FirstLSN >= last.ReplayLSN):
+	case cp.end < cp.size && beginsAfter(wal, cp.retired, last.ReplayLSN):
 		c.problem(cp.path, cp.end, format.CheckpointCutReason)
 	case cp.end < cp.size:
 		c.note(cp.path, cp.end, "an unfinished frame")
