@@ -31,7 +31,10 @@ func (r *round) dueRepairs() (due []*part) {
 				if wanted = wanted || why == ""; why != "" {
 					r.blockReplica(raft.MoveRepair, kind, p, s, why)
 				}
-			case lags(p.Partition, n.ID) && r.fallsBehind(p, n):
+			case !lags(p.Partition, n.ID) || !r.fallsBehind(p, n):
+			case s.dir.Full:
+				r.block(raft.MoveRepair, Held, Place{Node: n.ID}, p, "the node is up, but its disk is full; free space there")
+			default:
 				r.block(raft.MoveRepair, Held, Place{Node: n.ID}, p, "the node is up, but does not catch up; check its disk and network, and look for "+hintThrottles)
 			}
 		}

@@ -133,6 +133,9 @@ func stalledReplica(w *world) {
 	w.nodes[1].stalled = true
 	w.pass(29 * time.Minute)
 	w.expect(len(w.moves) == 0 && w.says(Held, "does not catch up"), "%v, %v", w.moves, w.last.Obstacles)
+	w.nodes[1].disks[0].foreign = 998 * gib
+	w.round()
+	w.expect(w.says(Held, "its disk is full"), "%v", w.last.Obstacles)
 	w.pass(5 * time.Minute)
 	w.expectOn(0, 2)
 	w.expect(w.says(Impossible, "although the node is up"), "%v", w.last.Obstacles)
