@@ -91,7 +91,8 @@ func (b *balancer) round(v *voter, reports map[int32]*planner.Report) {
 	in.Rates = b.meter.Update(reports, w.now, in.Policy.Window())
 	b.last = planner.Plan(in, v.memory)
 	for _, move := range b.last.Moves {
-		w.tracef("controller %d: %s of %s-%d to %v for %s: %d bytes %s", b.n.id, move.Action, move.Topic, move.Partition, move.Replicas, move.Reason, move.Bytes, move.Why)
+		w.tracef("controller %d: %s of %s-%d to %v for %s: %d bytes %s",
+			b.n.id, move.Action, move.Topic, move.Partition, move.Replicas, move.Reason, move.Bytes, move.Why)
 	}
 	b.m.last = b.last
 	b.propose(append(b.last.Notes, planner.Commands(in.Image, b.last.Moves, true)...), 0)

@@ -278,7 +278,8 @@ func TestClusterBalanceAndSetRFWaitForTheMoves(t *testing.T) {
 	handing.Partitions.LeadersToMove = 3
 	f = newFakeAdmin(t, moving(1), handing, moving(0))
 	f.moves = 1
-	if _, errs, err = f.try(t.Context(), "balance", "--interval", "0.001"); err != nil || !strings.Contains(errs, "3 leadership(s) to hand over\n0 partition(s) moving\n") ||
+	_, errs, err = f.try(t.Context(), "balance", "--interval", "0.001")
+	if err != nil || !strings.Contains(errs, "3 leadership(s) to hand over\n0 partition(s) moving\n") ||
 		strings.Count(errs, "up to 5 min") != 1 {
 		t.Errorf("leaderships that are still to move: %v\n%s", err, errs)
 	}
