@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 
@@ -152,4 +153,16 @@ func prove(h *runHeader, batches []byte) (next int64, p proof) {
 		return next, unproven
 	}
 	return next, proven
+}
+
+// trimFiller makes a first batch that stands for an accepted loss begin at start. The follower's log may end inside it, because the
+// follower got some of the lost batches. Such a run is unproven at first, and then is sent from a copy, which this changes.
+func trimFiller(batches []byte, start int64) {
+	var b batch.Header
+	if b.Parse(batches) != nil || b.BaseOffset >= start || b.NextOffset() <= start {
+		return
+	}
+	if bytes.HasPrefix(batches, batch.BuildEmpty(b.BaseOffset, b.NextOffset(), b.LeaderEpoch)) {
+		copy(batches, batch.BuildEmpty(start, b.NextOffset(), b.LeaderEpoch))
+	}
 }

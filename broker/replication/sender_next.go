@@ -272,6 +272,7 @@ func (s *Sender) addRun(o *followerStream, most int) int {
 			s.readFailed(o, err)
 			return 0
 		}
+		trimFiller(s.underCRC[before:], start)
 	} else {
 		s.frame.add(spans)
 	}

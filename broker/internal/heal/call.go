@@ -52,7 +52,7 @@ type Response struct {
 	Batches []byte
 	// More means that the batches go on, or that the dismissal is not complete.
 	More bool
-	// The leader's log is whole below Next, and ends at End. Holes are where a log without compaction has no batches.
+	// The leader's log is whole below Next, and ends at End. Holes are where it has lost records.
 	Next, End int64
 	Holes     []Hole
 	Progress  membership.NodeVerification

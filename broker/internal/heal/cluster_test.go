@@ -242,7 +242,7 @@ func TestCompactedReplicaThatDiffersIsRebuilt(t *testing.T) {
 	awaitWhole(t, f)
 }
 
-// The leader has a hole, as an accepted loss leaves it. The test writes both logs itself.
+// The leader has a gap in its offsets, as version 0.4.0 could copy one. The test writes both logs itself.
 func TestRebuildKeepsRecordsThatTheLeaderLacks(t *testing.T) {
 	t.Parallel()
 	f := testcluster.StartThree(t)

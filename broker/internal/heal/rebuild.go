@@ -1,6 +1,7 @@
 package heal
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -101,7 +102,8 @@ func (h *Healer) askToVouch(ctx context.Context, p *replica.Partition, leader in
 		return fmt.Errorf("the log of the leader, node %d, ends at %d, and this one has committed records up to %d", leader, got.End, committed)
 	}
 	for _, hole := range got.Holes {
-		if own, err := h.readIntact(l, hole.From, hole.To); err != nil || len(own) > 0 {
+		has := false
+		if err := h.walk(l, hole.From, hole.To, func(_ Hole, b *batch.Header, _ []byte) { has = has || b != nil && b.NumRecords > 0 }); err != nil || has {
 			return fmt.Errorf("the leader, node %d, lacks the offsets %d to %d, which this replica may have", leader, hole.From, hole.To-1)
 		}
 	}
@@ -150,15 +152,27 @@ func (h *Healer) vouch(p *replica.Partition, q Request) (Response, error) {
 	if len(v.Damage) > 0 || h.isDamaged(q.Key) {
 		return Response{}, errDamagedToo
 	}
-	r := Response{Next: v.Next, End: end}
-	if !l.Config().Compact {
-		r.Holes, err = h.holes(l, from, min(v.Next, end))
-	}
-	return r, errors.Join(err, p.CheckEpoch(q.Epoch), p.CheckLeads())
+	holes, err := h.holes(l, from, min(v.Next, end))
+	return Response{Next: v.Next, End: end, Holes: holes}, errors.Join(err, p.CheckEpoch(q.Epoch), p.CheckLeads())
 }
 
-// holes returns where a range has no batches. An accepted loss leaves such a hole, and Verify passes it.
-func (h *Healer) holes(l *engine.Log, at, to int64) (holes []Hole, _ error) {
+// holes returns where a log has lost records although Verify passes it: the empty batches that an accepted loss leaves, and
+// without compaction all offsets that have no records.
+func (h *Healer) holes(l *engine.Log, from, to int64) (holes []Hole, err error) {
+	compacted := l.Config().Compact
+	err = h.walk(l, from, to, func(at Hole, b *batch.Header, raw []byte) {
+		if b != nil && b.NumRecords > 0 {
+			return
+		}
+		if !compacted || b != nil && bytes.Equal(raw, batch.BuildEmpty(b.BaseOffset, b.NextOffset(), b.LeaderEpoch)) {
+			holes = append(holes, at)
+		}
+	})
+	return holes, err
+}
+
+// walk calls visit with the offsets of each batch in a range, and with those of each gap, for which the batch is nil.
+func (h *Healer) walk(l *engine.Log, at, to int64, visit func(Hole, *batch.Header, []byte)) error {
 	for at < to {
 		batches, err := h.readIntact(l, at, l.AppendedEnd())
 		if start := l.LocalStart(); at < start {
@@ -166,20 +180,24 @@ func (h *Healer) holes(l *engine.Log, at, to int64) (holes []Hole, _ error) {
 			continue
 		}
 		if err != nil || len(batches) == 0 {
-			return append(holes, Hole{at, to}), err
+			visit(Hole{at, to}, nil, nil)
+			return err
 		}
 		for len(batches) > 0 && at < to {
-			header, err := batch.ParseHeader(batches)
+			b, err := batch.ParseHeader(batches)
 			if err != nil {
-				return nil, err
+				return err
 			}
-			if header.BaseOffset > at {
-				holes = append(holes, Hole{at, min(header.BaseOffset, to)})
+			if b.BaseOffset > at {
+				visit(Hole{at, min(b.BaseOffset, to)}, nil, nil)
 			}
-			at, batches = header.NextOffset(), batches[header.Size():]
+			if b.BaseOffset < to {
+				visit(Hole{max(at, b.BaseOffset), min(b.NextOffset(), to)}, &b, batches[:b.Size()])
+			}
+			at, batches = b.NextOffset(), batches[b.Size():]
 		}
 	}
-	return holes, nil
+	return nil
 }
 
 // dismiss responds to opDismiss.
