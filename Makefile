@@ -94,7 +94,7 @@ CHECK_BUILDS := race-build arm64-build chart-build
 check: ## Run everything else that CI runs. This takes much longer. SKIP="lint vm-test" leaves out steps.
 	@N=$(or $(N),50000) $(STEPS) '$(filter-out $(SKIP),$(CHECK_STEPS))' '$(filter-out $(SKIP),$(CHECK_BUILDS))'
 
-RELEASE_STEPS := perf-gate dist dist-test chart-test authorizer slow-clients migration upgrade-test damage-test chaos chaos-cluster chaos-damage many-cores-full vm-full race-full kafka-full
+RELEASE_STEPS := perf-gate dist dist-test chart-test authorizer slow-clients migration upgrade-test idempotence damage-test chaos chaos-cluster chaos-damage many-cores-full vm-full race-full kafka-full
 
 .PHONY: release-check chaos-damage many-cores-full vm-full race-full kafka-full
 release-check: ## Run everything that is too slow for CI. This takes hours, and as root it installs and removes the deb.
@@ -229,7 +229,7 @@ kafka-sample: build
 RACE := CGO_ENABLED=1 $(GO) test -vet=off -race
 # CI runs the race detector on the parts in which threads meet.
 RACE_SAMPLE := ./netpoll ./engine ./engine/dirs ./engine/disk ./raft ./raft/controller ./raft/transport \
-  ./broker ./broker/coordinatorapi ./broker/membership ./broker/mirror ./broker/replica ./broker/replication ./broker/tier
+  ./broker ./broker/coordinatorapi ./broker/internal/check ./broker/internal/heal ./broker/membership ./broker/mirror ./broker/replica ./broker/replication ./broker/tier
 
 .PHONY: race race-sample race-build
 race: ## Run the short Go tests under the race detector. FULL=1 runs all of them at full length.

@@ -41,7 +41,7 @@
 //
 // Damage is reported as CorruptionError with file and position. A log that cannot be proved complete is quarantined:
 // readable up to the damage, closed to appends. See docs/internals/storage-format.md, and package engine/offline, which
-// checks and repairs a directory that no process has open.
+// checks and repairs a directory that no process has open. Log.Verify finds damage in segments, and Log.Heal replaces it from other copies.
 //
 // A shard that takes large batches fast keeps its WAL files instead of recycling them, and the mover writes only a stub
 // for each such batch (kept.go). So these batches are written once, however many logs they belong to.

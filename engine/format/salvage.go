@@ -29,7 +29,7 @@ func EncodeSalvage(batches []byte) []byte {
 	return binary.LittleEndian.AppendUint32(batches, salvageCRC(batches))
 }
 
-func salvageCRC(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
+func salvageCRC(b []byte) uint32 { return crc32.Checksum(b, Castagnoli) }
 
 // ReadSalvage returns the salvaged batches of a segment, or none if their file is missing or damaged.
 func ReadSalvage(fsys disk.FS, segment string) (all []Salvaged) {
