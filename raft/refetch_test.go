@@ -20,7 +20,8 @@ func refetched(t *testing.T) (*group, *Node, error) {
 	g.stop(3)
 	m := g.nodes[3]
 	must.OK(t, removeAll(m.fs, "/data/raft/log"))
-	if _, err := Open(Options{Dir: "/data/raft", FS: m.fs, ExpectFormed: true}); !errors.Is(err, ErrMetadataLost) || !strings.HasSuffix(err.Error(), "millrace log repair --data-dir /data") {
+	_, err := Open(Options{Dir: "/data/raft", FS: m.fs, ExpectFormed: true})
+	if !errors.Is(err, ErrMetadataLost) || !strings.HasSuffix(err.Error(), "millrace log repair --data-dir /data") {
 		t.Fatalf("a start returns %v", err)
 	}
 	stored := must.Get(CheckStored("/data/raft", m.fs, m.dir, true))

@@ -91,7 +91,8 @@ func (r *repair) rebuildEntries(c *checker) (bool, error) {
 		replaces := m.st == nil && other != nil && other.TopicID == p.TopicID
 		if !ok || taken[name] && m.st == nil || replaces && other.LogID > id && other.End > 0 {
 			if m.folder == "" && m.end > 0 { // the check reports those with a folder
-				r.report.Lost = append(r.report.Lost, LostRange{LogID: id, Topic: p.Topic, Partition: p.Number, To: m.end, GoesOn: ok, Reason: "its create record is lost"})
+				lost := LostRange{LogID: id, Topic: p.Topic, Partition: p.Number, To: m.end, GoesOn: ok, Reason: "its create record is lost"}
+				r.report.Lost = append(r.report.Lost, lost)
 			}
 			continue
 		}

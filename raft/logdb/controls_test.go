@@ -9,7 +9,8 @@ import (
 )
 
 func TestTrustInAStaleCopyIsNoticed(t *testing.T) {
-	if disabledrules.Disable(t, &disabledrules.StaleCopyTrusted); !opensAfterOldRelease(t) {
+	d := withEntries(t)
+	if disabledrules.Disable(t, &disabledrules.StaleCopyTrusted); !opensAfterOldRelease(t, d) {
 		t.Error("nothing was noticed")
 	}
 }

@@ -83,8 +83,7 @@ func TestCopyHasAllThatWasAcknowledged(t *testing.T) {
 }
 
 // opensAfterOldRelease damages a journal that a version without copies has opened: that renames its temporary file to the journal.
-func opensAfterOldRelease(t *testing.T) bool {
-	d := withEntries(t)
+func opensAfterOldRelease(t *testing.T, d *simdisk.Disk) bool {
 	must.OK(t, disk.WriteFileAtomic(d, journalPath, fileBytes(t, d)))
 	must.OK(t, d.Rot(journalPath, 20, 1))
 	_, err := Open(testOptions(d))
@@ -92,7 +91,7 @@ func opensAfterOldRelease(t *testing.T) bool {
 }
 
 func TestCopyThatAnOldReleaseHasLeftIsNotUsed(t *testing.T) {
-	if opensAfterOldRelease(t) {
+	if opensAfterOldRelease(t, withEntries(t)) {
 		t.Error("the store opens")
 	}
 }

@@ -53,7 +53,8 @@ func TestLogRepairBringsTheMetadataOfAStandaloneBrokerBack(t *testing.T) {
 	wantLog(t, dir, "repair", errReported, "would rebuild the metadata of 2 topic(s)", "not restored: users")
 	wantLog(t, dir, "repair --accept-loss", nil, "not restored: all dynamic settings", "passes the check")
 	m := must.Get(readMetadata(dir)).Image
-	if m.ClusterID != before.ClusterID || m.PartitionCount() != 3 || m.NextProducerID < before.NextProducerID || m.TopicConfig("compacted")["retention.ms"] != "-1" {
+	if m.ClusterID != before.ClusterID || m.PartitionCount() != 3 || m.NextProducerID < before.NextProducerID ||
+		m.TopicConfig("compacted")["retention.ms"] != "-1" {
 		t.Errorf("the metadata is %+v", m)
 	}
 	rules := acl.Compile(m.SortedACLs(), acl.Options{AllowIfNone: true})
