@@ -8,6 +8,7 @@
 //	Retire   the replica is removed from the image, which lets the dead node rejoin without a vote
 //
 // Drop comes first, because a promotion beside a dead voter would raise the quorum, and make one more node indispensable.
+// That is not so with an even number of voters, where a Promote alone is chosen if only that keeps every rack below half.
 //
 // The package does no I/O and has no state.
 package quorum

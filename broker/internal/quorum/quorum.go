@@ -117,11 +117,27 @@ func (all Nodes) Next() Step {
 		return step
 	}
 	for _, n := range all {
-		if n.Voter && n.Dead && all.with(n.ID, false).afterDrop(n.ID).Action != Wait {
+		if !n.Voter || !n.Dead {
+			continue
+		}
+		if next, found := all.counterweight(n.ID); found {
+			return Step{Promote, next.ID}
+		}
+		if all.with(n.ID, false).afterDrop(n.ID).Action != Wait {
 			return Step{Drop, n.ID}
 		}
 	}
 	return Step{}
+}
+
+// counterweight returns a node whose promotion leaves no rack critical, if the Drop of a dead voter would leave one. The number
+// of voters must be even, as it is between an operator's two promotions: one more voter does not raise the quorum then.
+func (all Nodes) counterweight(dead int32) (next Node, found bool) {
+	if all.voters()%2 == 1 || all.voters() >= raft.MaxVoters || len(all.with(dead, false).CriticalRacks()) == 0 {
+		return Node{}, false
+	}
+	next, found = all.Candidate()
+	return next, found && len(all.with(next.ID, true).CriticalRacks()) == 0
 }
 
 // afterDrop returns the step that follows the Drop of a node. No promotion may make a further rack critical: a vote is never

@@ -47,6 +47,8 @@ func TestSteps(t *testing.T) {
 		{"a fourth voter needs no successor", "VVVD", "", "drop 4, retire 4"},
 		{"the rack keeps its vote", "VVDfff", "abcabc", "drop 3, promote 6, retire 3"},
 		{"no rack gets a majority", "VVDff", "abcab", ""},
+		{"between an operator's two promotions", "VVDVf", "abcab", "promote 5"},
+		{"a fifth voter would not help the racks", "VVDVf", "abcaa", "drop 3, retire 3"},
 		{"one of two racks always has it", "VDVf", "aabb", "drop 2, promote 4, retire 2"},
 		{"the successor has gone", "VVxu", "", ""},
 		{"the dropped node does not wait for a successor", "VVru", "", "retire 3"},
