@@ -44,6 +44,9 @@ func TestAdviceFitsTheCause(t *testing.T) {
 		{"crowded partitions", "abc", func(s *status) {
 			s.Tolerance.Crowded = membership.PartitionCount{Count: 2, Examples: []string{"secret:0"}}
 		}, "! 2 partition(s) (secret:0, ...) depend on one rack", ""},
+		{"crowded partitions that are moving", "abc", func(s *status) {
+			s.Tolerance.Crowded.Count, s.Balance.Moving = 2, map[raft.MoveReason]int{raft.MoveRacks: 2}
+		}, "! 2 partition(s) depend on one rack|the spreading has begun", "cluster balance"},
 		{"a dead voter", "abcc", kill, "moves by itself|remove 3 and millrace cluster add 4", ""},
 		{"in mode off", "abcc", func(s *status) { kill(s); s.Balance.Mode = plan.Off }, "cluster add 4", "by itself"},
 		{"under an older controller", "abcc", func(s *status) { kill(s); s.VotesMove = false }, "cluster add 4", "by itself"},

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"millrace/broker/membership"
+	"millrace/raft"
 )
 
 // MayFail says which single node or rack may fail now. The first line is the verdict, and the others give the reasons. It returns
@@ -89,9 +90,14 @@ func mayFail(s *membership.ClusterStatus, node int32) bool {
 }
 
 func crowdedPartitions(r *report) {
-	if r.Tolerance != nil && r.Tolerance.Crowded.Count > 0 {
-		r.add("%s depend on one rack, although there are enough racks: millrace cluster balance spreads them", nameCount(r.Tolerance.Crowded))
+	if r.Tolerance == nil || r.Tolerance.Crowded.Count == 0 {
+		return
 	}
+	advice := "millrace cluster balance spreads them"
+	if r.Balance != nil && r.Balance.Moving[raft.MoveRacks] > 0 {
+		advice = "the spreading has begun; see millrace cluster moves"
+	}
+	r.add("%s depend on one rack, although there are enough racks: %s", nameCount(r.Tolerance.Crowded), advice)
 }
 
 // publicTolerance returns the tolerance without the names of topics.

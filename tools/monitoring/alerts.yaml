@@ -215,12 +215,12 @@ groups:
           summary: "{{ $labels.instance }} refuses {{ $value | humanize }} logins a second"
           action: "Its log has the names, addresses and reasons: a client with an old password or CA, or one that guesses."
       - alert: MillraceReplicasCannotMove
-        expr: millrace_moves_blocked{reason=~"repair|drain|relief|operator"} > 0
+        expr: millrace_moves_blocked{reason=~"repair|drain|relief|racks|operator"} > 0
         for: 15m
         labels: {severity: ticket}
         annotations:
           summary: "moves for {{ $labels.reason }} are due and cannot be made"
-          action: "millrace cluster moves names the partitions and the cause: too few nodes, too little disk space, a pause, or millrace.balance.mode=off."
+          action: "millrace cluster moves names the partitions and the cause: too few nodes, too little disk space, a pause, or millrace.balance.mode."
       - alert: MillraceMirrorProblem
         expr: millrace_mirror_problems > 0
         for: 15m
