@@ -121,6 +121,8 @@ func (m *moveOut) rank(k *keptLog, r *era, now int64, tooDead bool) int64 {
 		return x.dead
 	case punches && (asked || x.worth(x.unpunched)):
 		return -1 // holes come first
+	case asked && r.Deleted.Load() == 0 && !x.halfDead && !e.DiskFull() && !e.lowDisk.Load():
+		return -1 // only askAgain has asked, and the dead bytes may be padding and small batches: a restart must not copy every era
 	case e.DiskFull(), x.stale, x.halfDead && tooDead, x.worth(x.dead) && (asked || e.lowDisk.Load()):
 		return x.dead
 	}

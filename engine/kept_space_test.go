@@ -330,3 +330,19 @@ func TestADeletionFreesItsSpaceAfterARestart(t *testing.T) {
 		r.checkAfterCrash()
 	}
 }
+
+func TestARestartAloneMovesNoEraOut(t *testing.T) {
+	r := newKeptRig(t, 4)
+	r.withoutHoles()
+	r.write(12 << 20)
+	r.minute()
+	must.Get(r.e.shards[0].writer.round(^uint64(0)))
+	r.crash()
+	r.open()
+	r.withoutHoles()
+	before := r.e.shards[0].kept.space().live
+	r.minute()
+	if x := r.e.shards[0].kept.space(); x.live != before || (x.bytes-x.live)*deadShare < x.bytes {
+		t.Errorf("of %d live bytes %d are left, in files of %d bytes of which 1/%d should be padding", before, x.live, x.bytes, deadShare)
+	}
+}
