@@ -198,8 +198,9 @@ func (m *template) fillTopics(c *cluster, from, to int) {
 }
 
 // fillKept writes the large batches. A shard keeps files only after such batches have filled some, so further ones come first.
+// They also keep those files more than half live, so that no start moves the batches out.
 func (m *template) fillKept(c *cluster) {
-	for round := range 150/int(c.partitions) + kindOf(kept).batches {
+	for round := range 400/int(c.partitions) + kindOf(kept).batches {
 		m.written.add(c.produce(c.client, c.partitionsOf(kept), round))
 	}
 }

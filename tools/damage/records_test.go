@@ -117,7 +117,10 @@ func (r *reading) fetch(ctx context.Context, broker *kgo.Broker, p partition, to
 		r.records, r.next = append(r.records, got.Records...), next
 		switch {
 		case got.Err != nil:
-			return fmt.Errorf("offset %d: %w", next, got.Err)
+			if r.next = o.Offset; len(got.Records) > 0 { // with its error about a magic byte, franz-go would skip an offset
+				r.next = got.Records[len(got.Records)-1].Offset + 1
+			}
+			return fmt.Errorf("offset %d: %w", r.next, got.Err)
 		case next >= got.HighWatermark:
 			return nil
 		case next == o.Offset:
