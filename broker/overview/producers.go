@@ -50,7 +50,7 @@ func (c *Collector) WatchProducers(ctx context.Context, length time.Duration) (*
 	m := c.askProducers
 	m.timeout += length
 	seen, failed := callAll(ctx, m, nodes, length)
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || c.o.Producers.Stopped() {
 		return nil, errWatchEnded
 	}
 	report := producers.Merge(slices.Collect(maps.Values(seen)))

@@ -71,6 +71,9 @@ func (w *Watcher) UntilStop(ctx context.Context) (context.Context, context.Cance
 	return ctx, func() { forget(); cancel() }
 }
 
+// Stopped reports whether Stop was called. A context of UntilStop ends a moment later.
+func (w *Watcher) Stopped() bool { return w.life.Err() != nil }
+
 // CheckLength returns an error if a window cannot have this length.
 func CheckLength(length time.Duration) error {
 	if length < WindowMin || length > WindowMax {
