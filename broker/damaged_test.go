@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/membership"
+	"millrace/engine"
 	"millrace/raft"
 	"millrace/tools/eventually"
 	"millrace/tools/testcluster"
@@ -189,17 +190,18 @@ func TestDamagedLeaderGivesWay(t *testing.T) {
 	f.StopNode(2)
 	f.StopNode(1)
 	hurtSegment(t, f.Nodes[1].Dir, "t", 100)
-	f.Start(nil, 1)
+	f.Start(func(o *broker.Options) { o.Hooks.Engine = func(e *engine.Options) { e.Heals = false } }, 1) // so that the log is quarantined
 	f.ElectUncleanly(1, "t")
 	if p := f.Agree(1, 3).Partition("t", 0); p.Leader != 1 {
 		t.Fatalf("%+v", p)
 	}
 	f.Start(nil, 2)
-	eventually.True(t, "the whole one leads", func() bool {
-		p := f.Broker(3).Meta.Image().Partition("t", 0)
-		return p.Leader == 2 && slices.Equal(p.ISR, []int32{2})
-	})
+	eventually.True(t, "the whole one leads", func() bool { return f.Broker(3).Meta.Image().Partition("t", 0).Leader == 2 })
 	testcluster.ProduceN(t, f.Client(3), "t", 2000, 10)
+	eventually.True(t, "the damaged one is rebuilt", func() bool {
+		return f.Broker(1).Healer.Totals().Rebuilt == 1 && len(f.Broker(3).Meta.Image().Partition("t", 0).ISR) == 2
+	})
+	testcluster.ConsumeN(t, testcluster.Client(t, f.Broker(3), kgo.ConsumeTopics("t")), 2010)
 }
 
 // TestDamageStopsNobodyWhoLeadsAlone: a follower needs records that its leader cannot read any more. Nobody else has them, nor what came later.

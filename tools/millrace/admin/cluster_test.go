@@ -71,6 +71,10 @@ func (f *fakeCluster) Balance(context.Context, bool) (balance.Answer, error) {
 	return balance.Answer{Forecast: &plan.Forecast{Count: 3}}, f.note("balance")
 }
 
+func (f *fakeCluster) StopBalance(context.Context) (*balance.Stop, error) {
+	return &balance.Stop{}, f.note("stop-balance")
+}
+
 func (f *fakeCluster) SetReplicationFactor(_ context.Context, topics []string, rf int) error {
 	return f.note("set-rf %v %d", topics, rf)
 }
