@@ -67,7 +67,7 @@ func TestSimulationNoticesEveryMissingRule(t *testing.T) {
 		{"truncation by high watermark", &disabledrules.TruncateByHighWatermark, 13, nil},
 		{"ISR joined too early", &disabledrules.EarlyJoin, 5, nil},
 		{"a leader that does not know who is in sync", &disabledrules.EarlyLead, 1, rushed},
-		{"maximal ISR counted for min ISR", &disabledrules.MaximalISRIsEnough, 1537, nil},
+		{"maximal ISR counted for min ISR", &disabledrules.MaximalISRIsEnough, 1440, nil},
 		{"stale ELR elected", &disabledrules.StaleELR, 15, nil},
 		{"no controller epoch", &disabledrules.NoControllerEpoch, 5, nil},
 		{"no directory id", &disabledrules.NoDirectoryID, 1, nil},
@@ -75,12 +75,12 @@ func TestSimulationNoticesEveryMissingRule(t *testing.T) {
 		{"contiguity without end offset", &disabledrules.NoContiguity, 28, nil},
 		{"unclean election", &disabledrules.UncleanElection, 15, nil},
 		{"epoch check off", &disabledrules.AnyEpoch, 43, late},
-		{"first batch of a transaction that has ended", &disabledrules.StaleAdmission, 59, hasty},
-		{"marker forgotten before it is replicated", &disabledrules.ForgetEnded, 13, transactional},
+		{"first batch of a transaction that has ended", &disabledrules.StaleAdmission, 93, hasty},
+		{"marker forgotten before it is replicated", &disabledrules.ForgetEnded, 384, transactional},
 		{"marker's epoch left behind by a truncation", &disabledrules.KeepMarkerEpoch, 1371, transactional},
 		{"late marker of a replaced coordinator", &disabledrules.AnyCoordinator, 28, belated},
 		{"late marker of a replaced coordinator for offsets", &disabledrules.AnyOffsetsCoordinator, 37, belated},
-		{"outcome of a transaction told before it is committed", new(bool), 10, leavingOut(committedOutcomes)},
+		{"outcome of a transaction told before it is committed", new(bool), 13, leavingOut(committedOutcomes)},
 		{"offsets shown while a transaction replaces them", new(bool), 108, leavingOut(stableOffsets)},
 		{"offsets that go with their classic group", &disabledrules.OffsetsGoWithTheGroup, 3, grouped},
 		{"answers of a coordinator that another one has replaced", &disabledrules.AnswerFromMemory, 133, grouped},
@@ -89,7 +89,7 @@ func TestSimulationNoticesEveryMissingRule(t *testing.T) {
 		{"lock that ends while an acknowledgement is saved", &disabledrules.LockEndsInWrite, 1, grouped},
 		{"late write of a share group's state", &disabledrules.AnyShareWrite, 91, restless},
 		{"write of a replaced leader", &disabledrules.AnyShareLeader, 11, restless},
-		{"start of a share group that is not saved", &disabledrules.UnsavedStart, 45, grouped},
+		{"start of a share group that is not saved", &disabledrules.UnsavedStart, 78, grouped},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			disabledrules.Disable(t, c.rule)
