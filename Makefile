@@ -294,7 +294,7 @@ vet:
 	$(STATIC) $(GO) vet $(PKGS)
 
 # The packages with files that only other build tags show.
-OTHER_TAGS = ./engine/disk/uring ./disabledrules $(CONTROL_PKGS)
+OTHER_TAGS = ./engine/disk/uring ./engine/disabledrules $(CONTROL_PKGS)
 
 .PHONY: apidiff
 apidiff:

@@ -14,7 +14,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/errcode"
 	"millrace/raft"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

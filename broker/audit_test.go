@@ -12,9 +12,9 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/audit"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -8,7 +8,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/certwatch"
 	"millrace/broker/membership"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 )
 
 func TestExpiryIsLoggedBeforeAndAtTheEnd(t *testing.T) {

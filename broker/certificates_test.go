@@ -15,8 +15,8 @@ import (
 	"millrace/broker/certs"
 	"millrace/broker/config"
 	"millrace/broker/listener"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

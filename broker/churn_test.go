@@ -19,9 +19,9 @@ import (
 	"millrace/broker/topicname"
 	"millrace/engine/batch"
 	"millrace/raft"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
+	"millrace/tools/testkit/testseed"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

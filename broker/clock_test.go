@@ -8,8 +8,8 @@ import (
 	"millrace/broker"
 	"millrace/broker/group"
 	"millrace/engine/disk/simclock"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

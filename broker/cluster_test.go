@@ -15,9 +15,9 @@ import (
 	"millrace/broker/membership"
 	"millrace/engine/disk"
 	"millrace/raft"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -8,8 +8,8 @@ import (
 	"millrace/broker"
 	"millrace/broker/config"
 	"millrace/raft/transport"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 )
 
 // nodeTLS are the certificates of a test's nodes on the cluster port: one for all of them, which trusts itself.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 )
 
 // said collects what brokers log while they stop.

@@ -10,7 +10,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/errcode"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

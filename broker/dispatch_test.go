@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -9,8 +9,8 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/request"
 	"millrace/broker/wire"
-	"millrace/disabledrules"
 	"millrace/engine"
+	"millrace/engine/disabledrules"
 )
 
 // fetchMissesMax is the number of partitions whose next batch does not fit into the rest of a response, after which the

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

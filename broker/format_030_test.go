@@ -12,7 +12,7 @@ import (
 	mirrorapi "millrace/broker/mirror/api"
 	"millrace/broker/mirror/link"
 	"millrace/broker/tier/store"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -14,8 +14,8 @@ import (
 	"millrace/broker/tier/store"
 	"millrace/engine/disk"
 	"millrace/engine/format"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -12,8 +12,8 @@ import (
 	"millrace/broker/errcode"
 	"millrace/broker/replication"
 	"millrace/engine"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -16,8 +16,8 @@ import (
 	"millrace/broker"
 	"millrace/broker/errcode"
 	"millrace/engine/batch"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

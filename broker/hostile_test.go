@@ -20,9 +20,9 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/wire/requesttest"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
+	"millrace/tools/testkit/testseed"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

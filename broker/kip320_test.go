@@ -3,7 +3,7 @@ package broker_test
 import (
 	"testing"
 
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -9,7 +9,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/logging"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )

@@ -17,8 +17,8 @@ import (
 	"millrace/broker"
 	"millrace/broker/config"
 	"millrace/broker/errcode"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"

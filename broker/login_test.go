@@ -13,8 +13,8 @@ import (
 	"millrace/broker"
 	"millrace/broker/errcode"
 	"millrace/raft"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"

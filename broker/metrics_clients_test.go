@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 )
 
 // publicMetrics returns the metrics that anyone may read.

@@ -7,8 +7,8 @@ import (
 
 	"millrace/broker"
 	"millrace/engine/numa"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"golang.org/x/sys/unix"
 )

@@ -11,7 +11,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/errcode"
 	"millrace/engine/batch"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -6,7 +6,7 @@ import (
 
 	"millrace/broker/replica"
 	"millrace/raft"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

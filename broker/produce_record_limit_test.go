@@ -6,7 +6,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/errcode"
 	"millrace/engine/batch"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 )
 
 // TestRefusedClientsAreTold: they see a closed connection and try again for ever, so the log says why, and not each time.

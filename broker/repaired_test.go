@@ -8,7 +8,7 @@ import (
 	"millrace/engine/format"
 	"millrace/engine/offline"
 	"millrace/raft"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 )
 
 // repairDir repairs a data directory, whatever that costs.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

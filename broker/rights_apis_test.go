@@ -12,7 +12,7 @@ import (
 	"millrace/broker/errcode"
 	"millrace/broker/request"
 	"millrace/raft"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

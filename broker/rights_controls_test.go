@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"millrace/broker/errcode"
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // TestRightsNoticesEveryMissingRule leaves out one rule at a time. The checks of TestRevokedRightsCount must notice it.

@@ -4,7 +4,7 @@ import (
 	"millrace/broker/acl"
 	"millrace/broker/auth"
 	"millrace/broker/replica"
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

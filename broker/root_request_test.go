@@ -10,7 +10,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/membership"
 	"millrace/raft"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"millrace/broker/view"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -10,8 +10,8 @@ import (
 	"millrace/broker/group"
 	"millrace/broker/share"
 	"millrace/broker/share/delivery"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

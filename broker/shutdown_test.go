@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 )
 
 func TestNodesThatAreAskedToStopAtOnceTakeTurns(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"millrace/broker/errcode"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

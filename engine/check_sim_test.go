@@ -13,7 +13,7 @@ import (
 	"millrace/engine/format"
 	"millrace/engine/offline"
 	"millrace/engine/window"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 var checkSeeds = flag.Int("check.seeds", 60, "seeds of the checks of simulated directories")

@@ -9,7 +9,7 @@ import (
 	"os"
 	"slices"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/window"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/klauspost/crc32"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 )

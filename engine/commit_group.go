@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/window"
 )

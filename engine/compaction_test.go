@@ -25,8 +25,8 @@ import (
 	"millrace/engine/index"
 	"millrace/engine/producer"
 	"millrace/engine/window"
-	"millrace/tools/must"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testseed"
 )
 
 var dbg bool

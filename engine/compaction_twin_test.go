@@ -8,7 +8,7 @@ import (
 
 	"millrace/engine/batch"
 	"millrace/engine/segments"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 // twinLog says what a compacted log holds, without segments, tables and files.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/window"
 )
 

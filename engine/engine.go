@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
-	"millrace/disabledrules"
 	"millrace/engine/compact"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/segments"

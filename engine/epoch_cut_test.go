@@ -7,7 +7,7 @@ import (
 	"millrace/engine/batch"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // TestTruncateForgetsAnEpochWithoutRecords: a leader that began an epoch, wrote nothing in it and lost its

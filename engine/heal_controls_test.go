@@ -5,7 +5,7 @@ package engine
 import (
 	"testing"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 func TestHealingNoticesMissingRules(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/format"
 	"millrace/engine/segments"
 )

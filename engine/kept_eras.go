@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/segments"

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/segments"

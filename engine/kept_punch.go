@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/segments"
 	"millrace/engine/window"

@@ -15,7 +15,7 @@ import (
 	"millrace/engine/offline"
 	"millrace/engine/segments"
 	"millrace/engine/window"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // withoutHoles makes the rig's filesystem one that cannot punch holes.

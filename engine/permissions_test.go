@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func TestOtherUsersCannotReadWhatTheEngineCreates(t *testing.T) {

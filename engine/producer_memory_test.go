@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"millrace/engine/batch"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 const testProducers = 80

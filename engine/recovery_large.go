@@ -3,8 +3,8 @@ package engine
 import (
 	"fmt"
 
-	"millrace/disabledrules"
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 )

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"millrace/disabledrules"
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 )

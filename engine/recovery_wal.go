@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 )

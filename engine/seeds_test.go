@@ -3,7 +3,7 @@ package engine
 import (
 	"testing"
 
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 func init() {

@@ -10,7 +10,7 @@ import (
 	"millrace/engine/format"
 	"millrace/engine/segments"
 	"millrace/engine/window"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 // chooseKeeping sets what the next opening keeps. Eras have a few files, and erasure comes within seconds or hours.

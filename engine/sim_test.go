@@ -22,7 +22,7 @@ import (
 	"millrace/engine/epoch"
 	"millrace/engine/format"
 	"millrace/engine/window"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 var simSeeds = flag.Int("sim.seeds", 2000, "seeds of the crash simulation")

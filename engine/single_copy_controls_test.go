@@ -5,7 +5,7 @@ package engine
 import (
 	"testing"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 func TestMissingRulesOfASingleCopyAreNoticed(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
 	"millrace/engine/offline"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // singleCopy is a directory on a simulated disk with the partitions of topic t, and what they have acknowledged.

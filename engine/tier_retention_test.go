@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"millrace/engine/batch"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func TestARecordFromTheFutureKeepsNoLocalCopies(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // writeOne appends a batch to a new log, and waits until it is durable.

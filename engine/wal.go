@@ -7,7 +7,7 @@ import (
 	"os"
 	"sync/atomic"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/window"

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"millrace/engine/disk"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func TestAnOpeningWarnsOfACopyOfHardLinks(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/eventually"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testseed"
 
 	"golang.org/x/sys/unix"
 )

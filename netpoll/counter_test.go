@@ -3,7 +3,7 @@ package netpoll
 import (
 	"testing"
 
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 func TestACounterSumsThePartsOfItsLoops(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/eventually"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testseed"
 )
 
 // The payload of a request to the twins: a kind, a seed, filler. The answer is

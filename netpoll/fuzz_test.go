@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 
 	"golang.org/x/sys/unix"
 )

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // hooks is a Handler made of functions; nil ones do nothing.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 func TestEmptyTurnsAreThoseWithoutProgress(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // A connection that comes too soon is closed without an answer, and only after its time.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 type netipAddr = netip.Addr

@@ -3,7 +3,7 @@ package raft
 import (
 	"maps"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 func (m *Image) registerBroker(c *RegisterBroker, r *Result) { m.register(c, nil, r) }

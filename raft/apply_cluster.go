@@ -3,7 +3,7 @@ package raft
 import (
 	"slices"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 const (

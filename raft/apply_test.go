@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 // world is an image and the index of its next command.

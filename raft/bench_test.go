@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"millrace/engine/disk"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // largeImage has topics x partitions partitions on three brokers.

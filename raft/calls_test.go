@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"millrace/raft/transport"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
-	"millrace/tools/testcalls"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcalls"
 )
 
 func TestCallsOfReleases(t *testing.T) {

@@ -17,10 +17,10 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/raft/transport"
-	"millrace/tools/elector"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/elector"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testseed"
 )
 
 // group is a cluster of real nodes in one process, over a network that can be cut and simulated disks.

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // network joins the nodes of a test: loopback connections under logical names, that can be cut, or swallow what is

@@ -20,7 +20,7 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/raft/logdb"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func openTest(t *testing.T, o Options) *Node {

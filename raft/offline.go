@@ -3,7 +3,7 @@ package raft
 import (
 	"slices"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // AlterOffline is a broker's report about its data directories. The broker compares each image with its directories

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 // TestPartitionListIsASlice compares the list with a slice through random changes, old versions included.

@@ -11,8 +11,8 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/raft/transport"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
 )
 
 // stopped opens what a stopped node left.

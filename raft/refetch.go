@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/raft/transport"
 )

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/eventually"
-	"millrace/tools/must"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
 )
 
 // refetched returns a cluster whose node 3 has lost its log, and was repaired and started.

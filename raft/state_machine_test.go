@@ -8,7 +8,7 @@ import (
 	"io"
 	"testing"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 
 	"github.com/lni/dragonboat/v4/statemachine"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 const (

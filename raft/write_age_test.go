@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // On a node without producers, only the raft log shows that the disk hangs.

@@ -7,7 +7,7 @@ import (
 
 	"millrace/broker/acl"
 	"millrace/broker/errcode"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -12,7 +12,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/topicname"
 	"millrace/engine"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 )
 
 // replaceSettings sends the old AlterConfigs with one setting.

@@ -8,7 +8,7 @@ import (
 
 	"millrace/broker/errcode"
 	"millrace/raft"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

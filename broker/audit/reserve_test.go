@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/eventually"
-	"millrace/tools/must"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
 )
 
 // denyNextFile makes the creation of the next change's pending file fail as on a full disk.

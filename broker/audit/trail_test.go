@@ -21,8 +21,8 @@ import (
 	"unicode"
 
 	"millrace/broker/mirror/api"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

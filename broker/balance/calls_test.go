@@ -3,7 +3,7 @@ package balance
 import (
 	"testing"
 
-	"millrace/tools/testcalls"
+	"millrace/tools/testkit/testcalls"
 )
 
 func TestCallsOfReleases(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func settingsIn(text string) map[string]string {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/errcode"
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // Options are the options of New.

@@ -6,7 +6,7 @@ import (
 
 	"millrace/broker/errcode"
 	"millrace/broker/topicname"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

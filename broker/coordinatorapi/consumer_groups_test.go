@@ -13,8 +13,8 @@ import (
 	"millrace/broker"
 	"millrace/broker/config"
 	"millrace/broker/errcode"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -17,7 +17,7 @@ import (
 	"millrace/engine"
 	"millrace/engine/batch"
 	"millrace/engine/disk"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )

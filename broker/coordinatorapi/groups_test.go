@@ -21,8 +21,8 @@ import (
 	"millrace/engine"
 	"millrace/engine/batch"
 	"millrace/engine/disk"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -9,8 +9,8 @@ import (
 	"millrace/broker/group/topology"
 	"millrace/broker/topicname"
 	"millrace/raft"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

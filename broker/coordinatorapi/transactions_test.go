@@ -13,7 +13,7 @@ import (
 	"millrace/broker/producerid"
 	"millrace/broker/topicname"
 	"millrace/raft"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"millrace/broker/errcode"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -8,8 +8,8 @@ import (
 	"millrace/broker/topicname"
 	"millrace/broker/txn"
 	"millrace/engine/producer"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -20,8 +20,8 @@ import (
 	"millrace/broker/health"
 	"millrace/engine/disk/simclock"
 	"millrace/raft"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"

@@ -5,7 +5,7 @@ package group
 import (
 	"testing"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // Each rule that is left out must be noticed by the random schedules of both types of groups.

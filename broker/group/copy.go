@@ -9,7 +9,7 @@ import (
 	"millrace/broker/errcode"
 	"millrace/broker/group/record"
 	"millrace/broker/group/share"
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"millrace/broker/group/record"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -7,7 +7,7 @@ import (
 
 	"millrace/broker/errcode"
 	"millrace/broker/group/record"
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

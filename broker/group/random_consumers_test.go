@@ -10,7 +10,7 @@ import (
 
 	"millrace/broker/errcode"
 	"millrace/broker/group/record"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 // fault is how a schedule tells that something is wrong. It ends the schedule by a panic.

@@ -10,7 +10,7 @@ import (
 
 	"millrace/broker/errcode"
 	"millrace/broker/group/record"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 // streamsSchedule is a random life of a streams group: members come, go and stand still, topics change and vanish, answers get lost, the

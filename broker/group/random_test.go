@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/errcode"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"

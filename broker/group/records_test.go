@@ -11,7 +11,7 @@ import (
 
 	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"

@@ -5,7 +5,7 @@ import (
 
 	"millrace/raft"
 	"millrace/raft/controller"
-	"millrace/tools/testcalls"
+	"millrace/tools/testkit/testcalls"
 )
 
 func TestCallsOfReleases(t *testing.T) {

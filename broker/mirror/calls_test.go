@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/tools/testcalls"
+	"millrace/tools/testkit/testcalls"
 )
 
 func TestCallsOfReleases(t *testing.T) {

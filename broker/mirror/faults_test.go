@@ -12,8 +12,8 @@ import (
 	"millrace/broker/mirror"
 	mirrorapi "millrace/broker/mirror/api"
 	"millrace/raft"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/mirror/api"
-	"millrace/tools/process"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/process"
+	"millrace/tools/testkit/testseed"
 )
 
 // binary returns MILLRACE_BIN, or builds the broker.

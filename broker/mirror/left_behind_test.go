@@ -9,8 +9,8 @@ import (
 
 	mirrorapi "millrace/broker/mirror/api"
 	"millrace/raft"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -17,8 +17,8 @@ import (
 	"millrace/broker/mirror/copier"
 	"millrace/engine/batch"
 	"millrace/raft"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

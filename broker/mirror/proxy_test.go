@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 
 	mirrorapi "millrace/broker/mirror/api"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"

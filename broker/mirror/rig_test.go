@@ -19,8 +19,8 @@ import (
 	"millrace/broker/mirror/promote"
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -12,8 +12,8 @@ import (
 	"millrace/broker/mirror"
 	mirrorapi "millrace/broker/mirror/api"
 	"millrace/engine/batch"
-	"millrace/tools/eventually"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"

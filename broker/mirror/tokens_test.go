@@ -16,9 +16,9 @@ import (
 	"millrace/broker"
 	"millrace/broker/clientconfig"
 	mirrorapi "millrace/broker/mirror/api"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"

@@ -13,9 +13,9 @@ import (
 	"millrace/broker/overview"
 	"millrace/raft"
 	"millrace/raft/transport"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

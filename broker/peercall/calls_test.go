@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/testcalls"
+	"millrace/tools/testkit/testcalls"
 )
 
 // Method 33 of the cluster port carries batches. Package route checks the messages in them.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"millrace/broker/producerid"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 )
 
 // Producers that outlive a broker hold ids that its backup does not know.

@@ -5,7 +5,7 @@ package replica
 import (
 	"testing"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 func TestRebuildInsideTheISRIsNoticed(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"millrace/disabledrules"
 	"millrace/engine"
 	"millrace/engine/dirs"
+	"millrace/engine/disabledrules"
 )
 
 // A replica whose damage cannot be replaced in place is rebuilt in three steps: Withdraw on the follower, Dismiss on the leader,

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"millrace/raft"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func TestReplicaIsRebuiltOnlyOutsideISRAndELR(t *testing.T) { must.OK(t, rebuildFollower(t)) }

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"math"
 
-	"millrace/disabledrules"
 	"millrace/engine"
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 )
 
 // Errors that a follower returns to a stream.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 

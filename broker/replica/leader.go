@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"millrace/disabledrules"
 	"millrace/engine"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 

@@ -12,7 +12,7 @@ import (
 	"millrace/engine/batch"
 	"millrace/engine/producer"
 	"millrace/raft"
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // acksOf counts answers by error.

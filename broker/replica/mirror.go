@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"math"
 
-	"millrace/disabledrules"
 	"millrace/engine"
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/disabledrules"
 	"millrace/engine"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // leadingPartition is a partition that a broker alone leads, in epoch 0.

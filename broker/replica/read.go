@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"millrace/disabledrules"
 	"millrace/engine"
+	"millrace/engine/disabledrules"
 )
 
 // Errors of reads from the store.

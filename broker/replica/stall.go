@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // A leader gives up in two cases in which its followers store nothing:

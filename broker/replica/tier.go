@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"math"
 
-	"millrace/disabledrules"
 	"millrace/engine"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"millrace/engine"
 	"millrace/raft"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
 )
 
 // fakeStore has the seeds of a world's objects. It answers reads without records, and counts them.

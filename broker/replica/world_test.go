@@ -10,7 +10,7 @@ import (
 	"millrace/engine/batch"
 	"millrace/engine/dirs"
 	"millrace/raft"
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // world is a few brokers' partitions over real logs, and the metadata that they follow.

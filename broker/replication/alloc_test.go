@@ -9,7 +9,7 @@ import (
 	"millrace/engine"
 	"millrace/engine/batch"
 	"millrace/raft/transport"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // countingPartition counts runs in place of appending them.

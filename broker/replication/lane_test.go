@@ -14,7 +14,7 @@ import (
 
 	"millrace/engine"
 	"millrace/raft/transport"
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // leadAll makes a node lead all its partitions, with node 1 as their follower.

@@ -17,7 +17,7 @@ import (
 	"millrace/engine"
 	"millrace/engine/disk"
 	"millrace/raft/transport"
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // wired is a node with its cluster port on loopback and its replication.

@@ -6,7 +6,7 @@ import (
 
 	"millrace/engine/disk/simclock"
 	"millrace/raft/transport"
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // later is a machine that has nothing to say yet.

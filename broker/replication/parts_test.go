@@ -7,7 +7,7 @@ import (
 
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // TestPartsOfABatchAreJoined: in the pieces in which its spans lie, whatever the parts' size is.

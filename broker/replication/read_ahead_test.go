@@ -12,7 +12,7 @@ import (
 
 	"millrace/engine"
 	"millrace/engine/disk"
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // watchedFS calls a function before each read of a file that is open for reading only. Such files have no descriptor,

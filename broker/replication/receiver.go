@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"millrace/broker/replica"
-	"millrace/disabledrules"
 	"millrace/engine"
+	"millrace/engine/disabledrules"
 	"millrace/raft/transport"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"millrace/engine"
 	"millrace/raft/transport"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 var simSeeds = flag.Int("sim.seeds", 12, "random runs of the streams")

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // throttle is a token bucket for the rate that throttled replicas share (KIP-73): all listed ones that this broker

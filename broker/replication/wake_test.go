@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"millrace/engine"
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // pass gives the frames that one end of a link has now to the other end, and counts them by type.

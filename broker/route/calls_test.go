@@ -13,8 +13,8 @@ import (
 	"millrace/broker/wire"
 	"millrace/engine/producer"
 	"millrace/raft"
-	"millrace/tools/must"
-	"millrace/tools/testcalls"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcalls"
 )
 
 // peerMethod is the method of the cluster port that carries the messages of this package.

@@ -3,7 +3,7 @@ package share
 import (
 	"time"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // Batch is a batch of the log, with its first and last offset.

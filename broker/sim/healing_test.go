@@ -10,7 +10,7 @@ import (
 	"millrace/broker/internal/heal"
 	"millrace/raft"
 	"millrace/raft/transport"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 var healingSeeds = flag.Int("sim.healing", 20, "seeds of the simulation in which damaged nodes heal")

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // TestSimulationNoticesTheDuplicatesOfLibrdkafka reports gaps that the producer would have closed. The search begins with the

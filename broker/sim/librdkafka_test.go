@@ -12,7 +12,7 @@ import (
 	"millrace/broker/request"
 	"millrace/engine"
 	"millrace/raft"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 // rdkafka is an idempotent producer that reacts to errors as librdkafka does: see docs/internals/idempotent-clients.md. Unlike

@@ -5,7 +5,7 @@ package sim
 import (
 	"testing"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // The plans that make the trouble of a control frequent.

@@ -13,7 +13,7 @@ import (
 	"millrace/broker/mirror/promote"
 	"millrace/broker/topicname"
 	"millrace/raft"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 // A run of a mirror: the real copier, topics, groups and switch copy a model of Kafka (source_*_test.go), while both clusters and the

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"testing"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 func TestSimulationNoticesEveryMissingRuleOfMoves(t *testing.T) {

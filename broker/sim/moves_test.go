@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"millrace/raft"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 var moveSeeds = flag.Int("sim.moves", 6, "seeds of the simulation of repairs and operators' commands")

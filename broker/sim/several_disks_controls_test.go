@@ -5,7 +5,7 @@ package sim
 import (
 	"testing"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // TestSimulationNoticesEveryMissingRuleOfSeveralDisks tells each story of diskStories without the rule that it needs.

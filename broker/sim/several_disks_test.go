@@ -10,7 +10,7 @@ import (
 	"millrace/engine/dirs"
 	"millrace/engine/disk/simdisk"
 	"millrace/raft"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 var diskSeeds = flag.Int("sim.disks", 80, "seeds of the simulation with three disks a node")

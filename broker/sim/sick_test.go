@@ -9,7 +9,7 @@ import (
 
 	"millrace/broker/replica"
 	"millrace/raft"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 var sickSeeds = flag.Int("sim.sick", 4, "seeds of each sickness of one node")

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 var (

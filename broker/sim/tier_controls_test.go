@@ -5,7 +5,7 @@ package sim
 import (
 	"testing"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // TestSimulationNoticesEveryMissingRuleOfTiers is TestSimulationNoticesEveryMissingRule for tiered storage.

@@ -7,10 +7,10 @@ import (
 
 	"millrace/broker/stopturn"
 	"millrace/raft/transport"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
-	"millrace/tools/testcalls"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcalls"
+	"millrace/tools/testkit/testcluster"
 )
 
 func TestCallsOfReleases(t *testing.T) {

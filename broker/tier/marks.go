@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/tier/store"
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"millrace/broker/replica"
-	"millrace/disabledrules"
 	"millrace/engine"
+	"millrace/engine/disabledrules"
 	"millrace/engine/producer"
 	"millrace/raft"
 )

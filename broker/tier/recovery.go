@@ -7,8 +7,8 @@ import (
 
 	"millrace/broker/replica"
 	"millrace/broker/tier/object"
-	"millrace/disabledrules"
 	"millrace/engine"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 

@@ -9,7 +9,7 @@ import (
 	"millrace/broker/tier/store"
 	"millrace/broker/tier/store/simstore"
 	"millrace/raft"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // foundFrom returns what a restore finds if its catalog has newest.

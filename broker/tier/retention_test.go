@@ -13,7 +13,7 @@ import (
 	"millrace/broker/tier/store/simstore"
 	"millrace/engine/batch"
 	"millrace/raft"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // objectsBuilt seeds the size and the name of the next object, so that no two have the same name.

@@ -9,7 +9,7 @@ import (
 
 	"millrace/broker/tier/object"
 	"millrace/broker/tier/store"
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 

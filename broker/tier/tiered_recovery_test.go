@@ -8,7 +8,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/membership"
 	"millrace/broker/tier"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -12,8 +12,8 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/tier/object"
 	"millrace/broker/tier/store"
-	"millrace/disabledrules"
 	"millrace/engine"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 

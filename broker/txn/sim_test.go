@@ -10,7 +10,7 @@ import (
 
 	"millrace/broker/coordinator"
 	"millrace/broker/errcode"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"millrace/broker/wire/requesttest"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

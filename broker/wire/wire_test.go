@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 func randString(r *rand.Rand) string {

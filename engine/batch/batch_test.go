@@ -15,8 +15,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"millrace/tools/must"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testseed"
 )
 
 var codecs = []Codec{None, Gzip, Snappy, LZ4, Zstd}

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 
 	"pgregory.net/rapid"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 
 	"pgregory.net/rapid"
 )

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"millrace/engine/disk"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // TestCallersLeaveADirectoryThatHangs: they do not wait for the disk, and it stays offline until their calls have returned.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"millrace/disabledrules"
 	"millrace/engine"
+	"millrace/engine/disabledrules"
 )
 
 // Log returns the log of a partition. It is nil if the node has none, or if the replica is offline; Has tells which.

@@ -1,8 +1,8 @@
 package dirs
 
 import (
-	"millrace/disabledrules"
 	"millrace/engine"
+	"millrace/engine/disabledrules"
 	"millrace/engine/format"
 )
 

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"millrace/disabledrules"
 	"millrace/engine"
+	"millrace/engine/disabledrules"
 )
 
 // Errors of Move and Wish, beside ErrOffline.

@@ -12,7 +12,7 @@ import (
 	"millrace/engine/batch"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // node is a machine with simulated disks, by their mount points. A path without one is an empty folder.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 )

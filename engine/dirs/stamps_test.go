@@ -6,7 +6,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 const secondStamps = "/b/" + format.StampsName

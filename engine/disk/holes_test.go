@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // A pipe holds the pages that sendfile has given it, as a socket does.

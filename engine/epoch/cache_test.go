@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 func TestEndOffsetForAnswersAsKafka(t *testing.T) {

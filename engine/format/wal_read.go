@@ -7,8 +7,8 @@ import (
 
 	"github.com/klauspost/crc32"
 
-	"millrace/disabledrules"
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 // pair is an entry of the dumb twins, which search a plain list.

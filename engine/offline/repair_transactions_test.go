@@ -8,7 +8,7 @@ import (
 	"millrace/engine/epoch"
 	"millrace/engine/format"
 	"millrace/engine/producer"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 
 	"pgregory.net/rapid"
 )

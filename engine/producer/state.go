@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
-	"millrace/disabledrules"
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 	"millrace/engine/index"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"millrace/engine/batch"
 	"millrace/engine/index"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 
 	"pgregory.net/rapid"
 )

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"millrace/disabledrules"
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 )
 
 // Reasons why a batch of a transaction, or its marker, is refused.

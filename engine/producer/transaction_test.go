@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"millrace/engine/batch"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 
 	"pgregory.net/rapid"
 )

@@ -6,8 +6,8 @@ import (
 	"os"
 	"slices"
 
-	"millrace/disabledrules"
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/window"

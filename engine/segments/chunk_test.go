@@ -8,7 +8,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 // TestChunkWritesWhatWasAdded holds a chunk against a buffer that everything is copied into.

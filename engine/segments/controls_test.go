@@ -5,7 +5,7 @@ package segments
 import (
 	"testing"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 func TestPunchingUnderAReaderIsNoticed(t *testing.T) {

@@ -3,7 +3,7 @@ package segments
 import (
 	"testing"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // A read of thousands of partitions has a file of each. If only the next opening closed them, it might find no descriptor.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/window"

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func TestReadsAreDenseWhereMostOfAFileIsWanted(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"slices"
 
-	"millrace/disabledrules"
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 )

@@ -11,7 +11,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func (r *rig) read(list int, offset int64, maxBytes int) ([]Span, Result) {

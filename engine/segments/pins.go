@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/format"
 )
 

@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"sync"
 
-	"millrace/disabledrules"
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 )

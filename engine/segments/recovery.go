@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/format"
 	"millrace/engine/producer"
 )

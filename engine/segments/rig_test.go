@@ -15,7 +15,7 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/window"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // rig is some Lists in a temporary folder. Each batch has one record.

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"millrace/disabledrules"
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 )
 
 // Source returns the first batches of the offsets [from, to) of another copy of a log. No bytes mean that the copy has a hole there.

@@ -1,7 +1,7 @@
 package segments
 
 import (
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/format"
 )
 

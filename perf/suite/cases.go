@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"millrace/tools/millrace/bench"
-	"millrace/tools/process"
+	"millrace/tools/testkit/process"
 )
 
 // caseRecord has the measurements of one case. If the case is compared with something, Baseline has a partner for each value.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/tools/process"
+	"millrace/tools/testkit/process"
 )
 
 // mirrorRows returns the cases in which Millrace mirrors the Kafka of the other rows.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/tools/process"
+	"millrace/tools/testkit/process"
 )
 
 // plan has the command line of a comparison, and computes its time budget.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 
 	"millrace/tools/millrace/bench"
-	"millrace/tools/process"
+	"millrace/tools/testkit/process"
 )
 
 // Kafka's tools take a number of records and no duration. They get so many records for each second of a round.

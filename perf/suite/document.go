@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/tools/process"
+	"millrace/tools/testkit/process"
 )
 
 // document is the JSON result of a run.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"millrace/tools/millrace/bench"
-	"millrace/tools/process"
+	"millrace/tools/testkit/process"
 )
 
 // progressEvery is the interval of the load generator's progress lines.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/tools/process"
+	"millrace/tools/testkit/process"
 )
 
 // The disks on which a row can run.

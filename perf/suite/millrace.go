@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/tools/process"
+	"millrace/tools/testkit/process"
 )
 
 // unflushedSettings make a broker of system D1. The largest value of the setting would not: it is Kafka's default, and counts as not set.

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"millrace/tools/process"
+	"millrace/tools/testkit/process"
 )
 
 // node is one broker of a system. It can be stopped and started again with the same data. Only Millrace has an Admin address.

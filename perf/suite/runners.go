@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/millrace/bench"
-	"millrace/tools/process"
+	"millrace/tools/testkit/process"
 )
 
 // rate returns the arguments for a row with a given rate, which is a share of the rate that another row has reached in

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"millrace/tools/process"
+	"millrace/tools/testkit/process"
 )
 
 // The systems on which a row can run.

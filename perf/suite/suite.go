@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/tools/process"
+	"millrace/tools/testkit/process"
 )
 
 // figure is one limit of the machine, as in the output of perf/limits.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"millrace/tools/millrace/bench"
-	"millrace/tools/process"
+	"millrace/tools/testkit/process"
 )
 
 // The survey is the short run for an owner of a machine. It sends a few typical loads to one broker with default settings, or to

@@ -3,7 +3,7 @@ package controller
 import (
 	"time"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // Standing is what a broker knows about its place in the cluster.

@@ -13,10 +13,10 @@ import (
 
 	"millrace/raft"
 	"millrace/raft/transport"
-	"millrace/tools/elector"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
-	"millrace/tools/process"
+	"millrace/tools/testkit/elector"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/process"
 )
 
 // broker is a node with its controller and session, as the broker package is to wire them.

@@ -6,7 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 // machineClocks are the three clocks of a machine.

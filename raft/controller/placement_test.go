@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"millrace/raft"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 func counts(m *raft.Image) (replicas, leaders map[int32]int) {

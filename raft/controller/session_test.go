@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"millrace/raft"
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // another controller of a broker's node, with a clock and a quorum of its own.

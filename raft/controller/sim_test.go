@@ -12,8 +12,8 @@ import (
 
 	"millrace/raft"
 	"millrace/raft/simraft"
-	"millrace/tools/must"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testseed"
 )
 
 // sim is a cluster on one simulated clock: brokers with records, voters with cores and images that lag, and a seeded

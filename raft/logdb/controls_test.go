@@ -5,7 +5,7 @@ package logdb
 import (
 	"testing"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 func TestTrustInAStaleCopyIsNoticed(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 )
 

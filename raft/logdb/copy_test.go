@@ -11,8 +11,8 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/must"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testseed"
 )
 
 const copyPath, sealPath = "/raft/log/" + copyName, "/raft/log/" + sealName

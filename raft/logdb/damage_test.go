@@ -9,7 +9,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 const journalPath = "/raft/log/journal"

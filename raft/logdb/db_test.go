@@ -12,7 +12,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 const testShard, testReplica = 1, 7

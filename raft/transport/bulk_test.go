@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // bulkFrame is a bulk frame's bytes.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"millrace/engine/disk/simclock"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
 )
 
 var machine simclock.Clock

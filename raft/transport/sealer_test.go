@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // countedReads counts the reads of a connection.

@@ -13,8 +13,8 @@ import (
 
 	"millrace/tools/chaos/cluster"
 	"millrace/tools/chaos/history"
-	"millrace/tools/powercut"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/powercut"
+	"millrace/tools/testkit/testseed"
 )
 
 // programs is the directory of the programs that the tests build.

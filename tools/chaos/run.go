@@ -19,7 +19,7 @@ import (
 	"millrace/tools/chaos/history"
 	"millrace/tools/chaos/load"
 	"millrace/tools/chaos/replicas"
-	"millrace/tools/keptload"
+	"millrace/tools/testkit/keptload"
 )
 
 // Timeouts after all faults have been reverted.

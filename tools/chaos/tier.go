@@ -16,7 +16,7 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
-	"millrace/tools/process"
+	"millrace/tools/testkit/process"
 )
 
 // tieredTopic has the settings that make nearly all records of a topic leave the brokers within seconds.

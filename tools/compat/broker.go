@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/process"
+	"millrace/tools/testkit/process"
 )
 
 // readyTimeout is the time limit for a running cluster to create a topic or to get its replicas in sync.

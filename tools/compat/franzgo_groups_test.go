@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 func franz(t testing.TB, broker string, opts ...kgo.Opt) *kgo.Client {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // The test installs the Java client, and runs tools/chaos with the programs that make idempotence has built. TEST_IDEMPOTENCE has

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // gate is a proxy between a mirror and its source, which lets a test act at a certain request.

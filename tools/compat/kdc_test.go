@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // The realms of the KDC. The broker is in the first, which trusts the second, which trusts the third.

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // The source ends each session after three seconds, and the brokers here have neither the keytab nor krb5.conf. franz-go

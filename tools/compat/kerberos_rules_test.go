@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"millrace/broker/auth"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 func TestKerberosRulesGiveKafkasNamesAsInJava(t *testing.T) {

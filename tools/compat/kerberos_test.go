@@ -26,7 +26,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/kerberos"
 
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 const invalidCredentials = "due to invalid credentials with SASL mechanism GSSAPI"

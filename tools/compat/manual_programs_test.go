@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 var (

@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/tools/eventually"
-	"millrace/tools/must"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
 )
 
 // lineClient has the command lines of a producer that sends its input, and of a group's consumer that prints the values.

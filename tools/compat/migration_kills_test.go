@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/mirror/api"
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // switchThroughKills kills a broker of either side when the switch sends a certain request to the source. Producers forward

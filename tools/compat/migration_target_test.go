@@ -19,8 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/mirror/api"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
 )
 
 // smallNode are the flags of a broker that starts fast.

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/tools/eventually"
-	"millrace/tools/must"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
 )
 
 // onRequest skips a test that only make migration runs.

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func electUncleanly(t *testing.T, k *kafkaCluster) {

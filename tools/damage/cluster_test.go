@@ -19,9 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/tools/internal/badblocks"
-	"millrace/tools/must"
-	"millrace/tools/process"
+	"millrace/tools/testkit/badblocks"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/process"
 )
 
 // shape describes a cluster. A fourth node has no replicas until a trial gives it some.

@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/tools/eventually"
-	"millrace/tools/must"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
 )
 
 // The topics.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // cellOf returns the cell that has damaged a partition, or nil.

@@ -11,7 +11,7 @@ import (
 
 	"millrace/engine/batch"
 	"millrace/engine/format"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // extent is the bytes [from, to) of a file, whose name is relative to the data directory. That of a folder has all files in it.

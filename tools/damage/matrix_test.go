@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/tools/eventually"
-	"millrace/tools/must"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
 )
 
 var (

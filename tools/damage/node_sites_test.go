@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"millrace/engine/format"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 var errPending = errors.New("some partitions are not ready")

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // record is what a consumer gets at an offset.

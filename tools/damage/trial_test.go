@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/tools/eventually"
-	"millrace/tools/must"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
 )
 
 // role says which replicas are damaged, and who comes to the damage first. That is a new replica where there is a node for one.

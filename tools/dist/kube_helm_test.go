@@ -23,7 +23,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes/scheme"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // The one release that the tests install.

@@ -18,7 +18,7 @@ func releasedSwitches(t *testing.T) *types.Scope {
 	t.Helper()
 	release := build.Default
 	release.BuildTags = []string{"uring"}
-	pkg, err := release.ImportDir(filepath.Join(root, "disabledrules"), 0)
+	pkg, err := release.ImportDir(filepath.Join(root, "engine/disabledrules"), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func TestReleasedBinaryHasNoSwitchThatDisablesARule(t *testing.T) {
 		}
 	}
 	for _, f := range goFiles(t) {
-		if !strings.HasSuffix(f.path, "_test.go") && f.folder != "disabledrules" && brokenConstraint.MatchString(f.text) {
+		if !strings.HasSuffix(f.path, "_test.go") && f.folder != "engine/disabledrules" && brokenConstraint.MatchString(f.text) {
 			t.Errorf("%s depends on the tag broken: use a switch of package disabledrules", f.path)
 		}
 	}
@@ -65,7 +65,7 @@ var (
 func TestEverySwitchHasItsNegativeControl(t *testing.T) {
 	read, set, variables := map[string]bool{}, map[string]bool{"Any": true}, ""
 	for _, f := range goFiles(t) {
-		if f.path == "disabledrules/rules_broken.go" {
+		if f.path == "engine/disabledrules/rules_broken.go" {
 			variables = strings.Join(strings.Fields(f.text), " ")
 		}
 		for _, m := range switchUse.FindAllStringSubmatch(f.text, -1) {
@@ -81,7 +81,7 @@ func TestEverySwitchHasItsNegativeControl(t *testing.T) {
 			t.Errorf("disabledrules.%s: read by the product: %t, set by a test with the tag broken: %t", name, read[name], set[name])
 		}
 		if line := name + ` = named("` + name + `")`; name != "Any" && !strings.Contains(variables, " "+line) {
-			t.Errorf("disabledrules/rules_broken.go lacks %s", line)
+			t.Errorf("engine/disabledrules/rules_broken.go lacks %s", line)
 		}
 	}
 }

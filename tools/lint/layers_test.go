@@ -126,7 +126,7 @@ var layers = map[string][]string{
 
 	"netpoll": {"netpoll"},
 
-	"disabledrules": {},
+	"engine/disabledrules": {},
 
 	"raft/internal/closeddir": {},
 
@@ -217,8 +217,8 @@ func TestLayerRuleCatches(t *testing.T) {
 		{"broker", "github.com/twmb/franz-go/pkg/kgo", false},
 		{"engine", "github.com/twmb/franz-go/pkg/kmsg", false},
 		{"engine", "fmt", true},
-		{"engine/format", module + "/disabledrules", true},
-		{"disabledrules", module + "/engine", false},
+		{"engine/format", module + "/engine/disabledrules", true},
+		{"engine/disabledrules", module + "/engine", false},
 	} {
 		if why := forbidden(c.folder, c.imported); (why == "") != c.allowed {
 			t.Errorf("%s -> %s: allowed is %t, want %t (%s)", c.folder, c.imported, why == "", c.allowed, why)
@@ -233,7 +233,7 @@ func forbidden(folder, imported string) string {
 		if row == "" {
 			return "the folder has no row in tools/lint: say what it may import"
 		}
-		if ours == "disabledrules" {
+		if ours == "engine/disabledrules" {
 			return "" // every layer may have negative controls
 		}
 		if ours == "broker/errcode" && within(folder, "broker") {

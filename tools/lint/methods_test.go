@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // firstFreeMethod is raft.FirstFreeMethod.
@@ -67,13 +67,13 @@ func TestMethodsOfTheClusterPortHaveDistinctNumbers(t *testing.T) {
 
 func TestEveryMethodOfTheClusterPortIsRecorded(t *testing.T) {
 	recorded := map[int]bool{}
-	for _, path := range must.Get(filepath.Glob(filepath.Join(root, "tools/testcalls/testdata/*/*-response*.txt"))) {
+	for _, path := range must.Get(filepath.Glob(filepath.Join(root, "tools/testkit/testcalls/testdata/*/*-response*.txt"))) {
 		number, _, _ := strings.Cut(filepath.Base(path), "-")
 		recorded[must.Get(strconv.Atoi(number))] = true
 	}
 	for _, m := range portMethods(goFiles(t)) {
 		if !recorded[m.number] {
-			t.Errorf("%s.%s (%d) has no recorded bytes; tools/testcalls/doc.go says how to add them", m.folder, m.name, m.number)
+			t.Errorf("%s.%s (%d) has no recorded bytes; tools/testkit/testcalls/doc.go says how to add them", m.folder, m.name, m.number)
 		}
 		delete(recorded, m.number)
 	}

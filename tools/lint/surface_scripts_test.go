@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 var (

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // surfaces are what releases offered, one line each: commands, flags, variables, settings, metrics, HTTP routes, API versions, make targets

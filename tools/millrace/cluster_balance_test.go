@@ -11,8 +11,8 @@ import (
 	"millrace/raft"
 	"millrace/raft/controller/plan"
 	"millrace/tools/millrace/admin"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 )
 
 // operate serves the admin address of b. It returns a function that runs a command there, whose output must have a text.

@@ -14,7 +14,7 @@ import (
 	"millrace/engine/offline"
 	"millrace/raft"
 	"millrace/tools/millrace/cli"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // twoStopped makes the data directories of a cluster of two nodes, 1 and 2, and stops them.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

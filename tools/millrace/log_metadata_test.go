@@ -13,8 +13,8 @@ import (
 	"millrace/broker/acl"
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 )
 
 // stoppedStandalone returns the directory of a broker with ten records in the topic orders.

@@ -17,7 +17,7 @@ import (
 	"millrace/engine/format"
 	"millrace/engine/offline"
 	"millrace/tools/millrace/admin"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // logDir makes a data directory with one topic: ten records in a segment and in the WAL.

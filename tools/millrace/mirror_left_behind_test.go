@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"millrace/broker/mirror/api"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func TestPromoteNeverCallsAnIncompleteSwitchLossless(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"millrace/raft"
 	"millrace/tools/millrace/cli"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func TestServerFlagsStandBeforeAndAfterTheSubcommand(t *testing.T) {

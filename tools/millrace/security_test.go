@@ -15,7 +15,7 @@ import (
 	"millrace/broker/config"
 	"millrace/tools/millrace/admin"
 	"millrace/tools/millrace/server"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // authorizing starts a broker with an authorizer and returns what runs commands against it over its socket.

@@ -17,7 +17,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/config"
 	"millrace/tools/millrace/admin"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // localBroker is a standalone broker with a socket and an admin address, as the server starts it.

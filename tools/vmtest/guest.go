@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/tools/powercut"
+	"millrace/tools/testkit/powercut"
 	"millrace/tools/vmtest/agent"
 	"millrace/tools/vmtest/qemu"
 )

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"millrace/tools/powercut"
+	"millrace/tools/testkit/powercut"
 	"millrace/tools/vmtest/debian"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 
-	"millrace/tools/powercut"
+	"millrace/tools/testkit/powercut"
 	"millrace/tools/vmtest/qemu"
 )
 

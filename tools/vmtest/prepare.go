@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 
-	"millrace/tools/powercut"
+	"millrace/tools/testkit/powercut"
 	"millrace/tools/vmtest/qemu"
 )
 

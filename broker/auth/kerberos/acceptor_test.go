@@ -16,7 +16,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // The wrap tokens of gokrb5 serve as a second implementation.

@@ -16,7 +16,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // startKDC serves one message on each connection, and returns the address. A nil reply is never sent.

@@ -21,7 +21,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 
 	"millrace/broker/auth"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 const broker = "kafka/host@CORP"

@@ -10,7 +10,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 
 	"millrace/broker/auth"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func profileOf(t *testing.T, text string) (p profile) {

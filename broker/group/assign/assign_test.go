@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"millrace/broker/group/record"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 
 	"pgregory.net/rapid"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // RetryPause is the time before a group repeats an action that the log has refused.

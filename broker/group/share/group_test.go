@@ -12,7 +12,7 @@ import (
 	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

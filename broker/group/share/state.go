@@ -8,7 +8,7 @@ import (
 	"millrace/broker/errcode"
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // ByPolicy is the start offset of a partition that the group has not read yet. The leader determines the first offset

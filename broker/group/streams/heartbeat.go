@@ -10,7 +10,7 @@ import (
 	"millrace/broker/group/consumer"
 	"millrace/broker/group/record"
 	"millrace/broker/group/topology"
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

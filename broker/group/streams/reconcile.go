@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/group/record"
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

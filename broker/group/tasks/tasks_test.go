@@ -11,7 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 // parse reads members like "a/x 0:0,1 1:2 | 0:3": id and process, numbers of active tasks by subtopology, and those of standbys.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"testing"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 func TestTheSimulationDetectsARequestThatOvertakes(t *testing.T) {

@@ -3,7 +3,7 @@ package check
 import (
 	"sync/atomic"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // Connection delivers the requests of a Line. Calls of its methods alternate.

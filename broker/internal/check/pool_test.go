@@ -9,7 +9,7 @@ import (
 	"millrace/broker/quota"
 	"millrace/broker/request"
 	"millrace/engine/batch"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func TestSmallRequestsStayOnTheLoopUntilItsTurnIsSpent(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/request"
 	"millrace/engine/batch"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 const arrival = 1_700_000_000_000

@@ -16,9 +16,9 @@ import (
 	"millrace/engine"
 	"millrace/engine/batch"
 	"millrace/engine/disk"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

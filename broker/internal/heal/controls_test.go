@@ -5,7 +5,7 @@ package heal_test
 import (
 	"testing"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 func TestMissingRulesOfHealingAreNoticed(t *testing.T) {

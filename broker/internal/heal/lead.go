@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"millrace/broker/replica"
-	"millrace/disabledrules"
 	"millrace/engine/dirs"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 

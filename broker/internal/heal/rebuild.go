@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"millrace/broker/replica"
-	"millrace/disabledrules"
 	"millrace/engine"
 	"millrace/engine/batch"
 	"millrace/engine/dirs"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 

@@ -8,9 +8,9 @@ import (
 	"millrace/engine"
 	"millrace/engine/format"
 	"millrace/engine/offline"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 )
 
 // openEngine opens the directory of a stopped node.

@@ -16,9 +16,9 @@ import (
 	"millrace/broker/internal/heal"
 	"millrace/broker/tier"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 )
 
 func TestFindingWithoutACopyIsNamedAndSurvivesARestart(t *testing.T) {

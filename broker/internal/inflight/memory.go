@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"millrace/broker/errcode"
-	"millrace/disabledrules"
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/mirror/link"
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"millrace/broker/errcode"
-	"millrace/disabledrules"
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kerr"

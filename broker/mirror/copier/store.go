@@ -9,9 +9,9 @@ import (
 
 	"millrace/broker/mirror/ledger"
 	"millrace/broker/mirror/legacy"
-	"millrace/disabledrules"
 	"millrace/engine"
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 

@@ -10,7 +10,7 @@ import (
 	"millrace/broker/errcode"
 	"millrace/broker/group"
 	"millrace/broker/mirror/link"
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -10,7 +10,7 @@ import (
 	"millrace/broker/mirror/ledger"
 	"millrace/broker/request"
 	"millrace/raft"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -15,7 +15,7 @@ import (
 	"millrace/broker/mirror/ledger"
 	"millrace/broker/mirror/link"
 	"millrace/broker/topicname"
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -9,7 +9,7 @@ import (
 
 	"millrace/raft"
 	"millrace/raft/simraft"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // newBook returns the Book of a running mirror, and the number of commands that it has proposed.

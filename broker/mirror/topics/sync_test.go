@@ -15,7 +15,7 @@ import (
 	"millrace/broker/mirror/link"
 	"millrace/raft"
 	"millrace/raft/simraft"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

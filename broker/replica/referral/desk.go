@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 	"millrace/raft/controller"
 )

@@ -6,7 +6,7 @@ import (
 
 	"millrace/raft"
 	"millrace/raft/controller"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // The partitions of the topic of a fixture, by the role of broker 1.

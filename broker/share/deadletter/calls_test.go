@@ -9,10 +9,10 @@ import (
 	"millrace/engine/batch"
 	"millrace/raft"
 	"millrace/raft/transport"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
-	"millrace/tools/testcalls"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcalls"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

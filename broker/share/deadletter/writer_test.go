@@ -10,9 +10,9 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/errcode"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

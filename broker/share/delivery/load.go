@@ -9,7 +9,7 @@ import (
 	"millrace/broker/group/record"
 	groupshare "millrace/broker/group/share"
 	"millrace/broker/replica"
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // loadPause is the pause before the state is asked for again.

@@ -9,7 +9,7 @@ import (
 	"millrace/broker/group/record"
 	"millrace/broker/replica"
 	"millrace/broker/share"
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // Queue is the state of one share group in one partition that this broker leads. The group's coordinator stores the

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 

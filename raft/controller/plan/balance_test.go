@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"millrace/raft"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testseed"
 )
 
 var allFigures = []figure{stored, incoming, outgoing, replicas, leaders}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 

@@ -5,7 +5,7 @@ package plan
 import (
 	"testing"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 func TestModelNoticesEveryDisabledRule(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 

@@ -3,7 +3,7 @@ package plan
 import (
 	"math"
 
-	"millrace/disabledrules"
+	"millrace/engine/disabledrules"
 )
 
 // figure is one measure of load.

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"millrace/tools/powercut"
-	"millrace/tools/process"
+	"millrace/tools/testkit/powercut"
+	"millrace/tools/testkit/process"
 )
 
 // Options are the options of New.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // TestWaysAreCut runs itself again in a namespace of its own.

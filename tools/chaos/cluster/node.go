@@ -8,7 +8,7 @@ import (
 	"slices"
 	"syscall"
 
-	"millrace/tools/process"
+	"millrace/tools/testkit/process"
 )
 
 // Node is one node of a cluster.

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/engine/disk"
-	"millrace/tools/powercut"
+	"millrace/tools/testkit/powercut"
 )
 
 // Volume has the data of a node.

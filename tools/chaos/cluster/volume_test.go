@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/tools/powercut"
+	"millrace/tools/testkit/powercut"
 )
 
 // A power cut brought back what had filled a disk, and nothing could be written for the rest of the run.

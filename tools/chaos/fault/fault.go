@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"millrace/tools/chaos/cluster"
-	"millrace/tools/powercut"
+	"millrace/tools/testkit/powercut"
 )
 
 // Fault is a kind of fault.

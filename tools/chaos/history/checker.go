@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/tools/testrecords"
+	"millrace/tools/testkit/testrecords"
 )
 
 // Checker checks events in the order in which they were recorded. It is not safe for concurrent use.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testrecords"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/testrecords"
+	"millrace/tools/testkit/testseed"
 )
 
 var t0 = Where{"t", 0}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/tools/testrecords"
+	"millrace/tools/testkit/testrecords"
 )
 
 // Kind is the type of an event.

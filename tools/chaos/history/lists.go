@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"millrace/tools/testrecords"
+	"millrace/tools/testkit/testrecords"
 )
 
 // lists checks transactions. Each transaction appends elements to lists. A list is a partition to which only transactions

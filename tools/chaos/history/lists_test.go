@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/tools/testrecords"
+	"millrace/tools/testkit/testrecords"
 )
 
 var lista, listb = Where{"lists", 0}, Where{"lists", 1}

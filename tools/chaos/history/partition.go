@@ -3,7 +3,7 @@ package history
 import (
 	"time"
 
-	"millrace/tools/testrecords"
+	"millrace/tools/testkit/testrecords"
 )
 
 // partition is the state of one partition.

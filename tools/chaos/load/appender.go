@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/chaos/history"
-	"millrace/tools/testrecords"
+	"millrace/tools/testkit/testrecords"
 )
 
 // Appender appends to lists in transactions. Each partition of the target is a list.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 func TestAnAppenderEndsAlthoughItsRecordsGetNoResponse(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/tools/testrecords"
+	"millrace/tools/testkit/testrecords"
 )
 
 // franz-go sends a batch uncompressed if the compressor fails, so no other test would notice.

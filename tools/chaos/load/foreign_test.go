@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"millrace/tools/chaos/history"
-	"millrace/tools/testrecords"
+	"millrace/tools/testkit/testrecords"
 )
 
 // foreignTarget is for clients that ask no broker: what they print is made up.

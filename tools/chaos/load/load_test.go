@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/tools/chaos/history"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // sandbox is a cluster in memory, and everything that this package has at work on it.

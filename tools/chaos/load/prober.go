@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/chaos/history"
-	"millrace/tools/testrecords"
+	"millrace/tools/testkit/testrecords"
 )
 
 // Prober sends one record to every partition. Its Position is after the last one that was acknowledged. One Probe may run at a time.

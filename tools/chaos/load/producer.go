@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/chaos/history"
-	"millrace/tools/testrecords"
+	"millrace/tools/testkit/testrecords"
 )
 
 // Producer sends bursts of numbered records.

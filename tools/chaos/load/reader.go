@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/chaos/history"
-	"millrace/tools/testrecords"
+	"millrace/tools/testkit/testrecords"
 )
 
 // Reader reads all partitions from the start, and lists end offsets in between.

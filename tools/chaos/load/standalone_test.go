@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/tools/chaos/history"
-	"millrace/tools/testrecords"
+	"millrace/tools/testkit/testrecords"
 )
 
 // finds runs a client until the checker reports a violation, which must be of this rule.

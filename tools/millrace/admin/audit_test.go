@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"millrace/broker/audit"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 )
 
 // auditedServer returns a server with a trail in dir, and a function that closes the trail and returns its lines.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"millrace/broker/producers"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
-	"millrace/tools/testcluster"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
 )
 
 // flushBound is a closed loop whose records wait 5 ms for small flushes.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func TestJournalGetsThePriorityOfEachLine(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/tools/millrace/service"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // refusesParts is a file on a kernel that takes no write with several parts.

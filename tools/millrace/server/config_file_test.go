@@ -10,7 +10,7 @@ import (
 	"millrace/broker/config"
 	"millrace/engine"
 	"millrace/tools/millrace/cli"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // beginDataDir makes a data directory as a broker leaves it.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"millrace/tools/millrace/cli"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func TestContainerUsesLogDirsUnlessRecordsWouldBeLost(t *testing.T) {

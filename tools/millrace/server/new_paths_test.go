@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"millrace/tools/millrace/cli"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // planWithLine returns the plan of a broker whose file has one line.

@@ -9,7 +9,7 @@ import (
 
 	"millrace/engine"
 	"millrace/tools/millrace/cli"
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func TestOverriddenSettingsAreNamed(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // Gob checks the request and the response of a call in gob. The handler only supplies the types, and is not called.

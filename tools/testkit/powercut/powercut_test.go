@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/engine/disk"
-	"millrace/tools/must"
-	"millrace/tools/testseed"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testseed"
 )
 
 const diskBytes = 96 << 20

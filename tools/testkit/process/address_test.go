@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 func TestReservationsExcludeEachOtherUntilTheyEnd(t *testing.T) {

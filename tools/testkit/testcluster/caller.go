@@ -8,7 +8,7 @@ import (
 
 	"millrace/broker"
 	"millrace/raft"
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

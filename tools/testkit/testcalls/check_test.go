@@ -5,7 +5,7 @@ import (
 	"encoding/gob"
 	"testing"
 
-	"millrace/tools/must"
+	"millrace/tools/testkit/must"
 )
 
 // quietTest discards the errors that a test expects.

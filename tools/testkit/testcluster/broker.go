@@ -10,9 +10,9 @@ import (
 	"millrace/broker"
 	"millrace/broker/config"
 	"millrace/engine/dirs"
-	"millrace/tools/eventually"
-	"millrace/tools/must"
-	"millrace/tools/process"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/process"
 )
 
 // Broker is a running broker with its parts.

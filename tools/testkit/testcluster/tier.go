@@ -7,7 +7,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/tier"
 	"millrace/broker/tier/store"
-	"millrace/tools/eventually"
+	"millrace/tools/testkit/eventually"
 )
 
 // WithTier returns the options of a broker whose store is a directory, and whose protocol runs in seconds.
