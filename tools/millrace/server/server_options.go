@@ -37,6 +37,7 @@ type serverOptions struct {
 	advertisedPort  int
 	adminAddr       string
 	adminHosts      []string
+	adminRecords    bool
 	nodeID          int32
 	configFile      string
 	logLevel        string
@@ -89,6 +90,7 @@ func (o *serverOptions) flagSet() *pflag.FlagSet {
 	fs.IntVar(&o.advertisedPort, "advertised-port", 0, "port that clients are told to connect to (default: the Kafka port)")
 	fs.StringVar(&o.adminAddr, "admin-addr", DefaultAdminAddr, "address of /metrics, /healthz, /readyz, /cluster and /debug/pprof; \"off\" for none")
 	fs.StringSliceVar(&o.adminHosts, "admin-hosts", nil, "further DNS `names` under which browsers may use the admin address, separated by commas; *.example.com: all below it; *: any")
+	fs.BoolVar(&o.adminRecords, "admin-records", false, "show records on the admin page to browsers on this machine; for development, and not behind a proxy")
 	fs.Int32Var(&o.nodeID, "node-id", defaultNodeID, "id of this node; fixed once the data directory exists")
 	fs.StringVar(&o.configFile, "config", "", "configuration `file` with Kafka's names (key=value lines)")
 	fs.StringVar(&o.logLevel, "log-level", "info", "debug, info, warn or error")
@@ -127,6 +129,8 @@ type plan struct {
 	reachable  bool              // from other machines, at some address
 	store      *store.Watched    // nil without tiered storage
 	adminHosts []string          // see admin.Server.AllowHosts
+	// adminRecords lets the admin address serve records; see offerRecords.
+	adminRecords bool
 	// certificates are when those of the listeners with TLS end.
 	certificates map[string]time.Time
 	// adminPassword is for the user admin, if there is no user yet; empty: none is added.
@@ -198,7 +202,7 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 	if err != nil {
 		return nil, cli.Usage(file.Locate(err))
 	}
-	p.config, p.adminHosts = c, o.adminHosts
+	p.config, p.adminHosts, p.adminRecords = c, o.adminHosts, o.adminRecords
 	if err := p.checkRoles(file); err != nil {
 		return nil, err
 	}
