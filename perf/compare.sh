@@ -12,6 +12,7 @@ in libs/, as its download has; only rows with Kafka need it, and Java. All rows 
 perf/out/<time>/kafka.json after each row.
 
   --dry-run        print the rows and their times, and end
+  --publish        make the run of record: if no row fails, do what `go run ./perf/suite page` does with its result file
   --rows LIST      only these, separated by commas; B16* means all that begin so (perf/README.md lists them)
   --repeat FILE    measure the failed and the disturbed rows of that result file again, and write it with them
   --cluster        only the loads of three nodes
@@ -37,7 +38,7 @@ perf/out/<time>/kafka.json after each row.
   --port N         the brokers listen on consecutive ports from N on (default: on free ones)
 
 `go run ./perf/suite page FILE` puts a result file into the repository, and generates the figures of BENCHMARKS.md and
-README.md and the picture perf/plots/kafka.svg from it.
+README.md and the picture perf/plots/kafka.svg from it. It refuses a file that lacks a published row.
 TEXT
 }
 first=()

@@ -42,6 +42,15 @@ func runComparison(ctx context.Context, args []string) error {
 	if c.doc.Kafka, c.doc.Other, err = p.versions(ctx); err != nil {
 		return err
 	}
+	if p.publish && p.earlier == nil { // a refusal must not come after hours
+		planned := &comparisonFile{}
+		for _, w := range p.chosen {
+			planned.Rows = append(planned.Rows, &rowRecord{ID: w.id})
+		}
+		if _, err := planned.replaces("."); err != nil {
+			return err
+		}
+	}
 	p.printBudget(os.Stdout)
 	if p.dry {
 		return nil
@@ -64,7 +73,10 @@ func runComparison(ctx context.Context, args []string) error {
 		}
 	}
 	fmt.Printf("\n%s\nThe result file is %s.\n", c.doc.tables(), file)
-	return c.doc.failure()
+	if err := c.doc.failure(); err != nil || !p.publish {
+		return err
+	}
+	return c.doc.over(p.earlier).publish(".")
 }
 
 // spare returns the part of the budget that the rows from the i-th on do not need. It holds some back for rows that take

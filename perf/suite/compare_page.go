@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"math"
 	"os"
@@ -26,6 +28,12 @@ const (
 	sectionEnd   = "<!-- End of the generated section. -->\n"
 )
 
+// The lines around text that was written about the published run. Another run removes it.
+const (
+	remarksBegin = "<!-- Begin of the remarks on the published run. Publishing another run removes them. -->\n"
+	remarksEnd   = "<!-- End of the remarks. -->\n"
+)
+
 // runPage publishes a result file, by default the one in the repository.
 func runPage(args []string) error {
 	if len(args) > 1 {
@@ -43,17 +51,51 @@ func (d *comparisonFile) sections() map[string]string {
 	return map[string]string{pageFile: d.section(), readmeFile: d.summary()}
 }
 
+// replaces reports whether d is another run than the one that is published at root. It returns an error if d lacks a row that is
+// published, so that no row can be dropped for its result. The rows in the remarks count if d would remove those.
+func (d *comparisonFile) replaces(root string) (another bool, err error) {
+	old, err := readComparison(filepath.Join(root, resultFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	page, pageErr := os.ReadFile(filepath.Join(root, pageFile))
+	if err = errors.Join(err, pageErr); err != nil {
+		return false, err
+	}
+	another = !old.Started.Equal(d.Started)
+	_, remarks, _, _ := cutBetween(string(page), remarksBegin, remarksEnd)
+	var missing []string
+	for _, w := range comparedRows() {
+		before, now := old.row(w.id), d.row(w.id)
+		published := before != nil && before.Error == "" || another && strings.Contains(remarks, "("+w.id+") |")
+		if published && (now == nil || now.Error != "") {
+			missing = append(missing, w.id)
+		}
+	}
+	if len(missing) > 0 {
+		err = fmt.Errorf("%s would lose the rows %s: run all rows, and measure failed ones again with --repeat", pageFile, strings.Join(missing, ", "))
+	}
+	return another, err
+}
+
 // publish writes the result file, the sections of the pages and the picture into the repository at root.
 func (d *comparisonFile) publish(root string) error {
+	another, err := d.replaces(root)
+	if err != nil {
+		return err
+	}
 	for name, section := range d.sections() {
 		file := filepath.Join(root, name)
 		page, err := os.ReadFile(file)
 		if err != nil {
 			return err
 		}
-		before, _, after, found := cutSection(string(page))
+		before, _, after, found := cutBetween(string(page), sectionBegin, sectionEnd)
 		if !found {
 			return fmt.Errorf("%s has no generated section", name)
+		}
+		if head, _, rest, found := cutBetween(before, remarksBegin, remarksEnd); found && another {
+			before = head + strings.TrimPrefix(rest, "\n")
 		}
 		if err := os.WriteFile(file, []byte(before+sectionBegin+section+sectionEnd+after), 0o644); err != nil {
 			return err
@@ -62,11 +104,11 @@ func (d *comparisonFile) publish(root string) error {
 	return errors.Join(d.write(filepath.Join(root, resultFile)), os.WriteFile(filepath.Join(root, pictureFile), []byte(d.picture()), 0o644))
 }
 
-// cutSection splits a page at the lines around the generated section.
-func cutSection(page string) (before, section, after string, found bool) {
-	before, rest, _ := strings.Cut(page, sectionBegin)
-	section, after, found = strings.Cut(rest, sectionEnd)
-	return before, section, after, found
+// cutBetween splits a page at two lines.
+func cutBetween(page, begin, end string) (before, between, after string, found bool) {
+	before, rest, _ := strings.Cut(page, begin)
+	between, after, found = strings.Cut(rest, end)
+	return before, between, after, found
 }
 
 // row returns the record of a row, or nil.
@@ -85,43 +127,38 @@ func (row *rowRecord) system(name string) *systemRecord {
 	return &systemRecord{}
 }
 
-// summaryRows are the rows of the README. They were chosen before the run, and include loads at which Millrace is weak.
-var summaryRows = []string{"R100", "B16-100", "P50", "W1", "J-zstd", "C-full"}
-
-// summary returns the generated section of the README.
-func (d *comparisonFile) summary() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "\n| Load | Millrace, flushing | Apache Kafka %s, not flushing | Ratio and its interval |\n|---|---|---|---|\n", d.Kafka)
-	for _, id := range summaryRows {
-		if row := d.row(id); row != nil {
-			ours, theirs := row.system(sysD2), row.system(sysKafka1)
-			fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", row.Title, row.rate(ours), row.rate(theirs), row.ratio(ours, theirs, "rate"))
-		}
-	}
-	fmt.Fprintf(&b, "\n![Latency beside Apache Kafka](%s)\n\n", pictureFile)
-	return b.String()
-}
-
-// section returns the generated section of the page.
-func (d *comparisonFile) section() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "\nAll figures below are from one run of `%s`: commit %s, Apache Kafka %s, %s, %.0f minutes. [%s](%[6]s) has every slice.\n",
-		d.Command, d.Commit, d.Kafka, d.Started.Format("2006-01-02"), d.Seconds/60, resultFile)
+// repetitions returns a sentence for each commit at which --repeat has measured some of the rows.
+func repetitions(rows []*rowRecord) (text string) {
 	repeated := map[string][]string{}
-	for _, row := range d.Rows {
+	for _, row := range rows {
 		if row.RepeatedAt != "" {
 			repeated[row.RepeatedAt] = append(repeated[row.RepeatedAt], row.ID)
 		}
 	}
 	for _, commit := range slices.Sorted(maps.Keys(repeated)) {
-		fmt.Fprintf(&b, "These rows failed or were disturbed in that run, and `--repeat` measured them again at commit %s: %s.\n", commit, strings.Join(repeated[commit], ", "))
+		text += fmt.Sprintf("\nThese rows failed or were disturbed in that run, and `--repeat` measured them again at commit %s: %s.",
+			commit, strings.Join(repeated[commit], ", "))
 	}
+	return text
+}
+
+// section returns the generated section of the page.
+func (d *comparisonFile) section() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "\nAll figures below are from one run of `%s`: commit %s, Apache Kafka %s, %s, %.0f minutes. [%s](%[6]s) has every slice.%s\n",
+		d.Command, d.Commit, d.Kafka, d.Started.Format("2006-01-02"), d.Seconds/60, resultFile, repetitions(d.Rows))
+	var losses []string
+	for _, row := range d.byOutcome()[behind] {
+		losses = append(losses, row.ID)
+	}
+	fmt.Fprintf(&b, "%s The losses, the worst first: %s.\n", d.score(), cmp.Or(strings.Join(losses, ", "), "none"))
 	if d.Other != "" {
 		fmt.Fprintf(&b, "The other Millrace is `%s`.\n", d.Other)
 	}
 	fmt.Fprintf(&b, `
 - A figure is the median of a system's slices. A ratio is Millrace's figure divided by the other one, as the median of paired slices, so it can differ from the ratio of the two medians.
-- The parentheses have the %.0f %% confidence interval of the ratio, or the range of fewer than five pairs. An interval that includes 1 shows no difference.
+- The parentheses have the %.0f %% confidence interval of the ratio, or the range of fewer than five pairs. If it includes 1, the systems are *level*.
+- A Kafka that did not hold the load gets *no ratio*: in some slice it refused records or fell behind a fixed rate.
 - A pair is dropped if the host took more than %.0f %% of the CPU time during one of its slices, but the %d least disturbed ones always count. *Pairs* is how many count, of how many.
 - *CPU time* is the brokers' for each record. *Written* is the bytes that the device wrote for each accepted byte.
 

@@ -24,6 +24,7 @@ type plan struct {
 	budget    time.Duration
 	warmupCap time.Duration
 	dry       bool
+	publish   bool            // a run without a failure is put into the repository
 	brief     bool            // fewer rounds, and warm-ups of a fixed length
 	speedOnly bool            // for the gate: no records are read back, no rounds are dropped, and the disk's own rate is not measured
 	earlier   *comparisonFile // the result whose spoiled rows are repeated; nil in a new run
@@ -56,6 +57,7 @@ func parsePlan(args []string) (*plan, error) {
 	fs.BoolVar(&p.quick, "quick", false, "only show that everything runs: one short round, hardly any warm-up")
 	fs.BoolVar(&p.brief, "brief", false, "five rounds, after warm-ups of a fixed length")
 	fs.BoolVar(&p.dry, "dry-run", false, "print the budget and end")
+	fs.BoolVar(&p.publish, "publish", false, "put the result into the repository, as the command page does")
 	fs.IntVar(&p.rounds, "rounds", 0, "rounds of every row (default: 10 of most)")
 	fs.DurationVar(&p.duration, "duration", 0, "measured time of one slice (default: 1.5s in most rows)")
 	fs.DurationVar(&p.budget, "budget", 130*time.Minute, "time for the whole run")
@@ -89,7 +91,7 @@ func parsePlan(args []string) (*plan, error) {
 	p.command = "perf/compare.sh KAFKA_HOME"
 	fs.Visit(func(f *flag.Flag) {
 		switch f.Name {
-		case "bin", "kafka", "out", "dir", "ram-dir", "port":
+		case "bin", "kafka", "out", "dir", "ram-dir", "port", "publish":
 		case "other", "binary":
 			p.command += " --" + f.Name + " MILLRACE"
 		default:

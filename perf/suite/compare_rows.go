@@ -174,7 +174,8 @@ func toolRows() []*workload {
 			rounds: 5, window: 3 * time.Second, overhead: 3 * time.Second, counted: true,
 		}
 	}
-	const queued = "The tool sends as fast as it can, so its latency is mostly the wait in its own buffer."
+	const queued = "Each slice starts a new JVM, and the rate includes its warm-up, so a tool that keeps running is faster. " +
+		"The tool sends as fast as it can, so its latency is mostly the wait in its own buffer."
 	consumer := row("K-consumer", "`kafka-consumer-perf-test.sh`", unitMB, loadConsumerTool, "The rate is the tool's `fetch.nMsg.sec`, which leaves out the time to join the group. The records are in the page cache.")
 	consumer.section, consumer.unflushed = sectionConsumers, true
 	return append([]*workload{row("K-producer", "`kafka-producer-perf-test.sh`", unitMB, loadProducerTool, queued), consumer}, optional(

@@ -67,17 +67,17 @@ func writeLoads(b *strings.Builder, rows []*rowRecord, header string, cells func
 				continue
 			}
 			fmt.Fprintf(b, "| %s | %s | %s | %s | %d of %d |\n", load, strings.Join(cells(row, ours, theirs), " | "),
-				row.ratio(ours, theirs, "us_per_msg"), row.both(ours, theirs, "written", 1), len(counted), complete)
+				row.versus(ours, theirs, "us_per_msg"), row.both(ours, theirs, "written", 1), len(counted), complete)
 		}
 	}
 }
 
 func (row *rowRecord) rateCells(ours, theirs *systemRecord) []string {
-	return []string{row.rate(ours), row.rate(theirs), row.ratio(ours, theirs, "rate").String(), row.both(ours, theirs, "p99", 1e3)}
+	return []string{row.rate(ours), row.rate(theirs), row.versus(ours, theirs, "rate"), row.both(ours, theirs, "p99", 1e3)}
 }
 
 func (row *rowRecord) latencyCells(ours, theirs *systemRecord) []string {
-	return []string{row.both(ours, theirs, "p99", 1e3), row.both(ours, theirs, "e2e_p99", 1e3), row.ratio(ours, theirs, "e2e_p99").String()}
+	return []string{row.both(ours, theirs, "p99", 1e3), row.both(ours, theirs, "e2e_p99", 1e3), row.versus(ours, theirs, "e2e_p99")}
 }
 
 func (row *rowRecord) neighbourCells(ours, theirs *systemRecord) []string {
@@ -86,7 +86,7 @@ func (row *rowRecord) neighbourCells(ours, theirs *systemRecord) []string {
 	if v := middle(row.values(ours, "flush_us")); v > 0 {
 		flush = digits(v / 1e3)
 	}
-	return []string{row.both(ours, theirs, p50, 1e3), row.ratio(ours, theirs, p50).String(), flush, row.both(ours, theirs, "rate", 1)}
+	return []string{row.both(ours, theirs, p50, 1e3), row.versus(ours, theirs, p50), flush, row.both(ours, theirs, "rate", 1)}
 }
 
 // writeReplicas writes a line for each load and each system that the first cluster is compared with.
@@ -101,7 +101,7 @@ func writeReplicas(b *strings.Builder, rows []*rowRecord) {
 		for _, theirs := range row.Systems[1:] {
 			name := cmp.Or(map[string]string{sysD2: "One node", sysD2x3: "Without TLS"}[theirs.System], systemName(theirs.System))
 			fmt.Fprintf(b, "| %s (%s) | %s | %s: %s | %s | %s |\n", row.Title, row.ID, row.rate(ours), name, row.rate(theirs),
-				row.ratio(ours, theirs, "rate"), row.ratio(ours, theirs, "us_per_msg"))
+				row.versus(ours, theirs, "rate"), row.versus(ours, theirs, "us_per_msg"))
 		}
 	}
 }
@@ -117,7 +117,7 @@ func writeDiskShares(b *strings.Builder, rows []*rowRecord) {
 		}
 		replicas := float64(max(1, ours.medians().Brokers)) // they share the disk
 		fmt.Fprintf(b, "%s| %s | %s | %s | %s | %s |\n", header, row.ID, digits(disk), row.both(ours, theirs, figureStored, 1),
-			row.both(ours, theirs, figureStored, disk/replicas), row.ratio(ours, theirs, figureStored))
+			row.both(ours, theirs, figureStored, disk/replicas), row.versus(ours, theirs, figureStored))
 		header = ""
 	}
 }
@@ -138,6 +138,31 @@ func (row *rowRecord) ratio(ours, theirs *systemRecord, figure string) pairedRat
 	return ratioOf(row.values(ours, figure), row.values(theirs, figure))
 }
 
+// versus returns the ratio of a figure for a page. There is none against a system that did not hold the load, because its figures
+// are those of a queue that grows.
+func (row *rowRecord) versus(ours, theirs *systemRecord, figure string) string {
+	r := row.ratio(ours, theirs, figure)
+	if r.pairs > 0 && !row.held(theirs) {
+		return "no ratio"
+	}
+	return r.shown()
+}
+
+// heldShare is the share of a fixed rate that a system must acknowledge. A client's buffer hides a lower rate for the time of a slice.
+const heldShare = 0.95
+
+// held reports whether a system took all records of a row in every slice, and kept up with its fixed rate.
+func (row *rowRecord) held(s *systemRecord) bool {
+	if slices.ContainsFunc(s.Rounds, func(r *result) bool { return r.get("failed") > 0 || slices.Contains(r.Marks, markUnsustained) }) {
+		return false
+	}
+	rate := middle(row.values(s, "rate"))
+	return row.Section != sectionFixed || !slices.ContainsFunc(row.Systems, func(o *systemRecord) bool { return rate < heldShare*middle(row.values(o, "rate")) })
+}
+
+// measured reports whether a row exists and has Millrace's rate.
+func (row *rowRecord) measured() bool { return row != nil && row.rate(row.system(sysD2)) != "" }
+
 // both returns a figure of two systems, divided by scale. It is "" if neither has the figure.
 func (row *rowRecord) both(ours, theirs *systemRecord, figure string, scale float64) string {
 	texts := []string{"none", "none"}
@@ -149,31 +174,35 @@ func (row *rowRecord) both(ours, theirs *systemRecord, figure string, scale floa
 	return strings.TrimPrefix(strings.Join(texts, ", "), "none, none")
 }
 
-// writeCases writes a line for each case. Further figures of the same case do not repeat its name.
+// writeCases writes a line for each case. The first one of a row has the row's name, and further figures of a case do not repeat its name.
 func writeCases(b *strings.Builder, rows []*rowRecord) {
-	var cases []*caseRecord
+	compared := slices.ContainsFunc(rows, func(row *rowRecord) bool {
+		return slices.ContainsFunc(row.Cases, func(c *caseRecord) bool { return c.Against != "" })
+	})
+	line := func(cells ...string) {
+		if !compared {
+			cells = cells[:2]
+		}
+		fmt.Fprintf(b, "| %s |\n", strings.Join(cells, " | "))
+	}
+	line("Case", "Result", "Compared with", "Ratio")
+	line("---", "---", "---", "---")
 	for _, row := range rows {
-		cases = append(cases, row.Cases...)
-	}
-	compared := slices.ContainsFunc(cases, func(c *caseRecord) bool { return c.Against != "" })
-	if compared {
-		b.WriteString("| Case | Result | Compared with | Ratio |\n|---|---|---|---|\n")
-	} else {
-		b.WriteString("| Case | Result |\n|---|---|\n")
-	}
-	for i, c := range cases {
-		name, against := c.Name, ""
-		if i > 0 && cases[i-1].Name == name {
-			name = ""
+		if len(row.Cases) == 0 {
+			line("("+row.ID+")", "not measured", "", "")
 		}
-		if c.Against != "" {
-			against = c.Against + ": " + digits(middle(c.Baseline))
+		for i, c := range row.Cases {
+			name, against := c.Name, ""
+			if i == 0 {
+				name += " (" + row.ID + ")"
+			} else if row.Cases[i-1].Name == name {
+				name = ""
+			}
+			if c.Against != "" {
+				against = c.Against + ": " + digits(middle(c.Baseline))
+			}
+			line(name, digits(middle(c.Values))+" "+c.Unit, against, ratioOf(c.Values, c.Baseline).shown())
 		}
-		fmt.Fprintf(b, "| %s | %s %s |", name, digits(middle(c.Values)), c.Unit)
-		if compared {
-			fmt.Fprintf(b, " %s | %s |", against, ratioOf(c.Values, c.Baseline))
-		}
-		b.WriteString("\n")
 	}
 }
 
@@ -188,6 +217,9 @@ func (row *rowRecord) remarks() string {
 	}
 	for _, s := range row.Systems {
 		marks := s.medians().Marks
+		if !row.held(s) && len(s.Rounds) > 0 {
+			marks = append(slices.DeleteFunc(marks, func(m string) bool { return m == markUnsustained }), "did not hold the load")
+		}
 		if s.Warmup.Capped {
 			marks = append(marks, "the warm-up reached its cap, so the system may get faster")
 		}

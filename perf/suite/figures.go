@@ -20,7 +20,7 @@ func (r *result) bookReport(rep *bench.Report) {
 	r.latency("lag_", rep.Generator)
 	r.set("client_cores", rep.CPU.ClientCores)
 	if unsustained(rep) {
-		r.mark("not sustained")
+		r.mark(markUnsustained)
 	}
 	if rep.Failed > 0 {
 		r.set("failed", float64(rep.Failed))
@@ -174,6 +174,9 @@ func (r *result) engines(w *workload, srv *server, o *observed, requests, gb flo
 		r.mark(fmt.Sprintf("WAL only %.1fx", wraps))
 	}
 }
+
+// markUnsustained is the mark of an open loop that fell behind.
+const markUnsustained = "not sustained"
 
 // unsentMax is the share of an open loop's records that may be unsent at the end.
 const unsentMax = 0.01
