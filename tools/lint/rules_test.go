@@ -59,3 +59,16 @@ func TestEveryTestThatHoldsARuleIsThere(t *testing.T) {
 		t.Error("the page names no test: the rules would hold for nothing")
 	}
 }
+
+// namedSwitch matches an exported Go name, which on the page is that of a test or a switch. It leaves out Kafka's error codes.
+var namedSwitch = regexp.MustCompile("`([A-Z][a-z][A-Za-z]*)`")
+
+// The tables of rules name their negative controls by their switches, which only package disabledrules describes.
+func TestEverySwitchThatARuleNamesIsThere(t *testing.T) {
+	switches := releasedSwitches(t)
+	for _, m := range matches(t, namedSwitch, manual(t)["docs/internals/replication-rules.md"]) {
+		if !namedTest.MatchString(m[0]) && switches.Lookup(m[1]) == nil {
+			t.Errorf("package disabledrules has no switch %s", m[1])
+		}
+	}
+}
