@@ -3,6 +3,7 @@ package compat
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -156,12 +157,13 @@ func TestPageDuringARepair(t *testing.T) {
 // The open address of a secured broker names nothing, and millrace page serves the rest.
 func TestPageOfASecuredBroker(t *testing.T) {
 	need(t, "node", "npm", "chromium")
-	s := newSecured(t)
+	s := newSecured(t, "--admin-records")
 	password := s.user("alice")
 	s.here("acl", "allow", "alice", "--operation", "all", "--topic", "*", "--group", "*", "--cluster")
-	fillForPage(t, 1, franz(t, s.addr, append(s.login("alice", password), kgo.RecordPartitioner(kgo.ManualPartitioner()))...))
+	c := franz(t, s.addr, append(s.login("alice", password), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	fillForPage(t, 1, c)
 
-	for _, path := range []string{"status", "topics", "topic?name=orders", "groups", "group?name=g", "producers", "cluster"} {
+	for _, path := range []string{"status", "topics", "topic?name=orders", "groups", "group?name=g", "producers", "cluster", "records?topic=orders"} {
 		resp, err := http.Get("http://" + s.admin + "/page/" + path)
 		if err != nil {
 			t.Fatal(err)
@@ -178,16 +180,77 @@ func TestPageOfASecuredBroker(t *testing.T) {
 		}
 	}
 
-	page := exec.CommandContext(t.Context(), binary(t), "page", "--port", "0", "--data-dir", filepath.Join(s.dir, "data"))
+	for _, topic := range []string{"listed", "unlisted"} {
+		_, err := kadm.NewClient(c).CreateTopic(within(t, time.Minute), 1, 1, nil, topic)
+		must.OK(t, err)
+		must.OK(t, c.ProduceSync(within(t, time.Minute), &kgo.Record{Topic: topic, Value: []byte("confidential")}).FirstErr())
+	}
+	bob := s.clientFile("bob", s.user("bob"), "SCRAM-SHA-512")
+	s.here("acl", "allow", "bob", "--operation", "read", "--topic", "orders")
+	s.here("acl", "allow", "bob", "--operation", "describe", "--topic", "listed")
+	browse(t, func(string) {}, "secured", "http://"+s.admin+"/", startPage(t, "--data-dir", filepath.Join(s.dir, "data")),
+		startPage(t, "--bootstrap-servers", s.addr, "--command-config", bob))
+}
+
+// startPage runs millrace page until the test ends, and returns its address.
+func startPage(t *testing.T, args ...string) string {
+	t.Helper()
+	page := exec.Command(binary(t), append([]string{"page", "--port", "0"}, args...)...)
 	address := startPrinting(t, page)
 	if !address.Scan() {
 		t.Fatalf("millrace page prints no address: %v", page.Wait())
 	}
-	browse(t, func(string) {}, "secured", "http://"+s.admin+"/", address.Text())
-	if err := page.Process.Signal(os.Interrupt); err != nil {
-		t.Fatal(err)
+	t.Cleanup(func() {
+		if err := errors.Join(page.Process.Signal(os.Interrupt), page.Wait()); err != nil {
+			t.Errorf("millrace page after Ctrl-C: %v", err)
+		}
+	})
+	return address.Text()
+}
+
+// The page turns, jumps to and follows records, shows any bytes as text, and has the dead letters of a share group.
+func TestRecordsInABrowser(t *testing.T) {
+	need(t, "node", "npm", "chromium")
+	s := newServer(t, "--admin-records")
+	c := franz(t, s.addr, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(4<<20))
+	fillForPage(t, 1, c)
+	settings := map[string]*string{"max.message.bytes": new("4194304"), "errors.deadletterqueue.group.enable": new("true")}
+	_, err := kadm.NewClient(c).CreateTopics(within(t, time.Minute), 1, 1, settings, "odd", "live", "jobs", "dlq.jobs")
+	must.OK(t, err)
+	produce := func(topic, key string, value []byte, headers ...kgo.RecordHeader) {
+		must.OK(t, c.ProduceSync(within(t, time.Minute), &kgo.Record{Topic: topic, Key: []byte(key), Value: value, Headers: headers}).FirstErr())
 	}
-	if err := page.Wait(); err != nil {
-		t.Errorf("millrace page after Ctrl-C: %v", err)
+	produce("odd", "json", []byte(`{"id":12345678901234567890, "price":1.10,"id":[{ },"a\"<b>,"]}`), kgo.RecordHeader{Key: "trace", Value: []byte(markup)})
+	produce("odd", "deleted", nil)
+	produce("odd", "blank", []byte{})
+	produce("odd", "binary", []byte{0, 1, 2, 255})
+	produce("odd", markup, []byte(markup))
+	produce("odd", "unseen", []byte("\ufeffa\u202eb\x1b[31m\xff é👍 and further text"))
+	produce("odd", "long", []byte(strings.Repeat("x", 10_000)+"the end"))
+	produce("odd", "cut", []byte(strings.Repeat("a line\n", 300_000)))
+
+	produce("dlq.jobs", "", nil, kgo.RecordHeader{Key: "__dlq.errors.group", Value: []byte("another")})
+	produce("jobs", "", []byte("job 0"))
+	produce("jobs", "", []byte("job 1"))
+	millrace(t, "config", "set", "group:queue", "share.auto.offset.reset=earliest", "errors.deadletterqueue.topic.name=dlq.jobs",
+		"errors.deadletterqueue.copy.record.enable=true", "--bootstrap-servers", s.addr)
+	member, ctx := franz(t, s.addr, kgo.ShareGroup("queue"), kgo.ConsumeTopics("jobs")), within(t, time.Minute)
+	for rejected := false; !rejected; {
+		fetches := member.PollFetches(ctx)
+		must.OK(t, fetches.Err())
+		fetches.EachRecord(func(r *kgo.Record) {
+			if rejected = r.Offset == 1; rejected {
+				r.Ack(kgo.AckReject)
+			}
+		})
 	}
+	must.OK(t, member.FlushAcks(ctx))
+
+	browse(t, func(line string) {
+		n, err := strconv.Atoi(strings.TrimPrefix(line, "produce "))
+		must.OK(t, err)
+		for range n {
+			produce("live", "", []byte("news"))
+		}
+	}, "records", "http://"+s.admin+"/")
 }

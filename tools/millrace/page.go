@@ -8,49 +8,108 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/millrace/admin"
+	"millrace/tools/millrace/internal/records"
 )
 
 // defaultPagePort is below the admin ports of a local cluster.
 const defaultPagePort = 9640
 
-func newPageCommand() *cobra.Command {
-	var dataDir string
-	var port uint16
-	cmd := &cobra.Command{
-		Use: "page", GroupID: groupMachine, Short: "Serve the full admin page of a secured broker on loopback", Args: noArgs,
-		Long: `Serve the full admin page of the broker on this machine, on 127.0.0.1, until Ctrl-C.
+// pageOptions say where millrace page gets its data.
+type pageOptions struct {
+	clientOptions
+	dataDir string
+	port    uint16
+}
 
-With an authorizer (--secure), the admin address shows no topics, groups or nodes. This command loads them from the
-broker's ` + admin.SocketName + `, so it must run as the broker's user or as root. The page is read-only. The address that
-is printed contains a secret, which keeps out other users of this machine.`,
-		Example: `  sudo millrace page
+func newPageCommand() *cobra.Command {
+	o := &pageOptions{}
+	cmd := &cobra.Command{
+		Use: "page", GroupID: groupMachine, Short: "Serve the admin page on loopback, with the records that your user may read", Args: noArgs,
+		Long: `Serve the admin page on 127.0.0.1, until Ctrl-C.
+
+With --bootstrap-servers or --command-config, the page shows topics and their records. The command reads them as a
+Kafka client, so the ACLs of your user apply. That works on any machine.
+
+Nodes, groups and settings come from the ` + admin.SocketName + ` of a broker on this machine, also if it has an authorizer
+(--secure). For those the command must run as the broker's user or as root.
+
+The page is read-only. The address that is printed contains a secret, which keeps out other users of this machine.`,
+		Example: `  millrace page -b 127.0.0.1:9092
+  millrace page -b kafka1:9092 --command-config alice.properties
+  sudo millrace page
   ssh -t -L 9640:127.0.0.1:9640 HOST sudo millrace page`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			dir, err := findBroker(cmd.Context(), dataDir)
-			if errors.Is(err, fs.ErrPermission) {
-				return fmt.Errorf("%s: only the broker's user and root may use it; run this command with sudo", filepath.Join(dir, admin.SocketName))
-			}
-			if err != nil {
-				return err
-			}
-			return servePage(cmd, dir, port)
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd) },
 	}
+	o.register(cmd)
 	flags := pflag.NewFlagSet("page", pflag.ContinueOnError)
-	flags.Var((*joinedPaths)(&dataDir), "data-dir", "data directory of a broker on this machine (default: the usual directories)")
+	flags.Var((*joinedPaths)(&o.dataDir), "data-dir", "data directory of a broker on this machine (default: the usual directories)")
 	cmd.Flags().AddFlagSet(withEnvironment(flags))
-	cmd.Flags().Uint16Var(&port, "port", defaultPagePort, "port on 127.0.0.1; 0 chooses a free one")
+	cmd.Flags().Uint16Var(&o.port, "port", defaultPagePort, "port on 127.0.0.1; 0 chooses a free one")
 	return cmd
 }
 
+// run serves the page from the socket, from a client, or from both if they belong to one cluster. What the command line names must
+// work. A client that only variables name never takes the place of a socket.
+func (o *pageOptions) run(cmd *cobra.Command) error {
+	ctx := cmd.Context()
+	wantsClient, needsClient := o.set.Changed("bootstrap-servers") || o.set.Changed("command-config"), typed(o.set, "bootstrap-servers", "command-config")
+	needsSocket := !wantsClient || typed(cmd.Flags(), "data-dir")
+	dir, err := findBroker(ctx, o.dataDir)
+	switch {
+	case err == nil && !wantsClient:
+		return servePage(cmd, admin.PageSources{Dir: dir}, o.port)
+	case err == nil:
+	case !needsSocket:
+		dir = ""
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("%s: only the broker's user and root may use it; run this command with sudo, or %s", filepath.Join(dir, admin.SocketName), pageAsClient)
+	default:
+		return fmt.Errorf("%w; or %s", err, pageAsClient)
+	}
+	client, err := o.connect(ctx, records.ClientOptions()...)
+	if err == nil {
+		defer client.Close()
+		if dir != "" && !o.sameCluster(ctx, client, dir) {
+			if needsClient && !needsSocket {
+				dir = ""
+			} else {
+				err = usagef("the broker in %s and the one at %s are not of one cluster", dir, o.bootstrap[0])
+			}
+		}
+	}
+	switch {
+	case err == nil:
+		return servePage(cmd, admin.PageSources{Dir: dir, Records: records.NewReader(client), Brokers: strings.Join(o.bootstrap, ", ")}, o.port)
+	case needsClient || dir == "":
+		return err
+	default:
+		notef(cmd.ErrOrStderr(), "the page shows no records: %v", err)
+		return servePage(cmd, admin.PageSources{Dir: dir}, o.port)
+	}
+}
+
+const pageAsClient = "see only topics and records with --bootstrap-servers or --command-config"
+
+// sameCluster reports whether a client and the broker of a data directory are known to belong to one cluster.
+func (o *pageOptions) sameCluster(ctx context.Context, client *kgo.Client, dir string) bool {
+	ctx, cancel := o.within(ctx)
+	defer cancel()
+	socket := admin.NewClient(dir)
+	defer socket.Close()
+	id := clusterID(ctx, socket)
+	return id != "" && id == clusterID(ctx, client)
+}
+
 // servePage prints the page's address, and serves until the command's context ends.
-func servePage(cmd *cobra.Command, dir string, port uint16) error {
+func servePage(cmd *cobra.Command, from admin.PageSources, port uint16) error {
 	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return fmt.Errorf("port %d is in use; --port chooses another", port)
@@ -58,9 +117,13 @@ func servePage(cmd *cobra.Command, dir string, port uint16) error {
 	if err != nil {
 		return err
 	}
-	server, root := admin.PageProxy(dir)
+	server, root := admin.PageProxy(from)
 	defer context.AfterFunc(cmd.Context(), func() { _ = server.Close() })() // open requests only read
-	fmt.Fprintf(cmd.ErrOrStderr(), "The page of the broker in %s is at this address until you press Ctrl-C:\n", dir)
+	if from.Dir == "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "The topics and records of %s are at this address until you press Ctrl-C:\n", from.Brokers)
+	} else {
+		fmt.Fprintf(cmd.ErrOrStderr(), "The page of the broker in %s is at this address until you press Ctrl-C:\n", from.Dir)
+	}
 	fmt.Fprintf(cmd.OutOrStdout(), "http://%s%s\n", l.Addr(), root)
 	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err

@@ -1,5 +1,6 @@
 // Uses the admin page as an operator does: page.js CHROMIUM SCENE HOSTILE-NAME URL... It exits with 1 and the reason if something is
-// wrong, and prints "kill N" when node N should die, or a setting that should change. With MILLRACE_SCREENSHOTS it saves screenshots in that directory.
+// wrong, and prints "kill N" when node N should die, "produce N" for N further records, or a setting that should change.
+// With MILLRACE_SCREENSHOTS it saves screenshots in that directory.
 const assert = require("node:assert/strict");
 const {chromium} = require("playwright-core");
 const [executablePath, scene, markup, ...urls] = process.argv.slice(2);
@@ -20,7 +21,14 @@ async function check(name) {
   if (process.env.MILLRACE_SCREENSHOTS) await page.screenshot({path: `${process.env.MILLRACE_SCREENSHOTS}/${name}.png`, fullPage: true});
   assert.equal(await page.locator("img").count(), 0, "a name has become an element");
   assert.match(await page.title(), /Millrace$/, "a name has run as a script");
-  assert.doesNotMatch(await page.locator("body").innerText(), /undefined|NaN|\bnull\b|\[object/);
+  const text = await page.evaluate(() => { // without the word null for a record's missing key or value
+    const absent = document.querySelectorAll(".absent");
+    absent.forEach((e) => e.hidden = true);
+    const rest = document.body.innerText;
+    absent.forEach((e) => e.hidden = false);
+    return rest;
+  });
+  assert.doesNotMatch(text, /undefined|NaN|\bnull\b|\bfalse\b|\[object|[\0\x1b\u202e\ufeff]/);
   await page.setViewportSize({width: 390, height: 844});
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth) <= 390, `${name}: a phone must scroll sideways`);
   await page.setViewportSize({width: 1280, height: 720});
@@ -60,6 +68,7 @@ async function topics() {
   await row("#partitions", "In sync", "1,000").nth(4).waitFor();
   await row("#settings", "retention.ms", "3 d").waitFor();
   await row("#groups", markup, "4,234").waitFor();
+  await see("#records", "--admin-records");
   await check("topic");
 }
 
@@ -129,7 +138,98 @@ async function failures() {
   await check("no-response");
 }
 
+// wantOffsets waits until the list of records begins and ends with these offsets.
+const wantOffsets = (first, last) => page.waitForFunction((want) => {
+  const offsets = [...document.querySelectorAll(".card:not([aria-busy]) .record a.open")].map((a) => a.textContent);
+  return `${offsets[0]} ${offsets.at(-1)}` === want;
+}, `${first} ${last}`);
+
+async function goTo(text) {
+  await page.getByLabel("Go to an offset or a time").fill(text);
+  await page.keyboard.press("Enter");
+}
+
+async function recordPages() {
+  await page.goto(urls[0] + "#/topics/orders");
+  await page.locator(".record", {hasText: "order"}).nth(19).waitFor();
+  await page.getByLabel("Partition", {exact: true}).selectOption("2");
+  await wantOffsets(999, 980);
+  await click("Older");
+  await page.reload();
+  await wantOffsets(979, 960);
+  await click("Newer");
+  await wantOffsets(999, 980);
+  await goTo("500");
+  await wantOffsets(500, 519);
+  await click("Newer");
+  await wantOffsets(520, 539);
+  await goTo("3h");
+  await wantOffsets(0, 19);
+  await goTo("1h");
+  await see("#records", "There are no records from this time on.");
+  await goTo("5000");
+  await see("#records", "Offset 5000 has not been written.");
+}
+
+async function recordContent() {
+  await page.goto(urls[0] + "#/topics/odd");
+  await row("#records", "deleted", "null", "tombstone").waitFor();
+  await row("#records", "blank", "empty").waitFor();
+  await row("#records", "binary", "00 01 02 ff").waitFor();
+  await row("#records", markup).waitFor();
+  await see("#records", "\\ufeffa\\u202eb\\x1b[31m\\xff é👍 and further text");
+  await check("records");
+
+  await row("#records", "json").getByText("json", {exact: true}).click();
+  await click("Link to this record");
+  await page.reload();
+  assert.equal(await page.locator("pre.json").innerText(), '{\n  "id": 12345678901234567890,\n  "price": 1.10,\n  "id": [\n    {},\n    "a\\"<b>,"\n  ]\n}');
+  await row(".details", "trace", markup).waitFor();
+  await page.emulateMedia({colorScheme: "dark"});
+  await check("record-dark");
+  await page.emulateMedia({colorScheme: "light"});
+  await click("Hex");
+  await see("pre.hex", /^000000 {2}7b 22 69 64/);
+
+  await page.goto(urls[0] + "#/topics/odd");
+  await page.getByLabel("Find text").fill("the end");
+  await wantOffsets(6, 6);
+  await click("6");
+  await see("pre.text", /xthe end$/); // the list has only the beginning
+  await page.goto(urls[0] + "#/topics/odd?from=7&open=0.7");
+  await see(".details", "cut: the first 1.0 MiB of 2.0 MiB");
+}
+
+async function following() {
+  await page.goto(urls[0] + "#/topics/live");
+  await see("#records", "There are no records yet.");
+  await click("Follow");
+  let produced = 0;
+  for (const n of [15, 10, 50]) { // the last ones are more than a page
+    console.log(`produce ${n}`);
+    produced += n;
+    await wantOffsets(produced - 1, Math.max(produced - 20, 0));
+  }
+  console.log("produce 3");
+  await wantOffsets(77, 58);
+  await click("Older");
+  await wantOffsets(57, 38);
+}
+
+async function deadLetters() {
+  await page.goto(urls[0] + "#/groups/queue");
+  await see("#letters .facts", "dlq.jobs");
+  await row("#letters", "jobs-0 @ 1", "Offset rejected by client.", "job 1").waitFor();
+  assert.equal(await page.locator("#letters .record").count(), 1, "the letters of another group are shown");
+  await check("dead-letters");
+  await click("jobs-0 @ 1");
+  await see("pre.text", "job 1");
+}
+
 const scenes = {
+  async records() {
+    for (const step of [recordPages, recordContent, following, deadLetters]) await step();
+  },
   async cluster() {
     await page.goto(urls[0]);
     for (const step of [healthyOverview, topics, groups, producers, failures]) await step();
@@ -160,6 +260,24 @@ const scenes = {
     await click(markup);
     await see(".facts", "4,234");
     await check("secured-group");
+    await page.goto(urls[1] + "#/topics/orders");
+    await see("#records", "so that your own ACLs apply");
+
+    await page.goto(urls[2]); // of a user who may read orders, describe listed, and nothing else
+    await row("main", "listed").waitFor();
+    assert.equal(await page.locator("tbody tr").count(), 2);
+    await check("client-topics");
+    await click("orders");
+    await page.locator(".record", {hasText: "order"}).nth(19).waitFor();
+    await check("client-records");
+    requestsMayFail = true;
+    for (const topic of ["listed", "unlisted"]) {
+      await page.goto(urls[2] + "#/topics/" + topic);
+      await see("h1", new RegExp(`^${topic}$`));
+      await see("#records", "needs an ACL that allows READ");
+      assert.doesNotMatch(await page.content(), /confidential/);
+    }
+    await check("client-denied");
   },
 };
 

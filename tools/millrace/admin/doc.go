@@ -37,6 +37,12 @@
 //
 // With an audit trail, every POST and every refusal is recorded, with the body of the request (see audited).
 //
+// # Records
+//
+// GET /page/records reads with a Kafka client (package records), never with the broker's own permissions. The admin address serves it
+// only after ServeRecords, and only to requests that isLocal accepts. A protected address and the socket never do. PageProxy serves it
+// with the client of its user.
+//
 // # The socket
 //
 // The file admin.sock in the data directory serves all of this to the broker's user and to root, and one route more:

@@ -15,6 +15,7 @@ import (
 
 	"millrace/broker/membership"
 	"millrace/broker/overview"
+	"millrace/tools/millrace/internal/records"
 )
 
 //go:embed page
@@ -30,7 +31,7 @@ var (
 )
 
 // routePage serves the page for people at / and its files under /page/.
-func (s *Server) routePage(mux *http.ServeMux, routes []string) {
+func routePage(mux *http.ServeMux, routes []string) {
 	files, err := fs.Sub(pageFiles, "page")
 	if err != nil {
 		panic("BUG: " + err.Error())
@@ -66,21 +67,31 @@ func (s *Server) routePublicPage(mux *http.ServeMux) {
 	for name := range pageData {
 		mux.HandleFunc("GET /page/"+name, elsewhere)
 	}
+	mux.HandleFunc("GET /page/records", elsewhere)
 }
 
 func (s *Server) onPage(source pageSource) http.Handler {
+	return pageJSON(func(r *http.Request) (any, error) {
+		n, err := s.running()
+		if err != nil {
+			return nil, err
+		}
+		return source(r.Context(), n, r.URL.Query())
+	})
+}
+
+// pageJSON responds with the value or the error of load.
+func pageJSON(load func(*http.Request) (any, error)) http.Handler {
 	return withPolicy(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")
-		n, err := s.running()
-		var data any
-		if err == nil {
-			data, err = source(r.Context(), n, r.URL.Query())
-		}
+		data, err := load(r)
 		_, bad := errors.AsType[badRequest](err)
 		switch {
 		case bad:
 			answerError(w, http.StatusBadRequest, err)
-		case errors.Is(err, overview.ErrNotFound):
+		case errors.Is(err, records.ErrDenied):
+			answerError(w, http.StatusForbidden, err)
+		case errors.Is(err, overview.ErrNotFound), errors.Is(err, records.ErrNotFound):
 			answerError(w, http.StatusNotFound, err)
 		case err != nil:
 			answerError(w, http.StatusServiceUnavailable, err)

@@ -192,12 +192,20 @@ func pageGroup(ctx context.Context, n Node, query url.Values) (any, error) {
 		return nil, err
 	}
 	partitionPage, err := readPartitionTable.page(partitions, query)
+	if err != nil {
+		return nil, err
+	}
+	var letters *deadLetterData
+	if g.Type == "share" {
+		letters, err = deadLettersOf(ctx, n, name)
+	}
 	return struct {
 		freshness
-		Group      groupRow               `json:"group"`
-		Members    rows[memberRow]        `json:"members"`
-		Partitions rows[readPartitionRow] `json:"partitions"`
-	}{freshnessOf(g.Collected), groupRowOf(&g.GroupSummary), memberPage, partitionPage}, err
+		Group       groupRow               `json:"group"`
+		Members     rows[memberRow]        `json:"members"`
+		Partitions  rows[readPartitionRow] `json:"partitions"`
+		DeadLetters *deadLetterData        `json:"dead_letters,omitempty"`
+	}{freshnessOf(g.Collected), groupRowOf(&g.GroupSummary), memberPage, partitionPage, letters}, err
 }
 
 // groupName returns the group that a query names with name or id.

@@ -15,8 +15,8 @@ func TestPageProxyPassesOnOnlyThePage(t *testing.T) {
 	if err := s.ListenSocket(dir, slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
-	proxy, root := PageProxy(dir)
-	_, otherRoot := PageProxy(dir)
+	proxy, root := PageProxy(PageSources{Dir: dir})
+	_, otherRoot := PageProxy(PageSources{Dir: dir})
 	request := func(method, url string) *httptest.ResponseRecorder {
 		req, got := httptest.NewRequestWithContext(t.Context(), method, url, nil), httptest.NewRecorder()
 		req.Header.Set(HeaderGuard, "1")

@@ -33,14 +33,15 @@ type Node interface {
 // Server answers the admin requests of one process. It is safe for concurrent use, except that Listen, ListenSocket,
 // CloseSocket and Close must be called by one goroutine.
 type Server struct {
-	hosts       []string                    // see AllowHosts
-	tcp, socket *listening                  // nil if not open
-	node        atomic.Pointer[Node]        // nil until Attach
-	cluster     atomic.Pointer[Cluster]     // nil until AttachCluster
-	tier        atomic.Pointer[tiering]     // nil until AttachTier
-	verifier    atomic.Pointer[Verifier]    // nil until AttachVerifier
-	trail       atomic.Pointer[audit.Trail] // nil until AttachAudit, and if there is none
-	state       atomic.Pointer[string]      // why the broker is not ready, while it starts or ends
+	hosts       []string                      // see AllowHosts
+	tcp, socket *listening                    // nil if not open
+	node        atomic.Pointer[Node]          // nil until Attach
+	cluster     atomic.Pointer[Cluster]       // nil until AttachCluster
+	tier        atomic.Pointer[tiering]       // nil until AttachTier
+	verifier    atomic.Pointer[Verifier]      // nil until AttachVerifier
+	trail       atomic.Pointer[audit.Trail]   // nil until AttachAudit, and if there is none
+	records     atomic.Pointer[recordsAccess] // never nil
+	state       atomic.Pointer[string]        // why the broker is not ready, while it starts or ends
 	failed      atomic.Pointer[error]
 	started     time.Time
 }
@@ -62,6 +63,7 @@ const (
 func New() *Server {
 	s := &Server{started: time.Now()}
 	s.SetState("starting: recovering the log")
+	s.HideRecords(HiddenOff)
 	return s
 }
 
@@ -75,12 +77,13 @@ func (s *Server) Listen(addr string, protected bool) error {
 	mux := http.NewServeMux()
 	s.routeHealth(mux, !protected)
 	if protected {
-		s.routePage(mux, publicRoutes)
+		routePage(mux, publicRoutes)
 		s.routePublicPage(mux)
 		mux.HandleFunc("/", elsewhere)
 	} else {
-		s.routePage(mux, allRoutes)
+		routePage(mux, allRoutes)
 		s.routeDetails(mux)
+		mux.Handle("GET /page/records", pageJSON(s.addressRecords))
 	}
 	var handler http.Handler = mux
 	if !protected {

@@ -46,8 +46,9 @@ func (s *Server) ListenSocket(dir string, log *slog.Logger) error {
 	}
 	mux := http.NewServeMux()
 	s.routeHealth(mux, true)
-	s.routePage(mux, allRoutes)
+	routePage(mux, allRoutes)
 	s.routeDetails(mux)
+	mux.Handle("GET /page/records", pageJSON(func(*http.Request) (any, error) { return hiddenData{hiddenSocket}, nil }))
 	mux.HandleFunc("POST /kafka", s.kafka)
 	s.socket = s.serve(&ownersOnly{l, release, log, s.trail.Load()}, s.audited(mux, mux))
 	return nil

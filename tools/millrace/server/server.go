@@ -26,6 +26,7 @@ import (
 type node interface {
 	admin.Node // which takes admin requests, too
 	admin.Verifier
+	Addr() net.Addr
 	Operator() *membership.Operator
 	Tier() *tier.Runner
 	Audit() *audit.Trail
@@ -72,6 +73,7 @@ func runServer(ctx context.Context, p *plan, warnings []string) (err error) {
 		return err
 	}
 	p.warnOverridden(log)
+	defer p.offerRecords(web, n.Addr(), log)()
 	web.AttachAudit(n.Audit())
 	web.Attach(n)
 	if p.store != nil {

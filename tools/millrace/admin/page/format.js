@@ -30,3 +30,10 @@ export const atLeast = (partial, n, format) => !partial ? format(n) : n > 0 ? "â
 export const plural = (n, noun) => `${whole(n)} ${noun}${n === 1 ? "" : "s"}`;
 
 export const clock = (ms) => new Date(ms).toLocaleTimeString("en-GB");
+
+// moment prints the timestamp of a record in the local zone. One that is no date stays a number.
+export function moment(timestamp) {
+  const date = new Date(Number(timestamp));
+  if (timestamp === "-1") return unknown;
+  return timestamp < 0 || isNaN(date) ? timestamp : `${date.toLocaleString("sv")}.${String(date.getMilliseconds()).padStart(3, "0")}`;
+}

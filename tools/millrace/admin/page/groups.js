@@ -1,7 +1,8 @@
 // The list of groups, and one group.
 import {h} from "./dom.js";
 import {atLeast, duration, plural, unknown, whole} from "./format.js";
-import {badge, facts, search, section, table} from "./parts.js";
+import {badge, facts, search, section, table, tableParams} from "./parts.js";
+import {recordList, recordSources} from "./records.js";
 import {groupURL, topicURL} from "./route.js";
 
 // groupState tells a group that nobody runs from one that is slow.
@@ -61,7 +62,21 @@ const memberColumns = [
   groupColumns.age,
 ];
 
-function groupDetails({group: g, members, partitions}) {
+function deadLetters(d, data) {
+  if (!d.topic) {
+    return section("letters", "Dead letters", null, h("div.card", h("p.empty",
+      `The group has no dead-letter topic, so it skips the records that are rejected or were delivered ${plural(Number(d.delivery_limit), "time")}. Its setting `,
+      h("code", "errors.deadletterqueue.topic.name"), " names one.")));
+  }
+  const page = data.records?.data, complete = page?.records && !page.unread && page.older.split(".").length === page.partitions;
+  return section("letters", "Dead letters", null,
+    facts(["Dead-letter topic", d.exists ? h("a", {href: topicURL(d.topic)}, d.topic) : h("bdi", d.topic)], ["Delivery limit", d.delivery_limit],
+      ["Letters have", d.copied ? "key and value" : "only headers"], complete && ["Letters of all groups in the topic", whole(page.end - page.start)]),
+    h("div", d.dropped && h("div.alert.bad", h("p", h("b", "Dead letters are dropped"), `: ${d.dropped}.`))),
+    d.exists ? recordList(d.topic, data, {none: "The topic has no dead letters of this group."}) : !d.dropped && h("p.aside", "The first dead letter creates the topic."));
+}
+
+function groupDetails({group: g, members, partitions, dead_letters}, data) {
   return [
     facts(["Lag", lagText(g)], ["Lag in time", ageText(g)], ["Members", whole(g.members), !g.members && g.lag > 0 ? "warn" : ""],
       ["Topics", whole(g.topic_count)], ["Type", g.type], ["Coordinator", `node ${g.coordinator}`]),
@@ -70,15 +85,19 @@ function groupDetails({group: g, members, partitions}) {
     })),
     section("partitions", "Partitions", search("Search topics and members"),
       table(partitionColumns, partitions, {sorted: "topic", empty: "The group has no committed offsets and no assigned partitions."})),
+    dead_letters && deadLetters(dead_letters, data),
   ];
 }
 
 export const group = {
   title: ({name}, {one}) => one?.group.name ?? name,
   notFound: "There is no such group.",
-  sources: ({name, params}) => ({one: ["group", {"members.limit": 20, ...Object.fromEntries(params), name}]}),
-  render: ({one}, {name}) => [
+  sources: (at, data) => ({
+    one: ["group", {"members.limit": 20, ...tableParams(at.params, "id", "q", "sort", "offset", "limit"), name: at.name}],
+    ...data.one?.dead_letters?.exists && recordSources(data.one.dead_letters.topic, at, data, data.one.dead_letters.group),
+  }),
+  render: ({one, ...data}, {name}) => [
     h("div.head", h("h1", h("a", {href: "#/groups"}, "Groups"), h("bdi", one?.group.name ?? name), one && groupState(one.group))),
-    one && groupDetails(one),
+    one && groupDetails(one, data),
   ],
 };

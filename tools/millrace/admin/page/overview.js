@@ -99,6 +99,8 @@ export const restricted = {
       h("p", "This broker has an authorizer (", h("code", "--secure"), "), and this address does not authenticate you. For the full page, run this on the broker's machine and open the address that it prints:"),
       h("pre", "sudo millrace page"),
       h("p", "From another machine:"),
-      h("pre", "ssh -t -L 9640:127.0.0.1:9640 HOST sudo millrace page")),
+      h("pre", "ssh -t -L 9640:127.0.0.1:9640 HOST sudo millrace page"),
+      h("p", "For the topics and records that your own user may read, on any machine:"),
+      h("pre", "millrace page --bootstrap-servers HOST:PORT --command-config FILE")),
   ],
 };

@@ -1,5 +1,5 @@
 // The admin page: it polls the broker, and shows the problems above the view that the URL names. A view has a title, the
-// sources that it loads, and a function that renders their data.
+// sources that it loads (which may depend on the data so far), and a function that renders their data.
 import {h, show} from "./dom.js";
 import {clock, duration} from "./format.js";
 import {group, groups} from "./groups.js";
@@ -7,77 +7,12 @@ import {overview, restricted} from "./overview.js";
 import {metadata} from "./parts.js";
 import {producers} from "./producers.js";
 import {here, route} from "./route.js";
-import {topic, topics} from "./topics.js";
+import {Source} from "./source.js";
+import {clientTopic, clientTopics, topic, topics} from "./topics.js";
 
-const pause = 2000; // ms between a response and the next request
-const staleAfter = 10_000; // ms without a response after which data counts as outdated
 const charted = 300_000; // ms of history
 
 const $ = (selector) => document.querySelector(selector);
-
-// Source polls one route of the broker while the page is visible. It keeps its last data after an error.
-class Source {
-  data; // of the last response
-  received; // when it arrived
-  error; // of the last request: {status, message}; status is 0 if there was no response
-  #asked; // when the pending request was sent
-  #url;
-  #timer;
-  #abort;
-
-  constructor(onData = () => {}) {
-    this.onData = onData;
-  }
-
-  follow(name, params) {
-    const url = `page/${name}?${new URLSearchParams(params)}`;
-    if (url === this.#url) return;
-    this.#url = url;
-    this.poll();
-  }
-
-  stop() {
-    clearTimeout(this.#timer);
-    this.#abort?.abort();
-    this.#asked = undefined;
-  }
-
-  async poll() {
-    this.stop();
-    if (document.hidden) return;
-    const {signal} = this.#abort = new AbortController();
-    this.#asked = Date.now();
-    try {
-      const response = await fetch(this.#url, {signal: AbortSignal.any([signal, AbortSignal.timeout(30_000)])});
-      const body = await response.json();
-      this.error = response.ok ? undefined : {status: response.status, message: body.error};
-      if (response.ok) [this.data, this.received] = [body, Date.now()];
-      if (response.status === 404) this.data = undefined;
-    } catch {
-      if (signal.aborted) return;
-      this.error = {status: 0};
-    }
-    this.#asked = undefined;
-    this.#timer = setTimeout(() => this.poll(), pause);
-    if (!this.error) this.onData(this.data);
-    render();
-  }
-
-  // failing: the last request has failed, or the pending one takes too long.
-  get failing() {
-    return Boolean(this.error) || Date.now() - this.#asked > staleAfter;
-  }
-
-  // stale: the data cannot be trusted. That is also so for a moment after the page was hidden.
-  get stale() {
-    return Boolean(this.data) && (this.failing || Date.now() - this.received > staleAfter);
-  }
-
-  // collected is when the broker collected the data, by this browser's clock.
-  get collected() {
-    return this.received - this.data.age_ms;
-  }
-}
 
 let statuses = []; // oldest first
 let view; // undefined until the first status tells whether this address is restricted
@@ -85,17 +20,32 @@ let place; // identifies what the view shows
 let sources = {}; // of the view
 
 const status = new Source((s) => {
-  statuses = [...statuses.filter((old) => old.collected < s.collected && old.collected > s.collected - charted), s];
-  metadata.outdated = s.cluster?.controller < 0;
-  navigate();
+  if (s) {
+    statuses = [...statuses.filter((old) => old.collected < s.collected && old.collected > s.collected - charted), s];
+    metadata.outdated = s.cluster?.controller < 0;
+  }
+  update();
 });
+
+const shown = () => Object.fromEntries(Object.entries(sources).map(([key, source]) => [key, source.shown]));
+const figures = () => Object.values(sources).filter((source) => source.figures);
+const searchField = () => $("main input[type=search]");
+
+function update() {
+  navigate();
+  render();
+}
+
+function viewAt({section, name}) {
+  if (status.data.client) return section === "topics" && name ? clientTopic : clientTopics;
+  if (!status.data.cluster) return restricted;
+  return section === "topics" ? (name ? topic : topics) : section === "groups" ? (name ? group : groups) : section === "producers" ? producers : overview;
+}
 
 // navigate chooses the view for the URL, and loads its sources.
 function navigate() {
   if (!status.data) return;
-  const at = route();
-  const wanted = !status.data.cluster ? restricted : at.section === "topics" ? (at.name ? topic : topics) : at.section === "groups" ? (at.name ? group : groups) :
-    at.section === "producers" ? producers : overview;
+  const at = route(), wanted = viewAt(at);
   const id = JSON.stringify([at.name, at.params.get("id"), at.params.get("topic")]);
   if (wanted !== view || id !== place) {
     for (const source of Object.values(sources)) source.stop();
@@ -103,29 +53,34 @@ function navigate() {
     $("main").replaceChildren();
     scrollTo(0, 0);
   }
-  for (const [key, [name, params]] of Object.entries(view.sources(at))) (sources[key] ??= new Source()).follow(name, params);
+  const needed = view.sources(at, shown());
+  for (const key of Object.keys(sources).filter((key) => !needed[key])) {
+    sources[key].stop();
+    delete sources[key];
+  }
+  for (const [key, [name, params, Kind = Source]] of Object.entries(needed)) (sources[key] ??= new Kind(update)).follow(name, params);
 }
 
 function render() {
   const s = status.data, at = route();
-  const data = Object.fromEntries(Object.entries(sources).map(([key, source]) => [key, source.data]));
+  const data = shown();
   const [tone, state] = status.failing ? ["bad", status.error?.status ? "Not serving" : "No response"] :
-    !s || status.stale ? ["", "Connecting"] : s.problems ? ["bad", "Unhealthy"] : ["good", "Healthy"];
+    !s || status.stale ? ["", "Connecting"] : s.client ? ["", "Kafka client"] : s.problems ? ["bad", "Unhealthy"] : ["good", "Healthy"];
   $("#state").className = "badge " + tone;
   show($("#state"), state);
-  show($("#source"), s && `Node ${s.node} · ${age()}`);
+  show($("#source"), s && (s.client ?? `Node ${s.node} · ${age()}`));
   show($("#alerts"), alerts());
   document.title = [tone === "bad" && state, view?.title(at, data), "Millrace"].filter(Boolean).join(" · ");
   document.body.classList.toggle("limited", !s?.cluster);
   $("#json").hidden = Boolean(s?.standalone);
   for (const link of document.querySelectorAll("header nav a")) link.ariaCurrent = link.hash === "#/" + at.section ? "page" : null;
-  $("main").classList.toggle("stale", [status, ...Object.values(sources)].some((source) => source.stale));
+  $("main").classList.toggle("stale", [status, ...figures()].some((source) => source.stale));
   if (view) show($("main"), view.render(data, at, statuses));
 }
 
 // age tells when the oldest figures on the screen were collected.
 function age() {
-  const oldest = Math.min(...[status, ...Object.values(sources)].filter((source) => source.data).map((source) => source.collected));
+  const oldest = Math.min(...[status, ...figures()].filter((source) => source.data).map((source) => source.collected));
   const ms = Date.now() - oldest;
   return ms < 5000 && !status.failing ? "updated just now" : `updated ${duration(ms)} ago`;
 }
@@ -135,17 +90,17 @@ const split = (line) => /^(.*?)((?:[:;] .*)?)$/s.exec(line).slice(1);
 const emphasize = (line) => split(line).map((text, i) => i ? text : h("b", text));
 
 function alerts() {
-  const s = status.data, all = Object.values(sources);
+  const s = status.data, all = figures();
   const brief = view !== overview && view !== restricted; // the overview has the explanations
   const box = (tone, id, title, lines) => lines?.length > 0 && h("div.alert." + tone, {id}, h("h2", title), h("ul", lines.map((line) => h("li", emphasize(line)))));
   const since = (source) => source.data ? ` What is shown below is from ${clock(source.collected)} and may be wrong by now.` : "";
-  const silent = status.failing && [
+  const silent = status.failing && [s?.client ? "It has ended: start it again, and open the new address that it prints." :
     (status.error?.status ? `${status.error.message}.` : "The node is down or cannot be reached from here: open the page of another node, if there is one.") + since(status),
   ];
   const failed = status.failing ? [] : all.filter((source) => source.failing).map((source) =>
     source.error?.status === 404 && view.notFound || (source.error?.message ?? "The node is slow to respond") + "." + since(source));
   return [
-    box("bad", "silent", `${s ? "Node " + s.node : "This node"} ${status.error?.status ? "is not serving" : "does not respond"}`, silent || []),
+    box("bad", "silent", `${s?.client ? "millrace page" : s ? "Node " + s.node : "This node"} ${status.error?.status ? "is not serving" : "does not respond"}`, silent || []),
     !status.stale && s?.repairs && h("div.alert.busy", {id: "repairs", "aria-live": "off"}, s.repairs.map((r) => [
       h("p", emphasize(r.text)), r.percent != null && h("progress", {max: 100, value: r.percent, "aria-label": "Bytes copied"}),
     ])),
@@ -160,27 +115,27 @@ function alerts() {
 let typing;
 function applySearch(input) {
   clearTimeout(typing);
-  history.replaceState(null, "", here({q: input.value, offset: ""}));
-  navigate();
+  history.replaceState(null, "", here({q: input.value, offset: "", before: "", after: "", order: "", open: ""}));
+  update();
 }
 
 addEventListener("input", ({target}) => {
+  if (target.type !== "search") return;
   clearTimeout(typing);
   typing = setTimeout(() => target.isConnected && applySearch(target), 120);
 });
 
 addEventListener("keydown", (event) => {
-  if (event.ctrlKey || event.metaKey || event.altKey) return;
-  const input = $("main input"), focused = document.activeElement;
+  if (event.ctrlKey || event.metaKey || event.altKey || event.target.matches("select, input:not([type=search])")) return;
+  const input = searchField(), focused = document.activeElement;
   const rows = [...(focused.closest("section") ?? $("main")).querySelectorAll("a.open")];
   let next;
   if (event.key === "/" && focused !== input) {
     next = input;
     if (!input && status.data?.cluster) {
       history.pushState(null, "", "#/topics");
-      navigate();
-      render();
-      next = $("main input");
+      update();
+      next = searchField();
     }
   } else if (focused === input && (event.key === "ArrowDown" || event.key === "Enter")) {
     next = rows[0];
@@ -193,10 +148,15 @@ addEventListener("keydown", (event) => {
 });
 
 addEventListener("hashchange", () => {
-  const input = $("main input");
+  const input = searchField();
   if (input) input.value = route().params.get("q") ?? "";
-  navigate();
-  render();
+  update();
+  for (const source of Object.values(sources)) source.resume?.();
+});
+
+// The link to the newest records reads them again if they are shown already.
+addEventListener("click", ({target}) => {
+  if (target.matches("a.newest") && target.hash === location.hash) sources.records.restart();
 });
 
 // A hidden page asks for nothing, so that a forgotten tab costs the cluster nothing.

@@ -35,6 +35,9 @@ export function table(columns, page, {empty, sorted, prefix = ""}) {
     Boolean(sorted) && page.matched > page.limit && pager(page, prefix));
 }
 
+// tableParams returns those parameters of the URL that the tables of a view use.
+export const tableParams = (params, ...names) => Object.fromEntries([...params].filter(([name]) => names.includes(name.replace(/^\w+\./, ""))));
+
 function title(column, order, prefix) {
   const key = (sort) => sort.replace(/^-/, "");
   const active = Boolean(order && column.sort) && key(order) === key(column.sort);

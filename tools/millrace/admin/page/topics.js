@@ -2,7 +2,8 @@
 import {h} from "./dom.js";
 import {atLeast, bytes, duration, plural, rate, unknown, whole} from "./format.js";
 import {groupColumns} from "./groups.js";
-import {badge, facts, metadata, search, section, table} from "./parts.js";
+import {badge, facts, metadata, search, section, table, tableParams} from "./parts.js";
+import {recordList, recordSources} from "./records.js";
 import {topicURL} from "./route.js";
 
 const inSync = () => metadata.outdated ? badge("", "Unknown") : badge("good", "In sync");
@@ -81,12 +82,16 @@ function retention(settings) {
   return (limits.join(" or ") || "unlimited") + (setting("cleanup.policy").includes("compact") ? ", compacted" : "");
 }
 
-function topicDetails({topic: t, partitions, settings}, readers) {
+const recordSection = (name, data) => section("records", "Records", null,
+  recordList(name, data, {searchable: true, none: ["There are no records yet. ", h("code", `millrace produce ${name}`), " writes some."]}));
+
+function topicDetails({topic: t, partitions, settings}, {readers, ...data}) {
   const changed = settings.filter((s) => s.source !== "default"), defaults = settings.filter((s) => s.source === "default");
   const {name, state, members, lag, age} = groupColumns;
   return [
     facts(["Partitions", whole(t.partitions)], ["Replication factor", whole(t.replication_factor)], ["Records", topicColumns.records.cell(t)],
       ["Records/s", topicColumns.rate.cell(t)], ["Size", topicColumns.size.cell(t)], ["Retention", retention(settings)]),
+    recordSection(t.name, data),
     section("partitions", "Partitions", null, table(partitionColumns, partitions, {sorted: "partition"})),
     section("groups", "Groups that read it", readers?.groups.matched > readers?.groups.limit &&
       h("a", {href: "#/groups?topic=" + encodeURIComponent(t.name)}, `All ${plural(readers.groups.matched, "group")}`),
@@ -99,9 +104,29 @@ function topicDetails({topic: t, partitions, settings}, readers) {
 export const topic = {
   title: ({name}) => name,
   notFound: "There is no such topic.",
-  sources: ({name, params}) => ({one: ["topic", {...Object.fromEntries(params), name}], readers: ["groups", {topic: name, sort: "-lag", limit: 10}]}),
-  render: ({one, readers}, {name}) => [
+  sources: (at, data) => ({
+    one: ["topic", {...tableParams(at.params, "sort", "offset", "limit"), name: at.name}],
+    readers: ["groups", {topic: at.name, sort: "-lag", limit: 10}],
+    ...recordSources(at.name, at, data),
+  }),
+  render: ({one, ...data}, {name}) => [
     h("div.head", h("h1", h("a", {href: "#/topics"}, "Topics"), h("bdi", name), one && topicState(one.topic)), one && h("span.quiet", `Topic ID ${one.id}`)),
-    one && topicDetails(one, readers),
+    one && topicDetails(one, data),
   ],
+};
+
+// clientTopics and clientTopic replace all views where millrace page has only a Kafka client.
+export const clientTopics = {
+  ...topics,
+  render: ({list}) => [
+    h("div.head", h("h1", "Topics", list && h("span.count", whole(list.topics.total))), search("Search topics")),
+    list && table([topicColumns.name, topicColumns.partitions, topicColumns.replicas], list.topics, {sorted: "name", empty: "There is no topic that your user may describe."}),
+    h("p.aside", "These are the topics that your user may describe. For nodes, groups and settings, run the command on a broker's machine, as its user or as root."),
+  ],
+};
+
+export const clientTopic = {
+  title: topic.title,
+  sources: (at, data) => recordSources(at.name, at, data),
+  render: (data, {name}) => [h("div.head", h("h1", h("a", {href: "#/topics"}, "Topics"), h("bdi", name))), recordSection(name, data)],
 };

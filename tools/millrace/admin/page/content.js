@@ -1,0 +1,121 @@
+// The bytes of keys, values and headers as JSON, text or hex. A field is {data, size} with the first bytes in base64, or null.
+import {h} from "./dom.js";
+
+const markedMax = 100_000; // characters up to which colours and marks get elements of their own
+
+const contents = new WeakMap();
+
+// contentOf decodes a field once: its bytes, its text, whether it is cut, and the form that suits it.
+export function contentOf(field) {
+  if (!contents.has(field)) {
+    const bytes = Uint8Array.from(atob(field.data), (c) => c.charCodeAt(0)), cut = bytes.length < field.size, text = decode(bytes, cut);
+    const odd = text.slice(0, 512).match(/[\0-\x08\x0e-\x1a\x1c-\x1f\p{Cs}]/gu)?.length ?? 0;
+    const form = odd > Math.min(text.length, 512) / 8 ? "hex" : !cut && isJSON(text) ? "json" : "text";
+    contents.set(field, {bytes, cut, text, form});
+  }
+  return contents.get(field);
+}
+
+// decode reads UTF-8. A byte that is not valid becomes a lone surrogate, which no valid text has.
+function decode(bytes, cut) {
+  try {
+    return new TextDecoder("utf-8", {fatal: true, ignoreBOM: true}).decode(bytes, {stream: cut});
+  } catch {
+    let text = "";
+    for (let i = 0; i < bytes.length;) {
+      const first = bytes[i], length = first < 0x80 ? 1 : first < 0xc2 ? 0 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : first < 0xf5 ? 4 : 0;
+      let code = length > 1 ? first & 0xff >> length + 1 : first, n = 1;
+      for (; n < length && (bytes[i + n] & 0xc0) === 0x80; n++) code = code << 6 | bytes[i + n] & 0x3f;
+      const valid = n === length && code >= [0, 0x80, 0x800, 0x10000][length - 1] && code <= 0x10ffff && (code < 0xd800 || code > 0xdfff);
+      text += String.fromCodePoint(valid ? code : 0xdc00 + first);
+      i += valid ? length : 1;
+    }
+    return text;
+  }
+}
+
+function isJSON(text) {
+  try {
+    JSON.parse(text);
+    return !/\p{Cs}/u.test(text);
+  } catch {
+    return false;
+  }
+}
+
+const hex = (n, digits) => n.toString(16).padStart(digits, "0");
+
+// unseen matches what cannot be seen, or changes how its neighbours look. It leaves out tabs, line feeds, and what composes an emoji.
+const unseen = /((?:(?![\t\n]|(?<=\p{Emoji})\ufe0f|\u200d\p{Extended_Pictographic})[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}])+)/u;
+
+function escaped(character) {
+  const code = character.codePointAt(0);
+  if (code < 0x80 || code >= 0xdc80 && code <= 0xdcff) return character === "\r" ? "\\r" : "\\x" + hex(code & 0xff, 2);
+  return code > 0xffff ? `\\u{${hex(code, 5)}}` : "\\u" + hex(code, 4);
+}
+
+// visible returns text with escapes in place of the unseen characters. They are marked, unlike a backslash in the text itself.
+export function visible(text, marked = text.length <= markedMax) {
+  const parts = text.split(unseen).map((part, i) => i % 2 ? Array.from(part, escaped).join("") : part);
+  return marked ? parts.map((part, i) => i % 2 ? h("span.escape", part) : part) : parts.join("");
+}
+
+const jsonToken = /"[^"\\]*(?:\\.[^"\\]*)*"|[{[]\s*[}\]]|[{}[\],:]|[^\s{}[\],:"]+/g;
+const indentMax = 24;
+
+// indented lays out valid JSON. It copies the tokens, so numbers, escapes and repeated names stay as the producer wrote them.
+function indented(text) {
+  const tokens = text.match(jsonToken), marked = text.length <= markedMax && tokens.length <= markedMax / 5;
+  let depth = 0;
+  const line = () => "\n" + "  ".repeat(Math.min(depth, marked ? indentMax : 6));
+  const parts = tokens.map((token, i) => {
+    if (token === "{" || token === "[") return depth++, token + line();
+    if (token === "}" || token === "]") return depth--, line() + token;
+    if (token === "," || token === ":") return token + (token === "," ? line() : " ");
+    if ("{[".includes(token[0])) return token[0] + token.at(-1);
+    return marked ? h("span." + (tokens[i + 1] === ":" ? "member" : token[0] === '"' ? "string" : "literal"), visible(token)) : visible(token, false);
+  });
+  return marked ? parts : parts.join("");
+}
+
+const hexBytes = (bytes) => Array.from(bytes, (b) => hex(b, 2)).join(" ");
+
+function dump(bytes) {
+  const lines = [];
+  for (let i = 0; i < bytes.length; i += 16) {
+    const row = bytes.subarray(i, i + 16);
+    lines.push(`${hex(i, 6)}  ${hexBytes(row).padEnd(47)}  ${String.fromCharCode(...row.map((b) => b < 32 || b > 126 ? 46 : b))}`);
+  }
+  return lines.join("\n");
+}
+
+// absent returns the word for a field without bytes.
+export const absent = (field) => !field?.size && h("span.absent", field ? "empty" : "null");
+
+// formOf returns the form in which a field is shown if the user wants one. Only JSON can be shown as JSON.
+export const formOf = (field, wanted) => wanted === "text" || wanted === "hex" ? wanted : contentOf(field).form;
+
+// line shows the beginning of a field in one line.
+export function line(field, wanted, length = 200) {
+  if (!field?.size) return absent(field);
+  const {bytes, text, cut} = contentOf(field);
+  if (formOf(field, wanted) === "hex") return h("bdi.hex", {dir: "ltr"}, hexBytes(bytes.subarray(0, length / 3)), (cut || bytes.length > length / 3) && "…");
+  const shown = Array.from(text.slice(0, 2 * length)).slice(0, length).join("");
+  return h("bdi", {dir: "ltr"}, visible(shown), (cut || shown.length < text.length) && "…");
+}
+
+// piece cuts a long text, at the end of a line if there is one. The browser lays out only the pieces that are in view.
+const piece = /[^]{0,10000}\n|[^]{1,10000}/gu;
+
+// block shows all that there is of a field.
+export function block(field, wanted) {
+  const {bytes, text} = contentOf(field), form = formOf(field, wanted);
+  const content = form === "hex" ? dump(bytes) : form === "json" ? indented(text) : visible(text);
+  return typeof content === "string" && content.length > markedMax ? content.match(piece).map((part) => h("span.piece", part)) : content;
+}
+
+// plain returns a field for the clipboard: its text as it is, or hex if that is shown or the bytes are not UTF-8.
+export function plain(field, wanted) {
+  const {bytes, text} = contentOf(field);
+  return formOf(field, wanted) === "hex" || /\p{Cs}/u.test(text) ? hexBytes(bytes) : text;
+}

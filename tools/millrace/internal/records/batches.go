@@ -1,0 +1,141 @@
+package records
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/engine/batch"
+)
+
+// stored is a whole batch in a Fetch response.
+type stored struct {
+	batch.Header
+	bytes []byte
+	state State
+}
+
+// splitBatches returns the whole batches of a response, up to the first malformed header, and tells what became of their transactions.
+func splitBatches(r *kmsg.FetchResponseTopicPartition, pending bool) (batches []stored, err error) {
+	ahead := r.AbortedTransactions
+	slices.SortFunc(ahead, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
+		return cmp.Compare(a.FirstOffset, b.FirstOffset)
+	})
+	aborting := map[int64]bool{} // by producer id
+	for rest := r.RecordBatches; len(rest) >= batch.HeaderSize; {
+		var b stored
+		if err := b.Parse(rest); err != nil || b.Size() > len(rest) {
+			return batches, err
+		}
+		b.bytes, rest = rest[:b.Size()], rest[b.Size():]
+		for ; len(ahead) > 0 && ahead[0].FirstOffset <= b.LastOffset(); ahead = ahead[1:] {
+			aborting[ahead[0].ProducerID] = true
+		}
+		switch {
+		case b.IsControl():
+			if b.state = controlState(b.bytes); b.state == AbortMarker {
+				delete(aborting, b.ProducerID)
+			}
+		case pending:
+			b.state = Pending
+		case b.IsTransactional() && aborting[b.ProducerID]:
+			b.state = Aborted
+		}
+		batches = append(batches, b)
+	}
+	return batches, nil
+}
+
+func controlState(b []byte) State {
+	switch marker, _, err := batch.ParseMarker(b); {
+	case err == nil && marker == batch.Abort:
+		return AbortMarker
+	case err == nil && marker == batch.Commit:
+		return CommitMarker
+	default:
+		return Control
+	}
+}
+
+// offerBatch offers the records of a batch in the offsets [low, high), in the direction of the scan, until one has lost.
+func (s *scan) offerBatch(p *part, b *stored, low, high int64) {
+	if b.NextOffset() <= low || b.BaseOffset >= high || b.state != "" && !s.Uncommitted || b.IsControl() && s.Keep != nil {
+		return
+	}
+	row := Record{Partition: p.index, AppendTime: b.LogAppendTime(), Codec: b.Codec().String(), Transactional: b.IsTransactional(), State: b.state}
+	found, err := s.decode(b, low, high)
+	if err != nil {
+		if errors.Is(err, batch.ErrTooLarge) {
+			err = fmt.Errorf("it has more than %d MiB after decompression", batchBytesMax>>20)
+		}
+		row.Offset, row.Timestamp, row.State = max(b.BaseOffset, low), b.MaxTimestamp, Unreadable
+		row.Reason = fmt.Sprintf("The batch with the offsets %d to %d cannot be shown: %v", b.BaseOffset, b.LastOffset(), err)
+		s.offer(p, row.Offset, row.Timestamp, func() Record { return row })
+		return
+	}
+	for i := 0; i < len(found) && !p.lost; i++ {
+		r := &found[i]
+		row.Offset, row.Timestamp = s.decoder.Offset(r), s.decoder.Timestamp(r)
+		s.offer(p, row.Offset, row.Timestamp, func() Record { return s.sizes.fill(row, r) })
+	}
+}
+
+// decode returns the selected records of a batch in the direction of the scan: as many as a page has, and one that must lose. They
+// are valid until the next call.
+func (s *scan) decode(b *stored, low, high int64) (found []batch.Record, err error) {
+	if err := b.Verify(b.bytes); err != nil {
+		return nil, err
+	}
+	if err := s.decoder.Reset(b.bytes, batchBytesMax); err != nil {
+		s.budget -= batchBytesMax
+		return nil, err
+	}
+	if b.Codec() != batch.None {
+		s.budget -= s.decoder.UncompressedSize()
+	}
+	var headers []batch.RecordHeader
+	for !s.forward() || len(found) <= s.Rows {
+		r, err := s.decoder.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		if offset := s.decoder.Offset(&r); offset < low || offset >= high {
+			continue
+		}
+		if s.Keep != nil {
+			if headers = firstHeaders(headers[:0], r.Headers, headersSearched); !s.Keep(r.Key, r.Value, headers) {
+				continue
+			}
+		}
+		if found = append(found, r); len(found) > s.Rows+1 {
+			found = found[1:]
+		}
+	}
+	if !s.forward() {
+		slices.Reverse(found)
+	}
+	return found, nil
+}
+
+// firstHeaders decodes at most n headers. A record can have millions.
+func firstHeaders(dst []batch.RecordHeader, h batch.RecordHeaders, n int) []batch.RecordHeader {
+	h.Count = min(h.Count, n)
+	return h.AppendTo(dst)
+}
+
+// fill copies the beginnings of a record's key, value and headers into a row.
+func (z sizes) fill(row Record, r *batch.Record) Record {
+	row.Key, row.Value, row.HeaderCount = fieldOf(r.Key, z.key), fieldOf(r.Value, z.value), r.Headers.Count
+	for _, h := range firstHeaders(nil, r.Headers, z.headers) {
+		key := &Field{[]byte(h.Key[:min(len(h.Key), z.header)]), len(h.Key)}
+		row.Headers = append(row.Headers, Header{key, fieldOf(h.Value, z.header)})
+	}
+	return row
+}

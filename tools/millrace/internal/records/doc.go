@@ -1,0 +1,19 @@
+// Package records reads pages of a topic's records for the admin page. It is a Kafka client that sends only Metadata,
+// ListOffsets and Fetch, so it has the permissions of its user, joins no group and creates no topic.
+//
+// # Pages
+//
+// A Cursor has one offset for each partition, so the Reader keeps no state between pages and a URL can name any page. A page
+// merges the partitions by timestamp and keeps the order within each one. For that, a record ranks by the lowest timestamp between
+// it and the cursor when reading backwards, and by the highest when reading forwards. The Reader holds only the best records
+// so far, and leaves a partition as soon as one of its records has lost.
+//
+// Fetch reads only forwards. To read backwards, the Reader fetches a window of offsets that ends at its position. The window
+// grows while it holds little, as in a compacted log, and is bisected when it does not fit into a response.
+//
+// # Limits
+//
+// The constants in limits.go bound the memory, the bytes and the time of a page, and the pages that are read at once. Nothing is
+// left out silently: a Field has its whole size, a batch that cannot be decoded becomes a row, and Page.Unread names the partitions
+// that have failed or were not finished.
+package records

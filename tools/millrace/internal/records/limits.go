@@ -1,0 +1,39 @@
+package records
+
+import "time"
+
+const (
+	// RowsMax is the highest Query.Rows.
+	RowsMax = 100
+	// PartitionsMax is how many partitions a page covers, so that a Cursor fits into a URL.
+	PartitionsMax = 500
+
+	// readersMax pages are read at once, and waitersMax more wait for their turn.
+	readersMax = 2
+	waitersMax = 16
+
+	// pageTime includes the wait for a turn. requestTime leaves time for the other brokers if one hangs.
+	pageTime    = 20 * time.Second
+	requestTime = 8 * time.Second
+	// workBytes ends a page when that much has been fetched and decompressed.
+	workBytes = 256 << 20
+	// batchBytesMax limits a batch, as it is stored and after decompression.
+	batchBytesMax = 32 << 20
+
+	// fetchBytes limits a Fetch response of more than one batch. A partition's share grows from the lower to the upper limit.
+	fetchBytes        = 4 << 20
+	partitionBytesMin = 16 << 10
+	partitionBytesMax = 1 << 20
+	fetchWait         = 250 * time.Millisecond
+
+	// headersSearched is how many headers of a record Query.Keep sees.
+	headersSearched = 1000
+)
+
+// sizes say how much of a record is returned. header applies to the key and to the value of each header.
+type sizes struct{ key, value, header, headers int }
+
+var (
+	preview = sizes{key: 512, value: 4 << 10, header: 256, headers: 16}
+	whole   = sizes{key: 64 << 10, value: 1 << 20, header: 4 << 10, headers: 200}
+)

@@ -1,0 +1,125 @@
+package records
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Values of Kafka's protocol.
+const (
+	latest   = -1
+	earliest = -2
+
+	readUncommitted int8 = 0
+	readCommitted   int8 = 1
+)
+
+var errOmitted = errors.New("its leader has left it out of a response")
+
+// locate asks all leaders at once for their offsets, and sets where the scan of each partition begins and ends. Each goroutine
+// changes only the parts of its leader.
+func (s *scan) locate(ctx context.Context) {
+	byLeader := map[int32][]*part{}
+	for _, p := range s.parts {
+		byLeader[p.leader] = append(byLeader[p.leader], p)
+	}
+	var leaders sync.WaitGroup
+	for _, parts := range byLeader {
+		leaders.Go(func() {
+			// Offsets only grow, so this order gives start <= stable <= high, unless a transaction is open below the start.
+			s.listOffsets(ctx, parts, earliest, readUncommitted, func(p *part, offset int64) { p.start = offset })
+			s.listOffsets(ctx, parts, latest, readCommitted, func(p *part, offset int64) { p.stable = max(offset, p.start) })
+			s.listOffsets(ctx, parts, latest, readUncommitted, func(p *part, offset int64) { p.high = max(offset, p.stable) })
+			if s.Time != nil {
+				s.listOffsets(ctx, parts, *s.Time, readUncommitted, func(p *part, offset int64) {
+					if offset < 0 { // all records are older
+						offset = p.high
+					}
+					s.begin(p, offset)
+				})
+			}
+		})
+	}
+	leaders.Wait()
+	for i, p := range s.parts {
+		switch {
+		case p.err != nil, s.Time != nil:
+		case s.Offset != nil:
+			s.begin(p, *s.Offset)
+		case s.Before == nil && s.After == nil:
+			if s.begin(p, p.high); s.Since != nil {
+				p.bound = min(max(s.Since.at(i), p.start), p.origin)
+			}
+		case s.asked(i, 0) == unknown:
+			p.err = errNoPosition
+		default:
+			s.begin(p, s.asked(i, 0))
+		}
+	}
+}
+
+// begin starts the scan of a partition at the existing offset that is nearest to offset.
+func (s *scan) begin(p *part, offset int64) {
+	p.origin = min(max(offset, p.start), s.end(p))
+	if p.position, p.bound = p.origin, p.start; s.forward() {
+		p.bound = s.end(p)
+	}
+}
+
+// listOffsets sends one request for the partitions of a leader that have not failed, and calls found for those that still have not.
+func (s *scan) listOffsets(ctx context.Context, parts []*part, timestamp int64, isolation int8, found func(*part, int64)) {
+	asked, topic := map[int32]*part{}, kmsg.ListOffsetsRequestTopic{Topic: s.Topic}
+	for _, p := range parts {
+		if p.err == nil {
+			q := kmsg.NewListOffsetsRequestTopicPartition()
+			q.Partition, q.Timestamp = p.index, timestamp
+			asked[p.index], topic.Partitions = p, append(topic.Partitions, q)
+		}
+	}
+	if len(asked) == 0 {
+		return
+	}
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.IsolationLevel, req.TimeoutMillis, req.Topics = isolation, int32(requestTime.Milliseconds()), []kmsg.ListOffsetsRequestTopic{topic}
+	resp, err := s.send(ctx, parts[0].leader, req)
+	if err == nil {
+		err = errOmitted
+		for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
+			for _, r := range t.Partitions {
+				if p := asked[r.Partition]; p != nil {
+					delete(asked, r.Partition)
+					if p.err = kerr.ErrorForCode(r.ErrorCode); p.err == nil {
+						found(p, r.Offset)
+					}
+				}
+			}
+		}
+	}
+	for _, p := range asked {
+		p.err = err
+	}
+}
+
+// send sends a request to a leader. It tries twice, because a connection may have been closed while it was idle, or when another
+// page was cancelled.
+func (s *scan) send(ctx context.Context, leader int32, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	resp, err := s.client.Broker(int(leader)).Request(ctx, req)
+	if err != nil && ctx.Err() == nil {
+		resp, err = s.client.Broker(int(leader)).Request(ctx, req)
+	}
+	switch {
+	case err == nil:
+		return resp, nil
+	case ctx.Err() != nil:
+		return nil, fmt.Errorf("node %d has not responded in time: %w", leader, ctx.Err())
+	default:
+		return nil, fmt.Errorf("node %d: %w", leader, err)
+	}
+}
