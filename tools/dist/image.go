@@ -24,7 +24,7 @@ const nobody = "65532:65532"
 // rootsFile is the first place where Go's crypto/x509 looks for the system's root certificates.
 const rootsFile = "etc/ssl/certs/ca-certificates.crt"
 
-// docDir has the licences.
+// docDir has the licences, and in the packages the manual.
 const docDir = "usr/share/doc/millrace/"
 
 // imageVariables is the environment of a container that sets none itself. The broker lets a configuration file replace

@@ -1,4 +1,4 @@
-# What the deb and the rpm contain. dist fills in BINARY and the like.
+# What the deb and the rpm contain, besides the files of manual.txt. dist fills in BINARY and the like.
 name: millrace
 arch: ${ARCH}
 platform: linux
@@ -31,6 +31,10 @@ contents:
     dst: /etc/millrace/environment
     type: config|noreplace
     file_info: {mode: 0644}
+  - src: ${ROOT}/tools/dist/logrotate.conf
+    dst: /etc/logrotate.d/millrace
+    type: config|noreplace
+    file_info: {mode: 0644}
   - src: ${ROOT}/tools/completion/millrace.bash
     dst: /usr/share/bash-completion/completions/millrace
     file_info: {mode: 0644}
@@ -45,47 +49,11 @@ contents:
   - src: ${ROOT}/tools/completion/millrace.fish
     dst: /usr/share/fish/vendor_completions.d/millrace.fish
     file_info: {mode: 0644}
-  - src: ${ROOT}/README.md
-    dst: /usr/share/doc/millrace/README.md
-    file_info: {mode: 0644}
-  - src: ${ROOT}/CHANGELOG.md
-    dst: /usr/share/doc/millrace/CHANGELOG.md
-    file_info: {mode: 0644}
   - src: ${ROOT}/LICENSE
     dst: /usr/share/doc/millrace/copyright
     file_info: {mode: 0644}
   - src: ${LICENSES}
     dst: /usr/share/doc/millrace/THIRD-PARTY-LICENSES
-    file_info: {mode: 0644}
-  - src: ${ROOT}/SECURITY.md
-    dst: /usr/share/doc/millrace/SECURITY.md
-    file_info: {mode: 0644}
-  - src: ${ROOT}/docs/*.md
-    dst: /usr/share/doc/millrace/docs/
-    file_info: {mode: 0644}
-  - src: ${ROOT}/docs/reference/*.md
-    dst: /usr/share/doc/millrace/docs/reference/
-    file_info: {mode: 0644}
-  - src: ${ROOT}/docs/internals/*.md
-    dst: /usr/share/doc/millrace/docs/internals/
-    file_info: {mode: 0644}
-  - src: ${ROOT}/BENCHMARKS.md
-    dst: /usr/share/doc/millrace/BENCHMARKS.md
-    file_info: {mode: 0644}
-  - src: ${ROOT}/perf/README.md
-    dst: /usr/share/doc/millrace/perf/README.md
-    file_info: {mode: 0644}
-  - src: ${ROOT}/perf/kafka.json
-    dst: /usr/share/doc/millrace/perf/kafka.json
-    file_info: {mode: 0644}
-  - src: ${ROOT}/perf/plots/kafka.svg
-    dst: /usr/share/doc/millrace/perf/plots/kafka.svg
-    file_info: {mode: 0644}
-  - src: ${ROOT}/perf/openmessaging/README.md
-    dst: /usr/share/doc/millrace/perf/openmessaging/README.md
-    file_info: {mode: 0644}
-  - src: ${ROOT}/tools/kafkatests/expected.txt
-    dst: /usr/share/doc/millrace/tools/kafkatests/expected.txt
     file_info: {mode: 0644}
   - src: ${ROOT}/tools/systemd/node.env.example
     dst: /usr/share/doc/millrace/node.env.example

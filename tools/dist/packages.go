@@ -9,10 +9,11 @@ import (
 
 	"github.com/goreleaser/nfpm/v2"
 	_ "github.com/goreleaser/nfpm/v2/deb" // formats register themselves
+	"github.com/goreleaser/nfpm/v2/files"
 	_ "github.com/goreleaser/nfpm/v2/rpm"
 )
 
-// pack makes a deb or an rpm. package.yaml says what is in it.
+// pack makes a deb or an rpm.
 func (r *release) pack(format, arch string) error {
 	units, err := os.MkdirTemp("", "millrace-units")
 	if err != nil {
@@ -22,26 +23,43 @@ func (r *release) pack(format, arch string) error {
 	if err := r.packagedUnits(units); err != nil {
 		return err
 	}
-	text, err := os.ReadFile(filepath.Join(r.root, "tools/dist/package.yaml"))
+	info, err := r.packageInfo(format, arch, units)
 	if err != nil {
 		return err
 	}
-	values := map[string]string{"VERSION": r.version, "ARCH": arch, "BINARY": r.bins[arch], "LICENSES": r.licenses[arch], "ROOT": r.root, "UNITS": units}
-	config, err := nfpm.Parse(strings.NewReader(os.Expand(string(text), func(name string) string { return values[name] })))
-	if err != nil {
-		return err
-	}
-	info, err := config.Get(format)
-	if err != nil {
-		return err
-	}
-	info.MTime = r.time
-	info = nfpm.WithDefaults(info)
 	packager, err := nfpm.Get(format)
 	if err != nil {
 		return err
 	}
 	return r.create(packager.ConventionalFileName(info), func(w io.Writer) error { return packager.Package(info, w) })
+}
+
+// packageInfo describes a package: what package.yaml says, and the manual. units is the directory that packagedUnits has filled.
+func (r *release) packageInfo(format, arch, units string) (*nfpm.Info, error) {
+	text, err := os.ReadFile(filepath.Join(r.root, "tools/dist/package.yaml"))
+	if err != nil {
+		return nil, err
+	}
+	values := map[string]string{"VERSION": r.version, "ARCH": arch, "BINARY": r.bins[arch], "LICENSES": r.licenses[arch], "ROOT": r.root, "UNITS": units}
+	config, err := nfpm.Parse(strings.NewReader(os.Expand(string(text), func(name string) string { return values[name] })))
+	if err != nil {
+		return nil, err
+	}
+	info, err := config.Get(format)
+	if err != nil {
+		return nil, err
+	}
+	info.MTime = r.time
+	manual, err := r.manual()
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range manual {
+		info.Contents = append(info.Contents, &files.Content{
+			Source: filepath.Join(r.root, file), Destination: "/" + docDir + file, FileInfo: &files.ContentFileInfo{Mode: 0o644},
+		})
+	}
+	return nfpm.WithDefaults(info), nil
 }
 
 // packagedUnits writes the systemd units as a package installs them: with its paths, and without the head that says how to

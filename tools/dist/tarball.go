@@ -13,12 +13,6 @@ import (
 	"time"
 )
 
-// shipped are the files beside the binary, from the source tree. Folders are taken whole.
-var shipped = []string{
-	"LICENSE", "README.md", "CHANGELOG.md", "SECURITY.md", "docs", "tools/systemd", "tools/monitoring/alerts.yaml", "tools/monitoring/dashboard.json",
-	"BENCHMARKS.md", "perf/README.md", "perf/kafka.json", "perf/plots", "perf/openmessaging/README.md", "tools/kafkatests/expected.txt", // the manual links to these
-}
-
 // completions are the files of tools/completion, with the places below a prefix at which the shells look for them.
 var completions = []struct{ from, to string }{
 	{"millrace.bash", "share/bash-completion/completions/millrace"},
@@ -29,6 +23,10 @@ var completions = []struct{ from, to string }{
 // tarball packs the binary, its licences, the shell completions, the manual, the units and the monitoring files under one folder.
 func (r *release) tarball(arch string) error {
 	name := fmt.Sprintf("millrace-%s-linux-%s", r.version, arch)
+	manual, err := r.manual()
+	if err != nil {
+		return err
+	}
 	return r.compressed(name+".tar.gz", func(t tarWriter) error {
 		err := errors.Join(t.file(path.Join(name, "bin/millrace"), r.bins[arch], 0o755), t.file(path.Join(name, licensesName), r.licenses[arch], 0o644))
 		for _, c := range completions {
@@ -36,9 +34,9 @@ func (r *release) tarball(arch string) error {
 				err = t.file(path.Join(name, c.to), filepath.Join(r.root, "tools/completion", c.from), 0o644)
 			}
 		}
-		for _, from := range shipped {
+		for _, from := range manual {
 			if err == nil {
-				err = t.tree(name, r.root, from)
+				err = t.file(path.Join(name, from), filepath.Join(r.root, from), 0o644)
 			}
 		}
 		return err

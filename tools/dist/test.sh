@@ -117,6 +117,8 @@ dpkg-deb --fsys-tarfile "$work/$version/millrace_${version}_$arch.deb" | tar -xO
 for module in Go $(go version -m /usr/bin/millrace | awk '$1 == "dep" {print $2}'); do
   grep -q "^$module " "$work/licenses" || fail "the package has no licence of $module"
 done
+dpkg-query -W -f '${Conffiles}' millrace | grep -q '^ /etc/logrotate.d/millrace ' || fail "the rules for logrotate are no conffile"
+! command -v logrotate >/dev/null || quietly logrotate --debug /etc/logrotate.d/millrace
 # The installed file gives bash the completion, which asks the broker.
 bash -c '. /usr/share/bash-completion/completions/millrace && complete -p millrace' >/dev/null || fail "bash has no completion"
 [ "$(millrace __complete consume -b "127.0.0.1:$port" or 2>/dev/null | sed -n 1p)" = orders ] || fail "the topic is not completed"
@@ -132,7 +134,7 @@ data() { (cd /var/lib/millrace && find . -type f -exec sha256sum {} + | sort); }
 before=$(data)
 quietly dpkg --remove millrace
 quietly dpkg --purge millrace
-for path in /usr/bin/millrace /usr/lib/systemd/system/millrace.service /etc/millrace /usr/share/bash-completion/completions/millrace; do
+for path in /usr/bin/millrace /usr/lib/systemd/system/millrace.service /etc/millrace /etc/logrotate.d/millrace /usr/share/bash-completion/completions/millrace; do
   [ ! -e "$path" ] || fail "the package left $path"
 done
 [ -n "$before" ] || fail "there was no data"
