@@ -56,15 +56,14 @@ func TestChartMakesACluster(t *testing.T) {
 	k := newKube(t)
 	must.OK(t, k.upgradeWith(map[string]any{"config": config}))
 	k.rollOut()
-	_, lines, _ := strings.Cut(find[corev1.ConfigMap](k, fullName).Data["server.properties"], "\n")
-	if strings.TrimSpace(lines) != "broker.rack=a\nlog.cleaner.min.cleanable.ratio=0.25\nlog.segment.bytes=1073741824" {
+	if lines := k.configFile(node0); lines != "broker.rack=a\nlog.cleaner.min.cleanable.ratio=0.25\nlog.segment.bytes=1073741824" {
 		t.Errorf("the configuration file is %q", lines)
 	}
 	kinds := map[string]int{}
 	for _, o := range k.objects {
 		kinds[o.GetObjectKind().GroupVersionKind().Kind]++
 	}
-	for kind, want := range map[string]int{"StatefulSet": 1, "Service": 2, "PodDisruptionBudget": 1, "ConfigMap": 3, "Secret": 1, "NetworkPolicy": 1} {
+	for kind, want := range map[string]int{"StatefulSet": 1, "Service": 2, "PodDisruptionBudget": 1, "ConfigMap": 4, "Secret": 1, "NetworkPolicy": 1} {
 		if kinds[kind] != want {
 			t.Errorf("%d objects of kind %s, want %d", kinds[kind], kind, want)
 		}
@@ -88,8 +87,7 @@ func TestChartMakesACluster(t *testing.T) {
 
 func TestChartTakesSettingsAsPeopleWriteThem(t *testing.T) {
 	k := installed(t, "config.log.retention.hours=3", "config.log.cleanup.policy={compact,delete}", "config.millrace.balance.mode=false")
-	_, lines, _ := strings.Cut(find[corev1.ConfigMap](k, fullName).Data["server.properties"], "\n")
-	if strings.TrimSpace(lines) != "log.cleanup.policy=compact,delete\nlog.retention.hours=3\nmillrace.balance.mode=off" {
+	if lines := k.configFile(node0); lines != "log.cleanup.policy=compact,delete\nlog.retention.hours=3\nmillrace.balance.mode=off" {
 		t.Errorf("the configuration file is %q", lines)
 	}
 }

@@ -9,10 +9,11 @@
 //	main.go      flags, checksums
 //	binary.go    checks a binary, and collects the licences of what it links
 //	tarball.go   what an installation by hand needs, and the chart
+//	manual.go    the manual and what it links to, from manual.txt
 //	packages.go  deb and rpm, from package.yaml and scripts/
 //	image.go     the OCI image, with the public root certificates
 //	test.sh      installs, upgrades and removes the deb
 //
-// The tests of the chart are here, too (`make chart-test`). kube_*_test.go stand in for Helm and Kubernetes, chart_test.go
-// checks what is rendered, and rollout_test.go runs the pods as processes.
+// The tests of the chart are here, too (`make chart-test`). kube_*_test.go stand in for Helm and Kubernetes, chart_*.go
+// check what is rendered, and rollout_test.go runs the pods as processes. tools/kubetest uses a real Kubernetes.
 package main

@@ -209,10 +209,7 @@ func (k *kube) variables(p *pod) map[string]string {
 	for _, v := range p.template.Spec.Containers[0].Env {
 		switch from := v.ValueFrom; {
 		case from == nil:
-			for name, value := range all {
-				v.Value = strings.ReplaceAll(v.Value, "$("+name+")", value)
-			}
-			all[v.Name] = v.Value
+			all[v.Name] = expand(v.Value, all)
 		case from.FieldRef != nil:
 			all[v.Name] = fields[from.FieldRef.FieldPath]
 		default:
@@ -231,8 +228,8 @@ func (k *kube) mount(p *pod) {
 			continue
 		}
 		files, mode := k.volume(p, m.Name)
-		if m.SubPath != "" {
-			files = map[string][]byte{"": files[m.SubPath]}
+		if name := k.subPath(p, m); name != "" {
+			files = map[string][]byte{"": []byte(k.localize(p, string(files[name])))}
 		}
 		for name, content := range files {
 			file := k.path(p.name, m.MountPath, name)
@@ -240,6 +237,19 @@ func (k *kube) mount(p *pod) {
 			must.OK(k.t, os.WriteFile(file, content, mode))
 		}
 	}
+}
+
+// subPath returns the one file of its volume that a mount has, or "" if it has all.
+func (k *kube) subPath(p *pod, m corev1.VolumeMount) string {
+	return cmp.Or(m.SubPath, expand(m.SubPathExpr, k.variables(p)))
+}
+
+// expand replaces each $(NAME) in a text.
+func expand(text string, variables map[string]string) string {
+	for name, value := range variables {
+		text = strings.ReplaceAll(text, "$("+name+")", value)
+	}
+	return text
 }
 
 func (k *kube) volume(p *pod, name string) (map[string][]byte, fs.FileMode) {
@@ -251,7 +261,7 @@ func (k *kube) volume(p *pod, name string) (map[string][]byte, fs.FileMode) {
 		default:
 			files := map[string][]byte{}
 			for key, text := range find[corev1.ConfigMap](k, v.ConfigMap.Name).Data {
-				files[key] = []byte(k.localize(p, text))
+				files[key] = []byte(text)
 			}
 			return files, 0o644
 		}

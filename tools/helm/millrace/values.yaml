@@ -2,7 +2,7 @@
 nodes: 3
 # The former value of nodes, in the upgrade that raises it. The new nodes then join, whatever bootstrap says. See docs/kubernetes.md.
 growFrom: 0
-# Nodes without a vote that join later. They hold and lead partitions like the others.
+# Nodes without a vote that join later. They hold and lead partitions like the others. Drain and remove a node before you lower this.
 extraNodes: 0
 
 # Whether nodes with empty volumes may form a new cluster. Set it to false once the cluster runs: then a node that has lost its volume
@@ -17,6 +17,9 @@ image:
   repository: millrace
   tag: ""                      # the chart's appVersion
   pullPolicy: IfNotPresent
+# Secrets with the credentials of the registry.
+imagePullSecrets: []
+#  - name: registry
 
 # Broker settings under Kafka's names, for all nodes.
 config: {}
@@ -34,6 +37,20 @@ secure:
   # both ports, and the cluster is still open.
   keepPlaintext: false
 
+# A listener for clients outside Kubernetes, and a Service for each node. It uses SASL_SSL if secure.certificates is set, and the certificate
+# must then be valid for the hosts below. In host and annotations, {node} stands for the node's id.
+external:
+  type: ""                     # NodePort or LoadBalancer; empty: no such listener
+  host: ""                     # what clients connect to, such as kafka-{node}.example.com; empty with NodePort: the IPv4 address of the pod's machine
+  hosts: []                    # instead of host: a name or an IP address for each node, in the order of their ids
+  port: 9094                   # of the listener and the load balancers
+  firstNodePort: 30092         # with NodePort, node N has this port + N on the machines
+  annotations: {}              # of the Services
+  #  external-dns.alpha.kubernetes.io/hostname: kafka-{node}.example.com
+  spec: {}                     # further fields of the Services
+  #  loadBalancerSourceRanges: [192.0.2.0/24]
+  #  externalTrafficPolicy: Local             # ACLs, quotas and the audit trail then see the client's address
+
 # The service account of the nodes, to which a cloud gives the role for tiered storage. Without one they use the default of the
 # namespace, as its other pods do.
 serviceAccount:
@@ -43,7 +60,7 @@ serviceAccount:
   #  eks.amazonaws.com/role-arn: arn:aws:iam::111122223333:role/millrace
 
 storage:
-  size: 100Gi
+  size: 100Gi                  # docs/kubernetes.md has the steps to raise it later
   className: ""                # the cluster's default; use local disks where you can
 
 resources:
@@ -53,7 +70,7 @@ resources:
 # Secret with the key "secret" that the nodes prove to each other. Empty: helm install makes one. helm template and Argo CD need a name here.
 clusterSecret: ""
 
-# Who may reach the ports. Clients need 9092 or secure.port, nodes reach each other on 9192, operators 9644.
+# Who may reach the ports. The ports for clients are open to all, nodes reach each other on 9192, and operators need 9644.
 networkPolicy:
   enabled: true
   # Pods that may use the admin address, besides the nodes: metrics, and orders of `millrace cluster`. An entry without
@@ -62,6 +79,9 @@ networkPolicy:
     - podSelector: {matchLabels: {app.kubernetes.io/name: prometheus}}
     - podSelector: {matchLabels: {app.kubernetes.io/name: prometheus}}
       namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
+
+# The user and group that the nodes run as, and the group of their volumes. auto: the platform assigns them, as OpenShift does.
+userId: 65532
 
 # The default profile of container runtimes refuses io_uring; the broker then writes with worker threads, which costs
 # latency. {type: Unconfined}, or a profile of your own with io_uring_setup, io_uring_enter and io_uring_register, gives full speed.
@@ -77,6 +97,7 @@ extraVolumeMounts: []
 #  - {name: company-ca, mountPath: /etc/company-ca, readOnly: true}
 
 nodeSelector: {}
+affinity: {}
 tolerations: []
 # Spread the nodes over machines.
 topologyKey: kubernetes.io/hostname

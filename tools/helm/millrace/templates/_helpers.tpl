@@ -48,12 +48,11 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- /* The ports for clients, by name. A name always means the same number, because pods of two revisions serve side by side. */ -}}
 {{- define "millrace.clientPorts" -}}
 {{- $protection := include "millrace.protection" . }}
-{{- $port := include "millrace.securePort" . }}
-{{- if or (ne $protection "secure") (eq $port "9092") }}
-kafka: 9092
-{{- end }}
-{{- if and (ne $protection "open") (ne $port "9092") }}
-kafka-{{ $port }}: {{ $port }}
+{{- $ports := include "millrace.ownListeners" . | fromYaml | values }}
+{{- if ne $protection "secure" }}{{ $ports = append $ports "9092" }}{{ end }}
+{{- if ne $protection "open" }}{{ $ports = append $ports (include "millrace.securePort" .) }}{{ end }}
+{{- range uniq $ports }}
+{{ eq . "9092" | ternary "kafka" (print "kafka-" .) }}: {{ . }}
 {{- end }}
 {{- end }}
 
@@ -62,23 +61,43 @@ kafka-{{ $port }}: {{ $port }}
 any.{{ include "millrace.name" . }}-nodes.{{ .Release.Namespace }}.svc
 {{- end }}
 
-{{- /* Puts the settings of the dictionary .from into .into, under their whole names. --set makes nested dictionaries of a name
-with dots, and YAML reads off as false. */ -}}
-{{- define "millrace.flatten" -}}
-{{- range $key, $value := .from }}
-  {{- $name := print $.prefix $key }}
-  {{- if kindIs "map" $value }}{{ include "millrace.flatten" (dict "from" $value "into" $.into "prefix" (print $name ".")) }}
-  {{- else if kindIs "slice" $value }}{{ $_ := set $.into $name (join "," $value) }}
-  {{- else if and (eq $name "millrace.balance.mode") (eq (toString $value) "false") }}{{ $_ := set $.into $name "off" }}
-  {{- else }}{{ $_ := set $.into $name $value }}
-  {{- end }}
+{{- /* The id of the nodes' user and group; empty if the platform assigns them. */ -}}
+{{- define "millrace.userId" -}}
+{{- $id := toJson .Values.userId | trimAll "\"" }}
+{{- if has $id (list "null" "") }}65532
+{{- else if regexMatch "^[1-9][0-9]*$" $id }}{{ $id }}
+{{- else if ne $id "auto" }}{{ fail "userId must be a number above 0, or auto" }}
 {{- end }}
 {{- end }}
 
-{{- /* Lines of a configuration file, from a dictionary. Helm reads all numbers as floating-point ones; JSON writes large ones out. */ -}}
-{{- define "millrace.properties" -}}
-# Made by the chart from its value "config".
-{{- range $name, $value := . }}
-{{ $name }}={{ if kindIs "string" $value }}{{ $value }}{{ else }}{{ toJson $value }}{{ end }}
+{{- /* The bytes of a quantity such as 100Gi; empty for rarer notations. */ -}}
+{{- define "millrace.bytes" -}}
+{{- $units := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 }}
+{{- $number := regexFind "^[0-9]+(\\.[0-9]+)?" (toString .) }}
+{{- with and $number (get $units (trimPrefix $number (toString .))) }}{{ mulf $number . | ceil | printf "%.0f" }}{{ end }}
 {{- end }}
+
+{{- /* A warning about the values that the chart ignores; empty if there are none. It is no refusal, because earlier charts
+accepted them. global and enabled are for a parent chart. */ -}}
+{{- define "millrace.unknownValues" -}}
+{{- $sections := dict
+  "image" (list "repository" "tag" "pullPolicy")
+  "secure" (list "certificates" "adminPassword" "port" "keepPlaintext")
+  "external" (list "type" "host" "hosts" "port" "firstNodePort" "annotations" "spec")
+  "serviceAccount" (list "create" "name" "annotations")
+  "storage" (list "size" "className")
+  "networkPolicy" (list "enabled" "adminFrom") }}
+{{- $others := list "nodes" "growFrom" "extraNodes" "bootstrap" "stopWaitSeconds" "imagePullSecrets" "config" "resources" "clusterSecret" "userId"
+  "seccompProfile" "extraEnv" "extraVolumes" "extraVolumeMounts" "nodeSelector" "affinity" "tolerations" "topologyKey" "global" "enabled" }}
+{{- $unknown := list }}
+{{- range $name, $value := .Values }}
+  {{- if and (hasKey $sections $name) (or (kindIs "map" $value) (not $value)) }}
+    {{- range $key, $inner := $value | default dict }}
+      {{- if not (or (has $key (get $sections $name)) (kindIs "invalid" $inner)) }}{{ $unknown = append $unknown (printf "%s.%s" $name $key | quote) }}{{ end }}
+    {{- end }}
+  {{- else if not (or (has $name $others) (kindIs "invalid" $value)) }}
+    {{- $unknown = append $unknown (quote $name) }}
+  {{- end }}
+{{- end }}
+{{- with $unknown }}WARNING: the chart ignores the unknown values {{ join ", " . }}. helm show values lists those that it has.{{ end }}
 {{- end }}

@@ -6,6 +6,9 @@ volumeClaimTemplates. */ -}}
 {{- $release := include "millrace.name" $root -}}
 {{- $protection := include "millrace.protection" $root -}}
 {{- $clustered := ne .role "standalone" -}}
+{{- $external := include "millrace.external" $root -}}
+{{- $listenersInFile := or (eq $protection "both") $external (include "millrace.ownListeners" $root) -}}
+{{- $user := include "millrace.userId" $root -}}
 {{- $stopWait := ternary 600 (int $root.Values.stopWaitSeconds) (kindIs "invalid" $root.Values.stopWaitSeconds) -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -37,7 +40,6 @@ spec:
         {{- include "millrace.labels" $root | nindent 8 }}
         millrace/set: {{ .name }}
       annotations:
-        checksum/config: {{ toJson $root.Values.config | sha256sum }}
         prometheus.io/scrape: "true"
         prometheus.io/port: "9644"
     spec:
@@ -52,11 +54,22 @@ spec:
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
+        {{- with $user }}
+        runAsUser: {{ . }}
+        runAsGroup: {{ . }}
+        fsGroup: {{ . }}
+        {{- end }}
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {{- toYaml $root.Values.seccompProfile | nindent 10 }}
+      {{- with $root.Values.imagePullSecrets }}
+      imagePullSecrets:
+        {{- range kindIs "slice" . | ternary . (list .) }}
+        - name: {{ if kindIs "map" . }}{{ quote .name }}{{ else }}{{ quote . }}{{ end }}
+        {{- end }}
+      {{- end }}
+      {{- with $root.Values.affinity }}
+      affinity: {{- toYaml . | nindent 8 }}
+      {{- end }}
       {{- with $root.Values.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -83,8 +96,12 @@ spec:
             - {name: MILLRACE_DATA_DIR, value: /data/millrace}
             - {name: MILLRACE_ADMIN_ADDR, value: "0.0.0.0:9644"}
             - {name: MILLRACE_CONFIG, value: /etc/millrace/server.properties}
-            {{- if eq $protection "both" }}
-            # The file names the two listeners. Images up to 0.4.0 set this variable, which is for a single one.
+            {{- if $external }}
+            - name: POD_MACHINE
+              valueFrom: {fieldRef: {fieldPath: status.hostIP}}
+            {{- end }}
+            {{- if $listenersInFile }}
+            # The file names several listeners. Images up to 0.4.0 set this variable, which is for a single one.
             - {name: MILLRACE_BIND_ADDR, value: ""}
             {{- else }}
             - {name: MILLRACE_BIND_ADDR, value: 0.0.0.0}
@@ -93,7 +110,7 @@ spec:
             {{- if eq $protection "secure" }}
             - {name: MILLRACE_SECURE, value: "true"}
             - {name: MILLRACE_CERTS, value: /etc/millrace/certs}
-            {{- if ne (include "millrace.securePort" $root) "9092" }}
+            {{- if not (or $listenersInFile (eq (include "millrace.securePort" $root) "9092")) }}
             - {name: MILLRACE_KAFKA_PORT, value: {{ include "millrace.securePort" $root | quote }}}
             {{- end }}
             {{- end }}
@@ -129,6 +146,9 @@ spec:
             {{- range $name, $port := include "millrace.clientPorts" $root | fromYaml }}
             - {name: {{ $name }}, containerPort: {{ $port }}}
             {{- end }}
+            {{- if $external }}
+            - {name: external, containerPort: {{ include "millrace.externalPort" $root }}}
+            {{- end }}
             - {name: cluster, containerPort: 9192}
             - {name: admin, containerPort: 9644}
           # Recovery reads at most the write-ahead log, and the first start waits for a quorum.
@@ -150,7 +170,11 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
-            - {name: config, mountPath: /etc/millrace/server.properties, subPath: {{ eq $protection "both" | ternary "both" "server" }}.properties, readOnly: true}
+            {{- if $external }}
+            - {name: config, mountPath: /etc/millrace/server.properties, subPathExpr: "node-$(MILLRACE_NODE_ID).properties", readOnly: true}
+            {{- else }}
+            - {name: config, mountPath: /etc/millrace/server.properties, subPath: server.properties, readOnly: true}
+            {{- end }}
             {{- if $clustered }}
             - {name: cluster, mountPath: /etc/millrace/cluster, readOnly: true}
             {{- end }}
@@ -165,7 +189,7 @@ spec:
             {{- end }}
       volumes:
         - name: config
-          configMap: {name: {{ $release }}}
+          configMap: {name: {{ include "millrace.settingsName" . }}}
         {{- if $clustered }}
         - name: cluster
           secret: {secretName: {{ include "millrace.secret" $root }}, defaultMode: 0440}

@@ -25,6 +25,9 @@ spec:
         {{- range $name, $_ := omit (include "millrace.clientPorts" . | fromYaml) "kafka" }}
         - port: {{ $name }}
         {{- end }}
+        {{- if include "millrace.external" . }}
+        - port: external
+        {{- end }}
     - from:
         - podSelector:
             matchLabels: {{- include "millrace.selector" . | nindent 14 }}

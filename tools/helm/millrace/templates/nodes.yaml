@@ -4,8 +4,32 @@
 {{- if not (has $nodes (list 1 3 5)) }}{{ fail "nodes must be 1, 3 or 5: an even number of votes stands no more failures than one less" }}{{ end }}
 {{- if and $extra (eq $nodes 1) }}{{ fail "extraNodes need a cluster: set nodes to 3 or 5, and for a running release also growFrom=1 (docs/kubernetes.md)" }}{{ end }}
 {{- if not (regexMatch "^([0-9]+|<nil>)$" (toString .Values.stopWaitSeconds)) }}{{ fail "stopWaitSeconds must be a number of seconds" }}{{ end }}
-{{ include "millrace.statefulset" (dict "root" . "name" $name "first" 0 "count" $nodes "role" (eq $nodes 1 | ternary "standalone" "voter")) }}
+{{- $sets := list (dict "root" . "name" $name "first" 0 "count" $nodes "role" (eq $nodes 1 | ternary "standalone" "voter")) }}
 {{- if $extra }}
+  {{- $held := include "millrace.extraNodesHeld" . }}
+  {{- $sets = append $sets (dict "root" . "name" (printf "%s-extra" $name) "first" $nodes "count" $extra "role" "extra" "held" $held) }}
+{{- end }}
+{{- /* Pods that are not replaced yet keep their settings. */}}
+{{- $settings := dict }}
+{{- range include "millrace.liveSettings" . | fromJsonArray }}
+  {{- if hasPrefix (printf "%s-settings-" $name) . }}
+    {{- with lookup "v1" "ConfigMap" $.Release.Namespace . }}{{ $_ := set $settings .metadata.name .data }}{{ end }}
+  {{- end }}
+{{- end }}
+{{- range $sets }}
+{{- $_ := set $settings (include "millrace.settingsName" .) (include "millrace.settings" . | fromJson) }}
 ---
-{{ include "millrace.statefulset" (dict "root" . "name" (printf "%s-extra" $name) "first" $nodes "count" $extra "role" "extra" "held" (include "millrace.extraNodesHeld" .)) }}
+{{ include "millrace.statefulset" . }}
+{{- end }}
+{{- range $settingsName, $files := $settings }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $settingsName }}
+  labels: {{- include "millrace.labels" $ | nindent 4 }}
+  # Argo CD deletes former settings only after the rollout.
+  annotations: {argocd.argoproj.io/sync-options: PruneLast=true}
+data: {{- toYaml $files | nindent 2 }}
+immutable: true
 {{- end }}
