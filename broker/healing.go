@@ -13,7 +13,7 @@ func (b *Broker) openHealer() {
 		NodeID: b.nodeID, Dirs: b.dirs, FS: b.homeFS, Partitions: b.partitions, Image: b.meta.Image, Propose: b.view.Propose,
 		Call: heal.OverPort(b.meta), Fail: b.fail, Logger: b.log, Now: b.now, Pause: heal.Sleep,
 	})
-	b.healer.Serve(b.meta.Port())
+	b.healer.Serve(b.meta)
 }
 
 // StartVerification starts a check of stored records on the nodes of the cluster.

@@ -74,7 +74,7 @@ func (k *clusterNode) target(nodeID int32) (transport.Target, bool) {
 	return transport.Target{}, false
 }
 
-// Target returns the cluster port of a node, for Port().Dial and Call.
+// Target returns the cluster port of a node, for Port().Dial and package calls.
 func (n *Node) Target(nodeID int32) (transport.Target, bool) {
 	if n.cluster == nil {
 		return transport.Target{}, false

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/raft/calls"
 	"millrace/raft/transport"
 )
 
@@ -222,7 +223,7 @@ func (k *clusterNode) greetPeers(yield func(error) bool) {
 	outcomes := make(chan error, len(k.c.Peers))
 	for _, p := range k.c.Peers {
 		go func() {
-			_, err := k.port.Call(ctx, transport.Target{Addr: p.Addr, NodeID: p.NodeID}, methodStatus, nil)
+			_, err := statusMethod.CallAt(ctx, k.port, transport.Target{Addr: p.Addr, NodeID: p.NodeID}, calls.None{})
 			outcomes <- err
 		}()
 	}
@@ -420,7 +421,7 @@ func (n *Node) AwaitReady(ctx context.Context) (*Image, error) {
 			return nil, *failed
 		}
 		select {
-		case <-after(20 * time.Millisecond):
+		case <-time.After(20 * time.Millisecond):
 		case <-n.life.Done():
 			return nil, ErrClosed
 		}

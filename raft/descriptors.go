@@ -2,6 +2,7 @@ package raft
 
 import (
 	"io/fs"
+	"time"
 
 	"millrace/engine/disk"
 )
@@ -38,7 +39,7 @@ func (p patientFS) try(open func() error) error {
 		select {
 		case <-l.aborted:
 			return err
-		case <-after(fullRetry):
+		case <-time.After(fullRetry):
 		}
 	}
 	return err

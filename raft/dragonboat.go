@@ -22,7 +22,7 @@ func init() { closeddir.Restore(&oserror.ErrNotExist) }
 func (n *Node) start() error {
 	started := make(chan error, 1)
 	go func() { started <- n.startLibrary() }()
-	deadline := after(n.o.ReadyTimeout)
+	deadline := time.After(n.o.ReadyTimeout)
 	for {
 		select {
 		case err := <-started:
@@ -34,7 +34,7 @@ func (n *Node) start() error {
 				select {
 				case err := <-started:
 					return err
-				case <-after(abandonTimeout / 30):
+				case <-time.After(abandonTimeout / 30):
 				}
 			}
 			return fmt.Errorf("start: %w", ErrAbandoned)
@@ -103,7 +103,7 @@ func (n *Node) startLibrary() (err error) {
 
 // awaitLeader waits for the election. Before it, dragonboat refuses each proposal with a warning.
 func (n *Node) awaitLeader() error {
-	deadline := now().Add(n.o.ReadyTimeout)
+	deadline := time.Now().Add(n.o.ReadyTimeout)
 	for {
 		if _, ok := n.Leader(); ok {
 			return nil
@@ -111,9 +111,9 @@ func (n *Node) awaitLeader() error {
 		select {
 		case <-n.log.Aborted():
 			return errors.New("raft: stopped while waiting for a leader")
-		case <-after(time.Millisecond):
+		case <-time.After(time.Millisecond):
 		}
-		if now().After(deadline) {
+		if time.Now().After(deadline) {
 			return fmt.Errorf("%w: no election within %v", ErrNotReady, n.o.ReadyTimeout)
 		}
 	}
@@ -134,7 +134,7 @@ func (n *Node) closeHost() error {
 		select {
 		case <-done:
 			return nil
-		case <-after(look):
+		case <-time.After(look):
 			begun += look
 			stuck += look
 			if !n.log.Waiting() && !n.files.waiting.Load() {

@@ -67,7 +67,7 @@ func (l *libraryFS) run(op func() error) error {
 		}
 		select {
 		case <-l.aborted:
-		case <-after(fullRetry):
+		case <-time.After(fullRetry):
 		}
 	}
 }

@@ -57,7 +57,7 @@ func (k *clusterNode) claim() {
 		case <-n.life.Done():
 			return
 		case <-k.wake:
-		case <-after(100 * time.Millisecond):
+		case <-time.After(100 * time.Millisecond):
 		}
 		l, ok := n.Leader()
 		m := n.Image()

@@ -83,7 +83,7 @@ var libraryQuota quota
 func (q *quota) take(format string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if t := now(); t.Sub(q.since) > time.Minute {
+	if t := time.Now(); t.Sub(q.since) > time.Minute {
 		q.since, q.seen = t, map[string]int{}
 	}
 	q.seen[format]++

@@ -10,17 +10,8 @@ import (
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/config"
 
+	"millrace/raft/calls"
 	"millrace/raft/transport"
-)
-
-// Methods of the cluster port that belong to this package. Other packages use numbers from FirstFreeMethod up.
-const (
-	methodStatus uint16 = 1
-	methodJoin   uint16 = 2
-	methodRetire uint16 = 3
-
-	// FirstFreeMethod is the first method number that other packages may pass to Port().Serve.
-	FirstFreeMethod uint16 = 16
 )
 
 // Errors of membership changes.
@@ -60,14 +51,14 @@ func (k *clusterNode) configure(host *config.NodeHostConfig, replica *config.Con
 
 // serve registers the calls that other nodes make.
 func (k *clusterNode) serve() {
-	k.port.Serve(methodRetire, k.serveRetire)
-	k.port.Serve(methodStatus, func(context.Context, transport.Identity, []byte) ([]byte, error) {
+	retireMethod.Serve(k.n, k.serveRetire)
+	statusMethod.Serve(k.n, func(context.Context, transport.Identity, calls.None) ([]byte, error) {
 		var e encoder
 		e.uint(k.n.Image().Index)
 		e.bool(slices.Contains(k.n.Voters(), k.n.replicaID()))
 		return e.b, nil
 	})
-	k.port.Serve(methodJoin, func(ctx context.Context, peer transport.Identity, _ []byte) ([]byte, error) {
+	joinMethod.Serve(k.n, func(ctx context.Context, peer transport.Identity, _ calls.None) ([]byte, error) {
 		if k.n.host.Load() == nil {
 			return nil, ErrNotReady
 		}
@@ -81,9 +72,7 @@ func (k *clusterNode) statusOf(ctx context.Context, replica uint64) (index uint6
 	if !ok {
 		return 0, false, fmt.Errorf("%w: %d", ErrNoReplica, replica)
 	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	b, err := k.port.Call(ctx, to, methodStatus, nil)
+	b, err := statusMethod.CallAt(ctx, k.port, to, calls.None{})
 	if err != nil {
 		return 0, false, err
 	}
@@ -152,13 +141,11 @@ func (k *clusterNode) join(peers []Peer) error {
 	if len(peers) == 0 {
 		return fmt.Errorf("%w: --join needs the address of a member", ErrPeers)
 	}
-	deadline := now().Add(n.o.ReadyTimeout)
+	deadline := time.Now().Add(n.o.ReadyTimeout)
 	var last error
-	for i := 0; now().Before(deadline); i++ {
+	for i := 0; time.Now().Before(deadline); i++ {
 		p := peers[i%len(peers)]
-		ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
-		b, err := k.port.Call(ctx, transport.Target{Addr: p.Addr, NodeID: p.NodeID}, methodJoin, nil)
-		cancel()
+		b, err := joinMethod.CallAt(context.Background(), k.port, transport.Target{Addr: p.Addr, NodeID: p.NodeID}, calls.None{})
 		if err == nil {
 			return k.joined(b)
 		}
@@ -173,7 +160,7 @@ func (k *clusterNode) join(peers []Peer) error {
 		if n.isClosing() {
 			return ErrClosed
 		}
-		<-after(100 * time.Millisecond)
+		<-time.After(100 * time.Millisecond)
 	}
 	return fmt.Errorf("%w: no member let this node join within %v: %w", ErrNotReady, n.o.ReadyTimeout, last)
 }
@@ -257,7 +244,7 @@ func (n *Node) pause(ctx context.Context, d time.Duration) error {
 		return fmt.Errorf("%w: %w", ErrNotReady, ctx.Err())
 	case <-n.life.Done():
 		return ErrClosed
-	case <-after(d):
+	case <-time.After(d):
 		return nil
 	}
 }

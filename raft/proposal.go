@@ -49,7 +49,7 @@ func (n *Node) Propose(ctx context.Context, c Command) (Result, error) {
 			return Result{}, fmt.Errorf("%w: %w", ErrNotReady, ctx.Err())
 		case <-n.life.Done():
 			return Result{}, ErrClosed
-		case <-after(wait):
+		case <-time.After(wait):
 		}
 	}
 }

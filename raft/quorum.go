@@ -67,7 +67,7 @@ func (n *Node) Settle(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-after(settlePause):
+		case <-time.After(settlePause):
 		}
 	}
 }

@@ -36,14 +36,7 @@ func (c *Stored) Refetch() (aside string, err error) {
 
 func (k *clusterNode) refetchPath() string { return filepath.Join(k.n.o.Dir, refetchName) }
 
-func retireRequest(replica uint64) []byte {
-	var e encoder
-	e.uint(replica)
-	return e.b
-}
-
-// serveRetire handles methodRetire. The request is the id of the caller's replica that is to be removed, or 0. The response is the id of
-// the replica that the caller's directory still has, or 0, and the number of voters if that replica is one.
+// serveRetire handles retireMethod.
 func (k *clusterNode) serveRetire(ctx context.Context, peer transport.Identity, request []byte) ([]byte, error) {
 	n, d := k.n, newDecoder(request)
 	retired := d.Uint()
@@ -86,13 +79,13 @@ func (k *clusterNode) refetch() error {
 		return fmt.Errorf("%w: this node has lost its metadata, and needs --peers to get it from the others", ErrPeers)
 	}
 	n.o.Logger.Warn("this node has lost its metadata: it gets it from the other nodes, and keeps its records")
-	deadline := now().Add(n.o.ReadyTimeout)
+	deadline := time.Now().Add(n.o.ReadyTimeout)
 	for i := 0; !disabledrules.ForgottenReplicaReturns; i++ {
 		err := k.retireAt(peers[i%len(peers)])
 		if err == nil {
 			break
 		}
-		if now().After(deadline) {
+		if time.Now().After(deadline) {
 			return fmt.Errorf("%w: this node gets its metadata back once a majority of the voters runs without it, and one of its --peers is newer than 0.4.0; "+
 				"if there is no such majority, see: millrace cluster recover: %w", ErrNotReady, err)
 		}
@@ -108,7 +101,7 @@ func (k *clusterNode) retireAt(p Peer) error {
 	ctx, cancel := context.WithTimeout(k.n.life, callTimeout)
 	defer cancel()
 	for old := uint64(0); ; {
-		b, err := k.port.Call(ctx, transport.Target{Addr: p.Addr, NodeID: p.NodeID}, methodRetire, retireRequest(old))
+		b, err := retireMethod.CallAt(ctx, k.port, transport.Target{Addr: p.Addr, NodeID: p.NodeID}, retireRequest(old))
 		if err != nil {
 			return err
 		}

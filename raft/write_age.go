@@ -9,7 +9,7 @@ import (
 // SaveRaftState is part of raftio.ILogDB. It notes when the write began. Dragonboat has one worker that calls it.
 func (l closingLog) SaveRaftState(updates []raftpb.Update, worker uint64) error {
 	if len(updates) > 0 {
-		l.writing.Store(new(now()))
+		l.writing.Store(new(time.Now()))
 		defer l.writing.Store(nil)
 	}
 	return l.DB.SaveRaftState(updates, worker)
@@ -19,7 +19,7 @@ func (l closingLog) SaveRaftState(updates []raftpb.Update, worker uint64) error 
 // if the write waits for space. It does not block.
 func (n *Node) WriteAge() time.Duration {
 	if since := n.writing.Load(); since != nil && !n.log.Waiting() {
-		return now().Sub(*since)
+		return time.Since(*since)
 	}
 	return 0
 }

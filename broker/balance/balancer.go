@@ -12,6 +12,7 @@ import (
 	"millrace/broker/replica"
 	"millrace/engine/dirs"
 	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/raft/controller/plan"
 )
 
@@ -40,6 +41,10 @@ type Balancer struct {
 	reading, changing chan struct{}
 	limit             limit
 
+	toReport     calls.Method[reportRequest, reportPage]
+	toPlace      calls.Method[[]placement, bool]
+	toController calls.Method[controllerRequest, Answer]
+
 	// planning is a lock that a context can give up. It guards the fields up to mu.
 	planning  chan struct{}
 	memory    *plan.Memory
@@ -64,11 +69,9 @@ func New(o Options) *Balancer {
 	b := &Balancer{
 		o: o, started: o.Now(), wake: one(), reading: one(), changing: one(), planning: one(), memory: plan.NewMemory(), changed: make(chan struct{}),
 	}
-	if port := o.Meta.Port(); port != nil {
-		serve(port, methodReport, b.report)
-		serve(port, methodPlace, b.place)
-		serve(port, methodController, b.asController)
-	}
+	b.toReport = reportMethod.Serve(o.Meta, b.report)
+	b.toPlace = placeMethod.Serve(o.Meta, b.place)
+	b.toController = controllerMethod.Serve(o.Meta, b.asController)
 	return b
 }
 
@@ -131,4 +134,25 @@ func (b *Balancer) leads() bool {
 func (b *Balancer) policy(img *raft.Image) plan.Policy {
 	s := b.o.Config.Balance()
 	return plan.Policy{Mode: plan.ModeOf(img, s.Mode), RepairAfter: s.RepairAfter, Delay: s.Delay, Paused: s.PausedUntil.After(b.o.Now())}
+}
+
+// alone calls f on a goroutine of its own once turn is free, and waits for it while ctx lasts. A disk that hangs then holds
+// one goroutine, and not the calls that share a connection with heartbeats.
+func alone[R any](ctx context.Context, turn chan struct{}, f func() R) (none R, err error) {
+	select {
+	case turn <- struct{}{}:
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
+	done := make(chan R, 1)
+	go func() {
+		done <- f()
+		<-turn
+	}()
+	select {
+	case r := <-done:
+		return r, nil
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
 }

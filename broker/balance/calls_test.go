@@ -7,8 +7,7 @@ import (
 )
 
 func TestCallsOfReleases(t *testing.T) {
-	var b Balancer
-	testcalls.Gob(t, methodReport, encode, b.report)
-	testcalls.Gob(t, methodPlace, encode, b.place)
-	testcalls.Gob(t, methodController, encode, b.asController)
+	testcalls.Method(t, reportMethod)
+	testcalls.Method(t, placeMethod)
+	testcalls.Method(t, controllerMethod)
 }

@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/raft/controller/plan"
 	"millrace/raft/transport"
 )
@@ -25,24 +26,6 @@ var (
 // ErrEndless is wrapped by the errors of drains that could begin, but not end.
 var ErrEndless = errors.New("--force moves what can move")
 
-// controllerRequest asks for the state, with at most Moves of the running moves, or for a balance or its dry run.
-type controllerRequest struct {
-	Moves           int
-	Balance, DryRun bool
-	// Review asks first for the cancellations that the metadata with this index calls for, and Stop also for the end of a balance.
-	Review uint64
-	Stop   bool
-}
-
-// Answer is the controller's response.
-type Answer struct {
-	// State is nil for a dry run, and if the controller runs an older version.
-	State    *plan.State
-	Forecast *plan.Forecast
-	// Stop is nil unless a review was asked for and the controller knows that request.
-	Stop *Stop
-}
-
 func (b *Balancer) askController(ctx context.Context, q controllerRequest) (Answer, error) {
 	id := b.o.NodeID
 	if b.o.Meta.Port() != nil {
@@ -52,15 +35,17 @@ func (b *Balancer) askController(ctx context.Context, q controllerRequest) (Answ
 		}
 		id = leader.NodeID
 	}
-	a, err := call(ctx, b, id, methodController, b.asController, q)
+	a, err := b.toController.Call(ctx, b.o.Meta, id, q)
 	if errors.Is(err, transport.ErrNoMethod) {
 		err = ErrOldController
+	} else if errors.Is(err, calls.ErrNoAddress) {
+		err = fmt.Errorf("the address of node %d is not known", id)
 	}
 	return a, err
 }
 
-// asController serves methodController.
-func (b *Balancer) asController(ctx context.Context, q controllerRequest) (a Answer, err error) {
+// asController serves controllerMethod.
+func (b *Balancer) asController(ctx context.Context, _ transport.Identity, q controllerRequest) (a Answer, err error) {
 	if !b.leads() || b.o.Partitions() == nil {
 		return a, errNoController
 	}

@@ -4,30 +4,19 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
-	"sync"
 
 	"millrace/broker/internal/inventory"
 	"millrace/engine/dirs"
+	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/raft/controller/plan"
 	"millrace/raft/transport"
 )
 
 // pageReplicas keeps a page of a report below transport.MaxCallBytes.
 const pageReplicas = 50_000
-
-type reportRequest struct {
-	From dirs.Key // the first replica of the page
-	// FromPlanner: the controller asks for a round, and Following is this node's part of plan.Round.Following.
-	FromPlanner bool
-	Following   int64
-}
-
-type reportPage struct {
-	Report plan.Report
-	More   bool // the next page begins at Next
-	Next   dirs.Key
-}
 
 var errStarting = errors.New("the broker is starting")
 
@@ -36,8 +25,8 @@ func (b *Balancer) describe(keys []dirs.Key) plan.Report {
 	return inventory.Node{Dirs: b.o.Dirs, Partitions: b.o.Partitions(), Emptying: b.o.Config.DrainedDirs()}.Report(keys)
 }
 
-// report serves methodReport.
-func (b *Balancer) report(ctx context.Context, q reportRequest) (reportPage, error) {
+// report serves reportMethod.
+func (b *Balancer) report(ctx context.Context, _ transport.Identity, q reportRequest) (reportPage, error) {
 	if b.o.Partitions() == nil {
 		return reportPage{}, errStarting
 	}
@@ -77,31 +66,18 @@ func fileSystem(d *plan.Dir) string { return cmp.Or(d.SharesWith, d.Path) }
 // gather asks the unfenced nodes for their reports, and omits those that do not answer in time. following is nil unless the
 // reports are for a round.
 func (b *Balancer) gather(ctx context.Context, following map[int32]int64) map[int32]*plan.Report {
-	reports := map[int32]*plan.Report{}
-	var mu sync.Mutex
-	var asking sync.WaitGroup
-	for id, node := range b.o.Meta.Image().Brokers {
-		if node.Fenced {
-			continue
-		}
-		asking.Go(func() {
-			if r, err := b.reportOf(ctx, id, reportRequest{FromPlanner: following != nil, Following: following[id]}); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				reports[id] = r
-			}
-		})
-	}
-	asking.Wait()
+	nodes := maps.Clone(b.o.Meta.Image().Brokers)
+	maps.DeleteFunc(nodes, func(_ int32, node *raft.Broker) bool { return node.Fenced })
+	reports, _ := calls.Each(maps.Keys(nodes), func(id int32) (*plan.Report, error) {
+		return b.reportOf(ctx, id, reportRequest{FromPlanner: following != nil, Following: following[id]})
+	})
 	return reports
 }
 
 func (b *Balancer) reportOf(ctx context.Context, node int32, q reportRequest) (*plan.Report, error) {
 	whole := &plan.Report{}
 	for {
-		limit, cancel := context.WithTimeout(ctx, callTimeout)
-		page, err := call(limit, b, node, methodReport, b.report, q)
-		cancel()
+		page, err := b.toReport.Call(ctx, b.o.Meta, node, q)
 		switch {
 		case errors.Is(err, transport.ErrNoMethod):
 			return &plan.Report{}, nil

@@ -4,14 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"maps"
 	"time"
 
 	"millrace/broker/internal/copyrate"
 	"millrace/broker/logging"
 	"millrace/engine/dirs"
 	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/raft/controller/plan"
+	"millrace/raft/transport"
 )
 
 // schedule decides when the controller plans a round.
@@ -126,13 +128,6 @@ func (b *Balancer) start(ctx context.Context, in *plan.Input, moves []plan.Move,
 	return started, err
 }
 
-// placement names the directory for a replica that a node has, or is about to get.
-type placement struct {
-	Key         dirs.Key
-	Topic, Dir  string
-	Has, Urgent bool
-}
-
 // placeAll tells the nodes with several directories where the moves go, and returns their errors. A node that misses the
 // directory of a new replica chooses one itself.
 func (b *Balancer) placeAll(ctx context.Context, in *plan.Input, moves []plan.Move) map[int32]error {
@@ -145,25 +140,12 @@ func (b *Balancer) placeAll(ctx context.Context, in *plan.Input, moves []plan.Mo
 			}
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	refused := map[int32]error{}
-	var mu sync.Mutex
-	var asking sync.WaitGroup
-	for node, list := range lists {
-		asking.Go(func() {
-			_, err := call(ctx, b, node, methodPlace, b.place, list)
-			mu.Lock()
-			defer mu.Unlock()
-			refused[node] = err
-		})
-	}
-	asking.Wait()
+	_, refused := calls.Each(maps.Keys(lists), func(node int32) (bool, error) { return b.toPlace.Call(ctx, b.o.Meta, node, lists[node]) })
 	return refused
 }
 
-// place serves methodPlace. It returns the first error, after it has tried every element.
-func (b *Balancer) place(ctx context.Context, list []placement) (done bool, err error) {
+// place serves placeMethod. It returns the first error, after it has tried every element.
+func (b *Balancer) place(ctx context.Context, _ transport.Identity, list []placement) (done bool, err error) {
 	failed, err := alone(ctx, b.changing, func() (first error) {
 		for _, p := range list {
 			to, err := b.o.Dirs.Target(p.Dir)

@@ -162,7 +162,7 @@ func speaksTLS(ctx context.Context, addresses []string) bool {
 		if err != nil {
 			continue
 		}
-		err = tls.Client(conn, &tls.Config{InsecureSkipVerify: true}).HandshakeContext(ctx) // see above
+		err = tls.Client(conn, &tls.Config{InsecureSkipVerify: true}).HandshakeContext(ctx)
 		_ = conn.Close()
 		if err == nil || strings.Contains(err.Error(), "remote error: tls") {
 			return true

@@ -21,7 +21,7 @@ type Machine interface {
 	// Tick does what is due.
 	Tick(now time.Time) Effects
 	// Reject takes back the last call, whose effects are e, because the log refused its records. The replies of e are part of
-	// what it returns, as errors. It is the first call after the one that it takes back.
+	// what it returns, as errors. No other call may come between the refused call and Reject.
 	Reject(now time.Time, e Effects, code int16) Effects
 	// Unload ends the machine's life. It returns replies to all requests that it still holds.
 	Unload(now time.Time) Effects

@@ -2,7 +2,6 @@ package coordinatorapi
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"millrace/broker/errcode"
@@ -10,30 +9,21 @@ import (
 	"millrace/broker/route"
 	"millrace/broker/txn"
 	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/raft/transport"
 )
 
-// methodTransactions is the method of the cluster port for messages between brokers about transactions and share groups.
-const methodTransactions = raft.FirstFreeMethod + 17
+// peerMethod carries the messages of package route, about transactions and share groups, in the batches of package peercall.
+var peerMethod = calls.Method[[]byte, []byte]{Entry: calls.Coordinators}
 
 // callPeer sends a message to another broker and returns the answer.
 func (h *Handlers) callPeer(ctx context.Context, broker int32, body []byte) ([]byte, error) {
-	to, ok := h.meta.Target(broker)
-	if !ok {
-		return nil, errNoPeer
-	}
-	return h.meta.Port().Call(ctx, to, methodTransactions, body)
+	return peerMethod.Call(ctx, h.meta, broker, body)
 }
-
-var errNoPeer = errors.New("the address of the broker's cluster port is unknown")
 
 // servePeers handles the messages of other brokers.
 func (h *Handlers) servePeers() {
-	port := h.meta.Port()
-	if port == nil {
-		return // a standalone broker has no cluster port
-	}
-	port.Serve(methodTransactions, func(ctx context.Context, _ transport.Identity, body []byte) ([]byte, error) {
+	peerMethod.Serve(h.meta, func(ctx context.Context, _ transport.Identity, body []byte) ([]byte, error) {
 		return peercall.Serve(ctx, body, h.router.Serve)
 	})
 }

@@ -2,21 +2,17 @@ package membership
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/raft/transport"
 )
 
-// MethodLogSizes of the cluster port asks a broker for the sizes of some logs. The request is that of MethodLogEnds. The
-// response is a JSON list of bytes in the same order, with 0 for a log that the broker does not have.
-const MethodLogSizes = raft.FirstFreeMethod + 31
-
-// logSizesTimeout limits the wait for the responses to MethodLogSizes.
+// logSizesTimeout limits the wait for the responses to logSizesMethod.
 const logSizesTimeout = time.Second
 
 // pendingCopy is a partition that needs new replicas.
@@ -71,19 +67,8 @@ func (o *Operator) bytesToCopy(ctx context.Context, img *raft.Image) *int64 {
 	}
 	ctx, cancel := context.WithTimeout(ctx, logSizesTimeout)
 	defer cancel()
-	sizes := map[int32]map[LogPlace]int64{}
-	var mu sync.Mutex
-	var asking sync.WaitGroup
-	for id, places := range ask {
-		asking.Go(func() {
-			if of, err := o.logSizesOf(ctx, id, places); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				sizes[id] = of
-			}
-		})
-	}
-	if asking.Wait(); len(sizes) < len(ask) {
+	sizes, failed := calls.Each(maps.Keys(ask), func(id int32) (map[LogPlace]int64, error) { return o.logSizesOf(ctx, id, ask[id]) })
+	if len(failed) > 0 {
 		return nil
 	}
 	var sum int64
@@ -107,29 +92,20 @@ func (o *Operator) logSizesOf(ctx context.Context, id int32, places []LogPlace) 
 	return sizes, nil
 }
 
-func (o *Operator) askLogSizes(ctx context.Context, id int32, places []LogPlace) (sizes []int64, err error) {
+func (o *Operator) askLogSizes(ctx context.Context, id int32, places []LogPlace) ([]int64, error) {
 	if id == o.opts.NodeID {
 		return o.opts.logSizes(places), nil
 	}
-	to, known := o.meta.Target(id)
-	if !known {
-		return nil, ErrNoAddress
-	}
-	body, err := o.meta.Port().Call(ctx, to, MethodLogSizes, appendLogPlaces(nil, places))
-	if err == nil && (json.Unmarshal(body, &sizes) != nil || len(sizes) != len(places)) {
+	sizes, err := logSizesMethod.Call(ctx, o.meta, id, appendLogPlaces(nil, places))
+	if err == nil && len(sizes) != len(places) {
 		err = errors.New("malformed response about the sizes of logs")
 	}
 	return sizes, err
 }
 
-func (n *node) serveLogSizes() {
-	n.meta.Port().Serve(MethodLogSizes, func(_ context.Context, _ transport.Identity, body []byte) ([]byte, error) {
-		places, err := decodeLogPlaces(body)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(n.o.logSizes(places))
-	})
+func (o *Options) serveLogSizes(_ context.Context, _ transport.Identity, request []byte) ([]int64, error) {
+	places, err := decodeLogPlaces(request)
+	return o.logSizes(places), err
 }
 
 // logSizes returns the sizes of this broker's logs.

@@ -4,26 +4,37 @@ import (
 	"testing"
 
 	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/raft/controller"
 	"millrace/tools/testkit/testcalls"
 )
 
 func TestCallsOfReleases(t *testing.T) {
-	testcalls.JSON(t, MethodHealth, "response", health{})
-	testcalls.JSON(t, MethodOpen, "response", NodeStatus{}.Open)
-	testcalls.JSON(t, MethodProtocols, "response", Options{}.Protocols)
+	testcalls.Method(t, healthMethod)
+	testcalls.Method(t, openMethod)
+	testcalls.Method(t, protocolsMethod)
+	testcalls.Method(t, logSizesMethod)
 
 	places := []LogPlace{{Topic: raft.UUID{1, 15: 2}, Partition: 300}, {Topic: raft.UUID{3, 15: 4}, Partition: 5}}
-	for _, method := range []uint16{MethodLogEnds, MethodLogSizes} {
+	for _, method := range []uint16{logEndsMethod.Number, logSizesMethod.Number} {
 		testcalls.Binary(t, method, "request", places, func(p []LogPlace) []byte { return appendLogPlaces(nil, p) }, decodeLogPlaces)
 	}
-	starting := Options{Applied: func() uint64 { return 0 }}
-	testcalls.JSON(t, MethodLogSizes, "response", starting.logSizes(places))
 
 	type ends = map[LogPlace]controller.LogEnd // the first log is missing
-	testcalls.Binary(t, MethodLogEnds, "response", ends{places[1]: {Epoch: 700, End: 1 << 40}},
+	testcalls.Binary(t, logEndsMethod.Number, "response", ends{places[1]: {Epoch: 700, End: 1 << 40}},
 		func(e ends) []byte {
 			return appendLogEnd(appendLogEnd(nil, -1, -1), e[places[1]].Epoch, e[places[1]].End)
 		},
 		func(body []byte) (ends, error) { return decodeLogEnds(body, places) })
+}
+
+func TestExportedNumbersAreThoseOfTheTable(t *testing.T) {
+	for number, call := range map[uint16]calls.Entry{
+		MethodLogEnds: calls.LogEnds, MethodOpen: calls.OpenAddresses, MethodProtocols: calls.Protocols, MethodHealth: calls.Health,
+		MethodLogSizes: calls.LogSizes, controller.MethodHeartbeat: calls.Heartbeat,
+	} {
+		if number != call.Number {
+			t.Errorf("%s is exported as %d, and the table has %d", call.Name, number, call.Number)
+		}
+	}
 }

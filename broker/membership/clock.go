@@ -10,9 +10,7 @@ func pause(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-after(d):
+	case <-time.After(d):
 		return nil
 	}
 }
-
-func after(d time.Duration) <-chan time.Time { return time.After(d) } // waits for other machines, in real time

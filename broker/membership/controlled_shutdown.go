@@ -57,7 +57,7 @@ func (c *clustered) awaitRelease(ctx context.Context) {
 		case <-ctx.Done():
 			c.log.Warn("leaderships not handed over in time: other brokers take them when the session ends", "waited", stopPatience)
 			return
-		case <-after(stopLook):
+		case <-time.After(stopLook):
 			s.Beat() // the answer says when all leaderships have moved
 			lost += stopLook
 			if s.Valid() {
@@ -94,6 +94,6 @@ func (c *clustered) redirectClients(ctx context.Context) {
 		return // there is no new leader to redirect to
 	}
 	for left := cmp.Or(c.o.Cluster.RedirectTime, redirectTime); left > 0 && ctx.Err() == nil && c.o.Clients() > 0; left -= stopLook {
-		<-after(stopLook)
+		<-time.After(stopLook)
 	}
 }

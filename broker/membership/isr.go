@@ -35,7 +35,7 @@ func (c *clustered) keepISR(ctx context.Context) {
 			if pause(ctx, isrGather) != nil {
 				return
 			}
-		case <-after(isrLook):
+		case <-time.After(isrLook):
 		}
 		c.passLeaderships(ctx)
 		changes := c.o.Partitions().ISRChanges(c.o.Now())

@@ -2,92 +2,18 @@ package membership
 
 import (
 	"context"
-	"encoding/binary"
-	"errors"
 	"maps"
-	"sync"
+	"slices"
 
 	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/raft/controller"
 	"millrace/raft/transport"
 )
 
-// MethodLogEnds of the cluster port asks a broker where its logs end. The controller uses it before an unclean election to
-// find the replica that lacks the fewest records.
-//
-//	question  for each log: topic id (16 bytes), partition (uvarint)
-//	answer    for each log, in the same order: leader epoch of the newest batch, end (varints)
-//
-// The answer is -1 and -1 for a log that is missing, stopped or damaged. A damaged log may lack records before its end.
-const MethodLogEnds = raft.FirstFreeMethod + 16
-
-// LogPlace names a log of any broker.
-type LogPlace struct {
-	Topic     raft.UUID
-	Partition int32
-}
-
-// logPlacesMax bounds one question.
-const logPlacesMax = 10_000
-
-var errLogEnds = errors.New("malformed request or response about log end offsets")
-
-func appendLogPlaces(b []byte, places []LogPlace) []byte {
-	for _, p := range places {
-		b = append(b, p.Topic[:]...)
-		b = binary.AppendUvarint(b, uint64(p.Partition))
-	}
-	return b
-}
-
-func decodeLogPlaces(b []byte) ([]LogPlace, error) {
-	var out []LogPlace
-	for len(b) > 0 {
-		var p LogPlace
-		if len(b) < len(p.Topic) || len(out) == logPlacesMax {
-			return nil, errLogEnds
-		}
-		b = b[copy(p.Topic[:], b):]
-		n, size := binary.Uvarint(b)
-		if size <= 0 || n > 1<<31-1 {
-			return nil, errLogEnds
-		}
-		p.Partition, b = int32(n), b[size:]
-		out = append(out, p)
-	}
-	return out, nil
-}
-
-func appendLogEnd(b []byte, epoch int32, end int64) []byte {
-	return binary.AppendVarint(binary.AppendVarint(b, int64(epoch)), end)
-}
-
-// decodeLogEnds decodes an answer. Logs that the broker does not have are omitted.
-func decodeLogEnds(b []byte, places []LogPlace) (map[LogPlace]controller.LogEnd, error) {
-	out := map[LogPlace]controller.LogEnd{}
-	for _, p := range places {
-		epoch, n := binary.Varint(b)
-		if n <= 0 || epoch < -1 || epoch > 1<<31-1 {
-			return nil, errLogEnds
-		}
-		b = b[n:]
-		end, n := binary.Varint(b)
-		if n <= 0 || end < -1 {
-			return nil, errLogEnds
-		}
-		if b = b[n:]; end >= 0 {
-			out[p] = controller.LogEnd{Epoch: int32(epoch), End: end}
-		}
-	}
-	if len(b) > 0 {
-		return nil, errLogEnds
-	}
-	return out, nil
-}
-
 // ServeLogEnds answers the questions of other brokers.
 func (n *node) ServeLogEnds() {
-	n.meta.Port().Serve(MethodLogEnds, func(_ context.Context, _ transport.Identity, body []byte) ([]byte, error) {
+	logEndsMethod.Serve(n.meta, func(_ context.Context, _ transport.Identity, body []byte) ([]byte, error) {
 		places, err := decodeLogPlaces(body)
 		if err != nil {
 			return nil, err
@@ -119,50 +45,33 @@ func (n *node) stopped(at LogPlace) bool {
 
 // LogEnds implements Member.
 func (n *node) LogEnds(ctx context.Context, ask map[int32][]LogPlace) (out map[int32]map[LogPlace]controller.LogEnd, all bool) {
-	out, all = map[int32]map[LogPlace]controller.LogEnd{}, true
-	var mu sync.Mutex
-	var asking sync.WaitGroup
-	for id, places := range ask {
-		asking.Go(func() {
-			ends, err := n.logEndsOf(ctx, id, places)
-			if err != nil {
-				n.log.Warn("broker did not report its log ends", "broker", id, "error", err)
-			}
-			mu.Lock()
-			all = all && err == nil
-			out[id] = ends
-			mu.Unlock()
-		})
+	out = map[int32]map[LogPlace]controller.LogEnd{}
+	for id := range ask {
+		out[id] = map[LogPlace]controller.LogEnd{}
 	}
-	asking.Wait()
-	return out, all
+	_, failed := calls.Each(maps.Keys(ask), func(id int32) (calls.None, error) { return calls.None{}, n.addLogEnds(ctx, id, ask[id], out[id]) })
+	for id, err := range failed {
+		n.log.Warn("broker did not report its log ends", "broker", id, "error", err)
+	}
+	return out, len(failed) == 0
 }
 
-func (n *node) logEndsOf(ctx context.Context, id int32, places []LogPlace) (map[LogPlace]controller.LogEnd, error) {
-	out := map[LogPlace]controller.LogEnd{}
-	for len(places) > 0 {
-		part := places[:min(len(places), logPlacesMax)]
-		places = places[len(part):]
+// addLogEnds adds the log ends of one broker to out. After an error out has those that have arrived before it.
+func (n *node) addLogEnds(ctx context.Context, id int32, places []LogPlace, out map[LogPlace]controller.LogEnd) (err error) {
+	for part := range slices.Chunk(places, logPlacesMax) {
 		var body []byte
 		if id == n.o.NodeID {
 			body = n.ownLogEnds(part)
-		} else {
-			to, ok := n.meta.Target(id)
-			if !ok {
-				return out, ErrNoAddress
-			}
-			var err error
-			if body, err = n.meta.Port().Call(ctx, to, MethodLogEnds, appendLogPlaces(nil, part)); err != nil {
-				return out, err
-			}
+		} else if body, err = logEndsMethod.Call(ctx, n.meta, id, appendLogPlaces(nil, part)); err != nil {
+			return err
 		}
 		ends, err := decodeLogEnds(body, part)
 		if err != nil {
-			return out, err
+			return err
 		}
 		maps.Copy(out, ends)
 	}
-	return out, nil
+	return nil
 }
 
 // ChooseGreatest implements Member.

@@ -2,11 +2,11 @@ package membership
 
 import (
 	"context"
-	"errors"
 
 	"millrace/broker/replica"
 	"millrace/broker/replication"
 	"millrace/engine"
+	"millrace/raft/calls"
 	"millrace/raft/transport"
 )
 
@@ -60,7 +60,7 @@ func (c *clustered) ImageApplied() {
 }
 
 // ErrNoAddress is returned for a broker whose cluster port is not known.
-var ErrNoAddress = errors.New("no address of its cluster port is known")
+var ErrNoAddress = calls.ErrNoAddress
 
 // dialBroker connects to another broker's cluster port.
 func (c *clustered) dialBroker(ctx context.Context, id int32, kind transport.Kind) (*transport.Conn, error) {

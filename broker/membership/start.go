@@ -10,6 +10,7 @@ import (
 	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/raft/controller"
 	"millrace/raft/transport"
 )
@@ -34,11 +35,7 @@ func (c *clustered) Open(ctx context.Context, d *dirs.Dirs) error {
 	if err := c.openNode(ctx, l); err != nil {
 		return err
 	}
-	c.ServeLogEnds()
-	c.serveOpen()
-	c.serveProtocols()
-	c.serveHealth()
-	c.serveLogSizes()
+	c.serveCalls()
 	c.openBalancer()
 	c.controller = controller.Run(c.meta, controller.Options{Config: c.o.Cluster.Controller, Logger: c.log, Choose: c.chooseForController, Damaged: c.o.Damaged})
 	done := c.waitingFor("a quorum of the cluster's voters")
@@ -212,10 +209,21 @@ func (c *clustered) logWait(line string) (done func()) {
 			select {
 			case <-over:
 				return
-			case <-after(wait):
+			case <-time.After(wait):
 				c.log.Info(line, "node_id", c.o.NodeID)
 			}
 		}
 	}()
 	return func() { close(over) }
+}
+
+// serveCalls responds to the other nodes from now on.
+func (c *clustered) serveCalls() {
+	c.ServeLogEnds()
+	logSizesMethod.Serve(c.meta, c.o.serveLogSizes)
+	openMethod.Serve(c.meta, func(context.Context, transport.Identity, calls.None) ([]string, error) { return c.openHere(), nil })
+	protocolsMethod.Serve(c.meta, func(context.Context, transport.Identity, calls.None) (map[string]string, error) {
+		return c.o.Protocols, nil
+	})
+	healthMethod.Serve(c.meta, func(context.Context, transport.Identity, calls.None) (health, error) { return c.health(), nil })
 }

@@ -1,13 +1,10 @@
 package mirror
 
 import (
-	"bytes"
 	"context"
-	"encoding/gob"
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"millrace/broker/mirror/api"
@@ -17,58 +14,8 @@ import (
 	"millrace/raft/transport"
 )
 
-// method is the mirrors' method of the cluster port. Its bodies are a call and a reply in gob, which matches fields by name.
-const method = raft.FirstFreeMethod + 50
-
-type step int
-
-const (
-	stepPartitions step = iota // reply.Partitions
-	stepReport                 // and reply.Report
-	stepCheck                  // link.Companion.Check
-	stepFinish                 // link.Companion.Finish
-)
-
-// timeout returns how long a node may take for a step.
-func (s step) timeout() time.Duration {
-	if s >= stepCheck {
-		return 15 * time.Second
-	}
-	return 3 * time.Second
-}
-
-type call struct {
-	Step    step
-	Mirror  string
-	Index   uint64 // of the metadata that the node must have applied
-	Topics  []string
-	Offsets bool
-}
-
-type reply struct {
-	Node       int32
-	Partitions []copier.Partition
-	Report     api.Report
-	Error      string
-	silent     bool // the node has not responded
-}
-
 func (s *Service) servePeers() {
-	if port := s.o.Meta.Port(); port != nil {
-		port.Serve(method, func(ctx context.Context, _ transport.Identity, body []byte) ([]byte, error) {
-			var c call
-			if err := gob.NewDecoder(bytes.NewReader(body)).Decode(&c); err != nil {
-				return nil, err
-			}
-			return encode(s.respond(ctx, c))
-		})
-	}
-}
-
-func encode(v any) ([]byte, error) {
-	var b bytes.Buffer
-	err := gob.NewEncoder(&b).Encode(v)
-	return b.Bytes(), err
+	s.peers = method.Serve(s.o.Meta, func(ctx context.Context, _ transport.Identity, c call) (reply, error) { return s.respond(ctx, c), nil })
 }
 
 // respond does a step on this node.
@@ -124,40 +71,23 @@ func (s *Service) report(ctx context.Context, r *running, own copier.Report, off
 func (s *Service) callAll(ctx context.Context, c call) []reply {
 	img := s.o.Meta.Image()
 	c.Index = img.Index
-	nodes := slices.DeleteFunc(img.SortedBrokers(), func(b *raft.Broker) bool { return b.Fenced && b.ID != s.o.NodeID })
+	var nodes []int32
+	for _, b := range img.SortedBrokers() {
+		if !b.Fenced || b.ID == s.o.NodeID {
+			nodes = append(nodes, b.ID)
+		}
+	}
+	m := s.peers
+	m.Timeout = c.Step.timeout() + time.Second
+	responses, failed := m.CallAll(ctx, s.o.Meta, nodes, c)
 	replies := make([]reply, len(nodes))
-	var calls sync.WaitGroup
-	for i, b := range nodes {
-		calls.Go(func() {
-			var err error
-			if replies[i], err = s.callNode(ctx, b.ID, c); err != nil {
-				replies[i].Error, replies[i].silent = fmt.Sprintf("node %d does not respond: %v", b.ID, err), true
-			}
-			replies[i].Node = b.ID
-		})
+	for i, node := range nodes {
+		if replies[i] = responses[node]; failed[node] != nil {
+			replies[i] = reply{Error: fmt.Sprintf("node %d does not respond: %v", node, failed[node]), silent: true}
+		}
+		replies[i].Node = node
 	}
-	calls.Wait()
 	return replies
-}
-
-func (s *Service) callNode(ctx context.Context, node int32, c call) (out reply, err error) {
-	if node == s.o.NodeID {
-		return s.respond(ctx, c), nil
-	}
-	to, known := s.o.Meta.Target(node)
-	if !known {
-		return out, errors.New("its address is unknown")
-	}
-	ctx, cancel := context.WithTimeout(ctx, c.Step.timeout()+time.Second)
-	defer cancel()
-	body, err := encode(c)
-	if err == nil {
-		body, err = s.o.Meta.Port().Call(ctx, to, method, body)
-	}
-	if err == nil {
-		err = gob.NewDecoder(bytes.NewReader(body)).Decode(&out)
-	}
-	return out, err
 }
 
 // leaders returns the state of a mirror's partitions, from the nodes that respond.

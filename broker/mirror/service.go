@@ -15,6 +15,7 @@ import (
 	"millrace/broker/request"
 	"millrace/broker/view"
 	"millrace/raft"
+	"millrace/raft/calls"
 )
 
 // Options are the parts of the broker that mirrors use.
@@ -56,6 +57,7 @@ type Service struct {
 	node    link.Node
 	shared  copier.Shared
 	changed link.Signal
+	peers   calls.Method[call, reply]
 	// life ends with Drain.
 	life  context.Context
 	drain context.CancelFunc

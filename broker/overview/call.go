@@ -1,138 +1,53 @@
 package overview
 
 import (
-	"bytes"
 	"context"
-	"encoding/gob"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
-	"millrace/broker/membership"
 	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/raft/transport"
-)
-
-// Timeouts of calls. A coordinator calls the leaders twice before it responds.
-const (
-	countersTimeout    = time.Second
-	leaderTimeout      = 2 * time.Second
-	coordinatorTimeout = 2*leaderTimeout + 2*time.Second
 )
 
 // itemsPerCall keeps a call about partitions far below transport.MaxCallBytes.
 const itemsPerCall = 20_000
 
-// method is a method of the cluster port with a request Q and a response A. Both are encoded with gob, which matches
-// fields by name: a later version may add fields, but must not rename them.
-type method[Q, A any] struct {
-	meta    *raft.Node
-	number  uint16
-	timeout time.Duration
-	respond func(context.Context, Q) A
-}
-
-// serve registers a method, unless the broker is standalone.
-func serve[Q, A any](meta *raft.Node, number uint16, timeout time.Duration, respond func(context.Context, Q) A) method[Q, A] {
-	if port := meta.Port(); port != nil {
-		port.Serve(number, func(ctx context.Context, _ transport.Identity, body []byte) ([]byte, error) {
-			request, err := decode[Q](body)
-			if err != nil {
-				return nil, err
-			}
-			return encode(respond(ctx, request))
-		})
-	}
-	return method[Q, A]{meta, number, timeout, respond}
-}
-
-// call calls the method on a node, which may be this one.
-func (m method[Q, A]) call(ctx context.Context, node int32, request Q) (response A, err error) {
-	ctx, cancel := context.WithTimeout(ctx, m.timeout)
-	defer cancel()
-	if node == m.meta.NodeID() {
-		return m.respond(ctx, request), ctx.Err()
-	}
-	to, known := m.meta.Target(node)
-	if !known {
-		return response, membership.ErrNoAddress
-	}
-	body, err := encode(request)
-	if err != nil {
-		return response, err
-	}
-	if body, err = m.meta.Port().Call(ctx, to, m.number, body); err != nil {
-		return response, err
-	}
-	return decode[A](body)
-}
-
-func encode(v any) ([]byte, error) {
-	var b bytes.Buffer
-	err := gob.NewEncoder(&b).Encode(v)
-	return b.Bytes(), err
-}
-
-func decode[T any](body []byte) (v T, err error) {
-	err = gob.NewDecoder(bytes.NewReader(body)).Decode(&v)
-	return v, err
-}
-
-// callEach calls a method on several nodes concurrently. The request is the id of the calling node.
-func callEach[A any](ctx context.Context, m method[int32, A], nodes []int32) (responses map[int32]A, failed map[int32]error) {
-	return callAll(ctx, m, nodes, m.meta.NodeID())
-}
-
-// callAll sends one request to several nodes concurrently.
-func callAll[Q, A any](ctx context.Context, m method[Q, A], nodes []int32, request Q) (responses map[int32]A, failed map[int32]error) {
-	responses, failed = map[int32]A{}, map[int32]error{}
-	var mu sync.Mutex
-	var calling sync.WaitGroup
-	for _, node := range nodes {
-		calling.Go(func() {
-			response, err := m.call(ctx, node, request)
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				failed[node] = err
-			} else {
-				responses[node] = response
-			}
-		})
-	}
-	calling.Wait()
-	return responses, failed
+// serve serves a method with a function that cannot fail, but may return an incomplete response once ctx has ended. Another node
+// has stopped waiting by then, and a call of this node fails likewise.
+func serve[Q, A any](meta *raft.Node, m calls.Method[Q, A], respond func(context.Context, Q) A) calls.Method[Q, A] {
+	return m.Serve(meta, func(ctx context.Context, from transport.Identity, request Q) (A, error) {
+		response := respond(ctx, request)
+		if from.NodeID == meta.NodeID() {
+			return response, ctx.Err()
+		}
+		return response, nil
+	})
 }
 
 // callLeaders sends each node its items concurrently, and passes each item with its result to got, one at a time.
-func callLeaders[Q, A any](ctx context.Context, m method[[]Q, []A], items map[int32][]Q, got func(Q, A)) (failed map[int32]error) {
-	failed = map[int32]error{}
-	var mu sync.Mutex
-	var calling sync.WaitGroup
-	for node, all := range items {
-		calling.Go(func() {
-			for part := range slices.Chunk(all, itemsPerCall) {
-				results, err := m.call(ctx, node, part)
-				if err == nil && len(results) != len(part) {
-					err = fmt.Errorf("%d results for %d items", len(results), len(part))
-				}
-				mu.Lock()
-				if err != nil {
-					failed[node] = err
-					mu.Unlock()
-					return
-				}
-				for i := range part {
-					got(part[i], results[i])
-				}
-				mu.Unlock()
+func callLeaders[Q, A any](ctx context.Context, meta *raft.Node, m calls.Method[[]Q, []A], items map[int32][]Q, got func(Q, A)) map[int32]error {
+	var mu sync.Mutex // held while got runs
+	_, failed := calls.Each(maps.Keys(items), func(node int32) (none calls.None, _ error) {
+		for part := range slices.Chunk(items[node], itemsPerCall) {
+			results, err := m.Call(ctx, meta, node, part)
+			if err != nil {
+				return none, err
 			}
-		})
-	}
-	calling.Wait()
+			if len(results) != len(part) {
+				return none, fmt.Errorf("%d results for %d items", len(results), len(part))
+			}
+			mu.Lock()
+			for i := range part {
+				got(part[i], results[i])
+			}
+			mu.Unlock()
+		}
+		return none, nil
+	})
 	return failed
 }
 

@@ -11,7 +11,7 @@ import (
 
 	"millrace/broker/lag"
 	"millrace/broker/overview"
-	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/raft/transport"
 	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/must"
@@ -75,9 +75,9 @@ func TestOverviewShowsTheWholeClusterOnAnyNode(t *testing.T) {
 	}
 
 	// Node 3 behaves like an older version, and node 2 fails.
-	for method := range uint16(5) {
-		f.Broker(3).Meta.Port().Serve(raft.FirstFreeMethod+40+method, nil)
-		f.Broker(2).Meta.Port().Serve(raft.FirstFreeMethod+40+method, func(context.Context, transport.Identity, []byte) ([]byte, error) { return nil, errors.New("broken") })
+	for _, call := range []calls.Entry{calls.Counters, calls.Offsets, calls.Timestamps, calls.Groups, calls.Group} {
+		f.Broker(3).Meta.Port().Serve(call.Number, nil)
+		f.Broker(2).Meta.Port().Serve(call.Number, func(context.Context, transport.Identity, []byte) ([]byte, error) { return nil, errors.New("broken") })
 	}
 	topic := must.Get(f.Broker(1).Overview().Topic(ctx, "orders"))
 	if !slices.EqualFunc(topic.Missing, []string{"node 2 does not respond", "node 3 runs an older version"}, strings.HasPrefix) || topic.Unreported != 4 {

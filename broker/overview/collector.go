@@ -10,6 +10,7 @@ import (
 	"millrace/broker/producers"
 	"millrace/broker/replica"
 	"millrace/raft"
+	"millrace/raft/calls"
 )
 
 // Options are the parts of a broker that a Collector reads.
@@ -32,12 +33,12 @@ type Collector struct {
 	o          Options
 	timestamps *timestamps
 
-	askCounters   method[int32, Counters]
-	askOffsets    method[[]membership.LogPlace, []Offsets]
-	askTimestamps method[[]position, []int64]
-	askGroups     method[int32, coordinated]
-	askGroup      method[string, foundGroup]
-	askProducers  method[time.Duration, producers.Observation]
+	askCounters   calls.Method[int32, Counters]
+	askOffsets    calls.Method[[]membership.LogPlace, []Offsets]
+	askTimestamps calls.Method[[]position, []int64]
+	askGroups     calls.Method[int32, coordinated]
+	askGroup      calls.Method[string, foundGroup]
+	askProducers  calls.Method[time.Duration, producers.Observation]
 
 	status *shared[Status]
 	topics *shared[Topics]
@@ -48,15 +49,6 @@ type Collector struct {
 	producers *shared[Producers]
 }
 
-// The methods of the cluster port.
-const (
-	methodCounters = raft.FirstFreeMethod + 40 + iota
-	methodOffsets
-	methodTimestamps
-	methodGroups
-	methodGroup
-)
-
 // New returns a Collector and registers its methods on the cluster port.
 func New(o Options) *Collector {
 	c := &Collector{
@@ -65,12 +57,12 @@ func New(o Options) *Collector {
 		topic: newSharedByName[Topic](o.Now), group: newSharedByName[Group](o.Now),
 		producers: newShared[Producers](o.Now),
 	}
-	c.askCounters = serve(o.Meta, methodCounters, countersTimeout, c.ownCounters)
-	c.askOffsets = serve(o.Meta, methodOffsets, leaderTimeout, c.ownOffsets)
-	c.askTimestamps = serve(o.Meta, methodTimestamps, leaderTimeout, c.timestamps.find)
-	c.askGroups = serve(o.Meta, methodGroups, coordinatorTimeout, c.ownGroups)
-	c.askGroup = serve(o.Meta, methodGroup, leaderTimeout, c.ownGroup)
-	c.askProducers = serve(o.Meta, methodProducers, leaderTimeout, o.Producers.Watch)
+	c.askCounters = serve(o.Meta, countersMethod, c.ownCounters)
+	c.askOffsets = serve(o.Meta, offsetsMethod, c.ownOffsets)
+	c.askTimestamps = serve(o.Meta, timestampsMethod, c.timestamps.find)
+	c.askGroups = serve(o.Meta, groupsMethod, c.ownGroups)
+	c.askGroup = serve(o.Meta, groupMethod, c.ownGroup)
+	c.askProducers = serve(o.Meta, producersMethod, o.Producers.Watch)
 	return c
 }
 

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"millrace/broker/group"
-	"millrace/broker/lag"
 	"millrace/broker/topicname"
 	"millrace/raft"
 	"millrace/raft/transport"
@@ -24,42 +23,12 @@ type Groups struct {
 	List []GroupSummary
 }
 
-// GroupSummary is a group with its lag.
-type GroupSummary struct {
-	Name, Type, State string
-	Coordinator       int32
-	Members           int
-	Lag               lag.Total
-	Topics            []TopicLag // sorted by name
-}
-
-// TopicLag is the lag of a group in one topic.
-type TopicLag struct {
-	Topic string
-	Lag   lag.Total
-}
-
 // Group is one group with its members, and its partitions in the order of topic and index.
 type Group struct {
 	Collected
 	GroupSummary
 	MemberList []group.MemberSummary
 	Partitions []PartitionLag
-}
-
-// coordinated is the response to methodGroups.
-type coordinated struct {
-	List    []GroupSummary
-	Omitted int // groups that do not fit into the response; they have the lowest lag
-	Loaded  int // coordinators
-	Items   int // partitions in which a lag was computed
-	Missing []string
-}
-
-// foundGroup is the response to methodGroup.
-type foundGroup struct {
-	Group  *group.Summary // nil if no loaded coordinator has it
-	Loaded int
 }
 
 // Groups returns all groups of the cluster.
@@ -72,7 +41,7 @@ func (c *Collector) Groups(ctx context.Context) (*Groups, error) {
 			all.Missing = append(all.Missing, fmt.Sprintf("%d partition(s) of %s have no leader: their groups are missing", n, topicname.Offsets))
 			delete(leads, raft.NoLeader)
 		}
-		responses, failed := callEach(ctx, c.askGroups, slices.Collect(maps.Keys(leads)))
+		responses, failed := c.askGroups.CallAll(ctx, c.o.Meta, slices.Collect(maps.Keys(leads)), c.o.Meta.NodeID())
 		all.Missing = append(all.Missing, missing(failed, "the groups that it coordinates")...)
 		for node, r := range responses {
 			// A node with outdated metadata may report groups that have moved.
@@ -182,7 +151,7 @@ func (c *Collector) findGroup(ctx context.Context, name string) (_ *group.Summar
 	if coordinator = coordinatorOf(topic, name); coordinator == raft.NoLeader {
 		return nil, 0, errors.New("the group has no coordinator: its partition of " + topicname.Offsets + " has no leader")
 	}
-	found, err := c.askGroup.call(ctx, coordinator, name)
+	found, err := c.askGroup.Call(ctx, c.o.Meta, coordinator, name)
 	switch {
 	case err != nil:
 		return nil, 0, errors.New(missing(map[int32]error{coordinator: err}, "the groups that it coordinates")[0])

@@ -66,7 +66,7 @@ func (c *Collector) measure(ctx context.Context, groups []*group.Summary) *measu
 		}
 	}
 	// A leader that fails now leaves only ages unknown.
-	callLeaders(ctx, c.askTimestamps, byLeader, func(at position, timestamp int64) { m.timestamps[at] = timestamp })
+	callLeaders(ctx, c.o.Meta, c.askTimestamps, byLeader, func(at position, timestamp int64) { m.timestamps[at] = timestamp })
 	m.at = c.o.Now()
 	return m
 }

@@ -12,12 +12,6 @@ import (
 	"millrace/raft/transport"
 )
 
-// Offsets is what a leader reports about a partition. Each field may be lag.Unknown.
-type Offsets struct {
-	Start, End int64 // the log start offset and the high watermark
-	Bytes      int64 // the size of the leader's log
-}
-
 var unknownOffsets = Offsets{lag.Unknown, lag.Unknown, lag.Unknown}
 
 // led returns a partition that this broker leads, or nil.
@@ -55,7 +49,7 @@ func (c *Collector) offsets(ctx context.Context, topics []*raft.Topic) (all map[
 			}
 		}
 	}
-	failed = callLeaders(ctx, c.askOffsets, places, func(at membership.LogPlace, o Offsets) { all[at.Topic][at.Partition] = o })
+	failed = callLeaders(ctx, c.o.Meta, c.askOffsets, places, func(at membership.LogPlace, o Offsets) { all[at.Topic][at.Partition] = o })
 
 	older := map[int32][]membership.LogPlace{}
 	for node, err := range failed {

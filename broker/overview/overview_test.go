@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"millrace/broker/lag"
+	"millrace/raft/calls"
 )
 
 // The tests with brokers are in package broker.
@@ -76,7 +77,7 @@ func TestGroupsThatLagMostFitIntoAResponse(t *testing.T) {
 		r.List = append(r.List, GroupSummary{strings.Repeat("g", 200), "consumer", "CompletingRebalance", 1 << 30, 1 << 20, total, []TopicLag{{"a", total}, {"b", total}}})
 	}
 	r.limit(size)
-	body, err := encode(r)
+	body, err := calls.Gob.Encode(r)
 	if err != nil || len(body) > size || len(body) < size/2 || r.Omitted+len(r.List) != groups || r.List[0].Lag.Records != huge+groups-1 {
 		t.Errorf("%d bytes, %d groups, %d omitted, %v", len(body), len(r.List), r.Omitted, err)
 	}

@@ -8,11 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/producers"
-	"millrace/raft"
 )
-
-// methodProducers is the method of the cluster port that watches a node's producers. Its request is the length of the window.
-const methodProducers = raft.FirstFreeMethod + 80
 
 // pageWindow is how long the producers are watched for the admin page.
 const pageWindow = 2 * time.Second
@@ -48,8 +44,8 @@ func (c *Collector) WatchProducers(ctx context.Context, length time.Duration) (*
 		}
 	}
 	m := c.askProducers
-	m.timeout += length
-	seen, failed := callAll(ctx, m, nodes, length)
+	m.Timeout += length
+	seen, failed := m.CallAll(ctx, c.o.Meta, nodes, length)
 	if ctx.Err() != nil || c.o.Producers.Stopped() {
 		return nil, errWatchEnded
 	}

@@ -7,16 +7,6 @@ import (
 	"millrace/broker/membership"
 )
 
-// Counters are the totals of one broker since its start, and some gauges.
-type Counters struct {
-	Uptime                       time.Duration
-	BytesIn, BytesOut, DiskBytes uint64
-	Requests, Produces           uint64
-	ProduceTime                  time.Duration // of all Produces together
-	Connections, FreeBytes       int64
-	DataFreeBytes                int64 // of all data directories together
-}
-
 // Rates are counts per second between two collections.
 type Rates struct {
 	BytesIn, BytesOut, DiskBytes float64
@@ -55,7 +45,7 @@ func (c *Collector) Status(ctx context.Context) (*Status, error) {
 				reachable = append(reachable, n.ID)
 			}
 		}
-		counters, failed := callEach(ctx, c.askCounters, reachable)
+		counters, failed := c.askCounters.CallAll(ctx, c.o.Meta, reachable, c.o.Meta.NodeID())
 		s := &Status{Collected{c.o.Now(), missing(failed, "its traffic and free disk space")}, cluster, c.o.Meta.Port() == nil, counters, map[int32]Rates{}}
 		if before != nil {
 			for node, old := range before.Counters {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"millrace/broker/lag"
-	"millrace/broker/membership"
 	"millrace/broker/recordlog"
 	"millrace/broker/replica"
 	"millrace/engine"
@@ -25,12 +24,6 @@ const (
 	// time, because compaction may have removed the record.
 	timestampsMax, timestampAge = 200_000, 10 * time.Minute
 )
-
-// position is the offset from which a group has not read a partition.
-type position struct {
-	Place  membership.LogPlace
-	Offset int64
-}
 
 // timestamps finds the timestamps of the oldest unread records in the partitions that this broker leads.
 type timestamps struct {

@@ -13,12 +13,13 @@ import (
 	"millrace/broker/wire"
 	"millrace/engine/producer"
 	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/tools/testkit/must"
 	"millrace/tools/testkit/testcalls"
 )
 
 // peerMethod is the method of the cluster port that carries the messages of this package.
-const peerMethod = 33
+var peerMethod = calls.Coordinators.Number
 
 // afterKind returns a decoder of whole requests.
 func afterKind[T any](decode func(*wire.Reader) (T, error)) func([]byte) (T, error) {

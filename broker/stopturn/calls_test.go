@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"millrace/broker/stopturn"
+	"millrace/raft/calls"
 	"millrace/raft/transport"
 	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/must"
@@ -19,10 +20,10 @@ func TestCallsOfReleases(t *testing.T) {
 	asking, stopping := f.Broker(1).Meta, f.Broker(2).Meta
 	stopturn.Await(ctx, stopping, 2, slog.New(slog.DiscardHandler))
 	to, _ := asking.Target(2)
-	testcalls.Sent(t, stopturn.Method, "response-going", must.Get(asking.Port().Call(ctx, to, stopturn.Method, nil)))
+	testcalls.Sent(t, calls.StopIntent.Number, "response-going", must.Get(asking.Port().Call(ctx, to, calls.StopIntent.Number, nil)))
 	eventually.True(t, "node 2 counts as going", func() bool { return stopturn.IntentOf(ctx, asking, 2) == stopturn.Going })
 
-	waiting := testcalls.Sent(t, stopturn.Method, "response-waiting", []byte{byte(stopturn.Waiting)})
-	stopping.Port().Serve(stopturn.Method, func(context.Context, transport.Identity, []byte) ([]byte, error) { return waiting, nil })
+	waiting := testcalls.Sent(t, calls.StopIntent.Number, "response-waiting", []byte{byte(stopturn.Waiting)})
+	stopping.Port().Serve(calls.StopIntent.Number, func(context.Context, transport.Identity, []byte) ([]byte, error) { return waiting, nil })
 	eventually.True(t, "node 2 counts as waiting", func() bool { return stopturn.IntentOf(ctx, asking, 2) == stopturn.Waiting })
 }

@@ -6,9 +6,8 @@ import (
 	"millrace/raft"
 )
 
-// The method and its responses, for the tests that start brokers.
+// The responses, for the tests that start brokers.
 const (
-	Method  = method
 	Waiting = waiting
 	Going   = going
 )

@@ -6,30 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/raft/transport"
 )
-
-// method of the cluster port asks a node for its intent. The response is one byte.
-const method = raft.FirstFreeMethod + 24
 
 const (
 	callTimeout = 2 * time.Second
 	retryPause  = 200 * time.Millisecond // on average
-)
-
-// intent is what a node is about to do. The values are sent between nodes.
-type intent byte
-
-const (
-	staying intent = 0
-	waiting intent = 1 // it was asked to stop and serves until its turn
-	going   intent = 2
 )
 
 // turn is the state of one call of Await.
@@ -45,7 +34,7 @@ func Await(ctx context.Context, meta *raft.Node, self int32, log *slog.Logger) {
 	t := &turn{meta: meta, self: self}
 	t.intent.Store(uint32(waiting))
 	defer t.intent.Store(uint32(going))
-	meta.Port().Serve(method, func(context.Context, transport.Identity, []byte) ([]byte, error) {
+	method.Serve(meta, func(context.Context, transport.Identity, calls.None) ([]byte, error) {
 		return []byte{byte(t.intent.Load())}, nil
 	})
 	for logged := ""; ; {
@@ -118,31 +107,17 @@ func (t *turn) check(ctx context.Context) string {
 
 // askOthers returns the intent of each other node that responds.
 func (t *turn) askOthers(ctx context.Context) map[int32]intent {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	var mu sync.Mutex // guards others
-	others := map[int32]intent{}
-	var asking sync.WaitGroup
-	for id := range t.meta.Image().Brokers {
-		to, known := t.meta.Target(id)
-		if id == t.self || !known {
-			continue
+	nodes := maps.Clone(t.meta.Image().Brokers)
+	delete(nodes, t.self)
+	others, _ := calls.Each(maps.Keys(nodes), func(id int32) (intent, error) {
+		switch response, err := method.Call(ctx, t.meta, id, calls.None{}); {
+		case errors.Is(err, transport.ErrNoMethod):
+			return staying, nil
+		case bytes.Equal(response, []byte{byte(waiting)}):
+			return waiting, nil
+		default:
+			return going, err
 		}
-		asking.Go(func() {
-			response, err := t.meta.Port().Call(ctx, to, method, nil)
-			mu.Lock()
-			defer mu.Unlock()
-			switch {
-			case errors.Is(err, transport.ErrNoMethod):
-				others[id] = staying
-			case err != nil:
-			case bytes.Equal(response, []byte{byte(waiting)}):
-				others[id] = waiting
-			default:
-				others[id] = going
-			}
-		})
-	}
-	asking.Wait()
+	})
 	return others
 }

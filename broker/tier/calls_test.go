@@ -7,6 +7,5 @@ import (
 )
 
 func TestCallsOfReleases(t *testing.T) {
-	testcalls.JSON(t, methodStatus, "request", nodeReport{})
-	testcalls.JSON(t, methodStatus, "response", nodeReport{})
+	testcalls.Method(t, statusMethod)
 }

@@ -11,6 +11,7 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/tier/object"
 	"millrace/raft"
+	"millrace/raft/calls"
 )
 
 const (
@@ -25,6 +26,7 @@ type Runner struct {
 	m     *Manager
 	reads *reads // nil without a store
 	began time.Time
+	peers calls.Method[nodeReport, nodeReport]
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -54,9 +56,7 @@ func NewRunner(o RunnerOptions) *Runner {
 	if o.Store != nil {
 		r.reads = newReads(r)
 	}
-	if port := o.Meta.Port(); port != nil {
-		port.Serve(methodStatus, r.serveStatus)
-	}
+	r.peers = statusMethod.Serve(o.Meta, r.complete)
 	return r
 }
 

@@ -2,25 +2,14 @@ package tier
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"millrace/broker/config"
 	"millrace/broker/tier/object"
 	"millrace/raft"
 	"millrace/raft/transport"
-)
-
-// methodStatus of the cluster port asks a node for its health and for partitions that it leads. Both directions are JSON.
-const methodStatus = raft.FirstFreeMethod + 65
-
-const (
-	statusItems   = 2000 // partitions in one call
-	statusTimeout = 3 * time.Second
 )
 
 // Status is the state of tiered storage in the whole cluster.
@@ -44,35 +33,6 @@ type NodeStatus struct {
 	Suspects []string `json:"suspects,omitempty"`
 	// Asked is true for the broker that has collected the Status.
 	Asked bool `json:"-"`
-}
-
-// PartitionStatus is the state of one tiered partition.
-type PartitionStatus struct {
-	Topic     string    `json:"topic"`
-	TopicID   raft.UUID `json:"topic_id"`
-	Run       uint64    `json:"run"`
-	Partition int32     `json:"partition"`
-	Leader    int32     `json:"leader"`
-	// Start is the log start offset, End the end of the records in the store. LocalStart, the leader's first local offset,
-	// and HighWatermark are -1 if no leader has answered.
-	Start         int64       `json:"start"`
-	LocalStart    int64       `json:"local_start"`
-	End           int64       `json:"end"`
-	HighWatermark int64       `json:"high_watermark"`
-	StoredBytes   int64       `json:"stored_bytes"`
-	BacklogBytes  int64       `json:"backlog_bytes"`
-	BacklogMillis int64       `json:"backlog_millis"`
-	Newest        object.Name `json:"newest"`
-	// Waiting says what holds the uploads up, if anything does.
-	Waiting   string `json:"waiting,omitempty"`
-	LastError string `json:"last_error,omitempty"`
-}
-
-// nodeReport is the request and the response of methodStatus. The node fills in what it knows.
-type nodeReport struct {
-	Health     Health            `json:"health"`
-	Suspects   []string          `json:"suspects,omitempty"`
-	Partitions []PartitionStatus `json:"partitions"`
 }
 
 // Status returns the state of some tiered topics, or of all. It asks every broker.
@@ -144,7 +104,8 @@ func (r *Runner) askNode(ctx context.Context, id int32, led []*PartitionStatus) 
 		for _, p := range led[:n] {
 			report.Partitions = append(report.Partitions, *p)
 		}
-		if err := r.call(ctx, id, &report); err != nil || len(report.Partitions) != n {
+		report, err := r.peers.Call(ctx, r.o.Meta, id, report)
+		if err != nil || len(report.Partitions) != n {
 			return NodeStatus{ID: id, Unreachable: true}
 		}
 		for i, p := range report.Partitions {
@@ -156,44 +117,17 @@ func (r *Runner) askNode(ctx context.Context, id int32, led []*PartitionStatus) 
 	}
 }
 
-func (r *Runner) call(ctx context.Context, id int32, report *nodeReport) error {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	if id == r.o.NodeID {
-		return r.complete(ctx, report)
-	}
-	to, known := r.o.Meta.Target(id)
-	if !known {
-		return errors.New("the node has no address")
-	}
-	b, err := json.Marshal(report)
-	if err == nil {
-		b, err = r.o.Meta.Port().Call(ctx, to, methodStatus, b)
-	}
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(b, report)
-}
-
-func (r *Runner) serveStatus(ctx context.Context, _ transport.Identity, request []byte) ([]byte, error) {
-	var report nodeReport
-	if err := json.Unmarshal(request, &report); err != nil {
-		return nil, err
-	}
-	if err := r.complete(ctx, &report); err != nil {
-		return nil, err
-	}
-	return json.Marshal(report)
-}
-
-// complete fills in what this broker knows. The report must not be used after an error.
-func (r *Runner) complete(ctx context.Context, report *nodeReport) error {
-	return r.await(ctx, func(done func(error)) {
+// complete fills in what this broker knows.
+func (r *Runner) complete(ctx context.Context, _ transport.Identity, report nodeReport) (nodeReport, error) {
+	err := r.await(ctx, func(done func(error)) {
 		for i := range report.Partitions {
 			r.m.describe(&report.Partitions[i])
 		}
 		report.Health, report.Suspects = r.health(), r.m.suspects.keys()
 		done(nil)
 	})
+	if err != nil {
+		return nodeReport{}, err // the Manager's goroutine may still write to report
+	}
+	return report, nil
 }

@@ -234,7 +234,7 @@ func (j *job) buildMap() (err error) {
 func (j *job) addKeys(b []byte, base int64) error {
 	// A batch counts as a whole or not at all, as in the filter.
 	if err := batch.CheckRecords(b, batch.NoLimit); err != nil {
-		return nil // see above
+		return nil
 	}
 	var full error
 	err := batch.Scan(b, batch.NoLimit, func(rec *batch.Record) bool {

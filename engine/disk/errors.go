@@ -21,7 +21,7 @@ func NoDescriptor(err error) bool {
 // is not wrapped, and NoSpace does not find it.
 func Final(err error) error {
 	if err != nil {
-		return fmt.Errorf("engine: %v", err) // not wrapped, see above
+		return fmt.Errorf("engine: %v", err)
 	}
 	return nil
 }

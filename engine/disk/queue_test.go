@@ -53,7 +53,7 @@ func eachBackend(t *testing.T, depth int, test func(t *testing.T, q Queue, dir s
 // because /tmp is often tmpfs.
 func testDir(t testing.TB) string {
 	t.Helper()
-	dir, err := os.MkdirTemp(".", "testdata-disk-") // see above
+	dir, err := os.MkdirTemp(".", "testdata-disk-")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,10 +11,10 @@ import (
 func TestCallsOfReleases(t *testing.T) {
 	for flag, h := range map[string]Heartbeat{"ready": {Ready: true}, "stopping": {Stopping: true}, "failed": {Failed: true}} {
 		h.BrokerID, h.BrokerEpoch, h.Index, h.FlushAge = 300, 1<<40, 1<<41, 1500*time.Millisecond
-		testcalls.Binary(t, MethodHeartbeat, "request-"+flag, h, func(h Heartbeat) []byte { return h.AppendTo(nil) }, DecodeHeartbeat)
+		testcalls.Binary(t, heartbeatMethod.Number, "request-"+flag, h, func(h Heartbeat) []byte { return h.AppendTo(nil) }, DecodeHeartbeat)
 	}
 	for flag, a := range map[string]Answer{"controller": {Controller: true}, "fenced": {Fenced: true}, "may-stop": {MayStop: true}, "stale": {Stale: true}} {
 		a.Epoch, a.Index = 1<<40, 1<<41
-		testcalls.Binary(t, MethodHeartbeat, "response-"+flag, a, func(a Answer) []byte { return a.AppendTo(nil) }, DecodeAnswer)
+		testcalls.Binary(t, heartbeatMethod.Number, "response-"+flag, a, func(a Answer) []byte { return a.AppendTo(nil) }, DecodeAnswer)
 	}
 }

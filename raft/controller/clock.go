@@ -8,8 +8,6 @@ import (
 
 // Code that sends and waits uses real time. Code that decides (Core, Lease) gets the time as an argument.
 
-func after(d time.Duration) <-chan time.Time { return time.After(d) } // see above
-
 // bootClock reads CLOCK_BOOTTIME, which continues while the machine sleeps, so that a lease can end during that time.
 func bootClock() time.Duration {
 	var t unix.Timespec

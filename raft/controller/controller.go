@@ -13,9 +13,6 @@ import (
 	"millrace/raft/transport"
 )
 
-// MethodHeartbeat is the heartbeats' method on the cluster port.
-const MethodHeartbeat = raft.FirstFreeMethod
-
 const tick = 100 * time.Millisecond
 
 // Options of Run.
@@ -63,7 +60,7 @@ func Run(n *raft.Node, o Options) *Controller {
 	c.round.ask = func(ctx context.Context) (*raft.Image, error) { return n.Latest(ctx) }
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
-	n.Port().Serve(MethodHeartbeat, func(ctx context.Context, peer transport.Identity, body []byte) ([]byte, error) {
+	heartbeatMethod.Serve(n, func(ctx context.Context, peer transport.Identity, body []byte) ([]byte, error) {
 		h, err := DecodeHeartbeat(body)
 		if err != nil {
 			return nil, err
@@ -131,7 +128,7 @@ func (c *Controller) takesClients(ctx context.Context, id int32) bool {
 		select {
 		case <-ctx.Done():
 			return true
-		case <-after(probePause): // a process that ends closes one port after the other
+		case <-time.After(probePause): // a process that ends closes one port after the other
 		}
 		if c.n.Port().ConnectionRefused(ctx, addr) {
 			return false
@@ -211,7 +208,7 @@ func (c *Controller) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-c.poke:
-		case <-after(tick):
+		case <-time.After(tick):
 		}
 		epoch, leads := c.n.ControllerEpoch()
 		if !leads {

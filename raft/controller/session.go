@@ -213,7 +213,7 @@ func (s *Session) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-s.poke:
-		case <-after(s.o.Interval):
+		case <-time.After(s.o.Interval):
 		}
 	}
 }
@@ -256,7 +256,7 @@ func (s *Session) send(ctx context.Context, replica uint64, h Heartbeat) {
 		if !ok {
 			return
 		}
-		b, err := s.n.Port().Call(ctx, to, MethodHeartbeat, h.AppendTo(nil))
+		b, err := heartbeatMethod.CallAt(ctx, s.n.Port(), to, h.AppendTo(nil))
 		if err == nil {
 			a, err = DecodeAnswer(b)
 		}

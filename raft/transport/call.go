@@ -40,7 +40,7 @@ var (
 	ErrNoAnswer = errors.New("transport: no response")
 )
 
-// Serve makes m answer the calls of a method. The package that owns the method assigns its number.
+// Serve makes m answer the calls of a method. Package calls has the numbers, and is the only caller in this module.
 func (t *Transport) Serve(method uint16, m Method) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -170,7 +170,7 @@ func (t *Transport) Call(ctx context.Context, to Target, method uint16, body []b
 		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, ctx.Err())
 	case <-c.closed:
 		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, c.reason)
-	case <-after(patience + time.Second): // a context without a deadline
+	case <-time.After(patience + time.Second): // a context without a deadline
 		return nil, fmt.Errorf("%w in %v", ErrNoAnswer, patience)
 	}
 }

@@ -4,7 +4,8 @@ import "time"
 
 // The network waits in real time. Packages that decide from its messages have their own clocks.
 
-var clock = time.Now // see above; for tests
+// clock is replaced only by tests.
+var clock = time.Now
 
 func now() time.Time { return clock() }
 
@@ -12,5 +13,3 @@ var started = now()
 
 // elapsed returns the nanoseconds since the process started. Setting the machine's clock does not change it.
 func elapsed() int64 { return int64(now().Sub(started)) }
-
-func after(d time.Duration) <-chan time.Time { return time.After(d) } // see above

@@ -158,7 +158,7 @@ func (c *Conn) KeepAlive(interval, silence time.Duration) {
 		select {
 		case <-c.closed:
 			return
-		case <-after(interval):
+		case <-time.After(interval):
 		}
 		t := elapsed()
 		if t-last > int64(silence/2+interval) {

@@ -9,7 +9,7 @@
 //	          <> frames of that stream
 //
 // Streams of this package: KindRaft (raft messages) and KindSnapshot (snapshot chunks), which together are
-// dragonboat's transport (Factory), and KindCall (requests with answers: Call, Serve). Other packages register kinds
+// dragonboat's transport (Factory), and KindCall (requests with responses, for raft/calls). Other packages register kinds
 // from KindFirstFree up, for replication for example. Their handler gets a Conn whose peer is identified, and owns it
 // until it returns.
 //

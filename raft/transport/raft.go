@@ -284,7 +284,7 @@ func (p *raftPeer) run() {
 			p.clear() // outdated by the time of the next attempt
 			p.unreachable()
 			select {
-			case <-after(wait/2 + rand.N(wait)):
+			case <-time.After(wait/2 + rand.N(wait)):
 			case <-p.ctx.Done():
 				return
 			}

@@ -267,7 +267,7 @@ func (t *Transport) accept() {
 			}
 			t.o.Logger.Warn("cluster port cannot accept connections", "err", err) // most likely the process has no file descriptors left
 			select {
-			case <-after(wait):
+			case <-time.After(wait):
 			case <-t.closing.Done():
 				return
 			}

@@ -54,10 +54,12 @@ var layers = map[string][]string{
 	"broker/health":   {"broker/internal/quorum", "broker/membership", "engine/dirs", "raft"},
 	"broker/overview": {"broker/config", "broker/group", "broker/lag", "broker/membership", "broker/producers", "broker/recordlog", "broker/replica", "broker/topicname", "engine", "raft"},
 	// What producers send, and what they should change.
-	"broker/producers": {"broker/replica", "engine", "netpoll"},
+	"broker/producers": {"broker/internal/tagged", "broker/replica", "engine", "netpoll"},
 	// The checks of produced batches, and their order.
 	"broker/internal/heal":  {"broker/membership", "broker/replica", "engine", "raft"},
 	"broker/internal/check": {"broker/quota", "broker/replica", "broker/request", "broker/wire", "engine/batch"},
+	// Private tagged fields in Kafka's requests.
+	"broker/internal/tagged": {},
 	// When a node may stop.
 	"broker/stopturn": {"raft"},
 	// Questions to other brokers; the cluster port is passed in.
@@ -95,7 +97,7 @@ var layers = map[string][]string{
 	"broker/mirror":        {"broker/acl", "broker/config", "broker/logging", "broker/mirror", "broker/replica", "broker/request", "broker/topicname", "broker/view", "engine", "raft"},
 	"broker/mirror/groups": {"broker/coordinator", "broker/group", "broker/mirror/api", "broker/mirror/ledger", "broker/mirror/link", "broker/request", "broker/topicname", "broker/txn", "raft"},
 	"broker/mirror/access": {"broker/acl", "broker/logging", "broker/mirror/api", "broker/mirror/ledger", "broker/mirror/link", "broker/quota", "broker/request", "raft"},
-	"broker/mirror/api":    {},
+	"broker/mirror/api":    {"broker/internal/tagged"},
 	"broker/mirror/link":   {"broker/mirror/api", "raft"},
 	"broker/mirror/ledger": {"broker/mirror/api", "broker/mirror/link", "raft"},
 	// Objects in a store, and what reads them.
@@ -131,6 +133,7 @@ var layers = map[string][]string{
 	"raft/internal/closeddir": {},
 
 	"raft":                 {"raft", "engine/disk"},
+	"raft/calls":           {"raft/transport"},
 	"raft/logdb":           {"engine/disk"},
 	"raft/transport":       {"raft/transport", "raft/varint"},
 	"raft/varint":          {},

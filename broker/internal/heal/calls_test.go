@@ -7,6 +7,5 @@ import (
 )
 
 func TestCallsOfReleases(t *testing.T) {
-	testcalls.Named(t, method, "request", encode, decode[Request])
-	testcalls.Named(t, method, "response", encode, decode[Response])
+	testcalls.Method(t, method)
 }

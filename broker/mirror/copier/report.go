@@ -32,7 +32,7 @@ type Partition struct {
 	OpenTransactions   int
 	// Trouble is why nothing is copied; "" if that is not so. Next is what the operator can do about it, if anything.
 	Trouble, Next string
-	// Stopped: the trouble is none that passes by itself.
+	// Stopped means that an operator must act.
 	Stopped bool
 }
 

@@ -10,12 +10,12 @@ import (
 	"millrace/engine"
 	"millrace/engine/batch"
 	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/raft/transport"
 )
 
-// method is the method of the cluster port that appends a batch of letters. Its body is a topic id, a partition and the batch.
-// The answer is empty, or the text of an error.
-const method = raft.FirstFreeMethod + 77
+// method appends a batch of letters. Its request is a topic id, a partition and the batch. The response is empty, or the text of an error.
+var method = calls.Method[[]byte, []byte]{Entry: calls.DeadLetters}
 
 // send appends a batch at the leader of a partition, and waits until the in-sync replicas have it.
 func (w *Writer) send(ctx context.Context, topic *raft.Topic, index int32, raw []byte) error {
@@ -29,7 +29,7 @@ func (w *Writer) send(ctx context.Context, topic *raft.Topic, index int32, raw [
 	default:
 		var answer []byte
 		body := append(wire.AppendInt32(append([]byte(nil), topic.ID[:]...), index), raw...)
-		if answer, err = w.o.Meta.Port().Call(ctx, to, method, body); len(answer) > 0 {
+		if answer, err = method.CallAt(ctx, w.o.Meta.Port(), to, body); len(answer) > 0 {
 			err = errors.New(string(answer))
 		}
 	}

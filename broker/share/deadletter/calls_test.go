@@ -8,6 +8,7 @@ import (
 	"millrace/broker/share/deadletter"
 	"millrace/engine/batch"
 	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/raft/transport"
 	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/must"
@@ -36,9 +37,9 @@ func TestCallsOfReleases(t *testing.T) {
 
 	// The leader now passes the request to node 3, which has no replica and refuses it.
 	leader, messages := f.Broker(2).Meta, make(chan []byte, 2)
-	leader.Port().Serve(deadletter.Method, func(ctx context.Context, _ transport.Identity, request []byte) ([]byte, error) {
+	leader.Port().Serve(calls.DeadLetters.Number, func(ctx context.Context, _ transport.Identity, request []byte) ([]byte, error) {
 		to, _ := leader.Target(3)
-		response, err := leader.Port().Call(ctx, to, deadletter.Method, request)
+		response, err := leader.Port().Call(ctx, to, calls.DeadLetters.Number, request)
 		messages <- request
 		messages <- response
 		return response, err
@@ -47,8 +48,8 @@ func TestCallsOfReleases(t *testing.T) {
 	if len(messages) != 2 {
 		t.Fatalf("the request did not arrive: %v", err)
 	}
-	testcalls.Sent(t, deadletter.Method, "request", <-messages)
-	refusal := testcalls.Sent(t, deadletter.Method, "response", <-messages)
+	testcalls.Sent(t, calls.DeadLetters.Number, "request", <-messages)
+	refusal := testcalls.Sent(t, calls.DeadLetters.Number, "response", <-messages)
 	if err == nil || !strings.HasSuffix(err.Error(), ": "+string(refusal)) {
 		t.Errorf("the refusal %q arrives as %v", refusal, err)
 	}

@@ -6,9 +6,6 @@ import (
 	"millrace/raft"
 )
 
-// Method is the method of the cluster port.
-const Method = method
-
 // Send sends a batch from a node to the leader of a partition, which must be another node.
 func Send(ctx context.Context, from *raft.Node, topic *raft.Topic, index int32, raw []byte) error {
 	return (&Writer{o: Options{NodeID: from.NodeID(), Meta: from}}).send(ctx, topic, index, raw)

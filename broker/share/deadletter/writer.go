@@ -46,9 +46,7 @@ type Writer struct {
 // New returns the Writer of a broker.
 func New(o Options) *Writer {
 	w := &Writer{o: o, composing: make(chan struct{}, 2)}
-	if port := o.Meta.Port(); port != nil { // a standalone broker has none
-		port.Serve(method, w.serve)
-	}
+	method.Serve(o.Meta, w.serve)
 	return w
 }
 

@@ -2,47 +2,33 @@ package testcalls
 
 import (
 	"bytes"
-	"context"
-	"encoding/gob"
-	"encoding/json"
 	"slices"
 	"testing"
 
+	"millrace/raft/calls"
 	"millrace/tools/testkit/must"
 )
 
-// Gob checks the request and the response of a call in gob. The handler only supplies the types, and is not called.
-func Gob[Q, R any](t testing.TB, method uint16, encode func(any) ([]byte, error), _ func(context.Context, Q) (R, error)) {
+// Method checks those messages of a call that are in gob or JSON. Every recorded field must arrive with its value, and must be sent on
+// with it. Q and A may have further fields.
+func Method[Q, A any](t testing.TB, m calls.Method[Q, A]) {
 	t.Helper()
-	Named(t, method, "request", encode, decodeGob[Q])
-	Named(t, method, "response", encode, decodeGob[R])
+	named[Q](t, m.Number, "request", m.Request)
+	named[A](t, m.Number, "response", m.Response)
 }
 
-func decodeGob[T any](body []byte) (v T, err error) {
-	err = gob.NewDecoder(bytes.NewReader(body)).Decode(&v)
-	return v, err
+func decoder[T any](e calls.Encoding) func([]byte) (T, error) {
+	return func(body []byte) (T, error) { return calls.Decode[T](e, body) }
 }
 
-// JSON checks a message in JSON. The last argument only supplies the type.
-func JSON[T any](t testing.TB, method uint16, name string, _ T) {
+func named[T any](t testing.TB, method uint16, name string, e calls.Encoding) {
 	t.Helper()
-	named(t, method, name, filler{json: true}, json.Marshal, func(body []byte) (v T, err error) {
-		err = json.Unmarshal(body, &v)
-		return v, err
-	})
-}
-
-// Named checks a message whose encoding names its fields. Every recorded field must arrive with its value, and must be sent on
-// with it. T may have further fields.
-func Named[T any](t testing.TB, method uint16, name string, encode func(any) ([]byte, error), decode func([]byte) (T, error)) {
-	t.Helper()
-	named(t, method, name, filler{}, encode, decode)
-}
-
-func named[T any](t testing.TB, method uint16, name string, f filler, encode func(any) ([]byte, error), decode func([]byte) (T, error)) {
-	t.Helper()
+	if e != calls.Gob && e != calls.JSON {
+		return
+	}
+	encode, decode := e.Encode, decoder[T](e)
 	today := func() record {
-		v := filled[T](f)
+		v := filled[T](filler{json: e == calls.JSON})
 		return record{body: must.Get(encode(v)), fields: fields(v)}
 	}
 	for _, r := range records(t, method, name, today) {

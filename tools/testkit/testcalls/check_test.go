@@ -1,10 +1,9 @@
 package testcalls
 
 import (
-	"bytes"
-	"encoding/gob"
 	"testing"
 
+	"millrace/raft/calls"
 	"millrace/tools/testkit/must"
 )
 
@@ -16,9 +15,7 @@ func (quietTest) Errorf(string, ...any) {}
 // arrives reports whether all fields of a nested Old arrive in a New.
 func arrives[Old, New any](t *testing.T) bool {
 	v := filled[map[string][]*Old](filler{})
-	var body bytes.Buffer
-	must.OK(t, gob.NewEncoder(&body).Encode(v))
-	_, whole := decoded(quietTest{t}, record{body: body.Bytes(), fields: fields(v)}, decodeGob[map[string][]*New])
+	_, whole := decoded(quietTest{t}, record{body: must.Get(calls.Gob.Encode(v)), fields: fields(v)}, decoder[map[string][]*New](calls.Gob))
 	return whole
 }
 

@@ -47,3 +47,6 @@ func records(t testing.TB, method uint16, name string, today func() record) (all
 	}
 	return all
 }
+
+// Recorded returns the paths of all records, in the form RELEASE/METHOD-NAME.txt.
+func Recorded() []string { return must.Get(fs.Glob(must.Get(fs.Sub(testdata, "testdata")), "*/*.txt")) }

@@ -6,8 +6,15 @@ import (
 	"math"
 	"time"
 
+	"millrace/raft/calls"
 	"millrace/raft/varint"
 )
+
+// MethodHeartbeat is the number of calls.Heartbeat.
+const MethodHeartbeat uint16 = 16
+
+// heartbeatMethod carries a Heartbeat and its Answer.
+var heartbeatMethod = calls.Method[[]byte, []byte]{Entry: calls.Heartbeat}
 
 // Heartbeat is the state that a broker reports to every voter.
 type Heartbeat struct {

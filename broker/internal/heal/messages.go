@@ -1,0 +1,48 @@
+package heal
+
+import (
+	"millrace/broker/membership"
+	"millrace/engine/dirs"
+	"millrace/raft/calls"
+)
+
+// method is the call between Healers.
+var method = calls.Method[Request, Response]{Entry: calls.Heal, MembersOnly: true}
+
+// The values of Request.Op.
+const (
+	opRead     = "read"     // returns intact batches of [From, To), without their first Skip bytes
+	opServes   = "serves"   // fails if the replica has a finding, or cannot read one of Offsets
+	opVouch    = "vouch"    // makes the leader of Epoch verify one step of [From, To)
+	opDismiss  = "dismiss"  // makes the leader of Epoch remove the caller from the ISR and the ELR
+	opDamaged  = "damaged"  // tells the controller that the caller's replicas of Keys should not get their lead back
+	opVerify   = "verify"   // starts the check ID
+	opProgress = "progress" // returns the state of the check ID
+)
+
+// Request is a call to the Healer of another node.
+type Request struct {
+	Op       string
+	Key      dirs.Key
+	From, To int64
+	Skip     int
+	Epoch    int32
+	Offsets  []int64
+	Keys     []dirs.Key
+	ID       string
+	Verify   membership.VerifyRequest
+}
+
+// Response is the result of a Request.
+type Response struct {
+	Batches []byte
+	// More means that the batches go on, or that the dismissal is not complete.
+	More bool
+	// The leader's log is whole below Next, and ends at End. Holes are where it has lost records.
+	Next, End int64
+	Holes     []Hole
+	Progress  membership.NodeVerification
+}
+
+// Hole is the offsets [From, To).
+type Hole struct{ From, To int64 }

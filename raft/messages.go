@@ -1,0 +1,23 @@
+package raft
+
+import "millrace/raft/calls"
+
+// FirstFreeMethod is the lowest number of the cluster port that this package leaves to others. Package calls lists those that are taken.
+const FirstFreeMethod uint16 = 16
+
+// The calls of this package. Their messages are written by an encoder.
+var (
+	// statusMethod returns the index of a replica's image, and whether the replica votes.
+	statusMethod = calls.Method[calls.None, []byte]{Entry: calls.ReplicaStatus, Timeout: probeTimeout}
+	// joinMethod returns the caller's replica id, the cluster's id, and the other members with their addresses.
+	joinMethod = calls.Method[calls.None, []byte]{Entry: calls.Join, Timeout: callTimeout}
+	// retireMethod takes the id of the caller's replica that is to be removed, or 0. It returns the id of the replica that the
+	// caller's directory still has, or 0, and the number of voters if that replica is one.
+	retireMethod = calls.Method[[]byte, []byte]{Entry: calls.Retire}
+)
+
+func retireRequest(replica uint64) []byte {
+	var e encoder
+	e.uint(replica)
+	return e.b
+}
