@@ -20,13 +20,19 @@ var (
 	printedCommand = regexp.MustCompile("```sh\nmillrace (.*)\n```")
 )
 
-// runFirstPrograms runs a producer and a consumer of the manual as they are printed, against a new broker. command
-// returns the command line that runs a source file.
-func runFirstPrograms(t *testing.T, producer, consumer string, command func(source string) []string) {
-	page, dir := string(must.Get(os.ReadFile("../../docs/first-program.md"))), t.TempDir()
+// savePrograms writes the programs of a page of the manual to a new directory.
+func savePrograms(t *testing.T, name string) (page, dir string) {
+	page, dir = string(must.Get(os.ReadFile("../../docs/"+name))), t.TempDir()
 	for _, m := range printedProgram.FindAllStringSubmatch(page, -1) {
 		must.OK(t, os.WriteFile(filepath.Join(dir, m[2]), []byte(m[1]), 0o644))
 	}
+	return page, dir
+}
+
+// runFirstPrograms runs a producer and a consumer of the manual as they are printed, against a new broker. command
+// returns the command line that runs a source file.
+func runFirstPrograms(t *testing.T, producer, consumer string, command func(source string) []string) {
+	page, dir := savePrograms(t, "first-program.md")
 	broker := Broker(t, fastGroups...)
 	Run(t, time.Minute, nil, "", binary(t), append(strings.Fields(printedCommand.FindStringSubmatch(page)[1]), "-b", broker)...)
 	start := func(file string) *exec.Cmd {

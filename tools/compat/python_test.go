@@ -3,7 +3,7 @@ package compat
 import "testing"
 
 // pythonPackages are everything that the Python tests import; the codecs are kafka-python's.
-var pythonPackages = []string{"kafka-python", "confluent-kafka>=2.16", "aiokafka", "python-snappy", "lz4", "zstandard", "crc32c"}
+var pythonPackages = []string{"kafka-python", "confluent-kafka>=2.16", "aiokafka", "python-snappy", "lz4", "zstandard", "crc32c", "pytest"}
 
 func TestKafkaPython(t *testing.T) {
 	interpreter := python(t, pythonPackages...)

@@ -16,17 +16,23 @@ type Commands struct {
 	cluster                   *clusterOptions
 	users                     Users
 	serverFlags, clusterFlags *pflag.FlagSet
+	standaloneFlags           *pflag.FlagSet // serverFlags and --temporary
+	temporary                 bool
 }
 
 // NewCommands returns the commands with default flags.
 func NewCommands(users Users) *Commands {
 	s := &Commands{options: newServerOptions(), cluster: newClusterOptions(), users: users}
 	s.serverFlags, s.clusterFlags = s.options.flagSet(), s.cluster.flagSet()
+	s.standaloneFlags = pflag.NewFlagSet("standalone", pflag.ContinueOnError)
+	s.standaloneFlags.SortFlags = false
+	s.standaloneFlags.AddFlagSet(s.serverFlags)
+	s.standaloneFlags.BoolVar(&s.temporary, "temporary", false, temporaryUsage)
 	return s
 }
 
 // Flags returns the flags of a standalone broker, for the root command.
-func (s *Commands) Flags() *pflag.FlagSet { return s.serverFlags }
+func (s *Commands) Flags() *pflag.FlagSet { return s.standaloneFlags }
 
 // run runs the broker of a plan until the command's context ends.
 func (s *Commands) run(cmd *cobra.Command, p *plan) error {

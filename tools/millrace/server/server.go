@@ -88,6 +88,9 @@ func runServer(ctx context.Context, p *plan, warnings []string) (err error) {
 	p.warnOpen(log)
 	go p.warnUnknown(ctx, log)
 	notifySupervisor(log, "READY=1")
+	if p.announce != nil {
+		p.announce(n.Addr(), web.Addr())
+	}
 
 	var failure error
 	timeout := p.config.ShutdownTimeout()

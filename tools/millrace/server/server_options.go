@@ -57,6 +57,7 @@ type serverOptions struct {
 	set             *pflag.FlagSet
 	clusterSet      *pflag.FlagSet // the flags of raft-cluster, if the plan is for a node
 	fileHasDirs     bool           // log.dirs of the file takes the place of packagedDir
+	temporaryDir    string         // the data directory of a temporary broker; empty for any other
 }
 
 // The defaults of a standalone broker, for the help text; the configuration's tables have the same.
@@ -138,6 +139,8 @@ type plan struct {
 	users         Users
 	// stopWait is how long a node that was asked to stop may wait for its turn.
 	stopWait cli.Seconds
+	// announce is called once the broker serves, unless it is nil. admin is nil without an admin address.
+	announce func(kafka, admin net.Addr)
 }
 
 // plan is the plan of a standalone broker.
@@ -162,6 +165,13 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 	}
 	values := file.Values
 	p.warnings, p.idle = file.Warnings, file.Idle
+	cores := machine.Cores()
+	if o.temporaryDir != "" {
+		cores = min(cores, temporaryCores)
+		if err := o.makeTemporary(p, values); err != nil {
+			return nil, err
+		}
+	}
 	if o.secure {
 		if err := secureListeners(values); err != nil {
 			return nil, cli.Usage(file.Locate(err))
@@ -207,7 +217,7 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 		return nil, err
 	}
 	p.warnUnflushed()
-	if err := p.size(c); err != nil {
+	if err := p.size(c, cores); err != nil {
 		return nil, err
 	}
 	if err := p.address(c); err != nil {
@@ -358,7 +368,7 @@ func addresses(c *config.Broker) (listeners, advertised []config.Listener, err e
 // size works out what grows with the machine. What is not set stays open in the configuration and is shown as the
 // default that it is; the broker is told of the machine instead, as it does not know of the control group (a
 // container's limits) that the process is in.
-func (p *plan) size(c *config.Broker) error {
+func (p *plan) size(c *config.Broker, cores int) error {
 	memory, memoryErr := machine.Memory()
 	disk, _, diskErr := machine.Disk(c.DataDir())
 	var log int64
@@ -370,7 +380,7 @@ func (p *plan) size(c *config.Broker) error {
 		return fmt.Errorf("size of this machine: %w", err)
 	}
 	p.memory = memory
-	p.machine = config.Machine{Cores: machine.Cores(), MemoryBytes: memory, DiskBytes: disk, LogBytes: log}
+	p.machine = config.Machine{Cores: cores, MemoryBytes: memory, DiskBytes: disk, LogBytes: log}
 	p.sizes = c.Sizes(p.machine)
 	p.warnLoops()
 	if err := p.sizes.CheckSettings(p.machine); err != nil {

@@ -16,12 +16,15 @@ func (s *Commands) Standalone(group string) *cobra.Command {
 		RunE:    func(cmd *cobra.Command, _ []string) error { return s.RunStandalone(cmd) },
 	}
 	cmd.Flags().SortFlags = false
-	cmd.Flags().AddFlagSet(s.serverFlags)
+	cmd.Flags().AddFlagSet(s.Flags())
 	return cmd
 }
 
 // RunStandalone runs one broker until the context of cmd ends.
 func (s *Commands) RunStandalone(cmd *cobra.Command) error {
+	if s.temporary {
+		return s.runTemporary(cmd)
+	}
 	p, err := s.options.plan()
 	if err != nil {
 		return err
