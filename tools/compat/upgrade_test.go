@@ -28,10 +28,7 @@ group.initial.rebalance.delay.ms=0
 // A cluster of the previous release has three disks on each node, a tiered topic and a mirror. While clients write and read, it is
 // upgraded node by node, crashes, goes back, is upgraded again and is finalized.
 func TestUpgradeFromThePreviousRelease(t *testing.T) {
-	previous, current := os.Getenv("TEST_PREVIOUS_RELEASE"), binary(t)
-	if previous == "" {
-		t.Skip("TEST_PREVIOUS_RELEASE names no binary of the previous release; make upgrade-test builds one and runs this test")
-	}
+	previous, current := previousRelease(t), binary(t)
 	u := startUpgradeRun(t, previous)
 	u.roll(current)
 	u.crashInto(previous)
@@ -45,6 +42,15 @@ func TestUpgradeFromThePreviousRelease(t *testing.T) {
 	}
 	u.crashInto(current)
 	u.verify()
+}
+
+// previousRelease returns the path of that release's binary, or skips the test.
+func previousRelease(t *testing.T) string {
+	path := os.Getenv("TEST_PREVIOUS_RELEASE")
+	if path == "" {
+		t.Skip("TEST_PREVIOUS_RELEASE names no binary of the previous release; make upgrade-test builds one and runs this test")
+	}
+	return path
 }
 
 // upgradeRun is the cluster and its clients.
@@ -94,9 +100,9 @@ func startUpgradeRun(t *testing.T, binary string) *upgradeRun {
 }
 
 // command runs a command on the first node.
-func (u *upgradeRun) command(args ...string) string {
-	u.t.Helper()
-	return millrace(u.t, append(args, "--data-dir", filepath.Join(u.nodes[0].dir, "data"))...)
+func (m *target) command(args ...string) string {
+	m.t.Helper()
+	return millrace(m.t, append(args, "--data-dir", filepath.Join(m.nodes[0].dir, "data"))...)
 }
 
 // level returns the metadata level that is in force.
