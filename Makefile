@@ -44,11 +44,11 @@ help:
 
 .PHONY: run
 run: build ## Start a broker on 127.0.0.1:9092 with its data in ./data. ARGS=--help lists the flags.
-	$(BIN) standalone $(ARGS)
+	$(BIN) standalone --admin-records $(ARGS)
 
 .PHONY: cluster
 cluster: build ## Start three nodes on ports 9092 to 9094 with their data in ./data/cluster. Ctrl-C stops them.
-	@tools/dev/cluster.sh $(BIN) $(ARGS)
+	@tools/dev/cluster.sh $(BIN) --admin-records $(ARGS)
 
 .PHONY: build
 build: ## Build bin/millrace, and collect the licences of what it links.
@@ -87,18 +87,20 @@ test: ## Run the short Go tests and a few real clients. This takes minutes and i
 	@$(STEPS) 'short-tests quick-clients'
 
 # The second list only compiles, at the lowest priority. A test or a simulation in it would run beside real clusters.
-CHECK_STEPS  := lint long-tests other-clients cluster-controls damage-sample many-cores authorizer kafka-sample vm-test race-sample sim-controls
+CHECK_STEPS  := lint long-tests other-clients cluster-controls damage-sample many-cores-chaos kafka-sample vm-test race-sample sim-controls
 CHECK_BUILDS := race-build arm64-build chart-build
 
 .PHONY: check
 check: ## Run everything else that CI runs. This takes much longer. SKIP="lint vm-test" leaves out steps.
-	@N=$(or $(N),50000) $(STEPS) '$(filter-out $(SKIP),$(CHECK_STEPS))' '$(filter-out $(SKIP),$(CHECK_BUILDS))'
+	@$(STEPS) '$(filter-out $(SKIP),$(CHECK_STEPS))' '$(filter-out $(SKIP),$(CHECK_BUILDS))'
 
 RELEASE_STEPS := perf-gate dist dist-test chart-test authorizer slow-clients migration upgrade-test idempotence damage-test chaos chaos-cluster chaos-damage many-cores-full vm-full race-full kafka-full
+# A step that has passed at this commit runs again only if one of these differs.
+RELEASE_KNOBS := PKGS RUN ARGS DURATION ARCHS N SEED SUITE CLASS SHORT GATE_ROWS UPDATE TEST_SEED
 
 .PHONY: release-check chaos-damage many-cores-full vm-full race-full kafka-full
-release-check: ## Run everything that is too slow for CI. This takes hours, and as root it installs and removes the deb.
-	@$(STEPS) '$(filter-out $(SKIP),$(RELEASE_STEPS))'
+release-check: ## Run what is too slow for CI and has not passed at this commit. This takes hours, and as root it installs and removes the deb.
+	@$(STEPS) --remember '$(subst ',,$(foreach v,$(RELEASE_KNOBS),$(v)=$($(v))))' '$(filter-out $(SKIP),$(RELEASE_STEPS))'
 
 chaos-damage:
 	@$(MAKE) --no-print-directory chaos-cluster ARGS=-damage
@@ -109,8 +111,12 @@ many-cores-full:
 vm-full:
 	@$(MAKE) --no-print-directory vm-test FULL=1
 
+# These two simulations have one goroutine and thousands of seeds, all of which long-tests runs.
+MANY_SEEDS := ^(TestClusters|TestCrashesLoseNothingAcknowledged)$$
+
 race-full:
-	@$(MAKE) --no-print-directory race FULL=1
+	@$(APART) '$(PKGS)' env $(RACE) -count=1 -timeout 4h -skip '$(MANY_SEEDS)'
+	$(RACE) -count=1 -timeout 1h -run '$(MANY_SEEDS)' ./broker/sim ./engine -sim.seeds=12
 
 kafka-full:
 	@$(MAKE) --no-print-directory kafka-tests ARGS="-jobs 8"
@@ -127,7 +133,7 @@ short-tests:
 
 long-tests: build
 	@tests=$$($(RUNGO) ./tools/longtests $$($(GO) list -f '{{.Dir}}' $(PKGS))) || exit 1; \
-	  [ -z "$$tests" ] || $(APART) "$${tests#* }" env MILLRACE_BIN=$(CURDIR)/$(BIN) $(TEST) -count=1 -timeout 20m "$${tests%% *}"
+	  [ -z "$$tests" ] || $(APART) "$${tests#* }" env TEST_AFTER_SHORT=1 MILLRACE_BIN=$(CURDIR)/$(BIN) $(TEST) -count=1 -timeout 20m "$${tests%% *}"
 
 .PHONY: unit
 unit: ## Run all Go tests of PKGS at full length, without the real clients.
@@ -188,10 +194,13 @@ sim-controls:
 
 # These tests of package broker are about the order of requests, the write path, reads and replication, where loops and shards meet.
 MANY_CORES_SAMPLE := Fetch|Produce|Request|Records|Batch|Threads|Drivers|Restart|Stop|Shutdown
+MANY_CORES_EXCEPT := Release|Format|Hostile
 
-.PHONY: many-cores
-many-cores: build ## Run a sample of the broker's short tests and a chaos run with 16 event loops and 8 shards. FULL=1 runs all short tests.
-	TEST_MANY_CORES=1 $(TEST) -count=1 -short -timeout 15m $(if $(FULL),,-run '$(MANY_CORES_SAMPLE)' -skip 'Release|Format|Hostile') ./broker
+.PHONY: many-cores many-cores-chaos
+many-cores: many-cores-chaos ## Run a sample of the broker's short tests and a chaos run with 16 event loops and 8 shards. FULL=1 runs all short tests.
+	TEST_MANY_CORES=1 $(TEST) -count=1 -short -timeout 15m $(if $(FULL),,-run '$(MANY_CORES_SAMPLE)' -skip '$(MANY_CORES_EXCEPT)') ./broker
+
+many-cores-chaos: build
 	TEST_MANY_CORES=1 MILLRACE_BIN=$(CURDIR)/$(BIN) $(TEST) -count=1 -run '^TestAClusterThatIsTakenApart' ./tools/chaos
 
 .PHONY: arm64-build
@@ -229,18 +238,23 @@ kafka-sample: build
 RACE := CGO_ENABLED=1 $(GO) test -vet=off -race
 # CI runs the race detector on the parts in which threads meet.
 RACE_SAMPLE := ./netpoll ./engine ./engine/dirs ./engine/disk ./raft ./raft/controller ./raft/transport \
-  ./broker ./broker/coordinatorapi ./broker/internal/check ./broker/internal/heal ./broker/membership ./broker/mirror ./broker/replica ./broker/replication ./broker/tier
+  ./broker/coordinatorapi ./broker/internal/check ./broker/internal/heal ./broker/membership ./broker/mirror ./broker/replica ./broker/replication ./broker/tier
 
 .PHONY: race race-sample race-build
 race: ## Run the short Go tests under the race detector. FULL=1 runs all of them at full length.
 	@$(APART) '$(PKGS)' env $(RACE) $(if $(TEST_SEED),-count=1) $(if $(FULL),-timeout 4h,-short -timeout 30m)
 
-# One seed of each simulation is enough here: make test has run the others.
+# One seed of each simulation is enough here: make test has run the others. Package broker runs the sample of many-cores with
+# 16 loops, where races are likelier, and its other tests with few.
 race-sample: race-build
-	@$(APART) '$(RACE_SAMPLE)' env TEST_SEED=1 $(RACE) -count=1 -short -timeout 15m
+	@many=$$($(RACE) -list '$(MANY_CORES_SAMPLE)' ./broker | grep ^Test | grep -vE '$(MANY_CORES_EXCEPT)' | paste -sd'|') || exit 1; \
+	  race() { TEST_SEED=1 $(RACE) -count=1 -short -timeout 15m "$$@"; }; failed=0; \
+	  $(APART) '$(RACE_SAMPLE)' env TEST_SEED=1 $(RACE) -count=1 -short -timeout 15m || failed=1; \
+	  race -skip "^($$many)$$" ./broker & TEST_MANY_CORES=1 race -run "^($$many)$$" ./broker || failed=1; \
+	  wait $$! && exit $$failed
 
 race-build:
-	@CGO_ENABLED=1 $(GO) list -race -export -deps -test $(RACE_SAMPLE) >/dev/null
+	@CGO_ENABLED=1 $(GO) list -race -export -deps -test $(RACE_SAMPLE) ./broker >/dev/null
 
 .PHONY: stress
 stress: ## Repeat the short tests RUN of the package PKG beside busy cores until one fails. COUNT limits the runs, and FULL=1 adds the long tests.
@@ -312,6 +326,14 @@ lint: vet apidiff ## Check the format, and run vet, apidiff, staticcheck and, wh
 	  $(STATIC) $(GO) vet ./... && $(STATIC) $$staticcheck ./... && $(GO) vet $(CGO_CLIENTS) && $$staticcheck $(CGO_CLIENTS); \
 	  else echo "SKIPPED: tools/compat, because its Go modules cannot be downloaded"; fi
 	@if command -v shellcheck >/dev/null; then shellcheck .ci/run $$(git ls-files '*.sh'); else echo "SKIPPED: shellcheck is not installed"; fi
+
+.PHONY: vuln
+vuln: ## Look up the code that the binary can reach in Go's vulnerability database. This needs the internet.
+	$(STATIC) $(GO) tool -modfile=tools/dev/vuln.mod govulncheck $(ARGS) ./tools/millrace
+
+.PHONY: generate
+generate: ## Regenerate the switches of the negative controls from engine/disabledrules/rules.go.
+	MILLRACE_UPDATE=1 $(TEST) -count=1 -run 'AreGenerated' ./tools/lint
 
 .PHONY: fmt
 fmt: ## Format the Go code.

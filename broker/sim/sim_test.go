@@ -159,10 +159,10 @@ func TestGroups(t *testing.T) {
 
 // runSeeds runs seeds of one kind, some at a time; or the one that was asked for, with its events.
 func runSeeds(t *testing.T, n int, shape func(seed uint64) []func(*plan)) (all stats) {
+	seeds := testseed.AfterShort(n, n/10)
 	if testing.Short() {
-		n /= 10
+		seeds = testseed.List(n / 10)
 	}
-	seeds := testseed.List(n)
 	var next atomic.Int64
 	var mu sync.Mutex
 	var wg sync.WaitGroup

@@ -2,8 +2,25 @@
 # Runs make targets one after the other, also after a failure, and ends with a summary: steps.sh 'TARGET...' ['TARGET...'].
 # The second list runs meanwhile at the lowest priority, on the CPU time that the first one leaves while it waits. Its targets
 # may only compile. The output of each target is kept in bin/logs.
+#
+# steps.sh --remember OPTIONS 'TARGET...' leaves out the targets that have passed at this commit with the same OPTIONS, a text.
+# A pass counts only if the tree had no changes and the target skipped nothing.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit
+
+# clean_commit prints the commit, or nothing if the tree differs from it.
+clean_commit() { [ -n "$(git status --porcelain 2>&1)" ] || git rev-parse HEAD; }
+
+passed=
+if [ "$1" = --remember ]; then
+  commit=$(clean_commit)
+  if [ -n "$commit" ]; then
+    passed=bin/passed/$commit-$(sha256sum <<<"$2" | cut -c1-8)
+  else
+    echo "This tree differs from its commit, so all steps run and none is remembered."
+  fi
+  shift 2
+fi
 read -ra foreground <<<"$1"
 read -ra background <<<"${2:-}"
 logs=bin/logs
@@ -16,9 +33,17 @@ duration() { printf '%d:%02d' $(($1 / 60)) $(($1 % 60)); }
 step() {
   local target=$1 began=$SECONDS result=ok
   shift
+  if [ -n "$passed" ] && [ -f "$passed/$target.result" ]; then
+    echo "== make $target has passed at this commit" | tee "$logs/$target.log"
+    sed 's/$/ (in an earlier run)/' "$passed/$target.result" >"$logs/$target.result"
+    return
+  fi
   echo "== make $target"
   "$@" "${MAKE:-make}" --no-print-directory "$target" 2>&1 | tee "$logs/$target.log" || result=FAILED
   printf '%-7s %6s  make %s\n' "$result" "$(duration $((SECONDS - began)))" "$target" >"$logs/$target.result"
+  if [ -n "$passed" ] && [ $result = ok ] && [ "$(clean_commit)" = "$commit" ] && ! grep -q SKIPPED "$logs/$target.log"; then
+    mkdir -p "$passed" && cp "$logs/$target".{log,result} "$passed"
+  fi
 }
 
 set -m # the second list gets a process group of its own, which can be ended as a whole

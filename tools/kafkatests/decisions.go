@@ -2,9 +2,12 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"io"
+	"iter"
 	"math/rand/v2"
 	"net/netip"
 	"os"
@@ -56,7 +59,7 @@ func (o options) compareDecisions(ctx context.Context, seed uint64) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	err = compareAll(rand.New(rand.NewPCG(seed, 0)), o.decisions, in, bufio.NewReader(out))
+	err = compareAll(seed, o.decisions, in, bufio.NewReader(out))
 	_ = in.Close()
 	_, _ = io.Copy(io.Discard, out)
 	if ended := cmd.Wait(); ended != nil {
@@ -65,34 +68,63 @@ func (o options) compareDecisions(ctx context.Context, seed uint64) error {
 	return err
 }
 
-func compareAll(r *rand.Rand, n int, in io.Writer, out *bufio.Reader) error {
-	allowed := 0
-	for left := n; left > 0; {
-		settings := acl.Options{SuperUsers: []string{"User:root"}, AllowIfNone: r.IntN(3) == 0}
-		list, asked := someRules(r), make([]question, min(left, questionsMax))
-		for i := range asked {
-			asked[i] = someQuestion(r)
-		}
-		left -= len(asked)
-		if _, err := io.WriteString(in, orders(settings, list, asked)); err != nil {
-			return err
-		}
-		theirs, err := out.ReadString('\n')
-		if err != nil || len(theirs) != len(asked)+1 {
-			return fmt.Errorf("%d answers to %d questions: %w", len(theirs)-1, len(asked), err)
-		}
-		rules := acl.Compile(list, settings)
-		for i, q := range asked {
-			ours := q.ask(rules)
-			if ours != (theirs[i] == '1') {
-				return fmt.Errorf("%q is answered with %t, and otherwise by Kafka. The rules:\n%s", strings.TrimSpace(q.order()), ours, orders(settings, list, nil))
+// round is a set of rules with its questions.
+type round struct {
+	settings acl.Options
+	rules    []raft.ACL
+	asked    []question
+}
+
+// rounds yields the rounds that follow from seed, with n questions in all.
+func rounds(seed uint64, n int) iter.Seq[round] {
+	return func(yield func(round) bool) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		for left := n; left > 0; left -= questionsMax {
+			settings := acl.Options{SuperUsers: []string{"User:root"}, AllowIfNone: r.IntN(3) == 0}
+			next := round{settings, someRules(r), make([]question, min(left, questionsMax))}
+			for i := range next.asked {
+				next.asked[i] = someQuestion(r)
 			}
-			if ours {
-				allowed++
+			if !yield(next) {
+				return
 			}
 		}
 	}
+}
+
+// decide returns package acl's decisions in the form of Decisions.java: a line with a 0 or 1 for each question.
+func (r round) decide() string {
+	rules, line := acl.Compile(r.rules, r.settings), bytes.Repeat([]byte("0"), len(r.asked))
+	for i, q := range r.asked {
+		if q.ask(rules) {
+			line[i] = '1'
+		}
+	}
+	return string(line) + "\n"
+}
+
+// compareAll ends with a digest of the questions and of Kafka's decisions, to which a test without Java holds package acl.
+func compareAll(seed uint64, n int, in io.Writer, out *bufio.Reader) error {
+	allowed, digest := 0, sha256.New()
+	for r := range rounds(seed, n) {
+		if _, err := io.WriteString(io.MultiWriter(in, digest), orders(r.settings, r.rules, r.asked)); err != nil {
+			return err
+		}
+		theirs, err := out.ReadString('\n')
+		if err != nil || len(theirs) != len(r.asked)+1 {
+			return fmt.Errorf("%d answers to %d questions: %w", len(theirs)-1, len(r.asked), err)
+		}
+		digest.Write([]byte(theirs))
+		ours := r.decide()
+		for i, q := range r.asked {
+			if ours[i] != theirs[i] {
+				return fmt.Errorf("%q is answered with %t, and otherwise by Kafka. The rules:\n%s", strings.TrimSpace(q.order()), ours[i] == '1', orders(r.settings, r.rules, nil))
+			}
+		}
+		allowed += strings.Count(ours, "1")
+	}
 	fmt.Printf("%d decisions are those of Kafka's StandardAuthorizer; %d%% allow\n", n, allowed*100/max(n, 1))
+	fmt.Printf("their digest is %x\n", digest.Sum(nil))
 	return nil
 }
 

@@ -118,6 +118,14 @@ func try(t testing.TB, seed uint64, body func(uint64) bool) (more bool) {
 // print Hint themselves.
 func List(n int) []uint64 { return chosen().list(n) }
 
+// AfterShort is like List, but leaves out the first short seeds if TEST_AFTER_SHORT says that a run with -short has had them.
+func AfterShort(n, short int) []uint64 {
+	if Replaying() || os.Getenv("TEST_AFTER_SHORT") == "" {
+		return List(n)
+	}
+	return List(n)[short:]
+}
+
 func (c choice) list(n int) []uint64 {
 	if c.replay {
 		n = 1

@@ -1,0 +1,56 @@
+package dev
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"millrace/tools/testkit/must"
+)
+
+// stepsMakefile has a target that passes, one that fails and one that skips a part. Each notes that it has run.
+const stepsMakefile = `pass:
+	@echo pass >>bin/ran
+fail:
+	@echo fail >>bin/ran; false
+skip:
+	@echo skip >>bin/ran; echo "SKIPPED: no root"
+`
+
+func TestOnlyWholePassesAtTheSameCommitAreRemembered(t *testing.T) {
+	if _, err := exec.LookPath("git"); err != nil {
+		t.Skip("SKIPPED: git is not installed")
+	}
+	dir := t.TempDir()
+	must.OK(t, os.MkdirAll(filepath.Join(dir, "tools/dev"), 0o755))
+	for name, text := range map[string]string{"Makefile": stepsMakefile, ".gitignore": "bin\n", "tools/dev/steps.sh": string(must.Get(os.ReadFile("steps.sh")))} {
+		must.OK(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	}
+	shell := func(script string) (string, error) {
+		cmd := exec.CommandContext(t.Context(), "bash", "-c", script)
+		cmd.Dir, cmd.Env = dir, []string{"PATH=" + os.Getenv("PATH"), "GIT_CONFIG_NOSYSTEM=1"}
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+	const commit = "git add . && git -c user.name=test -c user.email=test@example.com commit -qm change"
+	for _, run := range []struct{ before, options, want string }{
+		{"git init -q && " + commit, "a", "pass fail skip"},
+		{"true", "a", "fail skip"},
+		{"true", "b", "pass fail skip"},
+		{"touch new", "a", "pass fail skip"},
+		{"true", "a", "pass fail skip"},
+		{commit, "a", "pass fail skip"},
+		{"true", "a", "fail skip"},
+	} {
+		if out, err := shell("rm -f bin/ran && " + run.before); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		out, err := shell("bash tools/dev/steps.sh --remember " + run.options + " 'pass fail skip'")
+		ran := strings.Join(strings.Fields(string(must.Get(os.ReadFile(filepath.Join(dir, "bin/ran"))))), " ")
+		if ran != run.want || err == nil || !strings.Contains(out, "FAILED: 1 of 3 steps") {
+			t.Fatalf("after %q with the options %s, %q ran and not %q; %v:\n%s", run.before, run.options, ran, run.want, err, out)
+		}
+	}
+}
