@@ -29,31 +29,28 @@ func applications() (rows []*workload) {
 }
 
 // runTransactions measures transactional producers. It also counts all records that the transactions leave in logs.
-func runTransactions(ctx context.Context, s *suite, srv *server, w *workload, r *result) error {
-	rep, err := s.runTrial(ctx, s.trialOf(srv, w, r, "bench"))
+func runTransactions(ctx context.Context, s *suite, t *trial) error {
+	rep, err := s.runTrial(ctx, t)
 	if err != nil {
 		return err
 	}
-	stored, err := allRecords(ctx, srv)
+	stored, err := allRecords(ctx, t.srv)
 	if err != nil {
 		return err
 	}
-	r.set("tx_rate", float64(rep.Latency.Samples)/rep.Seconds)
-	perTx := r.get("rate") / r.get("tx_rate")
-	r.set("flush_per_tx", r.get("flush_rate")/r.get("tx_rate"))
-	r.set("log_per_tx", float64(stored-rep.Acked)/float64(rep.Acked)*perTx)
+	t.result.set("tx_rate", float64(rep.Latency.Samples)/rep.Seconds)
+	perTx := t.result.get("rate") / t.result.get("tx_rate")
+	t.result.set("flush_per_tx", t.result.get("flush_rate")/t.result.get("tx_rate"))
+	t.result.set("log_per_tx", float64(stored-rep.Acked)/float64(rep.Acked)*perTx)
 	return nil
 }
 
 // runShares measures a share group that reads a backlog. Each batch has one record, as in queues of jobs.
-func runShares(ctx context.Context, s *suite, srv *server, w *workload, r *result) error {
-	fill := *w
-	fill.args = raw(16, 16)
-	if err := s.fill(ctx, srv, &fill, r); err != nil {
+func runShares(ctx context.Context, s *suite, t *trial) error {
+	if err := s.fill(ctx, t, raw(16, 16)); err != nil {
 		return err
 	}
-	_, err := s.runTrial(ctx, s.trialOf(srv, w, r, "backlog"))
-	return err
+	return runProduce(ctx, s, t.on("backlog"))
 }
 
 // allRecords returns the number of records in all logs of a new broker, with internal topics.

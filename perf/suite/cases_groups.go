@@ -11,7 +11,7 @@ import (
 func measureGroups(ctx context.Context, c *comparison) error {
 	all := map[string]*result{}
 	for _, w := range memberships() {
-		r := c.one(ctx, task{w: w, system: sysD2, disk: diskOwn, window: c.window()})
+		r := c.one(ctx, newContender(w, sysD2, c.window()))
 		if r.Rounds == 0 {
 			return errors.New(strings.Join(slices.Concat(r.Errors, r.Marks), "; "))
 		}

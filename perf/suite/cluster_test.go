@@ -17,10 +17,10 @@ import (
 func TestRowsOfAClusterStandBesideRowsOfOneBroker(t *testing.T) {
 	s := &suite{opts: options{cluster: true, duration: time.Second}}
 	seen := map[string]int{}
-	for _, task := range s.tasks() {
-		seen[task.w.id+" "+task.system]++
-		if task.w.large != (task.w.walBytes() > 100<<20) {
-			t.Errorf("%s has a write-ahead log of %d bytes", task.w.id, task.w.walBytes())
+	for _, p := range s.lineUp() {
+		seen[p.row.id+" "+p.System]++
+		if p.row.large != (p.row.walBytes() > 100<<20) {
+			t.Errorf("%s has a write-ahead log of %d bytes", p.row.id, p.row.walBytes())
 		}
 	}
 	for _, want := range []string{"W1 null", "W1 D2", "W7-W1 D2x3", "W3-64K null", "W7-W3-64K D2x3", "W7-catchup D2x3", "W7-failover D2x3"} {
@@ -30,17 +30,17 @@ func TestRowsOfAClusterStandBesideRowsOfOneBroker(t *testing.T) {
 	}
 	s.opts.kafka = "somewhere"
 	systems := map[string]bool{}
-	for _, task := range s.tasks() {
-		systems[task.system] = true
-		if task.w.bare {
-			t.Errorf("%s is compared and has no server", task.w.id)
+	for _, p := range s.lineUp() {
+		systems[p.System] = true
+		if p.row.bare {
+			t.Errorf("%s is compared and has no server", p.row.id)
 		}
 	}
 	if len(systems) != 2 || !systems[sysD2x3] || !systems[sysKafka1x3] {
 		t.Errorf("%v", systems)
 	}
 	s.opts.kafka, s.opts.rows = "", []string{"W7-W2"}
-	if n := len(s.tasks()); n != 3 {
+	if n := len(s.lineUp()); n != 3 {
 		t.Errorf("%d runs of one row", n)
 	}
 }

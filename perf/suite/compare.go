@@ -14,22 +14,18 @@ import (
 
 // comparison is one run of the published benchmarks.
 type comparison struct {
-	suite
-	plan    *plan
-	doc     *comparisonFile
-	setup   setup              // setup of the servers that run
-	servers map[string]*server // servers that run, by the system as which they were started
-	rested  bool               // the machine came to rest after the last load
-	row     *workload          // the current one
-	record  *rowRecord         // of row
-	topics  int                // number of topics so far
+	*suite
+	plan   *plan
+	doc    *comparisonFile
+	setup  setup      // setup of the servers that run
+	row    *workload  // the current one
+	record *rowRecord // of row
+	topics int        // number of topics so far
 }
 
 func newComparison(p *plan) *comparison {
-	return &comparison{
-		suite: suite{opts: p.options, reached: map[string]float64{}}, plan: p, servers: map[string]*server{},
-		doc: &comparisonFile{Commit: commit(), Command: p.command, Started: time.Now()},
-	}
+	s := newSuite(p.options)
+	return &comparison{suite: s, plan: p, doc: &comparisonFile{Commit: s.commit, Command: p.command, Started: time.Now()}}
 }
 
 // runComparison runs the rows of the comparison and writes the result file after each of them.
@@ -131,23 +127,15 @@ func (c *comparison) measureRow(ctx context.Context, spare time.Duration) error 
 		return err
 	}
 	for _, p := range all {
-		c.record.Systems = append(c.record.Systems, p.record)
+		c.record.Systems = append(c.record.Systems, &p.systemRecord)
 	}
 	if err := c.warmUpAll(ctx, all, spare); err != nil {
 		return err
 	}
 	c.record.Window = c.window().Seconds()
 	c.measureDisk(ctx)
-	err = inRounds(all, func(int) bool { return c.record.needsRound(c.rounds()) }, func(round int, p *contender) error {
-		r, err := c.slice(ctx, p, all)
-		if err != nil {
-			return fmt.Errorf("%s: %w", p.record.System, err)
-		}
-		p.record.Rounds = append(p.record.Rounds, r)
-		fmt.Printf("  %-8s round %2d  %s, %.0f %% stolen\n", r.System, round+1, progressLine(r), 100*r.get("steal"))
-		return nil
-	})
-	if err != nil {
+	more := func(int) bool { return c.record.needsRound(c.rounds()) }
+	if err := inRounds(ctx, all, more, func(p *contender) (*result, error) { return c.slice(ctx, p, all) }); err != nil {
 		return err
 	}
 	c.measureDisk(ctx)
@@ -160,7 +148,7 @@ func (c *comparison) measureRow(ctx context.Context, spare time.Duration) error 
 // slice measures one system once. The machine is at rest before it and after it. Where the disk may be the limit, Millrace is
 // suspended instead, so that it does all its writes in its own slices, as under a load without pauses.
 func (c *comparison) slice(ctx context.Context, p *contender, all []*contender) (*result, error) {
-	t := &trial{contender: p, leadIn: leadIn, window: c.window(), verify: !c.plan.speedOnly && !p.row.counted && !p.row.deleting}
+	t := &trial{contender: p, result: p.newResult(), leadIn: leadIn, window: p.window, verify: !c.plan.speedOnly && !p.row.counted && !p.row.deleting}
 	if c.plan.speedOnly {
 		t.leadIn = sliceLeadIn
 	}
@@ -168,7 +156,7 @@ func (c *comparison) slice(ctx context.Context, p *contender, all []*contender) 
 	if err != nil {
 		return nil, err
 	}
-	if changed || !c.rested && (!c.plan.speedOnly || len(p.record.Rounds) == 0) { // the gate has no time to wait twice between slices
+	if changed || !c.rested && (!c.plan.speedOnly || len(p.Rounds) == 0) { // the gate has no time to wait twice between slices
 		c.rest(ctx)
 	}
 	began, cpu, idle, ticks := time.Now(), p.srv.cpu(), c.cpuWithout(p.srv), machine.CPUTicks()
@@ -199,28 +187,4 @@ func (c *comparison) slice(ctx context.Context, p *contender, all []*contender) 
 		r.mark("less than an eighth of the disk was free")
 	}
 	return r, nil
-}
-
-// try runs the load of a trial and sets its result.
-func (c *comparison) try(ctx context.Context, t *trial) error {
-	t.result = &result{Row: t.row.id, System: t.record.System, Rounds: 1, Figures: map[string]float64{}}
-	c.rested = false
-	if err := t.row.load(ctx, c, t); err != nil {
-		return errors.Join(err, t.srv.alive())
-	}
-	t.srv.loaded = true
-	t.stored += t.acked
-	return t.srv.alive()
-}
-
-// progressLine describes the result of a trial in one line.
-func progressLine(r *result) string {
-	line := fmt.Sprintf("%9s records/s %7.1f MB/s  p99 %8s  %7.2f us of CPU time a record", grouped(r.get("rate")), r.get("mb"), millis(r.get("p99")), r.get("us_per_msg"))
-	if small := r.get(figureSmall + "p50"); small > 0 {
-		line += ", small producer's p50 " + millis(small)
-	}
-	for _, m := range r.Marks {
-		line += "  ! " + m
-	}
-	return line
 }

@@ -10,16 +10,10 @@ import (
 	"time"
 )
 
-// fillBacklog writes the backlog of a row to a new topic.
-func (c *comparison) fillBacklog(ctx context.Context, p *contender) error {
-	args := append(slices.Clone(p.row.backlog), "-d", seconds(c.plan.fill))
-	return c.fillTo(ctx, p, c.plan.backlog/int64(p.row.size), args)
-}
-
 // loadBacklog reads the topic from its start to its end.
-func loadBacklog(ctx context.Context, c *comparison, t *trial) error {
+func loadBacklog(ctx context.Context, s *suite, t *trial) error {
 	from := t.srv.sample()
-	rep, err := c.benchOnce(ctx, t.contender, readAll)
+	rep, err := s.benchOnce(ctx, t.contender, readAll)
 	if err != nil {
 		return err
 	}
@@ -33,16 +27,16 @@ func loadBacklog(ctx context.Context, c *comparison, t *trial) error {
 }
 
 // loadBacklogLive is loadBacklog from the disk, while a producer extends the topic. The latencies are the producer's.
-func loadBacklogLive(ctx context.Context, c *comparison, t *trial) error {
+func loadBacklogLive(ctx context.Context, s *suite, t *trial) error {
 	forget(t.srv.dir)
-	producer, err := launchLoad(t.srv, c.bin("millrace"), slices.Concat([]string{"bench"}, t.row.args, []string{
+	producer, err := launchLoad(t.srv, s.bin("millrace"), slices.Concat([]string{"bench"}, t.row.args, []string{
 		"-b", t.srv.addr, "-t", t.topic(), "-s", strconv.Itoa(t.row.size), "--rate", "10000", "-w", sliceLeadIn.String(), "-d", time.Hour.String(),
 	})...)
 	if err != nil {
 		return err
 	}
 	if producer.reached(ctx, producer.opened) {
-		err = loadBacklog(ctx, c, t)
+		err = loadBacklog(ctx, s, t)
 	}
 	producer.proc.Signal(syscall.SIGTERM)
 	rep, producerErr := producer.report(ctx)

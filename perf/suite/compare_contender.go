@@ -14,19 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// contender is one system in one row.
-type contender struct {
-	row    *workload
-	srv    *server
-	record *systemRecord
-
-	topics         []string // topics that exist; loads use the last one
-	stored, failed int64    // records in these topics, and records that may be there
-	taken          int64    // records that a share group has accepted
-}
-
-func (p *contender) topic() string { return p.topics[len(p.topics)-1] }
-
 // bytes returns the size of the values in the topics, on all replicas.
 func (p *contender) bytes() int64 {
 	if p.row.deleting {
@@ -40,9 +27,9 @@ func (c *comparison) use(s setup) {
 	if s != c.setup {
 		c.stopServers()
 	}
-	c.setup, c.task.disk = s, diskOwn
+	c.setup, c.disk = s, diskOwn
 	if s == onRAM {
-		c.task.disk = diskRAM
+		c.disk = diskRAM
 	}
 }
 
@@ -76,7 +63,9 @@ func (c *comparison) contenders(ctx context.Context, row *workload) (all []*cont
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, &contender{row: row, srv: srv, record: &systemRecord{System: system}})
+		p := newContender(row, system, c.window())
+		p.srv, p.disk = srv, c.disk
+		all = append(all, p)
 	}
 	return all, nil
 }
@@ -121,11 +110,11 @@ func (c *comparison) makeReady(ctx context.Context, p *contender, all []*contend
 			settings[name] = &value
 		}
 	}
-	if v, ok := topicVariants[single(p.record.System)]; ok {
+	if v, ok := topicVariants[single(p.System)]; ok {
 		settings[v.name] = &v.value
 	}
 	if _, err = obs.makeTopicWith(ctx, topicShape{p.topic(), p.row.partitions}, settings); err == nil && p.row.backlog != nil {
-		err = c.fillBacklog(ctx, p)
+		err = c.fillTo(ctx, p, c.opts.backlog/int64(p.row.size), append(slices.Clone(p.row.backlog), "-d", seconds(c.opts.fill)))
 	}
 	return true, err
 }
@@ -163,11 +152,11 @@ func (c *comparison) dropTopics(ctx context.Context, p *contender) error {
 	admin.SetTimeoutMillis(int32(deleteTimeout.Milliseconds()))
 	deleted, err := admin.DeleteTopics(deleting, p.topics...)
 	if err := errors.Join(err, deleted.Error()); err != nil {
-		return fmt.Errorf("delete the topics of %s: %w", p.record.System, err)
+		return fmt.Errorf("delete the topics of %s: %w", p.System, err)
 	}
 	for hasFolderOf(p.srv.dir, p.topics) {
 		if sleep(deleting, replicaPoll); deleting.Err() != nil {
-			return fmt.Errorf("%s has not removed the files of deleted topics: %w", p.record.System, deleting.Err())
+			return fmt.Errorf("%s has not removed the files of deleted topics: %w", p.System, deleting.Err())
 		}
 	}
 	p.topics, p.stored, p.failed, p.taken, c.rested = nil, 0, 0, 0, false
@@ -177,7 +166,7 @@ func (c *comparison) dropTopics(ctx context.Context, p *contender) error {
 // checkRetention marks the last round unless retention has deleted records.
 func (p *contender) checkRetention(ctx context.Context) error {
 	left, err := storedRecords(ctx, p.srv, p.topic())
-	if rounds := p.record.Rounds; err == nil && left >= p.stored && len(rounds) > 0 {
+	if rounds := p.Rounds; err == nil && left >= p.stored && len(rounds) > 0 {
 		rounds[len(rounds)-1].mark("retention deleted nothing")
 	}
 	return err

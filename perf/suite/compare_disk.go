@@ -57,31 +57,31 @@ const (
 	restTimeout = 3 * time.Second
 )
 
-// rest writes the page cache to the disk and waits until the machine is at rest. It sets c.rested, and returns the time that
+// rest writes the page cache to the disk and waits until the machine is at rest. It sets s.rested, and returns the time that
 // the writing took.
-func (c *comparison) rest(ctx context.Context) (writeback time.Duration) {
-	dir, began := c.dataBase(), time.Now()
+func (s *suite) rest(ctx context.Context) (writeback time.Duration) {
+	dir, began := s.dataBase(), time.Now()
 	if f, err := os.Open(dir); err == nil {
 		_ = unix.Syncfs(int(f.Fd())) // after an error the disk does not come to rest, which the result says
 		_ = f.Close()
 	}
-	writeback, c.rested = time.Since(began), false
-	for deadline := time.Now().Add(min(restTimeout, c.plan.warmupCap)); !c.rested && time.Now().Before(deadline) && ctx.Err() == nil; {
+	writeback, s.rested = time.Since(began), false
+	for deadline := time.Now().Add(min(restTimeout, s.opts.warmupCap)); !s.rested && time.Now().Before(deadline) && ctx.Err() == nil; {
 		sectors, _ := deviceCounters(dir)
 		_, free := diskSpace(dir)
-		cpu := c.cpuWithout(nil)
+		cpu := s.cpuWithout(nil)
 		sleep(ctx, restPoll)
 		sectorsNow, _ := deviceCounters(dir)
 		_, freeNow := diskSpace(dir)
 		moved := max((sectorsNow-sectors)*sectorBytes, float64(freeNow-free)) // free space grows while files are removed
-		c.rested = moved < restBytes*restPoll.Seconds() && c.cpuWithout(nil)-cpu < restCores*restPoll.Seconds()
+		s.rested = moved < restBytes*restPoll.Seconds() && s.cpuWithout(nil)-cpu < restCores*restPoll.Seconds()
 	}
 	return writeback
 }
 
 // cpuWithout returns the CPU time in seconds of all servers but one.
-func (c *comparison) cpuWithout(busy *server) (sum float64) {
-	for _, srv := range c.servers {
+func (s *suite) cpuWithout(busy *server) (sum float64) {
+	for _, srv := range s.servers {
 		if srv != busy {
 			sum += srv.cpu()
 		}

@@ -10,39 +10,36 @@ import (
 	"millrace/tools/millrace/bench"
 )
 
-// loader runs the load of a trial.
-type loader func(ctx context.Context, c *comparison, t *trial) error
-
 // loadGenerated runs the load generator of the row.
-func loadGenerated(ctx context.Context, c *comparison, t *trial) error {
-	_, err := c.generate(ctx, t)
+func loadGenerated(ctx context.Context, s *suite, t *trial) error {
+	_, err := s.generate(ctx, t)
 	return err
 }
 
 // loadShares extends the backlog and runs a share group on it. Each batch has one record, as in queues of jobs.
-func loadShares(ctx context.Context, c *comparison, t *trial) error {
+func loadShares(ctx context.Context, s *suite, t *trial) error {
 	const perSecond = 15_000 // more than the group takes
-	if err := c.fillTo(ctx, t.contender, t.taken+int64(perSecond*(t.leadIn+t.window).Seconds()), raw(16, 16)); err != nil {
+	if err := s.fillTo(ctx, t.contender, t.taken+int64(perSecond*(t.leadIn+t.window).Seconds()), raw(16, 16)); err != nil {
 		return err
 	}
-	err := loadGenerated(ctx, c, t)
+	err := loadGenerated(ctx, s, t)
 	t.taken, t.acked = t.taken+t.acked, 0
 	return err
 }
 
 // fillTo writes to the topic of a system until it has at least so many records.
-func (c *comparison) fillTo(ctx context.Context, p *contender, records int64, args []string) error {
+func (s *suite) fillTo(ctx context.Context, p *contender, records int64, args []string) error {
 	if p.stored >= records {
 		return nil
 	}
 	for p.stored < records {
-		rep, err := c.benchOnce(ctx, p, slices.Concat([]string{"-w", "0", "-d", "1", "-s", strconv.Itoa(p.row.size)}, args))
+		rep, err := s.benchOnce(ctx, p, slices.Concat([]string{"-w", "0", "-d", "1", "-s", strconv.Itoa(p.row.size)}, args))
 		if err != nil {
 			return fmt.Errorf("fill: %w", err)
 		}
 		p.stored += rep.Acked
 	}
-	c.rest(ctx)
+	s.rest(ctx)
 	return nil
 }
 
@@ -50,20 +47,20 @@ func (c *comparison) fillTo(ctx context.Context, p *contender, records int64, ar
 var readAll = []string{"-m", "consume", "--raw", "-w", "0", "-d", "300"}
 
 // readBack reads all records of a system's topic, and makes its rounds invalid if acknowledged ones are missing.
-func (c *comparison) readBack(ctx context.Context, p *contender) error {
-	rep, err := c.benchOnce(ctx, p, readAll)
+func (s *suite) readBack(ctx context.Context, p *contender) error {
+	rep, err := s.benchOnce(ctx, p, readAll)
 	if err != nil {
 		return fmt.Errorf("read back: %w", err)
 	}
 	if rep.Records < p.stored || rep.Records > p.stored+p.failed {
-		p.record.Void = fmt.Sprintf("%d records were acknowledged and %d were read back", p.stored, rep.Records)
+		p.Void = fmt.Sprintf("%d records were acknowledged and %d were read back", p.stored, rep.Records)
 	}
-	p.record.ReadBack += rep.Records
+	p.ReadBack += rep.Records
 	return nil
 }
 
 // benchOnce runs `millrace bench` on a system's topic without observing it.
-func (c *comparison) benchOnce(ctx context.Context, p *contender, args []string) (*bench.Report, error) {
-	rep, err := c.benchReport(ctx, p.srv, append([]string{"-t", p.topic()}, args...)...)
+func (s *suite) benchOnce(ctx context.Context, p *contender, args []string) (*bench.Report, error) {
+	rep, err := s.benchReport(ctx, p.srv, append([]string{"-t", p.topic()}, args...)...)
 	return rep, errors.Join(err, p.srv.alive())
 }

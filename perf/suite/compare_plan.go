@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,7 +21,6 @@ type plan struct {
 	chosen    []*workload
 	command   string // the command line without the paths of this machine
 	budget    time.Duration
-	warmupCap time.Duration
 	dry       bool
 	publish   bool            // a run without a failure is put into the repository
 	brief     bool            // fewer rounds, and warm-ups of a fixed length
@@ -40,18 +38,11 @@ var comparedSystems = []string{sysD2, sysKafka1, sysKafka2, sysD2Log, sysD2Heade
 
 func parsePlan(args []string) (*plan, error) {
 	p := &plan{}
-	var rows, systems, repeat string
+	var repeat string
 	fs := flag.NewFlagSet("suite compare", flag.ContinueOnError)
-	fs.StringVar(&p.binDir, "bin", "bin", "directory of the programs")
-	fs.StringVar(&p.kafka, "kafka", "", "directory whose libs/ has the jars of Apache Kafka")
-	fs.StringVar(&p.binary, "binary", "", "the Millrace binary (default: that in --bin)")
+	p.addFlags(fs, comparedSystems)
 	fs.StringVar(&p.other, "other", "", "another Millrace binary, which runs as the system "+sysOther)
-	fs.StringVar(&p.out, "out", filepath.Join("perf", "out", time.Now().Format("20060102-150405")), "directory for the result file")
-	fs.StringVar(&p.dir, "dir", os.TempDir(), "directory on the disk to measure")
 	fs.StringVar(&p.ram, "ram-dir", "/dev/shm", "directory on a RAM disk")
-	fs.IntVar(&p.port, "port", 0, "first of the consecutive ports of the brokers (default: free ones)")
-	fs.StringVar(&rows, "rows", "", "rows to run, separated by commas; B16* means all that begin so")
-	fs.StringVar(&systems, "systems", "", "systems to run: "+strings.Join(comparedSystems, ", "))
 	fs.StringVar(&repeat, "repeat", "", "result file of a run whose failed and disturbed loads are measured again")
 	fs.BoolVar(&p.cluster, "cluster", false, "only the rows of three nodes")
 	fs.BoolVar(&p.quick, "quick", false, "only show that everything runs: one short round, hardly any warm-up")
@@ -72,7 +63,6 @@ func parsePlan(args []string) (*plan, error) {
 	if err := fs.Parse(args); err != nil {
 		return nil, err
 	}
-	p.rows, p.systems = list(rows), list(systems)
 	p.unpinned = p.other != "" || slices.Contains(p.systems, sysD2Log)
 	pick(&p.options, &p.rounds, 0, 1)
 	if p.brief {

@@ -45,7 +45,7 @@ func requestRows() []*workload {
 func neighbourRows() []*workload {
 	row := func(id, title, codec string, producers int, args ...string) *workload {
 		r := requestRow(codec, fullBatch)
-		r.id, r.title, r.section, r.load, r.producers, r.args = id, title, sectionNeighbours, loadWithNeighbour, producers, append(r.args, args...)
+		r.id, r.title, r.section, r.run, r.producers, r.args = id, title, sectionNeighbours, loadWithNeighbour, producers, append(r.args, args...)
 		r.diskBound, r.unflushed = false, true
 		return r
 	}
@@ -61,7 +61,7 @@ const figureSmall = "small_"
 
 // loadWithNeighbour runs the bulk load of a row. Meanwhile a franz-go producer sends 500 records/s to another topic. The bulk load
 // lasts until that producer has finished, because a stalled broker delays its start by seconds.
-func loadWithNeighbour(ctx context.Context, c *comparison, t *trial) error {
+func loadWithNeighbour(ctx context.Context, s *suite, t *trial) error {
 	obs, err := t.srv.observer()
 	if err != nil {
 		return err
@@ -76,11 +76,11 @@ func loadWithNeighbour(ctx context.Context, c *comparison, t *trial) error {
 	t.meanwhile = func(bulk *running) {
 		defer bulk.proc.Signal(syscall.SIGTERM)
 		if bulk.reached(ctx, bulk.begun) {
-			small, smallErr = c.benchReport(ctx, t.srv, "-t", topic.name, "-s", strconv.Itoa(eventBytes), "--rate", "500",
+			small, smallErr = s.benchReport(ctx, t.srv, "-t", topic.name, "-s", strconv.Itoa(eventBytes), "--rate", "500",
 				"-w", seconds(t.leadIn), "-d", seconds(t.window))
 		}
 	}
-	_, err = c.generate(ctx, t, "-d", seconds(t.window+time.Minute))
+	_, err = s.generate(ctx, t, "-d", seconds(t.window+time.Minute))
 	if err = errors.Join(err, smallErr); err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ const toolRecord = 1000
 
 // comparedRows returns the rows of the comparison in the order in which they run.
 func comparedRows() []*workload {
-	w1 := benchRow("W1", "One client, 128 tasks that each wait for a record of 256 B", 1, "-c", "128")
+	w1 := sameLoad("W1", "One client, 128 tasks that each wait for a record of 256 B")
 	secured := batchRow(64, 100, 4)
 	secured.id, secured.title, secured.setup = secured.id+securedSuffix, secured.title+", with TLS", withTLS
 	ram := *w1
@@ -71,8 +71,16 @@ func optional(rows ...*workload) []*workload {
 
 func benchRow(id, title string, partitions int, args ...string) *workload {
 	return &workload{
-		id: id, title: title, section: sectionProducers, unit: unitRecords, load: loadGenerated, args: args, size: recordSmall, partitions: partitions,
+		id: id, title: title, section: sectionProducers, unit: unitRecords, run: loadGenerated, args: args, size: recordSmall, partitions: partitions,
 	}
+}
+
+// sameLoad returns a row with the load of the profile's row of that name.
+func sameLoad(id, title string) *workload {
+	w := profileRow(id)
+	r := benchRow(id, title, max(1, w.partitions), w.args...)
+	r.generator, r.size = w.generator, w.size
+	return r
 }
 
 func batchRow(kib, partitions, connections int) *workload {
@@ -98,12 +106,12 @@ func batchRows() []*workload {
 func clientRows() []*workload {
 	many := benchRow("P50", "50 idempotent clients, 1 KiB, 100 partitions", 100, "-c", "2000", "--clients", "50", "--idempotent", "--linger", "5")
 	many.size = recordLarge
-	rdkafka := benchRow("S1", "One librdkafka producer, 128 tasks, 256 B", 1)
-	rdkafka.generator, rdkafka.counted = withRdkafka, true
-	stream := benchRow("W10", "One client that fills batches of up to 1 MB, 16 partitions", 16, "--stream", "-c", "30000")
-	stream.unit, stream.size, stream.diskBound, stream.counted = unitMB, recordLarge, true, true
-	return append([]*workload{benchRow("W2", "128 connections, one record of 256 B a request", 1, raw(128, 1)...), many},
-		optional(rdkafka, stream, benchRow("W8", "128 tasks on 32 clients, 16 partitions, 256 B", 16, "-c", "128", "--clients", "32"))...)
+	rdkafka := sameLoad("S1", "One librdkafka producer, 128 tasks, 256 B")
+	rdkafka.counted = true
+	stream := sameLoad("W10", "One client that fills batches of up to 1 MB, 16 partitions")
+	stream.unit, stream.diskBound, stream.counted = unitMB, true, true
+	return append([]*workload{sameLoad("W2", "128 connections, one record of 256 B a request"), many},
+		optional(rdkafka, stream, sameLoad("W8", "128 tasks on 32 clients, 16 partitions, 256 B"))...)
 }
 
 func jsonRows() []*workload {
@@ -121,9 +129,9 @@ func jsonRows() []*workload {
 
 // backlogRows returns the loads of one consumer that reads a topic from its start.
 func backlogRows() []*workload {
-	row := func(id, title string, load loader, fill ...string) *workload {
+	row := func(id, title string, run runner, fill ...string) *workload {
 		r := batchRow(16, 100, 4)
-		r.id, r.title, r.section, r.load, r.backlog = id, title, sectionConsumers, load, append(r.args, fill...)
+		r.id, r.title, r.section, r.run, r.backlog = id, title, sectionConsumers, run, append(r.args, fill...)
 		r.diskBound, r.counted, r.unflushed = false, false, true
 		return r
 	}
@@ -168,9 +176,9 @@ func replicatedRow(single *workload) *workload {
 
 // toolRows returns the rows of Kafka's own tools. Each slice starts a JVM, so they have fewer and longer ones.
 func toolRows() []*workload {
-	row := func(id, title, unit string, load loader, note string) *workload {
+	row := func(id, title, unit string, run runner, note string) *workload {
 		return &workload{
-			id: id, title: title, section: sectionProducers, note: note, unit: unit, load: load, size: toolRecord, partitions: 1,
+			id: id, title: title, section: sectionProducers, note: note, unit: unit, run: run, size: toolRecord, partitions: 1,
 			rounds: 5, window: 3 * time.Second, overhead: 3 * time.Second, counted: true,
 		}
 	}
@@ -186,19 +194,16 @@ func toolRows() []*workload {
 
 // applicationRows returns the rows of transactions and share groups. Kafka needs minutes to warm up for each.
 func applicationRows() []*workload {
-	transactions := func(producers int, title string) *workload {
-		n := strconv.Itoa(producers)
-		return &workload{
-			id: "T" + n, title: title, section: sectionProducers, unit: unitTransactions, load: loadGenerated, generator: withTransactions,
-			args: []string{"-c", n}, size: recordSmall, unflushed: true,
-			note: "Kafka answers a commit before it has written the markers, and retries the next transaction's first write after `add.partitions.to.txn.retry.backoff.ms`. " +
-				"The default of 20 ms would hold a producer below 50 transactions/s, so Kafka runs with 1 ms.",
-		}
+	transactions := func(id, title string) *workload {
+		r := sameLoad(id, title)
+		r.unit, r.partitions, r.unflushed = unitTransactions, 0, true
+		r.note = "Kafka answers a commit before it has written the markers, and retries the next transaction's first write after " +
+			"`add.partitions.to.txn.retry.backoff.ms`. The default of 20 ms would hold a producer below 50 transactions/s, so Kafka runs with 1 ms."
+		return r
 	}
-	return optional(transactions(1, "One producer, transactions of one record"), transactions(16, "16 producers, transactions of one record"), &workload{
-		id: "G16", title: "A share group of 16 consumers, one record at a time", section: sectionConsumers, unit: unitRecords, load: loadShares,
-		generator: withShares, args: []string{"-c", "16"}, size: recordSmall, partitions: 1, overhead: 4 * time.Second, counted: true, unflushed: true,
-		note: "The consumers set `fetch.max.bytes` to 4 KiB for both brokers. For each ShareFetch request Kafka reads the header of every batch within that size, " +
-			"one request at a time, so the default of 50 MB would measure that scan.",
-	})
+	shares := sameLoad("G16", "A share group of 16 consumers, one record at a time")
+	shares.section, shares.run, shares.overhead, shares.counted, shares.unflushed = sectionConsumers, loadShares, 4*time.Second, true, true
+	shares.note = "The consumers set `fetch.max.bytes` to 4 KiB for both brokers. For each ShareFetch request Kafka reads the header of every batch " +
+		"within that size, one request at a time, so the default of 50 MB would measure that scan."
+	return optional(transactions("T1", "One producer, transactions of one record"), transactions("T16", "16 producers, transactions of one record"), shares)
 }

@@ -53,12 +53,12 @@ func parseSummary(summary *regexp.Regexp, text string, records int64, r *result)
 	return nil
 }
 
-func loadProducerTool(ctx context.Context, c *comparison, t *trial) error {
+func loadProducerTool(ctx context.Context, s *suite, t *trial) error {
 	t.acked = t.records(producerRecords)
-	return c.tool(ctx, t, "ProducerPerformance", producerOutput, t.acked, "--throughput", "-1", "--record-size", strconv.Itoa(t.row.size))
+	return s.tool(ctx, t, "ProducerPerformance", producerOutput, t.acked, "--throughput", "-1", "--record-size", strconv.Itoa(t.row.size))
 }
 
-func loadPayloadTool(ctx context.Context, c *comparison, t *trial) error {
+func loadPayloadTool(ctx context.Context, s *suite, t *trial) error {
 	const payloads = 1000
 	file := filepath.Join(t.srv.dir, "payloads.txt")
 	lines := slices.Collect(slices.Chunk(bench.JSONEvents(payloads*t.row.size), t.row.size))
@@ -66,28 +66,28 @@ func loadPayloadTool(ctx context.Context, c *comparison, t *trial) error {
 		return err
 	}
 	t.acked = t.records(payloadRecords)
-	return c.tool(ctx, t, "ProducerPerformance", producerOutput, t.acked, "--throughput", "-1", "--payload-file", file)
+	return s.tool(ctx, t, "ProducerPerformance", producerOutput, t.acked, "--throughput", "-1", "--payload-file", file)
 }
 
-func loadConsumerTool(ctx context.Context, c *comparison, t *trial) error {
+func loadConsumerTool(ctx context.Context, s *suite, t *trial) error {
 	records := t.records(consumerRecords)
-	if err := c.fillTo(ctx, t.contender, records, raw(4, 5, "--batch", "16384")); err != nil {
+	if err := s.fillTo(ctx, t.contender, records, raw(4, 5, "--batch", "16384")); err != nil {
 		return err
 	}
-	return c.tool(ctx, t, "ConsumerPerformance", consumerOutput, records, "--timeout", "60000") // a busy machine may take 10 s to join
+	return s.tool(ctx, t, "ConsumerPerformance", consumerOutput, records, "--timeout", "60000") // a busy machine may take 10 s to join
 }
 
-func loadLatencyTool(ctx context.Context, c *comparison, t *trial) error {
+func loadLatencyTool(ctx context.Context, s *suite, t *trial) error {
 	t.acked = t.records(latencyRecords)
-	return c.tool(ctx, t, "EndToEndLatency", latencyOutput, t.acked, "--producer-acks", "all", "--record-size", strconv.Itoa(t.row.size))
+	return s.tool(ctx, t, "EndToEndLatency", latencyOutput, t.acked, "--producer-acks", "all", "--record-size", strconv.Itoa(t.row.size))
 }
 
 // records returns the number of records for a tool.
 func (t *trial) records(perSecond float64) int64 { return int64(perSecond * t.window.Seconds()) }
 
 // tool runs one of Kafka's tools with the heap that its script gives it.
-func (c *comparison) tool(ctx context.Context, t *trial, class string, summary *regexp.Regexp, records int64, args ...string) error {
-	args = slices.Concat(c.javaArgs("-Xmx512M", "-Duser.language=en", "-Duser.country=US"),
+func (s *suite) tool(ctx context.Context, t *trial, class string, summary *regexp.Regexp, records int64, args ...string) error {
+	args = slices.Concat(s.javaArgs("-Xmx512M", "-Duser.language=en", "-Duser.country=US"),
 		[]string{"org.apache.kafka.tools." + class, "--bootstrap-server", t.srv.addr, "--topic", t.topic(), "--num-records", strconv.FormatInt(records, 10)}, args)
 	from := t.srv.sample()
 	text, err := process.Output(ctx, "java", args...)

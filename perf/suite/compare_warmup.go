@@ -86,11 +86,11 @@ func (c *comparison) warmUpAll(ctx context.Context, all []*contender, spare time
 			if p.srv.millrace() != millrace {
 				continue
 			}
-			least := c.plan.leastWarmup(p.record.System, !p.srv.loaded)
+			least := c.plan.leastWarmup(p.System, !p.srv.loaded)
 			if err := c.warmUp(ctx, p, all, least, min(c.plan.warmupCap, least+max(0, spare)/spareShare)); err != nil {
-				return fmt.Errorf("warm up %s: %w", p.record.System, err)
+				return fmt.Errorf("warm up %s: %w", p.System, err)
 			}
-			spare -= time.Duration(p.record.Warmup.Seconds*float64(time.Second)) - least
+			spare -= time.Duration(p.Warmup.Seconds*float64(time.Second)) - least
 			if p.row.diskBound {
 				p.srv.suspend()
 			}
@@ -104,13 +104,13 @@ func (c *comparison) warmUp(ctx context.Context, p *contender, all []*contender,
 	if !c.rested {
 		c.rest(ctx)
 	}
-	w := &p.record.Warmup
+	w := &p.Warmup
 	var elapsed time.Duration // without the time to create and delete topics
 	for over, empty := false, 0; !over; {
 		if _, err := c.makeReady(ctx, p, all); err != nil {
 			return err
 		}
-		t := &trial{contender: p, leadIn: sliceLeadIn, window: c.plan.sliceOf(p.row) << empty}
+		t := &trial{contender: p, result: p.newResult(), leadIn: sliceLeadIn, window: c.plan.sliceOf(p.row) << empty}
 		began, compiled := time.Now(), p.srv.compilerSeconds()
 		if err := c.try(ctx, t); errors.Is(err, fs.ErrNotExist) && empty < emptyMax {
 			empty++
@@ -128,10 +128,10 @@ func (c *comparison) warmUp(ctx context.Context, p *contender, all []*contender,
 		elapsed += took
 		s := warmSlice{Rate: t.result.get("rate"), CPU: t.result.get("us_per_msg"), Compiling: (p.srv.compilerSeconds() - compiled) / took.Seconds()}
 		over = w.add(s, elapsed, least, limit)
-		fmt.Printf("  %-8s %5.0f s  %s, compilers %.2f cores\n", p.record.System, w.Seconds, progressLine(t.result), s.Compiling)
+		fmt.Printf("  %-8s %5.0f s  %s, compilers %.2f cores\n", p.System, w.Seconds, progressLine(t.result), s.Compiling)
 	}
 	if w.Capped {
-		fmt.Printf("  %-8s reached the cap of its warm-up\n", p.record.System)
+		fmt.Printf("  %-8s reached the cap of its warm-up\n", p.System)
 	}
 	return nil
 }

@@ -49,8 +49,7 @@ func (s *suite) runCores(ctx context.Context) error {
 	var all []threadCosts
 	for _, w := range coresLoads() {
 		w.id, w.asItComes = coresRow, true
-		s.task = task{w: w, system: system, disk: diskOwn, window: s.opts.duration}
-		c, err := s.measureThreads(ctx)
+		c, err := s.measureThreads(ctx, newContender(w, system, s.opts.duration))
 		if err != nil {
 			return fmt.Errorf("%s, %s: %w", coresRow, w.title, err)
 		}
@@ -72,17 +71,16 @@ func enlarge(srv *server) (err error) {
 	return err
 }
 
-// measureThreads runs the current task on a new server, and reads the threads of the first node in the middle of its window.
-func (s *suite) measureThreads(ctx context.Context) (c threadCosts, err error) {
-	w := s.task.w
-	srv, err := s.serveWith(ctx, s.task.system, w, enlarge)
+// measureThreads runs a load on a new server, and reads the threads of the first node in the middle of its window.
+func (s *suite) measureThreads(ctx context.Context, p *contender) (c threadCosts, err error) {
+	srv, err := s.serveWith(ctx, p.System, p.row, enlarge)
 	if err != nil {
 		return c, err
 	}
 	defer srv.close()
 	var from, to threadSample
-	t := s.trialOf(srv, w, newResult(w, srv.system, diskOwn), "bench")
-	t.sameReplicas = false
+	t := s.trialOf(p, "bench")
+	t.srv, t.sameReplicas = srv, false
 	t.meanwhile = func(load *running) {
 		if load.reached(ctx, load.opened) {
 			from = sampleThreads(srv.nodes[0])
@@ -97,7 +95,7 @@ func (s *suite) measureThreads(ctx context.Context) (c threadCosts, err error) {
 	if err = errors.Join(err, srv.alive()); err != nil {
 		return c, err
 	}
-	return costsBetween(w.title, from, to)
+	return costsBetween(p.row.title, from, to)
 }
 
 // writeThreadCosts prints what was measured.

@@ -21,7 +21,7 @@
 //
 // The gate (gate*.go) runs a short comparison with the previous release, and checks the counts of a short profile.
 //
-// All four modes have one type of row (workload.go), and one way to run its load in rounds (trial.go).
+// All four modes have one type of row (workload.go). A contender is a row on one system, and gets a trial in each round (trial.go).
 //
 // Results of one row are compared within one run. The table marks rows in which the load generator may have been the
 // bottleneck, or in which an acknowledged record was lost.

@@ -54,9 +54,9 @@ func parseOutages(text []byte) ([]outage, error) {
 }
 
 // runFailover measures the pauses of acknowledgements.
-func runFailover(ctx context.Context, s *suite, _ *server, _ *workload, r *result) error {
+func runFailover(ctx context.Context, s *suite, t *trial) error {
 	all, err := s.outages(ctx, s.opts.kills)
-	r.bookOutages(all)
+	t.result.bookOutages(all)
 	return err
 }
 
@@ -77,7 +77,7 @@ func (r *result) bookOutages(all []outage) {
 const metadataBenchmarks = "^Benchmark(AlterPartition|Commit|Snapshot|RegisterBroker)$"
 
 // runMetadata runs the benchmarks of the replicated metadata.
-func runMetadata(ctx context.Context, s *suite, _ *server, _ *workload, r *result) error {
+func runMetadata(ctx context.Context, s *suite, t *trial) error {
 	program := s.bin("raft.test")
 	if _, err := os.Stat(program); err != nil {
 		return errors.New("SKIPPED: the benchmarks of package raft were not built")
@@ -90,8 +90,8 @@ func runMetadata(ctx context.Context, s *suite, _ *server, _ *workload, r *resul
 	if err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
-	parseBenchmarks([]byte(out), r.outside)
-	if len(r.Figures) == 0 {
+	parseBenchmarks([]byte(out), t.result.outside)
+	if len(t.result.Figures) == 0 {
 		return errors.New("no benchmark ran")
 	}
 	return nil

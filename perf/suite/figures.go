@@ -85,7 +85,7 @@ func (r *result) book(w *workload, srv *server, rep *bench.Report, o *observed) 
 		}
 	}
 	if srv.millrace() {
-		r.engines(w, srv, o, requests, gb)
+		r.engines(srv, o, requests, gb)
 	}
 }
 
@@ -148,7 +148,7 @@ func (r *result) processors(srv *server, rep *bench.Report, o *observed, span, r
 
 // engines computes figures from Millrace's metrics of storage and heap. For a cluster, the flush time is that of the
 // slowest broker, and the wraps are those of the broker with the fewest.
-func (r *result) engines(w *workload, srv *server, o *observed, requests, gb float64) {
+func (r *result) engines(srv *server, o *observed, requests, gb float64) {
 	delta := func(name string) float64 { return o.to.metrics[name] - o.from.metrics[name] }
 	r.set("own_bytes", (delta("millrace_shard_wal_bytes_total")+delta("millrace_shard_segment_bytes_total")+delta("millrace_shard_checkpoint_bytes_total"))/(gb*1e9))
 	if requests > 0 {
@@ -170,9 +170,6 @@ func (r *result) engines(w *workload, srv *server, o *observed, requests, gb flo
 		wraps = min(wraps, written/float64(srv.wal))
 	}
 	r.set("wraps", wraps)
-	if srv.flushing() && w.run != nil && !w.light && wraps < wrapsWanted { // only the profile has new brokers for each trial
-		r.mark(fmt.Sprintf("WAL only %.1fx", wraps))
-	}
 }
 
 // markUnsustained is the mark of an open loop that fell behind.
@@ -185,6 +182,3 @@ const unsentMax = 0.01
 func unsustained(rep *bench.Report) bool {
 	return float64(rep.Unsent) > unsentMax*float64(rep.Sent+rep.Unsent)
 }
-
-// wrapsWanted is how often a run should fill the write-ahead log, so that it mostly overwrites existing blocks.
-const wrapsWanted = 3

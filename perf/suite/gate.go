@@ -110,7 +110,7 @@ func (g *gate) splitRows(withSpeed, withCounts bool) (speed []string, err error)
 		return ids
 	}
 	if withSpeed {
-		speed = choose(comparedRows(), speedRows, func(w *workload) bool { return w.load != nil && !w.long })
+		speed = choose(comparedRows(), speedRows, func(w *workload) bool { return w.run != nil && !w.long })
 	}
 	if g.rows = nil; withCounts {
 		g.rows = choose(workloads(), countedRows, func(w *workload) bool { return slices.Contains(countedRows, w.id) || !slices.Contains(speed, w.id) })

@@ -21,7 +21,8 @@ const (
 )
 
 // runKills alternately kills the leader and a follower during an open loop, and measures the pauses of acknowledgements.
-func runKills(ctx context.Context, s *suite, srv *server, _ *workload, r *result) error {
+func runKills(ctx context.Context, s *suite, t *trial) error {
+	srv, r := t.srv, t.result
 	obs, err := srv.observer()
 	if err != nil {
 		return err

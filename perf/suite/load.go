@@ -34,18 +34,6 @@ type observed struct {
 	void            []string // reasons why the run is invalid, apart from the load generator's report
 }
 
-// warmup returns how long the current load runs before it is profiled or measured.
-func (s *suite) warmup() time.Duration { return max(s.opts.warmup, s.task.w.warmup) }
-
-// beforeWindow returns how long the load runs before its window. Profiles and counts slow the broker down, so they are
-// taken before the window.
-func (s *suite) beforeWindow(profile string) time.Duration {
-	if profile == "" {
-		return s.warmup()
-	}
-	return s.warmup() + s.probes.takes + countFor + s.opts.probe + profileStart
-}
-
 func seconds(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), 'f', -1, 64) }
 
 // running is a load generator that runs.

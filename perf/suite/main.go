@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -50,9 +49,6 @@ func runProfile(ctx context.Context, args []string) error {
 	}
 	s := newSuite(*o)
 	began := time.Now()
-	if s.opts.out == "" {
-		s.opts.out = filepath.Join("perf", "out", began.Format("20060102-150405"))
-	}
 	if err := os.MkdirAll(s.opts.out, 0o755); err != nil {
 		return err
 	}
@@ -68,10 +64,10 @@ func runProfile(ctx context.Context, args []string) error {
 		}
 		s.note("limits: %v", err)
 	}
-	if err := s.runCores(ctx); err != nil || len(s.tasks()) == 0 && s.wantsCores() {
+	if err := s.runCores(ctx); err != nil || len(s.lineUp()) == 0 && s.wantsCores() {
 		return err
 	}
-	if len(s.tasks()) == 0 {
+	if len(s.lineUp()) == 0 {
 		return fmt.Errorf("no row is called %s", strings.Join(s.opts.rows, ","))
 	}
 	raw := s.measure(ctx)

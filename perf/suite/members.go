@@ -40,7 +40,8 @@ type crowd struct {
 
 // runMembers measures how long many members need to join one group and to get their partitions, and what the group costs
 // then.
-func runMembers(ctx context.Context, s *suite, srv *server, w *workload, r *result) error {
+func runMembers(ctx context.Context, s *suite, t *trial) error {
+	srv, r := t.srv, t.result
 	obs, err := srv.observer()
 	if err != nil {
 		return err
@@ -50,9 +51,9 @@ func runMembers(ctx context.Context, s *suite, srv *server, w *workload, r *resu
 	if err := obs.makeLargeTopic(ctx, topic); err != nil {
 		return err
 	}
-	window := max(s.task.window, membersWindow)
+	window := max(t.window, membersWindow)
 	core := func(from, to meter) float64 { return (to.seconds - from.seconds) / window.Seconds() }
-	sleep(ctx, s.warmup())
+	sleep(ctx, t.warmup)
 	first := srv.meter()
 	sleep(ctx, window)
 	idle := srv.meter()
@@ -63,7 +64,7 @@ func runMembers(ctx context.Context, s *suite, srv *server, w *workload, r *resu
 	defer members.Wait()
 	defer stop()
 	began := time.Now()
-	err = s.profileBeside(ctx, srv, w, "joining", func() error {
+	err = s.profileBeside(ctx, t, "joining", func() error {
 		for i := range membersClients {
 			client, err := kgo.NewClient(append(srv.seeds(), kgo.DisableClientMetrics())...)
 			if err != nil {
@@ -108,7 +109,7 @@ func runMembers(ctx context.Context, s *suite, srv *server, w *workload, r *resu
 	if n := g.settled.Load(); n < membersCount {
 		r.mark(fmt.Sprintf(markVoid+": %d members have no partition any more", membersCount-n))
 	}
-	return s.profileBeside(ctx, srv, w, "stable", func() error { return nil })
+	return s.profileBeside(ctx, t, "stable", func() error { return nil })
 }
 
 // makeLargeTopic creates a topic in two steps, because Apache Kafka refuses 10,000 partitions in one.

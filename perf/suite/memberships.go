@@ -62,13 +62,12 @@ func (r *result) turns(prefix string, from, to meter) {
 }
 
 // profileBeside takes profiles of the broker while f runs, if they are taken in this round.
-func (s *suite) profileBeside(ctx context.Context, srv *server, w *workload, phase string, f func() error) error {
-	name := s.profileName(w, srv.system)
-	if name == "" {
+func (s *suite) profileBeside(ctx context.Context, t *trial, phase string, f func() error) error {
+	if t.profile == "" {
 		return f()
 	}
 	done := make(chan spent, 1)
-	go func() { done <- s.profile(ctx, srv, nil, name+"-"+phase, s.task.window)() }()
+	go func() { done <- s.profile(ctx, t.srv, nil, t.profile+"-"+phase, t.window)() }()
 	err := f()
 	<-done
 	return err

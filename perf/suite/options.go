@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 )
@@ -14,8 +15,8 @@ type options struct {
 	binDir      string
 	out         string
 	dir         string
-	rows        []string
-	systems     []string
+	rows        list
+	systems     list
 	kafka       string
 	binary      string // path of the Millrace binary, if it is not the one in binDir
 	other       string // path of another Millrace binary
@@ -43,6 +44,7 @@ type options struct {
 	fill       time.Duration
 	probe      time.Duration // duration of a profile
 	slice      time.Duration // duration of one measurement of the limits
+	warmupCap  time.Duration // longest warm-up of one system for one row of the comparison
 	soak       time.Duration // window of W9; 0 means the same as for other rows
 
 	cluster    bool  // run the rows of clusters
@@ -59,15 +61,7 @@ func parseOptions(args []string) (*options, error) {
 
 // parse adds the flags of the profile to fs, and parses args.
 func (o *options) parse(fs *flag.FlagSet, args []string) error {
-	var rows, systems string
-	fs.IntVar(&o.port, "port", 0, "first of the consecutive ports of the brokers (default: free ones)")
-	fs.StringVar(&o.binary, "binary", "", "the Millrace binary (default: that in --bin)")
-	fs.StringVar(&o.binDir, "bin", "bin", "directory of the programs")
-	fs.StringVar(&o.out, "out", "", "directory for the results (default perf/out/<time>)")
-	fs.StringVar(&o.dir, "dir", os.TempDir(), "directory on the disk to measure")
-	fs.StringVar(&rows, "rows", "", "rows to run, separated by commas; W3* means all that begin so")
-	fs.StringVar(&systems, "systems", "", "systems to run: "+strings.Join(systemOrder, ", "))
-	fs.StringVar(&o.kafka, "kafka", "", "compare the rows of operations with the Apache Kafka whose jars are in libs/ of this directory")
+	o.addFlags(fs, systemOrder)
 	fs.BoolVar(&o.quick, "quick", false, "the survey of three minutes; with rows, systems or rounds: one short round of fewer rows")
 	fs.StringVar(&o.brokers, "brokers", "", "run the survey against these running brokers, host:port separated by commas")
 	fs.StringVar(&o.clientConfig, "command-config", "", "with --brokers: file with Kafka's client settings for TLS and SASL")
@@ -87,7 +81,6 @@ func (o *options) parse(fs *flag.FlagSet, args []string) error {
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
-	o.rows, o.systems = list(rows), list(systems)
 	o.profileNull = len(o.systems) > 0
 	said := map[string]bool{}
 	fs.Visit(func(f *flag.Flag) { said[f.Name] = true })
@@ -108,11 +101,26 @@ func (o *options) parse(fs *flag.FlagSet, args []string) error {
 	return nil
 }
 
-func list(text string) []string {
-	if text == "" {
-		return nil
-	}
-	return strings.Split(text, ",")
+// addFlags adds the flags that all modes have. systems has the names that --systems takes.
+func (o *options) addFlags(fs *flag.FlagSet, systems []string) {
+	fs.IntVar(&o.port, "port", 0, "first of the consecutive ports of the brokers (default: free ones)")
+	fs.StringVar(&o.binary, "binary", "", "the Millrace binary (default: that in --bin)")
+	fs.StringVar(&o.binDir, "bin", "bin", "directory of the programs")
+	fs.StringVar(&o.out, "out", filepath.Join("perf", "out", time.Now().Format("20060102-150405")), "directory for the results")
+	fs.StringVar(&o.dir, "dir", os.TempDir(), "directory on the disk to measure")
+	fs.Var(&o.rows, "rows", "rows to run, separated by commas; W1* means all that begin so")
+	fs.Var(&o.systems, "systems", "systems to run: "+strings.Join(systems, ", "))
+	fs.StringVar(&o.kafka, "kafka", "", "compare with the Apache Kafka whose jars are in libs/ of this directory")
+}
+
+// list is the value of a flag whose items are separated by commas.
+type list []string
+
+func (l *list) String() string { return strings.Join(*l, ",") }
+
+func (l *list) Set(text string) error {
+	*l = strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
+	return nil
 }
 
 // javaWarmup is the time in which a new Java virtual machine compiles the most used code.

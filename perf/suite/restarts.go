@@ -45,7 +45,8 @@ type reading struct {
 }
 
 // runRestarts restarts the consumers of a group one after the other. Each next one is stopped when the last one reads.
-func runRestarts(ctx context.Context, s *suite, srv *server, w *workload, r *result) error {
+func runRestarts(ctx context.Context, s *suite, t *trial) error {
+	srv, r := t.srv, t.result
 	obs, err := srv.observer()
 	if err != nil {
 		return err
@@ -81,7 +82,7 @@ func runRestarts(ctx context.Context, s *suite, srv *server, w *workload, r *res
 	if err := g.stable(ctx, obs.client); err != nil {
 		return err
 	}
-	sleep(ctx, s.warmup())
+	sleep(ctx, t.warmup)
 	g.forget()
 	sleep(ctx, restartCalm)
 	r.set("calm_gap", g.longestKept())
@@ -92,7 +93,7 @@ func runRestarts(ctx context.Context, s *suite, srv *server, w *workload, r *res
 		restarts /= 5
 	}
 	var began, read time.Time
-	err = s.profileBeside(ctx, srv, w, "restarts", func() error {
+	err = s.profileBeside(ctx, t, "restarts", func() error {
 		began = time.Now()
 		for i := range restarts {
 			consumers[i].stop()

@@ -27,11 +27,6 @@ type result struct {
 	Errors  []string              `json:"errors,omitempty"` // errors of rounds without figures
 }
 
-// newResult returns the result of one round of a row, without figures.
-func newResult(w *workload, system, disk string) *result {
-	return &result{Row: w.id, Title: w.title, System: system, Disk: disk, Rounds: 1, Figures: map[string]float64{}}
-}
-
 func (r *result) set(name string, value float64) {
 	if !math.IsNaN(value) && !math.IsInf(value, 0) {
 		r.Figures[name] = value

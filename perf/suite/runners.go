@@ -40,22 +40,9 @@ func defaultRate(w *workload) float64 {
 	return 40_000
 }
 
-// profileName returns the name for the profiles of a row, or "" if there are none. Null brokers are profiled only if they
-// are on the command line.
-func (s *suite) profileName(w *workload, system string) string {
-	if !s.probing || isNull(system) && !s.opts.profileNull {
-		return ""
-	}
-	name := w.id + "-" + strings.ReplaceAll(system, "+", "-")
-	if s.task.disk != diskOwn {
-		name += "-" + s.task.disk
-	}
-	return name
-}
-
 // runProduce runs one load generator that produces, or produces and consumes.
-func runProduce(ctx context.Context, s *suite, srv *server, w *workload, r *result) error {
-	_, err := s.runTrial(ctx, s.trialOf(srv, w, r, "bench"))
+func runProduce(ctx context.Context, s *suite, t *trial) error {
+	_, err := s.runTrial(ctx, t)
 	return err
 }
 
@@ -69,9 +56,9 @@ func (s *suite) runTrial(ctx context.Context, t *trial, more ...string) (*bench.
 }
 
 // runAlone runs the producer of a row without its consumers, profiles and verification.
-func (s *suite) runAlone(ctx context.Context, srv *server, w *workload, topic string) (*bench.Report, error) {
-	t := s.trialOf(srv, w, newResult(w, srv.system, s.task.disk), topic)
-	t.leadIn, t.profile, t.verify = s.warmup(), "", false
+func (s *suite) runAlone(ctx context.Context, beside *trial, topic string) (*bench.Report, error) {
+	t := beside.on(topic)
+	t.result, t.leadIn, t.profile, t.verify = t.newResult(), t.warmup, "", false
 	rep, err := s.runTrial(ctx, t, "-m", "produce")
 	if err == nil && rep.Failed > 0 {
 		return nil, fmt.Errorf("the producer alone: %v", rep.Failures)
@@ -81,17 +68,17 @@ func (s *suite) runAlone(ctx context.Context, srv *server, w *workload, topic st
 
 // runTail measures a producer whose records are read by tail readers, and then the producer alone. The difference is the
 // cost of the readers.
-func runTail(ctx context.Context, s *suite, srv *server, w *workload, r *result) error {
-	rep, err := s.runTrial(ctx, s.trialOf(srv, w, r, "bench"))
+func runTail(ctx context.Context, s *suite, t *trial) error {
+	rep, err := s.runTrial(ctx, t)
 	if err != nil {
 		return err
 	}
-	alone, err := s.runAlone(ctx, srv, w, "alone")
+	alone, err := s.runAlone(ctx, t, "alone")
 	if err != nil {
 		return err
 	}
-	r.beside(alone, rep)
-	r.set("cpu_per_gb_out", (rep.CPU.BrokerPerGB-alone.CPU.BrokerPerGB)/float64(w.consumers))
+	t.result.beside(alone, rep)
+	t.result.set("cpu_per_gb_out", (rep.CPU.BrokerPerGB-alone.CPU.BrokerPerGB)/float64(t.row.consumers))
 	return nil
 }
 
@@ -103,46 +90,46 @@ func (r *result) beside(alone, rep *bench.Report) {
 	}
 }
 
-// fill writes the topic "backlog", and checks that it has all acknowledged records.
-func (s *suite) fill(ctx context.Context, srv *server, w *workload, r *result) error {
-	args := []string{"-w", "0", "-d", seconds(s.opts.fill), "-t", "backlog", "-s", strconv.Itoa(w.size), "-p", strconv.Itoa(max(1, w.partitions))}
-	rep, err := s.benchReport(ctx, srv, append(args, w.args...)...)
+// fill writes the topic "backlog" with a load, and checks that it has all acknowledged records.
+func (s *suite) fill(ctx context.Context, t *trial, load []string) error {
+	args := []string{"-w", "0", "-d", seconds(s.opts.fill), "-t", "backlog", "-s", strconv.Itoa(t.row.size), "-p", strconv.Itoa(max(1, t.row.partitions))}
+	rep, err := s.benchReport(ctx, t.srv, append(args, load...)...)
 	if err != nil {
 		return fmt.Errorf("fill: %w", err)
 	}
-	return r.stored(ctx, srv, "backlog", rep)
+	return t.result.stored(ctx, t.srv, "backlog", rep)
 }
 
 // backlog fills a topic, and then limits the memory of the broker to less than the topic's size.
-func (s *suite) backlog(ctx context.Context, srv *server, w *workload, r *result) error {
-	if err := s.fill(ctx, srv, w, r); err != nil {
+func (s *suite) backlog(ctx context.Context, t *trial) error {
+	if err := s.fill(ctx, t, t.row.args); err != nil {
 		return err
 	}
-	filled := directoryBytes(srv.dir)
-	forget(srv.dir)
-	if !s.limitMemory(srv.leader().Child().PID(), max(int64(filled)/4, 192<<20)) {
-		r.mark("memory not limited")
+	filled := directoryBytes(t.srv.dir)
+	forget(t.srv.dir)
+	if !s.limitMemory(t.srv.leader().Child().PID(), max(int64(filled)/4, 192<<20)) {
+		t.result.mark("memory not limited")
 	}
 	sleep(ctx, settle)
 	return nil
 }
 
 // runCatchUp measures readers of a backlog.
-func runCatchUp(ctx context.Context, s *suite, srv *server, w *workload, r *result) error {
-	if err := s.backlog(ctx, srv, w, r); err != nil {
+func runCatchUp(ctx context.Context, s *suite, t *trial) error {
+	srv, r := t.srv, t.result
+	if err := s.backlog(ctx, t); err != nil {
 		return err
 	}
-	name := s.profileName(w, srv.system)
 	draw := func() spent { return spent{} }
 	before := srv.sample()
-	args := []string{"bench", "-b", srv.addr, "-m", "consume", "--raw", "-t", "backlog", "--consumers", strconv.Itoa(w.consumers), "-d", "60"}
+	args := []string{"bench", "-b", srv.addr, "-m", "consume", "--raw", "-t", "backlog", "--consumers", strconv.Itoa(t.row.consumers), "-d", "60"}
 	reader, err := launchLoad(srv, s.bin("millrace"), append(args, srv.access.args...)...)
 	if err != nil {
 		return err
 	}
 	var profiling sync.WaitGroup
-	if name != "" {
-		profiling.Go(func() { draw = s.profile(ctx, srv, reader.proc, name, time.Second) })
+	if t.profile != "" {
+		profiling.Go(func() { draw = s.profile(ctx, srv, reader.proc, t.profile, time.Second) })
 	}
 	rep, err := reader.report(ctx)
 	profiling.Wait()
@@ -162,24 +149,24 @@ func runCatchUp(ctx context.Context, s *suite, srv *server, w *workload, r *resu
 
 // runCatchUpLive measures a producer alone, and then together with a reader of a backlog. The figures are those of the
 // second measurement.
-func runCatchUpLive(ctx context.Context, s *suite, srv *server, w *workload, r *result) error {
-	if err := s.backlog(ctx, srv, w, r); err != nil {
+func runCatchUpLive(ctx context.Context, s *suite, t *trial) error {
+	if err := s.backlog(ctx, t); err != nil {
 		return err
 	}
-	alone, err := s.runAlone(ctx, srv, w, "live")
+	alone, err := s.runAlone(ctx, t, "live")
 	if err != nil {
 		return err
 	}
 	reading, stop := context.WithCancel(ctx)
 	var readers sync.WaitGroup
-	readers.Go(func() { s.keepReading(reading, srv, "backlog") })
-	rep, err := s.runTrial(ctx, s.trialOf(srv, w, r, "live"))
+	readers.Go(func() { s.keepReading(reading, t.srv, "backlog") })
+	rep, err := s.runTrial(ctx, t.on("live"))
 	stop()
 	readers.Wait()
 	if err != nil {
 		return err
 	}
-	r.beside(alone, rep)
+	t.result.beside(alone, rep)
 	return nil
 }
 
@@ -194,22 +181,22 @@ func (s *suite) keepReading(ctx context.Context, srv *server, topic string) {
 }
 
 // runMixed measures all kinds of requests together.
-func runMixed(ctx context.Context, s *suite, srv *server, w *workload, r *result) error {
+func runMixed(ctx context.Context, s *suite, t *trial) error {
 	beside, stop := context.WithCancel(ctx)
 	var others sync.WaitGroup
-	others.Go(func() { s.keepReading(beside, srv, "mixed") })
+	others.Go(func() { s.keepReading(beside, t.srv, "mixed") })
 	var commits atomic.Int64
 	var commitErr error
-	others.Go(func() { commitErr = commitOffsets(beside, srv.addr, &commits) })
+	others.Go(func() { commitErr = commitOffsets(beside, t.srv.addr, &commits) })
 	began := time.Now()
-	_, err := s.runTrial(ctx, s.trialOf(srv, w, r, "mixed"))
+	_, err := s.runTrial(ctx, t.on("mixed"))
 	took := time.Since(began)
 	stop()
 	others.Wait()
 	if err != nil {
 		return err
 	}
-	r.set("commits_per_s", float64(commits.Load())/took.Seconds())
+	t.result.set("commits_per_s", float64(commits.Load())/took.Seconds())
 	if commitErr != nil && beside.Err() == nil {
 		return commitErr
 	}
@@ -242,15 +229,15 @@ func commitOffsets(ctx context.Context, addr string, done *atomic.Int64) error {
 }
 
 // runRdkafka runs the load generator with librdkafka.
-func runRdkafka(ctx context.Context, s *suite, srv *server, w *workload, r *result) error {
-	if _, err := os.Stat(s.bin(w.generator[0])); err != nil {
+func runRdkafka(ctx context.Context, s *suite, t *trial) error {
+	if _, err := os.Stat(s.bin(t.row.generator[0])); err != nil {
 		return errors.New("SKIPPED: the librdkafka load generator was not built (see the start of the output)")
 	}
-	rep, err := s.runTrial(ctx, s.trialOf(srv, w, r, "bench"))
-	if err != nil || isNull(srv.system) {
+	rep, err := s.runTrial(ctx, t)
+	if err != nil || isNull(t.srv.system) {
 		return err
 	}
-	return r.stored(ctx, srv, "bench", rep)
+	return t.result.stored(ctx, t.srv, t.topic(), rep)
 }
 
 // stored marks a run as invalid if its topic does not have all acknowledged records. Failed ones may be in the topic or

@@ -26,7 +26,8 @@ var (
 
 // runFollower stops a follower, writes a backlog and starts the follower again during an open loop. Then it measures the
 // open loop alone.
-func runFollower(ctx context.Context, s *suite, srv *server, _ *workload, r *result) error {
+func runFollower(ctx context.Context, s *suite, t *trial) error {
+	srv, r := t.srv, t.result
 	obs, err := srv.observer()
 	if err != nil {
 		return err
@@ -52,8 +53,8 @@ func runFollower(ctx context.Context, s *suite, srv *server, _ *workload, r *res
 		}
 		return ""
 	}
-	for _, t := range []topicShape{backlogTopic, liveTopic} {
-		if _, err := obs.await(ctx, t.name, inSyncTimeout, without); err != nil {
+	for _, topic := range []topicShape{backlogTopic, liveTopic} {
+		if _, err := obs.await(ctx, topic.name, inSyncTimeout, without); err != nil {
 			return fmt.Errorf("broker %d was stopped: %w", follower.id, err)
 		}
 	}
@@ -92,8 +93,8 @@ func runFollower(ctx context.Context, s *suite, srv *server, _ *workload, r *res
 		watching.Wait()
 		r.spent(spent{device: device()})
 	}()
-	for _, t := range []topicShape{backlogTopic, liveTopic} {
-		if _, err := obs.await(ctx, t.name, catchUpMax, inSync(clusterNodes)); err != nil {
+	for _, topic := range []topicShape{backlogTopic, liveTopic} {
+		if _, err := obs.await(ctx, topic.name, catchUpMax, inSync(clusterNodes)); err != nil {
 			return err
 		}
 	}
@@ -110,7 +111,7 @@ func runFollower(ctx context.Context, s *suite, srv *server, _ *workload, r *res
 	}
 	// This is measured last, because brokers that have just started are still writing their new write-ahead logs for the
 	// first time.
-	alone, err := s.benchReport(ctx, srv, append([]string{"-d", seconds(s.task.window), "--warmup", seconds(s.opts.warmup)}, liveLoad...)...)
+	alone, err := s.benchReport(ctx, srv, append([]string{"-d", seconds(t.window), "--warmup", seconds(s.opts.warmup)}, liveLoad...)...)
 	if err != nil {
 		return fmt.Errorf("alone: %w", err)
 	}
@@ -168,7 +169,8 @@ func (o *observer) victim(ctx context.Context, without ...int32) (*node, error) 
 }
 
 // runPartitions creates many partitions and kills a broker.
-func runPartitions(ctx context.Context, s *suite, srv *server, _ *workload, r *result) error {
+func runPartitions(ctx context.Context, s *suite, t *trial) error {
+	srv, r := t.srv, t.result
 	obs, err := srv.observer()
 	if err != nil {
 		return err

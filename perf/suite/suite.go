@@ -32,13 +32,15 @@ type suite struct {
 	loop    *loopDisk
 	reached map[string]float64 // rates by row and system, for rows that run at a share of another row's rate
 	probing bool               // set if profiles and counts are taken in this round
-	task    task               // the current task
+	disk    string             // the disk of new servers
+	servers map[string]*server // servers that are kept between trials, by the system as which they were started
+	rested  bool               // the machine came to rest after the last load
 	notes   []string
 	ports   int // number of ports from --port on that were given out
 }
 
 func newSuite(o options) *suite {
-	return &suite{opts: o, commit: commit(), reached: map[string]float64{}}
+	return &suite{opts: o, commit: commit(), reached: map[string]float64{}, servers: map[string]*server{}}
 }
 
 // bin returns the path of a program.
@@ -59,7 +61,7 @@ func (s *suite) note(format string, args ...any) {
 
 // dataBase returns the parent directory for the data of the current system.
 func (s *suite) dataBase() string {
-	switch s.task.disk {
+	switch s.disk {
 	case diskLoop:
 		return s.loop.mount
 	case diskRAM:
@@ -82,7 +84,7 @@ func (s *suite) begin(ctx context.Context) {
 	for _, m := range s.probes.missing {
 		fmt.Println("  MISSING:", m)
 	}
-	needed := slices.ContainsFunc(s.tasks(), func(t task) bool { return slices.Equal(t.w.generator, withRdkafka) })
+	needed := slices.ContainsFunc(s.lineUp(), func(p *contender) bool { return slices.Equal(p.row.generator, withRdkafka) })
 	if _, err := os.Stat(s.bin(withRdkafka[0])); err != nil && needed {
 		s.note("SKIPPED: S1, since the load generator over librdkafka could not be built (it needs a C compiler and the modules of tools/compat)")
 	}
@@ -97,7 +99,7 @@ func (s *suite) begin(ctx context.Context) {
 // markVoid is the prefix of marks that make a run invalid.
 const markVoid = "VOID"
 
-// measure runs all tasks in rounds, until ctx ends. The first round takes profiles and counts.
+// measure runs all rows in rounds, until ctx ends. The first round takes profiles and counts.
 func (s *suite) measure(ctx context.Context) (all []*result) {
 	more := func(round int) bool {
 		if round > 0 {
@@ -106,14 +108,12 @@ func (s *suite) measure(ctx context.Context) (all []*result) {
 		if round < s.opts.rounds {
 			fmt.Printf("\nround %d of %d\n", round+1, s.opts.rounds)
 		}
+		s.probing = round == 0
 		return round < s.opts.rounds
 	}
-	_ = inRounds(s.tasks(), more, func(round int, t task) error { // the only error is that of ctx
-		s.probing = round == 0
-		if (round == 0 || s.opts.every || t.again()) && (t.rounds == 0 || round < t.rounds) {
-			all = append(all, s.one(ctx, t))
-		}
-		return ctx.Err()
+	_ = inRounds(ctx, s.lineUp(), more, func(p *contender) (*result, error) { // the only error is that of ctx
+		all = append(all, s.one(ctx, p))
+		return all[len(all)-1], nil
 	})
 	return all
 }
@@ -130,38 +130,25 @@ func (s *suite) lookAgain(ctx context.Context, round int) {
 	}
 }
 
-// one runs a task once.
-func (s *suite) one(ctx context.Context, t task) *result {
-	r := newResult(t.w, t.system, t.disk)
-	s.task = t
-	err := s.attempt(ctx, t, r)
+// wrapsWanted is how often a trial on new brokers should fill the write-ahead log, so that it mostly overwrites existing blocks.
+const wrapsWanted = 3
+
+// one runs a trial on new brokers. A failure is part of the result.
+func (s *suite) one(ctx context.Context, p *contender) *result {
+	t := s.trialOf(p, "bench")
+	err, r := s.try(ctx, t), t.result
+	if wraps, ok := r.Figures["wraps"]; ok && t.srv.flushing() && !p.row.light && wraps < wrapsWanted {
+		r.mark(fmt.Sprintf("WAL only %.1fx", wraps))
+	}
 	if r.void() {
 		r.Rounds = 0 // its figures remain in the list of rounds
 	}
-	if err != nil {
-		r.Errors = append(r.Errors, strings.ReplaceAll(err.Error(), "\n", " "))
-		r.Rounds = 0
-	} else if s.reached[t.w.id+" "+t.system] == 0 && t.disk == diskOwn {
-		s.reached[t.w.id+" "+t.system] = r.get("rate")
+	if key := p.row.id + " " + p.System; err != nil {
+		r.Rounds, r.Errors = 0, append(r.Errors, strings.ReplaceAll(err.Error(), "\n", " "))
+	} else if s.reached[key] == 0 && p.disk == diskOwn {
+		s.reached[key] = r.get("rate")
 	}
-	fmt.Println(t.line(r))
 	return r
-}
-
-func (s *suite) attempt(ctx context.Context, t task, r *result) error {
-	if t.w.bare {
-		return t.w.run(ctx, s, nil, t.w, r)
-	}
-	srv, err := s.serve(ctx, t.system, t.w)
-	if err != nil {
-		return err
-	}
-	defer dropGroup()
-	defer srv.close()
-	if err := t.w.run(ctx, s, srv, t.w, r); err != nil {
-		return err
-	}
-	return srv.alive()
 }
 
 // runLimits measures the limits of the machine, or a part of them (see perf/limits).

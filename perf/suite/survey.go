@@ -29,7 +29,7 @@ func surveyLoads() []*workload {
 	load := func(id, title string, size, partitions int, args []string) *workload {
 		return &workload{id: id, title: title, size: size, partitions: partitions, args: args}
 	}
-	read := load("W3-64K", "1 KiB in batches of 64 KiB", recordLarge, 4, raw(4, 5, "--batch", "64KiB"))
+	read := sameLoad("W3-64K", "1 KiB in batches of 64 KiB")
 	read.consumers = 1
 	requests := func(codec string, records int) *workload {
 		r := requestRow(codec, records)
@@ -45,8 +45,8 @@ func surveyLoads() []*workload {
 		load("keyed", "1 KiB with keys, one client", recordLarge, 100, stream("--keys", "100000")),
 		load("J-zstd", "JSON in zstd, one client", recordLarge, 16, stream("--json-values", "--compression", "zstd", "--batch", "256KiB")),
 		requests("lz4", fullBatch), requests("zstd", fullBatch), requests("lz4", 8),
-		load("W1", "128 tasks that wait, 256 B", recordSmall, 1, []string{"-c", "128"}),
-		load("W2", "128 connections, no batches", recordSmall, 1, raw(128, 1)),
+		sameLoad("W1", "128 tasks that wait, 256 B"),
+		sameLoad("W2", "128 connections, no batches"),
 	}
 }
 
@@ -92,9 +92,8 @@ func (s *suite) runSurvey(ctx context.Context, began time.Time) error {
 
 // surveyedServer starts a broker, or stands for those of --brokers.
 func (s *suite) surveyedServer(ctx context.Context) (*server, error) {
-	s.task = task{w: defaultSizes, system: sysD2, disk: diskOwn, window: s.opts.duration}
 	if s.opts.brokers == "" {
-		return s.serve(ctx, sysD2, s.task.w)
+		return s.serve(ctx, sysD2, defaultSizes)
 	}
 	dir, err := scratch(s.opts.dir)
 	srv := &server{system: sysRemote, addr: s.opts.brokers, dir: dir}
@@ -117,12 +116,10 @@ func (s *suite) survey(ctx context.Context, srv *server, load *workload, topic s
 	if err := manage(ctx, create...); err != nil {
 		return nil, fmt.Errorf("create the topic %s: %w", topic, err)
 	}
-	found = append(found, s.surveyOnce(ctx, s.trialOf(srv, load, newResult(load, srv.system, diskOwn), topic)))
+	found = append(found, s.surveyOnce(ctx, srv, load, topic))
 	if load.consumers > 0 {
 		read := &workload{id: load.id + "-read", title: "one consumer of these", size: load.size, args: []string{"-m", "consume", "--raw"}}
-		t := s.trialOf(srv, read, newResult(read, srv.system, diskOwn), topic)
-		t.leadIn, t.profile, t.verify = 0, "", false
-		found = append(found, s.surveyOnce(ctx, t))
+		found = append(found, s.surveyOnce(ctx, srv, read, topic))
 	}
 	if err := manage(context.WithoutCancel(ctx), "delete"); err != nil { // also after Ctrl-C
 		return nil, fmt.Errorf("the topic %s is left behind: %w", topic, err)
@@ -130,8 +127,11 @@ func (s *suite) survey(ctx context.Context, srv *server, load *workload, topic s
 	return found, nil
 }
 
-func (s *suite) surveyOnce(ctx context.Context, t *trial) finding {
-	t.explain = true
+func (s *suite) surveyOnce(ctx context.Context, srv *server, load *workload, topic string) finding {
+	t := s.trialOf(newContender(load, srv.system, s.opts.duration), topic)
+	if t.srv, t.explain = srv, true; slices.Contains(load.args, "consume") {
+		t.leadIn, t.profile, t.verify = 0, "", false
+	}
 	rep, err := s.runTrial(ctx, t)
 	if err != nil {
 		t.result.Rounds, t.result.Errors = 0, []string{lastLine(err)}

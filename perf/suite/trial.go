@@ -1,20 +1,49 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"millrace/tools/millrace/bench"
 )
 
+// contender is one system in one row, with the results of its rounds.
+type contender struct {
+	systemRecord
+	row       *workload
+	disk      string
+	window    time.Duration // measured time of a trial
+	roundsMax int           // 0: all rounds of the run
+	srv       *server       // nil if each trial has new brokers
+
+	topics         []string // topics that exist; loads use the last one
+	stored, failed int64    // records in these topics, and records that may be there
+	taken          int64    // records that a share group has accepted
+}
+
+func newContender(row *workload, system string, window time.Duration) *contender {
+	return &contender{systemRecord: systemRecord{System: system}, row: row, disk: diskOwn, window: window}
+}
+
+func (p *contender) topic() string { return p.topics[len(p.topics)-1] }
+
+// newResult returns the result of one round, without figures.
+func (p *contender) newResult() *result {
+	return &result{Row: p.row.id, Title: p.row.title, System: p.System, Disk: p.disk, Rounds: 1, Figures: map[string]float64{}}
+}
+
 // trial is one run of a row's load on one system.
 type trial struct {
 	*contender
-	leadIn, window time.Duration
+	warmup         time.Duration       // the part of leadIn before the profiles
+	leadIn, window time.Duration       // load before the measured time, and that time
 	verify         bool                // read the acknowledged records back
 	sameReplicas   bool                // compare the replicas afterwards
 	explain        bool                // the load generator looks for the limit
@@ -25,28 +54,77 @@ type trial struct {
 	acked  int64 // records that were written, including those of the lead-in
 }
 
-// inRounds runs all entries in each round, for as long as more reports true. Every second round has the reverse order, so that a
-// drift of the machine favours no entry.
-func inRounds[T any](entries []T, more func(round int) bool, run func(round int, entry T) error) error {
-	order := slices.Clone(entries)
+// on returns a copy of a trial that has another topic and the same result.
+func (t *trial) on(topic string) *trial {
+	other, p := *t, *t.contender
+	other.contender, p.topics = &p, []string{topic}
+	return &other
+}
+
+// inRounds measures all contenders in each round, for as long as more reports true. Every second round has the reverse order, so
+// that a drift of the machine favours none of them.
+func inRounds(ctx context.Context, all []*contender, more func(round int) bool, measure func(*contender) (*result, error)) error {
+	order := slices.Clone(all)
 	for round := 0; more(round); round++ {
-		for _, entry := range order {
-			if err := run(round, entry); err != nil {
-				return err
+		for _, p := range order {
+			if p.roundsMax > 0 && round >= p.roundsMax {
+				continue
 			}
+			r, err := measure(p)
+			if err = cmp.Or(err, ctx.Err()); err != nil {
+				return fmt.Errorf("%s: %w", p.System, err)
+			}
+			p.Rounds = append(p.Rounds, r)
+			fmt.Printf("  %-13s %-16s round %2d %s\n", r.Row, strings.TrimSuffix(r.System+" "+r.Disk, " "+diskOwn), round+1, progressLine(r))
 		}
 		slices.Reverse(order)
 	}
 	return nil
 }
 
-// trialOf returns a verified trial with the times of the current task, which takes profiles if the round does.
-func (s *suite) trialOf(srv *server, w *workload, r *result, topic string) *trial {
-	profile := s.profileName(w, srv.system)
-	return &trial{
-		contender: &contender{row: w, srv: srv, topics: []string{topic}}, result: r,
-		leadIn: s.beforeWindow(profile), window: s.task.window, verify: !isNull(srv.system), sameReplicas: true, profile: profile,
+// progressLine describes the result of a trial in one line.
+func progressLine(r *result) string {
+	line := fmt.Sprintf("%10s records/s %7.1f MB/s  p50 %8s  p99 %8s  %7.2f us of CPU time a record, %.0f %% stolen",
+		grouped(r.get("rate")), r.get("mb"), millis(r.get("p50")), millis(r.get("p99")), r.get("us_per_msg"), 100*r.get("steal"))
+	if len(r.Errors) > 0 {
+		line = r.Errors[0]
+	} else if isOperation(r) {
+		line = operationLine(r)
+	} else if small := r.get(figureSmall + "p50"); small > 0 {
+		line += ", small producer's p50 " + millis(small)
 	}
+	return strings.Join(append([]string{line}, r.Marks...), "  ! ")
+}
+
+// trialOf returns a verified trial on a new topic, which takes profiles if the round does. Profiles and counts slow the broker down, so
+// they come before the window. Null brokers are profiled only if they are on the command line.
+func (s *suite) trialOf(p *contender, topic string) *trial {
+	warmup := max(s.opts.warmup, p.row.warmup)
+	t := &trial{contender: p, result: p.newResult(), warmup: warmup, leadIn: warmup, window: p.window, verify: !isNull(p.System), sameReplicas: true}
+	if s.probing && (!isNull(p.System) || s.opts.profileNull) {
+		t.profile = strings.TrimSuffix(p.row.id+"-"+strings.ReplaceAll(p.System, "+", "-")+"-"+p.disk, "-"+diskOwn)
+		t.leadIn += s.probes.takes + countFor + s.opts.probe + profileStart
+	}
+	return t.on(topic)
+}
+
+// try runs a trial. It has new brokers unless its contender has a server.
+func (s *suite) try(ctx context.Context, t *trial) (err error) {
+	if s.disk, s.rested = t.disk, false; t.row.bare {
+		return t.row.run(ctx, s, t)
+	}
+	if t.srv == nil {
+		if t.srv, err = s.serve(ctx, t.System, t.row); err != nil {
+			return err
+		}
+		defer dropGroup()
+		defer t.srv.close()
+	}
+	if err = t.row.run(ctx, s, t); err == nil {
+		t.srv.loaded = true
+		t.stored += t.acked
+	}
+	return errors.Join(err, t.srv.alive())
 }
 
 // command returns the load generator of a trial and its arguments.
@@ -98,7 +176,7 @@ func (s *suite) observe(ctx context.Context, t *trial, command []string) (*bench
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		if t.profile != "" && load.reached(ctx, load.begun) {
-			sleep(ctx, s.warmup()-progressEvery)
+			sleep(ctx, t.warmup-progressEvery)
 			o.counted = s.count(ctx, t.srv)
 			draw = s.profile(ctx, t.srv, load.proc, t.profile, s.opts.probe)
 		}

@@ -15,6 +15,7 @@ type workload struct {
 	window    time.Duration // measured time of a trial; 0: as other rows
 
 	// The load.
+	run        runner
 	generator  []string // program and command of the load generator; nil means `millrace bench`
 	args       []string // its arguments
 	size       int      // bytes of a record's value
@@ -30,7 +31,6 @@ type workload struct {
 	cold      bool // a trial reads records that are not in memory
 
 	// In the profile, where each trial has new brokers.
-	run     runner
 	systems []string      // in the order of a round
 	warmup  time.Duration // minimum warm-up
 	share   float64       // for rows with a given rate: share of the rate of the row `of`
@@ -46,7 +46,6 @@ type workload struct {
 	section, unit string
 	note          string // what a reader must know to understand the figures
 	setup         setup
-	load          loader
 	partner       string                                         // a further system, unless --systems is set
 	settings      map[string]string                              // of the topic
 	backlog       []string                                       // arguments of the producer that fills a new topic with --backlog bytes
@@ -57,7 +56,7 @@ type workload struct {
 	deleting      bool                                           // retention deletes records, so they cannot be read back
 	unflushed     bool                                           // Kafka runs only without flushes
 	long          bool                                           // the row has one round of --long
-	cases         func(ctx context.Context, c *comparison) error // in place of load
+	cases         func(ctx context.Context, c *comparison) error // in place of run
 	takes         time.Duration                                  // estimate for cases
 }
 
@@ -68,8 +67,8 @@ var (
 	withShares       = []string{"clients", "shares"}
 )
 
-// runner runs a row on a server and sets the figures.
-type runner func(ctx context.Context, s *suite, srv *server, w *workload, r *result) error
+// runner runs the load of a trial, and sets the figures of its result.
+type runner func(ctx context.Context, s *suite, t *trial) error
 
 // walBytes returns the size of the write-ahead log, which is small enough to be filled several times in a run.
 func (w *workload) walBytes() int64 {
@@ -113,6 +112,12 @@ const recordLarge, recordSmall = 1024, 256
 
 // soakID is the row that --soak makes longer.
 const soakID = "W9"
+
+// profileRow returns a new copy of a row of workloads.
+func profileRow(id string) *workload {
+	all := workloads()
+	return all[slices.IndexFunc(all, func(w *workload) bool { return w.id == id })]
+}
 
 // workloads returns all rows in the order of printing. README.md describes W1 to W9.
 func workloads() []*workload {

@@ -6,16 +6,10 @@ import "time"
 // one broker and on the null broker in the same run.
 func clusterWorkloads() []*workload {
 	beside := func(base string, window time.Duration, rounds int) *workload {
-		for _, w := range workloads() {
-			if w.id == base {
-				c := *w
-				c.id, c.title, c.of, c.share = "W7-"+base, w.title+"; three brokers, three replicas", "", 0
-				c.beside, c.window, c.rounds = base, window, rounds
-				c.systems, c.main, c.quick = []string{sysD2x3}, false, true
-				return &c
-			}
-		}
-		panic("BUG: no row " + base)
+		w := profileRow(base)
+		w.id, w.title, w.beside = "W7-"+base, w.title+"; three brokers, three replicas", base
+		w.systems, w.window, w.rounds, w.main, w.quick = []string{sysD2x3}, window, rounds, false, true
+		return w
 	}
 	rows := []*workload{
 		beside("W1", 30*time.Second, 5),
