@@ -117,6 +117,6 @@ func millisSince(t time.Time) float64 { return time.Since(t).Seconds() * 1e3 }
 // timedStart starts the nodes of a server again, and returns the milliseconds until they are ready.
 func (srv *server) timedStart(ctx context.Context) (float64, error) {
 	began := time.Now()
-	err := srv.start(ctx)
+	err := srv.nodes.Start(ctx)
 	return millisSince(began), err
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -56,13 +55,11 @@ func (c *comparison) produceOn(ctx context.Context, system string, disks []*loop
 	}
 	srv, err := c.serveWith(ctx, system, defaultSizes, func(srv *server) error {
 		n := srv.nodes[0]
-		at := slices.Index(n.Command, "--data-dir")
-		n.Command = slices.Delete(n.Command, at, at+2)
 		for _, d := range disks {
-			n.addArgs("--data-dir", filepath.Join(d.mount, "data"))
+			n.DataDirs = append(n.DataDirs, filepath.Join(d.mount, "data"))
 		}
 		// A new WAL file is filled with zeros first. A small WAL is complete before the warm-up ends.
-		n.addArgs("--shards", strconv.Itoa(len(disks)), "--wal-bytes", strconv.Itoa(len(disks)*128<<20))
+		n.AddArgs("--shards", strconv.Itoa(len(disks)), "--wal-bytes", strconv.Itoa(len(disks)*128<<20))
 		return nil
 	})
 	if err != nil {

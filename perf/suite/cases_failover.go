@@ -46,7 +46,7 @@ func measureLargeFailover(ctx context.Context, c *comparison) error {
 	logs := make([]leaderships, clusterNodes)
 	srv, err := c.serveWith(ctx, sysD2x3, defaultSizes, func(srv *server) error {
 		for i, n := range srv.nodes {
-			n.Command, n.Watch = append(n.Command, "--log-level", "info"), logs[i].read
+			n.Args, n.Watch = append(n.Args, "--log-level", "info"), logs[i].read
 		}
 		return nil
 	})
@@ -127,8 +127,8 @@ func (c *comparison) killAndRestart(ctx context.Context, name string, srv *serve
 	if err := n.Launch(); err != nil {
 		return err
 	}
-	if err := eventually(ctx, func() error { _, err := n.get("/readyz", time.Second); return err }); err != nil {
-		return errors.Join(err, srv.alive())
+	if err := eventually(ctx, func() error { _, err := n.Get("/readyz", time.Second); return err }); err != nil {
+		return errors.Join(err, srv.nodes.Alive())
 	}
 	c.add(name+"after its restart it is in sync", "s", time.Since(began).Seconds())
 	if took, err = await(began, func(i int) bool { return i == victim }); err != nil {

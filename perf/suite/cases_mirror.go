@@ -55,7 +55,7 @@ func (m *mirroring) drop(ctx context.Context, srv *server, topic string) error {
 // awaitRecords waits until a topic here has so many committed records.
 func (m *mirroring) awaitRecords(ctx context.Context, topic string, records int64) error {
 	return eventually(ctx, func() error {
-		page, err := m.here.leader().get("/metrics/partitions", 10*time.Second)
+		page, err := m.here.leader().Get("/metrics/partitions", 10*time.Second)
 		var sum float64
 		for line := range strings.Lines(string(page)) {
 			if strings.HasPrefix(line, "millrace_partition_high_watermark{") && strings.Contains(line, `topic="`+topic+`"`) {
@@ -176,7 +176,7 @@ func (m *mirroring) promoteUnderLoad(ctx context.Context, t topicShape) (float64
 	if err != nil {
 		return 0, err
 	}
-	defer load.proc.Stop(stopTimeout)
+	defer load.proc.Stop(patience)
 	if err := m.awaitRecords(ctx, t.name, int64(t.partitions)+400); err != nil {
 		return 0, err
 	}

@@ -30,7 +30,7 @@ func measureStarts(ctx context.Context, c *comparison) error {
 		if !graceful {
 			after = "The start after `kill -9`"
 			n.Child().Kill()
-		} else if err := n.terminate(ctx); err != nil {
+		} else if _, err := n.Terminate(); err != nil {
 			return err
 		} else {
 			c.add("A graceful shutdown"+with, "ms", millisSince(began))

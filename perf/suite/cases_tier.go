@@ -45,20 +45,20 @@ func newTiering(c *comparison) (t *tiering, err error) {
 	return t, nil
 }
 
-// startBroker starts a broker. With a prefix the broker has that part of the store. mode is the command with its own flags, if
-// that is not standalone.
+// startBroker starts a broker. With a prefix the broker has that part of the store. With a mode it is not standalone, but node 2 of
+// a cluster.
 func (t *tiering) startBroker(ctx context.Context, system, prefix string, mode ...string) (*server, error) {
 	return t.serveWith(ctx, system, defaultSizes, func(srv *server) error {
 		n := srv.nodes[0]
 		if len(mode) > 0 {
-			n.Command = slices.Concat(n.Command[:1], mode, n.Command[2:])
+			n.Mode, n.ID = mode, 2
 		}
-		n.addArgs("--wal-bytes", strconv.Itoa(tierWALBytes))
+		n.AddArgs("--wal-bytes", strconv.Itoa(tierWALBytes))
 		if prefix == "" {
 			return nil
 		}
-		n.addArgs("--tier", "s3://bucket/"+prefix+"?endpoint="+t.http.URL)
-		return n.configure(tierSettings)
+		n.AddArgs("--tier", "s3://bucket/"+prefix+"?endpoint="+t.http.URL)
+		return configure(n, tierSettings)
 	})
 }
 

@@ -41,7 +41,7 @@ func measureHistory(ctx context.Context, c *comparison) error {
 	defer srv.close()
 	var short, long, cold, cached, local, gets []float64
 	restart := func(millis *[]float64) error {
-		if err := srv.leader().terminate(ctx); err != nil {
+		if _, err := srv.leader().Terminate(); err != nil {
 			return err
 		}
 		took, err := srv.timedStart(ctx)

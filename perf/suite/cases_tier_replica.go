@@ -57,15 +57,14 @@ func (t *tiering) addNode(ctx context.Context, first *server) (*server, error) {
 		return nil, err
 	}
 	n := first.leader()
-	if err := n.terminate(ctx); err != nil {
+	if _, err := n.Terminate(); err != nil {
 		return nil, err
 	}
-	n.Command[1] = "raft-cluster"
-	n.addArgs("--node-id", "1", "--raft-addr", raft[0])
-	if err := first.start(ctx); err != nil {
+	n.Mode = []string{"raft-cluster", "--raft-addr", raft[0]}
+	if err := first.nodes.Start(ctx); err != nil {
 		return nil, err
 	}
-	return t.startBroker(ctx, sysD2, historyPrefix, "raft-cluster", "--node-id", "2", "--raft-addr", raft[1], "--peers", "1@"+raft[0], "--join")
+	return t.startBroker(ctx, sysD2, historyPrefix, "raft-cluster", "--raft-addr", raft[1], "--peers", "1@"+raft[0], "--join")
 }
 
 // reassign gives partition 0 of a topic these replicas, and waits until they are in sync.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"millrace/tools/millrace/bench"
+	"millrace/tools/testkit/process"
 )
 
 func TestRowsOfAClusterStandBesideRowsOfOneBroker(t *testing.T) {
@@ -192,7 +193,7 @@ func TestReplicasAreTheSameOnlyIfEveryBatchIs(t *testing.T) {
 }
 
 func TestCostsAreSplitBetweenLeaderAndFollowers(t *testing.T) {
-	srv := &server{system: sysD2x3, lead: 1, nodes: []*node{{id: 1}, {id: 2}, {id: 3}}}
+	srv := &server{system: sysD2x3, lead: 1, nodes: process.Group{{ID: 1}, {ID: 2}, {ID: 3}}}
 	nodes := func(seconds ...float64) (n []nodeSample) {
 		for i, v := range seconds {
 			n = append(n, nodeSample{seconds: v, rss: float64(i)})

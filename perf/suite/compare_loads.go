@@ -62,5 +62,5 @@ func (s *suite) readBack(ctx context.Context, p *contender) error {
 // benchOnce runs `millrace bench` on a system's topic without observing it.
 func (s *suite) benchOnce(ctx context.Context, p *contender, args []string) (*bench.Report, error) {
 	rep, err := s.benchReport(ctx, p.srv, append([]string{"-t", p.topic()}, args...)...)
-	return rep, errors.Join(err, p.srv.alive())
+	return rep, errors.Join(err, p.srv.nodes.Alive())
 }

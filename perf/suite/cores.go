@@ -65,8 +65,8 @@ func (s *suite) runCores(ctx context.Context) error {
 // enlarge gives the nodes of a server the loops and shards of a large machine.
 func enlarge(srv *server) (err error) {
 	for _, n := range srv.nodes {
-		n.addArgs("--shards", strconv.Itoa(coresShards), "--ring-bytes", "256MiB")
-		err = errors.Join(err, n.configure(fmt.Sprintf("num.network.threads=%d\n", coresLoops)))
+		n.AddArgs("--shards", strconv.Itoa(coresShards), "--ring-bytes", "256MiB")
+		err = errors.Join(err, configure(n, fmt.Sprintf("num.network.threads=%d\n", coresLoops)))
 	}
 	return err
 }
@@ -92,7 +92,7 @@ func (s *suite) measureThreads(ctx context.Context, p *contender) (c threadCosts
 	if t.failed > 0 || t.result.void() {
 		err = errors.Join(err, errors.New(strings.Join(t.result.Marks, "; ")))
 	}
-	if err = errors.Join(err, srv.alive()); err != nil {
+	if err = errors.Join(err, srv.nodes.Alive()); err != nil {
 		return c, err
 	}
 	return costsBetween(p.row.title, from, to)

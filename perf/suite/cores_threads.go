@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"millrace/tools/testkit/process"
 )
 
 // thread has the counters of one thread of a broker.
@@ -23,8 +25,8 @@ type threadSample struct {
 	threads map[string]thread
 }
 
-func sampleThreads(n *node) threadSample {
-	page, _ := n.get("/metrics", 2*time.Second) // costsBetween reports that no request was counted
+func sampleThreads(n *process.Process) threadSample {
+	page, _ := n.Get("/metrics", 2*time.Second) // costsBetween reports that no request was counted
 	return threadSample{parseMetrics(page), readThreads(n.Child().PID())}
 }
 

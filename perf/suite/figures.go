@@ -131,7 +131,7 @@ func (r *result) processors(srv *server, rep *bench.Report, o *observed, span, r
 	}
 	r.Brokers = len(srv.nodes)
 	for i := range srv.nodes {
-		r.set(fmt.Sprintf("rss_%d", srv.nodes[i].id), o.to.nodes[i].rss)
+		r.set(fmt.Sprintf("rss_%d", srv.nodes[i].ID), o.to.nodes[i].rss)
 	}
 	if rep.Settings.Partitions > 1 {
 		return // every broker leads some of the partitions

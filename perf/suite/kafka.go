@@ -64,13 +64,13 @@ func (s *suite) prepareKafka(ctx context.Context, srv *server, w *workload) erro
 	}
 	var voters []string
 	for i, n := range srv.nodes {
-		voters = append(voters, strconv.Itoa(int(n.id))+"@"+controllers[i])
+		voters = append(voters, strconv.Itoa(n.ID)+"@"+controllers[i])
 	}
 	java := s.javaArgs("-Xms1G", "-Xmx1G")
 	for i, n := range srv.nodes {
-		text := fmt.Sprintf(kafkaProperties, n.id, strings.Join(voters, ","), n.Kafka, controllers[i], filepath.Join(n.dir, "logs"),
+		text := fmt.Sprintf(kafkaProperties, n.ID, strings.Join(voters, ","), n.Kafka, controllers[i], filepath.Join(n.Dir, "logs"),
 			len(srv.nodes), len(srv.nodes)/2+1, protocol) + more
-		config := filepath.Join(n.dir, "server.properties")
+		config := filepath.Join(n.Dir, "server.properties")
 		if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 			return err
 		}

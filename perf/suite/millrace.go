@@ -1,10 +1,8 @@
 package main
 
 import (
-	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -46,27 +44,31 @@ func (s *suite) prepareMillrace(srv *server, w *workload) error {
 	}
 	rafts := admins[len(srv.nodes):]
 	for i, n := range srv.nodes {
-		n.Admin = admins[i]
-		config := filepath.Join(n.dir, "server.properties")
+		n.Binary, n.Admin = program, admins[i]
+		config := filepath.Join(n.Dir, "server.properties")
 		if err := os.WriteFile(config, []byte(settings), 0o600); err != nil {
 			return err
 		}
-		_, port, err := net.SplitHostPort(n.Kafka)
-		if err != nil {
-			return err
-		}
-		n.Command = []string{program, "standalone"}
 		if srv.cluster() {
-			n.Command = slices.Concat([]string{program}, process.BootstrapArgs(i+1, rafts), []string{"--node-id", strconv.Itoa(i + 1)})
+			n.Mode = process.BootstrapArgs(n.ID, rafts)
 		}
-		n.addArgs("--config", config, "--data-dir", filepath.Join(n.dir, "data"), "--kafka-port", port,
-			"--admin-addr", n.Admin, "--log-level", "warn", "--wal-bytes", strconv.FormatInt(srv.wal, 10))
+		n.AddArgs("--config", config, "--log-level", "warn", "--wal-bytes", strconv.FormatInt(srv.wal, 10))
 		if ring := w.ringBytes(); ring > 0 {
-			n.addArgs("--ring-bytes", strconv.FormatInt(ring, 10))
+			n.AddArgs("--ring-bytes", strconv.FormatInt(ring, 10))
 		}
 	}
 	if strings.HasSuffix(srv.system, peerTLSSuffix) {
 		return srv.securePeers()
 	}
 	return nil
+}
+
+// configure appends lines to the configuration file of a node.
+func configure(n *process.Process, lines string) error {
+	file := filepath.Join(n.Dir, "server.properties")
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(file, append(text, lines...), 0o600)
 }

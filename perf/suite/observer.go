@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/testkit/process"
 )
 
 // minInSync is the min.insync.replicas of every topic on a cluster.
@@ -204,5 +206,5 @@ func (o *observer) makeTopicWith(ctx context.Context, t topicShape, settings map
 
 // index returns the index of a node in srv.nodes.
 func (srv *server) index(id int32) int {
-	return max(0, slices.IndexFunc(srv.nodes, func(n *node) bool { return n.id == id }))
+	return max(0, slices.IndexFunc(srv.nodes, func(n *process.Process) bool { return n.ID == int(id) }))
 }

@@ -195,9 +195,9 @@ func (s *suite) profile(ctx context.Context, srv *server, load *process.Child, n
 		}
 	}
 	if srv.millrace() {
-		data, err := srv.leader().get(fmt.Sprintf("/debug/pprof/profile?seconds=%d", max(1, int(d.Seconds()))), d+10*time.Second)
+		data, err := srv.leader().Get(fmt.Sprintf("/debug/pprof/profile?seconds=%d", max(1, int(d.Seconds()))), d+10*time.Second)
 		save(name+".cpu.pprof", data, err)
-		data, err = srv.leader().get("/debug/pprof/allocs", 10*time.Second)
+		data, err = srv.leader().Get("/debug/pprof/allocs", 10*time.Second)
 		save(name+".allocs.pprof", data, err)
 	}
 	both.Wait()

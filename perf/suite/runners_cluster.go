@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/testkit/process"
 )
 
 // liveRate is the rate of the open loop during the catch-up of a follower, in records per second. It is the same for all
@@ -47,7 +49,7 @@ func runFollower(ctx context.Context, s *suite, t *trial) error {
 	follower.Child().Stop(30 * time.Second)
 	without := func(s *topicState) string {
 		for i, p := range s.partitions {
-			if p.leader < 0 || slices.Contains(p.isr, follower.id) {
+			if p.leader < 0 || slices.Contains(p.isr, int32(follower.ID)) {
 				return fmt.Sprintf("partition %d: %v", i, p)
 			}
 		}
@@ -55,7 +57,7 @@ func runFollower(ctx context.Context, s *suite, t *trial) error {
 	}
 	for _, topic := range []topicShape{backlogTopic, liveTopic} {
 		if _, err := obs.await(ctx, topic.name, inSyncTimeout, without); err != nil {
-			return fmt.Errorf("broker %d was stopped: %w", follower.id, err)
+			return fmt.Errorf("broker %d was stopped: %w", follower.ID, err)
 		}
 	}
 	missed, err := s.fillBacklog(ctx, srv)
@@ -154,14 +156,14 @@ func (s *suite) fillBacklog(ctx context.Context, srv *server) (written float64, 
 }
 
 // victim returns a node other than those in without, and not the controller if possible.
-func (o *observer) victim(ctx context.Context, without ...int32) (*node, error) {
+func (o *observer) victim(ctx context.Context, without ...int32) (*process.Process, error) {
 	controller, err := o.controller(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var chosen *node
+	var chosen *process.Process
 	for _, n := range o.srv.nodes {
-		if !slices.Contains(without, n.id) && (chosen == nil || chosen.id == controller) {
+		if !slices.Contains(without, int32(n.ID)) && (chosen == nil || chosen.ID == int(controller)) {
 			chosen = n
 		}
 	}
@@ -215,12 +217,12 @@ func runPartitions(ctx context.Context, s *suite, t *trial) error {
 		return err
 	}
 	for i, part := range now.partitions {
-		if part.leader == victim.id {
+		if int(part.leader) == victim.ID {
 			led = append(led, i)
 		}
 	}
 	if len(led) == 0 {
-		return fmt.Errorf("broker %d leads nothing", victim.id)
+		return fmt.Errorf("broker %d leads nothing", victim.ID)
 	}
 	r.set("led", float64(len(led)))
 	began = time.Now()

@@ -41,14 +41,14 @@ func (srv *server) sample() sample {
 		nd := &s.nodes[i]
 		nd.metrics = map[string]float64{}
 		if n.Admin != "" {
-			if page, err := n.get("/metrics", 2*time.Second); err == nil {
+			if page, err := n.Get("/metrics", 2*time.Second); err == nil {
 				nd.metrics = parseMetrics(page)
 			}
 		}
 		for name, v := range nd.metrics {
 			s.metrics[name] += v
 		}
-		memory, _, _ := machine.ProcessMemory(n.Child().PID()) // alive reports brokers that have exited
+		memory, _, _ := machine.ProcessMemory(n.Child().PID()) // Alive reports brokers that have exited
 		nd.workers, nd.rss = ringWorkers(n.Child().PID()), float64(memory)
 	}
 	s.sectors, s.flushes = deviceCounters(srv.dir)

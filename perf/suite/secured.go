@@ -70,7 +70,7 @@ func (srv *server) securePeers() error {
 	}
 	file := filepath.Join(dir, name)
 	for _, n := range srv.nodes {
-		n.addArgs("--cluster-tls-cert", file, "--cluster-tls-key", file, "--cluster-tls-ca", filepath.Join(dir, authority.ClusterCAFile))
+		n.AddArgs("--cluster-tls-cert", file, "--cluster-tls-key", file, "--cluster-tls-ca", filepath.Join(dir, authority.ClusterCAFile))
 	}
 	return nil
 }

@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
-	"syscall"
 	"time"
 
 	"millrace/tools/testkit/process"
@@ -42,6 +40,9 @@ var systemOrder = []string{sysNull, sysNullWrite, sysNullFlush, sysNullWait, sys
 // clusterNodes is the number of brokers of a cluster, and of replicas of its topics.
 const clusterNodes = 3
 
+// patience is the time limit for a start or a graceful shutdown. It is enough for three Java virtual machines on two busy cores.
+const patience = 3 * time.Minute
+
 // isNull reports whether a system is a null broker.
 func isNull(system string) bool { return strings.HasPrefix(system, sysNull) }
 
@@ -55,22 +56,21 @@ func single(system string) string {
 
 // server is a system under test: one broker, or the nodes of a cluster.
 type server struct {
-	system    string
-	nodes     []*node
-	addr      string // bootstrap servers: the addresses of all nodes, separated by commas
-	dir       string
-	access    access
-	wal       int64 // size of a node's write-ahead log in bytes; 0 for other systems
-	loaded    bool  // a load of a comparison has run on it
-	suspended bool
-	lead      int // index of the node that is profiled: the leader of partition 0
+	system string
+	nodes  process.Group
+	addr   string // bootstrap servers: the addresses of all nodes, separated by commas
+	dir    string
+	access access
+	wal    int64 // size of a node's write-ahead log in bytes; 0 for other systems
+	loaded bool  // a load of a comparison has run on it
+	lead   int   // index of the node that is profiled: the leader of partition 0
 }
 
 // cluster reports whether there are several brokers.
 func (srv *server) cluster() bool { return len(srv.nodes) > 1 }
 
 // leader returns the node that is profiled.
-func (srv *server) leader() *node { return srv.nodes[srv.lead] }
+func (srv *server) leader() *process.Process { return srv.nodes[srv.lead] }
 
 // millrace reports whether the brokers are Millrace's.
 func (srv *server) millrace() bool { return srv.nodes[0].Admin != "" }
@@ -96,7 +96,7 @@ func (s *suite) serveWith(ctx context.Context, system string, w *workload, adjus
 		err = adjust(srv)
 	}
 	if err == nil {
-		err = srv.start(ctx)
+		err = srv.nodes.Start(ctx)
 	}
 	if err != nil {
 		srv.close()
@@ -132,9 +132,8 @@ func (s *suite) prepare(ctx context.Context, srv *server, w *workload) error {
 	}
 	srv.addr = strings.Join(clients, ",")
 	for i, addr := range clients {
-		nd := &node{id: int32(i) + 1, dir: filepath.Join(srv.dir, "node-"+strconv.Itoa(i+1))}
-		nd.Kafka, nd.Patience = addr, readyTimeout
-		if err := os.Mkdir(nd.dir, 0o755); err != nil {
+		nd := &process.Process{ID: i + 1, Dir: filepath.Join(srv.dir, "node-"+strconv.Itoa(i+1)), Kafka: addr, Patience: patience, EndPatience: patience}
+		if err := os.Mkdir(nd.Dir, 0o755); err != nil {
 			return err
 		}
 		srv.nodes = append(srv.nodes, nd)
@@ -144,40 +143,15 @@ func (s *suite) prepare(ctx context.Context, srv *server, w *workload) error {
 		return s.prepareMillrace(srv, w)
 	case sysNull, sysNullWrite, sysNullFlush, sysNullWait:
 		nd := srv.nodes[0]
-		nd.Command = []string{s.bin("nullbroker"), "--addr", nd.Kafka, "--dir", nd.dir}
+		nd.Command = []string{s.bin("nullbroker"), "--addr", nd.Kafka, "--dir", nd.Dir}
 		if doing, ok := strings.CutPrefix(srv.system, sysNull+"+"); ok {
-			nd.addArgs("--"+doing, "--file-bytes", strconv.Itoa(64<<20))
+			nd.Command = append(nd.Command, "--"+doing, "--file-bytes", strconv.Itoa(64<<20))
 		}
 		return nil
 	case sysKafka1:
 		return s.prepareKafka(ctx, srv, w)
 	}
 	return fmt.Errorf("BUG: system %q", srv.system)
-}
-
-// start starts all nodes and waits until they are ready.
-func (srv *server) start(ctx context.Context) error {
-	for _, n := range srv.nodes {
-		if err := n.Launch(); err != nil {
-			return err
-		}
-	}
-	for _, n := range srv.nodes {
-		if err := n.AwaitReady(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// alive returns an error if a node has exited.
-func (srv *server) alive() error {
-	for _, n := range srv.nodes {
-		if err := n.Alive(); err != nil {
-			return fmt.Errorf("node %d: %w", n.id, err)
-		}
-	}
-	return nil
 }
 
 // cpu returns the CPU time of all nodes so far, in seconds.
@@ -192,27 +166,20 @@ func (srv *server) cpu() (sum float64) {
 // sessions that would expire, and go on.
 func (srv *server) suspend() {
 	if srv.millrace() && !srv.cluster() {
-		srv.leader().Child().Signal(syscall.SIGSTOP)
-		srv.suspended = true
+		_ = srv.leader().Pause() // the next trial reports a broker that has ended
 	}
 }
 
-func (srv *server) resume() {
-	if srv.suspended {
-		srv.leader().Child().Signal(syscall.SIGCONT)
-		srv.suspended = false
-	}
-}
+func (srv *server) resume() { _ = srv.nodes.Each((*process.Process).Resume) } // as in suspend
 
 // close stops the nodes and removes their data.
 func (srv *server) close() {
 	srv.resume()
-	var all sync.WaitGroup
-	for _, n := range srv.nodes {
+	_ = srv.nodes.Each(func(n *process.Process) error { // the function returns no error
 		if n.Running() {
-			all.Go(func() { n.Child().Stop(10 * time.Second) })
+			n.Child().Stop(10 * time.Second)
 		}
-	}
-	all.Wait()
+		return nil
+	})
 	_ = os.RemoveAll(srv.dir) // a leftover is in the temporary directory
 }

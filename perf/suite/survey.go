@@ -74,7 +74,7 @@ func (s *suite) runSurvey(ctx context.Context, began time.Time) error {
 	for i, load := range surveyLoads() {
 		fmt.Printf("load %d of %d: %s\n", i+1, len(surveyLoads()), load.title)
 		found, err := s.survey(ctx, srv, load, fmt.Sprintf("millrace-perf-%d-%s", began.Unix(), load.id))
-		if err = errors.Join(err, ctx.Err(), srv.alive()); err != nil {
+		if err = errors.Join(err, ctx.Err(), srv.nodes.Alive()); err != nil {
 			return err
 		}
 		all = append(all, found...)

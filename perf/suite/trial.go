@@ -124,7 +124,7 @@ func (s *suite) try(ctx context.Context, t *trial) (err error) {
 		t.srv.loaded = true
 		t.stored += t.acked
 	}
-	return errors.Join(err, t.srv.alive())
+	return errors.Join(err, t.srv.nodes.Alive())
 }
 
 // command returns the load generator of a trial and its arguments.

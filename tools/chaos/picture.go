@@ -3,8 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -41,22 +39,12 @@ var pictures = map[string]string{
 
 // picture saves the state of all nodes for debugging.
 func (t *test) picture() {
-	client := &http.Client{Timeout: 3 * time.Second}
 	for _, n := range t.cluster.Nodes {
 		for name, path := range pictures {
-			if err := save(client, "http://"+n.Admin+path, filepath.Join(t.dir, fmt.Sprintf("node-%d-%s", n.ID, name))); err != nil {
+			page, err := n.Get(path, 3*time.Second)
+			if err = errors.Join(err, os.WriteFile(filepath.Join(t.dir, fmt.Sprintf("node-%d-%s", n.ID, name)), page, 0o644)); err != nil {
 				t.o.log.Warn("no picture", "node", n.ID, "of", path, "err", err)
 			}
 		}
 	}
-}
-
-func save(client *http.Client, url, path string) error {
-	resp, err := client.Get(url)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	text, err := io.ReadAll(resp.Body)
-	return errors.Join(err, os.WriteFile(path, text, 0o644))
 }

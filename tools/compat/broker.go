@@ -73,11 +73,12 @@ const ownFolder = "{folder}"
 
 func (s *server) launch() {
 	s.t.Helper()
-	command := []string{binary(s.t), s.command, "--data-dir", filepath.Join(s.dir, "data"), "--admin-addr", s.admin}
-	for _, arg := range s.args {
-		command = append(command, strings.ReplaceAll(arg, ownFolder, s.dir))
+	s.process = process.Process{
+		Binary: binary(s.t), Mode: []string{s.command}, Dir: s.dir, Admin: s.admin, LogFile: filepath.Join(s.dir, "broker.log"), InSync: true,
 	}
-	s.process = process.Process{Command: command, LogFile: filepath.Join(s.dir, "broker.log"), Admin: s.admin, InSync: true}
+	for _, arg := range s.args {
+		s.process.AddArgs(strings.ReplaceAll(arg, ownFolder, s.dir))
+	}
 	if err := s.process.Launch(); err != nil {
 		s.t.Fatal(err)
 	}

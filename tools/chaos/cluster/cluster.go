@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"time"
 
 	"millrace/tools/testkit/powercut"
@@ -32,10 +31,11 @@ type Options struct {
 
 // Cluster has the nodes of one cluster.
 type Cluster struct {
-	Nodes    []*Node
-	binary   string
-	relays   []net.Listener
-	*network // nil if all nodes are on loopback
+	Nodes         []*Node
+	process.Group // the processes of Nodes
+	binary        string
+	relays        []net.Listener
+	*network      // nil if all nodes are on loopback
 }
 
 // New returns a cluster whose nodes are not started.
@@ -62,19 +62,29 @@ func New(o Options) (c *Cluster, err error) {
 	}
 	raft := make([]string, o.Nodes)
 	for i := range o.Nodes {
-		n := &Node{ID: i + 1, binary: o.Binary, other: o.Other}
-		if n.Volume, err = newVolume(filepath.Join(o.Dir, fmt.Sprintf("node-%d", n.ID)), o.Disks, o.LogDisk); err != nil {
+		dir := filepath.Join(o.Dir, fmt.Sprintf("node-%d", i+1))
+		n := &Node{Process: &process.Process{ID: i + 1, Binary: o.Binary, Other: o.Other, LogFile: dir + ".log"}}
+		if n.Volume, err = newVolume(dir, o.Disks, o.LogDisk); err != nil {
 			return c, err
 		}
 		n.Volume.further = max(o.DataDirs-1, 0)
-		c.Nodes = append(c.Nodes, n)
+		c.Nodes, c.Group, n.DataDirs = append(c.Nodes, n), append(c.Group, n.Process), n.Volume.Dirs()
+		host := "127.0.0.1"
 		n.Kafka, n.Admin, raft[i] = free[3*i], free[3*i+1], free[3*i+2]
 		if o.Namespaces {
-			n.Kafka, n.Admin, raft[i] = hostOf(n.ID)+":9092", hostOf(n.ID)+":9643", hostOf(n.ID)+":"+clusterPort
+			host, n.Wrapper = hostOf(n.ID), []string{"nsenter", "--net=/run/netns/" + c.namespace(n.ID)}
+			n.Kafka, n.Admin, raft[i] = host+":9092", host+":9643", host+":"+clusterPort
 		}
+		n.AddArgs("--advertised-addr", host, "--bind-addr", host)
+		if o.LogDisk {
+			n.AddArgs("--wal-dir", n.Volume.WAL())
+		}
+		n.AddArgs(o.Args...)
 	}
 	for i, n := range c.Nodes {
-		n.Process = &process.Process{Command: c.command(o, n, raft), LogFile: filepath.Join(o.Dir, fmt.Sprintf("node-%d.log", n.ID)), Admin: n.Admin}
+		if o.Nodes > 1 {
+			n.Mode = process.BootstrapArgs(n.ID, raft)
+		}
 		if o.Relays {
 			if err := c.addRelay(n, free[3*o.Nodes+i], o.Seed); err != nil {
 				return c, err
@@ -84,59 +94,13 @@ func New(o Options) (c *Cluster, err error) {
 	return c, nil
 }
 
-// command returns the command line of a node.
-func (c *Cluster) command(o Options, n *Node, raft []string) []string {
-	host, port, _ := net.SplitHostPort(n.Kafka) // we made it
-	var command []string
-	if c.network != nil {
-		command = []string{"nsenter", "--net=/run/netns/" + c.namespace(n.ID)}
-	}
-	command = append(command, o.Binary, "--node-id", fmt.Sprint(n.ID), "--kafka-port", port, "--advertised-addr", host, "--bind-addr", host,
-		"--data-dir", strings.Join(n.Volume.Dirs(), ","), "--admin-addr", n.Admin)
-	if o.LogDisk {
-		command = append(command, "--wal-dir", n.Volume.WAL())
-	}
-	command = append(command, o.Args...)
-	if o.Nodes == 1 {
-		return append(command, "standalone")
-	}
-	return append(command, process.BootstrapArgs(n.ID, raft)...)
-}
-
-// each calls do for all nodes concurrently.
-func (c *Cluster) each(do func(*Node) error) error {
-	errs := make([]error, len(c.Nodes))
-	var wait sync.WaitGroup
-	for i, n := range c.Nodes {
-		wait.Go(func() {
-			if err := do(n); err != nil {
-				errs[i] = fmt.Errorf("%v: %w", n, err)
-			}
-		})
-	}
-	wait.Wait()
-	return errors.Join(errs...)
-}
-
-// Start starts all nodes and waits until they are ready.
-func (c *Cluster) Start(ctx context.Context) error {
-	return c.each(func(n *Node) error { return n.Start(ctx) })
-}
-
 // Revive makes all nodes run, whichever faults they had.
 func (c *Cluster) Revive(ctx context.Context) error {
-	return c.each(func(n *Node) error { return n.Revive(ctx) })
+	return c.Each(func(p *process.Process) error { return c.Nodes[p.ID-1].Revive(ctx) })
 }
 
 // Kill kills all nodes at once.
-func (c *Cluster) Kill() error {
-	return c.each(func(n *Node) error {
-		if n.Process == nil {
-			return nil
-		}
-		return n.Kill()
-	})
-}
+func (c *Cluster) Kill() error { return c.Each((*process.Process).Kill) }
 
 // Terminate stops the nodes cleanly, one after the other, so that each can transfer its leaderships.
 func (c *Cluster) Terminate() error {
@@ -146,17 +110,6 @@ func (c *Cluster) Terminate() error {
 		}
 	}
 	return nil
-}
-
-// Alive returns an error if a node has exited by itself.
-func (c *Cluster) Alive() error {
-	var errs []error
-	for _, n := range c.Nodes {
-		if err := n.Alive(); err != nil {
-			errs = append(errs, fmt.Errorf("%v: %w", n, err))
-		}
-	}
-	return errors.Join(errs...)
 }
 
 // PeakMemory returns the highest peak of resident memory among the running nodes, in bytes.

@@ -66,7 +66,7 @@ func (c *Cluster) addRelay(n *Node, address string, seed uint64) error {
 	}
 	c.relays = append(c.relays, l)
 	_, port, _ := net.SplitHostPort(address) // Listen has accepted it
-	n.Command = append(n.Command, "--advertised-port", port)
+	n.AddArgs("--advertised-port", port)
 	go relay(l, n.Kafka, seed)
 	return nil
 }

@@ -9,6 +9,9 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -22,20 +25,55 @@ const (
 	EndTimeout   = 20 * time.Second // from SIGTERM to exit
 )
 
-// Process is a broker that can run several times. Its methods must be called by one goroutine. Admin and LogFile do
-// not change.
+// Process is a broker that can run several times. Its methods must be called by one goroutine, except for Get. Admin and LogFile do not change.
 type Process struct {
-	Command []string // the program and its arguments, the same in every run
+	// If Binary is set, the broker is a node of Millrace, and each launch makes Command from these fields and the addresses.
+	Binary   string
+	Other    string   // another version's binary, which changes places with Binary before each launch; may be ""
+	ID       int      // 0 leaves the id to Args or to the default
+	Dir      string   // directory for the node's files
+	DataDirs []string // nil means "data" in Dir
+	Mode     []string // the command with its own flags; nil means standalone
+	Args     []string // further flags, which override the others
+	Wrapper  []string // a program that executes the binary, such as nsenter, with its arguments
+
+	Command []string // the program and its arguments
 	LogFile string   // the output of all runs is appended here; "" keeps only the end of the current run's, as Spawn does
 	Admin   string   // host:port of /readyz
-	Kafka   string   // without Admin, the broker is ready when this host:port accepts connections
+	Kafka   string   // host:port for clients; without Admin, the broker is ready when it accepts connections
 	InSync  bool     // a node that is still catching up does not count as ready
 
-	Watch    func(line string) // without LogFile, it gets each line of the log; may be nil
-	Patience time.Duration     // time limit for a start; 0 means ReadyTimeout
+	Watch       func(line string) // without LogFile, it gets each line of the log; may be nil
+	Patience    time.Duration     // time limit for a start; 0 means ReadyTimeout
+	EndPatience time.Duration     // time limit for Terminate; 0 means EndTimeout
 
-	run *Child // nil before the first start, and after Kill and Terminate
+	run    *Child // nil before the first start, and after Kill and Terminate
+	paused bool   // run is suspended
 }
+
+// command returns the command line of a node of Millrace.
+func (p *Process) command() []string {
+	mode, dirs := p.Mode, p.DataDirs
+	if mode == nil {
+		mode = []string{"standalone"}
+	}
+	if dirs == nil {
+		dirs = []string{filepath.Join(p.Dir, "data")}
+	}
+	command := slices.Concat(p.Wrapper, []string{p.Binary}, mode, []string{"--data-dir", strings.Join(dirs, ","), "--admin-addr", p.Admin})
+	if p.ID != 0 {
+		command = append(command, "--node-id", strconv.Itoa(p.ID))
+	}
+	if _, port, err := net.SplitHostPort(p.Kafka); err == nil {
+		command = append(command, "--kafka-port", port)
+	}
+	return append(command, p.Args...)
+}
+
+// AddArgs appends flags to Args.
+func (p *Process) AddArgs(args ...string) { p.Args = append(p.Args, args...) }
+
+func (p *Process) String() string { return fmt.Sprintf("node %d", p.ID) }
 
 // BootstrapArgs returns the command and the flags with which a node forms a new cluster. addresses has the cluster ports of the
 // nodes 1, 2 and so on.
@@ -64,6 +102,12 @@ func (p *Process) Start(ctx context.Context) error {
 func (p *Process) Launch() (err error) {
 	if p.run != nil && !p.run.exited() {
 		panic("BUG: a broker that lives is launched")
+	}
+	if p.paused = false; p.Other != "" {
+		p.Binary, p.Other = p.Other, p.Binary
+	}
+	if p.Binary != "" {
+		p.Command = p.command()
 	}
 	if p.LogFile == "" {
 		p.run, err = Spawn(nil, p.Watch, p.Command[0], p.Command[1:]...)
@@ -110,17 +154,32 @@ func (p *Process) Ready(ctx context.Context) bool {
 		c, err := net.DialTimeout("tcp", p.Kafka, time.Second)
 		return err == nil && c.Close() == nil
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.Admin+"/readyz", nil)
+	reason, err := p.get(ctx, "/readyz")
+	return err == nil || !p.InSync && strings.HasPrefix(string(reason), "catching up")
+}
+
+// Get returns a page of the admin server. If its status is not 200, Get returns an error too.
+func (p *Process) Get(path string, timeout time.Duration) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	return p.get(ctx, path)
+}
+
+func (p *Process) get(ctx context.Context, path string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.Admin+path, nil)
 	if err != nil {
-		return false
+		return nil, err
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return false
+		return nil, err
 	}
-	reason, _ := io.ReadAll(resp.Body)
-	_ = resp.Body.Close()
-	return resp.StatusCode == http.StatusOK || !p.InSync && strings.HasPrefix(string(reason), "catching up")
+	defer func() { _ = resp.Body.Close() }() // nothing was written
+	page, err := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
+		err = errors.New(resp.Status)
+	}
+	return page, err
 }
 
 // Alive returns an error if the broker has ended by itself. A broker that is not started is no error.
@@ -134,8 +193,23 @@ func (p *Process) Alive() error {
 // Running reports whether the broker was started and not ended since.
 func (p *Process) Running() bool { return p.run != nil }
 
-// Signal sends a signal to the running broker, such as SIGSTOP and SIGCONT.
+// Signal sends a signal to the running broker.
 func (p *Process) Signal(s syscall.Signal) error { return p.run.cmd.Process.Signal(s) }
+
+// Pause suspends the running broker.
+func (p *Process) Pause() error {
+	p.paused = true
+	return p.Signal(syscall.SIGSTOP)
+}
+
+// Resume continues the broker if it is paused.
+func (p *Process) Resume() error {
+	if !p.paused || p.run == nil {
+		return nil
+	}
+	p.paused = false
+	return p.Signal(syscall.SIGCONT)
+}
 
 // Kill ends the broker with SIGKILL. If it is not running, Kill does nothing.
 func (p *Process) Kill() error {
@@ -151,9 +225,9 @@ func (p *Process) Kill() error {
 }
 
 // Terminate ends the broker with SIGTERM and returns how long that took. It fails if the exit code is not 0 or the
-// broker exceeds EndTimeout.
+// broker exceeds EndPatience.
 func (p *Process) Terminate() (time.Duration, error) {
-	began := time.Now()
+	began, patience := time.Now(), cmp.Or(p.EndPatience, EndTimeout)
 	if err := p.Signal(syscall.SIGTERM); err != nil {
 		return 0, err
 	}
@@ -164,10 +238,10 @@ func (p *Process) Terminate() (time.Duration, error) {
 			return 0, fmt.Errorf("SIGTERM: the broker ended with %w:\n%s", err, p.LogTail())
 		}
 		return time.Since(began), nil
-	case <-time.After(EndTimeout):
+	case <-time.After(patience):
 		p.run.Signal(syscall.SIGQUIT) // makes the broker print the stacks of its goroutines
 		time.Sleep(time.Second)
-		return 0, errors.Join(fmt.Errorf("SIGTERM: the broker is still there after %v; its stacks are in %s:\n%s", EndTimeout, p.LogFile, p.LogTail()), p.Kill())
+		return 0, errors.Join(fmt.Errorf("SIGTERM: the broker is still there after %v; its stacks are in %s:\n%s", patience, p.LogFile, p.LogTail()), p.Kill())
 	}
 }
 

@@ -41,3 +41,20 @@ func TestStopKillsAChildThatIgnoresSIGTERM(t *testing.T) {
 		t.Errorf("the child ended with %v", err)
 	}
 }
+
+func TestEachLaunchMakesTheCommandOfANode(t *testing.T) {
+	p := &Process{Binary: "new", Other: "old", Dir: "d", Admin: "localhost:2", Wrapper: []string{"echo"}}
+	launched := func(want string) {
+		t.Helper()
+		if err := p.Launch(); err != nil {
+			t.Fatal(err)
+		}
+		if err := p.Child().Wait(t.Context()); err != nil || p.LogTail() != want {
+			t.Errorf("%q (%v), want %q", p.LogTail(), err, want)
+		}
+	}
+	launched("old standalone --data-dir d/data --admin-addr localhost:2")
+	p.ID, p.Kafka, p.DataDirs, p.Mode = 2, "localhost:1", []string{"a", "b"}, BootstrapArgs(2, []string{"x:1", "y:1"})
+	p.AddArgs("--shards", "3")
+	launched("new raft-cluster --raft-addr y:1 --peers 1@x:1 --bootstrap --data-dir a,b --admin-addr localhost:2 --node-id 2 --kafka-port 1 --shards 3")
+}
