@@ -69,10 +69,14 @@ func runComparison(ctx context.Context, args []string) error {
 		}
 	}
 	fmt.Printf("\n%s\nThe result file is %s.\n", c.doc.tables(), file)
-	if err := c.doc.failure(); err != nil || !p.publish {
-		return err
+	if !p.publish {
+		return c.doc.failure()
 	}
-	return c.doc.over(p.earlier).publish(".")
+	all := c.doc.over(p.earlier)
+	if err := all.failure(); err != nil {
+		return fmt.Errorf("nothing was published: %w", err)
+	}
+	return all.publish(".")
 }
 
 // spare returns the part of the budget that the rows from the i-th on do not need. It holds some back for rows that take

@@ -78,9 +78,13 @@ func (row *rowRecord) summaryCells() []string {
 		return text
 	}
 	verdict := row.versus(ours, theirs, figure)
-	if o, _ := row.outcome(ours, theirs); partner != "" && (o == ahead || o == behind) {
-		verdict = string(o) + " one node: " + verdict
-	} else if o == ahead || o == behind {
+	switch o, _ := row.outcome(ours, theirs); {
+	case o == "" || o == level:
+	case !row.held(ours):
+		verdict = string(o)
+	case partner != "":
+		verdict = map[outcome]string{ahead: "ahead of", behind: "behind"}[o] + " one node: " + verdict
+	default:
 		verdict = strings.TrimSuffix(string(o)+" in "+latency, " in ") + ": " + verdict
 	}
 	return []string{cell(ours), partner + cell(theirs), verdict, row.versus(ours, theirs, "us_per_msg")}
@@ -116,6 +120,8 @@ func (row *rowRecord) outcome(ours, theirs *systemRecord) (o outcome, gain float
 	switch {
 	case r.pairs == 0 || !row.held(theirs):
 		return "", 0
+	case !row.held(ours): // a low latency at a lower rate is no win
+		return behind, min(gain, row.ratio(ours, theirs, "rate").median)
 	case r.level():
 		return level, gain
 	case gain < 1:

@@ -103,6 +103,12 @@ func TestNoRatioStandsAgainstAKafkaThatDidNotHoldTheLoad(t *testing.T) {
 	}
 }
 
+func TestALoadThatOnlyKafkaHeldIsALoss(t *testing.T) {
+	d := inventedRun(t)
+	setSlices(d, "Keys", sysD2, "rate", 1000)
+	requireAll(t, d.summary(), "**Latency. Worst loss of a producer.** Keys | 1,000 records/s, p99 1.00 ms, CPU 500 ns; did not hold the load |", "| behind |")
+}
+
 func TestARunOfRecordReplacesTheRemarksAndDropsNoRow(t *testing.T) {
 	root := t.TempDir()
 	must.OK(t, os.MkdirAll(filepath.Join(root, filepath.Dir(pictureFile)), 0o755))

@@ -223,8 +223,12 @@ func (row *rowRecord) remarks() string {
 		if s.Warmup.Capped {
 			marks = append(marks, "the warm-up reached its cap, so the system may get faster")
 		}
+		name := systemName(s.System)
+		if row.Section == sectionReplicas { // all systems are Millrace
+			name = s.System
+		}
 		if len(marks) > 0 {
-			all = append(all, fmt.Sprintf("*%s*: %s.", systemName(s.System), strings.Join(marks, "; ")))
+			all = append(all, fmt.Sprintf("*%s*: %s.", name, strings.Join(marks, "; ")))
 		}
 	}
 	return strings.TrimSpace(strings.Join(all, " "))
