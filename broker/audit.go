@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 
 	"millrace/broker/audit"
 	"millrace/broker/errcode"
@@ -49,23 +50,50 @@ func (s *session) context() *request.Context {
 	return &request.Context{API: s.api, ClientID: s.clientID, ClientHost: "/" + s.host, Listener: s.listener, Principal: s.principal}
 }
 
-// runAudited is run for a request that the audit trail records. The connection is paused while the trail stores the
-// request. That takes no worker, so that a slow disk cannot delay the Metadata requests of producers.
+// runAudited checks the permissions of a request that the audit trail describes, and runs it.
 func (b *Broker) runAudited(s *session, row *api, rc *request.Context, c *call, req kmsg.Request) {
-	who := rc.Actor()
-	if commit, ok := req.(*kmsg.OffsetCommitRequest); ok {
-		if group := commit.Group; group == s.committedFor || b.audit.Backlogged() {
-			c.answering = func(r kmsg.Response) func() {
-				b.audit.CommittedAgain(who, group, r.(*kmsg.OffsetCommitResponse))
-				return nil
-			}
-			b.run(row, rc, c, req)
+	rc.Denials = b.audit.NewDenials(rc.Actor(), req)
+	if row.rights.whole != nil {
+		if code := row.rights.whole(b.acls, rc, req); code != errcode.None {
+			c.Offload(func() {
+				refusal := refuseRequest(req, code)
+				rc.Denials.Refused(req)
+				c.Respond(refusal)
+			})
 			return
 		}
 	}
+	switch commit, commits := req.(*kmsg.OffsetCommitRequest); {
+	case !b.audit.Records(req):
+		rc.Denials = nil
+		b.run(row, rc, c, req)
+	case commits && (commit.Group == s.committedFor || b.audit.Backlogged()):
+		c.answering = b.countingCommit(rc, commit)
+		b.run(row, rc, c, req)
+	default:
+		b.runChange(s, row, rc, c, req)
+	}
+}
+
+// countingCommit returns call.answering for a commit without membership that gets no lines of its own, unless it is denied.
+func (b *Broker) countingCommit(rc *request.Context, commit *kmsg.OffsetCommitRequest) func(kmsg.Response) func() {
+	asked := *commit
+	asked.Topics = slices.Clone(commit.Topics) // the handler removes the denied ones
+	return func(r kmsg.Response) func() {
+		b.audit.CommittedAgain(rc.Actor(), commit.Group, r.(*kmsg.OffsetCommitResponse))
+		if !rc.Denials.Any() {
+			return nil
+		}
+		return func() { rc.Denials.Answered(&asked, r) }
+	}
+}
+
+// runChange is run for a request that the audit trail records. The connection is paused while the trail stores the
+// request. That takes no worker, so that a slow disk cannot delay the Metadata requests of producers.
+func (b *Broker) runChange(s *session, row *api, rc *request.Context, c *call, req kmsg.Request) {
 	s.hold()
 	b.workers.Await(func(context.Context) {
-		change, err := b.audit.BeginRequest(who, req)
+		change, err := b.audit.BeginRequest(rc.Actor(), req)
 		s.conn.Loop().Post(loopFunc(func() {
 			defer s.letGo()
 			if err != nil {
@@ -74,25 +102,14 @@ func (b *Broker) runAudited(s *session, row *api, rc *request.Context, c *call, 
 			}
 			c.answering = func(r kmsg.Response) func() {
 				change.Settle(r)
-				return change.End
-			}
-			if commit, ok := req.(*kmsg.OffsetCommitRequest); ok {
-				c.answering = s.notingCommit(commit.Group, change)
+				if commit, ok := req.(*kmsg.OffsetCommitRequest); ok && change.Changed() { // the connection's further commits are only counted
+					s.conn.Loop().Post(loopFunc(func() { s.committedFor = commit.Group }))
+				}
+				return func() { change.EndWith(rc.Denials) }
 			}
 			b.run(row, rc, c, req)
 		}))
 	})
-}
-
-// notingCommit returns call.answering for a commit without membership. Once one has succeeded, the further ones of the
-// connection for that group are only counted.
-func (s *session) notingCommit(group string, change *audit.Request) func(kmsg.Response) func() {
-	return func(r kmsg.Response) func() {
-		if change.Settle(r); change.Changed() {
-			s.conn.Loop().Post(loopFunc(func() { s.committedFor = group }))
-		}
-		return change.End
-	}
 }
 
 // loopFunc is a function as a netpoll.Task.

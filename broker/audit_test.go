@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -114,6 +115,71 @@ func TestEveryDenialIsOneLine(t *testing.T) {
 		}) {
 			t.Errorf("%s: %+v", key.Name(), lines)
 		}
+	}
+}
+
+func TestDeniedChangesSayWhatPermittedOnesSay(t *testing.T) {
+	a := newAudited(t)
+	for _, row := range broker.APIs() {
+		key := kmsg.Key(row.Key)
+		if changes, _ := audit.Classify(key); !changes || len(neededRights[key]) == 0 || !a.Broker.Offers(row.Key) {
+			continue
+		}
+		req := a.changing(row.Key, row.Max)
+		testcluster.Impose(a.Broker)
+		a.Call(req)
+		denied := a.fresh()
+		testcluster.ImposeNone(a.Broker)
+		a.Call(req)
+		permitted := a.fresh()
+		if len(denied) == 0 || len(permitted) == 0 {
+			t.Fatalf("%s: denied %+v, permitted %+v", key.Name(), denied, permitted)
+		}
+		asked, done := askedIn(denied[0]), askedIn(permitted[0])
+		if key == kmsg.DeleteACLs { // a permitted one has the ACLs that its filter has matched
+			done = map[string]any{"target": "ANY:*", "filter": true, "host": "*", "principal": "*", "operation": "ANY", "pattern": "ANY", "permission": "ANY"}
+		}
+		if !reflect.DeepEqual(asked, done) {
+			t.Errorf("%s: denied %v, permitted %v", key.Name(), asked, done)
+		}
+	}
+}
+
+// askedIn returns the details of a line with its target, and without those that come from the response.
+func askedIn(l audit.Line) map[string]any {
+	asked := map[string]any{"target": l.Resource}
+	_ = json.Unmarshal(l.Detail, &asked) // a line may have no details
+	delete(asked, "log_start_offset")
+	delete(asked, "topic_id")
+	return asked
+}
+
+func TestDeniedCommitHasItsOffsetAfterPermittedOnes(t *testing.T) {
+	a := newAudited(t)
+	for _, version := range []int16{9, 10} {
+		commit := a.changing(int16(kmsg.OffsetCommit), version)
+		a.Call(commit)
+		a.fresh()
+		testcluster.Impose(a.Broker, testcluster.Grant(kmsg.ACLPermissionTypeAllow, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup))
+		a.Call(commit)
+		const want = `{"offset":3,"partition":0,"topic":"apis","target":"Group:`
+		if l := a.fresh(); len(l) != 1 || l[0].Resource != "Topic:apis" || !strings.HasPrefix(string(l[0].Detail), want) {
+			t.Errorf("version %d: %+v", version, l)
+		}
+	}
+}
+
+func TestOnlyAnInitProducerIDThatAbortsIsRecorded(t *testing.T) {
+	a := newAudited(t)
+	tx := &testcluster.TxnCaller{Caller: a.Caller, ID: "tx"}
+	tx.Init()
+	tx.Init()
+	tx.Want("Produce", tx.Produce(12, &tx.ID, tx.Epoch), 0)
+	want := fmt.Sprintf(`InitProducerID TransactionalId:tx ok {"aborted":true,"producer_epoch":%d,"producer_id":%d}`, tx.Epoch, tx.Producer)
+	tx.Init()
+	tx.Init()
+	if l := a.fresh(); len(l) != 1 || fmt.Sprint(l[0].Action, " ", l[0].Resource, " ", l[0].Result, " ", string(l[0].Detail)) != want {
+		t.Errorf("%+v", l)
 	}
 }
 

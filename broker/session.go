@@ -292,15 +292,15 @@ func (b *Broker) handleDecoded(s *session, row *api, f netpoll.Frame, r *wire.Re
 		s.enter(row.lane)
 		c.ends = s
 	}
+	if b.audit.Collects(req) {
+		b.runAudited(s, row, rc, c, req)
+		return
+	}
 	if row.rights.whole != nil {
 		if code := row.rights.whole(b.acls, rc, req); code != errcode.None {
 			c.Respond(refuseRequest(req, code))
 			return
 		}
-	}
-	if b.audit.Records(req) {
-		b.runAudited(s, row, rc, c, req)
-		return
 	}
 	b.run(row, rc, c, req)
 }

@@ -151,7 +151,7 @@ func (c *Change) complete() {
 
 // End records the results. It returns when they are on a disk, so the response should follow it.
 //
-// Items that were denied get no line here, because Denied has recorded them. Those that have failed are counted like
+// Items that were denied get no line here, because Denied or DeniedChange records them. Those that have failed are counted like
 // denials, because a client needs no permission to repeat them.
 func (c *Change) End(results ...Item) {
 	if c == nil {
@@ -176,7 +176,7 @@ func (c *Change) End(results ...Item) {
 	t.mu.Lock()
 	closed, stuck := t.closed, t.stuck(patience)
 	if !closed {
-		t.enqueue(entry{text, c})
+		t.enqueue(entry{text: text, change: c})
 		t.waiters.Add(1)
 	}
 	t.mu.Unlock()

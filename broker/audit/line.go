@@ -66,7 +66,8 @@ type Item struct {
 	Error    string          `json:"error,omitempty"`
 	Detail   json.RawMessage `json:"detail,omitempty"`
 
-	key any // identifies the item in the response to its request
+	key    any    // identifies the item in the response to its request
+	within string // a further resource on which the item needs a permission, if there is one
 }
 
 // Fields are the details of an Item.
@@ -90,8 +91,12 @@ func (f Fields) encoded() json.RawMessage {
 	return marshal(f)
 }
 
-// addDetail adds a field to an item that has details.
+// addDetail adds a field to the details of an item.
 func (item *Item) addDetail(name string, value any) {
+	if len(item.Detail) == 0 {
+		item.Detail = Fields{name: value}.encoded()
+		return
+	}
 	item.Detail = slices.Concat(item.Detail[:len(item.Detail)-1], []byte(","), Fields{name: value}.encoded()[1:])
 }
 
@@ -107,6 +112,10 @@ type Line struct {
 	// Count is set in a line that stands for that many events since the time Since, none of which has its own line.
 	Count int64  `json:"count,omitempty"`
 	Since string `json:"since,omitempty"`
+	// Distinct is set if the counted events have lost their names to Any. It is how many of them differ from each other.
+	Distinct int64 `json:"distinct,omitempty"`
+	// Seq numbers the lines of a node, from 1 on. The writer adds it.
+	Seq int64 `json:"seq,omitempty"`
 }
 
 func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }

@@ -88,6 +88,7 @@ var unrecorded = []kmsg.Key{
 	// This one is always refused.
 	kmsg.StreamsGroupTopologyDescriptionUpdate,
 	// These are the daily work of producers and consumers. So is StreamsGroupHeartbeat, whose topics are recorded like those of Metadata.
+	// An InitProducerID that aborts a transaction is recorded where that happens.
 	kmsg.Produce, kmsg.Fetch, kmsg.ShareFetch, kmsg.ShareAcknowledge, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat,
 	kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat, kmsg.StreamsGroupHeartbeat, kmsg.InitProducerID, kmsg.AddPartitionsToTxn,
 	kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit, kmsg.EndTxn, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry,
@@ -239,6 +240,14 @@ func (item *Item) settle(code int16) {
 func keyed(key any, resource string, detail Fields) Item {
 	item := NewItem(resource, detail)
 	item.key = key
+	return item
+}
+
+// ofOffsets returns an item that concerns a group's offsets in a topic.
+func ofOffsets(key any, groupID, topicName string, detail Fields) Item {
+	detail["topic"] = topicName
+	item := keyed(key, group(groupID), detail)
+	item.within = clip(topic(topicName))
 	return item
 }
 

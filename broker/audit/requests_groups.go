@@ -56,7 +56,7 @@ func offsetsToSet(n Names, q *kmsg.OffsetCommitRequest) (items []Item) {
 		name := n.topic(t.Topic, t.TopicID)
 		for _, p := range t.Partitions {
 			key := committed{partition{t.Topic, p.Partition}, t.TopicID}
-			items = append(items, keyed(key, group(q.Group), Fields{"topic": name, "partition": p.Partition, "offset": p.Offset}))
+			items = append(items, ofOffsets(key, q.Group, name, Fields{"partition": p.Partition, "offset": p.Offset}))
 		}
 	}
 	return items
@@ -87,7 +87,7 @@ func (t *Trail) CommittedAgain(who Actor, groupID string, resp *kmsg.OffsetCommi
 func offsetsToDelete(_ Names, q *kmsg.OffsetDeleteRequest) (items []Item) {
 	for _, t := range q.Topics {
 		for _, p := range t.Partitions {
-			items = append(items, keyed(partition{t.Topic, p.Partition}, group(q.Group), Fields{"topic": t.Topic, "partition": p.Partition}))
+			items = append(items, ofOffsets(partition{t.Topic, p.Partition}, q.Group, t.Topic, Fields{"partition": p.Partition}))
 		}
 	}
 	return items
@@ -105,7 +105,7 @@ func offsetsDeleted(r *kmsg.OffsetDeleteResponse, o *outcomes) {
 func shareOffsetsToSet(_ Names, q *kmsg.AlterShareGroupOffsetsRequest) (items []Item) {
 	for _, t := range q.Topics {
 		for _, p := range t.Partitions {
-			items = append(items, keyed(partition{t.Topic, p.Partition}, group(q.GroupID), Fields{"topic": t.Topic, "partition": p.Partition, "offset": p.StartOffset}))
+			items = append(items, ofOffsets(partition{t.Topic, p.Partition}, q.GroupID, t.Topic, Fields{"partition": p.Partition, "offset": p.StartOffset}))
 		}
 	}
 	return items
@@ -122,7 +122,7 @@ func shareOffsetsSet(r *kmsg.AlterShareGroupOffsetsResponse, o *outcomes) {
 
 func shareOffsetsToDelete(_ Names, q *kmsg.DeleteShareGroupOffsetsRequest) (items []Item) {
 	for _, t := range q.Topics {
-		items = append(items, keyed(t.Topic, group(q.GroupID), Fields{"topic": t.Topic}))
+		items = append(items, ofOffsets(t.Topic, q.GroupID, t.Topic, Fields{}))
 	}
 	return items
 }

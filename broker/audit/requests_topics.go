@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"encoding/base64"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -49,13 +50,21 @@ func idOf(id [16]byte) Fields { return Fields{"topic_id": base64.RawURLEncoding.
 // topicsDeleted takes the items from the response: it has the name of a topic that this broker did not know before, and
 // tells a topic that is named twice from one that is deleted.
 func topicsDeleted(r *kmsg.DeleteTopicsResponse, o *outcomes) {
+	asked := map[any]string{}
+	for _, item := range o.items {
+		asked[item.key] = item.Resource
+	}
 	o.items = nil
 	for _, t := range r.Topics {
 		var detail Fields
 		if t.TopicID != [16]byte{} {
 			detail = idOf(t.TopicID)
 		}
-		o.items = append(o.items, NewItem(topic(orElse(t.Topic, "")), detail).WithCode(t.ErrorCode))
+		resource := topic(orElse(t.Topic, ""))
+		if t.Topic == nil { // the response hides the name from a client that may not describe the topic
+			resource = cmp.Or(asked[t.TopicID], resource)
+		}
+		o.items = append(o.items, NewItem(resource, detail).WithCode(t.ErrorCode))
 	}
 }
 

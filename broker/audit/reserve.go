@@ -24,14 +24,15 @@ const (
 	hurriedBytes = reserveBytes / 2
 )
 
-// reserve is the file ReserveName. It has a line of JSON for each record, and line feeds everywhere else. It is overwritten
-// in place, which needs no new blocks.
+// reserve is the file ReserveName. It has a line of JSON for each record, at its end the number of the trail's newest line,
+// and line feeds everywhere else. It is overwritten in place, which needs no new blocks.
 type reserve struct {
 	path string
 
 	mu    sync.Mutex        // guards the file and what follows; only Change.mu may be held before it
 	size  int               // bytes of the file that are flushed
 	lines map[string][]span // by the Request of their records
+	seq   int64             // see storeSeq
 }
 
 // span is the position of a line in the reserve.
@@ -48,7 +49,7 @@ func (v *reserve) load() (records []record, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	v.lines = map[string][]span{}
+	v.lines, v.seq = map[string][]span{}, storedSeq(text)
 	for line := range bytes.Lines(text) {
 		if len(line) > 1 {
 			if r := new(record); json.Unmarshal(line, r) == nil {
@@ -78,7 +79,7 @@ func (v *reserve) store(r *record, limit int) error {
 	for _, spans := range v.lines {
 		start = max(start, spans[len(spans)-1].end)
 	}
-	if start+len(line) > min(v.size, limit) {
+	if start+len(line) > min(v.size-seqBytes, limit) {
 		return &fs.PathError{Op: "write", Path: v.path, Err: syscall.ENOSPC}
 	}
 	if err := v.write(line, start); err != nil {

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"bytes"
 	"log/slog"
 	"path/filepath"
 	"sync"
@@ -46,8 +47,10 @@ type Trail struct {
 
 	mu                      sync.Mutex
 	queue                   []entry
-	changeBytes, otherBytes int // of the entries that are not written yet
+	changeBytes, otherBytes int   // of the entries that are not written yet
+	attempts                tally // denied changes, apart from refusals so that no other flood can crowd them out
 	refusals, commits       tally
+	seq                     int64 // of the newest line in the queue or the file
 	lastID                  int64
 	writingSince            time.Time // zero between writes
 	failure                 error     // of the last write
@@ -57,7 +60,8 @@ type Trail struct {
 
 // entry is one or more lines in the queue.
 type entry struct {
-	text   []byte
+	text   []byte  // without the numbers
+	seq    int64   // of the first line; set by enqueue
 	change *Change // nil if the lines are no changes
 }
 
@@ -68,6 +72,7 @@ func Open(o Options) (*Trail, error) {
 		o: o, pending: pending(o.Pending), file: file{path: o.File}, reserve: reserve{path: filepath.Join(filepath.Dir(o.Pending), ReserveName)},
 		wake: make(chan struct{}, 1), quit: make(chan struct{}), ended: make(chan struct{}), storing: make(chan struct{}, 4),
 		refusals: tally{window: 10 * time.Second, burst: 10}, commits: tally{window: 5 * time.Minute},
+		attempts: tally{window: 10 * time.Second, burst: 10, share: clientShare},
 	}
 	if err := t.file.follow(); err != nil && !isFull(err) {
 		return nil, err
@@ -79,11 +84,12 @@ func Open(o Options) (*Trail, error) {
 	}
 	records = append(records, reserved...)
 	t.reserve.grow()
+	t.seq = max(t.reserve.seq, t.file.lastSeq(o.NodeID)) // a power failure may have set the first back
 	for _, err := range damage {
 		o.Logger.Error("a pending change of the audit trail cannot be read: inspect the file, then remove it", "error", err)
 	}
 	for i := range records {
-		t.enqueue(entry{records[i].lines(o.NodeID), t.newChange(records[i])})
+		t.enqueue(entry{text: records[i].lines(o.NodeID), change: t.newChange(records[i])})
 	}
 	t.enqueueLine(t.ownLine("Start"))
 	go t.write()
@@ -95,8 +101,10 @@ func (t *Trail) ownLine(action string) Line {
 	return event{Actor: Self, action: action, resource: broker(t.o.NodeID), result: OK}.line(t.o.Now(), t.o.NodeID)
 }
 
-// enqueue adds an entry to the queue. t.mu must be held once the writer runs.
+// enqueue numbers the lines of an entry, and adds it to the queue. t.mu must be held once the writer runs.
 func (t *Trail) enqueue(e entry) {
+	e.seq = t.seq + 1
+	t.seq += int64(bytes.Count(e.text, []byte("\n")))
 	t.queue = append(t.queue, e)
 	*t.backlogOf(e) += len(e.text)
 	select {
@@ -211,6 +219,7 @@ func (t *Trail) Close() {
 	case <-t.ended:
 	case <-time.After(stallTime):
 	}
+	t.storeSeq(true)
 	if s := t.Stats(); s.BacklogBytes > 0 {
 		t.o.Logger.Error("the audit trail is incomplete: the next start adds its pending changes, but its other lines are lost", "file", t.o.File, "bytes", s.BacklogBytes)
 	}

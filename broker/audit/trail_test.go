@@ -110,7 +110,7 @@ func TestChangeIsOneLineWithAllFields(t *testing.T) {
 	must.OK(t, deleteTopic(trail, "a<b>", Fields{"offset": int64(math.MaxInt64)}))
 	done()
 	want := `{"time":"2027-01-15T08:00:00.000Z","node":1,"principal":"User:alice","address":"10.0.0.1","listener":"SASL_SSL","client":"tool",` +
-		`"action":"DeleteTopics","resource":"Topic:a<b>","result":"ok","detail":{"offset":9223372036854775807},"request":"18fae27693b40000"}`
+		`"action":"DeleteTopics","resource":"Topic:a<b>","result":"ok","detail":{"offset":9223372036854775807},"request":"18fae27693b40000","seq":2}`
 	if lines := strings.Split(string(must.Get(os.ReadFile(p.file))), "\n"); len(lines) != 4 || lines[1] != want || p.pendingFiles() != 0 {
 		t.Errorf("%d pending files, and the lines %q", p.pendingFiles(), lines)
 	}

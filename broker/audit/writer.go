@@ -38,7 +38,7 @@ func (t *Trail) write() {
 // t.mu must be held.
 func (t *Trail) closeTallies(all bool) {
 	now := t.o.Now()
-	for _, c := range []*tally{&t.refusals, &t.commits} {
+	for _, c := range []*tally{&t.attempts, &t.refusals, &t.commits} {
 		if all || c.due(now) && t.otherBytes < backlogBytesMax {
 			for _, l := range c.close(now, t.o.NodeID) {
 				t.enqueueLine(l)
@@ -52,11 +52,12 @@ func (t *Trail) drain() bool {
 	t.mu.Lock()
 	left := t.queue // only this goroutine removes entries
 	t.mu.Unlock()
+	t.storeSeq(false)
 	for len(left) > 0 {
 		var text []byte
 		n, flush := 0, false
 		for ; n < len(left) && len(text) < writeBytes; n++ {
-			text, flush = append(text, left[n].text...), flush || left[n].change != nil
+			text, flush = left[n].appendNumbered(text), flush || left[n].change != nil
 		}
 		t.mu.Lock()
 		t.writingSince = time.Now()

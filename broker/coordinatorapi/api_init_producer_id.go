@@ -2,6 +2,7 @@ package coordinatorapi
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"millrace/broker/coordinator"
@@ -41,12 +42,13 @@ func (h *Handlers) initTransactional(ctx context.Context, rc *request.Context, r
 		return resp
 	}
 	loaded := false
+	var aborted atomic.Pointer[txn.Aborted]
 	ask := func() *kmsg.InitProducerIDResponse {
 		refusal := *resp
 		return h.awaitAnswer(ctx, &refusal, func(respond coordinator.ReplyTo) {
 			h.onTransactionalID(id, &refusal, respond, func(now time.Time, s *txn.Machine, to coordinator.ReplyTo) txn.Effects {
 				loaded = true
-				return s.InitProducerID(now, to, rc.Version, req)
+				return s.InitProducerIDNoting(now, to, rc.Version, req, func(a txn.Aborted) { aborted.Store(&a) })
 			})
 		}).(*kmsg.InitProducerIDResponse)
 	}
@@ -55,6 +57,10 @@ func (h *Handlers) initTransactional(ctx context.Context, rc *request.Context, r
 	// requests wait. If one for a known producer waited, it could fence the producer's next process, which has begun meanwhile.
 	if loaded && answer.ErrorCode == errcode.CoordinatorLoadInProgress && h.producerIDs.Fill(ctx) == nil {
 		answer = ask()
+	}
+	if a := aborted.Load(); a != nil {
+		certain := answer.ErrorCode == errcode.None || answer.ErrorCode == errcode.ConcurrentTransactions
+		h.workers.Waiting(ctx, func() { h.admin.RecordAbort(rc, id, a.ProducerID, a.Epoch, certain) })
 	}
 	return answer
 }

@@ -37,7 +37,7 @@ type Options struct {
 	Partitions   *replica.Set
 	Storage      Storage
 	Authorizer   *request.Authorizer
-	Admin        *adminapi.Handlers // creates internal topics
+	Admin        *adminapi.Handlers // creates internal topics, and records aborted transactions
 	ProducerIDs  *producerid.Allocator
 	Sources      Sources
 	Workers      *request.Workers

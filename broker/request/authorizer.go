@@ -162,7 +162,11 @@ func (a *Authorizer) NoteDenied(rc *Context, op kmsg.ACLOperation, kind kmsg.ACL
 		if kind == acl.User { // the resource of a token's owner is a whole principal
 			bare = strings.TrimPrefix(name, "User:")
 		}
-		a.trail.Denied(rc.Actor(), kmsg.NameForKey(rc.API), audit.Resource(kind, bare), "needs "+op.String())
+		if resource, reason := audit.Resource(kind, bare), "needs "+op.String(); rc.Denials != nil {
+			rc.Denials.Add(resource, reason)
+		} else {
+			a.trail.Denied(rc.Actor(), kmsg.NameForKey(rc.API), resource, reason)
+		}
 	}
 	resource := fmt.Sprintf("%v %.200s", kind, name)
 	if a.logged.Allow(a.now(), fmt.Sprint(rc.Principal, op, resource)) {

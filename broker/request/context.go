@@ -34,6 +34,8 @@ type Context struct {
 	Root bool
 	// Sender identifies the client to a broker that sends it on.
 	Sender referral.Client
+	// Denials takes the request's denials, if the audit trail records them later with what the request has asked for.
+	Denials *audit.Denials
 
 	Payer *quota.Client // charged for the request; nil if there are no quotas
 	Clock *Clock        // measures the quotas of Payer

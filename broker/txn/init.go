@@ -13,6 +13,18 @@ import (
 //	3  the client may send its current producer id and epoch, to continue after an error (KIP-360)
 //	4  PRODUCER_FENCED
 func (s *Machine) InitProducerID(now time.Time, token any, version int16, req *kmsg.InitProducerIDRequest) Effects {
+	return s.InitProducerIDNoting(now, token, version, req, func(Aborted) {})
+}
+
+// Aborted is an ongoing transaction that an InitProducerID request has aborted.
+type Aborted struct {
+	ProducerID int64
+	Epoch      int16
+}
+
+// InitProducerIDNoting is InitProducerID, and calls note if the request aborts a transaction. That may happen in a later call
+// of the machine, but always before the reply. The abort has taken effect if the reply has no error or CONCURRENT_TRANSACTIONS.
+func (s *Machine) InitProducerIDNoting(now time.Time, token any, version int16, req *kmsg.InitProducerIDRequest, note func(Aborted)) Effects {
 	s.begin(now)
 	r := kmsg.NewPtrInitProducerIDResponse()
 	q := request{id: *req.TransactionalID, reply: reply(token, version, r), old: version < 4}
@@ -27,7 +39,11 @@ func (s *Machine) InitProducerID(now time.Time, token any, version int16, req *k
 		case t == nil:
 			t, code = s.create(q.id)
 		case t.state == Ongoing:
-			return s.fenceOut(t, named)
+			ongoing := Aborted{t.producerID, t.epoch}
+			if code = s.fenceOut(t, named); code == errcode.ConcurrentTransactions {
+				note(ongoing)
+			}
+			return code
 		case named != noIdentity && named == t.last: // a repeated request: the answer was lost
 			r.ProducerID, r.ProducerEpoch = t.producerID, t.epoch
 			return errcode.None
