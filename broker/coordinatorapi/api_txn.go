@@ -97,10 +97,10 @@ func (h *Handlers) DescribeTransactions(rc *request.Context, c request.Responder
 	}
 }
 
-// describedTopics removes the topics that the client may not describe.
+// describedTopics removes the topics that the client may not describe. The client has not asked for them, so that is no denial.
 func (h *Handlers) describedTopics(rc *request.Context, list []kmsg.DescribeTransactionsResponseTransactionStateTopic) (seen []kmsg.DescribeTransactionsResponseTransactionStateTopic) {
 	for _, t := range list {
-		if h.acls.Authorize(rc, acl.Describe, acl.Topic, t.Topic) {
+		if h.acls.Allowed(rc, acl.Describe, acl.Topic, t.Topic) {
 			seen = append(seen, t)
 		}
 	}

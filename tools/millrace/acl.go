@@ -51,9 +51,7 @@ func newACLChange(o *operatorClient, allow bool) *cobra.Command {
 					return err
 				}
 				noteUnknownUser(ctx, r, cmd.ErrOrStderr(), args[0])
-				for _, topic := range missingTopics(ctx, r, namedTopics(rules)) {
-					notef(cmd.ErrOrStderr(), "there is no topic %s yet", topic)
-				}
+				noteUnknownTopics(ctx, r, cmd.ErrOrStderr(), namedTopics(rules), !o.elsewhere())
 				return writeRules(cmd.OutOrStdout(), rules, false)
 			})
 		},

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -90,6 +91,11 @@ func (c *clusterClient) do(ctx context.Context, method, path string, body []byte
 		return err
 	}
 	byAddress, byDir := c.set.Changed("admin-addr"), c.set.Changed("data-dir")
+	if byAddress == byDir { // the socket is the way out, so a protected address is not asked: it would record a denial
+		if dir, err := findBroker(ctx, c.dataDir); err == nil && c.protected(ctx) {
+			return askSocket(ctx, dir, method, path, body, answer)
+		}
+	}
 	if byAddress || !byDir {
 		err := c.overTCP(ctx, method, path, body, answer)
 		refused, _ := errors.AsType[*admin.Refusal](err)
@@ -112,6 +118,16 @@ func (c *clusterClient) do(ctx context.Context, method, path string, body []byte
 	return askSocket(ctx, dir, method, path, body, answer)
 }
 
+// protected reports whether the first admin address that accepts a connection lists its routes without those of the cluster.
+func (c *clusterClient) protected(ctx context.Context) bool {
+	var list string
+	err := c.atFirstAddress(func(addr string) error {
+		return ask(ctx, http.DefaultClient, http.MethodGet, "http://"+addr+"/", nil, &list)
+	})
+	routes := strings.Fields(list)
+	return err == nil && slices.Contains(routes, "/healthz") && !slices.Contains(routes, "/cluster")
+}
+
 // checkDataDir refuses a command line whose --data-dir and --admin-addr name nodes of different clusters.
 func (c *clusterClient) checkDataDir(ctx context.Context) error {
 	if c.checked || !typed(c.set, "data-dir") || !typed(c.set, "admin-addr") {
@@ -119,7 +135,9 @@ func (c *clusterClient) checkDataDir(ctx context.Context) error {
 	}
 	c.checked = true
 	var remote, local membership.ClusterStatus // a node that does not respond leaves its id empty
-	_ = c.overTCP(ctx, http.MethodGet, "", nil, &remote)
+	if !c.protected(ctx) {
+		_ = c.overTCP(ctx, http.MethodGet, "", nil, &remote)
+	}
 	if dir, err := findBroker(ctx, c.dataDir); err == nil {
 		_ = askSocket(ctx, dir, http.MethodGet, "", nil, &local)
 	}
@@ -133,16 +151,23 @@ func askSocket(ctx context.Context, dir, method, path string, body []byte, answe
 	return ask(ctx, client, method, "http://localhost/cluster"+path, body, answer)
 }
 
-// overTCP sends a request to the first address that accepts a connection. Trying the next address is safe, because no
-// request was sent before.
+// overTCP sends a request to the first address that accepts a connection.
 func (c *clusterClient) overTCP(ctx context.Context, method, path string, body []byte, answer any) error {
+	return c.atFirstAddress(func(addr string) error {
+		return ask(ctx, http.DefaultClient, method, "http://"+addr+"/cluster"+path, body, answer)
+	})
+}
+
+// atFirstAddress calls send with each address until one accepts a connection. Trying the next address is safe, because no
+// request was sent before.
+func (c *clusterClient) atFirstAddress(send func(addr string) error) error {
 	var all []error
 	for _, addr := range splitAddresses(c.addrs) {
 		addr, err := adminAddress(addr)
 		if err != nil {
 			return err
 		}
-		err = ask(ctx, http.DefaultClient, method, "http://"+addr+"/cluster"+path, body, answer)
+		err = send(addr)
 		var dial *net.OpError
 		if !errors.As(err, &dial) || dial.Op != "dial" {
 			if errors.Is(err, context.DeadlineExceeded) {
@@ -180,6 +205,7 @@ type nothingListens struct{}
 func (nothingListens) Error() string { return "nothing listens there" }
 func (nothingListens) Unwrap() error { return syscall.ECONNREFUSED }
 
+// ask sends a request and decodes the JSON of its response into answer. A *string takes the response as it is.
 func ask(ctx context.Context, client *http.Client, method, url string, body []byte, answer any) error {
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
@@ -202,6 +228,10 @@ func ask(ctx context.Context, client *http.Client, method, url string, body []by
 		return admin.Refused(resp, text)
 	}
 	if answer == nil || resp.StatusCode == http.StatusNoContent {
+		return nil
+	}
+	if plain, ok := answer.(*string); ok {
+		*plain = string(text)
 		return nil
 	}
 	if err := json.Unmarshal(text, answer); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/lag"
+	"millrace/tools/millrace/internal/permitted"
 )
 
 const (
@@ -51,10 +52,14 @@ func addAges(ctx context.Context, client *kgo.Client, groups map[string]describe
 	if err != nil {
 		return
 	}
+	readable := permitted.OnTopics(ctx, client, kmsg.ACLOperationRead, details.Names()...)
 	now, slots := time.Now(), make(chan struct{}, ageFetches)
 	var fetching sync.WaitGroup
 	defer fetching.Wait()
 	for u, same := range lines {
+		if !readable[u.topic] {
+			continue
+		}
 		slots <- struct{}{}
 		fetching.Go(func() {
 			defer func() { <-slots }()

@@ -13,6 +13,7 @@ import (
 
 	"millrace/broker/clientconfig"
 	"millrace/broker/config"
+	"millrace/tools/millrace/internal/permitted"
 )
 
 // notef prints a notice: one line about something that may be a mistake. A notice changes neither what a command does nor
@@ -21,7 +22,7 @@ func notef(w io.Writer, format string, args ...any) {
 	linef(w, "note: "+format, args...)
 }
 
-// missingTopics returns those of some topics that do not exist.
+// missingTopics returns those of some topics that do not exist. It is for topics that the command needs, and so may describe.
 func missingTopics(ctx context.Context, r kmsg.Requestor, topics []string) (missing []string) {
 	if len(topics) == 0 {
 		return nil
@@ -42,6 +43,36 @@ func missingTopics(ctx context.Context, r kmsg.Requestor, topics []string) (miss
 		}
 	}
 	return missing
+}
+
+// unlistedTopics returns those of some topics that do not exist, or that the client may not describe. Unlike missingTopics, it does
+// not name them to the broker, which would record a denial.
+func unlistedTopics(ctx context.Context, r kmsg.Requestor, topics []string) []string {
+	if len(topics) == 0 {
+		return nil
+	}
+	all, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, r)
+	if err != nil {
+		return nil
+	}
+	listed := map[string]bool{}
+	for _, t := range all.Topics {
+		listed[wordsOf(t.Topic)] = true
+	}
+	return slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return listed[name] })
+}
+
+// noteUnknownTopics names the topics of new ACLs that the client does not find. Only over the socket is it sure to see all.
+func noteUnknownTopics(ctx context.Context, r kmsg.Requestor, w io.Writer, topics []string, overSocket bool) {
+	if overSocket {
+		for _, topic := range missingTopics(ctx, r, topics) {
+			notef(w, "there is no topic %s yet", topic)
+		}
+		return
+	}
+	for _, topic := range unlistedTopics(ctx, r, topics) {
+		notef(w, "there is no topic %s yet, or you may not describe it", topic)
+	}
 }
 
 // noteMissingTopics names the topics that a member of a group would wait for.
@@ -68,11 +99,19 @@ func noteDroppedLetters(ctx context.Context, client *kgo.Client, w io.Writer, ch
 		return
 	}
 	topic := *changes[i].Value
-	rules, _ := brokerSettings(ctx, client, config.DeadLetterPrefix, config.CreatesDeadLetterTopics)
+	const authorizer = "authorizer.class.name"
+	var rules map[string]string
+	if permitted.OnCluster(ctx, client, kmsg.ACLOperationDescribeConfigs) {
+		rules, _ = brokerSettings(ctx, client, config.DeadLetterPrefix, config.CreatesDeadLetterTopics, authorizer) // without them there are fewer notices
+	}
+	unlisted := len(unlistedTopics(ctx, client, []string{topic})) > 0
 	switch prefix := rules[config.DeadLetterPrefix]; {
 	case !strings.HasPrefix(topic, prefix):
 		notef(w, "dead letters will be dropped: the name %s does not begin with %s (%s)", topic, prefix, config.DeadLetterPrefix)
-	case rules[config.CreatesDeadLetterTopics] == "false" && len(missingTopics(ctx, client, []string{topic})) > 0:
+	case unlisted && rules[config.CreatesDeadLetterTopics] != "false":
+	case unlisted && rules[authorizer] != "":
+		notef(w, "dead letters may be dropped: there is no topic %s, or you may not describe it", topic)
+	case unlisted:
 		notef(w, "dead letters will be dropped: there is no topic %s", topic)
 	case topicSettings(ctx, client, topic, config.TakesDeadLetters)[config.TakesDeadLetters] == "false":
 		notef(w, "dead letters will be dropped: topic %s lacks %s=true", topic, config.TakesDeadLetters)
@@ -84,6 +123,9 @@ func noteDroppedLetters(ctx context.Context, client *kgo.Client, w io.Writer, ch
 func noteUnknownUser(ctx context.Context, r kmsg.Requestor, w io.Writer, user string) {
 	name := strings.TrimPrefix(user, "User:")
 	if name == "" || name == "*" || name == clientconfig.Anonymous || strings.Contains(name, "=") { // the last is the subject of a certificate
+		return
+	}
+	if !permitted.OnCluster(ctx, r, kmsg.ACLOperationDescribe) {
 		return
 	}
 	users, err := describeUsers(ctx, r)

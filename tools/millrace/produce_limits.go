@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/millrace/internal/permitted"
 )
 
 const (
@@ -21,8 +23,11 @@ const (
 	batchOverhead, recordOverhead, headerOverhead = 70, 36, 10
 )
 
-// topicSettings returns some settings of a topic, or none if the client may not describe them.
+// topicSettings returns some settings of a topic, or none if the client may not describe them. It must be permitted to describe the topic.
 func topicSettings(ctx context.Context, client *kgo.Client, topic string, names ...string) map[string]string {
+	if !permitted.OnTopic(ctx, client, kmsg.ACLOperationDescribeConfigs, topic) {
+		return nil
+	}
 	configs, _ := resource{kmsg.ConfigResourceTypeTopic, topic}.describe(ctx, client, names...)
 	settings := map[string]string{}
 	for _, c := range configs {

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/millrace/internal/permitted"
 )
 
 func newTopicDescribe(o *clientOptions) *cobra.Command {
@@ -33,7 +35,10 @@ acknowledged record. OFFLINE lists the replicas on unreachable nodes. EPOCH is t
 				for _, d := range details {
 					set.Add(d.Topic, d.Partitions.Numbers()...)
 				}
-				sizes, _ := admin.DescribeAllLogDirs(ctx, set)
+				var sizes kadm.DescribedAllLogDirs
+				if permitted.OnCluster(ctx, client, kmsg.ACLOperationDescribe) {
+					sizes, _ = admin.DescribeAllLogDirs(ctx, set)
+				}
 				elr := eligibleReplicas(ctx, client, topics)
 				t := newTable("TOPIC", "PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "ELR", "OFFLINE", "START", "END", "BYTES")
 				err = each(topics, func(topic string) error {

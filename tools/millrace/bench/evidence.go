@@ -2,14 +2,17 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/producers"
+	"millrace/tools/millrace/internal/permitted"
 )
 
 // Evidence is what was observed near the end of a run, on both sides.
@@ -78,6 +81,9 @@ func (e *Evidence) watchBrokers(ctx context.Context, o *Options, length time.Dur
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, length+watchPatience)
 	defer cancel()
+	if !permitted.OnCluster(ctx, client, kmsg.ACLOperationAlter) {
+		return errors.New("watching producers needs the permission Alter on the cluster")
+	}
 	report, err := producers.Call(ctx, client, length)
 	if err != nil {
 		return err

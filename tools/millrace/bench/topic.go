@@ -10,6 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/millrace/internal/permitted"
 )
 
 // Durability classes of acknowledgements.
@@ -56,7 +59,7 @@ func prepareTopic(ctx context.Context, o *Options, create bool) (target, error) 
 			err = led(ctx, admin, o.Topic)
 		}
 		if err == nil {
-			t.durability = durabilityOf(ctx, admin, o)
+			t.durability = durabilityOf(ctx, client, o)
 			return t, nil
 		}
 		if !create && errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed) {
@@ -115,11 +118,14 @@ func lookUp(ctx context.Context, admin *kadm.Client, topic string) (target, erro
 }
 
 // durabilityOf returns the durability class of the run's acknowledgements, from acks and the topic's flush.messages.
-func durabilityOf(ctx context.Context, admin *kadm.Client, o *Options) string {
+func durabilityOf(ctx context.Context, client *kgo.Client, o *Options) string {
 	if o.Acks == 0 {
 		return durabilityNone
 	}
-	configs, err := admin.DescribeTopicConfigs(ctx, o.Topic)
+	if !permitted.OnTopic(ctx, client, kmsg.ACLOperationDescribeConfigs, o.Topic) {
+		return ""
+	}
+	configs, err := kadm.NewClient(client).DescribeTopicConfigs(ctx, o.Topic)
 	if err != nil {
 		return ""
 	}
