@@ -235,6 +235,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write its audit trail"
           action: "The broker's log has the error. Free space on the disk of millrace.audit.file. Producers go on; changes are refused when too many wait."
+      - alert: MillraceDeadLettersDropped
+        expr: increase(millrace_share_dead_letters_dropped_total[15m]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has dropped dead letters of a share group"
+          action: "The broker's log names the group and the reason. Create its dead-letter topic, or correct that topic's settings. The records stay in their own topic until retention deletes them."
       - alert: MillraceTierStopped
         expr: millrace_tier_stopped > 0
         for: 15m

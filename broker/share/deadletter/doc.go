@@ -5,7 +5,7 @@
 //
 // # Contract
 //
-//   - A letter is written with acks=all, at least once.
+//   - A letter is written with acks=all, at least once, and compressed as its topic's compression.type says.
 //   - While the dead-letter topic cannot be written, the letters wait, and so does the start offset of their group.
 //   - If the topic is not one that takes dead letters, they are dropped, counted and logged, as in Kafka.
 //

@@ -106,6 +106,18 @@ func (l *letters) add(original *batch.Record, headers []batch.RecordHeader) bool
 	return true
 }
 
+// build returns the batch, compressed with a codec if that is not nil. A batch that compression would make too large stays as it is.
+func (l *letters) build(codec *batch.Codec) []byte {
+	if codec != nil {
+		l.batch.SetCodec(*codec)
+		if raw := l.batch.Build(); len(raw) <= l.bytesMax {
+			return raw
+		}
+		l.batch.SetCodec(batch.None)
+	}
+	return l.batch.Build()
+}
+
 // cursor reads the records of a partition at ascending offsets. It decompresses each batch once.
 type cursor struct {
 	part   *replica.Partition

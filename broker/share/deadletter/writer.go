@@ -16,6 +16,7 @@ import (
 	"millrace/broker/request"
 	"millrace/broker/share"
 	"millrace/broker/view"
+	"millrace/engine/batch"
 	"millrace/raft"
 )
 
@@ -36,7 +37,7 @@ type Options struct {
 // Writer writes the dead letters of the partitions that this broker leads, and appends those of other brokers.
 type Writer struct {
 	o Options
-	// composing limits the batches that are decompressed at a time.
+	// composing limits the batches that are decompressed or compressed at a time.
 	composing chan struct{}
 	told      logging.Few
 
@@ -117,10 +118,13 @@ func (w *Writer) write(ctx context.Context, group string, from *replica.Partitio
 		group: group, from: from, copied: own.CopyDeadRecords, keyed: rules.Compact, bytesMax: min(rules.MaxMessageBytes, batchBytesMax), millis: w.o.Now().UnixMilli(),
 	}
 	w.composing <- struct{}{}
-	below, err = l.compose(dead)
+	var raw []byte
+	if below, err = l.compose(dead); err == nil && l.count > 0 {
+		raw = l.build(w.codecOf(topic))
+	}
 	<-w.composing
-	if err == nil && l.count > 0 {
-		err = w.send(ctx, topic, from.Index%int32(topic.Partitions.Len()), l.batch.Build())
+	if raw != nil {
+		err = w.send(ctx, topic, from.Index%int32(topic.Partitions.Len()), raw)
 	}
 	if err != nil {
 		return 0, err
@@ -132,6 +136,14 @@ func (w *Writer) write(ctx context.Context, group string, from *replica.Partitio
 		w.warn("dead letters have only headers", group, errors.New("their records are deleted, damaged, or too large for the dead-letter topic"))
 	}
 	return below, nil
+}
+
+// codecOf returns the codec that a topic's compression.type asks for, or nil.
+func (w *Writer) codecOf(topic *raft.Topic) *batch.Codec {
+	if t := w.o.Partitions.TopicByID(topic.ID); t != nil {
+		return t.Settings().Codec
+	}
+	return nil
 }
 
 // topic returns the dead-letter topic of a name, which it creates if that is allowed. The checks are Kafka's.

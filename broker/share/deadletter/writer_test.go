@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/errcode"
+	"millrace/engine/batch"
 	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/must"
 	"millrace/tools/testkit/testcluster"
@@ -91,6 +92,25 @@ func TestRejectedAndUndeliverableRecordsGetLetters(t *testing.T) {
 	awaitMetric(t, b, "share_dead_letters_total", 4)
 }
 
+// codecOf returns the codec of a topic's first batch.
+func codecOf(t *testing.T, b *testcluster.Broker, topic string) batch.Codec {
+	return batch.Codec(testcluster.ConsumeN(t, testcluster.Client(t, b, kgo.ConsumeTopics(topic)), 1)[0].Attrs.CompressionType())
+}
+
+func TestLettersAreCompressedAsTheirTopicSays(t *testing.T) {
+	b, _ := testcluster.StartBroker(t, t.TempDir())
+	c := testcluster.Client(t, b)
+	testcluster.CreateTopic(t, c, "jobs", 1)
+	for name, want := range map[string]batch.Codec{"producer": batch.None, "gzip": batch.Gzip, "zstd": batch.Zstd} {
+		testcluster.CreateTopic(t, c, "dlq."+name, 1, config.TakesDeadLetters, "true", config.CompressionType, name)
+		useLetters(t, b, "dlq."+name, true)
+		work(t, b, "reject a")
+		if got := codecOf(t, b, "dlq."+name); got != want || !strings.HasPrefix(read(t, b, "dlq."+name, 1)[0], "k0=reject a ") {
+			t.Errorf("%s: the codec is %v", name, got)
+		}
+	}
+}
+
 func TestLettersGoOnlyToTopicsThatTakeThem(t *testing.T) {
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
@@ -120,7 +140,7 @@ func TestLettersWaitForTheLeaderOfTheirTopic(t *testing.T) {
 		t.Skip("restarts a node of a cluster")
 	}
 	f := testcluster.StartThree(t)
-	letters := testcluster.Configured(testcluster.TopicOn("dlq.jobs", 3), config.TakesDeadLetters, "true")
+	letters := testcluster.Configured(testcluster.TopicOn("dlq.jobs", 3), config.TakesDeadLetters, "true", config.CompressionType, "lz4")
 	f.Create(1, testcluster.TopicOn("jobs", 1), letters)
 	b := f.Broker(1)
 	useLetters(t, b, "dlq.jobs", true)
@@ -131,6 +151,9 @@ func TestLettersWaitForTheLeaderOfTheirTopic(t *testing.T) {
 	f.Start(nil, 3)
 	if got := read(t, b, "dlq.jobs", 2); !strings.HasPrefix(got[0], "k0=reject a ") || !strings.HasPrefix(got[1], "k0=reject b ") {
 		t.Errorf("%q", got)
+	}
+	if got := codecOf(t, b, "dlq.jobs"); got != batch.LZ4 {
+		t.Errorf("the codec on another node is %v", got)
 	}
 	awaitMetric(t, b, "share_dead_letters_dropped_total", 0)
 }
