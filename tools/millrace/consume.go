@@ -83,7 +83,7 @@ type consumer struct {
 	print         recordFormat // set by check
 	committed     bool
 	notices       io.Writer
-	next          map[place]int64 // the next offset to read in each partition that has an end
+	next          map[place]int64 // the next offset to read in each partition, if that is known
 	advanced      time.Time       // when a poll last passed a record, or a gap was last looked for
 }
 
@@ -139,6 +139,7 @@ func (c *consumer) run(ctx context.Context, o *clientOptions, w io.Writer) error
 	if c.share != "" {
 		return c.runShare(ctx, o, w)
 	}
+	c.next = map[place]int64{}
 	opts, ends, err := c.plan(ctx, o)
 	if err != nil {
 		return err
@@ -173,11 +174,6 @@ func (c *consumer) run(ctx context.Context, o *clientOptions, w io.Writer) error
 		if fetches.IsClientClosed() {
 			break
 		}
-		if err := fetchErrors(fetches); errors.Is(err, kerr.InconsistentGroupProtocol) {
-			return explain(err, c.group+" is a share group, which --share reads, or its members use another protocol or assignor")
-		} else if err != nil {
-			return err
-		}
 		records, passed := c.pick(fetches, left, ends)
 		if c.until != "" {
 			pauseFinished(client, fetches, ends)
@@ -187,8 +183,17 @@ func (c *consumer) run(ctx context.Context, o *clientOptions, w io.Writer) error
 		}
 		client.MarkCommitRecords(passed...) // not before the flush: leaving the group commits the marks
 		left -= int64(len(records))
+		for _, r := range passed {
+			c.next[place{r.Topic, r.Partition}] = r.Offset + 1
+		}
+		if left == 0 {
+			break
+		}
+		if err := c.failure(ctx, o, client, fetches, ends); err != nil { // the records before an error are printed first
+			return err
+		}
 		if c.exitAtEnd {
-			c.advance(ctx, o, client, passed, ends)
+			c.advance(ctx, o, client, len(passed) > 0, ends)
 		}
 	}
 	if c.group != "" {
@@ -308,7 +313,7 @@ func (c *consumer) bounds(ctx context.Context, admin *kadm.Client, from, until r
 			return nil, nil, unlisted(cmp.Or(err, last.byTime.Error()))
 		}
 	}
-	starts, ends, c.next = map[string]map[int32]kgo.Offset{}, map[place]int64{}, map[place]int64{}
+	starts, ends = map[string]map[int32]kgo.Offset{}, map[place]int64{}
 	for _, topic := range c.topics {
 		starts[topic] = map[int32]kgo.Offset{}
 		for p, end := range first.ends[topic] {
@@ -319,13 +324,13 @@ func (c *consumer) bounds(ctx context.Context, admin *kadm.Client, from, until r
 			if was, ok := committed.Lookup(topic, p); ok && was.At >= 0 {
 				at = first.within(topic, p, was.At)
 			}
-			starts[topic][p] = kgo.NewOffset().At(at)
+			starts[topic][p], c.next[place{topic, p}] = kgo.NewOffset().At(at), at
 			base := end.Offset
 			if c.until != "" && c.until[0] == '+' {
 				base = at
 			}
 			if stop := last.find(topic, p, base); stop > at {
-				ends[place{topic, p}], c.next[place{topic, p}] = stop, at
+				ends[place{topic, p}] = stop
 			}
 		}
 		if len(starts[topic]) == 0 {
@@ -335,16 +340,35 @@ func (c *consumer) bounds(ctx context.Context, admin *kadm.Client, from, until r
 	return starts, ends, errors.Join(first.check(c.notices), last.check(c.notices))
 }
 
-// fetchErrors returns the errors of a poll, except those of the command's own end and of an idle poll. Errors of the group have no partition.
-func fetchErrors(fetches kgo.Fetches) (failed error) {
+// failure returns the errors of a poll, explained. A batch behind the end of its partition is no error.
+func (c *consumer) failure(ctx context.Context, o *clientOptions, client *kgo.Client, fetches kgo.Fetches, ends map[place]int64) error {
+	err := fetchErrors(fetches, func(at place, err error) error {
+		if _, refused := errors.AsType[*kerr.Error](err); refused {
+			return err
+		}
+		if _, open := ends[at]; c.exitAtEnd && !open {
+			return nil
+		}
+		return c.locate(ctx, o, client, at, err)
+	})
+	if errors.Is(err, kerr.InconsistentGroupProtocol) {
+		return explain(err, c.group+" is a share group, which --share reads, or its members use another protocol or assignor")
+	}
+	return err
+}
+
+// fetchErrors returns the errors of a poll, except those of the command's own end and of an idle poll. Errors of the group have no
+// partition. The others pass through revise, which may drop them.
+func fetchErrors(fetches kgo.Fetches, revise func(place, error) error) (failed error) {
 	fetches.EachError(func(topic string, p int32, err error) {
 		if errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed) || topic == "" && err == context.DeadlineExceeded {
 			return
 		}
-		if topic != "" {
-			err = fmt.Errorf("%s:%d: %w", topic, p, err)
+		if topic == "" {
+			failed = errors.Join(failed, err)
+		} else if err = revise(place{topic, p}, err); err != nil {
+			failed = errors.Join(failed, fmt.Errorf("%s:%d: %w", topic, p, err))
 		}
-		failed = errors.Join(failed, err)
 	})
 	return failed
 }

@@ -27,12 +27,9 @@ func (c *consumer) poll(ctx context.Context, client *kgo.Client) kgo.Fetches {
 	return client.PollFetches(ctx)
 }
 
-// advance takes the records that a poll has passed, and looks for gaps if there were none for a while.
-func (c *consumer) advance(ctx context.Context, o *clientOptions, client *kgo.Client, passed []*kgo.Record, ends map[place]int64) {
-	for _, r := range passed {
-		c.next[place{r.Topic, r.Partition}] = r.Offset + 1
-	}
-	if len(passed) == 0 {
+// advance looks for gaps if no poll has passed a record for a while.
+func (c *consumer) advance(ctx context.Context, o *clientOptions, client *kgo.Client, passed bool, ends map[place]int64) {
+	if !passed {
 		if time.Since(c.advanced) < gapPatience {
 			return
 		}

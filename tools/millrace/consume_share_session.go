@@ -110,7 +110,13 @@ func (s *shareSession) advance(err error) {
 func (a *acquired) add(topic string, id [16]byte, p *kmsg.ShareFetchResponseTopicPartition) {
 	fetched := kmsg.NewFetchResponseTopicPartition()
 	fetched.Partition, fetched.RecordBatches = p.Partition, p.Records
-	read, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: topic, Partition: p.Partition}, &fetched, kgo.DefaultDecompressor(), nil)
+	read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: topic, Partition: p.Partition}, &fetched, kgo.DefaultDecompressor(), nil)
+	// The client stops at a batch that it cannot decompress, and reports no error if records came before it.
+	if n := len(p.AcquiredRecords); read.Err != nil || n > 0 && next <= p.AcquiredRecords[n-1].LastOffset {
+		if bad, _ := firstUnreadable(place{topic, p.Partition}, p.Records); bad != nil {
+			read.Err = bad
+		}
+	}
 	from := func(offset int64) int {
 		i, _ := slices.BinarySearchFunc(read.Records, offset, func(r *kgo.Record, offset int64) int { return cmp.Compare(r.Offset, offset) })
 		return i

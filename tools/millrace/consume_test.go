@@ -15,7 +15,7 @@ func TestErrorsOfAPollNameAPartitionOnlyIfTheyHaveOne(t *testing.T) {
 	fetches := append(kgo.NewErrFetch(errors.New("cannot join")), kgo.Fetch{Topics: []kgo.FetchTopic{
 		{Topic: "t", Partitions: []kgo.FetchPartition{{Partition: 2, Err: errors.New("cannot read")}, {Partition: 3, Err: context.Canceled}}},
 	}})
-	if err := fetchErrors(fetches); err == nil || err.Error() != "cannot join\nt:2: cannot read" {
+	if err := fetchErrors(fetches, func(_ place, err error) error { return err }); err == nil || err.Error() != "cannot join\nt:2: cannot read" {
 		t.Errorf("got %v", err)
 	}
 }
