@@ -2,11 +2,15 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
+	"unicode/utf8"
 
 	"millrace/tools/millrace/cli"
 )
@@ -14,9 +18,47 @@ import (
 // lineMax is the longest line that is taken from an input.
 const lineMax = 16 << 20
 
-// eachLine calls f with the lines of in, without their ends (LF or CR LF) and a byte order mark, until f fails or ctx
-// ends, also while it waits for a line to be typed. Errors name the line.
-func eachLine(ctx context.Context, in io.Reader, f func(line string) error) error {
+// lineEnds splits an input into lines that end with LF or CR LF. A CR alone belongs to its line, unless the input is text
+// without any LF.
+type lineEnds struct {
+	decided bool        // the first line has shown which ends the input has
+	cr      atomic.Bool // lines end with CR
+}
+
+// split is a bufio.SplitFunc.
+func (l *lineEnds) split(data []byte, atEOF bool) (advance int, line []byte, err error) {
+	if !l.decided && (atEOF || len(data) >= lineMax || bytes.IndexByte(data, '\n') >= 0) {
+		l.decided = true
+		l.cr.Store(hasCRLines(data))
+	}
+	if i := bytes.IndexByte(data, '\r'); i >= 0 && l.cr.Load() {
+		return i + 1, data[:i], nil
+	}
+	return bufio.ScanLines(data, atEOF)
+}
+
+// hasCRLines reports whether the beginning of an input is text with several lines that end with CR. One JSON value is not, and
+// neither are binary data, which have other control characters or little ASCII.
+func hasCRLines(data []byte) bool {
+	if bytes.IndexByte(bytes.TrimSuffix(data, []byte("\r")), '\r') < 0 {
+		return false
+	}
+	high := 0
+	for _, b := range data {
+		if b < ' ' && b != '\r' && b != '\t' {
+			return false
+		} else if b >= utf8.RuneSelf {
+			high++
+		}
+	}
+	whole := data[:bytes.LastIndexByte(data, '\r')] // a long input is cut, maybe within a character
+	return (high <= len(data)/4 || utf8.Valid(whole)) && !json.Valid(data)
+}
+
+// eachLine calls f with the lines of in, without their ends and a byte order mark, until f fails or ctx ends, also while it
+// waits for a line to be typed. Errors name the line.
+func eachLine(ctx context.Context, in io.Reader, notices io.Writer, f func(line string) error) error {
+	var ends lineEnds
 	reading, stop := context.WithCancel(ctx)
 	defer stop()
 	lines := make(chan string)
@@ -25,6 +67,7 @@ func eachLine(ctx context.Context, in io.Reader, f func(line string) error) erro
 		defer close(lines)
 		s := bufio.NewScanner(in)
 		s.Buffer(nil, lineMax)
+		s.Split(ends.split)
 		for s.Scan() {
 			select {
 			case lines <- s.Text():
@@ -51,7 +94,9 @@ func eachLine(ctx context.Context, in io.Reader, f func(line string) error) erro
 				if strings.HasPrefix(line, cli.MarkUTF16LE) || strings.HasPrefix(line, cli.MarkUTF16BE) {
 					return errors.New("the input is text in UTF-16: save it as UTF-8")
 				}
-				line = strings.TrimPrefix(line, cli.MarkUTF8)
+				if line = strings.TrimPrefix(line, cli.MarkUTF8); ends.cr.Load() {
+					notef(notices, "the input has no LF, so each CR ends a record; to keep a CR in a value, end the value's line with LF")
+				}
 			}
 			if err := f(line); err != nil {
 				return stoppedAt(number, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +24,7 @@ func newProduceCommand() *cobra.Command {
 		Use: "produce TOPIC [RECORD...]", GroupID: groupClient, Short: "Write records: the arguments, or the lines of the input",
 		Long: `Write records: the arguments, or the lines of the input. A line that cannot be read, or that is larger than the
 topic's max.message.bytes allows, ends the command after the lines before it were written. So does a record that the broker rejects.
+Lines end with LF or CR LF, and in text without any LF with CR. With --key-separator or JSON, blank lines are skipped.
 
 With --format json each line is an object with "value" and optionally "key", "headers", "timestamp" and "partition". The output
 of consume --format json is written back byte for byte, with its timestamps and partitions. The output of kcat -J is accepted, too.
@@ -51,6 +53,7 @@ type producer struct {
 
 	limit      sizeLimit
 	line       int       // number of the last line or argument that was read
+	endsBlank  bool      // that line is blank, and has become a record
 	unflushed  int       // upper bound for the bytes of the records since the last flush
 	oldest     time.Time // earliest timestamp that a line had; zero if none had one
 	oldestLine int
@@ -62,8 +65,10 @@ func (p *producer) run(cmd *cobra.Command, topic string, records []string) error
 		return err
 	}
 	for _, record := range records {
-		if _, err := p.input.record(record); err != nil {
+		if r, err := p.input.record(record); err != nil {
 			return usagef("the record %.100q has %w", record, err)
+		} else if r == nil && !p.input.json {
+			return usagef("the record %q has %w", record, p.input.noSeparator())
 		}
 	}
 	ctx := cmd.Context()
@@ -75,7 +80,7 @@ func (p *producer) run(cmd *cobra.Command, topic string, records []string) error
 	defer client.Close()
 	send := func(line string) error { return p.send(ctx, client, out, line) }
 	if len(records) == 0 {
-		err = eachLine(ctx, cmd.InOrStdin(), send)
+		err = eachLine(ctx, cmd.InOrStdin(), out.notices, send)
 	} else {
 		out.unit = "record argument"
 	}
@@ -87,6 +92,9 @@ func (p *producer) run(cmd *cobra.Command, topic string, records []string) error
 	}
 	if out.waited == nil {
 		p.flush(ctx, client, out)
+	}
+	if len(records) == 0 && p.endsBlank && p.line > 1 && err == nil {
+		notef(out.notices, "line %d, the last one, is blank and counts as a record", p.line)
 	}
 	p.noteRetention(ctx, client, topic, out)
 	return errors.Join(err, out.waited, out.result())
@@ -100,7 +108,7 @@ var errFailedBefore = errors.New("an earlier record has failed")
 func (p *producer) send(ctx context.Context, client *kgo.Client, out *output, line string) error {
 	p.line++
 	r, err := p.input.record(line)
-	if r == nil {
+	if p.endsBlank = r != nil && strings.TrimSpace(line) == ""; r == nil {
 		return err
 	}
 	size := recordBytesMax(r)

@@ -60,7 +60,7 @@ func (in *produceInput) check() error {
 	return nil
 }
 
-// record converts a line. It returns nil for a blank line between JSON lines. An error completes the sentence "the line has".
+// record converts a line. It returns nil for a blank line that cannot be a record. An error completes the sentence "the line has".
 func (in *produceInput) record(line string) (r *kgo.Record, err error) {
 	switch {
 	case in.json && strings.TrimSpace(line) == "":
@@ -72,8 +72,10 @@ func (in *produceInput) record(line string) (r *kgo.Record, err error) {
 		r.Headers = slices.Concat(r.Headers, in.headers)
 	case in.separator != "":
 		key, value, ok := strings.Cut(line, in.separator)
-		if !ok {
-			return nil, fmt.Errorf("no %q between key and value (--key-separator)", in.separator)
+		if !ok && strings.TrimSpace(line) == "" {
+			return nil, nil
+		} else if !ok {
+			return nil, in.noSeparator()
 		}
 		r = &kgo.Record{Key: []byte(key), Value: []byte(value), Headers: in.headers}
 	case in.set.Changed("key"):
@@ -88,6 +90,10 @@ func (in *produceInput) record(line string) (r *kgo.Record, err error) {
 		r.Value = nil
 	}
 	return r, nil
+}
+
+func (in *produceInput) noSeparator() error {
+	return fmt.Errorf("no %q between key and value (--key-separator)", in.separator)
 }
 
 // linePartitioner keeps the partition that a record names if the topic has it. It places all other records as the client

@@ -19,7 +19,7 @@ import (
 func TestInterruptEndsTheInput(t *testing.T) {
 	for range 100 {
 		ctx, cancel := context.WithCancel(t.Context())
-		err := eachLine(ctx, strings.NewReader(strings.Repeat("line\n", 1000)), func(string) error {
+		err := eachLine(ctx, strings.NewReader(strings.Repeat("line\n", 1000)), io.Discard, func(string) error {
 			cancel()
 			for range 100 {
 				runtime.Gosched() // the reader hears of it first
@@ -52,6 +52,7 @@ func TestInterruptedProduceFailsWithoutAllAcknowledgements(t *testing.T) {
 }
 
 func TestLinesAsFilesHaveThem(t *testing.T) {
+	long := strings.Repeat("x", lineMax/4)
 	for _, c := range []struct {
 		input string
 		want  []string
@@ -61,13 +62,22 @@ func TestLinesAsFilesHaveThem(t *testing.T) {
 		{"a\r\n\r\nb\r\n", []string{"a", "", "b"}, ""},
 		{"\ufeffa\n\ufeffb\n", []string{"a", "\ufeffb"}, ""},
 		{"", nil, ""},
+		{"\ufeffa\r\rü\r", []string{"a", "", "ü"}, ""},
+		{"Gr\xfc\xdfe aus Bonn\rb", []string{"Gr\xfc\xdfe aus Bonn", "b"}, ""},
+		{`{"value":1}` + "\r" + `{"value":2}`, []string{`{"value":1}`, `{"value":2}`}, ""},
+		{strings.Repeat(long+"\r", 5), slices.Repeat([]string{long}, 5), ""},
+		{"a\rb\n", []string{"a\rb"}, ""},
+		{"a\nb\rc\rd", []string{"a", "b\rc\rd"}, ""},
+		{"\x00a\rb", []string{"\x00a\rb"}, ""},
+		{"\xf0\r\x9a", []string{"\xf0\r\x9a"}, ""},
+		{"{\r\"value\":1}", []string{"{\r\"value\":1}"}, ""},
 		{"\xff\xfea\x00\n\x00", nil, "UTF-16"},
 		{"a\n" + strings.Repeat("x", lineMax+1) + "\nb\n", []string{"a"}, "line 2 of the input has more than 16 MiB"},
 		{"a\nstop\nb\n", []string{"a"}, "line 2 of the input has a reason: the lines before it were sent"},
 		{"stop\n", nil, "line 1 of the input has a reason: nothing was sent"},
 	} {
 		var got []string
-		err := eachLine(t.Context(), strings.NewReader(c.input), func(line string) error {
+		err := eachLine(t.Context(), strings.NewReader(c.input), io.Discard, func(line string) error {
 			if line == "stop" {
 				return errors.New("a reason")
 			}
@@ -85,7 +95,7 @@ func TestLineWithoutTheSeparatorStops(t *testing.T) {
 	s.run("topic", "create", "a", "-r", "1", "-p", "1")
 	for _, c := range []struct{ input, line, written string }{
 		{"k1:v1\nplain\nk2:v2\n", "line 2", "k1=v1\n"},
-		{"k3:v3\r\nk4:\r\n\r\n", "line 3", "k3=v3\nk4=\n"},
+		{"k3:v3\r\n\r\nk4:\r\nplain\r\n", "line 4", "k3=v3\nk4=\n"},
 	} {
 		if _, said, err := s.try(c.input, "produce", "a", "--key-separator", ":"); err == nil || !strings.Contains(err.Error(), c.line) {
 			t.Errorf("%q: %v, %s", c.input, err, said)
@@ -94,8 +104,26 @@ func TestLineWithoutTheSeparatorStops(t *testing.T) {
 			t.Errorf("%q: the topic has %q", c.input, got)
 		}
 	}
-	if _, _, err := s.try("", "produce", "a", "k:v", "plain", "--key-separator", ":"); !isUsage(err) {
-		t.Errorf("an argument without the separator: %v", err)
+	for _, record := range []string{"plain", ""} {
+		if _, _, err := s.try("", "produce", "a", "k:v", record, "--key-separator", ":"); !isUsage(err) {
+			t.Errorf("the argument %q: %v", record, err)
+		}
+	}
+}
+
+func TestBlankLinesAndCRLineEndsAreOrdinary(t *testing.T) {
+	s := newShell(t)
+	s.run("topic", "create", "a", "-r", "1", "-p", "1")
+	for input, noted := range map[string]bool{"k:1\nl:2\n\n": false, "k:1\r\nl:2\r\n \r\n": false, "k:1\rl:2\r\r": true} {
+		if _, said, err := s.try(input, "produce", "a", "--key-separator", ":"); err != nil || strings.Contains(said, "each CR ends a record") != noted {
+			t.Errorf("%q: %v, %s", input, err, said)
+		}
+	}
+	if got := s.run("consume", "a", "--from", "start", "-e", "-f", "%k=%v "); got != strings.Repeat("k=1 l=2 ", 3) {
+		t.Errorf("the topic has %q", got)
+	}
+	if _, said, err := s.try("a\n\n", "produce", "a"); err != nil || notesIn(said) != "line 2, the last one, is blank and counts as a record" {
+		t.Errorf("without a separator: %v, %s", err, said)
 	}
 }
 
