@@ -6,5 +6,6 @@
 //  3. Two brokers of the source confirm its leader epochs and numbers of partitions, and the companions copy one last time.
 //  4. One command makes all the topics ordinary. If it does not come, the controller's node reopens them.
 //
-// A forced switch does not ask the source: it has no waits in step 1, and no step 3.
+// A forced switch does not ask the source: it has no waits in step 1, and no step 3. It is also the way to keep a topic that the source
+// has deleted.
 package promote

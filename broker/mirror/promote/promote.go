@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/logging"
 	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/copier"
@@ -61,7 +62,7 @@ func (d *Driver) Run(ctx context.Context, req api.Promote) (out api.Promoted, er
 		out.WaitedMillis = d.Now().Sub(began).Milliseconds()
 	}
 	if err != nil {
-		return out, err
+		return out, d.withWayOn(err, req.Topics, len(topics))
 	}
 	if req.AcceptLoss {
 		out.Losses = d.losses(leaders, req.DryRun)
@@ -138,6 +139,9 @@ func (d *Driver) awaitReady(ctx context.Context, topics []*raft.Topic, forced bo
 				}
 				ready = append(ready, s)
 			}
+		}
+		if topics := absentIn(ready); len(topics) > 0 && !forced {
+			err = fmt.Errorf("nothing was switched: %w", topics)
 		}
 		if err == nil || ctx.Err() != nil || d.Now().After(deadline) {
 			return ready, err
@@ -274,6 +278,15 @@ func (d *Driver) agrees(topics []*raft.Topic, resp *kmsg.MetadataResponse) error
 	there := map[string]kmsg.MetadataResponseTopic{}
 	for _, t := range resp.Topics {
 		there[*cmp.Or(t.Topic, new(string))] = t
+	}
+	var gone absent
+	for _, t := range topics {
+		if there[t.Name].ErrorCode == errcode.UnknownTopicOrPartition {
+			gone = append(gone, t.Name)
+		}
+	}
+	if len(gone) > 0 {
+		return gone
 	}
 	for _, t := range topics {
 		partitions := there[t.Name].Partitions
