@@ -8,7 +8,8 @@ const contents = new WeakMap();
 // contentOf decodes a field once: its bytes, its text, whether it is cut, and the form that suits it.
 export function contentOf(field) {
   if (!contents.has(field)) {
-    const bytes = Uint8Array.from(atob(field.data), (c) => c.charCodeAt(0)), cut = bytes.length < field.size, text = decode(bytes, cut);
+    const raw = atob(field.data), bytes = new Uint8Array(raw.length).map((_, i) => raw.charCodeAt(i));
+    const cut = bytes.length < field.size, text = decode(bytes, cut);
     const odd = text.slice(0, 512).match(/[\0-\x08\x0e-\x1a\x1c-\x1f\p{Cs}]/gu)?.length ?? 0;
     const form = odd > Math.min(text.length, 512) / 8 ? "hex" : !cut && isJSON(text) ? "json" : "text";
     contents.set(field, {bytes, cut, text, form});
@@ -54,10 +55,14 @@ function escaped(character) {
   return code > 0xffff ? `\\u{${hex(code, 5)}}` : "\\u" + hex(code, 4);
 }
 
+// inOrder keeps right-to-left text within its quotes. Otherwise a name and its value would change places.
+const inOrder = (text) => /[\u0590-\u08ff\ufb1d-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}]/u.test(text) ?
+  text.split(/(")/).map((part) => part && h("bdi", {dir: "ltr"}, part)) : text;
+
 // visible returns text with escapes in place of the unseen characters. They are marked, unlike a backslash in the text itself.
 export function visible(text, marked = text.length <= markedMax) {
   const parts = text.split(unseen).map((part, i) => i % 2 ? Array.from(part, escaped).join("") : part);
-  return marked ? parts.map((part, i) => i % 2 ? h("span.escape", part) : part) : parts.join("");
+  return marked ? parts.map((part, i) => i % 2 ? h("span.escape", part) : inOrder(part)) : parts.join("");
 }
 
 const jsonToken = /"[^"\\]*(?:\\.[^"\\]*)*"|[{[]\s*[}\]]|[{}[\],:]|[^\s{}[\],:"]+/g;
@@ -78,7 +83,13 @@ function indented(text) {
   return marked ? parts : parts.join("");
 }
 
-const hexBytes = (bytes) => Array.from(bytes, (b) => hex(b, 2)).join(" ");
+const hexOfByte = Array.from({length: 256}, (_, b) => hex(b, 2));
+
+function hexBytes(bytes) {
+  let text = "";
+  for (const b of bytes) text += text ? " " + hexOfByte[b] : hexOfByte[b];
+  return text;
+}
 
 function dump(bytes) {
   const lines = [];

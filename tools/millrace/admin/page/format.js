@@ -31,9 +31,11 @@ export const plural = (n, noun) => `${whole(n)} ${noun}${n === 1 ? "" : "s"}`;
 
 export const clock = (ms) => new Date(ms).toLocaleTimeString("en-GB");
 
+const dateAndTime = new Intl.DateTimeFormat("sv", {dateStyle: "short", timeStyle: "medium"}); // 2026-05-31 14:30:00
+
 // moment prints the timestamp of a record in the local zone. One that is no date stays a number.
 export function moment(timestamp) {
   const date = new Date(Number(timestamp));
   if (timestamp === "-1") return unknown;
-  return timestamp < 0 || isNaN(date) ? timestamp : `${date.toLocaleString("sv")}.${String(date.getMilliseconds()).padStart(3, "0")}`;
+  return timestamp < 0 || isNaN(date) ? timestamp : `${dateAndTime.format(date)}.${String(date.getMilliseconds()).padStart(3, "0")}`;
 }

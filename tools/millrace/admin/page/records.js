@@ -78,7 +78,7 @@ function notes(page, params) {
       h("b", `${partitions.length > 1 ? "Partitions" : "Partition"} ${ranges(partitions)} ${limited ? "not read to the end" : "could not be read"}`), `: ${reason.replace(/\.$/, "")}.`,
       limited && " The next page goes on.")),
     page.pending > 0 && !params.has("uncommitted") &&
-      note("quiet", `An open transaction holds back ${plural(page.pending, "offset")}. `, h("a", {href: here({uncommitted: 1})}, "Show them")),
+      note("quiet", `An open transaction holds back ${plural(page.pending, "offset")}. `, h("a", {href: here({uncommitted: 1})}, "Show uncommitted records")),
     single && !page.unread && !params.get("q") && (
       from > 0 && from < page.start ? note("quiet", `Offset ${from} has been deleted. The partition starts at ${page.start}.`) :
       from >= page.end && page.end > 0 ? note("quiet", `Offset ${from} has not been written. The next record gets the offset ${page.end}.`) :
