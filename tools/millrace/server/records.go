@@ -16,13 +16,10 @@ import (
 // offerRecords lets the admin address serve records if --admin-records asks for it and any process of this machine could consume
 // them anyway. The page reads as an anonymous Kafka client of the listener at addr, so it never has more permissions than such a process.
 func (p *plan) offerRecords(web *admin.Server, addr net.Addr, log *slog.Logger) (stop func()) {
-	if p.hasAuthorizer() || slices.ContainsFunc(p.listeners, func(l config.Listener) bool { return l.Protocol.SASL() || l.Protocol.TLS() }) {
-		if web.HideRecords(admin.HiddenSecured); p.adminRecords {
+	if why := p.recordsHidden(); why != "" {
+		if web.HideRecords(why); p.adminRecords {
 			log.Warn("--admin-records changes nothing on a broker with TLS, SASL or an authorizer; use millrace page --command-config FILE")
 		}
-		return func() {}
-	}
-	if !p.adminRecords {
 		return func() {}
 	}
 	opts := append(records.ClientOptions(), kgo.SeedBrokers(addr.String()), kgo.ClientID("millrace-page"), kgo.DisableClientMetrics())
@@ -38,4 +35,16 @@ func (p *plan) offerRecords(web *admin.Server, addr net.Addr, log *slog.Logger) 
 	}
 	web.ServeRecords(records.NewReader(client))
 	return client.Close
+}
+
+// recordsHidden returns why the admin address serves no records, or "" if it does.
+func (p *plan) recordsHidden() admin.Hidden {
+	switch {
+	case p.hasAuthorizer(), slices.ContainsFunc(p.listeners, func(l config.Listener) bool { return l.Protocol.SASL() || l.Protocol.TLS() }):
+		return admin.HiddenSecured
+	case !p.adminRecords:
+		return admin.HiddenOff
+	default:
+		return ""
+	}
 }

@@ -1,0 +1,23 @@
+package server
+
+import (
+	"testing"
+
+	"millrace/tools/millrace/admin"
+	"millrace/tools/testkit/must"
+)
+
+func TestOnlyAnOpenBrokerWithTheFlagServesRecords(t *testing.T) {
+	if why := must.Get(planOf(t)).recordsHidden(); why != admin.HiddenOff {
+		t.Errorf("without the flag: %q", why)
+	}
+	for settings, want := range map[string]admin.Hidden{
+		"": "",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nallow.everyone.if.no.acl.found=true": admin.HiddenSecured,
+		"listeners=PLAINTEXT://127.0.0.1:9092,SASL_PLAINTEXT://127.0.0.1:9093\nsasl.enabled.mechanisms=SCRAM-SHA-256":        admin.HiddenSecured,
+	} {
+		if why := must.Get(planOf(t, "--admin-records", "--config", file(t, settings))).recordsHidden(); why != want {
+			t.Errorf("%s: %q, want %q", settings, why, want)
+		}
+	}
+}
