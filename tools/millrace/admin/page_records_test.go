@@ -97,7 +97,9 @@ func TestThePageTellsWhyDeadLettersAreDropped(t *testing.T) {
 	c := testcluster.Client(t, b)
 	testcluster.CreateTopic(t, c, "dlq.closed", 1)
 	testcluster.CreateTopic(t, c, "dlq.open", 1, config.TakesDeadLetters, "true")
-	for topic, want := range map[string]string{"": "", "dlq.open": "", "jobs": "does not begin with dlq.", "dlq.missing": "does not exist", "dlq.closed": "lacks"} {
+	for topic, want := range map[string]string{
+		"": "", "dlq.open": "", "jobs": "does not begin with dlq.", "dlq.missing": "does not exist", "dlq.closed": "lacks",
+	} {
 		testcluster.AlterResource(t, c, kmsg.ConfigResourceTypeGroupConfig, "queue", map[string]string{config.DeadLetterTopic: topic}, errcode.None)
 		got := must.Get(deadLettersOf(t.Context(), b, "queue"))
 		if got.Topic != topic || got.DeliveryLimit != "5" || !strings.Contains(got.Dropped, want) || (got.Dropped == "") != (want == "") {

@@ -65,7 +65,8 @@ const memberColumns = [
 function deadLetters(d, data) {
   if (!d.topic) {
     return section("letters", "Dead letters", null, h("div.card", h("p.empty",
-      `The group has no dead-letter topic, so it skips the records that are rejected or were delivered ${plural(Number(d.delivery_limit), "time")}. Its setting `,
+      "The group has no dead-letter topic. ",
+      `It skips records that are rejected or were delivered ${plural(Number(d.delivery_limit), "time")}. Its setting `,
       h("code", "errors.deadletterqueue.topic.name"), " names one.")));
   }
   const page = data.records?.data, complete = page?.records && !page.unread && page.older.split(".").length === page.partitions;
@@ -73,7 +74,8 @@ function deadLetters(d, data) {
     facts(["Dead-letter topic", d.exists ? h("a", {href: topicURL(d.topic)}, d.topic) : h("bdi", d.topic)], ["Delivery limit", d.delivery_limit],
       ["Letters have", d.copied ? "key and value" : "only headers"], complete && ["Letters of all groups in the topic", whole(page.end - page.start)]),
     h("div", d.dropped && h("div.alert.bad", h("p", h("b", "Dead letters are dropped"), `: ${d.dropped}.`))),
-    d.exists ? recordList(d.topic, data, {none: "The topic has no dead letters of this group."}) : !d.dropped && h("p.aside", "The first dead letter creates the topic."));
+    d.exists ? recordList(d.topic, data, {none: "The topic has no dead letters of this group."}) :
+      !d.dropped && h("p.aside", "The first dead letter creates the topic."));
 }
 
 function groupDetails({group: g, members, partitions, dead_letters}, data) {

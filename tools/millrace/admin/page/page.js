@@ -100,7 +100,8 @@ function alerts() {
   const failed = status.failing ? [] : all.filter((source) => source.failing).map((source) =>
     source.error?.status === 404 && view.notFound || (source.error?.message ?? "The node is slow to respond") + "." + since(source));
   return [
-    box("bad", "silent", `${s?.client ? "millrace page" : s ? "Node " + s.node : "This node"} ${status.error?.status ? "is not serving" : "does not respond"}`, silent || []),
+    box("bad", "silent", `${s?.client ? "millrace page" : s ? "Node " + s.node : "This node"} ${status.error?.status ? "is not serving" : "does not respond"}`,
+      silent || []),
     !status.stale && s?.repairs && h("div.alert.busy", {id: "repairs", "aria-live": "off"}, s.repairs.map((r) => [
       h("p", emphasize(r.text)), r.percent != null && h("progress", {max: 100, value: r.percent, "aria-label": "Bytes copied"}),
     ])),

@@ -10,7 +10,8 @@ export const idOf = (r) => `${r.partition}.${r.offset}`;
 const isCut = (field) => Boolean(field) && contentOf(field).cut;
 
 // isPartial reports whether the list has only the beginning of a record.
-export const isPartial = (r) => isCut(r.key) || isCut(r.value) || r.header_count > (r.headers?.length ?? 0) || Boolean(r.headers?.some((x) => isCut(x.key) || isCut(x.value)));
+export const isPartial = (r) => isCut(r.key) || isCut(r.value) || r.header_count > (r.headers?.length ?? 0) ||
+  Boolean(r.headers?.some((x) => isCut(x.key) || isCut(x.value)));
 
 const states = {
   aborted: ["bad", "aborted", "Its transaction was aborted. A read_committed consumer does not get it."],
@@ -34,7 +35,8 @@ function letterOf(r) {
 
 function valueCell(r, form) {
   const state = states[r.state];
-  const value = r.value ? line(r.value, form) : [absent(null), r.key && !letterOf(r) && h("span.tag", {title: "It deletes its key in a compacted topic"}, "tombstone")];
+  const value = r.value ? line(r.value, form) :
+    [absent(null), r.key && !letterOf(r) && h("span.tag", {title: "It deletes its key in a compacted topic"}, "tombstone")];
   return [state && h("span", {title: state[2]}, badge(state[0], state[1]), " "), hasContent(r) ? value : r.reason];
 }
 
@@ -87,14 +89,16 @@ function part(title, field, version, wanted) {
   if (!field?.size) return h("div.part", h("div.head", h("h3", title, " ", absent(field))));
   const key = `${version} ${title} ${formOf(field, wanted)}`;
   return h("div.part",
-    h("div.head", h("h3", title, h("span.tag", bytes(field.size)), " ", cutNote(field)), title === "Value" && forms(field, wanted), once("span", key, () => copyButton(field, wanted))),
+    h("div.head", h("h3", title, h("span.tag", bytes(field.size)), " ", cutNote(field)),
+      title === "Value" && forms(field, wanted), once("span", key, () => copyButton(field, wanted))),
     once("pre." + formOf(field, wanted), key, () => block(field, wanted)));
 }
 
 function headers(r, version) {
   const cell = (field) => h("td", line(field, null, 15_000), " ", cutNote(field));
   return h("div.part",
-    h("div.head", h("h3", "Headers", h("span.tag", whole(r.header_count)), " ", r.headers.length < r.header_count && badge("warn", `cut: the first ${r.headers.length}`))),
+    h("div.head", h("h3", "Headers", h("span.tag", whole(r.header_count)), " ",
+      r.headers.length < r.header_count && badge("warn", `cut: the first ${r.headers.length}`))),
     once("table.headers", version, () => h("tbody", r.headers.map((x) => h("tr", cell(x.key), cell(x.value))))));
 }
 
@@ -107,7 +111,8 @@ export function details(topic, listed, reading) {
     r.codec !== "none" && `compression ${r.codec}`, r.transactional && "transactional",
   ];
   return [
-    h("div.head", h("span.quiet", notes.filter(Boolean).join(" · ")), h("a", {href: recordURL(topic, r.partition, r.offset) + (r.state ? "&uncommitted=1" : "")}, "Link to this record")),
+    h("div.head", h("span.quiet", notes.filter(Boolean).join(" · ")),
+      h("a", {href: recordURL(topic, r.partition, r.offset) + (r.state ? "&uncommitted=1" : "")}, "Link to this record")),
     r.state && h("p", r.reason ?? states[r.state][2]),
     reading?.error && h("p.bad", `The rest of this record could not be read: ${reading.error.message ?? "no response"}.`),
     hasContent(r) && [part("Key", r.key, version), part("Value", r.value, version, route().params.get("as")), r.headers && headers(r, version)],

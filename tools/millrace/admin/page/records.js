@@ -45,15 +45,16 @@ function controls(page, params, searchable) {
   return h("div.controls",
     select("partition", "Partition", params.get("partition") ?? "", page?.partitions ?? 0, () => partitionOptions(page?.partitions ?? 0)),
     h("form", h("input", {
-      name: "goto", value: params.get("from") ?? (isNaN(time) ? "" : time.toLocaleString("sv")), placeholder: "Offset or time", "aria-label": "Go to an offset or a time",
-      title: timeHint, autocomplete: "off", spellcheck: "false",
+      name: "goto", value: params.get("from") ?? (isNaN(time) ? "" : time.toLocaleString("sv")), placeholder: "Offset or time",
+      "aria-label": "Go to an offset or a time", title: timeHint, autocomplete: "off", spellcheck: "false",
     }), h("button", "Go")),
     searchable && search("Find text"),
     h("a.button", {
       href: here({uncommitted: params.has("uncommitted") ? "" : 1}), "aria-current": params.has("uncommitted") && "true",
       title: "Also show aborted records, those of open transactions, and transaction markers",
     }, "Uncommitted"),
-    h("a.button.follow", {href: to({follow: following ? "" : 1}), "aria-current": following && "true"}, !following ? "Follow" : params.has("open") ? "Paused" : "Following"));
+    h("a.button.follow", {href: to({follow: following ? "" : 1}), "aria-current": following && "true"},
+      !following ? "Follow" : params.has("open") ? "Paused" : "Following"));
 }
 
 const timeHint = "An offset such as 1200, a time such as 2026-05-31 14:30 or 14:30, or a time ago such as 15m, 2h or 1d";
@@ -62,7 +63,8 @@ const timeHint = "An offset such as 1200, a time such as 2026-05-31 14:30 or 14:
 function destination(text) {
   if (/^\d[\d,]*$/.test(text)) return {from: text.replaceAll(",", "")};
   const [, n, unit] = /^-?(\d+) ?(s|m|min|h|d)$/.exec(text) ?? [];
-  const dated = /^\d\d?:\d\d/.test(text) ? `${new Date().toLocaleDateString("sv")} ${text.replace(/^\d:/, "0$&")}` : /^\d{4}-\d\d-\d\d$/.test(text) ? text + " 00:00" : text;
+  const dated = /^\d\d?:\d\d/.test(text) ? `${new Date().toLocaleDateString("sv")} ${text.replace(/^\d:/, "0$&")}` :
+    /^\d{4}-\d\d-\d\d$/.test(text) ? text + " 00:00" : text;
   const time = unit ? Date.now() - n * {s: 1e3, m: 6e4, h: 36e5, d: 864e5}[unit[0]] : /^\d{4}-/.test(dated) ? Date.parse(dated.replace(" ", "T")) : NaN;
   return !text ? {} : !isNaN(time) && {time: String(Math.max(time, 0))};
 }
@@ -75,7 +77,8 @@ function notes(page, params) {
   const single = page.partitions === 1 || /^\d+$/.test(params.get("partition")), from = Number(params.get("from") ?? NaN), first = page.records.at(-1);
   return [
     page.unread?.map(({partitions, reason, limited}) => note(limited ? "warn" : "bad",
-      h("b", `${partitions.length > 1 ? "Partitions" : "Partition"} ${ranges(partitions)} ${limited ? "not read to the end" : "could not be read"}`), `: ${reason.replace(/\.$/, "")}.`,
+      h("b", `${partitions.length > 1 ? "Partitions" : "Partition"} ${ranges(partitions)} ${limited ? "not read to the end" : "could not be read"}`),
+        `: ${reason.replace(/\.$/, "")}.`,
       limited && " The next page goes on.")),
     page.pending > 0 && !params.has("uncommitted") &&
       note("quiet", `An open transaction holds back ${plural(page.pending, "offset")}. `, h("a", {href: here({uncommitted: 1})}, "Show uncommitted records")),
@@ -86,10 +89,10 @@ function notes(page, params) {
   ];
 }
 
-function emptyText(page, params, none) {
+function emptyText(page, params, {none, searchable}) {
   if (page.unread) return "No records were found in what could be read.";
   if (page.start === page.end) return page.end ? "All records have been deleted." : none;
-  if (params.get("q")) return "No record here contains this text.";
+  if (searchable && params.get("q")) return "No record here contains this text.";
   return params.has("time") ? "There are no records from this time on." : positions.some((name) => params.has(name)) ? "There are no further records." : none;
 }
 
@@ -112,25 +115,22 @@ function pager(page, params) {
     h("a", {href: page.has_older && to({from: "0"})}, "Oldest"),
   ];
   return h("nav.pager", {"aria-label": "Pages of records"},
-    h("span", select("rows", "Records on a page", params.get("rows") ?? defaultRows, "rows", () => [defaultRows, 50, 100].map((n) => h("option", {value: n}, `${n} rows`))),
+    h("span", select("rows", "Records on a page", params.get("rows") ?? defaultRows, "rows",
+      () => [defaultRows, 50, 100].map((n) => h("option", {value: n}, `${n} rows`))),
       order ? " oldest first" : " newest first"),
     order ? links.reverse() : links);
 }
 
-const asClient = "millrace page --bootstrap-servers HOST:PORT";
-
-// whyHidden has the explanation and the command for each reason of the broker.
-const whyHidden = {
-  off: [["This address shows records only if the broker runs with ", h("code", "--admin-records"), ". Without a restart, run this and open the address that it prints:"], asClient],
-  secured: [["This broker's clients need TLS or credentials. To read with your own, run this and open the address that it prints:"], asClient + " --command-config FILE"],
-  remote: [["Only a browser on the broker's machine gets records here, at 127.0.0.1 or localhost and without a proxy. Elsewhere, run this and open the address that it prints:"], asClient],
-  socket: [["Records are read as a Kafka client, so that your own ACLs apply. Start the command again with the broker's address, and your credentials if it needs any:"],
-    asClient + " [--command-config FILE]"],
-};
-
+// hidden explains a reason of the broker for showing no records, and gives the command that shows them.
 function hidden(reason) {
-  const [text, command] = whyHidden[reason];
-  return h("div.card.restricted", h("h3", "Records are not shown here"), h("p", text.map((part) => part.cloneNode?.(true) ?? part)), h("pre", command));
+  const [text, flags] = {
+    off: [["This address shows records only if the broker runs with ", h("code", "--admin-records"), "."], ""],
+    secured: ["This broker's clients need TLS or credentials, and this address does not authenticate you.", " --command-config FILE"],
+    remote: ["Only a browser on the broker's machine gets records here, at 127.0.0.1 or localhost and without a proxy.", ""],
+    socket: ["Records are read as a Kafka client, so that your own ACLs apply.", " [--command-config FILE]"],
+  }[reason];
+  return h("div.card.restricted", h("h3", "Records are not shown here"), h("p", text, " To see them, run this and open the address that it prints:"),
+    h("pre", "millrace page --bootstrap-servers HOST:PORT" + flags));
 }
 
 // recordList shows the data of recordSources. none is the text for a topic without records.
@@ -141,9 +141,11 @@ export function recordList(topic, {records: reading, record}, {none, searchable}
   return [
     controls(reading.data, params, searchable),
     h("div.card." + (loading && page ? "loading" : ""), {"aria-busy": loading && !error && "true"},
-      h("div", error && h("p.note.bad", h("b", "The records could not be read"), `: ${error.message ?? "no response"}. `, error.status === 400 && h("a", {href: location.hash.split("?")[0]}, "Start again")),
+      h("div", error && h("p.note.bad", h("b", "The records could not be read"), `: ${error.message ?? "no response"}. `,
+        error.status === 400 && h("a", {href: location.hash.split("?")[0]}, "Start again")),
         page && !loading && notes(page, params)),
-      page?.records.length ? list(topic, page, params, record) : (page || !error) && h("p.empty", page && !loading ? emptyText(page, params, none) : "Reading…"),
+      page?.records.length ? list(topic, page, params, record) :
+        (page || !error) && h("p.empty", page && !loading ? emptyText(page, params, {none, searchable}) : "Reading…"),
       page && page.start < page.end && pager(page, params)),
   ];
 }

@@ -120,8 +120,10 @@ export const clientTopics = {
   ...topics,
   render: ({list}) => [
     h("div.head", h("h1", "Topics", list && h("span.count", whole(list.topics.total))), search("Search topics")),
-    list && table([topicColumns.name, topicColumns.partitions, topicColumns.replicas], list.topics, {sorted: "name", empty: "There is no topic that your user may describe."}),
-    h("p.aside", "These are the topics that your user may describe. For nodes, groups and settings, run the command on a broker's machine, as its user or as root."),
+    list && table([topicColumns.name, topicColumns.partitions, topicColumns.replicas], list.topics,
+      {sorted: "name", empty: "There is no topic that your user may describe."}),
+    h("p.aside", "These are the topics that your user may describe. ",
+      "For nodes, groups and settings, run the command on a broker's machine, as its user or as root."),
   ],
 };
 

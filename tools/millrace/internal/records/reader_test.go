@@ -105,7 +105,9 @@ func TestPages(t *testing.T) {
 func mixedBatches(t *testing.T, b *testcluster.Broker, c *kgo.Client, r *Reader) {
 	testcluster.CreateTopic(t, c, "mixed", 4)
 	random, want, even := testseed.Rand(t), map[int32][]int64{}, map[int32][]int64{}
-	for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
+	for _, codec := range []kgo.CompressionCodec{
+		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
+	} {
 		c := testcluster.Client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codec))
 		for range 4 {
 			var records []*kgo.Record
@@ -219,7 +221,8 @@ func limits(t *testing.T, b *testcluster.Broker, c *kgo.Client, r *Reader) {
 	produce(t, large, &kgo.Record{Topic: "limits", Key: []byte{}, Headers: []kgo.RecordHeader{{Key: "null"}, {Key: "", Value: []byte{}}}})
 	produce(t, large, &kgo.Record{Topic: "limits", Value: make([]byte, batchBytesMax+1)})
 	long := bytes.Repeat([]byte("x"), 2<<20)
-	produce(t, large, &kgo.Record{Topic: "limits", Key: long, Value: long, Headers: slices.Repeat([]kgo.RecordHeader{{Key: string(long[:5000]), Value: long[:5000]}}, 300)})
+	headers := slices.Repeat([]kgo.RecordHeader{{Key: string(long[:5000]), Value: long[:5000]}}, 300)
+	produce(t, large, &kgo.Record{Topic: "limits", Key: long, Value: long, Headers: headers})
 
 	page := wantPage(t, r, Query{Topic: "limits", Rows: 10}, "2::xxxxxxxxxx 1:unreadable: 0::")
 	if got := page.Records[2]; got.Key.Size != 0 || got.Value != nil || got.Headers[0].Value != nil || got.Headers[1].Value.Size != 0 {
