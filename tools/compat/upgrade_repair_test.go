@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -37,7 +36,7 @@ func TestUpgradeWhileARepairRuns(t *testing.T) {
 	}
 	t.Log(r.command("cluster", "finalize"))
 	r.awaitRepairAndLoad()
-	r.command("config", "unset", "broker", repairCeiling)
+	millrace(t, "config", "unset", "broker", repairCeiling, "--bootstrap-servers", r.addr)
 	r.awaitReplicas("the end of the repair", func(p kadm.PartitionDetail) bool { return len(p.Replicas) == 3 && len(p.ISR) == 3 })
 	r.command("cluster", "remove", "4")
 	inSync(t, r.nodes[0])
@@ -61,19 +60,16 @@ type repairRun struct {
 
 func startRepairRun(t *testing.T, binary string) *repairRun {
 	use(t, binary)
-	settings := filepath.Join(t.TempDir(), "server.properties")
-	must.OK(t, os.WriteFile(settings, []byte("millrace.balance.repair.ms=30000\n"), 0o600))
-	flags := append([]string{"--config", settings}, smallNode...)
-	r := &repairRun{target: newTarget(t, newCluster(t, flags...)...)}
+	r := &repairRun{target: newTarget(t)}
 	r.admin = kadm.NewClient(clientOf(t, r.addr))
 	_, port, _ := net.SplitHostPort(freeAddress(t))
 	first := r.nodes[0].args
 	dying := &server{t: t, command: "raft-cluster", admin: freeAddress(t), dir: t.TempDir()}
-	dying.args = append(flags, "--node-id", "4", "--kafka-port", port, "--raft-addr", freeAddress(t), "--join", "--peers", first[slices.Index(first, "--peers")+1])
+	dying.args = append(slices.Clone(smallNode), "--node-id", "4", "--kafka-port", port, "--raft-addr", freeAddress(t), "--join", "--peers", first[slices.Index(first, "--peers")+1])
 	t.Cleanup(dying.stop)
 	dying.start()
 
-	r.command("config", "set", "broker", repairCeiling+"=16384")
+	millrace(t, "config", "set", "broker", repairCeiling+"=16384", "millrace.balance.repair.ms=30000", "--bootstrap-servers", r.addr)
 	millrace(t, "topic", "create", "repaired", "--partitions", "4", "--bootstrap-servers", r.addr)
 	r.backlog = startLoad(t, r.addr, "repaired", "small")
 	r.addBacklog()
