@@ -75,10 +75,8 @@ install: $(if $(shell command -v $(GO)),build) ## Install the binary, the system
 	install -d $(DESTDIR)$(UNITDIR) $(DESTDIR)$(DOCDIR)
 	@for unit in tools/systemd/*.service; do \
 	  sed 's|/usr/local/|$(PREFIX)/|g' "$$unit" >$(DESTDIR)$(UNITDIR)/$${unit##*/} && chmod 644 $(DESTDIR)$(UNITDIR)/$${unit##*/} || exit 1; done
-	cp -R README.md CHANGELOG.md SECURITY.md LICENSE $(LICENSES) docs tools/systemd/node.env.example \
-	  tools/monitoring/alerts.yaml tools/monitoring/dashboard.json $(DESTDIR)$(DOCDIR)/
-	@for linked in BENCHMARKS.md perf/README.md perf/kafka.json perf/plots/kafka.svg perf/openmessaging/README.md tools/kafkatests/expected.txt; do \
-	  install -D -m 644 $$linked $(DESTDIR)$(DOCDIR)/$$linked || exit 1; done
+	cp -R --parents $$(cat tools/dist/manual.txt) $(DESTDIR)$(DOCDIR)/
+	cp $(LICENSES) tools/systemd/node.env.example tools/monitoring/alerts.yaml tools/monitoring/dashboard.json $(DESTDIR)$(DOCDIR)/
 
 ##@ Test (see docs/internals/testing.md)
 
@@ -94,7 +92,7 @@ CHECK_BUILDS := race-build arm64-build chart-build
 check: ## Run everything else that CI runs. This takes much longer. SKIP="lint vm-test" leaves out steps.
 	@$(STEPS) '$(filter-out $(SKIP),$(CHECK_STEPS))' '$(filter-out $(SKIP),$(CHECK_BUILDS))'
 
-RELEASE_STEPS := perf-gate dist dist-test chart-test authorizer slow-clients migration upgrade-test idempotence damage-test chaos chaos-cluster chaos-damage many-cores-full vm-full race-full kafka-full
+RELEASE_STEPS := perf-gate dist dist-test chart-test kube-test authorizer slow-clients migration upgrade-test idempotence damage-test chaos chaos-cluster chaos-damage many-cores-full vm-full race-full kafka-full
 # A step that has passed at this commit runs again only if one of these differs.
 RELEASE_KNOBS := PKGS RUN ARGS DURATION ARCHS N SEED SUITE CLASS SHORT GATE_ROWS UPDATE TEST_SEED
 
@@ -222,7 +220,11 @@ chart-test: build ## Render the Helm chart and run its pods as processes, with r
 
 chart-build:
 	cd tools/dist && $(STATIC) $(GO) vet ./...
-	cd tools/dist && $(TEST) -c -o /dev/null .
+	cd tools/dist && $(TEST) -count=1 -run Manual .
+
+.PHONY: kube-test
+kube-test: dist ## Test the image and the chart on a real Kubernetes, in namespaces of its own. This needs root. RUN="typo grow" selects.
+	@RUN='$(RUN)' tools/kubetest/run.sh
 
 .PHONY: authorizer
 authorizer: ## Compare a million ACL decisions with those of Apache Kafka's authorizer. N and SEED select others.
