@@ -1,6 +1,7 @@
 package coordinatorapi
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -166,6 +167,13 @@ func (h *Handlers) listAllGroups(rc *request.Context, c request.Responder, req *
 	resp := kmsg.NewPtrListGroupsResponse()
 	shards := h.groups.all()
 	all := request.NewMerger(len(shards), func() {
+		if h.acls.Rules() != nil && asksForDescribable(req) {
+			h.workers.Go(func(context.Context) { // the caller may hold the lock of a coordinator
+				resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return !h.mayDescribeWhole(rc, g.Group) })
+				c.Respond(resp)
+			})
+			return
+		}
 		if !h.acls.Allowed(rc, acl.Describe, acl.Cluster, acl.ClusterName) {
 			resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
 				return !h.acls.Allowed(rc, acl.Describe, acl.Group, g.Group)

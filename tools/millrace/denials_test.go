@@ -47,6 +47,8 @@ var leastPermissions = []struct{ command, needs, prints string }{
 	{"group reset-offsets idle --topic a --to start --execute", "group:read topic:read", ""},
 	{"group describe idle", "group:describe topic:describe", "total lag 2, 0 member"},
 	{"group describe idle", "group:describe topic:read", "oldest unread record"},
+	{"group list", "cluster:describe", "lag of 2 group(s) is not known"},
+	{"group list", "group:describe", "lag of 1 group(s) is not known"},
 	{"group list", "group:describe topic:describe", "classic 2"},
 	{"consume a --group idle -n 1", "group:read topic:read", "x"},
 	{"group delete idle", "group:delete", ""},

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/coordinatorapi"
 	"millrace/broker/lag"
 	"millrace/tools/millrace/units"
 )
@@ -62,7 +63,7 @@ func newGroupList(o *clientOptions) *cobra.Command {
 
 // totalLags returns the lag of those groups whose lag is known in every partition. A notice counts the others.
 func totalLags(ctx context.Context, client *kgo.Client, notices io.Writer, names []string) map[string]any {
-	groups, _, err := describeGroups(ctx, client, names)
+	groups, _, err := describeGroups(ctx, client, describable(ctx, client, names))
 	if err != nil {
 		notef(notices, "the lag is not known: %v", err)
 		return nil
@@ -77,6 +78,19 @@ func totalLags(ctx context.Context, client *kgo.Client, notices io.Writer, names
 		notef(notices, "the lag of %d group(s) is not known in every partition: millrace group describe shows the others", n)
 	}
 	return lags
+}
+
+// describable returns those of some listed groups that the client may describe. A client that may describe the cluster is told of all groups.
+func describable(ctx context.Context, client *kgo.Client, names []string) []string {
+	listed, err := coordinatorapi.ListDescribableGroups().RequestWith(ctx, client)
+	if err != nil || listed.ErrorCode != 0 {
+		return names
+	}
+	found := map[string]bool{}
+	for _, g := range listed.Groups {
+		found[g.Group] = true
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !found[name] })
 }
 
 func newGroupDescribe(o *clientOptions) *cobra.Command {
