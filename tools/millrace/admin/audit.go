@@ -54,10 +54,22 @@ func (s *Server) audited(mux *http.ServeMux, next http.Handler) http.Handler {
 		} else {
 			next.ServeHTTP(out, r)
 		}
-		if out.code == http.StatusForbidden { // the method and the path are the client's text, so they are not the action
-			trail.Denied(who, "HTTP", "Path:"+r.URL.Path, fmt.Sprintf("%.20s: %v", r.Method, out.err))
+		if out.code == http.StatusForbidden {
+			recordDenied(trail, who, r, out.err)
 		}
 	})
+}
+
+// recordDenied records a request that was refused before its body was read. The method and the path are the client's text, so they are
+// not the action. The body may be meant for another server, so only the node, topic or user that it names is recorded.
+func recordDenied(trail *audit.Trail, who audit.Actor, r *http.Request, refusal error) {
+	resource, reason := "Path:"+r.URL.Path, fmt.Sprintf("%.20s: %v", r.Method, refusal)
+	if r.Method != http.MethodPost {
+		trail.Denied(who, "HTTP", resource, reason)
+		return
+	}
+	body, _ := io.ReadAll(io.LimitReader(r.Body, bodyBytesMax)) // a part of a body names nothing
+	trail.DeniedChange(who, "HTTP", resource, reason, audit.NewItem(itemOf(body).Resource, nil))
 }
 
 // changes reports whether the pattern of a route has a method that changes something.

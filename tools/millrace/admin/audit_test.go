@@ -107,7 +107,7 @@ func TestRoutesAreRecordedWithTheirResults(t *testing.T) {
 	}
 	if want := []string{
 		`POST /cluster/remove Broker:4 ok{"force":true,"node":4}`, "POST /cluster/remove Cluster:kafka-cluster failed",
-		"HTTP Path:/cluster/remove denied", "POST /cluster/remove * failed",
+		`HTTP Path:/cluster/remove denied{"target":"Broker:4"}`, "POST /cluster/remove * failed",
 	}; !slices.Equal(got[1:len(got)-1], want) {
 		t.Errorf("%q", got)
 	}
