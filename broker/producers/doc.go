@@ -5,6 +5,12 @@
 //	Merge           makes the Report of a cluster from the observations of its nodes, with advice for each producer
 //	Call, Serve     carry a Report in a tagged field of DescribeCluster, so that it uses a listener's TLS and ACLs
 //
+// # Advice
+//
+// No advice may lower a producer's rate. A longer linger time helps an application that does not wait for its records, and slows
+// down one that does, and their requests can look alike. A rule that cannot tell its cases apart therefore returns two Ways.
+// `make advice` follows the advice with real libraries, and fails if a step lowers a rate. Run it after a change of a rule.
+//
 // # Cost
 //
 // While no window is open, a request costs one atomic load and no allocation. In a window it also costs two readings of

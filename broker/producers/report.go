@@ -33,6 +33,8 @@ type Producer struct {
 	BatchesPerSecond float64 `json:"batches_per_second"`
 	RecordsPerBatch  float64 `json:"records_per_batch"`
 	BytesPerBatch    float64 `json:"bytes_per_batch"`
+	// LargestBatch is in bytes. It is 0 if all nodes have version 0.4.0.
+	LargestBatch int `json:"largest_batch_bytes"`
 	// Codec is the one that most bytes had.
 	Codec         string `json:"codec"`
 	Acks          string `json:"acks"`
@@ -61,6 +63,10 @@ type Producer struct {
 	Checking  float64 `json:"checking_share"`
 	Stalled   float64 `json:"stalled_share"`
 	Throttled float64 `json:"throttled_share"`
+	// Held is the share in which no request was in the broker, and the client lingered although no further record came. Fresh is the
+	// share of the requests that did not linger. Both rest on the records' timestamps, and are 0 if those do not fit the broker's clock.
+	Held  float64 `json:"held_share"`
+	Fresh float64 `json:"fresh_share"`
 
 	Advice Advice `json:"advice"`
 }

@@ -47,6 +47,8 @@ type sentBatch struct {
 	bytes, records            int32
 	codec                     batch.Codec
 	idempotent, transactional bool
+	likeKafkaJS               bool
+	first, newest             int64 // timestamps, in milliseconds of the client's clock
 
 	topic     string
 	parts     *replica.Topic // nil if this broker has no replica of the topic
@@ -64,9 +66,22 @@ func (t *Trace) Sent(raw []byte) {
 func (t *Trace) add(raw []byte) {
 	var b sentBatch
 	if h, err := batch.ParseHeader(raw); err == nil {
-		b = sentBatch{bytes: int32(len(raw)), records: h.NumRecords, codec: h.Codec(), idempotent: h.HasProducer(), transactional: h.IsTransactional()}
+		b = sentBatch{
+			bytes: int32(len(raw)), records: h.NumRecords, codec: h.Codec(), idempotent: h.HasProducer(), transactional: h.IsTransactional(),
+			likeKafkaJS: likeKafkaJS(&h), first: h.BaseTimestamp, newest: max(h.BaseTimestamp, h.MaxTimestamp),
+		}
 	}
 	t.batches = append(t.batches, b)
+}
+
+// ages returns how old the first and the newest record of the request were at its arrival, which must have a batch. They are
+// right only if the client's clock agrees with the broker's, and the application sets no timestamps.
+func (t *Trace) ages() (first, newest time.Duration) {
+	from, to := t.batches[0].first, t.batches[0].newest
+	for i := range t.batches {
+		from, to = min(from, t.batches[i].first), max(to, t.batches[i].newest)
+	}
+	return t.began.Sub(time.UnixMilli(from)), t.began.Sub(time.UnixMilli(to))
 }
 
 // Pause notes that the request waits until Resume is called.

@@ -35,6 +35,10 @@ type Requests struct {
 	Time, Busy, Throttled time.Duration
 	Checking, Stalled     time.Duration
 	ProduceVersion        int16
+	// Held is the time in which no request was in the broker, and the client had all records of the next one. Fresh counts the
+	// requests that did not linger. Both are 0 from a node of 0.4.0, and for timestamps that do not fit the broker's clock.
+	Held  time.Duration
+	Fresh int64
 }
 
 // Batches has the totals of the batches that one or more connections sent to one topic.
@@ -47,6 +51,9 @@ type Batches struct {
 	Written                    partitionSet
 	// Streams counts the pairs of a connection and a partition. A client fills one batch at a time for each.
 	Streams int
+	// Largest is the size of the largest batch, and LikeKafkaJS says that a batch had that library's header. A node of 0.4.0 sends neither.
+	Largest     int
+	LikeKafkaJS bool
 }
 
 // partitionBits is the size of a partitionSet. Higher partitions share their bits with lower ones.
@@ -80,6 +87,8 @@ func (r *Requests) add(o *Requests) {
 	r.Checking += o.Checking
 	r.Stalled += o.Stalled
 	r.ProduceVersion = o.ProduceVersion
+	r.Held += o.Held
+	r.Fresh += o.Fresh
 }
 
 func (b *Batches) add(o *Batches) {
@@ -98,6 +107,8 @@ func (b *Batches) add(o *Batches) {
 		b.Written[i] |= word
 	}
 	b.Streams += o.Streams
+	b.Largest = max(b.Largest, o.Largest)
+	b.LikeKafkaJS = b.LikeKafkaJS || o.LikeKafkaJS
 }
 
 func (b *Batches) bytes() (sum int64) {
@@ -107,25 +118,27 @@ func (b *Batches) bytes() (sum int64) {
 	return sum
 }
 
+// rowKey identifies a row of a Report.
+type rowKey struct {
+	Client
+	topic string
+}
+
 // usagesMax bounds the rows of an Observation and of a Report.
 const usagesMax = 1000
 
 // combine adds up the usages of each client and topic. It returns the usagesMax with the most bytes, the largest first,
 // and the number of batches of the others.
 func combine(all []Usage) (kept []Usage, unlisted int64) {
-	type key struct {
-		Client
-		topic string
-	}
-	index := map[key]int{}
+	index := map[rowKey]int{}
 	for i := range all {
 		u := &all[i]
-		if at, seen := index[key{u.Client, u.Topic}]; seen {
+		if at, seen := index[rowKey{u.Client, u.Topic}]; seen {
 			kept[at].Requests.add(&u.Requests)
 			kept[at].Batches.add(&u.Batches)
 			continue
 		}
-		index[key{u.Client, u.Topic}] = len(kept)
+		index[rowKey{u.Client, u.Topic}] = len(kept)
 		kept = append(kept, *u)
 	}
 	slices.SortFunc(kept, func(a, b Usage) int {

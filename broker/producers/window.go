@@ -89,8 +89,27 @@ func (c *connection) count(t *Trace, now time.Time) {
 	c.Time += now.Sub(t.began)
 	c.Checking += t.paused[Checking]
 	c.Stalled += t.paused[Stalled]
+	if len(t.batches) > 0 {
+		c.countLinger(t)
+	}
 	c.Busy += extend(&c.busyUntil, t.began, now)
 	c.Throttled += extend(&c.throttledUntil, t.began, t.began.Add(r.Throttle))
+}
+
+// timestampError is by how much the age of a record may be wrong: timestamps have whole milliseconds, and clocks differ a little.
+const timestampError = 2 * time.Millisecond
+
+// countLinger counts Fresh and Held. It must be called before busyUntil moves past the request.
+func (c *connection) countLinger(t *Trace) {
+	first, newest := t.ages()
+	silence := t.began.Sub(c.busyUntil)
+	switch {
+	case first > -timestampError && first < timestampError:
+		c.Fresh++
+	case silence < timestampError || newest < timestampError:
+	case newest <= silence+timestampError: // an older record has not followed the last response, or has another clock's time
+		c.Held += min(newest, silence)
+	}
 }
 
 // extend returns the part of the time between from and to that lies after *until, and moves *until to its end.
@@ -122,6 +141,7 @@ func (w *window) enterBatch(c *connection, b *sentBatch, acks int16) {
 	sum.Accepted++
 	sum.Records += int64(b.records)
 	sum.Bytes[b.codec] += int64(b.bytes)
+	sum.Largest, sum.LikeKafkaJS = max(sum.Largest, int(b.bytes)), b.likeKafkaJS
 	if !sum.Written.add(b.partition) {
 		return
 	}

@@ -41,12 +41,66 @@ func TestFiguresOfOneClientAreAddedOverLoopsAndNodes(t *testing.T) {
 	got := report.Producers[0]
 	got.Advice = Advice{}
 	want := Producer{
-		Client: r.Client, Library: Unknown, Topic: "orders", RecordsPerSecond: 30, BytesPerSecond: 3000, BatchesPerSecond: 3, RecordsPerBatch: 10, BytesPerBatch: 1000,
+		Client: r.Client, Library: Unknown, Topic: "orders", RecordsPerSecond: 30, BytesPerSecond: 3000, BatchesPerSecond: 3,
+		RecordsPerBatch: 10, BytesPerBatch: 1000, LargestBatch: 1000,
 		Codec: "zstd", Acks: "all", Idempotent: true, Partitions: 1, Refused: 0.25, Error: "NOT_ENOUGH_REPLICAS",
 		Connections: 3, RequestsPerSecond: 4, InFlight: 1.25, InFlightMax: 2, RequestMillis: 175, Waiting: 0.2, Throttled: 0.1,
 	}
 	if fmt.Sprintf("%+.6v", got) != fmt.Sprintf("%+.6v", want) || got.Error != want.Error {
 		t.Errorf("got  %+v\nwant %+v", got, want)
+	}
+}
+
+// Each request arrives 10 ms after the last response.
+func TestLingeringIsReadFromTimestampsThatFitTheClock(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		first, newest int64 // ages in milliseconds
+		held          time.Duration
+		fresh         int64
+	}{
+		{"callers that wait", 10, 9, 9 * time.Millisecond, 0},
+		{"a steady stream", 10, 0, 0, 0},
+		{"no linger time", 0, 0, 0, 1},
+		{"a clock that is ahead", -500, -500, 0, 0},
+		{"old timestamps", 500, 500, 0, 0},
+	} {
+		w := newWindow(1)
+		w.began = w.began.Truncate(time.Millisecond)
+		enterRequest(w, Request{}, "orders", 0, 1, 0)
+		came := w.began.Add(11 * time.Millisecond)
+		sent := sentBatch{topic: "orders", first: came.UnixMilli() - c.first, newest: came.UnixMilli() - c.newest}
+		w.enter(&Trace{began: came, batches: []sentBatch{sent}}, came.Add(time.Millisecond))
+		if u := w.usages()[0]; u.Held != c.held || u.Fresh != c.fresh {
+			t.Errorf("%s: held for %v, and %d fresh", c.name, u.Held, u.Fresh)
+		}
+	}
+}
+
+func TestBufferIsAdvisedForAllTopicsOfAClient(t *testing.T) {
+	usage := Usage{Client: Client{Software: "apache-kafka-java"}, Topic: "orders"}
+	usage.Requests = Requests{Connections: 1, Count: 1000, Busy: time.Second}
+	usage.Batches = Batches{Accepted: 1000, Records: 100_000, Largest: 16_300, TopicPartitions: 30, Streams: 30, Acks: -1, Idempotent: true}
+	usage.Bytes[0] = 16_000_000
+	other := usage
+	other.Topic = "payments"
+	for want, usages := range map[string][]Usage{"batch.size=262144": {usage}, "batch.size=262144 buffer.memory=67108864": {usage, other}} {
+		report := Merge([]Observation{{Length: time.Second, Usages: usages}})
+		if got := report.Producers[0].Advice; got.Change != want {
+			t.Errorf("%d topics: %+v", len(usages), got)
+		}
+	}
+}
+
+func TestNumberedProducersOfSingleRequestsShareARow(t *testing.T) {
+	for producers, want := range map[int]string{numberedMin - 1: "producer-1 none", 50: "producer-* connections"} {
+		w := newWindow(1)
+		for i := 1; i <= producers; i++ {
+			enterRequest(w, Request{Client: Client{ClientID: fmt.Sprint("producer-", i)}, Connection: uint64(i), Acks: -1}, "orders", 0, 1, 0)
+		}
+		if p := Merge([]Observation{observe(w, 1)}).Producers[0]; p.ClientID+" "+p.Advice.Kind != want {
+			t.Errorf("%d producers: %+v", producers, p)
+		}
 	}
 }
 

@@ -49,12 +49,12 @@ func TestProducersCommandKnowsTheGoLibraries(t *testing.T) {
 		var r struct {
 			Producers []struct {
 				Library, Topic string
-				Advice         struct{ Change string }
+				Advice         advice
 			}
 		}
 		must.OK(t, json.Unmarshal([]byte(Run(t, time.Minute, nil, "", binary(t), "producers", "-d", "0.3", "--json", "-b", broker)), &r))
 		for _, p := range r.Producers {
-			if p.Library != p.Topic || !strings.Contains(p.Advice.Change, calls[p.Topic]) {
+			if p.Library != p.Topic || len(p.Advice.Ways) != 2 || !strings.Contains(p.Advice.Ways[0].Change, calls[p.Topic]) {
 				return fmt.Errorf("%+v", p)
 			}
 		}

@@ -26,7 +26,8 @@ func newProducersCommand() *cobra.Command {
 		Use: "producers [TOPIC...]", GroupID: groupClient, Short: "Watch the producers, and say what would make each faster",
 		Long: `Watch the producers of a running cluster for some seconds. For each client and topic the command shows the rate, the size
 of the batches, the requests in flight, the codec, acks and idempotence. Then it names the one change that would help most, in the
-words of the client's library. It exits with 1 if a node could not be watched.
+words of the client's library. If that depends on something that a broker cannot see, such as whether callers wait for their
+records, it names both cases. It exits with 1 if a node could not be watched.
 
 On a broker's machine the command uses admin.sock in the data directory. Elsewhere, pass --bootstrap-servers; with an
 authorizer it then needs the permission Alter on the cluster, because it shows the names of all topics, users and clients.`,
@@ -90,14 +91,28 @@ func writeProducers(w io.Writer, r *producers.Report, topics []string) error {
 		return err
 	}
 	for i := range r.Producers {
-		a := r.Producers[i].Advice
 		fmt.Fprintln(w)
-		linef(w, "%-3d%s", i+1, a.Reason)
+		writeAdvice(w, i+1, &r.Producers[i].Advice)
+	}
+	return nil
+}
+
+func writeAdvice(w io.Writer, row int, a *producers.Advice) {
+	linef(w, "%-3d%s", row, a.Reason)
+	if a.Ways[0].If == "" {
 		if a.Change != "" {
 			linef(w, "   Change: %s", a.Change)
 		}
+		return
 	}
-	return nil
+	for _, way := range a.Ways {
+		linef(w, "   If %s:", way.If)
+		if way.Change == "" {
+			linef(w, "     Change nothing.")
+		} else {
+			linef(w, "     Change: %s", way.Change)
+		}
+	}
 }
 
 // figure prints a small number with one decimal, and a large one without.

@@ -15,13 +15,14 @@ const columns = [
   {title: "Records/batch", kind: "number.minor", cell: (p) => rate(p.records_per_batch)},
   {title: "Batch", sort: "batch", kind: "number.minor", hint: "Mean size of a batch as it was sent", cell: (p) => bytes(p.bytes_per_batch)},
   {title: "In flight", kind: "number.minor", hint: "Most requests of one connection in the broker at a time", cell: (p) => whole(p.in_flight_max)},
-  {title: "Codec", kind: "minor.apart", cell: (p) => p.codec},
+  {title: "Codec", kind: "minor", cell: (p) => p.codec},
   {title: "Acks", kind: "minor", cell: (p) => p.acks},
   {title: "Idempotent", kind: "minor", cell: (p) => p.idempotent ? "yes" : "no"},
 ];
 
-const advice = (p) => h("div.card.advice",
-  h("h3", client(p), " → ", h("bdi", p.topic)), h("p", p.advice.reason), p.advice.change && h("p", h("b", "Change: "), h("code", p.advice.change)));
+const way = (w) => h("p", h("b", `If ${w.if}: `), w.change ? h("code", w.change) : "change nothing.");
+const changes = (a) => a.ways ? a.ways.map(way) : a.change && h("p", h("b", "Change: "), h("code", a.change));
+const advice = (p) => h("div.card.advice", h("h3", client(p), " → ", h("bdi", p.topic)), h("p", p.advice.reason), changes(p.advice));
 
 export const producers = {
   title: () => "Producers",
