@@ -132,7 +132,7 @@ var dialects = map[Library]dialect{
 		idempotence: "Producer.Idempotent = true, Producer.RequiredAcks = sarama.WaitForAll, Net.MaxOpenRequests = 1",
 	},
 	KafkaGo: {
-		async:       "keep one Writer, and set Async: true and a Completion function",
+		async:       "keep one Writer, and set Async: true and a Completion function, so that WriteMessages does not wait",
 		linger:      "BatchSize: 10000, BatchTimeout: LINGER*time.Millisecond",
 		noLinger:    "BatchTimeout: 1*time.Millisecond",
 		compression: "Compression: kafka.Lz4",
