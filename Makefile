@@ -356,6 +356,10 @@ bench: build ## Start a broker on a temporary directory and run the standard ben
 perf: ## Measure the machine's limits and all workloads. This takes 25 minutes; ARGS=--quick is a survey of 3.
 	perf/run.sh $(ARGS)
 
+.PHONY: advice
+advice: build ## Follow the advice of millrace producers with five real libraries; no step may lower a rate. RUN=sarama/keyed selects.
+	$(call clients,$(STATIC) TEST_ADVICE=1,.,-run '^TestAdvice/$(RUN)')
+
 .PHONY: perf-gate
 perf-gate: ## Compare speed with the previous release, and counts with their record. UPDATE=1 records the counts.
 	perf/gate.sh $(if $(UPDATE),--update) $(if $(GATE_ROWS),--rows $(GATE_ROWS)) $(ARGS)

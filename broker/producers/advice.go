@@ -17,12 +17,15 @@ type Advice struct {
 	Change string `json:"change,omitempty"`
 	// Ways are set if the right change depends on something that the broker cannot see. They are then shown instead of Change.
 	Ways [2]Way `json:"ways,omitzero"`
+	// Safer has the settings that end a risk of lost or duplicated records, which Reason then names. They can lower the rate, so
+	// they are never part of a change. Kind is idempotence if there is only this to say.
+	Safer string `json:"safer,omitempty"`
 }
 
 // Way is the advice for one of two cases that the broker cannot tell apart.
 type Way struct {
 	// Case is for programs: waits, must-wait, need-not-wait, does-not-wait, short-lived, long-lived, small-transactions,
-	// large-transactions, compressible, incompressible, safety or rate.
+	// large-transactions, compressible or incompressible.
 	Case string `json:"case"`
 	// If is the condition by which a user recognizes the case. It continues a sentence that begins with "If".
 	If string `json:"if"`
@@ -57,25 +60,31 @@ type subject struct {
 	nodes            []Node
 }
 
-// rules are sorted by what their change gains: errors first, then the rate, then safety. A rule returns the zero Advice
-// if it does not apply.
+// rules are sorted by what their change gains: errors first, then the rate. A rule returns the zero Advice if it does not apply.
 var rules = []func(*subject) Advice{
 	refused, throttled, shortLived, smallTransactions, synchronous, lingersInVain, fullBatches, smallBatches,
-	oneInFlight, fewPartitions, expensiveChecks, uncompressed, notIdempotent,
+	oneInFlight, fewPartitions, expensiveChecks, uncompressed,
 }
 
 func advise(s *subject) Advice {
 	s.dialect = dialects[s.Library]
+	a := faster(s)
+	switch risk := s.risk(); {
+	case risk == "":
+	case a.Kind == "none":
+		a = Advice{Kind: "idempotence", Reason: risk, Safer: s.idempotence}
+	default:
+		a.Reason, a.Safer = strings.TrimSpace(a.Reason+" "+risk), s.idempotence
+	}
+	return a
+}
+
+// faster returns the advice of the first rule that applies, or says what limits the producer.
+func faster(s *subject) Advice {
 	for _, rule := range rules {
-		a := rule(s)
-		if a.Kind == "" {
-			continue
+		if a := rule(s); a.Kind != "" {
+			return a
 		}
-		// A case without a change stays with this advice for good, and would never hear of the last rule.
-		if a.Ways[0].Case != "" && (a.Ways[0].Change == "" || a.Ways[1].Change == "") && a.Kind != "idempotence" {
-			a.Reason = strings.TrimSpace(a.Reason + " " + s.risk())
-		}
-		return a
 	}
 	if s.Waiting >= mostly {
 		return Advice{Kind: "none", Reason: "The settings are good. For a higher rate add producers, or find the cluster's limit with millrace bench."}

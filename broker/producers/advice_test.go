@@ -46,6 +46,9 @@ func summary(a Advice) string {
 			text += " [" + w.Case + ": " + w.Change + "]"
 		}
 	}
+	if a.Safer != "" {
+		text += " [safer: " + a.Safer + "]"
+	}
 	return strings.Join(strings.Fields(text), " ")
 }
 
@@ -87,8 +90,9 @@ func TestAdviceNamesTheChangeThatHelpsMost(t *testing.T) {
 		{"decompression", Java, func(s *subject) { s.Checking = 0.8 }, "validation: ...topic:orders millrace.compressed.validation=header"},
 		{"a disk at its limit", KafkaJS, func(s *subject) { s.Codec, s.Stalled = "none", 0.5 }, "compression: [compressible: ...GZIP...] [incompressible: ]"},
 		{"a disk with room", Java, func(s *subject) { s.Codec = "none" }, "none:"},
-		{"duplicates", Librdkafka, func(s *subject) { s.Idempotent = false }, "idempotence: [safety: enable.idempotence=true acks=all] [rate: ]"},
-		{"no acknowledgements", KafkaGo, func(s *subject) { s.Idempotent, s.Acks = false, "0" }, "idempotence: [safety: ...kafka.RequireAll...] [rate: ]"},
+		{"duplicates", Librdkafka, func(s *subject) { s.Idempotent = false }, "idempotence: [safer: enable.idempotence=true acks=all]"},
+		{"no acknowledgements", KafkaGo, func(s *subject) { s.Idempotent, s.Acks = false, "0" }, "idempotence: [safer: ...kafka.RequireAll...]"},
+		{"a risk beside a change", Librdkafka, func(s *subject) { s.Acks, s.Throttled = "1", 0.5 }, "quota: ... [safer: enable.idempotence=true acks=all]"},
 		{"a library without idempotence", KafkaGo, func(s *subject) { s.Idempotent = false }, "none:"},
 	})
 }

@@ -158,12 +158,3 @@ func (s *subject) risk() string {
 	}
 	return ""
 }
-
-// notIdempotent has two ways because safety can cost rate: it waits for followers, and limits the requests in flight.
-func notIdempotent(s *subject) (a Advice) {
-	if s.risk() == "" {
-		return a
-	}
-	return either("idempotence", s.risk(),
-		Way{"safety", "that must not happen, even at a lower rate", s.idempotence}, Way{Case: "rate", If: "only the rate matters"})
-}

@@ -86,7 +86,7 @@ func (p application) choose(a advice) way {
 		return way{Change: a.Change}
 	}
 	for _, w := range a.Ways {
-		if slices.Contains(casesOfStyles[p.style], w.Case) || w.Case == "compressible" || w.Case == "safety" {
+		if slices.Contains(casesOfStyles[p.style], w.Case) || w.Case == "compressible" {
 			return w
 		}
 	}

@@ -94,9 +94,7 @@ func (b *adviceBench) follow(t *testing.T, p application, named string) string {
 		t.Logf("change: %s", way.Change)
 		after := b.measure(t, next)
 		kind := seen.Advice.Kind
-		if way.Case == "safety" { // its condition accepts a lower rate, so the price is only reported
-			kind = "(safety)"
-		} else if after.Rate < (1-adviceNoise)*seen.Rate {
+		if after.Rate < (1-adviceNoise)*seen.Rate {
 			seen, after = b.compare(t, p, next)
 			kind += fmt.Sprintf(" (again from %.0f)", seen.Rate)
 			if after.Rate < (1-adviceNoise)*seen.Rate {

@@ -99,19 +99,21 @@ func writeProducers(w io.Writer, r *producers.Report, topics []string) error {
 
 func writeAdvice(w io.Writer, row int, a *producers.Advice) {
 	linef(w, "%-3d%s", row, a.Reason)
-	if a.Ways[0].If == "" {
-		if a.Change != "" {
-			linef(w, "   Change: %s", a.Change)
+	switch {
+	case a.Ways[0].If != "":
+		for _, way := range a.Ways {
+			linef(w, "   If %s:", way.If)
+			if way.Change == "" {
+				linef(w, "     Change nothing.")
+			} else {
+				linef(w, "     Change: %s", way.Change)
+			}
 		}
-		return
+	case a.Change != "":
+		linef(w, "   Change: %s", a.Change)
 	}
-	for _, way := range a.Ways {
-		linef(w, "   If %s:", way.If)
-		if way.Change == "" {
-			linef(w, "     Change nothing.")
-		} else {
-			linef(w, "     Change: %s", way.Change)
-		}
+	if a.Safer != "" {
+		linef(w, "   Safer, but can be slower: %s", a.Safer)
 	}
 }
 

@@ -22,7 +22,8 @@ const columns = [
 
 const way = (w) => h("p", h("b", `If ${w.if}: `), w.change ? h("code", w.change) : "change nothing.");
 const changes = (a) => a.ways ? a.ways.map(way) : a.change && h("p", h("b", "Change: "), h("code", a.change));
-const advice = (p) => h("div.card.advice", h("h3", client(p), " → ", h("bdi", p.topic)), h("p", p.advice.reason), changes(p.advice));
+const safer = (a) => a.safer && h("p", h("b", "Safer, but can be slower: "), h("code", a.safer));
+const advice = (p) => h("div.card.advice", h("h3", client(p), " → ", h("bdi", p.topic)), h("p", p.advice.reason), changes(p.advice), safer(p.advice));
 
 export const producers = {
   title: () => "Producers",
