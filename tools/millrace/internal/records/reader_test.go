@@ -304,6 +304,7 @@ func TestReadersAreLimited(t *testing.T) {
 		r.reading <- struct{}{}
 	}
 	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
 	results := make(chan error)
 	for range waitersMax + 1 {
 		go func() {
