@@ -103,6 +103,17 @@ func TestChartProtectsTheNodes(t *testing.T) {
 	}
 }
 
+func TestQuotedFalseKeepsNoPlaintext(t *testing.T) {
+	for _, text := range []string{"false", "False", "no"} {
+		k := newKube(t)
+		must.OK(t, k.upgradeWith(map[string]any{"secure": map[string]any{"certificates": "certs", "port": 9093, "keepPlaintext": text}}))
+		k.rollOut()
+		if v := k.variables(k.pods[node0]); v["MILLRACE_SECURE"] != "true" {
+			t.Errorf("with %q the variables are %v", text, v)
+		}
+	}
+}
+
 func TestChartGrowsByNodesThatJoin(t *testing.T) {
 	k := installed(t, "extraNodes=2", "clusterSecret=own")
 	extra := find[appsv1.StatefulSet](k, fullName+"-extra")
@@ -134,9 +145,12 @@ func TestChartMakesABrokerAlone(t *testing.T) {
 func TestChartRefusesValuesThatCannotWork(t *testing.T) {
 	const both = "secure.certificates=certs,secure.keepPlaintext=true"
 	for set, text := range map[string]string{
-		"secure.certificate=certs":  "the cluster is open",
-		"nodes=4":                   "nodes must be 1, 3 or 5",
-		"nodes=1,extraNodes=1":      "extraNodes need a cluster",
+		"secure.certificate=certs":   "the cluster is open",
+		"nodes=4":                    "nodes must be 1, 3 or 5",
+		"nodes=1,extraNodes=1":       "extraNodes need a cluster",
+		"extraNodes=one":             "extraNodes must be a number",
+		"secure.keepPlaintext=flase": "must be true or false",
+		"external.type=NodePort,external.firstNodePort=3009x": "firstNodePort must be a port number",
 		"bootstrap=no":              "bootstrap must be true, false or empty",
 		"stopWaitSeconds=10m":       "stopWaitSeconds must be a number",
 		"secure.port=9192":          "secure.port must be",

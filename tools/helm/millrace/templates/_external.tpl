@@ -12,7 +12,9 @@
 
 {{- /* The port of a node on the machines: a dictionary with root and node (its id). */ -}}
 {{- define "millrace.nodePort" -}}
-{{ add (.root.Values.external.firstNodePort | default 30092) .node }}
+{{- $first := .root.Values.external.firstNodePort | default 30092 | int }}
+{{- if or (lt $first 1) (gt (add $first .node) 65535) }}{{ fail "external.firstNodePort must be a port number" }}{{ end }}
+{{- add $first .node }}
 {{- end }}
 
 {{- /* The address that outside clients are told for a node: a dictionary with root and node. */ -}}

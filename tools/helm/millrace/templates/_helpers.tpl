@@ -36,9 +36,17 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- join "," $peers -}}
 {{- end }}
 
+{{- /* "true" or empty. A template takes any text for true, so the quoted "false" of Argo CD or Terraform would leave the cluster open. */ -}}
+{{- define "millrace.keepPlaintext" -}}
+{{- $value := toString .Values.secure.keepPlaintext | lower }}
+{{- if has $value (list "true" "yes" "on" "1") }}true
+{{- else if not (has $value (list "false" "no" "off" "0" "" "<nil>")) }}{{ fail "secure.keepPlaintext must be true or false" }}
+{{- end }}
+{{- end }}
+
 {{- /* How far the nodes are protected: open, both (the step between the two others) or secure. */ -}}
 {{- define "millrace.protection" -}}
-{{- if not .Values.secure.certificates }}open{{ else if .Values.secure.keepPlaintext }}both{{ else }}secure{{ end }}
+{{- if not .Values.secure.certificates }}open{{ else if include "millrace.keepPlaintext" . }}both{{ else }}secure{{ end }}
 {{- end }}
 
 {{- define "millrace.securePort" -}}

@@ -5,7 +5,7 @@
 {{- range $name, $_ := omit .Values.secure "certificates" "adminPassword" "port" "keepPlaintext" }}
   {{- if not $.Values.secure.certificates }}{{ fail (printf "secure.%s is not a value of this chart, and without secure.certificates the cluster is open" $name) }}{{ end }}
 {{- end }}
-{{- if and .Values.secure.keepPlaintext (not .Values.secure.certificates) }}{{ fail "secure.keepPlaintext needs secure.certificates" }}{{ end }}
+{{- if and (include "millrace.keepPlaintext" .) (not .Values.secure.certificates) }}{{ fail "secure.keepPlaintext needs secure.certificates" }}{{ end }}
 {{- if eq $protection "both" }}
   {{- if eq $port 9092 }}{{ fail "secure.keepPlaintext keeps PLAINTEXT on 9092: set secure.port to another port, such as 9093" }}{{ end }}
   {{- $file := printf "%s.cluster.pem" (include "millrace.certificate" .) }}
