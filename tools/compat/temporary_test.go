@@ -74,6 +74,15 @@ func TestTemporaryBrokersRunSideBySideAndLeaveNothing(t *testing.T) {
 	requireEmpty(t, parent)
 }
 
+func TestTemporaryBrokerPrintsNothingBeforeItsAddresses(t *testing.T) {
+	parent := t.TempDir()
+	t.Setenv("TMPDIR", parent)
+	if _, err := tryMillrace(t, "--temporary", "--audit-file", "stdout"); err == nil || !strings.Contains(err.Error(), "audit trail to a file") {
+		t.Errorf("with the audit trail on stdout: %v", err)
+	}
+	requireEmpty(t, parent)
+}
+
 func TestTemporaryBrokerOpensNoOtherDirectory(t *testing.T) {
 	parent, precious := t.TempDir(), t.TempDir()
 	if _, err := tryMillrace(t, "--temporary", "--data-dir", precious); err == nil || !strings.Contains(err.Error(), "remove --data-dir") {

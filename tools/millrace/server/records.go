@@ -4,11 +4,9 @@ import (
 	"context"
 	"log/slog"
 	"net"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/config"
 	"millrace/tools/millrace/admin"
 	"millrace/tools/millrace/internal/records"
 )
@@ -40,7 +38,7 @@ func (p *plan) offerRecords(web *admin.Server, addr net.Addr, log *slog.Logger) 
 // recordsHidden returns why the admin address serves no records, or "" if it does.
 func (p *plan) recordsHidden() admin.Hidden {
 	switch {
-	case p.hasAuthorizer(), slices.ContainsFunc(p.listeners, func(l config.Listener) bool { return l.Protocol.SASL() || l.Protocol.TLS() }):
+	case p.secured():
 		return admin.HiddenSecured
 	case !p.adminRecords:
 		return admin.HiddenOff

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
+	"millrace/broker/audit"
 	"millrace/broker/config"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/server/internal/scratch"
@@ -69,7 +70,11 @@ func (s *Commands) runTemporary(cmd *cobra.Command) (err error) {
 	if err != nil {
 		return err
 	}
+	if p.config.AuditFile() == audit.Stdout {
+		return cli.Usagef("--temporary prints its addresses to stdout: write the audit trail to a file")
+	}
 	p.warnings = append(p.warnings, ignored...)
+	p.adminRecords = p.adminRecords || !o.said("admin-records") && !p.secured()
 	p.announce = func(kafka, admin net.Addr) { p.printAddresses(cmd.OutOrStdout(), kafka, admin) }
 
 	signal.Ignore(syscall.SIGPIPE) // a log line for a test that has died must not end the process before it has cleaned up
@@ -114,7 +119,6 @@ func (o *serverOptions) makeTemporary(p *plan, values map[string]string) error {
 	for name, value := range temporarySettings {
 		values[name] = cmp.Or(values[name], value)
 	}
-	o.adminRecords = o.adminRecords || !o.said("admin-records")
 	if values["listeners"] != "" || o.said("kafka-port") {
 		return nil
 	}
