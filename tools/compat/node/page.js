@@ -169,6 +169,11 @@ async function recordPages() {
   await see("#records", "There are no records from this time on.");
   await goTo("5000");
   await see("#records", "Offset 5000 has not been written.");
+  await goTo("2026-02-31");
+  await page.locator("input[name=goto]:invalid").waitFor();
+  await page.goto(urls[0] + "#/topics/orders?open=2.5"); // shared when that record was among the newest
+  await click("Show that record");
+  await wantOffsets(5, 24);
 }
 
 async function recordContent() {

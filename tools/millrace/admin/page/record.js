@@ -23,7 +23,7 @@ const states = {
 };
 
 const hasContent = (r) => !r.state || r.state === "aborted" || r.state === "pending";
-const recordURL = (topic, partition, offset) => `${topicURL(topic)}?partition=${partition}&from=${offset}&open=${partition}.${offset}`;
+export const recordURL = (topic, partition, offset) => `${topicURL(topic)}?partition=${partition}&from=${offset}&open=${partition}.${offset}`;
 
 // letterOf returns the headers of a dead letter, or nothing for another record.
 function letterOf(r) {

@@ -3,7 +3,7 @@ import {h, once} from "./dom.js";
 import {plural, whole} from "./format.js";
 import {search} from "./parts.js";
 import {defaultRows, positions, Reading} from "./reading.js";
-import {columnsFor, details, idOf, isPartial} from "./record.js";
+import {columnsFor, details, idOf, isPartial, recordURL} from "./record.js";
 import {here, route} from "./route.js";
 
 const partitionsMax = 500; // that the broker reads for one page
@@ -66,16 +66,20 @@ function destination(text) {
   const dated = /^\d\d?:\d\d/.test(text) ? `${new Date().toLocaleDateString("sv")} ${text.replace(/^\d:/, "0$&")}` :
     /^\d{4}-\d\d-\d\d$/.test(text) ? text + " 00:00" : text;
   const time = unit ? Date.now() - n * {s: 1e3, m: 6e4, h: 36e5, d: 864e5}[unit[0]] : /^\d{4}-/.test(dated) ? Date.parse(dated.replace(" ", "T")) : NaN;
-  return !text ? {} : !isNaN(time) && {time: String(Math.max(time, 0))};
+  const [day] = /^\d{4}-\d\d-\d\d/.exec(dated) ?? [], exists = !day || new Date(day).toJSON()?.startsWith(day); // Date.parse takes February 31
+  return !text ? {} : !isNaN(time) && exists && {time: String(Math.max(time, 0))};
 }
 
 // ranges prints numbers such as "0–3, 7".
 const ranges = (list) => list.flatMap((n, i) => list[i - 1] !== n - 1 ? [i ? ", " : "", n] : list[i + 1] !== n + 1 ? ["–", n] : []).join("");
 
-function notes(page, params) {
+function notes(topic, page, params) {
   const note = (tone, ...text) => h("p.note." + tone, text);
   const single = page.partitions === 1 || /^\d+$/.test(params.get("partition")), from = Number(params.get("from") ?? NaN), first = page.records.at(-1);
+  const [open, partition, offset] = /^(\d+)\.(\d+)$/.exec(params.get("open")) ?? [];
   return [
+    open && params.get("from") !== offset && !page.records.some((r) => idOf(r) === open) && note("quiet",
+      `Offset ${offset} of partition ${partition} is not on this page. `, h("a", {href: recordURL(topic, partition, offset)}, "Show that record")),
     page.unread?.map(({partitions, reason, limited}) => note(limited ? "warn" : "bad",
       h("b", `${partitions.length > 1 ? "Partitions" : "Partition"} ${ranges(partitions)} ${limited ? "not read to the end" : "could not be read"}`),
         `: ${reason.replace(/\.$/, "")}.`,
@@ -143,7 +147,7 @@ export function recordList(topic, {records: reading, record}, {none, searchable}
     h("div.card." + (loading && page ? "loading" : ""), {"aria-busy": loading && !error && "true"},
       h("div", error && h("p.note.bad", h("b", "The records could not be read"), `: ${error.message ?? "no response"}. `,
         error.status === 400 && h("a", {href: location.hash.split("?")[0]}, "Start again")),
-        page && !loading && notes(page, params)),
+        page && !loading && notes(topic, page, params)),
       page?.records.length ? list(topic, page, params, record) :
         (page || !error) && h("p.empty", page && !loading ? emptyText(page, params, {none, searchable}) : "Reading…"),
       page && page.start < page.end && pager(page, params)),

@@ -25,7 +25,7 @@ export const topicColumns = {
   replicas: {title: "Replicas", sort: "-replicas", kind: "number.minor", hint: "Replication factor", cell: (t) => whole(t.replication_factor)},
   records: {title: "Records", sort: "-records", kind: "number.minor", hint: "Offsets from the log start to the high watermark", cell: (t) => sum(t, t.records, whole)},
   rate: {title: "Records/s", sort: "-rate", kind: "number", cell: (t) => sum(t, t.rate, rate)},
-  size: {title: "Size", sort: "-size", kind: "number", hint: "Of one replica of each partition", cell: (t) => sum(t, t.bytes, bytes)},
+  size: {title: "Size", sort: "-size", kind: "number", hint: "Of one replica of each partition, without records that are only in tiered storage", cell: (t) => sum(t, t.bytes, bytes)},
 };
 
 export const topics = {
@@ -59,7 +59,7 @@ const partitionColumns = [
   {title: "Start offset", kind: "number.minor", cell: (p) => whole(p.start)},
   {title: "End offset", sort: "-end", kind: "number", hint: "High watermark", cell: (p) => whole(p.end)},
   {title: "Records/s", sort: "-rate", kind: "number.minor", cell: (p) => rate(p.rate)},
-  {title: "Size", sort: "-size", kind: "number", hint: "Of the leader's log", cell: (p) => bytes(p.bytes)},
+  {title: "Size", sort: "-size", kind: "number", hint: "Of the leader's log, without records that are only in tiered storage", cell: (p) => bytes(p.bytes)},
 ];
 
 // meaning explains the value of a setting in milliseconds or bytes.
