@@ -137,12 +137,17 @@ func TestGroupCommandsKnowStreamsGroups(t *testing.T) {
 // newRealShell runs commands against a broker of this project.
 func newRealShell(t *testing.T) shell {
 	t.Helper()
+	return newHookedShell(t, broker.Hooks{})
+}
+
+func newHookedShell(t *testing.T, hooks broker.Hooks) shell {
+	t.Helper()
 	conf, err := config.New(map[string]string{"millrace.wal.bytes": "268435456", "millrace.tail.ring.bytes": "33554432"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	b, err := broker.Start(t.Context(), broker.Options{
-		DataDir: t.TempDir(), NodeID: 1, Config: conf, Listeners: []config.Listener{{Name: "PLAINTEXT", Host: "127.0.0.1"}},
+		DataDir: t.TempDir(), NodeID: 1, Config: conf, Listeners: []config.Listener{{Name: "PLAINTEXT", Host: "127.0.0.1"}}, Hooks: hooks,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -3,7 +3,11 @@ package main
 import (
 	"strings"
 	"testing"
+	"time"
 
+	"millrace/broker"
+	"millrace/broker/mirror"
+	"millrace/broker/mirror/promote"
 	"millrace/tools/testkit/eventually"
 )
 
@@ -12,7 +16,11 @@ func TestPromoteNamesTheWayOnAfterADeletionAtTheSource(t *testing.T) {
 		t.Skip("a switch watches the source for seconds")
 	}
 	t.Parallel()
-	source, s := newRealShell(t), newRealShell(t)
+	timing := mirror.Timing{
+		Timing: promote.Timing{Quiet: time.Second, Ready: 5 * time.Second, Closing: 20 * time.Second},
+		Topics: 30 * time.Second, Reopen: 30 * time.Second, Gone: time.Second,
+	}
+	source, s := newRealShell(t), newHookedShell(t, broker.Hooks{Mirrors: func(o *mirror.Options) { o.Timing = timing }})
 	source.run("topic", "create", "a", "b", "c", "-p", "1")
 	source.run("produce", "b", "copied")
 	s.run("mirror", "start", "old", "--from", source.seeds)

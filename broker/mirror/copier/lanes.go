@@ -259,6 +259,13 @@ func (c *Copier) located(ctx context.Context, parts []*part, resp *kmsg.Metadata
 	}
 }
 
+// TroubleDeleted is the Partition.Trouble of a topic that the source has lacked for Options.GoneAfter. Other nodes and releases compare it.
+const TroubleDeleted = "the topic was deleted at the source, and stays here"
+
+// KeepsAsking is the advice until then. It names no command, because those would drop records of a source that is only starting.
+const KeepsAsking = "The mirror keeps asking, because a broker that has just started knows no topics. " +
+	"If the topic is gone for good, millrace mirror promote says within a minute how to go on."
+
 // whyLeaderless returns the trouble of a partition for which the source's metadata has no leader. informed is false if the broker
 // that has responded knows no brokers, as before it has heard from its controller. mu must be held.
 func (c *Copier) whyLeaderless(p *part, t *kmsg.MetadataResponseTopic, informed bool) trouble {
@@ -273,9 +280,9 @@ func (c *Copier) whyLeaderless(p *part, t *kmsg.MetadataResponseTopic, informed 
 	case !deleted && !replaced:
 		return trouble{text: "the source has no leader", next: "Start the source's brokers that have it.", patience: passing}
 	case !informed || !p.missing.lasts(c.Now(), c.GoneAfter):
-		return trouble{text: "the source does not show it now", next: "The mirror keeps asking, because a broker that has just started knows no topics.", patience: passing}
+		return trouble{text: "the source does not show it now", next: KeepsAsking, patience: passing}
 	case deleted:
-		return trouble{text: "the topic was deleted at the source, and stays here", next: fmt.Sprintf(
+		return trouble{text: TroubleDeleted, next: fmt.Sprintf(
 			"To write to it here: millrace mirror promote %s --topics %s --accept-loss. To drop it: millrace topic delete %[2]s", c.Mirror.Name, p.name)}
 	}
 	return trouble{text: "the topic was deleted at the source and created again, and its old records are still here", next: "To drop them and copy the new topic: " + c.acceptCommand(p)}

@@ -15,11 +15,10 @@ type absent []string
 
 func (a absent) Error() string { return "the source does not have " + logging.List(a) }
 
-// absentIn returns the topics that the source does not have, according to the leaders. They report that only in words: at first as a
-// passing trouble, and then as a deletion.
+// absentIn returns the topics that the leaders take for deleted at the source. A topic that has only just gone missing is none of them.
 func absentIn(states []copier.Partition) (topics absent) {
 	for _, s := range states {
-		if strings.Contains(s.Trouble, "source does not show it") || strings.Contains(s.Trouble, "deleted at the source, and stays") {
+		if strings.Contains(s.Trouble, copier.TroubleDeleted) {
 			topics = append(topics, s.Topic)
 		}
 	}
@@ -41,7 +40,7 @@ func (d *Driver) withWayOn(err error, patterns []string, chosen int) error {
 		}
 		others = fmt.Sprintf("\n  to switch the other topics: %s'%s'", promote, strings.Join(without, ","))
 	}
-	return fmt.Errorf("%w. If a broker of the source has just started, repeat the command. After a deletion at the source, the copy stays here:%s"+
+	return fmt.Errorf("%w. After a deletion at the source, the copy stays here:%s"+
 		"\n  to keep the copy and write to it: %s%s --accept-loss\n  to drop the copy: millrace topic delete %s",
 		err, others, promote, strings.Join(topics, ","), strings.Join(topics, " "))
 }

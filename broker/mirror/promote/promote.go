@@ -279,16 +279,10 @@ func (d *Driver) agrees(topics []*raft.Topic, resp *kmsg.MetadataResponse) error
 	for _, t := range resp.Topics {
 		there[*cmp.Or(t.Topic, new(string))] = t
 	}
-	var gone absent
 	for _, t := range topics {
 		if there[t.Name].ErrorCode == errcode.UnknownTopicOrPartition {
-			gone = append(gone, t.Name)
+			return fmt.Errorf("%s: the source does not show it now. %s", t.Name, copier.KeepsAsking)
 		}
-	}
-	if len(gone) > 0 {
-		return gone
-	}
-	for _, t := range topics {
 		partitions := there[t.Name].Partitions
 		if !link.SameTopic(t.Mirror.SourceID, there[t.Name].TopicID) {
 			return fmt.Errorf("the source has created %s again; see: millrace mirror status", t.Name)
