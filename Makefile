@@ -85,7 +85,7 @@ test: ## Run the short Go tests and a few real clients. This takes minutes and i
 	@$(STEPS) 'short-tests quick-clients'
 
 # The second list only compiles, at the lowest priority. A test or a simulation in it would run beside real clusters.
-CHECK_STEPS  := lint long-tests other-clients cluster-controls damage-sample many-cores-chaos kafka-sample vm-test race-sample sim-controls
+CHECK_STEPS  := lint long-tests other-clients cluster-controls damage-sample many-cores kafka-sample vm-test race-sample sim-controls
 CHECK_BUILDS := race-build arm64-build chart-build
 
 .PHONY: check
@@ -192,13 +192,10 @@ sim-controls:
 
 # These tests of package broker are about the order of requests, the write path, reads and replication, where loops and shards meet.
 MANY_CORES_SAMPLE := Fetch|Produce|Request|Records|Batch|Threads|Drivers|Restart|Stop|Shutdown
-MANY_CORES_EXCEPT := Release|Format|Hostile
 
-.PHONY: many-cores many-cores-chaos
-many-cores: many-cores-chaos ## Run a sample of the broker's short tests and a chaos run with 16 event loops and 8 shards. FULL=1 runs all short tests.
-	TEST_MANY_CORES=1 $(TEST) -count=1 -short -timeout 15m $(if $(FULL),,-run '$(MANY_CORES_SAMPLE)' -skip '$(MANY_CORES_EXCEPT)') ./broker
-
-many-cores-chaos: build
+.PHONY: many-cores
+many-cores: build ## Run a sample of the broker's short tests and a chaos run with 16 event loops and 8 shards. FULL=1 runs all short tests.
+	TEST_MANY_CORES=1 $(TEST) -count=1 -short -timeout 15m $(if $(FULL),,-run '$(MANY_CORES_SAMPLE)' -skip 'Release|Format|Hostile') ./broker
 	TEST_MANY_CORES=1 MILLRACE_BIN=$(CURDIR)/$(BIN) $(TEST) -count=1 -run '^TestAClusterThatIsTakenApart' ./tools/chaos
 
 .PHONY: arm64-build
@@ -238,25 +235,21 @@ kafka-sample: build
 	@$(RUNGO) ./tools/kafkatests -bin $(BIN) -sample
 
 RACE := CGO_ENABLED=1 $(GO) test -vet=off -race
-# CI runs the race detector on the parts in which threads meet.
-RACE_SAMPLE := ./netpoll ./engine ./engine/dirs ./engine/disk ./raft ./raft/controller ./raft/transport \
-  ./broker/coordinatorapi ./broker/internal/check ./broker/internal/heal ./broker/membership ./broker/mirror ./broker/replica ./broker/replication ./broker/tier
+# CI runs the race detector on the parts in which threads meet. The slowest come first.
+RACE_SAMPLE := ./broker ./engine ./netpoll ./broker/replication ./raft ./broker/coordinatorapi ./broker/internal/heal ./broker/replica \
+  ./raft/transport ./raft/controller ./engine/dirs ./engine/disk ./broker/audit ./broker/internal/check ./broker/membership ./broker/mirror ./broker/tier
 
 .PHONY: race race-sample race-build
 race: ## Run the short Go tests under the race detector. FULL=1 runs all of them at full length.
 	@$(APART) '$(PKGS)' env $(RACE) $(if $(TEST_SEED),-count=1) $(if $(FULL),-timeout 4h,-short -timeout 30m)
 
-# One seed of each simulation is enough here: make test has run the others. Package broker runs the sample of many-cores with
-# 16 loops, where races are likelier, and its other tests with few.
+# One seed of each simulation is enough here: make test has run the others. So none keeps a core busy for long, and all packages run
+# together. The sample of many-cores would take seven minutes under the race detector, and stays a step of its own.
 race-sample: race-build
-	@many=$$($(RACE) -list '$(MANY_CORES_SAMPLE)' ./broker | grep ^Test | grep -vE '$(MANY_CORES_EXCEPT)' | paste -sd'|') || exit 1; \
-	  race() { TEST_SEED=1 $(RACE) -count=1 -short -timeout 15m "$$@"; }; failed=0; \
-	  $(APART) '$(RACE_SAMPLE)' env TEST_SEED=1 $(RACE) -count=1 -short -timeout 15m || failed=1; \
-	  race -skip "^($$many)$$" ./broker & TEST_MANY_CORES=1 race -run "^($$many)$$" ./broker || failed=1; \
-	  wait $$! && exit $$failed
+	@TEST_SEED=1 $(RACE) -count=1 -short -timeout 15m -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) $(RACE_SAMPLE)
 
 race-build:
-	@CGO_ENABLED=1 $(GO) list -race -export -deps -test $(RACE_SAMPLE) ./broker >/dev/null
+	@CGO_ENABLED=1 $(GO) list -race -export -deps -test $(RACE_SAMPLE) >/dev/null
 
 .PHONY: stress
 stress: ## Repeat the short tests RUN of the package PKG beside busy cores until one fails. COUNT limits the runs, and FULL=1 adds the long tests.
