@@ -35,8 +35,14 @@ func TestGroupsAnswerAsKfakeDoes(t *testing.T) {
 		t.Fatalf("kfake does not start: %v", err)
 	}
 	defer cluster.Close()
+	taken := make(chan struct{}, 1)
+	cluster.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		taken <- struct{}{}
+		return nil, nil, false
+	})
 	for seed := range testseed.Range(t, 25) {
-		t.Run("twins", func(t *testing.T) { playTwins(t, cluster.ListenAddrs()[0], seed) })
+		t.Run("twins", func(t *testing.T) { playTwins(t, cluster.ListenAddrs()[0], taken, seed) })
 	}
 }
 
@@ -89,6 +95,7 @@ type kfakeTwin struct {
 	conns   []net.Conn
 	answers []chan kmsg.Response
 	asked   []kmsg.Request
+	taken   <-chan struct{} // gets a value when kfake begins a request; it handles them one at a time
 }
 
 func (k *kfakeTwin) send(player int, req kmsg.Request) {
@@ -98,6 +105,7 @@ func (k *kfakeTwin) send(player int, req kmsg.Request) {
 	if _, err := k.conns[player].Write(f.AppendRequest(nil, req, 1)); err != nil {
 		k.t.Fatal(err)
 	}
+	<-k.taken // or the next player's request could overtake one that gets no response yet
 	go func() {
 		conn := k.conns[player]
 		var size [4]byte
@@ -155,7 +163,7 @@ func (c *cast) name(id string) string {
 	return c.names[id]
 }
 
-func playTwins(t *testing.T, addr string, seed uint64) {
+func playTwins(t *testing.T, addr string, taken <-chan struct{}, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	n := 1 + rng.IntN(4)
 	var players []player
@@ -172,7 +180,7 @@ func playTwins(t *testing.T, addr string, seed uint64) {
 	cfg := newWorld(t).cfg
 	cfg.InitialRebalanceDelay = 0
 	cfg.MaxSessionTimeout = 5 * time.Minute
-	k := &kfakeTwin{t: t, asked: make([]kmsg.Request, n)}
+	k := &kfakeTwin{t: t, taken: taken, asked: make([]kmsg.Request, n)}
 	for range n {
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {
