@@ -64,6 +64,7 @@ public class AdviceLoad {
         producer.beginTransaction();
         long began = System.nanoTime();
         for (int n = 0; n < records && System.nanoTime() - began < 100_000_000; n++) send(producer);
+        producer.flush(); // without it the client's commit can overtake the records; see docs/transactions.md
         producer.commitTransaction();
     }
 
