@@ -14,7 +14,7 @@
 // A change is stored twice. Before it takes effect, Begin flushes a file with its description to the directory
 // PendingName. The writer removes that file when the lines with the results are flushed, and the response follows. Open turns the
 // files that are left into lines, so neither a crash nor a full disk loses a change. Only the abort of a transaction by
-// InitProducerID is stored after it has taken effect, though before its response: nobody knows earlier that the request aborts one.
+// InitProducerID is stored after it has taken effect, though before its response, because only the coordinator finds out that it aborts one.
 //
 // If the data disk has no room for a file, the description goes into the file ReserveName, which is created in advance. It holds over
 // a thousand deletions. A file system with copy-on-write may refuse even that. A change that cannot be stored is refused, and so are
