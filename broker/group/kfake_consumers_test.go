@@ -3,7 +3,6 @@ package group
 import (
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -12,7 +11,6 @@ import (
 	"millrace/broker/group/record"
 	"millrace/tools/testkit/testseed"
 
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -24,28 +22,16 @@ func TestConsumersAreAnsweredAsByKfake(t *testing.T) {
 	if testing.Short() {
 		t.Skip("talks over sockets")
 	}
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(4, "t", "u"))
-	if err != nil {
-		t.Fatalf("kfake does not start: %v", err)
-	}
-	defer cluster.Close()
+	fake := startKfake(t)
 	for seed := range testseed.Range(t, 20) {
-		t.Run("twins", func(t *testing.T) { playConsumerTwins(t, cluster.ListenAddrs()[0], seed) })
+		t.Run("twins", func(t *testing.T) { playConsumerTwins(t, fake, seed) })
 	}
 }
 
-func playConsumerTwins(t *testing.T, addr string, seed uint64) {
+func playConsumerTwins(t *testing.T, fake kfakeBroker, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	n := 1 + rng.IntN(3)
-	k := &kfakeTwin{t: t, asked: make([]kmsg.Request, n)}
-	for range n {
-		conn, err := net.Dial("tcp", addr)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = conn.Close() }()
-		k.conns, k.answers = append(k.conns, conn), append(k.answers, make(chan kmsg.Response, 1))
-	}
+	k := fake.connect(t, n)
 	ask := func(player int, req kmsg.Request) kmsg.Response {
 		k.send(player, req)
 		r := k.await(player, 5*time.Second)

@@ -30,20 +30,44 @@ func TestGroupsAnswerAsKfakeDoes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("talks over sockets")
 	}
+	fake := startKfake(t)
+	for seed := range testseed.Range(t, 25) {
+		t.Run("twins", func(t *testing.T) { playTwins(t, fake, seed) })
+	}
+}
+
+// kfakeBroker is a running kfake with the topics t and u.
+type kfakeBroker struct {
+	addr  string
+	taken chan struct{} // gets a value when kfake begins a request; it handles them one at a time
+}
+
+func startKfake(t *testing.T) kfakeBroker {
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(4, "t", "u"))
 	if err != nil {
 		t.Fatalf("kfake does not start: %v", err)
 	}
-	defer cluster.Close()
-	taken := make(chan struct{}, 1)
+	t.Cleanup(cluster.Close)
+	b := kfakeBroker{addr: cluster.ListenAddrs()[0], taken: make(chan struct{}, 1)}
 	cluster.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
-		cluster.KeepControl()
-		taken <- struct{}{}
+		b.taken <- struct{}{}
 		return nil, nil, false
 	})
-	for seed := range testseed.Range(t, 25) {
-		t.Run("twins", func(t *testing.T) { playTwins(t, cluster.ListenAddrs()[0], taken, seed) })
+	return b
+}
+
+// connect opens a connection for each player. They are closed when the test ends.
+func (b kfakeBroker) connect(t *testing.T, players int) *kfakeTwin {
+	k := &kfakeTwin{t: t, taken: b.taken}
+	for range players {
+		conn, err := net.Dial("tcp", b.addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		k.conns, k.answers = append(k.conns, conn), append(k.answers, make(chan kmsg.Response, 1))
 	}
+	return k
 }
 
 // twin is one of the two coordinators.
@@ -94,18 +118,20 @@ type kfakeTwin struct {
 	t       *testing.T
 	conns   []net.Conn
 	answers []chan kmsg.Response
-	asked   []kmsg.Request
-	taken   <-chan struct{} // gets a value when kfake begins a request; it handles them one at a time
+	taken   <-chan struct{}
 }
 
 func (k *kfakeTwin) send(player int, req kmsg.Request) {
 	k.t.Helper()
-	k.asked[player] = req
 	f := kmsg.NewRequestFormatter(kmsg.FormatterClientID("client"))
 	if _, err := k.conns[player].Write(f.AppendRequest(nil, req, 1)); err != nil {
 		k.t.Fatal(err)
 	}
-	<-k.taken // or the next player's request could overtake one that gets no response yet
+	select { // or the next player's request could overtake one that gets no response yet
+	case <-k.taken:
+	case <-time.After(time.Minute):
+		k.t.Fatalf("kfake does not begin %+v", req)
+	}
 	go func() {
 		conn := k.conns[player]
 		var size [4]byte
@@ -163,7 +189,7 @@ func (c *cast) name(id string) string {
 	return c.names[id]
 }
 
-func playTwins(t *testing.T, addr string, taken <-chan struct{}, seed uint64) {
+func playTwins(t *testing.T, fake kfakeBroker, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	n := 1 + rng.IntN(4)
 	var players []player
@@ -180,15 +206,7 @@ func playTwins(t *testing.T, addr string, taken <-chan struct{}, seed uint64) {
 	cfg := newWorld(t).cfg
 	cfg.InitialRebalanceDelay = 0
 	cfg.MaxSessionTimeout = 5 * time.Minute
-	k := &kfakeTwin{t: t, taken: taken, asked: make([]kmsg.Request, n)}
-	for range n {
-		conn, err := net.Dial("tcp", addr)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = conn.Close() }()
-		k.conns, k.answers = append(k.conns, conn), append(k.answers, make(chan kmsg.Response, 1))
-	}
+	k := fake.connect(t, n)
 	ours := &cast{twin: &shardTwin{newWorldWith(t, cfg), map[int]int{}}, open: make([]bool, n), names: map[string]string{}, ids: map[int]int{}}
 	theirs := &cast{twin: k, open: make([]bool, n), names: map[string]string{}, ids: map[int]int{}}
 	for i := range players {
