@@ -6,9 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -39,19 +37,14 @@ func startNodes(t *testing.T, bin string, n int) (nodes []*process.Process, seed
 	if err != nil {
 		t.Fatal(err)
 	}
-	var peers []string
-	for i := range n {
-		peers = append(peers, fmt.Sprintf("%d@%s", i+1, addrs[2*n+i]))
-	}
 	for i := range n {
 		dir := t.TempDir()
-		p := &process.Process{LogFile: filepath.Join(dir, "log"), Admin: addrs[n+i], InSync: true, Command: []string{
-			bin, "standalone", "--node-id", strconv.Itoa(i + 1), "--data-dir", filepath.Join(dir, "data"), "--admin-addr", addrs[n+i],
-			"--kafka-port", strings.TrimPrefix(addrs[i], "127.0.0.1:"), "--bind-addr", "127.0.0.1", "--wal-bytes", "268435456", "--ring-bytes", "33554432",
-		}}
+		p := &process.Process{
+			Binary: bin, ID: i + 1, Dir: dir, Kafka: addrs[i], Admin: addrs[n+i], LogFile: filepath.Join(dir, "log"), InSync: true,
+			Args: []string{"--wal-bytes", "268435456", "--ring-bytes", "33554432"},
+		}
 		if n > 1 {
-			p.Command[1] = "raft-cluster"
-			p.Command = append(p.Command, "--raft-addr", addrs[2*n+i], "--peers", strings.Join(slices.Delete(slices.Clone(peers), i, i+1), ","), "--bootstrap")
+			p.Mode = process.BootstrapArgs(i+1, addrs[2*n:])
 		}
 		if err := p.Launch(); err != nil {
 			t.Fatal(err)

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync"
+	"strings"
 	"testing"
 	"time"
 
@@ -132,15 +132,10 @@ func (c *cluster) addNode(i int, addresses []string, mounted bool) {
 	}
 	must.OK(c.t, os.WriteFile(dir+".properties", []byte(text), 0o600))
 	n.Kafka, n.Admin, n.LogFile, n.Patience = addresses[nodesMax+i], addresses[2*nodesMax+i], dir+".log", *patience
-	_, port, _ := net.SplitHostPort(n.Kafka)
-	n.Command = []string{
-		*binary, "--node-id", fmt.Sprint(n.id), "--kafka-port", port, "--admin-addr", n.Admin, "--data-dir", n.dirs,
-		"--config", dir + ".properties", "--tier", "file://" + filepath.Join(c.root, "store"),
-	}
-	if c.nodes == 1 {
-		n.Command = append(n.Command, "standalone")
-	} else {
-		n.Command = append(n.Command, process.BootstrapArgs(i+1, addresses[:c.nodes])...)
+	n.Binary, n.ID, n.DataDirs = *binary, i+1, strings.Split(n.dirs, ",")
+	n.AddArgs("--config", dir+".properties", "--tier", "file://"+filepath.Join(c.root, "store"))
+	if c.nodes > 1 {
+		n.Mode = process.BootstrapArgs(i+1, addresses[:c.nodes])
 	}
 	c.t.Cleanup(func() { must.OK(c.t, n.Kill()) })
 	c.node = append(c.node, n)
