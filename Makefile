@@ -17,6 +17,7 @@ TOOL     := $(STATIC) $(GO) tool -modfile=tools/dev/tools.mod
 BIN      := bin/millrace
 LICENSES := bin/THIRD-PARTY-LICENSES
 STEPS     = MAKE="$(MAKE)" tools/dev/steps.sh
+MEMORY   := $(CURDIR)/tools/dev/in-memory.sh
 
 # Knobs: make test PKGS=./engine/..., make fuzz TIME=5m, make sim SEEDS=10000, make chaos DURATION=1h, make compat RUN=Java.
 PKGS     ?= ./...
@@ -137,12 +138,12 @@ long-tests: build
 unit: ## Run all Go tests of PKGS at full length, without the real clients.
 	@$(APART) '$(PKGS)' env $(TEST) -timeout 20m
 
-# $(call clients,ENVIRONMENT,PACKAGES,FLAGS) runs tests of tools/compat, or skips them if their modules cannot be downloaded.
+# $(call clients,ENVIRONMENT,PACKAGES,FLAGS[,WRAPPER]) runs tests of tools/compat, or skips them if their modules cannot be downloaded.
 define clients
 @cd tools/compat && out=$$($(1) timeout 180 $(GO) list -deps -test $(2) 2>&1 >/dev/null) || { echo "$$out"; \
   if grep -qE 'dial tcp|no such host|timeout|connection refused|proxyconnect' <<<"$$out"; then \
     echo "SKIPPED: the real clients, because their Go modules cannot be downloaded"; exit 0; fi; exit 1; }; \
-  MILLRACE_BIN=$(CURDIR)/$(BIN) $(1) $(GO) test -vet=off -v -count=1 -timeout 30m $(3) $(2) | grep --line-buffered -vE '^=== |^ +--- PASS'
+  MILLRACE_BIN=$(CURDIR)/$(BIN) $(1) $(4) $(GO) test -vet=off -v -count=1 -timeout 30m $(3) $(2) | grep --line-buffered -vE '^=== |^ +--- PASS'
 endef
 
 # The clients of make test are Go modules, and kcat where it is installed.
@@ -168,8 +169,8 @@ quick-clients: build
 	$(call clients,$(STATIC),.,-run '$(QUICK_CLIENTS)')
 
 other-clients: build
-	$(call clients,$(STATIC),.,-skip '$(QUICK_CLIENTS)|$(SLOW_CLIENTS)')
-	$(call clients,,$(CGO_CLIENTS))
+	$(call clients,$(STATIC),.,-skip '$(QUICK_CLIENTS)|$(SLOW_CLIENTS)',$(MEMORY))
+	$(call clients,,$(CGO_CLIENTS),,$(MEMORY))
 
 slow-clients: build
 	$(call clients,$(STATIC),.,-run '$(SLOW_CLIENTS)')
@@ -195,7 +196,7 @@ MANY_CORES_SAMPLE := Fetch|Produce|Request|Records|Batch|Threads|Drivers|Restart
 
 .PHONY: many-cores
 many-cores: build ## Run a sample of the broker's short tests and a chaos run with 16 event loops and 8 shards. FULL=1 runs all short tests.
-	TEST_MANY_CORES=1 $(TEST) -count=1 -short -timeout 15m $(if $(FULL),,-run '$(MANY_CORES_SAMPLE)' -skip 'Release|Format|Hostile') ./broker
+	TEST_MANY_CORES=1 $(if $(FULL),,$(MEMORY) env) $(TEST) -count=1 -short -timeout 15m $(if $(FULL),,-run '$(MANY_CORES_SAMPLE)' -skip 'Release|Format|Hostile') ./broker
 	TEST_MANY_CORES=1 MILLRACE_BIN=$(CURDIR)/$(BIN) $(TEST) -count=1 -run '^TestAClusterThatIsTakenApart' ./tools/chaos
 
 .PHONY: arm64-build
@@ -229,10 +230,10 @@ authorizer: ## Compare a million ACL decisions with those of Apache Kafka's auth
 
 .PHONY: kafka-tests kafka-sample
 kafka-tests: build ## Run Apache Kafka's own integration tests. SUITE, CLASS and SHORT=1 select some, and UPDATE=1 records the results.
-	@$(RUNGO) ./tools/kafkatests -bin $(BIN) -suite '$(or $(SUITE),.)' -class '$(or $(CLASS),.)' $(if $(SHORT),-short) $(if $(UPDATE),-update) $(ARGS)
+	@$(MEMORY) env $(RUNGO) ./tools/kafkatests -bin $(BIN) -suite '$(or $(SUITE),.)' -class '$(or $(CLASS),.)' $(if $(SHORT),-short) $(if $(UPDATE),-update) $(ARGS)
 
 kafka-sample: build
-	@$(RUNGO) ./tools/kafkatests -bin $(BIN) -sample
+	@$(MEMORY) env $(RUNGO) ./tools/kafkatests -bin $(BIN) -sample
 
 RACE := CGO_ENABLED=1 $(GO) test -vet=off -race
 # CI runs the race detector on the parts in which threads meet. The slowest come first.
@@ -246,7 +247,7 @@ race: ## Run the short Go tests under the race detector. FULL=1 runs all of them
 # One seed of each simulation is enough here: make test has run the others. So none keeps a core busy for long, and all packages run
 # together. The sample of many-cores would take seven minutes under the race detector, and stays a step of its own.
 race-sample: race-build
-	@TEST_SEED=1 $(RACE) -count=1 -short -timeout 25m -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) $(RACE_SAMPLE)
+	@$(MEMORY) env TEST_SEED=1 $(RACE) -count=1 -short -timeout 25m -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) $(RACE_SAMPLE)
 
 race-build:
 	@CGO_ENABLED=1 $(GO) list -race -export -deps -test $(RACE_SAMPLE) >/dev/null

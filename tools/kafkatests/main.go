@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -42,7 +43,7 @@ func main() {
 	flag.BoolVar(&o.kafka, "kafka", false, "run against Kafka's own brokers inside the JVM, and compare with nothing")
 	flag.BoolVar(&o.keep, "keep", false, "keep the logs even if nothing failed")
 	flag.BoolVar(&o.once, "once", false, "do not run again what failed")
-	flag.StringVar(&o.work, "work", "/var/tmp/millrace-kafkatests", "folder for logs and data")
+	flag.StringVar(&o.work, "work", "/var/tmp/millrace-kafkatests", "folder for logs, and for data unless TMPDIR is set")
 	flag.StringVar(&o.ports, "ports", "20000-31999", "ports for brokers")
 	flag.IntVar(&o.jobs, "jobs", 2, "test classes that run at a time")
 	flag.DurationVar(&o.limit, "limit", 0, "how long to run tests before those that failed run again (10m with --short, otherwise 8h)")
@@ -110,7 +111,9 @@ func (o options) run(ctx context.Context) error {
 	if r.results, err = os.MkdirTemp(o.work, time.Now().Format("0102-150405-")); err != nil {
 		return err
 	}
-	r.data = filepath.Join(r.results, "data")
+	if r.data, err = os.MkdirTemp(cmp.Or(os.Getenv("TMPDIR"), r.results), "data"); err != nil {
+		return err
+	}
 	defer func() { _ = os.RemoveAll(r.data) }()
 
 	first, err := r.pass(ctx, jobs, o.jobs, o.limit)
