@@ -159,7 +159,7 @@ compat: build ## Run all real clients against the binary. RUN=Kcat selects tests
 	$(call clients,,$(CGO_CLIENTS),-run '$(RUN)')
 
 migration: build ## Move records, clients and applications in from real Apache Kafka brokers. RUN=Applications/Flink selects.
-	$(call clients,$(STATIC) TEST_MIGRATION=1,.,-run '^TestMigrat.*$(RUN)')
+	$(call clients,$(STATIC) TEST_MIGRATION=1,.,-run '^TestMigrat.*$(RUN)',$(MEMORY))
 
 upgrade-test: build ## Upgrade a loaded cluster of the previous release node by node, go back after a crash, and finalize.
 	@tools/dev/previous-release.sh >/dev/null
@@ -173,7 +173,7 @@ other-clients: build
 	$(call clients,,$(CGO_CLIENTS),,$(MEMORY))
 
 slow-clients: build
-	$(call clients,$(STATIC),.,-run '$(SLOW_CLIENTS)')
+	$(call clients,$(STATIC),.,-run '$(SLOW_CLIENTS)',$(MEMORY))
 
 # The negative controls are the tests of all files with the tag broken. That build has no io_uring, so lint covers both with it.
 CONTROL_FILES = $(shell grep -rlx --include='*_test.go' '//go:build broken' ./broker ./engine ./netpoll ./raft ./tools)

@@ -16,12 +16,18 @@ import (
 // their retries are disabled.
 const installTimeout = 2 * time.Minute
 
-// notToBeHad has the clients that could not be installed, so that further tests do not try again.
-var notToBeHad sync.Map
+var (
+	// installing lets one of the parallel tests install at a time, and guards notToBeHad.
+	installing sync.Mutex
+	// notToBeHad has the clients that could not be installed, so that further tests do not try again.
+	notToBeHad = map[string]error{}
+)
 
 // cache returns a directory that later runs use, too. install fills it once.
 func cache(t testing.TB, name string, install func(dir string) error) string {
 	t.Helper()
+	installing.Lock()
+	defer installing.Unlock()
 	base, err := os.UserCacheDir()
 	if err != nil {
 		base = os.TempDir()
@@ -31,7 +37,7 @@ func cache(t testing.TB, name string, install func(dir string) error) string {
 	if _, err := os.Stat(done); err == nil {
 		return dir
 	}
-	if why, ok := notToBeHad.Load(name); ok {
+	if why, ok := notToBeHad[name]; ok {
 		t.Skipf("SKIPPED: %s cannot be installed: %v", name, why)
 	}
 	if err := os.RemoveAll(dir); err != nil { // may be left over from an interrupted installation
@@ -41,7 +47,7 @@ func cache(t testing.TB, name string, install func(dir string) error) string {
 		t.Fatal(err)
 	}
 	if err := install(dir); err != nil {
-		notToBeHad.Store(name, err)
+		notToBeHad[name] = err
 		t.Skipf("SKIPPED: %s cannot be installed: %v", name, err)
 	}
 	if err := os.WriteFile(done, nil, 0o644); err != nil {

@@ -13,6 +13,7 @@ import (
 const javaRun = 4 * time.Minute
 
 func TestJavaClient(t *testing.T) {
+	t.Parallel()
 	args := java(t)
 	broker := Broker(t)
 	source, err := filepath.Abs("java/Compat.java")
@@ -48,6 +49,7 @@ func (k tool) want(out, text string) {
 }
 
 func TestKafkaConsoleTools(t *testing.T) {
+	t.Parallel()
 	args := java(t)
 	k := tool{t, args, Broker(t, fastGroups...)}
 	topic := Topic("tools")
@@ -108,6 +110,7 @@ func TestKafkaConsoleTools(t *testing.T) {
 }
 
 func TestKafkaVerifiableProducerAndConsumer(t *testing.T) {
+	t.Parallel()
 	args := java(t)
 	k := tool{t, args, Broker(t, fastGroups...)}
 	topic := Topic("verifiable")

@@ -37,6 +37,7 @@ plugin.discovery = service_load
 
 // MirrorMaker 2 is Kafka Connect with connectors of its own: this is also the test of Connect's groups and compacted topics.
 func TestMirrorMakerCopiesATopicAndItsGroup(t *testing.T) {
+	t.Parallel()
 	args := java(t)
 	from, to := Broker(t, fastGroups...), Broker(t, fastGroups...)
 	topic, group := Topic("mirrored"), Topic("group")

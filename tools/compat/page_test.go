@@ -91,6 +91,7 @@ func fillForPage(t *testing.T, replicas int16, c *kgo.Client) {
 
 // The page of one node shows the whole cluster, and tells the truth while the nodes die one after the other.
 func TestPageInABrowser(t *testing.T) {
+	t.Parallel()
 	need(t, "node", "npm", "chromium")
 	nodes := newCluster(t, fastGroups...)
 	c := franz(t, nodes[0].addr, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ClientID(markup))
@@ -125,6 +126,7 @@ func TestPageInABrowser(t *testing.T) {
 }
 
 func TestPageDuringARepair(t *testing.T) {
+	t.Parallel()
 	need(t, "node", "npm", "chromium")
 	nodes := newClusterOf(t, 4)
 	c := franz(t, nodes[0].addr, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -210,6 +212,7 @@ func startPage(t *testing.T, args ...string) string {
 
 // The page turns, jumps to and follows records, shows any bytes as text, and has the dead letters of a share group.
 func TestRecordsInABrowser(t *testing.T) {
+	t.Parallel()
 	need(t, "node", "npm", "chromium")
 	s := newServer(t, "--admin-records")
 	c := franz(t, s.addr, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(4<<20))

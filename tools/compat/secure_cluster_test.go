@@ -56,6 +56,7 @@ func (w *writer) end() int {
 
 // The steps of the manual for a running cluster: its clients write all the time, first without a login and then with one.
 func TestARunningClusterIsProtectedWithoutAStop(t *testing.T) {
+	t.Parallel()
 	certs := t.TempDir()
 	millrace(t, "cert", "create", "--host", "localhost", "--certs", certs)
 	in := func(name string) string { return filepath.Join(certs, name) }

@@ -66,6 +66,7 @@ func TestSecuredBrokerGivesEachUserItsRights(t *testing.T) {
 
 // A refusal for a missing right names a command that gives it: typed by an administrator, it lets the user go on.
 func TestRefusalsNameTheRuleThatIsMissing(t *testing.T) {
+	t.Parallel()
 	s := newSecured(t)
 	admin, alice := s.clientFile("admin", s.user("admin"), "SCRAM-SHA-512"), s.clientFile("alice", s.user("alice"), "SCRAM-SHA-512")
 	millrace(t, "topic", "create", "orders", "ledger", "-b", s.addr, "--command-config", admin)
@@ -106,6 +107,7 @@ func TestRefusalsNameTheRuleThatIsMissing(t *testing.T) {
 
 // Java clients log in again before their session ends (KIP-368), and their connections stay.
 func TestJavaClientsLogInAgain(t *testing.T) {
+	t.Parallel()
 	jvm := java(t)
 	s := newSecured(t, "--config", "testdata/short-sessions.properties")
 	password := s.user("admin")
@@ -136,6 +138,7 @@ func TestKcatOverSaslSSL(t *testing.T) {
 
 // Kafka's own tools administer a protected broker, with trust stores of every form.
 func TestKafkaToolsOverSaslSSL(t *testing.T) {
+	t.Parallel()
 	jvm := java(t)
 	need(t, "keytool")
 	s := newSecured(t)

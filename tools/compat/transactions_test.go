@@ -35,6 +35,7 @@ func TestKafkaCopiesATopicInTransactions(t *testing.T) {
 }
 
 func TestKafkaTransactionsTool(t *testing.T) {
+	t.Parallel()
 	args := java(t)
 	k := tool{t, args, Broker(t)}
 	topic, id := createTopic(t, k.broker, 1), Topic("tx")
