@@ -25,7 +25,7 @@ func (t *test) addLibrdkafka() (*load.ForeignReader, error) {
 		return nil, err
 	}
 	if t.o.damage {
-		t.o.log.Warn("SKIPPED: consumers on librdkafka, which abort at a zeroed batch header that reaches them before any check")
+		t.o.log.Warn("-damage leaves out consumers on librdkafka, which abort at a zeroed batch header that reaches them before any check")
 		return nil, nil
 	}
 	for i := range membersOfGroup {

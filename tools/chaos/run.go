@@ -369,7 +369,7 @@ func (t *test) chosen() ([]fault.Fault, error) {
 	faults, skipped := fault.Catalog(t.cluster)
 	if t.o.faults == nil {
 		for _, s := range skipped {
-			t.o.log.Warn("SKIPPED: " + s)
+			t.o.log.Warn(s)
 		}
 		return faults, nil
 	}

@@ -92,6 +92,7 @@ var disks = []Fault{
 }
 
 // Catalog returns the faults that c supports, and a line for each group of faults that it does not support.
+// A reason begins with SKIPPED only if the machine lacks something, because the release check then does not count the run.
 func Catalog(c *cluster.Cluster) (faults []Fault, skipped []string) {
 	for _, f := range processes {
 		if len(c.Nodes) > 1 || f.Name == "kill" || f.Name == "kill twice" || f.Name == "pause" || f.Name == "restart" {
@@ -101,17 +102,17 @@ func Catalog(c *cluster.Cluster) (faults []Fault, skipped []string) {
 	switch {
 	case len(c.Nodes) == 1:
 	case !c.Namespaces():
-		skipped = append(skipped, "network partitions: the nodes have no network of their own")
+		skipped = append(skipped, "network partitions need -network")
 	default:
 		faults = slices.Concat(faults, partitions, sicknesses)
 		if err := wiresAvailable(c); err != nil {
-			skipped = append(skipped, fmt.Sprintf("throttled, slow and lossy links: %v", err))
+			skipped = append(skipped, fmt.Sprintf("SKIPPED: throttled, slow and lossy links: %v", err))
 		} else {
 			faults = append(faults, wires...)
 		}
 	}
 	if !c.Disks() {
-		skipped = append(skipped, "power cuts, full disks, slow and failing flushes: the nodes have no disk of their own")
+		skipped = append(skipped, "power cuts, full disks, and slow and failing flushes need -disks")
 	} else {
 		for _, f := range disks {
 			if len(c.Nodes) > 1 || !f.All {
