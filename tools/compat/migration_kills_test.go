@@ -44,10 +44,7 @@ func switchThroughKills(t *testing.T, k *kafkaCluster) {
 				}
 			}))
 			outcome := make(chan error, 1)
-			go func() {
-				_, err := m.try(1, "promote", "--topics", prefix+"-*")
-				outcome <- err
-			}()
+			go func() { outcome <- promoteUntil(struck, m, prefix+"-*") }()
 			select {
 			case <-struck:
 			case err := <-outcome:
@@ -67,6 +64,22 @@ func switchThroughKills(t *testing.T, k *kafkaCluster) {
 			endKillRound(m, k, topics, loads)
 		}
 	}
+}
+
+// promoteUntil runs the switch on the second node. Until struck is closed, it repeats a switch that asks for that: the leaderships of
+// the node that the last round has killed return at any time, and a switch ends when a coordinator moves.
+func promoteUntil(struck <-chan struct{}, m *target, topics string) (err error) {
+	for range 3 {
+		if _, err = m.try(1, "promote", "--topics", topics); err == nil || !strings.Contains(err.Error(), "or a new one; repeat the command") {
+			break
+		}
+		select {
+		case <-struck:
+			return err
+		default:
+		}
+	}
+	return err
 }
 
 func beginKillRound(m *target, k *kafkaCluster, topics []string) (loads []*load) {
