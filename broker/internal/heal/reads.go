@@ -2,6 +2,7 @@ package heal
 
 import (
 	"hash/maphash"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 // a range that is asked for again and again, or after which a client continues at another offset than its end.
 
 const (
-	// repeatsToCheck requests for one offset start a check.
+	// repeatsToCheck requests for one offset start a check, counted from the one that gets a slot.
 	repeatsToCheck = 3
 	// Each of the two signs may cause hintRate bytes of checks a second, and save up for hintBurst. A check costs at least a second.
 	hintRate  = 1 << 20
@@ -28,6 +29,23 @@ type repeats struct {
 }
 
 var repeatsSeed = maphash.MakeSeed()
+
+// count notes a read, and returns its slot if a check is due. A read takes the slot of another offset only every second time, by
+// chance. Otherwise two stuck clients with one slot would erase each other's count for ever.
+func (r *repeats) count(hash uint64) (due *atomic.Uint64) {
+	slot, tag := &r.slots[hash%uint64(len(r.slots))], hash&^0xff
+	switch held := slot.Load(); {
+	case held-tag >= repeatsToCheck: // the slot is empty, or has another offset
+		if held == 0 || rand.IntN(2) == 0 {
+			slot.Store(tag + 1)
+		}
+	case held-tag+1 < repeatsToCheck:
+		slot.Store(held + 1)
+	default:
+		return slot
+	}
+	return nil
+}
 
 // allowance is the time, in Unix nanoseconds, at which the checks so far are paid for.
 type allowance struct{ atomic.Int64 }
@@ -61,13 +79,7 @@ func (r *Reads) Sent(h *Healer, l *engine.Log, from, to int64, bytes int) {
 		*engine.Log
 		int64
 	}{l, from})
-	slot, tag := &h.repeats.slots[hash%uint64(len(h.repeats.slots))], hash&^0xff
-	switch count := slot.Load() - tag; {
-	case count >= repeatsToCheck: // the slot had another offset
-		slot.Store(tag + 1)
-	case count+1 < repeatsToCheck:
-		slot.Store(tag + count + 1)
-	case h.repeats.repeated.take(h.o.Now(), bytes):
+	if slot := h.repeats.count(hash); slot != nil && h.repeats.repeated.take(h.o.Now(), bytes) {
 		slot.Store(0)
 		h.Suspect(l, from, to, nil)
 	}
