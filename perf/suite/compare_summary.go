@@ -45,7 +45,11 @@ func (d *comparisonFile) summary() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n| Load | Millrace, flushing | Apache Kafka %s, not flushing | Millrace is | Ratio of CPU time |\n|---|---|---|---|---|\n", d.Kafka)
 	for _, row := range rows {
-		fmt.Fprintf(&b, "| **%s.** %s | %s |\n", strings.Join(labels[row], ". "), row.Title, strings.Join(row.summaryCells(), " | "))
+		title := row.Title
+		if row.Section == sectionNeighbours { // the title names only the bulk producer
+			title += ", and a small producer beside it"
+		}
+		fmt.Fprintf(&b, "| **%s.** %s | %s |\n", strings.Join(labels[row], ". "), title, strings.Join(row.summaryCells(), " | "))
 	}
 	fmt.Fprintf(&b, "\n%s These figures are from one run at commit %s, on %s.%s\n", d.score(), d.Commit, d.Started.Format("2006-01-02"), repetitions(rows))
 	fmt.Fprintf(&b, "\n![Latency beside Apache Kafka](%s)\n\n", pictureFile)

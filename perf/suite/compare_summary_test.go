@@ -73,7 +73,7 @@ func TestTheREADMEHasTheChosenLoadsAndTheWorstLosses(t *testing.T) {
 		"**Three replicas.** X-none-1 | 2,000 records/s, CPU 500 ns | Not measured. One node of Millrace: 1,000 records/s,",
 		"W1 | 900 records/s, CPU 500 ns | 1,000 records/s, CPU 1.00 µs | level (0.80 to 1.10) |",
 		"Keys | 2,000 records/s, p99 1.00 ms, CPU 500 ns | 2,000 records/s, p99 2.00 ms, CPU 1.00 µs | ahead in p99: 0.50 (",
-		"**Worst loss of a producer.** N-full |", "| behind in the small producer's median: 3.00 (", "**Worst loss of a consumer.** C-full |",
+		"**Worst loss of a producer.** N-full, and a small producer beside it |", "| behind in the small producer's median: 3.00 (", "**Worst loss of a consumer.** C-full |",
 		"level in 2 and behind in 4.", "one run at commit abc, on 2001-09-09.", "again at commit def: Keys.")
 	requireAll(t, d.section(), "the worst first: N-full, B64-100, C-full, C-calm.")
 	if lines := strings.Count(d.summary(), "\n| **"); lines != 8 {

@@ -225,7 +225,7 @@ func (row *rowRecord) remarks() string {
 		}
 		name := systemName(s.System)
 		if row.Section == sectionReplicas { // all systems are Millrace
-			name = s.System
+			name = cmp.Or(map[string]string{sysD2: "One node", sysD2x3: "Three nodes", sysD2x3 + peerTLSSuffix: "Three nodes with TLS"}[s.System], name)
 		}
 		if len(marks) > 0 {
 			all = append(all, fmt.Sprintf("*%s*: %s.", name, strings.Join(marks, "; ")))
