@@ -1,12 +1,9 @@
 package engine
 
 import (
-	"fmt"
 	"sync"
 	"time"
 
-	"millrace/engine/disk"
-	"millrace/engine/format"
 	"millrace/engine/segments"
 )
 
@@ -61,8 +58,8 @@ func (e *Engine) noteClock(now time.Time) error {
 	if segments.Passed(m.ClockMillis, e.meta.ClockMillis) < (clockStep / 4).Milliseconds() {
 		return nil
 	}
-	if err := disk.WriteFileAtomic(e.fs, e.o.path(format.MetaName), m.Encode()); err != nil {
-		return fmt.Errorf("engine: %w", err)
+	if err := e.replaceMeta(m); err != nil {
+		return err
 	}
 	e.meta.ClockMillis = m.ClockMillis
 	return nil

@@ -317,7 +317,7 @@ func (e *Engine) SetClusterID(id string) error {
 	}
 	m := e.meta
 	m.ClusterID = id
-	if err := disk.WriteFileAtomic(e.fs, e.o.path(format.MetaName), m.Encode()); err != nil {
+	if err := e.replaceMeta(m); err != nil {
 		return err
 	}
 	e.meta.ClusterID = id

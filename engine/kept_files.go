@@ -207,8 +207,8 @@ func (k *keptLog) announce() error {
 	defer e.metaMu.Unlock()
 	if m := e.meta; m.Features&format.KeptFiles == 0 {
 		m.Features |= format.KeptFiles
-		if err := disk.WriteFileAtomic(e.fs, e.o.path(format.MetaName), m.Encode()); err != nil {
-			return fmt.Errorf("engine: %w", err)
+		if err := e.replaceMeta(m); err != nil {
+			return err
 		}
 		e.meta.Features = m.Features
 	}

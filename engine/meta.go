@@ -103,12 +103,25 @@ func (e *Engine) MarkSeveralDirs(home format.ID) error {
 	defer e.metaMu.Unlock()
 	if m := e.meta; m.Features&format.SeveralDirs == 0 || m.Home != home {
 		m.Features, m.Home = m.Features|format.SeveralDirs, home
-		if err := disk.WriteFileAtomic(e.fs, e.o.path(format.MetaName), m.Encode()); err != nil {
-			return fmt.Errorf("engine: %w", err)
+		if err := e.replaceMeta(m); err != nil {
+			return err
 		}
 		e.meta.Features, e.meta.Home = m.Features, home
 	}
 	return e.keepMetaCopy()
+}
+
+// replaceMeta writes the meta file of an open directory. It does not bring back a file that has vanished: checkNames must
+// notice the loss, and the empty mount point of a disk must not get the directory's identity. The caller holds metaMu.
+func (e *Engine) replaceMeta(m format.Meta) error {
+	path := e.o.path(format.MetaName)
+	if _, err := e.fs.Stat(path); isMissing(err) {
+		return errVanished(path)
+	}
+	if err := disk.WriteFileAtomic(e.fs, path, m.Encode()); err != nil {
+		return fmt.Errorf("engine: %w", err)
+	}
+	return nil
 }
 
 // keepMetaCopy writes a copy of the fields of meta that do not change, once the directory has opened with them. If the

@@ -5,7 +5,6 @@ import (
 	"math"
 	"sync/atomic"
 
-	"millrace/engine/disk"
 	"millrace/engine/format"
 )
 
@@ -116,8 +115,8 @@ func (e *Engine) markTiered() error {
 		return nil
 	}
 	m.Features |= format.TieredLogs
-	if err := disk.WriteFileAtomic(e.fs, e.o.path(format.MetaName), m.Encode()); err != nil {
-		return fmt.Errorf("engine: %w", err)
+	if err := e.replaceMeta(m); err != nil {
+		return err
 	}
 	e.meta.Features = m.Features
 	return e.keepMetaCopy()

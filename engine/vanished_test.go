@@ -56,6 +56,27 @@ func TestDeletionUnderARunningEngineIsNoticed(t *testing.T) {
 	}
 }
 
+func TestEmptyMountPointDoesNotGetTheMetaFile(t *testing.T) {
+	for name, write := range map[string]func(e *Engine) error{
+		"the clock":           func(e *Engine) error { return e.noteClock(e.now().Add(clockStep)) },
+		"the cluster's id":    func(e *Engine) error { return e.SetClusterID("cluster") },
+		"the tier":            (*Engine).markTiered,
+		"several directories": func(e *Engine) error { return e.MarkSeveralDirs(format.ID{}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := openOnDisk(t)
+			must.OK(t, os.Rename(e.o.Dir, e.o.Dir+"-unmounted"))
+			must.OK(t, os.Mkdir(e.o.Dir, 0o750))
+			if err := write(e); err == nil || !strings.Contains(err.Error(), "was deleted, moved or unmounted") {
+				t.Errorf("the write returns %v", err)
+			}
+			if files := must.Get(os.ReadDir(e.o.Dir)); len(files) > 0 {
+				t.Errorf("the mount point has %v", files)
+			}
+		})
+	}
+}
+
 func TestWALIsNotGivenUpForADeletedFile(t *testing.T) {
 	for name, path := range map[string]func(l *Log) string{
 		"segment":    func(l *Log) string { return l.stable.Dir() },

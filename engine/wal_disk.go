@@ -83,11 +83,11 @@ func (e *Engine) noteShards() error {
 	}
 	m := e.meta
 	m.Shards = len(e.shards)
-	if err := disk.WriteFileAtomic(e.fs, e.o.path(format.MetaName), m.Encode()); err != nil {
+	if err := e.replaceMeta(m); err != nil {
 		if disk.NoSpace(err) {
 			return nil // the next opening does it
 		}
-		return fmt.Errorf("engine: %w", err)
+		return err
 	}
 	e.meta.Shards = m.Shards
 	return nil

@@ -144,8 +144,20 @@ func (t *trial) strike() {
 	case t.state != running:
 		t.start(t.victims()...)
 	case t.cells[0].endsBroker():
-		eventually.True(t.t, "the broker's end", func() bool { return t.node[0].Alive() != nil })
-		t.start(t.node[0])
+		t.restartAfterEnd(t.node[0])
+	}
+}
+
+// restartAfterEnd waits until the broker exits, and starts it. A broker that was replacing its meta file at the moment of the
+// removal has that file again, and goes on.
+func (t *trial) restartAfterEnd(n *node) {
+	ended := false
+	eventually.True(t.t, "the broker's end", func() bool {
+		ended = n.Alive() != nil
+		return ended || t.cells[0].field == "meta" && len(n.glob("meta")) > 0
+	})
+	if ended {
+		t.start(n)
 	}
 }
 
