@@ -47,6 +47,7 @@ func (d *Device) Start() error {
 	d.cache.powerOn()
 	options := &fs.Options{MountOptions: fuse.MountOptions{
 		DirectMountStrict: true, // calls mount(2) directly, without fusermount
+		DisableSplice:     true, // the largest reads do not fit into a pipe, and the library would log each
 		FsName:            "powercut",
 		Name:              "powercut",
 		MaxWrite:          1 << 20,
