@@ -49,7 +49,7 @@ run: build ## Start a broker on 127.0.0.1:9092 with its data in ./data. ARGS=--h
 
 .PHONY: cluster
 cluster: build ## Start three nodes on ports 9092 to 9094 with their data in ./data/cluster. Ctrl-C stops them.
-	@tools/dev/cluster.sh $(BIN) --admin-records $(ARGS)
+	@tools/dev/cluster.sh $(BIN) $(ARGS)
 
 .PHONY: build
 build: ## Build bin/millrace, and collect the licences of what it links.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Three nodes of a cluster on this machine: cluster.sh BINARY [DIR] [FIRST-PORT] [-- flags for every node...]
+# Three nodes of a cluster on this machine: cluster.sh BINARY [DIR] [FIRST-PORT] [--] [flags for every node...]
 # DIR holds data and logs (default ./data/cluster; "temp": a directory that is removed at the end). Kafka clients are on
 # FIRST-PORT (9092) and the two after it, the cluster ports 100 above, the admin addresses 552 above: 9644 to 9646.
 # Everything listens on the loopback address. Ctrl-C ends the nodes, in order; started again they go on with their data.
@@ -8,9 +8,9 @@ set -m # every node in a process group of its own: Ctrl-C reaches this script al
 
 bin=$1; shift
 dir=./data/cluster port=9092
-if [[ $# -gt 0 && $1 != -- ]]; then dir=$1; shift; fi
-if [[ $# -gt 0 && $1 != -- ]]; then port=$1; shift; fi
-if [[ $# -gt 0 ]]; then shift; fi # the --
+if [[ $# -gt 0 && $1 != -* ]]; then dir=$1; shift; fi
+if [[ $# -gt 0 && $1 != -* ]]; then port=$1; shift; fi
+if [[ ${1-} == -- ]]; then shift; fi
 temp=
 if [[ $dir == temp ]]; then temp=$(mktemp -d) dir=$temp; fi
 mkdir -p "$dir"
@@ -28,7 +28,7 @@ start() { # N and the flags that every node has
   # --bootstrap matters to an empty directory alone.
   local command=("$bin" --node-id "$n" --kafka-port "$(kafka "$n")" --advertised-addr localhost
     --admin-addr "127.0.0.1:$(admin "$n")" --data-dir "$dir/node-$n"
-    raft-cluster --raft-addr "127.0.0.1:$(raft "$n")" --peers "$peers" --bootstrap "$@")
+    raft-cluster --raft-addr "127.0.0.1:$(raft "$n")" --peers "$peers" --bootstrap --admin-records "$@")
   "${command[@]}" </dev/null >>"$dir/node-$n.log" 2>&1 &
   pids[$n]=$!
   commands[$n]="${command[*]@Q}"

@@ -1,0 +1,46 @@
+package dev
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"millrace/tools/testkit/must"
+)
+
+// printingNode stands in for the broker. It prints how it was started and exits, which ends make cluster.
+const printingNode = `#!/bin/sh
+echo "$*"
+`
+
+func TestMakeClusterPassesItsArgumentsToTheNodes(t *testing.T) {
+	if _, err := exec.LookPath("make"); err != nil {
+		t.Skip("SKIPPED: make is not installed")
+	}
+	for _, c := range []struct{ args, dir, port, end string }{
+		{"", "data/cluster", "9092", "--admin-records"},
+		{"other", "other", "9092", "--admin-records"},
+		{"other 19092 -- --log-level warn", "other", "19092", "--admin-records --log-level warn"},
+		{"-- --log-level warn", "data/cluster", "9092", "--admin-records --log-level warn"},
+		{"--log-level warn", "data/cluster", "9092", "--admin-records --log-level warn"},
+	} {
+		t.Run("ARGS="+c.args, func(t *testing.T) {
+			dir := t.TempDir()
+			must.OK(t, os.MkdirAll(filepath.Join(dir, "tools/dev"), 0o755))
+			for name, text := range map[string][]byte{
+				"Makefile": must.Get(os.ReadFile("../../Makefile")), "tools/dev/cluster.sh": must.Get(os.ReadFile("cluster.sh")), "node": []byte(printingNode),
+			} {
+				must.OK(t, os.WriteFile(filepath.Join(dir, name), text, 0o755))
+			}
+			cmd := exec.CommandContext(t.Context(), "make", "--old-file=build", "cluster", "BIN=./node", "ARGS="+c.args)
+			cmd.Dir, cmd.Env = dir, []string{"PATH=" + os.Getenv("PATH")}
+			out, _ := cmd.CombinedOutput()
+			log, err := os.ReadFile(filepath.Join(dir, c.dir, "node-1.log"))
+			if got := string(log); !strings.HasPrefix(got, "--node-id 1 --kafka-port "+c.port+" ") || !strings.HasSuffix(got, c.end+"\n") {
+				t.Errorf("node 1 was started as %q (%v), and make printed:\n%s", got, err, out)
+			}
+		})
+	}
+}
