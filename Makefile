@@ -19,7 +19,7 @@ LICENSES := bin/THIRD-PARTY-LICENSES
 STEPS     = MAKE="$(MAKE)" tools/dev/steps.sh
 MEMORY   := $(CURDIR)/tools/dev/in-memory.sh
 
-# Knobs: make test PKGS=./engine/..., make fuzz TIME=5m, make sim SEEDS=10000, make chaos DURATION=1h, make compat RUN=Java.
+# Knobs: make quick PKGS=./engine/... RUN=Recovery, make fuzz TIME=5m, make sim SEEDS=10000, make chaos DURATION=1h, make compat RUN=Java.
 PKGS     ?= ./...
 TIME     ?= 30s
 SEEDS    ?= 2000
@@ -80,6 +80,10 @@ install: $(if $(shell command -v $(GO)),build) ## Install the binary, the system
 	cp $(LICENSES) tools/systemd/node.env.example tools/monitoring/alerts.yaml tools/monitoring/dashboard.json $(DESTDIR)$(DOCDIR)/
 
 ##@ Test (see docs/internals/testing.md)
+
+.PHONY: quick
+quick: ## Run the short Go tests RUN of PKGS. ARGS goes to go test: ARGS=-v, or ARGS=-short=false for the long ones too.
+	@$(TEST) -short -timeout 15m $(PKGS) -run '$(value RUN)' $(ARGS)
 
 .PHONY: test
 test: ## Run the short Go tests and a few real clients. This takes minutes and installs nothing.

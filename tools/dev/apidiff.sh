@@ -24,7 +24,7 @@ trap 'rm -rf "$work"' EXIT
 release=${XDG_CACHE_HOME:-$HOME/.cache}/millrace-dist/$commit-api-$(sha256sum <"$apidiff" | cut -c1-12)
 if [ ! -f "$release" ]; then
   mkdir -p "$work/source" "$(dirname "$release")"
-  git archive "$commit" go.mod go.sum broker disabledrules engine netpoll raft | tar -x -C "$work/source"
+  git archive "$commit" go.mod go.sum broker engine netpoll raft | tar -x -C "$work/source"
   (cd "$work/source" && "$apidiff" -m -w "$release.$$" millrace)
   mv "$release.$$" "$release"
 fi
