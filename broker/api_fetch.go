@@ -162,7 +162,7 @@ func (r *fetchRequest) try() {
 			work := r.b.clock.Effort(r.payer)
 			r.readCold(work.Context(ctx))
 			work.End()
-			r.conn.Loop().Post(r)
+			r.conn.Loop().Defer(r)
 		})
 	case enough:
 		r.answer()
@@ -267,7 +267,7 @@ func (r *fetchRequest) giveUp() {
 // the request.
 func (r *fetchRequest) Progressed() {
 	if r.state.CompareAndSwap(fetchWaiting, fetchIdle) {
-		r.conn.Loop().Post(r)
+		r.conn.Loop().Defer(r)
 	}
 }
 
@@ -275,7 +275,10 @@ func (r *fetchRequest) Progressed() {
 type fetchExpiry struct{ r *fetchRequest }
 
 // Run implements netpoll.Task.
-func (e fetchExpiry) Run() { e.r.endWait() }
+func (e fetchExpiry) Run() {
+	e.r.expired = true
+	e.r.Progressed()
+}
 
 // endWait answers a waiting request with the available records. It must run on the connection's loop.
 func (r *fetchRequest) endWait() {

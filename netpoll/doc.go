@@ -13,13 +13,13 @@
 //
 // # A turn of a loop
 //
-//	epoll_wait -> recv and OnFrame -> posted tasks -> timers -> OnTurnEnd -> flush
+//	epoll_wait -> recv and OnFrame -> posted tasks -> timers -> OnTurnEnd -> flush -> deferred tasks
 //
 // Answers that were given during a turn leave at its end, with one sendmsg for each connection. A loop that finds nothing to do
 // asks the kernel once without waiting and then sleeps. Post wakes it with one write to an eventfd, however many tasks are posted
 // meanwhile. Sockets are registered once, edge triggered, for both directions. A connection that still has bytes to read or to
 // write after its share of the turn stays on the loop's ready list, so that a fast peer takes turns with the others. After 2 ms
-// of events the rest of them waits for the next turn, so that the answers to the first leave.
+// of events the rest of them waits for the next turn, so that the answers to the first leave. Deferred tasks have 2 ms too.
 //
 // # A connection
 //
@@ -146,6 +146,6 @@
 // # Threads
 //
 // A loop is a goroutine locked to its thread. Everything here is for that thread
-// only, except Loop.Post, Loop.Wake, Conn.Close, Conn.Closed, Frame.Release and the methods of
+// only, except Loop.Post, Loop.Defer, Loop.Wake, Conn.Close, Conn.Closed, Frame.Release and the methods of
 // Server.
 package netpoll

@@ -55,19 +55,21 @@ type Loop struct {
 
 	// inbox has the tasks that other threads have posted. The loop sets asleep before it looks at the inbox for the
 	// last time and sleeps. The thread that clears asleep must write the eventfd that wakes the loop.
-	_       cacheLine // other threads write these fields, and must not take the lines of the loop's own
-	mu      sync.Mutex
-	inbox   []Task
-	ended   bool   // guarded by mu: no task is accepted any more
-	posts   uint64 // guarded by mu; see Stats
-	asleep  atomic.Bool
-	woken   atomic.Bool   // see Wake
-	wakeups atomic.Uint64 // see Stats
-	_       cacheLine
+	_        cacheLine // other threads write these fields, and must not take the lines of the loop's own
+	mu       sync.Mutex
+	inbox    []Task
+	deferred []Task // see Defer
+	ended    bool   // guarded by mu: no task is accepted any more
+	posts    uint64 // guarded by mu; see Stats
+	asleep   atomic.Bool
+	woken    atomic.Bool   // see Wake
+	wakeups  atomic.Uint64 // see Stats
+	_        cacheLine
 
 	stock stock
 
 	outbox  []Task // the inbox of the last turn, reused
+	backlog backlog
 	stopped bool
 	drain   bool
 
@@ -194,7 +196,7 @@ func (l *Loop) wait() {
 	// Under load the first call finds events, and a call that cannot block costs the scheduler nothing. Without load it
 	// costs 0.3 us before the loop sleeps.
 	l.found, l.handled = l.poller.poll(), 0
-	if l.found > 0 || len(l.ready) > 0 || len(l.dirty) > 0 {
+	if l.found > 0 || len(l.ready) > 0 || len(l.dirty) > 0 || !l.backlog.empty() {
 		return // the last turn has just ended, and has read the time
 	}
 	l.found = l.sleep()
@@ -220,7 +222,7 @@ func (l *Loop) sleep() int {
 func (l *Loop) hasMail() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.inbox) > 0
+	return len(l.inbox) > 0 || len(l.deferred) > 0
 }
 
 // turn is one turn of the loop; see the package documentation.
@@ -256,11 +258,8 @@ func (l *Loop) turn() {
 		f()
 	}
 	l.dirtyNow, l.dirty = l.dirty, l.dirtyNow[:0]
-	for i, c := range l.dirtyNow {
-		l.dirtyNow[i] = nil
-		c.inDirty = false
-		c.flush()
-	}
+	l.flushDirtyNow()
+	l.runBacklog()
 	if l.landing != nil && l.landing.refs.Load() == 1 {
 		l.landingAt = 0 // every frame in it was released: stay in the same cache lines
 	}
@@ -274,6 +273,15 @@ func (l *Loop) turn() {
 	l.load.add(l.time-began, l.time)
 	for i := range l.latencies {
 		l.latencies[i].endTurn(l.time)
+	}
+}
+
+// flushDirtyNow lets the connections in dirtyNow send.
+func (l *Loop) flushDirtyNow() {
+	for i, c := range l.dirtyNow {
+		l.dirtyNow[i] = nil
+		c.inDirty = false
+		c.flush()
 	}
 }
 
@@ -292,10 +300,11 @@ func (l *Loop) handle(ev *unix.EpollEvent) {
 }
 
 // runInbox runs the tasks that have been posted so far. Tasks that these post wait for the next turn, so that tasks
-// cannot keep the sockets waiting.
+// cannot keep the sockets waiting. It also takes over the deferred tasks.
 func (l *Loop) runInbox() {
 	l.mu.Lock()
 	l.outbox, l.inbox = l.inbox, l.outbox[:0]
+	l.deferred = l.backlog.refill(l.deferred)
 	l.mu.Unlock()
 	for i, t := range l.outbox {
 		l.outbox[i] = nil
@@ -351,8 +360,11 @@ func (l *Loop) end() {
 	for {
 		l.closeAll()
 		l.runInbox()
+		for !l.backlog.empty() {
+			l.backlog.runNext()
+		}
 		l.mu.Lock()
-		l.ended = len(l.inbox) == 0 && len(l.conns) == 0
+		l.ended = len(l.inbox) == 0 && len(l.deferred) == 0 && len(l.conns) == 0
 		l.mu.Unlock()
 		if l.ended {
 			break

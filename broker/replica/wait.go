@@ -52,7 +52,20 @@ type ProgressWaiter interface {
 // watchList holds watchers until the next move.
 type watchList struct {
 	waiting []ProgressWaiter
-	spare   []ProgressWaiter // kept buffer for the next waiting
+	spare   []ProgressWaiter       // kept buffer for the next waiting
+	index   map[ProgressWaiter]int // of each watcher in waiting
+}
+
+// add adds a watcher, unless it is in the list.
+func (l *watchList) add(w ProgressWaiter) {
+	if _, has := l.index[w]; has {
+		return
+	}
+	if l.index == nil {
+		l.index = map[ProgressWaiter]int{}
+	}
+	l.index[w] = len(l.waiting)
+	l.waiting = append(l.waiting, w)
 }
 
 // take returns the watchers, nil if there are none. They must be called without the partition's lock.
@@ -61,6 +74,9 @@ func (l *watchList) take() []ProgressWaiter {
 		return nil
 	}
 	watchers := l.waiting
+	for _, w := range watchers {
+		delete(l.index, w) // clear would take as long as the list has ever been
+	}
 	l.waiting, l.spare = l.spare[:0], nil
 	return watchers
 }
@@ -74,15 +90,16 @@ func (l *watchList) giveBack(watchers []ProgressWaiter) {
 
 // remove removes one watcher, if it is in the list.
 func (l *watchList) remove(w ProgressWaiter) {
-	for i := range l.waiting {
-		if l.waiting[i] == w {
-			last := len(l.waiting) - 1
-			l.waiting[i] = l.waiting[last]
-			l.waiting[last] = nil
-			l.waiting = l.waiting[:last]
-			return
-		}
+	i, has := l.index[w]
+	if !has {
+		return
 	}
+	last := len(l.waiting) - 1
+	l.waiting[i] = l.waiting[last]
+	l.index[l.waiting[i]] = i
+	delete(l.index, w)
+	l.waiting[last] = nil
+	l.waiting = l.waiting[:last]
 }
 
 // progressed calls watchers and removes them from the slice.
@@ -196,7 +213,7 @@ func (p *Partition) Watch(w ProgressWaiter, seen int64) bool {
 	if p.hw.Load() != seen || p.failed != nil || p.role == offline {
 		return false
 	}
-	p.watchers.waiting = append(p.watchers.waiting, w)
+	p.watchers.add(w)
 	return true
 }
 
@@ -207,7 +224,7 @@ func (p *Partition) WatchStable(w ProgressWaiter, seen int64) bool {
 	if p.LastStableOffset() != seen || p.failed != nil || p.role == offline {
 		return false
 	}
-	p.stableWatchers.waiting = append(p.stableWatchers.waiting, w)
+	p.stableWatchers.add(w)
 	return true
 }
 
