@@ -14,6 +14,7 @@ import (
 
 	"millrace/engine/batch"
 	"millrace/engine/compact"
+	"millrace/tools/testkit/must"
 )
 
 var compactionKeys = flag.Int("compaction.keys", 1_000_000, "distinct keys of the large case of BenchmarkCompaction")
@@ -27,19 +28,8 @@ func BenchmarkCompaction(b *testing.B) {
 			var cpu time.Duration
 			for b.Loop() {
 				b.StopTimer()
-				o := benchOptions(b)
-				o.Cleaner = func() CleanerOptions { // the background stays away
-					c := compact.DefaultLimits()
-					c.Backoff = time.Hour
-					return c
-				}
-				e := mustOpen(b, o)
-				cfg := LogConfig{Compact: true, SegmentBytes: int64(max(keys*12, 16<<10)), RetentionBytes: -1, RetentionMillis: -1}
-				logs, err := e.CreateLogs([]LogSpec{{Topic: "bench", Config: cfg}})
-				if err != nil {
-					b.Fatal(err)
-				}
-				fillKeyed(b, logs[0], keys)
+				e, l := openCompacted(b, int64(max(keys*12, 16<<10)))
+				fillKeyed(b, l, keys)
 				rss := processNumber(b, "status", "VmRSS:")
 				if err := os.WriteFile("/proc/self/clear_refs", []byte("5"), 0); err != nil { // VmHWM begins anew
 					b.Fatal(err)
@@ -54,7 +44,7 @@ func BenchmarkCompaction(b *testing.B) {
 				written += processNumber(b, "io", "wchar:") - w
 				memory = max(memory, processNumber(b, "status", "VmHWM:")-rss)
 				_ = e.Close(context.Background())
-				_ = os.RemoveAll(o.Dir)
+				_ = os.RemoveAll(e.o.Dir)
 				b.StartTimer()
 			}
 			b.ReportMetric(cpu.Seconds()/float64(b.N), "cpu-s/op")
@@ -63,6 +53,56 @@ func BenchmarkCompaction(b *testing.B) {
 			b.ReportMetric(float64(memory)/1e3, "MB-memory")
 		})
 	}
+}
+
+// BenchmarkCompactionOfUpdates cleans a log of lz4 batches in which each key was written about eleven times, in random order.
+func BenchmarkCompactionOfUpdates(b *testing.B) {
+	const perBatch = 150
+	keys := *compactionKeys / 2
+	batches := keys * 11 / perBatch
+	var cpu time.Duration
+	for b.Loop() {
+		b.StopTimer()
+		e, l := openCompacted(b, int64(keys)*32)
+		rng := rand.New(rand.NewPCG(1, 2))
+		var key, value []byte
+		for i := range batches {
+			builder := batch.NewBuilder(0, 0)
+			builder.SetCodec(batch.LZ4)
+			for range perBatch {
+				key = fmt.Appendf(key[:0], "key-%08d", rng.IntN(keys))
+				value = fmt.Appendf(value[:0], `{"account":"%x","state":"active","currency":"EUR","balance":%d,"region":"eu-west"}`, rng.Uint64(), rng.IntN(1e6))
+				builder.Append(int64(i), key, value, nil)
+			}
+			raw := builder.Build()
+			appendOne(b, l, raw, must.Get(batch.ParseHeader(raw)))
+		}
+		awaitSegments(b, l)
+		before, size := processTime(b), l.SizeBytes()
+		b.StartTimer()
+		e.Compact()
+		b.StopTimer()
+		if cpu += processTime(b) - before; l.SizeBytes() > size/2 {
+			b.Fatalf("%d of %d bytes are left", l.SizeBytes(), size)
+		}
+		_ = e.Close(context.Background())
+		_ = os.RemoveAll(e.o.Dir)
+		b.StartTimer()
+	}
+	b.ReportMetric(float64(cpu)/float64(b.N*batches*perBatch), "cpu-ns/record")
+}
+
+// openCompacted returns an engine with a compacted log that no background worker cleans.
+func openCompacted(b *testing.B, segmentBytes int64) (*Engine, *Log) {
+	o := benchOptions(b)
+	o.Cleaner = func() CleanerOptions {
+		c := compact.DefaultLimits()
+		c.Backoff = time.Hour
+		return c
+	}
+	e := mustOpen(b, o)
+	cfg := LogConfig{Compact: true, SegmentBytes: segmentBytes, RetentionBytes: -1, RetentionMillis: -1}
+	return e, must.Get(e.CreateLogs([]LogSpec{{Topic: "bench", Config: cfg}}))[0]
 }
 
 // fillKeyed appends every key once and a fifth of them, at random, again; all but the newest segment is ready to be cleaned then.
@@ -87,11 +127,14 @@ func fillKeyed(b *testing.B, l *Log, keys int) {
 			builder, n = batch.NewBuilder(0, 0), 0
 		}
 	}
+	awaitSegments(b, l)
+}
+
+// awaitSegments waits until the segments have all records of a log.
+func awaitSegments(b *testing.B, l *Log) {
 	awaitAck(b, l, l.AppendedEnd())
 	for len(l.Segments()) == 0 || l.Segments()[len(l.Segments())-1].NextOffset < l.AppendedEnd() {
-		l.stable.CheckpointDue.Store(true)
-		l.s.writer.urgent.Store(true)
-		l.s.writer.poke()
+		l.askForCheckpoint()
 		time.Sleep(10 * time.Millisecond)
 	}
 }
