@@ -106,7 +106,7 @@ func (l *Log) firstBatch(ts, from int64, match func(*batch.Header) bool) ([]byte
 	for _, g := range list {
 		g = g.Info() // it may have grown during the search of the others
 		if g.MaxTime >= ts && g.Next > from && g.Base < limit {
-			b, err := g.FirstBatch(ts, inSegment)
+			b, err := g.FirstBatchFrom(ts, from, inSegment)
 			if b != nil || err != nil {
 				return b, l.stable.Report(g.Base, g.Next, err)
 			}

@@ -20,7 +20,8 @@
 // their last reader is done. After a crash before that checkpoint the old files still count.
 //
 // Records are read and written as a stream, whatever their uncompressed size is. A batch that cannot be decoded stays as it is,
-// and so do the tombstones and markers behind it. One with a wrong CRC stops the compaction of its log.
+// and so do the tombstones and markers behind it. One with a wrong CRC stops the compaction of its log. Batches below the log start
+// are skipped, damaged or not, and a segment that is written again loses them.
 //
 // # Lock order
 //

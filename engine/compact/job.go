@@ -69,6 +69,9 @@ func (w *Worker) prepare(l Log, now time.Time) *job {
 	}
 	v := j.list.View()
 	j.segments, j.start = v.Segments, v.Start
+	for len(j.segments) > 0 && j.segments[0].Next <= j.start { // a truncation has left only deleted batches
+		j.segments = j.segments[1:]
+	}
 	for _, g := range j.segments {
 		j.frozen = append(j.frozen, planSegment{base: g.Base, next: g.Next, size: g.Bytes, maxTime: g.MaxTime, created: g.Created, settled: g.Sealed})
 	}
@@ -182,7 +185,8 @@ func (j *job) takeState() error {
 		return errConflict
 	}
 	j.segments, j.frozen = j.segments[:j.plan.count], j.frozen[:j.plan.count]
-	j.aborted = st.Aborted.Overlapping(0, j.frozen[len(j.frozen)-1].next)
+	// The walks skip markers below the start, and a transaction without its marker would never end.
+	j.aborted = st.Aborted.Overlapping(j.start, j.frozen[len(j.frozen)-1].next)
 	if st.Producers != nil {
 		j.newest = make(map[int64]newestBatch, st.Producers.Len())
 		for _, p := range st.Producers.Entries() {
@@ -249,7 +253,7 @@ func (j *job) addKeys(b []byte, base int64) error {
 	return full
 }
 
-// walk calls visit for each batch of a segment; last marks the segment's last one. io.EOF
+// walk calls visit for each batch of a segment that ends above the log start; last marks the segment's last one. io.EOF
 // from visit ends the walk.
 func (j *job) walk(i int, visit func(b []byte, h batch.Header, last bool) error) error {
 	g := j.segments[i]
@@ -261,7 +265,9 @@ func (j *job) walk(i int, visit func(b []byte, h batch.Header, last bool) error)
 		return fmt.Errorf("%w %s: %w", format.ErrScan, g.Path(), j.list.Report(g.Base, g.Next, err))
 	}
 	defer r.Close()
-	r.Scan(&j.scan, g)
+	if err := r.ScanFrom(&j.scan, g, j.start); err != nil {
+		return fmt.Errorf("%w %s: %w", format.ErrScan, g.Path(), err)
+	}
 	for {
 		b, h, err := j.scan.Scan()
 		if err == io.EOF { // a wrapped one is a file that is too short, not the end
@@ -271,7 +277,8 @@ func (j *job) walk(i int, visit func(b []byte, h batch.Header, last bool) error)
 			return errConflict // the epochs are those after a truncation
 		}
 		if err != nil {
-			return j.list.Report(j.scan.Last, j.scan.Last+1, err)
+			from := max(j.scan.Last, j.start) // a range below the start would not be verified
+			return j.list.Report(from, from+1, err)
 		}
 		if err := j.w.spend(len(b)); err != nil {
 			return err

@@ -80,7 +80,7 @@ func (e ReadError) Error() string { return e.Err.Error() }
 func (e ReadError) Unwrap() error { return e.Err }
 
 // Copy adds all batches of r, also those in kept files. A batch with a wrong checksum is reported and copied as it is, or one bad
-// bit would pin its files. An error of goOn ends the copy.
+// bit would pin its files. Deleted batches are left out from their first damage on. An error of goOn ends the copy.
 func (w *Builder) Copy(r *Reader, goOn func() error) error {
 	var spans []Span
 	for pos := int64(0); pos < r.size; {
@@ -89,6 +89,10 @@ func (w *Builder) Copy(r *Reader, goOn func() error) error {
 			return err
 		}
 		if spans, _, pos, err = r.readStubs(spans[:0], pos, &Request{UpTo: math.MaxInt64, MaxBytes: len(w.buf)}, true); err != nil {
+			if next, ok := r.skipDeleted(pos, err); ok {
+				pos = next
+				continue
+			}
 			return ReadError{err}
 		}
 		r.g.list.kept.turn()
