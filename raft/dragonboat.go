@@ -80,6 +80,7 @@ func (n *Node) startLibrary() (err error) {
 		if members, join, err = n.cluster.configure(&nodeHost, &replica); err != nil {
 			return err
 		}
+		nodeHost.Expert.TransportFactory = sendingFactory{nodeHost.Expert.TransportFactory, &snapshotSource{n: n}}
 	}
 	host, err := dragonboat.NewNodeHost(nodeHost)
 	if err != nil {

@@ -86,7 +86,10 @@ const fullRetry = 200 * time.Millisecond
 
 var _ vfs.FS = (*libraryFS)(nil)
 
-const snapshotDir = "snapshots"
+const (
+	snapshotDir    = "snapshots"
+	snapshotSuffix = ".gbsnap"
+)
 
 // identityFiles are the files at the top of its directory in which dragonboat notes its identity.
 var identityFiles = map[string]bool{"dragonboat.ds": true, "NODEHOST.ID": true, "LOCK": true}
@@ -131,7 +134,11 @@ func (l *libraryFS) Create(name string) (vfs.File, error) {
 }
 
 func (l *libraryFS) Open(name string, _ ...vfs.OpenOption) (vfs.File, error) {
-	return l.open(name, os.O_RDONLY)
+	open := func() (vfs.File, error) { return l.open(name, os.O_RDONLY) }
+	if strings.HasSuffix(name, snapshotSuffix) {
+		return &unreadSnapshot{open: open}, nil
+	}
+	return open()
 }
 
 func (l *libraryFS) OpenForAppend(name string) (vfs.File, error) {
@@ -340,6 +347,44 @@ func (f *libraryFile) Sync() error {
 func (f *libraryFile) Stat() (os.FileInfo, error) {
 	size, err := f.Size()
 	return fileInfo{name: filepath.Base(f.Name()), info: disk.FileInfo{Size: size}}, err
+}
+
+// unreadSnapshot is a snapshot's file that dragonboat has opened for reading. Its sender calls only ReadAt, which reads nothing and
+// cannot fail, because sendingConnection provides the bytes. Its loader calls Read and Stat, which open the file.
+type unreadSnapshot struct {
+	discardFile
+	open func() (vfs.File, error)
+	file vfs.File
+}
+
+func (s *unreadSnapshot) ReadAt(p []byte, _ int64) (int, error) { return len(p), nil }
+
+func (s *unreadSnapshot) ensureOpen() (err error) {
+	if s.file == nil {
+		s.file, err = s.open()
+	}
+	return err
+}
+
+func (s *unreadSnapshot) Read(p []byte) (int, error) {
+	if err := s.ensureOpen(); err != nil {
+		return 0, err
+	}
+	return s.file.Read(p)
+}
+
+func (s *unreadSnapshot) Stat() (os.FileInfo, error) {
+	if err := s.ensureOpen(); err != nil {
+		return nil, err
+	}
+	return s.file.Stat()
+}
+
+func (s *unreadSnapshot) Close() error {
+	if s.file == nil {
+		return nil
+	}
+	return s.file.Close()
 }
 
 // libraryDir is a directory that is opened only to be flushed.

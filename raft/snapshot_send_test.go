@@ -1,0 +1,71 @@
+package raft
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"millrace/engine/disk"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+)
+
+// behindSnapshot returns a group whose stopped node 2 needs the snapshot of node 1, which has several chunks and is the last entry.
+func behindSnapshot(t *testing.T) (*group, *Node) {
+	g := newGroup(t, 1)
+	g.formed()
+	g.registered()
+	must.Get(g.join(2).AwaitReady(patient(t)))
+	g.stop(2)
+	a := g.nodes[1].node
+	for i := range 24 {
+		propose(t, a, newTopicOn(i, 1))
+		topic := ConfigResource{ConfigTopic, fmt.Sprint("topic-", i)}
+		propose(t, a, AlterConfigs{Resources: []ConfigChange{{Resource: topic, Set: map[string]string{"big": strings.Repeat("x", 100<<10)}}}})
+	}
+	var proposers sync.WaitGroup
+	for range 16 {
+		proposers.Go(func() {
+			for range keptEntries / 16 {
+				if _, err := a.Propose(patient(t), AlterConfigs{}); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	proposers.Wait()
+	must.OK(t, a.takeSnapshot())
+	return g, a
+}
+
+func TestSnapshotThatIsDamagedWhileItsNodeRunsIsSentIntact(t *testing.T) {
+	rewrite := func(change func([]byte) []byte) func(disk.FS, string) error {
+		return func(fsys disk.FS, path string) error {
+			return disk.WriteFileAtomic(fsys, path, change(must.Get(disk.ReadFile(fsys, path, maxSnapshotBytes))))
+		}
+	}
+	flip := rewrite(func(b []byte) []byte { b[len(b)-100] ^= 1; return b })
+	cut := rewrite(func(b []byte) []byte { return slices.Clip(b[:len(b)-100]) })
+	removeParent := func(fsys disk.FS, path string) error { return removeAll(fsys, filepath.Dir(filepath.Dir(path))) }
+	keep := func(disk.FS, string) error { return nil }
+	for name, damage := range map[string]struct{ file, second func(disk.FS, string) error }{
+		"flipped": {flip, keep}, "cut": {cut, keep}, "deleted": {disk.FS.Remove, keep}, "copy": {keep, flip}, "both": {removeParent, cut},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g, a := behindSnapshot(t)
+			newest := func() storedSnapshot { return newestSnapshot(a.o.FS, a.o.Dir, a.log, a.replicaID()) }
+			must.OK(t, damage.file(a.o.FS, newest().path))
+			must.OK(t, damage.second(a.o.FS, newest().second))
+			must.Get(g.restart(2).AwaitReady(patient(t)))
+			g.agree(1, 2)
+			eventually.True(t, "both files are intact", func() bool {
+				s := newest()
+				return s.verify(s.path) == nil && s.verify(s.second) == nil
+			})
+		})
+	}
+}
