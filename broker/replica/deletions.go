@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"millrace/engine"
@@ -14,7 +15,7 @@ import (
 // own (see engine/compact/deletions.go for holds and traces):
 //
 //  1. A leader holds deletions back for a follower that is connected.
-//  2. A follower that receives a trace of a removed deletion begins again with an empty log.
+//  2. A follower that receives a trace of a removed deletion begins again with an empty log, once its leader has no damage.
 //  3. A follower that began empty in this leader epoch makes a first copy, and ignores traces until it has caught up. The
 //     leader holds deletions back for it even while it is away, so the traces are of records that it never got.
 //
@@ -22,6 +23,24 @@ import (
 
 // ErrMissedDeletions ends the stream of a follower whose log can no longer become equal to the leader's.
 var ErrMissedDeletions = errors.New("compaction has removed tombstones or transaction markers that this replica lacks, so it copies the partition again")
+
+// errMayBeLastCopy ends the stream of a follower that would have to begin again with an empty log.
+var errMayBeLastCopy = errors.New("the follower must copy the partition again, but keeps its log while the leader's is damaged, because it may have the last intact copy")
+
+// mayNeedCopyOf reports whether this leader has a finding at offsets that a follower's log may have. An emptied follower could not
+// catch up past that damage anyway. The offer of a stale log has the greatest end.
+func (p *Partition) mayNeedCopyOf(o Offer) bool {
+	if o.LastEpoch == NoEpoch && o.End != math.MaxInt64 {
+		return false // the follower's log is empty
+	}
+	if p.log.Quarantined() != "" {
+		return o.End > p.log.LocalStart()
+	}
+	known := p.damage.Load()
+	return known != nil && slices.ContainsFunc(*known, func(d engine.Damage) bool {
+		return d.To > p.log.LocalStart() && o.End > max(d.From, p.log.LocalStart())
+	})
+}
 
 // clockSkewMax is how far the clock of a broker that compacts may be ahead of a follower's.
 const clockSkewMax = 15 * time.Minute

@@ -105,6 +105,23 @@ func TestFollowerThatMissedDeletionsCopiesTheLogAgain(t *testing.T) {
 	}
 }
 
+func TestFollowerKeepsItsLogWhileTheLeaderHasDamage(t *testing.T) {
+	w := laggingWorld(t, 3)
+	s, _ := w.resume(1)
+	if err := s.send(3, trace(t, w.clock)); !errors.Is(err, ErrMissedDeletions) {
+		t.Fatal(err)
+	}
+	w.at(1).SetDamage([]engine.Damage{{From: 1, To: 2}})
+	s = w.open(1, 3)
+	if v, err := w.at(1).Offered(s.streamID, s.offer); !errors.Is(err, errMayBeLastCopy) {
+		t.Fatalf("the verdict is %+v, %v", v, err)
+	}
+	w.at(1).SetDamage(nil)
+	if _, restarted := w.resume(1); !restarted {
+		t.Error("the follower keeps its log although the leader has healed")
+	}
+}
+
 func TestFirstCopySurvivesAnInterruption(t *testing.T) {
 	w := laggingWorld(t, 0)
 	w.wantHold(1, engine.NoHold)

@@ -310,6 +310,9 @@ func (p *Partition) Offered(s StreamID, o Offer) (Verdict, error) {
 		p.set.pokeISR()
 		return Verdict{}, ErrMustLeave
 	}
+	if keeps < 0 && p.mayNeedCopyOf(o) {
+		return Verdict{}, errMayBeLastCopy
+	}
 	r.stored = min(r.stored, keeps)
 	if v.Kind == Agreed {
 		r.agreed, r.lost, r.agreedAt = true, false, o.End

@@ -107,11 +107,17 @@ func (in *leaderStream) cut(v replica.Verdict) {
 		in.result.err = replica.ErrStaleStream
 		return
 	}
+	log := in.p.Log()
+	start, end := log.LocalStart(), log.AppendedEnd()
 	if v.Kind == replica.Reseed {
 		in.result.offer, in.result.err = in.p.Reseed(in.in, v, func() { in.notify(newsSeed) })
-		return
+	} else {
+		in.result.offer, in.result.err = in.p.CutTo(in.in, v)
 	}
-	in.result.offer, in.result.err = in.p.CutTo(in.in, v)
+	if v.Kind != replica.Cut && in.result.err == nil && end > start {
+		in.r.n.o.Logger.Info("follower has emptied its log and copies the partition again, because the leader's log no longer continues it",
+			"topic", log.Topic(), "partition", log.Partition(), "leader", in.in.Leader, "first_offset", start, "last_offset", end-1)
+	}
 }
 
 // notify reports events to the receiver. It may be called on any goroutine, under any lock.
