@@ -27,7 +27,9 @@ var checks = []func(*report){
 	noController,
 	cutOff,
 	offlineDirs,
+	stoppedReplicas,
 	unavailablePartitions,
+	comparisons,
 	voters,
 	nodeStates,
 	fullDisks,
@@ -64,36 +66,11 @@ func rejections(r *report) {
 
 func unavailablePartitions(r *report) {
 	if n := r.Partitions.Offline; n > 0 {
-		r.add("%d partition(s) without a leader cannot be read or written%s", n, leaderless(&r.Partitions))
+		r.add("%d partition(s) without a leader cannot be read or written%s", n, leaderless(r.ClusterStatus))
 	}
 	if n := r.Partitions.UnderMinISR; n > 0 {
 		r.add("%d partition(s) refuse acks=all: fewer replicas are in sync than min.insync.replicas wants", n)
 	}
-}
-
-// leaderless names the partitions without a leader, and how to get one.
-func leaderless(p *membership.PartitionSummary) string {
-	if len(p.Leaderless) == 0 { // an older node does not list them
-		return ": start the nodes that hold them"
-	}
-	var names []string
-	lost := true
-	for _, l := range p.Leaderless {
-		if lost = lost && len(l.Nodes) == 0; len(l.Nodes) == 0 {
-			names = append(names, fmt.Sprintf("%s:%d", l.Topic, l.Partition))
-		} else {
-			names = append(names, fmt.Sprintf("%s:%d %v", l.Topic, l.Partition, l.Nodes))
-		}
-	}
-	text := strings.Join(names, ", ")
-	if more := p.Offline - len(names); more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	if lost {
-		return fmt.Sprintf(": %s. No node is known to have all their records: millrace topic elect-leader --all --unclean goes on with what is left", text)
-	}
-	return fmt.Sprintf(": %s. Start one of the nodes in brackets. If they are lost for good, millrace topic elect-leader %s --unclean "+
-		"goes on with what another replica has, where there is one", text, p.Leaderless[0].Topic)
 }
 
 func noController(r *report) {

@@ -27,6 +27,7 @@ type clustered struct {
 	steppingDown atomic.Bool  // see stepDown
 	rejoining    atomic.Int64 // see Member.Rejoining
 	retreat      retreat
+	comparison   comparison
 	ticks        int
 }
 

@@ -20,8 +20,41 @@ type Faults struct {
 	DamagedPartitions int64 `json:"damaged_partitions,omitempty"`
 	// Damage names them. It is nil if there is nothing to report, and for a node of an older version.
 	Damage *DamageReport `json:"damage,omitempty"`
+	// Stopped names the replicas that have stopped themselves. It is nil without any.
+	Stopped *StoppedReplicas `json:"stopped_replicas,omitempty"`
+	// Comparing is nil unless elected replicas wait for other nodes.
+	Comparing *ComparisonWait `json:"comparing,omitempty"`
 	// Tier is the zero value while no topic is tiered.
 	Tier TierHealth `json:"tier,omitzero"`
+}
+
+// StoppedReplicas are the replicas of one node that serve nothing until it restarts.
+type StoppedReplicas struct {
+	Count int              `json:"count"`
+	First []StoppedReplica `json:"first"`
+}
+
+// StoppedReplica is an element of StoppedReplicas.
+type StoppedReplica struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Reason    string `json:"reason"`
+	// LeaderLacks means that it has committed records which the leader has asked it to truncate.
+	LeaderLacks bool `json:"leader_lacks,omitempty"`
+	// Leader is the partition's present leader, or -1.
+	Leader int32 `json:"leader"`
+}
+
+// ComparisonWait describes the replicas of one node that were elected after an unclean stop, and do not lead before their logs
+// are compared with those of other replicas.
+type ComparisonWait struct {
+	Count int `json:"count"`
+	// First has the first of them, each with the nodes for which it waits.
+	First []LeaderlessPartition `json:"first"`
+	// Left is the time until they lead without these nodes. That does not hold for all if Endless is set: such a node has
+	// committed records that the elected replica lacks, but is not live.
+	Left    Milliseconds `json:"left_ms"`
+	Endless bool         `json:"endless,omitempty"`
 }
 
 // TierHealth is the state of tiered storage on one node.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"millrace/broker/replica"
 	"millrace/engine/dirs"
 	"millrace/raft/calls"
 	"millrace/raft/transport"
@@ -13,13 +14,39 @@ import (
 func (c *clustered) health() health {
 	h := c.ownHealth()
 	h.Retreated, h.MovesVotes = slices.ContainsFunc(c.dirs.List(), c.retreated), true
+	h.Comparing = c.comparison.waiting.Load()
 	return h
+}
+
+// stoppedReplicas returns nil if no replica has stopped itself.
+func (n *node) stoppedReplicas() *StoppedReplicas {
+	if n.o.Applied() == 0 {
+		return nil // there are no partitions yet
+	}
+	var s StoppedReplicas
+	img := n.meta.Image()
+	for _, p := range n.o.Partitions().Unhealthy() {
+		why, meta := p.StopReason(), img.TopicByID(p.TopicID).Partition(p.Index)
+		if why == nil || meta == nil {
+			continue
+		}
+		if s.Count++; len(s.First) < leaderlessMax {
+			epoch, _ := p.LeaderEpoch()
+			lacks := errors.Is(why, replica.ErrLeaderLacks) && meta.UncleanEpoch <= epoch // a later unclean election has decided the matter
+			s.First = append(s.First, StoppedReplica{p.Topic, p.Index, why.Error(), lacks, meta.Leader})
+		}
+	}
+	if s.Count == 0 {
+		return nil
+	}
+	return &s
 }
 
 // ownHealth is the part of the health that a standalone broker has too.
 func (n *node) ownHealth() health {
 	_, authorizes := n.o.Config.Authorizer()
 	r := n.o.Report()
+	r.Faults.Stopped = n.stoppedReplicas()
 	return health{
 		DiskFull: slices.ContainsFunc(n.dirs.List(), (*dirs.Dir).Full), Certificates: r.Certificates, Authorizer: &authorizes,
 		Dirs: n.directories(), Faults: r.Faults, MirrorProblems: r.MirrorProblems, TokenSecret: n.tokenSecretMark(), Stalls: n.diskStalls(),

@@ -93,7 +93,7 @@ func (c *clustered) runHousekeeping(ctx context.Context) {
 
 // partitionStopped logs that a replica is out of service.
 func (c *clustered) partitionStopped(p *replica.Partition, why error) {
-	c.log.Error("replica stopped until the broker restarts; see: millrace log check",
+	c.log.Error("replica stopped until the broker restarts; millrace cluster status says how to go on",
 		"topic", p.Topic, "partition", p.Index, "reason", why)
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"millrace/broker/internal/compare"
 	"millrace/engine/dirs"
 	"millrace/raft"
 	"millrace/raft/calls"
@@ -29,6 +30,8 @@ var (
 	//
 	// The response is -1 and -1 for a log that is missing, stopped or damaged. A damaged log may lack records before its end.
 	logEndsMethod = calls.Method[[]byte, []byte]{Entry: calls.LogEnds}
+	// compareMethod asks a broker for the logs with which an elected replica compares its own.
+	compareMethod = calls.Method[[]compare.Question, compare.Response]{Entry: calls.CompareLogs, Timeout: time.Second, MembersOnly: true}
 	// logSizesMethod has the request of logEndsMethod. It returns the bytes of each log, or 0 for one that the broker does not have.
 	logSizesMethod = calls.Method[[]byte, []int64]{Entry: calls.LogSizes}
 	// openMethod asks a node which of its addresses anyone may use. One such address opens the whole cluster.

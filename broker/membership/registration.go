@@ -137,7 +137,7 @@ func (c *clustered) Register(ctx context.Context, advertised []raft.Listener) (i
 		RelaxedByDefault: c.o.Config.Topic(nil).FlushMessages > 1,
 	}
 	stop := last.stop(c.meta.Image(), c.o.NodeID, c.directory, c.boot)
-	if stop == dirs.PowerLost {
+	if c.comparison.unclean = stop != dirs.CleanStop; stop == dirs.PowerLost {
 		c.log.Warn("the machine restarted without a graceful shutdown: this broker leaves the ISRs of topics with flush.messages above 1")
 	}
 	if err := NameLosses(&cmd, c.meta.Image(), c.dirs, stop); err != nil {
@@ -150,6 +150,9 @@ func (c *clustered) Register(ctx context.Context, advertised []raft.Listener) (i
 	}
 	done := c.waitingFor("the registration of this broker")
 	defer done()
+	if err := c.noteEligibility(ctx, &cmd); err != nil {
+		return 0, err
+	}
 	var res raft.Result
 	err = c.untilAnswered(ctx, func() (err error) {
 		if res, err = c.meta.ProposeAgain(ctx, cmd); err == nil && res.Code == raft.UnsupportedLevel && c.meta.Image().Level < raft.MaxLevel {
@@ -170,6 +173,7 @@ func (c *clustered) Register(ctx context.Context, advertised []raft.Listener) (i
 	}
 	c.brokerEpoch = res.Value
 	c.meta.SetBrokerEpoch(res.Value)
+	c.comparison.responder.Registered(res.Value)
 	return res.Value, nil
 }
 
@@ -209,9 +213,9 @@ func missing(img *raft.Image, id int32, d *dirs.Dirs) []raft.TopicPartitions {
 }
 
 // NoteCleanStop changes nothing if this process never registered, because the note of the last one still holds, or if the
-// home directory has failed.
+// home directory has failed. The next process must also know if a replica has not been compared since an unclean stop.
 func (c *clustered) NoteCleanStop() error {
-	if c.session == nil || c.dirs.Home().Failed() != nil {
+	if c.session == nil || c.dirs.Home().Failed() != nil || c.comparison.unclean && c.o.Partitions().ElectableUncompared() {
 		return nil
 	}
 	return Registration{BrokerEpoch: c.brokerEpoch, BootID: c.boot, CleanStop: true}.Write(disk.OS(), c.o.DataDir)

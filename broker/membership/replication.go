@@ -13,7 +13,7 @@ import (
 // ReplicaOptions implements Member.
 func (c *clustered) ReplicaOptions(o *replica.Options) {
 	o.Lease, o.UncleanLease, o.Lag, o.Stopped = c.LeaseValid, c.uncleanLease, c.lag, c.partitionStopped
-	o.CutOff, o.StepDown = c.cutOff, c.stepDown
+	o.CutOff, o.StepDown, o.Compares = c.cutOff, c.stepDown, true
 	o.Replicator = c.startReplication()
 }
 

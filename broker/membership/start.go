@@ -151,6 +151,7 @@ func (c *clustered) Enter(ctx context.Context) error {
 		Status: func() controller.Status { return c.sessionStatus(c.meta.Stats().Waiting) },
 	})
 	c.o.Go(c.keepISR)
+	c.o.Go(c.compareElected)
 	c.o.Go(c.watchDisks)
 	c.o.Go(c.moveVotes)
 	done := c.waitingFor("the controller to unfence this broker")
@@ -165,6 +166,7 @@ func (c *clustered) Enter(ctx context.Context) error {
 			if err := c.o.AwaitApplied(ctx, img.Index); err != nil {
 				return err
 			}
+			c.awaitFirstComparison(ctx)
 			c.watchRejoin()
 			c.o.Go(c.logStanding)
 			return nil
@@ -219,6 +221,7 @@ func (c *clustered) logWait(line string) (done func()) {
 
 // serveCalls responds to the other nodes from now on.
 func (c *clustered) serveCalls() {
+	c.serveComparisons() // first, because a broker that serves only ServeLogEnds passes for one of an earlier release
 	c.ServeLogEnds()
 	logSizesMethod.Serve(c.meta, c.o.serveLogSizes)
 	openMethod.Serve(c.meta, func(context.Context, transport.Identity, calls.None) ([]string, error) { return c.openHere(), nil })

@@ -34,6 +34,8 @@
 // follower registers again. A follower that offers less than it once acknowledged leaves the ISR before it gets any
 // batch.
 //
+// A replica whose log comes from the disk does not lead before it has caught up or was compared with others (uncompared.go).
+//
 // A leader whose followers store nothing gives up if it is cut off, or if it has lost several at once (stall.go).
 //
 // A follower that has missed the removal of tombstones or transaction markers begins again with an empty log
@@ -50,7 +52,7 @@
 //
 // All methods are safe for concurrent use. Progress runs on the driver thread of the log's shard, Acknowledged on
 // that of the stream. Both call waiters, which must not block and must not call the partition's waiting methods.
-// Apply, Resume, Follow, CutTo, Reseed, Housekeep, Tend and StepMoves block on the device.
+// Apply, Resume, Compared, Follow, CutTo, Reseed, Housekeep, Tend and StepMoves block on the device.
 //
 // The package has no clock and no goroutine: the time comes from Options.Now, and the broker calls ISRChanges,
 // Expire and Tend.

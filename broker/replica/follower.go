@@ -144,7 +144,7 @@ func (p *Partition) cutTo(in LeaderStream, v Verdict, reseed func() error) (Offe
 	hw := p.hw.Load()
 	empty := p.log.AppendedEnd() == p.log.LocalStart() // there are no records to lose
 	if to < hw && !empty && !p.mayGiveUp() && !(p.stale && restart) {
-		err := fmt.Errorf("%w: leader %d of epoch %d asks to truncate the log to %d, but records below %d are committed; the leader may run on an old copy of its data", ErrStopped, in.Leader, in.LeaderEpoch, to, hw)
+		err := fmt.Errorf("%w: leader %d of epoch %d asks to truncate the log to %d, but records below %d are committed; %w", ErrStopped, in.Leader, in.LeaderEpoch, to, hw, ErrLeaderLacks)
 		p.mu.Unlock()
 		p.resign(err, true)
 		p.set.reportStopped(p, err)

@@ -25,6 +25,8 @@ var (
 	// ErrStopped: this replica and its leader disagree about committed records, or the leader's own log is damaged.
 	// The replica serves nothing until the broker starts again.
 	ErrStopped = errors.New("the replica was stopped to prevent a loss of committed records")
+	// ErrLeaderLacks is wrapped beside ErrStopped if the leader has asked to truncate committed records.
+	ErrLeaderLacks = errors.New("the leader may have lost writes, or run on an old copy of its data")
 )
 
 // errMoved makes clients look for the partition on another broker.
@@ -73,6 +75,7 @@ type Partition struct {
 	outside        bool         // the metadata does not have this replica in the ISR
 	electable      bool         // this replica is in the ISR or in the ELR
 	stale          bool         // the log may have missed deletions, and must begin anew; see deletions.go
+	comparison     comparison   // see uncompared.go
 	withdrawn      bool         // see Withdraw
 	catchUp        catchUp      // while this replica follows
 	ledUntil       time.Time    // when a leadership ended here; zero if none has since the broker started

@@ -37,6 +37,8 @@ type Options struct {
 	// StepDown is called at the end of each ISRChanges: with the followers that have stalled if this broker should ask to be
 	// fenced (stall.go), else with nil. Without StepDown, leaders remove such followers from the ISR.
 	StepDown func(stalled []int32)
+	// Compares makes elected replicas wait for Set.Compared, if their logs come from the disk (uncompared.go).
+	Compares bool
 	// Lag returns when followers leave the ISR; nil means Kafka's default.
 	Lag func() Lag
 	// Stopped is called when a partition was stopped because of err.
@@ -156,6 +158,7 @@ type Set struct {
 	stray          []dirs.Key  // see Stray
 	takeover       Takeover    // of the last Apply
 	outages        outages
+	uncompared     uncomparedSet
 	deletesLocally bool // see AllowLocalDeletion
 }
 
@@ -166,7 +169,8 @@ func NewSet(o Options) *Set {
 		dirs: o.Dirs, nodeID: o.NodeID, settings: withMirror(o.Settings), now: o.Now, onLead: o.OnLead, onResign: o.OnResign, between: o.Between,
 		replicator: o.Replicator, leaseValid: o.Lease, uncleanLease: o.UncleanLease, lag: o.Lag, stopped: o.Stopped, isrPoke: make(chan struct{}, 1), startsPoke: make(chan struct{}, 1),
 		cutOff: o.CutOff, stepDown: o.StepDown, betweenReads: o.BetweenReads, store: o.Store, reconciled: o.Reconciled,
-		outages: outages{offline: map[dirs.Key]*Partition{}, marked: map[dirs.Key]bool{}, spent: map[dirs.Key]int32{}},
+		uncompared: uncomparedSet{enabled: o.Compares, elected: map[dirs.Key]*Partition{}, poke: make(chan struct{}, 1)},
+		outages:    outages{offline: map[dirs.Key]*Partition{}, marked: map[dirs.Key]bool{}, spent: map[dirs.Key]int32{}},
 	}
 }
 
@@ -466,14 +470,16 @@ func (s *Set) replicaOf(t *Topic, parts []*Partition, index int32, rp *raft.Part
 		s.outages.offline[k] = nil
 		return nil
 	}
+	_, wasOffline := s.outages.offline[k]
 	delete(s.outages.offline, k)
-	parts[index] = s.openPartition(t, index, log)
+	parts[index] = s.openPartition(t, index, log, s.last == nil || wasOffline)
 	return parts[index]
 }
 
-// openPartition returns the partition for a log.
-func (s *Set) openPartition(t *Topic, index int32, log *engine.Log) *Partition {
+// openPartition returns the partition for a log. inherited means that an earlier process may have had the replica.
+func (s *Set) openPartition(t *Topic, index int32, log *engine.Log, inherited bool) *Partition {
 	p := &Partition{Topic: t.Name, TopicID: t.ID, Index: index, set: s, log: log, epoch: NoEpoch}
+	p.comparison.due = inherited && s.uncompared.enabled
 	// The recorded high watermark is a lower bound; the leader or the followers will report a newer one.
 	hw := min(max(log.HighWatermarkHint(), log.LocalStart()), log.AppendedEnd())
 	p.hw.Store(hw)
@@ -496,12 +502,16 @@ func (s *Set) applyRole(img *raft.Image, p *Partition, rp *raft.Partition) (bega
 	left := outside && !p.outside
 	p.outside, p.electable = outside, !outside || slices.Contains(rp.ELR, s.nodeID)
 	leads, epoch, failed := p.role == leader, p.epoch, p.failed
+	uncompared := p.noteComparison(rp)
 	p.mu.Unlock()
 	if left {
 		p.WakeWatchers() // consumers must read from the leader now
 	}
 	switch _, spent := s.outages.spent[p.key()]; {
 	case failed != nil, spent:
+	case rp.Leader == s.nodeID && uncompared:
+		s.uncompared.add(p)
+		return false, false, s.dirs.DirOf(p.log).Do(func() error { p.awaitComparison(rp.LeaderEpoch); return nil })
 	case rp.Leader == s.nodeID && (!leads || rp.LeaderEpoch > epoch):
 		if p.pointer.Load() != nil {
 			if err := s.dirs.DirOf(p.log).Do(func() error { p.hold(rp.LeaderEpoch); return nil }); err != nil || !s.reconciled(p, img) {

@@ -120,7 +120,7 @@ func (s *Set) successor(t *Topic, index int32, rp *raft.Partition) *Partition {
 		return nil
 	}
 	delete(s.outages.offline, k)
-	p := s.openPartition(t, index, log)
+	p := s.openPartition(t, index, log, true)
 	if old == nil {
 		return p
 	}
@@ -130,7 +130,7 @@ func (s *Set) successor(t *Topic, index int32, rp *raft.Partition) *Partition {
 	p.mu.Lock() // it is the log's observer already
 	defer p.mu.Unlock()
 	p.epoch, p.unclean, p.outside, p.electable = old.epoch, old.unclean, old.outside, old.electable
-	p.stale, p.catchUp, p.ledUntil = old.stale, old.catchUp, old.ledUntil
+	p.stale, p.catchUp, p.ledUntil, p.comparison = old.stale, old.catchUp, old.ledUntil, old.comparison
 	if log == old.log {
 		p.damage.Store(old.damage.Load())
 	}

@@ -140,6 +140,8 @@ const (
 	NoDirectoryID = false
 	// PowerLossForgiven: a broker that lost unflushed records stays in the ISR of topics that acknowledge before the flush.
 	PowerLossForgiven = false
+	// LeadUncompared: a replica leads with a log from the disk that it has not compared with any other.
+	LeadUncompared = false
 	// StaleELR: replicas stay eligible although records were acknowledged without them.
 	StaleELR = false
 	// UncleanElection: any live replica may lead a partition without an eligible one, whatever the topic's settings

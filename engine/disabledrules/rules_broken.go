@@ -63,6 +63,7 @@ var (
 	LastingRights           = named("LastingRights")
 	LeadAfterRecovery       = named("LeadAfterRecovery")
 	LeadAlone               = named("LeadAlone")
+	LeadUncompared          = named("LeadUncompared")
 	LeadWithOldMetadata     = named("LeadWithOldMetadata")
 	LeaderlessMoved         = named("LeaderlessMoved")
 	LimitIgnoresProducers   = named("LimitIgnoresProducers")

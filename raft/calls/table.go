@@ -36,6 +36,7 @@ var (
 	BalancePlace   = add(107, "BalancePlace", Gob, Gob, "0.4.0")
 	BalanceControl = add(108, "BalanceControl", Gob, Gob, "0.4.0")
 	Heal           = add(126, "Heal", Gob, Gob, "0.5.0")
+	CompareLogs    = add(127, "CompareLogs", Gob, Gob, "0.6.0")
 )
 
 var table []Entry

@@ -36,6 +36,7 @@ var layers = map[string][]string{
 
 	// The errors for batches behind a refused one.
 	"broker/internal/inflight": {"engine/batch"},
+	"broker/internal/compare":  {"broker/replica", "engine", "raft"},
 	"broker/internal/quorum":   {"raft"},
 	// The state of this broker's partitions.
 	"broker/replica": {"engine", "raft"},
@@ -45,7 +46,7 @@ var layers = map[string][]string{
 	"broker/internal/copyrate":  {"broker/config", "raft"},
 	"broker/internal/inventory": {"broker/replica", "engine/dirs", "raft"},
 	// What makes a broker a node of its cluster.
-	"broker/membership": {"broker/balance", "broker/config", "broker/internal/quorum", "broker/logging", "broker/replica", "broker/replication", "engine", "raft"},
+	"broker/membership": {"broker/balance", "broker/config", "broker/internal/compare", "broker/internal/quorum", "broker/logging", "broker/replica", "broker/replication", "engine", "raft"},
 	"broker/balance":    {"broker/config", "broker/internal/copyrate", "broker/internal/inventory", "broker/logging", "broker/replica", "engine/dirs", "raft"},
 	"broker/logging":    {},
 	"broker/errcode":    {},

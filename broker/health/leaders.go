@@ -1,0 +1,119 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"millrace/broker/membership"
+)
+
+// waitingList names the first of count partitions, each with the nodes for which it waits.
+func waitingList(first []membership.LeaderlessPartition, count int) string {
+	var names []string
+	for _, l := range first {
+		if len(l.Nodes) == 0 {
+			names = append(names, fmt.Sprintf("%s:%d", l.Topic, l.Partition))
+		} else {
+			names = append(names, fmt.Sprintf("%s:%d %v", l.Topic, l.Partition, l.Nodes))
+		}
+	}
+	text := strings.Join(names, ", ")
+	if more := count - len(names); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}
+
+// uncleanElection returns the command for the partitions of a list that belong to its first topic.
+func uncleanElection(list []membership.LeaderlessPartition) string {
+	var indexes []string
+	for _, l := range list {
+		if l.Topic == list[0].Topic {
+			indexes = append(indexes, fmt.Sprint(l.Partition))
+		}
+	}
+	return fmt.Sprintf("millrace topic elect-leader %s --unclean --partitions %s", list[0].Topic, strings.Join(indexes, ","))
+}
+
+// leaderless names the partitions without a leader, and how to get one. It names an unclean election only for partitions that it
+// has listed, and only when no node that could spare it is starting.
+func leaderless(s *membership.ClusterStatus) string {
+	p := &s.Partitions
+	if len(p.Leaderless) == 0 { // an older node does not list them
+		return ": start the nodes that hold them"
+	}
+	text := ": " + waitingList(p.Leaderless, p.Offline)
+	starting := func(id int32) bool {
+		n, _ := s.Node(id)
+		return n.Reachable && n.State == membership.NodeFenced && !n.DiskHangs()
+	}
+	var lost, waiting []membership.LeaderlessPartition
+	for _, l := range p.Leaderless {
+		if len(l.Nodes) == 0 {
+			lost = append(lost, l)
+		} else if !slices.ContainsFunc(l.Nodes, starting) {
+			waiting = append(waiting, l)
+		}
+	}
+	switch {
+	case len(lost) == len(p.Leaderless) && slices.ContainsFunc(s.Nodes, isAway):
+		return text + fmt.Sprintf(". No node is known to have all their records. First start the nodes that are down, because the election takes "+
+			"the longest log of the live ones; then %s goes on with what is left", uncleanElection(lost))
+	case len(lost) == len(p.Leaderless) && len(lost) == p.Offline && slices.ContainsFunc(lost, func(l membership.LeaderlessPartition) bool { return l.Topic != lost[0].Topic }):
+		return text + ". No node is known to have all their records: millrace topic elect-leader --all --unclean goes on with what is left"
+	case len(lost) == len(p.Leaderless):
+		return text + fmt.Sprintf(". No node is known to have all their records: %s goes on with what is left", uncleanElection(lost))
+	case len(waiting) == 0:
+		return text + ". They get a leader when one of the nodes in brackets has finished its start"
+	}
+	return text + fmt.Sprintf(". Start one of the nodes in brackets. Only if their disks are lost for good, %s goes on with what another replica has, "+
+		"where there is one", uncleanElection(waiting))
+}
+
+func isAway(n membership.NodeStatus) bool { return n.State != membership.NodeLive && n.Replicas > 0 }
+
+// comparisons reports elected replicas that wait for other nodes.
+func comparisons(r *report) {
+	for _, n := range r.Nodes {
+		w := n.Comparing
+		if w == nil {
+			continue
+		}
+		end := fmt.Sprintf("Start one of them; otherwise node %d goes on with its own records in %v", n.ID, w.Left.Duration().Round(time.Second))
+		if w.Endless {
+			end = fmt.Sprintf("Node %d lacks committed records, so it waits until the node that has them is live", n.ID)
+		}
+		r.add("%d partition(s) cannot be read or written until node %d has compared their logs with a node in brackets: %s. %s",
+			w.Count, n.ID, waitingList(w.First, w.Count), end)
+	}
+}
+
+// stoppedReplicas reports the replicas that have stopped themselves, each with its reason.
+func stoppedReplicas(r *report) {
+	for _, n := range r.Nodes {
+		if n.Stopped == nil {
+			continue
+		}
+		for _, s := range n.Stopped.First {
+			r.add("the replica of %s:%d on node %d serves nothing: %s. %s", s.Topic, s.Partition, n.ID, s.Reason, afterStop(n.ID, s))
+		}
+		if more := n.Stopped.Count - len(n.Stopped.First); more > 0 {
+			r.add("%d more replica(s) on node %d have stopped themselves; its log names them", more, n.ID)
+		}
+	}
+}
+
+// afterStop says how a stopped replica returns to service.
+func afterStop(node int32, s membership.StoppedReplica) string {
+	if !s.LeaderLacks {
+		return fmt.Sprintf("Restart node %d", node)
+	}
+	elect := uncleanElection([]membership.LeaderlessPartition{{Topic: s.Topic, Partition: s.Partition}})
+	if s.Leader < 0 {
+		return fmt.Sprintf("To keep its records, restart node %d while the former leader stays down, and run %s", node, elect)
+	}
+	return fmt.Sprintf("To keep its records, stop node %d and any other node in the ISR, restart node %d, and run %s, which gives up the records that node %[1]d has taken since",
+		s.Leader, node, elect)
+}

@@ -1,0 +1,133 @@
+package compare_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"millrace/broker"
+	"millrace/broker/health"
+	"millrace/broker/membership"
+	"millrace/engine/disk"
+	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
+)
+
+const (
+	kept = 10 // records that node 3 still has
+	all  = 30
+)
+
+// shortened returns a stopped cluster in which node 3 has led last, and has lost acknowledged records. Node 2 is eligible and has
+// all of them. Node 1 is not eligible, and has the first records: kept or all.
+func shortened(t *testing.T, first int) *testcluster.Cluster {
+	f := testcluster.StartThree(t)
+	f.Create(3, testcluster.Configured(testcluster.TopicOn("t", 3, 2, 1), "min.insync.replicas", "2"))
+	c := f.Client(3)
+	testcluster.ProduceN(t, c, "t", 0, kept)
+	if first == kept {
+		f.StopNode(1)
+	}
+	testcluster.ProduceN(t, c, "t", kept, all-kept)
+	if first == all {
+		f.StopNode(1)
+	}
+	c.Close()
+	eventually.True(t, "node 2 knows what is committed", func() bool { return f.Broker(2).Partitions.Get("t", 0).HighWatermark() == all })
+	f.StopNode(2)
+	p := f.Broker(3).Partitions.Get("t", 0)
+	epoch, _ := p.LeaderEpoch()
+	must.OK(t, p.Log().Truncate(kept, epoch))
+	f.StopNode(3)
+	return f
+}
+
+// crashed makes the next start of a node one after an unclean stop.
+func crashed(t *testing.T, n *testcluster.Node) {
+	r := must.Get(membership.ReadRegistration(disk.OS(), n.Dir))
+	r.CleanStop = false
+	must.OK(t, r.Write(disk.OS(), n.Dir))
+}
+
+func patient(d time.Duration) func(*broker.Options) {
+	return func(o *broker.Options) { o.Cluster.ComparePatience = d }
+}
+
+// awaitProblem returns the line of a node's status that has a text.
+func awaitProblem(f *testcluster.Cluster, node int32, text string) (line string) {
+	f.T.Helper()
+	eventually.True(f.T, "the status says "+text, func() bool {
+		s := must.Get(f.Broker(node).Operator().Status(f.T.Context()))
+		lines := health.Problems(&s, time.Now())
+		i := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, text) })
+		if i >= 0 {
+			line = lines[i]
+		}
+		return i >= 0
+	})
+	return line
+}
+
+// awaitRecords waits until the nodes are in sync and have all records.
+func awaitRecords(f *testcluster.Cluster, nodes ...int32) {
+	f.T.Helper()
+	for _, id := range nodes {
+		eventually.True(f.T, "all records on every replica", func() bool {
+			return f.Broker(id).Partitions.Get("t", 0).HighWatermark() == all && slices.Contains(f.Broker(id).Meta.Image().Partition("t", 0).ISR, id)
+		})
+	}
+}
+
+func wantCleanElections(f *testcluster.Cluster) {
+	f.T.Helper()
+	if p := f.Broker(3).Meta.Image().Partition("t", 0); p.UncleanEpoch != 0 {
+		f.T.Errorf("there was an unclean election: %+v", p)
+	}
+}
+
+// TestShortLogWaitsForAWitness: node 1 has no more than node 3, which proves nothing. A clean stop meanwhile does not end the wait.
+func TestShortLogWaitsForAWitness(t *testing.T) {
+	t.Parallel()
+	f := shortened(t, kept)
+	crashed(t, f.Nodes[3])
+	for range 2 {
+		f.Start(patient(time.Hour), 1, 3)
+		if line := awaitProblem(f, 1, "until node 3 has compared"); !strings.Contains(line, "t:0 [2]. Start one of them") {
+			t.Error(line)
+		}
+		if _, leads := f.Broker(3).Partitions.Get("t", 0).LeaderEpoch(); leads {
+			t.Fatal("node 3 leads")
+		}
+		f.StopAll()
+	}
+	f.Start(patient(time.Hour), 1, 3)
+	f.Start(nil, 2)
+	awaitRecords(f, 1, 2, 3)
+	wantCleanElections(f)
+}
+
+// TestReplicaThatIsNotEligibleGetsTheLead, also after a clean stop, and without a wait for node 2.
+func TestReplicaThatIsNotEligibleGetsTheLead(t *testing.T) {
+	t.Parallel()
+	f := shortened(t, all)
+	f.Start(patient(time.Hour), 1, 3)
+	awaitRecords(f, 1, 3)
+	wantCleanElections(f)
+}
+
+// TestWaitEndsAndTheStatusNamesTheWayBack: the witness returns too late, refuses to truncate, and the status says how to keep its records.
+func TestWaitEndsAndTheStatusNamesTheWayBack(t *testing.T) {
+	t.Parallel()
+	f := shortened(t, kept)
+	crashed(t, f.Nodes[3])
+	var log testcluster.LogLines
+	f.Start(func(o *broker.Options) { patient(time.Millisecond)(o); log.Collect(o) }, 1, 3)
+	eventually.True(t, "the warning", func() bool { return strings.Contains(log.String(), "this broker leads with its own records") })
+	f.Start(nil, 2)
+	line := awaitProblem(f, 1, "the replica of t:0 on node 2 serves nothing")
+	if !strings.Contains(line, "records below 30 are committed") || !strings.Contains(line, "restart node 2, and run millrace topic elect-leader t --unclean --partitions 0") {
+		t.Fatal(line)
+	}
+}

@@ -1,0 +1,75 @@
+package compare
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"millrace/engine"
+	"millrace/engine/dirs"
+	"millrace/raft"
+)
+
+// Responder describes the logs of one broker to elected replicas.
+type Responder struct {
+	NodeID int32
+	// Log returns nil for a replica that is missing or stopped.
+	Log func(topic raft.UUID, partition int32) *engine.Log
+
+	before atomic.Pointer[unregistered]
+	epoch  atomic.Int64
+}
+
+// unregistered is what the metadata had about this broker before the registration of this process.
+type unregistered struct {
+	img  *raft.Image
+	at   time.Duration
+	lost map[dirs.Key]bool
+}
+
+// Registering records in which partitions this broker is eligible before its registration changes that. The image must have every
+// command that was committed at the given time, which is a reading of the clock of Respond.
+func (r *Responder) Registering(img *raft.Image, at time.Duration, cmd *raft.RegisterBrokerV2) {
+	if known := img.Broker(r.NodeID); known == nil || known.DirectoryID != cmd.DirectoryID || cmd.PowerLost {
+		return // any of its replicas may lack records
+	}
+	before := &unregistered{img, at, map[dirs.Key]bool{}}
+	for _, t := range cmd.Damaged {
+		for _, index := range t.Partitions {
+			before.lost[dirs.Key{Topic: t.TopicID, Partition: index}] = true
+		}
+	}
+	r.before.Store(before)
+}
+
+// Registered records the broker epoch of this process.
+func (r *Responder) Registered(epoch int64) { r.epoch.Store(epoch) }
+
+// Respond returns the Response to the questions of one call.
+func (r *Responder) Respond(questions []Question, now time.Duration) Response {
+	resp, before := Response{Logs: make([]Log, len(questions)), BrokerEpoch: r.epoch.Load()}, r.before.Load()
+	if before != nil {
+		resp.Age = now - before.at
+	}
+	for i, q := range questions {
+		log := r.Log(q.Topic, q.Partition)
+		if log == nil || log.Quarantined() != "" {
+			continue
+		}
+		l := &resp.Logs[i]
+		*l = describe(log)
+		l.SharedEpoch, l.SharedEnd = log.EndOffsetForEpoch(q.Epoch)
+		l.WasEligible = before != nil && eligible(before.img.TopicByID(q.Topic).Partition(q.Partition), r.NodeID) &&
+			!before.lost[dirs.Key{Topic: q.Topic, Partition: q.Partition}]
+	}
+	return resp
+}
+
+func describe(log *engine.Log) Log {
+	end := log.AppendedEnd()
+	return Log{Intact: true, Epoch: log.LastEpoch(), Start: log.LogStartOffset(), HighWatermark: min(log.HighWatermarkHint(), end), End: end}
+}
+
+func eligible(p *raft.Partition, node int32) bool {
+	return p != nil && (slices.Contains(p.ISR, node) || slices.Contains(p.ELR, node))
+}
