@@ -16,10 +16,11 @@ var rareGroups = [][]int{{24}, {25}, {26}, {27}, {28}}
 
 // Trouble that only crowded runs have.
 const (
-	growth   = 29
-	decay    = 30
-	policy   = 31
-	finalize = 32
+	growth     = 29
+	decay      = 30
+	policy     = 31
+	finalize   = 32
+	lostWrites = 61
 )
 
 // Trouble of nodes with several disks.
@@ -121,6 +122,8 @@ func (w *world) trouble() {
 		w.grow()
 	case decay:
 		w.rot(n)
+	case lostWrites:
+		w.loseWrites(n)
 	case policy:
 		w.policy()
 	case driveFault:

@@ -53,6 +53,7 @@ type node struct {
 	set         *replica.Set   // nil before the registration is in the process's image
 	streams     *streams
 	healing     *healing
+	comparison  *comparison
 	seen        int    // images that its raft replica has: an index of world.log
 	follows     int    // of those, what the partitions follow; -1: none
 	applied     uint64 // raft index of the one that they have followed to the end
@@ -151,6 +152,7 @@ func (n *node) afterwards(inc int) {
 		n.w.kill(n)
 		return
 	}
+	n.lookForElected()
 	n.kick()
 }
 
@@ -245,7 +247,7 @@ func (n *node) start() {
 	n.frozen, n.deferred, n.waits, n.refused, n.ending, n.applied = 0, nil, nil, false, false, 0
 	n.lease = controller.NewLease(1500 * ms)
 	n.random(n.incarnation[:])
-	n.healing = new(healing)
+	n.healing, n.comparison = new(healing), n.newComparison()
 	store, err := n.openDirs()
 	if err != nil {
 		if n.rotten && !n.powerIsOut() {
@@ -334,6 +336,7 @@ func (n *node) follow() {
 			OnResign:     n.resigns,
 			Stopped:      func(p *replica.Partition, err error) { n.w.ledger.stopped(n, p, err) },
 			Between:      n.between,
+			Compares:     n.w.plan.compares,
 		}
 		n.beginWatch(&o)
 		if n.w.tiers != nil {
@@ -383,6 +386,7 @@ func (n *node) between() {
 // serve begins what a registered broker does all the time.
 func (n *node) serve() {
 	n.serves = true
+	n.beginComparing()
 	n.keepHealing()
 	if len(n.drives) > 0 {
 		n.keepDirectories()
@@ -518,7 +522,7 @@ func (n *node) close() {
 	boot, _ := n.disk.BootID()
 	err := n.store.Close(ctx)
 	n.e, n.store = nil, nil
-	if err == nil {
+	if err == nil && !(n.comparison.unclean && n.set.ElectableUncompared()) {
 		n.writeRegistration(registration{epoch: n.epoch, boot: boot, clean: true})
 	}
 	if n.powerIsOut() {

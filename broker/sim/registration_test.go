@@ -35,10 +35,12 @@ func (n *node) register() {
 	if n.w.moves != nil {
 		cmd.Rack = rackOf(n.id)
 	}
-	if err := membership.NameLosses(&cmd, img, n.store, last.stop(img, n.id, n.directory, boot)); err != nil {
+	stop := last.stop(img, n.id, n.directory, boot)
+	if err := membership.NameLosses(&cmd, img, n.store, stop); err != nil {
 		n.failed("losses", err)
 		return
 	}
+	n.comparison.registering(n, img, &cmd, stop)
 	if last == nil {
 		n.writeRegistration(registration{epoch: -1, boot: boot})
 	}
@@ -62,6 +64,7 @@ func (n *node) tryRegister(cmd raft.RegisterBrokerV2, boot string) {
 			return
 		}
 		n.epoch, n.bare = r.Value, false
+		n.comparison.responder.Registered(n.epoch)
 		n.w.tracef("node %d is registered: epoch %d, lost %v", n.id, n.epoch, cmd.Damaged)
 		n.follow()
 	})

@@ -20,17 +20,22 @@ func (w *world) rot(n *node) {
 	files := n.files(dataDir, "*.log", nil)
 	if len(files) == 0 || w.chance(30) {
 		files = n.files(dataDir, "wal-*", nil)
-		slices.Sort(files)
-		files = files[:max(0, len(files)-1)] // bad last commits pass for a torn tail until the log goes on behind them
 	}
 	if len(files) == 0 {
 		return
 	}
 	name := files[w.rng.IntN(len(files))]
+	if inLastCommits(n.disk, name) {
+		if !w.mayLoseWrites(n) {
+			return
+		}
+		w.kill(n) // otherwise it might acknowledge the damaged commit later, as the only replica in sync
+		w.ledger.taint(n, true)
+	}
 	info, err := n.disk.Stat(name)
-	if w.plan.heals && path.Ext(name) != ".log" { // flips are so frequent in this plan that they would meet the last commits of other files
+	if path.Ext(name) != ".log" { // the flips meet the part that is written
 		content, _ := disk.ReadFile(n.disk, name, info.Size)
-		info.Size = int64(len(bytes.TrimRight(content, "\x00"))) - 16<<10
+		info.Size = int64(len(bytes.TrimRight(content, "\x00")))
 	}
 	if err != nil || info.Size <= 0 {
 		return
@@ -43,14 +48,19 @@ func (w *world) rot(n *node) {
 		}
 	}
 	w.stats.rotten++
+	w.noteRotten(n)
+	if w.chance(50) {
+		w.kill(n) // it forgets what it still had in memory
+		w.after(time.Second, func() { w.expose(n) })
+	}
+}
+
+// noteRotten records that some of what a node has stored is bad.
+func (w *world) noteRotten(n *node) {
 	n.rotten = true
 	n.keepHealing()
 	for _, p := range w.ledger.order {
 		p.mayStrand = true // this replica may be the only one in sync by the time that it finds out
-	}
-	if w.chance(50) {
-		w.kill(n) // it forgets what it still had in memory
-		w.after(time.Second, func() { w.expose(n) })
 	}
 }
 

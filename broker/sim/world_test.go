@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/replica"
 	"millrace/broker/tier/store/simstore"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 	"millrace/raft/controller"
 	"millrace/raft/simraft"
@@ -54,6 +55,8 @@ type world struct {
 // plan is what a seed decides once.
 type plan struct {
 	heals bool // a disk with flipped bits is replaced only if it does not heal
+	// compares means that elected replicas compare their logs, as in the product. The negative controls do without: see crowded.
+	compares bool
 
 	nodes       int
 	drives      int // disks of each node beside the first
@@ -122,6 +125,7 @@ type stats struct {
 	deletions, deleted                      int
 	rotten, damaged, closed                 int // files with flipped bits; processes that found them, or did not begin with them
 	spliced, rebuilt, cured                 int // ranges that were healed; replicas that were emptied; disks that were whole again in the end
+	shortened, yielded                      int // WALs that lost their last commits; elected replicas that handed the lead to a longer log
 	given                                   int // partitions that were given up for one
 	cleaned                                 int // acknowledged batches that retention or compaction took
 	transactions, outputs                   int // committed ones; inputs with a committed output
@@ -162,6 +166,7 @@ func (s *stats) add(o stats) {
 	s.cleaned += o.cleaned
 	s.rotten += o.rotten
 	s.given += o.given
+	s.shortened, s.yielded = s.shortened+o.shortened, s.yielded+o.yielded
 	s.spliced, s.rebuilt, s.cured = s.spliced+o.spliced, s.rebuilt+o.rebuilt, s.cured+o.cured
 	s.damaged += o.damaged
 	s.closed += o.closed
@@ -195,6 +200,7 @@ func (w *world) node(id int32) *node {
 func (w *world) draw() {
 	r := w.rng
 	p := &w.plan
+	p.compares = !disabledrules.Any
 	p.nodes = 3 + []int{0, 0, 0, 1, 2}[r.IntN(5)]
 	p.lag = replica.Lag{Time: w.between(time.Second, 6*time.Second)}
 	if r.IntN(6) == 0 {
@@ -242,7 +248,7 @@ func crowded(seed uint64) func(*plan) {
 		}
 		alone := slices.ContainsFunc(p.topics, func(t *topicPlan) bool { return t.rf == 1 })
 		if r.IntN(4) == 0 && !alone {
-			p.faults = append(p.faults, decay, decay, 0, 15, 20) // who has it leads, and others need it
+			p.faults = append(p.faults, decay, decay, lostWrites, 0, 15, 20) // who has it leads, and others need it
 		}
 		r = rand.New(rand.NewPCG(seed, 4))
 		p.installs = []int{0, 0, 10, 50}[r.IntN(4)]

@@ -77,6 +77,7 @@ type test struct {
 	members   []*load.Member
 	lists     lists
 	damage    fault.Damage
+	walDamage fault.WAL
 	isStuck   bool
 
 	stoodStill atomic.Bool

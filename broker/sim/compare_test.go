@@ -1,0 +1,177 @@
+package sim
+
+import (
+	"flag"
+	"slices"
+	"testing"
+	"time"
+
+	"millrace/broker/internal/compare"
+	"millrace/engine"
+	"millrace/engine/dirs"
+	"millrace/engine/disk/simdisk"
+	"millrace/raft"
+	"millrace/tools/testkit/testseed"
+	"millrace/tools/testkit/waltail"
+)
+
+var lostWritesSeeds = flag.Int("sim.lostwrites", 100, "seeds of the simulation in which one disk loses acknowledged writes")
+
+// forgetful has one disk lose its last writes when all nodes crash, beside the trouble that leaves the other disks intact.
+func forgetful(p *plan) {
+	p.compares, p.heals = true, true
+	p.faults = []int{lostWrites, lostWrites, lostWrites, 0, 2, 5, 6, 7, 8, 10, 11, 12, 13, 15, 16, 19, 21, 22}
+	p.pause, p.troubles = 4*time.Second, 12
+	for _, t := range p.topics {
+		t.rf, t.relaxed, t.unclean = max(t.rf, 2), false, false
+	}
+}
+
+// TestLostWritesOfOneNodeLoseNothing: whichever node returns first, the records that another one has stay.
+func TestLostWritesOfOneNodeLoseNothing(t *testing.T) {
+	all := runSeeds(t, *lostWritesSeeds, func(uint64) []func(*plan) { return []func(*plan){forgetful} })
+	if !testseed.Replaying() && (all.shortened == 0 || all.yielded == 0) {
+		t.Errorf("%d WALs lost their last writes, and %d elected replicas gave way", all.shortened, all.yielded)
+	}
+}
+
+// loseWrites crashes a node, and often all others, and takes the last commits of its WAL away or flips a bit in the last one.
+func (w *world) loseWrites(n *node) {
+	if w.rotten() {
+		n = w.nodes[slices.IndexFunc(w.nodes, func(n *node) bool { return n.rotten })]
+	}
+	if !w.mayLoseWrites(n) {
+		return
+	}
+	all := w.chance(70)
+	for _, o := range w.nodes {
+		if o == n || all {
+			w.kill(o)
+		}
+	}
+	tail, err := waltail.Open(n.disk, dataDir+"/shard-000")
+	if err != nil {
+		return
+	}
+	if commits := 1 << w.rng.IntN(6); w.chance(30) {
+		w.tracef("a bit of node %d flips in its last commit", n.id)
+		_ = tail.Flip(0) // the disk may be failing
+	} else {
+		w.tracef("node %d loses its last %d commits", n.id, commits)
+		_ = tail.Lose(commits)
+	}
+	w.stats.shortened++
+	w.noteRotten(n)
+	w.ledger.taint(n, true)
+}
+
+// mayLoseWrites reports whether all records must survive the silent loss of a node's last commits. A topic that allows unclean
+// elections does not wait long for another replica, and no replica does after a clean stop.
+func (w *world) mayLoseWrites(n *node) bool {
+	last := n.readRegistration()
+	return w.plan.compares && w.ledger.spare(n, true) && last != nil && !last.clean &&
+		!slices.ContainsFunc(w.plan.topics, func(t *topicPlan) bool { return t.unclean })
+}
+
+// inLastCommits reports whether flips in a file may pass for a write that a crash has interrupted.
+func inLastCommits(d *simdisk.Disk, name string) bool {
+	tail, err := waltail.Open(d, dataDir+"/shard-000")
+	return err == nil && tail.Path() == name
+}
+
+// comparison is what a process has of package compare: see comparison.go of package membership.
+type comparison struct {
+	responder compare.Responder
+	comparer  *compare.Comparer // nil until the process serves
+	began     time.Duration
+	unclean   bool
+	busy      bool // a round is under way, or due
+}
+
+func (n *node) newComparison() *comparison {
+	c := &comparison{began: n.w.now}
+	c.responder.NodeID = n.id
+	c.responder.Log = func(topic raft.UUID, partition int32) *engine.Log {
+		if n.set != nil {
+			if t := n.set.TopicByID(topic); t != nil && t.Partition(partition) != nil && t.Partition(partition).Stopped() {
+				return nil
+			}
+		}
+		return n.store.Log(topic, partition)
+	}
+	return c
+}
+
+// registering is what a process notes before its registration. It has the newest image.
+func (c *comparison) registering(n *node, img *raft.Image, cmd *raft.RegisterBrokerV2, stop dirs.Stop) {
+	c.unclean = stop != dirs.CleanStop
+	c.responder.Registering(img, n.w.now, cmd)
+}
+
+// beginComparing makes the Comparer. Where disks lose writes, it waits as long as the trouble keeps the other nodes away.
+func (n *node) beginComparing() {
+	o := compare.Options{NodeID: n.id, Partitions: n.set, Began: n.comparison.began}
+	switch {
+	case !n.comparison.unclean:
+	case slices.Contains(n.w.plan.faults, decay) || slices.Contains(n.w.plan.faults, lostWrites):
+		o.Patience = time.Hour
+	default:
+		o.Patience = 3 * time.Second
+	}
+	n.comparison.comparer = compare.New(o)
+}
+
+// lookForElected begins a round if a replica was elected.
+func (n *node) lookForElected() {
+	if c := n.comparison; c.comparer != nil && !c.busy {
+		select {
+		case <-n.set.UncomparedPoke():
+			c.busy = true
+			n.after(0, n.compareElected)
+		default:
+		}
+	}
+}
+
+// compareElected is one round, and begins the next.
+func (n *node) compareElected() {
+	c, inc := n.comparison, n.inc
+	round := c.comparer.Begin(n.w.now)
+	if c.busy = round != nil; !c.busy {
+		return
+	}
+	missing, over := len(round.Questions), false
+	finish := func() {
+		if over {
+			return
+		}
+		over = true
+		out, err := c.comparer.Finish(round, n.w.now)
+		n.failed("comparison", err)
+		for _, y := range out.Yielding {
+			n.w.tracef("node %d has %s-%d to %d, and yields to node %d, which has it to %d", n.id, y.Partition.Topic, y.Partition.Index, y.OwnEnd, y.To, y.End)
+			n.w.stats.yielded++
+		}
+		for _, cmd := range out.Commands {
+			n.propose(cmd, func(raft.Result, error) {})
+		}
+		n.after(50*ms, n.compareElected)
+	}
+	for _, id := range round.Brokers() {
+		o := n.w.node(id)
+		n.w.net.send(n, o, func() {
+			resp := o.comparison.responder.Respond(round.Questions[id], n.w.now)
+			n.w.net.send(o, n, func() {
+				if n.inc != inc || over {
+					return
+				}
+				if round.Add(id, resp); missing == 1 {
+					finish()
+				} else if missing--; round.Witnessed() {
+					n.after(100*ms, finish)
+				}
+			})
+		})
+	}
+	n.after(time.Second, finish)
+}
