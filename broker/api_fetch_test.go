@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker"
 	"millrace/broker/errcode"
+	"millrace/broker/internal/fetch"
 	"millrace/engine"
 	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/must"
@@ -142,7 +142,7 @@ func (f task) Run() { f() }
 func TestLargestFetchFitsItsFrame(t *testing.T) {
 	b, _ := testcluster.StartBroker(t, t.TempDir(), testcluster.With(t, "fetch.max.bytes", "2147483647"))
 	const each = 512 // bytes of a partition that has a topic of its own
-	if room := math.MaxInt32 - int(b.FetchMaxBytes()); room < broker.FetchPartitionsMax*each+engine.MaxBatchBytes {
+	if room := math.MaxInt32 - int(b.FetchMaxBytes()); room < fetch.PartitionsMax*each+engine.MaxBatchBytes {
 		t.Errorf("%d bytes of records leave %d to all else", b.FetchMaxBytes(), room)
 	}
 }

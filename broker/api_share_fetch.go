@@ -8,6 +8,7 @@ import (
 
 	"millrace/broker/acl"
 	"millrace/broker/errcode"
+	"millrace/broker/internal/fetch"
 	"millrace/broker/quota"
 	"millrace/broker/request"
 	"millrace/broker/share"
@@ -220,7 +221,7 @@ func (f *shareFetching) take() (done bool) {
 	bytes := 0
 	for i := range taken {
 		f.add(&taken[i])
-		bytes += fetchPartBytes + len(taken[i].Records)
+		bytes += fetch.PartitionBytes + len(taken[i].Records)
 	}
 	if bytes > 0 {
 		f.rc.Payer.Delivered(bytes, f.turn, f.b.clock.Elapsed())

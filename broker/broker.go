@@ -17,6 +17,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/coordinatorapi"
 	"millrace/broker/internal/check"
+	"millrace/broker/internal/fetch"
 	"millrace/broker/internal/heal"
 	"millrace/broker/listener"
 	"millrace/broker/logging"
@@ -74,7 +75,7 @@ type Broker struct {
 
 	certificates *certwatch.Watcher
 	listeners    *listener.Set
-	sessions     *fetchSessions
+	fetches      *fetch.Handler
 	logins       *listener.Logins
 	telemetry    *telemetry.Receiver
 	shares       *delivery.Shares
@@ -157,7 +158,6 @@ func (b *Broker) start(ctx context.Context) error {
 		b.fetchWaitingMax = fetchPartsMax(m)
 	}
 	b.telemetry = telemetry.NewReceiver(telemetry.Options{Now: b.now, MaxBytes: b.conf.TelemetryMaxBytes()})
-	b.sessions = newFetchSessions(b.conf.FetchSessionSlots(), int(b.fetchWaitingMax), b.now, b.topicName)
 	var err error
 	if b.logins, err = listener.OpenLogins(b.workers.Context(), b.listenerOptions(), func() *raft.Image { return b.meta.Image() }, &b.tickers); err != nil {
 		return err

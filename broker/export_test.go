@@ -21,8 +21,6 @@ import (
 // This file gives the external tests what Parts does not have: the internals of package broker itself.
 
 const (
-	FetchFrontMin        = fetchFrontMin
-	FetchPartitionsMax   = fetchPartitionsMax
 	LatencyFetch         = latencyFetch
 	LatencyProduce       = latencyProduce
 	LoopBytesMax         = check.LoopBytesMax
@@ -93,7 +91,7 @@ func (b *Broker) Offers(key int16) bool { return b.offered(key) != &unknownAPI }
 
 func (b *Broker) Fetches() int64                                        { return b.requests[fetchKey].Load() }
 func (b *Broker) FetchMaxBytes() int32                                  { return b.fetchMaxBytes }
-func (b *Broker) FetchWaiting() *waitingParts                           { return &b.fetchWaiting }
+func (b *Broker) FetchWaiting() int64                                   { return b.fetches.WaitingPartitions() }
 func (b *Broker) RemoteBatches() netpoll.Counter                        { return b.remoteBatches }
 func (b *Broker) FirstShard() *engine.Shard                             { return b.drivers[0].shard }
 func (b *Broker) LoopNodes() []numa.Node                                { return b.nodes.loops }
@@ -115,23 +113,14 @@ func (b *Broker) Logins() LoginCounts {
 	return LoginCounts{l.Succeeded.Load(), l.Failed.Load(), l.Expired.Load(), l.Disconnected.Load(), l.Users()}
 }
 
-func (b *Broker) FetchSessions() int { return b.sessions.count() }
+func (b *Broker) FetchSessions() int {
+	sessions, _ := b.fetches.Sessions()
+	return sessions
+}
 
 func (b *Broker) FetchSessionPartitions() int {
-	defer b.LockFetchSessions()()
-	return b.sessions.parts
-}
-
-func (b *Broker) LockFetchSessions() (unlock func()) {
-	b.sessions.mu.Lock()
-	return b.sessions.mu.Unlock
-}
-
-// GrowDroppedFetchSession drops a session, and reports whether it can then be given a partition.
-func (b *Broker) GrowDroppedFetchSession(id int32) bool {
-	s := b.sessions.find(id)
-	b.sessions.remove(s.id)
-	return b.sessions.resize(s, 1)
+	_, partitions := b.fetches.Sessions()
+	return partitions
 }
 
 // SessionRights is a session without a connection.

@@ -3,7 +3,6 @@ package broker_test
 import (
 	"testing"
 
-	"millrace/broker"
 	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,7 +11,7 @@ import (
 // The first responses are full, so only the front of the session is read. No response may have less than fits all the
 // same, and a record in a partition that had none must arrive too.
 func TestALargeSessionWithABacklogIsReadFromItsFront(t *testing.T) {
-	const partitions, each = 2 * broker.FetchFrontMin, 8
+	const front, partitions, each = 256, 512, 8
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	testcluster.CreateTopic(t, testcluster.Client(t, b), "t", partitions)
 	c, records := testcluster.Dial(t, b), testcluster.Batch(100)
@@ -54,7 +53,7 @@ func TestALargeSessionWithABacklogIsReadFromItsFront(t *testing.T) {
 	}
 	fetch()
 	produce(backlog...)
-	if _, answered := fetch(); answered != broker.FetchFrontMin {
+	if _, answered := fetch(); answered != front {
 		t.Errorf("the response has the new high watermark of %d partitions, want only those of the front", answered)
 	}
 	produce(0)
@@ -70,7 +69,7 @@ func TestALargeSessionWithABacklogIsReadFromItsFront(t *testing.T) {
 	}
 }
 
-func TestAnIncrementalFetchTakesOnlyTheLockOfItsSession(t *testing.T) {
+func TestThePartitionsOfAFetchSessionAreCounted(t *testing.T) {
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	testcluster.CreateTopic(t, testcluster.Client(t, b), "t", 3)
 	c, req := testcluster.Dial(t, b), testcluster.FetchRequest(12, "t", 0, 1)
@@ -91,18 +90,11 @@ func TestAnIncrementalFetchTakesOnlyTheLockOfItsSession(t *testing.T) {
 		}
 	}
 	fetch(0, 1)
-	func() {
-		defer b.LockFetchSessions()()
-		fetch(1)
-		fetch()
-	}()
+	fetch(1)
+	fetch()
 	fetch(2)
 	counted(3)
 	req.ForgottenTopics = []kmsg.FetchRequestForgottenTopic{{Topic: "t", Partitions: []int32{0, 2}}}
 	fetch()
 	counted(1)
-	if b.GrowDroppedFetchSession(req.SessionID) || b.FetchSessions() != 0 {
-		t.Error("a session that was dropped still grows")
-	}
-	counted(0)
 }

@@ -344,14 +344,14 @@ func TestWaitingFetchesAndSessionsAreBounded(t *testing.T) {
 	patient := distinctPartitions("wide", 20, 0, 0)
 	patient.MaxWaitMillis = 600_000
 	_, _ = first.Write(testcluster.Framed(patient, 1))
-	eventually.True(t, "20 partitions wait", func() bool { return a.Broker.FetchWaiting().Load() == 20 })
+	eventually.True(t, "20 partitions wait", func() bool { return a.Broker.FetchWaiting() == 20 })
 	began := time.Now()
 	r := a.Call(distinctPartitions("wide", 20, 0, 0)).(*kmsg.FetchResponse)
 	if time.Since(began) > 15*time.Second || len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 20 || r.SessionID != 0 {
 		t.Errorf("after %v: %+v", time.Since(began), r)
 	}
 	_ = first.Close() // long before its max.wait
-	eventually.True(t, "nothing waits for a client that is gone", func() bool { return a.Broker.FetchWaiting().Load() == 0 })
+	eventually.True(t, "nothing waits for a client that is gone", func() bool { return a.Broker.FetchWaiting() == 0 })
 }
 
 // A session is not lost to a request that turns out to be damaged.

@@ -37,15 +37,3 @@ func (h *leaderHints) of(b *Broker, name string, id [16]byte, index int32) (lead
 	}
 	return p.Leader, p.LeaderEpoch
 }
-
-// sendBack returns the leader for a consumer that reads from this follower and should stop doing so. It returns -1 for other
-// clients. A client that sends the current epoch to a follower was redirected there by rack-aware reads. Its metadata is
-// not old, so refreshing it would not help, and some clients would try the same follower for half an hour.
-func (b *Broker) sendBack(p *fetchPart, listener string) int32 {
-	hints := leaderHints{listener: listener}
-	leader, epoch := hints.of(b, p.topic, p.topicID, p.partition)
-	if leader == b.nodeID || epoch != p.leaderEpoch {
-		return -1
-	}
-	return leader
-}

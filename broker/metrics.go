@@ -23,7 +23,8 @@ func (b *Broker) WriteMetrics(w io.Writer) {
 		writeSample(w, b.requests[key].Load(), `millrace_requests_total{api="`, kmsg.NameForKey(key), `"}`)
 	}
 	b.writeLatencies(w)
-	writeMetric(w, "fetch_sessions", b.sessions.count(), "Incremental fetch sessions (KIP-227) that are open.")
+	sessions, _ := b.fetches.Sessions()
+	writeMetric(w, "fetch_sessions", sessions, "Incremental fetch sessions (KIP-227) that are open.")
 	writeMetric(w, "share_sessions", b.shares.Sessions(), "Share sessions: one for each member of a share group that reads from this broker.")
 	written, dropped := b.deadLetters.Counts()
 	writeMetric(w, "share_dead_letters_total", written, "Dead letters that share groups have written for the partitions that this broker leads.")

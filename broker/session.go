@@ -15,7 +15,6 @@ import (
 	"millrace/broker/auth"
 	"millrace/broker/errcode"
 	"millrace/broker/internal/check"
-	"millrace/broker/internal/heal"
 	"millrace/broker/quota"
 	"millrace/broker/replica/referral"
 	"millrace/broker/request"
@@ -51,8 +50,7 @@ type session struct {
 
 	line      *check.Line
 	abandoned bool // see abandon
-	fetch     wire.FetchReader
-	holds     int // calls of hold without letGo; the connection is paused while there are any
+	holds     int  // calls of hold without letGo; the connection is paused while there are any
 	refused   refusals
 	referrals referral.Connection // may be used by any goroutine
 	// transactionalID is that of the newest Produce request that has one.
@@ -61,13 +59,12 @@ type session struct {
 	// under counts the requests in progress that a later one may have to wait for.
 	//
 	// Invariant: all of them are of one lane.
-	under    int
-	lane     lane
-	fetching *fetchRequest // the Fetch in progress, nil if there is none
-	reads    heal.Reads    // only that Fetch uses it
-	sharer   sharer
-	next     *api      // API of the request that putBack returned to netpoll; nil if there is none
-	since    time.Time // when putBack returned a Fetch
+	under   int
+	lane    lane
+	fetcher *fetchConn // nil before the first Fetch
+	sharer  sharer
+	next    *api      // API of the request that putBack returned to netpoll; nil if there is none
+	since   time.Time // when putBack returned a Fetch
 }
 
 // hold pauses the connection until letGo has been called as often as hold.
@@ -146,8 +143,8 @@ func (b *Broker) OnOpen(c *netpoll.Conn) {
 // OnClose implements netpoll.Handler.
 func (b *Broker) OnClose(c *netpoll.Conn, err error) {
 	s := c.Data.(*session)
-	if s.fetching != nil {
-		s.fetching.giveUp()
+	if s.fetcher != nil {
+		s.fetcher.client.EndWait() // its max.wait may be weeks
 	}
 	if s.login != nil {
 		b.logins.Forget(c, s.login.Client())
@@ -200,8 +197,8 @@ func (b *Broker) OnFrame(c *netpoll.Conn, f netpoll.Frame) {
 		row = &unknownAPI
 	}
 	if !s.mayBegin(row) {
-		if s.fetching != nil && row.key != fetchKey {
-			s.fetching.endWait()
+		if s.fetcher != nil && row.key != fetchKey {
+			s.fetcher.client.EndWait()
 		}
 		if !s.mayBegin(row) {
 			b.putBack(s, f, row)

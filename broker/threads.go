@@ -17,8 +17,7 @@ type threads struct {
 	turns         []*dueDrivers   // by loop
 	remoteBatches netpoll.Counter // appended by a loop that does not drive their shard
 
-	requests     [100]netpoll.Counter // by api key
-	fetchWaiting waitingParts
+	requests [100]netpoll.Counter // by api key
 }
 
 // shardDriver is the broker's side of the thread that drives one shard.
@@ -40,7 +39,6 @@ func (b *Broker) driveShards(shards []*engine.Shard, sizes config.Sizes) {
 	for key := range b.requests {
 		b.requests[key] = b.net.NewCounter()
 	}
-	b.fetchWaiting.limit(b.net, b.fetchWaitingMax)
 	for _, l := range loops {
 		t := &dueDrivers{due: make([]*shardDriver, 0, max(len(shards), 16)), replicates: b.opts.Cluster != nil}
 		b.turns = append(b.turns, t)

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"millrace/broker/config"
-	"millrace/broker/errcode"
 	"millrace/broker/quota"
 	"millrace/raft"
 
@@ -99,23 +98,3 @@ func (b *Broker) throttle(payer *quota.Client, r kmsg.Response) time.Duration {
 
 // throttleMillis converts a throttle time for an answer.
 func throttleMillis(d time.Duration) int32 { return int32(d.Milliseconds()) }
-
-// fetchPartBytes is the approximate size of a partition in an answer to Fetch, without its records.
-const fetchPartBytes = 48
-
-// throttle answers without records. The client sends the same request again after the throttle time, and gets them then.
-func (r *fetchRequest) throttle(wait time.Duration) {
-	r.release()
-	if r.session != nil && r.full {
-		// The client does not begin a session when the first answer lacks partitions.
-		r.b.sessions.remove(r.sid)
-		r.session, r.sid = nil, 0
-	}
-	for i := range r.parts {
-		p := &r.parts[i]
-		p.out.RecordBytes, p.passed = 0, p.passed || p.out.RecordBytes > 0 // the partitions keep their turn
-	}
-	s := r.s
-	r.answerBare(errcode.None, wait)
-	s.slow(wait)
-}

@@ -1,10 +1,9 @@
-package broker
+package fetch
 
 import (
 	"context"
 	"errors"
 
-	"millrace/broker/acl"
 	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/broker/request"
@@ -13,21 +12,21 @@ import (
 	"millrace/engine/disabledrules"
 )
 
-// fetchMissesMax is the number of partitions whose next batch does not fit into the rest of a response, after which the
+// missesMax is the number of partitions whose next batch does not fit into the rest of a response, after which the
 // logs of the others are not searched for a smaller one.
-const fetchMissesMax = 16
+const missesMax = 16
 
-// read reads all partitions. enough reports whether the answer can be sent now, cold that some records can only be read
+// read reads all partitions. enough reports whether the response can be sent now, cold that some records can only be read
 // with mayBlock.
 func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 	r.spans, r.more, r.misses = r.spans[:0], false, 0
 	r.downloads.Begin()
 	left, total := int(r.h.MaxBytes), 0
-	room := r.conn.AnswerRoom()
+	room := r.conn.Room()
 	failed := false
 	for i := range r.parts {
 		p := &r.parts[i]
-		if r.rules != nil && i > 0 && p.may == unasked && p.sameTopic(r.parts[i-1].sessionPart) {
+		if r.access.Rules != nil && i > 0 && p.may == Unknown && p.sameTopic(&r.parts[i-1].Place) {
 			p.may = r.parts[i-1].may
 		}
 		n, err := r.readPart(p, min(left, room), total == 0, mayBlock)
@@ -36,16 +35,16 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 		}
 		if err != nil {
 			if p.out.ErrorCode = request.CodeOf(err); p.out.ErrorCode == errcode.UnknownServerError || isDamage(err) {
-				r.b.cannotRead(err, "topic", p.part.Topic, "partition", p.part.Index, "offset", p.offset)
+				r.env.Unreadable(err, "topic", p.part.Topic, "partition", p.part.Index, "offset", p.offset)
 			}
 			failed = true
 		}
 		if p.out.ErrorCode != 0 {
-			p.out.PreferredReplica = r.b.sendBack(p, r.s.listener)
+			p.out.PreferredReplica = r.sendBack(p)
 		}
 		failed = failed || p.out.ErrorCode != 0 || p.out.PreferredReplica >= 0
 		if p.passed && min(left, room) < int(p.maxBytes) {
-			if r.misses++; r.misses == fetchMissesMax {
+			if r.misses++; r.misses == missesMax {
 				left = 0
 			}
 		}
@@ -57,7 +56,7 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 			}
 		}
 	}
-	// A full answer is sent even if it is below the client's min.bytes.
+	// A full response is sent even if it is below the client's min.bytes.
 	full := total > 0 && r.more
 	if r.starved = r.downloads.Waiting() && total == 0 && !failed && !r.expired; r.starved {
 		return false, false
@@ -70,16 +69,9 @@ func isDamage(err error) bool {
 	return is
 }
 
-// cannotRead logs a read error, at most once a minute, because clients retry.
-func (b *Broker) cannotRead(err error, where ...any) {
-	if b.unreadable.Allow(b.now()) {
-		b.log.Error("records unreadable; see: millrace cluster verify", append(where, "error", err)...)
-	}
-}
-
 // readPart reads one partition into p.out and r.spans. It returns the number of bytes.
-func (r *fetchRequest) readPart(p *fetchPart, left int, minOne, mayBlock bool) (int, error) {
-	p.out = wire.FetchResult{Partition: p.partition, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, LeaderID: -1, PreferredReplica: -1}
+func (r *fetchRequest) readPart(p *visit, left int, minOne, mayBlock bool) (int, error) {
+	p.out = wire.FetchResult{Partition: p.Partition, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, LeaderID: -1, PreferredReplica: -1}
 	p.first, p.last, p.passed = len(r.spans), len(r.spans), false
 	if found, err := r.findPart(p, mayBlock); !found {
 		return 0, err
@@ -88,7 +80,7 @@ func (r *fetchRequest) readPart(p *fetchPart, left int, minOne, mayBlock bool) (
 	if err != nil {
 		return 0, err
 	}
-	r.s.reads.Asks(r.b.healer, p.part.Log(), p.offset)
+	r.client.reads.Asks(r.handler.o.Healer, p.part.Log(), p.offset)
 	upTo, err := r.readableEnd(p, leads)
 	switch {
 	case err != nil || p.out.PreferredReplica >= 0:
@@ -101,15 +93,15 @@ func (r *fetchRequest) readPart(p *fetchPart, left int, minOne, mayBlock bool) (
 		r.more, p.passed = true, true
 		return 0, nil
 	}
-	return r.readRecords(p, engine.ReadRequest{Offset: p.offset, UpTo: upTo, MaxBytes: min(left, int(p.maxBytes)), MinOne: minOne, MayBlock: mayBlock, MayMap: !r.conn.Secure()})
+	return r.readRecords(p, engine.ReadRequest{Offset: p.offset, UpTo: upTo, MaxBytes: min(left, int(p.maxBytes)), MinOne: minOne, MayBlock: mayBlock, MayMap: !r.client.Secure})
 }
 
 // findPart sets p.part, and reports whether the client may read it. If not, it returns an error or sets the error code in
 // p.out.
-func (r *fetchRequest) findPart(p *fetchPart, mayBlock bool) (found bool, err error) {
+func (r *fetchRequest) findPart(p *visit, mayBlock bool) (found bool, err error) {
 	forbidden := r.forbidden(p)
 	if !forbidden && p.part == nil {
-		if code := p.resolve(r.b, r.version); code != errcode.None {
+		if code := r.resolve(p); code != errcode.None {
 			if !mayBlock && r.catchUp(p) {
 				return false, engine.ErrWouldBlock
 			}
@@ -125,7 +117,7 @@ func (r *fetchRequest) findPart(p *fetchPart, mayBlock bool) (found bool, err er
 }
 
 // checkReplica returns an error if this replica cannot serve the client's leader epoch or version.
-func (r *fetchRequest) checkReplica(p *fetchPart, mayBlock bool) (leads bool, err error) {
+func (r *fetchRequest) checkReplica(p *visit, mayBlock bool) (leads bool, err error) {
 	part := p.part
 	if leads, err = part.CheckReader(p.leaderEpoch); err == nil && !leads && r.version < 11 {
 		err = replica.ErrNotLeader // the first version with reads from followers (KIP-392)
@@ -133,7 +125,7 @@ func (r *fetchRequest) checkReplica(p *fetchPart, mayBlock bool) (leads bool, er
 	if err == nil {
 		return leads, nil
 	}
-	if errors.Is(err, replica.ErrNotLeader) && r.b.partitions.Get(part.Topic, part.Index) != part {
+	if errors.Is(err, replica.ErrNotLeader) && r.handler.o.Partitions.Get(part.Topic, part.Index) != part {
 		p.part = nil // deleted, perhaps created again
 	}
 	if !mayBlock && (errors.Is(err, replica.ErrNotLeader) || errors.Is(err, replica.ErrUnknownEpoch)) && r.catchUp(p) {
@@ -144,9 +136,9 @@ func (r *fetchRequest) checkReplica(p *fetchPart, mayBlock bool) (leads bool, er
 
 // readableEnd sets the offsets in p.out, and returns the offset up to which the client may read. If the client should read
 // from another replica, it sets p.out.PreferredReplica.
-func (r *fetchRequest) readableEnd(p *fetchPart, leads bool) (upTo int64, err error) {
+func (r *fetchRequest) readableEnd(p *visit, leads bool) (upTo int64, err error) {
 	if !leads && p.part.OutOfSync() {
-		if p.out.PreferredReplica = r.b.sendBack(p, r.s.listener); p.out.PreferredReplica >= 0 {
+		if p.out.PreferredReplica = r.sendBack(p); p.out.PreferredReplica >= 0 {
 			return 0, nil
 		}
 	}
@@ -155,13 +147,13 @@ func (r *fetchRequest) readableEnd(p *fetchPart, leads bool) (upTo int64, err er
 	p.out.HighWatermark, p.out.LogStartOffset = p.seenHW, log.LogStartOffset()
 	p.out.LastStableOffset = log.LastStableOffset(p.seenHW)
 	switch end := log.AppendedEnd(); {
-	case p.offset > end && (!leads || !r.b.member.LeaseValid()):
+	case p.offset > end && (!leads || !r.env.LeaseValid()):
 		return 0, replica.ErrNotAvailable // the leader may have the offset, and without a lease another broker may lead now
 	case p.offset > end && !p.part.AwaitsCopy() || p.offset < p.out.LogStartOffset:
 		return 0, engine.ErrOffsetOutOfRange
 	}
 	if leads && r.rack != "" {
-		p.out.PreferredReplica = r.b.view.Nearest(p.part, r.rack, r.s.listener, p.offset)
+		p.out.PreferredReplica = r.env.Nearest(p.part, r.rack, r.client.Listener, p.offset)
 	}
 	if r.h.Isolation == 1 {
 		return p.out.LastStableOffset, nil
@@ -170,13 +162,13 @@ func (r *fetchRequest) readableEnd(p *fetchPart, leads bool) (upTo int64, err er
 }
 
 // readRecords appends the records of a partition to r.spans. It returns the number of bytes.
-func (r *fetchRequest) readRecords(p *fetchPart, q engine.ReadRequest) (int, error) {
+func (r *fetchRequest) readRecords(p *visit, q engine.ReadRequest) (int, error) {
 	spans, found, downloading, err := r.readTiers(p, q)
 	if err != nil || downloading {
 		return 0, err
 	}
 	if q.MayBlock && found.Bytes > 0 {
-		r.s.reads.Sent(r.b.healer, p.part.Log(), q.Offset, found.NextOffset, found.Bytes)
+		r.client.reads.Sent(r.handler.o.Healer, p.part.Log(), q.Offset, found.NextOffset, found.Bytes)
 	}
 	more := found.NextOffset < q.UpTo
 	r.spans, r.more = spans, r.more || more
@@ -190,22 +182,22 @@ func (r *fetchRequest) readRecords(p *fetchPart, q engine.ReadRequest) (int, err
 
 // forbidden reports whether the client may not read a partition. The partitions of a fetch session are checked for each
 // request. Requests that claim to come from a broker are refused, because brokers do not replicate with Fetch.
-func (r *fetchRequest) forbidden(p *fetchPart) bool {
+func (r *fetchRequest) forbidden(p *visit) bool {
 	switch {
-	case r.rules == nil, disabledrules.TrustedSessions && r.session != nil && !r.full:
+	case r.access.Rules == nil, disabledrules.TrustedSessions && r.session != nil && !r.full:
 		return false
 	case r.follower:
 		return true
-	case p.may == unasked:
-		p.may = r.b.topicVerdict(r.s, acl.Read, r.b.partitions.Find(p.topic, p.topicID), p.topic, r.version >= 13)
+	case p.may == Unknown:
+		p.may = r.conn.MayRead(r.handler.o.Partitions.Find(p.Topic, p.TopicID), p.Topic, r.version >= 13)
 	}
-	return p.may == refused
+	return p.may == Denied
 }
 
 // catchUp reports whether the refusal of a partition may be due to old metadata. If so, readCold waits for newer metadata
 // before it reads.
-func (r *fetchRequest) catchUp(p *fetchPart) bool {
-	r.behind = r.b.view.Behind(&r.lag, p.topic, p.topicID, p.partition)
+func (r *fetchRequest) catchUp(p *visit) bool {
+	r.behind = r.env.Behind(&r.lag, p.Topic, p.TopicID, p.Partition)
 	return r.behind != nil
 }
 
@@ -213,8 +205,31 @@ func (r *fetchRequest) catchUp(p *fetchPart) bool {
 func (r *fetchRequest) readCold(ctx context.Context) {
 	if wait := r.behind; wait != nil {
 		r.behind = nil
-		r.b.workers.Waiting(ctx, func() { wait(ctx) })
+		r.handler.o.Workers.Waiting(ctx, func() { wait(ctx) })
 	}
 	r.read(true)
-	r.ready = true // the answer is sent, however little it has, unless it waits for a download
+	r.ready = true // the response is sent, however little it has, unless it waits for a download
+}
+
+// resolve sets p.part to the partition, or returns the error code.
+func (r *fetchRequest) resolve(p *visit) int16 {
+	t := r.handler.o.Partitions.Topic(p.Topic)
+	if r.version >= 13 {
+		t = r.handler.o.Partitions.TopicByID(p.TopicID)
+	}
+	if t != nil {
+		p.part = t.Partition(p.Partition)
+	}
+	if p.part == nil {
+		return r.env.Absent(p.Topic, p.TopicID, r.version >= 13, p.Partition)
+	}
+	return 0
+}
+
+// readTiers reads a partition from its log or the store; see remote.Wait.
+func (r *fetchRequest) readTiers(p *visit, q engine.ReadRequest) (spans []engine.Span, found replica.Records, downloading bool, err error) {
+	if spans, found, downloading, err = r.downloads.Read(p.part, &p.download, q, r.h.Isolation == 1, r.spans); downloading {
+		r.downloads.WaitUntil(r.handler.o.Clock.Now().Add(r.handler.o.Config.RemoteFetchMaxWait()))
+	}
+	return spans, found, downloading, err
 }

@@ -1,4 +1,4 @@
-package broker
+package fetch
 
 import (
 	"math/rand/v2"
@@ -10,19 +10,19 @@ import (
 	"millrace/broker/wire"
 )
 
-// fetchSessions is the cache of incremental fetch sessions (KIP-227). A consumer lists its partitions once. After that,
-// requests and answers have only changes.
+// sessionCache is the cache of incremental fetch sessions (KIP-227). A consumer lists its partitions once. After that,
+// requests and responses have only changes.
 //
 // Invariant: at most one request uses a session at a time. Another one gets INVALID_FETCH_SESSION_EPOCH, as in Kafka.
 //
-// A request that neither adds nor forgets a partition takes only the lock of its own session. Lock order: fetchSession.mu,
+// A request that neither adds nor forgets a partition takes only the lock of its own session. Lock order: session.mu,
 // then mu.
-type fetchSessions struct {
+type sessionCache struct {
 	slots    int
 	partsMax int
 	now      func() time.Time
 	names    topicNames
-	byID     sync.Map // of *fetchSession
+	byID     sync.Map // of *session
 
 	mu       sync.Mutex // guards what follows, and changes of byID
 	sessions int
@@ -32,20 +32,12 @@ type fetchSessions struct {
 // topicNames converts a topic's name to a string. It does not allocate if the topic exists.
 type topicNames func(name []byte) string
 
-// topicName implements topicNames.
-func (b *Broker) topicName(name []byte) string {
-	if t := b.partitions.TopicByName(name); t != nil {
-		return t.Name
-	}
-	return string(name)
-}
+// evictAfter is Kafka's min.incremental.fetch.session.eviction.ms.
+const evictAfter = 2 * time.Minute
 
-// fetchSessionEvictAfter is Kafka's min.incremental.fetch.session.eviction.ms.
-const fetchSessionEvictAfter = 2 * time.Minute
-
-type fetchSession struct {
+type session struct {
 	id int32
-	// counted is its share of fetchSessions.parts, and dropped tells that the cache no longer has it. fetchSessions.mu guards both.
+	// counted is its share of sessionCache.parts, and dropped tells that the cache no longer has it. sessionCache.mu guards both.
 	counted int
 	dropped bool
 
@@ -53,28 +45,20 @@ type fetchSession struct {
 	epoch int32
 	busy  bool
 	used  time.Time
-	parts []*sessionPart // in the order of answers: those with records move to the end
-	index map[partKey]*sessionPart
+	parts []*entry // in the order of responses: those with records move to the end
+	index map[Place]*entry
 	// front is the number of partitions that the next request reads first, because the last response had no room for all
 	// records; 0 means all. It reads the others only if those do not fill its response. Otherwise a consumer with a backlog
 	// in thousands of partitions would have all of them read for each response.
 	front int
 }
 
-// fetchFrontMin is the least value of fetchSession.front. Smaller sessions are always read whole.
-const fetchFrontMin = 256
+// frontMin is the least value of session.front. Smaller sessions are always read whole.
+const frontMin = 256
 
-type partKey struct {
-	topic     string
-	id        [16]byte
-	partition int32
-}
-
-// sessionPart is a client's position in one partition, with the offsets in the last answer.
-type sessionPart struct {
-	topic       string
-	topicID     [16]byte
-	partition   int32
+// entry is a client's position in one partition, with the offsets in the last response.
+type entry struct {
+	Place
 	leaderEpoch int32
 	offset      int64
 	maxBytes    int32
@@ -83,33 +67,27 @@ type sessionPart struct {
 	dropped              bool
 }
 
-func (p *sessionPart) key() partKey { return partKey{p.topic, p.topicID, p.partition} }
-
-func newSessionPart(f *wire.FetchPartition, topic string) *sessionPart {
-	p := new(sessionPart)
+func newEntry(f *wire.FetchPartition, topic string) *entry {
+	p := new(entry)
 	p.begin(f, topic)
 	return p
 }
 
-func (p *sessionPart) begin(f *wire.FetchPartition, topic string) {
-	*p = sessionPart{topic: topic, topicID: f.TopicID, partition: f.Partition, sentHW: -1, sentLogStart: -1}
+func (p *entry) begin(f *wire.FetchPartition, topic string) {
+	*p = entry{Place: Place{topic, f.TopicID, f.Partition}, sentHW: -1, sentLogStart: -1}
 	p.take(f)
 }
 
-func (p *sessionPart) take(f *wire.FetchPartition) {
+func (p *entry) take(f *wire.FetchPartition) {
 	p.leaderEpoch, p.offset, p.maxBytes = f.LeaderEpoch, f.FetchOffset, f.MaxBytes
 }
 
-func (p *sessionPart) sameTopic(q *sessionPart) bool {
-	return p.topicID == q.topicID && p.topic == q.topic
-}
-
-func newFetchSessions(slots, partsMax int, now func() time.Time, names topicNames) *fetchSessions {
-	return &fetchSessions{slots: slots, partsMax: partsMax, now: now, names: names}
+func newSessionCache(slots, partsMax int, now func() time.Time, names topicNames) *sessionCache {
+	return &sessionCache{slots: slots, partsMax: partsMax, now: now, names: names}
 }
 
 // open reads the partitions of a request and finds or creates its session. It sets r.parts, r.session, r.sid and r.full.
-func (c *fetchSessions) open(r *fetchRequest, in *wire.FetchReader) int16 {
+func (c *sessionCache) open(r *fetchRequest, in *wire.FetchReader) int16 {
 	switch {
 	case r.h.SessionEpoch == -1: // no session, or the end of one
 		if r.h.SessionID != 0 {
@@ -139,44 +117,44 @@ func (r *fetchRequest) readAll(in *wire.FetchReader, names topicNames, keep bool
 	f := &r.named
 	ascending := true // all in one topic and in ascending order, so none is listed twice
 	for in.Next(f) {
-		if len(r.parts) > fetchPartitionsMax {
-			return // fetch refuses the request
+		if len(r.parts) > PartitionsMax {
+			return // Handle refuses the request
 		}
 		p := r.newPart(f, names(f.Topic), keep)
 		if n := len(r.parts); n > 0 {
-			ascending = ascending && r.parts[n-1].sameTopic(p) && r.parts[n-1].partition < p.partition
+			ascending = ascending && r.parts[n-1].sameTopic(&p.Place) && r.parts[n-1].Partition < p.Partition
 		}
-		r.parts = append(r.parts, fetchPart{sessionPart: p})
+		r.parts = append(r.parts, visit{entry: p})
 	}
 	for in.NextForgotten(f) {
 		continue
 	}
 	// In a small request duplicates do no harm.
-	if !ascending && len(r.parts) > fetchFreePartitions {
+	if !ascending && len(r.parts) > freePartitions {
 		r.parts = newestOfEach(r.parts)
 	}
 }
 
 // newPart returns a part in r.own if it may be reused after the request, and there is room.
-func (r *fetchRequest) newPart(f *wire.FetchPartition, topic string, keep bool) *sessionPart {
+func (r *fetchRequest) newPart(f *wire.FetchPartition, topic string, keep bool) *entry {
 	if n := len(r.parts); !keep && n < len(r.own) {
 		p := &r.own[n]
 		p.begin(f, topic)
 		return p
 	}
-	return newSessionPart(f, topic)
+	return newEntry(f, topic)
 }
 
 // newestOfEach keeps the last part of each partition.
-func newestOfEach(parts []fetchPart) []fetchPart {
-	place := make(map[partKey]int, len(parts))
+func newestOfEach(parts []visit) []visit {
+	place := make(map[Place]int, len(parts))
 	kept := parts[:0]
 	for _, p := range parts {
-		if i, ok := place[p.key()]; ok {
+		if i, ok := place[p.Place]; ok {
 			kept[i] = p
 			continue
 		}
-		place[p.key()] = len(kept)
+		place[p.Place] = len(kept)
 		kept = append(kept, p)
 	}
 	// Copied, because the array of all parts may be a thousand times as large.
@@ -184,7 +162,7 @@ func newestOfEach(parts []fetchPart) []fetchPart {
 }
 
 // create creates a session with r's partitions if the cache has room, or an old session that it can evict.
-func (c *fetchSessions) create(r *fetchRequest) {
+func (c *sessionCache) create(r *fetchRequest) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.now()
@@ -193,14 +171,14 @@ func (c *fetchSessions) create(r *fetchRequest) {
 			return
 		}
 	}
-	s := &fetchSession{epoch: 1, busy: true, used: now, index: make(map[partKey]*sessionPart, len(r.parts))}
+	s := &session{epoch: 1, busy: true, used: now, index: make(map[Place]*entry, len(r.parts))}
 	for s.id == 0 || c.find(s.id) != nil {
 		s.id = rand.Int32()
 	}
 	for i := range r.parts {
-		p := r.parts[i].sessionPart
+		p := r.parts[i].entry
 		s.parts = append(s.parts, p)
-		s.index[p.key()] = p
+		s.index[p.Place] = p
 	}
 	s.counted = len(s.parts)
 	c.sessions, c.parts = c.sessions+1, c.parts+s.counted
@@ -209,18 +187,18 @@ func (c *fetchSessions) create(r *fetchRequest) {
 }
 
 // find returns a session, or nil. It takes no lock.
-func (c *fetchSessions) find(id int32) *fetchSession {
+func (c *sessionCache) find(id int32) *session {
 	v, _ := c.byID.Load(id)
-	s, _ := v.(*fetchSession)
+	s, _ := v.(*session)
 	return s
 }
 
 // resize counts n more partitions for a session, or fewer. If there is no room for them, or the session was dropped
 // meanwhile, it returns false, and the session is gone.
-func (c *fetchSessions) resize(s *fetchSession, n int) bool {
+func (c *sessionCache) resize(s *session, n int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.dropped || c.parts+n > c.partsMax || s.counted+n > fetchPartitionsMax {
+	if s.dropped || c.parts+n > c.partsMax || s.counted+n > PartitionsMax {
 		c.drop(s)
 		return false
 	}
@@ -228,12 +206,12 @@ func (c *fetchSessions) resize(s *fetchSession, n int) bool {
 	return true
 }
 
-// evict drops the least recently used session if it has been idle for fetchSessionEvictAfter. mu must be held.
-func (c *fetchSessions) evict(now time.Time) bool {
-	var oldest *fetchSession
+// evict drops the least recently used session if it has been idle for evictAfter. mu must be held.
+func (c *sessionCache) evict(now time.Time) bool {
+	var oldest *session
 	var used time.Time
 	for _, v := range c.byID.Range {
-		s := v.(*fetchSession)
+		s := v.(*session)
 		if !s.mu.TryLock() { // against the lock order; a session that is locked is in use
 			continue
 		}
@@ -242,7 +220,7 @@ func (c *fetchSessions) evict(now time.Time) bool {
 		}
 		s.mu.Unlock()
 	}
-	if oldest == nil || now.Sub(used) < fetchSessionEvictAfter {
+	if oldest == nil || now.Sub(used) < evictAfter {
 		return false
 	}
 	c.drop(oldest)
@@ -250,7 +228,7 @@ func (c *fetchSessions) evict(now time.Time) bool {
 }
 
 // resume applies an incremental request to its session.
-func (c *fetchSessions) resume(r *fetchRequest, in *wire.FetchReader) int16 {
+func (c *sessionCache) resume(r *fetchRequest, in *wire.FetchReader) int16 {
 	s := c.find(r.h.SessionID)
 	if s == nil {
 		return errcode.FetchSessionIDNotFound
@@ -267,20 +245,20 @@ func (c *fetchSessions) resume(r *fetchRequest, in *wire.FetchReader) int16 {
 	s.busy, s.used = true, c.now()
 	f := &r.named
 	for in.Next(f) {
-		if p := s.index[partKey{c.names(f.Topic), f.TopicID, f.Partition}]; p != nil {
+		if p := s.index[Place{c.names(f.Topic), f.TopicID, f.Partition}]; p != nil {
 			p.take(f)
 			continue
 		}
 		if !c.resize(s, 1) { // the client then sends a full request, which is answered without a session
 			return errcode.FetchSessionIDNotFound
 		}
-		p := newSessionPart(f, c.names(f.Topic))
+		p := newEntry(f, c.names(f.Topic))
 		s.parts = append(s.parts, p)
-		s.index[p.key()] = p
+		s.index[p.Place] = p
 	}
 	forgot := false
 	for in.NextForgotten(f) {
-		k := partKey{c.names(f.Topic), f.TopicID, f.Partition}
+		k := Place{c.names(f.Topic), f.TopicID, f.Partition}
 		if p := s.index[k]; p != nil {
 			p.dropped, forgot = true, true
 			delete(s.index, k)
@@ -288,7 +266,7 @@ func (c *fetchSessions) resume(r *fetchRequest, in *wire.FetchReader) int16 {
 	}
 	if forgot {
 		before := len(s.parts)
-		s.parts = slices.DeleteFunc(s.parts, func(p *sessionPart) bool { return p.dropped })
+		s.parts = slices.DeleteFunc(s.parts, func(p *entry) bool { return p.dropped })
 		if !c.resize(s, len(s.parts)-before) {
 			return errcode.FetchSessionIDNotFound
 		}
@@ -303,23 +281,23 @@ func (c *fetchSessions) resume(r *fetchRequest, in *wire.FetchReader) int16 {
 }
 
 // widen adds the partitions behind the front of r's session to r.
-func (c *fetchSessions) widen(r *fetchRequest) {
+func (c *sessionCache) widen(r *fetchRequest) {
 	r.session.mu.Lock()
 	defer r.session.mu.Unlock()
 	r.addParts(r.session.parts[len(r.parts):])
 	r.partial = false
 }
 
-func (r *fetchRequest) addParts(parts []*sessionPart) {
+func (r *fetchRequest) addParts(parts []*entry) {
 	r.parts = slices.Grow(r.parts, len(parts))
 	for _, p := range parts {
-		r.parts = append(r.parts, fetchPart{sessionPart: p})
+		r.parts = append(r.parts, visit{entry: p})
 	}
 }
 
 // finish releases r's session. Partitions with records move to the end of the order, so that a busy one cannot starve the
 // others. In a large session those that have no records to give move behind the unread ones too.
-func (c *fetchSessions) finish(r *fetchRequest) {
+func (c *sessionCache) finish(r *fetchRequest) {
 	if r.session == nil {
 		return
 	}
@@ -330,26 +308,26 @@ func (c *fetchSessions) finish(r *fetchRequest) {
 	if len(s.parts) < len(r.parts) || len(s.parts) < 2 {
 		return
 	}
-	large, unread := len(s.parts) > fetchFrontMin, s.parts[len(r.parts):]
+	large, unread := len(s.parts) > frontMin, s.parts[len(r.parts):]
 	s.parts = s.parts[:0]
-	place := func(chosen func(p *fetchPart) bool) (n int) {
+	place := func(chosen func(p *visit) bool) (n int) {
 		for i := range r.parts {
 			if chosen(&r.parts[i]) {
-				s.parts, n = append(s.parts, r.parts[i].sessionPart), n+1
+				s.parts, n = append(s.parts, r.parts[i].entry), n+1
 			}
 		}
 		return n
 	}
-	place(func(p *fetchPart) bool { return p.out.RecordBytes == 0 && (p.passed || !large) })
+	place(func(p *visit) bool { return p.out.RecordBytes == 0 && (p.passed || !large) })
 	s.parts = append(s.parts, unread...)
-	place(func(p *fetchPart) bool { return p.out.RecordBytes == 0 && !p.passed && large })
-	served := place(func(p *fetchPart) bool { return p.out.RecordBytes > 0 })
+	place(func(p *visit) bool { return p.out.RecordBytes == 0 && !p.passed && large })
+	served := place(func(p *visit) bool { return p.out.RecordBytes > 0 })
 	if s.front = 0; r.misses > 0 {
-		s.front = max(2*served, fetchFrontMin)
+		s.front = max(2*served, frontMin)
 	}
 }
 
-func (c *fetchSessions) remove(id int32) {
+func (c *sessionCache) remove(id int32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s := c.find(id); s != nil {
@@ -358,7 +336,7 @@ func (c *fetchSessions) remove(id int32) {
 }
 
 // drop removes a session. A request that uses it is not affected. mu must be held.
-func (c *fetchSessions) drop(s *fetchSession) {
+func (c *sessionCache) drop(s *session) {
 	if !s.dropped {
 		s.dropped = true
 		c.byID.Delete(s.id)
@@ -367,43 +345,15 @@ func (c *fetchSessions) drop(s *fetchSession) {
 }
 
 // abandon removes the session of a malformed request, because the client cannot know which of its changes were applied.
-func (c *fetchSessions) abandon(r *fetchRequest) {
+func (c *sessionCache) abandon(r *fetchRequest) {
 	if r.session != nil {
 		c.remove(r.sid)
 	}
 }
 
-// count returns the number of sessions, for the metrics.
-func (c *fetchSessions) count() int {
+// count returns the number of sessions, and that of their partitions.
+func (c *sessionCache) count() (sessions, partitions int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.sessions
-}
-
-// resolve sets p.part to the partition, or returns the error code.
-func (p *fetchPart) resolve(b *Broker, version int16) int16 {
-	t := b.partitions.Topic(p.topic)
-	if version >= 13 {
-		t = b.partitions.TopicByID(p.topicID)
-	}
-	if t != nil {
-		p.part = t.Partition(p.partition)
-	}
-	if p.part == nil {
-		return b.view.Absent(p.topic, p.topicID, version >= 13, p.partition)
-	}
-	return 0
-}
-
-// changed reports whether an incremental answer must have this partition.
-func (p *fetchPart) changed() bool {
-	return p.out.RecordBytes > 0 || p.out.ErrorCode != 0 || p.out.PreferredReplica >= 0 || p.out.HighWatermark != p.sentHW || p.out.LogStartOffset != p.sentLogStart
-}
-
-// sent records the offsets that the answer has. After an error, changed remains true until an answer without one.
-func (p *fetchPart) sent() {
-	p.sentHW, p.sentLogStart = p.out.HighWatermark, p.out.LogStartOffset
-	if p.out.ErrorCode != 0 {
-		p.sentHW = -1
-	}
+	return c.sessions, c.parts
 }
