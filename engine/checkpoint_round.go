@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"millrace/engine/disabledrules"
@@ -40,15 +41,8 @@ func (w *segmentWriter) roundWithin(ctx context.Context, limit uint64) (bool, er
 	if err := w.checkpoint.prepare(); err != nil {
 		return false, err
 	}
-	var due []*Log
-	for _, l := range s.e.logsOf(s) {
-		l.mu.Lock()
-		dirty := l.dirtyLSN != 0 && l.dirtyLSN <= min(limit, durable)
-		l.mu.Unlock()
-		if dirty || l.stable.CheckpointDue.Load() {
-			due = append(due, l)
-		}
-	}
+	due := slices.DeleteFunc(w.dirty.toCover(min(limit, durable)), w.discardForgotten)
+	defer w.dirty.pruneDue()
 	for len(due) > 0 && ctx.Err() == nil {
 		n, err := w.cover(due[:min(len(due), roundLogsMax)])
 		if err != nil {
@@ -62,6 +56,19 @@ func (w *segmentWriter) roundWithin(ctx context.Context, limit uint64) (bool, er
 	w.deleteHealed()
 	w.rounds.Add(1)
 	return true, w.unlink()
+}
+
+// discardForgotten reports whether the engine has forgotten a log, because a checkpoint has its Drop or its creation has failed. Such a log
+// must get no further entry, and must not hold back the WAL.
+func (w *segmentWriter) discardForgotten(l *Log) bool {
+	if w.s.e.logByID(l.id) == l {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.stable.CheckpointDue.Store(false)
+	w.dirty.set(l, 0)
+	return true
 }
 
 // walUseInterval is the least time between two frames of recordWALUse.
@@ -114,7 +121,7 @@ func (w *segmentWriter) cover(logs []*Log) (n int, err error) {
 			// After a full disk all steps are repeated; after any other error there are none.
 			c.flush.Undo()
 			for _, l := range logs {
-				l.stable.CheckpointDue.Store(true) // the entry may have a change that no record has
+				l.stable.SetCheckpointDue() // the entry may have a change that no record has
 			}
 		}
 	}()
@@ -196,22 +203,14 @@ func (l *Log) snapshotBegins() uint64 {
 func (l *Log) snapshotDurable() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.dirtyLSN = l.nextDirty
+	l.s.writer.dirty.set(l, l.nextDirty)
 	l.inSnap = false
 }
 
 // advanceReplay finds the oldest record that the checkpoint does not cover, writes its LSN to the checkpoint and frees
 // the WAL files below it.
 func (w *segmentWriter) advanceReplay(durable uint64) error {
-	s := w.s
-	replay := durable + 1
-	for _, l := range s.e.logsOf(s) {
-		l.mu.Lock()
-		if l.dirtyLSN != 0 && l.dirtyLSN < replay {
-			replay = l.dirtyLSN
-		}
-		l.mu.Unlock()
-	}
+	replay := w.dirty.oldest(durable + 1)
 	if disabledrules.RecycleEarly {
 		if err := w.recycle(durable + 1); err != nil {
 			return err

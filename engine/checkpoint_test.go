@@ -198,7 +198,7 @@ func TestFramesStayReadable(t *testing.T) {
 		for id := range int64(50_000) {
 			l.stable.Producers.Apply(batch.Header{ProducerID: id, NumRecords: 1})
 		}
-		l.stable.CheckpointDue.Store(true)
+		l.stable.SetCheckpointDue()
 	}
 	w := e.shards[0].writer
 	if _, err := w.round(^uint64(0)); err != nil {

@@ -21,16 +21,17 @@ func (l *Log) HoldDeletions(from int64) { l.clean.Hold(from) }
 // DeletionsHeldFrom returns the offset that HoldDeletions was last given.
 func (l *Log) DeletionsHeldFrom() int64 { return l.clean.Held() }
 
-func (e *Engine) newCleaner() *compact.Cleaner {
-	return compact.New(compact.Options{
+func (e *Engine) cleanerOptions() compact.Options {
+	return compact.Options{
 		Logs:       e.compactedLogs,
+		Cleanable:  func(l compact.Log) bool { return e.TrustsClock() && l.(compactedLog).l.cleanable() },
 		Limits:     func() compact.Limits { return e.o.Cleaner() },
 		BatchBytes: e.CommitBatchBytes(),
 		Now:        e.now,
 		Stopped:    func() bool { return e.refusal() != nil },
 		Warn:       e.warn,
 		Fail:       e.fail,
-	})
+	}
 }
 
 // compactedLogs returns the logs that may be cleaned now.
@@ -38,12 +39,14 @@ func (e *Engine) compactedLogs() (logs []compact.Log) {
 	if !e.TrustsClock() {
 		return nil
 	}
-	for _, l := range e.Logs() {
-		if l.config().Compact && !l.tiered() && l.Quarantined() == "" {
-			logs = append(logs, compactedLog{l})
-		}
+	for _, l := range e.logsWhere((*Log).cleanable) {
+		logs = append(logs, compactedLog{l})
 	}
 	return logs
+}
+
+func (l *Log) cleanable() bool {
+	return l.hasRecords() && l.config().Compact && !l.tiered() && l.Quarantined() == ""
 }
 
 // runCompaction starts workers whenever the backoff is over, as many as CleanerOptions.Threads.

@@ -318,7 +318,7 @@ func (s *compactionSim) ringStart() int64 {
 }
 
 func (s *compactionSim) round() {
-	s.l.stable.CheckpointDue.Store(true)
+	s.l.stable.SetCheckpointDue()
 	if _, err := s.e.shards[0].writer.round(^uint64(0)); err != nil {
 		s.fatal("round: %v", err)
 	}
@@ -355,7 +355,7 @@ func (s *compactionSim) compactAndCut() {
 	s.aim = 0
 	for range 3 {
 		if !s.disk.PowerIsOut() {
-			s.l.stable.CheckpointDue.Store(true)
+			s.l.stable.SetCheckpointDue()
 			_, _ = s.e.shards[0].writer.round(^uint64(0))
 		}
 	}

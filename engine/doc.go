@@ -94,6 +94,7 @@
 //	    Log.mu             the head
 //	      Shard.mu         open and closed commits, WAL files, slabs; a few instructions
 //	      Log.endMu        the ends
+//	      dirtyLogs.mu     the logs that checkpoints must still cover
 //	Engine.metaMu          held during I/O, nothing inside
 //	Shard.polling          Poll against release; outermost on the driver
 //

@@ -141,7 +141,7 @@ func Open(o Options) (*Engine, error) {
 		eraser:   disk.NewEraser(),
 	}
 	e.fs, e.puncher.e, e.moveOut.e = patientFS{o.FS, e}, e, e
-	e.cleaner = e.newCleaner()
+	e.cleaner = compact.New(e.cleanerOptions())
 	if err := e.open(); err != nil {
 		e.release()
 		return nil, err
@@ -210,6 +210,9 @@ func (e *Engine) open() error {
 		return err
 	}
 	e.dropDuplicateLogs()
+	for _, s := range e.shards {
+		s.writer.dirty.reset(e.logsOf(s))
+	}
 	if err := e.findOrphanFiles(); err != nil {
 		return err
 	}
@@ -338,16 +341,22 @@ func (e *Engine) Log(id TopicID, partition int32) *Log {
 }
 
 // Logs returns all logs in order of creation.
-func (e *Engine) Logs() []*Log {
+func (e *Engine) Logs() []*Log { return e.logsWhere(func(*Log) bool { return true }) }
+
+// logsWhere returns the logs that match, in order of creation. match is called with the lock of the registry.
+func (e *Engine) logsWhere(match func(*Log) bool) (list []*Log) {
 	e.mu.RLock()
-	list := make([]*Log, 0, len(e.logs))
 	for _, l := range e.logs {
-		list = append(list, l)
+		if match(l) {
+			list = append(list, l)
+		}
 	}
 	e.mu.RUnlock()
-	slices.SortFunc(list, func(a, b *Log) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(list, byCreation)
 	return list
 }
+
+func byCreation(a, b *Log) int { return cmp.Compare(a.id, b.id) }
 
 // logsOf returns the logs of a shard in order of creation, those included whose Drop no
 // checkpoint has yet.
@@ -360,15 +369,17 @@ func (e *Engine) logsOf(s *Shard) []*Log {
 		}
 	}
 	e.mu.RUnlock()
-	slices.SortFunc(list, func(a, b *Log) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(list, byCreation)
 	return list
 }
 
 // logOf returns the log of a segment, or nil if a checkpoint has its Drop.
-func (e *Engine) logOf(g *segments.Segment) *Log {
+func (e *Engine) logOf(g *segments.Segment) *Log { return e.logByID(g.LogID()) }
+
+func (e *Engine) logByID(id uint64) *Log {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
-	return e.byID[g.LogID()]
+	return e.byID[id]
 }
 
 // forget removes logs from the registry.

@@ -75,6 +75,7 @@ type Log struct {
 	firstEnded    atomic.Int64 // offset of the oldest marker that was not below the high watermark yet
 
 	queued atomic.Bool // the log is in segmentWriter.queue
+	dirty  dirtyPlace
 
 	// Driver only.
 	inNotify      bool  // the log is in Shard.notify
@@ -120,6 +121,7 @@ func newLog(e *Engine, s *Shard, id uint64, c format.CreatePayload) *Log {
 	if e.o.Suspect != nil {
 		l.stable.Suspect = func(from, to int64, cause error) { e.o.Suspect(l, from, to, cause) }
 	}
+	l.stable.OnCheckpointDue = func() { s.writer.dirty.addDue(l) }
 	l.stable.SetIndexInterval(indexInterval(&unset))
 	l.cfg.Store(&unset)
 	l.leaderEpoch.Store(-1)
@@ -164,11 +166,14 @@ func (l *Log) Config() LogConfig { return *l.config() }
 // until the directory has noted it, a moment later.
 func (l *Log) SetConfig(c LogConfig) {
 	c = c.withDefaults()
-	if was := l.cfg.Swap(&c); was != &unset && (tighter(was.RetentionBytes, c.RetentionBytes) != was.RetentionBytes || tighter(was.RetentionMillis, c.RetentionMillis) != was.RetentionMillis) {
+	was := l.cfg.Swap(&c)
+	if was != &unset && (tighter(was.RetentionBytes, c.RetentionBytes) != was.RetentionBytes || tighter(was.RetentionMillis, c.RetentionMillis) != was.RetentionMillis) {
 		l.lowered.Store(true)
 	}
 	l.stable.SetIndexInterval(indexInterval(&c))
-	l.e.unflushed.due.Store(true)
+	if u := &l.e.unflushed; c.FlushMessages > 1 || was.FlushMessages > 1 || l.named.Load() || !u.known.Load() {
+		u.due.Store(true)
+	}
 }
 
 // LogStartOffset is the first offset that clients may read. In a tiered log it may be below LocalStart.
@@ -342,6 +347,7 @@ func (l *Log) forgetBefore(offset int64) {
 func (l *Log) touched(lsn uint64) {
 	if l.dirtyLSN == 0 {
 		l.dirtyLSN = lsn
+		l.s.writer.dirty.add(l)
 	}
 	if l.inSnap && l.nextDirty == 0 {
 		l.nextDirty = lsn

@@ -14,6 +14,9 @@ func (l *Log) SizeBytes() int64 {
 	return n + l.stable.Bytes()
 }
 
+// hasRecords reports whether the log has an offset above its start. It takes no lock.
+func (l *Log) hasRecords() bool { return l.appendedEnd.Load() > l.logStart.Load() }
+
 // SegmentInfo describes one segment.
 type SegmentInfo struct {
 	BaseOffset, NextOffset int64
@@ -39,7 +42,7 @@ func (l *Log) Corrupt(offset int64, reason error) error { return l.stable.Corrup
 
 // askForCheckpoint asks for a round that covers this log.
 func (l *Log) askForCheckpoint() {
-	l.stable.CheckpointDue.Store(true)
+	l.stable.SetCheckpointDue()
 	l.s.writer.urgent.Store(true)
 	l.s.writer.poke()
 }

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 
 	"millrace/engine/batch"
+	"millrace/engine/segments"
 )
 
 // OffsetForTimestamp returns the first record whose timestamp is at or after ts: its
@@ -46,24 +47,22 @@ func (l *Log) MaxTimestampOffset() (offset, timestamp int64, epoch int32, ok boo
 // oldestHeld is the first offset that counts for MaxTimestampOffset: the base of the segment in which the log starts,
 // or the first offset that has not been moved. The ring may hold records of deleted segments below it.
 func (l *Log) oldestHeld() int64 {
-	start := l.LocalStart()
-	v := l.stable.View()
-	for _, g := range v.Segments {
+	start, base := l.LocalStart(), int64(-1)
+	v := l.stable.Visit(func(g segments.Info, _, _ int64) bool {
 		if g.Next > start {
-			return g.Base
+			base = g.Base
 		}
+		return base < 0
+	})
+	if base < 0 {
+		return v.End
 	}
-	return v.End
+	return base
 }
 
 // maxTimestamp is the largest timestamp in segments and ring from an offset on, -1 if there is none.
 func (l *Log) maxTimestamp(from int64) int64 {
-	newest := int64(-1)
-	for _, g := range l.stable.View().Segments {
-		if g.Base >= from {
-			newest = max(newest, g.MaxTime)
-		}
-	}
+	newest := l.stable.MaxTime(from)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range l.tail.live() {
@@ -98,22 +97,21 @@ func (l *Log) firstSince(ts, from int64) (offset, timestamp int64, epoch int32, 
 
 // firstBatch returns a copy of the first batch that matches, or nil. What matches is at or after ts and ends at or above from.
 func (l *Log) firstBatch(ts, from int64, match func(*batch.Header) bool) ([]byte, error) {
-	list := l.stable.View().Segments
 	l.mu.Lock()
-	seen, limit := int64(0), l.segmentLimit()
+	limit := l.segmentLimit()
 	l.mu.Unlock()
 	inSegment := func(h *batch.Header) bool { return h.NextOffset() <= limit && match(h) }
-	for _, g := range list {
-		g = g.Info() // it may have grown during the search of the others
-		if g.MaxTime >= ts && g.Next > from && g.Base < limit {
-			b, err := g.FirstBatchFrom(ts, from, inSegment)
-			if b != nil || err != nil {
-				return b, l.stable.Report(g.Base, g.Next, err)
-			}
+	for at := from; ; {
+		g, next := l.stable.LocateTime(at, ts)
+		if g.Segment == nil || g.Base >= limit {
+			return l.firstInTail(min(next, limit), limit, match)
 		}
-		seen = max(seen, min(g.Next, limit))
+		b, err := g.FirstBatchFrom(ts, from, inSegment)
+		if b != nil || err != nil {
+			return b, l.stable.Report(g.Base, g.Next, err)
+		}
+		at = next // the segment is searched again if it has grown meanwhile
 	}
-	return l.firstInTail(seen, limit, match)
 }
 
 // firstInTail searches the ring from offset on.

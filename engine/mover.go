@@ -183,7 +183,7 @@ func (m *mover) applyOp(l *Log, op *logOp) error {
 	st.Seq = op.seq
 	if st.HasObsolete() || st.Dropped {
 		// The next checkpoint frees the space of the files and the memory of the log.
-		st.CheckpointDue.Store(true)
+		st.SetCheckpointDue()
 		m.s.writer.urgent.Store(true)
 	}
 	l.mu.Lock()

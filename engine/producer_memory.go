@@ -137,7 +137,7 @@ func (e *Engine) expireProducers(logs []*Log, now int64, trusted bool) {
 			expiration = l.producerExpiration(crowded)
 		}
 		if l.expireProducers(now, expiration) && crowded {
-			l.stable.CheckpointDue.Store(true) // or the next opening would load them again
+			l.stable.SetCheckpointDue() // or the next opening would load them again
 		}
 	}
 	m := e.o.ProducerMemory

@@ -157,22 +157,19 @@ func (c *LogConfig) expired(g *segments.Info, ended, now int64) bool {
 // and not above upTo, oldest first, if they are flushed here and acknowledged by all in-sync replicas.
 func (l *Log) retainedFrom(now int64, cfg *LogConfig, from, upTo int64) int64 {
 	l.mu.Lock()
-	total := l.unmoved
+	unmoved := l.unmoved
 	l.mu.Unlock()
-	v := l.stable.View()
-	total += v.Bytes
-	start := max(v.Start, from)
+	start := from
 	settled := min(l.durableEnd.Load(), l.highWater.Load(), upTo)
-	for i := range v.Segments {
-		g, ended := &v.Segments[i], v.Segments[min(i+1, len(v.Segments)-1)].Created
-		tooMuch := cfg.RetentionBytes >= 0 && total-g.Bytes >= cfg.RetentionBytes
-		if g.Next > from && (!g.Sealed || g.Next > settled || !tooMuch && !cfg.expired(g, ended, now)) {
-			break
+	v := l.stable.Visit(func(g segments.Info, ended, rest int64) bool {
+		tooMuch := cfg.RetentionBytes >= 0 && unmoved+rest-g.Bytes >= cfg.RetentionBytes
+		if g.Next > from && (!g.Sealed || g.Next > settled || !tooMuch && !cfg.expired(&g, ended, now)) {
+			return false
 		}
-		total -= g.Bytes
 		start = max(start, g.Next)
-	}
-	return start
+		return true
+	})
+	return max(start, v.Start)
 }
 
 // sealExpired seals an active segment that has outlived retention.ms or segment.ms, so that it can be deleted or
@@ -195,7 +192,8 @@ func (l *Log) sealExpired(now int64, cfg *LogConfig) error {
 	if st.Dropped || st.Active().Segment != g.Segment {
 		return nil
 	}
-	m := newMover(l.s)
+	m := l.s.writer.spareMovers.Get().(*mover)
+	defer l.s.writer.spareMovers.Put(m)
 	var err error
 	if due {
 		err = m.out.Seal(l.stable)
@@ -207,7 +205,7 @@ func (l *Log) sealExpired(now int64, cfg *LogConfig) error {
 		st.ActiveSince(since)
 		err = m.out.Seal(l.stable)
 	}
-	l.stable.CheckpointDue.Store(true)
+	l.stable.SetCheckpointDue()
 	if err != nil && !disk.NoSpace(err) {
 		l.e.fail(err)
 	}

@@ -24,6 +24,9 @@ type segmentWriter struct {
 	mover *mover // of step
 	spare []*Log
 
+	spareMovers sync.Pool // of *mover, for other threads
+	dirty       dirtyLogs
+
 	roundWake  chan struct{} // capacity 1
 	roundMover *mover        // of stepRound
 	zeroPace   pace          // of the zeros that fill new WAL files
@@ -42,11 +45,12 @@ type segmentWriter struct {
 
 func newSegmentWriter(s *Shard) *segmentWriter {
 	return &segmentWriter{
-		s:          s,
-		wake:       make(chan struct{}, 1),
-		roundWake:  make(chan struct{}, 1),
-		mover:      newMover(s),
-		roundMover: newMover(s),
+		s:           s,
+		wake:        make(chan struct{}, 1),
+		roundWake:   make(chan struct{}, 1),
+		mover:       newMover(s),
+		roundMover:  newMover(s),
+		spareMovers: sync.Pool{New: func() any { return newMover(s) }},
 	}
 }
 
@@ -256,18 +260,6 @@ const (
 	roundLogsFew = 64
 )
 
-// dirtyLogs counts the logs that a round up to limit has to cover.
-func (w *segmentWriter) dirtyLogs(limit uint64) (n int) {
-	for _, l := range w.s.e.logsOf(w.s) {
-		l.mu.Lock()
-		if l.dirtyLSN != 0 && l.dirtyLSN <= limit {
-			n++
-		}
-		l.mu.Unlock()
-	}
-	return n
-}
-
 func (w *segmentWriter) stepWAL() (bool, error) {
 	s := w.s
 	s.mu.Lock()
@@ -295,7 +287,7 @@ func (w *segmentWriter) stepWAL() (bool, error) {
 			unmade = 0 // existing files become free; a new one would take the last of the room
 		}
 	}
-	if unmade > 0 && !short && !held && total >= s.e.o.walBytesFew && w.dirtyLogs(limit) <= roundLogsFew {
+	if unmade > 0 && !short && !held && total >= s.e.o.walBytesFew && !w.dirty.moreThan(roundLogsFew, limit) {
 		// A round over few logs costs less than a new file, whose blocks must all be written first.
 		unmade, ahead = 0, walFilesReady+1
 	}

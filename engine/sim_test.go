@@ -1130,6 +1130,9 @@ func (s *sim) checkCoverage() {
 		if l.dirtyLSN != 0 && l.dirtyLSN < w.checkpoint.replayLSN {
 			s.fatal("%s: dirty LSN %d, replay LSN is %d", l, l.dirtyLSN, w.checkpoint.replayLSN)
 		}
+		if due := l.stable.CheckpointDue.Load(); (due || l.dirtyLSN != 0) != slices.Contains(w.dirty.toCover(^uint64(0)), l) {
+			s.fatal("%s: dirty LSN %d, due is %v, and a round thinks otherwise", l, l.dirtyLSN, due)
+		}
 		l.mu.Unlock()
 	}
 }

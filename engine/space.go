@@ -60,7 +60,7 @@ func (e *Engine) FreeBytes() int64 {
 
 // unmoved is how many bytes of the rings still need room in segments.
 func (e *Engine) unmoved() (bytes int64) {
-	for _, l := range e.Logs() {
+	for _, l := range e.logsWhere((*Log).hasRecords) {
 		l.mu.Lock()
 		bytes += l.unmoved
 		l.mu.Unlock()

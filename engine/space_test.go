@@ -363,7 +363,7 @@ func TestAFlushIsNotRepeatedForWantOfSpace(t *testing.T) {
 	})
 	w := e.shards[0].writer
 	w.urgent.Store(true)
-	l.stable.CheckpointDue.Store(true)
+	l.stable.SetCheckpointDue()
 	w.stepRound()
 	sim.SetFaults(nil)
 	if e.Failed() == nil {

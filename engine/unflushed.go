@@ -20,11 +20,11 @@ const unflushedMax = 32 << 20 // bytes of the file
 // show it afterwards, because they may have changed since. A log with flush.messages above 1 waits for flushes until
 // the file names it. It stays named until its setting is 1 again and everything that it acknowledged is flushed.
 type unflushed struct {
-	due atomic.Bool // the file may have to change: a log was given settings
+	due   atomic.Bool // the file may have to change: it is not known, or a log that concerns it was given settings
+	known atomic.Bool // the file exists and could be read
 
-	mu    sync.Mutex // guards known and logs once the engine is open, and is held while the file is written
-	known bool       // the file exists and could be read
-	logs  []uint64   // the ids that the file names, in order
+	mu   sync.Mutex // guards logs once the engine is open, and is held while the file is written
+	logs []uint64   // the ids that the file names, in order
 }
 
 // unset are the settings of a log that was given none since the directory was opened. The file still names such a log,
@@ -49,7 +49,8 @@ func (e *Engine) readUnflushed() error {
 		e.unflushed.logs = nil
 		return nil
 	}
-	e.unflushed.known, e.report.UnflushedKnown = true, true
+	e.unflushed.known.Store(true)
+	e.report.UnflushedKnown = true
 	for _, id := range e.unflushed.logs {
 		if l := e.byID[id]; l != nil && !l.dropped {
 			l.named.Store(true)
@@ -69,7 +70,7 @@ func (e *Engine) noteUnflushed() {
 	}
 	var ids []uint64
 	var relaxed []*Log
-	for _, l := range e.Logs() {
+	for _, l := range e.logsWhere(func(l *Log) bool { return l.config().FlushMessages > 1 || l.named.Load() }) {
 		switch {
 		case l.config().FlushMessages > 1:
 			relaxed = append(relaxed, l)
@@ -84,7 +85,7 @@ func (e *Engine) noteUnflushed() {
 		}
 		ids = append(ids, l.id)
 	}
-	if !u.known || !slices.Equal(ids, u.logs) {
+	if !u.known.Load() || !slices.Equal(ids, u.logs) {
 		b, err := json.Marshal(append([]uint64{}, ids...))
 		if err == nil {
 			err = disk.WriteFileAtomic(e.fs, e.o.path(format.UnflushedName), b)
@@ -96,7 +97,8 @@ func (e *Engine) noteUnflushed() {
 			}
 			return
 		}
-		u.known, u.logs = true, ids
+		u.known.Store(true)
+		u.logs = ids
 	}
 	for _, l := range relaxed {
 		l.named.Store(true)

@@ -80,9 +80,10 @@ var (
 type Cleaner struct {
 	o Options
 
-	mu   sync.Mutex
-	paid time.Time // until then the bytes so far use up Limits.BytesPerSecond
-	soon bool      // a log waits only for the flush of its newest segments
+	mu    sync.Mutex
+	paid  time.Time // until then the bytes so far use up Limits.BytesPerSecond
+	soon  bool      // a log waits only for the flush of its newest segments
+	queue []Log     // the rest of those that the last search has found due
 }
 
 // New returns a Cleaner.
@@ -107,9 +108,11 @@ func (c *Cleaner) IsSoon() bool {
 // Worker cleans one log after the other. It is not safe for concurrent use.
 type Worker struct {
 	*Cleaner
-	sleep  func(time.Duration) // nil: it never rests
-	bytes  int                 // read and written since the last rest
-	rested time.Time           // end of the last rest
+	sleep    func(time.Duration) // nil: it never rests
+	bytes    int                 // read and written since the last rest
+	rested   time.Time           // end of the last rest
+	searched bool
+	buf      []byte // of the segment builder; nil until one is needed
 }
 
 // NewWorker returns a Worker that rests with sleep now and then, or never if sleep is nil.
@@ -117,12 +120,21 @@ func (c *Cleaner) NewWorker(sleep func(time.Duration)) *Worker {
 	return &Worker{Cleaner: c, sleep: sleep}
 }
 
-// Step cleans the log that needs it most. It returns false if none is due.
+// Step cleans the next log of those that are due. It returns false if a new search finds none.
 func (w *Worker) Step() bool {
 	if w.o.Stopped() {
 		return false
 	}
-	j := w.next(w.o.Logs(), w.o.Now())
+	j := w.next()
+	if j == nil {
+		if w.searched && w.sleep != nil {
+			// Logs that become due one after the other share a search, and a checkpoint has time to flush what the last one has sealed.
+			w.sleep(min(FlushWait, w.o.Limits().Backoff))
+		}
+		w.searched = true
+		w.search()
+		j = w.next()
+	}
 	if j == nil {
 		return false
 	}
@@ -132,34 +144,6 @@ func (w *Worker) Step() bool {
 	defer w.mu.Unlock()
 	j.state.busy, j.state.retryAt = false, w.o.Now().Add(wait)
 	return true
-}
-
-// next returns the job for the log that needs it most, or nil.
-func (w *Worker) next(logs []Log, now time.Time) *job {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	var worst *job
-	for _, l := range logs {
-		s := l.State()
-		if s.busy || now.Before(s.retryAt) {
-			continue
-		}
-		if err := l.SealAged(now); err != nil {
-			return nil
-		}
-		j := w.prepare(l, now)
-		if j != nil && j.plan.due && !s.recalled {
-			s.recalled, s.upTo = true, j.lastCleanPoint()
-			j = w.prepare(l, now)
-		}
-		if j != nil && j.plan.due && (worst == nil || j.plan.ratio() > worst.plan.ratio()) {
-			worst = j
-		}
-	}
-	if worst != nil {
-		worst.state.busy = true
-	}
-	return worst
 }
 
 // clean runs a job and handles its error. It returns how long to leave the log alone.

@@ -42,7 +42,6 @@ type job struct {
 	scan     format.BatchScanner
 	gone     map[int64]bool // offsets of markers that this job has removed
 	out      []byte         // one filtered batch
-	buf      []byte         // of the segment builder
 
 	// unfiltered is set once a batch had to stay as it is. Later tombstones may delete records of it, so they stay too.
 	unfiltered   bool
@@ -362,10 +361,10 @@ func (j *job) begin(old []segments.Info) (*segments.Builder, error) {
 	if room := j.l.Room(); room < size {
 		return nil, fmt.Errorf("%w: %d bytes may be used, %d are wanted", errRoom, max(room, 0), size)
 	}
-	if j.buf == nil {
-		j.buf = disk.AlignedAlloc(writeBytes)
+	if j.w.buf == nil {
+		j.w.buf = disk.AlignedAlloc(writeBytes)
 	}
-	return j.list.NewBuilder(old, j.buf, window.Compaction)
+	return j.list.NewBuilder(old, j.w.buf, window.Compaction)
 }
 
 // copyUnchanged copies the batches of a segment that lie below an offset. It has a scanner of its own, because the

@@ -9,6 +9,8 @@ import (
 type Options struct {
 	Logs   func() []Log  // those that may be cleaned now
 	Limits func() Limits // is asked before each use
+	// Cleanable reports whether Logs would still return a log. It may be nil if that never changes.
+	Cleanable func(Log) bool
 	// BatchBytes is the size of the largest batch that replicas of all versions take.
 	BatchBytes int
 

@@ -321,7 +321,7 @@ func (a *Appender) seal() error {
 	if g.pins != nil {
 		g.pins.Unswept.Store(true) // it pins no later files any more
 	}
-	l.CheckpointDue.Store(true)
+	l.SetCheckpointDue()
 	a.closeFile()
 	a.seg = nil
 	a.rewind()

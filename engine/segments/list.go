@@ -26,8 +26,11 @@ type List struct {
 
 	indexInterval atomic.Int64
 
-	// CheckpointDue is set when the next checkpoint must include the List although no record is uncovered.
+	// CheckpointDue is set when the next checkpoint must include the List although no record is uncovered. After recovery only
+	// SetCheckpointDue may set it.
 	CheckpointDue atomic.Bool
+	// OnCheckpointDue is called by SetCheckpointDue. It is set before the List is used, and must not block.
+	OnCheckpointDue func()
 
 	// Suspect is told of damage that a reader has met within the offsets [from, to). It is set before the List is used, and must not block.
 	Suspect func(from, to int64, cause error)
@@ -92,6 +95,13 @@ func (l *List) String() string { return l.name }
 // SetIndexInterval sets the distance of new index entries in bytes.
 func (l *List) SetIndexInterval(bytes int64) { l.indexInterval.Store(bytes) }
 
+// SetCheckpointDue makes the next checkpoint include the List.
+func (l *List) SetCheckpointDue() {
+	if l.CheckpointDue.Store(true); l.OnCheckpointDue != nil {
+		l.OnCheckpointDue()
+	}
+}
+
 // View is the state of a List at one moment.
 type View struct {
 	Start, End int64 // log start and next offset
@@ -109,6 +119,51 @@ func (l *List) View() View {
 		v.Segments[i] = g.info()
 	}
 	return v
+}
+
+// Visit calls visit for the segments, oldest first, until it returns false. following is when the next segment began, or else this
+// one, and rest is the size of this segment and all later ones. Visit returns the present state without segments. It holds the lock that
+// readers need, so visit must be short.
+func (l *List) Visit(visit func(g Info, following, rest int64) bool) View {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	rest := l.size
+	for i, g := range l.segments {
+		if !visit(g.info(), l.segments[min(i+1, len(l.segments)-1)].created, rest) {
+			break
+		}
+		rest -= g.bytes()
+	}
+	return View{Start: l.start, End: l.end, Bytes: l.size, Written: l.written}
+}
+
+// LocateTime returns the first segment that ends above an offset and has a timestamp at or after ts, and the offset at which that segment
+// ends. Without one it returns a zero Info, and the end of the last segment or 0.
+func (l *List) LocateTime(offset, ts int64) (_ Info, next int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, g := range l.segments[l.search(offset):] {
+		if g.maxTime >= ts {
+			return g.info(), g.next
+		}
+	}
+	if n := len(l.segments); n > 0 {
+		next = l.segments[n-1].next
+	}
+	return Info{}, next
+}
+
+// MaxTime is the largest timestamp of the segments that begin at or above an offset, -1 if there is none.
+func (l *List) MaxTime(from int64) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	newest := int64(-1)
+	for _, g := range l.segments {
+		if g.base >= from {
+			newest = max(newest, g.maxTime)
+		}
+	}
+	return newest
 }
 
 // Bytes is the size of all batches.
@@ -152,10 +207,15 @@ func (l *List) LastNext() int64 {
 func (l *List) Locate(offset int64) Info {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if i := sort.Search(len(l.segments), func(i int) bool { return l.segments[i].next > offset }); i < len(l.segments) {
+	if i := l.search(offset); i < len(l.segments) {
 		return l.segments[i].info()
 	}
 	return Info{}
+}
+
+// search returns the index of the first segment that ends above an offset. mu must be held.
+func (l *List) search(offset int64) int {
+	return sort.Search(len(l.segments), func(i int) bool { return l.segments[i].next > offset })
 }
 
 // Damaged reports whether the log misses a file or is quarantined in the checkpoint. The write lock must be held.
