@@ -46,6 +46,9 @@ const (
 	NoTimestamp  = int64(-1)
 )
 
+// ChecksumFrom is the position in a batch from which on its CRC covers it.
+const ChecksumFrom = posAttributes
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Header is the decoded fixed part of a batch.

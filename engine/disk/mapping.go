@@ -30,7 +30,20 @@ func Unmap(m []byte) { _ = unix.Munmap(m) }
 
 // Touch faults in the pages of a part of a mapping, so that a system call need not, and copies its first bytes to head. It blocks
 // if they are not in the page cache.
-func Touch(part, head []byte) (err error) {
+func Touch(part, head []byte) error {
+	return Guard(func() error {
+		head[0] = part[len(part)-1]
+		for at := 0; at < len(part); at += pageBytes {
+			head[0] |= part[at]
+		}
+		keepReads(head)
+		copy(head, part)
+		return nil
+	})
+}
+
+// Guard calls a function that reads a mapping. It returns ErrFault if the disk cannot deliver a page.
+func Guard(read func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		r := recover()
@@ -40,13 +53,7 @@ func Touch(part, head []byte) (err error) {
 			panic(r)
 		}
 	}()
-	head[0] = part[len(part)-1]
-	for at := 0; at < len(part); at += pageBytes {
-		head[0] |= part[at]
-	}
-	keepReads(head)
-	copy(head, part)
-	return nil
+	return read()
 }
 
 var pageBytes = os.Getpagesize()

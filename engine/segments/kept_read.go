@@ -106,6 +106,8 @@ func (x *keptRead) collect(pos int64, q *Request) error {
 		}
 		if err == nil && item.IsStub() {
 			err = x.open(item.Kept.File)
+		} else if err == nil {
+			err = x.r.checksum(&item, pos)
 		}
 		if err != nil && bytes == 0 {
 			return err
@@ -183,6 +185,9 @@ func (x *keptRead) keptSpan(dst []Span, first int, item *format.Item, inMemory b
 	f, at, size := x.file(item.Kept.File), item.Kept.Pos, item.Size()
 	if inMemory || !f.cached || f.Fd() == disk.NoFD || size < copyBelow {
 		mem, err := x.r.g.readBatch(f, item)
+		if err == nil {
+			err = x.verifyMemory(f, item, mem)
+		}
 		if err != nil {
 			return dst, err
 		}
@@ -193,6 +198,9 @@ func (x *keptRead) keptSpan(dst []Span, first int, item *format.Item, inMemory b
 		err = disk.Await(f, at, at+int64(size))
 	}
 	if err := x.r.g.checkBatch(f, item, x.head, err); err != nil {
+		return dst, err
+	}
+	if err := x.verifyFile(f, item); err != nil {
 		return dst, err
 	}
 	if n := len(dst); n > first && dst[n-1].Owner == Releaser(keptUse{f.openFile, x.r.g}) && dst[n-1].Pos+int64(dst[n-1].Len) == at {

@@ -75,7 +75,7 @@ func (x *keptRead) mapFile(f *keptOpen) bool {
 func (x *keptRead) shortSpan(dst []Span, first int, item *format.Item, inMemory bool) ([]Span, error) {
 	switch f := x.file(item.Kept.File); {
 	case f.mapped != nil:
-		if b := f.mapped.batch(item, x.head); b != nil {
+		if b := f.mapped.batch(item, x.head, x.r.verifies); b != nil {
 			f.mapped.refs.Add(1)
 			return append(dst, Span{Mem: b, Len: len(b), Budgeted: true, Mapped: true, Owner: f.mapped}), nil
 		}
@@ -86,19 +86,26 @@ func (x *keptRead) shortSpan(dst []Span, first int, item *format.Item, inMemory 
 	return x.keptSpan(dst, first, item, inMemory) // it also names the damage that a mapping has met
 }
 
-// batch returns the batch of a stub with its pages mapped, or nil if the mapping does not have it.
-func (u *mappedUse) batch(item *format.Item, head []byte) []byte {
+// batch returns the batch of a stub with its pages mapped, or nil if the mapping does not have it. With verify, it must be intact.
+func (u *mappedUse) batch(item *format.Item, head []byte, verify bool) []byte {
 	from, to := item.Kept.Pos, item.Kept.Pos+int64(item.Size())
 	if to > int64(len(u.m.mem)) || disk.Touch(u.m.mem[from:to], head) != nil || !item.Matches(head) {
 		return nil
 	}
-	return u.m.mem[from:to:to]
+	b := u.m.mem[from:to:to]
+	if verify && disk.Guard(func() error { return item.Verify(b) }) != nil {
+		return nil
+	}
+	return b
 }
 
 // gather reads a kept batch into the buffer. It appends a span, or extends the last one from dst[first] on if that is in the buffer too.
 func (x *keptRead) gather(dst []Span, first int, f *keptOpen, item *format.Item) ([]Span, error) {
 	b := x.buf.take(item.Size())
 	if err := x.r.g.checkBatch(f, item, b, format.ReadFull(f, b, item.Kept.Pos)); err != nil {
+		return dst, err
+	}
+	if err := x.verifyMemory(f, item, b); err != nil {
 		return dst, err
 	}
 	if n := len(dst); n > first && dst[n-1].Owner == Releaser(x.buf) {

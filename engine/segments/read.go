@@ -26,6 +26,8 @@ type Request struct {
 	// Checked judges the offsets, the length and the leader epoch of every batch, which a reader that stores or replays them must ask for. The
 	// checksums are left to that reader.
 	Checked bool
+	// Verified also checks the checksums of what comes from a file, for a reader that passes the bytes on unread. See checked.go.
+	Verified bool
 }
 
 // Result describes what a read returned.
@@ -72,15 +74,21 @@ func (l *List) read(q *Request, limit int64, dst []Span) ([]Span, Result, error)
 	if !q.MayBlock && !g.inTailBlock() {
 		return dst, none, ErrWouldBlock
 	}
-	open := (*Segment).openIndexed
-	if q.Checked && q.MayBlock { // otherwise the batches are in memory
-		open = (*Segment).OpenJudged
-	}
-	r, err := open(g)
+	r, err := g.openFor(q)
 	if err != nil {
 		return dst, none, err
 	}
 	defer r.Close()
+	out, read, err := r.read(q, limit, dst)
+	if err == nil && r.verifies && read.Bytes > 0 {
+		g.noteVerified(q.Offset, read.NextOffset)
+	}
+	return out, read, err
+}
+
+// read is List.read within the segment.
+func (r *Reader) read(q *Request, limit int64, dst []Span) ([]Span, Result, error) {
+	none := Result{NextOffset: q.Offset}
 	r.readAhead(q)
 	start, h, err := r.find(q.Offset)
 	switch {

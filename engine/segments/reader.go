@@ -29,6 +29,7 @@ type Reader struct {
 	owned *[]byte
 	ahead int // size of the next window
 
+	verifies    bool // see checked.go
 	judge       format.Judge
 	after, last int64 // position and offset behind the item that was read last
 }
@@ -278,10 +279,11 @@ func (r *Reader) find(offset int64) (pos int64, h format.Item, err error) {
 func (r *Reader) extent(start int64, h *format.Item, q *Request) (end, next int64, err error) {
 	end, next = start+int64(h.Size()), h.NextOffset()
 	limit := min(start+int64(min(q.MaxBytes, residentMax)), r.size)
-	if limit <= end {
-		return end, next, nil
+	if err := r.checksum(h, start); err != nil || limit <= end {
+		return end, next, err
 	}
-	if limit == r.size && r.next <= q.UpTo && !q.Checked {
+	walks := q.Checked || r.verifies
+	if limit == r.size && r.next <= q.UpTo && !walks {
 		return r.size, r.next, nil
 	}
 	// Jump to the last index entry within both limits, then walk.
@@ -289,7 +291,7 @@ func (r *Reader) extent(start int64, h *format.Item, q *Request) (end, next int6
 	if offset > q.UpTo {
 		offset, pos = r.lookup(q.UpTo)
 	}
-	if pos > end && pos <= r.size && !q.Checked {
+	if pos > end && pos <= r.size && !walks {
 		end, next = pos, offset
 	}
 	for end < limit {
@@ -299,6 +301,9 @@ func (r *Reader) extent(start int64, h *format.Item, q *Request) (end, next int6
 		}
 		if end+int64(h.Size()) > limit || h.NextOffset() > q.UpTo {
 			break
+		}
+		if err := r.checksum(&h, end); err != nil {
+			return 0, 0, err
 		}
 		end += int64(h.Size())
 		next = h.NextOffset()

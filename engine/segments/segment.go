@@ -35,6 +35,8 @@ type Segment struct {
 	gone    bool                 // no longer part of the log
 	cut     bool                 // a truncation of this process has shortened it
 
+	verified []verifiedRange // the oldest first; guarded by List.mu
+
 	// Guarded by the write lock.
 	hasFile    bool // the file has been created
 	dirDirty   bool // its name is not flushed

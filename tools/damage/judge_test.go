@@ -108,17 +108,13 @@ func (t *trial) judgeReading(p partition, r *reading) error {
 	return err
 }
 
-// judgeConsumers reads before any check has run. The broker sends file ranges unread, and no client can notice a wrong base offset.
+// judgeConsumers reads before any check has run.
 func (t *trial) judgeConsumers() {
 	for p, r := range t.read(t.judged(), 0) {
 		if p.topic == diverged { // as in Kafka, a consumer that changes replicas can miss a tombstone after delete.retention.ms
 			r.records = slices.DeleteFunc(r.records, func(r *kgo.Record) bool { return t.acknowledged[p][r.Offset+keyDistance].tombstone })
 		}
-		switch c, err := t.cellOf(p), t.judgeReading(p, r); {
-		case err == nil:
-		case r.err == nil && c != nil && (c.field == baseOffset || c.field == lastOffset):
-			t.note(p, misread)
-		default:
+		if err := t.judgeReading(p, r); err != nil {
 			t.forbid(p, "before any check: %v", err)
 		}
 	}

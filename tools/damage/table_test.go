@@ -16,7 +16,6 @@ type outcome int
 
 const (
 	healed outcome = iota
-	misread
 	repaired
 	lost
 	skipped
@@ -25,7 +24,6 @@ const (
 
 var outcomes = [...]struct{ name, meaning string }{
 	healed:    {"healed", "no record was lost, and no operator was needed"},
-	misread:   {"misread", "healed, but a consumer that came before any check got wrong offsets"},
 	repaired:  {"repaired", "no record was lost after the command that a message named"},
 	lost:      {"lost", "that command gave up only batches without an intact copy, and listed them"},
 	skipped:   {"skipped", "this machine cannot cause the fault"},

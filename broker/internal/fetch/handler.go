@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"millrace/broker/config"
-	"millrace/broker/internal/heal"
 	"millrace/broker/quota"
 	"millrace/broker/replica"
 	"millrace/broker/request"
@@ -25,7 +24,6 @@ type Options struct {
 	Clock      *request.Clock
 	Partitions *replica.Set
 	Workers    *request.Workers
-	Healer     *heal.Healer
 	// Loops is the number of event loops.
 	Loops int
 	// MaxBytes limits the records of a response.
@@ -73,7 +71,6 @@ type Client struct {
 
 	reader  wire.FetchReader
 	current *fetchRequest // nil unless a request is in progress
-	reads   heal.Reads
 }
 
 // EndWait makes a waiting request respond at once with the available records. It must be called on the event loop.

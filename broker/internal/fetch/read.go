@@ -80,7 +80,6 @@ func (r *fetchRequest) readPart(p *visit, left int, minOne, mayBlock bool) (int,
 	if err != nil {
 		return 0, err
 	}
-	r.client.reads.Asks(r.handler.o.Healer, p.part.Log(), p.offset)
 	upTo, err := r.readableEnd(p, leads)
 	switch {
 	case err != nil || p.out.PreferredReplica >= 0:
@@ -93,7 +92,7 @@ func (r *fetchRequest) readPart(p *visit, left int, minOne, mayBlock bool) (int,
 		r.more, p.passed = true, true
 		return 0, nil
 	}
-	return r.readRecords(p, engine.ReadRequest{Offset: p.offset, UpTo: upTo, MaxBytes: min(left, int(p.maxBytes)), MinOne: minOne, MayBlock: mayBlock, MayMap: !r.client.Secure})
+	return r.readRecords(p, engine.ReadRequest{Offset: p.offset, UpTo: upTo, MaxBytes: min(left, int(p.maxBytes)), MinOne: minOne, MayBlock: mayBlock, MayMap: !r.client.Secure, Verified: true})
 }
 
 // findPart sets p.part, and reports whether the client may read it. If not, it returns an error or sets the error code in
@@ -166,9 +165,6 @@ func (r *fetchRequest) readRecords(p *visit, q engine.ReadRequest) (int, error) 
 	spans, found, downloading, err := r.readTiers(p, q)
 	if err != nil || downloading {
 		return 0, err
-	}
-	if q.MayBlock && found.Bytes > 0 {
-		r.client.reads.Sent(r.handler.o.Healer, p.part.Log(), q.Offset, found.NextOffset, found.Bytes)
 	}
 	more := found.NextOffset < q.UpTo
 	r.spans, r.more = spans, r.more || more

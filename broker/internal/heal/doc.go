@@ -1,6 +1,6 @@
 // Package heal finds damage in stored records, reports it, and repairs it from the other copies.
 //
-//	engine, clients ──> suspicions ──> Verify ─┐                ┌─> splice: Log.Heal from replicas and the store
+//	engine reports ───> suspicions ──> Verify ─┐                ┌─> splice: Log.Heal from replicas and the store
 //	background check, command ───────> Verify ─┴─> findings ────┼─> rebuild: an empty log, filled by the leader
 //	                                                  │         └─> hand the lead to an intact replica
 //	                                                  └─> metrics, status, the file "damage"

@@ -40,7 +40,6 @@ type Healer struct {
 
 	o          Options
 	suspicions suspicions
-	repeats    repeats
 	surveyed   []dirs.Key                 // the rest of the current round of surveySome
 	announced  time.Time                  // see announce
 	large      atomic.Pointer[largeBatch] // see serveBatches

@@ -23,16 +23,3 @@ func TestCopyYieldsOnlyToProducers(t *testing.T) {
 		}
 	}
 }
-
-func TestClientsStartChecksAtABoundedRate(t *testing.T) {
-	var a allowance
-	checks := 0
-	for ms := range int64(100_000) {
-		if a.take(time.UnixMilli(1e12+ms), 2<<20) {
-			checks++
-		}
-	}
-	if checks != 52 {
-		t.Errorf("%d checks of 2 MiB in 100 s", checks)
-	}
-}

@@ -60,10 +60,15 @@ func TestKnownDamageIsNotSent(t *testing.T) {
 	must.OK(t, readAroundDamage(t))
 }
 
+// readAroundDamage damages a batch that a read has verified, so that only the finding keeps it from being sent.
 func readAroundDamage(t *testing.T) error {
-	b, _ := testcluster.StartBroker(t, damagedAlone(t), small(t))
-	must.OK(t, b.Healer.Check(t.Context()))
+	dir := damagedAlone(t)
+	flip(t, dir, 3, inValue) // undoes the damage
+	b, _ := testcluster.StartBroker(t, dir, small(t))
 	c := testcluster.Dial(t, b)
+	fetch(c, 0)
+	flip(t, dir, 3, inValue)
+	must.OK(t, b.Healer.Check(t.Context()))
 	before, in, behind := fetch(c, 0).RecordBatches, fetch(c, 700), fetch(c, 800).RecordBatches
 	if !bytes.Contains(before, []byte("value 599")) || !bytes.Contains(behind, []byte("value 800")) {
 		t.Fatal("intact records are not served")
@@ -74,18 +79,13 @@ func readAroundDamage(t *testing.T) error {
 	return nil
 }
 
-func TestClientThatDoesNotGoOnStartsACheck(t *testing.T) {
+func TestFirstReadFindsDamageAndDoesNotSendIt(t *testing.T) {
 	t.Parallel()
-	for name, offsets := range map[string][]int64{"repeats": {600, 600, 600}, "jumps": {0, records + 128}} {
-		t.Run(name, func(t *testing.T) {
-			b, _ := testcluster.StartBroker(t, damagedAlone(t), small(t))
-			c := testcluster.Dial(t, b)
-			for _, offset := range offsets {
-				fetch(c, offset)
-			}
-			awaitStuck(t, b)
-		})
+	b, _ := testcluster.StartBroker(t, damagedAlone(t), small(t))
+	if before := fetch(testcluster.Dial(t, b), 0).RecordBatches; !bytes.Contains(before, []byte("value 599")) || bytes.Contains(before, []byte("value 600")) {
+		t.Error("the read does not end before the damaged batch")
 	}
+	awaitStuck(t, b)
 }
 
 func TestStandaloneBrokerHealsFromTheStore(t *testing.T) {

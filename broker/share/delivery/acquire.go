@@ -78,7 +78,7 @@ const (
 // acquireFrom reads some batches from an offset on and gives their records to a member. reading must be held.
 func (q *Queue) acquireFrom(from, upTo int64, want Want) (records []byte, got []share.Range, code int16) {
 	size := min(want.Bytes, max(readMin, want.Records*recordBytes))
-	read := engine.ReadRequest{Offset: from, UpTo: upTo, MaxBytes: size, MinOne: true, MayBlock: true, Checked: true}
+	read := engine.ReadRequest{Offset: from, UpTo: upTo, MaxBytes: size, MinOne: true, MayBlock: true, Verified: true}
 	spans, found, err := q.part.ReadOrWake(read, q.committed, nil, q.downloaded)
 	if errors.Is(err, replica.ErrDownloading) {
 		return nil, nil, errcode.None

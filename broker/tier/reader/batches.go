@@ -5,6 +5,8 @@ import (
 	"sort"
 	"sync"
 
+	"github.com/klauspost/crc32"
+
 	"millrace/broker/tier/cache"
 	"millrace/engine"
 	"millrace/engine/batch"
@@ -13,10 +15,13 @@ import (
 // markBytes is the least distance between two marks. They take a thousandth of the cache's size in memory.
 const markBytes = 16 << 10
 
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 // mark is the position and base offset of a batch in a chunk.
 type mark struct {
 	pos  int
 	base int64
+	sum  uint32 // of the bytes up to the next mark, as they came from the store
 }
 
 // note is what the Reader keeps in memory for a cached chunk.
@@ -38,8 +43,10 @@ func markBatches(data []byte, end int64) ([]mark, error) {
 			return nil, errors.New("its batches overlap")
 		}
 		if pos == 0 || pos >= marks[len(marks)-1].pos+markBytes {
-			marks = append(marks, mark{pos, h.BaseOffset})
+			marks = append(marks, mark{pos: pos, base: h.BaseOffset})
 		}
+		last := &marks[len(marks)-1]
+		last.sum = crc32.Update(last.sum, castagnoli, data[pos:pos+h.Size()])
 		pos, next = pos+h.Size(), h.NextOffset()
 	}
 	if next != end {
@@ -55,7 +62,9 @@ type scanner struct {
 	size     int
 	end      int64 // the offset after the last batch
 	from, to int   // the part of the chunk that is in window
-	window   [markBytes + batch.HeaderSize]byte
+	// lowest and highest are the positions of the first and the last header that were read. lowest is -1 before that.
+	lowest, highest int
+	window          [markBytes + batch.HeaderSize]byte
 }
 
 var scanners = sync.Pool{New: func() any { return new(scanner) }}
@@ -63,6 +72,7 @@ var scanners = sync.Pool{New: func() any { return new(scanner) }}
 func newScanner(k *cache.Chunk, p place) *scanner {
 	s := scanners.Get().(*scanner)
 	s.chunk, s.marks, s.size, s.end, s.from, s.to = k, k.Note().(*note).marks, p.chunk().Size, p.chunk().End, 0, 0
+	s.lowest = -1
 	return s
 }
 
@@ -73,6 +83,9 @@ func (s *scanner) close() {
 
 // header returns the header of the batch at pos. It fails only if the chunk's file does.
 func (s *scanner) header(pos int) (batch.Header, error) {
+	if s.highest = pos; s.lowest < 0 {
+		s.lowest = pos
+	}
 	if pos < s.from || pos+batch.HeaderSize > s.to {
 		s.from, s.to = pos, min(pos+len(s.window), s.size)
 		if err := s.chunk.ReadAt(s.window[:s.to-s.from], pos); err != nil {
@@ -84,6 +97,35 @@ func (s *scanner) header(pos int) (batch.Header, error) {
 		err = batch.ErrLength
 	}
 	return h, err
+}
+
+// errCacheDamaged means that a chunk's file no longer has the bytes that were downloaded.
+var errCacheDamaged = errors.New("a cached chunk is damaged")
+
+// verify checks a chunk's file from the first header that was read, up to the last one and at least up to end.
+func (s *scanner) verify(end int) error {
+	if s.chunk.InMemory() || s.lowest < 0 {
+		return nil
+	}
+	s.from, s.to = 0, 0 // the window gets other bytes
+	first := sort.Search(len(s.marks), func(i int) bool { return s.marks[i].pos > s.lowest }) - 1
+	for i := first; i < len(s.marks) && s.marks[i].pos < max(end, s.highest+1); i++ {
+		to, sum := s.size, uint32(0)
+		if i+1 < len(s.marks) {
+			to = s.marks[i+1].pos
+		}
+		for pos := s.marks[i].pos; pos < to; pos += len(s.window) {
+			b := s.window[:min(len(s.window), to-pos)]
+			if err := s.chunk.ReadAt(b, pos); err != nil {
+				return err
+			}
+			sum = crc32.Update(sum, castagnoli, b)
+		}
+		if sum != s.marks[i].sum {
+			return errCacheDamaged
+		}
+	}
+	return nil
 }
 
 // lastMark returns the last mark that is not beyond, or the first mark.

@@ -75,6 +75,12 @@ func (r *Reader) readChunk(v View, p place, k *cache.Chunk, q engine.ReadRequest
 	if err == nil && end > start {
 		span, err = k.Span(start, end)
 	}
+	if err == nil {
+		if err = s.verify(end); err != nil && span.Len > 0 { // after Span, which has read the range ahead
+			span.Owner.Release()
+			span = engine.Span{}
+		}
+	}
 	if err != nil {
 		k.Fail()
 	}

@@ -210,6 +210,29 @@ func TestCacheGivesWayToItsDisk(t *testing.T) {
 	}
 }
 
+func TestDamagedChunkInTheCacheIsDownloadedAgain(t *testing.T) {
+	for name, at := range map[string]func(size int) int{"base offset": func(int) int { return 6 }, "value": func(size int) int { return size - 5 }} {
+		o := onDisk(t)
+		w := newWorld(t, o, 3)
+		w.readAll()
+		entries, _ := os.ReadDir(o.Dir)
+		for _, e := range entries {
+			path := filepath.Join(o.Dir, e.Name())
+			content, err := os.ReadFile(path)
+			if err == nil {
+				content[at(len(content))] ^= 2
+				err = os.WriteFile(path, content, 0o600)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if w.readAll(); w.cache.Stats().DiskErrors == 0 || len(w.damaged) > 0 {
+			t.Errorf("%s: %+v, and the objects %v count as damaged", name, w.cache.Stats(), w.damaged)
+		}
+	}
+}
+
 func TestWaitersOfAStuckDownloadDoNotPileUp(t *testing.T) {
 	w := newWorld(t, roomy, 1)
 	w.delayChunks(time.Hour)

@@ -66,6 +66,11 @@ func (r *Reader) search(v View, ts, from int64, wake func()) (Found, error) {
 		}
 		s := newScanner(k, p)
 		found, err := s.firstSince(ts, from)
+		if err == nil {
+			if err = s.verify(0); err != nil {
+				found = Found{}
+			}
+		}
 		s.close()
 		k.Used(false)
 		if err != nil && !errors.Is(err, errRecords) {

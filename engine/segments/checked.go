@@ -1,0 +1,168 @@
+package segments
+
+import (
+	"slices"
+	"time"
+
+	"github.com/klauspost/crc32"
+
+	"millrace/engine/batch"
+	"millrace/engine/disk"
+	"millrace/engine/format"
+)
+
+// A read with Request.Verified checks each batch while it brings it into the page cache, from where sendfile then takes it. A segment
+// remembers what was verified, so that many consumers pay once. That holds only while the pages stay in the cache, and for a short time,
+// because another reader may have loaded them again.
+
+const (
+	// verifiedKept is how long a verified range is trusted.
+	verifiedKept = 2 * time.Minute
+	// verifiedJoined is how much older a range may be than a neighbour that it takes in. Both then have the older time.
+	verifiedJoined = 15 * time.Second
+	// verifiedMax bounds the ranges of a segment. The oldest is forgotten first.
+	verifiedMax = 16
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// verifiedRange is offsets [from, to) of a segment that a read has verified.
+type verifiedRange struct {
+	from, to int64
+	at       time.Time
+}
+
+// verifiedUntil returns the end of the verified offsets that begin at an offset, which is that offset if there are none.
+func (g *Segment) verifiedUntil(offset int64) int64 {
+	now := g.list.store.o.Now()
+	g.list.mu.Lock()
+	defer g.list.mu.Unlock()
+	g.verified = slices.DeleteFunc(g.verified, func(r verifiedRange) bool { return now.Sub(r.at).Abs() > verifiedKept })
+	for _, r := range g.verified {
+		if r.from <= offset && offset < r.to {
+			offset = r.to
+		}
+	}
+	return offset
+}
+
+// noteVerified remembers that the batches with the offsets [from, to) are intact.
+func (g *Segment) noteVerified(from, to int64) {
+	now := g.list.store.o.Now()
+	g.list.mu.Lock()
+	defer g.list.mu.Unlock()
+	for i := range g.verified {
+		if r := &g.verified[i]; r.from <= to && from <= r.to && now.Sub(r.at).Abs() < verifiedJoined {
+			r.from, r.to = min(r.from, from), max(r.to, to)
+			return
+		}
+	}
+	if len(g.verified) == verifiedMax {
+		g.verified = slices.Delete(g.verified, 0, 1)
+	}
+	g.verified = append(g.verified, verifiedRange{from, to, now})
+}
+
+func (g *Segment) forgetVerified() {
+	g.list.mu.Lock()
+	defer g.list.mu.Unlock()
+	g.verified = nil
+}
+
+// openFor opens the segment for a read. If the read must verify its batches, so does the Reader. Otherwise it may lower q.UpTo to the
+// end of what is verified.
+func (g *Segment) openFor(q *Request) (*Reader, error) {
+	if !q.MayBlock || !q.Checked && !q.Verified { // without MayBlock the batches are in memory
+		return g.openIndexed()
+	}
+	if until := g.verifiedUntil(q.Offset); !q.Checked && until > q.Offset {
+		r, err := g.openIndexed()
+		if err != nil {
+			return nil, err
+		}
+		if upTo := min(q.UpTo, until); r.stillCached(q, upTo) {
+			q.UpTo = upTo
+			return r, nil
+		}
+		r.Close()
+		g.forgetVerified() // this read will load more pages than it verifies
+	}
+	r, err := g.OpenJudged()
+	if err == nil {
+		r.verifies = q.Verified
+	}
+	return r, err
+}
+
+// stillCached reports whether the kernel has kept the pages from which a read up to an offset would send. In a segment with stubs it
+// looks only at the first batch.
+func (r *Reader) stillCached(q *Request, upTo int64) bool {
+	if r.kept.First == 0 {
+		_, from := r.lookup(q.Offset)
+		_, to := r.lookup(upTo)
+		return r.file == nil || !disk.Evicted(r.file, from, min(max(to, from+1), from+int64(min(q.MaxBytes, residentMax)), r.disk))
+	}
+	pos, item, err := r.find(q.Offset)
+	if err != nil {
+		return false
+	}
+	if !item.IsStub() {
+		return r.file == nil || !disk.Evicted(r.file, pos, min(pos+item.Bytes(), r.disk))
+	}
+	f, err := r.g.openKept(item.Kept.File)
+	if err != nil {
+		return false
+	}
+	defer f.Release()
+	return f.cached && !disk.Evicted(f, item.Kept.Pos, item.Kept.Pos+int64(item.Size()))
+}
+
+// checksum verifies the batch that lies in the segment at pos, if the Reader verifies. It reads through the window, which has short
+// batches already.
+func (r *Reader) checksum(item *format.Item, pos int64) error {
+	if !r.verifies || item.IsStub() {
+		return nil
+	}
+	sum := uint32(0)
+	for at, end := pos+batch.ChecksumFrom, pos+int64(item.Size()); at < end; {
+		b, err := r.window(at, 1)
+		if err != nil {
+			return err
+		}
+		b = b[:min(int64(len(b)), end-at)]
+		sum, at = crc32.Update(sum, castagnoli, b), at+int64(len(b))
+	}
+	if sum != item.CRC {
+		return r.damaged(pos, batch.ErrCRC.Error())
+	}
+	return nil
+}
+
+// verifyMemory verifies the batch of a stub, if the Reader verifies.
+func (x *keptRead) verifyMemory(f *keptOpen, item *format.Item, b []byte) error {
+	if x.r.verifies && item.Verify(b) != nil {
+		return x.r.g.keptDamage(f.Name(), item, batch.ErrCRC.Error())
+	}
+	return nil
+}
+
+// verifyFile is verifyMemory for a batch that stays in its kept file, whose header has been compared with the stub.
+func (x *keptRead) verifyFile(f *keptOpen, item *format.Item) error {
+	if !x.r.verifies {
+		return nil
+	}
+	window := windows.Get().(*[]byte)
+	defer windows.Put(window)
+	sum := uint32(0)
+	for at, end := item.Kept.Pos+batch.ChecksumFrom, item.Kept.Pos+int64(item.Size()); at < end; at += windowBytes {
+		b := (*window)[:min(windowBytes, end-at)]
+		if err := format.ReadFull(f, b, at); err != nil {
+			return x.r.g.checkBatch(f, item, nil, err)
+		}
+		sum = crc32.Update(sum, castagnoli, b)
+	}
+	if sum != item.CRC {
+		return x.r.g.keptDamage(f.Name(), item, batch.ErrCRC.Error())
+	}
+	return nil
+}
