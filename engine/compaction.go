@@ -27,6 +27,7 @@ func (e *Engine) cleanerOptions() compact.Options {
 		Cleanable:  func(l compact.Log) bool { return e.TrustsClock() && l.(compactedLog).l.cleanable() },
 		Limits:     func() compact.Limits { return e.o.Cleaner() },
 		BatchBytes: e.CommitBatchBytes(),
+		Appended:   e.written,
 		Now:        e.now,
 		Stopped:    func() bool { return e.refusal() != nil },
 		Warn:       e.warn,

@@ -9,6 +9,8 @@ import (
 type FilterOptions struct {
 	// Keep reports whether a record stays. It is called in offset order, with the records as Scan gives them.
 	Keep func(*Record) bool
+	// RemoveAll removes all records without reading them. Keep is not called then.
+	RemoveAll bool
 	// RetainEmpty keeps the header of a batch that has lost all its records, because its offsets and its producer's
 	// last sequence must stay known.
 	RetainEmpty bool
@@ -44,25 +46,11 @@ func Filter(dst, b []byte, o FilterOptions) ([]byte, FilterResult, error) {
 	if err != nil {
 		return dst, FilterResult{}, err
 	}
-	var res FilterResult
-	sel := selection{maxTimestamp: NoTimestamp}
-	err = Scan(b, o.MaxUncompressed, func(rec *Record) bool {
-		i := res.Kept + res.Removed
-		if i%64 == 0 {
-			sel.kept = append(sel.kept, 0)
+	sel, res := selection{}, FilterResult{Removed: int(h.NumRecords)}
+	if !o.RemoveAll {
+		if res, err = sel.choose(b, &h, &o); err != nil {
+			return dst, FilterResult{}, err
 		}
-		if !o.Keep(rec) {
-			res.Removed++
-			return true
-		}
-		res.Kept++
-		sel.kept[i/64] |= 1 << (i % 64)
-		sel.tombstone = sel.tombstone || rec.IsTombstone()
-		sel.maxTimestamp = max(sel.maxTimestamp, h.BaseTimestamp+rec.TimestampDelta)
-		return true
-	})
-	if err != nil {
-		return dst, FilterResult{}, err
 	}
 	_, hasHorizon := h.DeleteHorizon()
 	setHorizon := o.DeleteHorizonMillis > 0 && !hasHorizon && res.Kept > 0 && (sel.tombstone || h.IsControl())
@@ -92,6 +80,27 @@ func Filter(dst, b []byte, o FilterOptions) ([]byte, FilterResult, error) {
 		return dst, FilterResult{}, err
 	}
 	return out, res, nil
+}
+
+// choose asks o.Keep about each record of the batch b, whose header is h, and counts the answers.
+func (sel *selection) choose(b []byte, h *Header, o *FilterOptions) (res FilterResult, err error) {
+	sel.maxTimestamp = NoTimestamp
+	err = Scan(b, o.MaxUncompressed, func(rec *Record) bool {
+		i := res.Kept + res.Removed
+		if i%64 == 0 {
+			sel.kept = append(sel.kept, 0)
+		}
+		if !o.Keep(rec) {
+			res.Removed++
+			return true
+		}
+		res.Kept++
+		sel.kept[i/64] |= 1 << (i % 64)
+		sel.tombstone = sel.tombstone || rec.IsTombstone()
+		sel.maxTimestamp = max(sel.maxTimestamp, h.BaseTimestamp+rec.TimestampDelta)
+		return true
+	})
+	return res, err
 }
 
 // rewrite appends a batch with the header to, and the kept records of the batch b, whose header is from.

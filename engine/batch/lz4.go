@@ -61,38 +61,42 @@ func oneLZ4Frame(src []byte) bool {
 
 // lz4Blocks has the blocks behind lz4PlainHeader, which oneLZ4Frame has accepted. It spares the copies and allocations of
 // the library's reader.
-type lz4Blocks []byte
+type lz4Blocks struct {
+	rest     []byte
+	portable bool // see stream
+}
 
 // Read implements io.Reader for a p of streamPiece bytes. It decompresses one block.
 func (l *lz4Blocks) Read(p []byte) (n int, err error) {
-	size := binary.LittleEndian.Uint32(*l)
+	size := binary.LittleEndian.Uint32(l.rest)
 	if size == 0 {
 		return 0, io.EOF
 	}
-	block := (*l)[4:][:size&^lz4Stored]
-	*l = (*l)[4+len(block):]
+	block := l.rest[4:][:size&^lz4Stored]
+	l.rest = l.rest[4+len(block):]
 	switch {
 	case len(block) > len(p):
-		return 0, ErrNotPortable
+		err = lz4.ErrOptionInvalidBlockSize
 	case size&lz4Stored != 0:
 		return copy(p, block), nil
+	default:
+		n, err = lz4.UncompressBlock(block, p)
 	}
 	// Go's decoder accepts a block that ends with a match, and the C library does not.
-	if n, err = lz4.UncompressBlock(block, p); err != nil || !bytes.HasSuffix(block, p[max(n-lz4LastLiterals, 0):n]) {
+	if l.portable && (err != nil || !bytes.HasSuffix(block, p[max(n-lz4LastLiterals, 0):n])) {
 		return 0, ErrNotPortable
 	}
-	return n, nil
+	return n, err
 }
 
 func (s *stream) openLZ4(packed []byte) error {
-	switch {
-	case !s.portable:
-	case !oneLZ4Frame(packed):
-		return ErrNotPortable
-	case string(packed[:lz4HeaderSize]) == lz4PlainHeader:
-		s.blocks = packed[lz4HeaderSize:]
+	switch one := oneLZ4Frame(packed); {
+	case one && string(packed[:lz4HeaderSize]) == lz4PlainHeader:
+		s.blocks = lz4Blocks{rest: packed[lz4HeaderSize:], portable: s.portable}
 		s.src = &s.blocks
 		return nil
+	case !one && s.portable:
+		return ErrNotPortable
 	}
 	s.lz4 = lz4Readers.Get().(*lz4Source)
 	s.lz4.in.Reset(packed)

@@ -44,6 +44,37 @@ func skim(b []byte, h *Header, rules *Rules, i int32, newest int64) (size int, n
 	return size, i, newest
 }
 
+// skimRecord decodes the record at the start of b into rec, and returns its size. Like skim it refuses nothing: it returns 0 for a record
+// that is wrong, cut or unusual, and parseRecord decides about that one.
+func skimRecord(b []byte, rec *Record) (size int) {
+	length, p := zigzagAt(b, 0, shortBits)
+	end := p + int(length>>1)
+	if length&1 != 0 || end > len(b) {
+		return 0
+	}
+	b = b[:end]
+	delta, p := zigzagAt(b, p+1, longBits) // behind the attributes
+	offset, p := zigzagAt(b, p, shortBits)
+	key, keyAt := zigzagAt(b, p, shortBits)
+	keyEnd := keyAt + int(key>>1)
+	value, valueAt := zigzagAt(b, keyEnd, shortBits)
+	valueEnd := valueAt + int(value>>1)
+	if offset&1 != 0 || key&1 != 0 && key != zigzagNull || value&1 != 0 && value != zigzagNull ||
+		(valueEnd != end-1 || b[valueEnd] != 0) && !headersFill(b, valueEnd) {
+		return 0
+	}
+	rec.TimestampDelta, rec.OffsetDelta = int64(delta>>1)^-int64(delta&1), int32(offset>>1)
+	if rec.Key = b[keyAt:keyEnd:keyEnd]; key == zigzagNull {
+		rec.Key = nil
+	}
+	if rec.Value = b[valueAt:valueEnd:valueEnd]; value == zigzagNull {
+		rec.Value = nil
+	}
+	count, p := zigzagAt(b, valueEnd, shortBits)
+	rec.Headers.Count, rec.Headers.raw = int(count>>1), b[p:]
+	return end
+}
+
 // headersFill reports whether rec[p:] is exactly a count and that many headers.
 func headersFill(rec []byte, p int) bool {
 	count, p := zigzagAt(rec, p, shortBits)

@@ -168,6 +168,10 @@ func (s *stream) record() (offsetDelta int32, timestampDelta int64, hasKey bool,
 
 // keyed is record for callers that need the key; see Scan.
 func (s *stream) keyed(rec *Record) (what string, err error) {
+	if n := skimRecord(s.buf[s.pos:], rec); n > 0 {
+		s.pos += n
+		return "", nil
+	}
 	n, err := s.fillRecord()
 	switch {
 	case err != nil:

@@ -37,6 +37,7 @@ func (j *job) filter(b []byte, h *batch.Header, lastOfGroup bool) ([]byte, batch
 		o.Keep = func(*batch.Record) bool { return !drop }
 	} else {
 		aborted := j.txns.data(h)
+		o.RemoveAll = h.NumRecords > 0 && j.keys.countReplaced(h.BaseOffset, h.NextOffset()) == int(h.NumRecords)
 		o.Keep = func(r *batch.Record) bool {
 			offset := h.BaseOffset + int64(r.OffsetDelta)
 			switch {
@@ -46,7 +47,7 @@ func (j *job) filter(b []byte, h *batch.Header, lastOfGroup bool) ([]byte, batch
 				return true // the map has no newer keys
 			case r.Key == nil:
 				return false
-			case offset < j.keys.get(r.Key):
+			case j.keys.hasNewer(r.Key, offset):
 				return false
 			default:
 				return !r.IsTombstone() || !passed

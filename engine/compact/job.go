@@ -14,8 +14,12 @@ import (
 	"millrace/engine/window"
 )
 
-// writeBytes is the size of one write of a new segment.
-const writeBytes = 1 << 20
+const (
+	// writeBytes is the size of one write of a new segment.
+	writeBytes = 1 << 20
+	// hashedMax bounds the keys of a batch that wait for the map.
+	hashedMax = 1 << 14
+)
 
 // job is one compaction of one log.
 type job struct {
@@ -39,6 +43,7 @@ type job struct {
 	txns     *cleanTxns
 	epoch    int32       // of the last batch that was filtered
 	keys     *keyOffsets // newest offset of each key in the dirty part
+	hashed   []hashedKey // of one batch
 	scan     format.BatchScanner
 	gone     map[int64]bool // offsets of markers that this job has removed
 	out      []byte         // one filtered batch
@@ -223,7 +228,7 @@ func (j *job) buildMap() (err error) {
 			if txns.data(&h) || h.NextOffset() <= j.dirty {
 				return nil
 			}
-			return j.addKeys(b, h.BaseOffset)
+			return j.addKeys(b, &h)
 		})
 		if err != nil {
 			return err
@@ -234,22 +239,35 @@ func (j *job) buildMap() (err error) {
 
 // addKeys puts the keys of one batch into the map. It returns io.EOF at the first key that has no room. It skips
 // records that cannot be read, because the filter leaves their batch alone.
-func (j *job) addKeys(b []byte, base int64) error {
-	// A batch counts as a whole or not at all, as in the filter.
-	if err := batch.CheckRecords(b, batch.NoLimit); err != nil {
+func (j *job) addKeys(b []byte, h *batch.Header) error {
+	// A batch counts as a whole or not at all, as in the filter. So its keys wait in j.hashed, unless they are too many.
+	if h.NumRecords >= hashedMax && batch.CheckRecords(b, batch.NoLimit) != nil {
 		return nil
 	}
 	var full error
+	j.hashed = j.hashed[:0]
 	err := batch.Scan(b, batch.NoLimit, func(rec *batch.Record) bool {
-		if offset := base + int64(rec.OffsetDelta); rec.Key != nil && offset >= j.dirty && !j.keys.put(rec.Key, offset) {
-			j.end, full = offset, io.EOF
+		if offset := h.BaseOffset + int64(rec.OffsetDelta); rec.Key != nil && offset >= j.dirty {
+			if j.hashed = append(j.hashed, hashedKey{j.keys.hash(rec.Key), offset}); len(j.hashed) == hashedMax {
+				full = j.putHashed()
+			}
 		}
 		return full == nil
 	})
-	if err != nil {
-		panic("BUG: a batch changed after it was checked: " + err.Error())
+	if err != nil || full != nil {
+		return full
 	}
-	return full
+	return j.putHashed()
+}
+
+// putHashed moves the keys from j.hashed into the map. It returns io.EOF at the first key that has no room.
+func (j *job) putHashed() error {
+	if n := j.keys.putAll(j.hashed); n < len(j.hashed) {
+		j.end = j.hashed[n].offset
+		return io.EOF
+	}
+	j.hashed = j.hashed[:0]
+	return nil
 }
 
 // walk calls visit for each batch of a segment that ends above the log start; last marks the segment's last one. io.EOF

@@ -14,6 +14,9 @@ type Options struct {
 	// BatchBytes is the size of the largest batch that replicas of all versions take.
 	BatchBytes int
 
+	// Appended counts the bytes that the directory has taken. A Worker gives way to producers only while it grows, or always if it is nil.
+	Appended func() int64
+
 	Now     func() time.Time
 	Stopped func() bool // a job should end now
 	Warn    func(format string, args ...any)
@@ -23,7 +26,7 @@ type Options struct {
 // Limits bound what compaction may use of the machine. They are Kafka's log.cleaner settings.
 type Limits struct {
 	Threads        int           // logs that are cleaned at a time
-	DedupeBytes    int64         // memory for keys, over all threads: a pass holds a key for 18 bytes of it
+	DedupeBytes    int64         // memory for keys, over all threads: a pass holds a key for 18 to 19 bytes of it
 	BytesPerSecond float64       // read and written, over all threads
 	Backoff        time.Duration // between two searches for logs to clean
 }

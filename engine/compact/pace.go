@@ -2,8 +2,8 @@ package compact
 
 import "time"
 
-// Compaction is never urgent. A gentle Worker rests after each MiB for as long as that took, so that producers and
-// consumers find processor and device free. It rests longer if Limits.BytesPerSecond asks for it.
+// Producers come first. If any has appended while a Worker handled a MiB, the Worker rests for as long as that took, so that they
+// find processor and device free. It also rests if Limits.BytesPerSecond asks for it.
 const (
 	restBytes = 1 << 20
 	restWork  = 100 * time.Millisecond // longest rest that only makes up for the work
@@ -16,7 +16,9 @@ func (w *Worker) spend(bytes int) error {
 		return nil
 	}
 	if w.sleep != nil {
-		w.sleep(w.rest(w.o.Now()))
+		if d := w.rest(w.o.Now()); d > 0 {
+			w.sleep(d)
+		}
 	}
 	w.bytes, w.rested = 0, w.o.Now()
 	if w.o.Stopped() {
@@ -34,5 +36,18 @@ func (w *Worker) rest(now time.Time) time.Duration {
 	debt := max(w.paid.Sub(w.rested), 0) + price - work
 	debt = min(debt, restMax)
 	w.paid = now.Add(debt)
+	if !w.seesProducers() {
+		return max(debt, 0)
+	}
 	return max(debt, min(work, restWork))
+}
+
+// seesProducers reports whether the directory has taken records since the last call.
+func (w *Worker) seesProducers() bool {
+	if w.o.Appended == nil {
+		return true
+	}
+	before := w.appended
+	w.appended = w.o.Appended()
+	return w.appended != before
 }

@@ -36,3 +36,25 @@ func TestWorkersShareTheirRate(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkerRestsOnlyBesideProducers(t *testing.T) {
+	appended, limits, now := int64(0), DefaultLimits(), time.Unix(1_700_000_000, 0)
+	w := New(Options{Limits: func() Limits { return limits }, Appended: func() int64 { return appended }}).NewWorker(nil)
+	const work = 10 * time.Millisecond
+	for i, step := range []struct {
+		appends int64
+		rate    float64
+		want    time.Duration
+	}{
+		{0, limits.BytesPerSecond, 0},
+		{1, limits.BytesPerSecond, work},
+		{0, limits.BytesPerSecond, 0},
+		{0, restBytes, time.Second - work},
+	} {
+		w.rested, w.bytes = now, restBytes
+		now, appended, limits.BytesPerSecond = now.Add(work), appended+step.appends, step.rate
+		if got := w.rest(now); got != step.want {
+			t.Errorf("step %d: rests %v, want %v", i, got, step.want)
+		}
+	}
+}
