@@ -33,7 +33,7 @@ const (
 // puncher is used by the reclaimer's thread only.
 type puncher struct {
 	e           *Engine
-	unsupported bool // the filesystem frees nothing by holes
+	unsupported bool // the filesystem frees nothing by holes, or a seccomp filter denies a call that they need
 
 	// The pass that is under way.
 	k      *keptLog

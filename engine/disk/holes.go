@@ -70,8 +70,12 @@ func (f *osFile) cachedPages() ([]byte, error) {
 	}
 	defer func() { _ = unix.Munmap(m) }()
 	pages := make([]byte, (len(m)-1)/os.Getpagesize()+1)
-	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&m[0])), uintptr(len(m)), uintptr(unsafe.Pointer(&pages[0]))); errno != 0 {
+	switch _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&m[0])), uintptr(len(m)), uintptr(unsafe.Pointer(&pages[0]))); errno {
+	case 0:
+		return pages, nil
+	case unix.EPERM, unix.EACCES: // only a seccomp filter returns these, and it does so for every file
+		return nil, f.fail("mincore is denied", unix.EOPNOTSUPP)
+	default:
 		return nil, f.fail("mincore", errno)
 	}
-	return pages, nil
 }

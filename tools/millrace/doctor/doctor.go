@@ -53,7 +53,7 @@ type Options struct {
 func Examine(ctx context.Context, o Options) []Finding {
 	var all []Finding
 	for _, check := range []func(context.Context, Options) []Finding{
-		kernelCheck, asService(uringCheck), processorCheck, memoryCheck, limitsCheck, settingsCheck, asService(storageChecks), dirsCheck, serviceCheck,
+		kernelCheck, asService(uringCheck), syscallsCheck, processorCheck, memoryCheck, limitsCheck, settingsCheck, asService(storageChecks), dirsCheck, serviceCheck,
 		networkCheck, buffersCheck, certificatesCheck, keytabsCheck, peersCheck, accessCheck,
 	} {
 		if ctx.Err() != nil {

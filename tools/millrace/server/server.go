@@ -20,6 +20,7 @@ import (
 	"millrace/broker/tier"
 	"millrace/engine/dirs"
 	"millrace/tools/millrace/admin"
+	"millrace/tools/millrace/internal/syscalls"
 )
 
 // node is the broker as this program sees it.
@@ -47,6 +48,7 @@ func runServer(ctx context.Context, p *plan, warnings []string) (err error) {
 	for _, w := range slices.Concat(p.warnings, warnings) {
 		log.Warn(w)
 	}
+	logDeniedCalls(ctx, log)
 	p.tuneRuntime()
 	defer governMemory(p.memory, log)()
 	web := admin.New()
@@ -105,6 +107,17 @@ func runServer(ctx context.Context, p *plan, warnings []string) (err error) {
 	within(ctx, time.Second, web.CloseSocket) // the next process may open its own as soon as the broker has released the directory
 	notifySupervisor(log, "STOPPING=1")
 	return errors.Join(failure, shutdown(ctx, n, timeout, log))
+}
+
+// logDeniedCalls names the system calls that a seccomp filter denies, and what that costs.
+func logDeniedCalls(ctx context.Context, log *slog.Logger) {
+	for _, c := range syscalls.Denied() {
+		level := slog.LevelWarn
+		if c.Minor {
+			level = slog.LevelInfo
+		}
+		log.Log(ctx, level, fmt.Sprintf("the system call %s is denied: %s; %s", c.Name, c.Cost, c.Remedy()))
+	}
 }
 
 // within calls f, whose failure changes nothing any more, with so much time after the end of ctx.

@@ -21,6 +21,7 @@ type Unit struct {
 	Variables map[string]string // with those of its environment files, and STATE_DIRECTORY
 	writable  []string          // nil if the unit may write everywhere
 	after     []string          // units that start before it
+	filter    string            // SystemCallFilter with its groups expanded; "~" begins a list of denied calls
 }
 
 // showTimeout bounds the call of systemctl.
@@ -31,7 +32,7 @@ func Read(ctx context.Context, name string) (*Unit, error) {
 	ctx, cancel := context.WithTimeout(ctx, showTimeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, "systemctl", "show", "--property",
-		"LoadState,User,Environment,EnvironmentFiles,StateDirectory,ProtectSystem,ReadWritePaths,After", "--", name).Output()
+		"LoadState,User,Environment,EnvironmentFiles,StateDirectory,ProtectSystem,ReadWritePaths,After,SystemCallFilter", "--", name).Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		err = errors.New(strings.TrimSpace(string(exit.Stderr)))
 	}
@@ -55,6 +56,7 @@ func parse(name, shown string) (*Unit, error) {
 		return nil, fmt.Errorf("the service %s is %s", name, strings.ReplaceAll(properties["LoadState"], "-", " "))
 	}
 	u := &Unit{Name: name, User: properties["User"], Variables: map[string]string{}, after: words(properties["After"])}
+	u.filter = properties["SystemCallFilter"]
 	state := "/var/lib/" + properties["StateDirectory"]
 	if properties["StateDirectory"] != "" {
 		u.Variables["STATE_DIRECTORY"] = state
@@ -121,6 +123,17 @@ func (u *Unit) MayWrite(path string) bool {
 		below, err := filepath.Rel(dir, path)
 		return err == nil && filepath.IsLocal(below)
 	})
+}
+
+// MayCall reports whether the unit's filter allows a system call.
+func (u *Unit) MayCall(name string) bool {
+	list, denies := strings.CutPrefix(u.filter, "~")
+	for entry := range strings.FieldsSeq(list) {
+		if call, _, hasError := strings.Cut(entry, ":"); call == name {
+			return !denies && !hasError
+		}
+	}
+	return denies || list == ""
 }
 
 // WaitsFor reports whether the unit starts after the mount at a path.

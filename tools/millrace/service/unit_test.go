@@ -47,3 +47,13 @@ func TestUnknownUnitIsRefused(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+func TestFilterAllowsOrDeniesItsCalls(t *testing.T) {
+	for filter, want := range map[string]bool{
+		"": true, "~": true, "mincore read": true, "~mount": true, "read write": false, "~mincore mount": false, "~mincore:EPERM": false, "mincore:EPERM read": false,
+	} {
+		if u, err := parse("millrace", "LoadState=loaded\nSystemCallFilter="+filter+"\n"); err != nil || u.MayCall("mincore") != want {
+			t.Errorf("with the filter %q, mincore is allowed: %v (%v)", filter, !want, err)
+		}
+	}
+}
