@@ -191,6 +191,7 @@ func (p *produceRequest) Acked(tag int, err error, driver bool) {
 		p.mu.Lock()
 		p.results[tag&(1<<resultBits-1)].ErrorCode = request.CodeOf(err) // no other field: the loop may still be writing them
 		p.mu.Unlock()
+		p.s.refused.FailedAfterAppend()
 	}
 	if p.pending.Add(-1) != 0 {
 		return

@@ -60,7 +60,7 @@ type forwarded struct {
 // Run implements netpoll.Task. It enters the outcome on the connection's loop.
 func (f *forwarded) Run() {
 	p, s, o := f.p, f.p.s, f.outcome
-	if (o.Retries() || o.Code == errcode.OutOfOrderSequenceNumber) && f.header.HasProducer() {
+	if (o.Retries() || o.Code == errcode.OutOfOrderSequenceNumber || o.Code == errcode.MessageTooLarge) && f.header.HasProducer() {
 		o.Code = s.refused.After(f.key, &f.header, o.Code, nil, p.b.now())
 	}
 	if r := &p.results[f.result]; o.Code == errcode.None {

@@ -12,7 +12,7 @@ import (
 	"millrace/engine/batch"
 )
 
-// refusals has the refused batches of one connection. Only the connection's event loop may use it.
+// refusals has the refused batches of one connection. Only the connection's event loop may use it, except for FailedAfterAppend.
 type refusals = inflight.Memory
 
 const earlierBatchMissing = "an earlier batch of this producer must be sent again first"

@@ -38,6 +38,31 @@ func TestNoBatchOvertakesARefusedOne(t *testing.T) {
 	send(a, 2, 0, 0)
 }
 
+// Java's producer splits a batch that is too large, and sends the parts with the same sequence numbers.
+func TestNoBatchOvertakesOneThatIsTooLarge(t *testing.T) {
+	a := testcluster.NewCaller(t)
+	client := testcluster.Client(t, a.Broker)
+	testcluster.CreateTopic(t, client, "t", 1)
+	testcluster.AlterResource(t, client, kmsg.ConfigResourceTypeTopic, "t", map[string]string{"max.message.bytes": "1000"}, 0)
+	send := func(sequence int32, records int, code int16) {
+		t.Helper()
+		req, build := idempotentBatches("t", raft.UUID{}, 1)[0], batch.NewBuilder(0, -1)
+		build.SetProducer(1, 0, sequence)
+		for range records {
+			build.Append(1, nil, make([]byte, 600), nil)
+		}
+		req.Topics[0].Partitions[0].Records = build.Build()
+		if p := a.Call(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]; p.ErrorCode != code || code == 0 && p.BaseOffset != int64(sequence) {
+			t.Fatalf("sequence %d: %+v, want error %d", sequence, p, code)
+		}
+	}
+	send(0, 2, errcode.MessageTooLarge)
+	send(2, 1, errcode.NotEnoughReplicas)
+	for sequence := range int32(3) {
+		send(sequence, 1, errcode.None)
+	}
+}
+
 // librdkafka would raise its epoch after OUT_OF_ORDER_SEQUENCE_NUMBER, and store its unacknowledged batches twice.
 func TestGapBehindARefusedBatchIsRetriable(t *testing.T) {
 	f := testcluster.StartThree(t)

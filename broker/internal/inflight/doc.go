@@ -10,5 +10,6 @@
 // So the later batch gets the retriable error of the earlier one. A gap that is still there when the producer sends the batch
 // again is real, and is reported. docs/internals/idempotent-clients.md has the reactions of the clients.
 //
-// The package has no locks and no clock. A Memory belongs to one connection, and only its event loop may use it.
+// The package has no locks and no clock. A Memory belongs to one connection, and only its event loop may use it,
+// except for FailedAfterAppend.
 package inflight

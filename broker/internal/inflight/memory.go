@@ -3,7 +3,10 @@ package inflight
 import (
 	"maps"
 	"math"
+	"sync/atomic"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/errcode"
 	"millrace/engine/batch"
@@ -18,6 +21,8 @@ const (
 	entriesMax = 1000
 	// tidyPause keeps a full Memory from being searched for each refused batch.
 	tidyPause = 10 * time.Millisecond
+	// tryAgain is the error for a batch that cannot get the error of an earlier one. All clients retry it, without asking for metadata.
+	tryAgain = errcode.NotEnoughReplicas
 )
 
 // Key names one producer in one partition.
@@ -45,6 +50,9 @@ type Memory struct {
 	excused   map[Key]int32 // the leader epoch in which mayBeTruncated last explained a gap
 	fullUntil time.Time     // until then a refusal may be missing from runs, which had no room for it
 	tidied    time.Time     // when runs was last searched for expired entries
+	// Until unsureUntil, a log may lack a batch that runs has no entry for. Before resets it to zero afterwards.
+	unsureUntil time.Time
+	failed      atomic.Bool // set by FailedAfterAppend, until Before has moved unsureUntil
 }
 
 // run describes the batches that a producer has to send again.
@@ -57,34 +65,55 @@ type run struct {
 }
 
 // Any reports whether Before has anything to check.
-func (m *Memory) Any() bool { return len(m.runs) > 0 }
+func (m *Memory) Any() bool { return len(m.runs) > 0 || !m.unsureUntil.IsZero() || m.failed.Load() }
+
+// FailedAfterAppend records that an appended batch has got an error. The log may truncate that batch, and forget its producer
+// with it. Any goroutine may call it.
+func (m *Memory) FailedAfterAppend() { m.failed.Store(true) }
 
 // Before returns the error for a batch that must not reach the log, because the log would accept it as the first one of its
-// producer although an earlier one was refused. It returns errcode.None for all others, and forgets the refusal when the
-// producer has resumed. The caller must not pass the error to After.
+// producer although an earlier one was refused, or may have been. It returns errcode.None for all others, and forgets the
+// refusal when the producer has resumed. It may be called again for the same batch. The caller must not pass the error to After.
 func (m *Memory) Before(k Key, h *batch.Header, log Log, now func() time.Time) int16 {
 	r, ok := m.runs[k]
-	if !ok {
-		return errcode.None
-	}
-	if (r.endsBefore(h) || r.holdsBack(h, now())) && !log.KnowsProducer(k.Producer) {
+	if ok && (r.endsBefore(h) || r.holdsBack(h, now())) && !log.KnowsProducer(k.Producer) {
 		return m.extend(k, r, h)
 	}
-	if !r.endsBefore(h) { // otherwise After needs the run if the log finds a gap
+	if m.unsure(now) && h.HasProducer() && h.BaseSequence != 0 && !log.KnowsProducer(k.Producer) {
+		if ok && r.epoch == h.ProducerEpoch {
+			return errcode.None // after an error, a producer resumes with its oldest batch
+		}
+		m.note(k, h, tryAgain, now())
+		return tryAgain
+	}
+	if ok && !r.endsBefore(h) { // otherwise After needs the run if the log finds a gap
 		delete(m.runs, k)
 	}
 	return errcode.None
 }
 
+// unsure reports whether a batch may have failed without an entry in runs.
+func (m *Memory) unsure(now func() time.Time) bool {
+	switch {
+	case m.failed.Load():
+		m.failed.Store(false)
+		m.unsureUntil = now().Add(keptFor)
+	case !m.unsureUntil.IsZero() && !now().Before(m.unsureUntil):
+		m.unsureUntil = time.Time{}
+	}
+	return !m.unsureUntil.IsZero()
+}
+
 // After records that a batch was refused with code, and returns the code that the client gets. part is nil if this broker
 // has no replica of the partition, or did not try to append the batch.
 func (m *Memory) After(k Key, h *batch.Header, code int16, part Replica, now time.Time) int16 {
-	switch code {
-	case errcode.NotLeaderOrFollower, errcode.UnknownTopicOrPartition, errcode.UnknownTopicID, errcode.NotEnoughReplicas,
-		errcode.KafkaStorageError, errcode.ConcurrentTransactions, errcode.RequestTimedOut:
-		m.note(k, h, code, now)
-	case errcode.OutOfOrderSequenceNumber:
+	switch {
+	case code == errcode.OutOfOrderSequenceNumber:
 		return m.explainGap(k, h, part, now)
+	case code == errcode.CorruptMessage, code == errcode.MessageTooLarge && h.LastOffsetDelta > 0:
+		m.noteOptional(k, h, now)
+	case code == errcode.ConcurrentTransactions, kerr.IsRetriable(kerr.ErrorForCode(code)):
+		m.note(k, h, code, now)
 	}
 	return code
 }
@@ -124,17 +153,32 @@ func (m *Memory) mayBeTruncated(k Key, part Replica) bool {
 // note records a batch that has got a retriable error.
 func (m *Memory) note(k Key, h *batch.Header, code int16, now time.Time) {
 	r := run{code: code, epoch: h.ProducerEpoch, first: h.BaseSequence, until: now.Add(keptFor)}
-	old, known := m.runs[k]
-	if known && old.holdsBack(h, now) {
+	if old, known := m.runs[k]; known && old.holdsBack(h, now) {
 		r.first = old.first
 	}
-	if !known && len(m.runs) >= entriesMax {
+	m.enter(k, r, h, now)
+}
+
+// noteOptional records a batch that some clients send again, whole or split, and that others give up. Its run has expired
+// from the start, so the batches behind it are refused only once.
+func (m *Memory) noteOptional(k Key, h *batch.Header, now time.Time) {
+	r, known := m.runs[k]
+	if !known || !r.holdsBack(h, now) {
+		r = run{code: tryAgain, epoch: h.ProducerEpoch, first: h.BaseSequence, until: now}
+	}
+	m.enter(k, r, h, now)
+}
+
+// enter stores a run that ends with h, if there is room for it.
+func (m *Memory) enter(k Key, r run, h *batch.Header, now time.Time) {
+	if _, known := m.runs[k]; !known && len(m.runs) >= entriesMax {
+		m.unsureUntil = now.Add(keptFor) // an expired run, too, may still have batches behind it
 		if now.Sub(m.tidied).Abs() >= tidyPause {
 			m.tidied = now
 			maps.DeleteFunc(m.runs, func(_ Key, r run) bool { return !now.Before(r.until) })
 		}
 		if len(m.runs) >= entriesMax {
-			m.fullUntil = r.until
+			m.fullUntil = m.unsureUntil
 			return
 		}
 	}

@@ -49,8 +49,22 @@ func (l *leader) expect(want int16, sequences ...int32) {
 	}
 }
 
+func (l *leader) before(h batch.Header) int16 {
+	if !l.memory.Any() {
+		return errcode.None
+	}
+	return l.memory.Before(Key{}, &h, l, func() time.Time { return l.now })
+}
+
+// fill refuses batches in other partitions until the memory is full.
+func (l *leader) fill() {
+	for i := range int32(entriesMax) {
+		l.memory.After(Key{Partition: i + 1}, &batch.Header{}, notLeader, nil, l.now)
+	}
+}
+
 func (l *leader) append(h batch.Header) int16 {
-	if code := l.memory.Before(Key{}, &h, l, func() time.Time { return l.now }); code != errcode.None {
+	if code := l.before(h); code != errcode.None {
 		return code
 	}
 	v, err := l.state.Check(h, l.epoch, nil)
@@ -123,9 +137,7 @@ func TestFirstGapAfterTwoElectionsIsRetriable(t *testing.T) {
 func TestFullMemoryReportsNoGapForALimitedTime(t *testing.T) {
 	l := newLeader(t)
 	l.expect(stored, 0)
-	for i := range int32(entriesMax) {
-		l.memory.After(Key{Partition: i + 1}, &batch.Header{}, notLeader, nil, l.now)
-	}
+	l.fill()
 	l.refuse(notLeader, 1)
 	if len(l.memory.runs) != entriesMax {
 		t.Errorf("%d refusals are kept", len(l.memory.runs))
@@ -134,4 +146,67 @@ func TestFullMemoryReportsNoGapForALimitedTime(t *testing.T) {
 	l.expect(notLeader, 2)
 	l.now = l.now.Add(1)
 	l.expect(gap, 2)
+}
+
+func TestFirstBatchIsNotOvertakenInAFullMemory(t *testing.T) {
+	for _, code := range []int16{notLeader, errcode.NotEnoughReplicas, errcode.KafkaStorageError, errcode.CorruptMessage} {
+		l := newLeader(t)
+		l.fill()
+		l.refuse(code, 0)
+		l.expect(tryAgain, 1, 2)
+		clear(l.memory.runs) // the other partitions have resumed
+		l.expect(tryAgain, 3)
+		if got := l.before(batch.Header{ProducerID: batch.NoProducerID, BaseSequence: batch.NoSequence, ProducerEpoch: -1}); got != stored {
+			t.Errorf("a batch without a producer gets the error %d", got)
+		}
+		l.expect(stored, 0, 1, 2, 3)
+		l.now = l.now.Add(keptFor)
+		if l.expect(stored, 4, 5); l.memory.Any() {
+			t.Error("the overflow is remembered for ever")
+		}
+	}
+}
+
+// The log has let the producer expire, so its oldest batch does not have the sequence 0.
+func TestExpiredProducerResumesAfterAnOverflow(t *testing.T) {
+	l := newLeader(t)
+	l.fill()
+	l.refuse(notLeader, 7)
+	l.now = l.now.Add(keptFor - 1)
+	l.expect(tryAgain, 8, 7)
+	l.now = l.now.Add(tidyPause) // the first overflow is over, and the other runs have expired
+	l.expect(tryAgain, 8)
+	if got := l.before(batch.Header{BaseSequence: 7}); got != stored { // the request then waits, for example for room
+		t.Fatalf("the oldest batch gets the error %d", got)
+	}
+	l.expect(stored, 7, 8)
+}
+
+func TestRunThatMakesRoomIsNotOvertaken(t *testing.T) {
+	l := newLeader(t)
+	l.refuse(notLeader, 0)
+	l.now = l.now.Add(keptFor)
+	l.fill()
+	l.expect(tryAgain, 1)
+	l.expect(stored, 0, 1)
+}
+
+func TestTruncatedFirstBatchIsNotOvertaken(t *testing.T) {
+	l := newLeader(t)
+	l.expect(stored, 0)
+	l.memory.FailedAfterAppend()
+	l.state = producer.New()
+	l.expect(tryAgain, 1, 2)
+	l.expect(stored, 0, 1, 2)
+}
+
+func TestBatchesBehindOneThatMayBeSentAgainAreRefusedOnce(t *testing.T) {
+	for _, code := range []int16{errcode.MessageTooLarge, errcode.CorruptMessage} {
+		for _, again := range [][]int32{{0, 1, 2, 3}, {2, 3}} { // the client splits the batch, or gives it up
+			l := newLeader(t)
+			l.memory.After(Key{}, &batch.Header{LastOffsetDelta: 1}, code, l, l.now)
+			l.expect(tryAgain, 2, 3)
+			l.expect(stored, again...)
+		}
+	}
 }
