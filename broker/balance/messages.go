@@ -13,7 +13,7 @@ const callTimeout = 3 * time.Second
 
 // The calls of this package.
 var (
-	reportMethod     = calls.Method[reportRequest, reportPage]{Entry: calls.BalanceReport, Timeout: callTimeout}
+	reportMethod     = calls.Method[reportRequest, reportPage]{Entry: calls.BalanceReport, Timeout: callTimeout, Large: true}
 	placeMethod      = calls.Method[[]placement, bool]{Entry: calls.BalancePlace, Timeout: callTimeout}
 	controllerMethod = calls.Method[controllerRequest, Answer]{Entry: calls.BalanceControl}
 )

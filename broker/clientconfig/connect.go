@@ -30,11 +30,14 @@ func (s *Settings) Options() []kgo.Opt {
 	return opts
 }
 
-// Dial connects to a broker, over TLS if the settings say so.
+// Dial connects to a broker, over TLS if the settings say so. The deadlines of the connection move on while bytes are transferred.
 func (s *Settings) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, address)
-	if err != nil || s == nil || s.Store == nil {
-		return conn, err
+	if err != nil {
+		return nil, err
+	}
+	if conn = (&patientConn{Conn: conn}); s == nil || s.Store == nil {
+		return conn, nil
 	}
 	host, _, _ := net.SplitHostPort(address) // it has been connected to
 	secured := tls.Client(conn, s.Store.Client(host))

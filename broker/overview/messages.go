@@ -21,9 +21,9 @@ const (
 // producersMethod is the length of the window.
 var (
 	countersMethod   = calls.Method[int32, Counters]{Entry: calls.Counters, Timeout: countersTimeout}
-	offsetsMethod    = calls.Method[[]membership.LogPlace, []Offsets]{Entry: calls.Offsets, Timeout: leaderTimeout}
+	offsetsMethod    = calls.Method[[]membership.LogPlace, []Offsets]{Entry: calls.Offsets, Timeout: leaderTimeout, Large: true}
 	timestampsMethod = calls.Method[[]position, []int64]{Entry: calls.Timestamps, Timeout: leaderTimeout}
-	groupsMethod     = calls.Method[int32, coordinated]{Entry: calls.Groups, Timeout: coordinatorTimeout}
+	groupsMethod     = calls.Method[int32, coordinated]{Entry: calls.Groups, Timeout: coordinatorTimeout, Large: true}
 	groupMethod      = calls.Method[string, foundGroup]{Entry: calls.Group, Timeout: leaderTimeout}
 	producersMethod  = calls.Method[time.Duration, producers.Observation]{Entry: calls.Producers, Timeout: leaderTimeout}
 )

@@ -101,7 +101,7 @@ func (l *link) run() {
 		if l.r.ctx.Err() != nil {
 			return
 		}
-		if errors.Is(err, errIdle) {
+		if errors.Is(err, errIdle) || errors.Is(err, transport.ErrKeyUsedUp) {
 			next = 0
 			continue
 		}

@@ -30,6 +30,9 @@ type Method[Q, A any] struct {
 	Entry
 	// Timeout limits the wait for one response, unless it is 0.
 	Timeout time.Duration
+	// Large is for a response that a slow link may need long for. It does not delay other calls, and Timeout, which must be
+	// set, does not count the time in which it is arriving.
+	Large bool
 	// MembersOnly refuses a peer that has no replica of the metadata, before its request is decoded.
 	MembersOnly bool
 
@@ -78,10 +81,14 @@ func (m Method[Q, A]) Call(ctx context.Context, self Node, node int32, request Q
 
 // CallAt is Call for a peer that is known by its address or its replica. It always uses the port.
 func (m Method[Q, A]) CallAt(ctx context.Context, port *transport.Transport, to transport.Target, request Q) (none A, _ error) {
-	ctx, cancel := m.limit(ctx)
-	defer cancel()
 	body, err := m.Request.Encode(request)
-	if err == nil {
+	switch {
+	case err != nil:
+	case m.Large:
+		body, err = port.CallLarge(ctx, to, m.Number, body, m.Timeout)
+	default:
+		ctx, cancel := m.limit(ctx)
+		defer cancel()
 		body, err = port.Call(ctx, to, m.Number, body)
 	}
 	if err != nil {

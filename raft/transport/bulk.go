@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -126,7 +127,7 @@ func (c *Conn) writePieces(pieces []Piece, patience time.Duration, slow func()) 
 		slow()
 	}
 	if files || slow == nil || patience <= 0 || patience >= c.write.timeout {
-		patience, slow = c.write.timeout, nil
+		patience, slow = c.write.timeout/writeAttempts, nil
 	}
 	err := c.socket.SetWriteDeadline(now().Add(patience))
 	switch {
@@ -139,9 +140,9 @@ func (c *Conn) writePieces(pieces []Piece, patience time.Duration, slow func()) 
 		err = c.writeMemory(pieces, slow)
 	}
 	if err != nil {
-		c.close(err) // a part of the frame may have been sent
+		return c.fail(err)
 	}
-	return err
+	return nil
 }
 
 // copyMemory replaces the memory of pieces by copies.
@@ -162,9 +163,9 @@ func (c *Conn) writeFiles(pieces []Piece) (err error) {
 	for i := 0; i < len(pieces) && err == nil; i++ {
 		switch p := &pieces[i]; {
 		case !isFile(*p):
-			_, err = c.socket.Write(p.Mem)
+			err = c.writeAll(p.Mem)
 		case raw != nil:
-			err = sendFile(raw, p)
+			err = c.persist(func() (int, error) { return sendFile(raw, p) })
 		default:
 			err = c.copyFile(p)
 		}
@@ -177,7 +178,7 @@ func (c *Conn) copyFile(p *Piece) (err error) {
 	for p.Len > 0 && err == nil {
 		var b []byte
 		if b, err = p.cut(sendFileMax, &c.write.file); err == nil {
-			_, err = c.socket.Write(b)
+			err = c.writeAll(b)
 		}
 	}
 	return err
@@ -192,24 +193,26 @@ func (c *Conn) writeMemory(pieces []Piece, slow func()) error {
 	}
 	c.write.parts, c.write.left = all, all
 	defer clear(all) // WriteTo may leave references
-	_, err := c.write.left.WriteTo(c.socket)
-	if slow == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
-		return err
+	write := func() (int, error) {
+		n, err := c.write.left.WriteTo(c.socket) // removes the parts that it writes
+		return int(n), err
 	}
-	rest := slices.Concat(c.write.left...) // WriteTo has removed the parts that it wrote
-	slow()
-	if err := c.socket.SetWriteDeadline(now().Add(c.write.timeout)); err != nil {
-		return err
+	if slow != nil {
+		if _, err := write(); !errors.Is(err, os.ErrDeadlineExceeded) {
+			return err
+		}
+		c.write.left = append(all[:0], slices.Concat(c.write.left...))
+		slow()
 	}
-	_, err = c.socket.Write(rest)
-	return err
+	return c.persist(write)
 }
 
 // sendFileMax bounds one sendfile call, so that a range that is not in the page cache blocks the thread for one read
 // only.
 const sendFileMax = 256 << 10
 
-func sendFile(raw syscall.RawConn, p *Piece) error {
+// sendFile sends a range of a file, and removes the bytes that it has sent from p.
+func sendFile(raw syscall.RawConn, p *Piece) (sent int, _ error) {
 	at, left := p.Pos, p.Len
 	var failed error
 	err := raw.Write(func(fd uintptr) bool {
@@ -231,10 +234,9 @@ func sendFile(raw syscall.RawConn, p *Piece) error {
 		}
 		return true
 	})
-	if failed != nil {
-		return failed
-	}
-	return err
+	sent = p.Len - left
+	p.Pos, p.Len = p.Pos+int64(sent), left
+	return sent, cmp.Or(failed, err)
 }
 
 func cork(raw syscall.RawConn, on int) {
@@ -250,7 +252,7 @@ func (c *Conn) ReadBulk(limit int, buf *[]byte) (frameType byte, head, bulk []by
 	for {
 		frameType, head, bulk, err = readBulk(c.in, limit, buf)
 		if err != nil {
-			return 0, nil, nil, err
+			return 0, nil, nil, c.explain(err)
 		}
 		own, err := c.arrived(frameType)
 		if err != nil {

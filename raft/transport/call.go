@@ -98,7 +98,13 @@ func (t *Transport) serveCalls(c *Conn) {
 	}
 }
 
-// caller is the connection for calls to one target.
+// callRoute names a connection for calls. Large responses have their own, because a heartbeat must not wait behind them.
+type callRoute struct {
+	to    Target
+	large bool
+}
+
+// caller is the connection of one callRoute.
 type caller struct {
 	mu      sync.Mutex // held while dialing, so that concurrent calls share one attempt
 	conn    *Conn
@@ -116,10 +122,19 @@ type answer struct {
 
 // Call calls a method of a peer and waits for its answer. Calls to one target share a connection.
 func (t *Transport) Call(ctx context.Context, to Target, method uint16, body []byte) ([]byte, error) {
+	return t.call(ctx, callRoute{to: to}, method, body, maxPatience)
+}
+
+// CallLarge is Call for a method whose response may be large. Such calls share a second connection. The call fails after
+// timeout, which does not count the time in which responses are arriving there.
+func (t *Transport) CallLarge(ctx context.Context, to Target, method uint16, body []byte, timeout time.Duration) ([]byte, error) {
+	return t.call(ctx, callRoute{to: to, large: true}, method, body, min(timeout, maxPatience))
+}
+
+func (t *Transport) call(ctx context.Context, route callRoute, method uint16, body []byte, patience time.Duration) ([]byte, error) {
 	if len(body) > MaxCallBytes {
 		return nil, ErrFrameTooLarge
 	}
-	patience := maxPatience
 	if deadline, ok := ctx.Deadline(); ok {
 		patience = min(patience, deadline.Sub(now()))
 	}
@@ -127,14 +142,20 @@ func (t *Transport) Call(ctx context.Context, to Target, method uint16, body []b
 		return nil, context.DeadlineExceeded
 	}
 	t.mu.Lock()
-	k := t.callers[to]
+	k := t.callers[route]
 	if k == nil {
 		k = &caller{}
 		k.pending.calls = map[uint64]chan answer{}
-		t.callers[to] = k
+		t.callers[route] = k
 	}
 	t.mu.Unlock()
-	c, err := t.connected(ctx, k, to)
+	dialing := ctx
+	if route.large {
+		var cancel context.CancelFunc
+		dialing, cancel = context.WithTimeout(ctx, patience)
+		defer cancel()
+	}
+	c, err := t.connected(dialing, k, route.to)
 	if err != nil {
 		return nil, err
 	}
@@ -156,22 +177,42 @@ func (t *Transport) Call(ctx context.Context, to Target, method uint16, body []b
 	if err := c.WriteFrame(callRequest, head[:], body); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, err)
 	}
-	select {
-	case a := <-wait:
-		switch a.status {
-		case statusOK:
-			return a.body, nil
-		case statusUnknown:
-			return nil, ErrNoMethod
-		default:
-			return nil, &CallError{Text: string(a.body)}
+	if !route.large {
+		patience += time.Second // the deadline of ctx comes first, if there is one
+	}
+	return awaitAnswer(ctx, c, wait, patience)
+}
+
+// patienceSteps is how often a call looks within its timeout whether a response is arriving.
+const patienceSteps = 8
+
+// awaitAnswer returns the result of a call. patience does not count the time in which responses are arriving on c.
+func awaitAnswer(ctx context.Context, c *Conn, wait <-chan answer, patience time.Duration) ([]byte, error) {
+	for idle := 0; idle < patienceSteps; {
+		select {
+		case a := <-wait:
+			return a.result()
+		case <-ctx.Done():
+			return nil, fmt.Errorf("%w: %w", ErrNoAnswer, ctx.Err())
+		case <-c.closed:
+			return nil, fmt.Errorf("%w: %w", ErrNoAnswer, c.reason)
+		case <-time.After(patience / patienceSteps):
+			if !c.arriving.Load() {
+				idle++
+			}
 		}
-	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, ctx.Err())
-	case <-c.closed:
-		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, c.reason)
-	case <-time.After(patience + time.Second): // a context without a deadline
-		return nil, fmt.Errorf("%w in %v", ErrNoAnswer, patience)
+	}
+	return nil, fmt.Errorf("%w in %v", ErrNoAnswer, patience)
+}
+
+func (a answer) result() ([]byte, error) {
+	switch a.status {
+	case statusOK:
+		return a.body, nil
+	case statusUnknown:
+		return nil, ErrNoMethod
+	default:
+		return nil, &CallError{Text: string(a.body)}
 	}
 }
 

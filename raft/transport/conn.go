@@ -30,20 +30,28 @@ type Conn struct {
 		try         tryState
 	}
 	onClose func()
-	heard   atomic.Int64 // when the last frame arrived, in nanoseconds of elapsed
 	once    sync.Once
 	closed  chan struct{}
 	reason  error // why the connection ended; valid once closed is closed
+
+	heard     atomic.Int64 // when the last bytes arrived, in nanoseconds of elapsed
+	arriving  atomic.Bool  // ReadFrame has read a header, and waits for the payload
+	signaling atomic.Bool  // a goroutine waits to write a ping or a pong
 }
 
 // Errors of a connection's end.
 var (
 	ErrClosed = errors.New("transport: connection is closed")
 	ErrSilent = errors.New("transport: the peer has fallen silent")
+	// ErrStalled means that a write could not continue for Options.WriteTimeout.
+	ErrStalled = errors.New("transport: the peer accepts no bytes")
+	// ErrKeyUsedUp is no fault. The dialing end gets new keys by connecting again.
+	ErrKeyUsedUp = errors.New("transport: the TLS key has encrypted as much as it may")
 )
 
 func newConn(c net.Conn, writeTimeout time.Duration) *Conn {
-	conn := &Conn{net: c, socket: c, in: bufio.NewReaderSize(c, 64<<10), closed: make(chan struct{})}
+	conn := &Conn{net: c, socket: c, closed: make(chan struct{})}
+	conn.in = bufio.NewReaderSize((*heardSocket)(conn), 64<<10)
 	conn.write.timeout = writeTimeout
 	conn.write.try.open(c)
 	return conn
@@ -62,16 +70,21 @@ func (c *Conn) Wire() uint16 { return c.wire }
 // also answers pings, so a stream must be read for its peer to keep it open.
 func (c *Conn) ReadFrame(limit int) (frameType byte, payload []byte, err error) {
 	for {
-		frameType, payload, err = readFrame(c.in, limit)
-		if err != nil {
-			return 0, nil, err
+		h, err := readHeader(c.in, limit, new([frameHeader]byte))
+		if err == nil {
+			c.arriving.Store(h.size > 0)
+			payload, err = readPayload(c.in, h)
+			c.arriving.Store(false)
 		}
-		own, err := c.arrived(frameType)
+		if err != nil {
+			return 0, nil, c.explain(err)
+		}
+		own, err := c.arrived(h.kind)
 		if err != nil {
 			return 0, nil, err
 		}
 		if !own {
-			return frameType, payload, nil
+			return h.kind, payload, nil
 		}
 	}
 }
@@ -81,7 +94,8 @@ func (c *Conn) arrived(frameType byte) (own bool, err error) {
 	c.heard.Store(elapsed())
 	switch {
 	case frameType == framePing:
-		return true, c.writeFrame(framePong)
+		c.signal(framePong)
+		return true, nil
 	case frameType == framePong:
 		return true, nil
 	case frameType >= firstOwnType:
@@ -138,6 +152,25 @@ func (c *Conn) Close() error {
 	return nil
 }
 
+// explain returns the reason for which this end has closed the connection, if it had one. Otherwise it returns err, the error
+// of a read or a write.
+func (c *Conn) explain(err error) error {
+	select {
+	case <-c.closed:
+		if !errors.Is(c.reason, ErrClosed) {
+			return c.reason
+		}
+	default:
+	}
+	return err
+}
+
+// fail closes the connection after a failed write, which may have sent a part of a frame. It returns the error to report.
+func (c *Conn) fail(err error) error {
+	c.close(err)
+	return c.explain(err)
+}
+
 func (c *Conn) close(reason error) {
 	c.once.Do(func() {
 		c.reason = reason
@@ -147,33 +180,4 @@ func (c *Conn) close(reason error) {
 			c.onClose()
 		}
 	})
-}
-
-// KeepAlive pings the peer every interval, and closes the connection if nothing has arrived for silence. Both ends
-// must have a running reader. A pause of this process does not count as silence of the peer.
-func (c *Conn) KeepAlive(interval, silence time.Duration) {
-	last := elapsed()
-	c.heard.Store(last)
-	for {
-		select {
-		case <-c.closed:
-			return
-		case <-time.After(interval):
-		}
-		t := elapsed()
-		if t-last > int64(silence/2+interval) {
-			c.heard.Store(t)
-		}
-		last = t
-		if t-c.heard.Load() > int64(silence) {
-			c.close(ErrSilent)
-			return
-		}
-		if c.write.TryLock() { // a frame that is being written replaces the ping, and its deadline bounds it
-			c.write.Unlock()
-			if err := c.writeFrame(framePing); err != nil {
-				return
-			}
-		}
-	}
 }

@@ -24,7 +24,8 @@
 //   - Sending raft messages never blocks. Each peer has a bounded queue that drops its oldest batches; raft is then
 //     told that the peer is unreachable, and sends again.
 //   - A connection on which nothing arrives for the silence time is closed, so that a repaired network is used within
-//     a second and not after TCP's next retry.
+//     a second and not after TCP's next retry. Every byte counts, so a slow link delivers frames of any size (progress.go).
+//   - A connection with TLS ends after 256 GiB in one direction, which is the limit of its key.
 //
 // Threads: Transport, Conn.WriteFrame and Call are safe for concurrent use; a Conn has one reader.
 //

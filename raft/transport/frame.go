@@ -106,16 +106,24 @@ func readFrame(r io.Reader, limit int) (kind byte, payload []byte, err error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	if h.flags != 0 {
-		return 0, nil, fmt.Errorf("%w: flags %#x", ErrFrameMagic, h.flags)
-	}
-	if payload, err = readInto(r, h.size, &payload); err != nil {
-		return 0, nil, noEOF(err)
-	}
-	if crc32.Checksum(payload, castagnoli) != h.crc {
-		return 0, nil, ErrFrameCRC
+	if payload, err = readPayload(r, h); err != nil {
+		return 0, nil, err
 	}
 	return h.kind, payload, nil
+}
+
+// readPayload is the part of readFrame after the header.
+func readPayload(r io.Reader, h header) (payload []byte, err error) {
+	if h.flags != 0 {
+		return nil, fmt.Errorf("%w: flags %#x", ErrFrameMagic, h.flags)
+	}
+	if payload, err = readInto(r, h.size, &payload); err != nil {
+		return nil, noEOF(err)
+	}
+	if crc32.Checksum(payload, castagnoli) != h.crc {
+		return nil, ErrFrameCRC
+	}
+	return payload, nil
 }
 
 // noEOF replaces io.EOF, so that an end inside a frame differs from one between frames.

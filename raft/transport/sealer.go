@@ -15,6 +15,8 @@ const (
 	sealBytes   = 256 << 10 // plaintext that is encrypted for one write to the socket
 	// sealedMax bounds the records that wait for the socket. Only messages of crypto/tls itself can reach it.
 	sealedMax = 2 * sealBytes
+	// keyBytesMax is how much one key of AES-GCM may encrypt (RFC 8446, 5.5). Go never renews its keys.
+	keyBytesMax = 1 << 38
 )
 
 var errSealedFull = errors.New("transport: the peer has asked for too many TLS messages")
@@ -34,6 +36,7 @@ type sealer struct {
 	// The write lock of c guards these fields.
 	plain  []byte // less than a record that is not encrypted yet
 	unsent int    // plaintext added since the last take
+	total  int64  // plaintext added since the handshake
 
 	mu  sync.Mutex // guards out; a leaf lock
 	out []byte
@@ -53,14 +56,13 @@ func (c *Conn) secure(ctx context.Context, raw net.Conn, side func(net.Conn, *tl
 
 // Read implements net.Conn for crypto/tls, which asks for about one record at a time. Once the socket has had more than that, many
 // records share a system call.
-func (s *sealer) Read(b []byte) (int, error) {
+func (s *sealer) Read(b []byte) (n int, err error) {
 	if s.in != nil {
-		return s.in.Read(b)
-	}
-	n, err := s.Conn.Read(b)
-	if n == len(b) && n >= recordBytes && s.tls != nil {
+		n, err = s.in.Read(b)
+	} else if n, err = s.Conn.Read(b); n == len(b) && n >= recordBytes && s.tls != nil {
 		s.in = bufio.NewReaderSize(s.Conn, sealBytes)
 	}
+	s.c.hear(n)
 	return n, err
 }
 
@@ -91,6 +93,9 @@ func (s *sealer) Close() error {
 
 // add adds bytes of a frame. It encrypts whole records, and keeps the remainder for the next add or for seal.
 func (s *sealer) add(b []byte) error {
+	if s.total += int64(len(b)); s.total > keyBytesMax {
+		return ErrKeyUsedUp
+	}
 	s.unsent += len(b)
 	if len(s.plain) > 0 {
 		n := min(len(b), recordBytes-len(s.plain))
@@ -153,14 +158,16 @@ func (s *sealer) writeFrame(pieces []Piece, slow func()) error {
 			return err
 		}
 		records := s.take()
-		n, err := s.Conn.Write(records)
-		if slow != nil && errors.Is(err, os.ErrDeadlineExceeded) {
-			copyMemory(pieces)
-			slow()
-			slow = nil
-			if err = s.SetWriteDeadline(now().Add(s.c.write.timeout)); err == nil {
-				_, err = s.Conn.Write(records[n:])
+		n := 0
+		if slow != nil {
+			if n, err = s.Conn.Write(records); errors.Is(err, os.ErrDeadlineExceeded) {
+				copyMemory(pieces)
+				slow()
+				slow, err = nil, nil
 			}
+		}
+		if err == nil && n < len(records) {
+			err = s.c.writeAll(records[n:])
 		}
 		if err != nil {
 			return err

@@ -42,7 +42,7 @@ func (s *snapshotConn) await() {
 	}
 }
 
-// SendChunk blocks until the peer has stored the chunk, at most for the write deadline of a frame.
+// SendChunk blocks until the socket has the chunk, and after the last one until the peer has stored it.
 func (s *snapshotConn) SendChunk(chunk pb.Chunk) error {
 	b, err := chunk.Marshal()
 	if err != nil {

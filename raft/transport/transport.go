@@ -71,7 +71,7 @@ type Options struct {
 	Logger *slog.Logger
 
 	HandshakeTimeout time.Duration // 0 means 5 s
-	WriteTimeout     time.Duration // of one frame; 0 means 10 s
+	WriteTimeout     time.Duration // for which a peer may accept no bytes; 0 means 10 s
 	PingInterval     time.Duration // 0 means 500 ms
 	SilenceTimeout   time.Duration // 0 means 2 s
 	MaxConns         int           // accepted connections; 0 means 1024
@@ -90,7 +90,7 @@ type Transport struct {
 	conns   map[*Conn]bool // true once a handler serves the accepted connection
 	inbound int            // accepted connections in conns
 	shaking chan struct{}  // one element for each unfinished handshake
-	callers map[Target]*caller
+	callers map[callRoute]*caller
 	raft    *raftTransport
 	lost    func(Identity) // set by OnLost
 	closed  bool
@@ -138,7 +138,7 @@ func New(o Options) *Transport {
 	o.MaxSnapshotBytes = cmp.Or(o.MaxSnapshotBytes, 1<<30+16<<20)
 	t := &Transport{
 		o: o, kinds: map[Kind]Handler{}, methods: map[uint16]Method{}, conns: map[*Conn]bool{},
-		callers: map[Target]*caller{}, shaking: make(chan struct{}, o.MaxHandshakes),
+		callers: map[callRoute]*caller{}, shaking: make(chan struct{}, o.MaxHandshakes),
 	}
 	t.closing, t.cancel = context.WithCancel(context.Background())
 	t.kinds[KindCall] = t.serveCalls
@@ -248,6 +248,7 @@ func (t *Transport) add(c *Conn, accepted bool) bool {
 		t.inbound++
 	}
 	c.onClose = func() {
+		t.logEnd(c)
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		delete(t.conns, c)

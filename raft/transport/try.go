@@ -43,6 +43,10 @@ func (c *Conn) TryWrite(frameType byte, head []byte, bulk *Bulk) (sent, rest boo
 	if frameType >= firstOwnType {
 		panic("BUG: transport: a stream uses a frame type of the handshake")
 	}
+	return c.tryWrite(frameType, head, bulk)
+}
+
+func (c *Conn) tryWrite(frameType byte, head []byte, bulk *Bulk) (sent, rest bool, err error) {
 	if !c.write.TryLock() {
 		return false, false, nil
 	}
@@ -62,8 +66,7 @@ func (c *Conn) TryWrite(frameType byte, head []byte, bulk *Bulk) (sent, rest boo
 		err = t.write(parts...)
 	}
 	if err != nil {
-		c.close(err)
-		return false, false, err
+		return false, false, c.fail(err)
 	}
 	return true, len(t.rest) > 0, nil
 }
@@ -159,13 +162,13 @@ func (c *Conn) flushRest() error {
 	if len(t.rest) == 0 {
 		return nil
 	}
-	err := c.socket.SetWriteDeadline(now().Add(c.write.timeout))
+	err := c.nextAttempt()
 	if err == nil {
-		_, err = c.socket.Write(t.rest)
+		err = c.writeAll(t.rest)
 	}
 	t.rest = t.rest[:0]
 	if err != nil {
-		c.close(err) // a part of the frame was sent
+		return c.fail(err)
 	}
-	return err
+	return nil
 }

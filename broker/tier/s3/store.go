@@ -28,18 +28,19 @@ func (b *bucket) Put(ctx context.Context, key string, body store.Body) error {
 // the server sends, and the object's size.
 func (b *bucket) get(ctx context.Context, key, byteRange string, read func(r io.Reader, pos, length, size int64) error) error {
 	return b.call(ctx, request{method: http.MethodGet, key: b.prefix + key, byteRange: byteRange}, func(resp *http.Response) error {
+		body := store.Progress(ctx, resp.Body)
 		if resp.StatusCode != http.StatusPartialContent {
 			if resp.ContentLength < 0 {
 				return errors.New("the response has no length")
 			}
-			return read(resp.Body, 0, resp.ContentLength, resp.ContentLength)
+			return read(body, 0, resp.ContentLength, resp.ContentLength)
 		}
 		var first, last, size int64
 		sent := resp.Header.Get("Content-Range")
 		if _, err := fmt.Sscanf(sent, "bytes %d-%d/%d", &first, &last, &size); err != nil || last+1 < first {
 			return fmt.Errorf("the response has the range %.60q", sent)
 		}
-		return read(resp.Body, first, last+1-first, size)
+		return read(body, first, last+1-first, size)
 	})
 }
 
@@ -105,7 +106,7 @@ func (b *bucket) List(ctx context.Context, prefix, token string) (page store.Pag
 	}
 	err = b.call(ctx, request{method: http.MethodGet, query: query}, func(resp *http.Response) error {
 		var l listing
-		if err := xml.NewDecoder(io.LimitReader(resp.Body, listingMax)).Decode(&l); err != nil {
+		if err := xml.NewDecoder(io.LimitReader(store.Progress(ctx, resp.Body), listingMax)).Decode(&l); err != nil {
 			return fmt.Errorf("the response is no listing: %w", err)
 		}
 		if l.IsTruncated {

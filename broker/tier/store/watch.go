@@ -10,13 +10,7 @@ import (
 	"time"
 )
 
-const (
-	// An attempt may take attemptBase, and the time that its bytes need at slowestRate.
-	attemptBase = 30 * time.Second
-	slowestRate = 256 << 10 // bytes per second
-)
-
-// Watched is a Store that gives each call a deadline, and keeps metrics and the last error.
+// Watched is a Store that ends the calls that make no progress, and keeps metrics and the last error.
 type Watched struct {
 	Store
 	put, get, list, delete operation
@@ -61,12 +55,12 @@ func (w *Watched) LastError() (string, time.Time) {
 
 // attempt runs a call that transfers at most size bytes. call returns how many it has transferred.
 func (w *Watched) attempt(ctx context.Context, op *operation, size int64, call func(context.Context) (int64, error)) error {
-	start, limit := time.Now(), attemptBase+time.Duration(size/slowestRate)*time.Second
-	limited, cancel := context.WithTimeout(ctx, limit)
+	start := time.Now()
+	limited, cancel := limit(ctx, size)
 	defer cancel()
 	n, err := call(limited)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		err = fmt.Errorf("the call has not ended within %v: %w", limit, err)
+		err = fmt.Errorf("the call was given up after %v (%w): %w", time.Since(start).Round(time.Second), context.Cause(limited), err)
 	}
 	op.requests.Add(1)
 	op.nanos.Add(int64(time.Since(start)))
@@ -85,7 +79,9 @@ func (w *Watched) attempt(ctx context.Context, op *operation, size int64, call f
 // Put implements Store.
 func (w *Watched) Put(ctx context.Context, key string, body Body) error {
 	return w.attempt(ctx, &w.put, body.Size, func(ctx context.Context) (int64, error) {
-		return body.Size, w.Store.Put(ctx, key, body)
+		counted := body
+		counted.Open = func() io.Reader { return Progress(ctx, body.Open()) }
+		return body.Size, w.Store.Put(ctx, key, counted)
 	})
 }
 
