@@ -56,6 +56,16 @@ func TestAdviceFitsTheCause(t *testing.T) {
 			s.Balance.Moving = map[raft.MoveReason]int{raft.MoveRepair: 2}
 			s.Balance.Progress = []plan.Progress{{Reason: raft.MoveRepair, Running: 2, Queued: 4, BytesDone: 1 << 30, BytesLeft: 3 << 30, Rate: 32 << 20}}
 		}, "a repair is running, 25% done, about 1m37s left: 6 partition(s) have 3.0 GiB to copy, at 32.0 MiB/s", "cluster drain"},
+		{"a node that has just stopped", "abc", func(s *status) {
+			kill(s)
+			s.Balance.Obstacles = []plan.Obstacle{{Reason: raft.MoveRepair, Kind: plan.Waiting, Place: plan.Place{Node: 3}, NeedsNode: true, Why: "set-rf"}}
+		}, "! node 3 is fenced: start it", "set-rf|cluster remove|cluster drain"},
+		{"an empty node that has just stopped", "abc", func(s *status) { kill(s); s.Nodes[2].Replicas, s.Nodes[2].Heard = 0, 3000 }, "start it", "cluster remove"},
+		{"a node that stays away", "abc", func(s *status) {
+			kill(s)
+			s.Nodes[2].Heard = 60_000
+			s.Balance.Obstacles = []plan.Obstacle{{Reason: raft.MoveRepair, Kind: plan.Impossible, Place: plan.Place{Node: 3}, NeedsNode: true}}
+		}, "start it. If it is lost, replace it", ""},
 		{"a hanging disk", "abc", func(s *status) {
 			s.Nodes[2].State, s.Nodes[2].Stalls = membership.NodeFenced, []membership.DiskStall{{Path: "/secret", Hangs: 9000}}
 			s.Balance.Obstacles = []plan.Obstacle{{Reason: raft.MoveRepair, Kind: plan.Impossible, Place: plan.Place{Node: 3}, NeedsNode: true, Why: "set-rf"}}

@@ -36,8 +36,8 @@ func fullDirs(r *report) {
 	for _, n := range r.Nodes {
 		for _, d := range n.Dirs {
 			if d.Full && d.Condition == dirs.Online {
-				r.add("%s is full: its %d replica(s) refuse records until it has room; delete topics or records, lower retention, "+
-					"or move replicas to another directory", nameDir(n.ID, &d), d.Replicas)
+				r.add("%s is full: its %d replica(s) refuse records until it has room; enlarge it or move replicas to another directory, "+
+					"or else delete topics or records, or lower retention. The broker log says how much must be free", nameDir(n.ID, &d), d.Replicas)
 			}
 		}
 	}

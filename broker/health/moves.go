@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"millrace/broker/membership"
@@ -23,6 +24,8 @@ func nextStep(s *membership.ClusterStatus, n *membership.NodeStatus) string {
 		return ""
 	case n.VoteMoved && n.Replicas == 0:
 		return ", and is repaired: it holds no replica and no vote. Start it as usual, or remove it with " + removal(s, n)
+	case !n.Draining && expectedBack(s, n):
+		return ": start it"
 	case n.Replicas == 0:
 		return ", and holds no replica: start it, or remove it with " + removal(s, n)
 	case n.Draining:
@@ -33,6 +36,23 @@ func nextStep(s *membership.ClusterStatus, n *membership.NodeStatus) string {
 		return ": start it. If it is lost, replace it: " + replacement(n)
 	}
 	return fmt.Sprintf(": start it. If it is lost, run millrace cluster drain %d, then %s", n.ID, removal(s, n))
+}
+
+// restartMax is how long a silent node counts as restarting if the controller has no repair to time: the default of
+// millrace.balance.repair.ms.
+const restartMax = 30 * time.Minute
+
+// expectedBack reports whether a node has been down for less than the time after which its replicas are rebuilt.
+func expectedBack(s *membership.ClusterStatus, n *membership.NodeStatus) bool {
+	has := func(kinds ...plan.Kind) bool {
+		return slices.ContainsFunc(s.Balance.Obstacles, func(o plan.Obstacle) bool {
+			return o.Node == n.ID && o.Reason == raft.MoveRepair && slices.Contains(kinds, o.Kind)
+		})
+	}
+	if has(plan.Held, plan.Impossible) || beingRepaired(s, n.ID) {
+		return false
+	}
+	return has(plan.Waiting) || n.Heard > 0 && n.Heard.Duration() < restartMax
 }
 
 // replacement returns the steps that replace a lost node by an empty one with the same id.
@@ -68,8 +88,8 @@ func obstacles(r *report) {
 		r.add("moves are paused until %s; millrace cluster pause --undo ends that", until.UTC().Format(time.RFC3339))
 	}
 	for _, o := range r.Balance.Obstacles {
-		if n, _ := r.Node(o.Node); o.NeedsNode && o.Reason == raft.MoveRepair && n.Reachable && (o.Kind == plan.Waiting || n.DiskHangs()) {
-			continue // the node runs, so neither another node nor fewer replicas are the remedy
+		if n, _ := r.Node(o.Node); o.NeedsNode && o.Reason == raft.MoveRepair && (o.Kind == plan.Waiting || n.Reachable && n.DiskHangs()) {
+			continue // the replicas are expected back, and a controller of 0.5.0 would advise a lower replication factor
 		}
 		r.add("%s", o)
 	}

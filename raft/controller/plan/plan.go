@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"millrace/engine/disabledrules"
@@ -140,7 +141,7 @@ func (r *round) block(reason raft.MoveReason, kind Kind, at Place, p *part, why 
 	if !known {
 		i = len(r.Obstacles)
 		r.obstacles[obstacleKey{reason, at, why}] = i
-		r.Obstacles = append(r.Obstacles, Obstacle{Reason: reason, Kind: kind, Place: at, Why: why, NeedsNode: why == whyNoNode})
+		r.Obstacles = append(r.Obstacles, Obstacle{Reason: reason, Kind: kind, Place: at, Why: why, NeedsNode: strings.HasPrefix(why, whyNoNode)})
 	}
 	if o := &r.Obstacles[i]; p != nil {
 		if o.Partitions++; len(o.Examples) < examplesMax {

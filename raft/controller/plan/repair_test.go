@@ -2,7 +2,9 @@ package plan
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -24,6 +26,20 @@ func deadNode(w *world) {
 	w.expect(len(w.moves) > 0 && w.last.Following[w.moves[0].To[0].Node] >= mib/2, "the limit on copying does not allow for producers: %v", w.last.Following)
 	w.pass(5 * time.Minute)
 	w.expect(w.whole() && w.count(raft.MoveRepair, Reassign) == 30 && len(w.last.Obstacles) == 0, "%d moves, %v", len(w.moves), w.last.Obstacles)
+}
+
+func TestNodeThatIsDownGetsNoAdviceThatLosesReplicas(t *testing.T) {
+	mustPlay(t, func(w *world) {
+		w.cluster(3)
+		w.create("t", 3, records{size: mib}, ring(3, 3)...)
+		w.create("solo", 3, records{size: mib}, ring(3, 1)...)
+		w.kill(2)
+		for _, kind := range []Kind{Waiting, Impossible} {
+			w.pass(20 * time.Minute)
+			text := fmt.Sprint(w.last.Obstacles)
+			w.expect(w.named(raft.MoveRepair, kind) && !strings.Contains(text, "set-rf") && !strings.Contains(text, "--unclean"), "%s", text)
+		}
+	})
 }
 
 func TestRollingRestartsCopyNothing(t *testing.T) {

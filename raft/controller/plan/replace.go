@@ -9,9 +9,17 @@ import (
 	"millrace/raft"
 )
 
-const whyNoNode = "every other node has a replica of them already, or is drained or cordoned; add a node, or lower the replication factor with millrace cluster set-rf"
+// whyNoNode begins the reason of every obstacle that has NeedsNode. Its remedy follows, and depends on why the replicas leave.
+const whyNoNode = "every other node has a replica of them already, or is drained or cordoned"
 
-const whyLeaderless = "they have no leader to copy from; start a node that has their records, or give the records up with millrace topic elect-leader --unclean"
+// The remedies for whyNoNode. Only a drain may need fewer replicas, because a node that is lost can be replaced.
+const (
+	orReturn      = "; start their node, or bring their disk back"
+	orAddNode     = "; bring their node or disk back, replace it, or add a node"
+	orLowerFactor = "; add a node. If the cluster is to shrink, millrace cluster set-rf FACTOR TOPIC... gives these topics fewer replicas"
+)
+
+const whyLeaderless = "they have no leader to copy from; start a node that has their records: millrace cluster status names those nodes"
 
 // drain empties the nodes and directories that operators have marked. Partitions with the smallest ISR come first.
 func (r *round) drain() {
@@ -50,6 +58,17 @@ func leaving(s slot) Place {
 
 // blockReplica notes why a replica that should leave stays.
 func (r *round) blockReplica(reason raft.MoveReason, kind Kind, p *part, s slot, why string) {
+	switch {
+	case why != whyNoNode:
+	case kind == Waiting:
+		why += orReturn
+	case reason == raft.MoveDrain && s.node.Draining:
+		why += orLowerFactor
+	case reason == raft.MoveRepair && !r.stalled(p, s.node):
+		why += orAddNode
+	default:
+		why += "; add a node or a disk"
+	}
 	if reason == raft.MoveRepair && r.stalled(p, s.node) {
 		why = "they stay out of sync although the node is up, and " + why
 	}
