@@ -1,6 +1,7 @@
 package offline
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,6 +71,13 @@ type RepairOptions struct {
 	Heals bool
 	// LastCopy reports whether the other replicas may lack records of this one; see ErrLastCopy. nil: they have all.
 	LastCopy func(topicID [16]byte, partition int32) bool
+	// Named reports whether the operator has named a partition. The damaged segments of the others stay as they are; see also
+	// ErrNotNamed. nil: all are named.
+	Named func(topic string, partition int32) bool
+	// OnlyCopy makes the named partitions count as having no other replicas, whatever Replicated reports.
+	OnlyCopy bool
+	// Planned gets the plan of a repair that has work to do, before anything is changed or refused. It may be nil.
+	Planned func(*RepairReport)
 	// Partitions lists the partitions of the metadata, for logs whose entries are rebuilt. It may be nil.
 	Partitions func() []Partition
 	// Recover opens the directory that m identifies with the engine, and closes it again, which leaves a checkpoint of
@@ -111,6 +119,9 @@ func Repair(ctx context.Context, o RepairOptions, accept bool) (*RepairReport, e
 	if len(r.unsolved(c)) == 0 {
 		return r.report, nil
 	}
+	if o.Planned != nil {
+		o.Planned(r.report)
+	}
 	if accept {
 		r.report.Actions = nil
 	}
@@ -123,7 +134,7 @@ func Repair(ctx context.Context, o RepairOptions, accept bool) (*RepairReport, e
 	if !accept {
 		return r.report, nil
 	}
-	if err := r.refuseLastCopy(c); err != nil {
+	if err := cmp.Or(r.refuseUnnamed(c), r.refuseLastCopy(c)); err != nil {
 		return nil, err
 	}
 	if err := format.NoteRepaired(r.x.fs, r.x.dir); err != nil {
