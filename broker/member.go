@@ -28,7 +28,7 @@ func (b *Broker) newMember() membership.Member {
 		ProposeItems: func(ctx context.Context, c raft.Command) ([]raft.ItemResult, error) {
 			return b.view.ProposeItems(ctx, c)
 		},
-		CheckPorts: b.listeners.CheckPorts, Protocols: protocols, Report: b.report, Damaged: b.healer.Shuns,
+		CheckPorts: b.listeners.CheckPorts, Protocols: protocols, Report: b.report, Damaged: b.healer.Shuns, CheckRemovals: b.healer.CheckRemovals,
 		ProduceLatency: b.produceLatency,
 		Clients:        func() int { return int(b.net.Stats().Conns) },
 		Go:             func(f func(context.Context)) { b.tickers.Go(func() { f(b.workers.Context()) }) },

@@ -83,7 +83,7 @@ func (h *healing) rehearse() (damaged bool, err error) {
 func (h *healing) rewrite() error {
 	l, e := h.l, h.l.e
 	if need, free := h.g.Info().Bytes+e.compactionSlack(l), e.FreeBytes(); free < need {
-		return fmt.Errorf("%w: writing %s again needs %d MiB, and %d MiB are free", ErrDiskFull, h.g.Path(), mebibytes(need), free>>20)
+		return fmt.Errorf("%w: writing %s again needs %d MiB, so free %d MiB", ErrDiskFull, h.g.Path(), mebibytes(need), mebibytes(need-free))
 	}
 	if err := e.refusal(); err != nil {
 		return err

@@ -52,17 +52,21 @@ func (h *Handlers) AlterPartitionReassignments(ctx context.Context, rc *request.
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
-	fitting := 0
-	for i, err := range h.member.Operator().CheckRoom(ctx, list) {
-		if err == nil {
-			list[fitting], at[fitting] = list[i], at[i]
-			fitting++
-			continue
+	refuse := func(errs []error, format string) {
+		passed := 0
+		for i, err := range errs {
+			if err == nil {
+				list[passed], at[passed] = list[i], at[i]
+				passed++
+				continue
+			}
+			rp := &resp.Topics[at[i].topic].Partitions[at[i].partition]
+			rp.ErrorCode, rp.ErrorMessage = request.Outcome(request.Errorf(errcode.InvalidReplicaAssignment, format, err))
 		}
-		rp := &resp.Topics[at[i].topic].Partitions[at[i].partition]
-		rp.ErrorCode, rp.ErrorMessage = request.Outcome(request.Errorf(errcode.InvalidReplicaAssignment, "The reassignment could not end: %v.", err))
+		list = list[:passed]
 	}
-	list = list[:fitting]
+	refuse(h.member.Operator().CheckRoom(ctx, list), "The reassignment could not end: %v.")
+	request.Uncounted(ctx, func() { refuse(h.member.Operator().CheckRemovals(ctx, list), "The reassignment is refused: %v.") })
 	var changed []string
 	outcomes, _ := view.ProposeEach(ctx, h.view, list, func(part []raft.Reassignment) raft.Command { return raft.ReassignPartitions{Partitions: part} })
 	for i, err := range outcomes {

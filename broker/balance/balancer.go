@@ -27,6 +27,9 @@ type Options struct {
 	Partitions func() *replica.Set // nil until the first image is applied
 	// ProduceLatency returns the number of Produce requests since the start, and the time that they have taken together.
 	ProduceLatency func() (count uint64, sum time.Duration)
+	// CheckRemovals returns an error for each reassignment that could delete the last intact copy of records. It blocks, is called
+	// only once Partitions returns a set, and may be nil.
+	CheckRemovals func(context.Context, []raft.Reassignment) []error
 	// Propose and ProposeItems return when this broker's partitions follow the change.
 	Propose      func(context.Context, raft.Command) error
 	ProposeItems func(context.Context, raft.Command) ([]raft.ItemResult, error)

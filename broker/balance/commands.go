@@ -302,9 +302,11 @@ func (b *Balancer) Replicate(ctx context.Context, topics []string, factor int) (
 	if err := b.lock(ctx); err != nil {
 		return nil, err
 	}
-	defer b.unlock()
 	in := b.input(ctx)
 	moves, err := plan.Replicate(in, b.memory, topics, factor)
+	if b.unlock(); err == nil { // rounds must not wait for the reading of replicas
+		err = b.checkShrinking(ctx, moves)
+	}
 	return func() (int, error) {
 		started, err := b.start(ctx, &in, moves, false)
 		if err == nil && len(started) < len(moves) {
@@ -312,6 +314,31 @@ func (b *Balancer) Replicate(ctx context.Context, topics []string, factor int) (
 		}
 		return len(started), err
 	}, err
+}
+
+// checkShrinking returns an error if one of some moves could delete the last intact copy of records.
+func (b *Balancer) checkShrinking(ctx context.Context, moves []plan.Move) error {
+	list := make([]raft.Reassignment, len(moves))
+	for i, v := range moves {
+		list[i] = raft.Reassignment{TopicID: v.TopicID, Partition: v.Partition, Replicas: v.Replicas}
+	}
+	refused := slices.DeleteFunc(b.CheckRemovals(ctx, list), func(err error) bool { return err == nil })
+	if len(refused) == 0 {
+		return nil
+	}
+	return fmt.Errorf("nothing was changed: the change is refused for %d partition(s), and %w", len(refused), refused[0])
+}
+
+// CheckRemovals returns an error for each reassignment that could delete the last intact copy of records. It may read replicas for
+// some seconds.
+func (b *Balancer) CheckRemovals(ctx context.Context, list []raft.Reassignment) []error {
+	switch {
+	case b.o.CheckRemovals == nil:
+		return make([]error, len(list))
+	case b.o.Partitions() == nil:
+		return slices.Repeat([]error{errStarting}, len(list))
+	}
+	return b.o.CheckRemovals(ctx, list)
 }
 
 // roomPatience limits how long a reassignment waits for the reports. A node that has not answered by then is not checked.

@@ -39,12 +39,38 @@ func DescribeDamage(report *membership.DamageReport, most int) string {
 	if more := len(report.List) - len(places) + report.More; more > 0 {
 		text += fmt.Sprintf(" and %d more", more)
 	}
-	stuck := slices.IndexFunc(report.List, func(d membership.Damage) bool { return d.Stuck != "" })
-	if stuck < 0 {
+	obstacles := healingObstacles(report.List, most)
+	if len(obstacles) == 0 {
 		return text + ". The node is healing them"
 	}
-	return fmt.Sprintf("%s. Healing fails, and nothing is removed: %s. If no intact copy can return, stop the node and run: %s",
-		text, report.List[stuck].Stuck, report.Repair)
+	text += ". Nothing is removed, but healing fails for " + strings.Join(obstacles, ". It fails for ")
+	if report.Repair == "" {
+		return text
+	}
+	return text + ". If no intact copy can return, stop the node and run: " + report.Repair
+}
+
+// healingObstacles returns why up to most partitions are not healed. Partitions with the same reason share an element.
+func healingObstacles(list []membership.Damage, most int) (obstacles []string) {
+	var reasons []string
+	names := map[string][]string{}
+	for _, d := range list {
+		name := fmt.Sprintf("%s:%d", d.Topic, d.Partition)
+		if d.Stuck == "" || slices.Contains(names[d.Stuck], name) {
+			continue
+		}
+		if names[d.Stuck] = append(names[d.Stuck], name); len(names[d.Stuck]) == 1 {
+			reasons = append(reasons, d.Stuck)
+		}
+	}
+	for _, reason := range reasons[:min(most, len(reasons))] {
+		named := names[reason][0]
+		if more := len(names[reason]) - 1; more > 0 {
+			named += fmt.Sprintf(" and %d more", more)
+		}
+		obstacles = append(obstacles, named+": "+reason)
+	}
+	return obstacles
 }
 
 func failingDirs(r *report) {

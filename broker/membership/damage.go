@@ -10,7 +10,7 @@ type Damage struct {
 	Whole  bool   `json:"whole,omitempty"`
 	File   string `json:"file,omitempty"`
 	Reason string `json:"reason"`
-	// Stuck says why several attempts to heal have failed. It is empty before that.
+	// Stuck says why several attempts to heal have failed, and what helps without a loss. It is empty before that.
 	Stuck string `json:"stuck,omitempty"`
 }
 
@@ -19,7 +19,8 @@ type DamageReport struct {
 	// List has the first findings, those that are stuck before the others. More is the number of further ones.
 	List []Damage `json:"list,omitempty"`
 	More int      `json:"more,omitempty"`
-	// Repair is the command that gives up the damaged records of the stopped node.
+	// Repair is the command for the stopped node that gives up the damaged records of the partitions that it names. It is empty
+	// while something gentler can heal them all.
 	Repair string `json:"repair,omitempty"`
 	// FailingDirs are the data directories that keep producing damage.
 	FailingDirs []string `json:"failing_dirs,omitempty"`

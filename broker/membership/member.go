@@ -107,7 +107,8 @@ type Options struct {
 	// Damaged is as in controller.Options.
 	Damaged func(node int32, topic raft.UUID, partition int32) bool
 
-	// ProduceLatency is as in balance.Options.
+	// CheckRemovals and ProduceLatency are as in balance.Options.
+	CheckRemovals  func(context.Context, []raft.Reassignment) []error
 	ProduceLatency func() (count uint64, sum time.Duration)
 
 	Now func() time.Time

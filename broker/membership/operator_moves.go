@@ -14,7 +14,7 @@ import (
 func (n *node) openBalancer() {
 	n.balancer = balance.New(balance.Options{
 		NodeID: n.o.NodeID, Meta: n.meta, Dirs: n.dirs, Config: n.o.Config, Logger: n.log, Now: n.o.Now,
-		Propose: n.o.Propose, ProposeItems: n.o.ProposeItems, ProduceLatency: n.o.ProduceLatency,
+		Propose: n.o.Propose, ProposeItems: n.o.ProposeItems, ProduceLatency: n.o.ProduceLatency, CheckRemovals: n.o.CheckRemovals,
 		Partitions: func() *replica.Set {
 			if n.o.Applied() == 0 {
 				return nil

@@ -2,11 +2,16 @@ package main
 
 import (
 	"fmt"
+	"io"
+	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"millrace/broker/balance"
 	"millrace/broker/membership"
 	"millrace/broker/printable"
 	"millrace/raft"
@@ -42,7 +47,7 @@ be in fewer racks without a node that is down, its move waits five minutes for t
 				return c.done(cmd, outcome{Node: &id, Pending: true}, "node %d is being drained", id)
 			}
 			hint := fmt.Sprintf("nothing has moved for a while: are there enough other nodes, live and not draining, for the replication factor? "+
-				"Add a node, or lower it with millrace cluster set-rf; %s; millrace cluster drain %d --undo cancels the drain", throttleHint, id)
+				"See millrace cluster moves; %s; millrace cluster drain %d --undo cancels the drain", throttleHint, id)
 			stuck := drainWatch{place: plan.Place{Node: id}}
 			err = c.wait(cmd.Context(), cmd.ErrOrStderr(), hint, func(s membership.ClusterStatus) (progress, error) {
 				n, known := s.Node(id)
@@ -122,7 +127,10 @@ func newClusterSetRF(c *clusterClient) *cobra.Command {
 		Long: `Change the replication factor of some topics, or without arguments of all topics, including internal ones. Use this command after a
 standalone broker has become a cluster. From three replicas up, the command sets min.insync.replicas to 2 for the cluster
 unless it has a value: acks=all then needs two in-sync replicas. It keeps the replicas in as many racks as possible, refuses if
-new ones do not fit on the disks, and waits until nothing moves.`,
+new ones do not fit on the disks, and waits until nothing moves.
+
+A lower factor deletes replicas at once. The command refuses if only replicas with known damage would remain, so run
+"millrace cluster verify" first.`,
 		Example: `  millrace cluster set-rf 3
   millrace cluster set-rf 3 orders payments --no-wait`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -140,6 +148,7 @@ new ones do not fit on the disks, and waits until nothing moves.`,
 			if rf == 1 && len(s.Nodes) > 1 {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning: one replica keeps each record on a single node, so a disk failure loses records")
 			}
+			c.warnOfLowerFactor(cmd, args[1:], int(rf))
 			if err := c.post(cmd.Context(), "set-rf", admin.ReplicationRequest{Topics: args[1:], ReplicationFactor: int(rf)}, nil); err != nil {
 				return err
 			}
@@ -148,6 +157,32 @@ new ones do not fit on the disks, and waits until nothing moves.`,
 	}
 	c.waiting(cmd)
 	return cmd
+}
+
+// warnOfLowerFactor warns if partitions of some topics, or of all, have more replicas than a factor. A node that cannot list the
+// replicas gives no warning, and the change itself reports what is wrong with that node.
+func (c *clusterClient) warnOfLowerFactor(cmd *cobra.Command, topics []string, factor int) {
+	var list []balance.Replica
+	if c.do(cmd.Context(), http.MethodGet, "/replicas?"+url.Values{"topic": topics}.Encode(), nil, &list) != nil {
+		return
+	}
+	replicas, shrinking := map[partitionName]int{}, 0
+	for _, r := range list {
+		name := partitionName{r.Topic, r.Partition}
+		if replicas[name]++; replicas[name] == factor+1 {
+			shrinking++
+		}
+	}
+	warnOfFewerReplicas(cmd.ErrOrStderr(), shrinking, topics)
+}
+
+// warnOfFewerReplicas says what it costs that a number of partitions of some topics lose replicas.
+func warnOfFewerReplicas(w io.Writer, partitions int, topics []string) {
+	if partitions > 0 {
+		linef(w, "warning: this deletes replicas of %d partition(s). They then survive fewer failures, and with no more replicas than min.insync.replicas "+
+			"refuse acks=all while a node is down. Run %s first: damage that is not found by then may lose its last intact copy",
+			partitions, strings.Join(append([]string{"millrace cluster verify"}, topics...), " "))
+	}
 }
 
 // warnOfFullDisks names the disks that are fuller than automatic moves would make them.

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/balance"
 	"millrace/broker/membership"
 	"millrace/tools/millrace/admin"
 )
@@ -46,6 +47,8 @@ func (f *fakeAdmin) serve(w http.ResponseWriter, r *http.Request) {
 		_ = json.NewEncoder(w).Encode(v)
 	}
 	switch {
+	case strings.HasSuffix(r.URL.Path, "/replicas"):
+		answer(200, []balance.Replica{{Topic: "a"}, {Topic: "a"}, {Topic: "a"}})
 	case r.Method == http.MethodGet && f.fails > 0:
 		f.fails--
 		answer(503, admin.ErrorAnswer{Error: "no quorum"})
@@ -293,6 +296,11 @@ func TestClusterBalanceAndSetRFWaitForTheMoves(t *testing.T) {
 	}
 	if _, errs, err = f.try(t.Context(), "set-rf", "1", "--interval", "0.001"); err != nil || !strings.Contains(errs, "warning: one replica") {
 		t.Errorf("set-rf 1: %v\n%s", err, errs)
+	}
+	for factor, warns := range map[string]bool{"2": true, "3": false} {
+		if _, errs, err = f.try(t.Context(), "set-rf", factor, "a", "--no-wait"); err != nil || strings.Contains(errs, "Run millrace cluster verify a first") != warns {
+			t.Errorf("set-rf %s: %v\n%s", factor, err, errs)
+		}
 	}
 	if _, _, err = f.try(t.Context(), "set-rf", "5"); err == nil || !strings.Contains(err.Error(), "there are 4") {
 		t.Errorf("more replicas than nodes: %v", err)

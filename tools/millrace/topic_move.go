@@ -25,6 +25,7 @@ func newTopicReassign(o *clientOptions) *cobra.Command {
 		Use: "reassign TOPIC", Short: "Move the replicas of partitions to other nodes", Args: exactly(1),
 		Long: `Move the replicas of partitions to other nodes. The first node of each list is the preferred leader. With --replicas the
 command starts a reassignment; without it, it lists the reassignments in progress. --cancel reverts those.
+Run "millrace cluster verify" before you give a partition fewer replicas: only damage that is known makes the cluster refuse that.
 
 --wait shows the bytes copied, the rate and the time left until the topic has no reassignment in progress. Ctrl-C ends the
 waiting, not the reassignment.`,
@@ -52,6 +53,8 @@ waiting, not the reassignment.`,
 					}
 				case replicas == "":
 					return writeReassignments(ctx, cmd, admin, moving, asJSON)
+				default:
+					warnOfFewerReplicas(cmd.ErrOrStderr(), countShrinking(ctx, admin, topic, wanted, moving), args)
 				}
 				return alterReassignments(ctx, admin, topic, wanted)
 			})
@@ -89,6 +92,22 @@ func writeReassignments(ctx context.Context, cmd *cobra.Command, admin *kadm.Cli
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s remain to be copied\n", units.FormatSize(remaining))
 	}
 	return nil
+}
+
+// countShrinking returns the number of partitions that would have fewer replicas than before their reassignments. It returns 0 if
+// the topic cannot be described.
+func countShrinking(ctx context.Context, admin *kadm.Client, topic string, wanted map[int32][]int32, moving []kadm.ListPartitionReassignmentsResponse) (count int) {
+	details, _ := admin.ListTopics(ctx, topic) // the reassignment reports the cause
+	adding := map[int32]int{}
+	for _, m := range moving {
+		adding[m.Partition] = len(m.AddingReplicas)
+	}
+	for p, nodes := range wanted {
+		if len(nodes) < len(details[topic].Partitions[p].Replicas)-adding[p] {
+			count++
+		}
+	}
+	return count
 }
 
 // alterReassignments sets the replicas of some partitions of a topic. nil cancels the reassignment of a partition.

@@ -17,7 +17,10 @@ const (
 	briefTimeout = 3 * time.Second
 )
 
-var errOlderVersion = errors.New("it is starting, or runs an older version and must be upgraded first")
+var (
+	errOlderVersion = errors.New("it is starting, or runs an older version and must be upgraded first")
+	errNoReplica    = errors.New("its replica is offline or gone") // other nodes compare the text
+)
 
 // Respond handles a request of a node. It blocks.
 func (h *Healer) Respond(ctx context.Context, from int32, q Request) (Response, error) {
@@ -27,12 +30,14 @@ func (h *Healer) Respond(ctx context.Context, from int32, q Request) (Response, 
 		return Response{}, nil
 	case opVerify:
 		return h.startCommand(ctx, q)
+	case opInspect:
+		return Response{Damaged: h.inspect(ctx, q.Keys, q.Patience)}, nil
 	case opProgress:
 		return Response{Progress: h.progress(q.ID)}, nil
 	}
 	p := h.partition(q.Key)
 	if p == nil {
-		return Response{}, errors.New("its replica is offline or gone")
+		return Response{}, errNoReplica
 	}
 	switch q.Op {
 	case opRead:
@@ -50,8 +55,11 @@ func (h *Healer) Respond(ctx context.Context, from int32, q Request) (Response, 
 // call sends a request to a node, which may be this one.
 func (h *Healer) call(ctx context.Context, node int32, q Request) (Response, error) {
 	timeout := callTimeout
-	if q.Op == opServes || q.Op == opDamaged {
+	switch q.Op {
+	case opServes, opDamaged:
 		timeout = briefTimeout
+	case opInspect:
+		timeout = briefTimeout + max(q.Patience, 0)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -27,6 +27,7 @@ type finding struct {
 	failures int       // attempts that have failed in a row
 	peers    peerState // at the last attempt
 	stuck    string    // see membership.Damage
+	repair   bool      // the advice for a stuck finding includes log repair
 	rebuild  *rebuild  // nil unless one has begun. Only the goroutine that heals uses what it points to
 
 	handOverDue time.Time

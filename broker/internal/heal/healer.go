@@ -40,10 +40,11 @@ type Healer struct {
 
 	o          Options
 	suspicions suspicions
-	surveyed   []dirs.Key                 // the rest of the current round of surveySome
-	announced  time.Time                  // see announce
-	large      atomic.Pointer[largeBatch] // see serveBatches
-	commands   chan *check                // to Run
+	surveyed   []dirs.Key                  // the rest of the current round of surveySome
+	announced  time.Time                   // see announce
+	held       map[*replica.Partition]bool // see holdMoves
+	large      atomic.Pointer[largeBatch]  // see serveBatches
+	commands   chan *check                 // to Run
 
 	mu        sync.Mutex
 	findings  map[dirs.Key]*finding
@@ -85,6 +86,7 @@ func (h *Healer) Open(o Options) {
 			break
 		}
 	}
+	h.holdMoves()
 }
 
 // Run does the background work until ctx ends.
@@ -128,6 +130,7 @@ func (h *Healer) Step(ctx context.Context) {
 
 // guard does the work that must not wait for the healing of a segment.
 func (h *Healer) guard(ctx context.Context) {
+	h.holdMoves()
 	h.surveySome()
 	h.save()
 	h.announce(ctx, false)

@@ -27,7 +27,7 @@ const (
 	shunFor       = 15 * time.Second
 )
 
-var errDamagedToo = errors.New("its replica is damaged too")
+var errDamagedToo = errors.New("its replica is damaged too") // other nodes compare the text
 
 // handOverLeads elects other leaders for the damaged partitions that this node leads.
 func (h *Healer) handOverLeads(ctx context.Context) {

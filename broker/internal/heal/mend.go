@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"millrace/broker/replica"
@@ -84,7 +85,11 @@ func (h *Healer) attempted(tried *finding, peers peerState, took time.Duration, 
 	if tried.rebuild != nil {
 		took = tried.rebuild.took
 	}
-	gotStuck := false
+	var way advice
+	if err != nil {
+		way = h.advise(tried, err)
+	}
+	var changed []finding // this finding, if its advice is new
 	h.update(tried.log, func(f *finding) {
 		if f.peers = peers; err == nil {
 			if f.due = (time.Time{}); tried.rebuild == nil {
@@ -97,14 +102,28 @@ func (h *Healer) attempted(tried *finding, peers peerState, took time.Duration, 
 		}
 		pause := min(retryMin<<min(f.failures-1, 10), retryMax)
 		if f.failures >= stuckAfter {
-			gotStuck, f.stuck, pause = f.stuck == "", err.Error(), max(pause, effortFactor*took)
+			isNew := f.stuck == "" || f.repair != way.repair
+			f.stuck, f.repair, pause = err.Error(), way.repair, max(pause, effortFactor*took)
+			if way.remedy != "" {
+				f.stuck += "; " + way.remedy
+			}
+			if isNew {
+				changed = []finding{*f}
+			}
 		}
 		f.due = h.o.Now().Add(pause)
 	})
-	if gotStuck {
-		h.o.Logger.Error("damage is not healed, and nothing is removed; if no intact copy can return, stop this broker and run: "+h.repairCommand(),
-			"topic", tried.log.Topic(), "partition", tried.key.Partition, "error", err)
+	if changed == nil {
+		return
 	}
+	text := "damage is not healed, and nothing is removed"
+	if way.repair {
+		text += "; if no intact copy can return, stop this broker and run: " + h.repairCommand(changed)
+	}
+	if way.repair && !errors.Is(err, errOnlyCopy) && tried.flaw == "" {
+		h.Suspect(tried.log, 0, math.MaxInt64, nil) // the repair would also give up damage that is not yet found, and that other copies can heal
+	}
+	h.o.Logger.Error(text, "topic", tried.log.Topic(), "partition", tried.key.Partition, "error", changed[0].stuck)
 }
 
 // splice heals the segments that have the ranges. One that fails does not hold up the others. With salvage, which must precede
@@ -120,7 +139,9 @@ func (h *Healer) splice(ctx context.Context, p *replica.Partition, ranges []engi
 			h.resolve(l, d)
 			continue
 		}
-		failure, failedBelow = cmp.Or(failure, err), segmentEnd(l.Segments(), d.From)
+		if failedBelow = segmentEnd(l.Segments(), d.From); failure == nil || lacksRoom(err) {
+			failure = err // a range that needs only room must be healed before a repair gives up the others
+		}
 		if salvage {
 			sources, _ := h.sources(ctx, p, d.From, d.To) // those that lack the first offset may have others
 			failure = errors.Join(failure, l.Salvage(d.From, ranges, sources))
@@ -144,7 +165,7 @@ func (h *Healer) spliceRange(ctx context.Context, p *replica.Partition, d engine
 			continue
 		}
 		if healedAt == at {
-			return errors.New("the segment is damaged again after it was written anew")
+			return errDamagedAgain
 		}
 		first, began := max(v.Damage[0].From, l.LocalStart()), h.o.Now()
 		sources, err := h.sources(ctx, p, first, v.Damage[0].To)

@@ -1,6 +1,8 @@
 package heal
 
 import (
+	"time"
+
 	"millrace/broker/membership"
 	"millrace/engine/dirs"
 	"millrace/raft/calls"
@@ -16,6 +18,7 @@ const (
 	opVouch    = "vouch"    // makes the leader of Epoch verify one step of [From, To)
 	opDismiss  = "dismiss"  // makes the leader of Epoch remove the caller from the ISR and the ELR
 	opDamaged  = "damaged"  // tells the controller that the caller's replicas of Keys should not get their lead back
+	opInspect  = "inspect"  // verifies the replicas of Keys for at most Patience, and returns the damaged ones
 	opVerify   = "verify"   // starts the check ID
 	opProgress = "progress" // returns the state of the check ID
 )
@@ -29,6 +32,7 @@ type Request struct {
 	Epoch    int32
 	Offsets  []int64
 	Keys     []dirs.Key
+	Patience time.Duration
 	ID       string
 	Verify   membership.VerifyRequest
 }
@@ -41,6 +45,7 @@ type Response struct {
 	// The leader's log is whole below Next, and ends at End. Holes are where it has lost records.
 	Next, End int64
 	Holes     []Hole
+	Damaged   []dirs.Key
 	Progress  membership.NodeVerification
 }
 

@@ -8,8 +8,8 @@ import (
 	"millrace/broker/membership"
 )
 
-// reportedMax bounds the findings in a report.
-const reportedMax = 100
+// reportedMax bounds the findings in a report, and repairedMax the partitions in its command.
+const reportedMax, repairedMax = 100, 100
 
 // Findings returns all damage that is not healed.
 func (h *Healer) Findings() []membership.Damage { return describe(h.current()) }
@@ -42,7 +42,7 @@ func (h *Healer) reportOf(findings []finding) *membership.DamageReport {
 	}
 	all := describe(findings)
 	n := min(len(all), reportedMax)
-	return &membership.DamageReport{List: all[:n], More: len(all) - n, Repair: h.repairCommand()}
+	return &membership.DamageReport{List: all[:n], More: len(all) - n, Repair: h.repairCommand(findings)}
 }
 
 // Report returns the node's findings and failing disks; nil if it has neither.
@@ -58,15 +58,6 @@ func (h *Healer) Report() *membership.DamageReport {
 		r.FailingDirs = append(r.FailingDirs, path)
 	})
 	return r
-}
-
-func (h *Healer) repairCommand() string {
-	command := "millrace log repair --accept-loss"
-	if len(h.o.Image().Brokers) > 1 {
-		command += " --only-copy"
-	}
-	h.eachDisk(func(path string, _ diskState) { command += " --data-dir " + path })
-	return command
 }
 
 func (h *Healer) eachDisk(visit func(path string, s diskState)) {

@@ -28,11 +28,12 @@ const (
 // written anew in vain.
 func (h *Healer) sources(ctx context.Context, p *replica.Partition, from, to int64) (all []engine.Source, _ error) {
 	var refusals []string
-	found := false
+	found, silent := false, false
 	add := func(name string, s engine.Source) {
 		if all = append(all, s); !found {
 			_, err := s(from, to)
 			found, refusals = err == nil, append(refusals, fmt.Sprintf("%s: %v", name, err))
+			silent = silent || !errors.As(err, new(*transport.CallError)) && !errors.As(err, new(*engine.CorruptionError))
 		}
 	}
 	img := h.o.Image()
@@ -56,7 +57,11 @@ func (h *Healer) sources(ctx context.Context, p *replica.Partition, from, to int
 	case len(refusals) == 0:
 		return nil, errOnlyCopy
 	}
-	return all, fmt.Errorf("no intact copy of offset %d is in reach (%s)", from, strings.Join(refusals, "; "))
+	err := fmt.Errorf("no intact copy of offset %d is in reach (%s)", from, strings.Join(refusals, "; "))
+	if silent {
+		err = silentCopy{err}
+	}
+	return all, err
 }
 
 // replicaSource returns another node's replica as a source. A node that fails to respond is not asked again.
