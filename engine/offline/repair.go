@@ -69,7 +69,8 @@ type RepairOptions struct {
 	Replicated func(topicID [16]byte, partition int32) bool
 	// Heals leaves the damaged segments of such partitions as they are. Otherwise their logs end at the damage.
 	Heals bool
-	// LastCopy reports whether the other replicas may lack records of this one; see ErrLastCopy. nil: they have all.
+	// LastCopy reports whether the other replicas may lack records of this one; see ErrLastCopy. nil: they have all. Without
+	// Heals it is not asked about partitions that Named reports.
 	LastCopy func(topicID [16]byte, partition int32) bool
 	// Named reports whether the operator has named a partition. The damaged segments of the others stay as they are; see also
 	// ErrNotNamed. nil: all are named.

@@ -67,7 +67,8 @@ func (r *repair) refuseUnnamed(c *checker) error {
 // refuseLastCopy returns ErrLastCopy if the plan gives up records that may be nowhere else.
 func (r *repair) refuseLastCopy(c *checker) error {
 	i := slices.IndexFunc(r.report.Lost, func(l LostRange) bool {
-		return l.Elsewhere && r.o.LastCopy != nil && r.o.LastCopy(c.logs[l.LogID].TopicID, l.Partition)
+		vouched := r.o.Named != nil && !r.o.Heals && r.o.Named(l.Topic, l.Partition) // the operator asks for its truncation
+		return l.Elsewhere && !vouched && r.o.LastCopy != nil && r.o.LastCopy(c.logs[l.LogID].TopicID, l.Partition)
 	})
 	if i < 0 {
 		return nil

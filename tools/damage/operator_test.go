@@ -55,7 +55,7 @@ func (t *trial) start(nodes ...*node) {
 	}
 }
 
-var repairCommand = regexp.MustCompile(`millrace (log repair( --data-dir /[\w/,-]*\w| --[a-z-]+)*)`)
+var repairCommand = regexp.MustCompile(`millrace (log repair( --data-dir /[\w/,-]*\w| --[a-z-]+| [\w.-]+:\d+)*)`)
 
 // repair runs the command that a message names on a stopped node, and accepts the loss.
 func (t *trial) repair(n *node, message string) {
@@ -136,7 +136,9 @@ func (t *trial) verify() (left []nodeDamage) {
 			for _, d := range n.Left.List {
 				switch p := (partition{d.Topic, d.Partition}); {
 				case t.role == standalone || t.lacksCopy(p):
-					left, err = append(left, n), nil
+					if left, err = append(left, n), nil; !slices.Contains(strings.Fields(n.Left.Repair), fmt.Sprintf("%s:%d", d.Topic, d.Partition)) {
+						unhealed[p] = fmt.Sprintf("node %d names no repair: %s: %s", n.Node, d.Reason, d.Stuck)
+					}
 				case t.failed[p]:
 					err = nil
 				default:

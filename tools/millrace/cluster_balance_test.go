@@ -96,6 +96,8 @@ func TestDeadNodeGetsANextStepAndAnEndlessDrainItsReason(t *testing.T) {
 			}
 		}
 	}
+	status("node 3 is fenced: start it\n")
+	s.Nodes[2].Heard = 3_600_000
 	status("42%", "orders:3 and 8 more", "If it is lost, run millrace cluster drain 3")
 	obstacle := plan.Obstacle{Reason: raft.MoveRepair, Kind: plan.Impossible, Place: plan.Place{Node: 3}, Why: "no fourth node", NeedsNode: true, Partitions: 9}
 	s.Balance.Obstacles = []plan.Obstacle{obstacle}

@@ -118,7 +118,7 @@ func (s *survivor) write(w io.Writer, rejoin bool) error {
 		say("then --join the cluster that was recovered with another node. Recover that one first: this may be the last copy")
 	case s.Done:
 		say("\ndone: this node is the only voter. Start it as usual. Then: other survivors with cluster recover --rejoin, empty nodes with --join,")
-		say("cluster add for their votes. Partitions without a leader need topic elect-leader --unclean")
+		say("cluster add for their votes. If partitions still have no leader when all survivors have joined, cluster status says what is left to do")
 	default:
 		say("\nnothing was changed. With --accept-loss this node becomes the only voter and the others are removed: metadata that only they had is lost.")
 		say("Of several survivors choose the one with the greatest term, then the greatest index")

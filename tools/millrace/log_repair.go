@@ -41,8 +41,8 @@ the damaged batches, --only-copy removes them. With --truncate, or after damage 
 rest from the leader. The node leaves the ISR of repaired partitions. A partition without another in-sync replica has no leader until
 "millrace topic elect-leader TOPIC --unclean".
 
-If partitions are named, only they lose records, and the damaged segments of the others are left as they are. Without names, --only-copy
-applies to every damaged partition, also to those that other replicas could heal.
+If partitions are named, the damaged segments of the others are left as they are, and the command refuses to give up the last copy of
+their records. Without names, --only-copy applies to every damaged partition, also to those that other replicas could heal.
 
 If both copies of the metadata are damaged, a cluster's node gets it from the other nodes at its next start. A standalone broker gets its
 topics back from their logs, without settings, users and ACLs.`,
@@ -129,12 +129,8 @@ func (l *logRepair) options(dir string, metadata *storedMetadata, warn func(form
 	if len(l.named) > 0 {
 		o.Named = l.named.has
 	}
-	if o.Heals = !l.truncate; o.Heals {
+	if o.Heals = !l.truncate; o.Heals || o.Named != nil {
 		o.LastCopy = metadata.lastCopy
-	} else if len(l.named) > 0 { // --truncate vouches only for the named partitions
-		o.LastCopy = func(topic [16]byte, number int32) bool {
-			return metadata.lastCopy(topic, number) && !l.named.hasID(metadata, topic, number)
-		}
 	}
 	if l.onlyCopy {
 		o.Replicated = metadata.replicated // for the partitions that are not named

@@ -44,11 +44,6 @@ func (names partitionNames) has(topic string, number int32) bool {
 	return slices.Contains(names, partitionName{topic, number})
 }
 
-// hasID is has for a topic's id. It returns false if the metadata is lost.
-func (names partitionNames) hasID(m *storedMetadata, topic [16]byte, number int32) bool {
-	return m.partition(topic, number) != nil && names.has(m.Image.TopicByID(topic).Name, number)
-}
-
 // checkIn returns an error for a name that the metadata lacks, so that a misspelled name does not pass as repaired.
 func (names partitionNames) checkIn(m *storedMetadata) error {
 	for _, n := range names {

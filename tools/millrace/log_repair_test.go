@@ -58,7 +58,7 @@ func TestLogRepairRefusesALossInAnUnnamedPartition(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 	for _, bad := range []string{"a", "a:", ":0", "a:-1", dir} {
-		if _, err := runLog(t, "repair", "--data-dir", dir, "--accept-loss", bad); exitCode(err) != exitUsage {
+		if _, err := runLog(t, "repair", "--data-dir", dir, "--accept-loss", bad); err == nil || !strings.Contains(err.Error(), "not of the form") {
 			t.Errorf("%s: %v", bad, err)
 		}
 	}

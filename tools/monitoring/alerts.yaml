@@ -75,7 +75,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "the disk of {{ $labels.instance }} is full: it takes no records, and hands its partitions to nodes that have room"
-          action: "Delete topics or records, lower retention, or enlarge the disk; the node returns by itself. millrace cluster status shows the partitions that it still leads: they refuse producers."
+          action: "Enlarge the disk, or else delete topics or records, or lower retention; the broker log says how much must be free, and the node returns by itself. millrace cluster status shows the partitions that it still leads: they refuse producers."
 
       - alert: MillracePartitionsOffline
         expr: max by (job) (millrace_cluster_partitions_offline) > 0
