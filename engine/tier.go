@@ -24,7 +24,8 @@ type tierState struct {
 	// start is the local start, if it is above the log start. It changes under Log.mu, like startRun.
 	start    atomic.Int64
 	startRun atomic.Uint64
-	bound    atomic.Pointer[tierBound] // nil without a run
+	bound    atomic.Pointer[tierBound]             // nil without a run
+	mayDrop  atomic.Pointer[func(upTo int64) bool] // see AskBeforeDrop
 }
 
 // tierBound is what SetTier was told.
@@ -45,6 +46,10 @@ func (l *Log) SetTier(run uint64, uploaded int64) {
 	l.tier.bound.Store(&tierBound{run, uploaded})
 	l.e.hasTiered.Store(true)
 }
+
+// AskBeforeDrop makes local retention drop the records below an offset only if mayDrop agrees. Otherwise it asks again at its next
+// pass, and the caller may use SetLocalStart meanwhile. A filling disk does not ask. mayDrop must not block.
+func (l *Log) AskBeforeDrop(mayDrop func(upTo int64) bool) { l.tier.mayDrop.Store(&mayDrop) }
 
 // LocalStart is the first offset that can be read here. Only in a tiered log can it be above LogStartOffset.
 func (l *Log) LocalStart() int64 { return max(l.tier.start.Load(), l.logStart.Load()) }

@@ -31,7 +31,11 @@ func (l *Log) applyLocalRetention(now int64, byAge bool) error {
 		return err
 	}
 	_, upTo := l.droppable()
-	return l.dropUploaded(l.retainedFrom(now, local, 0, upTo))
+	start := l.retainedFrom(now, local, 0, upTo)
+	if mayDrop := l.tier.mayDrop.Load(); mayDrop != nil && start > l.LocalStart() && !(*mayDrop)(start) {
+		return nil
+	}
+	return l.dropUploaded(start)
 }
 
 // ageFrom returns the time from which retention.ms counts for records that have a greatest timestamp, and that arrived at about

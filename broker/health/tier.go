@@ -10,7 +10,7 @@ import (
 func damagedObjects(r *report) {
 	for _, n := range r.Nodes {
 		if n.Tier.DamagedObjects > 0 {
-			r.add("node %d has found %d object(s) of tiered topics missing or damaged: consumers do not get past them; millrace tier check --deep names them",
+			r.add("node %d has found %d object(s) of tiered topics missing or damaged, and no replica has uploaded them again yet; millrace tier check --deep names them and says why",
 				n.ID, n.Tier.DamagedObjects)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 //     start before the replica takes a role. Otherwise it could lead with a hole that no object fills.
 //   - A replica never continues a log above its start without the epochs and producers of the records below (Reseed,
 //     RestartAt). Otherwise it could lead later, and take a producer's retry for a new batch.
+//   - Neither local retention nor Reseed removes records whose object is known to be damaged (CopyGuard).
 //   - A new leader is held without a role until its log agrees with the store (Options.Reconciled).
 
 // Stored is the part of a partition that is in the store. Run is 0 if the partition is not tiered.
@@ -63,7 +64,7 @@ func (s *Set) setTier(p *Partition, at *Stored) {
 	case disabledrules.DropBeforeUpload:
 		p.log.SetTier(at.Run, math.MaxInt64)
 	case s.deletesLocally && at.HasObjects(): // records that expire without an upload leave with the log start
-		p.log.SetTier(at.Run, at.End)
+		p.log.SetTier(at.Run, min(at.End, s.guardCopies(p, at)))
 	default:
 		p.log.SetTier(at.Run, 0)
 	}
@@ -231,6 +232,9 @@ func (p *Partition) Reseed(in LeaderStream, v Verdict, wake func()) (Offer, erro
 		return Offer{}, errNoStore
 	case at == nil || at.End < v.Offset:
 		return Offer{}, fmt.Errorf("%w: this broker's metadata has no object up to offset %d yet", ErrStore, v.Offset)
+	}
+	if err := p.checkDiscard(at, wake); err != nil {
+		return Offer{}, err
 	}
 	seed, err := p.set.store.Seed(*at, v.Offset, wake)
 	if err != nil {

@@ -59,8 +59,9 @@ func (m *Manager) adopt(l *leader) task {
 			return agrees(ctx, m.o.Store, ix, p.Log(), p.LastStableOffset())
 		})
 		if err == nil && hasHole(p, found) {
-			err = local(fmt.Errorf("the store lacks the offsets %d to %d, which this broker has dropped; millrace topic trim gives them up",
-				found.End, p.Log().LocalStart()-1))
+			err = local(fmt.Errorf("the store lacks the offsets %d to %d, which this broker has dropped: put their objects back, or make a replica "+
+				"the leader that still has them. Only if neither is possible, millrace topic trim gives up all records below offset %d",
+				found.End, p.Log().LocalStart()-1, p.Log().LocalStart()))
 		}
 		found.Claim = claims
 		return found, err

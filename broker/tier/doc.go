@@ -8,7 +8,7 @@
 // The leader of a partition uploads its records as objects (upload.go), and commits a pointer to the newest one in the
 // metadata (commit.go). Every replica may then drop its copy. Retention and DeleteRecords move the pointer's start
 // (retention.go). Sweeps delete the objects that the pointer no longer needs, and the controller those of runs that have
-// ended (sweep.go, jobs.go). Reads are in the packages reader and remote.
+// ended (sweep.go, jobs.go). Reads are in the packages reader and remote, and internal/mend repairs damaged objects.
 //
 // # Invariants
 //

@@ -3,6 +3,7 @@ package tier
 import (
 	"time"
 
+	"millrace/broker/tier/internal/mend"
 	"millrace/broker/tier/object"
 	"millrace/raft"
 	"millrace/raft/calls"
@@ -18,6 +19,9 @@ type nodeReport struct {
 	Health     Health            `json:"health"`
 	Suspects   []string          `json:"suspects,omitempty"`
 	Partitions []PartitionStatus `json:"partitions"`
+	// A request with Mend asks only for Mended. A node before 0.6.0 ignores it.
+	Mend   *mend.Request  `json:"mend,omitempty"`
+	Mended *mend.Response `json:"mended,omitempty"`
 }
 
 // PartitionStatus is the state of one tiered partition.

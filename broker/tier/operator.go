@@ -76,7 +76,7 @@ func (o *Operator) Claim(ctx context.Context, force bool) error {
 		return nil
 	case force:
 	case isAnotherStore(listed, img):
-		return fmt.Errorf("%s. Check --tier; --force claims it all the same", missingMarks)
+		return fmt.Errorf("%s. Check --tier and the mount. Only if the old store is lost for good, --force claims this one, which lacks the records that were uploaded", missingMarks)
 	default:
 		if err := o.checkAbandoned(unknown); err != nil {
 			return err

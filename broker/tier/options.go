@@ -67,6 +67,8 @@ type Options struct {
 	Retention func(configs map[string]string) map[string]string
 	// Forget is called for a partition whose pointer may now lead to other objects than before.
 	Forget func(object.Partition)
+	// OnDamage is called if a task has found a partition's newest object damaged or missing. It may be nil, and must not block.
+	OnDamage func(object.Key, error)
 	// Objects has the sizes within an object. Only tests set it.
 	Objects object.Options
 }

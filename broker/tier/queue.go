@@ -134,6 +134,9 @@ func (m *Manager) endStep(l *leader, s *step, err error) {
 		again()
 		return
 	}
+	if key, ok := object.DamagedKey(err); ok && key == l.key(l.pointer.Newest) && m.o.OnDamage != nil {
+		m.o.OnDamage(key, err) // other objects that a task reads may have been deleted since it began
+	}
 	s.failures++
 	delay := m.backoff(int(s.failures))
 	if m.partitionFailed(l, err) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"millrace/broker/replica"
+	"millrace/broker/tier/internal/mend"
 	"millrace/broker/tier/object"
 	"millrace/raft"
 	"millrace/raft/calls"
@@ -22,11 +23,12 @@ const (
 
 // Runner runs a Manager in a broker. Its methods are safe for concurrent use. While no topic is tiered it has no timer.
 type Runner struct {
-	o     RunnerOptions
-	m     *Manager
-	reads *reads // nil without a store
-	began time.Time
-	peers calls.Method[nodeReport, nodeReport]
+	o      RunnerOptions
+	m      *Manager
+	reads  *reads       // nil without a store
+	mender *mend.Mender // likewise
+	began  time.Time
+	peers  calls.Method[nodeReport, nodeReport]
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -54,7 +56,7 @@ func NewRunner(o RunnerOptions) *Runner {
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.shown.Store(new(figures))
 	if o.Store != nil {
-		r.reads = newReads(r)
+		r.reads, r.mender = newReads(r), newMender(r)
 	}
 	r.peers = statusMethod.Serve(o.Meta, r.complete)
 	return r
@@ -71,7 +73,7 @@ func (r *Runner) Check(img *raft.Image) error {
 // ReplicaOptions sets the options with which partitions use the store.
 func (r *Runner) ReplicaOptions(o *replica.Options) {
 	if o.Reconciled = Reconciled; r.reads != nil {
-		o.Store = r.reads.remote
+		o.Store = guardedStore{r.reads.remote, r.mender}
 	}
 }
 
@@ -85,6 +87,9 @@ func (r *Runner) Follow(img *raft.Image) {
 func (r *Runner) Run(ctx context.Context, partitions *replica.Set) {
 	r.m = NewManager(r.managerOptions(partitions), env{r})
 	defer r.stop()
+	if r.mender != nil {
+		r.tasks.Go(func() { r.mender.Run(r.ctx, partitions) })
+	}
 	for {
 		r.mu.Lock()
 		posted := r.posted

@@ -36,6 +36,8 @@ func (o *RunnerOptions) store() store.Store {
 	return o.Store
 }
 
+func (o *RunnerOptions) timing() Timing { return cmp.Or(o.Timing, DefaultTiming) }
+
 // retention is Options.Retention.
 func (o *RunnerOptions) retention(configs map[string]string) map[string]string {
 	c, policy := config.EngineConfig(o.Config.Topic(configs)), ""
@@ -50,8 +52,8 @@ func (o *RunnerOptions) retention(configs map[string]string) map[string]string {
 func (r *Runner) managerOptions(partitions *replica.Set) Options {
 	o := &r.o
 	return Options{
-		NodeID: o.NodeID, Store: o.store(), Partitions: partitions, Logger: o.Logger, Timing: cmp.Or(o.Timing, DefaultTiming),
-		TrustsClock: o.Home.TrustsClock, Retention: o.retention, Forget: func(p object.Partition) { r.reads.reader.Forget(p) },
+		NodeID: o.NodeID, Store: o.store(), Partitions: partitions, Logger: o.Logger, Timing: o.timing(),
+		TrustsClock: o.Home.TrustsClock, Retention: o.retention, OnDamage: r.found, Forget: func(p object.Partition) { r.reads.reader.Forget(p) },
 		Settings: func() Settings {
 			t := o.Config.Tier()
 			return Settings{UploadEvery: t.UploadAfter, TaskInterval: t.TaskInterval, BytesPerSecond: t.CopyBytesPerSecond}
@@ -65,5 +67,5 @@ func (r *Runner) operator() *Operator {
 	if s != nil {
 		s = store.Retrying(s)
 	}
-	return &Operator{Store: s, Metadata: o.Meta, Timing: cmp.Or(o.Timing, DefaultTiming), Now: o.Now, Random: rand.Uint64, Retention: o.retention, Parallel: 32}
+	return &Operator{Store: s, Metadata: o.Meta, Timing: o.timing(), Now: o.Now, Random: rand.Uint64, Retention: o.retention, Parallel: 32}
 }

@@ -30,7 +30,7 @@ func newReads(r *Runner) *reads {
 	o := &r.o
 	s := &reads{r: r, cache: cache.New(cache.Options{FS: disk.OS(), Dir: filepath.Join(o.DataDir, CacheDir), Bytes: o.Config.Tier().CacheBytes})}
 	s.reader = reader.New(reader.Options{
-		Store: o.Store, Cache: s.cache, OnDamage: r.damaged, OnFailure: r.readFailed, Seed: rand.Uint64(),
+		Store: o.Store, Cache: s.cache, OnDamage: r.found, OnFailure: r.readFailed, Seed: rand.Uint64(),
 		Schedule: func(d time.Duration, job func()) { time.AfterFunc(d, job) }, // downloads wait for a real store
 		Throttle: func(bytes int64) func() time.Duration {
 			turn := s.pace.Book(env{r}.Elapsed(), bytes, o.Config.Tier().FetchBytesPerSecond)

@@ -119,6 +119,10 @@ func (r *Runner) askNode(ctx context.Context, id int32, led []*PartitionStatus) 
 
 // complete fills in what this broker knows.
 func (r *Runner) complete(ctx context.Context, _ transport.Identity, report nodeReport) (nodeReport, error) {
+	if report.Mend != nil && r.mender != nil {
+		response, err := r.mender.Respond(ctx, *report.Mend)
+		return nodeReport{Mended: &response}, err
+	}
 	err := r.await(ctx, func(done func(error)) {
 		for i := range report.Partitions {
 			r.m.describe(&report.Partitions[i])

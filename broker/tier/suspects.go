@@ -80,7 +80,7 @@ func (m *Manager) suspect(set *map[object.Key]*suspect, limit int, key object.Ke
 // Damaged records that a read has found an object missing or damaged, unless its run has ended since.
 func (m *Manager) Damaged(key object.Key, err error) {
 	if m.suspect(&m.suspects.damaged, damagedMax, key) != nil && m.suspects.damageLines.Allow(m.env.Now()) {
-		m.o.Logger.Error("an object in the store is missing or damaged, and consumers cannot get past it; see: millrace tier check",
+		m.o.Logger.Error("an object in the store is missing or damaged; a replica uploads it again if it has the records; see: millrace tier check",
 			"topic", m.img.TopicByID(key.Topic).Name, "partition", key.Index, "error", err)
 	}
 }

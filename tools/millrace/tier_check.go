@@ -21,6 +21,7 @@ func newTierCheck(c *clusterClient) *cobra.Command {
 		Use: "check [URL | TOPIC...]", Short: "Test the store, and look for missing or damaged objects", ValidArgsFunction: c.completeTiered,
 		Long: `Test the store. A broker writes, reads, lists and deletes a small object, and uploads one of the greatest size, 129 MiB, unless the
 store is a directory. It then reads the index of every object of the tiered topics, and names other brokers on which tiered storage fails.
+A missing or damaged object is uploaded again if a replica still has its records.
 With the URL of a store, the command itself tests the store, with this shell's credentials and without a broker.
 The exit code is 1 if anything is wrong.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -96,12 +97,7 @@ func printTierCheck(w io.Writer, a *admin.TierCheckAnswer, deep bool) {
 	objects, bytes := 0, int64(0)
 	for _, p := range a.Partitions {
 		objects, bytes = objects+p.Objects, bytes+p.Bytes
-		for _, d := range p.Damage {
-			fmt.Fprintf(w, "%s-%d, offsets %d to %d: %s\n", p.Topic, p.Partition, d.Begin, d.End-1, oneLine(d.Error))
-		}
-		if n := len(p.Damage); n > 0 {
-			fmt.Fprintf(w, "  Put the object back from a backup, or give up all records below offset %d with: millrace topic trim\n", p.Damage[n-1].End)
-		}
+		printDamagedObjects(w, &p)
 		for _, d := range p.Refused {
 			fmt.Fprintf(w, "%s-%d, offsets %d to %d: the store refuses to send them: %s\n", p.Topic, p.Partition, d.Begin, d.End-1, oneLine(d.Error))
 		}
@@ -115,5 +111,33 @@ func printTierCheck(w io.Writer, a *admin.TierCheckAnswer, deep bool) {
 			verb = "read"
 		}
 		fmt.Fprintf(w, "%s %d object(s) of %d partition(s), %s\n", verb, objects, len(a.Partitions), units.FormatSize(bytes))
+	}
+}
+
+// printDamagedObjects describes the damage in a partition. It advises giving records up only for an object that no replica can
+// upload again.
+func printDamagedObjects(w io.Writer, p *admin.CheckedPartition) {
+	for _, d := range p.Repaired {
+		fmt.Fprintf(w, "%s-%d, offsets %d to %d: %s\n  A replica has uploaded the object again, and it is intact.\n", p.Topic, p.Partition, d.Begin, d.End-1, oneLine(d.Error))
+	}
+	lostBelow := int64(0)
+	for _, d := range p.Damage {
+		fmt.Fprintf(w, "%s-%d, offsets %d to %d: %s\n", p.Topic, p.Partition, d.Begin, d.End-1, oneLine(d.Error))
+		switch {
+		case d.Final:
+			lostBelow = d.End
+			fmt.Fprintf(w, "  No replica can upload the object again (%s).\n", oneLine(d.Obstacle))
+		case d.Obstacle != "":
+			fmt.Fprintf(w, "  The object is not uploaded again yet (%s). Remove that obstacle, and run this check again.\n", oneLine(d.Obstacle))
+		default:
+			fmt.Fprintln(w, "  The broker runs a version that cannot upload an object again. Run this check through an upgraded one.")
+		}
+		if d.Held {
+			fmt.Fprintln(w, "  The replicas keep the records that they have from there on, whatever the local retention is.")
+		}
+	}
+	if lostBelow > 0 {
+		fmt.Fprintf(w, "  Put the object back from a backup. If there is none, give up all records below offset %d, also the intact ones, with: millrace topic trim %s:%d --before %[1]d\n",
+			lostBelow, p.Topic, p.Partition)
 	}
 }

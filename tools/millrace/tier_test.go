@@ -56,3 +56,23 @@ func TestTierCheckCountsRefusalsAndAdvisesNoDeletionForThem(t *testing.T) {
 		t.Errorf("%d problems:\n%s", n, &out)
 	}
 }
+
+func TestTierCheckAdvisesGivingUpRecordsOnlyIfNoReplicaCanRepair(t *testing.T) {
+	const trim = "millrace topic trim orders:3 --before 10"
+	for name, c := range map[string]struct {
+		result   check.Result
+		problems int
+		want     string
+	}{
+		"repaired":  {check.Result{Repaired: []check.Damage{{End: 10}}}, 0, "uploaded the object again"},
+		"postponed": {check.Result{Damage: []check.Damage{{End: 10, Obstacle: "node 2: no route"}}}, 1, "node 2: no route"},
+		"lost":      {check.Result{Damage: []check.Damage{{End: 10, Final: true}, {Begin: 20, End: 30, Obstacle: "node 2: no route"}}}, 2, trim},
+	} {
+		a := admin.TierCheckAnswer{Partitions: []admin.CheckedPartition{{Topic: "orders", Partition: 3, Result: c.result}}}
+		var out strings.Builder
+		printTierCheck(&out, &a, true)
+		if text := out.String(); tierCheckProblems(&a) != c.problems || !strings.Contains(text, c.want) || strings.Contains(text, "trim") != (c.want == trim) {
+			t.Errorf("%s: %d problems:\n%s", name, tierCheckProblems(&a), text)
+		}
+	}
+}

@@ -26,6 +26,21 @@ type Damage struct {
 	Begin int64  `json:"begin"`
 	End   int64  `json:"end"`
 	Error string `json:"error"`
+	// Object is the key of the damaged object.
+	Object string `json:"object,omitempty"`
+	// Obstacle says why no replica has uploaded the object again. Final is true if none ever can, and Held if one keeps some
+	// of the records.
+	Obstacle string `json:"obstacle,omitempty"`
+	Final    bool   `json:"final,omitempty"`
+	Held     bool   `json:"held,omitempty"`
+}
+
+func damageOf(begin, end int64, err error) Damage {
+	d := Damage{Begin: begin, End: end, Error: err.Error()}
+	if key, ok := object.DamagedKey(err); ok {
+		d.Object = key.String()
+	}
+	return d
 }
 
 // Result describes the objects of a partition.
@@ -35,6 +50,10 @@ type Result struct {
 	Damage  []Damage `json:"damage,omitempty"`
 	// Refused has the objects that the store does not send, which may be intact. Neighbors are one range with the first error.
 	Refused []Damage `json:"refused,omitempty"`
+	// Repaired has the damage that is gone, because a replica has uploaded the object again.
+	Repaired []Damage `json:"repaired,omitempty"`
+	// Incomplete is true if a damaged manifest has hidden some objects.
+	Incomplete bool `json:"-"`
 }
 
 // Depth says how much of each object is read.
@@ -72,7 +91,7 @@ func Partition(ctx context.Context, s store.Store, newest object.Key, start, end
 	})
 	c.readWaiting(ctx)
 	if errors.Is(err, object.ErrDamaged) { // a manifest, without which the rest cannot be found
-		c.result.Damage, err = append(c.result.Damage, Damage{start, end, err.Error()}), nil
+		c.result.Damage, c.result.Incomplete, err = append(c.result.Damage, damageOf(start, end, err)), true, nil
 	}
 	return c.result, errors.Join(err, c.outage)
 }
@@ -121,7 +140,7 @@ func (c *checker) add(e object.Entry, err error) {
 	switch n := len(r.Refused); {
 	case err == nil:
 	case errors.Is(err, object.ErrDamaged):
-		r.Damage = append(r.Damage, Damage{e.Begin, e.End, err.Error()})
+		r.Damage = append(r.Damage, damageOf(e.Begin, e.End, err))
 	case !errors.Is(err, store.ErrRefused) && !errors.Is(err, fs.ErrPermission):
 		if c.outage == nil {
 			c.outage = err
@@ -129,6 +148,6 @@ func (c *checker) add(e object.Entry, err error) {
 	case n > 0 && r.Refused[n-1].End == e.Begin:
 		r.Refused[n-1].End = e.End
 	default:
-		r.Refused = append(r.Refused, Damage{e.Begin, e.End, err.Error()})
+		r.Refused = append(r.Refused, damageOf(e.Begin, e.End, err))
 	}
 }

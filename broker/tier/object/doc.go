@@ -1,5 +1,5 @@
 // Package object encodes, reads and verifies the objects of tiered storage. An object holds a range of offsets of one
-// partition. It is written with one Put and never changes.
+// partition. It is written with one Put, and its batches never change.
 //
 //	batches      unchanged, in chunks of about 4 MiB
 //	seed         epochs and producers as of the object's end; opaque here

@@ -44,6 +44,9 @@ type Chunk struct {
 	CRC          uint32
 }
 
+// Matches reports whether b has the chunk's size and checksum.
+func (c Chunk) Matches(b []byte) bool { return len(b) == c.Size && checksum(b) == c.CRC }
+
 // Index is what an object says about itself and its predecessors.
 type Index struct {
 	Key       Key

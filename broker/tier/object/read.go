@@ -16,7 +16,23 @@ var ErrDamaged = errors.New("damaged object")
 // tailGuess is how much of an object's end is read at first. A manifest of 256 objects takes about 7 KiB.
 const tailGuess = 32 << 10
 
-func damaged(key Key, why error) error { return fmt.Errorf("%w %s: %w", ErrDamaged, key, why) }
+// damage is an ErrDamaged that knows its object.
+type damage struct {
+	error
+	key Key
+}
+
+func (d damage) Unwrap() error { return d.error }
+
+func damaged(key Key, why error) error {
+	return damage{fmt.Errorf("%w %s: %w", ErrDamaged, key, why), key}
+}
+
+// DamagedKey returns the object that a function of this package has found damaged or missing, if that is what err says.
+func DamagedKey(err error) (Key, bool) {
+	d, ok := errors.AsType[damage](err)
+	return d.key, ok
+}
 
 // verified runs read, and once more if it finds damage, which may have happened on the way from the store.
 func verified(key Key, read func() error) (err error) {

@@ -15,7 +15,7 @@ import (
 const candidatesMax = 64
 
 // StandIn replaces the index of a damaged object for finding the earlier objects. It is only for reading: a listing cannot
-// prove which objects were committed, so nothing may be deleted or uploaded on its word.
+// prove which objects were committed, so nothing may be deleted or uploaded on its word alone.
 type StandIn struct {
 	// Index has only Key and Manifest. The damaged object's own line has no size, and the timestamp math.MaxInt64.
 	*Index

@@ -20,6 +20,7 @@ type Tier interface {
 	Claim(ctx context.Context, force bool) error
 	Ahead(ctx context.Context) ([]tier.Ahead, error)
 	Restore(ctx context.Context, r tier.RestoreRequest) (tier.Restored, error)
+	Repair(ctx context.Context, d *check.Damage) (intact bool)
 }
 
 // Bodies of the requests below /cluster/tier.
@@ -59,6 +60,8 @@ type (
 const (
 	// checkers is the number of partitions that are checked at once.
 	checkers = 8
+	// checkRounds limits how often a partition is checked, because a store may damage each new upload too.
+	checkRounds = 3
 	// listPatience limits the listing that shows whether a store which takes no object can still be read.
 	listPatience = 30 * time.Second
 )
@@ -144,7 +147,7 @@ func (t *tiering) check(ctx context.Context, q TierCheckRequest) (TierCheckAnswe
 	for first := range checkers {
 		wg.Go(func() {
 			for i := first; i < len(stored); i += checkers {
-				a.Partitions[i] = t.checkPartition(ctx, &stored[i], o)
+				a.Partitions[i] = t.checkAndRepair(ctx, &stored[i], o)
 			}
 		})
 	}
@@ -178,6 +181,30 @@ func (q TierCheckRequest) options(s *tier.Status) check.Options {
 		}
 	}
 	return o
+}
+
+// checkAndRepair checks a partition, and has its damaged objects uploaded again. It checks once more if a repaired manifest
+// may lead to further objects, or to further repairs.
+func (t *tiering) checkAndRepair(ctx context.Context, p *tier.PartitionStatus, o check.Options) CheckedPartition {
+	var repaired []check.Damage
+	for round := 1; ; round++ {
+		c, before := t.checkPartition(ctx, p, o), len(repaired)
+		var left []check.Damage
+		for _, d := range c.Damage {
+			if t.Repair(ctx, &d) {
+				repaired = append(repaired, d)
+			} else {
+				left = append(left, d)
+			}
+		}
+		switch c.Damage, c.Repaired = left, repaired; {
+		case len(repaired) == before, len(left) == 0 && !c.Incomplete:
+			return c
+		case round == checkRounds:
+			c.Error = "objects were uploaded again in each of several passes; run the check again"
+			return c
+		}
+	}
 }
 
 func (t *tiering) checkPartition(ctx context.Context, p *tier.PartitionStatus, o check.Options) CheckedPartition {
