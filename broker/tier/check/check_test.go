@@ -99,7 +99,7 @@ func TestRefusedObjectsAreNamedAndAreNoDamage(t *testing.T) {
 	s.Remove(keys[17])
 	r, err := Partition(t.Context(), picky{Store: s, archived: append(keys[6:10:10], keys[15])}, newest.Key, 0, 20, Options{Depth: Index})
 	text := store.ErrRefused.Error()
-	if err != nil || r.Objects != 20 || len(r.Damage) != 1 || !slices.Equal(r.Refused, []Damage{{6, 10, text}, {15, 16, text}}) {
+	if err != nil || r.Objects != 20 || len(r.Damage) != 1 || !slices.Equal(r.Refused, []Damage{{Begin: 6, End: 10, Error: text}, {Begin: 15, End: 16, Error: text}}) {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
