@@ -30,6 +30,12 @@ func TestAdviceFitsTheCause(t *testing.T) {
 	slow := func(s *status) {
 		s.Nodes[2].Stalls = []membership.DiskStall{{Path: "/secret", Percent: 90, Longest: 1200, Slow: true}}
 	}
+	stuck := func(repair string) func(*status) {
+		return func(s *status) {
+			s.Nodes[2].DamagedPartitions = 1
+			s.Nodes[2].Damage = &membership.DamageReport{List: []membership.Damage{{Topic: "secret", To: 1, Stuck: "no copy"}}, Repair: repair}
+		}
+	}
 	for _, c := range []struct {
 		name, racks string
 		change      func(*status)
@@ -66,6 +72,8 @@ func TestAdviceFitsTheCause(t *testing.T) {
 			s.Nodes[2].Heard = 60_000
 			s.Balance.Obstacles = []plan.Obstacle{{Reason: raft.MoveRepair, Kind: plan.Impossible, Place: plan.Place{Node: 3}, NeedsNode: true}}
 		}, "start it. If it is lost, replace it", ""},
+		{"damage without a copy", "abc", stuck("millrace log repair --data-dir /d secret:0"), "run: millrace log repair", "upgrade"},
+		{"the same on 0.5.0", "abc", stuck("millrace log repair --data-dir /d"), "all its partitions, so upgrade it first", ""},
 		{"a hanging disk", "abc", func(s *status) {
 			s.Nodes[2].State, s.Nodes[2].Stalls = membership.NodeFenced, []membership.DiskStall{{Path: "/secret", Hangs: 9000}}
 			s.Balance.Obstacles = []plan.Obstacle{{Reason: raft.MoveRepair, Kind: plan.Impossible, Place: plan.Place{Node: 3}, NeedsNode: true, Why: "set-rf"}}

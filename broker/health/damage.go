@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -10,6 +11,9 @@ import (
 
 // damageNamedMax is the number of findings of one node that a problem names.
 const damageNamedMax = 5
+
+// endsInPartition matches a repair command that names its partitions.
+var endsInPartition = regexp.MustCompile(` [\w.-]+:\d+$`)
 
 func damagedRecords(r *report) {
 	for _, n := range r.Nodes {
@@ -44,8 +48,11 @@ func DescribeDamage(report *membership.DamageReport, most int) string {
 		return text + ". The node is healing them"
 	}
 	text += ". Nothing is removed, but healing fails for " + strings.Join(obstacles, ". It fails for ")
-	if report.Repair == "" {
+	switch {
+	case report.Repair == "":
 		return text
+	case !endsInPartition.MatchString(report.Repair):
+		text += ". The node runs 0.5.0, whose repair gives up the damaged records of all its partitions, so upgrade it first if you can"
 	}
 	return text + ". If no intact copy can return, stop the node and run: " + report.Repair
 }
