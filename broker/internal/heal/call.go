@@ -61,8 +61,11 @@ func (h *Healer) call(ctx context.Context, node int32, q Request) (Response, err
 	case opInspect:
 		timeout = briefTimeout + max(q.Patience, 0)
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
+	if q.Op != opRead || node == h.o.NodeID { // readMethod has a timeout that allows for a slow link
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
 	if node == h.o.NodeID {
 		return h.Respond(ctx, node, q)
 	}
@@ -85,6 +88,9 @@ func OverPort(meta *raft.Node) func(context.Context, int32, Request) (Response, 
 	return func(ctx context.Context, node int32, q Request) (Response, error) {
 		if meta.Port() == nil {
 			return Response{}, membership.ErrAlone
+		}
+		if q.Op == opRead {
+			return readMethod.Call(ctx, meta, node, q)
 		}
 		return method.Call(ctx, meta, node, q)
 	}

@@ -11,6 +11,9 @@ import (
 // method is the call between Healers.
 var method = calls.Method[Request, Response]{Entry: calls.Heal, MembersOnly: true}
 
+// readMethod is method for opRead, whose response has batches.
+var readMethod = calls.Method[Request, Response]{Entry: calls.Heal, Timeout: callTimeout, Large: true}
+
 // The values of Request.Op.
 const (
 	opRead     = "read"     // returns intact batches of [From, To), without their first Skip bytes
