@@ -267,4 +267,4 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} has found missing or damaged objects in the store"
-          action: "Consumers cannot read past them. millrace tier check --deep lists them: put them back from a backup, or give them up with millrace topic trim."
+          action: "No replica has uploaded them again yet. millrace tier check --deep lists them, and says why and what is left to do."
