@@ -18,10 +18,10 @@ import (
 // rawFetchVersion is the last version with topic names. Later ones would need the topic id of every broker.
 const rawFetchVersion = 12
 
-// The sizes of a raw reader's requests.
+// The sizes of a raw reader's requests. The first two are the Java client's defaults.
 const (
-	rawFetchBytes          = 32 << 20
-	rawFetchPartitionBytes = 4 << 20
+	rawFetchBytes          = 50 << 20
+	rawFetchPartitionBytes = 1 << 20
 	rawFetchAnswerMax      = 256 << 20
 )
 
