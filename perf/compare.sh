@@ -8,7 +8,7 @@ perf/compare.sh [KAFKA_HOME] [--rows LIST] [--out DIR] [--dir DIR] [more]
 Runs the same loads against Millrace (D2: it flushes before it acknowledges) and against Apache Kafka with its defaults
 (K1: it flushes nothing). Each system is warmed up until it has stopped improving, and then measured in short alternating
 slices. Further rows measure mirrors, disks, tiered storage, failover, starts and large groups. KAFKA_HOME has Kafka's jars
-in libs/, as its download has; only rows with Kafka need it, and Java. All rows take about two hours. The script writes
+in libs/, as its download has; only rows with Kafka need it, and Java. All rows take two hours or more. The script writes
 perf/out/<time>/kafka.json after each row.
 
   --dry-run        print the rows and their times, and end
@@ -19,12 +19,12 @@ perf/out/<time>/kafka.json after each row.
   --systems LIST   only loads, on these: D2, K1, K2 (Kafka with flush.messages=1), D2+log, D2+header, other
   --other FILE     another Millrace binary, such as the last release, which runs as the system "other"
   --binary FILE    the Millrace binary (default: a new build)
-  --budget D       time for the whole run (130m); what the rows do not need goes to longer warm-ups
+  --budget D       time for the whole run (150m); what the rows do not need goes to longer warm-ups
   --warmup-cap D   longest warm-up of one system for one row (150s)
   --rounds N       rounds of every row (10 in most)
   --duration D     measured time of one slice (1.5s in most rows)
   --long D         measured time of the row Steady (10m)
-  --backlog N      bytes that the consumers of backlogs read (1500000000)
+  --backlog N      bytes that the consumers of backlogs read (1500000000); below 800000000 it also shortens C-first-* and Compaction
   --partitions N   partitions of the rows Start (10000) and Failover-large (100000)
   --disk-rate MB   write limit of each disk in the row Disks (50)
   --slices N       measurements of producers and of new replicas with tiered storage (20)

@@ -144,7 +144,9 @@ func (c *comparison) measureRow(ctx context.Context, spare time.Duration) error 
 	}
 	c.measureDisk(ctx)
 	for _, p := range all {
-		err = errors.Join(err, c.dropTopics(ctx, p))
+		if err = errors.Join(err, c.dropTopics(ctx, p)); p.companion != nil {
+			err = errors.Join(err, c.dropTopics(ctx, p.companion))
+		}
 	}
 	return err
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"millrace/tools/testkit/process"
 )
 
 // bytes returns the size of the values in the topics, on all replicas.
@@ -36,7 +38,9 @@ func (c *comparison) use(s setup) {
 // server returns the server of a system in the current setup. It starts the server if that does not run yet.
 func (c *comparison) server(ctx context.Context, system string) (*server, error) {
 	if c.servers[system] == nil {
-		srv, err := c.serve(ctx, system, &workload{asItComes: true, tls: c.setup == withTLS})
+		srv, err := c.serveWith(ctx, system, &workload{asItComes: true, tls: c.setup == withTLS}, func(srv *server) error {
+			return srv.nodes.Each(func(n *process.Process) error { return configure(n, cleanerSettings) })
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -65,6 +69,10 @@ func (c *comparison) contenders(ctx context.Context, row *workload) (all []*cont
 		}
 		p := newContender(row, system, c.window())
 		p.srv, p.disk = srv, c.disk
+		if row.companion != nil {
+			p.companion = newContender(row.companion, system, c.window())
+			p.companion.srv = srv
+		}
 		all = append(all, p)
 	}
 	return all, nil
@@ -90,18 +98,34 @@ func (c *comparison) makeReady(ctx context.Context, p *contender, all []*contend
 		}
 		changed = true
 	}
-	if len(p.topics) > 0 && p.row.partitions > 0 {
-		return changed, nil
+	if p.row.fresh {
+		if err := c.dropTopics(ctx, p); err != nil {
+			return true, err
+		}
 	}
+	for _, q := range []*contender{p.companion, p} {
+		if q == nil || len(q.topics) > 0 && q.row.partitions > 0 {
+			continue
+		}
+		changed = changed || q.row.partitions > 0
+		if err := c.addTopic(ctx, q); err != nil {
+			return changed, err
+		}
+	}
+	return changed, nil
+}
+
+// addTopic gives a system a new topic with the backlog of its row. It only chooses the name if the load generator creates the topic.
+func (c *comparison) addTopic(ctx context.Context, p *contender) error {
 	p.srv.resume()
 	c.topics++
 	p.topics = append(p.topics, fmt.Sprintf("compared-%04d", c.topics))
 	if p.row.partitions == 0 {
-		return changed, nil
+		return nil
 	}
 	obs, err := p.srv.observer()
 	if err != nil {
-		return changed, err
+		return err
 	}
 	defer obs.close()
 	settings := map[string]*string{}
@@ -116,7 +140,14 @@ func (c *comparison) makeReady(ctx context.Context, p *contender, all []*contend
 	if _, err = obs.makeTopicWith(ctx, topicShape{p.topic(), p.row.partitions}, settings); err == nil && p.row.backlog != nil {
 		err = c.fillTo(ctx, p, c.opts.backlog/int64(p.row.size), append(slices.Clone(p.row.backlog), "-d", seconds(c.opts.fill)))
 	}
-	return true, err
+	if err != nil || !p.row.cold || !p.srv.millrace() {
+		return err
+	}
+	// Millrace has recent records in its own memory, which forget does not reach.
+	if err := p.srv.nodes.Each(func(n *process.Process) error { _, err := n.Terminate(); return err }); err != nil {
+		return err
+	}
+	return p.srv.nodes.Start(ctx)
 }
 
 // worthDeleting is the size below which the deletion of a topic makes no room that matters.

@@ -51,7 +51,7 @@ func parsePlan(args []string) (*plan, error) {
 	fs.BoolVar(&p.publish, "publish", false, "put the result into the repository, as the command page does")
 	fs.IntVar(&p.rounds, "rounds", 0, "rounds of every row (default: 10 of most)")
 	fs.DurationVar(&p.duration, "duration", 0, "measured time of one slice (default: 1.5s in most rows)")
-	fs.DurationVar(&p.budget, "budget", 130*time.Minute, "time for the whole run")
+	fs.DurationVar(&p.budget, "budget", 150*time.Minute, "time for the whole run")
 	fs.DurationVar(&p.warmupCap, "warmup-cap", 0, "longest warm-up of one system for one row (default 150s)")
 	fs.DurationVar(&p.long, "long", 0, "measured time of the row "+steadyID+" (default 10m)")
 	fs.DurationVar(&p.makerWarmup, "maker-warmup", 0, "warm-up of MirrorMaker 2 (default 1m)")
@@ -272,7 +272,7 @@ func (p *plan) needs(from, to int) (sum time.Duration) {
 			warmup := max(p.leastWarmup(system, first), min(p.warmupCap, 2*(p.sliceOf(r)+r.overhead)))
 			first = first && !isKafka(system)
 			sum += topicEach + partitionEach*time.Duration(r.partitions*r.setup.nodes()) + warmup + slice*time.Duration(p.roundsOf(r))
-			if r.backlog != nil {
+			if r.backlog != nil || r.companion != nil && r.companion.backlog != nil {
 				sum += backlogEach
 			}
 		}

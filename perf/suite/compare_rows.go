@@ -38,6 +38,7 @@ const (
 const (
 	sectionProducers  = "Producers at full speed"
 	sectionConsumers  = "Consumers"
+	sectionCompaction = "Compaction"
 	sectionFixed      = "Fixed rates"
 	sectionRequests   = "Requests of real producers"
 	sectionNeighbours = "A small producer beside a bulk producer"
@@ -56,8 +57,8 @@ func comparedRows() []*workload {
 	ram.id, ram.title, ram.setup = "W1-ram", "W1 on a RAM disk", onRAM
 	ram.note = "The RAM disk is a stand-in for a disk with power-loss protection, whose flush costs almost nothing. Nothing is durable in this row."
 	return slices.Concat(
-		batchRows(), []*workload{w1}, clientRows(), jsonRows(), requestRows(), neighbourRows(), backlogRows(), toolRows(), applicationRows(),
-		[]*workload{keyedRow(), steadyRow()}, mirrorRows(), []*workload{secured},
+		batchRows(), []*workload{w1}, clientRows(), jsonRows(), requestRows(), neighbourRows(), backlogRows(), []*workload{wideRow()}, toolRows(), applicationRows(),
+		[]*workload{compactionRow(), keyedRow(), steadyRow()}, mirrorRows(), []*workload{secured},
 		optional(&ram, replicatedRow(batchRow(16, 100, 2*clusterNodes)), replicatedRow(w1)), []*workload{replicatedRow(keyedRow())},
 		replicaRows(w1), featureRows())
 }
@@ -127,23 +128,6 @@ func jsonRows() []*workload {
 	return []*workload{row("lz4"), row("zstd"), trusted}
 }
 
-// backlogRows returns the loads of one consumer that reads a topic from its start.
-func backlogRows() []*workload {
-	row := func(id, title string, run runner, fill ...string) *workload {
-		r := batchRow(16, 100, 4)
-		r.id, r.title, r.section, r.run, r.backlog = id, title, sectionConsumers, run, append(r.args, fill...)
-		r.diskBound, r.counted, r.unflushed = false, false, true
-		return r
-	}
-	live := row("C-live", "A backlog on the disk, beside a producer of 10 MB/s", loadBacklogLive)
-	live.note = "The backlog was written at full speed. The p99 is the producer's, and the CPU time includes the broker's work for it."
-	return []*workload{
-		row("C-calm", "A cached backlog that was written at 50 MB/s", loadBacklog, "--rate", "50000"),
-		row("C-full", "A cached backlog that was written at full speed", loadBacklog),
-		live,
-	}
-}
-
 // keyedRow has the shape of the OpenMessaging Benchmark's load with keys, in which most batches have one record.
 func keyedRow() *workload {
 	r := benchRow("Keys", "20,000 records of 1 KiB with keys a second, 100 partitions", 100,
@@ -184,7 +168,7 @@ func toolRows() []*workload {
 	}
 	const queued = "Each slice starts a new JVM, and the rate includes its warm-up, so a tool that keeps running is faster. " +
 		"The tool sends as fast as it can, so its latency is mostly the wait in its own buffer."
-	consumer := row("K-consumer", "`kafka-consumer-perf-test.sh`", unitMB, loadConsumerTool, "The rate is the tool's `fetch.nMsg.sec`, which leaves out the time to join the group. The records are in the page cache.")
+	consumer := row("K-consumer", "`kafka-consumer-perf-test.sh`", unitMB, loadConsumerTool, "The rate is the tool's `fetch.nMsg.sec`, which leaves out the time to join the group. The records have been read before, and are in memory.")
 	consumer.section, consumer.unflushed = sectionConsumers, true
 	return append([]*workload{row("K-producer", "`kafka-producer-perf-test.sh`", unitMB, loadProducerTool, queued), consumer}, optional(
 		row("K-payload", "`kafka-producer-perf-test.sh` with a payload file", unitMB, loadPayloadTool, queued),

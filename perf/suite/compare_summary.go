@@ -38,7 +38,9 @@ func (d *comparisonFile) summary() string {
 	}
 	losses := d.byOutcome()[behind]
 	for _, kind := range []string{"a producer", "a consumer"} {
-		if i := slices.IndexFunc(losses, func(r *rowRecord) bool { return (r.Section == sectionConsumers) == (kind == "a consumer") }); i >= 0 {
+		if i := slices.IndexFunc(losses, func(r *rowRecord) bool {
+			return r.Section != sectionCompaction && (r.Section == sectionConsumers) == (kind == "a consumer")
+		}); i >= 0 {
 			add(losses[i], "Worst loss of "+kind)
 		}
 	}

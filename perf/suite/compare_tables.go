@@ -19,7 +19,7 @@ func (d *comparisonFile) tables() string {
 		rows := slices.DeleteFunc(slices.Clone(d.Rows), func(r *rowRecord) bool { return r.Section != first.Section })
 		fmt.Fprintf(&b, "## %s\n\n", first.Section)
 		switch first.Section {
-		case sectionProducers, sectionRequests, sectionConsumers:
+		case sectionProducers, sectionRequests, sectionConsumers, sectionCompaction:
 			writeLoads(&b, rows, "| Millrace | Kafka | Ratio | p99, ms: Millrace, Kafka ", (*rowRecord).rateCells)
 		case sectionFixed:
 			writeLoads(&b, rows, "| p99 of acknowledgements, ms: Millrace, Kafka | p99 until the consumer, ms | Ratio of the latter ", (*rowRecord).latencyCells)
@@ -206,9 +206,37 @@ func writeCases(b *strings.Builder, rows []*rowRecord) {
 	}
 }
 
+// sideFigures returns a sentence for each figure of a row that has no column. Unlike in the columns, 0 is a result.
+func (row *rowRecord) sideFigures() (sentences []string) {
+	rounds, _ := row.counted()
+	for _, f := range []struct{ name, label string }{
+		{figureDeviceRead, "MB read from the device"},
+		{figureProduced, "MB/s of the producers"},
+		{figureOfNarrow, "CPU time relative to 50 partitions"},
+		{figureSeconds, "Elapsed seconds"},
+	} {
+		var parts []string
+		for _, s := range row.Systems {
+			var values []float64
+			for _, i := range rounds {
+				if v, ok := s.Rounds[i].counting()[f.name]; ok && s.Void == "" {
+					values = append(values, v)
+				}
+			}
+			if slices.Sort(values); len(values) > 0 {
+				parts = append(parts, fmt.Sprintf("%s (*%s*)", digits(median(values)), systemName(s.System)))
+			}
+		}
+		if len(parts) > 0 {
+			sentences = append(sentences, f.label+": "+strings.Join(parts, ", ")+".")
+		}
+	}
+	return sentences
+}
+
 // remarks returns the note of a row, and the reservations about its figures.
 func (row *rowRecord) remarks() string {
-	all := []string{row.Note}
+	all := append([]string{row.Note}, row.sideFigures()...)
 	if row.Error != "" {
 		all = append(all, "The row did not run to its end; the result file says why.")
 	}

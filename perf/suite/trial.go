@@ -22,6 +22,7 @@ type contender struct {
 	window    time.Duration // measured time of a trial
 	roundsMax int           // 0: all rounds of the run
 	srv       *server       // nil if each trial has new brokers
+	companion *contender    // has the topic of the row's companion; nil without one
 
 	topics         []string // topics that exist; loads use the last one
 	stored, failed int64    // records in these topics, and records that may be there
@@ -92,6 +93,8 @@ func progressLine(r *result) string {
 		line = operationLine(r)
 	} else if small := r.get(figureSmall + "p50"); small > 0 {
 		line += ", small producer's p50 " + millis(small)
+	} else if read, ok := r.Figures[figureDeviceRead]; ok {
+		line += fmt.Sprintf(", %.0f MB from the device", read)
 	}
 	return strings.Join(append([]string{line}, r.Marks...), "  ! ")
 }

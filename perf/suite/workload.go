@@ -49,6 +49,8 @@ type workload struct {
 	partner       string                                         // a further system, unless --systems is set
 	settings      map[string]string                              // of the topic
 	backlog       []string                                       // arguments of the producer that fills a new topic with --backlog bytes
+	companion     *workload                                      // load of a second topic, which the runner uses too
+	fresh         bool                                           // each trial has a new topic
 	overhead      time.Duration                                  // time that a trial takes beside its load
 	optional      bool                                           // the row runs only if --rows names it
 	diskBound     bool                                           // the disk may be the limit

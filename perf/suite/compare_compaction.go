@@ -1,0 +1,142 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/millrace/bench"
+)
+
+// The size of the compacted topic. A --backlog below firstReadBytes reduces both in proportion.
+const (
+	compactedRecords = 5_400_000
+	compactedKeys    = 500_000
+)
+
+// cleanerSettings apply to all brokers of the comparison. The default would add a wait of up to 15 s to a compaction.
+const cleanerSettings = "log.cleaner.backoff.ms=500\n"
+
+// figureSeconds is the elapsed time of a compaction.
+const figureSeconds = "seconds"
+
+func compactionRow() *workload {
+	return &workload{
+		id: "Compaction", title: "Compaction of lz4 events, about 11 for each key", section: sectionCompaction, unit: unitRecords,
+		run: loadCompaction, size: eventBytes, partitions: 1, rounds: 3, overhead: 30 * time.Second, unflushed: true, fresh: true,
+	}
+}
+
+// loadCompaction fills an empty topic and closes its segment. It then turns compaction on, and measures until only the newest record of
+// each key is left.
+func loadCompaction(ctx context.Context, s *suite, t *trial) error {
+	client, err := kgo.NewClient(append(t.srv.seeds(), kgo.DisableClientMetrics(), kgo.DefaultProduceTopic(t.topic()),
+		kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.ProducerBatchMaxBytes(fullBatch*(eventBytes+20)))...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	scale := min(1, float64(s.opts.backlog)/firstReadBytes)
+	topic := &keyedTopic{srv: t.srv, client: client, name: t.topic(), records: int64(scale * compactedRecords)}
+	t.stored = topic.records
+	if err := errors.Join(topic.fill(ctx, max(1, int(scale*compactedKeys))), topic.set(ctx, "segment.ms", "1")); err != nil {
+		return err
+	}
+	for range 2 { // Kafka closes a segment only at an append, and applies a setting some time after its response
+		s.rest(ctx)
+		if err := client.ProduceSync(ctx, kgo.KeyStringRecord("end", "end")).FirstErr(); err != nil {
+			return err
+		}
+	}
+	s.rest(ctx)
+	s.rested = false
+	full, err := topic.size(ctx)
+	if err != nil {
+		return err
+	}
+	began, cpu := time.Now(), t.srv.cpu()
+	if err := topic.set(ctx, "cleanup.policy", "compact"); err != nil {
+		return err
+	}
+	return eventually(ctx, func() error {
+		if size, err := topic.size(ctx); err != nil || size > full/5 { // a read would cost the broker more CPU time
+			return errors.Join(err, fmt.Errorf("compaction has left %d of %d bytes", size, full))
+		}
+		took := time.Since(began).Seconds()
+		t.result.set(figureSeconds, took)
+		t.result.set("rate", float64(topic.records)/took)
+		t.result.set("us_per_msg", (t.srv.cpu()-cpu)/float64(topic.records)*1e6)
+		return topic.checkCompacted(ctx)
+	})
+}
+
+// keyedTopic is a topic with one partition, whose records have random keys.
+type keyedTopic struct {
+	srv     *server
+	client  *kgo.Client // produces to the topic
+	name    string
+	records int64
+	newest  map[string]int64 // offset of the last record of each key
+}
+
+// fill writes the records to the empty topic. They are the same in every call.
+func (k *keyedTopic) fill(ctx context.Context, keys int) error {
+	const values = 20_000
+	random, events, acks := rand.New(rand.NewPCG(1, 1)), bench.JSONEvents(values*eventBytes), kgo.AbortingFirstErrPromise(k.client)
+	k.newest = make(map[string]int64, keys)
+	for offset := range k.records {
+		key := "user-" + strconv.Itoa(random.IntN(keys))
+		k.newest[key] = offset
+		k.client.Produce(ctx, kgo.KeySliceRecord([]byte(key), events[offset%values*eventBytes:][:eventBytes]), acks.Promise())
+	}
+	return acks.Err()
+}
+
+// set changes a setting of the topic.
+func (k *keyedTopic) set(ctx context.Context, name, value string) error {
+	responses, err := kadm.NewClient(k.client).AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: name, Value: &value}}, k.name)
+	for _, r := range responses {
+		err = errors.Join(err, r.Err)
+	}
+	return err
+}
+
+// size returns the bytes of the topic according to the broker.
+func (k *keyedTopic) size(ctx context.Context) (bytes int64, err error) {
+	var partitions kadm.TopicsSet
+	partitions.Add(k.name, 0)
+	dirs, err := kadm.NewClient(k.client).DescribeBrokerLogDirs(ctx, int32(k.srv.leader().ID), partitions)
+	return dirs.Size(), errors.Join(err, dirs.Error())
+}
+
+// checkCompacted returns an error unless the records of fill that are left are exactly the newest of each key. A later record must exist.
+func (k *keyedTopic) checkCompacted(ctx context.Context) error {
+	consumer, err := kgo.NewClient(append(k.srv.seeds(), kgo.DisableClientMetrics(), kgo.ConsumeTopics(k.name))...)
+	if err != nil {
+		return err
+	}
+	defer consumer.Close()
+	ctx, cancel := context.WithTimeout(ctx, inSyncTimeout)
+	defer cancel()
+	for found := 0; ; {
+		fetches := consumer.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return err
+		}
+		for r := range fetches.RecordsAll() {
+			if r.Offset >= k.records && found == len(k.newest) {
+				return nil
+			}
+			if newest, known := k.newest[string(r.Key)]; !known || newest != r.Offset {
+				return fmt.Errorf("compaction has left the key %q at offset %d, after the newest records of %d of %d keys", r.Key, r.Offset, found, len(k.newest))
+			}
+			found++
+		}
+	}
+}
