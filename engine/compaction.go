@@ -14,6 +14,13 @@ type CleanerOptions = compact.Limits
 // NoHold is the offset for HoldDeletions that holds nothing back.
 const NoHold = compact.NoHold
 
+const (
+	// A cleaning that frees several times its size must leave only 1/lastCompactionShare of the reserve, so that a full disk recovers.
+	lastCompactionShare = 16
+	// fullDiskRatio bounds min.cleanable.dirty.ratio while producers are refused, because no log gets dirtier then.
+	fullDiskRatio = 0.05
+)
+
 // HoldDeletions keeps compaction from removing tombstones and transaction markers at or above an offset. Records that
 // are read after the call keep their deletions. The hold is not stored.
 func (l *Log) HoldDeletions(from int64) { l.clean.Hold(from) }
@@ -23,9 +30,12 @@ func (l *Log) DeletionsHeldFrom() int64 { return l.clean.Held() }
 
 func (e *Engine) cleanerOptions() compact.Options {
 	return compact.Options{
-		Logs:       e.compactedLogs,
-		Cleanable:  func(l compact.Log) bool { return e.TrustsClock() && l.(compactedLog).l.cleanable() },
-		Limits:     func() compact.Limits { return e.o.Cleaner() },
+		Logs:      e.compactedLogs,
+		Cleanable: func(l compact.Log) bool { return e.TrustsClock() && l.(compactedLog).l.cleanable() },
+		Limits:    func() compact.Limits { return e.o.Cleaner() },
+		LastRoom: func(l compact.Log) int64 {
+			return e.compactionSlack(l.(compactedLog).l) - e.o.DiskReserveBytes/lastCompactionShare
+		},
 		BatchBytes: e.CommitBatchBytes(),
 		Appended:   e.written,
 		Now:        e.now,
@@ -50,17 +60,20 @@ func (l *Log) cleanable() bool {
 	return l.hasRecords() && l.config().Compact && !l.tiered() && l.Quarantined() == ""
 }
 
-// runCompaction starts workers whenever the backoff is over, as many as CleanerOptions.Threads.
+// runCompaction starts workers whenever the backoff is over or the disk has become full, as many as CleanerOptions.Threads.
 func (e *Engine) runCompaction(quit <-chan struct{}) {
 	var running atomic.Int32
+	wasFull := false
 	for waited := time.Duration(0); ; {
 		// At most a second, because the setting may change.
 		nap := min(e.o.Cleaner().Backoff, time.Second)
 		if !sleep(quit, nap) {
 			return
 		}
-		o := e.o.Cleaner()
-		if waited += nap; waited < o.Backoff && !e.cleaner.IsSoon() {
+		o, full := e.o.Cleaner(), e.DiskFull()
+		filled := full && !wasFull
+		wasFull = full
+		if waited += nap; waited < o.Backoff && !filled && !e.cleaner.IsSoon() {
 			continue
 		}
 		waited = 0
@@ -93,7 +106,10 @@ func (c compactedLog) Settle()                  { c.l.settleStable() }
 func (c compactedLog) AskForCheckpoint()        { c.l.askForCheckpoint() }
 
 func (c compactedLog) Config() compact.Config {
-	cfg := c.l.config()
+	cfg := c.l.Config()
+	if c.l.e.DiskFull() {
+		cfg.MinCleanableRatio = min(cfg.MinCleanableRatio, fullDiskRatio)
+	}
 	return compact.Config{
 		SegmentBytes: cfg.SegmentBytes, DeleteRetentionMillis: cfg.DeleteRetentionMillis, MinCleanableRatio: cfg.MinCleanableRatio,
 		MinCompactionLagMillis: cfg.MinCompactionLagMillis, MaxCompactionLagMillis: cfg.MaxCompactionLagMillis, HorizonGraceMillis: cfg.HorizonGraceMillis,

@@ -23,7 +23,7 @@ const (
 	reserveMax   = 256 << 20
 	// 1/lastShare of the reserve is kept from internal logs too, for deletions, checkpoints and the metadata.
 	lastShare = 2
-	// An internal log ends its active segment early at 1/earlyShare of the reserve; see sealsEarly.
+	// On a full disk a compacted log ends its active segment at 1/earlyShare of the reserve; see sealsEarly.
 	earlyShare = 256
 )
 
@@ -57,16 +57,16 @@ func (e *Engine) compactionSlack(l *Log) int64 {
 	return last
 }
 
-// sealsEarly reports whether the active segment of an internal log should end now so that it can be compacted: the disk
-// is full, and the log would fill the reserve long before the segment has its size.
+// sealsEarly reports whether the active segment of a compacted log should end now so that it can be compacted: the disk
+// is full, or the segment is larger than the free space. The disk might never have the room for it to reach its size.
 func (e *Engine) sealsEarly(l *Log) bool {
-	if e.room.Load() == roomForAll || !l.config().Internal {
-		return false
-	}
 	l.mu.Lock()
 	size := l.unmoved
 	l.mu.Unlock()
-	return size+l.stable.Active().Length >= max(1, e.o.DiskReserveBytes/earlyShare)
+	if size += l.stable.Active().Length; e.DiskFull() {
+		return size >= max(1, e.o.DiskReserveBytes/earlyShare)
+	}
+	return size >= e.o.DiskReserveBytes && size >= e.FreeBytes()
 }
 
 // hasRoomFor reports whether a log may take an append. Markers may use the reserve too, because they end the

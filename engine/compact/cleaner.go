@@ -54,6 +54,7 @@ type State struct {
 	recalled bool // upTo was read from the log's files
 	upTo     Point
 	retryAt  time.Time
+	wait     roomWait
 	warnAt   time.Time // see job.warn
 
 	hold   atomic.Int64 // NoHold less the offset of Hold
@@ -82,7 +83,7 @@ type Cleaner struct {
 
 	mu    sync.Mutex
 	paid  time.Time // until then the bytes so far use up Limits.BytesPerSecond
-	soon  bool      // a log waits only for the flush of its newest segments
+	soon  bool      // a log waits only for a checkpoint, which flushes its newest segments or frees its old files
 	queue []Log     // the rest of those that the last search has found due
 }
 
@@ -154,7 +155,7 @@ func (w *Worker) clean(j *job) time.Duration {
 	switch {
 	case err == nil, errors.Is(err, errStopped):
 		return 0
-	case errors.Is(err, errEarly):
+	case errors.Is(err, errEarly), errors.Is(err, errRoom) && j.replaced:
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.soon = true
@@ -162,7 +163,10 @@ func (w *Worker) clean(j *job) time.Duration {
 	case errors.Is(err, errConflict), errors.Is(err, fs.ErrNotExist):
 		// The log was truncated or dropped, or retention deleted segments. The next pass plans with what is there then.
 		return w.o.Limits().Backoff
-	case disk.NoSpace(err), errors.Is(err, errRoom):
+	case errors.Is(err, errRoom):
+		w.o.Warn("compaction of %s waits for disk space: %v", j.list, err)
+		return FlushWait // State.wait has the rest
+	case disk.NoSpace(err):
 		w.o.Warn("compaction of %s waits for disk space: %v", j.list, err)
 	case errors.As(err, &damage):
 		w.o.Warn("compaction of %s stopped at damage: %v", j.list, err)

@@ -38,7 +38,7 @@ func (s *State) heldFrom() int64 {
 
 // removesDeletions reports whether the job removes the tombstones or the marker of a batch.
 func (j *job) removesDeletions(h *batch.Header) bool {
-	if !j.expired(h) || j.unfiltered || h.NumRecords == 0 {
+	if !j.expired(h) || j.unfiltered || j.skipped || h.NumRecords == 0 {
 		return false
 	}
 	if from := j.state.Held(); h.NextOffset() > from {

@@ -8,7 +8,7 @@
 //	2. all segments from the first one on are filtered by the map: a record is removed when the
 //	   map has a newer one of its key, when it is a tombstone whose delete horizon has passed, when
 //	   it has no key, or when its transaction was aborted
-//	3. neighbours that have become small are joined; a segment that loses nothing is not touched
+//	3. neighbours that have become small are joined; a segment that loses nothing is not touched; see room.go for a disk with little room
 //
 // Offsets never change: a batch keeps its base and last offset. Some batches keep their header when they lose all records: a
 // segment's last one, each leader epoch's first, each producer's newest, and traces (deletions.go). A tombstone, or the marker of an empty transaction,

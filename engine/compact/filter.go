@@ -23,7 +23,7 @@ func (j *job) filter(b []byte, h *batch.Header, lastOfGroup bool) ([]byte, batch
 		MaxUncompressed:     batch.NoLimit,
 		SizeMax:             len(b) + growthMax,
 	}
-	if h.NextOffset() > j.end {
+	if h.NextOffset() > j.end || j.skipped {
 		o.DeleteHorizonMillis = 0 // its tombstones have not deleted anything yet
 	}
 	if h.IsControl() {

@@ -52,6 +52,10 @@ type job struct {
 	unfiltered   bool
 	trace        int64 // see Point
 	removedBelow int64 // end of the newest batch of the current group that may have lost a deletion
+
+	skipped  bool  // a segment had to stay as it is for lack of room
+	needs    int64 // the least Log.Room with which a skipped segment can be cleaned
+	replaced bool  // the next checkpoint frees old files
 }
 
 // newestBatch is what must stay of a producer: its newest batch, or the marker of its newest epoch if it has written
@@ -132,18 +136,40 @@ func (j *job) run() error {
 	j.gone = make(map[int64]bool)
 	at := 0
 	for _, count := range groupSegments(j.frozen[:n], j.cfg.SegmentBytes) {
-		generation, err := j.cleanGroup(at, count)
-		if err != nil {
-			return err
+		for end := at + count; at < end; {
+			done, err := j.cleanSome(at, end-at)
+			if err != nil {
+				return err
+			}
+			at += done
 		}
-		at += count
-		j.cleaned(Point{Offset: j.cleanAfter(at), generation: generation, trace: j.trace})
+	}
+	if j.skipped {
+		return j.waitForRoom()
 	}
 	return nil
 }
 
-// cleanAfter is how far the log is clean when its first count segments have been filtered.
-func (j *job) cleanAfter(count int) int64 { return min(j.frozen[count-1].next, j.end) }
+// cleanSome cleans as many of the count segments from at on as the room allows, or skips the first. It returns how many are done.
+func (j *job) cleanSome(at, count int) (int, error) {
+	count, err := j.fit(at, count)
+	if err != nil || count == 0 {
+		return 1, err
+	}
+	generation, err := j.cleanGroup(at, count)
+	if err == nil && !j.skipped {
+		j.cleaned(Point{Offset: j.cleanAfter(at + count), generation: generation, trace: j.trace})
+	}
+	return count, err
+}
+
+// cleanAfter is how far the log is clean when its first count segments have been filtered. It is 0 behind a skipped segment.
+func (j *job) cleanAfter(count int) int64 {
+	if j.skipped {
+		return 0
+	}
+	return min(j.frozen[count-1].next, j.end)
+}
 
 // cleaned notes how far the job has come: everything below was filtered by all keys up to there. If the job ends early,
 // the next one continues here.
@@ -372,13 +398,6 @@ func (j *job) cleanGroup(at, count int) (uint64, error) {
 
 // begin creates the new file for a group.
 func (j *job) begin(old []segments.Info) (*segments.Builder, error) {
-	size := int64(0)
-	for _, g := range old {
-		size += g.Bytes
-	}
-	if room := j.l.Room(); room < size {
-		return nil, fmt.Errorf("%w: %d bytes may be used, %d are wanted", errRoom, max(room, 0), size)
-	}
 	if j.w.buf == nil {
 		j.w.buf = disk.AlignedAlloc(writeBytes)
 	}
@@ -422,6 +441,7 @@ func (j *job) swap(at, count int, w *segments.Builder, markers []int64) error {
 		removed = func(t index.AbortedTxn) bool { return j.gone[t.LastOffset] }
 		j.list.Aborted.Remove(removed)
 	}
+	j.replaced = true
 	j.l.Replaced(j.segments[at+count-1].Next, removed)
 	j.l.AskForCheckpoint()
 	return nil

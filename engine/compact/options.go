@@ -11,6 +11,8 @@ type Options struct {
 	Limits func() Limits // is asked before each use
 	// Cleanable reports whether Logs would still return a log. It may be nil if that never changes.
 	Cleanable func(Log) bool
+	// LastRoom is how many bytes beyond Log.Room a new file may take if it frees several times its size. It may be nil.
+	LastRoom func(Log) int64
 	// BatchBytes is the size of the largest batch that replicas of all versions take.
 	BatchBytes int
 

@@ -67,7 +67,7 @@ func (w *Worker) dueJob(l Log, now time.Time) *job {
 		s.recalled, s.upTo = true, j.lastCleanPoint()
 		j = w.prepare(l, now)
 	}
-	if j == nil || !j.plan.due {
+	if j == nil || !j.plan.due || s.wait.holds(j) {
 		return nil
 	}
 	return j
