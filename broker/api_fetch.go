@@ -21,7 +21,7 @@ const fetchPartitionsMax = fetch.PartitionsMax
 
 func (b *Broker) newFetchHandler() *fetch.Handler {
 	return fetch.New(fetch.Options{
-		Env: fetchEnv{b.view, b}, NodeID: b.nodeID, Config: b.conf, Clock: b.clock, Partitions: b.partitions, Workers: b.workers,
+		Env: fetchEnv{b.view, b}, NodeID: b.nodeID, Config: b.conf, Logger: b.log, Clock: b.clock, Partitions: b.partitions, Workers: b.workers,
 		Loops: len(b.net.Loops()), MaxBytes: b.fetchMaxBytes, HeldPartitionsMax: b.fetchWaitingMax,
 	})
 }

@@ -54,6 +54,7 @@ func (p *Partition) ReadStored(r engine.ReadRequest, wake func()) ([]engine.Span
 
 // Withdraw makes a follower end its stream and refuse new ones, or accept them again. It can still be read and elected.
 func (p *Partition) Withdraw(on bool) {
+	defer p.WakeWatchers() // see ReadState.Steady
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.withdrawn = on; on {

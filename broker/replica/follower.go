@@ -42,6 +42,7 @@ type Run struct {
 // to the image that the leader acts on. Follow waits for a truncation that is under way: otherwise an older leader's
 // request could remove records that this offer contains.
 func (p *Partition) Follow(leaderID, epoch int32, generation uint64) (LeaderStream, Offer, error) {
+	defer p.WakeWatchers() // consumers must see the new epoch, and the truncation that may follow
 	p.transitionMu.Lock()
 	defer p.transitionMu.Unlock()
 	p.mu.Lock()

@@ -159,6 +159,7 @@ func (p *Partition) refresh(img *raft.Image, t *raft.Topic, rp *raft.Partition, 
 	}
 	l := p.lead
 	l.image = img.Index
+	p.registered.noteChange() // another replica may be the nearest now
 	before := len(l.isr) >= l.minISR
 	missed := l.partitionEpoch >= 0 && rp.PartitionEpoch > l.partitionEpoch+1
 	if rp.PartitionEpoch > l.partitionEpoch {

@@ -22,6 +22,7 @@ func (p *Partition) DeleteBefore(offset int64) error { return p.log.SetLogStart(
 func (p *Partition) Deleted(*engine.Log) {
 	p.mu.Lock()
 	p.tellStartsMoved()
+	p.registered.noteChange()
 	p.moveStable() // the last stable offset is never below the log start
 	p.unlockAndAnswer(false, takeWaiters(), nil, false)
 	p.set.replicator.Deleted(p)

@@ -94,6 +94,7 @@ type Partition struct {
 	stableMoved bool      // stableWatchers must be called
 	// stableWatchers wait for the last stable offset, which may stay while the high watermark moves.
 	stableWatchers watchList
+	registered     registrations
 	gate           mirrorGate
 	mirror         *raft.MirrorPartition // nil unless a mirror has created the partition
 }
@@ -376,8 +377,9 @@ func (p *Partition) raiseHighWatermark(end int64) bool {
 }
 
 // unlockAndAnswer unlocks mu, which must be held, and calls the waiters in done. It also calls the watchers of the
-// last stable offset if that has moved, and those of the high watermark if moved is true.
+// last stable offset if that has moved, and those of the high watermark if moved is true. Registrations are marked likewise.
 func (p *Partition) unlockAndAnswer(moved bool, done *waiters, err error, driver bool) {
+	done.woken = p.registered.mark(moved, p.stableMoved, done.woken)
 	var watchers, stable []ProgressWaiter
 	if moved {
 		watchers = p.watchers.take()
@@ -417,6 +419,7 @@ func (p *Partition) resign(why error, stays bool) {
 	done := takeWaiters()
 	done.entries = p.acks.all(p.stored.all(p.markers.all(done.entries)))
 	p.stableMoved = true
+	p.registered.noteChange()
 	p.unlockAndAnswer(true, done, why, false)
 	if led {
 		p.set.replicator.Resign(p)

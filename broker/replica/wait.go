@@ -182,7 +182,8 @@ func (l *waitList) expired(now int64, dst []waitEntry) []waitEntry {
 // waiters are entries that were taken from a partition's lists. They must be called without its lock.
 type waiters struct {
 	entries []waitEntry
-	into    *Collection // nil: each is called by itself
+	into    *Collection      // nil: each is called by itself
+	woken   []ProgressWaiter // those that marks have woken
 }
 
 var waitersPool = sync.Pool{New: func() any { return new(waiters) }}
@@ -200,8 +201,9 @@ func (w *waiters) call(err error, driver bool) {
 		}
 		e.w.Acked(e.tag, err, driver)
 	}
+	progressed(w.woken)
 	clear(w.entries)
-	w.entries, w.into = w.entries[:0], nil
+	w.entries, w.woken, w.into = w.entries[:0], w.woken[:0], nil
 	waitersPool.Put(w)
 }
 
@@ -228,10 +230,11 @@ func (p *Partition) WatchStable(w ProgressWaiter, seen int64) bool {
 	return true
 }
 
-// WakeWatchers calls all watchers although no offset has moved.
+// WakeWatchers calls all watchers and marks all registrations, although no offset has moved.
 func (p *Partition) WakeWatchers() {
 	p.mu.Lock()
 	p.stableMoved = true
+	p.registered.noteChange()
 	p.unlockAndAnswer(true, takeWaiters(), nil, false)
 }
 

@@ -4,67 +4,106 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/wire"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Consumers that were killed leave their sessions behind.
-func TestForgottenFetchSessionsMakeRoomForPartitions(t *testing.T) {
-	now := time.Unix(1e9, 0)
-	c := newSessionCache(100, 30, func() time.Time { return now }, nil)
-	open := func(partitions int32) int32 {
-		r := new(fetchRequest)
-		for i := range partitions {
-			r.parts = append(r.parts, visit{entry: &entry{Place: Place{Topic: "t", Partition: i}}})
-		}
-		c.create(r)
-		c.finish(r)
-		return r.sid
+// testCache is a sessionCache with a clock that the test moves.
+type testCache struct {
+	*sessionCache
+	time time.Time
+}
+
+func newTestCache(slots, partsMax int) *testCache {
+	c := &testCache{time: time.Unix(1e9, 0)}
+	c.sessionCache = newSessionCache(slots, partsMax, func() time.Time { return c.time }, func(name []byte) string { return string(name) })
+	return c
+}
+
+// call passes a request through the cache, and returns the session's id and the error code.
+func (c *testCache) call(id, epoch int32, positions ...position) (int32, int16) {
+	req := newRequest(positions...)
+	req.SessionID, req.SessionEpoch = id, epoch
+	r, in := newFetchRequest(), new(wire.FetchReader)
+	r.h, _ = in.Reset(req.AppendTo(nil), req.Version)
+	r.client = new(Client)
+	code := c.open(r, in)
+	if r.session != nil {
+		r.session.finish(r)
 	}
+	return r.sid, code
+}
+
+// begin asks for a session, and returns its id or 0.
+func (c *testCache) begin(partitions int32) int32 {
+	id, _ := c.call(0, 0, starts(partitions)...)
+	return id
+}
+
+// Consumers that were killed leave their sessions behind.
+func TestForgottenSessionsMakeRoomForPartitions(t *testing.T) {
+	c := newTestCache(100, 30)
 	for range 2 {
-		if open(10) == 0 {
+		if c.begin(10) == 0 {
 			t.Fatal("no session although there is room")
 		}
 	}
-	if open(20) != 0 {
+	if c.begin(20) != 0 {
 		t.Error("a session in use was taken away")
 	}
-	now = now.Add(evictAfter)
-	if open(31) != 0 || c.sessions != 2 {
+	c.time = c.time.Add(evictAfter)
+	if c.begin(31) != 0 || c.sessions != 2 {
 		t.Error("a session that can never fit took the others' places")
 	}
-	if open(20) == 0 || c.parts != 30 {
+	if c.begin(20) == 0 || c.parts != 30 {
 		t.Errorf("no session after the others were forgotten: %d partitions are counted", c.parts)
 	}
 }
 
-// parsed returns a request of a session for some partitions of a topic, as Handle passes it to the cache.
-func parsed(id, epoch int32, partitions ...int32) (*fetchRequest, *wire.FetchReader) {
-	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.SessionID, req.SessionEpoch = 12, id, epoch
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: "t"}}
-	for _, p := range partitions {
-		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.FetchRequestTopicPartition{Partition: p})
+func TestAFullCacheIsSearchedOnlyWhenASessionCanBeEvicted(t *testing.T) {
+	c := newTestCache(3, 100)
+	var ids []int32
+	for range 3 {
+		ids, c.time = append(ids, c.begin(1)), c.time.Add(time.Second)
 	}
-	r, in := newFetchRequest(), new(wire.FetchReader)
-	r.h, _ = in.Reset(req.AppendTo(nil), req.Version)
-	return r, in
+	c.begin(1)
+	c.byID.Store(int32(0), "a search would panic here")
+	if c.time = c.time.Add(evictAfter - 4*time.Second); c.begin(1) != 0 {
+		t.Error("a session was evicted too early")
+	}
+	c.byID.Delete(int32(0))
+	if c.time = c.time.Add(time.Hour); c.begin(1) == 0 || c.find(ids[0]) != nil {
+		t.Error("the oldest session was not evicted")
+	}
+	c.call(ids[1], 1)
+	if c.begin(1) == 0 || c.find(ids[1]) == nil || c.find(ids[2]) != nil {
+		t.Error("the wrong session was evicted after the second had come back")
+	}
 }
 
-func TestAnIncrementalFetchTakesOnlyTheLockOfItsSession(t *testing.T) {
-	c := newSessionCache(100, 30, time.Now, func(name []byte) string { return string(name) })
-	first, in := parsed(0, 0, 0, 1)
-	c.open(first, in)
-	c.finish(first)
+func TestAnIncrementalFetchTakesOnlyTheLocksOfItsSession(t *testing.T) {
+	c := newTestCache(100, 30)
+	id := c.begin(2)
 	c.mu.Lock()
-	next, in := parsed(first.sid, 1, 1)
-	if code := c.open(next, in); code != 0 {
+	defer c.mu.Unlock()
+	if _, code := c.call(id, 1, starts(1)...); code != errcode.None {
 		t.Errorf("error %d", code)
 	}
-	c.finish(next)
-	c.mu.Unlock()
-	if c.remove(first.sid); c.resize(first.session, 1) || c.sessions != 0 || c.parts != 0 {
-		t.Errorf("a session that was dropped still grows: %d sessions have %d partitions", c.sessions, c.parts)
+}
+
+func TestADroppedSessionDoesNotGrow(t *testing.T) {
+	c := newTestCache(100, 30)
+	s := c.find(c.begin(2))
+	if c.remove(s.id); c.resize(s, 1) || c.sessions != 0 || c.parts != 0 {
+		t.Errorf("%d sessions have %d partitions", c.sessions, c.parts)
+	}
+}
+
+func TestASessionHasAPartitionOnceThatWasListedTwice(t *testing.T) {
+	c, twice := newTestCache(100, 30), append(starts(1), starts(1)...)
+	twice[1].offset = 5
+	id, _ := c.call(0, 0, twice...)
+	if s := c.find(id); len(s.entries) != 1 || s.entries[0].offset != 5 || c.parts != 1 {
+		t.Errorf("%d entries at offset %d, and %d are counted", len(s.entries), s.entries[0].offset, c.parts)
 	}
 }

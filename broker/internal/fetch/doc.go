@@ -5,8 +5,18 @@
 //
 // The package knows its connection as a Conn and its broker as an Env, so a test can drive it without sockets.
 //
+// # Marks
+//
+//	partition changes ──> marks its entry in each session that is registered ──> the request reads the marked entries
+//
+// An entry that was read and has nothing more to report is settled: it registers with its partition, and stays so between
+// requests. The partition's next change marks it and ends the registration. So a request costs nothing for quiet partitions, and a
+// producer nothing for a session that has not come back since its last record. The client marks the entries that it lists, and
+// a change of the terms, such as new ACLs, marks all. An entry with records left, an error, or a result that can change without
+// a mark stays marked (fetchRequest.settles). A request without a session has entries and marks of its own while it waits.
+//
 // # Threads
 //
 // A request belongs to the event loop of its connection, or to a worker while that reads for it. A session is used by one
-// request at a time. Lock order: session.mu, then sessionCache.mu.
+// request at a time. Lock order: session.mu, sessionCache.mu, the lock of a replica.Partition, marks.mu.
 package fetch

@@ -2,9 +2,11 @@ package fetch
 
 import (
 	"fmt"
+	"log/slog"
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/logging"
 	"millrace/broker/quota"
 	"millrace/broker/replica"
 	"millrace/broker/request"
@@ -21,6 +23,7 @@ type Options struct {
 	Env        Env
 	NodeID     int32
 	Config     *config.Broker
+	Logger     *slog.Logger
 	Clock      *request.Clock
 	Partitions *replica.Set
 	Workers    *request.Workers
@@ -37,6 +40,7 @@ type Handler struct {
 	o        Options
 	sessions *sessionCache
 	waiting  waitingParts
+	crowded  logging.Limiter // for the warning that waiting is full
 }
 
 // New returns a Handler.
@@ -71,6 +75,10 @@ type Client struct {
 
 	reader  wire.FetchReader
 	current *fetchRequest // nil unless a request is in progress
+
+	// If the last response was cramped, leftOut is the first partition for which it lacked room.
+	wasCramped bool
+	leftOut    Place
 }
 
 // EndWait makes a waiting request respond at once with the available records. It must be called on the event loop.
@@ -101,16 +109,17 @@ func (h *Handler) Handle(c *Client, in Request) error {
 	}
 	r := requestPool.Get().(*fetchRequest)
 	r.handler, r.env, r.client, r.conn = h, h.o.Env, c, c.Conn
-	r.version, r.corr, r.payer, r.h = in.Version, in.CorrelationID, in.Payer, header
+	r.corr, r.payer, r.h = in.CorrelationID, in.Payer, header
 	code := h.sessions.open(r, &c.reader)
-	if err = c.reader.Err(); err == nil && len(r.parts) > PartitionsMax {
+	if err = c.reader.Err(); err == nil && len(r.own) > PartitionsMax {
 		err = errTooManyPartitions
 	}
 	if err != nil {
 		h.sessions.abandon(r)
 		return err
 	}
-	if r.follower = c.reader.ReplicaID() >= 0; r.follower {
+	r.terms = terms{listener: c.Listener, version: in.Version, isolation: header.Isolation, follower: c.reader.ReplicaID() >= 0}
+	if r.terms.follower {
 		c.Conn.DenyReplica()
 	}
 	c.current = r
@@ -118,9 +127,8 @@ func (h *Handler) Handle(c *Client, in Request) error {
 		r.respondBare(code, 0)
 		return nil
 	}
-	r.rack = ""
 	if rack := c.reader.Rack(); len(rack) > 0 && h.o.Config.RackAwareReads() {
-		r.rack = string(rack)
+		r.terms.rack = string(rack)
 	}
 	r.h.MaxBytes = min(r.h.MaxBytes, h.o.MaxBytes, r.payer.FetchMost())
 	r.h.MinBytes = min(r.h.MinBytes, r.payer.FetchMost())

@@ -16,38 +16,32 @@ import (
 // logs of the others are not searched for a smaller one.
 const missesMax = 16
 
-// read reads all partitions. enough reports whether the response can be sent now, cold that some records can only be read
-// with mayBlock.
+// read reads the partitions that are not settled. enough reports whether the response can be sent now, cold that some records can
+// only be read with mayBlock.
 func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
-	r.spans, r.more, r.misses = r.spans[:0], false, 0
+	r.spans, r.more, r.misses, r.cramped = r.spans[:0], false, 0, false
 	r.downloads.Begin()
-	left, total := int(r.h.MaxBytes), 0
-	room := r.conn.Room()
+	left, room, total := int(r.h.MaxBytes), r.conn.Room(), 0
 	failed := false
+	var last *visit
 	for i := range r.parts {
-		p := &r.parts[i]
-		if r.access.Rules != nil && i > 0 && p.may == Unknown && p.sameTopic(&r.parts[i-1].Place) {
-			p.may = r.parts[i-1].may
+		p := r.inTurn(i)
+		if p.settled {
+			continue
 		}
+		if r.terms.access.Rules != nil && last != nil && p.may == Unknown && p.sameTopic(&last.Place) {
+			p.may = last.may
+		}
+		last = p
 		n, err := r.readPart(p, min(left, room), total == 0, mayBlock)
 		if errors.Is(err, engine.ErrWouldBlock) {
 			return false, true
 		}
-		if err != nil {
-			if p.out.ErrorCode = request.CodeOf(err); p.out.ErrorCode == errcode.UnknownServerError || isDamage(err) {
-				r.env.Unreadable(err, "topic", p.part.Topic, "partition", p.part.Index, "offset", p.offset)
-			}
-			failed = true
+		failed = r.noteFailure(p, err) || failed
+		if p.more && total > 0 && r.noteShortage(p, left, room) {
+			left = 0
 		}
-		if p.out.ErrorCode != 0 {
-			p.out.PreferredReplica = r.sendBack(p)
-		}
-		failed = failed || p.out.ErrorCode != 0 || p.out.PreferredReplica >= 0
-		if p.passed && min(left, room) < int(p.maxBytes) {
-			if r.misses++; r.misses == missesMax {
-				left = 0
-			}
-		}
+		r.more = r.more || p.more
 		left -= n
 		total += n
 		for _, s := range r.spans[p.first:p.last] {
@@ -61,7 +55,33 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 	if r.starved = r.downloads.Waiting() && total == 0 && !failed && !r.expired; r.starved {
 		return false, false
 	}
-	return failed || full || total >= int(r.h.MinBytes) || r.expired || r.h.MaxWaitMillis <= 0 || len(r.parts) == 0, false
+	empty := len(r.parts) == 0 && (r.session == nil || len(r.session.entries) == 0)
+	return failed || full || total >= int(r.h.MinBytes) || r.expired || r.h.MaxWaitMillis <= 0 || empty, false
+}
+
+// noteFailure puts the error of a read into p.out. It reports whether the client must act on the result, and so must not wait.
+func (r *fetchRequest) noteFailure(p *visit, err error) bool {
+	if err != nil {
+		if p.out.ErrorCode = request.CodeOf(err); p.out.ErrorCode == errcode.UnknownServerError || isDamage(err) {
+			r.env.Unreadable(err, "topic", p.part.Topic, "partition", p.part.Index, "offset", p.offset)
+		}
+	}
+	if p.out.ErrorCode != 0 {
+		p.out.PreferredReplica = r.sendBack(p)
+	}
+	return p.out.ErrorCode != 0 || p.out.PreferredReplica >= 0
+}
+
+// noteShortage records that a partition has records left, and that others were served before it. left and room are what remained
+// of the client's limit and of the broker's. It reports whether the response counts as full.
+func (r *fetchRequest) noteShortage(p *visit, left, room int) (full bool) {
+	none, tight := p.out.RecordBytes == 0, min(left, room) < int(p.maxBytes)
+	p.keepsTurn = none || tight
+	r.cramped = r.cramped || tight && room < left
+	if none && tight {
+		r.misses++
+	}
+	return r.misses >= missesMax
 }
 
 func isDamage(err error) bool {
@@ -72,24 +92,25 @@ func isDamage(err error) bool {
 // readPart reads one partition into p.out and r.spans. It returns the number of bytes.
 func (r *fetchRequest) readPart(p *visit, left int, minOne, mayBlock bool) (int, error) {
 	p.out = wire.FetchResult{Partition: p.Partition, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, LeaderID: -1, PreferredReplica: -1}
-	p.first, p.last, p.passed = len(r.spans), len(r.spans), false
+	p.first, p.last = len(r.spans), len(r.spans)
+	p.more, p.keepsTurn, p.registered = false, false, false
 	if found, err := r.findPart(p, mayBlock); !found {
 		return 0, err
 	}
-	leads, err := r.checkReplica(p, mayBlock)
-	if err != nil {
+	if err := r.checkReplica(p, mayBlock); err != nil {
 		return 0, err
 	}
-	upTo, err := r.readableEnd(p, leads)
+	upTo, err := r.readableEnd(p)
 	switch {
 	case err != nil || p.out.PreferredReplica >= 0:
 		return 0, err
 	case p.offset >= upTo:
 		// Not an error even if the client has read further: a new leader's high watermark may be behind that of the last
 		// one (KIP-207).
+		p.settled = r.settles(p)
 		return 0, nil
 	case left <= 0 && !minOne:
-		r.more, p.passed = true, true
+		p.more = true
 		return 0, nil
 	}
 	return r.readRecords(p, engine.ReadRequest{Offset: p.offset, UpTo: upTo, MaxBytes: min(left, int(p.maxBytes)), MinOne: minOne, MayBlock: mayBlock, MayMap: !r.client.Secure, Verified: true})
@@ -115,49 +136,50 @@ func (r *fetchRequest) findPart(p *visit, mayBlock bool) (found bool, err error)
 	return !forbidden, nil
 }
 
-// checkReplica returns an error if this replica cannot serve the client's leader epoch or version.
-func (r *fetchRequest) checkReplica(p *visit, mayBlock bool) (leads bool, err error) {
+// checkReplica sets p.seen. It returns an error if this replica cannot serve the client's leader epoch or version.
+func (r *fetchRequest) checkReplica(p *visit, mayBlock bool) (err error) {
 	part := p.part
-	if leads, err = part.CheckReader(p.leaderEpoch); err == nil && !leads && r.version < 11 {
+	if p.seen, err = part.BeginRead(p.leaderEpoch); err == nil && !p.seen.Leads && r.terms.version < 11 {
 		err = replica.ErrNotLeader // the first version with reads from followers (KIP-392)
 	}
 	if err == nil {
-		return leads, nil
+		return nil
 	}
 	if errors.Is(err, replica.ErrNotLeader) && r.handler.o.Partitions.Get(part.Topic, part.Index) != part {
 		p.part = nil // deleted, perhaps created again
 	}
 	if !mayBlock && (errors.Is(err, replica.ErrNotLeader) || errors.Is(err, replica.ErrUnknownEpoch)) && r.catchUp(p) {
-		return false, engine.ErrWouldBlock
+		return engine.ErrWouldBlock
 	}
-	return false, err
+	return err
 }
 
 // readableEnd sets the offsets in p.out, and returns the offset up to which the client may read. If the client should read
 // from another replica, it sets p.out.PreferredReplica.
-func (r *fetchRequest) readableEnd(p *visit, leads bool) (upTo int64, err error) {
-	if !leads && p.part.OutOfSync() {
+func (r *fetchRequest) readableEnd(p *visit) (upTo int64, err error) {
+	leads := p.seen.Leads
+	if !leads && p.seen.OutOfSync {
 		if p.out.PreferredReplica = r.sendBack(p); p.out.PreferredReplica >= 0 {
 			return 0, nil
 		}
 	}
 	log := p.part.Log()
-	p.seenHW = p.part.HighWatermark()
-	p.out.HighWatermark, p.out.LogStartOffset = p.seenHW, log.LogStartOffset()
-	p.out.LastStableOffset = log.LastStableOffset(p.seenHW)
+	p.out.HighWatermark, p.out.LogStartOffset = p.seen.HighWatermark, log.LogStartOffset()
+	p.out.LastStableOffset = max(p.seen.LastStableOffset, p.out.LogStartOffset)
 	switch end := log.AppendedEnd(); {
 	case p.offset > end && (!leads || !r.env.LeaseValid()):
 		return 0, replica.ErrNotAvailable // the leader may have the offset, and without a lease another broker may lead now
 	case p.offset > end && !p.part.AwaitsCopy() || p.offset < p.out.LogStartOffset:
 		return 0, engine.ErrOffsetOutOfRange
 	}
-	if leads && r.rack != "" {
-		p.out.PreferredReplica = r.env.Nearest(p.part, r.rack, r.client.Listener, p.offset)
+	if leads && r.terms.rack != "" {
+		p.inSyncHave = p.part.InSyncHave(p.offset) // first, because a follower may catch up between the two calls
+		p.out.PreferredReplica = r.env.Nearest(p.part, r.terms.rack, r.client.Listener, p.offset)
 	}
-	if r.h.Isolation == 1 {
+	if r.terms.isolation == 1 {
 		return p.out.LastStableOffset, nil
 	}
-	return p.seenHW, nil
+	return p.out.HighWatermark, nil
 }
 
 // readRecords appends the records of a partition to r.spans. It returns the number of bytes.
@@ -166,9 +188,7 @@ func (r *fetchRequest) readRecords(p *visit, q engine.ReadRequest) (int, error) 
 	if err != nil || downloading {
 		return 0, err
 	}
-	more := found.NextOffset < q.UpTo
-	r.spans, r.more = spans, r.more || more
-	p.last, p.passed = len(spans), found.Bytes == 0 && !q.MinOne && more
+	r.spans, p.last, p.more = spans, len(spans), found.NextOffset < q.UpTo
 	p.out.RecordBytes = found.Bytes
 	for _, a := range found.Aborted {
 		p.out.Aborted = append(p.out.Aborted, wire.AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})
@@ -176,16 +196,16 @@ func (r *fetchRequest) readRecords(p *visit, q engine.ReadRequest) (int, error) 
 	return found.Bytes, nil
 }
 
-// forbidden reports whether the client may not read a partition. The partitions of a fetch session are checked for each
-// request. Requests that claim to come from a broker are refused, because brokers do not replicate with Fetch.
+// forbidden reports whether the client may not read a partition. The partitions of a session are checked again when the
+// terms change. Requests that claim to come from a broker are refused, because brokers do not replicate with Fetch.
 func (r *fetchRequest) forbidden(p *visit) bool {
 	switch {
-	case r.access.Rules == nil, disabledrules.TrustedSessions && r.session != nil && !r.full:
+	case r.terms.access.Rules == nil, disabledrules.TrustedSessions && r.session != nil && !r.full:
 		return false
-	case r.follower:
+	case r.terms.follower:
 		return true
 	case p.may == Unknown:
-		p.may = r.conn.MayRead(r.handler.o.Partitions.Find(p.Topic, p.TopicID), p.Topic, r.version >= 13)
+		p.may = r.conn.MayRead(r.handler.o.Partitions.Find(p.Topic, p.TopicID), p.Topic, r.terms.version >= 13)
 	}
 	return p.may == Denied
 }
@@ -210,21 +230,21 @@ func (r *fetchRequest) readCold(ctx context.Context) {
 // resolve sets p.part to the partition, or returns the error code.
 func (r *fetchRequest) resolve(p *visit) int16 {
 	t := r.handler.o.Partitions.Topic(p.Topic)
-	if r.version >= 13 {
+	if r.terms.version >= 13 {
 		t = r.handler.o.Partitions.TopicByID(p.TopicID)
 	}
 	if t != nil {
 		p.part = t.Partition(p.Partition)
 	}
 	if p.part == nil {
-		return r.env.Absent(p.Topic, p.TopicID, r.version >= 13, p.Partition)
+		return r.env.Absent(p.Topic, p.TopicID, r.terms.version >= 13, p.Partition)
 	}
 	return 0
 }
 
 // readTiers reads a partition from its log or the store; see remote.Wait.
 func (r *fetchRequest) readTiers(p *visit, q engine.ReadRequest) (spans []engine.Span, found replica.Records, downloading bool, err error) {
-	if spans, found, downloading, err = r.downloads.Read(p.part, &p.download, q, r.h.Isolation == 1, r.spans); downloading {
+	if spans, found, downloading, err = r.downloads.Read(p.part, &p.download, q, r.terms.isolation == 1, r.spans); downloading {
 		r.downloads.WaitUntil(r.handler.o.Clock.Now().Add(r.handler.o.Config.RemoteFetchMaxWait()))
 	}
 	return spans, found, downloading, err

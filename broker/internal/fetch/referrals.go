@@ -16,7 +16,7 @@ func (r *fetchRequest) sendOn() (now bool) {
 		if r.conn.Disconnect(p.out.ErrorCode, p.Place) {
 			return true
 		}
-		if !p.atEnd(r.h.Isolation) {
+		if !p.atEnd(r.terms.isolation) {
 			continue
 		}
 		switch r.conn.AtEnd(p.Place, p.offset) {

@@ -11,20 +11,19 @@ import (
 // respondBare sends a response without partitions.
 func (r *fetchRequest) respondBare(code int16, throttle time.Duration) {
 	resp := r.conn.NewResponse()
-	b := wire.AppendResponseHeader(resp.Buffer(), r.corr, wire.FetchFlexible(r.version))
-	b = wire.AppendFetchStart(b, r.version, int32(throttle.Milliseconds()), code, r.sid, 0)
-	resp.Commit(wire.AppendNoTags(b, wire.FetchFlexible(r.version)))
+	b := wire.AppendResponseHeader(resp.Buffer(), r.corr, wire.FetchFlexible(r.terms.version))
+	b = wire.AppendFetchStart(b, r.terms.version, int32(throttle.Milliseconds()), code, r.sid, 0)
+	resp.Commit(wire.AppendNoTags(b, wire.FetchFlexible(r.terms.version)))
 	r.end(resp, false)
 }
 
 // respond sends the response. Each partition has a header, its spans and a tail.
 func (r *fetchRequest) respond() {
-	incremental := r.session != nil && !r.full
 	topics, bytes := 0, 0
 	var last *entry
 	for i := range r.parts {
 		p := &r.parts[i]
-		if p.skip = incremental && !p.changed(); p.skip {
+		if p.skip = !r.full && !p.changed(); p.skip {
 			continue
 		}
 		if last == nil || !last.sameTopic(&p.Place) {
@@ -41,9 +40,9 @@ func (r *fetchRequest) respond() {
 		}
 	}
 	resp := r.conn.NewResponse()
-	flexible := wire.FetchFlexible(r.version)
+	flexible := wire.FetchFlexible(r.terms.version)
 	b := wire.AppendResponseHeader(resp.Buffer(), r.corr, flexible)
-	b = wire.AppendFetchStart(b, r.version, 0, 0, r.sid, topics)
+	b = wire.AppendFetchStart(b, r.terms.version, 0, 0, r.sid, topics)
 	last = nil
 	var leaders []wire.NodeEndpoint
 	for i := range r.parts {
@@ -58,24 +57,25 @@ func (r *fetchRequest) respond() {
 			if last != nil {
 				b = wire.AppendNoTags(b, flexible)
 			}
-			b = wire.AppendFetchTopic(b, r.version, p.Topic, p.TopicID, r.groupSize(i))
+			b = wire.AppendFetchTopic(b, r.terms.version, p.Topic, p.TopicID, r.groupSize(i))
 		}
 		last = p.entry
 		p.sent()
-		b = wire.AppendFetchResult(b, r.version, r.h.Isolation, &p.out)
+		b = wire.AppendFetchResult(b, r.terms.version, r.terms.isolation, &p.out)
 		if p.last > p.first {
 			resp.Commit(b)
 			r.sendSpans(resp, r.spans[p.first:p.last])
 			b = resp.Buffer()
 		}
-		b = wire.AppendFetchResultEnd(b, r.version, &p.out)
+		b = wire.AppendFetchResultEnd(b, r.terms.version, &p.out)
 	}
 	if last != nil {
 		b = wire.AppendNoTags(b, flexible)
 	}
-	resp.Commit(wire.AppendFetchEnd(b, r.version, leaders))
+	resp.Commit(wire.AppendFetchEnd(b, r.terms.version, leaders))
 	clear(r.spans) // the response has taken over their owners
 	r.spans = r.spans[:0]
+	r.noteLeftOut()
 	r.end(resp, true)
 }
 
@@ -119,15 +119,14 @@ func (r *fetchRequest) throttle(wait time.Duration) {
 	if r.session != nil && r.full {
 		// The client does not begin a session when the first response lacks partitions.
 		r.handler.sessions.remove(r.sid)
-		r.session, r.sid = nil, 0
+		r.sid = 0
 	}
 	for i := range r.parts {
 		p := &r.parts[i]
-		p.out.RecordBytes, p.passed = 0, p.passed || p.out.RecordBytes > 0 // the partitions keep their turn
+		p.out.RecordBytes, p.keepsTurn = 0, p.keepsTurn || p.out.RecordBytes > 0
 	}
-	conn := r.conn
+	r.pause = max(r.pause, wait)
 	r.respondBare(errcode.None, wait)
-	conn.Pause(wait)
 }
 
 // changed reports whether an incremental response must have this partition.
