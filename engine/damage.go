@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"io/fs"
+	"slices"
 
 	"millrace/engine/segments"
 )
@@ -17,8 +18,46 @@ type (
 )
 
 // DamageAtOpening returns the segments that lacked a file, or the end of one, when the directory was opened, and that are not healed yet.
-// Some of their batches may be intact.
+// Some of their batches may be intact. A batch that was damaged in the WAL is such a segment.
 func (l *Log) DamageAtOpening() []Damage { return l.stable.Incomplete() }
+
+// LeaveWAL asks for a checkpoint of the log, because Verify reads only segments. The function that it returns reports whether that
+// has happened for all records that the log has now, and asks again otherwise. Neither blocks.
+func (l *Log) LeaveWAL() (done func() bool) {
+	l.mu.Lock()
+	newest := uint64(0)
+	if live := l.tail.live(); len(live) > 0 {
+		newest = live[len(live)-1].lsn
+	}
+	newest = max(newest, l.s.durableLSN.Load()) // batches that have left the ring were durable
+	l.mu.Unlock()
+	done = func() bool {
+		l.mu.Lock()
+		covered := l.dirtyLSN == 0 || l.dirtyLSN > newest || l.dropped
+		l.mu.Unlock()
+		if covered {
+			return true
+		}
+		if l.s.durableLSN.Load() < newest {
+			l.s.askFlush()
+		}
+		l.askForCheckpoint()
+		return false
+	}
+	done()
+	return done
+}
+
+// CompactedBelow returns the end of the newest segment that compaction has written here, or 0. The log may lack records below that
+// offset, whatever its settings are now. It reads the index files from the newest on.
+func (l *Log) CompactedBelow() int64 {
+	for _, g := range slices.Backward(l.stable.View().Segments) {
+		if g.Cleaned() != 0 {
+			return g.Next
+		}
+	}
+	return 0
+}
 
 // Verify reads about maxBytes of the batches in [from, to) from the device, and goes on behind damage. Next is to when no segment has more
 // of them. Damage may reach beyond both offsets, but not below the local start.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/membership"
+	"millrace/engine/dirs"
 	"millrace/raft"
 	"millrace/raft/transport"
 )
@@ -44,6 +45,9 @@ func (h *Healer) Respond(ctx context.Context, from int32, q Request) (Response, 
 		return h.serveBatches(p.Log(), q)
 	case opServes:
 		return Response{}, h.serves(p, q.Offsets)
+	case opCleaned:
+		below, err := dirs.Call(h.o.Dirs.DirOf(p.Log()), func() (int64, error) { return p.Log().CompactedBelow(), nil })
+		return Response{Next: below}, err
 	case opVouch:
 		return h.vouch(p, q)
 	case opDismiss:

@@ -1,6 +1,7 @@
 package heal_test
 
 import (
+	"bytes"
 	"fmt"
 	"io/fs"
 	"os"
@@ -219,9 +220,33 @@ func rebuildUnderDamagedLeader(t *testing.T) error {
 	return nil
 }
 
-// Node 2 does not compact, so it loses a batch that the others have removed.
 func TestCompactedReplicaThatDiffersIsRebuilt(t *testing.T) {
 	t.Parallel()
+	f := compactedDifferently(t)
+	must.OK(t, f.Broker(2).Healer.Check(t.Context()))
+	awaitRebuilt(t, f.Broker(2))
+	awaitWhole(t, f)
+}
+
+// The leader, node 3, has only copied the gaps that node 1 has made.
+func TestOnceCompactedReplicaThatDiffersIsRebuilt(t *testing.T) {
+	t.Parallel()
+	f := compactedDifferently(t)
+	awaitInSync(t, f)
+	testcluster.AlterResource(t, f.Client(1), kmsg.ConfigResourceTypeTopic, "t", map[string]string{"cleanup.policy": "delete"}, 0)
+	testcluster.Ask(t, f.Client(1), testcluster.ReassignRequest("t", []int32{3, 1, 2}, true))
+	eventually.True(t, "node 3 leads", func() bool { return f.Broker(2).Meta.Image().Partition("t", 0).Leader == 3 })
+	must.OK(t, f.Broker(2).Healer.Check(t.Context()))
+	awaitRebuilt(t, f.Broker(2))
+	want := must.Get(contentOf(f.Broker(3)))
+	eventually.True(t, "node 2 has the leader's records", func() bool {
+		got, err := contentOf(f.Broker(2))
+		return err == nil && bytes.Equal(got, want) && len(stateOf(f).ISR) == 3
+	})
+}
+
+// compactedDifferently returns a cluster in which node 2 does not compact, and has lost a batch that node 1 has removed.
+func compactedDifferently(t *testing.T) *testcluster.Cluster {
 	options := func(o *broker.Options) {
 		eager(o)
 		small(t, "log.cleaner.backoff.ms", map[bool]string{true: "3600000", false: "20"}[o.NodeID == 2])(o)
@@ -237,9 +262,7 @@ func TestCompactedReplicaThatDiffersIsRebuilt(t *testing.T) {
 	flip(t, f.Nodes[2].Dir, 3, inValue)
 	f.Start(options, 1, 2, 3)
 	eventually.True(t, "node 1 has compacted", func() bool { return f.Broker(1).Partitions.Get("t", 0).Log().SizeBytes() < 1_000_000 })
-	must.OK(t, f.Broker(2).Healer.Check(t.Context()))
-	awaitRebuilt(t, f.Broker(2))
-	awaitWhole(t, f)
+	return f
 }
 
 // The leader has a gap in its offsets, as version 0.4.0 could copy one. The test writes both logs itself.

@@ -22,6 +22,7 @@ const (
 	opDismiss  = "dismiss"  // makes the leader of Epoch remove the caller from the ISR and the ELR
 	opDamaged  = "damaged"  // tells the controller that the caller's replicas of Keys should not get their lead back
 	opInspect  = "inspect"  // verifies the replicas of Keys for at most Patience, and returns the damaged ones
+	opCleaned  = "cleaned"  // returns in Next the offset below which compaction has removed records from the replica
 	opVerify   = "verify"   // starts the check ID
 	opProgress = "progress" // returns the state of the check ID
 )
@@ -38,6 +39,8 @@ type Request struct {
 	Patience time.Duration
 	ID       string
 	Verify   membership.VerifyRequest
+	// CompactedBelow tells opVouch that the gaps below this offset may be from compaction.
+	CompactedBelow int64
 }
 
 // Response is the result of a Request.

@@ -33,7 +33,11 @@ type rebuild struct {
 	withdrawn time.Time // zero in step 1
 	took      time.Duration
 	pace      *pacer
+	// compactedBelow is how far a replica was compacted under an earlier cleanup.policy. It is 0 while the policy is compact.
+	compactedBelow int64
 }
+
+var errOtherBatches = errors.New("the other copies have other batches than were lost")
 
 // Steps 2 to 4 may take dismissPatience, and are looked at every dismissLook.
 const (
@@ -51,6 +55,11 @@ func (h *Healer) stepRebuild(ctx context.Context, p *replica.Partition, f *findi
 	}
 	if !r.begun {
 		*r = rebuild{begun: true, epoch: rp.LeaderEpoch, next: f.log.LocalStart(), end: f.log.AppendedEnd(), pace: h.newPacer(h.o.Dirs.DirOf(f.log), 0)}
+		if !f.log.Config().Compact {
+			if r.compactedBelow = h.compactedBelow(ctx, f.key, rp); f.flaw == "" && r.compactedBelow <= f.ranges[0].From {
+				return errOtherBatches
+			}
+		}
 	}
 	switch {
 	case rp.LeaderEpoch != r.epoch:
@@ -78,8 +87,8 @@ func (h *Healer) mayRebuild(p *replica.Partition, f *finding) (*raft.Partition, 
 	switch rp := t.Partition(p.Index); {
 	case rp == nil, p.Stopped():
 		return nil, errors.New("the replica is out of service")
-	case f.flaw == "" && !f.log.Config().Compact:
-		return nil, errors.New("the other copies have other batches than were lost")
+	case len(rp.Replicas) == 1 && f.flaw == "" && !f.log.Config().Compact:
+		return nil, errOtherBatches
 	case len(rp.Replicas) == 1:
 		return nil, errOnlyCopy
 	case rp.Leader == h.o.NodeID, rp.Leader == raft.NoLeader:
@@ -91,10 +100,24 @@ func (h *Healer) mayRebuild(p *replica.Partition, f *finding) (*raft.Partition, 
 	}
 }
 
+// compactedBelow returns the highest offset up to which a replica in reach was compacted. It asks all of them, because a replica that
+// has copied compacted records cannot tell their gaps from a loss.
+func (h *Healer) compactedBelow(ctx context.Context, k dirs.Key, rp *raft.Partition) (below int64) {
+	for _, id := range rp.Replicas {
+		if id != h.o.NodeID && !h.o.Image().Serves(rp, id) {
+			continue
+		}
+		if got, err := h.call(ctx, id, Request{Op: opCleaned, Key: k}); err == nil { // version 0.5.0 does not know the request
+			below = max(below, got.Next)
+		}
+	}
+	return below
+}
+
 // askToVouch has the leader verify the next part of its log, and compares that with what this replica would give up.
 func (h *Healer) askToVouch(ctx context.Context, p *replica.Partition, leader int32, r *rebuild) error {
 	l := p.Log()
-	got, err := h.call(ctx, leader, Request{Op: opVouch, Key: dirs.KeyOf(l), Epoch: r.epoch, From: r.next, To: r.end})
+	got, err := h.call(ctx, leader, Request{Op: opVouch, Key: dirs.KeyOf(l), Epoch: r.epoch, From: r.next, To: r.end, CompactedBelow: r.compactedBelow})
 	if err != nil {
 		return fmt.Errorf("the replica must be copied again from node %d: %w", leader, err)
 	}
@@ -152,19 +175,21 @@ func (h *Healer) vouch(p *replica.Partition, q Request) (Response, error) {
 	if len(v.Damage) > 0 || h.isDamaged(q.Key) {
 		return Response{}, errDamagedToo
 	}
-	holes, err := h.holes(l, from, min(v.Next, end))
+	holes, err := h.holes(l, from, min(v.Next, end), q.CompactedBelow)
 	return Response{Next: v.Next, End: end, Holes: holes}, errors.Join(err, p.CheckEpoch(q.Epoch), p.CheckLeads())
 }
 
 // holes returns where a log has lost records although Verify passes it: the empty batches that an accepted loss leaves, and
-// without compaction all offsets that have no records.
-func (h *Healer) holes(l *engine.Log, from, to int64) (holes []Hole, err error) {
-	compacted := l.Config().Compact
+// all offsets without records that compaction does not explain.
+func (h *Healer) holes(l *engine.Log, from, to, compactedBelow int64) (holes []Hole, err error) {
+	if l.Config().Compact {
+		compactedBelow = to
+	}
 	err = h.walk(l, from, to, func(at Hole, b *batch.Header, raw []byte) {
 		if b != nil && b.NumRecords > 0 {
 			return
 		}
-		if !compacted || b != nil && bytes.Equal(raw, batch.BuildEmpty(b.BaseOffset, b.NextOffset(), b.LeaderEpoch)) {
+		if at.To > compactedBelow || b != nil && bytes.Equal(raw, batch.BuildEmpty(b.BaseOffset, b.NextOffset(), b.LeaderEpoch)) {
 			holes = append(holes, at)
 		}
 	})
