@@ -26,7 +26,7 @@ type check struct {
 
 var errCancelled = errors.New("the check was cancelled or replaced by another one, or the node has restarted")
 
-// Check verifies this node's replicas of some topics, or of all, on the caller's goroutine. Damage becomes findings, and is no error.
+// Check verifies the segments of this node's replicas of some topics, or of all, on the caller's goroutine. Damage becomes findings, and is no error.
 func (h *Healer) Check(ctx context.Context, topics ...string) (err error) {
 	c := &check{VerifyRequest: membership.VerifyRequest{Topics: topics}}
 	for _, dir := range h.o.Dirs.List() {
@@ -65,7 +65,10 @@ func (h *Healer) runCommand(ctx context.Context, c *check) {
 	var reading sync.WaitGroup
 	errs := make([]error, len(h.o.Dirs.List()))
 	for i, dir := range h.o.Dirs.List() {
-		reading.Go(func() { errs[i] = h.checkDir(ctx, c, dir) })
+		reading.Go(func() {
+			leftOut := h.awaitSegments(ctx, c, dir)
+			errs[i] = cmp.Or(h.checkDir(ctx, c, dir), leftOut)
+		})
 	}
 	reading.Wait()
 	for _, f := range h.findingsOf(c.Topics) {
@@ -116,6 +119,43 @@ func (h *Healer) checkDir(ctx context.Context, c *check, dir *dirs.Dir) (failure
 		h.changeDisk(dir, true, func(s *diskState) { s.Ended = h.o.Now() })
 	}
 	return failure
+}
+
+// A check waits for segmentsPatience after the last replica has got a checkpoint, and looks every segmentsLook.
+const (
+	segmentsPatience = 30 * time.Second
+	segmentsLook     = 20 * time.Millisecond
+)
+
+// awaitSegments has the records that are only in the WAL written to segments, so that the check reads them and no start needs the WAL
+// for them. The error names the replicas that it leaves out.
+func (h *Healer) awaitSegments(ctx context.Context, c *check, dir *dirs.Dir) error {
+	type waiting struct {
+		log  *engine.Log
+		done func() bool
+	}
+	var left []waiting
+	for _, k := range h.keysIn(dir, c.Topics) {
+		if p := h.partition(k); p != nil {
+			left = append(left, waiting{p.Log(), p.Log().LeaveWAL()})
+		}
+	}
+	for moved := h.o.Now(); ; {
+		before := len(left)
+		if left = slices.DeleteFunc(left, func(w waiting) bool { return w.done() }); len(left) == 0 {
+			return nil
+		}
+		if len(left) < before {
+			moved = h.o.Now()
+		}
+		if c.cancelled.Load() || h.o.Pause(ctx, segmentsLook) != nil {
+			return errCancelled
+		}
+		if dir.Status().Condition != dirs.Online || h.o.Now().Sub(moved) > segmentsPatience {
+			return fmt.Errorf("%s: the newest records of %d replica(s), such as %s-%d, were not read: they are only in the WAL, and the disk is full or does not take them",
+				dir.Path(), len(left), left[0].log.Topic(), left[0].log.Partition())
+		}
+	}
 }
 
 // progress responds to opProgress.
