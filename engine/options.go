@@ -60,8 +60,8 @@ type Options struct {
 	// Suspect is told when a read has met damage near the offsets [from, to) of a log, which Log.Verify then finds exactly. It is called from
 	// any goroutine, also during the opening and many times for one place. It must not block, and may be nil.
 	Suspect func(l *Log, from, to int64, cause error)
-	// Heals says that the caller heals segments from other copies. A log then stays in service if it lacks a segment or a kept file at the
-	// opening (Log.DamageAtOpening), or if its files are deleted later.
+	// Heals says that the caller heals segments from other copies. A log then stays in service if it lacks a segment, a kept file or the
+	// records of a batch in the WAL at the opening (Log.DamageAtOpening), or if its files are deleted later.
 	Heals bool
 
 	Now      func() time.Time

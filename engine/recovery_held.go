@@ -71,7 +71,7 @@ func (s *Shard) deleteHeld() error {
 	return err
 }
 
-// deleteHealed deletes the damaged and held WAL files of a cluster's node, once the broker has replaced every log that they concern.
+// deleteHealed deletes the damaged and held WAL files of a cluster's node, once the broker has healed or replaced every log that they concern.
 func (w *segmentWriter) deleteHealed() {
 	s := w.s
 	s.mu.Lock()
@@ -79,6 +79,9 @@ func (w *segmentWriter) deleteHealed() {
 	s.mu.Unlock()
 	if !s.e.o.Heals || len(damaged) == 0 && !w.holds || w.hasOrphans || s.hasQuarantined() {
 		return
+	}
+	if slices.ContainsFunc(s.e.logsOf(s), func(l *Log) bool { return len(l.DamageAtOpening()) > 0 }) {
+		return // a damaged file may have all that is left of a batch
 	}
 	s.mu.Lock()
 	s.wal.damaged, w.holds = nil, false

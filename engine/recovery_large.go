@@ -13,13 +13,17 @@ import (
 type partBatch struct {
 	run format.PartRun
 	b   *slab // nil while the parts are of no use
+	// head is from the first part of run, for the case that a part is damaged or missing. It is only set with Options.Heals.
+	head format.Remains
 }
 
 // takePart keeps a part until the closing record comes or another batch begins.
 func (r *recovery) takePart(l *Log, c *format.Commit, row *format.Row, bad bool) error {
 	p := &r.parts
 	if row.Base == 0 {
-		r.dropParts()
+		if r.dropParts(); r.s.e.o.Heals {
+			p.head = c.Remains(row, bad)
+		}
 	}
 	var payload []byte
 	if !bad {
@@ -79,8 +83,13 @@ func (r *recovery) applyWhole(l *Log, c *format.Commit, row *format.Row) error {
 	h, err := p.run.Join(row)
 	if err != nil || p.b == nil {
 		// A crash cannot leave this record without all parts before it, so this is damage.
-		r.quarantine(l, fmt.Sprintf("record %d in commit %d is damaged: %v", row.Seq, c.Head.LSN, err))
-		return nil
+		reason := fmt.Sprintf("record %d in commit %d is damaged: %v", row.Seq, c.Head.LSN, err)
+		if p.run.LogID != row.LogID || p.run.Seq != row.Seq || p.run.First == 0 || !r.s.e.o.Heals {
+			r.quarantine(l, reason)
+			return nil
+		}
+		r.dropParts()
+		return r.applyLost(l, c, row, lostBatch{p.head, p.run.Size, p.run.First}, reason)
 	}
 	if h.BaseOffset < l.end {
 		r.quarantine(l, fmt.Sprintf("commit %d has offset %d again", c.Head.LSN, h.BaseOffset))

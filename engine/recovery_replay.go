@@ -190,17 +190,15 @@ func (r *recovery) applyRow(c *format.Commit, row *format.Row, bad bool) error {
 		return nil
 	case row.Kind == format.RecordPart:
 		return r.takePart(l, c, row, bad)
-	case bad:
-		r.quarantine(l, fmt.Sprintf("record %d in commit %d is damaged", row.Seq, c.Head.LSN))
-		return nil
 	}
 	delete(r.suspects, l.id)
-	switch row.Kind {
-	case format.RecordAppend:
-		return r.applyAppend(l, c, row)
-	case format.RecordWhole:
+	switch {
+	case bad:
+		return r.applyDamaged(l, c, row)
+	case row.Kind == format.RecordAppend:
+		return r.applyAppend(l, c, row, c.Payload(row))
+	case row.Kind == format.RecordWhole:
 		return r.applyWhole(l, c, row)
-	default: // the others are not batches
 	}
 	if row.Kind == format.RecordCreate && row.Seq != 1 { // the checkpoint may have the log already, with its Create still to be replayed
 		return fmt.Errorf("engine: %s created twice", l)
@@ -268,9 +266,8 @@ func (r *recovery) applyUnknown(c *format.Commit, row *format.Row, bad bool) err
 	return nil
 }
 
-// applyAppend puts a batch back into the ring and the head.
-func (r *recovery) applyAppend(l *Log, c *format.Commit, row *format.Row) error {
-	p := c.Payload(row)
+// applyAppend puts the batch p back into the ring and the head.
+func (r *recovery) applyAppend(l *Log, c *format.Commit, row *format.Row, p []byte) error {
 	h, err := batch.ParseHeader(p)
 	if err != nil {
 		return fmt.Errorf("engine: commit %d: %w", c.Head.LSN, err)

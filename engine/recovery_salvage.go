@@ -177,7 +177,7 @@ func (r *recovery) tryTrailer(v *format.WALWindow, w *walFile, pos, at int64, ex
 	return nil
 }
 
-// salvage handles a damaged commit that had been flushed: it applies what its trailer proves, or reports a gap. It
+// salvage handles a damaged commit that had been flushed: it applies what its trailer or its header proves, or reports a gap. It
 // returns the position and the LSN to go on with.
 func (r *recovery) salvage(v *format.WALWindow, w *walFile, pos int64, expected, limit uint64, problem format.CommitProblem, found scanResult) (int64, uint64, error) {
 	if found.trailer != nil {
@@ -187,8 +187,21 @@ func (r *recovery) salvage(v *format.WALWindow, w *walFile, pos int64, expected,
 				return 0, 0, err
 			}
 		}
+		r.flushedUpTo(expected) // the commit that says so may be a torn one
 		r.next = max(r.next, expected+1)
 		return found.end, expected + 1, nil
+	}
+	if r.s.e.o.Heals { // otherwise the log needs a repair anyway, which reads the commit
+		c, _, err := r.readCommit(v, w, pos, expected) // again, because the scan has moved the window
+		if err != nil {
+			return 0, 0, err
+		}
+		if c != nil {
+			r.damage(w, pos, fmt.Sprintf("commit %d: %s, and its trailer", expected, problem))
+			r.flushedUpTo(expected)
+			r.next = max(r.next, expected+1)
+			return pos + int64(c.Head.Size), expected + 1, r.apply(c)
+		}
 	}
 	to := found.lsn
 	next := found.pos

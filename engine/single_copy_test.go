@@ -507,7 +507,9 @@ func TestRepairDoesNotTruncateWhatMayBeTheLastCopy(t *testing.T) {
 }
 
 func TestClustersNodeDeletesDamagedWALFilesWithTheirLastLog(t *testing.T) {
-	d, _ := damagedWAL(t, "flip")
+	d, hit := damagedWAL(t, "flip")
+	path, at := d.inWAL(hit[:batch.HeaderSize])
+	d.harm("flip", path, at+inProducerID) // so that the log is quarantined
 	d.o.Heals = true
 	for _, replaced := range []bool{false, true} {
 		if must.OK(t, d.open()); replaced {

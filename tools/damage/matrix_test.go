@@ -54,6 +54,9 @@ func TestMatrix(t *testing.T) {
 			}
 		}
 	}
+	everyWAL := &cell{file: wal, field: "records", fault: flip}
+	everyWAL.strike = func(t *trial) { t.damageEveryWAL(everyWAL) }
+	try(t, "WAL records", nodeShape(member), column{threePlaces, killed}, []*cell{everyWAL})
 	t.Run("coverage", func(t *testing.T) {
 		t.Parallel()
 		checkCoverage(t, templateOf(t, nodeShape(standalone)).root+"/node-1")

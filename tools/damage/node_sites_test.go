@@ -108,6 +108,17 @@ func (t *trial) damageNode(c *cell, s nodeSite) {
 	}
 }
 
+// damageEveryWAL causes the fault of a cell in another recent batch on each victim.
+func (t *trial) damageEveryWAL(c *cell) {
+	for i, n := range t.victims() {
+		batches := n.inWAL(partition{recent, 0})
+		if len(batches) < recentBatches {
+			t.t.Fatalf("the WAL of node %d has only %v", n.id, batches)
+		}
+		t.damage(c, n, place{batches[i].file, batches[i].from + 2000})
+	}
+}
+
 // checkCoverage fails if a data directory has a kind of file that no site damages. A start empties the tier's cache.
 func checkCoverage(t *testing.T, dir string) {
 	patterns := []string{"logs/*/*.log", "logs/*/*.index", "tier-cache/*"}

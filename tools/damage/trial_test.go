@@ -135,7 +135,9 @@ func (t *trial) strike() {
 	case stopped:
 		t.stop(t.victims()...)
 	case killed:
-		must.OK(t.t, t.node[0].Kill())
+		for _, n := range t.victims() {
+			must.OK(t.t, n.Kill())
+		}
 	}
 	for _, c := range t.cells {
 		c.strike(t)
