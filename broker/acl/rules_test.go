@@ -211,6 +211,9 @@ func TestAllowsSome(t *testing.T) {
 		{false, []string{"allow User:ann WRITE TOPIC topic...", "deny User:ann WRITE TOPIC to..."}},
 		{true, []string{"allow User:ann WRITE TOPIC to...", "deny User:ann WRITE TOPIC topic..."}},
 		{true, []string{"allow User:ann WRITE TOPIC t...", "deny User:ann WRITE TOPIC t"}},
+		{false, []string{"allow User:ann WRITE TOPIC t...", "deny User:ann WRITE TOPIC t..."}},
+		{true, []string{"allow User:ann WRITE TOPIC a", "deny User:ann WRITE TOPIC a", "allow User:ann WRITE TOPIC b"}},
+		{true, []string{"allow User:ann WRITE TOPIC t", "deny User:bob WRITE TOPIC t", "deny User:ann READ TOPIC t...", "deny User:ann WRITE TOPIC * 10.0.0.1"}},
 	} {
 		if got := compile(t, Options{}, c.rules...).AllowsSome(client("ann", localIP), write, topic); got != c.want {
 			t.Errorf("%q: %t", c.rules, got)
@@ -218,6 +221,17 @@ func TestAllowsSome(t *testing.T) {
 	}
 	if !compile(t, Options{AllowIfNone: true}).AllowsSome(client("ann", localIP), write, topic) {
 		t.Error("without rules all topics may be written to")
+	}
+}
+
+func TestAllowsSomeCollectsNoRules(t *testing.T) {
+	var list []string
+	for i := range 1000 {
+		list = append(list, fmt.Sprint("allow User:ann WRITE TOPIC t", i))
+	}
+	rules, ann := compile(t, Options{}, list...), client("ann", localIP)
+	if n := testing.AllocsPerRun(10, func() { rules.AllowsSome(ann, write, topic) }); n > 0 {
+		t.Errorf("%v allocations", n)
 	}
 }
 
