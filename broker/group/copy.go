@@ -158,7 +158,7 @@ func (s *Machine) removeVanished(c *SourceOffsets) bool {
 			s.forgetOffset(offsetKey{c.Group, c.Topic, partition})
 		}
 	}
-	if len(s.offsets[c.Group]) == 0 && (shares == nil || len(shares.Offsets()) == 0) && !g.hasMembers() && !g.expectsMembers() && !s.hasUnstable(c.Group) {
+	if len(s.offsets.byGroup[c.Group]) == 0 && (shares == nil || len(shares.Offsets()) == 0) && !g.hasMembers() && !g.expectsMembers() && !s.hasUnstable(c.Group) {
 		g.delete(s)
 	}
 	return true

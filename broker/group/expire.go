@@ -57,7 +57,7 @@ func (s *Machine) sweepGroup(id string) (visits int) {
 		return 0
 	}
 	visits = s.expireGroup(id, g)
-	if len(s.offsets[id]) == 0 && !g.hasMembers() && !g.expectsMembers() && !s.hasUnstable(id) {
+	if len(s.offsets.byGroup[id]) == 0 && !g.hasMembers() && !g.expectsMembers() && !s.hasUnstable(id) {
 		g.delete(s)
 	}
 	return visits
@@ -80,7 +80,7 @@ func (s *Machine) expireGroup(id string, g anyGroup) (visits int) {
 		if visits++; g.subscribedTo(topic) {
 			continue
 		}
-		visits += len(s.offsets[id][topic])
+		visits += len(s.offsets.byGroup[id][topic])
 		if s.follows(id, topic) {
 			s.renewCopied(id, topic)
 			continue

@@ -84,7 +84,7 @@ func checkGroup(t fataler, s *Machine, g *group) {
 // checkMachine also holds that every open request has somebody who waits with it.
 func (w *world) checkMachine() {
 	w.t.Helper()
-	for id, topics := range w.s.offsets {
+	for id, topics := range w.s.offsets.byGroup {
 		for topic, partitions := range topics {
 			if len(partitions) == 0 {
 				w.t.Fatalf("group %q: no offsets for %q", id, topic)

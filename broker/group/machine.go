@@ -52,7 +52,7 @@ func NewMachine(cfg Config) *Machine {
 		shares:     map[string]*shareGroup{},
 		streams:    map[string]*streamsGroup{},
 		replayed:   newReplayed(),
-		offsets:    offsetTable{},
+		offsets:    newOffsetTable(),
 		mirrored:   map[string]map[string]mirroredTopic{},
 		pending:    newPendingOffsets(),
 		sweepTimer: newTimer((*Machine).expireOffsets),
@@ -80,7 +80,7 @@ func (s *Machine) Replay(rec Record, now time.Time) error {
 		delete(s.groups, groupID)
 		s.replayed.note(s.replayed.classic, groupID, nil)
 		if disabledrules.OffsetsGoWithTheGroup {
-			delete(s.offsets, groupID)
+			delete(s.offsets.byGroup, groupID)
 		}
 		return nil
 	}
@@ -174,7 +174,7 @@ func (s *Machine) Loaded(now time.Time) Effects {
 	s.loadShares()
 	s.loadStreams()
 	s.replayed = replayed{}
-	for id := range s.offsets { // the record of their group may be deleted
+	for id := range s.offsets.byGroup { // the record of their group may be deleted
 		s.keepOffsetsOf(id, now)
 	}
 	for _, g := range s.groups {

@@ -122,8 +122,8 @@ func (s *Machine) positions(group, topic string) map[int32]int64 {
 	if g := s.shares[group]; g != nil {
 		return g.Starts(topicID)
 	}
-	all := make(map[int32]int64, len(s.offsets[group][topic]))
-	for partition, o := range s.offsets[group][topic] {
+	all := make(map[int32]int64, len(s.offsets.byGroup[group][topic]))
+	for partition, o := range s.offsets.byGroup[group][topic] {
 		if o.of(topicID) {
 			all[partition] = o.offset
 		}
@@ -138,7 +138,7 @@ func (s *Machine) forgetMoves(group string) {
 	}
 	g := s.shares[group]
 	for _, topic := range slices.Sorted(maps.Keys(s.mirrored[group])) {
-		if len(s.offsets[group][topic]) == 0 && (g == nil || !g.HasState(s.cfg.TopicID(topic))) {
+		if len(s.offsets.byGroup[group][topic]) == 0 && (g == nil || !g.HasState(s.cfg.TopicID(topic))) {
 			s.changeMirrored(group, topic, mirroredTopic{})
 		}
 	}

@@ -8,7 +8,14 @@ import (
 
 // offsetTable has the committed offsets of all groups of a machine. They are separate from the groups because they must
 // survive a change of the group's type, which deletes the group and creates a new one.
-type offsetTable map[string]groupOffsets
+type offsetTable struct {
+	byGroup map[string]groupOffsets
+	readers map[string]map[string]struct{} // for each topic, the groups that have an offset in it
+}
+
+func newOffsetTable() offsetTable {
+	return offsetTable{byGroup: map[string]groupOffsets{}, readers: map[string]map[string]struct{}{}}
+}
 
 // groupOffsets has the offsets of one group by topic and partition.
 //
@@ -16,27 +23,31 @@ type offsetTable map[string]groupOffsets
 type groupOffsets map[string]map[int32]offset
 
 func (t offsetTable) get(k offsetKey) (offset, bool) {
-	o, ok := t[k.group][k.topic][k.partition]
+	o, ok := t.byGroup[k.group][k.topic][k.partition]
 	return o, ok
 }
 
 func (t offsetTable) put(k offsetKey, o offset) {
-	of := t[k.group]
+	of := t.byGroup[k.group]
 	if of == nil {
 		of = groupOffsets{}
 		// Clone the keys, because they must not refer to the request's memory.
-		t[strings.Clone(k.group)] = of
+		t.byGroup[strings.Clone(k.group)] = of
 	}
 	partitions := of[k.topic]
 	if partitions == nil {
 		partitions = map[int32]offset{}
-		of[strings.Clone(k.topic)] = partitions
+		topic := strings.Clone(k.topic)
+		if of[topic] = partitions; t.readers[topic] == nil {
+			t.readers[topic] = map[string]struct{}{}
+		}
+		t.readers[topic][strings.Clone(k.group)] = struct{}{}
 	}
 	partitions[k.partition] = o
 }
 
 func (t offsetTable) drop(k offsetKey) {
-	of := t[k.group]
+	of := t.byGroup[k.group]
 	partitions := of[k.topic]
 	delete(partitions, k.partition)
 	if len(partitions) > 0 {
@@ -44,13 +55,25 @@ func (t offsetTable) drop(k offsetKey) {
 	}
 	delete(of, k.topic)
 	if len(of) == 0 {
-		delete(t, k.group)
+		delete(t.byGroup, k.group)
 	}
+	if delete(t.readers[k.topic], k.group); len(t.readers[k.topic]) == 0 {
+		delete(t.readers, k.topic)
+	}
+}
+
+// groupsOf returns the groups that have an offset in one of the topics, sorted.
+func (t offsetTable) groupsOf(topics map[string]bool) []string {
+	groups := map[string]struct{}{}
+	for topic := range topics {
+		maps.Copy(groups, t.readers[topic])
+	}
+	return slices.Sorted(maps.Keys(groups))
 }
 
 // keys returns the keys of a group's offsets for one topic, sorted.
 func (t offsetTable) keys(group, topic string) []offsetKey {
-	partitions := slices.Sorted(maps.Keys(t[group][topic]))
+	partitions := slices.Sorted(maps.Keys(t.byGroup[group][topic]))
 	keys := make([]offsetKey, len(partitions))
 	for i, p := range partitions {
 		keys[i] = offsetKey{group, topic, p}
@@ -59,7 +82,7 @@ func (t offsetTable) keys(group, topic string) []offsetKey {
 }
 
 // topics returns the topics that a group has offsets for, sorted.
-func (t offsetTable) topics(group string) []string { return slices.Sorted(maps.Keys(t[group])) }
+func (t offsetTable) topics(group string) []string { return slices.Sorted(maps.Keys(t.byGroup[group])) }
 
 // offsetUndo is the state of an offset before the current call.
 type offsetUndo struct {

@@ -297,7 +297,7 @@ func TestOffsetsBelongToTheTopicTheyWereCommittedFor(t *testing.T) {
 		equal(t, "topic", r.Groups[0].Topics[0].Topic, "gone")
 	}
 	w.sleep(10 * time.Minute) // a sweep
-	equal(t, "left", len(w.s.offsets["g"]), 1)
+	equal(t, "left", len(w.s.offsets.byGroup["g"]), 1)
 	w.commit("g", "t", 0, 7)
 	equal(t, "of the new topic", w.reloaded().committed("g", "t", 0), int64(7))
 }

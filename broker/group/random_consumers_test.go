@@ -187,7 +187,7 @@ func (s *schedule) check() {
 	s.checkMachine()
 	s.checkLog()
 	for p, at := range s.committed {
-		if have := s.s.offsets["g"]["t"][p].offset; have != at {
+		if have := s.s.offsets.byGroup["g"]["t"][p].offset; have != at {
 			s.t.Fatalf("the offset of partition %d is %d, committed was %d", p, have, at)
 		}
 	}

@@ -170,7 +170,7 @@ func (s *streamsSchedule) check() {
 	s.checkMachine()
 	s.checkLog()
 	for p, at := range s.committed {
-		if have := s.s.offsets["app"]["t"][p].offset; have != at {
+		if have := s.s.offsets.byGroup["app"]["t"][p].offset; have != at {
 			s.t.Fatalf("the offset of partition %d is %d, committed was %d", p, have, at)
 		}
 	}

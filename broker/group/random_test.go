@@ -333,7 +333,7 @@ func (g *game) comparedWith(n *world, rejects bool) {
 		if a == nil {
 			continue
 		}
-		if have, want := fmt.Sprint(n.s.offsets[id]), fmt.Sprint(g.s.offsets[id]); have != want {
+		if have, want := fmt.Sprint(n.s.offsets.byGroup[id]), fmt.Sprint(g.s.offsets.byGroup[id]); have != want {
 			g.t.Fatalf("group %q: offsets %v, replayed %v", id, want, have)
 		}
 		switch a.state {

@@ -86,7 +86,7 @@ func (s *Machine) summary(id string, withMembers bool) *Summary {
 
 // commits omits the offsets of a deleted topic whose name is used by a new one.
 func (s *Machine) commits(id string) (topics []TopicCommits) {
-	for topic, partitions := range s.offsets[id] {
+	for topic, partitions := range s.offsets.byGroup[id] {
 		topicID, commits := s.cfg.TopicID(topic), make([]Commit, 0, len(partitions))
 		for p, o := range partitions {
 			if o.of(topicID) {

@@ -11,7 +11,7 @@ type TopicDeletion struct {
 	deleted map[string]bool
 	begun   bool
 	pending []offsetKey // offsets of the deleted topics in open transactions
-	groups  []string    // groups that have not been visited
+	groups  []string    // groups that have not been visited: those with offsets in the topics, and all share groups
 	group   string      // the group visited last
 	topics  []string    // its deleted topics that still have offsets
 }
@@ -34,7 +34,7 @@ func (d *TopicDeletion) Done() bool {
 func (s *Machine) DeleteTopics(d *TopicDeletion) Effects {
 	s.begin(s.now)
 	if !d.begun {
-		d.begun, d.groups = true, slices.Concat(slices.Sorted(maps.Keys(s.offsets)), slices.Sorted(maps.Keys(s.shares)))
+		d.begun, d.groups = true, slices.Concat(s.offsets.groupsOf(d.deleted), slices.Sorted(maps.Keys(s.shares)))
 		d.pending = s.pending.keysOf(d.deleted)
 	}
 	for visits := 0; !d.Done() && visits < sweepVisitsMax && len(s.fx.Records) < sweepRecordsMax; visits++ {
@@ -52,7 +52,7 @@ func (s *Machine) DeleteTopics(d *TopicDeletion) Effects {
 		if g := s.shares[d.group]; g != nil {
 			visits += s.forgetSharesOfDeletedTopics(g)
 		}
-		for topic := range s.offsets[d.group] {
+		for topic := range s.offsets.byGroup[d.group] {
 			if visits++; d.deleted[topic] {
 				d.topics = append(d.topics, topic)
 			}

@@ -1,6 +1,9 @@
 package group
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+)
 
 func TestDeletingATopicDeletesItsOffsetsInOpenTransactions(t *testing.T) {
 	w := newWorld(t)
@@ -34,5 +37,20 @@ func TestATransactionThatCommitsDuringADeletionLeavesNoOffset(t *testing.T) {
 	}
 	if topics := w.s.offsets.topics("g"); len(topics) > 0 {
 		t.Errorf("the group has offsets for %v", topics)
+	}
+}
+
+func TestADeletionVisitsOnlyTheGroupsOfItsTopics(t *testing.T) {
+	w := newWorld(t)
+	for i := range sweepVisitsMax {
+		w.s.offsets.put(offsetKey{fmt.Sprint("other-", i), "kept", 0}, offset{})
+	}
+	w.s.offsets.put(offsetKey{"g", "t", 0}, offset{})
+	d := NewTopicDeletion([]string{"t"})
+	if e := w.s.DeleteTopics(d); !d.Done() || len(e.Records) != 1 {
+		t.Errorf("the first step wrote %d records and left %d groups", len(e.Records), len(d.groups))
+	}
+	if left := w.s.offsets.readers; len(left) != 1 || len(left["kept"]) != sweepVisitsMax {
+		t.Errorf("%d topics have readers", len(left))
 	}
 }
