@@ -92,7 +92,10 @@ func (c *Collector) ownGroups(ctx context.Context, _ int32) coordinated {
 	m := c.measure(ctx, groups)
 	r := coordinated{List: make([]GroupSummary, 0, len(groups)), Loaded: loaded, Missing: missing(m.failed, leadersFigures)}
 	for i := 0; i < len(groups) && ctx.Err() == nil; i++ {
-		r.List = append(r.List, m.summarize(groups[i], c.o.Meta.NodeID(), func(PartitionLag) { r.Items++ }))
+		r.List = append(r.List, m.summarize(groups[i], c.o.Meta.NodeID()))
+		for _, t := range groups[i].Topics {
+			r.Items += max(len(t.Commits), 1)
+		}
 	}
 	r.limit(coordinatedBytesMax)
 	return r
@@ -114,16 +117,14 @@ func (r *coordinated) limit(size int) {
 	}
 }
 
-// summarize sums up the lag of a group, and passes that of each partition to visit.
-func (m *measurement) summarize(g *group.Summary, coordinator int32, visit func(PartitionLag)) GroupSummary {
+// summarize sums up the lag of a group.
+func (m *measurement) summarize(g *group.Summary, coordinator int32) GroupSummary {
 	s := GroupSummary{Name: g.ID, Type: g.Type, State: g.State, Coordinator: coordinator, Members: g.Size, Topics: make([]TopicLag, len(g.Topics))}
 	for i := range g.Topics {
-		s.Topics[i].Topic = g.Topics[i].Topic
-		for _, p := range m.partitions(g, &g.Topics[i]) {
-			s.Lag.Add(p.Records, p.Age)
-			s.Topics[i].Lag.Add(p.Records, p.Age)
-			visit(p)
-		}
+		total := m.total(g, &g.Topics[i])
+		s.Topics[i] = TopicLag{g.Topics[i].Topic, total}
+		s.Lag.Add(total.Records, total.Age)
+		s.Lag.Partial = s.Lag.Partial || total.Partial
 	}
 	return s
 }
@@ -137,7 +138,12 @@ func (c *Collector) Group(ctx context.Context, name string) (*Group, error) {
 		}
 		m := c.measure(ctx, []*group.Summary{summary})
 		g := &Group{Collected: Collected{m.at, missing(m.failed, leadersFigures)}, MemberList: summary.Members}
-		g.GroupSummary = m.summarize(summary, coordinator, func(p PartitionLag) { g.Partitions = append(g.Partitions, p) })
+		g.GroupSummary = m.summarize(summary, coordinator)
+		for i := range summary.Topics {
+			for _, p := range m.partitions(summary, &summary.Topics[i]) {
+				g.Partitions = append(g.Partitions, p)
+			}
+		}
 		return g, len(g.Partitions) + len(g.MemberList), nil
 	})
 }
