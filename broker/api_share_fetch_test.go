@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker"
+	"millrace/broker/config"
 	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/broker/share"
@@ -137,6 +138,72 @@ func TestShareFetchTriesOnlyThePartitionsThatItNeeds(t *testing.T) {
 	}
 	if taken := take(waiting, 1, 1); taken[0].Partition != 41 {
 		t.Errorf("%+v", taken)
+	}
+}
+
+func TestLaterShareFetchesTryOnlyThePartitionsThatChanged(t *testing.T) {
+	const partitions = 20
+	b, _ := testcluster.StartBroker(t, t.TempDir())
+	m := earliestMember(t, b, partitions+1)
+	var tried, seconds, maxLocks atomic.Int64
+	o, start := b.ShareOptions(), time.Now()
+	o.Find = func(at share.Place) (*replica.Partition, int16) { tried.Add(1); return b.FindShared(at) }
+	o.Now = func() time.Time { return start.Add(time.Duration(seconds.Load()) * time.Second) }
+	own := o.Settings("queue")
+	own.LockDuration = time.Second
+	o.Settings = func(string) config.ShareGroup { s := own; s.MaxLocks += int(maxLocks.Load()); return s }
+	shares := delivery.New(o)
+	var places []share.Place
+	for p := range int32(partitions + 1) {
+		places = append(places, share.Place{Topic: m.topic, Partition: p})
+	}
+	epoch, add, permission := share.Opens, places[:partitions], errcode.None
+	request := func() []delivery.Taken {
+		f, code := shares.Fetch(share.Member{Group: "queue", ID: "m"}, 1, epoch, add, nil)
+		if epoch++; code != errcode.None {
+			t.Fatalf("error code %d", code)
+		}
+		f.Begin()
+		defer f.End()
+		return f.Take(delivery.Want{Member: "m", Records: 100, Bytes: 1 << 20}, func([16]byte) int16 { return permission })
+	}
+	want := func(when string, wantTaken, wantTried int) {
+		t.Helper()
+		if taken := request(); len(taken) != wantTaken || tried.Swap(0) != int64(wantTried) {
+			t.Fatalf("%s: %+v, want %d partitions from %d tries", when, taken, wantTaken, wantTried)
+		}
+	}
+	request() // opens the session, which drops the state that was loaded before
+	for p := range places {
+		q, _ := shares.Queue("queue", places[p])
+		eventually.True(t, "the state of the group is loaded", func() (ready bool) { _, ready = q.Position(); return ready })
+	}
+	request()
+	tried.Store(0)
+	want("without a change", 0, 0)
+	maxLocks.Add(1)
+	want("with other settings", 0, partitions)
+	add = places
+	want("with another partition", 0, partitions+1)
+	seconds.Add(10)
+	want("much later", 0, partitions+1)
+	permission = errcode.TopicAuthorizationFailed
+	want("without permission", partitions+1, 0)
+	permission = errcode.None
+	want("with permission again", 0, partitions+1)
+
+	m.produce(1, 7)
+	var taken []delivery.Taken
+	eventually.True(t, "the new record", func() bool { taken = request(); return len(taken) > 0 })
+	if n := tried.Swap(0); taken[0].Partition != 7 || n != 1 {
+		t.Fatalf("%+v from %d tries", taken, n)
+	}
+	want("after records", 0, 1)
+	want("while they are locked", 0, 0)
+	seconds.Add(2)
+	shares.Tick()
+	if taken = request(); len(taken) != 1 || taken[0].Ranges[0].Deliveries != 2 {
+		t.Errorf("after the lock has expired: %+v", taken)
 	}
 }
 

@@ -56,6 +56,7 @@ func (q *Queue) offered(own config.ShareGroup) (from, upTo int64, code int16) {
 	}
 	log := q.part.Log()
 	q.locks.Trim(log.LogStartOffset(), log.AppendedEnd())
+	q.schedule()
 	from, ok := q.locks.Next()
 	upTo = q.part.HighWatermark()
 	if q.committed = q.own.Committed; q.committed {
@@ -104,6 +105,7 @@ func (q *Queue) acquireFrom(from, upTo int64, want Want) (records []byte, got []
 	}
 	now := q.o.Now()
 	got = q.locks.Acquire(now, want.Member, from, batches, want.Records, want.Exactly)
+	q.schedule()
 	if until := now.Add(q.own.LockDuration); len(got) > 0 && (q.next.IsZero() || until.Before(q.next)) {
 		q.next = until
 	}

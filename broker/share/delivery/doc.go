@@ -17,7 +17,8 @@
 //     records that members of the successor are done with; it cannot take acknowledgements for them.
 //   - If another leader has loaded the state, or an administrator has changed it, the Queue ends: members get NOT_LEADER_OR_FOLLOWER and
 //     ask again.
-//   - The work of a Fetch that finds enough records grows with the partitions that it tries, not with those of its session.
+//   - The work of a Fetch that finds enough records grows with the partitions that it tries, not with those of its session. A partition without
+//     records is tried again when it has changed, and otherwise every few seconds.
 //   - Each call with a function for the outcome calls it once.
 //
 // The package has no clock and starts no goroutine: Options has both.
@@ -25,6 +26,6 @@
 // # Threads and locks
 //
 // All methods may be called by any goroutine. Lock order: Shares.releasing, Shares.mu; Queue.reading, Queue.mu, the partition's;
-// Fetch.mu is last. A Fetch is used by one goroutine at a time. Functions for outcomes are
+// watchSet.mu and Shares.busyMu are last. A Fetch is used by one goroutine at a time. Functions for outcomes are
 // called without any of them.
 package delivery

@@ -1,16 +1,13 @@
 package delivery
 
 import (
-	"sync"
-
 	"millrace/broker/config"
 	"millrace/broker/errcode"
 	"millrace/broker/share"
 )
 
-// Fetch acquires the records for one ShareFetch request. The first Take tries the partitions of the session in turn, from
-// where the last request ended, until it has enough. It watches those that it finds empty, and later calls try only the
-// ones that have changed.
+// Fetch acquires the records for one ShareFetch request. It tries the partitions of the session in turn, from where the last
+// request ended, until it has enough. One that it finds empty is tried again only after it has changed, also in later requests.
 type Fetch struct {
 	of     *Shares
 	member share.Member
@@ -20,20 +17,8 @@ type Fetch struct {
 	opens    bool
 	replaced []share.Place // partitions of the member's earlier session, if the request opens one
 
-	tried   bool     // Take was called
-	watches []*watch // for End
-	wake    chan struct{}
-
-	mu      sync.Mutex // guards changed and each watch.listed
-	changed []*watch
-}
-
-// watch is a Fetch's wait for one partition. It implements replica.ProgressWaiter.
-type watch struct {
-	f      *Fetch
-	index  int // in the partitions of the round
-	q      *Queue
-	listed bool // it is in Fetch.changed
+	set       *watchSet // nil before the first Take, and after End
+	inherited bool      // set is from an earlier request, and no Take has checked the member's permissions for it
 }
 
 // Taken is the outcome of a Fetch in one partition: records, or an error.
@@ -47,7 +32,7 @@ type Taken struct {
 // Fetch checks the session of a ShareFetch. It must be called in the order of the requests. conn is the id of the member's
 // connection. If there is no error, the caller must call Begin next.
 func (s *Shares) Fetch(m share.Member, conn uint64, epoch int32, add, forget []share.Place) (*Fetch, int16) {
-	f := &Fetch{of: s, member: m, conn: conn, opens: epoch == share.Opens, wake: make(chan struct{}, 1)}
+	f := &Fetch{of: s, member: m, conn: conn, opens: epoch == share.Opens}
 	if f.opens {
 		s.mu.Lock()
 		f.replaced = s.sessions.Close(m)
@@ -82,16 +67,13 @@ func (f *Fetch) Places() []share.Place { return f.round.Places }
 // returns nothing, it may be called again after Changed. Otherwise the request must be answered.
 func (f *Fetch) Take(want Want, allowed func(topic [16]byte) int16) []Taken {
 	t := taking{Fetch: f, want: want, allowed: allowed, own: f.of.o.Settings(f.member.Group), served: -1}
-	if f.tried {
-		for _, w := range f.takeChanged() {
-			t.try(w.index, w)
-		}
-	} else {
-		f.tried = true
-		for i, n := 0, len(f.round.Places); i < n && !t.full(); i++ {
-			t.try((f.round.First+i)%n, nil)
-		}
+	f.useWatches(t.own)
+	t.tryChanged()
+	if f.inherited && len(t.taken) == 0 && t.refused() {
+		f.replaceWatches(t.own)
+		t.tryChanged()
 	}
+	f.inherited = false
 	if t.served >= 0 {
 		f.of.mu.Lock()
 		f.of.sessions.Served(f.member, t.served)
@@ -100,14 +82,47 @@ func (f *Fetch) Take(want Want, allowed func(topic [16]byte) int16) []Taken {
 	return t.taken
 }
 
-// Changed receives a value when another Take may find records.
-func (f *Fetch) Changed() <-chan struct{} { return f.wake }
-
-// End stops watching the partitions. It must be called after the last Take.
-func (f *Fetch) End() {
-	for _, w := range f.watches {
-		w.q.unwatch(w)
+// useWatches sets f.set: to the watches of the session's last request if they are still valid, or else to new ones.
+func (f *Fetch) useWatches(own config.ShareGroup) {
+	if f.set != nil {
+		return
 	}
+	f.of.mu.Lock()
+	f.set, f.inherited = f.of.kept[f.member], true
+	delete(f.of.kept, f.member)
+	f.of.mu.Unlock()
+	if f.set == nil || !f.set.covers(f.round.Places) || f.set.own != own || f.set.expired(f.of.o.Now()) {
+		f.replaceWatches(own)
+	}
+}
+
+// replaceWatches makes all partitions untried.
+func (f *Fetch) replaceWatches(own config.ShareGroup) {
+	f.set.stop()
+	f.set, f.inherited = newWatchSet(f.round, own, f.of.o.Now()), false
+}
+
+// Changed receives a value when another Take may find records. It must be called after each Take, which may replace the channel.
+func (f *Fetch) Changed() <-chan struct{} {
+	if f.set == nil {
+		return nil
+	}
+	return f.set.wake
+}
+
+// End leaves the watches to the session's next request, or ends them if the session is closed. It must be called after the last Take.
+func (f *Fetch) End() {
+	set := f.set
+	if set == nil {
+		return
+	}
+	f.set = nil
+	f.of.mu.Lock()
+	if f.of.sessions.Open(f.member) {
+		set, f.of.kept[f.member] = f.of.kept[f.member], set // a concurrent request may have left its own
+	}
+	f.of.mu.Unlock()
+	set.stop()
 }
 
 // Undelivered is like Shares.Lost, for a request that may have acquired records after its connection ended.
@@ -126,32 +141,6 @@ func (f *Fetch) releaseUnlessReopened(places []share.Place) {
 	})
 }
 
-// takeChanged returns the watches that were called since the last time.
-func (f *Fetch) takeChanged() []*watch {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	changed := f.changed
-	f.changed = nil
-	for _, w := range changed {
-		w.listed = false
-	}
-	return changed
-}
-
-// Progressed implements replica.ProgressWaiter.
-func (w *watch) Progressed() {
-	f := w.f
-	f.mu.Lock()
-	if !w.listed {
-		w.listed, f.changed = true, append(f.changed, w)
-	}
-	f.mu.Unlock()
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
-}
-
 // taking is one call of Take.
 type taking struct {
 	*Fetch
@@ -164,40 +153,49 @@ type taking struct {
 
 func (t *taking) full() bool { return t.want.Records <= 0 || t.want.Bytes <= 0 }
 
-// try acquires records in the partition with an index. w is its watch, nil if it has none yet.
-func (t *taking) try(index int, w *watch) {
-	if t.full() {
-		return
+// refused reports whether the member may no longer read one of the watched topics. Such a change wakes no watcher.
+func (t *taking) refused() bool {
+	for topic := range t.set.topics {
+		if t.allowed(topic) != errcode.None {
+			return true
+		}
 	}
-	got := Taken{Place: t.round.Places[index]}
+	return false
+}
+
+// tryChanged tries the untried partitions and then the changed ones, each at most once, until there are enough records.
+func (t *taking) tryChanged() {
+	changes := t.set.changes() // first, because each try may add one
+	for !t.full() {
+		w := t.set.untried()
+		if w == nil {
+			if changes--; changes < 0 {
+				return
+			}
+			w = t.set.nextChanged()
+		}
+		t.try(w)
+	}
+}
+
+// try acquires records in one partition. After records or an error, the next request tries it again.
+func (t *taking) try(w *watch) {
+	got := Taken{Place: t.round.Places[w.index]}
 	var q *Queue
 	if got.Code = t.allowed(got.Topic); got.Code == errcode.None {
 		q, got.Code = t.of.Queue(t.member.Group, got.Place)
 	}
 	if got.Code == errcode.None {
-		if len(t.taken) == 0 { // the request may have to wait; watch first, so that no change is missed
-			t.watch(index, w, q)
-		}
+		w.follow(q, t.own.Committed) // first, so that no change is missed
 		got.Records, got.Ranges, got.Code = q.acquire(t.want, t.own)
 	}
 	for _, r := range got.Ranges {
 		t.want.Records -= int(r.Last - r.First + 1)
-		t.served = index
+		t.served = w.index
 	}
 	t.want.Bytes -= len(got.Records)
 	if got.Code != errcode.None || len(got.Ranges) > 0 {
 		t.taken = append(t.taken, got)
+		w.mark()
 	}
-}
-
-// watch watches the current queue of a partition. w is the partition's watch, nil if it has none yet.
-func (t *taking) watch(index int, w *watch, q *Queue) {
-	if w == nil {
-		w = &watch{f: t.Fetch, index: index}
-		t.watches = append(t.watches, w)
-	} else {
-		w.q.unwatch(w)
-	}
-	w.q = q
-	q.watch(w, t.own.Committed)
 }

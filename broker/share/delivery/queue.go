@@ -30,17 +30,18 @@ type Queue struct {
 	reading   sync.Mutex // held while records are read for a member
 	committed bool       // the member gets only records of committed transactions; set by offered, guarded by reading
 
-	mu       sync.Mutex       // guards the fields below
-	locks    *share.Partition // nil until the state is loaded
-	loading  bool
-	saved    record.ShareState // last state from the coordinator; locks has newer changes
-	ended    int16             // error for all later requests; 0 while the queue is in use
-	answers  []answer          // acknowledgements that wait for a write, in ascending order of write
-	watchers map[replica.ProgressWaiter]struct{}
-	next     time.Time // when the first lock expires; zero if there are none
-	burying  bool      // a call of Options.WriteDead is in progress
-	usedAt   time.Time
-	own      config.ShareGroup // settings of the group at the last request
+	mu        sync.Mutex       // guards the fields below
+	locks     *share.Partition // nil until the state is loaded
+	loading   bool
+	saved     record.ShareState // last state from the coordinator; locks has newer changes
+	ended     int16             // error for all later requests; 0 while the queue is in use
+	answers   []answer          // acknowledgements that wait for a write, in ascending order of write
+	watchers  map[replica.ProgressWaiter]struct{}
+	next      time.Time // when the first lock expires; zero if there are none
+	burying   bool      // a call of Options.WriteDead is in progress
+	scheduled bool      // the queue is in Shares.busy, or in the Tick in progress
+	usedAt    time.Time
+	own       config.ShareGroup // settings of the group at the last request
 }
 
 // answer is for an acknowledgement, and waits until the state is saved.
@@ -48,9 +49,6 @@ type answer struct {
 	write int64
 	done  func(code int16)
 }
-
-// idleTime is the time without requests after which the state of a group is dropped from memory.
-const idleTime = 30 * time.Second
 
 // use restarts the idle time. mu must be held.
 func (q *Queue) use() { q.usedAt = q.o.Now() }
@@ -145,6 +143,7 @@ func (q *Queue) loaded(st *record.ShareState) {
 		return
 	}
 	q.saved, q.locks = *st, share.New(limitsOf(own), s)
+	q.schedule()
 	q.wake()
 }
 
@@ -255,22 +254,6 @@ func (q *Queue) bury() {
 			q.wake() // the window may have room again
 		}
 	})
-}
-
-// tick releases expired locks, and reports whether the queue can be dropped.
-func (q *Queue) tick(now time.Time) (idle bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.locks == nil {
-		return !q.loading && now.Sub(q.usedAt) > idleTime
-	}
-	if !q.next.IsZero() && !now.Before(q.next) {
-		q.next, _ = q.locks.Expire(now)
-		q.wake()
-	}
-	q.save()
-	q.bury()
-	return len(q.watchers) == 0 && q.locks.Idle() && now.Sub(q.usedAt) > idleTime
 }
 
 // Position returns the offset of the first record that is not done. ok is false while the state is being loaded.

@@ -65,14 +65,19 @@ type Shares struct {
 	sessions *share.Sessions
 	queues   map[Key]*Queue
 	inPart   map[*replica.Partition][]*Queue // the values of queues
-	// order has all queues, oldest first, so that Tick repeats itself in a simulation. Those that were dropped stay until the next Tick.
-	// Tick reads it without the lock, so its elements are never changed.
-	order []*Queue
+	// order has all queues, oldest first, so that dropIdle repeats itself in a simulation. Those that were dropped stay until its next
+	// call. It reads the slice without the lock, so the elements are never changed.
+	order     []*Queue
+	kept      map[share.Member]*watchSet // of open sessions, between their requests
+	droppedAt time.Time                  // time of the last dropIdle
+
+	busyMu sync.Mutex // guards busy; taken last
+	busy   []*Queue   // the queues that Tick must visit: see Queue.schedule
 }
 
 // New returns an empty set.
 func New(o Options) *Shares {
-	return &Shares{o: o, sessions: share.NewSessions(o.Limits), queues: map[Key]*Queue{}, inPart: map[*replica.Partition][]*Queue{}}
+	return &Shares{o: o, sessions: share.NewSessions(o.Limits), queues: map[Key]*Queue{}, inPart: map[*replica.Partition][]*Queue{}, kept: map[share.Member]*watchSet{}}
 }
 
 // Queue returns the state of a group in a partition. It returns an error code if this broker does not lead the partition.
@@ -191,31 +196,16 @@ func (s *Shares) release(m share.Member, end func() []share.Place) {
 	s.releasing.Lock()
 	defer s.releasing.Unlock()
 	s.mu.Lock()
-	places := end()
+	places, watches := end(), s.kept[m]
+	delete(s.kept, m)
 	s.mu.Unlock()
+	watches.stop()
 	for _, at := range places {
 		s.mu.Lock() // for each partition, because event loops take it too
 		q := s.queues[Key{m.Group, at}]
 		s.mu.Unlock()
 		if q != nil {
 			q.release(m.ID)
-		}
-	}
-}
-
-// Tick releases expired locks and drops idle queues.
-func (s *Shares) Tick() {
-	s.mu.Lock()
-	if len(s.order) > len(s.queues) {
-		s.order = slices.DeleteFunc(slices.Clone(s.order), func(q *Queue) bool { return q.removed })
-	}
-	queues := s.order
-	s.mu.Unlock()
-	now := s.o.Now()
-	for _, q := range queues {
-		if q.tick(now) {
-			s.drop(q)
-			q.end(errcode.NotLeaderOrFollower)
 		}
 	}
 }
