@@ -50,8 +50,8 @@ func (p *Partition) InSync(follower int32) bool {
 	return p.role == leader && p.lead.inMaximalISR(follower)
 }
 
-// isrChange returns the change of the ISR that the leader must propose, if any.
-func (p *Partition) isrChange(now time.Time, lag Lag) (c raft.ISRChangeV2, ok bool) {
+// isrChange returns the change of the ISR that the leader must propose, if any. It sets rests if the partition is at rest; see restWatch.
+func (p *Partition) isrChange(now time.Time, lag Lag, rests *int64) (c raft.ISRChangeV2, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.role != leader || p.lead.partitionEpoch < 0 {
@@ -78,6 +78,7 @@ func (p *Partition) isrChange(now time.Time, lag Lag) (c raft.ISRChangeV2, ok bo
 			}
 		}
 		if slices.Equal(wanted, l.isr) && len(p.lost(wanted)) == 0 && !l.recovering && !l.fence {
+			*rests = p.restingEnd()
 			return c, false
 		}
 		l.pending, l.members = wanted, make([]raft.ISRMember, 0, len(wanted))
@@ -150,6 +151,7 @@ const refusedPause = 300 * time.Millisecond
 
 // pokeISR requests a call of ISRChanges.
 func (s *Set) pokeISR() {
+	s.rests.disturbed.Store(true)
 	select {
 	case s.isrPoke <- struct{}{}:
 	default:
@@ -165,7 +167,7 @@ const (
 	maxISRMembers = 30_000
 )
 
-// ISRChanges checks every partition that this broker leads, and returns the changes to propose in one
+// ISRChanges checks the partitions that this broker leads, and returns the changes to propose in one
 // AlterPartitionsV2. The caller must pass the outcome to ISRChanged; these partitions return no changes before. A
 // pause of this process does not count as lag of the followers.
 func (s *Set) ISRChanges(now time.Time) []raft.ISRChangeV2 {
@@ -175,19 +177,25 @@ func (s *Set) ISRChanges(now time.Time) []raft.ISRChangeV2 {
 	case s.lastLook.IsZero():
 	case gap > lag.Time/4:
 		s.eachPartition(func(p *Partition) bool { p.discountPause(gap); return true })
+		s.lastLook = now
 	case leased:
 		passed = gap
 	}
+	led := s.led()
+	s.rests.begin(led, s.lastLook, s.stalls.clock)
 	s.stalls.begin(passed)
 	s.lastLook = now
 	var out []raft.ISRChangeV2
 	members := 0
-	for _, p := range s.led() {
+	for i, p := range led {
 		if len(out) >= maxISRChanges || members >= maxISRMembers {
 			s.pokeISR() // the others must not wait for the next regular look
 			break
 		}
-		if c, ok := p.isrChange(now, lag); ok {
+		if s.rests.skips(i) {
+			continue
+		}
+		if c, ok := p.isrChange(now, lag, &s.rests.ends[i]); ok {
 			out, members = append(out, c), members+len(c.ISR)
 		}
 	}

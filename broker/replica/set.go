@@ -136,6 +136,8 @@ type Set struct {
 	isrPoke     chan struct{}
 	lastLook    time.Time // time of the last ISRChanges
 	stalls      stallWatch
+	rests       restWatch
+	wasLeased   atomic.Bool // at the last Expire
 	wasCutOff   atomic.Bool // at the last Expire
 	shrinks     atomic.Int64
 	expands     atomic.Int64
@@ -230,6 +232,7 @@ func (s *Set) Apply(img *raft.Image) error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
 	defer s.noteOffline()
+	defer s.rests.disturbed.Store(true)
 	s.takeover = Takeover{Began: s.now()}
 	old := s.last
 	first := old == nil
@@ -540,8 +543,11 @@ func (s *Set) eachPartition(f func(*Partition) bool) {
 // the broker has been cut off, it wakes the waiting consumers, and ends the waits for followers that store nothing.
 func (s *Set) Expire(now int64) {
 	leased, cutOff := s.leaseValid(), s.cutOff()
+	usual := s.wasLeased.Swap(leased) && leased // the commits are not watched, so only waits for uncommitted records matter
 	for _, p := range s.led() {
-		p.expire(now, leased, cutOff)
+		if !usual || p.hw.Load() < p.log.AppendedEnd() {
+			p.expire(now, leased, cutOff)
+		}
 	}
 	if !s.wasCutOff.Swap(cutOff) && cutOff {
 		s.eachPartition(func(p *Partition) bool { p.WakeWatchers(); return true })
