@@ -37,6 +37,7 @@ import (
 	"millrace/broker/tier"
 	"millrace/broker/view"
 	"millrace/engine"
+	"millrace/engine/cadence"
 	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/netpoll"
@@ -288,13 +289,11 @@ func (b *Broker) applyIndex(index uint64) {
 // tick runs the timers of the coordinators and of member, and expires quotas and referrals.
 func (b *Broker) tick() {
 	defer b.tickers.Done()
-	t := time.NewTicker(50 * time.Millisecond) // the timers' own clock
-	defer t.Stop()
 	for {
 		select {
 		case <-b.workers.Context().Done():
 			return
-		case <-t.C:
+		case <-cadence.After(50 * time.Millisecond):
 			b.coordinators.Tick()
 			b.shares.Tick()
 			b.member.Tick()

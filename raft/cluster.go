@@ -62,7 +62,7 @@ type Cluster struct {
 	TLS      *transport.TLS
 	Secret   []byte
 
-	// TickMillis is dragonboat's tick; 0 means 20. An election starts after one to two times ElectionTicks without a
+	// TickMillis is the unit of Raft's timers; 0 means 20. An election starts after one to two times ElectionTicks without a
 	// leader; 0 means 30.
 	TickMillis, ElectionTicks uint64
 	// Ping and Silence are the transport's PingInterval and SilenceTimeout; 0 means its defaults.

@@ -3,6 +3,8 @@ package raft
 import (
 	"context"
 	"time"
+
+	"millrace/engine/cadence"
 )
 
 // Leader is the leader of the metadata's raft group, as far as this node knows.
@@ -57,7 +59,7 @@ func (k *clusterNode) claim() {
 		case <-n.life.Done():
 			return
 		case <-k.wake:
-		case <-time.After(100 * time.Millisecond):
+		case <-cadence.After(100 * time.Millisecond):
 		}
 		l, ok := n.Leader()
 		m := n.Image()

@@ -28,11 +28,10 @@ const catchUpEntries = 1000
 // configure sets the options of dragonboat that a node with peers needs.
 func (k *clusterNode) configure(host *config.NodeHostConfig, replica *config.Config) (members map[uint64]string, join bool, err error) {
 	n := k.n
-	host.RTTMillisecond = k.c.TickMillis
 	host.Expert.TransportFactory = transport.Factory{Transport: k.port, Shard: shardID, ReplicaID: n.replicaID(), Lacks: n.lacks, Aborted: n.log.Aborted()}
 	host.RaftEventListener = leaderListener{k}
 	host.SystemEventListener = removalListener{k: k}
-	replica.ElectionRTT, replica.HeartbeatRTT = k.c.ElectionTicks, max(1, min(clusterHeartbeat, k.c.ElectionTicks/5))
+	host.RTTMillisecond, replica.ElectionRTT, replica.HeartbeatRTT = libraryTicks(k.c.TickMillis, k.c.ElectionTicks)
 	if k.members != nil && k.exchanged == 0 {
 		return k.members, false, nil
 	}
@@ -47,6 +46,16 @@ func (k *clusterNode) configure(host *config.NodeHostConfig, replica *config.Con
 		replica.IsNonVoting = false
 	}
 	return nil, true, nil
+}
+
+// libraryTicks returns dragonboat's tick in milliseconds, and the election timeout and the heartbeat interval in ticks. Each tick
+// wakes several threads, so a tick is a whole heartbeat interval if that keeps the timeout and leaves ten values for its random part.
+func libraryTicks(tickMillis, electionTicks uint64) (millis, election, heartbeat uint64) {
+	heartbeat = max(1, min(clusterHeartbeat, electionTicks/5))
+	if electionTicks%heartbeat == 0 && electionTicks/heartbeat >= 10 {
+		return tickMillis * heartbeat, electionTicks / heartbeat, 1
+	}
+	return tickMillis, electionTicks, heartbeat
 }
 
 // serve registers the calls that other nodes make.

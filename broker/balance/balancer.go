@@ -10,6 +10,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/logging"
 	"millrace/broker/replica"
+	"millrace/engine/cadence"
 	"millrace/engine/dirs"
 	"millrace/raft"
 	"millrace/raft/calls"
@@ -83,8 +84,7 @@ const tickInterval = 250 * time.Millisecond
 
 // Run observes the metadata, and plans rounds while this node is the controller. It returns when ctx ends.
 func (b *Balancer) Run(ctx context.Context) {
-	tick := time.NewTicker(tickInterval) // wakes a goroutine; durations come from Options.Now
-	defer tick.Stop()
+	tick := cadence.After(tickInterval) // wakes a goroutine; durations come from Options.Now
 	for {
 		woken := false
 		select {
@@ -92,7 +92,8 @@ func (b *Balancer) Run(ctx context.Context) {
 			return
 		case <-b.wake:
 			woken = true
-		case <-tick.C:
+		case <-tick:
+			tick = cadence.After(tickInterval)
 		}
 		if b.lock(ctx) != nil {
 			return

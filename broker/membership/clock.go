@@ -3,14 +3,16 @@ package membership
 import (
 	"context"
 	"time"
+
+	"millrace/engine/cadence"
 )
 
-// pause waits for d, or returns the error of ctx if that ends earlier.
+// pause waits for d, or returns the error of ctx if that ends earlier. The wait may be shorter, as with cadence.After.
 func pause(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(d):
+	case <-cadence.After(d):
 		return nil
 	}
 }

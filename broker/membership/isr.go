@@ -8,6 +8,7 @@ import (
 
 	"millrace/broker/logging"
 	"millrace/broker/replica"
+	"millrace/engine/cadence"
 	"millrace/raft"
 )
 
@@ -35,7 +36,7 @@ func (c *clustered) keepISR(ctx context.Context) {
 			if pause(ctx, isrGather) != nil {
 				return
 			}
-		case <-time.After(isrLook):
+		case <-cadence.After(isrLook):
 		}
 		c.passLeaderships(ctx)
 		changes := c.o.Partitions().ISRChanges(c.o.Now())

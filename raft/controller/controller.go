@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/engine/cadence"
 	"millrace/raft"
 	"millrace/raft/transport"
 )
@@ -208,7 +209,7 @@ func (c *Controller) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-c.poke:
-		case <-time.After(tick):
+		case <-cadence.After(tick):
 		}
 		epoch, leads := c.n.ControllerEpoch()
 		if !leads {

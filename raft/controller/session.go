@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/engine/cadence"
 	"millrace/raft"
 )
 
@@ -213,7 +214,7 @@ func (s *Session) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-s.poke:
-		case <-time.After(s.o.Interval):
+		case <-cadence.After(s.o.Interval):
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	"millrace/engine/cadence"
 )
 
 // The timeouts of an established connection measure the time without any byte. A frame may take as long as the link needs.
@@ -35,7 +37,7 @@ func (c *Conn) KeepAlive(interval, silence time.Duration) {
 		select {
 		case <-c.closed:
 			return
-		case <-time.After(interval):
+		case <-cadence.After(interval):
 		}
 		t := elapsed()
 		if t-last > int64(silence/2+interval) {

@@ -130,6 +130,7 @@ var layers = map[string][]string{
 	"netpoll": {"netpoll"},
 
 	"engine/disabledrules": {},
+	"engine/cadence":       {},
 
 	"raft/internal/closeddir": {},
 
@@ -239,6 +240,9 @@ func forbidden(folder, imported string) string {
 		}
 		if ours == "engine/disabledrules" {
 			return "" // every layer may have negative controls
+		}
+		if ours == "engine/cadence" {
+			return "" // the periodic checks of all layers wake together
 		}
 		if ours == "broker/errcode" && within(folder, "broker") {
 			return "" // every part of the broker may name Kafka's error codes

@@ -1,0 +1,21 @@
+package cadence
+
+import "time"
+
+// step is the time between two instants.
+const step = 50 * time.Millisecond
+
+// After is like time.After, but fires at the last common instant within d: never later, and less than 50 ms earlier. A loop
+// that waits for a multiple of 50 ms keeps that period. Shorter waits are exact.
+func After(d time.Duration) <-chan time.Time {
+	return time.After(shortened(time.Duration(time.Now().UnixNano()), d))
+}
+
+// shortened returns the wait that replaces d at a Unix time. The wall clock only chooses the instants, so setting it shortens
+// one wait at most.
+func shortened(now, d time.Duration) time.Duration {
+	if d < step {
+		return d
+	}
+	return d - (now%step+d%step+step)%step
+}
