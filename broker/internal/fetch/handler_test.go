@@ -46,6 +46,29 @@ func TestASessionReadsOnlyWhatHasChanged(t *testing.T) {
 	}
 }
 
+// The engine's thread marks while the requests read, register and begin to wait.
+func TestNoMarkOfAnotherThreadIsLost(t *testing.T) {
+	const partitions = 50
+	w := newWorld(t, 1000)
+	w.create("t", partitions, self)
+	member, other, all := w.dial(), w.dial(), starts(partitions)
+	next, moved := member.openSession(all), []position(nil)
+	for i := range int32(200) {
+		at := &all[i*7%partitions]
+		incremental, full := next(moved...), newRequest(all...)
+		w.beginAppend(w.set.Get("t", at.Partition), 10, nil)
+		other.send(full)
+		member.send(incremental)
+		for _, c := range []*conn{member, other} {
+			if c.awaitWake("a record"); len(results(c.receive())[at.Place].RecordBatches) == 0 {
+				t.Fatalf("record %d is missing", i)
+			}
+		}
+		at.offset++
+		moved = []position{*at}
+	}
+}
+
 func TestWhatHasEndedLeavesItsPartitions(t *testing.T) {
 	w := newWorld(t, 3)
 	w.create("t", 4, self)

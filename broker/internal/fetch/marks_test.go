@@ -10,6 +10,7 @@ import (
 	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/engine/producer"
+	"millrace/tools/testkit/must"
 	"millrace/tools/testkit/testseed"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -320,5 +321,24 @@ func TestTheComparisonNoticesLostMarks(t *testing.T) {
 			}
 			t.Error("nothing is noticed")
 		})
+	}
+}
+
+// A follower's log may change without a mark until it agrees with its leader.
+func TestASessionNoticesThatAFollowersLogBeginsAnew(t *testing.T) {
+	h := newHistory(t, 1)
+	h.create("t", 1, self, other)
+	c, p := h.dial(), h.set.Get("t", 0)
+	h.elect(p, other)
+	h.apply()
+	in, _, err := p.Follow(other, h.described(p).LeaderEpoch, 1)
+	must.OK(t, err)
+	next := c.openSession(starts(1))
+	if resp := c.fetch(next()); len(resp.Topics) > 0 {
+		t.Fatalf("before the change: %+v", resp)
+	}
+	must.Get(p.CutTo(in, replica.Verdict{Kind: replica.Restart, Offset: 100}))
+	if got := results(c.fetch(next()))[starts(1)[0].Place]; got.ErrorCode == errcode.None {
+		t.Errorf("the log begins at 100, and a read at 0 gets %+v", got)
 	}
 }

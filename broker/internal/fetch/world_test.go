@@ -98,6 +98,12 @@ func (w *world) create(topic string, partitions int, replicas ...int32) {
 
 // append appends a batch to a partition that the broker leads. x is nil outside of a transaction.
 func (w *world) append(p *replica.Partition, bytes int, x *producer.Transaction) {
+	w.beginAppend(p, bytes, x)
+	w.flush(p)
+}
+
+// beginAppend is append without the wait for the flush, after which the engine's thread moves the high watermark.
+func (w *world) beginAppend(p *replica.Partition, bytes int, x *producer.Transaction) {
 	var r engine.AppendRequest
 	b := batch.NewBuilder(0, 0)
 	if x != nil {
@@ -115,7 +121,6 @@ func (w *world) append(p *replica.Partition, bytes int, x *producer.Transaction)
 		_, _, err = p.Append(r, replica.Acks{}, nil, 0)
 	}
 	must.OK(w.t, err)
-	w.flush(p)
 }
 
 // flush returns when a partition has seen that its log is flushed.
