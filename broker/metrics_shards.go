@@ -68,6 +68,22 @@ var shardMetrics = []struct {
 		func(s engine.ShardStats) uint64 { return uint64(s.RingSlabsFree) },
 	},
 	{
+		"cache_bytes", "Free memory that holds records which have left the ring.",
+		func(s engine.ShardStats) uint64 { return uint64(s.CacheBytes) },
+	},
+	{
+		"memory_age_seconds", "Age of the oldest records in the ring and the cache. A consumer that lags by less does not read the disk.",
+		func(s engine.ShardStats) uint64 { return uint64(s.HeldAge.Seconds()) },
+	},
+	{
+		"memory_read_bytes_total", "Bytes that consumers have read from the ring and the cache.",
+		func(s engine.ShardStats) uint64 { return s.MemoryReadBytes },
+	},
+	{
+		"file_read_bytes_total", "Bytes that consumers have read from files, on the disk or in the page cache.",
+		func(s engine.ShardStats) uint64 { return s.FileReadBytes },
+	},
+	{
 		"flush_dsync_median_nanoseconds", "Median time of a small durable write (RWF_DSYNC).",
 		func(s engine.ShardStats) uint64 { return uint64(max(s.DsyncMedianNanos, 0)) },
 	},

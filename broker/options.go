@@ -10,6 +10,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/membership"
 	"millrace/broker/tier/store"
+	"millrace/engine"
 	"millrace/engine/dirs"
 	"millrace/engine/offline"
 )
@@ -26,8 +27,10 @@ type Options struct {
 	Shards     int               // WAL shards for new logs; default by the number of cores
 	Config     *config.Broker
 	Machine    config.Machine // cores, memory and disk size, for sizes that Config does not set; default: read from the kernel
-	Logger     *slog.Logger
-	Now        func() time.Time // default time.Now
+	// Cache lets free memory hold recent records. Its Bytes are for all shards together; by default there is none.
+	Cache  engine.CacheOptions
+	Logger *slog.Logger
+	Now    func() time.Time // default time.Now
 	// Cluster makes the broker a member of a cluster. If it is nil the broker is standalone.
 	Cluster *membership.ClusterOptions
 	// TierStore is the object store for tiered topics; nil if there is none.

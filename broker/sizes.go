@@ -81,6 +81,8 @@ func (b *Broker) engineOptions(s config.Sizes) (engine.Options, error) {
 	if b.opts.Shards > 0 {
 		o.Shards = b.opts.Shards
 	}
+	o.Cache = b.opts.Cache
+	o.Cache.Bytes /= int64(o.Shards)
 	if b.opts.Hooks.Engine != nil {
 		b.opts.Hooks.Engine(&o)
 	}

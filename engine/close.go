@@ -149,7 +149,7 @@ func (e *Engine) release() {
 			}
 		}
 		s.writer.close()
-		freeSlabs(s.ring.all)
+		freeSlabs(slices.Concat(s.ring.all, s.ring.cache.slabs, s.ring.cache.spares))
 	}
 	if e.store != nil {
 		e.store.Close()

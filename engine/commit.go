@@ -160,7 +160,7 @@ func (s *Shard) openCommit(n int, isAppend bool) *commit {
 		return nil
 	}
 	if s.ring.filling == nil || s.ring.slabBytes-s.ring.filling.used < least {
-		if !s.ring.next() {
+		if !s.ring.next(s.e.now().UnixNano()) {
 			return nil
 		}
 	}
@@ -265,6 +265,7 @@ func (s *Shard) takeRow(c *commit, n int, noKick bool) reservation {
 // liesIn notes that the next batch of the log lies in slab b. Log.mu and Shard.mu must be held.
 func (l *Log) liesIn(b *slab) {
 	b.busy.Add(1)
+	b.batches++
 	if l.lastSlab != b {
 		l.lastSlab = b
 		b.logs = append(b.logs, l)

@@ -51,7 +51,7 @@
 // A batch that fits into no commit has memory of its own and goes to the WAL in parts, between the appends of other
 // logs (large.go). A shard writes one such batch at a time: see Log.Stage.
 //
-// Memory is bounded: the ring (Options.RingBytes a shard); for large batches a quarter of that, or one batch more; the
+// Memory is bounded: the ring (Options.RingBytes a shard); for large batches a quarter of that, or one batch more; Options.Cache; the
 // buffers of chunks; Options.ReadMemory; and the caches of indexes and descriptors. The recycled files of the WAL are bounded by Options.WALBytes
 // a shard, and so are the kept files that it still needs.
 // An append that finds ring or WAL full gets ErrBusy; Shard.OnRoom calls back when it may be tried again.
@@ -75,7 +75,7 @@
 //     Observer.Progress, OnCommit. It waits for nothing but a small commit that it writes itself (wait_tuner.go).
 //     EventFD or Waker.Wake wakes it, with a system call only if it sleeps. The commit path waits for no channel or mutex.
 //   - Five goroutines a shard, which may block: the mover (segmentWriter.run), the checkpointer (runRounds), the keeper
-//     (keptLog.run), the read-ahead of kept files, and warmSlabs, which faults in free slabs.
+//     (keptLog.run), the read-ahead of kept files, and tendSlabs, which faults in free slabs and sizes the cache.
 //   - One goroutine each for housekeeping, retention, compaction, the reclaimer of kept files, orphan files, and the space of deleted files.
 //   - Some calls block and must not be made on an event loop: CreateLogs, DropLogs, Truncate, Reset, SetLogStart, Read
 //     with MayBlock, Open, Close. Observer.Deleted runs at the end of SetLogStart, which retention calls too.

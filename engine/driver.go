@@ -31,7 +31,7 @@ func (s *Shard) SetNumber(n int) { s.number = n }
 
 // Bind keeps the engine's driver of the shard, and the ring's pages, on a NUMA node. It may be called only before Engine.Start.
 func (s *Shard) Bind(node numa.Node) {
-	s.cpus = node.CPUs
+	s.cpus, s.node = node.CPUs, node.ID
 	for _, b := range s.ring.all {
 		b.own.Prefer(node.ID)
 	}
@@ -71,7 +71,7 @@ func (e *Engine) Start() {
 		s.writer.allowRests()
 		e.backgroundAs("mover", s.writer.run)
 		e.backgroundAs("checkpointer", s.writer.runRounds)
-		e.backgroundAs("ring", s.warmSlabs)
+		e.backgroundAs("ring", s.tendSlabs)
 		e.backgroundAs("keeper", s.kept.run)
 		e.backgroundAs("read-ahead", s.kept.files.RunReadAhead)
 	}

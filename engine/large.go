@@ -486,9 +486,7 @@ func (s *Shard) reclaimLarge() {
 		s.writer.want(l)
 	}
 	for _, b := range victims {
-		for _, l := range b.logs {
-			l.forgetSlab(b)
-		}
+		b.forget()
 		b.own.Free()
 	}
 	if len(victims) > 0 {

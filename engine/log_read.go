@@ -61,6 +61,9 @@ func (l *Log) readOnce(r ReadRequest, dst []Span) (done bool, out []Span, info R
 		return true, dst, info, nil
 	}
 	if out, info, ok := l.readTail(&r, dst); ok {
+		if r.Verified {
+			l.s.stats.fromMemory.Add(uint64(info.Bytes))
+		}
 		return true, out, info, nil
 	}
 	l.mu.Lock()
@@ -78,6 +81,8 @@ func (l *Log) readOnce(r ReadRequest, dst []Span) (done bool, out []Span, info R
 			info.NextOffset = r.Offset
 		}
 		return ok, out, info, nil
+	case r.Verified && err == nil:
+		l.s.stats.fromFiles.Add(uint64(info.Bytes))
 	}
 	return true, out, info, err
 }

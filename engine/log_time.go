@@ -62,16 +62,15 @@ func (l *Log) oldestHeld() int64 {
 
 // maxTimestamp is the largest timestamp in segments and ring from an offset on, -1 if there is none.
 func (l *Log) maxTimestamp(from int64) int64 {
-	newest := l.stable.MaxTime(from)
+	newest := int64(-1)
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	for i := range l.tail.live() {
-		e := l.tail.at(i)
+	for _, e := range l.tail.unmoved() {
 		if h, err := batch.ParseHeader(e.slab.mem[e.pos : e.pos+e.size]); err == nil && h.NumRecords > 0 && h.BaseOffset >= from {
 			newest = max(newest, h.MaxTimestamp)
 		}
 	}
-	return newest
+	l.mu.Unlock()
+	return max(newest, l.stable.MaxTime(from)) // last, because the mover may have taken batches meanwhile
 }
 
 // firstSince returns the first record at or behind the offset from, and at or after ts.
@@ -122,7 +121,7 @@ func (l *Log) firstInTail(offset, limit int64, match func(*batch.Header) bool) (
 	if (len(live) == 0 || live[0].base > max(offset, l.LocalStart())) && min(l.stable.LastNext(), limit) > offset {
 		return nil, fs.ErrNotExist // moved and evicted meanwhile
 	}
-	for i := range live {
+	for i := max(l.tail.find(offset), 0); i < len(live); i++ {
 		e := &live[i]
 		b := e.slab.mem[e.pos : e.pos+e.size]
 		h, err := batch.ParseHeader(b)

@@ -43,6 +43,8 @@ type Options struct {
 	RingBytes      int64 // tail ring of a shard
 	CommitBytesMax int   // one commit, and one slab of the ring
 
+	// Cache keeps records in memory after they have left the ring.
+	Cache CacheOptions
 	// Keep says which batches are written once.
 	Keep KeepOptions
 	// ReadMemory is the memory for reads of short kept batches. Directories may share it. Without it each batch is a range of its file.

@@ -316,7 +316,7 @@ func (r *recovery) ringSpace(n int) (*slab, int, error) {
 			b.used += n
 			return b, at, nil
 		}
-		if s.ring.next() {
+		if s.ring.next(s.e.now().UnixNano()) {
 			continue
 		}
 		full := r.moveAll()

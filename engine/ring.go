@@ -8,15 +8,17 @@ import (
 	"millrace/engine/disk"
 )
 
-// ring is the slabs of a shard. Shard.mu guards it; slabBytes, all and cold do not change after recovery.
+// ring is the slabs of a shard. Shard.mu guards it; slabBytes, cold and the length of all do not change after recovery.
 type ring struct {
 	slabBytes int
 	all       []*slab
-	cold      chan struct{} // wakes warmSlabs: slabs that are needed soon have no pages
+	cold      chan struct{} // wakes tendSlabs: slabs that are needed soon have no pages
+	cache     slabCache
 
 	filling *slab // takes the next commits
 	free    []*slab
 	used    []*slab // oldest first; filling is the last
+	begun   uint64  // slab.serial of filling
 }
 
 // allocate gives an empty ring its slabs.
@@ -29,7 +31,7 @@ func (r *ring) allocate(bytes int64, slabBytes int) (err error) {
 }
 
 // next makes a free slab the one that takes the next commits.
-func (r *ring) next() bool {
+func (r *ring) next(now int64) bool {
 	if len(r.free) == 0 {
 		return false
 	}
@@ -38,9 +40,11 @@ func (r *ring) next() bool {
 	}
 	b := r.free[len(r.free)-1]
 	r.free = r.free[:len(r.free)-1]
-	b.used, b.kept = 0, b.kept[:0]
+	b.used, b.batches, b.kept = 0, 0, b.kept[:0]
+	r.begun++
+	b.serial, b.since = r.begun, now
 	b.warm = true // if it has no pages yet, the commits bring them
-	if n := len(r.free); n > 0 && !r.free[n-1].warm {
+	if n := len(r.free); n > 0 && !r.free[n-1].warm || r.wantsSpare() {
 		select {
 		case r.cold <- struct{}{}:
 		default:
@@ -53,18 +57,27 @@ func (r *ring) next() bool {
 	return true
 }
 
-// takeVictims takes the oldest clean slabs out of use, as far as too few are free. short reports that they are not enough.
+// freeWanted is how many slabs should be free.
+func (r *ring) freeWanted() int { return max(2, len(r.all)/8) }
+
+// takeVictims takes the oldest clean slabs out of the ring, as far as too few are free. It returns the slabs that must be evicted
+// for that. short reports that they are not enough.
 func (r *ring) takeVictims() (victims []*slab, short bool) {
-	want := max(2, len(r.all)/8)
+	want := r.freeWanted()
 	if len(r.free) >= want {
 		return nil, false
 	}
 	r.used = slices.DeleteFunc(r.used, func(b *slab) bool {
-		evict := len(r.free)+len(victims) < want && b != r.filling && b.busy.Load() == 0 && b.pins.CompareAndSwap(0, -1)
-		if evict {
-			victims = append(victims, b)
+		if len(r.free)+len(victims) >= want || b == r.filling || b.busy.Load() > 0 {
+			return false
 		}
-		return evict
+		if next := r.exchange(b); next != nil {
+			b = next
+		} else if !b.pins.CompareAndSwap(0, -1) {
+			return false
+		}
+		victims = append(victims, b)
+		return true
 	})
 	return victims, len(r.free)+len(victims) < want
 }
@@ -72,16 +85,20 @@ func (r *ring) takeVictims() (victims []*slab, short bool) {
 // slab is one piece of a shard's ring. Commits are built in it and written from it. They stay there for readers of the
 // tail until the slab is evicted.
 //
-//	free -> filling -> full, busy > 0 -> clean (busy == 0) -> evicted = free
+//	free -> filling -> full, busy > 0 -> clean (busy == 0) -> perhaps cached (ring_cache.go) -> evicted = free
 //
 // Without Shard.mu, threads other than the driver may use only busy and pins.
 type slab struct {
 	mem []byte
 	own *disk.Slab
-	fin int // index in the ring, for messages
+	fin int // index in ring.all
 
-	used int  // bytes given to commits; guarded by Shard.mu
-	warm bool // its pages exist, or soon will; guarded by Shard.mu
+	used    int // bytes given to commits; guarded by Shard.mu
+	batches int // guarded by Shard.mu
+	// serial counts the slabs that the ring has begun. It does not change while a tail index has an entry here.
+	serial uint64
+	since  int64 // when the slab was begun, unix nanoseconds; guarded by Shard.mu
+	warm   bool  // its pages exist, or soon will; guarded by Shard.mu
 
 	// busy counts why the engine itself needs the bytes: one while the slab is being filled, one for each commit that
 	// is not done, one for each batch that is not in its segment yet.
@@ -96,9 +113,18 @@ type slab struct {
 	// kept says where its commits lie in kept files. Guarded by Shard.mu.
 	kept []keptRun
 
-	// The rest is for a slab outside the ring, which holds one large batch (large.go).
-	first uint64 // LSN of the oldest commit that may hold a part of the batch; 0 in the ring
-	since int64  // when the slab was made, unix nanoseconds; guarded by Shard.mu
+	// first is 0, unless the slab is outside the ring and holds one large batch (large.go). It is then the LSN of the oldest commit
+	// that may hold a part of the batch.
+	first uint64
+}
+
+// forget removes a slab that was taken out of use from the tail indexes. Shard.mu must not be held.
+func (b *slab) forget() {
+	for _, l := range b.logs {
+		l.forgetSlab(b)
+	}
+	clear(b.logs)
+	b.logs = b.logs[:0]
 }
 
 // pin takes a reference for a span. It fails when the slab is being evicted.

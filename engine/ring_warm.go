@@ -2,6 +2,7 @@ package engine
 
 import (
 	"runtime"
+	"time"
 
 	"millrace/engine/numa"
 )
@@ -9,21 +10,31 @@ import (
 // warmAhead is how many of the next free slabs have their pages in memory.
 const warmAhead = 2
 
-// warmSlabs faults in the slabs that come next, until quit. Otherwise the first pass through the ring would fault on
-// the thread that appends, which zeroes each slab there.
-func (s *Shard) warmSlabs(quit <-chan struct{}) {
+// tendSlabs faults in the slabs that come next, until quit. Otherwise the first pass through the ring would fault on
+// the thread that appends, which zeroes each slab there. It also grows and shrinks the cache, and does not wake while that is empty.
+func (s *Shard) tendSlabs(quit <-chan struct{}) {
 	if s.cpus != nil {
 		runtime.LockOSThread() // where the kernel refuses Slab.Prefer, a page comes from the node of the thread that faults it in
 		numa.Bind(s.cpus)
 	}
+	var look <-chan time.Time
 	for {
 		select {
 		case <-quit:
 			return
+		case <-look:
+			if look = nil; s.shrinkCache() {
+				look = time.After(spareLook)
+			}
 		case <-s.ring.cold:
-		}
-		for b := s.nextCold(); b != nil; b = s.nextCold() {
-			b.own.Populate()
+			for b := s.nextCold(); b != nil; b = s.nextCold() {
+				b.own.Populate()
+			}
+			for i := 0; i < sparesAhead && s.growCache(); i++ {
+				if look == nil {
+					look = time.After(spareLook)
+				}
+			}
 		}
 	}
 }

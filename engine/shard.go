@@ -27,6 +27,7 @@ type Shard struct {
 	driver   any // given to Attach; nil: a thread of the engine
 	attached bool
 	cpus     []int       // see Bind; nil: any
+	node     int         // NUMA node of cpus
 	hooks    DriverHooks // nil: none
 	waker    Waker       // driver, if it is one, from Engine.Start on
 	polling  sync.Mutex  // held by Poll, and while Close frees queue and wake: a later Poll finds no queue
@@ -72,6 +73,7 @@ func newShard(e *Engine, id int) (*Shard, error) {
 		large:   large{turn: make(chan struct{}, 1), room: make(chan struct{}, 1)},
 		tuner:   newSyncTuner(),
 	}
+	s.ring.cache.limit = e.o.Cache.Bytes
 	if err := s.ring.allocate(e.o.RingBytes, e.o.CommitBytesMax); err != nil {
 		return nil, fmt.Errorf("engine: tail ring: %w", err)
 	}
@@ -339,11 +341,7 @@ func (s *Shard) reclaim() {
 	s.mu.Unlock()
 
 	for _, b := range victims {
-		for _, l := range b.logs {
-			l.forgetSlab(b)
-		}
-		clear(b.logs)
-		b.logs = b.logs[:0]
+		b.forget()
 	}
 	if len(victims) > 0 {
 		s.mu.Lock()

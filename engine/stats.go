@@ -15,6 +15,7 @@ type shardStats struct {
 	keepableBytes              atomic.Uint64   // of batches in the WAL that may be kept, at least on demand
 	checkpointBytes            atomic.Uint64
 	recycled, evictions        atomic.Uint64
+	fromMemory, fromFiles      atomic.Uint64 // bytes of reads with ReadRequest.Verified
 }
 
 // ShardStats is a snapshot of a shard's counters, for metrics.
@@ -27,6 +28,11 @@ type ShardStats struct {
 	CheckpointRounds                        uint64
 	WALFilesFree, WALFilesFull              int
 	RingSlabs, RingSlabsFree                int
+	// CacheBytes is the memory for records that have left the ring, and HeldAge the age of the oldest records in both.
+	CacheBytes int64
+	HeldAge    time.Duration
+	// MemoryReadBytes and FileReadBytes are what consumers have read from these two, and from files.
+	MemoryReadBytes, FileReadBytes uint64
 	// KeptBytes is the size of the kept files, KeptLiveBytes what segments need of them, KeptAge the age of the oldest era with such bytes.
 	KeptBytes, KeptLiveBytes int64
 	KeptAge                  time.Duration
@@ -87,6 +93,8 @@ func (e *Engine) Stats() Stats {
 			UsesDsync:        !s.tuner.usesFlush.Load(),
 			SyncSwitches:     s.tuner.switches.Load(),
 			DriverWaits:      s.waiter.waits.Load(),
+			MemoryReadBytes:  s.stats.fromMemory.Load(),
+			FileReadBytes:    s.stats.fromFiles.Load(),
 			DurableLSN:       s.durableLSN.Load(),
 		}
 		kept := s.kept.space()
@@ -99,6 +107,10 @@ func (e *Engine) Stats() Stats {
 		s.mu.Lock()
 		x.WALFilesFree, x.WALFilesFull = len(s.wal.free), len(s.wal.full)
 		x.RingSlabs, x.RingSlabsFree = len(s.ring.all), len(s.ring.free)
+		x.CacheBytes = s.ring.cache.bytes + int64(len(s.ring.cache.spares)*s.ring.slabBytes)
+		if since := s.ring.heldSince(); since != 0 {
+			x.HeldAge = max(0, e.now().Sub(time.Unix(0, since)))
+		}
 		s.mu.Unlock()
 		st.Shards = append(st.Shards, x)
 	}

@@ -97,7 +97,7 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.tail.ring.bytes", Type: Long, Default: "0", Valid: sizeOrZero(64 << 10),
-		Doc: "Memory for the newest records of all partitions, over all shards. Commits are built in it, and consumers at the end of partitions read from it. 0 means 1/96 of the machine's memory, from 64 MiB to 8 GiB. From 8 cores on it means 1 GiB per shard, up to 1/16 of the memory, if that is more.",
+		Doc: "Memory for the newest records of all partitions, over all shards. Commits are built in it, and consumers at the end of partitions read from it. 0 means 1/96 of the machine's memory, from 64 MiB to 8 GiB. From 8 cores on it means 1 GiB per shard, up to 1/16 of the memory, if that is more. With 0, free memory also holds older records, up to a quarter of the memory in all.",
 	},
 	{
 		Name: "millrace.wal.bytes", Type: Long, Default: "0", Valid: sizeOrZero(256 << 10),

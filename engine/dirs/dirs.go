@@ -247,6 +247,7 @@ func Divide(o engine.Options, n int) engine.Options {
 	shards := max(o.Shards, 1)
 	o.Shards = (shards + n - 1) / n
 	o.RingBytes = max(o.RingBytes*int64(shards)/int64(o.Shards*n), min(o.RingBytes, 8*int64(o.CommitBytesMax)))
+	o.Cache.Bytes = o.Cache.Bytes * int64(shards) / int64(o.Shards*n)
 	o.OpenFilesMax = max(o.OpenFilesMax/n, min(o.OpenFilesMax, 64))
 	return o
 }

@@ -42,20 +42,31 @@ func cgroups(root, self, controller string) iter.Seq2[string, bool] {
 // cgroupMemory is the smallest memory limit of this process's control groups.
 func cgroupMemory(root, self string) (limit int64, ok bool) {
 	for dir, version2 := range cgroups(root, self, "memory") {
-		name := "memory.limit_in_bytes"
-		if version2 {
-			name = "memory.max"
-		}
-		value, err := os.ReadFile(filepath.Join(dir, name))
-		if err != nil {
-			continue // the root of version 2 has none
-		}
-		// "max" is no number: no limit. Version 1 has a number beyond any memory for that.
-		if n, err := strconv.ParseInt(strings.TrimSpace(string(value)), 10, 64); err == nil && (!ok || n < limit) {
+		if n, limited := memoryLimit(dir, version2); limited && (!ok || n < limit) {
 			limit, ok = n, true
 		}
 	}
 	return limit, ok
+}
+
+// memoryLimit returns the limit of one control group. Above memory.high the kernel throttles a process instead of killing it. Without a
+// limit, version 2 has "max" or no file, and version 1 a number beyond any memory.
+func memoryLimit(dir string, version2 bool) (limit int64, ok bool) {
+	if !version2 {
+		return readNumber(filepath.Join(dir, "memory.limit_in_bytes"))
+	}
+	for _, name := range []string{"memory.max", "memory.high"} {
+		if n, found := readNumber(filepath.Join(dir, name)); found && (!ok || n < limit) {
+			limit, ok = n, true
+		}
+	}
+	return limit, ok
+}
+
+func readNumber(path string) (n int64, ok bool) {
+	text, _ := os.ReadFile(path)
+	n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+	return n, err == nil
 }
 
 // Throttled returns the share of periods in which the control group of this process, or one above it, had used up its processor time and

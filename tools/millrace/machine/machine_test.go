@@ -44,6 +44,7 @@ func TestMemoryLimitsOfControlGroupsVersionOne(t *testing.T) {
 		}, 8192},
 		"container":       {"11:hugetlb,memory:/docker/0123\n", map[string]string{"memory/memory.limit_in_bytes": "4294967296"}, 4 << 30},
 		"both versions":   {"5:memory:/a\n0::/a\n", map[string]string{"memory/a/memory.limit_in_bytes": "4096", "unified/a/cgroup.procs": "1"}, 4096},
+		"memory.high":     {"0::/a\n", map[string]string{"a/memory.max": "max", "a/memory.high": "8192"}, 8192},
 		"other namespace": {"0::/../b\n", map[string]string{"memory.max": "12288"}, 12288},
 		"none":            {"5:cpu:/a\n", map[string]string{"memory/a/memory.limit_in_bytes": "4096"}, 0},
 	} {

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 
 	"millrace/broker"
+	"millrace/engine"
+	"millrace/tools/millrace/machine"
 )
 
 // startNode starts the broker that the options describe.
@@ -17,6 +19,7 @@ func startNode(ctx context.Context, p *plan, log *slog.Logger) (node, error) {
 		Advertised: p.advertised,
 		Config:     p.config,
 		Machine:    p.machine,
+		Cache:      p.cache(),
 		Cluster:    p.cluster,
 		TierStore:  p.store,
 		Logger:     log,
@@ -25,4 +28,14 @@ func startNode(ctx context.Context, p *plan, log *slog.Logger) (node, error) {
 		return nil, err // not a typed nil in an interface
 	}
 	return b, nil
+}
+
+// cache lets the ring and the cache have a quarter of the memory together, as far as that is free. A size that was set for the ring
+// is a limit for both, and a temporary broker stays small.
+func (p *plan) cache() engine.CacheOptions {
+	if p.config.RingBytes() != 0 || p.temporary {
+		return engine.CacheOptions{}
+	}
+	spare := machine.NewSpare()
+	return engine.CacheOptions{Bytes: max(p.machine.MemoryBytes/4-p.sizes.RingBytes*int64(p.sizes.Shards), 0), Spare: spare.Memory, Idle: spare.Idle}
 }

@@ -119,8 +119,9 @@ type plan struct {
 	cluster    *membership.ClusterOptions // nil: standalone
 	config     *config.Broker
 	warnings   []string
-	idle       string         // settings of the file that change nothing and need no action
-	clustered  bool           // a node of a cluster, not a broker alone
+	idle       string // settings of the file that change nothing and need no action
+	clustered  bool   // a node of a cluster, not a broker alone
+	temporary  bool
 	machine    config.Machine // what this process may use of it
 	sizes      config.Sizes
 	memory     int64

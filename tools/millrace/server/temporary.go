@@ -115,7 +115,7 @@ func (o *serverOptions) makeTemporary(p *plan, values map[string]string) error {
 		}
 		delete(values, name)
 	}
-	values["log.dirs"] = o.temporaryDir
+	p.temporary, values["log.dirs"] = true, o.temporaryDir
 	for name, value := range temporarySettings {
 		values[name] = cmp.Or(values[name], value)
 	}

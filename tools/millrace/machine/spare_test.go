@@ -1,0 +1,70 @@
+package machine
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"millrace/tools/testkit/must"
+)
+
+func spareIn(t *testing.T, files map[string]string) *Spare {
+	root := t.TempDir()
+	for file, text := range files {
+		must.OK(t, os.MkdirAll(filepath.Dir(filepath.Join(root, file)), 0o755))
+		must.OK(t, os.WriteFile(filepath.Join(root, file), []byte(text+"\n"), 0o644))
+	}
+	return &Spare{proc: filepath.Join(root, "proc"), cgroups: filepath.Join(root, "cgroup"), now: time.Now}
+}
+
+func TestSpareMemoryIsWhatTheTightestLimitLeaves(t *testing.T) {
+	const mib = 1 << 20
+	n := func(mibs int64) string { return fmt.Sprint(mibs * mib) }
+	for name, c := range map[string]struct {
+		available int64 // MiB, of 16 GiB
+		self      string
+		files     map[string]string
+		want      int64
+	}{
+		"a free machine":    {available: 14 << 10, want: 10 << 10},
+		"a large neighbour": {available: 3 << 10, want: -1 << 10},
+		"a container": {14 << 10, "0::/a", map[string]string{
+			"a/memory.max": n(4096), "a/memory.current": n(2000), "a/memory.stat": "active_file 1\ninactive_file " + n(1000),
+		}, 2072},
+		"a small container": {14 << 10, "0::/a", map[string]string{"a/memory.max": n(512), "a/memory.current": n(100)}, -100},
+		"memory.high of the parent": {14 << 10, "0::/a/b", map[string]string{
+			"a/b/memory.max": "max", "a/memory.max": n(8192), "a/memory.high": n(4096), "a/memory.current": n(3500),
+		}, -428},
+		"version 1": {14 << 10, "4:memory:/a", map[string]string{
+			"memory/memory.limit_in_bytes": "9223372036854771712", "memory/a/memory.limit_in_bytes": n(4096),
+			"memory/a/memory.usage_in_bytes": n(2000), "memory/a/memory.stat": "inactive_file 1\ntotal_inactive_file " + n(1000),
+		}, 2072},
+	} {
+		files := map[string]string{"proc/meminfo": fmt.Sprintf("MemTotal: %d kB\nMemAvailable: %d kB", 16<<20, c.available<<10), "proc/self/cgroup": c.self}
+		for file, text := range c.files {
+			files["cgroup/"+file] = text
+		}
+		if got := spareIn(t, files).Memory(); got != c.want*mib {
+			t.Errorf("%s: %d MiB, want %d", name, got/mib, c.want)
+		}
+	}
+	if got := spareIn(t, nil).Memory(); got != 0 {
+		t.Errorf("%d bytes are spare without /proc", got)
+	}
+}
+
+func TestIdleFollowsTheCPUTimes(t *testing.T) {
+	s, now := spareIn(t, map[string]string{"proc/stat": ""}), time.Now()
+	s.now = func() time.Time { return now }
+	for _, c := range []struct {
+		idle, waiting int
+		want          bool
+	}{{1000, 0, true}, {1010, 0, false}, {1010, 50, true}, {1020, 55, false}, {1120, 55, true}} {
+		must.OK(t, os.WriteFile(filepath.Join(s.proc, "stat"), fmt.Appendf(nil, "cpu  1 2 3 %d %d 6\ncpu0 1", c.idle, c.waiting), 0o644))
+		if now = now.Add(time.Second); s.Idle() != c.want {
+			t.Errorf("%+v", c)
+		}
+	}
+}
