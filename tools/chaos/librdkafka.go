@@ -24,10 +24,6 @@ func (t *test) addLibrdkafka() (*load.ForeignReader, error) {
 	if err := t.addForeignProducer(t.foreignClient(program, "-idempotent"), history.Idempotent); err != nil {
 		return nil, err
 	}
-	if t.o.damage {
-		t.o.log.Warn("-damage leaves out consumers on librdkafka, which abort at a zeroed batch header that reaches them before any check")
-		return nil, nil
-	}
 	for i := range membersOfGroup {
 		member := func() *exec.Cmd { return t.foreignClient(program, "-group", "librdkafka") }
 		t.members = append(t.members, load.NewForeignMember(t.target, member, "librdkafka", i, t.o.seed))

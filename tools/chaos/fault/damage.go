@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"millrace/engine/batch"
 	"millrace/engine/format"
 	"millrace/tools/chaos/cluster"
@@ -125,10 +127,11 @@ func (d *Damage) damageBlock(s *strike, n *cluster.Node) error {
 	}
 	d.blocks = append(d.blocks, damagedBlock{n, n.Renewals, path, int64(pos), block})
 	_, err = f.WriteAt(block, int64(pos))
-	return errors.Join(err, f.Close())
+	// The damage is that of the disk, so the page cache must not have it from here.
+	return errors.Join(err, unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
 }
 
-// spoil zeroes a block, fills it with noise, or flips a bit at the end of its first batch. A bit of a base offset would reach consumers unnoticed.
+// spoil zeroes a block, fills it with noise, or flips a bit at the end of its first batch.
 func spoil(block []byte, firstEnd int, r *rand.Rand) {
 	switch r.IntN(3) {
 	case 0:
