@@ -106,7 +106,7 @@ func (t *trial) operate() {
 	}
 }
 
-var electionCommand = regexp.MustCompile(`No node is known to have all their records: millrace (topic elect-leader --all --unclean)`)
+var electionCommand = regexp.MustCompile(`No node is known to have all their records: millrace (topic elect-leader \S+ --unclean( --partitions [\d,]+)?)`)
 
 // elect runs the election that the status names after all replicas of a partition have given up records.
 func (t *trial) elect() {
