@@ -124,7 +124,7 @@ func fullDisks(r *report) {
 	for _, n := range r.Nodes {
 		if n.DiskFull && len(n.Dirs) == 0 {
 			r.add("the disk of node %d is full: it refuses records for the %d partition(s) that it still leads, and returns by itself "+
-				"when it has room; delete topics or records, or lower retention", n.ID, n.Leads)
+				"when it has room; enlarge the disk, or else delete topics or records, or lower retention. The broker log says how much must be free", n.ID, n.Leads)
 		}
 	}
 }

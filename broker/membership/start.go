@@ -117,7 +117,8 @@ func explain(err error) error {
 	case errors.Is(err, raft.ErrReplaced):
 		return fmt.Errorf("%w; if the old data directory is lost for good, remove its node from the cluster (millrace cluster remove) and start this one with --join", err)
 	case errors.Is(err, raft.ErrOldCopy):
-		return fmt.Errorf("%w; its other nodes have it: remove this node from the cluster (millrace cluster remove) and let it --join with an empty directory", err)
+		return fmt.Errorf("%w; its other nodes have it: remove this node from the cluster (millrace cluster remove) and let it --join with an empty directory; "+
+			"keep this one if it has the only replica of some partitions", err)
 	case errors.Is(err, raft.ErrTooOld):
 		return fmt.Errorf("%w; start the version that the other nodes run: nothing is lost", err)
 	default:
