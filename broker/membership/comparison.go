@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/internal/compare"
 	"millrace/broker/logging"
+	"millrace/broker/replica"
 	"millrace/engine"
 	"millrace/raft"
 	"millrace/raft/controller"
@@ -41,11 +42,12 @@ func (c *clustered) serveComparisons() {
 	c.comparison.began, c.comparison.rounds = time.Now(), make(chan struct{}, 1)
 	r := &c.comparison.responder
 	r.NodeID = c.o.NodeID
-	r.Log = func(topic raft.UUID, partition int32) *engine.Log {
-		if c.stopped(LogPlace{topic, partition}) {
-			return nil
+	r.Replica = func(topic raft.UUID, partition int32) (*engine.Log, []engine.Damage) {
+		var partitions *replica.Set
+		if c.o.Applied() > 0 {
+			partitions = c.o.Partitions()
 		}
-		return c.dirs.Log(topic, partition)
+		return compare.Find(c.dirs, partitions, topic, partition)
 	}
 	compareMethod.Serve(c.meta, func(_ context.Context, _ transport.Identity, questions []compare.Question) (compare.Response, error) {
 		if len(questions) > compare.QuestionsMax {

@@ -30,6 +30,14 @@ func (p *Partition) SetDamage(ranges []engine.Damage) {
 	}
 }
 
+// KnownDamage returns the ranges of the last SetDamage. The slice is read-only.
+func (p *Partition) KnownDamage() []engine.Damage {
+	if known := p.damage.Load(); known != nil {
+		return *known
+	}
+	return nil
+}
+
 // endBeforeDamage returns where a read must end, or an error if it begins in a damaged range.
 func endBeforeDamage(ranges []engine.Damage, from, upTo int64) (int64, error) {
 	for _, d := range ranges {

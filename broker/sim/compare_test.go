@@ -91,13 +91,8 @@ type comparison struct {
 func (n *node) newComparison() *comparison {
 	c := &comparison{began: n.w.now}
 	c.responder.NodeID = n.id
-	c.responder.Log = func(topic raft.UUID, partition int32) *engine.Log {
-		if n.set != nil {
-			if t := n.set.TopicByID(topic); t != nil && t.Partition(partition) != nil && t.Partition(partition).Stopped() {
-				return nil
-			}
-		}
-		return n.store.Log(topic, partition)
+	c.responder.Replica = func(topic raft.UUID, partition int32) (*engine.Log, []engine.Damage) {
+		return compare.Find(n.store, n.set, topic, partition)
 	}
 	return c
 }

@@ -94,7 +94,7 @@ func (c *Comparer) Begin(now time.Duration) *Round {
 		c.waits[p], r.entries = e.wait, append(r.entries, e)
 		for _, id := range e.meta.Replicas {
 			if id != c.o.NodeID {
-				r.Questions[id], r.asked[id] = append(r.Questions[id], Question{p.TopicID, p.Index, e.own.Epoch}), append(r.asked[id], e)
+				r.Questions[id], r.asked[id] = append(r.Questions[id], Question{p.TopicID, p.Index, e.own.Epoch, e.own.End}), append(r.asked[id], e)
 			}
 		}
 	}

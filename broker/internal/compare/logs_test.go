@@ -3,6 +3,7 @@ package compare
 import (
 	"testing"
 
+	"millrace/engine"
 	"millrace/engine/epoch"
 	"millrace/raft"
 )
@@ -83,6 +84,15 @@ func TestLogsOfAnEarlierReleaseAreCompared(t *testing.T) {
 			if more, _ := l.exceeds(own.log(), own.ends, standing{witness: witness}); more != want {
 				t.Errorf("epoch %d to %d, witness %t: more is %t", c.epoch, c.end, witness, more)
 			}
+		}
+	}
+}
+
+func TestLogEndsAtDamageThatWouldReturnTheLead(t *testing.T) {
+	for from, want := range map[int64]int64{70: 100, 80: 100, 90: 90} { // committed; the elected replica has it; neither
+		l := history{[]int64{1, 0}, 0, 80, 100}.log()
+		if l.endBefore([]engine.Damage{{From: from, To: from + 5}}, 85); l.End != want {
+			t.Errorf("damage at %d ends the log at %d", from, l.End)
 		}
 	}
 }

@@ -13,8 +13,9 @@ const QuestionsMax = 2000
 type Question struct {
 	Topic     raft.UUID
 	Partition int32
-	// Epoch is the newest leader epoch in the log of the elected replica, or -1.
+	// Epoch is the newest leader epoch in the log of the elected replica, or -1, and End is the end of that log.
 	Epoch int32
+	End   int64
 }
 
 // Response has a Log for each Question, in the same order.

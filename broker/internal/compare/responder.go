@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/replica"
 	"millrace/engine"
 	"millrace/engine/dirs"
 	"millrace/raft"
@@ -13,11 +14,25 @@ import (
 // Responder describes the logs of one broker to elected replicas.
 type Responder struct {
 	NodeID int32
-	// Log returns nil for a replica that is missing or stopped.
-	Log func(topic raft.UUID, partition int32) *engine.Log
+	// Replica returns a log with its known damage, or nil for a replica that is missing or stopped.
+	Replica func(topic raft.UUID, partition int32) (*engine.Log, []engine.Damage)
 
 	before atomic.Pointer[unregistered]
 	epoch  atomic.Int64
+}
+
+// Find is Responder.Replica for a broker's directories and partitions. The partitions are nil until it has applied its first image.
+func Find(d *dirs.Dirs, partitions *replica.Set, topic raft.UUID, partition int32) (log *engine.Log, damage []engine.Damage) {
+	if partitions != nil {
+		if t := partitions.TopicByID(topic); t != nil {
+			if p := t.Partition(partition); p != nil && p.Stopped() {
+				return nil, nil
+			} else if p != nil {
+				damage = p.KnownDamage()
+			}
+		}
+	}
+	return d.Log(topic, partition), damage
 }
 
 // unregistered is what the metadata had about this broker before the registration of this process.
@@ -52,13 +67,14 @@ func (r *Responder) Respond(questions []Question, now time.Duration) Response {
 		resp.Age = now - before.at
 	}
 	for i, q := range questions {
-		log := r.Log(q.Topic, q.Partition)
+		log, damage := r.Replica(q.Topic, q.Partition)
 		if log == nil || log.Quarantined() != "" {
 			continue
 		}
 		l := &resp.Logs[i]
 		*l = describe(log)
 		l.SharedEpoch, l.SharedEnd = log.EndOffsetForEpoch(q.Epoch)
+		l.endBefore(damage, q.End)
 		l.WasEligible = before != nil && eligible(before.img.TopicByID(q.Topic).Partition(q.Partition), r.NodeID) &&
 			!before.lost[dirs.Key{Topic: q.Topic, Partition: q.Partition}]
 	}
@@ -72,4 +88,14 @@ func describe(log *engine.Log) Log {
 
 func eligible(p *raft.Partition, node int32) bool {
 	return p != nil && (slices.Contains(p.ISR, node) || slices.Contains(p.ELR, node))
+}
+
+// endBefore ends a log at damage above its high watermark that the elected replica, which ends at electedEnd, cannot heal. No follower
+// would get past it, so this replica would hand the lead back.
+func (l *Log) endBefore(damage []engine.Damage, electedEnd int64) {
+	for _, d := range damage {
+		if d.From >= l.HighWatermark && d.To > electedEnd {
+			l.End = min(l.End, d.From)
+		}
+	}
 }
