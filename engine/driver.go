@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"time"
 
+	"millrace/engine/cadence"
 	"millrace/engine/numa"
 )
 
@@ -117,7 +118,7 @@ func (e *Engine) startDriver(s *Shard) {
 
 // runHousekeeping does what has a deadline: flushes, Marks and the check of the disk's room.
 func (e *Engine) runHousekeeping(quit <-chan struct{}) {
-	tick := time.NewTicker(housekeepingTick) // wakes a thread; what it does then has its time from Options.Now
+	tick := cadence.NewTicker(housekeepingTick) // wakes a thread; what it does then has its time from Options.Now
 	defer tick.Stop()
 	var lastSpace, lastNames time.Time
 	for {

@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"time"
 
+	"millrace/engine/cadence"
 	"millrace/engine/numa"
 )
 
@@ -24,7 +25,7 @@ func (s *Shard) tendSlabs(quit <-chan struct{}) {
 			return
 		case <-look:
 			if look = nil; s.shrinkCache() {
-				look = time.After(spareLook)
+				look = cadence.After(spareLook)
 			}
 		case <-s.ring.cold:
 			for b := s.nextCold(); b != nil; b = s.nextCold() {
@@ -32,7 +33,7 @@ func (s *Shard) tendSlabs(quit <-chan struct{}) {
 			}
 			for i := 0; i < sparesAhead && s.growCache(); i++ {
 				if look == nil {
-					look = time.After(spareLook)
+					look = cadence.After(spareLook)
 				}
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/engine/cadence"
 	"millrace/engine/disk"
 	"millrace/engine/segments"
 )
@@ -103,7 +104,7 @@ func (w *segmentWriter) runRounds(quit <-chan struct{}) {
 
 // loop calls step whenever wake or a tick asks for it, and again at once while step returns true.
 func (w *segmentWriter) loop(quit <-chan struct{}, wake <-chan struct{}, step func() bool) {
-	tick := time.NewTicker(backgroundTick) // wakes a thread; what it does then has its time from Options.Now
+	tick := cadence.NewTicker(backgroundTick) // wakes a thread; what it does then has its time from Options.Now
 	defer tick.Stop()
 	for {
 		select {

@@ -19,3 +19,11 @@ func shortened(now, d time.Duration) time.Duration {
 	}
 	return d - (now%step+d%step+step)%step
 }
+
+// NewTicker is like time.NewTicker, but the ticks move to the common instants within 50 ms. d must divide 50 ms, or be a multiple of it.
+// A ticker that is stopped before that may tick on, until it is collected.
+func NewTicker(d time.Duration) *time.Ticker {
+	t := time.NewTicker(d)
+	time.AfterFunc(shortened(time.Duration(time.Now().UnixNano()), step), func() { t.Reset(d) })
+	return t
+}
