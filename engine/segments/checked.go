@@ -32,13 +32,20 @@ type verifiedRange struct {
 	at       time.Time
 }
 
+// verifiedRanges has the ranges of a segment, the oldest first.
+type verifiedRanges struct{ list []verifiedRange }
+
 // verifiedUntil returns the end of the verified offsets that begin at an offset, which is that offset if there are none.
 func (g *Segment) verifiedUntil(offset int64) int64 {
 	now := g.list.store.o.Now()
 	g.list.mu.Lock()
 	defer g.list.mu.Unlock()
-	g.verified = slices.DeleteFunc(g.verified, func(r verifiedRange) bool { return now.Sub(r.at).Abs() > verifiedKept })
-	for _, r := range g.verified {
+	v := g.verified
+	if v == nil {
+		return offset
+	}
+	v.list = slices.DeleteFunc(v.list, func(r verifiedRange) bool { return now.Sub(r.at).Abs() > verifiedKept })
+	for _, r := range v.list {
 		if r.from <= offset && offset < r.to {
 			offset = r.to
 		}
@@ -51,16 +58,20 @@ func (g *Segment) noteVerified(from, to int64) {
 	now := g.list.store.o.Now()
 	g.list.mu.Lock()
 	defer g.list.mu.Unlock()
-	for i := range g.verified {
-		if r := &g.verified[i]; r.from <= to && from <= r.to && now.Sub(r.at).Abs() < verifiedJoined {
+	if g.verified == nil {
+		g.verified = new(verifiedRanges)
+	}
+	v := g.verified
+	for i := range v.list {
+		if r := &v.list[i]; r.from <= to && from <= r.to && now.Sub(r.at).Abs() < verifiedJoined {
 			r.from, r.to = min(r.from, from), max(r.to, to)
 			return
 		}
 	}
-	if len(g.verified) == verifiedMax {
-		g.verified = slices.Delete(g.verified, 0, 1)
+	if len(v.list) == verifiedMax {
+		v.list = slices.Delete(v.list, 0, 1)
 	}
-	g.verified = append(g.verified, verifiedRange{from, to, now})
+	v.list = append(v.list, verifiedRange{from, to, now})
 }
 
 func (g *Segment) forgetVerified() {

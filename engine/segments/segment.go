@@ -35,7 +35,7 @@ type Segment struct {
 	gone    bool                 // no longer part of the log
 	cut     bool                 // a truncation of this process has shortened it
 
-	verified []verifiedRange // the oldest first; guarded by List.mu
+	verified *verifiedRanges // nil if no read has verified any; guarded by List.mu
 
 	// Guarded by the write lock.
 	hasFile    bool // the file has been created
