@@ -12,6 +12,9 @@ import (
 	"millrace/tools/chaos/history"
 )
 
+// rebuilding ends the refusal of a replica that withdraws for a rebuild, which is how a quarantined log heals.
+const rebuilding = "it is damaged, and will copy the partition again"
+
 // alarms records a violation for each replica that was stopped because it would have had to remove committed records to
 // follow its leader. Clients may never notice, because the replica keeps the records, but one of the two replicas has
 // violated a rule.
@@ -23,7 +26,7 @@ func (t *test) alarms() {
 			continue
 		}
 		for line := range strings.Lines(string(text)) {
-			if strings.Contains(line, replica.ErrStopped.Error()) {
+			if strings.Contains(line, replica.ErrStopped.Error()) && !(t.o.damage && strings.Contains(line, rebuilding)) {
 				t.recorder.Add(history.Event{Kind: history.Differ, Text: fmt.Sprintf("%v: %s", n, strings.TrimSpace(line))})
 			}
 		}
