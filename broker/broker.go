@@ -289,11 +289,13 @@ func (b *Broker) applyIndex(index uint64) {
 // tick runs the timers of the coordinators and of member, and expires quotas and referrals.
 func (b *Broker) tick() {
 	defer b.tickers.Done()
+	t := cadence.NewTicker(50 * time.Millisecond) // the timers' own clock
+	defer t.Stop()
 	for {
 		select {
 		case <-b.workers.Context().Done():
 			return
-		case <-cadence.After(50 * time.Millisecond):
+		case <-t.C:
 			b.coordinators.Tick()
 			b.shares.Tick()
 			b.member.Tick()

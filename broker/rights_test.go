@@ -497,8 +497,9 @@ func TestSessionsRememberRightsUntilTheRulesChange(t *testing.T) {
 }
 
 func TestProduceWithACLsAllocatesNothingMore(t *testing.T) {
-	open, _ := testcluster.StartBroker(t, t.TempDir())
+	open, stop := testcluster.StartBroker(t, t.TempDir())
 	without := produceAllocations(t, open)()
+	stop() // its background work would count for the other broker
 	b, _ := testcluster.StartBroker(t, t.TempDir(), testcluster.Authorized(t))
 	testcluster.Impose(b, testcluster.Grant(kmsg.ACLPermissionTypeAllow, acl.Create, acl.Topic), named("t", acl.Write, acl.Topic), named("other", kmsg.ACLOperationAll, acl.Topic))
 	if with := produceAllocations(t, b)(); with > without {
