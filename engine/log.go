@@ -321,7 +321,7 @@ func (l *Log) forgetSlab(b *slab) {
 	for i, e := range l.tail.live() {
 		if e.slab == b {
 			n = i + 1
-		} else if e.slab.first == 0 && (n > 0 || b.first == 0 && e.slab.serial > b.serial) {
+		} else if e.slab.first == 0 && (n > 0 || b.serial != 0 && e.slab.serial > b.serial) {
 			break // slabs of the ring are filled one after the other; only a large batch lies between the entries of one
 		}
 	}

@@ -95,7 +95,8 @@ type slab struct {
 
 	used    int // bytes given to commits; guarded by Shard.mu
 	batches int // guarded by Shard.mu
-	// serial counts the slabs that the ring has begun. It does not change while a tail index has an entry here.
+	// serial counts the slabs that the ring has begun. It does not change while a tail index has an entry here. It is 0 for the
+	// memory of one batch, which may lie between any entries.
 	serial uint64
 	since  int64 // when the slab was begun, unix nanoseconds; guarded by Shard.mu
 	warm   bool  // its pages exist, or soon will; guarded by Shard.mu
