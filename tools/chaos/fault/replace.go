@@ -2,8 +2,12 @@ package fault
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"strconv"
 	"time"
+
+	"millrace/broker/membership"
 )
 
 // operatorTimeout is the time limit for all commands of replace.
@@ -15,7 +19,7 @@ const operatorTimeout = 90 * time.Second
 func replace(s *strike) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), operatorTimeout)
 	defer cancel()
-	if err := s.cluster.Operate(ctx, "status", "--check"); err != nil {
+	if err := s.awaitAllCopies(ctx); err != nil {
 		return err
 	}
 	n := s.cluster.Nodes[s.random.IntN(len(s.cluster.Nodes))]
@@ -37,4 +41,24 @@ func replace(s *strike) error {
 		return err
 	}
 	return s.cluster.Operate(ctx, "add", number)
+}
+
+// awaitAllCopies waits until the cluster is well and no move is running. The status alone does not wait for a replica that a move is
+// filling, as after a drain, and another fault may have damaged one of the two other copies.
+func (s *strike) awaitAllCopies(ctx context.Context) error {
+	for {
+		if err := s.cluster.Operate(ctx, "status", "--check"); err != nil {
+			return err
+		}
+		var status membership.ClusterStatus
+		page, err := s.cluster.Nodes[0].Get("/cluster", 5*time.Second)
+		if err == nil && json.Unmarshal(page, &status) == nil && status.Partitions.Moving == 0 {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%d partitions are still moving: %w", status.Partitions.Moving, ctx.Err())
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
 }

@@ -25,7 +25,7 @@ func (w *WAL) Fault() Fault {
 	return Fault{"kill all and damage a WAL", true, 0, time.Second, func(s *strike) error {
 		ctx, cancel := context.WithTimeout(s.ctx, recoveryMax)
 		defer cancel()
-		healthy := s.cluster.Operate(ctx, "status", "--check") == nil
+		healthy := s.awaitAllCopies(ctx) == nil
 		if err := s.cluster.Kill(); err != nil {
 			return err
 		}
