@@ -59,6 +59,7 @@ type sim struct {
 	maxBatch int
 	d1       bool
 	eio      bool      // a fault was injected: the directory may fail
+	badRead  bool      // a read may be about to fail
 	tight    bool      // the disk runs full now and then
 	forger   bool      // some producers forge commits
 	shards   bool      // there are several, at each opening as many as chance wants
@@ -585,6 +586,7 @@ func (s *sim) armFault(within int) {
 	left := 1 + s.rng.IntN(within)
 	short := s.rng.IntN(3) == 0
 	reads := s.rng.IntN(4) == 0
+	s.badRead = reads
 	reason := syscall.EIO
 	if !reads && s.rng.IntN(2) == 0 {
 		reason = []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT}[s.rng.IntN(2)]
@@ -611,7 +613,7 @@ func (s *sim) disarm() {
 	s.disk.CutAfter(0, nil)
 	s.mend()
 	s.disk.SetCapacity(1 << 40)
-	s.eio = false
+	s.eio, s.badRead = false, false
 }
 
 func (s *sim) run(cycles, steps int) {

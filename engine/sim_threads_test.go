@@ -38,7 +38,8 @@ func (s *sim) meanwhile(w window.ID) {
 		case n < 4:
 			s.append()
 		case n < 6:
-			if m, l := s.pick(); m != nil {
+			// A read that fails is repeated under the log's write lock, which this goroutine may be holding.
+			if m, l := s.pick(); m != nil && (moves || !s.badRead) {
 				s.readSome(m, l)
 			}
 		case n < 9:
