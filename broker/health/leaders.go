@@ -114,6 +114,8 @@ func afterStop(node int32, s membership.StoppedReplica) string {
 	if s.Leader < 0 {
 		return fmt.Sprintf("To keep its records, restart node %d while the former leader stays down, and run %s", node, elect)
 	}
-	return fmt.Sprintf("To keep its records, stop node %d and any other node in the ISR, restart node %d, and run %s, which gives up the records that node %[1]d has taken since",
-		s.Leader, node, elect)
+	// The other in-sync replicas must stop being eligible, but their nodes may be needed for the quorum.
+	return fmt.Sprintf("To keep its records instead of those that node %[1]d has taken since: millrace config set topic:%[3]s min.insync.replicas=1; "+
+		"millrace topic reassign %[3]s --replicas %[4]d:%[1]d,%[2]d --wait; stop node %[1]d; restart node %[2]d; %[5]s; start node %[1]d. "+
+		"Then restore the replicas and the setting", s.Leader, node, s.Topic, s.Partition, elect)
 }

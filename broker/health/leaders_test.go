@@ -40,7 +40,7 @@ func TestStoppedReplicasAreNamedWithTheirReason(t *testing.T) {
 	}}
 	got := Problems(s, now)
 	if len(got) != 3 || got[0] != "the replica of a:1 on node 2 serves nothing: a bad batch. Restart node 2" ||
-		!strings.Contains(got[1], "stop node 3") || !strings.Contains(got[1], "records that node 3 has taken since") || !strings.HasPrefix(got[2], "1 more") {
+		!strings.Contains(got[1], "reassign b --replicas 0:3,2 --wait; stop node 3; restart node 2;") || !strings.Contains(got[1], "node 3 has taken since") || !strings.HasPrefix(got[2], "1 more") {
 		t.Errorf("%q", got)
 	}
 }

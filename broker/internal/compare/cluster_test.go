@@ -127,7 +127,7 @@ func TestWaitEndsAndTheStatusNamesTheWayBack(t *testing.T) {
 	eventually.True(t, "the warning", func() bool { return strings.Contains(log.String(), "this broker leads with its own records") })
 	f.Start(nil, 2)
 	line := awaitProblem(f, 1, "the replica of t:0 on node 2 serves nothing")
-	if !strings.Contains(line, "records below 30 are committed") || !strings.Contains(line, "restart node 2, and run millrace topic elect-leader t --unclean --partitions 0") {
+	if !strings.Contains(line, "records below 30 are committed") || !strings.Contains(line, "--replicas 0:3,2 --wait; stop node 3; restart node 2; millrace topic elect-leader t --unclean --partitions 0") {
 		t.Fatal(line)
 	}
 }
