@@ -19,6 +19,8 @@ func (s *Shard) tendSlabs(quit <-chan struct{}) {
 		numa.Bind(s.cpus)
 	}
 	var look <-chan time.Time
+	var grown time.Time // when the cache last got a slab
+	var rest time.Duration
 	for {
 		select {
 		case <-quit:
@@ -31,7 +33,9 @@ func (s *Shard) tendSlabs(quit <-chan struct{}) {
 			for b := s.nextCold(); b != nil; b = s.nextCold() {
 				b.own.Populate()
 			}
-			for i := 0; i < sparesAhead && s.growCache(); i++ {
+			if began := s.e.now(); began.Sub(grown).Abs() >= rest && s.growCache() {
+				grown = s.e.now()
+				rest = growRest * min(grown.Sub(began).Abs(), spareLook)
 				if look == nil {
 					look = cadence.After(spareLook)
 				}
