@@ -29,6 +29,7 @@ type clientOptions struct {
 	notices    func() io.Writer
 	slow       bool                   // the broker may take the whole timeout for one response
 	settings   *clientconfig.Settings // out of configFile; nil: plain text, without a login
+	properties map[string]string      // all that configFile has
 }
 
 const (
@@ -91,7 +92,7 @@ func (o *clientOptions) readSettings() (err error) {
 	if o.bootstrap, err = brokerAddresses("--bootstrap-servers", o.bootstrap); err != nil || o.configFile == "" || o.settings != nil {
 		return err
 	}
-	if o.settings, err = readClientSettings(commandConfigFlag, o.configFile); err != nil || len(o.settings.Bootstrap) == 0 {
+	if o.settings, o.properties, err = readClientSettings(commandConfigFlag, o.configFile); err != nil || len(o.settings.Bootstrap) == 0 {
 		return err
 	}
 	inFile, err := brokerAddresses("bootstrap.servers in "+o.configFile, o.settings.Bootstrap)

@@ -100,11 +100,11 @@ func TestMistakesInClientSettingsAreNamed(t *testing.T) {
 		{"security.protocol=SSL\nssl.truststore.location=/nowhere", "/nowhere"},
 		{"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url"},
 	} {
-		if _, err := readClientSettings(commandConfigFlag, settingsFile(t, c.lines)); !isUsage(err) || !strings.Contains(err.Error(), c.want) {
+		if _, _, err := readClientSettings(commandConfigFlag, settingsFile(t, c.lines)); !isUsage(err) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%q: %v", c.lines, err)
 		}
 	}
-	if _, err := readClientSettings(commandConfigFlag, settingsFile(t, "client.id=x", "acks=all", "linger.ms=5", "security.providers=a.B")); err != nil {
+	if _, _, err := readClientSettings(commandConfigFlag, settingsFile(t, "client.id=x", "acks=all", "linger.ms=5", "security.providers=a.B")); err != nil {
 		t.Errorf("settings of producers: %v", err)
 	}
 }
@@ -118,7 +118,7 @@ func TestMistakesInClientSettingsShowNoSecret(t *testing.T) {
 		"security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\\\nssl.key.password=horse":     "write one of",
 		"security.protocol=SSL\nssl.keystore.location=-----BEGIN PRIVATE KEY----- horse": "belongs into ssl.keystore.key",
 	} {
-		_, err := readClientSettings(commandConfigFlag, settingsFile(t, lines))
+		_, _, err := readClientSettings(commandConfigFlag, settingsFile(t, lines))
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(strings.ToLower(err.Error()), "horse") {
 			t.Errorf("%q: %v; want %s", lines, err, want)
 		}

@@ -28,25 +28,30 @@ func newConsumeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "consume TOPIC...", GroupID: groupClient, Short: "Read records and print them", Args: atLeast(1),
 		Long: `Read records and print their values, one per line.
+` + patternsHelp + `
 
 --format takes these fields: %t topic, %p partition, %o offset, %k key, %v or %s value, %K and %S the lengths of key and value
 (-1 for null), %d time in UTC, %T timestamp in milliseconds, %h headers, %n newline, \t tab, %% a percent sign.
+%k{hex}, %v{hex}, %k{base64} and %v{base64} print binary data as text.
 
 --format json prints one object per line, which produce --format json writes back. A key or a value that is not UTF-8, of the
 record or of a header, is in base64, and "key_encoding" or "value_encoding" beside it is "base64".
 
---from and --until take start, end, an offset, -N for N records before the end, a time ('2026-01-31 12:00 UTC', or @1769860800000
+--from and --until take start, end, an offset, -N for N offsets before the end, a time ('2026-01-31 12:00 UTC', or @1769860800000
 in milliseconds), or an age (15m, 7d). --until +N is N offsets after --from. Each partition is read up to the first record at or
 after --until, which is not printed, and at most to its current end. With --until the default of --from is start.
 
-With --group or --share a record counts as consumed once it is written to the output. A program such as head reads more of a pipe
-than it shows: use --max to take a number of records.`,
+A group continues at its committed offsets: --from applies only to partitions without one. With --group or --share a record counts
+as consumed once it is written to the output. A program such as head reads more of a pipe than it shows: use --max instead.`,
 		Example: `  millrace consume orders --from -10 -e -f '%d %k %v\n'
   millrace consume orders --from 2h --until 1h --json
   millrace consume orders --group billing`,
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			c.topics, c.notices = topics, cmd.ErrOrStderr()
 			if err := c.check(cmd.Flags()); err != nil {
+				return err
+			}
+			if err := c.followSettings(o, cmd.Flags()); err != nil {
 				return err
 			}
 			w := printable.Exact(cmd.OutOrStdout())
@@ -61,10 +66,11 @@ than it shows: use --max to take a number of records.`,
 	cmd.Flags().BoolVarP(&c.exitAtEnd, "exit-at-end", "e", false, "stop at the current end offsets")
 	cmd.Flags().StringVarP(&c.group, "group", "g", "", "read as a member of this consumer group, and commit offsets")
 	cmd.Flags().StringVar(&c.share, "share", "", "take records as a member of this share group, and acknowledge each that was printed")
-	cmd.Flags().Int32VarP(&c.partition, "partition", "p", -1, "read only this partition")
+	cmd.Flags().Int32SliceVarP(&c.partitions, "partition", "p", nil, "read only these `partitions`, separated by commas; may be repeated (default: all)")
+	cmd.Flags().Lookup("partition").DefValue = "" // the help would print []
 	cmd.Flags().StringVarP(&c.format, "format", "f", "%v%n", "fields to print for each record, or json")
 	cmd.Flags().BoolVar(&c.json, "json", false, "the same as --format json")
-	cmd.Flags().BoolVar(&c.committed, "read-committed", false, "skip the records of open and aborted transactions (isolation.level=read_committed)")
+	cmd.Flags().BoolVar(&c.committed, "read-committed", false, "skip the records of open and aborted transactions (default: as isolation.level in --command-config)")
 	return cmd
 }
 
@@ -73,11 +79,12 @@ type consumer struct {
 	topics        []string
 	from, until   string
 	fromBeginning bool
+	fromGiven     bool // the command line says where to start; set by check
 	count         int64
 	exitAtEnd     bool
 	group         string
 	share         string
-	partition     int32
+	partitions    []int32 // nil: all
 	format        string
 	json          bool
 	print         recordFormat // set by check
@@ -112,30 +119,37 @@ func (c *consumer) check(flags *pflag.FlagSet) (err error) {
 		return err
 	}
 	c.exitAtEnd = c.exitAtEnd || c.until != ""
+	c.from, c.fromGiven = cmp.Or(positionSynonyms[c.from], c.from), c.fromBeginning || flags.Changed("from")
+	if slices.Equal(c.partitions, []int32{-1}) {
+		c.partitions = nil
+	}
 	switch {
 	case flags.Changed("until") && c.until == "":
 		return usagef("--until is empty: write an offset or a time")
-	case c.fromBeginning && flags.Changed("from") && c.from != "start" && c.from != "earliest":
+	case c.fromBeginning && flags.Changed("from") && c.from != "start":
 		return usagef("--from-beginning and --from %s differ: leave one out", c.from)
 	case c.fromBeginning, c.until != "" && !flags.Changed("from"):
 		c.from = "start"
 	}
 	switch {
-	case c.partition < -1:
-		return usagef("--partition %d: partitions are counted from 0", c.partition)
+	case c.partitions != nil && slices.Min(c.partitions) < 0:
+		return usagef("--partition %d: partitions are counted from 0", slices.Min(c.partitions))
 	case c.count < 0:
 		return usagef("--max %d: write how many records, or 0 for all", c.count)
 	case c.share != "":
 		return c.checkShare()
-	case c.group != "" && c.partition >= 0:
+	case c.group != "" && c.partitions != nil:
 		return usagef("the group assigns the partitions: leave --partition out")
-	case c.group != "" && !slices.Contains([]string{"start", "earliest", "end", "latest"}, c.from):
+	case c.group != "" && c.from != "start" && c.from != "end":
 		return usagef("a group continues at its committed offsets, or else at the start or the end: millrace group reset-offsets moves it to %s", c.from)
 	}
 	return nil
 }
 
 func (c *consumer) run(ctx context.Context, o *clientOptions, w io.Writer) error {
+	if err := c.expandPatterns(ctx, o); err != nil {
+		return err
+	}
 	if c.share != "" {
 		return c.runShare(ctx, o, w)
 	}
@@ -266,7 +280,7 @@ func (c *consumer) plan(ctx context.Context, o *clientOptions) (opts []kgo.Opt, 
 	}
 	if c.group != "" {
 		start := kgo.NewOffset().AtEnd()
-		if c.from == "start" || c.from == "earliest" {
+		if c.from == "start" {
 			start = kgo.NewOffset().AtStart()
 		}
 		opts = append(opts, kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(c.topics...), kgo.ConsumeResetOffset(start), kgo.AutoCommitMarks())
@@ -274,6 +288,7 @@ func (c *consumer) plan(ctx context.Context, o *clientOptions) (opts []kgo.Opt, 
 	err = o.admin(ctx, func(ctx context.Context, admin *kadm.Client) error {
 		if c.group != "" {
 			noteNewGroup(ctx, admin, c.notices, c.group, "consuming creates it")
+			c.noteCommittedOffsets(ctx, admin)
 			if !c.exitAtEnd {
 				return nil
 			}
@@ -315,9 +330,14 @@ func (c *consumer) bounds(ctx context.Context, admin *kadm.Client, from, until r
 	}
 	starts, ends = map[string]map[int32]kgo.Offset{}, map[place]int64{}
 	for _, topic := range c.topics {
+		for _, p := range c.partitions {
+			if _, exists := first.ends[topic][p]; !exists {
+				return nil, nil, fmt.Errorf("%s has no partition %d", topic, p)
+			}
+		}
 		starts[topic] = map[int32]kgo.Offset{}
 		for p, end := range first.ends[topic] {
-			if c.partition >= 0 && p != c.partition {
+			if c.partitions != nil && !slices.Contains(c.partitions, p) {
 				continue
 			}
 			at := first.find(topic, p, end.Offset)
@@ -332,9 +352,6 @@ func (c *consumer) bounds(ctx context.Context, admin *kadm.Client, from, until r
 			if stop := last.find(topic, p, base); stop > at {
 				ends[place{topic, p}] = stop
 			}
-		}
-		if len(starts[topic]) == 0 {
-			return nil, nil, fmt.Errorf("%s has no partition %d", topic, c.partition)
 		}
 	}
 	return starts, ends, errors.Join(first.check(c.notices), last.check(c.notices))

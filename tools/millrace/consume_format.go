@@ -1,8 +1,11 @@
 package main
 
 import (
+	"encoding/base64"
+	"encoding/hex"
 	"encoding/json"
 	"io"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -31,6 +34,12 @@ var formatFields = map[string]formatField{
 	"%h": headersText,
 }
 
+// formatEncodings may follow a key or a value in --format, as in rpk. Read-only.
+var formatEncodings = map[string]func([]byte) string{"{hex}": hex.EncodeToString, "{base64}": base64.StdEncoding.EncodeToString}
+
+// formatModifier matches what rpk would take for a modifier after a field.
+var formatModifier = regexp.MustCompile(`^\{[a-z][^}]*\}`)
+
 // formatEscapes are the characters that --format has an escape for.
 var formatEscapes = map[string]string{"%n": "\n", `\n`: "\n", `\t`: "\t", "%%": "%"}
 
@@ -45,7 +54,8 @@ func parseFormat(format string, notices io.Writer) (recordFormat, error) {
 		pair, length := rest[:min(2, len(rest))], 2
 		switch {
 		case formatFields[pair] != nil:
-			parts = append(parts, formatFields[pair])
+			field, used := modifiedField(pair, rest[length:], notices)
+			parts, length = append(parts, field), length+used
 		case formatEscapes[pair] != "":
 			literal(formatEscapes[pair])
 		case len(pair) == 2 && pair[0] == '%' && pair[1] <= unicode.MaxASCII && unicode.IsLetter(rune(pair[1])):
@@ -67,6 +77,19 @@ func parseFormat(format string, notices io.Writer) (recordFormat, error) {
 		}
 		return nil
 	}, nil
+}
+
+// modifiedField returns a field with the encoding at the beginning of the text after it, and the length of that encoding's name.
+func modifiedField(name, after string, notices io.Writer) (formatField, int) {
+	field, modifier := formatFields[name], formatModifier.FindString(after)
+	encode := formatEncodings[modifier]
+	if encode != nil && (name == "%k" || name == "%v" || name == "%s") {
+		return func(r *kgo.Record) string { return encode([]byte(field(r))) }, len(modifier)
+	}
+	if modifier != "" {
+		notef(notices, "%s after %s in --format is printed as text: only {hex} and {base64} change a field, and only %%k and %%v", modifier, name)
+	}
+	return field, 0
 }
 
 // lengthText returns the length of a key or a value, and -1 for null.

@@ -20,10 +20,12 @@ func (c *consumer) checkShare() error {
 	switch {
 	case c.group != "":
 		return usagef("--share and --group name two groups: leave one out")
-	case c.partition >= 0:
+	case c.partitions != nil:
 		return usagef("the broker assigns the partitions of a share group: leave --partition out")
 	case c.from != "end" || c.exitAtEnd || c.committed:
 		return usagef("--share continues at the group's offsets: leave --from, --until, --exit-at-end and --read-committed out (the group's settings share.auto.offset.reset and share.isolation.level decide: millrace config set %s share.auto.offset.reset=earliest)", quoted("group:"+c.share))
+	case c.fromGiven:
+		notef(c.notices, "--from has no effect with --share, which continues at the group's offsets")
 	}
 	return nil
 }

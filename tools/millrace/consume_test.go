@@ -65,6 +65,7 @@ func TestFormats(t *testing.T) {
 	r := &kgo.Record{Topic: "t", Value: []byte("välue"), Timestamp: time.UnixMilli(1798290000007)}
 	for format, want := range map[string]string{
 		`%k %s\n`: " välue\n", "%K %S": "-1 6", "%d %T": "2026-12-26T13:00:00.007Z 1798290000007", `100% ä%%s\x %`: `100% ä%s\x %`,
+		"%v{hex} %s{base64}%k{hex}.": "76c3a46c7565 dsOkbHVl.", `{"%t":%o}{%p}`: `{"t":0}{0}`,
 	} {
 		var out, notices strings.Builder
 		write, err := parseFormat(format, &notices)
@@ -75,6 +76,9 @@ func TestFormats(t *testing.T) {
 	var notices strings.Builder
 	if _, err := parseFormat("%v %z", &notices); !isUsage(err) || !strings.Contains(err.Error(), "no %z") {
 		t.Errorf("an unknown letter: %v", err)
+	}
+	if _, err := parseFormat("%v{unpack[q]}", &notices); err != nil || !strings.Contains(notices.String(), "printed as text") {
+		t.Errorf("an unknown modifier: %v, %q", err, &notices)
 	}
 	if _, err := parseFormat("jsno", &notices); err != nil || !strings.Contains(notices.String(), "is not json") {
 		t.Errorf("a format without fields: %v, %q", err, &notices)

@@ -107,7 +107,7 @@ func (o *mirrorStart) request(cmd *cobra.Command) (_ *api.Start, err error) {
 func (o *mirrorStart) readSource(s *api.Start, hasFrom bool) error {
 	from := o.from
 	if o.configFile != "" {
-		settings, err := readClientSettings("--from-config", o.configFile)
+		settings, _, err := readClientSettings("--from-config", o.configFile)
 		if err != nil {
 			return err
 		}

@@ -28,14 +28,17 @@ type resetTarget struct {
 	notice     string                                // says how an ambiguous time was read; mostly empty
 }
 
+// positionSynonyms has the words of Kafka's tools, kcat and rpk for the start and the end of a partition. Read-only.
+var positionSynonyms = map[string]string{"earliest": "start", "beginning": "start", "oldest": "start", "latest": "end", "newest": "end"}
+
 // parseReset reads the value of a flag that takes an offset or a time.
 func parseReset(flag, text string, now time.Time) (resetTarget, error) {
 	t := resetTarget{flag: flag, text: text}
 	n, notNumber := strconv.ParseInt(text, 10, 64)
 	switch {
-	case text == "start" || text == "earliest":
+	case text == "start" || positionSynonyms[text] == "start":
 		t.offset = func(start, _, _ int64) int64 { return start }
-	case text == "end" || text == "latest":
+	case text == "end" || positionSynonyms[text] == "end":
 		t.offset = func(_, end, _ int64) int64 { return end }
 	case notNumber == nil && (text[0] == '+' || text[0] == '-'):
 		t.relative = true

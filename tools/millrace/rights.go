@@ -258,7 +258,7 @@ func loginOf(cmd *cobra.Command) string {
 	if file == "" {
 		return clientconfig.Anonymous
 	}
-	settings, err := readClientSettings(commandConfigFlag, file)
+	settings, _, err := readClientSettings(commandConfigFlag, file)
 	if err != nil {
 		return "" // it was changed meanwhile
 	}

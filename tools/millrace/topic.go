@@ -3,6 +3,9 @@ package main
 import (
 	"context"
 	"errors"
+	"io"
+	"maps"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -61,19 +64,18 @@ func newTopicCreate(o *clientOptions) *cobra.Command {
 func newTopicList(o *clientOptions) *cobra.Command {
 	var internal, asJSON bool
 	cmd := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List topics", Args: noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		Use: "list [TOPIC...]", Aliases: []string{"ls"}, Short: "List topics",
+		Long:    "List all topics, or the named ones.\n" + patternsHelp,
+		Example: "  millrace topic list 'orders-*' '!*-test'",
+		RunE: func(cmd *cobra.Command, patterns []string) error {
 			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
 				topics, err := admin.ListTopicsWithInternal(ctx)
 				if err != nil {
 					return err
 				}
 				t := newTable("TOPIC", "PARTITIONS", "REPLICAS")
-				for _, d := range topics.Sorted() {
-					if d.IsInternal && !internal {
-						continue
-					}
-					t.row(d.Topic, len(d.Partitions), d.Partitions.NumReplicas())
+				for _, name := range listedTopics(topics, patterns, internal, cmd.ErrOrStderr()) {
+					t.row(name, len(topics[name].Partitions), topics[name].Partitions.NumReplicas())
 				}
 				return t.write(cmd.OutOrStdout(), asJSON)
 			})
@@ -82,6 +84,19 @@ func newTopicList(o *clientOptions) *cobra.Command {
 	cmd.Flags().BoolVar(&internal, "internal", false, "include internal topics")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
+}
+
+// listedTopics returns the topics that topic list shows, in order.
+func listedTopics(topics kadm.TopicDetails, patterns []string, internal bool, notices io.Writer) []string {
+	names := slices.Sorted(maps.Keys(topics))
+	if len(patterns) == 0 {
+		return slices.DeleteFunc(names, func(name string) bool { return topics[name].IsInternal && !internal })
+	}
+	selected := matchTopics(patterns, names, notices)
+	if internal && !slices.ContainsFunc(selected, func(name string) bool { return topics[name].IsInternal }) {
+		notef(notices, "--internal adds nothing here: a pattern selects internal topics if it begins with two underscores")
+	}
+	return selected
 }
 
 func newTopicAddPartitions(o *clientOptions) *cobra.Command {
