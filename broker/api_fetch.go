@@ -17,8 +17,6 @@ import (
 // and an oversized first batch, must fit Kafka's 32-bit size field.
 const fetchBytesMax = 1 << 30
 
-const fetchPartitionsMax = fetch.PartitionsMax
-
 func (b *Broker) newFetchHandler() *fetch.Handler {
 	return fetch.New(fetch.Options{
 		Env: fetchEnv{b.view, b}, NodeID: b.nodeID, Config: b.conf, Logger: b.log, Clock: b.clock, Partitions: b.partitions, Workers: b.workers,

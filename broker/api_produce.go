@@ -1,320 +1,169 @@
 package broker
 
 import (
-	"errors"
+	"context"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"millrace/broker/errcode"
-	"millrace/broker/internal/check"
-	"millrace/broker/producers"
-	"millrace/broker/quota"
+	"millrace/broker/acl"
+	"millrace/broker/internal/produce"
+	"millrace/broker/mirror/copier"
 	"millrace/broker/replica"
-	"millrace/broker/request"
+	"millrace/broker/route"
+	"millrace/broker/txn"
 	"millrace/broker/view"
 	"millrace/broker/wire"
+	"millrace/engine"
 	"millrace/engine/batch"
 	"millrace/netpoll"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Produce, versions 3-13 (13: topic ids instead of names). Records are checked in the frame, and the engine copies them
-// once, as the client sent them, unless the topic's compression.type asks for another codec. With acks=1 the answer
-// waits for this broker's flush, with acks=all for the high watermark. A request with acks=0 gets no answer, and an error
-// closes the connection, as in Kafka.
-
-// produceRequest is one Produce request in progress. It is pooled. It keeps its frame until its last batch is appended,
-// and is in its connection's check.Line for as long. It is parked, with its connection paused, while its next partition waits
-// for anything but a checker.
-type produceRequest struct {
-	b        *Broker
-	s        *session
-	conn     *netpoll.Conn
-	slot     netpoll.Slot
-	came     time.Duration // arrival, a reading of Loop.Time
-	version  int16
-	corr     int32
-	acks     int16
-	wait     replica.Acks
-	frame    netpoll.Frame
-	lag      view.CatchUp
-	refuse   int16            // error for every partition; 0 if there is none
-	payer    *quota.Client    // see session
-	throttle time.Duration    // how long the client has to wait for its quotas
-	trace    *producers.Trace // nil unless the producers are watched
-
-	transactionalID string // empty if the request has none
-	producer        int64  // producer id of the transactional batches so far; batch.NoProducerID if there were none
-	admitted        []admittedPartition
-
-	reader  wire.ProduceReader
-	job     check.Job
-	topics  []produceTopic
-	mu      sync.Mutex // guards results, because Acked may set an error on another thread
-	results []wire.ProduceResult
-	part    wire.ProducePartition
-	again   bool         // part has been read but not appended yet
-	staged  *stagedBatch // part, if it is a large batch that stage has prepared
-	parked  bool
-	failed  bool // some partition failed
-	broken  bool // the request is malformed and gets no answer
-	// pending counts the partitions that wait for their acknowledgement, plus one until Append has read the whole request.
-	// The step that brings it to zero finishes the request.
-	pending atomic.Int32
+func (b *Broker) newProduceHandler() *produce.Handler {
+	return produce.New(produce.Options{
+		Env: &produceEnv{b.view, b}, Clock: b.clock, Partitions: b.partitions, Checkers: b.checkers, CommitBatchBytes: b.dirs.Home().CommitBatchBytes(),
+	})
 }
 
-type produceTopic struct {
-	name  string
-	id    [16]byte
-	first int // index of its first result
-	parts *replica.Topic
-	write verdict // whether the client may write to it
-}
-
-var producePool = sync.Pool{New: func() any { return new(produceRequest) }}
-
-// produce starts a Produce request on the connection's loop.
+// produce passes a Produce request to package produce.
 func (b *Broker) produce(s *session, f netpoll.Frame, body []byte, version int16, corr int32) {
 	b.requests[kmsg.Produce].Add(s.conn.Loop(), 1)
-	p := producePool.Get().(*produceRequest)
-	h, err := p.reader.Reset(body, version)
-	if err != nil {
-		f.Release()
+	if s.producer == nil {
+		s.producer = newProduceConn(b, s)
+	}
+	if err := b.produces.Handle(s.producer.client, &produce.Request{Frame: f, Body: body, Version: version, CorrelationID: corr, Payer: s.payer}); err != nil {
 		s.conn.Close(fmt.Errorf("request Produce version %d: %w", version, err))
-		return
 	}
-	s.enter(producing)
-	p.b, p.s, p.conn, p.slot, p.came = b, s, s.conn, s.conn.Begin(), s.conn.Loop().Time()
-	p.version, p.corr, p.acks, p.frame, p.lag = version, corr, h.Acks, f, view.CatchUp{}
-	p.topics, p.results = p.topics[:0], p.results[:0]
-	p.again, p.parked, p.failed, p.broken, p.refuse = false, false, false, false, 0
-	if p.payer, p.throttle = s.payer, 0; p.payer != nil {
-		p.throttle = p.payer.Produced(len(f.Data), b.clock.Elapsed())
-		s.slow(p.throttle)
-	}
-	if b.producers.Watched() {
-		p.beginTrace()
-	}
-	p.nameTransaction(h.TransactionalID)
-	p.wait = replica.Acks{All: h.Acks == -1}
-	switch {
-	case !p.wait.All:
-	case h.TimeoutMillis > 0:
-		p.wait.Deadline = int64(b.clock.Elapsed()) + int64(h.TimeoutMillis)*int64(time.Millisecond)
-	default:
-		p.wait.AtOnce = true
-	}
-	p.pending.Store(1)
-	b.renewRights(s)
-	if h.Acks < -1 || h.Acks > 1 {
-		p.refuse = errcode.InvalidRequiredAcks
-	}
-	p.job.Sender = p.sender()
-	s.line.Enter(&p.job, p)
 }
 
-// nameTransaction sets the request's transactional id. A producer uses the same one for all its requests, so the session
-// keeps the string, and only the first request allocates.
-func (p *produceRequest) nameTransaction(id []byte) {
-	p.transactionalID, p.producer, p.admitted = "", batch.NoProducerID, p.admitted[:0]
-	if len(id) == 0 {
-		return
-	}
-	if p.s.transactionalID != string(id) {
-		p.s.transactionalID = string(id)
-	}
-	p.transactionalID = p.s.transactionalID
+// produceEnv implements produce.Env.
+type produceEnv struct {
+	*view.View
+	b *Broker
 }
 
-// Append implements check.Request. It appends the partitions in order, until one has to wait.
-func (p *produceRequest) Append() (done bool) {
-	p.trace.Resume()
-	if p.s.abandoned {
-		p.broken = true
-		return true
+func (e *produceEnv) Level() uint16    { return e.Image().Level }
+func (e *produceEnv) CutOff() bool     { return e.Referrals().Active() }
+func (e *produceEnv) GoStage(f func()) { e.b.stagers.Go(func(context.Context) { f() }) }
+
+func (e *produceEnv) CatchUp(c *view.CatchUp, name string, id [16]byte, index int32) (later func(ready func())) {
+	wait := e.Behind(c, name, id, index)
+	if wait == nil {
+		return nil
 	}
-	for p.again || p.reader.Next(&p.part) {
-		if !p.again {
-			if len(p.results) == producePartitionsMax {
-				p.giveUp(errTooManyPartitions)
-				break
-			}
-			p.enter()
-			p.trace.Sent(p.part.Records)
-		}
-		if p.again = !p.appendPart(); p.again {
-			return false
-		}
+	return func(ready func()) {
+		e.b.workers.Await(func(ctx context.Context) {
+			wait(ctx)
+			ready()
+		})
 	}
-	if err := p.reader.Err(); err != nil {
-		p.giveUp(err)
+}
+
+func (e *produceEnv) AskTransaction(q txn.Question, done func(route.Confirmation)) {
+	e.b.coordinators.Router().AskTransaction(q, done)
+}
+
+func (e *produceEnv) Forward(p *replica.Partition, h batch.Header, b []byte, done func(copier.Outcome)) {
+	e.b.mirrors.Forward(p, h, b, done)
+}
+
+// produceConn implements produce.Conn for a session.
+type produceConn struct {
+	b      *Broker
+	s      *session
+	loop   *netpoll.Loop
+	client *produce.Client
+}
+
+func newProduceConn(b *Broker, s *session) *produceConn {
+	c := &produceConn{b: b, s: s, loop: s.conn.Loop()}
+	c.client = b.produces.NewClient(c, &b.checkTurns[c.loop.Index()])
+	return c
+}
+
+func (c *produceConn) NewResponse() produce.Response { return c.loop.NewResponse() }
+func (c *produceConn) End()                          { c.s.leave() }
+func (c *produceConn) Pause()                        { c.s.hold() }
+func (c *produceConn) Resume()                       { c.s.letGo() }
+func (c *produceConn) Throttle(d time.Duration)      { c.s.slow(d) }
+func (c *produceConn) Close(reason error)            { c.s.conn.Close(reason) }
+func (c *produceConn) Post(t netpoll.Task)           { c.loop.Post(t) }
+
+func (c *produceConn) Begin() produce.Ticket {
+	c.s.enter(producing)
+	c.b.renewRights(c.s)
+	return produce.Ticket{Slot: c.s.conn.Begin(), Arrival: c.loop.Time()}
+}
+
+func (c *produceConn) Reply(t produce.Ticket, r produce.Response) {
+	if r == nil {
+		c.s.conn.Skip(t.Slot)
+		return
 	}
+	c.s.conn.Reply(t.Slot, r.(*netpoll.Response))
+	c.loop.Answered(latencyProduce, t.Arrival)
+}
+
+func (c *produceConn) Appends(l *engine.Log) (driver int) {
+	d := driverOf(l)
+	c.b.appends(c.loop, d)
+	return d.index
+}
+
+func (c *produceConn) PostFromDriver(t netpoll.Task, driver int) bool {
+	d := c.b.drivers[driver]
+	if d.loop == c.loop {
+		return false
+	}
+	d.outbox.Add(c.loop, t)
 	return true
 }
 
-// Appended implements check.Request.
-func (p *produceRequest) Appended() {
-	p.frame.Release()
-	p.frame = netpoll.Frame{}
-	if p.pending.Add(-1) == 0 {
-		p.finish()
+func (c *produceConn) PostWith(t netpoll.Task, with *replica.Collection) {
+	if with.Outbox == nil {
+		with.Outbox = c.b.net.NewOutbox()
 	}
+	with.Outbox.(*netpoll.Outbox).Add(c.loop, t)
 }
 
-// producePartitionsMax limits the partitions of a request. A partition without records takes only six bytes there, but
-// much more in produceRequest.
-const producePartitionsMax = 100_000
-
-var errTooManyPartitions = fmt.Errorf("%w: Produce may have at most %d partitions, and Fetch %d", wire.ErrMalformed, producePartitionsMax, fetchPartitionsMax)
-
-// giveUp closes the connection of a malformed request. Batches before the damage stay appended. The client gets no
-// answer, so it cannot assume either outcome.
-func (p *produceRequest) giveUp(err error) {
-	p.s.abandon(fmt.Errorf("request Produce version %d: %w", p.version, err))
-	p.broken = true
-}
-
-// resultBits is how many low bits of the tag of a waiting batch have the index of its result, which is below
-// producePartitionsMax. The others have the index of its shard's driver.
-const resultBits = 20
-
-// Acked implements replica.AckWaiter.
-//
-// Invariant: the request is answered once, on its loop, after its last batch was acknowledged. A driver calls Acked only
-// from Observer.Progress, which Notified follows, so nothing stays in its outbox. The outbox can only delay an answer, and
-// the slots of the connection keep the answers in order.
-func (p *produceRequest) Acked(tag int, err error, driver bool) {
-	if err != nil {
-		p.mu.Lock()
-		p.results[tag&(1<<resultBits-1)].ErrorCode = request.CodeOf(err) // no other field: the loop may still be writing them
-		p.mu.Unlock()
-		p.s.refused.FailedAfterAppend()
-	}
-	if p.pending.Add(-1) != 0 {
-		return
-	}
-	switch loop, d := p.conn.Loop(), p.b.drivers[tag>>resultBits]; {
-	case !driver:
-		loop.Post(p)
-	case d.loop != loop:
-		d.outbox.Add(loop, p)
+func (c *produceConn) CheckWrite(t *replica.Topic, name string, byID bool) produce.Permission {
+	switch c.b.topicVerdict(c.s, acl.Write, t, name, byID) {
+	case granted:
+		return produce.Granted
+	case refused:
+		return produce.Denied
 	default:
-		p.finish()
+		return produce.Unknown
 	}
 }
 
-// AckedInto implements replica.CollectedWaiter.
-func (p *produceRequest) AckedInto(c *replica.Collection) {
-	if p.pending.Add(-1) != 0 {
-		return
-	}
-	if c.Outbox == nil {
-		c.Outbox = p.b.net.NewOutbox()
-	}
-	c.Outbox.(*netpoll.Outbox).Add(p.conn.Loop(), p)
+func (c *produceConn) CheckTransact(id string) bool {
+	return c.b.sessionMay(c.s, acl.Write, acl.TransactionalID, id)
 }
 
-// Run implements netpoll.Task. It answers a finished request on the connection's loop.
-func (p *produceRequest) Run() {
-	work := p.b.clock.Effort(p.payer)
-	p.finish()
-	work.End()
+func (c *produceConn) MayWrite(t *replica.Topic) bool {
+	return c.s.topics.verdict(acl.Write, t, t.Name, false) != refused
 }
 
-// settled reports whether a step has ended, which is so if it has returned no later. Otherwise it parks the request until
-// later calls ready. The partition may have left this broker by then.
-func (p *produceRequest) settled(later func(ready func())) bool {
-	if later == nil {
-		return true
-	}
-	p.parked = true
-	p.s.hold()
-	later(p.resume)
-	return false
+func (c *produceConn) MayTransact(id string) bool {
+	return c.s.topics.allows(acl.Write, acl.TransactionalID, id)
 }
 
-// resume ends the wait of the request. Any goroutine may call it.
-func (p *produceRequest) resume() { p.conn.Loop().Post((*resumedProduce)(p)) }
-
-type resumedProduce produceRequest
-
-// Run implements netpoll.Task.
-func (p *resumedProduce) Run() {
-	work := p.b.clock.Effort(p.payer)
-	if p.parked {
-		p.parked = false
-		defer p.s.letGo()
-	}
-	p.job.Resume() // afterwards p may be back in the pool
-	work.End()
+func (c *produceConn) Leader(topic string, id [16]byte, index int32, nodes []wire.NodeEndpoint) (leader, epoch int32, more []wire.NodeEndpoint) {
+	hints := leaderHints{listener: c.s.listener, client: c.s.client(), nodes: nodes}
+	leader, epoch = hints.of(c.b, topic, id, index)
+	return leader, epoch, hints.nodes
 }
 
-// finish answers the request and returns it to the pool. It must run on the connection's loop.
-func (p *produceRequest) finish() {
-	switch {
-	case p.broken:
-		p.conn.Skip(p.slot)
-	case p.acks == 0:
-		p.conn.Skip(p.slot)
-		if p.failed {
-			// The producer expects no answer, so this is the only signal.
-			p.s.abandon(errAcksZero)
-		}
-	default:
-		if p.payer.Timed() {
-			late := p.payer.Overtime(p.b.clock.Elapsed())
-			p.s.slow(late)
-			p.throttle = max(p.throttle, late)
-		}
-		resp := p.conn.Loop().NewResponse()
-		resp.Commit(p.encode(resp.Buffer()))
-		if p.conn.Reply(p.slot, resp); p.disconnects() {
-			p.conn.Close(errOldMetadata)
-		}
-		p.conn.Loop().Answered(latencyProduce, p.came)
-	}
-	if p.trace != nil {
-		p.endTrace()
-	}
-	p.s.leave()
-	p.b, p.s, p.conn, p.payer = nil, nil, nil, nil
-	for i := range p.topics {
-		p.topics[i] = produceTopic{}
-	}
-	p.part, p.reader = wire.ProducePartition{}, wire.ProduceReader{}
-	if cap(p.results) <= 4096 { // do not pool the memory of a rare, very large request
-		producePool.Put(p)
-	}
+func (c *produceConn) Refer(topic string, index int32) bool {
+	return c.b.view.Refer(c.s.client(), topic, index)
 }
 
-var errAcksZero = errors.New("a batch sent with acks=0 could not be appended")
-
-func (p *produceRequest) encode(b []byte) []byte {
-	flexible := wire.ProduceFlexible(p.version)
-	b = wire.AppendResponseHeader(b, p.corr, flexible)
-	b = wire.AppendCount(b, flexible, len(p.topics))
-	hints := leaderHints{listener: p.s.listener, client: p.s.client()}
-	for i := range p.topics {
-		t := &p.topics[i]
-		end := len(p.results)
-		if i+1 < len(p.topics) {
-			end = p.topics[i+1].first
-		}
-		b = wire.AppendProduceTopic(b, p.version, t.name, t.id, end-t.first)
-		for j := t.first; j < end; j++ {
-			r := &p.results[j]
-			if r.ErrorCode != errcode.None {
-				r.BaseOffset = -1
-			}
-			if r.ErrorCode == errcode.NotLeaderOrFollower {
-				r.LeaderID, r.LeaderEpoch = hints.of(p.b, t.name, t.id, r.Partition)
-			}
-			b = wire.AppendProduceResult(b, p.version, r)
-		}
-		b = wire.AppendNoTags(b, flexible)
+func (c *produceConn) Disconnect(code int16, topic string, id [16]byte, index int32) bool {
+	closes := c.b.disconnects(code, topic, id, index)
+	if closes {
+		c.s.conn.Close(errOldMetadata)
 	}
-	return wire.AppendProduceEnd(b, p.version, throttleMillis(p.throttle), hints.nodes)
+	return closes
 }

@@ -19,6 +19,7 @@ import (
 	"millrace/broker/internal/check"
 	"millrace/broker/internal/fetch"
 	"millrace/broker/internal/heal"
+	"millrace/broker/internal/produce"
 	"millrace/broker/listener"
 	"millrace/broker/logging"
 	"millrace/broker/membership"
@@ -77,6 +78,7 @@ type Broker struct {
 	certificates *certwatch.Watcher
 	listeners    *listener.Set
 	fetches      *fetch.Handler
+	produces     *produce.Handler
 	logins       *listener.Logins
 	telemetry    *telemetry.Receiver
 	shares       *delivery.Shares

@@ -16,7 +16,7 @@
 //
 // # Life of a produce request
 //
-// The event loop delivers the frame to OnFrame. The request is read in place. Each batch is checked (length, CRC-32C,
+// The event loop delivers the frame to OnFrame, and internal/produce reads it in place. Each batch is checked (length, CRC-32C,
 // counts, timestamps), by the loop or by the checkers of internal/check. On the loop, and in the order of its connection,
 // it then gets its offsets under the engine's lock and is copied into the open commit. At the end of the
 // turn the loop submits the commit. After the flush the shard calls Partition.Progress, which moves the high watermark
@@ -99,7 +99,7 @@
 // A client may learn from one broker that another one leads before that broker has applied the same metadata. Its
 // requests then wait, for seconds at most, until the metadata is applied (view.Behind). A Produce request is parked, so
 // that later batches cannot overtake it. A broker that has just lost a partition refuses at once. After a refused batch,
-// the producer's later batches for the partition are refused too, until it sends the first one again (refusals.go).
+// the producer's later batches for the partition are refused too, until it sends the first one again (internal/inflight).
 //
 // # Rights
 //

@@ -8,6 +8,7 @@ import (
 	"millrace/broker/acl"
 	"millrace/broker/auth"
 	"millrace/broker/internal/check"
+	"millrace/broker/internal/produce"
 	"millrace/broker/replica"
 	"millrace/broker/share"
 	"millrace/broker/share/delivery"
@@ -25,7 +26,7 @@ const (
 	LatencyProduce       = latencyProduce
 	LoopBytesMax         = check.LoopBytesMax
 	MaxLargeTokens       = maxLargeTokens
-	ProducePartitionsMax = producePartitionsMax
+	ProducePartitionsMax = produce.PartitionsMax
 	ShareThrottleMax     = shareThrottleMax
 	WorkersMax           = workersMax
 )

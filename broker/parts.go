@@ -75,7 +75,7 @@ func (b *Broker) openHandlers(img *raft.Image) {
 		NodeID: b.nodeID, Config: b.conf, Logger: b.log, Now: b.now, View: b.view, Meta: b.meta, Partitions: b.partitions, Workers: b.workers,
 		Create: b.admin.CreateDeadLetterTopic,
 	})
-	b.fetches = b.newFetchHandler()
+	b.fetches, b.produces = b.newFetchHandler(), b.newProduceHandler()
 	b.shares = delivery.New(b.shareOptions())
 }
 

@@ -28,28 +28,17 @@ func (b *Broker) watchProducers(ctx context.Context, length time.Duration) (repo
 	return report, err
 }
 
-// beginTrace follows a request that arrives while the producers are watched.
-func (p *produceRequest) beginTrace() {
-	s, r := p.s, wire.NewReader(p.frame.Data)
+// Trace implements produce.Conn.
+func (c *produceConn) Trace(frame []byte, version, acks int16, throttle time.Duration) *producers.Trace {
+	if !c.b.producers.Watched() {
+		return nil
+	}
+	s, r := c.s, wire.NewReader(frame)
 	if id := wire.ReadHeaderStart(&r).ClientID; s.clientID != string(id) {
 		s.clientID = string(id)
 	}
-	p.trace = p.b.producers.Begin(producers.Request{
+	return c.b.producers.Begin(producers.Request{
 		Client:     producers.Client{ClientID: s.clientID, User: s.principal.Name, Host: s.host, Software: s.software, Version: s.softwareVersion},
-		Connection: s.conn.ID(), Loop: s.conn.Loop().Index(), Version: p.version, Acks: p.acks, InFlight: s.under, Throttle: p.throttle,
+		Connection: s.conn.ID(), Loop: c.loop.Index(), Version: version, Acks: acks, InFlight: s.under, Throttle: throttle,
 	})
-}
-
-// endTrace passes the results of a finished request to its trace.
-func (p *produceRequest) endTrace() {
-	at := -1
-	for i := range p.results {
-		for at+1 < len(p.topics) && p.topics[at+1].first <= i {
-			at++
-		}
-		t, r := &p.topics[at], &p.results[i]
-		p.trace.Result(i, t.name, t.parts, r.Partition, r.ErrorCode)
-	}
-	p.trace.End()
-	p.trace = nil
 }

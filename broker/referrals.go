@@ -2,11 +2,9 @@ package broker
 
 import (
 	"errors"
-	"slices"
 
 	"millrace/broker/errcode"
 	"millrace/broker/replica/referral"
-	"millrace/broker/wire"
 	"millrace/raft"
 )
 
@@ -35,19 +33,4 @@ func (b *Broker) disconnects(code int16, name string, id [16]byte, index int32) 
 	default:
 		return false
 	}
-}
-
-// disconnects is Broker.disconnects for all results of a request.
-func (p *produceRequest) disconnects() bool {
-	if !p.b.view.Referrals().Active() {
-		return false
-	}
-	results := p.results
-	for _, t := range slices.Backward(p.topics) {
-		if slices.ContainsFunc(results[t.first:], func(r wire.ProduceResult) bool { return p.b.disconnects(r.ErrorCode, t.name, t.id, r.Partition) }) {
-			return true
-		}
-		results = results[:t.first]
-	}
-	return false
 }

@@ -14,7 +14,6 @@ import (
 	"millrace/broker/audit"
 	"millrace/broker/auth"
 	"millrace/broker/errcode"
-	"millrace/broker/internal/check"
 	"millrace/broker/quota"
 	"millrace/broker/replica/referral"
 	"millrace/broker/request"
@@ -48,13 +47,9 @@ type session struct {
 	slowEnd   netpoll.Timer
 	turn      quota.Turn // may be used by any goroutine
 
-	line      *check.Line
-	abandoned bool // see abandon
-	holds     int  // calls of hold without letGo; the connection is paused while there are any
-	refused   refusals
+	holds     int                 // calls of hold without letGo; the connection is paused while there are any
 	referrals referral.Connection // may be used by any goroutine
-	// transactionalID is that of the newest Produce request that has one.
-	transactionalID string
+	producer  *produceConn        // nil before the first Produce
 
 	// under counts the requests in progress that a later one may have to wait for.
 	//
@@ -78,13 +73,6 @@ func (s *session) letGo() {
 	if s.holds--; s.holds == 0 {
 		s.conn.Resume()
 	}
-}
-
-// abandon closes the connection because of a Produce request. The requests that were read behind it append nothing. After any
-// other close they still do: a producer with acks=0 may leave as soon as it has sent them.
-func (s *session) abandon(reason error) {
-	s.abandoned = true
-	s.conn.Close(reason)
 }
 
 // enter counts a request that later ones may have to wait for. leave must be called when it has been answered.
@@ -125,7 +113,6 @@ func (b *Broker) OnOpen(c *netpoll.Conn) {
 	addr := c.RemoteAddr().Addr().Unmap()
 	s := &session{conn: c, host: addr.String(), addr: addr, listener: b.listeners.Name(c.Listener()), principal: auth.Anonymous}
 	s.controller = s.listener == b.conf.ControllerListener()
-	s.line = b.checkers.NewLine(&b.checkTurns[c.Loop().Index()], (*lineConnection)(s))
 	c.Data = s
 	if offered := b.logins.Offered(s.listener); offered != nil {
 		s.login = auth.NewLogin(offered)

@@ -59,6 +59,8 @@ var layers = map[string][]string{
 	// The checks of produced batches, and their order.
 	"broker/internal/heal":  {"broker/membership", "broker/replica", "engine", "raft"},
 	"broker/internal/check": {"broker/quota", "broker/replica", "broker/request", "broker/wire", "engine/batch"},
+	// Produce.
+	"broker/internal/produce": {"broker/internal/check", "broker/internal/inflight", "broker/mirror", "broker/producers", "broker/quota", "broker/replica", "broker/request", "broker/route", "broker/txn", "broker/view", "broker/wire", "engine", "netpoll"},
 	// Fetch and its sessions.
 	"broker/internal/fetch": {"broker/acl", "broker/config", "broker/logging", "broker/quota", "broker/replica", "broker/request", "broker/tier/remote", "broker/view", "broker/wire", "engine", "netpoll"},
 	// Private tagged fields in Kafka's requests.

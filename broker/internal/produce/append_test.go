@@ -1,4 +1,4 @@
-package broker
+package produce
 
 import (
 	"testing"
@@ -14,7 +14,7 @@ import (
 // A partition may be deleted or lose its leader between the append and the moment in which the loop notes the offset.
 func TestBatchThatIsRefusedAfterItsAppendHasNoOffset(t *testing.T) {
 	p := &produceRequest{
-		s: &session{}, version: 8, topics: []produceTopic{{name: "t"}},
+		client: &Client{}, version: 8, topics: []produceTopic{{name: "t"}},
 		results: []wire.ProduceResult{{BaseOffset: -1, LogAppendMillis: -1, LeaderID: -1}},
 	}
 	p.pending.Store(2) // the batch, and the walk that goes on

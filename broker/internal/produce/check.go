@@ -1,7 +1,6 @@
-package broker
+package produce
 
 import (
-	"millrace/broker/acl"
 	"millrace/broker/errcode"
 	"millrace/broker/internal/check"
 	"millrace/broker/producers"
@@ -32,7 +31,7 @@ func (p *produceRequest) checked(i int, t *replica.Settings) (h *batch.Header, w
 		return nil, false
 	}
 	if p.part.Records = b.Bytes; b.NeedsAppendTime() {
-		b.SetAppendTime(p.b.now().UnixMilli())
+		b.SetAppendTime(p.h.clock.Now().UnixMilli())
 	}
 	return &b.Header, false
 }
@@ -40,8 +39,8 @@ func (p *produceRequest) checked(i int, t *replica.Settings) (h *batch.Header, w
 // sender describes a request that has just arrived.
 func (p *produceRequest) sender() check.Sender {
 	return check.Sender{
-		Version: p.version, ArrivalMillis: p.b.now().UnixMilli(), FrameBytes: len(p.frame.Data), Payer: p.payer, BadRecordsLeft: check.BadRecordsMax,
-		MayTransact: p.transactionalID != "" && p.s.topics.allows(acl.Write, acl.TransactionalID, p.transactionalID),
+		Version: p.version, ArrivalMillis: p.h.clock.Now().UnixMilli(), FrameBytes: len(p.frame.Data), Payer: p.payer, BadRecordsLeft: check.BadRecordsMax,
+		MayTransact: p.transactionalID != "" && p.conn.MayTransact(p.transactionalID),
 	}
 }
 
@@ -49,7 +48,7 @@ func (p *produceRequest) sender() check.Sender {
 // to them. result is the index that their result will have.
 func (p *produceRequest) writableAhead(visit func(result int, t *replica.Topic, part *replica.Partition, records []byte)) {
 	writable := func(t *replica.Topic) *replica.Topic {
-		if t == nil || t.Internal || p.refuse != errcode.None || p.s.topics.verdict(acl.Write, t, t.Name, false) == refused {
+		if t == nil || t.Internal || p.refuse != errcode.None || !p.conn.MayWrite(t) {
 			return nil
 		}
 		return t
@@ -60,7 +59,7 @@ func (p *produceRequest) writableAhead(visit func(result int, t *replica.Topic, 
 	}
 	var next wire.ProducePartition
 	rest := p.reader // a copy, so that p.reader keeps its position
-	for result := len(p.results); result < producePartitionsMax && rest.Next(&next); result++ {
+	for result := len(p.results); result < PartitionsMax && rest.Next(&next); result++ {
 		if next.FirstPart {
 			t = writable(p.topicOf(&next))
 		}
@@ -87,12 +86,3 @@ func (p *produceRequest) AwaitsCheckers() { p.trace.Pause(producers.Checking) }
 
 // Checked implements check.Request.
 func (p *produceRequest) Checked() { p.resume() }
-
-// lineConnection lets the check.Line of a session pause its connection.
-type lineConnection session
-
-// Pause implements check.Connection.
-func (c *lineConnection) Pause() { (*session)(c).hold() }
-
-// Resume implements check.Connection.
-func (c *lineConnection) Resume() { (*session)(c).letGo() }

@@ -1,7 +1,6 @@
-package broker
+package produce
 
 import (
-	"millrace/broker/acl"
 	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/broker/route"
@@ -24,12 +23,12 @@ type admittedPartition struct {
 // checkTransaction checks the header of a transactional batch, and the client's right to use the transactional id.
 func (p *produceRequest) checkTransaction(h *batch.Header) (code int16, msg string) {
 	switch {
-	case !p.b.view.TransactionsOn():
-		if p.b.member.MayBeBehind() {
+	case !p.h.env.TransactionsOn():
+		if p.h.env.MayBeBehind() {
 			return errcode.NotEnoughReplicas, "" // retriable: the cluster's level may have been raised, and this broker's metadata may be old
 		}
 		return errcode.InvalidTxnState, "the cluster's metadata level does not support transactions; to raise it, run: millrace cluster finalize"
-	case p.transactionalID == "" || !p.b.sessionMay(p.s, acl.Write, acl.TransactionalID, p.transactionalID):
+	case p.transactionalID == "" || !p.conn.CheckTransact(p.transactionalID):
 		return errcode.TransactionalIDAuthorizationFailed, ""
 	case p.producer != batch.NoProducerID && p.producer != h.ProducerID:
 		return errcode.InvalidProducerIDMapping, "all transactional batches of a request must have the same producer id"
@@ -74,7 +73,7 @@ func (p *produceRequest) askCoordinator(result int, part *replica.Partition, h *
 	})
 	p.admitted = admitted
 	return func(ready func()) {
-		p.b.coordinators.Router().AskTransaction(q, func(a route.Confirmation) {
+		p.h.env.AskTransaction(q, func(a route.Confirmation) {
 			for i := range admitted {
 				admitted[i].code, admitted[i].Start = a.Codes[i], a.Transaction.Start
 			}

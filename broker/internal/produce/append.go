@@ -1,11 +1,9 @@
-package broker
+package produce
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
-	"millrace/broker/acl"
 	"millrace/broker/errcode"
 	"millrace/broker/producers"
 	"millrace/broker/replica"
@@ -37,9 +35,9 @@ func (p *produceRequest) enter() {
 // topicOf returns the topic of a partition of the request, nil if this broker has no replica of it.
 func (p *produceRequest) topicOf(part *wire.ProducePartition) *replica.Topic {
 	if p.version >= 13 {
-		return p.b.partitions.TopicByID(part.TopicID)
+		return p.h.partitions.TopicByID(part.TopicID)
 	}
-	return p.b.partitions.TopicByName(part.Topic)
+	return p.h.partitions.TopicByName(part.Topic)
 }
 
 // appendPart appends or rejects one partition's batch. If it returns false, it must be called again when the request is resumed.
@@ -74,7 +72,7 @@ func (p *produceRequest) appendPart() (done bool) {
 	default:
 		h = &staged.h // not checked again: a new timestamp would change the staged bytes
 	}
-	if p.s.refused.Any() && p.rejectOvertaking(part, h, r) {
+	if p.client.refused.Any() && p.rejectOvertaking(part, h, r) {
 		return true
 	}
 	var admission *producer.Admission
@@ -89,9 +87,9 @@ func (p *produceRequest) appendPart() (done bool) {
 		}
 	}
 	if staged == nil && part.Log().IsLarge(p.part.Records) {
-		if p.b.meta.Image().Level < replica.WALFeaturesLevel {
+		if p.h.env.Level() < replica.WALFeaturesLevel {
 			p.reject(r, errcode.MessageTooLarge, fmt.Sprintf("batches above %d bytes need metadata level %d; when all nodes run this version, run: millrace cluster finalize",
-				p.b.dirs.Home().CommitBatchBytes(), replica.WALFeaturesLevel))
+				p.h.commitBatchBytes, replica.WALFeaturesLevel))
 			return true
 		}
 		return p.settled(p.stage(part.Log(), *h))
@@ -107,10 +105,10 @@ func (p *produceRequest) findPart(at *produceTopic, r *wire.ProduceResult) (part
 		return nil, nil
 	}
 	t := at.parts
-	if at.write == unasked {
-		at.write = p.b.topicVerdict(p.s, acl.Write, t, at.name, p.version >= 13)
+	if at.write == Unknown {
+		at.write = p.conn.CheckWrite(t, at.name, p.version >= 13)
 	}
-	if at.write == refused {
+	if at.write == Denied {
 		p.reject(r, errcode.TopicAuthorizationFailed, "")
 		return nil, nil
 	}
@@ -121,7 +119,7 @@ func (p *produceRequest) findPart(at *produceTopic, r *wire.ProduceResult) (part
 		if later := p.catchUp(at, r.Partition); later != nil {
 			return nil, later
 		}
-		p.reject(r, p.b.view.Absent(at.name, at.id, p.version >= 13, r.Partition), "")
+		p.reject(r, p.h.env.Absent(at.name, at.id, p.version >= 13, r.Partition), "")
 		return nil, nil
 	}
 	if t.Internal {
@@ -138,9 +136,8 @@ func (p *produceRequest) append(part *replica.Partition, i int, h *batch.Header,
 		waiter = p
 		p.pending.Add(1)
 	}
-	d := driverOf(part.Log())
-	p.b.appends(p.conn.Loop(), d)
-	res, acked, err := part.Append(engine.AppendRequest{Batch: p.part.Records, Header: *h, Admission: admission, NoKick: true}, p.wait, waiter, d.index<<resultBits|i)
+	driver := p.conn.Appends(part.Log())
+	res, acked, err := part.Append(engine.AppendRequest{Batch: p.part.Records, Header: *h, Admission: admission, NoKick: true}, p.wait, waiter, driver<<resultBits|i)
 	if waiter != nil && (acked || err != nil) {
 		p.pending.Add(-1)
 	}
@@ -156,7 +153,7 @@ func (p *produceRequest) append(part *replica.Partition, i int, h *batch.Header,
 		p.trace.Pause(producers.Stalled)
 		return part.Log().OnRoom
 	case errors.Is(err, replica.ErrNotLeader):
-		if p.b.view.Refer(p.s.client(), part.Topic, part.Index) {
+		if p.conn.Refer(part.Topic, part.Index) {
 			break // also with acks=0, which gets no response
 		}
 		if later := p.catchUp(&p.topics[len(p.topics)-1], r.Partition); later != nil {
@@ -170,15 +167,14 @@ func (p *produceRequest) append(part *replica.Partition, i int, h *batch.Header,
 // catchUp returns nil if the refusal of the partition is final. If newer metadata may make this broker its leader, later
 // waits until the partitions have applied it.
 func (p *produceRequest) catchUp(t *produceTopic, index int32) (later func(ready func())) {
-	wait := p.b.view.Behind(&p.lag, t.name, t.id, index)
+	wait := p.h.env.CatchUp(&p.lag, t.name, t.id, index)
 	if wait == nil {
 		return nil
 	}
 	return func(ready func()) {
-		p.b.workers.Await(func(ctx context.Context) {
-			wait(ctx)
+		wait(func() {
 			if t.parts == nil {
-				t.parts = p.b.partitions.Find(t.name, t.id)
+				t.parts = p.h.partitions.Find(t.name, t.id)
 			}
 			ready()
 		})
@@ -197,7 +193,7 @@ type stagedBatch struct {
 func (p *produceRequest) stage(l *engine.Log, h batch.Header) (later func(ready func())) {
 	p.trace.Pause(producers.Stalled)
 	return func(ready func()) {
-		p.b.stagers.Go(func(context.Context) {
+		p.h.env.GoStage(func() {
 			release, err := l.Stage(p.part.Records)
 			p.staged = &stagedBatch{h, release, err}
 			ready()

@@ -1,4 +1,4 @@
-package broker
+package produce
 
 import (
 	"errors"
@@ -37,14 +37,14 @@ func (p *produceRequest) toMirrored(part *replica.Partition, t *replica.Settings
 		}
 		return later, true
 	}
-	if p.s.refused.Any() && p.rejectOvertaking(part, &h, r) {
+	if p.client.refused.Any() && p.rejectOvertaking(part, &h, r) {
 		return nil, true
 	}
 	f := &forwarded{p: p, result: i, header: h, key: p.refusalKey(r.Partition, h.ProducerID)}
-	loop := p.conn.Loop()
-	p.b.mirrors.Forward(part, h, p.part.Records, func(o copier.Outcome) { f.outcome = o; loop.Post(f) })
+	conn := p.conn
+	p.h.env.Forward(part, h, p.part.Records, func(o copier.Outcome) { f.outcome = o; conn.Post(f) })
 	p.pending.Add(1)
-	p.s.line.Block() // a later batch must not overtake this one if the source refuses it
+	p.client.line.Block() // a later batch must not overtake this one if the source refuses it
 	return nil, true
 }
 
@@ -59,9 +59,9 @@ type forwarded struct {
 
 // Run implements netpoll.Task. It enters the outcome on the connection's loop.
 func (f *forwarded) Run() {
-	p, s, o := f.p, f.p.s, f.outcome
+	p, c, o := f.p, f.p.client, f.outcome
 	if (o.Retries() || o.Code == errcode.OutOfOrderSequenceNumber || o.Code == errcode.MessageTooLarge) && f.header.HasProducer() {
-		o.Code = s.refused.After(f.key, &f.header, o.Code, nil, p.b.now())
+		o.Code = c.refused.After(f.key, &f.header, o.Code, nil, p.h.clock.Now())
 	}
 	if r := &p.results[f.result]; o.Code == errcode.None {
 		r.BaseOffset, r.LogAppendMillis = o.BaseOffset, o.AppendTime
@@ -71,5 +71,5 @@ func (f *forwarded) Run() {
 	if p.pending.Add(-1) == 0 {
 		p.finish()
 	}
-	s.line.Unblock()
+	c.line.Unblock()
 }

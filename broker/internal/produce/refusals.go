@@ -1,4 +1,4 @@
-package broker
+package produce
 
 import (
 	"errors"
@@ -11,9 +11,6 @@ import (
 	"millrace/engine"
 	"millrace/engine/batch"
 )
-
-// refusals has the refused batches of one connection. Only the connection's event loop may use it, except for FailedAfterAppend.
-type refusals = inflight.Memory
 
 const earlierBatchMissing = "an earlier batch of this producer must be sent again first"
 
@@ -38,14 +35,14 @@ func (p *produceRequest) noteRefusal(r *wire.ProduceResult) {
 			part = found
 		}
 	}
-	if code := p.s.refused.After(p.refusalKey(r.Partition, h.ProducerID), &h, r.ErrorCode, part, p.b.now()); code != r.ErrorCode {
+	if code := p.client.refused.After(p.refusalKey(r.Partition, h.ProducerID), &h, r.ErrorCode, part, p.h.clock.Now()); code != r.ErrorCode {
 		r.ErrorCode, r.ErrorMessage = code, earlierBatchMissing
 	}
 }
 
 // rejectOvertaking rejects a batch that the log would accept ahead of a refused one, and reports whether it did.
 func (p *produceRequest) rejectOvertaking(part *replica.Partition, h *batch.Header, r *wire.ProduceResult) bool {
-	code := p.s.refused.Before(p.refusalKey(part.Index, h.ProducerID), h, part.Log(), p.b.now)
+	code := p.client.refused.Before(p.refusalKey(part.Index, h.ProducerID), h, part.Log(), p.h.clock.Now)
 	if code == errcode.None {
 		return false
 	}

@@ -1,0 +1,65 @@
+package produce
+
+import (
+	"millrace/broker/internal/check"
+	"millrace/broker/internal/inflight"
+	"millrace/broker/quota"
+	"millrace/broker/replica"
+	"millrace/broker/request"
+	"millrace/netpoll"
+)
+
+// Options are the parts that a Handler uses.
+type Options struct {
+	Env        Env
+	Clock      *request.Clock
+	Partitions *replica.Set
+	Checkers   *check.Pool
+	// CommitBatchBytes is the size above which the engine stores a batch in parts.
+	CommitBatchBytes int
+}
+
+// Handler handles the Produce requests of a broker.
+type Handler struct {
+	env              Env
+	clock            *request.Clock
+	partitions       *replica.Set
+	checkers         *check.Pool
+	commitBatchBytes int
+}
+
+// New returns a Handler.
+func New(o Options) *Handler {
+	return &Handler{env: o.Env, clock: o.Clock, partitions: o.Partitions, checkers: o.Checkers, commitBatchBytes: o.CommitBatchBytes}
+}
+
+// Request is a Produce request that has arrived.
+type Request struct {
+	Frame         netpoll.Frame
+	Body          []byte // the part of the frame behind the header
+	Version       int16
+	CorrelationID int32
+	Payer         *quota.Client // nil if there are no quotas
+}
+
+// Client is what a Handler keeps of one connection between its requests.
+type Client struct {
+	conn      Conn
+	line      *check.Line
+	refused   inflight.Memory
+	abandoned bool // see abandon
+	// transactionalID is that of the newest request that has one.
+	transactionalID string
+}
+
+// NewClient returns the Client of a connection on the event loop of turn.
+func (h *Handler) NewClient(conn Conn, turn *check.Turn) *Client {
+	return &Client{conn: conn, line: h.checkers.NewLine(turn, conn)}
+}
+
+// abandon closes the connection because of a request. The requests that were read behind it append nothing. After any
+// other close they still do: a producer with acks=0 may leave as soon as it has sent them.
+func (c *Client) abandon(reason error) {
+	c.abandoned = true
+	c.conn.Close(reason)
+}
