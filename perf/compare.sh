@@ -16,7 +16,7 @@ perf/out/<time>/kafka.json after each row.
   --rows LIST      only these, separated by commas; B16* means all that begin so (perf/README.md lists them)
   --repeat FILE    measure the failed and the disturbed rows of that result file again, and write it with them
   --cluster        only the loads of three nodes
-  --systems LIST   only loads, on these: D2, K1, K2 (Kafka with flush.messages=1), D2+log, D2+header, other
+  --systems LIST   only loads, on these: D2, K1, K2 (Kafka with flush.messages=1), D2+log, D2+header, other, null+wait
   --other FILE     another Millrace binary, such as the last release, which runs as the system "other"
   --binary FILE    the Millrace binary (default: a new build)
   --budget D       time for the whole run (150m); what the rows do not need goes to longer warm-ups
@@ -38,7 +38,8 @@ perf/out/<time>/kafka.json after each row.
   --port N         the brokers listen on consecutive ports from N on (default: on free ones)
 
 `go run ./perf/suite page FILE` puts a result file into the repository, and generates the figures of BENCHMARKS.md and
-README.md and the picture perf/plots/kafka.svg from it. It refuses a file that lacks a published row.
+README.md and the picture perf/plots/kafka.svg from it. It refuses a file that lacks a published row. With --merge before FILE it
+adds the rows of FILE to the published ones instead, each with its own command, commit and date.
 TEXT
 }
 first=()

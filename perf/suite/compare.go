@@ -91,7 +91,7 @@ func (c *comparison) spare(i int) time.Duration {
 // runRow runs the i-th row, unless the budget has no room for it.
 func (c *comparison) runRow(ctx context.Context, i int) *rowRecord {
 	row, began := c.plan.chosen[i], time.Now()
-	record := &rowRecord{ID: row.id, Title: row.title, Section: row.section, Note: row.note, Unit: row.unit, AllCount: c.plan.speedOnly}
+	record := &rowRecord{ID: row.id, Title: row.title, Section: row.section, Note: row.note, Unit: row.unit, Offered: row.fixedRate(), AllCount: c.plan.speedOnly}
 	c.row, c.record = row, record
 	c.use(row.setup)
 	ticks := machine.CPUTicks()
@@ -154,7 +154,8 @@ func (c *comparison) measureRow(ctx context.Context, spare time.Duration) error 
 // slice measures one system once. The machine is at rest before it and after it. Where the disk may be the limit, Millrace is
 // suspended instead, so that it does all its writes in its own slices, as under a load without pauses.
 func (c *comparison) slice(ctx context.Context, p *contender, all []*contender) (*result, error) {
-	t := &trial{contender: p, result: p.newResult(), leadIn: leadIn, window: p.window, verify: !c.plan.speedOnly && !p.row.counted && !p.row.deleting}
+	t := &trial{contender: p, result: p.newResult(), leadIn: leadIn, window: p.window}
+	t.verify = !c.plan.speedOnly && !p.row.counted && !p.row.deleting && !isNull(p.System)
 	if c.plan.speedOnly {
 		t.leadIn = sliceLeadIn
 	}

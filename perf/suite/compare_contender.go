@@ -18,8 +18,8 @@ import (
 
 // bytes returns the size of the values in the topics, on all replicas.
 func (p *contender) bytes() int64 {
-	if p.row.deleting {
-		return 0 // deleting the topic would only interrupt retention
+	if p.row.deleting || isNull(p.System) {
+		return 0 // deleting the topic would only interrupt retention, or free nothing
 	}
 	return p.stored * int64(p.row.size*len(p.srv.nodes))
 }
@@ -39,6 +39,9 @@ func (c *comparison) use(s setup) {
 func (c *comparison) server(ctx context.Context, system string) (*server, error) {
 	if c.servers[system] == nil {
 		srv, err := c.serveWith(ctx, system, &workload{asItComes: true, tls: c.setup == withTLS}, func(srv *server) error {
+			if isNull(system) {
+				return nil
+			}
 			return srv.nodes.Each(func(n *process.Process) error { return configure(n, cleanerSettings) })
 		})
 		if err != nil {
@@ -120,7 +123,7 @@ func (c *comparison) addTopic(ctx context.Context, p *contender) error {
 	p.srv.resume()
 	c.topics++
 	p.topics = append(p.topics, fmt.Sprintf("compared-%04d", c.topics))
-	if p.row.partitions == 0 {
+	if p.row.partitions == 0 || isNull(p.System) {
 		return nil
 	}
 	obs, err := p.srv.observer()
@@ -158,7 +161,7 @@ const deleteTimeout = 90 * time.Second
 
 // dropTopics deletes the topics of a system, and waits until their files are gone.
 func (c *comparison) dropTopics(ctx context.Context, p *contender) error {
-	if len(p.topics) == 0 {
+	if len(p.topics) == 0 || isNull(p.System) {
 		return nil
 	}
 	p.srv.resume()

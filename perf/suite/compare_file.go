@@ -31,15 +31,17 @@ type rowRecord struct {
 	Unit    string          `json:"unit,omitempty"`
 	Section string          `json:"section"`
 	Window  float64         `json:"slice_seconds,omitempty"`
+	Offered float64         `json:"offered,omitempty"` // records/s of a row with a fixed rate
 	Stolen  float64         `json:"stolen"`
 	Seconds float64         `json:"seconds"`
 	Error   string          `json:"error,omitempty"` // why the row did not run to its end
 	Systems []*systemRecord `json:"systems,omitempty"`
 	Cases   []*caseRecord   `json:"cases,omitempty"`
 
-	AllCount   bool      `json:"all_count,omitempty"`   // disturbed rounds count too: the gate has too few to drop any
-	DiskRates  []float64 `json:"disk_mb,omitempty"`     // MB/s that the disk itself wrote with flushes, before and after the rounds
-	RepeatedAt string    `json:"repeated_at,omitempty"` // commit of the --repeat that has measured the row
+	AllCount   bool       `json:"all_count,omitempty"`   // disturbed rounds count too: the gate has too few to drop any
+	DiskRates  []float64  `json:"disk_mb,omitempty"`     // MB/s that the disk itself wrote with flushes, before and after the rounds
+	RepeatedAt string     `json:"repeated_at,omitempty"` // commit of the --repeat that has measured the row
+	Run        *runRecord `json:"run,omitempty"`         // nil unless the row was merged from another run
 }
 
 // systemRecord has the results of one system in one row.

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"errors"
+	"flag"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -34,14 +35,28 @@ const (
 	remarksEnd   = "<!-- End of the remarks. -->\n"
 )
 
-// runPage publishes a result file, by default the one in the repository.
+// runPage publishes a result file, by default the one in the repository. With --merge it adds the rows of the file to that one.
 func runPage(args []string) error {
-	if len(args) > 1 {
+	flags := flag.NewFlagSet("suite page", flag.ContinueOnError)
+	merge := flags.Bool("merge", false, "add the rows of the file to the published ones, or replace those of the same name")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	if flags.NArg() > 1 || *merge && flags.NArg() == 0 {
 		return errors.New("page takes one result file")
 	}
-	d, err := readComparison(append(args, resultFile)[0])
+	d, err := readComparison(cmp.Or(flags.Arg(0), resultFile))
 	if err != nil {
 		return err
+	}
+	if *merge {
+		old, err := readComparison(resultFile)
+		if err != nil {
+			return err
+		}
+		if d, err = d.mergedInto(old); err != nil {
+			return err
+		}
 	}
 	return d.publish(".")
 }
@@ -145,8 +160,11 @@ func repetitions(rows []*rowRecord) (text string) {
 // section returns the generated section of the page.
 func (d *comparisonFile) section() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "\nAll figures below are from one run of `%s`: commit %s, Apache Kafka %s, %s, %.0f minutes. [%s](%[6]s) has every slice.%s\n",
+	fmt.Fprintf(&b, "\nThe figures are from one run of `%s`: commit %s, Apache Kafka %s, %s, %.0f minutes. [%s](%[6]s) has every slice.%s\n",
 		d.Command, d.Commit, d.Kafka, d.Started.Format("2006-01-02"), d.Seconds/60, resultFile, repetitions(d.Rows))
+	if later := d.laterRuns(); later != "" {
+		fmt.Fprintf(&b, "These rows are from other runs:\n\n%s\n", later)
+	}
 	var losses []string
 	for _, row := range d.byOutcome()[behind] {
 		losses = append(losses, row.ID)
@@ -179,7 +197,7 @@ func (d *comparisonFile) section() string {
 func systemName(system string) string {
 	return map[string]string{
 		sysD2: "Millrace, flushing", sysD2Log: "Millrace, writing twice", sysOther: "The other Millrace", sysD2Header: "Millrace, checking only headers",
-		sysKafka1: "Kafka, not flushing", sysKafka2: "Kafka, flushing",
+		sysKafka1: "Kafka, not flushing", sysKafka2: "Kafka, flushing", sysNullWait: "The null broker",
 	}[single(system)]
 }
 

@@ -34,7 +34,10 @@ type plan struct {
 }
 
 // comparedSystems has the systems that --systems may name. Rows of three nodes run them as clusters.
-var comparedSystems = []string{sysD2, sysKafka1, sysKafka2, sysD2Log, sysD2Header, sysOther}
+var comparedSystems = []string{sysD2, sysKafka1, sysKafka2, sysD2Log, sysD2Header, sysOther, sysNullWait}
+
+// nullRows are the rows that the null broker can run. It has no records for a consumer, and no TLS.
+var nullRows = []string{"W1", "W2", "X-W1"}
 
 func parsePlan(args []string) (*plan, error) {
 	p := &plan{}
@@ -159,7 +162,7 @@ func (p *plan) systemsOf(r *workload) (systems []string) {
 	for _, system := range comparedSystems {
 		usual := system == sysD2 || system == sysKafka1 || system == sysOther && p.other != ""
 		wanted := slices.Contains(p.systems, system) || len(p.systems) == 0 && usual
-		if !wanted || system == sysKafka2 && r.unflushed || isKafka(system) && r.section == sectionReplicas {
+		if !wanted || system == sysKafka2 && r.unflushed || isKafka(system) && r.section == sectionReplicas || isNull(system) && !slices.Contains(nullRows, r.id) {
 			continue
 		}
 		if r.setup.nodes() > 1 {
@@ -170,8 +173,8 @@ func (p *plan) systemsOf(r *workload) (systems []string) {
 		}
 		systems = append(systems, system)
 	}
-	if r.partner != "" && len(p.systems) == 0 {
-		systems = append(systems, r.partner)
+	if len(p.systems) == 0 {
+		systems = append(systems, r.partners...)
 	}
 	return systems
 }
@@ -270,6 +273,9 @@ func (p *plan) needs(from, to int) (sum time.Duration) {
 		for _, system := range p.systemsOf(r) {
 			slice := leadIn + p.windowOf(r) + restEach + r.overhead
 			warmup := max(p.leastWarmup(system, first), min(p.warmupCap, 2*(p.sliceOf(r)+r.overhead)))
+			if r.heavier != nil && isKafka(system) {
+				warmup *= 2
+			}
 			first = first && !isKafka(system)
 			sum += topicEach + partitionEach*time.Duration(r.partitions*r.setup.nodes()) + warmup + slice*time.Duration(p.roundsOf(r))
 			if r.backlog != nil || r.companion != nil && r.companion.backlog != nil {

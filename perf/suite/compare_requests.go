@@ -52,7 +52,7 @@ func neighbourRows() []*workload {
 	fixed := row("N-fixed", "One connection with lz4 at 400,000 records/s", "lz4", 1, "--request-partitions", "48", "--rate", "400000")
 	full := row("N-full", "One connection with lz4 at full speed", "lz4", 1, "--request-partitions", "48")
 	many := row("N-zstd", "Eight connections with zstd at full speed", "zstd", 8)
-	full.partner, many.partner, many.optional = sysD2Header, sysD2Header, true
+	full.partners, many.partners, many.optional = []string{sysD2Header}, []string{sysD2Header}, true
 	return []*workload{fixed, full, many}
 }
 
@@ -90,13 +90,14 @@ func loadWithNeighbour(ctx context.Context, s *suite, t *trial) error {
 
 // replicaRows returns the loads that show what replication costs Millrace. waiting is the row of 128 waiting tasks.
 func replicaRows(waiting *workload) []*workload {
-	row := func(id string, load *workload, s setup, partner string) *workload {
+	row := func(id string, load *workload, s setup, partners ...string) *workload {
 		r := *load
-		r.id, r.section, r.setup, r.partner, r.diskBound = id, sectionReplicas, s, partner, false
+		r.id, r.section, r.setup, r.partners, r.diskBound = id, sectionReplicas, s, partners, false
 		return &r
 	}
-	founding, secured := row("X-W1", waiting, besideOne, sysD2), row("X-tls", requestRow("none", fullBatch), withPeerTLS, sysD2x3)
+	founding, secured := row("X-W1", waiting, besideOne, sysD2, sysNullx3), row("X-tls", requestRow("none", fullBatch), withPeerTLS, sysD2x3)
 	founding.note, secured.title = replicatedNote, secured.title+", with TLS between the nodes"
+	founding.note += " The null broker and its two followers make the same writes, flushes and network hops, but check and keep nothing."
 	secured.producers = 2 // eight would have 100 MB in flight, which takes a large part of a slice
 	return []*workload{founding, row("X-none-1", requestRow("none", 1), besideOne, sysD2), secured}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -59,7 +60,7 @@ func comparedRows() []*workload {
 	return slices.Concat(
 		batchRows(), []*workload{w1}, clientRows(), jsonRows(), requestRows(), neighbourRows(), backlogRows(), []*workload{wideRow()}, toolRows(), applicationRows(),
 		[]*workload{compactionRow(), keyedRow(), steadyRow()}, mirrorRows(), []*workload{secured},
-		optional(&ram, replicatedRow(batchRow(16, 100, 2*clusterNodes)), replicatedRow(w1)), []*workload{replicatedRow(keyedRow())},
+		optional(&ram, replicatedRow(batchRow(16, 100, 2*clusterNodes)), replicatedRow(w1)), []*workload{replicatedRow(keyedRow()), heldRow()},
 		replicaRows(w1), featureRows())
 }
 
@@ -134,6 +135,24 @@ func keyedRow() *workload {
 		"-m", "end-to-end", "--rate", "20000", "--keys", "100000", "--linger", "1", "--idempotent")
 	r.section, r.size = sectionFixed, recordLarge
 	return r
+}
+
+// fixedRate returns the records/s of a row in sectionFixed, and 0 for other rows. The last --rate counts, as in the load generator.
+func (w *workload) fixedRate() (rate float64) {
+	for i, arg := range w.args {
+		if arg == "--rate" && w.section == sectionFixed {
+			rate, _ = strconv.ParseFloat(w.args[i+1], 64) // the rows have numbers there
+		}
+	}
+	return rate
+}
+
+// heldRow is keyedRow on three nodes, at a rate that three Kafka nodes hold on two cores.
+func heldRow() *workload {
+	r := keyedRow()
+	r.id, r.title = "Keys-half", strings.Replace(r.title, "20,000", "10,000", 1)
+	r.args, r.heavier, r.window = append(r.args, "--rate", "10000"), []string{"--rate", "20000"}, 3*time.Second
+	return replicatedRow(r)
 }
 
 // steadyID is the row of the picture.

@@ -54,6 +54,9 @@ func (d *comparisonFile) summary() string {
 		fmt.Fprintf(&b, "| **%s.** %s | %s |\n", strings.Join(labels[row], ". "), title, strings.Join(row.summaryCells(), " | "))
 	}
 	fmt.Fprintf(&b, "\n%s These figures are from one run at commit %s, on %s.%s\n", d.score(), d.Commit, d.Started.Format("2006-01-02"), repetitions(rows))
+	if d.laterRuns() != "" {
+		fmt.Fprintf(&b, "%s names the rows that are from other runs.\n", pageFile)
+	}
 	fmt.Fprintf(&b, "\n![Latency beside Apache Kafka](%s)\n\n", pictureFile)
 	return b.String()
 }

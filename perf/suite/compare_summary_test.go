@@ -89,6 +89,7 @@ func TestNoRatioStandsAgainstAKafkaThatDidNotHoldTheLoad(t *testing.T) {
 	for name, spoil := range map[string]func(d *comparisonFile){
 		"unsent records":   func(d *comparisonFile) { d.row("Keys").system(sysKafka1).Rounds[3].mark(markUnsustained) },
 		"refused records":  func(d *comparisonFile) { setSlices(d, "Keys", sysKafka1, "failed", 0, 0, 7) },
+		"both too slow":    func(d *comparisonFile) { d.row("Keys").Offered = keyedRow().fixedRate() },
 		"buffered records": func(d *comparisonFile) { setSlices(d, "Keys", sysKafka1, "rate", 1800) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -99,7 +99,7 @@ func writeReplicas(b *strings.Builder, rows []*rowRecord) {
 		}
 		ours := row.Systems[0]
 		for _, theirs := range row.Systems[1:] {
-			name := cmp.Or(map[string]string{sysD2: "One node", sysD2x3: "Without TLS"}[theirs.System], systemName(theirs.System))
+			name := cmp.Or(map[string]string{sysD2: "One node", sysD2x3: "Without TLS", sysNullx3: "The null broker with two followers"}[theirs.System], systemName(theirs.System))
 			fmt.Fprintf(b, "| %s (%s) | %s | %s: %s | %s | %s |\n", row.Title, row.ID, row.rate(ours), name, row.rate(theirs),
 				row.versus(ours, theirs, "rate"), row.versus(ours, theirs, "us_per_msg"))
 		}
@@ -156,8 +156,13 @@ func (row *rowRecord) held(s *systemRecord) bool {
 	if slices.ContainsFunc(s.Rounds, func(r *result) bool { return r.get("failed") > 0 || slices.Contains(r.Marks, markUnsustained) }) {
 		return false
 	}
-	rate := middle(row.values(s, "rate"))
-	return row.Section != sectionFixed || !slices.ContainsFunc(row.Systems, func(o *systemRecord) bool { return rate < heldShare*middle(row.values(o, "rate")) })
+	offered := row.Offered
+	for _, o := range row.Systems {
+		if row.Offered == 0 && row.Section == sectionFixed { // older result files lack the rate
+			offered = max(offered, middle(row.values(o, "rate")))
+		}
+	}
+	return middle(row.values(s, "rate")) >= heldShare*offered
 }
 
 // measured reports whether a row exists and has Millrace's rate.
@@ -252,7 +257,7 @@ func (row *rowRecord) remarks() string {
 			marks = append(marks, "the warm-up reached its cap, so the system may get faster")
 		}
 		name := systemName(s.System)
-		if row.Section == sectionReplicas { // all systems are Millrace
+		if row.Section == sectionReplicas { // these systems are all Millrace
 			name = cmp.Or(map[string]string{sysD2: "One node", sysD2x3: "Three nodes", sysD2x3 + peerTLSSuffix: "Three nodes with TLS"}[s.System], name)
 		}
 		if len(marks) > 0 {

@@ -18,6 +18,7 @@ type warmup struct {
 	Seconds float64     `json:"seconds"`
 	Capped  bool        `json:"capped"` // the system was still improving when the time was up
 	Slices  []warmSlice `json:"slices"`
+	Heavier float64     `json:"heavier_seconds,omitempty"` // of a warm-up at a higher rate before that
 }
 
 // warmSlice is one short run of the load during a warm-up.
@@ -87,16 +88,32 @@ func (c *comparison) warmUpAll(ctx context.Context, all []*contender, spare time
 				continue
 			}
 			least := c.plan.leastWarmup(p.System, !p.srv.loaded)
-			if err := c.warmUp(ctx, p, all, least, min(c.plan.warmupCap, least+max(0, spare)/spareShare)); err != nil {
+			limit := min(c.plan.warmupCap, least+max(0, spare)/spareShare)
+			if err := c.warmUpHeavier(ctx, p, all, least, limit); err != nil {
+				return fmt.Errorf("warm up %s at a higher rate: %w", p.System, err)
+			}
+			if err := c.warmUp(ctx, p, all, least, limit); err != nil {
 				return fmt.Errorf("warm up %s: %w", p.System, err)
 			}
-			spare -= time.Duration(p.Warmup.Seconds*float64(time.Second)) - least
+			spare -= time.Duration((p.Warmup.Heavier+p.Warmup.Seconds)*float64(time.Second)) - least
 			if p.row.diskBound {
 				p.srv.suspend()
 			}
 		}
 	}
 	return nil
+}
+
+// warmUpHeavier warms Kafka up with the heavier load of a row, if the row has one.
+func (c *comparison) warmUpHeavier(ctx context.Context, p *contender, all []*contender, least, limit time.Duration) error {
+	row, heavier := p.row, *p.row
+	if row.heavier == nil || !isKafka(p.System) {
+		return nil
+	}
+	heavier.args, p.row = slices.Concat(row.args, row.heavier), &heavier
+	err := c.warmUp(ctx, p, all, least, limit)
+	p.row, p.Warmup = row, warmup{Heavier: p.Warmup.Seconds}
+	return err
 }
 
 // warmUp runs the load of a row on one system until the system has stopped improving.

@@ -21,7 +21,7 @@ import (
 // replicated runs a load. On a cluster it creates the topic first, checks that the replicas stay in sync, and, if check
 // is set, compares them after the load. Any deviation makes the run invalid.
 func (srv *server) replicated(ctx context.Context, t topicShape, check bool, load func() (*bench.Report, *observed, error)) (*bench.Report, *observed, error) {
-	if !srv.cluster() {
+	if !srv.cluster() || isNull(srv.system) {
 		return load()
 	}
 	obs, err := srv.observer()

@@ -27,8 +27,9 @@ const (
 	sysKafka2    = "K2"         // Apache Kafka on a topic with flush.messages=1
 	sysRemote    = "remote"     // brokers that run elsewhere; their server has no nodes
 
-	sysD2x3     = "D2x3" // three nodes of Millrace; topics have three replicas and min.insync.replicas=2
-	sysKafka1x3 = "K1x3" // the same with K1
+	sysD2x3     = "D2x3"             // three nodes of Millrace; topics have three replicas and min.insync.replicas=2
+	sysKafka1x3 = "K1x3"             // the same with K1
+	sysNullx3   = sysNullWait + "x3" // null+wait with two followers, which flush each write too
 )
 
 // peerTLSSuffix ends the name of a cluster with TLS between its nodes.
@@ -142,16 +143,28 @@ func (s *suite) prepare(ctx context.Context, srv *server, w *workload) error {
 	case sysD1, sysD2, sysD2Log, sysOther:
 		return s.prepareMillrace(srv, w)
 	case sysNull, sysNullWrite, sysNullFlush, sysNullWait:
-		nd := srv.nodes[0]
-		nd.Command = []string{s.bin("nullbroker"), "--addr", nd.Kafka, "--dir", nd.Dir}
-		if doing, ok := strings.CutPrefix(srv.system, sysNull+"+"); ok {
-			nd.Command = append(nd.Command, "--"+doing, "--file-bytes", strconv.Itoa(64<<20))
-		}
+		s.prepareNull(srv, clients)
 		return nil
 	case sysKafka1:
 		return s.prepareKafka(ctx, srv, w)
 	}
 	return fmt.Errorf("BUG: system %q", srv.system)
+}
+
+// prepareNull sets the commands of a null broker. Further nodes are its followers, to which no client connects.
+func (s *suite) prepareNull(srv *server, addresses []string) {
+	srv.addr = addresses[0]
+	for i, nd := range srv.nodes {
+		nd.Command = []string{s.bin("nullbroker"), "--addr", nd.Kafka, "--dir", nd.Dir}
+		if doing, ok := strings.CutPrefix(single(srv.system), sysNull+"+"); ok {
+			nd.Command = append(nd.Command, "--"+doing, "--file-bytes", strconv.Itoa(64<<20))
+		}
+		if i > 0 {
+			nd.Command = append(nd.Command, "--follow")
+		} else if srv.cluster() {
+			nd.Command = append(nd.Command, "--followers", strings.Join(addresses[1:], ","))
+		}
+	}
 }
 
 // cpu returns the CPU time of all nodes so far, in seconds.

@@ -46,9 +46,10 @@ type workload struct {
 	section, unit string
 	note          string // what a reader must know to understand the figures
 	setup         setup
-	partner       string                                         // a further system, unless --systems is set
+	partners      []string                                       // further systems, unless --systems is set
 	settings      map[string]string                              // of the topic
 	backlog       []string                                       // arguments of the producer that fills a new topic with --backlog bytes
+	heavier       []string                                       // arguments for a first warm-up of Kafka, whose JVM would compile too slowly at the rate of the row
 	companion     *workload                                      // load of a second topic, which the runner uses too
 	fresh         bool                                           // each trial has a new topic
 	overhead      time.Duration                                  // time that a trial takes beside its load

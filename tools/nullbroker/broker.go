@@ -20,9 +20,10 @@ type options struct {
 	addr       string
 	partitions int
 	loops      int
-	write      bool // the batches of every turn, before they are answered
-	flush      bool // likewise, durably
-	wait       bool // likewise, and the loop does nothing else meanwhile
+	write      bool     // the batches of every turn, before they are answered
+	flush      bool     // likewise, durably
+	wait       bool     // likewise, and the loop does nothing else meanwhile
+	followers  []string // with wait: addresses of the followers
 	dir        string
 	fileBytes  int64
 	io         string
@@ -57,6 +58,9 @@ type topic struct {
 }
 
 func start(o options) (*broker, error) {
+	if len(o.followers) > 0 && (!o.wait || o.loops != 1) {
+		return nil, errors.New("--followers needs --wait and one loop")
+	}
 	b := &broker{opts: o, how: "discarding"}
 	b.topics.Store(&topics{byName: map[string]*topic{}, byID: map[[16]byte]*topic{}})
 	var err error

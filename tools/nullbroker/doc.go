@@ -15,6 +15,12 @@
 // With --wait the loop writes by itself and does nothing else meanwhile. That is the simplest durable broker there can be, and
 // hard to beat where all cores are busy.
 //
+// With --followers as well, the loop sends each write to processes that run with --follow, flushes it, and reads their
+// acknowledgements. A follower reads, flushes and acknowledges on one thread. That is the least that replication must do:
+//
+//	nullbroker --follow --addr 127.0.0.1:9093 & nullbroker --follow --addr 127.0.0.1:9094 &
+//	nullbroker --wait --followers 127.0.0.1:9093,127.0.0.1:9094
+//
 // Any topic exists once it is asked for, with --partitions partitions. Nothing can be
 // consumed: a Fetch is answered with no record.
 package main

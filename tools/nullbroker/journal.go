@@ -21,6 +21,8 @@ type journal struct {
 	size  int64
 	pos   int64
 
+	followers followers // with --followers; each write then begins with its length
+
 	filling, flying group
 	inFlight        bool
 	broken          error
@@ -80,6 +82,14 @@ func openJournal(o options, index int) (*journal, error) {
 	if o.wait {
 		j.now, j.how = j.queue.(disk.NowWriter), "one durable write a turn, for which the loop waits"
 	}
+	if j.followers, err = dialFollowers(o.followers); err != nil {
+		j.close()
+		return nil, err
+	}
+	if len(j.followers) > 0 {
+		j.how += fmt.Sprintf(", here and on %d followers", len(j.followers))
+		j.filling.data, j.flying.data = disk.AlignedAlloc(1 << 20)[:lengthBytes], disk.AlignedAlloc(1 << 20)[:lengthBytes]
+	}
 	return j, nil
 }
 
@@ -133,14 +143,12 @@ func (j *journal) submit() {
 		wider := disk.AlignedAlloc(n) // no batch at all: any block will do
 		g.data = wider[:copy(wider, g.data)]
 	}
-	if j.pos+int64(n) > j.size {
-		j.pos = 0
-	}
 	if j.broken == nil && j.now != nil {
-		j.writeNow(g.data[:n:n])
+		j.commitNow(g.data, n)
 		return
 	}
 	if j.broken == nil {
+		j.wrap(n)
 		j.broken = errors.Join(j.queue.Write(j.file, g.data[:n:n], j.pos, j.flush, 1), j.queue.Submit())
 	}
 	if j.broken != nil {
@@ -152,8 +160,27 @@ func (j *journal) submit() {
 	j.inFlight = true
 }
 
-// writeNow writes and answers before the loop does anything else.
+// wrap goes to the start of the file if n bytes do not fit before its end.
+func (j *journal) wrap(n int) {
+	if j.pos+int64(n) > j.size {
+		j.pos = 0
+	}
+}
+
+// commitNow writes data, padded to n bytes, and responds before the loop does anything else. The followers flush at the same time.
+func (j *journal) commitNow(data []byte, n int) {
+	if j.broken = j.followers.send(data); j.broken == nil {
+		j.writeNow(data[:n:n])
+	}
+	if j.broken == nil {
+		j.broken = j.followers.await()
+	}
+	j.finish()
+}
+
+// writeNow makes one durable write on the calling thread, and sets j.broken if it fails.
 func (j *journal) writeNow(p []byte) {
+	j.wrap(len(p))
 	j.broken = j.now.WriteNow(j.file, p, j.pos, 1)
 	j.done = j.queue.Reap(j.done[:0])
 	for _, d := range j.done {
@@ -161,7 +188,6 @@ func (j *journal) writeNow(p []byte) {
 	}
 	j.pos += int64(len(p))
 	j.writes++
-	j.finish()
 }
 
 // finish answers what was written.
@@ -178,10 +204,14 @@ func (j *journal) finish() {
 		*a = answer{}
 	}
 	g.answers, g.data = g.answers[:0], g.data[:0]
+	if len(j.followers) > 0 {
+		g.data = g.data[:lengthBytes]
+	}
 }
 
 // close is called once the loop has ended.
 func (j *journal) close() {
+	j.followers.close()
 	_ = j.queue.Close()
 	_ = j.file.Close()
 }

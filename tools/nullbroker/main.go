@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/signal"
 	"syscall"
@@ -29,7 +31,12 @@ func run() error {
 	pflag.StringVar(&o.dir, "dir", os.TempDir(), "directory of the files that are written; they are removed at the end")
 	pflag.Int64Var(&o.fileBytes, "file-bytes", 256<<20, "size of each of these files, written over and over")
 	pflag.StringVar(&o.io, "io", "auto", "how they are written: auto, uring or pwrite")
+	pflag.StringSliceVar(&o.followers, "followers", nil, "with --wait: addresses of followers, which flush every write too before it is acknowledged")
+	follower := pflag.Bool("follow", false, "be a follower: flush and acknowledge the writes of the leader that connects to --addr")
 	pflag.Parse()
+	if *follower {
+		return runFollower(o)
+	}
 
 	b, err := start(o)
 	if err != nil {
@@ -46,4 +53,23 @@ func run() error {
 	fmt.Printf("%d requests, %d bytes in, %d bytes out, %d turns, %d batches, %d records, %d writes\n",
 		st.Frames, st.BytesIn, st.BytesOut, st.Turns, b.batches.Load(), b.records.Load(), b.writes())
 	return nil
+}
+
+// runFollower follows until a signal ends the process, which leaves no file behind.
+func runFollower(o options) error {
+	if len(o.followers) > 0 {
+		return errors.New("a follower cannot have --followers")
+	}
+	o.wait = true
+	j, err := openJournal(o, 0)
+	if err != nil {
+		return err
+	}
+	defer j.close()
+	l, err := net.Listen("tcp", o.addr)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("nullbroker follows on %s\n", l.Addr())
+	return follow(l, j)
 }

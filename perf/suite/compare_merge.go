@@ -1,0 +1,95 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// runRecord identifies the run from which a row was merged into the result file of another run.
+type runRecord struct {
+	Commit    string    `json:"commit"`
+	Command   string    `json:"command"`
+	Other     string    `json:"other_version,omitempty"`
+	Started   time.Time `json:"started"`
+	Processor string    `json:"processor"`
+	Warnings  []string  `json:"warnings,omitempty"`
+}
+
+// mergedInto returns the result old with the rows of d, each of which names its run. It refuses a failed row, a row that lacks a system
+// of the one that it would replace, and another version of Kafka.
+func (d *comparisonFile) mergedInto(old *comparisonFile) (*comparisonFile, error) {
+	err := d.failure()
+	if d.Kafka != "" && d.Kafka != old.Kafka {
+		err = errors.Join(err, fmt.Errorf("the run has Kafka %s, and the published one %s", d.Kafka, old.Kafka))
+	}
+	run := &runRecord{d.Commit, d.Command, d.Other, d.Started, d.Machine.fact("processor"), d.Machine.Warnings}
+	all := *old
+	all.Rows = slices.DeleteFunc(slices.Clone(old.Rows), func(r *rowRecord) bool { return d.row(r.ID) != nil })
+	for _, row := range d.Rows {
+		err = errors.Join(err, row.covers(old.row(row.ID)))
+		merged := *row
+		if merged.Run == nil {
+			merged.Run = run
+		}
+		all.Rows = append(all.Rows, &merged)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("nothing was merged: %w", err)
+	}
+	order := map[string]int{}
+	for i, w := range comparedRows() {
+		order[w.id] = i
+	}
+	slices.SortStableFunc(all.Rows, func(a, b *rowRecord) int { return order[a.ID] - order[b.ID] })
+	return &all, nil
+}
+
+// covers returns an error if a row lacks something that its published predecessor has. old may be nil.
+func (row *rowRecord) covers(old *rowRecord) error {
+	if old == nil {
+		return nil
+	}
+	if len(row.Cases) == 0 && len(old.Cases) > 0 {
+		return fmt.Errorf("%s would lose its cases", row.ID)
+	}
+	for _, s := range old.Systems {
+		if single(s.System) != sysOther && !slices.ContainsFunc(row.Systems, func(o *systemRecord) bool { return o.System == s.System }) {
+			return fmt.Errorf("%s would lose the system %s", row.ID, s.System)
+		}
+	}
+	return nil
+}
+
+// laterRuns returns a list item for each run from which rows were merged.
+func (d *comparisonFile) laterRuns() (text string) {
+	var runs []*runRecord
+	ids := map[int64][]string{} // by the start of their run
+	for _, row := range d.Rows {
+		if row.Run == nil {
+			continue
+		}
+		at := row.Run.Started.UnixNano()
+		if ids[at] == nil {
+			runs = append(runs, row.Run)
+		}
+		ids[at] = append(ids[at], row.ID)
+	}
+	slices.SortFunc(runs, func(a, b *runRecord) int { return a.Started.Compare(b.Started) })
+	for _, r := range runs {
+		text += fmt.Sprintf("- %s: `%s`, commit %s, %s.", strings.Join(ids[r.Started.UnixNano()], ", "), r.Command, r.Commit, r.Started.Format(time.DateOnly))
+		if r.Processor != d.Machine.fact("processor") {
+			text += " The processor was " + r.Processor + "."
+		}
+		if r.Other != "" {
+			text += " The other Millrace is `" + r.Other + "`."
+		}
+		for _, w := range r.Warnings {
+			text += " Warning: " + w + "."
+		}
+		text += "\n"
+	}
+	return text
+}
