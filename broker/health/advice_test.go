@@ -65,7 +65,7 @@ func TestAdviceFitsTheCause(t *testing.T) {
 		{"a node that has just stopped", "abc", func(s *status) {
 			kill(s)
 			s.Balance.Obstacles = []plan.Obstacle{{Reason: raft.MoveRepair, Kind: plan.Waiting, Place: plan.Place{Node: 3}, NeedsNode: true, Why: "set-rf"}}
-		}, "! node 3 is fenced: start it", "set-rf|cluster remove|cluster drain"},
+		}, "! node 3 is down: start it", "set-rf|cluster remove|cluster drain"},
 		{"an empty node that has just stopped", "abc", func(s *status) { kill(s); s.Nodes[2].Replicas, s.Nodes[2].Heard = 0, 3000 }, "start it", "cluster remove"},
 		{"a node that stays away", "abc", func(s *status) {
 			kill(s)

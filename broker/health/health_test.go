@@ -28,7 +28,21 @@ func TestProblems(t *testing.T) {
 			func(s *membership.ClusterStatus) {
 				s.Nodes[2].State, s.Nodes[2].Reachable, s.Partitions.UnderReplicated = membership.NodeFenced, false, 9
 			},
-			[]string{"2 of 3 voters", "node 3 is fenced", "9 partition(s) have fewer replicas"},
+			[]string{"node 3 is down: 2 of 3 voters", "9 partition(s) have fewer replicas"},
+		},
+		"a stopped node before its effects": {
+			func(s *membership.ClusterStatus) {
+				s.Nodes[2].State, s.Nodes[2].Reachable, s.Partitions.Offline = membership.NodeStopped, false, 1
+			},
+			[]string{"node 3 is down", "1 partition(s) without a leader"},
+		},
+		"a node that is not fenced yet": {func(s *membership.ClusterStatus) { s.Nodes[2].Reachable = false }, []string{"node 3 cannot be reached from node 1: 2 of 3"}},
+		"a node that starts":            {func(s *membership.ClusterStatus) { s.Nodes[2].State = membership.NodeFenced }, []string{"node 3 is fenced, although it runs"}},
+		"a refused node, with joined errors": {
+			func(s *membership.ClusterStatus) {
+				s.Nodes[2].State, s.Nodes[2].Reachable, s.Nodes[2].Rejection = membership.NodeFenced, false, "one\ntwo"
+			},
+			[]string{"nodes 1 and 3 refuse each other: one; two", "2 of 3 voters", "node 3 is fenced"},
 		},
 		"no quorum": {
 			func(s *membership.ClusterStatus) {

@@ -15,8 +15,9 @@ type report struct {
 	lines []string
 }
 
+// add appends one line. A reason that a node has reported may have several, as errors.Join writes them.
 func (r *report) add(format string, args ...any) {
-	r.lines = append(r.lines, fmt.Sprintf(format, args...))
+	r.lines = append(r.lines, strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", "; "))
 }
 
 // checks has a function for each kind of problem. Causes come before their effects, and worse problems before milder ones.
@@ -24,6 +25,7 @@ var checks = []func(*report){
 	expiredCertificates,
 	rejections,
 	hangingDisks,
+	lostNodes,
 	noController,
 	cutOff,
 	offlineDirs,
@@ -83,15 +85,6 @@ func noController(r *report) {
 	}
 }
 
-func voters(r *report) {
-	if all, up := r.Voters(); up < all {
-		r.add("%d of %d voters can be reached; the metadata needs %d%s", up, all, all/2+1, missingVoteAdvice(r.ClusterStatus))
-		if up <= all/2 {
-			r.add("start the missing voters; if too many of their directories are lost for good, see millrace cluster recover --help")
-		}
-	}
-}
-
 // cutOff reports a node that reaches no other. It cannot tell whether the others have a quorum without it.
 func cutOff(r *report) {
 	others := 0
@@ -106,17 +99,6 @@ func cutOff(r *report) {
 	}
 	if others > 0 && r.Controller < 0 {
 		r.add("node %d reaches no other node: either they are down, or it is cut off and they run without it; ask another node", r.AnsweredBy)
-	}
-}
-
-func nodeStates(r *report) {
-	for _, n := range r.Nodes {
-		switch {
-		case n.State != membership.NodeLive:
-			r.add("node %d is %s%s", n.ID, n.State, nextStep(r.ClusterStatus, &n))
-		case n.ReplicaID != 0 && !n.Reachable: // without a controller a dead node is not fenced
-			r.add("node %d cannot be reached from node %d", n.ID, r.AnsweredBy)
-		}
 	}
 }
 

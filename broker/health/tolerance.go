@@ -19,12 +19,12 @@ func MayFail(s *membership.ClusterStatus) []string {
 	verdict, reasons := describeOutages("node", t.Nodes)
 	if len(t.Racks) > 1 {
 		racks, more := describeOutages("rack", t.Racks)
-		verdict, reasons = verdict+"; "+racks, append(reasons, more...)
+		verdict, reasons = verdict+", and "+racks, append(reasons, more...)
 	}
 	if t.NoSpare.Count > 0 && len(s.Nodes) > 1 {
 		reasons = append(reasons, nameCount(t.NoSpare)+" have no replica to spare by their replication factor and min.insync.replicas")
 	}
-	return append([]string{"may fail now: " + verdict}, reasons...)
+	return append([]string{"the cluster " + verdict}, reasons...)
 }
 
 // describeOutages names the nodes or racks that may fail, and has a reason for each group of others with the same effect.
@@ -45,11 +45,11 @@ func describeOutages(kind string, outages []membership.Outage) (verdict string, 
 	}
 	switch {
 	case len(names[""]) == 0:
-		return "no " + kind, reasons
+		return "has no " + kind + " to spare", reasons
 	case len(reasons) == 0:
-		return "any one " + kind, nil
+		return "survives the loss of any one " + kind, nil
 	}
-	return kind + " " + list(names[""], "or"), reasons
+	return "survives the loss of " + kind + " " + list(names[""], "or"), reasons
 }
 
 func effectOf(o membership.Outage) string {

@@ -61,7 +61,7 @@ func TestLiveNodeTakesTheVoteOfARepairedOne(t *testing.T) {
 			soon := raft.ConfigChange{Resource: raft.ConfigResource{Type: raft.ConfigBroker}, Set: map[string]string{config.RepairAfter: "100"}}
 			must.OK(t, f.Broker(1).View.Propose(ctx, raft.AlterConfigs{Resources: []raft.ConfigChange{soon}}))
 			eventually.True(t, "the end of the move", func() bool { return meta.Image().VoteMoved(3) })
-			awaitStatus(f, "may fail now: any one node")
+			awaitStatus(f, "the cluster survives the loss of any one node")
 			f.Agree(1, 2, 4, 5)
 
 			err := <-f.Launch(3, testcluster.Bootstrap)
@@ -107,5 +107,5 @@ func TestHangingDiskIsNamedInTheStatusAndTheLog(t *testing.T) {
 		t.Error(log.String())
 	}
 	silent.Store(false)
-	awaitStatus(f, "[may fail now: any one node] []")
+	awaitStatus(f, "[the cluster survives the loss of any one node] []")
 }

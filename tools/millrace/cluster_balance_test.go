@@ -74,7 +74,7 @@ func TestCommandsShowEmptyAndBalanceTheDisksOfABroker(t *testing.T) {
 	expect("takes replicas again", "disk", "empty", second, "--undo")
 	expect("the balance is stopped, and 0 move(s)", "cluster", "balance", "--stop")
 	expect("contradict", "cluster", "balance", "--stop", "--dry-run")
-	expect("balance mode repair", "cluster", "moves")
+	expect("in balance mode repair, the cluster rebuilds", "cluster", "moves")
 	expect("nothing was changed", "cluster", "balance", "--dry-run")
 	var f plan.Forecast
 	if err := json.Unmarshal([]byte(expect(`"moves": [`, "cluster", "balance", "--dry-run", "--json")), &f); err != nil || len(f.After) != 2 {
@@ -96,7 +96,7 @@ func TestDeadNodeGetsANextStepAndAnEndlessDrainItsReason(t *testing.T) {
 			}
 		}
 	}
-	status("node 3 is fenced: start it\n")
+	status("node 3 is down: start it. 2 of 3 voters")
 	s.Nodes[2].Heard = 3_600_000
 	status("42%", "orders:3 and 8 more", "If it is lost, run millrace cluster drain 3")
 	obstacle := plan.Obstacle{Reason: raft.MoveRepair, Kind: plan.Impossible, Place: plan.Place{Node: 3}, Why: "no fourth node", NeedsNode: true, Partitions: 9}

@@ -162,20 +162,25 @@ reassignment that a command or Kafka's tools have begun. The lines after the tab
 	return cmd
 }
 
-// movesLine sums up the mode and the running moves.
+// modeEffects say what the cluster does by itself in each balance mode. Read-only.
+var modeEffects = map[plan.Mode]string{
+	plan.Off: "moves nothing by itself", plan.Repair: "rebuilds replicas if they are lost", plan.Full: "rebuilds lost replicas and evens out the load",
+}
+
+// movesLine sums up the running moves and the mode.
 func movesLine(s *plan.State) string {
-	text := fmt.Sprintf("balance mode %s", s.Mode)
+	mode := fmt.Sprintf("in balance mode %s, the cluster %s", s.Mode, modeEffects[s.Mode])
 	if !s.PausedUntil.IsZero() {
-		text += ", paused until " + s.PausedUntil.UTC().Format(time.RFC3339)
+		mode = fmt.Sprintf("balance mode %s, paused until %s", s.Mode, s.PausedUntil.UTC().Format(time.RFC3339))
 	}
 	var counts []string
 	for reason, n := range s.Moving {
 		counts = append(counts, fmt.Sprintf("%s %d", reason, n))
 	}
 	if slices.Sort(counts); len(counts) == 0 {
-		return text + ": no move is running"
+		return "no move is running; " + mode
 	}
-	return fmt.Sprintf("%s: moves for %s, with %s left to copy", text, strings.Join(counts, ", "), units.FormatSize(bytesLeft(s)))
+	return fmt.Sprintf("moves for %s, with %s left to copy; %s", strings.Join(counts, ", "), units.FormatSize(bytesLeft(s)), mode)
 }
 
 // bytesLeft returns what the running moves and those that wait their turn have to copy. An older controller counts only the former.

@@ -21,8 +21,8 @@ func newClusterStatus(c *clusterClient) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show the nodes, the controller, and partitions that are offline or under-replicated", Args: noArgs,
 		Long: `Show the nodes of a cluster, its controller, and the state of its partitions. Problems follow the table, on lines
-that begin with "!". The line "may fail now" names the nodes and racks of which one may fail without stopping the quorum, a
-partition or acks=all. The admin page shows the same lines.
+that begin with "!". The line "the cluster survives" names the nodes and racks of which one may fail without stopping the
+quorum, a partition or acks=all. The admin page shows the same lines.
 
 STATE     live; fenced (the node sends no heartbeats, is starting, or its disk failed, so it leads no partition);
           stopping or stopped (controlled shutdown); absent (never started); unreachable (the node does not respond, and there
@@ -97,6 +97,9 @@ func writeStatus(w io.Writer, s *membership.ClusterStatus) error {
 	if err := t.write(w, false); err != nil {
 		return err
 	}
+	for _, wrong := range troubles(s) {
+		linef(w, "! %s", wrong)
+	}
 	if s.Balance != nil {
 		linef(w, "%s", movesLine(s.Balance))
 	}
@@ -107,9 +110,6 @@ func writeStatus(w io.Writer, s *membership.ClusterStatus) error {
 	for _, line := range health.MayFail(s) {
 		linef(w, "%s%s", indent, line)
 		indent = "  "
-	}
-	for _, wrong := range troubles(s) {
-		linef(w, "! %s", wrong)
 	}
 	for _, line := range health.Warnings(s, time.Now()) {
 		linef(w, "%s", line)

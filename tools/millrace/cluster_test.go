@@ -135,17 +135,17 @@ func TestClusterStatusShowsNodesAndTroubles(t *testing.T) {
 	if out, _, err = f.try(t.Context(), "status"); err != nil {
 		t.Error(err)
 	}
-	for _, want := range []string{"! node 3 is fenced", "! 2 of 3 voters can be reached; the metadata needs 2", "unreachable", "removed", "! 9 partition(s)", "millrace cluster finalize"} {
+	for _, want := range []string{"! node 3 is down: 2 of 3 voters can be reached; the metadata needs 2", "unreachable", "removed", "! 9 partition(s)", "millrace cluster finalize"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}
 	}
-	if _, _, err = f.try(t.Context(), "status", "--check"); err == nil || !strings.Contains(err.Error(), "2 of 3 voters") {
+	if _, _, err = f.try(t.Context(), "status", "--check"); err == nil || !strings.Contains(err.Error(), "not well: node 3 is down") {
 		t.Errorf("--check: %v", err)
 	}
 	// One that has no vote and holds nothing is missed by nobody else, while the next one is stopped for an upgrade.
 	f = newFakeAdmin(t, but(three(), 4, func(n *membership.NodeStatus) { n.State, n.Reachable = membership.NodeStopped, false }))
-	if _, _, err = f.try(t.Context(), "status", "--check"); err == nil || !strings.Contains(err.Error(), "node 4 is stopped") {
+	if _, _, err = f.try(t.Context(), "status", "--check"); err == nil || !strings.Contains(err.Error(), "node 4 is down") {
 		t.Errorf("--check with a stopped node: %v", err)
 	}
 }

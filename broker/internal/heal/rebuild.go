@@ -2,6 +2,7 @@ package heal
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -176,7 +177,7 @@ func (h *Healer) vouch(p *replica.Partition, q Request) (Response, error) {
 		return Response{}, errDamagedToo
 	}
 	holes, err := h.holes(l, from, min(v.Next, end), q.CompactedBelow)
-	return Response{Next: v.Next, End: end, Holes: holes}, errors.Join(err, p.CheckEpoch(q.Epoch), p.CheckLeads())
+	return Response{Next: v.Next, End: end, Holes: holes}, cmp.Or(err, p.CheckEpoch(q.Epoch), p.CheckLeads())
 }
 
 // holes returns where a log has lost records although Verify passes it: the empty batches that an accepted loss leaves, and

@@ -107,7 +107,7 @@ async function producers() {
 async function failures() {
   await click("Overview");
   console.log("kill 3");
-  await see("#problems", "node 3 is fenced");
+  await see("#problems", "node 3 is down");
   await see("#problems", /partition\(s\) without a leader cannot be read or written: single-/);
   const [red, green] = await color("#problems li");
   assert.ok(red > 2 * green, "problems are not red");
