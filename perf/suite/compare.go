@@ -151,6 +151,9 @@ func (c *comparison) measureRow(ctx context.Context, spare time.Duration) error 
 	return err
 }
 
+// markIdleCPU is the mark of a slice in which the brokers of other systems used more than restCores.
+const markIdleCPU = "idle brokers used CPU time during a slice"
+
 // slice measures one system once. The machine is at rest before it and after it. Where the disk may be the limit, Millrace is
 // suspended instead, so that it does all its writes in its own slices, as under a load without pauses.
 func (c *comparison) slice(ctx context.Context, p *contender, all []*contender) (*result, error) {
@@ -188,7 +191,7 @@ func (c *comparison) slice(ctx context.Context, p *contender, all []*contender) 
 		r.set("written", (after-sectors)*sectorBytes/float64(t.acked*int64(p.row.size)))
 	}
 	if r.get("idle_cores") > restCores {
-		r.mark("idle brokers used CPU time during a slice")
+		r.mark(markIdleCPU)
 	}
 	if total, free := diskSpace(p.srv.dir); free < total/freeShare {
 		r.mark("less than an eighth of the disk was free")

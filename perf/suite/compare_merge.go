@@ -93,3 +93,28 @@ func (d *comparisonFile) laterRuns() (text string) {
 	}
 	return text
 }
+
+// markLater follows a figure of the README that is from a merged row.
+const markLater = " †"
+
+// laterMark returns markLater for a merged row, and "" for others.
+func (row *rowRecord) laterMark() string {
+	if row.Run == nil {
+		return ""
+	}
+	return markLater
+}
+
+// laterMarks returns a sentence that explains markLater, or "" if text does not have it.
+func (d *comparisonFile) laterMarks(text string) string {
+	if !strings.Contains(text, markLater) {
+		return ""
+	}
+	var processors []string
+	for _, row := range d.Rows {
+		if row.Run != nil && !slices.Contains(processors, row.Run.Processor) {
+			processors = append(processors, row.Run.Processor)
+		}
+	}
+	return fmt.Sprintf("\nA%s marks figures of later runs, with %s.", markLater, strings.Join(processors, " or "))
+}

@@ -175,12 +175,13 @@ func (d *comparisonFile) section() string {
 	}
 	fmt.Fprintf(&b, `
 - A figure is the median of a system's slices. A ratio is Millrace's figure divided by the other one, as the median of paired slices, so it can differ from the ratio of the two medians.
-- The parentheses have the %.0f %% confidence interval of the ratio, or the range of fewer than five pairs. If it includes 1, the systems are *level*.
+- The parentheses have the %.0f %% confidence interval of the ratio, or the range of fewer than five pairs. If it includes 1, the systems are *level*. A single pair counts neither as a win nor as a loss.
 - A Kafka that did not hold the load gets *no ratio*: in some slice it refused records or fell behind a fixed rate.
 - A pair is dropped if the host took more than %.0f %% of the CPU time during one of its slices, but the %d least disturbed ones always count. *Pairs* is how many count, of how many.
-- *CPU time* is the brokers' for each record. *Written* is the bytes that the device wrote for each accepted byte.
-
-`, 100*confidence, 100*stolenMax, calmMin)
+- *CPU time* is the brokers' for each record. *Written* is the bytes that the device wrote for each byte of records before compression.
+- *Three nodes:* %s
+%s
+`, 100*confidence, 100*stolenMax, calmMin, replicatedNote, d.idleBrokers())
 	b.WriteString(d.tables())
 	b.WriteString("## The machine\n\n```\n")
 	for _, f := range d.Machine.Lines {
@@ -191,6 +192,20 @@ func (d *comparisonFile) section() string {
 		fmt.Fprintf(&b, "%-12s %s\n", "warning", w)
 	}
 	return b.String() + "```\n\n"
+}
+
+// idleBrokers returns a list item that names the rows with markIdleCPU, or "".
+func (d *comparisonFile) idleBrokers() string {
+	var ids []string
+	for _, row := range d.Rows {
+		if slices.ContainsFunc(row.Systems, func(s *systemRecord) bool { return slices.Contains(s.medians().Marks, markIdleCPU) }) {
+			ids = append(ids, row.ID)
+		}
+	}
+	if len(ids) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("- The brokers that waited for their slice sometimes used more than %g cores in %s.\n", restCores, strings.Join(ids, ", "))
 }
 
 // systemName returns what the page calls a system.

@@ -20,12 +20,11 @@ func TestSlicesWithoutReadsFromTheDeviceCountInTheirMedian(t *testing.T) {
 	}
 }
 
-func TestCompactionIsNoLossOfAProducer(t *testing.T) {
+func TestASlowCompactionIsALoss(t *testing.T) {
 	d := inventedRun(t)
 	setSlices(d, "Compaction", sysD2, "rate", 10)
-	if requireAll(t, d.section(), "the worst first: Compaction."); strings.Contains(d.summary(), "Worst loss") {
-		t.Error(d.summary())
-	}
+	requireAll(t, d.section(), "the worst first: Compaction.")
+	requireAll(t, d.summary(), "above all in compaction (100.0 times).")
 }
 
 func TestACompactedTopicHasExactlyTheNewestRecordOfEachKey(t *testing.T) {

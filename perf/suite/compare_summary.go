@@ -5,98 +5,113 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+	"unicode"
 )
 
-// summaryRows are the lines of the README that are chosen before a run, by what users run. A line shows the first of its rows that
-// the run has measured. The worst losses of producers and of consumers follow, so the table has eight lines at most.
-var summaryRows = []struct {
-	label string
-	ids   []string
-}{
-	{"Small batches", []string{"Q-lz4-8", "P50"}},
-	{"Full batches", []string{"Q-lz4-250", "J-lz4"}},
-	{"Full batches", []string{"Q-zstd-250", "J-zstd"}},
-	{"Three replicas", []string{"X-none-1", "Keysx3"}},
-	{"A client that waits", []string{"W1"}},
-	{"Latency", []string{"Keys"}},
+// summaryLine is a load that the README can show.
+type summaryLine struct{ id, label string }
+
+// summaryRows are the lines of the README. They are chosen before a run, by what users run. A line shows the first of its loads that
+// has a result, and is left out if none has.
+var summaryRows = [][]summaryLine{
+	{{"Q-lz4-8", "Prebuilt lz4 batches of 8 records"}},
+	{{"Q-lz4-250", "Prebuilt lz4 batches of 250 records"}},
+	{{"J-lz4", "One franz-go client that compresses JSON with lz4"}},
+	{{"W1", "One franz-go client, 128 tasks that each wait for their record"}},
+	{{"C-first-250", "A consumer's first read of a new backlog"}},
+	{
+		{"Keys-halfx3", "Three replicas at 10,000 records/s: p99 until the consumer"},
+		{"Keys", "20,000 records/s with keys: p99 until the consumer"},
+	},
 }
 
 // summary returns the generated section of the README.
 func (d *comparisonFile) summary() string {
-	var rows []*rowRecord
-	labels := map[*rowRecord][]string{}
-	add := func(row *rowRecord, label string) {
-		if labels[row] == nil {
-			rows = append(rows, row)
-		}
-		labels[row] = append(labels[row], label)
-	}
-	for _, line := range summaryRows {
-		if i := slices.IndexFunc(line.ids, func(id string) bool { return d.row(id).measured() }); i >= 0 {
-			add(d.row(line.ids[i]), line.label)
-		}
-	}
-	losses := d.byOutcome()[behind]
-	for _, kind := range []string{"a producer", "a consumer"} {
-		if i := slices.IndexFunc(losses, func(r *rowRecord) bool {
-			return r.Section != sectionCompaction && (r.Section == sectionConsumers) == (kind == "a consumer")
-		}); i >= 0 {
-			add(losses[i], "Worst loss of "+kind)
-		}
-	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "\n| Load | Millrace, flushing | Apache Kafka %s, not flushing | Millrace is | Ratio of CPU time |\n|---|---|---|---|---|\n", d.Kafka)
-	for _, row := range rows {
-		title := row.Title
-		if row.Section == sectionNeighbours { // the title names only the bulk producer
-			title += ", and a small producer beside it"
+	var shown []*rowRecord
+	fmt.Fprintf(&b, "\n%s\n\n| Load | Millrace, flushing | Kafka %s, not flushing | Ratio | Ratio of CPU time |\n|---|---|---|---|---|\n", d.score(), d.Kafka)
+	for _, lines := range summaryRows {
+		if i := slices.IndexFunc(lines, func(l summaryLine) bool { return d.row(l.id).measured() }); i >= 0 {
+			row := d.row(lines[i].id)
+			shown = append(shown, row)
+			fmt.Fprintf(&b, "| %s%s | %s |\n", lines[i].label, row.laterMark(), strings.Join(row.summaryCells(), " | "))
 		}
-		fmt.Fprintf(&b, "| **%s.** %s | %s |\n", strings.Join(labels[row], ". "), title, strings.Join(row.summaryCells(), " | "))
 	}
-	fmt.Fprintf(&b, "\n%s These figures are from one run at commit %s, on %s.%s\n", d.score(), d.Commit, d.Started.Format("2006-01-02"), repetitions(rows))
-	if d.laterRuns() != "" {
-		fmt.Fprintf(&b, "%s names the rows that are from other runs.\n", pageFile)
-	}
-	fmt.Fprintf(&b, "\n![Latency beside Apache Kafka](%s)\n\n", pictureFile)
+	fmt.Fprintf(&b, "\n%s%s\n", d.whereKafkaIsFaster(), d.replicationCost())
+	fmt.Fprintf(&b, "A ratio is the median of paired measurements, Millrace's divided by Kafka's. The run was at commit %s on %s, with %s.%s%s\n\n",
+		d.Commit, d.Started.Format(time.DateOnly), d.Machine.fact("processor"), d.laterMarks(b.String()), repetitions(shown))
 	return b.String()
 }
 
-// summaryCells returns the columns of the README after the first.
+// summaryCells returns the columns of the README after the first. Each has one figure.
 func (row *rowRecord) summaryCells() []string {
-	ours, theirs, partner := row.system(sysD2), row.system(sysKafka1), ""
-	if row.Section == sectionReplicas && len(row.Systems) > 1 {
-		theirs, partner = row.Systems[1], "Not measured. One node of Millrace: "
-	}
+	ours, theirs := row.system(sysD2), row.system(sysKafka1)
 	figure, latency := row.deciding()
 	cell := func(s *systemRecord) string {
-		if row.rate(s) == "" {
-			return "Not measured"
+		switch {
+		case row.rate(s) == "":
+			return "not measured"
+		case !row.held(s):
+			return "did not hold the load"
+		case latency:
+			return digits(middle(row.values(s, figure))/1e3) + " ms"
 		}
-		text := row.rate(s)
-		if latency != "" {
-			text += fmt.Sprintf(", %s %s ms", latency, digits(middle(row.values(s, figure))/1e3))
-		}
-		if cpu := middle(row.values(s, "us_per_msg")); cpu >= 1 {
-			text += ", CPU " + digits(cpu) + " µs"
-		} else if cpu > 0 {
-			text += ", CPU " + digits(1e3*cpu) + " ns"
-		}
-		if !row.held(s) {
-			text += "; did not hold the load"
-		}
-		return text
+		return row.rate(s)
 	}
-	verdict := row.versus(ours, theirs, figure)
-	switch o, _ := row.outcome(ours, theirs); {
-	case o == "" || o == level:
-	case !row.held(ours):
-		verdict = string(o)
-	case partner != "":
-		verdict = map[outcome]string{ahead: "ahead of", behind: "behind"}[o] + " one node: " + verdict
-	default:
-		verdict = strings.TrimSuffix(string(o)+" in "+latency, " in ") + ": " + verdict
+	ratio := func(figure string) string {
+		r := row.ratio(ours, theirs, figure)
+		switch {
+		case r.pairs < 2 || !row.held(ours) || !row.held(theirs):
+			return "no ratio"
+		case r.level():
+			return string(level)
+		}
+		return digits(r.median)
 	}
-	return []string{cell(ours), partner + cell(theirs), verdict, row.versus(ours, theirs, "us_per_msg")}
+	return []string{cell(ours), cell(theirs), ratio(figure), ratio("us_per_msg")}
+}
+
+// whereKafkaIsFaster returns a line with Millrace's worst loss in each section, or "".
+func (d *comparisonFile) whereKafkaIsFaster() string {
+	var sections, losses []string
+	for _, row := range d.byOutcome()[behind] {
+		if slices.Contains(sections, row.Section) {
+			continue
+		}
+		load := row.Title
+		if len(load) > 1 && !unicode.IsUpper(rune(load[1])) {
+			load = strings.ToLower(load[:1]) + load[1:]
+		}
+		switch row.Section {
+		case sectionNeighbours: // the title names only the bulk producer
+			load = "a small producer's latency beside " + load
+		case sectionFixed:
+			load = "the latency of " + load
+		}
+		_, gain := row.outcome(row.system(sysD2), row.system(sysKafka1))
+		sections, losses = append(sections, row.Section), append(losses, fmt.Sprintf("%s (%.1f times)%s", load, 1/gain, row.laterMark()))
+	}
+	if len(losses) == 0 {
+		return ""
+	}
+	return "**Kafka is faster** above all in " + strings.Join(losses, "; in ") + ".\n"
+}
+
+// replicationCost returns a line about the waiting tasks on three nodes, or "".
+func (d *comparisonFile) replicationCost() string {
+	row := d.row("X-W1")
+	if !row.measured() {
+		return ""
+	}
+	var shares []string
+	for _, s := range row.Systems[1:] {
+		name := map[string]string{sysD2: "one node's rate", sysNullx3: "that of a broker that only forwards and flushes"}[s.System]
+		if r := row.ratio(row.Systems[0], s, "rate"); name != "" && r.pairs > 0 {
+			shares = append(shares, ", "+digits(r.median)+" of "+name)
+		}
+	}
+	return fmt.Sprintf("With three replicas on that one machine, the 128 waiting tasks get %s%s%s.\n", row.rate(row.Systems[0]), row.laterMark(), strings.Join(shares, ""))
 }
 
 // outcome is how Millrace compares with another system in one row.
@@ -108,26 +123,27 @@ const (
 	behind outcome = "behind"
 )
 
-// deciding returns the figure that decides the outcome of a row. latency is its name on the page, or "" if it is the rate.
-func (row *rowRecord) deciding() (figure, latency string) {
+// deciding returns the figure that decides the outcome of a row. It is a latency or the rate.
+func (row *rowRecord) deciding() (figure string, latency bool) {
 	switch row.Section {
 	case sectionFixed:
-		return "e2e_p99", "p99"
+		return "e2e_p99", true
 	case sectionNeighbours:
-		return figureSmall + "p50", "the small producer's median"
+		return figureSmall + "p50", true
 	}
-	return "rate", ""
+	return "rate", false
 }
 
-// outcome compares two systems, and returns the factor by which the first is better. Without a ratio the outcome is "".
+// outcome compares two systems, and returns the factor by which the first is better. Without a ratio the outcome is "". So it is with a
+// single pair, which cannot tell a difference from noise.
 func (row *rowRecord) outcome(ours, theirs *systemRecord) (o outcome, gain float64) {
 	figure, latency := row.deciding()
 	r := row.ratio(ours, theirs, figure)
-	if gain = r.median; latency != "" {
+	if gain = r.median; latency {
 		gain = 1 / gain
 	}
 	switch {
-	case r.pairs == 0 || !row.held(theirs):
+	case r.pairs < 2 || !row.held(theirs):
 		return "", 0
 	case !row.held(ours): // a low latency at a lower rate is no win
 		return behind, min(gain, row.ratio(ours, theirs, "rate").median)

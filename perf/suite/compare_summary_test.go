@@ -56,7 +56,7 @@ func requireAll(t *testing.T, text string, wanted ...string) {
 
 func TestTheREADMEHasTheChosenLoadsAndTheWorstLosses(t *testing.T) {
 	d := inventedRun(t)
-	if lines := strings.Count(d.summary(), "\n| **"); lines != len(summaryRows) {
+	if lines := strings.Count(d.summary(), "\n| ") - 1; lines != 6 || strings.Contains(d.summary(), "Kafka is faster") {
 		t.Errorf("without a loss the table has %d lines: %s", lines, d.summary())
 	}
 	setSlices(d, "B64-100", sysD2, "rate", 500)
@@ -66,38 +66,65 @@ func TestTheREADMEHasTheChosenLoadsAndTheWorstLosses(t *testing.T) {
 	setSlices(d, "C-full", sysD2, "rate", 800)
 	setSlices(d, "X-W1", sysD2, "rate", 1) // not against Kafka
 	setSlices(d, "W1", sysD2, "rate", 800, 900, 1100)
-	d.row("Keys").RepeatedAt = "def"
+	d.row("J-lz4").RepeatedAt = "def"
 	requireAll(t, d.summary(),
-		"| **Small batches.** Q-lz4-8 | 2,000 records/s, CPU 500 ns | 1,000 records/s, CPU 1.00 µs | ahead: 2.00 (2.00 to 2.00) | 0.50 (0.50 to 0.50) |",
-		"**Full batches.** Q-lz4-250 |", "**Full batches.** Q-zstd-250 |",
-		"**Three replicas.** X-none-1 | 2,000 records/s, CPU 500 ns | Not measured. One node of Millrace: 1,000 records/s,",
-		"W1 | 900 records/s, CPU 500 ns | 1,000 records/s, CPU 1.00 µs | level (0.80 to 1.10) |",
-		"Keys | 2,000 records/s, p99 1.00 ms, CPU 500 ns | 2,000 records/s, p99 2.00 ms, CPU 1.00 µs | ahead in p99: 0.50 (",
-		"**Worst loss of a producer.** N-full, and a small producer beside it |", "| behind in the small producer's median: 3.00 (", "**Worst loss of a consumer.** C-full |",
-		"level in 2 and behind in 4.", "one run at commit abc, on 2001-09-09.", "again at commit def: Keys.")
+		"| Prebuilt lz4 batches of 8 records | 2,000 records/s | 1,000 records/s | 2.00 | 0.50 |",
+		"their record | 900 records/s | 1,000 records/s | level | 0.50 |",
+		"first read of a new backlog | 2,000 MB/s | 1,000 MB/s | 2.00 | 0.50 |",
+		"Three replicas at 10,000 records/s: p99 until the consumer | 1.00 ms | 2.00 ms | 0.50 | 0.50 |",
+		"in a small producer's latency beside n-full (3.0 times); in b64-100 (2.0 times); in c-full (1.2 times).",
+		"tasks get 1.00 records/s, 0.00 of one node's rate, 0.00 of that of a broker",
+		"level in 2 and behind in 4.", "at commit abc on 2001-09-09", "again at commit def: J-lz4.")
 	requireAll(t, d.section(), "the worst first: N-full, B64-100, C-full, C-calm.")
-	if lines := strings.Count(d.summary(), "\n| **"); lines != 8 {
-		t.Errorf("the table has %d lines", lines)
+}
+
+func TestTheREADMELeavesOutALoadWithoutAResult(t *testing.T) {
+	d := inventedRun(t)
+	d.Rows = slices.DeleteFunc(d.Rows, func(r *rowRecord) bool { return r.ID == "C-first-250" || r.ID == heldRow().id || r.ID == "X-W1" })
+	text := d.summary()
+	if requireAll(t, text, "| 20,000 records/s with keys"); strings.Contains(text, "first read") || strings.Contains(text, "replicas") {
+		t.Error(text)
 	}
-	setSlices(d, "W1", sysD2, "rate", 10)
-	if requireAll(t, d.summary(), "**A client that waits. Worst loss of a producer.** W1 |"); strings.Count(d.summary(), "W1 |") != 1 {
-		t.Errorf("a load is there twice: %s", d.summary())
+}
+
+func TestASinglePairIsNeitherAWinNorALoss(t *testing.T) {
+	for _, p99 := range []float64{1, 1e6} {
+		d := inventedRun(t)
+		row := d.row(steadyID)
+		setSlices(d, steadyID, sysD2, "e2e_p99", p99)
+		for _, s := range row.Systems {
+			s.Rounds = s.Rounds[:1]
+		}
+		if o, _ := row.outcome(row.system(sysD2), row.system(sysKafka1)); o != "" {
+			t.Errorf("Millrace is %s", o)
+		}
+	}
+}
+
+func TestThePageSaysOnceThatIdleBrokersUsedCPUTime(t *testing.T) {
+	d := inventedRun(t)
+	for _, id := range []string{"X-W1", "X-tls"} {
+		d.row(id).Systems[0].Rounds[0].mark(markIdleCPU)
+	}
+	if requireAll(t, d.section(), "cores in X-W1, X-tls."); strings.Contains(d.section(), markIdleCPU) {
+		t.Error(d.section())
 	}
 }
 
 func TestNoRatioStandsAgainstAKafkaThatDidNotHoldTheLoad(t *testing.T) {
+	id := heldRow().id
 	for name, spoil := range map[string]func(d *comparisonFile){
-		"unsent records":   func(d *comparisonFile) { d.row("Keys").system(sysKafka1).Rounds[3].mark(markUnsustained) },
-		"refused records":  func(d *comparisonFile) { setSlices(d, "Keys", sysKafka1, "failed", 0, 0, 7) },
-		"both too slow":    func(d *comparisonFile) { d.row("Keys").Offered = keyedRow().fixedRate() },
-		"buffered records": func(d *comparisonFile) { setSlices(d, "Keys", sysKafka1, "rate", 1800) },
+		"unsent records":   func(d *comparisonFile) { d.row(id).system(sysKafka1).Rounds[3].mark(markUnsustained) },
+		"refused records":  func(d *comparisonFile) { setSlices(d, id, sysKafka1, "failed", 0, 0, 7) },
+		"both too slow":    func(d *comparisonFile) { d.row(id).Offered = heldRow().fixedRate() },
+		"buffered records": func(d *comparisonFile) { setSlices(d, id, sysKafka1, "rate", 1800) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := inventedRun(t)
 			spoil(d)
-			requireAll(t, d.summary(), "p99 2.00 ms, CPU 1.00 µs; did not hold the load | no ratio | no ratio |")
-			requireAll(t, d.section(), "(Keys) |  | 1.00, 2.00 | no ratio | no ratio |", "*Kafka, not flushing*: did not hold the load.")
-			if slices.Contains(d.byOutcome()[ahead], d.row("Keys")) {
+			requireAll(t, d.summary(), "| did not hold the load | no ratio | no ratio |")
+			requireAll(t, d.section(), "(Keys-halfx3) |  | 1.00, 2.00 | no ratio | no ratio |", "*Kafka, not flushing*: did not hold the load.")
+			if slices.Contains(d.byOutcome()[ahead], d.row(id)) {
 				t.Error("the load counts as a win")
 			}
 		})
@@ -106,8 +133,8 @@ func TestNoRatioStandsAgainstAKafkaThatDidNotHoldTheLoad(t *testing.T) {
 
 func TestALoadThatOnlyKafkaHeldIsALoss(t *testing.T) {
 	d := inventedRun(t)
-	setSlices(d, "Keys", sysD2, "rate", 1000)
-	requireAll(t, d.summary(), "**Latency. Worst loss of a producer.** Keys | 1,000 records/s, p99 1.00 ms, CPU 500 ns; did not hold the load |", "| behind |")
+	setSlices(d, heldRow().id, sysD2, "rate", 1000)
+	requireAll(t, d.summary(), "consumer | did not hold the load | 2.00 ms | no ratio | no ratio |", "in the latency of keys-halfx3 (2.0 times).")
 }
 
 func TestARunOfRecordReplacesTheRemarksAndDropsNoRow(t *testing.T) {

@@ -7,6 +7,14 @@ import (
 	"strings"
 )
 
+// sectionIntros has what a reader must know about all rows of a section.
+var sectionIntros = map[string]string{
+	sectionProducers: "The rows B, R100 and W2 send prebuilt batches. The others use a client library.\n\n",
+	sectionRequests:  "The batches are prebuilt, so that no client library limits the rate.\n\n",
+	sectionReplicas: "*One node* is W1 or Q-none-1 measured again, in turn with the cluster and beside its idle nodes, " +
+		"so the figure differs from the one above.\n\n",
+}
+
 // tables returns a table for each section, with the remarks about its rows.
 func (d *comparisonFile) tables() string {
 	var b strings.Builder
@@ -17,7 +25,7 @@ func (d *comparisonFile) tables() string {
 		}
 		done = append(done, first.Section)
 		rows := slices.DeleteFunc(slices.Clone(d.Rows), func(r *rowRecord) bool { return r.Section != first.Section })
-		fmt.Fprintf(&b, "## %s\n\n", first.Section)
+		fmt.Fprintf(&b, "## %s\n\n%s", first.Section, sectionIntros[first.Section])
 		switch first.Section {
 		case sectionProducers, sectionRequests, sectionConsumers, sectionCompaction:
 			writeLoads(&b, rows, "| Millrace | Kafka | Ratio | p99, ms: Millrace, Kafka ", (*rowRecord).rateCells)
@@ -30,7 +38,6 @@ func (d *comparisonFile) tables() string {
 		default:
 			writeCases(&b, rows)
 		}
-		writeDiskShares(&b, rows)
 		for _, row := range rows {
 			if remarks := row.remarks(); remarks != "" {
 				fmt.Fprintf(&b, "\n- **%s**: %s", row.ID, remarks)
@@ -40,36 +47,53 @@ func (d *comparisonFile) tables() string {
 			b.WriteString("\n")
 		}
 		b.WriteString("\n")
+		if first.Section == sectionFixed && d.row(steadyID).measured() {
+			fmt.Fprintf(&b, "The picture shows %s, which is one run of each broker.\n\n![Latency beside Apache Kafka](%s)\n\n", steadyID, pictureFile)
+		}
 	}
+	writeDiskShares(&b, d.Rows)
 	return b.String()
 }
 
-// writeLoads writes a line for each load and each system that Millrace is compared with. cells returns the columns of the header.
+// writeLoads writes a line for each load and each system that Millrace is compared with. cells returns the columns of the header. Systems
+// that are not Kafka get a second table.
 func writeLoads(b *strings.Builder, rows []*rowRecord, header string, cells func(row *rowRecord, ours, theirs *systemRecord) []string) {
 	header = "| Load " + header + "| Ratio of CPU time | Written: Millrace, Kafka | Pairs |"
 	columns := strings.Count(header, "|") - 1
-	fmt.Fprintf(b, "%s\n%s|\n", header, strings.Repeat("|---", columns))
+	header += "\n" + strings.Repeat("|---", columns) + "|\n"
+	var besideKafka, besideOthers string
 	for _, row := range rows {
 		ours := row.system(sysD2)
 		others := slices.DeleteFunc(slices.Clone(row.Systems), func(s *systemRecord) bool { return s == ours })
 		if len(others) == 0 {
-			others = append(others, &systemRecord{})
+			others = append(others, &systemRecord{System: sysKafka1})
 		}
 		for _, theirs := range others {
-			load := fmt.Sprintf("%s (%s)", row.Title, row.ID)
-			if name := systemName(theirs.System); name != "" && single(theirs.System) != sysKafka1 {
-				load += ". In place of Kafka: " + name
+			load, table := fmt.Sprintf("%s (%s)", row.Title, row.ID), &besideKafka
+			if single(theirs.System) != sysKafka1 {
+				load += ". Compared with: " + systemName(theirs.System)
+			}
+			if !isKafka(theirs.System) {
+				table = &besideOthers
 			}
 			counted, _ := row.counted()
 			_, complete := row.calmRounds()
 			if complete == 0 {
-				fmt.Fprintf(b, "| %s | not measured %s|\n", load, strings.Repeat("| ", columns-2))
+				*table += fmt.Sprintf("| %s | not measured %s|\n", load, strings.Repeat("| ", columns-2))
 				continue
 			}
-			fmt.Fprintf(b, "| %s | %s | %s | %s | %d of %d |\n", load, strings.Join(cells(row, ours, theirs), " | "),
+			*table += fmt.Sprintf("| %s | %s | %s | %s | %d of %d |\n", load, strings.Join(cells(row, ours, theirs), " | "),
 				row.versus(ours, theirs, "us_per_msg"), row.both(ours, theirs, "written", 1), len(counted), complete)
 		}
 	}
+	var tables []string
+	if besideKafka != "" {
+		tables = append(tables, header+besideKafka)
+	}
+	if besideOthers != "" {
+		tables = append(tables, strings.ReplaceAll(header, "Kafka", "the other")+besideOthers)
+	}
+	b.WriteString(strings.Join(tables, "\n"))
 }
 
 func (row *rowRecord) rateCells(ours, theirs *systemRecord) []string {
@@ -98,17 +122,18 @@ func writeReplicas(b *strings.Builder, rows []*rowRecord) {
 			continue
 		}
 		ours := row.Systems[0]
+		load := fmt.Sprintf("%s (%s) | %s", row.Title, row.ID, row.rate(ours))
 		for _, theirs := range row.Systems[1:] {
 			name := cmp.Or(map[string]string{sysD2: "One node", sysD2x3: "Without TLS", sysNullx3: "The null broker with two followers"}[theirs.System], systemName(theirs.System))
-			fmt.Fprintf(b, "| %s (%s) | %s | %s: %s | %s | %s |\n", row.Title, row.ID, row.rate(ours), name, row.rate(theirs),
-				row.versus(ours, theirs, "rate"), row.versus(ours, theirs, "us_per_msg"))
+			fmt.Fprintf(b, "| %s | %s: %s | %s | %s |\n", load, name, row.rate(theirs), row.versus(ours, theirs, "rate"), row.versus(ours, theirs, "us_per_msg"))
+			load = "|"
 		}
 	}
 }
 
-// writeDiskShares writes a table of the loads that the disk may limit, if there are any.
+// writeDiskShares writes a section with the loads that the disk may limit, if there are any.
 func writeDiskShares(b *strings.Builder, rows []*rowRecord) {
-	header := "\nThe disk may limit these loads. Here the time until a broker's bytes are on the disk counts too, and the bytes are those of batches.\n\n" +
+	header := "## The share of the disk's rate\n\nThe disk may limit these loads. Here the time until a broker's bytes are on the disk counts too, and the bytes are those of batches.\n\n" +
 		"| Load | The disk itself, MB/s | Stored, MB/s: Millrace, Kafka | Share of the disk's rate | Ratio |\n|---|---|---|---|---|\n"
 	for _, row := range rows {
 		ours, theirs, disk := row.system(sysD2), row.system(sysKafka1), middle(row.DiskRates)
@@ -119,6 +144,9 @@ func writeDiskShares(b *strings.Builder, rows []*rowRecord) {
 		fmt.Fprintf(b, "%s| %s | %s | %s | %s | %s |\n", header, row.ID, digits(disk), row.both(ours, theirs, figureStored, 1),
 			row.both(ours, theirs, figureStored, disk/replicas), row.versus(ours, theirs, figureStored))
 		header = ""
+	}
+	if header == "" {
+		b.WriteString("\n")
 	}
 }
 
@@ -239,9 +267,9 @@ func (row *rowRecord) sideFigures() (sentences []string) {
 	return sentences
 }
 
-// remarks returns the note of a row, and the reservations about its figures.
+// remarks returns the note of a row, and the reservations about its figures. It leaves out what the head of the page says.
 func (row *rowRecord) remarks() string {
-	all := append([]string{row.Note}, row.sideFigures()...)
+	all := append([]string{strings.TrimPrefix(row.Note, replicatedNote)}, row.sideFigures()...)
 	if row.Error != "" {
 		all = append(all, "The row did not run to its end; the result file says why.")
 	}
@@ -249,7 +277,7 @@ func (row *rowRecord) remarks() string {
 		all = append(all, fmt.Sprintf("The host took %.0f %% of the CPU time during this row.", 100*row.Stolen))
 	}
 	for _, s := range row.Systems {
-		marks := s.medians().Marks
+		marks := slices.DeleteFunc(s.medians().Marks, func(m string) bool { return m == markIdleCPU })
 		if !row.held(s) && len(s.Rounds) > 0 {
 			marks = append(slices.DeleteFunc(marks, func(m string) bool { return m == markUnsustained }), "did not hold the load")
 		}

@@ -232,14 +232,14 @@ func TestThePageShowsLossesLikeWins(t *testing.T) {
 	for _, want := range []string{
 		"before\n" + sectionBegin, sectionEnd + "after\n",
 		"| Small (W1) | 1,000 records/s | 2,000 records/s | 0.50 (0.10 to 0.80) | 2.50, 2.50 | level (1.00 to 1.00) | 1.10, 1.10 | 3 of 3 |",
-		"In place of Kafka: Kafka, flushing | 1,000 records/s | 500 records/s | 2.00 (2.00 to 2.00) |", "reached its cap",
+		"Compared with: Kafka, flushing | 1,000 records/s | 500 records/s | 2.00 (2.00 to 2.00) |", "reached its cap",
 		"VOID: a record is missing", "| Late (C) | not measured |", "| A start (E) | 20.0 ms | another: 10.0 | level (0.50 to 3.00) |",
 	} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("%q is not in %s", want, page)
 		}
 	}
-	if want := "Small | 1,000 records/s, CPU 3.00 µs | 2,000 records/s, CPU 3.00 µs | behind: 0.50 (0.10 to 0.80) |"; !strings.Contains(d.summary(), want) {
+	if want := "their record | 1,000 records/s | 2,000 records/s | 0.50 | level |"; !strings.Contains(d.summary(), want) {
 		t.Errorf("%q is not in %s", want, d.summary())
 	}
 	if picture := d.picture(); strings.Contains(string(page), "7,780") || !strings.Contains(picture, "Slow &amp; steady") || !strings.Contains(picture, ">2.50<") {
