@@ -11,6 +11,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/errcode"
 	"millrace/engine/batch"
+	"millrace/engine/disk/simclock"
 	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -250,5 +251,23 @@ func TestBatchesStayInOrderWhileOneIsLookedInto(t *testing.T) {
 			t.Fatalf("request %d: error %d, offset %d after %d", i, r.ErrorCode, r.BaseOffset, before)
 		}
 		before = r.BaseOffset
+	}
+}
+
+func TestAppendTimeStaysWhileTheClockIsBehindIt(t *testing.T) {
+	var clock simclock.Clock
+	a := testcluster.NewCaller(t, func(o *broker.Options) { o.Now = clock.Now })
+	c := testcluster.Client(t, a.Broker)
+	for _, codec := range []string{"producer", "zstd"} {
+		topic := a.Fresh(codec)
+		testcluster.CreateTopic(t, c, topic, 1, "max.message.bytes", "20000000", "message.timestamp.type", "LogAppendTime", "compression.type", codec)
+		clock.Set(0)
+		first := produceVersioned(a, 9, topic, sent{count: 1}.build(1)).LogAppendTime
+		clock.Set(-30 * time.Minute)
+		for _, size := range []int{10, 3 * broker.LoopBytesMax} {
+			if r := produceVersioned(a, 9, topic, sent{count: 1, value: make([]byte, size)}.build(1)); r.ErrorCode != errcode.None || r.LogAppendTime != first {
+				t.Errorf("codec %s, %d bytes: error %d, append time %d after %d", codec, size, r.ErrorCode, r.LogAppendTime, first)
+			}
+		}
 	}
 }

@@ -315,6 +315,7 @@ func (l *Log) placeLarge(b []byte, h *batch.Header) error {
 		return err
 	}
 	dst := f.bytes()
+	copy(dst, b[:batch.HeaderSize]) // the batch may have got its append time since it was staged
 	batch.SetBaseOffset(dst, h.BaseOffset)
 	batch.SetLeaderEpoch(dst, h.LeaderEpoch)
 	l.seq++

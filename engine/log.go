@@ -38,6 +38,7 @@ type Log struct {
 	quarantine    string          // why the log refuses appends; "" for a healthy one
 	end           int64           // next offset; appendedEnd follows it
 	seq           uint64          // of the newest record of this log
+	appendTime    int64           // of the newest batch of records; -1: it has none, 0: no such batch was added since the start
 	producers     *producer.State // nil until a producer id was seen
 	charged       int             // entries of producers that Options.ProducerMemory counts
 	leads         bool            // the last batch of a producer came from its client, not from a leader or the WAL

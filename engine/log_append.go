@@ -35,6 +35,9 @@ type AppendRequest struct {
 	// NoKick: Append need not wake the driver. The caller is the driver and calls Shard.Poll at the end of its turn, or it
 	// calls Shard.Announce then.
 	NoKick bool
+	// Now, if not 0, is the time in Unix milliseconds for a topic with LogAppendTime. Append then writes the append time
+	// into the header in Batch, also if it fails.
+	Now int64
 }
 
 // AppendResult is the place of an appended batch.
@@ -54,6 +57,9 @@ func (l *Log) Append(r AppendRequest) (AppendResult, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	h := r.Header
+	if r.Now != 0 {
+		h.Stamp(r.Batch, l.nextAppendTime(r.Now))
+	}
 	if err := l.admits(r.LeaderEpoch, h.IsControl()); err != nil {
 		return AppendResult{LogStart: l.logStart.Load()}, err
 	}
@@ -183,6 +189,7 @@ func (l *Log) applyToHead(b []byte, h *batch.Header) {
 	if h.LeaderEpoch > l.leaderEpoch.Load() {
 		l.leaderEpoch.Store(h.LeaderEpoch)
 	}
+	l.noteAppendTime(h)
 	if h.IsControl() && l.producers != nil {
 		l.producers.Settle(l.highWater.Load())
 	}

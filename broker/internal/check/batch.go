@@ -33,9 +33,6 @@ type Batch struct {
 	index int // of the partition in the request
 	topic *replica.Settings
 	holds int // memory of the result, beside the frame
-	// checkerStamps means that the batch may be too large to get its append time and its new CRC on the event loop. It is
-	// not checked ahead, because earlier batches would then get later times.
-	checkerStamps bool
 }
 
 // BadRecordsMax limits the invalid records that a response lists.
@@ -48,7 +45,6 @@ func (b *Batch) begin(index int, raw []byte, t *replica.Settings) {
 	if code, msg := Header(&b.Header, raw, t); code != errcode.None {
 		b.refuse(code, msg)
 	}
-	b.checkerStamps = t.LogAppendTime && (len(raw) > LoopBytesMax || b.changesCodec() && t.MaxMessageBytes > LoopBytesMax)
 }
 
 func (b *Batch) refuse(code int16, msg string) { b.Code, b.Message, b.done = code, msg, true }
@@ -124,14 +120,8 @@ func (b *Batch) name(index int32, msg string) {
 	b.holds += entryBytes + len(msg)
 }
 
-// NeedsAppendTime reports whether the caller must call SetAppendTime just before it appends the valid batch.
-func (b *Batch) NeedsAppendTime() bool { return b.topic.LogAppendTime && !b.checkerStamps }
-
-// SetAppendTime makes millis the timestamp of all records.
-func (b *Batch) SetAppendTime(millis int64) {
-	batch.SetLogAppendTime(b.Bytes, millis)
-	b.reparse()
-}
+// NeedsAppendTime reports whether the log must stamp the valid batch with the time of its append.
+func (b *Batch) NeedsAppendTime() bool { return b.topic.LogAppendTime }
 
 // reparse updates Header after a change of Bytes.
 func (b *Batch) reparse() {

@@ -1,5 +1,5 @@
 // Package check is the stage of the produce path that reads the bytes of batches: it validates them, and gives them
-// their topic's codec and timestamps.
+// their topic's codec.
 //
 //	read and authorize (loop) -> check (loop or checkers) -> append, in the connection's order (loop) -> commit
 //

@@ -60,7 +60,7 @@ type Job struct {
 func (j *Job) Add(index int, raw []byte, t *replica.Settings) {
 	j.ahead = append(j.ahead, Batch{})
 	b := &j.ahead[len(j.ahead)-1]
-	if b.begin(index, raw, t); b.done || b.checkerStamps || j.cheap(b) {
+	if b.begin(index, raw, t); b.done || j.cheap(b) {
 		*b, j.ahead = Batch{}, j.ahead[:len(j.ahead)-1]
 	}
 }
@@ -88,7 +88,7 @@ func (j *Job) Batch(index int, raw []byte, t *replica.Settings) *Batch {
 	case j.cheap(b):
 		b.checkOnLoop(&j.Sender)
 		return b
-	case j.collected || b.checkerStamps:
+	case j.collected:
 		j.handOver(j.current[:], true)
 	default:
 		j.ahead = append(j.ahead, *b)

@@ -189,9 +189,6 @@ func (p *Pool) check(b *Batch, s *share) (window int) {
 		if b.checkFully(&j.Sender); b.holds > 0 && !j.needed {
 			j.hold(int64(b.holds))
 		}
-		if b.checkerStamps && b.Code == errcode.None {
-			b.SetAppendTime(p.clock.Now().UnixMilli())
-		}
 	}
 	return 0
 }

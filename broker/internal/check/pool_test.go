@@ -104,16 +104,3 @@ func TestAnUnauthorizedTransactionIsNotDecompressed(t *testing.T) {
 		}
 	}
 }
-
-func TestALargeBatchGetsItsAppendTimeAfterTheEarlierOnesAreAppended(t *testing.T) {
-	w := newWorld(1, 1<<30)
-	c, seen := w.connect(), []int(nil)
-	w.pool.clock = request.NewClock(func() time.Time { seen = append(seen, c.appended); return time.UnixMilli(arrival) })
-	seen = nil
-	w.send(c, "slow", "stamped")
-	w.send(c, "stamped")
-	must.OK(t, w.finish(c))
-	if !slices.Equal(seen, []int{1, 2}) {
-		t.Errorf("the clock was read after %v appends", seen)
-	}
-}

@@ -50,7 +50,6 @@ var samples = sync.OnceValue(func() map[string]sample {
 		"wide":         {built(batch.Snappy, 1, arrival, make([]byte, smallWindow)), plain, 0},
 		"recompressed": {built(batch.LZ4, 1, arrival, noise), &replica.Settings{MaxMessageBytes: 1 << 20, Codec: new(batch.None)}, 0},
 		"trusted":      {built(batch.Zstd, 1, arrival, noise), &replica.Settings{MaxMessageBytes: 1 << 20, TrustCompressed: true}, 0},
-		"stamped":      {built(batch.None, 1, arrival, make([]byte, LoopBytesMax)), &replica.Settings{MaxMessageBytes: 4 << 20, LogAppendTime: true}, 0},
 		"empty":        {nil, plain, errcode.InvalidRecord},
 		"corrupt":      {corrupt, plain, errcode.CorruptMessage},
 		"late":         {built(batch.LZ4, 3, arrival+1, nil), plain, errcode.InvalidTimestamp},

@@ -70,7 +70,7 @@ func (p *produceRequest) appendPart() (done bool) {
 		p.rejectAppend(r, staged.err)
 		return true
 	default:
-		h = &staged.h // not checked again: a new timestamp would change the staged bytes
+		h = &staged.h
 	}
 	if p.client.refused.Any() && p.rejectOvertaking(part, h, r) {
 		return true
@@ -137,7 +137,11 @@ func (p *produceRequest) append(part *replica.Partition, i int, h *batch.Header,
 		p.pending.Add(1)
 	}
 	driver := p.conn.Appends(part.Log())
-	res, acked, err := part.Append(engine.AppendRequest{Batch: p.part.Records, Header: *h, Admission: admission, NoKick: true}, p.wait, waiter, driver<<resultBits|i)
+	var now int64
+	if p.stamps {
+		now = p.h.clock.Now().UnixMilli()
+	}
+	res, acked, err := part.Append(engine.AppendRequest{Batch: p.part.Records, Header: *h, Admission: admission, NoKick: true, Now: now}, p.wait, waiter, driver<<resultBits|i)
 	if waiter != nil && (acked || err != nil) {
 		p.pending.Add(-1)
 	}
@@ -145,7 +149,7 @@ func (p *produceRequest) append(part *replica.Partition, i int, h *batch.Header,
 	switch {
 	case err == nil:
 		r.BaseOffset, r.LogStartOffset = res.BaseOffset, res.LogStart
-		if h.LogAppendTime() {
+		if p.stamps {
 			r.LogAppendMillis = res.AppendTime // for a duplicate, the time of the original
 		}
 		return nil

@@ -30,9 +30,7 @@ func (p *produceRequest) checked(i int, t *replica.Settings) (h *batch.Header, w
 		p.reject(r, b.Code, b.Message)
 		return nil, false
 	}
-	if p.part.Records = b.Bytes; b.NeedsAppendTime() {
-		b.SetAppendTime(p.h.clock.Now().UnixMilli())
-	}
+	p.part.Records, p.stamps = b.Bytes, b.NeedsAppendTime()
 	return &b.Header, false
 }
 

@@ -49,6 +49,7 @@ type produceRequest struct {
 	part    wire.ProducePartition
 	again   bool         // part has been read but not appended yet
 	staged  *stagedBatch // part, if it is a large batch that stage has prepared
+	stamps  bool         // part is to get the time of its append
 	parked  bool
 	failed  bool // some partition failed
 	broken  bool // the request is malformed and gets no answer
