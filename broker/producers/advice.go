@@ -89,11 +89,12 @@ func faster(s *subject) Advice {
 	if s.Waiting >= mostly {
 		return Advice{Kind: "none", Reason: "The settings are good. For a higher rate add producers, or find the cluster's limit with millrace bench."}
 	}
-	limits := "the application or the network"
+	reason := fmt.Sprintf("The producer waits for the broker only %s of the time, so the broker does not limit it. "+
+		"For a higher rate, look at the application's CPU time first, and then at the network.", percent(s.Waiting))
 	if s.shorterLinger() != "" && s.BytesPerBatch < goodBatchBytes {
-		limits = "the application, the network or, if callers wait for their records, the linger time"
+		reason += " If callers wait for their records, a shorter linger time helps: " + s.shorterLinger() + "."
 	}
-	return Advice{Kind: "none", Reason: fmt.Sprintf("The producer waits for the broker only %s of the time, so %s sets its rate.", percent(s.Waiting), limits)}
+	return Advice{Kind: "none", Reason: reason}
 }
 
 func percent(share float64) string { return fmt.Sprintf("%.0f%%", 100*share) }

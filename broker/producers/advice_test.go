@@ -102,11 +102,11 @@ func TestCallersThatWaitAreNeverToldToLinger(t *testing.T) {
 		{"16 callers that linger", Java, func(s *subject) { s.sends(170, 16); s.Held = 0.85 }, "linger: linger.ms=0"},
 		{
 			"the same, or bursts by a timer", Java, func(s *subject) { s.sends(100, 16); s.Held = 0.55 },
-			"linger: [does-not-wait: ...linger.ms=50] [waits: linger.ms=0]",
+			"linger: [waits: linger.ms=0] [does-not-wait: ...linger.ms=50]",
 		},
 		{
 			"the same on three brokers in turn", Java, func(s *subject) { s.sends(10, 16); s.Held, s.Connections = 0.3, 3 },
-			"linger: [does-not-wait: ] [waits: linger.ms=0]",
+			"linger: [waits: linger.ms=0] [does-not-wait: ]",
 		},
 		{
 			"the same with another clock, or on 0.4.0", Java, func(s *subject) { s.sends(170, 16) },
@@ -121,7 +121,7 @@ func TestCallersThatWaitAreNeverToldToLinger(t *testing.T) {
 		{"a client that compresses slowly", FranzGo, func(s *subject) { s.sends(20, 5000); s.BytesPerBatch, s.Held = 40_000, 0.9 }, "none:"},
 		{
 			"100 messages a call", KafkaGo, func(s *subject) { s.sends(3, 33); s.Partitions = 3 },
-			"linger: [does-not-wait: ] [waits: BatchTimeout: 1*time.Millisecond]",
+			"linger: [waits: BatchTimeout: 1*time.Millisecond] [does-not-wait: ]",
 		},
 		{"the same after the change", KafkaGo, func(s *subject) { s.sends(1500, 33); s.Partitions = 3 }, "batches: [does-not-wait: ...] [waits: ]"},
 		{"a library that never lingers", KafkaJS, func(s *subject) { s.sends(170, 16); s.Held = 0.85 }, "batches: [does-not-wait: collect...] [waits: ]"},
@@ -135,7 +135,7 @@ func TestSingleRecordsAreToldApartByTheirCause(t *testing.T) {
 		{"a caller that lingers", Java, func(s *subject) { s.sends(10, 1); s.Held = 0.98 }, "async: ...get()... [need-not-wait: ...] [must-wait: linger.ms=0]"},
 		{
 			"a timer, or a distant caller", Librdkafka, func(s *subject) { s.sends(100, 1); s.Fresh = 1 },
-			"async: [need-not-wait: ...] [does-not-wait: linger.ms=50 ...]",
+			"async: [need-not-wait: ...] [does-not-wait: linger.ms=50]",
 		},
 		{"the same with a linger time", Librdkafka, func(s *subject) { s.sends(100, 1); s.Held = 0.55 }, "async: [need-not-wait: ...] [must-wait: linger.ms=0]"},
 		{"a fast timer", Java, func(s *subject) { s.sends(1500, 1); s.InFlightMax = 2 }, "async: [need-not-wait: ...] [does-not-wait: ...linger.ms=10]"},
@@ -177,7 +177,7 @@ func TestBatchSizesFitTheRecordsAndTheBuffer(t *testing.T) {
 		},
 		{"more records than a buffer holds", FranzGo, func(s *subject) { s.keyed(31_000, 540); s.RecordsPerSecond = 860_000 }, "none:"},
 		{"more bytes than a request holds", Sarama, func(s *subject) { s.keyed(10_000, 20_000); s.RecordsPerSecond = 20_000 }, "none:"},
-		{"keys in librdkafka", Librdkafka, func(s *subject) { s.keyed(30_000, 170) }, "batches: [does-not-wait: linger.ms=50 ...] [waits: ]"},
+		{"keys in librdkafka", Librdkafka, func(s *subject) { s.keyed(30_000, 170) }, "batches: [does-not-wait: linger.ms=50] [waits: ]"},
 		{"too few records for any linger time", Java, func(s *subject) { s.keyed(2500, 330) }, "none:"},
 	})
 }
@@ -188,6 +188,19 @@ func TestACaseWithoutAChangeStillHearsOfItsRisk(t *testing.T) {
 	s.Acks = "0"
 	if a := advise(s); a.Kind != "linger" || !strings.Contains(a.Reason, "lost records") {
 		t.Errorf("%+v", a)
+	}
+}
+
+func TestReasonsNameWhatTheBrokerCannotSee(t *testing.T) {
+	starved, keyed, idle := wellTuned(KafkaPython), wellTuned(Librdkafka), wellTuned(Java)
+	starved.sends(100, 16)
+	starved.Held = 0.55
+	keyed.keyed(30_000, 170)
+	idle.Waiting = 0.02
+	for want, s := range map[string]*subject{"lacks CPU time": starved, "batch.num.messages at their defaults": keyed, "look at the application's CPU time": idle} {
+		if a := advise(s); !strings.Contains(a.Reason, want) {
+			t.Errorf("%q lacks %q", a.Reason, want)
+		}
 	}
 }
 

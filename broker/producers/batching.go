@@ -60,12 +60,13 @@ func (s *subject) holdsBack() bool {
 	return s.noLinger != "" && s.Held >= s.Waiting && s.Held*float64(min(s.Connections, len(s.nodes))) >= mostly
 }
 
-// heldBack returns the evidence of holdsBack as a sentence.
+// heldBack returns the evidence of holdsBack in sentences. A broker cannot tell a linger time from a client that waits for a CPU.
 func (s *subject) heldBack() string {
 	if s.Library == KafkaGo {
 		return fmt.Sprintf("A partition gets a batch every %.0f ms. WriteMessages waits up to BatchTimeout for a full batch, a second by default.", s.gap())
 	}
-	return fmt.Sprintf("The client spends %s of the time in its linger time, although no further record comes.", percent(s.Held))
+	return fmt.Sprintf("For %s of the time records wait in the client, while the broker has no request of it. "+
+		"The cause is the linger time or, if that is 0, a client that lacks CPU time.", percent(s.Held))
 }
 
 // lingersAfterResponses reports whether records are made right after a response and then only linger, as those of waiting callers do.
@@ -148,10 +149,13 @@ func (s *subject) batchAndBuffer(expected float64) (size, buffer int) {
 	return size, buffer
 }
 
-// withHeap adds to a reason what a change of buffer.memory needs.
-func withHeap(reason, change string) string {
-	if strings.Contains(change, "buffer.memory") {
+// withNeeds adds to a reason what a change for larger batches needs.
+func (s *subject) withNeeds(reason, change string) string {
+	switch {
+	case strings.Contains(change, "buffer.memory"):
 		return reason + " Each partition takes batch.size from buffer.memory, for which the heap needs room."
+	case change != "" && s.Library == Librdkafka:
+		return reason + " For larger batches, leave batch.size and batch.num.messages at their defaults."
 	}
 	return reason
 }
@@ -162,7 +166,7 @@ func lingersInVain(s *subject) (a Advice) {
 		return Advice{Kind: "linger", Reason: s.heldBack() + " Its callers wait for their results, and send the next records right after them.", Change: s.noLinger}
 	case s.holdsBack():
 		change := s.largerBatches()
-		return either("linger", withHeap(s.heldBack(), change), doesNotWait.then(change), waits.then(s.noLinger))
+		return either("linger", s.withNeeds(s.heldBack(), change), waits.then(s.noLinger), doesNotWait.then(change))
 	}
 	return a
 }
@@ -175,7 +179,7 @@ func fullBatches(s *subject) (a Advice) {
 	}
 	change := s.batchLimit(advisedBatchBytes)
 	reason := fmt.Sprintf("Batches are full at the default limit of 16 KiB, %.0f a second. Larger ones cost both sides less.", s.BatchesPerSecond)
-	return Advice{Kind: "batches", Reason: withHeap(reason, change), Change: change}
+	return Advice{Kind: "batches", Reason: s.withNeeds(reason, change), Change: change}
 }
 
 func smallBatches(s *subject) (a Advice) {
@@ -185,5 +189,5 @@ func smallBatches(s *subject) (a Advice) {
 	}
 	reason := fmt.Sprintf("Batches have only %.0f bytes, %.0f a second. Larger ones cost both sides less, but collecting them slows down callers that wait.",
 		s.BytesPerBatch, s.BatchesPerSecond)
-	return either("batches", withHeap(reason, change), doesNotWait.then(change), waits.then(s.shorterLinger()))
+	return either("batches", s.withNeeds(reason, change), doesNotWait.then(change), waits.then(s.shorterLinger()))
 }

@@ -110,7 +110,7 @@ var dialects = map[Library]dialect{
 	},
 	Librdkafka: {
 		async:       "call poll(0) after produce(), and flush() only at the end",
-		linger:      "linger.ms=LINGER batch.size=1000000 batch.num.messages=10000",
+		linger:      "linger.ms=LINGER",
 		noLinger:    "linger.ms=0",
 		inFlight:    "max.in.flight=5 enable.idempotence=true",
 		compression: "compression.type=lz4",

@@ -63,7 +63,7 @@ type Producer struct {
 	Checking  float64 `json:"checking_share"`
 	Stalled   float64 `json:"stalled_share"`
 	Throttled float64 `json:"throttled_share"`
-	// Held is the share in which no request was in the broker, and the client lingered although no further record came. Fresh is the
+	// Held is the share in which no request was in the broker, and the client kept its newest record back. Fresh is the
 	// share of the requests that did not linger. Both rest on the records' timestamps, and are 0 if those do not fit the broker's clock.
 	Held  float64 `json:"held_share"`
 	Fresh float64 `json:"fresh_share"`

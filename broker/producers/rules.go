@@ -77,7 +77,8 @@ func synchronous(s *subject) (a Advice) {
 	case s.holdsBack():
 		reason += " " + s.heldBack() + " An application that does not wait for its records has nothing to change."
 	case !certain:
-		return either("async", reason, needNotWait.then(s.async), doesNotWait.then(s.largerBatches()))
+		change := s.largerBatches()
+		return either("async", s.withNeeds(reason, change), needNotWait.then(s.async), doesNotWait.then(change))
 	}
 	a = either("async", reason, needNotWait.then(s.async), mustWait.then(s.shorterLinger()))
 	if certain {
