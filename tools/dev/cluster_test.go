@@ -1,6 +1,8 @@
 package dev
 
 import (
+	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,12 +37,22 @@ func TestMakeClusterPassesItsArgumentsToTheNodes(t *testing.T) {
 				must.OK(t, os.WriteFile(filepath.Join(dir, name), text, 0o755))
 			}
 			cmd := exec.CommandContext(t.Context(), "make", "--old-file=build", "cluster", "BIN=./node", "ARGS="+c.args)
-			cmd.Dir, cmd.Env = dir, []string{"PATH=" + os.Getenv("PATH")}
+			cmd.Dir, cmd.Env = dir, []string{"PATH=" + os.Getenv("PATH"), "SOCKET_TABLES=/dev/null"} // a broker may run on the usual ports
 			out, _ := cmd.CombinedOutput()
 			log, err := os.ReadFile(filepath.Join(dir, c.dir, "node-1.log"))
 			if got := string(log); !strings.HasPrefix(got, "--node-id 1 --kafka-port "+c.port+" ") || !strings.HasSuffix(got, c.end+"\n") {
 				t.Errorf("node 1 was started as %q (%v), and make printed:\n%s", got, err, out)
 			}
 		})
+	}
+}
+
+func TestClusterDoesNotStartOnAPortThatIsInUse(t *testing.T) {
+	l := must.Get(new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0"))
+	defer func() { _ = l.Close() }()
+	port, dir := fmt.Sprint(l.Addr().(*net.TCPAddr).Port), filepath.Join(t.TempDir(), "cluster")
+	out, err := exec.CommandContext(t.Context(), "./cluster.sh", "false", dir, port).CombinedOutput()
+	if _, missing := os.Stat(dir); err == nil || missing == nil || !strings.HasPrefix(string(out), "port "+port+" is in use") {
+		t.Errorf("%v, %v:\n%s", err, missing, out)
 	}
 }
