@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -119,10 +121,49 @@ func (o *serverOptions) makeTemporary(p *plan, values map[string]string) error {
 	for name, value := range temporarySettings {
 		values[name] = cmp.Or(values[name], value)
 	}
-	if values["listeners"] != "" || o.said("kafka-port") {
-		return nil
+	if values["listeners"] == "" && !o.said("kafka-port") {
+		if err := o.set.Set("kafka-port", "0"); err != nil {
+			return err
+		}
 	}
-	return o.set.Set("kafka-port", "0")
+	o.dropAdvertisedPorts(p, values)
+	return nil
+}
+
+// dropAdvertisedPorts keeps a temporary broker on a free port from advertising a fixed one. That port is another broker's, to which
+// the tests would write. With a fixed port of its own the address may be a forwarded one, so it only gets a warning.
+func (o *serverOptions) dropAdvertisedPorts(p *plan, values map[string]string) {
+	final := maps.Clone(values)
+	if o.secure && secureListeners(final) != nil {
+		return // planOver reports this error and the next one, with the line of the file
+	}
+	listeners, advertised, err := config.ParseListeners(final)
+	if err != nil {
+		return
+	}
+	if o.said("kafka-port") {
+		for i := range listeners {
+			listeners[i].Port = o.kafkaPort
+		}
+	}
+	const ignored = " is not used with --temporary unless the listener has a fixed port too"
+	if o.advertisedPort != 0 && listeners[0].Port == 0 {
+		o.advertisedPort = 0
+		p.warnings = append(p.warnings, "--advertised-port"+ignored)
+	}
+	if values["advertised.listeners"] == "" {
+		return
+	}
+	for _, told := range advertised {
+		if told.Port != 0 && slices.ContainsFunc(listeners, func(l config.Listener) bool { return l.Name == told.Name && l.Port == 0 }) {
+			delete(values, "advertised.listeners")
+			p.warnings = append(p.warnings, "advertised.listeners"+ignored)
+			return
+		}
+	}
+	if told := advertised[0]; told.Port != 0 && (told.Port != listeners[0].Port || !isLoopback(told.Host)) {
+		p.warnings = append(p.warnings, "BOOTSTRAP_SERVERS follows advertised.listeners: make sure that it leads to this temporary broker, and not to another")
+	}
 }
 
 // printAddresses tells a script where the broker serves. The lines keep their order, and are written at once. admin may be nil.
