@@ -47,6 +47,9 @@ func needSubcommand(cmd *cobra.Command, args []string) error {
 		names = append(names, c.Name())
 	}
 	if len(args) > 0 {
+		if ours := otherCommands[cli.NameOf(cmd)+" "+args[0]]; ours != "" {
+			return usagef("%s has no %q; did you mean millrace %s?", cli.NameOf(cmd), args[0], ours)
+		}
 		return usagef("%s has no %q; it has %s", cli.NameOf(cmd), args[0], strings.Join(names, ", "))
 	}
 	return usagef("%s needs a command: %s", cli.NameOf(cmd), strings.Join(names, ", "))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,9 +10,12 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/millrace/bench"
 	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/internal/commandline"
 )
 
 func newBenchCommand() *cobra.Command {
@@ -74,6 +78,11 @@ disk's bandwidth or a follower.`,
 			if err != nil {
 				return err
 			}
+			c.noteUnusedSettings(map[string]string{
+				"acks": "--acks", "linger.ms": "--linger", "batch.size": "--batch", "compression.type": "--compression", "enable.idempotence": "--idempotent",
+				"max.in.flight.requests.per.connection": "--inflight",
+			})
+			noteOtherReplicas(cmd.Context(), c, client, o.Topic, int(o.Replicas))
 			client.Close() // it only showed that there is a broker
 			if c.settings != nil && c.settings.Store != nil {
 				o.TLS = c.settings.Store.Client
@@ -127,8 +136,22 @@ disk's bandwidth or a follower.`,
 	fs.IntVar(&o.BrokerPID, "broker-pid", 0, "process whose CPU time and memory are reported, too")
 	fs.Var(&drain, "drain", "how long to wait for the last responses")
 	fs.Var(&every, "progress", "time between progress lines (0: none)")
-	fs.StringVar(&jsonFile, "json", "", "write the result as JSON to this `file` (-: to the output, instead of text)")
+	fs.StringVar(&jsonFile, "json", "", "write the result as JSON to this `file` (- or no name: to the output, instead of text)")
+	_ = fs.SetAnnotation("json", commandline.AnnotationBare, []string{"-"}) // fails only if there is no such flag
 	return cmd
+}
+
+// noteOtherReplicas says that the topic exists with another number of replicas than --replication-factor asks for.
+func noteOtherReplicas(ctx context.Context, c *clientOptions, client *kgo.Client, topic string, wanted int) {
+	if wanted <= 0 {
+		return
+	}
+	ctx, cancel := c.within(ctx)
+	defer cancel()
+	topics, _ := kadm.NewClient(client).ListTopics(ctx, topic) // the run reports the error
+	if has := topics[topic].Partitions.NumReplicas(); has > 0 && has != wanted {
+		notef(c.notices(), "--replication-factor has no effect: topic %s exists with %s; name another --topic", topic, numberOf(has, "replica"))
+	}
 }
 
 func writeReport(w io.Writer, r *bench.Report, jsonFile string) error {

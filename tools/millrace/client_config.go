@@ -37,6 +37,16 @@ var connectionSetting = regexp.MustCompile(`^(bootstrap\.servers$|(security|sasl
 // settingName matches what is safe to print as the name of a setting. A line that has lost its name may be a password.
 var settingName = regexp.MustCompile(`^(acks|retries|[a-z]+(\.[a-z]+)+)$`)
 
+// settingsInForce returns the names of those of some name=value pairs that the client file has too.
+func (o *clientOptions) settingsInForce(pairs ...string) (names []string) {
+	for _, pair := range pairs {
+		if name, value, _ := strings.Cut(pair, "="); o.properties[name] == value {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // noteUnusedSettings names the settings of the client file that would change what Kafka's own producer or consumer does, and that
 // the command does not follow. instead has the replacements of some, and used has those that the command follows.
 func (o *clientOptions) noteUnusedSettings(instead map[string]string, used ...string) {

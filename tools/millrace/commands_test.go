@@ -372,7 +372,7 @@ func TestProduceEndsWhenItIsInterrupted(t *testing.T) {
 	defer func() { _ = keyboard.Close() }()
 	var got []string
 	go func() { _, _ = io.WriteString(keyboard, "one\ntwo\n") }()
-	err := eachLine(ctx, in, io.Discard, func(line string) error {
+	err := eachLine(ctx, in, "", io.Discard, func(line string) error {
 		if got = append(got, line); line == "two" {
 			interrupt()
 		}
@@ -381,7 +381,7 @@ func TestProduceEndsWhenItIsInterrupted(t *testing.T) {
 	if err == nil || !strings.HasPrefix(err.Error(), "interrupted") || len(got) != 2 {
 		t.Errorf("read %q, %v", got, err)
 	}
-	err = eachLine(t.Context(), strings.NewReader(strings.Repeat("x", lineMax+1)), io.Discard, func(string) error { return nil })
+	err = eachLine(t.Context(), strings.NewReader(strings.Repeat("x", lineMax+1)), "", io.Discard, func(string) error { return nil })
 	if err == nil || !strings.Contains(err.Error(), "16 MiB") {
 		t.Errorf("a long line: %v", err)
 	}

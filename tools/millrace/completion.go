@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"millrace/broker/config"
 	"millrace/tools/millrace/cli"
 )
 
@@ -27,6 +28,7 @@ var completedNames = map[string]nameLister{
 	"topic elect-leader": topicNames, "topic delete": topicNames,
 
 	"group describe": groupNames, "group delete": groupNames, "group reset-offsets": groupNames, "group reset-offsets --topic": topicNames,
+	"group delete-offsets": groupNames, "group delete-offsets --topic": topicNames, "group list --topic": topicNames,
 
 	"txn abort --topic": topicNames, "txn find-hanging --topic": topicNames,
 
@@ -59,11 +61,27 @@ func addCompletions(root *cobra.Command) {
 		}
 		several := strings.Contains(strings.Fields(cmd.Use)[1], "...")
 		cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+			if len(args) > 0 && (path == "config set" || path == "config unset") {
+				return settingNames(args[0], typed, path == "config set")
+			}
 			if len(args) > 0 && !several {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
 			return complete(cmd, list, args, typed), cobra.ShellCompDirectiveNoFileComp
 		}
+	}
+}
+
+// addCompletionCommand adds cobra's command completion, which takes root's output as it is now, and makes it refuse an unknown shell.
+func addCompletionCommand(root *cobra.Command) {
+	root.InitDefaultCompletionCmd()
+	cmd, _, _ := root.Find([]string{"completion"})
+	cmd.Args = cobra.ArbitraryArgs
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return cmd.Help()
+		}
+		return needSubcommand(cmd, args)
 	}
 }
 
@@ -111,6 +129,24 @@ func topicNames(ctx context.Context, admin *kadm.Client) []string {
 func groupNames(ctx context.Context, admin *kadm.Client) []string {
 	groups, _ := admin.ListGroups(ctx) // the groups of the brokers that responded
 	return groups.Groups()
+}
+
+// settingNames returns the settings of a topic or a broker that begin with typed, followed by "=" if they need a value.
+func settingNames(resource, typed string, withValue bool) (names []string, directive cobra.ShellCompDirective) {
+	switch kind, _, _ := strings.Cut(resource, ":"); kind {
+	case "topic":
+		names = config.TopicNames()
+	case "broker":
+		names = config.BrokerNames()
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, typed) })
+	if !withValue {
+		return names, cobra.ShellCompDirectiveNoFileComp
+	}
+	for i := range names {
+		names[i] += "="
+	}
+	return names, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 }
 
 // resourceArguments lists the resources of millrace config.

@@ -50,6 +50,7 @@ func TestShellIsOfferedTopicsAndGroups(t *testing.T) {
 	for line, want := range map[string]string{
 		"consume o": "offers orders", "consume orders o": "offers", "produce orders ": "", "consume orders --group ": "billing", "group describe ": "billing",
 		"group reset-offsets billing --topic p": "payments", "config set topic:or": "topic:orders", "consume orders --from ": "start end", "comp": "completion",
+		"config set topic:orders retention.m": "retention.ms=", "config unset broker log.retention.h": "log.retention.hours",
 	} {
 		if got := completions(t, line); got != want {
 			t.Errorf("%q is completed to %q, want %q", line, got, want)

@@ -188,6 +188,13 @@ func alter(cmd *cobra.Command, o *clientOptions, name string, dry bool, changes 
 			noteNewGroup(ctx, kadm.NewClient(client), cmd.ErrOrStderr(), r.name, "the settings apply once it exists")
 			noteDroppedLetters(ctx, client, cmd.ErrOrStderr(), changes)
 		}
+		if settings := numberOf(len(changes), "setting"); dry {
+			linef(cmd.ErrOrStderr(), "%s: the broker would accept %s; nothing was changed", name, settings)
+		} else if changes[0].Op == kmsg.IncrementalAlterConfigOpDelete {
+			linef(cmd.ErrOrStderr(), "%s: %s unset", name, settings)
+		} else {
+			linef(cmd.ErrOrStderr(), "%s: %s set", name, settings)
+		}
 		return nil
 	})
 }

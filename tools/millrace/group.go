@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -22,12 +23,13 @@ import (
 func newGroupCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "group", GroupID: groupClient, Short: "List, describe and delete consumer groups, and reset their offsets", RunE: needSubcommand}
 	o := new(clientOptions).register(cmd)
-	cmd.AddCommand(newGroupList(o), newGroupDescribe(o), newGroupReset(o), newGroupDelete(o))
+	cmd.AddCommand(newGroupList(o), newGroupDescribe(o), newGroupReset(o), newGroupDeleteOffsets(o), newGroupDelete(o))
 	return cmd
 }
 
 func newGroupList(o *clientOptions) *cobra.Command {
 	var asJSON bool
+	var topics []string
 	cmd := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "List consumer groups with their lag", Args: noArgs,
 		Long: `List consumer groups. LAG is the number of records that a group has not read, summed over its partitions.`,
@@ -48,6 +50,11 @@ func newGroupList(o *clientOptions) *cobra.Command {
 						kinds[name] = kind
 					}
 				}
+				if len(topics) > 0 {
+					if err := keepReaders(ctx, client, groups, topics); err != nil {
+						return err
+					}
+				}
 				lags := totalLags(ctx, client, cmd.ErrOrStderr(), groups.Groups())
 				t := newTable("GROUP", "STATE", "PROTOCOL", "COORDINATOR", "TYPE", "LAG")
 				for _, g := range groups.Sorted() {
@@ -57,8 +64,28 @@ func newGroupList(o *clientOptions) *cobra.Command {
 			})
 		},
 	}
+	cmd.Flags().StringSliceVar(&topics, "topic", nil, "only groups with offsets or assignments in one of these topics; LAG stays that of all topics")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
+}
+
+// keepReaders removes the groups that read none of some topics, and those that the client may not describe.
+func keepReaders(ctx context.Context, client *kgo.Client, groups kadm.ListedGroups, topics []string) error {
+	if missing := missingTopics(ctx, client, topics); len(missing) > 0 {
+		return fmt.Errorf("there is no topic %s", someOf(missing))
+	}
+	names := describable(ctx, client, groups.Groups())
+	described, failed, err := describeGroups(ctx, client, names)
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(groups, func(name string, _ kadm.ListedGroup) bool {
+		return !slices.ContainsFunc(described[name].lines, func(l groupLag) bool {
+			topic, _ := l.topic.(string)
+			return slices.Contains(topics, topic)
+		})
+	})
+	return each(names, func(name string) error { return failed[name] })
 }
 
 // totalLags returns the lag of those groups whose lag is known in every partition. A notice counts the others.

@@ -19,14 +19,23 @@ import (
 const lineMax = 16 << 20
 
 // lineEnds splits an input into lines that end with LF or CR LF. A CR alone belongs to its line, unless the input is text
-// without any LF.
+// without any LF. A delimiter replaces all of these ends.
 type lineEnds struct {
-	decided bool        // the first line has shown which ends the input has
-	cr      atomic.Bool // lines end with CR
+	delimiter []byte
+	decided   bool        // the first line has shown which ends the input has
+	cr        atomic.Bool // lines end with CR
 }
 
 // split is a bufio.SplitFunc.
 func (l *lineEnds) split(data []byte, atEOF bool) (advance int, line []byte, err error) {
+	if len(l.delimiter) > 0 {
+		if line, _, found := bytes.Cut(data, l.delimiter); found {
+			return len(line) + len(l.delimiter), line, nil
+		} else if atEOF && len(data) > 0 {
+			return len(data), data, nil
+		}
+		return 0, nil, nil
+	}
 	if !l.decided && (atEOF || len(data) >= lineMax || bytes.IndexByte(data, '\n') >= 0) {
 		l.decided = true
 		l.cr.Store(hasCRLines(data))
@@ -56,9 +65,9 @@ func hasCRLines(data []byte) bool {
 }
 
 // eachLine calls f with the lines of in, without their ends and a byte order mark, until f fails or ctx ends, also while it
-// waits for a line to be typed. Errors name the line.
-func eachLine(ctx context.Context, in io.Reader, notices io.Writer, f func(line string) error) error {
-	var ends lineEnds
+// waits for a line to be typed. Errors name the line. A delimiter that is not empty ends the lines, which may then be binary.
+func eachLine(ctx context.Context, in io.Reader, delimiter string, notices io.Writer, f func(line string) error) error {
+	ends := lineEnds{delimiter: []byte(delimiter)}
 	reading, stop := context.WithCancel(ctx)
 	defer stop()
 	lines := make(chan string)
@@ -90,7 +99,7 @@ func eachLine(ctx context.Context, in io.Reader, notices io.Writer, f func(line 
 			case !ok:
 				return end
 			}
-			if number == 1 {
+			if number == 1 && delimiter == "" {
 				if strings.HasPrefix(line, cli.MarkUTF16LE) || strings.HasPrefix(line, cli.MarkUTF16BE) {
 					return errors.New("the input is text in UTF-16: save it as UTF-8")
 				}

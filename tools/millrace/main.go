@@ -38,9 +38,7 @@ func run(args []string) int {
 	context.AfterFunc(ctx, stop)
 	defer stop()
 
-	root := newRootCommand()
-	root.SetArgs(args)
-	cmd, err := root.ExecuteContextC(ctx)
+	cmd, err := execute(ctx, newRootCommand(), args)
 	if err == nil {
 		return exitOK
 	}

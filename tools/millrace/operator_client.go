@@ -26,6 +26,7 @@ type operatorClient struct {
 // register adds the flags to a command and to those below it.
 func (o *operatorClient) register(cmd *cobra.Command) *operatorClient {
 	o.clientOptions.register(cmd)
+	o.set.Lookup("bootstrap-servers").DefValue = "[]" // the help must not promise the usual port: without the flag the command uses a socket
 	fs := pflag.NewFlagSet("operator", pflag.ContinueOnError)
 	fs.Var((*joinedPaths)(&o.dataDir), "data-dir", "data directory of a broker on this machine: the command uses its "+admin.SocketName+" without authentication (default: the usual directories, unless --bootstrap-servers or --command-config is given)")
 	o.set.AddFlagSet(withEnvironment(fs))
@@ -89,8 +90,8 @@ func clusterID(ctx context.Context, r kmsg.Requestor) string {
 	return cluster.ClusterID
 }
 
-// usualDataDirs are the directories of brokers that were started without --data-dir, from packages among them.
-var usualDataDirs = []string{"data", "data/node-*", "/var/lib/millrace", "/var/lib/millrace/node-*"}
+// usualDataDirs are the directories of brokers that were started without --data-dir, by make cluster, or from packages.
+var usualDataDirs = []string{"data", "data/node-*", "data/cluster/node-*", "/var/lib/millrace", "/var/lib/millrace/node-*"}
 
 var errNoBrokerHere = errors.New("no broker of this machine was found")
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -21,8 +22,8 @@ const refusalsMax = 10
 func newProduceCommand() *cobra.Command {
 	p := new(producer)
 	cmd := &cobra.Command{
-		Use: "produce TOPIC [RECORD...]", GroupID: groupClient, Short: "Write records: the arguments, or the lines of the input",
-		Long: `Write records: the arguments, or the lines of the input. A line that cannot be read, or that is larger than the
+		Use: "produce TOPIC [RECORD...]", GroupID: groupClient, Short: "Write records: the arguments, whole files, or the lines of the input",
+		Long: `Write records: the arguments, whole files, or the lines of the input. A line that cannot be read, or that is larger than the
 topic's max.message.bytes allows, ends the command after the lines before it were written. So does a record that the broker rejects.
 Lines end with LF or CR LF, and in text without any LF with CR. With --key-separator or JSON, blank lines are skipped.
 
@@ -31,6 +32,7 @@ of consume --format json is written back byte for byte, with its timestamps and 
 A value that is an object or a number is written as its JSON text.`,
 		Example: `  millrace produce orders 'first record' 'second record'
   millrace produce orders --key customer-7 -H source=web '{"total": 12}'
+  millrace produce orders --file order.json
   millrace produce orders --key-separator : < lines.txt
   millrace consume orders --from start -e -f json | millrace produce orders-copy -f json`,
 		Args: atLeast(1),
@@ -38,6 +40,8 @@ A value that is an object or a number is written as its JSON text.`,
 	}
 	p.client.register(cmd)
 	p.input.register(cmd.Flags())
+	cmd.Flags().StringArrayVar(&p.files, "file", nil, "write this whole `file` as one record (-: the input); may be repeated")
+	cmd.Flags().StringVar(&p.delimiter, "delimiter", "", `text that ends a record of the input, instead of a line's end; with escapes such as \n and \x00`)
 	cmd.Flags().StringVar(&p.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	cmd.Flags().BoolVarP(&p.verbose, "verbose", "v", false, "print the partition and offset of every record")
 	return cmd
@@ -47,12 +51,15 @@ A value that is an object or a number is written as its JSON text.`,
 type producer struct {
 	client      clientOptions
 	input       produceInput
+	files       []string
+	delimiter   string
 	compression string
 	verbose     bool
 	batchMax    atomic.Int32 // size of the largest batch; the client reads it when it first sees a partition
 
 	limit      sizeLimit
 	line       int       // number of the last line or argument that was read
+	document   bool      // the first line is like the beginning of one document
 	endsBlank  bool      // that line is blank, and has become a record
 	unflushed  int       // upper bound for the bytes of the records since the last flush
 	oldest     time.Time // earliest timestamp that a line had; zero if none had one
@@ -61,15 +68,9 @@ type producer struct {
 
 // run writes the records of the command line, or without any the lines of the input.
 func (p *producer) run(cmd *cobra.Command, topic string, records []string) error {
-	if err := p.input.check(); err != nil {
+	records, err := p.prepare(cmd, records)
+	if err != nil {
 		return err
-	}
-	for _, record := range records {
-		if r, err := p.input.record(record); err != nil {
-			return usagef("the record %.100q has %w", record, err)
-		} else if r == nil && !p.input.json {
-			return usagef("the record %q has %w", record, p.input.noSeparator())
-		}
 	}
 	ctx := cmd.Context()
 	out := &output{unit: "line", w: cmd.OutOrStdout(), notices: cmd.ErrOrStderr(), verbose: p.verbose, reasons: &refusals{connect: p.client.dial}}
@@ -80,7 +81,9 @@ func (p *producer) run(cmd *cobra.Command, topic string, records []string) error
 	defer client.Close()
 	send := func(line string) error { return p.send(ctx, client, out, line) }
 	if len(records) == 0 {
-		err = eachLine(ctx, cmd.InOrStdin(), out.notices, send)
+		err = eachLine(ctx, cmd.InOrStdin(), p.delimiter, out.notices, send)
+	} else if len(p.files) > 0 {
+		out.unit = "file"
 	} else {
 		out.unit = "record argument"
 	}
@@ -96,8 +99,49 @@ func (p *producer) run(cmd *cobra.Command, topic string, records []string) error
 	if len(records) == 0 && p.endsBlank && p.line > 1 && err == nil {
 		notef(out.notices, "line %d, the last one, is blank and counts as a record", p.line)
 	}
+	if len(records) == 0 && p.delimiter == "" && p.document && p.line > 1 {
+		notef(out.notices, "each line of the input is a record: --file - writes all of it as one")
+	}
 	p.noteRetention(ctx, client, topic, out)
 	return errors.Join(err, out.waited, out.result())
+}
+
+// prepare validates the flags, and returns the text of the records that the command line names.
+func (p *producer) prepare(cmd *cobra.Command, args []string) (records []string, err error) {
+	if err := p.input.check(); err != nil {
+		return nil, err
+	}
+	switch {
+	case len(args) > 0 && len(p.files) > 0:
+		return nil, usagef("write either records or --file, once for each file")
+	case p.delimiter != "" && len(args)+len(p.files) > 0:
+		return nil, usagef("--delimiter splits the standard input: leave the records and --file out")
+	case len(p.files) > 0:
+		if records, err = readRecordFiles(cmd.Context(), p.files, cmd.InOrStdin()); err != nil {
+			return nil, err
+		}
+	default:
+		records = args
+		noteFileName(cmd.ErrOrStderr(), args)
+	}
+	if p.delimiter, err = strconv.Unquote(`"` + strings.NewReplacer(`"`, `\"`, "\n", `\n`).Replace(p.delimiter) + `"`); err != nil {
+		return nil, usagef(`--delimiter has an unknown escape: write \n, \r, \t, \\, or a byte as \x00`)
+	}
+	for i, record := range records {
+		what := fmt.Sprintf("the record %.100q", record)
+		if len(p.files) > 0 {
+			what = "the file " + p.files[i]
+		}
+		switch r, err := p.input.record(record); {
+		case err != nil:
+			return nil, usagef("%s has %w", what, err)
+		case r == nil && !p.input.json:
+			return nil, usagef("%s has %w", what, p.input.noSeparator())
+		case r == nil && len(p.files) > 0:
+			return nil, usagef("%s has no JSON", what)
+		}
+	}
+	return records, nil
 }
 
 // errFailedBefore ends the input because a record has failed.
@@ -106,7 +150,9 @@ var errFailedBefore = errors.New("an earlier record has failed")
 // send hands the record of a line to the client. A record that may be too large is sent alone and waited for, so that
 // no later one is written if it fails.
 func (p *producer) send(ctx context.Context, client *kgo.Client, out *output, line string) error {
-	p.line++
+	if p.line++; p.line == 1 {
+		p.document = beginsDocument(line)
+	}
 	r, err := p.input.record(line)
 	if p.endsBlank = r != nil && strings.TrimSpace(line) == ""; r == nil {
 		return err
@@ -151,6 +197,7 @@ func (p *producer) connect(ctx context.Context, topic string, out *output) (*kgo
 	if err != nil {
 		return nil, err
 	}
+	p.client.noteUnusedSettings(map[string]string{"compression.type": "--compression"}, p.client.settingsInForce("acks=all", "acks=-1", "enable.idempotence=true")...)
 	ctx, cancel := p.client.within(ctx)
 	defer cancel()
 	out.newTopic = len(missingTopics(ctx, client, []string{topic})) > 0

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/millrace/internal/commandline"
 )
 
 // anyPartition in a record leaves the choice to the partitioner.
@@ -28,6 +30,7 @@ func (in *produceInput) register(fs *pflag.FlagSet) {
 	fs.StringVarP(&in.format, "format", "f", "text", "text: a line is a value; json: a line is a record as consume --format json prints it")
 	fs.BoolVar(&in.json, "json", false, "the same as --format json")
 	fs.StringVarP(&in.key, "key", "k", "", "key of every record")
+	_ = fs.SetAnnotation("key", commandline.AnnotationMayBeEmpty, []string{"true"}) // fails only if there is no such flag
 	fs.StringVar(&in.separator, "key-separator", "", `text between the key and the value of a line; \t is a tab`)
 	fs.BoolVar(&in.tombstones, "tombstones", false, "write an empty value as null, which deletes its key from a compacted topic")
 	fs.StringArrayVarP(&in.headerFlags, "header", "H", nil, "header `key=value` of every record; may be repeated")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,7 +16,7 @@ import (
 type output struct {
 	w        io.Writer
 	notices  io.Writer
-	unit     string // what the numbers of records count: lines or arguments
+	unit     string // what the numbers of records count: lines, arguments or files
 	newTopic bool   // the topic did not exist before the first record
 	verbose  bool
 	limit    sizeLimit
@@ -74,6 +75,8 @@ func (o *output) fail(line int, r *kgo.Record, err error) {
 	case !earliest && !errors.Is(o.first, context.Canceled):
 	case errors.Is(err, kerr.MessageTooLarge):
 		o.first = explain(err, o.limit.refusal(r))
+	case strings.HasPrefix(err.Error(), "invalid record partitioning choice"): // franz-go has no type for this error
+		o.first = fmt.Errorf("%s has no partition %d", r.Topic, r.Partition)
 	default:
 		o.first = explain(err, o.reasons.of(r.Partition))
 	}

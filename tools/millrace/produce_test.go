@@ -19,7 +19,7 @@ import (
 func TestInterruptEndsTheInput(t *testing.T) {
 	for range 100 {
 		ctx, cancel := context.WithCancel(t.Context())
-		err := eachLine(ctx, strings.NewReader(strings.Repeat("line\n", 1000)), io.Discard, func(string) error {
+		err := eachLine(ctx, strings.NewReader(strings.Repeat("line\n", 1000)), "", io.Discard, func(string) error {
 			cancel()
 			for range 100 {
 				runtime.Gosched() // the reader hears of it first
@@ -77,7 +77,7 @@ func TestLinesAsFilesHaveThem(t *testing.T) {
 		{"stop\n", nil, "line 1 of the input has a reason: nothing was sent"},
 	} {
 		var got []string
-		err := eachLine(t.Context(), strings.NewReader(c.input), io.Discard, func(line string) error {
+		err := eachLine(t.Context(), strings.NewReader(c.input), "", io.Discard, func(line string) error {
 			if line == "stop" {
 				return errors.New("a reason")
 			}

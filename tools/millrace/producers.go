@@ -23,7 +23,7 @@ func newProducersCommand() *cobra.Command {
 	duration := seconds(5 * time.Second)
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "producers [TOPIC...]", GroupID: groupClient, Short: "Watch the producers, and say what would make each faster",
+		Use: "producers [TOPIC...]", GroupID: groupMigration, Short: "Watch the producers, and say what would make each faster",
 		Long: `Watch the producers of a running cluster for some seconds. For each client and topic the command shows the rate, the size
 of the batches, the requests in flight, the codec, acks and idempotence. Then it names the one change that would help most, in the
 words of the client's library. If that depends on something that a broker cannot see, such as whether callers wait for their

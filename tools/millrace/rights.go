@@ -45,9 +45,10 @@ var neededRights = map[string][]neededRight{
 	"topic elect-leader":   {onTopic(kmsg.ACLOperationDescribe, arguments), onCluster(kmsg.ACLOperationAlter)},
 	"topic delete":         {onTopic(kmsg.ACLOperationDelete, arguments)},
 
-	"group describe":      {onGroup(kmsg.ACLOperationDescribe, arguments), onTopic(kmsg.ACLOperationDescribe, none)},
-	"group reset-offsets": {onGroup(kmsg.ACLOperationRead, arguments), onTopic(kmsg.ACLOperationRead, flagValues("topic"))},
-	"group delete":        {onGroup(kmsg.ACLOperationDelete, arguments)},
+	"group describe":       {onGroup(kmsg.ACLOperationDescribe, arguments), onTopic(kmsg.ACLOperationDescribe, none)},
+	"group reset-offsets":  {onGroup(kmsg.ACLOperationRead, arguments), onTopic(kmsg.ACLOperationRead, flagValues("topic"))},
+	"group delete-offsets": {onGroup(kmsg.ACLOperationDelete, arguments), onTopic(kmsg.ACLOperationRead, flagValues("topic"))},
+	"group delete":         {onGroup(kmsg.ACLOperationDelete, arguments)},
 
 	"txn describe":     {onTransaction(kmsg.ACLOperationDescribe, arguments)},
 	"txn abort":        {onTransaction(kmsg.ACLOperationWrite, arguments), onTopic(kmsg.ACLOperationRead, flagValues("topic")), onCluster(kmsg.ACLOperationAlter)},

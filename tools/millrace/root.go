@@ -1,13 +1,14 @@
 package main
 
 import (
-	"strings"
+	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"millrace/broker/config"
 	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/internal/commandline"
 	"millrace/tools/millrace/server"
 )
 
@@ -46,7 +47,7 @@ The shell can complete commands, topics and groups: source <(millrace completion
 		&cobra.Group{ID: groupClient, Title: "Clients (any Kafka-compatible broker):"},
 		&cobra.Group{ID: groupCluster, Title: "Cluster (over a node's admin address):"},
 		&cobra.Group{ID: groupSecurity, Title: "Users, ACLs and quotas (over a broker's socket, or as a client):"},
-		&cobra.Group{ID: groupMigration, Title: "Migration (over a broker's socket, or as a client):"},
+		&cobra.Group{ID: groupMigration, Title: "Migration and tuning (Millrace only, over a broker's socket, or as a client):"},
 		&cobra.Group{ID: groupMachine, Title: "This machine and its data:"},
 	)
 	root.AddCommand(
@@ -82,12 +83,31 @@ The shell can complete commands, topics and groups: source <(millrace completion
 		if err := cli.SetFromEnvironment(cmd); err != nil {
 			return err
 		}
-		if err := cmd.ValidateRequiredFlags(); err != nil {
+		if err := errors.Join(cmd.ValidateRequiredFlags(), cmd.ValidateFlagGroups()); err != nil {
 			return cli.Usage(err)
 		}
+		noteIdleFlags(cmd)
 		return nil
 	}
 	return root
+}
+
+// execute runs a command line, and returns the command that it names.
+func execute(ctx context.Context, root *cobra.Command, args []string) (*cobra.Command, error) {
+	addCompletionCommand(root)
+	line, err := commandline.Read(root, args)
+	if err != nil {
+		return line.Command, err
+	}
+	for _, notice := range line.Notices {
+		notef(root.ErrOrStderr(), "%s", notice)
+	}
+	root.SetArgs(append([]string{}, line.Args...)) // cobra would replace nil by the arguments of the process
+	cmd, err := root.ExecuteContextC(ctx)
+	if _, invalid := errors.AsType[*pflag.InvalidValueError](err); invalid && !cli.IsUsage(err) {
+		err = cli.Usage(err) // cobra does not pass the flags before a command's name to flagError
+	}
+	return cmd, err
 }
 
 // refuseStrayFlags names a flag of the server that stands before a command with flags of its own. It would say nothing there: "millrace
@@ -109,21 +129,6 @@ const (
 	groupMigration = "migration"
 	groupMachine   = "machine"
 )
-
-// flagError turns a mistake in the flags into a usage error. For an unknown flag it names the nearest known one.
-func flagError(cmd *cobra.Command, err error) error {
-	if name, unknown := strings.CutPrefix(err.Error(), "unknown flag: --"); unknown {
-		var names []string
-		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
-		if near := config.Nearest(name, names); near != "" {
-			return usagef("%w; did you mean --%s?", err, near)
-		}
-	}
-	if flag, _, isList := strings.Cut(err.Error(), ": strconv.ParseInt"); isList { // pflag words this only for single numbers
-		return usagef("%s: must be integers separated by commas", flag)
-	}
-	return cli.Usage(err)
-}
 
 // rootArgs turns an unknown subcommand into a usage error that names the nearest known one.
 func rootArgs(cmd *cobra.Command, args []string) error {

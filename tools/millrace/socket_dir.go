@@ -28,6 +28,9 @@ func (j *joinedPaths) String() string { return string(*j) }
 // Type implements pflag.Value.
 func (*joinedPaths) Type() string { return "string" }
 
+// Repeatable marks the value as one that a second use of its flag adds to.
+func (*joinedPaths) Repeatable() {}
+
 // findSocketDir returns the directory of a list with commas in which a broker runs. Only the home directory has the socket.
 // The last path is tried first, because up to release 0.2.0 the last --data-dir replaced the others.
 func findSocketDir(ctx context.Context, list string) (string, error) {

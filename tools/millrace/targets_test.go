@@ -167,3 +167,9 @@ func TestListsOfAddressesAsPeopleTypeThem(t *testing.T) {
 		}
 	}
 }
+
+func TestTheNodesOfMakeClusterAreFound(t *testing.T) {
+	t.Chdir(t.TempDir())
+	startLocalBroker(t, "data/cluster/node-1")
+	runCommand(t, "user", "list")
+}

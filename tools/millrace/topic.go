@@ -34,6 +34,9 @@ func newTopicCreate(o *clientOptions) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				if before := configs[key]; before != nil && *before != value {
+					notef(cmd.ErrOrStderr(), "--config has %s more than once, and only its last value is used", key)
+				}
 				configs[key] = &value
 			}
 			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
@@ -44,6 +47,9 @@ func newTopicCreate(o *clientOptions) *cobra.Command {
 				return each(topics, func(topic string) error {
 					err := explain(created[topic].Err, created[topic].ErrMessage)
 					if ifNotExists && errors.Is(err, kerr.TopicAlreadyExists) {
+						if partitions != -1 || replicas != -1 || len(configs) > 0 {
+							notef(cmd.ErrOrStderr(), "%s exists, and keeps its partitions, replicas and settings", topic)
+						}
 						return nil
 					}
 					if err == nil {
@@ -112,7 +118,13 @@ func newTopicAddPartitions(o *clientOptions) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return each(topics, func(topic string) error { return explain(done[topic].Err, done[topic].ErrMessage) })
+				return each(topics, func(topic string) error {
+					err := explain(done[topic].Err, done[topic].ErrMessage)
+					if err == nil {
+						linef(cmd.ErrOrStderr(), "%s has %s", topic, numberOf(total, "partition"))
+					}
+					return err
+				})
 			})
 		},
 	}
@@ -133,6 +145,9 @@ func newTopicDelete(o *clientOptions) *cobra.Command {
 		Use: "delete TOPIC...", Aliases: []string{"rm"}, Short: "Delete topics and their data", Args: atLeast(1),
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			for _, topic := range topics {
+				if isPattern(topic) {
+					notef(cmd.ErrOrStderr(), "topic delete takes names, and no patterns: millrace topic list %s shows the names", quoted(topic))
+				}
 				if holds, internal := internalTopics[topic]; internal && !force {
 					return usagef("%s holds %s, which would be lost: nothing was deleted; --force deletes it anyway", topic, holds)
 				}

@@ -219,7 +219,11 @@ func newTxnFindHanging(o *clientOptions) *cobra.Command {
 isolation.level=read_committed cannot read past them. Unclean elections and lost disks can cause them.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
-				hanging, err := findHanging(ctx, admin, topics, time.Now().Add(-time.Duration(olderThan)))
+				producers, unchecked := describeProducers(ctx, admin, topics)
+				if unchecked != nil && len(producers) == 0 {
+					return unchecked
+				}
+				hanging, err := findHanging(ctx, admin, producers, time.Now().Add(-time.Duration(olderThan)))
 				if err != nil {
 					return err
 				}
@@ -227,7 +231,7 @@ isolation.level=read_committed cannot read past them. Unclean elections and lost
 				for _, p := range hanging {
 					t.row(p.Topic, p.Partition, p.ProducerID, p.ProducerEpoch, p.CurrentTxnStartOffset, time.UnixMilli(p.LastTimestamp).UTC().Format(time.RFC3339))
 				}
-				return t.write(cmd.OutOrStdout(), asJSON)
+				return errors.Join(t.write(cmd.OutOrStdout(), asJSON), unchecked)
 			})
 		},
 	}
@@ -237,16 +241,26 @@ isolation.level=read_committed cannot read past them. Unclean elections and lost
 	return cmd
 }
 
-// findHanging returns the open transactions of partitions that no running transaction of a coordinator explains.
-func findHanging(ctx context.Context, admin *kadm.Client, topics []string, before time.Time) ([]kadm.DescribedProducer, error) {
+// describeProducers returns the producers of some topics, or without any of all. The error names what could not be described.
+func describeProducers(ctx context.Context, admin *kadm.Client, topics []string) (kadm.DescribedProducersTopics, error) {
 	list, err := admin.ListTopicsWithInternal(ctx, topics...)
 	if err != nil {
 		return nil, err
 	}
-	producers, err := admin.DescribeProducers(ctx, list.TopicsSet())
-	if err != nil && len(producers) == 0 {
+	if err := each(topics, func(topic string) error { return explain(list[topic].Err, "") }); err != nil {
 		return nil, err
 	}
+	producers, err := admin.DescribeProducers(ctx, list.TopicsSet())
+	failed := slices.DeleteFunc(producers.SortedPartitions(), func(p kadm.DescribedProducersPartition) bool { return p.Err == nil })
+	if len(failed) > 0 {
+		first := failed[0]
+		err = errors.Join(err, fmt.Errorf("%s could not be checked, such as %s:%d: %w", numberOf(len(failed), "partition"), first.Topic, first.Partition, first.Err))
+	}
+	return producers, err
+}
+
+// findHanging returns the open transactions of partitions that no running transaction of a coordinator explains.
+func findHanging(ctx context.Context, admin *kadm.Client, producers kadm.DescribedProducersTopics, before time.Time) ([]kadm.DescribedProducer, error) {
 	open := map[int64][]kadm.DescribedProducer{}
 	producers.EachProducer(func(p kadm.DescribedProducer) {
 		if p.CurrentTxnStartOffset >= 0 && p.LastTimestamp < before.UnixMilli() {
@@ -254,7 +268,7 @@ func findHanging(ctx context.Context, admin *kadm.Client, topics []string, befor
 		}
 	})
 	if len(open) == 0 {
-		return nil, err
+		return nil, nil
 	}
 	known, err := admin.ListTransactions(ctx, slices.Collect(maps.Keys(open)), []string{"Ongoing", "PrepareCommit", "PrepareAbort"})
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -166,6 +167,22 @@ func TestAbortNeedsOneTransaction(t *testing.T) {
 	for _, args := range [][]string{{}, {"tx", "--producer-id", "1", "--topic", "t"}, {"--producer-id", "1"}} {
 		if _, _, err := s.try("", append([]string{"txn", "abort"}, args...)...); err == nil || !strings.Contains(err.Error(), "no transaction is selected") {
 			t.Errorf("%v: %v", args, err)
+		}
+	}
+}
+
+func TestFindHangingFailsForWhatItHasNotChecked(t *testing.T) {
+	s := newShellOf(t, map[kmsg.Key]func(kmsg.Request) (kmsg.Response, error, bool){
+		kmsg.DescribeProducers: func(r kmsg.Request) (kmsg.Response, error, bool) {
+			resp := r.ResponseKind().(*kmsg.DescribeProducersResponse)
+			resp.Topics = []kmsg.DescribeProducersResponseTopic{{Topic: "t", Partitions: []kmsg.DescribeProducersResponseTopicPartition{{ErrorCode: kerr.UnknownServerError.Code}}}}
+			return resp, nil, true
+		},
+	})
+	s.openTransaction("tx", "t")
+	for topic, want := range map[string]string{"t": "could not be checked", "typo": "no such topic"} {
+		if _, _, err := s.try("", "txn", "find-hanging", "--topic", topic); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", topic, err)
 		}
 	}
 }

@@ -55,6 +55,22 @@ func parseSetting(text string, notices io.Writer) (key, value string, err error)
 	}
 	if value != typed {
 		notef(notices, "%s is sent as %s", text, value)
+	} else {
+		noteForgottenUnit(notices, key, value)
 	}
 	return key, value, nil
+}
+
+// noteForgottenUnit prints a notice for a retention that is so small that its number is probably meant as days or gigabytes.
+func noteForgottenUnit(notices io.Writer, key, value string) {
+	n, err := strconv.Atoi(value)
+	if err != nil || n <= 0 || n >= 1000 {
+		return
+	}
+	switch strings.TrimPrefix(key, "log.") {
+	case "retention.ms":
+		notef(notices, "%s=%d is %s, so records are deleted almost at once; for days write %[2]dd", key, n, numberOf(n, "millisecond"))
+	case "retention.bytes":
+		notef(notices, "%s=%d is %s, so almost all records are deleted; for gigabytes write %[2]dGB", key, n, numberOf(n, "byte"))
+	}
 }

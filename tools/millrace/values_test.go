@@ -71,3 +71,19 @@ func TestSettingsAndPositionsTakeUnits(t *testing.T) {
 		}
 	}
 }
+
+func TestChangesOfSettingsSayWhatHappened(t *testing.T) {
+	s := newShell(t)
+	for _, c := range [][2]string{
+		{"topic create a -r 1 --config retention.bytes=10", "10 bytes"},
+		{"topic create b -r 1 --config segment.ms=1000 --config segment.ms=2000", "only its last value"},
+		{"topic create a -p 5 --if-not-exists", "a exists, and keeps"},
+		{"config set topic:a retention.ms=7", "for days write 7d"},
+		{"config set topic:a retention.ms=-1", "topic:a: 1 setting set"},
+		{"config unset topic:a retention.ms --dry-run", "nothing was changed"},
+	} {
+		if out, notices, err := s.try("", strings.Fields(c[0])...); err != nil || !strings.Contains(notices, c[1]) || strings.Contains(out, c[1]) {
+			t.Errorf("%s: %v, %q", c[0], err, notices)
+		}
+	}
+}

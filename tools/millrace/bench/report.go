@@ -119,9 +119,9 @@ func (r *Report) cost(before, after usage) {
 // WriteText prints the report for people.
 func (r *Report) WriteText(w io.Writer) error {
 	var b strings.Builder
-	class := r.Durability
-	if class == "" {
-		class = "unknown"
+	class := "unknown"
+	if r.Durability != "" {
+		class = r.Durability + " (" + durabilityWords[r.Durability] + ")"
 	}
 	fmt.Fprintf(&b, "%s, %s loop, topic %s, %d partition(s), durability %s\n", r.Mode, r.Loop, r.Topic, r.Settings.Partitions, class)
 	fmt.Fprintf(&b, "  throughput  %s records/s  %.2f MB/s  (%d records in %.2f s)\n", thousands(r.PerSecond), r.MBPerSec, r.Records, r.Seconds)

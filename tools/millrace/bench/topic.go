@@ -22,6 +22,9 @@ const (
 	durabilityFlushed = "D2" // flushed by the device
 )
 
+// durabilityWords explain the classes in a report. Read-only.
+var durabilityWords = map[string]string{durabilityNone: "not waiting for the disk", durabilityHanded: "written, not flushed", durabilityFlushed: "flushed"}
+
 // topicWait bounds how long a new topic may have no leaders.
 const topicWait = 15 * time.Second
 

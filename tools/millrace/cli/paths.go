@@ -27,6 +27,9 @@ func (l *PathList) String() string { return strings.Join(l.Paths, ",") }
 // Type implements pflag.Value.
 func (*PathList) Type() string { return "string" }
 
+// Repeatable marks the value as one that a second use of its flag adds to.
+func (*PathList) Repeatable() {}
+
 // Last returns the last path, or "" if there is none.
 func (l *PathList) Last() string {
 	if len(l.Paths) == 0 {

@@ -10,7 +10,7 @@ func accessCheck(_ context.Context, o Options) []Finding {
 			"millrace cert create --host NAME, then start the broker with --secure: docs/security.md"))
 	}
 	if len(findings) == 0 {
-		findings = append(findings, good("access", "other machines can do nothing without authentication"))
+		findings = append(findings, good("access", "each address is closed to other machines, or requires authentication"))
 	}
 	return findings
 }
