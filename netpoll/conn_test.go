@@ -27,6 +27,16 @@ func do(l *Loop, f func()) {
 	<-done
 }
 
+// awaitTurns returns when each loop has polled its sockets and handled their events since the call. The first task may run in a turn that
+// polled earlier, and the last one shows that the turn of the second has ended.
+func awaitTurns(s *Server) {
+	for _, l := range s.loops {
+		for range 3 {
+			do(l, func() {})
+		}
+	}
+}
+
 func TestConnAnswersInOrderOfSlotsWhateverTheOrderOfReplies(t *testing.T) {
 	rng := testseed.Rand(t)
 	const n = 100
@@ -413,7 +423,7 @@ func TestMaxInflightStopsDeliveryUntilAnAnswer(t *testing.T) {
 	var mu sync.Mutex
 	var slots []Slot
 	conns := make(chan *Conn, 1)
-	_, addr := serve(t, Options{MaxInflight: 5}, &hooks{open: func(c *Conn) { conns <- c }, frame: func(c *Conn, f Frame) {
+	s, addr := serve(t, Options{MaxInflight: 5}, &hooks{open: func(c *Conn) { conns <- c }, frame: func(c *Conn, f Frame) {
 		f.Release()
 		mu.Lock()
 		defer mu.Unlock()
@@ -422,8 +432,8 @@ func TestMaxInflightStopsDeliveryUntilAnAnswer(t *testing.T) {
 	count := func() int { mu.Lock(); defer mu.Unlock(); return len(slots) }
 	c := dial(t, addr)
 	c.send(bytes.Repeat(framed([]byte("ask")), 5000))
-	eventually.True(t, "five frames", func() bool { return count() == 5 })
-	time.Sleep(20 * time.Millisecond)
+	eventually.True(t, "five frames", func() bool { return count() >= 5 })
+	awaitTurns(s)
 	if n := count(); n != 5 {
 		t.Fatalf("%d frames were delivered", n)
 	}

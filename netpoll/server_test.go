@@ -227,7 +227,7 @@ func TestDrainAnswersWhatWasDeliveredAndNothingElse(t *testing.T) {
 		}
 	}
 	busy.send(framed([]byte("three")))
-	time.Sleep(20 * time.Millisecond)
+	awaitTurns(s)
 	if len(all) != 0 {
 		t.Error("a frame was delivered while draining")
 	}
