@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 
+	"millrace/broker/internal/promtext"
 	"millrace/raft"
 	"millrace/raft/controller/plan"
 )
@@ -22,17 +23,13 @@ func (b *Balancer) WriteMetrics(w io.Writer) {
 			blocked[o.Reason] += max(o.Partitions, 1)
 		}
 	}
-	head := func(name, help string) {
-		fmt.Fprintf(w, "# HELP millrace_%s %s\n# TYPE millrace_%s gauge\n", name, help, name)
-	}
 	byReason := func(name, help string, values map[raft.MoveReason]int) {
-		head(name, help)
+		promtext.Declare(w, name, help)
 		for reason := range raft.MoveBalance + 1 {
 			fmt.Fprintf(w, "millrace_%s{reason=%q} %d\n", name, reason, values[reason])
 		}
 	}
 	byReason("moves", "Running moves of replicas between nodes or disks. Only the controller counts them.", s.Moving)
 	byReason("moves_blocked", "Partitions, disks and nodes for which a move is due and cannot be made; millrace cluster moves says why. Only the controller counts them.", blocked)
-	head("moves_remaining_bytes", "Bytes that the running moves have left to copy. Only the controller counts them.")
-	fmt.Fprintf(w, "millrace_moves_remaining_bytes %d\n", s.Bytes)
+	promtext.Metric(w, "moves_remaining_bytes", s.Bytes, "Bytes that the running moves have left to copy. Only the controller counts them.")
 }

@@ -3,8 +3,8 @@ package logdirs
 import (
 	"fmt"
 	"io"
-	"strings"
 
+	"millrace/broker/internal/promtext"
 	"millrace/engine/dirs"
 )
 
@@ -35,8 +35,6 @@ var dirMetrics = []struct {
 	{"flush_age_seconds", "Age of the oldest unfinished write or flush of the data directory's WAL.", func(s *sample) float64 { return s.flushSeconds }},
 }
 
-var labelEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
-
 // WriteMetrics writes the metrics of each data directory in Prometheus' text form. It blocks.
 func (h *Handlers) WriteMetrics(w io.Writer) {
 	var samples []sample
@@ -52,18 +50,12 @@ func (h *Handlers) WriteMetrics(w io.Writer) {
 		samples = append(samples, s)
 	}
 	for _, m := range dirMetrics {
-		writeHead(w, "log_dir_"+m.name, m.help)
+		promtext.Declare(w, "log_dir_"+m.name, m.help)
 		for i := range samples {
 			s := &samples[i]
-			fmt.Fprintf(w, "millrace_log_dir_%s{dir=\"%s\",id=%q} %g\n", m.name, labelEscapes.Replace(s.Path), s.ID, m.value(s))
+			fmt.Fprintf(w, "millrace_log_dir_%s{dir=\"%s\",id=%q} %g\n", m.name, promtext.Escape(s.Path), s.ID, m.value(s))
 		}
 	}
-	writeHead(w, "replicas_offline", "Replicas on this broker whose data directory has failed, hangs or is missing.")
-	fmt.Fprintf(w, "millrace_replicas_offline %d\n", h.Partitions.Offline())
-	writeHead(w, "log_dir_moves", "Replicas that are being moved to another data directory of this broker.")
-	fmt.Fprintf(w, "millrace_log_dir_moves %d\n", h.Dirs.Moving())
-}
-
-func writeHead(w io.Writer, name, help string) {
-	fmt.Fprintf(w, "# HELP millrace_%s %s\n# TYPE millrace_%s gauge\n", name, help, name)
+	promtext.Metric(w, "replicas_offline", h.Partitions.Offline(), "Replicas on this broker whose data directory has failed, hangs or is missing.")
+	promtext.Metric(w, "log_dir_moves", h.Dirs.Moving(), "Replicas that are being moved to another data directory of this broker.")
 }

@@ -3,12 +3,12 @@ package overview
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io"
 	"slices"
 	"strconv"
 
 	"millrace/broker/group"
+	"millrace/broker/internal/promtext"
 )
 
 const (
@@ -27,7 +27,7 @@ func (c *Collector) WriteGroupMetrics(ctx context.Context, w io.Writer, escape f
 	m := c.measure(ctx, groups)
 	s := sampleWriter{w: w}
 	each := func(name, help string, write func(g *group.Summary, t *group.TopicCommits)) {
-		fmt.Fprintf(w, "# HELP %s %s\n# TYPE %s gauge\n", name, help, name)
+		promtext.Head(w, name, "gauge", help)
 		for _, g := range groups {
 			if ctx.Err() != nil { // the client has disconnected
 				return

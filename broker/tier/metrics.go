@@ -1,9 +1,9 @@
 package tier
 
 import (
-	"fmt"
 	"io"
-	"strings"
+
+	"millrace/broker/internal/promtext"
 )
 
 // WriteMetrics writes the metrics of tiered storage in Prometheus' text format. It does not block.
@@ -28,11 +28,7 @@ func (r *Runner) WriteMetrics(w io.Writer) {
 		{"deleted_objects_total", "Objects that this broker has deleted from the store.", f.deleted},
 		{"deletion_jobs", "Topics that were deleted or are no longer tiered, and may still have objects.", int64(f.jobs)},
 	} {
-		kind := "gauge"
-		if strings.HasSuffix(m.name, "_total") {
-			kind = "counter"
-		}
-		fmt.Fprintf(w, "# HELP millrace_tier_%[1]s %[2]s\n# TYPE millrace_tier_%[1]s %[3]s\nmillrace_tier_%[1]s %[4]d\n", m.name, m.help, kind, m.value)
+		promtext.Metric(w, "tier_"+m.name, m.value, m.help)
 	}
 	if r.reads != nil {
 		r.o.Store.WriteMetrics(w)

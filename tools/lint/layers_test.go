@@ -73,26 +73,27 @@ var layers = map[string][]string{
 	"broker/coordinator": {},
 	"broker/recordlog":   {"broker/coordinator", "broker/replica", "engine"},
 	// Decisions in, records and answers out: no I/O below them.
-	"broker/group":          {"broker/coordinator", "broker/group", "broker/wire", "engine/batch"},
-	"broker/group/record":   {"broker/coordinator", "broker/group/topology", "broker/wire"},
-	"broker/group/assign":   {"broker/group/record"},
-	"broker/group/topology": {},
-	"broker/group/tasks":    {},
-	"broker/group/topicset": {},
-	"broker/group/consumer": {"broker/coordinator", "broker/group/assign", "broker/group/record", "broker/group/topicset", "broker/pattern"},
-	"broker/txn":            {"broker/coordinator", "broker/txn", "broker/wire"},
-	"broker/acl":            {"raft"}, // the rules' own form
-	"broker/auth":           {"broker/auth", "broker/textfile"},
-	"broker/textfile":       {},
-	"broker/quota":          {"broker/quota"},
-	"broker/pattern":        {},
-	"broker/printable":      {},
-	"broker/certs":          {},
-	"broker/clientconfig":   {"broker/auth", "broker/certs", "broker/config"},
-	"broker/mirror/source":  {"broker/clientconfig"},
-	"broker/mirror/legacy":  {"engine/batch"},
-	"broker/config":         {"broker/auth", "broker/textfile", "engine"}, // it checks what auth parses, and fills engine.LogConfig
-	"broker/wire":           {"engine/batch"},
+	"broker/group":             {"broker/coordinator", "broker/group", "broker/wire", "engine/batch"},
+	"broker/group/record":      {"broker/coordinator", "broker/group/topology", "broker/wire"},
+	"broker/group/assign":      {"broker/group/record"},
+	"broker/group/topology":    {},
+	"broker/group/tasks":       {},
+	"broker/group/topicset":    {},
+	"broker/group/consumer":    {"broker/coordinator", "broker/group/assign", "broker/group/record", "broker/group/topicset", "broker/pattern"},
+	"broker/txn":               {"broker/coordinator", "broker/txn", "broker/wire"},
+	"broker/acl":               {"raft"}, // the rules' own form
+	"broker/auth":              {"broker/auth", "broker/textfile"},
+	"broker/textfile":          {},
+	"broker/quota":             {"broker/quota"},
+	"broker/pattern":           {},
+	"broker/printable":         {},
+	"broker/internal/promtext": {},
+	"broker/certs":             {},
+	"broker/clientconfig":      {"broker/auth", "broker/certs", "broker/config"},
+	"broker/mirror/source":     {"broker/clientconfig"},
+	"broker/mirror/legacy":     {"engine/batch"},
+	"broker/config":            {"broker/auth", "broker/textfile", "engine"}, // it checks what auth parses, and fills engine.LogConfig
+	"broker/wire":              {"engine/batch"},
 	// Who has which record of a share group.
 	"broker/share": {},
 	// The leaders of partitions, as share groups need them.
@@ -248,8 +249,8 @@ func forbidden(folder, imported string) string {
 		if ours == "engine/cadence" {
 			return "" // the periodic checks of all layers wake together
 		}
-		if ours == "broker/errcode" && within(folder, "broker") {
-			return "" // every part of the broker may name Kafka's error codes
+		if (ours == "broker/errcode" || ours == "broker/internal/promtext") && within(folder, "broker") {
+			return "" // every part of the broker may name Kafka's error codes, and write metrics
 		}
 		if ours == folder || slices.ContainsFunc(allowed, func(a string) bool { return within(ours, a) }) && !parent(row, folder, ours) {
 			return ""

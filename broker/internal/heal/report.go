@@ -3,8 +3,8 @@ package heal
 import (
 	"fmt"
 	"io"
-	"strings"
 
+	"millrace/broker/internal/promtext"
 	"millrace/broker/membership"
 )
 
@@ -78,25 +78,19 @@ func (h *Healer) Totals() Totals {
 	return h.totals
 }
 
-var labelEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
-
 // WriteMetrics writes the metrics in Prometheus' text format.
 func (h *Healer) WriteMetrics(w io.Writer) {
-	const head = "# HELP millrace_%[1]s %[3]s\n# TYPE millrace_%[1]s %[2]s\n"
-	single := func(name, kind, help string, n int64) {
-		fmt.Fprintf(w, head+"millrace_%[1]s %[4]d\n", name, kind, help, n)
-	}
 	byDisk := func(name, help string, value func(diskState) int64) {
-		fmt.Fprintf(w, head, name, "gauge", help)
+		promtext.Declare(w, name, help)
 		h.eachDisk(func(path string, s diskState) {
-			fmt.Fprintf(w, "millrace_%s{dir=\"%s\",id=%q} %d\n", name, labelEscapes.Replace(path), s.id, value(s))
+			fmt.Fprintf(w, "millrace_%s{dir=\"%s\",id=%q} %d\n", name, promtext.Escape(path), s.id, value(s))
 		})
 	}
 	t, now := h.Totals(), h.o.Now()
-	single("partitions_damaged", "gauge", "Partitions with damaged records on disk.", h.Damaged.Load())
-	single("damage_found_total", "counter", "Damaged ranges of records and unusable replicas that this broker has found.", t.Found)
-	single("damage_healed_total", "counter", "Damaged ranges that were replaced from another copy, or have left the log.", t.Healed)
-	single("replicas_rebuilt_total", "counter", "Damaged replicas that were emptied, to be copied from the leader again.", t.Rebuilt)
+	promtext.Metric(w, "partitions_damaged", h.Damaged.Load(), "Partitions with damaged records on disk.")
+	promtext.Metric(w, "damage_found_total", t.Found, "Damaged ranges of records and unusable replicas that this broker has found.")
+	promtext.Metric(w, "damage_healed_total", t.Healed, "Damaged ranges that were replaced from another copy, or have left the log.")
+	promtext.Metric(w, "replicas_rebuilt_total", t.Rebuilt, "Damaged replicas that were emptied, to be copied from the leader again.")
 	byDisk("log_dir_verified_age_seconds", "Time since the end of the last check of all records in the data directory, or since its first use.",
 		func(s diskState) int64 { return int64(now.Sub(s.Ended).Seconds()) })
 	byDisk("log_dir_failing", "1 if new damage was found in the data directory on three occasions within 30 days.", func(s diskState) int64 {

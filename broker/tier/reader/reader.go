@@ -4,12 +4,12 @@ import (
 	"container/list"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"math/rand/v2"
 	"sync"
 	"time"
 
+	"millrace/broker/internal/promtext"
 	"millrace/broker/tier/cache"
 	"millrace/broker/tier/object"
 	"millrace/broker/tier/store"
@@ -124,11 +124,8 @@ func (r *Reader) WriteMetrics(w io.Writer) {
 	hits, misses := r.hits, r.misses
 	r.mu.Unlock()
 	s := r.options.Cache.Stats()
-	write := func(name, kind, help string, value int64) {
-		fmt.Fprintf(w, "# HELP %s %s\n# TYPE %[1]s %[3]s\n%[1]s %[4]d\n", name, help, kind, value)
-	}
-	write("millrace_tier_cache_hits_total", "counter", "Reads that were served from downloaded chunks.", hits)
-	write("millrace_tier_cache_misses_total", "counter", "Downloads of chunks for which a reader had to wait.", misses)
-	write("millrace_tier_cache_bytes", "gauge", "Size of the downloaded chunks, on disk or in memory.", s.Bytes)
-	write("millrace_tier_cache_disk_errors_total", "counter", "Failures of the cache's files. After one the cache uses memory for a minute.", s.DiskErrors)
+	promtext.Metric(w, "tier_cache_hits_total", hits, "Reads that were served from downloaded chunks.")
+	promtext.Metric(w, "tier_cache_misses_total", misses, "Downloads of chunks for which a reader had to wait.")
+	promtext.Metric(w, "tier_cache_bytes", s.Bytes, "Size of the downloaded chunks, on disk or in memory.")
+	promtext.Metric(w, "tier_cache_disk_errors_total", s.DiskErrors, "Failures of the cache's files. After one the cache uses memory for a minute.")
 }

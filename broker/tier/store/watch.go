@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"millrace/broker/internal/promtext"
 )
 
 // Watched is a Store that ends the calls that make no progress, and keeps metrics and the last error.
@@ -35,7 +37,7 @@ func Watch(s Store) *Watched {
 // WriteMetrics writes the metrics in Prometheus's text format.
 func (w *Watched) WriteMetrics(to io.Writer) {
 	counter := func(name, help string, value func(*operation) any) {
-		fmt.Fprintf(to, "# HELP %s %s\n# TYPE %[1]s counter\n", name, help)
+		promtext.Head(to, name, "counter", help)
 		for _, op := range []*operation{&w.put, &w.get, &w.list, &w.delete} {
 			fmt.Fprintf(to, "%s{operation=%q} %v\n", name, op.name, value(op))
 		}
