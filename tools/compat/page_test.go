@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,6 +21,7 @@ import (
 	"millrace/tools/testkit/must"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -218,7 +220,7 @@ func TestRecordsInABrowser(t *testing.T) {
 	c := franz(t, s.addr, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(4<<20))
 	fillForPage(t, 1, c)
 	settings := map[string]*string{"max.message.bytes": new("4194304"), "errors.deadletterqueue.group.enable": new("true")}
-	_, err := kadm.NewClient(c).CreateTopics(within(t, time.Minute), 1, 1, settings, "odd", "live", "jobs", "dlq.jobs")
+	_, err := kadm.NewClient(c).CreateTopics(within(t, time.Minute), 1, 1, settings, "odd", "users", "live", "jobs", "dlq.jobs")
 	must.OK(t, err)
 	produce := func(topic, key string, value []byte, headers ...kgo.RecordHeader) {
 		must.OK(t, c.ProduceSync(within(t, time.Minute), &kgo.Record{Topic: topic, Key: []byte(key), Value: value, Headers: headers}).FirstErr())
@@ -231,6 +233,18 @@ func TestRecordsInABrowser(t *testing.T) {
 	produce("odd", "unseen", []byte("\ufeffa\u202eb\x1b[31m\xff é👍 and further text"))
 	produce("odd", "long", []byte(strings.Repeat("x", 10_000)+"the end"))
 	produce("odd", "cut", []byte(strings.Repeat("a line\n", 300_000)))
+
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"schema": %q}`, `{"type": "record", "name": "User", "fields": [{"name": "name", "type": "string"},
+			{"name": "status", "type": {"type": "enum", "name": "Status", "symbols": ["SHIPPED"]}}]}`)
+	}))
+	defer registry.Close()
+	produce("users", "customer-7", append(kbin.AppendVarintString([]byte{0, 0, 0, 0, 1}, markup), 0))
+	produce("users", "customer-71", []byte("\x00\x00\x00\x00\x01\x20too short"))
+	produce("users", "", []byte("\x00\x00\x00\x00\x02"+`{"name": "M\u00fcller"}`))
+	open := franz(t, s.addr, kgo.TransactionalID("payments-1"), kgo.TransactionTimeout(10*time.Minute))
+	must.OK(t, open.BeginTransaction())
+	must.OK(t, open.ProduceSync(within(t, time.Minute), &kgo.Record{Topic: "users"}).FirstErr())
 
 	produce("dlq.jobs", "", nil, kgo.RecordHeader{Key: "__dlq.errors.group", Value: []byte("another")})
 	produce("jobs", "", []byte("job 0"))
@@ -255,5 +269,5 @@ func TestRecordsInABrowser(t *testing.T) {
 		for range n {
 			produce("live", "", []byte("news"))
 		}
-	}, "records", "http://"+s.admin+"/")
+	}, "records", "http://"+s.admin+"/", startPage(t, "--bootstrap-servers", s.addr, "--schema-registry", registry.URL))
 }

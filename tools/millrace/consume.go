@@ -20,10 +20,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/printable"
+	"millrace/tools/millrace/internal/schemas"
+	"millrace/tools/millrace/server"
 )
 
 func newConsumeCommand() *cobra.Command {
 	var c consumer
+	var registryOptions schemas.Options
 	o := new(clientOptions)
 	cmd := &cobra.Command{
 		Use: "consume TOPIC...", GroupID: groupClient, Short: "Read records and print them", Args: atLeast(1),
@@ -37,6 +40,9 @@ func newConsumeCommand() *cobra.Command {
 --format json prints one object per line, which produce --format json writes back. A key or a value that is not UTF-8, of the
 record or of a header, is in base64, and "key_encoding" or "value_encoding" beside it is "base64".
 
+With --schema-registry, %k and %v print Avro, Protobuf and JSON Schema as JSON, and --format json adds "value_json" and
+"value_schema", and the same for the key. What cannot be decoded is printed raw, with a note.
+
 --from and --until take start, end, an offset, -N for N offsets before the end, a time ('2026-01-31 12:00 UTC', or @1769860800000
 in milliseconds), or an age (15m, 7d). --until +N is N offsets after --from. Each partition is read up to the first record at or
 after --until, which is not printed, and at most to its current end. With --until the default of --from is start.
@@ -45,9 +51,16 @@ A group continues at its committed offsets: --from applies only to partitions wi
 as consumed once it is written to the output. A program such as head reads more of a pipe than it shows: use --max instead.`,
 		Example: `  millrace consume orders --from -10 -e -f '%d %k %v\n'
   millrace consume orders --from 2h --until 1h --json
-  millrace consume orders --group billing`,
+  millrace consume orders --group billing
+  millrace consume orders --from start --schema-registry http://localhost:8081`,
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			c.topics, c.notices = topics, cmd.ErrOrStderr()
+			registry, err := registryOptions.Open(server.Variables)
+			if err != nil {
+				return err
+			}
+			c.decoder = newRecordDecoder(cmd.Context(), registry, c.notices)
+			defer c.decoder.sumUp()
 			if err := c.check(cmd.Flags()); err != nil {
 				return err
 			}
@@ -59,6 +72,7 @@ as consumed once it is written to the output. A program such as head reads more 
 		},
 	}
 	o.register(cmd)
+	cmd.Flags().AddFlagSet(withEnvironment(registryOptions.Flags()))
 	cmd.Flags().StringVarP(&c.from, "from", "o", "end", "where to start: start, end, an offset, -N before the end, a time or an age")
 	cmd.Flags().StringVar(&c.until, "until", "", "where to stop, exclusive: end, an offset, +N, -N, a time or an age")
 	cmd.Flags().BoolVar(&c.fromBeginning, "from-beginning", false, "the same as --from start")
@@ -88,6 +102,7 @@ type consumer struct {
 	format        string
 	json          bool
 	print         recordFormat // set by check
+	decoder       *recordDecoder
 	committed     bool
 	notices       io.Writer
 	next          map[place]int64 // the next offset to read in each partition, if that is known
@@ -115,7 +130,7 @@ func (c *consumer) check(flags *pflag.FlagSet) (err error) {
 	case c.json:
 		c.format = "json"
 	}
-	if c.print, err = parseFormat(c.format, c.notices); err != nil {
+	if c.print, err = parseFormat(c.format, c.decoder, c.notices); err != nil {
 		return err
 	}
 	c.exitAtEnd = c.exitAtEnd || c.until != ""

@@ -11,6 +11,8 @@ import (
 	"unicode"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/millrace/internal/schemas"
 )
 
 // recordFormat prints a record.
@@ -34,6 +36,9 @@ var formatFields = map[string]formatField{
 	"%h": headersText,
 }
 
+// formatParts are the fields that print a key or a value. Read-only.
+var formatParts = map[string]schemas.Part{"%k": schemas.Key, "%v": schemas.Value, "%s": schemas.Value}
+
 // formatEncodings may follow a key or a value in --format, as in rpk. Read-only.
 var formatEncodings = map[string]func([]byte) string{"{hex}": hex.EncodeToString, "{base64}": base64.StdEncoding.EncodeToString}
 
@@ -44,9 +49,13 @@ var formatModifier = regexp.MustCompile(`^\{[a-z][^}]*\}`)
 var formatEscapes = map[string]string{"%n": "\n", `\n`: "\n", `\t`: "\t", "%%": "%"}
 
 // parseFormat reads the value of --format. A percent sign before anything but a letter stands for itself.
-func parseFormat(format string, notices io.Writer) (recordFormat, error) {
+func parseFormat(format string, decoder *recordDecoder, notices io.Writer) (recordFormat, error) {
 	if format == "json" {
-		return func(w io.Writer, r *kgo.Record) error { return json.NewEncoder(w).Encode(newJSONRecord(r)) }, nil
+		return func(w io.Writer, r *kgo.Record) error {
+			j := newJSONRecord(r)
+			decoder.addTo(&j, r)
+			return json.NewEncoder(w).Encode(j)
+		}, nil
 	}
 	var parts []formatField
 	literal := func(text string) { parts = append(parts, func(*kgo.Record) string { return text }) }
@@ -55,6 +64,9 @@ func parseFormat(format string, notices io.Writer) (recordFormat, error) {
 		switch {
 		case formatFields[pair] != nil:
 			field, used := modifiedField(pair, rest[length:], notices)
+			if part, has := formatParts[pair]; has && used == 0 {
+				field = decoder.field(part)
+			}
 			parts, length = append(parts, field), length+used
 		case formatEscapes[pair] != "":
 			literal(formatEscapes[pair])
@@ -83,7 +95,7 @@ func parseFormat(format string, notices io.Writer) (recordFormat, error) {
 func modifiedField(name, after string, notices io.Writer) (formatField, int) {
 	field, modifier := formatFields[name], formatModifier.FindString(after)
 	encode := formatEncodings[modifier]
-	if encode != nil && (name == "%k" || name == "%v" || name == "%s") {
+	if _, isPart := formatParts[name]; encode != nil && isPart {
 		return func(r *kgo.Record) string { return encode([]byte(field(r))) }, len(modifier)
 	}
 	if modifier != "" {

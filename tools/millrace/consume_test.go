@@ -68,19 +68,19 @@ func TestFormats(t *testing.T) {
 		"%v{hex} %s{base64}%k{hex}.": "76c3a46c7565 dsOkbHVl.", `{"%t":%o}{%p}`: `{"t":0}{0}`,
 	} {
 		var out, notices strings.Builder
-		write, err := parseFormat(format, &notices)
+		write, err := parseFormat(format, nil, &notices)
 		if err != nil || write(&out, r) != nil || out.String() != want || notices.Len() > 0 {
 			t.Errorf("%s: %q, %v, %q; want %q", format, &out, err, &notices, want)
 		}
 	}
 	var notices strings.Builder
-	if _, err := parseFormat("%v %z", &notices); !isUsage(err) || !strings.Contains(err.Error(), "no %z") {
+	if _, err := parseFormat("%v %z", nil, &notices); !isUsage(err) || !strings.Contains(err.Error(), "no %z") {
 		t.Errorf("an unknown letter: %v", err)
 	}
-	if _, err := parseFormat("%v{unpack[q]}", &notices); err != nil || !strings.Contains(notices.String(), "printed as text") {
+	if _, err := parseFormat("%v{unpack[q]}", nil, &notices); err != nil || !strings.Contains(notices.String(), "printed as text") {
 		t.Errorf("an unknown modifier: %v, %q", err, &notices)
 	}
-	if _, err := parseFormat("jsno", &notices); err != nil || !strings.Contains(notices.String(), "is not json") {
+	if _, err := parseFormat("jsno", nil, &notices); err != nil || !strings.Contains(notices.String(), "is not json") {
 		t.Errorf("a format without fields: %v, %q", err, &notices)
 	}
 }

@@ -17,6 +17,8 @@ import (
 
 	"millrace/tools/millrace/admin"
 	"millrace/tools/millrace/internal/records"
+	"millrace/tools/millrace/internal/schemas"
+	"millrace/tools/millrace/server"
 )
 
 // defaultPagePort is below the admin ports of a local cluster.
@@ -25,8 +27,9 @@ const defaultPagePort = 9640
 // pageOptions say where millrace page gets its data.
 type pageOptions struct {
 	clientOptions
-	dataDir string
-	port    uint16
+	registry schemas.Options
+	dataDir  string
+	port     uint16
 }
 
 func newPageCommand() *cobra.Command {
@@ -42,7 +45,7 @@ Nodes, groups and settings come from the ` + admin.SocketName + ` of a broker on
 (--secure). For those the command must run as the broker's user or as root.
 
 The page is read-only. The address that is printed contains a secret, which keeps out other users of this machine.`,
-		Example: `  millrace page -b 127.0.0.1:9092
+		Example: `  millrace page -b 127.0.0.1:9092 --schema-registry http://localhost:8081
   millrace page -b kafka1:9092 --command-config alice.properties
   sudo millrace page
   ssh -t -L 9640:127.0.0.1:9640 HOST sudo millrace page`,
@@ -51,6 +54,7 @@ The page is read-only. The address that is printed contains a secret, which keep
 	o.register(cmd)
 	flags := pflag.NewFlagSet("page", pflag.ContinueOnError)
 	flags.Var((*joinedPaths)(&o.dataDir), "data-dir", "data directory of a broker on this machine (default: the usual directories)")
+	flags.AddFlagSet(o.registry.Flags())
 	cmd.Flags().AddFlagSet(withEnvironment(flags))
 	cmd.Flags().Uint16Var(&o.port, "port", defaultPagePort, "port on 127.0.0.1; 0 chooses a free one")
 	return cmd
@@ -60,11 +64,18 @@ The page is read-only. The address that is printed contains a secret, which keep
 // work. A client that only variables name never takes the place of a socket.
 func (o *pageOptions) run(cmd *cobra.Command) error {
 	ctx := cmd.Context()
+	registry, err := o.registry.Open(server.Variables)
+	if err != nil {
+		return err
+	}
 	wantsClient, needsClient := o.set.Changed("bootstrap-servers") || o.set.Changed("command-config"), typed(o.set, "bootstrap-servers", "command-config")
 	needsSocket := !wantsClient || typed(cmd.Flags(), "data-dir")
 	dir, err := findBroker(ctx, o.dataDir)
 	switch {
 	case err == nil && !wantsClient:
+		if registry != nil {
+			notef(cmd.ErrOrStderr(), "the schema registry is not used, because the page shows records only with --bootstrap-servers or --command-config")
+		}
 		return servePage(cmd, admin.PageSources{Dir: dir}, o.port)
 	case err == nil:
 	case !needsSocket:
@@ -87,7 +98,7 @@ func (o *pageOptions) run(cmd *cobra.Command) error {
 	}
 	switch {
 	case err == nil:
-		return servePage(cmd, admin.PageSources{Dir: dir, Records: records.NewReader(client), Brokers: strings.Join(o.bootstrap, ", ")}, o.port)
+		return servePage(cmd, admin.PageSources{Dir: dir, Records: records.NewReader(client, registry), Brokers: strings.Join(o.bootstrap, ", ")}, o.port)
 	case needsClient || dir == "":
 		return err
 	default:
@@ -117,15 +128,15 @@ func servePage(cmd *cobra.Command, from admin.PageSources, port uint16) error {
 	if err != nil {
 		return err
 	}
-	server, root := admin.PageProxy(from)
-	defer context.AfterFunc(cmd.Context(), func() { _ = server.Close() })() // open requests only read
+	proxy, root := admin.PageProxy(from)
+	defer context.AfterFunc(cmd.Context(), func() { _ = proxy.Close() })() // open requests only read
 	if from.Dir == "" {
 		fmt.Fprintf(cmd.ErrOrStderr(), "The topics and records of %s are at this address until you press Ctrl-C:\n", from.Brokers)
 	} else {
 		fmt.Fprintf(cmd.ErrOrStderr(), "The page of the broker in %s is at this address until you press Ctrl-C:\n", from.Dir)
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "http://%s%s\n", l.Addr(), root)
-	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+	if err := proxy.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil

@@ -23,7 +23,8 @@ import (
 var (
 	// jsonHeaderFields are the fields of a jsonHeader, jsonRecordFields those of a jsonRecord and the remaining ones of kcat -J.
 	jsonHeaderFields = []string{"key", "key_encoding", "value", "value_encoding"}
-	jsonRecordFields = slices.Concat(jsonHeaderFields, []string{"headers", "timestamp", "partition", "topic", "offset", "tstype", "broker"})
+	jsonRecordFields = slices.Concat(jsonHeaderFields, []string{"headers", "timestamp", "partition", "topic", "offset", "tstype", "broker"},
+		[]string{"key_json", "key_schema", "value_json", "value_schema"})
 	// kcatFields are kcat's names for fields of a jsonRecord.
 	kcatFields = map[string]string{"payload": "value", "ts": "timestamp"}
 )

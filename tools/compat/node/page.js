@@ -30,6 +30,7 @@ async function check(name) {
   });
   assert.doesNotMatch(text, /undefined|NaN|\bnull\b|\bfalse\b|\[object|[\0\x1b\u202e\ufeff]/);
   await page.setViewportSize({width: 390, height: 844});
+  if (process.env.MILLRACE_SCREENSHOTS) await page.screenshot({path: `${process.env.MILLRACE_SCREENSHOTS}/${name}-phone.png`, fullPage: true});
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth) <= 390, `${name}: a phone must scroll sideways`);
   await page.setViewportSize({width: 1280, height: 720});
 }
@@ -79,6 +80,7 @@ async function groups() {
   await row("#partitions", "none", "1,000").nth(3).waitFor();
   await see("h1", "Empty");
   await check("stopped-group");
+  assert.match(await page.getByRole("link", {name: "766", exact: true}).getAttribute("href"), /^#\/topics\/orders\?partition=(\d)&from=766&open=\1\.766$/);
 
   await click("Groups");
   await row("main", "running", "Stable", "5,000").waitFor();
@@ -107,7 +109,8 @@ async function producers() {
 async function failures() {
   await click("Overview");
   console.log("kill 3");
-  await see("#problems", "node 3 is down");
+  await see("#alerts > :first-child li:first-child", "node 3 is down");
+  await row("#nodes", "down").waitFor();
   await see("#problems", /partition\(s\) without a leader cannot be read or written: single-/);
   const [red, green] = await color("#problems li");
   assert.ok(red > 2 * green, "problems are not red");
@@ -150,6 +153,7 @@ async function goTo(text) {
 }
 
 async function recordPages() {
+  requestsMayFail = true; // for a text that is no position
   await page.goto(urls[0] + "#/topics/orders");
   await page.locator(".record", {hasText: "order"}).nth(19).waitFor();
   await page.getByLabel("Partition", {exact: true}).selectOption("2");
@@ -167,6 +171,13 @@ async function recordPages() {
   await wantOffsets(0, 19);
   await goTo("1h");
   await see("#records", "There are no records from this time on.");
+  for (const [text, first, last] of [["-10", 990, 999], ["start", 0, 19], ["end", 999, 980], ["2h30m", 0, 19], ["-1", 999, 999], ["1600000000000", 0, 19],
+    ["-2", 998, 999], ["@1600000000000", 0, 19], ["-3", 997, 999], ["2020-01-31 12:00 UTC", 0, 19]]) {
+    await goTo(text);
+    await wantOffsets(first, last);
+  }
+  await goTo("soon");
+  await see("#records", "is no offset and no time");
   await goTo("5000");
   await see("#records", "Offset 5000 has not been written.");
   await goTo("2026-02-31");
@@ -174,6 +185,7 @@ async function recordPages() {
   await page.goto(urls[0] + "#/topics/orders?open=2.5"); // shared when that record was among the newest
   await click("Show that record");
   await wantOffsets(5, 24);
+  requestsMayFail = false;
 }
 
 async function recordContent() {
@@ -197,12 +209,42 @@ async function recordContent() {
   await see("pre.hex", /^000000 {2}7b 22 69 64/);
 
   await page.goto(urls[0] + "#/topics/odd");
-  await page.getByLabel("Find text").fill("the end");
+  await page.getByLabel("Find text").fill(" THE end");
   await wantOffsets(6, 6);
   await click("6");
   await see("pre.text", /xthe end$/); // the list has only the beginning
+  await see("pre.text mark", "the end");
   await page.goto(urls[0] + "#/topics/odd?from=7&open=0.7");
   await see(".details", "cut: the first 1.0 MiB of 2.0 MiB");
+  await see(".details button", "Copy the first 1.0 MiB");
+  await see(".details code", "-p 0 --from 7 --max 1");
+}
+
+async function schemas() {
+  await page.goto(urls[0] + "#/topics/users"); // this address has no registry
+  await row("#records", "schema 1").nth(1).waitFor();
+  await click("2");
+  await see("pre.json", "Müller");
+  await see(".details", "schema 2");
+  await see("#records", /holds back 1 offset: payments-1 \(producer \d+, from offset 3 of partition 0\)/);
+  await click("0");
+  await see(".details", "--schema-registry URL");
+  await check("no-registry");
+
+  await page.goto(urls[1] + "#/topics/users");
+  await page.getByLabel("Find text").fill("customer-7");
+  await wantOffsets(1, 0);
+  await click("Exact key");
+  await wantOffsets(0, 0);
+  await click("0");
+  await see(".details", "Avro User, schema 1");
+  assert.deepEqual(JSON.parse(await page.locator("pre.json").innerText()), {name: markup, status: "SHIPPED"});
+  await check("decoded");
+  await page.goto(urls[1] + "#/topics/users?q=shipped");
+  await see(".record mark", "SHIPPED");
+  await page.goto(urls[1] + "#/topics/users?open=0.1");
+  await see(".details", "Shown raw (Avro User, schema 1): it does not fit the schema");
+  await check("not-decoded");
 }
 
 async function following() {
@@ -233,7 +275,7 @@ async function deadLetters() {
 
 const scenes = {
   async records() {
-    for (const step of [recordPages, recordContent, following, deadLetters]) await step();
+    for (const step of [recordPages, recordContent, schemas, following, deadLetters]) await step();
   },
   async cluster() {
     await page.goto(urls[0]);
@@ -246,7 +288,7 @@ const scenes = {
     await check("before-repair");
 
     console.log("millrace.balance.repair.ms=2000");
-    await see("#alerts > :first-child", /a repair is running, \d+% done/);
+    await see("#repairs", /a repair is running, \d+% done/);
     await page.locator("#repairs progress").waitFor();
     await see("#problems", "its replicas are being rebuilt");
     await page.locator("#alerts", {hasNotText: "cluster drain"}).waitFor();

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,9 +10,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
-	"millrace/engine/batch"
 	"millrace/tools/millrace/internal/records"
+	"millrace/tools/millrace/internal/schemas"
+	"millrace/tools/millrace/units"
 )
 
 // Hidden is the reason why an address serves no records. The page explains each one, and says how to get the records.
@@ -96,7 +97,12 @@ const defaultRecordRows = 20
 // recordsQuery reads the parameters of /page/records.
 func recordsQuery(query url.Values) (q records.Query, err error) {
 	q = records.Query{Topic: query.Get("topic"), Uncommitted: query.Has("uncommitted"), Whole: query.Has("whole")}
-	q.Keep = recordFilter(query.Get("q"), query.Get("letters"))
+	q.Keep = recordFilter(query.Get("q"), query.Has("key"), query.Get("letters"))
+	if query.Has("key") {
+		q.KeepDecoded = []schemas.Part{schemas.Key}
+	} else if query.Has("q") {
+		q.KeepDecoded = []schemas.Part{schemas.Key, schemas.Value}
+	}
 	if q.Rows, err = number(query, "rows", defaultRecordRows); err != nil || q.Rows < 1 || q.Rows > records.RowsMax {
 		return q, fmt.Errorf("rows takes a number from 1 to %d", records.RowsMax)
 	}
@@ -112,7 +118,7 @@ func recordsQuery(query url.Values) (q records.Query, err error) {
 			}
 		}
 	}
-	for name, value := range map[string]**int64{"from": &q.Offset, "time": &q.Time} {
+	for name, value := range map[string]**int64{"from": &q.Offset, "back": &q.Back, "time": &q.Time} {
 		if query.Has(name) {
 			positions++
 			n, err := strconv.ParseUint(query.Get(name), 10, 63)
@@ -122,10 +128,29 @@ func recordsQuery(query url.Values) (q records.Query, err error) {
 			*value = new(int64(n))
 		}
 	}
+	if query.Has("at") {
+		positions++
+		if q.Time, err = typedTime(query.Get("at"), query.Get("zone")); err != nil {
+			return q, err
+		}
+	}
 	if positions > 1 {
-		return q, errors.New("before, after, since, from and time exclude each other")
+		return q, errors.New("before, after, since, from, back, time and at exclude each other")
 	}
 	return q, nil
+}
+
+// typedTime reads a time in the forms of millrace consume --from. zone is the browser's; this machine's takes the place of one that it lacks.
+func typedTime(text, zone string) (*int64, error) {
+	now := time.Now()
+	if location, err := time.LoadLocation(zone); err == nil {
+		now = now.In(location)
+	}
+	t, _, err := units.Time(text, now)
+	if errors.Is(err, units.ErrNotATime) {
+		err = fmt.Errorf("%.50q is no offset and no time: write start, end, 1200, -10, 2026-01-31 12:00 UTC, @1769860800000, or an age such as 1h30m", text)
+	}
+	return new(max(t.UnixMilli(), 0)), err
 }
 
 // partitionRange reads "3" or "500-999". An empty text means all partitions.
@@ -143,22 +168,4 @@ func partitionRange(text string) (first, count int, err error) {
 		return 0, 0, fmt.Errorf("partition takes a number, or a range of at most %d such as 0-9", records.PartitionsMax)
 	}
 	return int(low), int(high-low) + 1, nil
-}
-
-// recordFilter selects the records that contain a text, and the dead letters of the group with an id. Either may be empty.
-func recordFilter(text, group string) func(key, value []byte, headers []batch.RecordHeader) bool {
-	if text == "" && group == "" {
-		return nil
-	}
-	wanted := []byte(text)
-	ofGroup := func(h batch.RecordHeader) bool {
-		return h.Key == deadLetterGroupHeader && groupID(string(h.Value)) == group
-	}
-	hasText := func(h batch.RecordHeader) bool {
-		return strings.Contains(h.Key, text) || bytes.Contains(h.Value, wanted)
-	}
-	return func(key, value []byte, headers []batch.RecordHeader) bool {
-		return (group == "" || slices.ContainsFunc(headers, ofGroup)) &&
-			(bytes.Contains(key, wanted) || bytes.Contains(value, wanted) || slices.ContainsFunc(headers, hasText))
-	}
 }

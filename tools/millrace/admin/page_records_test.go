@@ -36,7 +36,7 @@ func TestRecordsOnThePage(t *testing.T) {
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b, records.ClientOptions()...)
 	testcluster.ProduceN(t, c, "t", 0, 1)
-	reader := records.NewReader(c)
+	reader := records.NewReader(c, nil)
 	start := func(protected bool, reader *records.Reader) *Server {
 		s := New()
 		s.AllowHosts("*")

@@ -21,7 +21,7 @@ type statusData struct {
 	Standalone bool     `json:"standalone"`
 	Problems   []string `json:"problems"`
 	Warnings   []string `json:"warnings"`
-	// Repairs come before the problems on the page.
+	// Repairs come after the problems on the page.
 	Repairs []health.Repair `json:"repairs"`
 	// Load is nil until two collections have been made. FreeBytes is that of the fullest node.
 	Load      *loadData `json:"load"`

@@ -18,6 +18,9 @@ func (p *plan) offerRecords(web *admin.Server, addr net.Addr, log *slog.Logger) 
 		if web.HideRecords(why); p.adminRecords {
 			log.Warn("--admin-records changes nothing on a broker with TLS, SASL or an authorizer; use millrace page --command-config FILE")
 		}
+		if p.registry != nil {
+			log.Warn("the schema registry is not used, because the admin address shows no records; use millrace page --schema-registry URL, or --admin-records")
+		}
 		return func() {}
 	}
 	opts := append(records.ClientOptions(), kgo.SeedBrokers(addr.String()), kgo.ClientID("millrace-page"), kgo.DisableClientMetrics())
@@ -31,7 +34,7 @@ func (p *plan) offerRecords(web *admin.Server, addr net.Addr, log *slog.Logger) 
 		log.Warn("the admin page shows no records", "error", err)
 		return func() {}
 	}
-	web.ServeRecords(records.NewReader(client))
+	web.ServeRecords(records.NewReader(client, p.registry))
 	return client.Close
 }
 

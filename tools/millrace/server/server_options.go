@@ -24,6 +24,7 @@ import (
 	"millrace/broker/tier/store"
 	"millrace/engine/offline"
 	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/internal/schemas"
 	"millrace/tools/millrace/machine"
 	"millrace/tools/millrace/userfile"
 )
@@ -38,6 +39,7 @@ type serverOptions struct {
 	adminAddr       string
 	adminHosts      []string
 	adminRecords    bool
+	registry        schemas.Options
 	nodeID          int32
 	configFile      string
 	logLevel        string
@@ -92,6 +94,7 @@ func (o *serverOptions) flagSet() *pflag.FlagSet {
 	fs.StringVar(&o.adminAddr, "admin-addr", DefaultAdminAddr, "address of /metrics, /healthz, /readyz, /cluster and /debug/pprof; \"off\" for none")
 	fs.StringSliceVar(&o.adminHosts, "admin-hosts", nil, "further DNS `names` under which browsers may use the admin address, separated by commas; *.example.com: all below it; *: any")
 	fs.BoolVar(&o.adminRecords, "admin-records", false, "show records on the admin page to browsers on this machine; for development, and not behind a proxy")
+	fs.AddFlagSet(o.registry.Flags())
 	fs.Int32Var(&o.nodeID, "node-id", defaultNodeID, "id of this node; fixed once the data directory exists")
 	fs.StringVar(&o.configFile, "config", "", "configuration `file` with Kafka's names (key=value lines)")
 	fs.StringVar(&o.logLevel, "log-level", "info", "debug, info, warn or error")
@@ -133,6 +136,7 @@ type plan struct {
 	adminHosts []string          // see admin.Server.AllowHosts
 	// adminRecords lets the admin address serve records; see offerRecords.
 	adminRecords bool
+	registry     *schemas.Registry // decodes them; may be nil
 	// certificates are when those of the listeners with TLS end.
 	certificates map[string]time.Time
 	// adminPassword is for the user admin, if there is no user yet; empty: none is added.
@@ -214,6 +218,9 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 		return nil, cli.Usage(file.Locate(err))
 	}
 	p.config, p.adminHosts, p.adminRecords = c, o.adminHosts, o.adminRecords
+	if p.registry, err = o.registry.Open(Variables); err != nil {
+		return nil, err
+	}
 	if err := p.checkRoles(file); err != nil {
 		return nil, err
 	}

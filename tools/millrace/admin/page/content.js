@@ -1,4 +1,5 @@
-// The bytes of keys, values and headers as JSON, text or hex. A field is {data, size} with the first bytes in base64, or null.
+// The bytes of keys, values and headers as JSON, text or hex. A field is {data, size} with the first bytes in base64, or null. One
+// that begins with the id of a schema also has {schema}, whose json is a field too if the bytes could be decoded.
 import {h} from "./dom.js";
 
 const markedMax = 100_000; // characters up to which colours and marks get elements of their own
@@ -11,7 +12,8 @@ export function contentOf(field) {
     const raw = atob(field.data), bytes = new Uint8Array(raw.length).map((_, i) => raw.charCodeAt(i));
     const cut = bytes.length < field.size, text = decode(bytes, cut);
     const odd = text.slice(0, 512).match(/[\0-\x08\x0e-\x1a\x1c-\x1f\p{Cs}]/gu)?.length ?? 0;
-    const form = odd > Math.min(text.length, 512) / 8 ? "hex" : !cut && isJSON(text) ? "json" : "text";
+    const binary = field.schema ? field.size <= 8 : odd > Math.min(text.length, 512) / 8; // the records of one schema look alike
+    const form = field.schema?.json ? "json" : binary ? "hex" : !cut && isJSON(text) ? "json" : "text";
     contents.set(field, {bytes, cut, text, form});
   }
   return contents.get(field);
@@ -59,18 +61,35 @@ function escaped(character) {
 const inOrder = (text) => /[\u0590-\u08ff\ufb1d-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}]/u.test(text) ?
   text.split(/(")/).map((part) => part && h("bdi", {dir: "ltr"}, part)) : text;
 
+// finder returns the pattern for the hits of a search, or null.
+export const finder = (text) => text?.trim() ? new RegExp(`(${text.trim().replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&")})`, "iu") : null;
+
+const withHits = (text, find) => find ? text.split(find).map((part, i) => i % 2 ? h("mark", inOrder(part)) : inOrder(part)) : inOrder(text);
+
 // visible returns text with escapes in place of the unseen characters. They are marked, unlike a backslash in the text itself.
-export function visible(text, marked = text.length <= markedMax) {
+export function visible(text, find, marked = text.length <= markedMax) {
   const parts = text.split(unseen).map((part, i) => i % 2 ? Array.from(part, escaped).join("") : part);
-  return marked ? parts.map((part, i) => i % 2 ? h("span.escape", part) : inOrder(part)) : parts.join("");
+  return marked ? parts.map((part, i) => i % 2 ? h("span.escape", part) : withHits(part, find)) : parts.join("");
 }
 
-const jsonToken = /"[^"\\]*(?:\\.[^"\\]*)*"|[{[]\s*[}\]]|[{}[\],:]|[^\s{}[\],:"]+/g;
+const jsonToken = /"[^"\\]*(?:\\.[^"\\]*)*"?|[{[]\s*[}\]]|[{}[\],:]|[^\s{}[\],:"]+/g;
 const indentMax = 24;
 
-// indented lays out valid JSON. It copies the tokens, so numbers, escapes and repeated names stay as the producer wrote them.
-function indented(text) {
-  const tokens = text.match(jsonToken), marked = text.length <= markedMax && tokens.length <= markedMax / 5;
+// withLetters replaces the escapes of JSON that stand for visible characters beyond ASCII, which Python writes by default.
+const withLetters = (json) => json.replace(/\\ud[89ab]\w\w\\ud[c-f]\w\w|\\u[\da-f]{4}|\\./gi, (escape) => {
+  const character = escape[1] === "u" && String.fromCharCode(...escape.split("\\u").slice(1).map((digits) => parseInt(digits, 16)));
+  return character && character > "\xa0" && !unseen.test(character) ? character : escape;
+});
+
+// source returns the field that is shown for a form: for JSON, that which a schema has decoded.
+export const source = (field, form) => form === "json" && field.schema?.json || field;
+
+// textOf returns the text of a field in a form.
+const textOf = (field, form) => form === "json" ? withLetters(contentOf(source(field, form)).text) : contentOf(field).text;
+
+// indented lays out JSON, which may be cut. It copies the tokens, so numbers and repeated names stay as the producer wrote them.
+function indented(text, find) {
+  const tokens = text.match(jsonToken) ?? [], marked = text.length <= markedMax && tokens.length <= markedMax / 5;
   let depth = 0;
   const line = () => "\n" + "  ".repeat(Math.min(depth, marked ? indentMax : 6));
   const parts = tokens.map((token, i) => {
@@ -78,7 +97,7 @@ function indented(text) {
     if (token === "}" || token === "]") return depth--, line() + token;
     if (token === "," || token === ":") return token + (token === "," ? line() : " ");
     if ("{[".includes(token[0])) return token[0] + token.at(-1);
-    return marked ? h("span." + (tokens[i + 1] === ":" ? "member" : token[0] === '"' ? "string" : "literal"), visible(token)) : visible(token, false);
+    return marked ? h("span." + (tokens[i + 1] === ":" ? "member" : token[0] === '"' ? "string" : "literal"), visible(token, find)) : visible(token, null, false);
   });
   return marked ? parts : parts.join("");
 }
@@ -106,27 +125,29 @@ export const absent = (field) => !field?.size && h("span.absent", field ? "empty
 // formOf returns the form in which a field is shown if the user wants one. Only JSON can be shown as JSON.
 export const formOf = (field, wanted) => wanted === "text" || wanted === "hex" ? wanted : contentOf(field).form;
 
-// line shows the beginning of a field in one line.
-export function line(field, wanted, length = 200) {
+// line shows the beginning of a field in one line, or the surroundings of its first hit.
+export function line(field, wanted, length = 200, find = null) {
   if (!field?.size) return absent(field);
-  const {bytes, text, cut} = contentOf(field);
-  if (formOf(field, wanted) === "hex") return h("bdi.hex", {dir: "ltr"}, hexBytes(bytes.subarray(0, length / 3)), (cut || bytes.length > length / 3) && "…");
+  const form = formOf(field, wanted), {bytes, cut} = contentOf(source(field, form));
+  if (form === "hex") return h("bdi.hex", {dir: "ltr"}, hexBytes(bytes.subarray(0, length / 3)), (cut || bytes.length > length / 3) && "…");
+  const all = textOf(field, form), hit = find ? all.search(find) : 0;
+  const skipped = length <= 200 && hit > length / 5 ? Array.from(all.slice(0, hit)).slice(0, -12).join("").length : 0, text = all.slice(skipped);
   const shown = Array.from(text.slice(0, 2 * length)).slice(0, length).join("");
-  return h("bdi", {dir: "ltr"}, visible(shown), (cut || shown.length < text.length) && "…");
+  return h("bdi", {dir: "ltr"}, skipped > 0 && "…", visible(shown, find), (cut || shown.length < text.length) && "…");
 }
 
 // piece cuts a long text, at the end of a line if there is one. The browser lays out only the pieces that are in view.
 const piece = /[^]{0,10000}\n|[^]{1,10000}/gu;
 
 // block shows all that there is of a field.
-export function block(field, wanted) {
-  const {bytes, text} = contentOf(field), form = formOf(field, wanted);
-  const content = form === "hex" ? dump(bytes) : form === "json" ? indented(text) : visible(text);
+export function block(field, wanted, find) {
+  const form = formOf(field, wanted), {bytes} = contentOf(field), text = textOf(field, form);
+  const content = form === "hex" ? dump(bytes) : form === "json" ? indented(text, find) : visible(text, find);
   return typeof content === "string" && content.length > markedMax ? content.match(piece).map((part) => h("span.piece", part)) : content;
 }
 
 // plain returns a field for the clipboard: its text as it is, or hex if that is shown or the bytes are not UTF-8.
 export function plain(field, wanted) {
-  const {bytes, text} = contentOf(field);
+  const {bytes, text} = contentOf(source(field, formOf(field, wanted)));
   return formOf(field, wanted) === "hex" || /\p{Cs}/u.test(text) ? hexBytes(bytes) : text;
 }

@@ -1,7 +1,7 @@
 // The disks of all nodes and the running moves, as the controller reports them.
 import {h} from "./dom.js";
 import {byteRate, bytes, plural, unknown, whole} from "./format.js";
-import {badge, section, table} from "./parts.js";
+import {badge, breakable, section, table} from "./parts.js";
 
 const sized = (format) => (d) => d.total_bytes ? format(d) : unknown;
 
@@ -13,12 +13,12 @@ function used(d) {
 // The controller counts a moving replica at its target.
 const diskColumns = (moving) => [
   {title: "Node", cell: (d) => h("b", d.node)},
-  {title: "Directory", cell: (d) => [d.dir ?? unknown, " ", d.state && badge(["offline", "full"].includes(d.state) ? "bad" : "warn", d.state)]},
-  {title: moving ? "Replicas after moves" : "Replicas", kind: "number", cell: (d) => whole(d.replicas)},
+  {title: "Directory", kind: "name", cell: (d) => [d.dir ? breakable(d.dir) : unknown, " ", d.state && badge(["offline", "full"].includes(d.state) ? "bad" : "warn", d.state)]},
+  {title: moving ? "Replicas after moves" : "Replicas", kind: "number.minor", cell: (d) => whole(d.replicas)},
   {title: "Data", kind: "number", hint: "The size of its replicas", cell: sized((d) => bytes(d.bytes))},
   {title: "Used", kind: "number", hint: "Of its file system", cell: sized(used)},
   {title: "Free", kind: "number.minor", cell: sized((d) => bytes(d.free_bytes))},
-  {title: "Written", kind: "number.minor", hint: "The produce rate of its replicas, over up to 30 minutes", cell: sized((d) => byteRate(d.bytes_in_per_second))},
+  {title: "Produced, on average", kind: "number.minor", hint: "The produce rate of its replicas, over up to 30 minutes", cell: sized((d) => byteRate(d.bytes_in_per_second))},
 ];
 
 const places = (list) => (list ?? []).map((p) => p.dir ? `${p.node}:${p.dir}` : p.node).join(", ") || unknown;
@@ -40,8 +40,12 @@ export function nodeBytes(balance, node) {
 const total = (numbers) => numbers.reduce((sum, n) => sum + n, 0);
 const running = (balance) => total(Object.values(balance?.moving ?? {}));
 
+const modeEffects = {
+  off: "The cluster moves nothing by itself", repair: "The cluster rebuilds replicas if they are lost", full: "The cluster rebuilds lost replicas and evens out the load",
+};
+
 export const diskSection = (balance) => balance &&
-  section("disks", "Disks", h("span.quiet", `Balance mode ${balance.mode}`), table(diskColumns(running(balance) > 0), balance.disks, {}));
+  section("disks", "Disks", h("span.quiet", {title: `millrace.balance.mode=${balance.mode}`}, modeEffects[balance.mode]), table(diskColumns(running(balance) > 0), balance.disks, {}));
 
 export function moveSection(balance) {
   if (!running(balance)) return null;

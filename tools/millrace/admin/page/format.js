@@ -33,6 +33,9 @@ export const clock = (ms) => new Date(ms).toLocaleTimeString("en-GB");
 
 const dateAndTime = new Intl.DateTimeFormat("sv", {dateStyle: "short", timeStyle: "medium"}); // 2026-05-31 14:30:00
 
+// zone is the browser's, in which all times are shown.
+export const {timeZone: zone} = dateAndTime.resolvedOptions();
+
 // moment prints the timestamp of a record in the local zone. One that is no date stays a number.
 export function moment(timestamp) {
   const date = new Date(Number(timestamp));

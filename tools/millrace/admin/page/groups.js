@@ -1,7 +1,8 @@
 // The list of groups, and one group.
 import {h} from "./dom.js";
 import {atLeast, duration, plural, unknown, whole} from "./format.js";
-import {badge, facts, search, section, table, tableParams} from "./parts.js";
+import {badge, breakable, facts, search, section, table, tableParams} from "./parts.js";
+import {recordURL} from "./record.js";
 import {recordList, recordSources} from "./records.js";
 import {groupURL, topicURL} from "./route.js";
 
@@ -40,15 +41,19 @@ export const groups = {
 
 function committed(p) {
   if (p.committed < 0) return h("span.quiet", {title: "Without a committed offset, the lag counts from the start of the log"}, "none");
-  return [p.committed < p.start && h("span.badge.warn", {title: "These records were deleted before the group read them"}, `${whole(p.start - p.committed)} deleted`), " ", whole(p.committed)];
+  return [p.committed < p.start && h("span.badge.warn", {title: "These records were deleted before the group read them"}, `${whole(p.start - p.committed)} deleted`), " ", toUnread(p, whole(p.committed))];
 }
 
+// toUnread links a text to the oldest record that a group has not read in a partition, if there is one.
+const toUnread = (p, text) => p.lag > 0 ?
+  h("a", {href: recordURL(p.topic, p.partition, Math.max(p.committed, p.start, 0)), title: "The oldest record that the group has not read"}, text) : text;
+
 const partitionColumns = [
-  {title: "Topic", sort: "topic", kind: "name", cell: (p) => h("a.open", {href: topicURL(p.topic)}, p.topic)},
+  {title: "Topic", sort: "topic", kind: "name", cell: (p) => h("a.open", {href: topicURL(p.topic)}, breakable(p.topic))},
   {title: "Partition", sort: "partition", kind: "number", cell: (p) => h("span", p.partition)},
   {title: "Committed", kind: "number.minor", cell: committed},
   {title: "End offset", kind: "number.minor", hint: "High watermark", cell: (p) => whole(p.end)},
-  groupColumns.lag,
+  {...groupColumns.lag, cell: (p) => toUnread(p, lagText(p))},
   groupColumns.age,
   {title: "Member", kind: "minor.apart", cell: (p) => p.readers > 1 ? plural(p.readers, "member") : p.readers ? h("bdi", {title: p.member}, p.member) : unknown},
 ];

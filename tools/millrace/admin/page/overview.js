@@ -22,8 +22,12 @@ const isMember = (n) => n.replica_id > 0 || n.vote_moved;
 
 function nodeState(n) {
   const lost = isMember(n) && !n.reachable; // without a controller a dead node stays "live"
+  if (lost && n.state !== "live" && n.state !== "absent" && !metadata.outdated) return [h("span", {title: n.state}, badge("bad", "down")), " ", conditions(n)];
+  return [lost && badge("bad", "unreachable"), !(lost && n.state === "live") && badge(n.state === "live" ? "good" : "bad", n.state), conditions(n)];
+}
+
+function conditions(n) {
   return [
-    lost && badge("bad", "unreachable"), !(lost && n.state === "live") && badge(n.state === "live" ? "good" : "bad", n.state),
     n.draining && badge("warn", "draining"), n.maintenance_until && badge("warn", "maintenance"), n.disk_full && badge("bad", "disk full"),
     n.dirs?.some((d) => ["failed", "hanging", "missing"].includes(d.condition)) && badge("bad", "disk offline"),
     n.disk_stalls?.some((d) => d.hangs_ms) ? badge("bad", "disk hangs") : n.disk_stalls?.some((d) => d.slow) && badge("warn", "disk slow"),

@@ -99,16 +99,18 @@ function alerts() {
   ];
   const failed = status.failing ? [] : all.filter((source) => source.failing).map((source) =>
     source.error?.status === 404 && view.notFound || (source.error?.message ?? "The node is slow to respond") + "." + since(source));
+  const missing = [...new Set([status, ...all].flatMap((source) => source.data?.missing ?? []))];
+  const isOfDownNode = (line) => s?.problems?.some((problem) => problem.startsWith(`${/^node \d+/.exec(line)} is down`)); // one report is enough
   return [
     box("bad", "silent", `${s?.client ? "millrace page" : s ? "Node " + s.node : "This node"} ${status.error?.status ? "is not serving" : "does not respond"}`,
       silent || []),
+    box("bad", "problems", status.stale ? "Last known problems" : s?.standalone ? "The broker has problems" : "The cluster has problems",
+      brief ? s?.problems?.map((line) => split(line)[0]) : s?.problems),
     !status.stale && s?.repairs && h("div.alert.busy", {id: "repairs", "aria-live": "off"}, s.repairs.map((r) => [
       h("p", emphasize(r.text)), r.percent != null && h("progress", {max: 100, value: r.percent, "aria-label": "Bytes copied"}),
     ])),
-    box("bad", "problems", status.stale ? "Last known problems" : s?.standalone ? "The broker has problems" : "The cluster has problems",
-      brief ? s?.problems?.map((line) => split(line)[0]) : s?.problems),
     box("warn", "failed", "This view could not be loaded", [...new Set(failed)]),
-    box("warn", "missing", "Some figures are missing", status.stale ? [] : [...new Set([status, ...all].flatMap((source) => source.data?.missing ?? []))]),
+    box("warn", "missing", "Some figures are missing", status.stale ? [] : missing.filter((line) => !isOfDownNode(line))),
     box("warn", "warnings", "Warnings", s?.warnings),
   ];
 }

@@ -9,6 +9,9 @@ export const metadata = {outdated: false};
 // badge is a short state. tone is good, warn, bad or empty.
 export const badge = (tone, text) => h("span.badge." + tone, text);
 
+// breakable lets a long name or path wrap after its punctuation, rather than within a word.
+export const breakable = (name) => name.split(/(?<=[^._/-][._/-])/).map((part, i) => [i > 0 && h("wbr"), part]);
+
 export const facts = (...list) => h("dl.facts", list.filter(Boolean).map(([title, value, tone = ""]) => h("div", h("dt", title), h("dd." + tone, value))));
 
 export const section = (id, title, aside, ...content) => h("section", {id}, h("div.head", h("h2", title), aside), content);

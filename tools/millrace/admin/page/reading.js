@@ -5,7 +5,7 @@ import {Source} from "./source.js";
 export const defaultRows = 20;
 
 // positions are the parameters that choose another page than the newest.
-export const positions = ["before", "after", "from", "time"];
+export const positions = ["before", "after", "from", "back", "time", "at"];
 
 export class Reading extends Source {
   loading = true; // data is not that of the URL yet

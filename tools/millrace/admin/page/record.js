@@ -1,13 +1,26 @@
 // One record: its row in a list, and its details below that row.
-import {absent, block, contentOf, formOf, line, plain} from "./content.js";
+import {absent, block, contentOf, finder, formOf, line, plain, source} from "./content.js";
 import {h, once} from "./dom.js";
-import {bytes, moment, unknown, whole} from "./format.js";
+import {bytes, moment, unknown, whole, zone} from "./format.js";
 import {badge} from "./parts.js";
 import {here, route, topicURL} from "./route.js";
 
 export const idOf = (r) => `${r.partition}.${r.offset}`;
 
-const isCut = (field) => Boolean(field) && contentOf(field).cut;
+const isCut = (field) => Boolean(field) && (contentOf(field).cut || isCut(field.schema?.json));
+
+// hits returns the pattern of the current search for a part of a record, or null.
+function hits(isKey) {
+  const {section, params} = route();
+  return section === "topics" && (isKey || !params.has("key")) ? finder(params.get("q")) : null;
+}
+
+// schemaName is like "Avro shop.Order, schema 7".
+const schemaName = ({type, name, id}) => `${type ? [type, name].filter(Boolean).join(" ") + ", " : ""}schema ${id}`;
+
+// rawBadge marks a key or a value that has a schema and is not decoded.
+const rawBadge = (schema) => schema && !schema.json &&
+  h("span", {title: schema.error ?? "The page has no schema registry"}, badge(schema.error ? "warn" : "", `schema ${schema.id}`), " ");
 
 // isPartial reports whether the list has only the beginning of a record.
 export const isPartial = (r) => isCut(r.key) || isCut(r.value) || r.header_count > (r.headers?.length ?? 0) ||
@@ -35,7 +48,7 @@ function letterOf(r) {
 
 function valueCell(r, form) {
   const state = states[r.state];
-  const value = r.value ? line(r.value, form) :
+  const value = r.value ? [rawBadge(r.value.schema), line(r.value, form, 200, hits())] :
     [absent(null), r.key && !letterOf(r) && h("span.tag", {title: "It deletes its key in a compacted topic"}, "tombstone")];
   return [state && h("span", {title: state[2]}, badge(state[0], state[1]), " "), hasContent(r) ? value : r.reason];
 }
@@ -45,8 +58,8 @@ const ofLetter = (cell) => (r) => letterOf(r) ? cell(letterOf(r)) : unknown;
 const columns = {
   offset: {title: "Offset", kind: "number", cell: (r) => h("a.open", {href: here({open: route().params.get("open") === idOf(r) ? "" : idOf(r)})}, r.offset)},
   partition: {title: "Partition", kind: "number", cell: (r) => r.partition},
-  time: {title: "Timestamp", kind: "minor.quiet", cell: (r) => moment(r.timestamp)},
-  key: {title: "Key", kind: "content.key", cell: (r) => hasContent(r) && line(r.key, null, 60)},
+  time: {title: `Timestamp (${zone})`, kind: "minor.quiet", cell: (r) => moment(r.timestamp)},
+  key: {title: "Key", kind: "content.key", cell: (r) => hasContent(r) && line(r.key, null, 60, hits(true))},
   value: {title: "Value", kind: "content", cell: valueCell},
   headers: {title: "Headers", kind: "number.minor.quiet", cell: (r) => r.header_count > 0 && whole(r.header_count)},
   size: {title: "Size", kind: "number.minor.quiet", hint: "Of the value", cell: (r) => hasContent(r) && r.value && bytes(r.value.size)},
@@ -74,40 +87,51 @@ function forms(field, wanted) {
 }
 
 function copyButton(field, wanted) {
-  const button = h("button", {type: "button"}, "Copy");
-  button.onclick = () => navigator.clipboard.writeText(plain(field, wanted)).then(() => "Copied", () => "Not copied").then((text) => {
+  const {bytes: part, cut} = contentOf(source(field, formOf(field, wanted))), label = cut ? `Copy the first ${bytes(part.length)}` : "Copy";
+  const button = h("button", {type: "button"}, label);
+  button.onclick = () => navigator.clipboard.writeText(plain(field, wanted)).then(() => cut ? "Copied in part" : "Copied", () => "Not copied").then((text) => {
     button.textContent = text;
-    setTimeout(() => button.textContent = "Copy", 1500);
+    setTimeout(() => button.textContent = label, 1500);
   });
   return button;
 }
 
-const cutNote = (field) => isCut(field) && badge("warn", `cut: the first ${bytes(contentOf(field).bytes.length)} of ${bytes(field.size)}`);
+const cutNote = (field) => Boolean(field) && contentOf(field).cut && badge("warn", `cut: the first ${bytes(contentOf(field).bytes.length)} of ${bytes(field.size)}`);
 
-// part shows a key or a value. version changes whenever its bytes do.
-function part(title, field, version, wanted) {
+function schemaNote({schema}) {
+  if (schema?.error) return h("p.warn", `Shown raw (${schemaName(schema)}): ${schema.error}.`);
+  return schema && !schema.json && h("p.quiet", `It begins like a record of ${schemaName(schema)} in a schema registry. To decode it, start the broker or `,
+    h("code", "millrace page"), " with ", h("code", "--schema-registry URL"), ".");
+}
+
+// part shows a key or a value. version changes whenever its bytes do. command prints the record, if the page has all that it can get.
+function part(title, field, version, command, wanted) {
   if (!field?.size) return h("div.part", h("div.head", h("h3", title, " ", absent(field))));
-  const key = `${version} ${title} ${formOf(field, wanted)}`;
+  const form = formOf(field, wanted), shown = source(field, form), find = hits(title === "Key"), key = `${version} ${title} ${form} ${find}`;
   return h("div.part",
-    h("div.head", h("h3", title, h("span.tag", bytes(field.size)), " ", cutNote(field)),
+    h("div.head", h("h3", title, h("span.tag", bytes(field.size)), field.schema?.json && h("bdi.tag", schemaName(field.schema)), " ", cutNote(shown)),
       title === "Value" && forms(field, wanted), once("span", key, () => copyButton(field, wanted))),
-    once("pre." + formOf(field, wanted), key, () => block(field, wanted)));
+    schemaNote(field),
+    once("pre." + form, key, () => block(field, wanted, find)),
+    command && contentOf(shown).cut && h("p.quiet", "This saves all of it: ",
+      h("code", `${command}${shown === field ? "" : " --schema-registry URL"} -f %${title[0].toLowerCase()} > FILE`)));
 }
 
 function headers(r, version) {
-  const cell = (field) => h("td", line(field, null, 15_000), " ", cutNote(field));
+  const cell = (field) => h("td", line(field, null, 15_000, hits()), " ", cutNote(field));
   return h("div.part",
     h("div.head", h("h3", "Headers", h("span.tag", whole(r.header_count)), " ",
       r.headers.length < r.header_count && badge("warn", `cut: the first ${r.headers.length}`))),
-    once("table.headers", version, () => h("tbody", r.headers.map((x) => h("tr", cell(x.key), cell(x.value))))));
+    once("table.headers", `${version} ${hits()}`, () => h("tbody", r.headers.map((x) => h("tr", cell(x.key), cell(x.value))))));
 }
 
 // details shows a record of a topic, with more of its bytes once the reading of the whole record has them.
 export function details(topic, listed, reading) {
   const full = !reading?.loading && reading?.data?.records?.find((x) => idOf(x) === idOf(listed));
   const r = full || listed, version = `${topic} ${idOf(r)} ${r.timestamp} ${Boolean(full)}`, date = new Date(Number(r.timestamp));
+  const command = full && `millrace consume ${topic} -b HOST:PORT -p ${r.partition} --from ${r.offset} --max 1`;
   const notes = [
-    r.timestamp !== "-1" && `${r.append_time ? "LogAppendTime" : "CreateTime"} ${isNaN(date) ? r.timestamp : `${date.toISOString()} (${r.timestamp})`}`,
+    r.timestamp !== "-1" && `${r.append_time ? "LogAppendTime" : "CreateTime"} ${isNaN(date) ? r.timestamp : `${moment(r.timestamp)} ${zone} (${r.timestamp})`}`,
     r.codec !== "none" && `compression ${r.codec}`, r.transactional && "transactional",
   ];
   return [
@@ -115,6 +139,6 @@ export function details(topic, listed, reading) {
       h("a", {href: recordURL(topic, r.partition, r.offset) + (r.state ? "&uncommitted=1" : "")}, "Link to this record")),
     r.state && h("p", r.reason ?? states[r.state][2]),
     reading?.error && h("p.bad", `The rest of this record could not be read: ${reading.error.message ?? "no response"}.`),
-    hasContent(r) && [part("Key", r.key, version), part("Value", r.value, version, route().params.get("as")), r.headers && headers(r, version)],
+    hasContent(r) && [part("Key", r.key, version, command), part("Value", r.value, version, command, route().params.get("as")), r.headers && headers(r, version)],
   ];
 }

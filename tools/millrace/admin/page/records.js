@@ -1,7 +1,9 @@
 // The records of a topic, or the dead letters of a group: the controls, the list and its pages. All their state is in the URL.
+import {visible} from "./content.js";
 import {h, once} from "./dom.js";
-import {plural, whole} from "./format.js";
+import {plural, whole, zone} from "./format.js";
 import {search} from "./parts.js";
+import {destination, positionHint, typedText} from "./position.js";
 import {defaultRows, positions, Reading} from "./reading.js";
 import {columnsFor, details, idOf, isPartial, recordURL} from "./record.js";
 import {here, route} from "./route.js";
@@ -11,7 +13,8 @@ const partitionsMax = 500; // that the broker reads for one page
 // recordSources returns the sources for the records of a topic. letters is the id of the group whose dead letters are wanted.
 export function recordSources(topic, {params}, {records}, letters) {
   const query = letters ? {topic, letters} : {topic};
-  for (const name of ["partition", "rows", "uncommitted", ...positions, ...letters ? [] : ["q"]]) if (params.get(name)) query[name] = params.get(name);
+  for (const name of ["partition", "rows", "uncommitted", ...positions, ...letters ? [] : ["q", "key"]]) if (params.get(name)) query[name] = params.get(name);
+  if (query.at) query.zone = zone;
   const open = records?.data?.records?.find((r) => idOf(r) === params.get("open"));
   return {
     records: ["records", query, Reading],
@@ -20,10 +23,10 @@ export function recordSources(topic, {params}, {records}, letters) {
 }
 
 // to returns the URL of another page.
-const to = (changes) => here({before: "", after: "", from: "", time: "", follow: "", open: "", order: "", ...changes});
+const to = (changes) => here({before: "", after: "", from: "", back: "", time: "", at: "", follow: "", open: "", order: "", ...changes});
 
 // ascending: after a jump the record that was asked for comes first.
-const ascending = (params) => params.has("from") || params.has("time") || params.has("order");
+const ascending = (params) => ["from", "back", "time", "at", "order"].some((name) => params.has(name));
 
 function partitionOptions(count) {
   const option = (value, text) => h("option", {value}, text);
@@ -41,14 +44,17 @@ function select(name, label, value, key, options) {
 }
 
 function controls(page, params, searchable) {
-  const following = params.has("follow"), time = new Date(Number(params.get("time") ?? NaN));
+  const following = params.has("follow"), byKey = params.has("key");
   return h("div.controls",
     select("partition", "Partition", params.get("partition") ?? "", page?.partitions ?? 0, () => partitionOptions(page?.partitions ?? 0)),
     h("form", h("input", {
-      name: "goto", value: params.get("from") ?? (isNaN(time) ? "" : time.toLocaleString("sv")), placeholder: "Offset or time",
-      "aria-label": "Go to an offset or a time", title: timeHint, autocomplete: "off", spellcheck: "false",
+      name: "goto", value: typedText(params), placeholder: "Offset or time",
+      "aria-label": "Go to an offset or a time", title: positionHint, autocomplete: "off", spellcheck: "false",
     }), h("button", "Go")),
-    searchable && search("Find text"),
+    searchable && h("div.find", search(byKey ? "Find a key" : "Find text"), h("a.button", {
+      href: here({key: byKey ? "" : 1, before: "", after: "", order: "", open: ""}), "aria-current": byKey && "true",
+      title: "Find only the records whose whole key is this text, in the same case",
+    }, "Exact key")),
     h("a.button", {
       href: here({uncommitted: params.has("uncommitted") ? "" : 1}), "aria-current": params.has("uncommitted") && "true",
       title: "Also show aborted records, those of open transactions, and transaction markers",
@@ -57,21 +63,15 @@ function controls(page, params, searchable) {
       !following ? "Follow" : params.has("open") ? "Paused" : "Following"));
 }
 
-const timeHint = "An offset such as 1200, a time such as 2026-05-31 14:30 or 14:30, or a time ago such as 15m, 2h or 1d";
-
-// destination reads what was typed into the field "Offset or time". A time without a zone is local.
-function destination(text) {
-  if (/^\d[\d,]*$/.test(text)) return {from: text.replaceAll(",", "")};
-  const [, n, unit] = /^-?(\d+) ?(s|m|min|h|d)$/.exec(text) ?? [];
-  const dated = /^\d\d?:\d\d/.test(text) ? `${new Date().toLocaleDateString("sv")} ${text.replace(/^\d:/, "0$&")}` :
-    /^\d{4}-\d\d-\d\d$/.test(text) ? text + " 00:00" : text;
-  const time = unit ? Date.now() - n * {s: 1e3, m: 6e4, h: 36e5, d: 864e5}[unit[0]] : /^\d{4}-/.test(dated) ? Date.parse(dated.replace(" ", "T")) : NaN;
-  const [day] = /^\d{4}-\d\d-\d\d/.exec(dated) ?? [], exists = !day || new Date(day).toJSON()?.startsWith(day); // Date.parse takes February 31
-  return !text ? {} : !isNaN(time) && exists && {time: String(Math.max(time, 0))};
-}
-
 // ranges prints numbers such as "0–3, 7".
 const ranges = (list) => list.flatMap((n, i) => list[i - 1] !== n - 1 ? [i ? ", " : "", n] : list[i + 1] !== n + 1 ? ["–", n] : []).join("");
+
+// heldBack names the producers of the open transactions.
+function heldBack({pending, transactions = []}) {
+  const names = transactions.map((t, i) => [i > 0 && ", ", t.id && [h("bdi", h("b", visible(t.id))), " "],
+    `(producer ${t.producer_id}, from offset ${t.offset} of partition ${t.partition})`]);
+  return [names.length > 1 ? "Open transactions hold back " : "An open transaction holds back ", plural(pending, "offset"), names.length > 0 && ": ", names, ". "];
+}
 
 function notes(topic, page, params) {
   const note = (tone, ...text) => h("p.note." + tone, text);
@@ -83,12 +83,13 @@ function notes(topic, page, params) {
     page.unread?.map(({partitions, reason, limited}) => note(limited ? "warn" : "bad",
       h("b", `${partitions.length > 1 ? "Partitions" : "Partition"} ${ranges(partitions)} ${limited ? "not read to the end" : "could not be read"}`),
         `: ${reason.replace(/\.$/, "")}.`,
-      limited && " The next page goes on.")),
-    page.pending > 0 && !params.has("uncommitted") &&
-      note("quiet", `An open transaction holds back ${plural(page.pending, "offset")}. `, h("a", {href: here({uncommitted: 1})}, "Show uncommitted records")),
+      limited && ` The link ${["after", "from", "back", "time", "at"].some((name) => params.has(name)) ? "Newer" : "Older"} reads on.`)),
+    page.undecoded && note("warn", h("b", "Some records were searched only as raw bytes"), ": ", page.undecoded, "."),
+    page.pending > 0 && note("quiet", heldBack(page), !params.has("uncommitted") && h("a", {href: here({uncommitted: 1})}, "Show uncommitted records")),
     single && !page.unread && !params.get("q") && (
       from > 0 && from < page.start ? note("quiet", `Offset ${from} has been deleted. The partition starts at ${page.start}.`) :
-      from >= page.end && page.end > 0 ? note("quiet", `Offset ${from} has not been written. The next record gets the offset ${page.end}.`) :
+      from >= page.end && page.end > 0 ? note("quiet", `Offset ${from} has not been written. The next record gets the offset ${page.end}.`,
+        from > 1e9 && " For a timestamp, write @ and its milliseconds.") :
       from > 0 && first?.offset > from && note("quiet", `Offset ${from} has no record to show. The next one is at ${first.offset}.`)),
   ];
 }
@@ -96,8 +97,8 @@ function notes(topic, page, params) {
 function emptyText(page, params, {none, searchable}) {
   if (page.unread) return "No records were found in what could be read.";
   if (page.start === page.end) return page.end ? "All records have been deleted." : none;
-  if (searchable && params.get("q")) return "No record here contains this text.";
-  return params.has("time") ? "There are no records from this time on." : positions.some((name) => params.has(name)) ? "There are no further records." : none;
+  if (searchable && params.get("q")) return params.has("key") ? "No record here has this key." : "No record here contains this text.";
+  return params.has("time") || params.has("at") ? "There are no records from this time on." : positions.some((name) => params.has(name)) ? "There are no further records." : none;
 }
 
 function list(topic, page, params, reading) {
@@ -145,7 +146,7 @@ export function recordList(topic, {records: reading, record}, {none, searchable}
   return [
     controls(reading.data, params, searchable),
     h("div.card." + (loading && page ? "loading" : ""), {"aria-busy": loading && !error && "true"},
-      h("div", error && h("p.note.bad", h("b", "The records could not be read"), `: ${error.message ?? "no response"}. `,
+      h("div", error && h("p.note.bad", h("b", "The records could not be read"), `: ${error.message?.replace(/\.$/, "") ?? "no response"}. `,
         error.status === 400 && h("a", {href: location.hash.split("?")[0]}, "Start again")),
         page && !loading && notes(topic, page, params)),
       page?.records.length ? list(topic, page, params, record) :
@@ -157,7 +158,7 @@ export function recordList(topic, {records: reading, record}, {none, searchable}
 addEventListener("submit", (event) => {
   event.preventDefault();
   const input = event.target.elements.goto, place = destination(input.value.trim());
-  input.setCustomValidity(place ? "" : timeHint);
+  input.setCustomValidity(place ? "" : positionHint);
   if (input.reportValidity()) location.hash = to(place);
 });
 

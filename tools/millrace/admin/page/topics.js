@@ -2,7 +2,7 @@
 import {h} from "./dom.js";
 import {atLeast, bytes, duration, plural, rate, unknown, whole} from "./format.js";
 import {groupColumns} from "./groups.js";
-import {badge, facts, metadata, search, section, table, tableParams} from "./parts.js";
+import {badge, breakable, facts, metadata, search, section, table, tableParams} from "./parts.js";
 import {recordList, recordSources} from "./records.js";
 import {topicURL} from "./route.js";
 
@@ -16,14 +16,16 @@ function topicState(t) {
   return inSync();
 }
 
+const offsetsHint = "From the log start to the high watermark. With compaction or transactions there are fewer records.";
+
 const sum = (t, n, format) => atLeast(t.offline || t.unreported, n, format);
 
 export const topicColumns = {
-  name: {title: "Topic", sort: "name", kind: "name", cell: (t) => [h("a.open", {href: topicURL(t.name)}, t.name), t.internal && h("span.tag", "internal")]},
+  name: {title: "Topic", sort: "name", kind: "name", cell: (t) => [h("a.open", {href: topicURL(t.name)}, breakable(t.name)), t.internal && h("span.tag", "internal")]},
   state: {title: "State", sort: "-state", cell: topicState},
-  partitions: {title: "Partitions", sort: "-partitions", kind: "number", cell: (t) => whole(t.partitions)},
+  partitions: {title: "Partitions", sort: "-partitions", kind: "number.minor", cell: (t) => whole(t.partitions)},
   replicas: {title: "Replicas", sort: "-replicas", kind: "number.minor", hint: "Replication factor", cell: (t) => whole(t.replication_factor)},
-  records: {title: "Records", sort: "-records", kind: "number.minor", hint: "Offsets from the log start to the high watermark", cell: (t) => sum(t, t.records, whole)},
+  records: {title: "Offsets", sort: "-records", kind: "number.minor", hint: offsetsHint, cell: (t) => sum(t, t.records, whole)},
   rate: {title: "Records/s", sort: "-rate", kind: "number", cell: (t) => sum(t, t.rate, rate)},
   size: {title: "Size", sort: "-size", kind: "number", hint: "Of one replica of each partition, without records that are only in tiered storage", cell: (t) => sum(t, t.bytes, bytes)},
 };
@@ -55,9 +57,9 @@ const partitionColumns = [
   {title: "State", sort: "-state", cell: partitionState},
   {title: "Leader", sort: "leader", cell: (p) => p.leader < 0 ? unknown : h("span", p.leader)},
   {title: "Replicas", cell: (p) => p.replicas.map((node) => replica(p, node))},
-  {title: "ISR", hint: "In-sync replicas", cell: (p) => p.isr?.length ? h("span", p.isr.join(", ")) : "none"},
+  {title: "ISR", kind: "minor", hint: "In-sync replicas", cell: (p) => p.isr?.length ? h("span", p.isr.join(", ")) : "none"},
   {title: "Start offset", kind: "number.minor", cell: (p) => whole(p.start)},
-  {title: "End offset", sort: "-end", kind: "number", hint: "High watermark", cell: (p) => whole(p.end)},
+  {title: "End offset", sort: "-end", kind: "number.minor", hint: "High watermark", cell: (p) => whole(p.end)},
   {title: "Records/s", sort: "-rate", kind: "number.minor", cell: (p) => rate(p.rate)},
   {title: "Size", sort: "-size", kind: "number", hint: "Of the leader's log, without records that are only in tiered storage", cell: (p) => bytes(p.bytes)},
 ];
@@ -70,7 +72,7 @@ function meaning({name, value}) {
 }
 
 const settingColumns = [
-  {title: "Setting", kind: "name", cell: (s) => s.source === "topic" ? h("b", s.name) : s.name},
+  {title: "Setting", kind: "name", cell: (s) => s.source === "topic" ? h("b", breakable(s.name)) : breakable(s.name)},
   {title: "Value", kind: "name", cell: (s) => [s.value || unknown, meaning(s) && h("span.tag", meaning(s))]},
   {title: "Set by", cell: (s) => s.source},
 ];
@@ -89,7 +91,7 @@ function topicDetails({topic: t, partitions, settings}, {readers, ...data}) {
   const changed = settings.filter((s) => s.source !== "default"), defaults = settings.filter((s) => s.source === "default");
   const {name, state, members, lag, age} = groupColumns;
   return [
-    facts(["Partitions", whole(t.partitions)], ["Replication factor", whole(t.replication_factor)], ["Records", topicColumns.records.cell(t)],
+    facts(["Partitions", whole(t.partitions)], ["Replication factor", whole(t.replication_factor)], [h("span", {title: offsetsHint}, "Offsets"), topicColumns.records.cell(t)],
       ["Records/s", topicColumns.rate.cell(t)], ["Size", topicColumns.size.cell(t)], ["Retention", retention(settings)]),
     recordSection(t.name, data),
     section("partitions", "Partitions", null, table(partitionColumns, partitions, {sorted: "partition"})),
@@ -120,7 +122,7 @@ export const clientTopics = {
   ...topics,
   render: ({list}) => [
     h("div.head", h("h1", "Topics", list && h("span.count", whole(list.topics.total))), search("Search topics")),
-    list && table([topicColumns.name, topicColumns.partitions, topicColumns.replicas], list.topics,
+    list && table([topicColumns.name, {...topicColumns.partitions, kind: "number"}, topicColumns.replicas], list.topics,
       {sorted: "name", empty: "There is no topic that your user may describe."}),
     h("p.aside", "These are the topics that your user may describe. ",
       "For nodes, groups and settings, run the command on a broker's machine, as its user or as root."),

@@ -2,6 +2,7 @@ package records
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/batch"
+	"millrace/tools/millrace/internal/schemas"
 )
 
 // stored is a whole batch in a Fetch response.
@@ -62,12 +64,12 @@ func controlState(b []byte) State {
 }
 
 // offerBatch offers the records of a batch in the offsets [low, high), in the direction of the scan, until one has lost.
-func (s *scan) offerBatch(p *part, b *stored, low, high int64) {
+func (s *scan) offerBatch(ctx context.Context, p *part, b *stored, low, high int64) {
 	if b.NextOffset() <= low || b.BaseOffset >= high || b.state != "" && !s.Uncommitted || b.IsControl() && s.Keep != nil {
 		return
 	}
 	row := Record{Partition: p.index, AppendTime: b.LogAppendTime(), Codec: b.Codec().String(), Transactional: b.IsTransactional(), State: b.state}
-	found, err := s.decode(b, low, high)
+	found, err := s.decode(ctx, b, low, high)
 	if err != nil {
 		if errors.Is(err, batch.ErrTooLarge) {
 			err = fmt.Errorf("it has more than %d MiB after decompression", batchBytesMax>>20)
@@ -80,13 +82,13 @@ func (s *scan) offerBatch(p *part, b *stored, low, high int64) {
 	for i := 0; i < len(found) && !p.lost; i++ {
 		r := &found[i]
 		row.Offset, row.Timestamp = s.decoder.Offset(r), s.decoder.Timestamp(r)
-		s.offer(p, row.Offset, row.Timestamp, func() Record { return s.sizes.fill(row, r) })
+		s.offer(p, row.Offset, row.Timestamp, func() Record { return s.fill(ctx, row, r) })
 	}
 }
 
 // decode returns the selected records of a batch in the direction of the scan: as many as a page has, and one that must lose. They
 // are valid until the next call.
-func (s *scan) decode(b *stored, low, high int64) (found []batch.Record, err error) {
+func (s *scan) decode(ctx context.Context, b *stored, low, high int64) (found []batch.Record, err error) {
 	if err := b.Verify(b.bytes); err != nil {
 		return nil, err
 	}
@@ -98,6 +100,7 @@ func (s *scan) decode(b *stored, low, high int64) (found []batch.Record, err err
 		s.budget -= s.decoder.UncompressedSize()
 	}
 	var headers []batch.RecordHeader
+	budget := s.budget
 	for !s.forward() || len(found) <= s.Rows {
 		r, err := s.decoder.Next()
 		if errors.Is(err, io.EOF) {
@@ -110,7 +113,10 @@ func (s *scan) decode(b *stored, low, high int64) (found []batch.Record, err err
 			continue
 		}
 		if s.Keep != nil {
-			if headers = firstHeaders(headers[:0], r.Headers, headersSearched); !s.Keep(r.Key, r.Value, headers) {
+			if budget-s.budget > batchDecodedMax {
+				return nil, errSearchLimit
+			}
+			if headers = firstHeaders(headers[:0], r.Headers, headersSearched); !s.keeps(ctx, &r, headers) {
 				continue
 			}
 		}
@@ -131,10 +137,11 @@ func firstHeaders(dst []batch.RecordHeader, h batch.RecordHeaders, n int) []batc
 }
 
 // fill copies the beginnings of a record's key, value and headers into a row.
-func (z sizes) fill(row Record, r *batch.Record) Record {
-	row.Key, row.Value, row.HeaderCount = fieldOf(r.Key, z.key), fieldOf(r.Value, z.value), r.Headers.Count
+func (s *scan) fill(ctx context.Context, row Record, r *batch.Record) Record {
+	z := s.sizes
+	row.Key, row.Value, row.HeaderCount = s.field(ctx, schemas.Key, r.Key, z.key), s.field(ctx, schemas.Value, r.Value, z.value), r.Headers.Count
 	for _, h := range firstHeaders(nil, r.Headers, z.headers) {
-		key := &Field{[]byte(h.Key[:min(len(h.Key), z.header)]), len(h.Key)}
+		key := &Field{Data: []byte(h.Key[:min(len(h.Key), z.header)]), Size: len(h.Key)}
 		row.Headers = append(row.Headers, Header{key, fieldOf(h.Value, z.header)})
 	}
 	return row

@@ -1,5 +1,5 @@
-// Package records reads pages of a topic's records for the admin page. It is a Kafka client that sends only Metadata,
-// ListOffsets and Fetch, so it has the permissions of its user, joins no group and creates no topic.
+// Package records reads pages of a topic's records for the admin page. It is a Kafka client that sends only Metadata, ListOffsets,
+// Fetch, DescribeProducers and ListTransactions, so it has the permissions of its user, joins no group and creates no topic.
 //
 // # Pages
 //

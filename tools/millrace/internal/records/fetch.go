@@ -102,7 +102,7 @@ func (s *scan) fetch(ctx context.Context, parts []*part) {
 			for i := range t.Partitions {
 				if p := asked[t.Partitions[i].Partition]; p != nil {
 					delete(asked, p.index)
-					p.err = s.take(p, &t.Partitions[i])
+					p.err = s.take(ctx, p, &t.Partitions[i])
 				}
 			}
 		}
@@ -113,7 +113,7 @@ func (s *scan) fetch(ctx context.Context, parts []*part) {
 }
 
 // take uses the response for one partition.
-func (s *scan) take(p *part, r *kmsg.FetchResponseTopicPartition) error {
+func (s *scan) take(ctx context.Context, p *part, r *kmsg.FetchResponseTopicPartition) error {
 	s.budget -= len(r.RecordBatches)
 	err := kerr.ErrorForCode(r.ErrorCode)
 	switch {
@@ -135,22 +135,22 @@ func (s *scan) take(p *part, r *kmsg.FetchResponseTopicPartition) error {
 	}
 	p.fetches++
 	if s.forward() {
-		s.takeForward(p, batches)
+		s.takeForward(ctx, p, batches)
 	} else {
-		s.takeBackward(p, batches)
+		s.takeBackward(ctx, p, batches)
 	}
 	return nil
 }
 
-func (s *scan) takeForward(p *part, batches []stored) {
-	for i := 0; i < len(batches) && !p.finished() && s.budget > 0; i++ {
-		if s.offerBatch(p, &batches[i], p.position, p.bound); !p.lost {
+func (s *scan) takeForward(ctx context.Context, p *part, batches []stored) {
+	for i := 0; i < len(batches) && !p.finished() && s.budget > 0 && ctx.Err() == nil; i++ {
+		if s.offerBatch(ctx, p, &batches[i], p.position, p.bound); !p.lost {
 			p.position = min(max(batches[i].NextOffset(), p.position), p.bound)
 		}
 	}
 }
 
-func (s *scan) takeBackward(p *part, batches []stored) {
+func (s *scan) takeBackward(ctx context.Context, p *part, batches []stored) {
 	if next := batches[len(batches)-1].NextOffset(); next < p.position {
 		p.floor, p.span = next, max(next-p.from, 1)
 		return
@@ -161,10 +161,10 @@ func (s *scan) takeBackward(p *part, batches []stored) {
 		if b.BaseOffset >= p.position {
 			continue
 		}
-		if s.budget <= 0 {
+		if s.budget <= 0 || ctx.Err() != nil {
 			return
 		}
-		if s.offerBatch(p, b, p.bound, p.position); p.lost {
+		if s.offerBatch(ctx, p, b, p.bound, p.position); p.lost {
 			return
 		}
 		p.position, used = max(b.BaseOffset, p.bound), used+len(b.bytes)

@@ -26,6 +26,13 @@ const (
 	partitionBytesMax = 1 << 20
 	fetchWait         = 250 * time.Millisecond
 
+	// batchDecodedMax limits the work of a search on the schemas of one batch, which it cannot leave in the middle.
+	batchDecodedMax = 128 << 20
+
+	// The open transactions of transactionsMax partitions are named, as far as the brokers tell them within transactionsTime.
+	transactionsMax  = 3
+	transactionsTime = time.Second
+
 	// headersSearched is how many headers of a record Query.Keep sees.
 	headersSearched = 1000
 )

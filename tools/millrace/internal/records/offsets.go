@@ -51,6 +51,8 @@ func (s *scan) locate(ctx context.Context) {
 		case p.err != nil, s.Time != nil:
 		case s.Offset != nil:
 			s.begin(p, *s.Offset)
+		case s.Back != nil:
+			s.begin(p, s.end(p)-*s.Back)
 		case s.Before == nil && s.After == nil:
 			if s.begin(p, p.high); s.Since != nil {
 				p.bound = min(max(s.Since.at(i), p.start), p.origin)

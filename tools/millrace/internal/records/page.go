@@ -7,9 +7,10 @@ import (
 	"strings"
 
 	"millrace/engine/batch"
+	"millrace/tools/millrace/internal/schemas"
 )
 
-// Query selects a page. Without Before, After, Offset and Time it selects the newest records. At most one of those may be set.
+// Query selects a page. Without Before, After, Offset, Back and Time it selects the newest records. At most one of those may be set.
 type Query struct {
 	Topic string
 	// First is the lowest partition, and Count their number. A Count of 0 means as many as there are, up to PartitionsMax.
@@ -19,6 +20,7 @@ type Query struct {
 	Before Cursor // Page.Older of another page
 	After  Cursor // Page.Newer of another page
 	Offset *int64 // the records from this offset on, in each partition
+	Back   *int64 // the records from this many offsets before the end on, in each partition
 	Time   *int64 // the records from this time on, in milliseconds
 	// Since leaves the records below Page.Newer of an earlier page out of the newest records.
 	Since Cursor
@@ -27,11 +29,15 @@ type Query struct {
 	Uncommitted bool
 	// Keep selects records, unless it is nil. It must not retain its arguments.
 	Keep func(key, value []byte, headers []batch.RecordHeader) bool
+	// KeepDecoded are the parts of a record that Keep also gets as JSON, if they have a schema.
+	KeepDecoded []schemas.Part
 	// Whole selects one record, of which much more is returned than of those in a list.
 	Whole bool
 }
 
-func (q *Query) forward() bool { return q.After != nil || q.Offset != nil || q.Time != nil }
+func (q *Query) forward() bool {
+	return q.After != nil || q.Offset != nil || q.Back != nil || q.Time != nil
+}
 
 // Page is the result of a Query.
 type Page struct {
@@ -52,8 +58,12 @@ type Page struct {
 	Start int64 `json:"start"`
 	End   int64 `json:"end"`
 	// Pending counts the offsets between the last stable offsets and the high watermarks.
-	Pending int64    `json:"pending"`
-	Unread  []Unread `json:"unread,omitempty"`
+	Pending int64 `json:"pending"`
+	// Transactions are some of those that hold them back.
+	Transactions []Transaction `json:"transactions,omitempty"`
+	Unread       []Unread      `json:"unread,omitempty"`
+	// Undecoded is a reason why Query.Keep has seen only the bytes of a record that has a schema.
+	Undecoded string `json:"undecoded,omitempty"`
 }
 
 // Unread names the partitions whose records may be missing from a page for one reason.
@@ -106,13 +116,15 @@ type Header struct {
 type Field struct {
 	Data []byte `json:"data"`
 	Size int    `json:"size"`
+	// Schema is set for a key or a value that begins with the id of one.
+	Schema *Decoded `json:"schema,omitempty"`
 }
 
 func fieldOf(b []byte, most int) *Field {
 	if b == nil {
 		return nil
 	}
-	return &Field{bytes.Clone(b[:min(len(b), most)]), len(b)}
+	return &Field{Data: bytes.Clone(b[:min(len(b), most)]), Size: len(b)}
 }
 
 // Cursor is a position between records: an offset for each partition from Query.First on.

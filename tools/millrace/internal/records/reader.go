@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/millrace/internal/schemas"
 )
 
 // The errors of a whole page. Those of single partitions are in Page.Unread.
@@ -20,7 +22,8 @@ var (
 
 // Reader reads from one cluster. It is safe for concurrent use.
 type Reader struct {
-	client *kgo.Client
+	client   *kgo.Client
+	registry *schemas.Registry
 	// admitted has a token for each page that is read or waits, and reading for each that is read.
 	admitted, reading chan struct{}
 }
@@ -30,9 +33,9 @@ func ClientOptions() []kgo.Opt {
 	return []kgo.Opt{kgo.FetchMaxBytes(fetchBytes), kgo.BrokerMaxReadBytes(batchBytesMax + fetchBytes)}
 }
 
-// NewReader returns a Reader that uses a client with ClientOptions. The caller closes the client.
-func NewReader(client *kgo.Client) *Reader {
-	return &Reader{client, make(chan struct{}, readersMax+waitersMax), make(chan struct{}, readersMax)}
+// NewReader returns a Reader that uses a client with ClientOptions. The caller closes the client. The registry may be nil.
+func NewReader(client *kgo.Client, registry *schemas.Registry) *Reader {
+	return &Reader{client, registry, make(chan struct{}, readersMax+waitersMax), make(chan struct{}, readersMax)}
 }
 
 // Read returns a page.
@@ -63,7 +66,11 @@ func (r *Reader) Read(ctx context.Context, q Query) (*Page, error) {
 	if slices.ContainsFunc(s.parts, func(p *part) bool { return errors.Is(p.err, kerr.TopicAuthorizationFailed) }) {
 		return nil, ErrDenied
 	}
-	return s.page(), nil
+	page := s.page()
+	if page.Pending > 0 {
+		page.Transactions = s.openTransactions(ctx)
+	}
+	return page, nil
 }
 
 // scan makes one attempt at a page, with the leaders of this moment.
@@ -86,6 +93,7 @@ func (r *Reader) scan(ctx context.Context, q Query, budget int) (*scan, error) {
 		return nil, ErrNotFound
 	}
 	s := newScan(r.client, q, &topics[0], budget)
+	s.registry = r.registry
 	s.locate(ctx)
 	s.run(ctx)
 	return s, nil

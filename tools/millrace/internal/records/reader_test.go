@@ -24,7 +24,7 @@ import (
 
 // readerOf returns a Reader whose client would create topics, as all test clients do.
 func readerOf(t *testing.T, b *testcluster.Broker) *Reader {
-	return NewReader(testcluster.Client(t, b, ClientOptions()...))
+	return NewReader(testcluster.Client(t, b, ClientOptions()...), nil)
 }
 
 func read(t *testing.T, r *Reader, q Query) *Page {
@@ -298,7 +298,7 @@ func TestOtherLeadersAreAskedAndLostOnesNamed(t *testing.T) {
 }
 
 func TestReadersAreLimited(t *testing.T) {
-	r := NewReader(nil) // a page that got its turn would panic
+	r := NewReader(nil, nil) // a page that got its turn would panic
 	for range readersMax {
 		r.admitted <- struct{}{}
 		r.reading <- struct{}{}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/batch"
+	"millrace/tools/millrace/internal/schemas"
 )
 
 var (
@@ -25,14 +26,16 @@ var (
 type scan struct {
 	Query
 	client     *kgo.Client
+	registry   *schemas.Registry // may be nil
 	topicID    [16]byte
 	partitions int // of the topic
 	parts      []*part
 	sizes      sizes
 	budget     int // the bytes that may still be fetched and decompressed
 	// best has at most Rows records, the one nearest to the cursor first.
-	best    []ranked
-	decoder batch.Reader
+	best      []ranked
+	decoder   batch.Reader
+	undecoded string // see Page
 }
 
 // part is the state of one partition in a scan.
@@ -126,7 +129,7 @@ func (s *scan) lose(p *part, offset int64) {
 
 // page returns the result of the scan.
 func (s *scan) page() *Page {
-	page := &Page{TopicID: hex.EncodeToString(s.topicID[:]), Partitions: s.partitions, First: s.First, Records: []Record{}}
+	page := &Page{TopicID: hex.EncodeToString(s.topicID[:]), Partitions: s.partitions, First: s.First, Records: []Record{}, Undecoded: s.undecoded}
 	for _, r := range s.best {
 		page.Records = append(page.Records, r.Record)
 	}

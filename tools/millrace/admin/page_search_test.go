@@ -1,0 +1,79 @@
+package admin
+
+import (
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/config"
+	"millrace/tools/millrace/internal/records"
+	"millrace/tools/millrace/internal/schemas"
+	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testcluster"
+)
+
+func TestRecordFilter(t *testing.T) {
+	const key, value = "customer-71", `{"status":"SHIPPED","name":"M\u00fcller \ud83d\udc4d","city":"KÖLN"}` + "\xff\\u00"
+	for text, want := range map[string]bool{
+		"shipped": true, " shipped ": true, "MÜLLER 👍": true, `m\u00FCller`: true, `\u00f`: true, "köln": true, "Customer-7": true, "\ufffd": false, "sent": false,
+	} {
+		if recordFilter(text, false, "")([]byte(key), []byte(value), nil) != want {
+			t.Errorf("the text %q: want %t", text, want)
+		}
+	}
+	for text, want := range map[string]bool{key: true, " " + key: true, "customer-7": false, "CUSTOMER-71": false, "SHIPPED": false} {
+		if recordFilter(text, true, "")([]byte(key), []byte(value), nil) != want {
+			t.Errorf("the key %q: want %t", text, want)
+		}
+	}
+}
+
+func TestPositionsSchemasAndTransactionsOnThePage(t *testing.T) {
+	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"schema": %q}`, `{"type": "enum", "name": "Status", "symbols": ["NEW", "SHIPPED"]}`)
+	}))
+	defer mock.Close()
+	var options schemas.Options
+	must.OK(t, options.Flags().Set("schema-registry", mock.URL))
+	b, _ := testcluster.StartBroker(t, t.TempDir())
+	c := testcluster.Client(t, b, records.ClientOptions()...)
+	testcluster.CreateTopic(t, c, "t", 1)
+	for i, symbol := range []byte{0, 2, 4} {
+		data, at := []byte{0, 0, 0, 0, 7, symbol}, time.Now().Add(time.Duration(i-3)*time.Hour)
+		must.OK(t, c.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: data, Value: data, Timestamp: at}).FirstErr())
+	}
+	open := testcluster.Client(t, b, kgo.TransactionalID("payments-1"))
+	must.OK(t, open.BeginTransaction())
+	must.OK(t, open.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+
+	proxy, root := PageProxy(PageSources{Records: records.NewReader(c, must.Get(options.Open(config.Sources{})))})
+	shipped := `"schema":{"id":7,"type":"Avro","name":"Status","json":{"data":"` + base64.StdEncoding.EncodeToString([]byte(`"SHIPPED"`))
+	for query, c := range map[string]struct {
+		rows int
+		text string
+	}{
+		"":                   {3, `"id":"payments-1","partition":0,"offset":3}`},
+		"q=shipped":          {1, shipped},
+		"q=SHIPPED&key=1":    {1, shipped},
+		"q=SHIP&key=1":       {0, `"undecoded":"it does not fit`},
+		"back=1":             {1, `"error":"it does not fit the schema: an enum has no such symbol"`},
+		"back=10":            {3, shipped},
+		"at=2h30m":           {2, shipped},
+		"at=@1&zone=Nowhere": {3, shipped},
+		"at=soon":            {0, "is no offset and no time"},
+		"at=1h&back=1":       {0, "exclude each other"},
+		"at=" + url.QueryEscape("2020-01-31 12:00 UTC"): {3, shipped},
+	} {
+		got := ask(t, proxy.Handler, root+recordsURL[1:]+"&"+query, nil)
+		if strings.Count(got, `"header_count"`) != c.rows || !strings.Contains(got, c.text) {
+			t.Errorf("%s: %s, want %+v", query, got, c)
+		}
+	}
+}

@@ -1,0 +1,51 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/testkit/must"
+)
+
+func TestConsumeDecodesWithASchemaRegistry(t *testing.T) {
+	t.Parallel()
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"schema": %q}`, `{"type": "record", "name": "User", "fields": [{"name": "name", "type": "string"}]}`)
+	}))
+	defer registry.Close()
+	s := newShell(t)
+	s.run("topic", "create", "a", "b", "-r", "1", "-p", "1")
+	client := must.Get(kgo.NewClient(kgo.SeedBrokers(s.seeds), kgo.DefaultProduceTopic("a")))
+	defer client.Close()
+	const user, cut = "\x00\x00\x00\x00\x07\x04a\x1b", "\x00\x00\x00\x00\x07\x04a"
+	for _, value := range []string{user, cut, cut, "plain"} {
+		must.OK(t, client.ProduceSync(t.Context(), kgo.KeyStringRecord(user, value)).FirstErr())
+	}
+	consume := func(args ...string) (out, notices string) {
+		out, notices, err := s.try("", append([]string{"consume", "a", "--until", "end", "--schema-registry", registry.URL}, args...)...)
+		must.OK(t, err)
+		return out, notices
+	}
+	out, notices := consume()
+	if out != `{"name":"a\u001b"}`+"\n"+cut+"\n"+cut+"\nplain\n" || notices != "note: a has values in Avro User, schema 7\n"+
+		"note: the value at offset 1 of a:0 (Avro User, schema 7) is printed raw: it does not fit the schema: it ends in the middle of a value\n"+
+		"note: 2 keys or values could not be decoded, and were printed raw\n" {
+		t.Errorf("printed %q and %q", out, notices)
+	}
+	if out, _ = consume("-n", "1", "-f", "%k %v{hex}"); out != `{"name":"a\u001b"} 000000000704611b` {
+		t.Errorf("printed %q", out)
+	}
+	if out, _ = consume("--json"); !strings.Contains(out, `"value_json":{"name":"a\u001b"},"value_schema":{"id":7,"type":"Avro","name":"User"}}`) {
+		t.Errorf("printed %s", out)
+	}
+	_, _, err := s.try(out, "produce", "b", "--format", "json")
+	must.OK(t, err)
+	if out, _, _ = s.try("", "consume", "b", "--until", "end", "-n", "1"); out != user+"\n" {
+		t.Errorf("the copy has %q", out)
+	}
+}

@@ -1,0 +1,52 @@
+package schemas
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+const (
+	// inputMax limits a key or a value. Its JSON may have outputMin bytes and outputPerByte for each of its own, up to outputMax.
+	inputMax      = 4 << 20
+	outputMin     = 256 << 10
+	outputPerByte = 1000
+	outputMax     = 16 << 20
+	// depthMax limits the nesting of Avro and Protobuf values.
+	depthMax = 100
+	// protobufValuesMax limits the values of a message, because each takes some hundred bytes of memory while it is decoded.
+	protobufValuesMax = 250_000
+
+	// sourceMax limits the responses for one schema and all its references, and referencesMax counts the references.
+	sourceMax     = 4 << 20
+	referencesMax = 100
+	// fetchTime limits all requests for one schema.
+	fetchTime = 5 * time.Second
+	// retryTime is how long a failure of the registry, or of one id, is remembered.
+	retryTime = 10 * time.Second
+	// missesMax ids of keys, and as many of values, may fail within retryTime. Binary data that only looks like the wire format
+	// would otherwise cost a request for each record.
+	missesMax = 20
+
+	// The cache holds cachedMax ids, whose responses had cachedBytesMax together.
+	cachedMax      = 1000
+	cachedBytesMax = 16 << 20
+)
+
+var (
+	errTooDeep   = fmt.Errorf("it is nested more than %d levels deep", depthMax)
+	errTooLong   = errors.New("its JSON would be too long")
+	errTruncated = errors.New("it ends in the middle of a value")
+)
+
+// budget is how many bytes of JSON a key or a value may still become.
+type budget int
+
+func budgetFor(input int) budget { return budget(min(outputMin+outputPerByte*int64(input), outputMax)) }
+
+func (b *budget) spend(n int) error {
+	if *b -= budget(n); *b < 0 {
+		return errTooLong
+	}
+	return nil
+}
