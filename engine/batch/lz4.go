@@ -19,8 +19,7 @@ const (
 	lz4ContentSize     = 0x08
 	lz4ContentChecksum = 0x04
 
-	lz4Stored       = 1 << 31 // in the size of a block: it is not compressed
-	lz4LastLiterals = 5       // a compressed block must end with as many literals
+	lz4Stored = 1 << 31 // in the size of a block: it is not compressed
 
 	// lz4PlainHeader is what the Java client and librdkafka write: independent blocks of 64 KiB, and no optional field.
 	lz4PlainHeader = lz4Magic + "\x60\x40\x82"
@@ -40,23 +39,25 @@ func oneLZ4Frame(src []byte) bool {
 	if len(src) < lz4HeaderSize || string(src[:len(lz4Magic)]) != lz4Magic || src[len(lz4Magic)]&lz4Independent == 0 {
 		return false
 	}
-	optional := func(flag byte, size int) int {
-		if src[len(lz4Magic)]&flag == 0 {
-			return 0
-		}
-		return size
-	}
-	for at := lz4HeaderSize + optional(lz4ContentSize, 8); at+4 <= len(src); {
+	for at := lz4HeaderSize + lz4Optional(src, lz4ContentSize, 8); at+4 <= len(src); {
 		size := binary.LittleEndian.Uint32(src[at:])
 		switch at += 4; size {
 		case 0:
-			return at+optional(lz4ContentChecksum, 4) == len(src)
+			return at+lz4Optional(src, lz4ContentChecksum, 4) == len(src)
 		case lz4Stored, 1:
 			return false
 		}
-		at += int(size&^lz4Stored) + optional(lz4BlockChecksum, 4)
+		at += int(size&^lz4Stored) + lz4Optional(src, lz4BlockChecksum, 4)
 	}
 	return false
+}
+
+// lz4Optional returns size if a frame has the field that flag stands for, and otherwise 0.
+func lz4Optional(frame []byte, flag byte, size int) int {
+	if frame[len(lz4Magic)]&flag == 0 {
+		return 0
+	}
+	return size
 }
 
 // lz4Blocks has the blocks behind lz4PlainHeader, which oneLZ4Frame has accepted. It spares the copies and allocations of
@@ -82,8 +83,7 @@ func (l *lz4Blocks) Read(p []byte) (n int, err error) {
 	default:
 		n, err = lz4.UncompressBlock(block, p)
 	}
-	// Go's decoder accepts a block that ends with a match, and the C library does not.
-	if l.portable && (err != nil || !bytes.HasSuffix(block, p[max(n-lz4LastLiterals, 0):n])) {
+	if l.portable && (err != nil || !lz4EndsWell(block, p[:n])) {
 		return 0, ErrNotPortable
 	}
 	return n, err
@@ -102,5 +102,9 @@ func (s *stream) openLZ4(packed []byte) error {
 	s.lz4.in.Reset(packed)
 	s.lz4.lz.Reset(&s.lz4.in)
 	s.src = s.lz4.lz
+	if s.portable {
+		s.frame = newLZ4CheckedFrame(s.lz4, packed)
+		s.src = &s.frame
+	}
 	return nil
 }

@@ -32,6 +32,7 @@ type stream struct {
 	scratch []byte // a snappy block, or a small zstd frame
 	xerial  xerialReader
 	blocks  lz4Blocks
+	frame   lz4CheckedFrame
 	gzip    *gzipSource
 	lz4     *lz4Source
 	zstd    *zstdSource
