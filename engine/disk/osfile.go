@@ -37,11 +37,14 @@ func openOSFile(name string, flag int, perm fs.FileMode) (*osFile, error) {
 }
 
 // partRules derives the rules from what the kernel says about direct I/O on a file (STATX_DIOALIGN). Before Linux 6.1, and for btrfs,
-// it says nothing.
+// it says nothing. OpenZFS reports the size of its records, but demands only whole pages (zfs_setup_direct). Its files have no block
+// device, whose blocks could be the reason for such a size.
 func partRules(stx *unix.Statx_t) (PartRules, error) {
 	address, length := int(stx.Dio_mem_align), int(stx.Dio_offset_align)
 	switch {
 	case stx.Mask&unix.STATX_DIOALIGN == 0 || address == 0 || length == 0:
+		return BlockParts, nil
+	case length > Alignment && address <= Alignment && stx.Dev_major == 0:
 		return BlockParts, nil
 	case max(address, length) > Alignment:
 		return PartRules{}, fmt.Errorf("the disk needs direct writes in blocks of %d bytes, and at most %d are supported", max(address, length), Alignment)

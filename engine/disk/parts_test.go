@@ -110,7 +110,10 @@ func TestRulesFollowBothAlignmentsOfTheKernel(t *testing.T) {
 	if got, err := partRules(&unix.Statx_t{}); got != BlockParts || err != nil {
 		t.Errorf("a kernel that does not tell: %+v (%v)", got, err)
 	}
-	if _, err := partRules(&unix.Statx_t{Mask: unix.STATX_DIOALIGN, Dio_mem_align: 4, Dio_offset_align: 16384}); err == nil {
+	if _, err := partRules(&unix.Statx_t{Mask: unix.STATX_DIOALIGN, Dio_mem_align: 4, Dio_offset_align: 16384, Dev_major: 259}); err == nil {
 		t.Error("blocks of 16 KiB were accepted")
+	}
+	if got, err := partRules(&unix.Statx_t{Mask: unix.STATX_DIOALIGN, Dio_mem_align: 4096, Dio_offset_align: 128 << 10}); got != BlockParts || err != nil {
+		t.Errorf("OpenZFS 2.3, which reports its record size: %+v (%v)", got, err)
 	}
 }
