@@ -142,6 +142,16 @@ func TestChartMakesABrokerAlone(t *testing.T) {
 	must.OK(t, k.upgrade("secure.certificates=certs")) // in one step
 }
 
+func TestChartRefusesExtraNodesUnderALongName(t *testing.T) {
+	k := newKube(t)
+	k.release = strings.Repeat("a", 37)
+	must.OK(t, k.upgrade("extraNodes=1"))
+	k = newKube(t)
+	k.release = strings.Repeat("a", 38)
+	wantRefusal(t, k.upgrade("extraNodes=1"), "at most 37 characters")
+	must.OK(t, k.upgrade("extraNodes=0"))
+}
+
 func TestChartRefusesValuesThatCannotWork(t *testing.T) {
 	const both = "secure.certificates=certs,secure.keepPlaintext=true"
 	for set, text := range map[string]string{

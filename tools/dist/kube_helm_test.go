@@ -37,6 +37,7 @@ const (
 // uses it, and pods change only inside until.
 type kube struct {
 	t         *testing.T
+	release   string
 	chart     string         // directory
 	template  bool           // render without access to the cluster, as helm template and Argo CD do
 	defaults  map[string]any // all values of the last upgrade, which --reuse-values puts in place of the chart's
@@ -49,7 +50,7 @@ type kube struct {
 }
 
 func newKube(t *testing.T) *kube {
-	return &kube{t: t, chart: "../helm/millrace", objects: map[string]runtime.Object{}, pods: map[string]*pod{}}
+	return &kube{t: t, release: "events", chart: "../helm/millrace", objects: map[string]runtime.Object{}, pods: map[string]*pod{}}
 }
 
 // find returns the object of a type and name, or nil.
@@ -75,7 +76,7 @@ func (k *kube) upgradeWith(values map[string]any) error {
 	k.t.Helper()
 	chart, err := loader.Load(k.chart)
 	must.OK(k.t, err)
-	options := chartutil.ReleaseOptions{Name: "events", Namespace: namespace, IsInstall: k.defaults == nil || k.template}
+	options := chartutil.ReleaseOptions{Name: k.release, Namespace: namespace, IsInstall: k.defaults == nil || k.template}
 	if k.defaults != nil {
 		chart.Values = k.defaults
 	}
