@@ -112,6 +112,10 @@ func TestCompactionSkipsASegmentUntilThereIsRoom(t *testing.T) {
 	if s.c.Step() {
 		t.Error("the log is read again although nothing has changed")
 	}
+	s.clock = s.clock.Add(time.Minute)
+	if b := s.e.Stats().Compaction; b.LackingRoom != 1 || b.Delay < time.Minute {
+		t.Errorf("the backlog of a log that waits is %+v", b)
+	}
 	for _, h := range s.headersBelow(41) {
 		if _, ok := h.DeleteHorizon(); ok {
 			t.Errorf("the batch at %d has a delete horizon while its key still has a value", h.BaseOffset)
@@ -121,6 +125,26 @@ func TestCompactionSkipsASegmentUntilThereIsRoom(t *testing.T) {
 	s.compactInSteps(1)
 	if got := s.offsets(); len(got) != 11 || got[0] != 1 || s.cleanUpTo().Offset != 41 {
 		t.Errorf("with room the records %v are left, and the log is clean up to %d", got, s.cleanUpTo().Offset)
+	}
+}
+
+func TestTheBacklogOfCompactionEnds(t *testing.T) {
+	for name, end := range map[string]func(*testing.T, *compactionSim){
+		"with room":           func(t *testing.T, s *compactionSim) { s.leave(t, 64<<10, 1<<20) },
+		"with another policy": func(_ *testing.T, s *compactionSim) { s.l.SetConfig(LogConfig{Delete: true}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newCompactionSim(t, 1)
+			s.fill(values("a", "a", "b", "c", "d", "e", "f", "g"), nil)
+			s.leave(t, 64<<10, 32<<10+30_000)
+			if s.compactInSteps(1); s.e.Stats().Compaction.LackingRoom != 1 {
+				t.Fatal("the log does not wait: this tests nothing")
+			}
+			end(t, s)
+			if s.compactInSteps(1); s.e.Stats().Compaction != (compact.Backlog{}) {
+				t.Errorf("the backlog is %+v", s.e.Stats().Compaction)
+			}
+		})
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/engine/compact"
 	"millrace/engine/disk"
 	"millrace/engine/segments"
 )
@@ -50,6 +51,8 @@ type Stats struct {
 	DiskFull bool
 	Failed   bool
 	Shards   []ShardStats
+	// Compaction is what compaction has left to do; nothing in a directory that has failed.
+	Compaction compact.Backlog
 }
 
 // FlushAge is how long the oldest incomplete write or flush of a WAL has taken so far; 0: there is none. A device that
@@ -74,6 +77,9 @@ func (s *Shard) FlushAge() time.Duration {
 // Stats returns the counters.
 func (e *Engine) Stats() Stats {
 	st := Stats{DiskFull: e.DiskFull(), Failed: e.failed.Load() != nil}
+	if !st.Failed {
+		st.Compaction = e.cleaner.Backlog()
+	}
 	e.mu.RLock()
 	st.Logs = len(e.logs)
 	e.mu.RUnlock()

@@ -79,7 +79,8 @@ var (
 
 // Cleaner is what the Workers of a data directory share. It is safe for concurrent use.
 type Cleaner struct {
-	o Options
+	o       Options
+	backlog backlog
 
 	mu    sync.Mutex
 	paid  time.Time // until then the bytes so far use up Limits.BytesPerSecond
@@ -88,7 +89,9 @@ type Cleaner struct {
 }
 
 // New returns a Cleaner.
-func New(o Options) *Cleaner { return &Cleaner{o: o} }
+func New(o Options) *Cleaner {
+	return &Cleaner{o: o, backlog: backlog{logs: make(map[*State]backlogEntry)}}
+}
 
 // CleanUpTo returns how far a log has been cleaned.
 func (c *Cleaner) CleanUpTo(s *State) Point {
@@ -151,6 +154,11 @@ func (w *Worker) Step() bool {
 // clean runs a job and handles its error. It returns how long to leave the log alone.
 func (w *Worker) clean(j *job) time.Duration {
 	err := j.run()
+	if err == nil {
+		w.backlog.remove(j.state)
+	} else {
+		w.backlog.failed(j.state, errors.Is(err, errRoom) && !j.replaced || disk.NoSpace(err))
+	}
 	var damage *format.CorruptionError
 	switch {
 	case err == nil, errors.Is(err, errStopped):

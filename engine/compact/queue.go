@@ -18,6 +18,7 @@ func (w *Worker) search() {
 	logs, now := w.o.Logs(), w.o.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.backlog.keepOnly(logs)
 	var due []dueLog
 	for _, l := range logs {
 		if w.o.Stopped() {
@@ -67,7 +68,11 @@ func (w *Worker) dueJob(l Log, now time.Time) *job {
 		s.recalled, s.upTo = true, j.lastCleanPoint()
 		j = w.prepare(l, now)
 	}
-	if j == nil || !j.plan.due || s.wait.holds(j) {
+	if j == nil || !j.plan.due {
+		w.backlog.remove(s)
+		return nil
+	}
+	if w.backlog.add(s, now); s.wait.holds(j) {
 		return nil
 	}
 	return j

@@ -132,6 +132,8 @@ func (d *Dirs) Stats() (all engine.Stats) {
 	for _, dir := range d.opened() {
 		st := dir.e.Stats()
 		all.Logs, all.DiskFull, all.Failed = all.Logs+st.Logs, all.DiskFull || st.DiskFull, all.Failed || st.Failed
+		all.Compaction.LackingRoom += st.Compaction.LackingRoom
+		all.Compaction.Delay = max(all.Compaction.Delay, st.Compaction.Delay)
 		first := len(all.Shards)
 		for _, s := range st.Shards {
 			s.Shard += first
