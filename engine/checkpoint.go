@@ -30,6 +30,8 @@ type checkpointFile struct {
 
 	features uint64 // bits that its head names; its entries may use no others
 
+	supersededAt int64 // when an entry of this file first got a successor, unix milliseconds; 0: none has
+
 	replayLSN uint64
 	floor     uint64 // LSNFloor of the newest frame
 	// least is the newest frame head of earlier processes. No frame goes below its values. Otherwise the one that is written
@@ -105,6 +107,9 @@ func (c *checkpointFile) append(entries []byte, places []entryPlace, ids []uint6
 		return err
 	}
 	for i, id := range ids {
+		if _, had := c.at[id]; had && c.supersededAt == 0 {
+			c.supersededAt = c.s.e.now().UnixMilli()
+		}
 		p := places[i]
 		p.sum = entrySum(entries[p.pos:][4:p.length])
 		p.pos += c.size + format.FrameHeadBytes
@@ -281,10 +286,13 @@ func (s *Shard) loadCheckpoint() (map[uint64][]byte, format.FrameHead, error) {
 	}
 	// What was read must survive a later power cut. A flush is not enough: after one that failed in an earlier process,
 	// Linux shows the bytes but never writes them.
-	err = c.rewrite()
+	if err = c.rewrite(); err == nil {
+		s.removeOldCheckpoints(names, newest)
+	}
 	if !disk.NoSpace(err) {
 		return entries, head, err
 	}
+	c.supersededAt = longAgo
 	c.base = -1 // no frame may follow in this file; the next round tries again
 	if !pair.UseCopy {
 		if err := c.dropCopy(err); err != nil { // it may lack the last frame
@@ -292,6 +300,17 @@ func (s *Shard) loadCheckpoint() (map[uint64][]byte, format.FrameHead, error) {
 		}
 	}
 	return entries, head, renew(c.f, c.newest, c.size) // all frames before the last were flushed
+}
+
+// removeOldCheckpoints deletes the checkpoints below a number, which crashes have left. Their tail blocks may have deleted records.
+func (s *Shard) removeOldCheckpoints(names []string, below uint64) {
+	for _, name := range names {
+		if n, ok := format.CheckpointNumber(name); ok && n < below {
+			if err := s.e.fs.Remove(s.path(name)); err != nil {
+				s.e.o.Warn("%v", err)
+			}
+		}
+	}
 }
 
 // load reads all frames.

@@ -49,7 +49,8 @@ func (e *Engine) resumeClock() {
 	}
 }
 
-// noteClock stores a trusted time for the next opening, often enough that a restart does not look like a step.
+// noteClock stores a trusted time for the next opening, often enough that a restart does not look like a step. It stores how far the
+// WAL is erased too.
 func (e *Engine) noteClock(now time.Time) error {
 	e.metaMu.Lock()
 	defer e.metaMu.Unlock()
@@ -58,9 +59,10 @@ func (e *Engine) noteClock(now time.Time) error {
 	if segments.Passed(m.ClockMillis, e.meta.ClockMillis) < (clockStep / 4).Milliseconds() {
 		return nil
 	}
+	m.ErasedMillis = e.erasedUpTo(m.ClockMillis)
 	if err := e.replaceMeta(m); err != nil {
 		return err
 	}
-	e.meta.ClockMillis = m.ClockMillis
+	e.meta.ClockMillis, e.meta.ErasedMillis = m.ClockMillis, m.ErasedMillis
 	return nil
 }

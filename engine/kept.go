@@ -35,7 +35,7 @@ type KeepOptions struct {
 	BytesPerSecond int64
 	// OnDemand copies short batches once a load has shown that the disk can write them twice (kept_demand.go).
 	OnDemand bool
-	// EraseAfter is the longest life of a kept file. Default: ten days.
+	// EraseAfter is the longest life of a kept file, and of a record in any other WAL file (wal_erasure.go). Default: ten days.
 	EraseAfter time.Duration
 
 	// For tests of this package.

@@ -129,7 +129,7 @@ func (e *Engine) replaceMeta(m format.Meta) error {
 func (e *Engine) keepMetaCopy() error {
 	path := e.o.path(format.MetaCopyName)
 	m := e.meta
-	m.BootID, m.Incarnation, m.ClockMillis, m.CheckpointCopies = "", 0, 0, false
+	m.BootID, m.Incarnation, m.ClockMillis, m.ErasedMillis, m.CheckpointCopies = "", 0, 0, 0, false
 	if old, err := format.ReadMeta(e.fs, path); err == nil && old == m {
 		return nil
 	}

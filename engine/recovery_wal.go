@@ -42,6 +42,7 @@ func (r *recovery) openFiles() error {
 			r.keptInWAL(w, uint64(n))
 		} else {
 			s.wal.number = max(s.wal.number, n)
+			s.dateFound(w)
 		}
 		switch {
 		case w.generation == 0 && damaged:

@@ -40,12 +40,13 @@ type segmentWriter struct {
 	doomed     []*segments.Segment // files that the newest checkpoint no longer names
 	retryAt    time.Time           // no step before: the disk was full
 	coveredAt  time.Time           // when a round last covered everything; see apartRoundTime
+	erasedUpTo atomic.Int64        // unix milliseconds; see wal_erasure.go
 	holds      bool                // there may be held files
 	hasOrphans bool                // damaged WAL files have records of a log whose Create record is lost
 }
 
 func newSegmentWriter(s *Shard) *segmentWriter {
-	return &segmentWriter{
+	w := &segmentWriter{
 		s:           s,
 		wake:        make(chan struct{}, 1),
 		roundWake:   make(chan struct{}, 1),
@@ -53,6 +54,8 @@ func newSegmentWriter(s *Shard) *segmentWriter {
 		roundMover:  newMover(s),
 		spareMovers: sync.Pool{New: func() any { return newMover(s) }},
 	}
+	w.erasedUpTo.Store(s.e.now().UnixMilli())
+	return w
 }
 
 func (w *segmentWriter) close() {
@@ -226,7 +229,7 @@ func (w *segmentWriter) finalRound(ctx context.Context) error {
 var errNotReady = errors.New("engine: not durable yet")
 
 // stepRound does what the WAL needs: a round when a full file must be given back,
-// a new file when there are too few, unlinks. It reports whether to call again at once.
+// a new file when there are too few, unlinks, erasure. It reports whether to call again at once.
 func (w *segmentWriter) stepRound() bool {
 	s := w.s
 	if s.e.failed.Load() != nil || s.e.now().Before(w.retryAt) {
@@ -235,6 +238,9 @@ func (w *segmentWriter) stepRound() bool {
 	more, err := w.stepWAL()
 	if err == nil && !more {
 		err = w.recordWALUse()
+	}
+	if err == nil && !more {
+		more, err = w.stepErasure()
 	}
 	if disk.NoSpace(err) {
 		s.handleDiskFull(err)

@@ -44,7 +44,9 @@ type walFile struct {
 	begun      int64       // unix nanoseconds
 	keepable   int64       // bytes of batches that may stay in a kept file
 	declined   int64       // bytes of batches that could have, on demand
-	ending     bool        // a kept file that should not wait until it is full
+	ending     bool        // it should not wait until it is full
+	earlier    remains     // what it had when this use began
+	replace    bool        // the filesystem does not overwrite it in place
 	header     []byte
 	damaged    bool // recovery found damage in it: kept, never reused
 	named      bool // its name marks it as damaged
@@ -128,7 +130,8 @@ func (s *Shard) beginFile(firstLSN uint64) bool {
 		s.wal.full = append(s.wal.full, last)
 		s.kept.left(last)
 	}
-	w.begun, w.keepable, w.declined = now, 0, 0
+	w.earlier = w.remains()
+	w.begun, w.keepable, w.declined, w.ending = now, 0, 0, false
 	s.wal.generation++
 	w.generation = s.wal.generation
 	w.firstLSN = firstLSN
@@ -173,6 +176,7 @@ func (s *Shard) createWALFile(size int64, p *pace) (*walFile, error) {
 	if err != nil {
 		return nil, err
 	}
+	disk.OverwriteInPlace(f)
 	if err = s.fillZeros(f, size, p); err == nil {
 		err = s.e.fs.Rename(temp, path)
 	}

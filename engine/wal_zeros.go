@@ -27,9 +27,13 @@ func (s *Shard) fillZeros(f disk.File, size int64, p *pace) error {
 	if err := f.Fallocate(0, size, false); err != nil && !unsupported(err) {
 		return err
 	}
-	schedule := p.scheduleZeros(size)
-	for off := int64(0); off < size; {
-		n := min(schedule.next(off), size-off)
+	return s.writeZeros(f, 0, size, p.scheduleZeros(size))
+}
+
+// writeZeros durably overwrites a range of whole blocks.
+func (s *Shard) writeZeros(f disk.File, from, to int64, schedule zeroSchedule) error {
+	for off := from; off < to; {
+		n := min(schedule.next(off-from), to-off)
 		began := s.e.now()
 		if _, err := f.WriteAt(zeroChunk[:n], off); err != nil {
 			return err

@@ -37,6 +37,9 @@ type Meta struct {
 	Incarnation uint64 `json:"incarnation"`
 	// ClockMillis is about the latest time that retention used; 0 if an earlier version wrote the file.
 	ClockMillis int64 `json:"clock_ms,omitempty"`
+	// ErasedMillis is a time before which nothing was written that the recycled WAL files still have. It is 0 if that is unknown: versions
+	// that do not erase them drop the field.
+	ErasedMillis int64 `json:"erased_ms,omitempty"`
 	// Shards have a write-ahead log, all below this number. 0 if an earlier version wrote the file.
 	Shards int `json:"shards,omitempty"`
 	// Home is the id of the node's home directory, if this is another one of several; zero in the home itself.

@@ -139,6 +139,7 @@ func writeJournal(fsys disk.FS, path string, h fileHeader, s *state) (_ *journal
 	if err != nil {
 		return nil, err
 	}
+	disk.OverwriteInPlace(j.file) // frames and marks share blocks with earlier ones
 	if err := j.reserve(frameOffset); err != nil {
 		return nil, err
 	}
