@@ -8,7 +8,6 @@ import (
 	"millrace/broker/replica"
 	"millrace/engine"
 	"millrace/engine/batch"
-	sequence "millrace/engine/producer"
 	"millrace/raft"
 )
 
@@ -36,17 +35,22 @@ func (m *metadata) refresh(w *world, p *partLedger) {
 type line struct {
 	there, back time.Duration
 	broken      bool
+	socket
 }
 
 type lines map[int32]*line
 
+// to returns the connection to a broker, which is new if there was none.
+func (l lines) to(broker int32) *line {
+	if l[broker] == nil {
+		l[broker] = new(line)
+	}
+	return l[broker]
+}
+
 // call asks a broker; do runs there and gets the way back. Either may be lost.
 func (l lines) call(w *world, to *node, do func(back func(func()))) {
-	c := l[to.id]
-	if c == nil {
-		c = new(line)
-		l[to.id] = c
-	}
+	c := l.to(to.id)
 	delay := func(after *time.Duration) time.Duration {
 		d := w.between(100*time.Microsecond, 2*ms)
 		if w.chance(2) {
@@ -110,7 +114,6 @@ type sent struct {
 	count int32
 	size  int // of each record
 	raw   []byte
-	h     batch.Header
 	round int // in which it is in flight; -1: it is not
 	tries int
 }
@@ -136,7 +139,7 @@ func (pr *producer) make() *sent {
 }
 
 func (pr *producer) build(s *sent) *sent {
-	b := batch.NewBuilder(0, 0)
+	b := pr.w.newBatch()
 	if pr.idempotent() {
 		b.SetProducer(pr.id, pr.epoch, pr.sequence)
 	}
@@ -145,7 +148,6 @@ func (pr *producer) build(s *sent) *sent {
 	}
 	pr.sequence += s.count
 	s.raw, s.round = b.Build(), -1
-	s.h, _ = batch.ParseHeader(s.raw)
 	return s
 }
 
@@ -190,29 +192,28 @@ func (pr *producer) rush(to *node) {
 	if pr.pausing || len(pr.queue) == 0 || slices.ContainsFunc(pr.queue, func(b *sent) bool { return b.round == pr.round }) {
 		return
 	}
-	b, round, inc := pr.queue[0], pr.round, to.inc
+	b, round := pr.queue[0], pr.round
 	b.round = round
 	b.tries++
 	pr.expect(b)
-	to.handleProduce(pr, b, func(base int64, epoch int32, err error) {
-		if to.inc == inc {
-			pr.w.after(pr.w.net.delay(0, to.id), func() { pr.answer(round, b, base, epoch, err) })
-		}
-	})
+	pr.lines.to(to.id).deliver(to, pr.sticky, pr.callOf(b, func(r produced) {
+		pr.w.after(pr.w.net.delay(0, to.id), func() { pr.answer(round, b, r) })
+	}))
 }
 
 func (pr *producer) request(to *node, b *sent) {
-	w, round := pr.w, pr.round
+	round, conn := pr.round, pr.lines.to(to.id)
 	pr.expect(b)
-	pr.lines.call(w, to, func(back func(func())) {
-		inc := to.inc
-		to.handleProduce(pr, b, func(base int64, epoch int32, err error) {
-			if to.inc != inc {
-				return
-			}
-			back(func() { pr.answer(round, b, base, epoch, err) })
-		})
+	pr.lines.call(pr.w, to, func(back func(func())) {
+		conn.deliver(to, pr.sticky, pr.callOf(b, func(r produced) { back(func() { pr.answer(round, b, r) }) }))
 	})
+}
+
+// callOf returns the request for a batch. It has the topic's id, because a deleted topic may return under its name.
+func (pr *producer) callOf(b *sent, respond func(produced)) *produceCall {
+	c := callFor(pr.p, 13, b.raw, respond)
+	c.acks, c.timeout = int16(pr.acks), pr.sticky.patience(c.timeout)
+	return c
 }
 
 // expect sends everything again if there is no answer to a batch.
@@ -220,15 +221,15 @@ func (pr *producer) expect(b *sent) {
 	w, round := pr.w, pr.round
 	w.after(pr.sticky.patience(w.between(800*ms, 3*time.Second)), func() {
 		if len(pr.queue) > 0 && round == pr.round && b.round == round { // no answer to this one
-			pr.failed(round, errNoAnswer)
+			pr.failed(round, codeNoAnswer)
 		}
 	})
 }
 
-func (pr *producer) answer(round int, b *sent, base int64, epoch int32, err error) {
-	if err != nil {
+func (pr *producer) answer(round int, b *sent, r produced) {
+	if r.code != codeNone {
 		if b.round == round {
-			pr.failed(round, err)
+			pr.failed(round, r.code)
 		}
 		return
 	}
@@ -246,29 +247,30 @@ func (pr *producer) answer(round int, b *sent, base int64, epoch int32, err erro
 	pr.sticky.progressed()
 	if pr.all() {
 		pr.w.stats.acked++
-		pr.w.ledger.acknowledged(pr.p, base, b.entry(), epoch)
+		pr.w.ledger.acknowledged(pr.p, r.base, b.entry(), r.epoch)
 	} else {
 		pr.w.stats.weak++
-		pr.w.note(3, base, b.id)
-		pr.p.weak = append(pr.p.weak, weakAck{base, b.id, epoch})
+		pr.w.note(3, r.base, b.id)
+		pr.p.weak = append(pr.p.weak, weakAck{r.base, b.id, r.epoch})
 	}
 }
 
 // failed sends everything again, in order, after a pause and with newer metadata. Without idempotence it would be there
 // twice: such a producer goes on with something else.
-func (pr *producer) failed(round int, err error) {
+func (pr *producer) failed(round int, code int16) {
 	if round != pr.round || pr.p.gone {
 		return
 	}
 	pr.w.note(4, pr.id, int64(round))
-	pr.round++
-	clear(pr.lines)
+	if pr.round++; code == codeNoAnswer {
+		clear(pr.lines)
+	}
 	if !pr.idempotent() {
 		pr.queue = nil
 	}
 	unclean := pr.w.ledger.image(pr.p).UncleanEpoch
 	taken := unclean > pr.bumped || pr.p.start > 0 || pr.p.t.cleanup != ""
-	if errors.Is(err, sequence.ErrOutOfOrderSequence) && taken && len(pr.queue) > 0 {
+	if code == codeOutOfOrder && taken && len(pr.queue) > 0 {
 		pr.bump(unclean)
 	}
 	pr.pause()
@@ -288,42 +290,6 @@ func (pr *producer) pause() {
 		}
 		pr.send()
 	})
-}
-
-// acker waits for an acknowledgement.
-type acker struct {
-	n    *node
-	then func(err error)
-}
-
-// Acked implements replica.AckWaiter.
-func (a *acker) Acked(_ int, err error, _ bool) { a.then(err) }
-
-// handleProduce is the broker's: see api_produce.go.
-func (n *node) handleProduce(pr *producer, b *sent, answer func(base int64, epoch int32, err error)) {
-	if n.set == nil || n.stopping && n.e == nil {
-		return
-	}
-	answer = pr.sticky.refusable(n, answer)
-	p := n.replica(pr.p)
-	if p == nil {
-		answer(-1, -1, replica.ErrNotLeader)
-		return
-	}
-	epoch, _ := p.LeaderEpoch()
-	var res engine.AppendResult
-	w := &acker{n: n, then: func(err error) { answer(res.BaseOffset, epoch, err) }}
-	res, acked, err := p.Append(engine.AppendRequest{Batch: b.raw, Header: b.h}, replica.Acks{All: pr.all(), Deadline: (n.w.now + pr.sticky.patience(2*time.Second)).Nanoseconds()}, w, 0)
-	if n.w.verbose {
-		n.w.tracef("node %d takes batch %d of producer %d for %s: %+v, acknowledged %t, %v", n.id, numberOf(b.id), pr.id, pr.p, res, acked, err)
-	}
-	if err != nil {
-		answer(-1, epoch, err)
-		return
-	}
-	if acked {
-		answer(res.BaseOffset, epoch, nil)
-	}
 }
 
 // consumer reads one partition, at the leader or where it likes, and asks for the end of the log.

@@ -33,6 +33,7 @@ type partLedger struct {
 	t         *topicPlan
 	acked     map[int64]entry // acks=all, by base offset
 	seen      map[int64]entry // given to consumers
+	implied   []entry         // acknowledged by the success of a later batch, without an offset
 	weak      []weakAck       // acks=1
 	end       int64           // of what was acknowledged with acks=all
 	unclean   int32           // the last unclean election that was accounted for
@@ -379,6 +380,11 @@ func (l *ledger) check() {
 		for _, base := range slices.Sorted(maps.Keys(p.seen)) {
 			if has[base] != p.seen[base] {
 				l.w.fail("%s: a consumer got batch %d at offset %d; node %d, the leader, has %+v there", p, p.seen[base].id, base, leader.id, has[base])
+			}
+		}
+		for _, e := range p.implied {
+			if !slices.Contains(slices.Collect(maps.Values(has)), e) {
+				l.w.fail("%s: batch %d was overtaken, and counts as acknowledged; node %d, the leader, lacks it", p, e.id, leader.id)
 			}
 		}
 		l.checkOrder(p, has)

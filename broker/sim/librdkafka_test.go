@@ -1,22 +1,18 @@
 package sim
 
 import (
-	"errors"
 	"flag"
 	"slices"
 	"testing"
 	"time"
 
 	"millrace/broker/errcode"
-	"millrace/broker/internal/inflight"
-	"millrace/broker/request"
-	"millrace/engine"
 	"millrace/raft"
 	"millrace/tools/testkit/testseed"
 )
 
 // rdkafka is an idempotent producer that reacts to errors as librdkafka does: see docs/internals/idempotent-clients.md. Unlike
-// producer it keeps its connection after an error, reads the responses to the batches behind the failed one, and has one epoch
+// producer it reads the responses to the batches behind a failed one, and has one epoch and one connection to a node
 // for all partitions. The ledger excuses none of its duplicates.
 type rdkafka struct {
 	w       *world
@@ -39,7 +35,7 @@ type rdkafkaConn struct {
 	inc     int           // of the process
 	arrival time.Duration // of the newest request
 	flights []*rdkafkaFlight
-	refused inflight.Memory // the broker's side
+	socket
 }
 
 // rdkafkaFlight is a request whose response the client has not read.
@@ -47,9 +43,7 @@ type rdkafkaFlight struct {
 	part  *rdkafkaPartition
 	batch *sent
 	done  bool
-	code  int16
-	base  int64
-	epoch int32
+	produced
 }
 
 const (
@@ -109,39 +103,21 @@ func (c *rdkafka) send(to *node, f *rdkafkaFlight) {
 	})
 }
 
-// arrive is the broker's part: see broker/refusals.go. As there, an error after the append is not recorded as a refusal.
+// arrive passes a request to the broker, unless the client has left the connection.
 func (c *rdkafka) arrive(conn *rdkafkaConn, f *rdkafkaFlight) {
 	if c.conns[conn.to.id] != conn {
 		return
 	}
-	respond := func(code int16) {
-		if conn.to.inc == conn.inc {
-			c.w.after(ms, func() { f.done, f.code = true, code; c.receive(conn) })
-		}
-	}
-	now := func() time.Time { return time.Unix(0, int64(c.w.now)) }
-	key := inflight.Key{TopicID: f.part.p.topicID, Partition: f.part.p.id.index, Producer: f.part.id}
-	var part inflight.Replica
-	if p := conn.to.replica(f.part.p); p != nil {
-		part = p
-		if code := conn.refused.Before(key, &f.batch.h, p.Log(), now); code != errcode.None {
-			respond(code)
-			return
-		}
-	}
-	appended := false
-	conn.to.handleProduce(f.part.producer, f.batch, func(base int64, epoch int32, err error) {
-		code := request.CodeOf(err)
-		if errors.Is(err, engine.ErrBusy) {
-			code = errcode.RequestTimedOut // the broker would pause the connection, which the simulation cannot
-		}
-		if err != nil && !appended {
-			code = conn.refused.After(key, &f.batch.h, code, part, now())
-		}
-		f.base, f.epoch = base, epoch
-		respond(code)
-	})
-	appended = true
+	conn.deliver(conn.to, nil, callFor(f.part.p, 10, f.batch.raw, func(r produced) {
+		c.w.after(ms, func() {
+			if r.code == codeNoAnswer {
+				c.disconnect(conn)
+				return
+			}
+			f.done, f.produced = true, r
+			c.receive(conn)
+		})
+	}))
 }
 
 // disconnect fails all requests of a connection with a retriable error.
@@ -178,8 +154,11 @@ func (p *rdkafkaPartition) react(f *rdkafkaFlight) {
 	earlier := slices.Index(p.queue, f.batch)
 	switch f.code {
 	case errcode.None:
-		p.queue = p.queue[earlier:] // a success acknowledges the earlier batches too
-		p.answer(p.round, f.batch, f.base, f.epoch, nil)
+		for _, b := range p.queue[:earlier] { // a success acknowledges the earlier batches too
+			p.p.implied = append(p.p.implied, b.entry())
+		}
+		p.queue = p.queue[earlier:]
+		p.answer(p.round, f.batch, f.produced)
 		return
 	case errcode.OutOfOrderSequenceNumber:
 		if earlier == 0 {
@@ -229,14 +208,26 @@ func reelecting(p *plan) {
 	p.faults, p.pause, p.troubles = []int{15, 15, 15, 21}, 300*ms, 40
 }
 
-var rdkafkaSeeds = flag.Int("sim.librdkafka", 30, "seeds of the simulation with a producer that reacts as librdkafka does")
+// growing is passing with new partitions, whose leaders hear of them late. A log accepts any first batch of a producer.
+func growing(p *plan) {
+	passing(p)
+	p.faults, p.pause, p.troubles, p.lateImages = []int{growth, growth, 15, 11}, 300*ms, 16, 60
+	for _, t := range p.topics {
+		t.partitions = 1
+	}
+}
+
+var rdkafkaSeeds = flag.Int("sim.librdkafka", 32, "seeds of the simulation with a producer that reacts as librdkafka does")
 
 func TestLibrdkafkaKeepsItsEpochThroughPassingFaults(t *testing.T) {
 	all := runSeeds(t, *rdkafkaSeeds, func(seed uint64) []func(*plan) {
-		return [][]func(*plan){{passing}, {passing}, {reelecting}}[seed%3]
+		return [][]func(*plan){{passing}, {passing}, {reelecting}, {growing}}[seed%4]
 	})
 	if all.epochsRaised > 0 || all.retried == 0 && !testseed.Replaying() {
 		t.Errorf("the client raised its epoch %d times, and retried %d batches", all.epochsRaised, all.retried)
+	}
+	if (all.checked == 0 || all.parked == 0 || all.paused == 0) && !testseed.Replaying() {
+		t.Errorf("checkers took %d steps, %d requests were parked, and connections paused %d times", all.checked, all.parked, all.paused)
 	}
 }
 

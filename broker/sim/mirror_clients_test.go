@@ -2,17 +2,12 @@ package sim
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"millrace/broker/coordinator"
 	"millrace/broker/errcode"
 	"millrace/broker/group"
-	"millrace/broker/mirror/copier"
-	"millrace/broker/replica"
-	"millrace/engine"
 	"millrace/engine/batch"
-	sequence "millrace/engine/producer"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -87,52 +82,20 @@ func (pr *movedProducer) run() {
 		next(codeNotLeader, producerAck{})
 		return
 	}
+	conn := pr.lines.to(to.id)
 	pr.lines.call(w, to, func(back func(func())) {
-		inc := to.inc
-		pr.m.produce(to, pr.topic, raw, func(code int16, ack producerAck) {
-			if to.inc == inc {
-				back(func() { next(code, ack) })
-			}
-		})
+		conn.deliver(to, nil, pr.callOf(raw, func(code int16, ack producerAck) { back(func() { next(code, ack) }) }))
 	})
 }
 
-// produce is the broker's handler of a batch for a topic of the mirror.
-func (m *mirrorWorld) produce(n *node, topic string, raw []byte, answer func(int16, producerAck)) {
-	svc := m.serviceOf(n)
-	if svc == nil || n.e == nil || n.set.Get(topic, 0) == nil {
-		answer(codeNotLeader, producerAck{})
-		return
-	}
-	p, settings := n.set.Get(topic, 0), n.set.Topic(topic).Settings().Mirror
-	ack := producerAck{topic: p.TopicID, at: m.w.now}
+// callOf returns the request for a batch that arrives now.
+func (pr *movedProducer) callOf(raw []byte, answer func(int16, producerAck)) *produceCall {
+	ack := producerAck{at: pr.m.w.now}
 	ack.Header, _ = batch.ParseHeader(raw)
-	ack.epoch, _ = p.LeaderEpoch()
-	switch {
-	case settings.RefusesProducer(ack.ProducerID):
-		answer(errcode.PolicyViolation, ack)
-	case settings.Copying && svc.copier != nil:
-		svc.copier.Forward(p.TopicID, 0, ack.Header, raw, func(o copier.Outcome) {
-			ack.BaseOffset = o.BaseOffset
-			answer(o.Code, ack)
-		})
-	default:
-		done := func(err error) {
-			switch {
-			case errors.Is(err, sequence.ErrOutOfOrderSequence):
-				answer(errcode.OutOfOrderSequenceNumber, ack)
-			case err != nil:
-				answer(codeNotLeader, ack)
-			default:
-				answer(errcode.None, ack)
-			}
-		}
-		acks := replica.Acks{All: true, Deadline: (m.w.now + 2*time.Second).Nanoseconds()}
-		res, acked, err := p.Append(engine.AppendRequest{Batch: raw, Header: ack.Header}, acks, &acker{n: n, then: done}, 0)
-		if ack.BaseOffset = res.BaseOffset; acked || err != nil {
-			done(err)
-		}
-	}
+	return &produceCall{version: 9, acks: -1, timeout: 2 * time.Second, topic: pr.topic, raw: raw, respond: func(r produced) {
+		ack.BaseOffset, ack.topic, ack.epoch = r.base, r.topicID, r.epoch
+		answer(r.code, ack)
+	}}
 }
 
 // resume is a job that comes from the source with an offset of its own, as Flink does. It must not be told that the offset is out

@@ -246,11 +246,11 @@ func (m *mirrorWorld) afterSwitch() {
 	m.producers = append(m.producers, old)
 	if n := m.leaderOf(old.topic); n != nil {
 		n.run(n.inc, func() {
-			m.produce(n, old.topic, s.numbered(old.id, 0, old.sequence, false), func(code int16, ack producerAck) {
+			new(socket).deliver(n, nil, old.callOf(s.numbered(old.id, 0, old.sequence, false), func(code int16, ack producerAck) {
 				if code == errcode.None {
 					old.acks = append(old.acks, ack)
 				}
-			})
+			}))
 		})
 	}
 	began := w.now

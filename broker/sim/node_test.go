@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 
 	"millrace/broker/coordinator"
 	"millrace/broker/group"
+	"millrace/broker/internal/check"
 	"millrace/broker/replica"
 	"millrace/broker/route"
 	"millrace/broker/share/delivery"
@@ -69,6 +71,9 @@ type node struct {
 	refused     bool // its disk has failed it
 	ending      bool // it has met an error that it cannot live with
 	waits       []func() bool
+	checkers    *check.Pool
+	checkTurn   *check.Turn
+	checking    bool // a step of the checkers is to come
 	// The coordinators of all transactional ids, and of all groups, while it leads their partitions.
 	coordinator *coordinator.Runner[*txn.Machine]
 	groups      *coordinator.Runner[*group.Machine]
@@ -153,6 +158,7 @@ func (n *node) afterwards(inc int) {
 		return
 	}
 	n.lookForElected()
+	n.stepCheckers()
 	n.kick()
 }
 
@@ -248,6 +254,7 @@ func (n *node) start() {
 	n.lease = controller.NewLease(1500 * ms)
 	n.random(n.incarnation[:])
 	n.healing, n.comparison = new(healing), n.newComparison()
+	n.beginChecking()
 	store, err := n.openDirs()
 	if err != nil {
 		if n.rotten && !n.powerIsOut() {
@@ -434,7 +441,7 @@ func (n *node) rate() int64 { return n.w.plan.rate }
 
 // settings are a topic's, as the broker reads them from the image.
 func (n *node) settings(img *raft.Image, topic string) *replica.Settings {
-	s := &replica.Settings{MaxMessageBytes: 10_000}
+	s := &replica.Settings{MaxMessageBytes: 10_000, Codec: uncompressed, TimestampBeforeMaxMillis: math.MaxInt64, TimestampAfterMaxMillis: math.MaxInt64}
 	c := img.TopicConfig(topic)
 	s.Engine.SegmentBytes = 64 << 10
 	s.Engine.FlushMillis = 300

@@ -109,9 +109,14 @@ func (p markedPartition) EndTransaction(m *sequence.Marker, w replica.AckWaiter,
 			p.n.w.txns.marked[marked{p.page, m.Transaction}] = true
 		}
 	}
-	acked, err := p.Partition.EndTransaction(m, &acker{n: p.n, then: func(err error) { note(err); w.Acked(tag, err, false) }}, tag)
+	acked, err := p.Partition.EndTransaction(m, ackFunc(func(err error) { note(err); w.Acked(tag, err, false) }), tag)
 	if acked {
 		note(err)
 	}
 	return acked, err
 }
+
+// ackFunc implements replica.AckWaiter.
+type ackFunc func(error)
+
+func (f ackFunc) Acked(_ int, err error, _ bool) { f(err) }

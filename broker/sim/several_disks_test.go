@@ -234,7 +234,10 @@ var diskStories = map[string]func() string{
 	"the power fails after a switch": func() string {
 		return tell(topicPlan{rf: 1, minISR: 1}, func(s story) {
 			s.move()
-			if s.n.stepMoves(0); s.n.store.Where(s.p.key()).Status().Condition != dirs.Online || !s.n.store.Where(s.p.key()).IsHome() {
+			for steps := 0; steps < 3 && s.n.store.Moving() > 0; steps++ { // a step may read only a part of the log
+				s.n.stepMoves(0)
+			}
+			if s.n.store.Where(s.p.key()).Status().Condition != dirs.Online || !s.n.store.Where(s.p.key()).IsHome() {
 				s.fail("the replica has not moved")
 			}
 			s.n.crash(true)

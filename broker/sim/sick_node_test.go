@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"errors"
 	"time"
 
 	"millrace/broker/replica"
@@ -129,21 +128,6 @@ func (s *sticky) refresh(m *metadata) {
 	}
 	if epoch >= m.epoch {
 		m.leader, m.epoch = leader, epoch
-	}
-}
-
-// refusable returns answer with what the broker does when it refuses a producer: see referrals.go.
-func (s *sticky) refusable(n *node, answer func(int64, int32, error)) func(int64, int32, error) {
-	if s == nil {
-		return answer
-	}
-	return func(base int64, epoch int32, err error) {
-		if img := n.image(); errors.Is(err, replica.ErrNotLeader) {
-			t := img.TopicByID(s.p.topicID)
-			n.watch.desk.Refuse(s.at(n), img, t, s.p.id.index)
-			s.disconnected = n.watch.desk.Disconnects(img, t, s.p.id.index)
-		}
-		answer(base, epoch, err)
 	}
 }
 

@@ -112,11 +112,17 @@ func belated(p *plan) {
 	p.faults, p.pause, p.troubles = []int{15, 15, 15, 21, 11}, 300*ms, 60
 }
 
+// lingering is belated with offsets that are pending most of the time.
+func lingering(p *plan) {
+	belated(p)
+	p.lingering, p.lateMarkers = true, 60
+}
+
 // TestTransactions: each is whole or absent in all partitions, as its client was told; readers of committed records see nothing else, and
 // no stable offset goes back. Each input has one committed output, and no fenced producer gets anything done.
 func TestTransactions(t *testing.T) {
 	all := runSeeds(t, *txnSeeds, func(seed uint64) []func(*plan) {
-		shape := []func(*plan){hasty, transactional, belated}[seed%3]
+		shape := []func(*plan){hasty, transactional, belated, hasty, transactional, lingering}[seed%6]
 		return []func(*plan){shape, func(p *plan) { p.topics[0].relaxed = seed%5 == 1 }}
 	})
 	if !testseed.Replaying() && (all.transactions == 0 || all.outputs == 0) {

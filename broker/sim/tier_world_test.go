@@ -236,14 +236,24 @@ func (t *tierWorld) rewind() {
 		w.kill(n)
 	}
 	w.tracef("the pointers go back to index %d", old.Index)
-	t.excused = true
-	for _, page := range t.pages {
-		page.pointer = raft.TierPointer{}
-	}
-	w.log.Replace(w.log.Head().WithTierPointersOf(old))
+	t.takePointersOf(old)
 	if w.chance(50) {
 		w.log.Commit(raft.StopTier{Claims: w.log.Head().TierOwner().Claims, Reason: "the cluster was recovered"})
 	}
+}
+
+// takePointersOf takes the pointers back to those of an older image. The ledger reads their objects again, unless retention may have
+// deleted some of them since.
+func (t *tierWorld) takePointersOf(old *raft.Image) {
+	t.excused = true
+	for p, page := range t.pages {
+		if at, _ := old.TierPointer(p.topicID, p.id.index); at.Start < page.pointer.Start {
+			page.pointer, page.needed = at, nil
+		} else {
+			page.pointer = raft.TierPointer{}
+		}
+	}
+	t.w.log.Replace(t.w.log.Head().WithTierPointersOf(old))
 }
 
 // recoverFromOne loses all nodes but one, which has been away while the others uploaded, and takes the pointers back to the
@@ -260,11 +270,7 @@ func (t *tierWorld) recoverFromOne() {
 		}
 	}
 	w.tracef("the cluster is recovered from node %d, with the pointers of index %d", survivor.id, old.Index)
-	t.excused = true
-	for _, page := range t.pages {
-		page.pointer = raft.TierPointer{}
-	}
-	w.log.Replace(w.log.Head().WithTierPointersOf(old))
+	t.takePointersOf(old)
 	added := w.log.Commit(raft.AddReplica{NodeID: survivor.id, DirectoryID: raft.UUID{1}, Addr: "survivor:1"})
 	if err := w.log.Commit(raft.RecoverCluster{ReplicaID: uint64(added.Value)}).Err(); err != nil {
 		w.fail("recovery: %v", err)

@@ -11,19 +11,16 @@ import (
 	"millrace/broker/group"
 	"millrace/broker/recordlog"
 	"millrace/broker/replica"
-	"millrace/broker/request"
-	"millrace/broker/route"
 	"millrace/broker/topicname"
 	"millrace/broker/txn"
-	"millrace/engine"
 	"millrace/engine/batch"
 	sequence "millrace/engine/producer"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Transactions: the coordinators, which run in the nodes that lead their partition, and the handling of transactional batches
-// (see broker/produce_transaction.go). The messages between them are those of package route.
+// Transactions: the coordinators, which run in the nodes that lead their partition. Their messages to and from the leaders
+// of other partitions are those of package route.
 
 // Error codes that the broker gives for them.
 const (
@@ -189,48 +186,16 @@ func (n *node) commitOffset(version int16, req *kmsg.TxnOffsetCommitRequest, ans
 	n.router.CommitOffsets(n.groups, version, req, to, answer)
 }
 
-// handleTransactional takes a batch. Before the first one of a transaction it asks the coordinator.
-func (n *node) handleTransactional(c *txnClient, b *txnBatch, answer func(int16)) {
-	if n.set == nil || n.replica(b.page) == nil {
-		answer(codeNotLeader)
-		return
-	}
-	p := n.replica(b.page)
-	if !p.Log().NeedsAdmission(b.h) {
-		n.appendTransactional(p, b, nil, answer)
-		return
-	}
+// watchAdmission implements produceCall.appending: no partition may begin a transaction whose marker it has. A leader that was
+// replaced, and does not know yet, will have to give the batch up.
+func (b *txnBatch) watchAdmission(w *world, p *replica.Partition, confirmed *sequence.Transaction) (appended func()) {
 	epoch, _ := p.LeaderEpoch()
-	q := txn.Question{ID: c.id, ProducerID: b.h.ProducerID, Epoch: b.h.ProducerEpoch, Add: c.newer, Partitions: []txn.Partition{{Topic: b.page.id.topic, Partition: b.page.id.index}}}
-	n.router.AskTransaction(q, func(a route.Confirmation) {
-		n.after(0, func() { // a broker continues on the connection's event loop
-			if a.Codes[0] != codeNone {
-				answer(a.Codes[0])
-				return
-			}
-			n.appendTransactional(p, b, &sequence.Admission{Transaction: a.Transaction, LeaderEpoch: epoch, RaisesEpoch: c.newer}, answer)
-		})
-	})
-}
-
-func (n *node) appendTransactional(p *replica.Partition, b *txnBatch, a *sequence.Admission, answer func(int16)) {
-	var res engine.AppendResult
-	epoch, _ := p.LeaderEpoch()
-	acked := func(err error) {
-		if err == nil {
-			b.base, b.epoch = res.BaseOffset, epoch
+	ended := confirmed != nil && epoch == w.ledger.image(b.page).LeaderEpoch && w.txns.marked[marked{b.page, *confirmed}]
+	end := p.Log().AppendedEnd()
+	return func() {
+		if ended && p.Log().AppendedEnd() > end {
+			w.fail("%s: the leader takes the first batch of %+v, whose marker is there", b.page, *confirmed)
 		}
-		answer(request.CodeOf(err))
-	}
-	res, done, err := p.Append(engine.AppendRequest{Batch: b.raw, Header: b.h, Admission: a},
-		replica.Acks{All: true, Deadline: (n.w.now + 2*time.Second).Nanoseconds()}, &acker{n: n, then: acked}, 0)
-	n.w.tracef("node %d takes batch %d of producer %d epoch %d for %s: %+v, %v", n.id, b.id, b.h.ProducerID, b.h.ProducerEpoch, b.page, res, err)
-	// A leader that was replaced, and does not know yet, will have to give the batch up.
-	if err == nil && !res.Duplicate && a != nil && epoch == n.w.ledger.image(b.page).LeaderEpoch && n.w.txns.marked[marked{b.page, a.Transaction}] {
-		n.w.fail("%s: node %d takes the first batch of %+v, whose marker is there", b.page, n.id, a.Transaction)
-	}
-	if err != nil || done {
-		acked(err)
 	}
 }
 

@@ -6,9 +6,12 @@ import (
 
 	"millrace/broker/coordinator"
 	"millrace/broker/group"
+	"millrace/broker/replica"
+	"millrace/broker/route"
 	"millrace/broker/topicname"
 	"millrace/broker/txn"
 	"millrace/engine/batch"
+	sequence "millrace/engine/producer"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -128,7 +131,7 @@ func (c *txnClient) be(producer int64, epoch int16) {
 
 // begin plans a transaction over some partitions. Half of them have an input, from where the client's group stands.
 func (c *txnClient) begin() {
-	if c.w.chance(50) {
+	if !c.w.plan.lingering && c.w.chance(50) {
 		c.plan(-1)
 		return
 	}
@@ -183,7 +186,7 @@ func (c *txnClient) plan(input int64) {
 func (c *txnClient) make(p *partLedger) *txnBatch {
 	c.batches++
 	x := &txnBatch{page: p, input: -1, id: batchID(int64(p.number*10+5+c.number), c.batches)}
-	b := batch.NewBuilder(0, 0)
+	b := c.w.newBatch()
 	b.SetProducer(c.producer, c.epoch, c.next[p])
 	b.SetTransactional()
 	b.Append(x.id, []byte{1}, make([]byte, 30), nil)
@@ -278,8 +281,8 @@ func (c *txnClient) write() {
 		if b.acked {
 			continue
 		}
-		sent := c.w.now
-		c.request(b.page, func(n *node, answer func(int16)) { n.handleTransactional(c, b, answer) }, func(code int16) {
+		sent, conn := c.w.now, c.lines.to(c.believes(b.page).leader)
+		c.request(b.page, func(n *node, answer func(int16)) { conn.deliver(n, nil, c.callOf(b, answer)) }, func(code int16) {
 			if code == codeNone {
 				c.accepted("batch", sent)
 				b.acked = true
@@ -297,7 +300,30 @@ func (c *txnClient) write() {
 		c.commitOffset()
 		return
 	}
+	if c.w.plan.lingering {
+		c.w.after(c.w.between(0, 500*ms), func() { c.end(c.w.chance(50)) })
+		return
+	}
 	c.end(c.w.chance(75))
+}
+
+// callOf returns the request for a batch.
+func (c *txnClient) callOf(b *txnBatch, answer func(int16)) *produceCall {
+	version := int16(route.AbortableProduce)
+	if c.newer {
+		version = route.NewerProduce
+	}
+	call := callFor(b.page, version, b.raw, func(r produced) {
+		if r.code == codeNone {
+			b.base, b.epoch = r.base, r.epoch
+		}
+		answer(r.code)
+	})
+	call.transactionalID = c.id
+	call.appending = func(p *replica.Partition, confirmed *sequence.Transaction) func() {
+		return b.watchAdmission(c.w, p, confirmed)
+	}
+	return call
 }
 
 // end asks for the end of the transaction until the coordinator has an answer.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/replica"
+	"millrace/broker/request"
 	"millrace/broker/tier/store/simstore"
 	"millrace/engine/disabledrules"
 	"millrace/raft"
@@ -26,6 +27,7 @@ type world struct {
 	events int
 	effect uint64
 
+	clock     *request.Clock // of all brokers; its elapsed time is now
 	plan      plan
 	net       *network
 	log       *simraft.Log
@@ -84,6 +86,7 @@ type plan struct {
 	txns        bool            // there are transactional producers
 	older       bool            // they speak the older protocol
 	hasty       bool            // they give up early
+	lingering   bool            // they always commit offsets, and wait before they end a transaction
 	lateMarkers int             // of 100
 	lateShares  bool            // the state of share groups always goes through the network
 	groups      bool            // there are members of groups
@@ -134,6 +137,7 @@ type stats struct {
 	failedDrives, hangs, unmounts, swaps    int // of further disks
 	givenUp, moved                          int // further disks; replicas between disks, or their moves cancelled
 	retried, epochsRaised                   int // by the rdkafka client
+	checked, parked, paused                 int // steps of checkers; Produce requests that waited for metadata; pauses of their connections
 	tier                                    tierStats
 }
 
@@ -184,6 +188,7 @@ func (s *stats) add(o stats) {
 	s.moved += o.moved
 	s.retried += o.retried
 	s.epochsRaised += o.epochsRaised
+	s.checked, s.parked, s.paused = s.checked+o.checked, s.parked+o.parked, s.paused+o.paused
 	s.tier.add(o.tier)
 }
 
@@ -266,7 +271,7 @@ func crowded(seed uint64) func(*plan) {
 func newWorld(seed uint64, verbose bool) *world {
 	w := &world{seed: seed, rng: rand.New(rand.NewPCG(seed, 0x636c7573746572)), effect: 14695981039346656037, verbose: verbose, patience: time.Second}
 	w.net = &network{w: w, blocked: map[[2]int32]bool{}, slow: map[[2]int32]time.Duration{}, narrow: map[int32]bool{}, closed: map[int32]bool{}}
-	w.ledger = newLedger(w)
+	w.ledger, w.clock = newLedger(w), request.NewClock(w.wall)
 	w.log = simraft.New(w.rng)
 	w.log.Failed = func(c raft.Command, err error) { w.fail("%T: %v", c, err) }
 	w.draw()

@@ -237,6 +237,10 @@ const (
 	GapAfterRefusal = false
 	// GapAfterTruncation reports the gap behind a batch that the leader has truncated between two of its epochs.
 	GapAfterTruncation = false
+	// OvertakeRefused lets a log take a batch as the first one of its producer although an earlier one was refused.
+	OvertakeRefused = false
+	// PassParked keeps reading a connection whose Produce request is parked, and appends the next request at once.
+	PassParked = false
 )
 
 // Mirrors.

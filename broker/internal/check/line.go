@@ -41,6 +41,11 @@ func (l *Line) Enter(j *Job, r Request) {
 		l.advance()
 		return
 	}
+	if disabledrules.PassParked && !l.first.counted {
+		j.behind, l.first = l.first, j
+		l.advance()
+		return
+	}
 	l.last.behind, l.last = j, j
 	j.count()
 	j.checkAhead()

@@ -49,17 +49,33 @@ type share struct {
 
 // Start starts the checkers. memory is the broker's budget for requests, from which the allowances are derived.
 func Start(checkers int, memory int64, clock *request.Clock) *Pool {
-	p := newPool(checkers, memory, clock)
+	p := NewStepped(checkers, memory, clock)
 	for range checkers {
 		p.checkers.Go(p.serve)
 	}
 	return p
 }
 
-func newPool(checkers int, memory int64, clock *request.Clock) *Pool {
+// NewStepped returns a Pool without goroutines, for a simulation that calls Step.
+func NewStepped(checkers int, memory int64, clock *request.Clock) *Pool {
 	p := &Pool{clock: clock, waitingMax: min(int64(checkers)*waitingPerChecker, memory/8), resultMax: memory / 8, windowMax: int(memory / 4)}
 	p.wake.L = &p.mu
 	return p
+}
+
+// HasWork reports whether Step has anything to do.
+func (p *Pool) HasWork() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.hasWork()
+}
+
+// Step checks the next share, as a checker does. HasWork must be true, and the Pool must come from NewStepped.
+func (p *Pool) Step() {
+	p.mu.Lock()
+	s := p.take()
+	p.mu.Unlock()
+	p.run(s)
 }
 
 // Close ends the checkers. The batches that they have not begun, and all that are handed over later, get a retriable error.

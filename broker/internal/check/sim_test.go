@@ -88,7 +88,7 @@ type simRequest struct {
 }
 
 func newWorld(seed uint64, memory int64) *world {
-	return &world{r: rand.New(rand.NewPCG(seed, 1)), pool: newPool(3, memory, request.NewClock(time.Now))}
+	return &world{r: rand.New(rand.NewPCG(seed, 1)), pool: NewStepped(3, memory, request.NewClock(time.Now))}
 }
 
 func (w *world) connect() *client {

@@ -15,6 +15,7 @@ import (
 	"millrace/broker/view"
 	"millrace/broker/wire"
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 	"millrace/netpoll"
 )
 
@@ -212,8 +213,10 @@ func (p *produceRequest) settled(later func(ready func())) bool {
 	if later == nil {
 		return true
 	}
-	p.parked = true
-	p.conn.Pause()
+	if !disabledrules.PassParked {
+		p.parked = true
+		p.conn.Pause()
+	}
 	later(p.resume)
 	return false
 }
