@@ -96,7 +96,7 @@ func TestGapBehindARefusedBatchIsRetriable(t *testing.T) {
 
 func TestAProducerBeyondTheMemoryGetsARetriableError(t *testing.T) {
 	const fit = 20
-	b, _ := testcluster.StartBroker(t, t.TempDir(), testcluster.With(t, "millrace.producer.memory.bytes", "12000"))
+	b, _ := testcluster.StartBroker(t, t.TempDir(), testcluster.With(t, "millrace.producer.memory.bytes", "5600"))
 	a := testcluster.CallerOf(t, b)
 	testcluster.CreateTopic(t, testcluster.Client(t, a.Broker), "t", 1)
 	send := func(id int64) kmsg.ProduceResponseTopicPartition {

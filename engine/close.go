@@ -155,7 +155,7 @@ func (e *Engine) release() {
 		e.store.Close()
 	}
 	e.eraser.Close()
-	e.o.ProducerMemory.entries.Add(-e.producers.Swap(0))
+	e.releaseProducers()
 	if e.lock != nil {
 		_ = e.lock.Close()
 	}

@@ -40,8 +40,8 @@ type Log struct {
 	seq           uint64          // of the newest record of this log
 	appendTime    int64           // of the newest batch of records; -1: it has none, 0: no such batch was added since the start
 	producers     *producer.State // nil until a producer id was seen
-	charged       int             // entries of producers that Options.ProducerMemory counts
-	leads         bool            // the last batch of a producer came from its client, not from a leader or the WAL
+	charged       producerCount   // what Options.ProducerMemory counts of producers; a change needs its lock too
+	leads         atomic.Bool     // the last batch of a producer came from its client, not from a leader or the WAL
 	evicted       producer.Forgotten
 	epochs        epoch.Cache
 	aborted       index.Aborted

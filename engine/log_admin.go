@@ -3,7 +3,6 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"math"
 
 	"millrace/engine/batch"
 	"millrace/engine/format"
@@ -121,7 +120,7 @@ func (l *Log) tryChange(op logOp, durable *waiter, admit func() (bool, error)) (
 func (l *Log) applyOpToHead(op *logOp) {
 	l.oldestRemoved = 0
 	l.changeHead(op)
-	l.fitProducers(math.MaxInt)
+	l.fitProducers()
 	l.noteTransactions()
 	l.ops[len(l.ops)-1].from = l.oldestRemoved
 }

@@ -113,7 +113,7 @@ func (l *Log) checkProducer(h batch.Header, leaderEpoch int32, a *producer.Admis
 	if l.producers == nil {
 		l.producers = producer.New()
 	}
-	l.leads = true
+	l.setLeads(true)
 	if err := l.admitProducer(&h); err != nil {
 		return producer.Verdict{}, err
 	}
@@ -194,8 +194,8 @@ func (l *Log) applyToHead(b []byte, h *batch.Header) {
 		l.producers.Settle(l.highWater.Load())
 	}
 	l.producers = format.ApplyBatch(b, h, l.producers, &l.epochs, &l.aborted)
-	if l.producers != nil && l.producers.Len() != l.charged {
-		l.fitProducers(evictedAtOnce)
+	if l.producers != nil && countOf(l.producers) != l.charged {
+		l.fitProducers()
 	}
 	if h.IsTransactional() {
 		l.noteTransactions()
@@ -223,7 +223,7 @@ func (l *Log) appendAt(start int64, batches []byte, hw int64, noKick bool) error
 	if err := l.checkGiven(batches); err != nil {
 		return err
 	}
-	l.leads = false
+	l.setLeads(false)
 	if hw > l.highWater.Load() {
 		l.highWater.Store(hw)
 	}

@@ -92,6 +92,7 @@ func (m *mover) moveSome(l *Log, durable uint64) (bool, error) {
 	case op != nil && opsReady && (len(unmoved) == 0 || unmoved[0].seq > op.seq):
 		return true, m.applyOp(l, op)
 	}
+	l.fitStableProducers() // another log may have evicted producers of this one
 	return false, nil
 }
 

@@ -168,10 +168,12 @@ func (r *recovery) adopt(c *format.LogEntry) error {
 		return err
 	}
 	if p := l.stable.Producers; p != nil {
+		l.mu.Lock() // other directories may evict producers from now on
 		l.producers = p.Clone()
-		l.fitProducers(math.MaxInt)
-		l.fitStableProducers()
+		l.fitProducers()
 		l.noteTransactions()
+		l.mu.Unlock()
+		l.fitStableProducers()
 	}
 	l.seq = c.Seq
 	r.covered[c.LogID] = c.Seq

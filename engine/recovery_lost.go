@@ -36,7 +36,9 @@ type lostBatch struct {
 // applyLost appends the batch that row names as a damaged range. If that is not safe, or the disk is full, it quarantines the log for
 // the given reason.
 func (r *recovery) applyLost(l *Log, c *format.Commit, row *format.Row, lost lostBatch, reason string) error {
+	l.mu.Lock()
 	h, known := lost.Header(row, lost.size, l.producers)
+	l.mu.Unlock()
 	if !known || h.BaseOffset < l.end {
 		r.quarantine(l, reason)
 		return nil

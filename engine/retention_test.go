@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -127,6 +128,9 @@ func TestALogForgetsProducersBeyondABound(t *testing.T) {
 		if list := p.Entries(); len(list) != format.ProducersMax || list[0].ProducerID != 2 {
 			t.Errorf("it remembers %d producers, from %d on", len(list), list[0].ProducerID)
 		}
+	}
+	if err := l.admitProducer(&batch.Header{ProducerID: 1}); !errors.Is(err, ErrTooManyProducers) {
+		t.Errorf("the retry of a forgotten producer: %v", err)
 	}
 }
 

@@ -58,9 +58,16 @@ func (s *State) AppendTo(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(len(s.ended)))
 	for i := range s.ended {
 		b = binary.BigEndian.AppendUint64(b, uint64(s.ended[i].marker))
-		b = s.ended[i].before.appendTo(b)
+		b = s.ended[i].appendTo(b)
 	}
 	return b
+}
+
+// appendTo encodes the entry from before the marker.
+func (t *endedTxn) appendTo(b []byte) []byte {
+	e := t.before
+	e.earlier = &t.earlier
+	return e.appendTo(b)
 }
 
 func (e *entry) appendTo(b []byte) []byte {
@@ -71,8 +78,8 @@ func (e *entry) appendTo(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(e.coordinatorEpoch))
 	b = binary.BigEndian.AppendUint16(b, uint16(e.epoch))
 	b = append(b, e.count)
-	for i := range e.batches[:e.count] {
-		t := &e.batches[i]
+	for i := range e.count {
+		t := e.batch(i)
 		b = binary.BigEndian.AppendUint64(b, uint64(t.lastOffset))
 		b = binary.BigEndian.AppendUint64(b, uint64(t.timestamp))
 		b = binary.BigEndian.AppendUint32(b, uint32(t.lastSeq))
@@ -106,7 +113,7 @@ func Decode(b []byte) (*State, error) {
 			return nil, fmt.Errorf("%w: producer %d after %d", ErrCorrupt, e.producerID, last)
 		}
 		last = e.producerID
-		s.entries[e.producerID] = e
+		s.put(e)
 		entries = append(entries, e)
 		if e.txnFirstOffset >= 0 {
 			s.held.list = append(s.held.list, heldTxn{e.txnFirstOffset, e.producerID, txnOpen})
@@ -152,9 +159,11 @@ func (s *State) decodeEnded(b []byte) ([]byte, error) {
 	for i := range s.ended {
 		t := &s.ended[i]
 		t.marker = int64(binary.BigEndian.Uint64(b))
-		if b, err = t.before.decode(b[8:]); err != nil {
+		var before entry
+		if b, err = before.decode(b[8:]); err != nil {
 			return nil, err
 		}
+		t.keep(&before)
 		if t.marker <= last || t.marker <= t.before.txnFirstOffset || t.marker < 0 || i+1 < len(s.ended) && len(b) < 8+entrySize {
 			return nil, fmt.Errorf("%w: marker at offset %d", ErrCorrupt, t.marker)
 		}
@@ -183,17 +192,20 @@ func (e *entry) decode(b []byte) (rest []byte, err error) {
 	if e.count > batchesKept || len(b) < int(e.count)*sentSize || e.txnFirstOffset < offsetAbsent {
 		return nil, fmt.Errorf("%w: producer %d", ErrCorrupt, e.producerID)
 	}
-	for i := range e.batches[:e.count] {
+	if e.count > 1 {
+		e.earlier = new(earlierBatches)
+	}
+	for i := range e.count {
 		t := sentBatch{
 			lastOffset:  int64(binary.BigEndian.Uint64(b)),
 			timestamp:   int64(binary.BigEndian.Uint64(b[8:])),
 			lastSeq:     int32(binary.BigEndian.Uint32(b[16:])),
 			offsetDelta: int32(binary.BigEndian.Uint32(b[20:])),
 		}
-		if t.offsetDelta < -1 || t.offsetDelta < 0 && i > 0 || t.firstOffset() < 0 || t.lastSeq < batch.NoSequence || i > 0 && t.firstOffset() <= e.batches[i-1].lastOffset {
+		if t.offsetDelta < -1 || t.offsetDelta < 0 && i > 0 || t.firstOffset() < 0 || t.lastSeq < batch.NoSequence || i > 0 && t.firstOffset() <= e.batch(i-1).lastOffset {
 			return nil, fmt.Errorf("%w: producer %d, batch %d", ErrCorrupt, e.producerID, i)
 		}
-		e.batches[i] = t
+		*e.batch(i) = t
 		b = b[sentSize:]
 	}
 	return b, nil

@@ -5,32 +5,53 @@ import "millrace/engine/batch"
 // Forgotten bounds the batches of producers that a log has forgotten although they may still retry. The log could not recognize such
 // a batch as a duplicate, so it must refuse it. The zero value has no batch.
 type Forgotten struct {
+	// A crowd has high ids and low sequences, and a service has the opposite. One bound for both would cover nearly every batch.
+	first, later bound // batches that begin with sequence 0, and the others
+}
+
+// bound has the highest values of some batches.
+type bound struct {
 	any           bool
-	id, timestamp int64 // the highest ones
+	sequence      int32 // of their first records
+	id, timestamp int64
 	seenMillis    int64 // when Expire first saw the last change; 0: not yet
 }
 
+func (f *Forgotten) of(sequence int32) *bound {
+	if sequence == 0 {
+		return &f.first
+	}
+	return &f.later
+}
+
 func (f *Forgotten) add(e *entry) {
-	for i := range e.batches[:e.count] {
-		*f = Forgotten{any: true, id: max(f.id, e.producerID), timestamp: max(f.timestamp, e.batches[i].timestamp)}
+	for i := range e.count {
+		sent := e.batch(i)
+		sequence := sent.firstSeq()
+		b := f.of(sequence)
+		*b = bound{any: true, sequence: max(b.sequence, sequence), id: max(b.id, e.producerID), timestamp: max(b.timestamp, sent.timestamp)}
 	}
 }
 
 // Any reports whether f has a batch.
-func (f *Forgotten) Any() bool { return f.any }
+func (f *Forgotten) Any() bool { return f.first.any || f.later.any }
 
-// MayHave reports whether a batch of an unknown producer may repeat a forgotten one. A retry keeps its timestamp, unless the broker sets that.
+// MayHave reports whether a batch of an unknown producer may repeat a forgotten one. A retry keeps its sequence, and also its
+// timestamp, unless the broker sets that.
 func (f *Forgotten) MayHave(h *batch.Header) bool {
-	return f.any && h.ProducerID <= f.id && (h.MaxTimestamp <= f.timestamp || h.LogAppendTime())
+	b := f.of(h.BaseSequence)
+	return b.any && h.ProducerID <= b.id && h.BaseSequence <= b.sequence && (h.MaxTimestamp <= b.timestamp || h.LogAppendTime())
 }
 
-// Expire empties f once it has not changed for retryMillis.
+// Expire empties the bounds of f that have not changed for retryMillis.
 func (f *Forgotten) Expire(nowMillis, retryMillis int64) {
-	if f.seenMillis == 0 || f.seenMillis > nowMillis {
-		f.seenMillis = nowMillis
-	}
-	if nowMillis-f.seenMillis >= retryMillis {
-		*f = Forgotten{}
+	for _, b := range []*bound{&f.first, &f.later} {
+		if b.seenMillis == 0 || b.seenMillis > nowMillis {
+			b.seenMillis = nowMillis
+		}
+		if nowMillis-b.seenMillis >= retryMillis {
+			*b = bound{}
+		}
 	}
 }
 

@@ -12,8 +12,16 @@ import (
 
 // add adds an entry as the newest.
 func (s *State) add(e *entry) {
-	s.entries[e.producerID] = e
+	s.put(e)
 	s.link(e)
+}
+
+// put adds an entry without linking it.
+func (s *State) put(e *entry) {
+	s.entries[e.producerID] = e
+	if e.earlier != nil {
+		s.extended++
+	}
 }
 
 func (s *State) link(e *entry) {
@@ -51,6 +59,9 @@ func (s *State) renew(e *entry) {
 func (s *State) forget(e *entry) {
 	s.unlink(e)
 	delete(s.entries, e.producerID)
+	if e.earlier != nil {
+		s.extended--
+	}
 	if s.removed++; s.removed > 64+4*len(s.entries) { // a map never gives its memory back
 		entries := make(map[int64]*entry, len(s.entries))
 		maps.Copy(entries, s.entries)

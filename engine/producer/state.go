@@ -31,20 +31,41 @@ type State struct {
 	held           heldTxns   // transactions that hold the last stable offset back
 	ended          []endedTxn // markers that are not settled, in the order of the log
 	removed        int        // entries that were deleted since the map was made
+	extended       int        // entries that have room for earlier batches
 }
 
-// entry is the state of one producer.
+// entry is the state of one producer. It fills a size class of 96 bytes, and so do its earlier batches.
 type entry struct {
 	producerID       int64
-	lastTimestamp    int64                  // of the newest batch or marker
-	seenMillis       int64                  // when Expire first saw the entry after its last change; 0: not yet
-	txnFirstOffset   int64                  // -1: no open transaction
-	txnStart         int64                  // how the coordinator names the open transaction, or the newest that has ended in epoch; 0: unknown. In memory only
-	coordinatorEpoch int32                  // of the newest marker, -1: none
-	epoch            int16                  // noEpoch: only a marker was seen
-	count            uint8                  // of batches
-	batches          [batchesKept]sentBatch // oldest first; all have this epoch
+	lastTimestamp    int64           // of the newest batch or marker
+	seenMillis       int64           // when Expire first saw the entry after its last change; 0: not yet
+	txnFirstOffset   int64           // -1: no open transaction
+	txnStart         int64           // how the coordinator names the open transaction, or the newest that has ended in epoch; 0: unknown. In memory only
+	coordinatorEpoch int32           // of the newest marker, -1: none
+	epoch            int16           // noEpoch: only a marker was seen
+	count            uint8           // of batches
+	last             sentBatch       // the newest batch; all have this epoch
+	earlier          *earlierBatches // nil until the second batch, because most producers of a crowd send only one
 	older, newer     *entry
+}
+
+// earlierBatches are a producer's batches before the newest, oldest first.
+type earlierBatches [batchesKept - 1]sentBatch
+
+// batch returns one of the count batches. The oldest has index 0.
+func (e *entry) batch(i uint8) *sentBatch {
+	if i == e.count-1 {
+		return &e.last
+	}
+	return &e.earlier[i]
+}
+
+// extend gives an entry of s room for earlier batches.
+func (s *State) extend(e *entry) {
+	if e.earlier == nil {
+		e.earlier = new(earlierBatches)
+		s.extended++
+	}
 }
 
 // sentBatch is one batch of a producer.
@@ -64,7 +85,7 @@ func (e *entry) lastSeq() int32 {
 	if e.count == 0 {
 		return batch.NoSequence
 	}
-	return e.batches[e.count-1].lastSeq
+	return e.last.lastSeq
 }
 
 // Verdict is the result of Check.
@@ -122,8 +143,8 @@ func (e *entry) find(h *batch.Header) *sentBatch {
 		return nil
 	}
 	lastSeq := h.LastSequence()
-	for i := range e.batches[:e.count] {
-		if b := &e.batches[i]; b.lastSeq == lastSeq && b.firstSeq() == h.BaseSequence {
+	for i := range e.count {
+		if b := e.batch(i); b.lastSeq == lastSeq && b.firstSeq() == h.BaseSequence {
 			return b
 		}
 	}
@@ -158,10 +179,14 @@ func (s *State) Apply(h batch.Header) {
 	e := s.entry(h.ProducerID)
 	e.begin(h.ProducerEpoch)
 	if e.count == batchesKept {
-		copy(e.batches[:], e.batches[1:])
+		copy(e.earlier[:], e.earlier[1:])
 		e.count--
 	}
-	e.batches[e.count] = sentBatch{
+	if e.count > 0 {
+		s.extend(e)
+		e.earlier[e.count-1] = e.last
+	}
+	e.last = sentBatch{
 		lastOffset:  h.LastOffset(),
 		timestamp:   h.MaxTimestamp,
 		lastSeq:     h.LastSequence(),
@@ -228,19 +253,19 @@ func (e *entry) begin(epoch int16) {
 func (s *State) TruncateTo(end int64) {
 	s.restore(end)
 	for _, e := range s.entries {
-		n := int(e.count)
-		for n > 0 && e.batches[n-1].lastOffset >= end {
+		n := e.count
+		for n > 0 && e.batch(n-1).lastOffset >= end {
 			n--
 		}
-		if n == int(e.count) {
+		switch n {
+		case e.count:
 			continue
+		case 0:
+			e.last, e.count = e.batch(0).placeBefore(end), 1
+		default:
+			e.last, e.count = *e.batch(n - 1), n
 		}
-		if n == 0 {
-			e.batches[0] = e.batches[0].placeBefore(end)
-			n = 1
-		}
-		e.count = uint8(n)
-		e.lastTimestamp = e.batches[n-1].timestamp
+		e.lastTimestamp = e.last.timestamp
 	}
 	s.held.cut(end, func(firstOffset, producerID int64) {
 		if e := s.entries[producerID]; e != nil && e.txnFirstOffset == firstOffset {
@@ -287,7 +312,7 @@ func (e *entry) lastOffset() int64 {
 	if e.count == 0 {
 		return -1
 	}
-	return e.batches[e.count-1].lastOffset
+	return e.last.lastOffset
 }
 
 // Knows reports whether the state has the producer.
@@ -295,6 +320,9 @@ func (s *State) Knows(producerID int64) bool { return s.entries[producerID] != n
 
 // Len is the number of producers.
 func (s *State) Len() int { return len(s.entries) }
+
+// Extended is the number of producers that take more memory, because they have sent several batches.
+func (s *State) Extended() int { return s.extended }
 
 // Entry is one producer as DescribeProducers shows it.
 type Entry struct {
@@ -330,6 +358,9 @@ func (s *State) Clone() *State {
 	c := &State{entries: make(map[int64]*entry, len(s.entries)), held: s.held.clone(), ended: slices.Clone(s.ended)}
 	for e := s.oldest; e != nil; e = e.newer {
 		copied := *e
+		if e.earlier != nil {
+			copied.earlier = new(*e.earlier)
+		}
 		c.add(&copied)
 	}
 	return c

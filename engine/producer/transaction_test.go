@@ -308,7 +308,7 @@ func TestCutUndoesTransactions(t *testing.T) {
 
 func encodeEnded(s *State) (b []byte) {
 	for i := range s.ended {
-		b = s.ended[i].before.appendTo(append(b, byte(s.ended[i].marker)))
+		b = s.ended[i].appendTo(append(b, byte(s.ended[i].marker)))
 	}
 	return b
 }

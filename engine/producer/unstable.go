@@ -148,8 +148,18 @@ func (x *heldTxns) clone() heldTxns {
 
 // endedTxn is a marker that is not settled, with the producer's state from before.
 type endedTxn struct {
-	marker int64 // its offset
-	before entry // isBlank: the log did not have the producer
+	marker  int64          // its offset
+	before  entry          // isBlank: the log did not have the producer
+	earlier earlierBatches // of before, which has no pointers, so that a marker allocates nothing
+}
+
+// keep copies the producer's state.
+func (t *endedTxn) keep(e *entry) {
+	t.before = *e
+	t.before.earlier, t.before.older, t.before.newer = nil, nil, nil
+	if e.earlier != nil {
+		t.earlier = *e.earlier
+	}
 }
 
 // blankEntry is the state of an unknown producer.
@@ -165,8 +175,7 @@ func (e *entry) isBlank() bool {
 func (s *State) remember(marker, producerID int64, e *entry) {
 	t := endedTxn{marker: marker, before: blankEntry(producerID)}
 	if e != nil {
-		t.before = *e
-		t.before.older, t.before.newer = nil, nil
+		t.keep(e)
 	}
 	s.ended = append(s.ended, t)
 }
@@ -244,9 +253,13 @@ func (s *State) restore(end int64) {
 			e = &entry{producerID: b.producerID}
 			s.add(e)
 		}
-		older, newer := e.older, e.newer
+		earlier, older, newer := e.earlier, e.older, e.newer
 		*e = *b
-		e.older, e.newer = older, newer
+		e.earlier, e.older, e.newer = earlier, older, newer
+		if e.count > 1 {
+			s.extend(e)
+			*e.earlier = s.ended[n-1].earlier
+		}
 		if e.txnFirstOffset >= 0 {
 			s.held.set(e.txnFirstOffset, e.producerID, txnOpen)
 		}
