@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -128,7 +129,7 @@ func (d *download) get(ctx context.Context, path, what string) (s source, err er
 	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(sourceMax-d.bytes+1)))
 	switch d.bytes += len(body); {
 	case resp.StatusCode != http.StatusOK:
-		return s, refusal(resp.StatusCode, what)
+		return s, refusal(resp.StatusCode, body, what)
 	case err != nil:
 		return s, unreachable(err)
 	case d.bytes > sourceMax:
@@ -147,12 +148,17 @@ func unreachable(err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err
 	}
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		err = fmt.Errorf("%w; check %sssl.truststore.location in the file of --%s", err, settingPrefix, configFlag)
+	}
 	return unavailable{fmt.Errorf("the schema registry cannot be reached: %w", err)}
 }
 
-func refusal(status int, what string) error {
+func refusal(status int, body []byte, what string) error {
 	err := fmt.Errorf("the schema registry responds with %d %s", status, http.StatusText(status))
 	switch {
+	case status == http.StatusNotFound && !isMissingInRegistry(body):
+		return fmt.Errorf("the schema registry has no %s, or its address has the wrong port or path", what)
 	case status == http.StatusNotFound:
 		return fmt.Errorf("the schema registry has no %s", what)
 	case status == http.StatusUnauthorized:
@@ -163,4 +169,13 @@ func refusal(status int, what string) error {
 		return unavailable{err}
 	}
 	return err
+}
+
+// isMissingInRegistry reports whether the body of a 404 response has one of the API's codes for a missing subject, version or
+// schema, which begin at 40401. The response to a path that a server does not know has none.
+func isMissingInRegistry(body []byte) bool {
+	var failure struct {
+		Code int `json:"error_code"`
+	}
+	return json.Unmarshal(body, &failure) == nil && failure.Code/100 == http.StatusNotFound
 }

@@ -80,6 +80,20 @@ func TestUnknownIdsCostFewRequests(t *testing.T) {
 	}
 }
 
+func TestAWrongPathIsToldFromAnUnknownId(t *testing.T) {
+	for body, wrongPath := range map[string]bool{
+		`{"error_code":40403,"message":"Schema not found"}`: false,
+		`{"error_code":404,"message":"HTTP 404 Not Found"}`: true,
+		`"Not Found"`: true,
+		"<html>":      true,
+	} {
+		r := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, body, http.StatusNotFound) }))
+		if got := wantValue(t, r, framed(1, ""), "!has no schema with this id"); strings.Contains(got.Reason, "address") != wrongPath {
+			t.Errorf("%s: %s", body, got.Reason)
+		}
+	}
+}
+
 func TestTheCacheIsBounded(t *testing.T) {
 	padding := ""
 	r := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -146,6 +160,7 @@ func TestCredentialsAndCA(t *testing.T) {
 		trust + "bearer.auth.token=secret":                          "1",
 		trust + "basic.auth.user.info=alice:secret2":                "!401 Unauthorized",
 		"basic.auth.user.info=alice:secret":                         "!unknown authority",
+		"ssl.ca.location=" + ca:                                     "!check schema.registry.ssl.truststore.location",
 	} {
 		r := must.Get((&Options{configFile: file(address + settings)}).Open(config.Sources{}))
 		if got := wantValue(t, r, framed(1, "\x02"), want); strings.Contains(got.Reason, "secret") {
