@@ -95,6 +95,8 @@ func TestAWrongCommandLineNamesTheRightOne(t *testing.T) {
 		"consume a -c 1":                         "did you mean --max?",
 		"consume -t a":                           "TOPIC is an argument",
 		"consume -r a":                           "may be a pattern",
+		"consume a -r http://h":                  "--schema-registry",
+		"consume a -s avro":                      "did you mean --schema-registry?",
 		"produce a -K :":                         "did you mean --key-separator?",
 		"produce a -z lz4":                       "did you mean --compression?",
 		"topic create a -c x=y":                  "did you mean --config?",

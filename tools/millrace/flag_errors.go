@@ -22,7 +22,7 @@ var otherFlags = map[string][]string{
 
 	"--offset": {"from", "before", "to"}, "--num": {"max"}, "--max-messages": {"max"}, "-c": {"config", "max"}, "-G": {"group"}, "-J": {"json"},
 	"--isolation-level": {"read-committed"}, "--format": {"json"}, "-K": {"key-separator", "format"}, "-D": {"delimiter", "format"},
-	"-z": {"compression"}, "--compression-codec": {"compression"}, "-Z": {"tombstones"},
+	"-z": {"compression"}, "--compression-codec": {"compression"}, "-Z": {"tombstones"}, "-s": {"schema-registry"},
 
 	"-t": {"topic", "topics"}, "--topics": {"topic"}, "--topic-config": {"config"}, "--replicas": {"replication-factor"}, "--all-groups": {"all"},
 	"--to-earliest": {"to"}, "--to-latest": {"to"}, "--to-offset": {"to"}, "--to-datetime": {"to"}, "--shift-by": {"to"}, "--by-duration": {"to"},
@@ -71,7 +71,11 @@ func flagHint(cmd *cobra.Command, flag string) string {
 		return "; " + argument + " is an argument: " + cmd.UseLine()
 	}
 	if (flag == "-r" || flag == "--regex" || flag == "--include") && strings.Contains(cmd.Long, patternsHelp) {
-		return "; TOPIC may be a pattern with * and ?, such as 'orders-*'"
+		hint := "; TOPIC may be a pattern with * and ?, such as 'orders-*'"
+		if flag == "-r" && cmd.Flags().Lookup("schema-registry") != nil { // kcat's -r is the registry, and rpk's a regular expression
+			hint += ", and --schema-registry takes the address of a registry"
+		}
+		return hint
 	}
 	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })

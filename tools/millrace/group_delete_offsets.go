@@ -46,7 +46,7 @@ func deleteOffsets(ctx context.Context, admin *kadm.Client, w io.Writer, group s
 	}
 	set, err := selectOffsets(committed, selected, share)
 	if err != nil {
-		return fmt.Errorf("%s: %w; nothing was deleted", group, err)
+		return fmt.Errorf("%s: nothing was deleted: %w", group, err)
 	}
 	results, err := requestOffsetDeletion(ctx, admin, group, set, share)
 	if errors.Is(err, kerr.NonEmptyGroup) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -116,6 +117,8 @@ func (p *producer) prepare(cmd *cobra.Command, args []string) (records []string,
 		return nil, usagef("write either records or --file, once for each file")
 	case p.delimiter != "" && len(args)+len(p.files) > 0:
 		return nil, usagef("--delimiter splits the standard input: leave the records and --file out")
+	case slices.Contains(p.files[slices.Index(p.files, "-")+1:], "-"):
+		return nil, usagef("--file - is given more than once, but the input can be read only once")
 	case len(p.files) > 0:
 		if records, err = readRecordFiles(cmd.Context(), p.files, cmd.InOrStdin()); err != nil {
 			return nil, err

@@ -27,7 +27,7 @@ func TestProduceWritesWholeFilesAndOtherDelimiters(t *testing.T) {
 			t.Errorf("%s: %q", c.args, notices)
 		}
 	}
-	for _, args := range []string{"x --file " + file, "--file " + file + ".missing", "x --delimiter ;", `--delimiter \q`, "--json --file -"} {
+	for _, args := range []string{"x --file " + file, "--file " + file + ".missing", "x --delimiter ;", `--delimiter \q`, "--json --file -", "--file - --file -"} {
 		if _, _, err := s.try("", strings.Fields("produce a "+args)...); !isUsage(err) {
 			t.Errorf("%s: %v", args, err)
 		}
