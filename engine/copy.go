@@ -54,10 +54,14 @@ func (l *Log) ReadCopy(offset, upTo int64, maxBytes int) ([]byte, error) {
 // It does not wait for room, which on a full disk may come only when the caller goes on and drops logs.
 func (l *Log) AppendCopy(b []byte) error {
 	for len(b) > 0 {
-		n, err := batch.PeekSize(b)
+		h, err := batch.ParseHeader(b)
 		if err != nil {
 			return err
 		}
+		n := h.Size()
+		l.mu.Lock()
+		l.arrived.copies(h.NextOffset(), l.e.now())
+		l.mu.Unlock()
 		release, err := l.Stage(b[:n])
 		if err != nil {
 			return err

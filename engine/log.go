@@ -48,14 +48,14 @@ type Log struct {
 	tail          tailIndex
 	ops           []logOp // records other than batches that the stable state does not have yet, in order
 	unmoved       int64   // bytes of batches in the ring that are in no segment yet
-	waiting       int64   // since when there are such batches, unix milliseconds
-	segmentEnd    int64   // size of the active segment after the last move
-	dirtyLSN      uint64  // LSN of the oldest record that no durable checkpoint covers; 0: none
-	nextDirty     uint64  // dirtyLSN once the checkpoint that is being written is durable
-	inSnap        bool    // a checkpoint with this log is being written
-	oldestRemoved uint64  // LSN of the oldest unmoved batch that the current op has removed from the ring; 0: none
-	dropLSN       uint64  // of the Drop record
-	lastSlab      *slab   // guarded by Shard.mu
+	arrived       arrivals
+	segmentEnd    int64  // size of the active segment after the last move
+	dirtyLSN      uint64 // LSN of the oldest record that no durable checkpoint covers; 0: none
+	nextDirty     uint64 // dirtyLSN once the checkpoint that is being written is durable
+	inSnap        bool   // a checkpoint with this log is being written
+	oldestRemoved uint64 // LSN of the oldest unmoved batch that the current op has removed from the ring; 0: none
+	dropLSN       uint64 // of the Drop record
+	lastSlab      *slab  // guarded by Shard.mu
 
 	// endMu guards moves of the ends against a concurrent truncation, and durableFrom.
 	endMu  sync.Mutex

@@ -179,7 +179,7 @@ func (l *Log) flushedAtOnce(h *batch.Header) *waiter {
 // waits counts a batch of n bytes that is in the ring and in no segment yet. mu must be held.
 func (l *Log) waits(n int) {
 	if l.unmoved == 0 {
-		l.waiting = l.e.now().UnixMilli()
+		l.arrived.waiting = l.e.now().UnixMilli()
 	}
 	l.unmoved += int64(n)
 }
@@ -224,6 +224,9 @@ func (l *Log) appendAt(start int64, batches []byte, hw int64, noKick bool) error
 		return err
 	}
 	l.setLeads(false)
+	if hw > start { // the others have committed these batches without this replica
+		l.arrived.copies(hw, l.e.now())
+	}
 	if hw > l.highWater.Load() {
 		l.highWater.Store(hw)
 	}

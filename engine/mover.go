@@ -18,6 +18,7 @@ type mover struct {
 
 	// The run that is being written.
 	entries []tailEntry
+	arrived arrivals
 	batches []segments.Batch
 }
 
@@ -75,7 +76,7 @@ func (m *mover) moveSome(l *Log, durable uint64) (bool, error) {
 		op = &o
 	}
 	opsReady := op != nil && op.lsn <= durable && l.removalsDurable(durable)
-	m.entries = m.entries[:0]
+	m.entries, m.arrived = m.entries[:0], l.arrived
 	bytes, limit := 0, m.runBytes(l)
 	for i := range unmoved {
 		e := &unmoved[i]
@@ -88,7 +89,7 @@ func (m *mover) moveSome(l *Log, durable uint64) (bool, error) {
 	l.mu.Unlock()
 	switch {
 	case len(m.entries) > 0:
-		return true, m.writeRun(l)
+		return true, m.writeRun(l, durable)
 	case op != nil && opsReady && (len(unmoved) == 0 || unmoved[0].seq > op.seq):
 		return true, m.applyOp(l, op)
 	}
@@ -114,30 +115,37 @@ func (l *Log) removalsDurable(durable uint64) bool {
 }
 
 // writeRun writes the collected batches behind the log's segments, and releases their slabs.
-func (m *mover) writeRun(l *Log) error {
+func (m *mover) writeRun(l *Log, durable uint64) error {
 	m.batches = m.s.kept.places(m.batches[:0], l, m.entries)
 	defer clear(m.batches)
+	for i := range m.batches {
+		b := &m.batches[i]
+		if b.Arrived = m.arrived.waiting; b.Pins == nil { // an opening takes the age of kept files from their segments
+			b.Arrived = m.arrived.of(&m.entries[i])
+		}
+	}
 	cfg := l.config()
 	limits := segments.Limits{SegmentBytes: cfg.SegmentBytes, SegmentMillis: cfg.SegmentMillis, StubsFrom: m.s.kept.stubsFrom(cfg)}
 	n, end, err := m.out.Append(l.stable, m.batches, limits)
 	if n > 0 {
 		l.settleStable()
 		l.fitStableProducers()
-		m.release(l, m.entries[:n], end)
+		m.release(l, m.entries[:n], end, durable)
 	}
 	return err
 }
 
-// release notes that the oldest unmoved batches of a log are in a segment, which ends at segmentEnd.
-func (m *mover) release(l *Log, moved []tailEntry, segmentEnd int64) {
+// release notes that the oldest unmoved batches of a log are in a segment, which ends at segmentEnd. The move takes all commits
+// up to LSN durable.
+func (m *mover) release(l *Log, moved []tailEntry, segmentEnd int64, durable uint64) {
 	l.mu.Lock()
 	l.tail.moved += len(moved)
 	l.segmentEnd = segmentEnd
 	for i := range moved {
 		l.unmoved -= int64(moved[i].size)
 	}
-	if l.unmoved > 0 {
-		l.waiting = m.s.e.now().UnixMilli() // approximately: they were appended while these were written
+	if rest := l.tail.unmoved(); len(rest) > 0 && rest[0].lsn > durable {
+		l.arrived.waiting = m.s.e.now().UnixMilli() // approximately: they were appended during the move
 	}
 	l.mu.Unlock()
 	clean := false

@@ -300,6 +300,7 @@ func (r *recovery) pushBatch(l *Log, c *format.Commit, row *format.Row, h *batch
 	e := tailEntry{base: h.BaseOffset, seq: row.Seq, lsn: c.Head.LSN, slab: b, pos: uint32(at), size: uint32(size)}
 	l.tail.push(e)
 	l.waits(size)
+	l.arrived.inheritedEnd = l.end
 	l.touched(e.oldest())
 	l.applyToHead(b.mem[at:at+size], h)
 }

@@ -178,11 +178,14 @@ func (l *Log) retainedFrom(now int64, cfg *LogConfig, from, upTo int64) int64 {
 func (l *Log) sealExpired(now int64, cfg *LogConfig) error {
 	st := l.stable
 	g := st.Active()
-	due := g.Bytes > 0 && (cfg.expired(&g, g.Created, now) || segments.Passed(now, g.Created) >= cfg.SegmentMillis)
 	l.mu.Lock()
-	since := l.waiting
+	due := g.Bytes > 0 && (cfg.expired(&g, g.Created, now) || l.arrived.hasAged(now, g.Created, cfg.SegmentMillis))
+	since, unmoved := now, l.tail.unmoved()
+	if len(unmoved) > 0 {
+		since = l.arrived.of(&unmoved[0])
+	}
 	tooMuch := l.unmoved > 0 && g.Bytes+l.unmoved > cfg.SegmentBytes
-	tooOld := l.unmoved > 0 && (segments.Passed(now, since) >= cfg.SegmentMillis || l.ringExpired(now, cfg))
+	tooOld := l.unmoved > 0 && (l.arrived.hasAged(now, since, cfg.SegmentMillis) || l.ringExpired(now, cfg))
 	l.mu.Unlock()
 	if !due && !tooMuch && !tooOld {
 		return nil
@@ -202,7 +205,6 @@ func (l *Log) sealExpired(now int64, cfg *LogConfig) error {
 		err = m.moveLocked(l)
 	}
 	if err == nil && tooOld {
-		st.ActiveSince(since)
 		err = m.out.Seal(l.stable)
 	}
 	l.stable.SetCheckpointDue()
@@ -218,9 +220,9 @@ func (l *Log) ringExpired(now int64, cfg *LogConfig) bool {
 		return cfg.RetentionBytes == 0
 	}
 	for _, e := range slices.Backward(l.tail.unmoved()) {
-		newest := cfg.ageFrom(now, batch.PeekMaxTimestamp(e.slab.mem[e.pos:e.pos+e.size]), l.waiting)
+		newest := cfg.ageFrom(now, batch.PeekMaxTimestamp(e.slab.mem[e.pos:e.pos+e.size]), l.arrived.waiting)
 		if newest < 0 {
-			newest = l.waiting
+			newest = l.arrived.waiting
 		}
 		if now-newest <= cfg.RetentionMillis {
 			return false

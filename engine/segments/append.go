@@ -1,6 +1,7 @@
 package segments
 
 import (
+	"cmp"
 	"fmt"
 
 	"millrace/engine/batch"
@@ -15,6 +16,8 @@ type Batch struct {
 	Bytes []byte
 	Seq   uint64 // its number among the log's records
 	LSN   uint64 // of its commit
+	// Arrived is when it was first appended, in Unix milliseconds. 0 stands for now.
+	Arrived int64
 	// Kept is where it lies in a kept file, and Pins belong to that file. Both are zero if it must be copied.
 	Kept format.KeptPlace
 	Pins *Pins
@@ -106,13 +109,14 @@ func (a *Appender) place(b *Batch, limits *Limits) error {
 	if b.Pins != nil && !a.takesStubs(b.Pins, limits.StubsFrom) {
 		b.Pins = nil
 	}
-	if a.seg != nil && (a.mustRoll(limits, &h) || a.leavesPins(b)) {
+	arrived := cmp.Or(b.Arrived, a.now)
+	if a.seg != nil && (a.mustRoll(limits, &h, arrived) || a.leavesPins(b)) {
 		if err := a.seal(); err != nil {
 			return err
 		}
 	}
 	if a.seg == nil {
-		a.newSegment(h.BaseOffset)
+		a.newSegment(h.BaseOffset, arrived)
 	}
 	a.placed = append(a.placed, placedBatch{Batch: b, h: h, pos: a.pos})
 	if b.Pins != nil {
@@ -153,7 +157,7 @@ func (a *Appender) closeFile() {
 
 // mustRoll reports whether the batch begins a new segment. segment.ms counts in the time of the records, so that retention can
 // delete the weeks of an import one by one. It counts in the broker's time too, so that a log with few records is compacted.
-func (a *Appender) mustRoll(limits *Limits, h *batch.Header) bool {
+func (a *Appender) mustRoll(limits *Limits, h *batch.Header, arrived int64) bool {
 	if a.pos == 0 {
 		return false
 	}
@@ -163,7 +167,7 @@ func (a *Appender) mustRoll(limits *Limits, h *batch.Header) bool {
 	first := a.firstTime()
 	return a.kept.RecordBytes(a.pos)+int64(h.Size()) > limits.SegmentBytes ||
 		first >= 0 && h.MaxTimestamp-first > limits.SegmentMillis ||
-		Passed(a.now, a.seg.created) >= limits.SegmentMillis ||
+		max(arrived-a.seg.created, a.seg.created-a.now) >= limits.SegmentMillis || // see Passed
 		h.LastOffset()-a.seg.base >= 1<<31
 }
 
@@ -179,9 +183,9 @@ func (a *Appender) firstTime() int64 {
 	return -1
 }
 
-func (a *Appender) newSegment(base int64) {
+func (a *Appender) newSegment(base, created int64) {
 	l := a.l
-	a.seg = l.newSegment(base, a.now, l.NextGeneration())
+	a.seg = l.newSegment(base, created, l.NextGeneration())
 	a.rewind()
 	l.mu.Lock()
 	l.segments = append(l.segments, a.seg)

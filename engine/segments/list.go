@@ -225,6 +225,8 @@ func (l *List) Damaged() bool { return l.Quarantine != "" || len(l.Incomplete())
 func (l *List) HasObsolete() bool { return len(l.obsolete) > 0 }
 
 // ActiveSince notes that the first batch of the active segment was appended at t, if the segment is newer. The write lock must be held.
+//
+// Deprecated: Batch.Arrived gives a segment its age.
 func (l *List) ActiveSince(t int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,0 +1,46 @@
+package engine
+
+import (
+	"time"
+
+	"millrace/engine/batch"
+	"millrace/engine/segments"
+)
+
+// segment.ms and max.compaction.lag.ms count from the arrival of a segment's first batch. The log knows that time only for batches that
+// this process took as they were produced. For those that recovery has replayed, or that were copied from another replica or directory
+// later, the records' timestamps stand in for it, as they always do in Kafka.
+
+// A copy counts as ended after 1/copyPauseParts of a segment's greatest age without a batch, or after copyPauseMax.
+const (
+	copyPauseParts = 8
+	copyPauseMax   = 5 * time.Minute
+)
+
+// arrivals is what a log knows about the age of the batches in its ring. Log.mu guards it.
+type arrivals struct {
+	waiting      int64 // since when there are batches that no segment has, unix milliseconds
+	inheritedEnd int64 // batches below this offset had arrived elsewhere, or in an earlier process
+	copiedAt     int64 // when the newest of those came from another log, unix milliseconds
+}
+
+// of returns when a batch that no segment has was first appended, at the latest.
+func (a *arrivals) of(e *tailEntry) int64 {
+	if e.base < a.inheritedEnd {
+		if t := batch.PeekMaxTimestamp(e.slab.mem[e.pos : e.pos+e.size]); t > 0 {
+			return min(t, a.waiting)
+		}
+	}
+	return a.waiting
+}
+
+// copies notes that the batches below end have been in another log for some time.
+func (a *arrivals) copies(end int64, now time.Time) {
+	a.inheritedEnd, a.copiedAt = end, now.UnixMilli()
+}
+
+// hasAged reports whether a segment that began at since has reached an age. It is false during a copy of old records, which would
+// otherwise get a segment at every look.
+func (a *arrivals) hasAged(now, since, millis int64) bool {
+	return segments.Passed(now, since) >= millis && segments.Passed(now, a.copiedAt) >= min(millis/copyPauseParts, copyPauseMax.Milliseconds())
+}
