@@ -141,7 +141,7 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.wal.erase.ms", Type: Long, Default: "864000000", Valid: between(10_000, 100*365*24*3600*1000),
-		Doc: "Longest life of a kept WAL file, and so the longest time for which a deleted record stays on the disk there. Records that are retained for more than 13/16 of it are copied into their segments.",
+		Doc: "Longest time for which a running broker has a deleted record in its WAL files and checkpoints. After 13/16 of it, the broker overwrites old WAL files, and copies the records of kept files into their segments.",
 	},
 }
 
