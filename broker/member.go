@@ -43,6 +43,8 @@ func (b *Broker) report() membership.Report {
 		if r.Faults.Damage = b.healer.Report(); r.Faults.Damage == nil && r.Faults.DamagedPartitions > 0 {
 			r.Faults.Damage = new(membership.DamageReport) // it was healed just now; nil would stand for an older version
 		}
+		due := b.dirs.Stats().Compaction
+		r.Faults.Compaction = membership.CompactionBacklog{LackingRoom: due.LackingRoom, Delay: membership.Milliseconds(due.Delay.Milliseconds())}
 		r.MirrorProblems = b.mirrors.Problems()
 	}
 	return r

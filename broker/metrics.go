@@ -171,6 +171,8 @@ func (b *Broker) writeEngineMetrics(w io.Writer) {
 	writeMetric(w, "wal_disk_free_bytes", b.dirs.Home().WALFreeBytes(), "Free space of the WAL's file system. It differs from disk_free_bytes only with --wal-dir on a separate disk.")
 	writeMetric(w, "disk_full", oneIf(st.DiskFull), "1 while producers are refused for lack of disk space.")
 	writeMetric(w, "disk_failed", oneIf(st.Failed), "1 after a write or flush has failed; the process ends.")
+	writeMetric(w, "compaction_waiting_partitions", st.Compaction.LackingRoom, "Partitions whose compaction waits for disk space.")
+	writeMetric(w, "compaction_delay_seconds", int64(st.Compaction.Delay.Seconds()), "Longest time for which a partition has been due for compaction.")
 	b.healer.WriteMetrics(w)
 	for _, c := range shardMetrics {
 		writeType(w, "shard_"+c.name, c.help)

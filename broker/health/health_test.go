@@ -50,9 +50,12 @@ func TestProblems(t *testing.T) {
 			},
 			[]string{"there is no controller", "node 1 reaches no other node", "1 of 3 voters", "start the missing", "node 2 cannot be reached", "node 3 cannot be reached"},
 		},
-		"election":    {func(s *membership.ClusterStatus) { s.Controller = -1 }, []string{"there is no controller"}},
-		"transaction": {func(s *membership.ClusterStatus) { s.Nodes[1].HangingTransactions = 4 }, []string{"4 transaction(s) hang in partitions that node 2 leads"}},
-		"damage":      {func(s *membership.ClusterStatus) { s.Nodes[1].DamagedPartitions = 1 }, []string{"1 partition(s) on node 2 have damaged records"}},
+		"election":                {func(s *membership.ClusterStatus) { s.Controller = -1 }, []string{"there is no controller"}},
+		"transaction":             {func(s *membership.ClusterStatus) { s.Nodes[1].HangingTransactions = 4 }, []string{"4 transaction(s) hang in partitions that node 2 leads"}},
+		"compaction without room": {func(s *membership.ClusterStatus) { s.Nodes[1].Compaction.LackingRoom = 2 }, []string{"compaction of 2 partition(s) on node 2 waits"}},
+		"compaction under way":    {func(s *membership.ClusterStatus) { s.Nodes[1].Compaction.Delay = 600_000 }, nil},
+		"late compaction":         {func(s *membership.ClusterStatus) { s.Nodes[1].Compaction.Delay = 7_200_000 }, []string{"compaction on node 2 is 2h0m0s behind"}},
+		"damage":                  {func(s *membership.ClusterStatus) { s.Nodes[1].DamagedPartitions = 1 }, []string{"1 partition(s) on node 2 have damaged records"}},
 	} {
 		s := healthy()
 		c.change(s)

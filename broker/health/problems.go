@@ -39,6 +39,7 @@ var checks = []func(*report){
 	damagedRecords,
 	damagedObjects,
 	hangingTransactions,
+	lateCompaction,
 	stoppedTier,
 	tierBacklog,
 	slowDisks,

@@ -24,8 +24,18 @@ type Faults struct {
 	Stopped *StoppedReplicas `json:"stopped_replicas,omitempty"`
 	// Comparing is nil unless elected replicas wait for other nodes.
 	Comparing *ComparisonWait `json:"comparing,omitempty"`
+	// Compaction is the zero value while no partition is due, and for a node of an older version.
+	Compaction CompactionBacklog `json:"compaction,omitzero"`
 	// Tier is the zero value while no topic is tiered.
 	Tier TierHealth `json:"tier,omitzero"`
+}
+
+// CompactionBacklog describes the partitions of one node that are due for compaction.
+type CompactionBacklog struct {
+	// LackingRoom is how many of them wait for disk space.
+	LackingRoom int `json:"lacking_room,omitempty"`
+	// Delay is for how long the oldest has been due.
+	Delay Milliseconds `json:"delay_ms"`
 }
 
 // StoppedReplicas are the replicas of one node that serve nothing until it restarts.

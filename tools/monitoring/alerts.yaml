@@ -167,8 +167,16 @@ groups:
         annotations:
           summary: "one in a hundred produce requests to {{ $labels.instance }} takes {{ $value | humanizeDuration }} or longer"
           action: "Look at the flush times of all nodes, and with acks=all at the network between them."
+      - alert: MillraceCompactionBehind
+        expr: millrace_compaction_waiting_partitions > 0 or millrace_compaction_delay_seconds > 3600
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "compaction on {{ $labels.instance }} waits for disk space or falls behind"
+          action: "millrace cluster status says which. Free disk space, or raise log.cleaner.threads."
+      # A lag may consist of deleted records or a transaction marker. Only records that can be read have an age.
       - alert: MillraceGroupStuck
-        expr: count by (job, group, topic) (millrace_group_lag > 0 and changes(millrace_group_committed_offset[15m]) == 0)
+        expr: count by (job, group, topic) (millrace_group_lag > 0 and changes(millrace_group_committed_offset[15m]) == 0 unless on (job, group, topic) millrace_group_lag_seconds < 60)
         for: 15m
         labels: {severity: ticket}
         annotations:

@@ -181,6 +181,15 @@ func TestFlushAlertLooksAtTheWayInUse(t *testing.T) {
 	}
 }
 
+// The lag of a group with nothing to read may be above 0, but its age is 0. An age that is unknown must not silence the alert.
+func TestStuckGroupAlertLooksAtTheAgeOfTheLag(t *testing.T) {
+	alerts, _ := expressions(t)
+	i := slices.IndexFunc(alerts, func(expr string) bool { return strings.Contains(expr, "millrace_group_committed_offset") })
+	if i < 0 || !strings.Contains(alerts[i], "unless on (job, group, topic) millrace_group_lag_seconds <") {
+		t.Errorf("no alert for stuck groups spares those with nothing to read")
+	}
+}
+
 func TestEveryAlertSaysWhatToDo(t *testing.T) {
 	text, err := os.ReadFile("alerts.yaml")
 	if err != nil {
