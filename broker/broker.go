@@ -95,6 +95,7 @@ type Broker struct {
 	fetchMaxBytes int32
 	// fetchWaitingMax limits the partitions of waiting Fetch requests.
 	fetchWaitingMax int64
+	producerMemory  producerMemory
 	threads
 
 	serving   atomic.Bool // the start is complete, and no shutdown or failure has begun
@@ -165,6 +166,7 @@ func (b *Broker) start(ctx context.Context) error {
 	if b.logins, err = listener.OpenLogins(b.workers.Context(), b.listenerOptions(), func() *raft.Image { return b.meta.Image() }, &b.tickers); err != nil {
 		return err
 	}
+	b.producerMemory.open(b.conf, m)
 	if err := b.openDirs(sizes); err != nil {
 		return err
 	}
@@ -239,6 +241,7 @@ func (b *Broker) openMeta(ctx context.Context, sizes config.Sizes) error {
 	}
 	img := b.meta.Image()
 	b.conf.SetDynamic(img)
+	b.producerMemory.follow(b.conf)
 	b.listeners.LimitConnections(b.net, openFilesMax(), connectionsMax)
 	b.acls.Follow(b.conf, img)
 	b.acls.WarnLockedOut(b.conf)
@@ -262,6 +265,7 @@ func (b *Broker) openMeta(ctx context.Context, sizes config.Sizes) error {
 // follow applies a new image. It runs on the metadata's goroutine.
 func (b *Broker) follow(old, img *raft.Image) {
 	b.conf.SetDynamic(img)
+	b.producerMemory.follow(b.conf)
 	b.listeners.LimitConnections(b.net, openFilesMax(), connectionsMax)
 	b.acls.Follow(b.conf, img)
 	b.followSubscriptions(old, img)

@@ -45,6 +45,7 @@ func (b *Broker) report() membership.Report {
 		}
 		due := b.dirs.Stats().Compaction
 		r.Faults.Compaction = membership.CompactionBacklog{LackingRoom: due.LackingRoom, Delay: membership.Milliseconds(due.Delay.Milliseconds())}
+		r.Faults.ProducerShortage = b.producerMemory.shortage()
 		r.MirrorProblems = b.mirrors.Problems()
 	}
 	return r

@@ -173,6 +173,7 @@ func (b *Broker) writeEngineMetrics(w io.Writer) {
 	writeMetric(w, "disk_failed", oneIf(st.Failed), "1 after a write or flush has failed; the process ends.")
 	writeMetric(w, "compaction_waiting_partitions", st.Compaction.LackingRoom, "Partitions whose compaction waits for disk space.")
 	writeMetric(w, "compaction_delay_seconds", int64(st.Compaction.Delay.Seconds()), "Longest time for which a partition has been due for compaction.")
+	b.producerMemory.writeMetrics(w)
 	b.healer.WriteMetrics(w)
 	for _, c := range shardMetrics {
 		writeType(w, "shard_"+c.name, c.help)

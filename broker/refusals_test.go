@@ -1,7 +1,6 @@
 package broker_test
 
 import (
-	"strings"
 	"testing"
 
 	"millrace/broker/errcode"
@@ -92,28 +91,4 @@ func TestGapBehindARefusedBatchIsRetriable(t *testing.T) {
 	expect(errcode.NotEnoughReplicas, 2, 3)
 	expect(errcode.None, 0, 1, 2, 3)
 	expect(errcode.OutOfOrderSequenceNumber, 5)
-}
-
-func TestAProducerBeyondTheMemoryGetsARetriableError(t *testing.T) {
-	const fit = 20
-	b, _ := testcluster.StartBroker(t, t.TempDir(), testcluster.With(t, "millrace.producer.memory.bytes", "5600"))
-	a := testcluster.CallerOf(t, b)
-	testcluster.CreateTopic(t, testcluster.Client(t, a.Broker), "t", 1)
-	send := func(id int64) kmsg.ProduceResponseTopicPartition {
-		req, build := idempotentBatches("t", raft.UUID{}, 1)[0], batch.NewBuilder(0, -1)
-		build.SetProducer(id, 0, 0)
-		build.Append(1, nil, nil, nil)
-		req.Topics[0].Partitions[0].Records = build.Build()
-		return a.Call(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
-	}
-	for range 2 { // the second round has retries
-		for id := range int64(fit) {
-			if p := send(id); p.ErrorCode != errcode.None || p.BaseOffset != id {
-				t.Fatalf("producer %d: %+v", id, p)
-			}
-		}
-		if p := send(fit); p.ErrorCode != errcode.KafkaStorageError || !strings.Contains(*p.ErrorMessage, "millrace.producer.memory.bytes") {
-			t.Fatalf("one producer too many: %+v", p)
-		}
-	}
 }

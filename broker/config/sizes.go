@@ -48,6 +48,11 @@ const (
 // producerBytesMin is the lowest default of the memory for producers.
 const producerBytesMin = 16 << 20
 
+// ProducerMemoryBytes returns the current limit for the state of idempotent and transactional producers.
+func (b *Broker) ProducerMemoryBytes(m Machine) int64 {
+	return cmp.Or(b.long("millrace.producer.memory.bytes"), max(m.MemoryBytes/6, producerBytesMin))
+}
+
 // loopMemoryBytes is the default network memory for each event loop.
 const loopMemoryBytes = 64 << 20
 
@@ -58,7 +63,7 @@ func (b *Broker) Sizes(m Machine) Sizes {
 		WALFileBytes: b.long("millrace.wal.file.bytes"), CommitBytesMax: b.CommitBytesMax(),
 		NetworkMemoryBytes:  b.long("queued.max.request.bytes"),
 		SendfileMemoryBytes: m.MemoryBytes / 4,
-		ProducerMemoryBytes: cmp.Or(b.long("millrace.producer.memory.bytes"), max(m.MemoryBytes/5, producerBytesMin)),
+		ProducerMemoryBytes: b.ProducerMemoryBytes(m),
 	}
 	large := m.Cores >= largeCores
 	shards := s.Shards

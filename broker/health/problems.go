@@ -40,6 +40,7 @@ var checks = []func(*report){
 	damagedObjects,
 	hangingTransactions,
 	lateCompaction,
+	producerShortages,
 	stoppedTier,
 	tierBacklog,
 	slowDisks,

@@ -53,5 +53,8 @@ func publicFaults(f membership.Faults) membership.Faults {
 		f.Tier.Stopped = hidden
 	}
 	f.Damage = publicDamage(f.Damage)
+	if s := f.ProducerShortage; s != nil {
+		f.ProducerShortage = &membership.ProducerShortage{Bytes: s.Bytes, Limit: s.Limit}
+	}
 	return f
 }

@@ -28,6 +28,16 @@ type Faults struct {
 	Compaction CompactionBacklog `json:"compaction,omitzero"`
 	// Tier is the zero value while no topic is tiered.
 	Tier TierHealth `json:"tier,omitzero"`
+	// ProducerShortage is nil unless the memory for producers is nearly full.
+	ProducerShortage *ProducerShortage `json:"producer_shortage,omitempty"`
+}
+
+// ProducerShortage describes a node's memory for idempotent and transactional producers.
+type ProducerShortage struct {
+	Bytes int64 `json:"bytes"`
+	Limit int64 `json:"limit"`
+	// Topic is the one whose new producers are refused first. It is empty if no partition has more than a few.
+	Topic string `json:"topic,omitempty"`
 }
 
 // CompactionBacklog describes the partitions of one node that are due for compaction.

@@ -50,9 +50,11 @@ func CodeOf(err error) int16 {
 		return errcode.TransactionCoordinatorFenced
 	case errors.Is(err, producer.ErrNotAdmitted), errors.Is(err, producer.ErrStaleAdmission):
 		return errcode.NotEnoughReplicas // retriable
+	case errors.Is(err, engine.ErrTooManyProducers):
+		return errcode.NotEnoughReplicas // all libraries retry it, also old ones, and ask for no metadata
 	case errors.Is(err, producer.ErrOlderOpen):
 		return errcode.TransactionAbortable
-	case errors.Is(err, engine.ErrDiskFull), errors.Is(err, engine.ErrFailed), errors.Is(err, engine.ErrQuarantined), errors.Is(err, engine.ErrTooManyProducers):
+	case errors.Is(err, engine.ErrDiskFull), errors.Is(err, engine.ErrFailed), errors.Is(err, engine.ErrQuarantined):
 		return errcode.KafkaStorageError
 	case errors.As(err, new(*engine.CorruptionError)):
 		return errcode.KafkaStorageError // clients refresh their metadata and retry

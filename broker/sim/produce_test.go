@@ -270,6 +270,8 @@ func (s *session) refer(t *raft.Topic, index int32) bool {
 	return s.n.watch.desk != nil && s.n.watch.desk.Refuse(client, s.n.image(), t, index)
 }
 
+func (s *session) LogRefusedProducer([]byte, string) {}
+
 func (s *session) Disconnect(code int16, topic string, id [16]byte, index int32) bool {
 	img := s.n.image()
 	misplaced := code == errcode.NotLeaderOrFollower || code == errcode.UnknownTopicOrPartition || code == errcode.UnknownTopicID

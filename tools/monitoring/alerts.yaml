@@ -76,6 +76,18 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.instance }} is full: it takes no records, and hands its partitions to nodes that have room"
           action: "Enlarge the disk, or else delete topics or records, or lower retention; the broker log says how much must be free, and the node returns by itself. millrace cluster status shows the partitions that it still leads: they refuse producers."
+      - alert: MillraceProducerMemoryFills
+        expr: millrace_producer_memory_bytes >= 0.8 * millrace_producer_memory_limit_bytes
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has little memory left for idempotent producers, and will refuse new ones"
+          action: "millrace cluster status names the topic. Make its applications reuse their producers, or raise millrace.producer.memory.bytes with millrace config set broker."
+      - alert: MillraceProducersRefused
+        expr: increase(millrace_producer_memory_refusals_total[5m]) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} refuses new idempotent producers for lack of memory"
+          action: "The broker log names the topic and the client. Raise millrace.producer.memory.bytes with millrace config set broker, and make that application reuse its producers."
 
       - alert: MillracePartitionsOffline
         expr: max by (job) (millrace_cluster_partitions_offline) > 0

@@ -156,6 +156,8 @@ func (p *produceRequest) append(part *replica.Partition, i int, h *batch.Header,
 	case errors.Is(err, engine.ErrBusy):
 		p.trace.Pause(producers.Stalled)
 		return part.Log().OnRoom
+	case errors.Is(err, engine.ErrTooManyProducers):
+		p.conn.LogRefusedProducer(p.frame.Data, part.Topic)
 	case errors.Is(err, replica.ErrNotLeader):
 		if p.conn.Refer(part.Topic, part.Index) {
 			break // also with acks=0, which gets no response
@@ -208,11 +210,11 @@ func (p *produceRequest) stage(l *engine.Log, h batch.Header) (later func(ready 
 // rejectAppend enters the reason why a valid batch could not be appended.
 func (p *produceRequest) rejectAppend(r *wire.ProduceResult, err error) {
 	msg := ""
-	switch { // the error code is the same for a failed disk
+	switch { // these error codes have other causes too
 	case errors.Is(err, engine.ErrDiskFull):
 		msg = "the broker's disk is full"
 	case errors.Is(err, engine.ErrTooManyProducers):
-		msg = "the broker has no memory for more producers; reuse producers, or raise millrace.producer.memory.bytes"
+		msg = "the broker has no memory for more producers of this topic; reuse producers, or raise millrace.producer.memory.bytes"
 	}
 	code := appendCode(err)
 	if code == errcode.TransactionAbortable && p.version < route.AbortableProduce {

@@ -40,6 +40,9 @@ type Conn interface {
 	// Appends makes the driver of the log's shard poll at the end of the loop's turn, and returns the driver's index.
 	Appends(*engine.Log) (driver int)
 
+	// LogRefusedProducer names the client of a request in the broker log, because a topic has no room for its producer.
+	LogRefusedProducer(frame []byte, topic string)
+
 	// Leader returns a partition's leader and its epoch, or -1 if the client can reach none. It adds the leader's address to nodes.
 	Leader(topic string, id [16]byte, index int32, nodes []wire.NodeEndpoint) (leader, epoch int32, more []wire.NodeEndpoint)
 	// Refer reports whether the broker is cut off, and sends the client to another replica of the partition.
