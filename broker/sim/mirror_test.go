@@ -313,10 +313,3 @@ func TestMirrorsRepeatThemselves(t *testing.T) {
 		}
 	}
 }
-
-// In this seed a deposed leader of the source shows an old end for five seconds, while the new one removes a tombstone.
-func TestAMirrorNoticesATombstoneThatADeposedSourceLeaderHid(t *testing.T) {
-	if o, _ := simulateMirror(96, false); o.fault != "" {
-		t.Error(o.fault)
-	}
-}

@@ -54,9 +54,21 @@ func (s *source) transact() {
 		b.direct = true
 	}
 	outcome := map[bool]batch.Marker{true: batch.Commit, false: batch.Abort}[w.chance(70)]
-	mark := func(p *sourcePartition) {
+	var mark func(p *sourcePartition)
+	mark = func(p *sourcePartition) {
 		s.ids++
-		p.append(batch.BuildMarker(0, 0, sourceTxnID, epoch, batchID(0, s.ids), outcome, 3))
+		b, _ := p.append(batch.BuildMarker(0, 0, sourceTxnID, epoch, batchID(0, s.ids), outcome, 3))
+		var watch func()
+		watch = func() {
+			switch {
+			case s.txnEpoch != epoch: // the next transaction's marker ends this one too
+			case b.lost:
+				mark(p) // the coordinator, or an operator, writes it again
+			default:
+				w.after(time.Second, watch)
+			}
+		}
+		w.after(time.Second, watch)
 	}
 	w.after(w.between(100*ms, 1500*ms), func() {
 		mark(parts[0])

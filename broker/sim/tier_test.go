@@ -223,8 +223,8 @@ func TestRareSchedulesOfTieredStorage(t *testing.T) {
 		t.Skip("simulates two minutes")
 	}
 	for name, o := range map[string]outcome{
-		"the metadata goes back after records have expired without an upload": simulate(98, false, rewound),
-		"a copy deletes the marks that it shares with the original":           cloned(16, false),
+		"the metadata goes back after records have expired without an upload": simulate(333, false, rewound),
+		"a copy deletes the marks that it shares with the original":           cloned(107, false),
 	} {
 		if o.fault != "" {
 			t.Errorf("%s: %s", name, o.fault)

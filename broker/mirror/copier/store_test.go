@@ -86,3 +86,20 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// A deposed leader of the source shows an old end for some seconds, during which a copy is further behind than it knows.
+func TestACopyThatIsNearlyAsOldAsTheTombstonesMayHaveMissedOne(t *testing.T) {
+	for _, c := range []struct {
+		behind, retention time.Duration
+		missed            bool
+	}{
+		{4 * time.Second, 10 * time.Second, false},
+		{6 * time.Second, 10 * time.Second, true},
+		{58 * time.Minute, time.Hour, false},
+		{time.Hour - 30*time.Second, time.Hour, true},
+	} {
+		if got := outlastsTombstones(c.behind, c.retention.Milliseconds()); got != c.missed {
+			t.Errorf("%v behind with a retention of %v: %t", c.behind, c.retention, got)
+		}
+	}
+}
