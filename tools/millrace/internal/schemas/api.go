@@ -54,7 +54,8 @@ type download struct {
 	imports []imported      // each after those that it refers to
 }
 
-func (a *api) fetch(ctx context.Context, id int32) (compiled, error) {
+func (a *api) fetch(ctx context.Context, id int32) (_ compiled, err error) {
+	defer survive(&err)
 	d := download{api: a, seen: map[string]bool{}}
 	root, err := d.get(ctx, fmt.Sprint("/schemas/ids/", id), "schema with this id")
 	if err == nil && root.SchemaType != "JSON" {

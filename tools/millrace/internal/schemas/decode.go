@@ -98,6 +98,13 @@ func (r *Result) fill(s schema, payload []byte) {
 	}
 }
 
+// survive turns the panic of a library into an error, so that no schema ends the broker that serves the page. It must be deferred.
+func survive(err *error) {
+	if p := recover(); p != nil {
+		*err = fmt.Errorf("the library has failed: %v", p)
+	}
+}
+
 // oneLine bounds and escapes a text in which a schema or a record has a say.
 func oneLine(text string) string { return printable.Escape(fmt.Sprintf("%.300s", text)) }
 

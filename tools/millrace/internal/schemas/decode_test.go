@@ -145,6 +145,20 @@ func TestProtobuf(t *testing.T) {
 	wantValue(t, withSchema(t, "PROTOBUF", `import "decode_test.go";`), framed(1, "\x00"), "!is not among its references")
 }
 
+func TestProtobufSchemasThatTheLibrariesCannotBear(t *testing.T) {
+	entries := ""
+	for i := range 2000 {
+		entries += nested(1, nested(1, fmt.Sprint(i)))
+	}
+	for _, c := range [][3]string{
+		{"message A { map<string, B> m = 1; } message B { int32 " + strings.Repeat("n", 10_000) + " = 1; }", entries, "!too long"},
+		{"package google.protobuf; message Timestamp {}", "", "!the library has failed"},
+		{"option (o) = " + strings.Repeat("{a:", blocksMax+1), "", "!more than 10000 blocks"},
+	} {
+		wantValue(t, withSchema(t, "PROTOBUF", `syntax = "proto3"; `+c[0]), framed(1, "\x00"+c[1]), c[2])
+	}
+}
+
 func TestBuiltinImportsCompile(t *testing.T) {
 	for path := range builtinImports {
 		if _, err := parseProtobuf(t.Context(), fmt.Sprintf("import %q;", path), nil); err != nil {

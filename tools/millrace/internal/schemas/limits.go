@@ -20,6 +20,8 @@ const (
 	// sourceMax limits the responses for one schema and all its references, and referencesMax counts the references.
 	sourceMax     = 4 << 20
 	referencesMax = 100
+	// blocksMax limits the opening brackets of a Protobuf file, and so the recursion of the compiler.
+	blocksMax = 10_000
 	// fetchTime limits all requests for one schema.
 	fetchTime = 5 * time.Second
 	// retryTime is how long a failure of the registry, or of one id, is remembered.

@@ -76,7 +76,8 @@ func (f *protobufFile) messageAt(path []int64, countMaps bool) (m protoreflect.M
 }
 
 // toJSON returns Protobuf's standard JSON, with the field names of the schema and with the fields that have their default value.
-func (f *protobufFile) toJSON(m protoreflect.MessageDescriptor, payload []byte, left *budget) ([]byte, error) {
+func (f *protobufFile) toJSON(m protoreflect.MessageDescriptor, payload []byte, left *budget) (_ []byte, err error) {
+	defer survive(&err) // protojson trusts every message with the name of a well-known type
 	if err := (&protobufCheck{types: f.types, left: left}).message(m, payload, 0); err != nil {
 		return nil, err
 	}

@@ -33,7 +33,7 @@ func (c *protobufCheck) message(m protoreflect.MessageDescriptor, b []byte, dept
 	if err := c.left.spend(names); err != nil {
 		return err
 	}
-	var last [3][]byte // the fields 1 and 2, in case m is an Any
+	var last [3][]byte // the fields 1 and 2, in case m is an Any or the entry of a map
 	for len(b) > 0 {
 		number, wire, size := protowire.ConsumeTag(b)
 		if size < 0 {
@@ -49,6 +49,9 @@ func (c *protobufCheck) message(m protoreflect.MessageDescriptor, b []byte, dept
 		if b = rest; int(number) < len(last) {
 			last[number] = content
 		}
+	}
+	if m.IsMapEntry() && len(last[2]) == 0 && m.Fields().ByNumber(2).Message() != nil { // an absent value is printed as an empty one
+		return c.message(m.Fields().ByNumber(2).Message(), nil, depth+1)
 	}
 	if m.FullName() != "google.protobuf.Any" || len(last[1]) == 0 {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -68,6 +69,9 @@ func findProtobuf(texts map[string]string, path string) (protocompile.SearchResu
 			file.Name = &path
 			return protocompile.SearchResult{Proto: file}, nil
 		}
+	}
+	if strings.Count(text, "{")+strings.Count(text, "<")+strings.Count(text, "[") > blocksMax {
+		return protocompile.SearchResult{}, fmt.Errorf("%s has more than %d blocks", path, blocksMax)
 	}
 	return protocompile.SearchResult{Source: strings.NewReader(explicitMapEntry.ReplaceAllString(text, `reserved "`+mapEntryMark+`";`))}, nil
 }
