@@ -31,9 +31,6 @@ const (
 	sparesAhead = 4
 	// spareLook is the time between two calls of CacheOptions.Spare while the cache holds memory.
 	spareLook = 200 * time.Millisecond
-	// growRest is how many times longer the cache waits for its next slab than the last one has taken. A virtual machine may need 2 ms
-	// to fault in a MiB, which at the rate of fast producers would cost them a fifth.
-	growRest = 50
 	// growMargin is how many slabs must stay spare after one is added, so that the cache does not grow and shrink in turn.
 	growMargin = 8
 	// entryBytes is the heap for one cached batch. An index may have twice the room that it needs.

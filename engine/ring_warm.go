@@ -19,8 +19,7 @@ func (s *Shard) tendSlabs(quit <-chan struct{}) {
 		numa.Bind(s.cpus)
 	}
 	var look <-chan time.Time
-	var grown time.Time // when the cache last got a slab
-	var rest time.Duration
+	g := growth{limit: s.e.o.Cache.Bytes}
 	for {
 		select {
 		case <-quit:
@@ -33,9 +32,8 @@ func (s *Shard) tendSlabs(quit <-chan struct{}) {
 			for b := s.nextCold(); b != nil; b = s.nextCold() {
 				b.own.Populate()
 			}
-			if began := s.e.now(); began.Sub(grown).Abs() >= rest && s.growCache() {
-				grown = s.e.now()
-				rest = growRest * min(grown.Sub(began).Abs(), spareLook)
+			for began := s.e.now(); g.due(began, s.stats.fromFiles.Load()) && s.growCache(); began = g.last {
+				g.grew(s.ring.slabBytes, began, s.e.now())
 				if look == nil {
 					look = cadence.After(spareLook)
 				}
