@@ -57,7 +57,7 @@ const (
 	recvBudgetBytes  = 256 << 10 // read from one connection in one turn
 	sendBudgetBytes  = 1 << 20   // written to one connection in one turn
 	sendfileBytesMax = 256 << 10 // of one sendfile call: it runs on the loop
-	iovecsMax        = 64        // of one sendmsg
+	iovecsMax        = 1024      // of one sendmsg
 	eventsMax        = 256       // of one epoll_wait
 	eventsAtOnce     = 8         // between two looks at the time
 	turnShare        = 2 * time.Millisecond
