@@ -6,6 +6,7 @@ import (
 
 	"millrace/broker/membership"
 	"millrace/broker/replica"
+	"millrace/broker/replication"
 	"millrace/broker/view"
 	"millrace/raft"
 )
@@ -30,6 +31,7 @@ func (b *Broker) newMember() membership.Member {
 		},
 		CheckPorts: b.listeners.CheckPorts, Protocols: protocols, Report: b.report, Damaged: b.healer.Shuns, CheckRemovals: b.healer.CheckRemovals,
 		ProduceLatency: b.produceLatency,
+		Loop:           func() *replication.Loop { return b.replicationLoop },
 		Clients:        func() int { return int(b.net.Stats().Conns) },
 		Go:             func(f func(context.Context)) { b.tickers.Go(func() { f(b.workers.Context()) }) },
 	})

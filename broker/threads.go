@@ -6,8 +6,10 @@ import (
 	"slices"
 
 	"millrace/broker/config"
+	"millrace/broker/replication"
 	"millrace/engine"
 	"millrace/netpoll"
+	"millrace/raft/transport"
 )
 
 // threads has what the broker keeps for its event loops and for the drivers of its shards. driveShards sets it up.
@@ -16,6 +18,8 @@ type threads struct {
 	nodes         threadNodes
 	turns         []*dueDrivers   // by loop
 	remoteBatches netpoll.Counter // appended by a loop that does not drive their shard
+	// replicationLoop is the loop that drives the only shard of a node in a cluster. It is nil on other brokers.
+	replicationLoop *replication.Loop
 
 	requests [100]netpoll.Counter // by api key
 }
@@ -53,7 +57,26 @@ func (b *Broker) driveShards(shards []*engine.Shard, sizes config.Sizes) {
 			d.attach(loops[i])
 		}
 	}
+	if len(shards) == 1 && b.drivers[0].loop != nil && b.opts.Cluster != nil {
+		b.readReplicationOn(loops[0])
+	}
 	b.bindThreads(sizes)
+}
+
+// readReplicationOn lets a loop read the batches of leaders and the acknowledgements of followers. One thread then receives,
+// appends, flushes and acknowledges.
+func (b *Broker) readReplicationOn(l *netpoll.Loop) {
+	r, err := transport.NewLoopReader()
+	if err != nil {
+		b.log.Warn("replication is slower, because the event loop cannot read its connections", "error", err)
+		return
+	}
+	b.replicationLoop = &replication.Loop{Reader: r, After: l.After}
+	l.YieldEarly()
+	l.AddFD(r.FD(), func() {
+		r.Poll()
+		l.Worked()
+	})
 }
 
 // attach makes an event loop the driver.
@@ -62,7 +85,12 @@ func (d *shardDriver) attach(l *netpoll.Loop) {
 	d.shard.Attach(l)
 	l.AddFD(d.shard.EventFD(), d.shard.Woken)
 	l.OnTurnEnd(func() {
-		d.shard.Poll() // first, so that the leader's own write begins before the records go to the followers
+		if d.b.opts.Cluster != nil && d.shard.MayWait() {
+			// Neither the producers that followers have acknowledged, nor the followers' writes, wait for this node's next write.
+			l.SendResponses()
+			d.Polled()
+		}
+		d.shard.Poll() // a queued write begins before the records go to the followers
 		d.Polled()
 		if d.shard.Worked() {
 			l.Worked()

@@ -177,6 +177,11 @@ func (s *Shard) Poll() {
 	s.wakeRoomWaiters()
 }
 
+// MayWait reports whether the next Poll may write a commit itself, and wait for it. Driver only.
+func (s *Shard) MayWait() bool {
+	return s.now != nil && len(s.flight.groups) == 0 && (s.e.o.driverWaits || s.waiter.wants())
+}
+
 // turn takes completions, submits the next group and finishes those that are done. mayWait allows the driver to write
 // the next group itself. n is the number of groups that are done; ok is false once the engine has failed.
 func (s *Shard) turn(mayWait bool) (n int, ok bool) {
@@ -190,7 +195,7 @@ func (s *Shard) turn(mayWait bool) (n int, ok bool) {
 		return 0, false
 	}
 	done := s.advance()
-	s.flight.mayWait = mayWait && s.now != nil && len(s.flight.groups) == 0 && (s.e.o.driverWaits || s.waiter.wants())
+	s.flight.mayWait = mayWait && s.MayWait()
 	if !s.flight.mayWait {
 		s.submitNext()
 	}

@@ -29,6 +29,7 @@ type Loop struct {
 	files  map[int32]func()
 	onTurn []func()
 	timers timers
+	yield  yield
 
 	found, handled int // events of the last poll, and how many of them were handled
 
@@ -199,8 +200,11 @@ func (l *Loop) wait() {
 	if l.found > 0 || len(l.ready) > 0 || len(l.dirty) > 0 || !l.backlog.empty() {
 		return // the last turn has just ended, and has read the time
 	}
+	began := l.now
+	l.yield.beforeSleep(began)
 	l.found = l.sleep()
 	l.tick()
+	l.yield.slept(began, l.now)
 }
 
 // sleep waits for events, posted tasks or the next timer.
@@ -257,8 +261,7 @@ func (l *Loop) turn() {
 	for _, f := range l.onTurn {
 		f()
 	}
-	l.dirtyNow, l.dirty = l.dirty, l.dirtyNow[:0]
-	l.flushDirtyNow()
+	l.SendResponses()
 	l.runBacklog()
 	if l.landing != nil && l.landing.refs.Load() == 1 {
 		l.landingAt = 0 // every frame in it was released: stay in the same cache lines
@@ -274,6 +277,12 @@ func (l *Loop) turn() {
 	for i := range l.latencies {
 		l.latencies[i].endTurn(l.time)
 	}
+}
+
+// SendResponses sends the responses that are ready, which otherwise leave after the functions of OnTurnEnd. Only those may call it.
+func (l *Loop) SendResponses() {
+	l.dirtyNow, l.dirty = l.dirty, l.dirtyNow[:0]
+	l.flushDirtyNow()
 }
 
 // flushDirtyNow lets the connections in dirtyNow send.

@@ -12,6 +12,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/logging"
 	"millrace/broker/replica"
+	"millrace/broker/replication"
 	"millrace/engine"
 	"millrace/engine/dirs"
 	"millrace/engine/disk"
@@ -101,6 +102,9 @@ type Options struct {
 	Propose func(context.Context, raft.Command) error
 	// ProposeItems is Propose for a command about several things, each of which has a result of its own.
 	ProposeItems func(context.Context, raft.Command) ([]raft.ItemResult, error)
+
+	// Loop returns the value of replication.Options.Loop. It is called after Register, and may be nil.
+	Loop func() *replication.Loop
 
 	// Report returns what the other parts of the broker know about its health. It may be called as soon as Open runs.
 	Report func() Report

@@ -20,6 +20,10 @@ func (c *clustered) ReplicaOptions(o *replica.Options) {
 // startReplication starts the streams of records between brokers. It is called after the registration and before the first
 // image is applied.
 func (c *clustered) startReplication() replica.Replicator {
+	var loop *replication.Loop
+	if c.o.Loop != nil {
+		loop = c.o.Loop()
+	}
 	r := replication.New(replication.Options{
 		NodeID: c.o.NodeID, BrokerEpoch: func() int64 { return c.brokerEpoch }, ImageIndex: c.o.Applied,
 		Find: func(topic [16]byte, partition int32) *replica.Partition {
@@ -38,7 +42,7 @@ func (c *clustered) startReplication() replica.Replicator {
 		Flushed: true, Dial: c.dialBroker, ShuttingDown: c.meta.ShuttingDown, Logger: c.log, Now: c.o.Now,
 		LeaderRate: c.o.Config.LeaderThrottledRate, FollowerRate: c.o.Config.FollowerThrottledRate,
 		CopyRate: c.balancer.CopyRate, Copies: c.balancer.Copies,
-		Refuse: c.refuseStream,
+		Refuse: c.refuseStream, Loop: loop,
 	})
 	r.Serve(c.meta.Port())
 	c.replication.Store(r)

@@ -162,6 +162,7 @@ func kindName(k transport.Kind) string {
 func (l *link) serve(conn *transport.Conn) error {
 	stop := context.AfterFunc(l.r.ctx, func() { _ = conn.Close() })
 	defer stop()
+	in := l.r.stream(conn)
 	l.out.open(conn)
 	l.s.SetWire(conn.Wire())
 	l.s.Connected(l.r.o.Now())
@@ -173,7 +174,7 @@ func (l *link) serve(conn *transport.Conn) error {
 	}()
 	go func() {
 		setRole(roleReadAcks, l.name)
-		err := l.read(conn)
+		err := in.Read(maxMessagesBytes, func(kind byte, head, bulk []byte) error { return l.s.OnFrame(l.r.o.Now(), kind, head, bulk) })
 		_ = conn.Close()
 		read <- err
 	}()
@@ -188,17 +189,12 @@ func (l *link) serve(conn *transport.Conn) error {
 	return err
 }
 
-func (l *link) read(conn *transport.Conn) error {
-	var buf []byte
-	for {
-		kind, head, bulk, err := conn.ReadBulk(maxMessagesBytes, &buf)
-		if err != nil {
-			return err
-		}
-		if err := l.s.OnFrame(l.r.o.Now(), kind, head, bulk); err != nil {
-			return err
-		}
+// stream prepares the reading of a connection. The event loop reads none that is catching up.
+func (r *Replication) stream(conn *transport.Conn) *transport.Stream {
+	if r.o.Loop == nil || conn.Kind() != KindTail {
+		return conn.Stream(nil)
 	}
+	return conn.Stream(r.o.Loop.Reader)
 }
 
 // write writes the sender's frames until the connection ends, or has had no stream for a while. It returns nil if the
@@ -247,6 +243,7 @@ func (r *Replication) serve(conn *transport.Conn) {
 	defer stop()
 	name := fmt.Sprintf("%s %d from broker %d", kindName(conn.Kind()), r.accepted.Add(1), conn.Peer().NodeID)
 	setRole(roleReceive, name)
+	in := r.stream(conn)
 	v := r.Accept(conn.Peer().NodeID, conn.Kind())
 	v.SetWire(conn.Wire())
 	out := newOutlet(r, v)
@@ -273,19 +270,10 @@ func (r *Replication) serve(conn *transport.Conn) {
 			}
 		}
 	}()
-	var buf []byte
-	for {
-		kind, head, bulk, err := conn.ReadBulk(maxFrameBytes+maxMessagesBytes, &buf)
-		if err == nil {
-			err = v.OnFrame(r.o.Now(), kind, head, bulk)
-		}
-		if err != nil {
-			e := event{peer: conn.Peer().NodeID, leads: true, malformed: errors.Is(err, errMalformed)}
-			if r.ctx.Err() == nil && r.peers.isNew(e, r.o.Now()) {
-				r.o.Logger.Info("replication: connection from leader closed", "leader", conn.Peer().NodeID, "kind", kindName(conn.Kind()), "err", err)
-			}
-			break
-		}
+	err := in.Read(maxFrameBytes+maxMessagesBytes, func(kind byte, head, bulk []byte) error { return v.OnFrame(r.o.Now(), kind, head, bulk) })
+	e := event{peer: conn.Peer().NodeID, leads: true, malformed: errors.Is(err, errMalformed)}
+	if r.ctx.Err() == nil && r.peers.isNew(e, r.o.Now()) {
+		r.o.Logger.Info("replication: connection from leader closed", "leader", conn.Peer().NodeID, "kind", kindName(conn.Kind()), "err", err)
 	}
 	_ = conn.Close()
 	<-wrote

@@ -113,13 +113,17 @@ func TestReaderGoesOnWhileAFrameIsWritten(t *testing.T) {
 }
 
 func TestSendFileContinuesAfterItsDeadline(t *testing.T) {
+	from, to := connPair(t, false)
+	fileArrivesAfterADeadline(t, from, to)
+}
+
+func fileArrivesAfterADeadline(t *testing.T, from, to *Conn) {
 	body := bytes.Repeat([]byte("0123456789abc"), 1<<20)
 	path := filepath.Join(t.TempDir(), "segment")
 	must.OK(t, os.WriteFile(path, body, 0o600))
 	file, err := os.Open(path)
 	must.OK(t, err)
 	defer func() { _ = file.Close() }()
-	from, to := connPair(t, false)
 	rest := Piece{FD: int(file.Fd()), Len: len(body)}
 	must.OK(t, from.socket.SetWriteDeadline(time.Now().Add(50*time.Millisecond)))
 	if n, err := sendFile(from.write.try.raw, &rest); !errors.Is(err, os.ErrDeadlineExceeded) || n != len(body)-rest.Len {

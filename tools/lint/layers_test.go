@@ -41,7 +41,7 @@ var layers = map[string][]string{
 	// The state of this broker's partitions.
 	"broker/replica": {"engine", "raft"},
 	// The streams between replicas: partitions, their logs, and the cluster port.
-	"broker/replication": {"broker/replica", "engine", "raft/transport", "raft/varint"},
+	"broker/replication": {"broker/replica", "engine", "netpoll", "raft/transport", "raft/varint"},
 	// A node's side of the controller's moves.
 	"broker/internal/copyrate":  {"broker/config", "raft"},
 	"broker/internal/inventory": {"broker/replica", "engine/dirs", "raft"},
