@@ -46,8 +46,10 @@ func backlogRows() []*workload {
 	wake, old := waking("C-wake", "A consumer that wakes after 10 s, beside producers of 80 MB/s"), waking("C-wake-old", "A consumer that wakes after 10 s, while another one reads old records")
 	wake.note = "The p99 is the producers', and the CPU time includes the broker's work for them."
 	old.companion, old.note = live, "The CPU time and the reads from the device include those for the other consumer."
+	first := recent("C-first-250", "The first read of a new backlog, lz4, 250 events a batch", fullBatch, loadFirstRead)
+	first.note = "The warm-up has let the cache grow. Where page faults are slow, a new broker reads most of its very first backlog from the disk."
 	return []*workload{
-		recent("C-first-250", "The first read of a new backlog, lz4, 250 events a batch", fullBatch, loadFirstRead),
+		first,
 		recent("C-first-8", "The first read of a new backlog, lz4, 8 events a batch", 8, loadFirstRead),
 		wake, old,
 		row("C-calm", "A second read of a backlog that was written at 50 MB/s", loadBacklog, "--rate", "50000"),
