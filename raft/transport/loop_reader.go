@@ -15,7 +15,7 @@ import (
 // only one that wakes for it. The goroutine in Stream.Read takes a connection back for large frames, which would hold up the loop,
 // and when the loop hangs.
 //
-//	goroutine reads --lendAfter small frames in a row--> loop reads --a large frame, a full buffer, silence, an error--> goroutine reads
+//	goroutine reads --lendAfter small frames in a row--> loop reads --a large frame, a full buffer, no traffic, an error--> goroutine reads
 type LoopReader struct {
 	mu     sync.Mutex // held while frames are handled
 	epoll  int        // has the sockets of lent; -1 after Close
@@ -24,8 +24,13 @@ type LoopReader struct {
 	events [16]unix.EpollEvent
 }
 
-// lendAfter makes the cost of lending and taking back small beside that of the frames.
-const lendAfter = 64
+const (
+	// lendAfter makes the cost of lending and taking back small beside that of the frames.
+	lendAfter = 64
+	// idleSignals is how many pings and pongs in a row end a loan. Go's monitor thread watches a loop for 10 ms after each of its
+	// turns, so an idle connection costs less on the goroutine.
+	idleSignals = 4
+)
 
 // NewLoopReader returns a reader without connections.
 func NewLoopReader() (*LoopReader, error) {
@@ -70,7 +75,7 @@ func (r *LoopReader) lend(s *Stream) error {
 	if err := s.socket.setWaits(false); err != nil {
 		return err
 	}
-	if r.add(s) {
+	if s.signals = 0; r.add(s) {
 		select {
 		case <-s.c.resume:
 		case <-s.c.closed:
@@ -119,10 +124,11 @@ type Stream struct {
 	loan   int32     // key in LoopReader.lent, whose lock guards it
 
 	// The goroutine owns these fields and the connection's read buffer, except during a loan.
-	limit  int
-	handle func(frameType byte, head, bulk []byte) error
-	buf    []byte
-	failed error
+	limit   int
+	handle  func(frameType byte, head, bulk []byte) error
+	buf     []byte
+	failed  error
+	signals int // pings and pongs that the loop has read since the last other frame
 }
 
 // Stream prepares the reading of a connection, before anything but the handshake has used it. Unless loop is nil or the connection has
@@ -190,7 +196,7 @@ func (s *Stream) readReady() bool {
 			return false
 		}
 	}
-	return true
+	return s.signals < idleSignals
 }
 
 // handleBuffered handles the next frame, which is in the read buffer.
@@ -200,8 +206,10 @@ func (s *Stream) handleBuffered() error {
 		return err
 	}
 	if own, err := s.c.arrived(frameType); own || err != nil {
+		s.signals++
 		return err
 	}
+	s.signals = 0
 	return s.handle(frameType, head, bulk)
 }
 

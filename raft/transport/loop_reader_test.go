@@ -100,6 +100,25 @@ func TestLoopReadsSmallFramesAndTheGoroutineLargeOnes(t *testing.T) {
 	}
 }
 
+func TestIdleConnectionLeavesTheLoop(t *testing.T) {
+	g := newLoopRig(t)
+	g.lend()
+	for i := range 2 * idleSignals {
+		if !g.lent() {
+			t.Fatalf("the loan has ended after %d frames", i)
+		}
+		frameType := byte(framePong)
+		if i == idleSignals-1 {
+			frameType = 1
+		}
+		must.OK(t, g.from.writeFrame(frameType))
+		g.turn(time.Minute)
+	}
+	if g.lent() {
+		t.Error("the loop keeps a connection that carries only pongs")
+	}
+}
+
 func TestFramesKeepTheirOrderBetweenLoopAndGoroutine(t *testing.T) {
 	g := newLoopRig(t)
 	r := rand.New(rand.NewPCG(3, 3))
