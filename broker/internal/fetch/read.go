@@ -19,7 +19,8 @@ const missesMax = 16
 // read reads the partitions that are not settled. enough reports whether the response can be sent now, cold that some records can
 // only be read with mayBlock.
 func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
-	r.spans, r.more, r.misses, r.cramped = r.spans[:0], false, 0, false
+	r.borrowSpans()
+	r.more, r.misses, r.cramped = false, 0, false
 	r.downloads.Begin()
 	left, room, total := int(r.h.MaxBytes), r.conn.Room(), 0
 	failed := false

@@ -14,7 +14,7 @@ import (
 	"millrace/engine"
 )
 
-// fetchRequest is one Fetch request in progress. It is pooled, with its parts and spans. A late call of Progressed may wake
+// fetchRequest is one Fetch request in progress. It is pooled, with its parts. A late call of Progressed may wake
 // the next request that uses the same memory, which then reads once in vain and waits again.
 type fetchRequest struct {
 	handler  *Handler
@@ -38,9 +38,10 @@ type fetchRequest struct {
 
 	parts   []visit // all entries of a full request; otherwise those that were marked
 	spans   []engine.Span
-	start   int  // the partition in parts that is read first
-	front   int  // see session.front
-	partial bool // some marked entries are not in parts
+	spansAt *[]engine.Span // of spanPool; nil while spans is
+	start   int            // the partition in parts that is read first
+	front   int            // see session.front
+	partial bool           // some marked entries are not in parts
 
 	state     atomic.Int32 // stateBusy, stateWaiting
 	expired   bool         // it must not wait any longer: max.wait is over, or another request waits for its end
@@ -119,7 +120,7 @@ func (r *fetchRequest) release() {
 		}
 		r.spans[i] = engine.Span{}
 	}
-	r.spans = r.spans[:0]
+	r.returnSpans()
 }
 
 // end ends the request with a response, or with nil if the connection is closed. The next request may then use the connection
@@ -137,14 +138,15 @@ func (r *fetchRequest) end(resp Response, served bool) {
 	r.recycle()
 }
 
-// partsKept limits the parts and spans whose memory a pooled request keeps.
+// partsKept limits the parts whose memory a pooled request keeps.
 const partsKept = 4096
 
 // recycle returns the request to the pool. No timer or session may refer to it.
 func (r *fetchRequest) recycle() {
-	parts, spans := r.parts, r.spans
-	if cap(parts) > partsKept || cap(spans) > partsKept {
-		parts, spans = nil, nil
+	r.returnSpans()
+	parts := r.parts
+	if cap(parts) > partsKept {
+		parts = nil
 	}
 	clear(parts)
 	r.clearOwn()
@@ -153,7 +155,7 @@ func (r *fetchRequest) recycle() {
 	r.full, r.partial, r.expired, r.ready = false, false, false, false
 	r.sid, r.start, r.front, r.misses, r.pause = 0, 0, 0, 0, 0
 	r.downloads.Reset()
-	r.parts, r.spans, r.lag = parts[:0], spans[:0], view.CatchUp{}
+	r.parts, r.lag = parts[:0], view.CatchUp{}
 	requestPool.Put(r)
 }
 
