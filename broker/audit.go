@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/audit"
 	"millrace/broker/errcode"
+	"millrace/broker/internal/promtext"
 	"millrace/broker/request"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -125,8 +126,8 @@ func refuseChange(req kmsg.Request, reason error) kmsg.Response {
 
 func (b *Broker) writeAuditMetrics(w io.Writer) {
 	s, flag := b.audit.Stats(), map[bool]int{true: 1}
-	writeMetric(w, "audit_lines_total", s.Lines, "Lines written to the audit trail.")
-	writeMetric(w, "audit_failing", flag[s.Failing], "1 while writes to the audit trail fail, or one has taken more than five seconds.")
-	writeMetric(w, "audit_backlog_bytes", s.BacklogBytes, "Bytes of the audit trail that wait to be written.")
-	writeMetric(w, "audit_refused_changes_total", s.Refused, "Requests that were refused because the audit trail could not record them.")
+	promtext.Metric(w, "audit_lines_total", s.Lines, "Lines written to the audit trail.")
+	promtext.Metric(w, "audit_failing", flag[s.Failing], "1 while writes to the audit trail fail, or one has taken more than five seconds.")
+	promtext.Metric(w, "audit_backlog_bytes", s.BacklogBytes, "Bytes of the audit trail that wait to be written.")
+	promtext.Metric(w, "audit_refused_changes_total", s.Refused, "Requests that were refused because the audit trail could not record them.")
 }

@@ -6,8 +6,8 @@ import (
 	"math"
 	"runtime"
 	"strconv"
-	"strings"
 
+	"millrace/broker/internal/promtext"
 	"millrace/broker/membership"
 	"millrace/netpoll"
 
@@ -17,32 +17,32 @@ import (
 // WriteMetrics writes the broker's metrics in Prometheus' text format. Their number does not grow with topics, partitions
 // or clients.
 func (b *Broker) WriteMetrics(w io.Writer) {
-	writeType(w, "requests_total", "Requests by API.")
+	promtext.Declare(w, "requests_total", "Requests by API.")
 	for i := range apis {
 		key := apis[i].key
-		writeSample(w, b.requests[key].Load(), `millrace_requests_total{api="`, kmsg.NameForKey(key), `"}`)
+		promtext.Sample(w, b.requests[key].Load(), `millrace_requests_total{api="`, kmsg.NameForKey(key), `"}`)
 	}
 	b.writeLatencies(w)
 	sessions, _ := b.fetches.Sessions()
-	writeMetric(w, "fetch_sessions", sessions, "Incremental fetch sessions (KIP-227) that are open.")
-	writeMetric(w, "share_sessions", b.shares.Sessions(), "Share sessions: one for each member of a share group that reads from this broker.")
+	promtext.Metric(w, "fetch_sessions", sessions, "Incremental fetch sessions (KIP-227) that are open.")
+	promtext.Metric(w, "share_sessions", b.shares.Sessions(), "Share sessions: one for each member of a share group that reads from this broker.")
 	written, dropped := b.deadLetters.Counts()
-	writeMetric(w, "share_dead_letters_total", written, "Dead letters that share groups have written for the partitions that this broker leads.")
-	writeMetric(w, "share_dead_letters_dropped_total", dropped, "Dead letters that were dropped, because their topic does not take them. The broker logs the reason.")
-	writeMetric(w, "authorization_refusals_total", b.acls.Denials(), "Requests denied by the ACLs. The broker logs a sample of them.")
+	promtext.Metric(w, "share_dead_letters_total", written, "Dead letters that share groups have written for the partitions that this broker leads.")
+	promtext.Metric(w, "share_dead_letters_dropped_total", dropped, "Dead letters that were dropped, because their topic does not take them. The broker logs the reason.")
+	promtext.Metric(w, "authorization_refusals_total", b.acls.Denials(), "Requests denied by the ACLs. The broker logs a sample of them.")
 	topics, parts := 0, 0
 	for _, t := range b.partitions.Topics() {
 		topics++
 		parts += len(t.Partitions())
 	}
-	writeMetric(w, "topics", topics, "Topics with a replica on this broker.")
-	writeMetric(w, "partitions", parts, "Partitions with a replica on this broker.")
-	writeMetric(w, "stray_logs", len(b.partitions.Stray()), "Partition logs in the data directory that belong to no topic in the metadata.")
-	writeMetric(w, "logins_total", b.logins.Succeeded.Load(), "Successful SASL authentications, including re-authentications.")
-	writeMetric(w, "logins_failed_total", b.logins.Failed.Load(), "Failed authentications, and clients that sent requests without authenticating.")
-	writeMetric(w, "sessions_expired_total", b.logins.Expired.Load(), "Connections closed because the client did not re-authenticate in time.")
-	writeMetric(w, "sessions_disconnected_total", b.logins.Disconnected.Load()+b.logins.Tokens.Disconnected(), "Connections closed because their user was deleted or disconnected, or their delegation token ended.")
-	writeMetric(w, "delegation_tokens", b.meta.Image().Tokens.Len(), "Delegation tokens in the cluster, including expired ones that are not removed yet.")
+	promtext.Metric(w, "topics", topics, "Topics with a replica on this broker.")
+	promtext.Metric(w, "partitions", parts, "Partitions with a replica on this broker.")
+	promtext.Metric(w, "stray_logs", len(b.partitions.Stray()), "Partition logs in the data directory that belong to no topic in the metadata.")
+	promtext.Metric(w, "logins_total", b.logins.Succeeded.Load(), "Successful SASL authentications, including re-authentications.")
+	promtext.Metric(w, "logins_failed_total", b.logins.Failed.Load(), "Failed authentications, and clients that sent requests without authenticating.")
+	promtext.Metric(w, "sessions_expired_total", b.logins.Expired.Load(), "Connections closed because the client did not re-authenticate in time.")
+	promtext.Metric(w, "sessions_disconnected_total", b.logins.Disconnected.Load()+b.logins.Tokens.Disconnected(), "Connections closed because their user was deleted or disconnected, or their delegation token ended.")
+	promtext.Metric(w, "delegation_tokens", b.meta.Image().Tokens.Len(), "Delegation tokens in the cluster, including expired ones that are not removed yet.")
 	b.writeAuditMetrics(w)
 	b.writeQuotaMetrics(w)
 	b.writeClusterMetrics(w)
@@ -52,12 +52,12 @@ func (b *Broker) WriteMetrics(w io.Writer) {
 	b.writeThreadMetrics(w)
 	b.writeCertificateMetrics(w)
 	writeMirrorMetrics(w, b.mirrors.Stats())
-	b.telemetry.WriteTo(w, func(name, help string) { writeType(w, name, help) })
+	b.telemetry.WriteTo(w, func(name, help string) { promtext.Declare(w, name, help) })
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	writeMetric(w, "go_heap_bytes", m.HeapAlloc, "Bytes of live and unswept objects on the Go heap.")
-	writeMetric(w, "go_gc_cycles_total", m.NumGC, "Completed garbage collections.")
-	writeMetric(w, "go_goroutines", runtime.NumGoroutine(), "Goroutines.")
+	promtext.Metric(w, "go_heap_bytes", m.HeapAlloc, "Bytes of live and unswept objects on the Go heap.")
+	promtext.Metric(w, "go_gc_cycles_total", m.NumGC, "Completed garbage collections.")
+	promtext.Metric(w, "go_goroutines", runtime.NumGoroutine(), "Goroutines.")
 }
 
 // Requests that netpoll times.
@@ -68,7 +68,7 @@ const (
 
 func (b *Broker) writeLatencies(w io.Writer) {
 	const name = "millrace_request_latency_seconds"
-	writeHead(w, name, "histogram", "Time from a request's arrival to its response; for Fetch, without the wait for new records.")
+	promtext.Head(w, name, "histogram", "Time from a request's arrival to its response; for Fetch, without the wait for new records.")
 	for kind, api := range []string{latencyProduce: "Produce", latencyFetch: "Fetch"} {
 		writeHistogram(w, name, fmt.Sprintf("api=%q", api), b.net.Latency(netpoll.LatencyKind(kind)))
 	}
@@ -87,42 +87,9 @@ func writeHistogram(w io.Writer, name, label string, h netpoll.Latency) {
 		if i < len(netpoll.LatencyBounds) {
 			bound = netpoll.LatencyBounds[i].Seconds()
 		}
-		writeSample(w, total, name, "_bucket{", label, comma, `le="`, strconv.FormatFloat(bound, 'g', -1, 64), `"}`)
+		promtext.Sample(w, total, name, "_bucket{", label, comma, `le="`, strconv.FormatFloat(bound, 'g', -1, 64), `"}`)
 	}
 	fmt.Fprintf(w, "%s_sum%s %g\n%s_count%s %d\n", name, own, h.Sum.Seconds(), name, own, total)
-}
-
-// writeMetric writes a metric without labels.
-func writeMetric[N int | uint32 | int64 | uint64](w io.Writer, name string, n N, help string) {
-	writeType(w, name, help)
-	writeSample(w, n, "millrace_", name)
-}
-
-// writeSample writes the line of a series, whose name and labels are given in parts.
-func writeSample[N int | uint32 | int64 | uint64](w io.Writer, n N, series ...string) {
-	writeStrings(w, series...)
-	fmt.Fprintf(w, " %d\n", n)
-}
-
-// writeType writes the HELP and TYPE lines of a gauge, or of a counter if the name ends with _total.
-func writeType(w io.Writer, name, help string) {
-	kind := "gauge"
-	if strings.HasSuffix(name, "_total") {
-		kind = "counter"
-	}
-	writeHead(w, "millrace_"+name, kind, help)
-}
-
-// writeHead writes the HELP and TYPE lines of a metric.
-func writeHead(w io.Writer, name, kind, help string) {
-	writeStrings(w, "# HELP ", name, " ", help, "\n# TYPE ", name, " ", kind, "\n")
-}
-
-// writeStrings writes texts one after the other. Unlike fmt, it does not allocate for each of them.
-func writeStrings(w io.Writer, texts ...string) {
-	for _, text := range texts {
-		_, _ = io.WriteString(w, text) // an error means that the client has disconnected
-	}
 }
 
 // writeClusterMetrics writes the metrics of the cluster, according to this broker's image, and of its own replicas.
@@ -136,58 +103,58 @@ func (b *Broker) writeClusterMetrics(w io.Writer) {
 			live++
 		}
 	}
-	writeMetric(w, "brokers_live", live, "Brokers that take part in the cluster.")
-	writeMetric(w, "brokers_fenced", fenced, "Brokers that are registered but may not lead: stopped, starting or unreachable.")
-	writeMetric(w, "is_controller", oneIf(b.meta.IsController()), "1 on the node that is the controller.")
-	writeMetric(w, "lease_valid", oneIf(b.member.LeaseValid()), "1 while this broker may act as leader.")
+	promtext.Metric(w, "brokers_live", live, "Brokers that take part in the cluster.")
+	promtext.Metric(w, "brokers_fenced", fenced, "Brokers that are registered but may not lead: stopped, starting or unreachable.")
+	promtext.Metric(w, "is_controller", oneIf(b.meta.IsController()), "1 on the node that is the controller.")
+	promtext.Metric(w, "lease_valid", oneIf(b.member.LeaseValid()), "1 while this broker may act as leader.")
 	st := b.meta.Stats()
-	writeMetric(w, "metadata_index", st.Index, "Index of the newest metadata command that this node has applied.")
-	writeMetric(w, "metadata_log_bytes", st.LogBytes, "Bytes of the metadata log on this node's disk.")
+	promtext.Metric(w, "metadata_index", st.Index, "Index of the newest metadata command that this node has applied.")
+	promtext.Metric(w, "metadata_log_bytes", st.LogBytes, "Bytes of the metadata log on this node's disk.")
 	p := membership.CountPartitions(img)
-	writeMetric(w, "cluster_partitions", p.Total, "Partitions of the cluster.")
-	writeMetric(w, "cluster_partitions_offline", p.Offline, "Partitions without a leader.")
-	writeMetric(w, "cluster_partitions_under_replicated", p.UnderReplicated, "Partitions with fewer in-sync replicas than replicas.")
-	writeMetric(w, "cluster_partitions_under_min_isr", p.UnderMinISR, "Partitions with fewer in-sync replicas than min.insync.replicas: acks=all is refused.")
-	writeMetric(w, "cluster_partitions_moving", p.Moving, "Partitions that are being reassigned.")
+	promtext.Metric(w, "cluster_partitions", p.Total, "Partitions of the cluster.")
+	promtext.Metric(w, "cluster_partitions_offline", p.Offline, "Partitions without a leader.")
+	promtext.Metric(w, "cluster_partitions_under_replicated", p.UnderReplicated, "Partitions with fewer in-sync replicas than replicas.")
+	promtext.Metric(w, "cluster_partitions_under_min_isr", p.UnderMinISR, "Partitions with fewer in-sync replicas than min.insync.replicas: acks=all is refused.")
+	promtext.Metric(w, "cluster_partitions_moving", p.Moving, "Partitions that are being reassigned.")
 	b.Operator().WriteMetrics(w)
-	writeMetric(w, "unclean_elections_total", b.member.UncleanElections(), "Unclean elections that this node has seen. Each may have lost acknowledged records.")
+	promtext.Metric(w, "unclean_elections_total", b.member.UncleanElections(), "Unclean elections that this node has seen. Each may have lost acknowledged records.")
 	r := b.partitions.Stats()
-	writeMetric(w, "replicas", r.Replicas, "Replicas on this broker.")
-	writeMetric(w, "leaders", r.Leaders, "Partitions that this broker leads.")
-	writeMetric(w, "replicas_stopped", r.Stopped, "Replicas that are out of service because of damage or a conflict. The broker log names them.")
-	writeMetric(w, "replicas_rejoining", b.member.Rejoining(), "Replicas that must rejoin their ISRs before this broker is ready after its start.")
-	writeMetric(w, "isr_shrinks_total", r.ISRShrinks, "Times that a partition led here lost an in-sync replica.")
-	writeMetric(w, "isr_expands_total", r.ISRExpands, "Times that a partition led here gained an in-sync replica.")
-	writeMetric(w, "follower_lag_records_max", r.FollowerLagMax, "Largest number of records that a follower of a partition led here lacks.")
-	writeMetric(w, "uncommitted_records_max", r.HWDistance, "Largest number of appended records above a high watermark.")
-	writeMetric(w, "transactions_hanging", b.hangingTransactions(), "Open transactions, in partitions led here, that no coordinator will end. Consumers with read_committed cannot read beyond them.")
+	promtext.Metric(w, "replicas", r.Replicas, "Replicas on this broker.")
+	promtext.Metric(w, "leaders", r.Leaders, "Partitions that this broker leads.")
+	promtext.Metric(w, "replicas_stopped", r.Stopped, "Replicas that are out of service because of damage or a conflict. The broker log names them.")
+	promtext.Metric(w, "replicas_rejoining", b.member.Rejoining(), "Replicas that must rejoin their ISRs before this broker is ready after its start.")
+	promtext.Metric(w, "isr_shrinks_total", r.ISRShrinks, "Times that a partition led here lost an in-sync replica.")
+	promtext.Metric(w, "isr_expands_total", r.ISRExpands, "Times that a partition led here gained an in-sync replica.")
+	promtext.Metric(w, "follower_lag_records_max", r.FollowerLagMax, "Largest number of records that a follower of a partition led here lacks.")
+	promtext.Metric(w, "uncommitted_records_max", r.HWDistance, "Largest number of appended records above a high watermark.")
+	promtext.Metric(w, "transactions_hanging", b.hangingTransactions(), "Open transactions, in partitions led here, that no coordinator will end. Consumers with read_committed cannot read beyond them.")
 }
 
 func (b *Broker) writeEngineMetrics(w io.Writer) {
 	ofLogDirs(b).WriteMetrics(w)
 	st := b.dirs.Stats()
-	writeMetric(w, "logs", st.Logs, "Partition logs in the data directory.")
-	writeMetric(w, "disk_free_bytes", b.dirs.Home().FreeBytes(), "Free space of the data directory's file system.")
-	writeMetric(w, "wal_disk_free_bytes", b.dirs.Home().WALFreeBytes(), "Free space of the WAL's file system. It differs from disk_free_bytes only with --wal-dir on a separate disk.")
-	writeMetric(w, "disk_full", oneIf(st.DiskFull), "1 while producers are refused for lack of disk space.")
-	writeMetric(w, "disk_failed", oneIf(st.Failed), "1 after a write or flush has failed; the process ends.")
-	writeMetric(w, "compaction_waiting_partitions", st.Compaction.LackingRoom, "Partitions whose compaction waits for disk space.")
-	writeMetric(w, "compaction_delay_seconds", int64(st.Compaction.Delay.Seconds()), "Longest time for which a partition has been due for compaction.")
+	promtext.Metric(w, "logs", st.Logs, "Partition logs in the data directory.")
+	promtext.Metric(w, "disk_free_bytes", b.dirs.Home().FreeBytes(), "Free space of the data directory's file system.")
+	promtext.Metric(w, "wal_disk_free_bytes", b.dirs.Home().WALFreeBytes(), "Free space of the WAL's file system. It differs from disk_free_bytes only with --wal-dir on a separate disk.")
+	promtext.Metric(w, "disk_full", oneIf(st.DiskFull), "1 while producers are refused for lack of disk space.")
+	promtext.Metric(w, "disk_failed", oneIf(st.Failed), "1 after a write or flush has failed; the process ends.")
+	promtext.Metric(w, "compaction_waiting_partitions", st.Compaction.LackingRoom, "Partitions whose compaction waits for disk space.")
+	promtext.Metric(w, "compaction_delay_seconds", int64(st.Compaction.Delay.Seconds()), "Longest time for which a partition has been due for compaction.")
 	b.producerMemory.writeMetrics(w)
 	b.healer.WriteMetrics(w)
 	for _, c := range shardMetrics {
-		writeType(w, "shard_"+c.name, c.help)
+		promtext.Declare(w, "shard_"+c.name, c.help)
 		for _, s := range st.Shards {
-			writeSample(w, c.n(s), "millrace_shard_", c.name, `{shard="`, strconv.Itoa(s.Shard), `",io="`, s.Backend, `"}`)
+			promtext.Sample(w, c.n(s), "millrace_shard_", c.name, `{shard="`, strconv.Itoa(s.Shard), `",io="`, s.Backend, `"}`)
 		}
 	}
 }
 
 func (b *Broker) writeNetMetrics(w io.Writer) {
 	n := b.net.Stats()
-	writeMetric(w, "connections", n.Conns, "Open client connections.")
-	writeMetric(w, "open_listeners", len(b.listeners.Unprotected()), "Addresses where clients on other machines have all permissions without authentication.")
-	writeMetric(w, "network_memory_bytes", n.MemoryUsed, "Memory held by requests that are being received or handled, and by unsent responses.")
+	promtext.Metric(w, "connections", n.Conns, "Open client connections.")
+	promtext.Metric(w, "open_listeners", len(b.listeners.Unprotected()), "Addresses where clients on other machines have all permissions without authentication.")
+	promtext.Metric(w, "network_memory_bytes", n.MemoryUsed, "Memory held by requests that are being received or handled, and by unsent responses.")
 	for _, c := range []struct {
 		name string
 		n    uint64
@@ -214,17 +181,17 @@ func (b *Broker) writeNetMetrics(w io.Writer) {
 		{"loop_turns_total", n.Turns, "Turns of the event loops."},
 		{"loop_empty_turns_total", n.EmptyTurns, "Turns in which an event loop was woken and had no traffic, disk work or timer. Many of them per request mean that a loop spins."},
 	} {
-		writeMetric(w, c.name, c.n, c.help)
+		promtext.Metric(w, c.name, c.n, c.help)
 	}
 	const turns = "millrace_loop_turn_seconds"
-	writeHead(w, turns, "histogram", "Time that a turn of an event loop takes. The other connections of the loop wait meanwhile.")
+	promtext.Head(w, turns, "histogram", "Time that a turn of an event loop takes. The other connections of the loop wait meanwhile.")
 	writeHistogram(w, turns, "", b.net.TurnTimes())
 }
 
 // writeCertificateMetrics writes how long the certificates remain valid.
 func (b *Broker) writeCertificateMetrics(w io.Writer) {
 	const name = "certificate_expiry_seconds"
-	writeType(w, name, "Seconds until the first certificate of a listener or of the cluster port expires; negative after that. The series with the label ca are for their CAs.")
+	promtext.Declare(w, name, "Seconds until the first certificate of a listener or of the cluster port expires; negative after that. The series with the label ca are for their CAs.")
 	for _, c := range b.certificates.Dates() {
 		ca := ""
 		if c.CA {

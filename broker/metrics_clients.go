@@ -3,6 +3,7 @@ package broker
 import (
 	"io"
 
+	"millrace/broker/internal/promtext"
 	"millrace/broker/printable"
 )
 
@@ -15,6 +16,6 @@ const HiddenName = "(hidden)"
 func (b *Broker) WriteClientMetrics(w io.Writer, named bool) {
 	b.writeThrottledClients(w, named)
 	if named {
-		b.telemetry.WriteSeries(w, func(name, help string) { writeType(w, name, help) }, printable.Label)
+		b.telemetry.WriteSeries(w, func(name, help string) { promtext.Declare(w, name, help) }, printable.Label)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"millrace/broker/internal/promtext"
 	"millrace/broker/printable"
 	"millrace/broker/replica"
 )
@@ -43,7 +44,7 @@ func (b *Broker) writePartitions(w io.Writer) {
 		{"size_bytes", "Bytes of the leader's log.", func(p *replica.Partition) int64 { return p.Log().SizeBytes() }},
 	} {
 		name := "millrace_partition_" + m.name
-		writeHead(w, name, "gauge", m.help)
+		promtext.Head(w, name, "gauge", m.help)
 		for _, p := range led {
 			fmt.Fprintf(w, "%s{topic=\"%s\",partition=\"%d\"} %d\n", name, p.Topic, p.Index, m.value(p))
 		}

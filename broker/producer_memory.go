@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"millrace/broker/config"
+	"millrace/broker/internal/promtext"
 	"millrace/broker/logging"
 	"millrace/broker/membership"
 	"millrace/broker/wire"
@@ -39,9 +40,9 @@ func (m *producerMemory) shortage() *membership.ProducerShortage {
 
 func (m *producerMemory) writeMetrics(w io.Writer) {
 	u := m.Usage()
-	writeMetric(w, "producer_memory_bytes", u.Bytes, "Memory that the state of idempotent and transactional producers takes.")
-	writeMetric(w, "producer_memory_limit_bytes", u.Limit, "The value of millrace.producer.memory.bytes, from which on new producers are refused.")
-	writeMetric(w, "producer_memory_refusals_total", u.Refused, "Batches of new producers that were refused because of that limit.")
+	promtext.Metric(w, "producer_memory_bytes", u.Bytes, "Memory that the state of idempotent and transactional producers takes.")
+	promtext.Metric(w, "producer_memory_limit_bytes", u.Limit, "The value of millrace.producer.memory.bytes, from which on new producers are refused.")
+	promtext.Metric(w, "producer_memory_refusals_total", u.Refused, "Batches of new producers that were refused because of that limit.")
 }
 
 func (c *produceConn) LogRefusedProducer(frame []byte, topic string) {

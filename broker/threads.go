@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"millrace/broker/config"
+	"millrace/broker/internal/promtext"
 	"millrace/broker/replication"
 	"millrace/engine"
 	"millrace/netpoll"
@@ -155,7 +156,7 @@ func (b *Broker) writeThreadMetrics(w io.Writer) {
 		{"driver_wakeups_total", "Kicks that took a system call. Those that woke an event loop count there.", signals},
 		{"remote_batches_total", "Batches that an event loop appended to a shard whose WAL another thread writes.", uint64(b.remoteBatches.Load())},
 	} {
-		writeHead(w, "millrace_"+m.name, "counter", m.help)
+		promtext.Head(w, "millrace_"+m.name, "counter", m.help)
 		fmt.Fprintf(w, "millrace_%s %d\n", m.name, m.n)
 	}
 }

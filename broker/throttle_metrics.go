@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 
+	"millrace/broker/internal/promtext"
 	"millrace/broker/printable"
 	"millrace/broker/quota"
 	"millrace/broker/request"
@@ -21,7 +22,7 @@ func (b *Broker) writeQuotaMetrics(w io.Writer) {
 		now[waiting[i].Kind]++
 	}
 	byKind := func(name, help string, value func(quota.Kind) any) {
-		writeType(w, name, help)
+		promtext.Declare(w, name, help)
 		for _, k := range quota.Kinds {
 			fmt.Fprintf(w, "millrace_%s{quota=%q} %v\n", name, k, value(k))
 		}
@@ -35,7 +36,7 @@ func (b *Broker) writeQuotaMetrics(w io.Writer) {
 // only the longest time of each kind of quota, without names.
 func (b *Broker) writeThrottledClients(w io.Writer, named bool) {
 	const name = "throttled_client_seconds"
-	writeType(w, name, "Remaining throttle time of a user, client id or address; only the 20 longest.")
+	promtext.Declare(w, name, "Remaining throttle time of a user, client id or address; only the 20 longest.")
 	waiting, label := b.quotas.Waiting(b.clock.Elapsed()), quotaLabel
 	if !named {
 		kinds := request.Seen[quota.Kind]{}
