@@ -59,12 +59,15 @@ as consumed once it is written to the output. A program such as head reads more 
 			if err != nil {
 				return err
 			}
+			if notice := registry.Notice(o.configFile); notice != "" {
+				notef(c.notices, "%s", notice)
+			}
 			c.decoder = newRecordDecoder(cmd.Context(), registry, c.notices)
 			defer c.decoder.sumUp()
 			if err := c.check(cmd.Flags()); err != nil {
 				return err
 			}
-			if err := c.followSettings(o, cmd.Flags()); err != nil {
+			if err := c.followSettings(o, cmd.Flags(), registry.SettingsIn(o.configFile)); err != nil {
 				return err
 			}
 			w := printable.Exact(cmd.OutOrStdout())

@@ -13,12 +13,13 @@ import (
 
 // followSettings applies isolation.level of the client file unless --read-committed is given, and names the settings that are
 // not used. It does not follow group.id, since a look at some records must not move the offsets of an application.
-func (c *consumer) followSettings(o *clientOptions, flags *pflag.FlagSet) error {
+// ofRegistry names the settings of the file that are left to the schema registry.
+func (c *consumer) followSettings(o *clientOptions, flags *pflag.FlagSet, ofRegistry []string) error {
 	if err := o.readSettings(); err != nil {
 		return err
 	}
 	if c.share != "" {
-		o.noteUnusedSettings(map[string]string{"isolation.level": "the group's share.isolation.level", "auto.offset.reset": "the group's share.auto.offset.reset"})
+		o.noteUnusedSettings(map[string]string{"isolation.level": "the group's share.isolation.level", "auto.offset.reset": "the group's share.auto.offset.reset"}, ofRegistry...)
 		return nil
 	}
 	switch level := strings.ToLower(strings.TrimSpace(o.properties["isolation.level"])); {
@@ -28,7 +29,7 @@ func (c *consumer) followSettings(o *clientOptions, flags *pflag.FlagSet) error 
 	default:
 		return usagef("isolation.level=%.50s in %s: write read_committed or read_uncommitted", level, o.configFile)
 	}
-	o.noteUnusedSettings(map[string]string{"group.id": "--group", "auto.offset.reset": "--from"}, "isolation.level")
+	o.noteUnusedSettings(map[string]string{"group.id": "--group", "auto.offset.reset": "--from"}, append(ofRegistry, "isolation.level")...)
 	return nil
 }
 

@@ -49,3 +49,33 @@ func TestConsumeDecodesWithASchemaRegistry(t *testing.T) {
 		t.Errorf("the copy has %q", out)
 	}
 }
+
+func TestUnusedSettingsOfTheRegistryAreNamed(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.run("topic", "create", "a", "-r", "1", "-p", "1")
+	for _, c := range []struct {
+		settings string
+		shared   bool // with --command-config
+		unused   string
+	}{
+		{"basic.auth.credentials.source=USER_INFO\nbasic.auth.user.info=a:secret\nschema.registry.ssl.enabled.protocols=TLSv1.3", false, ""},
+		{"basic.auth.userinfo=a:secret\nssl.ca.location=secret", false, "basic.auth.userinfo (use basic.auth.user.info), ssl.ca.location (use schema.registry.ssl.truststore.location)"},
+		{"basic.auth.credentials.source=SASL_INHERIT\nssl.key.password=secret", false, "basic.auth.credentials.source, ssl.key.password (use schema.registry.ssl.key.password)"},
+		{"schema.registry.ssl.verify=false\nsecret", false, "schema.registry.ssl.verify, 1 line(s) without the name of a setting"},
+		{"security.protocol=PLAINTEXT\nbearer.auth.token=secret", true, ""},
+		{"security.protocol=PLAINTEXT\nbasic.auth.userinfo=a:secret", true, "basic.auth.userinfo (use basic.auth.user.info)"},
+	} {
+		file := settingsFile(t, "schema.registry.url=http://127.0.0.1:1\n"+c.settings) // without records it gets no request
+		args, want := []string{"consume", "a", "--until", "end", "--schema-registry-config", file}, ""
+		if c.shared {
+			args = append(args, "--command-config", file)
+		}
+		if c.unused != "" {
+			want = "--schema-registry-config ignores these settings of " + file + ": " + c.unused
+		}
+		if _, said, err := s.try("", args...); err != nil || notesIn(said) != want {
+			t.Errorf("%q: %v, %q", c.settings, err, said)
+		}
+	}
+}

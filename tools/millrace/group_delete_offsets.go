@@ -44,6 +44,12 @@ func deleteOffsets(ctx context.Context, admin *kadm.Client, w io.Writer, group s
 	if err != nil {
 		return fmt.Errorf("%s: %w", group, err)
 	}
+	if len(committed) == 0 { // OffsetFetch reports no error for an unknown group
+		groups, err := admin.ListGroups(ctx)
+		if _, exists := groups[group]; err == nil && !exists {
+			return fmt.Errorf("there is no group %s%s", group, suggestion(group, groups.Groups()))
+		}
+	}
 	set, err := selectOffsets(committed, selected, share)
 	if err != nil {
 		return fmt.Errorf("%s: nothing was deleted: %w", group, err)

@@ -19,9 +19,11 @@ func TestOffsetsOfOneTopicAreDeleted(t *testing.T) {
 		}
 		return names
 	}
-	for _, args := range []string{"g --topic a,c", "g --topic a:0,5", "missing --topic a"} {
-		if _, _, err := s.try("", strings.Fields("group delete-offsets "+args)...); err == nil {
-			t.Errorf("%s succeeds", args)
+	for args, want := range map[string]string{
+		"g --topic a,c": "no offset in c", "g --topic a:0,5": "no offset in a:5", "othre --topic a": "there is no group othre; did you mean other?",
+	} {
+		if _, _, err := s.try("", strings.Fields("group delete-offsets "+args)...); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", args, err)
 		}
 	}
 	if out := s.run("group", "delete-offsets", "g", "--topic", "a:1"); strings.Count(out, "\na ") != 1 || readers("a") != "g other " {

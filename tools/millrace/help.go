@@ -3,6 +3,8 @@ package main
 import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"millrace/tools/millrace/cli"
 )
 
 // plainSwitch hides the method IsBoolFlag of a flag's value, for which pflag prints "[=true|false]" after the name.
@@ -26,4 +28,24 @@ func simplifyHelp(root *cobra.Command) {
 		simplifySwitches(cmd.InheritedFlags())
 		return usage(cmd)
 	})
+}
+
+// noteUnknownHelp follows the help that cmd has printed. It names a word that is no command, which cobra skips. Scripts get the
+// exit code 0 all the same.
+func noteUnknownHelp(root, cmd *cobra.Command) {
+	words := cmd.Flags().Args()
+	if cmd.Name() == "help" {
+		cmd, words, _ = root.Find(words) // it fails only for a root without Args
+	} else if asked, _ := cmd.Flags().GetBool("help"); !asked || !cmd.HasSubCommands() {
+		return
+	}
+	switch {
+	case len(words) == 0:
+	case cmd == root:
+		notef(root.ErrOrStderr(), "%v", rootArgs(root, words))
+	case cmd.HasSubCommands():
+		notef(root.ErrOrStderr(), "%v", needSubcommand(cmd, words))
+	default:
+		notef(root.ErrOrStderr(), "%s has no command %q, so this is its own help", cli.NameOf(cmd), words[0])
+	}
 }

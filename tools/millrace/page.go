@@ -68,6 +68,9 @@ func (o *pageOptions) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	if notice := registry.Notice(o.configFile); notice != "" {
+		notef(cmd.ErrOrStderr(), "%s", notice)
+	}
 	wantsClient, needsClient := o.set.Changed("bootstrap-servers") || o.set.Changed("command-config"), typed(o.set, "bootstrap-servers", "command-config")
 	needsSocket := !wantsClient || typed(cmd.Flags(), "data-dir")
 	dir, err := findBroker(ctx, o.dataDir)

@@ -107,6 +107,9 @@ func execute(ctx context.Context, root *cobra.Command, args []string) (*cobra.Co
 	if _, invalid := errors.AsType[*pflag.InvalidValueError](err); invalid && !cli.IsUsage(err) {
 		err = cli.Usage(err) // cobra does not pass the flags before a command's name to flagError
 	}
+	if err == nil {
+		noteUnknownHelp(root, cmd)
+	}
 	return cmd, err
 }
 

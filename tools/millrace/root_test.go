@@ -102,3 +102,28 @@ func TestAMistypedCertificateDirectoryIsNotCreated(t *testing.T) {
 		t.Errorf("the working directory has %v", made)
 	}
 }
+
+func TestHelpNamesAWordThatIsNoCommand(t *testing.T) {
+	for typed, want := range map[string]string{
+		"help bogus":              `unknown command "bogus"`,
+		"help consme":             `unknown command "consme"; did you mean "consume"?`,
+		"help topic bogus":        `topic has no "bogus"; it has `,
+		"help consume bogus":      `consume has no command "bogus"`,
+		"bogus --help":            `unknown command "bogus"`,
+		"topic bogus -h":          `topic has no "bogus"; it has `,
+		"help":                    "",
+		"help topic ls":           "",
+		"topic --help":            "",
+		"topic create orders -h":  "",
+		"__complete help topic c": "",
+	} {
+		var out, said strings.Builder
+		root := newRootCommand()
+		root.SetOut(&out)
+		root.SetErr(&said)
+		_, err := execute(t.Context(), root, strings.Fields(typed))
+		if notes := notesIn(said.String()); err != nil || out.Len() == 0 || !strings.HasPrefix(notes, want) || want == "" && notes != "" {
+			t.Errorf("%s: %v, %d bytes of help, and %q", typed, err, out.Len(), notes)
+		}
+	}
+}

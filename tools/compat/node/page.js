@@ -185,6 +185,10 @@ async function recordPages() {
   await page.goto(urls[0] + "#/topics/orders?open=2.5"); // shared when that record was among the newest
   await click("Show that record");
   await wantOffsets(5, 24);
+  await page.goto(urls[0] + "#/topics/gap?from=0&open=0.0");
+  await see("#records", "Offset 0 has no record to show. The next one is at 2.");
+  await page.goto(urls[0] + "#/topics/orders?from=0&open=5.0"); // all partitions are listed, and this one is empty
+  await see("#records", "Offset 0 of partition 5 is not on this page.");
   requestsMayFail = false;
 }
 
@@ -242,6 +246,8 @@ async function schemas() {
   await check("decoded");
   await page.goto(urls[1] + "#/topics/users?q=shipped");
   await see(".record mark", "SHIPPED");
+  await page.goto(urls[1] + "#/topics/users?q=" + encodeURIComponent('"status": "SHIPPED"')); // as the open record shows it
+  await see(".record mark", '"status":"SHIPPED"');
   await page.goto(urls[1] + "#/topics/users?open=0.1");
   await see(".details", "Shown raw (Avro User, schema 1): it does not fit the schema");
   await check("not-decoded");

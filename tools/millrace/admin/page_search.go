@@ -3,6 +3,7 @@ package admin
 import (
 	"bytes"
 	"encoding/hex"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -24,13 +25,14 @@ func recordFilter(text string, isKey bool, group string) func(key, value []byte,
 	}
 	keys := []string{text, trimmed, `"` + trimmed + `"`} // the last is a string that has been decoded
 	wanted, exact := appendFolded(nil, []byte(trimmed)), []byte(trimmed)
+	compact := withoutLayout(wanted)
 	var folded []byte
 	hasText := func(b []byte) bool {
 		if bytes.Contains(b, exact) {
 			return true
 		}
 		folded = appendFolded(folded[:0], b)
-		return bytes.Contains(folded, wanted)
+		return bytes.Contains(folded, wanted) || len(compact) < len(wanted) && bytes.Contains(folded, compact)
 	}
 	inHeader := func(h batch.RecordHeader) bool { return hasText([]byte(h.Key)) || hasText(h.Value) }
 	return func(key, value []byte, headers []batch.RecordHeader) bool {
@@ -43,6 +45,16 @@ func recordFilter(text string, isKey bool, group string) func(key, value []byte,
 			return hasText(key) || hasText(value) || slices.ContainsFunc(headers, inHeader)
 		}
 	}
+}
+
+var jsonLayout = regexp.MustCompile(`(":)\s+|([,{])\s+(")`)
+
+// withoutLayout removes the spaces that the page adds around the names in JSON, if a text has such a name.
+func withoutLayout(text []byte) []byte {
+	if !bytes.Contains(text, []byte(`":`)) {
+		return text
+	}
+	return jsonLayout.ReplaceAll(text, []byte("$1$2$3"))
 }
 
 // appendFolded appends text in lower case, with characters in place of JSON's \u escapes. Bytes that are not UTF-8 stay.

@@ -23,6 +23,7 @@ func TestRecordFilter(t *testing.T) {
 	const key, value = "customer-71", `{"status":"SHIPPED","name":"M\u00fcller \ud83d\udc4d","city":"KÖLN"}` + "\xff\\u00"
 	for text, want := range map[string]bool{
 		"shipped": true, " shipped ": true, "MÜLLER 👍": true, `m\u00FCller`: true, `\u00f`: true, "köln": true, "Customer-7": true, "\ufffd": false, "sent": false,
+		`"status": "shipped"`: true, `{  "status": "SHIPPED",  "name": "Mü`: true, `"status": "SHIP PED"`: false, `, "name`: false,
 	} {
 		if recordFilter(text, false, "")([]byte(key), []byte(value), nil) != want {
 			t.Errorf("the text %q: want %t", text, want)

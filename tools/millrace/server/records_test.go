@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strings"
 	"testing"
 
 	"millrace/tools/millrace/admin"
@@ -19,5 +20,12 @@ func TestOnlyAnOpenBrokerWithTheFlagServesRecords(t *testing.T) {
 		if why := must.Get(planOf(t, "--admin-records", "--config", file(t, settings))).recordsHidden(); why != want {
 			t.Errorf("%s: %q, want %q", settings, why, want)
 		}
+	}
+}
+
+func TestUnusedSettingsOfTheRegistryGetAWarning(t *testing.T) {
+	p := must.Get(planOf(t, "--admin-records", "--schema-registry-config", file(t, "schema.registry.url=http://127.0.0.1:1\nssl.ca.location=ca.pem")))
+	if warnings := strings.Join(p.warnings, "\n"); !strings.Contains(warnings, "ssl.ca.location (use schema.registry.ssl.truststore.location)") {
+		t.Errorf("the warnings are %q", warnings)
 	}
 }

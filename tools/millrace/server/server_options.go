@@ -221,6 +221,9 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 	if p.registry, err = o.registry.Open(Variables); err != nil {
 		return nil, err
 	}
+	if notice := p.registry.Notice(""); notice != "" {
+		p.warnings = append(p.warnings, notice)
+	}
 	if err := p.checkRoles(file); err != nil {
 		return nil, err
 	}

@@ -61,8 +61,11 @@ function escaped(character) {
 const inOrder = (text) => /[\u0590-\u08ff\ufb1d-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}]/u.test(text) ?
   text.split(/(")/).map((part) => part && h("bdi", {dir: "ltr"}, part)) : text;
 
+// anyLayout makes the spaces optional that an open record adds around the names in JSON, as the broker's search does.
+const anyLayout = (pattern) => pattern.includes('":') ? pattern.replace(/(?<=":)\s+|(?<=[,{])\s+(?=")/g, "\\s*") : pattern;
+
 // finder returns the pattern for the hits of a search, or null.
-export const finder = (text) => text?.trim() ? new RegExp(`(${text.trim().replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&")})`, "iu") : null;
+export const finder = (text) => text?.trim() ? new RegExp(`(${anyLayout(text.trim().replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&"))})`, "iu") : null;
 
 const withHits = (text, find) => find ? text.split(find).map((part, i) => i % 2 ? h("mark", inOrder(part)) : inOrder(part)) : inOrder(text);
 

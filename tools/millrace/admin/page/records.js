@@ -77,8 +77,11 @@ function notes(topic, page, params) {
   const note = (tone, ...text) => h("p.note." + tone, text);
   const single = page.partitions === 1 || /^\d+$/.test(params.get("partition")), from = Number(params.get("from") ?? NaN), first = page.records.at(-1);
   const [open, partition, offset] = /^(\d+)\.(\d+)$/.exec(params.get("open")) ?? [];
+  const exact = single && !params.get("q"); // the page tells what has become of the offset in from
+  const linked = open && exact && params.get("from") === offset && (params.get("partition") ?? "0") === partition;
+  const wanted = from > 0 || linked; // from=0 alone asks for the oldest records
   return [
-    open && params.get("from") !== offset && !page.records.some((r) => idOf(r) === open) && note("quiet",
+    open && !linked && !page.records.some((r) => idOf(r) === open) && note("quiet",
       `Offset ${offset} of partition ${partition} is not on this page. `, h("a", {href: recordURL(topic, partition, offset)}, "Show that record")),
     page.unread?.map(({partitions, reason, limited}) => note(limited ? "warn" : "bad",
       h("b", `${partitions.length > 1 ? "Partitions" : "Partition"} ${ranges(partitions)} ${limited ? "not read to the end" : "could not be read"}`),
@@ -86,11 +89,11 @@ function notes(topic, page, params) {
       limited && ` The link ${["after", "from", "back", "time", "at"].some((name) => params.has(name)) ? "Newer" : "Older"} reads on.`)),
     page.undecoded && note("warn", h("b", "Some records were searched only as raw bytes"), ": ", page.undecoded, "."),
     page.pending > 0 && note("quiet", heldBack(page), !params.has("uncommitted") && h("a", {href: here({uncommitted: 1})}, "Show uncommitted records")),
-    single && !page.unread && !params.get("q") && (
-      from > 0 && from < page.start ? note("quiet", `Offset ${from} has been deleted. The partition starts at ${page.start}.`) :
+    exact && !page.unread && (
+      wanted && from < page.start ? note("quiet", `Offset ${from} has been deleted. The partition starts at ${page.start}.`) :
       from >= page.end && page.end > 0 ? note("quiet", `Offset ${from} has not been written. The next record gets the offset ${page.end}.`,
         from > 1e9 && " For a timestamp, write @ and its milliseconds.") :
-      from > 0 && first?.offset > from && note("quiet", `Offset ${from} has no record to show. The next one is at ${first.offset}.`)),
+      wanted && first?.offset > from && note("quiet", `Offset ${from} has no record to show. The next one is at ${first.offset}.`)),
   ];
 }
 

@@ -10,8 +10,9 @@ import (
 
 // Registry is a client of one schema registry, with a cache. Options.Open returns one.
 type Registry struct {
-	api *api
-	now func() time.Time
+	api  *api
+	file settingsFile
+	now  func() time.Time
 
 	mu    sync.Mutex
 	cache map[int32]*entry

@@ -55,7 +55,7 @@ func (o *Options) Open(variables config.Sources) (*Registry, error) {
 	if err != nil {
 		return nil, cli.Usagef("schema registry: %w", err)
 	}
-	return &Registry{api: a, now: time.Now, cache: map[int32]*entry{}}, nil
+	return &Registry{api: a, file: newSettingsFile(o.configFile, settings), now: time.Now, cache: map[int32]*entry{}}, nil
 }
 
 func (o *Options) readSettings(variables config.Sources) (map[string]string, error) {
