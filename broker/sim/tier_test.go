@@ -224,6 +224,7 @@ func TestRareSchedulesOfTieredStorage(t *testing.T) {
 	}
 	for name, o := range map[string]outcome{
 		"the metadata goes back after records have expired without an upload": simulate(333, false, rewound),
+		"a leader uploads again what the next one has dropped":                simulate(362, false, rewound),
 		"a copy deletes the marks that it shares with the original":           cloned(107, false),
 	} {
 		if o.fault != "" {

@@ -55,9 +55,11 @@ func (m *Manager) adopt(l *leader) task {
 	m.expectOrphans(l)
 	claims, partition := m.img.TierOwner().Claims, l.Partition
 	return m.revise(l, func(ctx context.Context, at raft.TierPointer) (raft.TierPointer, error) {
-		found, err := m.bestChainFor(ctx, p, partition, at, func(ix *object.Index) (bool, error) {
-			return agrees(ctx, m.o.Store, ix, p.Log(), p.LastStableOffset())
-		})
+		accept := func(ix *object.Index) (bool, error) { return agrees(ctx, m.o.Store, ix, p.Log(), p.LastStableOffset()) }
+		found, err := m.bestChainFor(ctx, p, partition, at, accept)
+		if err == nil && hasHole(p, found) {
+			found, err = earlierChain(ctx, m.o.Store, partition, found, p.Log().LocalStart(), accept)
+		}
 		if err == nil && hasHole(p, found) {
 			err = local(fmt.Errorf("the store lacks the offsets %d to %d, which this broker has dropped: put their objects back, or make a replica "+
 				"the leader that still has them. Only if neither is possible, millrace topic trim gives up all records below offset %d",
@@ -88,6 +90,37 @@ func (m *Manager) bestChainFor(ctx context.Context, p *replica.Partition, partit
 			"topic", p.Topic, "partition", p.Index, "store_end", best.End, "objects", len(left), "newest", left[0].String())
 	}
 	return best, err
+}
+
+// earlierChain returns the pointer to a complete chain that reaches localStart, and that is of an earlier leader than the newest
+// object of at. It returns at if there is none. Such a chain was committed before the metadata went back, and a later leader,
+// which still had these records, has begun to upload them again. accept must compare the chain with a log that continues at,
+// because it may also be from before an unclean election.
+func earlierChain(ctx context.Context, s store.Store, partition object.Partition, at raft.TierPointer, localStart int64, accept func(*object.Index) (bool, error)) (raft.TierPointer, error) {
+	l, err := listObjects(ctx, s, partition)
+	if err != nil {
+		return at, err
+	}
+	base, last := withoutExpired(at, l.lowest, localStart), object.Name{Begin: math.MaxInt64}
+	for _, head := range l.keys {
+		// Of the objects that a leader has begun below the pointer's end, only the last can go beyond it.
+		if head.Epoch >= at.Newest.Epoch || head.Epoch == last.Epoch && head.Begin < last.Begin && last.Begin < at.End {
+			continue
+		}
+		last = head.Name
+		ix, _, err := readChain(ctx, s, head, base, localStart-1, l.sizes)
+		ok := ix != nil
+		if ok {
+			ok, err = accept(ix)
+		}
+		if ok && err == nil {
+			return pointerTo(ctx, s, ix, base, noLimits)
+		}
+		if err != nil && !errors.Is(err, object.ErrDamaged) {
+			return at, err
+		}
+	}
+	return at, nil
 }
 
 // agrees reports whether a log has the last record of an object below limit. A copy of the cluster may have other records in
