@@ -92,10 +92,13 @@ func planTrim(ctx context.Context, admin *kadm.Client, target resetTarget, arg s
 	return has.refuseTimeAsOffset()
 }
 
-// explainTrim says what OFFSET_OUT_OF_RANGE means for DeleteRecords.
+// explainTrim says what two errors mean for DeleteRecords, whose response has no messages.
 func explainTrim(err error, before string) error {
 	if errors.Is(err, kerr.OffsetOutOfRange) {
 		return explain(err, before+" is beyond the end of the partition, which was not trimmed")
+	}
+	if errors.Is(err, kerr.PolicyViolation) {
+		return explain(err, "the topic cannot be trimmed: its cleanup.policy lacks delete, or a mirror copies it, and then its source must be trimmed")
 	}
 	return err
 }
