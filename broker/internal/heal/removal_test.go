@@ -45,16 +45,31 @@ func TestReassignmentKeepsTheLastIntactCopy(t *testing.T) {
 			t.Fatalf("with %s damage: %v", damage, kerr.ErrorForCode(code))
 		}
 	}
-	err := f.Broker(2).Operator().SetReplicationFactor(t.Context(), []string{"t"}, 1)
-	if err == nil || !strings.Contains(err.Error(), "last intact copy of t:0, because the replica on node 1 is damaged") {
-		t.Fatalf("set-rf: %v", err)
-	}
 	testcluster.WantCode(t, "an intact replica remains", reassign(t, f, 1, 2), nil)
 
 	refuses.Store(false)
 	awaitWhole(t, f)
 	testcluster.WantCode(t, "after healing", reassign(t, f, 1), nil)
 	consumeAll(t, f.Broker(1))
+}
+
+// TestSetRFKeepsTheLastIntactCopy has a cluster of its own. set-rf keeps the leader, and one that knows its damage hands over.
+func TestSetRFKeepsTheLastIntactCopy(t *testing.T) {
+	t.Parallel()
+	f := stoppedCluster(t, 1, 2, 3)
+	flip(t, f.Nodes[1].Dir, 3, inValue)
+	options, refuses := unhealable(1)
+	defer refuses.Store(false)
+	f.Start(options, 1, 2, 3)
+	awaitInSync(t, f)
+	eventually.True(t, "node 2 knows that too", func() bool {
+		p := f.Broker(2).Meta.Image().Partition("t", 0)
+		return p.Leader == 1 && len(p.ISR) == 3
+	})
+	err := f.Broker(2).Operator().SetReplicationFactor(t.Context(), []string{"t"}, 1)
+	if err == nil || !strings.Contains(err.Error(), "last intact copy of t:0, because the replica on node 1 is damaged") {
+		t.Fatalf("set-rf: %v", err)
+	}
 }
 
 func TestDamagedReplicaEndsAReassignmentOnlyAfterItsHealing(t *testing.T) {
