@@ -361,6 +361,9 @@ func (b *Broker) endWaits() {
 	b.coordinators.Retire()
 }
 
+// fullDiskPatience is how long a shutdown lets background work wait for a change of a log, such as a follower's truncation.
+const fullDiskPatience = 5 * time.Second
+
 func (b *Broker) shutdown(ctx context.Context) error {
 	b.serving.Store(false)
 	var errs []error
@@ -370,6 +373,9 @@ func (b *Broker) shutdown(ctx context.Context) error {
 		errs = append(errs, b.net.Drain(ctx))
 	}
 	b.cancel()
+	if b.dirs != nil {
+		defer time.AfterFunc(fullDiskPatience, b.dirs.EndWaits).Stop()
+	}
 	b.tickers.Wait()
 	b.workers.Wait()
 	b.loaders.Wait()

@@ -66,6 +66,8 @@ type Engine struct {
 
 	started     atomic.Bool
 	quit        chan struct{}
+	impatient   chan struct{} // see EndWaits
+	endWaits    sync.Once
 	threads     sync.WaitGroup
 	drivers     sync.WaitGroup
 	stopDrivers atomic.Bool
@@ -132,13 +134,14 @@ func Open(o Options) (*Engine, error) {
 		return nil, err
 	}
 	e := &Engine{
-		o:        o,
-		logs:     make(map[logKey]*Log),
-		byID:     make(map[uint64]*Log),
-		opened:   o.Now(),
-		failedCh: make(chan struct{}),
-		quit:     make(chan struct{}),
-		eraser:   disk.NewEraser(),
+		o:         o,
+		logs:      make(map[logKey]*Log),
+		byID:      make(map[uint64]*Log),
+		opened:    o.Now(),
+		failedCh:  make(chan struct{}),
+		quit:      make(chan struct{}),
+		impatient: make(chan struct{}),
+		eraser:    disk.NewEraser(),
 	}
 	e.fs, e.puncher.e, e.moveOut.e = patientFS{o.FS, e}, e, e
 	e.cleaner = compact.New(e.cleanerOptions())

@@ -83,7 +83,7 @@ func (l *Log) change(op logOp, admit func() (bool, error)) error {
 		return err
 	}
 	l.s.writer.want(l)
-	return l.e.await(stable)
+	return l.e.awaitUnless(stable, l.e.impatient)
 }
 
 func (l *Log) tryChange(op logOp, durable *waiter, admit func() (bool, error)) (done bool, err error) {

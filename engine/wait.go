@@ -31,7 +31,14 @@ func (e *Engine) waitRoom(onRoom func(func())) error {
 }
 
 // await blocks until w is complete. If the engine stops before, it returns ErrClosed.
-func (e *Engine) await(w *waiter) error {
+func (e *Engine) await(w *waiter) error { return e.awaitUnless(w, nil) }
+
+// EndWaits prepares Close. Truncations and other changes of logs that are durable no longer wait until the segments have them too, which
+// on a full disk may be never. They return ErrClosed, and the next opening completes them.
+func (e *Engine) EndWaits() { e.endWaits.Do(func() { close(e.impatient) }) }
+
+// awaitUnless is await, and also returns ErrClosed when stop is closed.
+func (e *Engine) awaitUnless(w *waiter, stop <-chan struct{}) error {
 	if e.o.manual {
 		return e.awaitManual(w)
 	}
@@ -41,6 +48,7 @@ func (e *Engine) await(w *waiter) error {
 	case <-e.failedCh:
 		return ErrFailed
 	case <-e.quit:
+	case <-stop:
 	}
 	select {
 	case <-w.done:

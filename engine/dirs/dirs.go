@@ -185,6 +185,13 @@ func (d *Dirs) Start() {
 	}
 }
 
+// EndWaits calls engine.Engine.EndWaits for all directories.
+func (d *Dirs) EndWaits() {
+	for _, dir := range d.opened() {
+		dir.e.EndWaits()
+	}
+}
+
 // Close closes all directories; see engine.Engine.Close. It returns nil if every directory is either flushed or durably
 // marked as suspect, so that the stop counts as clean. It does not wait for a directory that hangs.
 func (d *Dirs) Close(ctx context.Context) error {
