@@ -117,6 +117,10 @@ func (d noNewSegments) OpenFile(name string, flag int, perm fs.FileMode) (disk.F
 	return d.FS.OpenFile(name, flag, perm)
 }
 
+// Statfs reports an empty disk. The real figures would make this node look fuller than the others, because disk.Withheld does not see
+// through a wrapper, and replicas would then be placed by the state of the machine.
+func (noNewSegments) Statfs(string) (free, total int64, err error) { return 100 << 30, 100 << 30, nil }
+
 func TestLeaderThatCannotHealHandsOverAndStaysInSync(t *testing.T) {
 	t.Parallel()
 	f, refuses := stoppedCluster(t, 1, 2, 3), new(atomic.Bool)

@@ -53,7 +53,7 @@ func TestReassignmentKeepsTheLastIntactCopy(t *testing.T) {
 	consumeAll(t, f.Broker(1))
 }
 
-// TestSetRFKeepsTheLastIntactCopy has a cluster of its own. set-rf keeps the leader, and one that knows its damage hands over.
+// TestSetRFKeepsTheLastIntactCopy damages the first replica, which set-rf keeps if all are in sync and it has room.
 func TestSetRFKeepsTheLastIntactCopy(t *testing.T) {
 	t.Parallel()
 	f := stoppedCluster(t, 1, 2, 3)
