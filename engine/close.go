@@ -31,6 +31,7 @@ func (e *Engine) shutdown(ctx context.Context) error {
 			err = derr
 		}
 	}
+	e.EndWaits()
 	close(e.quit)
 	e.threads.Wait()
 	final, cancel := context.WithTimeout(ctx, finalRoundTime)

@@ -163,7 +163,7 @@ func (s *Shard) awaitTurn() error {
 			return nil
 		case <-s.e.failedCh:
 			return ErrFailed
-		case <-s.e.quit:
+		case <-s.e.impatient:
 			return ErrClosed
 		}
 	}
@@ -179,7 +179,7 @@ func (s *Shard) awaitLargeRoom() error {
 		return s.e.refusal()
 	case <-s.e.failedCh:
 		return ErrFailed
-	case <-s.e.quit:
+	case <-s.e.impatient:
 		return ErrClosed
 	}
 }

@@ -25,7 +25,7 @@ func (e *Engine) waitRoom(onRoom func(func())) error {
 		return nil
 	case <-e.failedCh:
 		return ErrFailed
-	case <-e.quit:
+	case <-e.impatient:
 		return ErrClosed
 	}
 }
@@ -33,8 +33,8 @@ func (e *Engine) waitRoom(onRoom func(func())) error {
 // await blocks until w is complete. If the engine stops before, it returns ErrClosed.
 func (e *Engine) await(w *waiter) error { return e.awaitUnless(w, nil) }
 
-// EndWaits prepares Close. Truncations and other changes of logs that are durable no longer wait until the segments have them too, which
-// on a full disk may be never. They return ErrClosed, and the next opening completes them.
+// EndWaits prepares Close. It ends with ErrClosed the waits that a full disk can make endless: for room in the ring or the WAL, and until
+// the segments have a durable change of a log, such as a truncation. The next opening completes such a change.
 func (e *Engine) EndWaits() { e.endWaits.Do(func() { close(e.impatient) }) }
 
 // awaitUnless is await, and also returns ErrClosed when stop is closed.
