@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -147,10 +146,11 @@ func (w *workload) fixedRate() (rate float64) {
 	return rate
 }
 
-// heldRow is keyedRow on three nodes, at a rate that three Kafka nodes hold on two cores.
+// heldRow is keyedRow on three nodes, with a load that three Kafka nodes hold on two cores. With 100 partitions they use all CPU time
+// even at this rate, and their latency would only show that.
 func heldRow() *workload {
 	r := keyedRow()
-	r.id, r.title = "Keys-half", strings.Replace(r.title, "20,000", "10,000", 1)
+	r.id, r.title, r.partitions = "Keys-half", "10,000 records of 1 KiB with keys a second, 6 partitions", 6
 	r.args, r.heavier, r.window = append(r.args, "--rate", "10000"), []string{"--rate", "20000"}, 3*time.Second
 	return replicatedRow(r)
 }
