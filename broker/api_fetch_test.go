@@ -95,6 +95,7 @@ func bulk(t *testing.T, b *testcluster.Broker, topic string, records, size int) 
 
 // Whole batches seldom fill an answer to its last byte: what is there and does not fit counts, too.
 func TestFetchDoesNotWaitForBytesThatDoNotFit(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	bulk(t, b, "bulk", 2, 600_000)
 	req := testcluster.FetchRequest(12, "bulk", 0)
@@ -140,6 +141,7 @@ func (f task) Run() { f() }
 
 // An answer of more than 2 GiB does not fit its frame, and ended the broker. Beside the records it names topics and partitions.
 func TestLargestFetchFitsItsFrame(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir(), testcluster.With(t, "fetch.max.bytes", "2147483647"))
 	const each = 512 // bytes of a partition that has a topic of its own
 	if room := math.MaxInt32 - int(b.FetchMaxBytes()); room < fetch.PartitionsMax*each+engine.MaxBatchBytes {

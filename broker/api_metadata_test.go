@@ -11,6 +11,7 @@ import (
 
 // Java clients that ask for a topic by id send an empty name, not none.
 func TestMetadataByTopicID(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	testcluster.CreateTopic(t, c, "orders", 1)

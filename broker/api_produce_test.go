@@ -18,6 +18,7 @@ import (
 
 // A producer that wants no answers has no other way to hear that a batch was refused.
 func TestRefusedBatchWithoutAcksClosesItsConnection(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	req := a.Valid(0, 9).(*kmsg.ProduceRequest)
 	req.Acks = 0
@@ -52,6 +53,7 @@ func TestAllRecordsWithoutKeyAreNamed(t *testing.T) {
 }
 
 func TestBatchesAreStoredWithTheCodecOfTheirTopic(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	for _, stored := range []string{"uncompressed", "gzip", "snappy", "lz4", "zstd", "producer"} {
 		testcluster.CreateTopic(t, testcluster.Client(t, b), stored, 1, "compression.type", stored)
@@ -76,6 +78,7 @@ func TestBatchesAreStoredWithTheCodecOfTheirTopic(t *testing.T) {
 
 // What unfolds to more than the topic takes is refused as if it had come so.
 func TestBatchThatIsTooLargeInItsTopicsCodecIsRefused(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b, kgo.ProducerBatchCompression(kgo.GzipCompression()))
 	testcluster.CreateTopic(t, c, "t", 1, "compression.type", "uncompressed", "max.message.bytes", "10000")

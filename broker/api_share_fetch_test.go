@@ -83,6 +83,7 @@ func TestShareFetchAboveTheQuota(t *testing.T) {
 }
 
 func TestShareFetchTriesOnlyThePartitionsThatItNeeds(t *testing.T) {
+	t.Parallel()
 	const partitions, each = 60, 3
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	m := earliestMember(t, b, partitions)
@@ -208,6 +209,7 @@ func TestLaterShareFetchesTryOnlyThePartitionsThatChanged(t *testing.T) {
 }
 
 func TestShareFetchNamesTheLimitOfPartitions(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t, func(o *broker.Options) { o.Hooks.FetchParts = 1 })
 	q := a.Valid(int16(kmsg.ShareFetch), 2).(*kmsg.ShareFetchRequest)
 	q.MaxWaitMillis = 0

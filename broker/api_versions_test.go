@@ -10,6 +10,7 @@ import (
 )
 
 func TestClientThatMeansAnotherNodeMustBootstrapAgain(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	ask := func(a *testcluster.Caller, cluster *string, node int32) int16 {
 		req := testcluster.VersionsRequest(5, "test")
@@ -39,6 +40,7 @@ func TestClientThatMeansAnotherNodeMustBootstrapAgain(t *testing.T) {
 }
 
 func TestTransactionalCommitByTopicID(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	commit := func(version int16, change func(*kmsg.TxnOffsetCommitRequest)) kmsg.TxnOffsetCommitResponseTopic {
 		req := a.Valid(int16(kmsg.TxnOffsetCommit), version).(*kmsg.TxnOffsetCommitRequest)

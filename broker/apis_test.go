@@ -172,6 +172,7 @@ func TestAPIsAreDocumented(t *testing.T) {
 // Whatever is advertised works in every version: a client takes the highest that
 // both know and trusts it.
 func TestEveryAdvertisedVersionAnswersAValidRequest(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	for _, row := range broker.APIs() {
 		if row.Key >= 29 && row.Key <= 31 {
@@ -322,6 +323,7 @@ func judge(a *testcluster.Caller, resp kmsg.Response, v int16) {
 // What is not advertised closes its connection; nothing hangs, and nothing is
 // answered in a form that the client did not ask for.
 func TestNothingElseIsAnswered(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	ask := func(key, version int16) {
 		c := testcluster.Dial(t, b)
@@ -369,6 +371,7 @@ func TestNothingElseIsAnswered(t *testing.T) {
 // From version 10 on offsets are of topic ids: one that nobody has is an error of
 // its own, and what a group keeps of a deleted topic is not shown.
 func TestOffsetsByTopicID(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	commit := a.Valid(8, 10).(*kmsg.OffsetCommitRequest)
 	stranger := commit.Topics[0]
@@ -404,6 +407,7 @@ func TestOffsetsByTopicID(t *testing.T) {
 
 // sarama takes the last entry of a topic for the whole answer, and misses the other partitions.
 func TestOffsetCommitAnswersATopicInOnePlace(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	req := a.Valid(8, 8).(*kmsg.OffsetCommitRequest)
 	missing := req.Topics[0].Partitions[0]
@@ -420,6 +424,7 @@ func TestOffsetCommitAnswersATopicInOnePlace(t *testing.T) {
 
 // Kafka tells who mistyped a topic, or counted a partition too many.
 func TestOffsetDeleteOfWhatIsNotThere(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	req := a.Valid(47, 0).(*kmsg.OffsetDeleteRequest)
 	beyond := req.Topics[0].Partitions[0]
@@ -442,6 +447,7 @@ func TestOffsetDeleteOfWhatIsNotThere(t *testing.T) {
 // Older versions skip the records of newer types of groups, and would let offsets that are in use expire. So no group of a type may exist
 // until every broker knows its records.
 func TestGroupsBeginWithTheirMetadataLevel(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	testcluster.Unpack(t, "testdata/format-1.tgz", dir)
 	b, _ := testcluster.StartBroker(t, dir)

@@ -65,6 +65,7 @@ func changesNothing(key kmsg.Key, version int16) bool {
 }
 
 func TestEveryAPIIsRecordedOrKnownToChangeNothing(t *testing.T) {
+	t.Parallel()
 	a := newAudited(t)
 	for _, row := range broker.APIs() {
 		key := kmsg.Key(row.Key)
@@ -100,6 +101,7 @@ func TestEveryAPIIsRecordedOrKnownToChangeNothing(t *testing.T) {
 }
 
 func TestEveryDenialIsOneLine(t *testing.T) {
+	t.Parallel()
 	a := newAudited(t)
 	for _, row := range broker.APIs() {
 		key := kmsg.Key(row.Key)
@@ -119,6 +121,7 @@ func TestEveryDenialIsOneLine(t *testing.T) {
 }
 
 func TestDeniedChangesSayWhatPermittedOnesSay(t *testing.T) {
+	t.Parallel()
 	a := newAudited(t)
 	for _, row := range broker.APIs() {
 		key := kmsg.Key(row.Key)
@@ -155,6 +158,7 @@ func askedIn(l audit.Line) map[string]any {
 }
 
 func TestDeniedCommitHasItsOffsetAfterPermittedOnes(t *testing.T) {
+	t.Parallel()
 	a := newAudited(t)
 	for _, version := range []int16{9, 10} {
 		commit := a.changing(int16(kmsg.OffsetCommit), version)
@@ -170,6 +174,7 @@ func TestDeniedCommitHasItsOffsetAfterPermittedOnes(t *testing.T) {
 }
 
 func TestOnlyAnInitProducerIDThatAbortsIsRecorded(t *testing.T) {
+	t.Parallel()
 	a := newAudited(t)
 	tx := &testcluster.TxnCaller{Caller: a.Caller, ID: "tx"}
 	tx.Init()
@@ -185,6 +190,7 @@ func TestOnlyAnInitProducerIDThatAbortsIsRecorded(t *testing.T) {
 
 // A file in the place of the directory of pending changes stands for a data directory that cannot be written.
 func TestEveryChangeIsRefusedIfItCannotBeRecorded(t *testing.T) {
+	t.Parallel()
 	a := newAudited(t)
 	pending := filepath.Join(a.Broker.Options.DataDir, audit.PendingName)
 	block := func() {
@@ -214,6 +220,7 @@ func TestEveryChangeIsRefusedIfItCannotBeRecorded(t *testing.T) {
 }
 
 func TestRepeatedCommitsOfAConnectionAreCounted(t *testing.T) {
+	t.Parallel()
 	a := newAudited(t)
 	commit := a.changing(int16(kmsg.OffsetCommit), 10)
 	for range 20 {
@@ -228,6 +235,7 @@ func TestRepeatedCommitsOfAConnectionAreCounted(t *testing.T) {
 }
 
 func TestTrailNamesWhoAuthenticatesAndChanges(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "audit.log")
 	b := testcluster.StartLogins(t, "SCRAM-SHA-256", nil, auditFile, path)
 	as := func(password string) *kgo.Client {

@@ -11,6 +11,7 @@ import (
 
 // A client that only names a topic gets no topic that CreateTopics would refuse.
 func TestFirstUseCreatesNothingThatIsRefused(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	testcluster.CreateTopic(t, c, "a_b", 1)

@@ -21,6 +21,7 @@ import (
 )
 
 func TestProducedRecordsAreConsumed(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	const n = 1000
 	for _, tc := range []struct {
@@ -43,6 +44,7 @@ func TestProducedRecordsAreConsumed(t *testing.T) {
 }
 
 func TestAcksZeroRecordsArriveWithoutAnswers(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
 	testcluster.ProduceN(t, c, "zero", 0, 100)
@@ -50,6 +52,7 @@ func TestAcksZeroRecordsArriveWithoutAnswers(t *testing.T) {
 }
 
 func TestRestartKeepsRecordsTopicsAndGroups(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b, stop := testcluster.StartBroker(t, dir)
 	testcluster.ProduceN(t, testcluster.Client(t, b), "kept", 0, 500)
@@ -74,6 +77,7 @@ func TestRestartKeepsRecordsTopicsAndGroups(t *testing.T) {
 }
 
 func TestGroupMembersShareAndHandOver(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	testcluster.CreateTopic(t, testcluster.Client(t, b), "shared", 4)
 	seen := make(chan *kgo.Record, 4096)
@@ -111,6 +115,7 @@ func TestGroupMembersShareAndHandOver(t *testing.T) {
 }
 
 func TestUnknownApiVersionsVersionIsAnsweredInVersionZero(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	conn, err := net.Dial("tcp", b.Addr().String())
 	if err != nil {
@@ -143,6 +148,7 @@ func TestUnknownApiVersionsVersionIsAnsweredInVersionZero(t *testing.T) {
 
 // Only the batch says whether it is transactional, as in Kafka: brod sends an empty id with every request.
 func TestATransactionalIDAloneIsNoTransaction(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	for _, id := range []string{"", "tx"} {
 		req := a.Valid(0, 7).(*kmsg.ProduceRequest)
@@ -275,6 +281,7 @@ func captureBatch(t *testing.T, b *testcluster.Broker, topic string) []byte {
 
 // A batch may be larger than a commit; only the topic says what is too large. That makes a producer split its batch.
 func TestBatchLargerThanACommitIsTaken(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir(), testcluster.With(t, "millrace.commit.max.bytes", "2097152"))
 	testcluster.CreateTopic(t, testcluster.Client(t, b), "large", 1, "max.message.bytes", "12000000")
 	p := testcluster.Client(t, b, kgo.ProducerBatchMaxBytes(20_000_000), kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -296,6 +303,7 @@ func TestBatchLargerThanACommitIsTaken(t *testing.T) {
 }
 
 func TestSecondProcessIsKeptOut(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	testcluster.StartBroker(t, dir)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

@@ -211,6 +211,7 @@ func TestRequestsWaitForMetadataThatOthersHave(t *testing.T) {
 
 // Kafka's controller handles these requests, so clients send them to any broker right after they have created a topic.
 func TestAdminRequestsFindATopicThatAnotherBrokerCreated(t *testing.T) {
+	t.Parallel()
 	f, gates := startBehindGates(t)
 	controller := f.Agree(1, 2, 3).Controller.NodeID
 	late := f.Broker(controller%3 + 1)
@@ -245,6 +246,7 @@ func TestAdminRequestsFindATopicThatAnotherBrokerCreated(t *testing.T) {
 
 // The broker that leads a group's partition may hear of that later than the member that was sent there.
 func TestMembersWaitForTheirCoordinator(t *testing.T) {
+	t.Parallel()
 	f := testcluster.New(t, 1, 2, 3)
 	release := startHoldingAfterDeletion(f, 3)
 	f.Create(1, testcluster.TopicOn("gone", 3))
@@ -302,6 +304,7 @@ func TestRequestsWaitForTheLeaseOfABrokerThatIsBack(t *testing.T) {
 }
 
 func TestABrokerHasItsLeaseWhenItBeginsToServe(t *testing.T) {
+	t.Parallel()
 	f := testcluster.New(t, 1)
 	f.Start(testcluster.Bootstrap, 1) // the only voter: no election can take the lease away again
 	if !f.Broker(1).Member.LeaseValid() {

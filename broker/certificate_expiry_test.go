@@ -53,6 +53,7 @@ func TestExpiryIsLoggedBeforeAndAtTheEnd(t *testing.T) {
 }
 
 func TestCertificatesOfTheClusterPortAreReported(t *testing.T) {
+	t.Parallel()
 	f := testcluster.New(t, 1, 2)
 	withTLS := nodeTLS(t, false)
 	f.Start(func(o *broker.Options) { testcluster.Bootstrap(o); withTLS(o) }, 1, 2)

@@ -52,6 +52,7 @@ func clientTLS(t testing.TB, settings map[string]string) *tls.Config {
 }
 
 func TestClientsOfTLSListeners(t *testing.T) {
+	t.Parallel()
 	logged := &testcluster.LogLines{}
 	b, _ := testcluster.StartBroker(t, t.TempDir(), secured(t, testStores+"keys.pem"), logged.Collect)
 	trusting := map[string]string{"ssl.truststore.location": testStores + "trust.pem"}
@@ -86,6 +87,7 @@ func TestClientsOfTLSListeners(t *testing.T) {
 var expiryLine = regexp.MustCompile(`millrace_certificate_expiry_seconds{listener="SSL"} (-?\d+)`)
 
 func TestCertificatesAreRenewedWhileTheBrokerRuns(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "keys.pem")
 	put := func(from string) {
 		text, err := os.ReadFile(testStores + from)

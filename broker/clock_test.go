@@ -51,6 +51,7 @@ func TestProducersWaitThroughAStepOfTheClock(t *testing.T) {
 
 // Offsets do not expire by a clock that retention does not go by, also when the machine has come up with it.
 func TestOffsetsGoByTheClockOfRetention(t *testing.T) {
+	t.Parallel()
 	var clock simclock.Clock
 	dir := t.TempDir()
 	var groups *group.Config

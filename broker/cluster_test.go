@@ -42,6 +42,7 @@ func TestANodeWhosePortIsTakenEndsBeforeItJoins(t *testing.T) {
 }
 
 func TestThreeBrokersFormACluster(t *testing.T) {
+	t.Parallel()
 	f := testcluster.New(t, 1, 2, 3)
 	// In any order, and one comes late.
 	third := f.Launch(3, testcluster.Bootstrap)
@@ -225,6 +226,7 @@ func TestStoppingBrokerSendsItsClientsOn(t *testing.T) {
 
 // Kafka fences a broker before its controlled shutdown ends. Admin clients wait until their timeout for a listed broker that is gone.
 func TestOtherBrokersDoNotListABrokerThatStops(t *testing.T) {
+	t.Parallel()
 	f := testcluster.StartThree(t)
 	f.Create(1, testcluster.NewTopic("moved", 1, 3))
 	f.Agree(1, 2, 3)
@@ -260,6 +262,7 @@ func TestOtherBrokersDoNotListABrokerThatStops(t *testing.T) {
 }
 
 func TestPowerCutIsToldToTheCluster(t *testing.T) {
+	t.Parallel()
 	f := testcluster.StartThree(t)
 	f.Create(1, testcluster.Configured(testcluster.TopicOn("relaxed", 3), "flush.messages", "1000"), testcluster.TopicOn("strict", 3))
 	leaders := func() [2]int32 {
@@ -313,6 +316,7 @@ func TestPowerCutIsToldToTheCluster(t *testing.T) {
 }
 
 func TestWipedNodeIsRefused(t *testing.T) {
+	t.Parallel()
 	f := testcluster.StartThree(t)
 	f.StopNode(3)
 	f.Nodes[3].Dir = t.TempDir()
@@ -345,6 +349,7 @@ func TestWipedNodeIsRefused(t *testing.T) {
 }
 
 func TestStandaloneDirectoryBecomesTheFirstNode(t *testing.T) {
+	t.Parallel()
 	f := testcluster.New(t, 1)
 	small := func(o *broker.Options) { o.Config = testcluster.SmallConfig(t) }
 	b, stop := testcluster.StartBroker(t, f.Nodes[1].Dir, small)
@@ -393,6 +398,7 @@ func TestStandaloneDirectoryBecomesTheFirstNode(t *testing.T) {
 }
 
 func TestStandaloneDirectoryDoesNotRunBesideASecondCluster(t *testing.T) {
+	t.Parallel()
 	f := testcluster.New(t, 1, 2, 3)
 	small := func(o *broker.Options) { o.Config = testcluster.SmallConfig(t) }
 	b, stop := testcluster.StartBroker(t, f.Nodes[1].Dir, small)
@@ -419,6 +425,7 @@ func TestStandaloneDirectoryDoesNotRunBesideASecondCluster(t *testing.T) {
 }
 
 func TestSecondProcessEndsTheFirst(t *testing.T) {
+	t.Parallel()
 	f := testcluster.New(t, 1)
 	f.Start(testcluster.Bootstrap, 1)
 	b := f.Broker(1)
@@ -443,6 +450,7 @@ func TestSecondProcessEndsTheFirst(t *testing.T) {
 }
 
 func TestClusterOptionsThatCannotBeAreRefused(t *testing.T) {
+	t.Parallel()
 	f := testcluster.New(t, 1)
 	err := <-f.Launch(1, testcluster.Bootstrap, func(o *broker.Options) { o.Cluster.Peers = []raft.Peer{{NodeID: 2, Addr: "192.0.2.7:9192"}} })
 	if !errors.Is(err, raft.ErrPeers) {
@@ -457,6 +465,7 @@ func TestClusterOptionsThatCannotBeAreRefused(t *testing.T) {
 }
 
 func TestRecordsAndGroupsMoveOnWhenABrokerStops(t *testing.T) {
+	t.Parallel()
 	f := testcluster.StartThree(t)
 	ctx := testcluster.Context(t)
 	f.Create(1, testcluster.NewTopic("kept", 1, 3))
@@ -509,6 +518,7 @@ func TestRecordsAndGroupsMoveOnWhenABrokerStops(t *testing.T) {
 }
 
 func TestDeletedRecordsAreGoneEverywhere(t *testing.T) {
+	t.Parallel()
 	f := testcluster.StartThree(t)
 	ctx := testcluster.Context(t)
 	admin := kadm.NewClient(f.Client(1))

@@ -32,6 +32,7 @@ func (s said) WithAttrs(a []slog.Attr) slog.Handler {
 
 // Nodes that are stopped together have no node to give the controller's role to: they let each other go, and end.
 func TestNodesThatStopTogetherLetEachOtherGo(t *testing.T) {
+	t.Parallel()
 	f := testcluster.New(t, 1, 2, 3)
 	var lines []string
 	log := said{mu: new(sync.Mutex), list: &lines}

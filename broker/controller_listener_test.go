@@ -16,6 +16,7 @@ import (
 )
 
 func TestControllerListenerServesAdminRequestsOnly(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir(), func(o *broker.Options) {
 		o.Config = testcluster.Config(t, "listeners", "CONTROLLER://127.0.0.1:0,PLAINTEXT://127.0.0.1:0", "millrace.controller.listener.name", "controller")
 		o.Listeners, _ = o.Config.Listeners()
@@ -47,6 +48,7 @@ func TestControllerListenerServesAdminRequestsOnly(t *testing.T) {
 }
 
 func TestTheUnchangedPathReloadsCertificates(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "keys.pem")
 	write := func(text []byte, err error) {
 		if err == nil {
@@ -81,6 +83,7 @@ func TestTheUnchangedPathReloadsCertificates(t *testing.T) {
 }
 
 func TestControllerListenerAuthenticatesAndAuthorizes(t *testing.T) {
+	t.Parallel()
 	b := testcluster.StartLogins(t, "PLAIN", func(o *broker.Options) { o.Listeners, _ = o.Config.Listeners() },
 		"listeners", "CONTROLLER://127.0.0.1:0,PLAINTEXT://127.0.0.1:0", "listener.security.protocol.map", "CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT",
 		"millrace.controller.listener.name", "CONTROLLER", "authorizer.class.name", testcluster.StandardAuthorizer, "super.users", "User:admin")

@@ -42,6 +42,7 @@ func segmentFile(t *testing.T, dir, topic string) string {
 
 // TestDamagedPartitionTakesNoRecords: it serves what lies before the damage, and all others go on.
 func TestDamagedPartitionTakesNoRecords(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b, stop := testcluster.StartBroker(t, dir)
 	c := testcluster.Client(t, b)
@@ -64,6 +65,7 @@ func TestDamagedPartitionTakesNoRecords(t *testing.T) {
 
 // TestRecordsThatRotAreTold: nobody looks at the bytes of a file that is sent, and recovery reads no old ones.
 func TestRecordsThatRotAreTold(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b, stop := testcluster.StartBroker(t, dir)
 	c := testcluster.Client(t, b)
@@ -100,6 +102,7 @@ func TestRecordsThatRotAreTold(t *testing.T) {
 
 // TestUnreadableRecordsAreReported: the consumer's word for it does not help who looks after the broker.
 func TestUnreadableRecordsAreReported(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b, stop := testcluster.StartBroker(t, dir)
 	c := testcluster.Client(t, b)
@@ -136,6 +139,7 @@ func (f writerFunc) Write(p []byte) (int, error) {
 // TestStoppedReplicaIsNotInSync: a leader whose own copy is bad gives the partition away. It must not get it back, as the preferred leader or for lack
 // of others, and producers do not wait for it.
 func TestStoppedReplicaIsNotInSync(t *testing.T) {
+	t.Parallel()
 	f := testcluster.New(t, 1, 2, 3)
 	f.Start(func(o *broker.Options) {
 		testcluster.Bootstrap(o)
@@ -155,6 +159,7 @@ func TestStoppedReplicaIsNotInSync(t *testing.T) {
 // TestStoppedLeaderIsFollowedByWhoComesBack: a stopped replica serves nothing. It is not elected when all others are gone, also where too few were in
 // sync (ELR), and nobody takes its log for the best one.
 func TestStoppedLeaderIsFollowedByWhoComesBack(t *testing.T) {
+	t.Parallel()
 	f := testcluster.StartThree(t)
 	f.Create(1, testcluster.Configured(testcluster.TopicOn("t", 1, 2), "min.insync.replicas", "2"))
 	testcluster.ProduceN(t, f.Client(3), "t", 0, 10)
@@ -184,6 +189,7 @@ func TestStoppedLeaderIsFollowedByWhoComesBack(t *testing.T) {
 
 // TestDamagedLeaderGivesWay: it was elected uncleanly when there was nobody else, and takes no records. Whoever is in sync again leads instead.
 func TestDamagedLeaderGivesWay(t *testing.T) {
+	t.Parallel()
 	f := testcluster.StartThree(t)
 	f.Create(3, testcluster.Configured(testcluster.TopicOn("t", 1, 2), "min.insync.replicas", "1"))
 	testcluster.ProduceN(t, f.Client(3), "t", 0, 2000) // enough for a segment file
@@ -206,6 +212,7 @@ func TestDamagedLeaderGivesWay(t *testing.T) {
 
 // TestDamageStopsNobodyWhoLeadsAlone: a follower needs records that its leader cannot read any more. Nobody else has them, nor what came later.
 func TestDamageStopsNobodyWhoLeadsAlone(t *testing.T) {
+	t.Parallel()
 	f := testcluster.StartThree(t)
 	f.Create(1, testcluster.Configured(testcluster.TopicOn("t", 1, 2), "min.insync.replicas", "1"))
 	f.StopNode(2)

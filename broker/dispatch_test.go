@@ -32,6 +32,7 @@ func TestEveryAdvertisedVersionIsDecodable(t *testing.T) {
 
 // Many topics and partitions, as large clients have them, are not too much.
 func TestShapesLetLargeRequestsPass(t *testing.T) {
+	t.Parallel()
 	m := kmsg.NewPtrMetadataRequest()
 	o := kmsg.NewPtrOffsetFetchRequest()
 	g := kmsg.NewOffsetFetchRequestGroup()

@@ -23,6 +23,7 @@ import (
 // gracefully and once killed. Each has the data directories a and b with kept files, the store of a tiered topic, the source of a
 // running mirror, and a delegation token's id and HMAC. They are never made again.
 func TestDirectoriesOfRelease030AreServed(t *testing.T) {
+	t.Parallel()
 	for _, end := range []string{"stopped", "killed"} {
 		t.Run(end, func(t *testing.T) {
 			dir := t.TempDir()

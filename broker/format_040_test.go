@@ -25,6 +25,7 @@ import (
 // gracefully and once killed. Each has the data directories a and b with stamps, and with kept files in which a deleted topic has left
 // holes. Beside them are the store of a tiered topic, the source of a running mirror and an audit trail. They are never made again.
 func TestDirectoriesOfRelease040AreServed(t *testing.T) {
+	t.Parallel()
 	for _, end := range []string{"stopped", "killed"} {
 		t.Run(end, func(t *testing.T) {
 			dir := t.TempDir()

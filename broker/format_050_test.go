@@ -23,6 +23,7 @@ import (
 // gracefully and once killed. Each has the data directories a and b, with copies of the checkpoints, the journal and a snapshot. One
 // segment was repaired with a loss, one was healed from the store, and one is still damaged. They are never made again.
 func TestDirectoriesOfRelease050AreServed(t *testing.T) {
+	t.Parallel()
 	originals := []string{"a/shard-000/checkpoint-*", "b/shard-000/checkpoint-*", "a/raft/log/journal", "a/raft/snapshots/*/*/*/*/*.gbsnap"}
 	for _, end := range []string{"stopped", "killed"} {
 		t.Run(end, func(t *testing.T) { wantAllOf050(t, end, nil) })

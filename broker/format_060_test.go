@@ -18,6 +18,7 @@ import (
 // and once killed. Each has erased WAL files with later commits beside them, erased_ms in meta, a limit on producers that was set at run
 // time, and the file tier-damage, which names an object that the store refused to replace. They are never made again.
 func TestDirectoriesOfRelease060AreServed(t *testing.T) {
+	t.Parallel()
 	for _, end := range []string{"stopped", "killed"} {
 		t.Run(end, func(t *testing.T) { wantAllOf060(t, end) })
 	}

@@ -18,6 +18,7 @@ import (
 // TestDirectoriesOfRelease020AreServed: testdata/0.2.0-*.tgz are what the released binary left after the same work, once stopped
 // gracefully and once killed. The killed one has in-place batches that no checkpoint names. They are never made again.
 func TestDirectoriesOfRelease020AreServed(t *testing.T) {
+	t.Parallel()
 	for _, end := range []string{"stopped", "killed"} {
 		t.Run(end, func(t *testing.T) {
 			dir := t.TempDir()

@@ -14,6 +14,7 @@ import (
 // TestDirectoryOfFormatOneIsServed: testdata/format-1.tgz is what a broker left that had been stopped, started and killed. Each later
 // version has to serve all of it. It is never made again; another format gets a file of its own.
 func TestDirectoryOfFormatOneIsServed(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	testcluster.Unpack(t, "testdata/format-1.tgz", dir)
 	b, _ := testcluster.StartBroker(t, dir)
@@ -52,6 +53,7 @@ func TestDirectoryOfFormatOneIsServed(t *testing.T) {
 // TestDirectoryWithLargeBatchesIsServed: testdata/large-batches.tgz is what a broker with commits of 16 KiB left that was killed. Every fourth
 // record is a batch of up to 2 MB, and the last ones are in the write-ahead log only, in parts. It is never made again.
 func TestDirectoryWithLargeBatchesIsServed(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	testcluster.Unpack(t, "testdata/large-batches.tgz", dir)
 	b, _ := testcluster.StartBroker(t, dir)
@@ -71,6 +73,7 @@ func TestDirectoryWithLargeBatchesIsServed(t *testing.T) {
 // TestDirectoryWithInPlaceBatchesIsServed: testdata/in-place-batches.tgz is what a broker left that was killed while a producer sent 500 records of
 // some 60 KB. The last 40 are in segments that no checkpoint names; the write-ahead log says where. It is never made again.
 func TestDirectoryWithInPlaceBatchesIsServed(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	testcluster.Unpack(t, "testdata/in-place-batches.tgz", dir)
 	b, _ := testcluster.StartBroker(t, dir)
@@ -84,6 +87,7 @@ func TestDirectoryWithInPlaceBatchesIsServed(t *testing.T) {
 // TestDirectoryWithKeptFilesIsServed: testdata/kept-files.tgz is what a broker with WAL files of 2 MiB left that was killed after 900 records. Four
 // of five have some 60 KB, and most of those are in kept files only. The archive has no hard links, like many backups. It is never made again.
 func TestDirectoryWithKeptFilesIsServed(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	testcluster.Unpack(t, "testdata/kept-files.tgz", dir)
 	b, _ := testcluster.StartBroker(t, dir)

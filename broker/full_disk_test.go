@@ -23,6 +23,7 @@ import (
 
 // TestGroupsOnAFullDisk: groups work in the reserve. Where nothing is left of it, their clients are told something on which they wait.
 func TestGroupsOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	var free atomic.Int64
 	free.Store(50 << 30)
 	const reserve = 8 << 30
@@ -161,6 +162,7 @@ func TestNodeWithAFullDiskRetreatsAndReturns(t *testing.T) {
 }
 
 func TestNodesThatAreAllFullKeepServingGroups(t *testing.T) {
+	t.Parallel()
 	f, disks := testcluster.New(t, 1, 2, 3), newFleetDisks()
 	f.Start(disks.use, 1, 2, 3)
 	f.Create(1, testcluster.TopicOn("t", 3, 2, 1))

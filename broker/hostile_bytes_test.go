@@ -274,6 +274,7 @@ func secondRecord(r []byte) int {
 
 // Each kind of bad batch gets an error of its own, and never reaches a consumer.
 func TestBatchesThatAreWrongInsideAreRefused(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	for _, bad := range badBatches {
 		req := a.Valid(0, 13).(*kmsg.ProduceRequest)
@@ -356,6 +357,7 @@ func TestWaitingFetchesAndSessionsAreBounded(t *testing.T) {
 
 // A session is not lost to a request that turns out to be damaged.
 func TestDamagedFetchGivesItsSessionBack(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	for range 3 {
 		open := distinctPartitions(testcluster.CallerTopic, 1, 0, 0)

@@ -208,6 +208,7 @@ func TestFramesOfImpossibleSizeCloseTheirConnection(t *testing.T) {
 
 // A frame that arrives byte by byte is a frame.
 func TestDribbledRequestIsAnswered(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Dial(t, b)
 	for _, x := range testcluster.Framed(kmsg.NewPtrApiVersionsRequest(), 77) {

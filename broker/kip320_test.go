@@ -12,6 +12,7 @@ import (
 // TestKIP320ReadersNameTheirLeadersEpoch: who believes in another leadership than this one is told so by every request, and gets nothing that it
 // could take for the state of its own leader's log.
 func TestKIP320ReadersNameTheirLeadersEpoch(t *testing.T) {
+	t.Parallel()
 	old := testcluster.NewCaller(t)
 	if err := old.Broker.Shutdown(testcluster.Context(t)); err != nil {
 		t.Fatal(err)

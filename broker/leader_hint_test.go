@@ -39,6 +39,7 @@ func fleetInRacks(t *testing.T) *testcluster.Cluster {
 
 // TestKIP392ConsumersReadInTheirRack: the leader sends them to the replica there, which shows them everything that is committed.
 func TestKIP392ConsumersReadInTheirRack(t *testing.T) {
+	t.Parallel()
 	f := fleetInRacks(t)
 	f.Create(1, testcluster.TopicOn("near", 1, 3))
 	testcluster.ProduceN(t, f.Client(1), "near", 0, 10)
@@ -55,6 +56,7 @@ func TestKIP392ConsumersReadInTheirRack(t *testing.T) {
 // franz-go and librdkafka stay with a follower that they were sent to: a drain, or a stop, of that one held their consumers up for
 // minutes, as neither changes who leads.
 func TestConsumersInARackAreSentBackToTheLeader(t *testing.T) {
+	t.Parallel()
 	f := fleetInRacks(t)
 	for _, c := range []struct {
 		topic string
@@ -86,6 +88,7 @@ func TestConsumersInARackAreSentBackToTheLeader(t *testing.T) {
 
 // A broker that was removed may hear of that while it still serves.
 func TestRemovedBrokerSendsNobodyToAnotherRack(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir(), func(o *broker.Options) {
 		o.Config = testcluster.SmallConfig(t, "broker.rack", "here", "replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector")
 	})

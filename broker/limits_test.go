@@ -44,6 +44,7 @@ func TestLimitsOfConnectionsChangeWhileTheBrokerRuns(t *testing.T) {
 }
 
 func TestOnlyTheHostsOfTheOverridesConnectWhereTheLimitIsZero(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	r, err := kadm.NewClient(testcluster.Client(t, b)).AlterBrokerConfigs(testcluster.Context(t), []kadm.AlterConfig{
 		{Name: "max.connections.per.ip", Value: kadm.StringPtr("0")},
@@ -69,6 +70,7 @@ func TestOnlyTheHostsOfTheOverridesConnectWhereTheLimitIsZero(t *testing.T) {
 }
 
 func TestLateFlushesAreWarnedOfWhereTheyAreAskedFor(t *testing.T) {
+	t.Parallel()
 	var log bytes.Buffer
 	b, stop := testcluster.StartBroker(t, t.TempDir(), func(o *broker.Options) {
 		o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))

@@ -52,6 +52,7 @@ func (a told) add(id int32, host string, port int32) {
 }
 
 func TestBrokerAloneTellsEachListenerItsAddress(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir(), listening("INTERNAL", "EXTERNAL"))
 	for i, host := range []string{"127.0.0.1", "localhost"} {
 		c := through(t, b, i)
@@ -66,6 +67,7 @@ func TestBrokerAloneTellsEachListenerItsAddress(t *testing.T) {
 // Whatever names a broker to a client names its address on the client's listener, and a broker without that listener is
 // out of reach (KIP-103).
 func TestClientsAreToldTheAddressesOfTheirListener(t *testing.T) {
+	t.Parallel()
 	f := testcluster.New(t, 1, 2, 3)
 	f.Start(func(o *broker.Options) {
 		testcluster.Bootstrap(o)

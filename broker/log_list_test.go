@@ -15,6 +15,7 @@ import (
 )
 
 func TestTopicsDeletedAtOnceAreOneLineOfTheLog(t *testing.T) {
+	t.Parallel()
 	var lines atomic.Int32
 	b, _ := testcluster.StartBroker(t, t.TempDir(), func(o *broker.Options) {
 		o.Logger = slog.New(slog.NewTextHandler(writerFunc(func(line []byte) {

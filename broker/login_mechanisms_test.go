@@ -32,6 +32,7 @@ import (
 )
 
 func TestClientsLogInWithEachMechanism(t *testing.T) {
+	t.Parallel()
 	const module = "org.apache.kafka.common.security.plain.PlainLoginModule"
 	b := testcluster.StartLogins(t, "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512", nil,
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config", module+` required username="kafka" password="x" user_listed="file" user_unset="";`)
@@ -59,6 +60,7 @@ func TestClientsLogInWithEachMechanism(t *testing.T) {
 }
 
 func TestClientsLogInWithTokens(t *testing.T) {
+	t.Parallel()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -110,6 +112,7 @@ func TestClientsLogInWithTokens(t *testing.T) {
 }
 
 func TestClientsLogInOverTLS(t *testing.T) {
+	t.Parallel()
 	b := testcluster.StartLogins(t, "PLAIN,SCRAM-SHA-512", func(o *broker.Options) {
 		o.Listeners = []config.Listener{{Name: "SASL_SSL", Host: "127.0.0.1", Protocol: config.SASLSSL}}
 	}, "ssl.keystore.location", testStores+"keys.pem")
@@ -125,6 +128,7 @@ func TestClientsLogInOverTLS(t *testing.T) {
 
 // The log names whoever changes credentials.
 func TestCertificatesNameTheirClients(t *testing.T) {
+	t.Parallel()
 	for rules, want := range map[string]string{
 		"DEFAULT":                          `principal="User:CN=broker,O=Millrace"`,
 		"RULE:^CN=([^,]+).*$/host of $1/U": `principal="User:HOST OF BROKER"`,

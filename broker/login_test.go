@@ -202,6 +202,7 @@ func TestRealClientRenewsItsSession(t *testing.T) {
 }
 
 func TestFailedLoginsAreLogged(t *testing.T) {
+	t.Parallel()
 	for what, attempt := range map[string]struct {
 		do   func(*testcluster.Conn)
 		want []string
@@ -238,6 +239,7 @@ func TestFailedLoginsAreLogged(t *testing.T) {
 }
 
 func TestSessionsEndWithTheirUser(t *testing.T) {
+	t.Parallel()
 	b := testcluster.StartLogins(t, "PLAIN", nil)
 	testcluster.SetPassword(t, b, "bob", "secret")
 	versions := testcluster.VersionsRequest(3, "ab")

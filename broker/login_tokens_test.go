@@ -88,6 +88,7 @@ func wantNoAnswer(t *testing.T, b *testcluster.Broker, mechanism string, message
 }
 
 func TestABrokerWithoutTheIssuersKeysIsNotReadyAndCallsNoTokenInvalid(t *testing.T) {
+	t.Parallel()
 	i := newFileIssuer(t)
 	b := i.start(&testcluster.LogLines{})
 	wantNoAnswer(t, b, "OAUTHBEARER", i.message("alice", 0))
@@ -105,6 +106,7 @@ func TestABrokerWithoutTheIssuersKeysIsNotReadyAndCallsNoTokenInvalid(t *testing
 }
 
 func TestTokensCannotHaveReservedNames(t *testing.T) {
+	t.Parallel()
 	i, logged := newFileIssuer(t), &testcluster.LogLines{}
 	i.publish()
 	b := i.start(logged, "millrace.oauthbearer.reserved.names", "admin")
@@ -114,6 +116,7 @@ func TestTokensCannotHaveReservedNames(t *testing.T) {
 }
 
 func TestTokensMayBeAsLargeAsInKafka(t *testing.T) {
+	t.Parallel()
 	i, logged := newFileIssuer(t), &testcluster.LogLines{}
 	i.publish()
 	b := i.start(logged)

@@ -99,6 +99,7 @@ func metricRows(t *testing.T, text string) string {
 
 // MILLRACE_UPDATE=1 writes the document again.
 func TestMetricsAreDocumented(t *testing.T) {
+	t.Parallel()
 	want := metricsDocument(t)
 	const page = "../docs/reference/metrics.md"
 	if os.Getenv("MILLRACE_UPDATE") != "" {

@@ -16,6 +16,7 @@ import (
 )
 
 func TestMetricsOfPartitionsAndGroups(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	testcluster.ProduceN(t, c, "orders", 0, 20)
@@ -42,6 +43,7 @@ func TestMetricsOfPartitionsAndGroups(t *testing.T) {
 
 // Whatever leads or coordinates where: each partition and each offset is told by one broker, and the lag is always known.
 func TestEveryPartitionAndOffsetOfAClusterIsToldOnce(t *testing.T) {
+	t.Parallel()
 	f := testcluster.StartThree(t)
 	c := f.Client(1, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	const partitions, groups = 4, 6

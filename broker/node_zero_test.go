@@ -36,6 +36,7 @@ func checkNode(t *testing.T, b *testcluster.Broker, id int32) {
 }
 
 func TestABrokerAloneIsNodeZero(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	zero := func(o *broker.Options) { o.NodeID = 0 }
 	b, stop := testcluster.StartBroker(t, dir, zero)
@@ -53,6 +54,7 @@ func TestABrokerAloneIsNodeZero(t *testing.T) {
 
 // Versions that did not know node 0 made directories of node 1 for broker.id=0.
 func TestADirectoryOfNodeOneGoesOnAsNodeOne(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	testcluster.Unpack(t, "testdata/format-1.tgz", dir)
 	var log bytes.Buffer
@@ -71,6 +73,7 @@ func TestADirectoryOfNodeOneGoesOnAsNodeOne(t *testing.T) {
 }
 
 func TestNodeZeroIsAMemberLikeOthers(t *testing.T) {
+	t.Parallel()
 	f := testcluster.New(t, 0, 1, 2)
 	f.Start(testcluster.Bootstrap, 0, 1, 2)
 	f.Create(0, testcluster.NewTopic("t", 6, 3))

@@ -37,6 +37,7 @@ func silentDevice(silent *atomic.Bool) func(*broker.Options) {
 // The Java consumer asks for the end of a partition behind its Fetch. An answer that is older than the Fetch's takes its high watermark
 // back, and a Kafka Streams task that joins two partitions waits for good.
 func TestWaitingFetchEndsForTheRequestBehindIt(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	answers := a.Pipeline(patientFetch(600_000), testcluster.LatestOffsets(0), patientFetch(1), testcluster.LatestOffsets(0))
 	for i := 0; i < len(answers); i += 2 {
@@ -49,6 +50,7 @@ func TestWaitingFetchEndsForTheRequestBehindIt(t *testing.T) {
 
 // A client that keeps two Fetches under way would otherwise get empty answers as fast as it can ask.
 func TestFetchWaitsItsTurnBehindAFetch(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	before := a.Broker.Requests[kmsg.Fetch].Load()
 	first, second := patientFetch(600_000), patientFetch(600_000)
@@ -64,6 +66,7 @@ func TestFetchWaitsItsTurnBehindAFetch(t *testing.T) {
 
 // The appends of one connection are in order already: none waits for an acknowledgement. What is behind them sees their records.
 func TestRequestBehindProducesSeesTheirRecords(t *testing.T) {
+	t.Parallel()
 	var silent atomic.Bool
 	a := testcluster.NewCaller(t, silentDevice(&silent))
 	const n = 100
@@ -94,6 +97,7 @@ func TestRequestBehindProducesSeesTheirRecords(t *testing.T) {
 }
 
 func TestLastOfTwoAlterationsStays(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	alter := func(millis int) kmsg.Request {
 		req, rr := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
@@ -117,6 +121,7 @@ func TestLastOfTwoAlterationsStays(t *testing.T) {
 }
 
 func TestTopicIsDeletedBeforeItIsCreatedAgain(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	deletion, creation := kmsg.NewPtrDeleteTopicsRequest(), testcluster.CreateRequest(testcluster.NewTopic(testcluster.CallerTopic, 1, 1))
 	deletion.Version, deletion.TimeoutMillis, deletion.TopicNames = 5, 10_000, []string{testcluster.CallerTopic}
@@ -135,6 +140,7 @@ func TestTopicIsDeletedBeforeItIsCreatedAgain(t *testing.T) {
 
 // A consumer that is closed during a rebalance leaves its group behind a JoinGroup that waits for the other members.
 func TestMemberLeavesWhileItJoins(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	group, _, _ := a.Member() // which does not hear of the rebalance
 	other := testcluster.CallerOf(t, a.Broker)

@@ -81,6 +81,7 @@ func produceVersioned(a *testcluster.Caller, version int16, topic string, record
 // The codes and the records that are named are Kafka's, with one exception: for a payload that does not unpack it says UNKNOWN_SERVER_ERROR unless the
 // payload just ends too early.
 func TestWhatIsWrongWithABatch(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	c := testcluster.Client(t, a.Broker)
 	testcluster.CreateTopic(t, c, "plain", 1)
@@ -181,6 +182,7 @@ func TestWhatIsWrongWithABatch(t *testing.T) {
 
 // Batches above LoopBytesMax get the same checks and timestamps from a checker, also those that go to the log in parts.
 func TestHugeBatchesAreCheckedAndStamped(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	c := testcluster.Client(t, a.Broker)
 	now := a.Broker.Now().UnixMilli()
@@ -219,6 +221,7 @@ func TestHugeBatchesAreCheckedAndStamped(t *testing.T) {
 
 // A batch that a worker looks into holds up what its connection sends later.
 func TestBatchesStayInOrderWhileOneIsLookedInto(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	now := a.Broker.Now().UnixMilli()
 	value := bytes.Repeat([]byte("0123456789abcdef"), 40<<10)
@@ -255,6 +258,7 @@ func TestBatchesStayInOrderWhileOneIsLookedInto(t *testing.T) {
 }
 
 func TestAppendTimeStaysWhileTheClockIsBehindIt(t *testing.T) {
+	t.Parallel()
 	var clock simclock.Clock
 	a := testcluster.NewCaller(t, func(o *broker.Options) { o.Now = clock.Now })
 	c := testcluster.Client(t, a.Broker)

@@ -14,6 +14,7 @@ import (
 
 // Version 0.1.0 cannot read a WAL with a batch in parts, and may come back until the level is finalized.
 func TestLargeBatchesBeginWithTheirMetadataLevel(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	testcluster.Unpack(t, "testdata/format-1.tgz", dir)
 	b, _ := testcluster.StartBroker(t, dir)

@@ -24,6 +24,7 @@ func slowBatch(now int64) []byte {
 }
 
 func TestPipelinedRequestsKeepTheirOrderWhereverTheyAreChecked(t *testing.T) {
+	t.Parallel()
 	a, r := testcluster.NewCaller(t), testseed.Rand(t)
 	now, noise := a.Broker.Now().UnixMilli(), make([]byte, 60<<10)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
@@ -64,6 +65,7 @@ func TestPipelinedRequestsKeepTheirOrderWhereverTheyAreChecked(t *testing.T) {
 }
 
 func TestWaitingRequestsWithoutAcks(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	now := a.Broker.Now().UnixMilli()
 	end := func() int64 { return testcluster.FirstOffset(a.Call(testcluster.LatestOffsets(0))) }
@@ -82,6 +84,7 @@ func TestWaitingRequestsWithoutAcks(t *testing.T) {
 }
 
 func TestABatchThatJavaCannotDecompressIsStoredInAnotherForm(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	for _, size := range []int{10, 60 << 10} { // the event loop begins with the first one
 		raw := sent{count: 1, value: make([]byte, size)}.build(a.Broker.Now().UnixMilli())

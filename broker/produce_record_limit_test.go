@@ -12,6 +12,7 @@ import (
 )
 
 func TestRecordsOfCompressedBatchesHaveALimit(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	c := testcluster.Client(t, a.Broker)
 	testcluster.CreateTopic(t, c, "as-sent", 1, config.MaxRecordBytes, "107")

@@ -11,6 +11,7 @@ import (
 
 // TestTransactionalBatchesAreTakenFromTheirTransactionOnly: the version of the request says what its client knows.
 func TestTransactionalBatchesAreTakenFromTheirTransactionOnly(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewTxnCaller(t)
 	a.Want("without a transactional id", a.Produce(12, nil, a.Epoch), errcode.TransactionalIDAuthorizationFailed)
 	a.Want("partition not added", a.Produce(11, &a.ID, a.Epoch), errcode.TransactionAbortable)

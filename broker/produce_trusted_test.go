@@ -39,6 +39,7 @@ func sendBatch(c *testcluster.Conn, topic string, raw []byte) kmsg.ProduceRespon
 }
 
 func TestTrustedTopicSkipsOnlyTheRecordsOfPlausibleCompressedBatches(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	testcluster.CreateTopic(t, testcluster.Client(t, b), "usual", 1)
 	trustingTopic(t, b, "trusted", config.MessageTimestampBeforeMs, "86400000")
@@ -85,6 +86,7 @@ func offsetSince(t *testing.T, c *kgo.Client, topic string, millis int64) kmsg.L
 }
 
 func TestTrustedTopicKeepsItsTimeIndexAndSurvivesAnUnreadableBatch(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b, stop := testcluster.StartBroker(t, dir)
 	trustingTopic(t, b, "trusted")
@@ -116,6 +118,7 @@ func TestTrustedTopicKeepsItsTimeIndexAndSurvivesAnUnreadableBatch(t *testing.T)
 }
 
 func TestTrustedBatchesGetTheBrokersTime(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	trustingTopic(t, b, "stamped", config.MessageTimestampType, "LogAppendTime")
 	r := sendBatch(testcluster.Dial(t, b), "stamped", sent{codec: batch.Snappy, count: 3}.build(1000))
@@ -127,6 +130,7 @@ func TestTrustedBatchesGetTheBrokersTime(t *testing.T) {
 }
 
 func TestCompactionThatBeginsLaterPassesAnUnreadableBatch(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir(), testcluster.With(t, "log.cleaner.backoff.ms", "10"))
 	trustingTopic(t, b, "trusted", "internal.segment.bytes", "100", config.MinCleanableDirtyRatio, "0")
 	conn, now := testcluster.Dial(t, b), time.Now().UnixMilli()

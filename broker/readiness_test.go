@@ -20,6 +20,7 @@ func configure(f *testcluster.Cluster, r raft.ConfigResource, set map[string]str
 }
 
 func TestBrokerIsReadyOnceItIsBackInItsISRs(t *testing.T) {
+	t.Parallel()
 	f := testcluster.StartThree(t)
 	f.Create(1, testcluster.Configured(testcluster.TopicOn("t", 1, 2, 3), "leader.replication.throttled.replicas", "*"))
 	f.StopNode(3)

@@ -12,6 +12,7 @@ import (
 
 // TestRefusedClientsAreTold: they see a closed connection and try again for ever, so the log says why, and not each time.
 func TestRefusedClientsAreTold(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		sent []byte
 		want string

@@ -30,6 +30,7 @@ func repairDir(t *testing.T, dir string) *offline.RepairReport {
 // TestRepairIsToldToTheCluster: a log that was repaired lacks what it had acknowledged. Its broker does not lead on the strength of it, and says
 // so until the cluster has heard it, and not once more.
 func TestRepairIsToldToTheCluster(t *testing.T) {
+	t.Parallel()
 	f := testcluster.StartThree(t)
 	f.Create(2, testcluster.TopicOn("cut", 1), testcluster.TopicOn("whole", 1))
 	testcluster.ProduceN(t, f.Client(2), "cut", 0, 2000) // enough for a segment file

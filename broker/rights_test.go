@@ -81,6 +81,7 @@ func TestListsLeaveOutWhatTheClientMayNotDescribe(t *testing.T) {
 
 // A client that may create a topic does not see the settings that it gets, unless it may describe them.
 func TestSettingsOfANewTopicNeedTheirRight(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t, testcluster.Authorized(t, "allow.everyone.if.no.acl.found", "true"))
 	testcluster.Impose(a.Broker, testcluster.Grant(kmsg.ACLPermissionTypeAllow, acl.Create, acl.Topic))
 	r := a.Call(a.Valid(19, 7)).(*kmsg.CreateTopicsResponse).Topics[0]
@@ -90,6 +91,7 @@ func TestSettingsOfANewTopicNeedTheirRight(t *testing.T) {
 }
 
 func TestSettingsOfGroupsNeedTheGroup(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t, testcluster.Authorized(t, "allow.everyone.if.no.acl.found", "true"))
 	group := kmsg.ConfigResourceTypeGroupConfig
 	describe, legacy, incremental := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewPtrAlterConfigsRequest(), kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -116,6 +118,7 @@ func TestSettingsOfGroupsNeedTheGroup(t *testing.T) {
 
 // A client learns nothing of topics that it may not describe, not even whether they exist.
 func TestHiddenTopicsAndMissingOnesAreAnsweredAlike(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t, testcluster.Authorized(t, "allow.everyone.if.no.acl.found", "true"))
 	missing := strings.Repeat("x", len(testcluster.CallerTopic))
 	for _, c := range []struct{ key, version int16 }{
@@ -141,6 +144,7 @@ func TestHiddenTopicsAndMissingOnesAreAnsweredAlike(t *testing.T) {
 
 // An empty name is no reason to say more than that the client may not use it.
 func TestEmptyTopicNamesNeedTheRightToo(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t, testcluster.Authorized(t, "allow.everyone.if.no.acl.found", "true"))
 	for _, c := range []struct{ key, version int16 }{
 		{0, 12}, {1, 12}, {2, 11}, {3, 13}, {8, 9}, {9, 9}, {19, 7}, {20, 6}, {21, 2}, {23, 4}, {37, 3}, {47, 0}, {75, 0},
@@ -185,6 +189,7 @@ func renameTopics(v reflect.Value, name string) {
 }
 
 func TestACLsAreCreatedShownAndDeleted(t *testing.T) {
+	t.Parallel()
 	logged := &lines{}
 	a := testcluster.NewCaller(t, testcluster.Authorized(t, "super.users", "User:ANONYMOUS"), func(o *broker.Options) { o.Logger = slog.New(slog.NewTextHandler(logged, nil)) })
 	text := kmsg.StringPtr
@@ -276,6 +281,7 @@ func (l *lines) have(text ...string) bool {
 }
 
 func TestRefusalsAreCountedAndLogged(t *testing.T) {
+	t.Parallel()
 	logged := &lines{}
 	b, _ := testcluster.StartBroker(t, t.TempDir(), testcluster.Authorized(t), func(o *broker.Options) { o.Logger = slog.New(slog.NewTextHandler(logged, nil)) })
 	req := kmsg.NewPtrListOffsetsRequest()
@@ -299,6 +305,7 @@ func TestRefusalsAreCountedAndLogged(t *testing.T) {
 }
 
 func TestACLsNeedTheirMetadataLevel(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	testcluster.Unpack(t, "testdata/format-1.tgz", dir)
 	b, _ := testcluster.StartBroker(t, dir, testcluster.Authorized(t, "super.users", "User:ANONYMOUS"))
@@ -313,6 +320,7 @@ func TestACLsNeedTheirMetadataLevel(t *testing.T) {
 }
 
 func TestOnlySuperUsersChangeSuperUsers(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir(), testcluster.Authorized(t, "super.users", "User:admin;User:root"))
 	for _, c := range []struct {
 		who, whom string
@@ -329,6 +337,7 @@ func TestOnlySuperUsersChangeSuperUsers(t *testing.T) {
 
 // A client that has lost a right gets nothing more, whatever the broker remembers of its connection and its fetch session.
 func TestRevokedRightsCount(t *testing.T) {
+	t.Parallel()
 	testcluster.WantCode(t, "a partition that the session remembers", fetchRemembered(t), kerr.TopicAuthorizationFailed)
 	testcluster.WantCode(t, "a topic that the connection has fetched before", fetchTwice(t), kerr.TopicAuthorizationFailed)
 }
@@ -372,6 +381,7 @@ func fetchTwice(t *testing.T) int16 {
 
 // A Fetch that waits for records does not get those that come after its client has lost the right.
 func TestWaitingFetchIsCheckedAgainWhenTheRulesChange(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir(), testcluster.Authorized(t, "super.users", "User:admin"))
 	testcluster.Impose(b, testcluster.Grant(kmsg.ACLPermissionTypeAllow, kmsg.ACLOperationAll, acl.Topic), testcluster.Grant(kmsg.ACLPermissionTypeAllow, kmsg.ACLOperationAll, acl.Cluster))
 	c := testcluster.Client(t, b)
@@ -401,6 +411,7 @@ func TestWaitingFetchIsCheckedAgainWhenTheRulesChange(t *testing.T) {
 }
 
 func TestNoClientFetchesAsABroker(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir(), testcluster.Authorized(t, "super.users", "User:ANONYMOUS"))
 	testcluster.CreateTopic(t, testcluster.Client(t, b), "t", 1)
 	for _, v := range []int16{12, 18} {
@@ -412,6 +423,7 @@ func TestNoClientFetchesAsABroker(t *testing.T) {
 }
 
 func TestTransactionsNeedTheirID(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir(), testcluster.Authorized(t))
 	testcluster.Impose(b, named("mine", acl.Describe, acl.TransactionalID))
 	req := kmsg.NewPtrFindCoordinatorRequest()
@@ -424,6 +436,7 @@ func TestTransactionsNeedTheirID(t *testing.T) {
 
 // A transaction writes to topics with both rights only, and no other topic becomes a part of it.
 func TestTransactionalBatchesNeedTheirRights(t *testing.T) {
+	t.Parallel()
 	a := &testcluster.TxnCaller{Caller: testcluster.NewCaller(t, testcluster.Authorized(t, "allow.everyone.if.no.acl.found", "true")), ID: "tx"}
 	a.Init()
 	hidden := a.Topic()
@@ -511,6 +524,7 @@ func TestProduceWithACLsAllocatesNothingMore(t *testing.T) {
 }
 
 func TestKafkasAdminToolsFindTheACLs(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir(), testcluster.Authorized(t, "super.users", "User:ANONYMOUS"))
 	adm := kadm.NewClient(testcluster.Client(t, b))
 	builder := kadm.NewACLs().Allow("User:ann").AllowHosts().Topics("orders").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead, kadm.OpWrite)

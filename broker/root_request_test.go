@@ -17,6 +17,7 @@ import (
 )
 
 func TestAdminRequestsNeedNoConnection(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b, _ := testcluster.StartBroker(t, dir)
 	topic := kmsg.NewCreateTopicsRequestTopic()
@@ -57,6 +58,7 @@ func TestAdminRequestsNeedNoConnection(t *testing.T) {
 }
 
 func TestLevelOfABrokerAloneIsFinalised(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	o := b.Operator()
 	if err := o.Finalize(testcluster.Context(t), 0); err != nil || o.Level() != int(raft.MaxLevel) {

@@ -110,6 +110,7 @@ func TestWhatIsNamedAgainIsAnsweredOnce(t *testing.T) {
 
 // Clients keep the last answer about a group: that it is not there would deny that it was deleted.
 func TestGroupThatIsNamedTwiceIsDeleted(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	name := a.Group()
 	req := kmsg.NewPtrDeleteGroupsRequest()
@@ -121,6 +122,7 @@ func TestGroupThatIsNamedTwiceIsDeleted(t *testing.T) {
 
 // What a request asks of one resource in two places is all answered.
 func TestSettingsOfOneResourceAskedInTwoPlaces(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Version = 4
@@ -137,6 +139,7 @@ func TestSettingsOfOneResourceAskedInTwoPlaces(t *testing.T) {
 
 // A topic of thousands of partitions is thirty bytes of a request.
 func TestPartitionsOfAllNewTopicsOfARequestAreBounded(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.TimeoutMillis, req.ValidateOnly = 7, 10_000, true

@@ -20,6 +20,7 @@ import (
 
 // A ShareFetch that may wait for days ends with its connection.
 func TestAShareFetchEndsWithItsConnection(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	q := a.Valid(int16(kmsg.ShareFetch), 2).(*kmsg.ShareFetchRequest)
 	q.MaxWaitMillis = 1 << 30
@@ -204,6 +205,7 @@ func (m *plainMember) request(wait time.Duration, released ...int64) *kmsg.Share
 }
 
 func TestANewShareQueueIsNotIdle(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	at := share.Place{Topic: testcluster.CreateTopic(t, testcluster.Client(t, b), "jobs", 1).TopicID}
 	var first *delivery.Queue
@@ -321,6 +323,7 @@ func TestAGroupBeginsWhereAnAdministratorHasPutIt(t *testing.T) {
 
 // Members that take one record after the other would otherwise have the whole backlog read for each.
 func TestAMemberHasNoMoreReadThanItTakes(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	m := &plainMember{t: t, cl: testcluster.Client(t, b, kgo.ProducerBatchCompression(kgo.NoCompression()))}
 	m.topic = testcluster.CreateTopic(t, m.cl, "jobs", 1).TopicID

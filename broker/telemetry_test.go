@@ -14,6 +14,7 @@ import (
 
 // Clients hear of telemetry as soon as an operator subscribes to metrics, and not before; what they push is among the broker's metrics.
 func TestClientsPushTheMetricsThatAreSubscribedTo(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	cl := testcluster.Client(t, b, kgo.ClientID("test-1"))
 	advertised := func() bool {
@@ -71,6 +72,7 @@ func subscribe(t *testing.T, cl *kgo.Client, name string, settings map[string]st
 }
 
 func TestSubscriptionsToClientMetricsAreSettings(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	cl := testcluster.Client(t, b)
 	subscribe(t, cl, "", map[string]string{"metrics": "*"}, errcode.InvalidRequest)

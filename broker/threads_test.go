@@ -59,6 +59,7 @@ func acknowledgements(c *testcluster.Conn, n int, each func(partition int32, off
 }
 
 func TestRequestsOverAllShardsAreAcknowledgedInOrderAndWhenDurable(t *testing.T) {
+	t.Parallel()
 	const conns, requests, parts = 6, 50, 8
 	for _, shape := range shapes {
 		t.Run(fmt.Sprintf("%d loops, %d shards", shape[0], shape[1]), func(t *testing.T) {
@@ -98,6 +99,7 @@ func consumeCount(t *testing.T, c *kgo.Client, n int) {
 
 // No connection is on a thread that drives a shard, so only the drivers can send the batches to the follower.
 func TestDriversReplicateWhatLoopsHaveAppended(t *testing.T) {
+	t.Parallel()
 	f := testcluster.New(t, 1, 2)
 	f.Start(func(o *broker.Options) { o.Cluster.Bootstrap, o.Config = true, shapeConfig(t, 8, 2) }, 1, 2)
 	f.Create(1, testcluster.NewTopic("t", 4, 2))

@@ -16,6 +16,7 @@ import (
 
 // A directory with records gets a disk for its log, and loses none of them; without that disk it does not start.
 func TestLogMovesToADiskOfItsOwn(t *testing.T) {
+	t.Parallel()
 	dir, log := t.TempDir(), filepath.Join(t.TempDir(), "log")
 	on := func(place string) func(*broker.Options) {
 		return func(o *broker.Options) {

@@ -37,6 +37,7 @@ func smallBatch() []byte {
 }
 
 func TestAppendTimeDoesNotGoBack(t *testing.T) {
+	t.Parallel()
 	e := mustOpen(t, testOptions(t))
 	defer mustClose(t, e)
 	l := mustCreate(t, e, "t", 1)[0]
@@ -64,6 +65,7 @@ func TestAppendTimeDoesNotGoBack(t *testing.T) {
 }
 
 func TestAppendTimeContinuesFromAnEarlierLeaderOrProcess(t *testing.T) {
+	t.Parallel()
 	o := testOptions(t)
 	e := mustOpen(t, o)
 	l := mustCreate(t, e, "t", 1)[0]

@@ -28,6 +28,7 @@ func eachCheckSeed(t *testing.T, f func(t *testing.T, seed uint64)) {
 // TestCheckAcceptsWhatCrashesLeave: no crash leaves anything that check takes for damage, and check foresees where each log
 // will end.
 func TestCheckAcceptsWhatCrashesLeave(t *testing.T) {
+	t.Parallel()
 	eachCheckSeed(t, func(t *testing.T, seed uint64) {
 		s := newSim(t, seed)
 		s.open()
@@ -174,6 +175,7 @@ func (s *sim) batchesOf(e *Engine) map[uint64][]byte {
 // the check. As long as the WAL is whole, each log holds what it
 // would hold without the damage, up to where it was cut.
 func TestRepairEndsEveryDamage(t *testing.T) {
+	t.Parallel()
 	repaired, lost, started := 0, 0, 0
 	eachCheckSeed(t, func(t *testing.T, seed uint64) {
 		s := workedSim(t, seed)
@@ -271,6 +273,7 @@ func (s *sim) startDamaged() bool {
 // TestRepairCanBeInterrupted: a power cut in the middle of a repair leaves a directory that another run repairs, and
 // costs no record.
 func TestRepairCanBeInterrupted(t *testing.T) {
+	t.Parallel()
 	interrupted := 0
 	eachCheckSeed(t, func(t *testing.T, seed uint64) {
 		calm := settledSim(t, seed)

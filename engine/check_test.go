@@ -144,6 +144,7 @@ func mustCheck(t *testing.T, d *checkDir) *offline.CheckReport {
 }
 
 func TestCheckFindsNothingInACleanDirectory(t *testing.T) {
+	t.Parallel()
 	for _, clean := range []bool{true, false} {
 		t.Run(fmt.Sprintf("clean=%v", clean), func(t *testing.T) {
 			d := newCheckDir(t, clean)
@@ -478,6 +479,7 @@ func TestRepairServesEverythingBeforeTheDamage(t *testing.T) {
 
 // TestRepairEndsAReplicaAtItsDamage: a follower fetches only what lies behind its end. With a hole in its middle it would pass for complete.
 func TestRepairEndsAReplicaAtItsDamage(t *testing.T) {
+	t.Parallel()
 	d := newCheckDir(t, false)
 	flip(t, oneFile(t, d, 1, "logs/long-0.*/*.log"), 9000)
 	o := repairOptions(d.o)
@@ -491,6 +493,7 @@ func TestRepairEndsAReplicaAtItsDamage(t *testing.T) {
 
 // TestStartOnAMissingSegmentKeepsTheWAL: who starts the broker once more before the repair loses nothing by that.
 func TestStartOnAMissingSegmentKeepsTheWAL(t *testing.T) {
+	t.Parallel()
 	d := newCheckDir(t, false)
 	if err := os.Remove(oneFile(t, d, 0, "logs/long-0.*/*.log")); err != nil {
 		t.Fatal(err)

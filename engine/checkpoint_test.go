@@ -17,6 +17,7 @@ import (
 // TestLogIDsAreNeverReused: also when the process dies between an opening, which writes a new checkpoint, and the
 // next round.
 func TestLogIDsAreNeverReused(t *testing.T) {
+	t.Parallel()
 	o := testOptions(t)
 	e := mustOpen(t, o)
 	logs := mustCreate(t, e, "gone", 3)
@@ -57,6 +58,7 @@ func (d *checkDir) withoutCopy(t *testing.T) *checkDir {
 
 // TestRepairReplaysAWALThatHasEverything: a lost checkpoint costs nothing while the WAL goes back to the first commit.
 func TestRepairReplaysAWALThatHasEverything(t *testing.T) {
+	t.Parallel()
 	d := newCheckDir(t, true).withoutCopy(t)
 	if err := os.Remove(oneFile(t, d, 0, "shard-000/checkpoint-*")); err != nil {
 		t.Fatal(err)
@@ -109,6 +111,7 @@ func TestLostCheckpointIsNoEmptyDirectory(t *testing.T) {
 
 // TestRepairDeletesNothing: with checkpoint and WAL gone no log can be proved, and every segment is set aside.
 func TestRepairDeletesNothing(t *testing.T) {
+	t.Parallel()
 	d := newCheckDir(t, true).withoutCopy(t)
 	segments, err := filepath.Glob(d.path("logs/*/*.log"))
 	if err != nil || len(segments) < 5 {
@@ -147,6 +150,7 @@ func TestRepairDeletesNothing(t *testing.T) {
 
 // TestOpenRefusesACheckpointWithADamagedFrame: going on from the frames before it would bring back states that are long gone.
 func TestOpenRefusesACheckpointWithADamagedFrame(t *testing.T) {
+	t.Parallel()
 	d := newCheckDir(t, false).withoutCopy(t)
 	path := oneFile(t, d, 0, "shard-000/checkpoint-*")
 	flip(t, path, format.CheckpointHeadBytes+20)
@@ -191,6 +195,7 @@ func TestWALGenerationsAreNeverReused(t *testing.T) {
 // TestFramesStayReadable: logs share a frame, but one of more than frameBytesMax would pass for a torn one at the next opening, and producers can make a
 // log's entry large.
 func TestFramesStayReadable(t *testing.T) {
+	t.Parallel()
 	e, logs, _ := smallDisk(t, 1<<40, 4)
 	defer e.Abandon()
 	for _, l := range logs {

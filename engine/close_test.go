@@ -80,6 +80,7 @@ func TestCloseOnAFullDisk(t *testing.T) {
 // TestNotIdleBeforeEverybodyKnows: a stop that took the shard for idle while its last commit was being told would leave a commit that is
 // written and not flushed as it is, and then wait for a Mark that never covers it.
 func TestNotIdleBeforeEverybodyKnows(t *testing.T) {
+	t.Parallel()
 	e := mustOpen(t, testOptions(t))
 	defer mustClose(t, e)
 	l := mustCreate(t, e, "t", 1)[0]

@@ -62,6 +62,7 @@ func (s *compactionSim) warnings() *[]string {
 }
 
 func TestKeysOfAHighlyCompressedBatchAreDeleted(t *testing.T) {
+	t.Parallel()
 	s := newCompactionSim(t, 1)
 	values, tombstones, zeros := batch.NewBuilder(0, 0), batch.NewBuilder(0, 0), make([]byte, 1<<20)
 	values.SetCodec(batch.Zstd)

@@ -157,6 +157,7 @@ type scarceLog struct {
 func (l scarceLog) Room() int64 { return l.s.rng.Int64N(l.s.cfg.SegmentBytes / 2) }
 
 func TestCompactionWithLittleRoomKeepsTheNewestOfEachKey(t *testing.T) {
+	t.Parallel()
 	skips := 0
 	for seed := range testseed.Range(t, 12) {
 		s := newCompactionSim(t, seed)

@@ -553,6 +553,7 @@ func (s *compactionSim) verifyCommittedRead(batches [][]byte, start int64) {
 }
 
 func TestCompactionKeepsTheNewestOfEachKey(t *testing.T) {
+	t.Parallel()
 	count := len(testseed.List(seedsOf(compactionSeeds)))
 	var gone, swaps, total int
 	var cuts [window.Count]int
@@ -731,6 +732,7 @@ func TestTombstoneStaysAfterItHasDeleted(t *testing.T) {
 
 // TestCompactedBatchStillFitsIntoACommit: the delete horizon makes each record's timestamp longer. A replica that copies the log has to take the batch.
 func TestCompactedBatchStillFitsIntoACommit(t *testing.T) {
+	t.Parallel()
 	s := newCompactionSim(t, 1)
 	b := batch.NewBuilder(0, 0)
 	s.cfg.DeleteRetentionMillis = 60_000
@@ -1094,6 +1096,7 @@ func TestTruncationUnderCompactionIsNoticed(t *testing.T) {
 
 // Appends, reads and compactions at the same time, on real threads and files.
 func TestCompactionWhileTheLogIsInUse(t *testing.T) {
+	t.Parallel()
 	o := testOptions(t)
 	e := mustOpen(t, o)
 	logs, err := e.CreateLogs([]LogSpec{{Topic: "compacted", Config: LogConfig{Compact: true, SegmentBytes: 64 << 10, RetentionBytes: -1, RetentionMillis: -1}}})
@@ -1155,6 +1158,7 @@ func TestCompactionWhileTheLogIsInUse(t *testing.T) {
 
 // TestCompactorsFollowTheirSettings: a change counts at once, not only when the old backoff is over.
 func TestCompactorsFollowTheirSettings(t *testing.T) {
+	t.Parallel()
 	var cleaner atomic.Pointer[CleanerOptions]
 	set := func(threads int, backoff time.Duration) {
 		o := compact.DefaultLimits()

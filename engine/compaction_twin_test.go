@@ -64,6 +64,7 @@ func (l twinLog) offsets() []int64 {
 // cut between two passes the log is as the last checkpoint had it. The next pass goes on where the files say that it was clean: were that too far, older
 // records would stay.
 func TestPassesWithFewKeysAgreeWithATwin(t *testing.T) {
+	t.Parallel()
 	count := len(testseed.List(seedsOf(compactionSeeds)))
 	passes, crashes, recalled, gone := 0, 0, 0, 0
 	for seed := range testseed.Range(t, count) {

@@ -71,6 +71,7 @@ func (d *checkDir) loseEntry(t *testing.T, topic string) {
 }
 
 func TestFolderOfAnUnknownLogIsKept(t *testing.T) {
+	t.Parallel()
 	d := newCheckDir(t, true)
 	warnings := d.quietly()
 	dir := filepath.Dir(oneFile(t, d, 0, "logs/long-0.*/*.log"))
@@ -265,6 +266,7 @@ func TestDamagedWALFileStaysUntilRepair(t *testing.T) {
 
 // TestDamageIsReportedUntilItWasTold: the WAL is lost, and with it a log that no checkpoint had. Only the first opening can see that.
 func TestDamageIsReportedUntilItWasTold(t *testing.T) {
+	t.Parallel()
 	d := &checkDir{o: testOptions(t)}
 	d.quietly()
 	e := mustOpen(t, d.o)

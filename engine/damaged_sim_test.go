@@ -13,6 +13,7 @@ import (
 // TestServiceGoesOnBesideDamage: what rots in WAL or checkpoint costs the logs that it hits. All others keep what they acknowledge from then on,
 // through further crashes, and through repairs that are interrupted.
 func TestServiceGoesOnBesideDamage(t *testing.T) {
+	t.Parallel()
 	hit, interrupted := 0, 0
 	eachCheckSeed(t, func(t *testing.T, seed uint64) {
 		s := newSim(t, seed)

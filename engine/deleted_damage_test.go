@@ -59,6 +59,7 @@ func TestDamageAtTheStartIsReported(t *testing.T) {
 }
 
 func TestADeletedStubDoesNotPinAnEra(t *testing.T) {
+	t.Parallel()
 	r := newKeptRig(t, 1)
 	r.write(8 << 20)
 	r.rest(time.Minute)

@@ -32,6 +32,7 @@ func (c *crowdedFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File
 // Clients can take all descriptors of the process for a while. The log must go on when it gets one again: it was given up, and the
 // broker ended.
 func TestLogWaitsForDescriptors(t *testing.T) {
+	t.Parallel()
 	o := testOptions(t)
 	crowded := &crowdedFS{FS: disk.OS(), refused: make(chan struct{}, 1)}
 	o.FS = crowded

@@ -22,6 +22,7 @@ func (f noDirectFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File
 }
 
 func TestFilesystemWithoutDirectIO(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []disk.Mode{disk.ModeAuto, disk.ModePwrite} {
 		t.Run(mode.String(), func(t *testing.T) {
 			o := testOptions(t)

@@ -189,6 +189,7 @@ func checkDense(t testing.TB, l *Log, want map[int64][]byte) {
 }
 
 func TestLogKeepsWhatWasAppendedAcrossRestarts(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []disk.Mode{disk.ModeAuto, disk.ModePwrite} {
 		t.Run(mode.String(), func(t *testing.T) {
 			o := testOptions(t)

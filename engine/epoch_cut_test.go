@@ -46,6 +46,7 @@ func TestTruncateForgetsAnEpochWithoutRecords(t *testing.T) {
 // TestTruncateAcknowledgesWhatStays: batches that are still under way when the log is cut behind them are on the device when
 // the cut is, and count.
 func TestTruncateAcknowledgesWhatStays(t *testing.T) {
+	t.Parallel()
 	e := mustOpen(t, testOptions(t))
 	defer mustClose(t, e)
 	l := mustCreate(t, e, "t", 1)[0]

@@ -148,6 +148,7 @@ func (r *healRig) spread(maxBytes int) error {
 }
 
 func TestEveryBitOfAHeaderCostsOnlyItsBatch(t *testing.T) {
+	t.Parallel()
 	r := newHealRig(t, healBatches())
 	second := int(r.l.Segments()[1].BaseOffset / healRecords)
 	for _, i := range []int{0, 20, second - 1, second + 1} {
@@ -197,6 +198,7 @@ var harms = map[string]func(r *keptRig, path string, pos int64){
 }
 
 func TestDamagedSegmentIsHealed(t *testing.T) {
+	t.Parallel()
 	other := newHealRig(t, healBatches())
 	for name, harm := range harms {
 		for _, where := range []string{"sealed", "sealed, before a start", "sealed, without an index", "active", "active, before a start"} {
@@ -230,6 +232,7 @@ func TestDamagedSegmentIsHealed(t *testing.T) {
 }
 
 func TestDamagedKeptFileIsHealed(t *testing.T) {
+	t.Parallel()
 	filled := func(t *testing.T) *keptRig {
 		r := newKeptRig(t, 2, func(o *Options) { o.Heals = true })
 		r.write(8 << 20)
@@ -262,6 +265,7 @@ func TestDamagedKeptFileIsHealed(t *testing.T) {
 }
 
 func TestEachBatchNeedsOnlyOneIntactCopy(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(10) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		rigs := []*healRig{newHealRig(t, healBatches()), newHealRig(t, healBatches()), newHealRig(t, healBatches())}
@@ -322,6 +326,7 @@ func TestRepairGivesUpOnlyBatchesThatNoCopyHas(t *testing.T) {
 }
 
 func TestPowerCutDuringHealingLosesNothing(t *testing.T) {
+	t.Parallel()
 	other := newHealRig(t, healBatches())
 	for ops, cut := uint64(1), true; cut; ops++ {
 		r := newHealRig(t, healBatches())
@@ -400,6 +405,7 @@ func TestIndexShowsABatchThatHasMovedWithinAHole(t *testing.T) {
 }
 
 func TestDamageAtTheEndsOfALogIsHealed(t *testing.T) {
+	t.Parallel()
 	other := newHealRig(t, healBatches())
 	for name, harm := range harms {
 		t.Run(name+" before a truncation", func(t *testing.T) {

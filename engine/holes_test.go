@@ -13,6 +13,7 @@ import (
 // TestReadInAnOffsetHoleGoesOnBehindIt: from every offset between start and end a read returns the batch that holds it, or the next
 // one, or nothing at the end; wherever the batches and the holes lie.
 func TestReadInAnOffsetHoleGoesOnBehindIt(t *testing.T) {
+	t.Parallel()
 	for seed := range testseed.Range(t, seedsOf(40)) {
 		s := newCompactionSim(t, seed)
 		s.cfg.Compact, s.cfg.SegmentBytes = false, 6<<10

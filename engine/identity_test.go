@@ -15,6 +15,7 @@ import (
 
 // TestMetaComesBack: repair knows whose directory it is, and how often it was opened.
 func TestMetaComesBack(t *testing.T) {
+	t.Parallel()
 	d := newCheckDir(t, false)
 	e := mustOpen(t, d.o)
 	var asking sync.WaitGroup

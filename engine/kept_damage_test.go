@@ -28,6 +28,7 @@ func (r *keptRig) wantNoDamage() {
 }
 
 func TestShortKeptFileIsNoticedAtTheStart(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		size    int64
 		damaged bool
@@ -56,6 +57,7 @@ func TestShortKeptFileIsNoticedAtTheStart(t *testing.T) {
 }
 
 func TestEitherNameOfAKeptFileIsEnough(t *testing.T) {
+	t.Parallel()
 	for name, damage := range map[string]func(r *keptRig, pinned, newest uint64){
 		"kept/N is gone": func(r *keptRig, n, _ uint64) { must.OK(t, r.disk.Remove(r.e.shards[0].kept.files.Path(n))) },
 		"kept/N is an empty copy": func(r *keptRig, n, _ uint64) {
@@ -94,6 +96,7 @@ func TestEitherNameOfAKeptFileIsEnough(t *testing.T) {
 }
 
 func TestRepairOfALostKeptFileSaysWhatItNeeds(t *testing.T) {
+	t.Parallel()
 	r := newKeptRig(t, 2)
 	r.write(12 << 20)
 	must.Get(r.e.shards[0].writer.round(^uint64(0)))

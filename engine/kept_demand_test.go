@@ -153,6 +153,7 @@ func demandRig(t *testing.T, shards int, perMiB time.Duration) (*keptRig, func()
 }
 
 func TestOnlyLongBatchesAreKeptWithoutDemand(t *testing.T) {
+	t.Parallel()
 	r, second := demandRig(t, 1, 10*time.Millisecond)
 	for range 3 {
 		second()
@@ -165,6 +166,7 @@ func TestOnlyLongBatchesAreKeptWithoutDemand(t *testing.T) {
 
 // Copying would take each of the two shards two fifths of the device's time.
 func TestShardsThatFillADeviceTogetherKeepShortBatchesInEveryBurst(t *testing.T) {
+	t.Parallel()
 	r, second := demandRig(t, 2, 200*time.Millisecond)
 	for burst := range 2 {
 		for i := range 5 {

@@ -74,6 +74,7 @@ func (r *keptRig) recordWarnings() *[]string {
 }
 
 func TestADeletionFreesItsSpaceWithinAMinute(t *testing.T) {
+	t.Parallel()
 	deletions := map[string]func(*keptRig, *Log){
 		"drop": func(r *keptRig, l *Log) { r.drop(int(l.Partition())) },
 		"trim": func(r *keptRig, l *Log) { must.OK(r.t, l.SetLogStart(l.AppendedEnd())); r.forgetDeleted() },
@@ -118,6 +119,7 @@ func TestADeletionFreesItsSpaceWithinAMinute(t *testing.T) {
 
 // Retention of a short and a long topic leaves every file in use. The clock stands still, so no waiting time can end.
 func TestDeadBytesAreBoundedAtAnyRate(t *testing.T) {
+	t.Parallel()
 	for _, holes := range []bool{true, false} {
 		r := newKeptRig(t, 8)
 		if r.disk.SetCapacity(160 << 20); !holes {
@@ -228,6 +230,7 @@ func TestAMoveOutDoesNotUndoACut(t *testing.T) {
 }
 
 func TestAnUnreadableBlockKeepsOnlyItsOwnEra(t *testing.T) {
+	t.Parallel()
 	r := newKeptRig(t, 2, func(o *Options) { o.Keep.eraBytes = 4 << 20 })
 	r.write(20 << 20)
 	r.minute()
@@ -255,6 +258,7 @@ func TestAnUnreadableBlockKeepsOnlyItsOwnEra(t *testing.T) {
 }
 
 func TestAQuarantinedLogKeepsOnlyItsOwnBatches(t *testing.T) {
+	t.Parallel()
 	r := newKeptRig(t, 4, func(o *Options) { o.Keep.eraBytes = 4 << 20 })
 	r.write(20 << 20)
 	r.minute()
@@ -276,6 +280,7 @@ func TestAQuarantinedLogKeepsOnlyItsOwnBatches(t *testing.T) {
 
 // Half of a move-out frees nothing, and takes the last of the room.
 func TestAMoveOutBeginsOnlyWithRoomForItsEra(t *testing.T) {
+	t.Parallel()
 	r := newKeptRig(t, 8)
 	r.write(12 << 20)
 	r.minute()
@@ -293,6 +298,7 @@ func TestAMoveOutBeginsOnlyWithRoomForItsEra(t *testing.T) {
 }
 
 func TestCheckReadsKeptFilesInLongStretches(t *testing.T) {
+	t.Parallel()
 	r := newKeptRig(t, 20)
 	r.write(24 << 20)
 	r.minute()
@@ -312,6 +318,7 @@ func TestCheckReadsKeptFilesInLongStretches(t *testing.T) {
 }
 
 func TestADeletionFreesItsSpaceAfterARestart(t *testing.T) {
+	t.Parallel()
 	for _, checkpoint := range []bool{true, false} {
 		r := newKeptRig(t, 4)
 		r.write(12 << 20)

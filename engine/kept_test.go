@@ -152,6 +152,7 @@ func (r *keptRig) firstStub(l *Log) format.Item {
 }
 
 func TestKeptBatchesAreWrittenOnce(t *testing.T) {
+	t.Parallel()
 	r := newKeptRig(t, 20)
 	r.write(4 << 20)
 	written := func() uint64 { s := r.stats(); return s.WALBytes + s.SegmentBytes + s.CheckpointBytes }
@@ -174,6 +175,7 @@ func TestKeptBatchesAreWrittenOnce(t *testing.T) {
 }
 
 func TestWhatIsNotKept(t *testing.T) {
+	t.Parallel()
 	for name, prevent := range map[string]func(*keptRig){
 		"before it is allowed": func(r *keptRig) { r.e.mayKeep.Store(false) },
 		"compacted":            func(r *keptRig) { r.e.Logs()[0].SetConfig(LogConfig{Compact: true}) },
@@ -233,6 +235,7 @@ func TestTheFeatureBitOfKeptFilesStays(t *testing.T) {
 }
 
 func TestKeptFilesGoWithTheirSegments(t *testing.T) {
+	t.Parallel()
 	r := newKeptRig(t, 4)
 	for _, l := range r.e.Logs() {
 		l.SetConfig(LogConfig{SegmentBytes: 1 << 20, Delete: true, RetentionBytes: 1 << 20, RetentionMillis: -1})
@@ -256,6 +259,7 @@ func TestKeptFilesGoWithTheirSegments(t *testing.T) {
 
 // One survivor would pin every file. Without holes the era moves out when it has been less than half live for a while.
 func TestAnEraThatStaysHalfDeadIsReclaimed(t *testing.T) {
+	t.Parallel()
 	for _, holes := range []bool{true, false} {
 		r := newKeptRig(t, 4, func(o *Options) { o.Keep.eraBytes = 4 << 20 })
 		if !holes {
@@ -281,6 +285,7 @@ func TestAnEraThatStaysHalfDeadIsReclaimed(t *testing.T) {
 
 // A disk that is full of kept files has room for their move-out, although no commit comes any more.
 func TestAFullIdleDiskRecoversAfterADeletion(t *testing.T) {
+	t.Parallel()
 	r := newKeptRig(t, 2, func(o *Options) { o.Keep.anyDisk, o.Keep.eraBytes = true, 8<<20 })
 	r.disk.SetCapacity(64 << 20)
 	r.withoutHoles()
@@ -320,6 +325,7 @@ func TestAKeptFileEndsEarlyOnlyWithRoom(t *testing.T) {
 }
 
 func TestAMissingKeptFileIsDamageUntilItIsBack(t *testing.T) {
+	t.Parallel()
 	r := newKeptRig(t, 2)
 	r.write(20 << 20)
 	lost := r.firstStub(r.e.Logs()[0])
@@ -383,6 +389,7 @@ func readable(t *testing.T, l *Log) map[int64][]byte {
 }
 
 func TestRepairLosesOnlyTheDamagedKeptBatches(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		lost   int // batches at most
 		damage func(r *keptRig, kept, segment string, stub *format.Item) error
@@ -450,6 +457,7 @@ func TestAKeptFileOfAnotherTimeIsNotServed(t *testing.T) {
 }
 
 func TestABadBitDoesNotPinAnEra(t *testing.T) {
+	t.Parallel()
 	warned := 0
 	r := newKeptRig(t, 1, func(o *Options) { o.Warn = func(string, ...any) { warned++ } })
 	r.write(8 << 20)
@@ -473,6 +481,7 @@ func TestABadBitDoesNotPinAnEra(t *testing.T) {
 
 // Without the checkpoint no segment pins a file, and the files are the only copy of their batches.
 func TestKeptFilesOutliveALostCheckpoint(t *testing.T) {
+	t.Parallel()
 	r := newKeptRig(t, 2)
 	r.write(20 << 20)
 	first := r.firstStub(r.e.Logs()[0]).Kept.File
@@ -499,6 +508,7 @@ func TestKeptFilesOutliveALostCheckpoint(t *testing.T) {
 }
 
 func TestKeptBatchesAreFoundByTimeAndCompacted(t *testing.T) {
+	t.Parallel()
 	r := newKeptRig(t, 1)
 	r.write(6 << 20)
 	l := r.e.Logs()[0]

@@ -30,6 +30,7 @@ func randomValue(seed uint64, n int) string {
 
 // TestLargeBatchesWaitForEachOther: several producers of batches that are larger than the WAL, beside small ones in the same logs and in others.
 func TestLargeBatchesWaitForEachOther(t *testing.T) {
+	t.Parallel()
 	o := testOptions(t)
 	e := mustOpen(t, o)
 	logs := mustCreate(t, e, "t", 4)
@@ -122,6 +123,7 @@ func awaitEnd(t *testing.T, l *Log, end int64) {
 
 // TestLargeBatchIsReleased: a copy that no append has taken does not hold up the next batch.
 func TestLargeBatchIsReleased(t *testing.T) {
+	t.Parallel()
 	e := mustOpen(t, testOptions(t))
 	defer mustClose(t, e)
 	l := mustCreate(t, e, "t", 1)[0]
@@ -158,6 +160,7 @@ func TestLargeBatchIsReleased(t *testing.T) {
 // TestDamagedPartOfABatch: a part that was flushed and is damaged is reported, and ends its log before the batch, unless that had been cut off
 // by a crash: then nothing is lost.
 func TestDamagedPartOfABatch(t *testing.T) {
+	t.Parallel()
 	for _, whole := range []bool{true, false} {
 		t.Run(fmt.Sprint(whole), func(t *testing.T) {
 			d := &checkDir{o: testOptions(t)}

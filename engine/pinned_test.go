@@ -10,6 +10,7 @@ import (
 
 // Everything in the ring is in segments, too, and readers hold all of it. Who waits for room hears of it when they let go.
 func TestRoomComesWhenReadersLetGo(t *testing.T) {
+	t.Parallel()
 	e := mustOpen(t, testOptions(t))
 	defer mustClose(t, e)
 	l := mustCreate(t, e, "pinned", 1)[0]

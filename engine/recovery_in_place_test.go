@@ -119,6 +119,7 @@ func (d *crashedDirectory) reopenThroughCuts(t *testing.T) error {
 }
 
 func TestInPlaceBatchesOfRelease020AreRecovered(t *testing.T) {
+	t.Parallel()
 	for name, d := range inPlaceCrashes(t) {
 		if err := d.reopenThroughCuts(t); err != nil {
 			t.Errorf("%s: %v", name, err)

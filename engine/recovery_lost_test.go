@@ -140,6 +140,7 @@ func (r *lostRig) healAfterCrashes(lost ...int) {
 const inBaseOffset, inTimestamp, inProducerID, inSequence, inRecords = 6, 40, 49, 55, 5000
 
 func TestDamagedBatchInTheWALHealsInPlace(t *testing.T) {
+	t.Parallel()
 	garbage := []byte{0x5a, 0xc3, 0x17, 0xee, 0x81}
 	for name, c := range map[string]struct {
 		nth      int
@@ -222,6 +223,7 @@ func TestEveryBitOfAHeaderInTheWALLeavesTheRightProducer(t *testing.T) {
 
 // The last copy is repaired before or after the checkpoint that covers the batch.
 func TestRepairOfABatchThatWasLostInTheWALCostsOnlyThatBatch(t *testing.T) {
+	t.Parallel()
 	for _, nth := range []int{lostPlain, lostInTxn, lostLast} {
 		for _, covered := range []bool{false, true} {
 			t.Run(fmt.Sprint(nth, covered), func(t *testing.T) {
@@ -243,6 +245,7 @@ func TestRepairOfABatchThatWasLostInTheWALCostsOnlyThatBatch(t *testing.T) {
 }
 
 func TestPowerCutWhileADamagedBatchIsReplayedLosesNothingElse(t *testing.T) {
+	t.Parallel()
 	for cut, done := uint64(1), false; !done; cut += 3 {
 		r := newLostRig(t)
 		r.change(lostNextSent, inRecords, 1)

@@ -83,6 +83,7 @@ func TestUnflushedTailIsRecovered(t *testing.T) {
 
 // TestRecoveryOfATailCanBeInterrupted: the tail goes to several new files, and while one of them is not complete the old ones count.
 func TestRecoveryOfATailCanBeInterrupted(t *testing.T) {
+	t.Parallel()
 	const last = 40 // operations, the last of an opening
 	total := uint64(0)
 	for n := uint64(0); n < last; n++ {

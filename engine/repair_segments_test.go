@@ -180,6 +180,7 @@ func (d *damagedLog) fault(op simdisk.Op) simdisk.Fault {
 // TestRepairLosesOnlyWhatIsDamaged: whatever is damaged in the segments of whatever log, every other batch is there afterwards, at its offset, also what
 // only the WAL has. What is gone is said.
 func TestRepairLosesOnlyWhatIsDamaged(t *testing.T) {
+	t.Parallel()
 	lost, interrupted := 0, 0
 	eachCheckSeed(t, func(t *testing.T, seed uint64) {
 		d := newDamagedLog(t, seed)

@@ -70,6 +70,7 @@ func TestInternalLogsMayUseTheReserve(t *testing.T) {
 // TestInternalLogsAreCompactedInTheReserve: groups go on committing for as long as the disk is full. Their log must not fill the reserve
 // with offsets that newer ones have replaced.
 func TestInternalLogsAreCompactedInTheReserve(t *testing.T) {
+	t.Parallel()
 	e, logs, step := smallDisk(t, 8<<20, 1)
 	defer e.Abandon()
 	l := logs[0]

@@ -115,6 +115,7 @@ func TestRetentionOfZeroKeepsNothing(t *testing.T) {
 
 // TestALogForgetsProducersBeyondABound: clients that start over and over must not make its checkpoint entry too large for an opening.
 func TestALogForgetsProducersBeyondABound(t *testing.T) {
+	t.Parallel()
 	e, logs, _ := smallDisk(t, 1<<40, 1)
 	defer e.Abandon()
 	l := logs[0]
@@ -136,6 +137,7 @@ func TestALogForgetsProducersBeyondABound(t *testing.T) {
 
 // TestACrowdOfProducersIsForgottenEarly: a thousand new ones a second, in several partitions, would take all memory long before a day is over.
 func TestACrowdOfProducersIsForgottenEarly(t *testing.T) {
+	t.Parallel()
 	e, logs, step := smallDisk(t, 1<<40, 3)
 	defer e.Abandon()
 	for _, l := range logs {
@@ -300,6 +302,7 @@ func TestRetentionGivesTimeToSetTheClockBack(t *testing.T) {
 
 // TestRetentionWaitsAfterAStartWithAnotherClock: a machine that comes up with a wrong one must not lose its records, not at the second start either.
 func TestRetentionWaitsAfterAStartWithAnotherClock(t *testing.T) {
+	t.Parallel()
 	var clock simclock.Clock
 	var later atomic.Int64 // by which time has passed
 	o := testOptions(t)

@@ -193,6 +193,7 @@ func (s *sim) erase() int {
 
 // TestKeptFilesAreErased: an idle shard frees every kept file in time, and loses no record by that.
 func TestKeptFilesAreErased(t *testing.T) {
+	t.Parallel()
 	files := 0
 	eachCheckSeed(t, func(t *testing.T, seed uint64) {
 		s := newSim(t, seed)
@@ -207,6 +208,7 @@ func TestKeptFilesAreErased(t *testing.T) {
 // With this seed the newest WAL file is a recycled one whose successors were kept. Its next use is cut off with the new header lost
 // and the first commit written.
 func TestAnOverwrittenFileBehindKeptOnesIsNotDamaged(t *testing.T) {
+	t.Parallel()
 	s := newSim(t, 889)
 	s.keeps, s.threads = true, true
 	s.run(6, 150)

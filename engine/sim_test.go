@@ -1409,6 +1409,7 @@ func (s *sim) mismatch(m *modelLog, l *Log) {
 const cutsWanted = 100
 
 func TestCrashesLoseNothingAcknowledged(t *testing.T) {
+	t.Parallel()
 	var cuts [window.Count]int
 	holes := 0
 	n := *simSeeds
@@ -1441,6 +1442,7 @@ func TestCrashesLoseNothingAcknowledged(t *testing.T) {
 // TestSimulationRepeatsItself runs seeds twice: the same calls must reach the disk, with the
 // same bytes.
 func TestSimulationRepeatsItself(t *testing.T) {
+	t.Parallel()
 	for seed := range testseed.Range(t, seedsOf(25)) {
 		var hashes [2]uint64
 		for i := range hashes {

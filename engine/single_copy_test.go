@@ -242,6 +242,7 @@ func startsFromTheCopy(t *testing.T, how string, ofCopy bool) error {
 }
 
 func TestCheckpointAndCopyRestoreEachOther(t *testing.T) {
+	t.Parallel()
 	for _, how := range fileHarms {
 		if err := errors.Join(startsFromTheCopy(t, how, false), startsFromTheCopy(t, how, true)); err != nil {
 			t.Errorf("%s: %v", how, err)
@@ -251,6 +252,7 @@ func TestCheckpointAndCopyRestoreEachOther(t *testing.T) {
 
 // TestCopyIsEnoughAfterEveryCrash removes the checkpoint after each crash of the simulation, unless a full disk has left no copy.
 func TestCopyIsEnoughAfterEveryCrash(t *testing.T) {
+	t.Parallel()
 	eachCheckSeed(t, func(t *testing.T, seed uint64) {
 		s := newSim(t, seed)
 		s.open()
@@ -318,6 +320,7 @@ func TestCopyThatAnOldReleaseHasLeftIsNotUsed(t *testing.T) {
 }
 
 func TestCheckpointWithoutCopyIsRebuiltFromTheSegments(t *testing.T) {
+	t.Parallel()
 	for _, how := range fileHarms {
 		t.Run(how, func(t *testing.T) {
 			d := newSingleCopy(t).idle()
@@ -347,6 +350,7 @@ func TestCheckpointWithoutCopyIsRebuiltFromTheSegments(t *testing.T) {
 }
 
 func TestSegmentsWithStubsAreRebuilt(t *testing.T) {
+	t.Parallel()
 	r := newKeptRig(t, 2)
 	r.write(12 << 20)
 	must.Get(r.e.shards[0].writer.round(^uint64(0)))
@@ -394,6 +398,7 @@ func losesIntactBatches(t *testing.T, how string, starts int) bool {
 }
 
 func TestDamageInTheWALCostsOnlyItsBatches(t *testing.T) {
+	t.Parallel()
 	for _, how := range fileHarms {
 		for _, starts := range []int{0, 2} {
 			t.Run(fmt.Sprintf("%s, %d starts", how, starts), func(t *testing.T) {
@@ -422,6 +427,7 @@ func TestCutCommitKeepsItsFirstBatch(t *testing.T) {
 }
 
 func TestRescueFromTheWALCanBeInterrupted(t *testing.T) {
+	t.Parallel()
 	for cut, done := uint64(1), false; !done; cut += 2 {
 		d, _ := damagedWAL(t, "zero")
 		d.disk.CutAfter(cut, nil)

@@ -39,6 +39,7 @@ func (s *scantFS) Statfs(dir string) (free, total int64, err error) {
 }
 
 func TestADiskThatRefusesFilesBesideFreeBytesIsReportedOnce(t *testing.T) {
+	t.Parallel()
 	o, scant := testOptions(t), &scantFS{FS: disk.OS()}
 	var full, free atomic.Int32
 	o.FS, o.Warn = scant, func(text string, _ ...any) {
@@ -67,6 +68,7 @@ func TestADiskThatRefusesFilesBesideFreeBytesIsReportedOnce(t *testing.T) {
 
 // The regular pass would come after five minutes.
 func TestAFullDiskStartsRetention(t *testing.T) {
+	t.Parallel()
 	o, scant := testOptions(t), &scantFS{FS: disk.OS()}
 	o.FS, o.Warn = scant, func(string, ...any) {}
 	e := mustOpen(t, o)

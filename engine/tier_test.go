@@ -222,6 +222,7 @@ func tierSteps(r *keptRig, l *Log) []func() error {
 }
 
 func TestPowerCutsAroundTheRecordsOfTiering(t *testing.T) {
+	t.Parallel()
 	start := func() (*keptRig, *Log) {
 		r := newKeptRig(t, 1, func(o *Options) {
 			o.CommitBytesMax, o.RingBytes, o.WALFileBytes, o.WALBytes, o.OnFailed, o.Warn = 16<<10, 128<<10, 64<<10, 256<<10, nil, nil
@@ -305,6 +306,7 @@ func TestTieredDirectoryOpens(t *testing.T) {
 }
 
 func TestWithShortLocalRetentionABatchIsWrittenOnce(t *testing.T) {
+	t.Parallel()
 	r := newKeptRig(t, 4)
 	for _, l := range r.e.Logs() {
 		l.SetConfig(tieredConfig(2<<20, 3<<20))
@@ -328,6 +330,7 @@ func TestWithShortLocalRetentionABatchIsWrittenOnce(t *testing.T) {
 }
 
 func TestAFullDiskDropsUploadedRecordsInsteadOfCopyingThem(t *testing.T) {
+	t.Parallel()
 	r := newKeptRig(t, 3)
 	for _, l := range r.e.Logs() {
 		l.SetConfig(tieredConfig(2<<20, -1))

@@ -12,6 +12,7 @@ import (
 // TestCutOfAnAbortMarkerOpensItsTransactionAgain: the leader's next marker would else end nothing, and a read_committed consumer of this
 // replica would take the aborted record for a committed one.
 func TestCutOfAnAbortMarkerOpensItsTransactionAgain(t *testing.T) {
+	t.Parallel()
 	o := testOptions(t)
 	e := mustOpen(t, o)
 	l := mustCreate(t, e, "t", 1)[0]

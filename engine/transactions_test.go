@@ -101,6 +101,7 @@ func TestStableOffsetWaitsForTheMarkerToBeReplicated(t *testing.T) {
 // TestCutMarkersComeBackAfterARestart: a replica that is cut knows what was before the markers, also after a restart. The simulation
 // does the same after crashes.
 func TestCutMarkersComeBackAfterARestart(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name   string
 		reopen func(t *testing.T, o Options, e *Engine) *Engine

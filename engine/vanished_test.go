@@ -30,6 +30,7 @@ func openOnDisk(t *testing.T) *Engine {
 }
 
 func TestDeletionUnderARunningEngineIsNoticed(t *testing.T) {
+	t.Parallel()
 	for name, remove := range map[string]func(e *Engine) error{
 		"the directory": func(e *Engine) error { return os.RemoveAll(e.o.Dir) },
 		"a move":        func(e *Engine) error { return os.Rename(e.o.Dir, e.o.Dir+".old") },

@@ -58,6 +58,7 @@ func TestRoundsBeginWhileThereIsRoom(t *testing.T) {
 // TestFewLogsNeedAFewWALFiles: a file is written through before its first use, which delays producers on a new broker. So the WAL grows to
 // its budget only if a round has many logs to cover.
 func TestFewLogsNeedAFewWALFiles(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ logs, least, most int }{{1, 5, 6}, {2 * roundLogsFew, 9, 16}} {
 		o := byHand(t, simdisk.New(1))
 		o.CommitBytesMax, o.RingBytes = 1<<20, 8<<20

@@ -266,6 +266,9 @@ func TestAnswersThatWaitForAnEarlierOneLeaveOthersServed(t *testing.T) {
 
 // Each of these connections has a whole frame that waits for an earlier request, which never ends.
 func TestFramesThatWaitForAnEarlierOneLeaveOthersServed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits until connections are shed")
+	}
 	var waiting atomic.Int64
 	s, addr := serve(t, Options{MaxFrameBytes: 8 << 20, TotalMemory: 32 << 20}, &hooks{frame: func(c *Conn, f Frame) {
 		if f.Data[0] == 0 {

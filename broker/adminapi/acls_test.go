@@ -14,6 +14,7 @@ import (
 
 // Kafka takes 10,000 ACLs in a request. With the subjects of certificates as principals they exceed one metadata command.
 func TestMoreACLsThanOneCommandHolds(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir(), testcluster.Authorized(t, "super.users", "User:ANONYMOUS"))
 	a := testcluster.CallerOf(t, b)
 	const n = 1500

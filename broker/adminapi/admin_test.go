@@ -21,6 +21,7 @@ import (
 )
 
 func TestCreateTopicsAnswersEachTopicByItself(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	testcluster.CreateTopic(t, c, "there.is", 1)
@@ -107,6 +108,7 @@ func TestCreateTopicsAnswersEachTopicByItself(t *testing.T) {
 }
 
 func TestCreateTopicsSpeaksEveryVersion(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	for v := int16(2); v <= 7; v++ {
 		name := "v" + string(rune('0'+v))
@@ -119,6 +121,7 @@ func TestCreateTopicsSpeaksEveryVersion(t *testing.T) {
 }
 
 func TestDeletedTopicIsGoneAndItsNameIsFree(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	id := testcluster.CreateTopic(t, c, "d", 1).TopicID
@@ -142,6 +145,7 @@ func TestDeletedTopicIsGoneAndItsNameIsFree(t *testing.T) {
 }
 
 func TestDeleteTopicsRefusals(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	id := testcluster.CreateTopic(t, c, "x", 1).TopicID
@@ -182,6 +186,7 @@ func TestDeleteTopicsRefusals(t *testing.T) {
 }
 
 func TestCreatePartitions(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	testcluster.CreateTopic(t, c, "p", 2)
@@ -218,6 +223,7 @@ func TestCreatePartitions(t *testing.T) {
 }
 
 func TestDeleteRecordsMovesTheLogStart(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b, stop := testcluster.StartBroker(t, dir)
 	c := testcluster.Client(t, b)
@@ -307,6 +313,7 @@ const (
 )
 
 func TestAlteredTopicConfigsAreDescribedAndInForce(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b, stop := testcluster.StartBroker(t, dir)
 	c := testcluster.Client(t, b)
@@ -393,6 +400,7 @@ func TestThrottledReplicasAreThoseOnThisBroker(t *testing.T) {
 }
 
 func TestAlterConfigsReplacesEverything(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	testcluster.CreateTopic(t, c, "c", 1, "retention.ms", "5", "segment.ms", "6")
@@ -415,6 +423,7 @@ func TestAlterConfigsReplacesEverything(t *testing.T) {
 }
 
 func TestBrokerConfigsChangeTopicsWithoutTheirOwn(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	testcluster.CreateTopic(t, c, "c", 1)
@@ -464,6 +473,7 @@ func TestBrokerConfigsChangeTopicsWithoutTheirOwn(t *testing.T) {
 }
 
 func TestCleanerSettingsChangeAtRunTime(t *testing.T) {
+	t.Parallel()
 	var cleaner func() engine.CleanerOptions
 	b, _ := testcluster.StartBroker(t, t.TempDir(), func(o *broker.Options) {
 		o.Config = testcluster.Config(t, "log.cleaner.threads", "2", "log.cleaner.io.max.bytes.per.second", "5e6")
@@ -489,6 +499,7 @@ func TestCleanerSettingsChangeAtRunTime(t *testing.T) {
 }
 
 func TestConfigVersions(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	testcluster.CreateTopic(t, testcluster.Client(t, b), "c", 1)
 	for v := int16(1); v <= 4; v++ {
@@ -523,6 +534,7 @@ const (
 )
 
 func TestDescribeCluster(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	for v := int16(0); v <= 2; v++ {
 		req := kmsg.NewPtrDescribeClusterRequest()
@@ -545,6 +557,7 @@ func TestDescribeCluster(t *testing.T) {
 
 // Everything is allowed without an authorizer, and a client that asks is told so: without an answer the Java client has null.
 func TestAuthorizedOperationsAreToldWhenAskedFor(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	testcluster.CreateTopic(t, c, "open", 1)
@@ -575,6 +588,7 @@ func TestAuthorizedOperationsAreToldWhenAskedFor(t *testing.T) {
 }
 
 func TestDescribeTopicPartitionsPages(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	for name, n := range map[string]int32{"a": 3, "b": 1, "c": 4} {
@@ -632,6 +646,7 @@ func TestDescribeTopicPartitionsPages(t *testing.T) {
 }
 
 func TestDescribeLogDirsAndProducers(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	testcluster.CreateTopic(t, c, "c", 2)
@@ -683,6 +698,7 @@ func TestDescribeLogDirsAndProducers(t *testing.T) {
 
 // kafka-reassign-partitions.sh saves where the replicas are for a rollback, and asks for just that then.
 func TestReplicasAreInTheOneLogDir(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	testcluster.CreateTopic(t, c, "c", 1)
@@ -702,6 +718,7 @@ func TestReplicasAreInTheOneLogDir(t *testing.T) {
 }
 
 func TestListConfigResources(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	testcluster.CreateTopic(t, c, "c", 1)
@@ -742,6 +759,7 @@ func TestListConfigResources(t *testing.T) {
 }
 
 func TestNoReassignmentIsUnderWay(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	resp := testcluster.Ask(t, testcluster.Client(t, b), kmsg.NewPtrListPartitionReassignmentsRequest())
 	if resp.ErrorCode != 0 || len(resp.Topics) != 0 {
@@ -750,6 +768,7 @@ func TestNoReassignmentIsUnderWay(t *testing.T) {
 }
 
 func TestAdvertisedNumbersOfReplicasAndPartitionsHold(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	const n = 300
@@ -768,6 +787,7 @@ func TestAdvertisedNumbersOfReplicasAndPartitionsHold(t *testing.T) {
 
 // The smallest commits take a hundred offsets, and a consumer may have thousands of partitions.
 func TestManyOffsetsFitSmallCommits(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir(), func(o *broker.Options) {
 		o.Config = testcluster.Config(t, "millrace.commit.max.bytes", "16384", "message.max.bytes", "12288")
 	})
@@ -786,6 +806,7 @@ func TestManyOffsetsFitSmallCommits(t *testing.T) {
 
 // Some clients put their defaults in front of what the user gave.
 func TestOfASettingNamedTwiceTheLastOneCounts(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	q := testcluster.NewTopic("t", 1, 1, "retention.ms", "1000", "segment.ms", "5000", "retention.ms", "2000")
 	r := testcluster.Ask(t, testcluster.Client(t, b), testcluster.CreateRequest(q)).Topics[0]

@@ -28,6 +28,7 @@ func replaceSettings(t *testing.T, c *kgo.Client, kind kmsg.ConfigResourceType, 
 }
 
 func TestOnlyAnExplicitValueLowersTheMinimumISR(t *testing.T) {
+	t.Parallel()
 	const minISR = "min.insync.replicas"
 	f := testcluster.StartThree(t)
 	c := f.Client(1)
@@ -68,6 +69,7 @@ func TestOnlyAnExplicitValueLowersTheMinimumISR(t *testing.T) {
 }
 
 func TestLogNamesWhatAReplacementOmits(t *testing.T) {
+	t.Parallel()
 	log := must.Get(os.Create(filepath.Join(t.TempDir(), "log")))
 	t.Cleanup(func() { _ = log.Close() })
 	b, _ := testcluster.StartBroker(t, t.TempDir(), func(o *broker.Options) { o.Logger = slog.New(slog.NewTextHandler(log, nil)) })

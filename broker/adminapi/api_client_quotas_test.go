@@ -46,6 +46,7 @@ func describeQuotas(t *testing.T, c *kgo.Client, strict bool, components ...stri
 
 // The steps are those of Kafka's ClientQuotasRequestTest.
 func TestQuotasAreAltered(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	entity := []string{"user", "user with spaces, and %", "client-id", "client-id"}
@@ -81,6 +82,7 @@ func TestQuotasAreAltered(t *testing.T) {
 
 // The entities and counts are those of Kafka's ClientQuotasRequestTest.
 func TestQuotasAreFiltered(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	var entries []kmsg.AlterClientQuotasRequestEntry
@@ -134,6 +136,7 @@ func TestQuotasAreFiltered(t *testing.T) {
 }
 
 func TestBadQuotasAreRefused(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	percent := map[string]float64{"request_percentage": 12.34}
@@ -188,6 +191,7 @@ func TestBadQuotasAreRefused(t *testing.T) {
 
 // Quotas outlive a restart, and what a later version keeps is left alone.
 func TestQuotasAreKept(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b, stop := testcluster.StartBroker(t, dir)
 	testcluster.SetQuota(t, b, "producer_byte_rate", 1000, "user", "alice")

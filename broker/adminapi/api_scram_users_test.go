@@ -24,6 +24,7 @@ import (
 )
 
 func TestCredentialsOverTheProtocol(t *testing.T) {
+	t.Parallel()
 	b := testcluster.StartLogins(t, "SCRAM-SHA-256,SCRAM-SHA-512", nil)
 	c := testcluster.Client(t, b, kgo.SASL(scram.Auth{User: "alice", Pass: "secret"}.AsSha256Mechanism()))
 	upsert := func(name string, mechanism int8, iterations int32) kmsg.AlterUserSCRAMCredentialsRequestUpsertion {
@@ -92,6 +93,7 @@ func TestCredentialsOverTheProtocol(t *testing.T) {
 
 // Credentials that others on the network could read are refused.
 func TestCredentialsNeedAPrivateConnection(t *testing.T) {
+	t.Parallel()
 	b := testcluster.StartLogins(t, "PLAIN", nil)
 	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	d := kmsg.NewAlterUserSCRAMCredentialsRequestDeletion()
@@ -122,6 +124,7 @@ func saltedPassword(t testing.TB, mechanism int8, password string, salt []byte, 
 }
 
 func TestUsersBelongToTheCluster(t *testing.T) {
+	t.Parallel()
 	f := testcluster.New(t, 1, 2)
 	f.Start(func(o *broker.Options) {
 		o.Listeners = testcluster.LoginListener

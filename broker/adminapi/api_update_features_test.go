@@ -118,6 +118,7 @@ func TestFeaturesOfGroupsAcceptTheVersionThatTheyHave(t *testing.T) {
 
 // Kafka ends the message for an unknown feature in the same way, and tools look for that.
 func TestUnknownFeatureIsNotSupported(t *testing.T) {
+	t.Parallel()
 	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 	u.Feature, u.MaxVersionLevel, u.UpgradeType = "foo.bar.feature", 1, 1
 	req := kmsg.NewPtrUpdateFeaturesRequest()
@@ -130,6 +131,7 @@ func TestUnknownFeatureIsNotSupported(t *testing.T) {
 
 // Java clients of Kafka 3 fail for good when a supported feature begins with version 0.
 func TestOldClientsSeeNoFeatureThatMayBeOff(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Dial(t, b)
 	for version, want := range map[int16]bool{3: false, 4: true} {
@@ -161,6 +163,7 @@ func TestClusterHasTheFeaturesOfKafkaRelease43(t *testing.T) {
 }
 
 func TestRefusedUpdateHasATopLevelErrorInEveryVersion(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	for version := range int16(3) {
 		req := kmsg.NewPtrUpdateFeaturesRequest()

@@ -24,6 +24,7 @@ import (
 )
 
 func TestAdminRequestsThroughEveryBroker(t *testing.T) {
+	t.Parallel()
 	f := testcluster.New(t, 1, 2, 3)
 	inRack := func(o *broker.Options) {
 		testcluster.Bootstrap(o)
@@ -158,6 +159,7 @@ func TestAdminRequestsThroughEveryBroker(t *testing.T) {
 }
 
 func TestElectionsAndReassignments(t *testing.T) {
+	t.Parallel()
 	f := testcluster.StartThree(t)
 	f.Create(1, testcluster.TopicOn("a", 3, 1, 2), testcluster.TopicOn("b", 1))
 	one := func(id int32, req *kmsg.ElectLeadersRequest) int16 {
@@ -269,6 +271,7 @@ func TestUncleanElectionOfATopicTakesWhoLacksLeast(t *testing.T) {
 
 // Broker 1 is being added to both topics. All logs are empty, so its id would win the comparison with broker 3.
 func TestOnlyAnOperatorElectsAReplicaThatIsBeingAdded(t *testing.T) {
+	t.Parallel()
 	f := testcluster.New(t, 1)
 	f.Start(func(o *broker.Options) {
 		o.Cluster.Bootstrap, o.Cluster.Controller.UncleanAfter = true, time.Millisecond
@@ -298,6 +301,7 @@ func TestOnlyAnOperatorElectsAReplicaThatIsBeingAdded(t *testing.T) {
 }
 
 func TestStatusNamesPartitionsWithoutALeader(t *testing.T) {
+	t.Parallel()
 	f := testcluster.StartThree(t)
 	f.Create(1, testcluster.TopicOn("lone", 3))
 	f.StopNode(3)

@@ -47,6 +47,7 @@ func wantAdded(a *testcluster.TxnCaller, what string, want []int16, list ...kmsg
 }
 
 func TestTransactionsOfOneRequestAreAnsweredSeparately(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewTxnCaller(t)
 	wantAdded(a, "no transaction", nil)
 	wantAdded(a, "an unknown topic", []int16{errcode.OperationNotAttempted, errcode.UnknownTopicOrPartition}, txnEntry(a, false, testcluster.CallerTopic, "unknown"))
@@ -66,6 +67,7 @@ func TestTransactionsOfOneRequestAreAnsweredSeparately(t *testing.T) {
 
 // Kafka's coordinator tells an empty id apart from one that it does not know.
 func TestEmptyTransactionalIDIsAnInvalidRequest(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewTxnCaller(t)
 	a.ID = ""
 	wantAdded(a, "add and verify", []int16{errcode.InvalidRequest, errcode.InvalidRequest}, txnEntry(a, false, testcluster.CallerTopic), txnEntry(a, true, testcluster.CallerTopic))

@@ -13,6 +13,7 @@ import (
 )
 
 func TestLogNamesFinalizeForTheNewerGroupProtocols(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	testcluster.Unpack(t, "../testdata/format-1.tgz", dir)
 	var log bytes.Buffer

@@ -147,6 +147,7 @@ func TestRunningConsumersChangeTheirProtocol(t *testing.T) {
 
 // Members go on when their coordinator's broker stops, and when it is back.
 func TestConsumersOutliveTheirCoordinator(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b, stop := testcluster.StartBroker(t, dir, quickGroups(t))
 	port := b.Addr().(*net.TCPAddr).Port

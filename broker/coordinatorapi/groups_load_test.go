@@ -80,6 +80,7 @@ func loadedOffset(a *testcluster.Caller, name string) (offset int64, code int16)
 }
 
 func TestCoordinatorDoesNotBelieveDamagedRecords(t *testing.T) {
+	t.Parallel()
 	a, name := restarted(t, func(dir string) {
 		files, err := filepath.Glob(filepath.Join(dir, "logs", topicname.Offsets+"-*", "*.log"))
 		if err != nil {
@@ -133,6 +134,7 @@ func (f brokenFile) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func TestCoordinatorLoadsAgainAfterAFailure(t *testing.T) {
+	t.Parallel()
 	var broken atomic.Bool
 	a, name := restarted(t, func(string) {}, func(o *broker.Options) {
 		o.Hooks.Engine = func(e *engine.Options) { e.FS = brokenReads{disk.OS(), &broken} }
@@ -153,6 +155,7 @@ func TestCoordinatorLoadsAgainAfterAFailure(t *testing.T) {
 }
 
 func TestCoordinatorLeavesOutARecordThatItCannotRead(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	name := a.Group()
 	writeToOffsets(a, name, []byte{0, 2, 0, 1, 'g'}, []byte{0, 99})

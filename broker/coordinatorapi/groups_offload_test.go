@@ -20,6 +20,7 @@ type loopTurn struct{ ran chan struct{} }
 func (l loopTurn) Run() { close(l.ran) }
 
 func TestRequestsForABusyCoordinatorLeaveTheEventLoop(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	commit := a.Valid(int16(kmsg.OffsetCommit), 8).(*kmsg.OffsetCommitRequest)
 	commit.Group, commit.Generation, commit.MemberID = a.Group(), -1, ""
@@ -56,6 +57,7 @@ func TestRequestsForABusyCoordinatorLeaveTheEventLoop(t *testing.T) {
 }
 
 func TestInvalidRegularExpressionsAreRefused(t *testing.T) {
+	t.Parallel()
 	const invalidRegularExpression = 128
 	a := testcluster.NewCaller(t)
 	for regex, want := range map[string]string{"a)|(b": "unexpected )", strings.Repeat("a", 40000): "longer than 32767 bytes"} {

@@ -31,6 +31,7 @@ import (
 
 // Damage may be found in the replica of a deleted topic when a new topic of that name exists.
 func TestEndOfADeletedPartitionLeavesItsSuccessorsCoordinator(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	name := a.Group()
 	index := group.PartitionFor(name, int32(len(a.Broker.Partitions.Topic(topicname.Offsets).Partitions())))
@@ -54,6 +55,7 @@ func TestEndOfADeletedPartitionLeavesItsSuccessorsCoordinator(t *testing.T) {
 
 // A topic may be deleted after the broker has found it for a commit, and before the group takes the offset.
 func TestOffsetCommittedDuringADeletionIsNotTheNextTopics(t *testing.T) {
+	t.Parallel()
 	var now atomic.Pointer[[16]byte] // the topic's id as the group sees it
 	now.Store(new([16]byte))         // it is gone
 	a := testcluster.NewCaller(t, func(o *broker.Options) {
@@ -75,6 +77,7 @@ func TestOffsetCommittedDuringADeletionIsNotTheNextTopics(t *testing.T) {
 
 // OffsetFetch version 1 has error codes in its partitions only. A client that gets none there starts without its offsets.
 func TestOldOffsetFetchIsToldThatTheCoordinatorLoads(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	name := a.Group()
 	occupied, ended := make(chan struct{}), make(chan struct{})
@@ -107,6 +110,7 @@ func TestOldOffsetFetchIsToldThatTheCoordinatorLoads(t *testing.T) {
 }
 
 func TestOffsetsOfAnUnknownTopicIDHaveMetadata(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Version = testcluster.OffsetsByID
@@ -224,6 +228,7 @@ func (f *fullLog) wantAnswers(n int, code int16) {
 
 // A crash or an election must not undo what a coordinator has answered, neither to a commit nor to a fetch of an offset.
 func TestGroupsAnswerOnceTheirRecordsAreCommitted(t *testing.T) {
+	t.Parallel()
 	var silent atomic.Bool
 	a := testcluster.NewCaller(t, func(o *broker.Options) {
 		o.Hooks.Engine = func(e *engine.Options) {
@@ -283,6 +288,7 @@ func TestGroupsDoNotWaitForRoomForEver(t *testing.T) {
 // The record of a group contains the metadata of all members. Members that subscribe to thousands of topics by a pattern repeat
 // the same names.
 func TestAGroupMayBeLargerThanACommit(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	name := a.Fresh("group")
 	member := a.Call(a.Join(name, 5)).(*kmsg.JoinGroupResponse)
@@ -304,6 +310,7 @@ func TestAGroupMayBeLargerThanACommit(t *testing.T) {
 
 // The partition of a group is computed from the number of partitions.
 func TestOffsetsTopicGetsNoPartitions(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	name := a.Group()
 	had := len(a.Broker.Partitions.Topic(topicname.Offsets).Partitions())

@@ -42,6 +42,7 @@ func missingTopics(a *testcluster.Caller, req *kmsg.StreamsGroupHeartbeatRequest
 }
 
 func TestStreamsGroupsBeginWithTheirMetadataLevel(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	testcluster.Unpack(t, "../testdata/format-1.tgz", dir)
 	b, _ := testcluster.StartBroker(t, dir)
@@ -74,6 +75,7 @@ func TestStreamsGroupsBeginWithTheirMetadataLevel(t *testing.T) {
 }
 
 func TestInternalTopicsAreCreatedWithTheRightsOfTheirMembers(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t, testcluster.Authorized(t, "allow.everyone.if.no.acl.found", "true", "group.streams.initial.rebalance.delay.ms", "0"))
 	join, changelog := counterTopology(a, "cleanup.policy", "compact")
 	allow := func(op kmsg.ACLOperation, kind kmsg.ACLResourceType) raft.ACL {
@@ -96,6 +98,7 @@ func TestInternalTopicsAreCreatedWithTheRightsOfTheirMembers(t *testing.T) {
 }
 
 func TestMembersAreToldWhyATopicCannotBeCreated(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	join, changelog := counterTopology(a, "cleanup.policy", "nonsense")
 	eventually.True(t, "the reason", func() bool {
@@ -105,6 +108,7 @@ func TestMembersAreToldWhyATopicCannotBeCreated(t *testing.T) {
 }
 
 func TestTopicsOfAnApplicationNeedNames(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	for topic, want := range map[string]string{
 		topicname.Offsets: "Use of Kafka internal topics __consumer_offsets in a Kafka Streams topology is prohibited.",

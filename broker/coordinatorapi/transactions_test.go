@@ -23,6 +23,7 @@ import (
 
 // A cluster that was upgraded goes on as before until its operator finalises the level: the version before can be started again.
 func TestTransactionsBeginWithTheirMetadataLevel(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	testcluster.Unpack(t, "../testdata/format-1.tgz", dir)
 	b, _ := testcluster.StartBroker(t, dir)
@@ -61,6 +62,7 @@ func TestTransactionsBeginWithTheirMetadataLevel(t *testing.T) {
 }
 
 func TestCommittedTransactionsAreReadAfterARestart(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b, stop := testcluster.StartBroker(t, dir)
 	c := testcluster.TransactionalClient(t, b, "tx")
@@ -82,6 +84,7 @@ func TestCommittedTransactionsAreReadAfterARestart(t *testing.T) {
 }
 
 func TestTheStateOfTransactionsCannotBeDeleted(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	testcluster.WriteTransaction(t, testcluster.TransactionalClient(t, b, "tx"), "t", "v", true)
 	r, err := kadm.NewClient(testcluster.Client(t, b)).DeleteTopics(testcluster.Context(t), topicname.TransactionState)
@@ -91,6 +94,7 @@ func TestTheStateOfTransactionsCannotBeDeleted(t *testing.T) {
 }
 
 func TestAFencedProducerIsTold(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	old := testcluster.TransactionalClient(t, b, "tx")
 	testcluster.WriteTransaction(t, old, "t", "first", true)
@@ -106,6 +110,7 @@ func TestAFencedProducerIsTold(t *testing.T) {
 // The coordinator of a group that asked for a transaction must be the one that takes its offsets: another one does not know whether the
 // transaction has ended since.
 func TestACoordinatorThatWasReplacedTakesNothing(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	name := a.Group()
 	asked, _ := a.Broker.Coordinators.GroupCoordinator(name)
@@ -122,6 +127,7 @@ func TestACoordinatorThatWasReplacedTakesNothing(t *testing.T) {
 // A producer that its coordinator knows gets its next epoch while no producer ids are available. A new one gets an id with its first
 // request, as soon as there is one.
 func TestOnlyNewProducersWaitForIDs(t *testing.T) {
+	t.Parallel()
 	var slow atomic.Bool // a reservation waits until reserved is closed
 	reserving, reserved := make(chan struct{}, 1), make(chan struct{})
 	a := testcluster.NewTxnCaller(t, func(o *broker.Options) {

@@ -12,6 +12,7 @@ import (
 )
 
 func TestListTransactionsAppliesAPatternOfLimitedSize(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	testcluster.CreateTopic(t, testcluster.Client(t, b), "t", 1)
 	for _, id := range []string{"job-1", "job-2", "my-job-3"} {

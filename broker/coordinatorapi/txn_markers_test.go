@@ -17,6 +17,7 @@ import (
 // An unclean election has taken the marker, and with it what the log knew of the producer's epoch. DescribeProducers shows epoch -1, with
 // which tools were refused, so nothing could end the transaction.
 func TestTransactionOfAnUnknownEpochCanBeAborted(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewTxnCaller(t)
 	a.Want("a record", a.Produce(12, &a.ID, a.Epoch), errcode.None)
 	id := a.Producer
@@ -56,6 +57,7 @@ func TestTransactionOfAnUnknownEpochCanBeAborted(t *testing.T) {
 // TxnOffsetCommit takes the lock of a group coordinator while it holds that of a transaction coordinator. The response to a
 // marker took the two locks in the other order, which could stop both coordinators for ever.
 func TestGroupCoordinatorIsFreeWhileItsMarkerIsAcknowledged(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	name := a.Group()
 	c, _ := a.Broker.Coordinators.GroupCoordinator(name)

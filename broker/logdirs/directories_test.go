@@ -58,6 +58,7 @@ func setOnBroker(t *testing.T, c *kgo.Client, name, value string) {
 }
 
 func TestDirectoryOfAReleaseGetsMoreDisksAfterTheUpgrade(t *testing.T) {
+	t.Parallel()
 	home, second, _ := testcluster.ThreePaths(t)
 	testcluster.Unpack(t, "../testdata/format-1.tgz", home)
 	b, stop := testcluster.StartBroker(t, home, testcluster.WithDirs(t, second))
@@ -77,6 +78,7 @@ func TestDirectoryOfAReleaseGetsMoreDisksAfterTheUpgrade(t *testing.T) {
 }
 
 func TestMissingMountTakesOnlyItsPartitionsOffline(t *testing.T) {
+	t.Parallel()
 	home, second, away := testcluster.ThreePaths(t)
 	b, stop := testcluster.StartBroker(t, home, testcluster.WithDirs(t, second))
 	for _, topic := range []string{"x", "y"} {
@@ -110,6 +112,7 @@ func TestMissingMountTakesOnlyItsPartitionsOffline(t *testing.T) {
 }
 
 func TestACordonedBrokerKeepsItsReplicasAndIsAssignedNoOthers(t *testing.T) {
+	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
 	c := testcluster.Client(t, b)
 	testcluster.ProduceN(t, c, "x", 0, 1)
@@ -131,6 +134,7 @@ func TestACordonedBrokerKeepsItsReplicasAndIsAssignedNoOthers(t *testing.T) {
 }
 
 func TestReplicaMovesAwayFromACordonedDirectoryWhileItTakesRecords(t *testing.T) {
+	t.Parallel()
 	home, second, _ := testcluster.ThreePaths(t)
 	b, _ := testcluster.StartBroker(t, home, testcluster.WithDirs(t, second))
 	c := testcluster.Client(t, b, kgo.MetadataMinAge(10*time.Millisecond))
@@ -159,6 +163,7 @@ func TestReplicaMovesAwayFromACordonedDirectoryWhileItTakesRecords(t *testing.T)
 
 // TestProducerWithoutRetriesSeesNoErrorWhenMovesEnd sends plain Produce requests on several connections, which nothing repeats.
 func TestProducerWithoutRetriesSeesNoErrorWhenMovesEnd(t *testing.T) {
+	t.Parallel()
 	home, second, _ := testcluster.ThreePaths(t)
 	b, _ := testcluster.StartBroker(t, home, testcluster.WithDirs(t, second))
 	c := testcluster.Client(t, b)
@@ -208,6 +213,7 @@ func (q failingQueue) Write(f disk.File, p []byte, off int64, dsync bool, id uin
 }
 
 func TestLeadersLeaveAFailedDiskAndItsNodeGoesOn(t *testing.T) {
+	t.Parallel()
 	f, second := testcluster.New(t, 1, 2, 3), t.TempDir()
 	var failed atomic.Pointer[string]
 	f.Start(func(o *broker.Options) {
@@ -254,6 +260,7 @@ func (d fullBelow) Statfs(dir string) (free, total int64, err error) {
 }
 
 func TestNodeRetreatsFromItsFullDiskOnly(t *testing.T) {
+	t.Parallel()
 	f, second := testcluster.New(t, 1, 2, 3), t.TempDir()
 	var full atomic.Pointer[string]
 	f.Start(func(o *broker.Options) {
@@ -277,6 +284,7 @@ func TestNodeRetreatsFromItsFullDiskOnly(t *testing.T) {
 // TestSeveralDirectoriesAreServed: testdata/several-dirs.tgz is what a broker with three directories left that was killed while it
 // moved a replica. It is never made again.
 func TestSeveralDirectoriesAreServed(t *testing.T) {
+	t.Parallel()
 	home, second, third := testcluster.ThreePaths(t)
 	testcluster.Unpack(t, "../testdata/several-dirs.tgz", filepath.Dir(home))
 	b, _ := testcluster.StartBroker(t, home, testcluster.WithDirs(t, third, second))

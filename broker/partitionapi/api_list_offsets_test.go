@@ -16,6 +16,7 @@ import (
 // A new leader whose high watermark lags does not know where the partition ends. What it finds by time below that mark is known all the
 // same: jobs that begin at a time need not wait for the other replicas.
 func TestOffsetsByTimeWhileTheHighWatermarkLags(t *testing.T) {
+	t.Parallel()
 	f := testcluster.StartThree(t)
 	f.Create(1, testcluster.NewTopic("t", 1, 3, "min.insync.replicas", "3"))
 	first := f.Agree(1, 2, 3).Partition("t", 0).Leader
@@ -77,6 +78,7 @@ func TestOffsetsByTimeWhileTheHighWatermarkLags(t *testing.T) {
 }
 
 func TestPartitionThatListOffsetsNamesTwiceIsRefused(t *testing.T) {
+	t.Parallel()
 	a := testcluster.NewCaller(t)
 	got := a.Call(testcluster.LatestOffsets(0, 1, 0)).(*kmsg.ListOffsetsResponse).Topics[0].Partitions
 	if len(got) != 2 || got[0].Partition != 0 || got[0].ErrorCode != errcode.InvalidRequest || got[0].Offset != -1 || got[1].ErrorCode != errcode.UnknownTopicOrPartition {

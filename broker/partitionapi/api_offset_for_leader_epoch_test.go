@@ -18,6 +18,7 @@ import (
 // A new leader's high watermark may be below what its predecessor showed. A consumer that asks where its epoch ends must
 // not be told of that: it would believe that what it has read is lost.
 func TestEpochsEndWhereTheLogEnds(t *testing.T) {
+	t.Parallel()
 	f := testcluster.StartThree(t)
 	f.Create(1, testcluster.NewTopic("t", 1, 3, "min.insync.replicas", "3"))
 	p := f.Agree(1, 2, 3).Topic("t").Partitions.At(0)

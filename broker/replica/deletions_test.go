@@ -68,6 +68,7 @@ func (w *world) wantHold(id int32, want int64) {
 }
 
 func TestLeaderKeepsDeletionsForAConnectedFollower(t *testing.T) {
+	t.Parallel()
 	w := laggingWorld(t, 3)
 	w.wantHold(1, engine.NoHold)
 	s, _ := w.resume(1)
@@ -83,6 +84,7 @@ func TestLeaderKeepsDeletionsForAConnectedFollower(t *testing.T) {
 }
 
 func TestFollowerThatMissedDeletionsCopiesTheLogAgain(t *testing.T) {
+	t.Parallel()
 	for _, leader := range []int32{1, 2} {
 		w := laggingWorld(t, 3)
 		if leader == 2 {
@@ -106,6 +108,7 @@ func TestFollowerThatMissedDeletionsCopiesTheLogAgain(t *testing.T) {
 }
 
 func TestFollowerKeepsItsLogWhileTheLeaderHasDamage(t *testing.T) {
+	t.Parallel()
 	w := laggingWorld(t, 3)
 	s, _ := w.resume(1)
 	if err := s.send(3, trace(t, w.clock)); !errors.Is(err, ErrMissedDeletions) {
@@ -123,6 +126,7 @@ func TestFollowerKeepsItsLogWhileTheLeaderHasDamage(t *testing.T) {
 }
 
 func TestFirstCopySurvivesAnInterruption(t *testing.T) {
+	t.Parallel()
 	w := laggingWorld(t, 0)
 	w.wantHold(1, engine.NoHold)
 	for offset := range int64(2) {
@@ -145,6 +149,7 @@ func TestFirstCopySurvivesAnInterruption(t *testing.T) {
 }
 
 func TestFirstCopyEndsWithItsLeaderEpoch(t *testing.T) {
+	t.Parallel()
 	w := laggingWorld(t, 0)
 	s, _ := w.resume(1)
 	if err := s.send(0, oneRecord(-1, 0).Batch); err != nil {
@@ -159,6 +164,7 @@ func TestFirstCopyEndsWithItsLeaderEpoch(t *testing.T) {
 }
 
 func TestFollowerThatSkippedOffsetsBeginsAnewWithAnotherLeader(t *testing.T) {
+	t.Parallel()
 	for _, offset := range []int64{3, 5, 9} { // no hole; a hole; a hole, and it has caught up
 		w := laggingWorld(t, 3)
 		s, _ := w.resume(1)

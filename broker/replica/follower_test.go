@@ -11,6 +11,7 @@ import (
 // The leader's epoch 1, which the follower never had, ends inside a batch of the follower. An election then interrupts the
 // handshake, and the next leader has that batch.
 func TestInterruptedHandshakeLeavesNoEndInsideABatch(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3, 1)
 	lead := func(id int32) {
 		w.elect(id)

@@ -37,6 +37,7 @@ func TestLeaderThatStoodStillEjectsNobody(t *testing.T) {
 
 // TestIdleFollowerIsInSync: it has all that there is, however long ago it said so.
 func TestIdleFollowerIsInSync(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	s := w.open(1, 2)
 	s.agree()
@@ -50,6 +51,7 @@ func TestIdleFollowerIsInSync(t *testing.T) {
 // TestBurstIsNoLag: a follower may be any number of records behind for a second, and for good only where replica.lag.max.messages
 // is not set.
 func TestBurstIsNoLag(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	lag := Lag{Time: time.Hour}
 	w.nodes[1].set.lag = func() Lag { return lag }
@@ -76,6 +78,7 @@ func TestBurstIsNoLag(t *testing.T) {
 // TestProposedMemberHoldsTheHighWatermarkBack at once, for the metadata may have agreed already. For min.insync.replicas it counts when its
 // leader knows that.
 func TestProposedMemberHoldsTheHighWatermarkBack(t *testing.T) {
+	t.Parallel()
 	for minISR := range 2 {
 		w := newWorld(t, 2, minISR+1)
 		set := w.nodes[1].set
@@ -124,6 +127,7 @@ func (w *world) fence(id int32) {
 // TestNobodyJoinsBelowTheStartOfTheEpoch: the leader before may have acknowledged all that was there when the epoch began. A new one
 // has not heard of it, and must not take its own high watermark for all that is committed.
 func TestNobodyJoinsBelowTheStartOfTheEpoch(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3, 1)
 	w.blink(3)
 	w.append(1, 4)
@@ -185,6 +189,7 @@ func TestLostProposalDoesNotHoldTheHighWatermarkForEver(t *testing.T) {
 // TestDamagedLeaderMakesWayForWholeReplicasOnly: a follower that was stopped itself is still in the ISR for a moment. With both gone
 // nobody would serve what is left.
 func TestDamagedLeaderMakesWayForWholeReplicasOnly(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	s := w.open(1, 2)
 	s.agree()

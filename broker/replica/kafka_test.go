@@ -31,6 +31,7 @@ func (w *world) same(a, b int32) {
 // TestKAFKA7164FollowerTruncatesAfterAMissedEpoch: 1 leads, 2 takes over and 1 cuts what only 3 has of it, then 1 leads again.
 // 3 has slept: it sees the same leader as before, in a newer epoch, and must not go on where it stood.
 func TestKAFKA7164FollowerTruncatesAfterAMissedEpoch(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3, 1)
 	two, three := w.open(1, 2), w.open(1, 3)
 	two.agree()
@@ -70,6 +71,7 @@ func TestKAFKA7164FollowerTruncatesAfterAMissedEpoch(t *testing.T) {
 // TestKAFKA10706HighWatermarkWaitsForTheTruncation: a follower hears its new leader's high watermark while it still has a tail
 // that is to be cut. It must not show that tail.
 func TestKAFKA10706HighWatermarkWaitsForTheTruncation(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3, 1)
 	two, three := w.open(1, 2), w.open(1, 3)
 	two.agree()
@@ -101,6 +103,7 @@ func TestKAFKA10706HighWatermarkWaitsForTheTruncation(t *testing.T) {
 // TestKAFKA15510MarksDoNotTouchTheEpoch: a follower of an idle leader hears nothing but marks. What it offers afterwards
 // is still the epoch of its last batch.
 func TestKAFKA15510MarksDoNotTouchTheEpoch(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	s := w.open(1, 2)
 	s.agree()
@@ -123,6 +126,7 @@ func TestKAFKA15510MarksDoNotTouchTheEpoch(t *testing.T) {
 // TestKIP279TruncationTakesSeveralRounds (KAFKA-6361): after fast failovers neither log has the other's last epoch, and one
 // look is not enough: the epoch that the leader names first ends beyond where the logs part.
 func TestKIP279TruncationTakesSeveralRounds(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	s := w.open(1, 2)
 	s.agree()
@@ -150,6 +154,7 @@ func TestKIP279TruncationTakesSeveralRounds(t *testing.T) {
 
 // TestKIP320EveryRequestKnowsItsEpoch: a leader that has not heard of its successor serves nobody who has, and moves nobody.
 func TestKIP320EveryRequestKnowsItsEpoch(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3, 1)
 	three := w.open(1, 3)
 	three.agree()
@@ -186,6 +191,7 @@ func TestKIP320EveryRequestKnowsItsEpoch(t *testing.T) {
 
 // TestRecordsKnowTheirEpochToo: the metadata that a broker finds when it starts may be older than its records.
 func TestRecordsKnowTheirEpochToo(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	before := w.img
 	w.elect(2)
@@ -228,6 +234,7 @@ func TestKIP207EndIsNotToldBeforeItIsKnown(t *testing.T) {
 // TestKAFKA14704EpochCacheIsCutWhereNothingElseIs: a leader began an epoch, wrote nothing in it, and follows. Its successor
 // does not know that epoch; no byte is to be cut, but the epoch is.
 func TestKAFKA14704EpochCacheIsCutWhereNothingElseIs(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	s := w.open(1, 2)
 	s.agree()

@@ -28,6 +28,7 @@ func (a *acksOf) Acked(_ int, err error, _ bool) {
 
 // A producer that gives the other replicas no time learns at once that they have not acknowledged. Its records stay.
 func TestWaitWithoutTimeEndsWithTheLeadersFlush(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		replicas int32
 		want     error
@@ -52,6 +53,7 @@ type errFunc func(error)
 func (f errFunc) Acked(_ int, err error, _ bool) { f(err) }
 
 func TestHighWatermarkIsWhatEveryInSyncReplicaHasFlushed(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3, 2)
 	two, three := w.open(1, 2), w.open(1, 3)
 	two.agree()
@@ -115,6 +117,7 @@ func TestDuplicateWaitsForItsOriginal(t *testing.T) {
 
 // TestDuplicateIsKnownToTheNextLeader: its producer got no answer, and sends it again to whoever leads now.
 func TestDuplicateIsKnownToTheNextLeader(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	s := w.open(1, 2)
 	s.agree()
@@ -136,6 +139,7 @@ func TestDuplicateIsKnownToTheNextLeader(t *testing.T) {
 
 // TestKIP966HighWatermarkIsFrozenBelowMinISR: with too few in-sync replicas nothing is committed, not even by acks=1.
 func TestKIP966HighWatermarkIsFrozenBelowMinISR(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3, 2)
 	var waiting acksOf
 	if _, _, err := w.at(1).Append(oneRecord(-1, 0), Acks{All: true}, &waiting, 0); err != nil {
@@ -164,6 +168,7 @@ func TestKIP966HighWatermarkIsFrozenBelowMinISR(t *testing.T) {
 // TestLeaderThatKnowsNobodyYetCommitsNothing: between the start of its epoch and the look at who is in sync a leader knows
 // nobody, which is not the same as being alone.
 func TestLeaderThatKnowsNobodyYetCommitsNothing(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3, 2)
 	w.append(1, 3)
 	w.register(1)
@@ -190,6 +195,7 @@ func TestLeaderThatKnowsNobodyYetCommitsNothing(t *testing.T) {
 // TestStreamNamesTheMetadataThatBeganItsEpoch: a stream may begin while its leader has not followed the whole image yet. A follower
 // that was told an older one would not know who leads, nor of an unclean election, and stop rather than be cut.
 func TestStreamNamesTheMetadataThatBeganItsEpoch(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	w.register(1)
 	w.register(2)
@@ -208,6 +214,7 @@ func TestStreamNamesTheMetadataThatBeganItsEpoch(t *testing.T) {
 }
 
 func TestProducerIsToldWhenTimeIsOver(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	var a acksOf
 	if _, _, err := w.at(1).Append(oneRecord(-1, 0), Acks{All: true, Deadline: 500}, &a, 0); err != nil {
@@ -224,6 +231,7 @@ func TestProducerIsToldWhenTimeIsOver(t *testing.T) {
 }
 
 func TestExpiredLeaseRefusesWhatNobodyElseConfirms(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	if err := w.at(1).CheckLatest(); err != nil {
 		t.Fatalf("the end, with a lease: %v", err)
@@ -249,6 +257,7 @@ func TestExpiredLeaseRefusesWhatNobodyElseConfirms(t *testing.T) {
 // TestLeaderAloneInSyncNeedsItsLease: it asks no follower that could have heard of another leader. Cut off from the controller it
 // would go on acknowledging for ever what an unclean election has given up.
 func TestLeaderAloneInSyncNeedsItsLease(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	p := w.img.Partition("t", 0)
 	w.do(raft.AlterPartitionsV2{BrokerID: 1, BrokerEpoch: w.nodes[1].epoch, Partitions: []raft.ISRChangeV2{{ISRChange: raft.ISRChange{
@@ -396,6 +405,7 @@ func TestLateProposalHoldsTheHighWatermark(t *testing.T) {
 }
 
 func TestFollowerThatLostAcknowledgedRecordsLeavesFirst(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3, 1) // broker 3 is silent: nothing is committed
 	s := w.open(1, 2)
 	s.agree()
@@ -424,6 +434,7 @@ func TestFollowerThatLostAcknowledgedRecordsLeavesFirst(t *testing.T) {
 
 // TestEligibleFollowerThatLostCommittedRecordsIsNotElected: it left the ISR while that was too small, and came back with less.
 func TestEligibleFollowerThatLostCommittedRecordsIsNotElected(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 2)
 	s := w.open(1, 2)
 	s.agree()
@@ -509,6 +520,7 @@ func TestKIP903ReplicaOfAnotherProcessIsNotHeard(t *testing.T) {
 // TestKIP101TruncationIsByEpoch: the leader of epoch 0 wrote what nobody got, and follows in epoch 1. It keeps what is
 // committed although its high watermark lags, and loses its own tail.
 func TestKIP101TruncationIsByEpoch(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	s := w.open(1, 2)
 	s.agree()
@@ -534,6 +546,7 @@ func TestKIP101TruncationIsByEpoch(t *testing.T) {
 
 // TestCutOfCommittedRecordsStopsTheReplica unless the metadata knows of an unclean election, or the cluster was recovered from one survivor.
 func TestCutOfCommittedRecordsStopsTheReplica(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		unclean, epoch int32
 		explained      bool
@@ -573,6 +586,7 @@ func TestCutOfCommittedRecordsStopsTheReplica(t *testing.T) {
 }
 
 func TestFollowerBelowTheLogStartBeginsAgain(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	w.do(raft.FenceBroker{ID: 2, BrokerEpoch: w.nodes[2].epoch, ControllerEpoch: w.img.Controller.Epoch})
 	w.follow()
@@ -595,6 +609,7 @@ func TestFollowerBelowTheLogStartBeginsAgain(t *testing.T) {
 
 // KAFKA-6975: a replica that begins where records were deleted up to needs the whole batch there.
 func TestKAFKA6975LogStartInsideABatch(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	w.do(raft.FenceBroker{ID: 2, BrokerEpoch: w.nodes[2].epoch, ControllerEpoch: w.img.Controller.Epoch})
 	w.follow()
@@ -670,6 +685,7 @@ func TestRunsMustContinueAndBeWhole(t *testing.T) {
 
 // TestFollowerTakesBatchesOfAnySize: its leader may make larger commits.
 func TestFollowerTakesBatchesOfAnySize(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	s := w.open(1, 2)
 	s.agree()
@@ -693,6 +709,7 @@ func TestFollowerTakesBatchesOfAnySize(t *testing.T) {
 }
 
 func TestFollowerKnowsWhatItLacks(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	s := w.open(1, 2)
 	s.agree()
@@ -713,6 +730,7 @@ func TestFollowerKnowsWhatItLacks(t *testing.T) {
 }
 
 func TestFollowerTakesOverTheLogStart(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	s := w.open(1, 2)
 	s.agree()
@@ -736,6 +754,7 @@ func TestFollowerTakesOverTheLogStart(t *testing.T) {
 
 // TestFollowerDeletesNoFurtherThanItsRecordsGo: its leader deletes more while it has not done yet what it was told before.
 func TestFollowerDeletesNoFurtherThanItsRecordsGo(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	s := w.open(1, 2)
 	s.agree()
@@ -754,6 +773,7 @@ func TestFollowerDeletesNoFurtherThanItsRecordsGo(t *testing.T) {
 // TestSilentFollowerStaysOutOfTheISR: the high watermark is frozen where a follower stands that has stopped. It has all that is
 // committed, and still must not come back before it moves: it would leave and join for ever, a command each time.
 func TestSilentFollowerStaysOutOfTheISR(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 2)
 	set := w.nodes[1].set
 	s := w.open(1, 2)
@@ -783,6 +803,7 @@ func TestSilentFollowerStaysOutOfTheISR(t *testing.T) {
 // TestALogStartCountsForTheStreamThatToldIt: it was not taken over yet when the leader was replaced by an unclean election. The
 // records that are there now are others.
 func TestALogStartCountsForTheStreamThatToldIt(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	s := w.open(1, 2)
 	s.agree()
@@ -806,6 +827,7 @@ func TestALogStartCountsForTheStreamThatToldIt(t *testing.T) {
 // TestNobodyJoinsWithDeletedRecords: who is out of the ISR for that alone joins as soon as it has deleted them, and says so whoever
 // did it: its own retention may be faster than what its leader asks for.
 func TestNobodyJoinsWithDeletedRecords(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	set := w.nodes[1].set
 	w.do(raft.FenceBroker{ID: 2, BrokerEpoch: w.nodes[2].epoch, ControllerEpoch: w.img.Controller.Epoch})
@@ -850,6 +872,7 @@ func TestNobodyJoinsWithDeletedRecords(t *testing.T) {
 // TestFollowerShowsNothingThatAnUncleanElectionGaveUp: its log, and the high watermark that it remembers, are of before the
 // election. Nobody may read them until its leader has said what of it still is.
 func TestFollowerShowsNothingThatAnUncleanElectionGaveUp(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3, 1)
 	w.do(raft.FenceBroker{ID: 3, BrokerEpoch: w.nodes[3].epoch, ControllerEpoch: w.img.Controller.Epoch})
 	w.do(raft.UnfenceBroker{ID: 3, BrokerEpoch: w.nodes[3].epoch, ControllerEpoch: w.img.Controller.Epoch}) // out of sync
@@ -884,6 +907,7 @@ func TestFollowerShowsNothingThatAnUncleanElectionGaveUp(t *testing.T) {
 // TestKAFKA14139RepeatedProposalNamesTheSameProcesses (KIP-903): a follower is about to join, the answer is lost, and it comes
 // back with an empty disk. The proposal that is made again must not take the new process into the ISR.
 func TestKAFKA14139RepeatedProposalNamesTheSameProcesses(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	set := w.nodes[1].set
 	w.do(raft.FenceBroker{ID: 2, BrokerEpoch: w.nodes[2].epoch, ControllerEpoch: w.img.Controller.Epoch})
@@ -915,6 +939,7 @@ func TestKAFKA14139RepeatedProposalNamesTheSameProcesses(t *testing.T) {
 // TestReplicaThatWasMovedAwayAndBackBeginsAnew: a leader that follows the metadata late sees the same replicas as before, of which one has
 // dropped its log meanwhile. What that one had acknowledged does not let it join.
 func TestReplicaThatWasMovedAwayAndBackBeginsAnew(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3, 1)
 	two, three := w.open(1, 2), w.open(1, 3)
 	two.agree()

@@ -22,6 +22,7 @@ func rested(t *testing.T) (*world, *stream) {
 }
 
 func TestTheRegularChecksDoNotLockAPartitionAtRest(t *testing.T) {
+	t.Parallel()
 	w, _ := rested(t)
 	set, p := w.nodes[1].set, w.at(1)
 	set.Expire(1)
@@ -37,6 +38,7 @@ func TestTheRegularChecksDoNotLockAPartitionAtRest(t *testing.T) {
 }
 
 func TestRestDoesNotCountAsLag(t *testing.T) {
+	t.Parallel()
 	for _, image := range []bool{false, true} {
 		w, _ := rested(t)
 		w.append(1, 1)

@@ -8,6 +8,7 @@ import (
 )
 
 func TestAChangeOfSettingsResolvesOnlyTheTopicsThatItConcerns(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	w.do(raft.CreateTopics{Topics: []raft.NewTopic{{Name: "u", ID: raft.NewUUID(), Assignments: [][]int32{{1}}}}})
 	w.follow()

@@ -11,6 +11,7 @@ import (
 
 // TestReplicasComeAndGo looks at the slice of a topic's partitions, which others read meanwhile.
 func TestReplicasComeAndGo(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	topic := w.nodes[1].set.Topic("t")
 	one := topic.Partitions()
@@ -37,6 +38,7 @@ func TestReplicasComeAndGo(t *testing.T) {
 // TestLogIsKeptUntilTheMetadataHasDeletedIt: that metadata does not know a topic is no reason to delete its records. It may be
 // another cluster's, or older.
 func TestLogIsKeptUntilTheMetadataHasDeletedIt(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	e, log := w.nodes[1].set.dirs.Home(), w.at(1).log
 	known := w.img
@@ -91,6 +93,7 @@ func (l *lastError) Acked(_ int, err error, _ bool) { l.err = err }
 
 // A partition that was moved away is not gone: clients that wait for it here are to go to its leader.
 func TestClientsOfAMovedReplicaAreSentToItsLeader(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	p := w.at(1)
 	var producer lastError
@@ -113,6 +116,7 @@ func TestClientsOfAMovedReplicaAreSentToItsLeader(t *testing.T) {
 
 // Damage may be found while a partition is about to lead. A group coordinator must not begin after it was told to end.
 func TestLeaderThatIsStoppedWhileItBeginsResigns(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	s := w.nodes[1].set
 	var heard []string

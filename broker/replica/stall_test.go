@@ -31,6 +31,7 @@ func newStalling(t *testing.T, brokers int32) *stalling {
 }
 
 func TestLeaderThatLosesAllFollowersAtOnceStepsDown(t *testing.T) {
+	t.Parallel()
 	for _, lag := range []Lag{{Time: 10 * time.Second}, {Time: time.Hour, Messages: 1}} {
 		s := newStalling(t, 3)
 		s.nodes[1].set.lag = func() Lag { return lag }
@@ -49,6 +50,7 @@ func TestLeaderThatLosesAllFollowersAtOnceStepsDown(t *testing.T) {
 }
 
 func TestLeaderThatMayBeWellRemovesItsFollowers(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		brokers int32
 		each    func(s *stalling, second int64)
@@ -82,6 +84,7 @@ type refusal struct{ err error }
 func (r *refusal) Acked(_ int, err error, _ bool) { r.err = err }
 
 func TestLeaderThatIsCutOffRefusesWhatItsFollowersDoNotConfirm(t *testing.T) {
+	t.Parallel()
 	s := newStalling(t, 3)
 	set, now := s.nodes[1].set, int64(0)
 	s.leased, set.cutOff = false, func() bool { return !s.leased }

@@ -94,6 +94,7 @@ func TestALogDropsOnlyWhatThePointerHasWhileThatIsAllowed(t *testing.T) {
 }
 
 func TestANewFollowerStartsFromASeed(t *testing.T) {
+	t.Parallel()
 	w := newTieredWorld(t, 2)
 	w.upload(8)
 	w.upload(15)
@@ -119,6 +120,7 @@ func TestANewFollowerStartsFromASeed(t *testing.T) {
 }
 
 func TestAnEmptyFollowerAtTheLocalStartNeedsTheSeedToo(t *testing.T) {
+	t.Parallel()
 	w := newTieredWorld(t, 2)
 	w.upload(12)
 	must.OK(w.t, errors.Join(w.at(1).log.SetLocalStart(12), w.at(2).log.Reset(12)))
@@ -128,6 +130,7 @@ func TestAnEmptyFollowerAtTheLocalStartNeedsTheSeedToo(t *testing.T) {
 }
 
 func TestAFollowerThatIsCutBelowItsLocalStartBeginsAgain(t *testing.T) {
+	t.Parallel()
 	w := newTieredWorld(t, 2)
 	w.upload(15)
 	must.OK(w.t, w.at(1).log.SetLocalStart(15))
@@ -141,6 +144,7 @@ func TestAFollowerThatIsCutBelowItsLocalStartBeginsAgain(t *testing.T) {
 }
 
 func TestTheLogStartRisesWhenARunHasEnded(t *testing.T) {
+	t.Parallel()
 	for name, learn := range map[string]func(*tieredWorld){
 		"off":                          func(w *tieredWorld) { w.follow() },
 		"off and on in one image":      func(w *tieredWorld) { w.switchTo("true"); w.follow() },
@@ -158,6 +162,7 @@ func TestTheLogStartRisesWhenARunHasEnded(t *testing.T) {
 }
 
 func TestALeaderIsHeldUntilItIsReconciled(t *testing.T) {
+	t.Parallel()
 	w := newTieredWorld(t, 1)
 	w.upload(15)
 	set, agrees := w.nodes[1].set, false

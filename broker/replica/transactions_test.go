@@ -66,6 +66,7 @@ func (w *world) wantStable(id int32, want int64) {
 // TestStableOffsetDoesNotGoBackAtAFailover: the leader dies after it has written a marker that no other replica has. Was the transaction
 // over for it, consumers would have seen a stable offset that its successor does not reach.
 func TestStableOffsetDoesNotGoBackAtAFailover(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 2)
 	s, x := w.open(1, 2), newTxn(0)
 	s.agree()
@@ -107,6 +108,7 @@ func TestStableOffsetDoesNotGoBackAtAFailover(t *testing.T) {
 // TestAdmissionCountsInOneLeaderEpoch: the leader has asked whether the partition belongs to the transaction. Before it appends the batch,
 // another broker leads, writes the marker, and gives the leadership back.
 func TestAdmissionCountsInOneLeaderEpoch(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 2, 1)
 	epoch, _ := w.at(1).LeaderEpoch()
 	late := newTxn(0).record(epoch)
@@ -155,6 +157,7 @@ func TestCommittedReadersWaitForTheStableOffset(t *testing.T) {
 // TestReplicaThatMissedDeletionsBeginsAnew: its leader has compacted the log, and removed tombstones and markers, while the replica's broker
 // was away for longer than delete.retention.ms. A replica that may be elected stays: it may be the only one with all records.
 func TestReplicaThatMissedDeletionsBeginsAnew(t *testing.T) {
+	t.Parallel()
 	for _, electable := range []bool{false, true} {
 		w := newWorld(t, 2, 1)
 		s := w.open(1, 2)

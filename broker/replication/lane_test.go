@@ -29,6 +29,7 @@ func leadAll(t *testing.T, n *testNode) {
 
 // TestEachShardHasItsOwnLane counts the bytes of each lane, whose goroutines a profile tells apart by their labels.
 func TestEachShardHasItsOwnLane(t *testing.T) {
+	t.Parallel()
 	const shards, partitions, batches, size = 8, 16, 4, 4 << 10
 	nodes := wire(t, 2, partitions, smallEngine(), engine.LogConfig{}, shards, 3)
 	leadAll(t, nodes[0].testNode)
@@ -85,6 +86,7 @@ func TestShardsShareLanesInALargeCluster(t *testing.T) {
 
 // TestLanesOfAnUnreachableFollowerDialInTurnAndLogOnce.
 func TestLanesOfAnUnreachableFollowerDialInTurnAndLogOnce(t *testing.T) {
+	t.Parallel()
 	const shards = 8
 	var dialing sync.Mutex
 	var dials, lines atomic.Int32
@@ -115,6 +117,7 @@ func TestLanesOfAnUnreachableFollowerDialInTurnAndLogOnce(t *testing.T) {
 
 // TestADriverFlushesOnlyItsOwnShard: the other shard's lane is left to its own driver.
 func TestADriverFlushesOnlyItsOwnShard(t *testing.T) {
+	t.Parallel()
 	nodes := wire(t, 2, 2, smallEngine(), engine.LogConfig{}, 2, 2)
 	leader, follower := nodes[0], nodes[1]
 	follower.n.o.Flushed = true

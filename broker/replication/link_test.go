@@ -109,6 +109,7 @@ func sameLogs(t testing.TB, a, b *testPartition) {
 // TestReplicationOverLoopback appends from several goroutines to partitions of three nodes while connections break, and
 // changes a leader in between.
 func TestReplicationOverLoopback(t *testing.T) {
+	t.Parallel()
 	const partitions = 6
 	o := smallEngine()
 	o.RingBytes = 1 << 20
@@ -206,6 +207,7 @@ func TestReplicationOverLoopback(t *testing.T) {
 
 // TestCatchUpSendsFilesUnseen feeds a follower that joins late from segments, by sendfile.
 func TestCatchUpSendsFilesUnseen(t *testing.T) {
+	t.Parallel()
 	nodes := wire(t, 2, 1, smallEngine(), engine.LogConfig{SegmentBytes: 1 << 20})
 	p, f := nodes[0].parts[key(0)], nodes[1].parts[key(0)]
 	if err := p.lead(1, nil); err != nil {
@@ -251,6 +253,7 @@ func (w writer) Write(p []byte) (int, error) {
 // TestPeerThatIsNotUnderstoodIsReported: a follower of another version comes back after an upgrade, and its leader, which could not reach
 // it before, ends each connection.
 func TestPeerThatIsNotUnderstoodIsReported(t *testing.T) {
+	t.Parallel()
 	l, err := transport.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -290,6 +293,7 @@ func TestPeerThatIsNotUnderstoodIsReported(t *testing.T) {
 
 // TestFollowerThatStartsIsNoReasonToWarn: its cluster port answers before it takes records, at every start.
 func TestFollowerThatStartsIsNoReasonToWarn(t *testing.T) {
+	t.Parallel()
 	nodes := wire(t, 2, 1, smallEngine(), engine.LogConfig{})
 	nodes[1].port.Register(KindTail, nil)
 	var dials, said atomic.Int32

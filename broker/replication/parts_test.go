@@ -46,6 +46,7 @@ func TestPartsOfABatchAreJoined(t *testing.T) {
 
 // TestLargeBatchesReachFollowers: in parts, beside small ones of another partition, and again from the beginning when the connection breaks.
 func TestLargeBatchesReachFollowers(t *testing.T) {
+	t.Parallel()
 	nodes := wire(t, 2, 2, smallEngine(), engine.LogConfig{SegmentBytes: 1 << 20})
 	var producers sync.WaitGroup
 	for k := range 2 {

@@ -141,6 +141,7 @@ func TestReadingAheadGivesWayToSlowCommits(t *testing.T) {
 // TestAHungReadOfTheLeaderStopsNoOtherShard: a follower catches up on two partitions, and the files of the first one
 // that is read do not answer.
 func TestAHungReadOfTheLeaderStopsNoOtherShard(t *testing.T) {
+	t.Parallel()
 	const batches = 200
 	files, o := &watchedFS{FS: disk.OS()}, smallEngine()
 	o.FS = files

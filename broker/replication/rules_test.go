@@ -105,6 +105,7 @@ func TestALeaderWhoseOwnCopyIsBadResigns(t *testing.T) {
 
 // TestWhatIsGoodHereAndCorruptThereIsNotSentForEver counts how often the leader tries in a minute.
 func TestWhatIsGoodHereAndCorruptThereIsNotSentForEver(t *testing.T) {
+	t.Parallel()
 	s := newSim(t, 2, 2, 2, smallEngine(), engine.LogConfig{})
 	s.lead(key(0), 0)
 	s.lead(key(1), 0)
@@ -235,6 +236,7 @@ func TestAStreamWaitsForItsImageAndForTheRegistration(t *testing.T) {
 // TestCatchUpGoesOverItsOwnConnectionAndComesBack: a follower that is behind the ring is fed from segments, and the tail stream
 // has the partition again afterwards.
 func TestCatchUpGoesOverItsOwnConnectionAndComesBack(t *testing.T) {
+	t.Parallel()
 	s := newSim(t, 5, 2, 1, smallEngine(), engine.LogConfig{SegmentBytes: 1 << 20})
 	s.lead(key(0), 0)
 	p := s.replicaOf(0, key(0))
@@ -251,6 +253,7 @@ func TestCatchUpGoesOverItsOwnConnectionAndComesBack(t *testing.T) {
 
 // TestAPartitionChangesItsConnectionWhenAllIsStored: else both would bring the same records.
 func TestAPartitionChangesItsConnectionWhenAllIsStored(t *testing.T) {
+	t.Parallel()
 	o := smallEngine()
 	o.RingBytes, o.WALFileBytes, o.WALBytes = 64<<20, 16<<20, 64<<20
 	s := newSim(t, 14, 2, 1, o, engine.LogConfig{})
@@ -293,6 +296,7 @@ func TestTheHighWatermarkIsToldSoon(t *testing.T) {
 // TestWhoIsFarBehindCatchesUpAsideAlsoFromMemory: the tail stream is for those that producers wait for. An in-sync replica is one
 // of them, however much it lacks.
 func TestWhoIsFarBehindCatchesUpAsideAlsoFromMemory(t *testing.T) {
+	t.Parallel()
 	for _, inSync := range []bool{false, true} {
 		o := smallEngine()
 		o.RingBytes, o.WALFileBytes, o.WALBytes = 64<<20, 16<<20, 64<<20
@@ -314,6 +318,7 @@ func TestWhoIsFarBehindCatchesUpAsideAlsoFromMemory(t *testing.T) {
 
 // TestCatchingUpHurriesWhenItLosesGround: beside a producer that is faster it would never end.
 func TestCatchingUpHurriesWhenItLosesGround(t *testing.T) {
+	t.Parallel()
 	s := newSim(t, 10, 2, 1, smallEngine(), engine.LogConfig{SegmentBytes: 4 << 20})
 	s.calm.Store(true)
 	s.lead(key(0), 0)
@@ -331,6 +336,7 @@ func TestCatchingUpHurriesWhenItLosesGround(t *testing.T) {
 
 // TestCatchingUpHurriesWhenRetentionOvertakesIt: such a stream starts over before it has sent enough to compare its lag.
 func TestCatchingUpHurriesWhenRetentionOvertakesIt(t *testing.T) {
+	t.Parallel()
 	s := newSim(t, 10, 2, 1, smallEngine(), engine.LogConfig{SegmentBytes: 1 << 20})
 	s.calm.Store(true)
 	s.lead(key(0), 0)
@@ -350,6 +356,7 @@ func TestCatchingUpHurriesWhenRetentionOvertakesIt(t *testing.T) {
 
 // TestTheWindowPausesTheSender: a follower without room does not acknowledge, and gets no more than the window.
 func TestTheWindowPausesTheSender(t *testing.T) {
+	t.Parallel()
 	o := smallEngine()
 	o.RingBytes, o.WALFileBytes, o.WALBytes = 64<<20, 16<<20, 64<<20
 	s := newSim(t, 6, 2, 1, o, engine.LogConfig{})

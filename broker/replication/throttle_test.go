@@ -113,6 +113,7 @@ func (s *sim) exchange(l *simLink, now time.Time) map[Key]int {
 
 // TestFollowersShareTheLeadersRate, and what is in no list does not wait for it.
 func TestFollowersShareTheLeadersRate(t *testing.T) {
+	t.Parallel()
 	s, slow, free, links := throttledSim(t, 11)
 	s.nodes[0].n.leading.rate = func() int64 { return 1000 }
 	mustAppend(t, slow, 1, 20<<10)

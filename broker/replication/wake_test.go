@@ -62,6 +62,7 @@ func TestASteadyStreamWakesNoWriter(t *testing.T) {
 
 // TestAFrameWakesEachShardOnce, after its last run: all its batches for a shard are in one commit.
 func TestAFrameWakesEachShardOnce(t *testing.T) {
+	t.Parallel()
 	const partitions, shards = 8, 2
 	s := newSim(t, 21, 2, partitions, smallEngine(), engine.LogConfig{}, 1, shards)
 	for k := range partitions {

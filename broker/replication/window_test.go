@@ -17,6 +17,7 @@ func roomyEngine() engine.Options {
 
 // TestAStalledShardOfTheFollowerStopsNoOther: both partitions share a lane, and the first one fills its window.
 func TestAStalledShardOfTheFollowerStopsNoOther(t *testing.T) {
+	t.Parallel()
 	for name, inSync := range map[string]bool{"tail": true, "catch-up": false} {
 		t.Run(name, func(t *testing.T) {
 			const batches, size = 250, 40 << 10 // more than a window
@@ -52,6 +53,7 @@ func TestAStalledShardOfTheFollowerStopsNoOther(t *testing.T) {
 
 // TestAFullWindowOfOneShardDoesNotKeepTheWriterAsleep when another shard gets batches.
 func TestAFullWindowOfOneShardDoesNotKeepTheWriterAsleep(t *testing.T) {
+	t.Parallel()
 	s := newSim(t, 17, 2, 2, roomyEngine(), engine.LogConfig{}, 1, 2)
 	stalled, healthy := s.replicaOf(0, key(0)), s.replicaOf(0, key(1))
 	stalled.inSync = func(int32) bool { return true }
@@ -74,6 +76,7 @@ func TestAFullWindowOfOneShardDoesNotKeepTheWriterAsleep(t *testing.T) {
 
 // TestOlderLeadersAreNotToldOfShards: an unknown message would end their connection.
 func TestOlderLeadersAreNotToldOfShards(t *testing.T) {
+	t.Parallel()
 	for wire, want := range map[uint16]int{wireShards - 1: 1, wireShards: 3} {
 		s := newSim(t, 18, 2, 3, smallEngine(), engine.LogConfig{}, 1, 3)
 		s.wire = wire
@@ -123,6 +126,7 @@ func offerDuringARead(t *testing.T) (*sim, *simLink) {
 }
 
 func TestAVerdictPrecedesTheFirstRunOfItsStream(t *testing.T) {
+	t.Parallel()
 	s, l := offerDuringARead(t)
 	for f, _ := l.s.Next(s.now); ; f, _ = l.s.Next(s.now) {
 		if f == nil {
@@ -143,6 +147,7 @@ func TestAVerdictPrecedesTheFirstRunOfItsStream(t *testing.T) {
 
 // A leader of version 0.3.0 can send a run before the verdict. If the follower ignored it, an idle partition would never catch up.
 func TestARunBeforeTheVerdictEndsTheStream(t *testing.T) {
+	t.Parallel()
 	s, l := offerDuringARead(t)
 	for number, in := range l.r.streams {
 		if in.state != offered {

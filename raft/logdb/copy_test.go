@@ -61,6 +61,7 @@ func TestJournalAndCopyRestoreEachOther(t *testing.T) {
 }
 
 func TestCopyHasAllThatWasAcknowledged(t *testing.T) {
+	t.Parallel()
 	for seed := range testseed.Range(t, 100) {
 		d, rng := simdisk.New(seed), rand.New(rand.NewPCG(seed, 4))
 		o, l := crashOptions(d, seed), newLedger()

@@ -200,6 +200,7 @@ func crashes(seed uint64, lies simdisk.Lies, windows map[string]int) error {
 }
 
 func TestPowerCutsLoseNothingAcknowledged(t *testing.T) {
+	t.Parallel()
 	seeds := 2000 // MILLRACE_SIM_SEEDS=5000 go test ... for a night
 	if testing.Short() {
 		seeds /= 10
@@ -223,6 +224,7 @@ func TestPowerCutsLoseNothingAcknowledged(t *testing.T) {
 
 // A simulation that cannot fail proves nothing: without its flushes the store must be caught.
 func TestSimulationCatchesMissingFlushes(t *testing.T) {
+	t.Parallel()
 	for name, lies := range map[string]simdisk.Lies{"fsync": {Fsync: true}, "syncdir": {SyncDir: true}} {
 		caught := 0
 		for seed := range uint64(100) {
@@ -239,6 +241,7 @@ func TestSimulationCatchesMissingFlushes(t *testing.T) {
 
 // TestCutAtEveryOperation walks one fixed history and cuts it at each of its operations.
 func TestCutAtEveryOperation(t *testing.T) {
+	t.Parallel()
 	for cut := uint64(1); ; cut++ {
 		d := simdisk.New(cut)
 		o, l := crashOptions(d, cut), newLedger()
@@ -302,6 +305,7 @@ func TestFailedFlushStopsTheStore(t *testing.T) {
 }
 
 func TestFullDiskIsWaitedFor(t *testing.T) {
+	t.Parallel()
 	d := simdisk.New(1)
 	db := mustOpen(t, testOptions(d))
 	must.OK(t, save(db, 1, 0, testEntry(1, 1, 20)))
@@ -326,7 +330,12 @@ func TestFullDiskIsWaitedFor(t *testing.T) {
 
 // TestFullDiskAtOpenContinuesTheOldJournal, torn tail and all, through power cuts.
 func TestFullDiskAtOpenContinuesTheOldJournal(t *testing.T) {
-	for seed := range testseed.Range(t, 200) {
+	t.Parallel()
+	seeds := 200
+	if testing.Short() {
+		seeds = 20
+	}
+	for seed := range testseed.Range(t, seeds) {
 		d := simdisk.New(seed)
 		o, l := crashOptions(d, seed), newLedger()
 		rng := rand.New(rand.NewPCG(seed, 3))

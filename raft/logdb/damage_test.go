@@ -57,6 +57,7 @@ func checkAllOrRefused(t *testing.T, b []byte, want uint64, what string, args ..
 }
 
 func TestEveryBitFlipIsRefusedOrHarmless(t *testing.T) {
+	t.Parallel()
 	whole := smallJournal(t)
 	refused := 0
 	for at := range whole {
@@ -76,6 +77,7 @@ func TestEveryBitFlipIsRefusedOrHarmless(t *testing.T) {
 }
 
 func TestEveryTearOfFlushedSectorsIsRefusedOrHarmless(t *testing.T) {
+	t.Parallel()
 	whole := smallJournal(t)
 	garbage := bytes.Repeat([]byte{0x5a}, sectorSize)
 	for from := 0; from < len(whole); from += sectorSize {

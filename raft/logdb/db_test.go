@@ -261,6 +261,7 @@ func TestDamagedSnapshotFileIsNoticed(t *testing.T) {
 
 // TestRealFiles runs over the machine's own file system, with the timer that flushes marks.
 func TestRealFiles(t *testing.T) {
+	t.Parallel()
 	o := Options{Dir: filepath.Join(t.TempDir(), "log"), FS: disk.OS()}
 	db := mustOpen(t, o)
 	for i := uint64(1); i <= 20; i++ {

@@ -7,10 +7,11 @@ read -ra packages <<<"$2"
 shift 2
 [ ${#packages[@]} -gt 0 ] || { echo "apart.sh: no packages to test" >&2; exit 1; }
 busy=$("${GO:-go}" list "${simulations[@]}") && all=$("${GO:-go}" list "${packages[@]}") || exit 1
-mapfile -t first < <(grep -xF "$busy" <<<"$all")
 # The slowest packages start first, so that none runs alone at the end.
-slowest='/(broker|broker/mirror|tools/chaos|tools/millrace)$'
-mapfile -t second < <(grep -vxF "$busy" <<<"$all" | grep -E "$slowest"; grep -vxF "$busy" <<<"$all" | grep -vE "$slowest")
+slowest='/(engine|broker|broker/mirror|broker/sim|tools/chaos|tools/millrace)$'
+all=$(grep -E "$slowest" <<<"$all"; grep -vE "$slowest" <<<"$all")
+mapfile -t first < <(grep -xF "$busy" <<<"$all")
+mapfile -t second < <(grep -vxF "$busy" <<<"$all")
 cores=$(getconf _NPROCESSORS_ONLN)
 failed=0
 

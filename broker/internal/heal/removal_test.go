@@ -73,6 +73,9 @@ func TestSetRFKeepsTheLastIntactCopy(t *testing.T) {
 }
 
 func TestDamagedReplicaEndsAReassignmentOnlyAfterItsHealing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for several attempts to heal")
+	}
 	t.Parallel()
 	f := testcluster.StartThree(t, eager)
 	f.Create(1, testcluster.TopicOn("t", 1, 2))

@@ -1,4 +1,5 @@
-package membership_test
+// Package clustertest tests package membership in running brokers. Beside that package's internal tests, the whole broker would be compiled again.
+package clustertest
 
 import (
 	"errors"

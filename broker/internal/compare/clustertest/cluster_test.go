@@ -1,4 +1,5 @@
-package compare_test
+// Package clustertest tests package compare in running brokers. Beside that package's internal tests, the whole broker would be compiled again.
+package clustertest
 
 import (
 	"slices"
@@ -119,6 +120,9 @@ func TestReplicaThatIsNotEligibleGetsTheLead(t *testing.T) {
 
 // TestWaitEndsAndTheStatusNamesTheWayBack: the witness returns too late, refuses to truncate, and the status says how to keep its records.
 func TestWaitEndsAndTheStatusNamesTheWayBack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for the status to report a replica")
+	}
 	t.Parallel()
 	f := shortened(t, kept)
 	crashed(t, f.Nodes[3])

@@ -1,4 +1,5 @@
-package balance_test
+// Package clustertest tests package balance in running brokers. Beside that package's internal tests, the whole broker would be compiled again.
+package clustertest
 
 import (
 	"bytes"
@@ -196,6 +197,9 @@ func TestCommandsCancelMovesBeforeTheyReturn(t *testing.T) {
 }
 
 func TestStandaloneBrokerEmptiesAndBalancesItsDisks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for several rounds of the balancer")
+	}
 	a, second, _ := testcluster.ThreePaths(t)
 	b, _ := testcluster.StartBroker(t, a, testcluster.WithDirs(t, second))
 	o, ctx, c := b.Operator(), testcluster.Context(t), testcluster.Client(t, b, kgo.ProducerBatchCompression(kgo.NoCompression()))

@@ -1,4 +1,5 @@
-package producers_test
+// Package clustertest tests package producers in running brokers. Beside that package's internal tests, the whole broker would be compiled again.
+package clustertest
 
 import (
 	"context"
