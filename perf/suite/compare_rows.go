@@ -152,7 +152,9 @@ func heldRow() *workload {
 	r := keyedRow()
 	r.id, r.title, r.partitions = "Keys-half", "10,000 records of 1 KiB with keys a second, 6 partitions", 6
 	r.args, r.heavier, r.window = append(r.args, "--rate", "10000"), []string{"--rate", "20000"}, 3*time.Second
-	return replicatedRow(r)
+	r = replicatedRow(r)
+	r.note += " On two cores, much of either latency is a wait for CPU time, so the system that needs less of it gains more than it would on three machines."
+	return r
 }
 
 // steadyID is the row of the picture.
