@@ -35,6 +35,7 @@ func TestTickLeavesAnIdleQueueAloneUntilItIsDropped(t *testing.T) {
 	done := make(chan struct{}, 1)
 	go func() { s.Tick(); done <- struct{}{} }()
 	eventually.True(t, "the tick ends without the queue's lock", func() bool { return len(done) > 0 })
+	<-done // len does not order the tick's read of now before the write below
 	q.mu.Unlock()
 	now = now.Add(idleTime + time.Second)
 	if s.Tick(); len(s.queues) > 0 {
