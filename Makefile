@@ -248,11 +248,12 @@ RACE_SAMPLE := ./broker ./engine ./netpoll ./broker/replication ./raft ./broker/
 race: ## Run the short Go tests under the race detector. FULL=1 runs all of them at full length.
 	@$(APART) '$(PKGS)' env $(RACE) $(if $(TEST_SEED),-count=1) $(if $(FULL),-timeout 4h,-short -timeout 30m)
 
-# One seed of each simulation is enough here: make test has run the others. So none keeps a core busy for long, and all packages run
+# One seed of each simulation is enough here: make test has run the others. So none keeps a core busy for long, and the packages run
 # together. The sample of many-cores would take seven minutes under the race detector, and stays a step of its own.
-# The tests of a package run one at a time: two of broker and two of engine can take 17 GB together under the race detector.
+# Package engine runs alone: under the race detector, it and broker can take more than 20 GB together.
 race-sample: race-build
-	@$(MEMORY) env TEST_SEED=1 $(RACE) -count=1 -short -timeout 25m -parallel 1 -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) $(RACE_SAMPLE)
+	@$(MEMORY) env TEST_SEED=1 $(RACE) -count=1 -short -timeout 25m -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) $(filter-out ./engine,$(RACE_SAMPLE))
+	@$(MEMORY) env TEST_SEED=1 $(RACE) -count=1 -short -timeout 25m ./engine
 
 race-build:
 	@CGO_ENABLED=1 $(GO) list -race -export -deps -test $(RACE_SAMPLE) >/dev/null
