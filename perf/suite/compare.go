@@ -21,6 +21,7 @@ type comparison struct {
 	row    *workload  // the current one
 	record *rowRecord // of row
 	topics int        // number of topics so far
+	touch  bool       // slices need preTouch
 }
 
 func newComparison(p *plan) *comparison {
@@ -57,6 +58,9 @@ func runComparison(ctx context.Context, args []string) error {
 	c.doc.Machine = lookAtMachine(p.dir)
 	for _, w := range c.doc.Machine.Warnings {
 		fmt.Println("WARNING:", w)
+	}
+	if c.touch = !p.quick && reportsFreePages(firstLine(reportingOrderFile)); c.touch {
+		c.doc.Machine.add("free memory", "returns to the host, so up to %d GiB for the page cache were touched before each slice", touchMax>>30)
 	}
 	defer c.stopServers()
 	file := filepath.Join(p.out, "kafka.json")
@@ -169,6 +173,14 @@ func (c *comparison) slice(ctx context.Context, p *contender, all []*contender) 
 	if changed || !c.rested && (!c.plan.speedOnly || len(p.Rounds) == 0) { // the gate has no time to wait twice between slices
 		c.rest(ctx)
 	}
+	if lasts := t.leadIn + t.window; c.touch {
+		release, err := preTouch(ctx, p.cacheDemand(lasts), lasts)
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+	}
+	evicted := evictedBytes()
 	began, cpu, idle, ticks := time.Now(), p.srv.cpu(), c.cpuWithout(p.srv), machine.CPUTicks()
 	sectors, _ := deviceCounters(p.srv.dir)
 	p.srv.resume()
@@ -180,6 +192,7 @@ func (c *comparison) slice(ctx context.Context, p *contender, all []*contender) 
 	}
 	r := t.result
 	r.set("steal", machine.CPUTicks().StolenSince(ticks))
+	r.set(figureEvicted, (evictedBytes()-evicted)/1e6)
 	r.set("idle_cores", (c.cpuWithout(p.srv)-idle)/time.Since(began).Seconds())
 	if writeback := c.rest(ctx); p.row.diskBound {
 		r.countWriteback(t.leadIn+t.window, writeback)
@@ -187,7 +200,13 @@ func (c *comparison) slice(ctx context.Context, p *contender, all []*contender) 
 	if c.plan.speedOnly && t.acked > 0 { // nothing was read back, so the whole slice can count, which varies less than its middle
 		r.set("us_per_msg", (p.srv.cpu()-cpu)/float64(t.acked)*1e6)
 	}
-	if after, _ := deviceCounters(p.srv.dir); after > sectors && t.acked > 0 {
+	after, _ := deviceCounters(p.srv.dir)
+	cached := r.get(figureDeviceRead)
+	if isKafka(p.System) && t.acked > 0 {
+		cached += (after - sectors) * sectorBytes / 1e6
+	}
+	r.set(figureCached, cached)
+	if after > sectors && t.acked > 0 {
 		r.set("written", (after-sectors)*sectorBytes/float64(t.acked*int64(p.row.size)))
 	}
 	if r.get("idle_cores") > restCores {
