@@ -88,3 +88,19 @@ func evictedBytes() float64 {
 	pages, _ := strconv.ParseFloat(number, 64)
 	return pages * float64(os.Getpagesize())
 }
+
+// evictions returns a sentence about Kafka's slices in which another program evicted cached pages, or "".
+func (d *comparisonFile) evictions() string {
+	var hit, all int
+	for _, row := range d.Rows {
+		for _, r := range row.system(sysKafka1).Rounds {
+			if all++; r.get(figureEvicted) > 0 {
+				hit++
+			}
+		}
+	}
+	if hit == 0 {
+		return ""
+	}
+	return fmt.Sprintf("\nAnother program evicted cached pages during %d of Kafka's %d slices. Kafka depends more on the page cache, so that can favour Millrace.", hit, all)
+}

@@ -161,7 +161,7 @@ func repetitions(rows []*rowRecord) (text string) {
 func (d *comparisonFile) section() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\nThe figures are from one run of `%s`: commit %s, Apache Kafka %s, %s, %.0f minutes. [%s](%[6]s) has every slice.%s\n",
-		d.Command, d.Commit, d.Kafka, d.Started.Format("2006-01-02"), d.Seconds/60, resultFile, repetitions(d.Rows))
+		d.Command, d.Commit, d.Kafka, d.Started.Format("2006-01-02"), d.Seconds/60, resultFile, repetitions(d.Rows)+d.evictions())
 	if later := d.laterRuns(); later != "" {
 		fmt.Fprintf(&b, "These rows are from other runs:\n\n%s\n", later)
 	}

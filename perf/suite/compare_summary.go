@@ -40,7 +40,7 @@ func (d *comparisonFile) summary() string {
 	}
 	fmt.Fprintf(&b, "\n%s%s\n", d.whereKafkaIsFaster(), d.replicationCost())
 	fmt.Fprintf(&b, "A ratio is the median of paired measurements, Millrace's divided by Kafka's. The run was at commit %s on %s, with %s.%s%s\n\n",
-		d.Commit, d.Started.Format(time.DateOnly), d.Machine.fact("processor"), d.laterMarks(b.String()), repetitions(shown))
+		d.Commit, d.Started.Format(time.DateOnly), d.Machine.fact("processor"), d.laterMarks(b.String()), repetitions(shown)+d.evictions())
 	return b.String()
 }
 
