@@ -39,7 +39,8 @@ func (d *comparisonFile) summary() string {
 		}
 	}
 	fmt.Fprintf(&b, "\n%s%s\n", d.whereKafkaIsFaster(), d.replicationCost())
-	fmt.Fprintf(&b, "A ratio is the median of paired measurements, Millrace's divided by Kafka's. The run was at commit %s on %s, with %s.%s%s\n\n",
+	fmt.Fprintf(&b, "A ratio is the median of paired measurements, Millrace's divided by Kafka's. It is *level* if its confidence interval includes 1.\n"+
+		"The run was at commit %s on %s, with %s.%s%s\n\n",
 		d.Commit, d.Started.Format(time.DateOnly), d.Machine.fact("processor"), d.laterMarks(b.String()), repetitions(shown)+d.evictions())
 	return b.String()
 }
@@ -104,14 +105,15 @@ func (d *comparisonFile) replicationCost() string {
 	if !row.measured() {
 		return ""
 	}
-	var shares []string
+	shares, joint := "", ". That is "
 	for _, s := range row.Systems[1:] {
 		name := map[string]string{sysD2: "one node's rate", sysNullx3: "that of a broker that only forwards and flushes"}[s.System]
 		if r := row.ratio(row.Systems[0], s, "rate"); name != "" && r.pairs > 0 {
-			shares = append(shares, ", "+digits(r.median)+" of "+name)
+			shares += joint + digits(r.median) + " of " + name
+			joint = ", and "
 		}
 	}
-	return fmt.Sprintf("With three replicas on that one machine, the 128 waiting tasks get %s%s%s.\n", row.rate(row.Systems[0]), row.laterMark(), strings.Join(shares, ""))
+	return fmt.Sprintf("With three replicas on that one machine, the 128 waiting tasks get %s%s%s.\n", row.rate(row.Systems[0]), row.laterMark(), shares)
 }
 
 // outcome is how Millrace compares with another system in one row.

@@ -73,7 +73,7 @@ func TestTheREADMEHasTheChosenLoadsAndTheWorstLosses(t *testing.T) {
 		"first read of a new backlog | 2,000 MB/s | 1,000 MB/s | 2.00 | 0.50 |",
 		"Three replicas at 10,000 records/s: p99 until the consumer | 1.00 ms | 2.00 ms | 0.50 | 0.50 |",
 		"in a small producer's latency beside n-full (3.0 times); in b64-100 (2.0 times); in c-full (1.2 times).",
-		"tasks get 1.00 records/s, 0.00 of one node's rate, 0.00 of that of a broker",
+		"tasks get 1.00 records/s. That is 0.00 of one node's rate, and 0.00 of that of a broker",
 		"level in 2 and behind in 4.", "at commit abc on 2001-09-09", "again at commit def: J-lz4.")
 	requireAll(t, d.section(), "the worst first: N-full, B64-100, C-full, C-calm.")
 }

@@ -133,7 +133,8 @@ func writeReplicas(b *strings.Builder, rows []*rowRecord) {
 
 // writeDiskShares writes a section with the loads that the disk may limit, if there are any.
 func writeDiskShares(b *strings.Builder, rows []*rowRecord) {
-	header := "## The share of the disk's rate\n\nThe disk may limit these loads. Here the time until a broker's bytes are on the disk counts too, and the bytes are those of batches.\n\n" +
+	header := "## The share of the disk's rate\n\nThe disk may limit these loads. Here the time until a broker's bytes are on the disk counts too, and the bytes are those of batches.\n" +
+		"The disk's own rate is measured before and after a row. It varies, so a share can exceed 1.\n\n" +
 		"| Load | The disk itself, MB/s | Stored, MB/s: Millrace, Kafka | Share of the disk's rate | Ratio |\n|---|---|---|---|---|\n"
 	for _, row := range rows {
 		ours, theirs, disk := row.system(sysD2), row.system(sysKafka1), middle(row.DiskRates)
