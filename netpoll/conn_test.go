@@ -487,7 +487,7 @@ func TestFramesHeldStopReadingUntilReleased(t *testing.T) {
 		}
 	}()
 	eventually.True(t, "frames up to the limit", func() bool { return len(frames) >= 99 })
-	time.Sleep(20 * time.Millisecond)
+	awaitTurns(s)
 	if n := len(frames); n > 101 {
 		t.Errorf("%d frames of 1000 bytes are held", n)
 	}
