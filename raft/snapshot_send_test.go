@@ -20,7 +20,12 @@ func behindSnapshot(t *testing.T) (*group, *Node) {
 	g.registered()
 	must.Get(g.join(2).AwaitReady(patient(t)))
 	g.stop(2)
-	a := g.nodes[1].node
+	// A leader that notices the stop late queues many entries for node 2, which can outlast the snapshot. A new one only probes.
+	g.stop(1)
+	a := g.restart(1)
+	must.Get(a.AwaitReady(patient(t)))
+	propose(t, a, AlterConfigs{})
+	missed := a.Image().Index + 1
 	for i := range 24 {
 		propose(t, a, newTopicOn(i, 1))
 		topic := ConfigResource{ConfigTopic, fmt.Sprint("topic-", i)}
@@ -38,6 +43,11 @@ func behindSnapshot(t *testing.T) (*group, *Node) {
 	}
 	proposers.Wait()
 	must.OK(t, a.takeSnapshot())
+	// Dragonboat compacts its log at the end of its next step, in which it can still send from it.
+	eventually.True(t, "the log is compacted", func() bool {
+		entries, _, err := a.log.IterateEntries(nil, 0, shardID, a.replicaID(), missed, missed+1, 0)
+		return err == nil && len(entries) == 0
+	})
 	return g, a
 }
 
@@ -60,8 +70,12 @@ func TestSnapshotThatIsDamagedWhileItsNodeRunsIsSentIntact(t *testing.T) {
 			newest := func() storedSnapshot { return newestSnapshot(a.o.FS, a.o.Dir, a.log, a.replicaID()) }
 			must.OK(t, damage.file(a.o.FS, newest().path))
 			must.OK(t, damage.second(a.o.FS, newest().second))
-			must.Get(g.restart(2).AwaitReady(patient(t)))
+			b := g.restart(2)
+			must.Get(b.AwaitReady(patient(t)))
 			g.agree(1, 2)
+			if must.Get(b.log.GetSnapshot(shardID, b.replicaID())).Index == 0 {
+				t.Fatal("node 2 caught up without a snapshot")
+			}
 			eventually.True(t, "both files are intact", func() bool {
 				s := newest()
 				return s.verify(s.path) == nil && s.verify(s.second) == nil
