@@ -13,6 +13,7 @@ import (
 	"millrace/broker/request"
 	"millrace/broker/share"
 	"millrace/broker/share/delivery"
+	"millrace/engine/cadence"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -116,7 +117,7 @@ func (b *Broker) shareFetch(rc *request.Context, c *call, req *kmsg.ShareFetchRe
 		resp.ErrorMessage = kmsg.StringPtr(fmt.Sprintf("This broker allows %d share sessions (group.share.max.share.sessions), with %d partitions in each and %d in all.",
 			limits.Sessions, limits.Places, limits.AllPlaces))
 		b.workers.Await(func(ctx context.Context) { // delay the error, because the client retries at once
-			sleep(ctx, min(f.until, shareLimitPause))
+			_ = cadence.Sleep(ctx, min(f.until, shareLimitPause)) // a shutdown only shortens the delay
 			refuse(code)
 		})
 		return
@@ -279,11 +280,4 @@ func (f *shareFetching) respond() {
 		f.resp.NodeEndpoints = append(f.resp.NodeEndpoints, e)
 	}
 	f.c.Respond(f.resp)
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

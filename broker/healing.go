@@ -5,13 +5,14 @@ import (
 
 	"millrace/broker/internal/heal"
 	"millrace/broker/membership"
+	"millrace/engine/cadence"
 )
 
 // openHealer starts the search for damage and its repair, once the partitions have applied their first image.
 func (b *Broker) openHealer() {
 	b.healer.Open(heal.Options{
 		NodeID: b.nodeID, Dirs: b.dirs, FS: b.homeFS, Partitions: b.partitions, Image: b.meta.Image, Propose: b.view.Propose,
-		Call: heal.OverPort(b.meta), Fail: b.fail, Logger: b.log, Now: b.now, Pause: heal.Sleep,
+		Call: heal.OverPort(b.meta), Fail: b.fail, Logger: b.log, Now: b.now, Pause: cadence.Sleep,
 	})
 	b.healer.Serve(b.meta)
 }

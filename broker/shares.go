@@ -10,6 +10,7 @@ import (
 	"millrace/broker/request"
 	"millrace/broker/share"
 	"millrace/broker/share/delivery"
+	"millrace/engine/cadence"
 	"millrace/netpoll"
 )
 
@@ -20,7 +21,7 @@ func (b *Broker) shareOptions() delivery.Options {
 		Go:        func(f func()) { b.workers.Go(func(context.Context) { f() }) },
 		After: func(pause time.Duration, f func()) {
 			b.workers.Await(func(ctx context.Context) {
-				if sleep(ctx, pause); ctx.Err() == nil {
+				if cadence.Sleep(ctx, pause) == nil {
 					f()
 				}
 			})

@@ -1,6 +1,9 @@
 package cadence
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // step is the time between two instants.
 const step = 50 * time.Millisecond
@@ -9,6 +12,17 @@ const step = 50 * time.Millisecond
 // that waits for a multiple of 50 ms keeps that period. Shorter waits are exact.
 func After(d time.Duration) <-chan time.Time {
 	return time.After(shortened(time.Duration(time.Now().UnixNano()), d))
+}
+
+// Sleep waits for d or until ctx ends, and returns the error of ctx. Unlike After it keeps d exact, for waits that set a rate.
+func Sleep(ctx context.Context, d time.Duration) error {
+	if d > 0 {
+		select {
+		case <-ctx.Done():
+		case <-time.After(d):
+		}
+	}
+	return ctx.Err()
 }
 
 // shortened returns the wait that replaces d at a Unix time. The wall clock only chooses the instants, so setting it shortens

@@ -1,7 +1,10 @@
 package cadence
 
 import (
+	"context"
+	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -16,4 +19,20 @@ func TestWaitsEndTogetherAndNeverLater(t *testing.T) {
 			t.Fatalf("at %v, a short wait takes %v", now, wait)
 		}
 	}
+}
+
+func TestSleepIsExactUnlessItsContextEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		for _, c := range []struct {
+			d, endsAt time.Duration
+			err       error
+		}{{step + 1, step + 1, nil}, {time.Hour, time.Second, context.DeadlineExceeded}, {0, time.Second, context.DeadlineExceeded}} {
+			if err := Sleep(ctx, c.d); !errors.Is(err, c.err) || time.Since(began) != c.endsAt {
+				t.Fatalf("a sleep of %v ends at %v with %v, want at %v with %v", c.d, time.Since(began), err, c.endsAt, c.err)
+			}
+		}
+	})
 }

@@ -28,7 +28,7 @@ type Options struct {
 	Fail   func(error)
 	Logger *slog.Logger
 	Now    func() time.Time
-	// Pause waits for a time, or returns the error of the context. See Sleep.
+	// Pause waits for a time, or returns the error of the context, as cadence.Sleep does.
 	Pause func(context.Context, time.Duration) error
 }
 

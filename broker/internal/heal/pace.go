@@ -62,14 +62,3 @@ func commitsOf(dir *dirs.Dir) (commits uint64) {
 	}
 	return commits
 }
-
-// Sleep is Options.Pause in real time.
-func Sleep(ctx context.Context, d time.Duration) error {
-	if d > 0 {
-		select {
-		case <-ctx.Done():
-		case <-time.After(d): // the disk and its other users need real time
-		}
-	}
-	return ctx.Err()
-}
