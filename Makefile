@@ -18,6 +18,7 @@ BIN      := bin/millrace
 LICENSES := bin/THIRD-PARTY-LICENSES
 STEPS     = MAKE="$(MAKE)" tools/dev/steps.sh
 MEMORY   := $(CURDIR)/tools/dev/in-memory.sh
+PATCHED  := tools/dev/patched.sh
 
 # Knobs: make quick PKGS=./engine/... RUN=Recovery, make fuzz TIME=5m, make sim SEEDS=10000, make chaos DURATION=1h, make compat RUN=Java.
 PKGS     ?= ./...
@@ -183,7 +184,7 @@ slow-clients: build
 CONTROL_FILES = $(shell grep -rlx --include='*_test.go' '//go:build broken' ./broker ./engine ./netpoll ./raft ./tools)
 CONTROL_PKGS  = $(sort $(patsubst %/,%,$(dir $(CONTROL_FILES))))
 CONTROL_TESTS = $(shell sed -n 's/^func \(Test[A-Za-z0-9_]*\).*/\1/p' $(CONTROL_FILES) | paste -sd'|')
-CONTROLS      = env $(TEST) -tags broken -count=1 -timeout 30m -run '^($(CONTROL_TESTS))$$'
+CONTROLS      = $(PATCHED) env $(TEST) -tags broken -count=1 -timeout 30m -run '^($(CONTROL_TESTS))$$'
 
 .PHONY: controls cluster-controls acl-controls sim-controls
 controls: cluster-controls sim-controls ## Disable one rule of the product at a time. The tests must detect each.

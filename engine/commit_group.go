@@ -118,16 +118,9 @@ func (s *Shard) advance() []*group {
 	}
 	s.flushWritten()
 	done := s.flight.done[:0]
-	for {
-		i := 0
-		for disabledrules.AckOutOfOrder && i < len(s.flight.groups) && !s.isDone(s.flight.groups[i]) {
-			i++
-		}
-		if i == len(s.flight.groups) || !s.isDone(s.flight.groups[i]) {
-			break
-		}
-		g := s.flight.groups[i]
-		s.flight.groups = append(s.flight.groups[:i], s.flight.groups[i+1:]...)
+	for len(s.flight.groups) > 0 && s.isDone(s.flight.groups[0]) {
+		g := s.flight.groups[0]
+		s.flight.groups = append(s.flight.groups[:0], s.flight.groups[1:]...)
 		s.tuner.observe(g, s.e.now().UnixNano())
 		if n := len(g.commits); n > 0 {
 			s.writtenLSN.Store(g.commits[n-1].lsn)

@@ -14,7 +14,6 @@ import (
 
 	"millrace/broker/replica"
 	"millrace/engine"
-	"millrace/engine/disabledrules"
 	"millrace/raft/transport"
 )
 
@@ -44,7 +43,6 @@ type Sender struct {
 	acked     replica.Collection           // the requests that the current frame has completed
 	mine      map[*followerStream]struct{} // streams whose home is this sender
 	streams   map[uint64]*followerStream   // open streams by their number on this connection
-	closed    map[uint64]*followerStream   // closed streams; only with disabledrules.AnyAcknowledgement
 	last      uint64                       // last stream number
 	messages  queue[message]               // to send
 	opening   queue[*followerStream]       // streams to open
@@ -115,7 +113,6 @@ func (s *Sender) Connected(now time.Time) {
 	s.now, s.connected, s.last = now, true, 0
 	s.pace = newPace()
 	s.connects++
-	s.closed = nil
 	s.inbox.asleep.Store(awake)
 	for _, o := range s.inOrder() {
 		if o.state == idle || o.state == waiting {
@@ -184,9 +181,6 @@ func (s *Sender) onMessage(m *message) error {
 		return nil
 	}
 	o := s.streams[m.stream]
-	if disabledrules.AnyAcknowledgement && o == nil && m.kind == msgAck {
-		o = s.closed[m.stream]
-	}
 	if o == nil {
 		return nil // the stream was closed meanwhile
 	}
@@ -237,10 +231,6 @@ func (s *Sender) onOffer(o *followerStream, offer replica.Offer) {
 }
 
 func (s *Sender) onAck(o *followerStream, m *message) {
-	if disabledrules.AnyAcknowledgement && o.stream != m.stream {
-		_ = o.p.Acknowledged(replica.StreamID{Follower: s.peer, LeaderEpoch: m.epoch, Generation: m.generation}, m.received, m.stored, m.logStart, &s.acked)
-		return
-	}
 	if o.state != flowing && o.state != draining || m.epoch != o.streamID.LeaderEpoch || m.generation != o.streamID.Generation {
 		return // of an earlier StreamID
 	}
@@ -413,12 +403,6 @@ func (s *Sender) forget(o *followerStream) {
 		return
 	}
 	delete(s.streams, o.stream)
-	if disabledrules.AnyAcknowledgement {
-		if s.closed == nil {
-			s.closed = map[uint64]*followerStream{}
-		}
-		s.closed[o.stream] = o
-	}
 	o.stream = 0
 	if n := o.sent.clear(); n > 0 {
 		s.windows.add(o.window, -n)

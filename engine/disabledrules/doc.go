@@ -5,5 +5,8 @@
 // the switches are variables (rules_broken.go). A test sets one with Disable. A process sets those that the variable
 // MILLRACE_BROKEN lists, separated by commas, which lets tools/chaos -expect-violation test whole brokers.
 //
+// A switch in a file of the product should only skip a check. Code that only a control runs belongs in controls.patch, which
+// tools/dev/patched.sh lays over the tree for one go command.
+//
 // The package imports nothing of this module, and every layer may import it.
 package disabledrules

@@ -69,6 +69,10 @@ var (
 // A switch that the product does not read disables nothing, and one that no test sets proves nothing.
 func TestEverySwitchHasItsNegativeControl(t *testing.T) {
 	read, set := map[string]bool{}, map[string]bool{"Any": true}
+	patch := must.Get(os.ReadFile(filepath.Join(root, "engine/disabledrules/controls.patch")))
+	for _, m := range switchUse.FindAllSubmatch(patch, -1) {
+		read[string(m[1])] = true
+	}
 	for _, f := range goFiles(t) {
 		for _, m := range switchUse.FindAllStringSubmatch(f.text, -1) {
 			if !strings.HasSuffix(f.path, "_test.go") {

@@ -1,10 +1,6 @@
 package check
 
-import (
-	"sync/atomic"
-
-	"millrace/engine/disabledrules"
-)
+import "sync/atomic"
 
 // Connection delivers the requests of a Line. Calls of its methods alternate.
 type Connection interface {
@@ -41,11 +37,6 @@ func (l *Line) Enter(j *Job, r Request) {
 		l.advance()
 		return
 	}
-	if disabledrules.PassParked && !l.first.counted {
-		j.behind, l.first = l.first, j
-		l.advance()
-		return
-	}
 	l.last.behind, l.last = j, j
 	j.count()
 	j.checkAhead()
@@ -55,9 +46,6 @@ func (l *Line) Enter(j *Job, r Request) {
 // Resume ends the wait of a job. It appends all requests that have waited only for this one.
 func (j *Job) Resume() {
 	j.waits = false
-	if l := j.line; disabledrules.AppendWhenChecked && l.first.behind == j && l.last != j {
-		l.first.behind, j.behind, l.first = j.behind, l.first, j
-	}
 	if j.line.first == j {
 		j.line.advance()
 	}

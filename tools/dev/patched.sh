@@ -1,0 +1,15 @@
+#!/usr/bin/env bash
+# Runs a go command with the patch of the negative controls laid over the tree, which stays as it is: patched.sh COMMAND...
+set -euo pipefail
+root=$(cd "$(dirname "$0")/../.." && pwd)
+patch=$root/engine/disabledrules/controls.patch
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+mapfile -t files < <(sed -n 's|^+++ b/||p' "$patch")
+(cd "$root" && cp --parents "${files[@]}" "$work")
+# Inside of a repository, git would skip the patch's paths.
+GIT_DIR=$work/none git -C "$work" apply "$patch" || { echo "$patch does not fit these files any more: update it" >&2; exit 1; }
+replaced=$(for file in "${files[@]}"; do echo "\"$root/$file\": \"$work/$file\""; done | paste -sd,)
+echo "{\"Replace\": {$replaced}}" >"$work/overlay.json"
+GOFLAGS="${GOFLAGS:-} -overlay=$work/overlay.json" "$@"
