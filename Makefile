@@ -118,8 +118,8 @@ vm-full:
 # These two simulations have one goroutine and thousands of seeds, all of which long-tests runs.
 MANY_SEEDS := ^(TestClusters|TestCrashesLoseNothingAcknowledged)$$
 
-race-full:
-	@$(APART) '$(PKGS)' env $(RACE) -count=1 -timeout 4h -skip '$(MANY_SEEDS)'
+race-full: build
+	@$(APART) '$(PKGS)' env MILLRACE_BIN=$(CURDIR)/$(BIN) $(RACE) -count=1 -timeout 4h -skip '$(MANY_SEEDS)'
 	$(RACE) -count=1 -timeout 1h -run '$(MANY_SEEDS)' ./broker/sim ./engine -sim.seeds=12
 
 kafka-full:
