@@ -288,13 +288,16 @@ damage-test: build ## Damage every kind of file of real brokers, and print what 
 damage-sample: build
 	$(DAMAGE) -parallel 2 -run 'Matrix/partitions,(standalone,stopped,zero|leader,running,zero|follower,stopped,cut)'
 
+.PHONY: chaos-clients
+chaos-clients:
+	-cd tools/compat && CGO_ENABLED=1 $(GO) build -o $(CURDIR)/bin/rdkafkaload ./rdkafkaload # clients on librdkafka, where it is available
+
 .PHONY: chaos
-chaos: build ## Kill a broker under load for DURATION and check every record. ARGS=-power cuts the power instead (root).
+chaos: build chaos-clients ## Kill a broker under load for DURATION and check every record. ARGS=-power cuts the power instead (root).
 	$(RUNGO) ./tools/chaos -crash -rate 1000 -bin $(BIN) -duration $(DURATION) $(ARGS)
 
 .PHONY: chaos-cluster
-chaos-cluster: build ## Inject faults into three nodes under load for DURATION. ARGS="-network -disks" adds network and disk faults (root).
-	-cd tools/compat && CGO_ENABLED=1 $(GO) build -o $(CURDIR)/bin/rdkafkaload ./rdkafkaload # clients on librdkafka, where it is available
+chaos-cluster: build chaos-clients ## Inject faults into three nodes under load for DURATION. ARGS="-network -disks" adds network and disk faults (root).
 	$(RUNGO) ./tools/chaos -bin $(BIN) -duration $(DURATION) $(ARGS)
 
 .PHONY: idempotence

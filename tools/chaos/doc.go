@@ -40,7 +40,7 @@
 // UncleanElection (-faults "kill all,kill a majority,drain,replace"). ResumeOwnEpoch was not detected, because its
 // window is narrow; the simulation covers it (make controls).
 //
-// The clients are franz-go's, and librdkafka's if their program was built (make chaos-cluster builds it). Each library
+// The clients are franz-go's, and librdkafka's if their program was built (make chaos-clients builds it). Each library
 // has its own consumer group, whose members join, leave and crash during the faults. Some clients append to lists in
 // transactions: all elements of a transaction must be in the lists, or none, according to the answer that the client got.
 // Faults that this machine does not support are skipped with a warning.
