@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-commit=17d68ebf # 0.5.0
+commit=dc684170 # 0.6.0
 
 binary=${XDG_CACHE_HOME:-$HOME/.cache}/millrace-dist/$commit-$(go env GOARCH)
 if [ ! -x "$binary" ]; then
