@@ -8,6 +8,7 @@ import (
 	"millrace/broker/internal/fetch"
 	"millrace/broker/replica"
 	"millrace/broker/replica/referral"
+	"millrace/broker/request"
 	"millrace/broker/view"
 	"millrace/broker/wire"
 	"millrace/netpoll"
@@ -119,15 +120,8 @@ func (c *fetchConn) Access() fetch.Access {
 	return fetch.Access{Rules: c.b.renewRights(c.s), Client: c.s.topics.client}
 }
 
-func (c *fetchConn) MayRead(t *replica.Topic, name string, byID bool) fetch.Permission {
-	switch c.b.topicVerdict(c.s, acl.Read, t, name, byID) {
-	case granted:
-		return fetch.Granted
-	case refused:
-		return fetch.Denied
-	default:
-		return fetch.Unknown
-	}
+func (c *fetchConn) MayRead(t *replica.Topic, name string, byID bool) request.Permission {
+	return c.b.topicVerdict(c.s, acl.Read, t, name, byID)
 }
 
 func (c *fetchConn) DenyReplica() {

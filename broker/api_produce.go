@@ -9,6 +9,7 @@ import (
 	"millrace/broker/internal/produce"
 	"millrace/broker/mirror/copier"
 	"millrace/broker/replica"
+	"millrace/broker/request"
 	"millrace/broker/route"
 	"millrace/broker/txn"
 	"millrace/broker/view"
@@ -127,15 +128,8 @@ func (c *produceConn) PostWith(t netpoll.Task, with *replica.Collection) {
 	with.Outbox.(*netpoll.Outbox).Add(c.loop, t)
 }
 
-func (c *produceConn) CheckWrite(t *replica.Topic, name string, byID bool) produce.Permission {
-	switch c.b.topicVerdict(c.s, acl.Write, t, name, byID) {
-	case granted:
-		return produce.Granted
-	case refused:
-		return produce.Denied
-	default:
-		return produce.Unknown
-	}
+func (c *produceConn) CheckWrite(t *replica.Topic, name string, byID bool) request.Permission {
+	return c.b.topicVerdict(c.s, acl.Write, t, name, byID)
 }
 
 func (c *produceConn) CheckTransact(id string) bool {
@@ -143,7 +137,7 @@ func (c *produceConn) CheckTransact(id string) bool {
 }
 
 func (c *produceConn) MayWrite(t *replica.Topic) bool {
-	return c.s.topics.verdict(acl.Write, t, t.Name, false) != refused
+	return c.s.topics.verdict(acl.Write, t, t.Name, false) != request.PermissionDenied
 }
 
 func (c *produceConn) MayTransact(id string) bool {

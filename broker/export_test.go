@@ -10,6 +10,7 @@ import (
 	"millrace/broker/internal/check"
 	"millrace/broker/internal/produce"
 	"millrace/broker/replica"
+	"millrace/broker/request"
 	"millrace/broker/share"
 	"millrace/broker/share/delivery"
 	"millrace/engine"
@@ -140,7 +141,7 @@ func (r SessionRights) LogIn(p auth.Principal) { r.s.principal = p }
 func (r SessionRights) MayWrite(topic *replica.Topic, name string) (isGranted, isRefused bool) {
 	r.b.renewRights(r.s)
 	v := r.b.topicVerdict(r.s, acl.Write, topic, name, false)
-	return v == granted, v == refused
+	return v == request.PermissionGranted, v == request.PermissionDenied
 }
 
 // Remembered returns the client whose rights the session remembers, and the number of topics.

@@ -4,6 +4,7 @@ import (
 	"millrace/broker/acl"
 	"millrace/broker/auth"
 	"millrace/broker/replica"
+	"millrace/broker/request"
 	"millrace/engine/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,20 +36,11 @@ func (b *Broker) renewRights(s *session) *acl.Rules {
 	return rules
 }
 
-// verdict is the result of checking a right.
-type verdict int8
-
-const (
-	unasked verdict = iota // not checked yet, or the topic is unknown and the request has its id instead of its name
-	granted
-	refused
-)
-
 // topicVerdict checks a right of a session's client on a topic. t is nil if this broker does not have the topic; then the
 // name is checked, even an empty one, unless the request has an id instead. A refusal is counted and logged.
-func (b *Broker) topicVerdict(s *session, op kmsg.ACLOperation, t *replica.Topic, name string, byID bool) verdict {
+func (b *Broker) topicVerdict(s *session, op kmsg.ACLOperation, t *replica.Topic, name string, byID bool) request.Permission {
 	v := s.topics.verdict(op, t, name, byID)
-	if v == refused {
+	if v == request.PermissionDenied {
 		if t != nil {
 			name = t.Name
 		}
@@ -58,21 +50,21 @@ func (b *Broker) topicVerdict(s *session, op kmsg.ACLOperation, t *replica.Topic
 }
 
 // verdict is like topicVerdict, but does not count or log a refusal.
-func (r *topicRights) verdict(op kmsg.ACLOperation, t *replica.Topic, name string, byID bool) verdict {
+func (r *topicRights) verdict(op kmsg.ACLOperation, t *replica.Topic, name string, byID bool) request.Permission {
 	switch {
 	case r.rules == nil:
-		return granted
+		return request.PermissionGranted
 	case t != nil:
 		if r.ofTopic(t).Has(op) {
-			return granted
+			return request.PermissionGranted
 		}
-		return refused
+		return request.PermissionDenied
 	case byID:
-		return unasked
+		return request.PermissionUnknown
 	case r.rules.Allows(r.client, op, acl.Topic, name):
-		return granted
+		return request.PermissionGranted
 	default:
-		return refused
+		return request.PermissionDenied
 	}
 }
 

@@ -26,15 +26,26 @@ func (e *Engine) Step() (busy bool) {
 	return busy && e.failed.Load() == nil
 }
 
-// StepBackground does one step of each background thread: segments, checkpoints, WAL files, kept files.
+// StepBackground does one step of each background thread: segments, checkpoints, WAL files, kept files, the cache.
 func (e *Engine) StepBackground() {
 	for _, s := range e.shards {
 		s.writer.step()
 		s.writer.stepRound()
 		s.kept.step()
+		s.stepCache()
 	}
 	if !e.puncher.step() {
 		e.moveOut.step()
+	}
+}
+
+// stepCache does what tendSlabs does for the cache, without its pauses.
+func (s *Shard) stepCache() {
+	if s.e.o.Cache.Bytes > 0 {
+		s.shrinkCache()
+		for s.growCache() {
+			continue
+		}
 	}
 }
 

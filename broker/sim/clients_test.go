@@ -1,13 +1,12 @@
 package sim
 
 import (
-	"errors"
 	"slices"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/engine"
-	"millrace/engine/batch"
 	"millrace/raft"
 )
 
@@ -299,11 +298,13 @@ type consumer struct {
 	followers bool // it reads from followers, too
 	meta      metadata
 	lines     lines
-	position  int64 // next offset
-	read      int32 // leader epoch of the record before it; -1: none
-	latest    int64 // the greatest end that it was told
-	void      int32 // unclean election up to which it was set back
+	conns     map[int32]*fetchConn // the brokers' ends of lines
+	position  int64                // next offset
+	read      int32                // leader epoch of the record before it; -1: none
+	latest    int64                // the greatest end that it was told
+	void      int32                // unclean election up to which it was set back
 	waiting   bool
+	refused   bool // its last request has failed
 	got       int
 	sticky    *sticky // nil: it asks any broker for metadata, again and again
 }
@@ -315,7 +316,8 @@ func (c *consumer) poll() {
 	}
 	switch {
 	case c.sticky != nil:
-		if c.sticky.refused(c) {
+		if c.refused || c.meta.leader == raft.NoLeader {
+			c.refused = false
 			c.sticky.refresh(&c.meta)
 		}
 	case c.w.chance(30) || c.meta.leader == raft.NoLeader:
@@ -336,13 +338,14 @@ func (c *consumer) poll() {
 			c.waiting = false
 			c.got++
 			clear(c.lines)
+			clear(c.conns)
 		}
 	})
 	if leader && c.w.chance(30) {
 		c.list(to, token)
 		return
 	}
-	c.fetch(to, token, leader)
+	c.fetch(to, token)
 }
 
 // fresh reports whether an answer is the one that is waited for, and takes an unclean election into account: what such a
@@ -390,61 +393,28 @@ func (c *consumer) list(to *node, token int) {
 	})
 }
 
-// fetch reads: see api_fetch.go.
-func (c *consumer) fetch(to *node, token int, leader bool) {
-	believed, read, position := c.meta.epoch, c.read, c.position
+// fetch sends a Fetch request.
+func (c *consumer) fetch(to *node, token int) {
+	call, read := fetchCall{p: c.p, offset: c.position, epoch: c.meta.epoch}, c.read
+	if c.conns[to.id] == nil {
+		c.conns[to.id] = &fetchConn{n: to, sticky: c.sticky, polls: c.w.plan.longPolls}
+	}
+	conn := c.conns[to.id]
 	c.lines.call(c.w, to, func(back func(func())) {
 		if to.set == nil {
 			return
 		}
-		p := to.replica(c.p)
-		if p == nil {
-			back(func() { c.fresh(token, 0) })
-			return
+		if p := to.replica(c.p); p != nil && p.CheckEpoch(call.epoch) == nil {
+			epoch, _ := p.LeaderEpoch()
+			c.validate(to, p.Log(), epoch, read, call.offset)
 		}
-		var err error
-		if leader {
-			err = p.CheckEpoch(believed)
-		} else {
-			_, err = p.CheckReader(believed)
-		}
-		epoch, leads := p.LeaderEpoch()
-		if err == nil && leads {
-			c.validate(to, p.Log(), epoch, read, position)
-		}
-		hw := p.HighWatermark()
-		if err != nil || c.position >= hw || to.rotten { // a consumer checks what it gets
-			back(func() { c.fresh(token, 0) })
-			return
-		}
-		from := c.position
-		if start := p.Log().LogStartOffset(); from < start {
+		conn.deliver(call, func(got fetched) {
 			back(func() {
-				if c.fresh(token, epoch) && c.position == from {
-					c.position, c.read = start, replica.NoEpoch // auto.offset.reset=earliest
+				c.refused = c.refused || got.ErrorCode != errcode.None
+				if c.fresh(token, got.epoch) && c.position == call.offset {
+					c.take(&got)
 				}
 			})
-			return
-		}
-		q := engine.ReadRequest{Offset: from, UpTo: hw, MaxBytes: 4 << 10, MinOne: true, MayBlock: true}
-		spans, info, err := p.Log().Read(q, nil)
-		if errors.Is(err, engine.ErrNotLocal) {
-			var stored replica.Records
-			spans, stored, _ = p.Read(q, false, nil) // the auditor judges the errors
-			info, err = stored.ReadInfo, nil
-		}
-		if err != nil && !errors.Is(err, engine.ErrOffsetOutOfRange) {
-			c.w.fail("node %d: read %s at %d: %v", to.id, c.p, from, err)
-		}
-		var b []byte
-		for i := range spans {
-			b = append(b, spans[i].Mem...)
-			spans[i].Owner.Release()
-		}
-		back(func() {
-			if c.fresh(token, epoch) && c.position == from {
-				c.take(b, info.NextOffset, epoch)
-			}
 		})
 	})
 }
@@ -461,17 +431,14 @@ func (c *consumer) validate(leader *node, log *engine.Log, epoch, read int32, po
 	}
 }
 
-func (c *consumer) take(b []byte, next int64, epoch int32) {
-	for len(b) > 0 {
-		h, err := batch.ParseHeader(b)
-		if err != nil {
-			c.w.fail("%s: %v", c.p, err)
-		}
-		c.w.ledger.delivered(c.p, h.BaseOffset, entryOf(&h), epoch)
+func (c *consumer) take(got *fetched) {
+	if got.ErrorCode == errcode.OffsetOutOfRange && c.position < got.LogStartOffset {
+		c.position, c.read = got.LogStartOffset, replica.NoEpoch // auto.offset.reset=earliest
+	}
+	for _, b := range got.batches {
+		c.w.ledger.delivered(c.p, b.BaseOffset, entryOf(&b.Header), got.epoch)
 		c.w.stats.delivered++
 		c.sticky.progressed()
-		c.read = h.LeaderEpoch
-		b = b[h.Size():]
+		c.position, c.read = b.NextOffset(), b.LeaderEpoch
 	}
-	c.position = max(c.position, next)
 }

@@ -74,7 +74,7 @@ func (n *node) openDirs() (*dirs.Dirs, error) {
 			return engine.Options{
 				FS: on, NodeID: n.id, NewQueue: func(disk.Mode, int) (disk.Queue, string, error) { return on.NewQueue(64), "", nil },
 				CommitBytesMax: 16 << 10, RingBytes: 8 * 16 << 10, WALFileBytes: 128 << 10, WALBytes: 4 * 128 << 10, DiskReserveBytes: 1, OpenFilesMax: 8, Shards: n.shards(),
-				Now: n.w.wall, Suspect: n.healing.Suspect, Heals: true,
+				Now: n.w.wall, Suspect: n.healing.Suspect, Heals: true, Cache: n.cache(),
 				Warn: func(f string, a ...any) { n.w.tracef("node %d: "+f, append([]any{n.id}, a...)...) },
 			}
 		},
@@ -90,6 +90,17 @@ func (n *node) openDirs() (*dirs.Dirs, error) {
 		n.w.fail("node %d writes to the root disk at the place of a missing one", n.id)
 	}
 	return d, nil
+}
+
+// cache returns the options of an engine's cache. Each machine is short of memory in one of eight seconds.
+func (n *node) cache() engine.CacheOptions {
+	spare := func() int64 {
+		if (int(n.w.now/time.Second)+int(n.id))%8 == 0 {
+			return -40 << 10
+		}
+		return 1 << 30
+	}
+	return engine.CacheOptions{Bytes: n.w.plan.cacheBytes, Spare: spare, Idle: func() bool { return true }}
 }
 
 // engines returns the engines of the process whose disks answer.

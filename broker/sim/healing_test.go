@@ -13,7 +13,7 @@ import (
 	"millrace/tools/testkit/testseed"
 )
 
-var healingSeeds = flag.Int("sim.healing", 20, "seeds of the simulation in which damaged nodes heal")
+var healingSeeds = flag.Int("sim.healing", 60, "seeds of the simulation in which damaged nodes heal")
 
 // TestDamagedNodesHeal has bits flip beside all other trouble. The checks at the end read the healed logs.
 func TestDamagedNodesHeal(t *testing.T) {

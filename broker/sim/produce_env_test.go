@@ -30,7 +30,12 @@ func (s *session) CutOff() bool         { return s.n.watch.desk != nil && s.n.wa
 func (s *session) GoStage(func())       { s.n.w.fail("node %d stages a batch, but none is large", s.n.id) }
 
 func (s *session) Absent(name string, id [16]byte, byID bool, index int32) int16 {
-	switch t := topicIn(s.n.image(), name, id); {
+	return s.n.absentCode(name, id, byID, index)
+}
+
+// absentCode returns the error code for a partition of which the process has no replica.
+func (n *node) absentCode(name string, id [16]byte, byID bool, index int32) int16 {
+	switch t := topicIn(n.image(), name, id); {
 	case t == nil && byID:
 		return errcode.UnknownTopicID
 	case t.Partition(index) == nil:

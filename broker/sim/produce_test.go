@@ -11,6 +11,7 @@ import (
 	"millrace/broker/producers"
 	"millrace/broker/replica"
 	"millrace/broker/replica/referral"
+	"millrace/broker/request"
 	"millrace/broker/wire"
 	"millrace/engine"
 	"millrace/engine/batch"
@@ -168,14 +169,14 @@ func (s *session) MayTransact(string) bool      { return true }
 func (s *session) CheckTransact(string) bool    { return true }
 
 // CheckWrite is called once for each request, when it begins to append.
-func (s *session) CheckWrite(*replica.Topic, string, bool) produce.Permission {
+func (s *session) CheckWrite(*replica.Topic, string, bool) request.Permission {
 	if i := slices.IndexFunc(s.open, func(x *exchange) bool { return !x.begun }); i >= 0 {
 		s.current = s.open[i]
 	} else {
 		s.current = &exchange{produceCall: new(produceCall)} // the connection is closed
 	}
 	s.current.begun = true
-	return produce.Granted
+	return request.PermissionGranted
 }
 
 func (s *session) Appends(l *engine.Log) int {
@@ -273,13 +274,18 @@ func (s *session) refer(t *raft.Topic, index int32) bool {
 func (s *session) LogRefusedProducer([]byte, string) {}
 
 func (s *session) Disconnect(code int16, topic string, id [16]byte, index int32) bool {
-	img := s.n.image()
-	misplaced := code == errcode.NotLeaderOrFollower || code == errcode.UnknownTopicOrPartition || code == errcode.UnknownTopicID
-	if !misplaced || !s.n.watch.desk.Disconnects(img, topicIn(img, topic, id), index) {
-		return false
+	closes := s.n.disconnects(code, topic, id, index)
+	if closes {
+		s.Close(nil)
 	}
-	s.Close(nil)
-	return true
+	return closes
+}
+
+// disconnects reports whether a process that is cut off closes the connection of a client instead of sending an error code.
+func (n *node) disconnects(code int16, topic string, id [16]byte, index int32) bool {
+	img := n.image()
+	misplaced := slices.Contains([]int16{errcode.NotLeaderOrFollower, errcode.UnknownLeaderEpoch, errcode.UnknownTopicOrPartition, errcode.UnknownTopicID}, code)
+	return misplaced && n.watch.desk.Disconnects(img, topicIn(img, topic, id), index)
 }
 
 // beginChecking gives a new process its checkers.

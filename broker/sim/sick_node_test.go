@@ -130,18 +130,3 @@ func (s *sticky) refresh(m *metadata) {
 		m.leader, m.epoch = leader, epoch
 	}
 }
-
-// refused reports whether a consumer's next Fetch gets an error: see referrals.go.
-func (s *sticky) refused(c *consumer) bool {
-	n := s.w.node(c.meta.leader)
-	if n == nil {
-		return true
-	}
-	img, p := n.image(), n.replica(s.p)
-	t := img.TopicByID(s.p.topicID)
-	if p == nil || p.CheckEpoch(c.meta.epoch) != nil {
-		s.disconnected = n.watch.desk.Disconnects(img, t, s.p.id.index)
-		return true
-	}
-	return c.position >= p.HighWatermark() && n.watch.desk.AtEnd(s.at(n), img, t, s.p.id.index, c.position) == referral.SendOn
-}

@@ -1,14 +1,13 @@
 package sim
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"millrace/broker/errcode"
 	"millrace/broker/replica"
 	"millrace/broker/tier"
 	"millrace/broker/tier/object"
@@ -94,18 +93,6 @@ func (t *tierWorld) eachBatch(b []byte, f func(h *batch.Header, raw []byte)) {
 		f(&h, b[:h.Size()])
 		b = b[h.Size():]
 	}
-}
-
-// aborted is Log.AbortedTxns for both tiers.
-func (l *ledger) aborted(log *engine.Log, from, upTo int64) []engine.AbortedTxn {
-	list := log.AbortedTxns(from, upTo)
-	if from >= log.LocalStart() || l.w.tiers == nil {
-		return list
-	}
-	_, stored := l.w.tiers.read(log.TopicID(), log.Partition(), from, from)
-	list = slices.DeleteFunc(append(stored, list...), func(a engine.AbortedTxn) bool { return a.LastOffset < from })
-	slices.SortFunc(list, func(a, b engine.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
-	return slices.Compact(list)
 }
 
 // committed checks the pointers of a new image, and notes what they lead to.
@@ -204,40 +191,38 @@ func (a *auditor) poll() {
 func (a *auditor) readFrom(n *node, p *replica.Partition) {
 	w := a.t.w
 	epoch, leads := p.LeaderEpoch()
-	if _, err := p.CheckReader(replica.NoEpoch); err != nil || w.ledger.void(a.p, epoch) {
+	if w.ledger.void(a.p, epoch) {
 		return
 	}
 	if u := w.ledger.image(a.p).UncleanEpoch; u > a.void || a.position < p.Log().LogStartOffset() || a.hidden == nil {
 		a.void = u
 		a.restart(p.Log().LogStartOffset())
 	}
-	stable, remote := p.LastStableOffset(), a.position < p.Log().LocalStart()
-	if a.position >= stable {
-		if leads {
-			a.restart(w.rng.Int64N(stable + 1))
-		}
-		return
-	}
-	spans, got, err := p.Read(engine.ReadRequest{Offset: a.position, UpTo: stable, MaxBytes: 4 << 10, MinOne: true, MayBlock: true}, true, nil)
+	remote := a.position < p.Log().LocalStart()
+	got := n.fetchNow(fetchCall{p: a.p, offset: a.position, epoch: replica.NoEpoch, committed: true})
 	at, run := w.log.Head().TierPointer(a.p.topicID, a.p.id.index)
-	if errors.Is(err, replica.ErrStore) && !a.t.excused && p.Stored().Run == run && a.position >= at.Start && p.Stored().Newest == at.Newest {
-		w.fail("%s: node %d cannot read offset %d: %v", a.p, n.id, a.position, err)
-	}
-	if errors.Is(err, engine.ErrOffsetOutOfRange) && a.position >= max(p.Stored().Start, p.Log().LogStartOffset()) {
+	switch {
+	case got.HighWatermark < 0: // the replica serves nobody
+	case a.position >= got.LastStableOffset:
+		if leads {
+			a.restart(w.rng.Int64N(got.LastStableOffset + 1))
+		}
+	case got.ErrorCode == errcode.KafkaStorageError:
+		if remote && !a.t.excused && p.Stored().Run == run && a.position >= at.Start && p.Stored().Newest == at.Newest {
+			w.fail("%s: node %d cannot read offset %d from the store", a.p, n.id, a.position)
+		}
+	case got.ErrorCode == errcode.OffsetOutOfRange && a.position >= max(p.Stored().Start, p.Log().LogStartOffset()):
 		w.fail("%s: node %d says that offset %d is out of range", a.p, n.id, a.position)
-	}
-	var b []byte
-	for i := range spans {
-		b = append(b, spans[i].Mem...)
-	}
-	if engine.ReleaseSpans(spans); remote && len(b) > 0 {
+	case remote && len(got.batches) > 0:
 		w.stats.tier.remoteReads++
 	}
-	a.t.eachBatch(b, func(h *batch.Header, raw []byte) { a.take(h, raw, got.Aborted, epoch) })
+	for i := range got.batches {
+		a.take(&got.batches[i], epoch)
+	}
 }
 
-func (a *auditor) take(h *batch.Header, raw []byte, aborted []engine.AbortedTxn, epoch int32) {
-	w := a.t.w
+func (a *auditor) take(b *fetchedBatch, epoch int32) {
+	w, h := a.t.w, &b.Header
 	at, _ := w.log.Head().TierPointer(a.p.topicID, a.p.id.index)
 	// A new follower may begin below the log start, and gets no batch between the two.
 	if h.BaseOffset > max(a.position, a.p.start, at.Start) || h.NextOffset() <= a.position {
@@ -248,15 +233,13 @@ func (a *auditor) take(h *batch.Header, raw []byte, aborted []engine.AbortedTxn,
 	w.ledger.delivered(a.p, h.BaseOffset, entryOf(h), epoch)
 	switch {
 	case h.IsControl():
-		kind, _, _ := batch.ParseMarker(raw)
+		kind, _, _ := batch.ParseMarker(b.raw)
 		if slices.Contains(a.hidden[h.ProducerID], kind != batch.Abort) {
 			w.fail("%s: the transaction that ends at %d was aborted: %t; readers were told %v", a.p, h.BaseOffset, kind == batch.Abort, a.hidden[h.ProducerID])
 		}
 		delete(a.hidden, h.ProducerID)
 	case h.IsTransactional():
-		a.hidden[h.ProducerID] = append(a.hidden[h.ProducerID], slices.ContainsFunc(aborted, func(t engine.AbortedTxn) bool {
-			return t.ProducerID == h.ProducerID && t.FirstOffset <= h.LastOffset() && h.BaseOffset < t.LastOffset
-		}))
+		a.hidden[h.ProducerID] = append(a.hidden[h.ProducerID], b.aborted)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/errcode"
 	"millrace/broker/group"
 	"millrace/broker/recordlog"
 	"millrace/broker/replica"
@@ -210,10 +211,9 @@ type committedReader struct {
 	w        *world
 	p        *partLedger
 	position int64
-	latest   int64 // the greatest last stable offset that a leader told
-	void     int32 // unclean election up to which it was set back
-	epoch    int32 // the newest leader epoch that it has heard of
-	hidden   map[int64]bool
+	latest   int64          // the greatest last stable offset that a leader told
+	void     int32          // unclean election up to which it was set back
+	epoch    int32          // the newest leader epoch that it has heard of
 	got      map[int64]bool // ids of batches
 }
 
@@ -225,51 +225,39 @@ func (r *committedReader) poll() {
 	r.readFrom(n)
 }
 
-func (r *committedReader) readFrom(n *node) {
+// readFrom fetches until the node has no more records at hand. It reports whether the reader is at the last stable offset.
+func (r *committedReader) readFrom(n *node) (atEnd bool) {
 	p := n.replica(r.p)
-	if _, err := p.CheckReader(replica.NoEpoch); err != nil {
-		return
-	}
 	if u := r.w.ledger.image(r.p).UncleanEpoch; u > r.void {
 		r.void, r.position, r.latest, r.got = u, 0, 0, map[int64]bool{}
 	}
-	stable := p.LastStableOffset()
 	epoch, _ := p.LeaderEpoch()
-	if epoch < r.epoch || r.w.ledger.void(r.p, epoch) {
-		return // a client names the epoch that it knows (KIP-320)
+	if r.w.ledger.void(r.p, epoch) {
+		return false
 	}
-	r.epoch = epoch
-	if p.CheckLatest() == nil {
-		if stable < r.latest {
-			r.w.fail("%s: node %d says that the last stable offset is %d; a client has seen %d", r.p, n.id, stable, r.latest)
+	for {
+		got := n.fetchNow(fetchCall{p: r.p, offset: r.position, epoch: max(r.epoch, epoch), committed: true})
+		if got.ErrorCode == errcode.OffsetOutOfRange && r.position < got.LogStartOffset {
+			r.position = got.LogStartOffset
+			continue
 		}
-		r.latest = stable
-	}
-	if stable <= r.position {
-		return
-	}
-	b := r.w.ledger.bytes(p.Log(), r.position, stable)
-	aborted := r.w.ledger.aborted(p.Log(), r.position, stable)
-	r.hidden = map[int64]bool{}
-	for len(b) > 0 {
-		h, err := batch.ParseHeader(b)
-		if err != nil {
-			r.w.fail("%s: %v", r.p, err)
+		if got.ErrorCode != errcode.None {
+			return false
 		}
-		for len(aborted) > 0 && aborted[0].FirstOffset <= h.LastOffset() {
-			r.hidden[aborted[0].ProducerID] = true
-			aborted = aborted[1:]
-		}
-		switch {
-		case h.IsControl():
-			if kind, _, _ := batch.ParseMarker(b[:h.Size()]); kind == batch.Abort {
-				delete(r.hidden, h.ProducerID)
+		if r.epoch = epoch; p.CheckLatest() == nil {
+			if got.LastStableOffset < r.latest {
+				r.w.fail("%s: node %d says that the last stable offset is %d; a client has seen %d", r.p, n.id, got.LastStableOffset, r.latest)
 			}
-		case !h.IsTransactional() || !r.hidden[h.ProducerID]:
-			r.got[h.BaseTimestamp] = true
+			r.latest = got.LastStableOffset
 		}
-		r.position = h.NextOffset()
-		b = b[h.Size():]
+		for _, b := range got.batches {
+			if r.position = b.NextOffset(); !b.IsControl() && !b.aborted {
+				r.got[b.BaseTimestamp] = true
+			}
+		}
+		if atEnd = r.position >= got.LastStableOffset; atEnd || len(got.batches) == 0 {
+			return atEnd
+		}
 	}
 }
 
@@ -315,8 +303,13 @@ func (t *txnWorld) check() {
 	w := t.w
 	committed := map[int64]bool{} // by batch; false: aborted
 	for _, r := range t.readers {
-		leader := w.node(w.ledger.image(r.p).Leader)
-		r.readFrom(leader)
+		var leader *node
+		if !w.until(60*time.Second, func() bool {
+			leader = w.node(w.ledger.image(r.p).Leader)
+			return r.readFrom(leader)
+		}) {
+			w.fail("%s: a reader of committed records stays at offset %d: %s", r.p, r.position, w.describe())
+		}
 		here := fatesIn(w.ledger.bytes(leader.replica(r.p).Log(), leader.replica(r.p).Log().LogStartOffset(), leader.replica(r.p).Log().AppendedEnd()))
 		maps.Copy(committed, here)
 		for id, ok := range here {

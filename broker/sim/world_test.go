@@ -59,6 +59,10 @@ type plan struct {
 	heals bool // a disk with flipped bits is replaced only if it does not heal
 	// compares means that elected replicas compare their logs, as in the product. The negative controls do without: see crowded.
 	compares bool
+	// cacheBytes is the cache of each shard, and longPolls gives consumers fetch sessions and a max.wait. The negative controls do
+	// without both.
+	cacheBytes int64
+	longPolls  bool
 
 	nodes       int
 	drives      int // disks of each node beside the first
@@ -138,6 +142,7 @@ type stats struct {
 	givenUp, moved                          int // further disks; replicas between disks, or their moves cancelled
 	retried, epochsRaised                   int // by the rdkafka client
 	checked, parked, paused                 int // steps of checkers; Produce requests that waited for metadata; pauses of their connections
+	cold, unchanged                         int // Fetch requests that needed a worker; whose partition the session left out
 	tier                                    tierStats
 }
 
@@ -189,6 +194,7 @@ func (s *stats) add(o stats) {
 	s.retried += o.retried
 	s.epochsRaised += o.epochsRaised
 	s.checked, s.parked, s.paused = s.checked+o.checked, s.parked+o.parked, s.paused+o.paused
+	s.cold, s.unchanged = s.cold+o.cold, s.unchanged+o.unchanged
 	s.tier.add(o.tier)
 }
 
@@ -239,6 +245,9 @@ func (w *world) draw() {
 	}
 	p.rushed = rand.New(rand.NewPCG(w.seed, 1)).IntN(3) == 0
 	p.returning = rand.New(rand.NewPCG(w.seed, 2)).IntN(3) == 0
+	if r = rand.New(rand.NewPCG(w.seed, 5)); !disabledrules.Any {
+		p.cacheBytes, p.longPolls = []int64{0, 64 << 10, 128 << 10, 1 << 20}[r.IntN(4)], r.IntN(3) > 0
+	}
 }
 
 // crowded adds what makes more things meet. The negative controls do without: each is noticed in a schedule that this would change.
@@ -370,7 +379,7 @@ func (w *world) clients(p *partLedger) {
 		w.rdkafka.add(p)
 	}
 	for j := range 2 {
-		c := &consumer{w: w, p: p, followers: j == 1, meta: metadata{raft.NoLeader, -1}, lines: lines{}, read: replica.NoEpoch}
+		c := &consumer{w: w, p: p, followers: j == 1, meta: metadata{raft.NoLeader, -1}, lines: lines{}, conns: map[int32]*fetchConn{}, read: replica.NoEpoch}
 		c.sticky = w.newSticky(p, fmt.Sprint("consumer ", j))
 		w.every(w.interval(40*ms, 150*ms), c.poll)
 	}

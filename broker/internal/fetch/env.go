@@ -7,6 +7,7 @@ import (
 	"millrace/broker/acl"
 	"millrace/broker/replica"
 	"millrace/broker/replica/referral"
+	"millrace/broker/request"
 	"millrace/broker/view"
 	"millrace/broker/wire"
 	"millrace/netpoll"
@@ -36,7 +37,7 @@ type Conn interface {
 	// Access returns what the results of MayRead depend on until it is called again.
 	Access() Access
 	// MayRead checks the client's permission for a topic, and records a denial. t is nil if this broker lacks the topic.
-	MayRead(t *replica.Topic, name string, byID bool) Permission
+	MayRead(t *replica.Topic, name string, byID bool) request.Permission
 	// DenyReplica records that the client has claimed to be a broker.
 	DenyReplica()
 	// Disconnect closes the connection if an error for a partition calls for that while the broker is cut off, and reports it.
@@ -64,6 +65,12 @@ type Env interface {
 	Unreadable(err error, where ...any)
 }
 
+// Workers runs the reads that may block, as request.Workers does.
+type Workers interface {
+	Go(func(context.Context))
+	Waiting(context.Context, func())
+}
+
 // Response is a response that is being written, as a netpoll.Response is.
 type Response interface {
 	Buffer() []byte
@@ -87,15 +94,3 @@ type Access struct {
 	Rules  *acl.Rules
 	Client acl.Client
 }
-
-// Permission tells whether a client may read a topic.
-type Permission int8
-
-const (
-	// Unknown means that the permission was not checked, or that the request has the id of a topic that this broker lacks.
-	Unknown Permission = iota
-	// Granted lets the client read.
-	Granted
-	// Denied refuses the client.
-	Denied
-)

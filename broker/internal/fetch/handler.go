@@ -18,7 +18,7 @@ const PartitionsMax = 250_000
 
 var errTooManyPartitions = fmt.Errorf("%w: Fetch may have at most %d partitions", wire.ErrMalformed, PartitionsMax)
 
-// Options are the options of New. All are required.
+// Options are the options of New. All but Unpooled are required.
 type Options struct {
 	Env        Env
 	NodeID     int32
@@ -26,13 +26,15 @@ type Options struct {
 	Logger     *slog.Logger
 	Clock      *request.Clock
 	Partitions *replica.Set
-	Workers    *request.Workers
+	Workers    Workers
 	// Loops is the number of event loops.
 	Loops int
 	// MaxBytes limits the records of a response.
 	MaxBytes int32
 	// HeldPartitionsMax limits the partitions of all waiting requests, and also those of all sessions.
 	HeldPartitionsMax int64
+	// Unpooled keeps the memory of a request from being used again, which a simulation needs to repeat itself: see fetchRequest.
+	Unpooled bool
 }
 
 // Handler handles the Fetch requests of a broker.

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"millrace/broker/replica"
+	"millrace/broker/request"
 	"millrace/broker/wire"
 )
 
@@ -140,7 +141,7 @@ func (r *fetchRequest) renewTerms() {
 	}
 	r.readWith = r.terms
 	for i := range r.parts {
-		r.parts[i].may, r.parts[i].settled = Unknown, false
+		r.parts[i].may, r.parts[i].settled = request.PermissionUnknown, false
 	}
 	if !r.full {
 		r.marks.mark(r.session.entries...)

@@ -30,7 +30,7 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 		if p.settled {
 			continue
 		}
-		if r.terms.access.Rules != nil && last != nil && p.may == Unknown && p.sameTopic(&last.Place) {
+		if r.terms.access.Rules != nil && last != nil && p.may == request.PermissionUnknown && p.sameTopic(&last.Place) {
 			p.may = last.may
 		}
 		last = p
@@ -205,10 +205,10 @@ func (r *fetchRequest) forbidden(p *visit) bool {
 		return false
 	case r.terms.follower:
 		return true
-	case p.may == Unknown:
+	case p.may == request.PermissionUnknown:
 		p.may = r.conn.MayRead(r.handler.o.Partitions.Find(p.Topic, p.TopicID), p.Topic, r.terms.version >= 13)
 	}
-	return p.may == Denied
+	return p.may == request.PermissionDenied
 }
 
 // catchUp reports whether the refusal of a partition may be due to old metadata. If so, readCold waits for newer metadata

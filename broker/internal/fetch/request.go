@@ -8,6 +8,7 @@ import (
 
 	"millrace/broker/quota"
 	"millrace/broker/replica"
+	"millrace/broker/request"
 	"millrace/broker/tier/remote"
 	"millrace/broker/view"
 	"millrace/broker/wire"
@@ -67,7 +68,7 @@ const (
 type visit struct {
 	*entry
 	part       *replica.Partition
-	may        Permission // whether the client may read it
+	may        request.Permission // whether the client may read it
 	out        wire.FetchResult
 	first      int // its spans are spans[first:last]
 	last       int
@@ -143,6 +144,7 @@ const partsKept = 4096
 
 // recycle returns the request to the pool. No timer or session may refer to it.
 func (r *fetchRequest) recycle() {
+	pooled := !r.handler.o.Unpooled
 	r.returnSpans()
 	parts := r.parts
 	if cap(parts) > partsKept {
@@ -156,7 +158,9 @@ func (r *fetchRequest) recycle() {
 	r.sid, r.start, r.front, r.misses, r.pause = 0, 0, 0, 0, 0
 	r.downloads.Reset()
 	r.parts, r.lag = parts[:0], view.CatchUp{}
-	requestPool.Put(r)
+	if pooled {
+		requestPool.Put(r)
+	}
 }
 
 var requestPool = sync.Pool{New: func() any { return newFetchRequest() }}

@@ -238,14 +238,14 @@ func (c *conn) DenyReplica()                                   {}
 func (c *conn) Disconnect(int16, Place) bool                   { return false }
 func (c *conn) AtEnd(Place, int64) referral.Verdict            { return referral.SendOn }
 
-func (c *conn) MayRead(t *replica.Topic, _ string, _ bool) Permission {
+func (c *conn) MayRead(t *replica.Topic, _ string, _ bool) request.Permission {
 	switch {
 	case t == nil:
-		return Unknown
+		return request.PermissionUnknown
 	case t.Name == c.w.denied:
-		return Denied
+		return request.PermissionDenied
 	}
-	return Granted
+	return request.PermissionGranted
 }
 
 func (c *conn) NewResponse() Response {

@@ -7,6 +7,7 @@ import (
 	"millrace/broker/errcode"
 	"millrace/broker/producers"
 	"millrace/broker/replica"
+	"millrace/broker/request"
 	"millrace/broker/route"
 	"millrace/broker/wire"
 	"millrace/engine"
@@ -105,10 +106,10 @@ func (p *produceRequest) findPart(at *produceTopic, r *wire.ProduceResult) (part
 		return nil, nil
 	}
 	t := at.parts
-	if at.write == Unknown {
+	if at.write == request.PermissionUnknown {
 		at.write = p.conn.CheckWrite(t, at.name, p.version >= 13)
 	}
-	if at.write == Denied {
+	if at.write == request.PermissionDenied {
 		p.reject(r, errcode.TopicAuthorizationFailed, "")
 		return nil, nil
 	}

@@ -6,6 +6,7 @@ import (
 	"millrace/broker/mirror/copier"
 	"millrace/broker/producers"
 	"millrace/broker/replica"
+	"millrace/broker/request"
 	"millrace/broker/route"
 	"millrace/broker/txn"
 	"millrace/broker/view"
@@ -65,7 +66,7 @@ type Loop interface {
 // Permissions are those that the client had when its newest request began.
 type Permissions interface {
 	// CheckWrite checks the permission for a topic, and records a denial. t is nil if this broker lacks the topic.
-	CheckWrite(t *replica.Topic, name string, byID bool) Permission
+	CheckWrite(t *replica.Topic, name string, byID bool) request.Permission
 	// CheckTransact checks the permission for a transactional id, and records a denial.
 	CheckTransact(id string) bool
 	// MayWrite and MayTransact record nothing. They decide which batches are worth checking ahead.
@@ -105,15 +106,3 @@ type Response interface {
 	Buffer() []byte
 	Commit([]byte)
 }
-
-// Permission tells whether a client may write to a topic.
-type Permission int8
-
-const (
-	// Unknown means that the permission was not checked, or that the request has the id of a topic that this broker lacks.
-	Unknown Permission = iota
-	// Granted lets the client write.
-	Granted
-	// Denied refuses the client.
-	Denied
-)

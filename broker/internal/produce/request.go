@@ -64,7 +64,7 @@ type produceTopic struct {
 	id    [16]byte
 	first int // index of its first result
 	parts *replica.Topic
-	write Permission
+	write request.Permission
 }
 
 var producePool = sync.Pool{New: func() any { return new(produceRequest) }}
