@@ -74,6 +74,7 @@ type sim struct {
 	punches  bool  // the filesystem has holes
 	txns     bool  // producers write in transactions
 	txnStart int64 // of the newest one
+	cache    simCache
 }
 
 // stepFS writes segments and checkpoints block by block, so that a full disk shows as what
@@ -339,6 +340,7 @@ func newSim(t testing.TB, seed uint64) *sim {
 		salt:     s.random,
 		stalled: func() {
 			s.log("stalled: the disk gets room")
+			s.endSlowRead()
 			s.disk.SetCapacity(1 << 40)
 			s.clock = s.clock.Add(time.Second)
 		},
@@ -346,6 +348,7 @@ func newSim(t testing.TB, seed uint64) *sim {
 		writeBytes: []int{0, 4 << 10, 12 << 10}[s.rng.IntN(3)], frameBytes: []int{0, 1, 600}[s.rng.IntN(3)],
 		syncWorkers: 1, chunkBytes: 16 << 10, directBytes: []int{0, 300, 1500}[s.rng.IntN(3)], driverWaits: seed%5 == 2, walBytesFew: int64(seed%7/4) * 192 << 10, manual: true,
 	}
+	s.chooseCache()
 	return s
 }
 
@@ -640,11 +643,12 @@ func (s *sim) run(cycles, steps int) {
 			s.checkKept()
 			s.observe()
 		}
-		if !s.disk.PowerIsOut() && s.e.Failed() == nil {
+		healthy := !s.disk.PowerIsOut() && s.e.Failed() == nil
+		if healthy {
 			s.observe()
-			if s.rng.IntN(4) == 0 {
-				s.close()
-			}
+		}
+		if s.checkPins(); healthy && s.rng.IntN(4) == 0 {
+			s.close()
 		}
 		if s.e != nil {
 			if err := s.e.Failed(); err != nil && !s.disk.PowerIsOut() && !s.eio {
@@ -671,6 +675,7 @@ func (s *sim) run(cycles, steps int) {
 		s.second = 0
 		s.verify()
 	}
+	s.checkPins()
 	s.e.release()
 	s.disk.Kill()
 }
@@ -728,6 +733,7 @@ func (s *sim) step() {
 		s.e.checkSpace()
 	}
 	s.stepKept()
+	s.stepCache()
 	switch n := s.rng.IntN(100); {
 	case n < 45:
 		s.append()
@@ -1159,7 +1165,7 @@ func (s *sim) observe() {
 	if s.rng.IntN(20) == 0 {
 		m, l := s.pick()
 		if m != nil {
-			s.readSome(m, l)
+			s.readSome(m, l, true)
 		}
 		if m != nil {
 			s.sendAgain(m, l)
@@ -1219,20 +1225,24 @@ func (m *modelLog) acknowledged(end int64) int {
 	return n
 }
 
-// readSome compares a random range with the model.
-func (s *sim) readSome(m *modelLog, l *Log) {
+// readSome compares a random range with the model. mayLock is false while this goroutine may hold the log's write lock, which a
+// verified read takes.
+func (s *sim) readSome(m *modelLog, l *Log, mayLock bool) {
 	st := m.latest()
 	if st.end <= st.start {
 		return
 	}
 	from := st.start + s.rng.Int64N(st.end-st.start)
-	spans, info, err := l.Read(ReadRequest{Offset: from, UpTo: st.end, MaxBytes: 1 + s.rng.IntN(20000), MinOne: true, MayBlock: true}, nil)
+	q := ReadRequest{Offset: from, UpTo: st.end, MaxBytes: 1 + s.rng.IntN(20000), MinOne: true, MayBlock: true}
+	q.Verified = mayLock && s.cache.rng.IntN(4) > 0
+	spans, info, err := l.Read(q, nil)
 	if err != nil {
 		if s.disk.PowerIsOut() || s.eio {
 			return
 		}
 		s.fatal("%s: read at %d: %v", m.name, from, err)
 	}
+	s.readSlowly(spans)
 	b := spanBytes(s.t, spans)
 	i := 0
 	for i < len(st.batches) && st.batches[i].next <= from {
@@ -1411,7 +1421,7 @@ const cutsWanted = 100
 func TestCrashesLoseNothingAcknowledged(t *testing.T) {
 	t.Parallel()
 	var cuts [window.Count]int
-	holes := 0
+	holes, cached := 0, 0
 	n := *simSeeds
 	if testing.Short() {
 		n /= 10
@@ -1420,6 +1430,10 @@ func TestCrashesLoseNothingAcknowledged(t *testing.T) {
 		s := newSim(t, seed)
 		s.cuts, s.holes = &cuts, &holes
 		s.run(6, 150)
+		cached += s.cache.hits
+	}
+	if t.Logf("reads from the cache: %d", cached); cached == 0 && !testseed.Replaying() {
+		t.Error("no read has met the cache: the simulation does not test it")
 	}
 	t.Logf("a whole group behind a torn one: %d recoveries", holes)
 	for w, n := range cuts[:window.Compaction] {

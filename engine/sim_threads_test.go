@@ -40,7 +40,7 @@ func (s *sim) meanwhile(w window.ID) {
 		case n < 6:
 			// A read that fails is repeated under the log's write lock, which this goroutine may be holding.
 			if m, l := s.pick(); m != nil && (moves || !s.badRead) {
-				s.readSome(m, l)
+				s.readSome(m, l, moves)
 			}
 		case n < 9:
 			if polls {
