@@ -28,6 +28,13 @@ func (l *Log) HoldDeletions(from int64) { l.clean.Hold(from) }
 // DeletionsHeldFrom returns the offset that HoldDeletions was last given.
 func (l *Log) DeletionsHeldFrom() int64 { return l.clean.Held() }
 
+// PauseCompaction keeps compaction from changing the log until resume is called. It may block.
+func (l *Log) PauseCompaction() (resume func()) {
+	l.stable.Lock() // waits for a replacement of segments that is under way
+	defer l.stable.Unlock()
+	return l.clean.Pause()
+}
+
 func (e *Engine) cleanerOptions() compact.Options {
 	return compact.Options{
 		Logs:      e.compactedLogs,
@@ -57,7 +64,7 @@ func (e *Engine) compactedLogs() (logs []compact.Log) {
 }
 
 func (l *Log) cleanable() bool {
-	return l.hasRecords() && l.config().Compact && !l.tiered() && l.Quarantined() == ""
+	return l.hasRecords() && l.config().Compact && !l.tiered() && l.Quarantined() == "" && !l.clean.Paused()
 }
 
 // runCompaction starts workers whenever the backoff is over or the disk has become full, as many as CleanerOptions.Threads.

@@ -163,3 +163,21 @@ func TestRemovedDeletionsLeaveATrace(t *testing.T) {
 		s.restart()
 	}
 }
+
+func TestPauseThatBeginsDuringACompactionCounts(t *testing.T) {
+	s := newCompactionSim(t, 1)
+	s.fill([][]byte{one(0, "a", "1"), one(0, "a", "2")}, nil)
+	var resume func()
+	s.e.o.onWindow = func(w window.ID) {
+		if w == window.Compaction && resume == nil { // the new file is being written
+			resume = s.l.PauseCompaction()
+		}
+	}
+	if s.c.Step(); resume == nil || len(s.recordsBelow(1)) != 1 {
+		t.Fatalf("during the pause the batches at %v have records", s.recordsBelow(2))
+	}
+	resume()
+	if s.compactLater(1); len(s.recordsBelow(1)) != 0 {
+		t.Error("the older value stays after the pause")
+	}
+}

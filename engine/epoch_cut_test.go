@@ -106,3 +106,20 @@ func TestCutLeavesWhatIsNotFlushedYetToTheFlush(t *testing.T) {
 		t.Fatalf("acknowledged to %d, durable to %d, of 2 records", l.AckEnd(), l.DurableEnd())
 	}
 }
+
+func TestRaisedEpochClaimsNoOffsetAndSurvivesARestart(t *testing.T) {
+	t.Parallel()
+	o := testOptions(t)
+	e := mustOpen(t, o)
+	l := mustCreate(t, e, "t", 1)[0]
+	must.OK(t, l.RaiseEpoch(7))
+	must.OK(t, l.RaiseEpoch(5))
+	giveOne(t, l, batch.BuildEmpty(0, 1, 3))
+	mustClose(t, e)
+
+	e = mustOpen(t, o)
+	defer mustClose(t, e)
+	if l = e.Log(l.TopicID(), 0); l.LeaderEpoch() != 7 || l.LastEpoch() != 3 || l.AppendedEnd() != 1 {
+		t.Errorf("the log knows epoch %d, and ends at %d in epoch %d", l.LeaderEpoch(), l.AppendedEnd(), l.LastEpoch())
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"millrace/broker/mirror/api"
+	"millrace/broker/mirror/copier"
 	"millrace/broker/mirror/ledger"
 	"millrace/broker/mirror/link"
 	"millrace/broker/mirror/topics"
@@ -246,7 +247,8 @@ func (s *Service) acceptLosses(ctx context.Context, m *raft.Mirror, list []topic
 		}
 		accepted = append(accepted, fmt.Sprintf(format, args...))
 	}
-	for _, t := range s.o.Meta.Image().MirrorTopics(m.Name) {
+	img := s.o.Meta.Image()
+	for _, t := range img.MirrorTopics(m.Name) {
 		if !t.Mirrored() || len(req.Topics) > 0 && !raft.MatchTopic(req.Topics, t.Name) {
 			continue
 		}
@@ -256,14 +258,16 @@ func (s *Service) acceptLosses(ctx context.Context, m *raft.Mirror, list []topic
 			continue
 		}
 		for i, p := range t.Partitions.All() {
-			cut := []raft.PartitionCut{{TopicID: t.ID, Partition: int32(i), Cut: raft.MirrorCut{Epoch: p.LeaderEpoch + 1}}}
+			cut := []raft.PartitionCut{{TopicID: t.ID, Partition: int32(i), Cut: copier.CutFor(img, t.Name, p)}}
 			switch f := p.Mirror.Fault; f.Kind {
 			case raft.MirrorSourceLost:
-				cut[0].Cut.Offset = f.From
+				anew := ""
+				if cut[0].Cut.Anew {
+					anew = " It is compacted, so all its other records are copied anew."
+				}
 				record(ledger.Loss{Cause: ledger.Dropped, Topic: t.Name, Partition: int32(i), From: f.From, To: f.To})
-				do(raft.CutMirrorPartitions{Partitions: cut}, "%s-%d drops records %d to %d.", t.Name, i, f.From, f.To-1)
+				do(raft.CutMirrorPartitions{Partitions: cut}, "%s-%d drops records %d to %d.%s", t.Name, i, f.From, f.To-1, anew)
 			case raft.MirrorMissedDeletions:
-				cut[0].Cut.Anew = true
 				do(raft.CutMirrorPartitions{Partitions: cut}, "%s-%d drops all its records, and is copied anew.", t.Name, i)
 			case raft.MirrorNoFault:
 			}

@@ -30,7 +30,7 @@ func (s *Service) status(ctx context.Context, m *raft.Mirror, q api.Inquiry) api
 			}
 		}
 	}
-	addProblems(faultProblems(m, topics))
+	addProblems(faultProblems(s.o.Meta.Image(), m, topics))
 	for _, r := range s.callAll(ctx, call{Step: stepReport, Mirror: m.Name, Offsets: q.Offsets}) {
 		if r.Error != "" {
 			r.Report.Problems = []api.Problem{{Text: "The status is incomplete: " + r.Error + "."}}
@@ -66,11 +66,11 @@ func (s *Service) status(ctx context.Context, m *raft.Mirror, q api.Inquiry) api
 }
 
 // faultProblems returns the partitions that the metadata records as stopped.
-func faultProblems(m *raft.Mirror, topics []*raft.Topic) (problems []api.Problem) {
+func faultProblems(img *raft.Image, m *raft.Mirror, topics []*raft.Topic) (problems []api.Problem) {
 	for _, t := range topics {
 		for i, p := range t.Partitions.All() {
 			if t.Mirrored() && p.Mirror.Fault.Kind != raft.MirrorNoFault {
-				problems = append(problems, copier.FaultProblem(m.Name, t.Name, int32(i), p.Mirror.Fault))
+				problems = append(problems, copier.StoppedProblem(img, m.Name, t.Name, int32(i), p.Mirror.Fault))
 			}
 		}
 	}
@@ -140,7 +140,7 @@ func (s *Service) problems(r *running, own copier.Report) (problems []api.Proble
 	ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
 	defer cancel()
 	if img := s.o.Meta.Image(); s.node.Controls() {
-		problems = faultProblems(r.mirror, img.MirrorTopics(r.mirror.Name))
+		problems = faultProblems(img, r.mirror, img.MirrorTopics(r.mirror.Name))
 		if !r.mirror.Stopped {
 			problems = append(problems, ledger.Problems(ledger.Entries(img.Mirror(r.mirror.Name), ledger.Topics))...)
 		}

@@ -62,16 +62,21 @@ func (p *Partition) Follow(leaderID, epoch int32, generation uint64) (LeaderStre
 	p.leaderStream = LeaderStream{Leader: leaderID, LeaderEpoch: epoch, Generation: generation}
 	p.leaderHW, p.leaderLogStart = 0, 0 // an unclean election may have replaced records that the previous leader committed or deleted
 	p.resumeCatchUp()
-	o := p.offer()
-	if p.stale = p.stale && !p.electable; p.stale {
-		o.LastEpoch, o.End = NoEpoch, math.MaxInt64 // no leader can agree with this offer, so it answers Restart
+	p.stale = p.stale && !p.electable
+	in := p.leaderStream
+	if err := p.checkCopiedGaps(); err != nil {
+		return LeaderStream{}, Offer{}, err
 	}
-	return p.leaderStream, o, nil
+	return in, p.offer(), nil
 }
 
 // offer describes the log. mu must be held.
 func (p *Partition) offer() Offer {
-	return Offer{BrokerEpoch: p.set.brokerEpoch.Load(), LastEpoch: p.log.LastEpoch(), End: p.log.AppendedEnd(), HighWatermark: p.hw.Load()}
+	o := Offer{BrokerEpoch: p.set.brokerEpoch.Load(), LastEpoch: p.log.LastEpoch(), End: p.log.AppendedEnd(), HighWatermark: p.hw.Load()}
+	if p.stale {
+		o.LastEpoch, o.End = NoEpoch, math.MaxInt64 // no leader can agree with this offer, so it answers Restart
+	}
+	return o
 }
 
 // check returns an error unless a stream is the one that may change the log. mu must be held.
@@ -119,7 +124,7 @@ func (p *Partition) checkAgreed(in LeaderStream) error {
 
 // CutTo truncates or restarts the log as a leader's verdict asks, and returns the new offer. The truncation is
 // flushed before it returns, so that removed records cannot return. Committed records are removed only if mayGiveUp
-// explains it; otherwise the partition is stopped.
+// explains it; otherwise the partition is stopped. A compacted log then stays as it is, and its offer asks for a restart.
 func (p *Partition) CutTo(in LeaderStream, v Verdict) (Offer, error) { return p.cutTo(in, v, nil) }
 
 // cutTo is CutTo. For a verdict of kind Reseed it calls reseed to restart the log.
@@ -156,9 +161,11 @@ func (p *Partition) cutTo(in LeaderStream, v Verdict, reseed func() error) (Offe
 		// continue. Only the later epochs are removed, and the next offer finds the common end.
 		to = max(to, own)
 	}
+	givesUp := to < p.log.AppendedEnd() && p.mayGiveUp()
 	p.mu.Unlock()
 
 	var err error
+	whole := true
 	switch {
 	case v.Kind == Reseed:
 		err = reseed()
@@ -167,6 +174,8 @@ func (p *Partition) cutTo(in LeaderStream, v Verdict, reseed func() error) (Offe
 	case to < p.log.LocalStart():
 		// The state at that offset is not known here. For the offer of an empty log the leader names a start.
 		restart, err = true, p.log.Reset(p.log.LogStartOffset())
+	case givesUp:
+		whole, err = truncateIfWhole(p.log, to, in.LeaderEpoch)
 	default:
 		err = p.log.Truncate(to, in.LeaderEpoch)
 	}
@@ -175,9 +184,14 @@ func (p *Partition) cutTo(in LeaderStream, v Verdict, reseed func() error) (Offe
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.stale = p.stale && !restart
+	p.stale = p.stale && !restart || !whole
 	if restart || p.log.AppendedEnd() < hw {
 		p.resetHighWatermark()
+	}
+	if restart {
+		if err := p.checkCopiedGaps(); err != nil {
+			return Offer{}, err
+		}
 	}
 	return p.offer(), p.check(in)
 }

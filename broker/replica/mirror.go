@@ -72,14 +72,21 @@ func (p *Partition) followMirror(t *raft.Topic, rp *raft.Partition) {
 // cutMirrored drops the records whose loss was accepted, unless the log is from after that. The partition must have no role.
 func (p *Partition) cutMirrored(epoch int32) (err error) {
 	p.mu.Lock()
-	m := p.mirror
+	m, copying := p.mirror, p.gate == gateCopying
 	p.mu.Unlock()
 	if m == nil || m.Cut == nil || p.log.LastEpoch() == NoEpoch || p.log.LastEpoch() >= m.Cut.Epoch {
 		return nil
 	}
-	if m.Cut.Anew || m.Cut.Offset < p.log.LogStartOffset() {
+	switch {
+	case m.Cut.Anew || m.Cut.Offset < p.log.LogStartOffset():
 		err = p.log.Reset(m.Cut.Offset)
-	} else {
+	case copying && m.Cut.Offset < p.log.AppendedEnd():
+		// The log may have gaps all the same: from an earlier cleanup.policy, or because a node of version 0.6.0 took the command.
+		var whole bool
+		if whole, err = truncateIfWhole(p.log, m.Cut.Offset, epoch); !whole {
+			err = p.log.Reset(0)
+		}
+	default:
 		err = p.log.Truncate(min(m.Cut.Offset, p.log.AppendedEnd()), epoch)
 	}
 	if errors.Is(err, engine.ErrQuarantined) {

@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/errcode"
 	"millrace/broker/mirror/api"
+	"millrace/broker/mirror/copier"
 	"millrace/broker/mirror/groups"
 	"millrace/broker/mirror/promote"
 	"millrace/broker/topicname"
@@ -194,10 +195,7 @@ func (m *mirrorWorld) acceptLosses() {
 		}
 		for i, p := range t.Partitions.All() {
 			if f := p.Mirror.Fault; f.Kind != raft.MirrorNoFault {
-				cut := raft.MirrorCut{Epoch: p.LeaderEpoch + 1, Anew: true}
-				if f.Kind == raft.MirrorSourceLost {
-					cut.Offset, cut.Anew = f.From, false
-				}
+				cut := copier.CutFor(w.log.Head(), t.Name, p)
 				w.tracef("the operator accepts %+v of %s-%d", f, t.Name, i)
 				w.stats.unclean++
 				w.log.Commit(raft.CutMirrorPartitions{Partitions: []raft.PartitionCut{{TopicID: t.ID, Partition: int32(i), Cut: cut}}})

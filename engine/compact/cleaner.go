@@ -59,7 +59,17 @@ type State struct {
 
 	hold   atomic.Int64 // NoHold less the offset of Hold
 	copied atomic.Bool  // see HoldAll
+	pauses atomic.Int32 // see Pause
 }
+
+// Pause makes every job fail that is about to replace segments, until resume is called. Pauses may overlap.
+func (s *State) Pause() (resume func()) {
+	s.pauses.Add(1)
+	return func() { s.pauses.Add(-1) }
+}
+
+// Paused reports whether some Pause lasts.
+func (s *State) Paused() bool { return s.pauses.Load() > 0 }
 
 // Point is the offset up to which a log has been cleaned. It holds as long as the segment that ended there is part
 // of the log and has not been cut. After a restart it comes from the index of the newest segment that compaction wrote;

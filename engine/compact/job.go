@@ -430,7 +430,7 @@ func (j *job) swap(at, count int, w *segments.Builder, markers []int64) error {
 	j.list.Lock()
 	defer j.list.Unlock()
 	// Not only the group: the keys behind it decided which records are old. And a replica may have begun to copy the log.
-	if !w.Replace(j.segments[at:], count, func() bool { return j.removedBelow <= j.state.heldFrom() }) {
+	if !w.Replace(j.segments[at:], count, func() bool { return j.removedBelow <= j.state.heldFrom() && !j.state.Paused() }) {
 		return errConflict
 	}
 	var removed func(index.AbortedTxn) bool

@@ -170,6 +170,8 @@ const (
 	MaximalISRIsEnough = false
 	// NoContiguity: a run may start after the end of the follower's log.
 	NoContiguity = false
+	// CutCompacted: a log keeps the gaps that compaction made for records that were given up, on a follower and in a mirror.
+	CutCompacted = false
 	// AnyEpoch: a follower accepts streams of older leaders.
 	AnyEpoch = false
 	// DropBeforeUpload: local retention drops records that are not in the store.

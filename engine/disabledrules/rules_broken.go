@@ -33,6 +33,7 @@ var (
 	CopyIgnoresTruncation   = named("CopyIgnoresTruncation")
 	CopyOverwritesCommits   = named("CopyOverwritesCommits")
 	CountParts              = named("CountParts")
+	CutCompacted            = named("CutCompacted")
 	CutKeepsSums            = named("CutKeepsSums")
 	DeadBytesCountAsUsed    = named("DeadBytesCountAsUsed")
 	DeleteUnretired         = named("DeleteUnretired")

@@ -241,7 +241,7 @@ func (c *Copier) stop(ctx context.Context, p *part, fault raft.MirrorFault) {
 	}
 	p.stopped = true
 	c.failFlights(p)
-	problem := FaultProblem(c.Mirror.Name, p.name, p.index, fault)
+	problem := StoppedProblem(c.Image(), c.Mirror.Name, p.name, p.index, fault)
 	c.Logger.Error("mirror: a partition is stopped", "mirror", c.Mirror.Name, "problem", problem.Text, "next", problem.Next)
 }
 

@@ -3,7 +3,6 @@ package copier
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"millrace/broker/errcode"
@@ -282,14 +281,12 @@ func (c *Copier) whyLeaderless(p *part, t *kmsg.MetadataResponseTopic, informed 
 	case !informed || !p.missing.lasts(c.Now(), c.GoneAfter):
 		return trouble{text: "the source does not show it now", next: KeepsAsking, patience: passing}
 	case deleted:
-		return trouble{text: TroubleDeleted, next: fmt.Sprintf(
-			"To write to it here: millrace mirror promote %s --topics %s --accept-loss. To drop it: millrace topic delete %[2]s", c.Mirror.Name, p.name)}
+		return trouble{text: TroubleDeleted, next: keepFirst(c.Mirror.Name, p.name) + " To drop it: millrace topic delete " + p.name}
 	}
-	return trouble{text: "the topic was deleted at the source and created again, and its old records are still here", next: "To drop them and copy the new topic: " + c.acceptCommand(p)}
-}
-
-func (c *Copier) acceptCommand(p *part) string {
-	return fmt.Sprintf("millrace mirror start %s --topics %s --accept-loss", c.Mirror.Name, p.name)
+	return trouble{
+		text: "the topic was deleted at the source and created again, and its old records are still here",
+		next: keepFirst(c.Mirror.Name, p.name) + " To drop them and copy the new topic: " + acceptCommand(c.Mirror.Name, p.name),
+	}
 }
 
 // uncheck requires a new comparison of the logs. What was learned from the source's last leader no longer counts. mu must be held.

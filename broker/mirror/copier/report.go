@@ -214,23 +214,3 @@ func recent(set map[int64]time.Time, now time.Time) []int64 {
 	maps.DeleteFunc(set, func(_ int64, at time.Time) bool { return now.Sub(at) > writerMemory })
 	return slices.Sorted(maps.Keys(set))
 }
-
-// FaultProblem describes a partition that is stopped.
-func FaultProblem(mirror, topic string, index int32, f raft.MirrorFault) api.Problem {
-	accept := fmt.Sprintf("millrace mirror start %s --topics %s --accept-loss", mirror, topic)
-	switch {
-	case f.Kind == raft.MirrorSourceLost && f.From == 0:
-		return api.Problem{Topic: topic, Next: "To drop them and copy anew: " + accept, Text: fmt.Sprintf(
-			"%s-%d is stopped: the source lost records 0 to %d, or has created the topic again. They are still here.", topic, index, f.To-1)}
-	case f.Kind == raft.MirrorSourceLost:
-		return api.Problem{Topic: topic, Next: "To drop them: " + accept, Text: fmt.Sprintf(
-			"%s-%d is stopped: the source lost records %d to %d. They are still here.", topic, index, f.From, f.To-1)}
-	}
-	return api.Problem{
-		Topic: topic,
-		Text: fmt.Sprintf("%s-%d is stopped: the source compacted offsets %d to %d while the copy was further behind than delete.retention.ms, so deletions may be missing here.",
-			topic, index, f.From, f.To-1),
-		Next: "Raise the topic's delete.retention.ms at the source to twice the time that its whole copy takes, and to an hour at least, or it may stop again. " +
-			"Then copy the partition anew: " + accept,
-	}
-}

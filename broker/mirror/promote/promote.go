@@ -130,7 +130,7 @@ func (d *Driver) awaitReady(ctx context.Context, topics []*raft.Topic, forced bo
 			}
 			for i, p := range t.Partitions.All() {
 				if f := p.Mirror.Fault; f.Kind != raft.MirrorNoFault && !forced {
-					problem := copier.FaultProblem(d.Mirror.Name, t.Name, int32(i), f)
+					problem := copier.StoppedProblem(img, d.Mirror.Name, t.Name, int32(i), f)
 					return nil, fmt.Errorf("nothing was switched: %s %s", problem.Text, problem.Next)
 				}
 				s, ok := states[place{t.Name, int32(i)}]

@@ -1,0 +1,69 @@
+package copier
+
+import (
+	"fmt"
+	"strings"
+
+	"millrace/broker/mirror/api"
+	"millrace/engine/disabledrules"
+	"millrace/raft"
+)
+
+// CutFor returns the cut with which a stopped partition of a topic goes on.
+//
+// A compacted partition is always copied anew. Compaction, here or at the source, may have removed records that the lost ones had
+// replaced. And the time at which the copy was last complete belongs to the lost history, so it proves nothing about tombstones.
+func CutFor(img *raft.Image, topic string, p *raft.Partition) raft.MirrorCut {
+	f := p.Mirror.Fault
+	if f.Kind == raft.MirrorSourceLost && !isCompacted(img, topic) {
+		return raft.MirrorCut{Epoch: p.LeaderEpoch + 1, Offset: f.From}
+	}
+	return raft.MirrorCut{Epoch: p.LeaderEpoch + 1, Anew: true}
+}
+
+// isCompacted needs no broker's file, because a mirrored topic never takes its cleanup policy from there.
+func isCompacted(img *raft.Image, topic string) bool {
+	policy, own := img.TopicConfig(topic)["cleanup.policy"]
+	if !own {
+		policy = img.ClusterConfig()["log.cleanup.policy"]
+	}
+	return strings.Contains(policy, "compact") && !disabledrules.CutCompacted
+}
+
+// StoppedProblem is FaultProblem with advice that fits the topic's cleanup policy.
+func StoppedProblem(img *raft.Image, mirror, topic string, index int32, f raft.MirrorFault) api.Problem {
+	problem := FaultProblem(mirror, topic, index, f)
+	if f.Kind == raft.MirrorSourceLost && f.From > 0 && isCompacted(img, topic) {
+		problem.Next = "To drop them, and copy the partition anew because it is compacted: " + acceptCommand(mirror, topic)
+	}
+	return problem
+}
+
+// FaultProblem describes a partition that is stopped.
+func FaultProblem(mirror, topic string, index int32, f raft.MirrorFault) api.Problem {
+	accept := acceptCommand(mirror, topic)
+	switch {
+	case f.Kind == raft.MirrorSourceLost && f.From == 0:
+		return api.Problem{Topic: topic, Next: keepFirst(mirror, topic) + " To drop them and copy anew: " + accept, Text: fmt.Sprintf(
+			"%s-%d is stopped: the source lost records 0 to %d, or has created the topic again. They are still here.", topic, index, f.To-1)}
+	case f.Kind == raft.MirrorSourceLost:
+		return api.Problem{Topic: topic, Next: "To drop them: " + accept, Text: fmt.Sprintf(
+			"%s-%d is stopped: the source lost records %d to %d. They are still here.", topic, index, f.From, f.To-1)}
+	}
+	return api.Problem{
+		Topic: topic,
+		Text: fmt.Sprintf("%s-%d is stopped: the source compacted offsets %d to %d while the copy was further behind than delete.retention.ms, so deletions may be missing here.",
+			topic, index, f.From, f.To-1),
+		Next: "Raise the topic's delete.retention.ms at the source to twice the time that its whole copy takes, and to an hour at least, or it may stop again. " +
+			"Then copy the partition anew: " + accept,
+	}
+}
+
+func acceptCommand(mirror, topic string) string {
+	return fmt.Sprintf("millrace mirror start %s --topics %s --accept-loss", mirror, topic)
+}
+
+// keepFirst begins the advice for a topic that the source no longer has. All other ways destroy its records.
+func keepFirst(mirror, topic string) string {
+	return fmt.Sprintf("This may be the last copy. To keep its records, as an ordinary topic: millrace mirror promote %s --topics %s --accept-loss.", mirror, topic)
+}

@@ -1,0 +1,23 @@
+//go:build broken
+
+package sim
+
+import (
+	"testing"
+
+	"millrace/engine/disabledrules"
+)
+
+// TestSimulationNoticesACutOfACompactedLog: a log that is only cut lacks keys, or keeps a deleted one.
+func TestSimulationNoticesACutOfACompactedLog(t *testing.T) {
+	disabledrules.Disable(t, &disabledrules.CutCompacted)
+	outcomes := map[string]outcome{"follower": electUncompacted(1)}
+	for story := range lossStories {
+		outcomes[story] = acceptLossOfCompacted(story)
+	}
+	for name, o := range outcomes {
+		if t.Logf("%s: %s", name, firstLine(o.fault)); !isLoss(o.fault) {
+			t.Errorf("%s: nothing was noticed", name)
+		}
+	}
+}
