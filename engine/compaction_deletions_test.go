@@ -177,6 +177,7 @@ func TestPauseThatBeginsDuringACompactionCounts(t *testing.T) {
 		t.Fatalf("during the pause the batches at %v have records", s.recordsBelow(2))
 	}
 	resume()
+	s.clock = s.clock.Add(time.Hour) // a job that has failed is not repeated at once
 	if s.compactLater(1); len(s.recordsBelow(1)) != 0 {
 		t.Error("the older value stays after the pause")
 	}
