@@ -28,6 +28,7 @@ var idleLabels = map[string][]string{
 	"client_metric_total":        {"subscription", "metric"},
 	"group_committed_offset":     {"group", "topic", "partition"},
 	"group_lag":                  {"group", "topic", "partition"},
+	"group_lost_records":         {"group", "topic", "partition"},
 	"group_lag_seconds":          {"group", "topic"},
 	"throttled_client_seconds":   {"quota", "user", "client_id", "ip"},
 }

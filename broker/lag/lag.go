@@ -18,6 +18,15 @@ func Records(committed, start, end int64) int64 {
 	return max(end-committed, 0)
 }
 
+// Lost returns how many offsets of a lag were deleted before the group read them. records is a result of Records. It returns 0
+// if one of the figures is not known.
+func Lost(records, start, end int64) int64 {
+	if start < 0 || end < start {
+		return 0
+	}
+	return max(records-(end-start), 0)
+}
+
 // Position returns the offset from which a partition still has records that a group has not read.
 func Position(committed, start int64) int64 { return max(committed, start) }
 
@@ -29,6 +38,15 @@ func Age(timestamp int64, now time.Time) time.Duration {
 	return time.Duration(max(now.UnixMilli()-timestamp, 0)) * time.Millisecond
 }
 
+// AgeBehind is Age for a group that has lost some offsets. If nothing else is unread, the age went with the records and is Unknown.
+// A single offset does not count, because it may have been the transaction marker before which many consumers stop.
+func AgeBehind(lost, timestamp int64, now time.Time) time.Duration {
+	if lost > 1 && timestamp == NothingUnread {
+		return Unknown
+	}
+	return Age(timestamp, now)
+}
+
 // Total is the lag of a group over its partitions.
 type Total struct {
 	// Records is the sum over the partitions whose lag is known. Partial is set if there are others.
@@ -36,6 +54,8 @@ type Total struct {
 	Partial bool  `json:"partial,omitempty"`
 	// Age is the greatest age that is known. It is Unknown if records are unread and no age above 0 is known.
 	Age time.Duration `json:"age"`
+	// Lost is the part of Records that was deleted before the group read it. Add does not change it.
+	Lost int64 `json:"lost,omitempty"`
 }
 
 // Add adds the lag of one partition.

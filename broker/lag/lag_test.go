@@ -108,3 +108,18 @@ func FuzzOldest(f *testing.F) {
 		}
 	})
 }
+
+func TestLostRecords(t *testing.T) {
+	for _, c := range []struct{ committed, start, end, want int64 }{
+		{10, 300, 300, 290}, {10, 100, 300, 90}, {100, 100, 300, 0}, {200, 100, 300, 0}, {400, 100, 300, 0},
+		{Unknown, 100, 300, 0}, {10, Unknown, 300, 0}, {10, 100, Unknown, 0},
+	} {
+		if got := Lost(Records(c.committed, c.start, c.end), c.start, c.end); got != c.want {
+			t.Errorf("%+v: %d", c, got)
+		}
+	}
+	now := time.UnixMilli(5000)
+	if all, marker, some := AgeBehind(290, NothingUnread, now), AgeBehind(1, NothingUnread, now), AgeBehind(90, 2000, now); all != Unknown || marker != 0 || some != 3*time.Second {
+		t.Errorf("the ages are %v, %v and %v", all, marker, some)
+	}
+}

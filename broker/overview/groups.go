@@ -103,7 +103,7 @@ func (c *Collector) ownGroups(ctx context.Context, _ int32) coordinated {
 
 // limit omits the groups with the lowest lag until the rest takes at most size bytes.
 func (r *coordinated) limit(size int) {
-	const groupBytes, topicBytes = 80, 32 // at most, beside the names
+	const groupBytes, topicBytes = 96, 48 // at most, beside the names
 	slices.SortFunc(r.List, func(a, b GroupSummary) int { return cmp.Compare(b.Lag.Records, a.Lag.Records) })
 	for i, g := range r.List {
 		size -= groupBytes + len(g.Name)
@@ -124,7 +124,7 @@ func (m *measurement) summarize(g *group.Summary, coordinator int32) GroupSummar
 		total := m.total(g, &g.Topics[i])
 		s.Topics[i] = TopicLag{g.Topics[i].Topic, total}
 		s.Lag.Add(total.Records, total.Age)
-		s.Lag.Partial = s.Lag.Partial || total.Partial
+		s.Lag.Partial, s.Lag.Lost = s.Lag.Partial || total.Partial, s.Lag.Lost+total.Lost
 	}
 	return s
 }

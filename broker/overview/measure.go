@@ -26,6 +26,9 @@ type PartitionLag struct {
 	Age                   time.Duration
 }
 
+// Lost returns the part of the lag that was deleted before the group read it.
+func (p *PartitionLag) Lost() int64 { return lag.Lost(p.Records, p.Start, p.End) }
+
 // measurement has what the leaders reported about the partitions that some groups read.
 type measurement struct {
 	img        *raft.Image
@@ -116,7 +119,7 @@ func (m *measurement) lagOf(t *raft.Topic, commit group.Commit, o Offsets) (posi
 	if p.Records != 0 {
 		p.Age = lag.Unknown
 		if timestamp, ok := m.timestamps[at]; ok {
-			p.Age = lag.Age(timestamp, m.at)
+			p.Age = lag.AgeBehind(p.Lost(), timestamp, m.at)
 		}
 	}
 	return at, p
@@ -127,6 +130,7 @@ func (m *measurement) total(g *group.Summary, topic *group.TopicCommits) lag.Tot
 	sum, _ := m.uncommitted(g, topic)
 	for _, p := range m.committed(g, topic) {
 		sum.Add(p.Records, p.Age)
+		sum.Lost += p.Lost()
 	}
 	return sum
 }

@@ -54,6 +54,15 @@ func (c *Collector) WriteGroupMetrics(ctx context.Context, w io.Writer, escape f
 				s.topic(int64(total.Age.Seconds()))
 			}
 		})
+	each("millrace_group_lost_records", "Records from a consumer group's committed offset to the log start offset, which were deleted before "+
+		"the group read them; missing while there are none.",
+		func(g *group.Summary, t *group.TopicCommits) {
+			for _, p := range m.committed(g, t) {
+				if lost := p.Lost(); lost > 0 {
+					s.partition(p.Partition, lost)
+				}
+			}
+		})
 }
 
 // writeLag writes the lag of a group in one topic. room is the number of series that are left for partitions without a commit.

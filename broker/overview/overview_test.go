@@ -73,7 +73,7 @@ func TestGroupsThatLagMostFitIntoAResponse(t *testing.T) {
 	const groups, size, huge = 1000, 40_000, 1 << 62
 	var r coordinated
 	for i := range int64(groups) {
-		total := lag.Total{Records: huge + i, Partial: true, Age: huge}
+		total := lag.Total{Records: huge + i, Partial: true, Age: huge, Lost: huge}
 		r.List = append(r.List, GroupSummary{strings.Repeat("g", 200), "consumer", "CompletingRebalance", 1 << 30, 1 << 20, total, []TopicLag{{"a", total}, {"b", total}}})
 	}
 	r.limit(size)

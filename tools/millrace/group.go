@@ -96,10 +96,17 @@ func totalLags(ctx context.Context, client *kgo.Client, notices io.Writer, names
 		return nil
 	}
 	lags := map[string]any{}
+	var losers []string
 	for name, g := range groups {
 		if total := g.total(); !total.Partial {
 			lags[name] = total.Records
 		}
+		if g.total().Lost > 1 { // a single offset may have been a transaction marker
+			losers = append(losers, name)
+		}
+	}
+	if slices.Sort(losers); len(losers) > 0 {
+		notef(notices, "records were deleted before these groups read them: %s; millrace group describe counts them", someOf(losers))
 	}
 	if n := len(names) - len(lags); n > 0 {
 		notef(notices, "the lag of %d group(s) is not known in every partition: millrace group describe shows the others", n)
@@ -128,7 +135,9 @@ func newGroupDescribe(o *clientOptions) *cobra.Command {
 
 LAG is the number of records that the group has not read. AGE is the age of the oldest of them, and needs the permission to read
 the topic. The total of each group is printed on standard error, so that the table has only partitions. With --json every
-object has its group's total_lag instead.`,
+object has its group's total_lag instead.
+
+A further line, or lost in JSON, counts the records that were deleted before the group read them. They are part of LAG.`,
 		Args: func(cmd *cobra.Command, names []string) error {
 			if all == (len(names) > 0) {
 				return usagef("group describe takes either the names of groups or --all")
@@ -167,19 +176,22 @@ object has its group's total_lag instead.`,
 func writeGroups(cmd *cobra.Command, names []string, groups map[string]describedGroup, asJSON bool) error {
 	t := newTable("GROUP", "STATE", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "MEMBER", "CLIENT", "HOST", "EPOCH", "TYPE", "AGE")
 	if asJSON {
-		t.columns = append(t.columns[:len(t.columns)-1], "AGE MS", "TOTAL LAG")
+		t.columns = append(t.columns[:len(t.columns)-1], "AGE MS", "TOTAL LAG", "LOST")
 	}
 	var totals strings.Builder
 	for _, name := range names {
 		g := groups[name]
 		total := g.total()
 		linef(&totals, "%s: %s", name, totalText(total, g.members))
+		if total.Lost > 0 {
+			linef(&totals, "%s: %s", name, lostText(g.lines, total.Lost))
+		}
 		if len(g.lines) == 0 {
 			g.lines = make([]groupLag, 1)
 		}
 		for _, l := range g.lines {
 			row := []any{name, g.state, l.topic, l.partition, l.committed, l.end, l.lag, l.member, l.client, l.host, l.epoch, g.kind}
-			t.row(append(row, lastCells(l.age, total, asJSON)...)...)
+			t.row(append(row, lastCells(&l, total, asJSON)...)...)
 		}
 	}
 	err := t.write(cmd.OutOrStdout(), asJSON)
@@ -189,17 +201,17 @@ func writeGroups(cmd *cobra.Command, names []string, groups map[string]described
 	return err
 }
 
-// lastCells returns the cell AGE, or for JSON the age in milliseconds and the group's total. An unknown value is nil.
-func lastCells(lineAge any, total lag.Total, asJSON bool) []any {
+// lastCells returns the cell AGE, or for JSON the age in milliseconds, the group's total and the lost records. An unknown value is nil.
+func lastCells(l *groupLag, total lag.Total, asJSON bool) []any {
 	var text, millis, records any
-	if d, known := lineAge.(time.Duration); known {
+	if d, known := l.age.(time.Duration); known {
 		text, millis = units.FormatDuration(d), d.Milliseconds()
 	}
 	if !total.Partial {
 		records = total.Records
 	}
 	if asJSON {
-		return []any{millis, records}
+		return []any{millis, records, l.lost}
 	}
 	return []any{text}
 }
@@ -213,6 +225,21 @@ func totalText(total lag.Total, members int) string {
 		text += ", oldest unread record " + units.FormatDuration(total.Age) + " old"
 	}
 	return fmt.Sprintf("%s, %d member(s)", text, members)
+}
+
+// lostText says how many records a group has lost, and in which partitions.
+func lostText(lines []groupLag, lost int64) string {
+	var places []string
+	for _, l := range lines {
+		if l.lost > 0 {
+			places = append(places, fmt.Sprintf("%s:%d starts at %d", l.topic, l.partition, l.start))
+		}
+	}
+	what := fmt.Sprintf("%d records were deleted before the group read them", lost)
+	if lost == 1 {
+		what = "1 record or transaction marker was deleted before the group read it"
+	}
+	return fmt.Sprintf("%s (%s)", what, someOf(slices.Compact(places)))
 }
 
 func newGroupDelete(o *clientOptions) *cobra.Command {

@@ -23,6 +23,7 @@ type groupLag struct {
 	member, client, host any
 	epoch                any   // of the member
 	start                int64 // the log start offset
+	lost                 int64 // the part of lag that is deleted
 }
 
 // describedGroup is a group of any type.
@@ -47,6 +48,7 @@ func (g *describedGroup) total() (sum lag.Total) {
 			age = lag.Unknown
 		}
 		sum.Add(orUnknown(l.lag), age)
+		sum.Lost += l.lost
 	}
 	return sum
 }
@@ -259,7 +261,8 @@ func (g *assignedGroup) lines(partitions kadm.TopicsSet, commits kadm.OffsetResp
 			}
 			line := groupLag{topic: t.Topic, partition: p, committed: ifKnown(committed), start: start, end: ifKnown(end)}
 			if c.Err == nil {
-				line.lag = ifKnown(lag.Records(committed, start, end))
+				records := lag.Records(committed, start, end)
+				line.lag, line.lost = ifKnown(records), lag.Lost(records, start, end)
 			}
 			if m := readers[topicPartition{t.Topic, p}]; m != nil {
 				line.of(m)

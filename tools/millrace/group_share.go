@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"millrace/broker/lag"
 )
 
 // shareGroups describes those of some groups that are share groups. A cluster that does not know them has none.
@@ -27,13 +29,16 @@ func shareLag(ctx context.Context, admin *kadm.Client, d *kadm.DescribedShareGro
 	g = describedGroup{state: d.GroupState, kind: "share"}
 	partitions := d.AssignedPartitions()
 	offsets.Each(func(o kadm.ShareOffset) { partitions.Add(o.Topic, o.Partition) })
+	// Without these offsets, deleted records count as unread.
+	starts, _ := listedOffsets(ctx, admin.ListStartOffsets, partitions.Topics())
+	ends, _ := listedOffsets(ctx, admin.ListEndOffsets, partitions.Topics())
 	for _, t := range partitions.Sorted() {
 		for _, p := range t.Partitions {
-			line := groupLag{topic: t.Topic, partition: p}
+			line := groupLag{topic: t.Topic, partition: p, start: offsetIn(starts, t.Topic, p)}
 			if o, ok := offsets.Lookup(t.Topic, p); ok && o.Err == nil && o.StartOffset >= 0 {
 				line.committed = o.StartOffset
 				if o.Lag >= 0 {
-					line.lag = o.Lag
+					line.lag, line.lost = o.Lag, lag.Lost(o.Lag, line.start, offsetIn(ends, t.Topic, p))
 				}
 			}
 			readers := 0

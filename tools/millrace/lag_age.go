@@ -65,8 +65,8 @@ func addAges(ctx context.Context, client *kgo.Client, groups map[string]describe
 			defer func() { <-slots }()
 			topic := details[u.topic]
 			oldest := lag.Oldest(u.from, u.end, func(offset int64) ([]byte, error) { return fetchBatches(ctx, client, &topic, u.partition, offset) })
-			if age := lag.Age(oldest, now); age != lag.Unknown {
-				for _, l := range same {
+			for _, l := range same {
+				if age := lag.AgeBehind(l.lost, oldest, now); age != lag.Unknown {
 					l.age = age
 				}
 			}
@@ -78,7 +78,7 @@ func addAges(ctx context.Context, client *kgo.Client, groups map[string]describe
 func (l *groupLag) unread() unread {
 	from, end := lag.Position(orUnknown(l.committed), l.start), orUnknown(l.end)
 	if end == lag.Unknown { // a share group's lag comes from its coordinator
-		end = from + orUnknown(l.lag)
+		end = from + orUnknown(l.lag) - l.lost
 	}
 	return unread{topicPartition{l.topic.(string), l.partition.(int32)}, from, end}
 }

@@ -186,9 +186,17 @@ groups:
         annotations:
           summary: "compaction on {{ $labels.instance }} waits for disk space or falls behind"
           action: "millrace cluster status says which. Free disk space, or raise log.cleaner.threads."
-      # A lag may consist of deleted records or a transaction marker. Only records that can be read have an age.
+      # A single offset may have been a transaction marker. The wait spares an application that deletes what it has just committed.
+      - alert: MillraceGroupLostRecords
+        expr: sum by (job, group, topic) (millrace_group_lost_records > 1)
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value }} records of {{ $labels.topic }} were deleted before group {{ $labels.group }} read them"
+          action: "Check the topic's retention with millrace config describe; the broker log names the cause. millrace group reset-offsets --to start accepts the loss."
+      # A lag may consist of a transaction marker, which has no age. Deleted records have none either, but they count.
       - alert: MillraceGroupStuck
-        expr: count by (job, group, topic) (millrace_group_lag > 0 and changes(millrace_group_committed_offset[15m]) == 0 unless on (job, group, topic) millrace_group_lag_seconds < 60)
+        expr: count by (job, group, topic) (millrace_group_lag > 0 and changes(millrace_group_committed_offset[15m]) == 0 unless on (job, group, topic) (millrace_group_lag_seconds < 60 unless on (job, group, topic) millrace_group_lost_records > 1))
         for: 15m
         labels: {severity: ticket}
         annotations:

@@ -52,12 +52,16 @@ func printed(t *testing.T) map[string]string {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {
+	if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	var offsets kadm.Offsets
 	offsets.AddOffset("orders", 0, 0, -1)
 	if err := kadm.NewClient(client).CommitAllOffsets(t.Context(), "billing", offsets); err != nil {
+		t.Fatal(err)
+	}
+	offsets.AddOffset("orders", 0, 1, -1) // the group loses a record
+	if _, err := kadm.NewClient(client).DeleteRecords(t.Context(), offsets); err != nil {
 		t.Fatal(err)
 	}
 	metrics := map[string]string{}
@@ -185,8 +189,8 @@ func TestFlushAlertLooksAtTheWayInUse(t *testing.T) {
 func TestStuckGroupAlertLooksAtTheAgeOfTheLag(t *testing.T) {
 	alerts, _ := expressions(t)
 	i := slices.IndexFunc(alerts, func(expr string) bool { return strings.Contains(expr, "millrace_group_committed_offset") })
-	if i < 0 || !strings.Contains(alerts[i], "unless on (job, group, topic) millrace_group_lag_seconds <") {
-		t.Errorf("no alert for stuck groups spares those with nothing to read")
+	if i < 0 || !strings.Contains(alerts[i], "unless on (job, group, topic) (millrace_group_lag_seconds < 60 unless on (job, group, topic) millrace_group_lost_records") {
+		t.Errorf("no alert for stuck groups spares those with nothing to read, and only if they have lost no records")
 	}
 }
 

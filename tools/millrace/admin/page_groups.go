@@ -34,9 +34,10 @@ type lagData struct {
 	Lag     int64 `json:"lag"`
 	Partial bool  `json:"partial,omitempty"`
 	Age     int64 `json:"lag_ms"`
+	Lost    int64 `json:"lost,omitempty"`
 }
 
-func lagOf(t lag.Total) lagData { return lagData{t.Records, t.Partial, millis(t.Age)} }
+func lagOf(t lag.Total) lagData { return lagData{t.Records, t.Partial, millis(t.Age), t.Lost} }
 
 func millis(age time.Duration) int64 {
 	if age < 0 {
@@ -121,7 +122,7 @@ var readPartitionTable = table[readPartition, readPartitionRow]{
 		"age":       by(func(p *readPartition) time.Duration { return p.Age }),
 	},
 	row: func(p *readPartition) readPartitionRow {
-		row := readPartitionRow{p.Topic, p.Partition, p.Committed, p.Start, p.End, p.readers, "", lagData{Lag: p.Records, Age: millis(p.Age)}}
+		row := readPartitionRow{p.Topic, p.Partition, p.Committed, p.Start, p.End, p.readers, "", lagData{Lag: p.Records, Age: millis(p.Age), Lost: p.Lost()}}
 		if p.readers == 1 {
 			row.Member = display(p.reader.ID)
 		}
@@ -248,6 +249,7 @@ func matchReaders(g *overview.Group) (members []member, partitions []readPartiti
 					p.reader, p.readers = m, p.readers+1
 					m.partitions++
 					m.lag.Add(p.Records, p.Age)
+					m.lag.Lost += p.Lost()
 				}
 			}
 		}

@@ -14,6 +14,7 @@ function groupState(g) {
 
 const lagText = (x) => atLeast(x.partial, x.lag, whole);
 const ageText = (x) => atLeast(x.partial, x.lag_ms, duration);
+const lostBadge = (x) => x.lost > 0 && [h("span.badge.bad", {title: "These records were deleted before the group read them"}, `${whole(x.lost)} deleted`), " "];
 const topicLink = (name) => h("a.plain", {href: topicURL(name)}, name);
 
 export const groupColumns = {
@@ -25,7 +26,7 @@ export const groupColumns = {
     cell: (g) => g.topic_count ? [g.topics.map((name, i) => [i > 0 && ", ", topicLink(name)]), g.topic_count > g.topics.length && h("span.tag", `+${g.topic_count - g.topics.length}`)] : unknown,
   },
   members: {title: "Members", sort: "-members", kind: "number.minor", cell: (g) => whole(g.members)},
-  lag: {title: "Lag", sort: "-lag", kind: "number", hint: "Records that are not read yet", cell: lagText},
+  lag: {title: "Lag", sort: "-lag", kind: "number", hint: "Records that are not read yet", cell: (x) => [lostBadge(x), lagText(x)]},
   age: {title: "Lag in time", sort: "-age", kind: "number", hint: "Age of the oldest record that is not read yet", cell: ageText},
 };
 
@@ -41,7 +42,7 @@ export const groups = {
 
 function committed(p) {
   if (p.committed < 0) return h("span.quiet", {title: "Without a committed offset, the lag counts from the start of the log"}, "none");
-  return [p.committed < p.start && h("span.badge.warn", {title: "These records were deleted before the group read them"}, `${whole(p.start - p.committed)} deleted`), " ", toUnread(p, whole(p.committed))];
+  return toUnread(p, whole(p.committed));
 }
 
 // toUnread links a text to the oldest record that a group has not read in a partition, if there is one.
@@ -53,7 +54,7 @@ const partitionColumns = [
   {title: "Partition", sort: "partition", kind: "number", cell: (p) => h("span", p.partition)},
   {title: "Committed", kind: "number.minor", cell: committed},
   {title: "End offset", kind: "number.minor", hint: "High watermark", cell: (p) => whole(p.end)},
-  {...groupColumns.lag, cell: (p) => toUnread(p, lagText(p))},
+  {...groupColumns.lag, cell: (p) => [lostBadge(p), toUnread(p, lagText(p))]},
   groupColumns.age,
   {title: "Member", kind: "minor.apart", cell: (p) => p.readers > 1 ? plural(p.readers, "member") : p.readers ? h("bdi", {title: p.member}, p.member) : unknown},
 ];
@@ -85,6 +86,8 @@ function deadLetters(d, data) {
 
 function groupDetails({group: g, members, partitions, dead_letters}, data) {
   return [
+    h("div", g.lost > 0 && h("div.alert.bad", h("p", h("b", `${plural(g.lost, "record")} ${g.lost === 1 ? "was" : "were"} deleted before the group read ${g.lost === 1 ? "it" : "them"}`),
+      ". Its consumers continue as their ", h("code", "auto.offset.reset"), " says. The broker log names the cause."))),
     facts(["Lag", lagText(g)], ["Lag in time", ageText(g)], ["Members", whole(g.members), !g.members && g.lag > 0 ? "warn" : ""],
       ["Topics", whole(g.topic_count)], ["Type", g.type], ["Coordinator", `node ${g.coordinator}`]),
     section("members", "Members", null, table(memberColumns, members, {
