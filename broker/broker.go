@@ -17,6 +17,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/coordinatorapi"
 	"millrace/broker/internal/check"
+	"millrace/broker/internal/deletionlog"
 	"millrace/broker/internal/fetch"
 	"millrace/broker/internal/heal"
 	"millrace/broker/internal/produce"
@@ -74,6 +75,8 @@ type Broker struct {
 	groupCopier  *groups.Copier
 	tier         *tier.Runner
 	healer       *heal.Healer
+	expired      *deletionlog.Log // what retention deletes
+	trimmed      *deletionlog.Log // what clients delete
 
 	certificates *certwatch.Watcher
 	listeners    *listener.Set
@@ -129,6 +132,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 		stagers:      request.NewWorkers(run, 64),
 		certificates: certwatch.New(o.Logger, o.Cluster), applied: view.NewApplied(), acls: request.NewAuthorizer(o.Logger, o.Now),
 		failed: make(chan error, 1), cancel: cancel, healer: new(heal.Healer),
+		expired: deletionlog.New(o.Logger, "retention deleted records"), trimmed: deletionlog.New(o.Logger, "a client deleted records"),
 	}
 	b.quotas = newQuotas(b.conf)
 	b.listeners = listener.New(b.listenerOptions())
@@ -401,6 +405,8 @@ func (b *Broker) shutdown(ctx context.Context) error {
 		}
 		errs = append(errs, err)
 	}
+	b.expired.Flush()
+	b.trimmed.Flush()
 	b.stagers.Wait() // the closed engine has ended their waits
 	if b.net != nil {
 		errs = append(errs, b.net.Shutdown(ctx))

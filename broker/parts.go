@@ -58,7 +58,7 @@ func (b *Broker) openHandlers(img *raft.Image) {
 	b.tickers.Go(func() { b.logins.Tokens.Run(b.workers.Context()) })
 	b.partitionAPI = partitionapi.New(partitionapi.Options{
 		Config: b.conf, Logger: b.log, View: b.view, Meta: b.meta, Partitions: b.partitions, Authorizer: b.acls, Workers: b.workers,
-		Trim: b.tier.Trim,
+		Trim: b.tier.Trim, OnDeleted: b.trimmed.Add,
 	})
 	reserve := producerid.Apart(b.tier.MayBeRestored, producerid.InMetadata(b.view, img, b.nodeID, b.brokerEpoch))
 	if b.opts.Hooks.ReserveIDs != nil {

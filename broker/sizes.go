@@ -75,7 +75,7 @@ func (b *Broker) engineOptions(s config.Sizes) (engine.Options, error) {
 		OpenFilesMax: segmentFilesMax(openFilesMax()), Cleaner: b.conf.Cleaner, RetentionInterval: b.conf.RetentionCheckInterval(),
 		Keep: b.conf.Keep(), ReadMemory: b.conf.NewReadMemory(), ProducerMemory: b.producerMemory.ProducerMemory,
 		NodeID: b.nodeID, Now: b.now, OnFailed: b.fail, OnCommit: func(s *engine.Shard) { b.member.Flush(s) },
-		Suspect: b.healer.Suspect, Heals: b.opts.Cluster != nil || b.opts.TierStore != nil,
+		OnRetention: b.expired.Add, Suspect: b.healer.Suspect, Heals: b.opts.Cluster != nil || b.opts.TierStore != nil,
 		Warn: func(format string, args ...any) { b.log.Warn(fmt.Sprintf(format, args...)) },
 	}
 	if b.opts.Shards > 0 {

@@ -10,7 +10,7 @@ import (
 func (b *Broker) openTier(img *raft.Image, o *replica.Options) error {
 	b.tier = tier.NewRunner(tier.RunnerOptions{
 		NodeID: b.nodeID, Store: b.opts.TierStore, Meta: b.meta, Config: b.conf, Logger: b.log, Now: b.now,
-		DataDir: b.opts.DataDir, Home: b.dirs.Home(), Timing: b.opts.Hooks.TierTiming,
+		DataDir: b.opts.DataDir, Home: b.dirs.Home(), Timing: b.opts.Hooks.TierTiming, OnRetention: b.expired.Add,
 	})
 	b.tier.ReplicaOptions(o)
 	b.tier.Follow(img)

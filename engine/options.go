@@ -70,6 +70,8 @@ type Options struct {
 	OnFailed func(error)  // the directory failed; called once, from any goroutine
 	OnCommit func(*Shard) // after all Progress calls of one completed commit, on the shard's driver thread
 	Warn     func(format string, args ...any)
+	// OnRetention is told of the records that retention has deleted, except in tiered logs. It must not block, and may be nil.
+	OnRetention func(Deletion)
 
 	// For tests of this package.
 	onWindow    func(window.ID)

@@ -2,8 +2,10 @@ package engine
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"millrace/engine/batch"
@@ -125,11 +127,42 @@ func (l *Log) applyRetention(now int64, trusted, byAge bool) error {
 	if err := l.sealExpired(now, cfg); err != nil && !disk.NoSpace(err) { // deleting older segments makes room
 		return err
 	}
-	start := l.retainedFrom(now, cfg, 0, math.MaxInt64)
-	if start <= l.logStart.Load() {
+	from, start := l.logStart.Load(), l.retainedFrom(now, cfg, 0, math.MaxInt64)
+	if start <= from {
 		return nil
 	}
-	return l.SetLogStart(start)
+	cause := *cfg // keeps the limits that delete something
+	bySize := l.retainedFrom(now, cfg.withLimits(cfg.RetentionBytes, -1, true), 0, math.MaxInt64)
+	if bySize <= from {
+		cause.RetentionBytes = -1
+	} else if bySize >= start {
+		cause.RetentionMillis = -1
+	}
+	err := l.SetLogStart(start)
+	if err == nil && l.e.o.OnRetention != nil {
+		l.e.o.OnRetention(Deletion{Topic: l.topic, Partition: l.partition, From: from, To: start, Cause: cause.Retention()})
+	}
+	return err
+}
+
+// Deletion says that the records of a partition with the offsets [From, To) have been deleted, and why.
+type Deletion struct {
+	Topic     string
+	Partition int32
+	From, To  int64
+	Cause     string
+}
+
+// Retention names the limits of the total retention as topic settings, for messages.
+func (c *LogConfig) Retention() string {
+	var limits []string
+	if c.RetentionMillis >= 0 {
+		limits = append(limits, fmt.Sprint("retention.ms=", c.RetentionMillis))
+	}
+	if c.RetentionBytes >= 0 {
+		limits = append(limits, fmt.Sprint("retention.bytes=", c.RetentionBytes))
+	}
+	return strings.Join(limits, " or ")
 }
 
 // withLimits returns a copy with another retention. Without byAge no record is too old, unless none is kept.

@@ -371,3 +371,21 @@ func TestSilentProducersAreNotShown(t *testing.T) {
 		now = now.Add(3 * time.Second)
 	}
 }
+
+func TestRetentionReportsWhatItDeletesAndWhy(t *testing.T) {
+	s := newCompactionSim(t, 1)
+	var got []Deletion
+	s.e.o.OnRetention = func(d Deletion) { got = append(got, d) }
+	for _, limits := range [][2]int64{{1 << 30, 1000}, {0, 3_600_000}, {1 << 30, 3_600_000}} {
+		s.l.SetConfig(LogConfig{SegmentBytes: 1 << 20, Delete: true, RetentionBytes: limits[0], RetentionMillis: limits[1]})
+		s.put(one(s.clock.UnixMilli(), "a", "1"), txnNone)
+		s.flush()
+		s.l.SetHighWatermarkHint(s.l.AckEnd())
+		s.clock = s.clock.Add(time.Minute)
+		s.e.ApplyRetention()
+	}
+	topic, partition := s.l.Topic(), s.l.Partition()
+	if want := []Deletion{{topic, partition, 0, 1, "retention.ms=1000"}, {topic, partition, 1, 2, "retention.bytes=0"}}; !slices.Equal(got, want) {
+		t.Errorf("%+v", got)
+	}
+}

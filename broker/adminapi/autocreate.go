@@ -32,7 +32,7 @@ func (h *Handlers) createTopicAuto(ctx context.Context, rc *request.Context, nam
 	rf := h.member.ReplicationFactor(h.conf.DefaultReplicationFactor(knownBrokers(img)))
 	item := audit.NewItem(audit.Resource(acl.Topic, name), nil)
 	change := h.trail.BeginHurried(rc.Actor(), autoCreateAction, item)
-	err := h.createTopicNow(ctx, img, raft.NewTopic{Name: name}, h.conf.NumPartitions(), rf)
+	err := h.createTopicNow(ctx, img, raft.NewTopic{Name: name}, h.conf.NumPartitions(), rf, "client", rc.ClientID, "host", rc.ClientHost)
 	change.End(item.WithCode(request.AdminCode(err)))
 	return ignoreExisting(err)
 }
@@ -93,8 +93,9 @@ func (h *Handlers) createInternalTopic(ctx context.Context, name string, configs
 	return ignoreExisting(h.createTopicNow(ctx, img, raft.NewTopic{Name: name, Internal: true, Configs: configs}, partitions, rf))
 }
 
-// createTopicNow creates a topic and waits until this broker has applied the change.
-func (h *Handlers) createTopicNow(ctx context.Context, img *raft.Image, t raft.NewTopic, partitions int32, rf int) (err error) {
+// createTopicNow creates a topic and waits until this broker has applied the change. by has the attributes of the log line that
+// name the client.
+func (h *Handlers) createTopicNow(ctx context.Context, img *raft.Image, t raft.NewTopic, partitions int32, rf int, by ...any) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, FirstUseTimeout)
 	defer cancel()
 	t.ID = raft.NewUUID()
@@ -104,7 +105,7 @@ func (h *Handlers) createTopicNow(ctx context.Context, img *raft.Image, t raft.N
 	}
 	err = h.view.Propose(ctx, raft.CreateTopics{Topics: []raft.NewTopic{t}})
 	if err == nil {
-		h.log.Info("topic auto-created", "topic", t.Name, "partitions", partitions, "replicas", rf)
+		h.log.Info("topic auto-created", append([]any{"topic", t.Name, "partitions", partitions, "replicas", rf}, by...)...)
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package partitionapi
 
 import (
 	"context"
+	"fmt"
 
 	"millrace/broker/acl"
 	"millrace/broker/errcode"
@@ -9,6 +10,7 @@ import (
 	"millrace/broker/request"
 	"millrace/broker/topicname"
 	"millrace/broker/view"
+	"millrace/engine"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -43,7 +45,7 @@ func (h *Handlers) DeleteRecords(ctx context.Context, rc *request.Context, req *
 			}
 			var d deleted
 			answer.ErrorCode = h.view.UntilCaughtUp(ctx, &lag, q.Topic, answer.Partition, func() int16 {
-				p, offset, err := h.deleteRecordsOf(ctx, h.view.Image(), q.Topic, q.Partitions[j])
+				p, offset, err := h.deleteRecordsOf(ctx, rc, h.view.Image(), q.Topic, q.Partitions[j])
 				d = deleted{p, offset, answer}
 				return request.AdminCode(err)
 			})
@@ -67,7 +69,7 @@ func (h *Handlers) DeleteRecords(ctx context.Context, rc *request.Context, req *
 
 // deleteRecordsOf deletes the records in this broker's replica of one partition. It returns the offset that the log start
 // offset must reach on all replicas.
-func (h *Handlers) deleteRecordsOf(ctx context.Context, img *raft.Image, topic string, q kmsg.DeleteRecordsRequestTopicPartition) (*replica.Partition, int64, error) {
+func (h *Handlers) deleteRecordsOf(ctx context.Context, rc *request.Context, img *raft.Image, topic string, q kmsg.DeleteRecordsRequestTopicPartition) (*replica.Partition, int64, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, 0, err
 	}
@@ -91,13 +93,19 @@ func (h *Handlers) deleteRecordsOf(ctx context.Context, img *raft.Image, topic s
 	if offset < 0 || offset > hw {
 		return nil, 0, request.Errorf(errcode.OffsetOutOfRange, "offset %d is not between 0 and the high watermark %d", offset, hw)
 	}
+	from := p.Log().LogStartOffset()
 	if p.Stored().Run != 0 && h.trim != nil {
 		var err error // the metadata first, or the next leader could look for deleted objects
 		if h.workers.Waiting(ctx, func() { err = h.trim(ctx, p, offset) }); err != nil {
 			return nil, 0, err
 		}
 	}
-	return p, offset, p.DeleteBefore(offset)
+	err := p.DeleteBefore(offset)
+	if err == nil && h.onDeleted != nil {
+		cause := fmt.Sprintf("DeleteRecords of client %.200s at %s", rc.ClientID, rc.ClientHost)
+		h.onDeleted(engine.Deletion{Topic: topic, Partition: q.Partition, From: from, To: offset, Cause: cause})
+	}
+	return p, offset, err
 }
 
 // ledPartition returns a partition that this broker leads, or an error code.

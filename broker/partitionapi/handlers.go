@@ -8,6 +8,7 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/request"
 	"millrace/broker/view"
+	"millrace/engine"
 	"millrace/raft"
 )
 
@@ -23,6 +24,8 @@ type Options struct {
 	// Trim commits a new log start of a tiered partition in the metadata, and returns once it is applied. It is nil without
 	// an object store.
 	Trim func(ctx context.Context, p *replica.Partition, offset int64) error
+	// OnDeleted is told of the records that DeleteRecords has deleted. It may be nil, and must not block.
+	OnDeleted func(engine.Deletion)
 }
 
 // Handlers has a method for each API. Any goroutine may call them.
@@ -35,12 +38,13 @@ type Handlers struct {
 	acls       *request.Authorizer
 	workers    *request.Workers
 	trim       func(context.Context, *replica.Partition, int64) error
+	onDeleted  func(engine.Deletion)
 }
 
 // New returns the handlers of a broker.
 func New(o Options) *Handlers {
 	return &Handlers{
 		conf: o.Config, log: o.Logger, view: o.View, meta: o.Meta, partitions: o.Partitions,
-		acls: o.Authorizer, workers: o.Workers, trim: o.Trim,
+		acls: o.Authorizer, workers: o.Workers, trim: o.Trim, onDeleted: o.OnDeleted,
 	}
 }

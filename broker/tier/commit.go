@@ -24,6 +24,7 @@ type commits struct {
 // edits are the changes that a leader wants of its pointer, apart from new objects.
 type edits struct {
 	wantedStart int64
+	trimmedTo   int64 // the highest start that DeleteRecords has asked for
 	revision    *revision
 	trims       []trim
 	due         bool // the leader is in commits.due
@@ -50,7 +51,7 @@ func (m *Manager) Trim(k raft.TierPartition, offset int64, then func(error)) {
 	case l == nil:
 		then(replica.ErrNotLeader)
 	default:
-		l.trims = append(l.trims, trim{offset, then})
+		l.trims, l.trimmedTo = append(l.trims, trim{offset, then}), max(l.trimmedTo, offset)
 		l.answerTrims(nil)
 		if m.moveStart(l, offset); len(l.trims) > 0 {
 			m.commits.urgent = true

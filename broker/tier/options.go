@@ -8,6 +8,7 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/tier/object"
 	"millrace/broker/tier/store"
+	"millrace/engine"
 	"millrace/raft"
 )
 
@@ -65,6 +66,8 @@ type Options struct {
 	// Retention returns the settings that decide how long a topic with some settings of its own keeps its records,
 	// inherited ones included.
 	Retention func(configs map[string]string) map[string]string
+	// OnRetention is told of the records that the total retention has deleted. It may be nil, and must not block.
+	OnRetention func(engine.Deletion)
 	// Forget is called for a partition whose pointer may now lead to other objects than before.
 	Forget func(object.Partition)
 	// OnDamage is called if a task has found a partition's newest object damaged or missing. It may be nil, and must not block.

@@ -8,6 +8,7 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/tier/object"
 	"millrace/broker/tier/store"
+	"millrace/engine"
 	"millrace/raft"
 )
 
@@ -149,5 +150,12 @@ func (m *Manager) raiseLogStart(l *leader) task {
 	if p == nil {
 		return task{}
 	}
-	return task{work: func(context.Context) error { return local(p.DeleteBefore(start)) }}
+	from, cfg := max(p.Log().LogStartOffset(), l.trimmedTo), p.Log().Config()
+	return task{work: func(context.Context) error {
+		err := p.DeleteBefore(start)
+		if err == nil && from < start && m.o.OnRetention != nil {
+			m.o.OnRetention(engine.Deletion{Topic: p.Topic, Partition: p.Index, From: from, To: start, Cause: cfg.Retention()})
+		}
+		return local(err)
+	}}
 }

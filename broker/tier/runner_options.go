@@ -26,6 +26,8 @@ type RunnerOptions struct {
 	DataDir string
 	Home    *engine.Engine // of DataDir
 	Timing  Timing         // the zero value means DefaultTiming
+	// OnRetention is Options.OnRetention.
+	OnRetention func(engine.Deletion)
 }
 
 // store returns the store, as a nil interface if there is none.
@@ -52,7 +54,7 @@ func (o *RunnerOptions) retention(configs map[string]string) map[string]string {
 func (r *Runner) managerOptions(partitions *replica.Set) Options {
 	o := &r.o
 	return Options{
-		NodeID: o.NodeID, Store: o.store(), Partitions: partitions, Logger: o.Logger, Timing: o.timing(),
+		NodeID: o.NodeID, Store: o.store(), Partitions: partitions, Logger: o.Logger, Timing: o.timing(), OnRetention: o.OnRetention,
 		TrustsClock: o.Home.TrustsClock, Retention: o.retention, OnDamage: r.found, Forget: func(p object.Partition) { r.reads.reader.Forget(p) },
 		Settings: func() Settings {
 			t := o.Config.Tier()

@@ -3,6 +3,7 @@ package tier_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -37,7 +38,8 @@ func awaitLogStart(t *testing.T, b *testcluster.Broker, topic string, start int6
 
 func TestTieredRetentionBySizeAndByTime(t *testing.T) {
 	s := newDirectoryStore(t)
-	b, _ := testcluster.StartBroker(t, t.TempDir(), s.use(t))
+	var log testcluster.LogLines
+	b, stop := testcluster.StartBroker(t, t.TempDir(), s.use(t), log.Collect)
 	c, now := testcluster.Client(t, b, kgo.ProducerBatchCompression(kgo.NoCompression())), time.Now().UnixMilli()
 	for topic, limit := range map[string]map[string]string{"size": {"retention.bytes": "2000"}, "time": {"retention.ms": "3600000"}} {
 		testcluster.CreateTopic(t, c, topic, 1, tieredSettings()...)
@@ -50,6 +52,17 @@ func TestTieredRetentionBySizeAndByTime(t *testing.T) {
 		testcluster.WantCode(t, topic, testcluster.Dial(t, b).Fetch(testcluster.FetchRequest(11, topic, 0), time.Minute).Topics[0].Partitions[0].ErrorCode, kerr.OffsetOutOfRange)
 		if first := testcluster.ConsumeN(t, testcluster.Client(t, b, kgo.ConsumeTopics(topic)), 2)[0]; first.Offset != 2 {
 			t.Errorf("%s begins with offset %d", topic, first.Offset)
+		}
+	}
+	trim(t, c, "time", 3)
+	stop()
+	for _, want := range []string{
+		`"retention deleted records" topic=size records=2 offsets=0:0-1`,
+		`"retention deleted records" topic=time records=2 offsets=0:0-1 cause="retention.ms=3600000"`,
+		`"a client deleted records" topic=time records=1 offsets=0:2-2 cause="DeleteRecords of client kgo at `,
+	} {
+		if !strings.Contains(log.String(), want) {
+			t.Errorf("no %s in\n%s", want, log.String())
 		}
 	}
 }

@@ -88,12 +88,14 @@ var layers = map[string][]string{
 	"broker/pattern":           {},
 	"broker/printable":         {},
 	"broker/internal/promtext": {},
-	"broker/certs":             {},
-	"broker/clientconfig":      {"broker/auth", "broker/certs", "broker/config"},
-	"broker/mirror/source":     {"broker/clientconfig"},
-	"broker/mirror/legacy":     {"engine/batch"},
-	"broker/config":            {"broker/auth", "broker/textfile", "engine"}, // it checks what auth parses, and fills engine.LogConfig
-	"broker/wire":              {"engine/batch"},
+
+	"broker/internal/deletionlog": {"broker/logging", "engine"},
+	"broker/certs":                {},
+	"broker/clientconfig":         {"broker/auth", "broker/certs", "broker/config"},
+	"broker/mirror/source":        {"broker/clientconfig"},
+	"broker/mirror/legacy":        {"engine/batch"},
+	"broker/config":               {"broker/auth", "broker/textfile", "engine"}, // it checks what auth parses, and fills engine.LogConfig
+	"broker/wire":                 {"engine/batch"},
 	// Who has which record of a share group.
 	"broker/share": {},
 	// The leaders of partitions, as share groups need them.
