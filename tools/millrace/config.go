@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -64,6 +65,7 @@ func brokerResource(id int32) resource {
 // describe returns the named settings of r, or without names all of them.
 func (r resource) describe(ctx context.Context, client kmsg.Requestor, names ...string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	request := kmsg.NewPtrDescribeConfigsRequest()
+	request.IncludeSynonyms = true
 	request.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: r.kind, ResourceName: r.name, ConfigNames: names}}
 	answer, err := request.RequestWith(ctx, client)
 	if err != nil {
@@ -138,10 +140,13 @@ func newConfigDescribe(o *clientOptions) *cobra.Command {
 	return cmd
 }
 
+const dryChangeUsage = "validate the change and show what it would delete; change nothing"
+
 func newConfigSet(o *clientOptions) *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
 		Use: "set RESOURCE KEY=VALUE...", Short: "Change settings", Args: atLeast(2),
+		Long:    "Change settings. The command prints their old values, and the records that the new ones will delete, on standard error.",
 		Example: "  millrace config set topic:orders retention.ms=7d retention.bytes=1GB\n  millrace config set group:queue share.auto.offset.reset=earliest\n  millrace config set broker log.retention.hours=24",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var changes []change
@@ -155,7 +160,7 @@ func newConfigSet(o *clientOptions) *cobra.Command {
 			return alter(cmd, o, args[0], dry, changes)
 		},
 	}
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "only validate the request; change nothing")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, dryChangeUsage)
 	return cmd
 }
 
@@ -171,7 +176,7 @@ func newConfigUnset(o *clientOptions) *cobra.Command {
 			return alter(cmd, o, args[0], dry, changes)
 		},
 	}
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "only validate the request; change nothing")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, dryChangeUsage)
 	return cmd
 }
 
@@ -181,9 +186,19 @@ func alter(cmd *cobra.Command, o *clientOptions, name string, dry bool, changes 
 		return err
 	}
 	return o.client(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
-		if err := r.alter(ctx, client, dry, changes); err != nil {
+		if err := r.alter(ctx, client, true, changes); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
+		var description strings.Builder
+		describing, cancel := context.WithTimeout(ctx, time.Duration(o.timeout)/3) // the change itself must not run out of time
+		defer cancel()
+		describeChange(describing, client, &description, name, r, changes, dry)
+		if !dry {
+			if err := r.alter(ctx, client, false, changes); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+		}
+		fmt.Fprint(cmd.ErrOrStderr(), description.String())
 		if r.kind == kmsg.ConfigResourceTypeGroupConfig {
 			noteNewGroup(ctx, kadm.NewClient(client), cmd.ErrOrStderr(), r.name, "the settings apply once it exists")
 			noteDroppedLetters(ctx, client, cmd.ErrOrStderr(), changes)

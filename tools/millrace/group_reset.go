@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,54 +15,66 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/tools/millrace/internal/offsetfile"
 )
 
 func newGroupReset(o *clientOptions) *cobra.Command {
-	var to string
+	var to, file string
 	var topics []string
-	var execute bool
+	var execute, undo bool
 	cmd := &cobra.Command{
 		Use: "reset-offsets GROUP", Short: "Reset the committed offsets of a group that has no members", Args: exactly(1),
 		Long: `Reset the committed offsets of a group that has no members. Without --execute the command only prints the new offsets.
 
 --to takes start, end, an offset, +N or -N from the committed offset, a time ('2026-01-31 12:00 UTC', or @1769860800000 in
-milliseconds), or an age (15m, 7d). An offset that a partition does not have becomes its start or its end.`,
+milliseconds), or an age (15m, 7d). An offset that a partition does not have becomes its start or its end.
+
+--from-file takes the table that this command or group describe has printed, or the CSV of kafka-consumer-groups.sh --export. Of this
+command's table it uses the column TO. With --undo it uses FROM, and deletes the offsets that the group did not have before.`,
 		Example: `  millrace group reset-offsets billing --to 2h
-  millrace group reset-offsets billing --topic payments:1,3 --to +1 --execute`,
+  millrace group reset-offsets billing --topic payments:1,3 --to +1 --execute > reset.txt
+  millrace group reset-offsets billing --from-file reset.txt --undo --execute`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			group := args[0]
 			selected, err := parsePartitions(topics)
 			if err != nil {
 				return err
 			}
-			target, err := parseReset("--to", to, time.Now())
+			var target resetTarget
+			var rows []offsetfile.Row
+			switch fromFile := cmd.Flags().Changed("from-file"); {
+			case fromFile == cmd.Flags().Changed("to"):
+				err = usagef("reset-offsets takes either --to or --from-file")
+			case fromFile:
+				rows, err = readOffsetFile(cmd.Context(), file, cmd.InOrStdin(), group, selected, undo, cmd.ErrOrStderr())
+			case undo:
+				err = usagef("--undo needs --from-file, with the table that the reset has printed")
+			default:
+				target, err = parseReset("--to", to, time.Now())
+			}
 			if err != nil {
 				return err
 			}
-			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
-				plan, err := planReset(ctx, admin, group, selected, target, cmd.ErrOrStderr())
+			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) (err error) {
+				var plan resetPlan
+				if rows != nil {
+					plan, err = planFileReset(ctx, admin, group, rows, cmd.ErrOrStderr())
+				} else {
+					plan, err = planReset(ctx, admin, group, selected, target, cmd.ErrOrStderr())
+				}
 				if err != nil {
 					return err
 				}
-				if execute {
-					if err := plan.move(ctx, admin, group); err != nil {
-						return explainReset(group, err)
-					}
-				}
-				if err := plan.table.write(cmd.OutOrStdout(), false); err != nil {
-					return err
-				}
-				if !execute {
-					fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed: add --execute to commit these offsets")
-				}
-				return nil
+				return plan.finish(ctx, admin, cmd, group, execute)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "new offset: start, end, an offset, +N, -N, a time or an age")
 	cmd.Flags().StringSliceVar(&topics, "topic", nil, "topics, or some partitions as TOPIC:0,1 (default: all topics in which the group has committed)")
 	cmd.Flags().BoolVar(&execute, "execute", false, "commit the new offsets")
-	_ = cmd.MarkFlagRequired("to") // fails only if there is no such flag
+	cmd.Flags().StringVar(&file, "from-file", "", "take the new offsets from this `file`; - is standard input")
+	cmd.Flags().BoolVar(&undo, "undo", false, "with --from-file: go back to the offsets before the reset that printed the file")
 	return cmd
 }
 
@@ -96,9 +109,14 @@ func parsePartitions(words []string) (selected []selectedTopic, err error) {
 
 // resetPlan is what a reset would commit.
 type resetPlan struct {
-	share   bool // the group is a share group
-	offsets kadm.Offsets
-	table   *table
+	share     bool // the group is a share group
+	offsets   kadm.Offsets
+	forgotten kadm.TopicsSet // partitions whose offset is deleted
+	table     *table
+}
+
+func newResetPlan(share bool) resetPlan {
+	return resetPlan{share: share, offsets: kadm.Offsets{}, table: newTable("TOPIC", "PARTITION", "FROM", "TO")}
 }
 
 // planReset works out the new offsets. Each is kept between the partition's start and end.
@@ -123,7 +141,7 @@ func planReset(ctx context.Context, admin *kadm.Client, group string, selected [
 	if err != nil {
 		return resetPlan{}, err
 	}
-	plan := resetPlan{share: share, offsets: kadm.Offsets{}, table: newTable("TOPIC", "PARTITION", "FROM", "TO")}
+	plan := newResetPlan(share)
 	for _, t := range selected {
 		if t.partitions == nil {
 			t.partitions = slices.Sorted(maps.Keys(has.ends[t.name]))
@@ -134,13 +152,38 @@ func planReset(ctx context.Context, admin *kadm.Client, group string, selected [
 			}
 		}
 	}
-	if err := has.check(notices); err != nil {
-		return resetPlan{}, err
-	}
-	if len(committed) == 0 && !share {
+	return plan, plan.check(ctx, admin, &has, committed, group, notices)
+}
+
+// check is ranges.check for a complete plan. It also notes a group that does not exist.
+func (p *resetPlan) check(ctx context.Context, admin *kadm.Client, has *ranges, committed kadm.OffsetResponses, group string, notices io.Writer) error {
+	err := has.check(notices)
+	if err == nil && len(committed) == 0 && !p.share {
 		noteNewGroup(ctx, admin, notices, group, "the reset creates it")
 	}
-	return plan, nil
+	return err
+}
+
+// finish prints the plan. With execute it first carries it out.
+func (p *resetPlan) finish(ctx context.Context, admin *kadm.Client, cmd *cobra.Command, group string, execute bool) error {
+	if !execute {
+		defer fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed: add --execute to commit these offsets")
+		return p.table.write(cmd.OutOrStdout(), false)
+	}
+	if len(p.offsets) > 0 {
+		if err := p.move(ctx, admin, group); err != nil {
+			return explainReset(group, err)
+		}
+	}
+	if len(p.forgotten) > 0 {
+		results, err := requestOffsetDeletion(ctx, admin, group, p.forgotten, p.share)
+		if err = cmp.Or(err, results.Error()); err != nil && len(p.offsets) > 0 {
+			return fmt.Errorf("%s: the offsets are reset, except those that were to be deleted: %w", group, err)
+		} else if err != nil {
+			return explainReset(group, err)
+		}
+	}
+	return p.table.write(cmd.OutOrStdout(), false)
 }
 
 // add plans the reset of one partition.
@@ -164,7 +207,7 @@ func (p *resetPlan) add(has *ranges, committed kadm.OffsetResponses, topic strin
 
 // explainReset names the cause of the errors with which coordinators reject a commit from outside of an active group.
 func explainReset(group string, err error) error {
-	if code, ok := errors.AsType[*kerr.Error](err); ok && (code == kerr.UnknownMemberID || code == kerr.NonEmptyGroup) {
+	if code, ok := errors.AsType[*kerr.Error](err); ok && (code == kerr.UnknownMemberID || code == kerr.NonEmptyGroup || code == kerr.GroupSubscribedToTopic) {
 		return fmt.Errorf("%s has active members, so its offsets were not reset: stop its consumers first (%s)", group, code.Message)
 	}
 	return fmt.Errorf("%s: %w", group, err)

@@ -120,7 +120,7 @@ func (p *producer) prepare(cmd *cobra.Command, args []string) (records []string,
 	case slices.Contains(p.files[slices.Index(p.files, "-")+1:], "-"):
 		return nil, usagef("--file - is given more than once, but the input can be read only once")
 	case len(p.files) > 0:
-		if records, err = readRecordFiles(cmd.Context(), p.files, cmd.InOrStdin()); err != nil {
+		if records, err = readFiles(cmd.Context(), "--file", p.files, cmd.InOrStdin()); err != nil {
 			return nil, err
 		}
 	default:

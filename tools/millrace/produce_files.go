@@ -9,14 +9,14 @@ import (
 	"strings"
 )
 
-// readRecordFiles returns the whole content of each file. The name "-" stands for in.
-func readRecordFiles(ctx context.Context, names []string, in io.Reader) ([]string, error) {
+// readFiles returns the whole content of each file that a flag names. The name "-" stands for in.
+func readFiles(ctx context.Context, flag string, names []string, in io.Reader) ([]string, error) {
 	contents := make([]string, len(names))
 	done := make(chan error, 1)
 	go func() { // a read of a terminal or a pipe cannot be interrupted, so it is abandoned instead
 		var err error
 		for i := 0; i < len(names) && err == nil; i++ {
-			contents[i], err = readRecordFile(names[i], in)
+			contents[i], err = readWholeFile(flag, names[i], in)
 		}
 		done <- err
 	}()
@@ -28,18 +28,18 @@ func readRecordFiles(ctx context.Context, names []string, in io.Reader) ([]strin
 	}
 }
 
-func readRecordFile(name string, in io.Reader) (string, error) {
+func readWholeFile(flag, name string, in io.Reader) (string, error) {
 	if name != "-" {
 		f, err := os.Open(name)
 		if err != nil {
-			return "", usagef("--file: %w", err)
+			return "", usagef("%s: %w", flag, err)
 		}
 		defer func() { _ = f.Close() }() // it was only read
 		in = f
 	}
 	content, err := io.ReadAll(io.LimitReader(in, lineMax+1))
 	if err == nil && len(content) > lineMax {
-		err = fmt.Errorf("--file %s has more than %d MiB: nothing was sent", name, lineMax>>20)
+		err = fmt.Errorf("%s %s has more than %d MiB: nothing was sent", flag, name, lineMax>>20)
 	}
 	return string(content), err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func newTopicCommand() *cobra.Command {
@@ -140,7 +141,7 @@ var internalTopics = map[string]string{
 }
 
 func newTopicDelete(o *clientOptions) *cobra.Command {
-	var force bool
+	var force, dry bool
 	cmd := &cobra.Command{
 		Use: "delete TOPIC...", Aliases: []string{"rm"}, Short: "Delete topics and their data", Args: atLeast(1),
 		RunE: func(cmd *cobra.Command, topics []string) error {
@@ -152,8 +153,11 @@ func newTopicDelete(o *clientOptions) *cobra.Command {
 					return usagef("%s holds %s, which would be lost: nothing was deleted; --force deletes it anyway", topic, holds)
 				}
 			}
-			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
-				deleted, err := admin.DeleteTopics(ctx, topics...)
+			return o.client(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
+				if dry {
+					return previewDelete(ctx, client, cmd, topics)
+				}
+				deleted, err := kadm.NewClient(client).DeleteTopics(ctx, topics...)
 				if err != nil {
 					return err
 				}
@@ -168,5 +172,6 @@ func newTopicDelete(o *clientOptions) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "also delete internal topics, such as __consumer_offsets")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, dryDeletionUsage)
 	return cmd
 }

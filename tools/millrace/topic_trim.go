@@ -11,12 +11,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/millrace/units"
 )
 
 func newTopicTrim(o *clientOptions) *cobra.Command {
 	var before string
+	var dry bool
 	cmd := &cobra.Command{
 		Use: "trim TOPIC[:PARTITION]...", Short: "Delete the records before an offset or a time (DeleteRecords)", Args: atLeast(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -25,14 +27,17 @@ func newTopicTrim(o *clientOptions) *cobra.Command {
 				return err
 			}
 			target.noteZone(cmd.ErrOrStderr())
-			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
-				offsets := kadm.Offsets{}
+			return o.client(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
+				admin, plan := kadm.NewClient(client), trimPlan{starts: kadm.ListedOffsets{}, ends: kadm.ListedOffsets{}}
 				for _, arg := range args {
-					if err := planTrim(ctx, admin, target, arg, &offsets); err != nil {
+					if err := plan.add(ctx, admin, target, arg); err != nil {
 						return err
 					}
 				}
-				done, err := admin.DeleteRecords(ctx, offsets)
+				if dry {
+					return previewTrim(ctx, client, cmd, &plan, before)
+				}
+				done, err := admin.DeleteRecords(ctx, plan.offsets)
 				if err != nil {
 					return err
 				}
@@ -45,6 +50,7 @@ func newTopicTrim(o *clientOptions) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&before, "before", "", "delete the records before this offset, time ('2026-01-31 12:00 UTC', @MILLIS) or age (7d); end deletes all records")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, dryDeletionUsage)
 	_ = cmd.MarkFlagRequired("before") // fails only if there is no such flag
 	return cmd
 }
@@ -63,14 +69,21 @@ func parseTrim(before string, now time.Time) (resetTarget, error) {
 	return target, nil
 }
 
-// planTrim adds the new start offsets of TOPIC or TOPIC:PARTITION to offsets. An offset beyond the end stays as it is, so
+// trimPlan has the new start offsets of some partitions, and what these hold now.
+type trimPlan struct {
+	offsets      kadm.Offsets
+	starts, ends kadm.ListedOffsets
+}
+
+// add adds the new start offsets of TOPIC or TOPIC:PARTITION. An offset beyond the end stays as it is, so
 // that the broker refuses it.
-func planTrim(ctx context.Context, admin *kadm.Client, target resetTarget, arg string, offsets *kadm.Offsets) error {
+func (t *trimPlan) add(ctx context.Context, admin *kadm.Client, target resetTarget, arg string) error {
 	topic, partition, one := strings.Cut(arg, ":")
 	has, err := listRanges(ctx, admin, target, []string{topic})
 	if err != nil {
 		return err
 	}
+	t.starts[topic], t.ends[topic] = has.starts[topic], has.ends[topic]
 	found := false
 	for p, end := range has.ends[topic] {
 		if one && strconv.Itoa(int(p)) != partition {
@@ -83,7 +96,7 @@ func planTrim(ctx context.Context, admin *kadm.Client, target resetTarget, arg s
 		if target.offset != nil {
 			at = target.offset(has.starts[topic][p].Offset, end.Offset, 0)
 		}
-		offsets.AddOffset(topic, p, at, -1)
+		t.offsets.AddOffset(topic, p, at, -1)
 		found = true
 	}
 	if !found {

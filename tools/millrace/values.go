@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/tools/millrace/internal/retention"
 	"millrace/tools/millrace/units"
 )
 
@@ -61,16 +62,19 @@ func parseSetting(text string, notices io.Writer) (key, value string, err error)
 	return key, value, nil
 }
 
-// noteForgottenUnit prints a notice for a retention that is so small that its number is probably meant as days or gigabytes.
+// noteForgottenUnit prints a notice for a retention that is probably meant as days, seconds or gigabytes.
 func noteForgottenUnit(notices io.Writer, key, value string) {
 	n, err := strconv.Atoi(value)
-	if err != nil || n <= 0 || n >= 1000 {
+	if err != nil || n <= 0 {
 		return
 	}
-	switch strings.TrimPrefix(key, "log.") {
-	case "retention.ms":
+	switch name := strings.TrimPrefix(key, "log."); {
+	case name == "retention.ms" && n%3600 == 0 && n%60_000 != 0: // whole hours as seconds, and no whole minutes as milliseconds
+		notef(notices, "%s=%d is %s; for %s write %[2]ds", key, n, retention.Millis(int64(n)), retention.Millis(int64(n)*1000))
+	case n >= 1000:
+	case name == "retention.ms":
 		notef(notices, "%s=%d is %s, so records are deleted almost at once; for days write %[2]dd", key, n, numberOf(n, "millisecond"))
-	case "retention.bytes":
+	case name == "retention.bytes":
 		notef(notices, "%s=%d is %s, so almost all records are deleted; for gigabytes write %[2]dGB", key, n, numberOf(n, "byte"))
 	}
 }

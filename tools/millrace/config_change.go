@@ -1,0 +1,174 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/config"
+	"millrace/tools/millrace/internal/retention"
+	"millrace/tools/millrace/units"
+)
+
+// effectsShown is the number of effects of a change that get lines of their own.
+const effectsShown = 10
+
+// describedSetting is a setting in a response to DescribeConfigs.
+type describedSetting = kmsg.DescribeConfigsResponseResourceConfig
+
+// level returns the source that the resource's own settings have.
+func (r resource) level() kmsg.ConfigSource {
+	switch {
+	case r.kind == kmsg.ConfigResourceTypeTopic:
+		return kmsg.ConfigSourceDynamicTopicConfig
+	case r.kind == kmsg.ConfigResourceTypeGroupConfig:
+		return kmsg.ConfigSourceGroupConfig
+	case r.kind == kmsg.ConfigResourceTypeClientMetrics:
+		return kmsg.ConfigSourceClientMetricsConfig
+	case r.name == "":
+		return kmsg.ConfigSourceDynamicDefaultBrokerConfig
+	}
+	return kmsg.ConfigSourceDynamicBrokerConfig
+}
+
+// describeChange writes the old values of some settings, and what the new ones will delete. It must be called before the change, and after
+// the broker has validated it: who may alter settings may also read them. name is the resource as the command line has it.
+func describeChange(ctx context.Context, client *kgo.Client, w io.Writer, name string, r resource, changes []change, dry bool) {
+	c := retention.Change{Level: r.level(), Name: r.name, Values: map[string]*string{}}
+	var keys []string
+	for _, one := range changes {
+		c.Values[one.Name], keys = one.Value, append(keys, one.Name)
+	}
+	old, err := r.valuesNow(ctx, client, keys)
+	if err != nil {
+		notef(w, "the old values are not known: %v", err)
+	} else {
+		for _, one := range changes {
+			linef(w, "%s: %s", one.Name, transition(old[one.Name], r.level(), one))
+		}
+	}
+	if !c.Matters() {
+		return
+	}
+	if records := noteEffects(ctx, client, w, &c); records > 0 && !dry && err == nil {
+		notef(w, "the brokers may begin within seconds, and nothing brings deleted records back; to stop them: %s", wayBack(name, r.level(), keys, old))
+	}
+}
+
+// valuesNow describes settings of r. Where the default of all brokers has no value of its own, it returns what one broker has.
+func (r resource) valuesNow(ctx context.Context, client *kgo.Client, keys []string) (map[string]describedSetting, error) {
+	described, err := r.describe(ctx, client, keys...)
+	if r.level() == kmsg.ConfigSourceDynamicDefaultBrokerConfig {
+		if cluster, err := kadm.NewClient(client).BrokerMetadata(ctx); err == nil && len(cluster.Brokers) > 0 {
+			ofOne, _ := brokerResource(cluster.Brokers[0].NodeID).describe(ctx, client, keys...) // without them a value is only "not set"
+			described = append(ofOne, described...)
+		}
+	}
+	values := map[string]describedSetting{}
+	for _, s := range described {
+		values[s.Name] = s
+	}
+	return values, err
+}
+
+// transition returns "OLD -> NEW" for one setting of a resource whose own settings have the source level.
+func transition(old describedSetting, level kmsg.ConfigSource, c change) string {
+	if _, public := config.Public(c.Name, wordsOf(c.Value)); old.IsSensitive || public != wordsOf(c.Value) {
+		return "(hidden)"
+	}
+	inherited := ""
+	if i := slices.IndexFunc(old.ConfigSynonyms, func(s kmsg.DescribeConfigsResponseResourceConfigConfigSynonym) bool {
+		return s.Value != nil && (s.Name != c.Name || s.Source != level)
+	}); i >= 0 && old.ConfigSynonyms[i].Name != c.Name {
+		inherited = fmt.Sprintf(" (%s=%s)", old.ConfigSynonyms[i].Name, *old.ConfigSynonyms[i].Value)
+	}
+	before, after := "not set"+inherited, "not set"+inherited
+	switch {
+	case old.Value == nil:
+	case old.Source == level:
+		before = valueText(c.Name, *old.Value)
+	default:
+		before = valueText(c.Name, *old.Value, strings.ToLower(old.Source.String()))
+	}
+	if c.Value != nil {
+		after = valueText(c.Name, *c.Value)
+	}
+	return before + " -> " + after
+}
+
+// valueText returns a value, and in parentheses what it means as a time or a size, with some remarks.
+func valueText(key, value string, remarks ...string) string {
+	switch n, err := strconv.ParseInt(value, 10, 64); {
+	case value == "":
+		value = `""`
+	case err != nil || n < 1024 || n > 1<<53:
+	case strings.HasSuffix(key, ".ms"):
+		remarks = slices.Insert(remarks, 0, retention.Millis(n))
+	case strings.HasSuffix(key, ".bytes"):
+		remarks = slices.Insert(remarks, 0, units.FormatSize(n))
+	}
+	if len(remarks) == 0 {
+		return value
+	}
+	return fmt.Sprintf("%s (%s)", value, strings.Join(remarks, ", "))
+}
+
+// noteEffects names the records that a change will remove, and the groups that have not read them. It returns the number of the records.
+func noteEffects(ctx context.Context, client *kgo.Client, w io.Writer, c *retention.Change) (records int64) {
+	effects, unseen, err := c.Effects(ctx, client, time.Now())
+	if err != nil {
+		notef(w, "what this change deletes is not known: %v", err)
+	}
+	if unseen > 0 {
+		notef(w, "what this change deletes in %s is not known: you may not read their settings", numberOf(unseen, "topic"))
+	}
+	var groups readers
+	if len(effects) > 0 && effects[0].Records > 0 {
+		groups = findReaders(ctx, client, w)
+	}
+	var others []string
+	var ofOthers int64
+	for i, e := range effects {
+		if records += e.Records; i >= effectsShown {
+			others, ofOthers = append(others, e.Topic), ofOthers+e.Records
+			continue
+		}
+		notef(w, "%s", e.Text)
+		for _, r := range groups.of(e.Topic, e.Below) {
+			if r.unread > 0 {
+				notef(w, "group %s has not read %d of them", r.group, r.unread)
+			}
+		}
+	}
+	if len(others) > 0 {
+		notef(w, "the change also affects up to %d records of %s", ofOthers, someOf(others))
+	}
+	return records
+}
+
+// wayBack returns the commands that restore the old values of some settings.
+func wayBack(name string, level kmsg.ConfigSource, keys []string, old map[string]describedSetting) string {
+	var set, unset, commands []string
+	for _, key := range keys {
+		if s := old[key]; s.Source != level {
+			unset = append(unset, quoted(key))
+		} else if s.Value != nil {
+			set = append(set, quoted(key+"="+*s.Value))
+		}
+	}
+	if len(set) > 0 {
+		commands = append(commands, fmt.Sprintf("millrace config set %s %s", quoted(name), strings.Join(set, " ")))
+	}
+	if len(unset) > 0 {
+		commands = append(commands, fmt.Sprintf("millrace config unset %s %s", quoted(name), strings.Join(unset, " ")))
+	}
+	return strings.Join(commands, "; ")
+}

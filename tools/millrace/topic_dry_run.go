@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/config"
+	"millrace/tools/millrace/internal/permitted"
+)
+
+// DeleteTopics and DeleteRecords cannot be sent for validation only. So a dry run looks for the brokers' reasons to refuse them itself.
+
+const dryDeletionUsage = "only show the records that would be deleted, and the groups that read them"
+
+// previewDelete prints what topic delete would delete.
+func previewDelete(ctx context.Context, client *kgo.Client, cmd *cobra.Command, topics []string) error {
+	const enable = "delete.topic.enable"
+	admin, out := kadm.NewClient(client), cmd.OutOrStdout()
+	var refusal error
+	if permitted.OnCluster(ctx, client, kmsg.ACLOperationDescribeConfigs) {
+		if settings, _ := brokerSettings(ctx, client, enable); settings[enable] == "false" {
+			refusal = explain(kerr.TopicDeletionDisabled, "the brokers have "+enable+"=false")
+		}
+	}
+	groups, mayDeleteAll := findReaders(ctx, client, cmd.ErrOrStderr()), permitted.OnCluster(ctx, client, kmsg.ACLOperationDelete)
+	err := each(topics, func(topic string) error {
+		has, err := rangesOf(ctx, admin, resetTarget{}, []string{topic})
+		switch {
+		case err != nil:
+			return err
+		case refusal != nil:
+			return refusal
+		case !mayDeleteAll && !permitted.OnTopic(ctx, client, kmsg.ACLOperationDelete, topic):
+			return errMayNotDelete
+		}
+		var records int64
+		ends := map[int32]int64{}
+		for p, end := range has.ends[topic] {
+			records, ends[p] = records+end.Offset-has.starts[topic][p].Offset, end.Offset
+		}
+		linef(out, "would delete %s: %s in %s", topic, numberOf(records, "record"), numberOf(len(ends), "partition"))
+		writeReaders(out, groups.of(topic, ends), ", and would lose its offsets")
+		return nil
+	})
+	linef(cmd.ErrOrStderr(), "nothing was deleted")
+	return err
+}
+
+var errMayNotDelete = errors.New("the broker would refuse: you lack the permission Delete on the topic")
+
+// previewTrim prints what topic trim would delete.
+func previewTrim(ctx context.Context, client *kgo.Client, cmd *cobra.Command, plan *trimPlan, before string) error {
+	out, groups := cmd.OutOrStdout(), findReaders(ctx, client, cmd.ErrOrStderr())
+	err := each(slices.Sorted(maps.Keys(plan.offsets)), func(topic string) (err error) {
+		if err := trimRefusal(ctx, client, topic, before); err != nil {
+			return err
+		}
+		var records, all int64
+		var lines strings.Builder
+		cuts := map[int32]int64{}
+		for _, p := range slices.Sorted(maps.Keys(plan.offsets[topic])) {
+			start, cut, end := plan.starts[topic][p].Offset, plan.offsets[topic][p].At, plan.ends[topic][p].Offset
+			if all += end - start; cut > end {
+				err = errors.Join(err, fmt.Errorf("%s:%d: %w", topic, p, explainTrim(kerr.OffsetOutOfRange, before)))
+				continue
+			}
+			if cuts[p] = cut; cut > start {
+				records += cut - start
+				linef(&lines, "  partition %d: offsets %d to %d", p, start, cut-1)
+			}
+		}
+		linef(out, "would delete %d of %s of %s", records, numberOf(all, "record"), topic)
+		fmt.Fprint(out, lines.String())
+		if records > 0 {
+			writeReaders(out, groups.of(topic, cuts), "")
+		}
+		return err
+	})
+	linef(cmd.ErrOrStderr(), "nothing was deleted")
+	return err
+}
+
+// trimRefusal returns why brokers would not trim a topic, or nil.
+func trimRefusal(ctx context.Context, client *kgo.Client, topic, before string) error {
+	if _, internal := internalTopics[topic]; internal {
+		return errors.New("an internal topic cannot be trimmed")
+	}
+	if !permitted.OnTopic(ctx, client, kmsg.ACLOperationDelete, topic) {
+		return errMayNotDelete
+	}
+	if policy := topicSettings(ctx, client, topic, config.CleanupPolicy)[config.CleanupPolicy]; policy == "compact" {
+		return explainTrim(kerr.PolicyViolation, before)
+	}
+	return nil
+}
+
+// writeReaders prints a line for each group that reads records which would be deleted.
+func writeReaders(w io.Writer, groups []topicReader, consequence string) {
+	for _, g := range groups {
+		read := "has read them all"
+		if g.unread > 0 {
+			read = fmt.Sprintf("has not read %d of them", g.unread)
+		}
+		linef(w, "  group %s, with %s, %s%s", g.group, numberOf(g.members, "member"), read, consequence)
+	}
+	if len(groups) == 0 {
+		linef(w, "  no group is known to read them")
+	}
+}
