@@ -20,7 +20,8 @@ import (
 type CacheOptions struct {
 	// Bytes is the limit for each shard, including the index of the batches. 0 means no cache.
 	Bytes int64
-	// Spare returns how many more bytes the process may take now. A negative number asks for that much back. It may block briefly.
+	// Spare returns how many more bytes the process may take now. A negative number asks for that much back. It must
+	// respect limits of mappings too, because the runtime ends a process whose heap cannot grow. It may block briefly.
 	Spare func() int64
 	// Idle reports whether the machine has CPU time to fault in new pages. It may block briefly.
 	Idle func() bool
@@ -110,7 +111,7 @@ func (s *Shard) growCache() bool {
 	}
 	own, err := disk.NewSlab(s.ring.slabBytes)
 	if err != nil {
-		return false // a limit of the address space only keeps the cache small
+		return false // the cache stays as it is
 	}
 	if s.cpus != nil {
 		own.Prefer(s.node)

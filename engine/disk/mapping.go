@@ -13,7 +13,13 @@ var ErrFault = errors.New("disk: fault in a mapped file")
 
 // Map maps the first size bytes of a file for reading. Go code may read them only through Touch: a page that the disk cannot deliver
 // would end the process. A system call that is given such a page fails with EFAULT.
+//
+// Map fails if the process's address space is limited, because the runtime ends a process whose heap cannot grow.
 func Map(f File, size int64) ([]byte, error) {
+	var space unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_AS, &space) == nil && space.Cur != unix.RLIM_INFINITY {
+		return nil, unix.ENOMEM
+	}
 	m, err := unix.Mmap(int(f.Fd()), 0, int(size), unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
 		return nil, err

@@ -25,6 +25,10 @@ func memoryCheck(_ context.Context, o Options) []Finding {
 	if o.Budgets > memory/2 {
 		findings = append(findings, bad("memory", fmt.Sprintf("the budgets (%s) take more than half of it", sizeText(o.Budgets)), "lower --ring-bytes and --network-bytes"))
 	}
+	if machine.LimitMayBeHidden() {
+		findings = append(findings, note("memory", "a control group outside this container may have a limit, so the broker keeps no cache beside its ring",
+			"give the container a memory limit of its own, or set --ring-bytes"))
+	}
 	if huge := readWord("/sys/kernel/mm/transparent_hugepage/enabled"); strings.Contains(huge, "[never]") {
 		findings = append(findings, note("memory", "transparent huge pages are off: the rings cause more TLB misses",
 			"echo madvise > /sys/kernel/mm/transparent_hugepage/enabled"))

@@ -39,28 +39,88 @@ func cgroups(root, self, controller string) iter.Seq2[string, bool] {
 	}
 }
 
+// limitedGroup is a control group with a memory limit.
+type limitedGroup struct {
+	dir      string
+	version2 bool
+	bytes    int64
+}
+
+// limitedGroups returns the limits of this process's control groups. Above memory.high the kernel throttles a process instead of killing
+// it. Without a limit, version 2 has "max" or no file, and version 1 a number beyond any memory.
+func limitedGroups(root, self string) (groups []limitedGroup) {
+	askedAbove := false
+	for dir, version2 := range cgroups(root, self, "memory") {
+		names := []string{"memory.limit_in_bytes"}
+		if version2 {
+			names = []string{"memory.max", "memory.high"}
+		}
+		for _, name := range names {
+			if n, ok := readNumber(filepath.Join(dir, name)); ok {
+				groups = append(groups, limitedGroup{dir, version2, n})
+			}
+		}
+		if !version2 && !askedAbove { // version 1 also tells the limit of the groups that are out of view
+			var n int64
+			if n, askedAbove = memoryStat(dir)["hierarchical_memory_limit"]; askedAbove {
+				groups = append(groups, limitedGroup{dir, version2, n})
+			}
+		}
+	}
+	return groups
+}
+
 // cgroupMemory is the smallest memory limit of this process's control groups.
 func cgroupMemory(root, self string) (limit int64, ok bool) {
-	for dir, version2 := range cgroups(root, self, "memory") {
-		if n, limited := memoryLimit(dir, version2); limited && (!ok || n < limit) {
-			limit, ok = n, true
+	for _, g := range limitedGroups(root, self) {
+		if !ok || g.bytes < limit {
+			limit, ok = g.bytes, true
 		}
 	}
 	return limit, ok
 }
 
-// memoryLimit returns the limit of one control group. Above memory.high the kernel throttles a process instead of killing it. Without a
-// limit, version 2 has "max" or no file, and version 1 a number beyond any memory.
-func memoryLimit(dir string, version2 bool) (limit int64, ok bool) {
-	if !version2 {
-		return readNumber(filepath.Join(dir, "memory.limit_in_bytes"))
+// cgroupsOutOfView reports whether a control group whose limit cannot be read may be above this process. That is so where the groups
+// are not mounted, and in a namespace of version 2, whose top has the files that the real root lacks.
+func cgroupsOutOfView(root, self string) bool {
+	var inVersion1, inVersion2 bool
+	for _, version2 := range cgroups(root, self, "memory") {
+		inVersion1, inVersion2 = inVersion1 || !version2, inVersion2 || version2
 	}
-	for _, name := range []string{"memory.max", "memory.high"} {
-		if n, found := readNumber(filepath.Join(dir, name)); found && (!ok || n < limit) {
-			limit, ok = n, true
+	if inVersion1 {
+		return len(limitedGroups(root, self)) == 0
+	}
+	mounted, _ := os.ReadDir(root)
+	return inVersion2 && (len(mounted) == 0 || slices.ContainsFunc(mounted, func(e os.DirEntry) bool { return e.Name() == "cgroup.events" }))
+}
+
+// used returns the memory of the group without what the kernel frees at the limit, as MemAvailable does for the machine. Active pages
+// of the page cache are freed too. If the kernel does not tell, all counts as used.
+func (g limitedGroup) used() int64 {
+	usage, prefix, unwritten := "memory.usage_in_bytes", "total_", "total_"
+	if g.version2 {
+		usage, prefix, unwritten = "memory.current", "", "file_"
+	}
+	used, ok := readNumber(filepath.Join(g.dir, usage))
+	if !ok {
+		return g.bytes
+	}
+	stat := memoryStat(g.dir)
+	clean := stat[prefix+"active_file"] + stat[prefix+"inactive_file"] - stat[unwritten+"dirty"] - stat[unwritten+"writeback"]
+	return max(used-max(clean, 0)-stat["slab_reclaimable"], 0)
+}
+
+// memoryStat reads the memory.stat of a group.
+func memoryStat(dir string) map[string]int64 {
+	text, _ := os.ReadFile(filepath.Join(dir, "memory.stat"))
+	stat := map[string]int64{}
+	for line := range strings.Lines(string(text)) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if n, err := strconv.ParseInt(value, 10, 64); err == nil {
+			stat[key] = n
 		}
 	}
-	return limit, ok
+	return stat
 }
 
 func readNumber(path string) (n int64, ok bool) {

@@ -20,20 +20,6 @@ import (
 // control group's quota.
 func Cores() int { return runtime.GOMAXPROCS(0) }
 
-// Memory is the memory in bytes that this process may use: the machine's, or its control group's if that is
-// less.
-func Memory() (int64, error) {
-	var info unix.Sysinfo_t // not /proc/meminfo: an empty root has no /proc
-	if err := unix.Sysinfo(&info); err != nil {
-		return 0, fmt.Errorf("sysinfo: %w", err)
-	}
-	total := int64(info.Totalram) * int64(info.Unit)
-	if limit, ok := cgroupMemory("/sys/fs/cgroup", "/proc/self/cgroup"); ok && limit < total {
-		return limit, nil
-	}
-	return total, nil
-}
-
 // kernelBytes finds one field of a process's status in bytes.
 func kernelBytes(text, field string) (int64, error) {
 	for line := range strings.Lines(text) {

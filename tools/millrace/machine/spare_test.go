@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"testing"
@@ -16,7 +17,8 @@ func spareIn(t *testing.T, files map[string]string) *Spare {
 		must.OK(t, os.MkdirAll(filepath.Dir(filepath.Join(root, file)), 0o755))
 		must.OK(t, os.WriteFile(filepath.Join(root, file), []byte(text+"\n"), 0o644))
 	}
-	return &Spare{proc: filepath.Join(root, "proc"), cgroups: filepath.Join(root, "cgroup"), now: time.Now}
+	unlimited := func(int) int64 { return math.MaxInt64 }
+	return &Spare{kernel: kernel{proc: filepath.Join(root, "proc"), cgroups: filepath.Join(root, "cgroup"), rlimit: unlimited}, now: time.Now}
 }
 
 func TestSpareMemoryIsWhatTheTightestLimitLeaves(t *testing.T) {
@@ -31,7 +33,7 @@ func TestSpareMemoryIsWhatTheTightestLimitLeaves(t *testing.T) {
 		"a free machine":    {available: 14 << 10, want: 10 << 10},
 		"a large neighbour": {available: 3 << 10, want: -1 << 10},
 		"a container": {14 << 10, "0::/a", map[string]string{
-			"a/memory.max": n(4096), "a/memory.current": n(2000), "a/memory.stat": "active_file 1\ninactive_file " + n(1000),
+			"a/memory.max": n(4096), "a/memory.current": n(2000), "a/memory.stat": "anon 1\ninactive_file " + n(1000),
 		}, 2072},
 		"a small container": {14 << 10, "0::/a", map[string]string{"a/memory.max": n(512), "a/memory.current": n(100)}, -100},
 		"memory.high of the parent": {14 << 10, "0::/a/b", map[string]string{
@@ -41,6 +43,18 @@ func TestSpareMemoryIsWhatTheTightestLimitLeaves(t *testing.T) {
 			"memory/memory.limit_in_bytes": "9223372036854771712", "memory/a/memory.limit_in_bytes": n(4096),
 			"memory/a/memory.usage_in_bytes": n(2000), "memory/a/memory.stat": "inactive_file 1\ntotal_inactive_file " + n(1000),
 		}, 2072},
+		"after a replay": {14 << 10, "0::/a", map[string]string{
+			"a/memory.max": n(4096), "a/memory.current": n(4090),
+			"a/memory.stat": "active_file " + n(3000) + "\ninactive_file " + n(90) + "\nfile_dirty " + n(50) + "\nfile_writeback " + n(10) + "\nslab_reclaimable " + n(20),
+		}, 2032},
+		"after a replay in version 1": {14 << 10, "4:memory:/a", map[string]string{
+			"memory/a/memory.limit_in_bytes": n(4096), "memory/a/memory.usage_in_bytes": n(4090),
+			"memory/a/memory.stat": "total_active_file " + n(3090) + "\ntotal_dirty " + n(50) + "\ntotal_writeback " + n(10),
+		}, 2012},
+		"a parent of version 1 that is out of view": {14 << 10, "4:memory:/task/box", map[string]string{
+			"memory/memory.limit_in_bytes": "9223372036854771712", "memory/memory.usage_in_bytes": n(300),
+			"memory/memory.stat": "hierarchical_memory_limit " + n(768),
+		}, -44},
 	} {
 		files := map[string]string{"proc/meminfo": fmt.Sprintf("MemTotal: %d kB\nMemAvailable: %d kB", 16<<20, c.available<<10), "proc/self/cgroup": c.self}
 		for file, text := range c.files {
