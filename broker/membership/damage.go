@@ -55,4 +55,26 @@ type NodeVerification struct {
 	// Found counts the damaged ranges and logs that the check has met. Left has those that are not healed, and is nil without any.
 	Found int64         `json:"found"`
 	Left  *DamageReport `json:"left,omitempty"`
+	// Compared is nil before Done, and if the node or the one that has asked it runs a version before 0.7.0.
+	Compared *Comparison `json:"compared,omitempty"`
+}
+
+// Comparison is what a node has found when it compared its replicas with those of other nodes.
+type Comparison struct {
+	// Replicas counts the comparisons of two replicas.
+	Replicas int `json:"replicas"`
+	// Differences has the first findings. More is the number of further ones.
+	Differences []Difference `json:"differences,omitempty"`
+	More        int          `json:"more,omitempty"`
+	// Incomplete counts the comparisons that were left out, or made only in part. Reason explains the first of them.
+	Incomplete int    `json:"incomplete,omitempty"`
+	Reason     string `json:"reason,omitempty"`
+}
+
+// Difference says how a replica differs from the one on the node Other, although both are in sync, and what helps.
+type Difference struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Other     int32  `json:"other"`
+	Text      string `json:"text"`
 }

@@ -36,6 +36,7 @@ var layers = map[string][]string{
 
 	// The errors for batches behind a refused one.
 	"broker/internal/inflight": {"engine/batch"},
+	"broker/internal/livekeys": {"engine/batch"},
 	"broker/internal/compare":  {"broker/replica", "engine", "raft"},
 	"broker/internal/quorum":   {"raft"},
 	// The state of this broker's partitions.
@@ -57,7 +58,7 @@ var layers = map[string][]string{
 	// What producers send, and what they should change.
 	"broker/producers": {"broker/internal/tagged", "broker/replica", "engine", "netpoll"},
 	// The checks of produced batches, and their order.
-	"broker/internal/heal":  {"broker/membership", "broker/replica", "engine", "raft"},
+	"broker/internal/heal":  {"broker/internal/livekeys", "broker/membership", "broker/replica", "engine", "raft"},
 	"broker/internal/check": {"broker/quota", "broker/replica", "broker/request", "broker/wire", "engine/batch"},
 	// Produce.
 	"broker/internal/produce": {"broker/internal/check", "broker/internal/inflight", "broker/mirror", "broker/producers", "broker/quota", "broker/replica", "broker/request", "broker/route", "broker/txn", "broker/view", "broker/wire", "engine", "netpoll"},

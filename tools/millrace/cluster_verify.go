@@ -26,8 +26,12 @@ func newClusterVerify(c *clusterClient) *cobra.Command {
 		Long: `Read all replicas from their disks now, or those of some topics or of one node. Damaged records are healed from another
 replica or from the object store. The brokers do the same in the background once a week. It also works on a standalone broker.
 
+It then compares the replicas that are in sync: their log starts, unless retention explains a difference, and in compacted
+topics the offset of each key's newest value. It does not compare other records, keys that are written meanwhile, replicas
+that are out of sync, or the object store. Beyond 800,000 keys in a partition it compares a random part of them.
+
 The check yields to producers. It goes on if the command is interrupted, until --cancel or the next check on the same node.
-The exit code is 0 if all records were read and none is damaged any more, and otherwise 1.`,
+The exit code is 0 if all records were read, none is damaged any more and no replicas disagree, and otherwise 1.`,
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			if r.Topics = topics; cmd.Flags().Changed("node") {
 				r.Node = &node
@@ -121,14 +125,46 @@ func writeVerification(w io.Writer, v *membership.Verification, cancelled bool) 
 			linef(w, "! node %d has damaged records: %s", n.Node, health.DescribeDamage(n.Left, len(n.Left.List)))
 		}
 	}
+	if !cancelled {
+		writeComparisons(w, v)
+	}
 }
 
-// verdictOf returns an error if damage is left, or if a node has left records out.
+// writeComparisons says which replicas disagree, and what was not compared.
+func writeComparisons(w io.Writer, v *membership.Verification) {
+	compared, differ := 0, false
+	for _, n := range v.Nodes {
+		c := n.Compared
+		if c == nil {
+			if n.Done && n.Error == "" {
+				linef(w, "node %d has compared no replicas: it runs an older version, or the node that took the command does", n.Node)
+			}
+			continue
+		}
+		compared, differ = compared+c.Replicas, differ || len(c.Differences) > 0
+		for _, d := range c.Differences {
+			linef(w, "! the replicas of %s:%d disagree: %s", d.Topic, d.Partition, d.Text)
+		}
+		if c.More > 0 {
+			linef(w, "! node %d has found %d more difference(s)", n.Node, c.More)
+		}
+		if c.Incomplete > 0 {
+			linef(w, "node %d has left out all or part of %d comparison(s), such as %s", n.Node, c.Incomplete, c.Reason)
+		}
+	}
+	if compared > 0 && !differ {
+		linef(w, "no difference was found between %d follower(s) and their leaders; only log starts and the keys of compacted topics are compared", compared)
+	}
+}
+
+// verdictOf returns an error if damage is left, if replicas disagree, or if a node has left records out.
 func verdictOf(v *membership.Verification) error {
 	for _, n := range v.Nodes {
 		switch {
 		case n.Left != nil:
 			return fmt.Errorf("node %d has damaged records", n.Node)
+		case n.Compared != nil && len(n.Compared.Differences) > 0:
+			return fmt.Errorf("the replicas of %s:%d disagree", n.Compared.Differences[0].Topic, n.Compared.Differences[0].Partition)
 		case n.Error != "":
 			return fmt.Errorf("node %d has not completed the request: %s", n.Node, n.Error)
 		}

@@ -33,6 +33,8 @@ func (h *Healer) Respond(ctx context.Context, from int32, q Request) (Response, 
 		return h.startCommand(ctx, q)
 	case opInspect:
 		return Response{Damaged: h.inspect(ctx, q.Keys, q.Patience)}, nil
+	case opBounds:
+		return h.bounds(q)
 	case opProgress:
 		return Response{Progress: h.progress(q.ID)}, nil
 	}

@@ -21,7 +21,8 @@ type check struct {
 	membership.VerifyRequest
 	read, total, found atomic.Int64
 	cancelled          atomic.Bool
-	result             atomic.Pointer[error] // nil while it reads
+	result             atomic.Pointer[error]  // nil while it reads
+	compared           *membership.Comparison // set before result
 }
 
 var errCancelled = errors.New("the check was cancelled or replaced by another one, or the node has restarted")
@@ -60,7 +61,7 @@ func (h *Healer) startCommand(ctx context.Context, q Request) (Response, error) 
 	}
 }
 
-// runCommand reads all disks at once, and then gives the findings a new series of attempts.
+// runCommand reads all disks at once, gives the findings a new series of attempts, and compares the replicas.
 func (h *Healer) runCommand(ctx context.Context, c *check) {
 	var reading sync.WaitGroup
 	errs := make([]error, len(h.o.Dirs.List()))
@@ -73,6 +74,9 @@ func (h *Healer) runCommand(ctx context.Context, c *check) {
 	reading.Wait()
 	for _, f := range h.findingsOf(c.Topics) {
 		h.update(f.log, func(f *finding) { f.due, f.failures = time.Time{}, min(f.failures, stuckAfter-1) })
+	}
+	if c.compared = h.compareReplicas(ctx, c); ctx.Err() != nil || c.cancelled.Load() {
+		errs = append(errs, errCancelled)
 	}
 	c.result.Store(new(cmp.Or(errs...)))
 }
@@ -170,6 +174,9 @@ func (h *Healer) progress(id string) membership.NodeVerification {
 	left := h.findingsOf(c.Topics)
 	v := membership.NodeVerification{ReadBytes: c.read.Load(), TotalBytes: c.total.Load(), Found: c.found.Load(), Left: h.reportOf(left)}
 	v.Done = result != nil && !slices.ContainsFunc(left, func(f finding) bool { return f.failures < stuckAfter })
+	if v.Done {
+		v.Compared = c.compared
+	}
 	if v.Done && *result != nil {
 		v.Error = (*result).Error()
 	}

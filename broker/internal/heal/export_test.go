@@ -1,3 +1,7 @@
 package heal
 
+import "time"
+
 const Tick = tick
+
+func init() { startPatience = time.Second }

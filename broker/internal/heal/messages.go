@@ -23,6 +23,7 @@ const (
 	opDamaged  = "damaged"  // tells the controller that the caller's replicas of Keys should not get their lead back
 	opInspect  = "inspect"  // verifies the replicas of Keys for at most Patience, and returns the damaged ones
 	opCleaned  = "cleaned"  // returns in Next the offset below which compaction has removed records from the replica
+	opBounds   = "bounds"   // describes the replicas of Keys to a node whose logs start at Offsets
 	opVerify   = "verify"   // starts the check ID
 	opProgress = "progress" // returns the state of the check ID
 )
@@ -53,6 +54,15 @@ type Response struct {
 	Holes     []Hole
 	Damaged   []dirs.Key
 	Progress  membership.NodeVerification
+	Bounds    []Bounds
+}
+
+// Bounds describes a replica for a comparison with another one.
+type Bounds struct {
+	Missing              bool // the replica is offline or gone
+	Start, HighWatermark int64
+	// Expiring means that retention may explain why the other replica starts later.
+	Expiring bool
 }
 
 // Hole is the offsets [From, To).
