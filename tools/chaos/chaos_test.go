@@ -73,6 +73,14 @@ func TestAClusterThatIsTakenApartKeepsItsPromises(t *testing.T) {
 	}
 }
 
+func TestAClusterGoesOnAfterABlackoutWithoutOneMachine(t *testing.T) {
+	o := testOptions(t)
+	o.faults, o.rounds, o.duration = []string{"blackout"}, 1, time.Minute
+	if err := run(t.Context(), o); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestABrokerThatIsKilledKeepsItsPromises has transactions, too: their coordinators and all of their partitions are gone at once.
 func TestABrokerThatIsKilledKeepsItsPromises(t *testing.T) {
 	o := testOptions(t)

@@ -29,6 +29,9 @@
 //	chaos -check history                                  check a recorded history again
 //	chaos -failover -rounds 20                            how long acknowledgements pause, in JSON
 //
+// A partition may not pause for more than 20 seconds outside of faults. In "silent death" and "blackout", a dead node drops all
+// packets, as a machine without power does, until the running clients have gone on without it. That may take 20 seconds too.
+//
 // With -network, some faults make one node sick and last until the running clients have gone on in every partition: within 10
 // seconds for "cut off" and "flapping", and within replica.lag.time.max.ms plus 10 seconds for "one-sided cut", "closed port"
 // and "lost large packets".

@@ -75,3 +75,16 @@ func (p progress) lagging(sent []int64) (behind []string) {
 	})
 	return behind
 }
+
+// pauseMax bounds the time between faults in which a partition acknowledges nothing. It is far below the minute for which an elected
+// replica waits for a witness.
+const pauseMax = 20 * time.Second
+
+// checkPauses ends the run if a partition has exceeded pauseMax.
+func (t *test) checkPauses() {
+	t.target.Everywhere(func(w history.Where) {
+		if pause := t.recorder.Pause(w); pause > pauseMax {
+			t.stuck("%v has acknowledged nothing for %v without a fault", w, pause.Round(time.Second))
+		}
+	})
+}

@@ -344,6 +344,9 @@ func (t *test) breakThings(ctx context.Context) error {
 			t.stuck("a node ended by itself: %v", err)
 			return nil
 		}
+		if t.checkPauses(); t.isStuck {
+			return nil
+		}
 		t.recorder.Add(history.Event{Kind: history.Begin, Op: number, Text: step.String()})
 		t.o.log.Info("fault begins", "n", number, "what", step.String(), "peak_rss_mib", t.cluster.PeakMemory()>>20)
 		started := time.Now()

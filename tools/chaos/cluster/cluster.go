@@ -75,6 +75,7 @@ func New(o Options) (c *Cluster, err error) {
 			host, n.Wrapper = hostOf(n.ID), []string{"nsenter", "--net=/run/netns/" + c.namespace(n.ID)}
 			n.Kafka, n.Admin, raft[i] = host+":9092", host+":9643", host+":"+clusterPort
 		}
+		n.listens = []string{n.Kafka, raft[i]}
 		n.AddArgs("--advertised-addr", host, "--bind-addr", host)
 		if o.LogDisk {
 			n.AddArgs("--wal-dir", n.Volume.WAL())

@@ -14,6 +14,8 @@ type Node struct {
 	*process.Process
 	Volume   *Volume
 	Renewals int // calls of Renew
+
+	listens []string // the process's addresses for clients and for other nodes
 }
 
 // Revive makes the node run, whichever fault it had: it resumes a paused process and starts a dead one.

@@ -99,6 +99,9 @@ func Catalog(c *cluster.Cluster) (faults []Fault, skipped []string) {
 			faults = append(faults, f)
 		}
 	}
+	if len(c.Nodes) > 2 {
+		faults = append(faults, silences...)
+	}
 	switch {
 	case len(c.Nodes) == 1:
 	case !c.Namespaces():
@@ -416,6 +419,14 @@ func powerOfAll(s *strike) error {
 		}
 	}
 	s.wait()
+	if err := s.unpowerAll(); err != nil {
+		return err
+	}
+	return s.reviveAll()
+}
+
+// unpowerAll is unpower for all nodes at once.
+func (s *strike) unpowerAll() error {
 	for _, n := range s.cluster.Nodes {
 		if err := n.Volume.CutPower(s.random); err != nil {
 			return err
@@ -430,7 +441,7 @@ func powerOfAll(s *strike) error {
 			return err
 		}
 	}
-	return s.reviveAll()
+	return nil
 }
 
 // fullLeaves is the free space of a full disk, in bytes.

@@ -7,7 +7,7 @@ import (
 )
 
 func everything() []Fault {
-	return slices.Concat(processes, partitions, sicknesses, wires, disks)
+	return slices.Concat(processes, silences, partitions, sicknesses, wires, disks)
 }
 
 func TestPlanFollowsFromItsSeed(t *testing.T) {

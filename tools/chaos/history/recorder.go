@@ -20,6 +20,7 @@ type Recorder struct {
 	out     *bufio.Writer
 	line    []byte
 	checker *Checker
+	pauses  pauses
 	broken  chan struct{} // closed at the first violation
 	err     error
 }
@@ -52,6 +53,7 @@ func (r *Recorder) Add(events ...Event) {
 			r.err = err
 		}
 		r.checker.Add(e)
+		r.pauses.add(e)
 	}
 	if before == 0 && len(r.checker.violations) > 0 {
 		close(r.broken)
@@ -65,6 +67,13 @@ func (r *Recorder) Brokef(format string, args ...any) {
 
 // Broken returns a channel that is closed at the first violation.
 func (r *Recorder) Broken() <-chan struct{} { return r.broken }
+
+// Pause returns for how long a partition has acknowledged nothing with acks=all, without the time of faults.
+func (r *Recorder) Pause(w Where) time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.pauses.at(w, time.Since(r.began))
+}
 
 // Counts returns the counts so far.
 func (r *Recorder) Counts() Counts {
