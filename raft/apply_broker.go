@@ -229,21 +229,21 @@ func (m *Image) begin(t *Topic, p *Partition, id int32) *Partition {
 	case p.Leader == NoLeader && (contains(p.ISR, id) || contains(p.ELR, id)) && !contains(p.Offline, id):
 		n := *p
 		n.PartitionEpoch++
-		n.lead(id, m.effectiveMinISR(t, p))
+		n.lead(id, m.elrLimit(t, p))
 		return &n
 	default:
 		return p
 	}
 }
 
-// leave removes a broker from the ISR and from leadership. The broker stays eligible (ELR) while the ISR is below
-// min.insync.replicas, because nothing is acknowledged without it then.
+// leave removes a broker from the ISR and from leadership. The broker stays eligible (ELR) as long as nothing is
+// acknowledged without it: while the ISR is below min.insync.replicas, and as Image.KeepsEligible describes.
 func (m *Image) leave(t *Topic, p *Partition, id int32) *Partition {
 	if p.Leader != id && !contains(p.ISR, id) {
 		return p
 	}
 	n := *p
-	m.setISR(t, &n, without(p.ISR, id))
+	m.shrinkISR(t, &n, id)
 	n.PartitionEpoch++
 	if p.Leader == id {
 		m.elect(t, &n)
@@ -289,7 +289,7 @@ func (p *Partition) setISR(isr []int32, minISR int) {
 
 // elect chooses a leader from the ISR, else from the ELR, in the order of Replicas. Within each list, brokers that
 // are being drained come last.
-func (m *Image) elect(t *Topic, p *Partition) { p.elect(m.effectiveMinISR(t, p), m.Live, m.willing) }
+func (m *Image) elect(t *Topic, p *Partition) { p.elect(m.elrLimit(t, p), m.Live, m.willing) }
 
 // elect is Image.elect with conditions on the candidates. Later conditions are stricter and are tried first.
 func (p *Partition) elect(minISR int, may ...func(int32) bool) {

@@ -314,6 +314,7 @@ func TestReassignmentIsNotCancelledWhileOnlyTheNewHaveAllRecords(t *testing.T) {
 	w.ok(w.reassign("a", 2, 3))
 	w.alterOK(1, "a", 1, 2)
 	w.fence(1)
+	w.alterOK(2, "a", 2)
 	w.refused(InvalidReplicaAssignment, w.reassign("a"))
 	w.fence(2)
 	w.refused(InvalidReplicaAssignment, w.reassign("a"))
@@ -346,7 +347,7 @@ func TestLeaderlessPartitionKeepsItsELR(t *testing.T) {
 		"min.insync.replicas": func(w *world) { w.set(ConfigResource{ConfigTopic, "a"}, "min.insync.replicas", "1") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newCluster(t, 3)
+			w := newClusterOfLevel(t, WitnessLevel-1, 3) // from that level on, the leader empties the ELR
 			w.create("a", 1, []int32{1, 2})
 			w.set(ConfigResource{ConfigTopic, "a"}, "min.insync.replicas", "2")
 			w.fence(1)
@@ -551,7 +552,10 @@ func randomClusterCommand(rng *rand.Rand, m *Image) Command {
 		}
 		n := int32(rng.IntN(t.Partitions.Len()))
 		p := t.Partition(n)
-		c := ISRChangeV2{ISRChange{TopicID: t.ID, Partition: n, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}, rng.IntN(2) == 0, p.Replicas[:rng.IntN(2)]}
+		c := ISRChangeV2{ISRChange{TopicID: t.ID, Partition: n, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}, rng.IntN(2) == 0, p.Replicas[:rng.IntN(2)], 0}
+		if m.Level >= WitnessLevel {
+			c.Flushed = int64(rng.IntN(100))
+		}
 		for _, r := range p.Replicas {
 			if b := m.Broker(r); b != nil && (r == p.Leader || m.Live(r) && rng.IntN(4) > 0) {
 				c.ISR = append(c.ISR, ISRMember{r, b.Epoch})

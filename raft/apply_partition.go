@@ -97,6 +97,9 @@ func (e *topicEdits) alterISR(leader int32, c *ISRChangeV2) ItemResult {
 	m.setISR(t, &n, isr)
 	n.ELR = minus(n.ELR, c.Lost)
 	n.Recovering = p.Recovering && !c.Recovered
+	if c.Flushed > 0 {
+		n.Flushed = c.Flushed
+	}
 	n.PartitionEpoch++
 	m.settle(t, &n)
 	e.put(t, c.Partition, &n)
@@ -132,7 +135,7 @@ func (e *topicEdits) electLeader(c *Election) ItemResult {
 	n := *p
 	n.PartitionEpoch++
 	clean := func(id int32) bool { return m.Serves(p, id) && (c.Leader == NoBroker || id == c.Leader) }
-	n.elect(m.effectiveMinISR(t, p), clean, func(id int32) bool { return clean(id) && m.willing(id) })
+	n.elect(m.elrLimit(t, p), clean, func(id int32) bool { return clean(id) && m.willing(id) })
 	unclean := n.Leader == NoLeader && c.Unclean
 	if unclean {
 		n.electUnclean(clean)
@@ -161,7 +164,7 @@ func (p *Partition) electUnclean(live func(int32) bool) {
 	for _, id := range order {
 		if live(id) {
 			p.lead(id, 1)
-			p.ISR, p.ELR = []int32{id}, nil
+			p.ISR, p.ELR, p.Flushed = []int32{id}, nil, 0
 			return
 		}
 	}

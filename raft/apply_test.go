@@ -115,7 +115,7 @@ func (w *world) check() {
 				w.t.Fatalf("%s-%d: nothing is left: %+v", t.Name, i, p)
 			case p.Recovering && len(p.ISR) > 1:
 				w.t.Fatalf("%s-%d: recovers and is not alone: %+v", t.Name, i, p)
-			case len(p.ELR) > 0 && len(p.ISR) >= w.m.effectiveMinISR(t, p):
+			case len(p.ELR) > 0 && len(p.ISR) >= w.m.elrLimit(t, p):
 				w.t.Fatalf("%s-%d: elr %v beside a sufficient isr %v", t.Name, i, p.ELR, p.ISR)
 			}
 			for _, id := range slices.Concat(p.ISR, p.ELR, p.Adding, p.Removing) {

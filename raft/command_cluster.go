@@ -81,6 +81,8 @@ type ISRChangeV2 struct {
 	// Lost are replicas outside the ISR that lack acknowledged records, or that can neither append nor serve any.
 	// They leave the ELR. Only valid from LostLevel on.
 	Lost []int32
+	// Flushed is the end of the leader's flushed records, or 0. Only valid from WitnessLevel on.
+	Flushed int64
 }
 
 // ClaimController is BecomeController with the raft term of the leader that claims, so that the late claim of an
@@ -195,10 +197,14 @@ func (c *ReassignPartitions) decode(d *decoder) { c.Partitions = unlist(d, 19, d
 const (
 	isrRecovered byte = 1 << iota
 	isrLost           // Lost follows
+	isrFlushed        // Flushed follows
 )
 
-// level is LostLevel for commands that use Lost.
+// level is WitnessLevel for commands that use Flushed, and LostLevel for those that use Lost.
 func (c AlterPartitionsV2) level() uint16 {
+	if slices.ContainsFunc(c.Partitions, func(p ISRChangeV2) bool { return p.Flushed > 0 }) {
+		return WitnessLevel
+	}
 	if slices.ContainsFunc(c.Partitions, func(p ISRChangeV2) bool { return len(p.Lost) > 0 }) {
 		return LostLevel
 	}
@@ -217,8 +223,14 @@ func (c AlterPartitionsV2) encode(e *encoder) {
 		if len(p.Lost) > 0 {
 			flags |= isrLost
 		}
+		if p.Flushed > 0 {
+			flags |= isrFlushed
+		}
 		if e.byte(flags); flags&isrLost != 0 {
 			e.int32s(p.Lost)
+		}
+		if flags&isrFlushed != 0 {
+			e.int(p.Flushed)
 		}
 	})
 }
@@ -233,7 +245,10 @@ func (c *AlterPartitionsV2) decode(d *decoder) {
 		if flags&isrLost != 0 {
 			p.Lost = d.int32s()
 		}
-		if flags > isrRecovered|isrLost || flags&isrLost != 0 && len(p.Lost) == 0 {
+		if flags&isrFlushed != 0 {
+			p.Flushed = d.Int()
+		}
+		if flags > isrRecovered|isrLost|isrFlushed || flags&isrLost != 0 && len(p.Lost) == 0 || flags&isrFlushed != 0 && p.Flushed <= 0 {
 			d.Fail()
 		}
 	})

@@ -1,5 +1,10 @@
 package raft
 
+import "math"
+
+// WitnessLevel is the level from which only a partition's leader ends the eligibility of a replica: see Image.KeepsEligible.
+const WitnessLevel uint16 = 13
+
 // ELRVersionLevel is the level from which eligible leader replicas can be turned off.
 const ELRVersionLevel uint16 = 11
 
@@ -12,6 +17,28 @@ func (m *Image) ELRVersion() int16 {
 		return 0
 	}
 	return 1
+}
+
+// KeepsEligible reports whether a replica stays in the ELR when its broker is fenced, registers or shuts down, however large the ISR
+// is. The leader commits nothing while the ELR has members, and empties it with a change of the ISR. So after a crash of all nodes
+// the metadata still names every replica that has all committed records, in whatever order they were fenced.
+func (m *Image) KeepsEligible() bool { return m.Level >= WitnessLevel && m.ELRVersion() != 0 }
+
+// elrLimit returns the size of the ISR from which a fencing or an election empties the ELR.
+func (m *Image) elrLimit(t *Topic, p *Partition) int {
+	if m.KeepsEligible() {
+		return math.MaxInt
+	}
+	return m.effectiveMinISR(t, p)
+}
+
+// shrinkISR removes a broker from the ISR without a request of the leader.
+func (m *Image) shrinkISR(t *Topic, p *Partition, id int32) {
+	if m.KeepsEligible() {
+		p.setISR(without(p.ISR, id), math.MaxInt)
+		return
+	}
+	m.setISR(t, p, without(p.ISR, id))
 }
 
 // setISR is Partition.setISR with the cluster's settings. At ELRVersion 0 only the last members of the ISR stay eligible,

@@ -1,6 +1,9 @@
 package raft
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 func TestELRVersionDecidesWhoMayLead(t *testing.T) {
 	for _, c := range []struct {
@@ -22,4 +25,39 @@ func TestELRVersionDecidesWhoMayLead(t *testing.T) {
 			t.Errorf("%+v: the last member of the ISR is not elected: %+v", c, w.p("t"))
 		}
 	}
+}
+
+// TestReplicasStayEligibleUntilTheLeaderGoesOn: after a crash of all nodes, the order of fencing and registration decides nothing.
+func TestReplicasStayEligibleUntilTheLeaderGoesOn(t *testing.T) {
+	for _, minISR := range []string{"1", "2", "3"} {
+		for _, order := range [][]int32{{1, 2, 3}, {3, 2, 1}, {2, 3, 1}} {
+			w := newCluster(t, 3)
+			w.create("t", 1, []int32{1, 2, 3})
+			w.set(ConfigResource{ConfigTopic, "t"}, minISRKey, minISR)
+			w.start(order[0], nil)
+			w.fence(order[1])
+			w.fence(order[2])
+			w.unfence(order[0])
+			if p := w.p("t"); p.Leader != order[0] || !slices.Equal(p.ISR, order[:1]) || !slices.Equal(p.ELR, order[1:]) {
+				t.Fatalf("min.insync.replicas %s, order %v: %+v", minISR, order, p)
+			}
+			w.start(order[1], nil)
+			w.unfence(order[1])
+			change := ISRChangeV2{ISRChange: w.alter("t", order[:2]...), Flushed: 70}
+			w.ok(AlterPartitionsV2{BrokerID: order[0], BrokerEpoch: w.m.Broker(order[0]).Epoch, Partitions: []ISRChangeV2{change}})
+			if p := w.p("t"); (len(p.ELR) > 0) != (minISR == "3") || p.Flushed != 70 {
+				t.Fatalf("min.insync.replicas %s, order %v: %+v", minISR, order, p)
+			}
+		}
+	}
+}
+
+func TestFlushedEndNeedsItsLevel(t *testing.T) {
+	w := newClusterOfLevel(t, WitnessLevel-1, 3)
+	w.create("t", 1, []int32{1, 2, 3})
+	if w.fence(3); len(w.p("t").ELR) > 0 {
+		t.Errorf("%+v", w.p("t"))
+	}
+	change := ISRChangeV2{ISRChange: w.alter("t", 1), Flushed: 70}
+	w.refused(UnsupportedLevel, AlterPartitionsV2{BrokerID: 1, BrokerEpoch: w.m.Broker(1).Epoch, Partitions: []ISRChangeV2{change}})
 }

@@ -118,7 +118,7 @@ type Topic struct {
 type Partition struct {
 	Replicas []int32 // in order of preference
 	ISR      []int32 // in-sync replicas: each has every acknowledged record
-	ELR      []int32 // eligible leader replicas: left the ISR while it was below min.insync.replicas, with every acknowledged record
+	ELR      []int32 // eligible leader replicas: have left the ISR, and nothing was committed since
 	Leader   int32   // NoLeader while no replica can be elected
 	// LeaderEpoch rises with every election and with every registration of the leading broker.
 	LeaderEpoch int32
@@ -139,6 +139,9 @@ type Partition struct {
 	// Offline are replicas whose data directory is out of service (KIP-112). They neither lead nor are in the ISR, but may
 	// be in the ELR. A registration of their broker clears the mark.
 	Offline []int32
+	// Flushed is ISRChangeV2.Flushed of the last change that had one. The replicas that are not eligible have left before that, so they
+	// have confirmed no committed record beyond it.
+	Flushed int64
 	// Mirror is nil unless a mirror has created the partition. It changes without PartitionEpoch.
 	Mirror *MirrorPartition
 }

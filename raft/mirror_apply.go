@@ -220,7 +220,7 @@ func (c *CutMirrorPartitions) applyTo(m *Image, r *Result) {
 			}
 			p.LeaderEpoch, p.UncleanEpoch = cut.Cut.Epoch, cut.Cut.Epoch
 			p.PartitionEpoch++
-			p.ISR, p.ELR, p.Recovering = []int32{p.Leader}, nil, len(p.Replicas) > 1
+			p.ISR, p.ELR, p.Flushed, p.Recovering = []int32{p.Leader}, nil, 0, len(p.Replicas) > 1
 			p.Mirror.Cut, p.Mirror.Fault, p.Mirror.SourceEnd = &cut.Cut, MirrorFault{}, 0
 			return ItemResult{}
 		}))

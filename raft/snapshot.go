@@ -15,12 +15,12 @@ import (
 // A snapshot is the whole image in a fixed order, so that equal images have equal bytes:
 //
 //	magic    8 bytes  "MRIMAGE" and the version: 1 below level 2, 2 below level 4, 3 below level 10,
-//	                  4 at level 10, 5 at level 11, else 6, so that every replica that supports the level can read it
+//	                  4 at level 10, 5 at level 11, 6 at level 12, else 7, so that every replica that supports the level can read it
 //	body              see appendImage
 //	crc      4 bytes  CRC-32C of everything before it, little endian
 const (
 	snapshotMagic    = "MRIMAGE"
-	snapshotVersion  = 6
+	snapshotVersion  = 7
 	maxSnapshotBytes = 1 << 30
 )
 
@@ -90,8 +90,10 @@ func snapshotVersionOf(level uint16) byte {
 		return 4
 	case level < BalanceLevel:
 		return 5
-	default:
+	case level < WitnessLevel:
 		return 6
+	default:
+		return 7
 	}
 }
 
@@ -279,6 +281,9 @@ func encodeTopic(e *encoder, t *Topic, level uint16) {
 		if level >= BalanceLevel {
 			e.byte(byte(p.MoveReason))
 		}
+		if level >= WitnessLevel {
+			e.int(p.Flushed)
+		}
 	}
 }
 
@@ -297,6 +302,9 @@ func decodeTopic(d *decoder, level uint16) *Topic {
 		}
 		if level >= BalanceLevel {
 			n.MoveReason = MoveReason(d.Byte())
+		}
+		if level >= WitnessLevel {
+			n.Flushed = d.Int()
 		}
 		if slices.Equal(n.Replicas, n.ISR) {
 			n.ISR = n.Replicas // share one slice, as addPartitions does

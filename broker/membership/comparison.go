@@ -20,7 +20,7 @@ import (
 
 // Times of the comparison of elected replicas.
 const (
-	// compareGrace is how long a round waits for further brokers once it has its witnesses.
+	// compareGrace is how long a round waits for further brokers once it is ready.
 	compareGrace = 100 * time.Millisecond
 	// compareAgain is the time between two rounds while a replica waits, unless the rounds themselves take longer.
 	compareAgain = 50 * time.Millisecond
@@ -133,24 +133,25 @@ func (c *clustered) askReplicas(ctx context.Context, round *compare.Round) {
 	type result struct {
 		broker int32
 		resp   compare.Response
-		err    error
 	}
 	results := make(chan result, len(round.Questions))
 	for id, questions := range round.Questions {
 		go func() {
 			resp, err := c.askReplicasOf(ctx, id, questions)
-			results <- result{id, resp, err}
+			if err != nil {
+				resp = compare.Response{}
+			}
+			results <- result{id, resp}
 		}()
 	}
 	var grace *time.Timer
 	for range round.Questions {
-		if r := <-results; r.err == nil {
-			round.Add(r.broker, r.resp)
-		}
-		if grace == nil && round.Witnessed() {
+		if grace == nil && round.Ready() {
 			grace = time.AfterFunc(compareGrace, cancel)
 			defer grace.Stop()
 		}
+		r := <-results
+		round.Add(r.broker, r.resp)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"millrace/broker/logging"
 	"millrace/raft"
+	"millrace/raft/simraft"
 )
 
 func TestNewsOfLeadersNamePartitionsAndWhoIsInSync(t *testing.T) {
@@ -35,6 +36,9 @@ func TestNewsOfLeadersNamePartitionsAndWhoIsInSync(t *testing.T) {
 	}
 	expect(raft.CreateTopics{Topics: []raft.NewTopic{{Name: "t", ID: raft.UUID{7}, Assignments: [][]int32{{2, 1}, {1, 2}, {2, 3}}}}}, nil, nil)
 	expect(raft.FenceBroker{ID: 2, BrokerEpoch: epochs[2]}, []string{"t-0 [1]"}, nil) // t-2 is not here
+	for _, c := range simraft.Confirmations(img) {
+		expect(c, nil, nil)
+	}
 	expect(raft.FenceBroker{ID: 1, BrokerEpoch: epochs[1]}, nil, []string{"t-0 [1]", "t-1 [1]"})
 	expect(raft.UnfenceBroker{ID: 1, BrokerEpoch: epochs[1]}, []string{"t-0 [1]", "t-1 [1]"}, nil)
 

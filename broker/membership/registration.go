@@ -120,9 +120,6 @@ const namedMax = 40_000
 // Register registers this process as fenced. The command takes all leaderships from the broker, and removes it from the ISR
 // and ELR of partitions that may have lost records here.
 func (c *clustered) Register(ctx context.Context, advertised []raft.Listener) (int64, error) {
-	if err := c.checkProtocols(ctx); err != nil {
-		return 0, err
-	}
 	first, fsys := advertised[0], disk.OS()
 	last, err := ReadRegistration(fsys, c.o.DataDir)
 	if err != nil {
@@ -151,6 +148,10 @@ func (c *clustered) Register(ctx context.Context, advertised []raft.Listener) (i
 	done := c.waitingFor("the registration of this broker")
 	defer done()
 	if err := c.noteEligibility(ctx, &cmd); err != nil {
+		return 0, err
+	}
+	// checkProtocols may wait for a silent broker, and the controller fences this broker's previous process meanwhile.
+	if err := c.checkProtocols(ctx); err != nil {
 		return 0, err
 	}
 	var res raft.Result

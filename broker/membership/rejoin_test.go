@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"millrace/raft"
+	"millrace/raft/simraft"
 )
 
 // testImage is metadata that a test changes by commands.
@@ -48,6 +49,9 @@ func (m *testImage) do(c raft.Command) {
 func (m *testImage) fence(id int32) {
 	m.t.Helper()
 	m.do(raft.FenceBroker{ID: id, BrokerEpoch: m.Broker(id).Epoch, ControllerEpoch: m.Controller.Epoch})
+	for _, c := range simraft.Confirmations(m.Image) {
+		m.do(c)
+	}
 }
 
 func TestRejoiningCountsOnlyReplicasThatCanReturn(t *testing.T) {

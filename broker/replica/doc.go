@@ -20,8 +20,8 @@
 // The high watermark is the smallest acknowledged end of all replicas in the maximal ISR, which is the committed ISR
 // and the proposed one (KIP-497). A replica acknowledges flushed records, or written ones if flush.messages allows it
 // (engine.Log.AckEnd). The high watermark does not move while the committed ISR is smaller than the effective
-// min.insync.replicas (KIP-966). While a process lives it moves back only after an unclean election that the metadata
-// records. Consumers see nothing at or above it.
+// min.insync.replicas (KIP-966), nor while the ELR has members. While a process lives it moves back only after an unclean
+// election that the metadata records. Consumers see nothing at or above it.
 //
 // A partition acts as leader only in an epoch that this process began. The epoch's start must be in the log and the
 // ISR must be known before the role is set. A follower accepts batches from one stream only: the newest one, whose

@@ -104,7 +104,7 @@ func (p *Partition) Agree(in LeaderStream, v Verdict) error {
 	if end := p.log.AppendedEnd(); v.Kind != Agreed || v.Offset != end {
 		return fmt.Errorf("%w: the leader agrees up to %d, the log ends at %d", ErrGap, v.Offset, end)
 	}
-	p.agreed = true
+	p.agreed, p.comparison.followed = true, true
 	if p.log.LastEpoch() == NoEpoch {
 		p.catchUp.firstCopy, p.catchUp.skipped = true, false
 	}

@@ -77,7 +77,7 @@ func (p *Partition) isrChange(now time.Time, lag Lag, rests *int64) (c raft.ISRC
 				wanted = append(slices.Clip(wanted), r.id)
 			}
 		}
-		if slices.Equal(wanted, l.isr) && len(p.lost(wanted)) == 0 && !l.recovering && !l.fence {
+		if slices.Equal(wanted, l.isr) && len(p.lost(wanted)) == 0 && !l.recovering && !l.fence && !l.mustEmptyELR() {
 			*rests = p.restingEnd()
 			return c, false
 		}
@@ -95,6 +95,9 @@ func (p *Partition) isrChange(now time.Time, lag Lag, rests *int64) (c raft.ISRC
 	c = raft.ISRChangeV2{
 		ISRChange: raft.ISRChange{TopicID: p.TopicID, Partition: p.Index, LeaderEpoch: p.epoch, PartitionEpoch: l.partitionEpoch},
 		Recovered: l.recovering, Lost: p.lost(l.pending),
+	}
+	if p.set.level.Load() >= uint32(raft.WitnessLevel) {
+		c.Flushed = p.log.DurableEnd()
 	}
 	// These are the broker epochs from when the ISR was chosen. Other processes may have registered since (KIP-903).
 	c.ISR = slices.Clone(l.members)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"millrace/raft"
+	"millrace/raft/simraft"
+	"millrace/tools/testkit/eventually"
 )
 
 // ejects looks after the ISR of a partition that node 1 leads, each step of a while, and returns when somebody is to leave it.
@@ -119,9 +121,33 @@ func (w *world) blink(id int32) {
 	w.follow()
 }
 
+// fence fences a broker, and lets the leader go on without it.
 func (w *world) fence(id int32) {
 	w.t.Helper()
 	w.do(raft.FenceBroker{ID: id, BrokerEpoch: w.nodes[id].epoch, ControllerEpoch: w.img.Controller.Epoch})
+	for _, c := range simraft.Confirmations(w.img) {
+		w.do(c)
+	}
+}
+
+// TestLeaderCommitsNothingWhileAFencedReplicaIsEligible: it asks for the change at once, although its ISR stays the same.
+func TestLeaderCommitsNothingWhileAFencedReplicaIsEligible(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 2, 1)
+	set := w.nodes[1].set
+	w.do(raft.FenceBroker{ID: 2, BrokerEpoch: w.nodes[2].epoch, ControllerEpoch: w.img.Controller.Epoch})
+	w.follow()
+	w.append(1, 3)
+	if len(set.ISRPoke()) == 0 {
+		t.Error("the change waits for the next regular look")
+	}
+	changes := set.ISRChanges(w.clock)
+	if hw := w.at(1).HighWatermark(); hw != 0 || len(changes) != 1 || changes[0].Flushed != 3 {
+		t.Fatalf("%d records are committed, and the changes are %+v", hw, changes)
+	}
+	set.ISRChanged(changes, w.do(raft.AlterPartitionsV2{BrokerID: 1, BrokerEpoch: w.nodes[1].epoch, Partitions: changes}), nil)
+	w.follow()
+	eventually.True(t, "the records are committed", func() bool { return w.at(1).HighWatermark() == 3 })
 }
 
 // TestNobodyJoinsBelowTheStartOfTheEpoch: the leader before may have acknowledged all that was there when the epoch began. A new one

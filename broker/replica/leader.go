@@ -78,7 +78,7 @@ func newFollowerProgress(id int32, brokerEpoch, end int64, now time.Time) follow
 // committedEnd returns the high watermark for the current one and the acknowledged end of this log. See the package
 // documentation.
 func (l *leading) committedEnd(hw, own int64) int64 {
-	if len(l.isr) < l.minISR && !(disabledrules.MaximalISRIsEnough && len(l.pending) >= l.minISR) {
+	if len(l.isr) < l.minISR && !(disabledrules.MaximalISRIsEnough && len(l.pending) >= l.minISR) || l.mustEmptyELR() {
 		return hw
 	}
 	end := own
@@ -88,6 +88,12 @@ func (l *leading) committedEnd(hw, own int64) int64 {
 		}
 	}
 	return end
+}
+
+// mustEmptyELR reports whether replicas are eligible although the ISR is large enough to commit records without them. The high
+// watermark stays until a change of the ISR has emptied the ELR (raft.Image.KeepsEligible).
+func (l *leading) mustEmptyELR() bool {
+	return len(l.elr) > 0 && len(l.isr) >= l.minISR && !disabledrules.StaleELR
 }
 
 func (l *leading) inMaximalISR(id int32) bool {
@@ -168,6 +174,9 @@ func (p *Partition) refresh(img *raft.Image, t *raft.Topic, rp *raft.Partition, 
 		l.pending, l.unconfirmed, l.fence = nil, nil, false
 	}
 	l.minISR, l.unclean = img.MinISR(t, rp), img.MayBeUnclean(t)
+	if l.mustEmptyELR() {
+		p.set.pokeISR()
+	}
 	p.tellStartsMoved()
 	changed := p.refreshFollowers(img, rp, now, missed)
 	p.holdDeletions()

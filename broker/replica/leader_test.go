@@ -588,7 +588,7 @@ func TestCutOfCommittedRecordsStopsTheReplica(t *testing.T) {
 func TestFollowerBelowTheLogStartBeginsAgain(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, 1)
-	w.do(raft.FenceBroker{ID: 2, BrokerEpoch: w.nodes[2].epoch, ControllerEpoch: w.img.Controller.Epoch})
+	w.fence(2)
 	w.follow()
 	w.append(1, 5)
 	w.do(raft.UnfenceBroker{ID: 2, BrokerEpoch: w.nodes[2].epoch, ControllerEpoch: w.img.Controller.Epoch})
@@ -611,7 +611,7 @@ func TestFollowerBelowTheLogStartBeginsAgain(t *testing.T) {
 func TestKAFKA6975LogStartInsideABatch(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, 1)
-	w.do(raft.FenceBroker{ID: 2, BrokerEpoch: w.nodes[2].epoch, ControllerEpoch: w.img.Controller.Epoch})
+	w.fence(2)
 	w.follow()
 	for range 3 {
 		b := batch.NewBuilder(0, 0)
@@ -830,7 +830,7 @@ func TestNobodyJoinsWithDeletedRecords(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, 1)
 	set := w.nodes[1].set
-	w.do(raft.FenceBroker{ID: 2, BrokerEpoch: w.nodes[2].epoch, ControllerEpoch: w.img.Controller.Epoch})
+	w.fence(2)
 	w.do(raft.UnfenceBroker{ID: 2, BrokerEpoch: w.nodes[2].epoch, ControllerEpoch: w.img.Controller.Epoch})
 	w.follow()
 	s := w.open(1, 2)
@@ -874,7 +874,7 @@ func TestNobodyJoinsWithDeletedRecords(t *testing.T) {
 func TestFollowerShowsNothingThatAnUncleanElectionGaveUp(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 3, 1)
-	w.do(raft.FenceBroker{ID: 3, BrokerEpoch: w.nodes[3].epoch, ControllerEpoch: w.img.Controller.Epoch})
+	w.fence(3)
 	w.do(raft.UnfenceBroker{ID: 3, BrokerEpoch: w.nodes[3].epoch, ControllerEpoch: w.img.Controller.Epoch}) // out of sync
 	w.follow()
 	s := w.open(1, 2)

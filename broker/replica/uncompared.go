@@ -1,9 +1,11 @@
 package replica
 
 import (
+	"errors"
 	"maps"
 	"slices"
 
+	"millrace/engine"
 	"millrace/engine/dirs"
 	"millrace/engine/disabledrules"
 	"millrace/raft"
@@ -18,6 +20,8 @@ import (
 // comparison is the state of an uncompared replica. Partition.mu guards it.
 type comparison struct {
 	due bool
+	// followed means that a leader's stream has agreed with the log.
+	followed bool
 	// yields means that the replica may have let another one into its ISR, to hand the lead to it. Its own place in the ISR then
 	// proves nothing, until its log reaches epoch and end.
 	yields bool
@@ -44,7 +48,7 @@ func (p *Partition) noteComparison(rp *raft.Partition) (due bool) {
 	case c.yields:
 		epoch := p.log.LastEpoch()
 		c.due = epoch < c.epoch || epoch == c.epoch && p.log.AppendedEnd() < c.end
-	case rp.Leader != self:
+	case rp.Leader != self && c.followed:
 		c.due = false // the registration has removed it from the ISR, so a leader has admitted it since
 	}
 	return c.due
@@ -121,6 +125,26 @@ func (s *Set) Compared(list []*Partition) error {
 		indexes = nil
 	}
 	return nil
+}
+
+// DeleteUncompared deletes the records below start of an uncompared replica that is elected, because another one has deleted them.
+// It blocks on the device.
+func (p *Partition) DeleteUncompared(start int64) error {
+	err := p.set.dirs.DirOf(p.log).Do(func() error {
+		p.transitionMu.Lock() // no stream may take over and truncate the log meanwhile
+		defer p.transitionMu.Unlock()
+		p.mu.Lock()
+		roleless := p.role == offline
+		p.mu.Unlock()
+		if !roleless {
+			return nil
+		}
+		return p.log.SetLogStart(min(start, p.log.AppendedEnd()))
+	})
+	if errors.Is(err, engine.ErrDropped) || errors.Is(err, engine.ErrQuarantined) || errors.Is(err, ErrOffline) {
+		return nil // the replica does not serve these records
+	}
+	return err
 }
 
 // Yield must be called before an uncompared replica proposes to hand the lead to another one. It stays uncompared until its log has

@@ -3,9 +3,11 @@
 package sim
 
 import (
+	"strings"
 	"testing"
 
 	"millrace/engine/disabledrules"
+	"millrace/raft"
 )
 
 // TestSimulationNoticesAnUncomparedLeader: without the comparison, a disk that has lost its last writes costs acknowledged records.
@@ -13,6 +15,40 @@ func TestSimulationNoticesAnUncomparedLeader(t *testing.T) {
 	disabledrules.Disable(t, &disabledrules.LeadUncompared)
 	for seed := range uint64(*controlSeeds) {
 		if o := simulate(seed, false, forgetful); isLoss(o.fault) {
+			t.Logf("seed %d: %s", seed, firstLine(o.fault))
+			return
+		}
+	}
+	t.Fatal("nothing was noticed")
+}
+
+// TestSimulationNoticesAHandOverThatDropsAWitness: an election from the ELR replaces the ISR.
+func TestSimulationNoticesAHandOverThatDropsAWitness(t *testing.T) {
+	disabledrules.Disable(t, &disabledrules.HandOverUnadmitted)
+	noticeOutage(t, func(*plan) {})
+}
+
+// TestSimulationNoticesALostDeletion: deleted records return if only the ends of the logs are compared.
+func TestSimulationNoticesALostDeletion(t *testing.T) {
+	disabledrules.Disable(t, &disabledrules.CompareEndsOnly)
+	for seed := range uint64(*controlSeeds) {
+		if o := simulate(seed, false, forgetful); strings.Contains(o.fault, "was deleted") {
+			t.Logf("seed %d: %s", seed, firstLine(o.fault))
+			return
+		}
+	}
+	t.Fatal("nothing was noticed")
+}
+
+// TestAvailabilityCheckNoticesTheLevelBefore: below raft.WitnessLevel the order of fencing decides which replicas are witnesses.
+func TestAvailabilityCheckNoticesTheLevelBefore(t *testing.T) {
+	noticeOutage(t, func(p *plan) { p.level = raft.WitnessLevel - 1 })
+}
+
+// noticeOutage fails unless the check of availability fails in some seed.
+func noticeOutage(t *testing.T, shape func(*plan)) {
+	for seed := range uint64(1000) {
+		if o := simulate(seed, false, outages, shape); o.stats.unavailable > 0 {
 			t.Logf("seed %d: %s", seed, firstLine(o.fault))
 			return
 		}

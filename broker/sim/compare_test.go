@@ -20,7 +20,7 @@ var lostWritesSeeds = flag.Int("sim.lostwrites", 100, "seeds of the simulation i
 // forgetful has one disk lose its last writes when all nodes crash, beside the trouble that leaves the other disks intact.
 func forgetful(p *plan) {
 	p.compares, p.heals = true, true
-	p.faults = []int{lostWrites, lostWrites, lostWrites, 0, 2, 5, 6, 7, 8, 10, 11, 12, 13, 15, 16, 19, 21, 22}
+	p.faults = []int{lostWrites, lostWrites, lostWrites, 0, 2, 5, 6, 7, 8, 10, 11, 12, 13, 15, 16, 19, 21, 22, 28}
 	p.pause, p.troubles = 4*time.Second, 12
 	for _, t := range p.topics {
 		t.rf, t.relaxed, t.unclean = max(t.rf, 2), false, false
@@ -110,6 +110,8 @@ func (n *node) beginComparing() {
 	case !n.comparison.unclean:
 	case slices.Contains(n.w.plan.faults, decay) || slices.Contains(n.w.plan.faults, lostWrites):
 		o.Patience = time.Hour
+	case n.w.plan.outage:
+		o.Patience = compare.Patience
 	default:
 		o.Patience = 3 * time.Second
 	}
@@ -162,11 +164,14 @@ func (n *node) compareElected() {
 				}
 				if round.Add(id, resp); missing == 1 {
 					finish()
-				} else if missing--; round.Witnessed() {
+				} else if missing--; round.Ready() {
 					n.after(100*ms, finish)
 				}
 			})
 		})
+	}
+	if round.Ready() {
+		n.after(100*ms, finish)
 	}
 	n.after(time.Second, finish)
 }

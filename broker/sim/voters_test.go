@@ -211,6 +211,7 @@ func (w *world) committed(old, now *raft.Image, c raft.Command, r raft.Result) {
 	if epoch, ok := controllerEpoch(c); ok && epoch != old.Controller.Epoch && r.Code == raft.OK {
 		w.fail("%T of controller epoch %d was taken, epoch is %d: a controller that was replaced acts", c, epoch, old.Controller.Epoch)
 	}
+	w.workingSets.committed(w, old, now, c)
 	w.ledger.committed(now)
 	if w.moves != nil {
 		w.moves.committed(old, now)

@@ -38,6 +38,8 @@ type world struct {
 	// For how long the shard has had no leader with a quorum, and when another one is elected.
 	headless, patience time.Duration
 
+	workingSets workingSets
+
 	ledger    *ledger
 	producers []*producer
 	sticky    []*sticky   // empty unless the plan has such clients
@@ -59,6 +61,7 @@ type plan struct {
 	heals bool // a disk with flipped bits is replaced only if it does not heal
 	// compares means that elected replicas compare their logs, as in the product. The negative controls do without: see crowded.
 	compares bool
+	outage   bool // the faults end with dead nodes that stay silent: see availability_test.go
 	// cacheBytes is the cache of each shard, and longPolls gives consumers fetch sessions and a max.wait. The negative controls do
 	// without both.
 	cacheBytes int64
@@ -133,6 +136,7 @@ type stats struct {
 	rotten, damaged, closed                 int // files with flipped bits; processes that found them, or did not begin with them
 	spliced, rebuilt, cured                 int // ranges that were healed; replicas that were emptied; disks that were whole again in the end
 	shortened, yielded                      int // WALs that lost their last commits; elected replicas that handed the lead to a longer log
+	back, unavailable                       int // partitions that accepted records beside a silent replica; those that should have
 	given                                   int // partitions that were given up for one
 	cleaned                                 int // acknowledged batches that retention or compaction took
 	transactions, outputs                   int // committed ones; inputs with a committed output
@@ -175,6 +179,7 @@ func (s *stats) add(o stats) {
 	s.cleaned += o.cleaned
 	s.rotten += o.rotten
 	s.given += o.given
+	s.back += o.back
 	s.shortened, s.yielded = s.shortened+o.shortened, s.yielded+o.yielded
 	s.spliced, s.rebuilt, s.cured = s.spliced+o.spliced, s.rebuilt+o.rebuilt, s.cured+o.cured
 	s.damaged += o.damaged
@@ -273,6 +278,8 @@ func crowded(seed uint64) func(*plan) {
 			p.level = raft.LostLevel - 1
 			p.faults = append(p.faults, finalize)
 		}
+		// Availability is promised at the newest level, and while no disk decays.
+		p.outage = seed%3 == 0 && p.level == 0 && !slices.Contains(p.faults, decay)
 	}
 }
 
@@ -280,7 +287,7 @@ func crowded(seed uint64) func(*plan) {
 func newWorld(seed uint64, verbose bool) *world {
 	w := &world{seed: seed, rng: rand.New(rand.NewPCG(seed, 0x636c7573746572)), effect: 14695981039346656037, verbose: verbose, patience: time.Second}
 	w.net = &network{w: w, blocked: map[[2]int32]bool{}, slow: map[[2]int32]time.Duration{}, narrow: map[int32]bool{}, closed: map[int32]bool{}}
-	w.ledger, w.clock = newLedger(w), request.NewClock(w.wall)
+	w.ledger, w.clock, w.workingSets = newLedger(w), request.NewClock(w.wall), workingSets{}
 	w.log = simraft.New(w.rng)
 	w.log.Failed = func(c raft.Command, err error) { w.fail("%T: %v", c, err) }
 	w.draw()
@@ -446,6 +453,9 @@ func (w *world) traceCommand(old, now *raft.Image, c raft.Command, r raft.Result
 func (w *world) run() {
 	w.begin()
 	w.suffer(w.plan.troubles)
+	if w.plan.outage {
+		w.outage()
+	}
 	w.heal()
 }
 

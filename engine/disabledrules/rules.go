@@ -142,6 +142,10 @@ const (
 	PowerLossForgiven = false
 	// LeadUncompared: a replica leads with a log from the disk that it has not compared with any other.
 	LeadUncompared = false
+	// HandOverUnadmitted: an elected replica hands the lead to a member of the ELR directly, and so stops being eligible.
+	HandOverUnadmitted = false
+	// CompareEndsOnly: an elected replica keeps records that a witness has deleted.
+	CompareEndsOnly = false
 	// StaleELR: replicas stay eligible although records were acknowledged without them.
 	StaleELR = false
 	// UncleanElection: any live replica may lead a partition without an eligible one, whatever the topic's settings

@@ -271,12 +271,12 @@ func (s *sim) isrs() {
 	}
 }
 
-// produce acknowledges records with acks=all where the whole ISR is there and large enough.
+// produce acknowledges records with acks=all where the whole ISR is there and large enough, and the ELR is empty.
 func (s *sim) produce() {
 	m := s.head()
 	for _, t := range m.SortedTopics() {
 		for i, p := range t.Partitions.All() {
-			if p.Leader == raft.NoLeader || len(p.ISR) < m.MinISR(t, p) || s.rng.IntN(4) > 0 {
+			if p.Leader == raft.NoLeader || len(p.ISR) < m.MinISR(t, p) || len(p.ELR) > 0 || s.rng.IntN(4) > 0 {
 				continue
 			}
 			all, members := true, s.maximal(t, int32(i), p)

@@ -19,7 +19,7 @@ func newTopicDescribe(o *clientOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "describe TOPIC...", Short: "Show the partitions of topics: leader, replicas, offsets, size", Args: atLeast(1),
 		Long: `Show the partitions of topics. ISR lists the in-sync replicas, all of which have a record before it is acknowledged with
-acks=all. ELR lists the eligible leader replicas: they left the ISR while it was below min.insync.replicas, and still have every
+acks=all. ELR lists the eligible leader replicas: they have left the ISR, and still have every
 acknowledged record. OFFLINE lists the replicas on unreachable nodes. EPOCH is the leader epoch. LEADER is -1 if there is no leader.
 millrace config describe topic:NAME shows the settings.
 ` + patternsHelp,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/replica"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 
@@ -56,6 +57,7 @@ type Round struct {
 	age     time.Duration // of this process, before the first question was sent
 	entries []*entry
 	asked   map[int32][]*entry // parallel to Questions
+	pending map[int32]bool     // live brokers that have neither responded nor failed
 }
 
 // entry is one elected replica in a round.
@@ -65,9 +67,14 @@ type entry struct {
 	meta     *raft.Partition
 	own      Log
 	patience time.Duration
+	last     bool // the patience has ended, so this round decides
 
+	// needed are the replicas of which one, as a witness, ends the wait. All of them together end it too.
+	needed    []int32
 	responded []int32
 	witnessed bool
+	// start is the greatest log start of the witnesses.
+	start int64
 	// greatest is the broker with the greatest log that exceeds own, or raft.NoBroker. committed is as in Log.exceeds.
 	greatest  int32
 	log       Log
@@ -81,7 +88,7 @@ func (c *Comparer) Begin(now time.Duration) *Round {
 	if c.waits = map[*replica.Partition]*wait{}; len(elected) == 0 {
 		return nil
 	}
-	r := &Round{Questions: map[int32][]Question{}, img: img, age: now - c.o.Began, asked: map[int32][]*entry{}}
+	r := &Round{Questions: map[int32][]Question{}, img: img, age: now - c.o.Began, asked: map[int32][]*entry{}, pending: map[int32]bool{}}
 	for _, p := range elected {
 		t := img.TopicByID(p.TopicID)
 		e := &entry{wait: earlier[p], p: p, meta: t.Partition(p.Index), own: describe(p.Log()), patience: c.o.Patience, greatest: raft.NoBroker}
@@ -91,22 +98,32 @@ func (c *Comparer) Begin(now time.Duration) *Round {
 		if img.MayBeUnclean(t) {
 			e.patience = min(e.patience, uncleanPatience)
 		}
+		e.needed, e.last = needed(img, e.meta, c.o.NodeID, e.own), now >= e.since+e.patience
 		c.waits[p], r.entries = e.wait, append(r.entries, e)
 		for _, id := range e.meta.Replicas {
 			if id != c.o.NodeID {
 				r.Questions[id], r.asked[id] = append(r.Questions[id], Question{p.TopicID, p.Index, e.own.Epoch, e.own.End}), append(r.asked[id], e)
+				if img.Live(id) {
+					r.pending[id] = true
+				}
 			}
 		}
 	}
 	return r
 }
 
+// needed returns the other replicas that may have confirmed committed records which the elected log lacks.
+func needed(img *raft.Image, p *raft.Partition, self int32, own Log) []int32 {
+	onlyEligible := img.KeepsEligible() && own.End >= p.Flushed
+	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == self || onlyEligible && !eligible(p, id) })
+}
+
 // Brokers returns the keys of Questions in ascending order.
 func (r *Round) Brokers() []int32 { return slices.Sorted(maps.Keys(r.Questions)) }
 
-// Add takes a broker's response to all its questions. It ignores a response of another length.
+// Add takes a broker's response to all its questions. A response of another length, such as the zero value, means that the call has failed.
 func (r *Round) Add(broker int32, resp Response) {
-	if len(resp.Logs) != len(r.asked[broker]) {
+	if delete(r.pending, broker); len(resp.Logs) != len(r.asked[broker]) {
 		return
 	}
 	// Another process than the image knows may have left the ISR and ELR, because it has lost records.
@@ -116,7 +133,13 @@ func (r *Round) Add(broker int32, resp Response) {
 		l := resp.Logs[i]
 		// The elected replica has been eligible all the time, so nothing was committed since its previous process ended.
 		witness := current && eligible(e.meta, broker) || l.WasEligible && resp.Age < r.age
-		e.responded, e.witnessed = append(e.responded, broker), e.witnessed || witness && l.Intact
+		if witness && l.Intact {
+			e.witnessed, e.start = true, max(e.start, l.Start)
+		}
+		// The registration of that process decides whether the replica is still eligible, so it is asked again.
+		if current || !r.img.KeepsEligible() || !eligible(e.meta, broker) {
+			e.responded = append(e.responded, broker)
+		}
 		more, committed := l.exceeds(e.own, e.p.Log().EndOffsetForEpoch, standingOf(l, e.meta, witness))
 		if more && e.prefers(r.img, broker, l) {
 			e.greatest, e.log = broker, l
@@ -136,9 +159,10 @@ func (e *entry) prefers(img *raft.Image, broker int32, l Log) bool {
 	return img.Serves(e.meta, broker) && !img.Serves(e.meta, e.greatest)
 }
 
-// Witnessed reports whether a witness has responded for every replica, so that the round need not wait for slow brokers.
-func (r *Round) Witnessed() bool {
-	return !slices.ContainsFunc(r.entries, func(e *entry) bool { return !e.witnessed })
+// Ready reports whether the round should end after a short grace: no replica needs a further response, or only fenced brokers are
+// left and can be asked again. A machine without power never responds, and must not delay the replicas that do not need it.
+func (r *Round) Ready() bool {
+	return !slices.ContainsFunc(r.entries, func(e *entry) bool { return len(e.awaited()) > 0 && (e.last || len(r.pending) > 0) })
 }
 
 // Outcome is the result of a round.
@@ -175,7 +199,7 @@ func (c *Comparer) Finish(r *Round, now time.Duration) (out Outcome, err error) 
 	h := newHandover(r.img, c.o.NodeID)
 	var lead []*replica.Partition
 	for _, e := range r.entries {
-		left, silent := e.since+e.patience-now, e.awaited(c.o.NodeID)
+		left, silent := e.since+e.patience-now, e.awaited()
 		switch {
 		case len(silent) > 0 && left > 0:
 			out.Waiting = append(out.Waiting, Waiting{e.p, silent, left})
@@ -190,6 +214,11 @@ func (c *Comparer) Finish(r *Round, now time.Duration) (out Outcome, err error) 
 		case e.admitting == e.meta.PartitionEpoch:
 			h.alter(e, e.meta.ISR) // changes the partition epoch
 		default:
+			if e.start > e.own.Start && !disabledrules.CompareEndsOnly {
+				if err := e.p.DeleteUncompared(e.start); err != nil {
+					return out, err
+				}
+			}
 			if lead = append(lead, e.p); e.patience > 0 && (len(silent) > 0 || e.greatest != raft.NoBroker) {
 				out.Unwitnessed = append(out.Unwitnessed, e.p)
 			}
@@ -199,10 +228,10 @@ func (c *Comparer) Finish(r *Round, now time.Duration) (out Outcome, err error) 
 	return out, c.o.Partitions.Compared(lead)
 }
 
-// awaited returns the replicas that have not responded, unless a witness has.
-func (e *entry) awaited(self int32) []int32 {
+// awaited returns the needed replicas that have not responded, unless a witness has.
+func (e *entry) awaited() []int32 {
 	if e.witnessed {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(e.meta.Replicas), func(id int32) bool { return id == self || slices.Contains(e.responded, id) })
+	return slices.DeleteFunc(slices.Clone(e.needed), func(id int32) bool { return slices.Contains(e.responded, id) })
 }

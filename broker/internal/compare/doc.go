@@ -6,18 +6,18 @@
 //	replica.Set.Compared <──── Comparer.Finish <────┘
 //	raft.Propose <─────────────────┘  hands the lead to the replica that has more
 //
-// The elected replica compares, and not the controller, so the metadata has no new command and nodes of earlier releases take part.
+// The elected replica compares, and not the controller, so nodes of earlier releases take part.
 //
 // # Contract
 //
-// A witness is another replica that has every committed record unless its own disk is at fault: a member of the ISR or ELR, or one
-// that was a member at some time after the elected broker's process began. The second kind is needed because each registration
-// removes a broker from the ISR, so that the first to return from a crash of all nodes is no longer eligible.
+// A witness is another replica that has every committed record unless its own disk is at fault: a member of the ISR or ELR. Without
+// raft.Image.KeepsEligible, the first broker to be fenced after a crash of all nodes is in neither. So a replica also counts if it
+// was a member at some time after the elected broker's process began, which only its own process can tell (Responder.Registering).
 //
-// After an unclean stop a replica leads when a witness has responded, when all other replicas have, or after
-// Options.Patience. It never leads while a replica that responds has more (Log.exceeds). It hands the lead to the greatest such
-// replica by a clean election, and first admits it to the ISR if it is not eligible. That is safe because it has all that the
-// only member of the ISR has.
+// After an unclean stop a replica leads when a witness has responded, when all replicas have that may have confirmed more records
+// than it has (needed), or after Options.Patience. It first deletes the records that a witness has deleted. It never leads while a
+// replica that responds has more (Log.exceeds). It admits the greatest such replica to the ISR, which is safe because that has all
+// that the only member of the ISR has, and then hands it the lead by a clean election. The successor compares its log in turn.
 //
 // # Threads
 //

@@ -3,6 +3,7 @@ package compare
 import (
 	"slices"
 
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 
@@ -27,7 +28,8 @@ func (h *handover) yield(e *entry) (elects bool) {
 	} else {
 		e.p.Yield(e.meta.LeaderEpoch+1, 0) // only a record of the next leader shows that this log was truncated
 	}
-	if !eligible(e.meta, e.greatest) {
+	// An election from the ELR would replace the ISR, and this replica would no longer be eligible.
+	if !slices.Contains(e.meta.ISR, e.greatest) && !(disabledrules.HandOverUnadmitted && eligible(e.meta, e.greatest)) {
 		e.admitting = e.meta.PartitionEpoch
 		h.alter(e, append(slices.Clone(e.meta.ISR), e.greatest))
 		return false

@@ -10,6 +10,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/health"
 	"millrace/broker/membership"
+	"millrace/broker/replica"
 	"millrace/engine/disk"
 	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/must"
@@ -133,5 +134,66 @@ func TestWaitEndsAndTheStatusNamesTheWayBack(t *testing.T) {
 	line := awaitProblem(f, 1, "the replica of t:0 on node 2 serves nothing")
 	if !strings.Contains(line, "records below 30 are committed") || !strings.Contains(line, "--replicas 0:3,2 --wait; stop node 3; restart node 2; millrace topic elect-leader t --unclean --partitions 0") {
 		t.Fatal(line)
+	}
+}
+
+// alone returns a cluster in which node 1 has crashed as the only in-sync replica of two, after node 2 has left with all records. cut is
+// called before the crash.
+func alone(t *testing.T, cut func(*replica.Partition)) *testcluster.Cluster {
+	f := testcluster.StartThree(t)
+	f.Create(1, testcluster.Configured(testcluster.TopicOn("t", 1, 2), "min.insync.replicas", "1"))
+	c := f.Client(1)
+	testcluster.ProduceN(t, c, "t", 0, kept)
+	testcluster.ProduceN(t, c, "t", kept, all-kept)
+	c.Close()
+	f.StopNode(2)
+	eventually.True(t, "node 1 goes on alone", func() bool {
+		p := f.Broker(1).Meta.Image().Partition("t", 0)
+		return len(p.ISR) == 1 && len(p.ELR) == 0
+	})
+	cut(f.Broker(1).Partitions.Get("t", 0))
+	f.StopNode(1)
+	crashed(t, f.Nodes[1])
+	f.Start(patient(time.Hour), 1)
+	return f
+}
+
+// TestOnlyMemberDoesNotWaitForAReplicaThatHadLeft: node 2 cannot have a committed record that node 1 lacks.
+func TestOnlyMemberDoesNotWaitForAReplicaThatHadLeft(t *testing.T) {
+	t.Parallel()
+	awaitRecords(alone(t, func(*replica.Partition) {}), 1)
+}
+
+// TestOnlyMemberWaitsIfItHasLostWhatTheOtherHad: the metadata has the end that node 1 had flushed when node 2 left.
+func TestOnlyMemberWaitsIfItHasLostWhatTheOtherHad(t *testing.T) {
+	t.Parallel()
+	f := alone(t, func(p *replica.Partition) {
+		epoch, _ := p.LeaderEpoch()
+		must.OK(t, p.Log().Truncate(kept, epoch))
+	})
+	awaitProblem(f, 1, "t:0 [2]")
+	f.Start(nil, 2)
+	awaitRecords(f, 1, 2)
+	wantCleanElections(f)
+}
+
+// TestElectedReplicaDeletesWhatItsWitnessHasDeleted: node 3 is as if its disk had lost the deletion.
+func TestElectedReplicaDeletesWhatItsWitnessHasDeleted(t *testing.T) {
+	t.Parallel()
+	f := testcluster.StartThree(t)
+	f.Create(3, testcluster.Configured(testcluster.TopicOn("t", 3, 2), "min.insync.replicas", "2"))
+	c := f.Client(3)
+	testcluster.ProduceN(t, c, "t", 0, all)
+	c.Close()
+	must.OK(t, f.Broker(2).Partitions.Get("t", 0).Log().SetLogStart(kept))
+	f.StopNode(3)
+	crashed(t, f.Nodes[3])
+	f.StopNode(2)
+	f.Start(patient(time.Hour), 3)
+	awaitProblem(f, 1, "until node 3 has compared")
+	f.Start(nil, 2)
+	awaitRecords(f, 2, 3)
+	if start := f.Broker(3).Partitions.Get("t", 0).Log().LogStartOffset(); start != kept {
+		t.Errorf("the log of node 3 begins at %d", start)
 	}
 }

@@ -1,0 +1,20 @@
+package simraft
+
+import "millrace/raft"
+
+// Confirmations returns the commands with which running leaders would go on without the replicas that have left their ISRs.
+func Confirmations(m *raft.Image) (list []raft.Command) {
+	for _, t := range m.SortedTopics() {
+		for i, p := range t.Partitions.All() {
+			if len(p.ELR) == 0 || len(p.ISR) < m.MinISR(t, p) {
+				continue
+			}
+			c := raft.ISRChange{TopicID: t.ID, Partition: int32(i), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
+			for _, id := range p.ISR {
+				c.ISR = append(c.ISR, raft.ISRMember{ID: id, BrokerEpoch: m.Broker(id).Epoch})
+			}
+			list = append(list, raft.AlterPartitionsV2{BrokerID: p.Leader, BrokerEpoch: m.Broker(p.Leader).Epoch, Partitions: []raft.ISRChangeV2{{ISRChange: c}}})
+		}
+	}
+	return list
+}
