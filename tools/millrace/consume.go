@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/signal"
 	"slices"
@@ -41,7 +42,11 @@ func newConsumeCommand() *cobra.Command {
 record or of a header, is in base64, and "key_encoding" or "value_encoding" beside it is "base64".
 
 With --schema-registry, %k and %v print Avro, Protobuf and JSON Schema as JSON, and --format json adds "value_json" and
-"value_schema", and the same for the key. What cannot be decoded is printed raw, with a note.
+"value_schema", and the same for the key. A value that does not fit is marked with @note or @unknown. What cannot be decoded is
+printed raw, with a note. The exit code is 1 if nothing was decoded because the registry denies access.
+
+Partitions that are added meanwhile are read from their start. The deletion of a topic ends the command, unless only a pattern
+selects it and other topics are left.
 
 --from and --until take start, end, an offset, -N for N offsets before the end, a time ('2026-01-31 12:00 UTC', or @1769860800000
 in milliseconds), or an age (15m, 7d). --until +N is N offsets after --from. Each partition is read up to the first record at or
@@ -71,7 +76,7 @@ as consumed once it is written to the output. A program such as head reads more 
 				return err
 			}
 			w := printable.Exact(cmd.OutOrStdout())
-			return delaySIGPIPE(w, func() error { return c.run(cmd.Context(), o, w) })
+			return cmp.Or(delaySIGPIPE(w, func() error { return c.run(cmd.Context(), o, w) }), c.decoder.failure())
 		},
 	}
 	o.register(cmd)
@@ -94,6 +99,8 @@ as consumed once it is written to the output. A program such as head reads more 
 // consumer is one run of consume.
 type consumer struct {
 	topics        []string
+	named         []string // those of topics that the command line names without a pattern
+	watch         topicWatch
 	from, until   string
 	fromBeginning bool
 	fromGiven     bool // the command line says where to start; set by check
@@ -199,6 +206,7 @@ func (c *consumer) run(ctx context.Context, o *clientOptions, w io.Writer) error
 	if c.group != "" && !c.exitAtEnd {
 		noteMissingTopics(ctx, o, client, c.notices, c.topics)
 	}
+	defer c.watch.start(ctx, o, client, c.topics)()
 	out := bufio.NewWriter(w)
 	c.advanced = time.Now()
 	for left := c.most(); left > 0 && ctx.Err() == nil && (!c.exitAtEnd || len(ends) > 0); {
@@ -224,16 +232,31 @@ func (c *consumer) run(ctx context.Context, o *clientOptions, w io.Writer) error
 		if err := c.failure(ctx, o, client, fetches, ends); err != nil { // the records before an error are printed first
 			return err
 		}
+		if err := c.follow(client, ends); err != nil {
+			return err
+		}
 		if c.exitAtEnd {
 			c.advance(ctx, o, client, len(passed) > 0, ends)
 		}
 	}
-	if c.group != "" {
-		committing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Duration(o.timeout))
-		defer cancel()
-		if err := client.CommitMarkedOffsets(committing); err != nil {
-			return fmt.Errorf("commit: %w", err)
+	return c.commit(context.WithoutCancel(ctx), o, client)
+}
+
+// commit saves the offsets of a group. It leaves out the topics that have just been deleted.
+func (c *consumer) commit(ctx context.Context, o *clientOptions, client *kgo.Client) error {
+	if c.group == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(o.timeout))
+	defer cancel()
+	err := client.CommitMarkedOffsets(ctx)
+	if isUnknownTopic(err) {
+		if gone := c.watch.missingIn(lookAt(ctx, client, c.topics)); len(gone) > 0 && c.drop(client, gone, nil) == nil {
+			err = client.CommitMarkedOffsets(ctx)
 		}
+	}
+	if err != nil {
+		return fmt.Errorf("commit: %w", err)
 	}
 	return nil
 }
@@ -296,29 +319,29 @@ func (c *consumer) plan(ctx context.Context, o *clientOptions) (opts []kgo.Opt, 
 	if c.committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
-	if c.group != "" {
-		start := kgo.NewOffset().AtEnd()
-		if c.from == "start" {
-			start = kgo.NewOffset().AtStart()
-		}
-		opts = append(opts, kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(c.topics...), kgo.ConsumeResetOffset(start), kgo.AutoCommitMarks())
-	}
-	err = o.admin(ctx, func(ctx context.Context, admin *kadm.Client) error {
+	var starts map[string]map[int32]kgo.Offset
+	err = o.client(ctx, func(ctx context.Context, client *kgo.Client) error {
+		admin := kadm.NewClient(client)
 		if c.group != "" {
 			noteNewGroup(ctx, admin, c.notices, c.group, "consuming creates it")
 			c.noteCommittedOffsets(ctx, admin)
-			if !c.exitAtEnd {
-				return nil
+		}
+		return c.withoutDeleted(ctx, client, func() (err error) {
+			if c.group == "" || c.exitAtEnd {
+				starts, ends, err = c.bounds(ctx, admin, from, until)
 			}
-		}
-		var starts map[string]map[int32]kgo.Offset
-		starts, ends, err = c.bounds(ctx, admin, from, until)
-		if c.group == "" {
-			opts = append(opts, kgo.ConsumePartitions(starts))
-		}
-		return err
+			return err
+		})
 	})
-	return opts, ends, err
+	if c.group == "" {
+		return append(opts, kgo.ConsumePartitions(starts)), ends, err
+	}
+	start := kgo.NewOffset().AtEnd()
+	if c.from == "start" {
+		start = kgo.NewOffset().AtStart()
+	}
+	return append(opts, kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(c.topics...), kgo.ConsumeResetOffset(start), kgo.AutoCommitMarks(),
+		kgo.AdjustFetchOffsetsFn(startAdded(maps.Clone(c.watch.known)))), ends, err
 }
 
 // bounds returns the first offset to read in each partition, and the offset to stop at in those that have records to read.
@@ -377,7 +400,13 @@ func (c *consumer) bounds(ctx context.Context, admin *kadm.Client, from, until r
 
 // failure returns the errors of a poll, explained. A batch behind the end of its partition is no error.
 func (c *consumer) failure(ctx context.Context, o *clientOptions, client *kgo.Client, fetches kgo.Fetches, ends map[place]int64) error {
+	if err := c.dropReported(ctx, o, client, fetches, ends); err != nil {
+		return err
+	}
 	err := fetchErrors(fetches, func(at place, err error) error {
+		if c.watch.dropped[at.topic] {
+			return nil
+		}
 		if _, refused := errors.AsType[*kerr.Error](err); refused {
 			return err
 		}
@@ -386,6 +415,9 @@ func (c *consumer) failure(ctx context.Context, o *clientOptions, client *kgo.Cl
 		}
 		return c.locate(ctx, o, client, at, err)
 	})
+	if len(c.watch.dropped) > 0 && errors.As(err, new(*kgo.ErrGroupSession)) && isUnknownTopic(err) { // the member joins again
+		return nil
+	}
 	if errors.Is(err, kerr.InconsistentGroupProtocol) {
 		return explain(err, c.group+" is a share group, which --share reads, or its members use another protocol or assignor")
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"millrace/tools/millrace/internal/schemas"
 )
 
 // The client file, the patterns and a group's committed offsets have a say in what consume reads, besides its flags.
@@ -18,8 +20,15 @@ func (c *consumer) followSettings(o *clientOptions, flags *pflag.FlagSet, ofRegi
 	if err := o.readSettings(); err != nil {
 		return err
 	}
+	instead := map[string]string{}
+	for name := range o.properties {
+		if schemas.IsSetting(name) {
+			instead[name] = "--schema-registry-config"
+		}
+	}
 	if c.share != "" {
-		o.noteUnusedSettings(map[string]string{"isolation.level": "the group's share.isolation.level", "auto.offset.reset": "the group's share.auto.offset.reset"}, ofRegistry...)
+		instead["isolation.level"], instead["auto.offset.reset"] = "the group's share.isolation.level", "the group's share.auto.offset.reset"
+		o.noteUnusedSettings(instead, ofRegistry...)
 		return nil
 	}
 	switch level := strings.ToLower(strings.TrimSpace(o.properties["isolation.level"])); {
@@ -29,13 +38,14 @@ func (c *consumer) followSettings(o *clientOptions, flags *pflag.FlagSet, ofRegi
 	default:
 		return usagef("isolation.level=%.50s in %s: write read_committed or read_uncommitted", level, o.configFile)
 	}
-	o.noteUnusedSettings(map[string]string{"group.id": "--group", "auto.offset.reset": "--from"}, append(ofRegistry, "isolation.level")...)
+	instead["group.id"], instead["auto.offset.reset"] = "--group", "--from"
+	o.noteUnusedSettings(instead, append(ofRegistry, "isolation.level")...)
 	return nil
 }
 
 // expandPatterns replaces the patterns among the topics by the topics that exist now.
 func (c *consumer) expandPatterns(ctx context.Context, o *clientOptions) error {
-	if !slices.ContainsFunc(c.topics, isPattern) {
+	if c.named = slices.DeleteFunc(slices.Clone(c.topics), isPattern); len(c.named) == len(c.topics) {
 		return nil
 	}
 	return o.admin(ctx, func(ctx context.Context, admin *kadm.Client) (err error) {

@@ -17,11 +17,8 @@ import (
 // gapPatience is how long consume --exit-at-end waits for a record before it looks for a gap.
 const gapPatience = 500 * time.Millisecond
 
-// poll waits for records. If the command stops at an end, it waits for gapPatience at most.
+// poll waits for records, but only so long that the command can look for gaps and follow its topics.
 func (c *consumer) poll(ctx context.Context, client *kgo.Client) kgo.Fetches {
-	if !c.exitAtEnd {
-		return client.PollFetches(ctx)
-	}
 	ctx, cancel := context.WithTimeout(ctx, gapPatience)
 	defer cancel()
 	return client.PollFetches(ctx)

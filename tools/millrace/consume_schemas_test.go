@@ -79,3 +79,46 @@ func TestUnusedSettingsOfTheRegistryAreNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestConsumeTellsWhatItCouldNotDecode(t *testing.T) {
+	t.Parallel()
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/schemas/ids/1":
+			fmt.Fprintf(w, `{"schema": %q}`, `[{"type": "enum", "name": "A", "symbols": ["X"]}, {"type": "enum", "name": "B", "symbols": ["X"]}]`)
+		case "/schemas/ids/2":
+			w.WriteHeader(http.StatusForbidden)
+		default:
+			w.WriteHeader(http.StatusNotFound)
+		}
+	}))
+	defer registry.Close()
+	s := newShell(t)
+	s.run("topic", "create", "a", "-r", "1", "-p", "1")
+	client := must.Get(kgo.NewClient(kgo.SeedBrokers(s.seeds), kgo.DefaultProduceTopic("a")))
+	defer client.Close()
+	records := []*kgo.Record{kgo.StringRecord("\x00\x00\x00\x00\x02")}
+	for i := range byte(200) {
+		records = append(records, &kgo.Record{
+			Key: []byte{0, 0, 1, 0, i, 0, 0, 0}, Value: []byte{2, 0}, Headers: []kgo.RecordHeader{{Key: "__value_schema_id", Value: []byte{0, 0, 0, 0, 1}}},
+		})
+	}
+	must.OK(t, client.ProduceSync(t.Context(), records...).FirstErr())
+	consume := func(args ...string) (out, notices string, err error) {
+		return s.try("", append([]string{"consume", "a", "--until", "end", "--schema-registry", registry.URL}, args...)...)
+	}
+	if out, _, err := consume("-n", "1"); out != "\x00\x00\x00\x00\x02\n" || err == nil || !strings.Contains(err.Error(), "nothing could be decoded: the schema registry responds with 403") {
+		t.Errorf("%q, %v", out, err)
+	}
+	out, notices, err := consume("--json")
+	if err != nil || !strings.Contains(out, `"value_json":"X","value_schema":{"id":1,"type":"Avro","name":"B"}`) || strings.Count(notices, "the key at") != 1 || !strings.Contains(notices, "--decode-values-only") {
+		t.Errorf("%.500s, %s, %v", out, notices, err)
+	}
+	if out, notices, err = consume("--from", "-1", "-f", "%k%v", "--decode-values-only"); err != nil || out != string(records[200].Key)+`{"B":"X"}` || strings.Contains(notices, "key") {
+		t.Errorf("%q, %s, %v", out, notices, err)
+	}
+	_, notices, _ = s.try("", "consume", "a", "--until", "0", "--command-config", settingsFile(t, "schema.registry.url="+registry.URL))
+	if !strings.Contains(notices, "schema.registry.url (use --schema-registry-config)") {
+		t.Error(notices)
+	}
+}

@@ -41,11 +41,16 @@ func (c *consumer) runShare(ctx context.Context, o *clientOptions, w io.Writer) 
 	noteMissingTopics(ctx, o, client, c.notices, c.topics)
 	looking, cancel := o.within(ctx)
 	noteNewGroup(looking, kadm.NewClient(client), c.notices, c.share, "consuming creates it")
+	c.watch.known = lookAt(looking, client, c.topics)
 	cancel()
 	m := newShareMember(client, c.share, c.topics, time.Duration(o.timeout))
 	defer m.leave(ctx)
+	if len(c.named) < len(c.topics) {
+		defer c.watch.start(ctx, o, client, c.topics)()
+	}
 	out := bufio.NewWriter(w)
 	for left := c.most(); left > 0 && ctx.Err() == nil; {
+		c.noteDeleted()
 		got, err := m.acquire(ctx, int32(min(left, shareFetchMax)))
 		if err != nil {
 			return adviseFinalize(ctx, client, err)

@@ -22,6 +22,7 @@ const lineMax = 16 << 20
 // without any LF. A delimiter replaces all of these ends.
 type lineEnds struct {
 	delimiter []byte
+	found     atomic.Bool // the delimiter has occurred
 	decided   bool        // the first line has shown which ends the input has
 	cr        atomic.Bool // lines end with CR
 }
@@ -30,6 +31,7 @@ type lineEnds struct {
 func (l *lineEnds) split(data []byte, atEOF bool) (advance int, line []byte, err error) {
 	if len(l.delimiter) > 0 {
 		if line, _, found := bytes.Cut(data, l.delimiter); found {
+			l.found.Store(true)
 			return len(line) + len(l.delimiter), line, nil
 		} else if atEOF && len(data) > 0 {
 			return len(data), data, nil
@@ -95,6 +97,9 @@ func eachLine(ctx context.Context, in io.Reader, delimiter string, notices io.Wr
 			case ctx.Err() != nil:
 				return errors.New("interrupted: the rest of the input was not read")
 			case !ok && errors.Is(end, bufio.ErrTooLong):
+				if delimiter != "" && number == 1 {
+					return stoppedAt(number, fmt.Errorf("no delimiter %q in its first %d MiB", delimiter, lineMax>>20))
+				}
 				return stoppedAt(number, fmt.Errorf("more than %d MiB", lineMax>>20))
 			case !ok:
 				return end
@@ -107,11 +112,28 @@ func eachLine(ctx context.Context, in io.Reader, delimiter string, notices io.Wr
 					notef(notices, "the input has no LF, so each CR ends a record; to keep a CR in a value, end the value's line with LF")
 				}
 			}
+			if delimiter != "" && !ends.found.Load() {
+				notef(notices, "the delimiter %q does not occur in the input, so all of it is one record%s", delimiter, otherLineEnds(line, delimiter))
+			}
 			if err := f(line); err != nil {
 				return stoppedAt(number, err)
 			}
 		}
 	}
+}
+
+// otherLineEnds completes a notice if a text has the delimiter with other line ends. Otherwise it returns "".
+func otherLineEnds(text, delimiter string) string {
+	if !strings.Contains(delimiter, "\n") {
+		return ""
+	}
+	withLF := strings.ReplaceAll(delimiter, "\r\n", "\n")
+	for _, end := range [][2]string{{"\r\n", "CR LF"}, {"\n", "LF"}, {"\r", "CR"}} {
+		if other := strings.ReplaceAll(withLF, "\n", end[0]); strings.Contains(text, other) {
+			return fmt.Sprintf(": it has lines that end with %s, for which the delimiter is %q", end[1], other)
+		}
+	}
+	return ""
 }
 
 func stoppedAt(line int, err error) error {

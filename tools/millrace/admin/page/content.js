@@ -1,5 +1,5 @@
 // The bytes of keys, values and headers as JSON, text or hex. A field is {data, size} with the first bytes in base64, or null. One
-// that begins with the id of a schema also has {schema}, whose json is a field too if the bytes could be decoded.
+// that names a schema also has {schema}, whose json is a field too if the bytes could be decoded.
 import {h} from "./dom.js";
 
 const markedMax = 100_000; // characters up to which colours and marks get elements of their own

@@ -16,11 +16,14 @@ function hits(isKey) {
 }
 
 // schemaName is like "Avro shop.Order, schema 7".
-const schemaName = ({type, name, id}) => `${type ? [type, name].filter(Boolean).join(" ") + ", " : ""}schema ${id}`;
+const schemaName = ({type, name, id, guid}) => `${type ? [type, name].filter(Boolean).join(" ") + ", " : ""}schema ${id ?? guid}`;
 
-// rawBadge marks a key or a value that has a schema and is not decoded.
-const rawBadge = (schema) => schema && !schema.json &&
-  h("span", {title: schema.error ?? "The page has no schema registry"}, badge(schema.error ? "warn" : "", `schema ${schema.id}`), " ");
+// schemaBadge marks a value that has a schema, and is not decoded or has a warning.
+function schemaBadge(schema) {
+  if (schema?.warning) return h("span", {title: schema.warning}, badge("warn", "caveat"), " ");
+  return schema && !schema.json &&
+    h("span", {title: schema.error ?? "The page has no schema registry"}, badge(schema.error ? "warn" : "", `schema ${schema.id ?? schema.guid.slice(0, 8)}`), " ");
+}
 
 // isPartial reports whether the list has only the beginning of a record.
 export const isPartial = (r) => isCut(r.key) || isCut(r.value) || r.header_count > (r.headers?.length ?? 0) ||
@@ -48,7 +51,7 @@ function letterOf(r) {
 
 function valueCell(r, form) {
   const state = states[r.state];
-  const value = r.value ? [rawBadge(r.value.schema), line(r.value, form, 200, hits())] :
+  const value = r.value ? [schemaBadge(r.value.schema), line(r.value, form, 200, hits())] :
     [absent(null), r.key && !letterOf(r) && h("span.tag", {title: "It deletes its key in a compacted topic"}, "tombstone")];
   return [state && h("span", {title: state[2]}, badge(state[0], state[1]), " "), hasContent(r) ? value : r.reason];
 }
@@ -100,7 +103,8 @@ const cutNote = (field) => Boolean(field) && contentOf(field).cut && badge("warn
 
 function schemaNote({schema}) {
   if (schema?.error) return h("p.warn", `Shown raw (${schemaName(schema)}): ${schema.error}.`);
-  return schema && !schema.json && h("p.quiet", `It begins like a record of ${schemaName(schema)} in a schema registry. To decode it, start the broker or `,
+  if (schema?.warning) return h("p.warn", `Shown with a caveat: ${schema.warning}.`);
+  return schema && !schema.json && h("p.quiet", `It looks like a record of ${schemaName(schema)} in a schema registry. To decode it, start the broker or `,
     h("code", "millrace page"), " with ", h("code", "--schema-registry URL"), ".");
 }
 

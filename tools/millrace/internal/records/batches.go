@@ -138,9 +138,10 @@ func firstHeaders(dst []batch.RecordHeader, h batch.RecordHeaders, n int) []batc
 
 // fill copies the beginnings of a record's key, value and headers into a row.
 func (s *scan) fill(ctx context.Context, row Record, r *batch.Record) Record {
-	z := s.sizes
-	row.Key, row.Value, row.HeaderCount = s.field(ctx, schemas.Key, r.Key, z.key), s.field(ctx, schemas.Value, r.Value, z.value), r.Headers.Count
-	for _, h := range firstHeaders(nil, r.Headers, z.headers) {
+	z, headers := s.sizes, firstHeaders(nil, r.Headers, headersSearched)
+	record := s.forSchemas(r, headers)
+	row.Key, row.Value, row.HeaderCount = s.field(ctx, schemas.Key, record, z.key), s.field(ctx, schemas.Value, record, z.value), r.Headers.Count
+	for _, h := range headers[:min(len(headers), z.headers)] {
 		key := &Field{Data: []byte(h.Key[:min(len(h.Key), z.header)]), Size: len(h.Key)}
 		row.Headers = append(row.Headers, Header{key, fieldOf(h.Value, z.header)})
 	}

@@ -116,7 +116,7 @@ type Header struct {
 type Field struct {
 	Data []byte `json:"data"`
 	Size int    `json:"size"`
-	// Schema is set for a key or a value that begins with the id of one.
+	// Schema is set for a key or a value that names one.
 	Schema *Decoded `json:"schema,omitempty"`
 }
 

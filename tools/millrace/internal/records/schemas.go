@@ -3,6 +3,7 @@ package records
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"millrace/engine/batch"
 	"millrace/tools/millrace/internal/schemas"
@@ -10,15 +11,32 @@ import (
 
 var errSearchLimit = fmt.Errorf("a search would have to decode more than %d MiB of JSON", batchDecodedMax>>20)
 
-// Decoded describes a key or a value that begins with the id of a schema. JSON is nil if it could not be decoded.
+// Decoded describes a key or a value that names a schema. JSON is nil if it could not be decoded.
 type Decoded struct {
 	*schemas.Result
 	JSON *Field `json:"json,omitempty"`
 }
 
+// forSchemas returns what a registry needs of a record.
+func (s *scan) forSchemas(r *batch.Record, headers []batch.RecordHeader) schemas.Record {
+	record := schemas.Record{Topic: s.Topic, Key: r.Key, Value: r.Value}
+	if len(headers) == 0 {
+		return record
+	}
+	record.Header = func(name string) []byte {
+		for _, h := range slices.Backward(headers) {
+			if h.Key == name {
+				return h.Value
+			}
+		}
+		return nil
+	}
+	return record
+}
+
 // decodeField decodes a key or a value, and charges the work to the scan.
-func (s *scan) decodeField(ctx context.Context, part schemas.Part, data []byte) *schemas.Result {
-	result := s.registry.Decode(ctx, part, data)
+func (s *scan) decodeField(ctx context.Context, part schemas.Part, record schemas.Record) *schemas.Result {
+	result := s.registry.Decode(ctx, part, record)
 	if result != nil {
 		s.budget -= result.Work
 	}
@@ -26,10 +44,10 @@ func (s *scan) decodeField(ctx context.Context, part schemas.Part, data []byte) 
 }
 
 // field returns the beginning of a key or a value, and that of its JSON.
-func (s *scan) field(ctx context.Context, part schemas.Part, data []byte, most int) *Field {
-	f := fieldOf(data, most)
-	if result := s.decodeField(ctx, part, data); result != nil {
-		f.Schema = &Decoded{result, fieldOf(result.JSON, most)}
+func (s *scan) field(ctx context.Context, part schemas.Part, record schemas.Record, most int) *Field {
+	f := fieldOf(record.Bytes(part), most)
+	if result := s.decodeField(ctx, part, record); result != nil {
+		f.Schema = &Decoded{result, fieldOf(result.Standalone(), most)}
 		result.JSON = nil
 	}
 	return f
@@ -42,10 +60,10 @@ func (s *scan) keeps(ctx context.Context, r *batch.Record, headers []batch.Recor
 	}
 	fields, decoded := [...][]byte{schemas.Key: r.Key, schemas.Value: r.Value}, false
 	for _, part := range s.KeepDecoded {
-		switch result := s.decodeField(ctx, part, fields[part]); {
+		switch result := s.decodeField(ctx, part, s.forSchemas(r, headers)); {
 		case result == nil:
 		case result.JSON != nil:
-			fields[part], decoded = result.JSON, true
+			fields[part], decoded = result.Standalone(), true
 		case result.Reason != "":
 			s.undecoded = result.Reason
 		}

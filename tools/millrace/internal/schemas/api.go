@@ -9,164 +9,152 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strconv"
-	"strings"
+	"sync/atomic"
+	"time"
 )
 
 // api sends the requests of Confluent's REST API, which Karapace, Apicurio and Redpanda have too.
 type api struct {
-	client        *http.Client
+	client *http.Client
+	// servers have the same schemas. A request goes to the current one, and to the next ones if that fails.
+	servers []*server
+	current atomic.Int32
+	// requestTime is the constant of that name, except in tests.
+	requestTime time.Duration
+	references  referenceCache
+}
+
+// server is one of the operator's addresses.
+type server struct {
 	base          string // without credentials and without a slash at its end
 	authorization string // the header; may be empty
+	apicurio      bool
+	responses     atomic.Int64
+	// unproven reports that base has a path of no known form, under which no schema has been found yet.
+	unproven atomic.Bool
 }
 
-// unavailable is a failure that other ids would have too.
-type unavailable struct{ error }
+// The kinds of failure. One error may have several.
+type (
+	// unavailable is a failure that other ids would have too.
+	unavailable struct{ error }
+	// slow is a request or a download that has timed out.
+	slow struct{ error }
+	// denied is a refusal of the credentials, or of their permissions.
+	denied struct{ error }
+	// throttled asks for fewer requests.
+	throttled struct{ error }
+	// notFound says that the registry has no such schema.
+	notFound struct{ error }
+)
 
-// source is a schema as the registry returns it.
-type source struct {
-	Schema     string      `json:"schema"`
-	SchemaType string      `json:"schemaType"` // empty for Avro
-	References []reference `json:"references"`
+func (e unavailable) Unwrap() error { return e.error }
+
+func is[Kind error](err error) bool {
+	_, found := errors.AsType[Kind](err)
+	return found
 }
 
-type reference struct {
-	Name    string `json:"name"` // the full name of an Avro type, or the path of a Protobuf import
-	Subject string `json:"subject"`
-	Version int    `json:"version"`
+// request names what is asked for.
+type request struct {
+	path   string
+	native bool   // path is one of Apicurio's own API
+	what   string // for an error
 }
 
-// imported is the text of a reference.
-type imported struct{ name, text string }
-
-// compiled is a schema that is ready for records.
-type compiled struct {
-	kind   string
-	schema schema
-	bytes  int // of its responses
-}
-
-// download is the fetch of one schema with its references.
-type download struct {
-	*api
-	bytes   int
-	seen    map[string]bool // by the reference's name
-	imports []imported      // each after those that it refers to
-}
-
-func (a *api) fetch(ctx context.Context, id int32) (_ compiled, err error) {
-	defer survive(&err)
-	d := download{api: a, seen: map[string]bool{}}
-	root, err := d.get(ctx, fmt.Sprint("/schemas/ids/", id), "schema with this id")
-	if err == nil && root.SchemaType != "JSON" {
-		err = d.follow(ctx, root.References)
+// get returns the body of a response from the first server that works. Of a longer body it returns limit+1 bytes.
+func (a *api) get(ctx context.Context, r request, limit int64) (body []byte, err error) {
+	first := int(a.current.Load())
+	for i := range a.servers {
+		at := (first + i) % len(a.servers)
+		if body, err = a.getFrom(ctx, a.servers[at], r, limit); !is[unavailable](err) || ctx.Err() != nil {
+			a.current.Store(int32(at))
+			break
+		}
 	}
+	return body, err
+}
+
+// probePath is cheap for a registry. Any response to it shows that a slow request is slow by itself.
+const probePath = "/schemas/types"
+
+func (a *api) getFrom(download context.Context, s *server, r request, limit int64) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(download, a.requestTime)
+	defer cancel()
+	responses := s.responses.Load()
+	probe := time.AfterFunc(a.requestTime/2, func() { _, _, _ = a.send(ctx, s, s.base+probePath, 0) })
+	defer probe.Stop()
+	base := s.base
+	if r.native {
+		base = apicurioPath.ReplaceAllString(base, apicurioAPI)
+	}
+	status, body, err := a.send(ctx, s, base+r.path, limit)
+	switch {
+	case err != nil && download.Err() != nil:
+		return nil, slow{fmt.Errorf("the schema and its references have not arrived within %v", fetchTime)}
+	case err != nil && ctx.Err() != nil:
+		err = slow{fmt.Errorf("the schema registry has not responded within %v", a.requestTime)}
+		if s.responses.Load() == responses {
+			err = unavailable{err}
+		}
+		return nil, err
+	case err != nil:
+		return nil, unreachable(err)
+	case status != http.StatusOK:
+		return nil, refusal(status, r.what, s.unproven.Load() || !isMissingInRegistry(body) && !r.native)
+	}
+	s.unproven.Store(false)
+	return body, nil
+}
+
+func (a *api) send(ctx context.Context, s *server, address string, limit int64) (status int, body []byte, err error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
-		return compiled{}, err
+		return 0, nil, err
 	}
-	c := compiled{bytes: d.bytes}
-	switch root.SchemaType {
-	case "", "AVRO":
-		c.kind = "Avro"
-		c.schema, err = parseAvro(root.Schema, d.imports)
-	case "PROTOBUF":
-		c.kind = "Protobuf"
-		c.schema, err = parseProtobuf(ctx, root.Schema, d.imports)
-	case "JSON":
-		c.kind, c.schema = "JSON Schema", parseJSONSchema(root.Schema)
-	default:
-		return compiled{}, fmt.Errorf("the schema has the unknown type %.30q", root.SchemaType)
+	req.Header.Set("Accept", "application/vnd.schemaregistry.v1+json, application/json, */*;q=0.5")
+	if s.authorization != "" {
+		req.Header.Set("Authorization", s.authorization)
 	}
+	resp, err := a.client.Do(req)
 	if err != nil {
-		return compiled{}, fmt.Errorf("the %s schema cannot be used: %s", c.kind, oneLine(err.Error()))
-	}
-	return c, nil
-}
-
-// follow fetches references and theirs, each name once, which also ends a cycle.
-func (d *download) follow(ctx context.Context, references []reference) error {
-	for _, ref := range references {
-		if d.seen[ref.Name] {
-			continue
-		}
-		if d.seen[ref.Name] = true; len(d.seen) > referencesMax {
-			return fmt.Errorf("the schema has more than %d references", referencesMax)
-		}
-		if strings.Trim(ref.Subject, ".") == "" { // as a segment, it would lead to another path
-			return fmt.Errorf("the schema refers to the invalid subject %.30q", ref.Subject)
-		}
-		version := "latest"
-		if ref.Version > 0 {
-			version = strconv.Itoa(ref.Version)
-		}
-		s, err := d.get(ctx, "/subjects/"+url.PathEscape(ref.Subject)+"/versions/"+version+"?deleted=true",
-			fmt.Sprintf("version %s of the subject %.100q, to which the schema refers", version, ref.Subject))
-		if err == nil {
-			err = d.follow(ctx, s.References)
-		}
-		if err != nil {
-			return err
-		}
-		d.imports = append(d.imports, imported{ref.Name, s.Schema})
-	}
-	return nil
-}
-
-// get requests one schema. what names it in an error.
-func (d *download) get(ctx context.Context, path, what string) (s source, err error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.base+path, nil)
-	if err != nil {
-		return s, err
-	}
-	req.Header.Set("Accept", "application/vnd.schemaregistry.v1+json, application/json")
-	if d.authorization != "" {
-		req.Header.Set("Authorization", d.authorization)
-	}
-	resp, err := d.client.Do(req)
-	if err != nil {
-		return s, unreachable(err)
+		return 0, nil, err
 	}
 	defer func() { _ = resp.Body.Close() }() // it was only read
-	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(sourceMax-d.bytes+1)))
-	switch d.bytes += len(body); {
-	case resp.StatusCode != http.StatusOK:
-		return s, refusal(resp.StatusCode, body, what)
-	case err != nil:
-		return s, unreachable(err)
-	case d.bytes > sourceMax:
-		return s, fmt.Errorf("the schema and its references have more than %d MiB", sourceMax>>20)
-	case json.Unmarshal(body, &s) != nil || s.Schema == "":
-		return s, errors.New("the response of the schema registry is no schema; check its address")
+	if body, err = io.ReadAll(io.LimitReader(resp.Body, limit+1)); err != nil && resp.StatusCode == http.StatusOK {
+		return 0, nil, err
 	}
-	return s, nil
+	s.responses.Add(1)
+	return resp.StatusCode, body, nil
 }
 
 // unreachable leaves the URL out of an error, so that all ids have the same reason.
 func unreachable(err error) error {
-	if errors.Is(err, context.DeadlineExceeded) {
-		return unavailable{fmt.Errorf("the schema registry has not responded within %v", fetchTime)}
-	}
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err
 	}
-	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+	if is[x509.UnknownAuthorityError](err) {
 		err = fmt.Errorf("%w; check %sssl.truststore.location in the file of --%s", err, settingPrefix, configFlag)
 	}
 	return unavailable{fmt.Errorf("the schema registry cannot be reached: %w", err)}
 }
 
-func refusal(status int, body []byte, what string) error {
+func refusal(status int, what string, doubtfulAddress bool) error {
 	err := fmt.Errorf("the schema registry responds with %d %s", status, http.StatusText(status))
 	switch {
-	case status == http.StatusNotFound && !isMissingInRegistry(body):
-		return fmt.Errorf("the schema registry has no %s, or its address has the wrong port or path", what)
+	case status == http.StatusNotFound && doubtfulAddress:
+		return notFound{fmt.Errorf("the schema registry has no %s, or its address has the wrong port or path", what)}
 	case status == http.StatusNotFound:
-		return fmt.Errorf("the schema registry has no %s", what)
+		return notFound{fmt.Errorf("the schema registry has no %s", what)}
 	case status == http.StatusUnauthorized:
-		return unavailable{fmt.Errorf("%w; check %s in the file of --%s", err, userInfoSetting, configFlag)}
+		return unavailable{denied{fmt.Errorf("%w; check %s in the file of --%s", err, userInfoSetting, configFlag)}}
+	case status == http.StatusForbidden:
+		return denied{err}
 	case status/100 == 3:
 		return unavailable{fmt.Errorf("%w, and redirects are not followed", err)}
-	case status == http.StatusTooManyRequests, status > http.StatusInternalServerError:
+	case status == http.StatusTooManyRequests:
+		return unavailable{throttled{err}}
+	case status > http.StatusInternalServerError:
 		return unavailable{err}
 	}
 	return err

@@ -1,169 +1,256 @@
 package schemas
 
 import (
-	"encoding/base64"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"math"
+	"slices"
 	"strconv"
-	"unicode/utf8"
 )
 
-// avroReader turns Avro's binary encoding into JSON. A union becomes the value of its branch, and bytes become base64. Each value
-// adds to out, so the limit of out also bounds the time. After the first error, reads return zeros.
+// avroReader turns Avro's binary encoding into JSON. Each value adds to out, so the limit of out also bounds the time.
 type avroReader struct {
-	in, out []byte
-	limit   int
-	err     error
+	output
+	in []byte
+	// lost is why the reader no longer knows where the next value begins. Reads then return zeros, and open values are closed.
+	lost error
+	// unread is the input from the value on at which the reader was lost.
+	unread []byte
+	// rootBranch is the branch of a union at the top if that is ambiguous and has a name.
+	rootBranch string
 }
 
-func (t *avroType) decode(payload []byte, left *budget) (string, []byte, error) {
-	if t.kind == "bytes" { // Confluent's serializers write these without a length
-		payload = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
-	}
-	r := avroReader{in: payload, limit: int(*left)}
-	name := t.name
-	if branch, n := binary.Varint(payload); t.kind == "union" && n > 0 && branch >= 0 && branch < int64(len(t.parts)) {
-		name = t.parts[branch].name
-	}
-	if r.value(t, 0); len(r.in) > 0 {
-		r.fail(errors.New("bytes are left after its last value"))
-	}
-	r.fail(left.spend(len(r.out)))
-	return name, r.out, r.err
-}
+// paddingMax bytes may follow even the shortest record.
+const paddingMax = 4
 
-// fail keeps the first error that is not nil.
-func (r *avroReader) fail(err error) {
-	if r.err == nil && err != nil {
-		r.err, r.in = err, nil
+func (t *avroType) decode(p payload, left *budget) decoded {
+	if p.json {
+		return jsonSchema{t.name}.decode(p, left)
 	}
-}
-
-func (r *avroReader) value(t *avroType, depth int) {
+	if t.kind == "bytes" && !p.apicurio { // Confluent's serializers write these without a length
+		p.bytes = append(binary.AppendVarint(nil, int64(len(p.bytes))), p.bytes...)
+	}
+	r, top := avroReader{in: p.bytes, output: output{limit: int(*left)}}, t
+	if branch, n := binary.Varint(p.bytes); t.kind == "union" && n > 0 && branch >= 0 && branch < int64(len(t.parts)) {
+		top = t.parts[branch]
+	}
+	r.value(t, 0)
+	read := len(p.bytes) - len(r.in) - len(r.unread)
+	if r.lost != nil || len(r.in) > 0 { // nothing confirms that such strings were strings
+		r.read -= r.otherText
+	}
 	switch {
-	case len(r.out) > r.limit:
-		r.fail(errTooLong)
-		return
-	case depth > depthMax:
-		r.fail(errTooDeep)
+	case r.lost != nil && len(r.unread) > read:
+		r.fail(r.lost)
+	case len(r.in) > 0:
+		r.trailing(top, read)
+	}
+	d := r.finish(top.name, left)
+	d.branch = r.rootBranch
+	return d
+}
+
+// trailing marks the bytes behind the last value. A record at the top keeps its fields where they are.
+func (r *avroReader) trailing(top *avroType, read int) {
+	const why = "bytes are left after its last value"
+	switch {
+	case top.kind == "record" && len(r.in) <= max(read, paddingMax):
+		r.out = r.out[:len(r.out)-1]
+	case len(r.in) <= read:
+		r.out = slices.Insert(r.out, 0, []byte(`{"@value":`)...)
+	default:
+		r.fail(errors.New(why))
 		return
 	}
+	r.misfits++
+	r.markBytes(why, r.in)
+	r.write("}")
+}
+
+// lose keeps the first reason.
+func (r *avroReader) lose(why error) {
+	if r.lost == nil {
+		r.lost, r.in = why, nil
+	}
+}
+
+func (r *avroReader) going() bool { return r.lost == nil && r.err == nil }
+
+// value writes a value, or the mark of the place where the reader was lost.
+func (r *avroReader) value(t *avroType, depth int) {
+	if !r.within(depth) {
+		return
+	}
+	in, start, before := r.in, len(r.out), r.tally
 	switch t.kind {
 	case "record":
 		r.record(t, depth+1)
 	case "array":
-		r.blocks("[]", func() { r.value(t.parts[0], depth+1) })
+		r.blocks("[]", t.parts[0], depth+1)
 	case "map":
-		r.blocks("{}", func() {
-			r.text()
-			r.out = append(r.out, ':')
-			r.value(t.parts[0], depth+1)
-		})
-	case "union": // it cannot hold a union
-		if i := r.index(len(t.parts), "a union has no such branch"); r.err == nil {
-			r.value(t.parts[i], depth)
-		}
+		r.blocks("{}", t.parts[0], depth+1)
+	case "union":
+		r.union(t, depth)
 	default:
 		r.scalar(t)
 	}
+	if r.lost != nil && r.unread == nil { // it was lost in this very value
+		r.out, r.tally = append(r.out[:start], '{'), before
+		r.markUnread(in)
+		r.write("}")
+	}
+}
+
+// markUnread adds the rest of the input to an open object.
+func (r *avroReader) markUnread(in []byte) {
+	r.misfits++
+	r.unread = append([]byte{}, in...) // not nil
+	r.markBytes(r.lost.Error(), in)
+}
+
+func (r *avroReader) union(t *avroType, depth int) {
+	i := r.long()
+	if i < 0 || i >= int64(len(t.parts)) {
+		r.lose(errors.New("a union has no such branch"))
+	}
+	if r.lost != nil {
+		return
+	}
+	branch, start := t.parts[i], len(r.out)
+	if branch.kind == "null" {
+		r.read++ // the index was read
+	}
+	switch r.value(branch, depth); { // a branch is no union, so this ends
+	case r.err != nil || !t.isAmbiguous(int(i), r.out[start]):
+	case depth == 0 && branch.name != "":
+		r.rootBranch = branch.name
+	default:
+		r.out = append(slices.Insert(r.out, start, branchPrefix(branch.label())...), '}')
+	}
+}
+
+// branchPrefix begins the object that names a branch, as in Avro's JSON.
+func branchPrefix(label string) []byte {
+	return append(appendString([]byte{'{'}, label, avroEscapes), ':')
 }
 
 func (r *avroReader) record(t *avroType, depth int) {
-	r.out = append(r.out, '{')
-	for i := 0; i < len(t.parts) && r.err == nil; i++ {
-		if i > 0 {
-			r.out = append(r.out, ',')
-		}
-		r.out = append(appendString(r.out, t.names[i]), ':')
+	r.write("{")
+	i := 0
+	for ; i < len(t.parts) && r.going(); i++ {
+		r.member(t.names[i])
 		r.value(t.parts[i], depth)
 	}
-	r.out = append(r.out, '}')
+	r.misfits += len(t.parts) - i
+	r.write("}")
 }
 
 // blocks reads the items of an array or a map. It allocates nothing for the count that a block claims.
-func (r *avroReader) blocks(brackets string, item func()) {
-	r.out = append(r.out, brackets[0])
-	start := len(r.out)
-	for count := r.long(); count != 0; count = r.long() {
-		items := uint64(count)
-		if count < 0 { // the size of the block follows
-			items = -items
-			r.long()
-		}
-		for ; items > 0 && r.err == nil; items-- {
-			if len(r.out) > start {
-				r.out = append(r.out, ',')
+func (r *avroReader) blocks(brackets string, item *avroType, depth int) {
+	r.write(brackets[:1])
+	isMap, start := brackets == "{}", len(r.out)
+	var in []byte // from the last count or key on
+	for items := uint64(0); r.going(); items-- {
+		if in = r.in; items == 0 {
+			if items = r.blockCount(); items == 0 {
+				break
 			}
-			item()
 		}
+		if !isMap {
+			r.comma()
+		} else if key := r.take(r.long()); r.lost == nil {
+			r.key(key, avroEscapes)
+		} else {
+			break
+		}
+		r.value(item, depth)
 	}
-	r.out = append(r.out, brackets[1])
+	switch {
+	case r.lost == nil && len(r.out) == start:
+		r.read++
+	case r.lost != nil && item.kind != "record" && item.kind != "union": // any bytes pass for numbers, so the whole value is marked
+		r.unread = nil
+	case r.lost == nil || r.unread != nil:
+	case isMap:
+		r.markUnread(in)
+	default:
+		r.comma()
+		r.write("{")
+		r.markUnread(in)
+		r.write("}")
+	}
+	r.write(brackets[1:])
+}
+
+func (r *avroReader) blockCount() uint64 {
+	count := r.long()
+	if count >= 0 {
+		return uint64(count)
+	}
+	if r.long(); r.lost != nil { // the size of the block follows
+		return 0
+	}
+	return -uint64(count)
 }
 
 func (r *avroReader) scalar(t *avroType) {
 	switch t.kind {
 	case "null":
-		r.out = append(r.out, "null"...)
+		r.write("null")
+		return
+	case "string":
+		r.text(r.take(r.long()), avroEscapes)
+		return
 	case "boolean":
 		b := r.fixed(1)
 		if b > 1 {
-			r.fail(errors.New("a boolean is neither 0 nor 1"))
+			r.markNumber("a boolean is neither 0 nor 1", int64(b))
+			return
 		}
 		r.out = strconv.AppendBool(r.out, b == 1)
 	case "int", "long":
 		n := r.long()
 		if t.kind == "int" && n != int64(int32(n)) {
-			r.fail(errors.New("an int has more than 32 bits"))
+			r.markNumber("an int has more than 32 bits", n)
+			return
 		}
 		r.out = appendInteger(r.out, t.logical, n)
+	case "enum":
+		i := r.long()
+		if r.lost != nil {
+			return
+		} else if i < 0 || i >= int64(len(t.names)) {
+			r.markNumber("an enum has no such symbol", i)
+			return
+		}
+		r.out = appendString(r.out, t.names[i], avroEscapes)
 	case "float":
 		r.out = appendFloat(r.out, float64(math.Float32frombits(uint32(r.fixed(4)))), 32)
 	case "double":
 		r.out = appendFloat(r.out, math.Float64frombits(r.fixed(8)), 64)
-	case "string":
-		r.text()
-	case "enum":
-		if i := r.index(len(t.names), "an enum has no such symbol"); r.err == nil {
-			r.out = appendString(r.out, t.names[i])
-		}
 	case "bytes":
 		r.out = appendBytes(r.out, t, r.take(r.long()))
 	case "fixed":
 		r.out = appendBytes(r.out, t, r.take(int64(t.size)))
+	default:
+		r.lose(t.missing)
 	}
-}
-
-func (r *avroReader) text() {
-	b := r.take(r.long())
-	if !utf8.Valid(b) {
-		r.fail(errors.New("a string is not UTF-8"))
-	}
-	r.out = appendString(r.out, string(b))
+	r.read++
 }
 
 func (r *avroReader) long() int64 {
 	n, size := binary.Varint(r.in)
 	if size <= 0 {
-		r.fail(errTruncated)
+		r.lose(errTruncated)
 		return 0
 	}
 	r.in = r.in[size:]
 	return n
 }
 
-func (r *avroReader) index(count int, otherwise string) int64 {
-	i := r.long()
-	if i < 0 || i >= int64(count) {
-		r.fail(errors.New(otherwise))
-	}
-	return i
-}
-
 func (r *avroReader) take(n int64) (b []byte) {
 	if n < 0 || n > int64(len(r.in)) {
-		r.fail(errTruncated)
+		r.lose(errTruncated)
 		return nil
 	}
 	b, r.in = r.in[:n], r.in[n:]
@@ -175,44 +262,4 @@ func (r *avroReader) fixed(size int64) uint64 {
 	var b [8]byte
 	copy(b[:], r.take(size))
 	return binary.LittleEndian.Uint64(b[:])
-}
-
-func appendString(out []byte, s string) []byte {
-	out = append(out, '"')
-	for i := range len(s) {
-		switch c := s[i]; {
-		case c == '"', c == '\\':
-			out = append(out, '\\', c)
-		case c == '\n':
-			out = append(out, `\n`...)
-		case c < ' ':
-			out = fmt.Appendf(out, `\u%04x`, c)
-		default:
-			out = append(out, c)
-		}
-	}
-	return append(out, '"')
-}
-
-// appendFloat writes the values that JSON lacks as strings, as Protobuf's JSON does.
-func appendFloat(out []byte, f float64, bits int) []byte {
-	switch abs := math.Abs(f); {
-	case math.IsNaN(f):
-		return append(out, `"NaN"`...)
-	case math.IsInf(f, 1):
-		return append(out, `"Infinity"`...)
-	case math.IsInf(f, -1):
-		return append(out, `"-Infinity"`...)
-	case abs != 0 && (abs < 1e-6 || abs >= 1e21):
-		return strconv.AppendFloat(out, f, 'e', -1, bits)
-	default:
-		return strconv.AppendFloat(out, f, 'f', -1, bits)
-	}
-}
-
-func appendBytes(out []byte, t *avroType, b []byte) []byte {
-	if text, ok := logicalBytes(t, b); ok {
-		return append(out, text...)
-	}
-	return append(base64.StdEncoding.AppendEncode(append(out, '"'), b), '"')
 }

@@ -2,31 +2,28 @@ package schemas
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"time"
-
-	"github.com/twmb/avro"
 )
-
-// A decimal with more bytes or a larger scale stays base64, because printing it takes more than linear time.
-const decimalBytesMax, decimalScaleMax = 128, 300
 
 const localLayout = "2006-01-02T15:04:05.999999999"
 
 // avroTimes describes the logical types of dates and times. Read-only.
 var avroTimes = map[string]struct {
+	kind   string
 	unit   time.Duration
 	layout string
 }{
-	"date":                   {24 * time.Hour, time.DateOnly},
-	"time-millis":            {time.Millisecond, clockLayout},
-	"time-micros":            {time.Microsecond, clockLayout},
-	"timestamp-millis":       {time.Millisecond, time.RFC3339Nano},
-	"timestamp-micros":       {time.Microsecond, time.RFC3339Nano},
-	"timestamp-nanos":        {time.Nanosecond, time.RFC3339Nano},
-	"local-timestamp-millis": {time.Millisecond, localLayout},
-	"local-timestamp-micros": {time.Microsecond, localLayout},
-	"local-timestamp-nanos":  {time.Nanosecond, localLayout},
+	"date":                   {"int", 24 * time.Hour, time.DateOnly},
+	"time-millis":            {"int", time.Millisecond, clockLayout},
+	"time-micros":            {"long", time.Microsecond, clockLayout},
+	"timestamp-millis":       {"long", time.Millisecond, time.RFC3339Nano},
+	"timestamp-micros":       {"long", time.Microsecond, time.RFC3339Nano},
+	"timestamp-nanos":        {"long", time.Nanosecond, time.RFC3339Nano},
+	"local-timestamp-millis": {"long", time.Millisecond, localLayout},
+	"local-timestamp-micros": {"long", time.Microsecond, localLayout},
+	"local-timestamp-nanos":  {"long", time.Nanosecond, localLayout},
 }
 
 const clockLayout = "15:04:05.999999"
@@ -50,13 +47,30 @@ func appendInteger(out []byte, logical string, n int64) []byte {
 	return append(t.AppendFormat(append(out, '"'), form.layout), '"')
 }
 
-// logicalBytes returns the JSON of a decimal or a UUID.
-func logicalBytes(t *avroType, b []byte) (text string, ok bool) {
+// appendBytes writes a decimal, a UUID, or else base64.
+func appendBytes(out []byte, t *avroType, b []byte) []byte {
 	switch {
-	case t.logical == "decimal" && len(b) <= decimalBytesMax && t.scale <= decimalScaleMax:
-		return avro.RatFromBytes(b, t.scale).FloatString(t.scale), true
+	case t.logical == "decimal":
+		if text, ok := decimalText(b, t.scale); ok {
+			return append(out, text...)
+		}
 	case t.logical == "uuid" && len(b) == 16:
-		return fmt.Sprintf(`"%x-%x-%x-%x-%x"`, b[:4], b[4:6], b[6:8], b[8:10], b[10:]), true
+		return fmt.Appendf(out, `"%x-%x-%x-%x-%x"`, b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 	}
-	return "", false
+	return appendBase64(out, b)
+}
+
+// annotate gives t the logical type in its attributes. It ignores an invalid one, as Avro's specification demands.
+func (t *avroType) annotate(attributes map[string]any) {
+	logical, _ := attributes["logicalType"].(string)
+	valid := avroTimes[logical].kind == t.kind || logical == "uuid" && t.kind == "fixed" && t.size == 16
+	if logical == "decimal" && (t.kind == "bytes" || t.kind == "fixed") {
+		precision, _ := integer(attributes["precision"])
+		scale, hasScale := integer(attributes["scale"])
+		fits := t.kind == "bytes" || float64(precision) <= (8*float64(t.size)-1)*math.Log10(2)
+		t.scale, valid = scale, fits && precision > 0 && scale >= 0 && scale <= precision && (hasScale || attributes["scale"] == nil)
+	}
+	if valid {
+		t.logical = logical
+	}
 }

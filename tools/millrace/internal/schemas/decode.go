@@ -2,11 +2,12 @@ package schemas
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf16"
@@ -27,74 +28,135 @@ const (
 // String returns "key" or "value".
 func (p Part) String() string { return [...]string{"key", "value"}[p] }
 
-// prefixBytes is the length of the zero byte and the id.
-const prefixBytes = 5
+// Record is what Decode needs of a record.
+type Record struct {
+	Topic      string
+	Key, Value []byte
+	// Header returns the value of the last header with a name, or nil. It may be nil itself.
+	Header func(name string) []byte
+}
 
-// Result describes a key or a value in the wire format.
+// Bytes returns the key or the value.
+func (r *Record) Bytes(part Part) []byte {
+	if part == Key {
+		return r.Key
+	}
+	return r.Value
+}
+
+// Result describes a key or a value that names a schema.
 type Result struct {
-	ID int32 `json:"id"`
+	// ID or GUID is how the record names it.
+	ID   int64  `json:"id,omitempty"`
+	GUID string `json:"guid,omitempty"`
 	// Type is Avro, Protobuf or JSON Schema, and Name is that of the record or the message, or the title. They are empty if not known.
 	Type string `json:"type,omitempty"`
 	Name string `json:"name,omitempty"`
 	// Reason says why JSON is nil, in one printable line. It is empty without a registry.
 	Reason string `json:"error,omitempty"`
+	// Warning says in the same way what is first marked in JSON.
+	Warning string `json:"warning,omitempty"`
 	// JSON is one line, with escapes for all characters that are not visible.
 	JSON []byte `json:"-"`
+	// Refused reports that the registry has denied access, and Unknown that it has no such schema, or was spared the question.
+	Refused, Unknown bool `json:"-"`
 	// Work measures the decoding in bytes, also if it has failed.
 	Work int `json:"-"`
+
+	branch string // see decoded
 }
 
 // Schema names the schema, as in "Avro shop.Order, schema 7".
 func (r *Result) Schema() string {
+	id := "schema " + cmp.Or(r.GUID, strconv.FormatInt(r.ID, 10))
 	if r.Type == "" {
-		return fmt.Sprintf("schema %d", r.ID)
+		return id
 	}
-	return fmt.Sprintf("%s, schema %d", strings.TrimSpace(r.Type+" "+r.Name), r.ID)
+	return strings.TrimSpace(r.Type+" "+r.Name) + ", " + id
 }
 
-// schema decodes what follows the prefix. It returns the name of the type even with an error, and is safe for concurrent use.
+// Standalone returns the JSON for a place that does not show Name. It differs if only Name tells the branch of a union at the top.
+func (r *Result) Standalone() []byte {
+	if r.branch == "" || r.JSON == nil {
+		return r.JSON
+	}
+	return slices.Concat(escapeInvisible(branchPrefix(r.branch)), r.JSON, []byte("}"))
+}
+
+// schema decodes what follows the id. It is safe for concurrent use.
 type schema interface {
-	decode(payload []byte, left *budget) (name string, text []byte, err error)
+	decode(p payload, left *budget) decoded
 }
 
-// Decode returns nil for data that is not in the wire format. A nil Registry finds the id, and a JSON object or array behind it.
-func (r *Registry) Decode(ctx context.Context, part Part, data []byte) *Result {
-	if len(data) < prefixBytes || data[0] != 0 {
+// decoded is the outcome for a payload. It has the name of the type even with an error.
+type decoded struct {
+	name    string
+	json    []byte
+	warning string
+	branch  string // of an Avro union at the top, if json alone is ambiguous
+	err     error
+}
+
+// Decode returns nil for a key or a value that names no schema. A nil Registry finds the id, and a JSON object or array with it.
+// If ctx has a deadline, a schema that takes longer than one request may is left to a later call.
+func (r *Registry) Decode(ctx context.Context, part Part, record Record) (best *Result) {
+	if r != nil && r.valuesOnly && part == Key {
 		return nil
 	}
-	result, payload := &Result{ID: int32(binary.BigEndian.Uint32(data[1:]))}, data[prefixBytes:]
-	switch {
-	case result.ID <= 0: // registries count from 1, and small numbers of eight bytes begin with five zeros
-		return nil
-	case r == nil:
-		if len(payload) > 0 && len(payload) <= inputMax && (payload[0] == '{' || payload[0] == '[') {
-			result.fill(jsonSchema{}, payload)
-			result.Reason = ""
+	// Programs that rewrite a record often keep its headers, so an id in its bytes counts if the header's schema does not fit.
+	for _, find := range []func(Part, *Record) (schemaID, payload){inHeader, r.inPrefix} {
+		id, p := find(part, &record)
+		if id == (schemaID{}) {
+			continue
 		}
-	case len(payload) > inputMax:
+		result := r.decode(ctx, lookup{id, record.Topic, part}, p)
+		if best != nil {
+			best.Work += result.Work
+			result.Work = best.Work
+		}
+		if result.JSON != nil && result.Warning == "" {
+			return result
+		} else if best == nil || best.JSON == nil && result.JSON != nil {
+			best = result
+		}
+	}
+	return best
+}
+
+func (r *Registry) decode(ctx context.Context, l lookup, p payload) *Result {
+	result := &Result{ID: l.number, GUID: l.guid}
+	switch {
+	case r == nil:
+		if len(p.bytes) > 0 && len(p.bytes) <= inputMax && (p.bytes[0] == '{' || p.bytes[0] == '[') {
+			result.JSON, result.Work = escapeInvisible(compactJSON(p.bytes)), len(p.bytes)
+		}
+	case len(p.bytes) > inputMax:
 		result.Reason = fmt.Sprintf("it has more than %d MiB", inputMax>>20)
 	default:
-		if found, err := r.lookUp(ctx, part, result.ID); err != nil {
-			result.Reason = oneLine(err.Error())
+		if found, err := r.lookUp(ctx, l); err != nil {
+			result.Reason, result.Refused, result.Unknown = oneLine(err.Error()), is[denied](err), is[notFound](err)
 		} else {
 			result.Type = found.kind
-			result.fill(found.schema, payload)
+			result.fill(found.schema, p)
 		}
 	}
 	return result
 }
 
-func (r *Result) fill(s schema, payload []byte) {
-	left := budgetFor(len(payload))
-	name, text, err := s.decode(payload, &left)
-	r.Name, r.Work = oneLine(name), len(payload)+int(budgetFor(len(payload))-max(left, 0))
+func (r *Result) fill(s schema, p payload) {
+	left := budgetFor(len(p.bytes))
+	d := s.decode(p, &left)
+	r.Name, r.Work = oneLine(d.name), len(p.bytes)+int(budgetFor(len(p.bytes))-max(left, 0))
+	if d.err == nil && d.warning != "" && p.doubtful {
+		d.err = errors.New(d.warning)
+	}
 	switch {
-	case err == nil:
-		r.JSON = escapeInvisible(text)
-	case errors.Is(err, errTooLong), errors.Is(err, errTooDeep), errors.Is(err, errTooMany):
-		r.Reason = err.Error()
+	case d.err == nil:
+		r.JSON, r.Warning, r.branch = escapeInvisible(d.json), oneLine(d.warning), d.branch
+	case errors.Is(d.err, errTooLong), errors.Is(d.err, errTooDeep), errors.Is(d.err, errTooMany):
+		r.Reason = d.err.Error()
 	default:
-		r.Reason = oneLine("it does not fit the schema: " + err.Error())
+		r.Reason = oneLine("it does not fit the schema: " + d.err.Error())
 	}
 }
 
@@ -125,21 +187,4 @@ func escapeInvisible(text []byte) []byte {
 			out = fmt.Appendf(out, `\u%04x`, unit)
 		}
 	}
-}
-
-// jsonSchema stands for a JSON Schema. Its records are JSON already, so it needs no references, and it does not validate them.
-type jsonSchema struct{ title string }
-
-func parseJSONSchema(text string) jsonSchema {
-	var s struct{ Title string }
-	_ = json.Unmarshal([]byte(text), &s) // a schema such as true has no title
-	return jsonSchema{s.Title}
-}
-
-func (s jsonSchema) decode(payload []byte, _ *budget) (string, []byte, error) {
-	var text bytes.Buffer
-	if !utf8.Valid(payload) || json.Compact(&text, payload) != nil {
-		return s.title, nil, errors.New("it is not JSON")
-	}
-	return s.title, text.Bytes(), nil
 }

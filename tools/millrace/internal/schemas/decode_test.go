@@ -1,7 +1,6 @@
 package schemas
 
 import (
-	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -11,8 +10,6 @@ import (
 	"unicode"
 
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protodesc"
 
 	"millrace/tools/testkit/must"
 )
@@ -46,11 +43,11 @@ func FuzzDecode(f *testing.F) {
 		f.Add(v.Data)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		got := r.Decode(t.Context(), Value, data)
+		got := r.Decode(t.Context(), Value, Record{Value: data})
 		if got == nil {
 			return
 		}
-		invisible := strings.ContainsFunc(string(got.JSON)+got.Reason, func(r rune) bool { return !unicode.IsGraphic(r) })
+		invisible := strings.ContainsFunc(string(got.Standalone())+got.Reason+got.Warning, func(r rune) bool { return !unicode.IsGraphic(r) })
 		if invisible || json.Valid(got.JSON) == (got.Reason != "") {
 			t.Errorf("%q and %q", got.JSON, got.Reason)
 		}
@@ -71,14 +68,14 @@ func TestAvro(t *testing.T) {
 		{list, strings.Repeat("\x02", 200) + "\x00", "!levels deep"},
 		{list, "\x04", "!no such branch"},
 		{list, "\x02", "!ends in the middle"},
-		{list, "\x00\x00", "!bytes are left"},
+		{list, "\x00\x00\x00\x00\x00\x00", "!bytes are left"},
 		{`{"type":"array","items":"int"}`, long(-2) + long(2) + "\x02\x04\x02\x01\x00", "[1,2,-1]"},
 		{`{"type":"array","items":"int"}`, long(1 << 60), "!ends in the middle"},
 		{`{"type":"array","items":"null"}`, long(-1<<63) + "\x00\x00", "!too long"},
 		{`{"type":"array","items":{"type":"array","items":"null"}}`, long(1000) + strings.Repeat(long(4000)+"\x00", 1000) + "\x00", "!too long"},
 		{doubling, "", "!too long"},
 		{`"string"`, long(1 << 40), "!ends in the middle"},
-		{`"string"`, "\x02\xff", "!not UTF-8"},
+		{`"string"`, "\x04\x01\xff", "!not UTF-8"},
 		{`"string"`, "\x1a\x1b\"\x7f\u009b\u202e\U000e0001\n", `"\u001b\"\u007f\u009b\u202e\udb40\udc01\n"`},
 		{`"string"`, strings.Repeat("x", inputMax+1), "!more than 4 MiB"},
 		{`"bytes"`, "abc", `"YWJj"`},
@@ -122,12 +119,12 @@ func TestProtobuf(t *testing.T) {
 		{"\x04\x02\x02", `{"c":""}`}, // with it
 		{"\x04\x02\x04", "!no message at its index"},
 		{"\x02\x01", "!no message at its index"},
-		{long(1 << 40), "!no message at its index"},
-		{"", "!no message at its index"},
+		{long(1 << 40), "!ends in the middle"},
+		{"", `{"e":[],"b":[]}`},
 		{"\x00\x28\x01", "!A has no field 5"},
 		{"\x00\x08\x01", "!A.a has another type"},
 		{"\x00\x0a\x7f", "!ends in the middle"},
-		{"\x00" + nested(3, nested(1, "x/Other")), "!does not import"},
+		{"\x00" + nested(3, nested(1, "x/Other")), `{"e":[],"any":{"@type":"x/Other","@note":"an Any holds a Other, which the schema does not import","@base64":""},"b":[]}`},
 		{"\x00" + deep, "!levels deep"},
 		{"\x00" + anys, "!levels deep"},
 		{"\x00" + nested(2, strings.Repeat("\x01", 5000)), "!too long"},
@@ -139,10 +136,10 @@ func TestProtobuf(t *testing.T) {
 		message MEntry { option map_entry = true; string key = 1; bool value = 2; } message B { bool b = 1; } message C { bool c = 1; } }`)
 	wantValue(t, explicit, framed(1, "\x00"+nested(1, nested(1, "k"))), `{"m":{"k":false}}`)
 	wantValue(t, explicit, framed(1, "\x04\x00\x02"), `{"b":false}`)
-	file := must.Get(parseProtobuf(t.Context(), `syntax = "proto3"; message A { int32 n = 1; }`, nil)).file
-	descriptor := base64.StdEncoding.EncodeToString(must.Get(proto.Marshal(protodesc.ToFileDescriptorProto(file))))
-	wantValue(t, withSchema(t, "PROTOBUF", descriptor), framed(1, "\x00\x08\x01"), `{"n":1}`)
-	wantValue(t, withSchema(t, "PROTOBUF", `import "decode_test.go";`), framed(1, "\x00"), "!is not among its references")
+	// Python's descriptors have no json_name.
+	const money = "Cgxjb21tb24ucHJvdG8SC3Nob3AuY29tbW9uIigKBU1vbmV5EhAKCGN1cnJlbmN5GAEgASgJEg0KBWNlbnRzGAIgASgDYgZwcm90bzM="
+	wantValue(t, withSchema(t, "PROTOBUF", money), framed(1, "\x00\x10\x05"), `{"currency":"","cents":"5"}`)
+	wantValue(t, withSchema(t, "PROTOBUF", `import "decode_test.go"; message A { optional B b = 1; }`), framed(1, "\x00\x08\x01"), "!is not among the schema's references")
 }
 
 func TestProtobufSchemasThatTheLibrariesCannotBear(t *testing.T) {
@@ -152,7 +149,7 @@ func TestProtobufSchemasThatTheLibrariesCannotBear(t *testing.T) {
 	}
 	for _, c := range [][3]string{
 		{"message A { map<string, B> m = 1; } message B { int32 " + strings.Repeat("n", 10_000) + " = 1; }", entries, "!too long"},
-		{"package google.protobuf; message Timestamp {}", "", "!the library has failed"},
+		{"package google.protobuf; message Timestamp {}", "", `"1970-01-01T00:00:00Z"`},
 		{"option (o) = " + strings.Repeat("{a:", blocksMax+1), "", "!more than 10000 blocks"},
 	} {
 		wantValue(t, withSchema(t, "PROTOBUF", `syntax = "proto3"; `+c[0]), framed(1, "\x00"+c[1]), c[2])
@@ -160,9 +157,17 @@ func TestProtobufSchemasThatTheLibrariesCannotBear(t *testing.T) {
 }
 
 func TestBuiltinImportsCompile(t *testing.T) {
+	s := builtinSchema()
 	for path := range builtinImports {
-		if _, err := parseProtobuf(t.Context(), fmt.Sprintf("import %q;", path), nil); err != nil {
-			t.Error(err)
+		if s.files[path] == nil {
+			t.Errorf("%s is missing", path)
+		}
+	}
+	for name, types := range s.types {
+		for _, f := range types[0].fields {
+			if f.missing != "" {
+				t.Errorf("%s: %s", name, f.missing)
+			}
 		}
 	}
 }
@@ -180,7 +185,7 @@ func TestJSONBehindThePrefix(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	for _, data := range []string{"", "\x00\x00\x00\x01", "plain text", "\x00\x00\x00\x00\x00\x00\x00\x07", "\x00\xff\x00\x00\x00"} {
-		if got := r.Decode(t.Context(), Key, []byte(data)); got != nil {
+		if got := r.Decode(t.Context(), Key, Record{Key: []byte(data)}); got != nil {
 			t.Errorf("%q has a schema: %+v", data, got)
 		}
 	}

@@ -20,23 +20,31 @@ const (
 	// sourceMax limits the responses for one schema and all its references, and referencesMax counts the references.
 	sourceMax     = 4 << 20
 	referencesMax = 100
-	// blocksMax limits the opening brackets of a Protobuf file, and so the recursion of the compiler.
+	// blocksMax limits the opening brackets of a Protobuf file, and so the recursion of the parser.
 	blocksMax = 10_000
-	// fetchTime limits all requests for one schema.
-	fetchTime = 5 * time.Second
+	// nameMax limits the full name of a type, which the names within it repeat.
+	nameMax = 1000
+	// requestTime limits one request, and fetchTime all requests for one schema, of which requestsAtOnce run at a time.
+	requestTime    = 5 * time.Second
+	fetchTime      = 30 * time.Second
+	requestsAtOnce = 8
+	// slowMax schemas in a row that time out count as a failure of the registry, even if it responds to other requests.
+	slowMax = 3
 	// retryTime is how long a failure of the registry, or of one id, is remembered.
 	retryTime = 10 * time.Second
-	// missesMax ids of keys, and as many of values, may fail within retryTime. Binary data that only looks like the wire format
-	// would otherwise cost a request for each record.
+	// missesMax ids of a topic's keys, and as many of its values, may fail within retryTime. Binary data that only looks like the
+	// wire format would otherwise cost a request for each record.
 	missesMax = 20
 
-	// The cache holds cachedMax ids, whose responses had cachedBytesMax together.
+	// The cache holds cachedMax ids, whose responses had cachedBytesMax together. As many bytes of references are kept.
 	cachedMax      = 1000
 	cachedBytesMax = 16 << 20
 )
 
 var (
 	errTooDeep   = fmt.Errorf("it is nested more than %d levels deep", depthMax)
+	errTooMany   = fmt.Errorf("it has more than %d values", protobufValuesMax)
+	errLongName  = fmt.Errorf("a name has more than %d bytes", nameMax)
 	errTooLong   = errors.New("its JSON would be too long")
 	errTruncated = errors.New("it ends in the middle of a value")
 )

@@ -50,7 +50,7 @@ func framed(id uint32, payload string) []byte {
 // wantValue decodes a value. want is its JSON, or after "!" a part of the reason.
 func wantValue(t *testing.T, r *Registry, data []byte, want string) *Result {
 	t.Helper()
-	got := r.Decode(t.Context(), Value, data)
+	got := r.Decode(t.Context(), Value, Record{Value: data})
 	if reason, fails := strings.CutPrefix(want, "!"); fails && (got.JSON != nil || !strings.Contains(got.Reason, reason)) || !fails && string(got.JSON) != want {
 		t.Errorf("%.60q:\n got %.300s (%s)\nwant %.300s", data, got.JSON, got.Reason, want)
 	}

@@ -1,21 +1,54 @@
 package schemas
 
+import (
+	"context"
+	"sync"
+
+	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/apipb"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+	"google.golang.org/protobuf/types/known/sourcecontextpb"
+	"google.golang.org/protobuf/types/known/structpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+	"google.golang.org/protobuf/types/known/typepb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+// builtinSchema returns the files that every schema can use. They are read-only.
+var builtinSchema = sync.OnceValue(func() *protobufSchema {
+	s := newProtobufSchema(nil)
+	// None of these calls can fail for these files, which a test checks.
+	for _, file := range []protoreflect.FileDescriptor{
+		anypb.File_google_protobuf_any_proto, apipb.File_google_protobuf_api_proto, descriptorpb.File_google_protobuf_descriptor_proto,
+		durationpb.File_google_protobuf_duration_proto, emptypb.File_google_protobuf_empty_proto, fieldmaskpb.File_google_protobuf_field_mask_proto,
+		sourcecontextpb.File_google_protobuf_source_context_proto, structpb.File_google_protobuf_struct_proto,
+		timestamppb.File_google_protobuf_timestamp_proto, typepb.File_google_protobuf_type_proto, wrapperspb.File_google_protobuf_wrappers_proto,
+	} {
+		_ = s.add(file.Path(), protodesc.ToFileDescriptorProto(file), true)
+	}
+	for path, text := range builtinImports {
+		_ = s.addText(path, text)
+	}
+	_ = s.link(context.Background())
+	return s
+})
+
 const (
 	confluentPackage = `syntax = "proto3"; package confluent; `
 	googlePackage    = `syntax = "proto3"; package google.type; `
 )
 
 // builtinImports has the fields of the files that Confluent's serializers import without a reference, because registries know
-// them. The compiler has those of google/protobuf. Read-only.
+// them. Read-only.
 var builtinImports = map[string]string{
-	"confluent/meta.proto": confluentPackage + `import "google/protobuf/descriptor.proto";
+	"confluent/meta.proto": confluentPackage + `
 		message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
-		message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; }
-		extend google.protobuf.FileOptions { Meta file_meta = 1088; }
-		extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
-		extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
-		extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
-		extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`,
+		message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; }`,
 	"confluent/type/decimal.proto":  confluentDecimal,
 	"confluent/types/decimal.proto": confluentDecimal,
 	"confluent/type/variant.proto":  `syntax = "proto3"; package confluent.type; message Variant { bytes metadata = 1; bytes value = 2; }`,

@@ -45,7 +45,7 @@ func TestOnlyTheFirstRecordWaitsForAFailingRegistry(t *testing.T) {
 	pass(retryTime)
 	wantValue(t, r, framed(2, "\x02"), "!503") // it starts a request, and does not wait
 	r.mu.Lock()
-	retry := r.cache[2]
+	retry := r.cache[lookup{schemaID: schemaID{number: 2}, part: Value}]
 	r.mu.Unlock()
 	<-retry.done
 	wantValue(t, r, framed(2, "\x02"), "1")
@@ -57,7 +57,7 @@ func TestACallerLeavesAHangingRegistry(t *testing.T) {
 		cancel()
 		<-t.Context().Done()
 	}))
-	if got := r.Decode(ctx, Value, framed(1, "")); !strings.Contains(got.Reason, "not responded") {
+	if got := r.Decode(ctx, Value, Record{Value: framed(1, "")}); !strings.Contains(got.Reason, "not responded") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -67,15 +67,15 @@ func TestUnknownIdsCostFewRequests(t *testing.T) {
 	r := serve(t, m)
 	pass := stopClock(r)
 	for i := range uint32(1000) {
-		r.Decode(t.Context(), Key, framed(2+i/2, ""))
+		r.Decode(t.Context(), Key, Record{Key: framed(2+i/2, "")})
 	}
-	if m.requests.Load() != missesMax {
+	if m.requests.Load() != 2*missesMax { // with the subject, and without
 		t.Errorf("%d requests", m.requests.Load())
 	}
 	wantValue(t, r, framed(1, "\x02"), "1") // binary keys do not keep values from their schemas
 	wantValue(t, r, framed(2, ""), "!has no schema with this id")
 	pass(retryTime)
-	if r.Decode(t.Context(), Key, framed(2, "")); m.requests.Load() != missesMax+2 {
+	if r.Decode(t.Context(), Key, Record{Key: framed(2, "")}); m.requests.Load() != 2*missesMax+5 {
 		t.Errorf("%d requests after the failure has expired", m.requests.Load())
 	}
 }
@@ -113,22 +113,22 @@ func TestTheCacheIsBounded(t *testing.T) {
 
 func TestReferencesAndRedirectsStayAtTheAddress(t *testing.T) {
 	other := &mock{}
-	elsewhere := serve(t, other).api.base
+	elsewhere := serve(t, other).api.servers[0].base
 	refer := func(subject string) source {
-		return source{Schema: `"int"`, References: []reference{{Name: subject, Subject: subject, Version: 1}}}
+		return source{Schema: fmt.Sprintf("%q", subject), References: []reference{{Name: subject, Subject: subject, Version: 1}}}
 	}
 	m := &mock{paths: map[string]source{
 		"/schemas/ids/1": refer(elsewhere + "/?"), "/schemas/ids/2": refer(".."), "/schemas/ids/3": refer("0"),
-		"/schemas/ids/4": refer("a/b"), "/subjects/a%2Fb/versions/1": refer("a/b"),
+		"/schemas/ids/4": refer("a/b"), "/subjects/a%2Fb/versions/1": {Schema: `{"type":"enum","name":"a/b","symbols":["A","B"]}`, References: refer("a/b").References},
 		"/schemas/ids/5": {Schema: fmt.Sprintf(`{"$ref": %q}`, elsewhere), SchemaType: "JSON"},
-		"/schemas/ids/6": {Schema: fmt.Sprintf(`import %q;`, elsewhere), SchemaType: "PROTOBUF"},
+		"/schemas/ids/6": {Schema: fmt.Sprintf(`import %q; message A { B b = 1; }`, elsewhere), SchemaType: "PROTOBUF"},
 	}}
 	for i := range 2 * referencesMax {
 		m.paths[fmt.Sprintf("/subjects/%d/versions/1", i)] = refer(fmt.Sprint(i + 1))
 	}
 	r := serve(t, m)
-	for i, want := range []string{"!has no version 1 of the subject", "!invalid subject", "!more than 100 references", "25", "2", "!not among its references"} {
-		wantValue(t, r, framed(uint32(i+1), "2"), want)
+	for i, want := range []string{"!has no version 1 of the subject", "!invalid subject", "!more than 100 references", `"B"`, "2", "!not among the schema's references"} {
+		wantValue(t, r, framed(uint32(i+1), []string{"", "", "", "\x02", "2", "\x00\x08\x01"}[i]), want)
 	}
 	wantValue(t, serve(t, http.RedirectHandler(elsewhere, http.StatusFound)), framed(1, ""), "!redirects are not followed")
 	if other.requests.Load() != 0 {

@@ -26,27 +26,49 @@ var (
 	settingName = regexp.MustCompile(`^(url|[a-z]+(\.[a-z]+)+)$`)
 	// registrySetting matches the settings that are not meant for Kafka.
 	registrySetting = regexp.MustCompile(`^(schema\.registry|basic\.auth|bearer\.auth)\.`)
+	// quotedValue and trailingComment match the habits of other formats.
+	quotedValue     = regexp.MustCompile(`(?s)^["'“”‘’].*["'“”‘’][,;]?$`)
+	trailingComment = regexp.MustCompile(`\s(#|//)`)
 )
 
 // settingsFile has the names in the file of a registry, in order, and none of the values.
 type settingsFile struct {
 	path          string
 	names, unused []string
+	mistakes      []string
 }
 
 func newSettingsFile(path string, settings map[string]string) settingsFile {
-	f := settingsFile{path: path, names: slices.Sorted(maps.Keys(settings))}
-	f.unused = slices.DeleteFunc(slices.Clone(f.names), func(name string) bool { return isUsed(name, settings[name]) })
+	f := settingsFile{path: path, names: slices.Sorted(maps.Keys(settings)), mistakes: valueMistakes(settings)}
+	f.unused = slices.DeleteFunc(slices.Clone(f.names), func(name string) bool { return isUsed(name, settings) })
 	return f
 }
 
+// valueMistakes names the settings whose values have quotes or a comment. They are not refused for that, since a password may have either.
+func valueMistakes(settings map[string]string) (mistakes []string) {
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		switch value := strings.TrimSpace(settings[name]); {
+		case !registrySetting.MatchString(name) || !settingName.MatchString(name):
+		case quotedValue.MatchString(value):
+			mistakes = append(mistakes, "the quotes around the value of "+name+" are read as part of it")
+		case !strings.Contains(value, "\n") && trailingComment.MatchString(value):
+			mistakes = append(mistakes, "a comment after the value of "+name+" is read as part of it")
+		}
+	}
+	return mistakes
+}
+
+// IsSetting reports whether a setting in the file of a Kafka client is meant for a registry.
+func IsSetting(name string) bool { return registrySetting.MatchString(name) }
+
 // isUsed reports whether a setting is read, or asks for what happens anyway.
-func isUsed(name, value string) bool {
+func isUsed(name string, settings map[string]string) bool {
 	switch short, prefixed := strings.CutPrefix(name, settingPrefix); short {
 	case userInfoSetting, tokenSetting:
 		return true
-	case "basic.auth.credentials.source":
-		return strings.TrimSpace(value) == "USER_INFO"
+	case sourceSetting:
+		source := strings.TrimSpace(settings[name])
+		return source == "USER_INFO" || source == "URL" && strings.Contains(settings[addressSetting], "@")
 	case "url", "ssl.truststore.type", "ssl.keystore.type": // a store's type is found from its content
 		return prefixed
 	default:
@@ -78,8 +100,8 @@ func (r *Registry) SettingsIn(clientFile string) []string {
 	return slices.DeleteFunc(slices.Clone(r.file.names), func(name string) bool { return !registrySetting.MatchString(name) })
 }
 
-// Notice names the settings in the registry's file that have no effect, or is empty. It quotes no value. It leaves out Kafka's
-// settings if the file is clientFile too. r may be nil.
+// Notice names the settings in the registry's file that have no effect or look mistaken, or is empty. It quotes no value. It
+// leaves out Kafka's settings if the file is clientFile too. r may be nil.
 func (r *Registry) Notice(clientFile string) string {
 	if r == nil {
 		return ""
@@ -102,8 +124,9 @@ func (r *Registry) Notice(clientFile string) string {
 	if unnamed > 0 {
 		names = append(names, fmt.Sprintf("%d line(s) without the name of a setting", unnamed))
 	}
-	if len(names) == 0 {
-		return ""
+	var sentences []string
+	if len(names) > 0 {
+		sentences = append(sentences, fmt.Sprintf("--%s ignores these settings of %s: %s", configFlag, r.file.path, strings.Join(names, ", ")))
 	}
-	return fmt.Sprintf("--%s ignores these settings of %s: %s", configFlag, r.file.path, strings.Join(names, ", "))
+	return strings.Join(append(sentences, r.file.mistakes...), "; ")
 }
