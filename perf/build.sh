@@ -16,6 +16,7 @@ go build "${flags[@]}" -o "$bin/suite" ./perf/suite
 [ "${2:-}" != --survey ] || exit 0
 go build "${flags[@]}" -o "$bin/nullbroker" ./tools/nullbroker
 go build "${flags[@]}" -o "$bin/clients" ./perf/clients
+go build "${flags[@]}" -o "$bin/volume" ./tools/volume
 [ "${2:-}" != --gate ] || exit 0
 # The cluster's rows have faults made by a tool of its own, and print the benchmarks of the metadata.
 go build "${flags[@]}" -o "$bin/chaos" ./tools/chaos
