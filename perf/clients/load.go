@@ -46,47 +46,96 @@ func (o *options) measure(ctx context.Context, mode bench.Mode, tasks []task) (*
 	}
 	began := time.Now()
 	opens := began.Add(o.warmup)
-	closes := opens.Add(o.duration)
 	before := make(chan time.Duration, 1)
-	time.AfterFunc(time.Until(opens), func() { before <- processorTime() })
-	after := make(chan time.Duration, 1)
-	time.AfterFunc(time.Until(closes), func() { after <- processorTime() })
-	quit := make(chan struct{})
-	var shown sync.WaitGroup
-	shown.Go(func() { t.show(o.progress, began, opens, quit) })
-	err := t.together(tasks, func(do task) error {
-		var took []time.Duration
-		for start := time.Now(); start.Before(closes); {
-			n, err := do(ctx)
-			now := time.Now()
-			switch {
-			case ctx.Err() != nil:
-				return ctx.Err()
-			case err != nil:
-				t.fail(err)
-			default:
-				t.acked.Add(int64(n))
-				if !now.Before(opens) && now.Before(closes) {
-					t.counted.Add(int64(n))
-					took = append(took, now.Sub(start))
-				}
-			}
-			start = now
+	time.AfterFunc(o.warmup, func() { before <- processorTime() })
+	closed := make(chan struct{})
+	var closes time.Time    // valid when closed is closed
+	var after time.Duration // the same
+	go func() {
+		defer close(closed)
+		select {
+		case <-time.After(o.warmup + o.duration):
+		case <-o.interrupted:
 		}
-		t.mu.Lock()
-		t.took = append(t.took, took...)
-		t.mu.Unlock()
-		return nil
+		closes, after = time.Now(), processorTime()
+	}()
+	var shown sync.WaitGroup
+	shown.Go(func() { t.show(o.progress, began, opens, closed) })
+	var started atomic.Int64
+	err := t.together(tasks, func(do task) error {
+		return t.repeat(ctx, do, o.paceOf(started.Add(1)-1, began), opens, closed)
 	})
-	close(quit)
-	shown.Wait()
-	if err == nil && len(t.took) == 0 {
-		err = fmt.Errorf("nothing was done within the window: %v", t.failures)
-	}
 	if err != nil {
 		return nil, err
 	}
-	return o.report(mode, t, <-after-<-before), nil
+	shown.Wait()
+	if len(t.took) == 0 {
+		return nil, fmt.Errorf("nothing was done within the window: %v", t.failures)
+	}
+	return o.report(mode, t, min(closes.Sub(opens), o.duration), after-<-before), nil
+}
+
+// pace has the times at which a client begins its operations. Without an interval it never waits.
+type pace struct {
+	next     time.Time
+	interval time.Duration
+}
+
+// paceOf returns the pace of the nth client. The clients take turns at equal distances.
+func (o *options) paceOf(nth int64, began time.Time) *pace {
+	if o.rate <= 0 {
+		return &pace{}
+	}
+	distance := time.Duration(float64(time.Second) / o.rate)
+	return &pace{began.Add(time.Duration(nth) * distance), time.Duration(o.clients) * distance}
+}
+
+// await waits for the next turn, and returns false if the window is closed. A client that is late does not make up for lost turns.
+func (p *pace) await(closed <-chan struct{}) bool {
+	if wait := time.Until(p.next); wait > 0 {
+		select {
+		case <-time.After(wait):
+		case <-closed:
+		}
+	} else if -wait > p.interval {
+		p.next = time.Now()
+	}
+	p.next = p.next.Add(p.interval)
+	return !isClosed(closed)
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// repeat runs a task until the window is closed, and counts the operations that end in the window.
+func (t *tally) repeat(ctx context.Context, do task, p *pace, opens time.Time, closed <-chan struct{}) error {
+	var took []time.Duration
+	for p.await(closed) {
+		start := time.Now()
+		n, err := do(ctx)
+		switch now := time.Now(); {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err != nil:
+			t.fail(err)
+		default:
+			t.acked.Add(int64(n))
+			if !now.Before(opens) && !isClosed(closed) {
+				t.counted.Add(int64(n))
+				took = append(took, now.Sub(start))
+			}
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.took = append(t.took, took...)
+	return nil
 }
 
 // together calls f for all tasks at the same time, and waits for all of them.
@@ -100,9 +149,9 @@ func (t *tally) together(tasks []task, f func(task) error) error {
 	return errors.Join(failed...)
 }
 
-func (o *options) report(mode bench.Mode, t *tally, used time.Duration) *bench.Report {
+func (o *options) report(mode bench.Mode, t *tally, window, used time.Duration) *bench.Report {
 	r := &bench.Report{
-		Mode: mode, Loop: "closed", Topic: o.topic, Seconds: o.duration.Seconds(), Records: t.counted.Load(),
+		Mode: mode, Loop: "closed", Topic: o.topic, Seconds: window.Seconds(), Records: t.counted.Load(),
 		Acked: t.acked.Load(), Failed: t.failed.Load(), Failures: t.failures, Sent: t.acked.Load() + t.failed.Load(),
 		Settings: bench.Settings{Concurrency: o.clients, MessageSize: o.size, WarmupSec: o.warmup.Seconds()}, Machine: bench.Machine{Cores: runtime.NumCPU()},
 	}
