@@ -7,26 +7,32 @@ perf/compare.sh [KAFKA_HOME] [--rows LIST] [--out DIR] [--dir DIR] [more]
 
 Runs the same loads against Millrace (D2: it flushes before it acknowledges) and against Apache Kafka with its defaults
 (K1: it flushes nothing). Each system is warmed up until it has stopped improving, and then measured in short alternating
-slices. Further rows measure mirrors, disks, tiered storage, failover, starts and large groups. KAFKA_HOME has Kafka's jars
-in libs/, as its download has; only rows with Kafka need it, and Java. All rows take two hours or more. The script writes
+slices. Further rows measure shared disks, mirrors, tiered storage, failover, starts and large groups. KAFKA_HOME has Kafka's jars
+in libs/, as its download has; only rows with Kafka need it, and Java. A run takes up to 100 minutes. The script writes
 perf/out/<time>/kafka.json after each row.
 
   --dry-run        print the rows and their times, and end
   --publish        make the run of record: if no row fails, do what `go run ./perf/suite page` does with its result file
+  --all            also measure the rows that a run of record takes over from the last one (150 minutes)
   --rows LIST      only these, separated by commas; B16* means all that begin so (perf/README.md lists them)
   --repeat FILE    measure the failed and the disturbed rows of that result file again, and write it with them
   --cluster        only the loads of three nodes
-  --systems LIST   only loads, on these: D2, K1, K2 (Kafka with flush.messages=1), D2+log, D2+header, other, null+wait
+  --systems LIST   only loads, on these: D2, K1, K2 (Kafka with flush.messages=1), K0, D2+log, D2+header, other, null+wait
   --other FILE     another Millrace binary, such as the last release, which runs as the system "other"
   --binary FILE    the Millrace binary (default: a new build)
-  --budget D       time for the whole run (150m); what the rows do not need goes to longer warm-ups
+  --settings LIST  further settings of that binary: name=value, separated by commas
+  --budget D       time for the whole run (100m); what the rows do not need goes to longer warm-ups
   --warmup-cap D   longest warm-up of one system for one row (150s)
-  --rounds N       rounds of every row (10 in most)
+  --rounds N       rounds of every row (8 in most)
   --duration D     measured time of one slice (1.5s in most rows)
-  --long D         measured time of the row Steady (10m)
+  --long D         measured time of the row Steady (3m)
   --backlog N      bytes that the consumers of backlogs read (1500000000); below 800000000 it also shortens C-first-* and Compaction
   --partitions N   partitions of the rows Start (10000) and Failover-large (100000)
   --disk-rate MB   write limit of each disk in the row Disks (50)
+  --volume-mb N    MB/s of the model volume of the rows V-*, which need root and FUSE (125)
+  --volume-iops N  its requests a second (3000)
+  --volume-latency D   the latency of each request (500us)
+  --volume-gb N    its size, which is taken from the memory (6); each node of a cluster has a volume of half that size
   --slices N       measurements of producers and of new replicas with tiered storage (20)
   --history N      size of the long history in the row Tier-history, in units of 8 MiB (100)
   --maker-warmup D warm-up of MirrorMaker 2 (1m)

@@ -33,7 +33,7 @@ func featureRows() []*workload {
 		{id: "Tier-produce", section: "Tiered storage", cases: measureTieredProducers, window: 400 * time.Millisecond, takes: time.Minute, note: model},
 		{id: "Tier-history", section: "Tiered storage", cases: measureHistory, rounds: 3, takes: 2 * time.Minute},
 		{
-			id: "Failover", section: "Failover", cases: measurePauses, rounds: 5, takes: 3 * time.Minute,
+			id: "Failover", section: "Failover", cases: measurePauses, rounds: 5, takes: 100 * time.Second,
 			note: "Three nodes have three replicas and `min.insync.replicas=2`. A pause is the time without acknowledgements at 500 records/s.",
 		},
 		{

@@ -5,12 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"slices"
 	"strconv"
 
 	"millrace/broker/tier"
+	"millrace/tools/testkit/process"
 )
 
 const tierWALBytes = 256 << 20
@@ -41,7 +44,16 @@ func newTiering(c *comparison) (t *tiering, err error) {
 		}
 	}
 	t = &tiering{comparison: c}
-	t.http = httptest.NewServer(&t.store)
+	address, err := c.addresses(1)
+	if err != nil {
+		return nil, err
+	}
+	listener, err := net.Listen("tcp", address[0])
+	if err != nil {
+		return nil, err
+	}
+	t.http = &httptest.Server{Listener: listener, Config: &http.Server{Handler: &t.store}}
+	t.http.Start()
 	return t, nil
 }
 
@@ -57,9 +69,14 @@ func (t *tiering) startBroker(ctx context.Context, system, prefix string, mode .
 		if prefix == "" {
 			return nil
 		}
-		n.AddArgs("--tier", "s3://bucket/"+prefix+"?endpoint="+t.http.URL)
-		return configure(n, tierSettings)
+		return t.attach(n, prefix)
 	})
+}
+
+// attach gives a node the part of the store that has a prefix.
+func (t *tiering) attach(n *process.Process, prefix string) error {
+	n.AddArgs("--tier", "s3://bucket/"+prefix+"?endpoint="+t.http.URL)
+	return configure(n, tierSettings)
 }
 
 // awaitOnlyStored waits until the broker has uploaded all records and deleted its own copies.

@@ -15,13 +15,14 @@ import (
 // comparison is one run of the published benchmarks.
 type comparison struct {
 	*suite
-	plan   *plan
-	doc    *comparisonFile
-	setup  setup      // setup of the servers that run
-	row    *workload  // the current one
-	record *rowRecord // of row
-	topics int        // number of topics so far
-	touch  bool       // slices need preTouch
+	plan    *plan
+	doc     *comparisonFile
+	setup   setup      // setup of the servers that run
+	row     *workload  // the current one
+	record  *rowRecord // of row
+	topics  int        // number of topics so far
+	tiering *tiering   // store of the servers that run; nil if they have none
+	touch   bool       // slices need preTouch
 }
 
 func newComparison(p *plan) *comparison {
@@ -40,11 +41,11 @@ func runComparison(ctx context.Context, args []string) error {
 		return err
 	}
 	if p.publish && p.earlier == nil { // a refusal must not come after hours
-		planned := &comparisonFile{}
+		planned := &comparisonFile{Kafka: c.doc.Kafka}
 		for _, w := range p.chosen {
 			planned.Rows = append(planned.Rows, &rowRecord{ID: w.id})
 		}
-		if _, err := planned.replaces("."); err != nil {
+		if _, err := planned.withSeldomRows(".").replaces("."); err != nil {
 			return err
 		}
 	}
@@ -97,7 +98,9 @@ func (c *comparison) runRow(ctx context.Context, i int) *rowRecord {
 	row, began := c.plan.chosen[i], time.Now()
 	record := &rowRecord{ID: row.id, Title: row.title, Section: row.section, Note: row.note, Unit: row.unit, Offered: row.fixedRate(), AllCount: c.plan.speedOnly}
 	c.row, c.record = row, record
-	c.use(row.setup)
+	if c.use(row.setup); row.setup.onVolume() {
+		record.Volume = c.plan.volume.String()
+	}
 	ticks := machine.CPUTicks()
 	elapsed, needs := began.Sub(c.doc.Started), c.plan.needs(i, i+1)
 	fmt.Printf("\n%s, row %d of %d: %.0f of %.0f s are used, the row needs %.0f s, %.0f s are spare\n",

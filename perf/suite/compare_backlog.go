@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"syscall"
 	"time"
 
 	"millrace/tools/millrace/bench"
@@ -43,6 +42,8 @@ func backlogRows() []*workload {
 	}
 	live := row("C-live", "A backlog on the disk, beside a producer of 10 MB/s", loadBacklogLive)
 	live.cold, live.note = true, "The backlog was written at full speed. The p99 is the producer's, and the CPU time includes the broker's work for it."
+	live.prepare = func(ctx context.Context, c *comparison, p *contender) error { return c.makeCold(ctx, p.srv) }
+	live.rounds, live.overhead = calmMin, hostReclaims
 	wake, old := waking("C-wake", "A consumer that wakes after 10 s, beside producers of 80 MB/s"), waking("C-wake-old", "A consumer that wakes after 10 s, while another one reads old records")
 	wake.note = "The p99 is the producers', and the CPU time includes the broker's work for them."
 	old.companion, old.note = live, "The CPU time and the reads from the device include those for the other consumer."
@@ -116,8 +117,11 @@ func loadFirstRead(ctx context.Context, s *suite, t *trial) error {
 
 // loadBacklogLive is loadBacklog from the disk, while a producer extends the topic.
 func loadBacklogLive(ctx context.Context, s *suite, t *trial) error {
-	forget(t.srv.dir)
-	_, err := s.whileProducing(ctx, t, t.row.producerArgs("--rate", "10000"), func() error { return loadBacklog(ctx, s, t) })
+	mb := float64(t.stored) * float64(t.row.size) / 1e6
+	_, err := s.whileProducing(ctx, t, t.row.producerArgs("--rate", "10000"), func() error {
+		return t.result.withControls(ctx, t.srv.dir, func() error { return loadBacklog(ctx, s, t) })
+	})
+	t.result.requireCold(mb)
 	return err
 }
 
@@ -173,20 +177,11 @@ func (s *suite) keepReadingOld(ctx context.Context, p *contender) (stop func() e
 // whileProducing calls read while a producer with these arguments extends the topic, and returns the producer's report. The latencies of
 // the trial are the producer's.
 func (s *suite) whileProducing(ctx context.Context, t *trial, args []string, read func() error) (*bench.Report, error) {
-	producer, err := launchLoad(t.srv, s.bin("millrace"), slices.Concat([]string{"bench"}, args, []string{
+	rep, err := s.whileRunning(ctx, t.srv, slices.Concat([]string{"millrace", "bench"}, args, []string{
 		"-b", t.srv.addr, "-t", t.topic(), "-w", sliceLeadIn.String(), "-d", time.Hour.String(),
-	})...)
-	if err != nil {
-		return nil, err
-	}
-	err = errors.New("the producer ended before the consumer began")
-	if producer.reached(ctx, producer.opened) {
-		err = read()
-	}
-	producer.proc.Signal(syscall.SIGTERM)
-	rep, producerErr := producer.report(ctx)
+	}), read)
 	if rep == nil {
-		return nil, errors.Join(err, producerErr)
+		return nil, err
 	}
 	if rep.Failed > 0 {
 		t.result.mark(fmt.Sprintf("%d failed", rep.Failed))

@@ -36,27 +36,14 @@ func compactionRow() *workload {
 // loadCompaction fills an empty topic and closes its segment. It then turns compaction on, and measures until only the newest record of
 // each key is left.
 func loadCompaction(ctx context.Context, s *suite, t *trial) error {
-	client, err := kgo.NewClient(append(t.srv.seeds(), kgo.DisableClientMetrics(), kgo.DefaultProduceTopic(t.topic()),
-		kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.ProducerBatchMaxBytes(fullBatch*(eventBytes+20)))...)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
 	scale := min(1, float64(s.opts.backlog)/firstReadBytes)
-	topic := &keyedTopic{srv: t.srv, client: client, name: t.topic(), records: int64(scale * compactedRecords)}
-	t.stored = topic.records
-	if err := errors.Join(topic.fill(ctx, max(1, int(scale*compactedKeys))), topic.set(ctx, "segment.ms", "1")); err != nil {
+	topic := &keyedTopic{srv: t.srv, name: t.topic(), valueBytes: eventBytes, records: int64(scale * compactedRecords)}
+	if err := topic.connect(kgo.Lz4Compression()); err != nil {
 		return err
 	}
-	for range 2 { // Kafka closes a segment only at an append, and applies a setting some time after its response
-		s.rest(ctx)
-		if err := client.ProduceSync(ctx, kgo.KeyStringRecord("end", "end")).FirstErr(); err != nil {
-			return err
-		}
-	}
-	s.rest(ctx)
-	s.rested = false
-	full, err := topic.size(ctx)
+	defer topic.client.Close()
+	t.stored = topic.records
+	full, err := topic.fillClosedSegment(ctx, s, max(1, int(scale*compactedKeys)))
 	if err != nil {
 		return err
 	}
@@ -65,8 +52,8 @@ func loadCompaction(ctx context.Context, s *suite, t *trial) error {
 		return err
 	}
 	return eventually(ctx, func() error {
-		if size, err := topic.size(ctx); err != nil || size > full/5 { // a read would cost the broker more CPU time
-			return errors.Join(err, fmt.Errorf("compaction has left %d of %d bytes", size, full))
+		if err := topic.hasShrunk(ctx, full, 5); err != nil {
+			return err
 		}
 		took := time.Since(began).Seconds()
 		t.result.set(figureSeconds, took)
@@ -78,29 +65,68 @@ func loadCompaction(ctx context.Context, s *suite, t *trial) error {
 
 // keyedTopic is a topic with one partition, whose records have random keys.
 type keyedTopic struct {
-	srv     *server
-	client  *kgo.Client // produces to the topic
-	name    string
-	records int64
-	newest  map[string]int64 // offset of the last record of each key
+	srv        *server
+	client     *kgo.Client // produces to the topic
+	name       string
+	records    int64
+	valueBytes int64
+	newest     map[string]int64 // offset of the last record of each key
+}
+
+// connect gives the topic a new client, which must be closed.
+func (k *keyedTopic) connect(codec kgo.CompressionCodec) (err error) {
+	k.client, err = kgo.NewClient(append(k.srv.seeds(), kgo.DisableClientMetrics(), kgo.DefaultProduceTopic(k.name),
+		kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(fullBatch*(eventBytes+20)))...)
+	return err
+}
+
+// fillClosedSegment fills the empty topic, closes its segment, and returns its size.
+func (k *keyedTopic) fillClosedSegment(ctx context.Context, s *suite, keys int) (bytes int64, err error) {
+	if err := errors.Join(k.fill(ctx, keys), k.set(ctx, "segment.ms", "1")); err != nil {
+		return 0, err
+	}
+	for range 2 { // Kafka closes a segment only at an append, and applies a setting some time after its response
+		s.rest(ctx)
+		if err := k.client.ProduceSync(ctx, kgo.KeyStringRecord("end", "end")).FirstErr(); err != nil {
+			return 0, err
+		}
+	}
+	s.rest(ctx)
+	s.rested = false
+	return k.size(ctx)
+}
+
+// hasShrunk returns an error unless the topic has shrunk by a factor. Reading it would cost the broker more CPU time.
+func (k *keyedTopic) hasShrunk(ctx context.Context, full, factor int64) error {
+	size, err := k.size(ctx)
+	if err == nil && size > full/factor {
+		return fmt.Errorf("compaction has left %d of %d bytes", size, full)
+	}
+	return err
 }
 
 // fill writes the records to the empty topic. They are the same in every call.
 func (k *keyedTopic) fill(ctx context.Context, keys int) error {
-	const values = 20_000
-	random, events, acks := rand.New(rand.NewPCG(1, 1)), bench.JSONEvents(values*eventBytes), kgo.AbortingFirstErrPromise(k.client)
+	const poolBytes = 20_000 * eventBytes
+	values := poolBytes / k.valueBytes
+	random, events, acks := rand.New(rand.NewPCG(1, 1)), bench.JSONEvents(poolBytes), kgo.AbortingFirstErrPromise(k.client)
 	k.newest = make(map[string]int64, keys)
 	for offset := range k.records {
 		key := "user-" + strconv.Itoa(random.IntN(keys))
 		k.newest[key] = offset
-		k.client.Produce(ctx, kgo.KeySliceRecord([]byte(key), events[offset%values*eventBytes:][:eventBytes]), acks.Promise())
+		k.client.Produce(ctx, kgo.KeySliceRecord([]byte(key), events[offset%values*k.valueBytes:][:k.valueBytes]), acks.Promise())
 	}
 	return acks.Err()
 }
 
 // set changes a setting of the topic.
 func (k *keyedTopic) set(ctx context.Context, name, value string) error {
-	responses, err := kadm.NewClient(k.client).AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: name, Value: &value}}, k.name)
+	return setTopic(ctx, k.client, k.name, name, value)
+}
+
+// setTopic changes a setting of any topic.
+func setTopic(ctx context.Context, client *kgo.Client, topic, name, value string) error {
+	responses, err := kadm.NewClient(client).AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: name, Value: &value}}, topic)
 	for _, r := range responses {
 		err = errors.Join(err, r.Err)
 	}

@@ -32,17 +32,31 @@ func (c *comparison) use(s setup) {
 	c.setup, c.disk = s, diskOwn
 	if s == onRAM {
 		c.disk = diskRAM
+	} else if s.onVolume() {
+		c.disk = diskVolume
 	}
 }
 
 // server returns the server of a system in the current setup. It starts the server if that does not run yet.
 func (c *comparison) server(ctx context.Context, system string) (*server, error) {
 	if c.servers[system] == nil {
+		if err := c.provide(ctx); err != nil {
+			return nil, err
+		}
 		srv, err := c.serveWith(ctx, system, &workload{asItComes: true, tls: c.setup == withTLS}, func(srv *server) error {
 			if isNull(system) {
 				return nil
 			}
-			return srv.nodes.Each(func(n *process.Process) error { return configure(n, cleanerSettings) })
+			settings := cleanerSettings
+			if srv.cluster() {
+				settings += "auto.leader.rebalance.enable=false\n" // prebuilt batches do not follow a leader that returns to a restarted node
+			}
+			if c.tiering != nil {
+				if err := c.tiering.attach(srv.nodes[0], system); err != nil {
+					return err
+				}
+			}
+			return srv.nodes.Each(func(n *process.Process) error { return configure(n, settings) })
 		})
 		if err != nil {
 			return nil, err
@@ -50,6 +64,17 @@ func (c *comparison) server(ctx context.Context, system string) (*server, error)
 		c.servers[system], c.rested = srv, false
 	}
 	return c.servers[system], nil
+}
+
+// provide mounts the volumes and starts the store of the current setup, if it has any and they are not there.
+func (c *comparison) provide(ctx context.Context) (err error) {
+	if c.setup.onVolume() {
+		err = c.mountVolumes(ctx)
+	}
+	if err == nil && c.tiering == nil && (c.setup == withStore || c.setup == volumeWithStore) {
+		c.tiering, err = newTiering(c)
+	}
+	return err
 }
 
 // topicVariants are the systems that differ from another one only in a setting of the topic. They share its process, so that one JVM
@@ -81,15 +106,21 @@ func (c *comparison) contenders(ctx context.Context, row *workload) (all []*cont
 	return all, nil
 }
 
+// stopServers stops the servers, and removes what provide has made for them.
 func (c *comparison) stopServers() {
 	for _, srv := range c.servers {
 		srv.close()
 	}
 	clear(c.servers)
+	c.unmountVolumes()
+	if c.tiering != nil {
+		c.tiering.http.Close()
+		c.tiering = nil
+	}
 }
 
-// makeReady makes room on the disk for a trial, and gives a system a topic if it needs one. It reports whether brokers had
-// work to do for that.
+// makeReady makes room on the disk for a trial, gives a system a topic if it needs one, and lets the row prepare. It reports whether
+// brokers had work to do for that.
 func (c *comparison) makeReady(ctx context.Context, p *contender, all []*contender) (changed bool, err error) {
 	for shortOfRoom(diskSpace(p.srv.dir)) {
 		largest := slices.MaxFunc(all, func(a, b *contender) int { return cmp.Compare(a.bytes(), b.bytes()) })
@@ -107,13 +138,16 @@ func (c *comparison) makeReady(ctx context.Context, p *contender, all []*contend
 		}
 	}
 	for _, q := range []*contender{p.companion, p} {
-		if q == nil || len(q.topics) > 0 && q.row.partitions > 0 {
+		if q == nil || len(q.topics) > 0 && q.row.partitions > 0 || q.row.run == nil { // without a load, the topics are those of prepare
 			continue
 		}
 		changed = changed || q.row.partitions > 0
 		if err := c.addTopic(ctx, q); err != nil {
 			return changed, err
 		}
+	}
+	if p.row.prepare != nil {
+		return true, p.row.prepare(ctx, c, p)
 	}
 	return changed, nil
 }
@@ -143,14 +177,10 @@ func (c *comparison) addTopic(ctx context.Context, p *contender) error {
 	if _, err = obs.makeTopicWith(ctx, topicShape{p.topic(), p.row.partitions}, settings); err == nil && p.row.backlog != nil {
 		err = c.fillTo(ctx, p, c.opts.backlog/int64(p.row.size), append(slices.Clone(p.row.backlog), "-d", seconds(c.opts.fill)))
 	}
-	if err != nil || !p.row.cold || !p.srv.millrace() {
+	if err != nil || !p.row.cold {
 		return err
 	}
-	// Millrace has recent records in its own memory, which forget does not reach.
-	if err := p.srv.nodes.Each(func(n *process.Process) error { _, err := n.Terminate(); return err }); err != nil {
-		return err
-	}
-	return p.srv.nodes.Start(ctx)
+	return c.makeCold(ctx, p.srv)
 }
 
 // worthDeleting is the size below which the deletion of a topic makes no room that matters.
@@ -188,7 +218,7 @@ func (c *comparison) dropTopics(ctx context.Context, p *contender) error {
 	if err := errors.Join(err, deleted.Error()); err != nil {
 		return fmt.Errorf("delete the topics of %s: %w", p.System, err)
 	}
-	for hasFolderOf(p.srv.dir, p.topics) {
+	for slices.ContainsFunc(p.srv.nodes, func(n *process.Process) bool { return hasFolderOf(n.Dir, p.topics) }) {
 		if sleep(deleting, replicaPoll); deleting.Err() != nil {
 			return fmt.Errorf("%s has not removed the files of deleted topics: %w", p.System, deleting.Err())
 		}

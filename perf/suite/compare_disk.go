@@ -61,9 +61,9 @@ const (
 // the writing took.
 func (s *suite) rest(ctx context.Context) (writeback time.Duration) {
 	dir, began := s.dataBase(), time.Now()
-	if f, err := os.Open(dir); err == nil {
-		_ = unix.Syncfs(int(f.Fd())) // after an error the disk does not come to rest, which the result says
-		_ = f.Close()
+	syncDisk(dir)
+	for _, v := range s.volumes {
+		syncDisk(v.dir)
 	}
 	writeback, s.rested = time.Since(began), false
 	for deadline := time.Now().Add(min(restTimeout, s.opts.warmupCap)); !s.rested && time.Now().Before(deadline) && ctx.Err() == nil; {
@@ -77,6 +77,14 @@ func (s *suite) rest(ctx context.Context) (writeback time.Duration) {
 		s.rested = moved < restBytes*restPoll.Seconds() && s.cpuWithout(nil)-cpu < restCores*restPoll.Seconds()
 	}
 	return writeback
+}
+
+// syncDisk writes the page cache of the file system of dir.
+func syncDisk(dir string) {
+	if f, err := os.Open(dir); err == nil {
+		_ = unix.Syncfs(int(f.Fd())) // after an error the disk does not come to rest, which the result says
+		_ = f.Close()
+	}
 }
 
 // cpuWithout returns the CPU time in seconds of all servers but one.

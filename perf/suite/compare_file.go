@@ -32,6 +32,7 @@ type rowRecord struct {
 	Section string          `json:"section"`
 	Window  float64         `json:"slice_seconds,omitempty"`
 	Offered float64         `json:"offered,omitempty"` // records/s of a row with a fixed rate
+	Volume  string          `json:"volume,omitempty"`  // describes the model volume of the row
 	Stolen  float64         `json:"stolen"`
 	Seconds float64         `json:"seconds"`
 	Error   string          `json:"error,omitempty"` // why the row did not run to its end

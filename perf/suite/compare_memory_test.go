@@ -60,7 +60,6 @@ func TestBothPagesNameEvictions(t *testing.T) {
 		t.Errorf("without evictions: %s", text)
 	}
 	setSlices(d, "W1", sysKafka1, figureEvicted, 0, 700)
-	for _, section := range d.sections() {
-		requireAll(t, section, "evicted cached pages during 2 of Kafka's ")
-	}
+	requireAll(t, d.section(), "evicted cached pages during 2 of Kafka's ")
+	requireAll(t, d.summary(), "sometimes evicted Kafka's cache")
 }

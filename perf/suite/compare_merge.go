@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -25,8 +27,7 @@ func (d *comparisonFile) mergedInto(old *comparisonFile) (*comparisonFile, error
 	if d.Kafka != "" && d.Kafka != old.Kafka {
 		err = errors.Join(err, fmt.Errorf("the run has Kafka %s, and the published one %s", d.Kafka, old.Kafka))
 	}
-	run := &runRecord{d.Commit, d.Command, d.Other, d.Started, d.Machine.fact("processor"), d.Machine.Warnings}
-	all := *old
+	run, all := d.run(), *old
 	all.Rows = slices.DeleteFunc(slices.Clone(old.Rows), func(r *rowRecord) bool { return d.row(r.ID) != nil })
 	for _, row := range d.Rows {
 		err = errors.Join(err, row.covers(old.row(row.ID)))
@@ -39,12 +40,41 @@ func (d *comparisonFile) mergedInto(old *comparisonFile) (*comparisonFile, error
 	if err != nil {
 		return nil, fmt.Errorf("nothing was merged: %w", err)
 	}
+	sortRows(all.Rows)
+	return &all, nil
+}
+
+// run returns the record that identifies d in another result file.
+func (d *comparisonFile) run() *runRecord {
+	return &runRecord{d.Commit, d.Command, d.Other, d.Started, d.Machine.fact("processor"), d.Machine.Warnings}
+}
+
+// sortRows puts rows into the order in which they run.
+func sortRows(rows []*rowRecord) {
 	order := map[string]int{}
 	for i, w := range comparedRows() {
 		order[w.id] = i
 	}
-	slices.SortStableFunc(all.Rows, func(a, b *rowRecord) int { return order[a.ID] - order[b.ID] })
-	return &all, nil
+	slices.SortStableFunc(rows, func(a, b *rowRecord) int { return order[a.ID] - order[b.ID] })
+}
+
+// withSeldomRows returns d with those seldom rows that it lacks and that are published at root, each of which names its run. Rows that
+// were measured against another version of Kafka are not taken over.
+func (d *comparisonFile) withSeldomRows(root string) *comparisonFile {
+	old, err := readComparison(filepath.Join(root, resultFile))
+	if err != nil || old.Kafka != d.Kafka { // replaces reports the error, or the missing rows
+		return d
+	}
+	all := *d
+	all.Rows = slices.Clone(d.Rows)
+	for _, id := range seldomRows {
+		if row := old.row(id); row != nil && d.row(id) == nil {
+			row.Run = cmp.Or(row.Run, old.run())
+			all.Rows = append(all.Rows, row)
+		}
+	}
+	sortRows(all.Rows)
+	return &all
 }
 
 // covers returns an error if a row lacks something that its published predecessor has. old may be nil.
@@ -116,5 +146,5 @@ func (d *comparisonFile) laterMarks(text string) string {
 			processors = append(processors, row.Run.Processor)
 		}
 	}
-	return fmt.Sprintf("\nA%s marks figures of later runs, with %s.", markLater, strings.Join(processors, " or "))
+	return fmt.Sprintf("\nA%s marks figures of other runs, with %s.", markLater, strings.Join(processors, " or "))
 }

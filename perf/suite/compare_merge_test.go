@@ -28,7 +28,7 @@ func TestMergedRowsKeepTheirPlaceAndNameTheirRun(t *testing.T) {
 		t.Error("the rows are not those of a whole run")
 	}
 	requireAll(t, all.section(), "commit abc, Apache Kafka 4.0.0, 2001-09-09", "- W1, C-wide: `some rows`, commit def, 2001-09-10.", "(W1) | 7,000 records/s")
-	requireAll(t, all.summary(), "wait for their record † | 7,000 records/s", "of 8 records | ", "A † marks figures of later runs")
+	requireAll(t, all.summary(), "wait for their record † | 7,000 records/s", "of 8 records | ", "A † marks figures of other runs")
 }
 
 func TestAMergeLosesNothingThatIsPublished(t *testing.T) {

@@ -88,13 +88,14 @@ func (d *comparisonFile) replaces(root string) (another bool, err error) {
 		}
 	}
 	if len(missing) > 0 {
-		err = fmt.Errorf("%s would lose the rows %s: run all rows, and measure failed ones again with --repeat", pageFile, strings.Join(missing, ", "))
+		err = fmt.Errorf("%s would lose the rows %s: run all rows (--all), and measure failed ones again with --repeat", pageFile, strings.Join(missing, ", "))
 	}
 	return another, err
 }
 
 // publish writes the result file, the sections of the pages and the picture into the repository at root.
 func (d *comparisonFile) publish(root string) error {
+	d = d.withSeldomRows(root)
 	another, err := d.replaces(root)
 	if err != nil {
 		return err
@@ -177,11 +178,11 @@ func (d *comparisonFile) section() string {
 - A figure is the median of a system's slices. A ratio is Millrace's figure divided by the other one, as the median of paired slices, so it can differ from the ratio of the two medians.
 - The parentheses have the %.0f %% confidence interval of the ratio, or the range of fewer than five pairs. If it includes 1, the systems are *level*. A single pair counts neither as a win nor as a loss.
 - A Kafka that did not hold the load gets *no ratio*: in some slice it refused records or fell behind a fixed rate.
-- A pair is dropped if the host took more than %.0f %% of the CPU time during one of its slices, but the %d least disturbed ones always count. *Pairs* is how many count, of how many.
+- A pair is dropped if the host took more than %.0f %% of the CPU time during one of its slices, or a control saw the machine stall for %d ms. The %d least disturbed ones always count. *Pairs* is how many count, of how many.
 - *CPU time* is the brokers' for each record. *Written* is the bytes that the device wrote for each byte of records before compression.
 - *Three nodes:* %s
 %s
-`, 100*confidence, 100*stolenMax, calmMin, replicatedNote, d.idleBrokers())
+`, 100*confidence, 100*stolenMax, stallMax/1000, calmMin, replicatedNote, d.idleBrokers())
 	b.WriteString(d.tables())
 	b.WriteString("## The machine\n\n```\n")
 	for _, f := range d.Machine.Lines {
@@ -212,7 +213,8 @@ func (d *comparisonFile) idleBrokers() string {
 func systemName(system string) string {
 	return map[string]string{
 		sysD2: "Millrace, flushing", sysD2Log: "Millrace, writing twice", sysOther: "The other Millrace", sysD2Header: "Millrace, checking only headers",
-		sysKafka1: "Kafka, not flushing", sysKafka2: "Kafka, flushing", sysNullWait: "The null broker",
+		sysKafka1: "Kafka, not flushing", sysKafka2: "Kafka, flushing", sysKafka0: "Kafka, not flushing, default back-off",
+		sysNullWait: "The null broker",
 	}[single(system)]
 }
 

@@ -30,11 +30,13 @@ type plan struct {
 	long            time.Duration // measured time of the row that runs without a pause
 	makerWarmup     time.Duration // of MirrorMaker 2
 	slices, history int           // of the rows of tiered storage
-	diskRate        int           // MB/s of each disk in the row Disks
+	volume          volumeShape
+	all             bool // also run the seldom rows
+	diskRate        int  // MB/s of each disk in the row Disks
 }
 
 // comparedSystems has the systems that --systems may name. Rows of three nodes run them as clusters.
-var comparedSystems = []string{sysD2, sysKafka1, sysKafka2, sysD2Log, sysD2Header, sysOther, sysNullWait}
+var comparedSystems = []string{sysD2, sysKafka1, sysKafka2, sysKafka0, sysD2Log, sysD2Header, sysOther, sysNullWait}
 
 // nullRows are the rows that the null broker can run. It has no records for a consumer, and no TLS.
 var nullRows = []string{"W1", "W2", "X-W1"}
@@ -46,17 +48,20 @@ func parsePlan(args []string) (*plan, error) {
 	p.addFlags(fs, comparedSystems)
 	fs.StringVar(&p.other, "other", "", "another Millrace binary, which runs as the system "+sysOther)
 	fs.StringVar(&p.ram, "ram-dir", "/dev/shm", "directory on a RAM disk")
+	fs.Var(&p.settings, "settings", "further settings of Millrace, but not of --other: name=value, separated by commas")
+	p.volume.addFlags(fs)
+	fs.BoolVar(&p.all, "all", false, "also measure the published rows that a run of record takes over from the last one")
 	fs.StringVar(&repeat, "repeat", "", "result file of a run whose failed and disturbed loads are measured again")
 	fs.BoolVar(&p.cluster, "cluster", false, "only the rows of three nodes")
 	fs.BoolVar(&p.quick, "quick", false, "only show that everything runs: one short round, hardly any warm-up")
 	fs.BoolVar(&p.brief, "brief", false, "five rounds, after warm-ups of a fixed length")
 	fs.BoolVar(&p.dry, "dry-run", false, "print the budget and end")
 	fs.BoolVar(&p.publish, "publish", false, "put the result into the repository, as the command page does")
-	fs.IntVar(&p.rounds, "rounds", 0, "rounds of every row (default: 10 of most)")
+	fs.IntVar(&p.rounds, "rounds", 0, "rounds of every row (default: 8 of most)")
 	fs.DurationVar(&p.duration, "duration", 0, "measured time of one slice (default: 1.5s in most rows)")
-	fs.DurationVar(&p.budget, "budget", 150*time.Minute, "time for the whole run")
+	fs.DurationVar(&p.budget, "budget", 0, "time for the whole run (default 100m; with --all 150m)")
 	fs.DurationVar(&p.warmupCap, "warmup-cap", 0, "longest warm-up of one system for one row (default 150s)")
-	fs.DurationVar(&p.long, "long", 0, "measured time of the row "+steadyID+" (default 10m)")
+	fs.DurationVar(&p.long, "long", 0, "measured time of the row "+steadyID+" (default 3m)")
 	fs.DurationVar(&p.makerWarmup, "maker-warmup", 0, "warm-up of MirrorMaker 2 (default 1m)")
 	fs.Int64Var(&p.backlog, "backlog", 0, "bytes that the consumers of backlogs read (default 1500000000)")
 	fs.IntVar(&p.partitions, "partitions", 0, "partitions of the rows Start (default 10000) and Failover-large (default 100000)")
@@ -74,13 +79,17 @@ func parsePlan(args []string) (*plan, error) {
 	pick(&p.options, &p.slice, 400*time.Millisecond, 150*time.Millisecond)
 	pick(&p.options, &p.duration, 0, time.Second)
 	pick(&p.options, &p.partitions, 0, 300)
-	pick(&p.options, &p.long, 10*time.Minute, time.Second)
+	pick(&p.options, &p.long, 3*time.Minute, time.Second)
 	pick(&p.options, &p.makerWarmup, time.Minute, time.Second)
 	pick(&p.options, &p.backlog, 1.5e9, 2e7)
 	pick(&p.options, &p.fill, 3*time.Second, time.Second/2)
 	pick(&p.options, &p.slices, 20, 2)
 	pick(&p.options, &p.history, 100, 2)
 	pick(&p.options, &p.warmupCap, 150*time.Second, time.Second)
+	if p.all {
+		p.budget = cmp.Or(p.budget, 150*time.Minute)
+	}
+	p.budget = cmp.Or(p.budget, 100*time.Minute)
 	p.command = "perf/compare.sh KAFKA_HOME"
 	fs.Visit(func(f *flag.Flag) {
 		switch f.Name {
@@ -140,7 +149,7 @@ func (p *plan) choose() error {
 	}
 	for _, r := range all {
 		named := slices.ContainsFunc(p.rows, func(name string) bool { return matches(r.id, name) })
-		usual := len(p.rows) == 0 && (!r.optional || p.cluster) && (r.cases == nil || len(p.systems) == 0)
+		usual := len(p.rows) == 0 && (!r.optional && (p.all || !slices.Contains(seldomRows, r.id)) || p.cluster) && (r.cases == nil || len(p.systems) == 0)
 		if (named || usual) && (!p.cluster || r.setup.nodes() > 1) && len(p.systemsOf(r)) > 0 {
 			p.chosen = append(p.chosen, r)
 		}
@@ -160,9 +169,10 @@ func (p *plan) systemsOf(r *workload) (systems []string) {
 		return []string{sysD2, sysKafka1}
 	}
 	for _, system := range comparedSystems {
-		usual := system == sysD2 || system == sysKafka1 || system == sysOther && p.other != ""
+		usual := system == sysD2 || system == sysKafka1 && r.kafka == kafkaUsually || system == sysOther && p.other != ""
 		wanted := slices.Contains(p.systems, system) || len(p.systems) == 0 && usual
-		if !wanted || system == sysKafka2 && r.unflushed || isKafka(system) && r.section == sectionReplicas || isNull(system) && !slices.Contains(nullRows, r.id) {
+		if !wanted || system == sysKafka2 && r.unflushed || isKafka(system) && (r.section == sectionReplicas || r.kafka == kafkaNever) ||
+			isNull(system) && !slices.Contains(nullRows, r.id) {
 			continue
 		}
 		if r.setup.nodes() > 1 {
@@ -192,13 +202,16 @@ func (p *plan) roundsOf(r *workload) int {
 	if p.speedOnly && r.backlog != nil { // reading the short backlog takes a fraction of a slice
 		return 3 * p.rounds
 	}
-	return cmp.Or(p.rounds, r.rounds, 10)
+	return cmp.Or(p.rounds, r.rounds, 8)
 }
 
 // windowOf returns the measured time of one slice of a row.
 func (p *plan) windowOf(r *workload) time.Duration {
 	if r.long {
 		return p.long
+	}
+	if p.speedOnly && isSharing(r.section) { // the neighbour's start would take too much of a short slice
+		return 2 * p.duration
 	}
 	return cmp.Or(p.duration, r.window, 1500*time.Millisecond)
 }
@@ -249,6 +262,15 @@ func (p *plan) leastWarmup(system string, first bool) time.Duration {
 	return min(least, p.warmupCap)
 }
 
+// leastWarmupFor is leastWarmup for a row, which may ask for a longer one of Kafka.
+func (p *plan) leastWarmupFor(r *workload, system string, first bool) time.Duration {
+	least := p.leastWarmup(system, first)
+	if single(system) == sysKafka1 {
+		return max(least, min(r.warmup, p.warmupCap))
+	}
+	return least
+}
+
 // These estimates for two cores and a disk of 500 MB/s make the budget.
 const (
 	startEach     = 8 * time.Second        // start of one node of each system
@@ -272,7 +294,10 @@ func (p *plan) needs(from, to int) (sum time.Duration) {
 		}
 		for _, system := range p.systemsOf(r) {
 			slice := leadIn + p.windowOf(r) + restEach + r.overhead
-			warmup := max(p.leastWarmup(system, first), min(p.warmupCap, 2*(p.sliceOf(r)+r.overhead)))
+			warmup := max(p.leastWarmupFor(r, system, first), min(p.warmupCap, 2*(p.sliceOf(r)+r.overhead)))
+			if system == sysKafka0 && r.warmup > 0 { // this row starts its process
+				warmup += leastFirstJVM
+			}
 			if r.heavier != nil && isKafka(system) {
 				warmup *= 2
 			}
@@ -288,7 +313,7 @@ func (p *plan) needs(from, to int) (sum time.Duration) {
 
 // sliceOf returns the measured time of one slice of a warm-up.
 func (p *plan) sliceOf(r *workload) time.Duration {
-	if r.overhead > 0 { // long slices keep its share small
+	if r.overhead > 0 && !isSharing(r.section) { // long slices keep its share small
 		return p.windowOf(r)
 	}
 	return min(p.windowOf(r), 2*time.Second)

@@ -11,6 +11,8 @@ import (
 const (
 	// stolenMax is the share of the CPU time that the host may give to other guests during a slice.
 	stolenMax = 0.1
+	// stallMax is the microseconds for which the whole machine may stall during a slice that has the controls.
+	stallMax = 50_000
 	// spareRounds is the inverse of the share of rounds that a row may add to replace disturbed ones.
 	spareRounds = 3
 	// calmMin is the least number of rounds that stand for a row.
@@ -23,17 +25,17 @@ func (row *rowRecord) calmRounds() (calm []int, complete int) {
 		if slices.ContainsFunc(row.Systems, func(s *systemRecord) bool { return len(s.Rounds) <= complete }) {
 			break
 		}
-		if row.AllCount || row.stolenIn(complete) <= stolenMax {
+		if row.AllCount || row.disturbanceIn(complete) <= 1 {
 			calm = append(calm, complete)
 		}
 	}
 	return calm, complete
 }
 
-// stolenIn returns the largest share of the CPU time that the host took during a slice of a complete round.
-func (row *rowRecord) stolenIn(round int) (most float64) {
+// disturbanceIn returns the largest disturbance of a slice of a complete round, as a multiple of what is tolerated.
+func (row *rowRecord) disturbanceIn(round int) (most float64) {
 	for _, s := range row.Systems {
-		most = max(most, s.Rounds[round].get("steal"))
+		most = max(most, s.Rounds[round].get("steal")/stolenMax, s.Rounds[round].get(figureStall)/stallMax)
 	}
 	return most
 }
@@ -54,7 +56,7 @@ func (row *rowRecord) counted() (rounds []int, disturbed bool) {
 	for i := range complete {
 		rounds = append(rounds, i)
 	}
-	slices.SortStableFunc(rounds, func(a, b int) int { return cmp.Compare(row.stolenIn(a), row.stolenIn(b)) })
+	slices.SortStableFunc(rounds, func(a, b int) int { return cmp.Compare(row.disturbanceIn(a), row.disturbanceIn(b)) })
 	return rounds[:min(calmMin, complete)], true
 }
 
@@ -111,6 +113,11 @@ func ratioOf(values, partners []float64) pairedRatio {
 		}
 	}
 	return pairedRatio{median(ratios), ratios[outside], ratios[n-1-outside], n}
+}
+
+// over returns the ratio divided by a factor.
+func (r pairedRatio) over(factor float64) pairedRatio {
+	return pairedRatio{r.median / factor, r.low / factor, r.high / factor, r.pairs}
 }
 
 // String returns the ratio with its interval.

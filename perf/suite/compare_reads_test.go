@@ -24,7 +24,7 @@ func TestASlowCompactionIsALoss(t *testing.T) {
 	d := inventedRun(t)
 	setSlices(d, "Compaction", sysD2, "rate", 10)
 	requireAll(t, d.section(), "the worst first: Compaction.")
-	requireAll(t, d.summary(), "above all in compaction (100.0 times).")
+	requireAll(t, d.summary(), "- Compaction: Kafka is 100 times as fast.")
 }
 
 func TestACompactedTopicHasExactlyTheNewestRecordOfEachKey(t *testing.T) {
@@ -38,7 +38,7 @@ func TestACompactedTopicHasExactlyTheNewestRecordOfEachKey(t *testing.T) {
 			srv := &server{addr: cluster.ListenAddrs()[0]}
 			client := must.Get(kgo.NewClient(append(srv.seeds(), kgo.DefaultProduceTopic("keyed"))...))
 			defer client.Close()
-			topic := &keyedTopic{srv: srv, client: client, name: "keyed", records: 10}
+			topic := &keyedTopic{srv: srv, client: client, name: "keyed", valueBytes: eventBytes, records: 10}
 			must.OK(t, topic.fill(t.Context(), c.keys))
 			must.OK(t, client.ProduceSync(t.Context(), kgo.KeyStringRecord("end", "end")).FirstErr())
 			if c.lost {

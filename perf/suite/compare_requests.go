@@ -62,13 +62,8 @@ const figureSmall = "small_"
 // loadWithNeighbour runs the bulk load of a row. Meanwhile a franz-go producer sends 500 records/s to another topic. The bulk load
 // lasts until that producer has finished, because a stalled broker delays its start by seconds.
 func loadWithNeighbour(ctx context.Context, s *suite, t *trial) error {
-	obs, err := t.srv.observer()
-	if err != nil {
-		return err
-	}
-	defer obs.close()
 	topic := topicShape{"neighbour", 1}
-	if _, err := obs.makeTopic(ctx, topic); err != nil {
+	if err := t.srv.createTopic(ctx, topic); err != nil {
 		return err
 	}
 	var small *bench.Report
@@ -80,7 +75,7 @@ func loadWithNeighbour(ctx context.Context, s *suite, t *trial) error {
 				"-w", seconds(t.leadIn), "-d", seconds(t.window))
 		}
 	}
-	_, err = s.generate(ctx, t, "-d", seconds(t.window+time.Minute))
+	_, err := s.generate(ctx, t, "-d", seconds(t.window+time.Minute))
 	if err = errors.Join(err, smallErr); err != nil {
 		return err
 	}

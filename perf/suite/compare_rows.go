@@ -14,14 +14,23 @@ const (
 	oneNode setup = iota
 	withTLS
 	onRAM
+	withStore // one node of Millrace with a tier store
 	threeNodes
-	besideOne   // three nodes of Millrace, compared with one
-	withPeerTLS // three nodes of Millrace with TLS between them
-	ownServers  // the row starts what it needs
+	besideOne       // three nodes of Millrace, compared with one
+	withPeerTLS     // three nodes of Millrace with TLS between them
+	oneVolume       // oneNode on a model volume
+	volumeWithStore // withStore on a model volume
+	threeVolumes    // threeNodes, each with a model volume
+	ownServers      // the row starts what it needs
 )
 
+// onVolumes has the setup with model volumes for some setups on the machine's disk.
+var onVolumes = map[setup]setup{oneNode: oneVolume, withStore: volumeWithStore, threeNodes: threeVolumes}
+
+func (s setup) onVolume() bool { return s == oneVolume || s == volumeWithStore || s == threeVolumes }
+
 func (s setup) nodes() int {
-	if s == threeNodes || s == besideOne || s == withPeerTLS {
+	if s == threeNodes || s == threeVolumes || s == besideOne || s == withPeerTLS {
 		return clusterNodes
 	}
 	return 1
@@ -32,21 +41,30 @@ const (
 	unitRecords      = "records/s"
 	unitMB           = "MB/s"
 	unitTransactions = "transactions/s"
+	unitCommits      = "commits/s"
 )
 
 // The sections of the page that have loads.
 const (
-	sectionProducers  = "Producers at full speed"
-	sectionConsumers  = "Consumers"
-	sectionCompaction = "Compaction"
-	sectionFixed      = "Fixed rates"
-	sectionRequests   = "Requests of real producers"
-	sectionNeighbours = "A small producer beside a bulk producer"
-	sectionReplicas   = "The cost of three replicas"
+	sectionProducers    = "Producers at full speed"
+	sectionConsumers    = "Consumers"
+	sectionCompaction   = "Compaction"
+	sectionFixed        = "Fixed rates"
+	sectionRequests     = "Requests of real producers"
+	sectionNeighbours   = "A small producer beside a bulk producer"
+	sectionTransactions = "Transactions and offset commits"
+	sectionReplicas     = "The cost of three replicas"
 )
 
 // toolRecord is the size of the records of Kafka's tools.
 const toolRecord = 1000
+
+// seldomRows are published rows that take long for what they add to the others. A run of record measures them only with --all, and
+// otherwise keeps their published results. None of them was a loss when it was chosen.
+var seldomRows = []string{
+	"R100", "B16-1000", "B64-100-tls", "J-zstd", "J-zstd-header", "Q-zstd-8", "Q-snappy-250", "Q-gzip-250", "C-wake-old", "C-full", "C-wide",
+	"K-producer", "K-consumer", "Keysx3", "X-none-1", "X-tls", "Tier-history", "Failover-large", "Start", "Groups",
+}
 
 // comparedRows returns the rows of the comparison in the order in which they run.
 func comparedRows() []*workload {
@@ -57,10 +75,11 @@ func comparedRows() []*workload {
 	ram.id, ram.title, ram.setup = "W1-ram", "W1 on a RAM disk", onRAM
 	ram.note = "The RAM disk is a stand-in for a disk with power-loss protection, whose flush costs almost nothing. Nothing is durable in this row."
 	return slices.Concat(
-		batchRows(), []*workload{w1}, clientRows(), jsonRows(), requestRows(), neighbourRows(), backlogRows(), []*workload{wideRow()}, toolRows(), applicationRows(),
-		[]*workload{compactionRow(), keyedRow(), steadyRow()}, mirrorRows(), []*workload{secured},
-		optional(&ram, replicatedRow(batchRow(16, 100, 2*clusterNodes)), replicatedRow(w1)), []*workload{replicatedRow(keyedRow()), heldRow()},
-		replicaRows(w1), featureRows())
+		batchRows(), []*workload{w1}, clientRows(), jsonRows(), requestRows(), neighbourRows(), sharingRows(oneNode), backlogRows(), []*workload{wideRow()},
+		toolRows(), []*workload{shareGroupRow(), compactionRow(), keyedRow(), steadyRow()}, mirrorRows(), transactionRows(), []*workload{secured},
+		optional(&ram), sharingRows(withStore),
+		optional(replicatedRow(batchRow(16, 100, 2*clusterNodes)), replicatedRow(w1)), []*workload{replicatedRow(keyedRow()), heldRow()}, sharingRows(threeNodes),
+		replicaRows(w1), sharingRows(oneVolume), sharingRows(volumeWithStore), sharingRows(threeVolumes), featureRows())
 }
 
 func optional(rows ...*workload) []*workload {
@@ -197,18 +216,29 @@ func toolRows() []*workload {
 	)...)
 }
 
-// applicationRows returns the rows of transactions and share groups. Kafka needs minutes to warm up for each.
-func applicationRows() []*workload {
+// transactionRows returns the rows of transactions and offset commits. Kafka needs minutes to warm up for each kind. Those with 16
+// producers come first, because they warm it faster.
+func transactionRows() []*workload {
 	transactions := func(id, title string) *workload {
 		r := sameLoad(id, title)
-		r.unit, r.partitions, r.unflushed = unitTransactions, 0, true
-		r.note = "Kafka answers a commit before it has written the markers, and retries the next transaction's first write after " +
-			"`add.partitions.to.txn.retry.backoff.ms`. The default of 20 ms would hold a producer below 50 transactions/s, so Kafka runs with 1 ms."
+		r.section, r.unit, r.partitions, r.unflushed, r.rounds, r.partners = sectionTransactions, unitTransactions, 0, true, calmMin, []string{sysKafka0}
 		return r
 	}
+	many, one := transactions("T16", "16 producers, transactions of one record"), transactions("T1", "One producer, transactions of one record")
+	many.note = "Kafka answers a commit before it has written the markers. If the next transaction's first write arrives before them, Kafka retries it after " +
+		"`add.partitions.to.txn.retry.backoff.ms`, which is 20 by default. Unless a line says otherwise, Kafka has the lowest valid value, 1."
+	commits := benchRow("O32", "32 groups that each wait for their offset commit", 1, "-c", "32")
+	commits.section, commits.unit, commits.generator, commits.unflushed, commits.rounds = sectionTransactions, unitCommits, withCommits, true, calmMin
+	many.warmup, commits.warmup = 2*time.Minute, time.Minute
+	return []*workload{many, one, commits}
+}
+
+// shareGroupRow returns the row of a share group.
+func shareGroupRow() *workload {
 	shares := sameLoad("G16", "A share group of 16 consumers, one record at a time")
 	shares.section, shares.run, shares.overhead, shares.counted, shares.unflushed = sectionConsumers, loadShares, 4*time.Second, true, true
 	shares.note = "The consumers set `fetch.max.bytes` to 4 KiB for both brokers. For each ShareFetch request Kafka reads the header of every batch " +
 		"within that size, one request at a time, so the default of 50 MB would measure that scan."
-	return optional(transactions("T1", "One producer, transactions of one record"), transactions("T16", "16 producers, transactions of one record"), shares)
+	shares.optional = true
+	return shares
 }

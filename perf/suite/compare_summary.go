@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -15,37 +16,64 @@ type summaryLine struct{ id, label string }
 // summaryRows are the lines of the README. They are chosen before a run, by what users run. A line shows the first of its loads that
 // has a result, and is left out if none has.
 var summaryRows = [][]summaryLine{
-	{{"Q-lz4-8", "Prebuilt lz4 batches of 8 records"}},
-	{{"Q-lz4-250", "Prebuilt lz4 batches of 250 records"}},
-	{{"J-lz4", "One franz-go client that compresses JSON with lz4"}},
-	{{"W1", "One franz-go client, 128 tasks that each wait for their record"}},
-	{{"C-first-250", "A consumer's first read of a new backlog"}},
+	{{"Q-lz4-8", "Producers with small lz4 batches of 8 records"}},
+	{{"W2", "128 connections with one record in each request"}},
+	{{"V-bulk8", "A small application beside a bulk job, on a model of a cloud volume: median latency"}},
+	{{"T16", "Small transactions of 16 producers, with Kafka's shortest back-off"}},
 	{
-		{"Keys-halfx3", "Three replicas at 10,000 records/s: p99 until the consumer"},
-		{"Keys", "20,000 records/s with keys: p99 until the consumer"},
+		{"Keys-halfx3", "Three replicas at 10,000 records/s: p99 from producer to consumer"},
+		{"Keys", "20,000 records/s with keys: p99 from producer to consumer"},
 	},
+	{{"Q-lz4-250", "Producers with large lz4 batches of 250 records"}},
+	{{"W1", "One client with 128 tasks that each wait for their record"}},
+	{{"C-first-250", "A consumer reads a new backlog, 250 records a batch, warm cache"}},
 }
 
-// summary returns the generated section of the README.
+// summary returns the generated section of the README. It is for readers who do not know the benchmark's terms.
 func (d *comparisonFile) summary() string {
 	var b strings.Builder
-	var shown []*rowRecord
-	fmt.Fprintf(&b, "\n%s\n\n| Load | Millrace, flushing | Kafka %s, not flushing | Ratio | Ratio of CPU time |\n|---|---|---|---|---|\n", d.score(), d.Kafka)
+	fmt.Fprintf(&b, "\n%s\n\n| Load | Millrace, flushing | Kafka %s, not flushing | Millrace against Kafka | Millrace's CPU time per record |\n|---|---|---|---|---|\n", d.headline(), d.Kafka)
 	for _, lines := range summaryRows {
 		if i := slices.IndexFunc(lines, func(l summaryLine) bool { return d.row(l.id).measured() }); i >= 0 {
 			row := d.row(lines[i].id)
-			shown = append(shown, row)
 			fmt.Fprintf(&b, "| %s%s | %s |\n", lines[i].label, row.laterMark(), strings.Join(row.summaryCells(), " | "))
 		}
 	}
-	fmt.Fprintf(&b, "\n%s%s\n", d.whereKafkaIsFaster(), d.replicationCost())
-	fmt.Fprintf(&b, "A ratio is the median of paired measurements, Millrace's divided by Kafka's. It is *level* if its confidence interval includes 1.\n"+
-		"The run was at commit %s on %s, with %s.%s%s\n\n",
-		d.Commit, d.Started.Format(time.DateOnly), d.Machine.fact("processor"), d.laterMarks(b.String()), repetitions(shown)+d.evictions())
-	return b.String()
+	fmt.Fprintf(&b, "\n%s%s", d.whereKafkaIsBetter(), d.replicationCost())
+	fmt.Fprintf(&b, "The brokers took turns, and a difference counts only if it is larger than the noise.\nThe machine had %s, and the run was on %s at commit %s.%s",
+		d.Machine.fact("processor"), d.Started.Format(time.DateOnly), d.Commit, d.laterMarks(b.String()))
+	if d.evictions() != "" {
+		b.WriteString("\nThe machine sometimes evicted Kafka's cache, which can favour Millrace.")
+	}
+	return b.String() + "\n\n"
 }
 
-// summaryCells returns the columns of the README after the first. Each has one figure.
+// headline returns the sentences that count the outcomes against Kafka, and the loads with less and with more CPU time.
+func (d *comparisonFile) headline() string {
+	all := d.byOutcome()
+	rows := slices.Concat(all[ahead], all[level], all[behind])
+	var halved, more int
+	for _, row := range rows {
+		if cpu := row.cpuOfKafka(); cpu <= 0.5 {
+			halved++
+		} else if cpu > 1 {
+			more++
+		}
+	}
+	return fmt.Sprintf("Although it flushes, Millrace matches or beats Kafka in %d of %d loads, and is clearly better in %d.\n"+
+		"It needs at most half of Kafka's CPU time in %d loads, and more than Kafka in %d.",
+		len(rows)-len(all[behind]), len(rows), len(all[ahead]), halved, more)
+}
+
+// cpuOfKafka returns Millrace's CPU time divided by Kafka's, or 1 if they do not clearly differ.
+func (row *rowRecord) cpuOfKafka() float64 {
+	if r := row.ratio(row.system(sysD2), row.system(sysKafka1), "us_per_msg"); r.pairs > 1 && !r.level() {
+		return r.median
+	}
+	return 1
+}
+
+// summaryCells returns the columns of the README after the first.
 func (row *rowRecord) summaryCells() []string {
 	ours, theirs := row.system(sysD2), row.system(sysKafka1)
 	figure, latency := row.deciding()
@@ -54,49 +82,109 @@ func (row *rowRecord) summaryCells() []string {
 		case row.rate(s) == "":
 			return "not measured"
 		case !row.held(s):
-			return "did not hold the load"
-		case latency:
-			return digits(middle(row.values(s, figure))/1e3) + " ms"
+			return "did not keep up"
+		case !latency:
+			return row.rate(s)
 		}
-		return row.rate(s)
+		text := digits(middle(row.values(s, figure))/1e3) + " ms"
+		if isSharing(row.Section) {
+			text += ", beside " + row.rate(s)
+		}
+		return text
 	}
-	ratio := func(figure string) string {
-		r := row.ratio(ours, theirs, figure)
-		switch {
+	words := func(figure string, say func(ratio float64) string) string {
+		switch r := row.ratio(ours, theirs, figure); {
 		case r.pairs < 2 || !row.held(ours) || !row.held(theirs):
-			return "no ratio"
+			return "not comparable"
 		case r.level():
-			return string(level)
+			return "no clear difference"
+		default:
+			return say(r.median)
 		}
-		return digits(r.median)
 	}
-	return []string{cell(ours), cell(theirs), ratio(figure), ratio("us_per_msg")}
+	say := speedWords
+	if latency {
+		say = func(ratio float64) string { return shareWords(ratio) + " the latency" }
+	}
+	return []string{cell(ours), cell(theirs), words(figure, say), words("us_per_msg", func(ratio float64) string { return shareWords(ratio) + " Kafka's" })}
 }
 
-// whereKafkaIsFaster returns a line with Millrace's worst loss in each section, or "".
-func (d *comparisonFile) whereKafkaIsFaster() string {
-	var sections, losses []string
-	for _, row := range d.byOutcome()[behind] {
-		if slices.Contains(sections, row.Section) {
-			continue
-		}
-		load := row.Title
-		if len(load) > 1 && !unicode.IsUpper(rune(load[1])) {
-			load = strings.ToLower(load[:1]) + load[1:]
-		}
-		switch row.Section {
-		case sectionNeighbours: // the title names only the bulk producer
-			load = "a small producer's latency beside " + load
-		case sectionFixed:
-			load = "the latency of " + load
-		}
-		_, gain := row.outcome(row.system(sysD2), row.system(sysKafka1))
-		sections, losses = append(sections, row.Section), append(losses, fmt.Sprintf("%s (%.1f times)%s", load, 1/gain, row.laterMark()))
+// speedWords says a ratio of rates.
+func speedWords(ratio float64) string {
+	if ratio < 1 {
+		return fmt.Sprintf("%.0f %% slower", 100*(1-ratio))
 	}
-	if len(losses) == 0 {
+	return timesWords(ratio) + " as fast"
+}
+
+// timesWords says a factor of 1 or more, with the digits that tell it from 1.
+func timesWords(factor float64) string {
+	switch {
+	case factor < 1.1:
+		return fmt.Sprintf("%.2f times", factor)
+	case factor < 9.95:
+		return fmt.Sprintf("%.1f times", factor)
+	}
+	return grouped(factor) + " times"
+}
+
+// shareWords says a ratio of costs, before the name of the cost. A fraction stands for the ratios within a twelfth of it.
+func shareWords(ratio float64) string {
+	if ratio >= 1 {
+		return timesWords(ratio)
+	}
+	for i, fraction := range []string{"half", "a third", "a quarter", "a fifth"} {
+		if math.Abs(ratio*float64(i+2)-1) <= 1.0/12 {
+			return fraction + " of"
+		}
+	}
+	return fmt.Sprintf("%.0f %% of", max(100*ratio, 1))
+}
+
+// whereKafkaIsBetter returns a list of all of Millrace's losses, or "". The worst comes first, and those of CPU time alone come last.
+func (d *comparisonFile) whereKafkaIsBetter() string {
+	all, list := d.byOutcome(), ""
+	for _, row := range all[behind] {
+		list += "- " + row.loss() + row.laterMark() + ".\n"
+	}
+	for _, row := range slices.Concat(all[level], all[ahead]) {
+		if cpu := row.cpuOfKafka(); cpu > 1 {
+			load := row.Title
+			if figure, _ := row.deciding(); figure == figureSmall+"p50" {
+				load = "A small application beside " + lowerFirst(load)
+			}
+			list += fmt.Sprintf("- %s: Millrace needs %s Kafka's CPU time%s.\n", load, timesWords(cpu), row.laterMark())
+		}
+	}
+	if list == "" {
 		return ""
 	}
-	return "**Kafka is faster** above all in " + strings.Join(losses, "; in ") + ".\n"
+	return "**Kafka is better** in these loads:\n\n" + list + "\n"
+}
+
+// loss describes a row in which Millrace is behind Kafka.
+func (row *rowRecord) loss() string {
+	ours := row.system(sysD2)
+	_, gain := row.outcome(ours, row.system(sysKafka1))
+	figure, latency := row.deciding()
+	switch times := timesWords(1 / gain); {
+	case !row.held(ours):
+		return row.Title + ": only Kafka kept up"
+	case figure == figureSmall+"p50": // the title names only the neighbour
+		return fmt.Sprintf("Beside %s, a small application waits %s as long as on Kafka", lowerFirst(row.Title), times)
+	case latency:
+		return fmt.Sprintf("%s: the p99 from producer to consumer is %s Kafka's", row.Title, times)
+	default:
+		return fmt.Sprintf("%s: Kafka is %s as fast", row.Title, times)
+	}
+}
+
+// lowerFirst returns a title as it stands within a sentence.
+func lowerFirst(title string) string {
+	if len(title) < 2 || !unicode.IsLower(rune(title[1])) {
+		return title
+	}
+	return strings.ToLower(title[:1]) + title[1:]
 }
 
 // replicationCost returns a line about the waiting tasks on three nodes, or "".
@@ -105,15 +193,12 @@ func (d *comparisonFile) replicationCost() string {
 	if !row.measured() {
 		return ""
 	}
-	shares, joint := "", ". That is "
-	for _, s := range row.Systems[1:] {
-		name := map[string]string{sysD2: "one node's rate", sysNullx3: "that of a broker that only forwards and flushes"}[s.System]
-		if r := row.ratio(row.Systems[0], s, "rate"); name != "" && r.pairs > 0 {
-			shares += joint + digits(r.median) + " of " + name
-			joint = ", and "
-		}
+	i := slices.IndexFunc(row.Systems, func(s *systemRecord) bool { return s.System == sysD2 })
+	if i < 1 {
+		return ""
 	}
-	return fmt.Sprintf("With three replicas on that one machine, the 128 waiting tasks get %s%s%s.\n", row.rate(row.Systems[0]), row.laterMark(), shares)
+	return fmt.Sprintf("With three replicas on that one machine, the 128 waiting tasks reach %s one node's rate in the same run%s.\n",
+		shareWords(row.ratio(row.Systems[0], row.Systems[i], "rate").median), row.laterMark())
 }
 
 // outcome is how Millrace compares with another system in one row.
@@ -132,6 +217,10 @@ func (row *rowRecord) deciding() (figure string, latency bool) {
 		return "e2e_p99", true
 	case sectionNeighbours:
 		return figureSmall + "p50", true
+	case sectionOnDisk, sectionOnVolume:
+		if middle(row.values(row.system(sysD2), figureSmall+"p50")) > 0 {
+			return figureSmall + "p50", true
+		}
 	}
 	return "rate", false
 }

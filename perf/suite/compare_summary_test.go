@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,7 +15,7 @@ import (
 // inventedRun returns a run of the default plan in which Millrace has twice the rate, and half the latency and CPU time, of its partner.
 func inventedRun(t *testing.T) *comparisonFile {
 	t.Helper()
-	p := must.Get(parsePlan(nil))
+	p := must.Get(parsePlan([]string{"--all"}))
 	d := &comparisonFile{Commit: "abc", Kafka: "4.0.0", Command: p.command, Started: time.Unix(1e9, 0).UTC(), Machine: &machineFacts{}}
 	for _, w := range p.chosen {
 		row := &rowRecord{ID: w.id, Title: w.id, Section: w.section, Unit: w.unit}
@@ -54,35 +55,52 @@ func requireAll(t *testing.T, text string, wanted ...string) {
 	}
 }
 
-func TestTheREADMEHasTheChosenLoadsAndTheWorstLosses(t *testing.T) {
+func TestTheREADMEHasTheChosenLoadsAndEveryLoss(t *testing.T) {
 	d := inventedRun(t)
-	if lines := strings.Count(d.summary(), "\n| ") - 1; lines != 6 || strings.Contains(d.summary(), "Kafka is faster") {
+	if lines := strings.Count(d.summary(), "\n| ") - 1; lines != len(summaryRows) || strings.Contains(d.summary(), "Kafka is better") {
 		t.Errorf("without a loss the table has %d lines: %s", lines, d.summary())
 	}
+	loads := len(d.byOutcome()[ahead])
 	setSlices(d, "B64-100", sysD2, "rate", 500)
 	setSlices(d, "B1000-4", sysD2, "rate", 100, 100, 100, 100, 1001) // the lowest median, but level
 	setSlices(d, "N-full", sysD2, "small_p50", 6000)
-	setSlices(d, "C-calm", sysD2, "rate", 900)
+	setSlices(d, "V-old4", sysD2, "small_p50", 8000)
+	setSlices(d, "C-calm", sysD2, "rate", 950)
 	setSlices(d, "C-full", sysD2, "rate", 800)
-	setSlices(d, "X-W1", sysD2, "rate", 1) // not against Kafka
+	setSlices(d, "X-W1", sysD2, "rate", 420) // not against Kafka
 	setSlices(d, "W1", sysD2, "rate", 800, 900, 1100)
+	setSlices(d, "J-lz4", sysD2, "us_per_msg", 1.3)
 	d.row("J-lz4").RepeatedAt = "def"
 	requireAll(t, d.summary(),
-		"| Prebuilt lz4 batches of 8 records | 2,000 records/s | 1,000 records/s | 2.00 | 0.50 |",
-		"their record | 900 records/s | 1,000 records/s | level | 0.50 |",
-		"first read of a new backlog | 2,000 MB/s | 1,000 MB/s | 2.00 | 0.50 |",
-		"Three replicas at 10,000 records/s: p99 until the consumer | 1.00 ms | 2.00 ms | 0.50 | 0.50 |",
-		"in a small producer's latency beside n-full (3.0 times); in b64-100 (2.0 times); in c-full (1.2 times).",
-		"tasks get 1.00 records/s. That is 0.00 of one node's rate, and 0.00 of that of a broker",
-		"level in 2 and behind in 4.", "at commit abc on 2001-09-09", "again at commit def: J-lz4.")
-	requireAll(t, d.section(), "the worst first: N-full, B64-100, C-full, C-calm.")
+		fmt.Sprintf("beats Kafka in %d of %d loads, and is clearly better in %d.", loads-5, loads, loads-7),
+		fmt.Sprintf("half of Kafka's CPU time in %d loads, and more than Kafka in 1.", loads-1),
+		"of 8 records | 2,000 records/s | 1,000 records/s | 2.0 times as fast | half of Kafka's |",
+		"median latency | 1.00 ms, beside 2,000 MB/s | 2.00 ms, beside 1,000 MB/s | half of the latency |",
+		"back-off | 2,000 transactions/s | 1,000 transactions/s | 2.0 times as fast |",
+		"their record | 900 records/s | 1,000 records/s | no clear difference | half of Kafka's |",
+		"10,000 records/s: p99 from producer to consumer | 1.00 ms | 2.00 ms | half of the latency |",
+		"\n\n- Beside V-old4, a small application waits 4.0 times as long as on Kafka.\n- Beside N-full, a small application waits 3.0 times as long as on Kafka.\n"+
+			"- B64-100: Kafka is 2.0 times as fast.\n- C-full: Kafka is 1.2 times as fast.\n- C-calm: Kafka is 1.05 times as fast.\n- J-lz4: Millrace needs 1.3 times Kafka's CPU time.\n\n",
+		"reach 42 % of one node's rate", "on 2001-09-09 at commit abc")
+	requireAll(t, d.section(), "the worst first: V-old4, N-full, B64-100, C-full, C-calm.", "again at commit def: J-lz4.")
+}
+
+func TestRatiosAreSaidInWords(t *testing.T) {
+	for ratio, want := range map[float64]string{0.001: "1 % of", 0.19: "a fifth of", 0.36: "a third of", 0.42: "42 % of", 0.55: "55 % of", 1.27: "1.3 times", 23.4: "23 times"} {
+		if got := shareWords(ratio); got != want {
+			t.Errorf("%g is %q, want %q", ratio, got, want)
+		}
+	}
+	if got := speedWords(0.55); got != "45 % slower" {
+		t.Error(got)
+	}
 }
 
 func TestTheREADMELeavesOutALoadWithoutAResult(t *testing.T) {
 	d := inventedRun(t)
 	d.Rows = slices.DeleteFunc(d.Rows, func(r *rowRecord) bool { return r.ID == "C-first-250" || r.ID == heldRow().id || r.ID == "X-W1" })
 	text := d.summary()
-	if requireAll(t, text, "| 20,000 records/s with keys"); strings.Contains(text, "first read") || strings.Contains(text, "replicas") {
+	if requireAll(t, text, "| 20,000 records/s with keys"); strings.Contains(text, "new backlog") || strings.Contains(text, "replicas") {
 		t.Error(text)
 	}
 }
@@ -122,7 +140,7 @@ func TestNoRatioStandsAgainstAKafkaThatDidNotHoldTheLoad(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := inventedRun(t)
 			spoil(d)
-			requireAll(t, d.summary(), "| did not hold the load | no ratio | no ratio |")
+			requireAll(t, d.summary(), "| did not keep up | not comparable | not comparable |")
 			requireAll(t, d.section(), "(Keys-halfx3) |  | 1.00, 2.00 | no ratio | no ratio |", "*Kafka, not flushing*: did not hold the load.")
 			if slices.Contains(d.byOutcome()[ahead], d.row(id)) {
 				t.Error("the load counts as a win")
@@ -134,7 +152,7 @@ func TestNoRatioStandsAgainstAKafkaThatDidNotHoldTheLoad(t *testing.T) {
 func TestALoadThatOnlyKafkaHeldIsALoss(t *testing.T) {
 	d := inventedRun(t)
 	setSlices(d, heldRow().id, sysD2, "rate", 1000)
-	requireAll(t, d.summary(), "consumer | did not hold the load | 2.00 ms | no ratio | no ratio |", "in the latency of keys-halfx3 (2.0 times).")
+	requireAll(t, d.summary(), "consumer | did not keep up | 2.00 ms | not comparable | not comparable |", "- Keys-halfx3: only Kafka kept up.")
 }
 
 func TestARunOfRecordReplacesTheRemarksAndDropsNoRow(t *testing.T) {
@@ -154,7 +172,7 @@ func TestARunOfRecordReplacesTheRemarksAndDropsNoRow(t *testing.T) {
 	}
 	failed := without("", time.Hour)
 	failed.row("Disks").Error = "it fell over"
-	for id, d := range map[string]*comparisonFile{"C-full": without("C-full", 0), "Q-lz4-8": without("Q-lz4-8", time.Hour), "Disks": failed} {
+	for id, d := range map[string]*comparisonFile{"C-calm": without("C-calm", 0), "Q-lz4-8": without("Q-lz4-8", time.Hour), "Disks": failed} {
 		if err := d.publish(root); err == nil || !strings.Contains(err.Error(), "lose the rows "+id+":") {
 			t.Errorf("a run without %s: %v", id, err)
 		}
@@ -169,4 +187,30 @@ func TestTheDefaultPlanHasAllPublishedRows(t *testing.T) {
 	if _, err := inventedRun(t).replaces("../.."); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestARunOfRecordKeepsTheSeldomRowsAndNamesTheirRun(t *testing.T) {
+	root, first, second := t.TempDir(), inventedRun(t), inventedRun(t)
+	must.OK(t, os.MkdirAll(filepath.Join(root, filepath.Dir(pictureFile)), 0o755))
+	for _, name := range []string{pageFile, readmeFile} {
+		must.OK(t, os.WriteFile(filepath.Join(root, name), []byte(sectionBegin+sectionEnd), 0o644))
+	}
+	setSlices(first, "Q-gzip-250", sysD2, "rate", 500)
+	must.OK(t, first.publish(root))
+	usual := must.Get(parsePlan(nil)).chosen
+	second.Commit, second.Kafka, second.Started = "def", "5.0.0", second.Started.Add(time.Hour)
+	second.Rows = slices.DeleteFunc(second.Rows, func(r *rowRecord) bool {
+		return !slices.ContainsFunc(usual, func(w *workload) bool { return w.id == r.ID })
+	})
+	if err := second.publish(root); err == nil || !strings.Contains(err.Error(), "Q-gzip-250") {
+		t.Errorf("a run with another Kafka: %v", err)
+	}
+	second.Kafka = first.Kafka
+	must.OK(t, second.publish(root))
+	checkPublished(t, root)
+	d := must.Get(readComparison(filepath.Join(root, resultFile)))
+	if len(d.Rows) != len(first.Rows) || d.row("W1").Run != nil || d.row("Q-gzip-250").Run.Commit != first.Commit {
+		t.Error(d.section())
+	}
+	requireAll(t, d.summary(), "- Q-gzip-250: Kafka is 2.0 times as fast"+markLater+".")
 }

@@ -27,12 +27,14 @@ func (d *comparisonFile) tables() string {
 		rows := slices.DeleteFunc(slices.Clone(d.Rows), func(r *rowRecord) bool { return r.Section != first.Section })
 		fmt.Fprintf(&b, "## %s\n\n%s", first.Section, sectionIntros[first.Section])
 		switch first.Section {
-		case sectionProducers, sectionRequests, sectionConsumers, sectionCompaction:
+		case sectionProducers, sectionRequests, sectionConsumers, sectionCompaction, sectionTransactions:
 			writeLoads(&b, rows, "| Millrace | Kafka | Ratio | p99, ms: Millrace, Kafka ", (*rowRecord).rateCells)
 		case sectionFixed:
 			writeLoads(&b, rows, "| p99 of acknowledgements, ms: Millrace, Kafka | p99 until the consumer, ms | Ratio of the latter ", (*rowRecord).latencyCells)
 		case sectionNeighbours:
 			writeLoads(&b, rows, "| Small producer's median, ms: Millrace, Kafka | Ratio | Millrace's flush, ms | Bulk records/s ", (*rowRecord).neighbourCells)
+		case sectionOnDisk, sectionOnVolume:
+			writeSharing(&b, rows)
 		case sectionReplicas:
 			writeReplicas(&b, rows)
 		default:
@@ -243,18 +245,26 @@ func writeCases(b *strings.Builder, rows []*rowRecord) {
 // sideFigures returns a sentence for each figure of a row that has no column. Unlike in the columns, 0 is a result.
 func (row *rowRecord) sideFigures() (sentences []string) {
 	rounds, _ := row.counted()
-	for _, f := range []struct{ name, label string }{
-		{figureDeviceRead, "MB read from the device"},
-		{figureProduced, "MB/s of the producers"},
-		{figureOfNarrow, "CPU time relative to 50 partitions"},
-		{figureSeconds, "Elapsed seconds"},
+	if isSharing(row.Section) { // its table has all that matters
+		return nil
+	}
+	for _, f := range []struct {
+		name, label string
+		scale       float64
+	}{
+		{figureDeviceRead, "MB read from the device", 1},
+		{figureProduced, "MB/s of the producers", 1},
+		{figureOfNarrow, "CPU time relative to 50 partitions", 1},
+		{figureSeconds, "Elapsed seconds", 1},
+		{figureStall, "Longest stall of the machine in ms", 1e3},
+		{figureWrite, "p99 of another program's durable writes in ms", 1e3},
 	} {
 		var parts []string
 		for _, s := range row.Systems {
 			var values []float64
 			for _, i := range rounds {
 				if v, ok := s.Rounds[i].counting()[f.name]; ok && s.Void == "" {
-					values = append(values, v)
+					values = append(values, v/f.scale)
 				}
 			}
 			if slices.Sort(values); len(values) > 0 {
@@ -268,13 +278,20 @@ func (row *rowRecord) sideFigures() (sentences []string) {
 	return sentences
 }
 
+// stalled reports whether the machine stalled during a slice of a system.
+func (s *systemRecord) stalled() bool {
+	return slices.ContainsFunc(s.Rounds, func(r *result) bool { return r.get(figureStall) > stallMax })
+}
+
 // remarks returns the note of a row, and the reservations about its figures. It leaves out what the head of the page says.
 func (row *rowRecord) remarks() string {
 	all := append([]string{strings.TrimPrefix(row.Note, replicatedNote)}, row.sideFigures()...)
 	if row.Error != "" {
 		all = append(all, "The row did not run to its end; the result file says why.")
 	}
-	if _, disturbed := row.counted(); disturbed || len(row.Cases) > 0 && row.Stolen > stolenMax {
+	if _, disturbed := row.counted(); disturbed && slices.ContainsFunc(row.Systems, (*systemRecord).stalled) {
+		all = append(all, "The machine stalled during this row.")
+	} else if disturbed || len(row.Cases) > 0 && row.Stolen > stolenMax {
 		all = append(all, fmt.Sprintf("The host took %.0f %% of the CPU time during this row.", 100*row.Stolen))
 	}
 	for _, s := range row.Systems {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"millrace/tools/testkit/must"
 )
 
 func TestAWarmUpEndsWhenNothingImprovesAnyMore(t *testing.T) {
@@ -140,6 +142,9 @@ func TestTheWholeComparisonFitsItsBudget(t *testing.T) {
 	if needs := p.needs(0, len(p.chosen)); needs > p.budget*9/10 || p.command != "perf/compare.sh KAFKA_HOME" {
 		t.Errorf("%s needs %v of %v", p.command, needs, p.budget)
 	}
+	if all := must.Get(parsePlan([]string{"--all"})); all.needs(0, len(all.chosen)) > all.budget*9/10 || len(all.chosen) != len(p.chosen)+len(seldomRows) {
+		t.Errorf("--all has %d rows, which need %v of %v", len(all.chosen), all.needs(0, len(all.chosen)), all.budget)
+	}
 	if !slices.IsSortedFunc(p.chosen, func(a, b *workload) int { return int(a.setup - b.setup) }) {
 		t.Error("the order of the rows would start a process twice")
 	}
@@ -150,15 +155,17 @@ func TestTheWholeComparisonFitsItsBudget(t *testing.T) {
 
 func TestFlagsChooseRowsAndSystems(t *testing.T) {
 	for args, want := range map[string]string{
-		"--rows B16-100,T1":                            "B16-100 D2 K1; T1 D2 K1",
-		"--rows B16-100,T1 --systems D2,K2":            "B16-100 D2 K2; T1 D2",
-		"--rows Disks,Mirror-switch":                   "Mirror-switch D2 K1; Disks D2",
-		"--cluster --rows B* --other old":              "B16-100x3 D2x3 K1x3 otherx3",
-		"--rows W10 --systems D2,D2+log":               "W10 D2 D2+log",
-		"--rows W1x3 --systems K2,other --other older": "W1x3 K2x3 otherx3",
-		"--rows N-full,X-W1,X-tls":                     "N-full D2 K1 D2+header; X-W1 D2x3 D2 null+waitx3; X-tls D2x3+tls D2x3",
-		"--rows W1,Keys,X-W1 --systems D2,null+wait":   "W1 D2 null+wait; Keys D2; X-W1 D2x3 null+waitx3",
-		"--rows X-tls --systems D2,other --other old":  "X-tls D2x3+tls otherx3+tls",
+		"--rows B16-100,T1":                                     "B16-100 D2 K1; T1 D2 K1 K0",
+		"--rows B16-100,T1 --systems D2,K2":                     "B16-100 D2 K2; T1 D2",
+		"--rows Disks,Mirror-switch":                            "Mirror-switch D2 K1; Disks D2",
+		"--cluster --rows B* --other old":                       "B16-100x3 D2x3 K1x3 otherx3",
+		"--rows W10 --systems D2,D2+log":                        "W10 D2 D2+log",
+		"--rows W1x3 --systems K2,other --other older":          "W1x3 K2x3 otherx3",
+		"--rows N-full,X-W1,X-tls":                              "N-full D2 K1 D2+header; X-W1 D2x3 D2 null+waitx3; X-tls D2x3+tls D2x3",
+		"--rows W1,Keys,X-W1 --systems D2,null+wait":            "W1 D2 null+wait; Keys D2; X-W1 D2x3 null+waitx3",
+		"--rows X-tls --systems D2,other --other old":           "X-tls D2x3+tls otherx3+tls",
+		"--rows V-compact,V-verify,V-bulkx3,D-old1 --other old": "D-old1 D2 K1 other; V-compact D2 other; V-verify D2 other; V-bulkx3 D2x3 otherx3",
+		"--rows V-compact,V-verify,V-bulkx3 --systems D2,K1":    "V-compact D2 K1; V-verify D2; V-bulkx3 D2x3 K1x3",
 		"--rows W99":      "no row is called W99",
 		"--systems other": "the system other needs --other",
 	} {
@@ -239,7 +246,7 @@ func TestThePageShowsLossesLikeWins(t *testing.T) {
 			t.Errorf("%q is not in %s", want, page)
 		}
 	}
-	if want := "their record | 1,000 records/s | 2,000 records/s | 0.50 | level |"; !strings.Contains(d.summary(), want) {
+	if want := "their record | 1,000 records/s | 2,000 records/s | 50 % slower | no clear difference |"; !strings.Contains(d.summary(), want) {
 		t.Errorf("%q is not in %s", want, d.summary())
 	}
 	if picture := d.picture(); strings.Contains(string(page), "7,780") || !strings.Contains(picture, "Slow &amp; steady") || !strings.Contains(picture, ">2.50<") {

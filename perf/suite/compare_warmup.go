@@ -87,7 +87,7 @@ func (c *comparison) warmUpAll(ctx context.Context, all []*contender, spare time
 			if p.srv.millrace() != millrace {
 				continue
 			}
-			least := c.plan.leastWarmup(p.System, !p.srv.loaded)
+			least := c.plan.leastWarmupFor(p.row, p.System, !p.srv.loaded)
 			limit := min(c.plan.warmupCap, least+max(0, spare)/spareShare)
 			if err := c.warmUpHeavier(ctx, p, all, least, limit); err != nil {
 				return fmt.Errorf("warm up %s at a higher rate: %w", p.System, err)
@@ -123,6 +123,12 @@ func (c *comparison) warmUp(ctx context.Context, p *contender, all []*contender,
 	}
 	w := &p.Warmup
 	var elapsed time.Duration // without the time to create and delete topics
+	// Beside a neighbour, figures vary too much to show when a system is warm, and Millrace compiles nothing. A row that restarts it
+	// for each trial needs one of them.
+	fixed := isSharing(p.row.section) && p.srv.millrace()
+	if fixed && p.row.overhead > leastOthers {
+		least = 0
+	}
 	for over, empty := false, 0; !over; {
 		if _, err := c.makeReady(ctx, p, all); err != nil {
 			return err
@@ -144,7 +150,9 @@ func (c *comparison) warmUp(ctx context.Context, p *contender, all []*contender,
 		took := time.Since(began)
 		elapsed += took
 		s := warmSlice{Rate: t.result.get("rate"), CPU: t.result.get("us_per_msg"), Compiling: (p.srv.compilerSeconds() - compiled) / took.Seconds()}
-		over = w.add(s, elapsed, least, limit)
+		if over = w.add(s, elapsed, least, limit); fixed {
+			over, w.Capped = elapsed >= least, false
+		}
 		fmt.Printf("  %-8s %5.0f s  %s, compilers %.2f cores\n", p.System, w.Seconds, progressLine(t.result), s.Compiling)
 	}
 	if w.Capped {
@@ -155,7 +163,7 @@ func (c *comparison) warmUp(ctx context.Context, p *contender, all []*contender,
 
 // compilerSeconds returns the CPU time of the JIT compiler's threads, as the mean of the nodes. It is 0 for Millrace.
 func (srv *server) compilerSeconds() (sum float64) {
-	for _, n := range srv.nodes {
+	for _, n := range srv.running() {
 		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", n.Child().PID())) // the pattern is valid
 		for _, file := range files {
 			if text, err := os.ReadFile(file); err == nil { // otherwise the thread has ended

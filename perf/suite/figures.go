@@ -22,16 +22,21 @@ func (r *result) bookReport(rep *bench.Report) {
 	if unsustained(rep) {
 		r.mark(markUnsustained)
 	}
-	if rep.Failed > 0 {
-		r.set("failed", float64(rep.Failed))
-		r.mark(fmt.Sprintf("%d failed", rep.Failed))
-	}
+	r.bookFailures(rep)
 	switch v := rep.Verify; {
 	case v == nil:
 	case v.OK:
 		r.set("verified", float64(v.Found))
 	default:
 		r.mark(markVoid + ": lost or wrong records")
+	}
+}
+
+// bookFailures adds the records of a load that have failed.
+func (r *result) bookFailures(rep *bench.Report) {
+	if rep.Failed > 0 {
+		r.set("failed", r.get("failed")+float64(rep.Failed))
+		r.mark(fmt.Sprintf("%d failed", rep.Failed))
 	}
 }
 

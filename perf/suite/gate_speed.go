@@ -13,7 +13,7 @@ import (
 )
 
 // speedRows are the loads of the comparison that the gate runs on both binaries.
-var speedRows = []string{"B16-100", "W1", "W2", "Q-lz4-8", "Q-none-1", "Q-lz4-250", "Q-zstd-250", "C-first-250", "C-calm", "C-wide", "Keys"}
+var speedRows = []string{"B16-100", "W1", "W2", "Q-lz4-8", "Q-none-1", "Q-lz4-250", "Q-zstd-250", "D-bulk8", "C-first-250", "C-calm", "C-wide", "Keys"}
 
 // A loss is the factor by which the tested binary is worse than the other one.
 const (
@@ -57,9 +57,13 @@ func judgeSpeed(row *rowRecord) judgement {
 	}
 	losses := []pairedRatio{row.ratio(theirs, ours, "rate"), row.ratio(ours, theirs, "us_per_msg")}
 	j := judgement{verdict: fine, reason: fmt.Sprintf("rate %s, CPU time %s", row.ratio(ours, theirs, "rate"), losses[1])}
-	if row.Section == sectionNeighbours {
-		losses = append(losses, row.ratio(ours, theirs, figureSmall+"p50"))
-		j.reason += fmt.Sprintf(", latency %s", losses[2])
+	if figure, _ := row.deciding(); figure == figureSmall+"p50" {
+		latency := row.ratio(ours, theirs, figure)
+		j.reason += fmt.Sprintf(", latency %s", latency)
+		if isSharing(row.Section) && latency.high < 1/lossTolerated { // the neighbour has yielded to the application
+			losses = []pairedRatio{losses[0].over(lossExcluded), losses[1].over(lossExcluded)}
+		}
+		losses = append(losses, latency)
 	}
 	counted, _ := row.counted()
 	needed := max(calmMin, len(counted)) // a slice without records has no ratio, and must not be left out

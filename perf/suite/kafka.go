@@ -14,7 +14,7 @@ import (
 
 // kafkaProperties is a broker and its controller in one process, on this machine only. Its arguments are the node's
 // number, the voters, the client's and the controller's address, the directory, the replicas of internal topics,
-// how many of those must be in sync, and the protocol of clients. The short back-off is explained in applicationRows, and the
+// how many of those must be in sync, and the protocol of clients. The
 // short delays let the files of deleted topics go at once. With the default listen backlog of 50, some of 128 new connections
 // would wait for TCP's retransmission, which takes longer than a slice.
 const kafkaProperties = `process.roles=broker,controller
@@ -32,7 +32,6 @@ transaction.state.log.min.isr=%[7]d
 share.coordinator.state.topic.replication.factor=%[6]d
 share.coordinator.state.topic.min.isr=%[7]d
 group.initial.rebalance.delay.ms=0
-add.partitions.to.txn.retry.backoff.ms=1
 log.segment.delete.delay.ms=500
 log.initial.task.delay.ms=500
 log.retention.check.interval.ms=1000
@@ -61,6 +60,9 @@ func (s *suite) prepareKafka(ctx context.Context, srv *server, w *workload) erro
 		}
 		protocol = "SSL"
 		more = "ssl.keystore.type=PEM\nssl.keystore.location=" + keystore + "\nssl.truststore.type=PEM\nssl.truststore.location=" + trusted + "\n"
+	}
+	if single(srv.system) != sysKafka0 {
+		more += "add.partitions.to.txn.retry.backoff.ms=1\n" // the lowest valid value; transactionRows explains it
 	}
 	var voters []string
 	for i, n := range srv.nodes {

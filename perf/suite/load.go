@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"millrace/tools/millrace/bench"
@@ -55,9 +57,12 @@ func (l *running) reached(ctx context.Context, phase <-chan struct{}) bool {
 	return false
 }
 
+// reports counts the report files, so that loads that start at the same time have different ones.
+var reports atomic.Int64
+
 // launchLoad starts a load generator with the progress lines and the report of `millrace bench`.
 func launchLoad(srv *server, program string, args ...string) (*running, error) {
-	l := &running{begun: make(chan struct{}), opened: make(chan struct{}), file: filepath.Join(srv.dir, "report-"+strconv.FormatInt(time.Now().UnixNano(), 36)+".json")}
+	l := &running{begun: make(chan struct{}), opened: make(chan struct{}), file: filepath.Join(srv.dir, "report-"+strconv.FormatInt(reports.Add(1), 10)+".json")}
 	args = append(args, "--progress", progressEvery.String(), "--json", l.file)
 	if len(srv.nodes) > 0 {
 		args = append(args, "--broker-pid", strconv.Itoa(srv.leader().Child().PID()))
@@ -88,6 +93,24 @@ func (l *running) report(ctx context.Context) (*bench.Report, error) {
 		return nil, errors.Join(err, readErr)
 	}
 	return report, err
+}
+
+// whileRunning calls work during the measured time of a load, which it then ends. command has the name of a load generator and its arguments.
+func (s *suite) whileRunning(ctx context.Context, srv *server, command []string, work func() error) (*bench.Report, error) {
+	load, err := launchLoad(srv, s.bin(command[0]), command[1:]...)
+	if err != nil {
+		return nil, err
+	}
+	err = errors.New("a load ended before its measured time")
+	if load.reached(ctx, load.opened) {
+		err = work()
+	}
+	load.proc.Signal(syscall.SIGTERM)
+	rep, loadErr := load.report(ctx)
+	if rep == nil || rep.Verify != nil && !rep.Verify.OK {
+		return nil, errors.Join(err, loadErr)
+	}
+	return rep, err
 }
 
 func sleep(ctx context.Context, d time.Duration) {

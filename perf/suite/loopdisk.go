@@ -14,9 +14,10 @@ import (
 
 // The disks on which a row can run.
 const (
-	diskOwn  = "own"       // the disk of --dir
-	diskRAM  = "ram"       // the RAM disk of --ram-dir
-	diskLoop = "loop-ext4" // an ext4 with a journal, in a file on the same disk
+	diskOwn    = "own"       // the disk of --dir
+	diskRAM    = "ram"       // the RAM disk of --ram-dir
+	diskVolume = "volume"    // a model of a cloud volume for each node
+	diskLoop   = "loop-ext4" // an ext4 with a journal, in a file on the same disk
 )
 
 // loopBytes is the size of the filesystem of diskLoop, in a sparse file.

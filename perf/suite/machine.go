@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -121,7 +122,7 @@ func (m *machineFacts) limits() {
 		}
 	}
 	uring := firstLine("/proc/sys/kernel/io_uring_disabled")
-	m.add("io_uring", "disabled: %s", uring)
+	m.add("io_uring", "%s", cmp.Or(map[string]string{"1": "allowed for one group and for root", "2": "not allowed"}[uring], "allowed"))
 	if uring == "2" {
 		m.warn("io_uring is disabled (sysctl kernel.io_uring_disabled): the second backend is measured")
 	}

@@ -15,6 +15,9 @@ const unflushedSettings = "log.flush.interval.messages=1000000000\n"
 // prepareMillrace writes the configuration and sets the command of each node.
 func (s *suite) prepareMillrace(srv *server, w *workload) error {
 	srv.wal = w.walBytes()
+	if s.disk == diskVolume {
+		srv.wal = 0 // the broker's default for a small disk
+	}
 	settings := ""
 	program := s.broker()
 	switch single(srv.system) {
@@ -25,7 +28,12 @@ func (s *suite) prepareMillrace(srv *server, w *workload) error {
 	case sysD2Log:
 		settings = "millrace.wal.keep.batch.bytes=-1\n"
 	}
-	if s.opts.kafka != "" { // as in kafkaProperties
+	if single(srv.system) != sysOther {
+		for _, line := range s.opts.settings {
+			settings += line + "\n"
+		}
+	}
+	if s.opts.kafka != "" || s.opts.other != "" { // as in kafkaProperties
 		settings += "group.initial.rebalance.delay.ms=0\nlog.retention.check.interval.ms=1000\n"
 	}
 	if s.opts.unpinned {

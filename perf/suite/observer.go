@@ -154,6 +154,18 @@ func inSync(n int) func(*topicState) string {
 	}
 }
 
+// ledWithout returns a condition for await: every partition has a leader, and a node is in no ISR.
+func ledWithout(node int) func(*topicState) string {
+	return func(s *topicState) string {
+		for i, p := range s.partitions {
+			if p.leader < 0 || slices.Contains(p.isr, int32(node)) {
+				return fmt.Sprintf("partition %d: %v", i, p)
+			}
+		}
+		return ""
+	}
+}
+
 // led returns an error if a partition's leader does not accept requests yet.
 func (o *observer) led(ctx context.Context, topic string) error {
 	ends, err := kadm.NewClient(o.client).ListEndOffsets(ctx, topic)
@@ -164,6 +176,17 @@ func (o *observer) led(ctx context.Context, topic string) error {
 // and the leaders accept requests.
 func (o *observer) makeTopic(ctx context.Context, t topicShape) (*topicState, error) {
 	return o.makeTopicWith(ctx, t, map[string]*string{})
+}
+
+// createTopic is makeTopic for callers without an observer.
+func (srv *server) createTopic(ctx context.Context, t topicShape) error {
+	obs, err := srv.observer()
+	if err != nil {
+		return err
+	}
+	defer obs.close()
+	_, err = obs.makeTopic(ctx, t)
+	return err
 }
 
 // makeTopicWith is makeTopic for a topic with settings.

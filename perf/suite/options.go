@@ -20,6 +20,7 @@ type options struct {
 	kafka       string
 	binary      string // path of the Millrace binary, if it is not the one in binDir
 	other       string // path of another Millrace binary
+	settings    list   // further settings of the Millrace under test, as name=value
 	ram         string // directory on a RAM disk
 	port        int    // first port of the brokers; 0 means free ones
 	quick       bool

@@ -47,16 +47,8 @@ func runFollower(ctx context.Context, s *suite, t *trial) error {
 		return err
 	}
 	follower.Child().Stop(30 * time.Second)
-	without := func(s *topicState) string {
-		for i, p := range s.partitions {
-			if p.leader < 0 || slices.Contains(p.isr, int32(follower.ID)) {
-				return fmt.Sprintf("partition %d: %v", i, p)
-			}
-		}
-		return ""
-	}
 	for _, topic := range []topicShape{backlogTopic, liveTopic} {
-		if _, err := obs.await(ctx, topic.name, inSyncTimeout, without); err != nil {
+		if _, err := obs.await(ctx, topic.name, inSyncTimeout, ledWithout(follower.ID)); err != nil {
 			return fmt.Errorf("broker %d was stopped: %w", follower.ID, err)
 		}
 	}

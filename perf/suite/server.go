@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -25,6 +26,7 @@ const (
 	sysNullWait  = "null+wait"  // the same, and its event loop waits for the write: the simplest durable broker
 	sysKafka1    = "K1"         // Apache Kafka with its defaults: it does not flush
 	sysKafka2    = "K2"         // Apache Kafka on a topic with flush.messages=1
+	sysKafka0    = "K0"         // K1 with its default back-off for transactions, which K1 shortens
 	sysRemote    = "remote"     // brokers that run elsewhere; their server has no nodes
 
 	sysD2x3     = "D2x3"             // three nodes of Millrace; topics have three replicas and min.insync.replicas=2
@@ -48,7 +50,9 @@ const patience = 3 * time.Minute
 func isNull(system string) bool { return strings.HasPrefix(system, sysNull) }
 
 // isKafka reports whether the brokers of a system are Apache Kafka's.
-func isKafka(system string) bool { return single(system) == sysKafka1 || single(system) == sysKafka2 }
+func isKafka(system string) bool {
+	return slices.Contains([]string{sysKafka0, sysKafka1, sysKafka2}, single(system))
+}
 
 // single returns the system of each broker in a cluster. For other systems it returns the system itself.
 func single(system string) string {
@@ -134,7 +138,10 @@ func (s *suite) prepare(ctx context.Context, srv *server, w *workload) error {
 	srv.addr = strings.Join(clients, ",")
 	for i, addr := range clients {
 		nd := &process.Process{ID: i + 1, Dir: filepath.Join(srv.dir, "node-"+strconv.Itoa(i+1)), Kafka: addr, Patience: patience, EndPatience: patience}
-		if err := os.Mkdir(nd.Dir, 0o755); err != nil {
+		if s.disk == diskVolume {
+			nd.Dir = filepath.Join(s.volumes[i].dir, filepath.Base(srv.dir), filepath.Base(nd.Dir))
+		}
+		if err := os.MkdirAll(nd.Dir, 0o755); err != nil {
 			return err
 		}
 		srv.nodes = append(srv.nodes, nd)
@@ -145,7 +152,7 @@ func (s *suite) prepare(ctx context.Context, srv *server, w *workload) error {
 	case sysNull, sysNullWrite, sysNullFlush, sysNullWait:
 		s.prepareNull(srv, clients)
 		return nil
-	case sysKafka1:
+	case sysKafka0, sysKafka1:
 		return s.prepareKafka(ctx, srv, w)
 	}
 	return fmt.Errorf("BUG: system %q", srv.system)
@@ -167,9 +174,14 @@ func (s *suite) prepareNull(srv *server, addresses []string) {
 	}
 }
 
-// cpu returns the CPU time of all nodes so far, in seconds.
+// running returns the nodes that are not stopped.
+func (srv *server) running() process.Group {
+	return slices.DeleteFunc(slices.Clone(srv.nodes), func(n *process.Process) bool { return !n.Running() })
+}
+
+// cpu returns the CPU time of the running nodes so far, in seconds.
 func (srv *server) cpu() (sum float64) {
-	for _, n := range srv.nodes {
+	for _, n := range srv.running() {
 		sum += n.Child().CPU().Seconds()
 	}
 	return sum
@@ -192,6 +204,7 @@ func (srv *server) close() {
 		if n.Running() {
 			n.Child().Stop(10 * time.Second)
 		}
+		_ = os.RemoveAll(n.Dir) // as below; on a volume it is not in srv.dir
 		return nil
 	})
 	_ = os.RemoveAll(srv.dir) // a leftover is in the temporary directory

@@ -30,6 +30,7 @@ type suite struct {
 	bounds  []figure // limits of the machine; those of the device are measured again after each round
 	probes  *probes
 	loop    *loopDisk
+	volumes []*volume          // one for each node, while the disk is diskVolume
 	reached map[string]float64 // rates by row and system, for rows that run at a share of another row's rate
 	probing bool               // set if profiles and counts are taken in this round
 	disk    string             // the disk of new servers
@@ -64,6 +65,8 @@ func (s *suite) dataBase() string {
 	switch s.disk {
 	case diskLoop:
 		return s.loop.mount
+	case diskVolume:
+		return s.volumes[0].dir
 	case diskRAM:
 		return s.opts.ram
 	}

@@ -23,6 +23,7 @@ type contender struct {
 	roundsMax int           // 0: all rounds of the run
 	srv       *server       // nil if each trial has new brokers
 	companion *contender    // has the topic of the row's companion; nil without one
+	work      work          // of the neighbour in the next trial
 
 	topics         []string // topics that exist; loads use the last one
 	stored, failed int64    // records in these topics, and records that may be there
@@ -92,9 +93,16 @@ func progressLine(r *result) string {
 	} else if isOperation(r) {
 		line = operationLine(r)
 	} else if small := r.get(figureSmall + "p50"); small > 0 {
-		line += ", small producer's p50 " + millis(small)
-	} else if read, ok := r.Figures[figureDeviceRead]; ok {
+		line += ", small application's p50 " + millis(small) + ", p99 " + millis(r.get(figureSmall+"p99"))
+	}
+	if second, ok := r.Figures[figureSecond]; ok {
+		line += fmt.Sprintf(", second neighbour %.1f MB/s", second)
+	}
+	if read, ok := r.Figures[figureDeviceRead]; ok {
 		line += fmt.Sprintf(", %.0f MB from the device", read)
+	}
+	if stall, ok := r.Figures[figureStall]; ok {
+		line += ", stall " + millis(stall) + ", write " + millis(r.get(figureWrite))
 	}
 	return strings.Join(append([]string{line}, r.Marks...), "  ! ")
 }

@@ -32,7 +32,7 @@ type workload struct {
 
 	// In the profile, where each trial has new brokers.
 	systems []string      // in the order of a round
-	warmup  time.Duration // minimum warm-up
+	warmup  time.Duration // minimum warm-up; in the comparison that of Kafka
 	share   float64       // for rows with a given rate: share of the rate of the row `of`
 	of      string
 	beside  string // for a cluster: the row with the same load on one broker
@@ -46,9 +46,11 @@ type workload struct {
 	section, unit string
 	note          string // what a reader must know to understand the figures
 	setup         setup
-	partners      []string                                       // further systems, unless --systems is set
-	settings      map[string]string                              // of the topic
-	backlog       []string                                       // arguments of the producer that fills a new topic with --backlog bytes
+	partners      []string                                             // further systems, unless --systems is set
+	settings      map[string]string                                    // of the topic
+	backlog       []string                                             // arguments of the producer that fills a new topic with --backlog bytes
+	prepare       func(context.Context, *comparison, *contender) error // runs before each trial, outside its measurements; may be nil
+	kafka         kafkaUse
 	heavier       []string                                       // arguments for a first warm-up of Kafka, whose JVM would compile too slowly at the rate of the row
 	companion     *workload                                      // load of a second topic, which the runner uses too
 	fresh         bool                                           // each trial has a new topic
@@ -63,10 +65,20 @@ type workload struct {
 	takes         time.Duration                                  // estimate for cases
 }
 
+// kafkaUse says whether a row of the comparison runs on Kafka.
+type kafkaUse int
+
+const (
+	kafkaUsually kafkaUse = iota
+	kafkaIfNamed          // by --systems
+	kafkaNever
+)
+
 // The load generators beside `millrace bench`. They have its main flags and its report.
 var (
 	withRdkafka      = []string{"rdkafka-bench"}
 	withTransactions = []string{"clients", "transactions"}
+	withCommits      = []string{"clients", "commits"}
 	withShares       = []string{"clients", "shares"}
 )
 

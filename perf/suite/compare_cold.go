@@ -1,0 +1,45 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"millrace/tools/testkit/process"
+)
+
+// hostReclaims is the time in which a virtual machine returns freed memory to its host. All its programs can stall meanwhile.
+const hostReclaims = 5 * time.Second
+
+// coldShare is the share of a cold read's bytes that must come from the device.
+const coldShare = 0.9
+
+// makeCold removes all records of a system from the memory. Millrace is restarted for that: it has recent records in its own cache, and
+// the kernel does not evict pages of files that a process has mapped.
+func (c *comparison) makeCold(ctx context.Context, srv *server) error {
+	var restarted process.Group
+	if srv.resume(); srv.millrace() {
+		restarted = srv.running()
+	}
+	if err := restarted.Each(func(n *process.Process) error { _, err := n.Terminate(); return err }); err != nil {
+		return err
+	}
+	for _, n := range srv.nodes {
+		forget(n.Dir)
+	}
+	evicted := time.Now()
+	if err := restarted.Start(ctx); err != nil {
+		return err
+	}
+	if c.touch && !c.plan.brief {
+		sleep(ctx, hostReclaims-time.Since(evicted))
+	}
+	return nil
+}
+
+// requireCold makes a round invalid if a read of so many MB was served from the memory.
+func (r *result) requireCold(mb float64) {
+	if device := r.get(figureDeviceRead); device < coldShare*mb {
+		r.mark(fmt.Sprintf("%s: only %.0f of %.0f MB came from the device", markVoid, device, mb))
+	}
+}

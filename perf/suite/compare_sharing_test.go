@@ -1,0 +1,102 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"millrace/tools/testkit/must"
+)
+
+func TestEveryNeighbourHasARowOnTheDiskAndOnTheVolume(t *testing.T) {
+	rows := map[string]*workload{}
+	for _, w := range comparedRows() {
+		if rows[w.id] != nil {
+			t.Errorf("two rows are called %s", w.id)
+		}
+		rows[w.id] = w
+	}
+	for _, c := range sharingCases() {
+		disk, volume := rows["D-"+c.name], rows["V-"+c.name]
+		if disk == nil || volume == nil || disk.setup.onVolume() || !volume.setup.onVolume() || disk.setup.nodes() != volume.setup.nodes() {
+			t.Errorf("%s has the rows %+v and %+v", c.name, disk, volume)
+		}
+	}
+	if slices.ContainsFunc(speedRows, func(id string) bool { return rows[id].setup.onVolume() }) {
+		t.Error("the gate needs root")
+	}
+}
+
+func TestASharingRowShowsApplicationNeighboursAndControls(t *testing.T) {
+	d := inventedRun(t)
+	for figure, value := range map[string]float64{"small_p99": 30_000, figureSecond: 40, figureStall: 2000, figureWrite: 7000} {
+		setSlices(d, "V-bulk8", sysD2, figure, value)
+	}
+	requireAll(t, d.tables(), "(V-bulk8) | Millrace, flushing | 1.00 / 30.0 | 2,000 and 40.0 | 2.00 / 7.00 |  |  |\n"+
+		"|  | Kafka, not flushing | 2.00 | 1,000 |  | 0.50 (0.50 to 0.50) | 2.00 (2.00 to 2.00) |")
+}
+
+func TestASliceInWhichTheMachineStalledIsReplaced(t *testing.T) {
+	d := inventedRun(t)
+	row := d.row("C-live")
+	setSlices(d, row.ID, sysKafka1, figureStall, stallMax)
+	if row.needsRound(calmMin) {
+		t.Error("a short stall disturbs a round")
+	}
+	setSlices(d, row.ID, sysKafka1, figureStall, 400_000, 1, 1, 1, 1)
+	if calm, _ := row.calmRounds(); !row.needsRound(calmMin) || slices.Contains(calm, 0) {
+		t.Errorf("the rounds %v are calm", calm)
+	}
+	requireAll(t, row.remarks(), "The machine stalled")
+}
+
+func TestAReadFromTheMemoryIsNoColdRead(t *testing.T) {
+	for device, void := range map[float64]bool{134: true, 914: true, 1758: false} {
+		r := &result{Figures: map[string]float64{figureDeviceRead: device}}
+		if r.requireCold(1700); r.void() != void {
+			t.Errorf("%g MB from the device: %v", device, r.Marks)
+		}
+	}
+}
+
+func TestTheControlsReportAlsoAfterShortOrFailedWork(t *testing.T) {
+	r, failure := &result{Figures: map[string]float64{}}, errors.New("the neighbour failed")
+	if err := r.withControls(t.Context(), t.TempDir(), func() error { return failure }); !errors.Is(err, failure) {
+		t.Error(err)
+	}
+	if len(r.Figures) != 2 || r.get(figureStall) < 0 {
+		t.Error(r.Figures)
+	}
+}
+
+func TestARowIsSkippedWithTheReasonIfNoVolumeCanBeMounted(t *testing.T) {
+	bin, dir := t.TempDir(), t.TempDir()
+	must.OK(t, os.WriteFile(filepath.Join(bin, "volume"), []byte("#!/bin/sh\necho 'it takes root' >&2; exit 1\n"), 0o755))
+	c := newComparison(must.Get(parsePlan([]string{"--bin", bin, "--dir", dir})))
+	c.use(threeVolumes)
+	if _, err := c.server(t.Context(), sysD2x3); !errors.Is(err, errSkipped) || !strings.Contains(err.Error(), "it takes root") {
+		t.Error(err)
+	}
+	if left := must.Get(os.ReadDir(dir)); len(left) > 0 {
+		t.Errorf("%v is left", left)
+	}
+}
+
+func TestTheGateLetsANeighbourYieldOnlyToAFasterApplication(t *testing.T) {
+	for _, c := range []struct {
+		rate, latency float64
+		want          verdict
+	}{{1, 1, fine}, {0.75, 0.3, fine}, {0.75, 1, worse}, {0.5, 0.3, worse}, {1, 1.3, worse}} {
+		ours, theirs := &systemRecord{System: sysD2}, &systemRecord{System: sysOther}
+		for range calmMin {
+			ours.Rounds = append(ours.Rounds, &result{Figures: map[string]float64{"rate": c.rate, "us_per_msg": 1, "small_p50": c.latency}})
+			theirs.Rounds = append(theirs.Rounds, &result{Figures: map[string]float64{"rate": 1, "us_per_msg": 1, "small_p50": 1}})
+		}
+		if j := judgeSpeed(&rowRecord{Section: sectionOnDisk, Systems: []*systemRecord{ours, theirs}}); j.verdict != c.want {
+			t.Errorf("%+v: %+v", c, j)
+		}
+	}
+}
