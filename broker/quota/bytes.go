@@ -1,7 +1,7 @@
 package quota
 
 import (
-	"sync/atomic"
+	"math"
 	"time"
 )
 
@@ -11,23 +11,6 @@ import (
 
 // debtMax limits a debt, in time of the quota. Clients that reconnect instead of waiting would raise it without end.
 const debtMax = 10 * time.Minute
-
-// Turn is the claim of one connection to a response with records after it was throttled. Without it, clients that share
-// a quota could use all of it for ever, and leave no room for a large batch. The zero Turn has no claim. A Turn is safe
-// for concurrent use.
-type Turn struct {
-	due atomic.Int64 // one more than the time from which the claim holds; 0 if there is none
-}
-
-// book makes a claim from a time on, unless there is one.
-func (t *Turn) book(from time.Duration) { t.due.CompareAndSwap(0, int64(from)+1) }
-
-func (t *Turn) isDue(now time.Duration) bool {
-	due := t.due.Load()
-	return due != 0 && int64(now) >= due-1
-}
-
-func (t *Turn) end() { t.due.Store(0) }
 
 // most returns the bytes that the rate allows at once. mu must be held.
 func (c *Counter) most() float64 { return c.limit * (c.window.span() - c.window.Length).Seconds() }
@@ -44,18 +27,11 @@ func (c *Counter) waitFor(n float64, now time.Duration) time.Duration {
 	d := c.charge(n, now)
 	c.rate.add(c.window, -n, now)
 	c.bucket.fill(c.window, c.limit, now)
-	return c.note(max(d, c.bucket.owed(c.limit)), now)
+	return max(d, c.bucket.owed(c.limit))
 }
 
-// countBytes counts n bytes without a throttle time. The next request gets it.
-func (c *Counter) countBytes(n float64, now time.Duration) {
-	c.lock()
-	defer c.mu.Unlock()
-	c.spend(n, now)
-}
-
-// addBytes counts n bytes and returns the throttle time.
-func (c *Counter) addBytes(loop int, n float64, now time.Duration) time.Duration {
+// addBytes counts n bytes that have arrived, and returns the throttle time. t may be nil.
+func (c *Counter) addBytes(loop int, n float64, t *Turn, now time.Duration) time.Duration {
 	if c.useCredit(loop, n, now) {
 		return 0
 	}
@@ -63,32 +39,103 @@ func (c *Counter) addBytes(loop int, n float64, now time.Duration) time.Duration
 	defer c.mu.Unlock()
 	c.spend(n, now)
 	c.offerCredit(now)
-	return c.waitFor(0, now)
+	d := c.waitFor(0, now)
+	if t != nil {
+		if d > 0 && c.takeSpare(n, t, now) {
+			d = 0
+		}
+		c.chargeShare(n, t, now)
+	}
+	return c.note(d, now)
 }
 
-// tryBytes returns the throttle time for n bytes, and counts them if there is none and wanted is true. More bytes than
-// a window allows need the room of one window, because they would exceed the limit every time.
-func (c *Counter) tryBytes(loop int, n float64, wanted bool, now time.Duration) time.Duration {
-	if wanted && c.useCredit(loop, n, now) {
-		return 0
+// waitToSend returns the throttle time of a connection that wants n bytes. More bytes than a window allows need the room of one
+// window, because they would exceed the limit every time. To pass the queue, the connection needs tokens for the most
+// that it may take. mu must be held.
+func (c *Counter) waitToSend(n, atMost float64, t *Turn, now time.Duration) time.Duration {
+	if now-c.promisedAt > placeKept {
+		c.promised = 0 // a request has ended without Delivered
 	}
-	c.lock()
-	defer c.mu.Unlock()
 	d := c.waitFor(min(n, c.most()), now)
-	if d == 0 && wanted {
-		c.spend(n, now)
-		c.offerCredit(now)
+	switch missing := atMost + c.promised - c.bucket.tokens; {
+	case t.waits():
+		return c.waitInQueue(atMost, t, now)
+	case missing > 0 && c.queue.ahead(t, now), c.promised > c.bucket.tokens && c.promised > 0:
+		return max(d, wait(min(missing, c.most())/c.limit), queueStep)
 	}
 	return d
 }
 
-// room returns the bytes that may be counted without a throttle time, or the current throttle time.
-func (c *Counter) room(now time.Duration) (bytes float64, wait time.Duration) {
+// tryBytes returns the throttle time for a response of n bytes, and counts them if there is none and wanted is true.
+func (c *Counter) tryBytes(loop int, n float64, wanted bool, t *Turn, now time.Duration) time.Duration {
+	if wanted && !t.waits() && c.useCredit(loop, n, now) {
+		return 0
+	}
 	c.lock()
 	defer c.mu.Unlock()
-	if wait = c.waitFor(0, now); wait > 0 {
-		return 0, wait
+	defer c.sizeResponses(now)
+	if d := c.waitToSend(n, n, t, now); !wanted || d > 0 && !c.takeSpare(n, t, now) {
+		return c.note(d, now)
+	}
+	c.send(n, t, now)
+	c.offerCredit(now)
+	return 0
+}
+
+// send counts a response of n bytes. mu must be held.
+func (c *Counter) send(n float64, t *Turn, now time.Duration) {
+	c.spend(n, now)
+	c.chargeShare(n, t, now)
+	c.leaveQueue(t)
+}
+
+// sizeResponses sets the largest response. While clients are throttled it is the quota of one sample, so that the queue moves on
+// quickly. mu must be held.
+func (c *Counter) sizeResponses(now time.Duration) {
+	most := c.most()
+	if c.until > 0 && now < c.until+c.window.span() {
+		most = min(most, c.limit*c.window.Length.Seconds())
+	}
+	c.whole.Store(int32(min(most, math.MaxInt32)))
+}
+
+// promise returns the bytes that a connection may be given, and its throttle time; see Client.FetchRoom. A promise is for half
+// of the free room at most, so that requests which run at the same time do not each take all of it.
+func (c *Counter) promise(t *Turn, now time.Duration) (bytes float64, wait time.Duration) {
+	c.lock()
+	defer c.mu.Unlock()
+	defer c.sizeResponses(now)
+	c.withdraw(t)
+	if wait = c.note(c.waitToSend(1, c.most(), t, now), now); wait > 0 {
+		t.onSpare.Store(true)
+		return max(c.spareFor(t, now), 0), wait
 	}
 	r, over := c.rate.measure(c.window, now)
-	return min((c.limit-r)*over.Seconds(), c.bucket.tokens), 0
+	bytes = max((min((c.limit-r)*over.Seconds(), c.bucket.tokens)-c.promised)/2, 1)
+	if t.waits() {
+		bytes = max(bytes, c.limit*c.window.Length.Seconds())
+	}
+	bytes = math.Floor(min(bytes, math.MaxInt32))
+	t.promised.Store(int64(bytes))
+	c.promised, c.promisedAt = c.promised+bytes, now
+	return bytes, 0
+}
+
+// withdraw ends the promise to a connection, and reports whether that was of spare tokens. mu must be held.
+func (c *Counter) withdraw(t *Turn) (spare bool) {
+	c.promised = max(c.promised-float64(t.promised.Swap(0)), 0)
+	return t.onSpare.Swap(false)
+}
+
+// deliver counts the n bytes that were sent after promise. A throttled connection that has got none keeps its place.
+func (c *Counter) deliver(n float64, t *Turn, now time.Duration) {
+	c.lock()
+	defer c.mu.Unlock()
+	if c.withdraw(t) {
+		if n == 0 {
+			return
+		}
+		c.spare.tokens -= n
+	}
+	c.send(n, t, now)
 }

@@ -21,12 +21,13 @@ type connection struct {
 // connectionKinds makes connections that move batches of one size, for each API that counts bytes.
 var connectionKinds = map[string]func(c *Client, size int) *connection{
 	"Produce": func(c *Client, size int) *connection {
-		return &connection{ask: func(now time.Duration) (int, time.Duration) { return size, c.Produced(size, now) }}
+		var turn Turn
+		return &connection{ask: func(now time.Duration) (int, time.Duration) { return size, c.ProducedOn(size, &turn, now) }}
 	},
 	"Fetch": func(c *Client, size int) *connection {
 		var turn Turn
 		return &connection{ask: func(now time.Duration) (int, time.Duration) {
-			if wait := c.Fetched(size, &turn, now); wait > 0 {
+			if wait := c.FetchedWithin(size, &turn, 5*time.Second, now); wait > 0 {
 				return 0, wait
 			}
 			return size, 0
@@ -35,7 +36,8 @@ var connectionKinds = map[string]func(c *Client, size int) *connection{
 	"ShareFetch": func(c *Client, size int) *connection {
 		var turn Turn
 		return &connection{ask: func(now time.Duration) (int, time.Duration) {
-			if _, wait := c.FetchRoom(&turn, time.Second, now); wait > 0 {
+			if room, wait := c.FetchRoom(&turn, time.Second, now); wait > 0 && room < size {
+				c.Delivered(0, &turn, now)
 				return 0, wait
 			}
 			c.Delivered(size, &turn, now)
@@ -107,16 +109,18 @@ func TestALargeBatchPassesForAClientThatWasPolling(t *testing.T) {
 	for ; now < time.Minute; now += 300 * time.Millisecond {
 		want(t, "an empty response", c.Fetched(0, new(Turn), now), 0)
 	}
-	want(t, "100 seconds of the quota", c.Fetched(100*testRate, new(Turn), now), 0)
-	want(t, "after the window", c.Fetched(1, new(Turn), now+19*time.Second), 70*time.Second)
+	var turn Turn
+	want(t, "100 seconds of the quota", c.Fetched(100*testRate, &turn, now), 0)
+	want(t, "after the window", c.Fetched(1, &turn, now+19*time.Second), 70*time.Second)
 }
 
 func TestADebtOutlastsTheWindowAndHasAnEnd(t *testing.T) {
 	c := limitedClient()
-	c.Delivered(1e9, new(Turn), 0)
+	var turn Turn
+	c.Delivered(1e9, &turn, 0)
 	c.table.Expire(time.Minute)
 	c = c.table.Of(c, "alice", nil, 0)
-	want(t, "after a minute", c.Fetched(1, new(Turn), time.Minute), debtMax-time.Minute)
+	want(t, "after a minute", c.Fetched(1, &turn, time.Minute), debtMax-time.Minute)
 	c.table.Set(Entity{User: Default}, map[Kind]float64{Fetch: testRate + 1})
 	c = c.table.Of(c, "alice", nil, 0)
 	want(t, "with another quota", c.Fetched(1, new(Turn), time.Minute), 0)

@@ -13,6 +13,7 @@ type Client struct {
 	user, id string
 	loop     int                   // the event loop of its connection
 	counters [clientKinds]*Counter // nil for kinds without a quota
+	limits   [clientKinds]float64  // those of counters when the Client was made
 }
 
 // current reports whether the table would return the same counters.
@@ -28,15 +29,29 @@ func (c *Client) current(gen uint64) bool {
 	return true
 }
 
-// Produced counts the bytes of a Produce request.
+// Outdated reports whether one of the client's limits has been changed or deleted. Its throttle times have then ended.
+func (c *Client) Outdated() bool {
+	if c == nil || c.gen == c.table.gen.Load() {
+		return false
+	}
+	now := c.table.Of(nil, c.user, []byte(c.id), c.loop)
+	return now == nil || now.limits != c.limits
+}
+
+// Produced is ProducedOn without a connection.
 func (c *Client) Produced(bytes int, now time.Duration) time.Duration {
+	return c.ProducedOn(bytes, nil, now)
+}
+
+// ProducedOn counts the bytes of a Produce request. A connection that uses little of the quota is not throttled for the others.
+func (c *Client) ProducedOn(bytes int, turn *Turn, now time.Duration) time.Duration {
 	if c == nil || c.counters[Produce] == nil {
 		return 0
 	}
-	return c.table.use(c.counters[Produce], func(n *Counter) time.Duration { return n.addBytes(c.loop, float64(bytes), now) })
+	return c.table.use(c.counters[Produce], func(n *Counter) time.Duration { return n.addBytes(c.loop, float64(bytes), turn, now) })
 }
 
-// FetchMost returns the most bytes that one Fetch may ask for: the quota of a whole window.
+// FetchMost returns the most bytes that one Fetch may ask for: the quota of a whole window, or of one sample while it is used up.
 func (c *Client) FetchMost() int32 {
 	if c == nil || c.counters[Fetch] == nil {
 		return math.MaxInt32
@@ -44,56 +59,60 @@ func (c *Client) FetchMost() int32 {
 	return c.counters[Fetch].whole.Load()
 }
 
-// Fetched counts the bytes of a response to Fetch. They are not counted if the client is throttled, because it gets an
-// empty response. The caller must then pause the connection for the throttle time: its next response always passes.
+// Fetched is FetchedWithin without a limit for the throttle time.
 func (c *Client) Fetched(bytes int, turn *Turn, now time.Duration) time.Duration {
+	return c.FetchedWithin(bytes, turn, math.MaxInt64, now)
+}
+
+// FetchedWithin counts the bytes of a response to Fetch. They are not counted if the client is throttled, because it gets an
+// empty response. The caller must then pause the connection for the throttle time, which is at most longest.
+func (c *Client) FetchedWithin(bytes int, turn *Turn, longest, now time.Duration) (wait time.Duration) {
 	if c == nil {
 		return 0
 	}
-	if turn.isDue(now) {
-		c.Delivered(bytes, turn, now)
-		return 0
+	if !turn.waits() { // otherwise the client's other requests could keep its Fetch in overtime for ever
+		wait = c.Overtime(now)
 	}
-	wait := c.Overtime(now)
 	if n := c.counters[Fetch]; n != nil {
-		wait = max(wait, c.table.use(n, func(n *Counter) time.Duration { return n.tryBytes(c.loop, float64(bytes), wait == 0, now) }))
+		wait = max(wait, c.table.use(n, func(n *Counter) time.Duration {
+			return min(n.tryBytes(c.loop, float64(bytes), wait == 0, turn, now), longest)
+		}))
 	}
 	if wait > 0 {
 		turn.book(now)
+	} else if turn.waits() {
+		turn.since.Store(0)
 	}
-	return wait
+	return min(wait, longest)
 }
 
 // FetchRoom returns how many bytes of records a client may be given now, for responses that cannot be emptied once they
-// have records. One batch may exceed that. If there is no room, wait is the throttle time, at most longest.
+// have records. Delivered must follow. One batch may exceed the bytes, unless the client has a throttle time. That is at most
+// longest, and applies only if no batch fits.
 func (c *Client) FetchRoom(turn *Turn, longest, now time.Duration) (bytes int, wait time.Duration) {
 	if c == nil || c.counters[Fetch] == nil {
 		return math.MaxInt32, 0
 	}
 	var room float64
-	c.table.use(c.counters[Fetch], func(n *Counter) time.Duration {
-		room, wait = n.room(now)
-		return 0 // the turn decides below whether the client is throttled
+	wait = c.table.use(c.counters[Fetch], func(n *Counter) time.Duration {
+		room, wait = n.promise(turn, now)
+		return min(wait, longest)
 	})
-	if wait == 0 || turn.isDue(now) {
-		return int(min(max(room, 1), math.MaxInt32)), 0
+	if wait > 0 {
+		turn.book(now)
 	}
-	turn.book(now + wait)
-	return 0, c.table.tell(Fetch, min(wait, longest))
+	return int(min(room, math.MaxInt32)), wait
 }
 
-// Delivered counts the bytes of a response that is sent whatever the quota. That uses the connection's turn.
+// Delivered counts the bytes of a response that is sent whatever the quota. They are 0 if there were no records.
 func (c *Client) Delivered(bytes int, turn *Turn, now time.Duration) {
-	if c == nil {
+	if c == nil || c.counters[Fetch] == nil {
 		return
 	}
-	turn.end()
-	if n := c.counters[Fetch]; n != nil {
-		c.table.use(n, func(n *Counter) time.Duration {
-			n.countBytes(float64(bytes), now)
-			return 0
-		})
-	}
+	c.table.use(c.counters[Fetch], func(n *Counter) time.Duration {
+		n.deliver(float64(bytes), turn, now)
+		return 0
+	})
 }
 
 // Timed reports whether the client has a quota for request time.

@@ -15,17 +15,23 @@ import (
 type Counter struct {
 	kind   Kind
 	who    Entity
-	rule   Entity // the entity whose limit applied when the counter was created
+	rule   Entity // the entity whose limit applies; Table.mu guards it
 	window Window
 	gone   atomic.Bool // dropped: the next request gets another counter
 	credit atomic.Pointer[credit]
-	whole  atomic.Int32 // most, for readers without mu
+	whole  atomic.Int32 // see sizeResponses; for readers without mu
 
 	mu     sync.Mutex // guards what follows; taken with lock
 	limit  float64
 	rate   rate
 	bucket bucket
 	until  time.Duration // end of the last throttle time that a client got
+
+	// These share a quota of bytes between its connections; see turn.go.
+	queue      queue
+	spare      bucket
+	promised   float64 // bytes that FetchRoom has allowed, and Delivered has not counted yet
+	promisedAt time.Duration
 
 	calls      int // requests since callsSince; see offerCredit
 	callsSince time.Duration
@@ -128,9 +134,12 @@ func (c *Counter) spent(now time.Duration, short bool) bool {
 func (c *Counter) setLimit(limit float64) {
 	c.lock()
 	defer c.mu.Unlock()
-	if limit != c.limit && c.kind != Mutations {
-		c.bucket = bucket{}
+	if limit == c.limit {
+		return
 	}
-	c.limit = limit
+	if c.kind != Mutations {
+		c.bucket, c.spare, c.queue = bucket{}, bucket{}, queue{}
+	}
+	c.limit, c.until = limit, 0
 	c.whole.Store(int32(min(c.most(), math.MaxInt32)))
 }

@@ -7,8 +7,8 @@
 //	user, client id ────────────┘           │
 //	                                 Counter, shared by all clients of the same quota
 //
-// Two rules go beyond Kafka's, so that a batch of any size gets through and the average rate still holds (bytes.go):
-// bytes above the quota of a window remain a debt, and a connection that has waited for its throttle time has its Turn.
+// Two rules go beyond Kafka's, so that a batch of any size gets through and the average rate still holds: bytes above the
+// quota of a window remain a debt (bytes.go), and the connections that share a quota take turns (turn.go).
 //
 // The package has no connections, no clock and no I/O: callers pass the time since a fixed point.
 //

@@ -205,8 +205,9 @@ func TestFetchAboveTheQuotaIsNotCounted(t *testing.T) {
 // A batch may be larger than the quota of a window: it would never come.
 func TestOneLargeAnswerPasses(t *testing.T) {
 	p := only(Fetch, Entity{User: Default}, 1000).Of(nil, "alice", nil, 0)
-	want(t, "the first", p.Fetched(100_000, new(Turn), 0), 0)
-	want(t, "the next", p.Fetched(1, new(Turn), 0), 90001*time.Millisecond)
+	var turn Turn
+	want(t, "the first", p.Fetched(100_000, &turn, 0), 0)
+	want(t, "the next", p.Fetched(1, &turn, 0), 90001*time.Millisecond)
 }
 
 func TestFetchAnswersNothingInOvertime(t *testing.T) {

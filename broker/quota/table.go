@@ -127,6 +127,9 @@ func (t *Table) Of(known *Client, user string, id []byte, loop int) *Client {
 			{ClientID: i},
 			{ClientID: Default},
 		})
+		if n := c.counters[k]; n != nil {
+			c.limits[k] = n.limit // it changes only under mu
+		}
 	}
 	return c
 }
@@ -140,6 +143,7 @@ func (t *Table) first(k Kind, client Entity, rules []Entity) *Counter {
 		if limit, ok := t.limits[k][rule]; ok {
 			c := t.counter(k, client, rule)
 			c.setLimit(limit)
+			c.rule = rule
 			return c
 		}
 	}
@@ -270,16 +274,25 @@ type Waiting struct {
 }
 
 // Waiting lists the quotas by which clients are throttled at now, the longest throttle times first.
-func (t *Table) Waiting(now time.Duration) []Waiting {
+func (t *Table) Waiting(now time.Duration) []Waiting { return t.WaitingSince(now, now) }
+
+// WaitingSince is Waiting with the quotas whose last throttle time has ended after since. Their Left is 0. A client that is
+// held at its quota is served between two throttle times.
+func (t *Table) WaitingSince(since, now time.Duration) []Waiting {
 	t.mu.Lock()
-	all := slices.Clone(t.all)
+	all := make([]*Counter, 0, len(t.all))
+	for _, c := range t.all {
+		if t.limits[c.kind][c.rule] == c.limit { // otherwise its quota was changed or deleted
+			all = append(all, c)
+		}
+	}
 	t.mu.Unlock()
 	var out []Waiting
 	for _, c := range all {
 		c.mu.Lock()
-		w := Waiting{c.kind, c.who, c.limit, c.until - now}
+		w, until := Waiting{c.kind, c.who, c.limit, max(c.until-now, 0)}, c.until
 		c.mu.Unlock()
-		if w.Left > 0 {
+		if until > max(since, 0) {
 			out = append(out, w)
 		}
 	}
