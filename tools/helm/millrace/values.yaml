@@ -32,6 +32,7 @@ config: {}
 secure:
   certificates: ""             # files of `millrace cert create`, for *.NAME-nodes.NAMESPACE.svc; empty: everyone who reaches the nodes may do everything
   adminPassword: ""            # with the key "password": that of the user admin, who is added at the first start
+  metricsToken: ""             # with the key "token": the bearer token with which Prometheus gets the metrics of topics and groups
   port: 9092                   # of SASL_SSL
   # A running cluster is protected in two upgrades. In the first one, with another port above, this is true: clients can use
   # both ports, and the cluster is still open.
@@ -79,6 +80,12 @@ networkPolicy:
     - podSelector: {matchLabels: {app.kubernetes.io/name: prometheus}}
     - podSelector: {matchLabels: {app.kubernetes.io/name: prometheus}}
       namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
+
+# A PodMonitor, with which the Prometheus Operator scrapes all metrics.
+podMonitor:
+  enabled: false
+  labels: {}                   # those by which your Prometheus selects PodMonitors
+  #  release: kube-prometheus-stack
 
 # The user and group that the nodes run as, and the group of their volumes. auto: the platform assigns them, as OpenShift does.
 userId: 65532

@@ -32,8 +32,8 @@
 // The server starts before the broker, so that a supervisor does not take a long recovery for a dead process. It has
 // no authentication, so it listens on the loopback address by default: every client that can connect may use all of
 // the above. On a broker with an authorizer the address is protected: it serves /metrics, /healthz and /readyz, and
-// the page with its problems and charts only. An address that is not protected answers browsers only under
-// names that a foreign web page cannot have (see AllowHosts).
+// the page with its problems and charts only. With a bearer token it also serves /metrics/partitions (see AllowTokens). An
+// address that is not protected answers browsers only under names that a foreign web page cannot have (see AllowHosts).
 //
 // With an audit trail, every POST and every refusal is recorded, with the body of the request (see audited).
 //

@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/VictoriaMetrics/metrics"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/audit"
@@ -34,6 +33,7 @@ type Node interface {
 // CloseSocket and Close must be called by one goroutine.
 type Server struct {
 	hosts       []string                      // see AllowHosts
+	tokenFile   string                        // see AllowTokens
 	tcp, socket *listening                    // nil if not open
 	node        atomic.Pointer[Node]          // nil until Attach
 	cluster     atomic.Pointer[Cluster]       // nil until AttachCluster
@@ -68,7 +68,8 @@ func New() *Server {
 }
 
 // Listen opens the server on addr and serves until Close. A protected server answers only requests that change
-// nothing and reveal nothing about topics, groups and clients, because anyone who can connect may send them.
+// nothing and reveal nothing about topics, groups and clients, because anyone who can connect may send them. Only the metrics have
+// such names, for a request with a token (see AllowTokens).
 func (s *Server) Listen(addr string, protected bool) error {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -79,6 +80,7 @@ func (s *Server) Listen(addr string, protected bool) error {
 	if protected {
 		routePage(mux, publicRoutes)
 		s.routePublicPage(mux)
+		mux.HandleFunc("GET /metrics/partitions", s.partitionMetricsByToken)
 		mux.HandleFunc("/", elsewhere)
 	} else {
 		routePage(mux, allRoutes)
@@ -109,9 +111,10 @@ func newHTTPServer(handler http.Handler) *http.Server {
 	return &http.Server{Handler: handler, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: headerBytesMax}
 }
 
-// routeHealth adds the routes for supervisors and Prometheus. The metrics name clients only if named is set.
+// routeHealth adds the routes for supervisors and Prometheus. The metrics name clients only if named is set, or the
+// request has a token.
 func (s *Server) routeHealth(mux *http.ServeMux, named bool) {
-	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, _ *http.Request) { s.metrics(w, named) })
+	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) { s.metrics(w, named || s.checkToken(r) == nil) })
 	mux.HandleFunc("GET /healthz", s.healthz)
 	mux.HandleFunc("GET /readyz", s.readyz)
 }
@@ -184,9 +187,7 @@ func (s *Server) metrics(w http.ResponseWriter, named bool) {
 			ready = 1
 		}
 	}
-	fmt.Fprintf(w, "millrace_ready %d\n", ready)
-	fmt.Fprintf(w, "millrace_uptime_seconds %.3f\n", time.Since(s.started).Seconds())
-	metrics.WriteProcessMetrics(w)
+	writeProcessMetrics(w, ready, time.Since(s.started))
 }
 
 func (s *Server) partitionMetrics(w http.ResponseWriter, r *http.Request) {

@@ -53,6 +53,7 @@ func runServer(ctx context.Context, p *plan, warnings []string) (err error) {
 	defer governMemory(p.memory, log)()
 	web := admin.New()
 	web.AllowHosts(p.adminHosts...)
+	web.AllowTokens(p.tokenFile)
 	for _, l := range p.advertised {
 		web.AllowHosts(l.Host)
 	}
@@ -62,6 +63,9 @@ func runServer(ctx context.Context, p *plan, warnings []string) (err error) {
 			return err
 		}
 		log.Info("admin server is up", "address", "http://"+web.Addr().String())
+		if p.hasAuthorizer() && p.tokenFile == "" {
+			log.Info("Prometheus gets no consumer lag and no figures of topics without --metrics-token-file")
+		}
 	}
 	if p.cluster != nil {
 		web.SetState("starting: recovering the log, then looking for a quorum of the cluster")

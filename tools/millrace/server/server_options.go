@@ -39,6 +39,7 @@ type serverOptions struct {
 	adminAddr       string
 	adminHosts      []string
 	adminRecords    bool
+	tokenFile       string
 	registry        schemas.Options
 	nodeID          int32
 	configFile      string
@@ -94,6 +95,7 @@ func (o *serverOptions) flagSet() *pflag.FlagSet {
 	fs.StringVar(&o.adminAddr, "admin-addr", DefaultAdminAddr, "address of /metrics, /healthz, /readyz, /cluster and /debug/pprof; \"off\" for none")
 	fs.StringSliceVar(&o.adminHosts, "admin-hosts", nil, "further DNS `names` under which browsers may use the admin address, separated by commas; *.example.com: all below it; *: any")
 	fs.BoolVar(&o.adminRecords, "admin-records", false, "show records on the admin page to browsers on this machine; for development, and not behind a proxy")
+	fs.StringVar(&o.tokenFile, "metrics-token-file", "", "`file` with the bearer token for which the admin address serves the metrics of topics and groups despite --secure")
 	fs.AddFlagSet(o.registry.Flags())
 	fs.Int32Var(&o.nodeID, "node-id", defaultNodeID, "id of this node; fixed once the data directory exists")
 	fs.StringVar(&o.configFile, "config", "", "configuration `file` with Kafka's names (key=value lines)")
@@ -134,6 +136,7 @@ type plan struct {
 	reachable  bool              // from other machines, at some address
 	store      *store.Watched    // nil without tiered storage
 	adminHosts []string          // see admin.Server.AllowHosts
+	tokenFile  string            // see admin.Server.AllowTokens
 	// adminRecords lets the admin address serve records; see offerRecords.
 	adminRecords bool
 	registry     *schemas.Registry // decodes them; may be nil
@@ -218,6 +221,9 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 		return nil, cli.Usage(file.Locate(err))
 	}
 	p.config, p.adminHosts, p.adminRecords = c, o.adminHosts, o.adminRecords
+	if err := p.useTokenFile(o.tokenFile); err != nil {
+		return nil, err
+	}
 	if p.registry, err = o.registry.Open(Variables); err != nil {
 		return nil, err
 	}

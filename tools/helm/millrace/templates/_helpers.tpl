@@ -90,9 +90,10 @@ accepted them. global and enabled are for a parent chart. */ -}}
 {{- define "millrace.unknownValues" -}}
 {{- $sections := dict
   "image" (list "repository" "tag" "pullPolicy")
-  "secure" (list "certificates" "adminPassword" "port" "keepPlaintext")
+  "secure" (list "certificates" "adminPassword" "metricsToken" "port" "keepPlaintext")
   "external" (list "type" "host" "hosts" "port" "firstNodePort" "annotations" "spec")
   "serviceAccount" (list "create" "name" "annotations")
+  "podMonitor" (list "enabled" "labels")
   "storage" (list "size" "className")
   "networkPolicy" (list "enabled" "adminFrom") }}
 {{- $others := list "nodes" "growFrom" "extraNodes" "bootstrap" "stopWaitSeconds" "imagePullSecrets" "config" "resources" "clusterSecret" "userId"

@@ -117,6 +117,9 @@ spec:
             {{- if $root.Values.secure.adminPassword }}
             - {name: MILLRACE_ADMIN_PASSWORD_FILE, value: /etc/millrace/admin/password}
             {{- end }}
+            {{- if $root.Values.secure.metricsToken }}
+            - {name: MILLRACE_METRICS_TOKEN_FILE, value: /etc/millrace/metrics/token}
+            {{- end }}
             {{- if $clustered }}
             - {name: MILLRACE_RAFT_ADDR, value: "0.0.0.0:9192"}
             - {name: MILLRACE_RAFT_ADVERTISED_ADDR, value: "$(POD_HOST):9192"}
@@ -184,6 +187,9 @@ spec:
             {{- if $root.Values.secure.adminPassword }}
             - {name: admin, mountPath: /etc/millrace/admin, readOnly: true}
             {{- end }}
+            {{- if $root.Values.secure.metricsToken }}
+            - {name: metrics-token, mountPath: /etc/millrace/metrics, readOnly: true}
+            {{- end }}
             {{- with $root.Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -201,6 +207,10 @@ spec:
         {{- if $root.Values.secure.adminPassword }}
         - name: admin
           secret: {secretName: {{ $root.Values.secure.adminPassword }}, defaultMode: 0440}
+        {{- end }}
+        {{- with $root.Values.secure.metricsToken }}
+        - name: metrics-token
+          secret: {secretName: {{ quote . }}, defaultMode: 0440}
         {{- end }}
         {{- with $root.Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}

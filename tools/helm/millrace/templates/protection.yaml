@@ -2,7 +2,7 @@
 {{- $protection := include "millrace.protection" . }}
 {{- $port := include "millrace.securePort" . | int }}
 {{- if or (lt $port 1024) (gt $port 65535) (has $port (list 9192 9644)) }}{{ fail "secure.port must be from 1024 to 65535, and neither 9192 nor 9644" }}{{ end }}
-{{- range $name, $_ := omit .Values.secure "certificates" "adminPassword" "port" "keepPlaintext" }}
+{{- range $name, $_ := omit .Values.secure "certificates" "adminPassword" "metricsToken" "port" "keepPlaintext" }}
   {{- if not $.Values.secure.certificates }}{{ fail (printf "secure.%s is not a value of this chart, and without secure.certificates the cluster is open" $name) }}{{ end }}
 {{- end }}
 {{- if and (include "millrace.keepPlaintext" .) (not .Values.secure.certificates) }}{{ fail "secure.keepPlaintext needs secure.certificates" }}{{ end }}
