@@ -53,16 +53,17 @@ type Engine struct {
 	refused  atomic.Bool  // a write has found no space, and no trial has succeeded since
 	triedAt  time.Time    // of the last trial; checkSpace only
 
-	mayKeep     atomic.Bool  // see AllowKeeping
-	countsLinks bool         // the filesystem tells whether an open file has a name
-	hasMetadata bool         // checkNames has seen the folder of the metadata
-	rotates     bool         // the disk seeks, so that reads of kept files would be slow
-	diskBytes   atomic.Int64 // its size
-	lowDisk     atomic.Bool  // less than 1/lowShare of it is free
-	device      device
-	puncher     puncher
-	moveOut     moveOut
-	hasTiered   atomic.Bool // a log has had a run; see SetTier
+	mayKeep      atomic.Bool  // see AllowKeeping
+	countsLinks  bool         // the filesystem tells whether an open file has a name
+	hasMetadata  bool         // checkNames has seen the folder of the metadata
+	rotates      bool         // the disk seeks, so that reads of kept files would be slow
+	missingBytes atomic.Int64 // see BytesToFree
+	diskBytes    atomic.Int64 // its size
+	lowDisk      atomic.Bool  // less than 1/lowShare of it is free
+	device       device
+	puncher      puncher
+	moveOut      moveOut
+	hasTiered    atomic.Bool // a log has had a run; see SetTier
 
 	started     atomic.Bool
 	quit        chan struct{}

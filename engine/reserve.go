@@ -47,6 +47,14 @@ func (e *Engine) sizeReserve() error {
 // DiskFull reports whether producers are refused for lack of space.
 func (e *Engine) DiskFull() bool { return e.room.Load() != roomForAll }
 
+// BytesToFree returns the space that was missing for producers at the last check, or 0 unless DiskFull.
+func (e *Engine) BytesToFree() int64 {
+	if !e.DiskFull() {
+		return 0
+	}
+	return max(e.missingBytes.Load(), 0)
+}
+
 // compactionSlack is how many bytes a compaction of l must leave free on the disk. Internal logs may use half of what
 // is kept for the end: they grow while producers are refused, and must be able to shrink then.
 func (e *Engine) compactionSlack(l *Log) int64 {
@@ -97,6 +105,7 @@ func (e *Engine) checkSpace() {
 	if left, least := e.walSpace(); roomAt(was, left, least) > now {
 		dir, free, reserve, moveOut, now = e.WALDir(), left, least, 0, roomAt(was, left, least)
 	}
+	e.missingBytes.Store(again(reserve) + moveOut - free)
 	if now == was || now < was && !e.takesWrites() || !e.room.CompareAndSwap(was, now) { // handleDiskFull has changed it meanwhile and knows better
 		return
 	}

@@ -37,7 +37,7 @@ func fullDirs(r *report) {
 		for _, d := range n.Dirs {
 			if d.Full && d.Condition == dirs.Online {
 				r.add("%s is full: its %d replica(s) refuse records until it has room; enlarge it or move replicas to another directory, "+
-					"or else delete topics or records, or lower retention. The broker log says how much must be free", nameDir(n.ID, &d), d.Replicas)
+					"or else delete topics or records, or lower retention. %s", nameDir(n.ID, &d), d.Replicas, toFree(d.BytesToFree))
 			}
 		}
 	}

@@ -108,9 +108,17 @@ func fullDisks(r *report) {
 	for _, n := range r.Nodes {
 		if n.DiskFull && len(n.Dirs) == 0 {
 			r.add("the disk of node %d is full: it refuses records for the %d partition(s) that it still leads, and returns by itself "+
-				"when it has room; enlarge the disk, or else delete topics or records, or lower retention. The broker log says how much must be free", n.ID, n.Leads)
+				"when it has room; enlarge the disk, or else delete topics or records, or lower retention. %s", n.ID, n.Leads, toFree(n.BytesToFree))
 		}
 	}
+}
+
+// toFree says how much space a full disk lacks. Nodes before 0.7.0 report no bytes, and neither does a disk that lacks something else.
+func toFree(bytes int64) string {
+	if bytes <= 0 {
+		return "The broker log says how much must be free"
+	}
+	return fmt.Sprintf("It needs %d MiB more", (bytes+1<<20-1)>>20)
 }
 
 func hangingTransactions(r *report) {

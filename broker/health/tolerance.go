@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"millrace/broker/membership"
+	"millrace/engine/dirs"
 	"millrace/raft"
 )
 
@@ -16,15 +17,31 @@ func MayFail(s *membership.ClusterStatus) []string {
 	if t == nil {
 		return nil
 	}
+	if refusing := refusingPartitions(s); refusing > 0 {
+		return []string{fmt.Sprintf("the cluster has no node to spare: %d partition(s) refuse records already, for lack of disk space", refusing)}
+	}
 	verdict, reasons := describeOutages("node", t.Nodes)
 	if len(t.Racks) > 1 {
 		racks, more := describeOutages("rack", t.Racks)
 		verdict, reasons = verdict+", and "+racks, append(reasons, more...)
 	}
+	if p := s.Partitions; p.Offline+p.UnderMinISR > 0 && strings.Contains(verdict, "survives") {
+		verdict += ", apart from the partitions that cannot be written already"
+	}
 	if t.NoSpare.Count > 0 && len(s.Nodes) > 1 {
 		reasons = append(reasons, nameCount(t.NoSpare)+" have no replica to spare by their replication factor and min.insync.replicas")
 	}
 	return append([]string{"the cluster " + verdict}, reasons...)
+}
+
+// refusingPartitions counts the partitions whose leader has only full disks.
+func refusingPartitions(s *membership.ClusterStatus) (n int) {
+	for _, node := range s.Nodes {
+		if node.DiskFull && !slices.ContainsFunc(node.Dirs, func(d dirs.Status) bool { return d.Condition == dirs.Online && !d.Full }) {
+			n += node.Leads
+		}
+	}
+	return n
 }
 
 // describeOutages names the nodes or racks that may fail, and has a reason for each group of others with the same effect.

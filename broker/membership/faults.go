@@ -30,6 +30,8 @@ type Faults struct {
 	Tier TierHealth `json:"tier,omitzero"`
 	// ProducerShortage is nil unless the memory for producers is nearly full.
 	ProducerShortage *ProducerShortage `json:"producer_shortage,omitempty"`
+	// BytesToFree is the space that its full disks lack before they take records again.
+	BytesToFree int64 `json:"bytes_to_free,omitempty"`
 }
 
 // ProducerShortage describes a node's memory for idempotent and transactional producers.

@@ -47,6 +47,9 @@ func (n *node) ownHealth() health {
 	_, authorizes := n.o.Config.Authorizer()
 	r := n.o.Report()
 	r.Faults.Stopped = n.stoppedReplicas()
+	for _, dir := range n.dirs.List() {
+		r.Faults.BytesToFree += dir.Status().BytesToFree
+	}
 	return health{
 		DiskFull: slices.ContainsFunc(n.dirs.List(), (*dirs.Dir).Full), Certificates: r.Certificates, Authorizer: &authorizes,
 		Dirs: n.directories(), Faults: r.Faults, MirrorProblems: r.MirrorProblems, TokenSecret: n.tokenSecretMark(), Stalls: n.diskStalls(),

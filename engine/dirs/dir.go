@@ -130,6 +130,8 @@ type Status struct {
 	Replicas  int       `json:"replicas"`
 	Full      bool      `json:"full,omitempty"`
 	Cordoned  bool      `json:"cordoned,omitempty"`
+	// BytesToFree is that of engine.Engine.
+	BytesToFree int64 `json:"bytes_to_free,omitempty"`
 }
 
 // Status returns the directory's status. It does not block.
@@ -137,6 +139,9 @@ func (dir *Dir) Status() Status {
 	s := Status{Path: dir.path, Home: dir.IsHome(), Listed: dir.listed, Condition: Online, Full: dir.Full(), Cordoned: dir.Cordoned()}
 	dir.all.mu.RLock()
 	defer dir.all.mu.RUnlock()
+	if dir.e != nil {
+		s.BytesToFree = dir.e.BytesToFree()
+	}
 	if dir.id != (format.ID{}) {
 		s.ID = dir.id.String()
 	}

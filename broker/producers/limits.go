@@ -1,0 +1,44 @@
+package producers
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// A disk is slow if its flushes take slowFlushMillis although they have less than any disk writes in that time.
+const (
+	slowFlushMillis   = 50
+	slowBytesPerMilli = 20_000
+)
+
+// slowRequestMillis is a mean time of requests that the settings of a producer do not explain.
+const slowRequestMillis = 250
+
+// slowDisk applies if a disk is slow, and the producer's requests take a good part of one of its flushes.
+func slowDisk(s *subject) Advice {
+	if len(s.nodes) == 0 {
+		return Advice{}
+	}
+	n := slices.MaxFunc(s.nodes, func(a, b Node) int { return cmp.Compare(a.FlushMillis, b.FlushMillis) })
+	if n.FlushMillis < slowFlushMillis || n.BytesPerFlush > slowBytesPerMilli*n.FlushMillis || s.RequestMillis < n.FlushMillis/4 {
+		return Advice{}
+	}
+	return Advice{Kind: "disk", Reason: fmt.Sprintf("The disk of node %d is slow: a flush takes %.0f ms, and a request of this producer %.0f ms. "+
+		"The producer is not the cause; see millrace cluster status.", n.ID, n.FlushMillis, s.RequestMillis)}
+}
+
+// clusterLimit returns a sentence if the cluster has no room for more load, or "".
+func (s *subject) clusterLimit() string {
+	if i := slices.IndexFunc(s.nodes, Node.WritesAtFullSpeed); i >= 0 {
+		return fmt.Sprintf("The disk of node %d writes at its full speed.", s.nodes[i].ID)
+	}
+	if s.RequestMillis < slowRequestMillis {
+		return ""
+	}
+	cause := "see millrace cluster status"
+	if i := slices.IndexFunc(s.nodes, func(n Node) bool { return n.FollowerShare >= mostly && n.SlowestFollower >= 0 }); i >= 0 {
+		cause = fmt.Sprintf("node %d mostly waits for its follower %d; %s", s.nodes[i].ID, s.nodes[i].SlowestFollower, cause)
+	}
+	return fmt.Sprintf("The cluster takes %.0f ms for a request; %s.", s.RequestMillis, cause)
+}
