@@ -1,6 +1,7 @@
 # Alert rules for Prometheus. Scrape the admin address of every node (/metrics) with one job a cluster:
 #   scrape_configs:
 #     - job_name: millrace
+#       authorization: {credentials_file: /etc/prometheus/millrace-token}   # with --secure: the token of --metrics-token-file
 #       static_configs:
 #         - targets: ["node1:9644", "node2:9645", "node3:9646"]
 #         - targets: ["node1:9644", "node2:9645", "node3:9646"]
@@ -18,6 +19,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           action: "Look at its log: the last lines say why it ended. With one node of three down nothing is lost and everything is served; bring it back before the next one fails."
+      - alert: MillraceTopicMetricsMissing
+        expr: up{job=~"millrace.*", page!=""} == 0 and on (job, instance) up{page=""} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} does not serve /metrics/partitions: the alerts for groups and topics cannot fire"
+          action: "Prometheus' page of targets has the error. 403: give Prometheus the token of the broker's --metrics-token-file. A timeout: raise scrape_timeout."
       - alert: MillraceNotReady
         expr: millrace_ready == 0 unless millrace_replicas_rejoining > 0
         for: 5m
@@ -70,12 +78,33 @@ groups:
         annotations:
           summary: "the weekly check of {{ $labels.dir }} on {{ $labels.instance }} has not ended for two weeks"
           action: "The disk is too busy, or the broker log names an error. millrace cluster verify checks now: docs/operations.md, Repair damaged records."
+      - alert: MillraceDiskSpaceLow
+        expr: millrace_log_dir_free_bytes < 0.2 * millrace_log_dir_size_bytes
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the disk of {{ $labels.dir }} on {{ $labels.instance }} is over 80 % full, with {{ $value | humanize1024 }}B left"
+          action: "Enlarge the disk, add a node, or lower retention. millrace cluster disks shows all disks."
+      - alert: MillraceDiskSoonFull
+        expr: millrace_log_dir_free_bytes < 0.4 * millrace_log_dir_size_bytes and predict_linear(millrace_log_dir_free_bytes[1h], 4 * 3600) < 0 unless millrace_log_dir_full == 1
+        for: 10m
+        labels: {severity: page}
+        annotations:
+          summary: "the disk of {{ $labels.dir }} on {{ $labels.instance }} will be full within four hours, with {{ $value | humanize1024 }}B left now"
+          action: "Enlarge the disk, or lower retention. millrace clients names the heaviest producers, and a quota for each."
       - alert: MillraceDiskFull
         expr: millrace_disk_full == 1
         labels: {severity: page}
         annotations:
           summary: "the disk of {{ $labels.instance }} is full: it takes no records, and hands its partitions to nodes that have room"
-          action: "Enlarge the disk, or else delete topics or records, or lower retention; the broker log says how much must be free, and the node returns by itself. millrace cluster status shows the partitions that it still leads: they refuse producers."
+          action: "Enlarge the disk, or else delete topics or records, or lower retention; the node returns by itself. millrace cluster status says how much to free, and how many partitions refuse producers."
+      - alert: MillraceRecordsRefused
+        expr: sum by (job, error) (rate(millrace_records_refused_total{error!~"NOT_LEADER.*|NOT_ENOUGH_REPLICAS.*|KAFKA_STORAGE_ERROR|REQUEST_TIMED_OUT"}[2m])) > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value | humanize }} records a second are refused with {{ $labels.error }}"
+          action: "millrace clients names the producer and its topic. Correct the producer, or the topic's limits or ACLs."
       - alert: MillraceProducerMemoryFills
         expr: millrace_producer_memory_bytes >= 0.8 * millrace_producer_memory_limit_bytes
         labels: {severity: ticket}
@@ -131,7 +160,7 @@ groups:
           summary: "no node is the controller: nothing can be created, elected or moved"
           action: "A majority of the voters must be up and reach each other on the cluster port."
       - alert: MillraceLeaseLost
-        expr: millrace_lease_valid == 0 and (millrace_ready == 1 or millrace_replicas_rejoining > 0)
+        expr: millrace_lease_valid == 0
         for: 30s
         labels: {severity: page}
         annotations:
@@ -159,16 +188,16 @@ groups:
           action: "It does not reach the voters, or has no CPU left."
 
       - alert: MillraceFlushSlow
-        expr: max by (job, instance) ((millrace_shard_flush_dsync_median_nanoseconds and millrace_shard_flush_uses_dsync == 1) or (millrace_shard_flush_fdatasync_median_nanoseconds and millrace_shard_flush_uses_dsync == 0)) > 50e6
+        expr: max by (job, instance) ((millrace_shard_flush_dsync_median_nanoseconds and millrace_shard_flush_uses_dsync == 1) or (millrace_shard_flush_fdatasync_median_nanoseconds and millrace_shard_flush_uses_dsync == 0)) / 1e9 > 0.05
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "a flush on {{ $labels.instance }} takes {{ $value | humanize }} ns in the median: every acknowledgement waits for one"
+          summary: "a flush on {{ $labels.instance }} takes {{ $value | humanizeDuration }} in the median: every acknowledgement waits for one"
           action: "millrace doctor measures the device; look for another writer on it."
       - alert: MillraceDiskStalls
         expr: quantile_over_time(0.7, millrace_log_dir_flush_age_seconds[5m]) > 0.25
         for: 2m
-        labels: {severity: ticket}
+        labels: {severity: page}
         annotations:
           summary: "the disk of {{ $labels.dir }} on {{ $labels.instance }} is slow or hangs"
           action: "Check the device and the kernel's log. millrace cluster status says whether the cluster can do without the node."
@@ -196,12 +225,40 @@ groups:
           action: "Check the topic's retention with millrace config describe; the broker log names the cause. millrace group reset-offsets --to start accepts the loss."
       # A lag may consist of a transaction marker, which has no age. Deleted records have none either, but they count.
       - alert: MillraceGroupStuck
-        expr: count by (job, group, topic) (millrace_group_lag > 0 and changes(millrace_group_committed_offset[15m]) == 0 unless on (job, group, topic) (millrace_group_lag_seconds < 60 unless on (job, group, topic) millrace_group_lost_records > 1))
+        expr: count by (job, group, topic) (millrace_group_lag > 0 unless changes(millrace_group_committed_offset[15m]) > 0 unless on (job, group, topic) (millrace_group_lag_seconds < 60 unless on (job, group, topic) millrace_group_lost_records > 1))
         for: 15m
         labels: {severity: ticket}
         annotations:
           summary: "group {{ $labels.group }} has records of {{ $labels.topic }} to read and commits nothing, in {{ $value }} partition(s)"
           action: "millrace group describe shows its members. A group that is not needed any more: millrace group delete."
+      - alert: MillraceGroupFallsBehind
+        expr: max by (job, group, topic) (millrace_group_lag_seconds) > 900 and max by (job, group, topic) (millrace_group_lag_seconds) > max by (job, group, topic) (millrace_group_lag_seconds offset 15m) and on (job, group, topic) changes(millrace_group_committed_offset[15m]) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "group {{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}, and falls further behind"
+          action: "Add members or make them faster, before retention deletes what they have not read. millrace clients shows whether a quota throttles them."
+      - alert: MillraceTopicTrafficSurges
+        expr: sum by (job, topic) (rate(millrace_topic_bytes_in_total[5m])) > 1e6 and sum by (job, topic) (rate(millrace_topic_bytes_in_total[5m])) > 10 * sum by (job, topic) (rate(millrace_topic_bytes_in_total[30m] offset 30m)) and sum by (job, topic) (rate(millrace_topic_bytes_in_total[5m])) > on (job) group_left 0.5 * sum by (job) (rate(millrace_topic_bytes_in_total[5m]))
+        for: 10m
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.topic }} gets {{ $value | humanize }}B/s: ten times as much as before, and most of the cluster's records"
+          action: "millrace clients names the producer, and the quota that would limit it."
+      - alert: MillraceOldRecordsRead
+        expr: sum by (job, topic) (rate(millrace_topic_disk_bytes_out_total[5m])) > 1e6 and sum by (job, topic) (rate(millrace_topic_disk_bytes_out_total[5m])) > on (job) group_left 0.5 * sum by (job) (rate(millrace_topic_bytes_out_total[5m]))
+        for: 30m
+        labels: {severity: info}
+        annotations:
+          summary: "consumers read {{ $value | humanize }}B/s of {{ $labels.topic }} from the disks, which can slow down producers"
+          action: "millrace clients names the reader, and the quota that would limit it."
+      - alert: MillraceRequestFlood
+        expr: sum by (job, api) (rate(millrace_requests_total{api=~"Metadata|ApiVersions|FindCoordinator|InitProducerI[dD]"}[5m])) > 100 > on (job) group_left sum by (job) (millrace_connections)
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "clients send {{ $value | humanize }} {{ $labels.api }} requests a second, more than one for each connection"
+          action: "millrace clients names the client, and the quota that would limit it."
       - alert: MillraceTransactionsHang
         expr: millrace_transactions_hanging > 0
         for: 5m
@@ -247,7 +304,7 @@ groups:
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "moves for {{ $labels.reason }} are due and cannot be made"
+          summary: "{{ if eq $labels.reason `relief` }}a disk is over 80 % full, and no other has room{{ else }}moves for {{ $labels.reason }} are due and cannot be made{{ end }}"
           action: "millrace cluster moves names the partitions and the cause: too few nodes, too little disk space, a pause, or millrace.balance.mode."
       - alert: MillraceMirrorProblem
         expr: millrace_mirror_problems > 0
