@@ -39,7 +39,7 @@ func (b *Broker) fetch(s *session, f netpoll.Frame, body []byte, version int16, 
 	c := s.fetcher
 	c.slot, c.came = s.conn.Begin(), s.conn.Loop().Time()
 	s.enter(alone)
-	if err := b.fetches.Handle(&c.client, fetch.Request{Body: body, Version: version, CorrelationID: corr, Payer: s.payer, Since: since}); err != nil {
+	if err := b.fetches.Handle(&c.client, fetch.Request{Body: body, Version: version, CorrelationID: corr, Payer: s.payer, Meter: s.meter, Since: since}); err != nil {
 		s.conn.Close(fmt.Errorf("request Fetch version %d: %w", version, err))
 	}
 }
@@ -108,7 +108,7 @@ func (c *fetchConn) StopWait() {
 
 func (c *fetchConn) Finish(r fetch.Response, served bool) {
 	if r != nil {
-		c.s.conn.Reply(c.slot, r.(*netpoll.Response))
+		c.s.reply(c.slot, r.(*netpoll.Response))
 	}
 	if served {
 		c.s.conn.Loop().Answered(latencyFetch, c.came)

@@ -33,7 +33,7 @@ func (b *Broker) produce(s *session, f netpoll.Frame, body []byte, version int16
 	if s.producer == nil {
 		s.producer = newProduceConn(b, s)
 	}
-	if err := b.produces.Handle(s.producer.client, &produce.Request{Frame: f, Body: body, Version: version, CorrelationID: corr, Payer: s.payer}); err != nil {
+	if err := b.produces.Handle(s.producer.client, &produce.Request{Frame: f, Body: body, Version: version, CorrelationID: corr, Payer: s.payer, Meter: s.meter}); err != nil {
 		s.conn.Close(fmt.Errorf("request Produce version %d: %w", version, err))
 	}
 }
@@ -102,7 +102,7 @@ func (c *produceConn) Reply(t produce.Ticket, r produce.Response) {
 		c.s.conn.Skip(t.Slot)
 		return
 	}
-	c.s.conn.Reply(t.Slot, r.(*netpoll.Response))
+	c.s.reply(t.Slot, r.(*netpoll.Response))
 	c.loop.Answered(latencyProduce, t.Arrival)
 }
 

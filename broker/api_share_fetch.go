@@ -207,13 +207,13 @@ func (f *shareFetching) fetch(ctx context.Context) {
 // throttle time for its bytes; the next request gets it.
 func (f *shareFetching) take() (done bool) {
 	room, wait := f.rc.Payer.FetchRoom(f.turn, shareThrottleMax, f.b.clock.Elapsed())
-	if wait > 0 {
+	if wait > 0 && room == 0 {
 		f.resp.ThrottleMillis = throttleMillis(wait)
 		return true
 	}
 	want := delivery.Want{
 		Member: f.member.ID, Records: int(f.req.MaxRecords), Exactly: f.req.ShareAcquireMode == 1, Size: int(f.req.BatchSize),
-		Bytes: min(int(min(f.req.MaxBytes, f.b.fetchMaxBytes)), room, max(f.c.conn.AnswerRoom(), 1)),
+		Bytes: min(int(min(f.req.MaxBytes, f.b.fetchMaxBytes)), room, max(f.c.conn.AnswerRoom(), 1)), WithinBytes: wait > 0,
 	}
 	if want.Records <= 0 {
 		want.Records = shareRecordsDefault
@@ -224,10 +224,11 @@ func (f *shareFetching) take() (done bool) {
 		f.add(&taken[i])
 		bytes += fetch.PartitionBytes + len(taken[i].Records)
 	}
-	if bytes > 0 {
-		f.rc.Payer.Delivered(bytes, f.turn, f.b.clock.Elapsed())
+	f.rc.Payer.Delivered(bytes, f.turn, f.b.clock.Elapsed())
+	if len(taken) == 0 {
+		f.resp.ThrottleMillis = throttleMillis(wait)
 	}
-	return len(taken) > 0
+	return len(taken) > 0 || wait > 0
 }
 
 // shareThrottleMax limits the throttle time in one response; a longer one is given in several. A throttled client sends
@@ -249,6 +250,9 @@ func (f *shareFetching) add(t *delivery.Taken) {
 	}
 	if len(t.Ranges) > 0 {
 		p.Records = t.Records
+		if topic := f.b.meta.Image().TopicByID(t.Topic); topic != nil {
+			f.c.meter.Consumed(topic.Name, len(t.Records), t.Cold)
+		}
 	}
 	for _, r := range t.Ranges {
 		a := kmsg.NewShareFetchResponseTopicPartitionAcquiredRecord()

@@ -14,6 +14,7 @@ import (
 	"millrace/broker/adminapi"
 	"millrace/broker/audit"
 	"millrace/broker/certwatch"
+	"millrace/broker/clients"
 	"millrace/broker/config"
 	"millrace/broker/coordinatorapi"
 	"millrace/broker/internal/check"
@@ -71,6 +72,7 @@ type Broker struct {
 	producerIDs  *producerid.Allocator
 	overview     *overview.Collector
 	producers    *producers.Watcher
+	clients      *clients.Watcher
 	mirrors      *mirror.Service
 	groupCopier  *groups.Copier
 	tier         *tier.Runner

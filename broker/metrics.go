@@ -43,6 +43,7 @@ func (b *Broker) WriteMetrics(w io.Writer) {
 	promtext.Metric(w, "sessions_expired_total", b.logins.Expired.Load(), "Connections closed because the client did not re-authenticate in time.")
 	promtext.Metric(w, "sessions_disconnected_total", b.logins.Disconnected.Load()+b.logins.Tokens.Disconnected(), "Connections closed because their user was deleted or disconnected, or their delegation token ended.")
 	promtext.Metric(w, "delegation_tokens", b.meta.Image().Tokens.Len(), "Delegation tokens in the cluster, including expired ones that are not removed yet.")
+	b.clients.WriteMetrics(w)
 	b.writeAuditMetrics(w)
 	b.writeQuotaMetrics(w)
 	b.writeClusterMetrics(w)

@@ -14,10 +14,11 @@ import (
 
 // WritePartitionMetrics writes, in Prometheus' text format, four metrics for each partition that this broker leads, and
 // the committed offsets and the lag of the groups that it coordinates. So each partition and each group of a cluster has
-// metrics on exactly one broker.
+// metrics on exactly one broker. The traffic of a topic is counted on each broker that has a replica of it.
 func (b *Broker) WritePartitionMetrics(ctx context.Context, w io.Writer) {
 	out := bufio.NewWriterSize(w, 64<<10)
 	b.writePartitions(out)
+	writeTopicTraffic(out, b.partitions.Topics())
 	b.overview.WriteGroupMetrics(ctx, out, printable.Label)
 	_ = out.Flush() // an error means that the client has disconnected
 }
@@ -47,6 +48,26 @@ func (b *Broker) writePartitions(w io.Writer) {
 		promtext.Head(w, name, "gauge", m.help)
 		for _, p := range led {
 			fmt.Fprintf(w, "%s{topic=\"%s\",partition=\"%d\"} %d\n", name, p.Topic, p.Index, m.value(p))
+		}
+	}
+}
+
+func writeTopicTraffic(w io.Writer, topics []*replica.Topic) {
+	totals := make([]replica.TopicTraffic, len(topics))
+	for i, t := range topics {
+		totals[i] = t.Traffic()
+	}
+	for _, m := range []struct {
+		name, help string
+		value      func(replica.TopicTraffic) int64
+	}{
+		{"topic_bytes_in_total", "Bytes of records that this broker has appended to the topic as a leader.", func(t replica.TopicTraffic) int64 { return t.In }},
+		{"topic_bytes_out_total", "Bytes of records that it has sent to the topic's consumers.", func(t replica.TopicTraffic) int64 { return t.Out }},
+		{"topic_disk_bytes_out_total", "The part of those that came from files or the object store, and not from memory.", func(t replica.TopicTraffic) int64 { return t.Cold }},
+	} {
+		promtext.Declare(w, m.name, m.help)
+		for i, t := range topics {
+			promtext.Sample(w, m.value(totals[i]), "millrace_", m.name, `{topic="`, t.Name, `"}`)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 // newOverview must be called when the partitions and the coordinators exist.
 func (b *Broker) newOverview() *overview.Collector {
 	return overview.New(overview.Options{
-		Meta: b.meta, Member: b.member, Partitions: b.partitions, Config: b.conf, Now: b.now, Counters: b.counters, Producers: b.producers,
+		Meta: b.meta, Member: b.member, Partitions: b.partitions, Config: b.conf, Now: b.now, Counters: b.counters, Producers: b.producers, Clients: b.clients,
 		Coordinators: func(visit func(*group.Machine)) {
 			for _, c := range b.coordinators.GroupCoordinators() {
 				c.View(visit)

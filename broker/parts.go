@@ -2,6 +2,7 @@ package broker
 
 import (
 	"millrace/broker/adminapi"
+	"millrace/broker/clients"
 	"millrace/broker/coordinatorapi"
 	"millrace/broker/delegation"
 	"millrace/broker/partitionapi"
@@ -29,6 +30,7 @@ func (b *Broker) openPartitions(img *raft.Image) error {
 		return err
 	}
 	b.producers = b.newWatcher()
+	b.clients = clients.New(clients.Options{NodeID: b.nodeID, Loops: len(b.net.Loops()), Logger: b.log, Now: b.now})
 	b.partitions = replica.NewSet(o)
 	b.view.Serve(b.partitions, b.listeners.Advertised())
 	b.openHandlers(img)
@@ -50,7 +52,7 @@ func (b *Broker) openHandlers(img *raft.Image) {
 	b.admin = adminapi.New(adminapi.Options{
 		NodeID: b.nodeID, Config: b.conf, Logger: b.log, LogLevel: b.opts.logLevel, Now: b.now, Listeners: b.opts.Listeners,
 		View: b.view, Meta: b.meta, Member: b.member, Authorizer: b.acls, ReloadCertificates: b.certificates.Reload,
-		AwaitsRestore: b.tier.AwaitsRestore, Audit: b.audit, WatchProducers: b.watchProducers,
+		AwaitsRestore: b.tier.AwaitsRestore, Audit: b.audit, WatchProducers: b.watchProducers, WatchClients: b.watchClients,
 	})
 	b.logins.Tokens = delegation.New(delegation.Options{
 		NodeID: b.nodeID, Settings: b.conf.DelegationTokens(), Logger: b.log, Now: b.now, View: b.view, Meta: b.meta, Authorizer: b.acls, Workers: b.workers,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"millrace/broker/clients"
 	"millrace/broker/quota"
 	"millrace/broker/wire"
 	"millrace/netpoll"
@@ -15,6 +16,7 @@ import (
 type call struct {
 	b       *Broker
 	payer   *quota.Client // see request.Context; if it is nil, b may be nil too
+	meter   *clients.Meter
 	wait    time.Duration // how long the connection is paused for quotas after the answer
 	conn    *netpoll.Conn
 	slot    netpoll.Slot
@@ -32,7 +34,7 @@ type call struct {
 func newCall(s *session, h wire.RequestHeader, flexible bool) *call {
 	// The response header of ApiVersions is always version 0 (KIP-511), because the client does not know the broker's
 	// versions yet.
-	return &call{conn: s.conn, slot: s.conn.Begin(), corr: h.CorrelationID, version: h.Version, tagged: flexible && h.Key != int16(kmsg.ApiVersions)}
+	return &call{meter: s.meter, conn: s.conn, slot: s.conn.Begin(), corr: h.CorrelationID, version: h.Version, tagged: flexible && h.Key != int16(kmsg.ApiVersions)}
 }
 
 // Respond implements request.Responder.
@@ -53,6 +55,7 @@ func (c *call) Respond(r kmsg.Response) {
 // encode encodes the answer that Run sends.
 func (c *call) encode(r kmsg.Response) {
 	c.wait = c.b.throttle(c.payer, r)
+	c.meter.FailedIn(r)
 	r.SetVersion(c.version)
 	b := wire.AppendResponseHeader(make([]byte, 0, 256), c.corr, c.tagged)
 	c.body = r.AppendTo(b)
@@ -62,6 +65,7 @@ func (c *call) encode(r kmsg.Response) {
 func (c *call) Run() {
 	resp := c.conn.Loop().NewResponse()
 	resp.Append(c.body)
+	c.meter.Response(len(c.body))
 	c.conn.Reply(c.slot, resp)
 	c.conn.Data.(*session).slow(c.wait)
 	if c.ends != nil {

@@ -13,6 +13,7 @@ import (
 	"millrace/broker/adminapi"
 	"millrace/broker/audit"
 	"millrace/broker/auth"
+	"millrace/broker/clients"
 	"millrace/broker/errcode"
 	"millrace/broker/quota"
 	"millrace/broker/replica/referral"
@@ -42,10 +43,12 @@ type session struct {
 	login     *auth.Login // nil on listeners without SASL
 	topics    topicRights
 
-	payer     *quota.Client // charged for the newest request; nil if there are no quotas
-	slowUntil int64         // reading of Loop.Now until which the connection is paused for quotas; 0 if it is not
+	meter     *clients.Meter // of the newest request's client
+	payer     *quota.Client  // charged for the newest request; nil if there are no quotas
+	slowUntil int64          // reading of Loop.Now until which the connection is paused for quotas; 0 if it is not
+	slowStep  int64          // reading of Loop.Now when the current step of that pause began
 	slowEnd   netpoll.Timer
-	turn      quota.Turn // may be used by any goroutine
+	turn      quota.Turn // of Fetch and ShareFetch; may be used by any goroutine
 
 	holds     int                 // calls of hold without letGo; the connection is paused while there are any
 	referrals referral.Connection // may be used by any goroutine
@@ -73,6 +76,14 @@ func (s *session) letGo() {
 	if s.holds--; s.holds == 0 {
 		s.conn.Resume()
 	}
+}
+
+// reply sends a response.
+func (s *session) reply(slot netpoll.Slot, r *netpoll.Response) {
+	if s.meter.Watched() {
+		s.meter.Response(r.Len())
+	}
+	s.conn.Reply(slot, r)
 }
 
 // enter counts a request that later ones may have to wait for. leave must be called when it has been answered.
@@ -219,6 +230,8 @@ func (b *Broker) OnFrame(c *netpoll.Conn, f netpoll.Frame) {
 	flexible := h.Version >= row.flexible
 	r.Tags(flexible, nil)
 	s.payer = b.quotas.Of(s.payer, s.principal.Name, h.ClientID, c.Loop().Index())
+	s.meter = b.clients.Meter(s.meter, s.principal.Name, h.ClientID, s.host, c.Loop().Index())
+	s.meter.Request(h.Key, len(f.Data))
 	work := b.clock.Effort(s.payer)
 	if row.raw != nil {
 		row.raw(b, s, f, r.Rest(), h.Version, h.CorrelationID)

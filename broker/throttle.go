@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"millrace/broker/clients"
 	"millrace/broker/config"
 	"millrace/broker/quota"
 	"millrace/raft"
@@ -52,29 +53,39 @@ func (b *Broker) pace(peer netip.Addr) (refuse, rest time.Duration) {
 // client closes a paused connection. Kafka closes such connections as idle ones.
 const slowMax = 10 * time.Minute
 
-// slow pauses the connection for d. Of overlapping calls the latest end counts.
+// slowStepMillis is how often a paused connection checks whether its quotas have changed.
+const slowStepMillis = 250
+
+// slow pauses the connection for d, or until its quotas change. Of overlapping calls the latest end counts.
 func (s *session) slow(d time.Duration) {
 	if d <= 0 || s.conn.Closed() {
 		return
 	}
-	loop := s.conn.Loop()
-	until := loop.Now() + min(d, slowMax).Milliseconds()
-	switch {
-	case s.slowUntil == 0:
+	paused := s.slowUntil != 0
+	s.slowUntil = max(s.slowUntil, s.conn.Loop().Now()+min(d, slowMax).Milliseconds())
+	if !paused {
 		s.hold()
-	case s.slowUntil < until:
-		s.slowEnd.Stop()
-	default:
-		return
+		(*slowed)(s).beginStep()
 	}
-	s.slowUntil, s.slowEnd = until, loop.Schedule(until, (*slowed)(s))
 }
 
-// slowed ends the pause of slow.
+// slowed is a step of the pause of slow.
 type slowed session
 
-// Run implements netpoll.Task.
+func (k *slowed) beginStep() {
+	loop := k.conn.Loop()
+	k.slowStep = loop.Now()
+	k.slowEnd = loop.Schedule(min(k.slowUntil, k.slowStep+slowStepMillis), k)
+}
+
+// Run implements netpoll.Task. It ends a step.
 func (k *slowed) Run() {
+	now := k.conn.Loop().Now()
+	k.meter.Delayed(clients.Throttled, time.Duration(now-k.slowStep)*time.Millisecond)
+	if now < k.slowUntil && !k.payer.Outdated() {
+		k.beginStep()
+		return
+	}
 	k.slowUntil = 0
 	(*session)(k).letGo()
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"millrace/broker/internal/promtext"
 	"millrace/broker/printable"
@@ -14,9 +15,15 @@ import (
 // throttledSeriesMax limits the clients in the metrics.
 const throttledSeriesMax = 20
 
+// throttledLately returns the quotas that have throttled a client in the last five seconds. One that is held at its quota is not
+// throttled at every moment.
+func throttledLately(t *quota.Table, now time.Duration) []quota.Waiting {
+	return t.WaitingSince(now-5*time.Second, now)
+}
+
 // writeQuotaMetrics writes the metrics of quotas.
 func (b *Broker) writeQuotaMetrics(w io.Writer) {
-	waiting := b.quotas.Waiting(b.clock.Elapsed())
+	waiting := throttledLately(b.quotas, b.clock.Elapsed())
 	var now [len(quota.Kinds)]int
 	for i := range waiting {
 		now[waiting[i].Kind]++
@@ -29,15 +36,15 @@ func (b *Broker) writeQuotaMetrics(w io.Writer) {
 	}
 	byKind("throttled_total", "Times that a client was throttled, by kind of quota.", func(k quota.Kind) any { n, _ := b.quotas.Told(k); return n })
 	byKind("throttle_seconds_total", "Total throttle time of clients, by kind of quota.", func(k quota.Kind) any { _, in := b.quotas.Told(k); return in.Seconds() })
-	byKind("throttled", "Users, client ids and addresses that are throttled now, by kind of quota.", func(k quota.Kind) any { return now[k] })
+	byKind("throttled", "Users, client ids and addresses that were throttled in the last five seconds, by kind of quota.", func(k quota.Kind) any { return now[k] })
 }
 
 // writeThrottledClients writes the clients that have the longest remaining throttle time. Unless named is set, it writes
 // only the longest time of each kind of quota, without names.
 func (b *Broker) writeThrottledClients(w io.Writer, named bool) {
 	const name = "throttled_client_seconds"
-	promtext.Declare(w, name, "Remaining throttle time of a user, client id or address; only the 20 longest.")
-	waiting, label := b.quotas.Waiting(b.clock.Elapsed()), quotaLabel
+	promtext.Declare(w, name, "Remaining throttle time of a user, client id or address that was throttled in the last five seconds; only the 20 longest.")
+	waiting, label := throttledLately(b.quotas, b.clock.Elapsed()), quotaLabel
 	if !named {
 		kinds := request.Seen[quota.Kind]{}
 		waiting = slices.DeleteFunc(waiting, func(q quota.Waiting) bool { return !kinds.Add(q.Kind) })

@@ -61,9 +61,6 @@ func (l *Log) readOnce(r ReadRequest, dst []Span) (done bool, out []Span, info R
 		return true, dst, info, nil
 	}
 	if out, info, ok := l.readTail(&r, dst); ok {
-		if r.Verified {
-			l.s.stats.fromMemory.Add(uint64(info.Bytes))
-		}
 		return true, out, info, nil
 	}
 	l.mu.Lock()
@@ -84,6 +81,7 @@ func (l *Log) readOnce(r ReadRequest, dst []Span) (done bool, out []Span, info R
 	case r.Verified && err == nil:
 		l.s.stats.fromFiles.Add(uint64(info.Bytes))
 	}
+	info.FromFiles = info.Bytes > 0
 	return true, out, info, err
 }
 

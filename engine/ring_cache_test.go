@@ -52,11 +52,12 @@ func (r *cacheRig) write(batches int) {
 // inMemory returns the number of newest batches that can be read without a file.
 func (r *cacheRig) inMemory() (n int64) {
 	for offset := r.l.AppendedEnd() - 1; offset >= 0; offset-- {
-		spans, _, err := r.l.Read(ReadRequest{Offset: offset, UpTo: offset + 1, MinOne: true, Verified: true}, nil)
+		spans, read, err := r.l.Read(ReadRequest{Offset: offset, UpTo: offset + 1, MinOne: true, Verified: true}, nil)
 		if ReleaseSpans(spans); errors.Is(err, ErrWouldBlock) {
 			break
 		}
 		must.OK(r.t, err)
+		CountSent(r.l, read)
 		n++
 	}
 	return n

@@ -16,7 +16,18 @@ type shardStats struct {
 	keepableBytes              atomic.Uint64   // of batches in the WAL that may be kept, at least on demand
 	checkpointBytes            atomic.Uint64
 	recycled, evictions        atomic.Uint64
-	fromMemory, fromFiles      atomic.Uint64 // bytes of reads with ReadRequest.Verified
+	fromFiles                  atomic.Uint64 // bytes of reads with ReadRequest.Verified that have missed the cache
+	sentOfMemory, sentOfFiles  atomic.Uint64 // see CountSent
+}
+
+// CountSent counts the result of a read of l that has reached a consumer. A read alone does not count, because it may be dropped
+// and repeated.
+func CountSent(l *Log, read ReadInfo) {
+	if read.FromFiles {
+		l.s.stats.sentOfFiles.Add(uint64(read.Bytes))
+	} else {
+		l.s.stats.sentOfMemory.Add(uint64(read.Bytes))
+	}
 }
 
 // ShardStats is a snapshot of a shard's counters, for metrics.
@@ -32,7 +43,7 @@ type ShardStats struct {
 	// CacheBytes is the memory for records that have left the ring, and HeldAge the age of the oldest records in both.
 	CacheBytes int64
 	HeldAge    time.Duration
-	// MemoryReadBytes and FileReadBytes are what consumers have read from these two, and from files.
+	// MemoryReadBytes and FileReadBytes are what consumers were sent from these two, and from files.
 	MemoryReadBytes, FileReadBytes uint64
 	// KeptBytes is the size of the kept files, KeptLiveBytes what segments need of them, KeptAge the age of the oldest era with such bytes.
 	KeptBytes, KeptLiveBytes int64
@@ -99,8 +110,8 @@ func (e *Engine) Stats() Stats {
 			UsesDsync:        !s.tuner.usesFlush.Load(),
 			SyncSwitches:     s.tuner.switches.Load(),
 			DriverWaits:      s.waiter.waits.Load(),
-			MemoryReadBytes:  s.stats.fromMemory.Load(),
-			FileReadBytes:    s.stats.fromFiles.Load(),
+			MemoryReadBytes:  s.stats.sentOfMemory.Load(),
+			FileReadBytes:    s.stats.sentOfFiles.Load(),
 			DurableLSN:       s.durableLSN.Load(),
 		}
 		kept := s.kept.space()

@@ -24,6 +24,9 @@ func (h *Handlers) DescribeCluster(ctx context.Context, rc *request.Context, req
 	if resp := h.producersCommand(ctx, rc, req); resp != nil {
 		return resp
 	}
+	if resp := h.clientsCommand(ctx, rc, req); resp != nil {
+		return resp
+	}
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.EndpointType = endpointBrokers
 	if rc.Listener == h.conf.ControllerListener() {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/audit"
+	"millrace/broker/clients"
 	"millrace/broker/config"
 	"millrace/broker/logging"
 	"millrace/broker/membership"
@@ -34,6 +35,8 @@ type Options struct {
 	AwaitsRestore func(ctx context.Context, topic string) bool
 	// WatchProducers watches the producers of the cluster. It blocks.
 	WatchProducers func(ctx context.Context, length time.Duration) (*producers.Report, error)
+	// WatchClients does the same for all clients.
+	WatchClients func(ctx context.Context, length time.Duration) (*clients.Report, error)
 }
 
 // Handlers has a method for each API. Any goroutine may call them.
@@ -53,6 +56,7 @@ type Handlers struct {
 	reloadCertificates func() error
 	awaitsRestore      func(ctx context.Context, topic string) bool
 	watchProducers     func(ctx context.Context, length time.Duration) (*producers.Report, error)
+	watchClients       func(ctx context.Context, length time.Duration) (*clients.Report, error)
 
 	mirrors    MirrorHandler // nil before ServeMirrors
 	topicIndex topicIndex
@@ -64,7 +68,7 @@ func New(o Options) *Handlers {
 	return &Handlers{
 		nodeID: o.NodeID, conf: o.Config, log: o.Logger, logLevel: o.LogLevel, now: o.Now,
 		listeners: o.Listeners, view: o.View, meta: o.Meta, member: o.Member, acls: o.Authorizer, reloadCertificates: o.ReloadCertificates,
-		awaitsRestore: o.AwaitsRestore, trail: o.Audit, watchProducers: o.WatchProducers,
+		awaitsRestore: o.AwaitsRestore, trail: o.Audit, watchProducers: o.WatchProducers, watchClients: o.WatchClients,
 	}
 }
 

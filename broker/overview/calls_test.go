@@ -13,4 +13,5 @@ func TestCallsOfReleases(t *testing.T) {
 	testcalls.Method(t, groupsMethod)
 	testcalls.Method(t, groupMethod)
 	testcalls.Method(t, producersMethod)
+	testcalls.Method(t, clientsMethod)
 }

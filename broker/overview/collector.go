@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"millrace/broker/clients"
 	"millrace/broker/config"
 	"millrace/broker/group"
 	"millrace/broker/membership"
@@ -26,6 +27,8 @@ type Options struct {
 	Counters func() Counters
 	// Producers watches the producers of this broker.
 	Producers *producers.Watcher
+	// Clients watches all its clients.
+	Clients *clients.Watcher
 }
 
 // Collector collects the state of the cluster, and responds to the collectors of the other nodes.
@@ -39,6 +42,7 @@ type Collector struct {
 	askGroups     calls.Method[int32, coordinated]
 	askGroup      calls.Method[string, foundGroup]
 	askProducers  calls.Method[time.Duration, producers.Observation]
+	askClients    calls.Method[time.Duration, clients.Observation]
 
 	status *shared[Status]
 	topics *shared[Topics]
@@ -47,6 +51,7 @@ type Collector struct {
 	group  *sharedByName[Group]
 
 	producers *shared[Producers]
+	clients   *shared[Clients]
 }
 
 // New returns a Collector and registers its methods on the cluster port.
@@ -55,7 +60,7 @@ func New(o Options) *Collector {
 		o: o, timestamps: newTimestamps(o.Partitions, o.Now),
 		status: newShared[Status](o.Now), topics: newShared[Topics](o.Now), groups: newShared[Groups](o.Now),
 		topic: newSharedByName[Topic](o.Now), group: newSharedByName[Group](o.Now),
-		producers: newShared[Producers](o.Now),
+		producers: newShared[Producers](o.Now), clients: newShared[Clients](o.Now),
 	}
 	c.askCounters = serve(o.Meta, countersMethod, c.ownCounters)
 	c.askOffsets = serve(o.Meta, offsetsMethod, c.ownOffsets)
@@ -63,6 +68,7 @@ func New(o Options) *Collector {
 	c.askGroups = serve(o.Meta, groupsMethod, c.ownGroups)
 	c.askGroup = serve(o.Meta, groupMethod, c.ownGroup)
 	c.askProducers = serve(o.Meta, producersMethod, o.Producers.Watch)
+	c.askClients = serve(o.Meta, clientsMethod, c.ownClients)
 	return c
 }
 

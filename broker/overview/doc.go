@@ -5,7 +5,8 @@
 //	Topics   the metadata, and the offsets and sizes from the leaders       Topic   the same for one topic, by partition
 //	Groups   each coordinator's groups, with the lag that it has measured   Group   one group, measured by this node
 //
-// Producers has what the clients of all brokers send during a few seconds (package producers).
+// Producers has what the clients of all brokers send during a few seconds (package producers), and Clients all that they do
+// (package clients).
 //
 // # Cost
 //

@@ -3,6 +3,7 @@ package overview
 import (
 	"time"
 
+	"millrace/broker/clients"
 	"millrace/broker/group"
 	"millrace/broker/lag"
 	"millrace/broker/membership"
@@ -18,7 +19,7 @@ const (
 )
 
 // The calls of this package. The request of countersMethod and groupsMethod is the id of the calling node, and that of
-// producersMethod is the length of the window.
+// producersMethod and clientsMethod is the length of the window.
 var (
 	countersMethod   = calls.Method[int32, Counters]{Entry: calls.Counters, Timeout: countersTimeout}
 	offsetsMethod    = calls.Method[[]membership.LogPlace, []Offsets]{Entry: calls.Offsets, Timeout: leaderTimeout, Large: true}
@@ -26,6 +27,7 @@ var (
 	groupsMethod     = calls.Method[int32, coordinated]{Entry: calls.Groups, Timeout: coordinatorTimeout, Large: true}
 	groupMethod      = calls.Method[string, foundGroup]{Entry: calls.Group, Timeout: leaderTimeout}
 	producersMethod  = calls.Method[time.Duration, producers.Observation]{Entry: calls.Producers, Timeout: leaderTimeout}
+	clientsMethod    = calls.Method[time.Duration, clients.Observation]{Entry: calls.Clients, Timeout: leaderTimeout}
 )
 
 // Counters are the totals of one broker since its start, and some gauges.

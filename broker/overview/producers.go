@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/producers"
+	"millrace/raft/calls"
 )
 
 // pageWindow is how long the producers are watched for the admin page.
@@ -35,23 +36,31 @@ func (c *Collector) WatchProducers(ctx context.Context, length time.Duration) (*
 	if err := producers.CheckLength(length); err != nil {
 		return nil, err
 	}
-	ctx, cancel := c.o.Producers.UntilStop(ctx)
+	seen, failed, err := watchAll(ctx, &c.o, c.askProducers, length)
+	if err != nil {
+		return nil, err
+	}
+	report := producers.Merge(seen)
+	report.Missing = append(report.Missing, missing(failed, "its producers")...)
+	return report, nil
+}
+
+// watchAll calls a method that watches a broker for a time, on this broker and on all that are not fenced.
+func watchAll[A any](ctx context.Context, o *Options, m calls.Method[time.Duration, A], length time.Duration) (seen []A, failed map[int32]error, err error) {
+	ctx, cancel := o.Producers.UntilStop(ctx)
 	defer cancel()
 	var nodes []int32
-	for _, b := range c.o.Meta.Image().SortedBrokers() {
-		if !b.Fenced || b.ID == c.o.Meta.NodeID() {
+	for _, b := range o.Meta.Image().SortedBrokers() {
+		if !b.Fenced || b.ID == o.Meta.NodeID() {
 			nodes = append(nodes, b.ID)
 		}
 	}
-	m := c.askProducers
 	m.Timeout += length
-	seen, failed := m.CallAll(ctx, c.o.Meta, nodes, length)
-	if ctx.Err() != nil || c.o.Producers.Stopped() {
-		return nil, errWatchEnded
+	byNode, failed := m.CallAll(ctx, o.Meta, nodes, length)
+	if ctx.Err() != nil || o.Producers.Stopped() {
+		return nil, nil, errWatchEnded
 	}
-	report := producers.Merge(slices.Collect(maps.Values(seen)))
-	report.Missing = append(report.Missing, missing(failed, "its producers")...)
-	return report, nil
+	return slices.Collect(maps.Values(byNode)), failed, nil
 }
 
 var errWatchEnded = errors.New("the watch has ended early, because the node shuts down or the request was canceled")

@@ -36,6 +36,8 @@ type Records struct {
 	engine.ReadInfo
 	// Aborted has the aborted transactions that overlap the records, if the reader asked for committed records only.
 	Aborted []engine.AbortedTxn
+	// FromStore is set if the records come from the object store.
+	FromStore bool
 }
 
 // Found is the result of a search by time.
@@ -63,7 +65,7 @@ func (p *Partition) ReadOrWake(r engine.ReadRequest, committedOnly bool, dst []e
 			return dst, found, err
 		}
 		spans, found, err = p.set.store.Read(at, r, committedOnly, dst, wake)
-		if err != nil || found.Bytes > 0 || found.NextOffset <= r.Offset {
+		if found.FromStore = true; err != nil || found.Bytes > 0 || found.NextOffset <= r.Offset {
 			return spans, found, err
 		}
 		r.Offset = found.NextOffset // compaction left a hole here before the topic was tiered
@@ -88,9 +90,6 @@ func (p *Partition) readLocal(r engine.ReadRequest, committedOnly bool, dst []en
 	}
 	spans, info, err := log.Read(r, dst)
 	found := Records{ReadInfo: info}
-	if info.Bytes > 0 {
-		p.traffic.out.Add(int64(info.Bytes))
-	}
 	if err != nil || !committedOnly || info.Bytes == 0 {
 		return spans, found, err
 	}

@@ -32,6 +32,7 @@ type Topic struct {
 
 	settings atomic.Pointer[Settings]
 	parts    atomic.Pointer[[]*Partition] // by partition index; nil where this broker has no replica
+	traffic  topicTraffic
 }
 
 // Settings returns the topic's current settings.

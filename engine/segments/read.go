@@ -34,6 +34,7 @@ type Request struct {
 type Result struct {
 	Bytes      int
 	NextOffset int64 // where the next read begins
+	FromFiles  bool  // engine.Log.Read has found the batches in segments, and not in the ring or its cache
 }
 
 var (

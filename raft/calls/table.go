@@ -37,6 +37,7 @@ var (
 	BalanceControl = add(108, "BalanceControl", Gob, Gob, "0.4.0")
 	Heal           = add(126, "Heal", Gob, Gob, "0.5.0")
 	CompareLogs    = add(127, "CompareLogs", Gob, Gob, "0.6.0")
+	Clients        = add(140, "Clients", Gob, Gob, "0.7.0")
 )
 
 var table []Entry

@@ -167,7 +167,7 @@ func TestPageOfASecuredBroker(t *testing.T) {
 	c := franz(t, s.addr, append(s.login("alice", password), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	fillForPage(t, 1, c)
 
-	for _, path := range []string{"status", "topics", "topic?name=orders", "groups", "group?name=g", "producers", "cluster", "records?topic=orders"} {
+	for _, path := range []string{"status", "topics", "topic?name=orders", "groups", "group?name=g", "producers", "clients", "cluster", "records?topic=orders"} {
 		resp, err := http.Get("http://" + s.admin + "/page/" + path)
 		if err != nil {
 			t.Fatal(err)

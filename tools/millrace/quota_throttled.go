@@ -38,7 +38,7 @@ func newQuotaThrottled() *cobra.Command {
 	timeout := seconds(defaultClientTimeout)
 	cmd := &cobra.Command{
 		Use: "throttled", Short: "Show the clients that are being throttled", Args: noArgs,
-		Long: `Show the clients that are being throttled. Each broker throttles separately, so pass the admin addresses of all brokers. If many
+		Long: `Show the clients that were throttled in the last five seconds. Each broker throttles separately, so pass the admin addresses of all. If many
 clients are throttled, a broker reports those with the longest throttle times.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), time.Duration(timeout))
@@ -54,6 +54,9 @@ clients are throttled, a broker reports those with the longest throttle times.`,
 			}
 			if namesHidden(all) {
 				fmt.Fprintln(cmd.ErrOrStderr(), hiddenNamesNotice)
+			}
+			if len(splitAddresses(o.addrs)) < 2 && !asJSON && err == nil {
+				defer notef(cmd.ErrOrStderr(), "only one node was asked: millrace clients covers the whole cluster")
 			}
 			switch {
 			case len(all) == 0 && err != nil:

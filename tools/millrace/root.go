@@ -52,7 +52,7 @@ The shell can complete commands, topics and groups: source <(millrace completion
 	)
 	root.AddCommand(
 		servers.Standalone(groupServer), servers.RaftCluster(groupServer),
-		newBenchCommand(), newProducersCommand(), newTopicCommand(), newGroupCommand(), newTxnCommand(), newConfigCommand(), newProduceCommand(), newConsumeCommand(),
+		newBenchCommand(), newProducersCommand(), newClientsCommand(), newTopicCommand(), newGroupCommand(), newTxnCommand(), newConfigCommand(), newProduceCommand(), newConsumeCommand(),
 		newClusterCommand(), newTierCommand(),
 		newUserCommand(), newACLCommand(), newQuotaCommand(),
 		newMirrorCommand(),

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"millrace/broker/clients"
 	"millrace/broker/config"
 	"millrace/broker/logging"
 	"millrace/broker/quota"
@@ -96,7 +97,8 @@ type Request struct {
 	Body          []byte // not used after Handle has returned
 	Version       int16
 	CorrelationID int32
-	Payer         *quota.Client // nil if there are no quotas
+	Payer         *quota.Client  // nil if there are no quotas
+	Meter         *clients.Meter // may be nil
 	// Since is when the request arrived. max.wait includes the time behind an earlier Fetch of the connection, or their waits
 	// would add up.
 	Since time.Time
@@ -111,7 +113,7 @@ func (h *Handler) Handle(c *Client, in Request) error {
 	}
 	r := requestPool.Get().(*fetchRequest)
 	r.handler, r.env, r.client, r.conn = h, h.o.Env, c, c.Conn
-	r.corr, r.payer, r.h = in.CorrelationID, in.Payer, header
+	r.corr, r.payer, r.meter, r.h = in.CorrelationID, in.Payer, in.Meter, header
 	code := h.sessions.open(r, &c.reader)
 	if err = c.reader.Err(); err == nil && len(r.own) > PartitionsMax {
 		err = errTooManyPartitions

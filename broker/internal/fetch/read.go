@@ -190,7 +190,7 @@ func (r *fetchRequest) readRecords(p *visit, q engine.ReadRequest) (int, error) 
 		return 0, err
 	}
 	r.spans, p.last, p.more = spans, len(spans), found.NextOffset < q.UpTo
-	p.out.RecordBytes = found.Bytes
+	p.out.RecordBytes, p.found = found.Bytes, found
 	for _, a := range found.Aborted {
 		p.out.Aborted = append(p.out.Aborted, wire.AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})
 	}

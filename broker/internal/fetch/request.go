@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/clients"
 	"millrace/broker/quota"
 	"millrace/broker/replica"
 	"millrace/broker/request"
@@ -24,6 +25,7 @@ type fetchRequest struct {
 	conn     Conn
 	corr     int32
 	payer    *quota.Client // nil if there are no quotas
+	meter    *clients.Meter
 	h        wire.FetchHeader
 	terms    terms
 	readWith terms     // those of the last read, perhaps by an earlier request of the session
@@ -72,6 +74,7 @@ type visit struct {
 	out        wire.FetchResult
 	first      int // its spans are spans[first:last]
 	last       int
+	found      replica.Records // describes the spans, if out has records
 	seen       replica.ReadState
 	download   remote.Asked
 	more       bool // it has records for the client that the response lacks
@@ -153,7 +156,7 @@ func (r *fetchRequest) recycle() {
 	clear(parts)
 	r.clearOwn()
 	r.handler, r.env, r.client, r.conn, r.payer, r.session, r.marks = nil, nil, nil, nil, nil, nil, nil
-	r.terms, r.readWith, r.named = terms{}, terms{}, wire.FetchPartition{}
+	r.meter, r.terms, r.readWith, r.named = nil, terms{}, terms{}, wire.FetchPartition{}
 	r.full, r.partial, r.expired, r.ready = false, false, false, false
 	r.sid, r.start, r.front, r.misses, r.pause = 0, 0, 0, 0, 0
 	r.downloads.Reset()

@@ -10,6 +10,9 @@ import (
 
 // respondBare sends a response without partitions.
 func (r *fetchRequest) respondBare(code int16, throttle time.Duration) {
+	if code != errcode.None {
+		r.meter.Failed(code)
+	}
 	resp := r.conn.NewResponse()
 	b := wire.AppendResponseHeader(resp.Buffer(), r.corr, wire.FetchFlexible(r.terms.version))
 	b = wire.AppendFetchStart(b, r.terms.version, int32(throttle.Milliseconds()), code, r.sid, 0)
@@ -34,7 +37,7 @@ func (r *fetchRequest) respond() {
 		bytes += PartitionBytes + p.out.RecordBytes
 	}
 	if r.payer != nil {
-		if wait := r.payer.Fetched(bytes, r.client.Turn, r.handler.o.Clock.Elapsed()); wait > 0 {
+		if wait := r.payer.FetchedWithin(bytes, r.client.Turn, throttleMax, r.handler.o.Clock.Elapsed()); wait > 0 {
 			r.throttle(wait)
 			return
 		}
@@ -61,6 +64,7 @@ func (r *fetchRequest) respond() {
 		}
 		last = p.entry
 		p.sent()
+		r.count(p)
 		b = wire.AppendFetchResult(b, r.terms.version, r.terms.isolation, &p.out)
 		if p.last > p.first {
 			resp.Commit(b)
@@ -77,6 +81,17 @@ func (r *fetchRequest) respond() {
 	r.spans = r.spans[:0]
 	r.noteLeftOut()
 	r.end(resp, true)
+}
+
+// count counts a partition of the response. Nothing counts earlier, because a request may read its records many times.
+func (r *fetchRequest) count(p *visit) {
+	if p.out.ErrorCode != errcode.None {
+		r.meter.Failed(p.out.ErrorCode)
+	}
+	if p.out.RecordBytes > 0 {
+		p.found.CountSent(p.part)
+		r.meter.Consumed(p.part.Topic, p.out.RecordBytes, p.found.Cold())
+	}
 }
 
 // groupSize returns how many partitions of the response, from r.parts[i] on, are in the same topic.
@@ -113,7 +128,11 @@ func (r *fetchRequest) sendSpans(resp Response, spans []engine.Span) {
 // PartitionBytes is the approximate size of a partition in a response to Fetch, without its records.
 const PartitionBytes = 48
 
-// throttle responds without records. The client sends the same request again after the throttle time, and gets them then.
+// throttleMax limits the throttle time in one response; a longer one is given in several. So no request times out behind it, and
+// a client that waits by itself soon notices a new quota.
+const throttleMax = 5 * time.Second
+
+// throttle responds without records. The client sends the same request again after the throttle time.
 func (r *fetchRequest) throttle(wait time.Duration) {
 	r.release()
 	if r.session != nil && r.full {

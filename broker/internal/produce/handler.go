@@ -1,6 +1,7 @@
 package produce
 
 import (
+	"millrace/broker/clients"
 	"millrace/broker/internal/check"
 	"millrace/broker/internal/inflight"
 	"millrace/broker/quota"
@@ -39,7 +40,8 @@ type Request struct {
 	Body          []byte // the part of the frame behind the header
 	Version       int16
 	CorrelationID int32
-	Payer         *quota.Client // nil if there are no quotas
+	Payer         *quota.Client  // nil if there are no quotas
+	Meter         *clients.Meter // may be nil
 }
 
 // Client is what a Handler keeps of one connection between its requests.
@@ -47,6 +49,7 @@ type Client struct {
 	conn      Conn
 	line      *check.Line
 	refused   inflight.Memory
+	turn      quota.Turn
 	abandoned bool // see abandon
 	// transactionalID is that of the newest request that has one.
 	transactionalID string

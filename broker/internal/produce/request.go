@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/clients"
 	"millrace/broker/errcode"
 	"millrace/broker/internal/check"
 	"millrace/broker/producers"
@@ -33,9 +34,10 @@ type produceRequest struct {
 	wait     replica.Acks
 	frame    netpoll.Frame
 	lag      view.CatchUp
-	refuse   int16            // error for every partition; 0 if there is none
-	payer    *quota.Client    // nil if there are no quotas
-	throttle time.Duration    // how long the client has to wait for its quotas
+	refuse   int16         // error for every partition; 0 if there is none
+	payer    *quota.Client // nil if there are no quotas
+	throttle time.Duration // how long the client has to wait for its quotas
+	meter    *clients.Meter
 	trace    *producers.Trace // nil unless the producers are watched
 
 	transactionalID string // empty if the request has none
@@ -47,6 +49,7 @@ type produceRequest struct {
 	topics  []produceTopic
 	mu      sync.Mutex // guards results, because Acked may set an error on another thread
 	results []wire.ProduceResult
+	sent    []sentBatch // one for each result
 	part    wire.ProducePartition
 	again   bool         // part has been read but not appended yet
 	staged  *stagedBatch // part, if it is a large batch that stage has prepared
@@ -80,10 +83,10 @@ func (h *Handler) Handle(c *Client, r *Request) error {
 	}
 	p.h, p.client, p.conn, p.ticket = h, c, c.conn, c.conn.Begin()
 	p.version, p.corr, p.acks, p.frame, p.lag = r.Version, r.CorrelationID, head.Acks, r.Frame, view.CatchUp{}
-	p.topics, p.results = p.topics[:0], p.results[:0]
+	p.meter, p.topics, p.results, p.sent = r.Meter, p.topics[:0], p.results[:0], p.sent[:0]
 	p.again, p.parked, p.failed, p.broken, p.refuse = false, false, false, false, 0
 	if p.payer, p.throttle = r.Payer, 0; p.payer != nil {
-		p.throttle = p.payer.Produced(len(r.Frame.Data), h.clock.Elapsed())
+		p.throttle = p.payer.ProducedOn(len(r.Frame.Data), &c.turn, h.clock.Elapsed())
 		p.conn.Throttle(p.throttle)
 	}
 	p.trace = p.conn.Trace(r.Frame.Data, p.version, p.acks, p.throttle)
@@ -132,6 +135,7 @@ func (p *produceRequest) Append() (done bool) {
 				break
 			}
 			p.enter()
+			p.sent = append(p.sent, sentOf(p.part.Records))
 			p.trace.Sent(p.part.Records)
 		}
 		if p.again = !p.appendPart(); p.again {

@@ -34,8 +34,9 @@ func (p *produceRequest) finish() {
 	if p.trace != nil {
 		p.endTrace()
 	}
+	p.book()
 	p.conn.End()
-	p.h, p.client, p.conn, p.payer = nil, nil, nil, nil
+	p.h, p.client, p.conn, p.payer, p.meter = nil, nil, nil, nil, nil
 	for i := range p.topics {
 		p.topics[i] = produceTopic{}
 	}

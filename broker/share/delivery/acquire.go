@@ -19,25 +19,28 @@ type Want struct {
 	Exactly bool // strict limit: without it the last batch may exceed Records
 	Size    int  // records in a range; see share.SplitRanges
 	Bytes   int
+	// WithinBytes keeps the first batch from exceeding Bytes. The request must not wait for records then.
+	WithinBytes bool
 }
 
 // Acquire returns whole batches and the ranges of records in them that the member has acquired. If there are no records
 // at the moment it returns neither records nor an error.
 func (q *Queue) Acquire(want Want) (records []byte, got []share.Range, code int16) {
-	return q.acquire(want, q.o.Settings(q.key.Group))
+	t := q.acquire(want, q.o.Settings(q.key.Group))
+	return t.Records, t.Ranges, t.Code
 }
 
-// acquire is Acquire for a caller that has the settings of the group.
-func (q *Queue) acquire(want Want, own config.ShareGroup) (records []byte, got []share.Range, code int16) {
+// acquire is Acquire for a caller that has the settings of the group. It does not set the Place.
+func (q *Queue) acquire(want Want, own config.ShareGroup) Taken {
 	q.reading.Lock()
 	defer q.reading.Unlock()
 	for before := int64(-1); ; {
-		var from, upTo int64
-		if from, upTo, code = q.offered(own); from == upTo || from == before {
-			return nil, nil, code
+		from, upTo, code := q.offered(own)
+		if from == upTo || from == before {
+			return Taken{Code: code}
 		}
-		if records, got, code = q.acquireFrom(from, upTo, want); len(got) > 0 || code != errcode.None {
-			return records, got, code
+		if t := q.acquireFrom(from, upTo, want); len(t.Ranges) > 0 || t.Code != errcode.None {
+			return t
 		}
 		before = from // all batches were hidden from consumers, or retention has deleted them
 	}
@@ -77,39 +80,42 @@ const (
 )
 
 // acquireFrom reads some batches from an offset on and gives their records to a member. reading must be held.
-func (q *Queue) acquireFrom(from, upTo int64, want Want) (records []byte, got []share.Range, code int16) {
+func (q *Queue) acquireFrom(from, upTo int64, want Want) Taken {
 	size := min(want.Bytes, max(readMin, want.Records*recordBytes))
-	read := engine.ReadRequest{Offset: from, UpTo: upTo, MaxBytes: size, MinOne: true, MayBlock: true, Verified: true}
+	read := engine.ReadRequest{Offset: from, UpTo: upTo, MaxBytes: size, MinOne: !want.WithinBytes, MayBlock: true, Verified: true}
 	spans, found, err := q.part.ReadOrWake(read, q.committed, nil, q.downloaded)
 	if errors.Is(err, replica.ErrDownloading) {
-		return nil, nil, errcode.None
+		return Taken{}
 	}
 	if err != nil || found.Bytes == 0 {
 		if errors.Is(err, engine.ErrOffsetOutOfRange) {
-			return nil, nil, errcode.None // retention has deleted the records; the next call begins at the new log start offset
+			return Taken{} // retention has deleted the records; the next call begins at the new log start offset
 		}
-		return nil, nil, q.o.Code(err)
+		return Taken{Code: q.o.Code(err)}
 	}
 	raw, err := recordlog.Gather(nil, spans)
 	if err != nil {
-		return nil, nil, q.o.Code(err)
+		return Taken{Code: q.o.Code(err)}
 	}
 	batches, ends, err := listBatches(raw, found.Aborted)
 	if err != nil {
-		return nil, nil, errcode.CorruptMessage
+		return Taken{Code: errcode.CorruptMessage}
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.locks == nil {
-		return nil, nil, q.ended
+		return Taken{Code: q.ended}
 	}
 	now := q.o.Now()
-	got = q.locks.Acquire(now, want.Member, from, batches, want.Records, want.Exactly)
+	got := q.locks.Acquire(now, want.Member, from, batches, want.Records, want.Exactly)
 	q.schedule()
 	if until := now.Add(q.own.LockDuration); len(got) > 0 && (q.next.IsZero() || until.Before(q.next)) {
 		q.next = until
 	}
-	return cutBatches(raw, batches, ends, got), share.SplitRanges(got, batches, want.Size), errcode.None
+	t := Taken{Records: cutBatches(raw, batches, ends, got), Ranges: share.SplitRanges(got, batches, want.Size), Cold: found.Cold()}
+	found.Bytes = len(t.Records)
+	found.CountSent(q.part)
+	return t
 }
 
 // listBatches returns the batches of raw, and the position where each of them ends. The batches of the aborted transactions

@@ -27,6 +27,7 @@ type Taken struct {
 	Code    int16
 	Records []byte
 	Ranges  []share.Range
+	Cold    bool // see replica.Records.Cold
 }
 
 // Fetch checks the session of a ShareFetch. It must be called in the order of the requests. conn is the id of the member's
@@ -187,7 +188,8 @@ func (t *taking) try(w *watch) {
 	}
 	if got.Code == errcode.None {
 		w.follow(q, t.own.Committed) // first, so that no change is missed
-		got.Records, got.Ranges, got.Code = q.acquire(t.want, t.own)
+		got = q.acquire(t.want, t.own)
+		got.Place = t.round.Places[w.index]
 	}
 	for _, r := range got.Ranges {
 		t.want.Records -= int(r.Last - r.First + 1)
@@ -197,5 +199,7 @@ func (t *taking) try(w *watch) {
 	if got.Code != errcode.None || len(got.Ranges) > 0 {
 		t.taken = append(t.taken, got)
 		w.mark()
+	} else if t.want.WithinBytes {
+		w.mark() // it may have a batch that was too large
 	}
 }

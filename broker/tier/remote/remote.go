@@ -19,7 +19,7 @@ type remote struct{ reader *reader.Reader }
 // Read implements replica.Store.
 func (s remote) Read(at replica.Stored, q engine.ReadRequest, committedOnly bool, dst []engine.Span, wake func()) ([]engine.Span, replica.Records, error) {
 	spans, found, err := s.reader.Read(viewOf(at), q, committedOnly, dst, wake)
-	return spans, replica.Records(found), translate(err)
+	return spans, replica.Records{ReadInfo: found.ReadInfo, Aborted: found.Aborted}, translate(err)
 }
 
 // Search implements replica.Store.

@@ -48,7 +48,7 @@ func routePage(mux *http.ServeMux, routes []string) {
 }
 
 // pageData has the routes below /page/ that name topics, groups and clients.
-var pageData = map[string]pageSource{"topics": pageTopics, "topic": pageTopic, "groups": pageGroups, "group": pageGroup, "producers": pageProducers}
+var pageData = map[string]pageSource{"topics": pageTopics, "topic": pageTopic, "groups": pageGroups, "group": pageGroup, "producers": pageProducers, "clients": pageClients}
 
 // pageSource returns the JSON value for a request of the page.
 type pageSource func(ctx context.Context, n Node, query url.Values) (any, error)

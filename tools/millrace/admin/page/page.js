@@ -5,6 +5,7 @@ import {clock, duration} from "./format.js";
 import {group, groups} from "./groups.js";
 import {overview, restricted} from "./overview.js";
 import {metadata} from "./parts.js";
+import {clients} from "./clients.js";
 import {producers} from "./producers.js";
 import {here, route} from "./route.js";
 import {Source} from "./source.js";
@@ -39,7 +40,7 @@ function update() {
 function viewAt({section, name}) {
   if (status.data.client) return section === "topics" && name ? clientTopic : clientTopics;
   if (!status.data.cluster) return restricted;
-  return section === "topics" ? (name ? topic : topics) : section === "groups" ? (name ? group : groups) : section === "producers" ? producers : overview;
+  return section === "topics" ? (name ? topic : topics) : section === "groups" ? (name ? group : groups) : section === "producers" ? producers : section === "clients" ? clients : overview;
 }
 
 // navigate chooses the view for the URL, and loads its sources.

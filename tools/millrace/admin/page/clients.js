@@ -1,0 +1,44 @@
+// The clients by their load, with the quota that would limit each. The brokers watch them only while this view is open.
+import {h} from "./dom.js";
+import {atLeast, byteRate, rate, whole} from "./format.js";
+import {search, section, table} from "./parts.js";
+import {topicURL} from "./route.js";
+
+const explained = 3; // the first rows get a card, and so does each one with errors
+
+const from = (c) => c.user === "ANONYMOUS" ? c.host : `${c.user}@${c.host}`;
+const client = (c) => h("bdi", c.client_id || "(no client id)");
+const topic = (t) => t.name ? h("a.open", {href: topicURL(t.name)}, h("bdi", t.name)) : "other topics";
+const percent = (share) => `${Math.round(100 * share)} %`;
+
+const columns = [
+  {title: "Client", sort: "client", kind: "name", cell: client},
+  {title: "From", kind: "minor", cell: (c) => h("bdi", from(c))},
+  {title: "Topic", cell: (c) => c.topics.length > 0 && [topic(c.topics[0]), c.topics.length > 1 && h("span.tag", "and more")]},
+  {title: "Load", sort: "-load", kind: "number.minor", hint: "In, out and from disk together, and 8 KiB for each request", cell: (c) => byteRate(c.load)},
+  {title: "In", sort: "-in", kind: "number", cell: (c) => byteRate(c.bytes_in_per_second)},
+  {title: "Out", sort: "-out", kind: "number", cell: (c) => byteRate(c.bytes_out_per_second)},
+  {title: "From disk", sort: "-disk", kind: "number.minor", hint: "The part of Out that came from files or the object store", cell: (c) => byteRate(c.disk_bytes_per_second)},
+  {title: "Requests/s", sort: "-requests", kind: "number", cell: (c) => rate(c.requests_per_second)},
+  {title: "Errors/s", sort: "-errors", kind: "number.minor", cell: (c) => rate(c.errors_per_second)},
+  {title: "Throttled", kind: "number.minor", hint: "Time that quotas let it wait", cell: (c) => percent(c.throttled_share)},
+  {title: "Held back", kind: "number.minor", hint: "Time that it waited in favour of other clients", cell: (c) => percent(c.held_back_share)},
+];
+
+const frequencies = (title, list) => list.length > 0 && h("p", h("b", title), list.map((f) => `${f.name} ${rate(f.per_second)}`).join(", "));
+const traffic = (t) => h("p", topic(t), `: ${byteRate(t.bytes_in_per_second)} in, ${byteRate(t.bytes_out_per_second)} out, ${byteRate(t.disk_bytes_per_second)} of that from disk`);
+const quota = (c) => c.quota ? h("p", h("b", "To limit it: "), h("code", c.quota)) : h("p", "No quota can limit it alone, because it has neither a user nor a client id.");
+const card = (c) => h("div.card.advice", h("h3", client(c), h("span.tag", from(c))),
+  frequencies("Requests/s: ", c.requests), frequencies("Errors/s: ", c.errors), c.topics.map(traffic), quota(c));
+
+export const clients = {
+  title: () => "Clients",
+  sources: ({params}) => ({list: ["clients", {sort: "-load", ...Object.fromEntries(params)}]}),
+  render: ({list}) => [
+    h("div.head", h("h1", "Clients", list && h("span.count", atLeast(list.missing || list.others, list.clients.total, whole))),
+      search("Search clients, users, hosts and topics")),
+    list ? table(columns, list.clients, {sorted: "-load", empty: "No client has sent a request in the last two seconds."}) : h("p.empty", "Watching the clients for two seconds."),
+    list?.others && h("p.note", `Lighter clients are not listed. Together they send ${rate(list.others.requests_per_second)} requests/s.`),
+    list?.clients.rows.length > 0 && section("details", "In detail", null, list.clients.rows.filter((c, i) => i < explained || c.errors.length > 0).map(card)),
+  ],
+};

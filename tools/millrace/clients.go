@@ -1,0 +1,174 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/clients"
+	"millrace/broker/printable"
+	"millrace/tools/millrace/cli"
+)
+
+// clientsExplained is how many of the heaviest clients get a paragraph below the table.
+const clientsExplained = 3
+
+func newClientsCommand() *cobra.Command {
+	c := new(operatorClient)
+	duration := seconds(5 * time.Second)
+	var asJSON bool
+	var top int
+	cmd := &cobra.Command{
+		Use: "clients [TOPIC...]", GroupID: groupMigration, Short: "Show who loads the cluster, and the quota that would limit each",
+		SuggestFor: []string{"consumers", "readers", "top", "connections"},
+		Long: `Watch all clients of a running cluster for some seconds, and list them, the heaviest first. A request weighs as much as 8 KiB.
+DISK is the part of OUT that came from files or the object store. THROTTLED is the time that quotas let the client wait, and HELD
+the time that it waited in favour of other clients. With topics, only their clients are listed. The command exits with 1 if a
+node could not be watched. It connects like millrace producers, and needs the same permission: Alter on the cluster.`,
+		Example: "  millrace clients\n  millrace clients orders --duration 30 -b broker1:9092",
+		RunE: func(cmd *cobra.Command, topics []string) error {
+			if err := clients.CheckLength(time.Duration(duration)); err != nil {
+				return cli.Usage(fmt.Errorf("--duration: %w", err))
+			}
+			if top < 1 {
+				return usagef("--top must be at least 1")
+			}
+			report, err := watchClients(cmd.Context(), c, time.Duration(duration))
+			if err != nil {
+				return err
+			}
+			keepClientsOf(report, topics)
+			if len(report.Clients) > top && (!asJSON || cmd.Flags().Changed("top")) {
+				defer notef(cmd.ErrOrStderr(), "%d lighter clients are left out: --top shows more", len(report.Clients)-top)
+				report.Clients = report.Clients[:top]
+			}
+			if asJSON {
+				err = writeJSON(cmd.OutOrStdout(), report)
+			} else {
+				err = writeClients(cmd.OutOrStdout(), report, topics, c.typedConnection())
+			}
+			if o := report.Others; o != nil {
+				notef(cmd.ErrOrStderr(), "there are too many clients to list all: the lightest have %s requests/s, %.2f MB/s in and %.2f MB/s out together",
+					figure(o.RequestsPerSecond), o.In/1e6, o.Out/1e6)
+			}
+			if err == nil && len(report.Missing) > 0 {
+				err = errors.New(strings.Join(report.Missing, "; "))
+			}
+			return err
+		},
+	}
+	c.register(cmd)
+	cmd.Flags().VarP(&duration, "duration", "d", "how long to watch, at most a minute")
+	cmd.Flags().IntVar(&top, "top", 20, "how many clients to list; JSON has up to 500 without this flag")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+func watchClients(ctx context.Context, c *operatorClient, length time.Duration) (report *clients.Report, err error) {
+	c.timeout, c.slow = c.timeout+seconds(length), true // the response comes after the window
+	err = c.request(ctx, func(ctx context.Context, r kmsg.Requestor) error {
+		report, err = clients.Call(ctx, r, length)
+		return err
+	})
+	return report, err
+}
+
+// keepClientsOf removes the clients that have not used any of the topics, if there are some.
+func keepClientsOf(r *clients.Report, topics []string) {
+	wanted := func(t clients.Topic) bool { return slices.Contains(topics, t.Name) }
+	r.Clients = slices.DeleteFunc(r.Clients, func(c clients.Row) bool { return len(topics) > 0 && !slices.ContainsFunc(c.Topics, wanted) })
+}
+
+// typedConnection returns the flags by which the user has chosen the cluster, for a command that is printed.
+func (o *operatorClient) typedConnection() (flags string) {
+	for _, name := range []string{"bootstrap-servers", "command-config", "data-dir"} {
+		if !typed(o.set, name) {
+			continue
+		}
+		value := o.set.Lookup(name).Value
+		text := value.String()
+		if list, ok := value.(interface{ GetSlice() []string }); ok {
+			text = strings.Join(list.GetSlice(), ",")
+		}
+		flags += " " + printable.ShellFlag("--"+name, text)
+	}
+	return flags
+}
+
+func writeClients(w io.Writer, r *clients.Report, topics []string, connection string) error {
+	if len(r.Clients) == 0 {
+		if len(topics) > 0 {
+			linef(w, "No client wrote or read records of %s in %.1f s.", someOf(topics), r.Seconds)
+		} else {
+			linef(w, "No client sent a request in %.1f s.", r.Seconds)
+		}
+		return nil
+	}
+	t := newTable("#", "CLIENT", "USER", "HOST", "TOPIC", "IN MB/S", "OUT MB/S", "DISK MB/S", "REQUESTS/S", "MOSTLY", "ERRORS/S", "THROTTLED", "HELD")
+	for i := range r.Clients {
+		c := &r.Clients[i]
+		var topic, api string
+		if len(c.Topics) > 0 {
+			topic = c.Topics[0].Name
+		}
+		if len(c.Topics) > 1 {
+			topic += ",..."
+		}
+		if len(c.Requests) > 0 {
+			api = c.Requests[0].Name
+		}
+		t.row(i+1, c.ClientID, c.User, c.Host, topic, megabytes(c.In), megabytes(c.Out), megabytes(c.Disk), figure(c.RequestsPerSecond), api,
+			figure(c.ErrorsPerSecond), fmt.Sprintf("%.0f%%", 100*c.Throttled), fmt.Sprintf("%.0f%%", 100*c.HeldBack))
+	}
+	if err := t.write(w, false); err != nil {
+		return err
+	}
+	for i := range r.Clients {
+		if c := &r.Clients[i]; i < clientsExplained || len(c.Errors) > 0 {
+			fmt.Fprintln(w)
+			explainClient(w, i+1, c, connection)
+		}
+	}
+	return nil
+}
+
+func explainClient(w io.Writer, row int, c *clients.Row, connection string) {
+	linef(w, "%-3dRequests/s: %s", row, frequencies(c.Requests))
+	if len(c.Errors) > 0 {
+		linef(w, "   Errors/s: %s", frequencies(c.Errors))
+	}
+	for _, t := range c.Topics {
+		name := "Topic " + t.Name
+		if t.Name == "" {
+			name = "Other topics"
+		}
+		linef(w, "   %s: %s MB/s in, %s MB/s out, %s MB/s of that from the disk", name, megabytes(t.In), megabytes(t.Out), megabytes(t.Disk))
+	}
+	switch {
+	case row > clientsExplained:
+	case c.Quota == "":
+		linef(w, "   No quota can limit it alone, because it has neither a user nor a client id.")
+	default:
+		linef(w, "   To limit it: %s%s", c.Quota, connection)
+	}
+}
+
+func megabytes(n float64) string { return fmt.Sprintf("%.2f", n/1e6) }
+
+func frequencies(list []clients.Frequency) string {
+	if len(list) == 0 {
+		return "none"
+	}
+	var words []string
+	for _, f := range list {
+		words = append(words, f.Name+" "+figure(f.PerSecond))
+	}
+	return strings.Join(words, ", ")
+}
