@@ -24,7 +24,7 @@ var layers = map[string][]string{
 	"broker/producerid":   {"broker/request", "broker/view", "raft"},
 	"broker/certwatch":    {"broker/certs", "broker/membership"},
 	"broker/listener":     {"broker/audit", "broker/auth", "broker/certs", "broker/certwatch", "broker/config", "broker/delegation", "broker/logging", "broker/request", "netpoll", "raft"},
-	"broker/adminapi":     {"broker/acl", "broker/audit", "broker/auth", "broker/config", "broker/logging", "broker/membership", "broker/producers", "broker/quota", "broker/request", "broker/topicname", "broker/view", "raft"},
+	"broker/adminapi":     {"broker/acl", "broker/audit", "broker/auth", "broker/clients", "broker/config", "broker/logging", "broker/membership", "broker/producers", "broker/quota", "broker/request", "broker/topicname", "broker/view", "raft"},
 	"broker/delegation":   {"broker/acl", "broker/auth", "broker/config", "broker/logging", "broker/request", "broker/view", "raft"},
 	"broker/partitionapi": {"broker/acl", "broker/config", "broker/replica", "broker/request", "broker/topicname", "broker/view", "engine", "raft"},
 	"broker/logdirs":      {"broker/replica", "broker/request", "engine", "raft"},
@@ -54,16 +54,17 @@ var layers = map[string][]string{
 	// What operators are shown: the lag of groups, problems in words, and the state of the whole cluster.
 	"broker/lag":      {"engine/batch"},
 	"broker/health":   {"broker/internal/quorum", "broker/membership", "engine/dirs", "raft"},
-	"broker/overview": {"broker/config", "broker/group", "broker/lag", "broker/membership", "broker/producers", "broker/recordlog", "broker/replica", "broker/topicname", "engine", "raft"},
+	"broker/overview": {"broker/clients", "broker/config", "broker/group", "broker/lag", "broker/membership", "broker/producers", "broker/recordlog", "broker/replica", "broker/topicname", "engine", "raft"},
 	// What producers send, and what they should change.
+	"broker/clients":   {"broker/auth", "broker/internal/tagged", "broker/logging", "broker/printable"},
 	"broker/producers": {"broker/internal/tagged", "broker/replica", "engine", "netpoll"},
 	// The checks of produced batches, and their order.
 	"broker/internal/heal":  {"broker/internal/livekeys", "broker/membership", "broker/replica", "engine", "raft"},
 	"broker/internal/check": {"broker/quota", "broker/replica", "broker/request", "broker/wire", "engine/batch"},
 	// Produce.
-	"broker/internal/produce": {"broker/internal/check", "broker/internal/inflight", "broker/mirror", "broker/producers", "broker/quota", "broker/replica", "broker/request", "broker/route", "broker/txn", "broker/view", "broker/wire", "engine", "netpoll"},
+	"broker/internal/produce": {"broker/clients", "broker/internal/check", "broker/internal/inflight", "broker/mirror", "broker/producers", "broker/quota", "broker/replica", "broker/request", "broker/route", "broker/txn", "broker/view", "broker/wire", "engine", "netpoll"},
 	// Fetch and its sessions.
-	"broker/internal/fetch": {"broker/acl", "broker/config", "broker/logging", "broker/quota", "broker/replica", "broker/request", "broker/tier/remote", "broker/view", "broker/wire", "engine", "netpoll"},
+	"broker/internal/fetch": {"broker/clients", "broker/acl", "broker/config", "broker/logging", "broker/quota", "broker/replica", "broker/request", "broker/tier/remote", "broker/view", "broker/wire", "engine", "netpoll"},
 	// Private tagged fields in Kafka's requests.
 	"broker/internal/tagged": {},
 	// When a node may stop.
