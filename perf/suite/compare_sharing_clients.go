@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -60,8 +62,11 @@ func (c *comparison) neighbourClient(ctx context.Context, t *trial, topic string
 		return nil, err
 	}
 	rep, err := load.report(ctx)
-	if rep != nil && (rep.Failed > 0) == (rep.Records > 0) { // some failed records, or a client that has only waited, are results
+	switch {
+	case rep != nil && rep.Failed > 0 && rep.Records > 0: // failed records are a mark of the result
 		return rep, nil
+	case rep == nil && strings.Contains(load.proc.Tail(), bench.ErrNothing.Error()): // so is a client that has only waited, which leaves no report
+		return &bench.Report{Seconds: t.window.Seconds()}, nil
 	}
 	return rep, err
 }
@@ -145,11 +150,14 @@ func (c *comparison) writeBacklog(ctx context.Context, p *contender, topic strin
 	if c.disk == diskVolume {
 		mb = c.plan.volume.mb
 	}
-	for written < 0.9*bytes {
-		takes := max(0.1, (bytes-written)/1e6/mb)
+	for least := 0.1; written < 0.9*bytes; {
+		takes := max(least, (bytes-written)/1e6/mb)
 		rep, err := c.benchReport(ctx, p.srv, append(fullBatches(2*len(p.srv.nodes)), "-t", topic, "-s", strconv.Itoa(eventBytes), "-w", "0",
 			"-d", fmt.Sprintf("%.2f", takes), "--rate", fmt.Sprintf("%.0f", (bytes-written)/takes/storedEvent), "--drain", "60")...)
-		if err != nil {
+		if errors.Is(err, fs.ErrNotExist) && least < 5 { // a stall has taken all of the producer's time, so there is no report
+			least *= 2
+			continue
+		} else if err != nil {
 			return 0, fmt.Errorf("fill: %w", err)
 		}
 		p.stored += rep.Acked
