@@ -33,6 +33,7 @@ type Machine struct {
 
 	sweep      []string // remaining groups of the current search for expired offsets
 	sweepTimer *timer
+	missed     missedDeletions
 
 	// State of the current call.
 	now        time.Time
@@ -56,6 +57,7 @@ func NewMachine(cfg Config) *Machine {
 		mirrored:   map[string]map[string]mirroredTopic{},
 		pending:    newPendingOffsets(),
 		sweepTimer: newTimer((*Machine).expireOffsets),
+		missed:     missedDeletions{timer: newTimer((*Machine).catchUpDeletions)},
 	}
 }
 
@@ -186,6 +188,9 @@ func (s *Machine) Loaded(now time.Time) Effects {
 		}
 	}
 	s.timers.arm(s.sweepTimer, now.Add(s.cfg.OffsetsCheckInterval))
+	if len(s.missingTopics()) > 0 {
+		s.timers.arm(s.missed.timer, now.Add(missedDeletionsDelay))
+	}
 	return s.take()
 }
 

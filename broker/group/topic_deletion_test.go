@@ -3,6 +3,8 @@ package group
 import (
 	"fmt"
 	"testing"
+
+	"millrace/broker/errcode"
 )
 
 func TestDeletingATopicDeletesItsOffsetsInOpenTransactions(t *testing.T) {
@@ -52,5 +54,32 @@ func TestADeletionVisitsOnlyTheGroupsOfItsTopics(t *testing.T) {
 	}
 	if left := w.s.offsets.readers; len(left) != 1 || len(left["kept"]) != sweepVisitsMax {
 		t.Errorf("%d topics have readers", len(left))
+	}
+}
+
+func TestOffsetsGoWithATopicWhoseDeletionTheCoordinatorMissed(t *testing.T) {
+	for _, cause := range []string{"failover", "refused step"} {
+		ids := map[string][16]byte{"t": {1}, "pending": {2}, "kept": {3}, "new": {4}}
+		cfg := DefaultConfig()
+		cfg.TopicID = func(topic string) [16]byte { return ids[topic] }
+		w := newWorldWith(t, cfg)
+		for _, topic := range []string{"t", "kept", "new"} {
+			w.commitAll("g", topic, sweepRecordsMax+1)
+		}
+		open := txn(1, 0)
+		w.txnCommit(open, "g", "pending", 0, 7)
+		delete(ids, "t")
+		delete(ids, "pending")
+		if cause == "failover" {
+			delete(ids, "new") // the next coordinator hears of this topic a moment later
+			w = w.reloaded()
+			ids["new"] = [16]byte{4}
+		} else {
+			w.reject = errcode.CoordinatorNotAvailable
+			w.deleteTopics("t", "pending")
+		}
+		w.sleep(refusedDeletionsDelay)
+		w.endTxn(open, true)
+		equal(t, "topics after a "+cause, fmt.Sprint(w.reloaded().s.offsets.topics("g")), "[kept new]")
 	}
 }
