@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // Entry is one setting in an answer to DescribeConfigs.
@@ -44,6 +45,8 @@ func (b *Broker) describeOverrides(list []Setting, overrides map[string]string, 
 		}
 		v := b.topicValue(sn, s, overrides)
 		e := Entry{Name: s.Name, Value: &v.text, Type: s.Type, Doc: s.documentation()}
+		// MirrorMaker 2 leaves read-only settings out. Kafka would refuse all settings of the topic for one name that it does not know.
+		e.ReadOnly = source == DynamicTopic && strings.HasPrefix(s.Name, "millrace.")
 		if text, ok := overrides[s.Name]; ok {
 			if v, err := s.parse(text); err == nil {
 				e.Synonyms = append(e.Synonyms, EntrySynonym{s.Name, &v.text, source})
