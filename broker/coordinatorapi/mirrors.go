@@ -7,6 +7,7 @@ import (
 	"millrace/broker/coordinator"
 	"millrace/broker/errcode"
 	"millrace/broker/group"
+	"millrace/broker/mirror/api"
 	"millrace/broker/request"
 	"millrace/broker/txn"
 	"millrace/raft"
@@ -96,6 +97,9 @@ func (h *Handlers) offsetTopic(name string, id [16]byte) kmsg.OffsetFetchRequest
 
 // refreshForFetch is refresh for the groups of an OffsetFetch of any version.
 func (h *Handlers) refreshForFetch(rc *request.Context, req *kmsg.OffsetFetchRequest) map[string]int16 {
+	if rc.ClientID == api.ClientID {
+		return nil // two clusters that mirror each other would pass the request to and fro
+	}
 	if rc.Version < 8 {
 		g := kmsg.OffsetFetchRequestGroup{Group: req.Group}
 		for i := range req.Topics {

@@ -42,6 +42,10 @@ func (s *Service) Handle(ctx context.Context, rc *request.Context, req *kmsg.Des
 }
 
 func (s *Service) command(ctx context.Context, r api.Request) (out api.Response, err error) {
+	if r.Identify {
+		out.Identity, err = s.identity()
+		return out, err
+	}
 	img := s.o.View.Newest(ctx)
 	if img == nil {
 		img = s.o.Meta.Image() // the status is useful without a quorum too

@@ -246,6 +246,11 @@ func TestMirrorKeepsATopicThatTheSourceCreatesAgain(t *testing.T) {
 	r.awaitProblem("deleted at the source, and stays here")
 	testcluster.ProduceN(t, testcluster.Client(t, r.source), "t", 0, 30)
 	r.awaitProblem("created again")
+	for _, p := range r.status().Problems {
+		if keeps := strings.Index(p.Next, "mirror promote"); strings.Contains(p.Text, "created again") && (keeps < 0 || keeps > strings.Index(p.Next, "mirror start")) {
+			t.Errorf("the advice does not begin with the way that keeps the records: %s", p.Next)
+		}
+	}
 	if hw := r.here.Partitions.Get("t", 0).HighWatermark(); hw != 10 {
 		t.Errorf("the old topic ends at %d", hw)
 	}

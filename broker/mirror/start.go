@@ -175,11 +175,12 @@ func unmatched(patterns, names []string, left []ledger.Entry) (notices []api.Pro
 // admit checks that a source may be mirrored, and gives a new mirror its cluster id.
 func (s *Service) admit(ctx context.Context, m *raft.Mirror, source link.Source) error {
 	id, err := source.Check(ctx)
+	if err == nil && id == s.o.Meta.Image().ClusterID {
+		err = s.admitBackup(ctx, m, source)
+	}
 	switch {
 	case err != nil:
 		return err
-	case id == s.o.Meta.Image().ClusterID:
-		return fmt.Errorf("%s is this cluster itself", strings.Join(m.Bootstrap, ","))
 	case m.SourceClusterID != "" && id != m.SourceClusterID:
 		return fmt.Errorf("mirror %s copies cluster %s, but %s is cluster %s; give a mirror of that one another name", m.Name, m.SourceClusterID, strings.Join(m.Bootstrap, ","), id)
 	}

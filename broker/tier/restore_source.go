@@ -38,7 +38,8 @@ func findSource(ctx context.Context, s store.Store, img *raft.Image, topics []st
 		case err != nil:
 			return nil, err
 		case from.ClusterID == img.ClusterID:
-			own = fmt.Errorf("only this cluster has used %s: a restore needs a new cluster without topics of that store", s)
+			own = fmt.Errorf("only this cluster has used %s: a restore needs a new cluster without topics of that store. "+
+				"To get a deleted topic back, copy the store at once, restore from the copy into a new broker, and mirror the topic from there", s)
 			continue
 		}
 		if from.key, err = key, from.choose(img, topics); err == nil {

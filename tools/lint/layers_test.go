@@ -30,7 +30,7 @@ var layers = map[string][]string{
 	"broker/logdirs":      {"broker/replica", "broker/request", "engine", "raft"},
 	"broker/route":        {"broker/coordinator", "broker/group", "broker/replica", "broker/request", "broker/share", "broker/topicname", "broker/txn", "broker/wire", "engine", "raft"},
 	"broker/coordinatorapi": {
-		"broker/acl", "broker/adminapi", "broker/config", "broker/coordinator", "broker/group", "broker/logging", "broker/pattern", "broker/peercall", "broker/producerid",
+		"broker/acl", "broker/adminapi", "broker/config", "broker/coordinator", "broker/group", "broker/logging", "broker/mirror/api", "broker/pattern", "broker/peercall", "broker/producerid",
 		"broker/recordlog", "broker/replica", "broker/request", "broker/route", "broker/topicname", "broker/txn", "broker/view", "engine", "raft",
 	},
 
@@ -94,7 +94,7 @@ var layers = map[string][]string{
 	"broker/internal/deletionlog": {"broker/logging", "engine"},
 	"broker/certs":                {},
 	"broker/clientconfig":         {"broker/auth", "broker/certs", "broker/config"},
-	"broker/mirror/source":        {"broker/clientconfig"},
+	"broker/mirror/source":        {"broker/clientconfig", "broker/mirror/api"},
 	"broker/mirror/legacy":        {"engine/batch"},
 	"broker/config":               {"broker/auth", "broker/textfile", "engine"}, // it checks what auth parses, and fills engine.LogConfig
 	"broker/wire":                 {"engine/batch"},

@@ -22,7 +22,7 @@ type mirrorClient struct {
 func newMirrorCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "mirror", GroupID: groupMigration, Short: "Copy a running Kafka cluster with the same offsets, and switch over", RunE: needSubcommand,
-		Long: `Copy topics and groups from a running cluster, the source, with the same offsets. The source is Apache Kafka 3.1 or newer, or
+		Long: `Copy topics and groups from a running cluster, the source, with the same offsets. The source is Apache Kafka 2.3 or newer, or
 Millrace. Copied topics can be read at once. They take writes after millrace mirror promote.
 
 On a broker's machine these commands use admin.sock in the data directory. Elsewhere, pass --bootstrap-servers and --command-config.`,

@@ -29,7 +29,7 @@ func newMirrorStart(c *mirrorClient) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "start NAME", Short: "Start, change or resume a mirror", Args: exactly(1),
 		Long: `Start copying from a source. NAME is yours to choose. For a mirror that exists, the command changes what the flags name and
-keeps the rest.
+keeps the rest. The source may be a backup of this cluster that runs at other addresses: the mirror then restores --topics.
 
 The command reads --from-config, and the stores and the keytab that it names, on this machine. The brokers keep their content and never show it.`,
 		Example: `  millrace mirror start old --from kafka1:9092 --dry-run

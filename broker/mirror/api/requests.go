@@ -2,7 +2,7 @@ package api
 
 import "encoding/json"
 
-// Request is one command. Exactly one of its pointers is set.
+// Request is one command. Exactly one of its pointers is set, or Identify.
 type Request struct {
 	// Mirror is the mirror's name. Status takes "" for all mirrors.
 	Mirror  string   `json:"mirror"`
@@ -10,6 +10,8 @@ type Request struct {
 	Status  *Inquiry `json:"status,omitempty"`
 	Promote *Promote `json:"promote,omitempty"`
 	Stop    *Stop    `json:"stop,omitempty"`
+	// Identify is a request of another cluster's broker, for Response.Identity.
+	Identify bool `json:"identify,omitempty"`
 }
 
 // Response has the outcome of a Request, in the field for its command.
@@ -20,7 +22,17 @@ type Response struct {
 	Mirrors  []Status  `json:"mirrors,omitempty"`
 	Promoted *Promoted `json:"promoted,omitempty"`
 	Stopped  *Stopped  `json:"stopped,omitempty"`
+	Identity *Identity `json:"identity,omitempty"`
 }
+
+// Identity tells a broker from one that runs on a backup of its data.
+type Identity struct {
+	// Incarnation is the id with which the process has registered.
+	Incarnation string `json:"incarnation"`
+}
+
+// ClientID is the client id of a mirror's requests to its source.
+const ClientID = "millrace-mirror"
 
 // Start creates a mirror, or changes or resumes one. What is empty or nil keeps its value then.
 type Start struct {

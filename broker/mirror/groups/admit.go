@@ -66,7 +66,7 @@ func (c *Copier) Admit(ctx context.Context, id string) int16 {
 				copied, moved = append(copied, t.Topic), moved || t.Moved
 			}
 		}
-		if !moved && !c.admit(ctx, mirror, id, copied) {
+		if !moved && !sc.backup && !c.admit(ctx, mirror, id, copied) {
 			return retry
 		}
 	}

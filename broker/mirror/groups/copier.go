@@ -234,6 +234,7 @@ type scope struct {
 	topics     map[string]*raft.Topic // those whose offsets follow the source
 	bySourceID map[raft.UUID]string   // their names
 	copying    bool                   // some of them are not switched, or the mirror has no topics yet
+	backup     bool                   // the source runs on a backup of this cluster
 	over       bool                   // all topics of the mirror were switched by force
 }
 
@@ -247,7 +248,7 @@ func (c *Copier) scopeOf(mirror string) (sc *scope) {
 	all := img.MirrorTopics(mirror)
 	sc = &scope{image: img, topics: make(map[string]*raft.Topic, len(all)), bySourceID: make(map[raft.UUID]string, len(all)), copying: len(all) == 0}
 	if m := img.Mirror(mirror); m != nil {
-		sc.clusterID = m.SourceClusterID
+		sc.clusterID, sc.backup = m.SourceClusterID, m.SourceClusterID == img.ClusterID
 	}
 	for _, t := range all {
 		if (raft.MirroredTopics{Image: img}).Followed(t.Name) {

@@ -15,6 +15,7 @@
 //   - An offset beyond the end of the source's log is not copied, so its consumer resets as it would there. The ledger names it.
 //   - Until the switch of a topic, offsets that the source has deleted or let expire are removed, unless members read it here.
 //   - A group that has moved, and has committed at the source since, prevents a planned switch of that topic.
+//   - A backup of this cluster gives only offsets. Its settings and transactional ids are outdated, and no group waits for its members.
 //   - A failure concerns one group. While the source does not respond, only groups that are known to be there wait, and only
 //     for topics that are not switched.
 //

@@ -29,7 +29,7 @@ const settingsRetry = 24 * time.Hour
 func (c *Copier) copySettings(ctx context.Context, s link.Session, asks []ask) error {
 	var absent bool
 	c.with(s.Mirror, func(st *mirrorState) { absent = st.untyped || c.o.Now().Before(st.noSettingsUntil) })
-	if absent || !c.scopeOf(s.Mirror).copying {
+	if sc := c.scopeOf(s.Mirror); absent || !sc.copying || sc.backup {
 		return nil
 	}
 	ids := map[string]bool{}

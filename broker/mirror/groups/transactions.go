@@ -19,7 +19,7 @@ import (
 // copyTransactionalIDs copies the ids that this node coordinates, while the mirror has topics that are not switched. One request
 // to each broker of the source is enough, although Flink may have an id for each checkpoint of the last seven days.
 func (c *Copier) copyTransactionalIDs(ctx context.Context, s link.Session) error {
-	if !c.scopeOf(s.Mirror).copying {
+	if sc := c.scopeOf(s.Mirror); !sc.copying || sc.backup {
 		return nil
 	}
 	resp, err := send[*kmsg.ListTransactionsResponse](ctx, s.Source.Request, kmsg.NewPtrListTransactionsRequest())

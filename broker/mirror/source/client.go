@@ -18,10 +18,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"millrace/broker/clientconfig"
+	"millrace/broker/mirror/api"
 )
 
 const (
-	clientID = "millrace-mirror"
+	clientID = api.ClientID
 	// frameBytesMax is the most that franz-go allows. A response has at least one whole batch, however large.
 	frameBytesMax = 1 << 30
 	// retryTimeout is how long Request looks for a coordinator or a leader. Its callers repeat it.

@@ -95,6 +95,9 @@ func (s *Syncer) sort(f *Found, t *kmsg.MetadataResponseTopic, here *raft.Topic)
 		f.Left = append(f.Left, unlisted(topic.Name, ours, "the source shows no partitions"))
 	case here == nil || ours:
 		f.Topics = append(f.Topics, topic)
+	case s.restores():
+		f.Left = append(f.Left, notMirrored(topic.Name, "a topic of this name exists here", fmt.Sprintf(
+			"To restore it, stop its producers, save the records that it has here with millrace consume, and run: millrace topic delete %s. To leave it out: %s", topic.Name, s.leaveOut(topic.Name))))
 	default:
 		f.Left = append(f.Left, notMirrored(topic.Name, "a topic of this name exists here", "Leave it out: "+s.leaveOut(topic.Name)+". Or, if its records here are not needed, delete it here."))
 	}

@@ -29,6 +29,20 @@ var copied = slices.Concat(decisive, []string{
 	config.SegmentBytes, config.SegmentMs, config.TakesDeadLetters, config.MaxRecordBytes,
 })
 
+// copiedOf returns the settings of a topic that follow the source. A backup of this cluster gives all the topic's own, except those that
+// describe its former replicas and objects.
+func (s *Syncer) copiedOf(t Topic) []string {
+	if !s.restores() {
+		return copied
+	}
+	return slices.Concat(copied, slices.DeleteFunc(slices.Clone(t.own), func(name string) bool {
+		return slices.Contains(copied, name) || name == config.TierMissing || strings.HasSuffix(name, ".throttled.replicas")
+	}))
+}
+
+// restores reports whether the source runs on a backup of this cluster.
+func (s *Syncer) restores() bool { return s.Mirror.SourceClusterID == s.Image().ClusterID }
+
 // essential are the decisive settings that every source has. If it does not tell one, the operator must set it here.
 var essential = []string{config.CleanupPolicy, config.MaxMessageBytes, config.RetentionMs}
 
@@ -120,7 +134,7 @@ func translate(settings map[string]string) {
 // settingsChange returns the change that gives a topic the effective settings of the source, and those that it does not get. It
 // overrides what differs from the defaults here, and the decisive settings that are the topic's own at the source.
 func (s *Syncer) settingsChange(t Topic, have map[string]string) (change raft.ConfigChange, left []ledger.Entry) {
-	now, refused := map[string]string{}, map[string]error{}
+	names, now, refused := s.copiedOf(t), map[string]string{}, map[string]error{}
 	maps.Copy(now, have)
 	set := func(name, value string) (err error) {
 		if old, overridden := now[name]; overridden && old == value {
@@ -129,7 +143,7 @@ func (s *Syncer) settingsChange(t Topic, have map[string]string) (change raft.Co
 		switch isDefault, err := s.Setting(now, name, value); {
 		case err != nil:
 			return err
-		case isDefault && (!slices.Contains(decisive, name) || !slices.Contains(t.own, name)):
+		case isDefault && (!slices.Contains(decisive, name) && !s.restores() || !slices.Contains(t.own, name)):
 			delete(now, name)
 		default:
 			now[name] = value
@@ -138,7 +152,7 @@ func (s *Syncer) settingsChange(t Topic, have map[string]string) (change raft.Co
 	}
 	// A value may conflict with the old value of a later setting, so the refused ones get a second try.
 	for _, again := range []bool{false, true} {
-		for _, name := range copied {
+		for _, name := range names {
 			if value, told := t.settings[name]; told && (!again || refused[name] != nil) {
 				refused[name] = set(name, value)
 			}
@@ -148,12 +162,12 @@ func (s *Syncer) settingsChange(t Topic, have map[string]string) (change raft.Co
 		// A forced switch must not let retention delete what the source keeps. The entry of the refused setting covers a failure.
 		_, _ = set(config.RetentionBytes, "-1"), set(config.RetentionMs, "-1")
 	}
-	return difference(t.Name, have, now), s.settingsLeft(t, now, refused)
+	return difference(t.Name, names, have, now), s.settingsLeft(t, names, now, refused)
 }
 
-func difference(topic string, old, now map[string]string) raft.ConfigChange {
+func difference(topic string, names []string, old, now map[string]string) raft.ConfigChange {
 	change := raft.ConfigChange{Resource: raft.ConfigResource{Type: raft.ConfigTopic, Name: topic}, Set: map[string]string{}}
-	for _, name := range copied {
+	for _, name := range names {
 		was, had := old[name]
 		if value, has := now[name]; has && (!had || was != value) {
 			change.Set[name] = value
@@ -165,8 +179,8 @@ func difference(topic string, old, now map[string]string) raft.ConfigChange {
 }
 
 // settingsLeft names the settings that a topic with the overrides in now has not got from the source.
-func (s *Syncer) settingsLeft(t Topic, now map[string]string, refused map[string]error) (left []ledger.Entry) {
-	for _, name := range copied {
+func (s *Syncer) settingsLeft(t Topic, names []string, now map[string]string, refused map[string]error) (left []ledger.Entry) {
+	for _, name := range names {
 		_, told := t.settings[name]
 		switch _, overridden := now[name]; {
 		case refused[name] != nil:
@@ -184,7 +198,7 @@ func (s *Syncer) settingsLeft(t Topic, now map[string]string, refused map[string
 	}
 	for _, name := range t.own {
 		value, told := t.settings[name]
-		if old, overridden := now[name]; slices.Contains(copied, name) || overridden && old == value {
+		if old, overridden := now[name]; slices.Contains(names, name) || overridden && old == value {
 			continue
 		}
 		if isDefault, err := s.Setting(nil, name, value); !told || !isDefault || err != nil {

@@ -251,7 +251,7 @@ func TestARefusedSettingThatDecidesAboutRecordsBlocksTheSwitch(t *testing.T) {
 
 	delete(topic.defaults, config.RetentionMs)
 	w.want("blocks: The source does not tell retention.ms of t")
-	must.OK(t, w.meta.Commit(raft.AlterConfigs{Resources: []raft.ConfigChange{difference("t", nil, pairs("retention.ms=5"))}}).Err())
+	must.OK(t, w.meta.Commit(raft.AlterConfigs{Resources: []raft.ConfigChange{difference("t", copied, nil, pairs("retention.ms=5"))}}).Err())
 	w.want()
 }
 
