@@ -21,7 +21,7 @@ type avroReader struct {
 }
 
 // paddingMax bytes may follow even the shortest record.
-const paddingMax = 4
+const paddingMax = 8
 
 func (t *avroType) decode(p payload, left *budget) decoded {
 	if p.json {

@@ -17,7 +17,9 @@ type Registry struct {
 
 	mu    sync.Mutex
 	cache map[lookup]*entry
-	bytes int // of the entries in cache
+	// shared has the schemas of the entries in cache, each once, and bytes is their size.
+	shared map[digest]*sharedSchema
+	bytes  int
 	// down is the last failure of the registry as a whole, until it responds again. The next request is due at retryAt.
 	down    error
 	retryAt time.Time
@@ -47,6 +49,11 @@ type entry struct {
 	before *outcome
 	outcome
 	expires time.Time // zero unless another attempt may bring more
+}
+
+type sharedSchema struct {
+	compiled
+	entries int
 }
 
 type outcome struct {
@@ -132,7 +139,7 @@ func (r *Registry) start(l lookup) *entry {
 			e.expires = r.now().Add(retryTime)
 		}
 		if r.cache[l] == e {
-			r.bytes += e.bytes
+			r.share(e)
 			r.trim(l)
 		}
 	}()
@@ -153,10 +160,24 @@ func (r *Registry) learn(l lookup, err error, awaited bool) {
 	}
 }
 
+// share lets an entry of the cache use the schema that is already there for another topic. mu must be held.
+func (r *Registry) share(e *entry) {
+	if e.schema == nil {
+		return
+	}
+	s := r.shared[e.digest]
+	if s == nil {
+		s = &sharedSchema{compiled: e.compiled}
+		r.shared[e.digest], r.bytes = s, r.bytes+s.bytes
+	}
+	e.compiled = s.compiled
+	s.entries++
+}
+
 // trim evicts arbitrary entries but that of keep, until the cache is within its limits. mu must be held.
 func (r *Registry) trim(keep lookup) {
 	for l := range r.cache {
-		if len(r.cache) <= cachedMax && r.bytes <= cachedBytesMax {
+		if len(r.cache) <= lookupsMax && len(r.shared) <= cachedMax && r.bytes <= cachedBytesMax {
 			return
 		}
 		if l != keep {
@@ -167,8 +188,13 @@ func (r *Registry) trim(keep lookup) {
 
 // evict forgets a schema. mu must be held.
 func (r *Registry) evict(l lookup) {
-	if e := r.cache[l]; e != nil {
-		r.bytes -= e.bytes
-		delete(r.cache, l)
+	e := r.cache[l]
+	if delete(r.cache, l); e == nil || e.schema == nil {
+		return
+	}
+	s := r.shared[e.digest]
+	if s.entries--; s.entries == 0 {
+		r.bytes -= s.bytes
+		delete(r.shared, e.digest)
 	}
 }

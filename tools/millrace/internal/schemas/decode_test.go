@@ -68,7 +68,7 @@ func TestAvro(t *testing.T) {
 		{list, strings.Repeat("\x02", 200) + "\x00", "!levels deep"},
 		{list, "\x04", "!no such branch"},
 		{list, "\x02", "!ends in the middle"},
-		{list, "\x00\x00\x00\x00\x00\x00", "!bytes are left"},
+		{list, strings.Repeat("\x00", paddingMax+2), "!bytes are left"},
 		{`{"type":"array","items":"int"}`, long(-2) + long(2) + "\x02\x04\x02\x01\x00", "[1,2,-1]"},
 		{`{"type":"array","items":"int"}`, long(1 << 60), "!ends in the middle"},
 		{`{"type":"array","items":"null"}`, long(-1<<63) + "\x00\x00", "!too long"},

@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ type compiled struct {
 	kind   string
 	schema schema
 	bytes  int // of its responses
+	digest digest
 	// incomplete reports that the registry has not given out a reference, which it may do later.
 	incomplete bool
 }
@@ -58,8 +60,20 @@ func (a *api) fetch(ctx context.Context, l lookup) (_ compiled, err error) {
 		}
 	}
 	c, err := compile(ctx, root, imports)
-	c.bytes = int(d.bytes.Load())
+	c.bytes, c.digest = int(d.bytes.Load()), digestOf(l.schemaID, root, imports)
 	return c, err
+}
+
+// digest is the same for the lookups in several topics that lead to one schema.
+type digest [sha256.Size]byte
+
+func digestOf(id schemaID, root source, imports []imported) digest {
+	h := sha256.New()
+	fmt.Fprintf(h, "%v%q%d %s", id, root.SchemaType, len(root.Schema), root.Schema)
+	for _, i := range imports {
+		fmt.Fprintf(h, "%q%d %s", i.name, len(i.text), i.text)
+	}
+	return digest(h.Sum(nil))
 }
 
 // root requests the schema that a record names.

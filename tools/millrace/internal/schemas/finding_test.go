@@ -105,6 +105,18 @@ func TestTheSubjectSelectsTheContext(t *testing.T) {
 	}
 }
 
+func TestTopicsShareASchema(t *testing.T) {
+	m := &mock{paths: map[string]source{"/schemas/ids/1": {Schema: `"int"` + strings.Repeat(" ", sourceMax/2)}}}
+	r := serve(t, m)
+	const topics = 2*cachedBytesMax/sourceMax + 1
+	for i := range 2 * topics {
+		wantJSON(t, r, Value, Record{Topic: fmt.Sprint(i % topics), Value: framed(1, "\x02")}, "1")
+	}
+	if m.requests.Load() != topics || len(r.shared) != 1 {
+		t.Errorf("%d requests, %d schemas", m.requests.Load(), len(r.shared))
+	}
+}
+
 func TestKeysThatOnlyLookLikeAnId(t *testing.T) {
 	r := withSchema(t, "", avroRecord("R", `"int"`))
 	wantJSON(t, r, Key, Record{Key: framed(1, "\x02\x00\x00")}, "")

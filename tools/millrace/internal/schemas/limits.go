@@ -36,7 +36,9 @@ const (
 	// wire format would otherwise cost a request for each record.
 	missesMax = 20
 
-	// The cache holds cachedMax ids, whose responses had cachedBytesMax together. As many bytes of references are kept.
+	// The cache holds cachedMax schemas, whose responses had cachedBytesMax together, and as many references. It remembers for
+	// lookupsMax pairs of a topic and an id which schema they mean.
+	lookupsMax     = 20_000
 	cachedMax      = 1000
 	cachedBytesMax = 16 << 20
 )

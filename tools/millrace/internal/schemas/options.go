@@ -63,7 +63,10 @@ func (o *Options) Open(variables config.Sources) (*Registry, error) {
 		}
 		return nil, cli.Usagef("schema registry: %w", err)
 	}
-	return &Registry{api: a, file: newSettingsFile(o.configFile, settings), valuesOnly: o.valuesOnly, now: time.Now, cache: map[lookup]*entry{}}, nil
+	return &Registry{
+		api: a, file: newSettingsFile(o.configFile, settings), valuesOnly: o.valuesOnly, now: time.Now,
+		cache: map[lookup]*entry{}, shared: map[digest]*sharedSchema{},
+	}, nil
 }
 
 func (o *Options) readSettings(variables config.Sources) (map[string]string, error) {
