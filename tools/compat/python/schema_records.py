@@ -2,7 +2,7 @@
 import datetime, decimal, importlib, json, os, subprocess, sys, tempfile, uuid
 
 from confluent_kafka import Producer
-from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient
+from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient, header_schema_id_serializer
 from confluent_kafka.schema_registry.avro import AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufSerializer
@@ -21,7 +21,9 @@ def reference(name, subject, text, kind):
 
 def check(topic, serializer, value, name, want):
     key = AvroSerializer(registry, '"string"')("customer-7", SerializationContext(topic, MessageField.KEY))
-    producer.produce(topic, serializer(value, SerializationContext(topic, MessageField.VALUE)), key)
+    headers = []
+    producer.produce(topic, serializer(value, SerializationContext(topic, MessageField.VALUE, headers)), key, headers=headers)
+    assert bool(headers) == topic.endswith("-header")
     assert producer.flush(60) == 0
     out = subprocess.check_output([MILLRACE, "consume", topic, "-b", BROKER, "--from", "-1", "-e", "--json", "--schema-registry", REGISTRY])
     got = json.loads(out, parse_float=str)
@@ -29,6 +31,13 @@ def check(topic, serializer, value, name, want):
         got["value_json"]["counts"] = {entry["key"]: entry["value"] for entry in counts}
     assert (got.get("key_json"), got["value_schema"].get("name"), got.get("value_json")) == ("customer-7", name, want), got
     print("ok", topic)
+
+
+def check_both(topic, make_serializer, *args):
+    """Checks a value with the schema's id in its first bytes, and with the GUID in a header if the registry has GUIDs."""
+    check(topic, make_serializer({}), *args)
+    if registry.get_latest_version(topic + "-value").guid:
+        check(topic + "-header", make_serializer({"schema.id.serializer": header_schema_id_serializer}), *args)
 
 
 def avro():
@@ -41,7 +50,8 @@ def avro():
     }
     order = json.dumps({"type": "record", "name": "Order", "namespace": "shop", "fields": [{"name": n, "type": t} for n, t in fields.items()]})
     same = {"id": 2**62 + 1, "status": "SHIPPED", "to": {"city": "Köln"}, "note": "<b>Müller</b>\x1b[31m\x9b"}
-    check("avro-orders", AvroSerializer(registry, Schema(order, "AVRO", [reference("shop.Address", "address", address, "AVRO")])),
+    schema = Schema(order, "AVRO", [reference("shop.Address", "address", address, "AVRO")])
+    check_both("avro-orders", lambda conf: AvroSerializer(registry, schema, conf=conf),
           same | {"total": decimal.Decimal("-19.90"), "at": NOON, "day": NOON.date(), "trace": uuid.UUID(int=1), "weights": {"a": [1.5]}, "blob": b"\xff"},
           "shop.Order",
           same | {"total": "-19.90", "at": "2026-01-31T12:00:00.25Z", "day": "2026-01-31", "trace": str(uuid.UUID(int=1)), "weights": {"a": ["1.5"]}, "blob": "/w=="})
@@ -70,13 +80,13 @@ def protobuf(work):
     check("protobuf-orders", ProtobufSerializer(Order, registry), Order(order_id=7, at=NOON, total={"currency_code": "EUR", "units": 19}, **same), "shop.Order",
           same | {"order_id": "7", "at": "2026-01-31T12:00:00.250Z", "total": {"currency_code": "EUR", "units": "19", "nanos": 0}, "paid": False})
     line = {"sku": "mug", "sizes": [-1, 2]}
-    check("protobuf-lines", ProtobufSerializer(Order.Line, registry), Order.Line(**line), "shop.Order.Line", line)
+    check_both("protobuf-lines", lambda conf: ProtobufSerializer(Order.Line, registry, conf), Order.Line(**line), "shop.Order.Line", line)
 
 
 def json_schema():
     customer = json.dumps({"title": "Customer", "type": "object", "properties": {"name": {"type": "string"}}})
     value = {"name": "Müller"}
-    check("json-customers", JSONSerializer(customer, registry), value, "Customer", value)
+    check_both("json-customers", lambda conf: JSONSerializer(customer, registry, conf=conf), value, "Customer", value)
 
 
 avro()
