@@ -220,7 +220,7 @@ func TestRecordsInABrowser(t *testing.T) {
 	c := franz(t, s.addr, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(4<<20))
 	fillForPage(t, 1, c)
 	settings := map[string]*string{"max.message.bytes": new("4194304"), "errors.deadletterqueue.group.enable": new("true")}
-	_, err := kadm.NewClient(c).CreateTopics(within(t, time.Minute), 1, 1, settings, "odd", "users", "gap", "live", "jobs", "dlq.jobs")
+	_, err := kadm.NewClient(c).CreateTopics(within(t, time.Minute), 1, 1, settings, "odd", "users", "marked", "gap", "live", "jobs", "dlq.jobs")
 	must.OK(t, err)
 	produce := func(topic, key string, value []byte, headers ...kgo.RecordHeader) {
 		must.OK(t, c.ProduceSync(within(t, time.Minute), &kgo.Record{Topic: topic, Key: []byte(key), Value: value, Headers: headers}).FirstErr())
@@ -240,6 +240,7 @@ func TestRecordsInABrowser(t *testing.T) {
 	}))
 	defer registry.Close()
 	produce("users", "customer-7", append(kbin.AppendVarintString([]byte{0, 0, 0, 0, 1}, markup), 0))
+	produce("marked", "", []byte("\x00\x00\x00\x00\x01\x06Ada\x02"))
 	produce("users", "customer-71", []byte("\x00\x00\x00\x00\x01\x20too short"))
 	produce("users", "", []byte("\x00\x00\x00\x00\x02"+`{"name": "M\u00fcller"}`))
 	open := franz(t, s.addr, kgo.TransactionalID("payments-1"), kgo.TransactionTimeout(10*time.Minute))

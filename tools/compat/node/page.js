@@ -251,6 +251,10 @@ async function schemas() {
   await page.goto(urls[1] + "#/topics/users?open=0.1");
   await see(".details", "Shown raw (Avro User, schema 1): it does not fit the schema");
   await check("not-decoded");
+  await page.goto(urls[1] + "#/topics/marked?q=ada&open=0.0");
+  await see("#records", "caveat");
+  await see(".details", "Shown with a caveat: an enum has no such symbol");
+  await check("marked");
 }
 
 async function following() {
