@@ -57,6 +57,9 @@ func (c *Counter) waitToSend(n, atMost float64, t *Turn, now time.Duration) time
 		c.promised = 0 // a request has ended without Delivered
 	}
 	d := c.waitFor(min(n, c.most()), now)
+	if t.throttledWithin(c.window.span(), now) {
+		d = c.bucket.owed(c.limit) // by the rate it would get a burst each time that the last one leaves the window
+	}
 	switch missing := atMost + c.promised - c.bucket.tokens; {
 	case t.waits():
 		return c.waitInQueue(atMost, t, now)

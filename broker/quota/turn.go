@@ -25,13 +25,23 @@ const (
 // A Turn is safe for concurrent use.
 type Turn struct {
 	since    atomic.Int64 // one more than the time since which the connection has waited; 0 if it does not wait
+	lastWait atomic.Int64 // one more than the time when it was last throttled; 0 if it never was
 	paidAt   atomic.Int64 // when lightShare of the quota will have paid for the connection's bytes
 	promised atomic.Int64 // its part of Counter.promised
 	onSpare  atomic.Bool  // FetchRoom has offered it tokens of Counter.spare
 }
 
 // book puts the connection at the end of the queue, unless it is in it.
-func (t *Turn) book(now time.Duration) { t.since.CompareAndSwap(0, int64(now)+1) }
+func (t *Turn) book(now time.Duration) {
+	t.since.CompareAndSwap(0, int64(now)+1)
+	t.lastWait.Store(int64(now) + 1)
+}
+
+// throttledWithin reports whether the connection was throttled in the last d.
+func (t *Turn) throttledWithin(d, now time.Duration) bool {
+	last := t.lastWait.Load()
+	return last != 0 && now-time.Duration(last) < d
+}
 
 func (t *Turn) waits() bool { return t.since.Load() != 0 }
 

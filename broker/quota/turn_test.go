@@ -111,3 +111,18 @@ func TestAClientIsListedBetweenTwoThrottleTimes(t *testing.T) {
 		t.Errorf("later: %+v", w)
 	}
 }
+
+func TestAThrottledConsumerGetsAnEvenRate(t *testing.T) {
+	const size, period = testRate / 3, 5 * time.Second
+	c, bytes := connectionKinds["Fetch"](limitedClient(), size), map[time.Duration]int{}
+	for now := time.Duration(0); now < time.Minute; {
+		n, wait := c.ask(now)
+		bytes[now/period] += n
+		now += wait + 20*time.Millisecond
+	}
+	for i := range time.Minute/period - 1 {
+		if n := bytes[i+1]; n < 4*testRate || n > 6*testRate {
+			t.Errorf("%d bytes in the five seconds from %v", n, (i+1)*period)
+		}
+	}
+}
