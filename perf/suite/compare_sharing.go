@@ -147,6 +147,9 @@ func (sc sharingCase) run(ctx context.Context, s *suite, t *trial) error {
 			done = &achievement{mb: app.MBPerSec}
 		}
 	}
+	if done.mb == 0 {
+		r.mark(markStarved)
+	}
 	r.set("mb", done.mb)
 	r.set("rate", done.mb*1e6/eventBytes)
 	r.set("us_per_msg", r.get("broker_cores")/r.get("rate")*1e6)

@@ -27,6 +27,9 @@ type achievement struct {
 	check func() error // verifies the work when the measurement is over; may be nil
 }
 
+// markStarved is the mark of a slice in which a neighbour has no rate. Such a slice is missing from the medians of the rate.
+const markStarved = "a neighbour achieved nothing during a slice"
+
 // figureSecond is the MB/s of the second of two neighbours.
 const figureSecond = "second_mb"
 
@@ -85,7 +88,7 @@ func (c *comparison) neighbourClients(ctx context.Context, t *trial, topics []st
 	for _, rep := range reports {
 		t.result.bookFailures(rep)
 		if t.acked += rep.Acked; rep.Records == 0 {
-			t.result.mark("a neighbour got no response during a slice")
+			t.result.mark(markStarved)
 		}
 	}
 	return reports, nil
