@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"sync/atomic"
 	"time"
 	"unsafe"
 
@@ -27,19 +28,43 @@ func read(fd int, buf []byte) (int, error) {
 
 // epollWait waits at most timeout. Open loops need its resolution of nanoseconds.
 func epollWait(ep int, events []unix.EpollEvent, timeout time.Duration) (int, error) {
-	var ts unix.Timespec
-	// The first call does not wait, because events are usually there already.
-	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT2, uintptr(ep), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), uintptr(unsafe.Pointer(&ts)), 0, 0)
-	if errno == 0 && n == 0 && timeout > 0 {
-		ts = unix.NsecToTimespec(timeout.Nanoseconds())
-		n, _, errno = unix.Syscall6(unix.SYS_EPOLL_PWAIT2, uintptr(ep), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), uintptr(unsafe.Pointer(&ts)), 0, 0)
+	n, err := epollReady(ep, events) // events are usually there already
+	if err == nil && n == 0 && timeout > 0 {
+		n, err = epollSleep(ep, events, unix.NsecToTimespec(timeout.Nanoseconds()))
 	}
-	switch errno {
-	case 0:
-		return int(n), nil
-	case unix.EINTR:
+	if err == unix.EINTR {
 		return 0, nil
-	default:
+	}
+	return n, err
+}
+
+// epollReady returns the events that are there, without waiting.
+func epollReady(ep int, events []unix.EpollEvent) (int, error) {
+	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(ep), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)
+	if errno != 0 {
 		return 0, errno
 	}
+	return int(n), nil
+}
+
+// lacksPwait2 is set once epoll_pwait2 has been refused: it came with Linux 5.11, and older seccomp filters deny it.
+var lacksPwait2 atomic.Bool
+
+// epollSleep waits for events. Without epoll_pwait2 it polls the epoll descriptor, which is as exact and costs one more call.
+func epollSleep(ep int, events []unix.EpollEvent, timeout unix.Timespec) (int, error) {
+	if !lacksPwait2.Load() {
+		n, _, errno := unix.Syscall6(unix.SYS_EPOLL_PWAIT2, uintptr(ep), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), uintptr(unsafe.Pointer(&timeout)), 0, 0)
+		switch errno {
+		case 0:
+			return int(n), nil
+		case unix.ENOSYS, unix.EPERM:
+			lacksPwait2.Store(true)
+		default:
+			return 0, errno
+		}
+	}
+	if n, err := unix.Ppoll([]unix.PollFd{{Fd: int32(ep), Events: unix.POLLIN}}, &timeout, nil); err != nil || n == 0 {
+		return 0, err
+	}
+	return epollReady(ep, events)
 }
