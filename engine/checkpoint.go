@@ -137,7 +137,9 @@ func (c *checkpointFile) outgrown() bool {
 }
 
 // rewrite makes the next file from the newest entries and replaces this one.
-func (c *checkpointFile) rewrite() error { return c.rewriteWith(c.features) }
+func (c *checkpointFile) rewrite() error {
+	return borrowSpare(&c.s.e.o, func() error { return c.rewriteWith(c.features) })
+}
 
 func (c *checkpointFile) rewriteWith(features uint64) error {
 	c.s.e.o.onWindow(window.Checkpoint)

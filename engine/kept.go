@@ -76,12 +76,13 @@ type keptLog struct {
 	retryAt     time.Time // no file is prepared before: the disk was full
 }
 
-// keptFile is one kept file. Shard.mu guards size, residue, inWAL and deleted.
+// keptFile is one kept file. Shard.mu guards size, residue, short, inWAL and deleted.
 type keptFile struct {
 	number  uint64
 	era     *era  // nil while it is prepared
 	size    int64 // that it takes on the disk; -1: not known yet
 	residue int64 // dead bytes that punching has left
+	short   int64 // the part of residue that was too short for holes
 	inWAL   bool  // it has its name among the WAL files
 	deleted bool
 

@@ -27,6 +27,7 @@ type era struct {
 	unsized []*keptFile // those whose size is not known yet
 	bytes   int64       // of the others
 	residue int64       // of its files
+	short   int64       // likewise
 	lastLSN uint64      // newest commit in its full files
 	ended   int64       // when it took its last commit, unix milliseconds
 
@@ -157,7 +158,7 @@ func (k *keptLog) forget(r *era, deleted []*keptFile) {
 		if len(deleted) == 0 || deleted[0] != f {
 			return false
 		}
-		deleted, r.bytes, r.residue, f.deleted = deleted[1:], r.bytes-f.size, r.residue-f.residue, true
+		deleted, r.bytes, r.residue, r.short, f.deleted = deleted[1:], r.bytes-f.size, r.residue-f.residue, r.short-f.short, true
 		return true
 	})
 	if len(r.files) == 0 && r.settled() {

@@ -31,11 +31,13 @@ const (
 
 // moveOut is used by the reclaimer's thread only.
 type moveOut struct {
-	e    *Engine
-	era  *era            // the one that moves, or did last
-	born int64           // when that era began
-	left []segments.Info // of that era, oldest first
-	buf  []byte          // of the segment builder
+	e     *Engine
+	era   *era            // the one that moves, or did last
+	born  int64           // when that era began
+	left  []segments.Info // of that era, oldest first
+	buf   []byte          // of the segment builder
+	last  time.Time       // when a segment was last copied
+	spent bool            // the spare file may have been given up
 }
 
 var errMoveOutRoom = errors.New("too little free space")
@@ -56,7 +58,7 @@ func (m *moveOut) step() bool {
 	var reading segments.ReadError
 	switch err := m.move(l, g.Segment); {
 	case err == nil, errors.Is(err, fs.ErrNotExist):
-		m.left = m.left[1:] // a segment that changed meanwhile is chosen again
+		m.left, m.last = m.left[1:], now // a segment that changed meanwhile is chosen again
 		if len(m.left) == 0 && len(m.era.stuck) > 0 {
 			m.era.Ask(math.MaxUint64) // the files stay, and must not keep the old copies
 		}
@@ -68,6 +70,9 @@ func (m *moveOut) step() bool {
 		m.era.Ask(math.MaxUint64)
 		m.left = nil
 		return true
+	case disk.NoSpace(err) && shrinkSpare(&e.o):
+		m.spent = true
+		return true
 	case disk.NoSpace(err), errors.Is(err, errMoveOutRoom), errors.As(err, &reading):
 		e.o.Warn("kept WAL files of shard %d cannot be deleted yet, because %s cannot be copied: %v", l.s.id, l, err)
 		m.era.moveAt, m.left = now.Add(moveOutRetry), nil
@@ -75,6 +80,21 @@ func (m *moveOut) step() bool {
 		e.fail(err) // a failed write or flush of this directory
 	}
 	return false
+}
+
+// isFreeing reports whether a move-out is under way, or so recent that its kept files may still be there.
+func (m *moveOut) isFreeing(now time.Time) bool {
+	return len(m.left) > 0 || now.Sub(m.last).Abs() < moveOutRetry
+}
+
+// restoreSpare gives the spare file back what an opening or a move-out has taken, once the disk has room.
+func (m *moveOut) restoreSpare() {
+	if m.e.DiskFull() {
+		m.spent = true
+	} else if m.spent && m.e.refusal() == nil {
+		m.spent = false
+		extendSpare(&m.e.o, spareBlocksXFS)
+	}
 }
 
 func (r *era) markStuck(g *segments.Segment) {
@@ -109,7 +129,9 @@ func (m *moveOut) choose(now time.Time) bool {
 func (m *moveOut) rank(k *keptLog, r *era, now int64, tooDead bool) int64 {
 	e, x := m.e, k.look(r, now)
 	punches, asked := e.puncher.possible(), r.Asked() != 0
-	if !punches && x.halfDead && (asked || tooDead) {
+	// Short ranges count only if records were deleted. Otherwise they may be padding and small batches.
+	leftOver := x.worth(min(x.short, r.Deleted.Load())) || x.halfDead && x.worth(x.short)
+	if leftOver || !punches && x.halfDead && (asked || tooDead) {
 		k.endOpenEra(r)
 	}
 	switch {
@@ -123,7 +145,7 @@ func (m *moveOut) rank(k *keptLog, r *era, now int64, tooDead bool) int64 {
 		return -1 // holes come first
 	case asked && r.Deleted.Load() == 0 && !x.halfDead && !e.DiskFull() && !e.lowDisk.Load():
 		return -1 // only askAgain has asked, and the dead bytes may be padding and small batches: a restart must not copy every era
-	case e.DiskFull(), x.stale, x.halfDead && tooDead, x.worth(x.dead) && (asked || e.lowDisk.Load()):
+	case leftOver, e.DiskFull(), x.stale, x.halfDead && tooDead, x.worth(x.dead) && (asked || e.lowDisk.Load()):
 		return x.dead
 	}
 	return -1

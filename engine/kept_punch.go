@@ -21,6 +21,10 @@ import (
 //   - Nothing is punched beside the folder of an unknown log, whose stubs are not known.
 //   - A file keeps its size and both headers. Nothing reads a retired file but through stubs, so no release notices a hole, and it
 //     does not matter whether a crash undoes one.
+//
+// XFS makes inodes only of aligned ranges of 16 KiB, and looks for 48 KiB to find one (xfs_ialloc_ag_alloc). New files use up the long
+// ranges first. With many shorter holes it would then create no file, however much is free. So short ranges are left to the move-out
+// there, unless that cannot free them (takesShort).
 
 const (
 	// punchPause is the least time between two passes over an era. After a slow search for stubs it is pauseTimes as long as that took.
@@ -28,12 +32,15 @@ const (
 	pauseTimes = 4
 	// The pause ends early when 1/hurryShare of the disk has been deleted from the era since the last pass.
 	hurryShare = 128
+	// holeBytesMinXFS is the shortest hole of which XFS can make inodes.
+	holeBytesMinXFS = 48 << 10
 )
 
 // puncher is used by the reclaimer's thread only.
 type puncher struct {
 	e           *Engine
-	unsupported bool // the filesystem frees nothing by holes, or a seccomp filter denies a call that they need
+	unsupported bool  // the filesystem frees nothing by holes, or a seccomp filter denies a call that they need
+	shortest    int64 // dead ranges below this length are short
 
 	// The pass that is under way.
 	k      *keptLog
@@ -74,12 +81,33 @@ func (p *puncher) choose(now time.Time) bool {
 				continue
 			}
 			x := s.kept.look(r, now.UnixMilli())
-			if (r.Asked() != 0 || (pressed || x.stale) && x.worth(x.unpunched)) && (p.era == nil || x.unpunched > best) {
+			due := r.Asked() != 0 || (pressed || x.stale) && x.worth(x.unpunched) || x.short > 0 && p.takesShort(r, now)
+			if due && (p.era == nil || x.unpunched > best) {
 				p.k, p.era, best = s.kept, r, x.unpunched
 			}
 		}
 	}
 	return p.era != nil && p.begin(now, pressed)
+}
+
+// takesShort reports whether the short ranges of an era get holes too. They do if damage keeps its files, where only holes can erase. They
+// also do until the disk has room for a move-out. That bounds these holes to less than the room which producers must leave free.
+func (p *puncher) takesShort(r *era, now time.Time) bool {
+	e := p.e
+	return len(r.stuck) > 0 || !e.moveOut.isFreeing(now) && e.FreeBytes() < e.moveOutRoom()+e.o.DiskReserveBytes/lastShare
+}
+
+// holesOf returns those of some dead ranges that get holes, their bytes, and the bytes of the others.
+func (p *puncher) holesOf(dead []disk.Range) (holes []disk.Range, bytes, short int64) {
+	all := p.shortest == 0 || p.takesShort(p.era, p.e.now())
+	for _, hole := range dead {
+		if n := hole.To - hole.From; all || n >= p.shortest {
+			holes, bytes = append(holes, hole), bytes+n
+		} else {
+			short += n
+		}
+	}
+	return holes, bytes, short
 }
 
 // pauses reports whether the last pass over an era is too recent for another. A very long wait means that the clock was set back.
@@ -123,14 +151,10 @@ func (p *puncher) punch(f *keptFile) bool {
 	if err != nil {
 		return isMissing(err) // the keeper has deleted it
 	}
-	dead := p.needed.Dead(f.number, info.Size)
-	var bytes int64
-	for _, hole := range dead {
-		bytes += hole.To - hole.From
-	}
-	if bytes > f.punched && (info.Links == 1 || disabledrules.PunchUnretired) {
+	dead, bytes, short := p.holesOf(p.needed.Dead(f.number, info.Size))
+	if (bytes > f.punched || bytes > 0 && short > 0) && (info.Links == 1 || disabledrules.PunchUnretired) {
 		p.k.files.Forget(f.number) // mapped pages would stay in the cache
-		switch err = p.punchHoles(path, dead); {
+		switch err = borrowSpare(&e.o, func() error { return p.punchHoles(path, dead) }); {
 		case err == nil:
 			f.punched = bytes
 		case unsupported(err):
@@ -151,6 +175,8 @@ func (p *puncher) punch(f *keptFile) bool {
 		residue := f.residue
 		if err == nil {
 			residue = max(0, info.Taken()-live)
+			short = min(short, residue) // an earlier pass may have punched them
+			f.era.short, f.short = f.era.short+short-f.short, short
 		}
 		f.era.bytes, f.era.residue = f.era.bytes+info.Taken()-f.size, f.era.residue+residue-f.residue
 		f.size, f.residue = info.Taken(), residue

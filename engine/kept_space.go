@@ -34,6 +34,9 @@ const (
 
 // runReclaimer is the reclaimer's thread. After punching a file it rests for as long as that took, unless the disk is filling.
 func (e *Engine) runReclaimer(quit <-chan struct{}) {
+	if e.o.xfsBlockBytes() > 0 {
+		e.puncher.shortest = holeBytesMinXFS
+	}
 	for rest := reclaimTick; sleep(quit, rest); {
 		began := time.Now() // how long a thread rests, not what time it is
 		switch {
@@ -45,6 +48,7 @@ func (e *Engine) runReclaimer(quit <-chan struct{}) {
 			rest = 0
 		default:
 			rest = reclaimTick
+			e.moveOut.restoreSpare()
 		}
 	}
 }
@@ -87,6 +91,7 @@ func (e *Engine) tooDead() bool {
 type eraSpace struct {
 	bytes, dead int64
 	unpunched   int64 // dead bytes that the puncher has not seen yet
+	short       int64 // dead bytes that it has left to the move-out, because they lie in short ranges
 	settled     bool
 	halfDead    bool // less than half of it is live
 	stale       bool // it has been so for as long as it was open, and for halfDeadMin
@@ -98,7 +103,7 @@ func (x *eraSpace) worth(dead int64) bool { return dead > 0 && dead*deadShare >=
 // look returns the state of an era. Only the reclaimer calls it.
 func (k *keptLog) look(r *era, now int64) eraSpace {
 	k.s.mu.Lock()
-	x, ended := eraSpace{bytes: r.bytes, settled: r.settled()}, r.ended
+	x, ended := eraSpace{bytes: r.bytes, short: r.short, settled: r.settled()}, r.ended
 	x.dead = max(0, x.bytes-r.Live.Load())
 	x.unpunched = x.dead - r.residue
 	k.s.mu.Unlock()

@@ -84,7 +84,7 @@ func TestADeletionFreesItsSpaceWithinAMinute(t *testing.T) {
 		},
 	}
 	for name, deletion := range deletions {
-		for _, disk := range []string{"with room", "without a free byte", "without holes"} {
+		for _, disk := range []string{"with room", "without a free byte", "without holes", "as XFS with room", "as XFS without a free byte"} {
 			t.Run(name+" "+disk, func(t *testing.T) {
 				r := newKeptRig(t, 4)
 				for _, l := range r.e.Logs() {
@@ -96,6 +96,17 @@ func TestADeletionFreesItsSpaceWithinAMinute(t *testing.T) {
 				case "without holes":
 					r.withoutHoles()
 					doomed = r.e.Logs()[:3]
+				case "as XFS with room":
+					r.e.puncher.shortest = holeBytesMinXFS
+					r.disk.SetFaults(func(op simdisk.Op) simdisk.Fault {
+						if op.Kind == simdisk.Punch && op.Len < holeBytesMinXFS {
+							t.Errorf("a short hole: %+v", op)
+						}
+						return simdisk.Fault{}
+					})
+				case "as XFS without a free byte":
+					r.e.puncher.shortest = holeBytesMinXFS
+					fallthrough
 				case "without a free byte":
 					r.disk.SetCapacity(512<<20 - r.e.FreeBytes())
 				}
@@ -259,6 +270,11 @@ func TestAnUnreadableBlockKeepsOnlyItsOwnEra(t *testing.T) {
 
 func TestAQuarantinedLogKeepsOnlyItsOwnBatches(t *testing.T) {
 	t.Parallel()
+	t.Run("with any holes", func(t *testing.T) { quarantinedLogKeepsOnlyItsOwnBatches(t, 0) })
+	t.Run("with long holes", func(t *testing.T) { quarantinedLogKeepsOnlyItsOwnBatches(t, 1<<20) })
+}
+
+func quarantinedLogKeepsOnlyItsOwnBatches(t *testing.T, shortestHole int64) {
 	r := newKeptRig(t, 4, func(o *Options) { o.Keep.eraBytes = 4 << 20 })
 	r.write(20 << 20)
 	r.minute()
@@ -268,6 +284,7 @@ func TestAQuarantinedLogKeepsOnlyItsOwnBatches(t *testing.T) {
 	must.OK(t, r.disk.Rename(lost, "/away"))
 	must.OK(t, errors.Join(r.disk.SyncDir("/"), r.disk.SyncDir(lost[:strings.LastIndex(lost, "/")])))
 	r.open()
+	r.e.puncher.shortest = shortestHole
 	free := r.e.FreeBytes()
 	r.drop(1, 2, 3)
 	if r.minute(); r.e.Logs()[0].Quarantined() == "" || r.e.FreeBytes()-free < 15<<20*3/4 {

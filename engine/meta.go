@@ -63,6 +63,7 @@ func openMeta(o *Options) (m format.Meta, sameBoot bool, err error) {
 	if disk.NoSpace(err) && o.FS.Remove(o.path(format.SpareName)) == nil {
 		if err = disk.WriteFileAtomic(o.FS, path, m.Encode()); err == nil {
 			err = writeSpare(o, spareBytesMin) // the next opening may find the disk as full
+			extendSpare(o, spareBlocksXFS/2)
 		}
 	}
 	return m, sameBoot, err

@@ -15,9 +15,19 @@ import (
 const (
 	spareBytes    = 64 << 10
 	spareBytesMin = 8 << 10
-	// spareBytesXFS is its size on XFS, which creates no file unless some hundred KiB are free.
-	spareBytesXFS = 4 << 20
+	// spareBlocksXFS is its size on XFS, which creates no file unless about a hundred blocks are free. On a full disk it has half of that.
+	spareBlocksXFS = 1024
+	// spareStepXFS is how many of these blocks are reserved at a time.
+	spareStepXFS = 8
 )
+
+// xfsBlockBytes returns the block size of the directory's XFS, or 0 on another filesystem.
+func (o *Options) xfsBlockBytes() int64 {
+	if o.FS != disk.OS() {
+		return 0
+	}
+	return disk.XFSBlockBytes(o.Dir)
+}
 
 // keepSpare makes the spare file if it is missing or too small and the disk has room.
 func (e *Engine) keepSpare() error {
@@ -28,17 +38,54 @@ func (e *Engine) keepSpare() error {
 	if err != nil || info.Size < spareBytes {
 		err = writeSpare(&e.o, spareBytes)
 	}
-	if err == nil && info.Allocated < spareBytesXFS && e.o.FS == disk.OS() && disk.OnXFS(e.o.Dir) {
-		e.extendSpare()
+	if info.Allocated < spareBlocksXFS*e.o.xfsBlockBytes() {
+		extendSpare(&e.o, spareBlocksXFS)
 	}
 	return err
 }
 
-// extendSpare gives the spare file unwritten blocks, which a copy of the directory does not share. The directory works without them.
-func (e *Engine) extendSpare() {
-	if f, err := e.fs.OpenFile(e.o.path(format.SpareName), os.O_WRONLY, 0); err == nil {
-		_ = errors.Join(f.Fallocate(0, spareBytesXFS, false), f.Close())
+// extendSpare gives the spare file on XFS up to so many unwritten blocks, which a copy of the directory does not share. The directory
+// works without them.
+func extendSpare(o *Options, blocks int64) {
+	step := spareStepXFS * o.xfsBlockBytes()
+	if step == 0 {
+		return
 	}
+	f, err := o.FS.OpenFile(o.path(format.SpareName), os.O_WRONLY|os.O_CREATE, disk.FilePerm)
+	if err != nil {
+		return
+	}
+	defer func() { _ = f.Close() }()
+	if f.Fallocate(0, blocks/spareStepXFS*step, false) == nil { // in one piece if possible, because only long ranges can become inodes
+		return
+	}
+	for i := int64(0); i < blocks/spareStepXFS && f.Fallocate(i*step, step, false) == nil; i++ {
+	}
+}
+
+// shrinkSpare frees all of the spare file on XFS but the quarter that an opening needs, and reports whether there was more. XFS can make
+// inodes of that range if all its other free space is in short pieces.
+func shrinkSpare(o *Options) bool {
+	least, path := spareBlocksXFS/4*o.xfsBlockBytes(), o.path(format.SpareName)
+	if least == 0 {
+		return false
+	}
+	if info, err := o.FS.Stat(path); err != nil || info.Size <= least {
+		return false
+	}
+	f, err := o.FS.OpenFile(path, os.O_WRONLY, 0)
+	return err == nil && errors.Join(f.Truncate(least), f.Fdatasync(), f.Close()) == nil
+}
+
+// borrowSpare calls f, which leads to free space. If a full XFS refuses that, it repeats f with room from the spare file, and then takes
+// the room back before another program does.
+func borrowSpare(o *Options, f func() error) error {
+	err := f()
+	if disk.NoSpace(err) && shrinkSpare(o) {
+		err = f()
+		extendSpare(o, spareBlocksXFS/2)
+	}
+	return err
 }
 
 // writeSpare makes a spare file of n bytes, or none if there is no room.

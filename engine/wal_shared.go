@@ -34,10 +34,10 @@ func (s *Shard) ownWAL() {
 // unshare gives a file blocks of its own if the disk has room for them. It returns the bytes that stay shared.
 func (s *Shard) unshare(w *walFile) int64 {
 	shared := disk.SharedBytes(w.f)
-	if shared == 0 {
+	if shared == 0 && !disk.MarkedShared(w.f) {
 		return 0
 	}
-	if free, _, err := s.e.fs.Statfs(s.walDir); err != nil || free-shared < s.e.o.DiskReserveBytes/lastShare {
+	if free, _, err := s.e.fs.Statfs(s.walDir); shared > 0 && (err != nil || free-shared < s.e.o.DiskReserveBytes/lastShare) {
 		return shared
 	}
 	if err := disk.Unshare(w.f, w.size); err != nil {

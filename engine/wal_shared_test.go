@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 
 	"millrace/engine/disk"
+	"millrace/tools/testkit/loopfs"
 	"millrace/tools/testkit/must"
 )
 
@@ -29,21 +29,9 @@ func TestAnOpeningWarnsOfACopyOfHardLinks(t *testing.T) {
 	}
 }
 
-// mountXFS returns the folder of a new XFS, which needs root.
-func mountXFS(t *testing.T) string {
-	image, dir := filepath.Join(t.TempDir(), "image"), t.TempDir()
-	for _, command := range [][]string{{"truncate", "-s", "320M", image}, {"mkfs.xfs", "-m", "reflink=1", image}, {"mount", "-o", "loop", image, dir}} {
-		if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
-			t.Skipf("SKIPPED, no XFS here: %s: %v: %s", command[0], err, out)
-		}
-	}
-	t.Cleanup(func() { must.OK(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
-	return dir
-}
-
 func TestACopiedDirectoryOpensOnAFullXFS(t *testing.T) {
 	o := testOptions(t)
-	o.Dir = filepath.Join(mountXFS(t), "data")
+	o.Dir = filepath.Join(loopfs.XFS(t, 320), "data")
 	e := mustOpen(t, o)
 	mustCreate(t, e, "t", 1)
 	mustClose(t, e)
@@ -60,14 +48,26 @@ func TestACopiedDirectoryOpensOnAFullXFS(t *testing.T) {
 	if mustClose(t, mustOpen(t, o)); before == 0 || shared() != 0 {
 		t.Errorf("%d of %d bytes are still shared", shared(), before)
 	}
-	filler := must.Get(disk.OS().OpenFile(o.Dir+".filler", os.O_RDWR|os.O_CREATE, disk.FilePerm))
-	for at, step := int64(0), int64(16<<20); step >= disk.Alignment; {
-		if filler.Fallocate(at, step, false) == nil {
-			at += step
-		} else {
-			step /= 2
-		}
-	}
-	must.OK(t, filler.Close())
+	loopfs.Fill(t, filepath.Dir(o.Dir), 0)
 	mustClose(t, mustOpen(t, o))
+}
+
+// XFS asks for writes of whole blocks in a file that has been shared, also when the copy is gone.
+func TestACopiedDirectoryOpensOnAnXFSWithLargeBlocks(t *testing.T) {
+	o := testOptions(t)
+	o.Dir = filepath.Join(loopfs.XFS(t, 512, "-b", "size=16384"), "data")
+	e := mustOpen(t, o)
+	mustCreate(t, e, "t", 1)
+	mustClose(t, e)
+	for _, copyStays := range []bool{false, true} {
+		must.OK(t, exec.Command("cp", "-a", "--reflink=always", o.Dir, o.Dir+".copy").Run())
+		if !copyStays {
+			must.OK(t, os.RemoveAll(o.Dir+".copy"))
+		}
+		e = mustOpen(t, o)
+		if mustCreate(t, e, fmt.Sprint(copyStays), 1); disk.MarkedShared(e.shards[0].wal.cur.f) {
+			t.Errorf("commits pass through the page cache; the copy stays: %t", copyStays)
+		}
+		mustClose(t, e)
+	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/tools/testkit/loopfs"
 	"millrace/tools/testkit/must"
 )
 
@@ -44,3 +45,5 @@ func TestAHoleDoesNotChangeBytesThatAreOnTheirWay(t *testing.T) {
 		t.Error("the file does not have this one hole")
 	}
 }
+
+func TestHolesOnXFS(t *testing.T) { loopfs.Rerun(t, "^TestAHole") }

@@ -27,24 +27,32 @@ func openOSFile(name string, flag int, perm fs.FileMode) (*osFile, error) {
 	}
 	f := &osFile{name: name, fd: fd, direct: flag&Direct != 0, rules: SectorParts}
 	if f.direct {
-		var stx unix.Statx_t
-		_ = unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_DIOALIGN, &stx) // after an error the mask is empty
-		if f.rules, err = partRules(&stx); err != nil {
+		if f.rules, err = partRules(directAlignment(fd)); err != nil {
 			return nil, errors.Join(f.fail("open", err), f.Close())
 		}
 	}
 	return f, nil
 }
 
+// directAlignment asks the kernel about direct I/O on a file. After an error the mask is empty.
+func directAlignment(fd int) *unix.Statx_t {
+	var stx unix.Statx_t
+	_ = unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_DIOALIGN|unix.STATX_DIO_READ_ALIGN, &stx)
+	return &stx
+}
+
 // partRules derives the rules from what the kernel says about direct I/O on a file (STATX_DIOALIGN). Before Linux 6.1, and for btrfs,
 // it says nothing. OpenZFS reports the size of its records, but demands only whole pages (zfs_setup_direct). Its files have no block
-// device, whose blocks could be the reason for such a size.
+// device, whose blocks could be the reason for such a size. XFS reports its block size for writes to a file that a copy has shared,
+// but passes smaller ones through the page cache (xfs_report_dioalign). The disk's own demand is then that for reads.
 func partRules(stx *unix.Statx_t) (PartRules, error) {
-	address, length := int(stx.Dio_mem_align), int(stx.Dio_offset_align)
+	address, length, read := int(stx.Dio_mem_align), int(stx.Dio_offset_align), int(stx.Dio_read_offset_align)
 	switch {
 	case stx.Mask&unix.STATX_DIOALIGN == 0 || address == 0 || length == 0:
 		return BlockParts, nil
 	case length > Alignment && address <= Alignment && stx.Dev_major == 0:
+		return BlockParts, nil
+	case length > Alignment && address <= Alignment && read != 0 && read <= Alignment:
 		return BlockParts, nil
 	case max(address, length) > Alignment:
 		return PartRules{}, fmt.Errorf("the disk needs direct writes in blocks of %d bytes, and at most %d are supported", max(address, length), Alignment)

@@ -113,6 +113,12 @@ func TestRulesFollowBothAlignmentsOfTheKernel(t *testing.T) {
 	if _, err := partRules(&unix.Statx_t{Mask: unix.STATX_DIOALIGN, Dio_mem_align: 4, Dio_offset_align: 16384, Dev_major: 259}); err == nil {
 		t.Error("blocks of 16 KiB were accepted")
 	}
+	for read, accepted := range map[uint32]bool{512: true, 16384: false} {
+		shared := unix.Statx_t{Mask: unix.STATX_DIOALIGN | unix.STATX_DIO_READ_ALIGN, Dio_mem_align: 4, Dio_offset_align: 16384, Dio_read_offset_align: read, Dev_major: 259}
+		if _, err := partRules(&shared); (err == nil) != accepted {
+			t.Errorf("a shared file of XFS on a disk with blocks of %d bytes: %v", read, err)
+		}
+	}
 	if got, err := partRules(&unix.Statx_t{Mask: unix.STATX_DIOALIGN, Dio_mem_align: 4096, Dio_offset_align: 128 << 10}); got != BlockParts || err != nil {
 		t.Errorf("OpenZFS 2.3, which reports its record size: %+v (%v)", got, err)
 	}

@@ -27,9 +27,22 @@ type fiemap struct {
 }
 
 // OnXFS reports whether a path of the operating system lies on XFS.
-func OnXFS(path string) bool {
+func OnXFS(path string) bool { return XFSBlockBytes(path) > 0 }
+
+// XFSBlockBytes returns the block size of the XFS that has a path of the operating system, or 0 for another filesystem.
+func XFSBlockBytes(path string) int64 {
 	var st unix.Statfs_t
-	return unix.Statfs(path, &st) == nil && st.Type == unix.XFS_SUPER_MAGIC
+	if unix.Statfs(path, &st) != nil || st.Type != unix.XFS_SUPER_MAGIC {
+		return 0
+	}
+	return st.Bsize
+}
+
+// MarkedShared reports whether XFS passes direct writes of Alignment through the page cache, because it has larger blocks and the file has
+// been shared. That mark outlasts the other file, until Unshare removes it. Before Linux 6.14 it cannot be seen.
+func MarkedShared(f File) bool {
+	stx := directAlignment(int(f.Fd()))
+	return stx.Dio_read_offset_align != 0 && stx.Dio_offset_align > max(stx.Dio_read_offset_align, Alignment)
 }
 
 // SharedBytes returns how much of a file lies in blocks that another file has too, as after cp on XFS. Overwriting those needs free
@@ -54,7 +67,12 @@ func SharedBytes(f File) (bytes int64) {
 
 // Unshare gives the first size bytes of a file blocks of their own. It blocks while the kernel copies them through the page cache.
 func Unshare(f File, size int64) error {
-	if err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_UNSHARE_RANGE, 0, size); err != nil {
+	fd := int(f.Fd())
+	err := unix.Fallocate(fd, unix.FALLOC_FL_UNSHARE_RANGE, 0, size)
+	if err == nil && MarkedShared(f) && unix.Syncfs(fd) == nil { // the mark stays while the inode counts as dirty, which fsync does not end
+		err = unix.Fallocate(fd, unix.FALLOC_FL_UNSHARE_RANGE, 0, size)
+	}
+	if err != nil {
 		return &fs.PathError{Op: "unshare", Path: f.Name(), Err: err}
 	}
 	return f.AdviseDontNeed(0, 0)

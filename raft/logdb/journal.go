@@ -15,6 +15,8 @@ const (
 	maxJournalBytes = 2 << 30
 	reserveBytes    = 256 << 10
 	rewritePayload  = 1 << 20
+	// extentTreeBytes is allowed for the blocks of a file that hold no data.
+	extentTreeBytes = 64 << 10
 )
 
 // ErrDamaged is wrapped by every CorruptionError. Acknowledged entries may be missing, so this replica must not start
@@ -206,6 +208,10 @@ func continueJournal(fsys disk.FS, dir string, r *replayed) (*journal, error) {
 	m := mark{syncedSeq: j.synced, end: uint64(j.pos)}
 	if _, err := file.WriteAt(m.sector(j.seed), m.slotOffset()); err != nil {
 		return nil, errors.Join(err, file.Close())
+	}
+	// A full XFS refuses fallocate even for a range that the file has, so room cannot find the reserved space that way.
+	if info, err := fsys.Stat(path); err == nil && disk.OnXFS(path) {
+		j.reserved = info.Allocated - extentTreeBytes
 	}
 	return j, nil
 }
