@@ -93,6 +93,7 @@ const (
 	UnknownTopicID                     int16 = 100
 	BrokerIDNotRegistered              int16 = 102
 	TransactionalIDNotFound            int16 = 105
+	FetchSessionTopicIDError           int16 = 106
 	FencedMemberEpoch                  int16 = 110
 	UnreleasedInstanceID               int16 = 111
 	UnsupportedAssignor                int16 = 112

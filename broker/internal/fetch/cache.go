@@ -69,7 +69,7 @@ func (c *sessionCache) create(r *fetchRequest) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.index = make(map[Place]*entry, len(r.own))
+	s.index, s.byID = make(map[Place]*entry, len(r.own)), r.terms.version >= topicIDsVersion
 	for i := range r.own {
 		if at := r.own[i].position; s.index[at.Place] != nil {
 			s.index[at.Place].position = at
@@ -182,6 +182,8 @@ func (c *sessionCache) resume(r *fetchRequest, in *wire.FetchReader) int16 {
 		return errcode.FetchSessionIDNotFound
 	case s.epoch != r.h.SessionEpoch || s.busy:
 		return errcode.InvalidFetchSessionEpoch
+	case s.byID != (r.terms.version >= topicIDsVersion): // the client then closes the session and begins another
+		return errcode.FetchSessionTopicIDError
 	case !c.update(s, in, &r.named): // the client then sends a full request, whose response has no session
 		s.releaseIfDropped()
 		return errcode.FetchSessionIDNotFound

@@ -11,11 +11,12 @@ import (
 // testCache is a sessionCache with a clock that the test moves.
 type testCache struct {
 	*sessionCache
-	time time.Time
+	time    time.Time
+	version int16 // of the requests
 }
 
 func newTestCache(slots, partsMax int) *testCache {
-	c := &testCache{time: time.Unix(1e9, 0)}
+	c := &testCache{time: time.Unix(1e9, 0), version: 12}
 	c.sessionCache = newSessionCache(slots, partsMax, func() time.Time { return c.time }, func(name []byte) string { return string(name) })
 	return c
 }
@@ -23,10 +24,10 @@ func newTestCache(slots, partsMax int) *testCache {
 // call passes a request through the cache, and returns the session's id and the error code.
 func (c *testCache) call(id, epoch int32, positions ...position) (int32, int16) {
 	req := newRequest(positions...)
-	req.SessionID, req.SessionEpoch = id, epoch
+	req.SessionID, req.SessionEpoch, req.Version = id, epoch, c.version
 	r, in := newFetchRequest(), new(wire.FetchReader)
 	r.h, _ = in.Reset(req.AppendTo(nil), req.Version)
-	r.client = new(Client)
+	r.client, r.terms.version = new(Client), req.Version
 	code := c.open(r, in)
 	if r.session != nil {
 		r.session.finish(r)
@@ -38,6 +39,20 @@ func (c *testCache) call(id, epoch int32, positions ...position) (int32, int16) 
 func (c *testCache) begin(partitions int32) int32 {
 	id, _ := c.call(0, 0, starts(partitions)...)
 	return id
+}
+
+func TestASessionStaysWithNamesOrWithIDs(t *testing.T) {
+	for _, v := range []struct{ first, next, want int16 }{
+		{12, 13, errcode.FetchSessionTopicIDError}, {17, 12, errcode.FetchSessionTopicIDError}, {11, 12, errcode.None}, {17, 13, errcode.None},
+	} {
+		c := newTestCache(1, 10)
+		c.version = v.first
+		id := c.begin(2)
+		c.version = v.next
+		if _, code := c.call(id, 1, starts(1)...); code != v.want || c.parts != 2 {
+			t.Errorf("%+v: code %d, and %d partitions", v, code, c.parts)
+		}
+	}
 }
 
 // Consumers that were killed leave their sessions behind.

@@ -114,6 +114,7 @@ func (h *Handler) Handle(c *Client, in Request) error {
 	r := requestPool.Get().(*fetchRequest)
 	r.handler, r.env, r.client, r.conn = h, h.o.Env, c, c.Conn
 	r.corr, r.payer, r.meter, r.h = in.CorrelationID, in.Payer, in.Meter, header
+	r.terms.version = in.Version // the other terms are known when the request has been read
 	code := h.sessions.open(r, &c.reader)
 	if err = c.reader.Err(); err == nil && len(r.own) > PartitionsMax {
 		err = errTooManyPartitions

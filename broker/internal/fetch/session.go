@@ -20,6 +20,7 @@ type session struct {
 	mu    sync.Mutex // guards what follows; while busy is set, the request in progress may read entries without it
 	epoch int32
 	busy  bool
+	byID  bool // its requests name topics by their ids
 	used  time.Time
 
 	entries  []*entry
@@ -30,6 +31,9 @@ type session struct {
 	// in thousands of partitions would have all of them read for each response.
 	front int
 }
+
+// topicIDsVersion is the first version of Fetch that has topic ids instead of names.
+const topicIDsVersion = 13
 
 // frontMin is the least value of session.front.
 const frontMin = 256
