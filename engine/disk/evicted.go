@@ -1,14 +1,39 @@
 package disk
 
-import "golang.org/x/sys/unix"
+import (
+	"os"
+	"slices"
+	"unsafe"
 
-// Evicted reports whether some page of the range [from, to) is known to be outside the page cache. It is false where the kernel does not
-// tell (before Linux 6.5).
+	"golang.org/x/sys/unix"
+)
+
+// Evicted reports whether some page of the range [from, to) is outside the page cache, or the kernel does not tell. It is false for a
+// file without a descriptor.
 func Evicted(f File, from, to int64) bool {
-	var stat unix.Cachestat_t
-	if f.Fd() == NoFD || from >= to || unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{Off: uint64(from), Len: uint64(to - from)}, &stat, 0) != nil {
+	if f.Fd() == NoFD || from >= to {
 		return false
 	}
 	page := int64(pageBytes)
-	return int64(stat.Cache) < (to-1)/page-from/page+1
+	from, to = from/page*page, (to+page-1)/page*page
+	if cached := cachedBytes(f, from, to); cached > 0 {
+		return cached < to-from
+	}
+	pages, err := CachedPages(f, from, to)
+	return err != nil || slices.ContainsFunc(pages, func(state byte) bool { return state&1 == 0 })
+}
+
+// CachedPages returns a byte for each page of the range [from, to), whose lowest bit says whether the page is in the page cache. from
+// must be a multiple of the page size.
+func CachedPages(f File, from, to int64) ([]byte, error) {
+	m, err := unix.Mmap(int(f.Fd()), from, int(to-from), unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		return nil, os.NewSyscallError("mmap", err)
+	}
+	defer Unmap(m)
+	pages := make([]byte, (len(m)-1)/pageBytes+1)
+	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&m[0])), uintptr(len(m)), uintptr(unsafe.Pointer(&pages[0]))); errno != 0 {
+		return nil, os.NewSyscallError("mincore", errno)
+	}
+	return pages, nil
 }

@@ -2,8 +2,8 @@ package disk
 
 import (
 	"errors"
+	"io/fs"
 	"os"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -64,18 +64,13 @@ func (f *osFile) cachedPages() ([]byte, error) {
 	if err != nil || size == 0 {
 		return nil, err
 	}
-	m, err := unix.Mmap(f.fd, 0, int(size), unix.PROT_READ, unix.MAP_SHARED)
-	if err != nil {
-		return nil, f.fail("mmap", err)
-	}
-	defer func() { _ = unix.Munmap(m) }()
-	pages := make([]byte, (len(m)-1)/os.Getpagesize()+1)
-	switch _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&m[0])), uintptr(len(m)), uintptr(unsafe.Pointer(&pages[0]))); errno {
-	case 0:
+	pages, err := CachedPages(f, 0, size)
+	switch {
+	case err == nil:
 		return pages, nil
-	case unix.EPERM, unix.EACCES: // only a seccomp filter returns these, and it does so for every file
+	case errors.Is(err, fs.ErrPermission): // only a seccomp filter returns this, and it does so for every file
 		return nil, f.fail("mincore is denied", unix.EOPNOTSUPP)
 	default:
-		return nil, f.fail("mincore", errno)
+		return nil, f.fail("look at the page cache", err)
 	}
 }

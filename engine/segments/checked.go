@@ -12,8 +12,8 @@ import (
 )
 
 // A read with Request.Verified checks each batch while it brings it into the page cache, from where sendfile then takes it. A segment
-// remembers what was verified, so that many consumers pay once. That holds only while the pages stay in the cache, and for a short time,
-// because another reader may have loaded them again.
+// remembers what was verified, so that many consumers pay once. That holds only while the pages stay in the cache (watched.go), and for a
+// short time, because another program may have loaded them again.
 
 const (
 	// verifiedKept is how long a verified range is trusted.
@@ -53,9 +53,32 @@ func (g *Segment) verifiedUntil(offset int64) int64 {
 	return offset
 }
 
-// noteVerified remembers that the batches with the offsets [from, to) are intact.
-func (g *Segment) noteVerified(from, to int64) {
-	now := g.list.store.o.Now()
+// noteChecked records that the Reader has verified a batch at a position of a file. f is nil if it is not all in the file yet.
+func (r *Reader) noteChecked(item *format.Item, f *openFile, pos int64) {
+	end := pos + int64(item.Size())
+	switch n := len(r.checked); {
+	case f == nil || f.key.direct || f.Fd() == disk.NoFD:
+		r.cachedBelow = min(r.cachedBelow, item.BaseOffset)
+	case n > 0 && r.checked[n-1].file == f.key && r.checked[n-1].to == pos:
+		r.checked[n-1].to = end
+	default:
+		r.checked = append(r.checked, fileRange{f.key, pos, end})
+	}
+}
+
+// noteVerified remembers that the batches with the offsets [from, to) are intact, as far as the next reader will get the very same pages.
+func (r *Reader) noteVerified(from, to int64) {
+	if to = min(to, r.cachedBelow); to <= from {
+		return
+	}
+	store := r.g.list.store
+	now := store.o.Now()
+	if r.g.addVerified(from, to, now); !store.watched.watch(r.g, r.checked, now) {
+		r.g.forgetVerified()
+	}
+}
+
+func (g *Segment) addVerified(from, to int64, now time.Time) {
 	g.list.mu.Lock()
 	defer g.list.mu.Unlock()
 	if g.verified == nil {
@@ -91,41 +114,34 @@ func (g *Segment) openFor(q *Request) (*Reader, error) {
 		if err != nil {
 			return nil, err
 		}
-		if upTo := min(q.UpTo, until); r.stillCached(q, upTo) {
-			q.UpTo = upTo
+		trusted := *q
+		if trusted.UpTo = min(q.UpTo, until); r.lookAt(&trusted) == nil && g.verifiedUntil(q.Offset) >= until {
+			q.UpTo = trusted.UpTo
 			return r, nil
 		}
 		r.Close()
-		g.forgetVerified() // this read will load more pages than it verifies
 	}
 	r, err := g.OpenJudged()
 	if err == nil {
-		r.verifies = q.Verified
+		r.verifies, r.cachedBelow = q.Verified, r.next
 	}
 	return r, err
 }
 
-// stillCached reports whether the kernel has kept the pages from which a read up to an offset would send. In a segment with stubs it
-// looks only at the first batch.
-func (r *Reader) stillCached(q *Request, upTo int64) bool {
+// lookAt looks at all pages from which a read would send.
+func (r *Reader) lookAt(q *Request) error {
+	r.readAhead(q)
+	pos, first, err := r.find(q.Offset)
+	if err != nil {
+		return err
+	}
+	r.lookAround(pos, pos+max(first.Bytes(), int64(min(q.MaxBytes, residentMax))))
 	if r.kept.First == 0 {
-		_, from := r.lookup(q.Offset)
-		_, to := r.lookup(upTo)
-		return r.file == nil || !disk.Evicted(r.file, from, min(max(to, from+1), from+int64(min(q.MaxBytes, residentMax)), r.disk))
+		return nil
 	}
-	pos, item, err := r.find(q.Offset)
-	if err != nil {
-		return false
-	}
-	if !item.IsStub() {
-		return r.file == nil || !disk.Evicted(r.file, pos, min(pos+item.Bytes(), r.disk))
-	}
-	f, err := r.g.openKept(item.Kept.File)
-	if err != nil {
-		return false
-	}
-	defer f.Release()
-	return f.cached && !disk.Evicted(f, item.Kept.Pos, item.Kept.Pos+int64(item.Size()))
+	x := keptRead{r: r, k: r.g.list.kept}
+	defer x.close()
+	return x.collect(pos, q)
 }
 
 // checksum verifies the batch that lies in the segment at pos, if the Reader verifies. It reads through the window, which has short
@@ -145,6 +161,11 @@ func (r *Reader) checksum(item *format.Item, pos int64) error {
 	}
 	if sum != item.CRC {
 		return r.damaged(pos, batch.ErrCRC.Error())
+	}
+	if pos+int64(item.Size()) <= r.disk {
+		r.noteChecked(item, r.file, pos)
+	} else {
+		r.noteChecked(item, nil, pos)
 	}
 	return nil
 }

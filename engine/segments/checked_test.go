@@ -6,9 +6,11 @@ import (
 	"os"
 	"testing"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
+	"millrace/engine/batch"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/tools/testkit/must"
@@ -63,9 +65,20 @@ func (v *verifying) flip(at int, evict bool) (evicted bool) {
 	}
 	v.store.o.Memory.unmap(func(*mapping) bool { return true })
 	must.OK(v.t, errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)))
-	file := must.Get(disk.OS().OpenFile(v.path, os.O_RDONLY, 0))
-	defer file.Close()
-	return disk.Evicted(file, v.pos, v.pos+1)
+	return !v.cached(v.pos + int64(at))
+}
+
+// cached asks the kernel whether a position of the damaged file is in the page cache. It does not use the code under test.
+func (v *verifying) cached(pos int64) bool {
+	f, page := must.Get(os.Open(v.path)), os.Getpagesize()
+	defer f.Close()
+	m := must.Get(unix.Mmap(int(f.Fd()), pos-pos%int64(page), page, unix.PROT_READ, unix.MAP_SHARED))
+	defer func() { must.OK(v.t, unix.Munmap(m)) }()
+	var state byte
+	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&m[0])), uintptr(page), uintptr(unsafe.Pointer(&state))); errno != 0 {
+		v.t.Fatal(errno)
+	}
+	return state&1 != 0
 }
 
 func (v *verifying) readVerified(offset int64) ([]Span, Result, error) {
@@ -117,7 +130,11 @@ func TestVerifiedRangesAreTrustedForAWhile(t *testing.T) {
 			v.wantBatches(spans, 0, 0, 8)
 			v.flip(c.size, false)
 			spans, read, err := v.readVerified(1)
-			if ReleaseSpans(spans); err != nil || read.NextOffset != 8 {
+			trusted := int64(8)
+			for left := v.lists[0].Active().Info().Length - v.lists[0].written; !c.kept && left > 0; left -= int64(c.size) {
+				trusted-- // it reaches into the tail block, and will come from the disk later
+			}
+			if ReleaseSpans(spans); err != nil || read.NextOffset != trusted {
 				t.Fatalf("the second read ends at %d with %v", read.NextOffset, err)
 			}
 			v.now = v.now.Add(verifiedKept + time.Second)
@@ -126,15 +143,64 @@ func TestVerifiedRangesAreTrustedForAWhile(t *testing.T) {
 	}
 }
 
+// reloads are the readers that may bring the pages of the third batch back before a consumer asks for it.
+var reloads = map[string]func(v *verifying){
+	"nobody": func(*verifying) {},
+	"a consumer of earlier batches": func(v *verifying) {
+		spans, _, err := v.lists[0].Read(&Request{UpTo: 1, MaxBytes: 1 << 20, MayBlock: true, Verified: true}, math.MaxInt64, nil)
+		must.OK(v.t, err)
+		ReleaseSpans(spans)
+	},
+	"a follower": func(v *verifying) {
+		spans, _, err := v.lists[0].Read(&Request{UpTo: 8, MaxBytes: 1 << 20, MayBlock: true, Checked: true}, math.MaxInt64, nil)
+		must.OK(v.t, err)
+		ReleaseSpans(spans)
+	},
+	"a search by time": func(v *verifying) {
+		_, _ = v.lists[0].Active().FirstBatch(0, func(h *batch.Header) bool { return h.BaseOffset == 2 }) // it meets the damage
+	},
+	"the read-ahead for another log": func(v *verifying) {
+		v.now = v.now.Add(2 * residentKept)
+		v.kept.readAhead(nil, 1, 0, disk.HugePage)
+	},
+}
+
 func TestEvictedPagesAreVerifiedAgain(t *testing.T) {
 	for name, c := range storedAs {
+		for reader, reload := range reloads {
+			t.Run(name+", loaded by "+reader, func(t *testing.T) {
+				v := newVerifying(t, c.size, c.kept, c.mapped)
+				spans, _, err := v.readVerified(1)
+				must.OK(t, err)
+				v.wantBatches(spans, 0, 1, 7)
+				if !v.flip(c.size, true) {
+					t.Skip("SKIPPED: this file system keeps its pages")
+				}
+				reload(v)
+				v.wantDamage(1)
+			})
+		}
+	}
+}
+
+// TestALaterBatchThatIsEvictedIsVerifiedAgain leaves the first batch of a read in the page cache.
+func TestALaterBatchThatIsEvictedIsVerifiedAgain(t *testing.T) {
+	for name, c := range storedAs {
+		if c.size <= os.Getpagesize() {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			v := newVerifying(t, c.size, c.kept, c.mapped)
 			spans, _, err := v.readVerified(0)
 			must.OK(t, err)
 			v.wantBatches(spans, 0, 0, 8)
-			if !v.flip(c.size, true) {
-				t.Skip("this file system keeps its pages, or the kernel lacks cachestat")
+			v.flip(c.size, true)
+			f := must.Get(os.Open(v.path))
+			defer f.Close()
+			must.OK(t, unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM))
+			must.Get(f.ReadAt(make([]byte, v.pos), 0))
+			if v.cached(v.pos + int64(c.size)) {
+				t.Skip("the damaged page is in the page cache")
 			}
 			v.wantDamage(0)
 		})

@@ -21,6 +21,7 @@
 //	  List.mu           what readers see; never held during I/O
 //	Segment.loading     one loader of an index
 //	  indexCache.mu     then List.mu
+//	watchedPages.mu     then List.mu
 //	fileCache.mu, Pins.mu, keptReads.mu, mappings.mu    inner to all; not held during I/O
 //	Store.foldersMu     held during I/O, nothing inside
 //

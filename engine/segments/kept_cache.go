@@ -115,6 +115,7 @@ func (k *KeptFiles) bringPage(f keptOpen, pos int64) bool {
 	if now.Sub(seen).Abs() < residentKept {
 		return true
 	}
+	k.store.watched.look(f.openFile, pos, pos+disk.HugePage)
 	if disk.ReadAhead(f, pos, pos+disk.HugePage, k.turn) != nil {
 		return false
 	}

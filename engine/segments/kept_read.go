@@ -87,6 +87,9 @@ func (r *Reader) readStubs(dst []Span, pos int64, q *Request, inMemory bool) (_ 
 		if err != nil {
 			break
 		}
+		if at := p.item.Kept; r.verifies && p.item.IsStub() {
+			r.noteChecked(&p.item, x.file(at.File).openFile, at.Pos)
+		}
 		info.Bytes += p.bytes
 		info.NextOffset, end = p.next, p.end
 	}
@@ -96,8 +99,9 @@ func (r *Reader) readStubs(dst []Span, pos int64, q *Request, inMemory bool) (_ 
 	return dst, info, end, nil
 }
 
-// collect finds the pieces of the read, and opens their files.
+// collect finds the pieces of the read, opens their files, and looks at their pages.
 func (x *keptRead) collect(pos int64, q *Request) error {
+	defer x.look()
 	for bytes := 0; pos < x.r.size; {
 		item, err := x.r.item(pos)
 		if err == nil && bytes > 0 && (bytes+item.Size() > min(q.MaxBytes, residentMax) || item.NextOffset() > q.UpTo || !x.mayOpen(&item)) {
@@ -254,6 +258,7 @@ func (g *Segment) follow(item *format.Item) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Release()
+	g.list.store.watched.look(f.openFile, item.Kept.Pos, item.Kept.Pos+int64(item.Size()))
 	return g.readBatch(&f, item)
 }
 

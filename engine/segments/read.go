@@ -27,6 +27,7 @@ type Request struct {
 	// checksums are left to that reader.
 	Checked bool
 	// Verified also checks the checksums of what comes from a file, for a reader that passes the bytes on unread. See checked.go.
+	// It marks the reads of consumers: what they get from files counts as missed by the engine's cache, which then grows faster.
 	Verified bool
 }
 
@@ -82,7 +83,7 @@ func (l *List) read(q *Request, limit int64, dst []Span) ([]Span, Result, error)
 	defer r.Close()
 	out, read, err := r.read(q, limit, dst)
 	if err == nil && r.verifies && read.Bytes > 0 {
-		g.noteVerified(q.Offset, read.NextOffset)
+		r.noteVerified(q.Offset, read.NextOffset)
 	}
 	return out, read, err
 }
@@ -156,7 +157,7 @@ func (g *Segment) FirstBatch(ts int64, match func(*batch.Header) bool) ([]byte, 
 
 // Scan makes scan return the batches that the segment had when was was taken. The Reader must stay open meanwhile.
 func (r *Reader) Scan(scan *format.BatchScanner, was Info) {
-	scan.Reset(r.g.Path(), format.NewLenientReader(r.file, was.Length, nil), was.Base, was.Next, was.Length)
+	scan.Reset(r.g.Path(), format.NewLenientReader((*looking)(r), was.Length, nil), was.Base, was.Next, was.Length)
 	r.prepare(scan)
 }
 

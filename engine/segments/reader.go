@@ -29,7 +29,11 @@ type Reader struct {
 	owned *[]byte
 	ahead int // size of the next window
 
-	verifies    bool // see checked.go
+	verifies    bool        // see checked.go
+	checked     []fileRange // what it has verified
+	cachedBelow int64       // the first offset of that which is not in the page cache
+	looked      fileRange   // see lookAround
+
 	judge       format.Judge
 	after, last int64 // position and offset behind the item that was read last
 }
@@ -130,6 +134,7 @@ func (r *Reader) readAt(p []byte, pos int64) error {
 	}
 	if pos < r.disk {
 		n := min(int64(len(p)), r.disk-pos)
+		r.lookAround(pos, pos+n)
 		if err := format.ReadFull(r.file, p[:n], pos); err != nil {
 			if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
 				err = r.damaged(pos, "the file is too short")
@@ -253,6 +258,7 @@ func (r *Reader) readAhead(q *Request) {
 	}
 	_, pos := r.lookup(q.Offset)
 	if to := min(pos+int64(min(q.MaxBytes, residentMax))+windowBytes, r.disk); pos < to {
+		r.lookAround(pos, to)
 		_ = disk.ReadAhead(r.file, pos, to, r.g.list.kept.turn) // reading will report the error
 	}
 }
@@ -326,6 +332,7 @@ func (r *Reader) spans(dst []Span, start, end int64, inMemory bool) ([]Span, err
 		}
 		return append(dst, Span{Mem: mem, Len: len(mem), Owner: noRelease{}}), nil
 	}
+	r.lookAround(start, fileEnd)
 	if err := disk.ReadAhead(r.file, start, fileEnd, r.g.list.kept.turn); err != nil {
 		if errors.Is(err, io.EOF) {
 			err = r.damaged(start, "the file is too short")

@@ -35,6 +35,7 @@ type Store struct {
 	o       Options
 	files   *fileCache
 	indexes *indexCache
+	watched *watchedPages
 
 	foldersMu    sync.Mutex  // one flush of Options.Dir at a time
 	foldersDirty atomic.Bool // Options.Dir has a new folder that is not flushed
@@ -42,7 +43,7 @@ type Store struct {
 
 // NewStore returns a Store without Lists.
 func NewStore(o Options) *Store {
-	return &Store{o: o, files: newFileCache(o.FS, o.OpenDirect, o.OpenFilesMax), indexes: newIndexCache()}
+	return &Store{o: o, files: newFileCache(o.FS, o.OpenDirect, o.OpenFilesMax), indexes: newIndexCache(), watched: &watchedPages{blocks: map[blockKey]*watchedBlock{}}}
 }
 
 // Close closes the descriptors that are not in use. The others are closed by their last user.
