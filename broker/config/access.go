@@ -105,6 +105,9 @@ func (b *Broker) WALDir() string { return b.get("millrace.wal.dir").text }
 // WALBytes returns millrace.wal.bytes; for 0 see Sizes.
 func (b *Broker) WALBytes() int64 { return b.long("millrace.wal.bytes") }
 
+// CacheBytes returns millrace.tail.cache.bytes. 0 leaves the size to the program that starts the broker.
+func (b *Broker) CacheBytes() int64 { return b.long("millrace.tail.cache.bytes") }
+
 // RingBytes returns millrace.tail.ring.bytes; for 0 see Sizes.
 func (b *Broker) RingBytes() int64 { return b.long("millrace.tail.ring.bytes") }
 

@@ -96,8 +96,12 @@ var millraceSettings = []Setting{
 		Doc: "Time limit for a graceful shutdown. After it the process exits anyway. Acknowledged records are not lost.",
 	},
 	{
+		Name: "millrace.tail.cache.bytes", Type: Long, Default: "0", Valid: atLeast(0),
+		Doc: "The most memory for records that have left the ring, over all shards. It is used only while it is free. 0 means a quarter of the memory together with the ring, or none if millrace.tail.ring.bytes is set or a container's memory limit may be hidden.",
+	},
+	{
 		Name: "millrace.tail.ring.bytes", Type: Long, Default: "0", Valid: sizeOrZero(64 << 10),
-		Doc: "Memory for the newest records of all partitions, over all shards. Commits are built in it, and consumers at the end of partitions read from it. 0 means 1/96 of the machine's memory, from 64 MiB to 8 GiB. From 8 cores on it means 1 GiB per shard, up to 1/16 of the memory, if that is more. With 0, free memory also holds older records, up to a quarter of the memory in all.",
+		Doc: "Memory for the newest records of all partitions, over all shards. Commits are built in it, and consumers at the end of partitions read from it. 0 means 1/96 of the machine's memory, from 64 MiB to 8 GiB. From 8 cores on it means 1 GiB per shard, up to 1/16 of the memory, if that is more.",
 	},
 	{
 		Name: "millrace.wal.bytes", Type: Long, Default: "0", Valid: sizeOrZero(256 << 10),

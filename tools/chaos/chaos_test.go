@@ -60,7 +60,7 @@ func testOptions(t *testing.T) options {
 	o := defaults()
 	o.binary, o.dir, o.log = build(t, "millrace"), t.TempDir(), slog.New(slog.NewTextHandler(t.Output(), nil))
 	o.duration, o.partitions, o.rate = 25*time.Second, 2, 50
-	o.args = []string{"--ring-bytes", "64MiB", "--wal-bytes", "128MiB"}
+	o.args = []string{"--ring-bytes", "24MiB", "--cache-bytes", "64MiB", "--wal-bytes", "128MiB"}
 	o.seed = testseed.Get(t)
 	return o
 }

@@ -67,6 +67,7 @@ millrace.commit.max.bytes=131072
 millrace.wal.file.bytes=524288
 millrace.wal.bytes=4194304
 millrace.tail.ring.bytes=4194304
+millrace.tail.cache.bytes=2097152
 millrace.wal.keep.batch.bytes=8192
 millrace.wal.keep.bytes.per.second=1024
 millrace.tier.upload.ms=500

@@ -27,7 +27,7 @@ func memoryCheck(_ context.Context, o Options) []Finding {
 	}
 	if machine.LimitMayBeHidden() {
 		findings = append(findings, note("memory", "a control group outside this container may have a limit, so the broker keeps no cache beside its ring",
-			"give the container a memory limit of its own, or set --ring-bytes"))
+			"give the container a memory limit of its own, or set --cache-bytes"))
 	}
 	if huge := readWord("/sys/kernel/mm/transparent_hugepage/enabled"); strings.Contains(huge, "[never]") {
 		findings = append(findings, note("memory", "transparent huge pages are off: the rings cause more TLB misses",

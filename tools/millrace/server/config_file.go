@@ -23,6 +23,7 @@ var overrides = map[string][]string{
 	"audit-file":       {"millrace.audit.file"},
 	"io":               {"millrace.io"},
 	"shards":           {"millrace.shards"},
+	"cache-bytes":      {"millrace.tail.cache.bytes"},
 	"ring-bytes":       {"millrace.tail.ring.bytes"},
 	"network-bytes":    {"millrace.network.memory.bytes"},
 	"wal-bytes":        {"millrace.wal.bytes"},

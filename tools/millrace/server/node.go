@@ -32,16 +32,20 @@ func startNode(ctx context.Context, p *plan, log *slog.Logger) (node, error) {
 
 // cache lets the ring and the cache have a quarter of the memory together, as far as that is free. A size that was set for the ring
 // is a limit for both, and a temporary broker stays small. So does one that may have a hidden limit, at which the kernel would kill it.
+// A size that was set for the cache overrides all that, and the cache then also grows on a busy machine.
 func (p *plan) cache(limitMayBeHidden bool, log *slog.Logger) engine.CacheOptions {
+	spare := machine.NewSpare()
+	if bytes := p.config.CacheBytes(); bytes > 0 {
+		return engine.CacheOptions{Bytes: bytes, Spare: spare.Memory, Idle: func() bool { return true }}
+	}
 	if p.config.RingBytes() != 0 || p.temporary {
 		return engine.CacheOptions{}
 	}
 	ring := p.sizes.RingBytes * int64(p.sizes.Shards)
 	if limitMayBeHidden {
 		log.Info("only the ring holds records in memory, because a control group outside this container may have a memory limit; "+
-			"for a cache, give the container a limit of its own, or set --ring-bytes", "ring_bytes", ring)
+			"for a cache, give the container a limit of its own, or set --cache-bytes", "ring_bytes", ring)
 		return engine.CacheOptions{}
 	}
-	spare := machine.NewSpare()
 	return engine.CacheOptions{Bytes: max(p.machine.MemoryBytes/4-ring, 0), Spare: spare.Memory, Idle: spare.Idle}
 }

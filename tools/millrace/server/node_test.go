@@ -14,8 +14,15 @@ func TestNoCacheWhereALimitMayBeHidden(t *testing.T) {
 	for _, hidden := range []bool{false, true} {
 		var logged strings.Builder
 		cache := p.cache(hidden, slog.New(slog.NewTextHandler(&logged, nil)))
-		if (cache.Bytes == 0) != hidden || strings.Contains(logged.String(), "--ring-bytes") != hidden {
+		if (cache.Bytes == 0) != hidden || strings.Contains(logged.String(), "--cache-bytes") != hidden {
 			t.Errorf("hidden: %t; the cache has %d bytes, and the log says %q", hidden, cache.Bytes, logged.String())
 		}
+	}
+}
+
+func TestACacheOfAGivenSizeIsKeptAnywhere(t *testing.T) {
+	p := must.Get(planOf(t, "--ring-bytes", "64MiB", "--cache-bytes", "16MiB"))
+	if cache := p.cache(true, slog.New(slog.DiscardHandler)); cache.Bytes != 16<<20 || !cache.Idle() {
+		t.Errorf("the cache has %d bytes", cache.Bytes)
 	}
 }

@@ -48,6 +48,7 @@ type serverOptions struct {
 	io              string
 	shards          int
 	ringBytes       cli.ByteSize
+	cacheBytes      cli.ByteSize
 	walBytes        cli.ByteSize
 	walDir          string
 	auditFile       string
@@ -105,6 +106,7 @@ func (o *serverOptions) flagSet() *pflag.FlagSet {
 	fs.StringVar(&o.io, "io", "auto", "how the write-ahead log (WAL) is written: auto, uring or pwrite")
 	fs.IntVar(&o.shards, "shards", 0, "number of shards, each with its own WAL and thread (0: based on the number of cores)")
 	fs.Var(&o.ringBytes, "ring-bytes", "memory for the newest records, over all shards (0: based on the machine's memory)")
+	fs.Var(&o.cacheBytes, "cache-bytes", "the most memory for records that have left the ring (0: based on the machine's memory; none with --ring-bytes)")
 	fs.Var(&o.networkBytes, "network-bytes", "memory for requests and responses, over all connections (0: based on the machine and socket.request.max.bytes)")
 	fs.Var(&o.walBytes, "wal-bytes", "disk space for the WAL, over all shards; limits what a restart must read (0: based on the disk's size)")
 	fs.StringVar(&o.walDir, "wal-dir", "", "directory for the WAL on a separate disk; the WAL is moved there at startup; pass the data directory to move it back (default: its current place)")
@@ -265,6 +267,7 @@ func (o *serverOptions) overlay(values map[string]string) error {
 		"io":            func() { values["millrace.io"] = o.io },
 		"shards":        func() { values["millrace.shards"] = strconv.Itoa(o.shards) },
 		"ring-bytes":    func() { values["millrace.tail.ring.bytes"] = strconv.FormatInt(int64(o.ringBytes), 10) },
+		"cache-bytes":   func() { values["millrace.tail.cache.bytes"] = strconv.FormatInt(int64(o.cacheBytes), 10) },
 		"network-bytes": func() { values["millrace.network.memory.bytes"] = strconv.FormatInt(int64(o.networkBytes), 10) },
 		"wal-bytes":     func() { values["millrace.wal.bytes"] = strconv.FormatInt(int64(o.walBytes), 10) },
 		"wal-dir":       func() { values["millrace.wal.dir"] = o.walDir },
