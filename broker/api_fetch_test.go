@@ -22,7 +22,7 @@ func TestFetchAnswersEveryPartitionItIsAskedFor(t *testing.T) {
 	honest(t, b)
 	c := testcluster.Dial(t, b)
 	for _, version := range []int16{4, 6, 11, 12} {
-		resp := c.Fetch(testcluster.FetchRequest(version, "honest", -1, 0, 7, -2147483648), 5*time.Second)
+		resp := c.Fetch(testcluster.FetchRequest(version, "honest", -1, 0, 7, -2147483648), testcluster.ClientPatience)
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 4 {
 			t.Fatalf("version %d: %+v", version, resp.Topics)
 		}
@@ -41,7 +41,7 @@ func TestFetchOfZeroBytesGetsOneBatch(t *testing.T) {
 	c := testcluster.Dial(t, b)
 	req := testcluster.FetchRequest(12, "honest", 0)
 	req.MaxBytes, req.Topics[0].Partitions[0].PartitionMaxBytes = 0, 0
-	if r := c.Fetch(req, 5*time.Second); len(r.Topics) != 1 || len(r.Topics[0].Partitions[0].RecordBatches) == 0 {
+	if r := c.Fetch(req, testcluster.ClientPatience); len(r.Topics) != 1 || len(r.Topics[0].Partitions[0].RecordBatches) == 0 {
 		t.Errorf("nothing was sent: %+v", r)
 	}
 }
@@ -53,13 +53,13 @@ func TestFetchSessionTellsOnlyWhatChanged(t *testing.T) {
 	c := testcluster.Dial(t, b)
 	req := testcluster.FetchRequest(11, "honest", 0)
 	req.SessionEpoch, req.Topics[0].Partitions[0].FetchOffset = 0, 20
-	first := c.Fetch(req, 5*time.Second)
+	first := c.Fetch(req, testcluster.ClientPatience)
 	if first.SessionID == 0 || len(first.Topics) != 1 {
 		t.Fatalf("no session: %+v", first)
 	}
 	next := testcluster.FetchRequest(11, "honest")
 	next.Topics, next.SessionID, next.SessionEpoch, next.MaxWaitMillis = nil, first.SessionID, 1, 50
-	if r := c.Fetch(next, 5*time.Second); r.ErrorCode != 0 || len(r.Topics) != 0 {
+	if r := c.Fetch(next, testcluster.ClientPatience); r.ErrorCode != 0 || len(r.Topics) != 0 {
 		t.Errorf("nothing changed, but: %+v", r)
 	}
 	next.SessionEpoch, next.MaxWaitMillis = 2, 600_000 // only the record can end the wait
@@ -73,11 +73,11 @@ func TestFetchSessionTellsOnlyWhatChanged(t *testing.T) {
 	if r := c.Fetch(next, eventually.Patience); len(r.Topics) != 1 || len(r.Topics[0].Partitions[0].RecordBatches) == 0 {
 		t.Errorf("new data was not told: %+v", r)
 	}
-	if r := c.Fetch(next, 5*time.Second); r.ErrorCode != errcode.InvalidFetchSessionEpoch {
+	if r := c.Fetch(next, testcluster.ClientPatience); r.ErrorCode != errcode.InvalidFetchSessionEpoch {
 		t.Errorf("an old session epoch: error %d", r.ErrorCode)
 	}
 	next.SessionID++
-	if r := c.Fetch(next, 5*time.Second); r.ErrorCode != errcode.FetchSessionIDNotFound {
+	if r := c.Fetch(next, testcluster.ClientPatience); r.ErrorCode != errcode.FetchSessionIDNotFound {
 		t.Errorf("a foreign session: error %d", r.ErrorCode)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"millrace/broker/share"
 	"millrace/broker/share/delivery"
 	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/teardown"
 	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -103,7 +104,7 @@ func TestShareFetchTriesOnlyThePartitionsThatItNeeds(t *testing.T) {
 			t.Fatalf("error code %d", code)
 		}
 		f.Begin()
-		t.Cleanup(f.End)
+		teardown.Add(t, f.End)
 		return f
 	}
 	begin(share.Opens)

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"millrace/broker"
 	"millrace/broker/errcode"
@@ -329,7 +328,7 @@ func TestNothingElseIsAnswered(t *testing.T) {
 		c := testcluster.Dial(t, b)
 		defer func() { _ = c.Close() }()
 		_, _ = c.Write(testcluster.RawRequest(key, version, make([]byte, 10)...))
-		if _, body, err := c.Receive(5 * time.Second); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		if _, body, err := c.Receive(testcluster.ClientPatience); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("api key %d version %d: %v, %x", key, version, err, body)
 		}
 	}
@@ -352,7 +351,7 @@ func TestNothingElseIsAnswered(t *testing.T) {
 		c := testcluster.Dial(t, b)
 		f := []byte{0, 0, 0, 10, 0, 18, byte(uint16(v) >> 8), byte(v), 0, 0, 0, 7, 0xff, 0xff}
 		_, _ = c.Write(f)
-		corr, body, err := c.Receive(5 * time.Second)
+		corr, body, err := c.Receive(testcluster.ClientPatience)
 		resp := kmsg.NewPtrApiVersionsResponse()
 		if err == nil {
 			err = resp.ReadFrom(body)
@@ -362,7 +361,7 @@ func TestNothingElseIsAnswered(t *testing.T) {
 		}
 		// The connection stays: the client asks again on it.
 		_, _ = c.Write(testcluster.Framed(kmsg.NewPtrApiVersionsRequest(), 8))
-		if corr, _, err := c.Receive(5 * time.Second); corr != 8 || err != nil {
+		if corr, _, err := c.Receive(testcluster.ClientPatience); corr != 8 || err != nil {
 			t.Errorf("ApiVersions after %d: %d, %v", v, corr, err)
 		}
 	}

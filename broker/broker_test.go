@@ -127,7 +127,7 @@ func TestUnknownApiVersionsVersionIsAnsweredInVersionZero(t *testing.T) {
 		t.Fatal(err)
 	}
 	buf := make([]byte, 1024)
-	if err := conn.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
+	if err := conn.SetReadDeadline(time.Now().Add(testcluster.ClientPatience)); err != nil {
 		t.Fatal(err)
 	}
 	n, err := conn.Read(buf)
@@ -306,7 +306,7 @@ func TestSecondProcessIsKeptOut(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	testcluster.StartBroker(t, dir)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.ClientPatience)
 	defer cancel()
 	b, err := broker.Start(ctx, broker.Options{DataDir: dir, NodeID: 1, Listeners: testcluster.AnyPort})
 	if err == nil {

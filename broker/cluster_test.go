@@ -17,6 +17,7 @@ import (
 	"millrace/raft"
 	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/teardown"
 	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -47,7 +48,7 @@ func TestThreeBrokersFormACluster(t *testing.T) {
 	// In any order, and one comes late.
 	third := f.Launch(3, testcluster.Bootstrap)
 	first := f.Launch(1, testcluster.Bootstrap)
-	t.Cleanup(f.StopAll)
+	teardown.Add(t, f.StopAll)
 	must.OK(t, <-first)
 	must.OK(t, <-third)
 	// What is created on the first day counts on the one that is late.

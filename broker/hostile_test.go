@@ -199,7 +199,7 @@ func TestFramesOfImpossibleSizeCloseTheirConnection(t *testing.T) {
 	for _, size := range []int32{-1, math.MinInt32, math.MaxInt32, 100<<20 + 1, 0, 1, 7} {
 		c := testcluster.Dial(t, b)
 		_, _ = c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(size)), make([]byte, max(0, min(size, 64)))...))
-		if _, _, err := c.Receive(5 * time.Second); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		if _, _, err := c.Receive(testcluster.ClientPatience); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("size %d: %v", size, err)
 		}
 	}
@@ -215,7 +215,7 @@ func TestDribbledRequestIsAnswered(t *testing.T) {
 		_, _ = c.Write([]byte{x})
 		time.Sleep(100 * time.Microsecond)
 	}
-	if corr, _, err := c.Receive(5 * time.Second); corr != 77 || err != nil {
+	if corr, _, err := c.Receive(testcluster.ClientPatience); corr != 77 || err != nil {
 		t.Errorf("answer %d, %v", corr, err)
 	}
 }
@@ -285,7 +285,7 @@ func TestPipelinedThousandsAreAnsweredInOrder(t *testing.T) {
 	}
 	go func() { _, _ = c.Write(out) }()
 	for _, w := range want {
-		corr, _, err := c.Receive(10 * time.Second)
+		corr, _, err := c.Receive(testcluster.ClientPatience)
 		if err != nil || corr != w {
 			t.Fatalf("answer %d, want %d: %v", corr, w, err)
 		}
@@ -342,7 +342,7 @@ func TestRandomRequestsAreAnsweredOrClosed(t *testing.T) {
 				requesttest.Fill(rng, reflect.ValueOf(req).Elem())
 				v := row.Min + int16(rng.IntN(int(row.Max-row.Min)+1))
 				req.SetVersion(v)
-				wait := 10 * time.Second
+				wait := testcluster.ClientPatience
 				silent := false
 				switch r := req.(type) {
 				case *kmsg.FetchRequest:

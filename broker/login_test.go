@@ -24,7 +24,7 @@ import (
 // exchangeBare exchanges messages without headers.
 func exchangeBare(c *testcluster.Conn, message []byte) ([]byte, error) {
 	_, _ = c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(message))), message...))
-	_ = c.SetReadDeadline(time.Now().Add(10 * time.Second))
+	_ = c.SetReadDeadline(time.Now().Add(testcluster.ClientPatience))
 	var size [4]byte
 	if _, err := io.ReadFull(c, size[:]); err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func TestRequestsAroundALogin(t *testing.T) {
 	t.Run("ApiVersions again after 35 and 42, closed after a good answer", func(t *testing.T) {
 		c := testcluster.Dial(t, b)
 		_, _ = c.Write(testcluster.RawRequest(18, 99))
-		if _, body, err := c.Receive(10 * time.Second); err != nil || int16(binary.BigEndian.Uint16(body)) != errcode.UnsupportedVersion {
+		if _, body, err := c.Receive(testcluster.ClientPatience); err != nil || int16(binary.BigEndian.Uint16(body)) != errcode.UnsupportedVersion {
 			t.Fatalf("% x, %v", body, err)
 		}
 		if r := c.MustSend(testcluster.VersionsRequest(3, "a b")).(*kmsg.ApiVersionsResponse); r.ErrorCode != errcode.InvalidRequest {
@@ -135,7 +135,7 @@ func TestRequestsAroundALogin(t *testing.T) {
 		c.Handshake("PLAIN", 1)
 		_, _ = c.Write(slices.Concat(testcluster.Framed(&kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: []byte("\x00alice\x00secret")}, 1), testcluster.Framed(metadata, 2), testcluster.Framed(metadata, 3)))
 		for want := int32(1); want <= 3; want++ {
-			if corr, _, err := c.Receive(10 * time.Second); corr != want || err != nil {
+			if corr, _, err := c.Receive(testcluster.ClientPatience); corr != want || err != nil {
 				t.Fatalf("answer %d, %v; want %d", corr, err, want)
 			}
 		}

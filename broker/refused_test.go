@@ -2,9 +2,10 @@ package broker_test
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
+	"os"
 	"testing"
-	"time"
 
 	"millrace/broker"
 	"millrace/tools/testkit/testcluster"
@@ -30,8 +31,8 @@ func TestRefusedClientsAreTold(t *testing.T) {
 			for range 3 {
 				conn := testcluster.Dial(t, b)
 				_, _ = conn.Write(c.sent)
-				if _, _, err := conn.Receive(5 * time.Second); err == nil {
-					t.Error("answered")
+				if _, _, err := conn.Receive(testcluster.ClientPatience); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+					t.Errorf("the connection is not closed: %v", err)
 				}
 			}
 			stop()

@@ -2,8 +2,9 @@ package broker_test
 
 import (
 	"encoding/binary"
+	"errors"
+	"os"
 	"testing"
-	"time"
 
 	"millrace/tools/testkit/testcluster"
 
@@ -23,8 +24,8 @@ func TestAnnouncedCountsCostNothing(t *testing.T) {
 		a := testcluster.Dial(t, b)
 		_, _ = a.Write(testcluster.RawRequest(attack.key, attack.version, append([]byte{0}, attack.body...)...))
 		roundTrips(t, p, c, 3)
-		if _, _, err := a.Receive(5 * time.Second); err == nil {
-			t.Errorf("%s: it was answered", kmsg.NameForKey(attack.key))
+		if _, _, err := a.Receive(testcluster.ClientPatience); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("%s: the connection is not closed: %v", kmsg.NameForKey(attack.key), err)
 		}
 	}
 }

@@ -352,14 +352,14 @@ func fetchRemembered(t *testing.T) int16 {
 	conn, first := testcluster.Dial(t, b), testcluster.FetchRequest(12, "kept", 0)
 	first.Topics = append(first.Topics, testcluster.FetchRequest(12, "lost", 0).Topics...)
 	first.SessionEpoch, first.MaxWaitMillis = 0, 1
-	r := conn.Fetch(first, 10*time.Second)
+	r := conn.Fetch(first, testcluster.ClientPatience)
 	if r.SessionID == 0 || len(r.Topics) != 2 {
 		t.Fatalf("no session: %+v", r)
 	}
 	testcluster.Impose(b, named("kept", acl.Read, acl.Topic))
 	next := kmsg.NewPtrFetchRequest()
 	next.Version, next.MinBytes, next.MaxBytes, next.SessionID, next.SessionEpoch = 12, 1, 1<<20, r.SessionID, 1
-	if r = conn.Fetch(next, 10*time.Second); len(r.Topics) == 0 {
+	if r = conn.Fetch(next, testcluster.ClientPatience); len(r.Topics) == 0 {
 		return errcode.None // nothing has changed
 	}
 	if len(r.Topics) != 1 || r.Topics[0].Topic != "lost" {
@@ -374,9 +374,9 @@ func fetchTwice(t *testing.T) int16 {
 	testcluster.CreateTopic(t, testcluster.Client(t, b), "t", 1)
 	conn, req := testcluster.Dial(t, b), testcluster.FetchRequest(12, "t", 0)
 	req.SessionEpoch, req.MaxWaitMillis = -1, 1
-	testcluster.WantCode(t, "a topic without rules", conn.Fetch(req, 10*time.Second).Topics[0].Partitions[0].ErrorCode, nil)
+	testcluster.WantCode(t, "a topic without rules", conn.Fetch(req, testcluster.ClientPatience).Topics[0].Partitions[0].ErrorCode, nil)
 	testcluster.Impose(b)
-	return conn.Fetch(req, 10*time.Second).Topics[0].Partitions[0].ErrorCode
+	return conn.Fetch(req, testcluster.ClientPatience).Topics[0].Partitions[0].ErrorCode
 }
 
 // A Fetch that waits for records does not get those that come after its client has lost the right.
@@ -396,7 +396,7 @@ func TestWaitingFetchIsCheckedAgainWhenTheRulesChange(t *testing.T) {
 	eventually.True(t, "the Fetch is under way", func() bool { return b.Requests[kmsg.Fetch].Load() > before })
 	testcluster.Impose(b, testcluster.Grant(kmsg.ACLPermissionTypeAllow, acl.Write, acl.Topic), testcluster.Grant(kmsg.ACLPermissionTypeAllow, kmsg.ACLOperationAll, acl.Cluster))
 	testcluster.ProduceN(t, c, "secrets", 0, 1)
-	_, body, err := conn.Receive(10 * time.Second)
+	_, body, err := conn.Receive(testcluster.ClientPatience)
 	resp := kmsg.NewPtrFetchResponse()
 	resp.Version = 12
 	if err == nil {
@@ -417,7 +417,7 @@ func TestNoClientFetchesAsABroker(t *testing.T) {
 	for _, v := range []int16{12, 18} {
 		req := testcluster.FetchRequest(v, "t", 0)
 		req.Topics[0].TopicID, req.ReplicaID, req.ReplicaState.ID = b.Meta.Image().Topic("t").ID, 2, 2
-		r := testcluster.Dial(t, b).Fetch(req, 10*time.Second)
+		r := testcluster.Dial(t, b).Fetch(req, testcluster.ClientPatience)
 		testcluster.WantCode(t, fmt.Sprint("version ", v), r.Topics[0].Partitions[0].ErrorCode, kerr.TopicAuthorizationFailed)
 	}
 }

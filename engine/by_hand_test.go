@@ -5,6 +5,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
+	"millrace/tools/testkit/teardown"
 )
 
 // byHand are the options of a small engine on a simulated disk without threads: the test calls Step, StepBackground and StepClock.
@@ -25,6 +26,6 @@ func openByHand(t *testing.T) (*Engine, *simdisk.Disk) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(e.Abandon)
+	teardown.Add(t, e.Abandon)
 	return e, sim
 }

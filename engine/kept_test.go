@@ -20,6 +20,7 @@ import (
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
 	"millrace/engine/offline"
+	"millrace/tools/testkit/teardown"
 )
 
 // keptRig is an engine without threads on a simulated disk of 512 MiB. Its files have 1 MiB, and its eras 16 of them.
@@ -43,7 +44,7 @@ func newKeptRig(t *testing.T, partitions int, change ...func(*Options)) *keptRig
 		f(&r.o)
 	}
 	r.open()
-	t.Cleanup(func() { r.e.Abandon() })
+	teardown.Add(t, func() { r.e.Abandon() })
 	mustCreate(t, r.e, "t", partitions)
 	for range partitions {
 		r.want = append(r.want, make(map[int64][]byte))

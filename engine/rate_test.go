@@ -6,6 +6,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
+	"millrace/tools/testkit/teardown"
 )
 
 // largeDisk reports a size of 4 TiB, and the free space that a test sets.
@@ -25,7 +26,7 @@ func openOnLargeDisk(t *testing.T) (*Engine, *largeDisk) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(e.Abandon)
+	teardown.Add(t, e.Abandon)
 	return e, d
 }
 

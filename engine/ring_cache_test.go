@@ -8,6 +8,7 @@ import (
 
 	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/teardown"
 )
 
 // cacheRig is a log whose shard has a ring of 4 MiB and a cache.
@@ -25,7 +26,7 @@ func newCacheRig(t *testing.T, limit int64) *cacheRig {
 	o := testOptions(t)
 	o.Cache = CacheOptions{Bytes: limit, Spare: r.spare.Load, Idle: func() bool { return !r.busy.Load() }}
 	r.e = mustOpen(t, o)
-	t.Cleanup(func() { mustClose(t, r.e) })
+	teardown.Add(t, func() { mustClose(t, r.e) })
 	r.l = mustCreate(t, r.e, "t", 1)[0]
 	return r
 }

@@ -16,6 +16,7 @@ import (
 	"millrace/engine/format"
 	"millrace/engine/offline"
 	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/teardown"
 )
 
 // singleCopy is a directory on a simulated disk with the partitions of topic t, and what they have acknowledged.
@@ -175,7 +176,7 @@ func (d *singleCopy) repairOptions() offline.RepairOptions {
 func (d *singleCopy) repair() (gone [][]byte) {
 	r := must.Get(offline.Repair(d.t.Context(), d.repairOptions(), true))
 	must.OK(d.t, d.open())
-	d.t.Cleanup(d.e.Abandon)
+	teardown.Add(d.t, d.e.Abandon)
 	if found := d.e.Recovery(); len(found.Damage)+len(found.Quarantined) > 0 {
 		d.t.Errorf("still damaged: %+v", found)
 	}

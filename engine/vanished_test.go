@@ -9,6 +9,7 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/teardown"
 )
 
 // writeOne appends a batch to a new log, and waits until it is durable.
@@ -25,7 +26,7 @@ func openOnDisk(t *testing.T) *Engine {
 	o := testOptions(t)
 	o.manual, o.IO, o.OnFailed = true, disk.ModePwrite, func(error) {}
 	e := must.Get(Open(o))
-	t.Cleanup(e.Abandon)
+	teardown.Add(t, e.Abandon)
 	return e
 }
 

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/engine/disk/simdisk"
+	"millrace/tools/testkit/teardown"
 )
 
 func testWakeup(t *testing.T) *wakeup {
@@ -130,7 +131,7 @@ func handDriven(t *testing.T) *Log {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(e.Abandon)
+	teardown.Add(t, e.Abandon)
 	l := mustCreate(t, e, "t", 1)[0]
 	for range 10 {
 		e.StepBackground() // makes the WAL's files

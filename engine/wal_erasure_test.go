@@ -18,6 +18,7 @@ import (
 	"millrace/engine/offline"
 	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/teardown"
 )
 
 const (
@@ -46,7 +47,7 @@ func newErasureRig(t *testing.T, seed uint64) *erasureRig {
 		}
 	}
 	r.e = must.Get(Open(r.o))
-	t.Cleanup(func() { r.e.Abandon() })
+	teardown.Add(t, func() { r.e.Abandon() })
 	mustCreate(t, r.e, "t", 2)
 	return r
 }

@@ -7,6 +7,7 @@ import (
 
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
+	"millrace/tools/testkit/teardown"
 )
 
 // growingWAL returns a new engine whose WAL needs its next file. pause runs in place of each sleep of the checkpointer.
@@ -19,7 +20,7 @@ func growingWAL(t *testing.T, pause func(*Engine)) (*Engine, *simdisk.Disk) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(e.Abandon)
+	teardown.Add(t, e.Abandon)
 	mustCreate(t, e, "t", 1)
 	s := e.shards[0]
 	for s.walHasRoom() {

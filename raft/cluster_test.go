@@ -20,6 +20,7 @@ import (
 	"millrace/tools/testkit/elector"
 	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/teardown"
 	"millrace/tools/testkit/testseed"
 )
 
@@ -99,7 +100,7 @@ func (g *group) open(o Options) (*Node, error) {
 		if g.elector != nil {
 			g.elector.Watch(n)
 		}
-		g.t.Cleanup(func() { _ = n.Close() })
+		teardown.Add(g.t, func() { _ = n.Close() })
 	}
 	return n, err
 }

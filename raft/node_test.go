@@ -21,6 +21,7 @@ import (
 	"millrace/engine/disk/simdisk"
 	"millrace/raft/logdb"
 	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/teardown"
 )
 
 func openTest(t *testing.T, o Options) *Node {
@@ -35,7 +36,7 @@ func openTest(t *testing.T, o Options) *Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = n.Close() })
+	teardown.Add(t, func() { _ = n.Close() })
 	return n
 }
 

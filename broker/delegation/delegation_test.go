@@ -240,7 +240,7 @@ func TestATokenThatIsDeletedDuringTheAuthenticationOpensNoSession(t *testing.T) 
 		t.Fatal(err)
 	}
 	wantTokenCode(t, "deletion", expireToken(alice, token, -1).ErrorCode, errcode.None)
-	if err := worker.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
+	if err := worker.SetDeadline(time.Now().Add(testcluster.ClientPatience)); err != nil {
 		t.Fatal(err)
 	}
 	last := testcluster.Framed(&kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: message}, 1)

@@ -13,6 +13,7 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/teardown"
 )
 
 // node is a machine with simulated disks, by their mount points. A path without one is an empty folder.
@@ -31,7 +32,7 @@ var nodes byte
 func newNode(t *testing.T, paths ...string) *node {
 	nodes++
 	n := &node{t: t, disks: map[string]*simdisk.Disk{}, paths: paths, random: rand.NewChaCha8([32]byte{nodes})}
-	t.Cleanup(n.kill)
+	teardown.Add(t, n.kill)
 	return n
 }
 

@@ -76,7 +76,7 @@ func withDir(dir, op string, call func(fd int) error) error {
 
 func (osFS) Statfs(dir string) (free, total int64, err error) {
 	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
+	if err := statfs(dir, &st); err != nil {
 		return 0, 0, &fs.PathError{Op: "statfs", Path: dir, Err: err}
 	}
 	unit := BlockBytes(&st)

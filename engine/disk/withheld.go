@@ -6,7 +6,7 @@ import "golang.org/x/sys/unix"
 // for root. Statfs counts them in the total, but df counts them neither as used nor as available. It is 0 unless fsys is OS.
 func Withheld(fsys FS, path string) int64 {
 	var st unix.Statfs_t
-	if _, real := fsys.(osFS); !real || unix.Statfs(path, &st) != nil || st.Bfree < st.Bavail {
+	if _, real := fsys.(osFS); !real || statfs(path, &st) != nil || st.Bfree < st.Bavail {
 		return 0
 	}
 	return int64(st.Bfree-st.Bavail) * BlockBytes(&st)

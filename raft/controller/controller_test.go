@@ -17,6 +17,7 @@ import (
 	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/must"
 	"millrace/tools/testkit/process"
+	"millrace/tools/testkit/teardown"
 )
 
 // broker is a node with its controller and session, as the broker package is to wire them.
@@ -74,7 +75,7 @@ func (f *fleet) start(i int32, bootstrap bool) *broker {
 	must.OK(f.t, err)
 	f.elector.Watch(b.node)
 	b.ctl = Run(b.node, Options{Config: Config{Session: f.session, PreferAfter: 300 * ms, Scan: 200 * ms}})
-	f.t.Cleanup(b.kill)
+	teardown.Add(f.t, b.kill)
 	return b
 }
 

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"millrace/tools/testkit/teardown"
 )
 
 // TickMillis and ElectionTicks are for the raft.Cluster of the nodes: an election timeout of 5 to 10 seconds.
@@ -38,7 +40,7 @@ func Start(t testing.TB) *Elector {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { e.run(ctx) })
-	t.Cleanup(func() { cancel(); running.Wait() })
+	teardown.Add(t, func() { cancel(); running.Wait() })
 	return e
 }
 

@@ -13,13 +13,14 @@ import (
 	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/must"
 	"millrace/tools/testkit/process"
+	"millrace/tools/testkit/teardown"
 )
 
 // Broker is a running broker with its parts.
 type Broker struct {
 	*broker.Broker
 	broker.Parts
-	Options broker.Options // as given to broker.Start
+	Options broker.Options // as the test has chosen them
 }
 
 // AnyPort is one listener on loopback.
@@ -47,14 +48,17 @@ func StartBroker(t testing.TB, dir string, mod ...func(*broker.Options)) (b *Bro
 	b, err := start(o)
 	must.OK(t, err)
 	stop = func() { b.stop(t) }
-	t.Cleanup(stop)
+	teardown.Add(t, stop)
 	return b, stop
 }
 
 func start(o broker.Options) (*Broker, error) {
+	if err := fixSpace(); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), eventually.Patience)
 	defer cancel()
-	b, err := broker.Start(ctx, o)
+	b, err := broker.Start(ctx, withCache(o))
 	if err != nil {
 		return nil, err
 	}

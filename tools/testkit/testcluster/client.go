@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/tools/testkit/eventually"
+	"millrace/tools/testkit/teardown"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,7 +28,7 @@ func Client(t testing.TB, b *Broker, opts ...kgo.Opt) *kgo.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(c.Close)
+	teardown.Add(t, c.Close)
 	return c
 }
 

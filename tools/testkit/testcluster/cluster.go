@@ -15,6 +15,7 @@ import (
 	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/must"
 	"millrace/tools/testkit/process"
+	"millrace/tools/testkit/teardown"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -134,7 +135,7 @@ func (f *Cluster) Launch(id int32, mod ...func(*broker.Options)) chan error {
 	for _, m := range mod {
 		m(&o)
 	}
-	f.T.Cleanup(f.StopAll) // here, so that it runs before the directories that mod has made are removed
+	teardown.Add(f.T, f.StopAll) // here, so that it runs before the directories that mod has made are removed
 	n, started := f.Nodes[id], make(chan error, 1)
 	go func() {
 		b, err := start(o)
