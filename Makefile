@@ -10,6 +10,8 @@ GO       ?= go
 export GOFLAGS := -tags=uring $(GOFLAGS) -ldflags=$(LDFLAGS) -trimpath -buildvcs=false
 # Without C the binary is static: it runs on any Linux, whatever its libc. What is tested is built alike.
 STATIC   := CGO_ENABLED=0
+# The compiler is faster with fewer garbage collections. Tests and brokers do not get this.
+COMPILE  := GOGC=300
 # make lint runs vet, so the tests need not. A cached result would say nothing about TEST_SEED=new.
 TEST     := $(STATIC) $(GO) test -vet=off $(if $(TEST_SEED),-count=1)
 RUNGO    := $(STATIC) $(GO) run
@@ -24,6 +26,7 @@ PATCHED  := tools/dev/patched.sh
 PKGS     ?= ./...
 TIME     ?= 30s
 SEEDS    ?= 2000
+TIMES    ?= 5
 DURATION ?= 5m
 RUN      ?= .
 ARGS     ?=
@@ -54,7 +57,7 @@ cluster: build ## Start three nodes on ports 9092 to 9094 with their data in ./d
 
 .PHONY: build
 build: ## Build bin/millrace, and collect the licences of what it links.
-	$(STATIC) $(GO) build -ldflags="$(LDFLAGS) -X main.commit=$(COMMIT)" -o $(BIN) ./tools/millrace
+	$(STATIC) $(COMPILE) $(GO) build -ldflags="$(LDFLAGS) -X main.commit=$(COMMIT)" -o $(BIN) ./tools/millrace
 	@arch=$$($(GO) env GOARCH) && GOOS= GOARCH= $(RUNGO) ./tools/licenses -arch "$$arch" >$(LICENSES)
 
 # All times in the packages are that of the commit: the same commit gives the same bytes.
@@ -91,16 +94,16 @@ test: ## Run the short Go tests and a few real clients. This takes minutes and i
 	@$(STEPS) 'short-tests quick-clients'
 
 # The second list only compiles, at the lowest priority. A test or a simulation in it would run beside real clusters.
-CHECK_STEPS  := lint long-tests other-clients cluster-controls damage-sample many-cores kafka-sample vm-test race-sample sim-controls
-CHECK_BUILDS := race-build arm64-build chart-build
+CHECK_STEPS  := lint long-tests other-clients cluster-controls damage-sample many-cores kafka-sample race-sample sim-controls
+CHECK_BUILDS := race-build chart-build
 
 .PHONY: check
-check: ## Run everything else that CI runs. This takes much longer. SKIP="lint vm-test" leaves out steps.
+check: ## Run everything else that CI runs. This takes much longer. SKIP="lint kafka-sample" leaves out steps.
 	@$(STEPS) '$(filter-out $(SKIP),$(CHECK_STEPS))' '$(filter-out $(SKIP),$(CHECK_BUILDS))'
 
-RELEASE_STEPS := perf-gate dist dist-test chart-test kube-test authorizer slow-clients migration upgrade-test idempotence damage-test chaos chaos-cluster chaos-damage many-cores-full vm-full race-full kafka-full
+RELEASE_STEPS := perf-gate dist arm64-build dist-test chart-test kube-test authorizer slow-clients migration upgrade-test idempotence damage-test sim chaos chaos-cluster chaos-damage many-cores-full vm-full race-full kafka-full
 # A step that has passed at this commit runs again only if one of these differs.
-RELEASE_KNOBS := PKGS RUN ARGS DURATION ARCHS N SEED SUITE CLASS SHORT GATE_ROWS UPDATE TEST_SEED
+RELEASE_KNOBS := PKGS RUN ARGS DURATION ARCHS N SEED SEEDS TIMES SUITE CLASS SHORT GATE_ROWS UPDATE TEST_SEED
 
 .PHONY: release-check chaos-damage many-cores-full vm-full race-full kafka-full
 release-check: ## Run what is too slow for CI and has not passed at this commit. This takes hours, and as root it installs and removes the deb.
@@ -132,7 +135,7 @@ APART       := $(STATIC) GO='$(GO)' tools/dev/apart.sh '$(SIMULATIONS)'
 
 .PHONY: short-tests long-tests
 short-tests:
-	@$(STATIC) GOGC=300 $(GO) list -export -deps -test $(PKGS) >/dev/null # compiles now, and not beside running brokers
+	@$(STATIC) $(COMPILE) $(GO) list -export -deps -test $(PKGS) >/dev/null # compiles now, and not beside running brokers
 	@$(APART) '$(PKGS)' env $(TEST) -short -timeout 15m
 
 long-tests: build
@@ -251,13 +254,11 @@ race: ## Run the short Go tests under the race detector. FULL=1 runs all of them
 
 # One seed of each simulation is enough here: make test has run the others. So none keeps a core busy for long, and the packages run
 # together. The sample of many-cores would take seven minutes under the race detector, and stays a step of its own.
-# Package engine runs alone: under the race detector, it and broker can take more than 20 GB together.
 race-sample: race-build
-	@$(MEMORY) env TEST_SEED=1 $(RACE) -count=1 -short -timeout 25m -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) $(filter-out ./engine,$(RACE_SAMPLE))
-	@$(MEMORY) env TEST_SEED=1 $(RACE) -count=1 -short -timeout 25m ./engine
+	@$(MEMORY) env TEST_SEED=1 $(RACE) -count=1 -short -timeout 25m -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) $(RACE_SAMPLE)
 
 race-build:
-	@CGO_ENABLED=1 $(GO) list -race -export -deps -test $(RACE_SAMPLE) >/dev/null
+	@CGO_ENABLED=1 $(COMPILE) $(GO) list -race -export -deps -test $(RACE_SAMPLE) >/dev/null
 
 .PHONY: stress
 stress: ## Repeat the short tests RUN of the package PKG beside busy cores until one fails. COUNT limits the runs, and FULL=1 adds the long tests.
@@ -271,12 +272,20 @@ fuzz: ## Run every fuzz test for TIME.
 	    echo "== $$pkg $$f"; $(TEST) -run '^$$' -fuzz "^$$f$$" -fuzztime $(TIME) $$pkg || exit 1; \
 	  done; done
 
-.PHONY: sim
+# These packages have tests that run a range of seeds. The one of raft/logdb takes its number from a variable.
+SEEDED = $(filter-out ./raft/logdb,$(sort $(patsubst %/,%,$(dir $(shell grep -rlE --include='*_test.go' 'testseed\.(Range|List|AfterShort)' ./broker ./engine ./netpoll ./raft)))))
+
+.PHONY: sim effects
 sim: export TEST_SEED ?= new
-sim: ## Run SEEDS new seeds of the simulated cluster and the simulated disk.
-	$(TEST) -count=1 -timeout 12h -run 'TestClusters' ./broker/sim -sim.seeds=$(SEEDS)
-	$(TEST) -count=1 -timeout 12h -run 'Crash|Simulation' ./engine -sim.seeds=$(SEEDS)
-	MILLRACE_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 12h -run 'Sim|Crash|PowerCutsLose|NoElectionLoses' ./raft/...
+sim: ## Run new seeds of every simulation: SEEDS of the cluster and the disks, and TIMES as many as CI runs of each other scenario.
+	@failed=0; \
+	  $(TEST) -count=1 -timeout 12h -run '$(MANY_SEEDS)' ./broker/sim ./engine -sim.seeds=$(SEEDS) || failed=1; \
+	  MILLRACE_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 12h ./raft/logdb || failed=1; \
+	  $(APART) '$(SEEDED)' env TEST_SEED_TIMES=$(TIMES) $(TEST) -count=1 -timeout 12h -skip '$(MANY_SEEDS)' || failed=1; \
+	  exit $$failed
+
+effects: ## Record what 200 seeds of two simulations do in bin/effects, or compare with that record. A refactoring must not change it.
+	@TEST_EFFECTS=$(CURDIR)/bin/effects $(TEST) -count=1 -v -run '^Test(Simulation|Cluster)Effects$$' $(if $(filter ./...,$(PKGS)),./engine ./broker/sim,$(PKGS))
 
 # The trials mostly wait, so they overlap. Without a package in its arguments, go test prints the table also after a success.
 DAMAGE = cd tools/damage && $(TEST) -timeout 2h -binary $(CURDIR)/$(BIN)
@@ -311,7 +320,7 @@ idempotence: build ## Restart and pause three nodes for 20 minutes, or DURATION.
 
 .PHONY: vet
 vet:
-	$(STATIC) $(GO) vet $(PKGS)
+	$(STATIC) $(COMPILE) $(GO) vet $(PKGS)
 
 # The packages with files that only other build tags show.
 OTHER_TAGS = ./engine/disk/uring ./engine/disabledrules $(CONTROL_PKGS)
@@ -326,7 +335,7 @@ lint: vet apidiff ## Check the format, and run vet, apidiff, staticcheck and, wh
 	@unformatted=$$($(TOOL) gofumpt -l .); if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):"; echo "$$unformatted"; exit 1; fi
 	$(TOOL) staticcheck $(PKGS)
 	$(TOOL) staticcheck -tags broken $(OTHER_TAGS) # without io_uring, and with what make controls takes out
-	$(STATIC) $(GO) vet -tags broken $(OTHER_TAGS)
+	$(STATIC) $(COMPILE) $(GO) vet -tags broken $(OTHER_TAGS)
 	@cd tools/compat && if $(GO) list -deps -test ./... >/dev/null 2>&1; then \
 	  staticcheck=$$(cd ../.. && $(TOOL) -n staticcheck) && \
 	  $(STATIC) $(GO) vet ./... && $(STATIC) $$staticcheck ./... && $(GO) vet $(CGO_CLIENTS) && $$staticcheck $(CGO_CLIENTS); \

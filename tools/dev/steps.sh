@@ -31,7 +31,7 @@ duration() { printf '%d:%02d' $(($1 / 60)) $(($1 % 60)); }
 
 # step TARGET [PREFIX...] runs one target and records its line of the summary.
 step() {
-  local target=$1 began=$SECONDS result=ok
+  local target=$1 began=$SECONDS result=ok took
   shift
   if [ -n "$passed" ] && [ -f "$passed/$target.result" ]; then
     echo "== make $target has passed at this commit" | tee "$logs/$target.log"
@@ -40,7 +40,8 @@ step() {
   fi
   echo "== make $target"
   "$@" "${MAKE:-make}" --no-print-directory "$target" 2>&1 | tee "$logs/$target.log" || result=FAILED
-  printf '%-7s %6s  make %s\n' "$result" "$(duration $((SECONDS - began)))" "$target" >"$logs/$target.result"
+  took=$((SECONDS - began))
+  printf '%-7s %6s  make %s%s\n' "$result" "$(duration $took)" "$target" "$(bash tools/dev/budget.sh "$target" $took)" >"$logs/$target.result"
   if [ -n "$passed" ] && [ $result = ok ] && [ "$(clean_commit)" = "$commit" ] && ! grep -q SKIPPED "$logs/$target.log"; then
     mkdir -p "$passed" && cp "$logs/$target".{log,result} "$passed"
   fi

@@ -25,7 +25,10 @@ func TestOnlyWholePassesAtTheSameCommitAreRemembered(t *testing.T) {
 	}
 	dir := t.TempDir()
 	must.OK(t, os.MkdirAll(filepath.Join(dir, "tools/dev"), 0o755))
-	for name, text := range map[string]string{"Makefile": stepsMakefile, ".gitignore": "bin\n", "tools/dev/steps.sh": string(must.Get(os.ReadFile("steps.sh")))} {
+	for name, text := range map[string]string{
+		"Makefile": stepsMakefile, ".gitignore": "bin\n", "tools/dev/budgets.txt": "pass 60:00\n",
+		"tools/dev/steps.sh": string(must.Get(os.ReadFile("steps.sh"))), "tools/dev/budget.sh": string(must.Get(os.ReadFile("budget.sh"))),
+	} {
 		must.OK(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
 	shell := func(script string) (string, error) {
@@ -49,8 +52,20 @@ func TestOnlyWholePassesAtTheSameCommitAreRemembered(t *testing.T) {
 		}
 		out, err := shell("bash tools/dev/steps.sh --remember " + run.options + " 'pass fail skip'")
 		ran := strings.Join(strings.Fields(string(must.Get(os.ReadFile(filepath.Join(dir, "bin/ran"))))), " ")
-		if ran != run.want || err == nil || !strings.Contains(out, "FAILED: 1 of 3 steps") {
+		if ran != run.want || err == nil || !strings.Contains(out, "FAILED: 1 of 3 steps") || !strings.Contains(out, "make pass (budget 60:00)") {
 			t.Fatalf("after %q with the options %s, %q ran and not %q; %v:\n%s", run.before, run.options, ran, run.want, err, out)
+		}
+	}
+}
+
+func TestATimeIsShownBesideItsBudget(t *testing.T) {
+	for _, c := range []struct{ step, seconds, want string }{
+		{"ci", "2100", " (budget 35:00)"},
+		{"ci", "2101", " (OVER its budget of 35:00)"},
+		{"chaos", "1", ""},
+	} {
+		if out, err := exec.CommandContext(t.Context(), "bash", "budget.sh", c.step, c.seconds).Output(); err != nil || string(out) != c.want {
+			t.Errorf("%+v: %q, %v", c, out, err)
 		}
 	}
 }

@@ -7,5 +7,5 @@
 //	go test ./engine -run TestCrashes -seed new    # starts at a random seed
 //
 // The variable TEST_SEED takes the same values. It serves commands that test several packages, since a package without
-// seeds rejects the flag.
+// seeds rejects the flag. TEST_SEED_TIMES=5 gives each test that has a range of seeds five times as many.
 package testseed

@@ -18,3 +18,10 @@ func TestEffectsAreRecordedOnceAndThenCompared(t *testing.T) {
 		}
 	}
 }
+
+func TestARangeOfSeedsCanBeMultiplied(t *testing.T) {
+	t.Setenv("TEST_SEED_TIMES", "3")
+	if n := len(List(4)); n != 12 && !Replaying() {
+		t.Errorf("%d seeds", n)
+	}
+}

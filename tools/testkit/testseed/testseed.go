@@ -116,7 +116,12 @@ func try(t testing.TB, seed uint64, body func(uint64) bool) (more bool) {
 
 // List returns n consecutive seeds, or the one that is replayed. It serves tests that run their seeds in parallel, which
 // print Hint themselves.
-func List(n int) []uint64 { return chosen().list(n) }
+func List(n int) []uint64 {
+	if times, err := strconv.Atoi(os.Getenv("TEST_SEED_TIMES")); err == nil && times > 0 {
+		n *= times
+	}
+	return chosen().list(n)
+}
 
 // AfterShort is like List, but leaves out the first short seeds if TEST_AFTER_SHORT says that a run with -short has had them.
 func AfterShort(n, short int) []uint64 {
