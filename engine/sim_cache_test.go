@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/engine/disabledrules"
 	"millrace/tools/testkit/testseed"
 )
 
@@ -17,6 +16,7 @@ type simCache struct {
 	hits  int // reads whose first span lay in the cache
 
 	// A slow consumer pins one slab while the simulation goes on. slow is what it has still to send, and sent a copy of that.
+	mayPin     bool // only sim.run ends such a read before the engine
 	pinned     *slab
 	slow, sent []byte
 }
@@ -60,7 +60,7 @@ func (s *sim) readSlowly(spans []Span) {
 	if slices.ContainsFunc(s.e.shards, func(sh *Shard) bool { return slices.Contains(sh.ring.cache.slabs, b) }) {
 		c.hits++
 	}
-	if c.pinned == nil && !disabledrules.Any && b.pin() {
+	if c.mayPin && c.pinned == nil && b.pin() {
 		c.pinned, c.slow, c.sent = b, spans[0].Mem, slices.Clone(spans[0].Mem)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/epoch"
@@ -620,6 +621,7 @@ func (s *sim) disarm() {
 }
 
 func (s *sim) run(cycles, steps int) {
+	s.cache.mayPin = !disabledrules.Any
 	s.open()
 	for range cycles {
 		switch s.rng.IntN(6) {

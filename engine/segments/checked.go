@@ -68,7 +68,7 @@ func (r *Reader) noteChecked(item *format.Item, f *openFile, pos int64) {
 
 // noteVerified remembers that the batches with the offsets [from, to) are intact, as far as the next reader will get the very same pages.
 func (r *Reader) noteVerified(from, to int64) {
-	if to = min(to, r.cachedBelow); to <= from {
+	if to = min(to, r.cachedBelow); to <= from || len(r.checked) == 0 {
 		return
 	}
 	store := r.g.list.store
@@ -115,7 +115,7 @@ func (g *Segment) openFor(q *Request) (*Reader, error) {
 			return nil, err
 		}
 		trusted := *q
-		if trusted.UpTo = min(q.UpTo, until); r.lookAt(&trusted) == nil && g.verifiedUntil(q.Offset) >= until {
+		if trusted.UpTo = min(q.UpTo, until); r.lookAt(&trusted) && g.verifiedUntil(q.Offset) >= until {
 			q.UpTo = trusted.UpTo
 			return r, nil
 		}
@@ -128,20 +128,21 @@ func (g *Segment) openFor(q *Request) (*Reader, error) {
 	return r, err
 }
 
-// lookAt looks at all pages from which a read would send.
-func (r *Reader) lookAt(q *Request) error {
+// lookAt looks at all pages from which a read would send. It returns false if that read would fail, or find only a hole
+// below q.UpTo.
+func (r *Reader) lookAt(q *Request) bool {
 	r.readAhead(q)
 	pos, first, err := r.find(q.Offset)
-	if err != nil {
-		return err
+	if err != nil || first.NextOffset() > q.UpTo {
+		return false
 	}
 	r.lookAround(pos, pos+max(first.Bytes(), int64(min(q.MaxBytes, residentMax))))
 	if r.kept.First == 0 {
-		return nil
+		return true
 	}
 	x := keptRead{r: r, k: r.g.list.kept}
 	defer x.close()
-	return x.collect(pos, q)
+	return x.collect(pos, q) == nil
 }
 
 // checksum verifies the batch that lies in the segment at pos, if the Reader verifies. It reads through the window, which has short
