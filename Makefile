@@ -157,7 +157,7 @@ endef
 # The clients of make test are Go modules, and kcat where it is installed.
 QUICK_CLIENTS := ^Test(Sarama|KafkaGo|KcatProduces|FranzGo(Records|Deleted|Admin))
 # These take minutes to download or to run, so they belong to make release-check.
-SLOW_CLIENTS  := ^Test(ConnectAndMirrorMakerCopy|FlinkCopies|SpringCopies|JavaProgramsCopy|FranzGoOwnTransactions)ThroughKills|^TestFranzGoOwnBrokerTests
+SLOW_CLIENTS  := ^Test(ConnectAndMirrorMakerCopy|FlinkCopies|SpringCopies|JavaProgramsCopy|FranzGoOwnTransactions)ThroughKills|^TestFranzGoOwnBrokerTests|^TestSchema
 # Only the packages that link librdkafka are built with cgo.
 CGO_CLIENTS   := ./librdkafka ./rdkafkabench ./rdkafkaload
 
