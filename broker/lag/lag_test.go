@@ -111,8 +111,14 @@ func FuzzOldest(f *testing.F) {
 
 func TestLostRecords(t *testing.T) {
 	for _, c := range []struct{ committed, start, end, want int64 }{
-		{10, 300, 300, 290}, {10, 100, 300, 90}, {100, 100, 300, 0}, {200, 100, 300, 0}, {400, 100, 300, 0},
-		{Unknown, 100, 300, 0}, {10, Unknown, 300, 0}, {10, 100, Unknown, 0},
+		{10, 300, 300, 290},
+		{10, 100, 300, 90},
+		{100, 100, 300, 0},
+		{200, 100, 300, 0},
+		{400, 100, 300, 0},
+		{Unknown, 100, 300, 0},
+		{10, Unknown, 300, 0},
+		{10, 100, Unknown, 0},
 	} {
 		if got := Lost(Records(c.committed, c.start, c.end), c.start, c.end); got != c.want {
 			t.Errorf("%+v: %d", c, got)
