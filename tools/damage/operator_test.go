@@ -34,6 +34,12 @@ type nodeDamage struct {
 			Partition            int32
 		}
 	}
+	Compared struct {
+		Differences []struct {
+			Topic, Text string
+			Partition   int32
+		}
+	}
 }
 
 // start starts damaged nodes. If one refuses, the operator runs the command that its last message names, once.
@@ -133,6 +139,15 @@ func (t *trial) verify() (left []nodeDamage) {
 			return err
 		}
 		for _, n := range report.Nodes {
+			for _, d := range n.Compared.Differences {
+				// A repair that gives up a tombstone revives its key on the replicas that have not compacted yet.
+				p := partition{d.Topic, d.Partition}
+				if isCompacted(p.topic) && slices.ContainsFunc(t.reported, func(l loss) bool { return partition{l.Topic, l.Partition} == p }) {
+					err = nil
+				} else {
+					unhealed[p] = "the replicas disagree, although no repair has given up records: " + d.Text
+				}
+			}
 			for _, d := range n.Left.List {
 				switch p := (partition{d.Topic, d.Partition}); {
 				case t.role == standalone || t.lacksCopy(p):
