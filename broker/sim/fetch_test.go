@@ -235,7 +235,8 @@ func (c *fetchConn) MayRead(*replica.Topic, string, bool) request.Permission {
 }
 
 func (c *fetchConn) Behind(*view.CatchUp, string, [16]byte, int32) func(context.Context) { return nil }
-func (c *fetchConn) Nearest(*replica.Partition, string, string, int64) int32             { return -1 }
+
+func (c *fetchConn) Nearest(*replica.Partition, string, string, int64) int32 { return -1 }
 
 func (c *fetchConn) Absent(name string, id [16]byte, byID bool, index int32) int16 {
 	return c.n.absentCode(name, id, byID, index)
