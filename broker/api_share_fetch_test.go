@@ -83,6 +83,33 @@ func TestShareFetchAboveTheQuota(t *testing.T) {
 	wantRecord(1)
 }
 
+func TestALightShareMemberIsServedWhileOthersHaveUsedUpTheQuota(t *testing.T) {
+	t.Parallel()
+	a := testcluster.NewCaller(t)
+	m := earliestMember(t, a.Broker, 1)
+	m.produce(100, 0)
+	m.produce(900_000, 0)
+	m.opened(a.Broker)
+	testcluster.SetQuota(t, a.Broker, "consumer_byte_rate", 1000, "client-id", "hostile")
+	heavy := testcluster.FetchRequest(12, "jobs", 0)
+	heavy.Topics[0].Partitions[0].FetchOffset = 1
+	testcluster.Dial(t, a.Broker).Fetch(heavy, testcluster.ClientPatience)
+	acquires := func() bool {
+		req := m.request(testcluster.ClientPatience)
+		req.Version = 2
+		resp := a.Call(req).(*kmsg.ShareFetchResponse)
+		got := len(resp.Topics) > 0 && len(resp.Topics[0].Partitions[0].AcquiredRecords) > 0
+		if got != (resp.ThrottleMillis == 0) {
+			t.Fatalf("%+v", resp)
+		}
+		return got
+	}
+	eventually.True(t, "the small batch is acquired during a debt of ten minutes", acquires)
+	if acquires() {
+		t.Error("the large batch was acquired too")
+	}
+}
+
 func TestShareFetchTriesOnlyThePartitionsThatItNeeds(t *testing.T) {
 	t.Parallel()
 	const partitions, each = 60, 3

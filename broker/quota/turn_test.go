@@ -23,6 +23,9 @@ func TestConnectionsThatShareAQuotaKeepItsRateAndTakeTurns(t *testing.T) {
 	for api, connect := range connectionKinds {
 		for _, tc := range []struct{ connections, size int }{{2, 100_000}, {24, 15_000}, {24, 250_000}, {24, 700_000}, {200, 100_000}} {
 			t.Run(fmt.Sprint(api, tc), func(t *testing.T) {
+				if testing.Short() && tc.connections > 100 {
+					t.Skip("takes many seconds under the race detector")
+				}
 				c, sent, ahead := limitedClient(), 0, 0
 				var all []*connection
 				for range tc.connections {
