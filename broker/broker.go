@@ -370,13 +370,27 @@ func (b *Broker) endWaits() {
 // fullDiskPatience is how long a shutdown lets background work wait for a change of a log, such as a follower's truncation.
 const fullDiskPatience = 5 * time.Second
 
+// failedDrainPatience is how long a broker that has failed waits for its requests. Those that need the failed disk would never end.
+const failedDrainPatience = 2 * time.Second
+
+// drain waits for the requests in progress.
+func (b *Broker) drain(ctx context.Context) error {
+	if b.failure.Load() == nil {
+		return b.net.Drain(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, failedDrainPatience)
+	defer cancel()
+	_ = b.net.Drain(ctx) // the failure is the error that matters
+	return nil
+}
+
 func (b *Broker) shutdown(ctx context.Context) error {
 	b.serving.Store(false)
 	var errs []error
 	b.member.Leave(ctx)
 	if b.net != nil {
 		b.endWaits()
-		errs = append(errs, b.net.Drain(ctx))
+		errs = append(errs, b.drain(ctx))
 	}
 	b.cancel()
 	if b.dirs != nil {

@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
+	"millrace/broker"
 	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/loopfs"
 	"millrace/tools/testkit/must"
@@ -120,4 +123,29 @@ func TestAFullXFSIsHealedByEachKindOfDeletion(t *testing.T) {
 func TestFullDisksOnXFS(t *testing.T) {
 	t.Parallel()
 	loopfs.Rerun(t, "^(TestGroupsOnAFullDisk|TestNodeWithAFullDiskRetreatsAndReturns)$")
+}
+
+// A change of the metadata can never be committed then, and must not hold up the exit.
+func TestBrokerEndsAfterXFSHasShutDown(t *testing.T) {
+	t.Parallel()
+	root := loopfs.XFS(t, 400)
+	conf := testcluster.Config(t, "millrace.wal.bytes", "67108864", "millrace.shards", "1")
+	b := must.Get(broker.Start(t.Context(), broker.Options{DataDir: filepath.Join(root, "data"), NodeID: 1, Config: conf, Listeners: testcluster.AnyPort}))
+	c := must.Get(kgo.NewClient(kgo.SeedBrokers(b.Addr().String())))
+	var creating sync.WaitGroup
+	defer creating.Wait()
+	defer c.Close()
+	testcluster.CreateTopic(t, c, "first", 1)
+	must.OK(t, exec.Command("xfs_io", "-x", "-c", "shutdown", root).Run())
+	creating.Go(func() {
+		req := kmsg.NewPtrCreateTopicsRequest()
+		req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "second", NumPartitions: 1, ReplicationFactor: 1}}
+		_, _ = req.RequestWith(t.Context(), c) // it cannot succeed
+	})
+	<-b.Failed()
+	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
+	defer cancel()
+	if err := b.Shutdown(ctx); ctx.Err() != nil {
+		t.Errorf("the shutdown has used up its time: %v", err)
+	}
 }
