@@ -23,7 +23,8 @@ import (
 
 func (b *Broker) newProduceHandler() *produce.Handler {
 	return produce.New(produce.Options{
-		Env: &produceEnv{b.view, b}, Clock: b.clock, Partitions: b.partitions, Checkers: b.checkers, CommitBatchBytes: b.dirs.Home().CommitBatchBytes(),
+		Env: &produceEnv{b.view, b}, Clock: b.clock, Partitions: b.partitions, Checkers: b.checkers, Admission: b.admission,
+		CommitBatchBytes: b.dirs.Home().CommitBatchBytes(),
 	})
 }
 

@@ -313,6 +313,7 @@ func (b *Broker) tick() {
 			b.member.Tick()
 			b.view.Referrals().Expire()
 			b.quotas.Expire(b.clock.Elapsed())
+			b.admission.Tick()
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"millrace/broker/internal/admission"
 	"millrace/broker/membership"
 	"millrace/broker/replica"
 	"millrace/broker/replication"
@@ -32,6 +33,7 @@ func (b *Broker) newMember() membership.Member {
 		CheckPorts: b.listeners.CheckPorts, Protocols: protocols, Report: b.report, Damaged: b.healer.Shuns, CheckRemovals: b.healer.CheckRemovals,
 		ProduceLatency: b.produceLatency,
 		Loop:           func() *replication.Loop { return b.replicationLoop },
+		Admission:      func() *admission.Admission { return b.admission },
 		Clients:        func() int { return int(b.net.Stats().Conns) },
 		Go:             func(f func(context.Context)) { b.tickers.Go(func() { f(b.workers.Context()) }) },
 	})

@@ -51,6 +51,7 @@ func (b *Broker) WriteMetrics(w io.Writer) {
 	b.tier.WriteMetrics(w)
 	b.writeNetMetrics(w)
 	b.writeThreadMetrics(w)
+	b.writeSharingMetrics(w)
 	b.writeCertificateMetrics(w)
 	writeMirrorMetrics(w, b.mirrors.Stats())
 	b.telemetry.WriteTo(w, func(name, help string) { promtext.Declare(w, name, help) })

@@ -15,6 +15,7 @@ import (
 	"millrace/broker/auth"
 	"millrace/broker/clients"
 	"millrace/broker/errcode"
+	"millrace/broker/internal/admission"
 	"millrace/broker/quota"
 	"millrace/broker/replica/referral"
 	"millrace/broker/request"
@@ -26,6 +27,7 @@ import (
 
 // session is the broker's state of one connection. Only the connection's event loop may use it.
 type session struct {
+	commits    *admission.Flow // nil before its first commit
 	conn       *netpoll.Conn
 	host       string
 	addr       netip.Addr // host, parsed
@@ -232,6 +234,7 @@ func (b *Broker) OnFrame(c *netpoll.Conn, f netpoll.Frame) {
 	s.payer = b.quotas.Of(s.payer, s.principal.Name, h.ClientID, c.Loop().Index())
 	s.meter = b.clients.Meter(s.meter, s.principal.Name, h.ClientID, s.host, c.Loop().Index())
 	s.meter.Request(h.Key, len(f.Data))
+	b.noteCommit(s, h.Key)
 	work := b.clock.Effort(s.payer)
 	if row.raw != nil {
 		row.raw(b, s, f, r.Rest(), h.Version, h.CorrelationID)

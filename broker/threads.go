@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"millrace/broker/config"
+	"millrace/broker/internal/admission"
 	"millrace/broker/internal/promtext"
 	"millrace/broker/replication"
 	"millrace/engine"
@@ -21,6 +22,8 @@ type threads struct {
 	remoteBatches netpoll.Counter // appended by a loop that does not drive their shard
 	// replicationLoop is the loop that drives the only shard of a node in a cluster. It is nil on other brokers.
 	replicationLoop *replication.Loop
+
+	admission *admission.Admission
 
 	requests [100]netpoll.Counter // by api key
 }
@@ -40,7 +43,7 @@ type shardDriver struct {
 // because all loops wait for it.
 func (b *Broker) driveShards(shards []*engine.Shard, sizes config.Sizes) {
 	loops := b.net.Loops()
-	b.remoteBatches = b.net.NewCounter()
+	b.remoteBatches, b.admission = b.net.NewCounter(), b.newAdmission(shards)
 	for key := range b.requests {
 		b.requests[key] = b.net.NewCounter()
 	}
@@ -102,8 +105,11 @@ func (d *shardDriver) attach(l *netpoll.Loop) {
 // driverOf returns the driver of a log's shard.
 func driverOf(l *engine.Log) *shardDriver { return l.Shard().Hooks().(*shardDriver) }
 
-// Polled implements engine.DriverHooks. It sends the followers what the loops have appended.
-func (d *shardDriver) Polled() { d.b.member.Flush(d.shard) }
+// Polled implements engine.DriverHooks. It sends the followers what the loops have appended, and lets bulk producers go on.
+func (d *shardDriver) Polled() {
+	d.b.member.Flush(d.shard)
+	d.b.admission.Pump(d.shard)
+}
 
 // Notified implements engine.DriverHooks. It returns the finished requests to their loops.
 func (d *shardDriver) Notified() { d.outbox.Post() }

@@ -9,6 +9,7 @@ import (
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/gate"
 	"millrace/engine/segments"
 	"millrace/engine/window"
 )
@@ -130,8 +131,8 @@ func (w *segmentWriter) cover(logs []*Log) (n int, err error) {
 			return n, err
 		}
 		n++
-		w.roundMover.pace.rest()
 	}
+	c.flush.Lane = writeLane(w.s, e.device.gate, gate.Write)
 	if err := c.flush.Sync(); err != nil {
 		return n, err
 	}

@@ -25,6 +25,7 @@ type commit struct {
 	used       int
 	payloadPos int  // where the payload begins
 	fill       int  // end of the payload so far
+	payload    int  // bytes of its records
 	appends    int  // rows that are batches
 	keepable   int  // bytes of those that may stay in a kept file
 	declined   int  // bytes of those that could, on demand
@@ -254,6 +255,8 @@ func (s *Shard) takeRow(c *commit, n int, noKick bool) reservation {
 	r := reservation{c: c, row: c.used, pos: c.fill}
 	c.used++
 	c.fill += n
+	c.payload += n
+	s.load.appended.Add(uint64(n))
 	c.copies.Add(1)
 	if !noKick && !s.commits.kickPending && s.commits.worthGroup() {
 		s.commits.kickPending = true

@@ -2,10 +2,10 @@ package engine
 
 import (
 	"fmt"
-	"time"
 
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
+	"millrace/engine/internal/gate"
 	"millrace/engine/window"
 )
 
@@ -51,6 +51,7 @@ type group struct {
 	err     error
 	began   int64 // when it was submitted, unix nanoseconds
 	since   int64 // the same, as in Shard.oldest
+	gated   gate.Commit
 }
 
 // flight is what a shard has submitted to its queue, and what that has left unflushed. Driver only.
@@ -122,6 +123,11 @@ func (s *Shard) advance() []*group {
 		g := s.flight.groups[0]
 		s.flight.groups = append(s.flight.groups[:0], s.flight.groups[1:]...)
 		s.tuner.observe(g, s.e.now().UnixNano())
+		if len(g.commits) > 1 || len(g.commits) == 1 && g.commits[0].appends > 0 {
+			s.load.gate.End(g.gated)
+		} else {
+			s.load.gate.Drop(g.gated) // no producer waits for a Mark
+		}
 		if n := len(g.commits); n > 0 {
 			s.writtenLSN.Store(g.commits[n-1].lsn)
 		}
@@ -226,6 +232,7 @@ func (s *Shard) submitNext() {
 		g.id = s.flight.groupID
 		now := s.e.now()
 		g.began, g.since = now.UnixNano(), max(1, int64(now.Sub(s.e.opened)))
+		g.gated = s.load.gate.Begin(g.bytes)
 		s.queueGroup(g)
 	}
 }
@@ -389,25 +396,3 @@ func (s *Shard) queueWrite(g *group, p []byte, off int64) {
 		s.e.fail(fmt.Errorf("engine: WAL %s: %w", g.file.name, err))
 	}
 }
-
-// waitForCommit waits until the oldest group in flight is done, for passMax at most. On a device that serves one
-// request at a time, a read between the write and the flush of a group would delay it twice.
-func (s *Shard) waitForCommit() {
-	s.whileCommitting(func() { time.Sleep(passStep) }) // off the commit path: nothing is decided by it
-}
-
-// whileCommitting calls pause until the group that was the oldest in flight is done, passMax / passStep times at most.
-func (s *Shard) whileCommitting(pause func()) {
-	since := s.oldest.Load()
-	for range passMax / passStep {
-		if since == 0 || s.oldest.Load() != since {
-			return
-		}
-		pause()
-	}
-}
-
-const (
-	passMax  = time.Millisecond
-	passStep = 50 * time.Microsecond
-)

@@ -44,7 +44,6 @@ func (e *Engine) cleanerOptions() compact.Options {
 			return e.compactionSlack(l.(compactedLog).l) - e.o.DiskReserveBytes/lastCompactionShare
 		},
 		BatchBytes: e.CommitBatchBytes(),
-		Appended:   e.written,
 		Now:        e.now,
 		Stopped:    func() bool { return e.refusal() != nil },
 		Warn:       e.warn,

@@ -22,7 +22,7 @@ func (l *Log) HoldForCopy(on bool) { l.clean.HoldAll(on) }
 
 // ReadCopy returns about maxBytes of verified batches from an offset on, none of which reaches beyond upTo.
 func (l *Log) ReadCopy(offset, upTo int64, maxBytes int) ([]byte, error) {
-	spans, info, err := l.Read(ReadRequest{Offset: offset, UpTo: upTo, MaxBytes: maxBytes, MinOne: true, MayBlock: true, Checked: true}, nil)
+	spans, info, err := l.Read(ReadRequest{Offset: offset, UpTo: upTo, MaxBytes: maxBytes, MinOne: true, MayBlock: true, Checked: true, Background: true}, nil)
 	b := make([]byte, 0, info.Bytes)
 	for i := range spans {
 		if err == nil {

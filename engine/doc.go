@@ -61,6 +61,9 @@
 // later record declares flushed, at most one WAL file of them, are read a second time and written again. Of segments
 // recovery checks only names and sizes, and of retired kept files only names. Damaged WAL files are beside the bound until they are repaired.
 //
+// Commits never wait for other work of their device. While they are frequent, reads, segment writes and all background work pass the
+// device's gate (package engine/internal/gate), which every directory on the device shares. Shard.Load tells callers when to hold bulk back.
+//
 // # Two states of a log
 //
 // The head is what appends use: end offset, producers and epochs as of the newest record. The stable state is what has
@@ -110,6 +113,7 @@
 //	engine/producer    producers of a log
 //	engine/numa        NUMA nodes of CPUs and disks
 //	engine/disk        files and queues, and a simulated disk for tests
+//	engine/internal/gate  the window of reads and background work of a device
 //
 // Above this package, engine/dirs has the data directories of a node. engine/offline shares only packages below it.
 package engine

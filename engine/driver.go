@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"millrace/engine/cadence"
+	"millrace/engine/disk"
+	"millrace/engine/internal/gate"
 	"millrace/engine/numa"
 )
 
@@ -64,12 +66,12 @@ func (e *Engine) Start() {
 	}
 	for _, s := range e.shards {
 		s.waker, _ = s.driver.(Waker) // before any thread can kick
+		s.load.gate = disk.GateOf(e.o.FS, s.walDir)
 	}
 	for _, s := range e.shards {
 		if !s.attached {
 			e.startDriver(s)
 		}
-		s.writer.allowRests()
 		e.backgroundAs("mover", s.writer.run)
 		e.backgroundAs("checkpointer", s.writer.runRounds)
 		e.backgroundAs("ring", s.tendSlabs)
@@ -81,6 +83,7 @@ func (e *Engine) Start() {
 	e.backgroundAs("compaction", e.runCompaction)
 	e.backgroundAs("move-out", e.runReclaimer)
 	e.backgroundAs("eraser", e.runOrphanDeletion)
+	e.eraser.Lane = e.device.gate.Lane(gate.Free)
 	e.backgroundAs("eraser", e.eraser.Run)
 }
 

@@ -180,6 +180,9 @@ func (e *Engine) open() error {
 	}
 	e.report.DirectoryID = e.meta.DirectoryID
 	e.resumeClock()
+	if !e.o.manual {
+		e.device.gate = disk.GateOf(e.o.FS, e.o.Dir)
+	}
 	e.store = e.newStore()
 	if err := disk.MkdirAllDurable(e.fs, e.o.path(format.LogsName), disk.DirPerm); err != nil {
 		return fmt.Errorf("engine: %w", err)
@@ -241,7 +244,7 @@ func (e *Engine) open() error {
 func (e *Engine) newStore() *segments.Store {
 	return segments.NewStore(segments.Options{
 		FS: e.fs, Dir: e.o.path(format.LogsName), FirstGeneration: e.meta.FirstGeneration(),
-		OpenFilesMax: e.o.OpenFilesMax, SyncWorkers: e.o.syncWorkers, Eraser: e.eraser, Memory: e.o.ReadMemory, Heals: e.o.Heals,
+		OpenFilesMax: e.o.OpenFilesMax, SyncWorkers: e.o.syncWorkers, Eraser: e.eraser, Memory: e.o.ReadMemory, Heals: e.o.Heals, Gate: e.device.gate,
 		OpenDirect: e.openDirect, SyncDir: e.syncDir, CheckLinked: e.checkLinked,
 		Now: e.now, Warn: e.warn, OnWindow: func(w window.ID) { e.o.onWindow(w) },
 	})

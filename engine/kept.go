@@ -97,7 +97,7 @@ type keptRun struct {
 }
 
 func newKeptLog(s *Shard) *keptLog {
-	files := s.e.store.NewKeptFiles(s.path(format.KeptFolder), s.e.o.WALFileBytes, s.waitForCommit)
+	files := s.e.store.NewKeptFiles(s.path(format.KeptFolder), s.e.o.WALFileBytes, nil)
 	return &keptLog{s: s, wake: make(chan struct{}, 1), files: files, next: 1}
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/engine/internal/gate"
 	"millrace/engine/segments"
 )
 
@@ -39,8 +40,17 @@ const (
 	costBytesPast = 128 << 20
 )
 
+// writeCounts is the counters of a device at one time.
+type writeCounts struct {
+	at                time.Time
+	accepted, written uint64 // bytes of the WAL and of background writes
+	writing           uint64 // nanoseconds of background writes
+	keepable          uint64 // accepted bytes of batches that may be kept
+}
+
 // device is the load of all shards on the disk of the data directory.
 type device struct {
+	gate        *gate.Gate            // nil in a simulation
 	writes      segments.DeviceWrites // in the background
 	copiesShort atomic.Bool           // the result of demand
 

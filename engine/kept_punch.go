@@ -8,6 +8,7 @@ import (
 
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
+	"millrace/engine/internal/gate"
 	"millrace/engine/segments"
 	"millrace/engine/window"
 )
@@ -194,7 +195,17 @@ func (p *puncher) punchHoles(path string, holes []disk.Range) error {
 		return err
 	}
 	defer func() { _ = f.Close() }() // no record depends on it
-	if err = f.PunchHoles(holes, p.k.s.waitForCommit); err != nil && !errors.Is(err, disk.ErrInUse) {
+	var lane gate.Lane
+	if !e.Filling() {
+		lane = e.device.gate.Lane(gate.Free)
+	}
+	var pass gate.Pass
+	defer func() { pass.Leave() }()
+	turn := func() {
+		pass.Leave()
+		pass = lane.Enter(gate.Whole)
+	}
+	if err = f.PunchHoles(holes, turn); err != nil && !errors.Is(err, disk.ErrInUse) {
 		return err
 	}
 	if err := f.Fdatasync(); err != nil {

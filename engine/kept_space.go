@@ -32,21 +32,13 @@ const (
 	askAgainFor   = 5 * time.Minute
 )
 
-// runReclaimer is the reclaimer's thread. After punching a file it rests for as long as that took, unless the disk is filling.
+// runReclaimer is the reclaimer's thread.
 func (e *Engine) runReclaimer(quit <-chan struct{}) {
 	if e.o.xfsBlockBytes() > 0 {
 		e.puncher.shortest = holeBytesMinXFS
 	}
 	for rest := reclaimTick; sleep(quit, rest); {
-		began := time.Now() // how long a thread rests, not what time it is
-		switch {
-		case e.puncher.step():
-			if rest = time.Since(began); e.Filling() {
-				rest = 0
-			}
-		case e.moveOut.step():
-			rest = 0
-		default:
+		if rest = 0; !e.puncher.step() && !e.moveOut.step() {
 			rest = reclaimTick
 			e.moveOut.restoreSpare()
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"millrace/engine/format"
+	"millrace/engine/internal/gate"
 	"millrace/engine/segments"
 	"millrace/engine/window"
 )
@@ -14,7 +15,6 @@ type mover struct {
 	s    *Shard
 	out  *segments.Appender
 	runs uint64 // runs moved and other records applied so far
-	pace pace   // of the thread
 
 	// The run that is being written.
 	entries []tailEntry
@@ -39,7 +39,6 @@ func newMover(s *Shard) *mover {
 // a WAL file does not wait until producers pause.
 func (m *mover) moveLog(l *Log) error {
 	return m.moveAll(l, func(durable uint64) (bool, error) {
-		m.pace.rest()
 		l.stable.Lock()
 		defer l.stable.Unlock()
 		return m.moveSome(l, durable)
@@ -68,6 +67,7 @@ func (m *mover) moveAll(l *Log, some func(durable uint64) (more bool, err error)
 // moveSome moves one run of batches from commits up to LSN durable, or applies one other record. It reports whether
 // there may be more. The write lock must be held.
 func (m *mover) moveSome(l *Log, durable uint64) (bool, error) {
+	lane := writeLane(m.s, m.s.e.device.gate, gate.Write)
 	l.mu.Lock()
 	unmoved := l.tail.unmoved()
 	var op *logOp
@@ -77,7 +77,7 @@ func (m *mover) moveSome(l *Log, durable uint64) (bool, error) {
 	}
 	opsReady := op != nil && op.lsn <= durable && l.removalsDurable(durable)
 	m.entries, m.arrived = m.entries[:0], l.arrived
-	bytes, limit := 0, m.runBytes(l)
+	bytes, limit := 0, min(m.runBytes(l), max(lane.Piece(), runBytesMin))
 	for i := range unmoved {
 		e := &unmoved[i]
 		if e.lsn > durable || (op != nil && e.seq > op.seq) || (bytes > 0 && bytes+int(e.size) > limit) {
@@ -89,7 +89,7 @@ func (m *mover) moveSome(l *Log, durable uint64) (bool, error) {
 	l.mu.Unlock()
 	switch {
 	case len(m.entries) > 0:
-		return true, m.writeRun(l, durable)
+		return true, m.writeRun(l, durable, lane)
 	case op != nil && opsReady && (len(unmoved) == 0 || unmoved[0].seq > op.seq):
 		return true, m.applyOp(l, op)
 	}
@@ -115,7 +115,7 @@ func (l *Log) removalsDurable(durable uint64) bool {
 }
 
 // writeRun writes the collected batches behind the log's segments, and releases their slabs.
-func (m *mover) writeRun(l *Log, durable uint64) error {
+func (m *mover) writeRun(l *Log, durable uint64, lane gate.Lane) error {
 	m.batches = m.s.kept.places(m.batches[:0], l, m.entries)
 	defer clear(m.batches)
 	for i := range m.batches {
@@ -126,6 +126,7 @@ func (m *mover) writeRun(l *Log, durable uint64) error {
 	}
 	cfg := l.config()
 	limits := segments.Limits{SegmentBytes: cfg.SegmentBytes, SegmentMillis: cfg.SegmentMillis, StubsFrom: m.s.kept.stubsFrom(cfg)}
+	m.out.Lane = lane
 	n, end, err := m.out.Append(l.stable, m.batches, limits)
 	if n > 0 {
 		l.settleStable()

@@ -239,7 +239,7 @@ func (r *recovery) finish() error {
 	if len(s.wal.free) < walFilesReady {
 		size := min(e.o.WALFileBytes, int64(4*s.ring.slabBytes))
 		for len(s.wal.free) < walFilesReady {
-			w, err := s.createWALFile(size, new(pace))
+			w, err := s.createWALFile(size)
 			if err != nil {
 				if disk.NoSpace(err) && len(s.wal.free) > 0 {
 					break

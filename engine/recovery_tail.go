@@ -83,7 +83,7 @@ func (r *recovery) makeTailRoom() error {
 		}
 	}
 	for !r.tailFits() {
-		w, err := s.createWALFile(s.e.o.WALFileBytes, new(pace))
+		w, err := s.createWALFile(s.e.o.WALFileBytes)
 		if disk.NoSpace(err) {
 			s.e.o.Warn("shard %d: no disk space to copy the end of the WAL to a new file; it is rewritten in place", s.id)
 			return r.renewTail()

@@ -30,7 +30,6 @@ type segmentWriter struct {
 
 	roundWake  chan struct{} // capacity 1
 	roundMover *mover        // of stepRound
-	zeroPace   pace          // of the zeros that fill new WAL files
 	framing    sync.Mutex    // guards checkpoint and recordedAt; it is taken before all other locks
 	checkpoint *checkpointFile
 	recordedAt time.Time           // of the last frame of recordWALUse
@@ -83,13 +82,6 @@ func (w *segmentWriter) poke() {
 		default:
 		}
 	}
-}
-
-// allowRests lets both threads rest. It runs before they start, because recovery must not rest.
-func (w *segmentWriter) allowRests() {
-	w.mover.pace = pace{s: w.s, sleep: time.Sleep, hasRoom: w.s.ringHasRoom}
-	w.roundMover.pace = pace{s: w.s, sleep: time.Sleep, hasRoom: func() bool { return w.s.walHasRoom() && !w.urgent.Load() }}
-	w.zeroPace = w.roundMover.pace
 }
 
 // run is the mover's thread.
@@ -302,7 +294,7 @@ func (w *segmentWriter) stepWAL() (bool, error) {
 	// Make the last files before they are needed: the first round leaves no time for it.
 	case unmade > 0 && (free < walFilesReady || free+unmade <= ahead || short),
 		short && full == 0 && !s.e.DiskFull(): // beyond the budget: the batch is larger than all of it
-		f, err := s.createWALFile(size, &w.zeroPace)
+		f, err := s.createWALFile(size)
 		if err != nil {
 			return false, err
 		}

@@ -58,6 +58,7 @@ type Shard struct {
 	waiter waitTuner
 	now    disk.NowWriter // queue, if an event loop drives the shard and the queue can write on its thread; else nil
 	stats  shardStats
+	load   shardLoad
 	intake intake
 	writer *segmentWriter
 	kept   *keptLog
@@ -240,6 +241,7 @@ func (s *Shard) finish(g *group) {
 				r.wait.complete(nil)
 			}
 		}
+		s.load.flushed.Add(uint64(c.payload))
 		if data {
 			s.dataLSN.Store(c.lsn)
 		}
@@ -343,6 +345,9 @@ func (s *Shard) reclaim() {
 		s.mu.Lock()
 	}
 	victims, short := s.ring.takeVictims()
+	if tight := short || !s.walAdmits(tightSlabs*int64(s.ring.slabBytes), true); tight != s.load.tight.Load() {
+		s.load.tight.Store(tight)
+	}
 	s.mu.Unlock()
 
 	for _, b := range victims {

@@ -165,7 +165,7 @@ func randomBytes(b []byte) {
 }
 
 // createWALFile makes a file of the given size with every block written, durable under its name. It blocks on the device.
-func (s *Shard) createWALFile(size int64, p *pace) (*walFile, error) {
+func (s *Shard) createWALFile(size int64) (*walFile, error) {
 	s.e.o.onWindow(window.WALCreate)
 	defer s.e.o.onWindow(window.Idle)
 	s.wal.number++
@@ -177,7 +177,7 @@ func (s *Shard) createWALFile(size int64, p *pace) (*walFile, error) {
 		return nil, err
 	}
 	disk.OverwriteInPlace(f)
-	if err = s.fillZeros(f, size, p); err == nil {
+	if err = s.fillZeros(f, size); err == nil {
 		err = s.e.fs.Rename(temp, path)
 	}
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/gate"
 	"millrace/engine/segments"
 	"millrace/engine/window"
 )
@@ -23,8 +24,6 @@ import (
 const (
 	// eraseGraceMax bounds the time after an opening in which nothing is erased, because replicas catch up then.
 	eraseGraceMax = time.Minute
-	// gentleEraseMin is the least EraseAfter that leaves the time to write the zeros in step with the commits.
-	gentleEraseMin = 6 * time.Hour
 	// longAgo is a time, in unix milliseconds, that is always due.
 	longAgo = 1
 )
@@ -218,11 +217,7 @@ func (w *segmentWriter) overwrite(f *walFile, whole bool) error {
 		}
 		from = format.BlockSize
 	}
-	schedule := zeroSchedule{pace: &w.zeroPace}
-	if w.s.e.o.Keep.EraseAfter >= gentleEraseMin {
-		schedule = w.zeroPace.scheduleZeros(to - from)
-	}
-	if err := w.s.writeZeros(f.f, from, to, schedule); err != nil {
+	if err := w.s.writeZeros(f.f, from, to, gate.Copy); err != nil {
 		return err
 	}
 	if f.earlier = (remains{}); whole {

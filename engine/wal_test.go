@@ -139,7 +139,7 @@ func TestNoWALFileIsLeftBehind(t *testing.T) {
 		}
 		return simdisk.Fault{}
 	})
-	if _, err := s.createWALFile(1<<20, new(pace)); !disk.NoSpace(err) {
+	if _, err := s.createWALFile(1 << 20); !disk.NoSpace(err) {
 		t.Fatal(err)
 	}
 	if after, err := sim.ReadDir(s.dir); err != nil || !slices.Equal(after, before) {
@@ -187,7 +187,7 @@ func TestAFailedCommitIsFinal(t *testing.T) {
 func TestANewWALFileIsLocked(t *testing.T) {
 	e, sim := openByHand(t)
 	s := e.shards[0]
-	w, err := s.createWALFile(1<<20, new(pace))
+	w, err := s.createWALFile(1 << 20)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -217,7 +217,7 @@ func TestWALFilesAreWrittenThrough(t *testing.T) {
 		}
 		return simdisk.Fault{}
 	})
-	w, err := e.shards[0].createWALFile(1<<20, new(pace))
+	w, err := e.shards[0].createWALFile(1 << 20)
 	if err != nil {
 		t.Fatal(err)
 	}

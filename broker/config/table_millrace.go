@@ -132,6 +132,10 @@ var millraceSettings = []Setting{
 		Doc: "When batches below 60,000 bytes stay in kept WAL files. on-demand: only while the disk is too slow to write them twice, because consumers read them faster from segments. always: also on a fast disk, which halves its wear. auto: always if millrace.wal.keep.batch.bytes or millrace.wal.keep.bytes.per.second is set, and otherwise on-demand.",
 	},
 	{
+		Name: "millrace.produce.queue.ms", Type: Long, Default: "9", Valid: atLeast(0), Update: ClusterWide,
+		Doc: "While small producers or frequent offset commits use the broker, bulk producers wait so that their unflushed records occupy a disk for no longer than this, beyond its own latency. A higher value favours the rate of the bulk producers. 0 never holds them back.",
+	},
+	{
 		Name: "millrace.producer.memory.bytes", Type: Long, Default: "0", Valid: atLeast(0), Update: ClusterWide,
 		Doc: "Memory for the state of idempotent and transactional producers. Each takes 472 bytes in each partition that it writes to, or 280 with one batch. From half of it on, producers are forgotten after 10 minutes of silence. While it is used up, the topic that has gained the most producers refuses new ones with a retriable error. Known producers and other topics may use as much again. 0 means 1/6 of the machine's memory. Put a value above 1/4 into the configuration file too, because recovery does not know dynamic settings.",
 	},

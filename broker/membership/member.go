@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/balance"
 	"millrace/broker/config"
+	"millrace/broker/internal/admission"
 	"millrace/broker/logging"
 	"millrace/broker/replica"
 	"millrace/broker/replication"
@@ -105,6 +106,8 @@ type Options struct {
 
 	// Loop returns the value of replication.Options.Loop. It is called after Register, and may be nil.
 	Loop func() *replication.Loop
+	// Admission is the same for replication.Options.Admission.
+	Admission func() *admission.Admission
 
 	// Report returns what the other parts of the broker know about its health. It may be called as soon as Open runs.
 	Report func() Report

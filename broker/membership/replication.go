@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 
+	"millrace/broker/internal/admission"
 	"millrace/broker/replica"
 	"millrace/broker/replication"
 	"millrace/engine"
@@ -24,6 +25,10 @@ func (c *clustered) startReplication() replica.Replicator {
 	if c.o.Loop != nil {
 		loop = c.o.Loop()
 	}
+	var admits *admission.Admission
+	if c.o.Admission != nil {
+		admits = c.o.Admission()
+	}
 	r := replication.New(replication.Options{
 		NodeID: c.o.NodeID, BrokerEpoch: func() int64 { return c.brokerEpoch }, ImageIndex: c.o.Applied,
 		Find: func(topic [16]byte, partition int32) *replica.Partition {
@@ -42,7 +47,7 @@ func (c *clustered) startReplication() replica.Replicator {
 		Flushed: true, Dial: c.dialBroker, ShuttingDown: c.meta.ShuttingDown, Logger: c.log, Now: c.o.Now,
 		LeaderRate: c.o.Config.LeaderThrottledRate, FollowerRate: c.o.Config.FollowerThrottledRate,
 		CopyRate: c.balancer.CopyRate, Copies: c.balancer.Copies,
-		Refuse: c.refuseStream, Loop: loop,
+		Refuse: c.refuseStream, Loop: loop, Admission: admits,
 	})
 	r.Serve(c.meta.Port())
 	c.replication.Store(r)

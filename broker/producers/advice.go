@@ -7,7 +7,7 @@ import (
 
 // Advice is the one change that would help a producer most.
 type Advice struct {
-	// Kind is for programs: errors, quota, disk, connections, transactions, async, linger, batches, in-flight, partitions, validation,
+	// Kind is for programs: errors, quota, disk, sharing, connections, transactions, async, linger, batches, in-flight, partitions, validation,
 	// compression, idempotence or none.
 	Kind string `json:"kind"`
 	// Reason has the evidence, in sentences.
@@ -62,7 +62,7 @@ type subject struct {
 
 // rules are sorted by what their change gains: errors first, then the rate. A rule returns the zero Advice if it does not apply.
 var rules = []func(*subject) Advice{
-	refused, throttled, slowDisk, shortLived, smallTransactions, synchronous, lingersInVain, fullBatches, smallBatches,
+	refused, throttled, slowDisk, yields, shortLived, smallTransactions, synchronous, lingersInVain, fullBatches, smallBatches,
 	oneInFlight, fewPartitions, expensiveChecks, uncompressed,
 }
 

@@ -82,6 +82,8 @@ func TestAdviceNamesTheChangeThatHelpsMost(t *testing.T) {
 			"errors: ...NOT_ENOUGH_REPLICAS",
 		},
 		{"a quota", Java, func(s *subject) { s.fillsDefaultBatches(); s.Throttled = 0.8 }, "quota: ...millrace quota..."},
+		{"bulk that yields", Java, func(s *subject) { s.Yielding = 0.8 }, "sharing: ...millrace.produce.queue.ms"},
+		{"bulk that yields now and then", Java, func(s *subject) { s.Yielding = 0.1 }, "none:"},
 		{"large single records", Java, func(s *subject) { s.RecordsPerBatch = 1 }, "none:"},
 		{"one request in flight", Librdkafka, alone, "in-flight: [need-not-wait: call poll...] [does-not-wait: max.in.flight=5...]"},
 		{"one batch for each partition", Sarama, func(s *subject) { alone(s); s.TopicPartitions = 3 }, "partitions: ...add-partitions orders --partitions 12"},

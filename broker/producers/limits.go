@@ -42,3 +42,16 @@ func (s *subject) clusterLimit() string {
 	}
 	return fmt.Sprintf("The cluster takes %.0f ms for a request; %s.", s.RequestMillis, cause)
 }
+
+// yields finds a bulk producer that shares a busy disk with small ones. No setting of its own but compression raises its rate.
+func yields(s *subject) Advice {
+	if s.Yielding < mostly {
+		return Advice{}
+	}
+	reason := fmt.Sprintf("The disk is busy, and the broker holds the producer back %s of the time so that small producers do not wait behind it. "+
+		"More connections would not help.", percent(s.Yielding))
+	if s.Codec == "none" {
+		reason += " If the values are text or JSON, compression does: " + s.compression + "."
+	}
+	return Advice{Kind: "sharing", Reason: reason, Change: "if small producers may wait longer, raise millrace.produce.queue.ms"}
+}

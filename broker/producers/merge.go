@@ -85,7 +85,7 @@ func (u *Usage) producer(seconds float64) Producer {
 		Connections: u.Connections, RequestsPerSecond: ratio(u.Count, seconds), InFlight: ratio(u.InFlightSum, u.Count), InFlightMax: u.InFlightMax,
 		RequestMillis: ratio(u.Time, u.Count) / float64(time.Millisecond),
 		Waiting:       share(u.Busy), Checking: share(u.Checking), Stalled: share(u.Stalled), Throttled: share(u.Throttled),
-		Held: share(u.Held), Fresh: ratio(u.Fresh, u.Count),
+		Held: share(u.Held), Fresh: ratio(u.Fresh, u.Count), Yielding: share(u.Yielding),
 	}
 	if u.Acks == -1 {
 		p.Acks = "all"

@@ -67,6 +67,8 @@ type Producer struct {
 	// share of the requests that did not linger. Both rest on the records' timestamps, and are 0 if those do not fit the broker's clock.
 	Held  float64 `json:"held_share"`
 	Fresh float64 `json:"fresh_share"`
+	// Yielding is the share in which the broker held the producer back in favour of small ones.
+	Yielding float64 `json:"yielding_share"`
 
 	Advice Advice `json:"advice"`
 }

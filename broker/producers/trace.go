@@ -27,6 +27,7 @@ type Pause int
 const (
 	Checking Pause = iota // the request is the first of its connection, and waits for the checkers
 	Stalled               // the WAL has no room
+	Yielding              // the connection waits for its turn, in favour of small producers
 	pauses
 )
 

@@ -39,6 +39,8 @@ type Requests struct {
 	// requests that did not linger. Both are 0 from a node of 0.4.0, and for timestamps that do not fit the broker's clock.
 	Held  time.Duration
 	Fresh int64
+	// Yielding is the time for which the connections waited for their turns. It is 0 from a node before 0.7.0.
+	Yielding time.Duration
 }
 
 // Batches has the totals of the batches that one or more connections sent to one topic.
@@ -89,6 +91,7 @@ func (r *Requests) add(o *Requests) {
 	r.ProduceVersion = o.ProduceVersion
 	r.Held += o.Held
 	r.Fresh += o.Fresh
+	r.Yielding += o.Yielding
 }
 
 func (b *Batches) add(o *Batches) {

@@ -89,6 +89,7 @@ func (c *connection) count(t *Trace, now time.Time) {
 	c.Time += now.Sub(t.began)
 	c.Checking += t.paused[Checking]
 	c.Stalled += t.paused[Stalled]
+	c.Yielding += t.paused[Yielding]
 	if len(t.batches) > 0 {
 		c.countLinger(t)
 	}

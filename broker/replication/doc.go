@@ -39,6 +39,11 @@
 // opens another one after a back-off (100 ms doubling to 2 s), or at once when Lead is called again, when the
 // follower registers anew, or on a new connection.
 //
+// # Sharing
+//
+// On the follower, streams with many bytes take turns with the broker's own bulk producers (package admission), and their runs are held
+// meanwhile. When that has filled the window, the leader sends the runs of streams with few bytes first (window.go).
+//
 // # Catching up
 //
 // A follower that is out of sync and lacks more than a run (256 KiB) gets those records over the catch-up connection.

@@ -58,6 +58,7 @@ type followerStream struct {
 	partAt   int   // bytes of the batch at next that were sent in parts
 	partOf   int   // size of that batch
 	received int64 // end acknowledged as received
+	lastRun  int   // size of the newest run
 	stored   int64 // end acknowledged as stored
 	sent     sentRuns
 	shard    int     // the follower's number for the shard of its replica

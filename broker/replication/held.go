@@ -12,6 +12,8 @@ type heldRun struct {
 	replica.Run
 	wireEnd int64   // end of the run, with offset holes after its last batch
 	bytes   int     // size that counts in inlet.held
+	arrived int     // size that counts in the stream's flow
+	light   bool    // it waits for no turn
 	buffer  *[]byte // has the batches; nil unless it may return to heldBuffers
 }
 

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/internal/admission"
 	"millrace/broker/replica"
 )
 
@@ -60,6 +61,9 @@ type leaderStream struct {
 	end         int64 // start of the next run
 	appended    int64 // end of the appended records
 	logEnd      int64 // end of the log; less than appended if the last run ended in an offset hole
+
+	flow       *admission.Flow // nil before the first run
+	awaitsTurn bool            // the first held run does, and not for room
 
 	held  queue[heldRun] // runs that wait for room, in order
 	parts []byte         // received parts of a large batch

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/internal/admission"
 	"millrace/broker/replica"
 	"millrace/raft/transport"
 )
@@ -51,6 +52,8 @@ type NodeOptions struct {
 	Logger   *slog.Logger
 	// Refuse returns why this broker does not accept a new stream of a partition, or nil. It must not block, and may be nil.
 	Refuse func(key Key, leaderLogStart int64) error
+	// Admission lets streams with many bytes take turns with this broker's bulk producers. It may be nil.
+	Admission *admission.Admission
 	// Flushed: the caller promises to call Replication.Flush for a partition's shard after Stored, and after Appended
 	// with quiet.
 	Flushed bool

@@ -108,6 +108,14 @@ func (in *leaderStream) join(part []byte) (whole []byte, err error) {
 func (r *Receiver) awaitRoom(in *leaderStream) {
 	l := in.p.Log()
 	b := in.held.front().Batches
+	if flow := in.flow; in.awaitsTurn {
+		flow.Await(l.Shard(), len(b), func() {
+			if in.notify(newsRoom); in.gone.Load() {
+				flow.Drop()
+			}
+		})
+		return
+	}
 	if !l.IsLarge(b) {
 		l.OnRoom(func() { in.notify(newsRoom) })
 		return

@@ -49,7 +49,8 @@ type Receiver struct {
 	frame Frame
 	runs  []runHeader
 	// fed are the shards that the frame being processed has appended to. Only the caller of OnFrame uses it.
-	fed []*engine.Shard
+	fed     []*engine.Shard
+	arrival time.Duration // of that frame, by the admission's clock
 }
 
 // inlet is the state of a Receiver for one shard of this broker.
@@ -108,6 +109,7 @@ func (r *Receiver) OnFrame(now time.Time, frameType byte, head, bulk []byte) err
 	switch {
 	case frameType == frameRuns:
 		defer r.announce()
+		r.arrival = r.n.o.Admission.Now()
 		return decodeRuns(head, bulk, &r.runs, func(h *runHeader, batches []byte) error { return r.onRun(now, h, batches) })
 	case frameType != frameToFollower || len(bulk) > 0:
 		return fmt.Errorf("%w: type %d from a leader", errMalformed, frameType)
@@ -324,6 +326,11 @@ func (r *Receiver) onRun(now time.Time, h *runHeader, batches []byte) error {
 	run.wireEnd = h.end
 	run.Start, run.End, run.LogStart, run.HighWatermark, run.Batches = h.start, next, h.logStart, h.hw, batches
 	run.NoKick = true
+	if in.flow == nil {
+		in.flow = r.n.o.Admission.NewStream()
+	}
+	run.arrived = len(batches)
+	run.light = in.flow.Arrive(run.arrived, r.arrival) || owned
 	if s := in.p.Log().Shard(); !slices.Contains(r.fed, s) {
 		r.fed = append(r.fed, s)
 	}
@@ -367,6 +374,10 @@ func (r *Receiver) append(in *leaderStream, run *heldRun) bool {
 	// The previous run may have ended in an offset hole. For the log this run begins with that hole.
 	run.Start = in.logEnd
 	if len(run.Batches) > 0 {
+		if in.awaitsTurn = !run.light && !in.flow.Admit(in.p.Log().Shard(), len(run.Batches)); in.awaitsTurn {
+			in.state = stalled // see awaitRoom
+			return false
+		}
 		r.received += len(run.Batches)
 		err := in.p.AppendRun(in.in, &run.Run)
 		if errors.Is(err, engine.ErrBusy) {
@@ -382,13 +393,18 @@ func (r *Receiver) append(in *leaderStream, run *heldRun) bool {
 		in.logEnd = run.End
 	}
 	in.appended = run.wireEnd
+	in.flow.Appended(run.arrived)
 	r.acknowledge(in, false)
 	return true
 }
 
 // onRoom appends the runs that waited for room.
 func (r *Receiver) onRoom(in *leaderStream) {
-	in.state = taking
+	if in.state = taking; in.awaitsTurn {
+		in.awaitsTurn = false
+		in.flow.Resume()
+		defer in.flow.Settle()
+	}
 	for in.held.len() > 0 {
 		run := in.held.front()
 		if !in.tried && in.p.Log().IsLarge(run.Batches) {
@@ -457,6 +473,7 @@ func (r *Receiver) drop(in *leaderStream) {
 // release releases everything that a stream holds.
 func (r *Receiver) release(in *leaderStream) {
 	in.gone.Store(true)
+	in.flow.Drop()
 	in.endStage()
 	in.parts = nil
 	for in.held.len() > 0 {

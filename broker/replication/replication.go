@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/internal/admission"
 	"millrace/broker/replica"
 	"millrace/netpoll"
 	"millrace/raft/transport"
@@ -33,8 +34,9 @@ type Options struct {
 	Copies   func(topic [16]byte, partition, follower int32) bool
 	Logger   *slog.Logger
 	Now      func() time.Time
-	// Refuse is as in NodeOptions.
-	Refuse func(key Key, leaderLogStart int64) error
+	// Refuse and Admission are as in NodeOptions.
+	Refuse    func(key Key, leaderLogStart int64) error
+	Admission *admission.Admission
 	// Flushed: the caller promises to call Flush at the end of each turn of a shard's driver, and after each of its commits.
 	Flushed bool
 	// Loop is nil unless an event loop drives the broker's only shard.
@@ -103,7 +105,7 @@ func newReplication(o Options, find func(Key) Partition) *Replication {
 	r.Node = NewNode(NodeOptions{
 		NodeID: o.NodeID, BrokerEpoch: o.BrokerEpoch, ImageIndex: o.ImageIndex, Find: find, OnLane: r.onLane, RunBlocking: r.runBlocking,
 		LeaderRate: o.LeaderRate, FollowerRate: o.FollowerRate, Logger: o.Logger, Flushed: o.Flushed, Refuse: o.Refuse,
-		CopyRate: o.CopyRate, Copies: o.Copies,
+		CopyRate: o.CopyRate, Copies: o.Copies, Admission: o.Admission,
 	})
 	return r
 }

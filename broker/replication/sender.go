@@ -255,7 +255,7 @@ func (s *Sender) onAck(o *followerStream, m *message) {
 
 // inFlight adds a run that ends at o.next to the window.
 func (s *Sender) inFlight(o *followerStream, bytes int) {
-	o.busy = true
+	o.busy, o.lastRun = true, bytes
 	o.sent.push(o.next, bytes, s.now)
 	s.windows.add(o.window, bytes)
 }
@@ -483,7 +483,11 @@ func (s *Sender) endHold(o *followerStream) {
 func (s *Sender) makeReady(o *followerStream) {
 	if o.queuedIn != o.window {
 		o.queuedIn = o.window
-		o.window.ready.push(o)
+		if s.kind == KindTail {
+			o.window.push(o)
+		} else {
+			o.window.ready.push(o)
+		}
 	}
 }
 

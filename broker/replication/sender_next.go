@@ -166,7 +166,7 @@ func (s *Sender) runsFrame() bool {
 		if w == nil {
 			break
 		}
-		o := w.ready.pop()
+		o := w.pop()
 		if o.home.Load() != s || o.queuedIn != w {
 			continue // it has moved to the other connection, or to another shard of the follower
 		}

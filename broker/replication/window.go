@@ -17,7 +17,31 @@ type window struct {
 	shard    int                    // the follower's number for it
 	inflight int                    // bytes not acknowledged as received; on the catch-up connection, as stored
 	ready    queue[*followerStream] // streams with batches to send
+	sparse   queue[*followerStream] // those that go first, because they have sent little and it has arrived
 }
+
+// sparseRun is the size up to which a run makes its stream sparse.
+const sparseRun = 32 << 10
+
+// push adds a stream that has batches to send.
+func (w *window) push(o *followerStream) {
+	if o.lastRun <= sparseRun && o.received >= o.next {
+		w.sparse.push(o)
+	} else {
+		w.ready.push(o)
+	}
+}
+
+// pop removes the next stream. A sparse one that has more to send is not sparse again before its run has arrived, so the others keep their turns.
+func (w *window) pop() *followerStream {
+	if w.sparse.len() > 0 {
+		return w.sparse.pop()
+	}
+	return w.ready.pop()
+}
+
+// waiting returns the number of streams with batches to send.
+func (w *window) waiting() int { return w.ready.len() + w.sparse.len() }
 
 // of returns the window of a shard, and creates it if necessary.
 func (ws *windows) of(shard int) *window {
@@ -37,7 +61,7 @@ func (ws *windows) add(w *window, bytes int) {
 
 // maySend reports whether a shard has batches to send and room for them. limit is the connection's window.
 func (ws *windows) maySend(w *window, limit int) bool {
-	return w.ready.len() > 0 && (ws.inflight < limit || w.inflight < limit/len(ws.list))
+	return w.waiting() > 0 && (ws.inflight < limit || w.inflight < limit/len(ws.list))
 }
 
 // anyMaySend reports whether next would return a window.
@@ -62,12 +86,12 @@ func (ws *windows) next(limit int) *window {
 // ready returns the number of streams with batches to send.
 func (ws *windows) ready() (n int) {
 	for _, w := range ws.list {
-		n += w.ready.len()
+		n += w.waiting()
 	}
 	return n
 }
 
 // allWait reports whether every shard has batches to send. Further batches then make no difference.
 func (ws *windows) allWait() bool {
-	return len(ws.list) > 0 && !slices.ContainsFunc(ws.list, func(w *window) bool { return w.ready.len() == 0 })
+	return len(ws.list) > 0 && !slices.ContainsFunc(ws.list, func(w *window) bool { return w.waiting() == 0 })
 }

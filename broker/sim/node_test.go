@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/coordinator"
 	"millrace/broker/group"
+	"millrace/broker/internal/admission"
 	"millrace/broker/internal/check"
 	"millrace/broker/replica"
 	"millrace/broker/route"
@@ -71,6 +72,7 @@ type node struct {
 	refused     bool // its disk has failed it
 	ending      bool // it has met an error that it cannot live with
 	waits       []func() bool
+	admission   *admission.Admission
 	checkers    *check.Pool
 	checkTurn   *check.Turn
 	checking    bool // a step of the checkers is to come
@@ -201,6 +203,7 @@ func (n *node) kick() {
 func (n *node) step() {
 	n.stepping = true // afterwards must not ask for one more
 	busy := n.stepEngines()
+	n.pumpAdmission()
 	if n.w.rng.IntN(4) == 0 {
 		for _, e := range n.engines() {
 			e.StepBackground()
@@ -332,6 +335,7 @@ func (n *node) follow() {
 	}
 	first := n.set == nil
 	if first {
+		n.newAdmission()
 		n.streams = newStreams(n)
 		n.openRouter()
 		o := replica.Options{
@@ -548,7 +552,7 @@ func (n *node) close() {
 func (n *node) end() {
 	n.inc++
 	n.up, n.set, n.streams, n.e, n.coordinator, n.groups, n.topics, n.shares = false, nil, nil, nil, nil, nil, nil, nil
-	n.deferred, n.tier, n.balancer = nil, nil, nil
+	n.deferred, n.tier, n.balancer, n.admission = nil, nil, nil, nil
 }
 
 // crash ends the process where it stands: by the power, or by a signal.

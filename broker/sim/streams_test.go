@@ -58,7 +58,7 @@ func newStreams(n *node) *streams {
 		},
 		OnLane:      st.meet,
 		RunBlocking: st.aside,
-		LeaderRate:  n.rate, FollowerRate: n.rate,
+		LeaderRate:  n.rate, FollowerRate: n.rate, Admission: n.admission,
 	}
 	if n.w.moves != nil {
 		n.w.moves.attach(n, &o)

@@ -76,8 +76,9 @@ type plan struct {
 	lateImages  int // of 100
 	clientLoss  int // of 100
 	recordBytes int
-	dropFrames  int // of 1000
-	flips       int // of 1000
+	magnify     int64 // admission.Options.Magnify
+	dropFrames  int   // of 1000
+	flips       int   // of 1000
 	troubles    int
 	faults      []int           // kinds of trouble
 	pause       time.Duration   // at most, between troubles
@@ -137,6 +138,7 @@ type stats struct {
 	spliced, rebuilt, cured                 int // ranges that were healed; replicas that were emptied; disks that were whole again in the end
 	shortened, yielded                      int // WALs that lost their last commits; elected replicas that handed the lead to a longer log
 	back, unavailable                       int // partitions that accepted records beside a silent replica; those that should have
+	held                                    int // waits for a turn
 	given                                   int // partitions that were given up for one
 	cleaned                                 int // acknowledged batches that retention or compaction took
 	transactions, outputs                   int // committed ones; inputs with a committed output
@@ -179,7 +181,7 @@ func (s *stats) add(o stats) {
 	s.cleaned += o.cleaned
 	s.rotten += o.rotten
 	s.given += o.given
-	s.back += o.back
+	s.back, s.held = s.back+o.back, s.held+o.held
 	s.shortened, s.yielded = s.shortened+o.shortened, s.yielded+o.yielded
 	s.spliced, s.rebuilt, s.cured = s.spliced+o.spliced, s.rebuilt+o.rebuilt, s.cured+o.cured
 	s.damaged += o.damaged
@@ -248,6 +250,7 @@ func (w *world) draw() {
 		t.cleanup = []string{"delete", "compact", "", "", "", "", "", ""}[r.IntN(8)]
 		p.topics = append(p.topics, t)
 	}
+	p.magnify = []int64{1, 300, 20_000}[w.seed%7%3]
 	p.rushed = rand.New(rand.NewPCG(w.seed, 1)).IntN(3) == 0
 	p.returning = rand.New(rand.NewPCG(w.seed, 2)).IntN(3) == 0
 	if r = rand.New(rand.NewPCG(w.seed, 5)); !disabledrules.Any {
@@ -503,6 +506,7 @@ func (w *world) heal() {
 		w.tiers.finish()
 	}
 	w.ledger.check()
+	w.checkAdmissions()
 	if w.txns != nil && w.stats.unclean == 0 {
 		w.txns.checkProducers()
 	}

@@ -181,7 +181,7 @@ func (r *logReader) fill() (err error) {
 		r.buffer = readBuffers.Get().(*[]byte)
 	}
 	var read replica.Records
-	q := engine.ReadRequest{Offset: r.offset, UpTo: r.upTo, MaxBytes: readBytes, MinOne: true, MayBlock: true, Checked: true}
+	q := engine.ReadRequest{Offset: r.offset, UpTo: r.upTo, MaxBytes: readBytes, MinOne: true, MayBlock: true, Checked: true, Background: true}
 	r.spans, read, err = r.replica.Read(q, false, r.spans[:0])
 	defer engine.ReleaseSpans(r.spans)
 	b := (*r.buffer)[:0]

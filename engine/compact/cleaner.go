@@ -125,7 +125,6 @@ type Worker struct {
 	sleep    func(time.Duration) // nil: it never rests
 	bytes    int                 // read and written since the last rest
 	rested   time.Time           // end of the last rest
-	appended int64               // Options.Appended at the last rest
 	searched bool
 	buf      []byte // of the segment builder; nil until one is needed
 }

@@ -16,7 +16,7 @@ type Options struct {
 	// BatchBytes is the size of the largest batch that replicas of all versions take.
 	BatchBytes int
 
-	// Appended counts the bytes that the directory has taken. A Worker gives way to producers only while it grows, or always if it is nil.
+	// Appended is not called. Reads and writes give way to producers at the gate of the segments.
 	Appended func() int64
 
 	Now     func() time.Time

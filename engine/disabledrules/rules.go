@@ -146,6 +146,8 @@ const (
 	HandOverUnadmitted = false
 	// CompareEndsOnly: an elected replica keeps records that a witness has deleted.
 	CompareEndsOnly = false
+	// TurnsNeverEnd: the admission keeps counting the bytes of a turn that has ended.
+	TurnsNeverEnd = false
 	// StaleELR: replicas stay eligible although records were acknowledged without them.
 	StaleELR = false
 	// UncleanElection: any live replica may lead a partition without an eligible one, whatever the topic's settings

@@ -154,6 +154,7 @@ var (
 	TruncateByHighWatermark = named("TruncateByHighWatermark")
 	TrustHeaders            = named("TrustHeaders")
 	TrustedSessions         = named("TrustedSessions")
+	TurnsNeverEnd           = named("TurnsNeverEnd")
 	UncleanElection         = named("UncleanElection")
 	UnlimitedOffsets        = named("UnlimitedOffsets")
 	UnpinEarly              = named("UnpinEarly")

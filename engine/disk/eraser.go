@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/engine/internal/gate"
 )
 
 const (
@@ -25,6 +27,9 @@ var ErrErasing = errors.New("disk: other files are being erased")
 
 // Eraser deletes large files without making commits and reads wait for the device.
 type Eraser struct {
+	// Lane is passed by each piece that Run frees. It must be set before Run.
+	Lane gate.Lane
+
 	files chan File // deleted files whose space is not freed yet
 }
 
@@ -88,7 +93,7 @@ func (e *Eraser) Run(quit <-chan struct{}) {
 		files = slices.DeleteFunc(files, func(f File) bool {
 			alone, err := isAlone(f)
 			if alone {
-				erase(f, quit)
+				erase(f, e.Lane, quit)
 			}
 			if alone || err != nil {
 				_ = f.Close()
@@ -113,17 +118,18 @@ func isAlone(f File) (bool, error) {
 	return err == nil, err
 }
 
-// erase shortens the file piece by piece, and pauses after each piece for as long as it took.
-func erase(f File, quit <-chan struct{}) {
+// erase shortens the file piece by piece.
+func erase(f File, lane gate.Lane, quit <-chan struct{}) {
 	size, err := f.Size()
 	for err == nil && size > erasePiece {
 		size = (size - 1) / erasePiece * erasePiece
-		began := time.Now() // how long a thread rests, not what time it is
+		pass := lane.Enter(gate.Whole)
 		err = f.Truncate(size)
+		pass.Leave()
 		select {
 		case <-quit:
 			return
-		case <-time.After(time.Since(began)):
+		default:
 		}
 	}
 }

@@ -1,9 +1,12 @@
 package disk
 
 import (
+	"cmp"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/engine/internal/gate"
 )
 
 const (
@@ -19,30 +22,54 @@ const (
 	askBytes = 128 << 10
 )
 
-// ReadAhead brings the range [from, to) of a file with a kernel descriptor into the page cache and waits for it. It
-// blocks. io.EOF: the file ends before to. turn is called before each request to the device, and may wait.
+// ReadAhead is BringIn without a gate. turn is called before each request to the device, and may wait.
 func ReadAhead(f File, from, to int64, turn func()) error {
-	for at := AlignDown(from); at < to; {
+	for at := AlignDown(from); at < to; at += HugePage - at%HugePage {
 		end := min(at-at%HugePage+HugePage, to)
-		// Do not try a read to see whether the range is there. If it is not, the kernel reads a single page, even with
-		// RWF_NOWAIT, and then no large page fits beside that one.
-		switch cached := cachedBytes(f, at, end); {
-		case cached >= end-at:
-		case cached > 0: // another read has taken small pages here
+		if cachedBytes(f, at, end) < end-at {
 			turn()
-			Ask(f, at, end)
-		case !smallPages:
-			turn()
-			Ask(f, at, end)
-		case !askHuge(f, at, end, turn):
-			Ask(f, at, end)
 		}
-		if err := Await(f, at, end); err != nil {
+		if err := bringPage(f, at, end, gate.Lane{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// BringIn brings the range [from, to) of a file with a kernel descriptor into the page cache and waits for it. It
+// blocks. io.EOF: the file ends before to. Each request to the device passes the lane.
+func BringIn(f File, from, to int64, lane gate.Lane) error {
+	for at := AlignDown(from); at < to; {
+		if lane.Piece() < HugePage {
+			l := Loader{Lane: lane}
+			l.Load(f, at, to)
+			return cmp.Or(l.Wait(), Await(f, at, to)) // other reads may have asked for parts of it
+		}
+		end := min(at-at%HugePage+HugePage, to)
+		if err := bringPage(f, at, end, lane); err != nil {
 			return err
 		}
 		at = end
 	}
 	return nil
+}
+
+// bringPage is BringIn for a range within one huge page.
+func bringPage(f File, at, end int64, lane gate.Lane) error {
+	var pass gate.Pass
+	defer func() { pass.Leave() }()
+	turn := func() { pass = lane.Enter(HugePage) }
+	// Do not try a read to see whether the range is there. If it is not, the kernel reads a single page, even with
+	// RWF_NOWAIT, and then no large page fits beside that one.
+	switch cached := cachedBytes(f, at, end); {
+	case cached >= end-at:
+	case cached > 0, !smallPages: // another read may have taken small pages here
+		pass = lane.Enter(int(end - at - cached))
+		Ask(f, at, end)
+	case !askHuge(f, at, end, turn):
+		Ask(f, at, end)
+	}
+	return Await(f, at, end)
 }
 
 // askHuge makes the kernel read the huge page of the file in which [at, end) lies, and reports whether the range is in memory then.

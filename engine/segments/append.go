@@ -8,6 +8,7 @@ import (
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/gate"
 	"millrace/engine/window"
 )
 
@@ -32,6 +33,9 @@ type Limits struct {
 
 // Appender writes at the end of Lists. One goroutine at a time uses it, and holds the write lock of the List in each call.
 type Appender struct {
+	// Lane is passed by its writes.
+	Lane gate.Lane
+
 	chunk  *chunk // begins with the active segment's partial block
 	out    disk.PartWriter
 	writes *Writes
@@ -226,8 +230,10 @@ func (a *Appender) flush() error {
 		o.OnWindow(window.SegmentWrite)
 		defer o.OnWindow(window.Idle)
 		a.seg.unsynced = true
+		pass := a.Lane.Enter(size)
 		began := o.Now()
-		if err := a.out.Write(a.file, parts, a.written); err != nil {
+		err := a.out.Write(a.file, parts, a.written)
+		if pass.Leave(); err != nil {
 			return err
 		}
 		a.written += int64(size)

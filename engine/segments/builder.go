@@ -10,6 +10,7 @@ import (
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/gate"
 	"millrace/engine/window"
 )
 
@@ -95,7 +96,6 @@ func (w *Builder) Copy(r *Reader, goOn func() error) error {
 			}
 			return ReadError{err}
 		}
-		r.g.list.kept.turn()
 		for i := 0; i < len(spans) && err == nil; i++ {
 			err = w.addAll(spans[i].Mem, r, pos)
 		}
@@ -135,8 +135,15 @@ func (w *Builder) flush() error {
 	o := &w.g.list.store.o
 	o.OnWindow(w.window)
 	defer o.OnWindow(window.Idle)
-	if _, err := w.f.WriteAt(w.buf[:whole], w.written); err != nil {
-		return err
+	lane := o.Gate.Lane(gate.Copy)
+	for at := 0; at < whole; {
+		n := min(lane.Piece(), whole-at)
+		pass := lane.Enter(n)
+		_, err := w.f.WriteAt(w.buf[at:at+n], w.written+int64(at))
+		if pass.Leave(); err != nil {
+			return err
+		}
+		at += n
 	}
 	w.written += int64(whole)
 	w.n = 0

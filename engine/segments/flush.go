@@ -9,12 +9,16 @@ import (
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/gate"
 	"millrace/engine/window"
 )
 
 // Flush makes some Lists durable for one frame of a checkpoint. Its steps are Add for each List, Sync, the caller's write of the
 // frame, and Done. After an error the caller calls Undo. One goroutine uses a Flush.
 type Flush struct {
+	// Lane is passed by the flushes of files.
+	Lane gate.Lane
+
 	store  *Store
 	files  []*Segment // to flush
 	named  []*Segment // whose names are to be flushed in their folders
@@ -107,7 +111,7 @@ func (f *Flush) syncFiles() error {
 			if i >= len(f.files) {
 				return
 			}
-			if err := f.files[i].sync(); err != nil {
+			if err := f.files[i].sync(f.Lane); err != nil {
 				first.CompareAndSwap(nil, &err)
 			}
 		}
@@ -123,14 +127,16 @@ func (f *Flush) syncFiles() error {
 	return nil
 }
 
-func (g *Segment) sync() error {
+func (g *Segment) sync(lane gate.Lane) error {
 	s := g.list.store
 	f, err := g.openForWrite(false)
 	if err != nil {
 		return err
 	}
 	defer f.Release()
-	if err := f.Fdatasync(); err != nil {
+	pass := lane.Enter(gate.CostMin)
+	err = f.Fdatasync()
+	if pass.Leave(); err != nil {
 		return disk.Final(err)
 	}
 	if err = s.o.CheckLinked(f); err != nil && s.o.Heals {

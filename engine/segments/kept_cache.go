@@ -7,6 +7,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/gate"
 )
 
 // A read brings its batches into the page cache in one of two ways, so that sendfile does not wait for the disk.
@@ -107,7 +108,7 @@ func (c *keptReads) expect(n nextRead) {
 }
 
 // bringPage makes the huge page at pos of a file resident. An error is left to the read that needs the page.
-func (k *KeptFiles) bringPage(f keptOpen, pos int64) bool {
+func (k *KeptFiles) bringPage(f keptOpen, pos int64, lane gate.Lane) bool {
 	c, now := &k.reads, k.store.o.Now()
 	c.mu.Lock()
 	seen := c.of(f.number, now).resident[pos]
@@ -116,7 +117,7 @@ func (k *KeptFiles) bringPage(f keptOpen, pos int64) bool {
 		return true
 	}
 	k.store.watched.look(f.openFile, pos, pos+disk.HugePage)
-	if disk.ReadAhead(f, pos, pos+disk.HugePage, k.turn) != nil {
+	if disk.BringIn(f, pos, pos+disk.HugePage, lane) != nil {
 		return false
 	}
 	c.mu.Lock()
@@ -153,16 +154,17 @@ func (x *keptRead) cachedBatches(yield func(*keptOpen, *format.Item) bool) {
 	}
 }
 
-// askForBatches asks the device for the batches of the read, and does not wait for them. It lets a commit pass before each MiB.
+// askForBatches asks the device for the batches of the read. It waits for them only if they must pass the gate.
 func (x *keptRead) askForBatches() {
-	asked := 0
+	open, loader := x.r.lane.Open(), disk.Loader{Lane: x.r.lane}
 	for f, item := range x.cachedBatches {
-		if asked%(1<<20) < item.Size() {
-			x.k.turn()
+		if from, to := item.Kept.Pos, item.Kept.Pos+int64(item.Size()); open {
+			disk.Ask(f, from, to)
+		} else {
+			loader.Load(f, from, to)
 		}
-		disk.Ask(f, item.Kept.Pos, item.Kept.Pos+int64(item.Size()))
-		asked += item.Size()
 	}
+	_ = loader.Wait() // the read of the batch reports the error
 }
 
 // bringPages makes the huge pages resident in which the batches of the read lie. It reports whether all of them are.
@@ -174,7 +176,7 @@ func (x *keptRead) bringPages() bool {
 		for pos := from - from%disk.HugePage; pos < to; pos += disk.HugePage {
 			if page := (format.KeptPlace{File: f.number, Pos: pos}); page != last {
 				last = page
-				all = x.k.bringPage(*f, pos) && all
+				all = x.k.bringPage(*f, pos, x.r.lane) && all
 			}
 		}
 	}
@@ -228,6 +230,7 @@ func (k *KeptFiles) prefetch(n *nextRead) {
 		return
 	}
 	defer r.Close()
+	r.readsFor(&n.q)
 	x := keptRead{r: r, k: k}
 	defer x.close()
 	if x.collect(n.pos, &n.q) == nil {
@@ -245,7 +248,8 @@ func (k *KeptFiles) readAhead(quit <-chan struct{}, number uint64, from, to int6
 		return
 	}
 	defer f.Release()
-	for ; from < to && k.bringPage(keptOpen{openFile: f, number: number, cached: true}, from); from += disk.HugePage {
+	lane := k.store.o.Gate.Lane(gate.Fetch)
+	for ; from < to && k.bringPage(keptOpen{openFile: f, number: number, cached: true}, from, lane); from += disk.HugePage {
 		select {
 		case <-quit:
 			return

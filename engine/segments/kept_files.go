@@ -12,17 +12,16 @@ type KeptFiles struct {
 	store     *Store
 	dir       string
 	fileBytes int64
-	turn      func()
 
 	// CachedBelow is the lowest number of a file that must not be read through the page cache, because it may be written.
 	CachedBelow atomic.Uint64
 	reads       keptReads
 }
 
-// NewKeptFiles returns the reader of a folder whose files have about fileBytes each. Reads of these files, and of the Lists that
-// point into them, call turn before each request to the device. It may wait to let a commit pass.
-func (s *Store) NewKeptFiles(dir string, fileBytes int64, turn func()) *KeptFiles {
-	return &KeptFiles{store: s, dir: dir, fileBytes: fileBytes, turn: turn, reads: newKeptReads()}
+// NewKeptFiles returns the reader of a folder whose files have about fileBytes each. The function is not called, because
+// reads pass Options.Gate.
+func (s *Store) NewKeptFiles(dir string, fileBytes int64, _ func()) *KeptFiles {
+	return &KeptFiles{store: s, dir: dir, fileBytes: fileBytes, reads: newKeptReads()}
 }
 
 // Dir is the folder of the files.

@@ -188,7 +188,7 @@ func (g *Segment) openKept(number uint64) (keptOpen, error) {
 func (x *keptRead) keptSpan(dst []Span, first int, item *format.Item, inMemory bool) ([]Span, error) {
 	f, at, size := x.file(item.Kept.File), item.Kept.Pos, item.Size()
 	if inMemory || !f.cached || f.Fd() == disk.NoFD || size < copyBelow {
-		mem, err := x.r.g.readBatch(f, item)
+		mem, err := x.r.readBatch(f, item)
 		if err == nil {
 			err = x.verifyMemory(f, item, mem)
 		}
@@ -216,8 +216,11 @@ func (x *keptRead) keptSpan(dst []Span, first int, item *format.Item, inMemory b
 }
 
 // readBatch reads the batch of a stub into new memory.
-func (g *Segment) readBatch(f *keptOpen, item *format.Item) ([]byte, error) {
-	at, size := item.Kept.Pos, item.Size()
+func (r *Reader) readBatch(f *keptOpen, item *format.Item) ([]byte, error) {
+	g, at, size := r.g, item.Kept.Pos, item.Size()
+	if !r.lane.Open() && (!f.cached || disk.Evicted(f, at, at+int64(size))) {
+		defer r.lane.Enter(size).Leave()
+	}
 	if f.cached {
 		b := make([]byte, size)
 		return b, g.checkBatch(f, item, b, format.ReadFull(f, b, at))
@@ -252,14 +255,14 @@ func (g *Segment) keptDamage(path string, item *format.Item, reason string) erro
 }
 
 // follow returns the batch that a stub of the segment stands for.
-func (g *Segment) follow(item *format.Item) ([]byte, error) {
-	f, err := g.openKept(item.Kept.File)
+func (r *Reader) follow(item *format.Item) ([]byte, error) {
+	f, err := r.g.openKept(item.Kept.File)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Release()
-	g.list.store.watched.look(f.openFile, item.Kept.Pos, item.Kept.Pos+int64(item.Size()))
-	return g.readBatch(&f, item)
+	r.g.list.store.watched.look(f.openFile, item.Kept.Pos, item.Kept.Pos+int64(item.Size()))
+	return r.readBatch(&f, item)
 }
 
 // keptPlace returns where the batch with an offset lies in a kept file. It is zero if the segment has the batch itself, or cannot be read.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"time"
 
 	"millrace/engine/batch"
 	"millrace/engine/format"
@@ -29,6 +30,8 @@ type Request struct {
 	// Verified also checks the checksums of what comes from a file, for a reader that passes the bytes on unread. See checked.go.
 	// It marks the reads of consumers: what they get from files counts as missed by the engine's cache, which then grows faster.
 	Verified bool
+	// Background marks a read for which no client waits. It gets a smaller share of a busy disk.
+	Background bool
 }
 
 // Result describes what a read returned.
@@ -36,6 +39,8 @@ type Result struct {
 	Bytes      int
 	NextOffset int64 // where the next read begins
 	FromFiles  bool  // engine.Log.Read has found the batches in segments, and not in the ring or its cache
+	// Held is the time for which the read has waited in favour of commits.
+	Held time.Duration
 }
 
 var (
@@ -81,8 +86,9 @@ func (l *List) read(q *Request, limit int64, dst []Span) ([]Span, Result, error)
 		return dst, none, err
 	}
 	defer r.Close()
+	r.readsFor(q)
 	out, read, err := r.read(q, limit, dst)
-	if err == nil && r.verifies && read.Bytes > 0 {
+	if read.Held = r.held; err == nil && r.verifies && read.Bytes > 0 {
 		r.noteVerified(q.Offset, read.NextOffset)
 	}
 	return out, read, err
@@ -163,7 +169,7 @@ func (r *Reader) Scan(scan *format.BatchScanner, was Info) {
 
 // prepare gives a scanner what the snapshot knows.
 func (r *Reader) prepare(scan *format.BatchScanner) {
-	scan.Seed, scan.Follow = r.g.list.seed, r.g.follow
+	scan.Seed, scan.Follow = r.g.list.seed, r.follow
 	scan.Judge.Epochs, scan.Judge.Start, scan.Judge.Index = r.judge.Epochs, r.judge.Start, r.judge.Index
 }
 

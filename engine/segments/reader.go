@@ -5,11 +5,13 @@ import (
 	"io"
 	"io/fs"
 	"sync"
+	"time"
 
 	"millrace/engine/batch"
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/gate"
 )
 
 // Reader reads the logical bytes of one segment: file and, for the active one, tail block. It is a snapshot
@@ -27,6 +29,8 @@ type Reader struct {
 	buf   []byte // a window of the segment
 	at    int64
 	owned *[]byte
+	lane  gate.Lane // that of background work, unless readsFor has chosen another
+	held  time.Duration
 	ahead int // size of the next window
 
 	verifies    bool        // see checked.go
@@ -61,7 +65,7 @@ func (g *Segment) snapshot() (*Reader, error) {
 	if g.gone {
 		return nil, fs.ErrNotExist
 	}
-	r := &Reader{g: g, size: g.size, disk: g.size, next: g.next, kept: g.kept, cut: g.cut, last: g.base}
+	r := &Reader{g: g, size: g.size, disk: g.size, next: g.next, kept: g.kept, cut: g.cut, last: g.base, lane: l.store.o.Gate.Lane(gate.Copy)}
 	r.judge = format.Judge{Segment: (*windowed)(r), Seed: l.seed, Size: g.size, Next: g.next, Start: l.start}
 	if !g.sealed {
 		r.disk, r.tail = l.written, l.tail
@@ -210,7 +214,7 @@ func (r *Reader) item(pos int64) (format.Item, error) {
 // verified returns a copy of the batch of the item at pos, whose checksum is right.
 func (r *Reader) verified(item *format.Item, pos int64) (b []byte, err error) {
 	if item.IsStub() {
-		b, err = r.g.follow(item)
+		b, err = r.follow(item)
 	} else {
 		b = make([]byte, item.Size())
 		err = r.readAt(b, pos)
@@ -250,6 +254,13 @@ func (r *Reader) lookupPosition(position int64) (at, pos int64) {
 	return r.x.Offsets.LookupPosition(position)
 }
 
+// readsFor chooses the lane of a request.
+func (r *Reader) readsFor(q *Request) {
+	if !q.Background {
+		r.lane = r.g.list.store.o.Gate.Lane(gate.Fetch).Counting(&r.held)
+	}
+}
+
 // readAhead makes what a read will need resident before its headers are looked at. Otherwise the kernel would read
 // small pieces for the headers first, in the way of the large ones.
 func (r *Reader) readAhead(q *Request) {
@@ -259,7 +270,7 @@ func (r *Reader) readAhead(q *Request) {
 	_, pos := r.lookup(q.Offset)
 	if to := min(pos+int64(min(q.MaxBytes, residentMax))+windowBytes, r.disk); pos < to {
 		r.lookAround(pos, to)
-		_ = disk.ReadAhead(r.file, pos, to, r.g.list.kept.turn) // reading will report the error
+		_ = disk.BringIn(r.file, pos, to, r.lane) // reading will report the error
 	}
 }
 
@@ -333,7 +344,7 @@ func (r *Reader) spans(dst []Span, start, end int64, inMemory bool) ([]Span, err
 		return append(dst, Span{Mem: mem, Len: len(mem), Owner: noRelease{}}), nil
 	}
 	r.lookAround(start, fileEnd)
-	if err := disk.ReadAhead(r.file, start, fileEnd, r.g.list.kept.turn); err != nil {
+	if err := disk.BringIn(r.file, start, fileEnd, r.lane); err != nil {
 		if errors.Is(err, io.EOF) {
 			err = r.damaged(start, "the file is too short")
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/engine/disk"
+	"millrace/engine/internal/gate"
 	"millrace/engine/window"
 )
 
@@ -20,6 +21,7 @@ type Options struct {
 	SyncWorkers     int // files that a Flush flushes at a time
 	Eraser          *disk.Eraser
 	Memory          *ReadMemory // nil: each kept batch is a range of its file
+	Gate            *gate.Gate  // of the directory's device; may be nil
 	Heals           bool        // see lost_files.go
 
 	OpenDirect  func(path string, flag int) (disk.File, error)

@@ -172,5 +172,10 @@ type looking Reader
 // ReadAt implements io.ReaderAt.
 func (l *looking) ReadAt(p []byte, pos int64) (int, error) {
 	(*Reader)(l).lookAround(pos, pos+int64(len(p)))
+	if l.file != nil && !l.lane.Open() {
+		loader := disk.Loader{Lane: l.lane}
+		loader.Load(l.file, pos, pos+int64(len(p)))
+		_ = loader.Wait() // the read reports the error
+	}
 	return l.file.ReadAt(p, pos)
 }

@@ -35,19 +35,20 @@ var layers = map[string][]string{
 	},
 
 	// The errors for batches behind a refused one.
-	"broker/internal/inflight": {"engine/batch"},
-	"broker/internal/livekeys": {"engine/batch"},
-	"broker/internal/compare":  {"broker/replica", "engine", "raft"},
-	"broker/internal/quorum":   {"raft"},
+	"broker/internal/inflight":  {"engine/batch"},
+	"broker/internal/livekeys":  {"engine/batch"},
+	"broker/internal/admission": {"engine"},
+	"broker/internal/compare":   {"broker/replica", "engine", "raft"},
+	"broker/internal/quorum":    {"raft"},
 	// The state of this broker's partitions.
 	"broker/replica": {"engine", "raft"},
 	// The streams between replicas: partitions, their logs, and the cluster port.
-	"broker/replication": {"broker/replica", "engine", "netpoll", "raft/transport", "raft/varint"},
+	"broker/replication": {"broker/internal/admission", "broker/replica", "engine", "netpoll", "raft/transport", "raft/varint"},
 	// A node's side of the controller's moves.
 	"broker/internal/copyrate":  {"broker/config", "raft"},
 	"broker/internal/inventory": {"broker/replica", "engine/dirs", "raft"},
 	// What makes a broker a node of its cluster.
-	"broker/membership": {"broker/balance", "broker/config", "broker/internal/compare", "broker/internal/quorum", "broker/logging", "broker/replica", "broker/replication", "engine", "raft"},
+	"broker/membership": {"broker/internal/admission", "broker/balance", "broker/config", "broker/internal/compare", "broker/internal/quorum", "broker/logging", "broker/replica", "broker/replication", "engine", "raft"},
 	"broker/balance":    {"broker/config", "broker/internal/copyrate", "broker/internal/inventory", "broker/logging", "broker/replica", "engine/dirs", "raft"},
 	"broker/logging":    {},
 	"broker/errcode":    {},
@@ -62,7 +63,7 @@ var layers = map[string][]string{
 	"broker/internal/heal":  {"broker/internal/livekeys", "broker/membership", "broker/replica", "engine", "raft"},
 	"broker/internal/check": {"broker/quota", "broker/replica", "broker/request", "broker/wire", "engine/batch"},
 	// Produce.
-	"broker/internal/produce": {"broker/clients", "broker/internal/check", "broker/internal/inflight", "broker/mirror", "broker/producers", "broker/quota", "broker/replica", "broker/request", "broker/route", "broker/txn", "broker/view", "broker/wire", "engine", "netpoll"},
+	"broker/internal/produce": {"broker/internal/admission", "broker/clients", "broker/internal/check", "broker/internal/inflight", "broker/mirror", "broker/producers", "broker/quota", "broker/replica", "broker/request", "broker/route", "broker/txn", "broker/view", "broker/wire", "engine", "netpoll"},
 	// Fetch and its sessions.
 	"broker/internal/fetch": {"broker/clients", "broker/acl", "broker/config", "broker/logging", "broker/quota", "broker/replica", "broker/request", "broker/tier/remote", "broker/view", "broker/wire", "engine", "netpoll"},
 	// Private tagged fields in Kafka's requests.
@@ -122,19 +123,20 @@ var layers = map[string][]string{
 	// What clients push.
 	"broker/telemetry": {"engine/batch"},
 
-	"engine":          {"engine/batch", "engine/compact", "engine/disk", "engine/epoch", "engine/format", "engine/index", "engine/numa", "engine/producer", "engine/segments", "engine/window"},
-	"engine/compact":  {"engine/batch", "engine/disk", "engine/format", "engine/index", "engine/segments", "engine/window"},
-	"engine/segments": {"engine/batch", "engine/disk", "engine/epoch", "engine/format", "engine/index", "engine/producer", "engine/window"},
-	"engine/window":   {},
-	"engine/dirs":     {"engine"},
-	"engine/numa":     {},
-	"engine/offline":  {"engine/batch", "engine/disk", "engine/epoch", "engine/format", "engine/producer"},
-	"engine/format":   {"engine/batch", "engine/disk", "engine/epoch", "engine/index", "engine/producer"},
-	"engine/batch":    {},
-	"engine/index":    {},
-	"engine/epoch":    {},
-	"engine/producer": {"engine/batch", "engine/index"},
-	"engine/disk":     {"engine/disk"},
+	"engine":               {"engine/internal", "engine/batch", "engine/compact", "engine/disk", "engine/epoch", "engine/format", "engine/index", "engine/numa", "engine/producer", "engine/segments", "engine/window"},
+	"engine/compact":       {"engine/batch", "engine/disk", "engine/format", "engine/index", "engine/segments", "engine/window"},
+	"engine/segments":      {"engine/internal/gate", "engine/batch", "engine/disk", "engine/epoch", "engine/format", "engine/index", "engine/producer", "engine/window"},
+	"engine/internal/gate": {},
+	"engine/window":        {},
+	"engine/dirs":          {"engine"},
+	"engine/numa":          {},
+	"engine/offline":       {"engine/batch", "engine/disk", "engine/epoch", "engine/format", "engine/producer"},
+	"engine/format":        {"engine/batch", "engine/disk", "engine/epoch", "engine/index", "engine/producer"},
+	"engine/batch":         {},
+	"engine/index":         {},
+	"engine/epoch":         {},
+	"engine/producer":      {"engine/batch", "engine/index"},
+	"engine/disk":          {"engine/internal/gate", "engine/disk"},
 
 	"netpoll": {"netpoll"},
 

@@ -3,6 +3,7 @@ package fetch
 import (
 	"time"
 
+	"millrace/broker/clients"
 	"millrace/broker/errcode"
 	"millrace/broker/wire"
 	"millrace/engine"
@@ -91,6 +92,9 @@ func (r *fetchRequest) count(p *visit) {
 	if p.out.RecordBytes > 0 {
 		p.found.CountSent(p.part)
 		r.meter.Consumed(p.part.Topic, p.out.RecordBytes, p.found.Cold())
+		if p.found.Held > 0 {
+			r.meter.Delayed(clients.HeldBack, p.found.Held)
+		}
 	}
 }
 

@@ -58,7 +58,7 @@ func (x *comparison) compareKeys(ctx context.Context, r pair) {
 func (x *comparison) readKeys(ctx context.Context, r pair, seed maphash.Seed) (found map[uint64][2]int64, share int64, _ error) {
 	h, l, table := x.h, r.Log(), livekeys.New(seed, comparedKeysMax)
 	defer l.PauseCompaction()()
-	pace := h.newPacer(h.o.Dirs.DirOf(l), x.c.BytesPerSecond)
+	pace := h.newPacer(x.c.BytesPerSecond)
 	paced := func(read livekeys.Read) livekeys.Read {
 		return func(from, to int64) ([]byte, error) {
 			b, err := read(from, to)

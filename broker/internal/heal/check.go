@@ -97,7 +97,7 @@ func (h *Healer) checkDir(ctx context.Context, c *check, dir *dirs.Dir) (failure
 			}
 		}
 	}
-	pace := h.newPacer(dir, c.BytesPerSecond)
+	pace := h.newPacer(c.BytesPerSecond)
 	for _, k := range keys {
 		damagedTo := int64(-1) // long damage comes in pieces
 		err := h.readLog(k, 0, func(v engine.Verified) error {

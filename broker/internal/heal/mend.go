@@ -154,7 +154,6 @@ func (h *Healer) splice(ctx context.Context, p *replica.Partition, ranges []engi
 // have removed the damage already.
 func (h *Healer) spliceRange(ctx context.Context, p *replica.Partition, d engine.Damage) error {
 	l, healedAt := p.Log(), int64(-1)
-	pace := h.newPacer(h.o.Dirs.DirOf(l), 0)
 	for at := d.From; at < d.To; {
 		v, err := h.read(l, at, d.To)
 		if err := cmp.Or(err, ctx.Err()); err != nil {
@@ -172,7 +171,7 @@ func (h *Healer) spliceRange(ctx context.Context, p *replica.Partition, d engine
 		if err != nil {
 			return err
 		}
-		if err := l.Heal(first, sources, func(bytes int) error { return pace.rest(ctx, int64(bytes)) }); err != nil {
+		if err := l.Heal(first, sources, func(int) error { return ctx.Err() }); err != nil {
 			return err
 		}
 		healedAt = at

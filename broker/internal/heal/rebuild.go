@@ -33,7 +33,6 @@ type rebuild struct {
 	next, end int64     // the leader has vouched for the offsets below next, and must do so below end
 	withdrawn time.Time // zero in step 1
 	took      time.Duration
-	pace      *pacer
 	// compactedBelow is how far a replica was compacted under an earlier cleanup.policy. It is 0 while the policy is compact.
 	compactedBelow int64
 }
@@ -55,7 +54,7 @@ func (h *Healer) stepRebuild(ctx context.Context, p *replica.Partition, f *findi
 		return err
 	}
 	if !r.begun {
-		*r = rebuild{begun: true, epoch: rp.LeaderEpoch, next: f.log.LocalStart(), end: f.log.AppendedEnd(), pace: h.newPacer(h.o.Dirs.DirOf(f.log), 0)}
+		*r = rebuild{begun: true, epoch: rp.LeaderEpoch, next: f.log.LocalStart(), end: f.log.AppendedEnd()}
 		if !f.log.Config().Compact {
 			if r.compactedBelow = h.compactedBelow(ctx, f.key, rp); f.flaw == "" && r.compactedBelow <= f.ranges[0].From {
 				return errOtherBatches
@@ -68,7 +67,6 @@ func (h *Healer) stepRebuild(ctx context.Context, p *replica.Partition, f *findi
 	case r.next < r.end && !disabledrules.RebuildUnverified:
 		return h.askToVouch(ctx, p, rp.Leader, r)
 	case r.withdrawn.IsZero():
-		r.pace = nil // the verification must overtake the producers
 		if r.end = f.log.AppendedEnd(); f.log.BytesFrom(r.next) > 4*stepBytes && !disabledrules.RebuildUnverified {
 			return nil // producers would wait for a replica that is in the ISR and has withdrawn
 		}
@@ -131,10 +129,8 @@ func (h *Healer) askToVouch(ctx context.Context, p *replica.Partition, leader in
 			return fmt.Errorf("the leader, node %d, lacks the offsets %d to %d, which this replica may have", leader, hole.From, hole.To-1)
 		}
 	}
-	if r.next = got.Next; r.pace == nil {
-		return nil
-	}
-	return r.pace.rest(ctx, stepBytes)
+	r.next = got.Next
+	return nil
 }
 
 // replaceLog does steps 3 and 4, or waits a little for the metadata.

@@ -89,7 +89,7 @@ func (h *Healer) scrub(ctx context.Context, dir *dirs.Dir) {
 // continuePass reads the logs of a directory from the saved place on, and reports whether it has reached their end.
 func (h *Healer) continuePass(ctx context.Context, dir *dirs.Dir, from diskState) bool {
 	defer h.changeDisk(dir, true, func(*diskState) {})
-	pace, looked := h.newPacer(dir, scrubRateMin), time.Time{}
+	pace, looked := h.newPacer(scrubRateMin), time.Time{}
 	for _, k := range h.keysIn(dir, nil) {
 		offset := int64(0)
 		if order := k.Compare(from.Key); order < 0 {

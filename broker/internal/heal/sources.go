@@ -84,7 +84,7 @@ func (h *Healer) replicaSource(ctx context.Context, node int32, k dirs.Key) engi
 // storeSource returns the object store as a source.
 func (h *Healer) storeSource(ctx context.Context, p *replica.Partition) engine.Source {
 	return func(from, to int64) (batches []byte, _ error) {
-		q := engine.ReadRequest{Offset: max(from, p.Stored().Start), UpTo: to, MaxBytes: fetchBytes, MinOne: true, MayBlock: true}
+		q := engine.ReadRequest{Offset: max(from, p.Stored().Start), UpTo: to, MaxBytes: fetchBytes, MinOne: true, MayBlock: true, Background: true}
 		spans, err := p.ReadStored(q, nil)
 		for waited := time.Duration(0); errors.Is(err, replica.ErrDownloading) && waited < storePatience; waited += storeLook {
 			if err = h.o.Pause(ctx, storeLook); err == nil {

@@ -87,6 +87,9 @@ func (p *produceRequest) appendPart() (done bool) {
 			return true
 		}
 	}
+	if staged == nil && !p.hasTurn(part.Log()) {
+		return false
+	}
 	if staged == nil && part.Log().IsLarge(p.part.Records) {
 		if p.h.env.Level() < replica.WALFeaturesLevel {
 			p.reject(r, errcode.MessageTooLarge, fmt.Sprintf("batches above %d bytes need metadata level %d; when all nodes run this version, run: millrace cluster finalize",

@@ -2,6 +2,7 @@ package produce
 
 import (
 	"millrace/broker/clients"
+	"millrace/broker/internal/admission"
 	"millrace/broker/internal/check"
 	"millrace/broker/internal/inflight"
 	"millrace/broker/quota"
@@ -16,6 +17,7 @@ type Options struct {
 	Clock      *request.Clock
 	Partitions *replica.Set
 	Checkers   *check.Pool
+	Admission  *admission.Admission // nil lets all requests pass
 	// CommitBatchBytes is the size above which the engine stores a batch in parts.
 	CommitBatchBytes int
 }
@@ -26,12 +28,13 @@ type Handler struct {
 	clock            *request.Clock
 	partitions       *replica.Set
 	checkers         *check.Pool
+	admission        *admission.Admission
 	commitBatchBytes int
 }
 
 // New returns a Handler.
 func New(o Options) *Handler {
-	return &Handler{env: o.Env, clock: o.Clock, partitions: o.Partitions, checkers: o.Checkers, commitBatchBytes: o.CommitBatchBytes}
+	return &Handler{env: o.Env, clock: o.Clock, partitions: o.Partitions, checkers: o.Checkers, admission: o.Admission, commitBatchBytes: o.CommitBatchBytes}
 }
 
 // Request is a Produce request that has arrived.
@@ -50,6 +53,7 @@ type Client struct {
 	line      *check.Line
 	refused   inflight.Memory
 	turn      quota.Turn
+	sharing   sharing
 	abandoned bool // see abandon
 	// transactionalID is that of the newest request that has one.
 	transactionalID string
@@ -57,7 +61,7 @@ type Client struct {
 
 // NewClient returns the Client of a connection on the event loop of turn.
 func (h *Handler) NewClient(conn Conn, turn *check.Turn) *Client {
-	return &Client{conn: conn, line: h.checkers.NewLine(turn, conn)}
+	return &Client{conn: conn, line: h.checkers.NewLine(turn, conn), sharing: sharing{flow: h.admission.NewFlow()}}
 }
 
 // abandon closes the connection because of a request. The requests that were read behind it append nothing. After any

@@ -22,7 +22,7 @@ import (
 
 // produceRequest is one Produce request in progress. It is pooled. It keeps its frame until its last batch is appended,
 // and is in its connection's check.Line for as long. It is parked, with its connection paused, while its next partition waits
-// for anything but a checker.
+// for anything but a checker or a turn.
 type produceRequest struct {
 	h        *Handler
 	client   *Client
@@ -33,6 +33,8 @@ type produceRequest struct {
 	acks     int16
 	wait     replica.Acks
 	frame    netpoll.Frame
+	bytes    int  // of frame
+	light    bool // its batches wait for no turn
 	lag      view.CatchUp
 	refuse   int16         // error for every partition; 0 if there is none
 	payer    *quota.Client // nil if there are no quotas
@@ -85,8 +87,11 @@ func (h *Handler) Handle(c *Client, r *Request) error {
 	p.version, p.corr, p.acks, p.frame, p.lag = r.Version, r.CorrelationID, head.Acks, r.Frame, view.CatchUp{}
 	p.meter, p.topics, p.results, p.sent = r.Meter, p.topics[:0], p.results[:0], p.sent[:0]
 	p.again, p.parked, p.failed, p.broken, p.refuse = false, false, false, false, 0
+	now := h.clock.Elapsed()
+	p.bytes = len(r.Frame.Data)
+	p.light = c.sharing.flow.Arrive(p.bytes, now)
 	if p.payer, p.throttle = r.Payer, 0; p.payer != nil {
-		p.throttle = p.payer.ProducedOn(len(r.Frame.Data), &c.turn, h.clock.Elapsed())
+		p.throttle = p.payer.ProducedOn(p.bytes, &c.turn, now)
 		p.conn.Throttle(p.throttle)
 	}
 	p.trace = p.conn.Trace(r.Frame.Data, p.version, p.acks, p.throttle)
@@ -95,7 +100,7 @@ func (h *Handler) Handle(c *Client, r *Request) error {
 	switch {
 	case !p.wait.All:
 	case head.TimeoutMillis > 0:
-		p.wait.Deadline = int64(h.clock.Elapsed()) + int64(head.TimeoutMillis)*int64(time.Millisecond)
+		p.wait.Deadline = int64(now) + int64(head.TimeoutMillis)*int64(time.Millisecond)
 	default:
 		p.wait.AtOnce = true
 	}
@@ -105,6 +110,7 @@ func (h *Handler) Handle(c *Client, r *Request) error {
 	}
 	p.job.Sender = p.sender()
 	c.line.Enter(&p.job, p)
+	c.regulateTurn()
 	return nil
 }
 
@@ -152,6 +158,7 @@ func (p *produceRequest) Append() (done bool) {
 func (p *produceRequest) Appended() {
 	p.frame.Release()
 	p.frame = netpoll.Frame{}
+	p.client.sharing.flow.Appended(p.bytes)
 	if p.pending.Add(-1) == 0 {
 		p.finish()
 	}

@@ -35,6 +35,7 @@ func (p *produceRequest) finish() {
 		p.endTrace()
 	}
 	p.book()
+	p.client.sharing.flow.Answered(p.bytes)
 	p.conn.End()
 	p.h, p.client, p.conn, p.payer, p.meter = nil, nil, nil, nil, nil
 	for i := range p.topics {

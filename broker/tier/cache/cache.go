@@ -273,8 +273,7 @@ func (c *Cache) write(path string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(data, 0)
-	return errors.Join(err, f.Close())
+	return errors.Join(disk.WriteGated(c.fs, f, data), f.Close())
 }
 
 // Await protects a chunk from eviction until it is read or has aged.

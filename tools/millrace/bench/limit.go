@@ -155,6 +155,8 @@ func (v verdict) pausedConnections() *Limit {
 	switch p := v.Producer; {
 	case p.Stalled >= 0.3:
 		return v.bandwidth(v.busiestDisk(), "connections waited "+percent(p.Stalled)+" of the time for room in the WAL")
+	case p.Yielding >= 0.5:
+		return v.bandwidth(v.busiestDisk(), "connections waited "+percent(p.Yielding)+" of the time in favour of small producers")
 	case p.Checking >= 0.6:
 		return limit(CauseChecks, "the broker's check of compressed batches", "more connections, a faster codec, or the topic setting millrace.compressed.validation=header",
 			"connections waited %s of the time while their batches were decompressed", percent(p.Checking))

@@ -17,8 +17,8 @@ func TestWorkersShareTheirRate(t *testing.T) {
 	}{
 		{100 * time.Millisecond, 1000, 900 * time.Millisecond},
 		{100 * time.Millisecond, 1000, 900 * time.Millisecond},
-		{30 * time.Millisecond, 1, 30 * time.Millisecond}, // as long as it worked
-		{5 * time.Second, 1, restWork},
+		{30 * time.Millisecond, 1, 0},
+		{5 * time.Second, 1, 0},
 		{0, 1000, time.Second},
 		{0, 1_000_000, restMax},
 	} {
@@ -33,28 +33,6 @@ func TestWorkersShareTheirRate(t *testing.T) {
 		c.rested, c.bytes = now, 1000
 		if got, want := c.rest(now), time.Duration(i+1)*time.Second; got != want {
 			t.Errorf("worker %d rests %v, want %v", i, got, want)
-		}
-	}
-}
-
-func TestWorkerRestsOnlyBesideProducers(t *testing.T) {
-	appended, limits, now := int64(0), DefaultLimits(), time.Unix(1_700_000_000, 0)
-	w := New(Options{Limits: func() Limits { return limits }, Appended: func() int64 { return appended }}).NewWorker(nil)
-	const work = 10 * time.Millisecond
-	for i, step := range []struct {
-		appends int64
-		rate    float64
-		want    time.Duration
-	}{
-		{0, limits.BytesPerSecond, 0},
-		{1, limits.BytesPerSecond, work},
-		{0, limits.BytesPerSecond, 0},
-		{0, restBytes, time.Second - work},
-	} {
-		w.rested, w.bytes = now, restBytes
-		now, appended, limits.BytesPerSecond = now.Add(work), appended+step.appends, step.rate
-		if got := w.rest(now); got != step.want {
-			t.Errorf("step %d: rests %v, want %v", i, got, step.want)
 		}
 	}
 }

@@ -2,12 +2,10 @@ package compact
 
 import "time"
 
-// Producers come first. If any has appended while a Worker handled a MiB, the Worker rests for as long as that took, so that they
-// find processor and device free. It also rests if Limits.BytesPerSecond asks for it.
+// A Worker rests after each MiB if Limits.BytesPerSecond asks for it.
 const (
 	restBytes = 1 << 20
-	restWork  = 100 * time.Millisecond // longest rest that only makes up for the work
-	restMax   = 10 * time.Second       // longest rest; a longer one would delay a change of the rate
+	restMax   = 10 * time.Second // longest rest; a longer one would delay a change of the rate
 )
 
 // spend counts bytes that were read or written.
@@ -36,18 +34,5 @@ func (w *Worker) rest(now time.Time) time.Duration {
 	debt := max(w.paid.Sub(w.rested), 0) + price - work
 	debt = min(debt, restMax)
 	w.paid = now.Add(debt)
-	if !w.seesProducers() {
-		return max(debt, 0)
-	}
-	return max(debt, min(work, restWork))
-}
-
-// seesProducers reports whether the directory has taken records since the last call.
-func (w *Worker) seesProducers() bool {
-	if w.o.Appended == nil {
-		return true
-	}
-	before := w.appended
-	w.appended = w.o.Appended()
-	return w.appended != before
+	return max(debt, 0)
 }
