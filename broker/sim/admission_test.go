@@ -11,6 +11,9 @@ import (
 // newAdmission gives a process the real admission. Its bytes are magnified by a factor that makes none, some or all flows heavy, and an
 // application commits offsets in two of three seconds, so that they have a reason to wait.
 func (n *node) newAdmission() {
+	if n.w.plan.magnify == 0 {
+		return
+	}
 	o := admission.Options{
 		Now: func() time.Duration { return n.w.now }, Delay: func() time.Duration { return 6 * ms }, Magnify: n.w.plan.magnify,
 	}
@@ -43,7 +46,7 @@ func (n *node) pumpAdmission() {
 func (w *world) checkAdmissions() {
 	for _, n := range w.nodes {
 		idle := func() bool { s := n.admission.Stats(); return s.Waiting == 0 && s.GrantedBytes == 0 }
-		if !w.until(time.Second, idle) {
+		if n.admission != nil && !w.until(time.Second, idle) {
 			w.fail("node %d: turns are left in the admission: %+v", n.id, n.admission.Stats())
 		}
 	}

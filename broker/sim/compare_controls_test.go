@@ -32,7 +32,7 @@ func TestSimulationNoticesAHandOverThatDropsAWitness(t *testing.T) {
 func TestSimulationNoticesALostDeletion(t *testing.T) {
 	disabledrules.Disable(t, &disabledrules.CompareEndsOnly)
 	for seed := range uint64(*controlSeeds) {
-		if o := simulate(seed, false, forgetful); strings.Contains(o.fault, "was deleted") {
+		if o := simulate(seed, false, forgetful, trimmed); strings.Contains(o.fault, "was deleted") {
 			t.Logf("seed %d: %s", seed, firstLine(o.fault))
 			return
 		}

@@ -35,8 +35,25 @@ func TestLostWritesOfOneNodeLoseNothing(t *testing.T) {
 	}
 }
 
+// trimmed makes deletions the writes that a forgetful disk loses.
+func trimmed(p *plan) { p.trimmed = true }
+
+// TestLostWritesOfOneNodeRestoreNothing: records stay deleted if another replica knows of the deletion.
+func TestLostWritesOfOneNodeRestoreNothing(t *testing.T) {
+	all := runSeeds(t, max(*lostWritesSeeds/2, 1), func(uint64) []func(*plan) { return []func(*plan){forgetful, trimmed} })
+	if !testseed.Replaying() && (all.shortened == 0 || all.deleted == 0) {
+		t.Errorf("%d WALs lost their last writes, after %d deletions", all.shortened, all.deleted)
+	}
+}
+
 // loseWrites crashes a node, and often all others, and takes the last commits of its WAL away or flips a bit in the last one.
 func (w *world) loseWrites(n *node) {
+	if w.plan.trimmed {
+		for range w.ledger.order {
+			w.deleteRecords()
+		}
+		w.pass(55 * ms) // awaitDeleted has looked again
+	}
 	if w.rotten() {
 		n = w.nodes[slices.IndexFunc(w.nodes, func(n *node) bool { return n.rotten })]
 	}

@@ -33,6 +33,20 @@ func rushed(p *plan) {
 	p.rushed = true
 }
 
+// shorthanded keeps the ISR below its minimum much of the time, while the controller hears late of followers that return.
+func shorthanded(p *plan) {
+	p.nodes, p.faults, p.pause, p.troubles = 5, []int{0, 0, 0, 8, 8, 10, 12, 21, 21, 22}, 1500*ms, 40
+	for _, t := range p.topics {
+		t.rf, t.minISR, t.relaxed, t.unclean = 3, 2, false, false
+	}
+}
+
+// overturned is transactions whose markers are truncated, because leaders change all the time over slow links.
+func overturned(p *plan) {
+	transactional(p)
+	p.faults, p.pause, p.troubles = []int{15, 15, 15, 21, 21, 14, 11}, 300*ms, 60
+}
+
 // leavingOut is transactions without one of their rules.
 func leavingOut(r missingRule) func(*plan) {
 	return func(p *plan) {
@@ -65,28 +79,28 @@ func TestSimulationNoticesEveryMissingRule(t *testing.T) {
 		{"resume one's own epoch", &disabledrules.ResumeOwnEpoch, 1, nil},
 		{"acknowledgement without epoch or generation", &disabledrules.AnyAcknowledgement, 23, stormy},
 		{"truncation by high watermark", &disabledrules.TruncateByHighWatermark, 25, nil},
-		{"ISR joined too early", &disabledrules.EarlyJoin, 7, nil},
+		{"ISR joined too early", &disabledrules.EarlyJoin, 32, nil},
 		{"a leader that does not know who is in sync", &disabledrules.EarlyLead, 1, rushed},
-		{"maximal ISR counted for min ISR", &disabledrules.MaximalISRIsEnough, 132, nil},
+		{"maximal ISR counted for min ISR", &disabledrules.MaximalISRIsEnough, 31, shorthanded},
 		{"stale ELR elected", &disabledrules.StaleELR, 54, nil},
 		{"no controller epoch", &disabledrules.NoControllerEpoch, 5, nil},
 		{"no directory id", &disabledrules.NoDirectoryID, 1, nil},
-		{"D1 replica kept in ISR after a power cut", &disabledrules.PowerLossForgiven, 25, nil},
+		{"D1 replica kept in ISR after a power cut", &disabledrules.PowerLossForgiven, 121, nil},
 		{"contiguity without end offset", &disabledrules.NoContiguity, 28, nil},
-		{"unclean election", &disabledrules.UncleanElection, 28, nil},
+		{"unclean election", &disabledrules.UncleanElection, 61, nil},
 		{"epoch check off", &disabledrules.AnyEpoch, 34, late},
-		{"first batch of a transaction that has ended", &disabledrules.StaleAdmission, 50, hasty},
+		{"first batch of a transaction that has ended", &disabledrules.StaleAdmission, 58, hasty},
 		{"marker forgotten before it is replicated", &disabledrules.ForgetEnded, 12, transactional},
-		{"marker's epoch left behind by a truncation", &disabledrules.KeepMarkerEpoch, 90, transactional},
+		{"marker's epoch left behind by a truncation", &disabledrules.KeepMarkerEpoch, 27, overturned},
 		{"late marker of a replaced coordinator", &disabledrules.AnyCoordinator, 23, belated},
 		{"late marker of a replaced coordinator for offsets", &disabledrules.AnyOffsetsCoordinator, 21, lingering},
 		{"outcome of a transaction told before it is committed", new(bool), 1, leavingOut(committedOutcomes)},
-		{"offsets shown while a transaction replaces them", new(bool), 5, leavingOut(stableOffsets)},
+		{"offsets shown while a transaction replaces them", new(bool), 90, leavingOut(stableOffsets)},
 		{"offsets that go with their classic group", &disabledrules.OffsetsGoWithTheGroup, 3, grouped},
-		{"answers of a coordinator that another one has replaced", &disabledrules.AnswerFromMemory, 124, grouped},
+		{"answers of a coordinator that another one has replaced", &disabledrules.AnswerFromMemory, 69, grouped},
 		{"partition given away before it is given up", &disabledrules.TakenAtOnce, 6, grouped},
 		{"acknowledgement answered before it is saved", &disabledrules.AnswerBeforeWrite, 1, grouped},
-		{"lock that ends while an acknowledgement is saved", &disabledrules.LockEndsInWrite, 1, grouped},
+		{"lock that ends while an acknowledgement is saved", &disabledrules.LockEndsInWrite, 2, grouped},
 		{"late write of a share group's state", &disabledrules.AnyShareWrite, 79, restless},
 		{"write of a replaced leader", &disabledrules.AnyShareLeader, 11, restless},
 		{"start of a share group that is not saved", &disabledrules.UnsavedStart, 45, grouped},

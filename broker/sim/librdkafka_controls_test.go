@@ -22,8 +22,8 @@ func TestSimulationNoticesTheDuplicatesOfLibrdkafka(t *testing.T) {
 		topic string
 		seed  uint64
 	}{
-		{"gap behind a refused batch", &disabledrules.GapAfterRefusal, shaped(passing), "three", 14},
-		{"graceful stop of the only replica", &disabledrules.GapAfterRefusal, stopOnlyReplica, "one", 15},
+		{"gap behind a refused batch", &disabledrules.GapAfterRefusal, shaped(passing), "three", 17},
+		{"graceful stop of the only replica", &disabledrules.GapAfterRefusal, stopOnlyReplica, "one", 20},
 		{"gap behind a truncated batch", &disabledrules.GapAfterTruncation, shaped(reelecting), "three", 131},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -25,11 +25,13 @@ func TestSimulationNoticesEveryMissingRuleForSickNodes(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			disabledrules.Disable(t, c.rule)
-			fault := runSick(1, c.sickness).fault
-			if !strings.Contains(fault, "no progress") {
-				t.Fatalf("nothing was noticed: %q", fault)
+			for seed := uint64(1); seed <= 8; seed++ {
+				fault := runSick(seed, c.sickness).fault
+				if t.Logf("seed %d: %s", seed, firstLine(fault)); strings.Contains(fault, "no progress") {
+					return
+				}
 			}
-			t.Log(firstLine(fault))
+			t.Fatal("nothing was noticed")
 		})
 	}
 }

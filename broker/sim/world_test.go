@@ -61,6 +61,7 @@ type plan struct {
 	heals bool // a disk with flipped bits is replaced only if it does not heal
 	// compares means that elected replicas compare their logs, as in the product. The negative controls do without: see crowded.
 	compares bool
+	trimmed  bool // deletions come right before lost writes
 	outage   bool // the faults end with dead nodes that stay silent: see availability_test.go
 	// cacheBytes is the cache of each shard, and longPolls gives consumers fetch sessions and a max.wait. The negative controls do
 	// without both.
@@ -76,7 +77,7 @@ type plan struct {
 	lateImages  int // of 100
 	clientLoss  int // of 100
 	recordBytes int
-	magnify     int64 // admission.Options.Magnify
+	magnify     int64 // admission.Options.Magnify; 0 in the negative controls, which do without the admission
 	dropFrames  int   // of 1000
 	flips       int   // of 1000
 	troubles    int
@@ -250,10 +251,10 @@ func (w *world) draw() {
 		t.cleanup = []string{"delete", "compact", "", "", "", "", "", ""}[r.IntN(8)]
 		p.topics = append(p.topics, t)
 	}
-	p.magnify = []int64{1, 300, 20_000}[w.seed%7%3]
 	p.rushed = rand.New(rand.NewPCG(w.seed, 1)).IntN(3) == 0
 	p.returning = rand.New(rand.NewPCG(w.seed, 2)).IntN(3) == 0
 	if r = rand.New(rand.NewPCG(w.seed, 5)); !disabledrules.Any {
+		p.magnify = []int64{1, 300, 20_000}[w.seed%7%3]
 		p.cacheBytes, p.longPolls = []int64{0, 64 << 10, 128 << 10, 1 << 20}[r.IntN(4)], r.IntN(3) > 0
 	}
 }
