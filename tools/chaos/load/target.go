@@ -63,7 +63,8 @@ func (t *Target) client(opts ...kgo.Opt) (*kgo.Client, error) {
 		kgo.SeedBrokers(t.Seeds...), kgo.DisableClientMetrics(), kgo.MetadataMinAge(50 * time.Millisecond), kgo.MetadataMaxAge(2 * time.Second),
 		// A broker that is killed right after it has accepted a connection looks like one that requires TLS.
 		kgo.AlwaysRetryEOF(),
-		kgo.DialTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(3 * time.Second),
+		// Each request in flight dials a silent node in turn, and a Metadata request waits behind them all.
+		kgo.DialTimeout(time.Second), kgo.RequestTimeoutOverhead(3 * time.Second),
 		kgo.RetryBackoffFn(func(tries int) time.Duration { return min(20*time.Millisecond<<min(tries, 6), 500*time.Millisecond) }),
 	}, opts...)...)
 }
