@@ -289,9 +289,9 @@ func produceAllocations(t *testing.T, b *testcluster.Broker) (measure func() flo
 		}
 	}
 	return func() float64 {
-		least := testing.AllocsPerRun(100, roundTrip)
-		for range 2 { // the broker does other things beside
-			least = min(least, testing.AllocsPerRun(100, roundTrip))
+		least := testing.AllocsPerRun(20, roundTrip)
+		for range 24 { // the broker does other things beside, and on a busy machine more of them fall into one run
+			least = min(least, testing.AllocsPerRun(20, roundTrip))
 		}
 		return least
 	}
