@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"millrace/broker/mirror/api"
+	"millrace/raft"
 	"millrace/tools/millrace/units"
 )
 
@@ -75,9 +76,21 @@ func writeMirrors(w io.Writer, mirrors []api.Status, partitions bool) error {
 			}
 		}
 		writeMirrorGroups(w, m.Groups)
-		writeProblems(w, m.Problems)
+		writeProblems(w, slices.Concat(m.Problems, idlePatterns(m)))
 	}
 	return nil
+}
+
+// idlePatterns returns a notice for each of a mirror's names and patterns that selects no topic, as a mistyped one does.
+func idlePatterns(m *api.Status) (notices []api.Problem) {
+	for _, p := range m.Patterns {
+		matches := func(topic string) bool { return topic != "" && raft.MatchTopic([]string{p}, topic) }
+		if !strings.HasPrefix(p, "!") && !slices.ContainsFunc(m.Topics, func(t api.TopicStatus) bool { return matches(t.Name) }) &&
+			!slices.ContainsFunc(m.Problems, func(other api.Problem) bool { return matches(other.Topic) }) {
+			notices = append(notices, api.Problem{Text: fmt.Sprintf("The mirror copies no topic %s.", p), Notice: true})
+		}
+	}
+	return notices
 }
 
 func mirrorHeadline(m *api.Status) string {

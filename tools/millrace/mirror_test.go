@@ -45,6 +45,7 @@ func TestAMirrorFromDryRunToStop(t *testing.T) {
 	hasTexts(t, s.run("mirror", "status"), "There is no mirror")
 	hasTexts(t, s.run("mirror", "start", "old", "--from", source.seeds, "--max-rate", "1MiB/s"), "copies 2 topics")
 	hasTexts(t, s.run("mirror", "status", "--check"), "at most 1.0 MiB/s", "orders copying")
+	s.says("", "topic trim orders --before 1 --dry-run", "error: orders", "a mirror copies it", "!would delete")
 	if got := s.run("consume", "orders", "--group", "billing", "-n", "1"); got != "b\n" {
 		t.Errorf("the group goes on with %q", got)
 	}
@@ -56,12 +57,23 @@ func TestAMirrorFromDryRunToStop(t *testing.T) {
 
 	hasTexts(t, s.run("mirror", "promote", "old", "--topics", "orders"), "orders (1 partition). No record was lost")
 	hasTexts(t, s.run("mirror", "status", "old", "--offsets"), "billing,orders,0,2 old-switch,orders,0,2")
+	s.says("", "topic trim orders --before 1 --dry-run", "would delete 1 of 2 records")
 	var all []api.Status
 	if err := json.Unmarshal([]byte(s.run("mirror", "status", "--json")), &all); err != nil || all[0].Topics[0].State != api.Switched {
 		t.Errorf("%+v, %v", all, err)
 	}
 	hasTexts(t, s.run("mirror", "stop", "old"), "still read-only: sums")
 	hasTexts(t, s.run("mirror", "promote", "old", "--topics", "sums", "--accept-loss"), "Promoted by force", "NEW RECORDS FROM")
+}
+
+func TestMirrorStatusNamesWhatSelectsNoTopic(t *testing.T) {
+	notices := idlePatterns(&api.Status{
+		Patterns: []string{"ordrs", "pay*", "secret", "!test*"}, Topics: []api.TopicStatus{{Name: "payments"}},
+		Report: api.Report{Problems: []api.Problem{{Topic: "secret"}}},
+	})
+	if len(notices) != 1 || notices[0].Text != "The mirror copies no topic ordrs." {
+		t.Errorf("the notices are %+v", notices)
+	}
 }
 
 func TestMistakesInMirrorFlagsAreNamed(t *testing.T) {

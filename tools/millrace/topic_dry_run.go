@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
+	"millrace/broker/mirror/api"
 	"millrace/tools/millrace/internal/permitted"
 )
 
@@ -62,7 +63,11 @@ var errMayNotDelete = errors.New("the broker would refuse: you lack the permissi
 // previewTrim prints what topic trim would delete.
 func previewTrim(ctx context.Context, client *kgo.Client, cmd *cobra.Command, plan *trimPlan, before string) error {
 	out, groups := cmd.OutOrStdout(), findReaders(ctx, client, cmd.ErrOrStderr())
+	copies := mirroredTopics(ctx, client, cmd.ErrOrStderr())
 	err := each(slices.Sorted(maps.Keys(plan.offsets)), func(topic string) (err error) {
+		if copies[topic] {
+			return explainTrim(kerr.PolicyViolation, before)
+		}
 		if err := trimRefusal(ctx, client, topic, before); err != nil {
 			return err
 		}
@@ -89,6 +94,25 @@ func previewTrim(ctx context.Context, client *kgo.Client, cmd *cobra.Command, pl
 	})
 	linef(cmd.ErrOrStderr(), "nothing was deleted")
 	return err
+}
+
+// mirroredTopics returns the topics that mirrors copy, and prints a note if it cannot tell.
+func mirroredTopics(ctx context.Context, client *kgo.Client, notices io.Writer) map[string]bool {
+	if !permitted.OnCluster(ctx, client, kmsg.ACLOperationAlter) {
+		notef(notices, "a topic that a mirror copies cannot be trimmed; the check for that needs the permission Alter on the cluster")
+		return nil
+	}
+	resp, err := api.Call(ctx, client, api.Request{Status: new(api.Inquiry)})
+	if err != nil && !errors.Is(err, api.ErrUnsupported) {
+		notef(notices, "a topic that a mirror copies cannot be trimmed; the check for that has failed: %v", err)
+	}
+	copies := map[string]bool{}
+	for _, m := range resp.Mirrors {
+		for _, t := range m.Topics {
+			copies[t.Name] = t.State != api.Switched
+		}
+	}
+	return copies
 }
 
 // trimRefusal returns why brokers would not trim a topic, or nil.
