@@ -101,9 +101,9 @@ func TestSimulationNoticesEveryMissingRule(t *testing.T) {
 		{"partition given away before it is given up", &disabledrules.TakenAtOnce, 6, grouped},
 		{"acknowledgement answered before it is saved", &disabledrules.AnswerBeforeWrite, 1, grouped},
 		{"lock that ends while an acknowledgement is saved", &disabledrules.LockEndsInWrite, 2, grouped},
-		{"late write of a share group's state", &disabledrules.AnyShareWrite, 79, restless},
-		{"write of a replaced leader", &disabledrules.AnyShareLeader, 11, restless},
-		{"start of a share group that is not saved", &disabledrules.UnsavedStart, 45, grouped},
+		{"late write of a share group's state", &disabledrules.AnyShareWrite, 131, restless},
+		{"write of a replaced leader", &disabledrules.AnyShareLeader, 45, restless},
+		{"start of a share group that is not saved", &disabledrules.UnsavedStart, 27, grouped},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			disabledrules.Disable(t, c.rule)
