@@ -36,6 +36,9 @@ const xfsBatches, xfsBatchBytes = 2500, 16_000
 func xfsValue(topic string) []byte { return bytes.Repeat([]byte(topic + "!!!!")[:8], xfsBatchBytes/8) }
 
 func startOnXFS(t *testing.T) *onXFS {
+	if testing.Short() {
+		t.Skip("it mounts a file system")
+	}
 	x := &onXFS{t: t, root: loopfs.XFS(t, 400)}
 	x.start()
 	c := x.client()
@@ -121,12 +124,18 @@ func TestAFullXFSIsHealedByEachKindOfDeletion(t *testing.T) {
 }
 
 func TestFullDisksOnXFS(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it mounts a file system")
+	}
 	t.Parallel()
 	loopfs.Rerun(t, "^(TestGroupsOnAFullDisk|TestNodeWithAFullDiskRetreatsAndReturns)$")
 }
 
 // A change of the metadata can never be committed then, and must not hold up the exit.
 func TestBrokerEndsAfterXFSHasShutDown(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it mounts a file system")
+	}
 	t.Parallel()
 	root := loopfs.XFS(t, 400)
 	conf := testcluster.Config(t, "millrace.wal.bytes", "67108864", "millrace.shards", "1")

@@ -14,6 +14,9 @@ import (
 
 // Earlier releases punched short holes without a bound. A move-out needs a new file to undo them.
 func TestTheSpareFileGivesAFragmentedXFSInodes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it mounts a file system")
+	}
 	o, root := testOptions(t), loopfs.XFS(t, 320)
 	o.Dir, o.FS = filepath.Join(root, "data"), disk.OS()
 	mustClose(t, mustOpen(t, o))

@@ -30,6 +30,9 @@ func TestAnOpeningWarnsOfACopyOfHardLinks(t *testing.T) {
 }
 
 func TestACopiedDirectoryOpensOnAFullXFS(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it mounts a file system")
+	}
 	o := testOptions(t)
 	o.Dir = filepath.Join(loopfs.XFS(t, 320), "data")
 	e := mustOpen(t, o)
@@ -54,6 +57,9 @@ func TestACopiedDirectoryOpensOnAFullXFS(t *testing.T) {
 
 // XFS asks for writes of whole blocks in a file that has been shared, also when the copy is gone.
 func TestACopiedDirectoryOpensOnAnXFSWithLargeBlocks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it mounts a file system")
+	}
 	o := testOptions(t)
 	o.Dir = filepath.Join(loopfs.XFS(t, 512, "-b", "size=16384"), "data")
 	e := mustOpen(t, o)

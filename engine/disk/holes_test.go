@@ -46,4 +46,9 @@ func TestAHoleDoesNotChangeBytesThatAreOnTheirWay(t *testing.T) {
 	}
 }
 
-func TestHolesOnXFS(t *testing.T) { loopfs.Rerun(t, "^TestAHole") }
+func TestHolesOnXFS(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it mounts a file system")
+	}
+	loopfs.Rerun(t, "^TestAHole")
+}

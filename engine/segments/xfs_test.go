@@ -6,4 +6,9 @@ import (
 	"millrace/tools/testkit/loopfs"
 )
 
-func TestKeptFilesOnXFS(t *testing.T) { loopfs.Rerun(t, "^TestHolesLeave") }
+func TestKeptFilesOnXFS(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it mounts a file system")
+	}
+	loopfs.Rerun(t, "^TestHolesLeave")
+}

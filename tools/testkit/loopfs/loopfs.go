@@ -15,9 +15,6 @@ import (
 // XFS mounts a new XFS of 300 MiB or more until the test ends, and returns its folder. options are those of mkfs.xfs.
 func XFS(t *testing.T, mebibytes int, options ...string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("it mounts a file system")
-	}
 	image, dir := filepath.Join(t.TempDir(), "image"), t.TempDir()
 	for _, command := range [][]string{
 		{"truncate", "-s", fmt.Sprint(mebibytes, "M"), image},
