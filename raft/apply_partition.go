@@ -97,7 +97,7 @@ func (e *topicEdits) alterISR(leader int32, c *ISRChangeV2) ItemResult {
 	m.setISR(t, &n, isr)
 	n.ELR = minus(n.ELR, c.Lost)
 	n.Recovering = p.Recovering && !c.Recovered
-	if c.Flushed > 0 {
+	if c.Flushed > 0 && len(isr) < len(p.Replicas) { // a higher end would only make a replica that lags wait for more others
 		n.Flushed = c.Flushed
 	}
 	n.PartitionEpoch++

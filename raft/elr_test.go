@@ -48,6 +48,13 @@ func TestReplicasStayEligibleUntilTheLeaderGoesOn(t *testing.T) {
 			if p := w.p("t"); (len(p.ELR) > 0) != (minISR == "3") || p.Flushed != 70 {
 				t.Fatalf("min.insync.replicas %s, order %v: %+v", minISR, order, p)
 			}
+			w.start(order[2], nil)
+			w.unfence(order[2])
+			change = ISRChangeV2{ISRChange: w.alter("t", order...), Flushed: 90}
+			w.ok(AlterPartitionsV2{BrokerID: order[0], BrokerEpoch: w.m.Broker(order[0]).Epoch, Partitions: []ISRChangeV2{change}})
+			if p := w.p("t"); p.Flushed != 70 {
+				t.Fatalf("a change that leaves no replica out has moved the flushed end: %+v", p)
+			}
 		}
 	}
 }

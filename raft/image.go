@@ -139,7 +139,7 @@ type Partition struct {
 	// Offline are replicas whose data directory is out of service (KIP-112). They neither lead nor are in the ISR, but may
 	// be in the ELR. A registration of their broker clears the mark.
 	Offline []int32
-	// Flushed is ISRChangeV2.Flushed of the last change that had one. The replicas that are not eligible have left before that, so they
+	// Flushed is ISRChangeV2.Flushed of the last change that left a replica out. The replicas that are not eligible have left before that, so they
 	// have confirmed no committed record beyond it.
 	Flushed int64
 	// Mirror is nil unless a mirror has created the partition. It changes without PartitionEpoch.
