@@ -304,11 +304,16 @@ func (t *txnWorld) check() {
 	committed := map[int64]bool{} // by batch; false: aborted
 	for _, r := range t.readers {
 		var leader *node
-		if !w.until(60*time.Second, func() bool {
-			leader = w.node(w.ledger.image(r.p).Leader)
-			return r.readFrom(leader)
-		}) {
-			w.fail("%s: a reader of committed records stays at offset %d: %s", r.p, r.position, w.describe())
+		// Readers that change their node with each request leave chunks in the small caches of the store, which frees them only after seconds.
+		for atEnd := false; !atEnd; {
+			before := r.position
+			if !w.until(30*time.Second, func() bool {
+				leader = w.node(w.ledger.image(r.p).Leader)
+				atEnd = r.readFrom(leader)
+				return atEnd || r.position > before
+			}) {
+				w.fail("%s: a reader of committed records stays at offset %d: %s", r.p, r.position, w.describe())
+			}
 		}
 		here := fatesIn(w.ledger.bytes(leader.replica(r.p).Log(), leader.replica(r.p).Log().LogStartOffset(), leader.replica(r.p).Log().AppendedEnd()))
 		maps.Copy(committed, here)
