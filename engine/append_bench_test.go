@@ -144,7 +144,7 @@ func BenchmarkRound(b *testing.B) {
 						break
 					}
 					s.Poll()
-					s.writer.stepRound()
+					s.checkpointer.step()
 				}
 			}
 		}
@@ -156,7 +156,7 @@ func BenchmarkRound(b *testing.B) {
 		}
 		before := processorTime(b)
 		b.StartTimer()
-		if _, err := s.writer.round(s.durableLSN.Load()); err != nil {
+		if _, err := s.checkpointer.round(s.durableLSN.Load()); err != nil {
 			b.Fatal(err)
 		}
 		b.StopTimer()

@@ -254,7 +254,7 @@ func (s *sim) startDamaged() bool {
 		return false
 	}
 	before := len(e.Recovery().Damage) + len(e.Recovery().Quarantined)
-	if _, err := e.shards[0].writer.round(^uint64(0)); err != nil {
+	if _, err := e.shards[0].checkpointer.round(^uint64(0)); err != nil {
 		s.log("round: %v", err)
 	}
 	e.release()

@@ -69,7 +69,7 @@ func newCheckDir(t *testing.T, clean bool) *checkDir {
 	}
 	fill(0, 60)
 	if !clean {
-		if _, err := e.shards[0].writer.round(^uint64(0)); err != nil {
+		if _, err := e.shards[0].checkpointer.round(^uint64(0)); err != nil {
 			t.Fatal(err)
 		}
 		fill(60, 90)

@@ -261,7 +261,7 @@ func (s *Shard) loadCheckpoint() (map[uint64][]byte, format.FrameHead, error) {
 		}
 	}
 	c := &checkpointFile{s: s, at: make(map[uint64]entryPlace), base: -1, replayLSN: 1}
-	s.writer.checkpoint = c
+	s.checkpointer.file = c
 	pair, err := format.CompareCheckpoints(s.e.fs, s.e.o.Dir, &s.e.meta, s.id, newest)
 	if err != nil {
 		return nil, format.FrameHead{}, err

@@ -25,50 +25,50 @@ const roundLogsMax = 256
 
 // round covers every log whose oldest uncovered record is at or below limit, and those whose
 // stable state changed without a record. It reports whether it covered any.
-func (w *segmentWriter) round(limit uint64) (bool, error) {
-	return w.roundWithin(context.Background(), limit)
+func (cp *checkpointer) round(limit uint64) (bool, error) {
+	return cp.roundWithin(context.Background(), limit)
 }
 
 // roundWithin is a round that ends early with ctx. What is covered by then stays covered.
-func (w *segmentWriter) roundWithin(ctx context.Context, limit uint64) (bool, error) {
-	s := w.s
+func (cp *checkpointer) roundWithin(ctx context.Context, limit uint64) (bool, error) {
+	s := cp.s
 	// Invariant: every log that has an uncovered record up to here is marked dirty by now.
 	durable := s.durableLSN.Load()
 	if limit != ^uint64(0) && limit > durable {
 		return false, errNotReady
 	}
-	w.framing.Lock()
-	defer w.framing.Unlock()
-	if err := w.checkpoint.prepare(); err != nil {
+	cp.framing.Lock()
+	defer cp.framing.Unlock()
+	if err := cp.file.prepare(); err != nil {
 		return false, err
 	}
-	due := slices.DeleteFunc(w.dirty.toCover(min(limit, durable)), w.discardForgotten)
-	defer w.dirty.pruneDue()
+	due := slices.DeleteFunc(cp.dirty.toCover(min(limit, durable)), cp.discardForgotten)
+	defer cp.dirty.pruneDue()
 	for len(due) > 0 && ctx.Err() == nil {
-		n, err := w.cover(due[:min(len(due), roundLogsMax)])
+		n, err := cp.cover(due[:min(len(due), roundLogsMax)])
 		if err != nil {
 			return false, err
 		}
 		due = due[n:]
 	}
-	if err := w.advanceReplay(durable); err != nil {
+	if err := cp.advanceReplay(durable); err != nil {
 		return false, err
 	}
-	w.deleteHealed()
-	w.rounds.Add(1)
-	return true, w.unlink()
+	cp.deleteHealed()
+	cp.rounds.Add(1)
+	return true, cp.unlink()
 }
 
 // discardForgotten reports whether the engine has forgotten a log, because a checkpoint has its Drop or its creation has failed. Such a log
 // must get no further entry, and must not hold back the WAL.
-func (w *segmentWriter) discardForgotten(l *Log) bool {
-	if w.s.e.logByID(l.id) == l {
+func (cp *checkpointer) discardForgotten(l *Log) bool {
+	if cp.s.e.logByID(l.id) == l {
 		return false
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.stable.CheckpointDue.Store(false)
-	w.dirty.set(l, 0)
+	cp.dirty.set(l, 0)
 	return true
 }
 
@@ -77,12 +77,12 @@ const walUseInterval = time.Second
 
 // recordWALUse writes an empty frame once the current WAL file has durable records that no entry covers. Without it an opening could
 // not tell that the newest file is missing. A kept file needs no frame, because it has two names.
-func (w *segmentWriter) recordWALUse() error {
-	s, c := w.s, w.checkpoint
-	if !w.framing.TryLock() {
+func (cp *checkpointer) recordWALUse() error {
+	s, c := cp.s, cp.file
+	if !cp.framing.TryLock() {
 		return nil
 	}
-	defer w.framing.Unlock()
+	defer cp.framing.Unlock()
 	from := uint64(0)
 	s.mu.Lock()
 	if f := s.wal.cur; f != nil && f.kept == nil {
@@ -93,10 +93,10 @@ func (w *segmentWriter) recordWALUse() error {
 		return nil
 	}
 	now := s.e.now()
-	if now.Sub(w.recordedAt).Abs() < walUseInterval {
+	if now.Sub(cp.recordedAt).Abs() < walUseInterval {
 		return nil
 	}
-	w.recordedAt = now
+	cp.recordedAt = now
 	if err := c.prepare(); err != nil {
 		return err
 	}
@@ -114,8 +114,8 @@ type coverage struct {
 }
 
 // cover moves, flushes and checkpoints the first n logs: as many as one frame should hold.
-func (w *segmentWriter) cover(logs []*Log) (n int, err error) {
-	e := w.s.e
+func (cp *checkpointer) cover(logs []*Log) (n int, err error) {
+	e := cp.s.e
 	c := coverage{flush: e.store.NewFlush()}
 	defer func() {
 		if err != nil {
@@ -127,35 +127,35 @@ func (w *segmentWriter) cover(logs []*Log) (n int, err error) {
 		}
 	}()
 	for n < len(logs) && len(c.entries) < e.o.frameBytes {
-		if err := w.collect(logs[n], &c); err != nil {
+		if err := cp.collect(logs[n], &c); err != nil {
 			return n, err
 		}
 		n++
 	}
-	c.flush.Lane = writeLane(w.s, e.device.gate, gate.Write)
+	c.flush.Lane = writeLane(cp.s, e.device.gate, gate.Write)
 	if err := c.flush.Sync(); err != nil {
 		return n, err
 	}
-	if err := w.checkpoint.allow(c.features); err != nil {
+	if err := cp.file.allow(c.features); err != nil {
 		return n, err
 	}
-	if err := w.checkpoint.append(c.entries, c.places, c.ids, w.checkpoint.replayLSN); err != nil {
+	if err := cp.file.append(c.entries, c.places, c.ids, cp.file.replayLSN); err != nil {
 		return n, err
 	}
 	for _, l := range logs[:n] {
 		l.snapshotDurable()
 	}
-	w.doomed = append(w.doomed, c.flush.Done()...)
+	cp.doomed = append(cp.doomed, c.flush.Done()...)
 	e.forget(c.dropped)
 	return n, nil
 }
 
 // collect moves what is durable of a log and takes its snapshot.
-func (w *segmentWriter) collect(l *Log, c *coverage) error {
+func (cp *checkpointer) collect(l *Log, c *coverage) error {
 	st := l.stable
 	st.Lock()
 	defer st.Unlock()
-	if err := w.roundMover.moveLocked(l); err != nil && !(w.deletes && disk.NoSpace(err)) {
+	if err := cp.mover.moveLocked(l); err != nil && !(cp.deletes && disk.NoSpace(err)) {
 		return err
 	}
 	l.settleStable()
@@ -204,30 +204,30 @@ func (l *Log) snapshotBegins() uint64 {
 func (l *Log) snapshotDurable() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.s.writer.dirty.set(l, l.nextDirty)
+	l.s.checkpointer.dirty.set(l, l.nextDirty)
 	l.inSnap = false
 }
 
 // advanceReplay finds the oldest record that the checkpoint does not cover, writes its LSN to the checkpoint and frees
 // the WAL files below it.
-func (w *segmentWriter) advanceReplay(durable uint64) error {
-	replay := w.dirty.oldest(durable + 1)
+func (cp *checkpointer) advanceReplay(durable uint64) error {
+	replay := cp.dirty.oldest(durable + 1)
 	if disabledrules.RecycleEarly {
-		if err := w.recycle(durable + 1); err != nil {
+		if err := cp.recycle(durable + 1); err != nil {
 			return err
 		}
 	}
-	if replay > w.checkpoint.replayLSN {
-		if err := w.checkpoint.append(nil, nil, nil, replay); err != nil {
+	if replay > cp.file.replayLSN {
+		if err := cp.file.append(nil, nil, nil, replay); err != nil {
 			return err
 		}
 	}
-	return w.recycle(w.checkpoint.replayLSN)
+	return cp.recycle(cp.file.replayLSN)
 }
 
 // recycle frees the WAL files whose records are all below replay, and retires the kept ones.
-func (w *segmentWriter) recycle(replay uint64) error {
-	s := w.s
+func (cp *checkpointer) recycle(replay uint64) error {
+	s := cp.s
 	s.e.o.onWindow(window.Recycle)
 	defer s.e.o.onWindow(window.Idle)
 	var small, kept []*walFile
@@ -261,19 +261,19 @@ func (w *segmentWriter) recycle(replay uint64) error {
 const unlinkBatch = 64
 
 // unlink deletes files that no durable checkpoint names.
-func (w *segmentWriter) unlink() error {
-	e := w.s.e
+func (cp *checkpointer) unlink() error {
+	e := cp.s.e
 	n := 0
-	for ; n < min(len(w.doomed), unlinkBatch); n++ {
+	for ; n < min(len(cp.doomed), unlinkBatch); n++ {
 		e.o.onWindow(window.Unlink)
-		if !w.doomed[n].Delete() {
+		if !cp.doomed[n].Delete() {
 			break
 		}
 	}
 	e.o.onWindow(window.Idle)
-	w.doomed = append(w.doomed[:0], w.doomed[n:]...)
-	if len(w.doomed) > 0 {
-		w.urgent.Store(true)
+	cp.doomed = append(cp.doomed[:0], cp.doomed[n:]...)
+	if len(cp.doomed) > 0 {
+		cp.urgent.Store(true)
 	}
 	return nil
 }

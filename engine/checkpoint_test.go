@@ -87,7 +87,7 @@ func TestLostCheckpointIsNoEmptyDirectory(t *testing.T) {
 	if err := e.Close(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(o.FS.Remove(s.path(s.writer.checkpoint.name)), o.FS.Remove(s.writer.checkpoint.copyPath())); err != nil {
+	if err := errors.Join(o.FS.Remove(s.path(s.checkpointer.file.name)), o.FS.Remove(s.checkpointer.file.copyPath())); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
@@ -205,12 +205,12 @@ func TestFramesStayReadable(t *testing.T) {
 		}
 		l.stable.SetCheckpointDue()
 	}
-	w := e.shards[0].writer
+	w := e.shards[0].checkpointer
 	if _, err := w.round(^uint64(0)); err != nil {
 		t.Fatal(err)
 	}
-	for pos := int64(format.CheckpointHeadBytes); pos < w.checkpoint.size; {
-		frame, h, err := format.ReadFrame(w.checkpoint.f, pos, w.checkpoint.size)
+	for pos := int64(format.CheckpointHeadBytes); pos < w.file.size; {
+		frame, h, err := format.ReadFrame(w.file.f, pos, w.file.size)
 		if err != nil || frame == nil {
 			t.Fatalf("no frame at byte %d: %v", pos, err)
 		}

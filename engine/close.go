@@ -42,7 +42,7 @@ func (e *Engine) shutdown(ctx context.Context) error {
 	for _, s := range e.shards {
 		if err == nil && ctx.Err() == nil {
 			// Not needed for safety, but the next start is quicker.
-			err = s.writer.finalRound(final)
+			err = s.checkpointer.finalRound(final)
 		}
 	}
 	for _, s := range e.shards {
@@ -149,7 +149,7 @@ func (e *Engine) release() {
 				_ = w.f.Close()
 			}
 		}
-		s.writer.close()
+		s.checkpointer.close()
 		freeSlabs(slices.Concat(s.ring.all, s.ring.cache.slabs, s.ring.cache.spares))
 	}
 	if e.store != nil {

@@ -55,7 +55,7 @@ func TestCloseOnAFullDisk(t *testing.T) {
 			want[r.BaseOffset] = raw
 		}
 		s.Poll()
-		s.writer.step()
+		s.moves.step()
 	}
 	// Records other than batches have the last of the room.
 	for epoch, refused := int32(1), 0; refused < 100; {
@@ -65,7 +65,7 @@ func TestCloseOnAFullDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.Poll()
-		s.writer.step()
+		s.moves.step()
 	}
 	closeInTime(t, e)
 	sim.Crash(simdisk.Policy{})
@@ -138,7 +138,7 @@ func TestLastRoundEndsInTime(t *testing.T) {
 	}
 	ctx, timeIsOver := context.WithCancel(t.Context())
 	e.o.onWindow = func(window.ID) { timeIsOver() }
-	w := e.shards[0].writer
+	w := e.shards[0].checkpointer
 	if err := w.finalRound(ctx); err != nil {
 		t.Fatal(err)
 	}

@@ -294,7 +294,7 @@ func (s *compactionSim) flush() {
 // pump makes everything durable and moves it to segments that a checkpoint names.
 func (s *compactionSim) pump() {
 	s.flush()
-	if err := s.e.shards[0].writer.mover.moveLog(s.l); err != nil {
+	if err := s.e.shards[0].moves.mover.moveLog(s.l); err != nil {
 		s.fatal("move: %v", err)
 	}
 	s.round()
@@ -319,7 +319,7 @@ func (s *compactionSim) ringStart() int64 {
 
 func (s *compactionSim) round() {
 	s.l.stable.SetCheckpointDue()
-	if _, err := s.e.shards[0].writer.round(^uint64(0)); err != nil {
+	if _, err := s.e.shards[0].checkpointer.round(^uint64(0)); err != nil {
 		s.fatal("round: %v", err)
 	}
 }
@@ -356,7 +356,7 @@ func (s *compactionSim) compactAndCut() {
 	for range 3 {
 		if !s.disk.PowerIsOut() {
 			s.l.stable.SetCheckpointDue()
-			_, _ = s.e.shards[0].writer.round(^uint64(0))
+			_, _ = s.e.shards[0].checkpointer.round(^uint64(0))
 		}
 	}
 	s.disk.CutAfter(0, nil)
@@ -644,7 +644,7 @@ func (s *compactionSim) fill(segments ...[][]byte) {
 }
 
 func (s *compactionSim) seal() {
-	m := s.e.shards[0].writer.mover
+	m := s.e.shards[0].moves.mover
 	s.l.stable.Lock()
 	err := m.out.Seal(s.l.stable)
 	s.l.stable.Unlock()

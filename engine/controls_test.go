@@ -160,7 +160,7 @@ func TestLogBeforeALaterOneStaysDropped(t *testing.T) {
 	again := LogSpec{TopicID: s.l.TopicID(), Topic: s.l.Topic(), Partition: s.l.Partition()}
 	s.giveAt(0, 3)
 	s.pump()
-	s.e.shards[0].writer.retryAt = s.clock.Add(time.Hour) // no round until the power is cut
+	s.e.shards[0].checkpointer.retryAt = s.clock.Add(time.Hour) // no round until the power is cut
 	if err := s.e.DropLogs([]*Log{s.l}); err != nil {
 		t.Fatal(err)
 	}

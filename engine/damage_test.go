@@ -128,7 +128,7 @@ func TestDropIsRememberedUntilTheFolderIsGone(t *testing.T) {
 	if err := s.e.DropLogs([]*Log{s.l}); err != nil {
 		t.Fatal(err)
 	}
-	w := s.e.shards[0].writer
+	w := s.e.shards[0].checkpointer
 	if _, err := w.cover([]*Log{s.l}); err != nil {
 		t.Fatal(err)
 	}
@@ -145,10 +145,10 @@ func TestDropIsRememberedUntilTheFolderIsGone(t *testing.T) {
 	}
 	for range 4 {
 		e := open()
-		if _, err := e.shards[0].writer.round(^uint64(0)); err != nil {
+		if _, err := e.shards[0].checkpointer.round(^uint64(0)); err != nil {
 			t.Fatal(err)
 		}
-		if p, ok := e.shards[0].writer.checkpoint.at[id]; !ok || !p.dropped {
+		if p, ok := e.shards[0].checkpointer.file.at[id]; !ok || !p.dropped {
 			t.Fatal("nobody knows any more that the log was dropped")
 		}
 		if len(e.orphanFiles.dirs) != 1 || e.orphanFiles.dirs[0] != dir {
@@ -172,7 +172,7 @@ func TestDropIsRememberedUntilTheFolderIsGone(t *testing.T) {
 	}
 	e.deleteOrphanFiles(func() bool { return true })
 	e = open()
-	if _, ok := e.shards[0].writer.checkpoint.at[id]; ok {
+	if _, ok := e.shards[0].checkpointer.file.at[id]; ok {
 		t.Error("the entry outlives the folder")
 	}
 }
@@ -280,7 +280,7 @@ func TestDamageIsReportedUntilItWasTold(t *testing.T) {
 		appendOne(t, lost, raw, h)
 		awaitAck(t, lost, 1)
 	}
-	if _, err := s.writer.round(limit); err != nil {
+	if _, err := s.checkpointer.round(limit); err != nil {
 		t.Fatal(err)
 	}
 	path := s.path(s.wal.cur.name)
@@ -341,7 +341,7 @@ func TestDropOfAQuarantinedLogLasts(t *testing.T) {
 	if err := e.DropLogs([]*Log{l}); err != nil {
 		t.Fatal(err)
 	}
-	if e.shards[0].writer.rounds.Load() > 0 {
+	if e.shards[0].checkpointer.rounds.Load() > 0 {
 		t.Fatal("the Drop is in the checkpoint: this tests nothing")
 	}
 	s.disk.Kill()

@@ -27,7 +27,7 @@ func TestDeletedWALFilesAreNotMissed(t *testing.T) {
 		step()
 	}
 	s := e.shards[0]
-	if _, err := s.writer.round(^uint64(0)); err != nil {
+	if _, err := s.checkpointer.round(^uint64(0)); err != nil {
 		t.Fatal(err)
 	}
 	var used []*walFile

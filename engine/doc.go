@@ -77,13 +77,13 @@
 //   - The driver of a shard (the event loop that attached it, or a thread of the engine): Poll, OnRoom callbacks,
 //     Observer.Progress, OnCommit. It waits for nothing but a small commit that it writes itself (wait_tuner.go).
 //     EventFD or Waker.Wake wakes it, with a system call only if it sleeps. The commit path waits for no channel or mutex.
-//   - Five goroutines a shard, which may block: the mover (segmentWriter.run), the checkpointer (runRounds), the keeper
+//   - Five goroutines a shard, which may block: the mover (moveQueue.run), the checkpointer, which runs walEraser too, the keeper
 //     (keptLog.run), the read-ahead of kept files, and tendSlabs, which faults in free slabs and sizes the cache.
 //   - One goroutine each for housekeeping, retention, compaction, the reclaimer of kept files, orphan files, and the space of deleted files.
 //   - Some calls block and must not be made on an event loop: CreateLogs, DropLogs, Truncate, Reset, SetLogStart, Read
 //     with MayBlock, Open, Close. Observer.Deleted runs at the end of SetLogStart, which retention calls too.
 //
-// Poll, segmentWriter.step, stepRound, keptLog.step, puncher.step and moveOut.step do one step each and have no clock of their own.
+// Poll, and the step of moveQueue, checkpointer, keptLog, puncher and moveOut, do one step each and have no clock of their own.
 // So the simulation (sim_test.go) can drive
 // the same code on engine/disk/simdisk through crashes in every window of docs/internals/storage-format.md.
 //
@@ -92,14 +92,20 @@
 // Outer before inner. Locks that are not listed together are never held together. The other locks of package segments are inner
 // to all of these, and that of package compact is outer to them.
 //
-//	segments.List.Lock     changes of a log's stable state; held during file writes
-//	  Engine.mu            the registry of logs
-//	    Log.mu             the head
-//	      Shard.mu         open and closed commits, WAL files, slabs; a few instructions
-//	      Log.endMu        the ends
-//	      dirtyLogs.mu     the logs that checkpoints must still cover
-//	Engine.metaMu          held during I/O, nothing inside
-//	Shard.polling          Poll against release; outermost on the driver
+//	checkpointer.framing       the checkpoint; held during a whole round
+//	  segments.List.Lock       changes of a log's stable state; held during file writes
+//	    Engine.mu              the registry of logs
+//	      Log.mu               the head; that of a second log only with TryLock, to evict its producers
+//	        Shard.mu           open and closed commits, WAL files, slabs; a few instructions
+//	        Log.endMu          the ends
+//	        dirtyLogs.mu       the logs that checkpoints must still cover
+//	        moveQueue.mu       the logs that wait for the mover
+//	        producerShares.mu  the shares of the topics in a ProducerMemory
+//	Shard.polling              Poll against release; outermost on the driver, which takes Log.mu and the locks below it
+//	unflushed.mu               held during I/O; Engine.mu, Log.endMu and Shard.mu are taken inside
+//	Engine.metaMu              held during I/O, nothing inside
+//	device.mu                  the demand for kept files, nothing inside
+//	clockSteps.mu              steps of the clock, nothing inside
 //
 // # Packages below
 //

@@ -72,8 +72,8 @@ func (e *Engine) Start() {
 		if !s.attached {
 			e.startDriver(s)
 		}
-		e.backgroundAs("mover", s.writer.run)
-		e.backgroundAs("checkpointer", s.writer.runRounds)
+		e.backgroundAs("mover", s.moves.run)
+		e.backgroundAs("checkpointer", s.checkpointer.run)
 		e.backgroundAs("ring", s.tendSlabs)
 		e.backgroundAs("keeper", s.kept.run)
 		e.backgroundAs("read-ahead", s.kept.files.RunReadAhead)
@@ -158,5 +158,37 @@ func sleep(quit <-chan struct{}, d time.Duration) bool {
 		return false
 	case <-t.C:
 		return true
+	}
+}
+
+// runSteps calls step whenever wake or a tick asks for it, and again at once while step returns true.
+func runSteps(quit <-chan struct{}, wake <-chan struct{}, step func() bool) {
+	tick := cadence.NewTicker(backgroundTick) // wakes a thread; what it does then has its time from Options.Now
+	defer tick.Stop()
+	for {
+		select {
+		case <-quit:
+			return
+		case <-wake:
+		case <-tick.C:
+		}
+		for step() {
+			select {
+			case <-quit:
+				return
+			default:
+			}
+		}
+	}
+}
+
+// backgroundTick is how often mover, checkpointer and keeper look for work that no call announces: retries, WAL files to make.
+const backgroundTick = 50 * time.Millisecond
+
+// poke wakes the thread that waits on a channel of capacity 1. It does not block.
+func poke(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
 	}
 }

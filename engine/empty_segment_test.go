@@ -17,7 +17,7 @@ func (s *compactionSim) beginEmptySegment(base int64) {
 	raw, _ := testBatch(1, string(make([]byte, 2*format.BlockSize)), 0)
 	batch.SetBaseOffset(raw, base)
 	s.disk.SetFaults(func(simdisk.Op) simdisk.Fault { return simdisk.Fault{Err: syscall.ENOSPC} })
-	n, _, err := s.e.shards[0].writer.mover.out.Append(s.l.stable, []segments.Batch{{Bytes: raw}}, segments.Limits{})
+	n, _, err := s.e.shards[0].moves.mover.out.Append(s.l.stable, []segments.Batch{{Bytes: raw}}, segments.Limits{})
 	s.disk.SetFaults(nil)
 	if g := s.l.stable.Active(); n != 0 || !disk.NoSpace(err) || g.Segment == nil || g.Base != base {
 		s.fatal("%d batches are in the segment %+v: %v", n, g, err)
@@ -30,7 +30,7 @@ func TestCheckpointOfASegmentWithoutBatches(t *testing.T) {
 	s := newCompactionSim(t, 1)
 	s.giveAt(0, 3)
 	s.pump()
-	m := s.e.shards[0].writer.mover
+	m := s.e.shards[0].moves.mover
 	if err := m.out.Seal(s.l.stable); err != nil {
 		t.Fatal(err)
 	}

@@ -218,7 +218,7 @@ func (e *Engine) open() error {
 	}
 	e.dropDuplicateLogs()
 	for _, s := range e.shards {
-		s.writer.dirty.reset(e.logsOf(s))
+		s.checkpointer.dirty.reset(e.logsOf(s))
 	}
 	if err := e.findOrphanFiles(); err != nil {
 		return err

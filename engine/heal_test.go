@@ -64,7 +64,7 @@ func newHealRig(t *testing.T, batches [][]byte) *healRig {
 // restart makes a checkpoint, cuts the power, and opens the directory. Every read then goes to the segments.
 func (r *healRig) restart() {
 	r.work()
-	must.Get(r.l.s.writer.round(math.MaxUint64))
+	must.Get(r.l.s.checkpointer.round(math.MaxUint64))
 	r.crash()
 	r.open()
 	r.l = r.e.Logs()[0]
@@ -236,7 +236,7 @@ func TestDamagedKeptFileIsHealed(t *testing.T) {
 	filled := func(t *testing.T) *keptRig {
 		r := newKeptRig(t, 2, func(o *Options) { o.Heals = true })
 		r.write(8 << 20)
-		must.Get(r.e.shards[0].writer.round(math.MaxUint64))
+		must.Get(r.e.shards[0].checkpointer.round(math.MaxUint64))
 		r.work()
 		return r
 	}
@@ -413,7 +413,7 @@ func TestDamageAtTheEndsOfALogIsHealed(t *testing.T) {
 			path, pos := r.place(13)
 			harm(r.keptRig, path, pos)
 			must.OK(t, r.l.Truncate(14*healRecords, 6))
-			must.Get(r.l.s.writer.round(math.MaxUint64))
+			must.Get(r.l.s.checkpointer.round(math.MaxUint64))
 			r.batches = r.batches[:14]
 			r.heal(other.source)
 		})
@@ -461,7 +461,7 @@ func TestLogGoesOnInANewFolder(t *testing.T) {
 	store := func(batches [][]byte) {
 		must.OK(t, l.AppendAt(l.AppendedEnd(), slices.Concat(batches...), -1))
 		must.OK(t, l.s.drain(t.Context()))
-		must.Get(l.s.writer.round(math.MaxUint64))
+		must.Get(l.s.checkpointer.round(math.MaxUint64))
 	}
 	store(other.batches[:50])
 	must.OK(t, os.RemoveAll(l.stable.Dir()))

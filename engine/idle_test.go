@@ -21,7 +21,7 @@ func TestBackgroundWorkLeavesIdleLogsAlone(t *testing.T) {
 	e := must.Get(Open(o))
 	defer e.Abandon()
 	logs := mustCreate(t, e, "t", 2)
-	busy, idle, w := logs[0], logs[1], e.shards[0].writer
+	busy, idle, w := logs[0], logs[1], e.shards[0].checkpointer
 	idle.SetConfig(LogConfig{Compact: true})
 	e.noteUnflushed()
 	rounds := w.rounds.Load()
@@ -59,11 +59,11 @@ func TestAForgottenLogGetsNoFurtherEntry(t *testing.T) {
 	e, _ := openByHand(t)
 	l, s := mustCreate(t, e, "t", 1)[0], e.shards[0]
 	must.OK(t, e.DropLogs([]*Log{l}))
-	must.Get(s.writer.round(^uint64(0)))
+	must.Get(s.checkpointer.round(^uint64(0)))
 	before := s.stats.checkpointBytes.Load()
 	l.askForCheckpoint() // as a compaction that ends late
-	must.Get(s.writer.round(^uint64(0)))
-	if wrote, left := s.stats.checkpointBytes.Load()-before, len(s.writer.dirty.due); wrote > 0 || left > 0 {
+	must.Get(s.checkpointer.round(^uint64(0)))
+	if wrote, left := s.stats.checkpointBytes.Load()-before, len(s.checkpointer.dirty.due); wrote > 0 || left > 0 {
 		t.Errorf("the round has written %d bytes, and %d logs are still due", wrote, left)
 	}
 }
@@ -100,7 +100,7 @@ func TestDirtyLogsAgreeWithAScan(t *testing.T) {
 // dueLogs returns an engine with so many compacted logs, each of which has two records of one key in a sealed segment.
 func dueLogs(t *testing.T, n int) (*Engine, []*Log) {
 	e, _ := openByHand(t)
-	logs, w := mustCreate(t, e, "t", n), e.shards[0].writer
+	logs, w := mustCreate(t, e, "t", n), e.shards[0].checkpointer
 	for _, l := range logs {
 		l.SetConfig(LogConfig{Compact: true, RetentionBytes: -1, RetentionMillis: -1})
 		for range 2 {
@@ -110,8 +110,8 @@ func dueLogs(t *testing.T, n int) (*Engine, []*Log) {
 		for l.AckEnd() < l.AppendedEnd() {
 			e.stepAll()
 		}
-		must.OK(t, w.mover.moveLog(l))
-		must.OK(t, w.mover.out.Seal(l.stable))
+		must.OK(t, l.s.moves.mover.moveLog(l))
+		must.OK(t, l.s.moves.mover.out.Seal(l.stable))
 	}
 	must.Get(w.round(^uint64(0)))
 	return e, logs
@@ -152,7 +152,7 @@ func TestSearchesDoNotCopyTheListOfSegments(t *testing.T) {
 	for i := range int64(segments) {
 		s.put(one(i, "k", "v"), txnNone)
 		s.flush()
-		must.OK(t, s.l.s.writer.mover.moveLog(s.l))
+		must.OK(t, s.l.s.moves.mover.moveLog(s.l))
 		s.seal()
 	}
 	s.evict()

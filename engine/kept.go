@@ -102,12 +102,7 @@ func newKeptLog(s *Shard) *keptLog {
 }
 
 // poke makes the keeper's thread take a step.
-func (k *keptLog) poke() {
-	select {
-	case k.wake <- struct{}{}:
-	default:
-	}
-}
+func (k *keptLog) poke() { poke(k.wake) }
 
 // AllowKeeping lets the shards keep files from now on. Versions before 0.3.0 do not open the directory once a file was kept.
 func (e *Engine) AllowKeeping() { e.mayKeep.Store(true) }

@@ -72,7 +72,7 @@ func TestEitherNameOfAKeptFileIsEnough(t *testing.T) {
 			r.write(12<<20 + 512<<10)
 			s := r.e.shards[0]
 			pinned := s.wal.cur.kept.number
-			must.Get(s.writer.round(^uint64(0))) // the checkpoint names stubs into the current file
+			must.Get(s.checkpointer.round(^uint64(0))) // the checkpoint names stubs into the current file
 			if strings.HasPrefix(name, "wal") {
 				for r.write(64 << 10); s.wal.cur.kept.number == pinned; {
 					r.write(64 << 10)
@@ -99,7 +99,7 @@ func TestRepairOfALostKeptFileSaysWhatItNeeds(t *testing.T) {
 	t.Parallel()
 	r := newKeptRig(t, 2)
 	r.write(12 << 20)
-	must.Get(r.e.shards[0].writer.round(^uint64(0)))
+	must.Get(r.e.shards[0].checkpointer.round(^uint64(0)))
 	path := r.e.shards[0].kept.files.Path(r.firstStub(r.e.Logs()[0]).Kept.File)
 	r.crash()
 	must.OK(t, r.disk.Remove(path))

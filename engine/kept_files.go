@@ -31,7 +31,7 @@ const (
 )
 
 // run is the keeper's thread: it prepares and deletes kept files.
-func (k *keptLog) run(quit <-chan struct{}) { k.s.writer.loop(quit, k.wake, k.step) }
+func (k *keptLog) run(quit <-chan struct{}) { runSteps(quit, k.wake, k.step) }
 
 // step does what the kept files need. It reports whether to call it again at once.
 func (k *keptLog) step() bool {

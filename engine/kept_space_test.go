@@ -193,7 +193,7 @@ func problemsAfterACut(t *testing.T) []offline.Problem {
 	r := newKeptRig(t, 2)
 	r.write(8 << 20)
 	r.minute()
-	must.Get(r.e.shards[0].writer.round(^uint64(0)))
+	must.Get(r.e.shards[0].checkpointer.round(^uint64(0)))
 	l := r.e.Logs()[0]
 	must.OK(t, l.Truncate(l.AppendedEnd()-100, 0))
 	r.drop(1)
@@ -215,7 +215,7 @@ func recordsBehindACut(t *testing.T) int64 {
 	r := newKeptRig(t, 2)
 	r.write(8 << 20)
 	r.minute()
-	must.Get(r.e.shards[0].writer.round(^uint64(0)))
+	must.Get(r.e.shards[0].checkpointer.round(^uint64(0)))
 	l := r.e.Logs()[0]
 	all := l.stable.View().Segments
 	g := all[len(all)-1]
@@ -278,7 +278,7 @@ func quarantinedLogKeepsOnlyItsOwnBatches(t *testing.T, shortestHole int64) {
 	r := newKeptRig(t, 4, func(o *Options) { o.Keep.eraBytes = 4 << 20 })
 	r.write(20 << 20)
 	r.minute()
-	must.Get(r.e.shards[0].writer.round(^uint64(0)))
+	must.Get(r.e.shards[0].checkpointer.round(^uint64(0)))
 	lost := r.e.Logs()[0].Segments()[0].Path
 	r.crash()
 	must.OK(t, r.disk.Rename(lost, "/away"))
@@ -319,7 +319,7 @@ func TestCheckReadsKeptFilesInLongStretches(t *testing.T) {
 	r := newKeptRig(t, 20)
 	r.write(24 << 20)
 	r.minute()
-	must.Get(r.e.shards[0].writer.round(^uint64(0)))
+	must.Get(r.e.shards[0].checkpointer.round(^uint64(0)))
 	r.crash()
 	reads, bytes := 0, 0
 	r.disk.SetFaults(func(op simdisk.Op) simdisk.Fault {
@@ -340,11 +340,11 @@ func TestADeletionFreesItsSpaceAfterARestart(t *testing.T) {
 		r := newKeptRig(t, 4)
 		r.write(12 << 20)
 		r.minute()
-		must.Get(r.e.shards[0].writer.round(^uint64(0)))
+		must.Get(r.e.shards[0].checkpointer.round(^uint64(0)))
 		kept, l := r.stats().KeptBytes, r.e.Logs()[0]
 		must.OK(t, l.SetLogStart(l.AppendedEnd()))
 		if r.forgetDeleted(); checkpoint {
-			must.Get(r.e.shards[0].writer.round(^uint64(0)))
+			must.Get(r.e.shards[0].checkpointer.round(^uint64(0)))
 		}
 		r.crash()
 		r.open()
@@ -360,7 +360,7 @@ func TestARestartAloneMovesNoEraOut(t *testing.T) {
 	r.withoutHoles()
 	r.write(12 << 20)
 	r.minute()
-	must.Get(r.e.shards[0].writer.round(^uint64(0)))
+	must.Get(r.e.shards[0].checkpointer.round(^uint64(0)))
 	r.crash()
 	r.open()
 	r.withoutHoles()

@@ -118,7 +118,7 @@ func (r *keptRig) write(n int) {
 func (r *keptRig) check() {
 	r.t.Helper()
 	for _, l := range r.e.Logs() {
-		if err := l.s.writer.mover.moveLog(l); err != nil {
+		if err := l.s.moves.mover.moveLog(l); err != nil {
 			r.t.Fatal(err)
 		}
 		l.forgetBefore(l.AppendedEnd())
@@ -486,7 +486,7 @@ func TestKeptFilesOutliveALostCheckpoint(t *testing.T) {
 	r := newKeptRig(t, 2)
 	r.write(20 << 20)
 	first := r.firstStub(r.e.Logs()[0]).Kept.File
-	checkpoint := r.e.shards[0].path(r.e.shards[0].writer.checkpoint.name)
+	checkpoint := r.e.shards[0].path(r.e.shards[0].checkpointer.file.name)
 	r.crash()
 	if err := errors.Join(r.disk.Remove(checkpoint), r.disk.Remove(r.o.path(format.CheckpointCopyName(0)))); err != nil {
 		t.Fatal(err)

@@ -196,12 +196,7 @@ func (s *Shard) extraFiles(total int64) []*walFile {
 }
 
 // wakeLargeBatch makes the large batch whose turn it is look for room again.
-func (s *Shard) wakeLargeBatch() {
-	select {
-	case s.large.room <- struct{}{}:
-	default:
-	}
-}
+func (s *Shard) wakeLargeBatch() { poke(s.large.room) }
 
 // endTurn gives the turn to the next large batch.
 func (s *Shard) endTurn() {
@@ -457,7 +452,7 @@ func (s *Shard) endLarge() {
 	s.large.first = 0
 	s.mu.Unlock()
 	s.endTurn()
-	s.writer.want(f.log)
+	s.moves.want(f.log)
 }
 
 // reclaimLarge frees the memory of large batches that are moved and that no reader pins: at once if another batch waits
@@ -484,7 +479,7 @@ func (s *Shard) reclaimLarge() {
 	s.large.slabs = kept
 	s.mu.Unlock()
 	for _, l := range unmoved {
-		s.writer.want(l)
+		s.moves.want(l)
 	}
 	for _, b := range victims {
 		b.forget()

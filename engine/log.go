@@ -75,7 +75,7 @@ type Log struct {
 	firstUnstable atomic.Int64 // first offset of the oldest transaction that holds it back
 	firstEnded    atomic.Int64 // offset of the oldest marker that was not below the high watermark yet
 
-	queued atomic.Bool // the log is in segmentWriter.queue
+	queued atomic.Bool // the log is in moveQueue.queue
 	dirty  dirtyPlace
 
 	// Driver only.
@@ -122,7 +122,7 @@ func newLog(e *Engine, s *Shard, id uint64, c format.CreatePayload) *Log {
 	if e.o.Suspect != nil {
 		l.stable.Suspect = func(from, to int64, cause error) { e.o.Suspect(l, from, to, cause) }
 	}
-	l.stable.OnCheckpointDue = func() { s.writer.dirty.addDue(l) }
+	l.stable.OnCheckpointDue = func() { s.checkpointer.dirty.addDue(l) }
 	l.stable.SetIndexInterval(indexInterval(&unset))
 	l.cfg.Store(&unset)
 	l.leaderEpoch.Store(-1)
@@ -348,7 +348,7 @@ func (l *Log) forgetBefore(offset int64) {
 func (l *Log) touched(lsn uint64) {
 	if l.dirtyLSN == 0 {
 		l.dirtyLSN = lsn
-		l.s.writer.dirty.add(l)
+		l.s.checkpointer.dirty.add(l)
 	}
 	if l.inSnap && l.nextDirty == 0 {
 		l.nextDirty = lsn

@@ -82,7 +82,7 @@ func (l *Log) change(op logOp, admit func() (bool, error)) error {
 	if err := l.e.await(durable); err != nil {
 		return err
 	}
-	l.s.writer.want(l)
+	l.s.moves.want(l)
 	return l.e.awaitUnless(stable, l.e.impatient)
 }
 
@@ -239,7 +239,7 @@ func (e *Engine) DropLogs(logs []*Log) error {
 		}
 	}
 	for _, l := range logs {
-		l.s.writer.want(l)
+		l.s.moves.want(l)
 	}
 	return nil
 }

@@ -161,7 +161,7 @@ func (l *Log) putBatch(res *reservation, b []byte, h *batch.Header) {
 	l.applyToHead(b, h)
 	l.appendedEnd.Store(l.end)
 	if chunk := int64(l.e.o.chunkBytes); l.unmoved/chunk != (l.unmoved-int64(len(b)))/chunk {
-		l.s.writer.want(l) // once for each chunk, because the mover cannot take batches that are not flushed
+		l.s.moves.want(l) // once for each chunk, because the mover cannot take batches that are not flushed
 	}
 	// Last: from here on the driver may write the commit.
 	l.s.landed(res)

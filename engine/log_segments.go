@@ -43,6 +43,6 @@ func (l *Log) Corrupt(offset int64, reason error) error { return l.stable.Corrup
 // askForCheckpoint asks for a round that covers this log.
 func (l *Log) askForCheckpoint() {
 	l.stable.SetCheckpointDue()
-	l.s.writer.urgent.Store(true)
-	l.s.writer.poke()
+	l.s.checkpointer.urgent.Store(true)
+	l.s.pressure()
 }

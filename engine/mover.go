@@ -194,7 +194,7 @@ func (m *mover) applyOp(l *Log, op *logOp) error {
 	if st.HasObsolete() || st.Dropped {
 		// The next checkpoint frees the space of the files and the memory of the log.
 		st.SetCheckpointDue()
-		m.s.writer.urgent.Store(true)
+		m.s.checkpointer.urgent.Store(true)
 	}
 	l.mu.Lock()
 	done := l.ops[0].done

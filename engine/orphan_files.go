@@ -76,7 +76,7 @@ func (e *Engine) findOrphanFiles() error {
 // droppedLog reports whether a checkpoint says that the log was dropped.
 func (e *Engine) droppedLog(id uint64) bool {
 	for _, s := range e.shards {
-		if s.writer.checkpoint.at[id].dropped {
+		if s.checkpointer.file.at[id].dropped {
 			return true
 		}
 	}

@@ -22,7 +22,7 @@ func TestFilesOfDroppedLogsAreDeletedAfterACrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The checkpoint with the drop becomes durable, the unlinks do not happen.
-	w := s.e.shards[0].writer
+	w := s.e.shards[0].checkpointer
 	if _, err := w.cover([]*Log{s.l}); err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestReplicaThatCameBackIsNotHiddenByTheOneBefore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.e.shards[0].writer.cover(now); err != nil {
+	if _, err := s.e.shards[0].checkpointer.cover(now); err != nil {
 		t.Fatal(err)
 	}
 	s.disk.Kill()

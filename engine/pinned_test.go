@@ -38,7 +38,7 @@ func TestRoomComesWhenReadersLetGo(t *testing.T) {
 	room := make(chan struct{})
 	l.s.OnRoom(func() { close(room) })
 	eventually.True(t, "the flush", func() bool { return l.DurableEnd() == l.AppendedEnd() })
-	l.s.writer.want(l) // the mover may have passed before the last batch was flushed, and nothing else needs that one moved
+	l.s.moves.want(l) // the mover may have passed before the last batch was flushed, and nothing else needs that one moved
 	eventually.True(t, "the copy to the segments", func() bool { return l.stable.LastNext() == l.AppendedEnd() && l.SizeBytes() == l.stable.Bytes() })
 	l.s.Poll() // the driver looks for slabs to free once more; Poll has a lock of its own
 	select {

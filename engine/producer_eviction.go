@@ -106,7 +106,7 @@ func (m *ProducerMemory) evict(held *Log, v eviction, now int64) int64 {
 	}
 	n := -m.charge(l, countOf(l.producers))
 	if n > 0 {
-		l.s.writer.want(l) // the stable state follows
+		l.s.moves.want(l) // the stable state follows
 		m.mu.Lock()
 		m.overflowed = now
 		m.mu.Unlock()

@@ -230,7 +230,7 @@ func TestAFollowerAndItsRestartsFitACrowd(t *testing.T) {
 	check("after following", testCapacity)
 	r.restart()
 	check("after a replay", testCapacity)
-	must.Get(r.e.shards[0].writer.round(^uint64(0)))
+	must.Get(r.e.shards[0].checkpointer.round(^uint64(0)))
 	check("after a checkpoint", testCapacity)
 	r.crash()
 	r.o.ProducerMemory = NewProducerMemory(testLimit / 2)

@@ -13,7 +13,7 @@ import (
 func TestQuarantineOutlivesAFullDisk(t *testing.T) {
 	e, logs, step := smallDisk(t, 1<<40, 1)
 	o, s, l := e.o, e.shards[0], logs[0]
-	if _, err := s.writer.round(^uint64(0)); err != nil { // the record will be the first that the checkpoint does not cover
+	if _, err := s.checkpointer.round(^uint64(0)); err != nil { // the record will be the first that the checkpoint does not cover
 		t.Fatal(err)
 	}
 	raw, h := testBatch(1, "acknowledged", 1)
@@ -41,7 +41,7 @@ func TestQuarantineOutlivesAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	open()
-	w := e.shards[0].writer
+	w := e.shards[0].checkpointer
 	sim.SetFaults(func(op simdisk.Op) simdisk.Fault {
 		if op.Kind == simdisk.Write {
 			return simdisk.Fault{Err: syscall.ENOSPC}

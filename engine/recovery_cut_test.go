@@ -114,7 +114,7 @@ func TestHighWatermarkOfLostRecordsDoesNotComeBack(t *testing.T) {
 	s.flush()
 	s.giveAt(5, 5)
 	s.l.SetHighWatermarkHint(10)
-	if _, err := s.e.shards[0].writer.round(^uint64(0)); err != nil {
+	if _, err := s.e.shards[0].checkpointer.round(^uint64(0)); err != nil {
 		t.Fatal(err)
 	}
 	s.disk.Crash(simdisk.Policy{})
@@ -187,7 +187,7 @@ func TestIndexOfCutBatchesIsNotTaken(t *testing.T) {
 			s.giveAt(s.l.AppendedEnd(), records)
 		}
 		s.flush()
-		m := s.e.shards[0].writer.mover
+		m := s.e.shards[0].moves.mover
 		if err := errors.Join(m.moveLog(s.l), m.out.Seal(s.l.stable)); err != nil {
 			t.Fatal(err)
 		}

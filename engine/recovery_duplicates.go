@@ -32,5 +32,5 @@ func (l *Log) dropWithoutRecord() {
 	l.stable.Drop()
 	l.stable.Seq = l.seq
 	l.stable.CheckpointDue.Store(true)
-	l.s.writer.urgent.Store(true)
+	l.s.checkpointer.urgent.Store(true)
 }

@@ -27,7 +27,7 @@ func (r *recovery) holdSkipped() error {
 		return err
 	}
 	r.noteOrphans(names)
-	needed := s.hasQuarantined() || s.writer.hasOrphans
+	needed := s.hasQuarantined() || s.checkpointer.hasOrphans
 	for _, w := range r.used {
 		name := format.HeldFile(w.generation)
 		linked := slices.Contains(names, name)
@@ -38,7 +38,7 @@ func (r *recovery) holdSkipped() error {
 			r.damage(w, -1, "it has records of a quarantined log") // a damaged file stays too
 		}
 	}
-	if s.writer.holds = needed; needed {
+	if s.checkpointer.holds = needed; needed {
 		return nil
 	}
 	return s.deleteHeld()
@@ -48,8 +48,8 @@ func (r *recovery) holdSkipped() error {
 func (r *recovery) noteOrphans(names []string) {
 	s, mark := r.s, format.HeldFile(0)
 	marked := slices.Contains(names, mark)
-	s.writer.hasOrphans = len(r.orphans) > 0 || marked && slices.ContainsFunc(r.used, func(w *walFile) bool { return w.damaged })
-	if s.writer.hasOrphans && !marked {
+	s.checkpointer.hasOrphans = len(r.orphans) > 0 || marked && slices.ContainsFunc(r.used, func(w *walFile) bool { return w.damaged })
+	if s.checkpointer.hasOrphans && !marked {
 		if err := disk.WriteFileAtomic(s.e.fs, s.walPath(mark), nil); err != nil {
 			s.e.o.Warn("%v; the next start may delete the damaged WAL files", err)
 		}
@@ -72,19 +72,19 @@ func (s *Shard) deleteHeld() error {
 }
 
 // deleteHealed deletes the damaged and held WAL files of a cluster's node, once the broker has healed or replaced every log that they concern.
-func (w *segmentWriter) deleteHealed() {
-	s := w.s
+func (cp *checkpointer) deleteHealed() {
+	s := cp.s
 	s.mu.Lock()
 	damaged := s.wal.damaged // only this thread changes the list
 	s.mu.Unlock()
-	if !s.e.o.Heals || len(damaged) == 0 && !w.holds || w.hasOrphans || s.hasQuarantined() {
+	if !s.e.o.Heals || len(damaged) == 0 && !cp.holds || cp.hasOrphans || s.hasQuarantined() {
 		return
 	}
 	if slices.ContainsFunc(s.e.logsOf(s), func(l *Log) bool { return len(l.DamageAtOpening()) > 0 }) {
 		return // a damaged file may have all that is left of a batch
 	}
 	s.mu.Lock()
-	s.wal.damaged, w.holds = nil, false
+	s.wal.damaged, cp.holds = nil, false
 	s.mu.Unlock()
 	s.deleteFiles(damaged)
 	if err := s.deleteHeld(); err != nil {

@@ -87,7 +87,7 @@ func (d *crashedDirectory) reopenThroughCuts(t *testing.T) error {
 		func(e *Engine) error { e.deleteOrphanFiles(func() bool { return true }); return nil },
 		func(e *Engine) (err error) {
 			for _, l := range e.Logs() {
-				err = errors.Join(err, l.s.writer.mover.moveLog(l))
+				err = errors.Join(err, l.s.moves.mover.moveLog(l))
 			}
 			return err
 		},

@@ -56,14 +56,14 @@ func (r *recovery) applyLost(l *Log, c *format.Commit, row *format.Row, lost los
 	l.touched(lost.first)
 	l.applyToHead(nil, &h)
 	l.mu.Unlock()
-	r.s.writer.urgent.Store(true) // until a checkpoint covers the batch, an opening without Options.Heals quarantines the log
+	r.s.checkpointer.urgent.Store(true) // until a checkpoint covers the batch, an opening without Options.Heals quarantines the log
 	r.damage(r.reading, c.Head.FilePos, fmt.Sprintf("the offsets %d to %d of %s are damaged, and need another copy", h.BaseOffset, h.LastOffset(), l))
 	return nil
 }
 
 // storeLost moves all that the log has to its segments, and puts the lost batch behind that. The commit lsn had been flushed.
 func (r *recovery) storeLost(l *Log, h *batch.Header, seq, lsn uint64) error {
-	m := r.s.writer.mover
+	m := r.s.moves.mover
 	l.stable.Lock()
 	defer l.stable.Unlock()
 	if err := m.moveAll(l, func(uint64) (bool, error) { return m.moveSome(l, lsn) }); err != nil {

@@ -103,7 +103,7 @@ func (r *lostRig) wantOnlyLost(lost ...int) {
 	}
 }
 
-func (r *lostRig) checkpoint() { must.Get(r.e.shards[0].writer.round(math.MaxUint64)) }
+func (r *lostRig) checkpoint() { must.Get(r.e.shards[0].checkpointer.round(math.MaxUint64)) }
 
 func (r *lostRig) cutPower() {
 	r.e.Abandon()
@@ -251,7 +251,7 @@ func TestPowerCutWhileADamagedBatchIsReplayedLosesNothingElse(t *testing.T) {
 		r.change(lostNextSent, inRecords, 1)
 		r.disk.CutAfter(cut, nil)
 		if e, err := Open(r.o); err == nil {
-			_, _ = e.shards[0].writer.round(math.MaxUint64) // the power cut fails it
+			_, _ = e.shards[0].checkpointer.round(math.MaxUint64) // the power cut fails it
 			e.Abandon()
 		}
 		done = !r.disk.PowerIsOut()

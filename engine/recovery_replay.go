@@ -342,7 +342,7 @@ func (r *recovery) moveAll() error {
 	logs := s.e.logsOf(s)
 	if s.e.o.syncWorkers <= 1 {
 		for _, l := range logs {
-			if err := s.writer.mover.moveLog(l); err != nil {
+			if err := s.moves.mover.moveLog(l); err != nil {
 				return err
 			}
 		}

@@ -40,7 +40,7 @@ func unflushedTail(t *testing.T) (sim *simdisk.Disk, o Options, cfg LogConfig, w
 			t.Fatal(err)
 		}
 		s.Poll()
-		if _, err := s.writer.stepWAL(); err != nil {
+		if _, err := s.checkpointer.stepWAL(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -199,8 +199,8 @@ func TestRecycledFileIsReadOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.Poll()
-		s.writer.step()
-		s.writer.stepRound()
+		s.moves.step()
+		s.checkpointer.step()
 	}
 	var wal int64
 	for _, w := range append(append([]*walFile{s.wal.cur}, s.wal.full...), s.wal.free...) {

@@ -33,7 +33,7 @@ func TestOpeningReadsNoSegment(t *testing.T) {
 		}
 		e.StepBackground()
 		if i == 20 {
-			if _, err := e.shards[0].writer.round(^uint64(0)); err != nil {
+			if _, err := e.shards[0].checkpointer.round(^uint64(0)); err != nil {
 				t.Fatal(err)
 			}
 		}

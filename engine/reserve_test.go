@@ -49,7 +49,7 @@ func TestInternalLogsMayUseTheReserve(t *testing.T) {
 	} {
 		for e.unmoved() > 0 { // what is only in the ring counts as used
 			step()
-			if _, err := e.shards[0].writer.round(^uint64(0)); err != nil {
+			if _, err := e.shards[0].checkpointer.round(^uint64(0)); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -105,7 +105,7 @@ func TestFilesTooSmallForTheCommitsOfTodayAreNotMissed(t *testing.T) {
 		}
 		step()
 	}
-	if _, err := s.writer.round(^uint64(0)); err != nil {
+	if _, err := s.checkpointer.round(^uint64(0)); err != nil {
 		t.Fatal(err)
 	}
 	o := e.o

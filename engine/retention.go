@@ -228,8 +228,8 @@ func (l *Log) sealExpired(now int64, cfg *LogConfig) error {
 	if st.Dropped || st.Active().Segment != g.Segment {
 		return nil
 	}
-	m := l.s.writer.spareMovers.Get().(*mover)
-	defer l.s.writer.spareMovers.Put(m)
+	m := l.s.moves.spareMovers.Get().(*mover)
+	defer l.s.moves.spareMovers.Put(m)
 	var err error
 	if due {
 		err = m.out.Seal(l.stable)

@@ -186,7 +186,7 @@ func TestRetentionStopsAtTheHighWatermark(t *testing.T) {
 	for l.DurableEnd() < 6 {
 		step()
 	}
-	if _, err := e.shards[0].writer.round(^uint64(0)); err != nil {
+	if _, err := e.shards[0].checkpointer.round(^uint64(0)); err != nil {
 		t.Fatal(err)
 	}
 	for _, hw := range []int64{2, 4} {

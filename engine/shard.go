@@ -60,8 +60,12 @@ type Shard struct {
 	stats  shardStats
 	load   shardLoad
 	intake intake
-	writer *segmentWriter
-	kept   *keptLog
+
+	// The background work.
+	moves        *moveQueue
+	checkpointer *checkpointer
+	eraser       *walEraser
+	kept         *keptLog
 }
 
 func newShard(e *Engine, id int) (*Shard, error) {
@@ -79,7 +83,7 @@ func newShard(e *Engine, id int) (*Shard, error) {
 		return nil, fmt.Errorf("engine: tail ring: %w", err)
 	}
 	s.stats.segmentWrites.Device, s.stats.zeroWrites.Device = &e.device.writes, &e.device.writes
-	s.writer, s.kept = newSegmentWriter(s), newKeptLog(s)
+	s.moves, s.checkpointer, s.eraser, s.kept = newMoveQueue(s), newCheckpointer(s), newWALEraser(s), newKeptLog(s)
 	return s, nil
 }
 
@@ -133,7 +137,10 @@ func (s *Shard) kick() {
 }
 
 // pressure wakes the background threads that free slabs and WAL files.
-func (s *Shard) pressure() { s.writer.poke() }
+func (s *Shard) pressure() {
+	poke(s.moves.wake)
+	poke(s.checkpointer.wake)
+}
 
 // Woken is Poll for a driver that has found EventFD readable.
 func (s *Shard) Woken() {

@@ -52,7 +52,7 @@ func writeLane(s *Shard, g *gate.Gate, usual gate.Class) gate.Lane {
 	switch {
 	case awaited || s.e.closing.Load():
 		return gate.Lane{}
-	case s.load.tight.Load() || s.writer.urgent.Load():
+	case s.load.tight.Load() || s.checkpointer.urgent.Load():
 		return g.Lane(gate.Urgent)
 	}
 	return g.Lane(usual)

@@ -51,7 +51,7 @@ func (s *sim) stepKept() {
 		s.e.lowDisk.Store(true)
 		s.e.puncher.step()
 	case n < 15:
-		s.shard().writer.stepRound()
+		s.shard().checkpointer.step()
 	case n < 16: // a run is too short to fill many files: as if this one had been filled with large batches
 		if sh := s.shard(); sh.wal.cur != nil && s.o.Keep.BatchBytes != 0 {
 			sh.kept.busy = true

@@ -742,9 +742,9 @@ func (s *sim) step() {
 	case n < 75:
 		s.shard().Poll()
 	case n < 83:
-		s.shard().writer.step()
+		s.shard().moves.step()
 	case n < 88:
-		s.shard().writer.stepRound()
+		s.shard().checkpointer.step()
 	case n < 90:
 		s.clock = s.clock.Add(time.Duration(s.rng.IntN(300)) * time.Millisecond)
 		if s.threads && !s.tight && s.rng.IntN(4) == 0 { // who waits for room goes by a clock that nobody can set
@@ -754,8 +754,8 @@ func (s *sim) step() {
 		s.e.noteUnflushed()
 	case n < 91:
 		sh := s.shard()
-		if _, err := sh.writer.round(sh.durableLSN.Load()); err != nil && !disk.NoSpace(err) {
-			s.e.fail(err) // as stepRound does
+		if _, err := sh.checkpointer.round(sh.durableLSN.Load()); err != nil && !disk.NoSpace(err) {
+			s.e.fail(err) // as step does
 		}
 	case n < 93:
 		s.truncate()
@@ -1132,13 +1132,13 @@ func (s *sim) checkWrite(name string, off int64) {
 // checkCoverage verifies that no record below the replay LSN is missing from the checkpoint.
 func (s *sim) checkCoverage() {
 	for _, l := range s.e.Logs() {
-		w := l.s.writer
+		w := l.s.checkpointer
 		l.mu.Lock()
-		if u := l.tail.unmoved(); len(u) > 0 && (u[0].oldest() < w.checkpoint.replayLSN || l.dirtyLSN == 0 || l.dirtyLSN > u[0].oldest()) {
-			s.fatal("%s: LSN %d is not moved, replay LSN is %d, dirty LSN %d", l, u[0].oldest(), w.checkpoint.replayLSN, l.dirtyLSN)
+		if u := l.tail.unmoved(); len(u) > 0 && (u[0].oldest() < w.file.replayLSN || l.dirtyLSN == 0 || l.dirtyLSN > u[0].oldest()) {
+			s.fatal("%s: LSN %d is not moved, replay LSN is %d, dirty LSN %d", l, u[0].oldest(), w.file.replayLSN, l.dirtyLSN)
 		}
-		if l.dirtyLSN != 0 && l.dirtyLSN < w.checkpoint.replayLSN {
-			s.fatal("%s: dirty LSN %d, replay LSN is %d", l, l.dirtyLSN, w.checkpoint.replayLSN)
+		if l.dirtyLSN != 0 && l.dirtyLSN < w.file.replayLSN {
+			s.fatal("%s: dirty LSN %d, replay LSN is %d", l, l.dirtyLSN, w.file.replayLSN)
 		}
 		if due := l.stable.CheckpointDue.Load(); (due || l.dirtyLSN != 0) != slices.Contains(w.dirty.toCover(^uint64(0)), l) {
 			s.fatal("%s: dirty LSN %d, due is %v, and a round thinks otherwise", l, l.dirtyLSN, due)

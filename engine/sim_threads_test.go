@@ -48,13 +48,13 @@ func (s *sim) meanwhile(w window.ID) {
 			}
 		case !moves:
 		case n < 10:
-			s.shard().writer.step()
+			s.shard().moves.step()
 		case n < 11:
 			s.change()
 		case n < 12:
 			s.seal()
 		case w == window.Compaction, w == window.MoveOut, w == window.Punch, w == window.KeptCreate, w == window.KeptUnlink:
-			s.shard().writer.stepRound()
+			s.shard().checkpointer.step()
 		case polls:
 			s.compact()
 		}
@@ -121,7 +121,7 @@ func (s *sim) change() {
 		return
 	}
 	m.pending = append(m.pending, modelOp{kind: op.kind, base: op.base, record: true, wait: durable, committed: m.committed})
-	l.s.writer.want(l)
+	l.s.moves.want(l)
 	if op.kind == format.RecordStartOffset {
 		return
 	}

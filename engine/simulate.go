@@ -29,8 +29,8 @@ func (e *Engine) Step() (busy bool) {
 // StepBackground does one step of each background thread: segments, checkpoints, WAL files, kept files, the cache.
 func (e *Engine) StepBackground() {
 	for _, s := range e.shards {
-		s.writer.step()
-		s.writer.stepRound()
+		s.moves.step()
+		s.checkpointer.step()
 		s.kept.step()
 		s.stepCache()
 	}

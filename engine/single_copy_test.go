@@ -286,7 +286,7 @@ func rewriteOverDamage(t *testing.T) error {
 	d := newSingleCopy(t).idle()
 	path, at := d.checkpoint()
 	d.harm("flip", path, at)
-	must.OK(t, d.e.shards[0].writer.checkpoint.rewrite())
+	must.OK(t, d.e.shards[0].checkpointer.file.rewrite())
 	d.kill()
 	if problems := must.Get(offline.Check(d.disk, "/data")).Problems; len(problems) > 0 {
 		return errors.New(problems[0].String())
@@ -354,7 +354,7 @@ func TestSegmentsWithStubsAreRebuilt(t *testing.T) {
 	t.Parallel()
 	r := newKeptRig(t, 2)
 	r.write(12 << 20)
-	must.Get(r.e.shards[0].writer.round(^uint64(0)))
+	must.Get(r.e.shards[0].checkpointer.round(^uint64(0)))
 	r.crash()
 	must.OK(t, must.Get(Open(r.o)).Close(t.Context())) // the first frame has all entries now
 	path, _, _ := checkpointOf(t, r.disk, "/data")
@@ -372,7 +372,7 @@ func TestSegmentsWithStubsAreRebuilt(t *testing.T) {
 func damagedWAL(t *testing.T, how string) (d *singleCopy, hit []byte) {
 	d = newSingleCopy(t)
 	d.write(0, 5, 900)
-	must.Get(d.e.shards[0].writer.round(^uint64(0)))
+	must.Get(d.e.shards[0].checkpointer.round(^uint64(0)))
 	d.write(0, 30, 900)
 	d.write(0, 1, 40<<10)
 	d.write(busyLog, 1, 1)

@@ -135,7 +135,7 @@ func TestWhatTheRingHoldsFindsRoom(t *testing.T) {
 	if unmoved <= e.o.DiskReserveBytes {
 		t.Fatalf("only %d bytes are not in segments: this tests nothing", unmoved)
 	}
-	if _, err := e.shards[0].writer.round(^uint64(0)); err != nil {
+	if _, err := e.shards[0].checkpointer.round(^uint64(0)); err != nil {
 		t.Errorf("%d bytes of records had no room: %v", unmoved, err)
 	}
 }
@@ -192,7 +192,7 @@ func TestRetentionHealsAFullDisk(t *testing.T) {
 	for l.AckEnd() < 7 {
 		step()
 	}
-	if _, err := e.shards[0].writer.round(^uint64(0)); err != nil {
+	if _, err := e.shards[0].checkpointer.round(^uint64(0)); err != nil {
 		t.Fatal(err)
 	}
 	sim := e.o.FS.(*simdisk.Disk)
@@ -258,7 +258,7 @@ func TestOpeningWithoutRoomForTheWAL(t *testing.T) {
 	for range 100 {
 		step()
 	}
-	if _, err := e.shards[0].writer.round(^uint64(0)); err != nil || e.unmoved() > 0 {
+	if _, err := e.shards[0].checkpointer.round(^uint64(0)); err != nil || e.unmoved() > 0 {
 		t.Errorf("the files of the last process are gone, and %d bytes find no room: %v", e.unmoved(), err)
 	}
 }
@@ -277,7 +277,7 @@ func TestFilesGivenUpOnAFullDiskAreNotMissed(t *testing.T) {
 	for range 10 {
 		step()
 	}
-	if _, err := e.shards[0].writer.round(^uint64(0)); err != nil {
+	if _, err := e.shards[0].checkpointer.round(^uint64(0)); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
@@ -361,16 +361,16 @@ func TestAFlushIsNotRepeatedForWantOfSpace(t *testing.T) {
 		}
 		return simdisk.Fault{}
 	})
-	w := e.shards[0].writer
+	w := e.shards[0].checkpointer
 	w.urgent.Store(true)
 	l.stable.SetCheckpointDue()
-	w.stepRound()
+	w.step()
 	sim.SetFaults(nil)
 	if e.Failed() == nil {
 		t.Error("the engine goes on with a segment that is not on the disk")
 		w.urgent.Store(true)
 		e.o.Now = func() time.Time { return time.Now().Add(time.Hour) }
-		w.stepRound()
+		w.step()
 	}
 	e.Abandon()
 	sim.Crash(simdisk.LoseAll())
@@ -410,7 +410,7 @@ func TestAFullDiskDoesNotHideALostCheckpoint(t *testing.T) {
 	}
 	fillWAL()
 	for range 2 {
-		e.shards[0].writer.stepRound() // makes another file
+		e.shards[0].checkpointer.step() // makes another file
 		fillWAL()
 	}
 	frames := 0
@@ -422,7 +422,7 @@ func TestAFullDiskDoesNotHideALostCheckpoint(t *testing.T) {
 		}
 		return simdisk.Fault{}
 	})
-	if _, err := e.shards[0].writer.round(^uint64(0)); !disk.NoSpace(err) {
+	if _, err := e.shards[0].checkpointer.round(^uint64(0)); !disk.NoSpace(err) {
 		t.Fatal(err)
 	}
 	sim.SetFaults(nil)
@@ -456,7 +456,7 @@ func TestAFullDiskDoesNotHideALostCheckpoint(t *testing.T) {
 func TestLogsThatWaitedForRoomAreMoved(t *testing.T) {
 	e, logs, _ := smallDisk(t, 1<<40, 3)
 	defer e.Abandon()
-	sim, w := e.o.FS.(*simdisk.Disk), e.shards[0].writer
+	sim, w := e.o.FS.(*simdisk.Disk), e.shards[0].moves
 	raw, h := testBatch(1, string(make([]byte, 9000)), 1)
 	add := func() {
 		for _, l := range logs {

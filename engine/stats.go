@@ -104,7 +104,7 @@ func (e *Engine) Stats() Stats {
 			CheckpointBytes:  s.stats.checkpointBytes.Load(),
 			WALFilesRecycled: s.stats.recycled.Load(),
 			SlabEvictions:    s.stats.evictions.Load(),
-			CheckpointRounds: s.writer.rounds.Load(),
+			CheckpointRounds: s.checkpointer.rounds.Load(),
 			DsyncMedianNanos: s.tuner.median[0].Load(),
 			FlushMedianNanos: s.tuner.median[1].Load(),
 			UsesDsync:        !s.tuner.usesFlush.Load(),

@@ -213,7 +213,7 @@ func tierSteps(r *keptRig, l *Log) []func() error {
 	seed.Epochs.Assign(19, 190)
 	seed.Producers.Apply(batch.Header{BaseOffset: 199, ProducerID: 9})
 	local := func(offset int64) func() error { return func() error { uploaded(l); return l.SetLocalStart(offset) } }
-	round := func() error { _, err := l.s.writer.round(math.MaxUint64); return err }
+	round := func() error { _, err := l.s.checkpointer.round(math.MaxUint64); return err }
 	return []func() error{
 		local(20), round, local(30), func() error { return l.SetLogStart(5) },
 		func() error { return l.ResetToSeed(seed, 3, testRun) }, func() error { return history(l, 1) }, round,

@@ -150,7 +150,7 @@ func TestCheckpointsStayReadableWithoutTransactions(t *testing.T) {
 		mustClose(t, e)
 		e = mustOpen(t, o)
 		l.Log = e.Log(l.TopicID(), 0)
-		if got := e.shards[0].writer.checkpoint.features; got != want {
+		if got := e.shards[0].checkpointer.file.features; got != want {
 			t.Errorf("the checkpoint has feature bits %#x, want %#x", got, want)
 		}
 	}

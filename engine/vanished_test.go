@@ -82,16 +82,16 @@ func TestEmptyMountPointDoesNotGetTheMetaFile(t *testing.T) {
 func TestWALIsNotGivenUpForADeletedFile(t *testing.T) {
 	for name, path := range map[string]func(l *Log) string{
 		"segment":    func(l *Log) string { return l.stable.Dir() },
-		"checkpoint": func(l *Log) string { return l.s.path(l.s.writer.checkpoint.name) },
+		"checkpoint": func(l *Log) string { return l.s.path(l.s.checkpointer.file.name) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := writeOne(t, openOnDisk(t))
-			must.Get(l.s.writer.round(^uint64(0)))
+			must.Get(l.s.checkpointer.round(^uint64(0)))
 			must.OK(t, os.RemoveAll(path(l)))
 			raw, h := testBatch(1, string(make([]byte, 9000)), 1)
 			must.Get(l.Append(AppendRequest{Batch: raw, Header: h}))
 			must.OK(t, l.s.drain(t.Context()))
-			if _, err := l.s.writer.round(^uint64(0)); name == "checkpoint" { // it is written again
+			if _, err := l.s.checkpointer.round(^uint64(0)); name == "checkpoint" { // it is written again
 				if _, _, entries := checkpointOf(t, disk.OS(), l.e.o.Dir); err != nil || entries[l.id].End != 2 {
 					t.Errorf("the round returns %v, and leaves %+v", err, entries[l.id])
 				}

@@ -138,7 +138,7 @@ func handDriven(t *testing.T) *Log {
 	}
 	for e.Step() {
 	}
-	if err := l.s.writer.mover.moveLog(l); err != nil { // applies the log's creation
+	if err := l.s.moves.mover.moveLog(l); err != nil { // applies the log's creation
 		t.Fatal(err)
 	}
 	return l
@@ -165,18 +165,18 @@ func TestTheMoverWakesTheDriverOnlyAfterProgress(t *testing.T) {
 		t.Fatal("the WAL was full before the ring")
 	}
 	s.wake.clear()
-	if s.writer.step(); s.wake.kicked.Load() {
+	if s.moves.step(); s.wake.kicked.Load() {
 		t.Error("no batch is durable, and the mover woke the driver for a full ring")
 	}
 	s.wake.clear()
-	s.writer.want(l)
-	if s.writer.step(); s.wake.kicked.Load() {
+	s.moves.want(l)
+	if s.moves.step(); s.wake.kicked.Load() {
 		t.Error("no batch is durable, and the mover woke the driver for a queued log")
 	}
 	s.wake.clear()
 	s.flushSince.Store(1) // batches wait for a deferred flush
 	for _, want := range []bool{true, false} {
-		if s.writer.step(); s.wake.kicked.Load() != want {
+		if s.moves.step(); s.wake.kicked.Load() != want {
 			t.Errorf("the mover must wake the driver once for a flush: woken %v, want %v", !want, want)
 		}
 		s.wake.clear()
@@ -185,7 +185,7 @@ func TestTheMoverWakesTheDriverOnlyAfterProgress(t *testing.T) {
 	for s.e.Step() {
 	}
 	s.wake.clear()
-	if s.writer.step(); !s.wake.kicked.Load() {
+	if s.moves.step(); !s.wake.kicked.Load() {
 		t.Error("the mover has moved batches and did not wake the driver")
 	}
 }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"millrace/engine/disk"
@@ -19,7 +20,7 @@ import (
 // Invariants:
 //   - Only a free file is erased, and only while the current file has a durable commit, so an opening still finds where the WAL ends.
 //   - Both headers are durably gone before any commit of the file's last use is touched. Recovery never reads a half-erased file.
-//   - No byte of a record in these files is older than segmentWriter.erasedUpTo. meta keeps that time for the next opening.
+//   - No byte of a record in these files is older than walEraser.erasedUpTo. meta keeps that time for the next opening.
 
 const (
 	// eraseGraceMax bounds the time after an opening in which nothing is erased, because replicas catch up then.
@@ -27,6 +28,18 @@ const (
 	// longAgo is a time, in unix milliseconds, that is always due.
 	longAgo = 1
 )
+
+// walEraser erases the files of one shard. It takes its steps on the checkpointer's thread, when that has nothing else to do.
+type walEraser struct {
+	s          *Shard
+	erasedUpTo atomic.Int64 // unix milliseconds; any thread may read it
+}
+
+func newWALEraser(s *Shard) *walEraser {
+	w := &walEraser{s: s}
+	w.erasedUpTo.Store(s.e.now().UnixMilli())
+	return w
+}
 
 // remains describes the bytes of a WAL file that may have records. The zero value stands for none.
 type remains struct {
@@ -66,13 +79,13 @@ func (s *Shard) dateFound(w *walFile) {
 	if w.replace = disk.CopiesOnWrite(w.f); w.replace {
 		w.earlier.since = longAgo
 	}
-	s.writer.erasedUpTo.Store(min(s.writer.erasedUpTo.Load(), w.earlier.since))
+	s.eraser.erasedUpTo.Store(min(s.eraser.erasedUpTo.Load(), w.earlier.since))
 }
 
 // erasedUpTo returns a time before which nothing was written that the recycled WAL files still have.
 func (e *Engine) erasedUpTo(now int64) int64 {
 	for _, s := range e.shards {
-		now = min(now, s.writer.erasedUpTo.Load())
+		now = min(now, s.eraser.erasedUpTo.Load())
 	}
 	return now
 }
@@ -101,8 +114,8 @@ func (x *erasure) counts(since int64) bool {
 	return due
 }
 
-// stepErasure takes the next step of erasure. It reports whether to call it again at once.
-func (w *segmentWriter) stepErasure() (bool, error) {
+// step takes the next step of erasure. It reports whether to call it again at once.
+func (w *walEraser) step() (bool, error) {
 	s, e := w.s, w.s.e
 	now, limit := e.now(), e.o.Keep.EraseAfter
 	x := erasure{now: now.UnixMilli(), after: limit.Milliseconds() / eraseParts * eraseMoveParts, oldest: now.UnixMilli()}
@@ -120,13 +133,14 @@ func (w *segmentWriter) stepErasure() (bool, error) {
 		return false, nil // the rest needs space
 	}
 	if x.freeTo != 0 {
-		_, err := w.freeFiles(x.freeTo)
+		_, err := s.checkpointer.freeFiles(x.freeTo)
 		return false, err
 	}
-	w.framing.Lock()
-	defer w.framing.Unlock()
-	if x.counts(w.checkpoint.supersededAt) {
-		return true, w.checkpoint.rewrite()
+	cp := s.checkpointer
+	cp.framing.Lock()
+	defer cp.framing.Unlock()
+	if x.counts(cp.file.supersededAt) {
+		return true, cp.file.rewrite()
 	}
 	w.erasedUpTo.Store(x.oldest)
 	return false, nil
@@ -185,7 +199,7 @@ func (s *Shard) takeFree(i int) bool {
 
 // erase overwrites the records of a file that takeFree has removed, and makes it free again. Those of its newest use may stay unless
 // whole is set. Where overwriting needs space, the file is deleted instead, and stepWAL makes another when that is needed.
-func (w *segmentWriter) erase(f *walFile, whole bool) (err error) {
+func (w *walEraser) erase(f *walFile, whole bool) (err error) {
 	s := w.s
 	s.e.o.onWindow(window.WALCreate)
 	defer s.e.o.onWindow(window.Idle)
@@ -204,7 +218,7 @@ func (w *segmentWriter) erase(f *walFile, whole bool) (err error) {
 }
 
 // overwrite is the part of erase that writes.
-func (w *segmentWriter) overwrite(f *walFile, whole bool) error {
+func (w *walEraser) overwrite(f *walFile, whole bool) error {
 	from, to := f.pos, f.remains().to
 	if whole {
 		for _, pos := range []int64{0, f.end()} {

@@ -90,7 +90,7 @@ func (r *erasureRig) writeAndDrop(times int) {
 		r.append(0, "stays")
 		r.append(1, erasedValue)
 	}
-	must.Get(r.e.shards[0].writer.round(^uint64(0)))
+	must.Get(r.e.shards[0].checkpointer.round(^uint64(0)))
 	must.OK(r.t, r.e.DropLogs(r.e.Logs()[1:]))
 	r.append(0, "is only in the WAL")
 	if found := strings.Join(r.found(r.o.Dir), " "); !strings.Contains(found, "wal-") || !strings.Contains(found, "checkpoint") {

@@ -42,12 +42,12 @@ func TestRoundsBeginWhileThereIsRoom(t *testing.T) {
 		}
 		for e.Step() { // until the device is done, however many turns its flushes take
 		}
-		s.writer.step()
+		s.moves.step()
 		free = len(s.wal.free)
-		if _, err := s.writer.stepWAL(); err != nil && !errors.Is(err, errNotReady) {
+		if _, err := s.checkpointer.stepWAL(); err != nil && !errors.Is(err, errNotReady) {
 			t.Fatal(err)
 		}
-		if now := s.writer.rounds.Load(); now != rounds {
+		if now := s.checkpointer.rounds.Load(); now != rounds {
 			if rounds = now; free != 5 {
 				t.Errorf("round %d began with %d free WAL files", rounds, free)
 			}
@@ -89,8 +89,8 @@ func TestFewLogsNeedAFewWALFiles(t *testing.T) {
 			}
 			for e.Step() { // until the device is done
 			}
-			s.writer.step()
-			if _, err := s.writer.stepWAL(); err != nil && !errors.Is(err, errNotReady) {
+			s.moves.step()
+			if _, err := s.checkpointer.stepWAL(); err != nil && !errors.Is(err, errNotReady) {
 				t.Fatal(err)
 			}
 		}
@@ -232,7 +232,7 @@ func TestWALFilesAreWrittenThrough(t *testing.T) {
 func TestRoundsFlushOnlyWhatTheyMust(t *testing.T) {
 	e, _ := openByHand(t)
 	logs, s := mustCreate(t, e, "t", 2), e.shards[0]
-	if _, err := s.writer.round(^uint64(0)); err != nil { // the records that made them
+	if _, err := s.checkpointer.round(^uint64(0)); err != nil { // the records that made them
 		t.Fatal(err)
 	}
 	raw, h := testBatch(1, string(make([]byte, 9000)), 1)
@@ -245,7 +245,7 @@ func TestRoundsFlushOnlyWhatTheyMust(t *testing.T) {
 		for e.Step() {
 		}
 	}
-	if _, err := s.writer.round(limit); err != nil {
+	if _, err := s.checkpointer.round(limit); err != nil {
 		t.Fatal(err)
 	}
 	for i, l := range logs {

@@ -1,0 +1,187 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"millrace/engine/disk"
+	"millrace/engine/segments"
+)
+
+// checkpointer is the thread of a shard that makes moved batches durable, writes checkpoints, and makes and frees WAL files.
+// Other threads use dirty, wake and the atomic fields.
+type checkpointer struct {
+	s      *Shard
+	wake   chan struct{} // capacity 1
+	dirty  dirtyLogs
+	urgent atomic.Bool   // a call waits for the next round, or files wait for their deletion
+	rounds atomic.Uint64 // number of completed rounds
+
+	framing    sync.Mutex // guards file and recordedAt; it is taken before all other locks
+	file       *checkpointFile
+	recordedAt time.Time // of the last frame of recordWALUse
+
+	mover      *mover
+	deletes    bool                // this round frees space, so logs whose batches find none do not stop it
+	doomed     []*segments.Segment // files that the newest checkpoint no longer names
+	retryAt    time.Time           // no step before: the disk was full
+	coveredAt  time.Time           // when a round last covered everything; see apartRoundTime
+	holds      bool                // there may be held files
+	hasOrphans bool                // damaged WAL files have records of a log whose Create record is lost
+}
+
+func newCheckpointer(s *Shard) *checkpointer {
+	return &checkpointer{s: s, wake: make(chan struct{}, 1), mover: newMover(s)}
+}
+
+// run is the checkpointer's thread.
+func (cp *checkpointer) run(quit <-chan struct{}) { runSteps(quit, cp.wake, cp.step) }
+
+func (cp *checkpointer) close() {
+	if cp.file != nil {
+		cp.file.close()
+	}
+}
+
+// finalRound moves and checkpoints everything, or what it can until ctx ends. The WAL has the rest.
+func (cp *checkpointer) finalRound(ctx context.Context) error {
+	if cp.s.e.failed.Load() != nil || ctx.Err() != nil {
+		return nil // the caller knows that it ended the round; the WAL has it all
+	}
+	_, err := cp.roundWithin(ctx, ^uint64(0))
+	if disk.NoSpace(err) {
+		return nil // the WAL has it all
+	}
+	if err != nil {
+		cp.s.e.fail(err)
+	}
+	return err
+}
+
+var errNotReady = errors.New("engine: not durable yet")
+
+// step does what the WAL needs: a round when a full file must be given back,
+// a new file when there are too few, unlinks, erasure. It reports whether to call again at once.
+func (cp *checkpointer) step() bool {
+	s := cp.s
+	if s.e.failed.Load() != nil || s.e.now().Before(cp.retryAt) {
+		return false
+	}
+	more, err := cp.stepWAL()
+	if err == nil && !more {
+		err = cp.recordWALUse()
+	}
+	if err == nil && !more {
+		more, err = s.eraser.step()
+	}
+	if disk.NoSpace(err) {
+		s.handleDiskFull(err)
+		cp.retryAt = s.e.now().Add(500 * time.Millisecond)
+		return false
+	}
+	if err != nil {
+		s.e.fail(err)
+		return false
+	}
+	return more
+}
+
+// walFilesReady is how many free files a WAL should have: one for appends, and one that only other records may use.
+const walFilesReady = 2
+
+// walFilesAhead is how many of a WAL's files a round tries to keep free: three eighths. Appends go on while the round
+// runs, and over a thousand logs it takes as long as they need to fill some files.
+func walFilesAhead(files int) int { return max(walFilesReady, files*3/8) }
+
+// A WAL of walBytesFew or more grows only while its oldest file holds records of more than roundLogsFew logs.
+const (
+	walBytesFew  = 256 << 20
+	roundLogsFew = 64
+)
+
+func (cp *checkpointer) stepWAL() (bool, error) {
+	s := cp.s
+	s.mu.Lock()
+	free, full := len(s.wal.free), len(s.wal.full)
+	var limit uint64
+	if full > 0 {
+		limit = s.wal.full[0].lastLSN
+	}
+	files, total := s.wal.recycled()
+	retireLSN, retire := s.kept.retireUpTo()
+	held := full > 0 && s.large.first != 0 && limit >= s.large.first // an incomplete large batch needs the file
+	short := s.large.needs > 0 && !s.walAdmits(s.large.needs-s.large.reserve, true)
+	extra := s.extraFiles(total)
+	s.mu.Unlock()
+	s.deleteFiles(extra)
+	defer s.wakeLargeBatch()
+	size := s.e.o.WALFileBytes
+	unmade := int(max(0, s.e.o.WALBytes-total) / size)
+	ahead := walFilesAhead(files + unmade)
+	if s.e.DiskFull() {
+		if cp.urgent.Load() {
+			return cp.urgentRound() // deletions make room for everything else
+		}
+		if full > 0 {
+			unmade = 0 // existing files become free; a new one would take the last of the room
+		}
+	}
+	if unmade > 0 && !short && !held && total >= s.e.o.walBytesFew && !cp.dirty.moreThan(roundLogsFew, limit) {
+		// A round over few logs costs less than a new file, whose blocks must all be written first.
+		unmade, ahead = 0, walFilesReady+1
+	}
+	switch {
+	// Make the last files before they are needed: the first round leaves no time for it.
+	case unmade > 0 && (free < walFilesReady || free+unmade <= ahead || short),
+		short && full == 0 && !s.e.DiskFull(): // beyond the budget: the batch is larger than all of it
+		f, err := s.createWALFile(size)
+		if err != nil {
+			return false, err
+		}
+		s.mu.Lock()
+		s.wal.free = append(s.wal.free, f)
+		s.mu.Unlock()
+		s.kick()
+		return true, nil
+	case unmade == 0 && (free < ahead || short) && full > 0 && !held:
+		return cp.freeFiles(limit)
+	case retire:
+		return cp.freeFiles(retireLSN)
+	case cp.urgent.Load():
+		return cp.urgentRound()
+	case s.walDir != s.dir && s.e.now().Sub(cp.coveredAt) >= apartRoundTime:
+		cp.coveredAt = s.e.now()
+		if _, err := cp.round(s.durableLSN.Load()); !errors.Is(err, errNotReady) {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+// freeFiles runs a round that frees or retires the WAL files up to limit. It reports whether it has.
+func (cp *checkpointer) freeFiles(limit uint64) (bool, error) {
+	_, err := cp.round(limit)
+	if errors.Is(err, errNotReady) {
+		return false, nil
+	}
+	cp.s.kick()
+	return err == nil, err
+}
+
+// apartRoundTime is how often checkpoints cover everything if the WAL has a disk of its own. It bounds what is lost with that disk.
+const apartRoundTime = time.Minute
+
+// urgentRound covers only what calls wait for.
+func (cp *checkpointer) urgentRound() (bool, error) {
+	cp.urgent.Store(false)
+	cp.deletes = true
+	_, err := cp.round(0)
+	cp.deletes = false
+	if err != nil {
+		cp.urgent.Store(true)
+	}
+	return false, err
+}
