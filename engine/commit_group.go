@@ -6,6 +6,7 @@ import (
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/internal/gate"
+	"millrace/engine/internal/tune"
 	"millrace/engine/window"
 )
 
@@ -122,7 +123,7 @@ func (s *Shard) advance() []*group {
 	for len(s.flight.groups) > 0 && s.isDone(s.flight.groups[0]) {
 		g := s.flight.groups[0]
 		s.flight.groups = append(s.flight.groups[:0], s.flight.groups[1:]...)
-		s.tuner.observe(g, s.e.now().UnixNano())
+		g.reportTo(&s.tuner, s.e.now().UnixNano())
 		if len(g.commits) > 1 || len(g.commits) == 1 && g.commits[0].appends > 0 {
 			s.load.gate.End(g.gated)
 		} else {
@@ -140,6 +141,13 @@ func (s *Shard) advance() []*group {
 	s.noteOldest()
 	s.flight.done = done
 	return done
+}
+
+// reportTo gives the tuner the latency of a group that is done, if that says something about the queue's flushes.
+func (g *group) reportTo(t *tune.Sync, now int64) {
+	if g.flush && !g.waited && len(g.commits) > 0 {
+		t.Observe(g.bytes, g.dsync, now-g.began)
+	}
 }
 
 // noteOldest publishes when the oldest group in flight was submitted.
@@ -314,7 +322,7 @@ func (s *Shard) queueGroup(g *group) {
 		c.seal(g.file, flushed)
 	}
 	clean := !s.flight.isDirty() || disabledrules.DsyncIsFlush
-	g.dsync = g.flush && !g.file.fresh && clean && s.oneWrite(g) && s.tuner.wantsDsync(g.bytes)
+	g.dsync = g.flush && !g.file.fresh && clean && s.oneWrite(g) && s.tuner.WantsDsync(g.bytes)
 	if disabledrules.NoFlush {
 		g.dsync = false
 	}
@@ -361,7 +369,7 @@ func (s *Shard) countGroup(g *group) {
 // waitsFor reports whether the driver writes the group itself: it is one small durable write on a fast device, and
 // nothing else is in flight. A write to a kept file may wait for the filesystem's journal.
 func (s *Shard) waitsFor(g *group) bool {
-	return s.flight.mayWait && g.dsync && g.file.kept == nil && len(s.flight.groups) == 1 && g.bytes <= waitBytesMax && s.tuner.median[0].Load() < int64(waitFlushMax)
+	return s.flight.mayWait && g.dsync && g.file.kept == nil && len(s.flight.groups) == 1 && s.tuner.IsBrief(g.bytes)
 }
 
 // writeNow writes the group on the driver's thread. The next Reap returns its completion.
@@ -373,7 +381,7 @@ func (s *Shard) writeNow(g *group) {
 		s.e.fail(fmt.Errorf("engine: WAL %s: %w", g.file.name, err))
 	}
 	now := s.e.now().UnixNano()
-	s.waiter.waited(now-g.began, now)
+	s.waiter.Waited(now-g.began, now)
 	s.countGroup(g)
 }
 

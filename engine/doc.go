@@ -75,7 +75,7 @@
 //
 //   - Append, reads and getters: any goroutine. Append holds the log's mu for a copy.
 //   - The driver of a shard (the event loop that attached it, or a thread of the engine): Poll, OnRoom callbacks,
-//     Observer.Progress, OnCommit. It waits for nothing but a small commit that it writes itself (wait_tuner.go).
+//     Observer.Progress, OnCommit. It waits for nothing but a small commit that it writes itself (tune.Wait).
 //     EventFD or Waker.Wake wakes it, with a system call only if it sleeps. The commit path waits for no channel or mutex.
 //   - Five goroutines a shard, which may block: the mover (moveQueue.run), the checkpointer, which runs walEraser too, the keeper
 //     (keptLog.run), the read-ahead of kept files, and tendSlabs, which faults in free slabs and sizes the cache.
@@ -119,7 +119,9 @@
 //	engine/producer    producers of a log
 //	engine/numa        NUMA nodes of CPUs and disks
 //	engine/disk        files and queues, and a simulated disk for tests
-//	engine/internal/gate  the window of reads and background work of a device
+//
+//	engine/internal/gate        the window of reads and background work of a device
+//	engine/internal/tune        choices that are measured under load
 //
 // Above this package, engine/dirs has the data directories of a node. engine/offline shares only packages below it.
 package engine

@@ -141,7 +141,7 @@ func TestATailThatStaysIsOnTheDisk(t *testing.T) {
 		}
 		return simdisk.Fault{}
 	})
-	e.shards[0].tuner.useFlush = true
+	e.shards[0].tuner.Choose(true)
 	raw, h := testBatch(1, string(make([]byte, 40_000)), 1)
 	appendOne(t, l, raw, h)
 	for e.Step() {

@@ -9,6 +9,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/tune"
 )
 
 // Shard is one WAL, one submission queue and one ring, shared by the logs that were created on it. Its commit path is a
@@ -16,7 +17,7 @@ import (
 // group has the invariants.
 //
 // One thread, the driver, runs Poll, OnRoom callbacks and Observer.Progress: the event loop given to Attach, or a
-// thread of the engine. It waits for the device only while it writes a small commit itself (waitTuner).
+// thread of the engine. It waits for the device only while it writes a small commit itself (tune.Wait).
 type Shard struct {
 	e      *Engine
 	id     int
@@ -54,8 +55,8 @@ type Shard struct {
 	flushLimit atomic.Int64  // shortest flush.ms among those waiting, nanoseconds
 	oldest     atomic.Int64  // when the oldest group in flight was submitted, nanoseconds since Engine.opened; 0: none
 
-	tuner  syncTuner
-	waiter waitTuner
+	tuner  tune.Sync
+	waiter tune.Wait
 	now    disk.NowWriter // queue, if an event loop drives the shard and the queue can write on its thread; else nil
 	stats  shardStats
 	load   shardLoad
@@ -76,7 +77,7 @@ func newShard(e *Engine, id int) (*Shard, error) {
 		commits: newCommits(),
 		number:  id,
 		large:   large{turn: make(chan struct{}, 1), room: make(chan struct{}, 1)},
-		tuner:   newSyncTuner(),
+		tuner:   tune.NewSync(),
 	}
 	s.ring.cache.limit = e.o.Cache.Bytes
 	if err := s.ring.allocate(e.o.RingBytes, e.o.CommitBytesMax); err != nil {
@@ -153,7 +154,7 @@ func (s *Shard) Woken() {
 }
 
 // Poll takes completions, submits the next group, moves the ends of the logs whose records became durable and calls
-// their observers. Driver only. It may wait for one small commit (waitTuner). After Engine.Close it does nothing.
+// their observers. Driver only. It may wait for one small commit (tune.Wait). After Engine.Close it does nothing.
 func (s *Shard) Poll() {
 	s.polling.Lock()
 	defer s.polling.Unlock()
@@ -187,7 +188,7 @@ func (s *Shard) Poll() {
 
 // MayWait reports whether the next Poll may write a commit itself, and wait for it. Driver only.
 func (s *Shard) MayWait() bool {
-	return s.now != nil && len(s.flight.groups) == 0 && (s.e.o.driverWaits || s.waiter.wants())
+	return s.now != nil && len(s.flight.groups) == 0 && (s.e.o.driverWaits || s.waiter.Wants())
 }
 
 // turn takes completions, submits the next group and finishes those that are done. mayWait allows the driver to write
@@ -258,7 +259,7 @@ func (s *Shard) finish(g *group) {
 	}
 	s.notifyObservers(notify)
 	if s.now != nil {
-		s.waiter.observe(records, now)
+		s.waiter.Observe(records, now)
 	}
 
 	s.mu.Lock()

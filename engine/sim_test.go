@@ -411,7 +411,7 @@ func (s *sim) open() {
 			e.AllowKeeping()
 			// Either way of making commits durable, whatever the tuner thinks of simulated time.
 			for _, sh := range e.shards {
-				sh.tuner.useFlush = s.rng.IntN(2) == 0
+				sh.tuner.Choose(s.rng.IntN(2) == 0)
 			}
 			return
 		}

@@ -95,6 +95,7 @@ func (e *Engine) Stats() Stats {
 	st.Logs = len(e.logs)
 	e.mu.RUnlock()
 	for _, s := range e.shards {
+		tuned := s.tuner.Stats()
 		x := ShardStats{
 			Shard:            s.id,
 			Commits:          s.stats.commits.Load(),
@@ -105,11 +106,11 @@ func (e *Engine) Stats() Stats {
 			WALFilesRecycled: s.stats.recycled.Load(),
 			SlabEvictions:    s.stats.evictions.Load(),
 			CheckpointRounds: s.checkpointer.rounds.Load(),
-			DsyncMedianNanos: s.tuner.median[0].Load(),
-			FlushMedianNanos: s.tuner.median[1].Load(),
-			UsesDsync:        !s.tuner.usesFlush.Load(),
-			SyncSwitches:     s.tuner.switches.Load(),
-			DriverWaits:      s.waiter.waits.Load(),
+			DsyncMedianNanos: tuned.DsyncNanos,
+			FlushMedianNanos: tuned.FlushNanos,
+			UsesDsync:        tuned.UsesDsync,
+			SyncSwitches:     tuned.Switches,
+			DriverWaits:      s.waiter.Chosen(),
 			MemoryReadBytes:  s.stats.sentOfMemory.Load(),
 			FileReadBytes:    s.stats.sentOfFiles.Load(),
 			DurableLSN:       s.durableLSN.Load(),

@@ -138,6 +138,8 @@ var layers = map[string][]string{
 	"engine/producer":      {"engine/batch", "engine/index"},
 	"engine/disk":          {"engine/internal/gate", "engine/disk"},
 
+	"engine/internal/tune": {},
+
 	"netpoll": {"netpoll"},
 
 	"engine/disabledrules": {},

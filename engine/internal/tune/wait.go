@@ -1,11 +1,11 @@
-package engine
+package tune
 
 import (
 	"sync/atomic"
 	"time"
 )
 
-// waitTuner decides whether an event loop writes small commits itself and waits for them, or leaves them to the queue.
+// Wait decides whether an event loop writes small commits itself and waits for them, or leaves them to the queue.
 //
 // Waiting saves the wake-ups between the kernel's worker and the loop, and lets requests that arrive meanwhile share
 // the next commit and one turn of the loop. The queue lets the loop serve other requests meanwhile. Which way takes
@@ -15,8 +15,8 @@ import (
 // While the loop waits it serves no connection. The bounds below keep that short as long as the device answers. After a
 // write that took waitHang, the queue writes everything for waitHangPause.
 //
-// Driver only; Stats reads waits too.
-type waitTuner struct {
+// The zero value uses the queue. Only the driver may call its methods, except for Chosen.
+type Wait struct {
 	waits  atomic.Bool   // the way in use between comparisons: the loop waits
 	trying bool          // the current slice belongs to the other way
 	until  int64         // end of the slice, or of the pause between two comparisons, unix nanoseconds; 0: none yet
@@ -46,11 +46,14 @@ const (
 	waitRecordsMin = 100
 )
 
-// wants reports whether the loop should wait for the next small commit.
-func (t *waitTuner) wants() bool { return t.waits.Load() != t.trying }
+// Wants reports whether the loop should wait for the next small commit.
+func (t *Wait) Wants() bool { return t.waits.Load() != t.trying }
 
-// waited notes that the loop waited for took nanoseconds, until now.
-func (t *waitTuner) waited(took, now int64) {
+// Chosen reports whether the loop waits between comparisons. Any thread may call it.
+func (t *Wait) Chosen() bool { return t.waits.Load() }
+
+// Waited notes that the loop waited for took nanoseconds, until now.
+func (t *Wait) Waited(took, now int64) {
 	if took < int64(waitHang) {
 		return
 	}
@@ -61,8 +64,8 @@ func (t *waitTuner) waited(took, now int64) {
 	t.until = now + int64(waitHangPause)
 }
 
-// observe counts the records of a finished group.
-func (t *waitTuner) observe(records int, now int64) {
+// Observe counts the records of a finished group.
+func (t *Wait) Observe(records int, now int64) {
 	if t.left > 0 {
 		way := 0
 		if t.trying {
@@ -77,7 +80,7 @@ func (t *waitTuner) observe(records int, now int64) {
 }
 
 // endSlice begins the next slice, and decides after the last one.
-func (t *waitTuner) endSlice(now int64) {
+func (t *Wait) endSlice(now int64) {
 	if t.left > 0 {
 		way := 0
 		if t.trying {
@@ -100,7 +103,7 @@ func (t *waitTuner) endSlice(now int64) {
 }
 
 // decide compares the rates of both ways.
-func (t *waitTuner) decide() {
+func (t *Wait) decide() {
 	t.pause = min(max(2*t.pause, waitPauseMin), waitPauseMax)
 	if min(t.records[0], t.records[1]) < waitRecordsMin*waitSlices/2 {
 		t.pause = waitPauseMin

@@ -1,4 +1,4 @@
-package engine
+package tune
 
 import (
 	"testing"
@@ -6,20 +6,20 @@ import (
 )
 
 // serve lets the tuner decide for so long under a load that each way takes at so many records a second.
-func serve(t *waitTuner, now *int64, during time.Duration, beside, waiting int) {
+func serve(t *Wait, now *int64, during time.Duration, beside, waiting int) {
 	const group = time.Millisecond
 	for end := *now + int64(during); *now < end; {
 		rate := beside
-		if t.wants() {
+		if t.Wants() {
 			rate = waiting
 		}
 		*now += int64(group)
-		t.observe(rate/int(time.Second/group), *now)
+		t.Observe(rate/int(time.Second/group), *now)
 	}
 }
 
 func TestTheLoopWaitsWhereThatTakesMoreRecords(t *testing.T) {
-	var tuner waitTuner
+	var tuner Wait
 	now := int64(1)
 	serve(&tuner, &now, 2*time.Second, 100_000, 115_000)
 	if !tuner.waits.Load() {
@@ -39,7 +39,7 @@ func TestTheLoopWaitsWhereThatTakesMoreRecords(t *testing.T) {
 }
 
 func TestAnIdleShardSaysNothingAboutWaiting(t *testing.T) {
-	var tuner waitTuner
+	var tuner Wait
 	now := int64(1)
 	serve(&tuner, &now, time.Minute, 1_000, 3_000)
 	if tuner.waits.Load() {
@@ -48,17 +48,17 @@ func TestAnIdleShardSaysNothingAboutWaiting(t *testing.T) {
 }
 
 func TestADeviceThatHangsIsNotWaitedForAgain(t *testing.T) {
-	var tuner waitTuner
+	var tuner Wait
 	now := int64(1)
 	serve(&tuner, &now, 2*time.Second, 100_000, 150_000)
-	tuner.waited(int64(waitHang)-1, now)
+	tuner.Waited(int64(waitHang)-1, now)
 	if !tuner.waits.Load() {
 		t.Fatal("a write that was no hang ended the waiting")
 	}
-	tuner.waited(int64(waitHang), now)
+	tuner.Waited(int64(waitHang), now)
 	for range 100 {
 		now += int64(waitHangPause) / 101
-		if tuner.observe(1000, now); tuner.wants() {
+		if tuner.Observe(1000, now); tuner.Wants() {
 			t.Fatal("the loop waits for a device that has just hung")
 		}
 	}
