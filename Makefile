@@ -250,7 +250,7 @@ kafka-sample: build
 RACE := CGO_ENABLED=1 $(GO) test -vet=off -race
 # CI runs the race detector on the parts in which threads meet. The slowest come first.
 RACE_SAMPLE := ./broker ./engine ./netpoll ./broker/replication ./raft ./broker/coordinatorapi ./broker/internal/heal ./broker/replica \
-  ./raft/transport ./raft/controller ./engine/dirs ./engine/disk ./broker/audit ./broker/internal/check ./broker/internal/fetch ./broker/membership/... ./broker/mirror ./broker/tier
+  ./raft/transport ./raft/controller ./engine/dirs ./engine/disk ./engine/internal/wakeup ./broker/audit ./broker/internal/check ./broker/internal/fetch ./broker/membership/... ./broker/mirror ./broker/tier
 
 .PHONY: race race-sample race-build
 race: ## Run the short Go tests under the race detector. FULL=1 runs all of them at full length.

@@ -150,7 +150,7 @@ func BenchmarkRound(b *testing.B) {
 		}
 		for _, l := range logs {
 			for l.DurableEnd() < l.AppendedEnd() {
-				s.wake.wait()
+				s.wake.Wait()
 				s.Poll()
 			}
 		}

@@ -140,7 +140,7 @@ func (e *Engine) release() {
 			s.queue = nil
 		}
 		if s.wake != nil {
-			s.wake.close()
+			s.wake.Close()
 			s.wake = nil
 		}
 		s.polling.Unlock()

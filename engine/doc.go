@@ -122,6 +122,7 @@
 //
 //	engine/internal/gate        the window of reads and background work of a device
 //	engine/internal/tune        choices that are measured under load
+//	engine/internal/wakeup      waking the driver
 //
 // Above this package, engine/dirs has the data directories of a node. engine/offline shares only packages below it.
 package engine

@@ -111,7 +111,7 @@ func (e *Engine) startDriver(s *Shard) {
 		defer e.drivers.Done()
 		numa.Bind(s.cpus)
 		setRole("driver")
-		s.wake.drive(&e.stopDrivers, func() {
+		s.wake.Drive(&e.stopDrivers, func() {
 			if s.Woken(); s.hooks != nil {
 				s.hooks.Polled()
 			}
@@ -191,4 +191,26 @@ func poke(wake chan<- struct{}) {
 	case wake <- struct{}{}:
 	default:
 	}
+}
+
+// Kicks returns how often the driver was asked to poll, and how many of these kicks wrote to EventFD.
+func (s *Shard) Kicks() (kicks, signals uint64) {
+	if s.wake != nil {
+		signals = s.wake.Signals()
+	}
+	return s.kicks.Load(), signals
+}
+
+// workCount is what Shard.Worked needs beside the shard's other counters. Driver only.
+type workCount struct {
+	reaped uint64 // completions that the driver has taken
+	seen   uint64 // the sum that the last call of Worked found
+}
+
+// Worked reports whether the driver has submitted a group or a flush, taken a completion or evicted a slab since the
+// last call. Driver only.
+func (s *Shard) Worked() bool {
+	before := s.flight.work.seen
+	s.flight.work.seen = s.flight.groupID + s.flight.work.reaped + s.stats.evictions.Load()
+	return s.flight.work.seen != before
 }

@@ -18,6 +18,7 @@ import (
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/wakeup"
 	"millrace/engine/segments"
 	"millrace/engine/window"
 )
@@ -289,7 +290,7 @@ func (s *Shard) openQueue() error {
 		s.now, _ = q.(disk.NowWriter)
 	}
 	if fd := q.EventFD(); fd >= 0 {
-		if s.wake, err = newWakeup(fd); err != nil {
+		if s.wake, err = wakeup.New(fd); err != nil {
 			return err
 		}
 	}

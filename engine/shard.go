@@ -10,6 +10,7 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/internal/tune"
+	"millrace/engine/internal/wakeup"
 )
 
 // Shard is one WAL, one submission queue and one ring, shared by the logs that were created on it. Its commit path is a
@@ -27,12 +28,12 @@ type Shard struct {
 
 	driver   any // given to Attach; nil: a thread of the engine
 	attached bool
-	cpus     []int       // see Bind; nil: any
-	node     int         // NUMA node of cpus
-	hooks    DriverHooks // nil: none
-	waker    Waker       // driver, if it is one, from Engine.Start on
-	polling  sync.Mutex  // held by Poll, and while Close frees queue and wake: a later Poll finds no queue
-	wake     *wakeup     // nil in a simulation
+	cpus     []int         // see Bind; nil: any
+	node     int           // NUMA node of cpus
+	hooks    DriverHooks   // nil: none
+	waker    Waker         // driver, if it is one, from Engine.Start on
+	polling  sync.Mutex    // held by Poll, and while Close frees queue and wake: a later Poll finds no queue
+	wake     *wakeup.Event // nil in a simulation
 	kicks    atomic.Uint64
 	queue    disk.Queue
 
@@ -113,7 +114,7 @@ func (s *Shard) EventFD() int {
 	if s.wake == nil {
 		return -1
 	}
-	return s.wake.fd()
+	return s.wake.FD()
 }
 
 // OnRoom calls f once on the driver thread as soon as an append that got ErrBusy
@@ -133,7 +134,7 @@ func (s *Shard) kick() {
 	case s.waker != nil:
 		s.waker.Wake()
 	case s.wake != nil:
-		s.wake.kick()
+		s.wake.Kick()
 	}
 }
 
@@ -159,7 +160,7 @@ func (s *Shard) Poll() {
 	s.polling.Lock()
 	defer s.polling.Unlock()
 	if s.wake != nil {
-		s.wake.clear()
+		s.wake.Clear()
 	}
 	if s.queue == nil {
 		return

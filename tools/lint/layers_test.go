@@ -138,7 +138,8 @@ var layers = map[string][]string{
 	"engine/producer":      {"engine/batch", "engine/index"},
 	"engine/disk":          {"engine/internal/gate", "engine/disk"},
 
-	"engine/internal/tune": {},
+	"engine/internal/tune":   {},
+	"engine/internal/wakeup": {},
 
 	"netpoll": {"netpoll"},
 
