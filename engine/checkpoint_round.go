@@ -9,6 +9,7 @@ import (
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/checkpoint"
 	"millrace/engine/internal/gate"
 	"millrace/engine/segments"
 	"millrace/engine/window"
@@ -39,7 +40,7 @@ func (cp *checkpointer) roundWithin(ctx context.Context, limit uint64) (bool, er
 	}
 	cp.framing.Lock()
 	defer cp.framing.Unlock()
-	if err := cp.file.prepare(); err != nil {
+	if err := cp.file.Prepare(); err != nil {
 		return false, err
 	}
 	due := slices.DeleteFunc(cp.dirty.toCover(min(limit, durable)), cp.discardForgotten)
@@ -86,10 +87,10 @@ func (cp *checkpointer) recordWALUse() error {
 	from := uint64(0)
 	s.mu.Lock()
 	if f := s.wal.cur; f != nil && f.kept == nil {
-		from = max(f.firstLSN, c.replayLSN)
+		from = max(f.firstLSN, c.ReplayLSN())
 	}
 	s.mu.Unlock()
-	if c.floor >= from || min(s.dataLSN.Load(), s.durableLSN.Load()) < from || s.e.DiskFull() || disabledrules.WALUseUnrecorded {
+	if c.Floor() >= from || min(s.dataLSN.Load(), s.durableLSN.Load()) < from || s.e.DiskFull() || disabledrules.WALUseUnrecorded {
 		return nil
 	}
 	now := s.e.now()
@@ -97,20 +98,17 @@ func (cp *checkpointer) recordWALUse() error {
 		return nil
 	}
 	cp.recordedAt = now
-	if err := c.prepare(); err != nil {
+	if err := c.Prepare(); err != nil {
 		return err
 	}
-	return c.append(nil, nil, nil, c.replayLSN)
+	return c.Advance(c.ReplayLSN())
 }
 
 // coverage is what one frame of a round needs.
 type coverage struct {
-	entries  []byte
-	features uint64 // that the entries need
-	places   []entryPlace
-	ids      []uint64
-	flush    *segments.Flush
-	dropped  []*Log
+	frame   checkpoint.Frame
+	flush   *segments.Flush
+	dropped []*Log
 }
 
 // cover moves, flushes and checkpoints the first n logs: as many as one frame should hold.
@@ -126,7 +124,7 @@ func (cp *checkpointer) cover(logs []*Log) (n int, err error) {
 			}
 		}
 	}()
-	for n < len(logs) && len(c.entries) < e.o.frameBytes {
+	for n < len(logs) && c.frame.Size() < e.o.frameBytes {
 		if err := cp.collect(logs[n], &c); err != nil {
 			return n, err
 		}
@@ -136,10 +134,7 @@ func (cp *checkpointer) cover(logs []*Log) (n int, err error) {
 	if err := c.flush.Sync(); err != nil {
 		return n, err
 	}
-	if err := cp.file.allow(c.features); err != nil {
-		return n, err
-	}
-	if err := cp.file.append(c.entries, c.places, c.ids, cp.file.replayLSN); err != nil {
+	if err := cp.file.Append(&c.frame); err != nil {
 		return n, err
 	}
 	for _, l := range logs[:n] {
@@ -169,10 +164,7 @@ func (cp *checkpointer) collect(l *Log, c *coverage) error {
 			panic(fmt.Sprintf("BUG: snapshot of %s: %v: %+v", l, err, e))
 		}
 	}
-	at := len(c.entries)
-	c.entries, c.features = e.AppendTo(c.entries), c.features|e.Features()
-	c.places = append(c.places, entryPlace{pos: int64(at), length: uint32(len(c.entries) - at), dropped: st.Dropped, dropLSN: e.DropLSN})
-	c.ids = append(c.ids, l.id)
+	c.frame.Add(&e)
 	if st.Dropped {
 		c.dropped = append(c.dropped, l)
 	}
@@ -217,12 +209,12 @@ func (cp *checkpointer) advanceReplay(durable uint64) error {
 			return err
 		}
 	}
-	if replay > cp.file.replayLSN {
-		if err := cp.file.append(nil, nil, nil, replay); err != nil {
+	if replay > cp.file.ReplayLSN() {
+		if err := cp.file.Advance(replay); err != nil {
 			return err
 		}
 	}
-	return cp.recycle(cp.file.replayLSN)
+	return cp.recycle(cp.file.ReplayLSN())
 }
 
 // recycle frees the WAL files whose records are all below replay, and retires the kept ones.

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"millrace/engine/format"
 	"millrace/engine/offline"
 	"millrace/engine/producer"
+	"millrace/tools/testkit/must"
 )
 
 // TestLogIDsAreNeverReused: also when the process dies between an opening, which writes a new checkpoint, and the
@@ -87,7 +89,7 @@ func TestLostCheckpointIsNoEmptyDirectory(t *testing.T) {
 	if err := e.Close(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(o.FS.Remove(s.path(s.checkpointer.file.name)), o.FS.Remove(s.checkpointer.file.copyPath())); err != nil {
+	if err := errors.Join(o.FS.Remove(s.checkpointer.file.Path()), o.FS.Remove(o.path(format.CheckpointCopyName(s.id)))); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
@@ -209,8 +211,9 @@ func TestFramesStayReadable(t *testing.T) {
 	if _, err := w.round(^uint64(0)); err != nil {
 		t.Fatal(err)
 	}
-	for pos := int64(format.CheckpointHeadBytes); pos < w.file.size; {
-		frame, h, err := format.ReadFrame(w.file.f, pos, w.file.size)
+	f := bytes.NewReader(must.Get(disk.ReadFile(e.fs, w.file.Path(), 1<<30)))
+	for pos := int64(format.CheckpointHeadBytes); pos < f.Size(); {
+		frame, h, err := format.ReadFrame(f, pos, f.Size())
 		if err != nil || frame == nil {
 			t.Fatalf("no frame at byte %d: %v", pos, err)
 		}

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"millrace/engine/disk"
+	"millrace/engine/internal/checkpoint"
 	"millrace/engine/segments"
+	"millrace/engine/window"
 )
 
 // checkpointer is the thread of a shard that makes moved batches durable, writes checkpoints, and makes and frees WAL files.
@@ -21,7 +23,7 @@ type checkpointer struct {
 	rounds atomic.Uint64 // number of completed rounds
 
 	framing    sync.Mutex // guards file and recordedAt; it is taken before all other locks
-	file       *checkpointFile
+	file       *checkpoint.File
 	recordedAt time.Time // of the last frame of recordWALUse
 
 	mover      *mover
@@ -34,17 +36,30 @@ type checkpointer struct {
 }
 
 func newCheckpointer(s *Shard) *checkpointer {
-	return &checkpointer{s: s, wake: make(chan struct{}, 1), mover: newMover(s)}
+	e := s.e
+	cp := &checkpointer{s: s, wake: make(chan struct{}, 1), mover: newMover(s)}
+	cp.file = checkpoint.New(checkpoint.Options{
+		FS: e.fs, DataDir: e.o.Dir, Meta: &e.meta, Shard: s.id, FrameBytes: e.o.frameBytes,
+		Counters: cp.counters, FoldersLeft: e.foldersLeft, WALBeginsAfter: s.walBeginsAfter,
+		DiskFull: e.DiskFull, SyncDir: e.syncDir, CheckLinked: e.checkLinked, Now: e.now, Warn: e.warn, Written: &s.stats.checkpointBytes,
+		ReserveBytes: func() int64 { return e.o.DiskReserveBytes },
+		BorrowSpare:  func(f func() error) error { return borrowSpare(&e.o, f) },
+		OnWindow:     func(w window.ID) { e.o.onWindow(w) },
+		OnLoad:       func(bytes int64) { e.report.CheckpointBytes += bytes },
+	})
+	return cp
+}
+
+// counters returns the numbers that the shard has given out. It takes Shard.mu.
+func (cp *checkpointer) counters() checkpoint.Counters {
+	s := cp.s
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return checkpoint.Counters{NextLogID: s.e.nextLogID.Load(), DurableLSN: s.durableLSN.Load(), Generation: s.wal.generation}
 }
 
 // run is the checkpointer's thread.
 func (cp *checkpointer) run(quit <-chan struct{}) { runSteps(quit, cp.wake, cp.step) }
-
-func (cp *checkpointer) close() {
-	if cp.file != nil {
-		cp.file.close()
-	}
-}
 
 // finalRound moves and checkpoints everything, or what it can until ctx ends. The WAL has the rest.
 func (cp *checkpointer) finalRound(ctx context.Context) error {

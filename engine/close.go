@@ -149,7 +149,7 @@ func (e *Engine) release() {
 				_ = w.f.Close()
 			}
 		}
-		s.checkpointer.close()
+		s.checkpointer.file.Close()
 		freeSlabs(slices.Concat(s.ring.all, s.ring.cache.slabs, s.ring.cache.spares))
 	}
 	if e.store != nil {

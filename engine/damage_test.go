@@ -148,7 +148,7 @@ func TestDropIsRememberedUntilTheFolderIsGone(t *testing.T) {
 		if _, err := e.shards[0].checkpointer.round(^uint64(0)); err != nil {
 			t.Fatal(err)
 		}
-		if p, ok := e.shards[0].checkpointer.file.at[id]; !ok || !p.dropped {
+		if dropped, ok := e.shards[0].checkpointer.file.Lookup(id); !ok || !dropped {
 			t.Fatal("nobody knows any more that the log was dropped")
 		}
 		if len(e.orphanFiles.dirs) != 1 || e.orphanFiles.dirs[0] != dir {
@@ -172,7 +172,7 @@ func TestDropIsRememberedUntilTheFolderIsGone(t *testing.T) {
 	}
 	e.deleteOrphanFiles(func() bool { return true })
 	e = open()
-	if _, ok := e.shards[0].checkpointer.file.at[id]; ok {
+	if _, ok := e.shards[0].checkpointer.file.Lookup(id); ok {
 		t.Error("the entry outlives the folder")
 	}
 }

@@ -123,6 +123,8 @@
 //	engine/internal/gate        the window of reads and background work of a device
 //	engine/internal/tune        choices that are measured under load
 //	engine/internal/wakeup      waking the driver
+//	engine/internal/checkpoint  a shard's checkpoint and its copy
+//	engine/internal/renew       writing again what a failed flush may have lost
 //
 // Above this package, engine/dirs has the data directories of a node. engine/offline shares only packages below it.
 package engine

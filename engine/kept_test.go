@@ -486,7 +486,7 @@ func TestKeptFilesOutliveALostCheckpoint(t *testing.T) {
 	r := newKeptRig(t, 2)
 	r.write(20 << 20)
 	first := r.firstStub(r.e.Logs()[0]).Kept.File
-	checkpoint := r.e.shards[0].path(r.e.shards[0].checkpointer.file.name)
+	checkpoint := r.e.shards[0].checkpointer.file.Path()
 	r.crash()
 	if err := errors.Join(r.disk.Remove(checkpoint), r.disk.Remove(r.o.path(format.CheckpointCopyName(0)))); err != nil {
 		t.Fatal(err)

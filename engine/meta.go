@@ -9,6 +9,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/checkpoint"
 )
 
 // openMeta reads the directory's meta file or makes a new one. It refuses directories of other nodes and clusters.
@@ -53,7 +54,7 @@ func openMeta(o *Options) (m format.Meta, sameBoot bool, err error) {
 	}
 	m.Features = bits | m.Features&(format.SeveralDirs|format.TieredLogs)
 	if !m.CheckpointCopies {
-		if err := removeStaleCopies(o); err != nil {
+		if err := checkpoint.RemoveStaleCopies(o.FS, o.Dir); err != nil {
 			return m, false, err
 		}
 	}

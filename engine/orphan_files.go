@@ -76,7 +76,7 @@ func (e *Engine) findOrphanFiles() error {
 // droppedLog reports whether a checkpoint says that the log was dropped.
 func (e *Engine) droppedLog(id uint64) bool {
 	for _, s := range e.shards {
-		if s.checkpointer.file.at[id].dropped {
+		if dropped, _ := s.checkpointer.file.Lookup(id); dropped {
 			return true
 		}
 	}

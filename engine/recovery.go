@@ -59,7 +59,7 @@ func (s *Shard) recover() error {
 	if err := s.findWAL(); err != nil {
 		return err
 	}
-	entries, head, err := s.loadCheckpoint()
+	entries, head, err := s.checkpointer.file.Load()
 	if err != nil {
 		return err
 	}
@@ -103,8 +103,8 @@ func (s *Shard) recover() error {
 	if err := e.noteDamage(); err != nil {
 		return err
 	}
-	if c := s.checkpointer.file; c.number == 0 {
-		if err := c.rewrite(); err != nil {
+	if c := s.checkpointer.file; !c.Exists() {
+		if err := c.Rewrite(); err != nil {
 			return err
 		}
 	}
@@ -119,7 +119,7 @@ func (r *recovery) readWAL() error {
 	if err := r.openFiles(); err != nil {
 		return err
 	}
-	if r.s.checkpointer.file.number == 0 && len(r.used) > 0 && !slices.ContainsFunc(r.used, func(w *walFile) bool { return w.firstLSN == 1 }) {
+	if !r.s.checkpointer.file.Exists() && len(r.used) > 0 && !slices.ContainsFunc(r.used, func(w *walFile) bool { return w.firstLSN == 1 }) {
 		// Going on would serve its logs as empty ones.
 		return &CorruptionError{File: r.s.dir, Pos: -1, Reason: fmt.Sprintf("the checkpoint is lost, and the WAL begins only with commit %d", r.used[0].firstLSN)}
 	}

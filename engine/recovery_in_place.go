@@ -8,6 +8,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/renew"
 	"millrace/engine/segments"
 )
 
@@ -145,7 +146,7 @@ func (x *inPlaceFiles) renew(c *format.Commit) error {
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(renew(f, from, to), f.Close()); err != nil {
+		if err := errors.Join(renew.Range(f, from, to), f.Close()); err != nil {
 			return err
 		}
 	}

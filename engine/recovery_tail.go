@@ -7,6 +7,7 @@ import (
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/renew"
 )
 
 // tailCommit is a commit and where it was read. A new file begins only when the old one is flushed, so all of them lie
@@ -115,29 +116,12 @@ func (r *recovery) renewTail() error {
 		if i > 0 && r.tail[i-1].file == c.file {
 			continue
 		}
-		if err := renew(c.file.f, 0, c.file.size); err != nil {
+		if err := renew.Range(c.file.f, 0, c.file.size); err != nil {
 			return err
 		}
 	}
 	r.tail = nil
 	return nil
-}
-
-// renew rewrites part of a file in place, where another file is not possible. After a failed flush Linux shows bytes that the
-// device never got and that another flush does not write. A power cut meanwhile harms nothing, because the bytes stay the same.
-func renew(f disk.File, from, to int64) error {
-	b := disk.AlignedAlloc(writeBytesMax)
-	for from < to {
-		b = b[:min(int64(len(b)), to-from)]
-		if err := format.ReadFull(f, b, from); err != nil {
-			return err
-		}
-		if _, err := f.WriteAt(b, from); err != nil {
-			return err
-		}
-		from += int64(len(b))
-	}
-	return f.Fdatasync()
 }
 
 // tailFits reports whether the tail fits into the free WAL files.

@@ -1134,11 +1134,11 @@ func (s *sim) checkCoverage() {
 	for _, l := range s.e.Logs() {
 		w := l.s.checkpointer
 		l.mu.Lock()
-		if u := l.tail.unmoved(); len(u) > 0 && (u[0].oldest() < w.file.replayLSN || l.dirtyLSN == 0 || l.dirtyLSN > u[0].oldest()) {
-			s.fatal("%s: LSN %d is not moved, replay LSN is %d, dirty LSN %d", l, u[0].oldest(), w.file.replayLSN, l.dirtyLSN)
+		if u := l.tail.unmoved(); len(u) > 0 && (u[0].oldest() < w.file.ReplayLSN() || l.dirtyLSN == 0 || l.dirtyLSN > u[0].oldest()) {
+			s.fatal("%s: LSN %d is not moved, replay LSN is %d, dirty LSN %d", l, u[0].oldest(), w.file.ReplayLSN(), l.dirtyLSN)
 		}
-		if l.dirtyLSN != 0 && l.dirtyLSN < w.file.replayLSN {
-			s.fatal("%s: dirty LSN %d, replay LSN is %d", l, l.dirtyLSN, w.file.replayLSN)
+		if l.dirtyLSN != 0 && l.dirtyLSN < w.file.ReplayLSN() {
+			s.fatal("%s: dirty LSN %d, replay LSN is %d", l, l.dirtyLSN, w.file.ReplayLSN())
 		}
 		if due := l.stable.CheckpointDue.Load(); (due || l.dirtyLSN != 0) != slices.Contains(w.dirty.toCover(^uint64(0)), l) {
 			s.fatal("%s: dirty LSN %d, due is %v, and a round thinks otherwise", l, l.dirtyLSN, due)

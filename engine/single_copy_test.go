@@ -286,7 +286,7 @@ func rewriteOverDamage(t *testing.T) error {
 	d := newSingleCopy(t).idle()
 	path, at := d.checkpoint()
 	d.harm("flip", path, at)
-	must.OK(t, d.e.shards[0].checkpointer.file.rewrite())
+	must.OK(t, d.e.shards[0].checkpointer.file.Rewrite())
 	d.kill()
 	if problems := must.Get(offline.Check(d.disk, "/data")).Problems; len(problems) > 0 {
 		return errors.New(problems[0].String())

@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"millrace/engine/batch"
+	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/producer"
+	"millrace/tools/testkit/must"
 )
 
 // txnLog is a log with transactions of producer 7 by the older protocol: all in epoch 0.
@@ -150,7 +152,8 @@ func TestCheckpointsStayReadableWithoutTransactions(t *testing.T) {
 		mustClose(t, e)
 		e = mustOpen(t, o)
 		l.Log = e.Log(l.TopicID(), 0)
-		if got := e.shards[0].checkpointer.file.features; got != want {
+		stored := must.Get(disk.ReadFile(e.fs, e.shards[0].checkpointer.file.Path(), 1<<30))
+		if got := must.Get(format.DecodeCheckpointHead(stored[:format.CheckpointHeadBytes])).Features; got != want {
 			t.Errorf("the checkpoint has feature bits %#x, want %#x", got, want)
 		}
 	}

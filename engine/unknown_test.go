@@ -19,7 +19,7 @@ func TestWhatIsUnknownDoesNotOpen(t *testing.T) {
 		change func(s *Shard, b []byte)
 	}{
 		{"nothing", func(s *Shard) string { return s.path(s.wal.cur.name) }, func(*Shard, []byte) {}},
-		{"feature of a checkpoint", func(s *Shard) string { return s.path(s.checkpointer.file.name) }, func(s *Shard, b []byte) {
+		{"feature of a checkpoint", func(s *Shard) string { return s.checkpointer.file.Path() }, func(s *Shard, b []byte) {
 			h, err := format.DecodeCheckpointHead(b)
 			if err != nil {
 				t.Fatal(err)

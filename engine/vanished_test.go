@@ -82,7 +82,7 @@ func TestEmptyMountPointDoesNotGetTheMetaFile(t *testing.T) {
 func TestWALIsNotGivenUpForADeletedFile(t *testing.T) {
 	for name, path := range map[string]func(l *Log) string{
 		"segment":    func(l *Log) string { return l.stable.Dir() },
-		"checkpoint": func(l *Log) string { return l.s.path(l.s.checkpointer.file.name) },
+		"checkpoint": func(l *Log) string { return l.s.checkpointer.file.Path() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := writeOne(t, openOnDisk(t))

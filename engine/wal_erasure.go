@@ -139,8 +139,8 @@ func (w *walEraser) step() (bool, error) {
 	cp := s.checkpointer
 	cp.framing.Lock()
 	defer cp.framing.Unlock()
-	if x.counts(cp.file.supersededAt) {
-		return true, cp.file.rewrite()
+	if x.counts(cp.file.SupersededAt()) {
+		return true, cp.file.Rewrite()
 	}
 	w.erasedUpTo.Store(x.oldest)
 	return false, nil

@@ -138,8 +138,10 @@ var layers = map[string][]string{
 	"engine/producer":      {"engine/batch", "engine/index"},
 	"engine/disk":          {"engine/internal/gate", "engine/disk"},
 
-	"engine/internal/tune":   {},
-	"engine/internal/wakeup": {},
+	"engine/internal/tune":       {},
+	"engine/internal/wakeup":     {},
+	"engine/internal/checkpoint": {"engine/disk", "engine/format", "engine/internal/renew", "engine/window"},
+	"engine/internal/renew":      {"engine/disk", "engine/format"},
 
 	"netpoll": {"netpoll"},
 
