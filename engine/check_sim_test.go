@@ -161,7 +161,7 @@ func (s *sim) batchesOf(e *Engine) map[uint64][]byte {
 	m := make(map[uint64][]byte)
 	s.e = e
 	for _, l := range e.Logs() {
-		if len(l.Segments()) > 0 || l.tail.len() > 0 {
+		if len(l.Segments()) > 0 || l.tail.Len() > 0 {
 			m[l.ID()] = s.content(l)
 		}
 	}

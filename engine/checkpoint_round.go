@@ -178,8 +178,8 @@ func (l *Log) snapshotBegins() uint64 {
 	defer l.mu.Unlock()
 	l.inSnap = true
 	l.nextDirty = 0
-	if u := l.tail.unmoved(); len(u) > 0 {
-		l.nextDirty = u[0].oldest()
+	if u := l.tail.Unmoved(); len(u) > 0 {
+		l.nextDirty = u[0].Oldest()
 	}
 	for i := range l.ops {
 		for _, lsn := range []uint64{l.ops[i].lsn, l.ops[i].from} {

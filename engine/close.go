@@ -150,7 +150,7 @@ func (e *Engine) release() {
 			}
 		}
 		s.checkpointer.file.Close()
-		freeSlabs(slices.Concat(s.ring.all, s.ring.cache.slabs, s.ring.cache.spares))
+		s.ring.Close()
 	}
 	if e.store != nil {
 		e.store.Close()

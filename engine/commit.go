@@ -6,6 +6,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/ring"
 )
 
 // commit is one unit of the WAL: header, directory, payload and trailer, built in place in a slab. Batches of many logs share it.
@@ -16,7 +17,7 @@ import (
 // range belong to the append that reserved them until it calls landed.
 type commit struct {
 	lsn   uint64
-	slab  *slab
+	slab  *ring.Slab
 	start int // offset in the slab
 	mem   []byte
 	limit int // bytes that the commit may grow to
@@ -140,45 +141,38 @@ func (s *Shard) openCommit(n int, isAppend bool) *commit {
 	rows := rowClasses[class]
 	payloadPos := rowRoomBytes(rows)
 	least := commitSize(payloadPos+n, 1)
-	if least > s.ring.slabBytes && class > 0 {
+	if least > s.ring.SlabBytes() && class > 0 {
 		// A very large batch fits only beside the smallest directory.
 		rows = rowClasses[0]
 		payloadPos = rowRoomBytes(rows)
 		least = commitSize(payloadPos+n, 1)
 	}
-	if least > s.ring.slabBytes {
+	if least > s.ring.SlabBytes() {
 		return nil
 	}
-	room := s.ring.slabBytes
-	if s.ring.filling != nil {
-		room = s.ring.slabBytes - s.ring.filling.used
-	}
+	room := s.ring.Rest()
 	if room < least {
-		room = s.ring.slabBytes
+		room = s.ring.SlabBytes()
 	}
 	// Pledge WAL room for the largest size that this commit can reach.
 	if !s.walAdmits(int64(room), isAppend) {
 		return nil
 	}
-	if s.ring.filling == nil || s.ring.slabBytes-s.ring.filling.used < least {
-		if !s.ring.next(s.e.now().UnixNano()) {
-			return nil
-		}
+	if s.ring.Rest() < least && !s.ring.Next(s.e.now().UnixNano()) {
+		return nil
 	}
 	c := s.commits.fresh()
 	c.lsn = s.commits.nextLSN
 	s.commits.nextLSN++
-	c.slab = s.ring.filling
-	c.start = s.ring.filling.used
-	c.limit = s.ring.slabBytes - s.ring.filling.used
-	c.mem = c.slab.mem[c.start:]
+	c.slab, c.start = s.ring.BeginCommit()
+	c.limit = room
+	c.mem = c.slab.Bytes()[c.start:]
 	if cap(c.rows) < rows {
 		c.rows = make([]rowRef, rows)
 	}
 	c.rows = c.rows[:rows]
 	c.payloadPos = payloadPos
 	c.fill = payloadPos
-	c.slab.busy.Add(1)
 	s.commits.open = c
 	s.commits.pledged += int64(c.limit)
 	return c
@@ -241,7 +235,7 @@ func (s *Shard) commitFor(n int, isAppend bool) (*commit, error) {
 	c := s.openCommit(n, isAppend)
 	if c == nil {
 		s.commits.wantRoom = true
-		if commitSize(rowRoomBytes(rowClasses[0])+n, 1) > s.ring.slabBytes {
+		if commitSize(rowRoomBytes(rowClasses[0])+n, 1) > s.ring.SlabBytes() {
 			return nil, ErrTooLarge
 		}
 		return nil, ErrBusy
@@ -266,12 +260,11 @@ func (s *Shard) takeRow(c *commit, n int, noKick bool) reservation {
 }
 
 // liesIn notes that the next batch of the log lies in slab b. Log.mu and Shard.mu must be held.
-func (l *Log) liesIn(b *slab) {
-	b.busy.Add(1)
-	b.batches++
+func (l *Log) liesIn(b *ring.Slab) {
+	b.HoldBatch()
 	if l.lastSlab != b {
 		l.lastSlab = b
-		b.logs = append(b.logs, l)
+		b.AddUser((*slabUser)(l))
 	}
 }
 

@@ -347,7 +347,7 @@ func (s *Shard) queueGroup(g *group) {
 		}
 		for at := 0; at < n; at += s.e.o.writeBytes {
 			part := min(s.e.o.writeBytes, n-at)
-			s.queueWrite(g, c.slab.mem[c.start+at:c.start+at+part], c.filePos+int64(at))
+			s.queueWrite(g, c.slab.Bytes()[c.start+at:c.start+at+part], c.filePos+int64(at))
 		}
 	}
 	s.countGroup(g)
@@ -377,7 +377,7 @@ func (s *Shard) writeNow(g *group) {
 	c := g.commits[0]
 	s.flight.waited, g.waited = true, true
 	g.ops++
-	if err := s.now.WriteNow(g.file.f, c.slab.mem[c.start:c.start+g.bytes], c.filePos, g.id); err != nil {
+	if err := s.now.WriteNow(g.file.f, c.slab.Bytes()[c.start:c.start+g.bytes], c.filePos, g.id); err != nil {
 		s.e.fail(fmt.Errorf("engine: WAL %s: %w", g.file.name, err))
 	}
 	now := s.e.now().UnixNano()

@@ -38,7 +38,7 @@ func (q *commits) closeOpen() {
 	c := q.open
 	q.open = nil
 	c.size = commitSize(c.fill, c.used)
-	c.slab.used = c.start + c.size
+	c.slab.EndCommit(c.start + c.size)
 	q.pledged += int64(c.size - c.limit)
 	q.closed = append(q.closed, c)
 	// The next commit gets room for as many rows as the fuller of the last two had.

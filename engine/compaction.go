@@ -138,8 +138,8 @@ func (c compactedLog) SealAged(now time.Time) error {
 func (c compactedLog) RingStart() int64 {
 	c.l.mu.Lock()
 	defer c.l.mu.Unlock()
-	if live := c.l.tail.live(); len(live) > 0 {
-		return live[0].base
+	if live := c.l.tail.Live(); len(live) > 0 {
+		return live[0].Base
 	}
 	return c.l.end
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -304,15 +305,15 @@ func (s *compactionSim) pump() {
 func (s *compactionSim) evict() {
 	s.l.mu.Lock()
 	defer s.l.mu.Unlock()
-	s.l.tail.dropFront(s.l.tail.moved - s.l.tail.head)
+	s.l.tail.ForgetBefore(math.MaxInt64)
 }
 
 // ringStart is the first offset that reads may still get from the ring.
 func (s *compactionSim) ringStart() int64 {
 	s.l.mu.Lock()
 	defer s.l.mu.Unlock()
-	if live := s.l.tail.live(); len(live) > 0 {
-		return live[0].base
+	if live := s.l.tail.Live(); len(live) > 0 {
+		return live[0].Base
 	}
 	return s.l.end
 }

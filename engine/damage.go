@@ -26,8 +26,8 @@ func (l *Log) DamageAtOpening() []Damage { return l.stable.Incomplete() }
 func (l *Log) LeaveWAL() (done func() bool) {
 	l.mu.Lock()
 	newest := uint64(0)
-	if live := l.tail.live(); len(live) > 0 {
-		newest = live[len(live)-1].lsn
+	if live := l.tail.Live(); len(live) > 0 {
+		newest = live[len(live)-1].LSN
 	}
 	newest = max(newest, l.s.durableLSN.Load()) // batches that have left the ring were durable
 	l.mu.Unlock()

@@ -125,6 +125,7 @@
 //	engine/internal/wakeup      waking the driver
 //	engine/internal/checkpoint  a shard's checkpoint and its copy
 //	engine/internal/renew       writing again what a failed flush may have lost
+//	engine/internal/ring        slabs, their pins, the cache, the tail index of a log
 //
 // Above this package, engine/dirs has the data directories of a node. engine/offline shares only packages below it.
 package engine

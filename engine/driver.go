@@ -35,8 +35,8 @@ func (s *Shard) SetNumber(n int) { s.number = n }
 // Bind keeps the engine's driver of the shard, and the ring's pages, on a NUMA node. It may be called only before Engine.Start.
 func (s *Shard) Bind(node numa.Node) {
 	s.cpus, s.node = node.CPUs, node.ID
-	for _, b := range s.ring.all {
-		b.own.Prefer(node.ID)
+	for _, b := range s.ring.Slabs() {
+		b.Memory().Prefer(node.ID)
 	}
 }
 

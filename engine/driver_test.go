@@ -42,7 +42,7 @@ func TestTheMoverWakesTheDriverOnlyAfterProgress(t *testing.T) {
 		after, _ := s.Kicks()
 		return after != before
 	}
-	raw, h := testBatch(1, string(make([]byte, s.ring.slabBytes/4)), 1)
+	raw, h := testBatch(1, string(make([]byte, s.ring.SlabBytes()/4)), 1)
 	for {
 		_, err := l.Append(AppendRequest{Batch: raw, Header: h})
 		if errors.Is(err, ErrBusy) {
@@ -52,7 +52,7 @@ func TestTheMoverWakesTheDriverOnlyAfterProgress(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if len(s.ring.free) > 0 {
+	if s.ring.NumFree() > 0 {
 		t.Fatal("the WAL was full before the ring")
 	}
 	if wakes() {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"millrace/engine/disabledrules"
 	"millrace/engine/format"
+	"millrace/engine/internal/ring"
 	"millrace/engine/segments"
 )
 
@@ -89,13 +89,6 @@ type keptFile struct {
 	punched int64 // bytes of its holes; of the puncher only
 }
 
-// keptRun says where the bytes [from, to) of a slab lie in a kept file.
-type keptRun struct {
-	from, to int
-	file     *keptFile
-	pos      int64
-}
-
 func newKeptLog(s *Shard) *keptLog {
 	files := s.e.store.NewKeptFiles(s.path(format.KeptFolder), s.e.o.WALFileBytes, nil)
 	return &keptLog{s: s, wake: make(chan struct{}, 1), files: files, next: 1}
@@ -173,15 +166,9 @@ func (k *keptLog) placed(c *commit) {
 	w.keepable += int64(c.keepable)
 	w.declined += int64(c.declined)
 	k.s.stats.keepableBytes.Add(uint64(c.keepable + c.declined))
-	if w.kept == nil {
-		return
+	if w.kept != nil {
+		c.slab.NoteKept(c.start, c.start+c.size, w.kept, c.filePos)
 	}
-	runs := c.slab.kept
-	if n := len(runs); n > 0 && runs[n-1].to == c.start && (runs[n-1].file == w.kept || disabledrules.SlabHasOnePlace) {
-		runs[n-1].to += c.size
-		return
-	}
-	c.slab.kept = append(runs, keptRun{from: c.start, to: c.start + c.size, file: w.kept, pos: c.filePos})
 }
 
 // A log's first stub in an era begins a new segment, and the first batch behind that era seals it. So only logs that fill segments get
@@ -195,20 +182,19 @@ func (k *keptLog) stubsFrom(cfg *LogConfig) int64 {
 }
 
 // places appends the batch of each entry, with its place if it may stay in a kept file. The commits must be durable.
-func (k *keptLog) places(dst []segments.Batch, l *Log, entries []tailEntry) []segments.Batch {
+func (k *keptLog) places(dst []segments.Batch, l *Log, entries []ring.Entry) []segments.Batch {
 	locked := false
 	for i := range entries {
 		e := &entries[i]
-		b := segments.Batch{Bytes: e.slab.mem[e.pos : e.pos+e.size], Seq: e.seq, LSN: e.lsn}
-		if l.keepable(int(e.size)) {
+		b := segments.Batch{Bytes: e.Bytes(), Seq: e.Seq, LSN: e.LSN}
+		if l.keepable(e.Size()) {
 			if !locked {
 				locked = true
 				k.s.mu.Lock()
 			}
-			for _, r := range e.slab.kept {
-				if r.from <= int(e.pos) && int(e.pos) < r.to {
-					b.Kept, b.Pins = format.KeptPlace{File: r.file.number, Pos: r.pos + int64(int(e.pos)-r.from)}, &r.file.era.Pins
-				}
+			if file, pos := e.Kept(); file != nil {
+				f := file.(*keptFile)
+				b.Kept, b.Pins = format.KeptPlace{File: f.number, Pos: pos}, &f.era.Pins
 			}
 		}
 		dst = append(dst, b)

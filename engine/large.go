@@ -8,8 +8,8 @@ import (
 	"github.com/klauspost/crc32"
 
 	"millrace/engine/batch"
-	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/ring"
 	"millrace/engine/window"
 )
 
@@ -36,7 +36,7 @@ const unplaced = math.MaxUint64
 type largeBatch struct {
 	log    *Log
 	src    *byte // the caller's bytes, by which its append finds the copy; nil once the log has the batch
-	slab   *slab
+	slab   *ring.Slab
 	pos    int // in the slab
 	size   int
 	row    format.Row // the closing record's
@@ -46,7 +46,7 @@ type largeBatch struct {
 	last   uint64 // LSN of the commit with the closing record
 }
 
-func (f *largeBatch) bytes() []byte { return f.slab.mem[f.pos : f.pos+f.size : f.pos+f.size] }
+func (f *largeBatch) bytes() []byte { return f.slab.Bytes()[f.pos : f.pos+f.size : f.pos+f.size] }
 
 // large is the state of a shard's large batches. Shard.mu guards all but the channels and ending.
 type large struct {
@@ -59,7 +59,7 @@ type large struct {
 	reserve int64         // WAL bytes kept for the parts that are still to come
 	wanted  bool          // a large batch waits for WAL files or for memory
 	behind  []func()      // callbacks that wait until the log of feeding takes records again
-	slabs   []*slab       // one for each large batch in memory
+	slabs   []*ring.Slab  // one for each large batch in memory
 	bytes   int64         // size of slabs
 
 	ending *largeBatch // its closing record is under way; driver only
@@ -230,21 +230,19 @@ func (s *Shard) copyLarge(l *Log, b []byte, gap int) (*largeBatch, error) {
 	if err != nil {
 		return nil, err
 	}
-	copy(own.mem[gap:], b)
+	copy(own.Bytes()[gap:], b)
 	return &largeBatch{log: l, src: unsafe.SliceData(b), slab: own, pos: gap, size: len(b)}, nil
 }
 
 // ownSlab makes a slab for one large batch of a log. It is busy until the batch is in its segment.
-func (s *Shard) ownSlab(l *Log, n int) (*slab, error) {
-	own, err := disk.NewSlab(n)
+func (s *Shard) ownSlab(l *Log, n int) (*ring.Slab, error) {
+	b, err := ring.NewLarge(n, (*slabUser)(l), s.e.now().UnixNano())
 	if err != nil {
 		return nil, err
 	}
-	b := &slab{mem: own.Bytes(), own: own, used: n, logs: []*Log{l}, since: s.e.now().UnixNano()}
-	b.busy.Store(1)
 	s.mu.Lock()
 	s.large.slabs = append(s.large.slabs, b)
-	s.large.bytes += int64(len(b.mem))
+	s.large.bytes += int64(len(b.Bytes()))
 	s.mu.Unlock()
 	return b, nil
 }
@@ -265,9 +263,8 @@ func (s *Shard) unstage(f *largeBatch) {
 // dropLarge drops a batch that did not become part of its log.
 func (s *Shard) dropLarge(f *largeBatch) {
 	s.mu.Lock()
-	f.slab.since = 0
+	f.slab.Abandon()
 	s.mu.Unlock()
-	f.slab.busy.Store(0)
 	s.endTurn()
 	s.kick()
 }
@@ -330,15 +327,16 @@ func (l *Log) placeLarge(b []byte, h *batch.Header) error {
 	l.end = h.NextOffset()
 	l.behindLarge = true
 	s.mu.Lock()
-	f.slab.first = s.commits.nextLSN
+	first := s.commits.nextLSN
 	if s.commits.open != nil {
-		f.slab.first = s.commits.open.lsn
+		first = s.commits.open.lsn
 	}
-	s.large.feeding, s.large.first = f, f.slab.first
+	f.slab.SetFirst(first)
+	s.large.feeding, s.large.first = f, first
 	s.mu.Unlock()
-	l.tail.push(tailEntry{base: h.BaseOffset, seq: l.seq, lsn: unplaced, slab: f.slab, pos: uint32(f.pos), size: uint32(f.size)})
+	l.tail.Push(h.BaseOffset, l.seq, unplaced, f.slab, f.pos, f.size)
 	l.waits(f.size)
-	l.touched(f.slab.first)
+	l.touched(first)
 	l.applyToHead(dst, h)
 	l.appendedEnd.Store(l.end)
 	s.kick()
@@ -426,7 +424,7 @@ func (s *Shard) feedClosing(f *largeBatch) {
 	res.c.rows[res.row] = rowRef{log: l, seq: row.Seq, end: row.Base + int64(row.LastDelta) + 1, msgs: f.msgs, wait: newWaiter()}
 	res.c.features |= format.FeatureParts
 	f.last = res.c.lsn
-	l.tail.entries[len(l.tail.entries)-1].lsn = f.last // still the newest entry: the log took no other
+	l.tail.Newest().LSN = f.last // still the newest entry: the log took no other
 	l.behindLarge = false
 	l.mu.Unlock()
 	s.landed(&res)
@@ -460,17 +458,17 @@ func (s *Shard) endLarge() {
 func (s *Shard) reclaimLarge() {
 	s.mu.Lock()
 	now := s.e.now()
-	var victims []*slab
+	var victims []*ring.Slab
 	var unmoved []*Log
 	kept := s.large.slabs[:0]
 	for _, b := range s.large.slabs {
 		switch {
-		case !s.large.wanted && !hasPassed(now, b.since, int64(ownKept)):
-		case b.busy.Load() > 0:
-			unmoved = append(unmoved, b.logs...)
-		case b.pins.CompareAndSwap(0, -1):
+		case !s.large.wanted && !hasPassed(now, b.Since(), int64(ownKept)):
+		case b.Busy():
+			unmoved = appendLogsOf(unmoved, b)
+		case b.Retire():
 			victims = append(victims, b)
-			s.large.bytes -= int64(len(b.mem))
+			s.large.bytes -= int64(len(b.Bytes()))
 			continue
 		}
 		kept = append(kept, b)
@@ -482,8 +480,8 @@ func (s *Shard) reclaimLarge() {
 		s.moves.want(l)
 	}
 	for _, b := range victims {
-		b.forget()
-		b.own.Free()
+		b.Forget()
+		b.Memory().Free()
 	}
 	if len(victims) > 0 {
 		s.stats.evictions.Add(uint64(len(victims)))

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -9,6 +10,7 @@ import (
 	"millrace/engine/epoch"
 	"millrace/engine/format"
 	"millrace/engine/index"
+	"millrace/engine/internal/ring"
 	"millrace/engine/producer"
 	"millrace/engine/segments"
 )
@@ -45,17 +47,17 @@ type Log struct {
 	evicted       producer.Forgotten
 	epochs        epoch.Cache
 	aborted       index.Aborted
-	tail          tailIndex
+	tail          ring.Tail
 	ops           []logOp // records other than batches that the stable state does not have yet, in order
 	unmoved       int64   // bytes of batches in the ring that are in no segment yet
 	arrived       arrivals
-	segmentEnd    int64  // size of the active segment after the last move
-	dirtyLSN      uint64 // LSN of the oldest record that no durable checkpoint covers; 0: none
-	nextDirty     uint64 // dirtyLSN once the checkpoint that is being written is durable
-	inSnap        bool   // a checkpoint with this log is being written
-	oldestRemoved uint64 // LSN of the oldest unmoved batch that the current op has removed from the ring; 0: none
-	dropLSN       uint64 // of the Drop record
-	lastSlab      *slab  // guarded by Shard.mu
+	segmentEnd    int64      // size of the active segment after the last move
+	dirtyLSN      uint64     // LSN of the oldest record that no durable checkpoint covers; 0: none
+	nextDirty     uint64     // dirtyLSN once the checkpoint that is being written is durable
+	inSnap        bool       // a checkpoint with this log is being written
+	oldestRemoved uint64     // LSN of the oldest unmoved batch that the current op has removed from the ring; 0: none
+	dropLSN       uint64     // of the Drop record
+	lastSlab      *ring.Slab // guarded by Shard.mu
 
 	// endMu guards moves of the ends against a concurrent truncation, and durableFrom.
 	endMu  sync.Mutex
@@ -313,22 +315,23 @@ func (l *Log) cutEnds(end int64, seq uint64) {
 	}
 }
 
-// forgetSlab removes the tail entries in b and those before them, because the log's tail in memory must not have gaps.
-// All of them have been moved to a segment.
-func (l *Log) forgetSlab(b *slab) {
+// slabUser is a Log as a ring.User. The conversion keeps Forget out of the exported methods of Log.
+type slabUser Log
+
+// appendLogsOf appends the logs that may have batches in b. Shard.mu must be held.
+func appendLogsOf(logs []*Log, b *ring.Slab) []*Log {
+	logs = slices.Grow(logs, len(b.Users()))
+	for _, u := range b.Users() {
+		logs = append(logs, (*Log)(u.(*slabUser)))
+	}
+	return logs
+}
+
+// Forget removes an evicted slab from the log's tail. It takes Log.mu and Shard.mu.
+func (l *slabUser) Forget(b *ring.Slab) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n := 0
-	for i, e := range l.tail.live() {
-		if e.slab == b {
-			n = i + 1
-		} else if e.slab.first == 0 && (n > 0 || b.serial != 0 && e.slab.serial > b.serial) {
-			break // slabs of the ring are filled one after the other; only a large batch lies between the entries of one
-		}
-	}
-	if n > 0 {
-		l.tail.dropFront(n)
-	}
+	l.tail.Forget(b)
 	l.s.mu.Lock()
 	if l.lastSlab == b {
 		l.lastSlab = nil
@@ -341,7 +344,7 @@ func (l *Log) forgetSlab(b *slab) {
 func (l *Log) forgetBefore(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.tail.dropFront(min(l.tail.find(offset-1)+1, l.tail.moved-l.tail.head))
+	l.tail.ForgetBefore(offset)
 }
 
 // touched notes that the commit lsn holds a record that no checkpoint covers. mu must be held.

@@ -6,6 +6,7 @@ import (
 
 	"millrace/engine/batch"
 	"millrace/engine/format"
+	"millrace/engine/internal/ring"
 )
 
 // The calls here change a log other than by appending. They block until their WAL record is durable: never on a loop thread.
@@ -177,20 +178,20 @@ func (l *Log) raiseEpoch(epoch int32) {
 
 // truncateHead removes the batches that reach beyond the new end.
 func (l *Log) truncateHead(op *logOp) {
-	live := l.tail.live()
+	live := l.tail.Live()
 	keep := len(live)
 	for keep > 0 {
 		e := &live[keep-1]
-		h, err := batch.ParseHeader(e.slab.mem[e.pos : e.pos+e.size])
+		h, err := batch.ParseHeader(e.Bytes())
 		if err != nil {
-			panic(fmt.Sprintf("BUG: no batch in the ring at %d of %s: %v", e.base, l, err))
+			panic(fmt.Sprintf("BUG: no batch in the ring at %d of %s: %v", e.Base, l, err))
 		}
 		if h.NextOffset() <= op.base {
 			break
 		}
 		keep--
 	}
-	l.tail.cutFrom(keep, l.dropUnmoved)
+	l.tail.CutFrom(keep, l.dropUnmoved)
 	l.end = op.base
 	l.lowerHighWater(op.base)
 	format.CutBatches(op.base, l.producers, &l.epochs, &l.aborted, op.reopens...)
@@ -199,14 +200,14 @@ func (l *Log) truncateHead(op *logOp) {
 }
 
 // clearTail removes every batch from the tail index.
-func (l *Log) clearTail() { l.tail.cutFrom(0, l.dropUnmoved) }
+func (l *Log) clearTail() { l.tail.CutFrom(0, l.dropUnmoved) }
 
-func (l *Log) dropUnmoved(e *tailEntry) {
+func (l *Log) dropUnmoved(e *ring.Entry) {
 	if l.oldestRemoved == 0 {
-		l.oldestRemoved = e.oldest() // the first is the oldest
+		l.oldestRemoved = e.Oldest() // the first is the oldest
 	}
-	l.unmoved -= int64(e.size)
-	e.slab.busy.Add(-1)
+	l.unmoved -= int64(e.Size())
+	e.Slab().Unhold()
 }
 
 // DropLogs deletes logs and returns when their Drop records are durable; files go

@@ -126,7 +126,7 @@ func (l *Log) place(b []byte, h *batch.Header, noKick bool) error {
 	switch {
 	case l.behindLarge:
 		return ErrBusy
-	case len(b) > l.s.ring.slabBytes-format.BlockSize:
+	case len(b) > l.s.ring.SlabBytes()-format.BlockSize:
 		return l.placeLarge(b, h)
 	}
 	res, err := l.s.reserve(l, len(b), true, noKick)
@@ -154,8 +154,7 @@ func (l *Log) putBatch(res *reservation, b []byte, h *batch.Header) {
 	res.c.rows[res.row] = rowRef{}
 	ref := &res.c.rows[res.row]
 	ref.log, ref.seq, ref.end, ref.msgs, ref.wait = l, l.seq, l.end, h.NumRecords, l.flushedAtOnce(h)
-	e := l.tail.extend()
-	e.base, e.seq, e.lsn, e.slab, e.pos, e.size = h.BaseOffset, l.seq, res.c.lsn, res.c.slab, uint32(res.c.start+res.pos), uint32(len(b))
+	l.tail.Push(h.BaseOffset, l.seq, res.c.lsn, res.c.slab, res.c.start+res.pos, len(b))
 	l.waits(len(b))
 	l.touched(res.c.lsn)
 	l.applyToHead(b, h)

@@ -4,9 +4,10 @@ import (
 	"errors"
 	"io/fs"
 	"math"
-	"unsafe"
+	"slices"
 
 	"millrace/engine/format"
+	"millrace/engine/internal/ring"
 	"millrace/engine/segments"
 )
 
@@ -90,15 +91,15 @@ func (l *Log) readTail(r *ReadRequest, dst []Span) (_ []Span, info ReadInfo, ok 
 	info.NextOffset = r.Offset
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	i := l.tail.find(r.Offset)
+	i := l.tail.Find(r.Offset)
 	if i < 0 {
 		if l.inSegments(r.Offset) {
 			return dst, info, false
 		}
 		i = 0 // an offset hole: the next batch is the first in the ring
 	}
-	live := l.tail.live()
-	if i < len(live) && live[i].base < r.Offset && live[i].next() <= r.Offset {
+	live := l.tail.Live()
+	if i < len(live) && live[i].Base < r.Offset && live[i].Next() <= r.Offset {
 		i++ // an offset hole behind a batch
 	}
 	first := len(dst)
@@ -106,58 +107,52 @@ func (l *Log) readTail(r *ReadRequest, dst []Span) (_ []Span, info ReadInfo, ok 
 		e := &live[i]
 		next := l.end
 		if i+1 < len(live) {
-			next = live[i+1].base
+			next = live[i+1].Base
 		}
 		if next > r.UpTo {
 			// There may be a hole behind the batch: only the batch itself must lie below the limit.
-			if next = e.next(); next > r.UpTo {
+			if next = e.Next(); next > r.UpTo {
 				break
 			}
 		}
-		size := int(e.size)
+		size := e.Size()
 		if info.Bytes+size > r.MaxBytes && !(r.MinOne && info.Bytes == 0) {
 			break
 		}
 		var grown bool
 		if dst, grown = growSpan(dst, first, e); !grown {
-			if !e.slab.pin() {
+			if !e.Slab().Pin() {
 				// The slab is being evicted, so the batch is in a segment.
 				break
 			}
 			dst = append(dst, Span{}) // filled in place, which is faster than the copy of a literal
 			s := &dst[len(dst)-1]
-			s.Mem, s.Len, s.Owner = e.slab.mem[e.pos:e.pos+e.size:e.pos+e.size], size, e.slab
+			s.Mem, s.Len, s.Owner = slices.Clip(e.Bytes()), size, e.Slab()
 		}
 		info.Bytes += size
 		info.NextOffset = next
 	}
-	if info.Bytes == 0 && len(dst) == first && i < len(live) && live[i].slab.pins.Load() < 0 {
+	if info.Bytes == 0 && len(dst) == first && i < len(live) && live[i].Slab().Pins() < 0 {
 		return dst, info, false
 	}
 	return dst, info, true
 }
 
 // growSpan extends the last span if the batch follows it in memory.
-func growSpan(dst []Span, first int, e *tailEntry) ([]Span, bool) {
+func growSpan(dst []Span, first int, e *ring.Entry) ([]Span, bool) {
 	if len(dst) == first {
 		return dst, false
 	}
 	s := &dst[len(dst)-1]
-	if s.Owner != Releaser(e.slab) {
+	if s.Owner != Releaser(e.Slab()) {
 		return dst, false
 	}
-	start := spanStart(s, e.slab)
-	if start+len(s.Mem) != int(e.pos) {
+	mem := e.Extend(s.Mem)
+	if mem == nil {
 		return dst, false
 	}
-	s.Mem = e.slab.mem[start : int(e.pos)+int(e.size) : int(e.pos)+int(e.size)]
-	s.Len = len(s.Mem)
+	s.Mem, s.Len = mem, len(mem)
 	return dst, true
-}
-
-// spanStart is where a span's memory begins in its slab.
-func spanStart(s *Span, b *slab) int {
-	return int(uintptr(unsafe.Pointer(unsafe.SliceData(s.Mem))) - uintptr(unsafe.Pointer(unsafe.SliceData(b.mem))))
 }
 
 // inSegments reports whether a segment may have a batch at offset or above. mu must be held, so that nothing leaves the
@@ -192,9 +187,9 @@ func (l *Log) FirstOffset() int64 {
 		l.mu.Unlock()
 		return local
 	}
-	if i := l.tail.find(start); i >= 0 {
-		if e := l.tail.live()[i]; e.next() > start {
-			start = e.base
+	if i := l.tail.Find(start); i >= 0 {
+		if e := l.tail.Live()[i]; e.Next() > start {
+			start = e.Base
 		}
 		l.mu.Unlock()
 		return start

@@ -64,8 +64,8 @@ func (l *Log) oldestHeld() int64 {
 func (l *Log) maxTimestamp(from int64) int64 {
 	newest := int64(-1)
 	l.mu.Lock()
-	for _, e := range l.tail.unmoved() {
-		if h, err := batch.ParseHeader(e.slab.mem[e.pos : e.pos+e.size]); err == nil && h.NumRecords > 0 && h.BaseOffset >= from {
+	for _, e := range l.tail.Unmoved() {
+		if h, err := batch.ParseHeader(e.Bytes()); err == nil && h.NumRecords > 0 && h.BaseOffset >= from {
 			newest = max(newest, h.MaxTimestamp)
 		}
 	}
@@ -117,13 +117,13 @@ func (l *Log) firstBatch(ts, from int64, match func(*batch.Header) bool) ([]byte
 func (l *Log) firstInTail(offset, limit int64, match func(*batch.Header) bool) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	live := l.tail.live()
-	if (len(live) == 0 || live[0].base > max(offset, l.LocalStart())) && min(l.stable.LastNext(), limit) > offset {
+	live := l.tail.Live()
+	if (len(live) == 0 || live[0].Base > max(offset, l.LocalStart())) && min(l.stable.LastNext(), limit) > offset {
 		return nil, fs.ErrNotExist // moved and evicted meanwhile
 	}
-	for i := max(l.tail.find(offset), 0); i < len(live); i++ {
+	for i := max(l.tail.Find(offset), 0); i < len(live); i++ {
 		e := &live[i]
-		b := e.slab.mem[e.pos : e.pos+e.size]
+		b := e.Bytes()
 		h, err := batch.ParseHeader(b)
 		if err != nil {
 			return nil, err

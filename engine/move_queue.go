@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"slices"
 	"sync"
 
 	"millrace/engine/disk"
@@ -94,23 +93,14 @@ func (q *moveQueue) logsOfOldestSlab() (logs []*Log, askedFlush bool) {
 	s := q.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var oldest *slab
-	dirty := 0
-	for _, b := range s.ring.used {
-		if b != s.ring.filling && b.busy.Load() > 0 {
-			dirty++
-			if oldest == nil {
-				oldest = b
-			}
-		}
-	}
-	if oldest == nil || dirty <= len(s.ring.all)/2 && !(s.commits.wantRoom && len(s.ring.free) == 0) {
+	oldest, dirty := s.ring.OldestBusy()
+	if oldest == nil || dirty <= s.ring.Len()/2 && !(s.commits.wantRoom && s.ring.NumFree() == 0) {
 		return nil, false
 	}
 	if s.flushSince.Load() != 0 && !s.commits.wantFlush {
 		s.commits.wantFlush, askedFlush = true, true // D1 batches can be moved only once they are flushed
 	}
-	return slices.Clone(oldest.logs), askedFlush
+	return appendLogsOf(nil, oldest), askedFlush
 }
 
 // moved handles the result of a move and reports success. A full disk is retried; any other error ends the service of

@@ -5,6 +5,7 @@ import (
 
 	"millrace/engine/format"
 	"millrace/engine/internal/gate"
+	"millrace/engine/internal/ring"
 	"millrace/engine/segments"
 	"millrace/engine/window"
 )
@@ -17,7 +18,7 @@ type mover struct {
 	runs uint64 // runs moved and other records applied so far
 
 	// The run that is being written.
-	entries []tailEntry
+	entries []ring.Entry
 	arrived arrivals
 	batches []segments.Batch
 }
@@ -69,7 +70,7 @@ func (m *mover) moveAll(l *Log, some func(durable uint64) (more bool, err error)
 func (m *mover) moveSome(l *Log, durable uint64) (bool, error) {
 	lane := writeLane(m.s, m.s.e.device.gate, gate.Write)
 	l.mu.Lock()
-	unmoved := l.tail.unmoved()
+	unmoved := l.tail.Unmoved()
 	var op *logOp
 	if len(l.ops) > 0 {
 		o := l.ops[0]
@@ -80,17 +81,17 @@ func (m *mover) moveSome(l *Log, durable uint64) (bool, error) {
 	bytes, limit := 0, min(m.runBytes(l), max(lane.Piece(), runBytesMin))
 	for i := range unmoved {
 		e := &unmoved[i]
-		if e.lsn > durable || (op != nil && e.seq > op.seq) || (bytes > 0 && bytes+int(e.size) > limit) {
+		if e.LSN > durable || (op != nil && e.Seq > op.seq) || (bytes > 0 && bytes+e.Size() > limit) {
 			break
 		}
 		m.entries = append(m.entries, *e)
-		bytes += int(e.size)
+		bytes += e.Size()
 	}
 	l.mu.Unlock()
 	switch {
 	case len(m.entries) > 0:
 		return true, m.writeRun(l, durable, lane)
-	case op != nil && opsReady && (len(unmoved) == 0 || unmoved[0].seq > op.seq):
+	case op != nil && opsReady && (len(unmoved) == 0 || unmoved[0].Seq > op.seq):
 		return true, m.applyOp(l, op)
 	}
 	l.fitStableProducers() // another log may have evicted producers of this one
@@ -138,20 +139,20 @@ func (m *mover) writeRun(l *Log, durable uint64, lane gate.Lane) error {
 
 // release notes that the oldest unmoved batches of a log are in a segment, which ends at segmentEnd. The move takes all commits
 // up to LSN durable.
-func (m *mover) release(l *Log, moved []tailEntry, segmentEnd int64, durable uint64) {
+func (m *mover) release(l *Log, moved []ring.Entry, segmentEnd int64, durable uint64) {
 	l.mu.Lock()
-	l.tail.moved += len(moved)
+	l.tail.MarkMoved(len(moved))
 	l.segmentEnd = segmentEnd
 	for i := range moved {
-		l.unmoved -= int64(moved[i].size)
+		l.unmoved -= int64(moved[i].Size())
 	}
-	if rest := l.tail.unmoved(); len(rest) > 0 && rest[0].lsn > durable {
+	if rest := l.tail.Unmoved(); len(rest) > 0 && rest[0].LSN > durable {
 		l.arrived.waiting = m.s.e.now().UnixMilli() // approximately: they were appended during the move
 	}
 	l.mu.Unlock()
 	clean := false
 	for i := range moved {
-		clean = moved[i].slab.busy.Add(-1) == 0 || clean
+		clean = moved[i].Slab().Unhold() || clean
 	}
 	if clean {
 		m.s.kick() // appends may wait for room in the ring

@@ -20,7 +20,7 @@ func TestRoomComesWhenReadersLetGo(t *testing.T) {
 		r, err := l.Append(AppendRequest{Batch: raw, Header: h})
 		if errors.Is(err, ErrBusy) {
 			l.s.mu.Lock()
-			full := len(l.s.ring.free) == 0
+			full := l.s.ring.NumFree() == 0
 			l.s.mu.Unlock()
 			if full {
 				break

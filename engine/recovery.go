@@ -237,7 +237,7 @@ func (r *recovery) finish() error {
 		return err
 	}
 	if len(s.wal.free) < walFilesReady {
-		size := min(e.o.WALFileBytes, int64(4*s.ring.slabBytes))
+		size := min(e.o.WALFileBytes, int64(4*s.ring.SlabBytes()))
 		for len(s.wal.free) < walFilesReady {
 			w, err := s.createWALFile(size)
 			if err != nil {
@@ -257,9 +257,7 @@ func (r *recovery) finish() error {
 			w.lastLSN = min(w.lastLSN, r.tail[0].head.LSN-1)
 		}
 	}
-	if s.ring.filling != nil {
-		s.ring.filling.used = disk.AlignUp(s.ring.filling.used) // commits begin at whole blocks
-	}
+	s.ring.EndReplay()
 	s.durableLSN.Store(s.commits.nextLSN - 1)
 	s.writtenLSN.Store(s.commits.nextLSN - 1)
 	s.markedLSN.Store(r.floor)

@@ -7,12 +7,13 @@ import (
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/ring"
 )
 
 // partBatch is the large batch whose parts are being replayed. A shard writes one at a time, so there is only one.
 type partBatch struct {
 	run format.PartRun
-	b   *slab // nil while the parts are of no use
+	b   *ring.Slab // nil while the parts are of no use
 	// head is from the first part of run, for the case that a part is damaged or missing. It is only set with Options.Heals.
 	head format.Remains
 }
@@ -42,10 +43,10 @@ func (r *recovery) takePart(l *Log, c *format.Commit, row *format.Row, bad bool)
 		if err != nil {
 			return err
 		}
-		b.first = c.Head.LSN
+		b.SetFirst(c.Head.LSN)
 		p.b = b
 	}
-	copy(p.b.mem[row.Base:], payload)
+	copy(p.b.Bytes()[row.Base:], payload)
 	return nil
 }
 
@@ -72,9 +73,8 @@ func (r *recovery) dropParts() {
 	}
 	r.parts.b = nil
 	r.s.mu.Lock()
-	b.since = 0
+	b.Abandon()
 	r.s.mu.Unlock()
-	b.busy.Store(0)
 }
 
 // applyWhole handles a closing record: it appends the batch that the parts make.
@@ -105,7 +105,7 @@ func (r *recovery) applyWhole(l *Log, c *format.Commit, row *format.Row) error {
 func (r *recovery) endParts() {
 	p := &r.parts
 	if l := r.logs[p.run.LogID]; disabledrules.CountParts && p.b != nil && l != nil && l.seq+1 == p.run.Seq && !l.dropped {
-		if h, err := batch.ParseHeader(p.b.mem); err == nil && h.BaseOffset >= l.end {
+		if h, err := batch.ParseHeader(p.b.Bytes()); err == nil && h.BaseOffset >= l.end {
 			b := p.b
 			p.b = nil
 			r.pushBatch(l, &format.Commit{Head: format.CommitHeader{LSN: p.run.First}}, &format.Row{Seq: p.run.Seq, HW: -1}, &h, b, 0, p.run.Size)

@@ -9,6 +9,7 @@ import (
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/ring"
 )
 
 // replayAll walks the WAL files in order.
@@ -280,51 +281,49 @@ func (r *recovery) applyAppend(l *Log, c *format.Commit, row *format.Row, p []by
 	if err != nil {
 		return err
 	}
-	copy(b.mem[at:], p)
-	b.busy.Add(1)
+	copy(b.Bytes()[at:], p)
+	b.Hold()
 	if l.lastSlab != b {
 		l.lastSlab = b
-		b.logs = append(b.logs, l)
+		b.AddUser((*slabUser)(l))
 	}
 	r.pushBatch(l, c, row, &h, b, at, len(p))
 	return nil
 }
 
 // pushBatch appends a batch that lies in slab b to the log.
-func (r *recovery) pushBatch(l *Log, c *format.Commit, row *format.Row, h *batch.Header, b *slab, at, size int) {
+func (r *recovery) pushBatch(l *Log, c *format.Commit, row *format.Row, h *batch.Header, b *ring.Slab, at, size int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.seq = row.Seq
 	l.end = h.NextOffset()
 	l.restoreHighWater(row.HW)
-	e := tailEntry{base: h.BaseOffset, seq: row.Seq, lsn: c.Head.LSN, slab: b, pos: uint32(at), size: uint32(size)}
-	l.tail.push(e)
+	l.tail.Push(h.BaseOffset, row.Seq, c.Head.LSN, b, at, size)
 	l.waits(size)
 	l.arrived.inheritedEnd = l.end
-	l.touched(e.oldest())
-	l.applyToHead(b.mem[at:at+size], h)
+	l.touched(l.tail.Newest().Oldest())
+	l.applyToHead(b.Bytes()[at:at+size], h)
 }
 
 // ringSpace finds room for a replayed batch. If the ring is full, it moves older batches to segments.
-func (r *recovery) ringSpace(n int) (*slab, int, error) {
+func (r *recovery) ringSpace(n int) (*ring.Slab, int, error) {
 	s := r.s
-	if n > s.ring.slabBytes {
-		return r.oversizeSlab(n)
+	if n > s.ring.SlabBytes() {
+		b, err := s.ring.TakeOversize(n)
+		return b, 0, err
 	}
 	for {
-		if b := s.ring.filling; b != nil && b.used+n <= len(b.mem) {
-			at := b.used
-			b.used += n
+		if b, at := s.ring.Take(n); b != nil {
 			return b, at, nil
 		}
-		if s.ring.next(s.e.now().UnixNano()) {
+		if s.ring.Next(s.e.now().UnixNano()) {
 			continue
 		}
 		full := r.moveAll()
 		if full != nil && !disk.NoSpace(full) {
 			return nil, 0, fmt.Errorf("engine: recovery: %w", full)
 		}
-		if s.reclaim(); len(s.ring.free) > 0 {
+		if s.reclaim(); s.ring.NumFree() > 0 {
 			continue
 		}
 		if err := r.growRing(full); err != nil {
@@ -383,25 +382,5 @@ func (r *recovery) growRing(full error) error {
 		r.grown = true
 		s.e.o.Warn("shard %d: %v; recovered records stay in memory until the disk has free space", s.id, full)
 	}
-	more, err := newSlabs(int64(s.ring.slabBytes), s.ring.slabBytes)
-	if err != nil {
-		return err
-	}
-	more[0].fin = len(s.ring.all)
-	s.ring.all = append(s.ring.all, more...)
-	s.ring.free = append(s.ring.free, more...)
-	return nil
-}
-
-// oversizeSlab makes a slab for a batch that is larger than slabBytes, from a time when commits could be larger.
-func (r *recovery) oversizeSlab(n int) (*slab, int, error) {
-	s := r.s
-	own, err := disk.NewSlab(n)
-	if err != nil {
-		return nil, 0, err
-	}
-	b := &slab{mem: own.Bytes(), own: own, fin: len(s.ring.all), used: n}
-	s.ring.all = append(s.ring.all, b)
-	s.ring.used = append([]*slab{b}, s.ring.used...)
-	return b, 0, nil
+	return s.ring.Grow()
 }

@@ -79,7 +79,7 @@ func (s *Shard) removeSmallFiles() error {
 func (r *recovery) makeTailRoom() error {
 	s := r.s
 	for i := range r.tail {
-		if int(r.tail[i].size) > s.ring.slabBytes {
+		if int(r.tail[i].size) > s.ring.SlabBytes() {
 			return r.renewTail()
 		}
 	}

@@ -213,7 +213,7 @@ func (l *Log) sealExpired(now int64, cfg *LogConfig) error {
 	g := st.Active()
 	l.mu.Lock()
 	due := g.Bytes > 0 && (cfg.expired(&g, g.Created, now) || l.arrived.hasAged(now, g.Created, cfg.SegmentMillis))
-	since, unmoved := now, l.tail.unmoved()
+	since, unmoved := now, l.tail.Unmoved()
 	if len(unmoved) > 0 {
 		since = l.arrived.of(&unmoved[0])
 	}
@@ -252,8 +252,8 @@ func (l *Log) ringExpired(now int64, cfg *LogConfig) bool {
 	if cfg.RetentionMillis < 0 || cfg.RetentionBytes == 0 {
 		return cfg.RetentionBytes == 0
 	}
-	for _, e := range slices.Backward(l.tail.unmoved()) {
-		newest := cfg.ageFrom(now, batch.PeekMaxTimestamp(e.slab.mem[e.pos:e.pos+e.size]), l.arrived.waiting)
+	for _, e := range slices.Backward(l.tail.Unmoved()) {
+		newest := cfg.ageFrom(now, batch.PeekMaxTimestamp(e.Bytes()), l.arrived.waiting)
 		if newest < 0 {
 			newest = l.arrived.waiting
 		}

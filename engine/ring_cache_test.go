@@ -116,7 +116,7 @@ func TestCacheWatchesTheMachineByItself(t *testing.T) {
 		t.Errorf("the cache has taken %d bytes without spare CPU time", r.stats().CacheBytes)
 	}
 	r.busy.Store(false)
-	r.l.s.ring.cold <- struct{}{}
+	r.l.s.ring.WakeTender()
 	eventually.True(t, "spare slabs", func() bool { return r.stats().CacheBytes > 0 })
 	r.spare.Store(-1 << 30)
 	eventually.True(t, "an empty cache", func() bool { return r.stats().CacheBytes == 0 })

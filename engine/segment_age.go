@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"millrace/engine/batch"
+	"millrace/engine/internal/ring"
 	"millrace/engine/segments"
 )
 
@@ -25,9 +26,9 @@ type arrivals struct {
 }
 
 // of returns when a batch that no segment has was first appended, at the latest.
-func (a *arrivals) of(e *tailEntry) int64 {
-	if e.base < a.inheritedEnd {
-		if t := batch.PeekMaxTimestamp(e.slab.mem[e.pos : e.pos+e.size]); t > 0 {
+func (a *arrivals) of(e *ring.Entry) int64 {
+	if e.Base < a.inheritedEnd {
+		if t := batch.PeekMaxTimestamp(e.Bytes()); t > 0 {
 			return min(t, a.waiting)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/ring"
 	"millrace/engine/internal/tune"
 	"millrace/engine/internal/wakeup"
 )
@@ -40,7 +41,7 @@ type Shard struct {
 	// mu guards ring, wal, commits and large, and what keptLog and era say that it guards. Log.mu may be held when mu is taken. No lock
 	// may be taken while mu is held, and nothing waits for the device.
 	mu      sync.Mutex
-	ring    ring
+	ring    ring.Ring
 	wal     walFiles
 	commits commits
 	large   large
@@ -80,8 +81,8 @@ func newShard(e *Engine, id int) (*Shard, error) {
 		large:   large{turn: make(chan struct{}, 1), room: make(chan struct{}, 1)},
 		tuner:   tune.NewSync(),
 	}
-	s.ring.cache.limit = e.o.Cache.Bytes
-	if err := s.ring.allocate(e.o.RingBytes, e.o.CommitBytesMax); err != nil {
+	var err error
+	if s.ring, err = ring.New(e.o.RingBytes, e.o.CommitBytesMax, e.o.Cache.Bytes); err != nil {
 		return nil, fmt.Errorf("engine: tail ring: %w", err)
 	}
 	s.stats.segmentWrites.Device, s.stats.zeroWrites.Device = &e.device.writes, &e.device.writes
@@ -265,7 +266,7 @@ func (s *Shard) finish(g *group) {
 
 	s.mu.Lock()
 	for _, c := range g.commits {
-		c.slab.busy.Add(-1)
+		c.slab.Unhold()
 		s.commits.recycle(c)
 	}
 	clear(g.commits)
@@ -353,18 +354,18 @@ func (s *Shard) reclaim() {
 		s.reclaimLarge()
 		s.mu.Lock()
 	}
-	victims, short := s.ring.takeVictims()
-	if tight := short || !s.walAdmits(tightSlabs*int64(s.ring.slabBytes), true); tight != s.load.tight.Load() {
+	victims, short := s.ring.TakeVictims()
+	if tight := short || !s.walAdmits(tightSlabs*int64(s.ring.SlabBytes()), true); tight != s.load.tight.Load() {
 		s.load.tight.Store(tight)
 	}
 	s.mu.Unlock()
 
 	for _, b := range victims {
-		b.forget()
+		b.Forget()
 	}
 	if len(victims) > 0 {
 		s.mu.Lock()
-		s.ring.free = append(s.ring.free, victims...)
+		s.ring.AddFree(victims)
 		s.mu.Unlock()
 		s.stats.evictions.Add(uint64(len(victims)))
 	}
@@ -391,10 +392,10 @@ func (s *Shard) wakeRoomWaiters() {
 
 // hasRoom reports whether an append can be expected to succeed. mu must be held.
 func (s *Shard) hasRoom() bool {
-	if len(s.ring.free) > 0 {
-		return s.walAdmits(int64(s.ring.slabBytes), true)
+	if s.ring.NumFree() > 0 {
+		return s.walAdmits(int64(s.ring.SlabBytes()), true)
 	}
-	return s.commits.open != nil && !s.commits.open.tight && s.commits.open.limit-s.commits.open.fill >= s.ring.slabBytes/2
+	return s.commits.open != nil && !s.commits.open.tight && s.commits.open.limit-s.commits.open.fill >= s.ring.SlabBytes()/2
 }
 
 // failWaiters fails the calls that wait for commits that will never be durable, and calls those that wait for room. Driver only.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"millrace/engine/internal/ring"
 	"millrace/tools/testkit/testseed"
 )
 
@@ -17,7 +18,7 @@ type simCache struct {
 
 	// A slow consumer pins one slab while the simulation goes on. slow is what it has still to send, and sent a copy of that.
 	mayPin     bool // only sim.run ends such a read before the engine
-	pinned     *slab
+	pinned     *ring.Slab
 	slow, sent []byte
 }
 
@@ -53,14 +54,14 @@ func (s *sim) readSlowly(spans []Span) {
 		return
 	}
 	c := &s.cache
-	b, ok := spans[0].Owner.(*slab)
-	if !ok || b.first != 0 {
+	b, ok := spans[0].Owner.(*ring.Slab)
+	if !ok || b.IsLarge() {
 		return
 	}
-	if slices.ContainsFunc(s.e.shards, func(sh *Shard) bool { return slices.Contains(sh.ring.cache.slabs, b) }) {
+	if slices.ContainsFunc(s.e.shards, func(sh *Shard) bool { return slices.Contains(sh.ring.Slabs()[sh.ring.Len():], b) }) {
 		c.hits++
 	}
-	if c.mayPin && c.pinned == nil && b.pin() {
+	if c.mayPin && c.pinned == nil && b.Pin() {
 		c.pinned, c.slow, c.sent = b, spans[0].Mem, slices.Clone(spans[0].Mem)
 	}
 }
@@ -81,8 +82,8 @@ func (s *sim) endSlowRead() {
 func (s *sim) checkPins() {
 	s.endSlowRead()
 	for _, sh := range s.e.shards {
-		for _, b := range slices.Concat(sh.ring.all, sh.ring.cache.slabs, sh.ring.cache.spares) {
-			if pins := b.pins.Load(); pins > 0 {
+		for _, b := range sh.ring.Slabs() {
+			if pins := b.Pins(); pins > 0 {
 				s.fatal("shard %d: a slab keeps %d pins, although all spans are released", sh.id, pins)
 			}
 		}

@@ -1134,8 +1134,8 @@ func (s *sim) checkCoverage() {
 	for _, l := range s.e.Logs() {
 		w := l.s.checkpointer
 		l.mu.Lock()
-		if u := l.tail.unmoved(); len(u) > 0 && (u[0].oldest() < w.file.ReplayLSN() || l.dirtyLSN == 0 || l.dirtyLSN > u[0].oldest()) {
-			s.fatal("%s: LSN %d is not moved, replay LSN is %d, dirty LSN %d", l, u[0].oldest(), w.file.ReplayLSN(), l.dirtyLSN)
+		if u := l.tail.Unmoved(); len(u) > 0 && (u[0].Oldest() < w.file.ReplayLSN() || l.dirtyLSN == 0 || l.dirtyLSN > u[0].Oldest()) {
+			s.fatal("%s: LSN %d is not moved, replay LSN is %d, dirty LSN %d", l, u[0].Oldest(), w.file.ReplayLSN(), l.dirtyLSN)
 		}
 		if l.dirtyLSN != 0 && l.dirtyLSN < w.file.ReplayLSN() {
 			s.fatal("%s: dirty LSN %d, replay LSN is %d", l, l.dirtyLSN, w.file.ReplayLSN())

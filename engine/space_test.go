@@ -249,7 +249,7 @@ func TestOpeningWithoutRoomForTheWAL(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { e.Abandon() }()
-	if n := len(e.shards[0].ring.all); n == 4 {
+	if n := e.shards[0].ring.Len(); n == 4 {
 		t.Fatal("all had room: this tests nothing")
 	}
 	l := e.Logs()[0]

@@ -124,9 +124,9 @@ func (e *Engine) Stats() Stats {
 		}
 		s.mu.Lock()
 		x.WALFilesFree, x.WALFilesFull = len(s.wal.free), len(s.wal.full)
-		x.RingSlabs, x.RingSlabsFree = len(s.ring.all), len(s.ring.free)
-		x.CacheBytes = s.ring.cache.bytes + int64(len(s.ring.cache.spares)*s.ring.slabBytes)
-		if since := s.ring.heldSince(); since != 0 {
+		x.RingSlabs, x.RingSlabsFree = s.ring.Len(), s.ring.NumFree()
+		x.CacheBytes = s.ring.CacheBytes()
+		if since := s.ring.HeldSince(); since != 0 {
 			x.HeldAge = max(0, e.now().Sub(time.Unix(0, since)))
 		}
 		s.mu.Unlock()

@@ -141,10 +141,10 @@ func (l *Log) BytesFrom(offset int64) (bytes int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	moved := int64(math.MaxInt64) // the mover publishes a batch in its segment before the ring counts it as moved
-	if unmoved := l.tail.unmoved(); len(unmoved) > 0 {
-		moved, bytes = unmoved[0].base, l.unmoved
-		for i := 0; i < len(unmoved) && unmoved[i].base < offset; i++ {
-			bytes -= int64(unmoved[i].size)
+	if unmoved := l.tail.Unmoved(); len(unmoved) > 0 {
+		moved, bytes = unmoved[0].Base, l.unmoved
+		for i := 0; i < len(unmoved) && unmoved[i].Base < offset; i++ {
+			bytes -= int64(unmoved[i].Size())
 		}
 	}
 	for _, g := range l.stable.View().Segments {

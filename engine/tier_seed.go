@@ -36,7 +36,7 @@ func (l *Log) ResetToSeed(seed *Seed, start int64, run uint64) error {
 	}
 	t := &format.TierPayload{Run: run, Start: min(start, seed.Offset), Seed: seed.Clone()}
 	t.Seed.Epochs.TruncateFromStart(t.Start)
-	if err := fitSeed(t, l.s.ring.slabBytes-format.BlockSize); err != nil {
+	if err := fitSeed(t, l.s.ring.SlabBytes()-format.BlockSize); err != nil {
 		return err
 	}
 	if err := l.e.markTiered(); err != nil {

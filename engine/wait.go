@@ -99,7 +99,7 @@ func (e *Engine) describe() string {
 	for _, s := range e.shards {
 		s.mu.Lock()
 		fmt.Fprintf(&b, "shard %d: open %v, %d closed, %d in flight, pledged %d, next LSN %d, written %d, durable %d, slabs %d free of %d, replay LSN %d, WAL dirty %v\n",
-			s.id, s.commits.open != nil, len(s.commits.closed), s.commits.inFlight, s.commits.pledged, s.commits.nextLSN, s.writtenLSN.Load(), s.durableLSN.Load(), len(s.ring.free), len(s.ring.all), s.checkpointer.file.ReplayLSN(), s.flight.walDirty)
+			s.id, s.commits.open != nil, len(s.commits.closed), s.commits.inFlight, s.commits.pledged, s.commits.nextLSN, s.writtenLSN.Load(), s.durableLSN.Load(), s.ring.NumFree(), s.ring.Len(), s.checkpointer.file.ReplayLSN(), s.flight.walDirty)
 		for _, w := range s.wal.full {
 			fmt.Fprintf(&b, "  full %s: generation %d, commits %d to %d\n", w.name, w.generation, w.firstLSN, w.lastLSN)
 		}
@@ -112,7 +112,7 @@ func (e *Engine) describe() string {
 		s.mu.Unlock()
 		for _, l := range e.logsOf(s) {
 			l.mu.Lock()
-			fmt.Fprintf(&b, "  %s: seq %d, stable %d, dirty LSN %d, %d in the ring, %d unmoved, ops %+v\n", l, l.seq, l.stable.Seq, l.dirtyLSN, l.tail.len(), len(l.tail.unmoved()), l.ops)
+			fmt.Fprintf(&b, "  %s: seq %d, stable %d, dirty LSN %d, %d in the ring, %d unmoved, ops %+v\n", l, l.seq, l.stable.Seq, l.dirtyLSN, l.tail.Len(), len(l.tail.Unmoved()), l.ops)
 			l.mu.Unlock()
 		}
 	}

@@ -81,7 +81,7 @@ func TestFullRingOnAFullDiskDoesNotKeepABrokerFromStopping(t *testing.T) {
 	for _, size := range []int{50 << 10, 1} {
 		eventually.True(t, "the ring is full", func() bool {
 			l.s.mu.Lock()
-			settled := l.s.commits.idle() && len(l.s.ring.free) == 0
+			settled := l.s.commits.idle() && l.s.ring.NumFree() == 0
 			l.s.mu.Unlock()
 			raw, h := testBatch(1, string(make([]byte, size)), 0)
 			_, err := l.Append(AppendRequest{Batch: raw, Header: h})

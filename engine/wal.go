@@ -60,12 +60,12 @@ func (w *walFile) end() int64 { return w.size - format.BlockSize }
 // usable is how many of the bytes between from and end admission may count on. The end of a file may stay empty because
 // the next commit does not fit.
 func (s *Shard) usable(from, end int64) int64 {
-	return max(0, end-from-int64(s.ring.slabBytes-format.BlockSize))
+	return max(0, end-from-int64(s.ring.SlabBytes()-format.BlockSize))
 }
 
 // isSmall reports that a free file may not hold a whole commit: it was made when commits were smaller.
 func (s *Shard) isSmall(w *walFile) bool {
-	return s.usable(format.BlockSize, w.end()) < int64(s.ring.slabBytes)
+	return s.usable(format.BlockSize, w.end()) < int64(s.ring.SlabBytes())
 }
 
 // recycled counts the files that are not kept, and their bytes.

@@ -178,7 +178,7 @@ func (s *Shard) planErasure(x *erasure) {
 	if s.dataLSN.Load() < cur.firstLSN {
 		held = cur.unwritten() // it has only Marks, and ending it would write another one
 	}
-	if x.counts(held.since) || waits && s.usable(cur.pos, cur.end()) < int64(s.ring.slabBytes) {
+	if x.counts(held.since) || waits && s.usable(cur.pos, cur.end()) < int64(s.ring.SlabBytes()) {
 		cur.ending = true
 	}
 	x.mark = s.kept.endsEarly()
@@ -190,7 +190,7 @@ func (s *Shard) takeFree(i int) bool {
 	if s.wal.cur == nil || s.durableLSN.Load() < s.wal.cur.firstLSN || len(all) < walFilesReady {
 		return false
 	}
-	if s.wal.free = slices.Concat(all[:i], all[i+1:]); s.walAdmits(int64(s.ring.slabBytes), true) {
+	if s.wal.free = slices.Concat(all[:i], all[i+1:]); s.walAdmits(int64(s.ring.SlabBytes()), true) {
 		return true
 	}
 	s.wal.free = all

@@ -34,7 +34,7 @@ func TestRoundsBeginWhileThereIsRoom(t *testing.T) {
 			t.Fatalf("only %d rounds", rounds)
 		}
 		if _, err := l.Append(AppendRequest{Batch: raw, Header: h}); errors.Is(err, ErrBusy) {
-			if len(s.ring.free) > 0 {
+			if s.ring.NumFree() > 0 {
 				t.Fatalf("round %d: no room in the WAL, although the background had every chance", rounds)
 			}
 		} else if err != nil {
@@ -114,7 +114,7 @@ func TestAppendsLeaveRoomForOtherRecords(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n := len(e.shards[0].ring.free); n == 0 {
+	if n := e.shards[0].ring.NumFree(); n == 0 {
 		t.Fatal("the ring is full, not the WAL: this tests nothing")
 	}
 	for epoch := range int32(3) {

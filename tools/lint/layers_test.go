@@ -142,6 +142,7 @@ var layers = map[string][]string{
 	"engine/internal/wakeup":     {},
 	"engine/internal/checkpoint": {"engine/disk", "engine/format", "engine/internal/renew", "engine/window"},
 	"engine/internal/renew":      {"engine/disk", "engine/format"},
+	"engine/internal/ring":       {"engine/batch", "engine/disk"},
 
 	"netpoll": {"netpoll"},
 

@@ -1,4 +1,4 @@
-package engine
+package ring
 
 import (
 	"testing"
@@ -8,11 +8,11 @@ import (
 func TestCacheGrowsSlowlyUntilConsumersMissIt(t *testing.T) {
 	t.Parallel()
 	const slab, takes = 4 << 20, 8 * time.Millisecond
-	g, now := growth{limit: 100 * slab}, time.Unix(1000, 0)
+	g, now := Growth{limit: 100 * slab}, time.Unix(1000, 0)
 	// inARow returns how many slabs the cache may add without a rest.
 	inARow := func(fromFiles uint64) (n int) {
-		for ; g.due(now, fromFiles); n++ {
-			g.grew(slab, now, now.Add(takes))
+		for ; g.Due(now, fromFiles); n++ {
+			g.Grew(slab, now, now.Add(takes))
 			now = now.Add(takes)
 		}
 		return n

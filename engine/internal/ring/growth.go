@@ -1,4 +1,4 @@
-package engine
+package ring
 
 import "time"
 
@@ -10,25 +10,28 @@ const (
 	growPerMiss = 2
 )
 
-// growth decides when the cache of a shard may add a slab. A virtual machine may need 2 ms to fault in a MiB, which at the rate of fast
+// Growth decides when the cache of a shard may add a slab. A virtual machine may need 2 ms to fault in a MiB, which at the rate of fast
 // producers would cost them a fifth. So the cache grows with a small share of a core until consumers have missed it, and then as fast
-// as records arrive. tendSlabs owns it.
-type growth struct {
+// as records arrive. It is not safe for concurrent use.
+type Growth struct {
 	limit int64     // of the cache
 	last  time.Time // when the cache last got a slab
 	rest  time.Duration
-	read  uint64 // bytes that consumers had read from files at the last call of due
+	read  uint64 // bytes that consumers had read from files at the last call of Due
 	owed  int64  // bytes that need no rest
 }
 
-// due reports whether the cache may grow now. fromFiles is what consumers have read from files since the start.
-func (g *growth) due(now time.Time, fromFiles uint64) bool {
+// NewGrowth returns the Growth of an empty cache that may have limit bytes.
+func NewGrowth(limit int64) Growth { return Growth{limit: limit} }
+
+// Due reports whether the cache may grow now. fromFiles is what consumers have read from files since the start.
+func (g *Growth) Due(now time.Time, fromFiles uint64) bool {
 	g.owed, g.read = min(g.owed+growPerMiss*int64(fromFiles-g.read), g.limit), fromFiles
 	return g.owed > 0 || now.Sub(g.last).Abs() >= g.rest
 }
 
-// grew records a new slab, and when the work for it began and ended.
-func (g *growth) grew(bytes int, began, ended time.Time) {
+// Grew records a new slab, and when the work for it began and ended.
+func (g *Growth) Grew(bytes int, began, ended time.Time) {
 	g.owed = max(g.owed-int64(bytes), 0)
-	g.last, g.rest = ended, growRest*min(ended.Sub(began).Abs(), spareLook)
+	g.last, g.rest = ended, growRest*min(ended.Sub(began).Abs(), SpareLook)
 }
