@@ -99,7 +99,7 @@ func TestCheckMeetsADropTwice(t *testing.T) {
 	if !shard.beginFile(shard.commits.nextLSN) {
 		t.Fatal("no WAL file is free")
 	}
-	if _, err := shard.wal.cur.f.WriteAt(shard.wal.cur.header, 0); err != nil {
+	if _, err := shard.wal.Current().Disk().WriteAt(shard.wal.Current().TakeHeader(), 0); err != nil {
 		t.Fatal(err)
 	}
 	s.e.release()

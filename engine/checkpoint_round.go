@@ -86,8 +86,8 @@ func (cp *checkpointer) recordWALUse() error {
 	defer cp.framing.Unlock()
 	from := uint64(0)
 	s.mu.Lock()
-	if f := s.wal.cur; f != nil && f.kept == nil {
-		from = max(f.firstLSN, c.ReplayLSN())
+	if f := s.wal.Current(); f != nil && f.Kept() == nil {
+		from = max(f.FirstLSN(), c.ReplayLSN())
 	}
 	s.mu.Unlock()
 	if c.Floor() >= from || min(s.dataLSN.Load(), s.durableLSN.Load()) < from || s.e.DiskFull() || disabledrules.WALUseUnrecorded {
@@ -222,30 +222,11 @@ func (cp *checkpointer) recycle(replay uint64) error {
 	s := cp.s
 	s.e.o.onWindow(window.Recycle)
 	defer s.e.o.onWindow(window.Idle)
-	var small, kept []*walFile
 	s.mu.Lock()
-	for len(s.wal.full) > 0 && s.wal.full[0].lastLSN < replay {
-		f := s.wal.full[0]
-		s.wal.full = s.wal.full[1:]
-		if disabledrules.RecycleKept {
-			f.kept = nil
-		}
-		if f.kept != nil {
-			kept = append(kept, f)
-		}
-		switch {
-		case f.damaged:
-			s.wal.damaged = append(s.wal.damaged, f) // log repair needs it
-		case f.kept != nil:
-		case s.isSmall(f), f.held:
-			small = append(small, f)
-		default:
-			s.wal.free = append(s.wal.free, f)
-			s.stats.recycled.Add(1)
-		}
-	}
+	freed, obsolete, kept := s.wal.Recycle(replay)
+	s.stats.recycled.Add(uint64(freed))
 	s.mu.Unlock()
-	s.deleteFiles(small)
+	s.walFolder.Delete(obsolete...)
 	return s.kept.retire(kept)
 }
 

@@ -189,8 +189,8 @@ func TestWALGenerationsAreNeverReused(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer e.Abandon()
-	if now := e.shards[0].wal.generation; s.wal.generation == 0 || now < s.wal.generation {
-		t.Errorf("generations go on from %d, %d was given out", now, s.wal.generation)
+	if now := e.shards[0].wal.Generation(); s.wal.Generation() == 0 || now < s.wal.Generation() {
+		t.Errorf("generations go on from %d, %d was given out", now, s.wal.Generation())
 	}
 }
 

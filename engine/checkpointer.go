@@ -9,6 +9,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/internal/checkpoint"
+	"millrace/engine/internal/wal"
 	"millrace/engine/segments"
 	"millrace/engine/window"
 )
@@ -55,7 +56,7 @@ func (cp *checkpointer) counters() checkpoint.Counters {
 	s := cp.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return checkpoint.Counters{NextLogID: s.e.nextLogID.Load(), DurableLSN: s.durableLSN.Load(), Generation: s.wal.generation}
+	return checkpoint.Counters{NextLogID: s.e.nextLogID.Load(), DurableLSN: s.durableLSN.Load(), Generation: s.wal.Generation()}
 }
 
 // run is the checkpointer's thread.
@@ -104,12 +105,9 @@ func (cp *checkpointer) step() bool {
 	return more
 }
 
-// walFilesReady is how many free files a WAL should have: one for appends, and one that only other records may use.
-const walFilesReady = 2
-
 // walFilesAhead is how many of a WAL's files a round tries to keep free: three eighths. Appends go on while the round
 // runs, and over a thousand logs it takes as long as they need to fill some files.
-func walFilesAhead(files int) int { return max(walFilesReady, files*3/8) }
+func walFilesAhead(files int) int { return max(wal.FilesReady, files*3/8) }
 
 // A WAL of walBytesFew or more grows only while its oldest file holds records of more than roundLogsFew logs.
 const (
@@ -120,18 +118,18 @@ const (
 func (cp *checkpointer) stepWAL() (bool, error) {
 	s := cp.s
 	s.mu.Lock()
-	free, full := len(s.wal.free), len(s.wal.full)
+	free, full := len(s.wal.Free()), len(s.wal.Full())
 	var limit uint64
 	if full > 0 {
-		limit = s.wal.full[0].lastLSN
+		limit = s.wal.Full()[0].LastLSN()
 	}
-	files, total := s.wal.recycled()
+	files, total := s.wal.Recycled()
 	retireLSN, retire := s.kept.retireUpTo()
 	held := full > 0 && s.large.first != 0 && limit >= s.large.first // an incomplete large batch needs the file
 	short := s.large.needs > 0 && !s.walAdmits(s.large.needs-s.large.reserve, true)
 	extra := s.extraFiles(total)
 	s.mu.Unlock()
-	s.deleteFiles(extra)
+	s.walFolder.Delete(extra...)
 	defer s.wakeLargeBatch()
 	size := s.e.o.WALFileBytes
 	unmade := int(max(0, s.e.o.WALBytes-total) / size)
@@ -146,18 +144,18 @@ func (cp *checkpointer) stepWAL() (bool, error) {
 	}
 	if unmade > 0 && !short && !held && total >= s.e.o.walBytesFew && !cp.dirty.moreThan(roundLogsFew, limit) {
 		// A round over few logs costs less than a new file, whose blocks must all be written first.
-		unmade, ahead = 0, walFilesReady+1
+		unmade, ahead = 0, wal.FilesReady+1
 	}
 	switch {
 	// Make the last files before they are needed: the first round leaves no time for it.
-	case unmade > 0 && (free < walFilesReady || free+unmade <= ahead || short),
+	case unmade > 0 && (free < wal.FilesReady || free+unmade <= ahead || short),
 		short && full == 0 && !s.e.DiskFull(): // beyond the budget: the batch is larger than all of it
-		f, err := s.createWALFile(size)
+		f, err := s.walFolder.Create(size)
 		if err != nil {
 			return false, err
 		}
 		s.mu.Lock()
-		s.wal.free = append(s.wal.free, f)
+		s.wal.AddFree(f)
 		s.mu.Unlock()
 		s.kick()
 		return true, nil

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"slices"
 	"time"
 )
 
@@ -84,9 +83,9 @@ func (s *Shard) drain(ctx context.Context) error {
 // markTries: everything is flushed, only the declaration for the newest commits is missing.
 func (s *Shard) lastMark(ctx context.Context) error {
 	s.mu.Lock()
-	s.wal.plain = s.wal.cur != nil && s.wal.cur.newer.Load() && len(s.wal.free) > 0
+	plain := s.wal.EndIfNewer()
 	s.mu.Unlock()
-	if s.dataLSN.Load() <= s.markedLSN.Load() && !s.wal.plain {
+	if s.dataLSN.Load() <= s.markedLSN.Load() && !plain {
 		return nil
 	}
 	asked, refused := false, 0
@@ -94,7 +93,7 @@ func (s *Shard) lastMark(ctx context.Context) error {
 		s.mu.Lock()
 		idle := s.commits.idle()
 		s.mu.Unlock()
-		if asked && idle || !s.wal.plain && s.dataLSN.Load() <= s.markedLSN.Load() || refused > markTries {
+		if asked && idle || !plain && s.dataLSN.Load() <= s.markedLSN.Load() || refused > markTries {
 			return true
 		}
 		if !asked {
@@ -144,10 +143,9 @@ func (e *Engine) release() {
 			s.wake = nil
 		}
 		s.polling.Unlock()
-		for _, w := range slices.Concat(s.wal.full, s.wal.free, s.wal.damaged, s.kept.ready, []*walFile{s.wal.cur}) {
-			if w != nil {
-				_ = w.f.Close()
-			}
+		s.wal.Close()
+		for _, w := range s.kept.ready {
+			_ = w.Disk().Close()
 		}
 		s.checkpointer.file.Close()
 		s.ring.Close()

@@ -7,6 +7,7 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/internal/ring"
+	"millrace/engine/internal/wal"
 )
 
 // commit is one unit of the WAL: header, directory, payload and trailer, built in place in a slab. Batches of many logs share it.
@@ -102,14 +103,10 @@ func (c *commit) putRow(i int, r *format.Row) {
 }
 
 // seal writes the commit's header, trailer and checksums for its place in the WAL.
-func (c *commit) seal(f *walFile, flushedLSN uint64) {
+func (c *commit) seal(f *wal.File, flushedLSN uint64) {
 	c.flushedLSN = flushedLSN
-	if c.features != 0 {
-		f.newer.Store(true)
-	}
 	h := format.CommitHeader{
 		Features:   c.features,
-		Generation: f.generation,
 		LSN:        c.lsn,
 		FlushedLSN: flushedLSN,
 		FilePos:    c.filePos,
@@ -118,7 +115,7 @@ func (c *commit) seal(f *walFile, flushedLSN uint64) {
 		PayloadPos: uint32(c.payloadPos),
 		TrailerPos: uint32(c.fill),
 	}
-	h.Seal(c.mem[:c.size], &f.salt)
+	f.Seal(&h, c.mem[:c.size])
 }
 
 // waiter is a call that blocks until a record is durable.

@@ -7,6 +7,7 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/internal/gate"
 	"millrace/engine/internal/tune"
+	"millrace/engine/internal/wal"
 	"millrace/engine/window"
 )
 
@@ -39,7 +40,7 @@ const groupPartsMax = queueDepth/groupsMax - 4
 type group struct {
 	id      uint64 // identifies its operations in completions
 	commits []*commit
-	file    *walFile
+	file    *wal.File
 	ops     int    // operations not completed yet: the writes, later the flush
 	parts   int    // number of writes
 	run     int    // bytes of its newest commits that lie side by side in memory
@@ -113,7 +114,7 @@ func (s *Shard) advance() []*group {
 	for _, g := range s.flight.groups {
 		if g.err != nil {
 			// The bytes on the device are undefined. Never retried, never trusted.
-			s.e.fail(fmt.Errorf("engine: WAL %s: %w", g.file.name, g.err))
+			s.e.fail(fmt.Errorf("engine: WAL %s: %w", g.file.Name(), g.err))
 			s.failWaiters()
 			return nil
 		}
@@ -196,8 +197,8 @@ func (s *Shard) flushWritten() {
 	cover.ops = 1
 	s.stats.flushes.Add(1)
 	s.e.o.onWindow(window.WALFlush)
-	if err := s.queue.Fsync(cover.file.f, cover.id); err != nil {
-		s.e.fail(fmt.Errorf("engine: WAL %s: %w", cover.file.name, err))
+	if err := s.queue.Fsync(cover.file.Disk(), cover.id); err != nil {
+		s.e.fail(fmt.Errorf("engine: WAL %s: %w", cover.file.Name(), err))
 		return
 	}
 	s.submitQueue()
@@ -256,7 +257,7 @@ func (s *Shard) fillGroup(g *group) bool {
 		if c.copies.Load() != closedBit || (g.bytes > 0 && g.bytes+c.size > groupBytesMax) {
 			break
 		}
-		if s.wal.cur == nil || !s.wal.cur.fits(int64(c.size)) || s.wal.plain && s.wal.cur.newer.Load() || s.kept.endsEarly() {
+		if !s.wal.Takes(int64(c.size), s.pledged()) {
 			if len(g.commits) > 0 {
 				break
 			}
@@ -276,7 +277,7 @@ func (s *Shard) fillGroup(g *group) bool {
 	}
 	// Copied down instead of resliced, which would lose capacity and allocate for every commit.
 	s.commits.closed = s.commits.closed[:copy(s.commits.closed, s.commits.closed[taken:])]
-	g.file = s.wal.cur
+	g.file = s.wal.Current()
 	if newFile && len(g.commits) == 0 {
 		g.flush = s.flight.isDirty()
 	}
@@ -296,11 +297,10 @@ func (s *Shard) addToGroup(g *group, c *commit) bool {
 	}
 	g.run = run + c.size
 	g.parts += parts
-	c.filePos = s.wal.cur.pos
-	s.wal.cur.pos += int64(c.size)
+	c.filePos = s.wal.Current().Place(int64(c.size))
 	s.commits.pledged -= int64(c.size)
 	s.kept.placed(c)
-	g.flush = g.flush || s.wal.cur.kept != nil
+	g.flush = g.flush || s.wal.Current().Kept() != nil
 	g.commits = append(g.commits, c)
 	g.bytes += c.size
 	for i := range c.used {
@@ -322,7 +322,7 @@ func (s *Shard) queueGroup(g *group) {
 		c.seal(g.file, flushed)
 	}
 	clean := !s.flight.isDirty() || disabledrules.DsyncIsFlush
-	g.dsync = g.flush && !g.file.fresh && clean && s.oneWrite(g) && s.tuner.WantsDsync(g.bytes)
+	g.dsync = g.flush && !g.file.Fresh() && clean && s.oneWrite(g) && s.tuner.WantsDsync(g.bytes)
 	if disabledrules.NoFlush {
 		g.dsync = false
 	}
@@ -334,10 +334,10 @@ func (s *Shard) queueGroup(g *group) {
 		s.writeNow(g)
 		return
 	}
-	if g.file.fresh && len(g.commits) > 0 {
-		g.file.fresh = false
-		s.queueWrite(g, g.file.header, 0)
-		s.queueWrite(g, g.file.header, g.file.end())
+	if g.file.Fresh() && len(g.commits) > 0 {
+		header := g.file.TakeHeader()
+		s.queueWrite(g, header, 0)
+		s.queueWrite(g, header, g.file.End())
 	}
 	for i := 0; i < len(g.commits); {
 		c := g.commits[i]
@@ -369,7 +369,7 @@ func (s *Shard) countGroup(g *group) {
 // waitsFor reports whether the driver writes the group itself: it is one small durable write on a fast device, and
 // nothing else is in flight. A write to a kept file may wait for the filesystem's journal.
 func (s *Shard) waitsFor(g *group) bool {
-	return s.flight.mayWait && g.dsync && g.file.kept == nil && len(s.flight.groups) == 1 && s.tuner.IsBrief(g.bytes)
+	return s.flight.mayWait && g.dsync && g.file.Kept() == nil && len(s.flight.groups) == 1 && s.tuner.IsBrief(g.bytes)
 }
 
 // writeNow writes the group on the driver's thread. The next Reap returns its completion.
@@ -377,8 +377,8 @@ func (s *Shard) writeNow(g *group) {
 	c := g.commits[0]
 	s.flight.waited, g.waited = true, true
 	g.ops++
-	if err := s.now.WriteNow(g.file.f, c.slab.Bytes()[c.start:c.start+g.bytes], c.filePos, g.id); err != nil {
-		s.e.fail(fmt.Errorf("engine: WAL %s: %w", g.file.name, err))
+	if err := s.now.WriteNow(g.file.Disk(), c.slab.Bytes()[c.start:c.start+g.bytes], c.filePos, g.id); err != nil {
+		s.e.fail(fmt.Errorf("engine: WAL %s: %w", g.file.Name(), err))
 	}
 	now := s.e.now().UnixNano()
 	s.waiter.Waited(now-g.began, now)
@@ -400,7 +400,7 @@ func (s *Shard) oneWrite(g *group) bool {
 
 func (s *Shard) queueWrite(g *group, p []byte, off int64) {
 	g.ops++
-	if err := s.queue.Write(g.file.f, p, off, g.dsync, g.id); err != nil {
-		s.e.fail(fmt.Errorf("engine: WAL %s: %w", g.file.name, err))
+	if err := s.queue.Write(g.file.Disk(), p, off, g.dsync, g.id); err != nil {
+		s.e.fail(fmt.Errorf("engine: WAL %s: %w", g.file.Name(), err))
 	}
 }

@@ -4,11 +4,12 @@ import (
 	"testing"
 
 	"millrace/engine/internal/tune"
+	"millrace/engine/internal/wal"
 )
 
 func TestATrialEndsInKeptFilesToo(t *testing.T) {
 	const n = 4096 // eight comparisons
-	tuner, file, dsyncs := tune.NewSync(), &walFile{kept: &keptFile{}}, 0
+	tuner, file, dsyncs := tune.NewSync(), wal.NewKept(nil, "", 0, &keptFile{}), 0
 	for range n {
 		g := &group{file: file, commits: []*commit{nil}, bytes: 4096, flush: true, dsync: tuner.WantsDsync(4096)}
 		took := int64(500_000)

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"slices"
 	"time"
 
 	"millrace/engine/disk"
@@ -26,12 +25,9 @@ func (e *Engine) showChanged(paths ...string) {
 func (e *Engine) showClosed() {
 	e.showChanged(e.o.path(format.MetaName), e.o.path(format.MetaCopyName), e.o.path(format.TableName), e.o.path(format.UnflushedName))
 	for _, s := range e.shards {
-		for _, w := range slices.Concat(s.wal.full, s.wal.free, []*walFile{s.wal.cur}) {
-			if w == nil {
-				continue
-			}
-			_ = w.f.AdviseDontNeed(0, 0) // an earlier pass may have cached a block while it was being written
-			e.showChanged(s.walPath(w.name))
+		for _, w := range s.wal.Files() {
+			_ = w.Disk().AdviseDontNeed(0, 0) // an earlier pass may have cached a block while it was being written
+			e.showChanged(s.walPath(w.Name()))
 		}
 	}
 }

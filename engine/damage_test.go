@@ -283,7 +283,7 @@ func TestDamageIsReportedUntilItWasTold(t *testing.T) {
 	if _, err := s.checkpointer.round(limit); err != nil {
 		t.Fatal(err)
 	}
-	path := s.path(s.wal.cur.name)
+	path := s.path(s.wal.Current().Name())
 	stop(t, e)
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
@@ -497,7 +497,7 @@ func TestRotInTheLastCommitIsNoTornTail(t *testing.T) {
 			e, logs, step := smallDisk(t, 1<<40, 1)
 			o, s, l := e.o, e.shards[0], logs[0]
 			raw, h := testBatch(1, string(make([]byte, 9000)), 1)
-			file, pos := s.wal.cur, s.wal.cur.pos
+			file, pos := s.wal.Current(), s.wal.Current().Pos()
 			if _, err := l.Append(AppendRequest{Batch: raw, Header: h}); err != nil {
 				t.Fatal(err)
 			}
@@ -508,7 +508,7 @@ func TestRotInTheLastCommitIsNoTornTail(t *testing.T) {
 				t.Fatalf("acknowledged up to %d", l.AckEnd())
 			}
 			b := disk.AlignedAlloc(format.BlockSize)
-			if err := format.ReadFull(file.f, b, pos); err != nil {
+			if err := format.ReadFull(file.Disk(), b, pos); err != nil {
 				t.Fatal(err)
 			}
 			var row format.Row
@@ -516,7 +516,7 @@ func TestRotInTheLastCommitIsNoTornTail(t *testing.T) {
 			sim := o.FS.(*simdisk.Disk)
 			e.Abandon()
 			sim.Kill()
-			if err := sim.Rot(s.path(file.name), pos+int64(row.Pos)+at, 1); err != nil {
+			if err := sim.Rot(s.path(file.Name()), pos+int64(row.Pos)+at, 1); err != nil {
 				t.Fatal(err)
 			}
 			e, err := Open(o)

@@ -75,8 +75,8 @@ func (s *Shard) beginSweep() {
 	s.flushLimit.Store(math.MaxInt64)        // keepUnflushed lowers it to their flush.ms
 	s.stats.flushes.Add(1)
 	s.e.o.onWindow(window.WALFlush)
-	if err := s.queue.Fsync(s.wal.cur.f, s.flight.sweep.id); err != nil {
-		s.e.fail(fmt.Errorf("engine: WAL %s: %w", s.wal.cur.name, err))
+	if err := s.queue.Fsync(s.wal.Current().Disk(), s.flight.sweep.id); err != nil {
+		s.e.fail(fmt.Errorf("engine: WAL %s: %w", s.wal.Current().Name(), err))
 		return
 	}
 	s.submitQueue()
@@ -96,7 +96,7 @@ func (s *Shard) endSweep() {
 		return
 	}
 	if s.flight.sweep.err != nil {
-		s.e.fail(fmt.Errorf("engine: WAL %s: %w", s.wal.cur.name, s.flight.sweep.err))
+		s.e.fail(fmt.Errorf("engine: WAL %s: %w", s.wal.Current().Name(), s.flight.sweep.err))
 		return
 	}
 	if disabledrules.SweepAll {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"millrace/engine/disk/simdisk"
+	"millrace/engine/internal/wal"
 	"millrace/engine/offline"
 )
 
@@ -30,13 +31,13 @@ func TestDeletedWALFilesAreNotMissed(t *testing.T) {
 	if _, err := s.checkpointer.round(^uint64(0)); err != nil {
 		t.Fatal(err)
 	}
-	var used []*walFile
-	for _, w := range s.wal.free {
-		if w.generation != 0 {
+	var used []*wal.File
+	for _, w := range s.wal.Free() {
+		if w.Generation() != 0 {
 			used = append(used, w)
 		}
 	}
-	oldest := slices.MinFunc(used, func(a, b *walFile) int { return int(a.generation) - int(b.generation) }).name
+	oldest := slices.MinFunc(used, func(a, b *wal.File) int { return int(a.Generation()) - int(b.Generation()) }).Name()
 	e.Abandon()
 	fs := e.o.FS.(*simdisk.Disk)
 	fs.Kill()

@@ -126,6 +126,7 @@
 //	engine/internal/checkpoint  a shard's checkpoint and its copy
 //	engine/internal/renew       writing again what a failed flush may have lost
 //	engine/internal/ring        slabs, their pins, the cache, the tail index of a log
+//	engine/internal/wal         the files of a WAL: room, creation, reuse, erasure
 //
 // Above this package, engine/dirs has the data directories of a node. engine/offline shares only packages below it.
 package engine

@@ -8,6 +8,7 @@ import (
 
 	"millrace/engine/format"
 	"millrace/engine/internal/ring"
+	"millrace/engine/internal/wal"
 	"millrace/engine/segments"
 )
 
@@ -62,12 +63,14 @@ type keptLog struct {
 	files *segments.KeptFiles
 
 	// Guarded by Shard.mu.
-	busy  bool       // the last WAL file was filled fast with keepable batches
-	ready []*walFile // prepared, by ascending number
-	open  *era       // takes the next kept file; nil: that begins a new one
-	eras  []*era     // those with files or segments
+	busy  bool        // the last WAL file was filled fast with keepable batches
+	ready []*wal.File // prepared, by ascending number
+	open  *era        // takes the next kept file; nil: that begins a new one
+	eras  []*era      // those with files or segments
 	// wantedUpTo is the newest file whose dead bytes the reclaimer waits for. The files up to it leave the WAL early.
 	wantedUpTo uint64
+	keepable   int64 // bytes of batches in the current WAL file that may stay in a kept file
+	declined   int64 // bytes of those that could have, on demand
 
 	// Of step only.
 	next        uint64    // number of the next file
@@ -87,6 +90,12 @@ type keptFile struct {
 	deleted bool
 
 	punched int64 // bytes of its holes; of the puncher only
+}
+
+// keptOf returns the state of a kept file, or nil for a recycled one.
+func keptOf(w *wal.File) *keptFile {
+	f, _ := w.Kept().(*keptFile)
+	return f
 }
 
 func newKeptLog(s *Shard) *keptLog {
@@ -127,15 +136,15 @@ func (k *keptLog) busyRate() float64 {
 
 // take returns the kept file that follows the current WAL file, or nil if a recycled one should. A shard is busy if keepable batches
 // have filled three quarters of the current file, at its share of the rate. Shard.mu must be held.
-func (k *keptLog) take(now int64) *walFile {
+func (k *keptLog) take(now int64) *wal.File {
 	s := k.s
-	if w := s.wal.cur; w != nil {
-		keepable := w.keepable
+	if w := s.wal.Current(); w != nil {
+		keepable := k.keepable
 		if !s.e.device.copiesShort.Load() { // then the file in which the demand began counts already
-			keepable += w.declined
+			keepable += k.declined
 		}
-		k.busy = keepable > 0 && (keepable*4 >= w.pos*3 || s.e.o.Keep.anyShare) &&
-			float64(keepable) >= k.busyRate()*time.Duration(now-w.begun).Seconds()
+		k.busy = keepable > 0 && (keepable*4 >= w.Pos()*3 || s.e.o.Keep.anyShare) &&
+			float64(keepable) >= k.busyRate()*time.Duration(now-w.Begun()).Seconds()
 	}
 	k.poke()
 	if !k.busy || len(k.ready) == 0 {
@@ -143,31 +152,32 @@ func (k *keptLog) take(now int64) *walFile {
 	}
 	w := k.ready[0]
 	k.ready = slices.Delete(k.ready, 0, 1)
-	if k.open == nil || k.open.bytes+w.size > k.eraBytes() {
+	if k.open == nil || k.open.bytes+w.Size() > k.eraBytes() {
 		k.open = newEra(now / int64(time.Millisecond))
 		k.open.EndLSN.Store(math.MaxUint64)
 		k.eras = append(k.eras, k.open)
 	}
-	k.open.add(w.kept)
+	k.open.add(keptOf(w))
 	return w
 }
 
 // left notes that the shard has gone on from the file w to the next one. Shard.mu must be held.
-func (k *keptLog) left(w *walFile) {
-	if w.kept != nil {
-		w.kept.era.lastLSN = w.lastLSN
+func (k *keptLog) left(w *wal.File) {
+	k.keepable, k.declined = 0, 0
+	if f := keptOf(w); f != nil {
+		f.era.lastLSN = w.LastLSN()
 	}
 	k.endEras()
 }
 
 // placed notes that the commit c has its place in the current file. Shard.mu must be held.
 func (k *keptLog) placed(c *commit) {
-	w := k.s.wal.cur
-	w.keepable += int64(c.keepable)
-	w.declined += int64(c.declined)
+	w := k.s.wal.Current()
+	k.keepable += int64(c.keepable)
+	k.declined += int64(c.declined)
 	k.s.stats.keepableBytes.Add(uint64(c.keepable + c.declined))
-	if w.kept != nil {
-		c.slab.NoteKept(c.start, c.start+c.size, w.kept, c.filePos)
+	if w.Kept() != nil {
+		c.slab.NoteKept(c.start, c.start+c.size, w.Kept(), c.filePos)
 	}
 }
 
@@ -205,28 +215,21 @@ func (k *keptLog) places(dst []segments.Batch, l *Log, entries []ring.Entry) []s
 	return dst
 }
 
-// endsEarly reports whether the next commit should begin a new file although it fits into the current one. The commits that are
-// admitted, and a Mark, must not need the rest of that file. Shard.mu must be held.
-func (k *keptLog) endsEarly() bool {
-	s := k.s
-	return s.wal.cur.ending && s.walAdmits(s.usable(s.wal.cur.pos, s.wal.cur.end())+format.BlockSize, true)
-}
-
 // budget is how many kept files may be among the WAL files, prepared ones included.
 func (k *keptLog) budget() int { return int(k.s.e.o.WALBytes / k.s.e.o.WALFileBytes) }
 
 // retireUpTo returns the LSN up to which a round should retire kept files, and whether one is due: they take half of their budget,
 // more of them will not follow in their era, or the reclaimer waits. Shard.mu must be held.
 func (k *keptLog) retireUpTo() (lsn uint64, due bool) {
-	s, n := k.s, 0
-	for _, w := range s.wal.full {
-		if s.large.first != 0 && w.lastLSN >= s.large.first {
+	s, cur, n := k.s, k.s.wal.Current(), 0
+	for _, w := range s.wal.Full() {
+		if s.large.first != 0 && w.LastLSN() >= s.large.first {
 			break // an incomplete large batch needs the file
 		}
-		if w.kept != nil {
+		if f := keptOf(w); f != nil {
 			n++
-			lsn = max(lsn, w.lastLSN)
-			due = due || w.kept.number <= k.wantedUpTo || s.wal.cur == nil || s.wal.cur.kept == nil || s.wal.cur.kept.era != w.kept.era
+			lsn = max(lsn, w.LastLSN())
+			due = due || f.number <= k.wantedUpTo || cur == nil || cur.Kept() == nil || keptOf(cur).era != f.era
 		}
 	}
 	return lsn, due || n > 0 && n >= k.budget()/2

@@ -71,14 +71,14 @@ func TestEitherNameOfAKeptFileIsEnough(t *testing.T) {
 			r := newKeptRig(t, 2)
 			r.write(12<<20 + 512<<10)
 			s := r.e.shards[0]
-			pinned := s.wal.cur.kept.number
+			pinned := keptOf(s.wal.Current()).number
 			must.Get(s.checkpointer.round(^uint64(0))) // the checkpoint names stubs into the current file
 			if strings.HasPrefix(name, "wal") {
-				for r.write(64 << 10); s.wal.cur.kept.number == pinned; {
+				for r.write(64 << 10); keptOf(s.wal.Current()).number == pinned; {
 					r.write(64 << 10)
 				}
 			}
-			newest := s.wal.cur.kept.number
+			newest := keptOf(s.wal.Current()).number
 			r.crash()
 			damage(r, pinned, newest)
 			if report := must.Get(offline.Check(r.disk, r.o.Dir)); len(report.Problems) > 0 {

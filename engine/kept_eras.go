@@ -66,7 +66,7 @@ func (r *era) settled() bool {
 // endEras gives their end to the eras that are not open and do not have the current file. Shard.mu must be held.
 func (k *keptLog) endEras() {
 	for _, r := range k.eras {
-		if cur := k.s.wal.cur; r == k.open || r.EndLSN.Load() != math.MaxUint64 || cur.kept != nil && cur.kept.era == r {
+		if cur := k.s.wal.Current(); r == k.open || r.EndLSN.Load() != math.MaxUint64 || cur.Kept() != nil && keptOf(cur).era == r {
 			continue
 		}
 		r.EndLSN.Store(r.lastLSN)

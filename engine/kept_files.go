@@ -11,6 +11,7 @@ import (
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/wal"
 	"millrace/engine/segments"
 	"millrace/engine/window"
 )
@@ -83,7 +84,7 @@ func (k *keptLog) allowed() bool {
 
 // decide ends the era and the current file if it is time. It reports whether to prepare a file, which prepared ones to give up, and
 // whether the current file waits for a commit that ends it.
-func (k *keptLog) decide(now time.Time) (prepare bool, unused []*walFile, ending bool) {
+func (k *keptLog) decide(now time.Time) (prepare bool, unused []*wal.File, ending bool) {
 	s, allowed := k.s, k.allowed()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,14 +93,14 @@ func (k *keptLog) decide(now time.Time) (prepare bool, unused []*walFile, ending
 		k.endEras()
 	}
 	inWAL := len(k.ready)
-	if w := s.wal.cur; w != nil {
-		slow := hasPassed(now, w.begun, int64(slowerTimes*float64(w.size)/k.busyRate()*float64(time.Second)))
+	if w := s.wal.Current(); w != nil {
+		slow := hasPassed(now, w.Begun(), int64(slowerTimes*float64(w.Size())/k.busyRate()*float64(time.Second)))
 		k.busy = k.busy && !slow
-		if w.kept != nil {
+		if w.Kept() != nil {
 			inWAL++
-			wanted := w.kept.number <= k.wantedUpTo && hasPassed(now, w.begun, int64(wantedAfter))
-			w.ending = (slow || wanted || w.kept.era != k.open) && !disabledrules.IdleEraStays
-			ending = k.endsEarly()
+			wanted := keptOf(w).number <= k.wantedUpTo && hasPassed(now, w.Begun(), int64(wantedAfter))
+			s.wal.SetEnding((slow || wanted || keptOf(w).era != k.open) && !disabledrules.IdleEraStays)
+			ending = s.wal.EndsEarly(s.pledged())
 		}
 	}
 	if k.open == nil && !(allowed && k.busy) && len(k.ready) > 0 {
@@ -107,12 +108,12 @@ func (k *keptLog) decide(now time.Time) (prepare bool, unused []*walFile, ending
 		unused, k.ready = k.ready, nil
 		unpinned := newEra(0)
 		for _, w := range unused {
-			unpinned.add(w.kept)
+			unpinned.add(keptOf(w))
 		}
 		k.eras = append(k.eras, unpinned)
 	}
-	for _, w := range s.wal.full {
-		if w.kept != nil {
+	for _, w := range s.wal.Full() {
+		if w.Kept() != nil {
 			inWAL++
 		}
 	}
@@ -136,12 +137,10 @@ func (k *keptLog) prepare() error {
 		return err
 	}
 	defer e.o.onWindow(window.Idle)
-	w := &walFile{name: format.KeptWALFile(k.next), size: e.o.WALFileBytes, kept: &keptFile{number: k.next, size: e.o.WALFileBytes, inWAL: true}}
-	if err := k.create(w); err != nil {
-		if w.f != nil {
-			_ = w.f.Close()
-		}
-		for _, path := range []string{s.walPath(w.name), k.files.Path(k.next)} { // the next attempt has the same number
+	name, size := format.KeptWALFile(k.next), e.o.WALFileBytes
+	f, err := k.create(name, size)
+	if err != nil {
+		for _, path := range []string{s.walPath(name), k.files.Path(k.next)} { // the next attempt has the same number
 			if err := e.fs.Remove(path); err != nil && !isMissing(err) {
 				return disk.Final(err)
 			}
@@ -152,6 +151,7 @@ func (k *keptLog) prepare() error {
 		}
 		return fmt.Errorf("engine: create kept file: %w", err)
 	}
+	w := wal.NewKept(f, name, size, &keptFile{number: k.next, size: size, inWAL: true})
 	k.next++
 	s.mu.Lock()
 	k.ready = append(k.ready, w)
@@ -159,35 +159,39 @@ func (k *keptLog) prepare() error {
 	return nil
 }
 
-// create makes the file of w. Its size is durable before it gets its name among the WAL files, because recovery refuses a short one.
-func (k *keptLog) create(w *walFile) error {
-	s, e, path := k.s, k.s.e, k.files.Path(w.kept.number)
+// create makes the next file. Its size is durable before it gets its name among the WAL files, because recovery refuses a short one.
+func (k *keptLog) create(name string, size int64) (disk.File, error) {
+	s, e, path := k.s, k.s.e, k.files.Path(k.next)
 	e.o.onWindow(window.KeptCreate)
 	f, err := e.fs.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, disk.FilePerm)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err = f.Fallocate(0, w.size, false); err == nil {
+	if err = f.Fallocate(0, size, false); err == nil {
 		err = f.Fdatasync()
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = e.fs.Link(path, s.walPath(w.name))
+		err = e.fs.Link(path, s.walPath(name))
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if !disabledrules.KeptNameNotFlushed {
 		if err := e.syncDir(k.files.Dir()); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	if err := e.syncDir(s.walDir); err != nil {
-		return err
+		return nil, err
 	}
-	if w.f, err = e.openDirect(s.walPath(w.name), os.O_RDWR); err != nil {
-		return err
+	if f, err = e.openDirect(s.walPath(name), os.O_RDWR); err != nil {
+		return nil, err
 	}
-	return w.f.TryLock()
+	if err := f.TryLock(); err != nil {
+		_ = f.Close()
+		return nil, err
+	}
+	return f, nil
 }
 
 // announce makes the folder of the kept files, and sets the feature bit that keeps earlier versions out. The folder is never removed:
@@ -217,7 +221,7 @@ func (k *keptLog) announce() error {
 }
 
 // retire takes kept files out of the WAL. They may be deleted only when that is durable, because deletion shortens a file.
-func (k *keptLog) retire(files []*walFile) error {
+func (k *keptLog) retire(files []*wal.File) error {
 	if len(files) == 0 {
 		return nil
 	}
@@ -226,9 +230,9 @@ func (k *keptLog) retire(files []*walFile) error {
 	defer s.e.o.onWindow(window.Idle)
 	var err error
 	for _, w := range files {
-		s.e.showChanged(k.files.Path(w.kept.number))
-		if !w.damaged { // log repair needs the name, and Shard.damagedFiles has the descriptor
-			err = errors.Join(err, s.e.fs.Remove(s.walPath(w.name)), w.f.Close())
+		s.e.showChanged(k.files.Path(keptOf(w).number))
+		if !w.Damaged() { // log repair needs the name, and wal.List has the descriptor
+			err = errors.Join(err, s.e.fs.Remove(s.walPath(w.Name())), w.Disk().Close())
 		}
 	}
 	if err != nil {
@@ -239,8 +243,8 @@ func (k *keptLog) retire(files []*walFile) error {
 	}
 	s.mu.Lock()
 	for _, w := range files {
-		w.kept.inWAL = false
-		w.kept.era.Unswept.Store(true)
+		keptOf(w).inWAL = false
+		keptOf(w).era.Unswept.Store(true)
 	}
 	s.mu.Unlock()
 	k.poke()
@@ -252,10 +256,10 @@ func (k *keptLog) openToCache() {
 	s := k.s
 	s.mu.Lock()
 	written := k.next
-	if s.wal.cur != nil && s.wal.cur.kept != nil {
-		written = s.wal.cur.kept.number
+	if w := s.wal.Current(); w != nil && w.Kept() != nil {
+		written = keptOf(w).number
 	} else if len(k.ready) > 0 {
-		written = k.ready[0].kept.number
+		written = keptOf(k.ready[0]).number
 	}
 	s.mu.Unlock()
 	k.files.OpenToCache(written)

@@ -123,7 +123,7 @@ func (p *puncher) begin(now time.Time, pressed bool) bool {
 	p.asked, r.deletedAtPass = r.TakeAsked(), r.Deleted.Load()
 	k.s.mu.Lock()
 	files := slices.DeleteFunc(slices.Clone(r.files), func(f *keptFile) bool {
-		if f.inWAL && (pressed && k.s.wal.cur != nil && f != k.s.wal.cur.kept || f.number <= p.asked) {
+		if f.inWAL && (pressed && k.s.wal.Current() != nil && f != keptOf(k.s.wal.Current()) || f.number <= p.asked) {
 			k.wantedUpTo = max(k.wantedUpTo, f.number)
 		}
 		later := f.inWAL && !disabledrules.PunchUnretired || f.size < 0

@@ -19,6 +19,7 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
+	"millrace/engine/internal/wal"
 	"millrace/engine/offline"
 	"millrace/tools/testkit/teardown"
 )
@@ -313,15 +314,19 @@ func TestAKeptFileEndsEarlyOnlyWithRoom(t *testing.T) {
 	r := newKeptRig(t, 1)
 	r.write(5<<20 + 512<<10)
 	s := r.e.shards[0]
-	free := s.wal.free
-	s.wal.free = free[:1]
-	r.clock = r.clock.Add(time.Minute)
-	if _, _, ending := s.kept.decide(r.clock); s.wal.cur.kept == nil || ending {
-		t.Errorf("the current file is %s; ending with one free file: %v", s.wal.cur.name, ending)
+	var taken []*wal.File
+	for len(s.wal.Free()) > 1 {
+		taken = append(taken, s.wal.TakeOldest())
 	}
-	s.wal.free = free
-	if r.work(); s.wal.cur.kept != nil {
-		t.Errorf("%s is still current on an idle shard", s.wal.cur.name)
+	r.clock = r.clock.Add(time.Minute)
+	if _, _, ending := s.kept.decide(r.clock); s.wal.Current().Kept() == nil || ending {
+		t.Errorf("the current file is %s; ending with one free file: %v", s.wal.Current().Name(), ending)
+	}
+	for _, w := range taken {
+		s.wal.AddFree(w)
+	}
+	if r.work(); s.wal.Current().Kept() != nil {
+		t.Errorf("%s is still current on an idle shard", s.wal.Current().Name())
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"millrace/engine/batch"
 	"millrace/engine/format"
 	"millrace/engine/internal/ring"
+	"millrace/engine/internal/wal"
 	"millrace/engine/window"
 )
 
@@ -186,13 +187,11 @@ func (s *Shard) awaitLargeRoom() error {
 
 // extraFiles removes a free WAL file that was made for a large batch only: without it the others still have
 // Options.WALBytes. total is the size of all files. mu must be held.
-func (s *Shard) extraFiles(total int64) []*walFile {
-	if len(s.wal.free) <= walFilesReady || s.large.needs+s.large.reserve > 0 || total-s.wal.free[0].size < s.e.o.WALBytes {
+func (s *Shard) extraFiles(total int64) []*wal.File {
+	if len(s.wal.Free()) <= wal.FilesReady || s.large.needs+s.large.reserve > 0 || total-s.wal.Free()[0].Size() < s.e.o.WALBytes {
 		return nil
 	}
-	w := s.wal.free[0] // the oldest, as in handleDiskFull
-	s.wal.free = s.wal.free[1:]
-	return []*walFile{w}
+	return []*wal.File{s.wal.TakeOldest()}
 }
 
 // wakeLargeBatch makes the large batch whose turn it is look for room again.

@@ -17,7 +17,7 @@ func TestQuarantineOutlivesAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	raw, h := testBatch(1, "acknowledged", 1)
-	file, pos := s.wal.cur, s.wal.cur.pos
+	file, pos := s.wal.Current(), s.wal.Current().Pos()
 	if _, err := l.Append(AppendRequest{Batch: raw, Header: h}); err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func TestQuarantineOutlivesAFullDisk(t *testing.T) {
 			t.Fatalf("an acknowledged record is lost, and the log is not quarantined: %+v", r)
 		}
 	}
-	if err := sim.Rot(s.path(file.name), pos+int64(rowRoomBytes(rowClasses[0]))+40, 1); err != nil {
+	if err := sim.Rot(s.path(file.Name()), pos+int64(rowRoomBytes(rowClasses[0]))+40, 1); err != nil {
 		t.Fatal(err)
 	}
 	open()

@@ -10,6 +10,7 @@ import (
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/wal"
 	"millrace/engine/segments"
 )
 
@@ -23,13 +24,13 @@ type recovery struct {
 	suspects map[uint64]string
 	// holed are logs that miss a segment, with the reason. They still get the records of the WAL and are quarantined then.
 	holed    map[uint64]string
-	used     []*walFile // in order of generation
-	floor    uint64     // highest LSN known to have been flushed
-	next     uint64     // LSN expected next
-	reading  *walFile   // the file that is being replayed
+	used     []*wal.File // in order of generation
+	floor    uint64      // highest LSN known to have been flushed
+	next     uint64      // LSN expected next
+	reading  *wal.File   // the file that is being replayed
 	orphans  map[orphan]bool
-	met      map[*walFile]bool // files in which this opening found damage
-	replay   uint64            // LSN from which on the checkpoint does not cover everything
+	met      map[*wal.File]bool // files in which this opening found damage
+	replay   uint64             // LSN from which on the checkpoint does not cover everything
 	maxLogID uint64
 	// tail are the commits above floor, in order. No later commit declares them flushed, so they are written again.
 	tail      []tailCommit
@@ -47,7 +48,7 @@ type recovery struct {
 // orphan is a log without its Create record that has records in a WAL file. Each is reported once.
 type orphan struct {
 	logID uint64
-	file  *walFile
+	file  *wal.File
 }
 
 // recover brings the shard to the state of its last durable commit (or a later one).
@@ -59,6 +60,7 @@ func (s *Shard) recover() error {
 	if err := s.findWAL(); err != nil {
 		return err
 	}
+	s.initWAL()
 	entries, head, err := s.checkpointer.file.Load()
 	if err != nil {
 		return err
@@ -71,7 +73,7 @@ func (s *Shard) recover() error {
 		holed:    make(map[uint64]string),
 		orphans:  make(map[orphan]bool),
 		covered:  make(map[uint64]uint64),
-		met:      make(map[*walFile]bool),
+		met:      make(map[*wal.File]bool),
 		floor:    head.LSNFloor,
 		next:     head.ReplayLSN,
 		replay:   head.ReplayLSN,
@@ -79,7 +81,7 @@ func (s *Shard) recover() error {
 	}
 	r.inPlace = inPlaceFiles{r: r, logs: make(map[uint64]map[uint64]*segments.Segment), open: make(map[*segments.Segment]disk.File)}
 	defer r.inPlace.close()
-	s.wal.generation = head.Generation
+	s.wal.SkipGenerations(head.Generation)
 	if err := r.loadLogs(entries); err != nil {
 		return err
 	}
@@ -96,7 +98,7 @@ func (s *Shard) recover() error {
 	}
 	if err := r.readWAL(); err != nil {
 		for _, w := range r.used {
-			_ = w.f.Close() // no list of the shard has them yet
+			_ = w.Disk().Close() // no list of the shard has them yet
 		}
 		return err
 	}
@@ -119,9 +121,9 @@ func (r *recovery) readWAL() error {
 	if err := r.openFiles(); err != nil {
 		return err
 	}
-	if !r.s.checkpointer.file.Exists() && len(r.used) > 0 && !slices.ContainsFunc(r.used, func(w *walFile) bool { return w.firstLSN == 1 }) {
+	if !r.s.checkpointer.file.Exists() && len(r.used) > 0 && !slices.ContainsFunc(r.used, func(w *wal.File) bool { return w.FirstLSN() == 1 }) {
 		// Going on would serve its logs as empty ones.
-		return &CorruptionError{File: r.s.dir, Pos: -1, Reason: fmt.Sprintf("the checkpoint is lost, and the WAL begins only with commit %d", r.used[0].firstLSN)}
+		return &CorruptionError{File: r.s.dir, Pos: -1, Reason: fmt.Sprintf("the checkpoint is lost, and the WAL begins only with commit %d", r.used[0].FirstLSN())}
 	}
 	if err := r.replayAll(); err != nil {
 		return err
@@ -211,7 +213,7 @@ func (r *recovery) flush() error {
 		return nil
 	}
 	for _, w := range r.used {
-		if err := w.f.Fdatasync(); err != nil {
+		if err := w.Disk().Fdatasync(); err != nil {
 			return err
 		}
 	}
@@ -224,29 +226,22 @@ func (r *recovery) finish() error {
 	e := s.e
 	for _, w := range r.used {
 		// A file with a part of the tail ends at or above the replay LSN: it is kept until the tail is in other files.
-		switch {
-		case w.lastLSN >= r.replay, w.kept != nil, w.held:
-			s.wal.full = append(s.wal.full, w)
-		case w.damaged:
-			s.wal.damaged = append(s.wal.damaged, w)
-		default:
-			s.wal.free = append(s.wal.free, w)
-		}
+		s.wal.Adopt(w, r.replay)
 	}
 	if err := s.removeSmallFiles(); err != nil {
 		return err
 	}
-	if len(s.wal.free) < walFilesReady {
+	if len(s.wal.Free()) < wal.FilesReady {
 		size := min(e.o.WALFileBytes, int64(4*s.ring.SlabBytes()))
-		for len(s.wal.free) < walFilesReady {
-			w, err := s.createWALFile(size)
+		for len(s.wal.Free()) < wal.FilesReady {
+			w, err := s.walFolder.Create(size)
 			if err != nil {
-				if disk.NoSpace(err) && len(s.wal.free) > 0 {
+				if disk.NoSpace(err) && len(s.wal.Free()) > 0 {
 					break
 				}
 				return err
 			}
-			s.wal.free = append(s.wal.free, w)
+			s.wal.AddFree(w)
 		}
 	}
 	if err := r.makeTailRoom(); err != nil {
@@ -254,7 +249,7 @@ func (r *recovery) finish() error {
 	}
 	if len(r.tail) > 0 {
 		for _, w := range r.used {
-			w.lastLSN = min(w.lastLSN, r.tail[0].head.LSN-1)
+			w.EndAt(min(w.LastLSN(), r.tail[0].head.LSN-1))
 		}
 	}
 	s.ring.EndReplay()

@@ -7,6 +7,7 @@ import (
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/wal"
 )
 
 // Replay applies nothing to a quarantined log, and the rounds that follow would free the WAL files with its intact records. So such a
@@ -15,7 +16,7 @@ import (
 // noteSkipped marks the file that is being read if replay has left a record of it out.
 func (r *recovery) noteSkipped(row *format.Row) {
 	if l := r.logs[row.LogID]; l != nil && l.quarantine != "" && row.Seq > l.seq && !disabledrules.SkippedRecordsFreed {
-		r.reading.held = true
+		r.reading.SetHeld(true)
 	}
 }
 
@@ -29,12 +30,12 @@ func (r *recovery) holdSkipped() error {
 	r.noteOrphans(names)
 	needed := s.hasQuarantined() || s.checkpointer.hasOrphans
 	for _, w := range r.used {
-		name := format.HeldFile(w.generation)
+		name := format.HeldFile(w.Generation())
 		linked := slices.Contains(names, name)
-		if w.held = needed && !w.damaged && (w.held || linked); !w.held || linked {
+		if w.SetHeld(needed && !w.Damaged() && (w.Held() || linked)); !w.Held() || linked {
 			continue
 		}
-		if err := s.e.fs.Link(s.walPath(w.name), s.walPath(name)); err != nil {
+		if err := s.e.fs.Link(s.walPath(w.Name()), s.walPath(name)); err != nil {
 			r.damage(w, -1, "it has records of a quarantined log") // a damaged file stays too
 		}
 	}
@@ -48,7 +49,7 @@ func (r *recovery) holdSkipped() error {
 func (r *recovery) noteOrphans(names []string) {
 	s, mark := r.s, format.HeldFile(0)
 	marked := slices.Contains(names, mark)
-	s.checkpointer.hasOrphans = len(r.orphans) > 0 || marked && slices.ContainsFunc(r.used, func(w *walFile) bool { return w.damaged })
+	s.checkpointer.hasOrphans = len(r.orphans) > 0 || marked && slices.ContainsFunc(r.used, func(w *wal.File) bool { return w.Damaged() })
 	if s.checkpointer.hasOrphans && !marked {
 		if err := disk.WriteFileAtomic(s.e.fs, s.walPath(mark), nil); err != nil {
 			s.e.o.Warn("%v; the next start may delete the damaged WAL files", err)
@@ -75,18 +76,19 @@ func (s *Shard) deleteHeld() error {
 func (cp *checkpointer) deleteHealed() {
 	s := cp.s
 	s.mu.Lock()
-	damaged := s.wal.damaged // only this thread changes the list
+	damaged := s.wal.HasDamaged() // only this thread changes the list
 	s.mu.Unlock()
-	if !s.e.o.Heals || len(damaged) == 0 && !cp.holds || cp.hasOrphans || s.hasQuarantined() {
+	if !s.e.o.Heals || !damaged && !cp.holds || cp.hasOrphans || s.hasQuarantined() {
 		return
 	}
 	if slices.ContainsFunc(s.e.logsOf(s), func(l *Log) bool { return len(l.DamageAtOpening()) > 0 }) {
 		return // a damaged file may have all that is left of a batch
 	}
 	s.mu.Lock()
-	s.wal.damaged, cp.holds = nil, false
+	files := s.wal.TakeDamaged()
+	cp.holds = false
 	s.mu.Unlock()
-	s.deleteFiles(damaged)
+	s.walFolder.Delete(files...)
 	if err := s.deleteHeld(); err != nil {
 		s.e.o.Warn("%v", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"millrace/engine/format"
+	"millrace/engine/internal/wal"
 	"millrace/engine/segments"
 )
 
@@ -84,12 +85,14 @@ func (r *recovery) segmentsWithStubs() []segments.Info {
 }
 
 // keptInWAL notes that w is the name of a kept file among the WAL files. No commit is added to it, and the first round retires it.
-func (r *recovery) keptInWAL(w *walFile, number uint64) {
+func (r *recovery) keptInWAL(w *wal.File, number uint64) {
 	k := r.s.kept
-	if w.kept = r.kept[number]; w.kept == nil { // a crash came while it was prepared
-		w.kept = &keptFile{number: number, era: r.unpinned}
+	f := r.kept[number]
+	if f == nil { // a crash came while it was prepared
+		f = &keptFile{number: number, era: r.unpinned}
 	}
-	w.kept.inWAL = true
+	f.inWAL = true
+	w.MarkKept(f)
 	k.next = max(k.next, number+1)
 	k.files.CachedBelow.Store(min(k.files.CachedBelow.Load(), number))
 }

@@ -10,6 +10,7 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/internal/ring"
+	"millrace/engine/internal/wal"
 )
 
 // replayAll walks the WAL files in order.
@@ -17,15 +18,15 @@ func (r *recovery) replayAll() error {
 	s := r.s
 	first := -1
 	for i, w := range r.used {
-		if w.firstLSN <= r.replay {
+		if w.FirstLSN() <= r.replay {
 			first = i
 		}
 	}
 	if first < 0 {
 		switch {
 		case len(r.used) > 0:
-			r.gap(r.used[0], format.BlockSize, r.replay, r.used[0].firstLSN, "the WAL begins too late")
-			r.next = r.used[0].firstLSN
+			r.gap(r.used[0], format.BlockSize, r.replay, r.used[0].FirstLSN(), "the WAL begins too late")
+			r.next = r.used[0].FirstLSN()
 			first = 0
 		case r.floor >= r.replay:
 			r.gap(nil, 0, r.replay, r.floor+1, "no WAL file is left")
@@ -38,7 +39,7 @@ func (r *recovery) replayAll() error {
 		}
 		limit := uint64(0)
 		if i+1 < len(r.used) {
-			limit = r.used[i+1].firstLSN
+			limit = r.used[i+1].FirstLSN()
 		}
 		stop, err := r.replayFile(w, limit)
 		if err != nil {
@@ -53,9 +54,9 @@ func (r *recovery) replayAll() error {
 		r.next = r.floor + 1
 	}
 	for i, w := range r.used {
-		w.lastLSN = r.next - 1
+		w.EndAt(r.next - 1)
 		if i+1 < len(r.used) {
-			w.lastLSN = r.used[i+1].firstLSN - 1
+			w.EndAt(r.used[i+1].FirstLSN() - 1)
 		}
 	}
 	s.commits.nextLSN = max(r.next, r.replay)
@@ -64,17 +65,17 @@ func (r *recovery) replayAll() error {
 
 // replayFile applies the commits of one file. limit is the first LSN of the next file, 0 for the last one. stop means
 // that the WAL ends here.
-func (r *recovery) replayFile(w *walFile, limit uint64) (stop bool, err error) {
-	v := format.NewWALWindow(w.f, w.size, w.cut)
+func (r *recovery) replayFile(w *wal.File, limit uint64) (stop bool, err error) {
+	v := w.Window()
 	r.reading = w
 	pos := int64(format.BlockSize)
-	expected := w.firstLSN
+	expected := w.FirstLSN()
 	defer func() {
 		r.s.e.report.WALBytes += v.Read
 		if bad := v.Unreadable(); len(bad) > 0 {
 			r.damage(w, bad[0], fmt.Sprintf("the device cannot read %d block(s)", len(bad)))
 		}
-		if limit == 0 && expected >= r.replay && v.HidesCommits(pos, w.generation, expected) {
+		if limit == 0 && expected >= r.replay && v.HidesCommits(pos, w.Generation(), expected) {
 			r.damage(w, pos, "the end of the WAL is cut off or unreadable")
 			r.flushedUpTo(expected) // replayAll reports the gap
 		}
@@ -91,7 +92,7 @@ func (r *recovery) replayFile(w *walFile, limit uint64) (stop bool, err error) {
 			return false, err
 		}
 		if problem == format.UnknownVersion {
-			return false, fmt.Errorf("engine: %s: commit %d: %s", r.s.walPath(w.name), expected, problem)
+			return false, fmt.Errorf("engine: %s: commit %d: %s", r.s.walPath(w.Name()), expected, problem)
 		}
 		if problem == format.CommitOK {
 			r.flushedUpTo(c.Head.FlushedLSN)

@@ -3,18 +3,20 @@ package engine
 import (
 	"encoding/binary"
 	"fmt"
+	"strings"
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/wal"
 )
 
 // gap reports that commits [from, to) are lost although they had been flushed. Any log may have had records there, so
 // all become suspects.
-func (r *recovery) gap(w *walFile, pos int64, from, to uint64, reason string) {
+func (r *recovery) gap(w *wal.File, pos int64, from, to uint64, reason string) {
 	name := r.s.walDir
 	if w != nil {
-		name = r.s.walPath(w.name)
-		w.damaged = true
+		name = r.s.walPath(w.Name())
+		w.MarkDamaged()
 		r.met[w] = true
 	}
 	reason = fmt.Sprintf("%s: commits %d to %d are lost", reason, from, to-1)
@@ -43,29 +45,28 @@ func (r *recovery) keepDamaged() error {
 	renamed := false
 	for _, w := range r.used {
 		switch {
-		case !w.damaged:
+		case !w.Damaged():
 			continue
-		case w.named:
+		case strings.HasSuffix(w.Name(), format.WALDamagedSuffix):
 			if !r.met[w] {
 				r.damage(w, -1, format.WALDamagedReason)
 			}
 			continue
 		}
-		name := w.name + format.WALDamagedSuffix
-		err := s.e.fs.Rename(s.walPath(w.name), s.walPath(name))
+		old := s.walPath(w.Name())
+		err := s.walFolder.Rename(w, w.Name()+format.WALDamagedSuffix)
 		if disk.NoSpace(err) {
-			s.e.o.Warn("%s is damaged and could not be renamed: %v; the next start may use it again", s.walPath(w.name), err)
+			s.e.o.Warn("%s is damaged and could not be renamed: %v; the next start may use it again", old, err)
 			continue
 		}
 		if err != nil {
 			return err
 		}
 		for i := range s.e.report.Damage {
-			if d := &s.e.report.Damage[i]; d.File == s.walPath(w.name) {
-				d.File = s.walPath(name)
+			if d := &s.e.report.Damage[i]; d.File == old {
+				d.File = s.walPath(w.Name())
 			}
 		}
-		w.name, w.named = name, true
 		renamed = true
 	}
 	if !renamed {
@@ -107,7 +108,7 @@ func (f *scanResult) isObsolete(expected, replay uint64) bool {
 }
 
 // scan looks for valid commits and trailers behind pos, block by block.
-func (r *recovery) scan(v *format.WALWindow, w *walFile, pos int64, expected uint64) (scanResult, error) {
+func (r *recovery) scan(v *format.WALWindow, w *wal.File, pos int64, expected uint64) (scanResult, error) {
 	var found scanResult
 	for at := pos; at+format.BlockSize <= v.Size; at += format.BlockSize {
 		b, err := v.Get(at, format.BlockSize)
@@ -116,7 +117,7 @@ func (r *recovery) scan(v *format.WALWindow, w *walFile, pos int64, expected uin
 		}
 		tail := b[format.BlockSize-format.TrailerBytes:]
 		if h, problem := format.PeekCommit(b); at == pos && problem == format.CommitOK {
-			found.torn = h.LSN == expected && h.Generation == w.generation
+			found.torn = h.LSN == expected && h.Generation == w.Generation()
 		}
 		if h, problem := format.PeekCommit(b); problem == format.CommitOK && at > pos && at+int64(h.Size) <= v.Size && h.LSN > expected {
 			full, err := v.Get(at, int(h.Size))
@@ -145,13 +146,13 @@ func (r *recovery) scan(v *format.WALWindow, w *walFile, pos int64, expected uin
 }
 
 // tryTrailer looks whether the block at position at ends with the trailer of the bad commit, and reads the commit by it.
-func (r *recovery) tryTrailer(v *format.WALWindow, w *walFile, pos, at int64, expected uint64, tail []byte, found *scanResult) error {
+func (r *recovery) tryTrailer(v *format.WALWindow, w *wal.File, pos, at int64, expected uint64, tail []byte, found *scanResult) error {
 	le := binary.LittleEndian.Uint64(tail)
 	if le != format.TrailerMagic {
 		return nil
 	}
 	// A recycled file is full of old trailers. Read the bytes before this one only if it names the expected commit.
-	if binary.LittleEndian.Uint64(tail[16:]) != w.generation || binary.LittleEndian.Uint64(tail[24:]) != expected || binary.LittleEndian.Uint64(tail[40:]) != uint64(pos) {
+	if binary.LittleEndian.Uint64(tail[16:]) != w.Generation() || binary.LittleEndian.Uint64(tail[24:]) != expected || binary.LittleEndian.Uint64(tail[40:]) != uint64(pos) {
 		return nil
 	}
 	end := at + format.BlockSize
@@ -162,7 +163,7 @@ func (r *recovery) tryTrailer(v *format.WALWindow, w *walFile, pos, at int64, ex
 	if err != nil {
 		return err
 	}
-	h, rowsAt, problem := format.ParseTrailer(b, &w.salt, end, w.generation)
+	h, rowsAt, problem := format.ParseTrailer(b, w.Salt(), end, w.Generation())
 	if problem != format.CommitOK || h.LSN != expected || h.FilePos != pos {
 		return nil
 	}
@@ -179,7 +180,7 @@ func (r *recovery) tryTrailer(v *format.WALWindow, w *walFile, pos, at int64, ex
 
 // salvage handles a damaged commit that had been flushed: it applies what its trailer or its header proves, or reports a gap. It
 // returns the position and the LSN to go on with.
-func (r *recovery) salvage(v *format.WALWindow, w *walFile, pos int64, expected, limit uint64, problem format.CommitProblem, found scanResult) (int64, uint64, error) {
+func (r *recovery) salvage(v *format.WALWindow, w *wal.File, pos int64, expected, limit uint64, problem format.CommitProblem, found scanResult) (int64, uint64, error) {
 	if found.trailer != nil {
 		r.damage(w, pos, fmt.Sprintf("commit %d: %s; read by its trailer", expected, problem))
 		if expected >= r.replay {
@@ -222,8 +223,8 @@ func (r *recovery) salvage(v *format.WALWindow, w *walFile, pos int64, expected,
 }
 
 // damage reports a damaged place in a WAL file. The file is not used again.
-func (r *recovery) damage(w *walFile, pos int64, reason string) {
-	w.damaged = true
+func (r *recovery) damage(w *wal.File, pos int64, reason string) {
+	w.MarkDamaged()
 	r.met[w] = true
-	r.s.e.report.Damage = append(r.s.e.report.Damage, CorruptionError{File: r.s.walPath(w.name), Pos: pos, Reason: reason})
+	r.s.e.report.Damage = append(r.s.e.report.Damage, CorruptionError{File: r.s.walPath(w.Name()), Pos: pos, Reason: reason})
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -8,13 +9,14 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/internal/renew"
+	"millrace/engine/internal/wal"
 )
 
 // tailCommit is a commit and where it was read. A new file begins only when the old one is flushed, so all of them lie
 // in one file, or also in copies that a crashed recovery made.
 type tailCommit struct {
 	head format.CommitHeader
-	file *walFile
+	file *wal.File
 	size uint32 // with its in-place batches in the payload
 }
 
@@ -25,7 +27,7 @@ func (r *recovery) readTail(t *tailCommit, inline bool) (*format.Commit, error) 
 		r.tailBuf = disk.AlignedAlloc(int(t.head.Size))
 	}
 	b := r.tailBuf[:t.head.Size]
-	if err := format.ReadFull(&format.Readable{F: t.file.f}, b, t.head.FilePos); err != nil {
+	if err := format.ReadFull(&format.Readable{F: t.file.Disk()}, b, t.head.FilePos); err != nil {
 		return nil, err
 	}
 	c := &format.Commit{Mem: b}
@@ -50,27 +52,18 @@ func (r *recovery) readTail(t *tailCommit, inline bool) (*format.Commit, error) 
 		}
 	}
 	if problem != format.CommitOK {
-		return nil, &CorruptionError{File: r.s.walPath(t.file.name), Pos: t.head.FilePos, Reason: fmt.Sprintf("commit %d was valid and is not when it is read again: %s", t.head.LSN, problem)}
+		return nil, &CorruptionError{File: r.s.walPath(t.file.Name()), Pos: t.head.FilePos, Reason: fmt.Sprintf("commit %d was valid and is not when it is read again: %s", t.head.LSN, problem)}
 	}
 	return c, nil
 }
 
 // removeSmallFiles deletes free WAL files that are too small.
 func (s *Shard) removeSmallFiles() error {
-	kept := s.wal.free[:0]
-	for _, w := range s.wal.free {
-		if !s.isSmall(w) {
-			kept = append(kept, w)
-			continue
-		}
-		if err := s.e.fs.Remove(s.walPath(w.name)); err != nil {
-			return err
-		}
-		if err := w.f.Close(); err != nil {
+	for w := s.wal.TakeSmall(); w != nil; w = s.wal.TakeSmall() {
+		if err := errors.Join(s.e.fs.Remove(s.walPath(w.Name())), w.Disk().Close()); err != nil {
 			return err
 		}
 	}
-	s.wal.free = kept
 	return nil
 }
 
@@ -84,7 +77,7 @@ func (r *recovery) makeTailRoom() error {
 		}
 	}
 	for !r.tailFits() {
-		w, err := s.createWALFile(s.e.o.WALFileBytes)
+		w, err := s.walFolder.Create(s.e.o.WALFileBytes)
 		if disk.NoSpace(err) {
 			s.e.o.Warn("shard %d: no disk space to copy the end of the WAL to a new file; it is rewritten in place", s.id)
 			return r.renewTail()
@@ -92,7 +85,7 @@ func (r *recovery) makeTailRoom() error {
 		if err != nil {
 			return err
 		}
-		s.wal.free = append(s.wal.free, w)
+		s.wal.AddFree(w)
 	}
 	return nil
 }
@@ -116,7 +109,7 @@ func (r *recovery) renewTail() error {
 		if i > 0 && r.tail[i-1].file == c.file {
 			continue
 		}
-		if err := renew.Range(c.file.f, 0, c.file.size); err != nil {
+		if err := renew.Range(c.file.Disk(), 0, c.file.Size()); err != nil {
 			return err
 		}
 	}
@@ -129,11 +122,11 @@ func (r *recovery) tailFits() bool {
 	i, pos := 0, int64(format.BlockSize)
 	for n := range r.tail {
 		size := int64(r.tail[n].size)
-		for i < len(r.s.wal.free) && pos+size > r.s.wal.free[i].end() {
+		for i < len(r.s.wal.Free()) && pos+size > r.s.wal.Free()[i].End() {
 			i++
 			pos = format.BlockSize
 		}
-		if i == len(r.s.wal.free) {
+		if i == len(r.s.wal.Free()) {
 			return false
 		}
 		pos += size
@@ -151,54 +144,50 @@ func (r *recovery) rewriteTail() error {
 	if disabledrules.NoRecoveryFlush {
 		return nil
 	}
-	var files []*walFile
+	var files []*wal.File
 	for len(r.tail) > 0 {
 		if !s.beginFile(r.tail[0].head.LSN) {
 			panic("BUG: no WAL file is free for the end of the old one")
 		}
-		if err := r.rewriteInto(s.wal.cur); err != nil {
+		if err := r.rewriteInto(s.wal.Current()); err != nil {
 			return err
 		}
-		files = append(files, s.wal.cur)
+		files = append(files, s.wal.Current())
 	}
 	slices.Reverse(files)
 	for _, w := range files {
-		for _, pos := range []int64{0, w.end()} {
-			if _, err := w.f.WriteAt(w.header, pos); err != nil {
+		header := w.TakeHeader()
+		for _, pos := range []int64{0, w.End()} {
+			if _, err := w.Disk().WriteAt(header, pos); err != nil {
 				return err
 			}
 		}
-		if err := w.f.Fdatasync(); err != nil {
+		if err := w.Disk().Fdatasync(); err != nil {
 			return err
 		}
-		w.fresh = false
 	}
 	return nil
 }
 
 // rewriteInto writes as much of the tail as fits into w.
-func (r *recovery) rewriteInto(w *walFile) error {
+func (r *recovery) rewriteInto(w *wal.File) error {
 	n := 0
-	for n < len(r.tail) && w.fits(int64(r.tail[n].size)) {
+	for n < len(r.tail) && w.Fits(int64(r.tail[n].size)) {
 		c, err := r.readTail(&r.tail[n], true)
 		if err != nil {
 			return err
 		}
 		h := c.Layout()
-		h.Generation, h.FilePos, h.FlushedLSN = w.generation, w.pos, r.floor
-		if h.Features != 0 {
-			w.newer.Store(true)
-		}
-		h.Seal(c.Mem[:h.Size], &w.salt)
-		if _, err := w.f.WriteAt(c.Mem[:h.Size], w.pos); err != nil {
+		h.FilePos, h.FlushedLSN = w.Place(int64(h.Size)), r.floor
+		w.Seal(&h, c.Mem[:h.Size])
+		if _, err := w.Disk().WriteAt(c.Mem[:h.Size], h.FilePos); err != nil {
 			return err
 		}
-		w.pos += int64(h.Size)
 		n++
 	}
 	if n == 0 {
-		return fmt.Errorf("engine: a commit of %d bytes does not fit into WAL file %s", r.tail[0].size, w.name)
+		return fmt.Errorf("engine: a commit of %d bytes does not fit into WAL file %s", r.tail[0].size, w.Name())
 	}
 	r.tail = r.tail[n:]
-	return w.f.Fdatasync()
+	return w.Disk().Fdatasync()
 }

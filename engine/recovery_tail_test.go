@@ -44,11 +44,11 @@ func unflushedTail(t *testing.T) (sim *simdisk.Disk, o Options, cfg LogConfig, w
 			t.Fatal(err)
 		}
 	}
-	if s.wal.cur.size < 1<<20 || l.DurableEnd() > 50 {
-		t.Fatalf("the WAL file has %d bytes and the durable end is %d: this tests nothing", s.wal.cur.size, l.DurableEnd())
+	if s.wal.Current().Size() < 1<<20 || l.DurableEnd() > 50 {
+		t.Fatalf("the WAL file has %d bytes and the durable end is %d: this tests nothing", s.wal.Current().Size(), l.DurableEnd())
 	}
-	for _, w := range s.wal.free {
-		free = append(free, s.path(w.name))
+	for _, w := range s.wal.Free() {
+		free = append(free, s.path(w.Name()))
 	}
 	end = l.AckEnd()
 	e.release()
@@ -71,9 +71,9 @@ func TestUnflushedTailIsRecovered(t *testing.T) {
 		}
 		l.SetConfig(cfg)
 		checkDense(t, l, want)
-		for _, w := range e.shards[0].wal.free {
-			if !w.fits(int64(commitMax)) && w.end()-format.BlockSize < int64(commitMax) {
-				t.Errorf("%s of %d bytes cannot take a commit of %d", w.name, w.size, commitMax)
+		for _, w := range e.shards[0].wal.Free() {
+			if !w.Fits(int64(commitMax)) && w.End()-format.BlockSize < int64(commitMax) {
+				t.Errorf("%s of %d bytes cannot take a commit of %d", w.Name(), w.Size(), commitMax)
 			}
 		}
 		e.release()
@@ -191,7 +191,7 @@ func TestRecycledFileIsReadOnce(t *testing.T) {
 	}
 	l, s := logs[0], e.shards[0]
 	raw, h := testBatch(1, "value", 1000)
-	for n := 0; s.stats.recycled.Load() < 6 || s.wal.cur.size < o.WALFileBytes || s.wal.cur.pos > s.wal.cur.size/2; n++ {
+	for n := 0; s.stats.recycled.Load() < 6 || s.wal.Current().Size() < o.WALFileBytes || s.wal.Current().Pos() > s.wal.Current().Size()/2; n++ {
 		if n > 100_000 {
 			t.Fatal("the WAL is never recycled")
 		}
@@ -203,8 +203,8 @@ func TestRecycledFileIsReadOnce(t *testing.T) {
 		s.checkpointer.step()
 	}
 	var wal int64
-	for _, w := range append(append([]*walFile{s.wal.cur}, s.wal.full...), s.wal.free...) {
-		wal += w.size
+	for _, w := range s.wal.Files() {
+		wal += w.Size()
 	}
 	end := l.AckEnd()
 	e.release()

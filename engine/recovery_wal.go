@@ -1,14 +1,15 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/wal"
 )
 
 // openFiles opens and locks all WAL files of the shard and reads their headers.
@@ -25,49 +26,34 @@ func (r *recovery) openFiles() error {
 			}
 			continue
 		}
-		n, damaged, ok := format.ParseWALFile(name)
+		n, _, ok := format.ParseWALFile(name)
 		if !ok {
 			continue
 		}
-		w, err := s.openWALFile(name)
+		w, err := s.walFolder.Open(name)
 		if err != nil {
 			return err
 		}
-		w.damaged, w.named = damaged, damaged
-		if !format.IsWALSize(w.size) {
-			r.damage(w, w.size, "the file is cut off")
-			w.size = disk.AlignDown(w.size)
+		if !format.IsWALSize(w.Size()) {
+			r.damage(w, w.Size(), "the file is cut off")
+			w.TrimSize()
 		}
 		if format.IsKeptWALFile(name) {
 			r.keptInWAL(w, uint64(n))
 		} else {
-			s.wal.number = max(s.wal.number, n)
-			s.dateFound(w)
+			s.eraser.inherit(w)
 		}
-		switch {
-		case w.generation == 0 && damaged:
-			s.wal.damaged = append(s.wal.damaged, w)
-			r.damage(w, -1, format.WALDamagedReason)
-			continue
-		case w.generation == 0 && w.kept != nil:
-			s.wal.full = append(s.wal.full, w) // prepared, or its headers have rotted
-			continue
-		case w.generation == 0:
-			s.wal.free = append(s.wal.free, w)
+		if w.Generation() == 0 {
+			if w.Damaged() {
+				r.damage(w, -1, format.WALDamagedReason)
+			}
+			s.wal.Adopt(w, r.replay)
 			continue
 		}
 		r.used = append(r.used, w)
-		s.wal.generation = max(s.wal.generation, w.generation)
+		s.wal.SkipGenerations(w.Generation())
 	}
-	slices.SortFunc(r.used, func(a, b *walFile) int {
-		switch {
-		case a.generation < b.generation:
-			return -1
-		case a.generation > b.generation:
-			return 1
-		}
-		return 0
-	})
+	slices.SortFunc(r.used, func(a, b *wal.File) int { return cmp.Compare(a.Generation(), b.Generation()) })
 	return nil
 }
 
@@ -80,68 +66,21 @@ func (s *Shard) walBeginsAfter(lsn uint64) (late bool, err error) {
 		if _, _, ok := format.ParseWALFile(name); !ok {
 			continue
 		}
-		w, err := s.openWALFile(name)
+		w, err := s.walFolder.Open(name)
 		if err != nil {
 			return false, err
 		}
-		_ = w.f.Close() // nothing was written
-		if w.generation > after && w.firstLSN <= lsn {
+		_ = w.Disk().Close() // nothing was written
+		if w.Generation() > after && w.FirstLSN() <= lsn {
 			return false, nil
 		}
-		late = late || w.generation != 0
+		late = late || w.Generation() != 0
 	}
 	return late, err
 }
 
-// openWALFile opens and locks one WAL file. Its generation stays 0 if it has no header.
-func (s *Shard) openWALFile(name string) (*walFile, error) {
-	f, err := s.e.openDirect(s.walPath(name), os.O_RDWR)
-	if err != nil {
-		return nil, err
-	}
-	w := &walFile{f: f, name: name}
-	if err = format.LockWhenFree(f); err != nil {
-		err = fmt.Errorf("engine: %s: %w", s.walPath(name), err)
-	} else if w.size, err = f.Size(); err == nil {
-		err = s.readWALHeaders(w)
-	}
-	if err != nil {
-		_ = f.Close()
-		return nil, err
-	}
-	return w, nil
-}
-
-func (s *Shard) readWALHeaders(w *walFile) error {
-	path, f, b := s.walPath(w.name), &format.Readable{F: w.f}, disk.AlignedAlloc(format.BlockSize)
-	for _, pos := range format.WALHeaderPlaces(w.size) {
-		if err := format.ReadFull(f, b, pos); err != nil {
-			return err
-		}
-		h, ok, err := format.ParseWALFileHeader(b)
-		if err == nil && ok && (h.DirectoryID != s.e.meta.DirectoryID || h.Shard != uint32(s.id)) {
-			err = &CorruptionError{File: path, Pos: pos, Reason: "WAL file of another directory or shard"}
-		}
-		if err != nil {
-			return err
-		}
-		// If the headers differ, the newest use of the file did not get beyond its first commits.
-		if ok && h.Generation > w.generation {
-			w.generation, w.firstLSN, w.salt = h.Generation, h.FirstLSN, h.Salt
-		}
-		w.cut = !ok || pos == 0
-	}
-	switch {
-	case w.generation == 0 && !format.IsWALSize(w.size):
-		return &CorruptionError{File: path, Pos: w.size, Reason: "impossible size of a WAL file"}
-	case len(f.Bad) > 1:
-		return &CorruptionError{File: path, Pos: 0, Reason: "the device can read neither header"}
-	}
-	return nil
-}
-
 // readCommit reads and verifies the commit at pos.
-func (r *recovery) readCommit(v *format.WALWindow, w *walFile, pos int64, expected uint64) (*format.Commit, format.CommitProblem, error) {
+func (r *recovery) readCommit(v *format.WALWindow, w *wal.File, pos int64, expected uint64) (*format.Commit, format.CommitProblem, error) {
 	h, problem, err := v.Peek(pos)
 	if err != nil || problem != format.CommitOK {
 		return nil, problem, err
@@ -174,9 +113,9 @@ func (r *recovery) readCommit(v *format.WALWindow, w *walFile, pos int64, expect
 	return c, format.CommitOK, nil
 }
 
-func (r *recovery) checkHeader(h *format.CommitHeader, b []byte, w *walFile, pos int64) format.CommitProblem {
+func (r *recovery) checkHeader(h *format.CommitHeader, b []byte, w *wal.File, pos int64) format.CommitProblem {
 	if disabledrules.IgnoreCRC {
 		return format.CommitOK
 	}
-	return h.CheckHeader(b, &w.salt, pos, w.generation)
+	return h.CheckHeader(b, w.Salt(), pos, w.Generation())
 }

@@ -97,8 +97,8 @@ func TestFilesTooSmallForTheCommitsOfTodayAreNotMissed(t *testing.T) {
 	e.o.WALFileBytes = 256 << 10 // the two that are there have 64 KiB
 	s := e.shards[0]
 	raw, h := testBatch(1, string(make([]byte, 9000)), 1)
-	for s.wal.generation < 5 || s.wal.cur.size > 64<<10 || logs[0].AckEnd() < logs[0].AppendedEnd() {
-		if s.wal.generation < 5 || s.wal.cur.size > 64<<10 {
+	for s.wal.Generation() < 5 || s.wal.Current().Size() > 64<<10 || logs[0].AckEnd() < logs[0].AppendedEnd() {
+		if s.wal.Generation() < 5 || s.wal.Current().Size() > 64<<10 {
 			if _, err := logs[0].Append(AppendRequest{Batch: raw, Header: h}); err != nil && !errors.Is(err, ErrBusy) {
 				t.Fatal(err)
 			}

@@ -12,6 +12,7 @@ import (
 	"millrace/engine/internal/ring"
 	"millrace/engine/internal/tune"
 	"millrace/engine/internal/wakeup"
+	"millrace/engine/internal/wal"
 )
 
 // Shard is one WAL, one submission queue and one ring, shared by the logs that were created on it. Its commit path is a
@@ -26,6 +27,8 @@ type Shard struct {
 	dir    string
 	number int    // in the name of the driver's thread
 	walDir string // folder of the WAL files: dir, or one on another disk; see findWAL
+
+	walFolder *wal.Folder // does the I/O in walDir
 
 	driver   any // given to Attach; nil: a thread of the engine
 	attached bool
@@ -42,7 +45,7 @@ type Shard struct {
 	// may be taken while mu is held, and nothing waits for the device.
 	mu      sync.Mutex
 	ring    ring.Ring
-	wal     walFiles
+	wal     wal.List
 	commits commits
 	large   large
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/engine/format"
+	"millrace/engine/internal/wal"
 	"millrace/engine/segments"
 	"millrace/engine/window"
 	"millrace/tools/testkit/testseed"
@@ -53,7 +54,7 @@ func (s *sim) stepKept() {
 	case n < 15:
 		s.shard().checkpointer.step()
 	case n < 16: // a run is too short to fill many files: as if this one had been filled with large batches
-		if sh := s.shard(); sh.wal.cur != nil && s.o.Keep.BatchBytes != 0 {
+		if sh := s.shard(); sh.wal.Current() != nil && s.o.Keep.BatchBytes != 0 {
 			sh.kept.busy = true
 		}
 	case n < 18:
@@ -83,8 +84,8 @@ func (s *sim) checkCachedRead(name string) {
 		return
 	}
 	for _, sh := range s.e.shards {
-		for _, w := range append([]*walFile{sh.wal.cur}, sh.kept.ready...) {
-			if w != nil && w.kept != nil && sh.kept.files.Path(w.kept.number) == name {
+		for _, w := range append([]*wal.File{sh.wal.Current()}, sh.kept.ready...) {
+			if w != nil && w.Kept() != nil && sh.kept.files.Path(keptOf(w).number) == name {
 				s.fatal("%s is read through the page cache while it takes commits", name)
 			}
 		}
@@ -112,8 +113,8 @@ func (s *sim) checkKept() {
 	}
 	for _, sh := range s.e.shards {
 		for _, g := range sh.flight.groups {
-			if g.file.kept != nil && (!g.flush || g.waited) {
-				s.fatal("a group in %s: flushed %v, written by the driver %v", g.file.name, g.flush, g.waited)
+			if g.file.Kept() != nil && (!g.flush || g.waited) {
+				s.fatal("a group in %s: flushed %v, written by the driver %v", g.file.Name(), g.flush, g.waited)
 			}
 		}
 		for _, r := range sh.kept.eras {
@@ -152,7 +153,7 @@ func (s *sim) keptFiles() (paths []string) {
 	for _, sh := range s.e.shards {
 		names, _ := s.disk.ReadDir(sh.kept.files.Dir())
 		for _, n := range format.KeptNumbers(names) {
-			if !slices.ContainsFunc(sh.kept.ready, func(w *walFile) bool { return w.kept.number == n }) {
+			if !slices.ContainsFunc(sh.kept.ready, func(w *wal.File) bool { return keptOf(w).number == n }) {
 				paths = append(paths, sh.kept.files.Path(n))
 			}
 		}

@@ -22,6 +22,7 @@ import (
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/epoch"
 	"millrace/engine/format"
+	"millrace/engine/internal/wal"
 	"millrace/engine/window"
 	"millrace/tools/testkit/testseed"
 )
@@ -482,9 +483,9 @@ func (s *sim) crash() (killed bool) {
 	}
 	for _, sh := range s.e.shards {
 		s.log("-- shard %d: durable LSN %d, written %d, marked %d, d1 %v", sh.id, sh.durableLSN.Load(), sh.writtenLSN.Load(), sh.markedLSN.Load(), s.d1)
-		for _, w := range append(append(append([]*walFile(nil), sh.wal.full...), sh.wal.free...), sh.wal.cur) {
+		for _, w := range append(append(append([]*wal.File(nil), sh.wal.Full()...), sh.wal.Free()...), sh.wal.Current()) {
 			if w != nil {
-				s.log("-- %s: generation %d, commits %d to %d", w.name, w.generation, w.firstLSN, w.lastLSN)
+				s.log("-- %s: generation %d, commits %d to %d", w.Name(), w.Generation(), w.FirstLSN(), w.LastLSN())
 			}
 		}
 	}
@@ -526,7 +527,7 @@ func (s *sim) enter(w window.ID) {
 	s.window = w
 	s.meanwhile(w)
 	s.window, s.creates = w, w == window.KeptCreate || w == window.Retire
-	if w == window.WALWrite && s.e != nil && s.e.shards[0].wal.cur != nil && s.e.shards[0].wal.cur.fresh {
+	if w == window.WALWrite && s.e != nil && s.e.shards[0].wal.Current() != nil && s.e.shards[0].wal.Current().Fresh() {
 		w = window.Recycle
 	}
 	if s.opening || s.aim == window.Idle || s.aim != w {
@@ -972,10 +973,10 @@ func (s *sim) forgery() []byte {
 	size := len(b.Build())
 	at := size - 1 - len(value) // of the value in the batch; behind it is the number of headers
 	sh := s.e.shards[0]
-	if sh.wal.cur == nil {
+	if sh.wal.Current() == nil {
 		return value
 	}
-	pos, lsn := sh.wal.cur.pos, sh.commits.nextLSN
+	pos, lsn := sh.wal.Current().Pos(), sh.commits.nextLSN
 	for _, c := range sh.commits.closed {
 		pos += int64(c.size)
 	}
@@ -989,7 +990,7 @@ func (s *sim) forgery() []byte {
 	}
 	from := disk.AlignUp(at) - at
 	h := format.CommitHeader{
-		Generation: sh.wal.cur.generation, LSN: lsn + 1, FlushedLSN: lsn, FilePos: pos + int64(at+from),
+		Generation: sh.wal.Current().Generation(), LSN: lsn + 1, FlushedLSN: lsn, FilePos: pos + int64(at+from),
 		Size: format.BlockSize, PayloadPos: format.CommitHeaderBytes, TrailerPos: format.CommitHeaderBytes,
 	}
 	h.Seal(value[from:from+format.BlockSize], new([format.SaltBytes]byte))
@@ -1390,8 +1391,8 @@ func (s *sim) mismatch(m *modelLog, l *Log) {
 	}
 	st := m.latest()
 	s.log("recovery: %+v", s.e.Recovery())
-	for _, w := range append(append([]*walFile(nil), s.e.shards[0].wal.full...), s.e.shards[0].wal.free...) {
-		s.log("%s: generation %d, commits %d to %d", w.name, w.generation, w.firstLSN, w.lastLSN)
+	for _, w := range append(append([]*wal.File(nil), s.e.shards[0].wal.Full()...), s.e.shards[0].wal.Free()...) {
+		s.log("%s: generation %d, commits %d to %d", w.Name(), w.Generation(), w.FirstLSN(), w.LastLSN())
 	}
 	if l != nil {
 		s.log("in the log:")

@@ -162,17 +162,9 @@ func (s *Shard) handleDiskFull(err error) {
 		s.e.o.Warn("the disk of %s is full: producers and consumer groups are refused until space is freed: %v", s.e.o.Dir, err)
 	}
 	s.mu.Lock()
-	all := s.wal.free
-	if len(all) <= walFilesReady {
-		s.mu.Unlock()
-		return
-	}
-	s.wal.free = all[1:]        // the oldest goes: after an opening the newest is where the WAL ended
-	if !s.walAdmits(0, false) { // commits under way need the file
-		s.wal.free = all
-		s.mu.Unlock()
-		return
-	}
+	w := s.wal.TakeUnneeded(s.pledged())
 	s.mu.Unlock()
-	s.deleteFiles(all[:1])
+	if w != nil {
+		s.walFolder.Delete(w)
+	}
 }

@@ -64,7 +64,7 @@ func TestDeletingHealsAFullDisk(t *testing.T) {
 	e, logs, step := smallDisk(t, 600<<10, 1)
 	defer e.Abandon()
 	fill(t, logs, step)
-	if s := e.shards[0]; len(s.wal.free)+len(s.wal.full)+1 == 16 {
+	if s := e.shards[0]; len(s.wal.Free())+len(s.wal.Full())+1 == 16 {
 		t.Fatal("the WAL has all its files: this tests nothing")
 	}
 	sim := e.o.FS.(*simdisk.Disk)

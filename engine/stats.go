@@ -123,7 +123,7 @@ func (e *Engine) Stats() Stats {
 			x.Backend = disk.BackendOf(s.queue)
 		}
 		s.mu.Lock()
-		x.WALFilesFree, x.WALFilesFull = len(s.wal.free), len(s.wal.full)
+		x.WALFilesFree, x.WALFilesFull = len(s.wal.Free()), len(s.wal.Full())
 		x.RingSlabs, x.RingSlabsFree = s.ring.Len(), s.ring.NumFree()
 		x.CacheBytes = s.ring.CacheBytes()
 		if since := s.ring.HeldSince(); since != 0 {

@@ -18,7 +18,7 @@ func TestWhatIsUnknownDoesNotOpen(t *testing.T) {
 		file   func(s *Shard) string
 		change func(s *Shard, b []byte)
 	}{
-		{"nothing", func(s *Shard) string { return s.path(s.wal.cur.name) }, func(*Shard, []byte) {}},
+		{"nothing", func(s *Shard) string { return s.path(s.wal.Current().Name()) }, func(*Shard, []byte) {}},
 		{"feature of a checkpoint", func(s *Shard) string { return s.checkpointer.file.Path() }, func(s *Shard, b []byte) {
 			h, err := format.DecodeCheckpointHead(b)
 			if err != nil {
@@ -27,7 +27,7 @@ func TestWhatIsUnknownDoesNotOpen(t *testing.T) {
 			h.Features |= feature
 			copy(b, h.Encode())
 		}},
-		{"feature of a WAL file", func(s *Shard) string { return s.path(s.wal.cur.name) }, func(s *Shard, b []byte) {
+		{"feature of a WAL file", func(s *Shard) string { return s.path(s.wal.Current().Name()) }, func(s *Shard, b []byte) {
 			h, ok, err := format.ParseWALFileHeader(b)
 			if !ok || err != nil {
 				t.Fatal(ok, err)
@@ -35,18 +35,18 @@ func TestWhatIsUnknownDoesNotOpen(t *testing.T) {
 			h.Features |= feature
 			h.Put(b)
 		}},
-		{"feature of a commit", func(s *Shard) string { return s.path(s.wal.cur.name) }, func(s *Shard, b []byte) {
+		{"feature of a commit", func(s *Shard) string { return s.path(s.wal.Current().Name()) }, func(s *Shard, b []byte) {
 			h, _ := format.PeekCommit(b[format.BlockSize:])
 			h.Features |= feature
-			h.Seal(b[format.BlockSize:][:h.Size], &s.wal.cur.salt)
+			h.Seal(b[format.BlockSize:][:h.Size], s.wal.Current().Salt())
 		}},
-		{"record type", func(s *Shard) string { return s.path(s.wal.cur.name) }, func(s *Shard, b []byte) {
+		{"record type", func(s *Shard) string { return s.path(s.wal.Current().Name()) }, func(s *Shard, b []byte) {
 			h, _ := format.PeekCommit(b[format.BlockSize:])
 			var row format.Row
 			row.Get(b[format.BlockSize+format.CommitHeaderBytes:])
 			row.Kind = format.RecordSeed + 1
 			row.Put(b[format.BlockSize+format.CommitHeaderBytes:])
-			h.Seal(b[format.BlockSize:][:h.Size], &s.wal.cur.salt)
+			h.Seal(b[format.BlockSize:][:h.Size], s.wal.Current().Salt())
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

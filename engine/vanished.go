@@ -6,6 +6,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/wal"
 )
 
 // namesTick is the time between two calls of checkNames.
@@ -39,8 +40,8 @@ func (e *Engine) checkNames() error {
 	}
 	for _, s := range e.shards {
 		// A file that was current before and after the call cannot have been retired or removed by the shard.
-		if w := s.currentFile(); w != nil && missing(s.walPath(w.name)) && s.currentFile() == w {
-			return errVanished(s.walPath(w.name))
+		if w := s.currentFile(); w != nil && missing(s.walPath(w.Name())) && s.currentFile() == w {
+			return errVanished(s.walPath(w.Name()))
 		}
 	}
 	if lock, ok := e.lock.(disk.File); ok { // a copy may have taken the place of the directory
@@ -49,10 +50,10 @@ func (e *Engine) checkNames() error {
 	return nil
 }
 
-func (s *Shard) currentFile() *walFile {
+func (s *Shard) currentFile() *wal.File {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.wal.cur
+	return s.wal.Current()
 }
 
 // checkLinked returns an error if an open file has been deleted. A round calls it for the files that take over from the WAL.

@@ -37,7 +37,7 @@ func TestDeletionUnderARunningEngineIsNoticed(t *testing.T) {
 		"a move":        func(e *Engine) error { return os.Rename(e.o.Dir, e.o.Dir+".old") },
 		"the logs":      func(e *Engine) error { return os.RemoveAll(e.o.path(format.LogsName)) },
 		"the metadata":  func(e *Engine) error { return os.RemoveAll(e.o.path(format.RaftName)) },
-		"the WAL":       func(e *Engine) error { return os.Remove(e.shards[0].walPath(e.shards[0].wal.cur.name)) },
+		"the WAL":       func(e *Engine) error { return os.Remove(e.shards[0].walPath(e.shards[0].wal.Current().Name())) },
 		"a copy in its place": func(e *Engine) error {
 			must.OK(t, os.CopyFS(e.o.Dir+".new", os.DirFS(e.o.Dir)))
 			must.OK(t, os.RemoveAll(e.o.Dir))
@@ -107,7 +107,7 @@ func TestSecondPassOfACopySeesEveryChangedFile(t *testing.T) {
 	o.manual, o.IO = true, disk.ModePwrite
 	e := must.Get(Open(o))
 	writeOne(t, e)
-	wal := e.shards[0].walPath(e.shards[0].wal.cur.name)
+	wal := e.shards[0].walPath(e.shards[0].wal.Current().Name())
 	first := map[string]int64{}
 	for _, path := range []string{wal, filepath.Join(e.o.Dir, format.MetaName)} {
 		first[path] = must.Get(os.Stat(path)).ModTime().Unix()

@@ -100,15 +100,7 @@ func (e *Engine) describe() string {
 		s.mu.Lock()
 		fmt.Fprintf(&b, "shard %d: open %v, %d closed, %d in flight, pledged %d, next LSN %d, written %d, durable %d, slabs %d free of %d, replay LSN %d, WAL dirty %v\n",
 			s.id, s.commits.open != nil, len(s.commits.closed), s.commits.inFlight, s.commits.pledged, s.commits.nextLSN, s.writtenLSN.Load(), s.durableLSN.Load(), s.ring.NumFree(), s.ring.Len(), s.checkpointer.file.ReplayLSN(), s.flight.walDirty)
-		for _, w := range s.wal.full {
-			fmt.Fprintf(&b, "  full %s: generation %d, commits %d to %d\n", w.name, w.generation, w.firstLSN, w.lastLSN)
-		}
-		for _, w := range s.wal.free {
-			fmt.Fprintf(&b, "  free %s\n", w.name)
-		}
-		if s.wal.cur != nil {
-			fmt.Fprintf(&b, "  current %s: generation %d from %d, %d of %d bytes\n", s.wal.cur.name, s.wal.cur.generation, s.wal.cur.firstLSN, s.wal.cur.pos, s.wal.cur.size)
-		}
+		b.WriteString(s.wal.String())
 		s.mu.Unlock()
 		for _, l := range e.logsOf(s) {
 			l.mu.Lock()

@@ -1,9 +1,8 @@
 package engine
 
 import (
-	"slices"
-
 	"millrace/engine/disk"
+	"millrace/engine/internal/wal"
 )
 
 // ownWAL looks for recycled WAL files that a copy of the directory shares, because commits overwrite them in place. It runs at the
@@ -12,12 +11,12 @@ import (
 func (s *Shard) ownWAL() {
 	var linked string
 	var shared int64
-	for _, w := range slices.Concat([]*walFile{s.wal.cur}, s.wal.free, s.wal.full) {
-		if w == nil || w.kept != nil || w.f.Fd() == disk.NoFD {
+	for _, w := range s.wal.Files() {
+		if w.Kept() != nil || w.Disk().Fd() == disk.NoFD {
 			continue
 		}
-		if info, err := s.e.fs.Stat(s.walPath(w.name)); err == nil && info.Links > 1 {
-			linked = s.walPath(w.name)
+		if info, err := s.e.fs.Stat(s.walPath(w.Name())); err == nil && info.Links > 1 {
+			linked = s.walPath(w.Name())
 		}
 		shared += s.unshare(w)
 	}
@@ -32,15 +31,15 @@ func (s *Shard) ownWAL() {
 }
 
 // unshare gives a file blocks of its own if the disk has room for them. It returns the bytes that stay shared.
-func (s *Shard) unshare(w *walFile) int64 {
-	shared := disk.SharedBytes(w.f)
-	if shared == 0 && !disk.MarkedShared(w.f) {
+func (s *Shard) unshare(w *wal.File) int64 {
+	shared := disk.SharedBytes(w.Disk())
+	if shared == 0 && !disk.MarkedShared(w.Disk()) {
 		return 0
 	}
 	if free, _, err := s.e.fs.Statfs(s.walDir); shared > 0 && (err != nil || free-shared < s.e.o.DiskReserveBytes/lastShare) {
 		return shared
 	}
-	if err := disk.Unshare(w.f, w.size); err != nil {
+	if err := disk.Unshare(w.Disk(), w.Size()); err != nil {
 		s.e.o.Warn("%v", err)
 		return shared
 	}

@@ -71,7 +71,7 @@ func TestACopiedDirectoryOpensOnAnXFSWithLargeBlocks(t *testing.T) {
 			must.OK(t, os.RemoveAll(o.Dir+".copy"))
 		}
 		e = mustOpen(t, o)
-		if mustCreate(t, e, fmt.Sprint(copyStays), 1); disk.MarkedShared(e.shards[0].wal.cur.f) {
+		if mustCreate(t, e, fmt.Sprint(copyStays), 1); disk.MarkedShared(e.shards[0].wal.Current().Disk()) {
 			t.Errorf("commits pass through the page cache; the copy stays: %t", copyStays)
 		}
 		mustClose(t, e)

@@ -43,7 +43,7 @@ func TestRoundsBeginWhileThereIsRoom(t *testing.T) {
 		for e.Step() { // until the device is done, however many turns its flushes take
 		}
 		s.moves.step()
-		free = len(s.wal.free)
+		free = len(s.wal.Free())
 		if _, err := s.checkpointer.stepWAL(); err != nil && !errors.Is(err, errNotReady) {
 			t.Fatal(err)
 		}
@@ -94,7 +94,7 @@ func TestFewLogsNeedAFewWALFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if files := len(s.wal.free) + len(s.wal.full) + 1; files < c.least || files > c.most {
+		if files := len(s.wal.Free()) + len(s.wal.Full()) + 1; files < c.least || files > c.most {
 			t.Errorf("%d logs: %d WAL files, want %d to %d", c.logs, files, c.least, c.most)
 		}
 		e.release()
@@ -139,7 +139,7 @@ func TestNoWALFileIsLeftBehind(t *testing.T) {
 		}
 		return simdisk.Fault{}
 	})
-	if _, err := s.createWALFile(1 << 20); !disk.NoSpace(err) {
+	if _, err := s.walFolder.Create(1 << 20); !disk.NoSpace(err) {
 		t.Fatal(err)
 	}
 	if after, err := sim.ReadDir(s.dir); err != nil || !slices.Equal(after, before) {
@@ -187,12 +187,12 @@ func TestAFailedCommitIsFinal(t *testing.T) {
 func TestANewWALFileIsLocked(t *testing.T) {
 	e, sim := openByHand(t)
 	s := e.shards[0]
-	w, err := s.createWALFile(1 << 20)
+	w, err := s.walFolder.Create(1 << 20)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.wal.free = append(s.wal.free, w)
-	f, err := sim.OpenFile(s.path(w.name), os.O_RDWR, 0)
+	s.wal.AddFree(w)
+	f, err := sim.OpenFile(s.path(w.Name()), os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -217,13 +217,13 @@ func TestWALFilesAreWrittenThrough(t *testing.T) {
 		}
 		return simdisk.Fault{}
 	})
-	w, err := e.shards[0].createWALFile(1 << 20)
+	w, err := e.shards[0].walFolder.Create(1 << 20)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = w.f.Close() }()
+	defer func() { _ = w.Disk().Close() }()
 	if !flushed {
-		t.Errorf("%d bytes of %d are written and flushed", written, w.size)
+		t.Errorf("%d bytes of %d are written and flushed", written, w.Size())
 	}
 }
 

@@ -8,14 +8,6 @@ import (
 // zeroChunk is what new WAL files are filled with. Read only.
 var zeroChunk = disk.AlignedAlloc(writeBytesMax)
 
-func (s *Shard) fillZeros(f disk.File, size int64) error {
-	// The reservation keeps the extents together; the zeros turn them into written ones.
-	if err := f.Fallocate(0, size, false); err != nil && !unsupported(err) {
-		return err
-	}
-	return s.writeZeros(f, 0, size, gate.Write)
-}
-
 // writeZeros durably overwrites a range of whole blocks of a WAL file, in pieces that pass the gate.
 func (s *Shard) writeZeros(f disk.File, from, to int64, class gate.Class) error {
 	for off := from; off < to; {

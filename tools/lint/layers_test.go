@@ -143,6 +143,7 @@ var layers = map[string][]string{
 	"engine/internal/checkpoint": {"engine/disk", "engine/format", "engine/internal/renew", "engine/window"},
 	"engine/internal/renew":      {"engine/disk", "engine/format"},
 	"engine/internal/ring":       {"engine/batch", "engine/disk"},
+	"engine/internal/wal":        {"engine/disk", "engine/format", "engine/internal/gate", "engine/window"},
 
 	"netpoll": {"netpoll"},
 
