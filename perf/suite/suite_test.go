@@ -54,7 +54,7 @@ millrace
 }
 
 func TestSharesGoToTheLastActivityOfAStack(t *testing.T) {
-	const segments, poll = "millrace/engine.(*segmentWriter).loop", "millrace/engine.(*Shard).Poll"
+	const segments, poll = "millrace/engine.runSteps", "millrace/engine.(*Shard).Poll"
 	root := &frame{}
 	for _, stack := range [][]string{{"start"}, {"start", segments, "write"}, {"start", poll, "millrace/netpoll.(*Conn).flush"}, {"start", segments, "asm_common_interrupt", "net"}} {
 		at := root
