@@ -65,6 +65,7 @@ func command() (int, error) {
 		return nil
 	})
 	flag.BoolVar(&o.keptFiles, "kept-files", false, "make the brokers keep their WAL files, with a further load that retention and topic deletion remove")
+	flag.BoolVar(&o.bulk, "bulk", false, "one producer sends bursts of megabytes, which the brokers must hold back in favour of the others")
 	flag.BoolVar(&o.tiered, "tiered", false, "tier all topics to an S3 server on loopback, which is killed too")
 	flag.BoolVar(&o.balance, "balance", false, "let the controller repair and balance after seconds; needs -nodes 4 or more")
 	flag.BoolVar(&o.damage, "damage", false, "also damage blocks of stored records, which must heal; needs -nodes 3 or more")

@@ -32,6 +32,7 @@ type options struct {
 	anyRule     bool
 	keep        bool
 	keptFiles   bool       // see package keptload
+	bulk        bool       // see bulkRate
 	tiered      bool       // the topics are tiered, and the store is killed too
 	balance     bool       // the controller repairs and balances all the time
 	damage      bool       // see fault.Damage

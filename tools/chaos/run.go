@@ -225,7 +225,11 @@ const membersOfGroup = 3
 func (t *test) startLoad(loading, working context.Context) (producing, consuming *sync.WaitGroup, err error) {
 	producing, consuming = &sync.WaitGroup{}, &sync.WaitGroup{}
 	for i := range t.o.producers {
-		p, err := load.NewProducer(t.target, i, t.o.rate, t.o.size, t.o.seed)
+		rate, size := t.o.rate, t.o.size
+		if t.o.bulk && i == 0 {
+			rate, size = bulkRate, bulkSize
+		}
+		p, err := load.NewProducer(t.target, i, rate, size, t.o.seed)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -284,6 +288,9 @@ func (t *test) startLoad(loading, working context.Context) (producing, consuming
 	if t.o.keptFiles {
 		background("kept files", func(context.Context) error { return t.keepFiles(loading) })
 	}
+	if t.o.bulk {
+		background("bulk producer", t.watchBulk)
+	}
 	background("committer", (&load.Committer{Target: t.target}).Run)
 	if t.target.Standalone {
 		background("churner", (&load.Churner{Target: t.target}).Run)
@@ -294,12 +301,17 @@ func (t *test) startLoad(loading, working context.Context) (producing, consuming
 	return producing, consuming, nil
 }
 
+// admins returns the addresses of the admin ports.
+func (t *test) admins() (addrs []string) {
+	for _, n := range t.cluster.Nodes {
+		addrs = append(addrs, n.Admin)
+	}
+	return addrs
+}
+
 // keepFiles runs the load that makes the brokers keep their WAL files.
 func (t *test) keepFiles(ctx context.Context) error {
-	l := &keptload.Load{Seeds: t.cluster.Seeds(), Replicas: int16(min(3, t.o.nodes))}
-	for _, n := range t.cluster.Nodes {
-		l.Admins = append(l.Admins, n.Admin)
-	}
+	l := &keptload.Load{Seeds: t.cluster.Seeds(), Admins: t.admins(), Replicas: int16(min(3, t.o.nodes))}
 	failed := l.Run(ctx)
 	text, err := l.Verdict()
 	t.o.log.Info(text)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -16,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/testkit/process"
 )
 
 const settings = `millrace.commit.max.bytes=524288
@@ -55,7 +56,7 @@ type Load struct {
 func (l *Load) Run(ctx context.Context) error {
 	var watching sync.WaitGroup
 	defer watching.Wait()
-	watching.Go(func() { l.watch(ctx) })
+	watching.Go(func() { process.Scrape(ctx, l.Admins, l.count) })
 	for n := 0; ctx.Err() == nil; n++ {
 		if err := l.fill(ctx, fmt.Sprintf("kept-doomed-%d", n%2)); err != nil {
 			return err
@@ -88,30 +89,6 @@ func (l *Load) fill(ctx context.Context, doomed string) error {
 			return nil
 		case <-tick.C:
 			client.TryProduce(ctx, &kgo.Record{Topic: []string{expiring, doomed}[n%2], Partition: int32(n / 2 % partitions), Value: value}, nil)
-		}
-	}
-}
-
-// watch counts how often the brokers have kept batches.
-func (l *Load) watch(ctx context.Context) {
-	client := &http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		for _, admin := range l.Admins {
-			req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+admin+"/metrics", nil)
-			if err != nil {
-				return
-			}
-			if resp, err := client.Do(req); err == nil {
-				l.count(resp.Body)
-				_ = resp.Body.Close()
-			}
 		}
 	}
 }
