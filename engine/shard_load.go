@@ -12,6 +12,8 @@ type Load struct {
 	// Unflushed is the bytes of the appended records whose commits are not done. Flushed counts the others.
 	Unflushed int64
 	Flushed   uint64
+	// Others counts the bytes that consumers, copies and checks have taken from the WAL's device beside frequent commits.
+	Others uint64
 	// Tight means that ring or WAL will soon refuse appends.
 	Tight bool
 	// Device is equal for the shards whose WALs share a device, and Latency is the time that a small commit takes there alone.
@@ -32,7 +34,7 @@ func (s *Shard) Load() Load {
 	flushed := s.load.flushed.Load()
 	l := Load{Unflushed: int64(s.load.appended.Load() - flushed), Flushed: flushed, Tight: s.load.tight.Load(), Device: s.e, Latency: s.load.gate.Latency()}
 	if s.load.gate != nil {
-		l.Device = s.load.gate
+		l.Device, l.Others = s.load.gate, s.load.gate.Others()
 	}
 	return l
 }

@@ -327,7 +327,7 @@ func (r *Receiver) onRun(now time.Time, h *runHeader, batches []byte) error {
 	run.Start, run.End, run.LogStart, run.HighWatermark, run.Batches = h.start, next, h.logStart, h.hw, batches
 	run.NoKick = true
 	if in.flow == nil {
-		in.flow = r.n.o.Admission.NewStream()
+		in.flow = r.n.o.Admission.NewStream(r.kind == KindCatchUp)
 	}
 	run.arrived = len(batches)
 	run.light = in.flow.Arrive(run.arrived, r.arrival) || owned

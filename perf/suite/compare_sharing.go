@@ -49,7 +49,7 @@ type sharingCase struct {
 
 func sharingCases() []sharingCase {
 	eight, thirtyTwo := bulk(fullBatches(8)), bulk(fullBatches(32))
-	two := bulk(fullBatches(16), producers(2, 50, 16))
+	two := bulk(producers(4, fullBatch, 16), producers(4, 50, 16))
 	return []sharingCase{
 		{name: "alone", title: "An idle broker", app: smallProducer, neighbour: nobody},
 		{name: "bulk8", title: "8 bulk connections", app: smallProducer, neighbour: eight},
@@ -57,7 +57,7 @@ func sharingCases() []sharingCase {
 		{name: "small", title: "Bulk with small batches", app: smallProducer, neighbour: bulk(append(producers(8, 8, 16), "--json-values", "--compression", "lz4"))},
 		{name: "commits", title: "8 bulk connections, and the application commits offsets", app: offsetCommitter, neighbour: eight, optional: true},
 		{name: "txn", title: "8 bulk connections, and the application commits transactions", app: transactionalProducer, neighbour: eight, optional: true},
-		{name: "two", title: "Two bulk producers: 16 connections with large batches, and 2 with smaller ones", app: smallProducer, neighbour: two, optional: true},
+		{name: "two", title: "Two bulk producers, of which the first has five times the bytes in flight", app: smallProducer, neighbour: two, optional: true},
 		{name: "solo-two", title: "Those two bulk producers without the application", neighbour: two, optional: true},
 		{name: "solo-bulk", title: "8 bulk connections without the application", neighbour: eight, optional: true},
 		{name: "solo-commits", title: "8 bulk connections, and only a consumer that commits every 5 s", neighbour: bulkWithConsumer, window: 10 * time.Second, optional: true},

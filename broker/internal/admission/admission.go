@@ -32,6 +32,7 @@ type Admission struct {
 	until     atomic.Int64 // when the last flow that gains from the admission is taken to have left
 	holds     atomic.Bool  // until has not passed, as far as Pump and Tick have seen
 	wideAt    atomic.Int64 // when a flow has last had many bytes in flight
+	heavyAt   atomic.Int64 // when a heavy flow for which producers wait has last sent
 	lightRate atomic.Int64 // bytes a second that a light flow may send
 
 	census   atomic.Int64 // number of the present count of flows
@@ -62,6 +63,7 @@ func New(o Options) *Admission {
 		q.shards, a.of[s] = append(q.shards, s), q
 	}
 	a.wideAt.Store(int64(never))
+	a.heavyAt.Store(int64(never))
 	a.Tick()
 	return a
 }

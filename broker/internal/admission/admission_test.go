@@ -28,6 +28,7 @@ type world struct {
 type write struct {
 	bytes     int
 	sent, due time.Duration
+	read      bool
 	from      *producer // nil for bytes that have passed no admission
 }
 
@@ -74,7 +75,9 @@ func (w *world) small() *producer { return w.add(2000, 2, 10*time.Millisecond) }
 func (w *world) append(x write) {
 	w.free = max(w.free, w.now) + time.Duration(float64(x.bytes)/w.rate*float64(time.Second))
 	x.due = w.free + w.latency
-	w.writes, w.load.Unflushed = append(w.writes, x), w.load.Unflushed+int64(x.bytes)
+	if w.writes = append(w.writes, x); !x.read {
+		w.load.Unflushed += int64(x.bytes)
+	}
 }
 
 // serve does what package produce does for a connection.
@@ -111,6 +114,10 @@ func (w *world) pass(d time.Duration, each func()) {
 	for end := w.now + d; w.now < end; w.now += step {
 		for len(w.writes) > 0 && w.writes[0].due <= w.now {
 			x := w.writes[0]
+			if x.read {
+				w.writes, w.load.Others = w.writes[1:], w.load.Others+uint64(x.bytes)
+				continue
+			}
 			w.writes, w.load.Unflushed, w.load.Flushed = w.writes[1:], w.load.Unflushed-int64(x.bytes), w.load.Flushed+uint64(x.bytes)
 			if p := x.from; p != nil {
 				p.flow.Answered(x.bytes)
@@ -167,6 +174,18 @@ func TestSmallProducerDoesNotWaitBehindBulk(t *testing.T) {
 	}
 }
 
+func TestNewConnectionsBringNoBurst(t *testing.T) {
+	w := newWorld(125e6, time.Millisecond)
+	small := w.small()
+	w.pass(time.Second, nil)
+	for range 32 {
+		w.add(265_000, 4, 0)
+	}
+	if w.measure(0, nil); slices.Max(small.waits) > 2*w.delay {
+		t.Errorf("the small producer waits up to %v", slices.Max(small.waits))
+	}
+}
+
 func TestBulkProducersGetEqualBytes(t *testing.T) {
 	w := newWorld(125e6, time.Millisecond)
 	w.small()
@@ -174,6 +193,49 @@ func TestBulkProducersGetEqualBytes(t *testing.T) {
 	w.measure(2*time.Second, nil)
 	if ratio := float64(a.flushed) / float64(b.flushed); ratio < 0.9 || ratio > 1.1 {
 		t.Errorf("they get %d and %d bytes", a.flushed, b.flushed)
+	}
+}
+
+func TestConnectionsKeepAShareBesideManyStreams(t *testing.T) {
+	for _, streams := range []int{4, 32, 300} {
+		w := newWorld(125e6, time.Millisecond)
+		w.small()
+		w.pass(time.Second, nil)
+		a, b := w.add(265_000, 4, 0), w.add(265_000, 4, 0)
+		for range streams {
+			w.add(265_000, 4, 0).flow = w.a.NewStream(false)
+		}
+		w.measure(4*time.Second, nil)
+		if share := float64(a.flushed+b.flushed) / 2 / w.rate; share < 0.1 || share > 0.25 {
+			t.Errorf("beside %d streams the connections get %.2f of the device", streams, share)
+		}
+	}
+}
+
+func TestReadersDoNotShrinkTheBudget(t *testing.T) {
+	w := newWorld(125e6, time.Millisecond)
+	w.small()
+	bulk, asked := w.add(53_000, 100, 0), uint64(0)
+	w.measure(2*time.Second, func() {
+		for ; asked-w.load.Others < 512<<10; asked += 128 << 10 {
+			w.append(write{bytes: 128 << 10, read: true})
+		}
+	})
+	if share := float64(bulk.flushed) / 2 / w.rate; share < 0.6 {
+		t.Errorf("bulk gets %.2f of the device", share)
+	}
+}
+
+func TestCatchingUpHasAShortBudgetUnlessBulkRunsToo(t *testing.T) {
+	w := newWorld(125e6, time.Millisecond)
+	small := w.small()
+	w.add(53_000, 100, 0).flow = w.a.NewStream(true)
+	if used := w.measure(2*time.Second, nil); slices.Max(small.waits) > w.delay*2/3 || used < 0.9 {
+		t.Errorf("the small producer waits up to %v, and %.2f of the device is used", slices.Max(small.waits), used)
+	}
+	w.add(265_000, 4, 0)
+	if w.pass(time.Second, nil); w.a.Stats().BudgetBytes < bytesIn(w.delay, int64(w.rate)) {
+		t.Errorf("beside bulk: %+v", w.a.Stats())
 	}
 }
 
@@ -189,6 +251,13 @@ func TestBulkWaitsOnlyWhileAnotherGains(t *testing.T) {
 		"waiting tasks":    {func(w *world) func() { w.add(60_000, 1, 0); return nil }, true},
 		"a commit timer":   {func(w *world) func() { return committer(w, 5*time.Second) }, false},
 		"frequent commits": {func(w *world) func() { return committer(w, 100*time.Millisecond) }, true},
+		"a crowd of rare bulk requests": {func(w *world) func() {
+			for i := range 150 {
+				w.add(400_000, 1, 6*time.Second).next = time.Duration(i) * 40 * time.Millisecond
+			}
+			w.pass(12*time.Second, nil) // the first census makes them heavy
+			return nil
+		}, false},
 		"a crowd of rare producers": {func(w *world) func() {
 			for i := range 300 {
 				w.add(100, 1, 6*time.Second).next = time.Duration(i) * 20 * time.Millisecond

@@ -11,10 +11,12 @@
 // # Contract
 //
 // Heavy flows wait only while some flow is there to gain from it: one that sends often, and is light or has few bytes in flight.
-// The budget is a time. Its bytes follow from the rate at which the device has flushed while flows waited.
+// The budget is a time. Its bytes follow from the rate at which the device has worked while flows waited. It is shorter while only
+// replicas that catch up are heavy.
 //
-// Heavy flows get equal bytes, and a floor whatever else fills the WAL. They wait while ring or WAL are nearly full, so that the
-// rest is left to the light ones. If a device flushes nothing for stuckAfter, they go on and meet its errors.
+// Heavy connections get equal bytes, and together a seventh beside any number of streams. Heavy flows have a floor whatever else fills
+// the WAL. They wait while ring or WAL are nearly full, so that the rest is left to the light ones.
+// If a device flushes nothing for stuckAfter, they go on and meet its errors.
 //
 // # Threads
 //

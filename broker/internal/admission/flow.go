@@ -21,15 +21,13 @@ const (
 	// Heavy flows then wait for holdGaps such gaps, within these bounds.
 	holdGaps         = 8
 	holdMin, holdMax = 200 * time.Millisecond, 4 * time.Second
-
-	// streamWeight is the share of a follower's stream beside a connection. It carries the records of any number of producers.
-	streamWeight = 8
 )
 
 // Flow is one sender of records. A nil Flow is always light.
 type Flow struct {
 	a      *Admission
 	stream bool
+	lags   bool // it is the stream of a replica that catches up
 
 	census   int64
 	at       time.Duration // of the last request
@@ -55,11 +53,12 @@ func (a *Admission) NewFlow() *Flow {
 	return &Flow{a: a, census: -1, at: never, commitAt: never, wideAt: never}
 }
 
-// NewStream returns the flow of a partition on a follower. Its caller does not call Answered.
-func (a *Admission) NewStream() *Flow {
+// NewStream returns the flow of a partition on a follower. Its caller does not call Answered. No producer waits for a replica that
+// lags, so its stream is never light.
+func (a *Admission) NewStream(lags bool) *Flow {
 	f := a.NewFlow()
 	if f != nil {
-		f.stream = true
+		f.stream, f.lags = true, lags
 	}
 	return f
 }
@@ -77,6 +76,9 @@ func (f *Flow) Arrive(bytes int, now time.Duration) (light bool) {
 	passed, rate := min(max(now-f.at, 0), time.Minute), a.lightRate.Load()
 	burst := max(burstMin, bytesIn(burstTime, rate))
 	f.debt = min(max(f.debt-bytesIn(passed, rate), 0), burst+bytesIn(memory, rate)) + size
+	if f.at == never { // the connections of a bulk job begin together, so they must earn their bursts
+		f.debt += burst - burstMin
+	}
 	often := passed < produceGap || passed < produceGap+a.drainTime()
 	if f.at = now; often {
 		f.gap += (passed - f.gap) / 4
@@ -85,13 +87,17 @@ func (f *Flow) Arrive(bytes int, now time.Duration) (light bool) {
 	if f.inFlight += size; f.inFlight > narrowBytes || f.stream {
 		f.noteWide(now)
 	}
-	light = f.debt <= burst
+	if f.lags {
+		return false
+	}
+	if light = f.debt <= burst; !light {
+		refresh(&a.heavyAt, now)
+	}
 	switch {
 	case !often:
 		if light {
 			a.sporadic.Add(1)
 		}
-		a.sporadic.Add(1)
 	case light, now-f.wideAt > memory && now-time.Duration(a.wideAt.Load()) < memory:
 		a.hold(now, min(max(holdGaps*max(passed, f.gap), holdMin), holdMax))
 	}
@@ -102,8 +108,15 @@ func bytesIn(d time.Duration, rate int64) int64 { return rate * d.Microseconds()
 
 // noteWide records that the flow has many bytes in flight.
 func (f *Flow) noteWide(now time.Duration) {
-	if f.wideAt = now; !f.stream && now-time.Duration(f.a.wideAt.Load()) > memory/8 {
-		f.a.wideAt.Store(int64(now))
+	if f.wideAt = now; !f.stream {
+		refresh(&f.a.wideAt, now)
+	}
+}
+
+// refresh sets a time that all threads share, unless it is recent. Most requests thus only read it.
+func refresh(at *atomic.Int64, now time.Duration) {
+	if now-time.Duration(at.Load()) > memory/8 {
+		at.Store(int64(now))
 	}
 }
 

@@ -1,7 +1,6 @@
 package admission
 
 import (
-	"container/heap"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,8 +10,10 @@ const (
 	// turnMin is the least queue.turnBytes. It exceeds narrowBytes, so that a flow whose other bytes wait in its socket counts as wide.
 	turnMin = narrowBytes + 1<<10
 	// budgetMin keeps a slow device busy.
-	budgetMin  = 256 << 10
+	budgetMin  = 288 << 10
 	floorShare = 6
+	// catchUpShare divides the delay while the only heavy flows are replicas that catch up.
+	catchUpShare = 4
 	// firstRate is the first guess for a device, in bytes a second.
 	firstRate = 100e6
 	// rateSpan is the time of waiting flows over which one sample of the rate is taken.
@@ -31,18 +32,17 @@ type queue struct {
 	// budget: a flow is not in the queue while its next requests are read, so it cannot make up for small turns by more of them.
 	turnBytes atomic.Int64
 	granted   atomic.Int64 // bytes of the turns that have not settled
-	waiting   atomic.Int32 // len(flows)
+	waiting   atomic.Int32 // flows.len
 	drain     atomic.Int64 // nanoseconds that the unflushed bytes needed at the last tick
 
 	mu    sync.Mutex
-	flows byTurn
-	clock int64 // place.turn of the last flow that got a turn
+	flows waiters
 	rate  float64
 	// owed is what waiting flows get whatever else fills the WAL. It is 1/floorShare of the flushed bytes.
 	owed int64
 	// The last look while flows waited, and what has passed since the last sample of the rate.
 	seenAt, flushedAt time.Duration
-	seen              uint64
+	seen              state
 	span              time.Duration
 	spanBytes         uint64
 }
@@ -63,6 +63,7 @@ func newQueue(a *Admission) *queue { return &queue{a: a, rate: firstRate} }
 type state struct {
 	unflushed int64
 	flushed   uint64
+	others    uint64
 	tight     bool
 	latency   time.Duration
 }
@@ -70,7 +71,7 @@ type state struct {
 func (q *queue) look() (st state) {
 	for _, s := range q.shards {
 		l := s.Load()
-		st = state{st.unflushed + l.Unflushed, st.flushed + l.Flushed, st.tight || l.Tight, l.Latency}
+		st = state{st.unflushed + l.Unflushed, st.flushed + l.Flushed, l.Others, st.tight || l.Tight, l.Latency}
 	}
 	st.unflushed, st.flushed = st.unflushed*q.a.o.Magnify, st.flushed*uint64(q.a.o.Magnify)
 	return st
@@ -88,14 +89,14 @@ func (q *queue) await(f *Flow, bytes int64, now time.Duration, ready func()) {
 	if f.queue != q {
 		f.changeTo(q)
 	}
-	f.turn, f.bytes, f.since, f.ready = max(f.turn, q.clock), bytes, now, ready
+	f.bytes, f.since, f.ready = bytes, now, ready
 	if turn := min(bytes, q.budget.Load()); turn > q.turnBytes.Load() {
 		q.turnBytes.Store(turn)
 	}
-	if len(q.flows) == 0 {
-		q.seenAt, q.flushedAt, q.seen = now, now, q.look().flushed
+	if q.flows.len() == 0 {
+		q.seenAt, q.flushedAt, q.seen = now, now, q.look()
 	}
-	heap.Push(&q.flows, f)
+	q.flows.add(f)
 	q.waiting.Add(1)
 	q.mu.Unlock()
 	q.pump() // the last flush may have come before the flow was counted
@@ -127,24 +128,19 @@ func (q *queue) pump() {
 func (q *queue) grant() (ready func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.flows) == 0 {
+	if q.flows.len() == 0 {
 		return nil
 	}
-	now, st, f := q.a.o.Now(), q.look(), q.flows[0]
+	now, st, f := q.a.o.Now(), q.look(), q.flows.next()
 	q.observe(now, st)
 	bytes := max(f.bytes, min(f.queued.Load(), q.turnBytes.Load()))
 	free := !q.a.holds.Load() || now-q.flushedAt > stuckAfter
 	if !free && !q.fits(bytes, st) && (st.tight || q.owed < bytes) {
 		return nil
 	}
-	heap.Pop(&q.flows)
+	q.flows.remove(f, bytes)
 	q.waiting.Add(-1)
-	q.owed, q.clock = max(q.owed-bytes, 0), f.turn
-	if f.stream {
-		f.turn += bytes / streamWeight
-	} else {
-		f.turn += bytes
-	}
+	q.owed = max(q.owed-bytes, 0)
 	q.granted.Add(bytes)
 	ready, f.ready, f.waited = f.ready, nil, now-f.since
 	q.a.held.Add(int64(f.waited))
@@ -153,34 +149,40 @@ func (q *queue) grant() (ready func()) {
 	return ready
 }
 
-// observe measures the rate of the device, which is the limit because flows wait. mu must be held.
+// observe measures the rate of the device, which is the limit because flows wait. The bytes of readers count too: otherwise each
+// gain of theirs would shrink the budget, and so give them more. mu must be held.
 func (q *queue) observe(now time.Duration, st state) {
-	if st.flushed == q.seen {
+	if st.flushed == q.seen.flushed {
 		return
 	}
-	flushed := st.flushed - q.seen
-	q.span, q.spanBytes = q.span+now-q.seenAt, q.spanBytes+flushed
-	q.seenAt, q.flushedAt, q.seen = now, now, st.flushed
+	flushed := st.flushed - q.seen.flushed
+	q.span, q.spanBytes = q.span+now-q.seenAt, q.spanBytes+flushed+st.others-q.seen.others
+	q.seenAt, q.flushedAt, q.seen = now, now, st
 	if !st.tight {
-		q.owed = min(q.owed+int64(flushed/floorShare), max(q.flows[0].bytes, q.turnBytes.Load()))
+		q.owed = min(q.owed+int64(flushed/floorShare), max(q.flows.next().bytes, q.turnBytes.Load()))
 	}
 	if q.span >= rateSpan {
 		q.rate += (float64(q.spanBytes)/q.span.Seconds() - q.rate) / 4
 		q.span, q.spanBytes = 0, 0
-		q.setBudget(st)
+		q.setBudget(now, st)
 	}
 }
 
 // setBudget derives the budget from the rate. It has room for a commit that is written and one that is flushed. mu must be held.
-func (q *queue) setBudget(st state) {
-	q.budget.Store(max(int64(q.rate*(2*st.latency+time.Duration(q.a.delay.Load())).Seconds()), budgetMin))
+func (q *queue) setBudget(now time.Duration, st state) {
+	delay := time.Duration(q.a.delay.Load())
+	span := 2*st.latency + delay
+	if now-time.Duration(q.a.heavyAt.Load()) > memory {
+		span = max(2*st.latency, delay/catchUpShare)
+	}
+	q.budget.Store(max(int64(q.rate*span.Seconds()), budgetMin))
 }
 
 // tick applies the setting, grants the turns that no flush will, and returns the rate.
 func (q *queue) tick() (rate float64) {
 	st := q.look()
 	q.mu.Lock()
-	q.setBudget(st)
+	q.setBudget(q.a.o.Now(), st)
 	q.turnBytes.Store(max(q.turnBytes.Load()*15/16, turnMin))
 	rate = q.rate
 	q.mu.Unlock()
@@ -195,20 +197,4 @@ func (a *Admission) drainTime() (d time.Duration) {
 		d = max(d, time.Duration(q.drain.Load()))
 	}
 	return 8 * d
-}
-
-// byTurn is a heap.Interface.
-type byTurn []*Flow
-
-func (h byTurn) Len() int { return len(h) }
-func (h byTurn) Less(i, j int) bool {
-	return h[i].turn < h[j].turn || h[i].turn == h[j].turn && h[i].since < h[j].since
-}
-func (h byTurn) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *byTurn) Push(x any)   { *h = append(*h, x.(*Flow)) }
-func (h *byTurn) Pop() any {
-	last := len(*h) - 1
-	f := (*h)[last]
-	(*h)[last], *h = nil, (*h)[:last]
-	return f
 }

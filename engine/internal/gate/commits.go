@@ -8,8 +8,8 @@ import (
 )
 
 // A commit alone takes the device's latency, and the time for the bytes of all commits that are in flight beside it. One that overlaps
-// other work may take twice that, and slack. The window shrinks while most take longer, and otherwise grows while it is the limit.
-// So small commits keep the window small, and bulk producers alone leave about half of the device to other work.
+// other work may take the latency again, half of that time, and slack. The window shrinks while most take longer, and otherwise grows
+// while it is the limit. So small commits keep the window small, and bulk producers leave about a third of the device to other work.
 const (
 	slack = 2 * time.Millisecond
 	// majority is the number of slow or fast commits that decides, so that a stall of the host does not.
@@ -100,7 +100,7 @@ func (g *Gate) End(c Commit) {
 	switch {
 	case !watched:
 	case c.overlaps || g.entered.Load() != c.entered:
-		g.judge(took, g.Latency()+time.Duration(float64(work)/g.rate*float64(time.Second)))
+		g.judge(took, time.Duration(float64(work)/g.rate*float64(time.Second)))
 	case work <= smallCommit:
 		g.noteAlone(took)
 	}
@@ -141,9 +141,9 @@ func (g *Gate) measureRate(now time.Duration) {
 	}
 }
 
-// judge takes the time of a commit that has overlapped other work, and the time that it would have taken alone. judging must be held.
-func (g *Gate) judge(took, alone time.Duration) {
-	allowed := alone + slack
+// judge takes the time of a commit that has overlapped other work, and the time that the bytes of commits need. judging must be held.
+func (g *Gate) judge(took, transfer time.Duration) {
+	alone, allowed := g.Latency()+transfer, g.Latency()+slack+transfer/2
 	if took > alone+allowed {
 		g.slow++
 	} else {

@@ -47,6 +47,7 @@ type Gate struct {
 	inFlight atomic.Int64  // cost of the passes; changed under mu
 	entered  atomic.Uint64 // passes so far
 	served   atomic.Uint64 // bytes of the passes that have left
+	others   atomic.Uint64 // those of them that commits have not caused
 	full     atomic.Bool   // a request has found the window full since the last measurement of the rate
 	limited  atomic.Bool   // the same since the last verdict, or a caller has cut its work into pieces
 	waited   [classes]atomic.Int64
@@ -219,7 +220,9 @@ func (p Pass) Leave() {
 		return
 	}
 	if p.bytes < Whole {
-		g.served.Add(uint64(p.bytes))
+		if g.served.Add(uint64(p.bytes)); p.class != Write && p.class != Urgent {
+			g.others.Add(uint64(p.bytes))
+		}
 	}
 	open, now := p.Open(), g.now()
 	g.mu.Lock()
@@ -246,6 +249,9 @@ func (g *Gate) next() Class {
 	}
 	return best
 }
+
+// Others returns the bytes that have passed, without the writes that follow from commits.
+func (g *Gate) Others() uint64 { return g.others.Load() }
 
 // Stats describes a Gate.
 type Stats struct {
