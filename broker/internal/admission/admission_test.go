@@ -174,6 +174,15 @@ func TestSmallProducerDoesNotWaitBehindBulk(t *testing.T) {
 	}
 }
 
+func TestFastDeviceHasAShorterQueue(t *testing.T) {
+	w := newWorld(400e6, 300*time.Microsecond)
+	small := w.small()
+	w.add(53_000, 200, 0)
+	if used := w.measure(2*time.Second, nil); slices.Max(small.waits) > w.delay/2 || used < 0.9 {
+		t.Errorf("the small producer waits up to %v, and %.2f of the device is used", slices.Max(small.waits), used)
+	}
+}
+
 func TestNewConnectionsBringNoBurst(t *testing.T) {
 	w := newWorld(125e6, time.Millisecond)
 	small := w.small()

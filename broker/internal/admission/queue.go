@@ -14,6 +14,9 @@ const (
 	floorShare = 6
 	// catchUpShare divides the delay while the only heavy flows are replicas that catch up.
 	catchUpShare = 4
+	// A device above fastRate has large commits in less time, and larger ones would gain little. Its delay falls as its rate rises,
+	// down to 1/fastShare.
+	fastRate, fastShare = 125e6, 3
 	// firstRate is the first guess for a device, in bytes a second.
 	firstRate = 100e6
 	// rateSpan is the time of waiting flows over which one sample of the rate is taken.
@@ -171,7 +174,7 @@ func (q *queue) observe(now time.Duration, st state) {
 // setBudget derives the budget from the rate. It has room for a commit that is written and one that is flushed. mu must be held.
 func (q *queue) setBudget(now time.Duration, st state) {
 	delay := time.Duration(q.a.delay.Load())
-	span := 2*st.latency + delay
+	span := 2*st.latency + time.Duration(float64(delay)*min(max(fastRate/q.rate, 1.0/fastShare), 1))
 	if now-time.Duration(q.a.heavyAt.Load()) > memory {
 		span = max(2*st.latency, delay/catchUpShare)
 	}
