@@ -3,8 +3,8 @@
 //
 //	  Append                                  Read
 //	    | sequence check, offset, copy          ^        ^
-//	    v                                       |memory  |file ranges
-//	+--------------------- tail ring ----------------+   |
+//	    v                                       |memory  |file ranges, verified by their checksums
+//	+--------------- cache and tail ring ------------+   |
 //	|  slab | slab | slab |  open commit  |          |   |          one ring, one WAL and one
 //	+---+-----------------------+--------------------+   |          submission queue a Shard
 //	    | mover: durable        | driver: one write,     |

@@ -1,0 +1,2 @@
+// Package renew makes bytes durable whose flush may have failed in an earlier process.
+package renew
