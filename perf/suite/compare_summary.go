@@ -88,7 +88,7 @@ func (row *rowRecord) summaryCells() []string {
 		}
 		text := digits(middle(row.values(s, figure))/1e3) + " ms"
 		if isSharing(row.Section) {
-			text += ", beside " + row.rate(s)
+			text += fmt.Sprintf(" (p99: %s ms), beside %s", row.joined(s, "", 1e3, figureSmall+"p99"), row.rate(s))
 		}
 		return text
 	}
@@ -106,7 +106,11 @@ func (row *rowRecord) summaryCells() []string {
 	if latency {
 		say = func(ratio float64) string { return shareWords(ratio) + " the latency" }
 	}
-	return []string{cell(ours), cell(theirs), words(figure, say), words("us_per_msg", func(ratio float64) string { return shareWords(ratio) + " Kafka's" })}
+	verdict := words(figure, say)
+	if isSharing(row.Section) {
+		verdict += "; p99: " + words(figureSmall+"p99", say)
+	}
+	return []string{cell(ours), cell(theirs), verdict, words("us_per_msg", func(ratio float64) string { return shareWords(ratio) + " Kafka's" })}
 }
 
 // speedWords says a ratio of rates.
@@ -171,7 +175,11 @@ func (row *rowRecord) loss() string {
 	case !row.held(ours):
 		return row.Title + ": only Kafka kept up"
 	case figure == figureSmall+"p50": // the title names only the neighbour
-		return fmt.Sprintf("Beside %s, a small application waits %s as long as on Kafka", lowerFirst(row.Title), times)
+		neighbour := lowerFirst(row.Title)
+		if row.Section == sectionOnVolume {
+			neighbour += " on a cloud volume"
+		}
+		return fmt.Sprintf("Beside %s, a small application waits %s as long as on Kafka", neighbour, times)
 	case latency:
 		return fmt.Sprintf("%s: the p99 from producer to consumer is %s Kafka's", row.Title, times)
 	default:

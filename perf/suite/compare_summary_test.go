@@ -30,7 +30,7 @@ func inventedRun(t *testing.T) *comparisonFile {
 					rate = 2000
 				}
 				s.Rounds = append(s.Rounds, &result{Rounds: 1, Figures: map[string]float64{
-					"rate": rate, "mb": rate, "us_per_msg": worse / 2, "e2e_p99": 1000 * worse, "small_p50": 1000 * worse,
+					"rate": rate, "mb": rate, "us_per_msg": worse / 2, "e2e_p99": 1000 * worse, "small_p50": 1000 * worse, "small_p99": 3000 * worse,
 				}})
 			}
 			row.Systems = append(row.Systems, s)
@@ -75,11 +75,11 @@ func TestTheREADMEHasTheChosenLoadsAndEveryLoss(t *testing.T) {
 		fmt.Sprintf("beats Kafka in %d of %d loads, and is clearly better in %d.", loads-5, loads, loads-7),
 		fmt.Sprintf("half of Kafka's CPU time in %d loads, and more than Kafka in 1.", loads-1),
 		"of 8 records | 2,000 records/s | 1,000 records/s | 2.0 times as fast | half of Kafka's |",
-		"median latency | 1.00 ms, beside 2,000 MB/s | 2.00 ms, beside 1,000 MB/s | half of the latency |",
+		"median latency | 1.00 ms (p99: 3.00 ms), beside 2,000 MB/s | 2.00 ms (p99: 6.00 ms), beside 1,000 MB/s | half of the latency; p99: half of the latency |",
 		"back-off | 2,000 transactions/s | 1,000 transactions/s | 2.0 times as fast |",
 		"their record | 900 records/s | 1,000 records/s | no clear difference | half of Kafka's |",
 		"10,000 records/s: p99 from producer to consumer | 1.00 ms | 2.00 ms | half of the latency |",
-		"\n\n- Beside V-old4, a small application waits 4.0 times as long as on Kafka.\n- Beside N-full, a small application waits 3.0 times as long as on Kafka.\n"+
+		"\n\n- Beside V-old4 on a cloud volume, a small application waits 4.0 times as long as on Kafka.\n- Beside N-full, a small application waits 3.0 times as long as on Kafka.\n"+
 			"- B64-100: Kafka is 2.0 times as fast.\n- C-full: Kafka is 1.2 times as fast.\n- C-calm: Kafka is 1.05 times as fast.\n- J-lz4: Millrace needs 1.3 times Kafka's CPU time.\n\n",
 		"reach 42 % of one node's rate", "on 2001-09-09 at commit abc")
 	requireAll(t, d.section(), "the worst first: V-old4, N-full, B64-100, C-full, C-calm.", "again at commit def: J-lz4.")
