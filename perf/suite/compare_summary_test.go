@@ -30,7 +30,7 @@ func inventedRun(t *testing.T) *comparisonFile {
 					rate = 2000
 				}
 				s.Rounds = append(s.Rounds, &result{Rounds: 1, Figures: map[string]float64{
-					"rate": rate, "mb": rate, "us_per_msg": worse / 2, "e2e_p99": 1000 * worse, "small_p50": 1000 * worse, "small_p99": 3000 * worse,
+					"rate": rate, "mb": rate, "us_per_msg": worse / 2, "e2e_p99": 1000 * worse, "small_p50": 1000 * worse,
 				}})
 			}
 			row.Systems = append(row.Systems, s)
@@ -64,6 +64,8 @@ func TestTheREADMEHasTheChosenLoadsAndEveryLoss(t *testing.T) {
 	setSlices(d, "B64-100", sysD2, "rate", 500)
 	setSlices(d, "B1000-4", sysD2, "rate", 100, 100, 100, 100, 1001) // the lowest median, but level
 	setSlices(d, "N-full", sysD2, "small_p50", 6000)
+	setSlices(d, "V-bulk8", sysD2, "small_p99", 3000)
+	setSlices(d, "V-bulk8", sysKafka1, "small_p99", 9000)
 	setSlices(d, "V-old4", sysD2, "small_p50", 8000)
 	setSlices(d, "C-calm", sysD2, "rate", 950)
 	setSlices(d, "C-full", sysD2, "rate", 800)
@@ -75,7 +77,7 @@ func TestTheREADMEHasTheChosenLoadsAndEveryLoss(t *testing.T) {
 		fmt.Sprintf("beats Kafka in %d of %d loads, and is clearly better in %d.", loads-5, loads, loads-7),
 		fmt.Sprintf("half of Kafka's CPU time in %d loads, and more than Kafka in 1.", loads-1),
 		"of 8 records | 2,000 records/s | 1,000 records/s | 2.0 times as fast | half of Kafka's |",
-		"median latency | 1.00 ms (p99: 3.00 ms), beside 2,000 MB/s | 2.00 ms (p99: 6.00 ms), beside 1,000 MB/s | half of the latency; p99: half of the latency |",
+		"median latency | 1.00 ms (p99: 3.00 ms), beside 2,000 MB/s | 2.00 ms (p99: 9.00 ms), beside 1,000 MB/s | half of the latency; p99: a third of the latency |",
 		"back-off | 2,000 transactions/s | 1,000 transactions/s | 2.0 times as fast |",
 		"their record | 900 records/s | 1,000 records/s | no clear difference | half of Kafka's |",
 		"10,000 records/s: p99 from producer to consumer | 1.00 ms | 2.00 ms | half of the latency |",
