@@ -81,12 +81,7 @@ func newCheckDir(t *testing.T, clean bool) *checkDir {
 		mustClose(t, e)
 		return d
 	}
-	// As if it had been killed: no last checkpoint.
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	if err := e.Close(ctx); !errors.Is(err, context.Canceled) {
-		t.Fatal(err)
-	}
+	stop(t, e)
 	return d
 }
 

@@ -25,12 +25,13 @@ func (d *checkDir) quietly() *[]string {
 	return warnings
 }
 
-// stop ends the engine as if it had been killed: without a last checkpoint.
+// stop ends the engine as if it had been killed: without a last checkpoint. Close reports the cancellation only if it had to wait,
+// which it need not once an idle shard has written its Mark.
 func stop(t *testing.T, e *Engine) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if err := e.Close(ctx); !errors.Is(err, context.Canceled) {
+	if err := e.Close(ctx); err != nil && !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
 }
