@@ -3,9 +3,11 @@ package broker_test
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"math"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -235,8 +237,10 @@ func TestConnectionsAboveTheQuota(t *testing.T) {
 	served := 0
 	for _, c := range conns {
 		_, _ = c.Write(testcluster.Framed(kmsg.NewPtrMetadataRequest(), 1))
-		if _, _, err := c.Receive(30 * time.Second); err == nil {
+		if _, _, err := c.Receive(testcluster.ClientPatience); err == nil {
 			served++
+		} else if errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatal("a connection was neither served nor closed")
 		}
 	}
 	if served == 0 || served == len(conns) {

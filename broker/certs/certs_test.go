@@ -19,6 +19,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"millrace/tools/testkit/eventually"
 )
 
 // options reads settings that are given as pairs, without ssl. before them.
@@ -72,7 +74,7 @@ func handshake(t testing.TB, server, client *tls.Config) (state tls.ConnectionSt
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, _ = a.SetDeadline(time.Now().Add(10*time.Second)), b.SetDeadline(time.Now().Add(10*time.Second))
+	_, _ = a.SetDeadline(time.Now().Add(eventually.Patience)), b.SetDeadline(time.Now().Add(eventually.Patience))
 	done := make(chan error, 1)
 	go func() {
 		c := tls.Client(b, client)

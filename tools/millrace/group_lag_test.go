@@ -7,6 +7,8 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/config"
+	"millrace/tools/testkit/teardown"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -146,12 +148,13 @@ func newHookedShell(t *testing.T, hooks broker.Hooks) shell {
 	if err != nil {
 		t.Fatal(err)
 	}
+	testcluster.FixSpace(t)
 	b, err := broker.Start(t.Context(), broker.Options{
 		DataDir: t.TempDir(), NodeID: 1, Config: conf, Listeners: []config.Listener{{Name: "PLAINTEXT", Host: "127.0.0.1"}}, Hooks: hooks,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = b.Shutdown(context.Background()) })
+	teardown.Add(t, func() { _ = b.Shutdown(context.Background()) })
 	return shell{t, b.Addr().String()}
 }

@@ -16,6 +16,8 @@ import (
 	"millrace/tools/millrace/admin"
 	"millrace/tools/millrace/server"
 	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/teardown"
+	"millrace/tools/testkit/testcluster"
 )
 
 // authorizing starts a broker with an authorizer and returns what runs commands against it over its socket.
@@ -30,12 +32,13 @@ func authorizing(t *testing.T) func(stdin string, args ...string) (stdout, stder
 	if err != nil {
 		t.Fatal(err)
 	}
+	testcluster.FixSpace(t)
 	b, err := broker.Start(t.Context(), broker.Options{DataDir: dir, NodeID: 1, Config: c, Listeners: []config.Listener{{Name: "PLAINTEXT", Host: "127.0.0.1"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	web := admin.New()
-	t.Cleanup(func() {
+	teardown.Add(t, func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()
 		if err := web.Close(ctx); err != nil {

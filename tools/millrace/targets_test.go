@@ -18,6 +18,8 @@ import (
 	"millrace/broker/config"
 	"millrace/tools/millrace/admin"
 	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/teardown"
+	"millrace/tools/testkit/testcluster"
 )
 
 // localBroker is a standalone broker with a socket and an admin address, as the server starts it.
@@ -31,13 +33,14 @@ func startLocalBroker(t *testing.T, dirs ...string) localBroker {
 	settings := map[string]string{"millrace.wal.bytes": "134217728", "millrace.tail.ring.bytes": "33554432", "log.dirs": strings.Join(dirs, ",")}
 	conf, err := config.New(settings)
 	must.OK(t, err)
+	testcluster.FixSpace(t)
 	b, err := broker.Start(t.Context(), broker.Options{
 		DataDir: dirs[0], MoreDirs: dirs[1:], NodeID: 1, Config: conf, Listeners: []config.Listener{{Name: "PLAINTEXT", Host: "127.0.0.1"}},
 	})
 	must.OK(t, err)
 	web := admin.New()
 	stop := sync.OnceFunc(func() { must.OK(t, errors.Join(web.Close(context.Background()), b.Shutdown(context.Background()))) })
-	t.Cleanup(stop)
+	teardown.Add(t, stop)
 	web.Attach(b)
 	web.AttachVerifier(b)
 	web.AttachCluster(b.Operator())

@@ -15,6 +15,8 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/tier/store"
 	"millrace/tools/millrace/admin"
+	"millrace/tools/testkit/teardown"
+	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -35,13 +37,14 @@ func printed(t *testing.T) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	testcluster.FixSpace(t)
 	b, err := broker.Start(t.Context(), broker.Options{DataDir: t.TempDir(), NodeID: 1, Config: conf, TierStore: store.Watch(store.Dir(t.TempDir())), Listeners: []config.Listener{
 		{Name: "PLAINTEXT", Host: "127.0.0.1"}, {Name: "SSL", Host: "127.0.0.1", Protocol: config.SSL},
 	}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
+	teardown.Add(t, func() {
 		if err := b.Shutdown(context.Background()); err != nil {
 			t.Error(err)
 		}
