@@ -16,9 +16,14 @@ type metadata struct {
 	epoch  int32
 }
 
-// refresh asks any broker.
+// refresh asks any broker. It passes over absent ones, because each would cost another request timeout at a dead leader, and
+// checkAvailability would blame the brokers for that time.
 func (m *metadata) refresh(w *world, p *partLedger) {
-	n := w.nodes[w.rng.IntN(len(w.nodes))]
+	first := w.rng.IntN(len(w.nodes))
+	n := w.nodes[first]
+	for i := 1; n.absent && i < len(w.nodes); i++ {
+		n = w.nodes[(first+i)%len(w.nodes)]
+	}
 	if !n.awake() || n.set == nil {
 		return
 	}
