@@ -65,7 +65,8 @@ func (s workingSets) committed(w *world, old, now *raft.Image, c raft.Command) {
 		case raft.AlterConfigs:
 			maps.DeleteFunc(s[p], dropped)
 		}
-		if !slices.Equal(before.Replicas, rp.Replicas) {
+		// The removal of the last replica begins, and is cancelled, without a change of Replicas.
+		if !slices.Equal(before.Replicas, rp.Replicas) || !slices.Equal(before.Removing, rp.Removing) {
 			maps.DeleteFunc(s[p], dropped)
 		}
 	}
