@@ -139,7 +139,14 @@ func (p *Partition) DeleteUncompared(start int64) error {
 		if !roleless {
 			return nil
 		}
-		return p.log.SetLogStart(min(start, p.log.AppendedEnd()))
+		start := min(start, p.log.AppendedEnd())
+		if err := p.log.SetLogStart(start); err != nil {
+			return err
+		}
+		p.mu.Lock()
+		moved := p.raiseHighWatermark(start) // only committed records are deleted
+		p.unlockAndAnswer(moved, takeWaiters(), nil, false)
+		return nil
 	})
 	if errors.Is(err, engine.ErrDropped) || errors.Is(err, engine.ErrQuarantined) || errors.Is(err, ErrOffline) {
 		return nil // the replica does not serve these records

@@ -204,7 +204,9 @@ func (l *ledger) leads(n *node) func(*replica.Partition) {
 		if end < p.end {
 			l.w.fail("%s: node %d leads in epoch %d with records to %d, acknowledged is to %d", p, n.id, epoch, end, p.end)
 		}
-		if start := rp.Log().LogStartOffset(); start < p.deleted {
+		if start, hw := rp.Log().LogStartOffset(), rp.HighWatermark(); hw < start {
+			l.w.fail("%s: node %d leads in epoch %d with the high watermark %d below its log start %d", p, n.id, epoch, hw, start)
+		} else if start < p.deleted {
 			l.w.fail("%s: node %d leads in epoch %d with records from %d, what is below %d was deleted", p, n.id, epoch, start, p.deleted)
 		}
 	}
