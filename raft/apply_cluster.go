@@ -259,7 +259,7 @@ func (e *topicEdits) reassign(c *Reassignment, reason MoveReason) ItemResult {
 		}
 	}
 	n.PartitionEpoch++
-	n.lowerELR(m.effectiveMinISR(t, p), m.effectiveMinISR(t, &n))
+	m.lowerELR(t, p, &n)
 	if n.MoveReason = MoveByOperator; n.Reassigning() {
 		n.MoveReason = reason
 	}
@@ -270,9 +270,10 @@ func (e *topicEdits) reassign(c *Reassignment, reason MoveReason) ItemResult {
 
 // lowerELR empties the ELR when the effective min.insync.replicas falls, or when the ISR satisfies it: records may
 // then be acknowledged that the replicas outside the ISR lack. With an empty ISR nothing is acknowledged until one of
-// the ELR is elected, and that election updates the ELR.
-func (p *Partition) lowerELR(before, now int) {
-	if len(p.ISR) > 0 && (now < before || len(p.ISR) >= now) {
+// the ELR is elected, and that election updates the ELR. With KeepsEligible, the leader empties it instead.
+func (m *Image) lowerELR(t *Topic, old, p *Partition) {
+	before, now := m.effectiveMinISR(t, old), m.effectiveMinISR(t, p)
+	if !m.KeepsEligible() && len(p.ISR) > 0 && (now < before || len(p.ISR) >= now) {
 		p.ELR = nil
 	}
 }
@@ -289,7 +290,7 @@ func (e *topicEdits) cancelReassignment(t *Topic, partition int32, p *Partition)
 		return item(InvalidReplicaAssignment, "%s-%d: only replicas that would be removed have all records", t.Name, partition)
 	}
 	n.PartitionEpoch++
-	n.lowerELR(m.effectiveMinISR(t, p), m.effectiveMinISR(t, &n))
+	m.lowerELR(t, p, &n)
 	if contains(p.Adding, n.Leader) {
 		m.elect(t, &n)
 	}
@@ -315,7 +316,9 @@ func (m *Image) settle(t *Topic, p *Partition) {
 	if len(n.ISR) < max(1, minISR) {
 		return
 	}
-	n.ELR = nil
+	if !m.KeepsEligible() {
+		n.ELR = nil
+	}
 	if contains(p.Removing, p.Leader) {
 		m.elect(t, &n)
 	}

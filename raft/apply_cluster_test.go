@@ -326,7 +326,7 @@ func TestReassignmentIsNotCancelledWhileOnlyTheNewHaveAllRecords(t *testing.T) {
 
 // cluster.md, Replication: "Lowering min.insync.replicas or RF clears the ELR in the same apply".
 func TestLoweredReplicationFactorClearsELR(t *testing.T) {
-	w := newCluster(t, 3)
+	w := newClusterOfLevel(t, WitnessLevel-1, 3) // from that level on, the leader empties the ELR
 	w.create("a", 1, []int32{1, 2, 3})
 	w.set(ConfigResource{ConfigTopic, "a"}, "min.insync.replicas", "3")
 	w.alterOK(1, "a", 1, 2)

@@ -178,8 +178,11 @@ func (m *Image) alterConfig(c *ConfigChange) ItemResult {
 }
 
 // clearELR empties the ELR of partitions whose effective min.insync.replicas a config change has lowered.
-// Partition.lowerELR gives the reason.
+// lowerELR gives the reason.
 func (m *Image) clearELR(before *Image, changed ConfigResource) {
+	if m.KeepsEligible() {
+		return
+	}
 	lower := func(t *Topic, p *Partition) *Partition {
 		if len(p.ELR) == 0 || len(p.ISR) == 0 || m.effectiveMinISR(t, p) >= before.effectiveMinISR(t, p) {
 			return p

@@ -21,7 +21,8 @@ func (m *Image) ELRVersion() int16 {
 
 // KeepsEligible reports whether a replica stays in the ELR when its broker is fenced, registers or shuts down, however large the ISR
 // is. The leader commits nothing while the ELR has members, and empties it with a change of the ISR. So after a crash of all nodes
-// the metadata still names every replica that has all committed records, in whatever order they were fenced.
+// the metadata still names every replica that has all committed records, in whatever order they were fenced. A lower
+// min.insync.replicas and a reassignment keep the ELR too, because only the leader can report Partition.Flushed.
 func (m *Image) KeepsEligible() bool { return m.Level >= WitnessLevel && m.ELRVersion() != 0 }
 
 // elrLimit returns the size of the ISR from which a fencing or an election empties the ELR.

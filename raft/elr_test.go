@@ -59,6 +59,37 @@ func TestReplicasStayEligibleUntilTheLeaderGoesOn(t *testing.T) {
 	}
 }
 
+// TestOperatorsLeaveTheELRToTheLeader: broker 1 is elected after a crash, and must still compare its log with that of broker 2.
+func TestOperatorsLeaveTheELRToTheLeader(t *testing.T) {
+	for name, c := range map[string]struct {
+		minISR string
+		change func(w *world)
+	}{
+		"topic's minimum":   {"2", func(w *world) { w.set(ConfigResource{ConfigTopic, "t"}, minISRKey, "1") }},
+		"cluster's minimum": {"2", func(w *world) { w.set(ConfigResource{Type: ConfigBroker}, minISRKey, "1") }},
+		"begun move":        {"1", func(w *world) { w.ok(w.reassign("t", 1, 2, 4)) }},
+		"cancelled move":    {"1", func(w *world) { w.ok(w.reassign("t", 1, 2, 4)); w.ok(w.reassign("t")) }},
+		"removed replica":   {"1", func(w *world) { w.ok(w.reassign("t", 1, 2)) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newCluster(t, 4)
+			w.create("t", 1, []int32{1, 2, 3})
+			w.set(ConfigResource{Type: ConfigBroker}, minISRKey, c.minISR)
+			w.alterOK(1, "t", 1, 2)
+			w.start(1, nil)
+			w.fence(2)
+			w.unfence(1)
+			c.change(w)
+			if p := w.p("t"); p.Leader != 1 || !slices.Equal(p.ELR, []int32{2}) {
+				t.Fatalf("after the operator's change: %+v", p)
+			}
+			if w.alterOK(1, "t", 1); len(w.p("t").ELR) > 0 {
+				t.Fatalf("after the leader's change: %+v", w.p("t"))
+			}
+		})
+	}
+}
+
 func TestFlushedEndNeedsItsLevel(t *testing.T) {
 	w := newClusterOfLevel(t, WitnessLevel-1, 3)
 	w.create("t", 1, []int32{1, 2, 3})

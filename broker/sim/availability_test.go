@@ -38,7 +38,7 @@ func TestPartitionsAreBackWithoutTheDeadNodes(t *testing.T) {
 // broker epoch of the process that the leader has seen in sync, or 0.
 type workingSet map[int32]int64
 
-// workingSets follows the commands that leaders and operators give. Fencing, registrations and clean elections remove no replica.
+// workingSets follows the commands that leaders and operators give. Fencing, registrations, settings and clean elections remove no replica.
 type workingSets map[*partLedger]workingSet
 
 // committed must be called before the ledger forgets which nodes have lost records.
@@ -53,22 +53,17 @@ func (s workingSets) committed(w *world, old, now *raft.Image, c raft.Command) {
 			s[p].add(now, rp.ISR, before == nil)
 			continue
 		}
-		dropped := func(id int32, _ int64) bool { return !slices.Contains(rp.ISR, id) && !slices.Contains(rp.ELR, id) }
 		switch c := c.(type) {
 		case raft.AlterPartitionsV2:
 			i := slices.IndexFunc(c.Partitions, func(c raft.ISRChangeV2) bool { return c.TopicID == p.topicID && c.Partition == p.id.index })
 			s[p].change(w, p, now, &c.Partitions[i], c.BrokerID)
 		case raft.RegisterBrokerV2:
-			if _, lost := p.tainted[c.ID]; (lost || c.PowerLost || len(c.Damaged) > 0) && dropped(c.ID, 0) {
+			dropped := !slices.Contains(rp.ISR, c.ID) && !slices.Contains(rp.ELR, c.ID)
+			if _, lost := p.tainted[c.ID]; (lost || c.PowerLost || len(c.Damaged) > 0) && dropped {
 				delete(s[p], c.ID)
 			}
-		case raft.AlterConfigs:
-			maps.DeleteFunc(s[p], dropped)
 		}
-		// The removal of the last replica begins, and is cancelled, without a change of Replicas.
-		if !slices.Equal(before.Replicas, rp.Replicas) || !slices.Equal(before.Removing, rp.Removing) {
-			maps.DeleteFunc(s[p], dropped)
-		}
+		maps.DeleteFunc(s[p], func(id int32, _ int64) bool { return !slices.Contains(rp.Replicas, id) })
 	}
 }
 
@@ -108,6 +103,9 @@ func (w *world) hasWhatItNeeds(p *partLedger) bool {
 		n := w.node(id)
 		if n.absent {
 			continue
+		}
+		if n.up && !n.whole() && slices.Contains(rp.Offline, id) {
+			continue // its disk returns only with a restart
 		}
 		if _, lost := p.tainted[id]; lost || n.rotten {
 			return false // healing may need any other replica
