@@ -436,10 +436,10 @@ func (s *compactionSim) verify() {
 		}
 		s.verifyRecords(b, seen)
 	}
-	if last+1 != s.l.AppendedEnd() {
-		s.fatal("the last batch ends at %d, the log at %d", last+1, s.l.AppendedEnd())
+	start, end := s.l.LogStartOffset(), s.l.AppendedEnd()
+	if start != end && last+1 != end {
+		s.fatal("the last batch ends at %d, the log at %d", last+1, end)
 	}
-	start := s.l.LogStartOffset()
 	for id, next := range s.seqs {
 		if start == 0 && next > 0 && lastSeq[id] != next-1 {
 			s.fatal("the newest batch of producer %d is gone: sequence %d, want %d", id, lastSeq[id], next-1)
@@ -683,6 +683,20 @@ func (s *compactionSim) offsets() []int64 {
 	}
 	slices.Sort(list)
 	return list
+}
+
+func TestACompactedLogMayStartAtItsEnd(t *testing.T) {
+	s := newCompactionSim(t, 1)
+	s.fill(rewrites("a", 2), rewrites("a", 1))
+	must.OK(t, s.l.SetLogStart(3))
+	s.compact()
+	s.verify()
+	s.restart()
+	s.fill(rewrites("a", 2), nil)
+	s.compact()
+	if got := s.offsets(); !slices.Equal(got, []int64{4}) {
+		t.Errorf("the records %v are left", got)
+	}
 }
 
 func TestTombstonesStayForDeleteRetention(t *testing.T) {
