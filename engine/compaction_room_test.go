@@ -128,6 +128,36 @@ func TestCompactionSkipsASegmentUntilThereIsRoom(t *testing.T) {
 	}
 }
 
+// TestASkippedValueGoesWhenTheMapReachesItsKey: a key has a value at 0, another at 10 and a tombstone at 31. The first pass skips the
+// value at 0 and removes that at 10. The map of the second ends before the tombstone.
+func TestASkippedValueGoesWhenTheMapReachesItsKey(t *testing.T) {
+	s := newCompactionSim(t, 1)
+	s.scarce, s.cfg.DeleteRetentionMillis = true, 0
+	later := [][]byte{one(0, "gone", "2")}
+	for i := range 20 {
+		later = append(later, one(0, fmt.Sprint(i), "1"))
+	}
+	s.fill(values("gone", "a", "b", "c", "d", "e", "f", "g", "h", "i"), append(later, one(0, "gone", "")), nil)
+	pass := func(cleanUpTo int64, want ...int64) {
+		t.Helper()
+		s.c.Step()
+		s.round()
+		s.clock = s.clock.Add(time.Minute)
+		got := slices.DeleteFunc(s.offsets(), func(offset int64) bool { return string(s.all[offset].key) != "gone" })
+		if !slices.Equal(got, want) || s.cleanUpTo().Offset != cleanUpTo {
+			t.Fatalf("the key has the records %v, and the log is clean up to %d", got, s.cleanUpTo().Offset)
+		}
+		s.verify()
+	}
+	s.leave(t, 64<<10, 32<<10+30_000)
+	pass(0, 0, 31)
+	s.leave(t, 64<<10, 1<<20)
+	s.keys = 16 // of which 14 are used
+	pass(15, 0, 31)
+	pass(29, 0, 31)
+	pass(32, 31)
+}
+
 func TestTheBacklogOfCompactionEnds(t *testing.T) {
 	for name, end := range map[string]func(*testing.T, *compactionSim){
 		"with room":           func(t *testing.T, s *compactionSim) { s.leave(t, 64<<10, 1<<20) },
@@ -161,6 +191,7 @@ func TestCompactionWithLittleRoomKeepsTheNewestOfEachKey(t *testing.T) {
 	skips := 0
 	for seed := range testseed.Range(t, 12) {
 		s := newCompactionSim(t, seed)
+		s.scarce = true
 		o := s.e.cleanerOptions()
 		o.Logs = func() []compact.Log { return []compact.Log{scarceLog{compactedLog{s.l}, s}} }
 		o.Cleanable, o.LastRoom, o.Warn = nil, nil, func(string, ...any) { skips++ }

@@ -56,6 +56,7 @@ type compactionSim struct {
 	cuts   *[window.Count]int
 	gone   int // records that compaction has removed, in all
 	swaps  int
+	scarce bool // a pass may skip segments for lack of room
 }
 
 type txnState uint8
@@ -73,6 +74,7 @@ type compactionRecord struct {
 	codec             batch.Codec
 	txn               txnState
 	marker            bool
+	goneEarly         bool // replaced by a newer record while still in the dirty part
 	appended          time.Time
 }
 
@@ -476,7 +478,8 @@ func (s *compactionSim) verifyRecords(b []byte, seen map[int64]bool) {
 }
 
 // verifyNewest: of each key the newest record that counts is there, and what lies in the cleaned part is
-// nothing else.
+// nothing else. A record that was removed behind a skipped segment replaces no older one: that waits until the
+// cleaned part includes the next record of its key.
 func (s *compactionSim) verifyNewest(seen map[int64]bool, start int64) {
 	cleaned := int64(0)
 	if p := s.cleanUpTo().Offset; p > 0 {
@@ -488,7 +491,7 @@ func (s *compactionSim) verifyNewest(seen map[int64]bool, start int64) {
 		for _, r := range list {
 			if r.visible() {
 				newest = r
-				if r.offset < cleaned {
+				if r.offset < cleaned && !r.goneEarly {
 					newestBelow = r.offset
 				}
 			}
@@ -504,6 +507,9 @@ func (s *compactionSim) verifyNewest(seen map[int64]bool, start int64) {
 		for _, r := range list {
 			if r.offset < cleaned && r.offset >= start && seen[r.offset] && r.offset != newestBelow {
 				s.fatal("%q at %d (%v) is still there below %d, the newest is at %d", key, r.offset, r.txn, cleaned, newestBelow)
+			}
+			if s.scarce && r.visible() && r.offset >= cleaned && !seen[r.offset] && seen[newest.offset] {
+				r.goneEarly = true
 			}
 		}
 	}
