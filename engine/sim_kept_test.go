@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -98,7 +99,7 @@ func (s *sim) checkKept() {
 		return
 	}
 	live := make(map[*segments.Pins]int64)
-	for _, l := range s.e.byID {
+	for _, l := range slices.SortedFunc(maps.Values(s.e.byID), byCreation) { // checkStubs draws numbers, and its reads count for armFault
 		size, v := int64(0), l.stable.View()
 		for _, g := range v.Segments {
 			size += g.Bytes
