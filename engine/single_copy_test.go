@@ -350,6 +350,39 @@ func TestCheckpointWithoutCopyIsRebuiltFromTheSegments(t *testing.T) {
 	}
 }
 
+func TestDamagedLogStartDeletesNoRecords(t *testing.T) {
+	t.Parallel()
+	for name, start := range map[string]int64{"inside the segment": 3, "at the end": 5} {
+		t.Run(name, func(t *testing.T) {
+			d := newSingleCopy(t)
+			d.write(0, 5, 900)
+			must.OK(t, d.log(0).SetLogStart(1))
+			d.want[0] = d.want[0][1:]
+			d.overwriteWAL()
+			id := d.log(0).ID()
+			must.OK(t, d.e.shards[0].checkpointer.file.Rewrite())
+			d.kill()
+			d.openedByOldRelease()
+			path, _, _ := checkpointOf(t, d.disk, "/data")
+			file := d.read(path)
+			frame, head, err := format.ReadFrame(bytes.NewReader(file), format.CheckpointHeadBytes, int64(len(file)))
+			must.OK(t, err)
+			for _, raw := range must.Get(format.SplitEntries(frame[format.FrameHeadBytes:], head.Count)) {
+				if e := must.Get(format.DecodeLogEntry(raw)); e.LogID == id {
+					e.Start = start // one bit
+					must.OK(t, disk.WriteFileAtomic(d.disk, path, bytes.Replace(file, raw, e.AppendTo(nil)[4:], 1)))
+				}
+			}
+			if d.open() == nil {
+				t.Fatal("the checkpoint is not damaged")
+			}
+			if gone := d.repair(); len(gone) > 0 || d.log(0).LogStartOffset() != 1 {
+				t.Errorf("%d batches are lost, and the log starts at %d", len(gone), d.log(0).LogStartOffset())
+			}
+		})
+	}
+}
+
 func TestSegmentsWithStubsAreRebuilt(t *testing.T) {
 	t.Parallel()
 	r := newKeptRig(t, 2)

@@ -75,7 +75,7 @@ func (m *remains) setStart(e *format.LogEntry, p Partition) {
 		e.Start = max(e.Start, m.st.first())
 	}
 	if h := m.hint; h != nil {
-		if first := max(h.Start, h.Local); first == h.End && first >= e.End || len(e.Segments) > 0 && first < e.Segments[0].Next {
+		if first := confirmedStart(h, p); first == h.End && first >= e.End || len(e.Segments) > 0 && first < e.Segments[0].Next {
 			e.Start = max(e.Start, first)
 		}
 	}
@@ -88,6 +88,24 @@ func (m *remains) setStart(e *format.LogEntry, p Partition) {
 		e.SetLocal(local, p.Run)
 	}
 	e.Epochs.TruncateFromStart(e.Start)
+}
+
+// confirmedStart returns the first local offset of an entry from a damaged frame, as far as something else confirms it. One that is
+// too high would delete intact records.
+func confirmedStart(h *format.LogEntry, p Partition) int64 {
+	if first := max(h.Start, h.Local); first == h.End && len(h.Segments) == 0 {
+		return first
+	}
+	start := int64(0)
+	if epochs := h.Epochs.Entries(); len(epochs) > 0 {
+		start = min(h.Start, epochs[0].StartOffset) // the oldest epoch moves with the log start
+	} else if h.Start == h.End {
+		start = h.Start
+	}
+	if h.Local <= p.RemoteEnd {
+		return max(start, h.Local)
+	}
+	return start
 }
 
 // findSegments returns the segments that a log may have, each with the offsets that it holds.

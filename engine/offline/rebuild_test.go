@@ -40,3 +40,14 @@ func TestRebuiltTieredLogKeepsItsStart(t *testing.T) {
 		}
 	}
 }
+
+func TestDamagedLocalStartCountsOnlyIfTheObjectsReachIt(t *testing.T) {
+	for local, want := range map[int64]int64{64: 64, 80: 60, 90: 60} {
+		e := &format.LogEntry{End: 90, Segments: []format.SegmentEntry{{Base: 60, Next: 90}}}
+		m := remains{hint: &format.LogEntry{Start: 5, Local: local, End: 90, Segments: e.Segments}}
+		m.setStart(e, Partition{Run: 3, RemoteStart: 5, RemoteEnd: 64})
+		if e.Start != 5 || e.Local != want {
+			t.Errorf("local start %d in the frame: the log starts at %d, locally at %d", local, e.Start, e.Local)
+		}
+	}
+}
