@@ -578,3 +578,24 @@ func TestUnreadableNotesDoNotPreventAnOpening(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckTellsAnUnfinishedShardFromAnEmptiedOne(t *testing.T) {
+	d := newSingleCopy(t)
+	d.write(0, 2, 900)
+	d.kill()
+	problems := func() []offline.Problem { return must.Get(offline.Check(d.disk, "/data")).Problems }
+	dir := d.o.path(format.ShardDir(1))
+	must.OK(t, disk.MkdirAllDurable(d.disk, dir, disk.DirPerm))
+	if p := problems(); len(p) > 0 {
+		t.Errorf("an unfinished shard: %v", p)
+	}
+	must.OK(t, disk.WriteFileAtomic(d.disk, "/data/shard-000/foreign", []byte("gives the repair work")))
+	must.Get(repairDir(t.Context(), d.o, true))
+	for _, name := range must.Get(d.disk.ReadDir(dir)) {
+		must.OK(t, d.disk.Remove(dir+"/"+name))
+	}
+	must.OK(t, d.disk.Remove(d.o.path(format.CheckpointCopyName(1))))
+	if p := fmt.Sprint(problems()); !strings.Contains(p, "there is no checkpoint") {
+		t.Errorf("an emptied shard: %s", p)
+	}
+}

@@ -68,6 +68,8 @@ func (c *checker) checkpoint(shard int, cp *inspectedCheckpoint, wal []*inspecte
 	}
 	last, ok := cp.last()
 	switch {
+	case cp.number == 0 && len(wal) == 0 && c.x.metaErr == nil && c.x.meta.Shards > 0 && shard >= c.x.meta.Shards:
+		c.note(c.x.path(format.ShardDir(shard)), -1, "a new shard, left unfinished by a crash")
 	case cp.number == 0:
 		c.problem(c.x.path(format.ShardDir(shard)), -1, "there is no checkpoint")
 	case len(cp.unreadable) > 0:
