@@ -49,18 +49,21 @@ func TestCheckAcceptsWhatCrashesLeave(t *testing.T) {
 				s.crash()
 			}
 			s.disarm()
-			before := s.disk.EffectHash()
-			r, err := offline.Check(s.o.FS, s.o.Dir)
-			if err != nil {
-				t.Fatalf("seed %d, cycle %d: %v", seed, cycle, err)
+			var r *offline.CheckReport
+			// An opening that fails ends in another crash, which may take commits that were readable and not flushed.
+			for opened := false; !opened; opened = s.tryOpen() {
+				before := s.disk.EffectHash()
+				var err error
+				if r, err = offline.Check(s.o.FS, s.o.Dir); err != nil {
+					t.Fatalf("seed %d, cycle %d: %v", seed, cycle, err)
+				}
+				for _, p := range r.Problems {
+					t.Errorf("seed %d, cycle %d: %v", seed, cycle, p)
+				}
+				if s.disk.EffectHash() != before {
+					t.Errorf("seed %d, cycle %d: check has written", seed, cycle)
+				}
 			}
-			for _, p := range r.Problems {
-				t.Errorf("seed %d, cycle %d: %v", seed, cycle, p)
-			}
-			if s.disk.EffectHash() != before {
-				t.Errorf("seed %d, cycle %d: check has written", seed, cycle)
-			}
-			s.open()
 			s.disarm()
 			found := 0
 			for _, l := range r.Logs {

@@ -392,42 +392,47 @@ func (s *sim) fatal(format string, a ...any) {
 
 // open opens the engine, through as many crashes in recovery as it takes.
 func (s *sim) open() {
-	for {
-		if s.shards {
-			s.o.Shards = 1 + s.rng.IntN(3)
-		}
-		if s.sizes {
-			s.resize()
-		}
-		s.chooseKeeping()
-		s.opening = true
-		e, err := Open(s.o)
-		s.opening = false
-		if err == nil && s.disk.PowerIsOut() { // when it had no room for what may wait
-			e.release()
-			err = simdisk.ErrPowerCut
-		}
-		if err == nil {
-			s.e = e
-			e.AllowKeeping()
-			// Either way of making commits durable, whatever the tuner thinks of simulated time.
-			for _, sh := range e.shards {
-				sh.tuner.Choose(s.rng.IntN(2) == 0)
-			}
-			return
-		}
-		switch {
-		case s.disk.PowerIsOut(), s.eio:
-		case disk.NoSpace(err) && s.tight:
-			s.disk.SetCapacity(1 << 40)
-		default:
-			s.fatal("open: %v", err)
-		}
-		s.disk.SetFaults(nil)
-		s.eio = false // the next opening has no excuse
-		s.log("crash while opening: %v", err)
-		s.powerCut()
+	for !s.tryOpen() {
 	}
+}
+
+// tryOpen opens the engine, or crashes in recovery and returns false.
+func (s *sim) tryOpen() bool {
+	if s.shards {
+		s.o.Shards = 1 + s.rng.IntN(3)
+	}
+	if s.sizes {
+		s.resize()
+	}
+	s.chooseKeeping()
+	s.opening = true
+	e, err := Open(s.o)
+	s.opening = false
+	if err == nil && s.disk.PowerIsOut() { // when it had no room for what may wait
+		e.release()
+		err = simdisk.ErrPowerCut
+	}
+	if err == nil {
+		s.e = e
+		e.AllowKeeping()
+		// Either way of making commits durable, whatever the tuner thinks of simulated time.
+		for _, sh := range e.shards {
+			sh.tuner.Choose(s.rng.IntN(2) == 0)
+		}
+		return true
+	}
+	switch {
+	case s.disk.PowerIsOut(), s.eio:
+	case disk.NoSpace(err) && s.tight:
+		s.disk.SetCapacity(1 << 40)
+	default:
+		s.fatal("open: %v", err)
+	}
+	s.disk.SetFaults(nil)
+	s.eio = false // the next opening has no excuse
+	s.log("crash while opening: %v", err)
+	s.powerCut()
+	return false
 }
 
 // resize gives ring, commits and WAL other sizes.
