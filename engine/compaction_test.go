@@ -564,7 +564,7 @@ func TestCompactionKeepsTheNewestOfEachKey(t *testing.T) {
 	count := len(testseed.List(seedsOf(compactionSeeds)))
 	var gone, swaps, total int
 	var cuts [window.Count]int
-	for seed := range testseed.Range(t, count) {
+	for seed := range testseed.Range(t, seedsOf(compactionSeeds)) {
 		s := newCompactionSim(t, seed)
 		s.cuts = &cuts
 		for range 60 {

@@ -67,7 +67,7 @@ func TestPassesWithFewKeysAgreeWithATwin(t *testing.T) {
 	t.Parallel()
 	count := len(testseed.List(seedsOf(compactionSeeds)))
 	passes, crashes, recalled, gone := 0, 0, 0, 0
-	for seed := range testseed.Range(t, count) {
+	for seed := range testseed.Range(t, seedsOf(compactionSeeds)) {
 		s := newCompactionSim(t, seed)
 		var twin twinLog
 		compare := func(after string) {
