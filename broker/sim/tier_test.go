@@ -226,6 +226,7 @@ func TestRareSchedulesOfTieredStorage(t *testing.T) {
 		"the metadata goes back after records have expired without an upload": simulate(333, false, rewound),
 		"a leader uploads again what the next one has dropped":                simulate(362, false, rewound),
 		"a copy deletes the marks that it shares with the original":           cloned(107, false),
+		"the last transaction has written nothing when its client is stopped": simulate(245033015634275, false, tieredTransactions),
 	} {
 		if o.fault != "" {
 			t.Errorf("%s: %s", name, o.fault)

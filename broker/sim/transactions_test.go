@@ -281,6 +281,12 @@ func (t *txnWorld) finish() {
 	if w.stats.unclean > 0 {
 		return // what it took is gone in some partitions only
 	}
+	// The logs do not show a transaction that has yet to write its first batch, and time passes while check reads them.
+	for _, c := range t.clients {
+		if !w.until(60*time.Second, func() bool { return c.rests }) {
+			w.fail("a transaction hangs: its client does not finish: %+v %s", *c, w.describe())
+		}
+	}
 	stuck := func() *partLedger {
 		for _, p := range w.ledger.order {
 			leader := w.node(w.ledger.image(p).Leader)

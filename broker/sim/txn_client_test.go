@@ -25,6 +25,7 @@ type txnClient struct {
 	newer   bool   // it speaks the newer protocol
 	pages   []*partLedger
 	stopped bool
+	rests   bool // it is stopped, and has finished its last transaction
 
 	producer int64 // -1: it has none
 	epoch    int16
@@ -75,6 +76,7 @@ type txnBatch struct {
 func (c *txnClient) run() {
 	switch {
 	case c.x == nil && c.stopped:
+		c.rests = true
 	case c.producer < 0:
 		c.init()
 	case c.x == nil:
