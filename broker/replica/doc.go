@@ -36,7 +36,7 @@
 //
 // A replica whose log comes from the disk does not lead before it has caught up or was compared with others (uncompared.go).
 //
-// A leader whose followers store nothing gives up if it is cut off, or if it has lost several at once (stall.go).
+// A leader whose followers store nothing gives up if it is cut off, or if it has lost several of them (stall.go).
 //
 // A follower that has missed the removal of tombstones or transaction markers begins again with an empty log
 // (deletions.go).

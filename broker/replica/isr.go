@@ -72,6 +72,7 @@ func (p *Partition) isrChange(now time.Time, lag Lag, rests *int64) (c raft.ISRC
 			in, behind := slices.Contains(l.isr, r.id), p.mustLeave(r, now, lag)
 			switch {
 			case in && behind && !keeps:
+				r.ejected = true
 				wanted = slices.DeleteFunc(slices.Clone(wanted), func(id int32) bool { return id == r.id })
 			case !in && !behind && p.mayJoin(r): // a follower that lags would leave again at once
 				wanted = append(slices.Clip(wanted), r.id)

@@ -68,6 +68,7 @@ type followerProgress struct {
 	watched    bool
 	seenStored int64
 	storedAt   time.Duration
+	ejected    bool // this leader chose to remove it from the ISR, and it has stayed live and stored nothing since
 }
 
 // newFollowerProgress returns the state of a follower that has sent nothing yet; end is the end of the leader's log.

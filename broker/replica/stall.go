@@ -77,8 +77,9 @@ func (w *stallWatch) keepsISR(p *Partition, lag Lag) bool {
 	for i := range l.followers {
 		r := &l.followers[i]
 		if !r.watched || r.stored >= end || r.stored != r.seenStored {
-			r.watched, r.seenStored, r.storedAt = true, r.stored, w.clock
+			r.watched, r.seenStored, r.storedAt, r.ejected = true, r.stored, w.clock, false
 		}
+		r.ejected = r.ejected && r.live && !r.lost
 		if !slices.Contains(l.isr, r.id) {
 			continue
 		}
@@ -96,6 +97,13 @@ func (w *stallWatch) keepsISR(p *Partition, lag Lag) bool {
 	for _, id := range l.isr {
 		if id != p.set.nodeID {
 			w.stalled[id] = true
+		}
+	}
+	// One fault can stall the followers in turn: one that got the last batch seems well until the removal of another lets the
+	// producers go on. So removed followers count too, unless the leader can serve acks=all alone.
+	for i := range l.followers {
+		if r := &l.followers[i]; r.ejected && l.minISR > 1 {
+			w.stalled[r.id] = true
 		}
 	}
 	if len(w.before) < 2 {

@@ -17,8 +17,10 @@ type stalling struct {
 	leased  bool
 }
 
-func newStalling(t *testing.T, brokers int32) *stalling {
-	s := &stalling{world: newWorld(t, brokers, 1), leased: true}
+func newStalling(t *testing.T, brokers int32) *stalling { return stallingIn(newWorld(t, brokers, 1)) }
+
+func stallingIn(w *world) *stalling {
+	s, brokers := &stalling{world: w, leased: true}, int32(len(w.nodes))
 	set := s.nodes[1].set
 	set.stepDown, set.leaseValid = func(ids []int32) { s.blamed = ids }, func() bool { return s.leased }
 	for id := int32(2); id <= brokers; id++ {
@@ -45,6 +47,40 @@ func TestLeaderThatLosesAllFollowersAtOnceStepsDown(t *testing.T) {
 		s.leased = false // it has been fenced
 		if _, shrinks := s.ejects(time.Second, time.Second); shrinks || s.blamed != nil {
 			t.Errorf("%+v: the ISR shrinks: %t; it still asks to be fenced because of %v", lag, shrinks, s.blamed)
+		}
+	}
+}
+
+func TestLeaderThatLosesItsFollowersInTurnStepsDown(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		minISR  int
+		between func(s *stalling)
+		blamed  []int32
+	}{
+		"the first still stores nothing": {2, func(*stalling) {}, []int32{2, 3}},
+		"the first has stored more":      {2, func(s *stalling) { s.streams[1].replicate(); s.append(1, 1); s.streams[0].replicate() }, nil},
+		"the first is fenced":            {2, func(s *stalling) { s.fence(3); s.follow() }, nil},
+		"the leader is enough":           {1, func(*stalling) {}, nil},
+	} {
+		s := stallingIn(newWorld(t, 3, c.minISR))
+		s.streams[0].replicate()
+		var changes []raft.ISRChangeV2
+		for i := 0; i < 20 && len(changes) == 0; i++ {
+			s.clock = s.clock.Add(time.Second)
+			changes = s.nodes[1].set.ISRChanges(s.clock)
+		}
+		s.nodes[1].set.ISRChanged(changes, s.do(raft.AlterPartitionsV2{BrokerID: 1, BrokerEpoch: s.nodes[1].epoch, Partitions: changes}), nil)
+		if s.follow(); s.at(1).InSync(3) || !s.at(1).InSync(2) || s.blamed != nil {
+			t.Fatalf("%s: it proposed %+v, and steps down because of %v", name, changes, s.blamed)
+		}
+		c.between(s)
+		s.append(1, 1)
+		if _, shrinks := s.ejects(time.Second, 8*time.Second); shrinks || s.blamed != nil {
+			t.Fatalf("%s: the second follower does not get its time", name)
+		}
+		if _, shrinks := s.ejects(time.Second, 5*time.Second); shrinks != (c.blamed == nil) || !slices.Equal(s.blamed, c.blamed) {
+			t.Errorf("%s: the ISR shrinks: %t; it steps down because of %v", name, shrinks, s.blamed)
 		}
 	}
 }
