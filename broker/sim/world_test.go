@@ -118,6 +118,7 @@ type topicPlan struct {
 	cleanup    string // cleanup.policy: "delete" what is more than some segments, "compact", or "" for neither
 	internal   bool   // clients neither write to it nor read it
 	local      bool   // it is not tiered although the plan is
+	entwined   bool   // one of its leaders has a replica of every partition
 }
 
 // tiered reports whether the topic is tiered in a run that has a store.
@@ -345,10 +346,7 @@ func (w *world) begin() {
 
 func (w *world) create(t *topicPlan) {
 	id := raft.UUID{byte(w.next()), byte(w.ids >> 8), 1}
-	a, err := controller.NewPlacer(w.log.Head()).Place(t.partitions, t.rf, w.rng.Uint64())
-	if err != nil {
-		w.fail("placement: %v", err)
-	}
+	a := w.place(t)
 	c := map[string]string{"min.insync.replicas": fmt.Sprint(t.minISR), "cleanup.policy": t.cleanup}
 	if t.relaxed {
 		c["flush.messages"] = relaxed
@@ -370,6 +368,24 @@ func (w *world) create(t *topicPlan) {
 	for _, p := range w.ledger.order[before:] {
 		w.clients(p)
 	}
+}
+
+// place draws the replicas of a new topic.
+func (w *world) place(t *topicPlan) [][]int32 {
+	for range 100 {
+		a, err := controller.NewPlacer(w.log.Head()).Place(t.partitions, t.rf, w.rng.Uint64())
+		if err != nil {
+			w.fail("placement: %v", err)
+		}
+		leaderHasAll := func(led []int32) bool {
+			return !slices.ContainsFunc(a, func(replicas []int32) bool { return !slices.Contains(replicas, led[0]) })
+		}
+		if !t.entwined || slices.ContainsFunc(a, leaderHasAll) {
+			return a
+		}
+	}
+	w.fail("placement: no leader of %s has a replica of every partition", t.name)
+	return nil
 }
 
 // clients sets producers and consumers of a partition to work.
