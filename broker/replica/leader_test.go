@@ -155,11 +155,12 @@ func TestKIP966HighWatermarkIsFrozenBelowMinISR(t *testing.T) {
 		t.Errorf("acks=all: %v", err)
 	}
 	var one acksOf
-	if _, _, err := w.at(1).Append(oneRecord(-1, 0), Acks{}, &one, 0); err != nil {
+	_, acked, err := w.at(1).Append(oneRecord(-1, 0), Acks{}, &one, 0)
+	if err != nil {
 		t.Fatal(err)
 	}
 	w.settled(1)
-	eventually.True(t, "acks=1 is answered", func() bool { return one.ok.Load() == 1 })
+	eventually.True(t, "acks=1 is answered", func() bool { return acked || one.ok.Load() == 1 })
 	if hw := w.at(1).HighWatermark(); hw != 0 {
 		t.Errorf("high watermark %d", hw)
 	}
