@@ -158,10 +158,10 @@ func (c *clustered) askReplicas(ctx context.Context, round *compare.Round) {
 // askReplicasOf returns one broker's response to any number of questions.
 func (c *clustered) askReplicasOf(ctx context.Context, broker int32, questions []compare.Question) (all compare.Response, err error) {
 	for part := range slices.Chunk(questions, compare.QuestionsMax) {
-		resp, err := compareMethod.Call(ctx, c.meta, broker, part)
-		if errors.Is(err, transport.ErrNoMethod) {
-			resp, err = c.askEarlierRelease(ctx, broker, part)
-		}
+		resp, err := askAnyRelease(
+			func() (compare.Response, error) { return compareMethod.Call(ctx, c.meta, broker, part) },
+			func() (compare.Response, error) { return c.askEarlierRelease(ctx, broker, part) },
+		)
 		if err != nil {
 			return all, err
 		}
@@ -171,6 +171,22 @@ func (c *clustered) askReplicasOf(ctx context.Context, broker int32, questions [
 		all = compare.Response{Logs: append(all.Logs, resp.Logs...), BrokerEpoch: resp.BrokerEpoch, Age: max(all.Age, resp.Age)}
 	}
 	return all, nil
+}
+
+// askAnyRelease returns the response of current, or that of earlier if the broker has only that method. A starting broker may
+// gain both between the two calls, so it is asked again: the earlier response lacks its log start and its broker epoch.
+func askAnyRelease(current, earlier func() (compare.Response, error)) (compare.Response, error) {
+	if resp, err := current(); !errors.Is(err, transport.ErrNoMethod) {
+		return resp, err
+	}
+	fallback, err := earlier()
+	if err != nil {
+		return fallback, err
+	}
+	if resp, err := current(); !errors.Is(err, transport.ErrNoMethod) {
+		return resp, err
+	}
+	return fallback, nil
 }
 
 // askEarlierRelease asks a broker that has only logEndsMethod.
