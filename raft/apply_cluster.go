@@ -259,7 +259,7 @@ func (e *topicEdits) reassign(c *Reassignment, reason MoveReason) ItemResult {
 		}
 	}
 	n.PartitionEpoch++
-	m.lowerELR(t, p, &n)
+	n.lowerELR(m, t, p)
 	if n.MoveReason = MoveByOperator; n.Reassigning() {
 		n.MoveReason = reason
 	}
@@ -271,7 +271,7 @@ func (e *topicEdits) reassign(c *Reassignment, reason MoveReason) ItemResult {
 // lowerELR empties the ELR when the effective min.insync.replicas falls, or when the ISR satisfies it: records may
 // then be acknowledged that the replicas outside the ISR lack. With an empty ISR nothing is acknowledged until one of
 // the ELR is elected, and that election updates the ELR. With KeepsEligible, the leader empties it instead.
-func (m *Image) lowerELR(t *Topic, old, p *Partition) {
+func (p *Partition) lowerELR(m *Image, t *Topic, old *Partition) {
 	before, now := m.effectiveMinISR(t, old), m.effectiveMinISR(t, p)
 	if !m.KeepsEligible() && len(p.ISR) > 0 && (now < before || len(p.ISR) >= now) {
 		p.ELR = nil
@@ -290,7 +290,7 @@ func (e *topicEdits) cancelReassignment(t *Topic, partition int32, p *Partition)
 		return item(InvalidReplicaAssignment, "%s-%d: only replicas that would be removed have all records", t.Name, partition)
 	}
 	n.PartitionEpoch++
-	m.lowerELR(t, p, &n)
+	n.lowerELR(m, t, p)
 	if contains(p.Adding, n.Leader) {
 		m.elect(t, &n)
 	}

@@ -178,7 +178,7 @@ func (m *Image) alterConfig(c *ConfigChange) ItemResult {
 }
 
 // clearELR empties the ELR of partitions whose effective min.insync.replicas a config change has lowered.
-// lowerELR gives the reason.
+// Partition.lowerELR gives the reason.
 func (m *Image) clearELR(before *Image, changed ConfigResource) {
 	if m.KeepsEligible() {
 		return
