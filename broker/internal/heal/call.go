@@ -19,6 +19,7 @@ const (
 )
 
 var (
+	errStarting     = errors.New("it is starting")
 	errOlderVersion = errors.New("it is starting, or runs an older version and must be upgraded first")
 	errNoReplica    = errors.New("its replica is offline or gone") // other nodes compare the text
 )
@@ -77,9 +78,18 @@ func (h *Healer) call(ctx context.Context, node int32, q Request) (Response, err
 	}
 	r, err := h.o.Call(ctx, node, q)
 	if errors.Is(err, transport.ErrNoMethod) {
-		err = errOlderVersion
+		err = h.whyUnserved(node)
 	}
 	return r, err
+}
+
+// whyUnserved returns the error for a node that does not serve the call. Callers trust the replicas of an older version unasked,
+// so a starting node, which may still be in the ISR, must not pass for one. The last release without healing has raft.BalanceLevel.
+func (h *Healer) whyUnserved(node int32) error {
+	if b := h.o.Image().Brokers[node]; b != nil && b.MaxLevel > raft.BalanceLevel {
+		return errStarting
+	}
+	return errOlderVersion
 }
 
 // Serve makes the Healer respond to the other nodes.

@@ -1,13 +1,18 @@
 package heal_test
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"millrace/broker"
+	"millrace/broker/internal/heal"
 	"millrace/engine"
+	"millrace/raft"
+	"millrace/raft/transport"
 	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/must"
 	"millrace/tools/testkit/testcluster"
@@ -69,6 +74,29 @@ func TestSetRFKeepsTheLastIntactCopy(t *testing.T) {
 	err := f.Broker(2).Operator().SetReplicationFactor(t.Context(), []string{"t"}, 1)
 	if err == nil || !strings.Contains(err.Error(), "last intact copy of t:0, because the replica on node 1 is damaged") {
 		t.Fatalf("set-rf: %v", err)
+	}
+}
+
+// TestReassignmentDoesNotRelyOnAStartingNode has node 1 respond as it does during its recovery, and as 0.4.0 always does.
+func TestReassignmentDoesNotRelyOnAStartingNode(t *testing.T) {
+	t.Parallel()
+	f := testcluster.StartThree(t)
+	f.Create(1, testcluster.TopicOn("t", 1, 2, 3))
+	awaitInSync(t, f)
+	img := *f.Broker(1).Meta.Image()
+	h := heal.Asking(heal.Options{
+		NodeID: 2, Now: time.Now, Image: func() *raft.Image { return &img },
+		Call: func(context.Context, int32, heal.Request) (heal.Response, error) {
+			return heal.Response{}, transport.ErrNoMethod
+		},
+	})
+	onlyNode1 := []raft.Reassignment{{TopicID: img.Topic("t").ID, Replicas: []int32{1}}}
+	if err := h.CheckRemovals(t.Context(), onlyNode1)[0]; err == nil || !strings.Contains(err.Error(), "node 1 does not respond (it is starting)") {
+		t.Errorf("a starting node would remain: %v", err)
+	}
+	img.Brokers = map[int32]*raft.Broker{1: {ID: 1, MaxLevel: raft.BalanceLevel}}
+	if err := h.CheckRemovals(t.Context(), onlyNode1)[0]; err != nil {
+		t.Errorf("a node of 0.4.0 would remain: %v", err)
 	}
 }
 
