@@ -56,6 +56,9 @@ func electUncompacted(seed uint64) outcome {
 		await("the election", func(p *raft.Partition) bool { return p.Leader == second.id && p.UncleanEpoch > 0 })
 		first.start()
 		for range w.rng.IntN(4) {
+			if !w.until(10*time.Second, func() bool { return first.up && first.set != nil }) {
+				first.start() // the power went out only after the start that power had scheduled
+			}
 			await("the return", func(*raft.Partition) bool { return first.up && first.set != nil })
 			w.pass(w.between(0, 100*ms))
 			w.power(first)

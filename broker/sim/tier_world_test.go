@@ -26,6 +26,7 @@ type tierWorld struct {
 	*simstore.Store
 	w       *world
 	pages   map[*partLedger]*storedPage
+	caches  []*cache.Cache
 	garbles int           // of 100 objects are stored with a flipped bit in their index
 	slow    time.Duration // at most, for a task
 	excused bool          // reads may have met damage: answers had flipped bits, or the metadata went back
@@ -73,10 +74,20 @@ func keepLittle(c *engine.LogConfig) {
 	c.SegmentBytes, c.LocalRetentionBytes, c.LocalRetentionMillis = 2<<10, 2<<10, -1
 }
 
+// widenCaches lets a reader pass the downloads of readers that have gone to another node. Each of those fills a cache of one chunk
+// for up to ten seconds.
+func (t *tierWorld) widenCaches() {
+	for _, c := range t.caches {
+		c.SetBytes(64 << 10)
+	}
+}
+
 // open creates the partitions of a process, with their access to the store, and its manager.
 func (t *tierWorld) open(n *node, o replica.Options) {
+	chunks := cache.New(cache.Options{}) // without room, it holds one chunk at a time
+	t.caches = append(t.caches, chunks)
 	r := reader.New(reader.Options{
-		Store: t, Cache: cache.New(cache.Options{MemoryBytes: 32 << 10}), Seed: t.w.rng.Uint64(),
+		Store: t, Cache: chunks, Seed: t.w.rng.Uint64(),
 		Schedule: func(d time.Duration, job func()) { n.after(d+t.delay(), job) },
 	})
 	o.Store = remote.New(r)

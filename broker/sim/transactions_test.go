@@ -308,6 +308,9 @@ func (t *txnWorld) finish() {
 func (t *txnWorld) check() {
 	w := t.w
 	committed := map[int64]bool{} // by batch; false: aborted
+	if w.tiers != nil {
+		w.tiers.widenCaches()
+	}
 	for _, r := range t.readers {
 		var leader *node
 		// Readers that change their node with each request leave chunks in the small caches of the store, which frees them only after seconds.
