@@ -161,16 +161,17 @@ func (r *round) targetShare(from *dir) float64 {
 // balance changes preferred leaders, then moves replicas between nodes, and once the nodes are even between their directories.
 func (r *round) balance(groups []*group) {
 	first, reorder := len(r.Moves), r.Image.ClusterConfig()["auto.leader.rebalance.enable"] != "false"
-	for {
+	between := func(v Move) bool { return v.Action == Reassign && v.Reason == raft.MoveBalance }
+	settled := func() bool {
+		return r.forecast || len(r.Moves) == first && !r.pending && !slices.ContainsFunc(r.Running, between)
+	}
+	for more := true; more; {
 		if reorder {
 			r.even(groups[0], Reorder)
 		}
-		if !r.even(groups[0], Reassign) {
-			break
-		}
+		more = r.even(groups[0], Reassign) || reorder && settled() && exchangeLeaders(r, groups[0])
 	}
-	between := func(v Move) bool { return v.Action == Reassign && v.Reason == raft.MoveBalance }
-	if !r.forecast && (len(r.Moves) > first || r.pending || slices.ContainsFunc(r.Running, between)) {
+	if !settled() {
 		return
 	}
 	for _, g := range groups[1:] {

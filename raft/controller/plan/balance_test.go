@@ -27,25 +27,35 @@ func (w *world) skewed(rng *rand.Rand, nodes, factor int) {
 
 func TestFourthNodeGetsItsShareAndThenNothingMoves(t *testing.T) {
 	for seed := range testseed.Range(t, 4) {
-		mustPlay(t, func(w *world) {
-			w.cluster(3)
-			w.skewed(rand.New(rand.NewPCG(seed, 1)), 3, 3)
-			w.pass(time.Hour)
-			w.cluster(1)
-			if w.policy.Mode = Full; seed%2 == 0 {
-				w.pass(5 * time.Hour)
-			} else {
-				f := w.command()
-				w.expect(math.Abs(float64(f.Bytes-w.copied)) < 0.2*float64(w.copied), "the dry run says %d GiB, and %d were copied", f.Bytes/gib, w.copied/gib)
-			}
-			w.expectEven(0.101, allFigures...)
-			necessary := w.loads()[3][stored]
-			w.expect(float64(w.copied) <= 1.3*necessary, "%d GiB copied for %.0f", w.copied/gib, necessary/float64(gib))
-			index := w.img.Index
-			w.pass(24 * time.Hour)
-			w.expect(w.img.Index == index, "%d commands in a day of steady load", w.img.Index-index)
-		})
+		addFourthNode(t, seed)
 	}
+}
+
+// TestNodeWithManyQuietLeadersExchangesSome has layouts in which single moves leave the new node's outgoing rate 12 and 37 % too low.
+func TestNodeWithManyQuietLeadersExchangesSome(t *testing.T) {
+	addFourthNode(t, 11514469748277)
+	addFourthNode(t, 28356674642777)
+}
+
+func addFourthNode(t *testing.T, seed uint64) {
+	mustPlay(t, func(w *world) {
+		w.cluster(3)
+		w.skewed(rand.New(rand.NewPCG(seed, 1)), 3, 3)
+		w.pass(time.Hour)
+		w.cluster(1)
+		if w.policy.Mode = Full; seed%2 == 0 {
+			w.pass(5 * time.Hour)
+		} else {
+			f := w.command()
+			w.expect(math.Abs(float64(f.Bytes-w.copied)) < 0.2*float64(w.copied), "the dry run says %d GiB, and %d were copied", f.Bytes/gib, w.copied/gib)
+		}
+		w.expectEven(0.101, allFigures...)
+		necessary := w.loads()[3][stored]
+		w.expect(float64(w.copied) <= 1.3*necessary, "%d GiB copied for %.0f", w.copied/gib, necessary/float64(gib))
+		index := w.img.Index
+		w.pass(24 * time.Hour)
+		w.expect(w.img.Index == index, "%d commands in a day of steady load", w.img.Index-index)
+	})
 }
 
 func TestLargeTopicsLeaveANodeWithAsManyReplicasAsTheOthers(t *testing.T) {
