@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"millrace/engine/batch"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 )
@@ -150,7 +151,8 @@ type checkedState struct {
 	dropped   bool
 	reset     bool // since the checkpoint: none of the checkpoint's segments counts
 
-	walked int64 // offset behind the last batch that the check has read in its segments
+	walked    int64        // offset behind the last batch that the check has read in its segments
+	lastBatch batch.Header // the last of those batches that has records
 
 	truncated   bool  // since the checkpoint
 	truncatedTo int64 // smallest end of these truncations

@@ -108,7 +108,7 @@ func (c *checker) segment(st *checkedState, i int) (whole []wholeRun, ok bool, e
 		c.x.progress.add(int64(len(b.raw)))
 		newest = max(newest, b.h.MaxTimestamp)
 		if b.h.NumRecords > 0 {
-			withRecords = max(withRecords, b.h.MaxTimestamp)
+			withRecords, st.lastBatch = max(withRecords, b.h.MaxTimestamp), b.h
 		}
 		if b.kept.File != 0 {
 			stubs.Add(b.kept.File, b.h.Size())

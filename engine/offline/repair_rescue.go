@@ -196,8 +196,30 @@ func (s *rescue) take(f *inspectedWAL, k *inspectedCommit, i int, large *largeBa
 	}
 }
 
+// skipApplied drops the records up to the last truncation or reset that the segments have behind them. A rebuilt entry has no
+// sequence, so the record of its last batch shows how far the segments have got.
+func (s *rescue) skipApplied() {
+	last, cut, applied := &s.st.lastBatch, 0, 0
+	if s.st.seq != 0 || last.NumRecords == 0 {
+		return
+	}
+	for i, k := range s.records {
+		switch k.Kind {
+		case format.RecordTruncate, format.RecordReset, format.RecordSeed:
+			cut = i + 1
+		case format.RecordAppend, format.RecordWhole, format.RecordInPlace:
+			if k.Base == last.BaseOffset && k.LeaderEpoch == last.LeaderEpoch && k.CRC == last.CRC {
+				applied = cut
+			}
+		default: // the others change no batch
+		}
+	}
+	s.records = s.records[applied:]
+}
+
 // resolve replays the records. It stops at one that takes back what the log's segments have, or that shows a lost truncation.
 func (s *rescue) resolve(lastGap uint64) {
+	s.skipApplied()
 	s.start, s.end, s.seq = s.st.Start, s.st.End, s.st.seq
 	newest, _ := s.st.epochs.Latest()
 	missing := false // records are missing since the last batch
