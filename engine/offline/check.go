@@ -157,6 +157,7 @@ type checkedState struct {
 	truncated   bool  // since the checkpoint
 	truncatedTo int64 // smallest end of these truncations
 	damaged     []damagedSegment
+	inWAL       []format.Salvaged // see salvageFromWAL
 }
 
 // noteHole notes that a batch at offset base follows one that ends at end.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"math"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -64,6 +65,32 @@ func (x *inspector) rebuildEntry(id uint64, p Partition, m *remains) (*format.Lo
 	}
 	m.setStart(e, p)
 	return e, e.Check()
+}
+
+// flushRebuilt makes the segments of rebuilt entries durable. A killed broker may not have flushed what no checkpoint named.
+func (c *checker) flushRebuilt() error {
+	for _, st := range c.sorted() {
+		if st.entry == nil || st.entry.Seq != 0 {
+			continue
+		}
+		dir, hasFiles := c.x.path(format.LogsName, st.dir), false
+		for _, g := range st.entry.Segments {
+			f, err := c.x.fs.OpenFile(filepath.Join(dir, g.FileName("log")), os.O_WRONLY, 0)
+			if err == nil {
+				hasFiles, err = true, errors.Join(f.Fdatasync(), f.Close())
+			}
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+		if !hasFiles {
+			continue
+		}
+		if err := errors.Join(c.x.fs.SyncDir(dir), c.x.fs.SyncDir(filepath.Dir(dir))); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // setStart gives a rebuilt entry its log start. Without an earlier entry, records that were deleted from the first segment are back.

@@ -325,6 +325,9 @@ func (b *badFiles) paths() []string {
 
 // prepare changes the directory so that the engine opens it, and removes damaged batches from the segments.
 func (r *repair) prepare(c *checker) error {
+	if err := c.flushRebuilt(); err != nil {
+		return fmt.Errorf("engine: %w", err)
+	}
 	if err := r.copyDoubtfulWALs(); err != nil {
 		return err
 	}

@@ -96,15 +96,23 @@ func (a *appender) addRescued(b rescuedBatch) error {
 	if b.spans == nil {
 		return a.add(a.substitute(b.walRecord))
 	}
-	var raw []byte
-	for _, span := range b.spans {
-		part, err := a.r.x.readSpan(span)
+	raw, err := b.read(a.r.x)
+	if err != nil {
+		return err
+	}
+	return a.add(raw)
+}
+
+// read returns the record's batch.
+func (k *walRecord) read(x *inspector) (raw []byte, _ error) {
+	for _, span := range k.spans {
+		part, err := x.readSpan(span)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		raw = append(raw, part...)
 	}
-	return a.add(raw)
+	return raw, nil
 }
 
 // readSpan reads bytes of a WAL file. Those that are unreadable or cut off are zeros.

@@ -66,6 +66,9 @@ func (r *repair) rescues(c *checker) (map[uint64]*rescue, error) {
 		}
 		for id, s := range logs {
 			s.resolve(lastGap)
+			if err := s.salvageFromWAL(r.x); err != nil {
+				return nil, err
+			}
 			all[id] = s
 		}
 	}

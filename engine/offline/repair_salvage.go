@@ -3,12 +3,42 @@ package offline
 import (
 	"slices"
 
+	"millrace/engine/batch"
 	"millrace/engine/format"
 )
 
-// salvageOf returns the batches of a segment's salvage file that lie in holes of its log.
+// salvageFromWAL reads the WAL's copies of the batches that are damaged in the segments of a rebuilt log. It leaves out those that
+// the rebuilt epochs and transactions would have to know, and all if records may have been taken back.
+func (s *rescue) salvageFromWAL(x *inspector) error {
+	st, room := s.st, format.SalvageBytesMax
+	if st.seq != 0 || !s.complete || slices.ContainsFunc(s.records, func(k walRecord) bool { return k.Kind == format.RecordTruncate && k.Base < st.End }) {
+		return nil
+	}
+	for i, k := range s.records {
+		if i > 0 && k.Seq != s.records[i-1].Seq+1 {
+			st.inWAL = nil // a truncation may be missing
+		}
+		if k.spans == nil || !slices.ContainsFunc(st.Lost, func(hole OffsetRange) bool { return hole.From <= k.Base && k.next() <= hole.To }) {
+			continue
+		}
+		raw, err := k.read(x)
+		if err != nil {
+			return err
+		}
+		epoch, known := st.epochs.EpochAt(k.Base)
+		if h, err := batch.ParseHeader(raw); err == nil && len(raw) <= room && !h.IsTransactional() && known && h.LeaderEpoch == epoch {
+			st.inWAL, room = append(st.inWAL, format.Salvaged{Header: h, Bytes: raw}), room-len(raw)
+		}
+	}
+	return nil
+}
+
+// salvageOf returns the batches of a segment's salvage file, or else of the WAL, that lie in holes of its log.
 func (r *repair) salvageOf(st *checkedState, g *format.SegmentEntry) []format.Salvaged {
 	all := format.ReadSalvage(r.x.fs, r.x.path(format.LogsName, st.dir, g.FileName("log")))
+	if len(all) == 0 {
+		all = slices.Clone(st.inWAL)
+	}
 	if len(all) == 0 {
 		return nil
 	}
@@ -17,7 +47,7 @@ func (r *repair) salvageOf(st *checkedState, g *format.SegmentEntry) []format.Sa
 	}
 	return slices.DeleteFunc(all, func(b format.Salvaged) bool {
 		for _, hole := range st.Lost {
-			if hole.From <= b.BaseOffset && b.NextOffset() <= min(hole.To, g.Next) {
+			if max(hole.From, g.Base) <= b.BaseOffset && b.NextOffset() <= min(hole.To, g.Next) {
 				return false
 			}
 		}
