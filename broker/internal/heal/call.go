@@ -78,15 +78,15 @@ func (h *Healer) call(ctx context.Context, node int32, q Request) (Response, err
 	}
 	r, err := h.o.Call(ctx, node, q)
 	if errors.Is(err, transport.ErrNoMethod) {
-		err = h.whyUnserved(node)
+		err = whyUnserved(h.o.Image().Brokers[node])
 	}
 	return r, err
 }
 
 // whyUnserved returns the error for a node that does not serve the call. Callers trust the replicas of an older version unasked,
 // so a starting node, which may still be in the ISR, must not pass for one. The last release without healing has raft.BalanceLevel.
-func (h *Healer) whyUnserved(node int32) error {
-	if b := h.o.Image().Brokers[node]; b != nil && b.MaxLevel > raft.BalanceLevel {
+func whyUnserved(b *raft.Broker) error {
+	if b != nil && b.MaxLevel > raft.BalanceLevel {
 		return errStarting
 	}
 	return errOlderVersion
