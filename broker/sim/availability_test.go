@@ -113,10 +113,17 @@ func (w *world) hasWhatItNeeds(p *partLedger) bool {
 		up++
 		if epoch, member := set[id]; member {
 			intact++
-			certain = certain || len(set) == 1 || n.up && n.epoch != 0 && (n.epoch == epoch || !n.comparison.unclean)
+			certain = certain || len(set) == 1 && !lagged(n, p, rp) || n.up && n.epoch != 0 && (n.epoch == epoch || !n.comparison.unclean)
 		}
 	}
 	return up >= img.MinISR(img.TopicByID(p.topicID), rp) && (intact >= 2 || certain)
+}
+
+// lagged reports whether a replica has less than its leader had flushed when another one left the ISR. It cannot tell that from a
+// lost write, so it waits even as the only member.
+func lagged(n *node, p *partLedger, rp *raft.Partition) bool {
+	r := n.replica(p)
+	return r != nil && r.Log().AppendedEnd() < rp.Flushed
 }
 
 // outage ends the faults with a last crash. Some of the dead nodes stay silent, while the others return in any order. A majority of
