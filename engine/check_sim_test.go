@@ -6,9 +6,11 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
+	"millrace/engine/batch"
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
 	"millrace/engine/offline"
@@ -147,7 +149,7 @@ func workedSim(t *testing.T, seed uint64) *sim {
 	return s
 }
 
-// settledSim is a workedSim in which everything that can be read is durable.
+// settledSim is a workedSim in which every commit that can be read is durable.
 func settledSim(t *testing.T, seed uint64) *sim {
 	s := workedSim(t, seed)
 	e, err := Open(s.o)
@@ -233,8 +235,7 @@ func TestRepairEndsEveryDamage(t *testing.T) {
 			want, now = outside(t, want, id, rep.Lost), outside(t, now, id, rep.Lost)
 			switch {
 			case !there && len(rep.Before.Problems) > 0: // its checkpoint entry, or all of it
-			case cut[id] && strings.Contains(rep.Before.Problems[0].File, format.CheckpointPrefix):
-				// The newest state that can be proved may be one that a later truncation took back.
+			case endsUnproved(rep, id):
 			case !bytes.HasPrefix(want, now):
 				t.Errorf("seed %d: log %d holds something else than before the damage\nrot: %v\nproblems: %v\ndone: %v", seed, id, rotted, rep.Before.Problems, rep.Actions)
 			case len(now) < len(want) && !cut[id]:
@@ -246,6 +247,13 @@ func TestRepairEndsEveryDamage(t *testing.T) {
 	if !testseed.Replaying() && (repaired == 0 || lost == 0) {
 		t.Error("nothing was damaged")
 	}
+}
+
+// endsUnproved reports whether a repair has cut a log after damage to the checkpoint. The newest state that can be proved may then
+// be one that a later truncation took back.
+func endsUnproved(rep *offline.RepairReport, id uint64) bool {
+	return slices.ContainsFunc(rep.Lost, func(l offline.LostRange) bool { return l.LogID == id && !l.GoesOn }) &&
+		slices.ContainsFunc(rep.Before.Problems, func(p offline.Problem) bool { return strings.Contains(p.File, format.CheckpointPrefix) })
 }
 
 // startDamaged lets the engine run for a round on what may be damaged, as an operator does who has not looked at the reports. It reports whether
@@ -317,7 +325,8 @@ func TestRepairCanBeInterrupted(t *testing.T) {
 		}
 		got := contents(s)
 		for id, want := range contents(calm) {
-			if !bytes.Equal(got[id], want) {
+			// A power cut changes what is left of records that were deleted or taken back, but must spare all others.
+			if !bytes.Equal(got[id], want) && (!endsUnproved(rep, id) || lacksLive(t, got[id], want, contents(settledSim(t, seed))[id])) {
 				t.Errorf("seed %d: log %d has %d bytes, %d when nobody interrupts\nrot: %v\nproblems: %v\ndone: %v", seed, id, len(got[id]), len(want), rotted, rep.Before.Problems, rep.Actions)
 			}
 		}
@@ -326,6 +335,21 @@ func TestRepairCanBeInterrupted(t *testing.T) {
 	if !testseed.Replaying() && interrupted == 0 {
 		t.Error("never interrupted")
 	}
+}
+
+// lacksLive reports whether got lacks a batch of want that the undamaged log has too.
+func lacksLive(t *testing.T, got, want, undamaged []byte) bool {
+	for len(want) > 0 {
+		n, err := batch.PeekSize(want)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if bytes.Contains(undamaged, want[:n]) && !bytes.Contains(got, want[:n]) {
+			return true
+		}
+		want = want[n:]
+	}
+	return false
 }
 
 // rot flips some bits of some files, not of those that have spared in their path, and never in the copy of meta: with a checkpoint's head gone as

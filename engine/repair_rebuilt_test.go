@@ -9,6 +9,19 @@ import (
 	"millrace/tools/testkit/must"
 )
 
+// TestRebuiltLogHidesNoDamagedSegment damages a checkpoint without a copy, and the only batch of a segment in the middle of log 3.
+func TestRebuiltLogHidesNoDamagedSegment(t *testing.T) {
+	t.Parallel()
+	const seed, log = 40729000735144, 3
+	s, whole := workedSim(t, seed), workedSim(t, seed)
+	s.rot(rand.New(rand.NewPCG(seed, 77)), "/wal-")
+	rep := must.Get(repairDir(t.Context(), s.o, true))
+	kept := func(s *sim) []byte { return outside(t, s.batchesOf(must.Get(Open(s.o)))[log], log, rep.Lost) }
+	if got, want := kept(s), kept(whole); len(want) == 0 || !bytes.Equal(got, want) {
+		t.Errorf("the log has %d of %d bytes outside the reported losses %v", len(got), len(want), rep.Lost)
+	}
+}
+
 // TestPowerCutCostsARebuiltLogNothing damages a checkpoint and its copy, in the tail of a log whose segment has unflushed batches.
 // After a power cut before the repair, only the WAL has the damaged batch. After the repair, only the segments have any.
 func TestPowerCutCostsARebuiltLogNothing(t *testing.T) {

@@ -22,6 +22,7 @@ type foundSegment struct {
 	written   int64
 	tail      []byte
 	lastEpoch int32
+	broken    bool // more than padding follows its last intact batch
 }
 
 // rebuildEntry makes the entry of a log from the batches of its segments.
@@ -31,8 +32,14 @@ func (x *inspector) rebuildEntry(id uint64, p Partition, m *remains) (*format.Lo
 	if err != nil {
 		return nil, err
 	}
+	var breaks []int64
+	for _, f := range found {
+		if f.broken {
+			breaks = append(breaks, f.Next)
+		}
+	}
 	var producers *producer.State
-	for _, f := range chooseSegments(found) {
+	for _, f := range chooseSegments(slices.DeleteFunc(found, func(f *foundSegment) bool { return f.Next == f.Base })) {
 		g := format.SegmentEntry{Base: f.Base, Next: f.Base, Generation: f.Generation, MaxTime: -1, MaxBase: -1, Sealed: f.Sealed, HasFile: f.HasFile}
 		index, indexed := format.NewSegmentIndex(g.Base), int64(-1)
 		err := x.walkFound(m.shard, e, f, func(b inspectedBatch) {
@@ -63,8 +70,20 @@ func (x *inspector) rebuildEntry(id uint64, p Partition, m *remains) (*format.Lo
 	if producers != nil {
 		e.Producers = producers.AppendTo(nil)
 	}
+	claimGaps(e.Segments, breaks)
 	m.setStart(e, p)
 	return e, e.Check()
+}
+
+// claimGaps extends a segment up to the next one if a file breaks off between them. The check then finds those offsets damaged,
+// where they would pass for a gap that compaction has left.
+func claimGaps(segments []format.SegmentEntry, breaks []int64) {
+	for i := 1; i < len(segments); i++ {
+		g, next := &segments[i-1], segments[i].Base
+		if slices.ContainsFunc(breaks, func(at int64) bool { return g.Next <= at && at < next }) {
+			g.Next = next
+		}
+	}
 }
 
 // flushRebuilt makes the segments of rebuilt entries durable. A killed broker may not have flushed what no checkpoint named.
@@ -73,21 +92,20 @@ func (c *checker) flushRebuilt() error {
 		if st.entry == nil || st.entry.Seq != 0 {
 			continue
 		}
-		dir, hasFiles := c.x.path(format.LogsName, st.dir), false
+		dir := c.x.path(format.LogsName, st.dir)
 		for _, g := range st.entry.Segments {
 			f, err := c.x.fs.OpenFile(filepath.Join(dir, g.FileName("log")), os.O_WRONLY, 0)
 			if err == nil {
-				hasFiles, err = true, errors.Join(f.Fdatasync(), f.Close())
+				err = errors.Join(f.Fdatasync(), f.Close())
 			}
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
 		}
-		if !hasFiles {
-			continue
-		}
-		if err := errors.Join(c.x.fs.SyncDir(dir), c.x.fs.SyncDir(filepath.Dir(dir))); err != nil {
-			return err
+		for _, dir := range []string{dir, filepath.Dir(dir)} { // also without segments: a deleted file must not come back
+			if err := c.x.fs.SyncDir(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
 		}
 	}
 	return nil
@@ -162,18 +180,23 @@ func (x *inspector) findSegments(e *format.LogEntry, m *remains) (found []*found
 		}
 	}
 	for _, f := range found {
-		next := f.Base
+		next, end := f.Base, int64(0)
 		err := x.walkFound(m.shard, e, f, func(b inspectedBatch) {
-			next, f.lastEpoch = b.h.NextOffset(), b.h.LeaderEpoch
+			next, end, f.lastEpoch = b.h.NextOffset(), b.end, b.h.LeaderEpoch
 		})
 		if err != nil {
 			return nil, err
 		}
-		if f.Sealed {
-			f.Next = next
+		if !f.Sealed {
+			continue
 		}
+		rest, err := x.readSpan(walSpan{filepath.Join(dir, f.FileName("log")), end, uint32(min(f.Size-end, format.BlockSize))})
+		if err != nil {
+			return nil, err
+		}
+		f.Next, f.broken = next, len(rest) == format.BlockSize || slices.ContainsFunc(rest, func(b byte) bool { return b != 0 })
 	}
-	return slices.DeleteFunc(found, func(f *foundSegment) bool { return f.Next == f.Base }), nil
+	return found, nil
 }
 
 // walkFound visits the intact batches of a segment below its Next.

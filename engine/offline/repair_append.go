@@ -115,7 +115,7 @@ func (k *walRecord) read(x *inspector) (raw []byte, _ error) {
 	return raw, nil
 }
 
-// readSpan reads bytes of a WAL file. Those that are unreadable or cut off are zeros.
+// readSpan reads bytes of a file. Those that are unreadable or cut off are zeros.
 func (x *inspector) readSpan(s walSpan) ([]byte, error) {
 	f, err := x.fs.OpenFile(s.path, os.O_RDONLY, 0)
 	if err != nil {
