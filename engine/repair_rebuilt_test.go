@@ -6,19 +6,29 @@ import (
 	"testing"
 
 	"millrace/engine/disk/simdisk"
+	"millrace/engine/format"
 	"millrace/tools/testkit/must"
 )
 
-// TestRebuiltLogHidesNoDamagedSegment damages a checkpoint without a copy, and the only batch of a segment in the middle of log 3.
+// TestRebuiltLogHidesNoDamagedSegment damages a checkpoint without a copy, and the last batch of a segment that the WAL no longer has.
 func TestRebuiltLogHidesNoDamagedSegment(t *testing.T) {
 	t.Parallel()
-	const seed, log = 40729000735144, 3
-	s, whole := workedSim(t, seed), workedSim(t, seed)
-	s.rot(rand.New(rand.NewPCG(seed, 77)), "/wal-")
-	rep := must.Get(repairDir(t.Context(), s.o, true))
-	kept := func(s *sim) []byte { return outside(t, s.batchesOf(must.Get(Open(s.o)))[log], log, rep.Lost) }
-	if got, want := kept(s), kept(whole); len(want) == 0 || !bytes.Equal(got, want) {
-		t.Errorf("the log has %d of %d bytes outside the reported losses %v", len(got), len(want), rep.Lost)
+	for name, size := range map[string]int{"one of many": 900, "the only one": 9000} {
+		t.Run(name, func(t *testing.T) {
+			d := newSingleCopy(t)
+			d.write(0, 40, size)
+			d.overwriteWAL()
+			segment := d.log(0).Segments()[1].Path
+			must.OK(t, d.e.shards[0].checkpointer.file.Rewrite())
+			d.kill()
+			d.openedByOldRelease()
+			checkpoint, _ := d.checkpoint()
+			d.harm("flip", checkpoint, format.CheckpointHeadBytes)
+			d.harm("flip", segment, int64(bytes.LastIndex(d.read(segment), []byte("<0/"))))
+			if gone := d.repair(); len(gone) != 1 {
+				t.Errorf("%d batches are lost, want the damaged one", len(gone))
+			}
+		})
 	}
 }
 

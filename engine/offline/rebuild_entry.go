@@ -22,7 +22,7 @@ type foundSegment struct {
 	written   int64
 	tail      []byte
 	lastEpoch int32
-	broken    bool // more than padding follows its last intact batch
+	broken    bool // it was sealed, and more than padding follows its last intact batch
 }
 
 // rebuildEntry makes the entry of a log from the batches of its segments.
@@ -81,7 +81,7 @@ func claimGaps(segments []format.SegmentEntry, breaks []int64) {
 	for i := 1; i < len(segments); i++ {
 		g, next := &segments[i-1], segments[i].Base
 		if slices.ContainsFunc(breaks, func(at int64) bool { return g.Next <= at && at < next }) {
-			g.Next = next
+			g.Next, g.Size = next, g.Size+1 // the damage then lies behind the last intact batch, not in it
 		}
 	}
 }
@@ -160,6 +160,7 @@ func (x *inspector) findSegments(e *format.LogEntry, m *remains) (found []*found
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+	slices.Sort(names)
 	for _, name := range names {
 		if id, ok := format.ParseSegmentFile(name); ok && filepath.Ext(name) == ".log" {
 			info, err := x.fs.Stat(filepath.Join(dir, name))
@@ -190,11 +191,15 @@ func (x *inspector) findSegments(e *format.LogEntry, m *remains) (found []*found
 		if !f.Sealed {
 			continue
 		}
+		f.Next = next
+		if _, sealed := slices.BinarySearch(names, f.FileName("index")); !sealed {
+			continue // a reset may have abandoned it in the middle of a batch
+		}
 		rest, err := x.readSpan(walSpan{filepath.Join(dir, f.FileName("log")), end, uint32(min(f.Size-end, format.BlockSize))})
 		if err != nil {
 			return nil, err
 		}
-		f.Next, f.broken = next, len(rest) == format.BlockSize || slices.ContainsFunc(rest, func(b byte) bool { return b != 0 })
+		f.broken = len(rest) == format.BlockSize || slices.ContainsFunc(rest, func(b byte) bool { return b != 0 })
 	}
 	return found, nil
 }

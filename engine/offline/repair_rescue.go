@@ -217,13 +217,23 @@ func (s *rescue) skipApplied() {
 		default: // the others change no batch
 		}
 	}
-	s.records = s.records[applied:]
+	start := int64(0)
+	for _, k := range s.records[:applied] {
+		switch k.Kind {
+		case format.RecordStartOffset, format.RecordReset:
+			start = k.Base
+		case format.RecordSeed:
+			start = 0 // its offset is the local start
+		default:
+		}
+	}
+	s.records, s.start = s.records[applied:], max(s.start, min(start, last.BaseOffset))
 }
 
 // resolve replays the records. It stops at one that takes back what the log's segments have, or that shows a lost truncation.
 func (s *rescue) resolve(lastGap uint64) {
-	s.skipApplied()
 	s.start, s.end, s.seq = s.st.Start, s.st.End, s.st.seq
+	s.skipApplied()
 	newest, _ := s.st.epochs.Latest()
 	missing := false // records are missing since the last batch
 	for i := range s.records {

@@ -10,10 +10,11 @@ import (
 // TestRescueOfARebuiltLogGoesPastWhatItsSegmentsHaveBehindThem has two batches at offset 5 in the WAL, and one of them in the segments.
 func TestRescueOfARebuiltLogGoesPastWhatItsSegmentsHaveBehindThem(t *testing.T) {
 	const takenBack, current = 1, 2 // their CRCs
-	for _, cut := range []format.RecordType{format.RecordTruncate, format.RecordReset, format.RecordSeed} {
+	for cut, wantStart := range map[format.RecordType]int64{format.RecordTruncate: 3, format.RecordReset: 5, format.RecordSeed: 0} {
 		for crc, wantEnd := range map[uint32]int64{takenBack: 6, current: 7} {
 			s := rescue{st: &checkedState{CheckedLog: CheckedLog{End: 6}, lastBatch: batch.Header{BaseOffset: 5, NumRecords: 1, CRC: crc}}}
 			for _, row := range []format.Row{
+				{Seq: 6, Kind: format.RecordStartOffset, Base: 3},
 				{Seq: 7, Kind: format.RecordAppend, Base: 5, CRC: takenBack},
 				{Seq: 8, Kind: cut, Base: 5},
 				{Seq: 9, Kind: format.RecordAppend, Base: 5, CRC: current},
@@ -23,6 +24,9 @@ func TestRescueOfARebuiltLogGoesPastWhatItsSegmentsHaveBehindThem(t *testing.T) 
 			}
 			if s.resolve(0); s.end != wantEnd || s.complete != (crc == current) || len(s.holes()) > 0 {
 				t.Errorf("%v, batch %d in the segments: the log ends at %d, want %d; complete: %t; holes: %v", cut, crc, s.end, wantEnd, s.complete, s.holes())
+			}
+			if crc == current && s.start != wantStart {
+				t.Errorf("%v: the log starts at %d, want %d", cut, s.start, wantStart)
 			}
 		}
 	}

@@ -37,7 +37,7 @@ func (s *rescue) salvageFromWAL(x *inspector) error {
 func (r *repair) salvageOf(st *checkedState, g *format.SegmentEntry) []format.Salvaged {
 	all := format.ReadSalvage(r.x.fs, r.x.path(format.LogsName, st.dir, g.FileName("log")))
 	if len(all) == 0 {
-		all = slices.Clone(st.inWAL)
+		all = slices.DeleteFunc(slices.Clone(st.inWAL), func(b format.Salvaged) bool { return b.BaseOffset < g.Base || b.BaseOffset >= g.Next })
 	}
 	if len(all) == 0 {
 		return nil
@@ -47,7 +47,7 @@ func (r *repair) salvageOf(st *checkedState, g *format.SegmentEntry) []format.Sa
 	}
 	return slices.DeleteFunc(all, func(b format.Salvaged) bool {
 		for _, hole := range st.Lost {
-			if max(hole.From, g.Base) <= b.BaseOffset && b.NextOffset() <= min(hole.To, g.Next) {
+			if hole.From <= b.BaseOffset && b.NextOffset() <= min(hole.To, g.Next) {
 				return false
 			}
 		}
