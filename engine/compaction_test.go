@@ -143,7 +143,7 @@ func (s *compactionSim) start() {
 	if logs := e.Logs(); len(logs) > 0 {
 		s.l = logs[0]
 		s.l.SetConfig(s.cfg)
-		if s.rng.IntN(2) == 0 {
+		if r := e.Recovery(); s.rng.IntN(2) == 0 && len(r.Damage)+len(r.Quarantined) == 0 { // damage keeps orphan files for the repair
 			e.deleteOrphanFiles(func() bool { return true })
 			s.verifyFiles()
 		}

@@ -125,6 +125,15 @@ func (w *world) set(r raft.ConfigResource, key, value string) {
 }
 
 func (w *world) elect(id int32) {
+	last := map[Key]Action{}
+	for _, v := range w.moves {
+		last[Key{v.TopicID, v.Partition}] = v.Action
+	}
+	for k, action := range last {
+		if action == ChangeDisk {
+			delete(w.movedAt, k) // the metadata does not tell the next controller of such a move
+		}
+	}
 	w.do(raft.ClaimController{NodeID: id, Term: w.img.Controller.Term + 1})
 	w.boss, w.meter = id, Meter{}
 }
