@@ -39,7 +39,11 @@ func reportsFreePages(text string) bool {
 }
 
 // cacheDemand estimates the bytes that the system's next slice adds to the page cache, from its earlier slices or its warm-up.
+// It returns 0 for a cold read of Millrace. That read is slower than the release, and the disk stalls while the host takes back the surplus.
 func (p *contender) cacheDemand(slice time.Duration) int {
+	if p.row.cold && !isKafka(p.System) {
+		return 0
+	}
 	most := 0.0
 	for _, r := range p.Rounds {
 		most = max(most, r.get(figureCached)*1e6)

@@ -41,6 +41,16 @@ func TestTheTouchedMemoryFollowsWhatASystemCaches(t *testing.T) {
 	}
 }
 
+func TestOnlyKafkaGetsTouchedMemoryForAColdRead(t *testing.T) {
+	for system, want := range map[string]int{sysKafka1: 120e6, sysD2: 0} {
+		p := newContender(&workload{cold: true}, system, time.Second)
+		p.Rounds = []*result{{Figures: map[string]float64{figureCached: 100}}}
+		if got := p.cacheDemand(time.Second); got != want {
+			t.Errorf("%s: %d bytes, want %d", system, got, want)
+		}
+	}
+}
+
 func TestTouchedMemoryIsResidentUntilItsRelease(t *testing.T) {
 	const bytes = 16 * touchStep
 	resident := func() int {

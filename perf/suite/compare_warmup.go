@@ -79,26 +79,35 @@ func (w *warmup) add(s warmSlice, elapsed, least, limit time.Duration) (over boo
 	return warm || w.Capped
 }
 
-// warmUpAll warms up the systems of a row. Millrace comes last, so that it is never suspended for a whole warm-up.
-// spare is the part of the budget that no row needs.
+// warmupOrder sorts the systems of a row. Kafka with its default back-off comes first, so that the better Kafka does not idle for minutes
+// before its slices. Millrace comes last, so that it is never suspended for a whole warm-up.
+func warmupOrder(all []*contender) []*contender {
+	rank := func(p *contender) int {
+		switch {
+		case p.System == sysKafka0:
+			return 0
+		case p.srv.millrace():
+			return 2
+		}
+		return 1
+	}
+	return slices.SortedStableFunc(slices.Values(all), func(a, b *contender) int { return rank(a) - rank(b) })
+}
+
+// warmUpAll warms up the systems of a row. spare is the part of the budget that no row needs.
 func (c *comparison) warmUpAll(ctx context.Context, all []*contender, spare time.Duration) error {
-	for _, millrace := range []bool{false, true} {
-		for _, p := range all {
-			if p.srv.millrace() != millrace {
-				continue
-			}
-			least := c.plan.leastWarmupFor(p.row, p.System, !p.srv.loaded)
-			limit := min(c.plan.warmupCap, least+max(0, spare)/spareShare)
-			if err := c.warmUpHeavier(ctx, p, all, least, limit); err != nil {
-				return fmt.Errorf("warm up %s at a higher rate: %w", p.System, err)
-			}
-			if err := c.warmUp(ctx, p, all, least, limit); err != nil {
-				return fmt.Errorf("warm up %s: %w", p.System, err)
-			}
-			spare -= time.Duration((p.Warmup.Heavier+p.Warmup.Seconds)*float64(time.Second)) - least
-			if p.row.diskBound {
-				p.srv.suspend()
-			}
+	for _, p := range warmupOrder(all) {
+		least := c.plan.leastWarmupFor(p.row, p.System, !p.srv.loaded)
+		limit := min(c.plan.warmupCap, least+max(0, spare)/spareShare)
+		if err := c.warmUpHeavier(ctx, p, all, least, limit); err != nil {
+			return fmt.Errorf("warm up %s at a higher rate: %w", p.System, err)
+		}
+		if err := c.warmUp(ctx, p, all, least, limit); err != nil {
+			return fmt.Errorf("warm up %s: %w", p.System, err)
+		}
+		spare -= time.Duration((p.Warmup.Heavier+p.Warmup.Seconds)*float64(time.Second)) - least
+		if p.row.diskBound {
+			p.srv.suspend()
 		}
 	}
 	return nil
