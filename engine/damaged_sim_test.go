@@ -2,8 +2,10 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,6 +105,11 @@ func (s *sim) verifyOthers(rotten bool) (hit int) {
 			continue
 		}
 		k, st := s.match(m, l)
+		if k < 0 && rotten && l != nil && refusesKeptDamage(l) {
+			hit++
+			s.forget(m)
+			continue
+		}
 		if k < 0 {
 			s.mismatch(m, l)
 		}
@@ -119,4 +126,12 @@ func (s *sim) verifyOthers(rotten bool) (hit int) {
 		s.fatal("%v", err)
 	}
 	return hit
+}
+
+// refusesKeptDamage reports whether a log has damage in a kept file, which a start need not read, and refuses it to a consumer.
+func refusesKeptDamage(l *Log) bool {
+	return slices.ContainsFunc(damageOf(l), func(d Damage) bool {
+		_, _, err := l.Read(ReadRequest{Offset: d.From, UpTo: d.To, MinOne: true, MayBlock: true, Verified: true}, nil)
+		return strings.Contains(d.File, "/kept/") && errors.As(err, new(*CorruptionError))
+	})
 }
