@@ -404,6 +404,43 @@ func TestIndexShowsABatchThatHasMovedWithinAHole(t *testing.T) {
 	}
 }
 
+// TestBatchThatHasMovedIntoDamageIsPutBack flips one bit of a base offset, so that the batch takes the offsets of a damaged neighbour.
+func TestBatchThatHasMovedIntoDamageIsPutBack(t *testing.T) {
+	other := newHealRig(t, healBatches())
+	for name, c := range map[string]struct {
+		moved, bit int
+		damaged    []int
+	}{
+		"onto the batch before":      {15, 2, []int{14}},
+		"between damaged batches":    {15, 2, []int{14, 16}},
+		"onto the second of two":     {15, 2, []int{13, 14}},
+		"onto the batch behind":      {14, 2, []int{15}},
+		"across two batches":         {14, 1, []int{15}},
+		"beyond the batch behind it": {12, 3, []int{13}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newHealRig(t, healBatches())
+			r.flip(c.moved, 7, c.bit)
+			for _, i := range c.damaged {
+				if i < c.moved {
+					r.flip(i, 100, 0)
+				} else {
+					r.flip(i, format.MagicPos, 2) // an intact header would show the overlap
+				}
+			}
+			r.heal(other.source)
+		})
+	}
+}
+
+func TestOnlyCopyOfABatchBetweenDamageIsKept(t *testing.T) {
+	r, other := newHealRig(t, healBatches()), newHealRig(t, healBatches())
+	r.flip(14, 100, 0)
+	r.flip(16, format.MagicPos, 2)
+	other.flip(15, 100, 0)
+	r.heal(other.source)
+}
+
 func TestDamageAtTheEndsOfALogIsHealed(t *testing.T) {
 	t.Parallel()
 	other := newHealRig(t, healBatches())

@@ -49,7 +49,7 @@ func (p *Splice) Run(g *Segment) (damaged bool, err error) {
 	defer r.Close()
 	x, pending := splicing{Splice: p, r: r, next: g.base}, false
 	err = r.walkFrom(g.base, func(s *stretch) error {
-		if s.damage != nil {
+		if s.damage != nil || s.loose && x.contradicted(&s.Header) {
 			damaged, pending = true, true
 			return nil
 		}
@@ -68,6 +68,23 @@ func (p *Splice) Run(g *Segment) (damaged bool, err error) {
 		err = ErrCopiesDiffer
 	}
 	return damaged || g.incomplete, err
+}
+
+// contradicted reports whether a source has another batch at the offsets of a loose one. Batches that compaction or a repair may have
+// changed prove nothing. If no source can read the offsets, the loose batch is the only copy and stays.
+func (x *splicing) contradicted(own *batch.Header) bool {
+	_, headers, _ := x.fetch(own.BaseOffset, x.r.next)
+	if len(headers) == 0 {
+		return false
+	}
+	switch other := &headers[0]; {
+	case other.BaseOffset >= own.NextOffset() || other.NumRecords == 0 || own.NumRecords == 0:
+		return false
+	case other.BaseOffset != own.BaseOffset || other.LastOffsetDelta != own.LastOffsetDelta:
+		return true
+	default:
+		return other.CRC != own.CRC && other.NumRecords > other.LastOffsetDelta && !x.Compacted && x.r.g.Cleaned() == 0
+	}
 }
 
 // restores reports whether the result has the records that the segment had. The size alone cannot tell that if damaged batches are left

@@ -28,6 +28,8 @@ type walk struct {
 	scan format.BatchScanner
 	own  deviceFile
 
+	afterDamage bool // the last stretch was damage
+
 	kept       deviceFile
 	keptNumber uint64
 	keptBatch  []byte
@@ -41,6 +43,7 @@ type stretch struct {
 	damage     *Damage
 	pos, end   int64 // in the segment
 	from, next int64 // offsets
+	loose      bool  // the batch lies beside damage and touches no neighbour, so its base offset may be wrong
 }
 
 // walkFrom calls visit for the stretches of a snapshot from the one at an offset on. io.EOF from visit ends the walk without an error.
@@ -99,13 +102,28 @@ func (w *walk) next(s *stretch) (err error) {
 		err = w.skip()
 		s.damage = &Damage{From: s.from, To: w.scan.Last, File: bad.File, Pos: bad.Pos, Reason: bad.Reason}
 	} else {
+		if err == nil && (w.afterDamage || s.BaseOffset != s.from) {
+			hole, known := w.holeAhead()
+			s.loose = !known || hole && w.afterDamage
+		}
 		s.from = s.BaseOffset
 	}
-	s.end, s.next = w.scan.Pos, w.scan.Last
+	s.end, s.next, w.afterDamage = w.scan.Pos, w.scan.Last, s.damage != nil
 	return err
 }
 
-// skip moves the scanner to the next intact batch or index entry, and sets its offset.
+// holeAhead reports whether offsets are missing behind the batch that was scanned last. That is not known if the next header is damaged.
+func (w *walk) holeAhead() (hole, known bool) {
+	scan := &w.scan
+	if scan.Pos == scan.Size {
+		return false, true
+	}
+	next, ok := scan.Judge.ItemAt(scan.Pos)
+	return next.BaseOffset > scan.Last, ok && scan.Last <= next.BaseOffset && next.NextOffset() <= scan.Next
+}
+
+// skip moves the scanner to the next intact batch or index entry, and sets its offset. A loose batch that would leave the damage
+// no offsets has a wrong base offset, so it belongs to the damage.
 func (w *walk) skip() error {
 	scan := &w.scan
 	offset, limit := w.r.entryAfter(scan.Pos)
@@ -114,8 +132,15 @@ func (w *walk) skip() error {
 			scan.Last = offset
 			return err
 		}
-		pos := scan.Pos
-		if _, h, err := scan.Scan(); !errors.As(err, new(*format.CorruptionError)) {
+		pos, last := scan.Pos, scan.Last
+		_, h, err := scan.Scan()
+		if err == nil && h.BaseOffset == last {
+			if hole, known := w.holeAhead(); hole || !known {
+				scan.Pos, scan.Last = pos, last
+				continue
+			}
+		}
+		if !errors.As(err, new(*format.CorruptionError)) {
 			scan.Pos, scan.Last = pos, h.BaseOffset
 			return err
 		}
