@@ -40,6 +40,9 @@ func (r *round) improve() {
 	r.estimateRest(groups)
 	if r.forecast || len(r.Moves) == moves && !r.pending && !r.improving() {
 		r.nameUneven(groups, near)
+		if mem.secondPassAt = 0; !mem.asked && !mem.secondPass && len(mem.moved) > 0 && anyOff(groups, near) {
+			mem.secondPassAt = r.Now + r.Policy.rest()
+		}
 		mem.stalled, mem.asked, mem.active, mem.uneven = true, false, false, false
 	}
 }
@@ -96,12 +99,20 @@ func (r *round) groups() []*group {
 	return groups
 }
 
-// trigger begins automatic balance when a figure has been far off for the policy's delay.
-func (r *round) trigger(groups []*group) {
-	uneven := slices.ContainsFunc(groups, func(g *group) bool {
-		return slices.ContainsFunc(g.bins, func(b *bin) bool { _, off := g.off(b, farOff); return off })
+// anyOff reports whether a bin is further from a goal than part of it.
+func anyOff(groups []*group, part float64) bool {
+	return slices.ContainsFunc(groups, func(g *group) bool {
+		return slices.ContainsFunc(g.bins, func(b *bin) bool { _, off := g.off(b, part); return off })
 	})
-	mem := r.mem
+}
+
+// trigger begins automatic balance when a figure has been far off for the policy's delay, or when a second pass is due.
+func (r *round) trigger(groups []*group) {
+	mem, uneven := r.mem, anyOff(groups, farOff)
+	mem.secondPass = mem.secondPass && mem.active
+	if !mem.active && mem.secondPassAt != 0 && r.Now >= mem.secondPassAt {
+		mem.secondPassAt, mem.secondPass, mem.active = 0, true, !uneven // what is far off waits for the delay
+	}
 	if uneven && !mem.uneven {
 		mem.unevenSince = r.Now
 	}

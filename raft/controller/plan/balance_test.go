@@ -37,6 +37,12 @@ func TestNodeWithManyQuietLeadersExchangesSome(t *testing.T) {
 	addFourthNode(t, 28356674642777)
 }
 
+// TestBalanceFinishesWhenPartitionsHaveRested has layouts in which the first pass leaves the number of leaders over 10 % off.
+func TestBalanceFinishesWhenPartitionsHaveRested(t *testing.T) {
+	addFourthNode(t, 28927123388748)
+	addFourthNode(t, 129000325723090)
+}
+
 func addFourthNode(t *testing.T, seed uint64) {
 	mustPlay(t, func(w *world) {
 		w.cluster(3)

@@ -45,6 +45,10 @@ type Memory struct {
 	stopped     bool // an operator has stopped the last balance, at stoppedAt
 	stoppedAt   time.Duration
 	stopping    bool // its moves have not all been cancelled
+
+	// An automatic balance that ends uneven gets one second pass, when the partitions that it has moved have rested.
+	secondPassAt time.Duration // 0 if none is due
+	secondPass   bool          // the active balance is that pass
 }
 
 // presence is the history of a node's sessions.
@@ -232,5 +236,6 @@ func (m *Memory) Ask(now time.Duration) {
 func (m *Memory) Stop(now time.Duration) {
 	if !disabledrules.MovesOutliveReason {
 		m.asked, m.active, m.stopped, m.stoppedAt, m.stopping = false, false, true, now, true
+		m.secondPassAt = 0
 	}
 }
