@@ -136,6 +136,9 @@ func (d *damagedLog) hurt() {
 		} else if from < b.pos+8 {
 			from = b.pos + 8
 		}
+		if from >= info.Size {
+			return // the file ends within the base offset
+		}
 		to = from + 1
 		err = d.disk.Rot(b.path, from, d.rng.IntN(8))
 	case 2, 3:
