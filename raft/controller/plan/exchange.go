@@ -16,7 +16,7 @@ type exchange struct {
 
 // exchangeLeaders plans the exchanges that lower the score of the nodes, and reports whether there are any.
 func exchangeLeaders(r *round, nodes *group) bool {
-	if !slices.ContainsFunc(nodes.bins, func(b *bin) bool { _, off := nodes.off(b, near); return off }) {
+	if !anyOff([]*group{nodes}, near) {
 		return false
 	}
 	x, first := exchange{r, nodes, map[[2]*node][]*part{}}, len(r.Moves)
