@@ -75,7 +75,7 @@ type Engine struct {
 	stopDrivers atomic.Bool
 	closeOnce   sync.Once
 	buffered    atomic.Bool // the filesystem has no direct I/O
-	stalls      int         // manual only
+	stalls      stalls      // manual only
 
 	orphanFiles orphanFiles     // files to delete, until that is done
 	unknownIDs  map[uint64]bool // ids of folders of unknown logs, not to be given out; not changed after Open

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"millrace/engine/disk"
 )
@@ -16,6 +17,9 @@ func (e *Engine) waitRoom(onRoom func(func())) error {
 	if e.o.manual {
 		e.stepAll()
 		e.noteStall()
+		if e.o.FS != disk.OS() && e.stalls.stuck(e.shards) {
+			panic("BUG: room never came: " + e.describe())
+		}
 		return e.failure()
 	}
 	room := make(chan struct{})
@@ -60,7 +64,7 @@ func (e *Engine) awaitUnless(w *waiter, stop <-chan struct{}) error {
 
 // awaitManual drives the shards itself until w is complete, because there are no threads.
 func (e *Engine) awaitManual(w *waiter) error {
-	for turns := 0; turns < 1<<16; {
+	for turns := 0; turns < turnsMax; {
 		select {
 		case <-w.done:
 			return w.err
@@ -111,9 +115,41 @@ func (e *Engine) describe() string {
 	return b.String()
 }
 
-// noteStall calls Options.stalled now and then while a blocking call waits.
+// turnsMax is how many turns an engine without threads may wait in vain. It then panics, so that a simulation reports its seed.
+const turnsMax = 1 << 16
+
+// stalls counts the turns that blocking calls take in an engine without threads.
+type stalls struct {
+	turns     int
+	written   uint64 // sum of the shards' written LSNs at the last wait for room
+	fruitless int    // waits for room since that sum has changed
+}
+
+// stuck counts a wait for room, and reports whether turnsMax of them have seen no commit.
+func (c *stalls) stuck(shards []*Shard) bool {
+	var written uint64
+	for _, s := range shards {
+		written += s.writtenLSN.Load()
+	}
+	if written != c.written {
+		c.written, c.fruitless = written, 0
+	}
+	c.fruitless++
+	return c.fruitless > turnsMax
+}
+
+// noteStall calls Options.stalled now and then while a blocking call waits. A simulated clock may stand still meanwhile, so
+// a long wait for room also ends the checkpointers' pause after a full disk.
 func (e *Engine) noteStall() {
-	if e.stalls++; e.stalls%100 == 0 && e.o.stalled != nil {
+	if e.stalls.turns++; e.stalls.turns%100 != 0 {
+		return
+	}
+	if e.o.stalled != nil {
 		e.o.stalled()
+	}
+	if e.stalls.fruitless >= 100 {
+		for _, s := range e.shards {
+			s.checkpointer.retryAt = time.Time{}
+		}
 	}
 }

@@ -271,6 +271,34 @@ func TestMoveFollowsTruncationsAndDeletionsAndCopiesLargeBatches(t *testing.T) {
 	}
 }
 
+// TestMoveEndsOnADiskThatWasFullAMomentAgo: the target takes batches again while its checkpointer still pauses, so the switch fills its WAL.
+func TestMoveEndsOnADiskThatWasFullAMomentAgo(t *testing.T) {
+	n, k := threeDisks(t), key(1, 1)
+	n.move(k, "/c")
+	_, src := n.Copy(0)
+	n.write(k, 1, 100, 4000)
+	want, to := n.content(k), n.entry(k).move.to.e
+
+	n.disk("/c").SetFaults(func(op simdisk.Op) (f simdisk.Fault) {
+		if op.Kind == simdisk.Write && strings.Contains(op.Path, "checkpoint") {
+			f.Err = syscall.ENOSPC
+		}
+		return f
+	})
+	for i := 0; !to.DiskFull(); i++ {
+		if n.write(key(1, 2), 1, 1, 4000); i == 100 {
+			t.Fatal("no checkpoint was refused")
+		}
+	}
+	n.disk("/c").SetFaults(nil)
+	to.StepClock()
+
+	must.OK(t, n.Switch(src))
+	if n.wantLayout("/a online 1; /b online 0; /c online 2; "); n.content(k) != want {
+		t.Error("the moved log differs")
+	}
+}
+
 // TestPowerCutAtEveryStep cuts the power at each operation of each disk while a node grows, creates, moves and deletes.
 func TestPowerCutAtEveryStep(t *testing.T) {
 	k := key(1, 0)
