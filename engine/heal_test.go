@@ -433,6 +433,34 @@ func TestBatchThatHasMovedIntoDamageIsPutBack(t *testing.T) {
 	}
 }
 
+// TestMovedBatchIsNotKeptWhenASourceFailsOnce fails each call of a healing in turn.
+func TestMovedBatchIsNotKeptWhenASourceFailsOnce(t *testing.T) {
+	other := newHealRig(t, healBatches())
+	for name, harm := range map[string]func(*healRig){
+		"forward":       func(r *healRig) { r.flip(14, 7, 2); r.flip(15, format.MagicPos, 2) },
+		"back":          func(r *healRig) { r.flip(13, 100, 0); r.flip(14, 100, 0); r.flip(15, 7, 2) },
+		"within damage": func(r *healRig) { r.flip(13, 100, 0); r.flip(14, 7, 2); r.flip(15, format.MagicPos, 2) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			for failing, calls := 1, 0; calls >= failing-1; failing++ {
+				r := newHealRig(t, healBatches())
+				harm(r)
+				calls = 0
+				flaky := func(from, to int64) ([]byte, error) {
+					if calls++; calls == failing {
+						return nil, os.ErrDeadlineExceeded
+					}
+					return other.source(from, to)
+				}
+				if err := r.l.Heal(0, []Source{flaky}, nil); err != nil && !errors.Is(err, ErrNoIntactCopy) {
+					t.Fatalf("with a failure of call %d: %v", failing, err)
+				}
+				r.heal(other.source)
+			}
+		})
+	}
+}
+
 func TestOnlyCopyOfABatchBetweenDamageIsKept(t *testing.T) {
 	r, other := newHealRig(t, healBatches()), newHealRig(t, healBatches())
 	r.flip(14, 100, 0)

@@ -1,6 +1,7 @@
 package segments
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -38,6 +39,10 @@ type splicing struct {
 	bytes   int64
 	fetched bool
 	thinned bool // a source has left out records
+
+	lost      int64 // bytes of damage since the last batch that was kept
+	doubt     error // why no source was compared with that batch, if it is loose
+	misplaced error // the doubt about a batch that leaves the damage beside it too few offsets
 }
 
 // Run passes all batches of a segment to Add. It reports whether the segment needs to be replaced by them. It takes the write lock for a moment.
@@ -49,42 +54,58 @@ func (p *Splice) Run(g *Segment) (damaged bool, err error) {
 	defer r.Close()
 	x, pending := splicing{Splice: p, r: r, next: g.base}, false
 	err = r.walkFrom(g.base, func(s *stretch) error {
-		if s.damage != nil || s.loose && x.contradicted(&s.Header) {
-			damaged, pending = true, true
+		wrong, doubt := s.damage != nil, error(nil)
+		if s.loose {
+			wrong, doubt = x.contradicted(&s.Header)
+		}
+		if wrong {
+			damaged, pending, x.lost = true, true, x.lost+s.end-s.pos
 			return nil
 		}
 		if pending {
-			if err := x.fetchUpTo(s.from); err != nil {
+			if err := x.fill(s.from, doubt); err != nil {
 				return err
 			}
 			pending = false
 		}
+		x.lost, x.doubt = 0, doubt
 		return x.add(s.bytes, &s.Header)
 	})
 	if err == nil && pending {
-		err = x.fetchUpTo(r.next)
+		err = x.fill(r.next, nil)
 	}
 	if err == nil && damaged && !x.restores() {
 		err = ErrCopiesDiffer
 	}
-	return damaged || g.incomplete, err
+	return damaged || g.incomplete, cmp.Or(err, x.misplaced)
 }
 
 // contradicted reports whether a source has another batch at the offsets of a loose one. Batches that compaction or a repair may have
-// changed prove nothing. If no source can read the offsets, the loose batch is the only copy and stays.
-func (x *splicing) contradicted(own *batch.Header) bool {
-	_, headers, _ := x.fetch(own.BaseOffset, x.r.next)
+// changed prove nothing. If no source can read the offsets, the loose batch may be the only copy, and fill decides.
+func (x *splicing) contradicted(own *batch.Header) (_ bool, doubt error) {
+	_, headers, err := x.fetch(own.BaseOffset, x.r.next)
 	if len(headers) == 0 {
-		return false
+		return false, err
 	}
 	switch other := &headers[0]; {
 	case other.BaseOffset >= own.NextOffset() || other.NumRecords == 0 || own.NumRecords == 0:
-		return false
+		return false, nil
 	case other.BaseOffset != own.BaseOffset || other.LastOffsetDelta != own.LastOffsetDelta:
-		return true
+		return true, nil
 	default:
-		return other.CRC != own.CRC && other.NumRecords > other.LastOffsetDelta && !x.Compacted && x.r.g.Cleaned() == 0
+		return other.CRC != own.CRC && other.NumRecords > other.LastOffsetDelta && !x.Compacted && x.r.g.Cleaned() == 0, nil
 	}
+}
+
+// fill replaces the damage below an offset. A batch that has moved into the damage hides some of its offsets. So beside a batch that is
+// in doubt, the sources must deliver as many bytes as were lost.
+func (x *splicing) fill(to int64, doubt error) error {
+	want, whole := x.bytes+x.lost, x.next >= x.Start
+	err := x.fetchUpTo(to)
+	if whole && x.bytes < want {
+		x.misplaced = cmp.Or(x.misplaced, x.doubt, doubt)
+	}
+	return err
 }
 
 // restores reports whether the result has the records that the segment had. The size alone cannot tell that if damaged batches are left
