@@ -461,6 +461,19 @@ func TestMovedBatchIsNotKeptWhenASourceFailsOnce(t *testing.T) {
 	}
 }
 
+func TestMovedBatchIsNotKeptWhenACopyProvesNothing(t *testing.T) {
+	r, whole, repaired := newHealRig(t, healBatches()), newHealRig(t, healBatches()), healBatches()
+	repaired[15] = batch.BuildEmpty(15*healRecords, 16*healRecords, 2)
+	r.flip(14, 7, 2)
+	r.flip(15, format.MagicPos, 2)
+	r.l.SetConfig(LogConfig{Compact: true, MinCompactionLagMillis: time.Hour.Milliseconds()})
+	if err := r.l.Heal(0, []Source{whole.source}, nil); !errors.Is(err, ErrCopiesDiffer) {
+		t.Errorf("in a compacted log: %v", err)
+	}
+	r.l.SetConfig(LogConfig{RetentionMillis: -1, RetentionBytes: -1})
+	r.heal(newHealRig(t, repaired).source, whole.source)
+}
+
 func TestOnlyCopyOfABatchBetweenDamageIsKept(t *testing.T) {
 	r, other := newHealRig(t, healBatches()), newHealRig(t, healBatches())
 	r.flip(14, 100, 0)

@@ -41,7 +41,7 @@ type splicing struct {
 	thinned bool // a source has left out records
 
 	lost      int64 // bytes of damage since the last batch that was kept
-	doubt     error // why no source was compared with that batch, if it is loose
+	doubt     error // why no source has confirmed that batch, if it is loose
 	misplaced error // the doubt about a batch that leaves the damage beside it too few offsets
 }
 
@@ -81,19 +81,21 @@ func (p *Splice) Run(g *Segment) (damaged bool, err error) {
 }
 
 // contradicted reports whether a source has another batch at the offsets of a loose one. Batches that compaction or a repair may have
-// changed prove nothing. If no source can read the offsets, the loose batch may be the only copy, and fill decides.
+// changed prove nothing. A batch that no source confirms is in doubt: it may be the only copy, and fill decides.
 func (x *splicing) contradicted(own *batch.Header) (_ bool, doubt error) {
 	_, headers, err := x.fetch(own.BaseOffset, x.r.next)
 	if len(headers) == 0 {
-		return false, err
+		return false, cmp.Or(err, ErrCopiesDiffer)
 	}
 	switch other := &headers[0]; {
 	case other.BaseOffset >= own.NextOffset() || other.NumRecords == 0 || own.NumRecords == 0:
-		return false, nil
+		return false, ErrCopiesDiffer
 	case other.BaseOffset != own.BaseOffset || other.LastOffsetDelta != own.LastOffsetDelta:
 		return true, nil
+	case other.CRC == own.CRC:
+		return false, nil
 	default:
-		return other.CRC != own.CRC && other.NumRecords > other.LastOffsetDelta && !x.Compacted && x.r.g.Cleaned() == 0, nil
+		return other.NumRecords > other.LastOffsetDelta && !x.Compacted && x.r.g.Cleaned() == 0, ErrCopiesDiffer
 	}
 }
 
