@@ -44,6 +44,13 @@ func TestThreeDisksANode(t *testing.T) {
 	}
 }
 
+func TestMoveEndsAfterItsTargetCouldNotCreateAWALFile(t *testing.T) {
+	const seed = 38320026343488
+	if o := simulate(seed, false, crowded(seed), withDrives); o.fault != "" {
+		t.Error(o.fault)
+	}
+}
+
 // story is a run with one topic whose trouble is written down. It begins with the partition p on the disk d of its leader n.
 type story struct {
 	*world
