@@ -12,7 +12,18 @@ import (
 	"time"
 
 	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/process"
 )
+
+func TestTheBetterKafkaWarmsUpJustBeforeMillrace(t *testing.T) {
+	of := func(system, admin string) *contender {
+		return &contender{systemRecord: systemRecord{System: system}, srv: &server{nodes: process.Group{{Admin: admin}}}}
+	}
+	ours, better, slower := of(sysD2, "127.0.0.1:9644"), of(sysKafka1, ""), of(sysKafka0, "")
+	if got := warmupOrder([]*contender{ours, better, slower}); !slices.Equal(got, []*contender{slower, better, ours}) {
+		t.Errorf("the order is %s, %s, %s", got[0].System, got[1].System, got[2].System)
+	}
+}
 
 func TestAWarmUpEndsWhenNothingImprovesAnyMore(t *testing.T) {
 	const slice, least, limit = 3 * time.Second, time.Minute, 150 * time.Second
