@@ -433,6 +433,25 @@ func TestBatchThatHasMovedIntoDamageIsPutBack(t *testing.T) {
 	}
 }
 
+// TestDamageWhoseOffsetsAreTakenIsFoundAgain verifies in the smallest steps, and then each finding's own range, as the broker does.
+func TestDamageWhoseOffsetsAreTakenIsFoundAgain(t *testing.T) {
+	for moved := 0; moved < 60; moved += 2 {
+		r, found := newHealRig(t, healBatches()), 0
+		r.flip(moved, 7, 2)
+		r.flip(moved+1, format.MagicPos, 2)
+		for at, end := int64(0), r.l.AppendedEnd(); at < end; {
+			v := must.Get(r.l.Verify(at, end, 1))
+			for _, d := range v.Damage {
+				found += len(must.Get(r.l.Verify(d.From, d.To, 1<<20)).Damage)
+			}
+			at = v.Next
+		}
+		if found == 0 {
+			t.Errorf("batch %d hides the damage behind it", moved)
+		}
+	}
+}
+
 // TestMovedBatchIsNotKeptWhenASourceFailsOnce fails each call of a healing in turn.
 func TestMovedBatchIsNotKeptWhenASourceFailsOnce(t *testing.T) {
 	other := newHealRig(t, healBatches())

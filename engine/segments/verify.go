@@ -52,15 +52,19 @@ func (g *Segment) Verify(from, to int64, maxBytes int) (v Verified, err error) {
 	defer r.Close()
 	v.Next = min(to, r.next)
 	err = r.walkFrom(from, func(s *stretch) error {
-		if s.from >= to {
+		d := s.damage
+		if d != nil && d.From == d.To { // a neighbour has taken its offsets, and nobody could ask for an empty range
+			d.From, d.To = max(d.From-1, g.base), min(d.To+1, r.next)
+		} else if s.from >= to {
 			return io.EOF
 		}
-		if n := len(v.Damage); s.damage != nil && n > 0 && v.Damage[n-1].To == s.from {
-			v.Damage[n-1].To = s.next
-		} else if s.damage != nil {
-			v.Damage = append(v.Damage, *s.damage)
+		if n := len(v.Damage); d != nil && n > 0 && v.Damage[n-1].To >= d.From {
+			v.Damage[n-1].To = d.To
+		} else if d != nil {
+			v.Damage = append(v.Damage, *d)
 		}
-		if v.Bytes += max(int64(len(s.bytes)), s.end-s.pos); v.Bytes >= int64(maxBytes) || s.next >= to {
+		// No step ends with a loose batch, because the next one would begin behind such damage.
+		if v.Bytes += max(int64(len(s.bytes)), s.end-s.pos); !s.loose && (v.Bytes >= int64(maxBytes) || s.next >= to) {
 			v.Next = min(to, s.next)
 			return io.EOF
 		}
