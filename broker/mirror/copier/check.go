@@ -18,14 +18,16 @@ import (
 type question struct {
 	*part
 	current int32  // the source's leader epoch that the request names
+	round   uint64 // part.unchecks when it was asked
 	attempt uint64 // the switch for which the end is wanted; 0 if the logs are compared
 	epoch   int32  // the epoch whose end is wanted
 	end     int64  // where that epoch ends here
 }
 
-// valid reports whether the response still concerns the partition.
+// valid reports whether the response still concerns the partition. The same leader does not prove that: outdated metadata may have named a
+// deposed one meanwhile, whose records the question does not cover.
 func (q *question) valid(l *lane) bool {
-	return q.copies() && q.leader == l.broker && q.leaderEpoch == q.current
+	return q.copies() && q.leader == l.broker && q.leaderEpoch == q.current && q.unchecks == q.round
 }
 
 // ask is a step of the ask lane.
@@ -34,7 +36,7 @@ func (c *Copier) ask(ctx context.Context, l *lane) (pause time.Duration) {
 	c.mu.Lock()
 	now := c.Now()
 	for _, p := range l.parts {
-		switch q := (question{part: p, current: p.leaderEpoch}); {
+		switch q := (question{part: p, current: p.leaderEpoch, round: p.unchecks}); {
 		case !p.copies() || now.Before(p.notBefore):
 		case !p.checked && p.busy:
 		case !p.checked:
@@ -260,6 +262,7 @@ func (c *Copier) askStarts(ctx context.Context, l *lane, questions []question) {
 		t := trouble{text: "the source's log ends before the copy does", next: "The copy goes on when the source has these records again.", patience: passing}
 		switch lasts := q.short.lasts(c.Now(), c.GoneAfter); {
 		case lasts && q.needsWitness() && q.log.AppendedEnd() > q.meta.Begin:
+			q.round = q.unchecks // the next question follows the uncheck above
 			short = append(short, q)
 		case lasts:
 			t.next += " If it has lost them for good, save those that are here, and then delete the topic here: the mirror copies it anew."

@@ -292,6 +292,7 @@ func (c *Copier) whyLeaderless(p *part, t *kmsg.MetadataResponseTopic, informed 
 // uncheck requires a new comparison of the logs. What was learned from the source's last leader no longer counts. mu must be held.
 func (c *Copier) uncheck(p *part) {
 	p.checked, p.probe, p.closing.known = false, -1, false
+	p.unchecks++
 	p.doubt()
 	c.unsettleFlights(p)
 	c.wake(p)

@@ -26,6 +26,7 @@ type part struct {
 
 	leader, leaderEpoch int32     // at the source
 	checked             bool      // the logs were compared in leaderEpoch
+	unchecks            uint64    // counts the calls of Copier.uncheck
 	probe               int64     // while they are compared: the source lacks the records from here on; -1 if none is known
 	needsStart          bool      // the source may have deleted the position
 	skipTo              int64     // where to fetch if the log ends below it
