@@ -137,7 +137,7 @@ func (m *moveOut) rank(k *keptLog, r *era, now int64, tooDead bool) int64 {
 	switch {
 	case !x.settled:
 		return -1
-	case now-r.Born.Load() >= e.o.Keep.EraseAfter.Milliseconds()/eraseParts*eraseMoveParts && e.TrustsClock():
+	case segments.Passed(now, r.Born.Load()) >= e.o.Keep.EraseAfter.Milliseconds()/eraseParts*eraseMoveParts && e.TrustsClock():
 		return math.MaxInt64
 	case e.o.Keep.BatchBytes == 0:
 		return x.dead
@@ -244,7 +244,7 @@ func (m *moveOut) move(l *Log, g *segments.Segment) error {
 // pieceBytes returns how much the move-out reads and writes at a time.
 func (m *moveOut) pieceBytes() int {
 	e := m.e
-	if e.DiskFull() || e.lowDisk.Load() || e.now().UnixMilli()-m.born >= e.o.Keep.EraseAfter.Milliseconds()/eraseParts*eraseUrgentParts {
+	if e.DiskFull() || e.lowDisk.Load() || segments.Passed(e.now().UnixMilli(), m.born) >= e.o.Keep.EraseAfter.Milliseconds()/eraseParts*eraseUrgentParts {
 		return len(m.buf)
 	}
 	return min(len(m.buf), gentleBytes)

@@ -215,3 +215,11 @@ func TestAnOverwrittenFileBehindKeptOnesIsNotDamaged(t *testing.T) {
 	s.keeps, s.threads = true, true
 	s.run(6, 150)
 }
+
+// With this seed the clock is set back by an hour while an era is open.
+func TestAnEraThatBeganAheadOfTheClockIsErased(t *testing.T) {
+	t.Parallel()
+	s := newSim(t, 4043372202173)
+	s.keeps = true
+	s.erase()
+}
