@@ -29,7 +29,7 @@ func (c *checker) shard(id int) error {
 	head := c.checkpoint(id, cp, files)
 	w := &walCheck{c: c, shard: id, replay: head.ReplayLSN, again: head.ReplayLSN, floor: head.LSNFloor}
 	if cp := c.bad.checkpoints[id]; cp != nil {
-		w.again, w.floor = min(w.again, cp.resume().ReplayLSN), max(w.floor, cp.resume().LSNFloor)
+		w.again, w.floor = min(w.again, cp.resume(true).ReplayLSN), max(w.floor, cp.resume(true).LSNFloor)
 	}
 	err = w.run(files)
 	c.floors[id], c.ends[id] = w.floor, w.next

@@ -180,7 +180,7 @@ func FuzzCheckpointFile(f *testing.F) {
 			last = fr.head.Seq
 		}
 		c.newest()
-		c.resume()
+		c.resume(true)
 	})
 }
 

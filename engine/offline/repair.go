@@ -360,9 +360,9 @@ func (r *repair) prepare(c *checker) error {
 }
 
 // replaceCheckpoint writes the next checkpoint of a shard: the newest entries of the last one, with edits.
-func (r *repair) replaceCheckpoint(shard int, cp *inspectedCheckpoint, edits map[uint64]*format.LogEntry) error {
+func (r *repair) replaceCheckpoint(shard int, cp *inspectedCheckpoint, damaged bool, edits map[uint64]*format.LogEntry) error {
 	head := format.CheckpointHead{DirectoryID: r.x.meta.DirectoryID, Shard: uint32(shard), Number: cp.number + 1}
-	h := cp.resume()
+	h := cp.resume(damaged)
 	entries := cp.newest()
 	for id, e := range entries {
 		h.NextLogID = max(h.NextLogID, id)
@@ -404,8 +404,11 @@ func (r *repair) replaceCheckpoint(shard int, cp *inspectedCheckpoint, edits map
 
 // resume returns the head from which new frames continue. Replay begins where the entries are known to be complete. No
 // LSN, log id or generation is used a second time.
-func (c *inspectedCheckpoint) resume() format.FrameHead {
-	h := format.FrameHead{ReplayLSN: 1, LSNFloor: c.retired.FirstLSN, Generation: c.retired.Generation}
+//
+// The newest retired file stands in for frames that may be lost: its first commit then counts as flushed. Otherwise the frames know
+// better, because a crash can leave a file with its header and without that commit.
+func (c *inspectedCheckpoint) resume(damaged bool) format.FrameHead {
+	h := format.FrameHead{ReplayLSN: 1}
 	whole := true
 	for i := range c.frames {
 		f := &c.frames[i]
@@ -416,6 +419,9 @@ func (c *inspectedCheckpoint) resume() format.FrameHead {
 		h.NextLogID = max(h.NextLogID, f.head.NextLogID)
 		h.LSNFloor = max(h.LSNFloor, f.head.LSNFloor)
 		h.Generation = max(h.Generation, f.head.Generation)
+	}
+	if damaged || h.Generation < c.retired.Generation {
+		h.LSNFloor, h.Generation = max(h.LSNFloor, c.retired.FirstLSN), max(h.Generation, c.retired.Generation)
 	}
 	return h
 }
@@ -510,7 +516,7 @@ func (r *repair) releaseShard(shard int, rescues map[uint64]*rescue) error {
 	if err := format.NoteRepaired(r.x.fs, r.x.dir, slices.Collect(maps.Keys(edits))...); err != nil {
 		return err
 	}
-	if err := r.replaceCheckpoint(shard, cp, edits); err != nil {
+	if err := r.replaceCheckpoint(shard, cp, false, edits); err != nil {
 		return err
 	}
 	for _, id := range slices.Sorted(maps.Keys(edits)) {

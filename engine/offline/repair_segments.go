@@ -48,7 +48,7 @@ func (r *repair) mendShard(c *checker, shard int) error {
 	if err := format.NoteRepaired(r.x.fs, r.x.dir, lost...); err != nil {
 		return err
 	}
-	if err := r.replaceCheckpoint(shard, cp, edits); err != nil {
+	if err := r.replaceCheckpoint(shard, cp, c.bad.checkpoints[shard] != nil, edits); err != nil {
 		return err
 	}
 	for _, path := range old {
