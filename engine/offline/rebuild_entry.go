@@ -120,7 +120,8 @@ func (m *remains) setStart(e *format.LogEntry, p Partition) {
 		e.Start = max(e.Start, m.st.first())
 	}
 	if h := m.hint; h != nil {
-		if first := confirmedStart(h, p); first == h.End && first >= e.End || len(e.Segments) > 0 && first < e.Segments[0].Next {
+		live := withoutDeleted(e.Segments, h)
+		if first := confirmedStart(h, p); first == h.End && first >= e.End || len(live) > 0 && first < live[0].Next {
 			e.Start = max(e.Start, first)
 		}
 	}
@@ -133,6 +134,15 @@ func (m *remains) setStart(e *format.LogEntry, p Partition) {
 		e.SetLocal(local, p.Run)
 	}
 	e.Epochs.TruncateFromStart(e.Start)
+}
+
+// withoutDeleted skips the segments that the entry h had deleted, and whose files a crash has left: they lie before its first segment
+// and are older. The last one always stays.
+func withoutDeleted(segments []format.SegmentEntry, h *format.LogEntry) []format.SegmentEntry {
+	for len(segments) > 1 && len(h.Segments) > 0 && segments[0].Next <= h.Segments[0].Base && segments[0].Generation < h.Segments[0].Generation {
+		segments = segments[1:]
+	}
+	return segments
 }
 
 // confirmedStart returns the first local offset of an entry from a damaged frame, as far as something else confirms it. One that is

@@ -51,3 +51,25 @@ func TestDamagedLocalStartCountsOnlyIfTheObjectsReachIt(t *testing.T) {
 		}
 	}
 }
+
+func TestDeletedSegmentDoesNotHideTheLogStart(t *testing.T) {
+	for name, c := range map[string]struct {
+		generation         uint64 // of the file before the frame's segment
+		start, epoch, want int64
+	}{
+		"a crash has left the file":        {1, 7, 7, 7},
+		"the start is inside a segment":    {1, 9, 9, 9},
+		"the file is newer than the frame": {3, 7, 7, 0},
+		"the epoch does not confirm it":    {1, 7, 0, 0},
+		"the start is behind the segment":  {1, 15, 15, 0},
+	} {
+		e := &format.LogEntry{End: 20, Segments: []format.SegmentEntry{
+			{Next: 7, Generation: c.generation}, {Base: 7, Next: 15, Generation: 2}, {Base: 15, Next: 20, Generation: 4},
+		}}
+		m := remains{hint: &format.LogEntry{Start: c.start, End: 20, Segments: e.Segments[1:]}}
+		m.hint.Epochs.Assign(0, c.epoch)
+		if m.setStart(e, Partition{}); e.Start != c.want {
+			t.Errorf("%s: the log starts at %d", name, e.Start)
+		}
+	}
+}
