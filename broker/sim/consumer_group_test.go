@@ -60,7 +60,9 @@ func (g *consumerGroup) told(m *consumerMember, sent time.Duration) {
 			g.w.fail("%s-%d belongs to %s and to %s in epoch %d", g.topic.name, p, other, who, m.epoch)
 		}
 		for _, other := range g.members {
-			if _, has := other.owns[p]; has && other != m && g.w.now < other.goodAt+groupSession {
+			// A response that has waited for the log can arrive after its member's time is over, and after its successor's.
+			overtaken := m.epoch < other.epoch && g.w.now >= m.goodAt+groupSession
+			if _, has := other.owns[p]; has && other != m && !overtaken && g.w.now < other.goodAt+groupSession {
 				g.w.fail("%s-%d belongs to %s in epoch %d; %s has not given it up in epoch %d, and its session lasts", g.topic.name, p, who, m.epoch, other.id, other.epoch)
 			}
 		}

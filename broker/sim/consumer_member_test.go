@@ -163,7 +163,7 @@ func (m *consumerMember) hear(code int16, r *kmsg.ConsumerGroupHeartbeatResponse
 		m.owns = owns
 	}
 	if r.MemberEpoch != m.epoch || r.Assignment != nil {
-		m.w.tracef("%s is in epoch %d with %v", m.id, r.MemberEpoch, slices.Sorted(maps.Keys(m.owns)))
+		m.w.tracef("%s is in epoch %d with %v; it asked at %v, and its time runs from %v", m.id, r.MemberEpoch, slices.Sorted(maps.Keys(m.owns)), sent, m.goodAt)
 	}
 	m.epoch = r.MemberEpoch
 	m.g.told(m, sent)
