@@ -15,7 +15,10 @@ import (
 // ErrScan wraps read errors of a BatchScanner. They stop the compaction of one log, not the directory.
 var ErrScan = errors.New("engine: compaction cannot read")
 
-const scanBytes = 1 << 20
+const (
+	scanBytes     = 1 << 20
+	crcCoversFrom = MagicPos + 5 // the CRC follows the magic byte, and covers the rest
+)
 
 // BatchScanner reads the batches of a segment in order, and verifies their checksums and what its Judge checks.
 type BatchScanner struct {
@@ -120,15 +123,14 @@ func (s *BatchScanner) item() (b []byte, n int, err error) {
 
 // verifyLarge verifies a large batch at Pos piece by piece, so that a wrong length cannot take the memory for a whole segment.
 func (s *BatchScanner) verifyLarge(head []byte, n int) error {
-	const covered = MagicPos + 5 // the CRC follows the magic byte, and covers the rest
 	if n <= MaxCommitBytes || int64(n) > s.Size-s.Pos {
 		return nil
 	}
 	sum := crc32.New(Castagnoli)
-	if _, err := io.CopyBuffer(sum, io.NewSectionReader(s.r, s.Pos+covered, int64(n-covered)), make([]byte, scanBytes)); err != nil {
+	if _, err := io.CopyBuffer(sum, io.NewSectionReader(s.r, s.Pos+crcCoversFrom, int64(n-crcCoversFrom)), make([]byte, scanBytes)); err != nil {
 		return fmt.Errorf("%w %s: %w", ErrScan, s.file, err)
 	}
-	if !slices.Equal(sum.Sum(nil), head[MagicPos+1:covered]) {
+	if !slices.Equal(sum.Sum(nil), head[MagicPos+1:crcCoversFrom]) {
 		return s.damaged(batch.ErrCRC.Error())
 	}
 	return nil

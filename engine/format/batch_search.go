@@ -1,8 +1,12 @@
 package format
 
 import (
+	"bufio"
 	"errors"
+	"io"
 	"slices"
+
+	"github.com/klauspost/crc32"
 
 	"millrace/engine/batch"
 )
@@ -19,10 +23,29 @@ func (s *BatchScanner) Skip(limit int64) error {
 		to += next.Bytes()
 	}
 	if to == limit || to < limit && s.begins(to) {
+		if !s.misplaced && !item.IsStub() { // otherwise a checksum has confirmed the length
+			to = s.endByCRC(item.CRC, to)
+		}
 		s.Pos = to
 		return nil
 	}
 	return s.search(limit)
+}
+
+// endByCRC returns where the damaged batch at Pos ends. A wrong length may reach over intact batches to the start of a later one. Then the
+// CRC, which leaves out the length, matches before the claimed end. A search would take the value of a record for a batch.
+func (s *BatchScanner) endByCRC(want uint32, claimed int64) int64 {
+	at := s.Pos + crcCoversFrom
+	r := bufio.NewReader(io.NewSectionReader(s.Judge.Segment, at, claimed-at))
+	for sum, b := uint32(0), make([]byte, 1); ; at++ {
+		if sum == want && at >= s.Pos+batch.HeaderSize && s.begins(at) {
+			return at
+		}
+		if _, err := io.ReadFull(r, b); err != nil {
+			return claimed
+		}
+		sum = crc32.Update(sum, Castagnoli, b)
+	}
 }
 
 // sharesBlame reports whether two batches overlap among holes, so that nothing proves which of their base offsets is wrong.
