@@ -94,12 +94,15 @@ func (r *recovery) makeTailRoom() error {
 func (r *recovery) renewTail() error {
 	for i := range r.tail {
 		t := &r.tail[i]
-		if t.head.Features&format.FeatureInPlace == 0 {
-			continue
-		}
 		c, err := r.readTail(t, false)
 		if err != nil {
 			return err
+		}
+		if err := t.completeTrailer(c.Mem); err != nil {
+			return err
+		}
+		if t.head.Features&format.FeatureInPlace == 0 {
+			continue
 		}
 		if err := r.inPlace.renew(c); err != nil {
 			return err
@@ -115,6 +118,18 @@ func (r *recovery) renewTail() error {
 	}
 	r.tail = nil
 	return nil
+}
+
+// completeTrailer writes the trailer of the verified commit b if a crash has torn it. Replay needs none, but a commit that is declared
+// flushed must have one. Header, rows and payload stay the same, so a power cut meanwhile harms nothing. The caller flushes.
+func (t *tailCommit) completeTrailer(b []byte) error {
+	h := &t.head
+	if _, _, problem := format.ParseTrailer(b, t.file.Salt(), h.FilePos+int64(h.Size), h.Generation); problem == format.CommitOK {
+		return nil
+	}
+	h.Seal(b, t.file.Salt())
+	_, err := t.file.Disk().WriteAt(b, h.FilePos)
+	return err
 }
 
 // tailFits reports whether the tail fits into the free WAL files.

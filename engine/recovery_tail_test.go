@@ -2,11 +2,15 @@ package engine
 
 import (
 	"errors"
+	"os"
 	"syscall"
 	"testing"
 
+	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
+	"millrace/engine/offline"
+	"millrace/tools/testkit/must"
 )
 
 // unflushedTail is a disk on which many written, unflushed and acknowledged commits were left behind, with the batches by offset, the
@@ -173,6 +177,50 @@ func TestATailThatStaysIsOnTheDisk(t *testing.T) {
 		t.Error(r.Damage)
 	}
 	checkDense(t, e.Logs()[0], want)
+}
+
+// TestATailThatStaysGetsItsTrailer: a crash took only the trailer of the last commit. The next process makes smaller commits, leaves
+// that one where it is, and declares it flushed (TestCheckAcceptsWhatCrashesLeave, seed 270959756256093).
+func TestATailThatStaysGetsItsTrailer(t *testing.T) {
+	sim := simdisk.New(1)
+	o := byHand(t, sim)
+	o.CommitBytesMax = 64 << 10
+	e := must.Get(Open(o))
+	l, s := mustCreate(t, e, "t", 1)[0], e.shards[0]
+	raw, h := testBatch(1, string(make([]byte, 40_000)), 1)
+	appendOne(t, l, raw, h)
+	for l.AckEnd() == 0 && e.Step() {
+	}
+	path, lastBlock := s.walPath(s.wal.Current().Name()), s.wal.Current().Pos()-format.BlockSize
+	e.Abandon()
+	sim.Kill()
+	loseTrailer := func() {
+		f, b := must.Get(sim.OpenFile(path, os.O_RDWR, 0)), disk.AlignedAlloc(format.BlockSize)
+		must.Get(f.ReadAt(b, lastBlock))
+		clear(b[format.BlockSize-format.TrailerBytes:])
+		must.Get(f.WriteAt(b, lastBlock))
+		if err := errors.Join(f.Fdatasync(), f.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	loseTrailer()
+	o.CommitBytesMax = 16 << 10
+	e = must.Get(Open(o))
+	l = e.Logs()[0]
+	small, h := testBatch(1, "value", 1)
+	appendOne(t, l, small, h)
+	for l.AckEnd() < 2 && e.Step() {
+	}
+	checkDense(t, l, map[int64][]byte{0: raw, 1: small})
+	e.Abandon()
+	sim.Crash(simdisk.LoseAll())
+	if r := must.Get(offline.Check(o.FS, o.Dir)); len(r.Problems) > 0 {
+		t.Error(r.Problems)
+	}
+	loseTrailer()
+	if r := must.Get(offline.Check(o.FS, o.Dir)); len(r.Problems) != 1 {
+		t.Errorf("a flushed commit has lost its trailer, and check reports %v", r.Problems)
+	}
 }
 
 // TestRecycledFileIsReadOnce ends in a file that is full of older commits: telling them from the newest must not read
