@@ -71,15 +71,32 @@ func (m *movesWorld) committed(old, now *raft.Image) {
 	})
 }
 
+// sources has the extents of partitions when a frame was sent. Compaction may shrink them before it arrives.
+type sources map[*account]struct{ bytes, end int64 }
+
+// sourcesOf measures the partitions that move to a node.
+func sourcesOf(n *node) sources {
+	m := n.w.moves
+	if m == nil || len(m.adding[n.id]) == 0 {
+		return nil
+	}
+	all := sources{}
+	for _, k := range m.adding[n.id] {
+		bytes, end := m.extent(m.w.log.Head().TopicByID(k.TopicID).Name, k.Partition)
+		all[m.accounts[k]] = struct{ bytes, end int64 }{bytes, end}
+	}
+	return all
+}
+
 // countCopies returns a function that counts what the node's new replicas have appended since this call.
-func (n *node) countCopies() func() {
+func (n *node) countCopies(sent sources) func() {
 	count := func() {}
 	if m := n.w.moves; m != nil {
 		for _, k := range m.adding[n.id] {
 			if t := n.set.TopicByID(k.TopicID); t != nil && t.Partition(k.Partition) != nil {
 				p, others := t.Partition(k.Partition), count
 				from := p.Log().AppendedEnd()
-				count = func() { others(); m.received(m.accounts[k], p, n.id, from) }
+				count = func() { others(); m.received(m.accounts[k], p, n.id, from, sent) }
 			}
 		}
 	}
@@ -87,12 +104,15 @@ func (n *node) countCopies() func() {
 }
 
 // received counts the records of a new replica from an offset on, and checks that moves copy at most twice the bytes needed.
-func (m *movesWorld) received(a *account, p *replica.Partition, node int32, from int64) {
+func (m *movesWorld) received(a *account, p *replica.Partition, node int32, from int64, sent sources) {
 	if p.Log().AppendedEnd() <= from {
 		return
 	}
 	if _, begun := a.backlog[node]; !begun {
 		bytes, end := m.extent(p.Topic, p.Index)
+		if s, ok := sent[a]; ok {
+			bytes, end = s.bytes, s.end
+		}
 		if a.backlog[node] = end; a.due > 0 {
 			a.due, a.needed = a.due-1, a.needed+bytes
 		}

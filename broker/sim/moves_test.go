@@ -117,6 +117,13 @@ func TestMovesEnd(t *testing.T) {
 	}
 }
 
+// TestMoveNeedsWhatItsLeaderHadWhenSending: with this seed the leader compacts its log while the first frames of a copy are under way.
+func TestMoveNeedsWhatItsLeaderHadWhenSending(t *testing.T) {
+	if o, _ := simulateMoves(9915048041007, false, anything); o.fault != "" {
+		t.Error(o.fault)
+	}
+}
+
 func TestRepairEndsBesideOtherFeatures(t *testing.T) {
 	if testing.Short() {
 		t.Skip("simulates ten minutes")

@@ -41,6 +41,7 @@ type inlet struct {
 type packet struct {
 	kind       byte
 	head, bulk []byte
+	sources    sources // for the checks of moves
 }
 
 func newStreams(n *node) *streams {
@@ -148,7 +149,9 @@ func (o *outlet) step() {
 			o.st.wakeAt(&o.alarm, again)
 			return
 		}
-		o.c.send(0, o.st.packet(f))
+		p := o.st.packet(f)
+		p.sources = sourcesOf(o.peer)
+		o.c.send(0, p)
 	}
 }
 
@@ -164,7 +167,7 @@ func (st *streams) packet(f *replication.Frame) packet {
 		w.tracef("node %d sends a flipped bit", st.n.id)
 		bulk[w.rng.IntN(min(len(bulk), 1<<w.rng.IntN(14)))] ^= 1 << w.rng.IntN(8) // often in the first header
 	}
-	p := packet{f.Type, bytes.Clone(f.Head), bulk}
+	p := packet{kind: f.Type, head: bytes.Clone(f.Head), bulk: bulk}
 	f.Release()
 	return p
 }
@@ -219,14 +222,14 @@ func (o *outlet) take(msg any) {
 func (i *inlet) take(msg any) {
 	p := msg.(packet)
 	i.st.dirty = true
-	defer i.st.n.countCopies()()
+	defer i.st.n.countCopies(p.sources)()
 	if err := i.r.OnFrame(i.st.n.w.wall(), p.kind, p.head, p.bulk); err != nil {
 		i.st.n.w.fail("node %d: a frame of node %d: %v", i.st.n.id, i.r.Leader(), err)
 	}
 }
 
 func (i *inlet) step() {
-	defer i.st.n.countCopies()()
+	defer i.st.n.countCopies(nil)()
 	for {
 		f, again := i.r.Next(i.st.n.w.wall())
 		if f == nil {
