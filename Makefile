@@ -285,9 +285,9 @@ fuzz: ## Run every fuzz test for TIME.
 SEEDED = $(filter-out ./raft/logdb,$(sort $(patsubst %/,%,$(dir $(shell grep -rlE --include='*_test.go' 'testseed\.(Range|List|AfterShort)' ./broker ./engine ./netpoll ./raft)))))
 
 .PHONY: sim effects
-sim: export TEST_SEED ?= new
+sim: export TEST_SEED ?= $(strip $(shell od -An -N4 -tu4 /dev/urandom))+
 sim: ## Run new seeds of every simulation: SEEDS of the cluster and the disks, and TIMES as many as CI runs of each other scenario.
-	@failed=0; \
+	@failed=0; echo "To repeat this run: make sim TEST_SEED=$$TEST_SEED SEEDS=$(SEEDS) TIMES=$(TIMES)"; \
 	  $(TEST) -count=1 -timeout 12h -run '$(MANY_SEEDS)' ./broker/sim ./engine -sim.seeds=$(SEEDS) || failed=1; \
 	  MILLRACE_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 12h ./raft/logdb || failed=1; \
 	  $(APART) '$(SEEDED)' env TEST_SEED_TIMES=$(TIMES) $(TEST) -count=1 -timeout 12h -skip '$(MANY_SEEDS)' || failed=1; \

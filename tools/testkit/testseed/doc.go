@@ -4,6 +4,7 @@
 // seed. One flag changes the seeds in every package that imports this one:
 //
 //	go test ./engine -run TestCrashes -seed 17     # runs seed 17 alone
+//	go test ./engine -run TestCrashes -seed 17+    # starts at seed 17
 //	go test ./engine -run TestCrashes -seed new    # starts at a random seed
 //
 // The variable TEST_SEED takes the same values. It serves commands that test several packages, since a package without

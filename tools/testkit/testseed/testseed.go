@@ -30,7 +30,7 @@ var (
 
 func init() {
 	if testing.Testing() { // a program that links test helpers may have a -seed of its own
-		flag.StringVar(&flagValue, "seed", "", `run only this seed, or start at a random one with "new"`)
+		flag.StringVar(&flagValue, "seed", "", `run only this seed, start at it with "17+", or start at a random one with "new"`)
 	}
 }
 
@@ -65,11 +65,12 @@ func parse(text string) (choice, error) {
 	case "new":
 		return choice{first: 1 + rand.Uint64N(1<<48)}, nil
 	}
-	seed, err := strconv.ParseUint(text, 10, 64)
+	number, onwards := strings.CutSuffix(text, "+")
+	seed, err := strconv.ParseUint(number, 10, 64)
 	if err != nil {
-		return choice{}, fmt.Errorf(`the seed must be a number or "new", not %q`, text)
+		return choice{}, fmt.Errorf(`the seed must be a number, a number with "+", or "new", not %q`, text)
 	}
-	return choice{first: seed, replay: true}, nil
+	return choice{first: seed, replay: !onwards}, nil
 }
 
 // Replaying reports whether one seed was asked for. A test then omits its checks of what all seeds together have covered.

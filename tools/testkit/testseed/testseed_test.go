@@ -20,7 +20,7 @@ func (r *recorder) Failed() bool    { return r.failed }
 func (r *recorder) Log(args ...any) { r.log += fmt.Sprint(args...) }
 
 func TestSeedsAreFixedUnlessOthersAreAskedFor(t *testing.T) {
-	for text, want := range map[string][]uint64{"": {1, 2, 3}, "0": {1, 2, 3}, "17": {17}} {
+	for text, want := range map[string][]uint64{"": {1, 2, 3}, "0": {1, 2, 3}, "17": {17}, "17+": {17, 18, 19}} {
 		if c, err := parse(text); err != nil || !slices.Equal(c.list(3), want) {
 			t.Errorf("-seed %q gives %v, %v, want %v", text, c.list(3), err, want)
 		}
