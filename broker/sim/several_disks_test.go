@@ -51,6 +51,14 @@ func TestMoveEndsAfterItsTargetCouldNotCreateAWALFile(t *testing.T) {
 	}
 }
 
+// TestElectedReplicaWaitsForAnOfflineDisk: with this seed one replica loses its last writes, and then the other's disk fails.
+func TestElectedReplicaWaitsForAnOfflineDisk(t *testing.T) {
+	const seed = 153335245
+	if o := simulate(seed, false, crowded(seed), withDrives); o.fault != "" {
+		t.Error(o.fault)
+	}
+}
+
 // story is a run with one topic whose trouble is written down. It begins with the partition p on the disk d of its leader n.
 type story struct {
 	*world

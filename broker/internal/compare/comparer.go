@@ -136,8 +136,10 @@ func (r *Round) Add(broker int32, resp Response) {
 		if witness && l.Intact {
 			e.witnessed, e.start = true, max(e.start, l.Start)
 		}
-		// The registration of that process decides whether the replica is still eligible, so it is asked again.
-		if current || !r.img.KeepsEligible() || !eligible(e.meta, broker) {
+		// A replica is asked again if the registration of its process must still decide whether it is eligible, or if its disk is
+		// offline. That disk may return with the records, like a node.
+		undecided := !current && eligible(e.meta, broker) || !l.Intact && slices.Contains(e.meta.Offline, broker)
+		if !undecided || !r.img.KeepsEligible() {
 			e.responded = append(e.responded, broker)
 		}
 		more, committed := l.exceeds(e.own, e.p.Log().EndOffsetForEpoch, standingOf(l, e.meta, witness))
