@@ -25,9 +25,6 @@ type part struct {
 	gone  bool // this broker no longer leads in epoch
 
 	leader, leaderEpoch int32     // at the source
-	checked             bool      // the logs were compared in leaderEpoch
-	unchecks            uint64    // counts the calls of Copier.uncheck
-	probe               int64     // while they are compared: the source lacks the records from here on; -1 if none is known
 	needsStart          bool      // the source may have deleted the position
 	skipTo              int64     // where to fetch if the log ends below it
 	noted               bool      // this part has added a note, and no later proposal has an unknown outcome
@@ -50,6 +47,7 @@ type part struct {
 	trouble      trouble
 	troubleSince time.Time
 
+	comparison
 	progress
 	writers
 	closing   closing
@@ -58,10 +56,17 @@ type part struct {
 	flights   []*flight
 }
 
+// comparison is how far a partition's log is compared with that of the source's leader.
+type comparison struct {
+	checked  bool   // the logs were compared in leaderEpoch
+	unchecks uint64 // counts the calls of Copier.uncheck
+	probe    int64  // while they are compared: the source lacks the records from here on; -1 if none is known
+}
+
 func newPart(t *raft.Topic, rp *raft.Partition, r *replica.Partition, now time.Time) *part {
 	return &part{
 		key: key{t.ID, r.Index}, name: t.Name, sourceID: t.Mirror.SourceID, replica: r, log: r.Log(), epoch: rp.LeaderEpoch,
-		topic: t.Mirror, meta: rp.Mirror, leader: noBroker, leaderEpoch: noEpoch, probe: -1, skipTo: rp.Mirror.Begin,
+		topic: t.Mirror, meta: rp.Mirror, leader: noBroker, leaderEpoch: noEpoch, comparison: comparison{probe: -1}, skipTo: rp.Mirror.Begin,
 		progress: progress{caughtUp: time.UnixMilli(rp.Mirror.CaughtUpMillis), sourceEnd: rp.Mirror.SourceEnd, notedAt: now, measuredAt: now, advancedAt: now},
 	}
 }
