@@ -68,8 +68,20 @@ func leaderless(s *membership.ClusterStatus) string {
 	case len(waiting) == 0:
 		return text + ". They get a leader when one of the nodes in brackets has finished its start"
 	}
-	return text + fmt.Sprintf(". Start one of the nodes in brackets. Only if their disks are lost for good, %s goes on with what another replica has, "+
-		"where there is one", uncleanElection(waiting))
+	return text + fmt.Sprintf(". Start one of the nodes in brackets%s. Only if their disks are lost for good, %s goes on with what another replica has, "+
+		"where there is one", orItsDirectory(s, waiting), uncleanElection(waiting))
+}
+
+// orItsDirectory continues the advice to start a node, if one that the partitions wait for already runs without a data directory.
+func orItsDirectory(s *membership.ClusterStatus, waiting []membership.LeaderlessPartition) string {
+	for _, l := range waiting {
+		for _, id := range l.Nodes {
+			if n, _ := s.Node(id); HasOfflineDir(&n) {
+				return ", or bring back its offline data directory"
+			}
+		}
+	}
+	return ""
 }
 
 func isAway(n membership.NodeStatus) bool { return n.State != membership.NodeLive && n.Replicas > 0 }
@@ -81,7 +93,8 @@ func comparisons(r *report) {
 		if w == nil {
 			continue
 		}
-		end := fmt.Sprintf("Start one of them; otherwise node %d goes on with its own records in %v", n.ID, w.Left.Duration().Round(time.Second))
+		end := fmt.Sprintf("Start one of them%s; otherwise node %d goes on with its own records in %v",
+			orItsDirectory(r.ClusterStatus, w.First), n.ID, w.Left.Duration().Round(time.Second))
 		if w.Endless {
 			end = fmt.Sprintf("Node %d lacks committed records, so it waits until the node that has them is live", n.ID)
 		}

@@ -42,7 +42,7 @@ func (c *clustered) serveComparisons() {
 	c.comparison.began, c.comparison.rounds = time.Now(), make(chan struct{}, 1)
 	r := &c.comparison.responder
 	r.NodeID = c.o.NodeID
-	r.Replica = func(topic raft.UUID, partition int32) (*engine.Log, []engine.Damage) {
+	r.Replica = func(topic raft.UUID, partition int32) (*engine.Log, []engine.Damage, bool) {
 		var partitions *replica.Set
 		if c.o.Applied() > 0 {
 			partitions = c.o.Partitions()
@@ -240,7 +240,11 @@ func (c *clustered) reportComparison(out compare.Outcome) {
 	}
 	c.comparison.waiting.Store(comparisonWaitOf(out.Waiting))
 	if w := c.comparison.waiting.Load(); w != nil && time.Since(c.comparison.began) > time.Second && c.comparison.lines.Allow(c.o.Now()) {
-		c.log.Info("elected replicas wait for the brokers in brackets, which may have more of their records", "partitions", fmt.Sprint(w.First), "count", w.Count)
+		var waiting logging.Names
+		for _, e := range out.Waiting {
+			waiting.Add(func() string { return fmt.Sprintf("%s-%d %v", e.Partition.Topic, e.Partition.Index, e.For) })
+		}
+		c.log.Info("elected replicas wait for the brokers in brackets, whose disks may have more of their records", "partitions", waiting.String(), "count", w.Count)
 	}
 }
 

@@ -108,7 +108,7 @@ type comparison struct {
 func (n *node) newComparison() *comparison {
 	c := &comparison{began: n.w.now}
 	c.responder.NodeID = n.id
-	c.responder.Replica = func(topic raft.UUID, partition int32) (*engine.Log, []engine.Damage) {
+	c.responder.Replica = func(topic raft.UUID, partition int32) (*engine.Log, []engine.Damage, bool) {
 		return compare.Find(n.store, n.set, topic, partition)
 	}
 	return c

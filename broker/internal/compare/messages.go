@@ -29,7 +29,9 @@ type Response struct {
 
 // Log describes one replica.
 type Log struct {
-	// Intact is false for a log that is missing, stopped or quarantined. The other fields are zero then.
+	// Offline means that the replica's data directory is out of service. The metadata learns of that later.
+	Offline bool
+	// Intact is false for a log that is offline, missing, stopped or quarantined. The fields below are zero then.
 	Intact bool
 	// Epoch is the newest leader epoch in the log, or -1.
 	Epoch                     int32

@@ -14,25 +14,28 @@ import (
 // Responder describes the logs of one broker to elected replicas.
 type Responder struct {
 	NodeID int32
-	// Replica returns a log with its known damage, or nil for a replica that is missing or stopped.
-	Replica func(topic raft.UUID, partition int32) (*engine.Log, []engine.Damage)
+	// Replica returns a log with its known damage, or nil for a replica that is missing, stopped or offline.
+	Replica func(topic raft.UUID, partition int32) (log *engine.Log, damage []engine.Damage, offline bool)
 
 	before atomic.Pointer[unregistered]
 	epoch  atomic.Int64
 }
 
 // Find is Responder.Replica for a broker's directories and partitions. The partitions are nil until it has applied its first image.
-func Find(d *dirs.Dirs, partitions *replica.Set, topic raft.UUID, partition int32) (log *engine.Log, damage []engine.Damage) {
+func Find(d *dirs.Dirs, partitions *replica.Set, topic raft.UUID, partition int32) (log *engine.Log, damage []engine.Damage, offline bool) {
+	if log = d.Log(topic, partition); log == nil {
+		return nil, nil, d.Has(dirs.Key{Topic: topic, Partition: partition})
+	}
 	if partitions != nil {
 		if t := partitions.TopicByID(topic); t != nil {
 			if p := t.Partition(partition); p != nil && p.Stopped() {
-				return nil, nil
+				return nil, nil, false
 			} else if p != nil {
 				damage = p.KnownDamage()
 			}
 		}
 	}
-	return d.Log(topic, partition), damage
+	return log, damage, false
 }
 
 // unregistered is what the metadata had about this broker before the registration of this process.
@@ -67,8 +70,9 @@ func (r *Responder) Respond(questions []Question, now time.Duration) Response {
 		resp.Age = now - before.at
 	}
 	for i, q := range questions {
-		log, damage := r.Replica(q.Topic, q.Partition)
+		log, damage, offline := r.Replica(q.Topic, q.Partition)
 		if log == nil || log.Quarantined() != "" {
+			resp.Logs[i].Offline = offline
 			continue
 		}
 		l := &resp.Logs[i]

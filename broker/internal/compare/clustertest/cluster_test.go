@@ -2,6 +2,7 @@
 package clustertest
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -25,8 +26,16 @@ const (
 // shortened returns a stopped cluster in which node 3 has led last, and has lost acknowledged records. Node 2 is eligible and has
 // all of them. Node 1 is not eligible, and has the first records: kept or all.
 func shortened(t *testing.T, first int) *testcluster.Cluster {
-	f := testcluster.StartThree(t)
+	return shorten(t, withTopic(t), first)
+}
+
+func withTopic(t *testing.T, mod ...func(*broker.Options)) *testcluster.Cluster {
+	f := testcluster.StartThree(t, mod...)
 	f.Create(3, testcluster.Configured(testcluster.TopicOn("t", 3, 2, 1), "min.insync.replicas", "2"))
+	return f
+}
+
+func shorten(t *testing.T, f *testcluster.Cluster, first int) *testcluster.Cluster {
 	c := f.Client(3)
 	testcluster.ProduceN(t, c, "t", 0, kept)
 	if first == kept {
@@ -106,6 +115,37 @@ func TestShortLogWaitsForAWitness(t *testing.T) {
 	}
 	f.Start(patient(time.Hour), 1, 3)
 	f.Start(nil, 2)
+	awaitRecords(f, 1, 2, 3)
+	wantCleanElections(f)
+}
+
+// TestShortLogWaitsForAnOfflineDirectory: node 2 responds, but without the disk that has the records.
+func TestShortLogWaitsForAnOfflineDirectory(t *testing.T) {
+	t.Parallel()
+	t.Run("node 2 starts first", func(t *testing.T) { waitsForDirectory(t, 2, 3, "in brackets, or bring back its offline data directory") })
+	t.Run("node 3 starts first", func(t *testing.T) { waitsForDirectory(t, 3, 2, "t:0 [2]. Start one of them;") })
+}
+
+// waitsForDirectory starts two nodes in turn. Between the starts, the status must give the advice.
+func waitsForDirectory(t *testing.T, first, last int32, advice string) {
+	t.Parallel()
+	second := func(home string) string { return home + "-second" }
+	twoDirs := func(o *broker.Options) { testcluster.WithDirs(t, second(o.DataDir))(o); patient(time.Hour)(o) }
+	f := withTopic(t, twoDirs)
+	dir := second(f.Nodes[2].Dir)
+	eventually.True(t, "the replica of node 2", func() bool { return f.Broker(2).Partitions.Get("t", 0) != nil })
+	testcluster.WantCode(t, "move", testcluster.MoveReplica(t, f.Client(2), "t", dir), nil)
+	eventually.True(t, "the replica has moved", func() bool { return f.Broker(2).DirOf("t").Path() == dir })
+	shorten(t, f, kept)
+	crashed(t, f.Nodes[3])
+	must.OK(t, os.Rename(dir, dir+"-away"))
+	f.Start(twoDirs, 1, first)
+	awaitProblem(f, 1, advice)
+	f.Start(twoDirs, last)
+	awaitProblem(f, 1, "t:0 [2]. Start one of them, or bring back its offline data directory")
+	f.StopNode(2)
+	must.OK(t, os.Rename(dir+"-away", dir))
+	f.Start(twoDirs, 2)
 	awaitRecords(f, 1, 2, 3)
 	wantCleanElections(f)
 }
