@@ -308,6 +308,14 @@ func (b *sentBatch) placeBefore(end int64) sentBatch {
 	return sentBatch{lastOffset: min(b.firstOffset(), end) - 1, timestamp: b.timestamp, lastSeq: b.firstSeq() - 1, offsetDelta: -1}
 }
 
+// lastRecord is lastOffset, but -1 for the result of placeBefore, whose offset may be another producer's.
+func (e *entry) lastRecord() int64 {
+	if e.last.offsetDelta < 0 {
+		return -1
+	}
+	return e.lastOffset()
+}
+
 func (e *entry) lastOffset() int64 {
 	if e.count == 0 {
 		return -1
@@ -330,7 +338,7 @@ type Entry struct {
 	ProducerEpoch    int16
 	LastSequence     int32 // -1: none
 	LastTimestamp    int64
-	LastOffset       int64 // of its newest batch, -1: none
+	LastOffset       int64 // of its newest batch, -1: none is remembered
 	CoordinatorEpoch int32 // -1: none
 	TxnStartOffset   int64 // -1: no open transaction
 }
@@ -344,7 +352,7 @@ func (s *State) Entries() []Entry {
 			ProducerEpoch:    e.epoch,
 			LastSequence:     e.lastSeq(),
 			LastTimestamp:    e.lastTimestamp,
-			LastOffset:       e.lastOffset(),
+			LastOffset:       e.lastRecord(),
 			CoordinatorEpoch: e.coordinatorEpoch,
 			TxnStartOffset:   e.txnFirstOffset,
 		})

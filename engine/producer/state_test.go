@@ -181,6 +181,19 @@ func TestTruncateForgetsCutBatches(t *testing.T) {
 	accept(t, s, by(3, data(26, 0, 4, 10)))
 }
 
+// TestProducerWhoseBatchesWereCutHasNoLastOffset: compaction keeps the markers of such a producer, because only they have its epoch.
+func TestProducerWhoseBatchesWereCutHasNoLastOffset(t *testing.T) {
+	s := New()
+	accept(t, s, by(1, data(0, 0, 0, 10)))
+	accept(t, s, transactional(by(2, data(10, 0, 0, 10))))
+	s.TruncateTo(10)
+	for _, s := range []*State{s, roundTrip(t, s)} {
+		if got := s.Entries(); got[0].LastOffset != 9 || got[1].LastOffset != -1 {
+			t.Errorf("%+v", got)
+		}
+	}
+}
+
 // TestProducerGoesOnWhereItsBatchesWereCut: a leader that had all batches in flight as a follower, and had to cut them, may refuse the first
 // one that is sent again. It must not take the second then.
 func TestProducerGoesOnWhereItsBatchesWereCut(t *testing.T) {
