@@ -61,3 +61,27 @@ func TestPowerCutCostsARebuiltLogNothing(t *testing.T) {
 		}
 	}
 }
+
+// TestRebuiltLogKeepsWhatFollowsItsReset damages the checkpoint of a log that a reset has emptied. A power cut takes its new segments,
+// so only the WAL has its batches, behind the record of that reset.
+func TestRebuiltLogKeepsWhatFollowsItsReset(t *testing.T) {
+	t.Parallel()
+	const seed, id = 234417710, 6
+	whole := settledSim(t, seed)
+	want := whole.batchesOf(must.Get(Open(whole.o)))[id]
+	s := settledSim(t, seed)
+	s.rot(rand.New(rand.NewPCG(seed, 78)), "/wal-")
+	s.disk.Crash(simdisk.LoseAll())
+	rep := must.Get(repairDir(t.Context(), s.o, true))
+	if rep.After == nil || len(want) == 0 {
+		t.Fatal("the seed no longer damages a log with batches")
+	}
+	for _, lost := range rep.Lost {
+		if lost.LogID == id {
+			t.Errorf("lost: %v", lost)
+		}
+	}
+	if got := s.batchesOf(must.Get(Open(s.o)))[id]; !bytes.Equal(got, want) {
+		t.Errorf("the log has %d bytes, %d without the damage", len(got), len(want))
+	}
+}

@@ -230,10 +230,25 @@ func (s *rescue) skipApplied() {
 	s.records, s.start = s.records[applied:], max(s.start, min(start, last.BaseOffset))
 }
 
+// skipToEmpty drops the records up to the last reset that leaves a rebuilt log as it is: empty, at the same offset. Such a log has no
+// batch for skipApplied to go by.
+func (s *rescue) skipToEmpty() {
+	if s.st.seq != 0 || s.st.first() != s.st.End {
+		return
+	}
+	for i, k := range slices.Backward(s.records) {
+		if k.Base == s.st.End && (k.Kind == format.RecordSeed || k.Kind == format.RecordReset && k.Base == s.st.Start) {
+			s.records, s.seq = s.records[i+1:], k.Seq
+			return
+		}
+	}
+}
+
 // resolve replays the records. It stops at one that takes back what the log's segments have, or that shows a lost truncation.
 func (s *rescue) resolve(lastGap uint64) {
 	s.start, s.end, s.seq = s.st.Start, s.st.End, s.st.seq
 	s.skipApplied()
+	s.skipToEmpty()
 	newest, _ := s.st.epochs.Latest()
 	missing := false // records are missing since the last batch
 	for i := range s.records {

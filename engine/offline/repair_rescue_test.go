@@ -31,3 +31,35 @@ func TestRescueOfARebuiltLogGoesPastWhatItsSegmentsHaveBehindThem(t *testing.T) 
 		}
 	}
 }
+
+// TestRescueOfAnEmptyRebuiltLogGoesPastItsReset has two resets to offset 5 in the WAL, and a gap of compaction behind the second.
+func TestRescueOfAnEmptyRebuiltLogGoesPastItsReset(t *testing.T) {
+	for name, c := range map[string]struct {
+		cut     format.RecordType
+		log     CheckedLog
+		rescued bool
+	}{
+		"reset":        {format.RecordReset, CheckedLog{Start: 5, End: 5}, true},
+		"seed":         {format.RecordSeed, CheckedLog{LocalStart: 5, End: 5}, true},
+		"has batches":  {format.RecordSeed, CheckedLog{Start: 4, End: 5}, false},
+		"has objects":  {format.RecordReset, CheckedLog{LocalStart: 5, End: 5}, false},
+		"other offset": {format.RecordReset, CheckedLog{Start: 6, End: 6}, false},
+	} {
+		s := rescue{st: &checkedState{CheckedLog: c.log}}
+		for _, row := range []format.Row{
+			{Seq: 6, Kind: c.cut, Base: 5},
+			{Seq: 7, Kind: format.RecordAppend, Base: 5},
+			{Seq: 8, Kind: c.cut, Base: 5},
+			{Seq: 9, Kind: format.RecordAppend, Base: 7},
+		} {
+			s.records = append(s.records, walRecord{Row: row, spans: []walSpan{{}}})
+		}
+		batches, end := 0, c.log.End
+		if c.rescued {
+			batches, end = 1, 8
+		}
+		if s.resolve(0); len(s.batches) != batches || s.start != c.log.Start || s.end != end || s.complete != c.rescued || len(s.holes()) > 0 {
+			t.Errorf("%s: %d batches in [%d, %d); complete: %t; holes: %v", name, len(s.batches), s.start, s.end, s.complete, s.holes())
+		}
+	}
+}
