@@ -205,6 +205,10 @@ func (s *Set) ISRChanges(now time.Time) []raft.ISRChangeV2 {
 	}
 	if s.stepDown != nil {
 		s.stalls.overdue = s.stalls.overdue && leased
+		if s.stalls.overdue {
+			at := now // a copy, so that other passes do not allocate
+			s.stalls.steppedDown.Store(&at)
+		}
 		s.stepDown(s.stalls.blamed())
 	}
 	return out

@@ -63,26 +63,25 @@ type Partition struct {
 	// transitionMu is held while the role changes or the log is truncated. Both may wait for the device.
 	transitionMu sync.Mutex
 
-	mu             sync.Mutex
-	role           role
-	epoch          int32        // leader epoch in which this replica leads, or the highest that it knows
-	held           bool         // elected in epoch, and not reconciled with the store yet; see tier.go
-	failed         error        // why the replica is stopped; nil while it is healthy
-	lead           *leading     // nil unless this replica leads
-	leaderStream   LeaderStream // the stream that may append, while this replica follows
-	agreed         bool         // the handshake of leaderStream is complete
-	unclean        int32        // leader epoch of the last unclean election, from the metadata
-	outside        bool         // the metadata does not have this replica in the ISR
-	electable      bool         // this replica is in the ISR or in the ELR
-	stale          bool         // the log may have missed deletions, and must begin anew; see deletions.go
-	comparison     comparison   // see uncompared.go
-	withdrawn      bool         // see Withdraw
-	catchUp        catchUp      // while this replica follows
-	ledUntil       time.Time    // when a leadership ended here; zero if none has since the broker started
-	switchEnd      int32        // leader epoch with which a switch of its log ends; 0 if there was none; see drain.go
-	leaderHW       int64        // the leader's last reported high watermark, while this replica follows
-	leaderLogStart int64        // the leader's log start, to which this log must delete records
-	startDue       bool         // leaderLogStart can be applied: this partition is in Set.startsDue
+	mu           sync.Mutex
+	role         role
+	epoch        int32        // leader epoch in which this replica leads, or the highest that it knows
+	held         bool         // elected in epoch, and not reconciled with the store yet; see tier.go
+	failed       error        // why the replica is stopped; nil while it is healthy
+	lead         *leading     // nil unless this replica leads
+	leaderStream LeaderStream // the stream that may append, while this replica follows
+	agreed       bool         // the handshake of leaderStream is complete
+	unclean      int32        // leader epoch of the last unclean election, from the metadata
+	isrStanding
+	stale          bool       // the log may have missed deletions, and must begin anew; see deletions.go
+	comparison     comparison // see uncompared.go
+	withdrawn      bool       // see Withdraw
+	catchUp        catchUp    // while this replica follows
+	ledUntil       time.Time  // when a leadership ended here; zero if none has since the broker started
+	switchEnd      int32      // leader epoch with which a switch of its log ends; 0 if there was none; see drain.go
+	leaderHW       int64      // the leader's last reported high watermark, while this replica follows
+	leaderLogStart int64      // the leader's log start, to which this log must delete records
+	startDue       bool       // leaderLogStart can be applied: this partition is in Set.startsDue
 	// startsMoved is closed when a log start moves or the set of electable replicas changes; nil without
 	// waiting requests.
 	startsMoved chan struct{}
@@ -97,6 +96,13 @@ type Partition struct {
 	registered     registrations
 	gate           mirrorGate
 	mirror         *raft.MirrorPartition // nil unless a mirror has created the partition
+}
+
+// isrStanding is how the newest image relates this replica to the ISR. Partition.mu guards it.
+type isrStanding struct {
+	outside   bool // the metadata does not have this replica in the ISR
+	electable bool // this replica is in the ISR or in the ELR
+	spare     bool // the ISR reaches min.insync.replicas without this replica, which is outside it
 }
 
 // Log returns the partition's log.

@@ -404,7 +404,7 @@ func (s *Set) update(img *raft.Image, rt *raft.Topic, changed iter.Seq2[int, *ra
 			continue
 		}
 		p.followMirror(rt, rp)
-		began, ended, err := s.applyRole(img, p, rp)
+		began, ended, err := s.applyRole(img, p, rt, rp)
 		if errors.Is(err, ErrOffline) {
 			s.suspend(p, ErrOffline)
 			continue
@@ -495,7 +495,7 @@ func (s *Set) openPartition(t *Topic, index int32, log *engine.Log, inherited bo
 }
 
 // applyRole gives the partition the role that an image has for this broker.
-func (s *Set) applyRole(img *raft.Image, p *Partition, rp *raft.Partition) (began, ended bool, err error) {
+func (s *Set) applyRole(img *raft.Image, p *Partition, rt *raft.Topic, rp *raft.Partition) (began, ended bool, err error) {
 	if err := s.applyPointer(img, p); err != nil {
 		return false, false, err
 	}
@@ -504,6 +504,7 @@ func (s *Set) applyRole(img *raft.Image, p *Partition, rp *raft.Partition) (bega
 	p.unclean = rp.UncleanEpoch
 	left := outside && !p.outside
 	p.outside, p.electable = outside, !outside || slices.Contains(rp.ELR, s.nodeID)
+	p.spare = outside && len(rp.ISR) >= img.MinISR(rt, rp)
 	leads, epoch, failed := p.role == leader, p.epoch, p.failed
 	uncompared := p.noteComparison(rp)
 	p.mu.Unlock()

@@ -1,8 +1,10 @@
 package replica
 
 import (
+	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"millrace/engine/disabledrules"
@@ -45,7 +47,14 @@ func (p *Partition) watchCommits(now int64, leased, cutOff bool) (refuses bool) 
 // stallMin is the shortest stall that makes a broker ask to be fenced. The controller has fenced dead followers by then.
 const stallMin = 3 * time.Second
 
-// stallWatch finds the partitions whose in-sync followers have all stalled. Only ISRChanges uses it.
+// rejoinPause is how long a broker that has stepped down refuses new streams of partitions that can do without it. It has all
+// committed records, so it would rejoin their ISRs without copying anything, and stall them again. After the pause the
+// producers have found the new leaders, and it has to catch up.
+const rejoinPause = 2 * time.Second
+
+var errSteppedDown = errors.New("the broker has just handed over its leaderships, and follows again in a moment")
+
+// stallWatch finds the partitions whose in-sync followers have all stalled. Only ISRChanges uses it, except for steppedDown.
 type stallWatch struct {
 	// clock is the time for which this process has run with a lease. Other times say nothing about the followers.
 	clock time.Duration
@@ -53,6 +62,14 @@ type stallWatch struct {
 	// nothing about its leader.
 	stalled, before map[int32]bool
 	overdue         bool // in this pass, one of these partitions would have shrunk its ISR
+
+	steppedDown atomic.Pointer[time.Time] // when the broker last asked to be fenced
+}
+
+// justSteppedDown reports whether this broker has asked to be fenced within rejoinPause.
+func (w *stallWatch) justSteppedDown(now time.Time) bool {
+	at := w.steppedDown.Load()
+	return at != nil && now.Sub(*at) < rejoinPause
 }
 
 // begin starts a pass over the partitions. passed is the time with a lease since the last one.

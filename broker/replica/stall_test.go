@@ -162,3 +162,30 @@ func TestLeaderThatCannotBeReplacedKeepsItsProducers(t *testing.T) {
 		t.Error("producers are sent on, although no other replica may lead")
 	}
 }
+
+func TestLeaderThatSteppedDownDoesNotFollowAtOnce(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		minISR       int
+		stall, later time.Duration
+		want         error
+	}{
+		"it has just stepped down":     {2, 20 * time.Second, rejoinPause / 2, errSteppedDown},
+		"the pause is over":            {2, 20 * time.Second, rejoinPause, nil},
+		"min.insync.replicas needs it": {3, 20 * time.Second, 0, nil},
+		"it was only fenced":           {2, time.Second, 0, nil},
+	} {
+		s := stallingIn(newWorld(t, 3, c.minISR))
+		s.ejects(time.Second, c.stall)
+		s.fence(1)
+		s.follow()
+		s.clock = s.clock.Add(c.later)
+		id, _, _, err := s.at(2).OpenStream(1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := s.at(1).Follow(2, id.LeaderEpoch, id.Generation); !errors.Is(err, c.want) {
+			t.Errorf("%s: the new leader's stream gets %v, want %v", name, err, c.want)
+		}
+	}
+}

@@ -34,7 +34,7 @@ var largeTypes = map[string]typeSize{
 	"broker/internal/heal.Healer":    {89, 16},
 	"broker/membership.clustered":    {73, 15},
 	"broker/mirror/copier.Copier":    {72, 19},
-	"broker/replica.Partition":       {141, 41},
+	"broker/replica.Partition":       {141, 40},
 	"broker/replica.Set":             {63, 45},
 	"broker/tier.Manager":            {82, 23},
 	"engine.Engine":                  {120, 47},
