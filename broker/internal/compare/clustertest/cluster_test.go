@@ -122,7 +122,9 @@ func TestShortLogWaitsForAWitness(t *testing.T) {
 // TestShortLogWaitsForAnOfflineDirectory: node 2 responds, but without the disk that has the records.
 func TestShortLogWaitsForAnOfflineDirectory(t *testing.T) {
 	t.Parallel()
-	t.Run("node 2 starts first", func(t *testing.T) { waitsForDirectory(t, 2, 3, "in brackets, or bring back its offline data directory") })
+	t.Run("node 2 starts first", func(t *testing.T) {
+		waitsForDirectory(t, 2, 3, "in brackets, or bring back its offline data directory")
+	})
 	t.Run("node 3 starts first", func(t *testing.T) { waitsForDirectory(t, 3, 2, "t:0 [2]. Start one of them;") })
 }
 
