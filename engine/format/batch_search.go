@@ -1,15 +1,15 @@
 package format
 
 import (
-	"bufio"
 	"errors"
-	"io"
-	"slices"
 
 	"github.com/klauspost/crc32"
 
 	"millrace/engine/batch"
 )
+
+// crcPieceBytes is how much of a damaged batch endByCRC reads at a time.
+const crcPieceBytes = 16 << 10
 
 // Skip moves a scanner that has found damage to where the next batch begins, or to the position limit if none begins before it. That batch
 // may be damaged too.
@@ -35,17 +35,33 @@ func (s *BatchScanner) Skip(limit int64) error {
 // endByCRC returns where the damaged batch at Pos ends. A wrong length may reach over intact batches to the start of a later one. Then the
 // CRC, which leaves out the length, matches before the claimed end. A search would take the value of a record for a batch.
 func (s *BatchScanner) endByCRC(want uint32, claimed int64) int64 {
-	at := s.Pos + crcCoversFrom
-	r := bufio.NewReader(io.NewSectionReader(s.Judge.Segment, at, claimed-at))
-	for sum, b := uint32(0), make([]byte, 1); ; at++ {
-		if sum == want && at >= s.Pos+batch.HeaderSize && s.begins(at) {
-			return at
+	sum, buf := uint32(0), make([]byte, min(crcPieceBytes, claimed-s.Pos)+MagicPos)
+	for at := s.Pos + crcCoversFrom; at < claimed; {
+		// The piece includes the magic bytes of all batches that could begin in it. The CRC is compared only at these places.
+		piece := buf[:min(int64(len(buf)), claimed+MagicPos-at, s.Size-at)]
+		if len(piece) <= MagicPos || ReadFull(s.Judge.Segment, piece, at) != nil {
+			break
 		}
-		if _, err := io.ReadFull(r, b); err != nil {
-			return claimed
+		summed, magic := 0, piece[MagicPos:]
+		for i := nextMagic(magic); i < len(magic); i += 1 + nextMagic(magic[i+1:]) {
+			sum, summed = crc32.Update(sum, Castagnoli, piece[summed:i]), i
+			if end := at + int64(i); sum == want && end >= s.Pos+batch.HeaderSize && s.begins(end) {
+				return end
+			}
 		}
-		sum = crc32.Update(sum, Castagnoli, b)
+		sum, at = crc32.Update(sum, Castagnoli, piece[summed:len(magic)]), at+int64(len(magic))
 	}
+	return claimed
+}
+
+// nextMagic returns the index of the first byte that could be the magic byte of a batch or a stub, or len(b).
+func nextMagic(b []byte) int {
+	for i, c := range b {
+		if c == 2 || c == StubMagic {
+			return i
+		}
+	}
+	return len(b)
 }
 
 // sharesBlame reports whether two batches overlap among holes, so that nothing proves which of their base offsets is wrong.
@@ -66,11 +82,7 @@ func (s *BatchScanner) search(limit int64) error {
 			return err
 		}
 		// Skip to the next possible magic byte, because large parts may be zeros.
-		ahead := s.Buf[at-s.At+MagicPos:]
-		if skip := slices.IndexFunc(ahead, func(c byte) bool { return c == 2 || c == StubMagic }); skip != 0 {
-			if skip < 0 {
-				skip = len(ahead)
-			}
+		if skip := nextMagic(s.Buf[at-s.At+MagicPos:]); skip != 0 {
 			at += int64(skip) - 1
 			continue
 		}
