@@ -2,6 +2,8 @@
 
 package disk
 
+import "bytes"
+
 func newSlab(n int) (*Slab, error) {
 	return &Slab{mem: AlignedAlloc(n)}, nil
 }
@@ -20,7 +22,8 @@ func (s *Slab) Free() {
 	}
 	mem := s.mem
 	s.mem = nil
-	for i := range mem {
-		mem[i] = 0xdb
+	// The detector is called once for a copy. A call for each byte would take most of the time of a test that starts a broker.
+	for poison := bytes.Repeat([]byte{0xdb}, 4096); len(mem) > 0; {
+		mem = mem[copy(mem, poison):]
 	}
 }
