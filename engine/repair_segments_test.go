@@ -170,8 +170,11 @@ func (d *damagedLog) hurt() {
 	}
 }
 
-// fault fails the reads of bad sectors.
+// fault fails the reads of bad sectors. A write replaces the sector, as on a disk: otherwise it would damage batches that hurt has not marked.
 func (d *damagedLog) fault(op simdisk.Op) simdisk.Fault {
+	for at := disk.AlignUp(op.Off); op.Kind == simdisk.Write && at+format.BlockSize <= op.Off+int64(op.Len); at += format.BlockSize {
+		delete(d.bad, fmt.Sprint(op.Path, at))
+	}
 	for at := op.Off - op.Off%format.BlockSize; op.Kind == simdisk.Read && at < op.Off+int64(op.Len); at += format.BlockSize {
 		if d.bad[fmt.Sprint(op.Path, at)] {
 			return simdisk.Fault{Err: syscall.EIO}
