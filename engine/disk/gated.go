@@ -10,17 +10,17 @@ import (
 	"millrace/engine/internal/gate"
 )
 
-// GateOf returns the gate of the device that a directory is on. The partitions of a disk share one. It is nil unless fsys is OS.
+// gateGroups names the gates of the process.
+var gateGroups diskGroups
+
+// GateOf returns the gate of the device that a directory is on. The volumes of a disk share one (Physical). It is nil unless fsys is OS.
 func GateOf(fsys FS, dir string) *gate.Gate {
 	name := FileSystemID(fsys, dir)
 	if name == "" {
 		return nil
 	}
-	if devices := Devices("/sys", dir); len(devices) > 0 {
-		name = devices[0]
-		if _, err := os.Stat(filepath.Join(name, "partition")); err == nil {
-			name = filepath.Dir(name)
-		}
+	if disks := Physical("/sys", dir); len(disks) > 0 {
+		name = gateGroups.name(disks)
 	}
 	return gate.Of(name)
 }

@@ -1,10 +1,8 @@
 package disk
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 )
 
 // zfsMagic is the type of OpenZFS in statfs(2).
@@ -24,20 +22,8 @@ var virtualNames = []string{"vd", "xvd", "loop", "nbd", "rbd", "drbd", "ublk", "
 
 // rotates is Rotates for the folder of a block device in sysfs.
 func rotates(device string) bool {
-	device, err := filepath.EvalSymlinks(device)
-	if err != nil {
-		return false
-	}
-	if below, _ := filepath.Glob(filepath.Join(device, "slaves/*")); len(below) > 0 {
-		return slices.ContainsFunc(below, rotates)
-	}
-	if _, err := os.Stat(filepath.Join(device, "partition")); err == nil {
-		device = filepath.Dir(device)
-	}
-	attribute := func(name string) string {
-		text, _ := os.ReadFile(filepath.Join(device, name))
-		return strings.TrimSpace(string(text))
-	}
-	virtual := slices.ContainsFunc(virtualNames, func(name string) bool { return strings.HasPrefix(filepath.Base(device), name) })
-	return !virtual && attribute("queue/rotational") == "1" && !slices.Contains(virtualVendors, attribute("device/vendor"))
+	return slices.ContainsFunc(disksBelow(device), func(disk string) bool {
+		virtual := hasPrefixIn(filepath.Base(disk), virtualNames) || slices.Contains(virtualVendors, attribute(disk, "device/vendor"))
+		return !virtual && attribute(disk, "queue/rotational") == "1"
+	})
 }

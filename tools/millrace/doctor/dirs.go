@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"millrace/engine/dirs"
 	"millrace/engine/disk"
@@ -19,7 +21,7 @@ func dirsCheck(_ context.Context, o Options) []Finding {
 	if _, err := dirs.FindHome(paths); err != nil {
 		return []Finding{bad("disks", err.Error(), "name all data directories of the broker, and no others")}
 	}
-	findings := sharedDevices(paths, deviceOf)
+	findings := append(sharedDevices(paths, disksOf), sharedWithLog(o.WALDir, paths, disksOf)...)
 	t, err := dirs.ReadTable(disk.OS(), o.DataDir)
 	switch {
 	case errors.Is(err, format.ErrBadTable):
@@ -66,25 +68,46 @@ func compareWithTable(t *format.Table, home string, others []string) (findings [
 	return findings
 }
 
-// sharedDevices reports the paths that are on the same device as an earlier one. device returns "" if it does not know.
-func sharedDevices(paths []string, device func(path string) string) (findings []Finding) {
-	first := map[string]string{}
-	for _, path := range paths {
-		name := device(path)
-		if other, shared := first[name]; shared {
-			findings = append(findings, weak("disks", fmt.Sprintf("%s and %s are both on %s: they share its bandwidth and space, and fail together", other, path, name),
+// sharedDevices reports the paths that have a disk in common with an earlier one. disks returns none if it does not know.
+func sharedDevices(paths []string, disks func(path string) []string) (findings []Finding) {
+	for i, path := range paths {
+		if other, common := firstSharing(path, paths[:i], disks); other != "" {
+			findings = append(findings, weak("disks", fmt.Sprintf("%s and %s are both on %s: they share its bandwidth, and fail together", other, path, common),
 				"check that each disk is mounted, and use one data directory for each disk"))
-		} else if name != "" {
-			first[name] = path
 		}
 	}
 	return findings
 }
 
-func deviceOf(path string) string {
-	link, err := machine.Device(path)
-	if err != nil {
-		return ""
+// sharedWithLog reports a folder of the write-ahead log that has a disk in common with a data directory.
+func sharedWithLog(walDir string, paths []string, disks func(path string) []string) []Finding {
+	if walDir == "" {
+		return nil
 	}
-	return filepath.Base(machine.WholeDevice(link))
+	other, common := firstSharing(walDir, paths, disks)
+	if other == "" {
+		return nil
+	}
+	return []Finding{note("disks", fmt.Sprintf("%s and the write-ahead log in %s are both on %s: they share its bandwidth", other, walDir, common),
+		"give the log a disk of its own, or leave it in the data directory, where large batches are written only once")}
+}
+
+// firstSharing returns the first of some paths that has disks in common with path, and their names. Both are empty if there is none.
+func firstSharing(path string, others []string, disks func(path string) []string) (other, common string) {
+	own := disks(path)
+	for _, other := range others {
+		if both := slices.DeleteFunc(disks(other), func(name string) bool { return !slices.Contains(own, name) }); len(both) > 0 {
+			return other, strings.Join(both, " and ")
+		}
+	}
+	return "", ""
+}
+
+// disksOf returns the names of the disks that a path is on, or will be on.
+func disksOf(path string) []string {
+	existing, err := machine.Existing(path)
+	if err != nil {
+		return nil
+	}
+	return disk.Physical("/sys", existing)
 }

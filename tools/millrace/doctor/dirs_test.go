@@ -23,9 +23,16 @@ func TestEachDataDirectoryIsExamined(t *testing.T) {
 }
 
 func TestDirectoriesOnOneDeviceAreWeak(t *testing.T) {
-	devices := map[string]string{"/a": "nvme0n1", "/b": "nvme1n1", "/c": "nvme0n1"}
-	f := sharedDevices([]string{"/a", "/b", "/c", "/unknown", "/unknown too"}, func(path string) string { return devices[path] })
-	if len(f) != 1 || f[0].Verdict != Weak || !strings.HasPrefix(f[0].Text, "/a and /c are both on nvme0n1") {
+	devices := map[string]string{"/a": "sda sdb sdc", "/b": "sdd", "/c": "sdb sdc", "/log": "sdd", "/own": "sde"}
+	disks := func(path string) []string { return strings.Fields(devices[path]) }
+	paths := []string{"/a", "/b", "/c", "/unknown", "/unknown too"}
+	if f := sharedDevices(paths, disks); len(f) != 1 || f[0].Verdict != Weak || !strings.HasPrefix(f[0].Text, "/a and /c are both on sdb and sdc:") {
+		t.Errorf("%+v", f)
+	}
+	if f := sharedWithLog("/log", paths, disks); len(f) != 1 || !strings.HasPrefix(f[0].Text, "/b and the write-ahead log in /log are both on sdd:") {
+		t.Errorf("%+v", f)
+	}
+	if f := sharedWithLog("/own", paths, disks); f != nil {
 		t.Errorf("%+v", f)
 	}
 }
