@@ -4,11 +4,12 @@ import (
 	"testing"
 
 	"millrace/raft"
+	"millrace/tools/testkit/testimage"
 )
 
 func TestBytesToCopyCountMovesAndDrains(t *testing.T) {
-	m := newTestImage(t)
-	m.do(raft.CreateTopics{Topics: []raft.NewTopic{{Name: "t", ID: testTopic, Assignments: [][]int32{{1, 2}, {1, 2}, {1, 3}}}}})
+	m := testimage.New(t)
+	m.Do(raft.CreateTopics{Topics: []raft.NewTopic{{Name: "t", ID: testTopic, Assignments: [][]int32{{1, 2}, {1, 2}, {1, 3}}}}})
 	sizes := map[int32]map[LogPlace]int64{
 		1: {{testTopic, 0}: 1000, {testTopic, 1}: 200, {testTopic, 2}: 30},
 		4: {{testTopic, 0}: 600},
@@ -28,7 +29,7 @@ func TestBytesToCopyCountMovesAndDrains(t *testing.T) {
 		{move(2, 1, 3, 4), 630},
 		{raft.DrainBroker{ID: 2}, 430},
 	} {
-		m.do(step.command)
+		m.Do(step.command)
 		var got int64
 		for _, c := range pendingCopies(m.Image) {
 			got += c.remaining(sizes)

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/internal/retreat"
+	"millrace/broker/internal/roles"
 	"millrace/broker/replication"
 	"millrace/raft"
 	"millrace/raft/controller"
@@ -24,9 +26,9 @@ type clustered struct {
 	session      *controller.Session    // nil until Enter
 	replication  atomic.Pointer[replication.Replication]
 	stopping     atomic.Bool
-	steppingDown atomic.Bool  // see stepDown
-	rejoining    atomic.Int64 // see Member.Rejoining
-	retreat      retreat
+	steppingDown atomic.Bool      // see stepDown
+	rejoining    atomic.Int64     // see Member.Rejoining
+	retreat      *retreat.Retreat // nil until Open has opened the metadata
 	comparison   comparison
 	ticks        int
 }
@@ -46,16 +48,12 @@ func (c *clustered) AwaitLease(ctx context.Context) {
 // uncleanLease reports whether this broker may assume that no unclean election has replaced it.
 func (c *clustered) uncleanLease() bool { return c.session != nil && c.session.ValidUnclean() }
 
-// sessionStatus is the content of the next heartbeat. logWaits reports that the raft log has no space left. The node can
-// then neither learn of changes nor hand over its roles, so it asks to be fenced until there is space. It does
-// the same while the home directory hangs, when offline replicas keep their roles for too long, and when it steps down.
-func (c *clustered) sessionStatus(logWaits bool) controller.Status {
-	unreported, overdue := c.o.Partitions().Unreported()
-	failed := c.dirs.Home().Failed() != nil || logWaits || overdue || c.steppingDown.Load()
-	return controller.Status{
-		Ready: !failed && !unreported && c.o.Failure() == nil, Stopping: c.stopping.Load(), Failed: failed,
-		FlushAge: c.dirs.Home().FlushAge(), Index: c.o.Applied(), DiskWaits: logWaits || c.diskHolds.Load(),
-	}
+// sessionStatus is the content of the next heartbeat.
+func (c *clustered) sessionStatus() controller.Status {
+	return roles.Status(c.dirs, c.o.Partitions(), roles.Process{
+		Applied: c.o.Applied(), Stopping: c.stopping.Load(), SteppingDown: c.steppingDown.Load(), Ending: c.o.Failure() != nil,
+		LogWaits: c.meta.Stats().Waiting, DiskStalls: c.diskHolds.Load(),
+	})
 }
 
 // Tick ends this broker if another process has taken its place, and every fourth time ends the waits of producers whose

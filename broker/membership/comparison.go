@@ -11,7 +11,6 @@ import (
 
 	"millrace/broker/internal/compare"
 	"millrace/broker/logging"
-	"millrace/broker/replica"
 	"millrace/engine"
 	"millrace/raft"
 	"millrace/raft/controller"
@@ -43,11 +42,7 @@ func (c *clustered) serveComparisons() {
 	r := &c.comparison.responder
 	r.NodeID = c.o.NodeID
 	r.Replica = func(topic raft.UUID, partition int32) (*engine.Log, []engine.Damage, bool) {
-		var partitions *replica.Set
-		if c.o.Applied() > 0 {
-			partitions = c.o.Partitions()
-		}
-		return compare.Find(c.dirs, partitions, topic, partition)
+		return compare.Find(c.dirs, c.partitions(), topic, partition)
 	}
 	compareMethod.Serve(c.meta, func(_ context.Context, _ transport.Identity, questions []compare.Question) (compare.Response, error) {
 		if len(questions) > compare.QuestionsMax {

@@ -13,7 +13,7 @@ import (
 
 func (c *clustered) health() health {
 	h := c.ownHealth()
-	h.Retreated, h.MovesVotes = slices.ContainsFunc(c.dirs.List(), c.retreated), true
+	h.Retreated, h.MovesVotes = c.retreat.Active(), true
 	h.Comparing = c.comparison.waiting.Load()
 	return h
 }

@@ -3,9 +3,9 @@ package membership
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
+	"millrace/broker/internal/roles"
 	"millrace/broker/logging"
 	"millrace/broker/replica"
 	"millrace/engine/cadence"
@@ -17,8 +17,6 @@ const (
 	isrLook    = 250 * time.Millisecond
 	isrGather  = 5 * time.Millisecond // changes within this time share a command
 	isrTimeout = 5 * time.Second
-
-	electionsMax = 200 // in one command
 )
 
 // lag returns the limits beyond which followers leave the in-sync replicas.
@@ -98,23 +96,9 @@ func (c *clustered) partitionStopped(p *replica.Partition, why error) {
 		"topic", p.Topic, "partition", p.Index, "reason", why)
 }
 
-// passLeaderships proposes other leaders for partitions whose replica on this broker is stopped or takes no records. A live
-// replica that has all committed records is needed for that.
+// passLeaderships proposes other leaders for partitions whose replica on this broker is stopped or takes no records.
 func (c *clustered) passLeaderships(ctx context.Context) {
-	img := c.meta.Image()
-	cmd := raft.ElectLeaders{ControllerEpoch: img.Controller.Epoch}
-	for _, p := range c.o.Partitions().Unhealthy() {
-		rp := img.TopicByID(p.TopicID).Partition(p.Index)
-		if rp == nil || rp.Leader != c.o.NodeID || len(cmd.Partitions) == electionsMax {
-			continue
-		}
-		others := slices.Concat(rp.ISR, rp.ELR)
-		if to := slices.IndexFunc(others, func(id int32) bool { return id != c.o.NodeID && img.Serves(rp, id) }); to >= 0 {
-			cmd.Partitions = append(cmd.Partitions, raft.Election{
-				TopicID: p.TopicID, Partition: p.Index, PartitionEpoch: rp.PartitionEpoch, Leader: others[to],
-			})
-		}
-	}
+	cmd := roles.Successors(c.meta.Image(), c.o.NodeID, c.o.Partitions().Unhealthy())
 	if len(cmd.Partitions) == 0 {
 		return
 	}

@@ -5,6 +5,9 @@ import (
 	"maps"
 	"slices"
 
+	"millrace/broker/internal/roles"
+	"millrace/broker/replica"
+	"millrace/engine/dirs"
 	"millrace/raft"
 	"millrace/raft/calls"
 	"millrace/raft/controller"
@@ -25,22 +28,20 @@ func (n *node) ServeLogEnds() {
 func (n *node) ownLogEnds(places []LogPlace) []byte {
 	var out []byte
 	for _, p := range places {
-		if l := n.dirs.Log(p.Topic, p.Partition); l != nil && l.Quarantined() == "" && !n.stopped(p) {
-			out = appendLogEnd(out, l.LastEpoch(), l.AppendedEnd())
-		} else {
-			out = appendLogEnd(out, -1, -1)
-		}
+		epoch, end := roles.LogEnd(n.dirs, n.partitions(), p.key())
+		out = appendLogEnd(out, epoch, end)
 	}
 	return out
 }
 
-// stopped reports whether the replica on this broker is out of service until a restart.
-func (n *node) stopped(at LogPlace) bool {
+func (p LogPlace) key() dirs.Key { return dirs.Key{Topic: p.Topic, Partition: p.Partition} }
+
+// partitions returns nil before the first image is applied.
+func (n *node) partitions() *replica.Set {
 	if n.o.Applied() == 0 {
-		return false // there are no partitions yet
+		return nil
 	}
-	t := n.o.Partitions().TopicByID(at.Topic)
-	return t != nil && t.Partition(at.Partition) != nil && t.Partition(at.Partition).Stopped()
+	return n.o.Partitions()
 }
 
 // LogEnds implements Member.
@@ -76,45 +77,29 @@ func (n *node) addLogEnds(ctx context.Context, id int32, places []LogPlace, out 
 
 // ChooseGreatest implements Member.
 func (n *node) ChooseGreatest(ctx context.Context, list []raft.Election) (all bool) {
-	return n.chooseAmong(ctx, list, (*raft.Image).Serves)
+	return n.holdBallot(ctx, roles.NewBallot(n.meta.Image(), list, true))
 }
 
 // chooseForController is ChooseGreatest for the elections that no operator has asked for.
 func (n *node) chooseForController(ctx context.Context, list []raft.Election) (all bool) {
-	return n.chooseAmong(ctx, list, controller.UncleanCandidate)
+	return n.holdBallot(ctx, roles.NewBallot(n.meta.Image(), list, false))
 }
 
-// chooseAmong names the candidate with the greatest log in each unclean election. It leaves an election as it is if no
-// candidate has responded.
-func (n *node) chooseAmong(ctx context.Context, list []raft.Election, candidate func(*raft.Image, *raft.Partition, int32) bool) (all bool) {
-	img := n.meta.Image()
+// holdBallot asks the candidates of a ballot and closes it. It reports whether all of them have responded.
+func (n *node) holdBallot(ctx context.Context, b *roles.Ballot) (all bool) {
 	ask := map[int32][]LogPlace{}
-	for i := range list {
-		p := img.TopicByID(list[i].TopicID).Partition(list[i].Partition)
-		if !list[i].Unclean || p == nil {
-			continue
-		}
-		for _, id := range p.Replicas {
-			if candidate(img, p, id) {
-				ask[id] = append(ask[id], LogPlace{list[i].TopicID, list[i].Partition})
-			}
+	for id, keys := range b.Questions {
+		for _, k := range keys {
+			ask[id] = append(ask[id], LogPlace{k.Topic, k.Partition})
 		}
 	}
-	if len(ask) == 0 {
-		return true
-	}
-	found := map[LogPlace][]controller.LogEnd{}
 	answers, all := n.LogEnds(ctx, ask)
 	for id, ends := range answers {
 		for place, e := range ends {
 			e.Broker = id
-			found[place] = append(found[place], e)
+			b.Add(place.key(), e)
 		}
 	}
-	for i := range list {
-		if ends := found[LogPlace{list[i].TopicID, list[i].Partition}]; list[i].Unclean && len(ends) > 0 {
-			list[i].Leader = controller.Recover(ends)
-		}
-	}
+	b.Close()
 	return all
 }

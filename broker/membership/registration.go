@@ -101,8 +101,8 @@ func (r *Registration) powerLost(img *raft.Image, id int32, directory raft.UUID,
 	}
 }
 
-// stop returns how the last process ended.
-func (r *Registration) stop(img *raft.Image, id int32, directory raft.UUID, boot string) dirs.Stop {
+// Stop returns how the last process of broker id ended. r may be nil, and boot names the running kernel.
+func (r *Registration) Stop(img *raft.Image, id int32, directory raft.UUID, boot string) dirs.Stop {
 	switch known := img.Broker(id); {
 	case r.powerLost(img, id, directory, boot):
 		return dirs.PowerLost
@@ -133,7 +133,7 @@ func (c *clustered) Register(ctx context.Context, advertised []raft.Listener) (i
 		Addr: c.addr, Listeners: advertised,
 		RelaxedByDefault: c.o.Config.Topic(nil).FlushMessages > 1,
 	}
-	stop := last.stop(c.meta.Image(), c.o.NodeID, c.directory, c.boot)
+	stop := last.Stop(c.meta.Image(), c.o.NodeID, c.directory, c.boot)
 	if c.comparison.unclean = stop != dirs.CleanStop; stop == dirs.PowerLost {
 		c.log.Warn("the machine restarted without a graceful shutdown: this broker leaves the ISRs of topics with flush.messages above 1")
 	}

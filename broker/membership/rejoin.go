@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/internal/roles"
 	"millrace/engine/dirs"
 	"millrace/raft"
 )
@@ -54,7 +55,7 @@ func (c *clustered) outOfService(topic raft.UUID, partition int32) bool {
 	if dir != nil && (l == nil || dir.Full()) {
 		return true
 	}
-	return l != nil && l.Quarantined() != "" || c.stopped(LogPlace{Topic: topic, Partition: partition})
+	return l != nil && l.Quarantined() != "" || roles.Stopped(c.partitions(), dirs.Key{Topic: topic, Partition: partition})
 }
 
 // rejoining counts the replicas of a broker that are outside their ISR and can return to it. That excludes partitions

@@ -35,6 +35,7 @@ func (c *clustered) Open(ctx context.Context, d *dirs.Dirs) error {
 	if err := c.openNode(ctx, l); err != nil {
 		return err
 	}
+	c.openRetreat()
 	c.serveCalls()
 	c.openBalancer()
 	c.controller = controller.Run(c.meta, controller.Options{Config: c.o.Cluster.Controller, Logger: c.log, Choose: c.chooseForController, Damaged: c.o.Damaged})
@@ -149,7 +150,7 @@ func (c *clustered) Enter(ctx context.Context) error {
 	c.keepDirectories(ctx)
 	c.session = controller.NewSession(c.meta, controller.SessionOptions{
 		BrokerID: c.o.NodeID, BrokerEpoch: c.brokerEpoch, Lease: c.o.Cluster.Lease, Local: c.controller, Logger: c.log,
-		Status: func() controller.Status { return c.sessionStatus(c.meta.Stats().Waiting) },
+		Status: c.sessionStatus,
 	})
 	c.o.Go(c.keepISR)
 	c.o.Go(c.compareElected)

@@ -6,6 +6,7 @@ import (
 
 	"millrace/raft"
 	"millrace/raft/controller/plan"
+	"millrace/tools/testkit/testimage"
 )
 
 // The nodes 1 to 3 of four vote, and min.insync.replicas is 2.
@@ -27,8 +28,8 @@ func TestToleranceCountsVotersAndISRs(t *testing.T) {
 		{name: "by the operator's choice", racks: "abca", replicas: []int32{1, 2, 4}, exempt: true, mayFail: "1234bc"},
 		{name: "two racks", racks: "aabb", replicas: []int32{1, 3, 4}, mayFail: "1234"},
 	} {
-		m := newTestImage(t)
-		m.do(raft.CreateTopics{Topics: []raft.NewTopic{{
+		m := testimage.New(t)
+		m.Do(raft.CreateTopics{Topics: []raft.NewTopic{{
 			Name: "t", ID: testTopic, Assignments: [][]int32{c.replicas}, Configs: map[string]string{plan.ExemptKey: fmt.Sprint(!c.exempt)},
 		}}})
 		var nodes []NodeStatus

@@ -6,6 +6,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/raft"
+	"millrace/tools/testkit/testimage"
 )
 
 func TestVoteIsDueOnlyAfterTheRepairAndWithTheOperatorsConsent(t *testing.T) {
@@ -30,11 +31,11 @@ func TestVoteIsDueOnlyAfterTheRepairAndWithTheOperatorsConsent(t *testing.T) {
 		"mode off":             {settings: config.Balance{Mode: "off"}},
 		"paused":               {settings: config.Balance{PausedUntil: now.Add(time.Second)}},
 	} {
-		m := newTestImage(t)
+		m := testimage.New(t)
 		if c.before != nil {
-			m.do(c.before)
+			m.Do(c.before)
 		}
-		m.fence(3)
+		m.Fence(3)
 		if got := voteIsDue(m.Image, m.Broker(3), c.settings, now.Add(-time.Hour), now); got != c.due {
 			t.Errorf("%s: due is %v", name, got)
 		}

@@ -55,7 +55,7 @@ func (w *world) checkAdmissions() {
 // bulky makes every producer heavy, beside slow disks and the faults that end connections and streams while they wait.
 func bulky(p *plan) {
 	p.magnify, p.recordBytes = 20_000, 1500
-	p.faults = []int{13, 13, 13, 0, 5, 6, 12, 14, 15, 15, 17, 26}
+	p.faults = []fault{slowDisk, slowDisk, slowDisk, killed, started, started, frozen, streamsCut, electionStorm, electionStorm, reassigned, fullDisk}
 }
 
 // TestProducersThatAreHeldBackKeepTheirOrder, on leaders and on followers, and lose nothing.

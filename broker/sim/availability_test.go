@@ -23,7 +23,7 @@ const backWithin = 10 * time.Second
 // outages has crashes of some or all nodes, and ends with one after which some stay silent.
 func outages(p *plan) {
 	p.compares, p.outage, p.looks = true, true, true
-	p.faults, p.troubles, p.pause = []int{0, 2, 4, 5, 6, 7, 15, 16}, p.troubles%6, 3*time.Second
+	p.faults, p.troubles, p.pause = []fault{killed, powerCut, blackout, started, started, started, electionStorm, stopped}, p.troubles%6, 3*time.Second
 }
 
 // TestPartitionsAreBackWithoutTheDeadNodes: each partition that has what it needs accepts records within seconds.

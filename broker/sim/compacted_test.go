@@ -129,7 +129,6 @@ func acceptLossOfCompacted(story string) outcome {
 	m := &mirrorWorld{w: w, services: map[int32]*service{}}
 	w.mirror = m
 	return w.try(func() {
-		defer m.endRoutines()
 		w.begin()
 		w.create(&topicPlan{name: topicname.Offsets, partitions: 1, rf: 3, minISR: 2, internal: true})
 		m.offsets = w.ledger.named(topicname.Offsets, 0)

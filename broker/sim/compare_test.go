@@ -20,7 +20,7 @@ var lostWritesSeeds = flag.Int("sim.lostwrites", 100, "seeds of the simulation i
 // forgetful has one disk lose its last writes when all nodes crash, beside the trouble that leaves the other disks intact.
 func forgetful(p *plan) {
 	p.compares, p.heals = true, true
-	p.faults = []int{lostWrites, lostWrites, lostWrites, 0, 2, 5, 6, 7, 8, 10, 11, 12, 13, 15, 16, 19, 21, 22, 28}
+	p.faults = []fault{lostWrites, lostWrites, lostWrites, killed, powerCut, started, started, started, split, mended, mended, frozen, slowDisk, electionStorm, stopped, reconfigured, slowLink, newController, recordsDeleted}
 	p.pause, p.troubles = 4*time.Second, 12
 	for _, t := range p.topics {
 		t.rf, t.relaxed, t.unclean = max(t.rf, 2), false, false
@@ -86,7 +86,7 @@ func (w *world) loseWrites(n *node) {
 // elections does not wait long for another replica, and no replica does after a clean stop.
 func (w *world) mayLoseWrites(n *node) bool {
 	last := n.readRegistration()
-	return w.plan.compares && w.ledger.spare(n, true) && last != nil && !last.clean &&
+	return w.plan.compares && w.ledger.spare(n, true) && last != nil && !last.CleanStop &&
 		!slices.ContainsFunc(w.plan.topics, func(t *topicPlan) bool { return t.unclean })
 }
 

@@ -15,7 +15,7 @@ var controlSeeds = flag.Int("sim.controls", 3000, "seeds in which a missing rule
 // stormy is elections all the time over slow links: acknowledgements come when their sender follows somebody else, and their
 // receiver leads again.
 func stormy(p *plan) {
-	p.faults, p.pause, p.troubles, p.lateImages = []int{15, 15, 15, 15, 21, 21, 11}, 150*ms, 120, 0
+	p.faults, p.pause, p.troubles, p.lateImages = []fault{electionStorm, electionStorm, electionStorm, electionStorm, slowLink, slowLink, mended}, 150*ms, 120, 0
 	for _, t := range p.topics {
 		t.rf, t.minISR = min(3, p.nodes), 1
 	}
@@ -24,7 +24,7 @@ func stormy(p *plan) {
 // late is that with nodes that stand still, or are cut off, and get their images late: they hear leaders that were replaced.
 func late(p *plan) {
 	stormy(p)
-	p.faults, p.lateImages = []int{12, 15, 15, 15, 8, 10, 21, 11}, 40
+	p.faults, p.lateImages = []fault{frozen, electionStorm, electionStorm, electionStorm, split, mended, slowLink, mended}, 40
 }
 
 // rushed is that with clients who come while a broker takes its roles.
@@ -35,7 +35,7 @@ func rushed(p *plan) {
 
 // shorthanded keeps the ISR below its minimum much of the time, while the controller hears late of followers that return.
 func shorthanded(p *plan) {
-	p.nodes, p.faults, p.pause, p.troubles = 5, []int{0, 0, 0, 8, 8, 10, 12, 21, 21, 22}, 1500*ms, 40
+	p.nodes, p.faults, p.pause, p.troubles = 5, []fault{killed, killed, killed, split, split, mended, frozen, slowLink, slowLink, newController}, 1500*ms, 40
 	for _, t := range p.topics {
 		t.rf, t.minISR, t.relaxed, t.unclean = 3, 2, false, false
 	}
@@ -44,7 +44,7 @@ func shorthanded(p *plan) {
 // overturned is transactions whose markers are truncated, because leaders change all the time over slow links.
 func overturned(p *plan) {
 	transactional(p)
-	p.faults, p.pause, p.troubles = []int{15, 15, 15, 21, 21, 14, 11}, 300*ms, 60
+	p.faults, p.pause, p.troubles = []fault{electionStorm, electionStorm, electionStorm, slowLink, slowLink, streamsCut, mended}, 300*ms, 60
 }
 
 // leavingOut is transactions without one of their rules.

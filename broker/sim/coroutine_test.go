@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/mirror/link"
+	"millrace/raft"
 )
 
 // routine runs blocking code of a process within the simulation's events. Either the simulation or one of its routines runs, so a
@@ -15,6 +16,13 @@ type routine struct {
 	resume func() (struct{}, bool)
 	stop   func()
 	yield  func(struct{}) bool
+}
+
+// routines are those of one run.
+type routines struct {
+	all     []*routine
+	current *routine
+	over    bool
 }
 
 // process implements link.Runtime for one process of a node.
@@ -29,10 +37,10 @@ type unwind struct{}
 func (p process) Now() time.Time { return p.n.w.wall() }
 
 func (p process) Go(f func()) {
-	m, r := p.n.w.mirror, new(routine)
+	m, r := &p.n.w.routines, new(routine)
 	r.resume, r.stop = iter.Pull(func(yield func(struct{}) bool) {
 		defer func() {
-			m.routines = slices.DeleteFunc(m.routines, func(o *routine) bool { return o == r })
+			m.all = slices.DeleteFunc(m.all, func(o *routine) bool { return o == r })
 			if why := recover(); why != nil && !m.over {
 				panic(why)
 			}
@@ -40,7 +48,7 @@ func (p process) Go(f func()) {
 		r.yield = yield
 		f()
 	})
-	m.routines = append(m.routines, r)
+	m.all = append(m.all, r)
 	p.wake(r)
 }
 
@@ -48,7 +56,7 @@ func (p process) Go(f func()) {
 func (p process) wake(r *routine) {
 	p.n.w.after(0, func() {
 		p.n.run(p.inc, func() {
-			p.n.w.mirror.current = r
+			p.n.w.routines.current = r
 			r.resume()
 		})
 	})
@@ -56,7 +64,7 @@ func (p process) wake(r *routine) {
 
 // await calls start, and lets the simulation go on until done is first called. Only a routine may call it.
 func (p process) await(start func(done func())) {
-	m, woken := p.n.w.mirror, false
+	m, woken := &p.n.w.routines, false
 	r := m.current
 	if !m.over {
 		start(func() {
@@ -71,10 +79,10 @@ func (p process) await(start func(done func())) {
 	}
 }
 
-// endRoutines frees the routines at the end of a run.
-func (m *mirrorWorld) endRoutines() {
+// end frees the routines at the end of a run.
+func (m *routines) end() {
 	m.over = true
-	for _, r := range slices.Clone(m.routines) {
+	for _, r := range slices.Clone(m.all) {
 		r.stop()
 	}
 }
@@ -104,4 +112,34 @@ func (s *signal) Wait(ctx context.Context, d time.Duration) {
 		})
 	}
 	s.notified, s.wake = false, nil
+}
+
+// sleep lets the simulation go on for a while. Only a routine may call it.
+func (p process) sleep(d time.Duration) { p.await(func(done func()) { p.n.w.after(d, done) }) }
+
+// propose is view.View.ProposeItems.
+func (p process) propose(_ context.Context, c raft.Command) ([]raft.ItemResult, error) {
+	var res raft.Result
+	err := raft.ErrOutcomeUnknown
+	for attempt := 0; attempt < 2 && err != nil; attempt++ {
+		p.await(func(done func()) { p.n.propose(c, func(r raft.Result, failed error) { res, err = r, failed; done() }) })
+	}
+	if err == nil {
+		err = res.Err()
+	}
+	if err == nil && !p.awaitIndex(res.Index) {
+		err = errNoAnswer
+	}
+	if err != nil {
+		return nil, err
+	}
+	return res.Items, nil
+}
+
+// awaitIndex waits until the partitions have applied an image.
+func (p process) awaitIndex(index uint64) bool {
+	for timer, until := p.NewSignal(), p.n.w.now+4*time.Second; p.n.applied < index && p.n.w.now < until; {
+		timer.Wait(context.Background(), 10*ms)
+	}
+	return p.n.applied >= index
 }

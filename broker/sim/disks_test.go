@@ -36,6 +36,9 @@ func (w *world) fillDisk(n *node, d *simdisk.Disk) {
 	n.full = true
 	w.stats.full++
 	room := w.rng.Int64N(200 << 10)
+	if w.plan.cramped {
+		room = 0
+	}
 	w.tracef("the disk of node %d is full but for %d bytes", n.id, room)
 	d.SetCapacity(total - free + room)
 	w.after(w.between(100*ms, 8*time.Second), n.makeRoom)

@@ -8,44 +8,87 @@ import (
 	"millrace/raft"
 )
 
-// faultGroups are the cases of trouble that belong together; how many each has is how often it is drawn.
-var faultGroups = [][]int{{0, 1}, {2, 3}, {4}, {5, 6, 7}, {8, 9}, {10, 11}, {12}, {13}, {14}, {15}, {16}, {17, 18}, {19}, {20}, {21}, {22}, {23}}
+// fault is a kind of trouble. A plan draws a fault as often as its list has it.
+type fault int
 
-// rareGroups are trouble of some runs only: it ends processes or takes records away that other trouble would have met.
-var rareGroups = [][]int{{24}, {25}, {26}, {27}, {28}}
-
-// Trouble that only crowded runs have.
 const (
-	growth     = 29
-	decay      = 30
-	policy     = 31
-	finalize   = 32
-	lostWrites = 61
+	killed         fault = iota // a process ends, and starts again later
+	powerCut                    // of one machine
+	blackout                    // most machines lose their power
+	started                     // a process that is down starts early
+	split                       // links are cut
+	mended                      // all links work again
+	frozen                      // a process stands still
+	slowDisk                    // a disk becomes slow, or fast again
+	streamsCut                  // connections of replication end
+	electionStorm               // a partition gets several leaders in turn
+	stopped                     // a controlled shutdown
+	reassigned                  // a reassignment begins or is cancelled
+	reconfigured                // a topic gets other settings
+	wiped                       // a node gets an empty disk
+	slowLink                    // messages are late, and some are lost
+	newController               // while the old one is well, and does not know
+	drained                     // a node is drained, or no longer
+	flushPolicy                 // a topic begins or ceases to acknowledge before the flush
+	refusedWrite                // a disk fails a write or a flush
+	fullDisk                    // for a while
+	recreated                   // a topic is deleted and created again
+	recordsDeleted              // by a client
+	growth                      // a topic gets more partitions
+	decay                       // bits flip on a disk
+	policy                      // a topic gets another cleanup.policy
+	finalize                    // the metadata gets the newest level
+	lostWrites                  // a disk loses its last commits
+	narrowLinks                 // large packets of a node are lost
+	driveFault                  // a further disk of a node has trouble
+	replicaMove                 // between the disks of a node
+	storeFault                  // the object store misbehaves, or works again
+	tierSwitch                  // tiering is switched off and on
+	allDisksLost                // only the store and the metadata remain
+	pointersBack                // the metadata of tiered storage goes back
 )
 
-// Trouble of nodes with several disks.
-const (
-	driveFault  = 33
-	replicaMove = 34
-)
+// starts is in every drawn plan, so that nodes do not all stay down.
+var starts = []fault{started, started, started}
 
-// narrowLinks is trouble of watchful runs.
-const narrowLinks = 60
+// faultGroups are what a plan draws from.
+var faultGroups = [][]fault{
+	{killed, killed},
+	{powerCut, powerCut},
+	{blackout},
+	starts,
+	{split, split},
+	{mended, mended},
+	{frozen},
+	{slowDisk},
+	{streamsCut},
+	{electionStorm},
+	{stopped},
+	{reassigned, reassigned},
+	{reconfigured},
+	{wiped},
+	{slowLink},
+	{newController},
+	{drained},
+}
+
+// rareFaults are trouble of some runs only: they end processes or take records away that other trouble would have met.
+var rareFaults = []fault{flushPolicy, refusedWrite, fullDisk, recreated, recordsDeleted}
 
 // drawFaults chooses what a run's trouble is: everything, or a few kinds that meet each other the more often.
-func (w *world) drawFaults() (faults []int) {
+func (w *world) drawFaults() (faults []fault) {
 	few := w.rng.IntN(2) == 0
 	for _, g := range faultGroups {
 		if !few || w.chance(35) {
 			faults = append(faults, g...)
 		}
 	}
-	for _, g := range rareGroups {
+	for _, f := range rareFaults {
 		if w.chance(30) {
-			faults = append(faults, g...)
+			faults = append(faults, f)
 		}
 	}
-	return append(faults, faultGroups[3]...)
+	return append(faults, starts...)
 }
 
 // trouble does one bad thing.
@@ -53,70 +96,70 @@ func (w *world) trouble() {
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
 	o := w.nodes[w.rng.IntN(len(w.nodes))]
 	switch w.plan.faults[w.rng.IntN(len(w.plan.faults))] {
-	case 0, 1:
+	case killed:
 		w.kill(n)
-	case 2, 3:
+	case powerCut:
 		w.power(n)
-	case 4:
+	case blackout:
 		for _, n := range w.nodes {
 			if w.chance(80) {
 				w.power(n)
 			}
 		}
-	case 5, 6, 7:
+	case started:
 		if !n.up {
 			n.start()
 		}
-	case 8, 9:
+	case split:
 		w.partition(n, o)
-	case 10, 11:
+	case mended:
 		w.net.mend()
 		w.net.lossy = 0
 		w.tracef("the network is whole")
-	case 12:
+	case frozen:
 		if n.awake() {
 			w.stats.freezes++
 			n.freeze(w.between(100*ms, 5*time.Second))
 		}
-	case 13:
+	case slowDisk:
 		if n.slow == 1 {
 			n.slow = 20 + w.rng.IntN(200)
 		} else {
 			n.slow = 1
 		}
 		w.tracef("node %d has a disk %d times slower", n.id, n.slow)
-	case 14:
+	case streamsCut:
 		w.cutStreams()
-	case 15:
+	case electionStorm:
 		w.storm()
-	case 16:
+	case stopped:
 		w.stats.stops++
 		n.stop()
-	case 17, 18:
+	case reassigned:
 		w.reassign()
-	case 19:
+	case reconfigured:
 		w.configure()
-	case 20:
+	case wiped:
 		w.wipe(n)
-	case 21:
+	case slowLink:
 		w.net.slow[[2]int32{n.id, o.id}] = w.between(5*ms, 400*ms)
 		w.net.lossy = w.rng.IntN(10)
 		w.tracef("messages from node %d to %d are slow", n.id, o.id)
-	case 22:
+	case newController:
 		if v := w.voters[w.rng.IntN(len(w.voters))]; v != w.leader && w.quorum(v) {
 			w.lead(v) // the old one is well and does not know
 		}
-	case 23:
+	case drained:
 		w.log.Commit(raft.DrainBroker{ID: n.id, Drain: w.chance(30)})
-	case 24:
+	case flushPolicy:
 		w.relax()
-	case 25:
+	case refusedWrite:
 		w.spoil(n)
-	case 26:
+	case fullDisk:
 		w.fillDisk(n, n.disk)
-	case 27:
+	case recreated:
 		w.recreate()
-	case 28:
+	case recordsDeleted:
 		w.deleteRecords()
 	case growth:
 		w.grow()

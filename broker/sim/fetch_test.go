@@ -225,10 +225,10 @@ func (c *fetchConn) Closed() bool                        { return false }
 func (c *fetchConn) Access() fetch.Access                { return fetch.Access{} }
 func (c *fetchConn) DenyReplica()                        {}
 func (c *fetchConn) Draining() bool                      { return false }
-func (c *fetchConn) LeaseValid() bool                    { return c.n.lease.Valid(c.n.w.now) }
+func (c *fetchConn) LeaseValid() bool                    { return c.n.leaseValid() }
 
 // CutOff is false for clients that are not sticky, because they ask for metadata all the time.
-func (c *fetchConn) CutOff() bool { return c.sticky != nil && c.n.watch.desk.Active() }
+func (c *fetchConn) CutOff() bool { return c.sticky != nil && c.n.desk.Active() }
 
 func (c *fetchConn) MayRead(*replica.Topic, string, bool) request.Permission {
 	return request.PermissionGranted
@@ -255,7 +255,7 @@ func (c *fetchConn) Disconnect(code int16, at fetch.Place) bool {
 
 func (c *fetchConn) AtEnd(at fetch.Place, offset int64) referral.Verdict {
 	img := c.n.image()
-	return c.n.watch.desk.AtEnd(c.sticky.at(c.n), img, img.TopicByID(at.TopicID), at.Partition, offset)
+	return c.n.desk.AtEnd(c.sticky.at(c.n), img, img.TopicByID(at.TopicID), at.Partition, offset)
 }
 
 func (c *fetchConn) Unreadable(err error, _ ...any) {

@@ -2,8 +2,8 @@ package sim
 
 import (
 	"fmt"
-	"slices"
 
+	"millrace/broker/internal/roles"
 	"millrace/raft"
 )
 
@@ -26,20 +26,9 @@ func (n *node) proposeISR() {
 	})
 }
 
-// passLeaderships is the broker's: see broker/membership/isr.go.
+// passLeaderships proposes other leaders for the unhealthy partitions.
 func (n *node) passLeaderships() {
-	img := n.w.log.At(n.follows)
-	cmd := raft.ElectLeaders{ControllerEpoch: img.Controller.Epoch}
-	for _, p := range n.set.Unhealthy() {
-		rp := img.TopicByID(p.TopicID).Partition(p.Index)
-		if rp == nil || rp.Leader != n.id {
-			continue
-		}
-		others := slices.Concat(rp.ISR, rp.ELR)
-		if to := slices.IndexFunc(others, func(id int32) bool { return id != n.id && !img.Broker(id).Fenced }); to >= 0 {
-			cmd.Partitions = append(cmd.Partitions, raft.Election{TopicID: p.TopicID, Partition: p.Index, PartitionEpoch: rp.PartitionEpoch, Leader: others[to]})
-		}
-	}
+	cmd := roles.Successors(n.image(), n.id, n.set.Unhealthy())
 	if len(cmd.Partitions) > 0 {
 		n.w.tracef("node %d gives %d damaged partitions away", n.id, len(cmd.Partitions))
 		n.propose(cmd, func(raft.Result, error) {})

@@ -178,9 +178,8 @@ func (p *rdkafkaPartition) react(f *rdkafkaFlight) {
 // passing has an rdkafka client, a topic with three replicas and one with a single replica, and only faults that lose no
 // record: kills, cuts, pauses, slow and full disks, elections, stops and moves.
 func passing(p *plan) {
-	watchful(p)
 	p.librdkafka = true
-	p.faults = []int{0, 5, 6, 7, 8, 10, 11, 12, 13, 15, 15, 15, 16, 16, 17, 21, 26}
+	p.faults = []fault{killed, started, started, started, split, mended, mended, frozen, slowDisk, electionStorm, electionStorm, electionStorm, stopped, stopped, reassigned, slowLink, fullDisk}
 	p.topics = []*topicPlan{{name: "three", partitions: 2, rf: 3, minISR: 2}, {name: "one", partitions: 2, rf: 1, minISR: 1}}
 }
 
@@ -205,13 +204,13 @@ func stopOnlyReplica(seed uint64) outcome {
 // reelecting is passing with leaders that lose a partition and get it back while requests are in flight.
 func reelecting(p *plan) {
 	passing(p)
-	p.faults, p.pause, p.troubles = []int{15, 15, 15, 21}, 300*ms, 40
+	p.faults, p.pause, p.troubles = []fault{electionStorm, electionStorm, electionStorm, slowLink}, 300*ms, 40
 }
 
 // growing is passing with new partitions, whose leaders hear of them late. A log accepts any first batch of a producer.
 func growing(p *plan) {
 	passing(p)
-	p.faults, p.pause, p.troubles, p.lateImages = []int{growth, growth, 15, 11}, 300*ms, 16, 60
+	p.faults, p.pause, p.troubles, p.lateImages = []fault{growth, growth, electionStorm, mended}, 300*ms, 16, 60
 	for _, t := range p.topics {
 		t.partitions = 1
 	}

@@ -113,33 +113,6 @@ func (s *service) session() link.Session {
 	}}
 }
 
-// propose is view.View.ProposeItems.
-func (s *service) propose(_ context.Context, c raft.Command) ([]raft.ItemResult, error) {
-	var res raft.Result
-	err := raft.ErrOutcomeUnknown
-	for attempt := 0; attempt < 2 && err != nil; attempt++ {
-		s.await(func(done func()) { s.n.propose(c, func(r raft.Result, failed error) { res, err = r, failed; done() }) })
-	}
-	if err == nil {
-		err = res.Err()
-	}
-	if err == nil && !s.awaitIndex(res.Index) {
-		err = errNoAnswer
-	}
-	if err != nil {
-		return nil, err
-	}
-	return res.Items, nil
-}
-
-// awaitIndex waits until the partitions have applied an image.
-func (s *service) awaitIndex(index uint64) bool {
-	for timer, until := s.NewSignal(), s.n.w.now+4*time.Second; s.n.applied < index && s.n.w.now < until; {
-		timer.Wait(context.Background(), 10*ms)
-	}
-	return s.n.applied >= index
-}
-
 // callAll runs f on all nodes that are not fenced, once they have applied this node's image.
 func (s *service) callAll(timeout time.Duration, f func(*service) error) (err error) {
 	w, img, left := s.n.w, s.node.Image(), 0

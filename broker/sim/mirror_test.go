@@ -51,10 +51,6 @@ type mirrorWorld struct {
 	// The producers here wait until pausedUntil. blackout cuts the power of all nodes after the switch.
 	pausedUntil time.Duration
 	blackout    bool
-
-	routines []*routine
-	current  *routine
-	over     bool
 }
 
 // simulateMirror runs one seed.
@@ -62,7 +58,7 @@ func simulateMirror(seed uint64, verbose bool, shape ...func(*mirrorPlan)) (outc
 	w := newWorld(seed, verbose)
 	p := &w.plan
 	p.nodes, p.topics, p.rushed, p.dropFrames, p.flips = 3, nil, false, 0, 0
-	p.faults = []int{0, 1, 2, 3, 5, 6, 7, 8, 9, 10, 11, 10, 11, 12, 13, 14, 15, 16, 21, 22}
+	p.faults = []fault{killed, killed, powerCut, powerCut, started, started, started, split, split, mended, mended, mended, mended, frozen, slowDisk, streamsCut, electionStorm, stopped, slowLink, newController}
 	m := &mirrorWorld{w: w, services: map[int32]*service{}, attempts: map[raft.UUID]uint64{}, closedAt: map[raft.UUID]time.Duration{}}
 	m.mirrorPlan = mirrorPlan{
 		loss: []int{0, 2, 8}[w.rng.IntN(3)], late: []int{0, 1, 5}[w.rng.IntN(3)], crashes: []int{0, 20, 60}[w.rng.IntN(3)],
@@ -77,7 +73,6 @@ func simulateMirror(seed uint64, verbose bool, shape ...func(*mirrorPlan)) (outc
 
 func (m *mirrorWorld) run() {
 	w := m.w
-	defer m.endRoutines()
 	w.tracef("%+v", m.mirrorPlan)
 	w.begin()
 	m.begin()

@@ -45,7 +45,7 @@ func simulateMoves(seed uint64, verbose bool, s episode) (outcome, *movesWorld) 
 	w.moves = m
 	w.plan = plan{
 		nodes: 5, lag: w.plan.lag, controller: w.plan.controller, recordBytes: 100, tiered: slices.Contains(s.topics, tieredTopic), leisurely: true,
-		faults: []int{0, 2, 8, 10, 10, 12, 14, 15, 16, 22, 22},
+		faults: []fault{killed, powerCut, split, mended, mended, frozen, streamsCut, electionStorm, stopped, newController, newController},
 	}
 	for _, name := range s.topics {
 		t := &topicPlan{name: name, partitions: 1, rf: 3, minISR: 2, local: name != tieredTopic}
@@ -60,7 +60,6 @@ func simulateMoves(seed uint64, verbose bool, s episode) (outcome, *movesWorld) 
 	}
 	return w.try(func() {
 		if w.begin(); w.mirror != nil {
-			defer w.mirror.endRoutines()
 			m.beginMirror()
 		}
 		w.every(time.Second, m.heedObstacles)

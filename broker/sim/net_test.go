@@ -174,3 +174,29 @@ func (c *conn) cut() {
 		})
 	}
 }
+
+// askEach calls some nodes from a process. It passes their responses to then when all have come, or after a second.
+func askEach[T any](n *node, ids []int32, respond func(*node) T, then func(map[int32]T)) {
+	inc, answers, over := n.inc, map[int32]T{}, false
+	finish := func() {
+		if !over {
+			over = true
+			then(answers)
+		}
+	}
+	for _, id := range ids {
+		o := n.w.node(id)
+		n.w.net.send(n, o, func() {
+			answer := respond(o)
+			n.w.net.send(o, n, func() {
+				if n.inc != inc || over {
+					return
+				}
+				if answers[id] = answer; len(answers) == len(ids) {
+					finish()
+				}
+			})
+		})
+	}
+	n.after(min(time.Duration(len(ids)), 1)*time.Second, finish)
+}

@@ -14,7 +14,10 @@ import (
 	"millrace/broker/group"
 	"millrace/broker/internal/admission"
 	"millrace/broker/internal/check"
+	"millrace/broker/internal/retreat"
+	"millrace/broker/membership"
 	"millrace/broker/replica"
+	"millrace/broker/replica/referral"
 	"millrace/broker/route"
 	"millrace/broker/share/delivery"
 	"millrace/broker/tier"
@@ -49,33 +52,33 @@ type node struct {
 	deferred []func()
 
 	// Of the process.
-	incarnation raft.UUID
-	directory   raft.UUID
-	store       *dirs.Dirs
-	e           *engine.Engine // of the home directory
-	set         *replica.Set   // nil before the registration is in the process's image
-	streams     *streams
-	healing     *healing
-	comparison  *comparison
-	seen        int    // images that its raft replica has: an index of world.log
-	follows     int    // of those, what the partitions follow; -1: none
-	applied     uint64 // raft index of the one that they have followed to the end
-	epoch       int64  // of the registration; 0: not yet
-	lease       controller.Lease
-	watch       watch
-	answered    uint64 // controller epoch of the last answer
-	serves      bool   // its clients are let in
-	stopping    bool
-	mayStop     bool
-	stepping    bool // a step of the engine is to come
-	busy        bool // an ISR proposal is under way
-	refused     bool // its disk has failed it
-	ending      bool // it has met an error that it cannot live with
-	waits       []func() bool
-	admission   *admission.Admission
-	checkers    *check.Pool
-	checkTurn   *check.Turn
-	checking    bool // a step of the checkers is to come
+	incarnation  raft.UUID
+	directory    raft.UUID
+	store        *dirs.Dirs
+	e            *engine.Engine // of the home directory
+	set          *replica.Set   // nil before the registration is in the process's image
+	streams      *streams
+	healing      *healing
+	comparison   *comparison
+	seen         int                     // images that its raft replica has: an index of world.log
+	follows      int                     // of those, what the partitions follow; -1: none
+	applied      uint64                  // raft index of the one that they have followed to the end
+	epoch        int64                   // of the registration; 0: not yet
+	session      *controller.SessionCore // without a lease before the registration
+	desk         *referral.Desk
+	retreat      *retreat.Retreat
+	serves       bool // its clients are let in
+	stopping     bool
+	steppingDown bool
+	stepping     bool // a step of the engine is to come
+	busy         bool // an ISR proposal is under way
+	refused      bool // its disk has failed it
+	ending       bool // it has met an error that it cannot live with
+	waits        []func() bool
+	admission    *admission.Admission
+	checkers     *check.Pool
+	checkTurn    *check.Turn
+	checking     bool // a step of the checkers is to come
 	// The coordinators of all transactional ids, and of all groups, while it leads their partitions.
 	coordinator *coordinator.Runner[*txn.Machine]
 	groups      *coordinator.Runner[*group.Machine]
@@ -252,9 +255,9 @@ func (n *node) start() {
 	n.w.tracef("node %d starts", n.id)
 	n.inc++
 	n.serves = false
-	n.up, n.stopping, n.mayStop, n.epoch, n.follows, n.busy, n.stepping, n.answered = true, false, false, 0, -1, false, false, 0
+	n.up, n.stopping, n.steppingDown, n.epoch, n.follows, n.busy, n.stepping = true, false, false, 0, -1, false, false
 	n.frozen, n.deferred, n.waits, n.refused, n.ending, n.applied = 0, nil, nil, false, false, 0
-	n.lease = controller.NewLease(1500 * ms)
+	n.beginSession()
 	n.random(n.incarnation[:])
 	n.healing, n.comparison = new(healing), n.newComparison()
 	n.beginChecking()
@@ -274,6 +277,7 @@ func (n *node) start() {
 	}
 	e := store.Home()
 	n.e = e
+	n.openRetreat()
 	for _, e := range n.engines() {
 		if r := e.Recovery(); len(r.Quarantined)+len(r.Damage)+len(r.Unknown) > 0 && !n.rotten {
 			n.w.fail("node %d: recovery found damage where there is none: %+v %+v %v", n.id, r.Quarantined, r.Damage, r.Unknown)
@@ -340,8 +344,10 @@ func (n *node) follow() {
 		n.openRouter()
 		o := replica.Options{
 			Dirs: n.store, NodeID: n.id, Settings: n.settings, Now: n.w.wall, Replicator: n.streams.replicator(),
-			Lease:        func() bool { return n.lease.Valid(n.w.now) },
-			UncleanLease: func() bool { return n.lease.ValidUnclean(n.w.plan.controller.UncleanAfter, n.w.now) },
+			Lease:        n.leaseValid,
+			CutOff:       n.desk.Active,
+			StepDown:     n.stepDown,
+			UncleanLease: func() bool { return n.session.Lease().ValidUnclean(n.w.plan.controller.UncleanAfter, n.w.now) },
 			Lag:          func() replica.Lag { return n.w.plan.lag },
 			OnLead:       func(p *replica.Partition) { n.w.ledger.leads(n)(p); n.coordinates(p) },
 			OnResign:     n.resigns,
@@ -349,7 +355,6 @@ func (n *node) follow() {
 			Between:      n.between,
 			Compares:     n.w.plan.compares,
 		}
-		n.beginWatch(&o)
 		if n.w.tiers != nil {
 			n.w.tiers.open(n, o)
 		} else {
@@ -405,6 +410,7 @@ func (n *node) serve() {
 	n.beat()
 	n.every(300*ms, n.beat)
 	n.every(50*ms, n.proposeISR)
+	n.watchDisks()
 	if n.w.plan.txns || n.w.plan.groups {
 		n.every(20*ms, func() {
 			if n.coordinator != nil {
@@ -471,42 +477,6 @@ func (n *node) settings(img *raft.Image, topic string) *replica.Settings {
 	return s
 }
 
-// beat sends heartbeats to every voter: see controller.Session.
-func (n *node) beat() {
-	unreported, overdue := n.set.Unreported()
-	h := controller.Heartbeat{BrokerID: n.id, BrokerEpoch: n.epoch, Index: n.w.log.At(n.follows).Index, Ready: !unreported, Failed: overdue, Stopping: n.stopping}
-	if n.asksToBeFenced() {
-		h.Ready, h.Failed = false, true
-	}
-	sent := n.w.now
-	for _, v := range n.w.voters {
-		if n.w.plan.sticky && !n.w.net.connects(n.id, v.n.id) {
-			continue // TCP needs both directions
-		}
-		n.w.net.send(n, v.n, func() {
-			v.observe(h, func(a controller.Answer) {
-				n.w.net.send(v.n, n, func() { n.heard(h, a, sent); n.heardVoter(v, h, a) })
-			})
-		})
-	}
-}
-
-// heard takes a voter's answer to a heartbeat of this process.
-func (n *node) heard(h controller.Heartbeat, a controller.Answer, sent time.Duration) {
-	if h.BrokerEpoch != n.epoch || !a.Controller || a.Epoch < n.answered {
-		return
-	}
-	n.answered = a.Epoch
-	if a.Fenced {
-		n.lease.End()
-	} else {
-		n.lease.Extend(sent)
-	}
-	if a.MayStop && n.stopping {
-		n.mayStop = true
-	}
-}
-
 // stop is a controlled shutdown: leaderships move, the ISR is left, all is flushed, the marker written.
 func (n *node) stop() {
 	if !n.up || n.set == nil || n.stopping {
@@ -518,7 +488,7 @@ func (n *node) stop() {
 	deadline := n.w.now + 5*time.Second
 	var wait func()
 	wait = func() {
-		if !n.mayStop && n.w.now < deadline {
+		if !n.session.Released() && n.w.now < deadline {
 			n.after(50*ms, wait)
 			return
 		}
@@ -534,7 +504,7 @@ func (n *node) close() {
 	err := n.store.Close(ctx)
 	n.e, n.store = nil, nil
 	if err == nil && !(n.comparison.unclean && n.set.ElectableUncompared()) {
-		n.writeRegistration(registration{epoch: n.epoch, boot: boot, clean: true})
+		n.writeRegistration(membership.Registration{BrokerEpoch: n.epoch, BootID: boot, CleanStop: true})
 	}
 	if n.powerIsOut() {
 		n.crash(true)

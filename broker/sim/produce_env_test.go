@@ -26,7 +26,7 @@ func topicIn(img *raft.Image, name string, id raft.UUID) *raft.Topic {
 func (s *session) MayBeBehind() bool    { return true }
 func (s *session) TransactionsOn() bool { return s.Level() >= raft.TransactionsLevel }
 func (s *session) Level() uint16        { return s.n.image().Level }
-func (s *session) CutOff() bool         { return s.n.watch.desk != nil && s.n.watch.desk.Active() }
+func (s *session) CutOff() bool         { return s.n.desk.Active() }
 func (s *session) GoStage(func())       { s.n.w.fail("node %d stages a batch, but none is large", s.n.id) }
 
 func (s *session) Absent(name string, id [16]byte, byID bool, index int32) int16 {

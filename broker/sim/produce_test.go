@@ -268,7 +268,7 @@ func (s *session) refer(t *raft.Topic, index int32) bool {
 	if s.sticky != nil {
 		client = s.sticky.at(s.n)
 	}
-	return s.n.watch.desk != nil && s.n.watch.desk.Refuse(client, s.n.image(), t, index)
+	return s.n.desk.Refuse(client, s.n.image(), t, index)
 }
 
 func (s *session) LogRefusedProducer([]byte, string) {}
@@ -285,7 +285,7 @@ func (s *session) Disconnect(code int16, topic string, id [16]byte, index int32)
 func (n *node) disconnects(code int16, topic string, id [16]byte, index int32) bool {
 	img := n.image()
 	misplaced := slices.Contains([]int16{errcode.NotLeaderOrFollower, errcode.UnknownLeaderEpoch, errcode.UnknownTopicOrPartition, errcode.UnknownTopicID}, code)
-	return misplaced && n.watch.desk.Disconnects(img, topicIn(img, topic, id), index)
+	return misplaced && n.desk.Disconnects(img, topicIn(img, topic, id), index)
 }
 
 // beginChecking gives a new process its checkers.

@@ -18,7 +18,7 @@ var diskSeeds = flag.Int("sim.disks", 80, "seeds of the simulation with three di
 // withDrives gives each node three disks that fail, hang, fill, vanish, swap and return, and moves replicas between them.
 func withDrives(p *plan) {
 	p.drives, p.level = 2, 0
-	p.faults = slices.DeleteFunc(p.faults, func(f int) bool { return f == decay || f == finalize })
+	p.faults = slices.DeleteFunc(p.faults, func(f fault) bool { return f == decay || f == finalize })
 	for range 1 + len(p.faults)/4 {
 		p.faults = append(p.faults, driveFault, driveFault, replicaMove)
 	}

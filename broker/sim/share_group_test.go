@@ -70,7 +70,7 @@ func (s *shareGroup) acquired(n *node, f *sharedFetch, got []share.Range) {
 	}
 	epoch, _ := n.replica(f.page).LeaderEpoch()
 	// A leader that has a successor finds out at its next write, or when its lease is over.
-	replaced := epoch < s.w.ledger.image(f.page).LeaderEpoch && n.lease.Valid(s.w.now)
+	replaced := epoch < s.w.ledger.image(f.page).LeaderEpoch && n.leaseValid()
 	for _, r := range got {
 		s.w.tracef("node %d gives %s %d to %d of %s, delivery %d", n.id, f.member.ID, r.First, r.Last, f.page, r.Deliveries)
 		for offset := r.First; offset <= r.Last; offset++ {

@@ -115,7 +115,6 @@ func runSick(seed uint64, sickness string) outcome {
 		nodes: 3 + int(seed%4/3), lag: replica.Lag{Time: sickLag}, controller: w.plan.controller, recordBytes: 400, sticky: true,
 		topics: []*topicPlan{{name: "t", partitions: 2, rf: 3, minISR: 2, entwined: true}},
 	}
-	watchful(&w.plan)
 	return w.try(func() {
 		w.begin()
 		w.pass(2 * time.Second)

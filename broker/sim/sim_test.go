@@ -57,6 +57,7 @@ func (w *world) try(run func()) (o outcome) {
 				o.fault += "\n" + stack()
 			}
 		}
+		w.routines.end()
 		for _, n := range w.nodes {
 			for _, d := range n.disks() {
 				d.Kill()
@@ -73,7 +74,7 @@ func (w *world) try(run func()) (o outcome) {
 func TestClusters(t *testing.T) {
 	runSeeds(t, *simSeeds, func(seed uint64) []func(*plan) {
 		if seed%2 == 0 {
-			return []func(*plan){crowded(seed), watchful}
+			return []func(*plan){crowded(seed), func(p *plan) { p.faults = append(p.faults, narrowLinks) }}
 		}
 		return []func(*plan){crowded(seed)}
 	})
@@ -92,7 +93,7 @@ var txnSeeds = flag.Int("sim.transactions", 60, "seeds of the simulation of tran
 // change, stand still and are cut off. Nothing that is committed is ever lost.
 func transactional(p *plan) {
 	p.txns, p.nodes = true, max(3, min(p.nodes, 4))
-	p.faults = []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 10, 11, 12, 12, 13, 14, 15, 15, 15, 16, 17, 20, 21, 22}
+	p.faults = []fault{killed, killed, powerCut, powerCut, blackout, started, started, started, split, split, mended, mended, mended, mended, frozen, frozen, slowDisk, streamsCut, electionStorm, electionStorm, electionStorm, stopped, reassigned, wiped, slowLink, newController}
 	p.topics = p.topics[:1]
 	t := p.topics[0]
 	t.partitions, t.rf, t.minISR, t.relaxed, t.unclean, t.cleanup = 2, 3, 2, false, false, ""
@@ -109,7 +110,7 @@ func hasty(p *plan) {
 func belated(p *plan) {
 	transactional(p)
 	p.older, p.lateMarkers = true, 30
-	p.faults, p.pause, p.troubles = []int{15, 15, 15, 21, 11}, 300*ms, 60
+	p.faults, p.pause, p.troubles = []fault{electionStorm, electionStorm, electionStorm, slowLink, mended}, 300*ms, 60
 }
 
 // lingering is belated with offsets that are pending most of the time.
@@ -136,7 +137,7 @@ var groupSeeds = flag.Int("sim.groups", 60, "seeds of the simulation of groups")
 // still and are cut off, disks fail, and the topic grows.
 func grouped(p *plan) {
 	p.groups, p.nodes = true, max(3, min(p.nodes, 4))
-	p.faults = []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 10, 11, 12, 12, 13, 14, 15, 15, 15, 16, 17, 21, 22, 25, 26, growth}
+	p.faults = []fault{killed, killed, powerCut, powerCut, blackout, started, started, started, split, split, mended, mended, mended, mended, frozen, frozen, slowDisk, streamsCut, electionStorm, electionStorm, electionStorm, stopped, reassigned, slowLink, newController, refusedWrite, fullDisk, growth}
 	p.topics = p.topics[:1]
 	t := p.topics[0]
 	t.partitions, t.rf, t.minISR, t.relaxed, t.unclean, t.cleanup = 3, 3, 2, false, false, ""
@@ -145,7 +146,7 @@ func grouped(p *plan) {
 // restless is groups whose leaders change all the time, and hear of that late.
 func restless(p *plan) {
 	grouped(p)
-	p.faults, p.pause, p.troubles, p.lateImages = []int{15, 11}, 2*time.Second, 30, 50
+	p.faults, p.pause, p.troubles, p.lateImages = []fault{electionStorm, mended}, 2*time.Second, 30, 50
 	p.lateShares = true
 }
 

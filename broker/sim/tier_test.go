@@ -18,7 +18,7 @@ var tierSeeds = flag.Int("sim.tiers", 12, "seeds of each scenario of tiered stor
 // tiered has tiered topics and a store that misbehaves, beside the trouble that the seed has drawn.
 func tiered(p *plan) {
 	p.tiered, p.recordBytes = true, min(p.recordBytes, 200)
-	p.faults = append(p.faults, storeFault, storeFault, storeFault, 15, 20)
+	p.faults = append(p.faults, storeFault, storeFault, storeFault, electionStorm, wiped)
 	p.pause = max(p.pause, time.Second)
 	for _, t := range p.topics {
 		if t.cleanup == "compact" {
@@ -28,7 +28,7 @@ func tiered(p *plan) {
 }
 
 // tieredWith is tiered, with only some kinds of trouble.
-func tieredWith(faults ...int) func(*plan) {
+func tieredWith(faults ...fault) func(*plan) {
 	return func(p *plan) {
 		tiered(p)
 		p.faults = faults
@@ -36,11 +36,11 @@ func tieredWith(faults ...int) func(*plan) {
 }
 
 // switched is topics whose tiering is switched off and on while nodes are away, and records that are deleted.
-var switched = tieredWith(tierSwitch, 0, 0, 5, 15, 15, 20, 27, 28, storeFault)
+var switched = tieredWith(tierSwitch, killed, killed, started, electionStorm, electionStorm, wiped, recreated, recordsDeleted, storeFault)
 
 // lossy is unclean elections and the loss of all disks.
 func lossy(p *plan) {
-	tieredWith(0, 0, 2, 5, 8, 8, 10, 15, 20, allDisksLost, storeFault)(p)
+	tieredWith(killed, killed, powerCut, started, split, split, mended, electionStorm, wiped, allDisksLost, storeFault)(p)
 	for _, t := range p.topics {
 		t.unclean, t.minISR = true, 1
 	}
@@ -48,7 +48,7 @@ func lossy(p *plan) {
 
 // rewound is metadata that goes back.
 func rewound(p *plan) {
-	tieredWith(pointersBack, 5, 5, 5, 15, 15, storeFault)(p)
+	tieredWith(pointersBack, started, started, started, electionStorm, electionStorm, storeFault)(p)
 	p.troubles, p.pause = 12, 3*time.Second
 }
 
@@ -60,7 +60,7 @@ func tieredTransactions(p *plan) {
 
 // rotting is records that go bad on a disk.
 func rotting(p *plan) {
-	tieredWith(decay, decay, 0, 15, 20, storeFault)(p)
+	tieredWith(decay, decay, killed, electionStorm, wiped, storeFault)(p)
 	for _, t := range p.topics {
 		t.rf = 3
 	}
@@ -80,7 +80,7 @@ func cloned(seed uint64, verbose bool) outcome {
 	defer twin.try(func() {})
 	return w.try(func() {
 		for _, x := range []*world{w, twin} {
-			tieredWith(15, 15, 14)(&x.plan)
+			tieredWith(electionStorm, electionStorm, streamsCut)(&x.plan)
 			x.begin()
 			x.suffer(6)
 		}
@@ -106,15 +106,15 @@ func restored(seed uint64, verbose bool) outcome {
 	if seed%2 == 0 {
 		transactional(&old.plan)
 	}
-	tieredWith(0, 5, 8, 10, 15, 15, 28, storeFault)(&old.plan)
+	tieredWith(killed, started, split, mended, electionStorm, electionStorm, recordsDeleted, storeFault)(&old.plan)
 	if old.plan.txns {
-		old.plan.faults = []int{0, 5, 15, storeFault}
+		old.plan.faults = []fault{killed, started, electionStorm, storeFault}
 	}
 	if o := old.try(func() { old.begin(); old.pass(2 * time.Second); old.suffer(10) }); o.fault != "" {
 		return o
 	}
 	return w.try(func() {
-		tieredWith(0, 5, 15, 20, storeFault)(&w.plan)
+		tieredWith(killed, started, electionStorm, wiped, storeFault)(&w.plan)
 		w.plan.topics, w.plan.store, w.plan.clusterID = nil, old.tiers.Store, "new"
 		old.tiers.SetFaults(simstore.Faults{})
 		old.tiers.Settle()
@@ -134,7 +134,7 @@ func restored(seed uint64, verbose bool) outcome {
 func recovered(seed uint64, verbose bool) outcome {
 	w := newWorld(seed, verbose)
 	return w.try(func() {
-		tieredWith(0, 5, 5, 15)(&w.plan)
+		tieredWith(killed, started, started, electionStorm)(&w.plan)
 		for _, t := range w.plan.topics {
 			t.unclean, t.minISR = true, 1
 		}

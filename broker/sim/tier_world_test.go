@@ -172,14 +172,6 @@ func (t *tierWorld) operator() *tier.Operator {
 	return &tier.Operator{Store: t, Metadata: t, Timing: tierTiming, Now: t.w.wall, Random: t.w.rng.Uint64, Retention: noRetention}
 }
 
-// Trouble of runs with tiered storage.
-const (
-	storeFault   = 40
-	tierSwitch   = 41
-	allDisksLost = 42
-	pointersBack = 43
-)
-
 // misbehave changes what is wrong with the store.
 func (t *tierWorld) misbehave() {
 	w, f := t.w, simstore.Faults{PageKeys: 7}

@@ -1,8 +1,12 @@
 package sim
 
 import (
+	"maps"
+	"slices"
 	"time"
 
+	"millrace/broker/internal/roles"
+	"millrace/engine/dirs"
 	"millrace/raft"
 	"millrace/raft/controller"
 	planner "millrace/raft/controller/plan"
@@ -96,7 +100,7 @@ func (v *voter) tick() {
 	}
 	for _, d := range v.core.Tick(v.w.now, m, v.epoch) {
 		v.w.tracef("controller %d of epoch %d: %s", v.n.id, v.epoch, d.Why)
-		v.n.propose(d.Command, func(raft.Result, error) {})
+		v.carryOut(d)
 	}
 	v.planMoves(m)
 	if v.w.plan.looks && v.epoch != 0 {
@@ -148,28 +152,32 @@ func (v *voter) look(o *node) {
 	})
 }
 
-// observe takes a heartbeat and answers after a quorum round.
-func (v *voter) observe(h controller.Heartbeat, answer func(controller.Answer)) {
-	v.fresh()
-	v.core.Observe(v.w.now, h)
-	if v.w.leader != v || v.epoch == 0 {
-		v.answerAsVoter(h, answer)
+// carryOut proposes a decision. The candidates of unclean elections first report where their logs end.
+func (v *voter) carryOut(d controller.Decision) {
+	propose := func() { v.n.propose(d.Command, func(raft.Result, error) {}) }
+	e, ok := d.Command.(raft.ElectLeaders)
+	if !ok || !e.Partitions[0].Unclean {
+		propose()
 		return
 	}
-	epoch := v.epoch
-	v.n.after(v.w.between(ms, 5*ms), func() {
-		if v.w.leader != v || v.epoch != epoch || !v.w.quorum(v) {
-			v.answerAsVoter(h, answer)
-			return
+	b := roles.NewBallot(v.n.image(), e.Partitions, false)
+	logEnds := func(o *node) map[dirs.Key]controller.LogEnd {
+		ends := map[dirs.Key]controller.LogEnd{}
+		for _, k := range b.Questions[o.id] {
+			if epoch, end := roles.LogEnd(o.store, o.set, k); end >= 0 {
+				ends[k] = controller.LogEnd{Broker: o.id, Epoch: epoch, End: end}
+			}
 		}
-		m := v.w.log.Head()
-		b := m.Broker(h.BrokerID)
-		if b == nil || b.Epoch != h.BrokerEpoch || m.Controller.Epoch != epoch {
-			return
+		return ends
+	}
+	askEach(v.n, slices.Sorted(maps.Keys(b.Questions)), logEnds, func(answers map[int32]map[dirs.Key]controller.LogEnd) {
+		for _, ends := range answers {
+			for k, end := range ends {
+				b.Add(k, end)
+			}
 		}
-		answer(controller.Answer{Controller: true, Epoch: epoch, Index: m.Index, Fenced: b.Fenced, MayStop: b.ShuttingDown})
-		if h.Stopping != b.ShuttingDown || b.Fenced && h.Ready {
-			v.n.after(ms, v.tick)
+		if b.Close(); !v.core.Postpones(len(answers) == len(b.Questions)) {
+			propose()
 		}
 	})
 }

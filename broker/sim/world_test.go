@@ -39,6 +39,7 @@ type world struct {
 	headless, patience time.Duration
 
 	workingSets workingSets
+	routines    routines
 
 	ledger    *ledger
 	producers []*producer
@@ -59,8 +60,10 @@ type world struct {
 // plan is what a seed decides once.
 type plan struct {
 	heals bool // a disk with flipped bits is replaced only if it does not heal
-	// compares means that elected replicas compare their logs, as in the product. The negative controls do without: see crowded.
+	// compares means that elected replicas compare their logs. Only negative controls can do without, because the comparison makes up
+	// for some of the rules that they leave out.
 	compares bool
+	cramped  bool // a disk that fills has no room at all
 	trimmed  bool // deletions come right before lost writes
 	outage   bool // the faults end with dead nodes that stay silent: see availability_test.go
 	// cacheBytes is the cache of each shard, and longPolls gives consumers fetch sessions and a max.wait. The negative controls do
@@ -81,7 +84,7 @@ type plan struct {
 	dropFrames  int   // of 1000
 	flips       int   // of 1000
 	troubles    int
-	faults      []int           // kinds of trouble
+	faults      []fault         // kinds of trouble
 	pause       time.Duration   // at most, between troubles
 	rushed      bool            // clients come while a broker takes its roles
 	returning   bool            // replicas that are moved away come back at once
@@ -100,7 +103,6 @@ type plan struct {
 	lateShares  bool            // the state of share groups always goes through the network
 	groups      bool            // there are members of groups
 	missing     missingRule     // of transactions
-	watchful    bool            // brokers watch their contact with the voters and their followers: see sick_node_test.go
 	sticky      bool            // clients ask for metadata where they are connected, and wait long for an answer
 	librdkafka  bool            // a further producer reacts to errors as librdkafka does
 	tiered      bool            // all topics but the internal ones are
@@ -134,6 +136,7 @@ type stats struct {
 	stranded, elections, reassigned         int
 	freezes, cuts, partitions, flips, drops int
 	steppedDown, referred                   int
+	handedOver, leftISRs                    int // by nodes with a full disk
 	refusals, full, recreated, grown        int
 	deletions, deleted                      int
 	rotten, damaged, closed                 int // files with flipped bits; processes that found them, or did not begin with them
@@ -174,6 +177,7 @@ func (s *stats) add(o stats) {
 	s.drops += o.drops
 	s.steppedDown += o.steppedDown
 	s.referred += o.referred
+	s.handedOver, s.leftISRs = s.handedOver+o.handedOver, s.leftISRs+o.leftISRs
 	s.refusals += o.refusals
 	s.full += o.full
 	s.recreated += o.recreated
@@ -220,13 +224,12 @@ func (w *world) node(id int32) *node {
 func (w *world) draw() {
 	r := w.rng
 	p := &w.plan
-	p.compares = !disabledrules.Any
 	p.nodes = 3 + []int{0, 0, 0, 1, 2}[r.IntN(5)]
 	p.lag = replica.Lag{Time: w.between(time.Second, 6*time.Second)}
 	if r.IntN(6) == 0 {
 		p.lag.Messages = int64(5 + r.IntN(50))
 	}
-	p.controller = controller.Config{PreferAfter: 3 * time.Second, PreferAfterMax: 3 * time.Second, UncleanAfter: 2 * time.Second, Scan: 500 * ms}
+	p.controller = controller.Config{PreferAfter: 3 * time.Second, UncleanAfter: 2 * time.Second, Scan: 500 * ms}
 	p.proposals = usualProposals()
 	if r.IntN(3) == 0 { // changes of the ISR stay in the air
 		p.proposals = simraft.Chances{Drop: 15, Lose: 10, Late: 25, Max: 8 * time.Second}
@@ -272,7 +275,7 @@ func crowded(seed uint64) func(*plan) {
 		}
 		alone := slices.ContainsFunc(p.topics, func(t *topicPlan) bool { return t.rf == 1 })
 		if r.IntN(4) == 0 && !alone {
-			p.faults = append(p.faults, decay, decay, lostWrites, 0, 15, 20) // who has it leads, and others need it
+			p.faults = append(p.faults, decay, decay, lostWrites, killed, electionStorm, wiped) // who has it leads, and others need it
 		}
 		r = rand.New(rand.NewPCG(seed, 4))
 		p.installs = []int{0, 0, 10, 50}[r.IntN(4)]
@@ -302,6 +305,9 @@ func newWorld(seed uint64, verbose bool) *world {
 // begin brings the cluster up.
 func (w *world) begin() {
 	w.log.Committed = w.committed
+	if !disabledrules.Any { // what is always on in the product
+		w.plan.compares, w.plan.magnify = true, max(w.plan.magnify, 1)
+	}
 	if w.plan.tiered {
 		w.tiers = newTierWorld(w, cmp.Or(w.plan.store, simstore.New(w.seed)))
 	}

@@ -38,7 +38,6 @@ type Controller struct {
 	mu sync.Mutex
 	c  *Core
 
-	putOff  int // consecutive postponements of unclean elections; used by run only
 	round   rounds
 	probing sync.WaitGroup
 	asked   map[int32]bool // brokers whose process is being checked; guarded by mu, like closed
@@ -173,14 +172,8 @@ func (c *Controller) Heartbeat(ctx context.Context, h Heartbeat) Answer {
 			m = confirmed
 		}
 	}
-	a := Answer{Controller: leads, Epoch: epoch, Index: m.Index}
-	b := m.Broker(h.BrokerID)
-	if b == nil || b.Epoch != h.BrokerEpoch {
-		a.Controller, a.Stale = false, leads
-		return a
-	}
-	a.Fenced, a.MayStop = b.Fenced, b.ShuttingDown
-	if leads && (h.Stopping != b.ShuttingDown || b.Fenced && h.Ready) {
+	a, urgent := Respond(h, m, epoch, leads)
+	if urgent {
 		c.hurry()
 	}
 	return a
@@ -260,21 +253,15 @@ func (c *Controller) propose(ctx context.Context, d Decision) bool {
 	return true
 }
 
-// putOffMax is how many times in a row unclean elections are postponed because a live replica has not reported the
-// end of its log.
-const putOffMax = 5
-
 // choose sets the leaders of unclean elections. It returns false to postpone them: a replica that has not answered
 // may have the most records.
 func (c *Controller) choose(ctx context.Context, unclean []raft.Election) bool {
 	ctx, answered := context.WithTimeout(ctx, time.Second)
 	defer answered()
-	if !c.o.Choose(ctx, unclean) && c.putOff < putOffMax {
-		c.putOff++
-		return false
-	}
-	c.putOff = 0
-	return true
+	all := c.o.Choose(ctx, unclean)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.c.Postpones(all)
 }
 
 // rounds combines quorum reads: heartbeats that arrive while one is under way share the next one.

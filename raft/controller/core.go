@@ -57,6 +57,7 @@ type Core struct {
 	offline  map[partitionID]leaderless
 	replicas map[partitionID]*replicaAbsences // of the preferred replicas that were offline lately
 	scanSoon bool
+	putOff   int // consecutive postponements of unclean elections
 
 	damaged func(node int32, topic raft.UUID, partition int32) bool // Options.Damaged
 }
@@ -107,6 +108,19 @@ func (c *Core) Observe(now time.Duration, h Heartbeat) {
 		o.epoch = h.BrokerEpoch
 	}
 	o.at, o.beat, o.gone = max(o.at, now), &h, false
+}
+
+// Respond returns a voter's answer to a heartbeat. leads means that a quorum has confirmed the voter as the controller of epoch, and
+// its image m, since the heartbeat arrived. urgent reports that the heartbeat asks for a decision, so that Tick is due now.
+func Respond(h Heartbeat, m *raft.Image, epoch uint64, leads bool) (a Answer, urgent bool) {
+	a = Answer{Controller: leads, Epoch: epoch, Index: m.Index}
+	b := m.Broker(h.BrokerID)
+	if b == nil || b.Epoch != h.BrokerEpoch {
+		a.Controller, a.Stale = false, leads
+		return a, false
+	}
+	a.Fenced, a.MayStop = b.Fenced, b.ShuttingDown
+	return a, leads && (h.Stopping != b.ShuttingDown || b.Fenced && h.Ready)
 }
 
 // suspectAfter is how long a broker may be silent before the controller checks whether its process still runs. The
@@ -371,6 +385,21 @@ func eligible(m *raft.Image, p *raft.Partition) bool {
 // reassignment is still filling is no candidate: its election would end the reassignment, which deletes the complete replica.
 func UncleanCandidate(m *raft.Image, p *raft.Partition, id int32) bool {
 	return m.Serves(p, id) && !slices.Contains(p.Adding, id)
+}
+
+// putOffMax is how many times in a row unclean elections are postponed because a live replica has not reported the
+// end of its log.
+const putOffMax = 5
+
+// Postpones records whether all candidates of a decision's unclean elections have responded, and reports whether these elections
+// must be left to the next scan. A replica that has not responded may have the most records.
+func (c *Core) Postpones(all bool) bool {
+	if all || c.putOff == putOffMax {
+		c.putOff = 0
+		return false
+	}
+	c.putOff++
+	return true
 }
 
 func isFalse(s string) bool { return s == "false" }

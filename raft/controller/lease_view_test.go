@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"log/slog"
 	"testing"
 	"time"
 
@@ -22,9 +23,10 @@ func (c *machineClocks) sleep(d time.Duration) { c.wall, c.boot = c.wall+d, c.bo
 // leasedSession returns a session that has just got its lease on a made-up machine. asked counts the reads of CLOCK_BOOTTIME.
 func leasedSession() (s *Session, c *machineClocks, asked *int) {
 	c, asked = &machineClocks{moment{wall: 1e18, awake: time.Second}, time.Hour}, new(int)
-	s = &Session{lease: NewLease(leaseTime), moment: func() moment { return c.moment }}
+	s = &Session{core: NewSessionCore(SessionOptions{}, c.boot), moment: func() moment { return c.moment }}
+	s.o.Logger = slog.New(slog.DiscardHandler)
 	s.o.Clock = func() time.Duration { *asked++; return c.boot }
-	s.take(Answer{Controller: true}, c.boot)
+	s.take(1, Answer{Controller: true}, c.boot, 0)
 	*asked = 0
 	return s, c, asked
 }
@@ -49,8 +51,8 @@ func TestTheViewOfALeaseEndsWithIt(t *testing.T) {
 		"the machine sleeps":      func(_ *Session, c *machineClocks) { c.sleep(time.Hour) },
 		"the clock is set back":   func(_ *Session, c *machineClocks) { c.run(time.Hour); c.wall -= time.Hour },
 		"set back after a sleep":  func(_ *Session, c *machineClocks) { c.sleep(time.Hour); c.wall -= time.Hour - ms },
-		"the broker is fenced":    func(s *Session, c *machineClocks) { s.take(Answer{Controller: true, Fenced: true}, c.boot) },
-		"another has its node id": func(s *Session, _ *machineClocks) { s.stale = true; s.endLease() },
+		"the broker is fenced":    func(s *Session, c *machineClocks) { s.take(1, Answer{Controller: true, Fenced: true}, c.boot, 0) },
+		"another has its node id": func(s *Session, c *machineClocks) { s.take(1, Answer{Stale: true}, c.boot, 0) },
 	} {
 		s, c, _ := leasedSession()
 		if end(s, c); s.Valid() || s.ValidUnclean() {
@@ -69,11 +71,11 @@ func TestTheViewAndTheLeaseAlwaysAgree(t *testing.T) {
 			"run":       func(t *rapid.T) { c.run(span(t)) },
 			"sleep":     func(t *rapid.T) { c.sleep(span(t)) },
 			"set ahead": func(t *rapid.T) { c.wall += span(t) },
-			"answer":    func(t *rapid.T) { s.take(Answer{Controller: true}, c.boot-span(t)) },
-			"fence":     func(*rapid.T) { s.take(Answer{Controller: true, Fenced: true}, c.boot) },
+			"answer":    func(t *rapid.T) { s.take(1, Answer{Controller: true}, c.boot-span(t), 0) },
+			"fence":     func(*rapid.T) { s.take(1, Answer{Controller: true, Fenced: true}, c.boot, 0) },
 			"": func(t *rapid.T) {
-				if s.Valid() != s.lease.Valid(c.boot) || s.ValidUnclean() != s.lease.ValidUnclean(uncleanAfter, c.boot) {
-					t.Fatalf("the view %+v and the lease %+v disagree at %+v", s.view.Load(), s.lease, c)
+				if s.Valid() != s.core.lease.Valid(c.boot) || s.ValidUnclean() != s.core.lease.ValidUnclean(uncleanAfter, c.boot) {
+					t.Fatalf("the view %+v and the lease %+v disagree at %+v", s.view.Load(), s.core.lease, c)
 				}
 			},
 		})

@@ -38,6 +38,11 @@ type SessionOptions struct {
 	Logger *slog.Logger
 }
 
+func (o SessionOptions) withDefaults() SessionOptions {
+	o.Interval, o.Lease = cmp.Or(o.Interval, beatEvery), cmp.Or(o.Lease, leaseTime)
+	return o
+}
+
 // Session sends the broker's heartbeats to every voter, and keeps the broker's lease.
 type Session struct {
 	n *raft.Node
@@ -48,13 +53,10 @@ type Session struct {
 
 	standing atomic.Int32 // the Standing that holds without a lease; it is replaced under mu
 
-	mu      sync.Mutex
-	lease   Lease
-	contact *Contact
-	voters  []uint64 // of the last heartbeats
-	last    Answer   // last answer of a controller
-	stale   bool
-	asking  map[uint64]bool // by replica id: a heartbeat is under way
+	mu     sync.Mutex
+	core   *SessionCore
+	voters []uint64        // of the last heartbeats
+	asking map[uint64]bool // by replica id: a heartbeat is under way
 	// extended is closed when the lease is extended the next time; nil while AwaitLease does not wait.
 	extended chan struct{}
 
@@ -63,31 +65,12 @@ type Session struct {
 	cancel  context.CancelFunc
 	done    chan struct{}
 	poke    chan struct{}
-	answers atomic.Int64
-	flush   flushAge // used by run only, like deaf
-	deaf    bool     // the last heartbeat asked for a fencing because no metadata arrives
-}
-
-// flushAge measures how long a flush has been under way while this process ran. While the process was stopped or its
-// machine was paused, no process could see the device answer, so that time does not count.
-type flushAge struct {
-	at, age time.Duration
-}
-
-// look returns the age of the flush at now. It is called about every interval, so that a much longer gap is a pause.
-func (f *flushAge) look(now, age, interval time.Duration) time.Duration {
-	f.at, f.age = now, min(age, f.age+min(now-f.at, 2*interval))
-	return f.age
+	deaf    bool // the last heartbeat asked for a fencing because no metadata arrives; used by run only
 }
 
 // NewSession starts the heartbeats of a registered broker.
 func NewSession(n *raft.Node, o SessionOptions) *Session {
-	if o.Interval == 0 {
-		o.Interval = beatEvery
-	}
-	if o.Lease == 0 {
-		o.Lease = leaseTime
-	}
+	o = o.withDefaults()
 	var now func() moment
 	if o.Clock == nil {
 		o.Clock, now = bootClock, thisMoment
@@ -96,8 +79,8 @@ func NewSession(n *raft.Node, o SessionOptions) *Session {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Session{
-		n: n, o: o, lease: NewLease(o.Lease), asking: map[uint64]bool{}, mayStop: make(chan struct{}), done: make(chan struct{}),
-		poke: make(chan struct{}, 1), moment: now, contact: NewContact(o.Lease, o.Clock()),
+		n: n, o: o, core: NewSessionCore(o, o.Clock()), asking: map[uint64]bool{}, mayStop: make(chan struct{}), done: make(chan struct{}),
+		poke: make(chan struct{}, 1), moment: now,
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
@@ -119,7 +102,7 @@ func (s *Session) Valid() bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.lease.Valid(s.o.Clock())
+	return s.core.lease.Valid(s.o.Clock())
 }
 
 // Standing returns what the broker knows about its place in the cluster. While it is InTouch, the call takes no lock.
@@ -136,7 +119,7 @@ func (s *Session) Standing() Standing {
 // AwaitLease returns once the lease holds, or ctx has ended. It sends heartbeats at once if there is no lease.
 func (s *Session) AwaitLease(ctx context.Context) {
 	s.mu.Lock()
-	if s.lease.Valid(s.o.Clock()) {
+	if s.core.lease.Valid(s.o.Clock()) {
 		s.mu.Unlock()
 		return
 	}
@@ -160,7 +143,7 @@ func (s *Session) ValidUnclean() bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.lease.ValidUnclean(uncleanAfter, s.o.Clock())
+	return s.core.lease.ValidUnclean(uncleanAfter, s.o.Clock())
 }
 
 // Stale reports that another process has registered with this broker's id, or that the id is no longer registered.
@@ -168,7 +151,7 @@ func (s *Session) ValidUnclean() bool {
 func (s *Session) Stale() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.stale
+	return s.core.stale
 }
 
 // Beat sends heartbeats at once, because the status has changed.
@@ -186,7 +169,7 @@ func (s *Session) MayStop() <-chan struct{} { return s.mayStop }
 func (s *Session) LastAnswer() Answer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.last
+	return s.core.last
 }
 
 func (s *Session) run(ctx context.Context) {
@@ -223,16 +206,13 @@ func (s *Session) run(ctx context.Context) {
 func (s *Session) heartbeat() Heartbeat {
 	st, index := s.o.Status(), s.n.Image().Index
 	s.mu.Lock()
-	deaf := s.contact.Deaf(index)
+	h, deaf := s.core.Heartbeat(s.o.Clock(), st, index), s.core.contact.Deaf(index)
 	s.mu.Unlock()
 	if deaf && !s.deaf && !st.DiskWaits {
 		s.o.Logger.Warn("the controller answers heartbeats, but its metadata does not arrive: this broker asks to be fenced; check that the other nodes can connect to this cluster port, and the MTU", "metadata_index", index)
 	}
 	s.deaf = deaf
-	return Heartbeat{
-		BrokerID: s.o.BrokerID, BrokerEpoch: s.o.BrokerEpoch, Index: cmp.Or(st.Index, index), Ready: st.Ready && !deaf, Stopping: st.Stopping,
-		Failed: st.Failed || deaf, FlushAge: s.flush.look(s.o.Clock(), st.FlushAge, s.o.Interval),
-	}
+	return h
 }
 
 // send sends a heartbeat to one voter. The lease may count only from before the heartbeat leaves, so sent is taken
@@ -265,56 +245,37 @@ func (s *Session) send(ctx context.Context, replica uint64, h Heartbeat) {
 			return
 		}
 	}
-	s.take(a, sent)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.contact.Heard(s.o.Clock(), replica, a, s.n.Image().Index)
+	s.take(replica, a, sent, s.n.Image().Index)
 	s.renewStanding()
 }
 
 // renewStanding publishes the standing as of now. mu must be held.
 func (s *Session) renewStanding() {
-	s.standing.Store(int32(s.contact.Standing(s.o.Clock(), s.voters, s.n.Image().Index)))
+	s.standing.Store(int32(s.core.Standing(s.o.Clock(), s.voters, s.n.Image().Index)))
 }
 
-func (s *Session) take(a Answer, sent time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if a.Stale && !s.stale {
-		s.stale = true
-		s.endLease()
+// take passes an answer to the core, and publishes the outcome. mu must be held.
+func (s *Session) take(voter uint64, a Answer, sent time.Duration, index uint64) {
+	if a.Stale && !s.core.stale {
 		s.o.Logger.Error("this process is not registered as the broker any more", "broker", s.o.BrokerID, "epoch", s.o.BrokerEpoch)
 	}
-	if !a.Controller || a.Epoch < s.last.Epoch {
-		return
+	extended := s.core.Take(s.o.Clock(), sent, voter, a, index)
+	s.renewView()
+	if extended && s.extended != nil {
+		close(s.extended)
+		s.extended = nil
 	}
-	s.last = a
-	s.answers.Add(1)
-	if a.Fenced {
-		s.endLease()
-	} else if !s.stale {
-		s.lease.Extend(sent)
-		s.renewView()
-		if s.extended != nil {
-			close(s.extended)
-			s.extended = nil
-		}
-	}
-	if a.MayStop {
+	if s.core.released {
 		s.stopped.Do(func() { close(s.mayStop) })
 	}
-}
-
-// endLease ends the lease and its view. mu must be held.
-func (s *Session) endLease() {
-	s.lease.End()
-	s.view.Store(nil)
 }
 
 // renewView publishes the lease as of now. mu must be held.
 func (s *Session) renewView() {
 	if s.moment != nil {
 		at := s.moment() // first; see Lease.view
-		s.view.Store(s.lease.view(at, s.o.Clock()))
+		s.view.Store(s.core.lease.view(at, s.o.Clock()))
 	}
 }

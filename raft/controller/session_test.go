@@ -58,13 +58,13 @@ func TestLeaseCountsFromWhenTheHeartbeatWasSent(t *testing.T) {
 
 // TestReplacedControllerExtendsNoLease: its answer may be late, and the next one has fenced the broker meanwhile.
 func TestReplacedControllerExtendsNoLease(t *testing.T) {
-	s := &Session{lease: NewLease(time.Second), o: SessionOptions{Clock: func() time.Duration { return time.Minute }}}
-	s.take(Answer{Controller: true, Epoch: 4}, time.Minute)
+	s := &Session{core: NewSessionCore(SessionOptions{Lease: time.Second}, 0), o: SessionOptions{Clock: func() time.Duration { return time.Minute }}}
+	s.take(1, Answer{Controller: true, Epoch: 4}, time.Minute, 0)
 	if !s.Valid() {
 		t.Fatal("no lease")
 	}
-	s.take(Answer{Controller: true, Epoch: 5, Fenced: true}, time.Minute)
-	s.take(Answer{Controller: true, Epoch: 4}, time.Minute)
+	s.take(1, Answer{Controller: true, Epoch: 5, Fenced: true}, time.Minute, 0)
+	s.take(1, Answer{Controller: true, Epoch: 4}, time.Minute, 0)
 	if s.Valid() {
 		t.Error("a controller that was replaced extends a lease")
 	}

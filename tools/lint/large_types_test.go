@@ -32,7 +32,7 @@ var largeTypes = map[string]typeSize{
 	"broker/group.Machine":           {180, 19},
 	"broker/group/consumer.Group":    {78, 23},
 	"broker/internal/heal.Healer":    {89, 16},
-	"broker/membership.clustered":    {73, 15},
+	"broker/membership.clustered":    {65, 15},
 	"broker/mirror/copier.Copier":    {72, 19},
 	"broker/replica.Partition":       {141, 40},
 	"broker/replica.Set":             {63, 45},

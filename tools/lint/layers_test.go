@@ -40,6 +40,8 @@ var layers = map[string][]string{
 	"broker/internal/admission": {"engine"},
 	"broker/internal/compare":   {"broker/replica", "engine", "raft"},
 	"broker/internal/quorum":    {"raft"},
+	"broker/internal/retreat":   {"broker/replication", "engine/dirs", "raft"},
+	"broker/internal/roles":     {"broker/replica", "engine/dirs", "raft"},
 	// The state of this broker's partitions.
 	"broker/replica": {"engine", "raft"},
 	// The streams between replicas: partitions, their logs, and the cluster port.
@@ -48,7 +50,7 @@ var layers = map[string][]string{
 	"broker/internal/copyrate":  {"broker/config", "raft"},
 	"broker/internal/inventory": {"broker/replica", "engine/dirs", "raft"},
 	// What makes a broker a node of its cluster.
-	"broker/membership": {"broker/internal/admission", "broker/balance", "broker/config", "broker/internal/compare", "broker/internal/quorum", "broker/logging", "broker/replica", "broker/replication", "engine", "raft"},
+	"broker/membership": {"broker/internal/admission", "broker/balance", "broker/config", "broker/internal/compare", "broker/internal/quorum", "broker/internal/retreat", "broker/internal/roles", "broker/logging", "broker/replica", "broker/replication", "engine", "raft"},
 	"broker/balance":    {"broker/config", "broker/internal/copyrate", "broker/internal/inventory", "broker/logging", "broker/replica", "engine/dirs", "raft"},
 	"broker/logging":    {},
 	"broker/errcode":    {},

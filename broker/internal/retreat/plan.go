@@ -1,4 +1,4 @@
-package membership
+package retreat
 
 import (
 	"maps"
@@ -8,8 +8,8 @@ import (
 	"millrace/raft"
 )
 
-// retreatPlan decides which partitions a broker that has retreated gives up.
-type retreatPlan struct {
+// plan decides which partitions a broker that has retreated gives up.
+type plan struct {
 	img     *raft.Image
 	self    int32
 	full    bool             // the disk is full now; false during the hold-down
@@ -18,18 +18,18 @@ type retreatPlan struct {
 	elsewhere func(topic raft.UUID, partition int32) bool
 }
 
-// retreatItemsMax bounds the partitions in one command.
-const retreatItemsMax = 1000
+// itemsMax bounds the partitions in one command.
+const itemsMax = 1000
 
 // takesOver reports whether another broker can take over from this one.
-func (r retreatPlan) takesOver(id int32) bool { return id != r.self && r.img.Live(id) && r.hasRoom(id) }
+func (r plan) takesOver(id int32) bool { return id != r.self && r.img.Live(id) && r.hasRoom(id) }
 
 // staysOut reports whether this broker should be neither the leader of a partition nor in its ISR.
 //
 // A replica that cannot write stays out if one other in-sync replica has room. A replica that may still write stays out only
 // if the others satisfy min.insync.replicas. That holds for internal topics, which may use the disk's reserve, and during
 // the hold-down, in which the broker also keeps the roles that it has.
-func (r retreatPlan) staysOut(t *raft.Topic, p *raft.Partition) bool {
+func (r plan) staysOut(t *raft.Topic, p *raft.Partition) bool {
 	if !r.full && slices.Contains(p.ISR, r.self) {
 		return false
 	}
@@ -46,12 +46,12 @@ func (r retreatPlan) staysOut(t *raft.Topic, p *raft.Partition) bool {
 }
 
 // givesUp is staysOut for the replicas on the full disk, and false for the others.
-func (r retreatPlan) givesUp(t *raft.Topic, index int, p *raft.Partition) bool {
+func (r plan) givesUp(t *raft.Topic, index int, p *raft.Partition) bool {
 	return r.staysOut(t, p) && (r.elsewhere == nil || !r.elsewhere(t.ID, int32(index)))
 }
 
 // elections returns the next command that elects other leaders for this broker's partitions.
-func (r retreatPlan) elections() raft.ElectLeaders {
+func (r plan) elections() raft.ElectLeaders {
 	cmd := raft.ElectLeaders{ControllerEpoch: r.img.Controller.Epoch}
 	r.img.EachTopic(func(t *raft.Topic) bool {
 		for i, p := range t.Partitions.All() {
@@ -60,7 +60,7 @@ func (r retreatPlan) elections() raft.ElectLeaders {
 			}
 			to := slices.IndexFunc(p.Replicas, func(id int32) bool { return slices.Contains(p.ISR, id) && r.takesOver(id) })
 			cmd.Partitions = append(cmd.Partitions, raft.Election{TopicID: t.ID, Partition: int32(i), PartitionEpoch: p.PartitionEpoch, Leader: p.Replicas[to]})
-			if len(cmd.Partitions) == retreatItemsMax {
+			if len(cmd.Partitions) == itemsMax {
 				return false
 			}
 		}
@@ -71,7 +71,7 @@ func (r retreatPlan) elections() raft.ElectLeaders {
 
 // departures returns the commands that remove this broker from the ISRs of partitions that it follows. Each is in the name
 // of one leader. The partition epochs make the metadata refuse a change if the ISR has changed since the image.
-func (r retreatPlan) departures() (commands []raft.AlterPartitionsV2) {
+func (r plan) departures() (commands []raft.AlterPartitionsV2) {
 	byLeader := map[int32][]raft.ISRChangeV2{}
 	r.img.EachTopic(func(t *raft.Topic) bool {
 		for i, p := range t.Partitions.All() {
@@ -89,7 +89,7 @@ func (r retreatPlan) departures() (commands []raft.AlterPartitionsV2) {
 		return true
 	})
 	for _, leader := range slices.Sorted(maps.Keys(byLeader)) {
-		for changes := range slices.Chunk(byLeader[leader], retreatItemsMax) {
+		for changes := range slices.Chunk(byLeader[leader], itemsMax) {
 			commands = append(commands, raft.AlterPartitionsV2{BrokerID: leader, BrokerEpoch: r.img.Broker(leader).Epoch, Partitions: changes})
 		}
 	}

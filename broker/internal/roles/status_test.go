@@ -1,4 +1,4 @@
-package membership
+package roles
 
 import (
 	"math/rand/v2"
@@ -11,6 +11,7 @@ import (
 	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
+	"millrace/raft/controller"
 )
 
 // TestHeartbeatsTellOfTheDisk: the controller fences a broker whose device hangs, or has failed, by its word only.
@@ -25,13 +26,13 @@ func TestHeartbeatsTellOfTheDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	set := replica.NewSet(replica.Options{Dirs: dirs.Of(e)})
-	c := &clustered{node: node{dirs: dirs.Of(e), o: Options{
-		Applied: func() uint64 { return 1 }, Failure: func() error { return nil }, Partitions: func() *replica.Set { return set },
-	}}}
-	if s := c.sessionStatus(false); !s.Ready || s.Failed || s.FlushAge != 0 {
+	status := func(logWaits bool) controller.Status {
+		return Status(dirs.Of(e), set, Process{Applied: 1, LogWaits: logWaits})
+	}
+	if s := status(false); !s.Ready || s.Failed || s.FlushAge != 0 {
 		t.Fatalf("of a healthy disk: %+v", s)
 	}
-	if s := c.sessionStatus(true); s.Ready || !s.Failed {
+	if s := status(true); s.Ready || !s.Failed {
 		t.Errorf("of a disk without space for the raft log: %+v", s)
 	}
 	hung := time.Duration(0)
@@ -40,7 +41,7 @@ func TestHeartbeatsTellOfTheDisk(t *testing.T) {
 			return simdisk.Fault{}
 		}
 		now = now.Add(time.Minute)
-		hung = max(hung, c.sessionStatus(false).FlushAge)
+		hung = max(hung, status(false).FlushAge)
 		return simdisk.Fault{Err: syscall.EIO}
 	})
 	if _, err := e.CreateLogs([]engine.LogSpec{{Topic: "t", TopicID: engine.TopicID{1}}}); err == nil {
@@ -49,7 +50,7 @@ func TestHeartbeatsTellOfTheDisk(t *testing.T) {
 	if hung < time.Minute {
 		t.Errorf("a write that has taken a minute is said to have taken %v", hung)
 	}
-	if s := c.sessionStatus(false); s.Ready || !s.Failed {
+	if s := status(false); s.Ready || !s.Failed {
 		t.Errorf("of a disk that failed: %+v", s)
 	}
 }

@@ -1,4 +1,4 @@
-package membership
+package retreat
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/raft"
+	"millrace/tools/testkit/testimage"
 )
 
 func TestRetreatGivesUpOnlyWhatOthersCanTake(t *testing.T) {
@@ -27,42 +28,42 @@ func TestRetreatGivesUpOnlyWhatOthersCanTake(t *testing.T) {
 		{name: "a coordinator", internal: true, replicas: []int32{3, 1, 2}, leader: 1, isr: []int32{1, 2}},
 		{name: "a coordinator that needs the reserve", internal: true, replicas: []int32{3, 1, 2}, fenced: []int32{2}, leader: 3, isr: []int32{3, 1}},
 	} {
-		m := newTestImage(t)
-		m.do(raft.CreateTopics{Topics: []raft.NewTopic{{Name: "t", ID: testTopic, Internal: c.internal, Assignments: [][]int32{c.replicas}}}})
+		m := testimage.New(t)
+		m.Do(raft.CreateTopics{Topics: []raft.NewTopic{{Name: "t", ID: raft.UUID{7}, Internal: c.internal, Assignments: [][]int32{c.replicas}}}})
 		for _, id := range c.fenced {
-			m.fence(id)
+			m.Fence(id)
 		}
-		plan := retreatPlan{img: m.Image, self: 3, full: true, hasRoom: func(id int32) bool { return !slices.Contains(c.cramped, id) }}
-		m.do(plan.elections())
-		plan.img = m.Image
-		for _, cmd := range plan.departures() {
-			m.do(cmd)
+		r := plan{img: m.Image, self: 3, full: true, hasRoom: func(id int32) bool { return !slices.Contains(c.cramped, id) }}
+		m.Do(r.elections())
+		r.img = m.Image
+		for _, cmd := range r.departures() {
+			m.Do(cmd)
 		}
 		p := m.Partition("t", 0)
 		if p.Leader != c.leader || !slices.Equal(p.ISR, c.isr) || !slices.Equal(p.ELR, c.elr) {
 			t.Errorf("%s: leader %d, ISR %v, ELR %v; want %d, %v, %v", c.name, p.Leader, p.ISR, p.ELR, c.leader, c.isr, c.elr)
 		}
-		if out := plan.staysOut(m.Topic("t"), p); out == slices.Contains(p.ISR, 3) {
+		if out := r.staysOut(m.Topic("t"), p); out == slices.Contains(p.ISR, 3) {
 			t.Errorf("%s: the broker refuses the stream: %v, with ISR %v", c.name, out, p.ISR)
 		}
 	}
 }
 
 func TestHoldDownKeepsNoReplicaFromAPartitionThatNeedsIt(t *testing.T) {
-	m := newTestImage(t)
-	m.do(raft.CreateTopics{Topics: []raft.NewTopic{{Name: "t", ID: testTopic, Assignments: [][]int32{{1, 2, 3}}}}})
+	m := testimage.New(t)
+	m.Do(raft.CreateTopics{Topics: []raft.NewTopic{{Name: "t", ID: raft.UUID{7}, Assignments: [][]int32{{1, 2, 3}}}}})
 	staysOut := func() bool {
-		plan := retreatPlan{img: m.Image, self: 3, hasRoom: func(int32) bool { return true }}
-		return plan.staysOut(m.Topic("t"), m.Partition("t", 0))
+		r := plan{img: m.Image, self: 3, hasRoom: func(int32) bool { return true }}
+		return r.staysOut(m.Topic("t"), m.Partition("t", 0))
 	}
 	if staysOut() {
 		t.Error("a broker with room gives up an ISR")
 	}
-	m.fence(3)
+	m.Fence(3)
 	if !staysOut() {
 		t.Error("a broker returns during its hold-down")
 	}
-	m.fence(2)
+	m.Fence(2)
 	if staysOut() {
 		t.Error("a broker with room stays out of an ISR that is below min.insync.replicas")
 	}

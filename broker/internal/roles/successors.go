@@ -1,0 +1,30 @@
+package roles
+
+import (
+	"slices"
+
+	"millrace/broker/replica"
+	"millrace/raft"
+)
+
+// electionsMax bounds the elections of one command.
+const electionsMax = 200
+
+// Successors returns the command that elects other leaders for those unhealthy partitions that broker self leads. A partition is
+// left out unless another replica serves and has all committed records.
+func Successors(img *raft.Image, self int32, unhealthy []*replica.Partition) raft.ElectLeaders {
+	cmd := raft.ElectLeaders{ControllerEpoch: img.Controller.Epoch}
+	for _, p := range unhealthy {
+		rp := img.TopicByID(p.TopicID).Partition(p.Index)
+		if rp == nil || rp.Leader != self || len(cmd.Partitions) == electionsMax {
+			continue
+		}
+		others := slices.Concat(rp.ISR, rp.ELR)
+		if to := slices.IndexFunc(others, func(id int32) bool { return id != self && img.Serves(rp, id) }); to >= 0 {
+			cmd.Partitions = append(cmd.Partitions, raft.Election{
+				TopicID: p.TopicID, Partition: p.Index, PartitionEpoch: rp.PartitionEpoch, Leader: others[to],
+			})
+		}
+	}
+	return cmd
+}
