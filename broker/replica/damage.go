@@ -76,17 +76,16 @@ func (s *Set) Dismiss(p *Partition, epoch, follower int32) (out bool, err error)
 	s.applying.Lock() // orders the calls of Replicator.Lead
 	defer s.applying.Unlock()
 	p.mu.Lock()
-	if err = p.checkEpoch(epoch, false); err == nil && p.lead.follower(follower) == nil {
+	if err = p.checkEpoch(epoch, false); err == nil && p.lead.Follower(follower) == nil {
 		err = ErrNotReplica
 	}
 	if err != nil {
 		p.mu.Unlock()
 		return false, err
 	}
-	r := p.lead.follower(follower)
-	r.lost, r.agreed, r.generation = true, false, 0
-	out = !p.lead.inMaximalISR(follower) && !p.lead.mayLead(follower)
-	others := p.lead.streamed()
+	p.lead.Follower(follower).Dismiss()
+	out = !p.lead.InMaximalISR(follower) && !p.lead.MayLead(follower)
+	others := p.lead.Streamed()
 	p.mu.Unlock()
 	s.pokeISR()
 	s.replicator.Lead(p, others) // opens a new stream, also if the partition is idle

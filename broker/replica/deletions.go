@@ -99,13 +99,7 @@ func (p *Partition) checkDeletions(s compactionSigns) error {
 
 // holdDeletions tells the log from where on followers still need tombstones and markers. mu must be held.
 func (p *Partition) holdDeletions() {
-	from := int64(engine.NoHold)
-	for i := range p.lead.followers {
-		if r := &p.lead.followers[i]; (r.agreed || r.firstCopy) && !p.lead.inMaximalISR(r.id) {
-			from = min(from, max(r.stored, r.agreedAt))
-		}
-	}
-	if from != p.log.DeletionsHeldFrom() {
+	if from := min(p.lead.DeletionsNeededFrom(), engine.NoHold); from != p.log.DeletionsHeldFrom() {
 		p.log.HoldDeletions(from)
 	}
 }

@@ -15,6 +15,8 @@
 //
 //	Set.ISRChanges ──> raft.Propose(AlterPartitionsV2) ──> Set.ISRChanged, and the next image
 //
+// Package internal/progress has what a leader knows about its followers, and computes the high watermark and the ISR from it.
+//
 // # Contract
 //
 // The high watermark is the smallest acknowledged end of all replicas in the maximal ISR, which is the committed ISR

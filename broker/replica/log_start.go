@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"millrace/engine"
 )
@@ -52,12 +51,7 @@ func (p *Partition) lowWatermark() (low int64, moved <-chan struct{}, err error)
 	if p.role != leader {
 		return 0, nil, ErrNotLeader
 	}
-	low = p.log.DurableStart()
-	for i := range p.lead.followers {
-		if r := &p.lead.followers[i]; p.lead.inMaximalISR(r.id) || slices.Contains(p.lead.elr, r.id) {
-			low = min(low, r.logStart)
-		}
-	}
+	low = min(p.log.DurableStart(), p.lead.LeastLogStart())
 	if p.startsMoved == nil {
 		p.startsMoved = make(chan struct{})
 	}

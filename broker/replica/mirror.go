@@ -131,7 +131,7 @@ func (p *Partition) appendGiven(start int64, batches []byte) error {
 	if err == nil && !disabledrules.MirrorsUncounted {
 		p.traffic.in.Add(int64(len(batches)))
 	}
-	if len(p.lead.followers) > 0 && p.log.AppendedEnd() > start {
+	if p.lead.HasFollowers() && p.log.AppendedEnd() > start {
 		p.set.replicator.Appended(p, false)
 	}
 	return err

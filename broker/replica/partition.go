@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/replica/internal/progress"
 	"millrace/engine"
 	"millrace/engine/disabledrules"
 	"millrace/raft"
@@ -65,13 +66,13 @@ type Partition struct {
 
 	mu           sync.Mutex
 	role         role
-	epoch        int32        // leader epoch in which this replica leads, or the highest that it knows
-	held         bool         // elected in epoch, and not reconciled with the store yet; see tier.go
-	failed       error        // why the replica is stopped; nil while it is healthy
-	lead         *leading     // nil unless this replica leads
-	leaderStream LeaderStream // the stream that may append, while this replica follows
-	agreed       bool         // the handshake of leaderStream is complete
-	unclean      int32        // leader epoch of the last unclean election, from the metadata
+	epoch        int32            // leader epoch in which this replica leads, or the highest that it knows
+	held         bool             // elected in epoch, and not reconciled with the store yet; see tier.go
+	failed       error            // why the replica is stopped; nil while it is healthy
+	lead         *progress.Leader // nil unless this replica leads
+	leaderStream LeaderStream     // the stream that may append, while this replica follows
+	agreed       bool             // the handshake of leaderStream is complete
+	unclean      int32            // leader epoch of the last unclean election, from the metadata
 	isrStanding
 	stale          bool       // the log may have missed deletions, and must begin anew; see deletions.go
 	comparison     comparison // see uncompared.go
@@ -192,7 +193,7 @@ func (p *Partition) CheckLatest() error {
 	if err := p.checkEpoch(NoEpoch, false); err != nil {
 		return err
 	}
-	if p.hw.Load() < p.lead.epochStart || p.mayBeReplaced() {
+	if p.hw.Load() < p.lead.EpochStart() || p.mayBeReplaced() {
 		return ErrNotAvailable
 	}
 	return nil
@@ -274,7 +275,7 @@ func (p *Partition) append(r engine.AppendRequest, all bool) (res engine.AppendR
 		return res, err
 	}
 	p.traffic.in.Add(int64(len(r.Batch)))
-	if len(p.lead.followers) > 0 && !res.Duplicate {
+	if p.lead.HasFollowers() && !res.Duplicate {
 		p.set.replicator.Appended(p, r.NoKick)
 	}
 	return res, nil
@@ -289,22 +290,22 @@ func (p *Partition) mayAppend(all bool) error {
 		return ErrNotLeader
 	case p.switching():
 		return errSwitched
-	case all && p.lead.commits.refuses && !p.set.leaseValid():
+	case all && p.lead.RefusesAcksAll() && !p.set.leaseValid():
 		return ErrNotLeader
-	case all && len(p.lead.isr) < p.lead.minISR && !(disabledrules.MaximalISRIsEnough && len(p.lead.pending) >= p.lead.minISR):
+	case all && p.lead.BelowMinISR():
 		return ErrNotEnough
-	case (!all || len(p.lead.isr) == 1) && p.mayBeReplaced():
+	case (!all || len(p.lead.ISR()) == 1) && p.mayBeReplaced():
 		// With acks=all nothing is acknowledged without the followers, which would know a newer leader. But a leader
 		// that is alone in the ISR needs no follower, and an unclean election may have replaced it.
 		return ErrNotLeader
-	case p.lead.unclean && len(p.lead.followers) > 0 && !p.set.uncleanLease():
+	case p.lead.AllowsUnclean() && p.lead.HasFollowers() && !p.set.uncleanLease():
 		return ErrNotLeader // the followers may be cut off together with this leader, and not know a newer one either
 	}
 	return nil
 }
 
 // mayBeReplaced reports whether another broker may lead by now, because this one has no lease. mu must be held.
-func (p *Partition) mayBeReplaced() bool { return len(p.lead.followers) > 0 && !p.set.leaseValid() }
+func (p *Partition) mayBeReplaced() bool { return p.lead.HasFollowers() && !p.set.leaseValid() }
 
 // reached reports whether the records below need are acknowledged. mu must be held.
 func (p *Partition) reached(need int64, all bool) bool {
@@ -358,13 +359,13 @@ func (p *Partition) settleAndUnlock(driver bool) { p.settleInto(nil, driver) }
 
 // settleInto is settleAndUnlock with a collection for the waiters, or nil.
 func (p *Partition) settleInto(into *Collection, driver bool) {
-	moved := p.raiseHighWatermark(p.lead.committedEnd(p.hw.Load(), p.log.AckEnd()))
+	moved := p.raiseHighWatermark(p.lead.CommittedEnd(p.hw.Load(), p.log.AckEnd()))
 	done := takeWaiters()
 	done.into = into
 	done.entries = p.acks.take(p.hw.Load(), done.entries)
 	done.entries = p.stored.take(p.log.AckEnd(), done.entries)
 	done.entries = p.markers.take(p.flushedHighWatermark(), done.entries)
-	tell := moved && len(p.lead.followers) > 0
+	tell := moved && p.lead.HasFollowers()
 	p.unlockAndAnswer(moved, done, nil, driver)
 	if tell {
 		p.set.replicator.Moved(p)
@@ -435,7 +436,11 @@ func (p *Partition) resign(why error, stays bool) {
 // expire ends waits whose deadline has passed, and all waits for followers that a broker that is cut off has lost.
 func (p *Partition) expire(now int64, leased, cutOff bool) {
 	p.mu.Lock()
-	lost := p.role == leader && p.watchCommits(now, leased, cutOff)
+	lost := false
+	if p.role == leader {
+		p.lead.WatchCommits(p.hw.Load(), p.log.AppendedEnd(), now, leased, cutOff)
+		lost = p.lead.RefusesAcksAll()
+	}
 	if p.acks.empty() {
 		p.mu.Unlock()
 		return

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"slices"
 	"sync/atomic"
 )
 
@@ -34,9 +33,7 @@ func (p *Partition) BeginRead(currentEpoch int32) (ReadState, error) {
 func (p *Partition) InSyncHave(offset int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.role == leader && !slices.ContainsFunc(p.lead.followers, func(r followerProgress) bool {
-		return max(r.stored, p.log.LocalStart()) < offset && slices.Contains(p.lead.isr, r.id)
-	})
+	return p.role == leader && max(p.lead.LeastStoredInSync(), p.log.LocalStart()) >= offset
 }
 
 // Marker is told that a partition has changed.

@@ -14,7 +14,7 @@ type restWatch struct {
 
 	led  []*Partition
 	ends []int64 // for each of led: the end of its log if it is at rest, else notAtRest
-	// The followers of the partitions at rest had all records at the last pass. These are its time and its stallWatch.clock.
+	// The followers of the partitions at rest had all records at the last pass. These are its time and its progress.Stalls.Clock.
 	at    time.Time
 	clock time.Duration
 }
@@ -45,8 +45,7 @@ func (w *restWatch) skips(i int) bool {
 	return false
 }
 
-// endRest gives the followers of a partition at rest the times that the skipped passes would have given them. Otherwise the
-// rest would count as lag.
+// endRest ends the rest of the partition with an index in led, so that it does not count as lag.
 func (w *restWatch) endRest(i int) {
 	if w.ends[i] == notAtRest {
 		return
@@ -55,28 +54,7 @@ func (w *restWatch) endRest(i int) {
 	p := w.led[i]
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.role != leader {
-		return
+	if p.role == leader {
+		p.lead.EndRest(w.at, w.clock)
 	}
-	for j := range p.lead.followers {
-		r := &p.lead.followers[j]
-		if r.caughtUp.Before(w.at) {
-			r.caughtUp = w.at
-		}
-		if r.targetAt.Before(w.at) {
-			r.targetAt = w.at
-		}
-		r.storedAt = max(r.storedAt, w.clock)
-	}
-}
-
-// restingEnd returns the end of the log if all followers are in the ISR and have all records, else notAtRest. mu must be held.
-func (p *Partition) restingEnd() int64 {
-	l, end := p.lead, p.log.AppendedEnd()
-	for i := range l.followers {
-		if r := &l.followers[i]; r.lost || r.stored < end || !r.behindSince.IsZero() || !slices.Contains(l.isr, r.id) {
-			return notAtRest
-		}
-	}
-	return end
 }

@@ -609,9 +609,7 @@ func (s *Set) Stats() Stats {
 		st.Leaders++
 		end := p.log.AppendedEnd()
 		st.HWDistance = max(st.HWDistance, end-p.hw.Load())
-		for i := range p.lead.followers {
-			st.FollowerLagMax = max(st.FollowerLagMax, end-max(p.lead.followers[i].stored, p.log.LocalStart()))
-		}
+		st.FollowerLagMax = max(st.FollowerLagMax, end-max(p.lead.LeastStored(), p.log.LocalStart()))
 		return true
 	})
 	return st

@@ -158,7 +158,8 @@ func TestLeaderThatCannotBeReplacedKeepsItsProducers(t *testing.T) {
 	p := s.at(1)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.lead.minISR = 2; p.watchCommits(0, false, true) {
+	p.lead.WatchCommits(0, 1, 0, false, true)
+	if p.lead.WatchCommits(0, 1, int64(time.Minute), false, true); p.lead.RefusesAcksAll() {
 		t.Error("producers are sent on, although no other replica may lead")
 	}
 }

@@ -23,7 +23,5 @@ func (s *Set) LastTakeover() Takeover {
 func (p *Partition) AwaitsFollowers() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.role == leader && slices.ContainsFunc(p.lead.followers, func(r followerProgress) bool {
-		return r.stored < 0 && slices.Contains(p.lead.isr, r.id)
-	})
+	return p.role == leader && p.lead.LeastStoredInSync() < 0
 }

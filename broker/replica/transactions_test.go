@@ -8,6 +8,7 @@ import (
 	"millrace/engine"
 	"millrace/engine/batch"
 	"millrace/engine/producer"
+	"millrace/raft"
 )
 
 // txn is a transaction of producer 5 that a test writes. Each has an epoch of its own.
@@ -169,7 +170,10 @@ func TestReplicaThatMissedDeletionsBeginsAnew(t *testing.T) {
 		}
 		w.at(2).stale, w.at(2).electable = true, electable
 		if !electable { // nor does the leader take it for one
-			w.at(1).lead.isr, w.at(1).lead.elr = []int32{1}, nil
+			rp, alone := w.img.TopicByID(w.topic).Partition(0), []raft.ISRMember{{ID: 1, BrokerEpoch: w.nodes[1].epoch}}
+			change := raft.ISRChange{TopicID: w.topic, LeaderEpoch: rp.LeaderEpoch, PartitionEpoch: rp.PartitionEpoch, ISR: alone}
+			w.do(raft.AlterPartitionsV2{BrokerID: 1, BrokerEpoch: w.nodes[1].epoch, Partitions: []raft.ISRChangeV2{{ISRChange: change}}})
+			w.follow(1)
 		}
 		s = w.open(1, 2)
 		verdicts := s.agree()

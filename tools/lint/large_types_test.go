@@ -13,7 +13,8 @@ import (
 	"millrace/tools/testkit/must"
 )
 
-// typeSize counts what a type declares outside of tests. An embedded type is one field.
+// typeSize counts what a type declares outside of tests. A struct of the same package that it embeds by value counts with all its
+// fields. Any other embedded type is one field.
 type typeSize struct{ methods, fields int }
 
 func (s typeSize) exceeds(limit typeSize) bool {
@@ -25,16 +26,17 @@ var typeLimit = typeSize{methods: 60, fields: 40}
 
 // largeTypes has the methods and fields of each large type. These numbers may only fall: new state gets a type of its own.
 var largeTypes = map[string]typeSize{
-	"broker.Broker":                  {123, 58},
+	"broker.Broker":                  {123, 64},
 	"broker/adminapi.Handlers":       {70, 18},
 	"broker/config.Broker":           {141, 2},
 	"broker/coordinatorapi.Handlers": {86, 19},
 	"broker/group.Machine":           {180, 19},
 	"broker/group/consumer.Group":    {78, 23},
 	"broker/internal/heal.Healer":    {89, 16},
-	"broker/membership.clustered":    {65, 15},
-	"broker/mirror/copier.Copier":    {72, 19},
-	"broker/replica.Partition":       {141, 40},
+	"broker/membership.clustered":    {65, 24},
+	"broker/mirror/copier.Copier":    {72, 25},
+	"broker/mirror/copier.part":      {23, 61},
+	"broker/replica.Partition":       {136, 42},
 	"broker/replica.Set":             {63, 45},
 	"broker/tier.Manager":            {82, 23},
 	"engine.Engine":                  {120, 47},
@@ -43,11 +45,12 @@ var largeTypes = map[string]typeSize{
 	"engine/dirs.Dirs":               {77, 20},
 	"netpoll.Conn":                   {82, 50},
 	"netpoll.Loop":                   {46, 55},
+	"perf/suite.plan":                {12, 50},
 	"perf/suite.suite":               {63, 14},
 	"perf/suite.workload":            {4, 47},
 	"raft.Image":                     {131, 20},
 	"raft.Node":                      {62, 19},
-	"raft/controller/plan.round":     {84, 11},
+	"raft/controller/plan.round":     {84, 26},
 }
 
 func TestLargeTypesDoNotGrow(t *testing.T) {
@@ -84,9 +87,10 @@ func TestTypesAreMeasuredAcrossFiles(t *testing.T) {
 		{path: "p/a.go", folder: "p", text: "package p; type T[K any] struct{ a, b K; error }; func (T[K]) A() {}; type I interface{ A() }"},
 		{path: "p/b_amd64.go", folder: "p", text: "package p; func (t *T[K]) B() {}; func F() {}"},
 		{path: "p/b_arm64.go", folder: "p", text: "package p; func (t *T[K]) B() {}"},
+		{path: "p/c.go", folder: "p", text: "package p; type U struct{ V; named V; q.T }; type V struct{ T[int]; I; *U; c int }"},
 		{path: "p/a_test.go", folder: "p", text: "package p; func (t *T[K]) C() {}"},
 	})
-	if want := (map[string]typeSize{"p.T": {2, 3}, "p.I": {1, 0}}); !maps.Equal(got, want) {
+	if want := (map[string]typeSize{"p.T": {2, 3}, "p.I": {1, 0}, "p.U": {0, 8}, "p.V": {0, 6}}); !maps.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
 }
@@ -117,6 +121,7 @@ func sizeProblems(found, listed map[string]typeSize) (problems []string) {
 // typeSizes measures the types at the top level of the files, by folder and name. What several builds declare counts once.
 func typeSizes(files []goFile) map[string]typeSize {
 	sizes, methods := map[string]typeSize{}, map[[2]string]bool{}
+	structs := map[string][]*ast.StructType{}
 	for _, f := range files {
 		if strings.HasSuffix(f.path, "_test.go") {
 			continue
@@ -133,7 +138,7 @@ func typeSizes(files []goFile) map[string]typeSize {
 				name := f.folder + "." + n.Name.Name
 				switch t := n.Type.(type) {
 				case *ast.StructType:
-					sizes[name] = typeSize{fields: max(sizes[name].fields, t.Fields.NumFields())}
+					structs[name] = append(structs[name], t)
 				case *ast.InterfaceType:
 					sizes[name] = typeSize{methods: max(sizes[name].methods, t.Methods.NumFields())}
 				}
@@ -141,12 +146,31 @@ func typeSizes(files []goFile) map[string]typeSize {
 			return false
 		})
 	}
+	for name := range structs {
+		sizes[name] = typeSize{fields: countFields(structs, name)}
+	}
 	for method := range methods {
 		size := sizes[method[0]]
 		size.methods++
 		sizes[method[0]] = size
 	}
 	return sizes
+}
+
+// countFields returns the fields of the largest declaration of a struct, with those that it embeds.
+func countFields(structs map[string][]*ast.StructType, name string) (most int) {
+	folder := name[:strings.LastIndex(name, ".")]
+	for _, t := range structs[name] {
+		n := t.Fields.NumFields()
+		for _, field := range t.Fields.List {
+			_, pointer := field.Type.(*ast.StarExpr)
+			if inner := folder + "." + firstName(field.Type); field.Names == nil && !pointer && structs[inner] != nil {
+				n += countFields(structs, inner) - 1
+			}
+		}
+		most = max(most, n)
+	}
+	return most
 }
 
 // firstName returns the first identifier of an expression, which for a receiver is the name of its type.

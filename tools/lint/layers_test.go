@@ -43,7 +43,9 @@ var layers = map[string][]string{
 	"broker/internal/retreat":   {"broker/replication", "engine/dirs", "raft"},
 	"broker/internal/roles":     {"broker/replica", "engine/dirs", "raft"},
 	// The state of this broker's partitions.
-	"broker/replica": {"engine", "raft"},
+	"broker/replica": {"broker/replica/internal", "engine", "raft"},
+	// What a leader knows about its followers: no log, no lock and no clock.
+	"broker/replica/internal/progress": {"raft"},
 	// The streams between replicas: partitions, their logs, and the cluster port.
 	"broker/replication": {"broker/internal/admission", "broker/replica", "engine", "netpoll", "raft/transport", "raft/varint"},
 	// A node's side of the controller's moves.

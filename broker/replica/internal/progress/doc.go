@@ -1,0 +1,14 @@
+// Package progress is what the leader of a partition knows about its followers, and what it concludes from that. It takes
+// images of the metadata, acknowledgements and the time. It returns the committed end, the ISR to propose and the followers
+// that have stalled.
+//
+//	raft.Image ──> Leader.Apply ─────────┐         ┌──> Leader.CommittedEnd
+//	streams ─────> Follower.Acknowledge ─┼─> state ┼──> Leader.Proposal ──> raft ──> Leader.Answered
+//	time ────────> Leader.Look ──────────┘         └──> Stalls.Blamed
+//
+// The package has no lock, clock, log or goroutine. Package replica calls it under the lock of the partition, and passes the
+// offsets of the log as arguments. A method that returns only an answer about the state does not change it.
+//
+// Only the methods of times write the times of a follower. They use two clocks: the broker's for lag, and that of Stalls,
+// which stands still while the broker has no lease.
+package progress

@@ -1,0 +1,92 @@
+package progress
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"millrace/raft"
+)
+
+var begin = time.Unix(1000, 0)
+
+// leaderOfThree is broker 1 with the replicating followers 2 and 3, which are in the ISR and have the 10 records of its log.
+func leaderOfThree() *Leader {
+	l := NewLeader(1, 0)
+	l.partitionEpoch, l.isr, l.minISR = 0, []int32{1, 2, 3}, 2
+	for id := int32(2); id <= 3; id++ {
+		f := newFollower(id, 7, 0, begin)
+		f.standing = serving
+		f.Open(uint64(id))
+		f.Agree(0, false)
+		f.SetLogStart(0)
+		f.Acknowledge(10, 0, 10, begin)
+		l.followers = append(l.followers, f)
+	}
+	return l
+}
+
+func look(l *Leader, after time.Duration, end int64) Outcome {
+	return l.Look(&Round{Now: begin.Add(after), Lag: Lag{Time: 10 * time.Second}}, Offsets{HighWatermark: 10, End: end})
+}
+
+func TestLaggardLimitsTheCommittedEndUntilAnImageRemovesIt(t *testing.T) {
+	l := leaderOfThree()
+	if got := look(l, 0, 10); got != AtRest {
+		t.Fatalf("outcome %d, although all followers have all records", got)
+	}
+	l.Follower(2).Acknowledge(20, 10, 20, begin)
+	if got := look(l, 10*time.Second, 20); got != Unchanged {
+		t.Fatalf("outcome %d within the limit of the lag", got)
+	}
+	if got := look(l, 11*time.Second, 20); got != Propose || !slices.Equal(l.proposal.isr, []int32{1, 2}) {
+		t.Fatalf("outcome %d with the ISR %v", got, l.proposal.isr)
+	}
+	if got := look(l, 12*time.Second, 20); got != Unchanged {
+		t.Errorf("outcome %d while the proposal awaits its answer", got)
+	}
+	l.Answered(0, raft.OK, true, begin)
+	if got := l.CommittedEnd(10, 20); got != 10 {
+		t.Errorf("the committed end is %d before the image", got)
+	}
+}
+
+func TestUnansweredJoinKeepsCountingAfterARefusal(t *testing.T) {
+	l := leaderOfThree()
+	l.isr = []int32{1, 2}
+	for _, known := range []bool{false, true} {
+		if got := look(l, 0, 10); got != Propose {
+			t.Fatalf("outcome %d, although a follower has caught up", got)
+		}
+		l.Answered(0, raft.IneligibleReplica, known, begin)
+	}
+	l.Follower(2).Acknowledge(20, 10, 20, begin)
+	if got := l.CommittedEnd(10, 20); got != 10 {
+		t.Errorf("the committed end is %d, although the first proposal may still be applied", got)
+	}
+}
+
+func TestPauseAndRestAreNoLag(t *testing.T) {
+	for name, skip := range map[string]func(*Leader){
+		"pause": func(l *Leader) { l.DiscountPause(time.Minute) },
+		"rest":  func(l *Leader) { l.EndRest(begin.Add(time.Minute), 0) },
+	} {
+		l := leaderOfThree()
+		skip(l)
+		if early, late := look(l, time.Minute+10*time.Second, 20), look(l, time.Minute+11*time.Second, 20); early != Unchanged || late != Propose {
+			t.Errorf("after a %s: outcomes %d and %d", name, early, late)
+		}
+	}
+}
+
+func TestAcknowledgementAllocatesNothing(t *testing.T) {
+	l, end := leaderOfThree(), int64(10)
+	if n := testing.AllocsPerRun(100, func() {
+		end++
+		l.Follower(2).Acknowledge(end, l.CommittedEnd(10, end), end, begin)
+		l.DeletionsNeededFrom()
+		l.LeastStoredInSync()
+	}); n != 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
