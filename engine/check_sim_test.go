@@ -15,6 +15,7 @@ import (
 	"millrace/engine/format"
 	"millrace/engine/offline"
 	"millrace/engine/window"
+	"millrace/tools/testkit/must"
 	"millrace/tools/testkit/testseed"
 )
 
@@ -282,7 +283,7 @@ func (s *sim) startDamaged() bool {
 }
 
 // TestRepairCanBeInterrupted: a power cut in the middle of a repair leaves a directory that another run repairs, and
-// costs no record.
+// costs no record. The run that ends the repair names every loss.
 func TestRepairCanBeInterrupted(t *testing.T) {
 	t.Parallel()
 	interrupted := 0
@@ -299,9 +300,11 @@ func TestRepairCanBeInterrupted(t *testing.T) {
 		s := settledSim(t, seed)
 		s.rot(rand.New(rand.NewPCG(seed, 78)), "/wal-")
 		rng := rand.New(rand.NewPCG(seed, 79))
-		for range 4 {
-			s.disk.CutAfter(uint64(1+rng.IntN(40)), func(simdisk.Op) {})
-			_, err := repairDir(context.Background(), s.o, true)
+		o := repairOptions(s.o)
+		o.KeepLosses = true // as the command does until it has printed them
+		for i := range 4 {
+			s.disk.CutAfter(uint64(1+rng.IntN(40<<i)), func(simdisk.Op) {})
+			_, err := offline.Repair(context.Background(), o, true)
 			if !s.disk.PowerIsOut() {
 				if err != nil {
 					t.Fatalf("seed %d: %v", seed, err)
@@ -324,7 +327,16 @@ func TestRepairCanBeInterrupted(t *testing.T) {
 			return s.batchesOf(e)
 		}
 		got := contents(s)
+		for _, l := range rep.Lost {
+			sameEnd := func(m offline.LostRange) bool { return m.LogID == l.LogID && !m.GoesOn }
+			if !l.GoesOn && !slices.ContainsFunc(again.Lost, sameEnd) {
+				t.Errorf("seed %d: the last run names %v, and not this: %v", seed, again.Lost, l)
+			}
+		}
 		for id, want := range contents(calm) {
+			if unnamed := outside(t, got[id], id, again.Lost); hidesLoss(t, unnamed, id, rep.Lost) {
+				t.Errorf("seed %d: the last run names %v, and one that is not interrupted %v", seed, again.Lost, rep.Lost)
+			}
 			// A power cut changes what is left of records that were deleted or taken back, but must spare all others.
 			if !bytes.Equal(got[id], want) && (!endsUnproved(rep, id) || lacksLive(t, got[id], want, contents(settledSim(t, seed))[id])) {
 				t.Errorf("seed %d: log %d has %d bytes, %d when nobody interrupts\nrot: %v\nproblems: %v\ndone: %v", seed, id, len(got[id]), len(want), rotted, rep.Before.Problems, rep.Actions)
@@ -335,6 +347,18 @@ func TestRepairCanBeInterrupted(t *testing.T) {
 	if !testseed.Replaying() && interrupted == 0 {
 		t.Error("never interrupted")
 	}
+}
+
+// hidesLoss reports whether some batches of a log have an empty one that stands for lost offsets.
+func hidesLoss(t *testing.T, batches []byte, id uint64, lost []offline.LostRange) bool {
+	for len(batches) > 0 {
+		h := must.Get(batch.ParseHeader(batches))
+		if h.NumRecords == 0 && len(outside(t, batches[:h.Size()], id, lost)) == 0 {
+			return true
+		}
+		batches = batches[h.Size():]
+	}
+	return false
 }
 
 // lacksLive reports whether got lacks a batch of want that the undamaged log has too.

@@ -17,6 +17,7 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/offline"
+	"millrace/tools/testkit/must"
 )
 
 // checkDir is a directory with three logs, and what is in them.
@@ -440,14 +441,17 @@ func TestRepairServesEverythingBeforeTheDamage(t *testing.T) {
 			if k.note {
 				return
 			}
-			plan, err := repairDir(context.Background(), d.o, false)
+			plan, err := repairWithoutSearch(context.Background(), d.o, false)
 			if err != nil || plan.After != nil {
 				t.Fatalf("plan: %+v, %v", plan, err)
 			}
 			if fingerprint(t, d.o.Dir) != before {
 				t.Fatal("looking changed the directory")
 			}
-			rep, err := repairDir(context.Background(), d.o, true)
+			if searched := must.Get(repairDir(t.Context(), d.o, false)); k.log == "long-0" && len(searched.Lost) > 0 {
+				t.Errorf("the WAL has the batches of %v", searched.Lost)
+			}
+			rep, err := repairWithoutSearch(context.Background(), d.o, true)
 			if rep != nil {
 				for _, a := range rep.Actions {
 					t.Logf("repair: %s", a)
@@ -494,7 +498,7 @@ func TestStartOnAMissingSegmentKeepsTheWAL(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustClose(t, mustOpen(t, d.o))
-	r, err := repairDir(context.Background(), d.o, true)
+	r, err := repairWithoutSearch(context.Background(), d.o, true)
 	if err != nil || len(r.Lost) != 1 || !r.Lost[0].GoesOn || r.Lost[0].From != 0 {
 		t.Fatalf("%+v, %v", r, err)
 	}

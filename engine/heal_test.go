@@ -313,7 +313,7 @@ func TestRepairGivesUpOnlyBatchesThatNoCopyHas(t *testing.T) {
 		r.restart()
 		r.e.Abandon()
 		var lost []int64
-		for _, l := range slices.Backward(must.Get(offline.Repair(t.Context(), repairOptions(r.o), true)).Lost) {
+		for _, l := range slices.Backward(must.Get(repairWithoutSearch(t.Context(), r.o, true)).Lost) {
 			lost = slices.Insert(lost, 0, l.From/healRecords, l.To/healRecords)
 			r.batches = slices.Delete(r.batches, int(lost[0]), int(lost[1]))
 		}

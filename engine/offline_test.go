@@ -18,7 +18,7 @@ import (
 
 // repairOptions repair the directory of o.
 func repairOptions(o Options) offline.RepairOptions {
-	return offline.RepairOptions{FS: o.FS, Dir: o.Dir, NodeID: o.NodeID, Recover: func(ctx context.Context, m format.Meta) error {
+	return offline.RepairOptions{FS: o.FS, Dir: o.Dir, NodeID: o.NodeID, SearchWAL: true, Recover: func(ctx context.Context, m format.Meta) error {
 		o.NodeID, o.ClusterID, o.OnFailed = m.NodeID, m.ClusterID, nil
 		e, err := Open(o)
 		if err != nil {
@@ -30,6 +30,13 @@ func repairOptions(o Options) offline.RepairOptions {
 
 func repairDir(ctx context.Context, o Options, accept bool) (*offline.RepairReport, error) {
 	return offline.Repair(ctx, repairOptions(o), accept)
+}
+
+// repairWithoutSearch repairs a directory as if its WAL had been overwritten since the segments got their batches.
+func repairWithoutSearch(ctx context.Context, o Options, accept bool) (*offline.RepairReport, error) {
+	options := repairOptions(o)
+	options.SearchWAL = false
+	return offline.Repair(ctx, options, accept)
 }
 
 // walCommit is a commit and its place in a WAL file.

@@ -153,11 +153,14 @@ type checkedState struct {
 
 	walked    int64        // offset behind the last batch that the check has read in its segments
 	lastBatch batch.Header // the last of those batches that has records
+	// afterDamage has the first batch with records behind each damage. inDamage is set until that batch is read.
+	afterDamage []batch.Header
+	inDamage    bool
 
 	truncated   bool  // since the checkpoint
 	truncatedTo int64 // smallest end of these truncations
 	damaged     []damagedSegment
-	inWAL       []format.Salvaged // see salvageFromWAL
+	salvage     []salvaged // copies of damaged batches, in order; set by a repair
 }
 
 // noteHole notes that a batch at offset base follows one that ends at end.

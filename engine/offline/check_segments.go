@@ -81,6 +81,7 @@ func (c *checker) segment(st *checkedState, i int) (whole []wholeRun, ok bool, e
 		path := c.x.path(format.LogsName, st.dir, e.FileName("log"))
 		c.logProblem(st, path, -1, "the segment is missing: offsets %d to %d, %d bytes", e.Base, e.Next-1, e.Size)
 		if e.Sealed {
+			st.inDamage = true
 			return nil, false, nil
 		}
 	} else if err != nil {
@@ -109,6 +110,9 @@ func (c *checker) segment(st *checkedState, i int) (whole []wholeRun, ok bool, e
 		newest = max(newest, b.h.MaxTimestamp)
 		if b.h.NumRecords > 0 {
 			withRecords, st.lastBatch = max(withRecords, b.h.MaxTimestamp), b.h
+			if st.inDamage {
+				st.afterDamage, st.inDamage = append(st.afterDamage, b.h), false
+			}
 		}
 		if b.kept.File != 0 {
 			stubs.Add(b.kept.File, b.h.Size())
@@ -136,7 +140,7 @@ func (c *checker) segment(st *checkedState, i int) (whole []wholeRun, ok bool, e
 		} else if !errors.As(err, &damage) {
 			return nil, false, err
 		}
-		ok = false
+		ok, st.inDamage = false, true
 		if c.x.keptDamage != nil {
 			c.keptProblem(st, left.next, c.x.keptDamage)
 		} else {

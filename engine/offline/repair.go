@@ -26,6 +26,8 @@ type RepairReport struct {
 	NeedBytes   int64 `json:"need_bytes"`
 	RefillBytes int64 `json:"refill_bytes"`
 	FreeBytes   int64 `json:"free_bytes"`
+	// Interrupted is a sentence for the operator if an earlier run was interrupted. Lost then has the losses of that run too.
+	Interrupted string `json:"interrupted,omitempty"`
 }
 
 // LostRange is a range of offsets that a log has lost.
@@ -84,6 +86,11 @@ type RepairOptions struct {
 	// Recover opens the directory that m identifies with the engine, and closes it again, which leaves a checkpoint of
 	// everything that can be proved.
 	Recover func(ctx context.Context, m format.Meta) error
+	// SearchWAL looks in the WAL for the damaged batches of every log without other replicas, which reads all WAL files once more.
+	// Otherwise only logs whose entries are rebuilt get such batches back.
+	SearchWAL bool
+	// KeepLosses makes later runs report the losses of this one, as after an interruption, until ForgetLosses is called.
+	KeepLosses bool
 	// Progress may be nil.
 	Progress Progress
 }
@@ -99,11 +106,14 @@ type repair struct {
 
 	left    map[uint64]bool // logs whose damaged segments stay
 	rebuilt []string        // describes the entries that are rebuilt
+
+	earlier    *lossNote        // of an interrupted run; nil if there was none
+	plannedEnd map[uint64]int64 // by log id
 }
 
 // Repair repairs the directory o.Dir. With accept false it changes nothing.
 func Repair(ctx context.Context, o RepairOptions, accept bool) (*RepairReport, error) {
-	r := &repair{o: o, report: &RepairReport{}, left: make(map[uint64]bool)}
+	r := &repair{o: o, report: &RepairReport{}, left: make(map[uint64]bool), plannedEnd: make(map[uint64]int64)}
 	defer r.unlock()
 	c, err := r.check()
 	if err != nil {
@@ -117,50 +127,75 @@ func Repair(ctx context.Context, o RepairOptions, accept bool) (*RepairReport, e
 	if r.report.FreeBytes, _, err = r.x.fs.Statfs(r.x.dir); err != nil {
 		return nil, fmt.Errorf("engine: %w", err)
 	}
+	if r.earlier, err = r.x.readLosses(); err != nil {
+		return nil, err
+	}
 	if len(r.unsolved(c)) == 0 {
-		return r.report, nil
+		r.addEarlierLosses(c)
+		return r.report, r.finish(accept)
 	}
 	if o.Planned != nil {
 		o.Planned(r.report)
 	}
+	refusal := cmp.Or(r.refuseUnnamed(c), r.refuseLastCopy(c)) // only of what this run gives up
+	r.addEarlierLosses(c)
 	if accept {
 		r.report.Actions = nil
 	}
 	if r.x.meta.NodeID == unknownNode {
 		r.x.meta.NodeID = o.NodeID
 	}
-	if r.x.meta.NodeID < 0 {
+	switch {
+	case r.x.meta.NodeID < 0:
 		return r.report, errors.New("engine: the directory has lost the id of its node: repair needs --node-id")
-	}
-	if !accept {
+	case !accept:
 		return r.report, nil
+	case refusal != nil:
+		return nil, refusal
 	}
-	if err := cmp.Or(r.refuseUnnamed(c), r.refuseLastCopy(c)); err != nil {
-		return nil, err
-	}
-	if err := format.NoteRepaired(r.x.fs, r.x.dir); err != nil {
+	if err := r.carryOut(ctx, c); err != nil {
 		return r.report, err
+	}
+	return r.report, r.finish(accept)
+}
+
+// carryOut makes the changes of the plan, and checks the result.
+func (r *repair) carryOut(ctx context.Context, c *checker) (err error) {
+	if err := format.NoteRepaired(r.x.fs, r.x.dir); err != nil {
+		return err
+	}
+	if err := r.noteLosses(); err != nil {
+		return err
 	}
 	if err := r.prepare(c); err != nil {
-		return r.report, err
+		return err
 	}
 	if err := r.recover(ctx); err != nil {
-		return r.report, err
+		return err
 	}
 	if c, err = r.check(); err != nil {
-		return r.report, err
+		return err
 	}
 	if err := r.release(c); err != nil {
-		return r.report, err
+		return err
 	}
 	if c, err = r.check(); err != nil {
-		return r.report, err
+		return err
 	}
+	c.report.Notes = slices.DeleteFunc(c.report.Notes, func(p Problem) bool { return p.File == lossesName }) // this run's own
 	r.report.After = c.report
 	if problems := r.unsolved(c); len(problems) > 0 {
-		return r.report, fmt.Errorf("%w: %v", ErrNotRepaired, problems[0])
+		return fmt.Errorf("%w: %v", ErrNotRepaired, problems[0])
 	}
-	return r.report, nil
+	return nil
+}
+
+// finish deletes the note of the losses, which the report has.
+func (r *repair) finish(accept bool) error {
+	if !accept || r.o.KeepLosses || r.earlier == nil && r.report.After == nil {
+		return nil
+	}
+	return ForgetLosses(r.x.fs, r.x.dir)
 }
 
 func (r *repair) unlock() {
@@ -206,6 +241,9 @@ func (r *repair) survey(c *checker) (*checker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("engine: %w", err)
 	}
+	if err := r.salvageFromWAL(c, rescues); err != nil {
+		return nil, fmt.Errorf("engine: %w", err)
+	}
 	r.plan(c, rescues)
 	return c, nil
 }
@@ -217,6 +255,7 @@ func (r *repair) plan(c *checker, rescues map[uint64]*rescue) {
 	}
 	for _, st := range c.sorted() {
 		if !st.dropped {
+			r.plannedEnd[st.LogID] = st.End
 			r.planSegments(c, st)
 			r.planEnd(st, rescues[st.LogID])
 		}
@@ -258,7 +297,7 @@ func (r *repair) planSegments(c *checker, st *checkedState) {
 	r.planRoom(st)
 	if r.endsAtDamage(st) {
 		lost := st.lost(st.Lost[0].From, max(st.End, st.LostTo), false)
-		lost.Elsewhere = true
+		lost.Elsewhere, r.plannedEnd[st.LogID] = true, lost.From
 		r.report.Lost = append(r.report.Lost, lost)
 		r.did("end %s at offset %d: its other replicas have what follows", st.Name(), lost.From)
 		return
@@ -266,7 +305,10 @@ func (r *repair) planSegments(c *checker, st *checkedState) {
 	for _, d := range st.damaged {
 		r.did("write %s of %s again, without what is damaged", st.entry.Segments[d.segment].FileName("log"), st.Name())
 	}
-	r.report.Lost = append(r.report.Lost, r.unsalvaged(st)...)
+	r.addSalvageFiles(st)
+	for _, hole := range st.unsalvaged() {
+		r.report.Lost = append(r.report.Lost, st.lost(hole.From, hole.To, true))
+	}
 }
 
 // planEnd lists what becomes of a quarantined log. A replica takes nothing from its rescue, because it must have no hole.
@@ -281,9 +323,7 @@ func (r *repair) planEnd(st *checkedState, s *rescue) {
 			r.report.Lost = append(r.report.Lost, st.lost(hole.From, hole.To, true))
 		}
 		for _, b := range s.batches {
-			for _, span := range b.spans {
-				r.report.NeedBytes += int64(span.length)
-			}
+			r.report.NeedBytes += b.size()
 		}
 	}
 	if replica || !s.complete {
@@ -291,6 +331,7 @@ func (r *repair) planEnd(st *checkedState, s *rescue) {
 		lost.Reason, lost.Elsewhere = st.Quarantine, replica && lost.To > end
 		r.report.Lost = append(r.report.Lost, lost)
 	}
+	r.plannedEnd[st.LogID] = end
 	r.did("end %s at offset %d and bring it back to service", st.Name(), end)
 }
 

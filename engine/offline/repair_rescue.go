@@ -28,9 +28,18 @@ type walSpan struct {
 
 func (k *walRecord) next() int64 { return k.Base + int64(k.LastDelta) + 1 }
 
-// rescue is what the WAL has of one quarantined log.
+// size returns the bytes of the record's batch, or 0 if that is damaged.
+func (k *walRecord) size() (n int64) {
+	for _, span := range k.spans {
+		n += int64(span.length)
+	}
+	return n
+}
+
+// rescue is what the WAL has of one log, usually a quarantined one.
 type rescue struct {
 	st      *checkedState
+	after   uint64      // the sequence above which records are collected
 	records []walRecord // by sequence
 
 	// The results of resolve.
@@ -54,7 +63,7 @@ func (r *repair) rescues(c *checker) (map[uint64]*rescue, error) {
 		logs := make(map[uint64]*rescue)
 		for id, st := range c.logs {
 			if st.Shard == shard && !st.dropped && st.Quarantine != "" {
-				logs[id] = &rescue{st: st}
+				logs[id] = &rescue{st: st, after: st.seq}
 			}
 		}
 		if len(logs) == 0 {
@@ -66,9 +75,6 @@ func (r *repair) rescues(c *checker) (map[uint64]*rescue, error) {
 		}
 		for id, s := range logs {
 			s.resolve(lastGap)
-			if err := s.salvageFromWAL(r.x); err != nil {
-				return nil, err
-			}
 			all[id] = s
 		}
 	}
@@ -194,7 +200,7 @@ func (s *rescue) take(f *inspectedWAL, k *inspectedCommit, i int, large *largeBa
 	for n := len(s.records); n > 0 && s.records[n-1].Seq >= row.Seq; n-- {
 		s.records = s.records[:n-1]
 	}
-	if row.Seq > s.st.seq {
+	if row.Seq > s.after {
 		s.records = append(s.records, record)
 	}
 }
@@ -203,7 +209,7 @@ func (s *rescue) take(f *inspectedWAL, k *inspectedCommit, i int, large *largeBa
 // sequence, so the record of its last batch shows how far the segments have got.
 func (s *rescue) skipApplied() {
 	last, cut, applied := &s.st.lastBatch, 0, 0
-	if s.st.seq != 0 || last.NumRecords == 0 {
+	if !s.st.rebuilt() || last.NumRecords == 0 {
 		return
 	}
 	for i, k := range s.records {
@@ -211,7 +217,7 @@ func (s *rescue) skipApplied() {
 		case format.RecordTruncate, format.RecordReset, format.RecordSeed:
 			cut = i + 1
 		case format.RecordAppend, format.RecordWhole, format.RecordInPlace:
-			if k.Base == last.BaseOffset && k.LeaderEpoch == last.LeaderEpoch && k.CRC == last.CRC {
+			if k.is(last) {
 				applied = cut
 			}
 		default: // the others change no batch
@@ -233,7 +239,7 @@ func (s *rescue) skipApplied() {
 // skipToEmpty drops the records up to the last reset that leaves a rebuilt log as it is: empty, at the same offset. Such a log has no
 // batch for skipApplied to go by.
 func (s *rescue) skipToEmpty() {
-	if s.st.seq != 0 || s.st.first() != s.st.End {
+	if !s.st.rebuilt() || s.st.first() != s.st.End {
 		return
 	}
 	for i, k := range slices.Backward(s.records) {
@@ -256,7 +262,7 @@ func (s *rescue) resolve(lastGap uint64) {
 		missing = missing || k.Seq != s.seq+1
 		switch k.Kind {
 		case format.RecordAppend, format.RecordWhole, format.RecordInPlace:
-			if s.st.seq == 0 && len(s.batches) == 0 && k.next() <= s.end {
+			if s.st.rebuilt() && len(s.batches) == 0 && k.next() <= s.end {
 				break // the entry was rebuilt from segments that have the batch
 			}
 			if k.Base < s.end || k.LeaderEpoch < newest.Epoch {

@@ -73,6 +73,9 @@ func (r *repair) mendLog(st *checkedState, e *format.LogEntry) (old []string, er
 	if r.endsAtDamage(st) {
 		end = st.Lost[0].From
 	}
+	if err := r.learnSalvage(st, e); err != nil {
+		return nil, fmt.Errorf("engine: repair %s: %w", st.Name(), err)
+	}
 	markers, err := r.lostMarkers(st, e)
 	if err != nil {
 		return nil, fmt.Errorf("engine: repair %s: %w", st.Name(), err)
@@ -137,7 +140,7 @@ func endAt(e *format.LogEntry, start, end int64) {
 // mendSegment writes a new file for the segment g, with its intact batches below end. Batches without records, as compaction leaves
 // them too, replace the lost ones, so that offsets and epochs stay continuous for consumers and followers.
 func (r *repair) mendSegment(st *checkedState, e *format.LogEntry, g *format.SegmentEntry, whole []wholeRun, end int64, markers []lostMarker) (format.SegmentEntry, error) {
-	w := segmentCopy{g: *g, markers: markers, salvage: r.salvageOf(st, g)}
+	w := segmentCopy{g: *g, markers: markers, salvage: st.salvageIn(g.Base, g.Next)}
 	w.g.Size, w.g.Next, w.g.MaxTime, w.g.MaxBase, w.g.Sealed, w.g.HasFile = 0, g.Base, -1, -1, true, true
 	w.g.Kept = format.KeptRange{} // the copy has the batches themselves
 	dir := r.x.path(format.LogsName, st.dir)
@@ -149,17 +152,21 @@ func (r *repair) mendSegment(st *checkedState, e *format.LogEntry, g *format.Seg
 		return w.g, fmt.Errorf("engine: %w", err)
 	}
 	path := filepath.Join(dir, w.g.FileName("log"))
-	if w.f, err = r.x.fs.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, disk.FilePerm); err == nil {
+	temp := path + disk.TempSuffix // the next repair may rebuild the entry, and must not prefer a torn copy to the original
+	if w.f, err = r.x.fs.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, disk.FilePerm); err == nil {
 		err = r.copyWhole(&w, st, e, g, whole, end)
 		if cerr := w.f.Close(); err == nil {
 			err = cerr
 		}
 	}
 	if err == nil {
+		err = r.x.fs.Rename(temp, path)
+	}
+	if err == nil {
 		err = r.x.fs.SyncDir(dir)
 	}
 	if err != nil {
-		_ = r.x.fs.Remove(path)
+		_, _ = r.x.fs.Remove(temp), r.x.fs.Remove(path)
 		return w.g, fmt.Errorf("engine: write %s of %s again, which needs %d bytes of free space: %w", g.FileName("log"), st.Name(), g.Kept.RecordBytes(g.Size), err)
 	}
 	r.did("wrote %s of %s again, without what is damaged", g.FileName("log"), st.Name())
@@ -193,7 +200,7 @@ func (r *repair) copyWhole(w *segmentCopy, st *checkedState, e *format.LogEntry,
 			if run.base >= end {
 				break
 			}
-			if err := w.bridge(e, run.base); err != nil {
+			if err := w.bridge(r.x, e, run.base); err != nil {
 				return err
 			}
 			scan := s.scanner()
@@ -203,7 +210,7 @@ func (r *repair) copyWhole(w *segmentCopy, st *checkedState, e *format.LogEntry,
 			}
 		}
 	}
-	if err := w.bridge(e, end); err != nil {
+	if err := w.bridge(r.x, e, end); err != nil {
 		return err
 	}
 	return w.finish()
@@ -219,7 +226,7 @@ type segmentCopy struct {
 	buf     []byte
 	at      int64 // position of buf
 	markers []lostMarker
-	salvage []format.Salvaged
+	salvage []salvaged
 }
 
 func (w *segmentCopy) add(b []byte, h *batch.Header) error {

@@ -2,8 +2,6 @@ package offline
 
 import (
 	"cmp"
-	"errors"
-	"io/fs"
 	"math"
 	"slices"
 
@@ -53,7 +51,7 @@ type txnHistory struct {
 	gaps      []*txnGap
 }
 
-// lostMarkers reads the intact parts of a log and returns the markers that its gaps need, in order.
+// lostMarkers reads the intact and the salvaged batches of a log and returns the markers that its gaps need, in order.
 func (r *repair) lostMarkers(st *checkedState, e *format.LogEntry) ([]lostMarker, error) {
 	if e.Producers == nil {
 		return nil, nil
@@ -64,40 +62,10 @@ func (r *repair) lostMarkers(st *checkedState, e *format.LogEntry) ([]lostMarker
 	}
 	x := &txnHistory{e: e, producers: make(map[int64]txnProducer)}
 	r.x.progress.begin("reading the transactions of "+st.Name(), st.segmentBytes())
-	damaged := st.damaged
-	for i := range e.Segments {
-		g := &e.Segments[i]
-		runs := []wholeRun{{end: g.Size, base: g.Base, next: g.Next}}
-		if len(damaged) > 0 && damaged[0].segment == i {
-			runs, damaged = damaged[0].whole, damaged[1:]
-		}
-		at := g.Base
-		for _, run := range runs {
-			x.gap(at, run.base)
-			if err := r.readTransactions(st, e, g, run, x); err != nil {
-				return nil, err
-			}
-			at = run.next
-		}
-		x.gap(at, g.Next)
+	if err := r.walkSaved(st, e, x.apply, x.gap); err != nil {
+		return nil, err
 	}
 	return x.lost(newest), nil
-}
-
-// readTransactions walks one intact part of a segment.
-func (r *repair) readTransactions(st *checkedState, e *format.LogEntry, g *format.SegmentEntry, run wholeRun, x *txnHistory) error {
-	s, err := r.x.openSegmentFile(st.Shard, e, g)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	defer s.close()
-	scan := s.scanner()
-	scan.Pos, scan.Size = run.pos, run.end
-	return s.walkOn(scan, func(b inspectedBatch) error {
-		r.x.progress.add(int64(len(b.raw)))
-		x.apply(&b)
-		return nil
-	})
 }
 
 func (x *txnHistory) gap(from, to int64) {

@@ -95,7 +95,7 @@ func TestLogRepairAsksTheHomeForOtherReplicas(t *testing.T) {
 	if out, err := runLog(t, "repair", "--data-dir", other, "--accept-loss"); exitCode(err) != exitUsage || !strings.Contains(err.Error(), "name the home") {
 		t.Errorf("without the home: %v\n%s", err, out)
 	}
-	const keeps, truncates = "lost: events-0: offset 4 (1 record)", "ended events-0 at offset 4"
+	const keeps, truncates = "of events-0 again, without what is damaged\nno records are lost", "ended events-0 at offset 4"
 	for _, flags := range [][]string{{"--only-copy"}, {"--data-dir", home}} {
 		if out, err := runLog(t, append([]string{"repair", "--data-dir", other}, flags...)...); !errors.Is(err, errReported) || !strings.Contains(out, keeps) {
 			t.Errorf("%v: %v\n%s", flags, err, out)

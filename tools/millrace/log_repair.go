@@ -30,9 +30,9 @@ func newLogRepair(dirs *logDirs) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "repair [TOPIC:PARTITION...]", Short: "Repair a damaged data directory by removing corrupt records",
 		Long: `Repair a damaged data directory. Without --accept-loss the command changes nothing, and prints what it would do and which
-records would be lost. It can be interrupted and run again.
+records would be lost. It can be interrupted and run again, and then also lists what the interrupted run has given up.
 
-Corrupt batches are removed from segments and from the WAL. All other records keep their offsets, and consumers skip the gap. A lost
+Corrupt batches are removed, unless the WAL has a copy. All other records keep their offsets, and consumers skip the gap. A lost
 checkpoint is rebuilt from the segments. Replaced files are moved to the folder set-aside in the data directory, which you can delete
 afterwards. Rewriting a segment needs as much free space as the segment has.
 
@@ -114,6 +114,9 @@ func (l *logRepair) repairDir(cmd *cobra.Command, dir string) error {
 	if err == nil {
 		err = werr
 	}
+	if err == nil && l.accept {
+		err = offline.ForgetLosses(nil, dir)
+	}
 	if err == nil && !l.accept && len(r.Before.Problems) > 0 {
 		return errReported
 	}
@@ -122,7 +125,7 @@ func (l *logRepair) repairDir(cmd *cobra.Command, dir string) error {
 
 // options translates the command line for one data directory.
 func (l *logRepair) options(dir string, metadata *storedMetadata, warn func(format string, args ...any)) (o offline.RepairOptions, err error) {
-	o = offline.RepairOptions{Dir: dir, NodeID: l.nodeID, Partitions: metadata.partitions, OnlyCopy: l.onlyCopy}
+	o = offline.RepairOptions{Dir: dir, NodeID: l.nodeID, Partitions: metadata.partitions, OnlyCopy: l.onlyCopy, SearchWAL: true, KeepLosses: true}
 	o.Recover = func(ctx context.Context, m format.Meta) error {
 		return recoverLogs(ctx, engine.Options{Dir: dir, NodeID: m.NodeID, ClusterID: m.ClusterID, Warn: warn})
 	}
@@ -168,8 +171,23 @@ func writeRoom(w io.Writer, r *offline.RepairReport) {
 	}
 }
 
+func writeLostRanges(w io.Writer, r *offline.RepairReport) {
+	if r.Interrupted != "" {
+		fmt.Fprintln(w, r.Interrupted)
+	}
+	for _, l := range r.Lost {
+		fmt.Fprintf(w, "lost: %v\n", l)
+	}
+	if len(r.Lost) == 0 {
+		fmt.Fprintln(w, "no records are lost")
+	}
+}
+
 func writeRepair(w io.Writer, r *repairedDir, accept, succeeded bool) error {
 	if len(r.Before.Problems) == 0 {
+		if r.Interrupted != "" {
+			writeLostRanges(w, r.RepairReport)
+		}
 		_, err := fmt.Fprintln(w, "nothing is broken")
 		return err
 	}
@@ -183,12 +201,7 @@ func writeRepair(w io.Writer, r *repairedDir, accept, succeeded bool) error {
 			fmt.Fprintf(w, "would %s\n", a)
 		}
 	}
-	for _, l := range r.Lost {
-		fmt.Fprintf(w, "lost: %v\n", l)
-	}
-	if len(r.Lost) == 0 {
-		fmt.Fprintln(w, "no records are lost")
-	}
+	writeLostRanges(w, r.RepairReport)
 	for _, what := range r.LostMetadata {
 		fmt.Fprintf(w, "not restored: %s\n", what)
 	}

@@ -131,6 +131,7 @@ func TestLogCheckAndRepairSayWhatIsBrokenAndLost(t *testing.T) {
 	if err != nil || !strings.Contains(out, "nothing is broken") {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	overwriteWAL(t, dir)
 	hurtSegment(t, dir)
 	if out, err = runLog(t, "check", "--data-dir", dir); !errors.Is(err, errReported) || !strings.Contains(out, "broken: logs/events-0.1/") || !strings.Contains(out, "damaged: events-0, offset 4 (1 record)") {
 		t.Errorf("%v\n%s", err, out)
@@ -149,6 +150,7 @@ func TestLogCheckAndRepairSayWhatIsBrokenAndLost(t *testing.T) {
 // TestLogRepairOfTheOnlyCopyKeepsWhatFollows: in a cluster others are taken to have it, and the operator may know better.
 func TestLogRepairOfTheOnlyCopyKeepsWhatFollows(t *testing.T) {
 	dir := logDir(t)
+	overwriteWAL(t, dir)
 	hurtSegment(t, dir)
 	if err := os.WriteFile(filepath.Join(dir, "registration"), nil, 0o644); err != nil { // of a cluster whose metadata is lost
 		t.Fatal(err)
