@@ -54,7 +54,7 @@ type Conn struct {
 
 	readable bool // the socket may have bytes
 	hup      bool // the peer has closed its side: read until 0 bytes come
-	gone     bool // both directions have ended: no answer can arrive
+	gone     bool // both directions have ended: no answer can arrive; see goneConn
 	paused   bool
 	putBack  bool // PutBack was called for the frame that is being delivered
 	waits    bool // in begins with a frame that was put back
@@ -262,6 +262,7 @@ func (c *Conn) shut() {
 	if !c.broken && c.unsent() && !c.stuck {
 		c.flush()
 	}
+	c.broken = c.broken || c.gone
 	if c.tls != nil && !c.broken && !c.unsent() {
 		c.sendCloseAlert()
 	}
@@ -378,7 +379,8 @@ func (c *Conn) handle(events uint32) {
 		}
 		return
 	}
-	if events&(unix.EPOLLERR|unix.EPOLLHUP) != 0 {
+	ended := events&(unix.EPOLLERR|unix.EPOLLHUP) != 0
+	if ended {
 		c.hup, c.gone = true, true
 	}
 	if events&unix.EPOLLRDHUP != 0 {
@@ -386,6 +388,9 @@ func (c *Conn) handle(events uint32) {
 	}
 	if !c.trusted && c.noteActivity(events) {
 		return
+	}
+	if ended {
+		(*goneConn)(c).begin()
 	}
 	if events&unix.EPOLLOUT != 0 && c.stuck {
 		c.stuck = false

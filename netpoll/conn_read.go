@@ -24,18 +24,17 @@ func (c *Conn) mayRead() bool {
 	return c.held.Load()+int64(c.outBytes) < limit && c.starved.CompareAndSwap(true, false)
 }
 
-// read delivers what waits and reads the socket. If the peer is gone, requests that came completely are still read. If
-// reading is paused then, the connection fails, because no event would come after the pause.
+// read delivers what waits and reads the socket.
 func (c *Conn) read() {
-	if c.Closed() {
+	switch {
+	case c.Closed():
 		if c.lingering && c.fd >= 0 {
 			c.discard()
 		}
-		return
-	}
-	c.readShare()
-	if c.gone && !c.mayRead() {
-		c.fail(socketError(c.fd))
+	case c.gone:
+		(*goneConn)(c).read()
+	default:
+		c.readShare()
 	}
 }
 

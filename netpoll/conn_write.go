@@ -9,6 +9,10 @@ func (c *Conn) flush() {
 		return
 	}
 	for budget := sendBudgetBytes; c.unsent(); {
+		if c.gone {
+			(*goneConn)(c).dropAnswers()
+			break
+		}
 		if budget <= 0 {
 			l.markDirty(c)
 			return
@@ -30,6 +34,10 @@ func (c *Conn) flush() {
 		if errno == unix.EAGAIN {
 			c.block()
 			return
+		}
+		if errno != 0 && hasEnded(c.fd) {
+			(*goneConn)(c).begin()
+			continue
 		}
 		if errno != 0 {
 			c.fail(errno)

@@ -43,6 +43,9 @@
 // A handler that has to finish a request before the next one may begin puts the next frame back (Conn.PutBack). Nothing
 // behind that frame is read, and it is delivered again after Resume.
 //
+// A connection that its peer has reset stays open until the requests that the kernel has received are delivered, however
+// long the handler pauses it, up to IdleTimeout for each. Their answers are dropped (conn_gone.go).
+//
 // # TLS
 //
 //	socket <-> secure, a net.Conn <-> tls.Conn <-> frames and answers as above

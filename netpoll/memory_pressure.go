@@ -195,7 +195,7 @@ func (k *idling) Run() {
 	l := c.loop
 	timeout := c.srv.opts.IdleTimeout
 	idle := time.Duration(l.now-c.active) * time.Millisecond
-	if c.slots.inflight() > 0 || c.unsent() || c.paused {
+	if !c.gone && (c.slots.inflight() > 0 || c.unsent() || c.paused) {
 		idle = 0
 	}
 	if idle >= timeout {

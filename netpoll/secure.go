@@ -40,6 +40,8 @@ type secure struct {
 	hand *handshake // nil once it has succeeded
 	err  error      // why conn returned no more bytes; nil: it may have more
 	dry  bool       // the socket was emptied: the next byte brings an event
+	// peeked has the byte that peek has decrypted, which read returns first.
+	peeked []byte
 
 	// out has the encrypted bytes that wait for the socket. It is in Loop.sealed while push runs, and otherwise in
 	// kept, which is charged.
@@ -132,12 +134,24 @@ func (t *secure) end() {
 
 // read decrypts into b until b is full or t.err is set.
 func (t *secure) read(b []byte) (n int) {
+	if len(t.peeked) > 0 {
+		n, t.peeked = copy(b, t.peeked), nil
+	}
 	for n < len(b) && t.err == nil {
 		var m int
 		m, t.err = t.conn.Read(b[n:])
 		n += m
 	}
 	return n
+}
+
+// peek reports whether read would return a byte, for a socket that has ended. Its unread bytes do not tell: they may be an alert,
+// and conn may have read more than it has returned.
+func (t *secure) peek() bool {
+	t.dry = false
+	b := make([]byte, 1)
+	t.peeked = b[:t.read(b)]
+	return len(t.peeked) > 0
 }
 
 // recvSecure is recv over TLS.
