@@ -28,15 +28,27 @@ func readOffsetFile(ctx context.Context, name string, in io.Reader, group string
 	case len(f.OtherGroups) > 0:
 		notef(notices, "the lines of other groups are not used: %s", someOf(f.OtherGroups))
 	}
+	for _, line := range f.Titles {
+		notef(notices, "line %d of %s is not used: it has no offset, and is taken for a title", line, name)
+	}
 	if !undo && f.HasPrevious && slices.ContainsFunc(f.Rows, func(r offsetfile.Row) bool { return r.Previous != r.Offset }) {
 		notef(notices, "the column TO of %s is used; --undo goes back to its column FROM", name)
 	}
-	var rows []offsetfile.Row
-	for _, r := range f.Rows {
+	return selectRows(name, f.Rows, selected, undo, notices)
+}
+
+// selectRows returns the rows of the file name that a reset uses. Everything that is selected must have one.
+func selectRows(name string, all []offsetfile.Row, selected []selectedTopic, undo bool, notices io.Writer) (rows []offsetfile.Row, _ error) {
+	var blank []string
+	for _, r := range all {
 		if undo {
 			r.Offset = r.Previous
 		}
-		if (undo || r.Offset != offsetfile.None) && (len(selected) == 0 || slices.ContainsFunc(selected, func(t selectedTopic) bool { return t.has(r.Topic, r.Partition) })) {
+		switch {
+		case len(selected) > 0 && !slices.ContainsFunc(selected, func(t selectedTopic) bool { return t.has(r.Topic, r.Partition) }):
+		case !undo && r.Offset == offsetfile.None:
+			blank = append(blank, fmt.Sprintf("%s:%d", r.Topic, r.Partition))
+		default:
 			rows = append(rows, r)
 		}
 	}
@@ -44,9 +56,17 @@ func readOffsetFile(ctx context.Context, name string, in io.Reader, group string
 		if !slices.ContainsFunc(rows, func(r offsetfile.Row) bool { return t.has(r.Topic, r.Partition) }) {
 			return nil, usagef("--topic %s selects no offset of %s", t.name, name)
 		}
+		for _, p := range t.partitions {
+			if !slices.ContainsFunc(all, func(r offsetfile.Row) bool { return r.Topic == t.name && r.Partition == p }) {
+				return nil, usagef("--topic %s:%d selects no offset of %s", t.name, p, name)
+			}
+		}
 	}
 	if len(rows) == 0 {
 		return nil, usagef("--from-file %s: it has no offsets", name)
+	}
+	if len(blank) > 0 {
+		notef(notices, "these partitions have no offset in the file, and stay as they are: %s", someOf(blank))
 	}
 	return rows, nil
 }

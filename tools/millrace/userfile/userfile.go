@@ -85,11 +85,17 @@ func (r *reader) note(subject, text string) {
 // dumpLines are the beginnings of the lines of a dump. The first line of a dump may be any of them, if it was filtered.
 var dumpLines = []string{"Dumping ", "| offset: ", "baseOffset: "}
 
+func isDumpLine(line string) bool {
+	return slices.ContainsFunc(dumpLines, func(start string) bool { return strings.HasPrefix(line, start) })
+}
+
 func (r *reader) add(line string) error {
-	if !r.isDump && slices.ContainsFunc(dumpLines, func(start string) bool { return strings.HasPrefix(line, start) }) {
+	if !r.isDump && isDumpLine(line) {
 		r.isDump = true
-		clear(r.users) // warnings of Kafka's logger may come first
-		r.notes = nil
+		if r.notes = nil; len(r.users) > 0 { // warnings of Kafka's logger may come first
+			r.note("a dump begins,", fmt.Sprintf("so %d earlier line(s) of the form NAME=PASSWORD are skipped", len(r.users)))
+		}
+		clear(r.users)
 	}
 	if r.isDump {
 		return r.addRecord(line)
@@ -151,6 +157,12 @@ func (r *reader) addRecord(line string) error {
 	_, payload, _ := strings.Cut(line, " payload: ")
 	removes := strings.HasPrefix(payload, `{"type":"REMOVE_USER_SCRAM_CREDENTIAL_RECORD"`)
 	if !removes && !strings.HasPrefix(payload, `{"type":"USER_SCRAM_CREDENTIAL_RECORD"`) {
+		switch text := strings.TrimSpace(line); {
+		case strings.Contains(text, `USER_SCRAM_CREDENTIAL_RECORD",`):
+			r.note("the line", "is skipped, because its SCRAM record is not in the form of the dump")
+		case strings.Contains(text, "=") && !isDumpLine(text) && !isLogLine(text) && text[0] != '#':
+			r.note("the line", "is skipped, because a dump has no lines of NAME=PASSWORD")
+		}
 		return nil
 	}
 	var rec record

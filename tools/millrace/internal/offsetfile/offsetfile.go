@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"millrace/broker/textfile"
+	"millrace/broker/topicname"
 )
 
 // None stands for the offset "-": the group had none.
@@ -31,16 +32,23 @@ type File struct {
 	HasPrevious bool
 	// OtherGroups has the groups whose lines were left out.
 	OtherGroups []string
+	// Titles has the numbers of the lines before the first row that were not understood, and taken for titles.
+	Titles []int
 }
 
-// remark matches the lines that commands print beside their tables, a shell's prompt, comments and rules.
-var remark = regexp.MustCompile(`^(#|//|\$ |sep=.$|note: |nothing was changed|WARN|Warning: |Consumer group '|[-=+|:\s]+$|\x60\x60\x60|.*: total lag \d|.*: \d+ record.* deleted before the group)`)
+// comment matches a line that a person has written or taken out.
+var comment = regexp.MustCompile(`^(#|//)`)
+
+// remark matches the lines that commands print beside their tables, a shell's prompt and rules.
+var remark = regexp.MustCompile(`^(\$ |sep=.$|note: |nothing was changed|WARN(ING)?(:|\s+[^\s\d,;|])|Warning: |Consumer group '|[-=+|:\s]+$|\x60\x60\x60|.*: total lag \d|.*: \d+ record.* deleted before the group)`)
 
 var (
 	// colour matches what a recording of a terminal has beside the text.
 	colour = regexp.MustCompile(`\x1b\[[0-9;]*[mK]`)
 	// numberField matches a line with a field that is a number, which no title has.
 	numberField = regexp.MustCompile(`[,;\t|][ "]*\d+[ "]*([,;\t|]|$)|^\s*\S+\s+\d+\s+[\d-]`)
+	// brokenRow matches a line that begins with a topic, a partition and something like an offset.
+	brokenRow = regexp.MustCompile(`^\s*"?[\w.-]+"?(\s*[,;\t|][ "]*\d+[ "]*[,;\t|][^,;\t|]|\s+\d+(\s+\S*\d\S*){1,2}\s*$)`)
 )
 
 // Parse reads the offsets of a group. The content may be in any encoding of package textfile.
@@ -50,15 +58,17 @@ func Parse(content []byte, group string) (*File, error) {
 	p := parser{file: File{HasPrevious: true}, group: group, seen: map[place]Row{}, others: map[string]bool{}}
 	firstHeader := slices.IndexFunc(lines, func(line string) bool { return headerOf(line) != nil })
 	for i, line := range lines {
-		if trimmed := strings.TrimSpace(line); strings.Trim(trimmed, `,;" `+"\t") == "" || remark.MatchString(trimmed) && !p.isRow(line) {
+		if strings.Trim(strings.TrimSpace(line), `,;" `+"\t") == "" || p.isRemark(line) {
 			continue
 		}
-		if header := headerOf(line); header != nil {
+		if header := headerOf(line); header != nil && !p.isRow(line) {
 			p.columns = header
 			continue
 		}
 		mayBeTitle := len(p.file.Rows) == 0 && p.columns == nil && (i < firstHeader || !numberField.MatchString(line))
-		if err := p.add(line, i+1); err != nil && !mayBeTitle {
+		if err := p.add(line, i+1); err != nil && mayBeTitle && !brokenRow.MatchString(line) {
+			p.file.Titles = append(p.file.Titles, i+1)
+		} else if err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
 	}
@@ -84,9 +94,20 @@ type parser struct {
 	others  map[string]bool
 }
 
-// isRow reports whether a line begins with the group's name. Such a line is data even if the name looks like a remark.
+// isRemark reports whether a line is a comment or a remark. A valid row is neither, whatever its topic or its group is called, and nor
+// is any other line that begins with the name of a group that looks like one.
+func (p *parser) isRemark(line string) bool {
+	line = strings.TrimSpace(line)
+	if rest, ok := strings.CutPrefix(line, p.group); ok && strings.IndexAny(rest, " ,;\t|") == 0 && (comment.MatchString(p.group) || remark.MatchString(p.group)) {
+		return false
+	}
+	return comment.MatchString(line) || remark.MatchString(line) && !p.isRow(line)
+}
+
+// isRow reports whether a line is a valid row of the group.
 func (p *parser) isRow(line string) bool {
-	return remark.MatchString(p.group) && (strings.HasPrefix(line, p.group+" ") || strings.HasPrefix(line, p.group+","))
+	trial := parser{group: p.group, columns: p.columns, seen: map[place]Row{}, others: map[string]bool{}}
+	return trial.add(line, 0) == nil && len(trial.file.Rows) == 1 && topicname.Check(trial.file.Rows[0].Topic) == nil
 }
 
 func (p *parser) add(line string, number int) error {

@@ -59,6 +59,26 @@ func TestFormsOfFiles(t *testing.T) {
 	}
 }
 
+func TestValidRowIsNoRemark(t *testing.T) {
+	const warning = "WARN: No action will be performed\nWARN New offset (5) is higher than latest offset\n"
+	for _, topic := range []string{"WARN", "WARNING", "WARNINGS", "WARN.x", "note", "topic", "partition", "--", "sep"} {
+		for _, form := range []string{"%s,0,300", "%s;0;300", "%s\t0\t300", "%s  0  300", "TOPIC PARTITION OFFSET\n%s 0 300", "billing,%s,0,300"} {
+			content := warning + fmt.Sprintf(form, topic) + "\n" + warning + "#orders,1,7\n"
+			if f, err := Parse([]byte(content), "billing"); err != nil || rowsOf(f) != topic+":0 -1>300" {
+				t.Errorf("%q: %+v, %v", content, f, err)
+			}
+		}
+	}
+	for _, group := range []string{"WARN", "WARNINGS", "#1", "//a", "note: a", "a: total lag 5", "topic"} {
+		for _, separator := range []string{",", ";", "\t", "|", "  "} {
+			content := strings.ReplaceAll(fmt.Sprintf("GROUP,TOPIC,PARTITION,OFFSET,CLIENT\n%s,partition,0,300,to\n", group), ",", separator)
+			if f, err := Parse([]byte(content), group); err != nil || rowsOf(f) != "partition:0 -1>300" {
+				t.Errorf("%q: %+v, %v", content, f, err)
+			}
+		}
+	}
+}
+
 func TestNoLineIsLeftOutSilently(t *testing.T) {
 	for content, want := range map[string]string{
 		"":                                   "it has no offsets",
@@ -73,6 +93,10 @@ func TestNoLineIsLeftOutSilently(t *testing.T) {
 		"orders,0,1,234\n":                   "is neither a header",
 		"orders,0,-1\n":                      `"-1" is not an offset`,
 		"orders,0\norders,1,7\n":             `line 1: "orders,0" is neither`,
+		"orders,0,1\nWARNINGS,0,x\n":         `line 2: "x" is not an offset`,
+		"orders,0,1\nWARN 0 x\n":             `line 2: "x" is not an offset`,
+		"orders,2,1.2E+09\n" + printed:       `line 1: "1.2E+09" is not an offset`,
+		"orders 2 1.2E+09\n" + printed:       `line 1: "1.2E+09" is not an offset`,
 		"orders,x,1\n":                       "are not a topic and a partition",
 		"orders,0,1\norders,1\norders,2,1\n": "line 2: \"orders,1\" is neither a header",
 		"orders,0,1\norders,1,x\n" + printed: `line 2: "x" is not an offset`,
