@@ -361,6 +361,9 @@ func (c *consumer) bounds(ctx context.Context, admin *kadm.Client, from, until r
 		if err := errors.Join(err, stable.Error()); err != nil {
 			return nil, nil, err
 		}
+		if c.exitAtEnd && cmp.Or(c.until, "end") == "end" {
+			c.noteOpenTransactions(stable, first.ends)
+		}
 		stable.Each(func(o kadm.ListedOffset) { first.ends[o.Topic][o.Partition] = o })
 	}
 	last := ranges{target: until, starts: first.starts, ends: first.ends}

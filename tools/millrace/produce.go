@@ -30,7 +30,11 @@ Lines end with LF or CR LF, and in text without any LF with CR. With --key-separ
 
 With --format json each line is an object with "value" and optionally "key", "headers", "timestamp" and "partition". The output
 of consume --format json is written back byte for byte, with its timestamps and partitions. The output of kcat -J is accepted, too.
-A value that is an object or a number is written as its JSON text.`,
+A value that is an object or a number is written as its JSON text.
+
+If the lines come from a topic with another number of partitions, --partition -1 places the records by key, as Java's producer does.
+For a topic whose producers use librdkafka's default partitioner, write --partitioner crc32. Without these flags a notice says if the
+lines put keys into other partitions than producers would.`,
 		Example: `  millrace produce orders 'first record' 'second record'
   millrace produce orders --key customer-7 -H source=web '{"total": 12}'
   millrace produce orders --file order.json
@@ -186,7 +190,7 @@ func (p *producer) connect(ctx context.Context, topic string, out *output) (*kgo
 	if err != nil {
 		return nil, usagef("--%w", err)
 	}
-	var partitioner kgo.Partitioner = linePartitioner{missing: out.missingPartition}
+	var partitioner kgo.Partitioner = linePartitioner{hash: p.input.hash, out: out}
 	if p.input.partition != anyPartition {
 		partitioner = kgo.ManualPartitioner()
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/millrace/internal/commandline"
+	"millrace/tools/millrace/internal/partitioner"
 )
 
 // anyPartition in a record leaves the choice to the partitioner.
@@ -20,9 +21,11 @@ type produceInput struct {
 	json, tombstones       bool
 	headerFlags            []string
 	partition              int32
+	hashName               string
 	set                    *pflag.FlagSet
 
 	headers []kgo.RecordHeader // headerFlags, parsed by check
+	hash    partitioner.Hash   // of hashName
 }
 
 func (in *produceInput) register(fs *pflag.FlagSet) {
@@ -35,6 +38,7 @@ func (in *produceInput) register(fs *pflag.FlagSet) {
 	fs.BoolVar(&in.tombstones, "tombstones", false, "write an empty value as null, which deletes its key from a compacted topic")
 	fs.StringArrayVarP(&in.headerFlags, "header", "H", nil, "header `key=value` of every record; may be repeated")
 	fs.Int32VarP(&in.partition, "partition", "p", anyPartition, "partition of every record (-1: by key, or spread, also if a JSON line names one)")
+	fs.StringVar(&in.hashName, "partitioner", "murmur2", "place all records by this `hash` of the key: murmur2 (Java), crc32 (librdkafka) or fnv1a (Sarama)")
 }
 
 // check validates the flags and completes in.
@@ -52,6 +56,12 @@ func (in *produceInput) check() error {
 		return usagef(`a JSON line has its key in the field "key": leave --key and --key-separator out`)
 	case in.partition < anyPartition:
 		return usagef("--partition %d: partitions are counted from 0", in.partition)
+	case in.partition != anyPartition && in.set.Changed("partitioner"):
+		return usagef("--partition and --partitioner both choose the partition: leave one out")
+	}
+	var known bool
+	if in.hash, known = partitioner.Named(in.hashName); !known {
+		return usagef("--partitioner %s: write murmur2, crc32 or fnv1a", in.hashName)
 	}
 	for _, text := range in.headerFlags {
 		key, value, ok := strings.Cut(text, "=")
@@ -86,7 +96,7 @@ func (in *produceInput) record(line string) (r *kgo.Record, err error) {
 	default:
 		r = &kgo.Record{Value: []byte(line), Headers: in.headers}
 	}
-	if !in.json || in.set.Changed("partition") {
+	if !in.json || in.set.Changed("partition") || in.set.Changed("partitioner") {
 		r.Partition = in.partition
 	}
 	if in.tombstones && len(r.Value) == 0 {
@@ -99,16 +109,16 @@ func (in *produceInput) noSeparator() error {
 	return fmt.Errorf("no %q between key and value (--key-separator)", in.separator)
 }
 
-// linePartitioner keeps the partition that a record names if the topic has it. It places all other records as the client
-// does by default: by key, or else spread.
+// linePartitioner keeps the partition that a record names if the topic has it. It places all other records by the hash of
+// their key, or else spreads them.
 type linePartitioner struct {
 	kgo.TopicBackupPartitioner
-	// missing is called for each record whose partition the topic does not have.
-	missing func(partition int32, partitions int)
+	hash partitioner.Hash
+	out  *output
 }
 
 func (p linePartitioner) ForTopic(topic string) kgo.TopicPartitioner {
-	p.TopicBackupPartitioner = kgo.UniformBytesPartitioner(64<<10, true, true, nil).ForTopic(topic).(kgo.TopicBackupPartitioner)
+	p.TopicBackupPartitioner = kgo.UniformBytesPartitioner(64<<10, true, true, p.hash.Partition).ForTopic(topic).(kgo.TopicBackupPartitioner)
 	return p
 }
 
@@ -118,8 +128,9 @@ func (p linePartitioner) RequiresConsistency(r *kgo.Record) bool {
 
 func (p linePartitioner) PartitionByBackup(r *kgo.Record, n int, backup kgo.TopicBackupIter) int {
 	if int(r.Partition) >= n {
-		p.missing(r.Partition, n)
+		p.out.missingPartition(r.Partition, n)
 	} else if r.Partition != anyPartition {
+		p.out.keptPartition(r, n)
 		return int(r.Partition)
 	}
 	return p.TopicBackupPartitioner.PartitionByBackup(r, n, backup)

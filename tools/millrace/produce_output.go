@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/millrace/internal/partitioner"
 )
 
 // output counts what became of the records of produce. Its methods may be called from the client's goroutines.
@@ -33,8 +35,9 @@ type output struct {
 	failed    int
 	first     error // of the earliest line that has failed
 	firstLine int
-	lastAcked int  // the latest line that was acknowledged
-	moved     bool // the notice of missingPartition was printed
+	lastAcked int                  // the latest line that was acknowledged
+	moved     bool                 // the notice of missingPartition was printed
+	kept      partitioner.Evidence // of the records that went to the partitions which their lines name
 }
 
 // begin counts the record of a line that is about to be sent, and returns the function that takes its result.
@@ -99,10 +102,28 @@ func (o *output) missingPartition(partition int32, partitions int) {
 	}
 }
 
+// keptPartition notes a record that goes to the partition which its line names. It prints a notice as soon as no partitioner explains that.
+func (o *output) keptPartition(r *kgo.Record, partitions int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.kept.Unexplained() {
+		return
+	}
+	if o.kept.Add(r.Key, r.Partition, partitions); o.kept.Unexplained() {
+		notef(o.notices, strayKeys, "no common partitioner chooses")
+	}
+}
+
+const strayKeys = "keys are written to the partitions that their lines name, which %s for them in this topic, so a key may now be in two partitions; " +
+	"--partition -1 places records by key as Java does, and --partitioner crc32 as librdkafka does"
+
 // result prints how many records were acknowledged. It returns an error unless all were.
 func (o *output) result() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if o.kept.Doubtful() && !o.kept.Unexplained() {
+		notef(o.notices, strayKeys, "Java's partitioner does not choose")
+	}
 	fmt.Fprintf(o.notices, "%d record(s) acknowledged\n", o.acked)
 	var all []error
 	if o.failed > 0 {

@@ -59,6 +59,19 @@ func TestTransactionsAreListedDescribedAndAborted(t *testing.T) {
 	}
 }
 
+func TestConsumeSaysThatAnOpenTransactionEndsIt(t *testing.T) {
+	s := newShell(t)
+	s.openTransaction("tx", "t")
+	const note = "reading ends at an open transaction"
+	if out, said, err := s.try("", "consume", "t", "--from", "start", "-e", "--read-committed"); err != nil || out != "" || !strings.Contains(said, note) {
+		t.Errorf("%q, %q, %v", out, said, err)
+	}
+	s.run("txn", "abort", "tx")
+	if _, said, err := s.try("", "consume", "t", "--from", "start", "-e", "--read-committed"); err != nil || strings.Contains(said, note) {
+		t.Errorf("after the abort: %q, %v", said, err)
+	}
+}
+
 // The last offset of a partition is that of a marker, which is no record: consume waited for it for ever.
 func TestConsumeEndsBehindTransactions(t *testing.T) {
 	s := newShell(t)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -116,6 +117,26 @@ func (p *undoPage) restoreOrders() {
 	p.await(`millrace consume orders --from start -e -f %o=%v,`, `^1=a,2=b,3=c,4=newer,`)
 	p.await("millrace config get topic:orders", "999999999")
 	p.await("millrace group describe billing", `(?s)orders +0 +2 .*payments +0 +1 `)
+}
+
+func TestUndoPageWritesKeysBackToTheirPartitions(t *testing.T) {
+	t.Parallel()
+	p := openUndoPage(t, startLocalBroker(t, t.TempDir()))
+	p.run("millrace topic create orders --partitions 1")
+	const keys = "a:1 b:1 c:1 d:1 e:1 f:1"
+	p.run("millrace produce orders --key-separator : " + keys)
+	p.follow("A deleted topic", 1)
+	eventually.NoError(t, "restore", func() error {
+		_, err := p.try("millrace topic create orders --partitions 6")
+		return err
+	})
+	p.run("millrace produce orders --key-separator : " + keys)
+	block := p.blocks["A deleted topic"][2]
+	p.run(block[strings.Index(block, "millrace produce"):])
+	places := regexp.MustCompile(`[a-f]@\d`).FindAllString(p.run("millrace consume orders --from start -e -f %k@%p,"), -1)
+	if slices.Sort(places); len(places) != 12 || len(slices.Compact(slices.Clone(places))) != 6 {
+		t.Errorf("the keys are in the partitions %v", places)
+	}
 }
 
 func TestUndoPageWithABackup(t *testing.T) {
