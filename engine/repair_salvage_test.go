@@ -145,6 +145,26 @@ func TestInterruptedRepairKeepsAndNamesTheSame(t *testing.T) {
 	}
 }
 
+// TestRebuiltLogHidesNoMissingSegment removes a segment's file between two others, which a gap of compaction would explain too.
+func TestRebuiltLogHidesNoMissingSegment(t *testing.T) {
+	t.Parallel()
+	for _, inWAL := range []bool{true, false} {
+		d := newSingleCopy(t)
+		d.overwriteWAL()
+		if d.write(0, 40, 900); !inWAL {
+			d.overwriteWAL()
+		}
+		must.Get(d.e.shards[0].checkpointer.round(^uint64(0)))
+		second := d.log(0).Segments()[1].Path
+		d.stopWithDamagedBatches()
+		d.damageCheckpoint()
+		must.OK(t, d.disk.Remove(second))
+		if gone := d.repair(); (len(gone) == 0) != inWAL {
+			t.Errorf("in the WAL %t: %d batches are lost", inWAL, len(gone))
+		}
+	}
+}
+
 // TestTornCopyOfASegmentCostsNothing cuts the power while the repair flushes the new file of a damaged segment, which loses its second
 // block. The next run rebuilds the entry from the files that it finds.
 func TestTornCopyOfASegmentCostsNothing(t *testing.T) {

@@ -70,12 +70,37 @@ func (x *inspector) rebuildEntry(id uint64, p Partition, m *remains) (*format.Lo
 	if producers != nil {
 		e.Producers = producers.AppendTo(nil)
 	}
-	claimGaps(e.Segments, breaks)
+	missing, err := x.missingSegments(e)
+	if err != nil {
+		return nil, err
+	}
+	claimGaps(e.Segments, append(breaks, missing...))
 	m.setStart(e, p)
 	return e, e.Check()
 }
 
-// claimGaps extends a segment up to the next one if a file breaks off between them. The check then finds those offsets damaged,
+// missingSegments returns the base offsets of the segments of which only the index is left. It leaves out those that are older than
+// the segment before them, because compaction may have replaced them.
+func (x *inspector) missingSegments(e *format.LogEntry) (bases []int64, _ error) {
+	names, err := x.fs.ReadDir(x.path(format.LogsName, format.LogDir(e.Topic, e.Partition, e.LogID)))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	slices.Sort(names)
+	for _, name := range names {
+		id, ok := format.ParseSegmentFile(name)
+		if _, there := slices.BinarySearch(names, format.SegmentFile(id.Base, id.Generation, "log")); !ok || there {
+			continue
+		}
+		i, _ := slices.BinarySearchFunc(e.Segments, id.Base, func(g format.SegmentEntry, base int64) int { return cmp.Compare(g.Base, base) })
+		if i > 0 && e.Segments[i-1].Generation < id.Generation {
+			bases = append(bases, id.Base)
+		}
+	}
+	return bases, nil
+}
+
+// claimGaps extends a segment up to the next one if a file breaks off or is missing between them. The check then finds those offsets damaged,
 // where they would pass for a gap that compaction has left.
 func claimGaps(segments []format.SegmentEntry, breaks []int64) {
 	for i := 1; i < len(segments); i++ {
