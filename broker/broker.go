@@ -303,6 +303,7 @@ func (b *Broker) tick() {
 	defer b.tickers.Done()
 	t := cadence.NewTicker(50 * time.Millisecond) // the timers' own clock
 	defer t.Stop()
+	sharing := newSharingWatch(b.conf, b.log, b.admission)
 	for {
 		select {
 		case <-b.workers.Context().Done():
@@ -313,7 +314,7 @@ func (b *Broker) tick() {
 			b.member.Tick()
 			b.view.Referrals().Expire()
 			b.quotas.Expire(b.clock.Elapsed())
-			b.admission.Tick()
+			sharing.tick(b.clock.Elapsed())
 		}
 	}
 }

@@ -105,7 +105,7 @@
 //	unflushed.mu               held during I/O; Engine.mu, Log.endMu and Shard.mu are taken inside
 //	Engine.metaMu              held during I/O, nothing inside
 //	device.mu                  the demand for kept files; only the lock of segments.DeviceWrites is taken inside
-//	gate.Gate.mu, .judging     the queue and the measurements of a device's gate, nothing inside
+//	gate.Gate.mu, .judging     the queue and the verdicts of a device's gate; only the lock of capacity.Model is taken inside
 //	clockSteps.mu              steps of the clock, nothing inside
 //
 // # Packages below

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"millrace/engine/cadence"
-	"millrace/engine/disk"
 	"millrace/engine/internal/gate"
 	"millrace/engine/numa"
 )
@@ -66,7 +65,6 @@ func (e *Engine) Start() {
 	}
 	for _, s := range e.shards {
 		s.waker, _ = s.driver.(Waker) // before any thread can kick
-		s.load.gate = disk.GateOf(e.o.FS, s.walDir)
 	}
 	for _, s := range e.shards {
 		if !s.attached {

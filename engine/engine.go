@@ -184,6 +184,9 @@ func (e *Engine) open() error {
 	if !e.o.manual {
 		e.device.gate = disk.GateOf(e.o.FS, e.o.Dir)
 	}
+	if e.rotates {
+		e.device.gate.NoteSeeks()
+	}
 	e.store = e.newStore()
 	if err := disk.MkdirAllDurable(e.fs, e.o.path(format.LogsName), disk.DirPerm); err != nil {
 		return fmt.Errorf("engine: %w", err)
@@ -206,7 +209,9 @@ func (e *Engine) open() error {
 		}
 	}
 	for _, s := range e.shards {
-		s.ownWAL()
+		if s.ownWAL(); !e.o.manual {
+			s.load.gate = disk.GateOf(e.o.FS, s.walDir)
+		}
 		if err := s.openQueue(); err != nil {
 			return err
 		}

@@ -358,9 +358,7 @@ func (s *Shard) reclaim() {
 		s.mu.Lock()
 	}
 	victims, short := s.ring.TakeVictims()
-	if tight := short || !s.walAdmits(tightSlabs*int64(s.ring.SlabBytes()), true); tight != s.load.tight.Load() {
-		s.load.tight.Store(tight)
-	}
+	s.load.setTight(short || !s.walAdmits(tightSlabs*int64(s.ring.SlabBytes()), true), s.e.now)
 	s.mu.Unlock()
 
 	for _, b := range victims {

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/engine/capacity"
 	"millrace/engine/internal/gate"
 )
 
@@ -12,13 +13,15 @@ type Load struct {
 	// Unflushed is the bytes of the appended records whose commits are not done. Flushed counts the others.
 	Unflushed int64
 	Flushed   uint64
-	// Others counts the bytes that consumers, copies and checks have taken from the WAL's device beside frequent commits.
+	// Others counts the bytes that consumers, copies and checks have taken from the WAL's device.
 	Others uint64
 	// Tight means that ring or WAL will soon refuse appends.
 	Tight bool
-	// Device is equal for the shards whose WALs share a device, and Latency is the time that a small commit takes there alone.
+	// Device is equal for the shards whose WALs share a device, and Latency is the time that a commit takes there alone.
 	Device  any
 	Latency time.Duration
+	// Model is what is known of that device. It is nil in a simulation.
+	Model *capacity.Model
 }
 
 // shardLoad has the counters of Load.
@@ -26,15 +29,28 @@ type shardLoad struct {
 	gate     *gate.Gate // of the WAL's device; nil in a simulation
 	appended atomic.Uint64
 	flushed  atomic.Uint64
-	tight    atomic.Bool // as of the last Poll
+	tightAt  atomic.Int64 // since when the shard is tight as of the last Poll, in unix nanoseconds; 0 while it is not
+}
+
+// setTight notes whether the shard is tight. Driver only.
+func (l *shardLoad) setTight(tight bool, now func() time.Time) {
+	switch was := l.tightAt.Load() != 0; {
+	case tight && !was:
+		l.tightAt.Store(now().UnixNano() | 1)
+	case was && !tight:
+		l.tightAt.Store(0)
+	}
 }
 
 // Load returns the present load. It takes no lock.
 func (s *Shard) Load() Load {
-	flushed := s.load.flushed.Load()
-	l := Load{Unflushed: int64(s.load.appended.Load() - flushed), Flushed: flushed, Tight: s.load.tight.Load(), Device: s.e, Latency: s.load.gate.Latency()}
+	flushed, m := s.load.flushed.Load(), s.load.gate.Model()
+	l := Load{
+		Unflushed: int64(s.load.appended.Load() - flushed), Flushed: flushed, Others: m.Unrelated(),
+		Tight: s.load.tightAt.Load() != 0, Device: s.e, Latency: m.Latency(capacity.Commits), Model: m,
+	}
 	if s.load.gate != nil {
-		l.Device, l.Others = s.load.gate, s.load.gate.Others()
+		l.Device = s.load.gate
 	}
 	return l
 }
@@ -42,19 +58,23 @@ func (s *Shard) Load() Load {
 // tightSlabs is the room in the WAL below which a shard is tight.
 const tightSlabs = 2
 
-// writeLane returns the lane of the writes that make room in ring and WAL. They go first while the shard is tight, and pass no gate
-// once an append or Close waits for them. Shard.mu must not be held.
+// tightMax is for how long the writes that make room may try to do so within the gate's window.
+const tightMax = 100 * time.Millisecond
+
+// writeLane returns the lane of the writes that make room in ring and WAL. They go first while the shard is tight. They are not held at
+// all once an append or Close waits for them, or the shard stays tight: bulk producers then wait in the admission, where the engine
+// does not see them. Shard.mu must not be held.
 func writeLane(s *Shard, g *gate.Gate, usual gate.Class) gate.Lane {
 	if g.Lane(usual).Open() {
-		return gate.Lane{}
+		return g.Lane(gate.Awaited)
 	}
 	s.mu.Lock()
 	awaited := s.commits.wantRoom || s.large.needs > 0
 	s.mu.Unlock()
-	switch {
-	case awaited || s.e.closing.Load():
-		return gate.Lane{}
-	case s.load.tight.Load() || s.checkpointer.urgent.Load():
+	switch tightAt := s.load.tightAt.Load(); {
+	case awaited || s.e.closing.Load() || tightAt != 0 && hasPassed(s.e.now(), tightAt, int64(tightMax)):
+		return g.Lane(gate.Awaited)
+	case tightAt != 0 || s.checkpointer.urgent.Load():
 		return g.Lane(gate.Urgent)
 	}
 	return g.Lane(usual)

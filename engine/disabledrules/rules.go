@@ -146,6 +146,8 @@ const (
 	HandOverUnadmitted = false
 	// CompareEndsOnly: an elected replica keeps records that a witness has deleted.
 	CompareEndsOnly = false
+	// LatencyIsGuessed: the model of a device takes its latency for 1 ms, and lets each sample set its rate.
+	LatencyIsGuessed = false
 	// TurnsNeverEnd: the admission keeps counting the bytes of a turn that has ended.
 	TurnsNeverEnd = false
 	// StaleELR: replicas stay eligible although records were acknowledged without them.

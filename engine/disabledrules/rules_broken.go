@@ -64,6 +64,7 @@ var (
 	KeepOpenTransactions    = named("KeepOpenTransactions")
 	KeptNameNotFlushed      = named("KeptNameNotFlushed")
 	LastingRights           = named("LastingRights")
+	LatencyIsGuessed        = named("LatencyIsGuessed")
 	LeadAfterRecovery       = named("LeadAfterRecovery")
 	LeadAlone               = named("LeadAlone")
 	LeadUncompared          = named("LeadUncompared")

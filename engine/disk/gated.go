@@ -28,6 +28,9 @@ func GateOf(fsys FS, dir string) *gate.Gate {
 // GateStats returns the sum of the states of all gates.
 func GateStats() gate.Stats { return gate.Sum() }
 
+// EnableGates turns the gates of all devices of the process on or off.
+func EnableGates(on bool) { gate.Enable(on) }
+
 // Loader brings ranges of files with kernel descriptors into the page cache, in pieces that pass a gate. It keeps as many in flight as
 // the gate allows. The caller must call Wait before it blocks on anything else.
 type Loader struct {
@@ -47,7 +50,8 @@ func (l *Loader) Load(f File, at, end int64) {
 	if at = AlignDown(at); !Evicted(f, at, end) {
 		return
 	}
-	for piece := int64(l.Lane.Piece()); at < end; {
+	for at < end {
+		piece := int64(l.Lane.Piece())
 		p := askedPiece{f: f, at: at, end: min(at+piece, end)}
 		if at = p.end; p.end-p.at == piece && !Evicted(f, p.at, p.end) {
 			continue

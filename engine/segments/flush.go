@@ -134,7 +134,7 @@ func (g *Segment) sync(lane gate.Lane) error {
 		return err
 	}
 	defer f.Release()
-	pass := lane.Enter(gate.CostMin)
+	pass := lane.Enter(gate.Flush)
 	err = f.Fdatasync()
 	if pass.Leave(); err != nil {
 		return disk.Final(err)

@@ -127,10 +127,11 @@ var layers = map[string][]string{
 	// What clients push.
 	"broker/telemetry": {"engine/batch"},
 
-	"engine":               {"engine/internal", "engine/batch", "engine/compact", "engine/disk", "engine/epoch", "engine/format", "engine/index", "engine/numa", "engine/producer", "engine/segments", "engine/window"},
+	"engine":               {"engine/internal", "engine/batch", "engine/capacity", "engine/compact", "engine/disk", "engine/epoch", "engine/format", "engine/index", "engine/numa", "engine/producer", "engine/segments", "engine/window"},
 	"engine/compact":       {"engine/batch", "engine/disk", "engine/format", "engine/index", "engine/segments", "engine/window"},
 	"engine/segments":      {"engine/internal/gate", "engine/batch", "engine/disk", "engine/epoch", "engine/format", "engine/index", "engine/producer", "engine/window"},
-	"engine/internal/gate": {},
+	"engine/internal/gate": {"engine/capacity"},
+	"engine/capacity":      {},
 	"engine/window":        {},
 	"engine/dirs":          {"engine"},
 	"engine/numa":          {},

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -32,7 +33,6 @@ type Admission struct {
 	until     atomic.Int64 // when the last flow that gains from the admission is taken to have left
 	holds     atomic.Bool  // until has not passed, as far as Pump and Tick have seen
 	wideAt    atomic.Int64 // when a flow has last had many bytes in flight
-	heavyAt   atomic.Int64 // when a heavy flow for which producers wait has last sent
 	lightRate atomic.Int64 // bytes a second that a light flow may send
 
 	census   atomic.Int64 // number of the present count of flows
@@ -57,13 +57,12 @@ func New(o Options) *Admission {
 		device := s.Load().Device
 		q := byDevice[device]
 		if q == nil {
-			q = newQueue(a)
+			q = &queue{a: a}
 			byDevice[device], a.queues = q, append(a.queues, q)
 		}
 		q.shards, a.of[s] = append(q.shards, s), q
 	}
 	a.wideAt.Store(int64(never))
-	a.heavyAt.Store(int64(never))
 	a.Tick()
 	return a
 }
@@ -128,15 +127,15 @@ func (a *Admission) Tick() {
 	if census := int64(now / censusTime); a.census.Swap(census) != census {
 		a.lastCount = a.counted.Swap(0)
 	}
-	if a.delay.Load() == 0 || now >= time.Duration(a.until.Load()) {
+	if a.delay.Load() == 0 || now >= time.Duration(a.until.Load()) && !slices.ContainsFunc(a.queues, (*queue).drains) {
 		a.holds.Store(false)
 	}
-	rate := 0.0
+	var rate int64
 	for _, q := range a.queues {
 		rate += q.tick()
 	}
 	flows := max(a.lastCount, a.counted.Load())
-	a.lightRate.Store(max(int64(max(rate, rateMin))/max(lightShare, 2*flows), lightRateMin))
+	a.lightRate.Store(max(max(rate, rateMin)/max(lightShare, 2*flows), lightRateMin))
 }
 
 // Stats describes an Admission.
@@ -148,6 +147,8 @@ type Stats struct {
 	// GrantedBytes is the size of the turns that have not ended, and Waiting the number of flows that wait for one.
 	GrantedBytes int64
 	Waiting      int
+	// Starves means that flows wait although their device is idle.
+	Starves bool
 	// Waits is the number of waits that have ended, and Held their time.
 	Waits uint64
 	Held  time.Duration
@@ -157,9 +158,10 @@ type Stats struct {
 func (a *Admission) Stats() Stats {
 	s := Stats{Holds: a.holds.Load(), Waits: a.waits.Load(), Held: time.Duration(a.held.Load())}
 	for _, q := range a.queues {
-		s.BudgetBytes += q.budget.Load()
-		s.GrantedBytes += q.granted.Load()
-		s.Waiting += int(q.waiting.Load())
+		m, waiting := q.look().model, q.waiters()
+		s.BudgetBytes += q.budget(awaited, m)
+		s.GrantedBytes += q.grantedBytes()
+		s.Waiting, s.Starves = s.Waiting+waiting, s.Starves || waiting > 0 && m.Idle()
 	}
 	return s
 }

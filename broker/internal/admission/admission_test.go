@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/engine"
+	"millrace/engine/capacity"
 )
 
 const step = 100 * time.Microsecond
@@ -13,6 +14,7 @@ const step = 100 * time.Microsecond
 // world is a device that flushes its bytes in order, and producers with a number of requests in flight each.
 type world struct {
 	a       *Admission
+	model   *capacity.Model
 	now     time.Duration
 	delay   time.Duration
 	rate    float64 // bytes a second
@@ -29,6 +31,7 @@ type write struct {
 	bytes     int
 	sent, due time.Duration
 	read      bool
+	request   capacity.Request
 	from      *producer // nil for bytes that have passed no admission
 }
 
@@ -54,13 +57,14 @@ type request struct {
 
 func newWorld(rate float64, latency time.Duration) *world {
 	w := &world{rate: rate, latency: latency, delay: 6 * time.Millisecond}
+	w.model = capacity.New(func() time.Duration { return w.now })
 	w.a = New(Options{Shards: []Shard{w}, Now: func() time.Duration { return w.now }, Delay: func() time.Duration { return w.delay }})
 	return w
 }
 
 func (w *world) Load() engine.Load {
 	l := w.load
-	l.Latency, l.Tight = w.latency, w.tight
+	l.Model, l.Tight = w.model, w.tight
 	return l
 }
 
@@ -74,7 +78,11 @@ func (w *world) small() *producer { return w.add(2000, 2, 10*time.Millisecond) }
 
 func (w *world) append(x write) {
 	w.free = max(w.free, w.now) + time.Duration(float64(x.bytes)/w.rate*float64(time.Second))
-	x.due = w.free + w.latency
+	kind := capacity.Commits
+	if x.read {
+		kind = capacity.Others
+	}
+	x.due, x.request = w.free+w.latency, w.model.Begin(kind, x.bytes)
 	if w.writes = append(w.writes, x); !x.read {
 		w.load.Unflushed += int64(x.bytes)
 	}
@@ -114,7 +122,7 @@ func (w *world) pass(d time.Duration, each func()) {
 	for end := w.now + d; w.now < end; w.now += step {
 		for len(w.writes) > 0 && w.writes[0].due <= w.now {
 			x := w.writes[0]
-			if x.read {
+			if w.model.End(x.request); x.read {
 				w.writes, w.load.Others = w.writes[1:], w.load.Others+uint64(x.bytes)
 				continue
 			}
@@ -291,6 +299,43 @@ func TestBulkWaitsOnlyWhileAnotherGains(t *testing.T) {
 		})
 		if want := map[bool]int{true: int(7 * time.Second / step)}[c.waits]; holding != want {
 			t.Errorf("%s: bulk takes turns for %v of 7 s", name, time.Duration(holding)*step)
+		}
+	}
+}
+
+// TestSlowDeviceDoesNotMakeBulkLight: each of the producers gets less than a light flow may send.
+func TestSlowDeviceDoesNotMakeBulkLight(t *testing.T) {
+	w := newWorld(125e6, 300*time.Millisecond)
+	for range 8 {
+		w.add(265_000, 2, 0)
+	}
+	if w.pass(10*time.Second, nil); w.a.Stats().Holds || w.a.Stats().Waits > 0 {
+		t.Errorf("bulk alone takes turns: %+v", w.a.Stats())
+	}
+}
+
+func TestLiveStreamsGoBeforeCatchUp(t *testing.T) {
+	w := newWorld(40e6, time.Millisecond)
+	w.small()
+	w.pass(time.Second, nil)
+	live := w.add(100_000, 50, 0)
+	live.flow = w.a.NewStream(false)
+	for range 48 {
+		w.add(64_000, 2, 0).flow = w.a.NewStream(true)
+	}
+	used := w.measure(3*time.Second, nil)
+	if share := float64(live.flushed) / 2 / w.rate; share < 0.75 || used-share < 0.1 {
+		t.Errorf("the live stream gets %.2f of the device, and the others %.2f", share, used-share)
+	}
+}
+
+func TestStatsTellOfFlowsThatWaitForAnIdleDevice(t *testing.T) {
+	w := newWorld(125e6, time.Millisecond)
+	w.small()
+	w.add(265_000, 4, 0)
+	for _, w.tight = range []bool{false, true} {
+		if w.pass(time.Second, nil); w.a.Stats().Starves != w.tight {
+			t.Errorf("tight is %t: %+v", w.tight, w.a.Stats())
 		}
 	}
 }

@@ -11,11 +11,12 @@
 // # Contract
 //
 // Heavy flows wait only while some flow is there to gain from it: one that sends often, and is light or has few bytes in flight.
-// The budget is a time. Its bytes follow from the rate at which the device has worked while flows waited. It is shorter while only
-// replicas that catch up are heavy.
+// The budget is a time. Its bytes come from the device's capacity.Model, and heavy flows pause for the model's probes.
+//
+// Replicas that catch up have a shorter budget, and get the room that other flows leave.
 //
 // Heavy connections get equal bytes, and together a seventh beside any number of streams. Heavy flows have a floor whatever else fills
-// the WAL. They wait while ring or WAL are nearly full, so that the rest is left to the light ones.
+// the WAL, and so have the replicas that catch up. They wait while ring or WAL are nearly full, so that the rest is left to the light ones.
 // If a device flushes nothing for stuckAfter, they go on and meet its errors.
 //
 // # Threads

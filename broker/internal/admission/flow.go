@@ -27,11 +27,13 @@ const (
 type Flow struct {
 	a      *Admission
 	stream bool
-	lags   bool // it is the stream of a replica that catches up
+	rank   rank
 
 	census   int64
 	at       time.Duration // of the last request
 	debt     int64         // bytes beyond the rate of a light flow
+	paysFrom time.Duration // since when the debt shrinks
+	large    int           // unanswered requests above burstMin
 	gap      time.Duration // between its last requests, smoothed
 	commitAt time.Duration
 	inFlight int64
@@ -50,7 +52,7 @@ func (a *Admission) NewFlow() *Flow {
 	if a == nil {
 		return nil
 	}
-	return &Flow{a: a, census: -1, at: never, commitAt: never, wideAt: never}
+	return &Flow{a: a, census: -1, at: never, paysFrom: never, commitAt: never, wideAt: never}
 }
 
 // NewStream returns the flow of a partition on a follower. Its caller does not call Answered. No producer waits for a replica that
@@ -58,7 +60,9 @@ func (a *Admission) NewFlow() *Flow {
 func (a *Admission) NewStream(lags bool) *Flow {
 	f := a.NewFlow()
 	if f != nil {
-		f.stream, f.lags = true, lags
+		if f.stream = true; lags {
+			f.rank = lagging
+		}
 	}
 	return f
 }
@@ -75,7 +79,12 @@ func (f *Flow) Arrive(bytes int, now time.Duration) (light bool) {
 	}
 	passed, rate := min(max(now-f.at, 0), time.Minute), a.lightRate.Load()
 	burst := max(burstMin, bytesIn(burstTime, rate))
-	f.debt = min(max(f.debt-bytesIn(passed, rate), 0), burst+bytesIn(memory, rate)) + size
+	if f.large == 0 { // a flow that waits for large requests sends little only because the device is slow
+		f.debt -= bytesIn(min(max(now-f.paysFrom, 0), time.Minute), rate)
+	}
+	if f.debt, f.paysFrom = min(max(f.debt, 0), burst+bytesIn(memory, rate))+size, now; size > burstMin && !f.stream {
+		f.large++
+	}
 	if f.at == never { // the connections of a bulk job begin together, so they must earn their bursts
 		f.debt += burst - burstMin
 	}
@@ -87,13 +96,10 @@ func (f *Flow) Arrive(bytes int, now time.Duration) (light bool) {
 	if f.inFlight += size; f.inFlight > narrowBytes || f.stream {
 		f.noteWide(now)
 	}
-	if f.lags {
+	if f.rank == lagging {
 		return false
 	}
-	if light = f.debt <= burst; !light {
-		refresh(&a.heavyAt, now)
-	}
-	switch {
+	switch light = f.debt <= burst; {
 	case !often:
 		if light {
 			a.sporadic.Add(1)
@@ -108,15 +114,8 @@ func bytesIn(d time.Duration, rate int64) int64 { return rate * d.Microseconds()
 
 // noteWide records that the flow has many bytes in flight.
 func (f *Flow) noteWide(now time.Duration) {
-	if f.wideAt = now; !f.stream {
-		refresh(&f.a.wideAt, now)
-	}
-}
-
-// refresh sets a time that all threads share, unless it is recent. Most requests thus only read it.
-func refresh(at *atomic.Int64, now time.Duration) {
-	if now-time.Duration(at.Load()) > memory/8 {
-		at.Store(int64(now))
+	if f.wideAt = now; !f.stream && now-time.Duration(f.a.wideAt.Load()) > memory/8 { // most requests only read the shared value
+		f.a.wideAt.Store(int64(now))
 	}
 }
 
@@ -140,8 +139,12 @@ func (f *Flow) Appended(bytes int) {
 
 // Answered reports that a request has its response.
 func (f *Flow) Answered(bytes int) {
-	if f != nil {
-		f.inFlight -= f.a.size(bytes)
+	if f == nil {
+		return
+	}
+	size := f.a.size(bytes)
+	if f.inFlight -= size; size > burstMin && !f.stream {
+		f.large, f.paysFrom = f.large-1, f.a.o.Now()
 	}
 }
 
@@ -163,7 +166,7 @@ func (f *Flow) Admit(s Shard, bytes int) bool {
 	} else {
 		f.endTurn() // the pump of Await follows, unless no flow waits
 	}
-	return q.waiting.Load() == 0 && q.fits(size, q.look())
+	return q.waiting[f.rank].Load() == 0 && q.fits(f.rank, size, q.look())
 }
 
 // Await calls ready, on any goroutine, when the flow has a turn for at least so many bytes. ready must not block. The caller then
@@ -189,7 +192,7 @@ func (f *Flow) Settle() {
 
 func (f *Flow) endTurn() {
 	if f.taken > 0 && !disabledrules.TurnsNeverEnd {
-		f.queue.granted.Add(-f.taken)
+		f.queue.granted[f.rank].Add(-f.taken)
 	}
 	f.taken, f.credit = 0, 0
 }
@@ -200,7 +203,7 @@ func (f *Flow) Drop() {
 		return
 	}
 	if bytes := f.granted.Swap(0); bytes > 0 {
-		f.queue.granted.Add(-bytes)
+		f.queue.granted[f.rank].Add(-bytes)
 		f.queue.pump()
 	}
 }

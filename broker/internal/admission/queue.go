@@ -4,25 +4,30 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"millrace/engine/capacity"
 )
 
 const (
 	// turnMin is the least queue.turnBytes. It exceeds narrowBytes, so that a flow whose other bytes wait in its socket counts as wide.
 	turnMin = narrowBytes + 1<<10
-	// budgetMin keeps a slow device busy.
-	budgetMin  = 288 << 10
+	// floorShare divides the flushed bytes into the part that the waiting flows of each rank get whatever else fills the WAL.
 	floorShare = 6
-	// catchUpShare divides the delay while the only heavy flows are replicas that catch up.
-	catchUpShare = 4
-	// A device above fastRate has large commits in less time, and larger ones would gain little. Its delay falls as its rate rises,
-	// down to 1/fastShare.
-	fastRate, fastShare = 125e6, 3
-	// firstRate is the first guess for a device, in bytes a second.
-	firstRate = 100e6
-	// rateSpan is the time of waiting flows over which one sample of the rate is taken.
-	rateSpan = 25 * time.Millisecond
+	// A device with a latency below fullDelayFrom is full with a shorter queue, so its delay shrinks in proportion. leastDelayShare
+	// divides the delay into its least part, which is also that of replicas that catch up.
+	fullDelayFrom   = 1300 * time.Microsecond
+	leastDelayShare = 4
 	// stuckAfter is the time without a flush after which waiting flows go on.
 	stuckAfter = 2 * time.Second
+)
+
+// rank orders the heavy flows. Those of a rank go on only while none of the rank before waits, except for their floor.
+type rank uint8
+
+const (
+	awaited rank = iota // connections, and the streams of replicas that are in sync
+	lagging             // the streams of replicas that catch up
+	ranks
 )
 
 // queue has the heavy flows that wait for one device.
@@ -30,24 +35,19 @@ type queue struct {
 	a      *Admission
 	shards []Shard
 
-	budget atomic.Int64 // bytes that may be unflushed
 	// turnBytes is the size of a turn, unless the flow has less or its next batch is larger. It follows the largest batches, up to the
 	// budget: a flow is not in the queue while its next requests are read, so it cannot make up for small turns by more of them.
 	turnBytes atomic.Int64
-	granted   atomic.Int64 // bytes of the turns that have not settled
-	waiting   atomic.Int32 // flows.len
-	drain     atomic.Int64 // nanoseconds that the unflushed bytes needed at the last tick
+	granted   [ranks]atomic.Int64 // bytes of the turns that have not settled
+	waiting   [ranks]atomic.Int32 // flows.len
+	drain     atomic.Int64        // nanoseconds that the unflushed bytes needed at the last tick
 
 	mu    sync.Mutex
-	flows waiters
-	rate  float64
-	// owed is what waiting flows get whatever else fills the WAL. It is 1/floorShare of the flushed bytes.
-	owed int64
-	// The last look while flows waited, and what has passed since the last sample of the rate.
-	seenAt, flushedAt time.Duration
-	seen              state
-	span              time.Duration
-	spanBytes         uint64
+	flows [ranks]waiters
+	owed  [ranks]int64 // the floor that has accrued
+	// The last flush that was seen while flows waited.
+	flushedAt time.Duration
+	flushed   uint64
 }
 
 // place is a flow's place in a queue.
@@ -60,47 +60,66 @@ type place struct {
 	ready         func()
 }
 
-func newQueue(a *Admission) *queue { return &queue{a: a, rate: firstRate} }
-
 // state is the load of all shards of a device.
 type state struct {
-	unflushed int64
-	flushed   uint64
-	others    uint64
-	tight     bool
-	latency   time.Duration
+	used    int64 // bytes that are unflushed or granted
+	flushed uint64
+	tight   bool
+	model   *capacity.Model
 }
 
 func (q *queue) look() (st state) {
 	for _, s := range q.shards {
 		l := s.Load()
-		st = state{st.unflushed + l.Unflushed, st.flushed + l.Flushed, l.Others, st.tight || l.Tight, l.Latency}
+		st = state{st.used + l.Unflushed, st.flushed + l.Flushed, st.tight || l.Tight, l.Model}
 	}
-	st.unflushed, st.flushed = st.unflushed*q.a.o.Magnify, st.flushed*uint64(q.a.o.Magnify)
+	st.used, st.flushed = st.used*q.a.o.Magnify+q.grantedBytes(), st.flushed*uint64(q.a.o.Magnify)
 	return st
 }
 
-// fits reports whether the device has room for so many bytes. More than the budget pass when little else is left.
-func (q *queue) fits(bytes int64, st state) bool {
-	used, budget := st.unflushed+q.granted.Load(), q.budget.Load()
-	return !st.tight && (used+bytes <= budget || used <= budget/4)
+func (q *queue) grantedBytes() int64 { return q.granted[awaited].Load() + q.granted[lagging].Load() }
+
+func (q *queue) waiters() int { return int(q.waiting[awaited].Load() + q.waiting[lagging].Load()) }
+
+// budget returns the bytes that may be unflushed when a flow of a rank appends.
+func (q *queue) budget(r rank, m *capacity.Model) int64 {
+	delay := time.Duration(q.a.delay.Load())
+	share := 1.0 / leastDelayShare
+	if r == awaited {
+		share = min(max(float64(m.Latency(capacity.Commits))/float64(fullDelayFrom), share), 1)
+	}
+	return m.Limit(capacity.Commits, time.Duration(float64(delay)*share))
+}
+
+// fits reports whether the device has room for most of so many bytes. More than the budget pass when little else is left. During a probe they
+// pass only when nothing is left. A flow with a turn may have more, so the room behind it is not given to the next rank.
+func (q *queue) fits(r rank, bytes int64, st state) bool {
+	if st.tight || r == lagging && (q.waiting[awaited].Load() > 0 || q.granted[awaited].Load() > 0) {
+		return false
+	}
+	if st.model.Probe(capacity.Commits, st.used-q.grantedBytes()); st.model.Probing(capacity.Commits) {
+		return st.used == 0
+	}
+	budget := q.budget(r, st.model)
+	return st.used+bytes/2 <= budget || st.used <= budget/4
 }
 
 // await adds a flow, which may get its turn at once.
 func (q *queue) await(f *Flow, bytes int64, now time.Duration, ready func()) {
+	st := q.look()
 	q.mu.Lock()
 	if f.queue != q {
 		f.changeTo(q)
 	}
 	f.bytes, f.since, f.ready = bytes, now, ready
-	if turn := min(bytes, q.budget.Load()); turn > q.turnBytes.Load() {
+	if turn := min(bytes, q.budget(f.rank, st.model)); turn > q.turnBytes.Load() {
 		q.turnBytes.Store(turn)
 	}
-	if q.flows.len() == 0 {
-		q.seenAt, q.flushedAt, q.seen = now, now, q.look()
+	if q.waiters() == 0 {
+		q.flushedAt, q.flushed = now, st.flushed
 	}
-	q.flows.add(f)
-	q.waiting.Add(1)
+	q.flows[f.rank].add(f)
+	q.waiting[f.rank].Add(1)
 	q.mu.Unlock()
 	q.pump() // the last flush may have come before the flow was counted
 }
@@ -118,7 +137,7 @@ func (p *place) changeTo(q *queue) {
 
 // pump grants the turns for which the device has room.
 func (q *queue) pump() {
-	for q.waiting.Load() > 0 {
+	for q.waiters() > 0 {
 		ready := q.grant()
 		if ready == nil {
 			return
@@ -131,65 +150,58 @@ func (q *queue) pump() {
 func (q *queue) grant() (ready func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.flows.len() == 0 {
-		return nil
-	}
-	now, st, f := q.a.o.Now(), q.look(), q.flows.next()
+	now, st := q.a.o.Now(), q.look()
 	q.observe(now, st)
-	bytes := max(f.bytes, min(f.queued.Load(), q.turnBytes.Load()))
 	free := !q.a.holds.Load() || now-q.flushedAt > stuckAfter
-	if !free && !q.fits(bytes, st) && (st.tight || q.owed < bytes) {
-		return nil
+	for r := range ranks {
+		if q.flows[r].len() == 0 {
+			continue
+		}
+		f := q.flows[r].next()
+		bytes := max(f.bytes, min(f.queued.Load(), q.turnBytes.Load()))
+		if !free && !q.fits(r, bytes, st) && (st.tight || q.owed[r] < bytes || st.model.Probing(capacity.Commits)) {
+			continue
+		}
+		q.flows[r].remove(f, bytes)
+		q.granted[r].Add(bytes)
+		q.waiting[r].Add(-1)
+		q.owed[r] = max(q.owed[r]-bytes, 0)
+		ready, f.ready, f.waited = f.ready, nil, now-f.since
+		q.a.held.Add(int64(f.waited))
+		q.a.waits.Add(1)
+		f.granted.Store(bytes)
+		return ready
 	}
-	q.flows.remove(f, bytes)
-	q.waiting.Add(-1)
-	q.owed = max(q.owed-bytes, 0)
-	q.granted.Add(bytes)
-	ready, f.ready, f.waited = f.ready, nil, now-f.since
-	q.a.held.Add(int64(f.waited))
-	q.a.waits.Add(1)
-	f.granted.Store(bytes)
-	return ready
+	return nil
 }
 
-// observe measures the rate of the device, which is the limit because flows wait. The bytes of readers count too: otherwise each
-// gain of theirs would shrink the budget, and so give them more. mu must be held.
+// observe notes a flush, and adds to the floors of the flows that wait. mu must be held.
 func (q *queue) observe(now time.Duration, st state) {
-	if st.flushed == q.seen.flushed {
+	if st.flushed == q.flushed {
 		return
 	}
-	flushed := st.flushed - q.seen.flushed
-	q.span, q.spanBytes = q.span+now-q.seenAt, q.spanBytes+flushed+st.others-q.seen.others
-	q.seenAt, q.flushedAt, q.seen = now, now, st
-	if !st.tight {
-		q.owed = min(q.owed+int64(flushed/floorShare), max(q.flows.next().bytes, q.turnBytes.Load()))
+	for r := range ranks {
+		if q.flows[r].len() > 0 && !st.tight {
+			q.owed[r] = min(q.owed[r]+int64((st.flushed-q.flushed)/floorShare), max(q.flows[r].next().bytes, q.turnBytes.Load()))
+		}
 	}
-	if q.span >= rateSpan {
-		q.rate += (float64(q.spanBytes)/q.span.Seconds() - q.rate) / 4
-		q.span, q.spanBytes = 0, 0
-		q.setBudget(now, st)
-	}
+	q.flushedAt, q.flushed = now, st.flushed
 }
 
-// setBudget derives the budget from the rate. It has room for a commit that is written and one that is flushed. mu must be held.
-func (q *queue) setBudget(now time.Duration, st state) {
-	delay := time.Duration(q.a.delay.Load())
-	span := 2*st.latency + time.Duration(float64(delay)*min(max(fastRate/q.rate, 1.0/fastShare), 1))
-	if now-time.Duration(q.a.heavyAt.Load()) > memory {
-		span = max(2*st.latency, delay/catchUpShare)
-	}
-	q.budget.Store(max(int64(q.rate*span.Seconds()), budgetMin))
-}
+// drains reports whether flows wait for a probe. Light flows may be silent meanwhile only because they wait behind the same bytes.
+func (q *queue) drains() bool { return q.waiters() > 0 && q.look().model.Probing(capacity.Commits) }
 
-// tick applies the setting, grants the turns that no flush will, and returns the rate.
-func (q *queue) tick() (rate float64) {
+// tick grants the turns that no flush will, and returns the rate of the device.
+func (q *queue) tick() (rate int64) {
 	st := q.look()
 	q.mu.Lock()
-	q.setBudget(q.a.o.Now(), st)
 	q.turnBytes.Store(max(q.turnBytes.Load()*15/16, turnMin))
-	rate = q.rate
 	q.mu.Unlock()
-	q.drain.Store(int64(float64(st.unflushed) / max(rate, rateMin) * float64(time.Second)))
+	if !q.a.holds.Load() {
+		st.model.Abandon(capacity.Commits)
+	}
+	rate = st.model.Rate()
+	q.drain.Store(int64(float64(st.used) / float64(max(rate, rateMin)) * float64(time.Second)))
 	q.pump()
 	return rate
 }

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"millrace/engine/capacity"
 )
 
 // Class says how much a request is worth when several wait.
@@ -19,20 +21,27 @@ const (
 	Free                // holes and the space of deleted files
 	Check               // the search for damage
 	classes
+	// Awaited is the class of writes for which producers wait already. They are measured, and never held.
+	Awaited = classes
 )
 
 // weights are the shares of the classes that wait.
 var weights = [classes]uint64{Fetch: 8, Urgent: 64, Write: 8, Copy: 2, Free: 2, Check: 1}
 
 const (
-	// CostMin is what a request counts for at least, since a device also limits their number. A flush counts for as much.
+	// CostMin is what a request counts for at least, since a device also limits their number.
 	CostMin = 32 << 10
+	// Flush is the size of a flush, which counts for CostMin and says nothing about the device.
+	Flush = 0
 	// Whole is the size of a request whose cost is not known, such as a discard. It exceeds every window.
 	Whole = 1 << 30
 	// PieceMax is the size of a request while the gate is wide open, which is a huge page.
 	PieceMax = 2 << 20
 	// pieceMin is the unit of smaller requests.
 	pieceMin = 128 << 10
+	// pieces is the number of requests that fill the window, so that the device need not wait for their callers. A probe has as many, and
+	// so takes as many seeks. A window of twice its time then has pieces that are worth their seeks.
+	pieces = 2
 	// waitMax bounds the wait behind a request that hangs. It is far below the time after which a directory goes offline.
 	waitMax = 2 * time.Second
 	// restMax bounds the rest after a request that was larger than the window.
@@ -42,14 +51,12 @@ const (
 // Gate is the gate of one device.
 type Gate struct {
 	began time.Time
+	model *capacity.Model
+	seeks atomic.Bool
 	commits
 
-	inFlight atomic.Int64  // cost of the passes; changed under mu
-	entered  atomic.Uint64 // passes so far
-	served   atomic.Uint64 // bytes of the passes that have left
-	others   atomic.Uint64 // those of them that commits have not caused
-	full     atomic.Bool   // a request has found the window full since the last measurement of the rate
-	limited  atomic.Bool   // the same since the last verdict, or a caller has cut its work into pieces
+	inFlight atomic.Int64 // cost of the passes; changed under mu
+	leftAt   atomic.Int64 // when the last of them has left
 	waited   [classes]atomic.Int64
 
 	mu      sync.Mutex
@@ -68,11 +75,27 @@ type waiter struct {
 // New returns an open Gate.
 func New() *Gate {
 	g := &Gate{began: time.Now()}
-	g.commits.init()
+	g.model, g.last = capacity.New(g.now), -gapMax
+	g.until.Store(int64(-holdMax))
 	return g
 }
 
 func (g *Gate) now() time.Duration { return time.Since(g.began) }
+
+// Model returns what is known of the device.
+func (g *Gate) Model() *capacity.Model {
+	if g == nil {
+		return nil
+	}
+	return g.model
+}
+
+// NoteSeeks tells the gate that its device is known to seek. A second request in flight would gain nothing there, and cost a seek.
+func (g *Gate) NoteSeeks() {
+	if g != nil {
+		g.seeks.Store(true)
+	}
+}
 
 // Lane is the way of one class through a gate. The zero value lets everything pass.
 type Lane struct {
@@ -90,106 +113,137 @@ func (l Lane) Counting(held *time.Duration) Lane {
 	return l
 }
 
-// Open reports whether requests pass without limits, because the device has no frequent commits.
-func (l Lane) Open() bool { return l.g == nil || l.g.now() >= time.Duration(l.g.until.Load()) }
+// Open reports whether requests pass without limits, because the device has no frequent commits. A slow one in flight keeps the gate shut.
+func (l Lane) Open() bool {
+	if l.g == nil || l.class == Awaited {
+		return true
+	}
+	late := l.g.now() - time.Duration(l.g.until.Load())
+	return late >= holdMax || late >= 0 && !l.g.model.Busy(capacity.Commits)
+}
 
-// Piece returns the size into which the caller should cut its work. Several pieces fit into the window, so that the device need not wait
-// for the caller. A huge page, which saves CPU time, and an urgent request may take all of it.
+// Piece returns the size of the caller's next request. It may take all of the window if it is urgent, or if the device seeks. So may
+// a huge page, which saves CPU time, if it does not delay commits.
 func (l Lane) Piece() int {
 	if l.Open() {
 		return PieceMax
 	}
-	window := int(l.g.window.Load())
+	m, window := l.g.model, l.g.window()
 	switch {
-	case window >= PieceMax, l.class == Urgent:
-	case l.class == Fetch:
-		window /= 4
+	case m.Probing(capacity.Others):
+		return capacity.ProbeBytes
+	case l.class == Urgent, l.g.seeks.Load(), window >= PieceMax && (l.g.earned.Load() >= PieceMax || m.Latency(capacity.Others) < slack):
 	default:
-		window /= 2
+		window /= pieces
 	}
-	return min(max(window-window%pieceMin, pieceMin), PieceMax)
+	return int(min(window-window%pieceMin, PieceMax))
 }
 
 // Pass is the permission for one request. Its holder must call Leave once, when the device has served the request.
 type Pass struct {
 	Lane
-	cost  int64
-	bytes int
-	since time.Duration
+	cost    int64 // 0 if the gate was open
+	request capacity.Request
+}
+
+// begin returns the pass of a request that goes to the device now.
+func (l Lane) begin(bytes int, cost int64) Pass {
+	if l.g == nil {
+		return Pass{}
+	}
+	if bytes >= Whole {
+		bytes = 0
+	}
+	if cost == 0 && l.class != Awaited {
+		l.g.model.Abandon(capacity.Others)
+	}
+	return Pass{l, cost, l.g.model.Begin(capacity.Others, bytes)}
 }
 
 // TryEnter returns a Pass if the request may begin at once.
 func (l Lane) TryEnter(bytes int) (Pass, bool) {
 	if l.Open() {
-		return Pass{}, true
+		return l.begin(bytes, 0), true
 	}
-	l.g.mu.Lock()
-	defer l.g.mu.Unlock()
-	p := l.pass(bytes)
-	return p, p.since >= l.g.rested[l.class] && l.takeRoom(p.cost)
+	g := l.g
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	cost := g.arrive(bytes)
+	if g.now() < g.rested[l.class] || !l.takeRoom(cost) {
+		return Pass{}, false
+	}
+	return l.begin(bytes, cost), true
 }
 
 // Enter waits until a request of this size may begin.
 func (l Lane) Enter(bytes int) Pass {
 	if l.Open() {
-		return Pass{}
+		return l.begin(bytes, 0)
 	}
-	g, p := l.g, l.pass(bytes)
-	arrived := p.since
+	g, arrived := l.g, l.g.now()
 	g.mu.Lock()
 	if rest := g.rested[l.class] - arrived; rest > 0 {
 		g.mu.Unlock()
 		time.Sleep(rest)
 		g.mu.Lock()
 	}
-	if l.takeRoom(p.cost) {
+	cost := g.arrive(bytes)
+	if l.takeRoom(cost) {
 		g.mu.Unlock()
 	} else {
-		l.queue(p.cost)
+		l.queue(cost)
 	}
-	p.since = g.now()
-	if g.waited[l.class].Add(int64(p.since - arrived)); l.held != nil {
-		*l.held += p.since - arrived
+	p := l.begin(bytes, cost)
+	waited := p.request.Since() - arrived
+	if g.waited[l.class].Add(int64(waited)); l.held != nil {
+		*l.held += waited
 	}
 	return p
 }
 
-func (l Lane) pass(bytes int) Pass {
-	return Pass{Lane: l, cost: int64(max(bytes, CostMin)), bytes: bytes, since: l.g.now()}
+// arrive returns the cost of a request. It begins a probe if one is due, and the request can be measured. mu must be held.
+func (g *Gate) arrive(bytes int) (cost int64) {
+	if bytes != Flush && bytes < Whole {
+		g.model.Probe(capacity.Others, 0)
+	}
+	return int64(max(bytes, CostMin))
 }
 
 // takeRoom lets a request pass if it fits and overtakes none. mu must be held.
 func (l Lane) takeRoom(cost int64) bool {
 	g := l.g
 	if g.waiting > 0 || !g.fits(cost) {
-		g.full.Store(true)
-		g.limited.Store(true)
+		g.cut.Store(true)
 		return false
 	}
 	g.admit(l.class, cost)
 	return true
 }
 
+// fits reports whether the window has room for most of a request.
 func (g *Gate) fits(cost int64) bool {
 	inFlight := g.inFlight.Load()
-	return inFlight == 0 || inFlight+cost <= g.window.Load()
+	if g.model.Probing(capacity.Others) {
+		return inFlight == 0 || inFlight+cost <= pieces*capacity.ProbeBytes
+	}
+	return inFlight == 0 || inFlight+cost/2 < g.window()
 }
 
 // admit counts a pass. mu must be held.
 func (g *Gate) admit(c Class, cost int64) {
-	g.inFlight.Add(cost)
-	if g.entered.Add(1); cost >= pieceMin {
-		g.limited.Store(true)
+	if g.inFlight.Add(cost); cost >= pieceMin {
+		g.cut.Store(true)
 	}
 	g.current = max(g.current, g.turn[c])
 	g.turn[c] = g.current + uint64(min(cost, PieceMax))/weights[c]
 }
 
-// queue waits until Leave has admitted a request, or for waitMax. It unlocks mu, which must be held.
+// queue waits until dispatch has admitted a request, or for waitMax. It unlocks mu, which must be held.
 func (l Lane) queue(cost int64) {
 	g, w := l.g, &waiter{cost, make(chan struct{})}
 	g.waiters[l.class] = append(g.waiters[l.class], w)
 	g.waiting++
+	g.dispatch(false)
 	g.mu.Unlock()
 	late := time.NewTimer(waitMax)
 	defer late.Stop()
@@ -219,39 +273,51 @@ func (p Pass) Leave() {
 	if g == nil {
 		return
 	}
-	if p.bytes < Whole {
-		if g.served.Add(uint64(p.bytes)); p.class != Write && p.class != Urgent {
-			g.others.Add(uint64(p.bytes))
-		}
+	now := g.model.End(p.request)
+	if p.class == Write || p.class == Urgent || p.class == Awaited {
+		g.model.Copied(p.request.Bytes())
 	}
-	open, now := p.Open(), g.now()
+	if p.cost == 0 {
+		return
+	}
+	open := p.Open()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if p.cost > g.window.Load() && p.class != Urgent {
-		g.rested[p.class] = now + min(now-p.since, restMax)
+	if p.cost > g.window() && p.class != Urgent {
+		g.rested[p.class] = now + min(now-p.request.Since(), restMax)
 	}
-	for g.inFlight.Add(-p.cost); g.waiting > 0; {
-		c := g.next()
-		if !open && !g.fits(g.waiters[c][0].cost) {
+	g.inFlight.Add(-p.cost)
+	g.leftAt.Store(int64(now))
+	g.dispatch(open)
+}
+
+// dispatch admits the waiters that fit, or all of them. mu must be held.
+func (g *Gate) dispatch(all bool) {
+	for g.waiting > 0 {
+		c, i := g.next()
+		if !all && !g.fits(g.waiters[c][i].cost) {
 			return
 		}
-		g.release(c, 0)
+		g.release(c, i)
 	}
 }
 
-// next returns the class whose turn it is. Some class must have waiters. mu must be held.
-func (g *Gate) next() Class {
-	best := classes
+// next returns the waiter whose turn it is. During a probe, its small pieces overtake those that were cut before. Some class must have
+// waiters. mu must be held.
+func (g *Gate) next() (best Class, at int) {
+	best = classes
 	for c := range classes {
+		if g.model.Probing(capacity.Others) {
+			if i := slices.IndexFunc(g.waiters[c], func(w *waiter) bool { return w.cost == capacity.ProbeBytes }); i >= 0 {
+				return c, i
+			}
+		}
 		if len(g.waiters[c]) > 0 && (best == classes || g.turn[c] < g.turn[best]) {
 			best = c
 		}
 	}
-	return best
+	return best, 0
 }
-
-// Others returns the bytes that have passed, without the writes that follow from commits.
-func (g *Gate) Others() uint64 { return g.others.Load() }
 
 // Stats describes a Gate.
 type Stats struct {
@@ -259,6 +325,8 @@ type Stats struct {
 	WindowBytes int64
 	// Reads and Background are the times for which the requests of class Fetch, and all others, have waited.
 	Reads, Background time.Duration
+	// Starves means that reads wait although the device is idle.
+	Starves bool
 }
 
 // Stats returns the present state.
@@ -267,8 +335,11 @@ func (g *Gate) Stats() (s Stats) {
 		return s
 	}
 	if !g.Lane(Fetch).Open() {
-		s.WindowBytes = g.window.Load()
+		s.WindowBytes = g.window()
 	}
+	g.mu.Lock()
+	s.Starves = len(g.waiters[Fetch]) > 0 && g.model.Idle()
+	g.mu.Unlock()
 	s.Reads = time.Duration(g.waited[Fetch].Load())
 	for c := Fetch + 1; c < classes; c++ {
 		s.Background += time.Duration(g.waited[c].Load())

@@ -173,3 +173,43 @@ func TestRequestOfUnknownCostRestsAndAHungOneBlocksBriefly(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowCommitKeepsTheGateShut(t *testing.T) {
+	d := &device{rate: 125e6, latency: time.Millisecond}
+	run(t, d, func() {
+		d.commitFor(time.Second, time.Millisecond, 4096)
+		c := d.g.Begin(4096)
+		if time.Sleep(2 * holdMin); d.g.Lane(Fetch).Open() {
+			t.Error("the gate opens while a commit waits")
+		}
+		d.g.End(c)
+	})
+}
+
+func TestGateCanBeTurnedOff(t *testing.T) {
+	d := &device{rate: 125e6, latency: time.Millisecond}
+	defer Enable(true)
+	run(t, d, func() {
+		d.work(Fetch, 4)
+		for _, on := range []bool{true, false, true} {
+			Enable(on)
+			d.commitFor(3*holdMax, time.Millisecond, 4096)
+			before := d.g.Stats().Reads
+			if d.commitFor(time.Second, time.Millisecond, 4096); d.g.Stats().Reads > before != on {
+				t.Errorf("on is %t: %+v", on, d.g.Stats())
+			}
+		}
+	})
+}
+
+func TestAwaitedWritesPassAFullWindow(t *testing.T) {
+	d := &device{rate: 125e6, latency: time.Millisecond}
+	run(t, d, func() {
+		d.commitFor(time.Second, time.Millisecond, 4096)
+		defer d.g.Lane(Free).Enter(Whole).Leave()
+		pass, ok := d.g.Lane(Awaited).TryEnter(PieceMax)
+		if pass.Leave(); !ok || d.g.Model().Unrelated() != 0 {
+			t.Errorf("it has passed: %t, and %d bytes count as unrelated to commits", ok, d.g.Model().Unrelated())
+		}
+	})
+}

@@ -1,0 +1,253 @@
+package admission
+
+import (
+	"flag"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"millrace/engine/disk/simdevice"
+)
+
+var (
+	diskStep   = flag.Int("disk-step", 31, "TestAnyDisk runs every so many cases of its grid; 1 runs all")
+	traceDisks = flag.Bool("trace-disks", false, "log the state of the regulators in TestAnyDisk")
+)
+
+const ms = time.Millisecond
+
+// neighbour is the kind of load that wants the whole disk.
+type neighbour string
+
+const (
+	bulk      neighbour = "bulk"
+	oneReader neighbour = "reader"
+	readers   neighbour = "readers"
+	catchUp   neighbour = "catch-up"
+	mixed     neighbour = "bulk+readers"
+	// live is a replica that catches up beside streams that need 40 % of the disk.
+	live neighbour = "catch-up+live"
+)
+
+// trial is one case of the grid. The load is there from the start, and the disk changes from before to disk while it runs.
+type trial struct {
+	before, disk simdevice.Spec
+	load         neighbour
+	small        float64 // requests a second of the small producer; 0 means that there is none
+}
+
+func (c trial) String() string {
+	name := func(s simdevice.Spec) string {
+		return fmt.Sprintf("%gMB,%v,x%d,seek=%v", s.Rate/1e6, s.Latency, s.Trips, s.Seek)
+	}
+	if c.before != c.disk {
+		return fmt.Sprintf("%s,small=%g,%s,from,%s", c.load, c.small, name(c.disk), name(c.before))
+	}
+	return fmt.Sprintf("%s,small=%g,%s", c.load, c.small, name(c.disk))
+}
+
+func grid() (trials []trial) {
+	var changes [][2]simdevice.Spec
+	for _, rate := range []float64{30e6, 60e6, 125e6, 250e6, 1e9, 7e9} {
+		for _, latency := range []time.Duration{20 * time.Microsecond, 500 * time.Microsecond, ms, 4 * ms, 15 * ms, 100 * ms} {
+			for trips := 1; trips <= 3; trips++ {
+				s := simdevice.Spec{Rate: rate, Latency: latency, Trips: trips}
+				if rate*latency.Seconds()*float64(trips) > 20e6 {
+					continue // no client has so much in flight
+				}
+				changes = append(changes, [2]simdevice.Spec{s, s})
+				quick, slow, wide := s, s, s
+				quick.Latency, slow.Latency, wide.Rate = latency/100, max(latency, ms)*20, rate*8
+				switch {
+				case trips != 2 || rate > 1e9:
+				case latency >= 15*ms:
+					changes = append(changes, [2]simdevice.Spec{quick, s}, [2]simdevice.Spec{wide, s})
+				default:
+					changes = append(changes, [2]simdevice.Spec{slow, s}, [2]simdevice.Spec{wide, s})
+					narrow := s
+					narrow.Rate = max(rate/8, 20e6)
+					changes = append(changes, [2]simdevice.Spec{narrow, s})
+				}
+				if rate >= 125e6 && rate <= 250e6 && latency <= ms {
+					for _, s.Seek = range []time.Duration{4 * ms, 8 * ms} {
+						s.Rotates = trips == 1
+						changes = append(changes, [2]simdevice.Spec{s, s})
+					}
+				}
+			}
+		}
+	}
+	for _, c := range changes {
+		for _, load := range []neighbour{bulk, oneReader, readers, catchUp, mixed, live} {
+			for _, small := range []float64{0, 1, 100, 2000} {
+				if small > 0 || load == bulk || load == live {
+					trials = append(trials, trial{c[0], c[1], load, small})
+				}
+			}
+		}
+	}
+	return trials
+}
+
+// outcome is what a trial has measured after the regulators have had some seconds.
+type outcome struct {
+	written, read, live float64 // shares of the disk's rate
+	median              time.Duration
+	pause               time.Duration // the longest of any flow of the neighbour, from the change of the disk on
+}
+
+func (c trial) commitTime() time.Duration {
+	return time.Duration(c.disk.Trips)*c.disk.Latency + c.disk.Seek
+}
+
+func (c trial) batch() int { return int(min(max(c.disk.Rate/500, 128<<10), 1<<20)) }
+
+// start adds the neighbour. It has enough in flight to fill the disk, and at least 8 MB.
+func (c trial) start(n *node) (writers, streams, reading []*progress) {
+	wanted := int(max(8e6, 4*c.disk.Rate*(c.commitTime()+2*ms).Seconds()))
+	if c.load == bulk || c.load == mixed {
+		for range 8 {
+			writers = append(writers, &n.produce(n.a.NewFlow(), c.batch(), wanted/8/c.batch()+1, 0).progress)
+		}
+	}
+	if c.load == catchUp || c.load == live {
+		for range 16 {
+			writers = append(writers, &n.produce(n.a.NewStream(true), c.batch(), wanted/16/c.batch()+1, 0).progress)
+		}
+	}
+	if c.load == live {
+		for range 2 {
+			streams = append(streams, &n.produce(n.a.NewStream(false), c.batch(), wanted/c.batch(), 0.2*c.disk.Rate/float64(c.batch())).progress)
+		}
+	}
+	count := map[neighbour]int{oneReader: 1, readers: 4, mixed: 4}[c.load]
+	for range count {
+		reading = append(reading, n.read(wanted/count))
+	}
+	return writers, streams, reading
+}
+
+func (c trial) run(t *testing.T) (o outcome) {
+	synctest.Test(t, func(*testing.T) {
+		n := newNode(c.before)
+		defer n.stop()
+		writers, streams, reading := c.start(n)
+		all, small := append(append(writers[:len(writers):len(writers)], streams...), reading...), new(progress)
+		if c.small > 0 {
+			small = &n.produce(n.a.NewFlow(), 200, 500, c.small).progress
+		}
+		if *traceDisks {
+			n.trace(t)
+		}
+		time.Sleep(max(3*time.Second, 100*c.before.Latency))
+		n.device.Set(c.disk)
+		n.locked(func() {
+			for _, p := range all {
+				p.last, p.pause = n.now(), 0
+			}
+		})
+		time.Sleep(max(4*time.Second, 150*c.commitTime(), 100*c.before.Latency))
+		n.locked(func() {
+			for _, p := range append(all, small) {
+				p.served, p.waits = 0, nil
+			}
+		})
+		length := max(2*time.Second, 80*c.commitTime(), time.Duration(9/max(c.small, 1)*min(c.small, 1))*time.Second)
+		time.Sleep(length)
+		share := func(flows []*progress) (sum float64) {
+			for _, p := range flows {
+				sum += float64(p.served) / length.Seconds() / c.disk.Rate
+			}
+			return sum
+		}
+		n.locked(func() {
+			o = outcome{written: share(writers), read: share(reading), live: share(streams), median: small.median()}
+			for _, p := range all {
+				o.pause = max(o.pause, p.pause, n.now()-p.last)
+			}
+		})
+	})
+	return o
+}
+
+// alone returns the median of the small producer on the idle disk.
+func (c trial) alone(t *testing.T) time.Duration {
+	var median time.Duration
+	synctest.Test(t, func(*testing.T) {
+		n := newNode(c.disk)
+		defer n.stop()
+		n.newSpace = c.load != oneReader && c.load != readers
+		small := n.produce(n.a.NewFlow(), 200, 500, c.small)
+		time.Sleep(time.Duration(200/c.small*float64(time.Second)) + 10*c.commitTime())
+		n.locked(func() { median = small.median() })
+	})
+	return median
+}
+
+// faults runs the trial, and returns the promises that it breaks.
+func (c trial) faults(t *testing.T) (faults []string) {
+	o := c.run(t)
+	t.Logf("%+v", o)
+	check := func(ok bool, format string, args ...any) {
+		if !ok {
+			faults = append(faults, fmt.Sprintf(format, args...))
+		}
+	}
+	used, least := o.written+o.read+o.live, 0.6
+	switch {
+	case c.disk.Seek > 0 && o.read > 0: // half of what reads of 2 MiB get
+		least = 0.5 / (1 + c.disk.Seek.Seconds()*c.disk.Rate/(2<<20))
+		if !c.disk.Rotates && c.small > 100 { // each piece costs two seeks, and the gate has to find out for itself
+			least *= 2.0 / 3
+		}
+	case c.small == 0:
+		least = 0.8
+	case c.disk.Trips == 1: // the small producer takes one of the two groups, so bulk commits do not overlap
+		least = 0.45
+	case c.load == catchUp || c.load == live: // it has a shorter queue
+		least = 0.5
+	}
+	check(used >= least, "%.2f of the disk is used, not %.2f", used, least)
+	check(c.load != mixed || min(o.written, o.read) >= used/6, "producers get %.2f and readers %.2f", o.written, o.read)
+	check(c.load != live || o.live >= 0.9*0.4 && o.written >= 0.1, "live streams get %.2f of 0.4, and the others %.2f", o.live, o.written)
+	// What was in flight before a change needs its time.
+	patience := time.Duration(float64(20*max(c.commitTime(), 2*c.before.Latency)) * max(c.before.Rate/c.disk.Rate/2, 1))
+	check(o.pause < max(time.Second, patience), "a flow stands still for %v", o.pause)
+	if c.small > 0 && c.disk.Seek == 0 {
+		bound := 3*c.alone(t) + 12*ms
+		if c.disk.Rate <= 60e6 { // the least batch or piece takes milliseconds, for each round trip
+			bound += time.Duration(float64(c.disk.Trips*256<<10) / c.disk.Rate * float64(time.Second))
+		}
+		if c.disk.Latency > 15*ms { // the 12 ms no longer cover the wait for a place among the groups
+			bound += c.disk.Latency
+		}
+		if c.load == mixed { // each round trip waits behind the readers too
+			bound *= 3
+		}
+		check(o.median <= bound, "the small producer waits for %v, not %v", o.median, bound)
+	}
+	return faults
+}
+
+// sample returns the trials that CI runs. The default step has no common divisor with the sizes of the grid's dimensions.
+func sample() (trials []trial) {
+	for i, c := range grid() {
+		if i%*diskStep == 0 {
+			trials = append(trials, c)
+		}
+	}
+	return trials
+}
+
+// TestAnyDisk runs the admission and the gate on modelled disks. The disk must be used, the small producer must stay quick, and no flow
+// may stand still.
+func TestAnyDisk(t *testing.T) {
+	for _, c := range sample() {
+		t.Run(c.String(), func(t *testing.T) {
+			for _, fault := range c.faults(t) {
+				t.Error(fault)
+			}
+		})
+	}
+}

@@ -1,0 +1,18 @@
+// Package capacity learns what a device can do from the requests that are really made. The gate and the admission both size themselves
+// from its Model. It is not part of the module's API.
+//
+// A device has a rate, and a latency for each Kind of request. It is full once rate times latency is in flight, and further bytes only
+// wait. So a regulator keeps about twice that in flight (Model.Limit). As in TCP's BBR, the two cannot be measured at the same time:
+//
+//   - The latency is measured in a probe, during which the regulator lets only the least pass. It thus includes all that a request costs
+//     besides its bytes: round trips, a journal, seeks, and the queue of the other kind.
+//   - The rate is the highest that was seen. The limit exceeds what that rate needs, so a faster device shows itself. The rate falls only
+//     after a probe has shown that requests had been waiting in the device. A limit that is too small thus never lowers it.
+//
+// A probe is due about once a second, more rarely on a slow device, and at once if the throughput collapses.
+//
+// # Threads
+//
+// All methods are safe for concurrent use and wait for no lock, except for a leaf lock at the start of a probe. A nil Model measures
+// nothing, and answers with its first guesses. The package has no goroutine.
+package capacity

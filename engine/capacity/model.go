@@ -1,0 +1,237 @@
+package capacity
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"millrace/engine/disabledrules"
+)
+
+// Kind is a kind of request that has its own regulator and its own latency.
+type Kind uint8
+
+// The kinds.
+const (
+	Commits Kind = iota // writes to the WAL, which the admission limits
+	Others              // reads and background work, which the gate limits
+)
+
+const (
+	// firstRate is the guess for a device that has not been full yet, in bytes a second.
+	firstRate = 100e6
+	// leastShare divides the rate into the part that a kind keeps whatever the other one takes.
+	leastShare = 3
+	// samples is the number of requests that make a probe, of spans that must agree, and of the times of a request that make a span.
+	// With three, one stall of the host decides nothing.
+	samples = 3
+	// spanMin is the least time over which the rate is measured.
+	spanMin = 50 * time.Millisecond
+)
+
+// Model is what is known of one device.
+type Model struct {
+	now   func() time.Duration
+	rate  atomic.Int64
+	kinds [2]traffic
+	// copied counts the bytes of Others that commits have caused, and copyRate is their rate in the last span.
+	copied   atomic.Uint64
+	copyRate atomic.Int64
+
+	// yieldUntil bounds the time for which one kind makes way for the probe of the other, whose requests may hang or cease.
+	yieldUntil atomic.Int64
+
+	mu         sync.Mutex // guards the rest, and parts of traffic. A request that finds it taken counts with its bytes alone
+	spanAt     time.Duration
+	copiedFrom uint64 // copied at spanAt
+}
+
+// traffic is the requests of one Kind.
+type traffic struct {
+	submitted, completed atomic.Uint64 // bytes
+	latency              atomic.Int64  // 0 before the first request
+	rate, inFlight       atomic.Int64  // means of the last span
+	due, probing         atomic.Bool
+	eager                atomic.Bool // the limit is doubled, for two spans and while the rate then rises
+
+	// Model.mu guards the rest. The first group describes the present span.
+	spanFrom        uint64        // completed at its start
+	busy            time.Duration // sum of the times of its requests
+	bytes, byteTime float64       // their sizes, and their sizes times their times
+	largest         int
+
+	recent  [samples]span // the last ones outside of a probe, newest first
+	fresh   int           // how many have ended since the last probe
+	probeAt time.Duration
+	probe
+}
+
+// span is what a kind has seen in one measurement of the rate.
+type span struct {
+	rate   int64         // of both kinds together
+	took   time.Duration // mean time of a byte in the device; 0 if the kind has left the device idle
+	single bool          // it has had about one request in flight
+}
+
+// New returns the model of an unknown device. now reads a monotonic clock.
+func New(now func() time.Duration) *Model {
+	m := &Model{now: now, spanAt: now()}
+	m.rate.Store(firstRate)
+	m.kinds[Commits].due.Store(true)
+	m.kinds[Others].due.Store(true)
+	return m
+}
+
+// Rate returns the bytes a second that the device can serve.
+func (m *Model) Rate() int64 {
+	if m == nil {
+		return firstRate
+	}
+	return m.rate.Load()
+}
+
+// Latency returns the time of a request that waits behind no other of its kind. It is too high until the first probe, and 0 before the
+// first request.
+func (m *Model) Latency(k Kind) time.Duration {
+	if m == nil {
+		return 0
+	}
+	if disabledrules.LatencyIsGuessed {
+		return time.Millisecond
+	}
+	return time.Duration(m.kinds[k].latency.Load())
+}
+
+// Copied notes that so many of the bytes of Others, which End has counted, follow from commits.
+func (m *Model) Copied(bytes int) { m.copied.Add(uint64(bytes)) }
+
+// Unrelated returns the bytes that the device has served, without commits and the writes that follow from them.
+func (m *Model) Unrelated() uint64 {
+	if m == nil {
+		return 0
+	}
+	copied := m.copied.Load()
+	return m.kinds[Others].completed.Load() - copied
+}
+
+// Limit returns the bytes in flight with which a request takes its latency and a wait. The wait is queue, or the latency again if that is
+// longer, which keeps the device busy for half of the time even if its requests do not overlap. The rate is that which is left to the
+// kind: commits leave room only for the writes that they cause.
+func (m *Model) Limit(k Kind, queue time.Duration) int64 {
+	latency := m.Latency(k)
+	rate := m.Rate()
+	if m != nil {
+		taken := m.copyRate.Load()
+		if k == Others {
+			taken = m.kinds[Commits].rate.Load()
+		}
+		if rate = max(rate-taken, rate/leastShare); m.kinds[k].eager.Load() {
+			rate *= 2
+		}
+	}
+	return int64(float64(rate) * (latency + max(latency, queue)).Seconds())
+}
+
+// Busy reports whether a request is in flight.
+func (m *Model) Busy(k Kind) bool { return m.kinds[k].completed.Load() != m.kinds[k].submitted.Load() }
+
+// InFlight returns the mean of the bytes that the device has lately had.
+func (m *Model) InFlight(k Kind) int64 { return m.kinds[k].inFlight.Load() }
+
+// Idle reports whether the device has lately served less than the least share of its rate.
+func (m *Model) Idle() bool {
+	return m != nil && m.kinds[Commits].rate.Load()+m.kinds[Others].rate.Load() < m.Rate()/leastShare
+}
+
+// Request is a request in flight.
+type Request struct {
+	kind  Kind
+	bytes int
+	since time.Duration
+}
+
+// Bytes returns the size of the request.
+func (r Request) Bytes() int { return r.bytes }
+
+// Since returns when the request has begun.
+func (r Request) Since() time.Duration { return r.since }
+
+// Begin notes that a request goes to the device. End or Drop must follow, unless the device fails.
+func (m *Model) Begin(k Kind, bytes int) Request {
+	m.kinds[k].submitted.Add(uint64(bytes))
+	return Request{k, bytes, m.now()}
+}
+
+// Drop ends a request whose time says nothing about the device.
+func (m *Model) Drop(r Request) { m.kinds[r.kind].completed.Add(uint64(r.bytes)) }
+
+// End notes that a request is done, and returns the present time.
+func (m *Model) End(r Request) (now time.Duration) {
+	m.Drop(r)
+	if now = m.now(); r.bytes == 0 || !m.mu.TryLock() {
+		return now
+	}
+	defer m.mu.Unlock()
+	t, took := &m.kinds[r.kind], now-r.since
+	if t.latency.Load() == 0 {
+		t.latency.Store(int64(took))
+	}
+	t.busy, t.bytes, t.byteTime = t.busy+took, t.bytes+float64(r.bytes), t.byteTime+float64(r.bytes)*float64(took)
+	t.largest = max(t.largest, r.bytes)
+	if m.kinds[Commits].probing.Load() || m.kinds[Others].probing.Load() {
+		m.advanceProbes(r, now)
+	}
+	if length := now - m.spanAt; length >= spanMin && length >= samples*max(m.kinds[Commits].took(), m.kinds[Others].took()) {
+		m.endSpan(now, length)
+	}
+	return now
+}
+
+// took returns the mean time of a byte in the present span. Model.mu must be held.
+func (t *traffic) took() time.Duration { return time.Duration(t.byteTime / max(t.bytes, 1)) }
+
+// queued returns the highest rate of the recent spans, and whether requests have waited in the device during all of them. Model.mu must
+// be held.
+func (t *traffic) queued() (rate int64, queued bool) {
+	latency, queued := time.Duration(t.latency.Load()), true
+	for _, s := range t.recent {
+		rate, queued = max(rate, s.rate), queued && (s.took > latency*3/2 || s.rate == 0)
+	}
+	return rate, queued && rate > 0
+}
+
+// endSpan takes a sample of the rate, and finds the probes that are due. mu must be held.
+func (m *Model) endSpan(now, length time.Duration) {
+	var rate int64
+	for k := range m.kinds {
+		t := &m.kinds[k]
+		completed := t.completed.Load()
+		t.rate.Store(int64(float64(completed-t.spanFrom) / length.Seconds()))
+		t.spanFrom, rate = completed, rate+t.rate.Load()
+	}
+	copied := m.copied.Load()
+	m.copyRate.Store(int64(float64(copied-m.copiedFrom) / length.Seconds()))
+	m.spanAt, m.copiedFrom = now, copied
+	rises := rate > m.rate.Load()*5/4
+	if rate > m.rate.Load() || disabledrules.LatencyIsGuessed {
+		m.rate.Store(rate)
+	}
+	for k := range m.kinds {
+		t, s := &m.kinds[k], span{rate: rate}
+		t.inFlight.Store(int64(t.byteTime / float64(length)))
+		if t.busy > length/2 {
+			s.took, s.single = t.took(), t.inFlight.Load() <= int64(t.largest)
+		}
+		if !t.probing.Load() {
+			if t.bytes > 0 {
+				t.latency.Store(min(t.latency.Load(), int64(t.took())))
+			}
+			copy(t.recent[1:], t.recent[:])
+			t.recent[0], t.fresh = s, t.fresh+1
+			t.eager.Store(t.eager.Load() && (t.fresh < 2 || rises))
+			best, queued := t.queued()
+			t.due.Store(t.due.Load() || s.took > 0 && now >= t.probeAt || queued && t.fresh >= samples && best < m.rate.Load()/2)
+		}
+		t.busy, t.bytes, t.byteTime, t.largest = 0, 0, 0, 0
+	}
+}

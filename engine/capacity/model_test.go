@@ -1,0 +1,81 @@
+package capacity
+
+import (
+	"testing"
+	"time"
+)
+
+// device serves commits of one size in order, with as many in flight as the model allows.
+type device struct {
+	*Model
+	now, free, latency time.Duration
+	rate               float64
+	flight             []flying
+}
+
+type flying struct {
+	Request
+	due time.Duration
+}
+
+const size = 64 << 10
+
+func newDevice(rate float64, latency time.Duration) *device {
+	d := &device{rate: rate, latency: latency}
+	d.Model = New(func() time.Duration { return d.now })
+	return d
+}
+
+// run calls each after every commit.
+func (d *device) run(length time.Duration, each func()) {
+	for end := d.now + length; d.now < end; each() {
+		d.Probe(Commits, int64(len(d.flight)*size))
+		for len(d.flight) == 0 || !d.Probing(Commits) && int64(len(d.flight)*size) < d.Limit(Commits, 0) {
+			d.free = max(d.free, d.now) + time.Duration(size/d.rate*float64(time.Second))
+			d.flight = append(d.flight, flying{d.Begin(Commits, size), d.free + d.latency})
+		}
+		d.now = max(d.now, d.flight[0].due)
+		d.End(d.flight[0].Request)
+		d.flight = d.flight[1:]
+	}
+}
+
+func TestModelFollowsTheDevice(t *testing.T) {
+	d := newDevice(0, 0)
+	for _, c := range []struct {
+		rate    float64
+		latency time.Duration
+	}{{500e6, 4 * time.Millisecond}, {50e6, 4 * time.Millisecond}, {50e6, 40 * time.Millisecond}, {900e6, 40 * time.Millisecond}, {900e6, time.Millisecond}} {
+		d.rate, d.latency = c.rate, c.latency
+		d.run(5*time.Second, func() {})
+		transfer := time.Duration(size / c.rate * float64(time.Second))
+		if rate := float64(d.Rate()) / c.rate; rate < 0.95 || rate > 1.05 || d.Latency(Commits) < c.latency || d.Latency(Commits) > c.latency*9/8+transfer {
+			t.Errorf("%+v: the model has %d bytes a second and %v", c, d.Rate(), d.Latency(Commits))
+		}
+	}
+}
+
+// TestLongerLatencyDoesNotLowerTheRate, although the limit then lets only a fiftieth of it pass.
+func TestLongerLatencyDoesNotLowerTheRate(t *testing.T) {
+	d := newDevice(500e6, 500*time.Microsecond)
+	d.run(3*time.Second, func() {})
+	d.latency *= 100
+	least := d.Rate()
+	if d.run(time.Second, func() { least = min(least, d.Rate()) }); least < 475e6 || d.Latency(Commits) < d.latency {
+		t.Errorf("the rate has fallen to %d, and the latency is %v", least, d.Latency(Commits))
+	}
+}
+
+func TestProbeThatGetsNoSamplesReleasesTheOtherKind(t *testing.T) {
+	d := newDevice(500e6, time.Millisecond)
+	d.run(1500*time.Millisecond, func() {})
+	if d.Probe(Others, 0); !d.Probing(Commits) {
+		t.Error("commits do not make way")
+	}
+	if d.run(2*spanMin, func() {}); d.Probing(Commits) {
+		t.Error("commits still make way")
+	}
+	if d.Abandon(Others); d.Probing(Others) {
+		t.Error("the probe goes on")
+	}
+}

@@ -1,0 +1,121 @@
+package capacity
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// A probe leaves the device idle for about two latencies. The next one is due after probeEvery latencies, within these bounds.
+const (
+	probeEvery               = 40
+	probeGapMin, probeGapMax = time.Second, 5 * time.Second
+)
+
+// ProbeBytes is the size into which work should be cut during a probe.
+const ProbeBytes = 64 << 10
+
+// probe is a measurement of the latency of one kind.
+type probe struct {
+	drained uint64        // what the kind has completed once its requests from before the last probe of either kind are done
+	from    time.Duration // when both kinds were drained; the requests that begin later count
+	// The times of the requests of up to ProbeBytes, and of the larger ones, which count only if there are no others.
+	small, large []time.Duration
+}
+
+// Probe begins a probe if one is due. A regulator calls it before it decides on a request, with the bytes that it has let pass and that
+// are not done.
+func (m *Model) Probe(k Kind, outstanding int64) {
+	if m == nil || !m.kinds[k].due.Load() {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t, other, now := &m.kinds[k], &m.kinds[1-k], m.now()
+	if !t.due.Swap(false) {
+		return
+	}
+	t.probe = probe{max(t.submitted.Load(), t.completed.Load()+uint64(max(outstanding, 0))), math.MaxInt64, t.small[:0], t.large[:0]}
+	t.probing.Store(true)
+	if !other.probing.Load() {
+		other.drained = other.submitted.Load()
+		if other.fresh > 0 && other.recent[0].took > 0 {
+			other.due.Store(true) // one pause of the device serves both
+		}
+	}
+	// There is time for the queue to drain, and for the samples.
+	m.yieldUntil.Store(int64(now + max(spanMin, 2*samples*max(t.recent[0].took, other.recent[0].took, m.Latency(k)))))
+	m.noteDrained(k, now)
+}
+
+// Abandon puts off the probe of a kind. A regulator calls it when it lets everything pass, which would spoil the samples.
+func (m *Model) Abandon(k Kind) {
+	if m != nil && m.kinds[k].probing.Load() && m.kinds[k].probing.Swap(false) {
+		m.kinds[k].due.Store(true)
+	}
+}
+
+// Probing reports whether a regulator must let only the least pass, because a latency is being measured.
+func (m *Model) Probing(k Kind) bool {
+	return m != nil && (m.kinds[k].probing.Load() || m.kinds[1-k].probing.Load() && m.now() < time.Duration(m.yieldUntil.Load()))
+}
+
+// noteDrained lets the probe of a kind take samples once the device has served what it had at the start. mu must be held.
+func (m *Model) noteDrained(k Kind, now time.Duration) {
+	t, other := &m.kinds[k], &m.kinds[1-k]
+	if t.completed.Load() >= t.drained && (other.completed.Load() >= other.drained || now >= time.Duration(m.yieldUntil.Load())) {
+		t.from = min(t.from, now)
+	}
+}
+
+// advanceProbes takes a request that is done. One commit ends a probe if it confirms the latency. Other requests need several, because
+// only the later ones show what they cost each other. mu must be held.
+func (m *Model) advanceProbes(r Request, now time.Duration) {
+	m.noteDrained(Commits, now)
+	m.noteDrained(Others, now)
+	t, took, known := &m.kinds[r.kind], now-r.since, m.Latency(r.kind)
+	if !t.probing.Load() || r.since < t.from {
+		return
+	}
+	if r.bytes <= ProbeBytes {
+		t.small = append(t.small, took)
+	} else {
+		t.large = append(t.large, took)
+	}
+	transfer := time.Duration(int64(r.bytes) * int64(time.Second) / max(m.Rate(), 1))
+	switch {
+	case r.kind == Commits && t.probeAt > 0 && (took-transfer-known).Abs() < known/8:
+		m.endProbe(t, known, now)
+	case len(t.small) < samples && len(t.small)+len(t.large) < 2*samples:
+	case len(t.small) > 0:
+		m.endProbe(t, median(t.small), now)
+	default:
+		m.endProbe(t, median(t.large), now)
+	}
+}
+
+func median(times []time.Duration) time.Duration {
+	slices.Sort(times)
+	return times[len(times)/2]
+}
+
+// leavesRoom reports whether more in flight might have made the device faster: its requests have hardly waited, or have run one at a
+// time with a latency that matters.
+func (s span) leavesRoom(latency time.Duration) bool {
+	return s.took > 0 && (s.took < latency*7/4 || s.single && s.took < 4*latency)
+}
+
+// endProbe takes the new latency, which tells whether the device or the limit had set the recent rate. If the device has had
+// less than the limit should give it, the probe goes on in the other direction. mu must be held.
+func (m *Model) endProbe(t *traffic, latency, now time.Duration) {
+	before := time.Duration(t.latency.Swap(int64(latency)))
+	if rate, queued := t.queued(); queued {
+		m.rate.Store(rate)
+	}
+	t.eager.Store(t.recent[0].leavesRoom(latency))
+	t.fresh, t.probeAt = 0, now+probeGapMin
+	if max(before, latency) < min(before, latency)*3/2 { // otherwise a stall may have spoilt the probe
+		t.probeAt = now + min(max(probeEvery*latency, probeGapMin), probeGapMax)
+	}
+	t.probing.Store(false)
+}
