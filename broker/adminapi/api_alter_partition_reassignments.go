@@ -11,6 +11,7 @@ import (
 	"millrace/broker/membership"
 	"millrace/broker/request"
 	"millrace/broker/view"
+	"millrace/engine/dirs"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -67,8 +68,11 @@ func (h *Handlers) AlterPartitionReassignments(ctx context.Context, rc *request.
 	}
 	refuse(h.member.Operator().CheckRoom(ctx, list), "The reassignment could not end: %v.")
 	request.Uncounted(ctx, func() { refuse(h.member.Operator().CheckRemovals(ctx, list), "The reassignment is refused: %v.") })
+	command := func(part []raft.Reassignment) raft.Command { return raft.ReassignPartitions{Partitions: part} }
+	key := func(r *raft.Reassignment) dirs.Key { return dirs.Key{Topic: r.TopicID, Partition: r.Partition} }
+	refuse(prepareHandOvers(ctx, h, list, command, key), "The reassignment is refused: %v.")
 	var changed []string
-	outcomes, _ := view.ProposeEach(ctx, h.view, list, func(part []raft.Reassignment) raft.Command { return raft.ReassignPartitions{Partitions: part} })
+	outcomes, _ := view.ProposeEach(ctx, h.view, list, command)
 	for i, err := range outcomes {
 		if errors.Is(err, raft.NoReassignment) {
 			err = notCancelled(partitionOf(img, &list[i]), partitionOf(h.view.Image(), &list[i]))

@@ -8,6 +8,7 @@ import (
 	"millrace/broker/errcode"
 	"millrace/broker/request"
 	"millrace/broker/view"
+	"millrace/engine/dirs"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,7 +21,7 @@ const (
 )
 
 // ElectLeaders handles versions 0-2 (1: unclean elections). A preferred election makes the first replica the leader if it is live
-// and in sync. An unclean one is for partitions without a leader and without a live eligible replica. It elects the live
+// and in sync, once it has all acknowledged records. An unclean one is for partitions without a leader and without a live eligible replica. It elects the live
 // replica with the longest log, and loses the records that only other replicas have. If the request has no topics, it is
 // for all partitions, and the answer omits those that need no election.
 func (h *Handlers) ElectLeaders(ctx context.Context, rc *request.Context, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
@@ -110,12 +111,15 @@ func (h *Handlers) elect(ctx context.Context, img *raft.Image, kind int8, wanted
 			list, of = append(list, c), append(of, e)
 		}
 	}
+	command := func(part []raft.Election) raft.Command {
+		return raft.ElectLeaders{ControllerEpoch: img.Controller.Epoch, Partitions: part}
+	}
 	if kind == electUnclean {
 		h.member.ChooseGreatest(ctx, list)
+	} else {
+		list, of = withReadySuccessors(ctx, h, list, of, command)
 	}
-	outcomes, err := view.ProposeEach(ctx, h.view, list, func(part []raft.Election) raft.Command {
-		return raft.ElectLeaders{ControllerEpoch: img.Controller.Epoch, Partitions: part}
-	})
+	outcomes, err := view.ProposeEach(ctx, h.view, list, command)
 	for i, e := range outcomes {
 		if p := h.view.Image().Partition(of[i].topic, of[i].index); errors.Is(e, raft.InvalidPartitionEpoch) && kind == electPreferred && p != nil && p.Leader == list[i].Leader {
 			e = nil // an earlier proposal succeeded but its answer was lost, or another request made the election
@@ -123,6 +127,20 @@ func (h *Handlers) elect(ctx context.Context, img *raft.Image, kind int8, wanted
 		of[i].err, of[i].unclean = electionFault(e), list[i].Unclean
 	}
 	return err
+}
+
+// withReadySuccessors waits for the preferred leaders to catch up, and returns the elections of those that have. It sets the
+// outcome of the others.
+func withReadySuccessors(ctx context.Context, h *Handlers, list []raft.Election, of []*election, command func([]raft.Election) raft.Command) (ready []raft.Election, readyOf []*election) {
+	key := func(e *raft.Election) dirs.Key { return dirs.Key{Topic: e.TopicID, Partition: e.Partition} }
+	for i, err := range prepareHandOvers(ctx, h, list, command, key) {
+		if err != nil {
+			of[i].err = request.Errorf(errcode.PreferredLeaderNotAvailable, "The preferred leader was not available: %v.", err)
+			continue
+		}
+		ready, readyOf = append(ready, list[i]), append(readyOf, of[i])
+	}
+	return ready, readyOf
 }
 
 // preferred returns the preferred leader, or an error if it cannot be elected or leads already.

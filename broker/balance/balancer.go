@@ -31,6 +31,8 @@ type Options struct {
 	// CheckRemovals returns an error for each reassignment that could delete the last intact copy of records. It blocks, is called
 	// only once Partitions returns a set, and may be nil.
 	CheckRemovals func(context.Context, []raft.Reassignment) []error
+	// PrepareHandOvers is Balancer.PrepareHandOvers. It may be nil.
+	PrepareHandOvers func(context.Context, []raft.Command) (behind map[dirs.Key]bool)
 	// Propose and ProposeItems return when this broker's partitions follow the change.
 	Propose      func(context.Context, raft.Command) error
 	ProposeItems func(context.Context, raft.Command) ([]raft.ItemResult, error)

@@ -111,6 +111,9 @@ func (b *Balancer) start(ctx context.Context, in *plan.Input, moves []plan.Move,
 			started = append(started, v)
 		}
 	}
+	if ready := b.withReadySuccessors(ctx, in.Image, rest, byController); len(ready) < len(rest) {
+		rest, err = ready, ErrSuccessorBehind
+	}
 	for _, c := range plan.Commands(in.Image, rest, byController) {
 		items, failed := b.o.ProposeItems(ctx, c)
 		if failed != nil {

@@ -15,6 +15,7 @@ func TestCallsOfReleases(t *testing.T) {
 	testcalls.Method(t, protocolsMethod)
 	testcalls.Method(t, logSizesMethod)
 	testcalls.Method(t, compareMethod)
+	testcalls.Method(t, handOverMethod)
 
 	places := []LogPlace{{Topic: raft.UUID{1, 15: 2}, Partition: 300}, {Topic: raft.UUID{3, 15: 4}, Partition: 5}}
 	for _, method := range []uint16{logEndsMethod.Number, logSizesMethod.Number} {

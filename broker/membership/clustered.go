@@ -25,7 +25,7 @@ type clustered struct {
 	controller   *controller.Controller // nil until Open has opened the metadata
 	session      *controller.Session    // nil until Enter
 	replication  atomic.Pointer[replication.Replication]
-	stopping     atomic.Bool
+	handOvers    *handOverCluster // nil until Open has opened the metadata
 	steppingDown atomic.Bool      // see stepDown
 	rejoining    atomic.Int64     // see Member.Rejoining
 	retreat      *retreat.Retreat // nil until Open has opened the metadata
@@ -51,7 +51,7 @@ func (c *clustered) uncleanLease() bool { return c.session != nil && c.session.V
 // sessionStatus is the content of the next heartbeat.
 func (c *clustered) sessionStatus() controller.Status {
 	return roles.Status(c.dirs, c.o.Partitions(), roles.Process{
-		Applied: c.o.Applied(), Stopping: c.stopping.Load(), SteppingDown: c.steppingDown.Load(), Ending: c.o.Failure() != nil,
+		Applied: c.o.Applied(), Stopping: c.handOvers.agent.Announced(), SteppingDown: c.steppingDown.Load(), Ending: c.o.Failure() != nil,
 		LogWaits: c.meta.Stats().Waiting, DiskStalls: c.diskHolds.Load(),
 	})
 }

@@ -19,13 +19,16 @@ func (c *clustered) Leave(ctx context.Context) {
 	if c.session == nil {
 		return // it never entered the cluster
 	}
+	if c.o.Failure() == nil { // a broker that has failed replicates nothing more
+		c.handOvers.prepareStop(ctx)
+	}
 	c.handOver(ctx)
 	c.redirectClients(ctx)
 }
 
 // AnnounceStop tells the controller that this broker is about to stop. The controller moves its leaderships to other nodes.
 func (c *clustered) AnnounceStop() {
-	c.stopping.Store(true)
+	c.handOvers.agent.Announce()
 	c.session.Beat()
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/internal/compare"
+	"millrace/broker/internal/handover"
 	"millrace/engine/dirs"
 	"millrace/raft"
 	"millrace/raft/calls"
@@ -32,6 +33,8 @@ var (
 	logEndsMethod = calls.Method[[]byte, []byte]{Entry: calls.LogEnds}
 	// compareMethod asks a broker for the logs with which an elected replica compares its own.
 	compareMethod = calls.Method[[]compare.Question, compare.Response]{Entry: calls.CompareLogs, Timeout: time.Second, MembersOnly: true}
+	// handOverMethod asks a leader to prepare planned changes of leaders, and a successor whether it is about to stop.
+	handOverMethod = calls.Method[handover.Question, handover.Answer]{Entry: calls.HandOver, Timeout: time.Second, MembersOnly: true}
 	// logSizesMethod has the request of logEndsMethod. It returns the bytes of each log, or 0 for one that the broker does not have.
 	logSizesMethod = calls.Method[[]byte, []int64]{Entry: calls.LogSizes}
 	// openMethod asks a node which of its addresses anyone may use. One such address opens the whole cluster.

@@ -6,21 +6,16 @@ import (
 	"time"
 
 	"millrace/broker/balance"
-	"millrace/broker/replica"
+	"millrace/engine/dirs"
 	"millrace/raft"
 )
 
 // openBalancer creates the node's Balancer. The metadata must be open.
-func (n *node) openBalancer() {
+func (n *node) openBalancer(prepareHandOvers func(context.Context, []raft.Command) map[dirs.Key]bool) {
 	n.balancer = balance.New(balance.Options{
 		NodeID: n.o.NodeID, Meta: n.meta, Dirs: n.dirs, Config: n.o.Config, Logger: n.log, Now: n.o.Now,
 		Propose: n.o.Propose, ProposeItems: n.o.ProposeItems, ProduceLatency: n.o.ProduceLatency, CheckRemovals: n.o.CheckRemovals,
-		Partitions: func() *replica.Set {
-			if n.o.Applied() == 0 {
-				return nil
-			}
-			return n.o.Partitions()
-		},
+		Partitions: n.o.appliedPartitions, PrepareHandOvers: prepareHandOvers,
 	})
 }
 

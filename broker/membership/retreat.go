@@ -10,7 +10,9 @@ import (
 
 // openRetreat creates the broker's retreat from full disks. It must precede the first call of another node.
 func (c *clustered) openRetreat() {
-	c.retreat = retreat.New(retreat.Options{NodeID: c.o.NodeID, Dirs: c.dirs, Cluster: retreatCluster{c}, Now: c.o.Now, Logger: c.log})
+	c.retreat = retreat.New(retreat.Options{
+		NodeID: c.o.NodeID, Dirs: c.dirs, Partitions: c.o.Partitions, Cluster: retreatCluster{c}, Now: c.o.Now, Logger: c.log,
+	})
 }
 
 // watchDisks retreats from each directory while it is full, until ctx ends.

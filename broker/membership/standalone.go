@@ -35,7 +35,7 @@ func (s *standalone) Open(ctx context.Context, d *dirs.Dirs) (err error) {
 	if err != nil {
 		return fmt.Errorf("metadata: %w", err)
 	}
-	s.openBalancer()
+	s.openBalancer(nil)
 	if err := s.form(ctx); err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ func (c *clustered) cutOff() bool { return c.Standing() != controller.InTouch }
 
 // logStanding logs when the broker begins and ends sending its clients on, until ctx ends.
 func (c *clustered) logStanding(ctx context.Context) {
-	for was := false; pause(ctx, standingInterval) == nil && !c.stopping.Load(); {
+	for was := false; pause(ctx, standingInterval) == nil && !c.handOvers.agent.Announced(); {
 		is := c.cutOff()
 		switch {
 		case is && !was && c.diskHolds.Load():

@@ -37,8 +37,12 @@ func (c *clustered) Open(ctx context.Context, d *dirs.Dirs) error {
 	}
 	c.openRetreat()
 	c.serveCalls()
-	c.openBalancer()
-	c.controller = controller.Run(c.meta, controller.Options{Config: c.o.Cluster.Controller, Logger: c.log, Choose: c.chooseForController, Damaged: c.o.Damaged})
+	c.handOvers = openHandOvers(&c.node)
+	c.openBalancer(c.handOvers.prepareCommands)
+	c.controller = controller.Run(c.meta, controller.Options{
+		Config: c.o.Cluster.Controller, Logger: c.log, Choose: c.chooseForController, Damaged: c.o.Damaged,
+		PrepareHandOvers: c.handOvers.prepareDecision,
+	})
 	done := c.waitingFor("a quorum of the cluster's voters")
 	_, err = c.meta.AwaitReady(ctx)
 	done()

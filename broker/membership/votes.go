@@ -41,7 +41,7 @@ type absence struct {
 func (c *clustered) moveVotes(ctx context.Context) {
 	v := voteMover{clustered: c, fenced: map[int32]absence{}, dropped: map[uint64]time.Time{}}
 	for pause(ctx, voteInterval) == nil {
-		for v.observe() && c.meta.IsController() && !c.stopping.Load() {
+		for v.observe() && c.meta.IsController() && !c.handOvers.agent.Announced() {
 			changed, err := v.step(ctx)
 			if err != nil && ctx.Err() == nil && v.failures.Allow(c.o.Now()) {
 				c.log.Info("the move of a dead node's vote is not confirmed, will retry", "error", err)

@@ -38,6 +38,8 @@
 //
 // A replica whose log comes from the disk does not lead before it has caught up or was compared with others (uncompared.go).
 //
+// Before a planned change of the leader, acks=1 also waits for the successor (hand_over.go).
+//
 // A leader whose followers store nothing gives up if it is cut off, or if it has lost several of them (stall.go).
 //
 // A follower that has missed the removal of tombstones or transaction markers begins again with an empty log

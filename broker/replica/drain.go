@@ -48,13 +48,13 @@ func (p *Partition) undrain() {
 	}
 }
 
-// Switching reports whether the replica refuses requests because its move to another data directory is being completed. That
-// ends with the next leader epoch.
+// Switching reports whether the replica refuses requests because its move to another data directory is being completed, or refuses
+// acks=0 because its broker is about to stop. That ends with the next leader epoch.
 func (p *Partition) Switching() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.switching()
+	return p.switching() || p.role == leader && p.lead.HoldsAcksZero()
 }
 
-// switching is Switching with mu held.
+// switching reports whether a move to another data directory is being completed. mu must be held.
 func (p *Partition) switching() bool { return p.switchEnd > 0 && p.epoch < p.switchEnd }

@@ -30,9 +30,14 @@ func (p *Partition) InSync(follower int32) bool {
 // partition is at rest; see restWatch.
 func (p *Partition) lookAtISR(round *progress.Round, rests *int64) (c raft.ISRChangeV2, ok bool) {
 	p.mu.Lock()
-	defer p.mu.Unlock()
 	if p.role != leader || p.lead.PartitionEpoch() < 0 {
+		p.mu.Unlock()
 		return c, false
+	}
+	if p.lead.AwaitsHeirs() {
+		defer p.settleAndUnlock(false) // Look may end the wait of acks=1
+	} else {
+		defer p.mu.Unlock()
 	}
 	log := p.offsets()
 	if outcome := p.lead.Look(round, log); outcome != progress.Propose {

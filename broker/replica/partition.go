@@ -87,7 +87,7 @@ type Partition struct {
 	// waiting requests.
 	startsMoved chan struct{}
 	acks        waitList  // wait for the high watermark
-	stored      waitList  // wait for the log's own AckEnd: acks=1
+	stored      waitList  // wait for the log's own AckEnd, and for the heirs of a hand-over: acks=1
 	markers     waitList  // wait for flushedHighWatermark
 	watchers    watchList // wait for any move of the high watermark
 	stable      int64     // the last stable offset that stableWatchers were called for
@@ -229,7 +229,7 @@ func (p *Partition) LostSince(epoch int32) bool {
 
 // Acks says when a producer gets its answer.
 type Acks struct {
-	// All waits for every in-sync replica; otherwise the leader's own device is enough.
+	// All waits for every in-sync replica; otherwise the leader's own device is enough, except during a HandOver.
 	All bool
 	// Deadline ends the wait for other replicas with ErrTimedOut, in nanoseconds of the Set's clock; 0 means never.
 	Deadline int64
@@ -244,8 +244,14 @@ type Acks struct {
 func (p *Partition) Append(r engine.AppendRequest, a Acks, w AckWaiter, tag int) (res engine.AppendResult, acked bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if w == nil && !a.All && p.role == leader && p.lead.HoldsAcksZero() {
+		return res, false, errStopping
+	}
 	if res, err = p.append(r, a.All); err != nil {
 		return res, false, err
+	}
+	if !a.All {
+		p.lead.AcceptWeak(res.LastOffset + 1)
 	}
 	e := waitEntry{need: res.LastOffset + 1, tag: tag, w: w, deadline: a.Deadline}
 	if p.reached(e.need, a.All) {
@@ -309,7 +315,11 @@ func (p *Partition) mayBeReplaced() bool { return p.lead.HasFollowers() && !p.se
 
 // reached reports whether the records below need are acknowledged. mu must be held.
 func (p *Partition) reached(need int64, all bool) bool {
-	return p.hw.Load() >= need || !all && p.log.AckEnd() >= need
+	hw := p.hw.Load()
+	if all {
+		return hw >= need
+	}
+	return p.lead.WeakAckEnd(hw, max(hw, p.log.AckEnd())) >= need
 }
 
 func (p *Partition) waitListFor(all bool) *waitList {
@@ -363,7 +373,7 @@ func (p *Partition) settleInto(into *Collection, driver bool) {
 	done := takeWaiters()
 	done.into = into
 	done.entries = p.acks.take(p.hw.Load(), done.entries)
-	done.entries = p.stored.take(p.log.AckEnd(), done.entries)
+	done.entries = p.stored.take(p.lead.WeakAckEnd(p.hw.Load(), p.log.AckEnd()), done.entries)
 	done.entries = p.markers.take(p.flushedHighWatermark(), done.entries)
 	tell := moved && p.lead.HasFollowers()
 	p.unlockAndAnswer(moved, done, nil, driver)

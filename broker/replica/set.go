@@ -549,6 +549,9 @@ func (s *Set) Expire(now int64) {
 		if !usual || p.hw.Load() < p.log.AppendedEnd() {
 			p.expire(now, leased, cutOff)
 		}
+		if !leased {
+			HandOver{s}.refuseWaiting(p)
+		}
 	}
 	if !s.wasCutOff.Swap(cutOff) && cutOff {
 		s.eachPartition(func(p *Partition) bool { p.WakeWatchers(); return true })

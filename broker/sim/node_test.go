@@ -14,6 +14,7 @@ import (
 	"millrace/broker/group"
 	"millrace/broker/internal/admission"
 	"millrace/broker/internal/check"
+	"millrace/broker/internal/handover"
 	"millrace/broker/internal/retreat"
 	"millrace/broker/membership"
 	"millrace/broker/replica"
@@ -69,6 +70,7 @@ type node struct {
 	retreat      *retreat.Retreat
 	serves       bool // its clients are let in
 	stopping     bool
+	handOvers    *handover.Agent
 	steppingDown bool
 	stepping     bool // a step of the engine is to come
 	busy         bool // an ISR proposal is under way
@@ -261,6 +263,7 @@ func (n *node) start() {
 	n.random(n.incarnation[:])
 	n.healing, n.comparison = new(healing), n.newComparison()
 	n.beginChecking()
+	n.openHandOvers()
 	store, err := n.openDirs()
 	if err != nil {
 		if n.rotten && !n.powerIsOut() {
@@ -477,13 +480,22 @@ func (n *node) settings(img *raft.Image, topic string) *replica.Settings {
 	return s
 }
 
-// stop is a controlled shutdown: leaderships move, the ISR is left, all is flushed, the marker written.
+// stop is a controlled shutdown: followers catch up, leaderships move, the ISR is left, all is flushed, the marker written.
 func (n *node) stop() {
 	if !n.up || n.set == nil || n.stopping {
 		return
 	}
 	n.w.tracef("node %d stops in order", n.id)
 	n.stopping = true
+	process{n, n.inc}.Go(func() {
+		n.handOvers.Stop(context.Background(), handover.StopPatience)
+		n.announceStop()
+	})
+}
+
+// announceStop asks the controller for the shutdown, and ends the process when it is released.
+func (n *node) announceStop() {
+	n.handOvers.Announce()
 	n.beat()
 	deadline := n.w.now + 5*time.Second
 	var wait func()

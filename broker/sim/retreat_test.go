@@ -33,7 +33,7 @@ func TestNodesWithFullDisksRetreat(t *testing.T) {
 // openRetreat gives a process the broker's retreat from full disks.
 func (n *node) openRetreat() {
 	n.retreat = retreat.New(retreat.Options{
-		NodeID: n.id, Dirs: n.store, Cluster: retreatCluster{process{n, n.inc}}, Now: n.w.wall, Logger: slog.New(traceHandler{n: n}),
+		NodeID: n.id, Dirs: n.store, Partitions: n.partitions, Cluster: retreatCluster{process{n, n.inc}}, Now: n.w.wall, Logger: slog.New(traceHandler{n: n}),
 	})
 }
 

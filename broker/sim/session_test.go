@@ -35,7 +35,7 @@ func (n *node) stepDown(stalled []int32) {
 
 // beat sends heartbeats to every voter, as controller.Session does.
 func (n *node) beat() {
-	status := roles.Status(n.store, n.set, roles.Process{Applied: n.applied, Stopping: n.stopping, SteppingDown: n.steppingDown, Ending: n.ending})
+	status := roles.Status(n.store, n.set, roles.Process{Applied: n.applied, Stopping: n.handOvers.Announced(), SteppingDown: n.steppingDown, Ending: n.ending})
 	session, sent := n.session, n.w.now
 	h := session.Heartbeat(sent, status, n.image().Index)
 	for _, v := range n.w.voters {

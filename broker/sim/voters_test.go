@@ -23,6 +23,8 @@ type voter struct {
 	core    *controller.Core
 	inc     int    // of the process that the core belongs to
 	epoch   uint64 // as it believes; 0: it is not the controller
+
+	handingOver int // the process in which a hand-over is being prepared; 0: none
 }
 
 // quorum reports whether a voter reaches a majority.
@@ -98,10 +100,16 @@ func (v *voter) tick() {
 		v.w.tracef("node %d learns that it is not the controller any more", v.n.id)
 		v.epoch = 0
 	}
+	var planned []controller.Decision
 	for _, d := range v.core.Tick(v.w.now, m, v.epoch) {
 		v.w.tracef("controller %d of epoch %d: %s", v.n.id, v.epoch, d.Why)
-		v.carryOut(d)
+		if d.Planned {
+			planned = append(planned, d)
+		} else {
+			v.carryOut(d)
+		}
 	}
+	v.handOver(planned)
 	v.planMoves(m)
 	if v.w.plan.looks && v.epoch != 0 {
 		for _, id := range v.core.Suspects(v.w.now, m) {

@@ -377,6 +377,14 @@ const (
 	AppendWhenChecked = false
 )
 
+// Planned hand-overs.
+const (
+	// HandOverAtOnce: a planned change of the leader does not wait for the successor.
+	HandOverAtOnce = false
+	// AckWithoutHeir: a leader that is about to hand over acknowledges acks=1 for records that its successor lacks.
+	AckWithoutHeir = false
+)
+
 // Healing in the broker.
 const (
 	// ServeKnownDamage: consumers get ranges that are known to be damaged.

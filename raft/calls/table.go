@@ -38,6 +38,7 @@ var (
 	Heal           = add(126, "Heal", Gob, Gob, "0.5.0")
 	CompareLogs    = add(127, "CompareLogs", Gob, Gob, "0.6.0")
 	Clients        = add(140, "Clients", Gob, Gob, "0.7.0")
+	HandOver       = add(141, "HandOver", Gob, Gob, "0.8.0")
 )
 
 var table []Entry

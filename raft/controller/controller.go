@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/engine/cadence"
@@ -28,6 +29,9 @@ type Options struct {
 	Choose func(ctx context.Context, unclean []raft.Election) (all bool)
 	// Damaged reports whether a replica is known to be damaged, so that a leadership does not return to it. It must not block, and may be nil.
 	Damaged func(node int32, topic raft.UUID, partition int32) bool
+	// PrepareHandOvers waits briefly until the leaders that a planned command would replace have successors with all acknowledged
+	// records. behind tells the partitions that must be left out. If PrepareHandOvers is nil, such commands are proposed at once.
+	PrepareHandOvers func(ctx context.Context, cmd raft.Command) (behind func(topic raft.UUID, partition int32) bool)
 }
 
 // Controller runs a Core beside a node. It observes heartbeats at all times, and decides while the node is the
@@ -38,13 +42,14 @@ type Controller struct {
 	mu sync.Mutex
 	c  *Core
 
-	round   rounds
-	probing sync.WaitGroup
-	asked   map[int32]bool // brokers whose process is being checked; guarded by mu, like closed
-	closed  bool
-	cancel  context.CancelFunc
-	done    chan struct{}
-	poke    chan struct{}
+	round       rounds
+	background  sync.WaitGroup
+	handingOver atomic.Bool    // a goroutine of handOver runs
+	asked       map[int32]bool // brokers whose process is being checked; guarded by mu, like closed
+	closed      bool
+	cancel      context.CancelFunc
+	done        chan struct{}
+	poke        chan struct{}
 }
 
 // Run starts a controller on a node with a cluster port. Every node runs one.
@@ -95,7 +100,7 @@ func (c *Controller) look(ctx context.Context, id int32) {
 	}
 	c.asked[id] = true
 	began := c.o.Clock()
-	c.probing.Go(func() {
+	c.background.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
 		gone := c.n.Port().ConnectionRefused(ctx, addr) && !c.takesClients(ctx, id)
@@ -144,7 +149,7 @@ func (c *Controller) hurry() {
 	}
 }
 
-// Close stops the controller. It waits for running checks of processes.
+// Close stops the controller. It waits for running checks of processes, and for hand-overs.
 func (c *Controller) Close() {
 	c.n.Port().OnLost(nil)
 	c.cancel()
@@ -152,7 +157,7 @@ func (c *Controller) Close() {
 	c.mu.Lock()
 	c.closed = true // look starts no further check
 	c.mu.Unlock()
-	c.probing.Wait()
+	c.background.Wait()
 }
 
 // Heartbeat observes a heartbeat and answers it.
@@ -221,11 +226,15 @@ func (c *Controller) run(ctx context.Context) {
 				c.look(ctx, id)
 			}
 		}
+		var planned []Decision
 		for _, d := range decisions {
-			if !c.propose(ctx, d) {
+			if d.Planned && c.o.PrepareHandOvers != nil {
+				planned = append(planned, d)
+			} else if !c.propose(ctx, d) {
 				break
 			}
 		}
+		c.handOver(ctx, planned)
 	}
 }
 

@@ -300,7 +300,7 @@ func TestBrokerBehindAFirewallIsNotTakenForDead(t *testing.T) {
 	eventually.True(t, "a lease", victim.session.Valid)
 	victim.kill()
 	first.ctl.look(context.Background(), victim.id)
-	first.ctl.probing.Wait()
+	first.ctl.background.Wait()
 	first.ctl.mu.Lock()
 	gone := first.ctl.c.brokers[victim.id].gone
 	first.ctl.mu.Unlock()
@@ -331,7 +331,7 @@ func TestMovedBrokerIsNotTakenForDead(t *testing.T) {
 			t.Fatal("dialed in no time")
 		}
 		first.ctl.look(context.Background(), moved.id)
-		first.ctl.probing.Wait()
+		first.ctl.background.Wait()
 		first.ctl.mu.Lock()
 		gone := first.ctl.c.brokers[moved.id].gone
 		first.ctl.mu.Unlock()

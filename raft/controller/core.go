@@ -43,6 +43,8 @@ type Decision struct {
 	Why     string
 	// Loud decisions are logged as warnings.
 	Loud bool
+	// Planned decisions may take leaderships from live leaders, so they wait for Options.PrepareHandOvers.
+	Planned bool
 }
 
 // Core makes the controller's decisions. It is deterministic: its times are arguments of Observe and Tick, readings
@@ -56,6 +58,7 @@ type Core struct {
 	leads    bool          // this voter was the controller at the last Tick
 	offline  map[partitionID]leaderless
 	replicas map[partitionID]*replicaAbsences // of the preferred replicas that were offline lately
+	tried    map[partitionID]bool             // see leaderMoves
 	scanSoon bool
 	putOff   int // consecutive postponements of unclean elections
 
@@ -87,7 +90,10 @@ type partitionID struct {
 
 // NewCore returns a core without observations.
 func NewCore(c Config) *Core {
-	return &Core{c: c.withDefaults(), brokers: map[int32]*observed{}, offline: map[partitionID]leaderless{}, replicas: map[partitionID]*replicaAbsences{}}
+	return &Core{
+		c: c.withDefaults(), brokers: map[int32]*observed{}, offline: map[partitionID]leaderless{}, replicas: map[partitionID]*replicaAbsences{},
+		tried: map[partitionID]bool{},
+	}
 }
 
 // Observe records a heartbeat. Voters that are not the controller do this too, so that a new controller has its own
@@ -241,10 +247,10 @@ func (c *Core) sessions(now time.Duration, m *raft.Image, epoch uint64) (out []D
 		}
 		switch {
 		case !b.Fenced && sick != "":
-			out = append(out, Decision{raft.FenceBroker{ID: b.ID, BrokerEpoch: b.Epoch, ControllerEpoch: epoch}, fmt.Sprintf("broker %d fenced: %s", b.ID, sick), !b.ShuttingDown})
+			out = append(out, Decision{Command: raft.FenceBroker{ID: b.ID, BrokerEpoch: b.Epoch, ControllerEpoch: epoch}, Why: fmt.Sprintf("broker %d fenced: %s", b.ID, sick), Loud: !b.ShuttingDown})
 		case sick != "" || o.beat == nil || o.epoch != b.Epoch || o.beat.BrokerEpoch != b.Epoch:
 		case !b.Fenced && !b.ShuttingDown && o.beat.Stopping:
-			out = append(out, Decision{raft.ControlledShutdown{ID: b.ID, BrokerEpoch: b.Epoch, ControllerEpoch: epoch}, fmt.Sprintf("broker %d is shutting down", b.ID), false})
+			out = append(out, Decision{Command: raft.ControlledShutdown{ID: b.ID, BrokerEpoch: b.Epoch, ControllerEpoch: epoch}, Why: fmt.Sprintf("broker %d is shutting down", b.ID)})
 		case b.Fenced && !b.ShuttingDown && o.beat.Ready && !o.beat.Stopping && o.beat.Index >= max(uint64(b.Epoch), o.knows):
 			// A broker that has not seen its fencing yet would continue to lead, with a lease, partitions that have
 			// other leaders by now.
@@ -252,7 +258,7 @@ func (c *Core) sessions(now time.Duration, m *raft.Image, epoch uint64) (out []D
 			if o.history.drops > 1 {
 				why += fmt.Sprintf(": it has dropped out %d times, so its leaderships return after %v", o.history.drops, o.history.delay(&c.c))
 			}
-			out = append(out, Decision{raft.UnfenceBroker{ID: b.ID, BrokerEpoch: b.Epoch, ControllerEpoch: epoch}, why, false})
+			out = append(out, Decision{Command: raft.UnfenceBroker{ID: b.ID, BrokerEpoch: b.Epoch, ControllerEpoch: epoch}, Why: why})
 		}
 	}
 	return out
@@ -273,7 +279,7 @@ func (c *Core) scan(now time.Duration, m *raft.Image, epoch uint64) (out []Decis
 	clean, unclean := raft.ElectLeaders{ControllerEpoch: epoch}, raft.ElectLeaders{ControllerEpoch: epoch}
 	prefer := !isFalse(m.ClusterConfig()["auto.leader.rebalance.enable"])
 	seen, yielding := map[partitionID]bool{}, yieldingBrokers(m)
-	movesMax := c.movesAtOnce(m)
+	moves := leaderMoves{limit: c.movesAtOnce(m), tried: c.tried}
 	var lossy []string
 	var ripe []raft.Reassignment
 	m.EachTopic(func(t *raft.Topic) bool {
@@ -287,10 +293,9 @@ func (c *Core) scan(now time.Duration, m *raft.Image, epoch uint64) (out []Decis
 			switch {
 			case p.Leader != raft.NoLeader:
 				if to := c.better(now, m, p, yielding, prefer && c.diskSettled(now, id, p.Replicas[0])); to != raft.NoBroker &&
-					(c.damaged == nil || yielding[p.Leader] || !c.damaged(to, t.ID, int32(i))) &&
-					(len(clean.Partitions) < movesMax || len(clean.Partitions) < maintenanceMovesAtOnce && m.InMaintenance(p.Leader)) {
+					(c.damaged == nil || yielding[p.Leader] || !c.damaged(to, t.ID, int32(i))) {
 					e.Leader = to
-					clean.Partitions = append(clean.Partitions, e)
+					moves.add(e, m.InMaintenance(p.Leader))
 				}
 			case eligible(m, p):
 				clean.Partitions = append(clean.Partitions, e)
@@ -327,15 +332,18 @@ func (c *Core) scan(now time.Duration, m *raft.Image, epoch uint64) (out []Decis
 	c.forgetDisks(now, m)
 	if len(clean.Partitions) > 0 {
 		sortElections(clean.Partitions)
-		out = append(out, Decision{clean, fmt.Sprintf("%d leaders elected or moved", len(clean.Partitions)), false})
+		out = append(out, Decision{Command: clean, Why: fmt.Sprintf("%d leaders elected or moved", len(clean.Partitions))})
+	}
+	if list := moves.take(); len(list) > 0 {
+		out = append(out, movesDecision(raft.ElectLeaders{ControllerEpoch: epoch, Partitions: list}))
 	}
 	if len(unclean.Partitions) > 0 {
 		sortElections(unclean.Partitions)
 		slices.Sort(lossy)
-		out = append(out, Decision{unclean, fmt.Sprintf("UNCLEAN election, acknowledged records may be lost, as the topics allow: %v", lossy), true})
+		out = append(out, Decision{Command: unclean, Why: fmt.Sprintf("UNCLEAN election, acknowledged records may be lost, as the topics allow: %v", lossy), Loud: true})
 	}
 	for _, command := range reassignCommands(ripe) {
-		out = append(out, Decision{command, "reassignments completed: the new replicas are in sync", false})
+		out = append(out, Decision{Command: command, Why: "reassignments completed: the new replicas are in sync", Planned: true})
 	}
 	return out
 }

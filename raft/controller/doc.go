@@ -19,7 +19,8 @@
 //   - Leaders come from the ISR, then from the ELR. Other replicas lead only if the topic's settings allow it, after
 //     a wait, and with a warning in the log.
 //   - Leaderships return to preferred leaders, and leave brokers that are drained or in maintenance, a few at a time. A broker
-//     or a disk that drops out repeatedly waits longer each time.
+//     or a disk that drops out repeatedly waits longer each time. Such a move is proposed only when its successor has all
+//     acknowledged records (Options.PrepareHandOvers).
 //   - A broker without a lease learns from the voters' answers whether the cluster may go on without it (Contact).
 //
 // Placer is deterministic too. It assigns replicas to new partitions, and respects racks and free space. Package plan

@@ -24,7 +24,7 @@ var layers = map[string][]string{
 	"broker/producerid":   {"broker/request", "broker/view", "raft"},
 	"broker/certwatch":    {"broker/certs", "broker/membership"},
 	"broker/listener":     {"broker/audit", "broker/auth", "broker/certs", "broker/certwatch", "broker/config", "broker/delegation", "broker/logging", "broker/request", "netpoll", "raft"},
-	"broker/adminapi":     {"broker/acl", "broker/audit", "broker/auth", "broker/clients", "broker/config", "broker/logging", "broker/membership", "broker/producers", "broker/quota", "broker/request", "broker/topicname", "broker/view", "raft"},
+	"broker/adminapi":     {"broker/acl", "broker/audit", "broker/auth", "broker/balance", "broker/clients", "broker/config", "broker/logging", "broker/membership", "broker/producers", "broker/quota", "broker/request", "broker/topicname", "broker/view", "engine/dirs", "raft"},
 	"broker/delegation":   {"broker/acl", "broker/auth", "broker/config", "broker/logging", "broker/request", "broker/view", "raft"},
 	"broker/partitionapi": {"broker/acl", "broker/config", "broker/replica", "broker/request", "broker/topicname", "broker/view", "engine", "raft"},
 	"broker/logdirs":      {"broker/replica", "broker/request", "engine", "raft"},
@@ -39,8 +39,9 @@ var layers = map[string][]string{
 	"broker/internal/livekeys":  {"engine/batch"},
 	"broker/internal/admission": {"engine"},
 	"broker/internal/compare":   {"broker/replica", "engine", "raft"},
+	"broker/internal/handover":  {"broker/replica", "engine/dirs", "raft"},
 	"broker/internal/quorum":    {"raft"},
-	"broker/internal/retreat":   {"broker/replication", "engine/dirs", "raft"},
+	"broker/internal/retreat":   {"broker/replica", "broker/replication", "engine/dirs", "raft"},
 	"broker/internal/roles":     {"broker/replica", "engine/dirs", "raft"},
 	// The state of this broker's partitions.
 	"broker/replica": {"broker/replica/internal", "engine", "raft"},
@@ -52,7 +53,7 @@ var layers = map[string][]string{
 	"broker/internal/copyrate":  {"broker/config", "raft"},
 	"broker/internal/inventory": {"broker/replica", "engine/dirs", "raft"},
 	// What makes a broker a node of its cluster.
-	"broker/membership": {"broker/internal/admission", "broker/balance", "broker/config", "broker/internal/compare", "broker/internal/quorum", "broker/internal/retreat", "broker/internal/roles", "broker/logging", "broker/replica", "broker/replication", "engine", "raft"},
+	"broker/membership": {"broker/internal/admission", "broker/balance", "broker/config", "broker/internal/compare", "broker/internal/handover", "broker/internal/quorum", "broker/internal/retreat", "broker/internal/roles", "broker/logging", "broker/replica", "broker/replication", "engine", "raft"},
 	"broker/balance":    {"broker/config", "broker/internal/copyrate", "broker/internal/inventory", "broker/logging", "broker/replica", "engine/dirs", "raft"},
 	"broker/logging":    {},
 	"broker/errcode":    {},

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/replica"
 	"millrace/raft"
 )
 
@@ -50,15 +51,21 @@ func (r plan) givesUp(t *raft.Topic, index int, p *raft.Partition) bool {
 	return r.staysOut(t, p) && (r.elsewhere == nil || !r.elsewhere(t.ID, int32(index)))
 }
 
-// elections returns the next command that elects other leaders for this broker's partitions.
-func (r plan) elections() raft.ElectLeaders {
+// elections returns the next command that elects other leaders for this broker's partitions. It leaves out those
+// without a ready successor.
+func (r plan) elections(ready func(replica.Move) bool) raft.ElectLeaders {
 	cmd := raft.ElectLeaders{ControllerEpoch: r.img.Controller.Epoch}
 	r.img.EachTopic(func(t *raft.Topic) bool {
 		for i, p := range t.Partitions.All() {
 			if p.Leader != r.self || !r.givesUp(t, i, p) {
 				continue
 			}
-			to := slices.IndexFunc(p.Replicas, func(id int32) bool { return slices.Contains(p.ISR, id) && r.takesOver(id) })
+			to := slices.IndexFunc(p.Replicas, func(id int32) bool {
+				return slices.Contains(p.ISR, id) && r.takesOver(id) && ready(replica.Move{Topic: t.ID, Partition: int32(i), LeaderEpoch: p.LeaderEpoch, To: id})
+			})
+			if to < 0 {
+				continue
+			}
 			cmd.Partitions = append(cmd.Partitions, raft.Election{TopicID: t.ID, Partition: int32(i), PartitionEpoch: p.PartitionEpoch, Leader: p.Replicas[to]})
 			if len(cmd.Partitions) == itemsMax {
 				return false

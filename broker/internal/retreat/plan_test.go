@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/replica"
 	"millrace/raft"
 	"millrace/tools/testkit/testimage"
 )
@@ -34,7 +35,7 @@ func TestRetreatGivesUpOnlyWhatOthersCanTake(t *testing.T) {
 			m.Fence(id)
 		}
 		r := plan{img: m.Image, self: 3, full: true, hasRoom: func(id int32) bool { return !slices.Contains(c.cramped, id) }}
-		m.Do(r.elections())
+		m.Do(r.elections(func(replica.Move) bool { return true }))
 		r.img = m.Image
 		for _, cmd := range r.departures() {
 			m.Do(cmd)

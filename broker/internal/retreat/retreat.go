@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/replica"
 	"millrace/broker/replication"
 	"millrace/engine/dirs"
 	"millrace/raft"
@@ -40,11 +41,12 @@ type Cluster interface {
 
 // Options are the options of New. All are required.
 type Options struct {
-	NodeID  int32
-	Dirs    *dirs.Dirs
-	Cluster Cluster
-	Now     func() time.Time
-	Logger  *slog.Logger
+	NodeID     int32
+	Dirs       *dirs.Dirs
+	Partitions func() *replica.Set // called only by Step
+	Cluster    Cluster
+	Now        func() time.Time
+	Logger     *slog.Logger
 }
 
 // Retreat is the state of a broker's retreat.
@@ -142,7 +144,7 @@ func (r *Retreat) giveUpRoles(ctx context.Context, dir *dirs.Dir, roomy map[int3
 	// The broker leaves the ISRs after each command of elections, before the controller can return those leaderships.
 	left, handed := r.leaveISRs(ctx, current()), 0
 	for dir.Full() {
-		elections := current().elections()
+		elections := current().elections(r.ready)
 		if len(elections.Partitions) == 0 {
 			break
 		}
@@ -163,6 +165,11 @@ func (r *Retreat) giveUpRoles(ctx context.Context, dir *dirs.Dir, roomy map[int3
 			r.o.Logger.Info("handing over the controller's role because the disk is full", "to", to)
 		}
 	}
+}
+
+// ready reports whether a follower has all acknowledged records of a partition. A full disk takes no more, so the follower soon will.
+func (r *Retreat) ready(m replica.Move) bool {
+	return replica.HandOver{Set: r.o.Partitions()}.Prepare(m, r.o.Now()) == replica.Ready
 }
 
 // leaveISRs removes this broker from the ISRs of the partitions that it follows and that can do without it, and returns

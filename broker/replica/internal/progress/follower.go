@@ -27,6 +27,7 @@ type Follower struct {
 	stream      streamState
 	lost        bool   // it offered less than it acknowledged, or its replica is stopped
 	firstCopy   bool   // it began empty in this epoch and has not caught up
+	draining    bool   // its broker is being drained, so the metadata elects it last
 	brokerEpoch int64  // from the newest image; -1 if the broker is not registered
 	generation  uint64 // of the newest stream; 0 if there is none
 	agreedAt    int64  // end of the follower's log at the last complete handshake
@@ -35,6 +36,7 @@ type Follower struct {
 	stored   int64
 	logStart int64 // last reported log start; -1 if none
 	times    times
+	heir     heir
 }
 
 // newFollower returns the state of a follower that has sent nothing yet; end is the end of the leader's log.

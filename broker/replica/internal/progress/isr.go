@@ -55,6 +55,9 @@ const (
 // Look updates the times of the followers, and decides whether the ISR must change. A proposal with an unknown outcome is
 // repeated, because it is compare-and-set.
 func (l *Leader) Look(r *Round, log Offsets) Outcome {
+	if l.succession.awaits {
+		l.reviewHeirs(log.HighWatermark, r.Now)
+	}
 	keepLaggards := false
 	if r.Stalls != nil {
 		keepLaggards = r.Stalls.observe(l, log.End, r.Lag) == leaderSuspected
@@ -63,7 +66,7 @@ func (l *Leader) Look(r *Round, log Offsets) Outcome {
 	case p.sent, p.isr == nil && r.Now.Before(p.notBefore):
 		return Unchanged
 	case p.isr == nil:
-		wanted := l.chooseISR(r, log, keepLaggards)
+		wanted := l.admitJoins(l.chooseISR(r, log, keepLaggards), log.HighWatermark, r.Now)
 		if !l.mustPropose(wanted, r.NamesLost) {
 			return l.idleOutcome(log.End)
 		}
@@ -97,7 +100,7 @@ func (l *Leader) mustPropose(wanted []int32, namesLost bool) bool {
 
 // idleOutcome returns the outcome of a Look that has nothing to propose.
 func (l *Leader) idleOutcome(end int64) Outcome {
-	if l.any(func(f *Follower) bool {
+	if l.succession.awaits || l.any(func(f *Follower) bool {
 		return f.lost || f.stored < end || f.times.exceedsMessages() || !slices.Contains(l.isr, f.id)
 	}) {
 		return Unchanged

@@ -21,14 +21,15 @@ type Leader struct {
 	unclean        bool // the topic allows unclean elections
 	recovering     bool // elected uncleanly; alone in the ISR until it reports that it has recovered
 
-	followers []Follower
-	proposal  proposal
-	commits   commitWatch
+	followers  []Follower
+	proposal   proposal
+	commits    commitWatch
+	succession succession
 }
 
 // NewLeader returns the state of a leader epoch that begins at an offset, before its first image.
 func NewLeader(self int32, epochStart int64) *Leader {
-	return &Leader{self: self, epochStart: epochStart, partitionEpoch: -1}
+	return &Leader{self: self, epochStart: epochStart, partitionEpoch: -1, succession: succession{weakEnd: epochStart}}
 }
 
 // Apply takes the partition's state from an image; end is the end of the log. It reports whether Streamed has changed, or one of
@@ -40,6 +41,7 @@ func (l *Leader) Apply(img *raft.Image, t *raft.Topic, rp *raft.Partition, end i
 		l.partitionEpoch = rp.PartitionEpoch
 		l.isr, l.elr, l.recovering = rp.ISR, rp.ELR, rp.Recovering
 		l.proposal.supersede()
+		l.succession.apply(rp, l.self)
 	}
 	l.minISR, l.unclean = img.MinISR(t, rp), img.MayBeUnclean(t)
 	return l.applyFollowers(img, rp, end, now, missed)
@@ -61,13 +63,14 @@ func (l *Leader) applyFollowers(img *raft.Image, rp *raft.Partition, end int64, 
 			f.brokerEpoch, f.firstCopy = old.brokerEpoch, true // its copy may go on, and counts on the hold of deletions
 			changed = true
 		}
-		if b := img.Broker(id); b != nil && b.Epoch != f.brokerEpoch {
+		b := img.Broker(id)
+		if b != nil && b.Epoch != f.brokerEpoch {
 			// Another process has registered, perhaps with another log, so earlier acknowledgements do not count.
 			f = newFollower(id, b.Epoch, end, now)
 			changed = true
 		}
 		was := f.standing
-		f.standing = standingOf(img, rp, id)
+		f.standing, f.draining = standingOf(img, rp, id), b != nil && b.Draining
 		changed = changed || f.standing != was
 		next = append(next, f)
 	}

@@ -67,6 +67,9 @@ func (t *times) lags(now time.Time, lag Lag) bool {
 	return now.Sub(t.caughtUp) > lag.Time || t.exceedsMessages() && now.Sub(t.behindSince) > messagesGrace
 }
 
+// caughtUpWithin reports whether the follower has all records that the leader had at most d ago.
+func (t *times) caughtUpWithin(d time.Duration, now time.Time) bool { return now.Sub(t.caughtUp) <= d }
+
 // observeStall updates storedAt. clock is that of Stalls.
 func (t *times) observeStall(stored, end int64, sound bool, clock time.Duration) {
 	if t.stall == unwatched || stored >= end || stored != t.seenStored {
