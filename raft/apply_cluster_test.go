@@ -552,9 +552,12 @@ func randomClusterCommand(rng *rand.Rand, m *Image) Command {
 		}
 		n := int32(rng.IntN(t.Partitions.Len()))
 		p := t.Partition(n)
-		c := ISRChangeV2{ISRChange{TopicID: t.ID, Partition: n, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}, rng.IntN(2) == 0, p.Replicas[:rng.IntN(2)], 0}
+		c := ISRChangeV2{ISRChange{TopicID: t.ID, Partition: n, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}, rng.IntN(2) == 0, p.Replicas[:rng.IntN(2)], 0, nil}
 		if m.Level >= WitnessLevel {
 			c.Flushed = int64(rng.IntN(100))
+		}
+		if m.Level >= RefillLevel && rng.IntN(2) == 0 {
+			c.Refilling = []int32{int32(rng.IntN(5))}
 		}
 		for _, r := range p.Replicas {
 			if b := m.Broker(r); b != nil && (r == p.Leader || m.Live(r) && rng.IntN(4) > 0) {

@@ -43,6 +43,7 @@ func (e *topicEdits) put(t *Topic, partition int32, p *Partition) {
 	if len(p.Offline) > 0 {
 		p.Offline = minus(p.Offline, minus(p.Offline, p.Replicas)) // a reassignment may have removed the replica
 	}
+	p.addRefilling() // a replica may have joined the ISR, or left the partition
 	old := e.m.TopicByID(t.ID)
 	if t == old {
 		t = old.edit()
@@ -96,6 +97,7 @@ func (e *topicEdits) alterISR(leader int32, c *ISRChangeV2) ItemResult {
 	n := *p
 	m.setISR(t, &n, isr)
 	n.ELR = minus(n.ELR, c.Lost)
+	n.addRefilling(c.Refilling...)
 	n.Recovering = p.Recovering && !c.Recovered
 	if c.Flushed > 0 && len(isr) < len(p.Replicas) { // a higher end would only make a replica that lags wait for more others
 		n.Flushed = c.Flushed

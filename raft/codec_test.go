@@ -40,7 +40,7 @@ func oneOfEach() []Command {
 		ControlledShutdown{1, 2, 3},
 		DrainBroker{1, true},
 		ReassignPartitions{[]Reassignment{{testUUID(1), 2, []int32{1, 2}, 3}, {testUUID(1), 2, nil, -1}}},
-		AlterPartitionsV2{1, 2, []ISRChangeV2{{ISRChange{testUUID(1), 2, 3, 4, []ISRMember{{1, 2}, {3, 4}}}, true, []int32{5}, 6}}},
+		AlterPartitionsV2{1, 2, []ISRChangeV2{{ISRChange{testUUID(1), 2, 3, 4, []ISRMember{{1, 2}, {3, 4}}}, true, []int32{5}, 6, []int32{7}}}},
 		ClaimController{5, 6},
 		RecoverCluster{7},
 		AlterUsers{[]UserChange{{"u", []Credential{{ScramSHA512, 4096, []byte("salt"), []byte("stored"), []byte("server")}}, []Mechanism{ScramSHA256}, true}}, []byte("secret")},

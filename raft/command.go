@@ -154,7 +154,8 @@ var kinds = map[kind]struct {
 //	11 delegation tokens, mirrors and tiered storage; snapshot version 5
 //	12 balancing: reasons of moves, brokers that are short of space, maintenance; snapshot version 6
 //	13 replicas stay eligible until their leader goes on without them; snapshot version 7
-const MaxLevel uint16 = 13
+//	14 replicas that copy their partition again: Partition.Refilling; snapshot version 8
+const MaxLevel uint16 = 14
 
 // TransactionsLevel is the level from which brokers accept transactions. Below it some brokers may not support them.
 const TransactionsLevel uint16 = 5

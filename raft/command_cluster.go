@@ -83,6 +83,8 @@ type ISRChangeV2 struct {
 	Lost []int32
 	// Flushed is the end of the leader's flushed records, or 0. Only valid from WitnessLevel on.
 	Flushed int64
+	// Refilling are added to Partition.Refilling, unless they stay in the ISR or the ELR. Only valid from RefillLevel on.
+	Refilling []int32
 }
 
 // ClaimController is BecomeController with the raft term of the leader that claims, so that the late claim of an
@@ -198,10 +200,14 @@ const (
 	isrRecovered byte = 1 << iota
 	isrLost           // Lost follows
 	isrFlushed        // Flushed follows
+	isrRefilling // Refilling follows
 )
 
-// level is WitnessLevel for commands that use Flushed, and LostLevel for those that use Lost.
+// level is that of the newest field that the command uses.
 func (c AlterPartitionsV2) level() uint16 {
+	if slices.ContainsFunc(c.Partitions, func(p ISRChangeV2) bool { return len(p.Refilling) > 0 }) {
+		return RefillLevel
+	}
 	if slices.ContainsFunc(c.Partitions, func(p ISRChangeV2) bool { return p.Flushed > 0 }) {
 		return WitnessLevel
 	}
@@ -226,11 +232,17 @@ func (c AlterPartitionsV2) encode(e *encoder) {
 		if p.Flushed > 0 {
 			flags |= isrFlushed
 		}
+		if len(p.Refilling) > 0 {
+			flags |= isrRefilling
+		}
 		if e.byte(flags); flags&isrLost != 0 {
 			e.int32s(p.Lost)
 		}
 		if flags&isrFlushed != 0 {
 			e.int(p.Flushed)
+		}
+		if flags&isrRefilling != 0 {
+			e.int32s(p.Refilling)
 		}
 	})
 }
@@ -248,7 +260,11 @@ func (c *AlterPartitionsV2) decode(d *decoder) {
 		if flags&isrFlushed != 0 {
 			p.Flushed = d.Int()
 		}
-		if flags > isrRecovered|isrLost|isrFlushed || flags&isrLost != 0 && len(p.Lost) == 0 || flags&isrFlushed != 0 && p.Flushed <= 0 {
+		if flags&isrRefilling != 0 {
+			p.Refilling = d.int32s()
+		}
+		if flags > isrRecovered|isrLost|isrFlushed|isrRefilling || flags&isrLost != 0 && len(p.Lost) == 0 ||
+			flags&isrFlushed != 0 && p.Flushed <= 0 || flags&isrRefilling != 0 && len(p.Refilling) == 0 {
 			d.Fail()
 		}
 	})

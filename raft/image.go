@@ -142,6 +142,9 @@ type Partition struct {
 	// Flushed is ISRChangeV2.Flushed of the last change that left a replica out. The replicas that are not eligible have left before that, so they
 	// have confirmed no committed record beyond it.
 	Flushed int64
+	// Refilling are replicas that have given up or lost their log, or are about to, and have not been in the ISR since. Their logs
+	// may lack the oldest records: see RefillLevel.
+	Refilling []int32
 	// Mirror is nil unless a mirror has created the partition. It changes without PartitionEpoch.
 	Mirror *MirrorPartition
 }

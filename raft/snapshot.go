@@ -15,12 +15,13 @@ import (
 // A snapshot is the whole image in a fixed order, so that equal images have equal bytes:
 //
 //	magic    8 bytes  "MRIMAGE" and the version: 1 below level 2, 2 below level 4, 3 below level 10,
-//	                  4 at level 10, 5 at level 11, 6 at level 12, else 7, so that every replica that supports the level can read it
+//	                  4 at level 10, 5 at level 11, 6 at level 12, 7 at level 13, else 8, so that every replica that supports
+//	                  the level can read it
 //	body              see appendImage
 //	crc      4 bytes  CRC-32C of everything before it, little endian
 const (
 	snapshotMagic    = "MRIMAGE"
-	snapshotVersion  = 7
+	snapshotVersion  = 8
 	maxSnapshotBytes = 1 << 30
 )
 
@@ -92,8 +93,10 @@ func snapshotVersionOf(level uint16) byte {
 		return 5
 	case level < WitnessLevel:
 		return 6
-	default:
+	case level < RefillLevel:
 		return 7
+	default:
+		return 8
 	}
 }
 
@@ -284,6 +287,9 @@ func encodeTopic(e *encoder, t *Topic, level uint16) {
 		if level >= WitnessLevel {
 			e.int(p.Flushed)
 		}
+		if level >= RefillLevel {
+			e.int32s(p.Refilling)
+		}
 	}
 }
 
@@ -305,6 +311,9 @@ func decodeTopic(d *decoder, level uint16) *Topic {
 		}
 		if level >= WitnessLevel {
 			n.Flushed = d.Int()
+		}
+		if level >= RefillLevel {
+			n.Refilling = d.int32s()
 		}
 		if slices.Equal(n.Replicas, n.ISR) {
 			n.ISR = n.Replicas // share one slice, as addPartitions does

@@ -40,6 +40,16 @@ func uncleanElection(list []membership.LeaderlessPartition) string {
 // leaderless names the partitions without a leader, and how to get one. It names an unclean election only for partitions that it
 // has listed, and only when no node that could spare it is starting.
 func leaderless(s *membership.ClusterStatus) string {
+	text := waysToALeader(s)
+	if partial := s.Partitions.Partial; len(partial) > 0 && slices.ContainsFunc(s.Nodes, isAway) {
+		text += fmt.Sprintf(". These replicas are still copying their partition from its start, so they are not elected automatically: %s. "+
+			"Electing one by command destroys all records that it has not copied yet, old ones too, also on the nodes that return", waitingList(partial, len(partial)))
+	}
+	return text
+}
+
+// waysToALeader is leaderless without the warning about partial copies.
+func waysToALeader(s *membership.ClusterStatus) string {
 	p := &s.Partitions
 	if len(p.Leaderless) == 0 { // an older node does not list them
 		return ": start the nodes that hold them"

@@ -118,6 +118,8 @@ type PartitionSummary struct {
 	BytesToCopy *int64 `json:"bytes_to_copy,omitempty"`
 	// Leaderless names the first of the partitions without a leader.
 	Leaderless []LeaderlessPartition `json:"leaderless,omitempty"`
+	// Partial names those of them that have live replicas which are still copying the partition again. Nodes has these replicas.
+	Partial []LeaderlessPartition `json:"partial_copies,omitempty"`
 	// Lagging names the first of the under-replicated partitions, as TOPIC:PARTITION.
 	Lagging []string `json:"lagging,omitempty"`
 	// MinISROne counts the partitions with three or more replicas and min.insync.replicas=1. MinISROneTopics names the first

@@ -140,6 +140,9 @@ func countPartitions(img *raft.Image, nodes map[int32]*NodeStatus) (s PartitionS
 				s.Offline++
 				if len(s.Leaderless) < leaderlessMax {
 					s.Leaderless = append(s.Leaderless, LeaderlessPartition{t.Name, int32(index), slices.Concat(p.ISR, p.ELR)})
+					if live := slices.DeleteFunc(slices.Clone(p.Refilling), func(id int32) bool { return !img.Serves(p, id) }); len(live) > 0 {
+						s.Partial = append(s.Partial, LeaderlessPartition{t.Name, int32(index), live})
+					}
 				}
 			} else if n := nodes[p.Leader]; n != nil {
 				n.Leads++

@@ -228,6 +228,9 @@ func (s *Service) put(ctx context.Context, old, m *raft.Mirror) (*raft.Mirror, e
 	return stored, nil
 }
 
+// onlyAtSource follows the news that a partition is copied anew.
+const onlyAtSource = " Until that is done, only the source has them."
+
 // acceptLosses drops what stands in the way of the copy, and says what. The ledger has each loss before its records are
 // dropped. list has the topics of the source.
 func (s *Service) acceptLosses(ctx context.Context, m *raft.Mirror, list []topics.Topic, req *api.Start) (accepted []string, err error) {
@@ -264,12 +267,12 @@ func (s *Service) acceptLosses(ctx context.Context, m *raft.Mirror, list []topic
 			case raft.MirrorSourceLost:
 				anew := ""
 				if cut[0].Cut.Anew {
-					anew = " It is compacted, so all its other records are copied anew."
+					anew = " It is compacted, so all its other records are copied anew." + onlyAtSource
 				}
 				record(ledger.Loss{Cause: ledger.Dropped, Topic: t.Name, Partition: int32(i), From: f.From, To: f.To})
 				do(raft.CutMirrorPartitions{Partitions: cut}, "%s-%d drops records %d to %d.%s", t.Name, i, f.From, f.To-1, anew)
 			case raft.MirrorMissedDeletions:
-				do(raft.CutMirrorPartitions{Partitions: cut}, "%s-%d drops all its records, and is copied anew.", t.Name, i)
+				do(raft.CutMirrorPartitions{Partitions: cut}, "%s-%d drops all its records, and is copied anew.%s", t.Name, i, onlyAtSource)
 			case raft.MirrorNoFault:
 			}
 		}

@@ -71,7 +71,8 @@ func (p *Partition) Withdraw(on bool) {
 }
 
 // Dismiss removes a follower that has withdrawn from the ISR and the ELR of a partition that this broker leads in an epoch. It reports
-// whether that is complete, and no proposal could bring the follower back. It waits for an Apply in progress.
+// whether that is complete, so that neither a proposal nor an unclean election could bring the follower back. It returns an
+// error while another follower has its turn to copy the partition. It waits for an Apply in progress.
 func (s *Set) Dismiss(p *Partition, epoch, follower int32) (out bool, err error) {
 	s.applying.Lock() // orders the calls of Replicator.Lead
 	defer s.applying.Unlock()
@@ -79,12 +80,15 @@ func (s *Set) Dismiss(p *Partition, epoch, follower int32) (out bool, err error)
 	if err = p.checkEpoch(epoch, false); err == nil && p.lead.Follower(follower) == nil {
 		err = ErrNotReplica
 	}
+	if err == nil && !p.lead.TakeTurn(p.lead.Follower(follower), s.now(), s.lag().Time) {
+		err = errNotItsTurn
+	}
 	if err != nil {
 		p.mu.Unlock()
 		return false, err
 	}
 	p.lead.Follower(follower).Dismiss()
-	out = !p.lead.InMaximalISR(follower) && !p.lead.MayLead(follower)
+	out = !p.lead.InMaximalISR(follower) && !p.lead.MayLead(follower) && p.lead.MayEmpty(p.lead.Follower(follower))
 	others := p.lead.Streamed()
 	p.mu.Unlock()
 	s.pokeISR()

@@ -172,6 +172,9 @@ func (p *Partition) Offered(s StreamID, o Offer) (Verdict, error) {
 	if keeps < 0 && p.mayNeedCopyOf(o) {
 		return Verdict{}, errMayBeLastCopy
 	}
+	if err := guardRefill(p, r, o); err != nil {
+		return Verdict{}, err
+	}
 	r.Truncate(keeps)
 	if v.Kind == Agreed {
 		r.Agree(o.End, o.LastEpoch == NoEpoch)

@@ -12,7 +12,9 @@ import (
 //
 // No log records how far compaction has looked: a segment that lost nothing is not written again, and a follower copies the gaps
 // that its leader made for records that the follower never gets. So any gap from before such an election is in doubt, and its log
-// is copied again. It is emptied like every stale log, which is never while it may be elected or the leader's log has known damage.
+// is copied again. It is emptied like every stale log, which is never while it may be elected or the leader's log has known damage
+// (refill.go). Only the leader that the election has replaced had every record that justifies its gaps. It keeps its log unless
+// the new leader lacks some of it.
 //
 // Invariant: a follower's log whose newest leader epoch is that of the last unclean election, or a later one, has no copied gaps
 // from before the election. The decision therefore needs no state that a crash could lose.
@@ -22,6 +24,18 @@ const (
 	gapSearchBytes = 256 << 20
 	gapSearchStep  = 1 << 20
 )
+
+// lastLoss describes a partition's last unclean election.
+type lastLoss struct {
+	epoch        int32 // the leader epoch that it began; 0 if there was none
+	replacedHere bool  // its winner still leads in that epoch, and this broker led before
+}
+
+// replaced reports whether the election has replaced this replica as the leader of a log's newest epoch. A replica that was elected
+// and never began its epoch does not count. The epoch between the two is the one without a leader.
+func (l lastLoss) replaced(logEpoch int32) bool {
+	return l.replacedHere && logEpoch < l.epoch && logEpoch >= l.epoch-2
+}
 
 // mayHaveGaps reports whether a log may lack records that compaction has removed, here or on a replica that it has copied.
 // It blocks on the device.
@@ -55,23 +69,24 @@ func mayHaveGaps(l *engine.Log) bool {
 // check: it has caught up with a leader since. mu must be held.
 func (p *Partition) predatesLoss() bool {
 	known := max(p.log.LeaderEpoch(), 0)
-	return !p.electable && (p.unclean > known || raft.RecoveredBetween(known, p.epoch))
+	return !p.electable && (p.unclean.epoch > known || raft.RecoveredBetween(known, p.epoch))
 }
 
-// checkCopiedGaps makes a log stale that has gaps from before an unclean election, even if the leader would cut nothing off it.
-// Otherwise it records in the log that this was checked. transitionMu and mu must be held, and no stream may append. It releases
-// mu while it blocks on the device.
+// checkCopiedGaps makes a log stale that has gaps from before an unclean election, even if the leader would cut nothing off it,
+// unless this replica led until then. Otherwise it records in the log that this was checked. transitionMu and mu must be held, and no
+// stream may append. It releases mu while it blocks on the device.
 func (p *Partition) checkCopiedGaps() error {
 	if p.stale || !p.predatesLoss() {
 		return nil
 	}
 	epoch, gaps := p.epoch, false
+	justified := epoch == p.unclean.epoch && p.unclean.replaced(p.log.LeaderEpoch())
 	p.mu.Unlock()
 	defer func() {
 		p.mu.Lock()
 		p.stale = gaps
 	}()
-	if gaps = mayHaveGaps(p.log); gaps || !p.log.Config().Compact {
+	if gaps = !justified && mayHaveGaps(p.log); gaps || !p.log.Config().Compact {
 		return nil
 	}
 	return p.log.RaiseEpoch(epoch)

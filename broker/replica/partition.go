@@ -72,7 +72,7 @@ type Partition struct {
 	lead         *progress.Leader // nil unless this replica leads
 	leaderStream LeaderStream     // the stream that may append, while this replica follows
 	agreed       bool             // the handshake of leaderStream is complete
-	unclean      int32            // leader epoch of the last unclean election, from the metadata
+	unclean      lastLoss         // from the metadata
 	isrStanding
 	stale          bool       // the log may have missed deletions, and must begin anew; see deletions.go
 	comparison     comparison // see uncompared.go
@@ -216,7 +216,7 @@ func (p *Partition) CheckLeads() error {
 // record there was an unclean election, or the cluster was recovered from one survivor. mu must be held.
 func (p *Partition) mayGiveUp() bool {
 	last := p.log.LastEpoch()
-	return p.unclean > last || raft.RecoveredBetween(last, p.epoch)
+	return p.unclean.epoch > last || raft.RecoveredBetween(last, p.epoch)
 }
 
 // LostSince reports whether committed records after a leader epoch may be lost, because there was an unclean election
@@ -224,7 +224,7 @@ func (p *Partition) mayGiveUp() bool {
 func (p *Partition) LostSince(epoch int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.unclean > epoch || raft.RecoveredBetween(epoch, p.epoch)
+	return p.unclean.epoch > epoch || raft.RecoveredBetween(epoch, p.epoch)
 }
 
 // Acks says when a producer gets its answer.

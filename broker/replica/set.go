@@ -501,7 +501,7 @@ func (s *Set) applyRole(img *raft.Image, p *Partition, rt *raft.Topic, rp *raft.
 	}
 	outside := !slices.Contains(rp.ISR, s.nodeID)
 	p.mu.Lock()
-	p.unclean = rp.UncleanEpoch
+	p.unclean = lastLoss{epoch: rp.UncleanEpoch, replacedHere: rp.LastLeader == s.nodeID && rp.LeaderEpoch == rp.UncleanEpoch}
 	left := outside && !p.outside
 	p.outside, p.electable = outside, !outside || slices.Contains(rp.ELR, s.nodeID)
 	p.spare = outside && len(rp.ISR) >= img.MinISR(rt, rp)

@@ -16,6 +16,8 @@ type Offer struct {
 	LastEpoch     int32 // leader epoch of its last batch or epoch start; -1 if none
 	End           int64 // end of the appended records, flushed or not
 	HighWatermark int64
+	// LeaderVerified is set by the leader's stream, and not sent: it has checked the leader's log after ErrUnverified.
+	LeaderVerified bool
 }
 
 // VerdictKind is the kind of answer to an offer.

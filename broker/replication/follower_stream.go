@@ -20,7 +20,7 @@ const (
 //
 //	idle --connected--> opening --Offer, Agreed--> flowing --to move--> draining --all acknowledged--> idle, on the other connection
 //	  ^                  |  ^ Cut: Offer again       |
-//	  |                  v                           v Fail corrupt
+//	  |                  v                           v Fail corrupt, ErrUnverified
 //	waiting (back-off) <-+--- Fail, error -----------+--> verifying --> idle | waiting | parked
 //	parked: this broker does not lead, until Lead is called again
 type followerStreamState uint8
@@ -84,6 +84,7 @@ type followerStream struct {
 
 	corrupt  int // consecutive reports of corrupt batches
 	verified error
+	whole    wholeState
 }
 
 // notify reports events to the sender. It may be called on any goroutine, under any lock.

@@ -63,7 +63,8 @@ type NodeOptions struct {
 // connection from a leader, and the maps from partitions to their streams. It has no goroutine and no clock. All
 // methods are safe for concurrent use; those of replica.Replicator wait for leaf locks only.
 type Node struct {
-	o NodeOptions
+	o       NodeOptions
+	closing atomic.Bool // long work on the device must end
 
 	mu           sync.Mutex // guards the fields up to receivers, and changes of the maps; a leaf lock except for OnLane
 	lanes        []*Lane

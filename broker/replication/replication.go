@@ -132,6 +132,7 @@ func (r *Replication) Close() {
 	r.closed = true
 	r.mu.Unlock()
 	r.cancel()
+	r.closing.Store(true)
 	r.wg.Wait()
 }
 

@@ -29,6 +29,8 @@ const (
 // received frames, possibly on another one. After both have ended it calls Lost. All other methods are safe for
 // concurrent use at any time.
 type Sender struct {
+	whole wholeVerifier
+
 	n     *Node
 	peer  int32
 	kind  transport.Kind
@@ -205,11 +207,17 @@ func (s *Sender) onOffer(o *followerStream, offer replica.Offer) {
 		s.backOff(o, errors.New("unexpected offer"))
 		return
 	}
+	offer.LeaderVerified = o.whole == wholeIntact
 	v, err := o.p.Offered(o.streamID, offer)
+	if errors.Is(err, replica.ErrUnverified) {
+		s.verifyWhole(o)
+		return
+	}
 	if err != nil {
 		s.refused(o, err)
 		return
 	}
+	o.whole = wholeUnchecked
 	if v.Kind != replica.Agreed {
 		if o.rounds++; o.rounds > maxRounds {
 			s.backOff(o, errors.New("leader and follower found no common end of their logs"))
@@ -349,11 +357,7 @@ func (s *Sender) onChanged(o *followerStream) {
 	case idle, waiting, parked:
 	}
 	o.fails, o.corrupt = 0, 0
-	if !s.connected {
-		s.setState(o, idle)
-		return
-	}
-	s.open(o)
+	s.reopen(o)
 }
 
 // open makes the next frame open a stream.

@@ -23,7 +23,10 @@ func (s *Sender) verify(o *followerStream) {
 // onVerified continues a stream after the leader's records were read again.
 func (s *Sender) onVerified(o *followerStream) {
 	err := o.verified
-	o.verified = nil
+	if o.verified = nil; o.whole == wholeChecking {
+		s.onWholeVerified(o, err)
+		return
+	}
 	switch {
 	case errors.Is(err, errInMemory) && o.p.Damaged(err):
 		s.setState(o, parked) // until Lead or Resign
@@ -35,11 +38,16 @@ func (s *Sender) onVerified(o *followerStream) {
 			return
 		}
 		o.checkNext = true // under the frame's checksum, so that damage on the way ends the connection
-		if !s.connected {
-			s.setState(o, idle)
-			return
-		}
+		s.reopen(o)
+	}
+}
+
+// reopen opens a stream that is closed, now or with the next connection.
+func (s *Sender) reopen(o *followerStream) {
+	if s.connected {
 		s.open(o)
+	} else {
+		s.setState(o, idle)
 	}
 }
 

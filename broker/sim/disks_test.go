@@ -66,6 +66,9 @@ func (w *world) empty(n *node) {
 	if n.up {
 		n.crash(false)
 	}
+	for _, p := range w.ledger.order {
+		p.copies[n.id].owed = max(p.copies[n.id].owed, p.copies[n.id].held)
+	}
 	w.ledger.taint(n, true)
 	n.newDisk()
 	n.bare = true

@@ -25,6 +25,9 @@
 // makes progress, has its full ISR, and all its replicas are byte for byte the same; compacted ones have the same newest record of
 // each key. Nothing of a deleted topic is left on any disk, or in the topic that has its name now.
 //
+// No replica discards acknowledged records while the controller could elect it, and no partial copy is elected in place of a
+// complete one (copies_test.go).
+//
 // No fault that passes makes a producer with the reactions of librdkafka raise its epoch (librdkafka_test.go).
 //
 // While one node is sick (sick_test.go), running clients that ask for metadata only where they are connected go on within a stated time.

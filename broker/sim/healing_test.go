@@ -71,7 +71,7 @@ func (n *node) callHealer(ctx context.Context, id int32, q heal.Request) (r heal
 
 // keepHealing steps the Healer of a node with flipped bits, and has it check all logs now and then.
 func (n *node) keepHealing() {
-	if !n.rotten || !n.up || !n.serves || n.healing.runs {
+	if !n.rotten || !n.up || !n.serves || n.healing.runs || n.w.plan.unhealed {
 		return
 	}
 	n.healing.runs = true

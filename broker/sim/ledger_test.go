@@ -47,8 +47,13 @@ type partLedger struct {
 	deleted   int64           // what is below is: a client was told
 	gone      bool            // with its topic
 
+	copies [nodesMax + 1]copyState // by node id
+
 	firstProducer int // of its clients: above those of the cluster from which it was restored
 }
+
+// nodesMax is the size of the largest simulated cluster.
+const nodesMax = 8
 
 type entry struct {
 	id    int64
@@ -148,6 +153,7 @@ func (l *ledger) acknowledged(p *partLedger, base int64, e entry, epoch int32) {
 	}
 	p.end = max(p.end, base+e.count)
 	l.onEveryISRMember(p, base+e.count)
+	p.holdInSync(l.image(p))
 }
 
 // onEveryISRMember looks into the logs of the in-sync replicas that run: what was acknowledged is in all of them.
@@ -226,6 +232,11 @@ func (l *ledger) excuse(p *partLedger, n *node, log *engine.Log) {
 	for base, e := range p.acked {
 		p.end = max(p.end, base+e.count)
 	}
+	for id := range p.copies {
+		c := &p.copies[id]
+		c.held, c.owed = min(c.held, p.end), min(c.owed, p.end)
+	}
+	p.holdInSync(l.image(p))
 	l.w.stats.unclean++
 	l.w.tracef("%s: an unclean election takes %d acknowledged batches", p, before-len(p.acked))
 }
@@ -254,6 +265,7 @@ func (l *ledger) committed(now *raft.Image) {
 		maps.DeleteFunc(p.tainted, func(id int32, epoch int64) bool {
 			return now.Broker(id).Epoch > epoch && !slices.Contains(rp.ISR, id) && !slices.Contains(rp.ELR, id)
 		})
+		l.followReplicas(p, rp)
 	}
 }
 
@@ -289,7 +301,7 @@ func (l *ledger) taint(n *node, all bool) {
 	for _, p := range l.order {
 		if all || p.t.relaxed {
 			p.tainted[n.id] = l.w.log.Head().Broker(n.id).Epoch
-			p.mayStrand = true
+			p.mayStrand, p.copies[n.id].held = true, 0
 		}
 	}
 }

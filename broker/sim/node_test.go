@@ -164,6 +164,7 @@ func (n *node) afterwards(inc int) {
 		n.w.kill(n)
 		return
 	}
+	n.w.ledger.watchCopies(n)
 	n.lookForElected()
 	n.stepCheckers()
 	n.kick()

@@ -184,7 +184,9 @@ func (v *voter) carryOut(d controller.Decision) {
 				b.Add(k, end)
 			}
 		}
-		if b.Close(); !v.core.Postpones(len(answers) == len(b.Questions)) {
+		b.Close()
+		if d, ok = v.core.Chosen(v.n.image(), e, len(answers) == len(b.Questions)); ok {
+			v.w.ledger.choosing(d.Command.(raft.ElectLeaders))
 			propose()
 		}
 	})

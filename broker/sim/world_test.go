@@ -59,7 +59,8 @@ type world struct {
 
 // plan is what a seed decides once.
 type plan struct {
-	heals bool // a disk with flipped bits is replaced only if it does not heal
+	heals    bool // a disk with flipped bits is replaced only if it does not heal
+	unhealed bool // no healer runs
 	// compares means that elected replicas compare their logs. Only negative controls can do without, because the comparison makes up
 	// for some of the rules that they leave out.
 	compares bool
@@ -117,10 +118,11 @@ type topicPlan struct {
 	minISR     int
 	relaxed    bool // flush.messages is above 1, or was, and somebody may still have records that are not flushed
 	unclean    bool
-	cleanup    string // cleanup.policy: "delete" what is more than some segments, "compact", or "" for neither
-	internal   bool   // clients neither write to it nor read it
-	local      bool   // it is not tiered although the plan is
-	entwined   bool   // one of its leaders has a replica of every partition
+	cleanup    string  // cleanup.policy: "delete" what is more than some segments, "compact", or "" for neither
+	internal   bool    // clients neither write to it nor read it
+	local      bool    // it is not tiered although the plan is
+	replicas   []int32 // of its only partition; nil: the controller places them
+	entwined   bool    // one of its leaders has a replica of every partition
 }
 
 // tiered reports whether the topic is tiered in a run that has a store.
@@ -137,6 +139,7 @@ type stats struct {
 	freezes, cuts, partitions, flips, drops int
 	steppedDown, referred                   int
 	handedOver, leftISRs                    int // by nodes with a full disk
+	discarded                               int // logs that gave up acknowledged records, to copy them again
 	refusals, full, recreated, grown        int
 	deletions, deleted                      int
 	rotten, damaged, closed                 int // files with flipped bits; processes that found them, or did not begin with them
@@ -177,6 +180,7 @@ func (s *stats) add(o stats) {
 	s.drops += o.drops
 	s.steppedDown += o.steppedDown
 	s.referred += o.referred
+	s.discarded += o.discarded
 	s.handedOver, s.leftISRs = s.handedOver+o.handedOver, s.leftISRs+o.leftISRs
 	s.refusals += o.refusals
 	s.full += o.full
@@ -378,6 +382,9 @@ func (w *world) create(t *topicPlan) {
 
 // place draws the replicas of a new topic.
 func (w *world) place(t *topicPlan) [][]int32 {
+	if t.replicas != nil {
+		return [][]int32{t.replicas}
+	}
 	for range 100 {
 		a, err := controller.NewPlacer(w.log.Head()).Place(t.partitions, t.rf, w.rng.Uint64())
 		if err != nil {
@@ -470,7 +477,7 @@ func (w *world) traceCommand(old, now *raft.Image, c raft.Command, r raft.Result
 	w.tracef("committed %d: %T %v %s", now.Index, c, r.Code, r.Detail)
 	for _, change := range raft.TopicChanges(old, now) {
 		for i, p := range change.Partitions() {
-			w.tracef("    %s-%d: leader %d epoch %d/%d isr %v elr %v replicas %v unclean %d recovering %t", change.New.Name, i, p.Leader, p.LeaderEpoch, p.PartitionEpoch, p.ISR, p.ELR, p.Replicas, p.UncleanEpoch, p.Recovering)
+			w.tracef("    %s-%d: leader %d epoch %d/%d isr %v elr %v replicas %v unclean %d recovering %t refilling %v", change.New.Name, i, p.Leader, p.LeaderEpoch, p.PartitionEpoch, p.ISR, p.ELR, p.Replicas, p.UncleanEpoch, p.Recovering, p.Refilling)
 		}
 	}
 }

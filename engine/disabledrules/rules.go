@@ -180,6 +180,12 @@ const (
 	NoContiguity = false
 	// CutCompacted: a log keeps the gaps that compaction made for records that were given up, on a follower and in a mirror.
 	CutCompacted = false
+	// EmptyAtOnce: a follower empties its log before the metadata knows of that, and beside other followers that do the same.
+	EmptyAtOnce = false
+	// EmptyUnverified: the only other copy is emptied although the leader has not read its own.
+	EmptyUnverified = false
+	// ElectPartialCopy: the controller elects a replica uncleanly although it is still copying its partition again.
+	ElectPartialCopy = false
 	// AnyEpoch: a follower accepts streams of older leaders.
 	AnyEpoch = false
 	// DropBeforeUpload: local retention drops records that are not in the store.

@@ -25,7 +25,7 @@ type Options struct {
 	Logger *slog.Logger
 	// Choose sets the Leader of unclean elections to the UncleanCandidate that lacks the fewest records, according to the live
 	// replicas. It reports whether all of them answered. If Choose is nil, the last leader is elected, or else the
-	// first live replica.
+	// first live replica. Choose withdraws an election by clearing its Unclean.
 	Choose func(ctx context.Context, unclean []raft.Election) (all bool)
 	// Damaged reports whether a replica is known to be damaged, so that a leadership does not return to it. It must not block, and may be nil.
 	Damaged func(node int32, topic raft.UUID, partition int32) bool
@@ -241,8 +241,10 @@ func (c *Controller) run(ctx context.Context) {
 func (c *Controller) propose(ctx context.Context, d Decision) bool {
 	limit, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	if e, ok := d.Command.(raft.ElectLeaders); ok && e.Partitions[0].Unclean && c.o.Choose != nil && !c.choose(limit, e.Partitions) {
-		return true // the next scan decides again
+	if e, ok := d.Command.(raft.ElectLeaders); ok && e.Partitions[0].Unclean && c.o.Choose != nil {
+		if d, ok = c.choose(limit, e); !ok {
+			return true // the next scan decides again
+		}
 	}
 	r, err := c.n.Propose(limit, d.Command)
 	if err == nil {
@@ -262,15 +264,14 @@ func (c *Controller) propose(ctx context.Context, d Decision) bool {
 	return true
 }
 
-// choose sets the leaders of unclean elections. It returns false to postpone them: a replica that has not answered
-// may have the most records.
-func (c *Controller) choose(ctx context.Context, unclean []raft.Election) bool {
+// choose sets the leaders of unclean elections: see Core.Chosen.
+func (c *Controller) choose(ctx context.Context, cmd raft.ElectLeaders) (Decision, bool) {
 	ctx, answered := context.WithTimeout(ctx, time.Second)
 	defer answered()
-	all := c.o.Choose(ctx, unclean)
+	all := c.o.Choose(ctx, cmd.Partitions)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.c.Postpones(all)
+	return c.c.Chosen(c.n.Image(), cmd, all)
 }
 
 // rounds combines quorum reads: heartbeats that arrive while one is under way share the next one.

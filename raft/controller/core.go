@@ -280,7 +280,6 @@ func (c *Core) scan(now time.Duration, m *raft.Image, epoch uint64) (out []Decis
 	prefer := !isFalse(m.ClusterConfig()["auto.leader.rebalance.enable"])
 	seen, yielding := map[partitionID]bool{}, yieldingBrokers(m)
 	moves := leaderMoves{limit: c.movesAtOnce(m), tried: c.tried}
-	var lossy []string
 	var ripe []raft.Reassignment
 	m.EachTopic(func(t *raft.Topic) bool {
 		for i, p := range t.Partitions.All() {
@@ -305,12 +304,9 @@ func (c *Core) scan(now time.Duration, m *raft.Image, epoch uint64) (out []Decis
 					c.offline[id] = leaderless{p.LeaderEpoch, now}
 				}
 				if now-c.offline[id].since >= c.c.UncleanAfter && (m.MayBeUnclean(t) || disabledrules.UncleanElection) {
-					first := slices.IndexFunc(p.Replicas, func(r int32) bool { return UncleanCandidate(m, p, r) })
-					if first < 0 {
+					var ok bool
+					if e.Leader, ok = uncleanDefault(m, p); !ok {
 						break
-					}
-					if len(p.Adding) > 0 {
-						e.Leader = p.Replicas[first] // an election that names no leader admits every live replica
 					}
 					if len(unclean.Partitions) == uncleanAtOnce {
 						c.scanSoon = true
@@ -318,7 +314,6 @@ func (c *Core) scan(now time.Duration, m *raft.Image, epoch uint64) (out []Decis
 					}
 					e.Unclean = true
 					unclean.Partitions = append(unclean.Partitions, e)
-					lossy = append(lossy, fmt.Sprintf("%s-%d", t.Name, i))
 				}
 			}
 		}
@@ -339,8 +334,7 @@ func (c *Core) scan(now time.Duration, m *raft.Image, epoch uint64) (out []Decis
 	}
 	if len(unclean.Partitions) > 0 {
 		sortElections(unclean.Partitions)
-		slices.Sort(lossy)
-		out = append(out, Decision{Command: unclean, Why: fmt.Sprintf("UNCLEAN election, acknowledged records may be lost, as the topics allow: %v", lossy), Loud: true})
+		out = append(out, uncleanDecision(m, unclean))
 	}
 	for _, command := range reassignCommands(ripe) {
 		out = append(out, Decision{Command: command, Why: "reassignments completed: the new replicas are in sync", Planned: true})
@@ -387,27 +381,6 @@ func (c *Core) better(now time.Duration, m *raft.Image, p *raft.Partition, yield
 func eligible(m *raft.Image, p *raft.Partition) bool {
 	may := func(id int32) bool { return m.Serves(p, id) }
 	return slices.ContainsFunc(p.ISR, may) || slices.ContainsFunc(p.ELR, may)
-}
-
-// UncleanCandidate reports whether the controller may elect a replica uncleanly without an operator's command. A replica that a
-// reassignment is still filling is no candidate: its election would end the reassignment, which deletes the complete replica.
-func UncleanCandidate(m *raft.Image, p *raft.Partition, id int32) bool {
-	return m.Serves(p, id) && !slices.Contains(p.Adding, id)
-}
-
-// putOffMax is how many times in a row unclean elections are postponed because a live replica has not reported the
-// end of its log.
-const putOffMax = 5
-
-// Postpones records whether all candidates of a decision's unclean elections have responded, and reports whether these elections
-// must be left to the next scan. A replica that has not responded may have the most records.
-func (c *Core) Postpones(all bool) bool {
-	if all || c.putOff == putOffMax {
-		c.putOff = 0
-		return false
-	}
-	c.putOff++
-	return true
 }
 
 func isFalse(s string) bool { return s == "false" }

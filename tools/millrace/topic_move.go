@@ -199,7 +199,8 @@ func newTopicElectLeader(o *clientOptions) *cobra.Command {
 With --all, do so for all topics.
 
 --unclean elects an out-of-sync replica for partitions that have no leader. Records that only the unavailable replicas have
-are LOST, even if they were acknowledged. Restart one of those replicas instead if you can.`,
+are LOST, even if they were acknowledged. Restart one of those replicas instead if you can. A replica that is still copying the
+partition again may lack nearly all records; "millrace cluster status" names such replicas.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			how, what := kadm.ElectPreferredReplica, "all topics"
 			if unclean {

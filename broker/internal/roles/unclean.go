@@ -1,6 +1,8 @@
 package roles
 
 import (
+	"slices"
+
 	"millrace/broker/replica"
 	"millrace/engine/dirs"
 	"millrace/raft"
@@ -31,20 +33,22 @@ type Ballot struct {
 	// Questions has the logs whose ends each broker must report to Add.
 	Questions map[int32][]dirs.Key
 
-	list []raft.Election
-	ends map[dirs.Key][]controller.LogEnd
+	img       *raft.Image
+	list      []raft.Election
+	commanded bool
+	ends      map[dirs.Key][]controller.LogEnd
 }
 
 // NewBallot returns the ballot for the unclean elections of list. commanded means that an operator has asked for them.
 func NewBallot(img *raft.Image, list []raft.Election, commanded bool) *Ballot {
-	b := &Ballot{Questions: map[int32][]dirs.Key{}, list: list, ends: map[dirs.Key][]controller.LogEnd{}}
+	b := &Ballot{Questions: map[int32][]dirs.Key{}, img: img, list: list, commanded: commanded, ends: map[dirs.Key][]controller.LogEnd{}}
 	for _, e := range list {
 		p := img.TopicByID(e.TopicID).Partition(e.Partition)
 		if !e.Unclean || p == nil {
 			continue
 		}
 		for _, id := range p.Replicas {
-			if commanded && img.Serves(p, id) || controller.UncleanCandidate(img, p, id) {
+			if img.Serves(p, id) && (commanded || !slices.Contains(p.Adding, id)) {
 				b.Questions[id] = append(b.Questions[id], keyOf(e))
 			}
 		}
@@ -59,10 +63,31 @@ func (b *Ballot) Add(k dirs.Key, end controller.LogEnd) { b.ends[k] = append(b.e
 
 // Close names the candidate with the greatest log in each election of the list. It leaves an election as it is if no candidate has
 // responded.
+//
+// Without a command, a partial copy wins only if every replica has reported its log. Otherwise Close withdraws the election by
+// clearing its Unclean: the partial copy would truncate an absent log, and the next best log would truncate the partial one.
 func (b *Ballot) Close() {
 	for i, e := range b.list {
-		if ends := b.ends[keyOf(e)]; e.Unclean && len(ends) > 0 {
-			b.list[i].Leader = controller.Recover(ends)
+		ends := b.ends[keyOf(e)]
+		if !e.Unclean || len(ends) == 0 {
+			continue
 		}
+		p := b.img.TopicByID(e.TopicID).Partition(e.Partition)
+		winner := greatest(p, ends)
+		b.list[i].Leader = winner
+		b.list[i].Unclean = b.commanded || !controller.Partial(p, winner) || len(ends) >= len(p.Replicas)-len(p.Adding)
 	}
+}
+
+// greatest returns the broker with the greatest log. Of equal logs it prefers one that is no partial copy.
+func greatest(p *raft.Partition, ends []controller.LogEnd) int32 {
+	winner := controller.Recover(ends)
+	best := ends[slices.IndexFunc(ends, func(e controller.LogEnd) bool { return e.Broker == winner })]
+	equal := slices.DeleteFunc(slices.Clone(ends), func(e controller.LogEnd) bool {
+		return e.Epoch != best.Epoch || e.End != best.End || controller.Partial(p, e.Broker)
+	})
+	if len(equal) > 0 {
+		return controller.Recover(equal)
+	}
+	return winner
 }

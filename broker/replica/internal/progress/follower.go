@@ -37,6 +37,7 @@ type Follower struct {
 	logStart int64 // last reported log start; -1 if none
 	times    times
 	heir     heir
+	refill   refill
 }
 
 // newFollower returns the state of a follower that has sent nothing yet; end is the end of the leader's log.

@@ -95,7 +95,8 @@ func (l *Leader) chooseISR(r *Round, log Offsets, keepLaggards bool) []int32 {
 
 // mustPropose reports whether the metadata needs a command to reach the wanted ISR. Some commands leave the ISR as it is.
 func (l *Leader) mustPropose(wanted []int32, namesLost bool) bool {
-	return !slices.Equal(wanted, l.isr) || namesLost && len(l.lost(wanted)) > 0 || l.recovering || l.proposal.fence || l.MustEmptyELR()
+	return !slices.Equal(wanted, l.isr) || namesLost && len(l.lost(wanted)) > 0 || l.recovering || l.proposal.fence || l.MustEmptyELR() ||
+		len(l.toName(wanted)) > 0
 }
 
 // idleOutcome returns the outcome of a Look that has nothing to propose.
@@ -145,7 +146,7 @@ func (l *Leader) MayJoin(f *Follower, log Offsets) bool {
 func (l *Leader) Proposal(namesLost bool) raft.ISRChangeV2 {
 	c := raft.ISRChangeV2{
 		ISRChange: raft.ISRChange{PartitionEpoch: l.partitionEpoch, ISR: slices.Clone(l.proposal.members)},
-		Recovered: l.recovering,
+		Recovered: l.recovering, Refilling: l.toName(l.proposal.isr),
 	}
 	if namesLost {
 		c.Lost = l.lost(l.proposal.isr)

@@ -20,6 +20,7 @@ type Leader struct {
 	minISR         int
 	unclean        bool // the topic allows unclean elections
 	recovering     bool // elected uncleanly; alone in the ISR until it reports that it has recovered
+	refills        refills
 
 	followers  []Follower
 	proposal   proposal
@@ -38,13 +39,15 @@ func (l *Leader) Apply(img *raft.Image, t *raft.Topic, rp *raft.Partition, end i
 	l.image = img.Index
 	missed := l.partitionEpoch >= 0 && rp.PartitionEpoch > l.partitionEpoch+1
 	if rp.PartitionEpoch > l.partitionEpoch {
+		changed = l.applyRefills(rp)
 		l.partitionEpoch = rp.PartitionEpoch
 		l.isr, l.elr, l.recovering = rp.ISR, rp.ELR, rp.Recovering
 		l.proposal.supersede()
 		l.succession.apply(rp, l.self)
 	}
 	l.minISR, l.unclean = img.MinISR(t, rp), img.MayBeUnclean(t)
-	return l.applyFollowers(img, rp, end, now, missed)
+	l.refills.supported = img.Level >= raft.RefillLevel
+	return l.applyFollowers(img, rp, end, now, missed) || changed
 }
 
 // applyFollowers updates the list of the other replicas. missed means that the partition has changed more than once since the
@@ -68,6 +71,9 @@ func (l *Leader) applyFollowers(img *raft.Image, rp *raft.Partition, end int64, 
 			// Another process has registered, perhaps with another log, so earlier acknowledgements do not count.
 			f = newFollower(id, b.Epoch, end, now)
 			changed = true
+		}
+		if slices.Contains(l.isr, id) && !f.lost {
+			f.refill = refill{}
 		}
 		was := f.standing
 		f.standing, f.draining = standingOf(img, rp, id), b != nil && b.Draining
