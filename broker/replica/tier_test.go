@@ -205,3 +205,15 @@ func TestOnlyOffsetsBelowTheLogStartAreOutOfRange(t *testing.T) {
 		}
 	}
 }
+
+// Records that have expired without an upload are in no object. A log that had dropped them as uploaded would have a hole if the
+// metadata went back.
+func TestALogDropsNothingForAPointerWithoutObjects(t *testing.T) {
+	w := newTieredWorld(t, 1)
+	old, run := w.img.TierPointer(w.topic, 0)
+	w.do(raft.CommitTier{Partitions: []raft.TierCommit{{TopicID: w.topic, Run: run, LeaderEpoch: w.img.Partition("t", 0).LeaderEpoch, Old: old, New: raft.TierPointer{Start: 12, End: 12}}}})
+	w.follow()
+	if at := w.at(1).Stored(); at.End != 12 || w.at(1).log.SetLocalStart(12) == nil {
+		t.Errorf("with the pointer %+v the local start is %d", at.TierPointer, w.at(1).log.LocalStart())
+	}
+}

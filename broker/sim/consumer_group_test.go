@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"fmt"
+	"testing"
 	"time"
 
 	"millrace/broker/coordinator"
@@ -179,6 +180,23 @@ func (g *consumerGroup) checkOffsets() {
 	for p, want := range g.committed {
 		if has[p] < want {
 			g.w.fail("%s: the committed offset is %d, %d was acknowledged", p, has[p], want)
+		}
+	}
+}
+
+// TestResponseThatOutlastsItsMember: the group's log can stall for longer than a session. The check must accept the late response to a
+// member whose partition has another owner by then, and must not accept it within the session.
+func TestResponseThatOutlastsItsMember(t *testing.T) {
+	for age, accepted := range map[time.Duration]bool{groupSession: true, groupSession - ms: false} {
+		w := newWorld(1, false)
+		w.now = time.Hour
+		late := &consumerMember{id: "late", epoch: 1, owns: map[int32]int64{0: 0}, goodAt: w.now - age}
+		next := &consumerMember{id: "next", epoch: 2, owns: map[int32]int64{0: 0}, goodAt: w.now}
+		g := &consumerGroup{
+			groupWorld: &groupWorld{w: w, topic: &topicPlan{name: "t"}}, members: []*consumerMember{late, next}, owners: map[tenure]string{}, newest: map[int32]grant{},
+		}
+		if o := w.try(func() { g.told(late, late.goodAt) }); (o.fault == "") != accepted {
+			t.Errorf("a response after %v: %q", age, o.fault)
 		}
 	}
 }

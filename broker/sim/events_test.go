@@ -63,6 +63,15 @@ func (w *world) until(d time.Duration, ok func() bool) bool {
 	return ok()
 }
 
+// await lets time go by until ok, and ends the run after a minute. It looks every millisecond, so that it misses no short state.
+func (w *world) await(what string, ok func() bool) {
+	for end := w.now + time.Minute; !ok(); w.pass(ms) {
+		if w.now > end {
+			w.fail("no progress while waiting for %s: %s", what, w.describe())
+		}
+	}
+}
+
 // between draws a time.
 func (w *world) between(from, to time.Duration) time.Duration {
 	return from + time.Duration(w.rng.Int64N(int64(to-from)+1))

@@ -291,11 +291,16 @@ func (w *world) storm() {
 				return
 			}
 			w.stats.elections++
-			w.log.Commit(raft.ElectLeaders{ControllerEpoch: w.log.Head().Controller.Epoch, Partitions: []raft.Election{{
-				TopicID: p.topicID, Partition: p.id.index, PartitionEpoch: rp.PartitionEpoch, Leader: rp.ISR[w.rng.IntN(len(rp.ISR))],
-			}}})
+			w.makeLeader(p, w.node(rp.ISR[w.rng.IntN(len(rp.ISR))]))
 		})
 	}
+}
+
+// makeLeader elects an in-sync replica.
+func (w *world) makeLeader(p *partLedger, n *node) {
+	w.log.Commit(raft.ElectLeaders{ControllerEpoch: w.log.Head().Controller.Epoch, Partitions: []raft.Election{{
+		TopicID: p.topicID, Partition: p.id.index, PartitionEpoch: w.ledger.image(p).PartitionEpoch, Leader: n.id,
+	}}})
 }
 
 // reassign gives a partition other replicas, or cancels that.

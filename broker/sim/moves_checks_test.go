@@ -111,6 +111,7 @@ func (m *movesWorld) received(a *account, p *replica.Partition, node int32, from
 	if _, begun := a.backlog[node]; !begun {
 		bytes, end := m.extent(p.Topic, p.Index)
 		if s, ok := sent[a]; ok {
+			m.halved = m.halved || s.bytes > 2*bytes
 			bytes, end = s.bytes, s.end
 		}
 		if a.backlog[node] = end; a.due > 0 {

@@ -117,10 +117,26 @@ func TestMovesEnd(t *testing.T) {
 	}
 }
 
-// TestMoveNeedsWhatItsLeaderHadWhenSending: with this seed the leader compacts its log while the first frames of a copy are under way.
+// TestMoveNeedsWhatItsLeaderHadWhenSending: the replicas compact their logs while the first frame of a copy is under way.
 func TestMoveNeedsWhatItsLeaderHadWhenSending(t *testing.T) {
-	if o, _ := simulateMoves(9915048041007, false, anything); o.fault != "" {
-		t.Error(o.fault)
+	o, m := simulateMoves(1, testseed.Replaying(), episode{[]string{compactedTopic}, func(m *movesWorld) {
+		w, p := m.w, m.w.ledger.order[0]
+		m.reassign(compactedTopic, 1, 2, 3)
+		w.set(p.t, "cleanup.policy", "")
+		w.pass(20 * time.Second)
+		w.net.slow[[2]int32{w.ledger.image(p).Leader, 4}] = time.Second
+		m.framesSent = 0
+		m.reassign(compactedTopic, 1, 2, 4)
+		w.await("the first frame", func() bool { return m.framesSent > 0 })
+		w.set(p.t, "cleanup.policy", "compact")
+		w.pass(100 * ms)
+		for _, n := range w.nodes {
+			n.run(n.inc, func() { n.e.Compact() })
+		}
+		w.pass(2 * time.Second)
+	}})
+	if printIfReplaying(o); o.fault != "" || !m.halved {
+		t.Errorf("the logs had shrunk to less than half when the frame arrived: %t; %s", m.halved, o.fault)
 	}
 }
 

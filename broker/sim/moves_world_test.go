@@ -14,6 +14,9 @@ import (
 
 // movesWorld is a run in which the controller repairs a cluster of five nodes in three racks, while an operator gives commands.
 type movesWorld struct {
+	framesSent int  // with batches, to nodes that get a replica
+	halved     bool // compaction took most of a log while its first frame was under way
+
 	w           *world
 	ceiling     int64 // millrace.balance.bytes.per.second
 	repairAfter time.Duration

@@ -43,9 +43,10 @@ type node struct {
 	bare   bool       // the cluster does not know yet that it was replaced
 	rotten bool       // some of what it has stored went bad
 
-	curedInc   int  // see cure
-	holdsMoves bool // its processes do not go on with moves between disks
-	absent     bool // no process starts
+	curedInc      int  // see cure
+	holdsMoves    bool // its processes do not go on with moves between disks
+	keepsSegments bool // its processes apply no retention
+	absent        bool // no process starts
 
 	inc      int // counts processes, also those that ended: what was meant for another one does not arrive
 	up       bool
@@ -191,6 +192,14 @@ func (n *node) replica(p *partLedger) *replica.Partition {
 		return t.Partition(p.id.index)
 	}
 	return nil
+}
+
+// leads reports whether this process leads a partition.
+func (n *node) leads(p *partLedger) (leads bool) {
+	if r := n.replica(p); r != nil {
+		_, leads = r.LeaderEpoch()
+	}
+	return leads
 }
 
 // kick lets the engine's driver run soon.
@@ -442,7 +451,9 @@ func (n *node) serve() {
 // clean does what the engine's own threads do now and then.
 func (n *node) clean() {
 	for _, e := range n.engines() {
-		e.ApplyRetention()
+		if !n.keepsSegments {
+			e.ApplyRetention()
+		}
 		e.Compact()
 	}
 	n.after(n.w.between(200*ms, 3*time.Second), n.clean)

@@ -123,15 +123,6 @@ func (r *recopy) followers() (all []*node) {
 	return all
 }
 
-// await looks every millisecond, so that it misses no step of a copy.
-func (r *recopy) await(what string, ok func() bool) {
-	for end := r.now + time.Minute; !ok(); r.pass(ms) {
-		if r.now > end {
-			r.fail("no progress while waiting for %s: %s", what, r.describe())
-		}
-	}
-}
-
 // produce lets the producers work for a while, and waits for their last responses.
 func (r *recopy) produce(d time.Duration) {
 	for _, stopped := range []bool{false, true} {

@@ -11,6 +11,7 @@ import (
 	"millrace/engine/disk/simdisk"
 	"millrace/raft"
 	"millrace/tools/testkit/testseed"
+	"millrace/tools/testkit/waltail"
 )
 
 var diskSeeds = flag.Int("sim.disks", 80, "seeds of the simulation with three disks a node")
@@ -41,21 +42,6 @@ func TestThreeDisksANode(t *testing.T) {
 	})
 	if !testseed.Replaying() && !testing.Short() && (all.failedDrives == 0 || all.hangs == 0 || all.unmounts == 0 || all.givenUp == 0 || all.moved == 0) {
 		t.Error("some trouble of disks never happened")
-	}
-}
-
-func TestMoveEndsAfterItsTargetCouldNotCreateAWALFile(t *testing.T) {
-	const seed = 38320026343488
-	if o := simulate(seed, false, crowded(seed), withDrives); o.fault != "" {
-		t.Error(o.fault)
-	}
-}
-
-// TestElectedReplicaWaitsForAnOfflineDisk: with this seed one replica loses its last writes, and then the other's disk fails.
-func TestElectedReplicaWaitsForAnOfflineDisk(t *testing.T) {
-	const seed = 153335245
-	if o := simulate(seed, false, crowded(seed), withDrives); o.fault != "" {
-		t.Error(o.fault)
 	}
 }
 
@@ -187,6 +173,30 @@ var diskStories = map[string]func() string{
 			s.n.crash(false)
 			s.unmount(s.n, s.d)
 			s.start(s.n)
+		})
+	},
+	"the only other replica of lost writes is offline": func() string {
+		return tell(topicPlan{rf: 2, minISR: 2}, func(s story) {
+			s.plan.compares, s.plan.heals, s.plan.faults = true, true, []fault{lostWrites}
+			short := s.follower()
+			if home, _ := short.store.Target(dataDir); !short.store.Where(s.p.key()).IsHome() {
+				_, _ = short.store.Move(s.p.key(), home)
+			}
+			s.await("the move to its home directory", func() bool { return short.store.Moving() == 0 && s.allInSync() })
+			s.pass(time.Second)
+			s.stopBoth(func() { s.n.crash(false) })
+			if tail, err := waltail.Open(short.disk, dataDir+"/shard-000"); err != nil || tail.Lose(16) != nil {
+				s.fail("no progress in the story: the WAL cannot lose its last commits: %v", err)
+			}
+			s.noteRotten(short)
+			s.ledger.taint(short, true)
+			s.unmount(s.n, s.d)
+			s.start(s.n)
+			s.start(short)
+			s.pass(3 * time.Second)
+			if rp := s.ledger.image(s.p); rp.Leader != short.id || !slices.Contains(rp.Offline, s.n.id) || short.replica(s.p).Log().AppendedEnd() >= s.p.end {
+				s.fail("no progress in the story: the short log is not elected beside an offline one: %s", s.describe())
+			}
 		})
 	},
 	"a disk is given up": func() string {

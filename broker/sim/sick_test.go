@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"millrace/broker/replica"
-	"millrace/raft"
 	"millrace/tools/testkit/testseed"
 )
 
@@ -54,9 +53,7 @@ var sicknesses = map[string]func(w *world, n *node){
 		p := w.ledger.order[slices.IndexFunc(w.ledger.order, func(p *partLedger) bool {
 			return w.ledger.image(p).Leader != n.id && slices.Contains(w.ledger.image(p).ISR, n.id)
 		})]
-		w.log.Commit(raft.ElectLeaders{ControllerEpoch: w.log.Head().Controller.Epoch, Partitions: []raft.Election{{
-			TopicID: p.topicID, Partition: p.id.index, PartitionEpoch: w.ledger.image(p).PartitionEpoch, Leader: n.id,
-		}}})
+		w.makeLeader(p, n)
 		w.expectProgress(30*time.Second, laggingPause)
 	},
 	"loses large packets": func(w *world, n *node) {

@@ -164,13 +164,6 @@ func TestGroups(t *testing.T) {
 	}
 }
 
-// TestResponseThatOutlastsItsMember: with this seed the group's log stalls for longer than a member may take to give up a partition.
-func TestResponseThatOutlastsItsMember(t *testing.T) {
-	if o := simulate(9915048041062, false, grouped); o.fault != "" {
-		t.Error(o.fault)
-	}
-}
-
 // runSeeds runs seeds of one kind, some at a time; or the one that was asked for, with its events.
 func runSeeds(t *testing.T, n int, shape func(seed uint64) []func(*plan)) (all stats) {
 	seeds := testseed.AfterShort(n, n/10)

@@ -150,7 +150,9 @@ func (o *outlet) step() {
 			return
 		}
 		p := o.st.packet(f)
-		p.sources = sourcesOf(o.peer)
+		if p.sources = sourcesOf(o.peer); p.sources != nil && len(p.bulk) > 0 {
+			w.moves.framesSent++
+		}
 		o.c.send(0, p)
 	}
 }

@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"strings"
 	"testing"
 
 	"millrace/engine/disabledrules"
@@ -42,6 +43,24 @@ func TestSimulationNoticesEveryMissingRuleOfTiers(t *testing.T) {
 				}
 			}
 			t.Fatal("nothing was noticed")
+		})
+	}
+}
+
+// TestStoriesOfTieredStorageNeedTheirRules tells each of tierStories without the rule that it is for.
+func TestStoriesOfTieredStorageNeedTheirRules(t *testing.T) {
+	for story, c := range map[string]struct {
+		rule  *bool
+		fault string
+	}{
+		"a leader uploads again what the next one has dropped":      {&disabledrules.NoEarlierChain, "neither local nor in the store"},
+		"a copy deletes the marks that it shares with the original": {&disabledrules.SilentWithoutMarks, "writes no marks"},
+	} {
+		t.Run(story, func(t *testing.T) {
+			disabledrules.Disable(t, c.rule)
+			if fault := tierStories[story]().fault; !strings.Contains(fault, c.fault) {
+				t.Errorf("nothing was noticed: %q", fault)
+			}
 		})
 	}
 }

@@ -76,6 +76,11 @@ func shaped(shape func(*plan)) scenario {
 // cloned starts a copy of a running cluster on the same store. The same seed gives the same disks and metadata, so the
 // copy is a second world that takes its own way from some moment on. The original must lose nothing.
 func cloned(seed uint64, verbose bool) outcome {
+	return clonedAfter(seed, verbose, func(w, _ *world) { w.pass(w.between(0, 3*time.Second)) }) // the age of the backup
+}
+
+// clonedAfter is cloned with a first step, in which only one of the clusters may run.
+func clonedAfter(seed uint64, verbose bool, first func(w, twin *world)) outcome {
 	w, twin := newWorld(seed, verbose), newWorld(seed, false)
 	defer twin.try(func() {})
 	return w.try(func() {
@@ -86,7 +91,7 @@ func cloned(seed uint64, verbose bool) outcome {
 		}
 		twin.tiers.Store, twin.tiers.copy = w.tiers.Store, true
 		*twin.rng = *rand.New(rand.NewPCG(seed, 5))
-		w.pass(w.between(0, 3*time.Second)) // the age of the backup
+		first(w, twin)
 		w.tracef("a copy of the cluster starts")
 		before := w.log.Head().TierOwner().NewestMark()
 		for end := w.now + 4*tierTiming.Delete; w.now < end; {
@@ -215,21 +220,5 @@ func TestTieredStorage(t *testing.T) {
 func TestTieredRunsRepeatThemselves(t *testing.T) {
 	if a, b := simulate(1, false, switched), simulate(1, true, switched); a.effect != b.effect || a.events != b.events {
 		t.Errorf("%d events with hash %x, then %d with %x", a.events, a.effect, b.events, b.effect)
-	}
-}
-
-func TestRareSchedulesOfTieredStorage(t *testing.T) {
-	if testing.Short() {
-		t.Skip("simulates two minutes")
-	}
-	for name, o := range map[string]outcome{
-		"the metadata goes back after records have expired without an upload": simulate(333, false, rewound),
-		"a leader uploads again what the next one has dropped":                simulate(362, false, rewound),
-		"a copy deletes the marks that it shares with the original":           cloned(107, false),
-		"the last transaction has written nothing when its client is stopped": simulate(245033015634275, false, tieredTransactions),
-	} {
-		if o.fault != "" {
-			t.Errorf("%s: %s", name, o.fault)
-		}
 	}
 }

@@ -24,13 +24,14 @@ var tierTiming = tier.Timing{Mark: time.Second, Delete: 6 * time.Second, Sweep: 
 // tierWorld is what a run has of tiered storage. It is the store of its nodes.
 type tierWorld struct {
 	*simstore.Store
-	w       *world
-	pages   map[*partLedger]*storedPage
-	caches  []*cache.Cache
-	garbles int           // of 100 objects are stored with a flipped bit in their index
-	slow    time.Duration // at most, for a task
-	excused bool          // reads may have met damage: answers had flipped bits, or the metadata went back
-	copy    bool          // this is the copy of a cluster, which may lose its records
+	w           *world
+	pages       map[*partLedger]*storedPage
+	caches      []*cache.Cache
+	garbles     int           // of 100 objects are stored with a flipped bit in their index
+	slow        time.Duration // at most, for a task
+	uploadEvery time.Duration // tier.Settings.UploadEvery
+	excused     bool          // reads may have met damage: answers had flipped bits, or the metadata went back
+	copy        bool          // this is the copy of a cluster, which may lose its records
 }
 
 // tierStats prove that the runs met what they claim to test.
@@ -47,7 +48,7 @@ func (s *tierStats) add(o tierStats) {
 }
 
 func newTierWorld(w *world, s *simstore.Store) *tierWorld {
-	t := &tierWorld{Store: s, w: w, pages: map[*partLedger]*storedPage{}, slow: 10 * ms}
+	t := &tierWorld{Store: s, w: w, pages: map[*partLedger]*storedPage{}, slow: 10 * ms, uploadEvery: time.Second}
 	s.OnDelete = t.deleted
 	w.every(300*ms, func() {
 		if t.Late() > 0 {
@@ -100,7 +101,7 @@ func (t *tierWorld) open(n *node, o replica.Options) {
 		return ok
 	}
 	o.BetweenReads = func(p *replica.Partition) {
-		if t.w.chance(10) {
+		if t.w.chance(10) && !n.keepsSegments {
 			p.Log().Engine().ApplyRetention()
 		}
 	}
@@ -112,7 +113,7 @@ func (t *tierWorld) open(n *node, o replica.Options) {
 	n.tier = tier.NewManager(tier.Options{
 		NodeID: n.id, Store: t, Partitions: n.set, Logger: logger, Timing: tierTiming, Forget: r.Forget, Retention: noRetention,
 		Settings: func() tier.Settings {
-			return tier.Settings{UploadEvery: time.Second, TaskInterval: time.Second, BytesPerSecond: 1 << 30}
+			return tier.Settings{UploadEvery: t.uploadEvery, TaskInterval: time.Second, BytesPerSecond: 1 << 30}
 		},
 		TrustsClock: func() bool { return true }, Objects: object.Options{ChunkBytes: 1 << 10, PageObjects: 4},
 	}, tierEnv{n})
@@ -194,7 +195,7 @@ func (t *tierWorld) misbehave() {
 
 // calm mends the store, and lets an operator claim it whenever a broker asks for that.
 func (t *tierWorld) calm() {
-	t.garbles, t.slow = 0, 10*ms
+	t.garbles, t.slow, t.uploadEvery = 0, 10*ms, time.Second
 	t.SetFaults(simstore.Faults{PageKeys: 7})
 	t.Settle()
 	t.w.every(time.Second, func() {

@@ -273,7 +273,9 @@ func (t *txnWorld) finish() {
 		w.fail("transactions make no progress after healing: %+v %+v %s", *t.clients[0], *t.clients[1], w.describe())
 	}
 	for _, c := range t.clients {
-		c.stopped = true
+		if c.stopped = true; c.x != nil && !slices.ContainsFunc(c.x.batches, func(b *txnBatch) bool { return b.acked }) {
+			w.stats.unwritten++
+		}
 	}
 	for _, p := range w.producers {
 		p.stopped = true

@@ -150,6 +150,7 @@ type stats struct {
 	given                                   int // partitions that were given up for one
 	cleaned                                 int // acknowledged batches that retention or compaction took
 	transactions, outputs                   int // committed ones; inputs with a committed output
+	unwritten                               int // transactions without an acknowledged batch when their client was stopped
 	grants, commits                         int // partitions of a group that got another owner; committed offsets
 	shared, accepted                        int // records given to members of share groups; those that they were done with
 	failedDrives, hangs, unmounts, swaps    int // of further disks
@@ -198,6 +199,7 @@ func (s *stats) add(o stats) {
 	s.closed += o.closed
 	s.transactions += o.transactions
 	s.outputs += o.outputs
+	s.unwritten += o.unwritten
 	s.grants += o.grants
 	s.commits += o.commits
 	s.shared += o.shared

@@ -13,6 +13,7 @@ import (
 	"millrace/broker/tier/store"
 	"millrace/engine"
 	"millrace/engine/batch"
+	"millrace/engine/disabledrules"
 	"millrace/raft"
 )
 
@@ -57,7 +58,7 @@ func (m *Manager) adopt(l *leader) task {
 	return m.revise(l, func(ctx context.Context, at raft.TierPointer) (raft.TierPointer, error) {
 		accept := func(ix *object.Index) (bool, error) { return agrees(ctx, m.o.Store, ix, p.Log(), p.LastStableOffset()) }
 		found, err := m.bestChainFor(ctx, p, partition, at, accept)
-		if err == nil && hasHole(p, found) {
+		if err == nil && hasHole(p, found) && !disabledrules.NoEarlierChain {
 			found, err = earlierChain(ctx, m.o.Store, partition, found, p.Log().LocalStart(), accept)
 		}
 		if err == nil && hasHole(p, found) {

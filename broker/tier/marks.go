@@ -220,7 +220,8 @@ func (m *Manager) stillContends(listed []raft.TierMark, owner raft.TierOwner) bo
 	known, unknown := sortMarks(listed, owner)
 	claimed := func(mark raft.TierMark) bool { return mark.Sequence > conflictMark(owner.NewestMark()).Sequence }
 	// The copy may have deleted the marks that the two share.
-	return (len(known) > 0 || m.owner.owned && slices.Contains(listed, conflictMark(owner.NewestMark()))) && !slices.ContainsFunc(unknown, claimed)
+	contested := m.owner.owned && slices.Contains(listed, conflictMark(owner.NewestMark())) && !disabledrules.SilentWithoutMarks
+	return (len(known) > 0 || contested) && !slices.ContainsFunc(unknown, claimed)
 }
 
 // tendMarks ends a look. The controller writes the newest mark, commits the next one when that is due, and deletes old ones.

@@ -142,6 +142,8 @@ const (
 	PowerLossForgiven = false
 	// LeadUncompared: a replica leads with a log from the disk that it has not compared with any other.
 	LeadUncompared = false
+	// OfflineNotAwaited: an elected replica does not wait for an eligible one whose disk is offline.
+	OfflineNotAwaited = false
 	// HandOverUnadmitted: an elected replica hands the lead to a member of the ELR directly, and so stops being eligible.
 	HandOverUnadmitted = false
 	// CompareEndsOnly: an elected replica keeps records that a witness has deleted.
@@ -309,6 +311,10 @@ const (
 	IgnoreStop = false
 	// LeadAfterRecovery lets a log lead after a recovery before it has looked for newer objects.
 	LeadAfterRecovery = false
+	// NoEarlierChain adopts no objects of an earlier leader than the pointer's.
+	NoEarlierChain = false
+	// SilentWithoutMarks lets a stopped cluster write no marks once its copy has deleted those that they share.
+	SilentWithoutMarks = false
 )
 
 // Balancing.

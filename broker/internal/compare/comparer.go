@@ -138,7 +138,8 @@ func (r *Round) Add(broker int32, resp Response) {
 		}
 		// A replica is asked again if the registration of its process must still decide whether it is eligible, or if its disk is
 		// offline. That disk may return with the records, like a node.
-		undecided := !current && eligible(e.meta, broker) || l.Offline || !l.Intact && slices.Contains(e.meta.Offline, broker)
+		offline := l.Offline || !l.Intact && slices.Contains(e.meta.Offline, broker)
+		undecided := !current && eligible(e.meta, broker) || offline && !disabledrules.OfflineNotAwaited
 		if !undecided || !r.img.KeepsEligible() {
 			e.responded = append(e.responded, broker)
 		}
