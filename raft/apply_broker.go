@@ -60,8 +60,8 @@ func (m *Image) register(c *RegisterBroker, x *RegisterBrokerV2, r *Result) {
 		if moved || lost(t, p) {
 			n = m.forget(t, n, b.ID)
 		}
-		if moved {
-			n = m.emptied(n, b.ID)
+		if moved && m.Level >= RefillLevel {
+			n = n.emptied(b.ID)
 		}
 		if b.Fenced {
 			n = m.leave(t, n, b.ID)

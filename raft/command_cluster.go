@@ -200,7 +200,7 @@ const (
 	isrRecovered byte = 1 << iota
 	isrLost           // Lost follows
 	isrFlushed        // Flushed follows
-	isrRefilling // Refilling follows
+	isrRefilling      // Refilling follows
 )
 
 // level is that of the newest field that the command uses.

@@ -23,8 +23,8 @@ func (p *Partition) addRefilling(ids ...int32) {
 }
 
 // emptied returns the partition with the replica of a broker in Refilling, if it has one. It must be neither in the ISR nor in the ELR.
-func (m *Image) emptied(p *Partition, id int32) *Partition {
-	if m.Level < RefillLevel || !contains(p.Replicas, id) || contains(p.Refilling, id) {
+func (p *Partition) emptied(id int32) *Partition {
+	if !contains(p.Replicas, id) || contains(p.Refilling, id) {
 		return p
 	}
 	n := *p

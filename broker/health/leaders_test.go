@@ -33,6 +33,16 @@ func TestUncleanElectionIsAdvisedLastAndOnlyForWhatIsNamed(t *testing.T) {
 	}
 }
 
+func TestAdviceSaysWhatTheElectionOfAPartialCopyDestroys(t *testing.T) {
+	s := healthy()
+	s.Nodes[2].State, s.Nodes[2].Reachable, s.Nodes[2].Replicas = membership.NodeFenced, false, 1
+	s.Partitions.Offline, s.Partitions.Leaderless = 1, []membership.LeaderlessPartition{{Topic: "a", Nodes: []int32{3}}}
+	s.Partitions.Partial = []membership.LeaderlessPartition{{Topic: "a", Nodes: []int32{1}}}
+	if got := leaderless(s); !strings.Contains(got, "elect-leader a --unclean") || !strings.Contains(got, "not elected automatically: a:0 [1]. Electing one by command destroys") {
+		t.Error(got)
+	}
+}
+
 func TestStoppedReplicasAreNamedWithTheirReason(t *testing.T) {
 	s := healthy()
 	s.Nodes[1].Stopped = &membership.StoppedReplicas{Count: 3, First: []membership.StoppedReplica{

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -195,7 +196,14 @@ func (s *stream) agree() (verdicts []Verdict) {
 	s.w.t.Helper()
 	for range 10 {
 		v, err := s.w.at(s.from).Offered(s.streamID, s.offer)
-		if err != nil {
+		switch {
+		case errors.Is(err, ErrUnverified):
+			s.offer.LeaderVerified = true
+			continue
+		case errors.Is(err, errNotItsTurn), errors.Is(err, errStillChosen):
+			s.w.proposeISR(s.from)
+			continue
+		case err != nil:
 			s.w.t.Fatal(err)
 		}
 		verdicts = append(verdicts, v)
@@ -216,6 +224,15 @@ func (s *stream) agree() (verdicts []Verdict) {
 	}
 	s.w.t.Fatalf("no agreement: %+v", verdicts)
 	return nil
+}
+
+// proposeISR commits the changes that a leader wants, and lets it follow them.
+func (w *world) proposeISR(leader int32) {
+	w.t.Helper()
+	set := w.nodes[leader].set
+	changes := set.ISRChanges(w.clock)
+	set.ISRChanged(changes, w.do(raft.AlterPartitionsV2{BrokerID: leader, BrokerEpoch: w.nodes[leader].epoch, Partitions: changes}), nil)
+	w.follow(leader)
 }
 
 // run reads the next run for the follower.

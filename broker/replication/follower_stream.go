@@ -82,9 +82,8 @@ type followerStream struct {
 	since   int   // bytes sent since that check
 	ahead   readAhead
 
-	corrupt  int // consecutive reports of corrupt batches
-	verified error
-	whole    wholeState
+	corrupt int // consecutive reports of corrupt batches
+	check   ownCheck
 }
 
 // notify reports events to the sender. It may be called on any goroutine, under any lock.

@@ -207,7 +207,7 @@ func (s *Sender) onOffer(o *followerStream, offer replica.Offer) {
 		s.backOff(o, errors.New("unexpected offer"))
 		return
 	}
-	offer.LeaderVerified = o.whole == wholeIntact
+	offer.LeaderVerified = o.check.whole == wholeIntact
 	v, err := o.p.Offered(o.streamID, offer)
 	if errors.Is(err, replica.ErrUnverified) {
 		s.verifyWhole(o)
@@ -217,7 +217,7 @@ func (s *Sender) onOffer(o *followerStream, offer replica.Offer) {
 		s.refused(o, err)
 		return
 	}
-	o.whole = wholeUnchecked
+	o.check.whole = wholeUnchecked
 	if v.Kind != replica.Agreed {
 		if o.rounds++; o.rounds > maxRounds {
 			s.backOff(o, errors.New("leader and follower found no common end of their logs"))

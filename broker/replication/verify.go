@@ -8,6 +8,12 @@ import (
 	"millrace/engine/batch"
 )
 
+// ownCheck is the state of a stream's reads of the leader's own log.
+type ownCheck struct {
+	err   error // outcome of the last one; RunBlocking sets it before newsVerified
+	whole wholeState
+}
+
 // verify ends a stream whose follower received corrupt batches, and reads the leader's own copy of the records in
 // flight.
 func (s *Sender) verify(o *followerStream) {
@@ -15,19 +21,22 @@ func (s *Sender) verify(o *followerStream) {
 	s.close(o)
 	s.setState(o, verifying)
 	s.n.o.RunBlocking(func() {
-		o.verified = locateDamage(l, from, to)
+		o.check.err = locateDamage(l, from, to)
 		o.notify(newsVerified)
 	})
 }
 
 // onVerified continues a stream after the leader's records were read again.
 func (s *Sender) onVerified(o *followerStream) {
-	err := o.verified
-	if o.verified = nil; o.whole == wholeChecking {
-		s.onWholeVerified(o, err)
-		return
-	}
+	err := o.check.err
+	o.check.err = nil
 	switch {
+	case o.check.whole == wholeChecking && err != nil:
+		o.check.whole = wholeUnchecked
+		s.backOff(o, fmt.Errorf("the follower must copy the partition again, and keeps its log because the leader cannot read its own: %w", err))
+	case o.check.whole == wholeChecking:
+		o.check.whole = wholeIntact
+		s.reopen(o)
 	case errors.Is(err, errInMemory) && o.p.Damaged(err):
 		s.setState(o, parked) // until Lead or Resign
 	case err != nil:

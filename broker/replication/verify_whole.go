@@ -2,7 +2,6 @@ package replication
 
 import (
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 
@@ -35,9 +34,9 @@ var errAbandoned = errors.New("the stream has ended")
 func (s *Sender) verifyWhole(o *followerStream) {
 	s.close(o)
 	s.setState(o, verifying)
-	o.whole = wholeChecking
+	o.check.whole = wholeChecking
 	s.n.o.RunBlocking(func() {
-		o.verified = s.whole.run(o.p.Log(), func() bool { return o.unwanted.Load() || s.n.closing.Load() })
+		o.check.err = s.whole.run(o.p.Log(), func() bool { return o.unwanted.Load() || s.n.closing.Load() })
 		o.notify(newsVerified)
 	})
 }
@@ -58,14 +57,4 @@ func (w *wholeVerifier) run(l *engine.Log, abandoned func() bool) (err error) {
 		w.mu.Unlock()
 	}
 	return err
-}
-
-func (s *Sender) onWholeVerified(o *followerStream, err error) {
-	if err != nil {
-		o.whole = wholeUnchecked
-		s.backOff(o, fmt.Errorf("the follower must copy the partition again, and keeps its log because the leader cannot read its own: %w", err))
-		return
-	}
-	o.whole = wholeIntact
-	s.reopen(o)
 }

@@ -13,7 +13,7 @@ func TestSimulationNoticesACutOfACompactedLog(t *testing.T) {
 	disabledrules.Disable(t, &disabledrules.CutCompacted)
 	outcomes := map[string]outcome{"follower": electUncompacted(1)}
 	for story := range lossStories {
-		outcomes[story] = acceptLossOfCompacted(story)
+		outcomes[story] = acceptLossOfCompacted(story, nil)
 	}
 	for name, o := range outcomes {
 		if t.Logf("%s: %s", name, firstLine(o.fault)); !isLoss(o.fault) {

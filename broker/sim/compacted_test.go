@@ -122,8 +122,8 @@ var lossStories = map[string]func(w *world, p *sourcePartition, put func(key byt
 	},
 }
 
-// acceptLossOfCompacted mirrors a story, accepts its loss, and checks the copy.
-func acceptLossOfCompacted(story string) outcome {
+// acceptLossOfCompacted mirrors a story, accepts its loss, and checks the copy. second happens at the acceptance, and may be nil.
+func acceptLossOfCompacted(story string, second func(*world)) outcome {
 	w := newWorld(1, testseed.Replaying())
 	w.plan = plan{nodes: 3, lag: replica.Lag{Time: time.Second}, controller: w.plan.controller}
 	m := &mirrorWorld{w: w, services: map[int32]*service{}}
@@ -142,7 +142,10 @@ func acceptLossOfCompacted(story string) outcome {
 		}
 		copied := func() {
 			if !w.until(time.Minute, func() bool {
-				m.acceptLosses()
+				if m.acceptLosses(); w.stats.unclean > 0 && second != nil {
+					second(w)
+					second = nil
+				}
 				all := m.copies()
 				return len(all) == 1 && len(all[0].batches) > 0 && all[0].batches[len(all[0].batches)-1].is(p.last)
 			}) {
@@ -163,9 +166,33 @@ func acceptLossOfCompacted(story string) outcome {
 func TestAcceptedLossLeavesTheKeysOfTheSource(t *testing.T) {
 	for story := range lossStories {
 		t.Run(story, func(t *testing.T) {
-			if o := acceptLossOfCompacted(story); o.fault != "" {
+			if o := acceptLossOfCompacted(story, nil); o.fault != "" {
 				t.Fatal(o.fault)
 			}
 		})
+	}
+}
+
+// TestSecondFailureAfterAnAcceptedLoss ends the leader, or all nodes, at each step of the new copy.
+func TestSecondFailureAfterAnAcceptedLoss(t *testing.T) {
+	for story := range lossStories {
+		for _, delay := range []time.Duration{0, 5 * ms, 15 * ms, 40 * ms, 150 * ms, 500 * ms} {
+			for _, all := range []bool{false, true} {
+				o := acceptLossOfCompacted(story, func(w *world) {
+					w.pass(delay)
+					leader := w.log.Head().Partition("b", 0).Leader
+					for _, n := range w.nodes {
+						if all || n.id == leader {
+							n.crash(true)
+							w.after(w.between(time.Second, 5*time.Second), n.start)
+						}
+					}
+					w.await("all replicas", func() bool { return w.allLive() && len(w.log.Head().Partition("b", 0).ISR) == 3 })
+				})
+				if o.fault != "" {
+					t.Errorf("%s, after %v, all nodes %t: %s", story, delay, all, o.fault)
+				}
+			}
+		}
 	}
 }
