@@ -25,19 +25,17 @@ func TestSimulationNoticesAnUncomparedLeader(t *testing.T) {
 // TestSimulationNoticesAHandOverThatDropsAWitness: an election from the ELR replaces the ISR.
 func TestSimulationNoticesAHandOverThatDropsAWitness(t *testing.T) {
 	disabledrules.Disable(t, &disabledrules.HandOverUnadmitted)
-	noticeOutage(t, func(*plan) {})
+	if fault := lostSuccessor().fault; !strings.Contains(fault, "waits for the third one") {
+		t.Errorf("nothing was noticed: %q", fault)
+	}
 }
 
 // TestSimulationNoticesALostDeletion: deleted records return if only the ends of the logs are compared.
 func TestSimulationNoticesALostDeletion(t *testing.T) {
 	disabledrules.Disable(t, &disabledrules.CompareEndsOnly)
-	for seed := range uint64(*controlSeeds) {
-		if o := simulate(seed, false, forgetful, trimmed); strings.Contains(o.fault, "was deleted") {
-			t.Logf("seed %d: %s", seed, firstLine(o.fault))
-			return
-		}
+	if fault := lostDeletion().fault; !strings.Contains(fault, "was deleted") {
+		t.Errorf("nothing was noticed: %q", fault)
 	}
-	t.Fatal("nothing was noticed")
 }
 
 // TestAvailabilityCheckNoticesTheLevelBefore: below raft.WitnessLevel the order of fencing decides which replicas are witnesses.

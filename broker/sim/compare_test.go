@@ -1,14 +1,17 @@
 package sim
 
 import (
+	"errors"
 	"flag"
 	"slices"
 	"testing"
 	"time"
 
 	"millrace/broker/internal/compare"
+	"millrace/broker/replica"
 	"millrace/engine"
 	"millrace/engine/dirs"
+	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/raft"
 	"millrace/tools/testkit/testseed"
@@ -43,6 +46,87 @@ func TestLostWritesOfOneNodeRestoreNothing(t *testing.T) {
 	all := runSeeds(t, max(*lostWritesSeeds/2, 1), func(uint64) []func(*plan) { return []func(*plan){forgetful, trimmed} })
 	if !testseed.Replaying() && (all.shortened == 0 || all.deleted == 0) {
 		t.Errorf("%d WALs lost their last writes, after %d deletions", all.shortened, all.deleted)
+	}
+}
+
+// afterLostWrites runs a story of a partition with the replicas 4, 5 and 6. It crashes all three, and takes the commits of node 4 away
+// that were made during lost. It calls elected when that node is elected.
+func afterLostWrites(lost, elected func(w *world, p *partLedger)) outcome {
+	w := newWorld(1, testseed.Replaying())
+	w.plan = plan{
+		nodes: 6, lag: replica.Lag{Time: time.Minute}, controller: w.plan.controller, recordBytes: 20, compares: true, heals: true, faults: []fault{lostWrites},
+		topics: []*topicPlan{{name: "t", partitions: 1, rf: 3, minISR: 2, replicas: []int32{4, 5, 6}}},
+	}
+	return w.try(func() {
+		w.begin()
+		p, short := w.ledger.order[0], w.node(4)
+		w.pass(time.Second)
+		w.stopProducers(true)
+		w.pass(time.Second)
+		tail, err := waltail.Open(short.disk, dataDir+"/shard-000")
+		if err != nil {
+			w.fail("no progress in the story: %v", err)
+		}
+		before, err := disk.ReadFile(short.disk, tail.Path(), 1<<20)
+		lost(w, p)
+		for _, n := range w.nodes[3:] {
+			n.crash(false)
+		}
+		if err := errors.Join(err, disk.WriteFileAtomic(short.disk, tail.Path(), before)); err != nil {
+			w.fail("no progress in the story: the WAL cannot lose its last commits: %v", err)
+		}
+		w.noteRotten(short)
+		w.ledger.taint(short, true)
+		w.await("the fencing of all replicas", func() bool { return w.ledger.image(p).Leader == raft.NoLeader })
+		short.start()
+		w.await("the election of the short log", func() bool { return w.ledger.image(p).Leader == short.id && short.replica(p) != nil })
+		w.stopProducers(false)
+		elected(w, p)
+		w.heal()
+	})
+}
+
+// lostDeletion lets the elected replica lose a deletion that the others have, and nothing else.
+func lostDeletion() outcome {
+	return afterLostWrites(func(w *world, p *partLedger) {
+		n := w.node(4)
+		w.ledger.forget(p, 2)
+		n.run(n.inc, func() { n.deleteBefore(p, n.replica(p), 2) })
+		w.await("the deletion", func() bool { return p.deleted == 2 })
+	}, func(w *world, p *partLedger) {
+		if log := w.node(4).replica(p).Log(); log.LogStartOffset() >= p.deleted || log.AppendedEnd() != p.end {
+			w.fail("no progress in the story: the elected replica has not lost only deletions: %s", w.describe())
+		}
+	})
+}
+
+// lostSuccessor lets the elected replica give way to a longer log, whose node dies at once and returns. The third replica stays away.
+func lostSuccessor() outcome {
+	return afterLostWrites(func(w *world, p *partLedger) {
+		end := p.end
+		w.stopProducers(false)
+		w.await("a further record", func() bool { return p.end > end })
+	}, func(w *world, p *partLedger) {
+		next, since := w.node(5), p.end
+		next.start()
+		w.await("the hand-over", func() bool { return w.ledger.image(p).Leader == next.id })
+		next.crash(false)
+		w.node(4).crash(false)
+		w.pass(100 * ms)
+		next.start()
+		w.node(4).start()
+		if w.stats.yielded == 0 || !w.until(backWithin, func() bool { return p.end > since+10 }) {
+			w.fail("%d replicas gave way, and the partition waits for the third one: %s", w.stats.yielded, w.describe())
+		}
+	})
+}
+
+func TestStoriesOfLostWrites(t *testing.T) {
+	for name, tell := range map[string]func() outcome{"a deletion is lost": lostDeletion, "the successor dies": lostSuccessor} {
+		o := tell()
+		if printIfReplaying(o); o.fault != "" {
+			t.Errorf("%s: %s", name, o.fault)
+		}
 	}
 }
 

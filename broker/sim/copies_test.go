@@ -17,7 +17,8 @@ import (
 type copyState struct {
 	held int64 // the replica has the acknowledged records below this offset
 	owed int64 // it had those below this one before it began again with less; 0 once it is in sync
-	inc  int   // the process whose log was seen last; 0 if the last look found none
+	end  int64 // of its log at the last look
+	inc  int   // the process of that look; 0 if it found no log
 }
 
 // holdInSync notes that the in-sync replicas have all acknowledged records.
@@ -59,12 +60,14 @@ func (l *ledger) watchCopies(n *node) {
 			c.inc = 0
 			continue
 		}
-		end, watched := r.Log().AppendedEnd(), c.inc == n.inc
-		if c.inc = n.inc; end >= c.held {
+		p.expired = max(p.expired, r.Log().LogStartOffset())
+		end := r.Log().AppendedEnd()
+		shrunk := c.inc == n.inc && end < c.end
+		if c.inc, c.end = n.inc, end; end >= c.held {
 			continue
 		}
 		// What a new process lacks was lost by its disk, and what an unclean election takes is not known before its winner leads.
-		if rp := l.image(p); watched && rp.UncleanEpoch <= p.unclean {
+		if rp := l.image(p); shrunk && rp.UncleanEpoch <= p.unclean && c.held > p.expired {
 			l.discarded(p, rp, n.id, end)
 		}
 		c.held = end

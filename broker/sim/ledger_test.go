@@ -47,7 +47,8 @@ type partLedger struct {
 	deleted   int64           // what is below is: a client was told
 	gone      bool            // with its topic
 
-	copies [nodesMax + 1]copyState // by node id
+	copies  [nodesMax + 1]copyState // by node id
+	expired int64                   // the highest log start that a replica has had
 
 	firstProducer int // of its clients: above those of the cluster from which it was restored
 }

@@ -125,13 +125,10 @@ func (r *recopy) followers() (all []*node) {
 
 // produce lets the producers work for a while, and waits for their last responses.
 func (r *recopy) produce(d time.Duration) {
-	for _, stopped := range []bool{false, true} {
-		for _, pr := range r.producers {
-			pr.stopped = stopped
-		}
-		r.pass(d)
-		d = 500 * ms
-	}
+	r.stopProducers(false)
+	r.pass(d)
+	r.stopProducers(true)
+	r.pass(500 * ms)
 }
 
 // keepTombstones keeps a replica that was down from copying its log again for them.

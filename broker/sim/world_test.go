@@ -430,6 +430,13 @@ func (w *world) clients(p *partLedger) {
 	}
 }
 
+// stopProducers lets all producers send nothing new, or go on.
+func (w *world) stopProducers(stopped bool) {
+	for _, p := range w.producers {
+		p.stopped = stopped
+	}
+}
+
 // interval draws the time between the requests of a client.
 func (w *world) interval(from, to time.Duration) time.Duration {
 	if w.plan.leisurely {
@@ -528,9 +535,7 @@ func (w *world) heal() {
 	if w.groups != nil {
 		w.groups.finish()
 	}
-	for _, p := range w.producers {
-		p.stopped = true
-	}
+	w.stopProducers(true)
 	if !w.until(20*time.Second, w.quiet) {
 		w.fail("the cluster does not come to rest: %s", w.describe())
 	}
