@@ -32,6 +32,7 @@ perf/out/<time>/kafka.json after each row.
   --volume-mb N    MB/s of the model volume of the rows V-*, which need root and FUSE (125)
   --volume-iops N  its requests a second (3000)
   --volume-latency D   the latency of each request (500us)
+  --volume-far-latency D   the same in the rows V-far-* (10ms)
   --volume-gb N    its size, which is taken from the memory (6); each node of a cluster has a volume of half that size
   --slices N       measurements of producers and of new replicas with tiered storage (20)
   --history N      size of the long history in the row Tier-history, in units of 8 MiB (100)

@@ -99,7 +99,7 @@ func (c *comparison) runRow(ctx context.Context, i int) *rowRecord {
 	record := &rowRecord{ID: row.id, Title: row.title, Section: row.section, Note: row.note, Unit: row.unit, Offered: row.fixedRate(), AllCount: c.plan.speedOnly}
 	c.row, c.record = row, record
 	if c.use(row.setup); row.setup.onVolume() {
-		record.Volume = c.plan.volume.String()
+		record.Volume = c.plan.volume.of(row.setup).String()
 	}
 	ticks := machine.CPUTicks()
 	elapsed, needs := began.Sub(c.doc.Started), c.plan.needs(i, i+1)

@@ -21,13 +21,16 @@ const (
 	oneVolume       // oneNode on a model volume
 	volumeWithStore // withStore on a model volume
 	threeVolumes    // threeNodes, each with a model volume
+	farVolume       // oneNode on a model volume with a long latency
 	ownServers      // the row starts what it needs
 )
 
 // onVolumes has the setup with model volumes for some setups on the machine's disk.
 var onVolumes = map[setup]setup{oneNode: oneVolume, withStore: volumeWithStore, threeNodes: threeVolumes}
 
-func (s setup) onVolume() bool { return s == oneVolume || s == volumeWithStore || s == threeVolumes }
+func (s setup) onVolume() bool {
+	return s == oneVolume || s == volumeWithStore || s == threeVolumes || s == farVolume
+}
 
 func (s setup) nodes() int {
 	if s == threeNodes || s == threeVolumes || s == besideOne || s == withPeerTLS {
@@ -79,7 +82,7 @@ func comparedRows() []*workload {
 		toolRows(), []*workload{shareGroupRow(), compactionRow(), keyedRow(), steadyRow()}, mirrorRows(), transactionRows(), []*workload{secured},
 		optional(&ram), sharingRows(withStore),
 		optional(replicatedRow(batchRow(16, 100, 2*clusterNodes)), replicatedRow(w1)), []*workload{replicatedRow(keyedRow()), heldRow()}, sharingRows(threeNodes),
-		replicaRows(w1), sharingRows(oneVolume), sharingRows(volumeWithStore), sharingRows(threeVolumes), featureRows())
+		replicaRows(w1), sharingRows(oneVolume), sharingRows(volumeWithStore), sharingRows(threeVolumes), sharingRows(farVolume), featureRows())
 }
 
 func optional(rows ...*workload) []*workload {

@@ -14,10 +14,13 @@ import (
 const (
 	sectionOnDisk   = "Sharing the machine's disk"
 	sectionOnVolume = "Sharing a cloud volume"
+	sectionOnFar    = "Sharing a volume with a long latency"
 )
 
 // isSharing reports whether the rows of a section have a neighbour.
-func isSharing(section string) bool { return section == sectionOnDisk || section == sectionOnVolume }
+func isSharing(section string) bool {
+	return section == sectionOnDisk || section == sectionOnVolume || section == sectionOnFar
+}
 
 // application is a small, steady load whose latency a row measures.
 type application struct {
@@ -45,25 +48,26 @@ type sharingCase struct {
 	window      time.Duration // 0: the usual one
 	slow        bool          // each trial prepares data
 	optional    bool          // also on the volume
+	far         bool          // it has a row on the volume with a long latency too
 }
 
 func sharingCases() []sharingCase {
 	eight, thirtyTwo := bulk(fullBatches(8)), bulk(fullBatches(32))
 	two := bulk(producers(4, fullBatch, 16), producers(4, 50, 16))
 	return []sharingCase{
-		{name: "alone", title: "An idle broker", app: smallProducer, neighbour: nobody},
-		{name: "bulk8", title: "8 bulk connections", app: smallProducer, neighbour: eight},
+		{name: "alone", title: "An idle broker", app: smallProducer, neighbour: nobody, far: true},
+		{name: "bulk8", title: "8 bulk connections", app: smallProducer, neighbour: eight, far: true},
 		{name: "bulk32", title: "32 bulk connections", app: smallProducer, neighbour: thirtyTwo},
 		{name: "small", title: "Bulk with small batches", app: smallProducer, neighbour: bulk(append(producers(8, 8, 16), "--json-values", "--compression", "lz4"))},
 		{name: "commits", title: "8 bulk connections, and the application commits offsets", app: offsetCommitter, neighbour: eight, optional: true},
 		{name: "txn", title: "8 bulk connections, and the application commits transactions", app: transactionalProducer, neighbour: eight, optional: true},
 		{name: "two", title: "Two bulk producers, of which the first has five times the bytes in flight", app: smallProducer, neighbour: two, optional: true},
 		{name: "solo-two", title: "Those two bulk producers without the application", neighbour: two, optional: true},
-		{name: "solo-bulk", title: "8 bulk connections without the application", neighbour: eight, optional: true},
+		{name: "solo-bulk", title: "8 bulk connections without the application", neighbour: eight, optional: true, far: true},
 		{name: "solo-commits", title: "8 bulk connections, and only a consumer that commits every 5 s", neighbour: bulkWithConsumer, window: 10 * time.Second, optional: true},
-		{name: "solo-old", title: "One consumer of old records without the application", neighbour: oldReaders(1), slow: true, optional: true},
+		{name: "solo-old", title: "One consumer of old records without the application", neighbour: oldReaders(1), slow: true, optional: true, far: true},
 		{name: "lag", title: "A consumer of old records, and producers of two thirds of the disk's rate", app: smallProducer, neighbour: laggingReader, slow: true, optional: true},
-		{name: "old1", title: "One consumer of old records", app: smallProducer, neighbour: oldReaders(1), slow: true},
+		{name: "old1", title: "One consumer of old records", app: smallProducer, neighbour: oldReaders(1), slow: true, far: true},
 		{name: "old4", title: "Four consumers of old records", app: smallProducer, neighbour: oldReaders(4), slow: true},
 		{name: "compact", title: "Compaction", app: smallProducer, neighbour: compaction, kafka: kafkaIfNamed, slow: true},
 		{name: "verify", title: "`cluster verify`", app: smallProducer, neighbour: verification, kafka: kafkaNever, slow: true},
@@ -85,6 +89,8 @@ func sharingRows(s setup) (rows []*workload) {
 		case s == c.disk:
 		case s == onVolumes[c.disk]:
 			r.id, r.section, r.optional = "V-"+c.name, sectionOnVolume, c.optional
+		case s == farVolume && c.far:
+			r.id, r.section, r.optional = "V-far-"+c.name, sectionOnFar, c.optional || c.name == "alone"
 		default:
 			continue
 		}

@@ -7,7 +7,7 @@ import (
 
 // sharingIntro returns what a reader must know about a section of rows with neighbours.
 func sharingIntro(first *rowRecord) string {
-	if first.Section == sectionOnVolume {
+	if first.Section != sectionOnDisk {
 		return fmt.Sprintf("Each node has a model of a cloud volume with %s. "+
 			"Up to 400 MB can wait in the page cache, and count in Kafka's rate. The rest is as on the machine's disk.\n\n", first.Volume)
 	}

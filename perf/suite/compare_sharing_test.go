@@ -30,6 +30,15 @@ func TestEveryNeighbourHasARowOnTheDiskAndOnTheVolume(t *testing.T) {
 	}
 }
 
+func TestTheFarRowsHaveAVolumeWithALongLatency(t *testing.T) {
+	p := must.Get(parsePlan([]string{"--rows", "V-bulk8,V-far-bulk8", "--volume-far-latency", "15ms"}))
+	for i, want := range []string{"a latency of 0.5 ms", "a latency of 15 ms"} {
+		if row := p.chosen[i]; !row.setup.onVolume() || !strings.HasSuffix(p.volume.of(row.setup).String(), want) {
+			t.Errorf("%s runs on %s", row.id, p.volume.of(row.setup))
+		}
+	}
+}
+
 func TestASharingRowShowsApplicationNeighboursAndControls(t *testing.T) {
 	d := inventedRun(t)
 	for figure, value := range map[string]float64{"small_p99": 30_000, figureSecond: 40, figureStall: 2000, figureWrite: 7000} {

@@ -176,9 +176,7 @@ func (row *rowRecord) loss() string {
 		return row.Title + ": only Kafka kept up"
 	case figure == figureSmall+"p50": // the title names only the neighbour
 		neighbour := lowerFirst(row.Title)
-		if row.Section == sectionOnVolume {
-			neighbour += " on a cloud volume"
-		}
+		neighbour += map[string]string{sectionOnVolume: " on a cloud volume", sectionOnFar: " on a volume with a long latency"}[row.Section]
 		return fmt.Sprintf("Beside %s, a small application waits %s as long as on Kafka", neighbour, times)
 	case latency:
 		return fmt.Sprintf("%s: the p99 from producer to consumer is %s Kafka's", row.Title, times)
@@ -225,7 +223,7 @@ func (row *rowRecord) deciding() (figure string, latency bool) {
 		return "e2e_p99", true
 	case sectionNeighbours:
 		return figureSmall + "p50", true
-	case sectionOnDisk, sectionOnVolume:
+	case sectionOnDisk, sectionOnVolume, sectionOnFar:
 		if middle(row.values(row.system(sysD2), figureSmall+"p50")) > 0 {
 			return figureSmall + "p50", true
 		}

@@ -33,7 +33,7 @@ func (d *comparisonFile) tables() string {
 			writeLoads(&b, rows, "| p99 of acknowledgements, ms: Millrace, Kafka | p99 until the consumer, ms | Ratio of the latter ", (*rowRecord).latencyCells)
 		case sectionNeighbours:
 			writeLoads(&b, rows, "| Small producer's median, ms: Millrace, Kafka | Ratio | Millrace's flush, ms | Bulk records/s ", (*rowRecord).neighbourCells)
-		case sectionOnDisk, sectionOnVolume:
+		case sectionOnDisk, sectionOnVolume, sectionOnFar:
 			writeSharing(&b, rows)
 		case sectionReplicas:
 			writeReplicas(&b, rows)

@@ -18,13 +18,27 @@ import (
 type volumeShape struct {
 	gb, mb, iops float64
 	latency      time.Duration
+	farLatency   time.Duration // of the setup farVolume
 }
 
 func (v *volumeShape) addFlags(fs *flag.FlagSet) {
 	fs.Float64Var(&v.mb, "volume-mb", 125, "MB/s of a model volume")
 	fs.Float64Var(&v.iops, "volume-iops", 3000, "requests a second of a model volume")
 	fs.DurationVar(&v.latency, "volume-latency", 500*time.Microsecond, "latency of each request of a model volume")
+	fs.DurationVar(&v.farLatency, "volume-far-latency", 10*time.Millisecond, "the same in the rows V-far-*")
 	fs.Float64Var(&v.gb, "volume-gb", 6, "GB of memory for a model volume; each node of a cluster has one of half that size")
+}
+
+// of returns the shape of the volumes of a setup.
+func (v *volumeShape) of(s setup) *volumeShape {
+	shape := *v
+	if s == farVolume {
+		shape.latency = v.farLatency
+	}
+	if s.nodes() > 1 {
+		shape.gb /= 2
+	}
+	return &shape
 }
 
 func (v *volumeShape) String() string {
@@ -39,12 +53,8 @@ type volume struct {
 
 // mountVolumes gives each node of the current setup a volume, unless they have one.
 func (c *comparison) mountVolumes(ctx context.Context) error {
-	shape, nodes := c.plan.volume, c.setup.nodes()
-	if nodes > 1 {
-		shape.gb /= 2
-	}
-	for len(c.volumes) < nodes {
-		v, err := c.mountVolume(ctx, shape)
+	for len(c.volumes) < c.setup.nodes() {
+		v, err := c.mountVolume(ctx, c.plan.volume.of(c.setup))
 		if err != nil {
 			c.unmountVolumes()
 			return err
@@ -54,7 +64,7 @@ func (c *comparison) mountVolumes(ctx context.Context) error {
 	return nil
 }
 
-func (c *comparison) mountVolume(ctx context.Context, shape volumeShape) (*volume, error) {
+func (c *comparison) mountVolume(ctx context.Context, shape *volumeShape) (*volume, error) {
 	base, err := os.MkdirTemp(c.opts.dir, "perf-volume-*")
 	if err != nil {
 		return nil, err
