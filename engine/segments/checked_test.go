@@ -161,7 +161,7 @@ var reloads = map[string]func(v *verifying){
 	},
 	"the read-ahead for another log": func(v *verifying) {
 		v.now = v.now.Add(2 * residentKept)
-		v.kept.readAhead(nil, 1, 0, disk.HugePage)
+		loadKeptPage(blockKey{fileKey{kept: v.kept, number: 1}, 0}, nil)
 	},
 }
 

@@ -22,8 +22,8 @@
 //	Segment.loading     one loader of an index
 //	  indexCache.mu     then List.mu
 //	watchedPages.mu     then List.mu
-//	fileCache.mu, Pins.mu, keptReads.mu, mappings.mu    inner to all; not held during I/O
+//	fileCache.mu, Pins.mu, keptReads.mu, pageQueue.mu, recentSegments.mu, mappings.mu    inner to all; not held during I/O
 //	Store.foldersMu     held during I/O, nothing inside
 //
-// The package starts no goroutine. Methods that take no write lock are safe for concurrent use.
+// Only Flush.Sync and the read-ahead of real files (read_ahead.go) start goroutines. Methods that take no write lock are safe for concurrent use.
 package segments

@@ -12,9 +12,9 @@ import (
 
 // A read brings its batches into the page cache in one of two ways, so that sendfile does not wait for the disk.
 //
-//   - A dense read takes huge pages, and a thread stays a file ahead of it. That costs as little as reading a segment, and other
+//   - A dense read takes huge pages, and the read-ahead (read_ahead.go) stays a file ahead of it. That costs as little as reading a segment, and other
 //     partitions and groups then find their batches in the cache.
-//   - A sparse read asks for its batches alone, all at once, and waits for each. The same thread then asks for the batches of the
+//   - A sparse read asks for its batches alone, all at once, and waits for each. A thread then asks for the batches of the
 //     log's next read, so that the device works while the response is sent.
 //
 // A log's share is the bytes that its read wants, divided by the stretch of kept files that they span. A read is dense where the shares
@@ -38,8 +38,7 @@ const (
 
 // keptReads is what a shard knows of recent reads of its kept files. It is safe for concurrent use.
 type keptReads struct {
-	ahead chan format.KeptPlace // where dense reads will go on
-	next  chan nextRead         // where sparse reads will go on
+	next chan nextRead // where sparse reads will go on
 
 	mu     sync.Mutex
 	files  map[uint64]*fileReads
@@ -59,10 +58,11 @@ type fileReads struct {
 	shares   map[uint64]float64 // by log id
 	sum      float64
 	resident map[int64]time.Time // when a huge page was last seen in the cache, by its position
+	expected map[int64]time.Time // when one was last given to the read-ahead
 }
 
 func newKeptReads() keptReads {
-	return keptReads{ahead: make(chan format.KeptPlace, 1), next: make(chan nextRead, nextReadsMax), files: make(map[uint64]*fileReads)}
+	return keptReads{next: make(chan nextRead, nextReadsMax), files: make(map[uint64]*fileReads)}
 }
 
 // of returns the reads of a file. mu must be held.
@@ -73,7 +73,7 @@ func (c *keptReads) of(number uint64, now time.Time) *fileReads {
 	}
 	f := c.files[number]
 	if f == nil {
-		f = &fileReads{shares: make(map[uint64]float64), resident: make(map[int64]time.Time)}
+		f = &fileReads{shares: make(map[uint64]float64), resident: make(map[int64]time.Time), expected: make(map[int64]time.Time)}
 		c.files[number] = f
 	}
 	f.used = now
@@ -107,23 +107,67 @@ func (c *keptReads) expect(n nextRead) {
 	}
 }
 
-// bringPage makes the huge page at pos of a file resident. An error is left to the read that needs the page.
-func (k *KeptFiles) bringPage(f keptOpen, pos int64, lane gate.Lane) bool {
+// isResident reports whether the huge page at pos of a file was in the cache a moment ago.
+func (k *KeptFiles) isResident(number uint64, pos int64) bool {
 	c, now := &k.reads, k.store.o.Now()
 	c.mu.Lock()
-	seen := c.of(f.number, now).resident[pos]
-	c.mu.Unlock()
-	if now.Sub(seen).Abs() < residentKept {
-		return true
+	defer c.mu.Unlock()
+	return now.Sub(c.of(number, now).resident[pos]).Abs() < residentKept
+}
+
+// bringPage makes the huge page at pos of a file resident. An error is left to the read that needs the page.
+func (k *KeptFiles) bringPage(f *openFile, pos int64, lane gate.Lane) bool {
+	c, now := &k.reads, k.store.o.Now()
+	size, err := f.Size()
+	if err != nil {
+		return false
 	}
-	k.store.watched.look(f.openFile, pos, pos+disk.HugePage)
-	if disk.BringIn(f, pos, pos+disk.HugePage, lane) != nil {
+	to := min(pos+disk.HugePage, size)
+	k.store.watched.look(f, pos, to)
+	if pos >= to || disk.BringIn(f, pos, to, lane) != nil {
 		return false
 	}
 	c.mu.Lock()
-	c.of(f.number, now).resident[pos] = now
+	c.of(f.key.number, now).resident[pos] = now
 	c.mu.Unlock()
 	return true
+}
+
+// loadKeptPage is pageQueue.load for kept files.
+func loadKeptPage(key blockKey, held *time.Duration) {
+	k := key.file.kept
+	if k.isResident(key.file.number, key.pos) {
+		return
+	}
+	if f, err := k.store.files.acquireKept(k, key.file.number, true); err == nil {
+		defer f.Release()
+		k.bringPage(f, key.pos, k.store.o.Gate.Lane(gate.Fetch).Counting(held))
+	}
+}
+
+// expectPages gives the read-ahead the pages of a dense read, and those of a file's length behind its end, as far as the files are full.
+func (k *KeptFiles) expectPages(pages []keptPage, end format.KeptPlace) {
+	var keys []blockKey
+	c, now, full := &k.reads, k.store.o.Now(), k.CachedBelow.Load()
+	add := func(number uint64, pos int64) {
+		f := c.of(number, now)
+		if number < full && now.Sub(f.resident[pos]).Abs() >= residentKept && now.Sub(f.expected[pos]).Abs() >= residentKept {
+			f.expected[pos] = now
+			keys = append(keys, blockKey{fileKey{kept: k, number: number}, pos})
+		}
+	}
+	c.mu.Lock()
+	for _, p := range pages {
+		add(p.f.key.number, p.pos)
+	}
+	for pos := end.Pos - end.Pos%disk.HugePage; pos < k.fileBytes; pos += disk.HugePage {
+		add(end.File, pos)
+	}
+	for pos := int64(0); pos < end.Pos; pos += disk.HugePage {
+		add(end.File+1, pos)
+	}
+	c.mu.Unlock()
+	k.store.keptPages.expect(keys...)
 }
 
 // bringIn brings the kept batches of the read into the page cache. If it only asks the device for them, the read is sparse.
@@ -136,11 +180,9 @@ func (x *keptRead) bringIn() (sparse bool) {
 		x.askForBatches()
 		return true
 	}
-	x.resident = x.bringPages()
-	select {
-	case x.k.reads.ahead <- end:
-	default:
-	}
+	pages := x.pages()
+	x.k.expectPages(pages, end)
+	x.resident = x.bringPages(pages)
 	return false
 }
 
@@ -167,18 +209,34 @@ func (x *keptRead) askForBatches() {
 	_ = loader.Wait() // the read of the batch reports the error
 }
 
-// bringPages makes the huge pages resident in which the batches of the read lie. It reports whether all of them are.
-func (x *keptRead) bringPages() bool {
-	all := true
-	var last format.KeptPlace
+// keptPage is the huge page at pos of a kept file.
+type keptPage struct {
+	f   *openFile
+	pos int64
+}
+
+// pages returns the huge pages in which the batches of the read lie.
+func (x *keptRead) pages() (pages []keptPage) {
 	for f, item := range x.cachedBatches {
 		from, to := item.Kept.Pos, item.Kept.Pos+int64(item.Size())
 		for pos := from - from%disk.HugePage; pos < to; pos += disk.HugePage {
-			if page := (format.KeptPlace{File: f.number, Pos: pos}); page != last {
-				last = page
-				all = x.k.bringPage(*f, pos, x.r.lane) && all
+			if page := (keptPage{f.openFile, pos}); len(pages) == 0 || page != pages[len(pages)-1] {
+				pages = append(pages, page)
 			}
 		}
+	}
+	return pages
+}
+
+// bringPages makes pages resident. It reports whether all of them are.
+func (x *keptRead) bringPages(pages []keptPage) bool {
+	all := true
+	for _, p := range pages {
+		if x.k.isResident(p.f.key.number, p.pos) {
+			continue
+		}
+		x.r.held += x.k.store.keptPages.claim(blockKey{p.f.key, p.pos})
+		all = (x.k.isResident(p.f.key.number, p.pos) || x.k.bringPage(p.f, p.pos, x.r.lane)) && all
 	}
 	return all
 }
@@ -203,7 +261,7 @@ func (x *keptRead) share() (share float64, end format.KeptPlace) {
 	return min(1, float64(bytes)/float64(max(stretch, stretchMin))), end
 }
 
-// RunReadAhead stays a file ahead of dense reads, and one read ahead of sparse ones, until quit is closed. It also ends idle mappings.
+// RunReadAhead stays one read ahead of sparse reads, until quit is closed. It also ends idle mappings.
 func (k *KeptFiles) RunReadAhead(quit <-chan struct{}) {
 	tick := time.NewTicker(mappingIdle) // wakes a thread; what it does then has its time from Options.Now
 	defer tick.Stop()
@@ -216,9 +274,6 @@ func (k *KeptFiles) RunReadAhead(quit <-chan struct{}) {
 			return
 		case n := <-k.reads.next:
 			k.prefetch(&n)
-		case at := <-k.reads.ahead:
-			k.readAhead(quit, at.File, at.Pos-at.Pos%disk.HugePage, k.fileBytes)
-			k.readAhead(quit, at.File+1, 0, at.Pos)
 		}
 	}
 }
@@ -235,25 +290,5 @@ func (k *KeptFiles) prefetch(n *nextRead) {
 	defer x.close()
 	if x.collect(n.pos, &n.q) == nil {
 		x.askForBatches()
-	}
-}
-
-// readAhead brings [from, to) of a file into the page cache, if the file is there and full.
-func (k *KeptFiles) readAhead(quit <-chan struct{}, number uint64, from, to int64) {
-	if number >= k.CachedBelow.Load() {
-		return
-	}
-	f, err := k.store.files.acquireKept(k, number, true)
-	if err != nil {
-		return
-	}
-	defer f.Release()
-	lane := k.store.o.Gate.Lane(gate.Fetch)
-	for ; from < to && k.bringPage(keptOpen{openFile: f, number: number, cached: true}, from, lane); from += disk.HugePage {
-		select {
-		case <-quit:
-			return
-		default:
-		}
 	}
 }

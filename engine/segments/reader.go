@@ -261,19 +261,6 @@ func (r *Reader) readsFor(q *Request) {
 	}
 }
 
-// readAhead makes what a read will need resident before its headers are looked at. Otherwise the kernel would read
-// small pieces for the headers first, in the way of the large ones.
-func (r *Reader) readAhead(q *Request) {
-	if r.file == nil || r.file.Fd() == disk.NoFD || q.MaxBytes < windowBytes || r.kept.First != 0 {
-		return
-	}
-	_, pos := r.lookup(q.Offset)
-	if to := min(pos+int64(min(q.MaxBytes, residentMax))+windowBytes, r.disk); pos < to {
-		r.lookAround(pos, to)
-		_ = disk.BringIn(r.file, pos, to, r.lane) // reading will report the error
-	}
-}
-
 // find returns the position of the batch that contains offset, or of the first one after it.
 func (r *Reader) find(offset int64) (pos int64, h format.Item, err error) {
 	_, pos = r.lookup(offset)

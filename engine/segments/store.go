@@ -39,17 +39,24 @@ type Store struct {
 	indexes *indexCache
 	watched *watchedPages
 
+	segmentPages, keptPages *pageQueue
+	recent                  recentSegments
+
 	foldersMu    sync.Mutex  // one flush of Options.Dir at a time
 	foldersDirty atomic.Bool // Options.Dir has a new folder that is not flushed
 }
 
 // NewStore returns a Store without Lists.
 func NewStore(o Options) *Store {
-	return &Store{o: o, files: newFileCache(o.FS, o.OpenDirect, o.OpenFilesMax), indexes: newIndexCache(), watched: &watchedPages{blocks: map[blockKey]*watchedBlock{}}}
+	s := &Store{o: o, files: newFileCache(o.FS, o.OpenDirect, o.OpenFilesMax), indexes: newIndexCache(), watched: &watchedPages{blocks: map[blockKey]*watchedBlock{}}}
+	s.segmentPages, s.keptPages = newPageQueue(s.loadSegmentPage, o.Now, unclaimedMax), newPageQueue(loadKeptPage, o.Now, 0)
+	return s
 }
 
-// Close closes the descriptors that are not in use. The others are closed by their last user.
+// Close ends the read-ahead, and closes the descriptors that are not in use. The others are closed by their last user.
 func (s *Store) Close() {
+	s.segmentPages.close()
+	s.keptPages.close()
 	s.files.close()
 	s.o.Memory.unmap(func(m *mapping) bool { return m.key.kept.store == s })
 }

@@ -3,6 +3,7 @@ package fetch
 import (
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"millrace/broker/clients"
@@ -44,6 +45,7 @@ type Handler struct {
 	sessions *sessionCache
 	waiting  waitingParts
 	crowded  logging.Limiter // for the warning that waiting is full
+	lookers  atomic.Int32    // workers that look ahead
 }
 
 // New returns a Handler.

@@ -25,6 +25,8 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 	left, room, total := int(r.h.MaxBytes), r.conn.Room(), 0
 	failed := false
 	var last *visit
+	ahead := aheadOf{r: r, active: mayBlock}
+	defer ahead.stop()
 	for i := range r.parts {
 		p := r.inTurn(i)
 		if p.settled {
@@ -34,6 +36,7 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 			p.may = last.may
 		}
 		last = p
+		ahead.before(i)
 		n, err := r.readPart(p, min(left, room), total == 0, mayBlock)
 		if errors.Is(err, engine.ErrWouldBlock) {
 			return false, true
@@ -45,6 +48,7 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 		r.more = r.more || p.more
 		left -= n
 		total += n
+		ahead.after(i, n, left)
 		for _, s := range r.spans[p.first:p.last] {
 			if !s.Mapped {
 				room -= len(s.Mem)
@@ -230,17 +234,22 @@ func (r *fetchRequest) readCold(ctx context.Context) {
 
 // resolve sets p.part to the partition, or returns the error code.
 func (r *fetchRequest) resolve(p *visit) int16 {
+	if p.part = r.lookUp(p); p.part == nil {
+		return r.env.Absent(p.Topic, p.TopicID, r.terms.version >= 13, p.Partition)
+	}
+	return 0
+}
+
+// lookUp returns the partition that the client has named, or nil if this broker lacks it.
+func (r *fetchRequest) lookUp(p *visit) *replica.Partition {
 	t := r.handler.o.Partitions.Topic(p.Topic)
 	if r.terms.version >= 13 {
 		t = r.handler.o.Partitions.TopicByID(p.TopicID)
 	}
-	if t != nil {
-		p.part = t.Partition(p.Partition)
+	if t == nil {
+		return nil
 	}
-	if p.part == nil {
-		return r.env.Absent(p.Topic, p.TopicID, r.terms.version >= 13, p.Partition)
-	}
-	return 0
+	return t.Partition(p.Partition)
 }
 
 // readTiers reads a partition from its log or the store; see remote.Wait.
