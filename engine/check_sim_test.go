@@ -102,7 +102,7 @@ func TestCheckMeetsADropTwice(t *testing.T) {
 		t.Fatal(err)
 	}
 	shard := s.e.shards[0]
-	if !shard.beginFile(shard.commits.nextLSN) {
+	if !shard.beginFile(shard.commits.nextLSN, false) {
 		t.Fatal("no WAL file is free")
 	}
 	if _, err := shard.wal.Current().Disk().WriteAt(shard.wal.Current().TakeHeader(), 0); err != nil {

@@ -106,6 +106,7 @@ func (cp *checkpointer) recordWALUse() error {
 
 // coverage is what one frame of a round needs.
 type coverage struct {
+	durable uint64 // its logs are moved up to this LSN
 	frame   checkpoint.Frame
 	flush   *segments.Flush
 	dropped []*Log
@@ -124,6 +125,12 @@ func (cp *checkpointer) cover(logs []*Log) (n int, err error) {
 			}
 		}
 	}()
+	// The writes come first, for many logs at a time. collect meets a full disk again, and knows whether the round may go on.
+	c.durable = cp.s.durableLSN.Load()
+	err = cp.s.moves.spread(cp.mover, logs, func(m *mover, l *Log) error { return m.moveUpTo(l, c.durable) })
+	if err != nil && !disk.NoSpace(err) {
+		return 0, err
+	}
 	for n < len(logs) && c.frame.Size() < e.o.frameBytes {
 		if err := cp.collect(logs[n], &c); err != nil {
 			return n, err
@@ -145,12 +152,12 @@ func (cp *checkpointer) cover(logs []*Log) (n int, err error) {
 	return n, nil
 }
 
-// collect moves what is durable of a log and takes its snapshot.
+// collect moves what is left of a log and takes its snapshot.
 func (cp *checkpointer) collect(l *Log, c *coverage) error {
 	st := l.stable
 	st.Lock()
 	defer st.Unlock()
-	if err := cp.mover.moveLocked(l); err != nil && !(cp.deletes && disk.NoSpace(err)) {
+	if err := cp.mover.moveLocked(l, c.durable); err != nil && !(cp.deletes && disk.NoSpace(err)) {
 		return err
 	}
 	l.settleStable()

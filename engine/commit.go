@@ -220,7 +220,7 @@ func (s *Shard) reserve(l *Log, n int, isAppend, noKick bool) (reservation, erro
 // commitFor returns the open commit if a record with n bytes fits in, else a new one. It fails with ErrBusy or ErrTooLarge. mu must be held.
 func (s *Shard) commitFor(n int, isAppend bool) (*commit, error) {
 	if c := s.commits.open; c != nil {
-		if c.fits(n) && !(c.tight && isAppend) {
+		if c.fits(n) && commitSize(c.fill+n, c.used+1) <= s.commits.share && !(c.tight && isAppend) {
 			return c, nil
 		}
 		if c.tight && isAppend && !s.walAdmits(0, true) {

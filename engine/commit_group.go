@@ -11,15 +11,23 @@ import (
 	"millrace/engine/window"
 )
 
-// groupsMax bounds the groups in flight: one is written while the one before it is flushed. More would only be smaller.
-const groupsMax = 2
-
-// sparesMax is how many groups exist: those in flight, and as many that are done but not finished.
-const sparesMax = 2 * groupsMax
-
-// groupPartsMax bounds the writes of a group. The queue then has room for all groups in flight, with their file headers
-// and flushes, and for a sweep.
-const groupPartsMax = queueDepth/groupsMax - 4
+// Two groups are in flight, so that one is written while the one before it is flushed. In a kept file that leaves the device idle,
+// because a flush takes one to three further round trips for the filesystem's journal. There the groups form a pipeline:
+//
+//	unflushed bytes:  | waiting for a group | being written: 1/writingShare | waiting for a flush |
+//
+// The journal thus waits behind few bytes, and producers are acknowledged evenly instead of all at once.
+const (
+	groupsUsual = 2
+	groupsMax   = 16
+	// writingShare and groupShare divide the unflushed bytes into those that are being written, and into groups.
+	writingShare, groupShare = 3, 8
+	// sparesMax is how many groups exist: those in flight, and as many that are done but not finished.
+	sparesMax = 2 * groupsMax
+	// groupPartsMax bounds the writes of a group, and those under way when it is submitted. The queue then has room for them, for a
+	// file's headers, for the flushes of all groups, and for a sweep.
+	groupPartsMax = (queueDepth - 2 - groupsMax - 1) / 2
+)
 
 // group is a commit group: commits in one WAL file that one flush covers. Driver only.
 //
@@ -34,8 +42,9 @@ const groupPartsMax = queueDepth/groupsMax - 4
 //   - A flush is submitted only when its group and all groups before it are written, because it covers only writes that
 //     were complete by then.
 //   - Groups are done in order: a record must not be acknowledged while an earlier one could still be lost.
-//   - Groups in flight lie in one WAL file. The next file begins when the old one is flushed, because a flush covers
-//     one file.
+//   - The header of a file is submitted only when the file before it is flushed, because recovery takes it for proof of that. Without
+//     it recovery finds no commit there, so its groups count as written only afterwards, and no flush has to cover two files.
+//   - Only a kept file takes writes before then, and only behind another one.
 //   - A write with RWF_DSYNC replaces the flush only if everything before it is flushed: it may reach the medium alone.
 type group struct {
 	id      uint64 // identifies its operations in completions
@@ -91,6 +100,28 @@ func (f *flight) isDirty() bool {
 	return f.walDirty
 }
 
+// waitsForHeader reports whether the group lies in a file whose header has not been submitted.
+func (g *group) waitsForHeader() bool { return g.file.Fresh() && len(g.commits) > 0 }
+
+// state returns what decides about another group.
+func (f *flight) state() (x flightState) {
+	for _, g := range f.groups {
+		if !g.written && g.ops > 0 {
+			x.writing += g.bytes
+			x.writes += g.parts
+		}
+	}
+	if x.groups = len(f.groups); x.groups > 0 {
+		x.oldest = f.groups[0].file
+	}
+	return x
+}
+
+// overlapsFiles reports whether a kept file may begin beside the groups in flight, which then lie in the current one.
+func (f *flight) overlapsFiles(current *wal.File) bool {
+	return len(f.groups) > 0 && f.groups[0].file == current && current.Kept() != nil
+}
+
 // complete counts one completion for its group or for the sweep.
 func (s *Shard) complete(c *disk.Completion) {
 	if c.ID == s.flight.sweep.id {
@@ -139,6 +170,10 @@ func (s *Shard) advance() []*group {
 		}
 		done = append(done, g)
 	}
+	if len(done) > 0 && len(s.flight.groups) > 0 && s.flight.groups[0].waitsForHeader() {
+		s.flight.groups[0].queueHeader(s)
+		s.submitQueue()
+	}
 	s.noteOldest()
 	s.flight.done = done
 	return done
@@ -172,7 +207,7 @@ func (s *Shard) isDone(g *group) bool {
 func (s *Shard) flushWritten() {
 	var cover *group
 	for _, g := range s.flight.groups {
-		if !g.written && g.ops > 0 {
+		if !g.written && (g.ops > 0 || g.waitsForHeader()) {
 			if disabledrules.AckOutOfOrder {
 				continue
 			}
@@ -210,15 +245,16 @@ func (s *Shard) submitQueue() {
 	}
 }
 
-// submitNext gathers the closed and the open commits into groups and submits them, until groupsMax are in flight.
+// submitNext gathers the closed and the open commits into groups and submits them, as far as commits.worthGroup allows.
 func (s *Shard) submitNext() {
-	for len(s.flight.groups) < groupsMax {
+	for len(s.flight.groups) < groupsUsual || s.flight.groups[0].file.Kept() != nil {
 		s.mu.Lock()
 		if s.large.feeding != nil {
 			s.feed()
 		}
 		s.commits.kickPending = false
-		s.commits.inFlight = len(s.flight.groups)
+		s.commits.flight = s.flight.state()
+		s.commits.divide(s.wal.Current(), int(s.load.appended.Load()-s.load.flushed.Load()))
 		if !s.commits.worthGroup() {
 			s.mu.Unlock()
 			return
@@ -229,9 +265,7 @@ func (s *Shard) submitNext() {
 		g := s.commits.spares[len(s.commits.spares)-1]
 		filled := s.fillGroup(g)
 		if filled {
-			s.commits.enough = g.bytes / 2
-			s.commits.inFlight++
-			s.commits.spares = s.commits.spares[:len(s.commits.spares)-1]
+			s.commits.submitted(g)
 		}
 		s.mu.Unlock()
 		if !filled {
@@ -254,7 +288,7 @@ func (s *Shard) fillGroup(g *group) bool {
 	newFile := false
 	for taken < len(s.commits.closed) {
 		c := s.commits.closed[taken]
-		if c.copies.Load() != closedBit || (g.bytes > 0 && g.bytes+c.size > groupBytesMax) {
+		if c.copies.Load() != closedBit || (g.bytes > 0 && g.bytes+c.size > s.commits.share) {
 			break
 		}
 		if !s.wal.Takes(int64(c.size), s.pledged()) {
@@ -262,11 +296,12 @@ func (s *Shard) fillGroup(g *group) bool {
 				break
 			}
 			newFile = true
-			if len(s.flight.groups) > 0 || s.flight.walDirty || s.flight.sweep.id != 0 {
+			overlaps := s.flight.overlapsFiles(s.wal.Current())
+			if len(s.flight.groups) > 0 && !overlaps || s.flight.walDirty || s.flight.sweep.id != 0 {
 				// The old file still has unflushed commits; a flush of the new one would not cover them.
 				break
 			}
-			if !s.beginFile(c.lsn) {
+			if !s.beginFile(c.lsn, overlaps) {
 				break
 			}
 		}
@@ -322,7 +357,9 @@ func (s *Shard) queueGroup(g *group) {
 		c.seal(g.file, flushed)
 	}
 	clean := !s.flight.isDirty() || disabledrules.DsyncIsFlush
-	g.dsync = g.flush && !g.file.Fresh() && clean && s.oneWrite(g) && s.tuner.WantsDsync(g.bytes)
+	// A durable write in a kept file would count as a write under way while it waits for the journal.
+	streams := g.file.Kept() != nil && len(s.flight.groups) > 0 && g.bytes >= s.commits.further()
+	g.dsync = g.flush && !g.file.Fresh() && clean && !streams && s.oneWrite(g) && s.tuner.WantsDsync(g.bytes)
 	if disabledrules.NoFlush {
 		g.dsync = false
 	}
@@ -334,10 +371,8 @@ func (s *Shard) queueGroup(g *group) {
 		s.writeNow(g)
 		return
 	}
-	if g.file.Fresh() && len(g.commits) > 0 {
-		header := g.file.TakeHeader()
-		s.queueWrite(g, header, 0)
-		s.queueWrite(g, header, g.file.End())
+	if g.waitsForHeader() && (len(s.flight.groups) == 1 || disabledrules.HeaderBeforeFlush) {
+		g.queueHeader(s)
 	}
 	for i := 0; i < len(g.commits); {
 		c := g.commits[i]
@@ -356,6 +391,13 @@ func (s *Shard) queueGroup(g *group) {
 		return
 	}
 	s.submitQueue()
+}
+
+// queueHeader adds the headers of its file to the writes of a group.
+func (g *group) queueHeader(s *Shard) {
+	header := g.file.TakeHeader()
+	s.queueWrite(g, header, 0)
+	s.queueWrite(g, header, g.file.End())
 }
 
 func (s *Shard) countGroup(g *group) {

@@ -1,5 +1,7 @@
 package engine
 
+import "millrace/engine/internal/wal"
+
 // commits is the commits of a shard that are not submitted yet, and what decides when they are. Shard.mu guards it.
 type commits struct {
 	open         *commit
@@ -10,7 +12,10 @@ type commits struct {
 	pledged      int64     // WAL bytes that the open and the closed commits take at most
 	pool         []*commit
 
-	inFlight    int      // number of groups in flight
+	flight      flightState
+	share       int      // bytes of a commit or a group, unless it has only one record
+	window      int      // bytes being written from which on no group beyond groupsUsual begins
+	shareMin    int      // one queued write; 0: there is no pipeline
 	spares      []*group // groups not in use; sparesMax of them when nothing is under way
 	enough      int      // payload bytes from which on the open commit is worth a group beside those in flight
 	kickPending bool     // an append has woken the driver, which has not reached submitNext since
@@ -20,8 +25,18 @@ type commits struct {
 	roomWaiters []func()
 }
 
-func newCommits() commits {
-	q := commits{nextLSN: 1}
+// flightState describes the groups in flight, as of the driver's last look.
+type flightState struct {
+	groups          int
+	writing, writes int       // bytes and writes of those whose writes are under way
+	oldest          *wal.File // of the first one
+}
+
+func newCommits(o *Options) commits {
+	q := commits{nextLSN: 1, share: groupBytesMax}
+	if !o.Keep.twoGroups {
+		q.shareMin = o.writeBytes
+	}
 	for range sparesMax {
 		q.spares = append(q.spares, new(group))
 	}
@@ -68,15 +83,39 @@ func (q *commits) recycle(c *commit) {
 	q.pool = append(q.pool, c)
 }
 
+// divide sets the limits of the next groups for the current WAL file, which may be nil.
+func (q *commits) divide(w *wal.File, unflushed int) {
+	if q.share, q.window = groupBytesMax, 0; w != nil && w.Kept() != nil && q.shareMin > 0 {
+		q.share = min(max(unflushed/groupShare, q.shareMin), groupBytesMax)
+		q.window = min(max(unflushed/writingShare, q.shareMin), groupsUsual*groupBytesMax)
+	}
+}
+
+// submitted notes that the last of the spares is in flight now.
+func (q *commits) submitted(g *group) {
+	q.spares = q.spares[:len(q.spares)-1]
+	q.flight.groups++
+	q.flight.writing += g.bytes
+	q.flight.writes += g.parts
+	q.enough = min(g.bytes, q.share) / 2
+}
+
+// further is the least size of a group beyond groupsUsual, so that small commits do not get smaller still.
+func (q *commits) further() int { return q.shareMin / 4 }
+
 // worthGroup reports whether the commits that wait should become a group now. A small group beside another does not
-// pay: it costs as much as a large one, and the next would be small again. With groupsMax in flight the next completion
+// pay: it costs as much as a large one, and the next would be small again. Beside groups in flight the next completion
 // calls Poll.
 func (q *commits) worthGroup() bool {
-	switch {
-	case q.inFlight == 0:
+	enough := q.enough
+	switch f := &q.flight; {
+	case f.groups == 0:
 		return true
-	case q.inFlight == groupsMax:
+	case f.groups < groupsUsual:
+	case f.groups == groupsMax || f.writing >= q.window || f.writes > groupPartsMax:
 		return false
+	default:
+		enough = max(enough, q.further())
 	}
-	return len(q.closed) > 0 || q.open != nil && q.open.fill >= q.enough
+	return len(q.closed) > 0 || q.open != nil && q.open.fill >= enough
 }

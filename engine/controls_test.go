@@ -79,6 +79,8 @@ func TestSimulationNoticesMissingRulesOfKeptFiles(t *testing.T) {
 		"IdleEraStays":          &disabledrules.IdleEraStays,
 		"CutKeepsSums":          &disabledrules.CutKeepsSums,
 		"CacheCurrentFile":      &disabledrules.CacheCurrentFile,
+		"CacheFileInFlight":     &disabledrules.CacheFileInFlight,
+		"HeaderBeforeFlush":     &disabledrules.HeaderBeforeFlush,
 		"PunchUnretired":        &disabledrules.PunchUnretired,
 		"PunchBeforeCheckpoint": &disabledrules.PunchBeforeCheckpoint,
 	} {

@@ -27,7 +27,7 @@
 //     records, or after flush.ms at the latest. The batch survives the death of the process and of the kernel, but not
 //     the loss of the device's volatile cache. The directory names the logs with this setting (unflushed.go).
 //
-// Up to two groups of commits are in flight: the second is written while the first is flushed. They are acknowledged strictly in
+// Two groups of commits are in flight, and in kept files up to 16: later ones are written while earlier ones are flushed. They are acknowledged strictly in
 // order; the type group has the invariants. A deferred flush runs beside them (deferred_flush.go), and no append waits for it.
 //
 // Acknowledged batches come back after a crash with the same offsets and bytes, without holes. Batches that were not
@@ -79,6 +79,7 @@
 //     EventFD or Waker.Wake wakes it, with a system call only if it sleeps. The commit path waits for no channel or mutex.
 //   - Five goroutines a shard, which may block: the mover (moveQueue.run), the checkpointer, which runs walEraser too, the keeper
 //     (keptLog.run), the read-ahead of kept files, and tendSlabs, which faults in free slabs and sizes the cache.
+//   - Goroutines that exist only while they have work: further movers on a device with a long latency, and the loaders of expected pages.
 //   - One goroutine each for housekeeping, retention, compaction, the reclaimer of kept files, orphan files, and the space of deleted files.
 //   - Some calls block and must not be made on an event loop: CreateLogs, DropLogs, Truncate, Reset, SetLogStart, Read
 //     with MayBlock, Open, Close. Observer.Deleted runs at the end of SetLogStart, which retention calls too.

@@ -40,10 +40,11 @@ type KeepOptions struct {
 	EraseAfter time.Duration
 
 	// For tests of this package.
-	anyDisk  bool  // keep on a disk that rotates or is nearly full, and beside a WAL on another disk
-	anyShare bool  // a shard is busy however little of a file keepable batches fill
-	eraBytes int64 // 0: by the disk
-	grown    int64 // 0: by the disk; see keptLog.stubsFrom
+	anyDisk   bool  // keep on a disk that rotates or is nearly full, and beside a WAL on another disk
+	anyShare  bool  // a shard is busy however little of a file keepable batches fill
+	twoGroups bool  // kept files get no more groups in flight than recycled ones
+	eraBytes  int64 // 0: by the disk
+	grown     int64 // 0: by the disk; see keptLog.stubsFrom
 }
 
 func (o KeepOptions) withDefaults() KeepOptions {
@@ -63,7 +64,7 @@ type keptLog struct {
 	files *segments.KeptFiles
 
 	// Guarded by Shard.mu.
-	busy  bool        // the last WAL file was filled fast with keepable batches
+	busy  bool        // the last WAL file was filled fast with keepable batches, or the current one is
 	ready []*wal.File // prepared, by ascending number
 	open  *era        // takes the next kept file; nil: that begins a new one
 	eras  []*era      // those with files or segments
@@ -134,17 +135,21 @@ func (k *keptLog) busyRate() float64 {
 	return float64(k.s.e.o.Keep.BytesPerSecond) / float64(k.s.e.o.Shards)
 }
 
-// take returns the kept file that follows the current WAL file, or nil if a recycled one should. A shard is busy if keepable batches
-// have filled three quarters of the current file, at its share of the rate. Shard.mu must be held.
+// fillsBusily reports whether keepable batches have filled three quarters of the current file w so far, at the shard's share of the
+// rate. Shard.mu must be held.
+func (k *keptLog) fillsBusily(w *wal.File, now int64) bool {
+	keepable := k.keepable
+	if !k.s.e.device.copiesShort.Load() { // then the file in which the demand began counts already
+		keepable += k.declined
+	}
+	return keepable > 0 && (keepable*4 >= w.Pos()*3 || k.s.e.o.Keep.anyShare) &&
+		float64(keepable) >= k.busyRate()*time.Duration(now-w.Begun()).Seconds()
+}
+
+// take returns the kept file that follows the current WAL file, or nil if a recycled one should. Shard.mu must be held.
 func (k *keptLog) take(now int64) *wal.File {
-	s := k.s
-	if w := s.wal.Current(); w != nil {
-		keepable := k.keepable
-		if !s.e.device.copiesShort.Load() { // then the file in which the demand began counts already
-			keepable += k.declined
-		}
-		k.busy = keepable > 0 && (keepable*4 >= w.Pos()*3 || s.e.o.Keep.anyShare) &&
-			float64(keepable) >= k.busyRate()*time.Duration(now-w.Begun()).Seconds()
+	if w := k.s.wal.Current(); w != nil {
+		k.busy = k.fillsBusily(w, now)
 	}
 	k.poke()
 	if !k.busy || len(k.ready) == 0 {

@@ -19,6 +19,9 @@ import (
 const (
 	// keptReady is how many prepared files a busy shard has.
 	keptReady = 4
+	// The first files are prepared once foreseenBytes of a recycled file show a busy shard. That takes several flushes, and without
+	// a prepared file the next one is copied too.
+	foreseenBytes = 8 << 20
 	// A kept file that fills slowerTimes slower than the rate of a busy shard is ended early: a small flush of reserved blocks takes
 	// twice as long as one of written blocks.
 	slowerTimes = 4
@@ -95,7 +98,7 @@ func (k *keptLog) decide(now time.Time) (prepare bool, unused []*wal.File, endin
 	inWAL := len(k.ready)
 	if w := s.wal.Current(); w != nil {
 		slow := hasPassed(now, w.Begun(), int64(slowerTimes*float64(w.Size())/k.busyRate()*float64(time.Second)))
-		k.busy = k.busy && !slow
+		k.busy = k.busy && !slow || w.Pos() >= foreseenBytes && k.fillsBusily(w, now.UnixNano())
 		if w.Kept() != nil {
 			inWAL++
 			wanted := keptOf(w).number <= k.wantedUpTo && hasPassed(now, w.Begun(), int64(wantedAfter))
@@ -260,6 +263,9 @@ func (k *keptLog) openToCache() {
 		written = keptOf(w).number
 	} else if len(k.ready) > 0 {
 		written = keptOf(k.ready[0]).number
+	}
+	if w := s.commits.flight.oldest; w != nil && w.Kept() != nil && !disabledrules.CacheFileInFlight {
+		written = min(written, keptOf(w).number) // the file before the current one may still be written
 	}
 	s.mu.Unlock()
 	k.files.OpenToCache(written)

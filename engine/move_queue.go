@@ -1,8 +1,12 @@
 package engine
 
 import (
+	"cmp"
 	"sync"
+	"sync/atomic"
+	"time"
 
+	"millrace/engine/capacity"
 	"millrace/engine/disk"
 )
 
@@ -18,7 +22,7 @@ type moveQueue struct {
 	mover *mover // of step
 	spare []*Log
 
-	spareMovers sync.Pool // of *mover, for other threads
+	spareMovers sync.Pool // of *mover, for other goroutines
 }
 
 func newMoveQueue(s *Shard) *moveQueue {
@@ -54,18 +58,17 @@ func (q *moveQueue) step() {
 	q.queue, q.spare = q.spare[:0], nil
 	q.mu.Unlock()
 	runs := q.mover.runs
-	for i, l := range queue {
+	err := q.spread(q.mover, queue, func(m *mover, l *Log) error {
 		l.queued.Store(false)
-		if !q.moved(q.mover.moveLog(l)) {
-			q.requeue(queue[i:])
-			return
-		}
+		return m.moveLog(l)
+	})
+	if !q.moved(err) {
+		q.requeue(queue)
+		return
 	}
 	logs, askedFlush := q.logsOfOldestSlab()
-	for _, l := range logs {
-		if !q.moved(q.mover.moveLog(l)) {
-			return
-		}
+	if !q.moved(q.spread(q.mover, logs, (*mover).moveLog)) {
+		return
 	}
 	// Only with news: a driver that is short of slabs wakes the mover in turn.
 	if q.mover.runs != runs || askedFlush {
@@ -75,13 +78,75 @@ func (q *moveQueue) step() {
 	q.spare = queue[:0]
 }
 
-// requeue puts logs back into the queue because the disk was full.
+// A mover waits for each write. So a device gets one more of them for each moverLatency of its latency, up to moversMax.
+const (
+	moverLatency = 500 * time.Microsecond
+	moversMax    = 16
+)
+
+// moversFor returns how many logs each shard of a device moves at a time.
+func moversFor(latency time.Duration, shards int) int {
+	return max(1, min(1+int(latency/moverLatency), moversMax)/shards)
+}
+
+// movers returns how many logs the shard moves at a time.
+func (q *moveQueue) movers() int {
+	e := q.s.e
+	if e.o.movers != 0 || e.device.gate == nil {
+		return max(e.o.movers, 1)
+	}
+	return moversFor(e.device.gate.Model().Latency(capacity.Others), e.o.Shards)
+}
+
+// spread calls move for some logs, with the caller's mover and with spare ones on other goroutines. It begins no log after an
+// error. If there are several errors, it returns one that is not a full disk.
+func (q *moveQueue) spread(own *mover, logs []*Log, move func(*mover, *Log) error) error {
+	var next atomic.Int64
+	work := func(m *mover) error {
+		for i := next.Add(1); i <= int64(len(logs)); i = next.Add(1) {
+			if err := move(m, logs[i-1]); err != nil {
+				next.Store(int64(len(logs)))
+				return err
+			}
+		}
+		return nil
+	}
+	type result struct {
+		runs uint64
+		err  error
+	}
+	results := make([]result, max(min(q.movers(), len(logs))-1, 0))
+	var helpers sync.WaitGroup
+	for i := range results {
+		helpers.Go(func() {
+			m := q.spareMovers.Get().(*mover)
+			defer q.spareMovers.Put(m)
+			m.runs = 0
+			results[i].err = work(m)
+			results[i].runs = m.runs
+		})
+	}
+	err := work(own)
+	helpers.Wait()
+	for _, r := range results {
+		if own.runs += r.runs; err == nil || disk.NoSpace(err) {
+			err = cmp.Or(r.err, err)
+		}
+	}
+	return err
+}
+
+// requeue puts the logs of a step back into the queue because the disk was full.
 func (q *moveQueue) requeue(logs []*Log) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for i, l := range logs {
-		// The first was marked as not queued, and another call may have queued it since.
-		if i > 0 || !l.queued.Swap(true) {
+	queue := append(logs, q.queue...) // a log that was begun may have been queued again
+	q.queue = queue[:0]
+	seen := make(map[*Log]bool, len(queue))
+	for _, l := range queue {
+		if !seen[l] {
+			seen[l] = true
+			l.queued.Store(true)
 			q.queue = append(q.queue, l)
 		}
 	}

@@ -27,6 +27,8 @@ const (
 	// A thousand logs have little to move each, and a write of 64 KiB costs the processor nearly as much as one of 256.
 	runBytesMin = 256 << 10
 	runsBehind  = 8
+	// stubsReach is how many times more batches a run takes if they get stubs. Each run waits for a write, however few blocks it fills.
+	stubsReach = 16
 	// directBytes is the size from which on a batch is written to its segment from the ring. For smaller ones a copy costs
 	// less than the two more parts of the write.
 	directBytes = 8 << 10
@@ -36,25 +38,27 @@ func newMover(s *Shard) *mover {
 	return &mover{s: s, out: segments.NewAppender(s.e.o.chunkBytes, s.e.o.directBytes, &s.stats.segmentWrites)}
 }
 
-// moveLog moves what is durable of a log by now. It releases the write lock between two runs, so that a round that has to free
-// a WAL file does not wait until producers pause.
-func (m *mover) moveLog(l *Log) error {
-	return m.moveAll(l, func(durable uint64) (bool, error) {
+// moveLog moves what is durable of a log by now.
+func (m *mover) moveLog(l *Log) error { return m.moveUpTo(l, m.s.durableLSN.Load()) }
+
+// moveUpTo moves the records of a log up to an LSN that is durable. It releases the write lock between two runs, so that a round that has
+// to free a WAL file does not wait until producers pause.
+func (m *mover) moveUpTo(l *Log, durable uint64) error {
+	return m.moveAll(l, func() (bool, error) {
 		l.stable.Lock()
 		defer l.stable.Unlock()
 		return m.moveSome(l, durable)
 	})
 }
 
-// moveLocked is moveLog for callers that hold the write lock and keep it.
-func (m *mover) moveLocked(l *Log) error {
-	return m.moveAll(l, func(durable uint64) (bool, error) { return m.moveSome(l, durable) })
+// moveLocked is moveUpTo for callers that hold the write lock and keep it.
+func (m *mover) moveLocked(l *Log, durable uint64) error {
+	return m.moveAll(l, func() (bool, error) { return m.moveSome(l, durable) })
 }
 
-func (m *mover) moveAll(l *Log, some func(durable uint64) (more bool, err error)) error {
-	durable := m.s.durableLSN.Load()
+func (m *mover) moveAll(l *Log, some func() (more bool, err error)) error {
 	for {
-		more, err := some(durable)
+		more, err := some()
 		if err != nil {
 			return fmt.Errorf("%s: %w", l, err)
 		}
@@ -79,18 +83,24 @@ func (m *mover) moveSome(l *Log, durable uint64) (bool, error) {
 	opsReady := op != nil && op.lsn <= durable && l.removalsDurable(durable)
 	m.entries, m.arrived = m.entries[:0], l.arrived
 	bytes, limit := 0, min(m.runBytes(l), max(lane.Piece(), runBytesMin))
+	reach := limit
+	if l.stable.HasStubs() {
+		reach *= stubsReach
+	}
 	for i := range unmoved {
 		e := &unmoved[i]
-		if e.LSN > durable || (op != nil && e.Seq > op.seq) || (bytes > 0 && bytes+e.Size() > limit) {
+		if e.LSN > durable || (op != nil && e.Seq > op.seq) || (bytes > 0 && bytes+e.Size() > reach) {
 			break
 		}
 		m.entries = append(m.entries, *e)
-		bytes += e.Size()
+		if bytes += e.Size(); reach > limit && !l.keepable(e.Size()) {
+			bytes += (stubsReach - 1) * e.Size()
+		}
 	}
 	l.mu.Unlock()
 	switch {
 	case len(m.entries) > 0:
-		return true, m.writeRun(l, durable, lane)
+		return true, m.writeRun(l, durable, lane, limit)
 	case op != nil && opsReady && (len(unmoved) == 0 || unmoved[0].Seq > op.seq):
 		return true, m.applyOp(l, op)
 	}
@@ -115,10 +125,12 @@ func (l *Log) removalsDurable(durable uint64) bool {
 	return true
 }
 
-// writeRun writes the collected batches behind the log's segments, and releases their slabs.
-func (m *mover) writeRun(l *Log, durable uint64, lane gate.Lane) error {
+// writeRun writes the collected batches behind the log's segments, and releases their slabs. It leaves out those that would make it
+// copy more than limit bytes.
+func (m *mover) writeRun(l *Log, durable uint64, lane gate.Lane, limit int) error {
 	m.batches = m.s.kept.places(m.batches[:0], l, m.entries)
 	defer clear(m.batches)
+	m.batches = m.batches[:copiedWithin(m.batches, limit)]
 	for i := range m.batches {
 		b := &m.batches[i]
 		if b.Arrived = m.arrived.waiting; b.Pins == nil { // an opening takes the age of kept files from their segments
@@ -135,6 +147,19 @@ func (m *mover) writeRun(l *Log, durable uint64, lane gate.Lane) error {
 		m.release(l, m.entries[:n], end, durable)
 	}
 	return err
+}
+
+// copiedWithin returns the length of the longest beginning of a run whose batches without a kept place have at most limit bytes. It
+// is at least 1.
+func copiedWithin(run []segments.Batch, limit int) int {
+	for i := range run {
+		if run[i].Pins == nil {
+			if limit -= len(run[i].Bytes); limit < 0 {
+				return max(i, 1)
+			}
+		}
+	}
+	return len(run)
 }
 
 // release notes that the oldest unmoved batches of a log are in a segment, which ends at segmentEnd. The move takes all commits

@@ -77,6 +77,7 @@ type Options struct {
 	onWindow    func(window.ID)
 	salt        func([]byte) // fills random bytes
 	syncWorkers int          // parallel fdatasync calls of a checkpoint round
+	movers      int          // logs that a shard moves at a time; 0: by the latency of the device
 	writeBytes  int          // one queued write
 	frameBytes  int          // entries of a checkpoint's frame, from which on another one begins
 	chunkBytes  int          // one segment write

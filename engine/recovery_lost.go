@@ -66,7 +66,7 @@ func (r *recovery) storeLost(l *Log, h *batch.Header, seq, lsn uint64) error {
 	m := r.s.moves.mover
 	l.stable.Lock()
 	defer l.stable.Unlock()
-	if err := m.moveAll(l, func(uint64) (bool, error) { return m.moveSome(l, lsn) }); err != nil {
+	if err := m.moveLocked(l, lsn); err != nil {
 		return err
 	}
 	return m.out.AppendLost(l.stable, h, seq)

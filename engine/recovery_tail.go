@@ -161,7 +161,7 @@ func (r *recovery) rewriteTail() error {
 	}
 	var files []*wal.File
 	for len(r.tail) > 0 {
-		if !s.beginFile(r.tail[0].head.LSN) {
+		if !s.beginFile(r.tail[0].head.LSN, false) {
 			panic("BUG: no WAL file is free for the end of the old one")
 		}
 		if err := r.rewriteInto(s.wal.Current()); err != nil {

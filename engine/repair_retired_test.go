@@ -29,7 +29,7 @@ func TestRepairMissesNoCommitOfAnEmptyKeptFile(t *testing.T) {
 			for range 3 {
 				r.write(32 << 10)
 			}
-			if !s.beginFile(s.commits.nextLSN) || !format.IsKeptWALFile(s.wal.Current().Name()) {
+			if !s.beginFile(s.commits.nextLSN, false) || !format.IsKeptWALFile(s.wal.Current().Name()) {
 				t.Fatal("no kept file is free")
 			}
 			must.Get(s.wal.Current().Disk().WriteAt(s.wal.Current().TakeHeader(), 0))

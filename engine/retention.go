@@ -235,7 +235,7 @@ func (l *Log) sealExpired(now int64, cfg *LogConfig) error {
 		err = m.out.Seal(l.stable)
 	}
 	if err == nil && (tooMuch || tooOld) {
-		err = m.moveLocked(l)
+		err = m.moveLocked(l, l.s.durableLSN.Load())
 	}
 	if err == nil && tooOld {
 		err = m.out.Seal(l.stable)

@@ -79,7 +79,7 @@ func newShard(e *Engine, id int) (*Shard, error) {
 		e:       e,
 		id:      id,
 		dir:     e.o.path(format.ShardDir(id)),
-		commits: newCommits(),
+		commits: newCommits(&e.o),
 		number:  id,
 		large:   large{turn: make(chan struct{}, 1), room: make(chan struct{}, 1)},
 		tuner:   tune.NewSync(),

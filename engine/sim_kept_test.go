@@ -24,6 +24,7 @@ func (s *sim) chooseKeeping() {
 		BatchBytes: []int{0, 100, 100, 100, 100, 200, 200, 1000}[s.rng.IntN(8)],
 		EraseAfter: []time.Duration{time.Second, 16 * time.Second, 16 * time.Hour}[s.rng.IntN(3)],
 		anyDisk:    true, anyShare: true, BytesPerSecond: []int64{1, 1, 64 << 10}[s.rng.IntN(3)], eraBytes: int64(1+s.rng.IntN(6)) * s.o.WALFileBytes, grown: 1,
+		twoGroups: s.seed%10 == 0,
 	}
 }
 
@@ -85,7 +86,11 @@ func (s *sim) checkCachedRead(name string) {
 		return
 	}
 	for _, sh := range s.e.shards {
-		for _, w := range append([]*wal.File{sh.wal.Current()}, sh.kept.ready...) {
+		files := append([]*wal.File{sh.wal.Current()}, sh.kept.ready...)
+		for _, g := range sh.flight.groups {
+			files = append(files, g.file)
+		}
+		for _, w := range files {
 			if w != nil && w.Kept() != nil && sh.kept.files.Path(keptOf(w).number) == name {
 				s.fatal("%s is read through the page cache while it takes commits", name)
 			}

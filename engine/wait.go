@@ -85,7 +85,7 @@ func (e *Engine) awaitManual(w *waiter) error {
 func (s *Shard) isWriting() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.commits.inFlight > 0
+	return s.commits.flight.groups > 0
 }
 
 // stepAll does what the threads of all shards would.
@@ -103,7 +103,7 @@ func (e *Engine) describe() string {
 	for _, s := range e.shards {
 		s.mu.Lock()
 		fmt.Fprintf(&b, "shard %d: open %v, %d closed, %d in flight, pledged %d, next LSN %d, written %d, durable %d, slabs %d free of %d, replay LSN %d, WAL dirty %v\n",
-			s.id, s.commits.open != nil, len(s.commits.closed), s.commits.inFlight, s.commits.pledged, s.commits.nextLSN, s.writtenLSN.Load(), s.durableLSN.Load(), s.ring.NumFree(), s.ring.Len(), s.checkpointer.file.ReplayLSN(), s.flight.walDirty)
+			s.id, s.commits.open != nil, len(s.commits.closed), s.commits.flight.groups, s.commits.pledged, s.commits.nextLSN, s.writtenLSN.Load(), s.durableLSN.Load(), s.ring.NumFree(), s.ring.Len(), s.checkpointer.file.ReplayLSN(), s.flight.walDirty)
 		b.WriteString(s.wal.String())
 		s.mu.Unlock()
 		for _, l := range e.logsOf(s) {

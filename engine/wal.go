@@ -25,10 +25,11 @@ func (s *Shard) pledged() int64 { return s.commits.pledged + s.large.reserve }
 // walAdmits is wal.List.Admits for n bytes beside the pledged ones. Shard.mu must be held.
 func (s *Shard) walAdmits(n int64, isAppend bool) bool { return s.wal.Admits(s.pledged()+n, isAppend) }
 
-// beginFile makes a kept or a free file the current one. Shard.mu must be held.
-func (s *Shard) beginFile(firstLSN uint64) bool {
+// beginFile makes a kept or a free file the current one. With keptOnly it fails rather than take a free one. Shard.mu must be held.
+func (s *Shard) beginFile(firstLSN uint64, keptOnly bool) bool {
 	now, last := s.e.now().UnixNano(), s.wal.Current()
-	if !s.wal.Begin(s.kept.take(now), firstLSN, now) {
+	kept := s.kept.take(now)
+	if kept == nil && keptOnly || !s.wal.Begin(kept, firstLSN, now) {
 		return false
 	}
 	if last != nil {

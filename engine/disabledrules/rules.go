@@ -87,6 +87,10 @@ const (
 	SwapCutSegment = false
 	// CacheCurrentFile: the current kept file is read through the page cache.
 	CacheCurrentFile = false
+	// CacheFileInFlight: the kept file before the current one is read through the page cache while its last writes are under way.
+	CacheFileInFlight = false
+	// HeaderBeforeFlush: a kept file gets its header before the file before it is flushed.
+	HeaderBeforeFlush = false
 	// PunchUnretired: holes are punched in a kept file that the WAL needs.
 	PunchUnretired = false
 	// PunchBeforeCheckpoint: the batches of a deleted segment are punched while a checkpoint names it.

@@ -20,6 +20,12 @@ func (a *Appender) takesStubs(p *Pins, least int64) bool {
 	return false
 }
 
+// HasStubs reports whether the active segment has stubs. The write lock must be held.
+func (l *List) HasStubs() bool {
+	g := l.active()
+	return g != nil && g.pins != nil
+}
+
 // leavesPins reports whether a batch, which gets a stub if it has Pins, cannot join the active segment for their sake.
 func (a *Appender) leavesPins(b *Batch) bool {
 	switch {
