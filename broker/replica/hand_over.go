@@ -52,8 +52,8 @@ func (h HandOver) Prepare(m Move, now time.Time) Readiness {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case p.role != leader && (p.failed != nil || p.epoch == m.LeaderEpoch):
-		return Ready // the replica is stopped or has not begun to lead, so it replicates nothing and waiting gains nothing
+	case p.failed != nil:
+		return Ready // the replica is stopped, so it replicates nothing and waiting gains nothing
 	case p.role != leader || p.epoch != m.LeaderEpoch || p.lead.Follower(m.To) == nil:
 		return Behind
 	}

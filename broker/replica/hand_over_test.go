@@ -89,6 +89,22 @@ func TestOptionalMoveDelaysNoProducerForAFollowerThatLags(t *testing.T) {
 	h.wantAcked(h.produce(), true, "while the preferred replica lags")
 }
 
+// A leader that has just been elected may be the only replica with records that its predecessor acknowledged.
+func TestNewLeaderHandsOverOnlyWithTheRecordsOfEarlierEpochs(t *testing.T) {
+	h := newHandingOver(t, 2)
+	h.streams[1].replicate()
+	h.elect(3)
+	next := HandOver{h.nodes[3].set}
+	check := func() {
+		if got := next.Prepare(Move{Topic: h.topic, LeaderEpoch: 1, To: 2}, h.clock); got != Behind {
+			t.Errorf("a follower that lacks a record has the readiness %d", got)
+		}
+	}
+	next.Set.between = check // while the epoch begins
+	h.follow(3)
+	check()
+}
+
 func TestRecordsOfAcksAllDelayNoHandOver(t *testing.T) {
 	h := newHandingOver(t, 2)
 	for _, s := range h.streams {
