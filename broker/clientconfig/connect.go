@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/auth"
+	"millrace/internal/dial"
 )
 
 const dialTimeout = 10 * time.Second
@@ -32,7 +33,7 @@ func (s *Settings) Options() []kgo.Opt {
 
 // Dial connects to a broker, over TLS if the settings say so. The deadlines of the connection move on while bytes are transferred.
 func (s *Settings) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, address)
+	conn, err := dial.Dialer{Timeout: dialTimeout, CloseIfMoved: true}.DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +162,7 @@ func speaksTLS(ctx context.Context, addresses []string) bool {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout/5)
 	defer cancel()
 	for _, address := range addresses {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		conn, err := dial.Dialer{}.DialContext(ctx, "tcp", address)
 		if err != nil {
 			continue
 		}

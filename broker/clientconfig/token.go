@@ -20,6 +20,7 @@ import (
 
 	"millrace/broker/auth"
 	"millrace/broker/certs"
+	"millrace/internal/dial"
 )
 
 // Kafka's settings of OAUTHBEARER. Older clients have the last three in sasl.jaas.config, without the part before the last words.
@@ -65,6 +66,7 @@ func newTokenSource(values, options map[string]string) (*tokenSource, error) {
 		return nil, fmt.Errorf("%s is missing or wrong: write file:///PATH of a token, or the https URL of the token endpoint", tokenEndpoint)
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.DialContext = dial.Dialer{Timeout: tokenTimeout}.DialContext
 	transport.DisableKeepAlives = true // with HTTP/2 a dead connection would be used again after every timeout
 	if transport.TLSClientConfig, err = issuerTLS(values, options); err != nil {
 		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
@@ -127,9 +129,6 @@ func (s *tokenSource) token(ctx context.Context) (oauth.Auth, error) {
 
 // request asks the issuer for a token, and remembers it.
 func (s *tokenSource) request(ctx context.Context) (oauth.Auth, error) {
-	began := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
-	defer cancel()
 	form := url.Values{"grant_type": {"client_credentials"}}
 	if s.scope != "" {
 		form.Set("scope", s.scope)
@@ -140,7 +139,12 @@ func (s *tokenSource) request(ctx context.Context) (oauth.Auth, error) {
 	}
 	req.SetBasicAuth(s.id, s.secret)
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	resp, err := s.client.Do(req)
+	proxy, _ := http.ProxyFromEnvironment(req) // Do reports the error
+	dial.System.Await(ctx, cmp.Or(proxy, req.URL).Hostname())
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
+	defer cancel()
+	resp, err := s.client.Do(req.WithContext(ctx))
 	if failed, ok := errors.AsType[*url.Error](err); ok {
 		err = failed.Err // without the URL, whose query may have the secret
 	}

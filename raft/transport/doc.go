@@ -25,6 +25,7 @@
 //     told that the peer is unreachable, and sends again.
 //   - A connection on which nothing arrives for the silence time is closed, so that a repaired network is used within
 //     a second and not after TCP's next retry. Every byte counts, so a slow link delivers frames of any size (progress.go).
+//   - A look-up of a peer's name outlasts the dial that began it, and the last known address serves while it is late.
 //   - A connection with TLS ends after 256 GiB in one direction, which is the limit of its key.
 //
 // Threads: Transport, Conn.WriteFrame and Call are safe for concurrent use; a Conn has one reader at a time, which may be an

@@ -16,6 +16,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"millrace/internal/dial"
 )
 
 // Kind is the purpose of a connection. The numbers are on the wire.
@@ -79,11 +81,24 @@ type Options struct {
 	QueueBytes       int           // raft messages queued for one peer; 0 means 96 MiB
 	QueueFrames      int           // raft batches queued for one peer; 0 means 4096
 	MaxSnapshotBytes int64         // 0 means 1 GiB and 16 MiB
+
+	names *dial.Names // for tests; nil means those of the process
+}
+
+// lookupGrace is how long the look-up of a peer's name may take before its last known address is tried. It is a small part of
+// a heartbeat's time. The handshake detects an address that now belongs to another process.
+const lookupGrace = 100 * time.Millisecond
+
+type dialFunc = func(ctx context.Context, addr string) (net.Conn, error)
+
+func overTCP(d dial.Dialer) dialFunc {
+	return func(ctx context.Context, addr string) (net.Conn, error) { return d.DialContext(ctx, "tcp", addr) }
 }
 
 // Transport is a node's end of the cluster port.
 type Transport struct {
 	o       Options
+	probe   dialFunc // is Options.Dial without last known addresses
 	mu      sync.Mutex
 	kinds   map[Kind]Handler
 	methods map[uint16]Method
@@ -105,9 +120,10 @@ func New(o Options) *Transport {
 	if o.Self == nil {
 		panic("BUG: transport without identity")
 	}
+	probe := o.Dial
 	if o.Dial == nil {
-		d := net.Dialer{KeepAlive: 15 * time.Second}
-		o.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return d.DialContext(ctx, "tcp", addr) }
+		o.Dial = overTCP(dial.Dialer{Names: o.names, Grace: lookupGrace})
+		probe = overTCP(dial.Dialer{Names: o.names, Current: true})
 	}
 	if o.Admit == nil {
 		o.Admit = func(Identity, Kind) *Refusal { return nil }
@@ -137,7 +153,7 @@ func New(o Options) *Transport {
 	o.QueueFrames = cmp.Or(o.QueueFrames, 4096)
 	o.MaxSnapshotBytes = cmp.Or(o.MaxSnapshotBytes, 1<<30+16<<20)
 	t := &Transport{
-		o: o, kinds: map[Kind]Handler{}, methods: map[uint16]Method{}, conns: map[*Conn]bool{},
+		o: o, probe: probe, kinds: map[Kind]Handler{}, methods: map[uint16]Method{}, conns: map[*Conn]bool{},
 		callers: map[callRoute]*caller{}, shaking: make(chan struct{}, o.MaxHandshakes),
 	}
 	t.closing, t.cancel = context.WithCancel(context.Background())
@@ -181,9 +197,10 @@ func (t *Transport) tellLost(peer Identity) {
 }
 
 // ConnectionRefused reports whether the machine at an address refuses connections, so that the process that listened
-// there has ended. It returns false for every other outcome: a time-out, for example, proves nothing.
+// there has ended. It returns false for every other outcome: a time-out, for example, proves nothing. Nor would a refusal at the
+// last known address of a name, because the node may have moved.
 func (t *Transport) ConnectionRefused(ctx context.Context, addr string) bool {
-	c, err := t.o.Dial(ctx, addr)
+	c, err := t.probe(ctx, addr)
 	if err == nil {
 		_ = c.Close()
 	}
@@ -192,7 +209,7 @@ func (t *Transport) ConnectionRefused(ctx context.Context, addr string) bool {
 
 // Listens reports whether a process accepts connections at an address. The port may be any, not just a cluster port.
 func (t *Transport) Listens(ctx context.Context, addr string) bool {
-	c, err := t.o.Dial(ctx, addr)
+	c, err := t.probe(ctx, addr)
 	if err == nil {
 		_ = c.Close()
 	}

@@ -153,6 +153,9 @@ var layers = map[string][]string{
 
 	"netpoll": {"netpoll"},
 
+	// Mechanisms that several foundations need.
+	"internal": {},
+
 	"engine/disabledrules": {},
 	"engine/cadence":       {},
 
@@ -246,6 +249,8 @@ func TestLayerRuleCatches(t *testing.T) {
 		{"broker", "github.com/twmb/franz-go/pkg/kgo", false},
 		{"engine", "github.com/twmb/franz-go/pkg/kmsg", false},
 		{"engine", "fmt", true},
+		{"raft/transport", module + "/internal/dial", true},
+		{"internal/dial", module + "/engine", false},
 		{"engine/format", module + "/engine/disabledrules", true},
 		{"engine/disabledrules", module + "/engine", false},
 	} {
@@ -267,6 +272,9 @@ func forbidden(folder, imported string) string {
 		}
 		if ours == "engine/cadence" {
 			return "" // the periodic checks of all layers wake together
+		}
+		if within(ours, "internal") && !within(folder, "internal") {
+			return "" // every layer may use the shared mechanisms
 		}
 		if (ours == "broker/errcode" || ours == "broker/internal/promtext") && within(folder, "broker") {
 			return "" // every part of the broker may name Kafka's error codes, and write metrics

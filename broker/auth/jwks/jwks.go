@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"millrace/broker/auth"
+	"millrace/internal/dial"
 
 	"github.com/go-jose/go-jose/v4"
 )
@@ -76,6 +77,7 @@ func New(o Options) (*Set, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	// Requests are rare, so each gets a connection of its own. With HTTP/2 a dead one would be used again after every timeout.
 	transport.TLSClientConfig, transport.DisableKeepAlives = o.TLS, true
+	transport.DialContext = dial.Dialer{Timeout: requestTimeout}.DialContext
 	s.client = &http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: func(*http.Request, []*http.Request) error {
 		return errors.New("redirects are not followed: configure the final address")
 	}}

@@ -1,6 +1,7 @@
 package kerberos
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,10 +14,12 @@ import (
 	"github.com/jcmturner/gokrb5/v8/config"
 	"github.com/jcmturner/gokrb5/v8/iana/errorcode"
 	"github.com/jcmturner/gokrb5/v8/messages"
+
+	"millrace/internal/dial"
 )
 
 const (
-	kdcTimeout    = 5 * time.Second // for one message to one KDC
+	kdcTimeout    = 5 * time.Second // for one message to one KDC, without the look-up of its name
 	replyBytesMax = 1 << 20
 )
 
@@ -68,7 +71,7 @@ func (k *kdcs) routes(realm, network string) (routes []route) {
 
 // exchange sends one message and returns the reply (RFC 4120, section 7.2).
 func (r route) exchange(request []byte, timeout time.Duration) (reply []byte, err error) {
-	conn, err := net.DialTimeout(r.network, r.address, timeout)
+	conn, err := dial.Dialer{Timeout: timeout}.DialContext(context.Background(), r.network, r.address)
 	if err != nil {
 		return nil, err
 	}

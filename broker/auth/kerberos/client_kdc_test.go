@@ -17,6 +17,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 
 	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/testnames"
 )
 
 // startKDC serves one message on each connection, and returns the address. A nil reply is never sent.
@@ -87,4 +88,12 @@ func TestAKDCThatFailsIsPassedOver(t *testing.T) {
 	}
 	_, err = k.ask("OTHER", nil)
 	wantError(t, "an unknown realm", err, "add a kdc line")
+}
+
+func TestKDCIsReachedWithoutANameServer(t *testing.T) {
+	k := kdcsAt(t, testnames.OfLocalhost(startKDC(t, func(request []byte) []byte { return request })))
+	testnames.SurvivesSilence(t, func() error {
+		_, err := k.ask("CORP", []byte("request"))
+		return err
+	})
 }

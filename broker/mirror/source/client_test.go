@@ -29,7 +29,7 @@ func fake(t *testing.T, opts ...kfake.Opt) *kfake.Cluster {
 	return c
 }
 
-func dial(t *testing.T, c *kfake.Cluster, login map[string]string) *Client {
+func dialSource(t *testing.T, c *kfake.Cluster, login map[string]string) *Client {
 	t.Helper()
 	text, _ := json.Marshal(login)
 	s, err := Open(c.ListenAddrs(), text)
@@ -58,7 +58,7 @@ func TestRefusedLoginsAreNamed(t *testing.T) {
 			"sasl.jaas.config": `a.B required username="admin" password="` + password + `";`,
 		}
 	}
-	if _, err := dial(t, c, login("secret", string(ca))).Fetch(t.Context(), 0, kmsg.NewPtrFetchRequest(), new([]byte)); err != nil {
+	if _, err := dialSource(t, c, login("secret", string(ca))).Fetch(t.Context(), 0, kmsg.NewPtrFetchRequest(), new([]byte)); err != nil {
 		t.Fatal(err)
 	}
 	for want, login := range map[string]map[string]string{
@@ -68,7 +68,7 @@ func TestRefusedLoginsAreNamed(t *testing.T) {
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
-			_, err := dial(t, c, login).Check(t.Context())
+			_, err := dialSource(t, c, login).Check(t.Context())
 			if !errors.Is(err, ErrLogin) || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "guess") {
 				t.Error(err)
 			}
@@ -77,7 +77,7 @@ func TestRefusedLoginsAreNamed(t *testing.T) {
 }
 
 func TestAnOldSourceIsNamed(t *testing.T) {
-	s := dial(t, fake(t, kfake.MaxVersions(kversion.V2_2_0())), nil)
+	s := dialSource(t, fake(t, kfake.MaxVersions(kversion.V2_2_0())), nil)
 	if _, err := s.Fetch(t.Context(), 0, kmsg.NewPtrFetchRequest(), new([]byte)); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "up to version 10, and a mirror needs version 11") {
 		t.Error(err)
 	}
@@ -91,7 +91,7 @@ func TestAnOldSourceIsNamed(t *testing.T) {
 
 func TestASourceThatHasGoneIsUnreachable(t *testing.T) {
 	c := fake(t)
-	s, address := dial(t, c, nil), c.ListenAddrs()[0]
+	s, address := dialSource(t, c, nil), c.ListenAddrs()[0]
 	if _, err := s.Fetch(t.Context(), 0, kmsg.NewPtrFetchRequest(), new([]byte)); err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +114,7 @@ func TestFetchReadsIntoTheBufferThatItIsGiven(t *testing.T) {
 		resp.Topics = []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{{RecordBatches: records}}}}
 		return resp, nil, true
 	})
-	s, places := dial(t, c, nil), map[*byte]bool{}
+	s, places := dialSource(t, c, nil), map[*byte]bool{}
 	var buffer []byte
 	for range 3 {
 		resp, err := s.Fetch(t.Context(), 0, kmsg.NewPtrFetchRequest(), &buffer)
@@ -131,7 +131,7 @@ func TestFetchReadsIntoTheBufferThatItIsGiven(t *testing.T) {
 func TestAFetchEndsWithItsContextOrItsClient(t *testing.T) {
 	for _, closes := range []bool{false, true} {
 		c := fake(t)
-		s := dial(t, c, nil)
+		s := dialSource(t, c, nil)
 		ctx, end := context.WithCancel(t.Context())
 		defer end()
 		c.ControlKey(kmsg.Fetch.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/clientconfig"
+	"millrace/internal/dial"
 )
 
 // Errors of this package wrap one of these, or errors.ErrUnsupported, if the operator can remove the cause.
@@ -96,6 +97,6 @@ func (c *Client) refusesLogin(ctx context.Context, address string, err error) bo
 	if c.responded.Swap(false) {
 		return false
 	}
-	conn, dialErr := (&net.Dialer{Timeout: retryTimeout}).DialContext(ctx, "tcp", address)
+	conn, dialErr := dial.Dialer{Timeout: retryTimeout}.DialContext(ctx, "tcp", address)
 	return dialErr == nil && conn.Close() == nil
 }

@@ -19,6 +19,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials/endpointcreds"
 	"github.com/aws/smithy-go/encoding/httpbinding"
 	"github.com/aws/smithy-go/logging"
+
+	"millrace/internal/dial"
 )
 
 const (
@@ -126,6 +128,7 @@ func (b *bucket) load(ctx context.Context) (*session, error) {
 // all their repetitions, would share one connection that may be dead.
 func configureTransport(t *http.Transport) {
 	t.MaxIdleConnsPerHost, t.ResponseHeaderTimeout, t.DisableCompression = 32, time.Minute, true
+	t.DialContext = dial.Dialer{Timeout: awshttp.DefaultDialConnectTimeout}.DialContext
 	t.ForceAttemptHTTP2, t.TLSNextProto, t.Protocols = false, nil, new(http.Protocols)
 	t.Protocols.SetHTTP1(true)
 	if t.TLSClientConfig != nil {

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"millrace/internal/dial"
 )
 
 // backlogWanted is the length of a listen queue that is enough when all clients reconnect at once.
@@ -69,9 +71,15 @@ func peersCheck(ctx context.Context, o Options) []Finding {
 	var asking sync.WaitGroup
 	for i, addr := range o.Peers {
 		asking.Go(func() {
-			dialer, began := net.Dialer{Timeout: peerTimeout}, time.Now()
-			conn, err := dialer.DialContext(ctx, "tcp", addr)
-			switch {
+			host, _, _ := net.SplitHostPort(addr) // the dial reports the error
+			asked := time.Now()
+			dial.System.Await(ctx, host)
+			began := time.Now()
+			conn, err := dial.Dialer{Timeout: peerTimeout, Grace: time.Nanosecond}.DialContext(ctx, "tcp", addr)
+			switch lookup := began.Sub(asked); {
+			case err == nil && lookup > peerTimeout:
+				_ = conn.Close() // connecting has shown that the port is open
+				findings[i] = weak("cluster", fmt.Sprintf("%s accepts connections, but the look-up of its name took %v", addr, lookup.Round(time.Second)), "does each name server in /etc/resolv.conf respond?")
 			case err == nil:
 				took := time.Since(began)
 				_ = conn.Close() // connecting has shown that the port is open

@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/json"
@@ -11,6 +12,8 @@ import (
 	"net/url"
 	"sync/atomic"
 	"time"
+
+	"millrace/internal/dial"
 )
 
 // api sends the requests of Confluent's REST API, which Karapace, Apicurio and Redpanda have too.
@@ -79,6 +82,7 @@ func (a *api) get(ctx context.Context, r request, limit int64) (body []byte, err
 const probePath = "/schemas/types"
 
 func (a *api) getFrom(download context.Context, s *server, r request, limit int64) ([]byte, error) {
+	awaitAddress(download, s.base)
 	ctx, cancel := context.WithTimeout(download, a.requestTime)
 	defer cancel()
 	responses := s.responses.Load()
@@ -105,6 +109,14 @@ func (a *api) getFrom(download context.Context, s *server, r request, limit int6
 	}
 	s.unproven.Store(false)
 	return body, nil
+}
+
+// awaitAddress waits for the first look-up of a server, or of its proxy, which must not count as the time of a request.
+func awaitAddress(ctx context.Context, base string) {
+	if req, err := http.NewRequestWithContext(ctx, http.MethodGet, base, nil); err == nil {
+		proxy, _ := http.ProxyFromEnvironment(req) // send reports the errors
+		dial.System.Await(ctx, cmp.Or(proxy, req.URL).Hostname())
+	}
 }
 
 func (a *api) send(ctx context.Context, s *server, address string, limit int64) (status int, body []byte, err error) {

@@ -16,6 +16,7 @@ import (
 
 	"millrace/broker/certs"
 	"millrace/broker/config"
+	"millrace/internal/dial"
 	"millrace/tools/millrace/cli"
 )
 
@@ -102,6 +103,7 @@ func newAPI(flag string, settings map[string]string) (_ *api, err error) {
 	}
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: requestsAtOnce, MaxResponseHeaderBytes: 64 << 10,
+		DialContext: dial.Dialer{}.DialContext,
 	}
 	if transport.TLSClientConfig, err = certs.ClientOf(tlsSettings(settings)); err != nil {
 		return nil, err
