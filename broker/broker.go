@@ -207,7 +207,10 @@ func (b *Broker) reportRecovery(dir string, e *engine.Engine) {
 }
 
 func (b *Broker) listenerOptions() listener.Options {
-	return listener.Options{Listeners: b.opts.Listeners, Advertised: b.opts.Advertised, Config: b.conf, Logger: b.log, Now: b.now, Certificates: b.certificates}
+	return listener.Options{
+		Listeners: b.opts.Listeners, Advertised: b.opts.Advertised, Config: b.conf, Logger: b.log, Now: b.now, Certificates: b.certificates,
+		Context: b.workers.Context(), ConnectionRate: b.quotas.ConnectionRate,
+	}
 }
 
 // openNet makes the event loops, and a checker for each core. The checkers leave one of Go's processors to the loops.

@@ -61,6 +61,21 @@ const (
 // fetchKey is the key of Fetch, which ends its wait when another request arrives on its connection.
 const fetchKey = int16(kmsg.Fetch)
 
+// onlyAsks reports whether a client sends a request just for its response. The broker skips such a request if the client is gone.
+// It serves all others, because a client that is closing may not wait for the response to its last records, its commit or its leave.
+func onlyAsks(key int16) bool {
+	switch kmsg.Key(key) {
+	case kmsg.ApiVersions, kmsg.Metadata, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch, kmsg.FindCoordinator, kmsg.OffsetFetch,
+		kmsg.GetTelemetrySubscriptions, kmsg.DescribeCluster, kmsg.DescribeQuorum, kmsg.DescribeTopicPartitions, kmsg.DescribeConfigs,
+		kmsg.ListConfigResources, kmsg.DescribeLogDirs, kmsg.ListPartitionReassignments, kmsg.DescribeProducers, kmsg.ListTransactions,
+		kmsg.DescribeTransactions, kmsg.ListGroups, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe,
+		kmsg.StreamsGroupDescribe, kmsg.DescribeShareGroupOffsets, kmsg.DescribeACLs, kmsg.DescribeClientQuotas,
+		kmsg.DescribeUserSCRAMCredentials, kmsg.DescribeDelegationToken:
+		return true
+	}
+	return false
+}
+
 // These functions select the part of the broker that has a handler.
 func ofShell(b *Broker) *Broker                         { return b }
 func ofAdmin(b *Broker) *adminapi.Handlers              { return b.admin }

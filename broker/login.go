@@ -121,16 +121,20 @@ func (m *loginMessage) proceed() {
 		return
 	}
 	m.s.hold()
-	run := m.b.logins.Checkers.Go
-	if m.step.Waits {
-		run = m.b.workers.Await
-	}
-	run(func(ctx context.Context) {
-		m.step = later(ctx)
+	check := func(ctx context.Context) { m.step = later(ctx) }
+	done := func() {
 		if large {
 			inProgress.Add(-1)
 		}
 		m.s.conn.Loop().Post(m)
+	}
+	if !m.step.Waits {
+		m.b.logins.Check(m.s.conn, m.s.login.Again(), check, done)
+		return
+	}
+	m.b.workers.Await(func(ctx context.Context) {
+		check(ctx)
+		done()
 	})
 }
 

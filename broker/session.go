@@ -196,6 +196,10 @@ func (b *Broker) OnFrame(c *netpoll.Conn, f netpoll.Frame) {
 	if s.controller && !adminapi.OfController(h.Key) {
 		row = &unknownAPI
 	}
+	if f.Abandoned() && onlyAsks(h.Key) {
+		f.Release()
+		return
+	}
 	if !s.mayBegin(row) {
 		if s.fetcher != nil && row.key != fetchKey {
 			s.fetcher.client.EndWait()

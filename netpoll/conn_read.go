@@ -31,7 +31,7 @@ func (c *Conn) read() {
 		if c.lingering && c.fd >= 0 {
 			c.discard()
 		}
-	case c.gone:
+	case c.gone, c.hup && !c.trusted: // a stranger that has closed its side gives its place up, although its login is being checked
 		(*goneConn)(c).read()
 	default:
 		c.readShare()

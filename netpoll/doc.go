@@ -44,14 +44,15 @@
 // behind that frame is read, and it is delivered again after Resume.
 //
 // A connection that its peer has reset stays open until the requests that the kernel has received are delivered, however
-// long the handler pauses it, up to IdleTimeout for each. Their answers are dropped (conn_gone.go).
+// long the handler pauses it, up to IdleTimeout for each. Their answers are dropped (conn_gone.go), and Frame.Abandoned says so.
 //
 // # TLS
 //
 //	socket <-> secure, a net.Conn <-> tls.Conn <-> frames and answers as above
 //
 // A handshake cannot be resumed, so each has a goroutine from the peer's first bytes on; half as many as there are
-// cores may compute at a time. The loop signals events to it, and closes the descriptor only when it has ended. OnOpen
+// cores may compute at a time, in the order of rush.Gate. A peer that leaves before the server's first message costs no
+// computing. The loop signals events to a handshake, and closes the descriptor only when that has ended. OnOpen
 // is called after a successful handshake. After a failed one neither OnOpen nor OnClose is called. From OnOpen on only
 // the loop calls tls.Conn, which crypto/tls makes possible:
 //
@@ -71,7 +72,8 @@
 // called. Its frames may have 64 KiB, it must finish within LoginTimeout, and there may be MaxStrangers of them. When
 // all places are taken, a new client gets that of a stranger that has been silent for a second, from the address that
 // has the most. The time is shorter if one address has most of the places. If no stranger has been silent for that
-// long, clients wait in the kernel's queue. A connection that waits for the server is not silent.
+// long, clients wait in the kernel's queue. A connection that waits for the server is not silent, and while a quarter
+// of the places do so, no stranger is closed for another.
 //
 // # Close protocol
 //

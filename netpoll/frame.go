@@ -25,6 +25,9 @@ func (f Frame) Release() {
 	f.unpin()
 }
 
+// Abandoned reports whether the peer has reset the frame's connection, so that an answer would be dropped. The loop's thread only.
+func (f Frame) Abandoned() bool { return f.conn != nil && f.conn.gone }
+
 // unpin gives up the handler's reference to the frame and leaves its bytes as they are.
 func (f Frame) unpin() {
 	if f.chunk == nil {

@@ -59,7 +59,7 @@ func FuzzFrame(f *testing.F) {
 		ours := os.NewFile(uintptr(pair[0]), "client")
 		defer func() { _ = ours.Close() }()
 		s.loops[0].Post(taskFunc(func() {
-			s.limits.enter(netip.Addr{})
+			s.limits.enter(netip.AddrPort{})
 			s.assign(pair[1], new(listener), netip.AddrPort{})
 		}))
 		_ = ours.SetWriteDeadline(time.Now().Add(10 * time.Second))

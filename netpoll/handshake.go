@@ -4,13 +4,19 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/internal/rush"
 )
 
 // handshakeBytesMax is what a peer may send before its handshake has succeeded.
 const handshakeBytesMax = 64 << 10
+
+// ErrLeftWaiting is what ListenOptions.Refused gets for a peer that closed its connection while its handshake waited for those of others.
+var ErrLeftWaiting = errors.New("netpoll: the client gave up while its TLS handshake waited for others")
 
 var (
 	errGivenUp       = errors.New("netpoll: the connection was closed during its TLS handshake")
@@ -25,14 +31,15 @@ type handshake struct {
 	running bool          // there is a goroutine, until shaken runs; the loop only
 	events  chan struct{} // holds one if something happened since the last wait
 	quit    chan struct{} // closed when the connection is given up
-	slots   chan struct{} // has an element for each handshake that computes at the moment
-	slot    bool          // one of these elements is for this handshake
+	left    atomic.Bool   // the peer has closed the connection before the server's first message
+	gate    *rush.Gate    // limits the handshakes that compute
+	inside  bool          // this handshake has passed the gate
 	came    int           // bytes received
 	err     error         // the outcome
 }
 
-func newHandshake(slots chan struct{}) *handshake {
-	return &handshake{events: make(chan struct{}, 1), quit: make(chan struct{}), slots: slots}
+func newHandshake(gate *rush.Gate) *handshake {
+	return &handshake{events: make(chan struct{}, 1), quit: make(chan struct{}), gate: gate}
 }
 
 // noteActivity notes that an untrusted peer has sent something. It returns true if the event was for its handshake.
@@ -44,6 +51,13 @@ func (c *Conn) noteActivity(events uint32) bool {
 		return false
 	}
 	h := c.tls.hand
+	// A peer cannot finish without the server's first message. After that message it may have finished, and sent requests.
+	if c.hup && !c.greeted.Load() {
+		h.left.Store(true)
+		c.loop.counts.badHands++
+		c.Close(io.EOF)
+		return true
+	}
 	c.lastActivity.Store(notSilent) // until the handshake waits for the peer
 	if !h.running {
 		if events&^unix.EPOLLOUT == 0 {
@@ -64,7 +78,7 @@ func (c *Conn) noteActivity(events uint32) bool {
 func (c *Conn) shakeHands() {
 	t := c.tls
 	h := t.hand
-	if h.err = h.begin(); h.err == nil {
+	if h.err = h.begin(c); h.err == nil {
 		h.err = t.shake()
 		h.rest()
 	}
@@ -91,22 +105,23 @@ func (t *secure) shake() error {
 	return nil
 }
 
-// begin waits until the handshake may compute.
-func (h *handshake) begin() error {
-	select {
-	case h.slots <- struct{}{}:
-		h.slot = true
+// begin waits until the handshake may compute. One that the server has answered goes before the others.
+func (h *handshake) begin(c *Conn) error {
+	switch h.inside = h.gate.Enter(c.sentAny, h.quit); {
+	case h.inside:
 		return nil
-	case <-h.quit:
+	case h.left.Load():
+		return ErrLeftWaiting
+	default:
 		return errGivenUp
 	}
 }
 
 // rest lets another handshake compute.
 func (h *handshake) rest() {
-	if h.slot {
-		h.slot = false
-		<-h.slots
+	if h.inside {
+		h.inside = false
+		h.gate.Leave()
 	}
 }
 
@@ -117,7 +132,7 @@ func (h *handshake) wait(c *Conn) error {
 	select {
 	case <-h.events:
 		c.lastActivity.Store(notSilent)
-		return h.begin()
+		return h.begin(c)
 	case <-h.quit:
 		return errGivenUp
 	}
@@ -147,6 +162,7 @@ func (h *handshake) read(c *Conn, p []byte) (int, error) {
 
 // write is secure.Write until the handshake has succeeded. It blocks.
 func (h *handshake) write(c *Conn, b []byte) (int, error) {
+	c.answered() // first, because the loop may see the peer's reaction before send has returned
 	for done := 0; done < len(b); {
 		n, errno := sendBytes(c.fd, b[done:])
 		switch {
@@ -159,7 +175,6 @@ func (h *handshake) write(c *Conn, b []byte) (int, error) {
 		}
 		done += n
 	}
-	c.answered()
 	return len(b), nil
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -32,6 +31,8 @@ type ListenOptions struct {
 	Login bool
 	// Refused is called, on any goroutine, for peers whose TLS handshake failed. nil: they are only counted.
 	Refused func(remote netip.AddrPort, err error)
+	// Limited is called, on the first loop, for connections that a limit refuses. nil: they are only counted.
+	Limited func(Refusal)
 }
 
 // Listen binds an address ("host:port", port 0 for any free one, "[::]:9092" for IPv4 and IPv6) and returns the address
@@ -155,7 +156,11 @@ func (l *listener) accept() {
 			return
 		case errors.Is(err, unix.EMFILE), errors.Is(err, unix.ENFILE):
 			loop.counts.noFile++
-			if !s.spare.refuse(l.fd) {
+			peer, reopened := s.spare.refuse(l.fd)
+			if peer.IsValid() {
+				l.report(Refusal{peer, LimitFiles, openFilesMax()})
+			}
+			if !reopened {
 				l.pause(acceptBackoff)
 				return
 			}
@@ -170,12 +175,14 @@ func (l *listener) accept() {
 		refuse, rest := s.pace(remote.Addr())
 		if refuse > 0 {
 			l.putOff(fd, refuse)
-			loop.counts.refused[refusedRate]++
+			loop.counts.refused[LimitRate]++
+			l.report(Refusal{Peer: remote, Limit: LimitRate})
 			continue
 		}
-		if reason := s.limits.enter(remote.Addr()); reason != refusedNot {
+		if refusal, ok := s.limits.enter(remote); !ok {
 			_ = unix.Close(fd)
-			loop.counts.refused[reason]++
+			loop.counts.refused[refusal.Limit]++
+			l.report(refusal)
 			continue
 		}
 		loop.counts.accepted++
@@ -184,6 +191,12 @@ func (l *listener) accept() {
 			l.pause(rest.Milliseconds())
 			return
 		}
+	}
+}
+
+func (l *listener) report(r Refusal) {
+	if l.o.Limited != nil {
+		l.o.Limited(r)
 	}
 }
 
@@ -210,16 +223,18 @@ func (s *spareFile) open() bool {
 	return fd >= 0
 }
 
-// refuse accepts one client and closes it. It returns false if that is not possible either.
-func (s *spareFile) refuse(listener int) bool {
+// refuse accepts one client and closes it, and returns its address if there was one. It returns false if the spare
+// descriptor is lost.
+func (s *spareFile) refuse(listener int) (peer netip.AddrPort, reopened bool) {
 	if s.fd < 0 && !s.open() {
-		return false
+		return peer, false
 	}
 	s.close()
-	if fd, _, err := unix.Accept4(listener, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC); err == nil {
+	if fd, sa, err := unix.Accept4(listener, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC); err == nil {
 		_ = unix.Close(fd)
+		peer = addrPort(sa)
 	}
-	return s.open()
+	return peer, s.open()
 }
 
 func (s *spareFile) close() {
@@ -227,97 +242,4 @@ func (s *spareFile) close() {
 		_ = unix.Close(s.fd)
 		s.fd = -1
 	}
-}
-
-// limits counts connections. It has a lock, because every loop closes some.
-type limits struct {
-	mu       sync.Mutex
-	max      int
-	maxPerIP int
-	maxOfIP  map[netip.Addr]int // replaces maxPerIP for single addresses
-	count    int
-	perIP    map[netip.Addr]int
-	waiting  []chan struct{} // closed when count is 0
-}
-
-type refusal int
-
-const (
-	refusedNot refusal = iota
-	refusedTotal
-	refusedPerIP
-	refusedRate
-	refusalCount
-)
-
-// ipKey returns what counts as one address. For IPv6 it is the /64, because a client has 2^64 addresses there.
-func ipKey(a netip.Addr) netip.Addr {
-	if a.Is6() {
-		p, err := a.WithZone("").Prefix(64)
-		if err == nil {
-			return p.Addr()
-		}
-	}
-	return a
-}
-
-func (l *limits) enter(a netip.Addr) refusal {
-	key := ipKey(a)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	most, ok := l.maxOfIP[a.WithZone("")]
-	if !ok {
-		most = l.maxPerIP
-	}
-	switch {
-	case l.count >= l.max:
-		return refusedTotal
-	case l.perIP[key] >= most:
-		return refusedPerIP
-	}
-	l.count++
-	l.perIP[key]++
-	return refusedNot
-}
-
-// set changes the limits for later connections.
-func (l *limits) set(total, perIP int, ofIP map[netip.Addr]int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.max, l.maxPerIP, l.maxOfIP = total, perIP, ofIP
-}
-
-func (l *limits) leave(a netip.Addr) {
-	key := ipKey(a)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.count--
-	if l.perIP[key]--; l.perIP[key] == 0 {
-		delete(l.perIP, key)
-	}
-	if l.count == 0 {
-		for _, w := range l.waiting {
-			close(w)
-		}
-		l.waiting = nil
-	}
-}
-
-// empty returns a channel that is closed once there are no connections. None may enter after the call.
-func (l *limits) empty() <-chan struct{} {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	w := make(chan struct{})
-	if l.count == 0 {
-		close(w)
-	} else {
-		l.waiting = append(l.waiting, w)
-	}
-	return w
-}
-
-func (l *limits) total() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.count
 }

@@ -21,7 +21,7 @@ func TestEmptyTurnsAreThoseWithoutProgress(t *testing.T) {
 		{"a timer", func(l *Loop) { l.Schedule(0, taskFunc(func() {})) }, 0},
 		{"bytes received", func(l *Loop) { l.counts.bytesIn++ }, 0},
 		{"bytes sent", func(l *Loop) { l.counts.bytesOut++ }, 0},
-		{"a refused connection", func(l *Loop) { l.counts.refused[refusedRate]++ }, 0},
+		{"a refused connection", func(l *Loop) { l.counts.refused[LimitRate]++ }, 0},
 	} {
 		l := &Loop{start: time.Now(), files: map[int32]func(){}}
 		c.before(l)

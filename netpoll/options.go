@@ -16,7 +16,7 @@ type Options struct {
 	OnThread      func(loop int)
 	MaxFrameBytes int // payload of the largest frame; default 100 MiB (socket.request.max.bytes)
 	MaxConns      int // connections over all; default 20,000
-	// MaxConnsPerIP limits the connections of one address (of one /64 for IPv6); default MaxConns.
+	// MaxConnsPerIP limits the connections of one address; default MaxConns.
 	MaxConnsPerIP int
 	// Pace, if set, is called for each new connection, on the first loop. If refuse is above 0, the connection is
 	// closed after that time without having been read. The listener accepts nothing more for the time rest.

@@ -12,8 +12,8 @@ import (
 // A connection that comes too soon is closed without an answer, and only after its time.
 func TestConnectionsAreRefusedByTheirRate(t *testing.T) {
 	const late = 50 * time.Millisecond
-	asked := 0
-	s, addr := serve(t, Options{Pace: func(peer netip.Addr) (refuse, rest time.Duration) {
+	asked, refusals := 0, make(chan Refusal, 3)
+	s, addr := serveOn(t, Options{Pace: func(peer netip.Addr) (refuse, rest time.Duration) {
 		if peer != netip.MustParseAddr("127.0.0.1") {
 			t.Errorf("asked about %v", peer)
 		}
@@ -21,7 +21,7 @@ func TestConnectionsAreRefusedByTheirRate(t *testing.T) {
 			return late, 0
 		}
 		return 0, 0
-	}}, &hooks{frame: echo})
+	}}, reportingTo(refusals), &hooks{frame: echo})
 	for i := range 3 {
 		c := dial(t, addr)
 		began := time.Now()
@@ -37,6 +37,7 @@ func TestConnectionsAreRefusedByTheirRate(t *testing.T) {
 			t.Errorf("it was closed after %v", took)
 		}
 	}
+	wantRefusal(t, refusals, "127.0.0.1", LimitRate, 0)
 	eventually.True(t, "the counts", func() bool { st := s.Stats(); return st.RefusedRate == 1 && st.Accepted == 2 })
 }
 

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/internal/rush"
 )
 
 // Handler handles the events of connections, on the loop of each. Its methods must not block.
@@ -30,9 +32,9 @@ type Server struct {
 	loops   []*Loop
 	memory  *memory
 	limits  limits
-	// strangers are connections before the end of their login. shaking has a slot for each TLS handshake that may compute.
+	// strangers are connections before the end of their login. shaking limits the TLS handshakes that compute.
 	strangers *strangers
-	shaking   chan struct{}
+	shaking   *rush.Gate
 	keyBytes  int64 // keyBytesMax, or less for tests
 	spare     spareFile
 	nextID    atomic.Uint64
@@ -64,7 +66,7 @@ func New(o Options, h Handler) (*Server, error) {
 		limits:    limits{max: o.MaxConns, maxPerIP: o.MaxConnsPerIP, perIP: map[netip.Addr]int{}},
 		strangers: newStrangers(o.MaxStrangers),
 		// Clients that all connect again at once must not take the cores from the loops.
-		shaking:  make(chan struct{}, max(1, runtime.NumCPU()/2)),
+		shaking:  rush.NewGate(max(1, runtime.NumCPU()/2)),
 		keyBytes: keyBytesMax,
 		spare:    spareFile{fd: -1},
 		open:     make([]atomic.Int64, o.Loops),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,7 +16,8 @@ import (
 )
 
 func TestConnectionLimits(t *testing.T) {
-	s, addr := serve(t, Options{MaxConns: 5, MaxConnsPerIP: 3}, &hooks{frame: echo})
+	refusals := make(chan Refusal, 10)
+	s, addr := serveOn(t, Options{MaxConns: 5, MaxConnsPerIP: 3}, reportingTo(refusals), &hooks{frame: echo})
 	from := func(ip string) net.Conn {
 		d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(ip)}}
 		conn, err := d.Dial("tcp", addr)
@@ -53,6 +55,8 @@ func TestConnectionLimits(t *testing.T) {
 	if alive(from("127.0.0.4")) {
 		t.Error("a sixth connection was taken")
 	}
+	wantRefusal(t, refusals, "127.0.0.1", LimitPerIP, 3)
+	wantRefusal(t, refusals, "127.0.0.4", LimitTotal, 5)
 	_ = first.Close()
 	eventually.True(t, "place given back", func() bool { return s.Stats().Conns == 4 })
 	if !alive(from("127.0.0.1")) {
@@ -108,35 +112,50 @@ func TestListensOnIPv4AndIPv6(t *testing.T) {
 	}
 }
 
-func TestAddressesOfOneIPv6NetworkCountAsOne(t *testing.T) {
-	l := limits{max: 100, maxPerIP: 2, perIP: map[netipAddr]int{}}
+func TestEachAddressHasItsOwnCount(t *testing.T) {
+	l := limits{max: 100, maxPerIP: 1, maxOfIP: map[netipAddr]int{parseAddr("2001:db8::3"): 2}, perIP: map[netipAddr]int{}}
 	for i, c := range []struct {
-		addr string
-		want refusal
+		addr    string
+		reached int // the limit that refuses, or 0
 	}{
-		{"2001:db8::1", refusedNot},
-		{"2001:db8::2", refusedNot},
-		{"2001:db8::3", refusedPerIP},
-		{"2001:db8:0:1::1", refusedNot},
-		{"10.0.0.1", refusedNot},
-		{"10.0.0.2", refusedNot},
-		{"10.0.0.1", refusedNot},
-		{"10.0.0.1", refusedPerIP},
+		{"2001:db8::1", 0},
+		{"2001:db8::2", 0},
+		{"2001:db8::1", 1},
+		{"2001:db8::3", 0},
+		{"2001:db8::3", 0},
+		{"2001:db8::3", 2},
+		{"10.0.0.1", 0},
+		{"10.0.0.2", 0},
+		{"10.0.0.1", 1},
 	} {
-		if got := l.enter(parseAddr(c.addr)); got != c.want {
-			t.Errorf("%d: %s: %d, want %d", i, c.addr, got, c.want)
+		if got, ok := l.enter(netip.AddrPortFrom(parseAddr(c.addr), 1)); ok != (c.reached == 0) || got.Max != c.reached {
+			t.Errorf("%d: %s: %+v, %t", i, c.addr, got, ok)
 		}
 	}
 	l.leave(parseAddr("2001:db8::2"))
-	if l.enter(parseAddr("2001:db8::4")) != refusedNot {
+	if _, ok := l.enter(netip.AddrPortFrom(parseAddr("2001:db8::2"), 1)); !ok {
 		t.Error("the place was not given back")
 	}
+}
+
+// wantRefusal checks the next refusal that a listener has reported.
+func wantRefusal(t *testing.T, refusals <-chan Refusal, peer string, limit Limit, most int) {
+	t.Helper()
+	eventually.True(t, "a refusal is reported", func() bool { return len(refusals) > 0 })
+	if r := <-refusals; r.Peer.Addr() != parseAddr(peer) || r.Limit != limit || r.Max != most {
+		t.Errorf("reported %+v, want limit %d of %d for %s", r, limit, most, peer)
+	}
+}
+
+func reportingTo(refusals chan<- Refusal) ListenOptions {
+	return ListenOptions{Limited: func(r Refusal) { refusals <- r }}
 }
 
 // Without descriptors, clients are turned away at once, those connected are
 // served, and everything is well again when descriptors are back.
 func TestServerSurvivesWithoutDescriptors(t *testing.T) {
-	s, addr := serve(t, Options{}, &hooks{frame: echo})
+	refusals := make(chan Refusal, 100)
+	s, addr := serveOn(t, Options{}, reportingTo(refusals), &hooks{frame: echo})
 	old := dial(t, addr)
 	old.send(framed([]byte("a")))
 	old.receive()
@@ -176,6 +195,7 @@ func TestServerSurvivesWithoutDescriptors(t *testing.T) {
 			t.Errorf("connect: %v", err)
 		}
 	}
+	wantRefusal(t, refusals, "127.0.0.1", LimitFiles, int(tight.Cur))
 	for i, fd := range fds {
 		_ = unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &unix.Timeval{Sec: 5})
 		var b [1]byte

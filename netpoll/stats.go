@@ -45,7 +45,7 @@ type Stats struct {
 // counts are a loop's own, since the last turn.
 type counts struct {
 	accepted, noFile                   uint64
-	refused                            [refusalCount]uint64
+	refused                            [limitCount]uint64
 	gone, idle, frame, shed, slow, bad uint64
 	login, hands, badHands             uint64
 	frames, bytesIn, bytesOut          uint64
@@ -54,7 +54,7 @@ type counts struct {
 
 // hasTraffic reports whether bytes or frames have moved, or a connection has come or gone.
 func (c *counts) hasTraffic() bool {
-	return c.bytesIn|c.bytesOut|c.frames|c.accepted|c.gone|c.hands != 0 || c.refused != [refusalCount]uint64{}
+	return c.bytesIn|c.bytesOut|c.frames|c.accepted|c.gone|c.hands != 0 || c.refused != [limitCount]uint64{}
 }
 
 // closed counts a closed connection by its reason.
@@ -100,9 +100,9 @@ func (a *atomicCounts) add(c *counts) {
 		{&a.starved, c.starved},
 		{&a.accepted, c.accepted},
 		{&a.noFile, c.noFile},
-		{&a.refusedTotal, c.refused[refusedTotal]},
-		{&a.refusedPerIP, c.refused[refusedPerIP]},
-		{&a.refusedRate, c.refused[refusedRate]},
+		{&a.refusedTotal, c.refused[LimitTotal]},
+		{&a.refusedPerIP, c.refused[LimitPerIP]},
+		{&a.refusedRate, c.refused[LimitRate]},
 		{&a.gone, c.gone},
 		{&a.idle, c.idle},
 		{&a.frame, c.frame},

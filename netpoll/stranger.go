@@ -16,6 +16,8 @@ const (
 	strangerSilence = 1000
 	firstPart       = 20
 	answerPart      = 3
+	// The server is behind if more than 1/behindPart of the places wait for it.
+	behindPart = 4
 )
 
 // strangers are the connections whose peers have not authenticated: in their TLS handshake, or before their login. Safe
@@ -32,11 +34,22 @@ func newStrangers(most int) *strangers {
 	return &strangers{max: most, silence: strangerSilence, conns: map[*Conn]struct{}{}, perIP: map[netip.Addr]int{}}
 }
 
+// networkOf returns what counts as one address among strangers. For IPv6 it is the /64, because a client has 2^64 addresses there.
+func networkOf(a netip.Addr) netip.Addr {
+	if a.Is6() {
+		p, err := a.WithZone("").Prefix(64)
+		if err == nil {
+			return p.Addr()
+		}
+	}
+	return a
+}
+
 func (s *strangers) enter(c *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.conns[c] = struct{}{}
-	s.perIP[ipKey(c.remote.Addr())]++
+	s.perIP[networkOf(c.remote.Addr())]++
 }
 
 // leave removes c if it is a stranger.
@@ -51,7 +64,7 @@ func (s *strangers) forget(c *Conn) {
 		return
 	}
 	delete(s.conns, c)
-	key := ipKey(c.remote.Addr())
+	key := networkOf(c.remote.Addr())
 	if s.perIP[key]--; s.perIP[key] == 0 {
 		delete(s.perIP, key)
 	}
@@ -65,14 +78,17 @@ func (s *strangers) full() bool {
 
 // makeRoom frees a place for another stranger when all are taken. It closes one that has been silent for long enough
 // (see strangerSilence), from the address that has the most. If there is none, it returns false, and the next client
-// waits in the kernel's queue.
+// waits in the kernel's queue. It also does so while the server is behind.
 func (s *strangers) makeRoom(now int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.serverIsBehind() {
+		return false
+	}
 	var out *Conn
 	most := 0
 	for c := range s.conns {
-		n := s.perIP[ipKey(c.remote.Addr())]
+		n := s.perIP[networkOf(c.remote.Addr())]
 		part := int64(firstPart)
 		if c.greeted.Load() {
 			part = answerPart
@@ -91,6 +107,20 @@ func (s *strangers) makeRoom(now int64) bool {
 	s.forget(out)
 	out.Close(ErrLoginCrowd)
 	return true
+}
+
+// serverIsBehind reports whether many of the places belong to strangers that wait for the server. Another one would only wait
+// too, and closing one for it would waste what was computed for that one. mu must be held.
+func (s *strangers) serverIsBehind() bool {
+	waiting := 0
+	for c := range s.conns {
+		if c.lastActivity.Load() == notSilent {
+			if waiting++; waiting > s.max/behindPart {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // admitStranger starts the time in which a peer must authenticate.

@@ -105,7 +105,7 @@ var brokerSettings = []Setting{
 	},
 	{
 		Name: perIPLimit, Type: Int, Default: "2147483647", Valid: atLeast(0), Update: ClusterWide,
-		Doc: "Maximum number of client connections from one IP address; with IPv6, from one /64. With 0 only the hosts of max.connections.per.ip.overrides can connect.",
+		Doc: "Maximum number of client connections from one IP address. With 0 only the hosts of max.connections.per.ip.overrides can connect.",
 	},
 	{
 		Name: perIPOverrides, Type: String, Default: "", Valid: hostLimitsRule(), Update: ClusterWide,

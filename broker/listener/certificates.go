@@ -71,7 +71,7 @@ func CertificateExpiry(conf *config.Broker, listeners []config.Listener) (map[st
 // listenOptions returns netpoll's options for a listener. Several addresses of one listener name share a certificate
 // store.
 func (s *Set) listenOptions(l config.Listener) (netpoll.ListenOptions, error) {
-	o := netpoll.ListenOptions{Login: l.Protocol.SASL()}
+	o := netpoll.ListenOptions{Login: l.Protocol.SASL(), Limited: func(r netpoll.Refusal) { s.refused(l.Name, r) }}
 	if !l.Protocol.TLS() {
 		return o, nil
 	}
@@ -96,6 +96,12 @@ func (s *Set) listenOptions(l config.Listener) (netpoll.ListenOptions, error) {
 func (s *Set) handshakeFailed(listener string, client netip.AddrPort, err error) {
 	if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return // the client closed the connection, as health checks do
+	}
+	if errors.Is(err, netpoll.ErrLeftWaiting) {
+		if s.impatient.Allow(s.o.Now()) {
+			s.o.Logger.Warn("clients give up while they wait for their TLS handshakes: more connect at once than the broker can serve in time", "listener", listener, "host", "/"+client.Addr().String())
+		}
+		return
 	}
 	text := "client disconnected: TLS handshake failed"
 	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {

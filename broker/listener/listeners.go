@@ -1,9 +1,11 @@
 package listener
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 	"millrace/broker/certwatch"
 	"millrace/broker/config"
 	"millrace/broker/logging"
+	"millrace/internal/dial"
 	"millrace/netpoll"
 	"millrace/raft"
 )
@@ -23,6 +26,10 @@ type Options struct {
 	Now                   func() time.Time
 	// Certificates reloads the certificates that Bind opens.
 	Certificates *certwatch.Watcher
+	// Context ends the look-ups of host names that go on in the background; nil means never.
+	Context context.Context
+	// ConnectionRate returns the quota connection_creation_rate of an address, for the log. It may be nil.
+	ConnectionRate func(netip.Addr) float64
 }
 
 // Set is the listeners of a broker. Any goroutine may use it once Bind has returned.
@@ -31,13 +38,21 @@ type Set struct {
 	addrs      []net.Addr              // of Options.Listeners, in their order
 	advertised []raft.Listener         // one for each listener name
 	limits     config.ConnectionLimits // as last applied; used by LimitConnections only
+	overrides  overrides
+	refusals   refusalLines
 	// strangers limits the lines about clients that speak another protocol than the listener, or have no good certificate.
 	strangers logging.Few
-	trail     *audit.Trail // nil if there is none
+	impatient logging.Limiter // limits the lines about clients that give up before their handshake
+	trail     *audit.Trail    // nil if there is none
 }
 
 // New returns a Set whose listeners are not open yet.
-func New(o Options) *Set { return &Set{o: o} }
+func New(o Options) *Set {
+	if o.Context == nil {
+		o.Context = context.Background()
+	}
+	return &Set{o: o, overrides: overrides{names: dial.System, logger: o.Logger}}
+}
 
 // RecordIn makes the Set record failed TLS handshakes in an audit trail. It must be called before Bind.
 func (s *Set) RecordIn(t *audit.Trail) { s.trail = t }

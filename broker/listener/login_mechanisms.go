@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"fmt"
+	"math"
 	"runtime"
 	"sync"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"millrace/broker/certs"
 	"millrace/broker/config"
 	"millrace/broker/request"
+	"millrace/internal/rush"
 	"millrace/netpoll"
 	"millrace/raft"
 )
@@ -25,7 +27,8 @@ func OpenLogins(run context.Context, o Options, image func() *raft.Image, backgr
 	l := &Logins{
 		o: o, image: image,
 		offered: map[string][]auth.Mechanism{}, mappings: map[string]*auth.Mapping{}, users: map[string]map[*netpoll.Conn]uint64{},
-		Delay: o.Config.FailedLoginDelay(), decoys: make([]byte, 32), Checkers: request.NewWorkers(run, max(1, runtime.GOMAXPROCS(0)/2)),
+		Delay: o.Config.FailedLoginDelay(), decoys: make([]byte, 32), Checkers: request.NewWorkers(run, math.MaxInt32),
+		checking: rush.NewGate(max(1, runtime.GOMAXPROCS(0)/2)), checked: map[*netpoll.Conn]chan struct{}{},
 	}
 	_, _ = rand.Read(l.decoys)           // it never fails
 	replays := kerberos.NewReplayCache() // one for all listeners, which may have the same keys

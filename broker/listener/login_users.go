@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"millrace/broker/delegation"
 	"millrace/broker/logging"
 	"millrace/broker/request"
+	"millrace/internal/rush"
 	"millrace/netpoll"
 	"millrace/raft"
 )
@@ -19,7 +21,7 @@ import (
 // Logins has the login settings of the listeners, and the connections of each user, which end when the user is deleted.
 type Logins struct {
 	Delay    time.Duration        // before the answer to a failed login
-	Checkers *request.Workers     // workers that check passwords
+	Checkers *request.Workers     // goroutines of Check
 	Tokens   *delegation.Handlers // must be set before the first connection is accepted
 	// LargeTokens counts the tokens above the frame limit of unauthenticated clients that are being checked.
 	LargeTokens atomic.Int32
@@ -33,13 +35,35 @@ type Logins struct {
 	issuers  []*jwks.Set                 // keys for tokens, one set for each listener with OAUTHBEARER. Read-only
 	decoys   []byte                      // secret for the salts of unknown users while the metadata has none
 	told     logging.Few                 // limits the log lines about failed logins
+	checking *rush.Gate                  // limits the passwords that are checked at a time
 
-	mu    sync.Mutex
-	users map[string]map[*netpoll.Conn]uint64 // connections by user, with the user's session number at the login
+	mu      sync.Mutex
+	checked map[*netpoll.Conn]chan struct{}     // connections with a Check; Forget closes the channel
+	users   map[string]map[*netpoll.Conn]uint64 // connections by user, with the user's session number at the login
 }
 
 // Offered returns the SASL mechanisms of a listener, or nil if it has no SASL.
 func (l *Logins) Offered(listener string) []auth.Mechanism { return l.offered[listener] }
+
+// Check runs check, which computes for a connection's login, on a worker, and then done. It skips check if the connection
+// is closed first. The re-authentication of a connected client, which again marks, goes before new logins. Only the
+// connection's loop may call Check, and not again before done runs.
+func (l *Logins) Check(conn *netpoll.Conn, again bool, check func(context.Context), done func()) {
+	closed := make(chan struct{})
+	l.mu.Lock()
+	l.checked[conn] = closed
+	l.mu.Unlock()
+	l.Checkers.Go(func(ctx context.Context) {
+		if l.checking.Enter(again, closed) {
+			check(ctx)
+			l.checking.Leave()
+		}
+		l.mu.Lock()
+		delete(l.checked, conn)
+		l.mu.Unlock()
+		done()
+	})
+}
 
 // Users returns the number of users that have connections.
 func (l *Logins) Users() int {
@@ -102,8 +126,10 @@ func (l *Logins) KeepUser(conn *netpoll.Conn, c *auth.Client) {
 	}
 }
 
-// Forget removes a closed connection from its user and its token. It may have both, after a re-authentication.
+// Forget removes a closed connection from its user and its token. It may have both, after a re-authentication. It also
+// withdraws the connection's Check.
 func (l *Logins) Forget(conn *netpoll.Conn, c *auth.Client) {
+	l.withdraw(conn)
 	if c == nil {
 		return
 	}
@@ -112,6 +138,15 @@ func (l *Logins) Forget(conn *netpoll.Conn, c *auth.Client) {
 	defer l.mu.Unlock()
 	if delete(l.users[c.Name], conn); len(l.users[c.Name]) == 0 {
 		delete(l.users, c.Name)
+	}
+}
+
+func (l *Logins) withdraw(conn *netpoll.Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if closed, ok := l.checked[conn]; ok {
+		close(closed)
+		delete(l.checked, conn)
 	}
 }
 

@@ -212,6 +212,17 @@ func (t *Table) Connect(from netip.Addr, now time.Duration) (refuse, rest time.D
 	return 0, t.total.add(1, now)
 }
 
+// ConnectionRate returns the connections a second that an address may open, or 0 if it has no quota.
+func (t *Table) ConnectionRate(from netip.Addr) float64 {
+	c := t.ofIP(from.Unmap().WithZone(""))
+	if c == nil {
+		return 0
+	}
+	c.lock()
+	defer c.mu.Unlock()
+	return c.limit
+}
+
 func (t *Table) ofIP(ip netip.Addr) *Counter {
 	t.mu.Lock()
 	defer t.mu.Unlock()

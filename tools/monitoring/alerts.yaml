@@ -267,12 +267,12 @@ groups:
           summary: "{{ $value }} transaction(s) in partitions led by {{ $labels.instance }} are open for ever: consumers of committed records stand still"
           action: "millrace txn find-hanging names them, and millrace txn abort ends one. The cause is an unclean election or a lost disk."
       - alert: MillraceConnectionsRefused
-        expr: sum by (job, instance) (rate(millrace_connections_refused_total[5m])) > 0
+        expr: sum by (job, instance) (rate(millrace_connections_refused_total[5m]) + rate(millrace_connections_refused_per_ip_total[5m]) + rate(millrace_connections_refused_rate_total[5m]) + rate(millrace_connections_refused_no_file_total[5m])) > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} refuses connections"
-          action: "Limits: max.connections, max.connections.per.ip, and the process's open files."
+          action: "The broker's log (connection refused) names the address and the limit: max.connections, max.connections.per.ip, connection_creation_rate or the open files."
       - alert: MillraceCertificateExpiresSoon
         expr: millrace_certificate_expiry_seconds < 30 * 86400 unless millrace_certificate_expiry_seconds < 86400
         labels: {severity: ticket}

@@ -188,6 +188,22 @@ func TestFlushAlertLooksAtTheWayInUse(t *testing.T) {
 	}
 }
 
+func TestRefusalAlertCoversEveryLimitOfConnections(t *testing.T) {
+	alerts, _ := expressions(t)
+	all, found := strings.Join(alerts, "\n"), 0
+	for name := range printed(t) {
+		if !strings.HasPrefix(name, "millrace_connections_refused_") {
+			continue
+		}
+		if found++; !strings.Contains(all, name) {
+			t.Errorf("no alert watches %s", name)
+		}
+	}
+	if found < 4 {
+		t.Errorf("only %d metrics count refusals", found)
+	}
+}
+
 // The lag of a group with nothing to read may be above 0, but its age is 0. An age that is unknown must not silence the alert.
 func TestStuckGroupAlertLooksAtTheAgeOfTheLag(t *testing.T) {
 	alerts, _ := expressions(t)
