@@ -13,6 +13,7 @@ import (
 // account is what the checks know of one partition. It follows from faults and commands, never from the planner's figures.
 type account struct {
 	replicas, racks int // that it had at first, or that an operator gave it
+	restored        int // racks beyond these that the planner has begun to restore
 	// due counts the copies that faults and commands have made necessary, and that have not begun.
 	due int
 	// backlog has the end of the log at which each running copy began. Later records would be replicated without a move too.
@@ -55,6 +56,9 @@ func (m *movesWorld) committed(old, now *raft.Image) {
 		maps.DeleteFunc(a.backlog, func(id int32, _ int64) bool { return !slices.Contains(p.Adding, id) })
 		for _, id := range p.Adding {
 			m.adding[id] = append(m.adding[id], planner.Key{TopicID: t.ID, Partition: index})
+		}
+		if racks := racksOf(p.Target()); p.MoveReason == raft.MoveRacks && racks > max(a.racks, a.restored) {
+			a.due, a.restored = a.due+1, racks // a drain has replaced an operator's reassignment, so the racks from before that count
 		}
 		calm := !p.Reassigning() && len(p.ISR) == len(p.Replicas) && racksOf(p.Replicas) >= a.racks && !m.balancing
 		for _, id := range p.Replicas {

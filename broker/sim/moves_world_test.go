@@ -182,5 +182,6 @@ func (m *movesWorld) reassign(topic string, replicas ...int32) {
 	m.w.tracef("reassign %s to %v", topic, replicas)
 	m.w.log.Commit(raft.ReassignPartitions{Partitions: []raft.Reassignment{{TopicID: id, Replicas: replicas, PartitionEpoch: -1}}})
 	a := m.accounts[planner.Key{TopicID: id}]
+	a.restored = 0
 	a.replicas, a.racks, a.due = len(replicas), racksOf(replicas), a.due+len(m.w.log.Head().Partition(topic, 0).Adding)
 }

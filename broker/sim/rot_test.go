@@ -41,6 +41,9 @@ func (w *world) rot(n *node) {
 		return
 	}
 	bits := 1 << w.rng.IntN(7)
+	if w.plan.heals && path.Ext(name) != ".log" && w.chance(50) {
+		bits = 512 // a few flips in the WAL heal in place, and many need a rebuild
+	}
 	w.tracef("%d bits of node %d flip in %s", bits, n.id, name)
 	for range bits {
 		if err := n.disk.Rot(name, w.rng.Int64N(info.Size), w.rng.IntN(8)); err != nil {
