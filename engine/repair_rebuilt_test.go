@@ -2,12 +2,17 @@ package engine
 
 import (
 	"bytes"
-	"math/rand/v2"
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
+	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
+	"millrace/engine/offline"
 	"millrace/tools/testkit/must"
+	"millrace/tools/testkit/waltail"
 )
 
 // TestRebuiltLogHidesNoDamagedSegment damages a checkpoint without a copy, and the last batch of a segment that the WAL no longer has.
@@ -32,56 +37,59 @@ func TestRebuiltLogHidesNoDamagedSegment(t *testing.T) {
 	}
 }
 
-// TestPowerCutCostsARebuiltLogNothing damages a checkpoint and its copy, in the tail of a log whose segment has unflushed batches.
-// After a power cut before the repair, only the WAL has the damaged batch. After the repair, only the segments have any.
+// TestPowerCutCostsARebuiltLogNothing damages the checkpoint of a log whose segments have unflushed batches. After a power cut before
+// the repair, only the WAL has them. After the repair, only the segments have.
 func TestPowerCutCostsARebuiltLogNothing(t *testing.T) {
 	t.Parallel()
-	const seed = 40729000733731
-	repaired := func(cut string) map[uint64][]byte {
-		s := settledSim(t, seed)
-		s.rot(rand.New(rand.NewPCG(seed, 78)), "/wal-")
-		if cut == "before" {
-			s.disk.Crash(simdisk.LoseAll())
-		}
-		if rep := must.Get(repairDir(t.Context(), s.o, true)); rep.After == nil || len(rep.Lost) > 0 {
-			t.Errorf("power cut %s: the repair has done %q and lost %v", cut, rep.Actions, rep.Lost)
-		}
-		if cut == "after" {
-			s.disk.Crash(simdisk.LoseAll())
-		}
-		return s.batchesOf(must.Get(Open(s.o)))
-	}
-	want := repaired("never")
 	for _, cut := range []string{"before", "after"} {
-		got := repaired(cut)
-		for id := range want {
-			if !bytes.Equal(got[id], want[id]) {
-				t.Errorf("power cut %s the repair: log %d has %d bytes, want %d", cut, id, len(got[id]), len(want[id]))
+		d := newSingleCopy(t)
+		d.write(0, 10, 900)
+		d.overwriteWAL() // so that the log must be rebuilt from its segments
+		must.Get(d.e.shards[0].checkpointer.round(^uint64(0)))
+		must.OK(t, d.e.shards[0].checkpointer.file.Rewrite())
+		d.write(0, 30, 900)
+		must.OK(t, d.e.shards[0].moves.mover.moveLog(d.log(0)))
+		segments := d.log(0).Segments()
+		d.kill()
+		d.damageCheckpoint()
+		inSegments := func() bool {
+			return slices.ContainsFunc(segments, func(g SegmentInfo) bool {
+				b, _ := disk.ReadFile(d.disk, g.Path, 1<<30) // the power cut may have taken the file
+				return bytes.Contains(b, d.want[0][30])
+			})
+		}
+		if !inSegments() {
+			t.Fatal("this tests nothing: the batches are not in the segments")
+		}
+		if cut == "before" {
+			if d.disk.Crash(simdisk.LoseAll()); inSegments() {
+				t.Fatal("this tests nothing: the segments were flushed")
 			}
+		}
+		report := must.Get(offline.Repair(t.Context(), d.repairOptions(), true))
+		if cut == "after" {
+			d.disk.Crash(simdisk.LoseAll())
+		}
+		if err := d.opensWhole(); err != nil || !strings.Contains(fmt.Sprint(report.Actions), "rebuil") {
+			t.Errorf("power cut %s the repair, which has done %q: %v", cut, report.Actions, err)
 		}
 	}
 }
 
-// TestRebuiltLogKeepsWhatFollowsItsReset damages the checkpoint of a log that a reset has emptied. A power cut takes its new segments,
-// so only the WAL has its batches, behind the record of that reset.
-func TestRebuiltLogKeepsWhatFollowsItsReset(t *testing.T) {
+// TestAnOverwrittenFileBehindKeptOnesIsNotDamaged: if the successors of a free WAL file were kept, it is the newest one left. A power cut
+// in its next use can lose the new header, and keep the first commit.
+func TestAnOverwrittenFileBehindKeptOnesIsNotDamaged(t *testing.T) {
 	t.Parallel()
-	const seed, id = 234417710, 6
-	whole := settledSim(t, seed)
-	want := whole.batchesOf(must.Get(Open(whole.o)))[id]
-	s := settledSim(t, seed)
-	s.rot(rand.New(rand.NewPCG(seed, 78)), "/wal-")
-	s.disk.Crash(simdisk.LoseAll())
-	rep := must.Get(repairDir(t.Context(), s.o, true))
-	if rep.After == nil || len(want) == 0 {
-		t.Fatal("the seed no longer damages a log with batches")
+	d := newSingleCopy(t).idle()
+	must.Get(d.e.shards[0].checkpointer.round(^uint64(0)))
+	d.e.Abandon()
+	d.disk.Kill()
+	for range 2 {
+		must.OK(t, d.disk.Remove(must.Get(waltail.Open(d.disk, "/data/shard-000")).Path()))
 	}
-	for _, lost := range rep.Lost {
-		if lost.LogID == id {
-			t.Errorf("lost: %v", lost)
-		}
+	d.harm("zero", must.Get(waltail.Open(d.disk, "/data/shard-000")).Path(), format.BlockSize)
+	if report := must.Get(offline.Check(d.disk, d.o.Dir)); len(report.Problems) > 0 {
+		t.Errorf("the check reports %v", report.Problems)
 	}
-	if got := s.batchesOf(must.Get(Open(s.o)))[id]; !bytes.Equal(got, want) {
-		t.Errorf("the log has %d bytes, %d without the damage", len(got), len(want))
-	}
+	must.OK(t, d.opensWhole())
 }

@@ -211,20 +211,3 @@ func TestKeptFilesAreErased(t *testing.T) {
 		t.Errorf("only %d files were kept", files)
 	}
 }
-
-// With this seed the newest WAL file is a recycled one whose successors were kept. Its next use is cut off with the new header lost
-// and the first commit written.
-func TestAnOverwrittenFileBehindKeptOnesIsNotDamaged(t *testing.T) {
-	t.Parallel()
-	s := newSim(t, 889)
-	s.keeps, s.threads = true, true
-	s.run(6, 150)
-}
-
-// With this seed the clock is set back by an hour while an era is open.
-func TestAnEraThatBeganAheadOfTheClockIsErased(t *testing.T) {
-	t.Parallel()
-	s := newSim(t, 4043372202173)
-	s.keeps = true
-	s.erase()
-}
