@@ -133,7 +133,7 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.produce.queue.ms", Type: Long, Default: "9", Valid: atLeast(0), Update: ClusterWide,
-		Doc: "While small producers or frequent offset commits use the broker, bulk producers wait so that their unflushed records occupy a disk for no longer than this, beyond its own latency. A fast disk gets less, and one with a longer latency gets that much again. A higher value favours the rate of the bulk producers. 0 never holds them back.",
+		Doc: "While small producers or frequent offset commits use the broker, bulk producers wait so that their unflushed records occupy a disk for no longer than this. On a fast disk the time falls to a quarter, and on a slow one it is at least 1.75 times that of a commit. A higher value favours the rate of the bulk producers. 0 never holds them back.",
 	},
 	{
 		Name: "millrace.disk.gate.enable", Type: Boolean, Default: "true", Update: ClusterWide,

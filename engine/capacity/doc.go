@@ -8,8 +8,9 @@
 //     besides its bytes: round trips, a journal, seeks, and the queue of the other kind.
 //   - The rate is the highest that was seen. The limit exceeds what that rate needs, so a faster device shows itself. The rate falls only
 //     after a probe has shown that requests had been waiting in the device. A limit that is too small thus never lowers it.
+//   - If the device has shown no queue, the limit is doubled briefly after the probe.
 //
-// A probe is due about once a second, more rarely on a slow device, and at once if the throughput collapses.
+// A probe is due every few seconds, and at once if the throughput collapses.
 //
 // # Threads
 //

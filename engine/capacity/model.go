@@ -73,6 +73,9 @@ type span struct {
 	single bool          // it has had about one request in flight
 }
 
+// queued reports whether the requests of the span have waited in the device.
+func (s span) queued(latency time.Duration) bool { return s.took > latency*3/2 }
+
 // New returns the model of an unknown device. now reads a monotonic clock.
 func New(now func() time.Duration) *Model {
 	m := &Model{now: now, spanAt: now()}
@@ -114,11 +117,9 @@ func (m *Model) Unrelated() uint64 {
 	return m.kinds[Others].completed.Load() - copied
 }
 
-// Limit returns the bytes in flight with which a request takes its latency and a wait. The wait is queue, or the latency again if that is
-// longer, which keeps the device busy for half of the time even if its requests do not overlap. The rate is that which is left to the
-// kind: commits leave room only for the writes that they cause.
-func (m *Model) Limit(k Kind, queue time.Duration) int64 {
-	latency := m.Latency(k)
+// Limit returns the bytes in flight with which a request takes so long, at the rate that is left to its kind. Commits leave room only for
+// the writes that they cause. The time must be well above one and a half latencies, so that a device that is full shows a queue.
+func (m *Model) Limit(k Kind, target time.Duration) int64 {
 	rate := m.Rate()
 	if m != nil {
 		taken := m.copyRate.Load()
@@ -129,7 +130,7 @@ func (m *Model) Limit(k Kind, queue time.Duration) int64 {
 			rate *= 2
 		}
 	}
-	return int64(float64(rate) * (latency + max(latency, queue)).Seconds())
+	return int64(float64(rate) * target.Seconds())
 }
 
 // Busy reports whether a request is in flight.
@@ -195,7 +196,7 @@ func (t *traffic) took() time.Duration { return time.Duration(t.byteTime / max(t
 func (t *traffic) queued() (rate int64, queued bool) {
 	latency, queued := time.Duration(t.latency.Load()), true
 	for _, s := range t.recent {
-		rate, queued = max(rate, s.rate), queued && (s.took > latency*3/2 || s.rate == 0)
+		rate, queued = max(rate, s.rate), queued && (s.queued(latency) || s.rate == 0)
 	}
 	return rate, queued && rate > 0
 }

@@ -30,7 +30,7 @@ func newDevice(rate float64, latency time.Duration) *device {
 func (d *device) run(length time.Duration, each func()) {
 	for end := d.now + length; d.now < end; each() {
 		d.Probe(Commits, int64(len(d.flight)*size))
-		for len(d.flight) == 0 || !d.Probing(Commits) && int64(len(d.flight)*size) < d.Limit(Commits, 0) {
+		for len(d.flight) == 0 || !d.Probing(Commits) && int64(len(d.flight)*size) < d.Limit(Commits, 2*d.Latency(Commits)) {
 			d.free = max(d.free, d.now) + time.Duration(size/d.rate*float64(time.Second))
 			d.flight = append(d.flight, flying{d.Begin(Commits, size), d.free + d.latency})
 		}
@@ -68,7 +68,8 @@ func TestLongerLatencyDoesNotLowerTheRate(t *testing.T) {
 
 func TestProbeThatGetsNoSamplesReleasesTheOtherKind(t *testing.T) {
 	d := newDevice(500e6, time.Millisecond)
-	d.run(1500*time.Millisecond, func() {})
+	d.run(2500*time.Millisecond, func() {})
+	d.Begin(Others, size) // it hangs
 	if d.Probe(Others, 0); !d.Probing(Commits) {
 		t.Error("commits do not make way")
 	}

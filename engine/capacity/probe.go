@@ -6,11 +6,9 @@ import (
 	"time"
 )
 
-// A probe leaves the device idle for about two latencies. The next one is due after probeEvery latencies, within these bounds.
-const (
-	probeEvery               = 40
-	probeGapMin, probeGapMax = time.Second, 5 * time.Second
-)
+// A probe leaves the device idle for about two latencies. The next one is due after probeGap, or after recheckGap if it was the first
+// or has found another latency, because a stall may have spoilt it.
+const probeGap, recheckGap = 3 * time.Second, time.Second
 
 // ProbeBytes is the size into which work should be cut during a probe.
 const ProbeBytes = 64 << 10
@@ -55,9 +53,10 @@ func (m *Model) Abandon(k Kind) {
 	}
 }
 
-// Probing reports whether a regulator must let only the least pass, because a latency is being measured.
+// Probing reports whether a regulator must let only the least pass, because a latency is being measured. It makes way for the probe
+// of the other kind only while that has a request in flight.
 func (m *Model) Probing(k Kind) bool {
-	return m != nil && (m.kinds[k].probing.Load() || m.kinds[1-k].probing.Load() && m.now() < time.Duration(m.yieldUntil.Load()))
+	return m != nil && (m.kinds[k].probing.Load() || m.kinds[1-k].probing.Load() && m.Busy(1-k) && m.now() < time.Duration(m.yieldUntil.Load()))
 }
 
 // noteDrained lets the probe of a kind take samples once the device has served what it had at the start. mu must be held.
@@ -102,7 +101,7 @@ func median(times []time.Duration) time.Duration {
 // leavesRoom reports whether more in flight might have made the device faster: its requests have hardly waited, or have run one at a
 // time with a latency that matters.
 func (s span) leavesRoom(latency time.Duration) bool {
-	return s.took > 0 && (s.took < latency*7/4 || s.single && s.took < 4*latency)
+	return s.took > 0 && (!s.queued(latency) || s.single && s.took < 4*latency)
 }
 
 // endProbe takes the new latency, which tells whether the device or the limit had set the recent rate. If the device has had
@@ -113,9 +112,10 @@ func (m *Model) endProbe(t *traffic, latency, now time.Duration) {
 		m.rate.Store(rate)
 	}
 	t.eager.Store(t.recent[0].leavesRoom(latency))
-	t.fresh, t.probeAt = 0, now+probeGapMin
-	if max(before, latency) < min(before, latency)*3/2 { // otherwise a stall may have spoilt the probe
-		t.probeAt = now + min(max(probeEvery*latency, probeGapMin), probeGapMax)
+	gap := probeGap
+	if t.probeAt == 0 || max(before, latency) > min(before, latency)*3/2 {
+		gap = recheckGap
 	}
+	t.fresh, t.probeAt = 0, now+gap
 	t.probing.Store(false)
 }

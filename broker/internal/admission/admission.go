@@ -17,7 +17,7 @@ type Options struct {
 	Shards []Shard
 	// Now reads a monotonic clock.
 	Now func() time.Duration
-	// Delay returns for how long the bytes of heavy flows may occupy a device, beyond its own latency. 0 turns the admission off. Tick calls it.
+	// Delay returns for how long the bytes of heavy flows may occupy a device, unless its latency needs more. 0 turns the admission off. Tick calls it.
 	Delay func() time.Duration
 	// Magnify lets each byte count as so many, so that the few bytes of a simulation meet the limits. 0 means 1.
 	Magnify int64

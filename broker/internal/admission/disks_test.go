@@ -204,18 +204,21 @@ func (c trial) faults(t *testing.T) (faults []string) {
 	case c.small == 0:
 		least = 0.8
 	case c.disk.Trips == 1: // the small producer takes one of the two groups, so bulk commits do not overlap
+		least = 1.0 / 3
+	case c.load == catchUp || c.load == live || c.disk.Rate < 60e6: // the queue is shorter, or has room for few batches
 		least = 0.45
-	case c.load == catchUp || c.load == live: // it has a shorter queue
-		least = 0.5
 	}
 	check(used >= least, "%.2f of the disk is used, not %.2f", used, least)
 	check(c.load != mixed || min(o.written, o.read) >= used/6, "producers get %.2f and readers %.2f", o.written, o.read)
-	check(c.load != live || o.live >= 0.9*0.4 && o.written >= 0.1, "live streams get %.2f of 0.4, and the others %.2f", o.live, o.written)
+	check(c.load != live || o.live >= 0.9*min(0.4, least) && o.written >= used/10, "live streams get %.2f of 0.4, and the others %.2f", o.live, o.written)
 	// What was in flight before a change needs its time.
 	patience := time.Duration(float64(20*max(c.commitTime(), 2*c.before.Latency)) * max(c.before.Rate/c.disk.Rate/2, 1))
 	check(o.pause < max(time.Second, patience), "a flow stands still for %v", o.pause)
 	if c.small > 0 && c.disk.Seek == 0 {
 		bound := 3*c.alone(t) + 12*ms
+		if c.small == 1 && c.load != oneReader && c.load != readers { // the probes see only bulk commits, so the latency includes a batch
+			bound += time.Duration(float64(c.batch()) / c.disk.Rate * float64(time.Second))
+		}
 		if c.disk.Rate <= 60e6 { // the least batch or piece takes milliseconds, for each round trip
 			bound += time.Duration(float64(c.disk.Trips*256<<10) / c.disk.Rate * float64(time.Second))
 		}

@@ -34,7 +34,7 @@ type node struct {
 	timers   time.Duration
 }
 
-// commitGroup is the engine's group. Two are written at a time, more may wait for the journal, and they are done in order.
+// commitGroup is the engine's group. Two are in flight, or more in a kept file, and they are done in order.
 type commitGroup struct {
 	bytes         int
 	records       []record
@@ -107,14 +107,16 @@ func (n *node) submit() {
 	for writing := 0; n.open.bytes > 0; writing = 0 {
 		for _, g := range n.inFlight {
 			if !g.written {
-				writing++
+				writing += g.bytes
 			}
 		}
-		if count := len(n.inFlight); count > 0 && n.open.bytes < n.enough || count >= 2 && (!n.newSpace || count == 8 || writing == 2 || n.open.bytes < 256<<10) {
+		count := len(n.inFlight)
+		if count > 0 && n.open.bytes < n.enough ||
+			count >= 2 && (!n.newSpace || count == 16 || writing >= max(int(n.load.Unflushed/3), 1<<20) || n.open.bytes < 256<<10) {
 			return
 		}
 		g, newSpace := new(commitGroup), n.newSpace
-		for len(n.open.records) > 0 && (!newSpace || g.bytes < max(int(n.load.Unflushed/4), 1<<20)) {
+		for len(n.open.records) > 0 && (!newSpace || g.bytes < max(int(n.load.Unflushed/8), 1<<20)) {
 			r := n.open.records[0]
 			g.bytes, g.records = g.bytes+r.from.bytes, append(g.records, r)
 			n.open.bytes, n.open.records = n.open.bytes-r.from.bytes, n.open.records[1:]

@@ -15,7 +15,7 @@ const (
 	floorShare = 6
 	// A device with a latency below fullDelayFrom is full with a shorter queue, so its delay shrinks in proportion. leastDelayShare
 	// divides the delay into its least part, which is also that of replicas that catch up.
-	fullDelayFrom   = 1300 * time.Microsecond
+	fullDelayFrom   = 1100 * time.Microsecond
 	leastDelayShare = 4
 	// stuckAfter is the time without a flush after which waiting flows go on.
 	stuckAfter = 2 * time.Second
@@ -81,14 +81,15 @@ func (q *queue) grantedBytes() int64 { return q.granted[awaited].Load() + q.gran
 
 func (q *queue) waiters() int { return int(q.waiting[awaited].Load() + q.waiting[lagging].Load()) }
 
-// budget returns the bytes that may be unflushed when a flow of a rank appends.
+// budget returns the bytes that may be unflushed when a flow of a rank appends. On a slow device they take longer than the delay, and
+// somewhat less than two latencies: a light request waits for a place among the commit groups besides.
 func (q *queue) budget(r rank, m *capacity.Model) int64 {
-	delay := time.Duration(q.a.delay.Load())
-	share := 1.0 / leastDelayShare
+	latency, share := m.Latency(capacity.Commits), 1.0/leastDelayShare
 	if r == awaited {
-		share = min(max(float64(m.Latency(capacity.Commits))/float64(fullDelayFrom), share), 1)
+		share = min(max(float64(latency)/float64(fullDelayFrom), share), 1)
 	}
-	return m.Limit(capacity.Commits, time.Duration(float64(delay)*share))
+	delay := time.Duration(float64(q.a.delay.Load()) * share)
+	return m.Limit(capacity.Commits, max(delay, latency*7/4+delay/leastDelayShare))
 }
 
 // fits reports whether the device has room for most of so many bytes. More than the budget pass when little else is left. During a probe they

@@ -92,5 +92,6 @@ func (g *Gate) judge(took time.Duration) {
 
 // window returns the bytes of other work that may be in flight outside of a probe. Bulk producers leave it a quarter of the device or more.
 func (g *Gate) window() int64 {
-	return max(g.model.Limit(capacity.Others, slack), g.model.InFlight(capacity.Commits)/3, g.earned.Load(), pieces*pieceMin)
+	latency := g.model.Latency(capacity.Others)
+	return max(g.model.Limit(capacity.Others, latency+max(latency, slack)), g.model.InFlight(capacity.Commits)/3, g.earned.Load(), pieces*pieceMin)
 }

@@ -37,7 +37,7 @@ const (
 	Whole = 1 << 30
 	// PieceMax is the size of a request while the gate is wide open, which is a huge page.
 	PieceMax = 2 << 20
-	// pieceMin is the unit of smaller requests.
+	// pieceMin is the least size into which work is cut outside of a probe.
 	pieceMin = 128 << 10
 	// pieces is the number of requests that fill the window, so that the device need not wait for their callers. A probe has as many, and
 	// so takes as many seeks. A window of twice its time then has pieces that are worth their seeks.
@@ -136,7 +136,7 @@ func (l Lane) Piece() int {
 	default:
 		window /= pieces
 	}
-	return int(min(window-window%pieceMin, PieceMax))
+	return int(min(window-window%capacity.ProbeBytes, PieceMax))
 }
 
 // Pass is the permission for one request. Its holder must call Leave once, when the device has served the request.
@@ -201,9 +201,10 @@ func (l Lane) Enter(bytes int) Pass {
 	return p
 }
 
-// arrive returns the cost of a request. It begins a probe if one is due, and the request can be measured. mu must be held.
+// arrive returns the cost of a request. It begins a probe if one is due, the request can be measured, and the window matters to it.
+// mu must be held.
 func (g *Gate) arrive(bytes int) (cost int64) {
-	if bytes != Flush && bytes < Whole {
+	if bytes != Flush && bytes < Whole && (bytes >= pieceMin || g.waiting > 0) {
 		g.model.Probe(capacity.Others, 0)
 	}
 	return int64(max(bytes, CostMin))
