@@ -89,7 +89,7 @@ func (o *overrides) resolve(ctx context.Context, host string, tried func()) {
 	for first := true; ctx.Err() == nil; first = false {
 		addresses, err := o.names.Resolve(ctx, host)
 		if err != nil && first && ctx.Err() == nil {
-			o.logger.Warn("cannot resolve a host in max.connections.per.ip.overrides: max.connections.per.ip applies to it", "host", host, "err", err)
+			o.logger.Warn("cannot resolve a host in max.connections.per.ip.overrides: max.connections.per.ip applies to it, unless an earlier address is known", "host", host, "err", err)
 		}
 		if err == nil || dial.Unknown(err) {
 			o.learn(ctx, host, addresses)
