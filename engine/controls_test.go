@@ -14,10 +14,9 @@ import (
 // rareSeeds has the seed that has noticed a missing rule before, where the search for it is long.
 var rareSeeds = map[*bool]uint64{
 	&disabledrules.SweepAll:              140,
-	&disabledrules.UnpinEarly:            162,
-	&disabledrules.ActivePinsItsRange:    39,
-	&disabledrules.CacheCurrentFile:      141,
-	&disabledrules.PunchBeforeCheckpoint: 443,
+	&disabledrules.UnpinEarly:            78,
+	&disabledrules.ActivePinsItsRange:    522,
+	&disabledrules.PunchBeforeCheckpoint: 87,
 }
 
 // seedsFor returns the seeds that a control tries: its rare one, and then 1 to last.
