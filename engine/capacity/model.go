@@ -117,20 +117,25 @@ func (m *Model) Unrelated() uint64 {
 	return m.kinds[Others].completed.Load() - copied
 }
 
-// Limit returns the bytes in flight with which a request takes so long, at the rate that is left to its kind. Commits leave room only for
-// the writes that they cause. The time must be well above one and a half latencies, so that a device that is full shows a queue.
-func (m *Model) Limit(k Kind, target time.Duration) int64 {
-	rate := m.Rate()
-	if m != nil {
-		taken := m.copyRate.Load()
-		if k == Others {
-			taken = m.kinds[Commits].rate.Load()
-		}
-		if rate = max(rate-taken, rate/leastShare); m.kinds[k].eager.Load() {
-			rate *= 2
-		}
+// RateFor returns the part of the rate that is left to a kind. Commits leave room only for the writes that they cause.
+func (m *Model) RateFor(k Kind) int64 {
+	if m == nil {
+		return firstRate
 	}
-	return int64(float64(rate) * target.Seconds())
+	rate, taken := m.rate.Load(), m.copyRate.Load()
+	if k == Others {
+		taken = m.kinds[Commits].rate.Load()
+	}
+	return max(rate-taken, rate/leastShare)
+}
+
+// Limit returns the bytes in flight with which a request takes the target time. That must be well above one and a half latencies, so that
+// a device that is full shows a queue.
+func (m *Model) Limit(k Kind, target time.Duration) int64 {
+	if m != nil && m.kinds[k].eager.Load() {
+		target *= 2
+	}
+	return int64(float64(m.RateFor(k)) * target.Seconds())
 }
 
 // Busy reports whether a request is in flight.

@@ -22,5 +22,5 @@
 // # Threads
 //
 // The package has no clock and no goroutine. A Flow belongs to one goroutine at a time, except for Drop. The queue of a device has
-// a leaf lock, which a flow takes only if it has to wait. Callbacks run without it.
+// a lock, which a flow takes only if it has to wait. Only the model's lock is taken inside of it, and callbacks run without it.
 package admission

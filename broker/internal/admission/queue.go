@@ -82,14 +82,15 @@ func (q *queue) grantedBytes() int64 { return q.granted[awaited].Load() + q.gran
 func (q *queue) waiters() int { return int(q.waiting[awaited].Load() + q.waiting[lagging].Load()) }
 
 // budget returns the bytes that may be unflushed when a flow of a rank appends. On a slow device they take longer than the delay, and
-// somewhat less than two latencies: a light request waits for a place among the commit groups besides.
+// somewhat less than two latencies: a light request waits for a place among the commit groups besides. There is always room for
+// two turns.
 func (q *queue) budget(r rank, m *capacity.Model) int64 {
 	latency, share := m.Latency(capacity.Commits), 1.0/leastDelayShare
 	if r == awaited {
 		share = min(max(float64(latency)/float64(fullDelayFrom), share), 1)
 	}
 	delay := time.Duration(float64(q.a.delay.Load()) * share)
-	return m.Limit(capacity.Commits, max(delay, latency*7/4+delay/leastDelayShare))
+	return max(m.Limit(capacity.Commits, max(delay, latency*7/4+delay/leastDelayShare)), 2*turnMin)
 }
 
 // fits reports whether the device has room for most of so many bytes. More than the budget pass when little else is left. During a probe they
@@ -192,7 +193,7 @@ func (q *queue) observe(now time.Duration, st state) {
 // drains reports whether flows wait for a probe. Light flows may be silent meanwhile only because they wait behind the same bytes.
 func (q *queue) drains() bool { return q.waiters() > 0 && q.look().model.Probing(capacity.Commits) }
 
-// tick grants the turns that no flush will, and returns the rate of the device.
+// tick grants the turns that no flush will, and returns the rate that the device has for commits.
 func (q *queue) tick() (rate int64) {
 	st := q.look()
 	q.mu.Lock()
@@ -201,7 +202,7 @@ func (q *queue) tick() (rate int64) {
 	if !q.a.holds.Load() {
 		st.model.Abandon(capacity.Commits)
 	}
-	rate = st.model.Rate()
+	rate = st.model.RateFor(capacity.Commits)
 	q.drain.Store(int64(float64(st.used) / float64(max(rate, rateMin)) * float64(time.Second)))
 	q.pump()
 	return rate
