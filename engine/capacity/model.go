@@ -63,6 +63,7 @@ type traffic struct {
 	recent  [samples]span // the last ones outside of a probe, newest first
 	fresh   int           // how many have ended since the last probe
 	probeAt time.Duration
+	found   time.Duration // what the last probe has measured
 	probe
 }
 

@@ -107,6 +107,9 @@ func (s span) leavesRoom(latency time.Duration) bool {
 // endProbe takes the new latency, which tells whether the device or the limit had set the recent rate. If the device has had
 // less than the limit should give it, the probe goes on in the other direction. mu must be held.
 func (m *Model) endProbe(t *traffic, latency, now time.Duration) {
+	if t == &m.kinds[Others] { // pieces that happen to be neighbours save a seek, so the next probe must confirm half the time
+		latency, t.found = max(latency, min(t.found, 2*latency)), latency
+	}
 	before := time.Duration(t.latency.Swap(int64(latency)))
 	if rate, queued := t.queued(); queued {
 		m.rate.Store(rate)

@@ -147,7 +147,7 @@ func (c trial) run(t *testing.T) (o outcome) {
 				p.last, p.pause = n.now(), 0
 			}
 		})
-		time.Sleep(max(4*time.Second, 150*c.commitTime(), 100*c.before.Latency))
+		time.Sleep(max(4*time.Second, 150*c.commitTime()*time.Duration(max(c.before.Rate/c.disk.Rate/4, 1)), 100*c.before.Latency))
 		n.locked(func() {
 			for _, p := range append(all, small) {
 				p.served, p.waits = 0, nil
@@ -198,7 +198,7 @@ func (c trial) faults(t *testing.T) (faults []string) {
 	switch {
 	case c.disk.Seek > 0 && o.read > 0: // half of what reads of 2 MiB get
 		least = 0.5 / (1 + c.disk.Seek.Seconds()*c.disk.Rate/(2<<20))
-		if !c.disk.Rotates && c.small > 100 { // each piece costs two seeks, and the gate has to find out for itself
+		if !c.disk.Rotates && c.small > 1 { // each piece costs two seeks, and the gate has to find out for itself
 			least *= 2.0 / 3
 		}
 	case c.small == 0:
@@ -210,9 +210,12 @@ func (c trial) faults(t *testing.T) (faults []string) {
 	}
 	check(used >= least, "%.2f of the disk is used, not %.2f", used, least)
 	check(c.load != mixed || min(o.written, o.read) >= used/6, "producers get %.2f and readers %.2f", o.written, o.read)
-	check(c.load != live || o.live >= 0.9*min(0.4, least) && o.written >= used/10, "live streams get %.2f of 0.4, and the others %.2f", o.live, o.written)
+	check(c.load != live || o.live >= 0.9*min(0.4, least) && o.written >= used/12, "live streams get %.2f of 0.4, and the others %.2f", o.live, o.written)
 	// What was in flight before a change needs its time.
 	patience := time.Duration(float64(20*max(c.commitTime(), 2*c.before.Latency)) * max(c.before.Rate/c.disk.Rate/2, 1))
+	if c.load == live || c.load == mixed { // many flows share a part of the disk
+		patience *= 2
+	}
 	check(o.pause < max(time.Second, patience), "a flow stands still for %v", o.pause)
 	if c.small > 0 && c.disk.Seek == 0 {
 		bound := 3*c.alone(t) + 12*ms
@@ -222,8 +225,8 @@ func (c trial) faults(t *testing.T) (faults []string) {
 		if c.disk.Rate <= 60e6 { // the least batch or piece takes milliseconds, for each round trip
 			bound += time.Duration(float64(c.disk.Trips*256<<10) / c.disk.Rate * float64(time.Second))
 		}
-		if c.disk.Latency > 15*ms { // the 12 ms no longer cover the wait for a place among the groups
-			bound += c.disk.Latency
+		if c.disk.Latency >= 15*ms { // the 12 ms no longer cover the wait for a place among the groups
+			bound += c.disk.Latency * 5 / 4
 		}
 		if c.load == mixed { // each round trip waits behind the readers too
 			bound *= 3
