@@ -11,11 +11,13 @@ import (
 
 func TestAnyDiskNoticesAGuessedLatency(t *testing.T) {
 	disabledrules.Disable(t, &disabledrules.LatencyIsGuessed)
+	idle := 0
 	for _, c := range sample() {
-		if faults := strings.Join(c.faults(t), "; "); strings.Contains(faults, "of the disk is used") {
-			t.Logf("%v: %s", c, faults)
-			return
+		if strings.Contains(strings.Join(c.faults(t), "; "), "of the disk is used") {
+			if idle++; idle == 10 {
+				return
+			}
 		}
 	}
-	t.Fatal("nothing was noticed")
+	t.Fatalf("only %d disks are left idle", idle)
 }
