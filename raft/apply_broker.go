@@ -52,6 +52,10 @@ func (m *Image) register(c *RegisterBroker, x *RegisterBrokerV2, r *Result) {
 	m.bindReplica(c, addr)
 	r.Value = b.Epoch
 	lost := x.lost(m)
+	var partial map[*Partition]bool
+	if x != nil {
+		partial = partitionsOf(m, x.Partial)
+	}
 	m.changePartitions(func(t *Topic, p *Partition) *Partition {
 		n := p.online(b.ID)
 		if disabledrules.ResumeOwnEpoch && p.Leader == b.ID {
@@ -59,9 +63,9 @@ func (m *Image) register(c *RegisterBroker, x *RegisterBrokerV2, r *Result) {
 		}
 		if moved || lost(t, p) {
 			n = m.forget(t, n, b.ID)
-		}
-		if moved && m.Level >= RefillLevel {
-			n = n.emptied(b.ID)
+			if m.Level >= RefillLevel && (moved || partial[p]) {
+				n = n.emptied(b.ID)
+			}
 		}
 		if b.Fenced {
 			n = m.leave(t, n, b.ID)

@@ -39,16 +39,22 @@ func (c *RegisterBrokerV2) lost(m *Image) func(*Topic, *Partition) bool {
 	if c == nil || disabledrules.PowerLossForgiven {
 		return func(*Topic, *Partition) bool { return false }
 	}
-	damaged := map[*Partition]bool{}
-	for i := range c.Damaged {
-		t := m.TopicByID(c.Damaged[i].TopicID)
-		for _, n := range c.Damaged[i].Partitions {
-			damaged[t.Partition(n)] = true
-		}
-	}
+	damaged := partitionsOf(m, c.Damaged)
 	return func(t *Topic, p *Partition) bool {
 		return damaged[p] || c.PowerLost && m.relaxed(t, c.RelaxedByDefault)
 	}
+}
+
+// partitionsOf returns the partitions that a list names.
+func partitionsOf(m *Image, list []TopicPartitions) map[*Partition]bool {
+	named := map[*Partition]bool{}
+	for i := range list {
+		t := m.TopicByID(list[i].TopicID)
+		for _, n := range list[i].Partitions {
+			named[t.Partition(n)] = true
+		}
+	}
+	return named
 }
 
 // relaxed reports whether acknowledgements of a topic do not wait for a flush.

@@ -524,7 +524,9 @@ func randomClusterCommand(rng *rand.Rand, m *Image) Command {
 			MaxLevel: MaxLevel, Fenced: rng.IntN(2) == 0, ReplaceDirectory: rng.IntN(2) == 0,
 		}, PowerLost: rng.IntN(4) == 0, RelaxedByDefault: rng.IntN(2) == 0, Addr: fmt.Sprint(rng.IntN(3))}
 		if t != nil && rng.IntN(3) == 0 {
-			c.Damaged = []TopicPartitions{{t.ID, []int32{0, 1}}}
+			if c.Damaged = []TopicPartitions{{t.ID, []int32{0, 1}}}; m.Level >= RefillLevel {
+				c.Partial = []TopicPartitions{{t.ID, []int32{1}}}
+			}
 		}
 		return c
 	case 3:

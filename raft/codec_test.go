@@ -34,6 +34,7 @@ func oneOfEach() []Command {
 			[]Listener{{"a", "b", 3}},
 			true, true,
 			[]TopicPartitions{{testUUID(1), []int32{1, 2}}},
+			[]TopicPartitions{{testUUID(4), []int32{2}}},
 		},
 		AddReplica{1, testUUID(2), "addr"},
 		RemoveReplica{3},

@@ -19,6 +19,8 @@ type RegisterBrokerV2 struct {
 	// Damaged are partitions that may lack acknowledged records: their log was found damaged, or a power loss took
 	// records that were not flushed.
 	Damaged []TopicPartitions
+	// Partial are those of Damaged that may lack old records too. They become Partition.Refilling. Only valid from RefillLevel on.
+	Partial []TopicPartitions
 }
 
 // TopicPartitions are partitions of one topic.
@@ -120,13 +122,37 @@ func decodeListener(d *decoder, l *Listener) {
 	l.Port = d.Int32()
 }
 
+// Flags of an encoded RegisterBrokerV2. Below RefillLevel it has registerRelaxed only.
+const (
+	registerRelaxed byte = 1 << iota
+	registerPartial      // Partial follows
+)
+
 func (c RegisterBrokerV2) encode(e *encoder) {
 	c.RegisterBroker.encode(e)
 	e.string(c.Addr)
 	list(e, c.Listeners, encodeListener)
 	e.bool(c.PowerLost)
-	e.bool(c.RelaxedByDefault)
+	flags := byte(0)
+	if c.RelaxedByDefault {
+		flags |= registerRelaxed
+	}
+	if len(c.Partial) > 0 {
+		flags |= registerPartial
+	}
+	e.byte(flags)
 	list(e, c.Damaged, encodeTopicPartitions)
+	if flags&registerPartial != 0 {
+		list(e, c.Partial, encodeTopicPartitions)
+	}
+}
+
+// level is RefillLevel for commands that use Partial.
+func (c RegisterBrokerV2) level() uint16 {
+	if len(c.Partial) > 0 {
+		return RefillLevel
+	}
+	return clusterLevel
 }
 
 func (c *RegisterBrokerV2) decode(d *decoder) {
@@ -134,8 +160,15 @@ func (c *RegisterBrokerV2) decode(d *decoder) {
 	c.Addr = d.string()
 	c.Listeners = unlist(d, 3, decodeListener)
 	c.PowerLost = d.bool()
-	c.RelaxedByDefault = d.bool()
+	flags := d.Byte()
+	c.RelaxedByDefault = flags&registerRelaxed != 0
 	c.Damaged = unlist(d, 17, decodeTopicPartitions)
+	if flags&registerPartial != 0 {
+		c.Partial = unlist(d, 17, decodeTopicPartitions)
+	}
+	if flags > registerRelaxed|registerPartial || flags&registerPartial != 0 && len(c.Partial) == 0 {
+		d.Fail()
+	}
 }
 
 func (c AddReplica) encode(e *encoder) {

@@ -4,8 +4,8 @@ package raft
 //
 // A replica that lags lacks only the newest records, which is the loss that a topic with unclean elections accepts. A replica
 // that has begun again with an empty log may lack all of them. If it were elected, the complete replicas would truncate their logs
-// to its end when they return. So a leader has a follower named here before that empties its log, and the registration of a
-// broker with a new data directory names all its replicas.
+// to its end when they return. So a leader has a follower named here before that empties its log, and a registration
+// names the replicas that were lost with a data directory, or to damage.
 const RefillLevel uint16 = 14
 
 // addRefilling adds brokers to Refilling, and keeps only those that are replicas outside the ISR and the ELR.

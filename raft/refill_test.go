@@ -46,3 +46,15 @@ func TestReplicasOfANewDataDirectoryAreRefilling(t *testing.T) {
 		}
 	}
 }
+
+// A power cut takes only the newest records, so such a replica is one that lags.
+func TestOnlyAReplicaThatMayLackOldRecordsIsRefilling(t *testing.T) {
+	w := newCluster(t, 3)
+	w.create("t", 1, []int32{1, 2, 3})
+	named := []TopicPartitions{{w.m.Topic("t").ID, []int32{0}}}
+	w.start(2, func(c *RegisterBrokerV2) { c.Damaged = named })
+	w.start(3, func(c *RegisterBrokerV2) { c.Damaged, c.Partial = named, named })
+	if p := w.p("t"); !slices.Equal(p.Refilling, []int32{3}) || len(p.ISR)+len(p.ELR) != 1 {
+		t.Errorf("%+v", p)
+	}
+}

@@ -42,8 +42,8 @@ func uncleanElection(list []membership.LeaderlessPartition) string {
 func leaderless(s *membership.ClusterStatus) string {
 	text := waysToALeader(s)
 	if partial := s.Partitions.Partial; len(partial) > 0 && slices.ContainsFunc(s.Nodes, isAway) {
-		text += fmt.Sprintf(". These replicas are still copying their partition from its start, so they are not elected automatically: %s. "+
-			"Electing one by command destroys all records that it has not copied yet, old ones too, also on the nodes that return", waitingList(partial, len(partial)))
+		text += fmt.Sprintf(". These replicas are still copying their partition from its start, so they are not elected while a node is away: %s. "+
+			"Electing one by command, or replacing the absent nodes, gives up all records that it has not copied yet, old ones too", waitingList(partial, len(partial)))
 	}
 	return text
 }

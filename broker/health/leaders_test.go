@@ -38,7 +38,7 @@ func TestAdviceSaysWhatTheElectionOfAPartialCopyDestroys(t *testing.T) {
 	s.Nodes[2].State, s.Nodes[2].Reachable, s.Nodes[2].Replicas = membership.NodeFenced, false, 1
 	s.Partitions.Offline, s.Partitions.Leaderless = 1, []membership.LeaderlessPartition{{Topic: "a", Nodes: []int32{3}}}
 	s.Partitions.Partial = []membership.LeaderlessPartition{{Topic: "a", Nodes: []int32{1}}}
-	if got := leaderless(s); !strings.Contains(got, "elect-leader a --unclean") || !strings.Contains(got, "not elected automatically: a:0 [1]. Electing one by command destroys") {
+	if got := leaderless(s); !strings.Contains(got, "elect-leader a --unclean") || !strings.Contains(got, "not elected while a node is away: a:0 [1]. Electing one by command, or replacing the absent nodes, gives up") {
 		t.Error(got)
 	}
 }

@@ -184,14 +184,19 @@ func NameLosses(cmd *raft.RegisterBrokerV2, img *raft.Image, d *dirs.Dirs, last 
 	if err != nil {
 		return err
 	}
+	var gone []raft.TopicPartitions
+	if losses.Unknown {
+		gone = missing(img, cmd.ID, d)
+	}
 	lost := losses.Damaged
+	if img.Level >= raft.RefillLevel {
+		cmd.Partial = append(replica.ByTopic(slices.SortedFunc(slices.Values(lost), dirs.Key.Compare)), gone...)
+	}
 	if cmd.PowerLost = losses.UnflushedUnknown || len(losses.Unflushed) > namedMax; !cmd.PowerLost {
 		lost = append(lost, losses.Unflushed...)
 	}
 	slices.SortFunc(lost, dirs.Key.Compare)
-	if cmd.Damaged = replica.ByTopic(lost); losses.Unknown {
-		cmd.Damaged = append(cmd.Damaged, missing(img, cmd.ID, d)...)
-	}
+	cmd.Damaged = append(replica.ByTopic(lost), gone...)
 	return nil
 }
 

@@ -140,7 +140,7 @@ func countPartitions(img *raft.Image, nodes map[int32]*NodeStatus) (s PartitionS
 				s.Offline++
 				if len(s.Leaderless) < leaderlessMax {
 					s.Leaderless = append(s.Leaderless, LeaderlessPartition{t.Name, int32(index), slices.Concat(p.ISR, p.ELR)})
-					if live := slices.DeleteFunc(slices.Clone(p.Refilling), func(id int32) bool { return !img.Serves(p, id) }); len(live) > 0 {
+					if live := partialCopies(img, p); len(live) > 0 {
 						s.Partial = append(s.Partial, LeaderlessPartition{t.Name, int32(index), live})
 					}
 				}
@@ -173,6 +173,13 @@ func countPartitions(img *raft.Image, nodes map[int32]*NodeStatus) (s PartitionS
 		return true
 	})
 	return s
+}
+
+// partialCopies returns the live replicas that are still copying a partition from its start.
+func partialCopies(img *raft.Image, p *raft.Partition) []int32 {
+	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool {
+		return !img.Serves(p, id) || !slices.Contains(p.Refilling, id) && !slices.Contains(p.Adding, id)
+	})
 }
 
 func (s *PartitionSummary) countMinISROne(img *raft.Image, topic string) {

@@ -88,7 +88,6 @@ func TestProposedMemberHoldsTheHighWatermarkBack(t *testing.T) {
 		w.append(1, 1)
 		s := w.open(1, 2)
 		s.agree()
-		w.proposeISR(1) // the metadata learns that its log is empty
 		s.replicate()
 		again := w.open(1, 2)
 		if changes := set.ISRChanges(w.clock); len(changes) > 0 {
@@ -168,7 +167,6 @@ func TestNobodyJoinsBelowTheStartOfTheEpoch(t *testing.T) {
 	}
 	s = w.open(2, 3)
 	s.agree()
-	w.proposeISR(2) // the metadata learns that its log is empty
 	if err := s.acknowledge(); err != nil {
 		t.Fatal(err)
 	}

@@ -18,16 +18,11 @@ var (
 	errStillChosen = errors.New("the follower must copy the partition again, and keeps its log until the metadata bars its election")
 )
 
-// guardRefill returns an error if an offer asks to empty a log, and that must wait. It also has the metadata told of a follower
-// that has lost its log. The partition's mu must be held by its leader.
+// guardRefill returns an error if an offer asks to empty a log, and that must wait. The partition's mu must be held by its
+// leader.
 func guardRefill(p *Partition, f *progress.Follower, o Offer) error {
 	switch {
-	case o.LastEpoch != NoEpoch:
-	case o.End == 0:
-		if p.log.AppendedEnd() > 0 && p.lead.FoundEmpty(f) {
-			p.set.pokeISR()
-		}
-	case o.End != math.MaxInt64: // see Partition.offer
+	case o.LastEpoch != NoEpoch || o.End != math.MaxInt64: // the log is not stale: see Partition.offer
 	case !o.LeaderVerified && !p.lead.HasSpareCopy(f) && !disabledrules.EmptyUnverified:
 		return ErrUnverified
 	case !p.lead.TakeTurn(f, p.set.now(), p.set.lag().Time):

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -61,4 +62,29 @@ func TestFollowerThatProducersNeedDoesNotWaitForOneThatStandsStill(t *testing.T)
 	}
 	w.clock = w.clock.Add(time.Hour)
 	must.OK(t, ask(3, true))
+}
+
+func TestFollowerKeepsItsTurnThroughARestart(t *testing.T) {
+	t.Parallel()
+	w, ask := staleFollowers(t, raft.RefillLevel-1, 1)
+	must.OK(t, ask(2, true))
+	w.register(2)
+	w.fence(2)
+	w.follow(1)
+	if err := ask(3, true); !errors.Is(err, errNotItsTurn) {
+		t.Fatalf("while the first is away: %v", err)
+	}
+	w.clock = w.clock.Add(time.Hour)
+	must.OK(t, ask(3, true))
+}
+
+func TestCopyThatBeganBeforeTheLevelWasRaisedIsNamed(t *testing.T) {
+	t.Parallel()
+	w, ask := staleFollowers(t, raft.RefillLevel-1, 1)
+	must.OK(t, ask(2, true))
+	w.do(raft.FinalizeLevel{Level: raft.RefillLevel})
+	w.follow()
+	if w.proposeISR(1); !slices.Equal(w.img.Partition("t", 0).Refilling, []int32{2}) {
+		t.Errorf("%+v", w.img.Partition("t", 0))
+	}
 }

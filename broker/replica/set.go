@@ -272,7 +272,7 @@ func (s *Set) Apply(img *raft.Image) error {
 	}
 	topics := s.reconfigured(old, img)
 	s.reconfigure(img, topics)
-	if !sameBrokers(old, img) {
+	if !sameBrokers(old, img) || old.Level != img.Level { // a new level may let the metadata name a copy that is under way
 		topics = s.Topics()
 	}
 	s.refreshTopics(img, topics)

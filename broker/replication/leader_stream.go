@@ -119,7 +119,7 @@ func (in *leaderStream) cut(v replica.Verdict) {
 		in.result.offer, in.result.err = in.p.CutTo(in.in, v)
 	}
 	if v.Kind != replica.Cut && in.result.err == nil && end > start {
-		in.r.n.o.Logger.Info("follower has emptied its log and copies the partition again, because the leader's log no longer continues it",
+		in.r.n.o.Logger.Info("follower has emptied its log and copies the partition again, because it has missed deletions or expired records, or because of an unclean election",
 			"topic", log.Topic(), "partition", log.Partition(), "leader", in.in.Leader, "first_offset", start, "last_offset", end-1)
 	}
 }

@@ -21,6 +21,9 @@ type copyState struct {
 	inc  int   // the process of that look; 0 if it found no log
 }
 
+// lose notes that the log is gone with its disk.
+func (c *copyState) lose() { c.held, c.owed = 0, max(c.owed, c.held) }
+
 // holdInSync notes that the in-sync replicas have all acknowledged records.
 func (p *partLedger) holdInSync(rp *raft.Partition) {
 	if rp.UncleanEpoch > p.unclean {

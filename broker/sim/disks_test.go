@@ -67,7 +67,7 @@ func (w *world) empty(n *node) {
 		n.crash(false)
 	}
 	for _, p := range w.ledger.order {
-		p.copies[n.id].owed = max(p.copies[n.id].owed, p.copies[n.id].held)
+		p.copies[n.id].lose()
 	}
 	w.ledger.taint(n, true)
 	n.newDisk()

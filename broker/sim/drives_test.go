@@ -278,7 +278,8 @@ func (w *world) giveUp(n *node, d *drive) {
 	w.stats.givenUp++
 	for _, p := range w.ledger.order {
 		if slices.Contains(n.rowOf(t, d).Replicas[format.ID(p.topicID)], p.id.index) {
-			p.tainted[n.id], p.mayStrand, p.copies[n.id].held = w.log.Head().Broker(n.id).Epoch, true, 0
+			p.tainted[n.id], p.mayStrand = w.log.Head().Broker(n.id).Epoch, true
+			p.copies[n.id].lose()
 		}
 	}
 	if d.unmounted, d.retired = false, w.chance(30); !d.retired {

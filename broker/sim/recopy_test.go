@@ -110,6 +110,14 @@ var recopyFailures = []recopyFailure{
 		}
 	}},
 	{"the leader loses its disk", 3, func(r *recopy) { r.empty(r.source) }},
+	{"the follower restarts, and then the leader loses its disk", 3, func(r *recopy) {
+		if n := r.copier; n != nil {
+			n.stop()
+			r.after(2*time.Second, n.start)
+			r.pass(2500 * ms)
+		}
+		r.empty(r.source)
+	}},
 }
 
 func (r *recopy) meta() *raft.Partition { return r.ledger.image(r.p) }
@@ -319,5 +327,28 @@ func TestOnlyOtherCopyIsKeptWhileTheLeaderHasUnknownDamage(t *testing.T) {
 	if o := keepUnverified(); o.fault != "" {
 		printIfReplaying(o)
 		t.Error(o.fault)
+	}
+}
+
+// TestFollowerThatNeverHadARecordIsElected: it has given up nothing, so it is one that lags.
+func TestFollowerThatNeverHadARecordIsElected(t *testing.T) {
+	r := newRecopy(1, recopyPath{recordBytes: 3000}, 2)
+	o := r.try(func() {
+		r.plan.rate = 4 << 10
+		r.plan.topics[0].internal = true // so that it has no clients yet
+		r.begin()
+		r.p = r.ledger.order[0]
+		leader, follower := r.node(r.meta().Leader), r.followers()[0]
+		r.takeOut(follower)
+		r.p.t.internal = false
+		r.clients(r.p)
+		r.produce(8 * time.Second)
+		follower.start()
+		r.await("its first records", func() bool { return r.lacks(follower) && follower.replica(r.p).Log().AppendedEnd() > 0 })
+		leader.crash(false)
+		r.await("its election", func() bool { return follower.leads(r.p) })
+	})
+	if o.fault != "" || o.stats.unclean == 0 {
+		t.Errorf("%d unclean elections: %s", o.stats.unclean, o.fault)
 	}
 }

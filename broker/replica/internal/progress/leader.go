@@ -72,6 +72,9 @@ func (l *Leader) applyFollowers(img *raft.Image, rp *raft.Partition, end int64, 
 			f = newFollower(id, b.Epoch, end, now)
 			changed = true
 		}
+		if old := l.Follower(id); old != nil {
+			f.refill = old.refill // a restart does not end a copy
+		}
 		if slices.Contains(l.isr, id) && !f.lost {
 			f.refill = refill{}
 		}

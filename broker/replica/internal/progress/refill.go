@@ -16,7 +16,7 @@ import (
 
 // refill is the state of a follower that copies the partition again.
 type refill struct {
-	begun bool // this leader has given it its turn, or has found its log empty
+	begun bool // this leader has given it its turn
 	// At seenAt, another follower that waits for its turn first saw this one at seenStored.
 	seenStored int64
 	seenAt     time.Time
@@ -26,13 +26,12 @@ type refill struct {
 type refills struct {
 	supported bool    // the metadata level can name them
 	named     []int32 // raft.Partition.Refilling
-	adding    []int32 // a reassignment fills them, so they need no name
 }
 
 // applyRefills reports whether a follower that waits to empty its log may now go on.
 func (l *Leader) applyRefills(rp *raft.Partition) (changed bool) {
 	changed = !slices.Equal(l.refills.named, rp.Refilling) || l.recovering && !rp.Recovering
-	l.refills.named, l.refills.adding = rp.Refilling, rp.Adding
+	l.refills.named = rp.Refilling
 	return changed
 }
 
@@ -46,6 +45,9 @@ func (l *Leader) HasSpareCopy(f *Follower) bool {
 	return l.any(func(o *Follower) bool { return o != f && o.sound() && slices.Contains(l.isr, o.id) })
 }
 
+// absencePatience is how long a follower that no producer needs waits for the turn of one that is away. A restart takes less.
+const absencePatience = 10 * time.Minute
+
 // TakeTurn reports whether a follower may begin to copy the partition again, and records that it does. It must still wait
 // for MayEmpty. patience is for how long it waits for another follower that stores nothing, if producers need it.
 func (l *Leader) TakeTurn(f *Follower, now time.Time, patience time.Duration) bool {
@@ -53,13 +55,8 @@ func (l *Leader) TakeTurn(f *Follower, now time.Time, patience time.Duration) bo
 		if l.recovering {
 			return false
 		}
-		spare := l.HasSpareCopy(f)
 		for i := range l.followers {
-			o := &l.followers[i]
-			if spare || o.standing != serving || !l.refilling(o) {
-				continue
-			}
-			if idle := o.refill.observe(o.stored, now); idle <= patience || !l.BelowMinISR() {
+			if o := &l.followers[i]; l.refilling(o) && !l.HasSpareCopy(f) && l.keepsTurn(o, o.refill.observe(o.stored, now), patience) {
 				return false
 			}
 		}
@@ -68,20 +65,20 @@ func (l *Leader) TakeTurn(f *Follower, now time.Time, patience time.Duration) bo
 	return true
 }
 
+// keepsTurn reports whether the others must wait for a follower that copies the partition, and has stored nothing for idle.
+func (l *Leader) keepsTurn(f *Follower, idle, patience time.Duration) bool {
+	if l.BelowMinISR() {
+		return idle <= patience
+	}
+	return f.standing == serving || idle <= absencePatience
+}
+
 // observe returns for how long a follower has been seen at the same end.
 func (r *refill) observe(stored int64, now time.Time) time.Duration {
 	if r.seenAt.IsZero() || stored != r.seenStored {
 		r.seenStored, r.seenAt = stored, now
 	}
 	return now.Sub(r.seenAt)
-}
-
-// FoundEmpty records that a follower has lost its log. It reports whether the metadata must still learn of that.
-func (l *Leader) FoundEmpty(f *Follower) bool {
-	if !l.InMaximalISR(f.id) && !l.MayLead(f.id) && !slices.Contains(l.refills.adding, f.id) {
-		f.refill.begun = true
-	}
-	return l.unnamed(f)
 }
 
 // MayEmpty reports whether a follower that has its turn can no longer be elected, so that it may empty its log.
