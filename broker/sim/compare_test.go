@@ -97,6 +97,8 @@ func lostDeletion() outcome {
 		if log := w.node(4).replica(p).Log(); log.LogStartOffset() >= p.deleted || log.AppendedEnd() != p.end {
 			w.fail("no progress in the story: the elected replica has not lost only deletions: %s", w.describe())
 		}
+		w.node(5).start()
+		w.await("its lead", func() bool { return w.node(4).leads(p) })
 	})
 }
 

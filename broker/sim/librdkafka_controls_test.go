@@ -22,7 +22,7 @@ func TestSimulationNoticesTheDuplicatesOfLibrdkafka(t *testing.T) {
 		topic string
 		seed  uint64
 	}{
-		{"gap behind a refused batch", &disabledrules.GapAfterRefusal, shaped(passing), "three", 17},
+		{"gap behind a refused batch", &disabledrules.GapAfterRefusal, shaped(passing), "three", 62},
 		{"graceful stop of the only replica", &disabledrules.GapAfterRefusal, stopOnlyReplica, "one", 20},
 		{"gap behind a truncated batch", &disabledrules.GapAfterTruncation, shaped(reelecting), "three", 131},
 	} {

@@ -23,20 +23,20 @@ func TestSimulationNoticesEveryMissingRuleOfMirrors(t *testing.T) {
 		seed  uint64
 		shape func(*mirrorPlan)
 	}{
-		{"note of another leader's epoch", &disabledrules.AnyNote, 33, losing},
+		{"note of another leader's epoch", &disabledrules.AnyNote, 15, losing},
 		{"no comparison of the logs after an election", &disabledrules.NoEpochCheck, 2, losing},
-		{"loss by the source's high watermark", &disabledrules.LossByHighWatermark, 1, reliable},
+		{"loss by the source's high watermark", &disabledrules.LossByHighWatermark, 20, reliable},
 		{"fetch beyond the copy is out of range", &disabledrules.RefuseBeyondEnd, 0, reliable},
 		{"empty response taken for a hole", &disabledrules.EmptyIsHole, 2, reliable},
-		{"compacted partition goes on however far behind", &disabledrules.AnyHole, 1, reliable},
+		{"compacted partition goes on however far behind", &disabledrules.AnyHole, 25, reliable},
 		{"producer id from before the mirror", &disabledrules.AnyProducerID, 2, reliable},
-		{"forwarded batch acknowledged before its copy", &disabledrules.AckBeforeCopy, 7, forcing},
+		{"forwarded batch acknowledged before its copy", &disabledrules.AckBeforeCopy, 3, forcing},
 		{"member that does not wait for the source", &disabledrules.NoWaitForSource, 0, reliable},
 		{"copy that replaces a commit", &disabledrules.CopyOverwritesCommits, 2, reliable},
-		{"offset beyond the switch", &disabledrules.UnlimitedOffsets, 2, reliable},
-		{"switch at the source's high watermark", &disabledrules.SwitchAtHighWatermark, 3, reliable},
+		{"offset beyond the switch", &disabledrules.UnlimitedOffsets, 9, reliable},
+		{"switch at the source's high watermark", &disabledrules.SwitchAtHighWatermark, 4, reliable},
 		{"switch offset noted before it is committed", &disabledrules.SwitchBeforeCommit, 10, straggling},
-		{"planned switch within a transaction", &disabledrules.SwitchInTransaction, 8, straggling},
+		{"planned switch within a transaction", &disabledrules.SwitchInTransaction, 1, straggling},
 		{"forced switch that reuses offsets", &disabledrules.ReuseLostOffsets, 0, forcing},
 		{"transaction left open by a forced switch", &disabledrules.KeepOpenTransactions, 0, forcing},
 	} {

@@ -90,7 +90,7 @@ var episodes = map[string]episode{
 		m.repairAfter = 25 * time.Second
 	}),
 	"live node that gets no records": on(plainTopic, []int32{2, 3, 4}, 5*time.Second, func(m *movesWorld) {
-		m.w.every(10*ms, func() { m.w.net.closed[4] = m.unfinished() != "" || m.w.now < 30*time.Second })
+		m.w.every(10*ms, func() { m.w.net.narrow[4] = m.unfinished() != "" || m.w.now < 30*time.Second }) // it stays live
 		m.w.pass(10 * time.Second)
 	}),
 }

@@ -18,15 +18,15 @@ func TestSimulationNoticesEveryMissingRuleOfTiers(t *testing.T) {
 		run  scenario
 	}{
 		{"upload of an open transaction", &disabledrules.UploadUnstable, 3, shaped(tieredTransactions)},
-		{"object that is not read back", &disabledrules.NoReadBack, 3, shaped(tiered)},
-		{"commit without compare-and-set", &disabledrules.AnyTierCommit, 1, shaped(tiered)},
+		{"object that is not read back", &disabledrules.NoReadBack, 1, shaped(tiered)},
+		{"commit without compare-and-set", &disabledrules.AnyTierCommit, 3, shaped(tiered)},
 		{"local copy dropped before its upload", &disabledrules.DropBeforeUpload, 1, shaped(tiered)},
 		{"follower without the producers of a seed", &disabledrules.RestartWithoutSeed, 1, shaped(tiered)},
-		{"leader that disagrees with the store", &disabledrules.LogWins, 1, shaped(lossy)},
-		{"local start of a run that has ended", &disabledrules.KeepEndedRun, 6, shaped(switched)},
-		{"sweep above the store's end", &disabledrules.SweepAboveEnd, 3, shaped(tiered)},
-		{"marks of another cluster ignored", &disabledrules.IgnoreMarks, 9, cloned},
-		{"no stop when the metadata has gone back", &disabledrules.IgnoreStop, 19, shaped(rewound)},
+		{"leader that disagrees with the store", &disabledrules.LogWins, 2, shaped(lossy)},
+		{"local start of a run that has ended", &disabledrules.KeepEndedRun, 1, shaped(switched)},
+		{"sweep above the store's end", &disabledrules.SweepAboveEnd, 1, shaped(tiered)},
+		{"marks of another cluster ignored", &disabledrules.IgnoreMarks, 1, cloned},
+		{"no stop when the metadata has gone back", &disabledrules.IgnoreStop, 15, shaped(rewound)},
 		{"leader after a recovery that ignores newer objects", &disabledrules.LeadAfterRecovery, 2, recovered},
 		{"local start that passes a read", &disabledrules.NoLocalRecheck, 4, shaped(tieredTransactions)},
 	} {
