@@ -100,11 +100,11 @@ CHECK_BUILDS := race-build chart-build
 check: ## Run everything else that CI runs. This takes much longer. SKIP="lint kafka-sample" leaves out steps.
 	@$(STEPS) '$(filter-out $(SKIP),$(CHECK_STEPS))' '$(filter-out $(SKIP),$(CHECK_BUILDS))'
 
-RELEASE_STEPS := perf-gate dist arm64-build dist-test chart-test kube-test incidents authorizer slow-clients migration upgrade-test idempotence damage-test sim chaos chaos-cluster chaos-damage chaos-bulk many-cores-full vm-full race-full kafka-full
+RELEASE_STEPS := perf-gate dist arm64-build dist-test chart-test kube-test incidents authorizer slow-clients migration upgrade-test idempotence damage-test sim chaos chaos-cluster chaos-damage chaos-bulk chaos-slow many-cores-full vm-full race-full kafka-full
 # A step that has passed at this commit runs again only if one of these differs.
 RELEASE_KNOBS := PKGS RUN ARGS DURATION ARCHS N SEED SEEDS TIMES SUITE CLASS SHORT GATE_ROWS UPDATE TEST_SEED
 
-.PHONY: release-check chaos-damage chaos-bulk many-cores-full vm-full race-full kafka-full
+.PHONY: release-check chaos-damage chaos-bulk chaos-slow many-cores-full vm-full race-full kafka-full
 release-check: ## Run what is too slow for CI and has not passed at this commit. This takes hours, and as root it installs and removes the deb.
 	@$(STEPS) --remember '$(subst ',,$(foreach v,$(RELEASE_KNOBS),$(v)=$($(v))))' '$(filter-out $(SKIP),$(RELEASE_STEPS))'
 
@@ -113,6 +113,9 @@ chaos-damage:
 
 chaos-bulk:
 	@$(MAKE) --no-print-directory chaos-cluster ARGS=-bulk
+
+chaos-slow:
+	@$(MAKE) --no-print-directory chaos-cluster ARGS=-slow
 
 many-cores-full:
 	@$(MAKE) --no-print-directory many-cores FULL=1

@@ -17,6 +17,7 @@
 //
 //	chaos -bin bin/millrace -duration 5m                  on loopback: kill, pause, restart
 //	chaos -network -disks                                 with network partitions and power cuts (root)
+//	chaos -slow                                           the same, and slow links and disks, common stalls and bursts (root)
 //	chaos -nodes 1                                        a standalone broker
 //	chaos -crash                                          the same, with frequent kill -9 and immediate restarts
 //	chaos -power -log-disk                                the same, with power cuts of a data disk and a WAL disk (root)
@@ -35,6 +36,11 @@
 // With -network, some faults make one node sick and last until the running clients have gone on in every partition: within 10
 // seconds for "cut off" and "flapping", and within replica.lag.time.max.ms plus 10 seconds for "one-sided cut", "closed port"
 // and "lost large packets".
+//
+// With -slow, "slow link" and "slow disk" strike one node, also beside other faults. Two further faults happen alone, in a cluster that
+// has recovered. A "common stall" of all disks must move no leader. A "burst" with acks=all, for which a follower's link needs twice
+// the request timeout, must be stored once and without a timeout, and all replicas must be in sync 10 seconds later. If such a check
+// fails while the machine is starved or an earlier fault still moves leaders, it is counted as skipped.
 //
 // A broker that was built with -tags broken omits the rules that are listed in MILLRACE_BROKEN
 // (package disabledrules). Runs of one minute have detected these omissions: AckBeforeFlush

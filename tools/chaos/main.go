@@ -66,6 +66,7 @@ func command() (int, error) {
 	})
 	flag.BoolVar(&o.keptFiles, "kept-files", false, "make the brokers keep their WAL files, with a further load that retention and topic deletion remove")
 	flag.BoolVar(&o.bulk, "bulk", false, "one producer sends bursts of megabytes, which the brokers must hold back in favour of the others")
+	flag.BoolVar(&o.slow, "slow", false, "also slow links and disks, stalls of all disks, and bursts that a link cannot carry; implies -network and -disks")
 	flag.BoolVar(&o.tiered, "tiered", false, "tier all topics to an S3 server on loopback, which is killed too")
 	flag.BoolVar(&o.balance, "balance", false, "let the controller repair and balance after seconds; needs -nodes 4 or more")
 	flag.BoolVar(&o.damage, "damage", false, "also damage blocks of stored records, which must heal; needs -nodes 3 or more")
@@ -83,6 +84,9 @@ func command() (int, error) {
 	}
 	if crash || power {
 		o.crashTest(power)
+	}
+	if o.slow {
+		o.network, o.disks = true, true
 	}
 	if o.idempotence {
 		o.idempotenceTest()
@@ -107,6 +111,9 @@ func command() (int, error) {
 	}
 	if o.damage && (o.nodes < 3 || o.other != "" || failover) {
 		return 2, errors.New("-damage needs -nodes 3 or more, and cannot be combined with -other or -failover")
+	}
+	if o.slow && (o.nodes < 3 || o.balance || o.other != "" || failover) {
+		return 2, errors.New("-slow needs -nodes 3 or more, and cannot be combined with -balance, -other or -failover")
 	}
 	if o.network {
 		if err := cluster.NamespacesAvailable(); err != nil {

@@ -81,6 +81,7 @@ type test struct {
 	isStuck   bool
 
 	stoodStill atomic.Bool
+	late       atomic.Int64 // see lateness
 }
 
 // reader is a consumer without a group, which reads all partitions.
@@ -326,7 +327,13 @@ const atRisk = 100
 
 // breakThings injects faults until the duration or the rounds are over, or there is a violation.
 func (t *test) breakThings(ctx context.Context) error {
-	faults, err := t.chosen()
+	var slow []fault.Fault
+	if t.o.slow {
+		w := newWitness(t)
+		defer w.summarize()
+		slow = fault.Slow(w)
+	}
+	faults, err := t.chosen(slow)
 	if err != nil {
 		return err
 	}
@@ -337,6 +344,11 @@ func (t *test) breakThings(ctx context.Context) error {
 	if t.o.crash {
 		plan = fault.NewCrashPlan(faults, t.o.seed)
 	}
+	if t.o.faults == nil {
+		plan.BeginWith(slow)
+	}
+	ran := map[string]int{}
+	defer func() { t.o.log.Info("faults", "ran", ran) }()
 	defer t.killStore(ctx)()
 	began := time.Now()
 	t.pause(ctx, warmUp)
@@ -361,6 +373,9 @@ func (t *test) breakThings(ctx context.Context) error {
 		}
 		t.recorder.Add(history.Event{Kind: history.Begin, Op: number, Text: step.String()})
 		t.o.log.Info("fault begins", "n", number, "what", step.String(), "peak_rss_mib", t.cluster.PeakMemory()>>20)
+		for _, part := range step.Parts {
+			ran[part.Fault.Name]++
+		}
 		started := time.Now()
 		err := step.Do(ctx, t.cluster, progress{t})
 		t.recorder.Add(history.Event{Kind: history.End, Op: number, Text: step.String()})
@@ -380,15 +395,16 @@ func (t *test) breakThings(ctx context.Context) error {
 	return nil
 }
 
-// chosen returns the faults of this run.
-func (t *test) chosen() ([]fault.Fault, error) {
+// chosen returns the faults of this run. Unless -faults names them, about two of five are among slow.
+func (t *test) chosen(slow []fault.Fault) ([]fault.Fault, error) {
 	faults, skipped := fault.Catalog(t.cluster)
 	if t.o.faults == nil {
 		for _, s := range skipped {
 			t.o.log.Warn(s)
 		}
-		return faults, nil
+		return append(faults, slices.Repeat(slow, len(faults)/6)...), nil
 	}
+	faults = append(faults, slow...)
 	var some []fault.Fault
 	for _, name := range t.o.faults {
 		f, ok := fault.Find(faults, name)

@@ -191,7 +191,14 @@ func (n *network) Plug(node int) error {
 
 // Throttle limits what a node sends and receives to kbit per second; 0 removes the limit.
 func (n *network) Throttle(node, kbit int) error {
-	verb, limit := "replace", fmt.Sprintf(" tbf rate %dkbit burst 64kb latency 500ms", kbit)
+	return n.shape(node, kbit, "burst 64kb latency 500ms")
+}
+
+// Limit is Throttle with the short queue of a healthy link, in which heartbeats hardly wait.
+func (n *network) Limit(node, kbit int) error { return n.shape(node, kbit, "burst 256kb latency 20ms") }
+
+func (n *network) shape(node, kbit int, queue string) error {
+	verb, limit := "replace", fmt.Sprintf(" tbf rate %dkbit %s", kbit, queue)
 	if kbit == 0 {
 		verb, limit = "del", ""
 	}

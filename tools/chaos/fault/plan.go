@@ -19,6 +19,7 @@ type Plan struct {
 	random *rand.Rand
 	inTurn bool // see NewCrashPlan
 	steps  int
+	first  []Fault // see BeginWith
 }
 
 // NewPlan returns a plan with these faults.
@@ -32,6 +33,9 @@ func NewCrashPlan(faults []Fault, seed uint64) *Plan {
 	p.inTurn = true
 	return p
 }
+
+// BeginWith makes these faults the next steps, one in each, so that a short run has them too.
+func (p *Plan) BeginWith(faults []Fault) { p.first = faults }
 
 // Step is one step of a plan: all Parts happen at the same time, after Pause.
 type Step struct {
@@ -84,6 +88,10 @@ func (p *Plan) Next() Step {
 	s := Step{Pause: between(p.random, 0, pauseShort)}
 	if p.random.IntN(2) == 0 {
 		s.Pause = between(p.random, pauseShort, pauseMax)
+	}
+	if len(p.first) > 0 {
+		s.Parts, p.first = []Part{p.part(p.first[0], 0)}, p.first[1:]
+		return s
 	}
 	first := p.part(p.faults[p.random.IntN(len(p.faults))], 0)
 	s.Parts = []Part{first}

@@ -7,7 +7,7 @@ import (
 )
 
 func everything() []Fault {
-	return slices.Concat(processes, silences, partitions, sicknesses, wires, disks)
+	return slices.Concat(processes, silences, partitions, sicknesses, wires, disks, Slow(nil))
 }
 
 func TestPlanFollowsFromItsSeed(t *testing.T) {
@@ -70,6 +70,16 @@ func TestFaultsAreFoundByName(t *testing.T) {
 	}
 	if _, ok := Find(everything(), "nothing"); ok {
 		t.Error("a fault that is not there is found")
+	}
+}
+
+func TestPlanBeginsWithTheGivenFaults(t *testing.T) {
+	p := NewPlan(processes[:1], 3, 1)
+	p.BeginWith(Slow(nil))
+	for i, want := range append(Slow(nil), processes[0]) {
+		if s := p.Next(); s.Parts[0].Fault.Name != want.Name {
+			t.Errorf("step %d is %q, want %q", i, s, want.Name)
+		}
 	}
 }
 

@@ -32,15 +32,22 @@ var sicknesses = []Fault{
 	{"flapping", true, time.Second, 5 * time.Second, sick(flap)},
 }
 
-// sick returns a fault that strikes a random node of a cluster that has recovered.
-func sick(do func(*strike) error) func(*strike) error {
+// settled returns a fault that waits until the cluster has recovered.
+func settled(do func(*strike) error) func(*strike) error {
 	return func(s *strike) error {
 		if err := s.progress.Settle(s.ctx); err != nil {
 			return err
 		}
-		s.node = s.cluster.Nodes[s.random.IntN(len(s.cluster.Nodes))]
 		return do(s)
 	}
+}
+
+// sick returns a fault that strikes a random node of a cluster that has recovered.
+func sick(do func(*strike) error) func(*strike) error {
+	return settled(func(s *strike) error {
+		s.node = s.cluster.Nodes[s.random.IntN(len(s.cluster.Nodes))]
+		return do(s)
+	})
 }
 
 // endure waits until the clients have gone on, for at most limit.

@@ -131,6 +131,10 @@ func (c *Checker) Add(e *Event) {
 		c.broke(RaisedEpoch, e.Where, e.Offset, "%v has producer epoch %d", e.ID, e.Epoch)
 	case Differ:
 		c.broke(Replicas, Where{}, 0, "%s", e.Text)
+	case Moved:
+		c.broke(UselessMove, Where{}, 0, "%s", e.Text)
+	case Storm:
+		c.broke(RetryStorm, Where{}, 0, "%s", e.Text)
 	case Final:
 		c.final(e)
 	case FinalEnd:

@@ -38,6 +38,8 @@
 //	append-order     a transaction began after another one was committed, and is before it in a list (G0, as far as Kafka forbids it)
 //	lost-topic       a topic is missing although its creation was acknowledged
 //	revived-topic    a topic exists although its deletion was acknowledged
+//	useless-move     a stall of all disks has moved a leader
+//	retry-storm      a burst over a slow link has timed out, was not stored exactly once, or has left replicas out of sync
 //	replicas         two replicas differ, or a data directory is damaged
 //	harness          the run could not continue: no progress, or a node that does not start again
 //

@@ -38,6 +38,9 @@ const (
 
 	Renumbered Kind = 'N' // a stored record shows that its producer has raised its epoch [Where, ID, Offset, Epoch: the producer's]
 
+	Moved Kind = 'M' // leaders have changed because of a stall that all nodes shared [Text]
+	Storm Kind = 'S' // a burst has caused more than a delay [Text]
+
 	Append       Kind = '+' // a transaction appends an element to a list [Where: the list, ID, Op: the transaction]
 	Committed    Kind = 'C' // the client knows that the transaction is committed [Op]
 	Aborted      Kind = 'A' // the client has not tried to commit the transaction, and will not [Op]

@@ -34,6 +34,8 @@ const (
 	AppendOrder     Rule = "append-order"
 	LostTopic       Rule = "lost-topic"
 	RevivedTopic    Rule = "revived-topic"
+	UselessMove     Rule = "useless-move"
+	RetryStorm      Rule = "retry-storm"
 	Replicas        Rule = "replicas"
 	Harness         Rule = "harness"
 )

@@ -11,6 +11,7 @@
 //	ListReader reads the lists with read_committed
 //	Watcher    asks each node for the leaders
 //	Prober     sends one record to every partition to check for progress
+//	Burster    offers more records at once than a slow link carries
 //	OpenLoop   sends a record every two milliseconds to measure pauses of acknowledgements
 //	Last       reads everything from start to end after the run
 //

@@ -34,6 +34,7 @@ const (
 	FirstAppender      = 800 // in the range of producers
 	LastReader         = 9000
 	ProberNumber       = 900 // in the range of producers
+	BursterNumber      = 950 // in the range of producers
 )
 
 // Everywhere calls do for every partition.
