@@ -22,10 +22,14 @@ import (
 )
 
 func (b *Broker) newProduceHandler() *produce.Handler {
-	return produce.New(produce.Options{
+	o := produce.Options{
 		Env: &produceEnv{b.view, b}, Clock: b.clock, Partitions: b.partitions, Checkers: b.checkers, Admission: b.admission,
 		CommitBatchBytes: b.dirs.Home().CommitBatchBytes(),
-	})
+	}
+	if b.opts.Cluster != nil {
+		o.LeastCredit = produce.LeastCredit
+	}
+	return produce.New(o)
 }
 
 // produce passes a Produce request to package produce.
@@ -50,7 +54,7 @@ func (e *produceEnv) CutOff() bool     { return e.Referrals().Active() }
 func (e *produceEnv) GoStage(f func()) { e.b.stagers.Go(func(context.Context) { f() }) }
 
 func (e *produceEnv) CatchUp(c *view.CatchUp, name string, id [16]byte, index int32) (later func(ready func())) {
-	wait := e.Behind(c, name, id, index)
+	wait := e.ProduceBehind(c, name, id, index)
 	if wait == nil {
 		return nil
 	}

@@ -188,6 +188,14 @@ func (b *Broker) factor(name string, brokers int) int {
 	return n
 }
 
+// BrokerSessionTimeout returns for how long producers wait at a broker that does not reach the controller; 0 if that is not set.
+func (b *Broker) BrokerSessionTimeout() time.Duration {
+	if !b.get("broker.session.timeout.ms").set {
+		return 0
+	}
+	return b.millis("broker.session.timeout.ms")
+}
+
 // ReplicaLagTime returns how long a follower may lack records and remain in the ISR.
 func (b *Broker) ReplicaLagTime() time.Duration {
 	return b.millis("replica.lag.time.max.ms")

@@ -126,7 +126,7 @@ func (f *File) take(l property, left *leftOut) error {
 	if l.value == "" && (s.Unset || s.Foreign != "") && (s.Type == String || s.Type == Password) {
 		return nil // an empty value means not set; an empty number is an error, as in Kafka
 	}
-	if provided.MatchString(l.value) {
+	if provided.MatchString(l.value) && (s.Type != Int || s.Foreign == "") { // such a number is ignored below
 		err := invalid(l.key, "%s: %s stands for a value that a configuration provider would give, and there is none of that name here (see config.providers): write the value itself", l.key, s.shown(l.value))
 		if !f.takesLiterally(s, l.value) {
 			return err

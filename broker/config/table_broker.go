@@ -24,6 +24,12 @@ var brokerSettings = []Setting{
 		Doc: "The rack or zone of this broker. Clients can see it.",
 	},
 	{
+		Name: "broker.session.timeout.ms", Type: Int, Unset: true, Valid: atLeast(1),
+		Foreign: "it is no positive number, so a broker that does not reach the controller refuses producers after 2.5 seconds",
+		Doc: "For how long producers wait at a broker that does not reach the controller, before it refuses them and sends them to other nodes. " +
+			"Values below 2500 have no effect. Unlike in Kafka, it does not delay the replacement of a dead leader.",
+	},
+	{
 		Name: "connections.max.idle.ms", Type: Long, Default: "600000",
 		Doc: "Connections without a request for this time are closed. Negative values disable this.",
 	},

@@ -73,7 +73,6 @@ var unsupportedSettings = []unsupported{
 	{"controller.quorum.", idle, "the quorum's members are in millrace.cluster.peers", ""},
 	{"controller.", idle, noKRaft, ""},
 	{"broker.heartbeat.interval.ms", idle, noKRaft, ""},
-	{"broker.session.timeout.ms", idle, noKRaft, ""},
 	{"eligible.leader.replicas.enable", idle, "the feature eligible.leader.replicas.version decides that", ""},
 	{"initial.broker.registration.timeout.ms", idle, noKRaft, ""},
 	{"inter.broker.listener.name", idle, "nodes talk on the cluster port, see millrace.cluster.address", ""},

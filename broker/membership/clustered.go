@@ -45,6 +45,12 @@ func (c *clustered) AwaitLease(ctx context.Context) {
 	}
 }
 
+// ExpectsLease reports whether a broker has lost its lease, and still expects it back: see broker.session.timeout.ms.
+func ExpectsLease(m Member) bool {
+	c, ok := m.(*clustered)
+	return ok && c.session != nil && c.session.ExpectsLease()
+}
+
 // uncleanLease reports whether this broker may assume that no unclean election has replaced it.
 func (c *clustered) uncleanLease() bool { return c.session != nil && c.session.ValidUnclean() }
 

@@ -154,7 +154,7 @@ func (c *clustered) Enter(ctx context.Context) error {
 	c.keepDirectories(ctx)
 	c.session = controller.NewSession(c.meta, controller.SessionOptions{
 		BrokerID: c.o.NodeID, BrokerEpoch: c.brokerEpoch, Lease: c.o.Cluster.Lease, Local: c.controller, Logger: c.log,
-		Status: c.sessionStatus,
+		Status: c.sessionStatus, Patience: c.o.Config.BrokerSessionTimeout(),
 	})
 	c.o.Go(c.keepISR)
 	c.o.Go(c.compareElected)

@@ -233,6 +233,9 @@ type Acks struct {
 	All bool
 	// Deadline ends the wait for other replicas with ErrTimedOut, in nanoseconds of the Set's clock; 0 means never.
 	Deadline int64
+	// Timeout moves Deadline: it begins again whenever an earlier wait of the partition ends with an acknowledgement. The records are
+	// on their way then, and a retry would only queue a duplicate behind them.
+	Timeout time.Duration
 	// AtOnce, with All, answers as soon as the records are on the leader's device: successfully if all in-sync
 	// replicas have them by then, otherwise with ErrTimedOut.
 	AtOnce bool
@@ -253,7 +256,7 @@ func (p *Partition) Append(r engine.AppendRequest, a Acks, w AckWaiter, tag int)
 	if !a.All {
 		p.lead.AcceptWeak(res.LastOffset + 1)
 	}
-	e := waitEntry{need: res.LastOffset + 1, tag: tag, w: w, deadline: a.Deadline}
+	e := waitEntry{need: res.LastOffset + 1, tag: tag, w: w, deadline: a.Deadline, timeout: a.Timeout}
 	if p.reached(e.need, a.All) {
 		return res, true, nil
 	}

@@ -1,6 +1,11 @@
 package replica
 
-import "sync"
+import (
+	"sync"
+	"time"
+
+	"millrace/engine/disabledrules"
+)
 
 // AckWaiter is called when its records are acknowledged, or with an error if they will not be, or not in time. The
 // call runs on the thread that found out; driver reports whether that is the driver thread of the log's shard.
@@ -111,8 +116,9 @@ func progressed(watchers []ProgressWaiter) {
 }
 
 type waitEntry struct {
-	need     int64 // acknowledged once the awaited end is at least this offset
-	deadline int64 // in nanoseconds of the Set's clock; 0 means none
+	need     int64         // acknowledged once the awaited end is at least this offset
+	deadline int64         // in nanoseconds of the Set's clock; 0 means none
+	timeout  time.Duration // Acks.Timeout
 	tag      int
 	w        AckWaiter
 }
@@ -120,7 +126,8 @@ type waitEntry struct {
 // waitList holds waiters, ordered by need.
 type waitList struct {
 	entries []waitEntry
-	head    int // entries[:head] have been taken
+	head    int  // entries[:head] have been taken
+	moved   bool // since the last call of expired, take has removed waiters ahead of the present ones
 }
 
 // add queues e. Appends have rising needs; only the answer to a duplicate may belong before the end.
@@ -148,7 +155,7 @@ func (l *waitList) take(end int64, dst []waitEntry) []waitEntry {
 	}
 	dst = append(dst, l.entries[l.head:n]...)
 	clear(l.entries[l.head:n])
-	l.head = n
+	l.head, l.moved = n, n < len(l.entries) && (l.moved || n > l.head)
 	if l.head > 64 && l.head*2 > len(l.entries) {
 		l.entries = l.entries[:copy(l.entries, l.entries[l.head:])]
 		l.head = 0
@@ -160,7 +167,7 @@ func (l *waitList) take(end int64, dst []waitEntry) []waitEntry {
 func (l *waitList) all(dst []waitEntry) []waitEntry {
 	dst = append(dst, l.entries[l.head:]...)
 	clear(l.entries)
-	l.entries, l.head = l.entries[:0], 0
+	l.entries, l.head, l.moved = l.entries[:0], 0, false
 	return dst
 }
 
@@ -168,6 +175,9 @@ func (l *waitList) all(dst []waitEntry) []waitEntry {
 func (l *waitList) expired(now int64, dst []waitEntry) []waitEntry {
 	kept := l.entries[:l.head]
 	for _, e := range l.entries[l.head:] {
+		if l.moved && e.timeout > 0 && !disabledrules.TimeOutInQueue {
+			e.deadline = now + int64(e.timeout)
+		}
 		if e.deadline != 0 && e.deadline <= now {
 			dst = append(dst, e)
 		} else {
@@ -175,7 +185,7 @@ func (l *waitList) expired(now int64, dst []waitEntry) []waitEntry {
 		}
 	}
 	clear(l.entries[len(kept):])
-	l.entries = kept
+	l.entries, l.moved = kept, false
 	return dst
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"millrace/broker/errcode"
+	"millrace/broker/membership"
 	"millrace/raft"
 )
 
@@ -19,6 +20,8 @@ const (
 	// newest metadata, or for a lease.
 	catchUpPatience = 5 * time.Second
 	newsPatience    = time.Second
+	// outageStep is the time after which a request that waits through an outage looks for a new leader, or for the end of the patience.
+	outageStep = 250 * time.Millisecond
 	// deposedFor is how long after the loss of a partition its old leader refuses clients without a quorum read, because
 	// they have old metadata.
 	deposedFor = 5 * time.Second
@@ -47,10 +50,7 @@ func (v *View) Behind(c *CatchUp, name string, id [16]byte, index int32) (wait f
 	}
 	switching := v.switching(name, id, index) // first: the image that ends the switch must not come in between
 	img := v.meta.Image()
-	t := img.Topic(name)
-	if id != ([16]byte{}) {
-		t = img.TopicByID(id)
-	}
+	t := topicIn(img, name, id)
 	if p := t.Partition(index); p != nil && p.Leader == v.nodeID {
 		if img.Index <= c.index && switching {
 			return func(ctx context.Context) { v.follows(ctx, left, img.Index+1) }
@@ -75,6 +75,28 @@ func (v *View) Behind(c *CatchUp, name string, id [16]byte, index int32) (wait f
 			v.follows(ctx, left, newest.Index)
 		}
 	}
+}
+
+// ProduceBehind is Behind for a Produce request, which also waits through an outage of the cluster's network while the broker
+// expects its lease back. Many producers lose the records that are refused.
+func (v *View) ProduceBehind(c *CatchUp, name string, id [16]byte, index int32) (wait func(context.Context)) {
+	if p := topicIn(v.meta.Image(), name, id).Partition(index); p == nil || p.Leader != v.nodeID || v.Draining() || !membership.ExpectsLease(v.member) {
+		return v.Behind(c, name, id, index)
+	}
+	*c = CatchUp{} // the usual waits may follow this one
+	return func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, outageStep)
+		defer cancel()
+		v.member.AwaitLease(ctx)
+	}
+}
+
+// topicIn finds a topic by id, or by name if id is zero.
+func topicIn(img *raft.Image, name string, id [16]byte) *raft.Topic {
+	if id != ([16]byte{}) {
+		return img.TopicByID(id)
+	}
+	return img.Topic(name)
 }
 
 // switching reports whether this broker's replica waits for the leader epoch that ends its move to another data directory.

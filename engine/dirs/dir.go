@@ -18,6 +18,7 @@ import (
 const (
 	hangAfter     = 2 * time.Second
 	callPatience  = 10 * time.Second
+	homeRatio     = 4 // the flush must also be so many times as old as that of the home directory
 	checkInterval = 100 * time.Millisecond
 )
 
@@ -340,16 +341,19 @@ func (d *Dirs) watch() {
 }
 
 // Check takes directories that hang offline, and brings back those that answer again. A flush must be overdue at two
-// calls, so that a pause of this process does not count.
+// calls, so that a pause of this process does not count. Neither does a stall that the home directory shares: the broker as a whole is
+// then judged beside the other brokers.
 func (d *Dirs) Check() {
+	home := d.Home().FlushAge()
 	for _, dir := range d.list[1:] {
 		if dir.e == nil {
 			continue
 		}
 		age := dir.e.FlushAge()
 		d.mu.Lock()
-		hangs := age > hangAfter && dir.overdue
-		dir.overdue = age > hangAfter
+		overdue := age > max(hangAfter, homeRatio*home)
+		hangs := overdue && dir.overdue
+		dir.overdue = overdue
 		back := dir.why != nil && dir.condition == Hanging && age < hangAfter/2 && dir.calls.Load() == 0 && len(dir.readers) < readersMax
 		if back {
 			dir.why, dir.down, d.untidy = nil, make(chan struct{}), true

@@ -6,8 +6,11 @@ import (
 	"io/fs"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"millrace/engine/batch"
 	"millrace/engine/disk"
+	"millrace/engine/disk/simdisk"
 	"millrace/tools/testkit/must"
 )
 
@@ -36,6 +39,31 @@ func TestCallersLeaveADirectoryThatHangs(t *testing.T) {
 	for n.log(key(1, 1)) == nil {
 		n.Check()
 	}
+}
+
+func TestStallThatTheHomeDiskSharesTakesNoDirectoryOffline(t *testing.T) {
+	n := threeDisks(t)
+	stall := func(partition int) {
+		l, dir := n.log(key(1, partition)), n.List()[partition]
+		n.disk(dir.Path()).SetFaults(func(simdisk.Op) simdisk.Fault { return simdisk.Fault{Delay: 100} })
+		b := batch.NewBuilder(0, 0)
+		b.Append(1, nil, nil, nil)
+		must.OK(t, l.AppendCopy(b.Build()))
+		dir.Engine().Step()
+	}
+	after := func(d time.Duration, layout string) {
+		t.Helper()
+		n.passed += d
+		n.Check()
+		n.Check()
+		n.wantLayout(layout)
+	}
+	stall(0)
+	stall(1)
+	after(3*time.Second, "/a online 1; /b online 1; /c online 1; ")
+	for n.Home().Step() {
+	}
+	after(time.Second, "/a online 1; /b "+string(Hanging)+" 1; /c online 1; ")
 }
 
 // hangingFS holds up the calls that write, and with reads also those that read, until the test ends.

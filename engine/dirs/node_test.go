@@ -25,6 +25,7 @@ type node struct {
 	cordoned []string
 	wrap     func(path string, fsys disk.FS) disk.FS // if set, Open gives up on disks that hang
 	random   *rand.ChaCha8
+	passed   time.Duration // on the engines' clock
 }
 
 var nodes byte
@@ -57,7 +58,7 @@ func (n *node) open() (err error) {
 			return engine.Options{
 				FS: fsys, NodeID: 1, NewQueue: func(disk.Mode, int) (disk.Queue, string, error) { return d.NewQueue(64), "", nil },
 				CommitBytesMax: 16 << 10, RingBytes: 128 << 10, WALFileBytes: 64 << 10, WALBytes: 256 << 10, DiskReserveBytes: 1,
-				Now: func() time.Time { return time.Unix(1e9, 0) },
+				Now: func() time.Time { return time.Unix(1e9, 0).Add(n.passed) },
 			}
 		},
 	})

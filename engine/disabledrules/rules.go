@@ -401,6 +401,18 @@ const (
 	AckWithoutHeir = false
 )
 
+// Overload and short outages.
+const (
+	// AppendWithoutCredit: a leader appends all that a connection sends with acks=all, however slow its followers are.
+	AppendWithoutCredit = false
+	// TimeOutInQueue: a request with acks=all times out although the requests ahead of it are being acknowledged.
+	TimeOutInQueue = false
+	// FenceForCommonStall: a hanging flush fences its broker although the disks of the other brokers stall too.
+	FenceForCommonStall = false
+	// CountSilenceAlone: a voter that hears no majority counts that time against the sessions of the brokers.
+	CountSilenceAlone = false
+)
+
 // Healing in the broker.
 const (
 	// ServeKnownDamage: consumers get ranges that are known to be damaged.

@@ -31,6 +31,7 @@ const (
 // It must be used by one goroutine at a time.
 type Contact struct {
 	lease    time.Duration
+	patience time.Duration // SessionOptions.Patience
 	began    time.Duration
 	heard    map[uint64]time.Duration // time of each voter's last answer, by raft replica id
 	fencedAt uint64                   // highest index of an image in which a voter had the broker fenced
@@ -68,7 +69,7 @@ func (c *Contact) Standing(now time.Duration, voters []uint64, index uint64) Sta
 	}
 	silent := 0
 	for _, id := range voters {
-		if now-max(c.heard[id], c.began) > c.lease+cutOffMargin {
+		if now-max(c.heard[id], c.began) > max(c.lease+cutOffMargin, c.patience) {
 			silent++
 		}
 	}

@@ -213,8 +213,10 @@ func (c *Controller) run(ctx context.Context) {
 		if !leads {
 			epoch = 0
 		}
+		voters := c.voterNodes()
 		c.mu.Lock()
 		now, img := c.o.Clock(), c.n.Image()
+		c.c.SetVoters(c.n.NodeID(), voters)
 		decisions := c.c.Tick(now, img, epoch)
 		var suspects []int32
 		if leads {
@@ -236,6 +238,17 @@ func (c *Controller) run(ctx context.Context) {
 		}
 		c.handOver(ctx, planned)
 	}
+}
+
+// voterNodes returns the node ids of the voters.
+func (c *Controller) voterNodes() (ids []int32) {
+	replicas := c.n.Image().Replicas
+	for _, id := range c.n.Voters() {
+		if r := replicas[id]; r != nil {
+			ids = append(ids, r.NodeID)
+		}
+	}
+	return ids
 }
 
 func (c *Controller) propose(ctx context.Context, d Decision) bool {

@@ -62,6 +62,12 @@ type Core struct {
 	scanSoon bool
 	putOff   int // consecutive postponements of unclean elections
 
+	self   int32
+	voters []int32
+	// deafAt is the last time at which this voter was not the controller, and heard no majority. No earlier silence counts, so that all
+	// brokers have a whole session to reconnect after an outage of the network.
+	deafAt time.Duration
+
 	damaged func(node int32, topic raft.UUID, partition int32) bool // Options.Damaged
 }
 
@@ -76,8 +82,9 @@ type observed struct {
 	epoch   int64
 	at      time.Duration // last heartbeat, or when the epoch was first seen
 	beat    *Heartbeat    // nil before the first one
-	history absences      // of all processes of the broker
-	live    bool          // neither fenced nor shutting down in the last image
+	flush   flushPeak
+	history absences // of all processes of the broker
+	live    bool     // neither fenced nor shutting down in the last image
 	fenced  bool
 	knows   uint64 // index that the broker's image must reach before it is unfenced, so that the image shows the fencing
 	gone    bool   // its cluster port refuses connections, and no heartbeat has arrived since
@@ -114,6 +121,7 @@ func (c *Core) Observe(now time.Duration, h Heartbeat) {
 		o.epoch = h.BrokerEpoch
 	}
 	o.at, o.beat, o.gone = max(o.at, now), &h, false
+	o.flush.note(now, h.FlushAge)
 }
 
 // Respond returns a voter's answer to a heartbeat. leads means that a quorum has confirmed the voter as the controller of epoch, and
@@ -176,6 +184,9 @@ func (c *Core) Tick(now time.Duration, m *raft.Image, epoch uint64) []Decision {
 	}
 	c.leads = leads
 	if !leads {
+		if c.isDeaf(now) {
+			c.deafAt = now
+		}
 		clear(c.offline)
 		return nil
 	}
@@ -227,6 +238,7 @@ func (c *Core) see(now time.Duration, m *raft.Image) {
 
 // sessions decides which brokers are fenced, unfenced and shut down.
 func (c *Core) sessions(now time.Duration, m *raft.Image, epoch uint64) (out []Decision) {
+	stallFenced := false // one such fencing in a tick: it may wait for the disks, and the next would be out of date then
 	for _, b := range m.SortedBrokers() {
 		if b.Epoch < 0 {
 			continue // announced by FormCluster only
@@ -237,12 +249,13 @@ func (c *Core) sessions(now time.Duration, m *raft.Image, epoch uint64) (out []D
 		switch {
 		case o.gone:
 			sick = "its process has ended: its cluster port refuses connections"
-		case silent > c.c.Session:
+		case min(silent, now-c.deafAt) > c.c.Session:
 			sick = fmt.Sprintf("no heartbeat for %v", silent.Round(time.Millisecond))
 		case o.beat == nil || o.epoch != b.Epoch:
 		case o.beat.Failed:
 			sick = "it cannot write to its data directory, get metadata or reach its followers; its log says which"
-		case o.beat.FlushAge > c.c.Session:
+		case o.beat.FlushAge > c.c.Session && (b.Fenced || !stallFenced && c.stallsAlone(now, m, b.ID, o.beat.FlushAge)):
+			stallFenced = stallFenced || !b.Fenced && !disabledrules.FenceForCommonStall
 			sick = fmt.Sprintf("a flush has been unfinished for %v", o.beat.FlushAge)
 		}
 		switch {

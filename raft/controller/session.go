@@ -30,7 +30,10 @@ type SessionOptions struct {
 	BrokerEpoch int64         // epoch of this process's registration
 	Interval    time.Duration // between heartbeats; 0 means 300 ms
 	Lease       time.Duration // 0 means 1.5 s; must be shorter than the controller's Config.Session
-	Clock       func() time.Duration
+	// Patience is the time since the last answered heartbeat for which a broker expects its lease back, unless it hears that it is
+	// fenced. Until then it is not CutOff. 0 means none.
+	Patience time.Duration
+	Clock    func() time.Duration
 	// Status is called before every heartbeat. It must not block.
 	Status func() Status
 	// Local is this node's own Controller. It gets its heartbeats without the network.
@@ -116,7 +119,15 @@ func (s *Session) Standing() Standing {
 	return Standing(s.standing.Load())
 }
 
-// AwaitLease returns once the lease holds, or ctx has ended. It sends heartbeats at once if there is no lease.
+// ExpectsLease reports whether the lease has ended, and SessionOptions.Patience has not.
+func (s *Session) ExpectsLease() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.core.ExpectsLease(s.o.Clock())
+}
+
+// AwaitLease returns once the lease holds, or ctx has ended. It sends heartbeats at once if there is no lease, except in an outage
+// through which many callers wait.
 func (s *Session) AwaitLease(ctx context.Context) {
 	s.mu.Lock()
 	if s.core.lease.Valid(s.o.Clock()) {
@@ -126,9 +137,11 @@ func (s *Session) AwaitLease(ctx context.Context) {
 	if s.extended == nil {
 		s.extended = make(chan struct{})
 	}
-	extended := s.extended
+	extended, outage := s.extended, s.core.ExpectsLease(s.o.Clock())
 	s.mu.Unlock()
-	s.Beat()
+	if !outage {
+		s.Beat()
+	}
 	select {
 	case <-extended:
 	case <-ctx.Done():

@@ -22,7 +22,9 @@ type SessionCore struct {
 // NewSessionCore returns the core of a broker that begins its heartbeats at now. It uses the ids and times of the options.
 func NewSessionCore(o SessionOptions, now time.Duration) *SessionCore {
 	o = o.withDefaults()
-	return &SessionCore{id: o.BrokerID, epoch: o.BrokerEpoch, interval: o.Interval, lease: NewLease(o.Lease), contact: NewContact(o.Lease, now)}
+	c := &SessionCore{id: o.BrokerID, epoch: o.BrokerEpoch, interval: o.Interval, lease: NewLease(o.Lease), contact: NewContact(o.Lease, now)}
+	c.contact.patience = o.Patience
+	return c
 }
 
 // Heartbeat returns the next heartbeat. index is that of the node's newest metadata.
@@ -56,6 +58,12 @@ func (c *SessionCore) Take(now, sent time.Duration, voter uint64, a Answer, inde
 
 // Lease returns the broker's lease.
 func (c *SessionCore) Lease() *Lease { return &c.lease }
+
+// ExpectsLease reports whether the lease has run out within SessionOptions.Patience, and no voter has reported a fencing since.
+func (c *SessionCore) ExpectsLease(now time.Duration) bool {
+	l := &c.lease
+	return l.until > 0 && !l.Valid(now) && now < l.until-l.length+c.contact.patience && c.contact.fencedAt <= c.last.Index
+}
 
 // Standing returns the standing of a broker without a lease: see Contact.Standing.
 func (c *SessionCore) Standing(now time.Duration, voters []uint64, index uint64) Standing {

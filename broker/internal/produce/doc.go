@@ -9,7 +9,7 @@
 // # Order
 //
 // Invariant: the batches of a connection are appended or refused in the order of their arrival. A request that waits for
-// metadata, its turn (package admission), room in the log, a coordinator or the copy of a large batch is parked. It stays the first of its check.Line, so
+// metadata, credit (credit.go), its turn (package admission), room in the log, a coordinator or the copy of a large batch is parked. It stays the first of its check.Line, so
 // later requests wait behind it. After a refusal, the connection's inflight.Memory decides about the producer's next batches.
 //
 // # Threads

@@ -1,6 +1,8 @@
 package produce
 
 import (
+	"time"
+
 	"millrace/broker/clients"
 	"millrace/broker/internal/admission"
 	"millrace/broker/internal/check"
@@ -20,6 +22,9 @@ type Options struct {
 	Admission  *admission.Admission // nil lets all requests pass
 	// CommitBatchBytes is the size above which the engine stores a batch in parts.
 	CommitBatchBytes int
+	// LeastCredit is how many bytes of acks=all a connection may always have waiting for replicas. It is 0 on a standalone
+	// broker, where these requests need no credit and have no timeout.
+	LeastCredit int64
 }
 
 // Handler handles the Produce requests of a broker.
@@ -30,11 +35,15 @@ type Handler struct {
 	checkers         *check.Pool
 	admission        *admission.Admission
 	commitBatchBytes int
+	leastCredit      int64
 }
 
 // New returns a Handler.
 func New(o Options) *Handler {
-	return &Handler{env: o.Env, clock: o.Clock, partitions: o.Partitions, checkers: o.Checkers, admission: o.Admission, commitBatchBytes: o.CommitBatchBytes}
+	return &Handler{
+		env: o.Env, clock: o.Clock, partitions: o.Partitions, checkers: o.Checkers, admission: o.Admission,
+		commitBatchBytes: o.CommitBatchBytes, leastCredit: o.LeastCredit,
+	}
 }
 
 // Request is a Produce request that has arrived.
@@ -54,7 +63,9 @@ type Client struct {
 	refused   inflight.Memory
 	turn      quota.Turn
 	sharing   sharing
-	abandoned bool // see abandon
+	credit    credit
+	abandoned bool          // see abandon
+	arrival   time.Duration // of the request that Handle is entering, which saves a reading of the clock; otherwise 0
 	// transactionalID is that of the newest request that has one.
 	transactionalID string
 }

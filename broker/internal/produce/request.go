@@ -35,6 +35,7 @@ type produceRequest struct {
 	frame    netpoll.Frame
 	bytes    int  // of frame
 	light    bool // its batches wait for no turn
+	charged  bool // bytes count against the connection's credit
 	lag      view.CatchUp
 	refuse   int16         // error for every partition; 0 if there is none
 	payer    *quota.Client // nil if there are no quotas
@@ -86,7 +87,7 @@ func (h *Handler) Handle(c *Client, r *Request) error {
 	p.h, p.client, p.conn, p.ticket = h, c, c.conn, c.conn.Begin()
 	p.version, p.corr, p.acks, p.frame, p.lag = r.Version, r.CorrelationID, head.Acks, r.Frame, view.CatchUp{}
 	p.meter, p.topics, p.results, p.sent = r.Meter, p.topics[:0], p.results[:0], p.sent[:0]
-	p.again, p.parked, p.failed, p.broken, p.refuse = false, false, false, false, 0
+	p.again, p.parked, p.failed, p.broken, p.charged, p.refuse = false, false, false, false, false, 0
 	now := h.clock.Elapsed()
 	p.bytes = len(r.Frame.Data)
 	p.light = c.sharing.flow.Arrive(p.bytes, now)
@@ -97,19 +98,17 @@ func (h *Handler) Handle(c *Client, r *Request) error {
 	p.trace = p.conn.Trace(r.Frame.Data, p.version, p.acks, p.throttle)
 	p.nameTransaction(head.TransactionalID)
 	p.wait = replica.Acks{All: head.Acks == -1}
-	switch {
-	case !p.wait.All:
-	case head.TimeoutMillis > 0:
-		p.wait.Deadline = int64(now) + int64(head.TimeoutMillis)*int64(time.Millisecond)
-	default:
-		p.wait.AtOnce = true
+	if p.wait.All {
+		p.wait.Timeout, p.wait.AtOnce = max(time.Duration(head.TimeoutMillis)*time.Millisecond, 0), head.TimeoutMillis <= 0
 	}
 	p.pending.Store(1)
 	if head.Acks < -1 || head.Acks > 1 {
 		p.refuse = errcode.InvalidRequiredAcks
 	}
 	p.job.Sender = p.sender()
+	c.arrival = now
 	c.line.Enter(&p.job, p)
+	c.arrival = 0
 	c.regulateTurn()
 	return nil
 }
@@ -133,6 +132,9 @@ func (p *produceRequest) Append() (done bool) {
 	if p.client.abandoned {
 		p.broken = true
 		return true
+	}
+	if p.wait.All && p.h.leastCredit > 0 && !p.mayReplicate() {
+		return p.broken
 	}
 	for p.again || p.reader.Next(&p.part) {
 		if !p.again {
@@ -224,12 +226,17 @@ func (p *produceRequest) settled(later func(ready func())) bool {
 	if later == nil {
 		return true
 	}
+	p.park()
+	later(p.resume)
+	return false
+}
+
+// park pauses the connection until resume.
+func (p *produceRequest) park() {
 	if !disabledrules.PassParked {
 		p.parked = true
 		p.conn.Pause()
 	}
-	later(p.resume)
-	return false
 }
 
 // resume ends the wait of the request. Any goroutine may call it.

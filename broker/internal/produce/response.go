@@ -35,6 +35,9 @@ func (p *produceRequest) finish() {
 		p.endTrace()
 	}
 	p.book()
+	if p.charged {
+		p.repayCredit()
+	}
 	p.client.sharing.flow.Answered(p.bytes)
 	p.conn.End()
 	p.h, p.client, p.conn, p.payer, p.meter = nil, nil, nil, nil, nil

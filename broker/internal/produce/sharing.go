@@ -44,13 +44,10 @@ func (p *produceRequest) hasTurn(l *engine.Log) bool {
 
 type grantedProduce produceRequest
 
-// Run implements netpoll.Task. The wait does not count against the request's timeout.
+// Run implements netpoll.Task.
 func (p *grantedProduce) Run() {
 	c, work := p.client, p.h.clock.Effort(p.payer)
-	waited := c.sharing.flow.Resume()
-	if p.meter.Delayed(clients.HeldBack, waited); p.wait.Deadline != 0 {
-		p.wait.Deadline += int64(waited)
-	}
+	p.meter.Delayed(clients.HeldBack, c.sharing.flow.Resume())
 	c.sharing.awaits = false
 	p.job.Resume() // afterwards p may be back in the pool
 	c.sharing.flow.Settle()

@@ -1,0 +1,68 @@
+package controller
+
+import (
+	"time"
+
+	"millrace/engine/disabledrules"
+	"millrace/raft"
+)
+
+// A fencing helps only if other brokers are better off. After a fault that most of them share it could be committed only when that
+// fault is over, and would then move leaders in vain.
+
+const (
+	// stallRatio is how many times as old as the flushes of other brokers a flush must be to count as its own disk's fault.
+	stallRatio = 4
+	// stallPatience is the age of a flush from which one healthy broker is reason enough for the fencing.
+	stallPatience = 30 * time.Second
+	// hearingTime is the time for which a heartbeat shows that its voter is heard.
+	hearingTime = time.Second
+)
+
+// flushPeak is the greatest flush age that a broker has reported lately. Heartbeats that tell the end of a common stall arrive
+// one by one, so the last broker must not be compared with the newest ones of the others.
+type flushPeak struct {
+	age, at time.Duration
+}
+
+func (p *flushPeak) note(now, age time.Duration) {
+	if age >= p.recent(now) {
+		*p = flushPeak{age, now}
+	}
+}
+
+func (p *flushPeak) recent(now time.Duration) time.Duration {
+	if now-p.at > sessionTime {
+		return 0
+	}
+	return p.age
+}
+
+// stallsAlone reports whether a broker's flush of this age is much older than those of most other unfenced brokers.
+func (c *Core) stallsAlone(now time.Duration, m *raft.Image, id int32, age time.Duration) bool {
+	healthy, stalled := 0, 0
+	for _, b := range m.Brokers {
+		switch {
+		case b.ID == id || b.Fenced:
+		case age > stallRatio*c.brokers[b.ID].flush.recent(now):
+			healthy++
+		default:
+			stalled++
+		}
+	}
+	return stalled == 0 || healthy > stalled || healthy > 0 && age > stallPatience || disabledrules.FenceForCommonStall
+}
+
+// SetVoters tells the Core the node ids of the voters, and its own. Without them it counts all silence of brokers.
+func (c *Core) SetVoters(self int32, voters []int32) { c.self, c.voters = self, voters }
+
+// isDeaf reports whether this voter hears the heartbeats of no majority. The network may then be down for all nodes, or for this one.
+func (c *Core) isDeaf(now time.Duration) bool {
+	heard := 0
+	for _, id := range c.voters {
+		if o := c.brokers[id]; id == c.self || o != nil && o.beat != nil && now-o.at <= hearingTime {
+			heard++
+		}
+	}
+	return len(c.voters) > 0 && 2*heard <= len(c.voters) && !disabledrules.CountSilenceAlone
+}
