@@ -32,6 +32,9 @@
 //
 // While one node is sick (sick_test.go), running clients that ask for metadata only where they are connected go on within a stated time.
 //
+// Links and disks can have a rate (speeds_test.go). Too much load, a stall of all disks and a short outage of the network only delay
+// records: the slowest part stays busy with useful work, no producer gets an error, and no leader or ISR changes (overload_test.go).
+//
 // A process ends only by a fault of its disk, or when another one is registered in its place. A full disk refuses, and loses nothing.
 // A node may have three disks (several_disks_test.go): one that fails, hangs or is missing takes only its own replicas offline, and in the end
 // each replica has one log.

@@ -27,6 +27,8 @@ type partID struct {
 
 // partLedger is one partition's page.
 type partLedger struct {
+	steady []int64 // ids of its steady producers
+
 	number    int // never given out again
 	id        partID
 	topicID   raft.UUID
@@ -321,7 +323,7 @@ func (l *ledger) content(p *partLedger, log *engine.Log) map[int64]entry {
 		if err != nil {
 			l.w.fail("%s: %v", log, err)
 		}
-		if who := producerOf(h.BaseTimestamp); !h.IsControl() && who != int64(weakProducers+p.number) && who/10 != int64(p.number) {
+		if who := producerOf(h.BaseTimestamp); !h.IsControl() && who != int64(weakProducers+p.number) && !slices.Contains(p.steady, who) && who/10 != int64(p.number) {
 			l.w.fail("%s: at %d is a batch of producer %d, who never wrote there", log, h.BaseOffset, who)
 		}
 		b = b[h.Size():]

@@ -105,7 +105,7 @@ func (c *conn) send(from int, msg any) {
 		return
 	}
 	w, to := c.n.w, 1-from
-	at := max(c.last[from], w.now+c.n.delay(c.end[from].id, c.end[to].id))
+	at := max(c.last[from], c.end[from].leaves(msg)+c.n.delay(c.end[from].id, c.end[to].id))
 	c.last[from] = at
 	w.after(at-w.now, func() { c.arrive(to, msg) })
 }

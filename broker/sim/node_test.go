@@ -43,6 +43,9 @@ type node struct {
 	bare   bool       // the cluster does not know yet that it was replaced
 	rotten bool       // some of what it has stored went bad
 
+	card, device pipe          // of what it sends to other nodes, and of what it writes to disk
+	stalled      time.Duration // until then disk completes nothing
+
 	curedInc      int  // see cure
 	holdsMoves    bool // its processes do not go on with moves between disks
 	keepsSegments bool // its processes apply no retention
@@ -217,6 +220,10 @@ func (n *node) kick() {
 
 func (n *node) step() {
 	n.stepping = true // afterwards must not ask for one more
+	if wait := n.diskWait(); wait > 0 {
+		n.after(wait, n.step)
+		return
+	}
 	busy := n.stepEngines()
 	n.pumpAdmission()
 	if n.w.rng.IntN(4) == 0 {

@@ -119,7 +119,10 @@ type exchange struct {
 
 func newSession(n *node, sticky *sticky) *session {
 	s := &session{n: n, inc: n.inc, sticky: sticky}
-	s.handler = produce.New(produce.Options{Env: s, Clock: n.w.clock, Partitions: n.set, Checkers: n.checkers, Admission: n.admission, CommitBatchBytes: n.e.CommitBatchBytes()})
+	s.handler = produce.New(produce.Options{
+		Env: s, Clock: n.w.clock, Partitions: n.set, Checkers: n.checkers, Admission: n.admission, CommitBatchBytes: n.e.CommitBatchBytes(),
+		LeastCredit: produce.LeastCredit / max(n.w.plan.magnify, 1),
+	})
 	s.client = s.handler.NewClient(s, n.checkTurn)
 	return s
 }

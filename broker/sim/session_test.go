@@ -9,7 +9,7 @@ import (
 
 // beginSession gives a process the session of its broker epoch.
 func (n *node) beginSession() {
-	n.session = controller.NewSessionCore(controller.SessionOptions{BrokerID: n.id, BrokerEpoch: n.epoch}, n.w.now)
+	n.session = controller.NewSessionCore(controller.SessionOptions{BrokerID: n.id, BrokerEpoch: n.epoch, Patience: n.w.plan.patience}, n.w.now)
 	n.desk = referral.NewDesk(n.id, n.standing, n.w.wall)
 }
 

@@ -87,6 +87,7 @@ func (w *world) lead(v *voter) {
 func (v *voter) fresh() *voter {
 	if v.core == nil || v.inc != v.n.inc {
 		v.core, v.inc, v.epoch = controller.NewCore(v.w.plan.controller), v.n.inc, 0
+		v.core.SetVoters(v.n.id, []int32{1, 2, 3})
 		v.memory = planner.NewMemory()
 	}
 	return v
@@ -101,7 +102,11 @@ func (v *voter) tick() {
 		v.epoch = 0
 	}
 	var planned []controller.Decision
-	for _, d := range v.core.Tick(v.w.now, m, v.epoch) {
+	epoch := v.epoch
+	if v.w.plan.resigns && !v.w.quorum(v) {
+		epoch = 0
+	}
+	for _, d := range v.core.Tick(v.w.now, m, epoch) {
 		v.w.tracef("controller %d of epoch %d: %s", v.n.id, v.epoch, d.Why)
 		if d.Planned {
 			planned = append(planned, d)
@@ -195,7 +200,7 @@ func (v *voter) carryOut(d controller.Decision) {
 // propose is what becomes of a proposal: the seeded model.
 func (w *world) propose(n *node, c raft.Command, answer func(raft.Result, error)) {
 	unknown := func() { w.after(2*time.Second, func() { answer(raft.Result{}, raft.ErrOutcomeUnknown) }) }
-	w.after(w.between(ms, 10*ms), func() {
+	w.after(w.raftWait()+w.between(ms, 10*ms), func() {
 		if !w.raftReaches(n) {
 			if w.chance(15) { // it lies in a queue
 				w.log.Delay(w.now+w.between(0, 8*time.Second), c)

@@ -93,6 +93,8 @@ type plan struct {
 	rate        int64           // see node.rate
 	looks       bool            // the controller looks whether silent processes are still there
 	balances    bool            // the controller repairs and balances after seconds
+	resigns     bool            // a controller without a quorum knows that at once
+	patience    time.Duration   // broker.session.timeout.ms
 	installs    int             // of 100 images come as snapshots
 	level       uint16          // of the metadata at first; 0: the newest
 	clusterID   string          // empty: sim
@@ -567,6 +569,7 @@ func (w *world) calm() {
 	}
 	for _, n := range w.nodes {
 		n.slow = 1
+		n.fullSpeed()
 		n.cancelCuts()
 		for _, d := range n.disks() {
 			d.SetFaults(nil)
