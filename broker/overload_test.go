@@ -44,12 +44,12 @@ func TestRequestsWithoutCreditWaitAndEndWithTheirConnection(t *testing.T) {
 
 	silent.Store(true)
 	defer silent.Store(false)
-	c := testcluster.Dial(t, b)
-	for i, r := range []*kmsg.ProduceRequest{sized(-1, 300_000), sized(-1, 100), sized(-1, 100), sized(0, 100)} {
+	c, requests := testcluster.Dial(t, b), b.Requests[kmsg.Produce].Load()
+	for i, r := range []*kmsg.ProduceRequest{sized(-1, 200_000), sized(-1, 100_000), sized(-1, 100), sized(0, 100)} {
 		_, err := c.Write(testcluster.Framed(r, int32(i)))
 		must.OK(t, err)
 	}
-	eventually.True(t, "the first request is appended", func() bool { return log.AppendedEnd() >= 2 })
+	eventually.True(t, "the second request has arrived", func() bool { return b.Requests[kmsg.Produce].Load() >= requests+2 })
 	must.OK(t, errors.Join(c.Conn.(*net.TCPConn).SetLinger(0), c.Close()))
 	// Another connection has credit of its own.
 	other := pipeline(t, b, sized(-1, 100))

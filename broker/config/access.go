@@ -189,7 +189,7 @@ func (b *Broker) factor(name string, brokers int) int {
 }
 
 // BrokerSessionTimeout returns for how long producers wait at a broker that does not reach the controller; 0 if that is not set.
-func (b *Broker) BrokerSessionTimeout() time.Duration {
+func BrokerSessionTimeout(b *Broker) time.Duration {
 	if !b.get("broker.session.timeout.ms").set {
 		return 0
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"millrace/broker/config"
 	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/raft"
@@ -154,7 +155,7 @@ func (c *clustered) Enter(ctx context.Context) error {
 	c.keepDirectories(ctx)
 	c.session = controller.NewSession(c.meta, controller.SessionOptions{
 		BrokerID: c.o.NodeID, BrokerEpoch: c.brokerEpoch, Lease: c.o.Cluster.Lease, Local: c.controller, Logger: c.log,
-		Status: c.sessionStatus, Patience: c.o.Config.BrokerSessionTimeout(),
+		Status: c.sessionStatus, Patience: config.BrokerSessionTimeout(c.o.Config),
 	})
 	c.o.Go(c.keepISR)
 	c.o.Go(c.compareElected)
