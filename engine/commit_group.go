@@ -22,6 +22,8 @@ const (
 	groupsMax   = 16
 	// writingShare and groupShare divide the unflushed bytes into those that are being written, and into groups.
 	writingShare, groupShare = 3, 8
+	// groupBytesMin is the least of those shares. It is well below the budget of bulk producers, so that their groups form a pipeline too.
+	groupBytesMin = 256 << 10
 	// sparesMax is how many groups exist: those in flight, and as many that are done but not finished.
 	sparesMax = 2 * groupsMax
 	// groupPartsMax bounds the writes of a group, and those under way when it is submitted. The queue then has room for them, for a

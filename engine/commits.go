@@ -15,7 +15,7 @@ type commits struct {
 	flight      flightState
 	share       int      // bytes of a commit or a group, unless it has only one record
 	window      int      // bytes being written from which on no group beyond groupsUsual begins
-	shareMin    int      // one queued write; 0: there is no pipeline
+	shareMin    int      // least share and window; 0: there is no pipeline
 	spares      []*group // groups not in use; sparesMax of them when nothing is under way
 	enough      int      // payload bytes from which on the open commit is worth a group beside those in flight
 	kickPending bool     // an append has woken the driver, which has not reached submitNext since
@@ -35,7 +35,7 @@ type flightState struct {
 func newCommits(o *Options) commits {
 	q := commits{nextLSN: 1, share: groupBytesMax}
 	if !o.Keep.twoGroups {
-		q.shareMin = o.writeBytes
+		q.shareMin = min(o.writeBytes, groupBytesMin)
 	}
 	for range sparesMax {
 		q.spares = append(q.spares, new(group))
@@ -101,7 +101,7 @@ func (q *commits) submitted(g *group) {
 }
 
 // further is the least size of a group beyond groupsUsual, so that small commits do not get smaller still.
-func (q *commits) further() int { return q.shareMin / 4 }
+func (q *commits) further() int { return q.shareMin / 2 }
 
 // worthGroup reports whether the commits that wait should become a group now. A small group beside another does not
 // pay: it costs as much as a large one, and the next would be small again. Beside groups in flight the next completion

@@ -136,14 +136,14 @@ func (k *keptLog) busyRate() float64 {
 }
 
 // fillsBusily reports whether keepable batches have filled three quarters of the current file w so far, at the shard's share of the
-// rate. Shard.mu must be held.
+// rate, or as fast as the shard has let them. Shard.mu must be held.
 func (k *keptLog) fillsBusily(w *wal.File, now int64) bool {
 	keepable := k.keepable
 	if !k.s.e.device.copiesShort.Load() { // then the file in which the demand began counts already
 		keepable += k.declined
 	}
 	return keepable > 0 && (keepable*4 >= w.Pos()*3 || k.s.e.o.Keep.anyShare) &&
-		float64(keepable) >= k.busyRate()*time.Duration(now-w.Begun()).Seconds()
+		(float64(keepable) >= k.busyRate()*time.Duration(now-w.Begun()).Seconds() || k.s.load.pressed.Load())
 }
 
 // take returns the kept file that follows the current WAL file, or nil if a recycled one should. Shard.mu must be held.
@@ -169,6 +169,7 @@ func (k *keptLog) take(now int64) *wal.File {
 // left notes that the shard has gone on from the file w to the next one. Shard.mu must be held.
 func (k *keptLog) left(w *wal.File) {
 	k.keepable, k.declined = 0, 0
+	k.s.load.pressed.Store(false)
 	if f := keptOf(w); f != nil {
 		f.era.lastLSN = w.LastLSN()
 	}

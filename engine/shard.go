@@ -358,7 +358,7 @@ func (s *Shard) reclaim() {
 		s.mu.Lock()
 	}
 	victims, short := s.ring.TakeVictims()
-	s.load.setTight(short || !s.walAdmits(tightSlabs*int64(s.ring.SlabBytes()), true), s.e.now)
+	s.load.setTight(short || walIsShort(s), s.e.now)
 	s.mu.Unlock()
 
 	for _, b := range victims {

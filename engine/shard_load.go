@@ -6,6 +6,7 @@ import (
 
 	"millrace/engine/capacity"
 	"millrace/engine/internal/gate"
+	"millrace/engine/internal/wal"
 )
 
 // Load is what a shard has to write, for callers that hold appends back.
@@ -30,6 +31,8 @@ type shardLoad struct {
 	appended atomic.Uint64
 	flushed  atomic.Uint64
 	tightAt  atomic.Int64 // since when the shard is tight as of the last Poll, in unix nanoseconds; 0 while it is not
+	// pressed means that the shard has stayed tight during the current WAL file, so its rate does not show what producers want.
+	pressed atomic.Bool
 }
 
 // setTight notes whether the shard is tight. Driver only.
@@ -58,6 +61,12 @@ func (s *Shard) Load() Load {
 // tightSlabs is the room in the WAL below which a shard is tight.
 const tightSlabs = 2
 
+// walIsShort reports whether the WAL makes a shard tight. It does not with all its free files, however small they are, because the
+// checkpointer then makes no further room. Shard.mu must be held.
+func walIsShort(s *Shard) bool {
+	return len(s.wal.Free()) < wal.FilesReady && !s.walAdmits(tightSlabs*int64(s.ring.SlabBytes()), true)
+}
+
 // tightMax is for how long the writes that make room may try to do so within the gate's window.
 const tightMax = 100 * time.Millisecond
 
@@ -72,7 +81,10 @@ func writeLane(s *Shard, g *gate.Gate, usual gate.Class) gate.Lane {
 	awaited := s.commits.wantRoom || s.large.needs > 0
 	s.mu.Unlock()
 	switch tightAt := s.load.tightAt.Load(); {
-	case awaited || s.e.closing.Load() || tightAt != 0 && hasPassed(s.e.now(), tightAt, int64(tightMax)):
+	case tightAt != 0 && hasPassed(s.e.now(), tightAt, int64(tightMax)):
+		s.load.pressed.Store(true)
+		return g.Lane(gate.Awaited)
+	case awaited || s.e.closing.Load():
 		return g.Lane(gate.Awaited)
 	case tightAt != 0 || s.checkpointer.urgent.Load():
 		return g.Lane(gate.Urgent)

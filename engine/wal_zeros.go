@@ -12,10 +12,10 @@ var zeroChunk = disk.AlignedAlloc(writeBytesMax)
 func (s *Shard) writeZeros(f disk.File, from, to int64, class gate.Class) error {
 	for off := from; off < to; {
 		lane := writeLane(s, s.load.gate, class)
-		n := min(int64(min(lane.Piece(), len(zeroChunk))), to-off)
+		n := min(int64(max(min(lane.Piece(), len(zeroChunk)), lane.Single())), to-off)
 		pass := lane.Enter(int(n))
 		began := s.e.now()
-		_, err := f.WriteAt(zeroChunk[:n], off)
+		err := writeZeroChunks(f, off, int(n))
 		if pass.Leave(); err != nil {
 			return err
 		}
@@ -27,4 +27,17 @@ func (s *Shard) writeZeros(f disk.File, from, to int64, class gate.Class) error 
 		off += n
 	}
 	return f.Fdatasync()
+}
+
+// writeZeroChunks writes n zeros in one call.
+func writeZeroChunks(f disk.File, off int64, n int) error {
+	if n <= len(zeroChunk) {
+		_, err := f.WriteAt(zeroChunk[:n], off)
+		return err
+	}
+	var parts [][]byte
+	for ; n > 0; n -= len(zeroChunk) {
+		parts = append(parts, zeroChunk[:min(n, len(zeroChunk))])
+	}
+	return f.WritevAt(parts, off)
 }

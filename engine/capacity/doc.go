@@ -7,10 +7,11 @@
 //   - The latency is measured in a probe, during which the regulator lets only the least pass. It thus includes all that a request costs
 //     besides its bytes: round trips, a journal, seeks, and the queue of the other kind.
 //   - The rate is the highest that was seen. The limit exceeds what that rate needs, so a faster device shows itself. The rate falls only
-//     after a probe has shown that requests had been waiting in the device. A limit that is too small thus never lowers it.
+//     after a probe has shown that all requests had been waiting in the device. A limit that is too small thus never lowers it.
 //   - If the device has shown no queue, the limit is doubled briefly after the probe.
 //
-// A probe is due every few seconds, and at once if the throughput collapses.
+// A probe is due every few seconds, and at once if the throughput collapses. With a Long latency it only slows the requests down
+// (Model.ProbeLimit). Requests that suddenly take that long raise the latency without a probe.
 //
 // # Threads
 //

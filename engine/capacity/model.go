@@ -29,6 +29,9 @@ const (
 	spanMin = 50 * time.Millisecond
 )
 
+// Long is a latency that no seek explains, and from which on a client would notice a pause of several of them.
+const Long = spanMin
+
 // Model is what is known of one device.
 type Model struct {
 	now   func() time.Duration
@@ -51,6 +54,7 @@ type traffic struct {
 	submitted, completed atomic.Uint64 // bytes
 	latency              atomic.Int64  // 0 before the first request
 	rate, inFlight       atomic.Int64  // means of the last span
+	rateBefore           atomic.Int64  // rate before the last probe of either kind
 	due, probing         atomic.Bool
 	eager                atomic.Bool // the limit is doubled, for two spans and while the rate then rises
 
@@ -59,11 +63,14 @@ type traffic struct {
 	busy            time.Duration // sum of the times of its requests
 	bytes, byteTime float64       // their sizes, and their sizes times their times
 	largest         int
+	least           time.Duration // of their times
 
 	recent  [samples]span // the last ones outside of a probe, newest first
 	fresh   int           // how many have ended since the last probe
 	probeAt time.Duration
 	found   time.Duration // what the last probe has measured
+	slowAt  time.Duration // end of the first of the slow requests that have come last; 0 if the last one was not slow
+	guessed bool          // the latency is that of a slow request
 	probe
 }
 
@@ -71,11 +78,18 @@ type traffic struct {
 type span struct {
 	rate   int64         // of both kinds together
 	took   time.Duration // mean time of a byte in the device; 0 if the kind has left the device idle
+	least  time.Duration // time of its quickest request
 	single bool          // it has had about one request in flight
 }
 
 // queued reports whether the requests of the span have waited in the device.
 func (s span) queued(latency time.Duration) bool { return s.took > latency*3/2 }
+
+// full reports whether the device has set the rate of the span. Stalls and the waits for a journal delay only some requests, so all of
+// them must have waited, or most of them for long.
+func (s span) full(latency time.Duration) bool {
+	return s.least > latency*5/4 || s.took > samples*latency
+}
 
 // New returns the model of an unknown device. now reads a monotonic clock.
 func New(now func() time.Duration) *Model {
@@ -140,7 +154,12 @@ func (m *Model) Limit(k Kind, target time.Duration) int64 {
 }
 
 // Busy reports whether a request is in flight.
-func (m *Model) Busy(k Kind) bool { return m.kinds[k].completed.Load() != m.kinds[k].submitted.Load() }
+func (m *Model) Busy(k Kind) bool { return m.kinds[k].outstanding() != 0 }
+
+func (t *traffic) outstanding() int64 {
+	completed := t.completed.Load()
+	return int64(t.submitted.Load() - completed)
+}
 
 // InFlight returns the mean of the bytes that the device has lately had.
 func (m *Model) InFlight(k Kind) int64 { return m.kinds[k].inFlight.Load() }
@@ -155,6 +174,7 @@ type Request struct {
 	kind  Kind
 	bytes int
 	since time.Duration
+	ahead int64 // bytes in flight at its start, including its own
 }
 
 // Bytes returns the size of the request.
@@ -166,7 +186,7 @@ func (r Request) Since() time.Duration { return r.since }
 // Begin notes that a request goes to the device. End or Drop must follow, unless the device fails.
 func (m *Model) Begin(k Kind, bytes int) Request {
 	m.kinds[k].submitted.Add(uint64(bytes))
-	return Request{k, bytes, m.now()}
+	return Request{k, bytes, m.now(), m.kinds[Commits].outstanding() + m.kinds[Others].outstanding()}
 }
 
 // Drop ends a request whose time says nothing about the device.
@@ -184,7 +204,11 @@ func (m *Model) End(r Request) (now time.Duration) {
 		t.latency.Store(int64(took))
 	}
 	t.busy, t.bytes, t.byteTime = t.busy+took, t.bytes+float64(r.bytes), t.byteTime+float64(r.bytes)*float64(took)
+	if t.largest == 0 || took < t.least {
+		t.least = took
+	}
 	t.largest = max(t.largest, r.bytes)
+	m.noteSlow(r, now)
 	if m.kinds[Commits].probing.Load() || m.kinds[Others].probing.Load() {
 		m.advanceProbes(r, now)
 	}
@@ -192,6 +216,29 @@ func (m *Model) End(r Request) (now time.Duration) {
 		m.endSpan(now, length)
 	}
 	return now
+}
+
+// transfer returns the time that the device needs for so many bytes.
+func (m *Model) transfer(bytes int64) time.Duration {
+	return time.Duration(float64(bytes) / float64(max(m.Rate(), 1)) * float64(time.Second))
+}
+
+// noteSlow raises the latency without a probe, which would take seconds on a device that has become very slow. A request is slow if it
+// takes far longer than the latency and the bytes ahead of it explain. Two in a row decide, unless one stall may have met both. The cause
+// may also be a lower rate, so this happens only once until a probe has told. mu must be held.
+func (m *Model) noteSlow(r Request, now time.Duration) {
+	t, took, queue := &m.kinds[r.kind], now-r.since, m.transfer(r.ahead)
+	switch {
+	case t.guessed || took < Long+samples*(m.Latency(r.kind)+queue):
+		t.slowAt = 0
+	case t.slowAt == 0:
+		t.slowAt = now
+	case r.since >= t.slowAt:
+		t.latency.Store(int64(took - queue))
+		t.guessed, t.recent, t.probeAt = true, [samples]span{}, now
+		t.due.Store(false)
+		t.probing.Store(false)
+	}
 }
 
 // took returns the mean time of a byte in the present span. Model.mu must be held.
@@ -227,7 +274,7 @@ func (m *Model) endSpan(now, length time.Duration) {
 		t, s := &m.kinds[k], span{rate: rate}
 		t.inFlight.Store(int64(t.byteTime / float64(length)))
 		if t.busy > length/2 {
-			s.took, s.single = t.took(), t.inFlight.Load() <= int64(t.largest)
+			s.took, s.least, s.single = t.took(), t.least, t.inFlight.Load() <= int64(t.largest)
 		}
 		if !t.probing.Load() {
 			if t.bytes > 0 {

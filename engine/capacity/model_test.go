@@ -80,3 +80,33 @@ func TestProbeThatGetsNoSamplesReleasesTheOtherKind(t *testing.T) {
 		t.Error("the probe goes on")
 	}
 }
+
+func TestTwoSlowRequestsRaiseTheLatency(t *testing.T) {
+	d := newDevice(500e6, time.Millisecond)
+	d.run(2500*time.Millisecond, func() {})
+	d.latency *= 100
+	if d.run(2*d.latency, func() {}); d.Latency(Commits) < d.latency*9/10 {
+		t.Errorf("the latency is %v", d.Latency(Commits))
+	}
+}
+
+func TestOneStallDoesNotRaiseTheLatency(t *testing.T) {
+	d := newDevice(500e6, time.Millisecond)
+	d.run(2500*time.Millisecond, func() {})
+	d.free += 300 * time.Millisecond
+	d.run(time.Second, func() {
+		if d.Latency(Commits) > 2*d.latency {
+			t.Fatalf("at %v the latency is %v", d.now, d.Latency(Commits))
+		}
+	})
+}
+
+func TestOnlyALongLatencyLetsRequestsPassAProbe(t *testing.T) {
+	for _, latency := range []time.Duration{Long / 2, 4 * Long} {
+		d := newDevice(50e6, latency)
+		d.run(30*time.Second, func() {})
+		if limit := d.ProbeLimit(Commits); (limit > 0) != (latency > Long) || float64(limit) > d.rate*latency.Seconds()/2 {
+			t.Errorf("with %v, %d bytes may be in flight", latency, limit)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package capacity
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -21,6 +22,9 @@ type probe struct {
 	small, large []time.Duration
 }
 
+// restart drops the samples, and takes new ones once the kind has completed so many bytes.
+func (p *probe) restart(drained uint64) { *p = probe{drained, math.MaxInt64, p.small[:0], p.large[:0]} }
+
 // Probe begins a probe if one is due. A regulator calls it before it decides on a request, with the bytes that it has let pass and that
 // are not done.
 func (m *Model) Probe(k Kind, outstanding int64) {
@@ -33,9 +37,11 @@ func (m *Model) Probe(k Kind, outstanding int64) {
 	if !t.due.Swap(false) {
 		return
 	}
-	t.probe = probe{max(t.submitted.Load(), t.completed.Load()+uint64(max(outstanding, 0))), math.MaxInt64, t.small[:0], t.large[:0]}
+	t.restart(max(t.submitted.Load(), t.completed.Load()+uint64(max(outstanding, 0))))
 	t.probing.Store(true)
 	if !other.probing.Load() {
+		t.rateBefore.Store(t.rate.Load())
+		other.rateBefore.Store(other.rate.Load())
 		other.drained = other.submitted.Load()
 		if other.fresh > 0 && other.recent[0].took > 0 {
 			other.due.Store(true) // one pause of the device serves both
@@ -46,6 +52,13 @@ func (m *Model) Probe(k Kind, outstanding int64) {
 	m.noteDrained(k, now)
 }
 
+// ProbeLimit returns the bytes that may be in flight while Probing is true. It is 0 unless the latency is Long. Then a pause would stop
+// the clients for seconds, so they keep less than half of their rate instead.
+func (m *Model) ProbeLimit(k Kind) int64 {
+	rate := cmp.Or(m.kinds[k].rateBefore.Load(), m.Rate()/leastShare)
+	return int64(float64(rate) * max(m.Latency(k)-Long, 0).Seconds() / 2)
+}
+
 // Abandon puts off the probe of a kind. A regulator calls it when it lets everything pass, which would spoil the samples.
 func (m *Model) Abandon(k Kind) {
 	if m != nil && m.kinds[k].probing.Load() && m.kinds[k].probing.Swap(false) {
@@ -53,7 +66,7 @@ func (m *Model) Abandon(k Kind) {
 	}
 }
 
-// Probing reports whether a regulator must let only the least pass, because a latency is being measured. It makes way for the probe
+// Probing reports whether a regulator must keep to ProbeLimit, because a latency is being measured. It makes way for the probe
 // of the other kind only while that has a request in flight.
 func (m *Model) Probing(k Kind) bool {
 	return m != nil && (m.kinds[k].probing.Load() || m.kinds[1-k].probing.Load() && m.Busy(1-k) && m.now() < time.Duration(m.yieldUntil.Load()))
@@ -81,9 +94,8 @@ func (m *Model) advanceProbes(r Request, now time.Duration) {
 	} else {
 		t.large = append(t.large, took)
 	}
-	transfer := time.Duration(int64(r.bytes) * int64(time.Second) / max(m.Rate(), 1))
 	switch {
-	case r.kind == Commits && t.probeAt > 0 && (took-transfer-known).Abs() < known/8:
+	case r.kind == Commits && t.probeAt > 0 && (took-m.transfer(int64(r.bytes))-known).Abs() < known/8:
 		m.endProbe(t, known, now)
 	case len(t.small) < samples && len(t.small)+len(t.large) < 2*samples:
 	case len(t.small) > 0:
@@ -111,14 +123,18 @@ func (m *Model) endProbe(t *traffic, latency, now time.Duration) {
 		latency, t.found = max(latency, min(t.found, 2*latency)), latency
 	}
 	before := time.Duration(t.latency.Swap(int64(latency)))
-	if rate, queued := t.queued(); queued {
+	if before > max(Long, latency*3/2) { // ProbeLimit was too high, and is lower now
+		t.restart(t.submitted.Load())
+		return
+	}
+	if rate, queued := t.queued(); queued && t.recent[0].full(latency) {
 		m.rate.Store(rate)
 	}
 	t.eager.Store(t.recent[0].leavesRoom(latency))
 	gap := probeGap
-	if t.probeAt == 0 || max(before, latency) > min(before, latency)*3/2 {
+	if t.probeAt == 0 || t.guessed || max(before, latency) > min(before, latency)*3/2 {
 		gap = recheckGap
 	}
-	t.fresh, t.probeAt = 0, now+gap
+	t.fresh, t.guessed, t.probeAt = 0, false, now+gap
 	t.probing.Store(false)
 }

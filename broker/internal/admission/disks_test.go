@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"millrace/engine/disk"
 	"millrace/engine/disk/simdevice"
 )
 
@@ -16,6 +17,9 @@ var (
 )
 
 const ms = time.Millisecond
+
+// usualDelay is the default of millrace.produce.queue.ms.
+const usualDelay = 9 * ms
 
 // neighbour is the kind of load that wants the whole disk.
 type neighbour string
@@ -128,9 +132,12 @@ func (c trial) start(n *node) (writers, streams, reading []*progress) {
 	return writers, streams, reading
 }
 
-func (c trial) run(t *testing.T) (o outcome) {
+// run runs the trial with an Options.Delay. With 0 the gate is off too.
+func (c trial) run(t *testing.T, delay time.Duration) (o outcome) {
+	disk.EnableGates(delay > 0)
+	defer disk.EnableGates(true)
 	synctest.Test(t, func(*testing.T) {
-		n := newNode(c.before)
+		n := newNode(c.before, delay)
 		defer n.stop()
 		writers, streams, reading := c.start(n)
 		all, small := append(append(writers[:len(writers):len(writers)], streams...), reading...), new(progress)
@@ -154,6 +161,7 @@ func (c trial) run(t *testing.T) (o outcome) {
 			}
 		})
 		length := max(2*time.Second, 80*c.commitTime(), time.Duration(9/max(c.small, 1)*min(c.small, 1))*time.Second)
+		length = max(length, time.Duration(160e6/c.disk.Rate*float64(time.Second))) // twenty of the largest groups
 		time.Sleep(length)
 		share := func(flows []*progress) (sum float64) {
 			for _, p := range flows {
@@ -175,9 +183,9 @@ func (c trial) run(t *testing.T) (o outcome) {
 func (c trial) alone(t *testing.T) time.Duration {
 	var median time.Duration
 	synctest.Test(t, func(*testing.T) {
-		n := newNode(c.disk)
+		n := newNode(c.disk, usualDelay)
 		defer n.stop()
-		n.newSpace = c.load != oneReader && c.load != readers
+		n.newSpace = n.keeps && c.load != oneReader && c.load != readers
 		small := n.produce(n.a.NewFlow(), 200, 500, c.small)
 		time.Sleep(time.Duration(200/c.small*float64(time.Second)) + 10*c.commitTime())
 		n.locked(func() { median = small.median() })
@@ -187,7 +195,7 @@ func (c trial) alone(t *testing.T) time.Duration {
 
 // faults runs the trial, and returns the promises that it breaks.
 func (c trial) faults(t *testing.T) (faults []string) {
-	o := c.run(t)
+	o := c.run(t, usualDelay)
 	t.Logf("%+v", o)
 	check := func(ok bool, format string, args ...any) {
 		if !ok {
@@ -203,20 +211,18 @@ func (c trial) faults(t *testing.T) (faults []string) {
 		}
 	case c.small == 0:
 		least = 0.8
-	case c.disk.Trips == 1: // the small producer takes one of the two groups, so bulk commits do not overlap
+	case c.disk.Trips == 1 && o.written > 0: // without kept files there are two groups, and the small producer takes one
 		least = 1.0 / 3
-	case c.load == catchUp || c.load == live || c.disk.Rate < 60e6: // the queue is shorter, or has room for few batches
-		least = 0.45
+	case c.load == catchUp || c.load == live: // the queue is shorter
+		least = 0.5
 	}
 	check(used >= least, "%.2f of the disk is used, not %.2f", used, least)
 	check(c.load != mixed || min(o.written, o.read) >= used/6, "producers get %.2f and readers %.2f", o.written, o.read)
 	check(c.load != live || o.live >= 0.9*min(0.4, least) && o.written >= used/12, "live streams get %.2f of 0.4, and the others %.2f", o.live, o.written)
-	// What was in flight before a change needs its time.
-	patience := time.Duration(float64(20*max(c.commitTime(), 2*c.before.Latency)) * max(c.before.Rate/c.disk.Rate/2, 1))
-	if c.load == live || c.load == mixed { // many flows share a part of the disk
-		patience *= 2
+	if o.pause >= time.Second { // on the slowest disks, the clients' own bytes in flight take that long
+		own := c.run(t, 0).pause
+		check(o.pause < own*3/2, "a flow stands still for %v, and without the regulators for %v", o.pause, own)
 	}
-	check(o.pause < max(time.Second, patience), "a flow stands still for %v", o.pause)
 	if c.small > 0 && c.disk.Seek == 0 {
 		bound := 3*c.alone(t) + 12*ms
 		if c.small == 1 && c.load != oneReader && c.load != readers { // the probes see only bulk commits, so the latency includes a batch

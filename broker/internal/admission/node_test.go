@@ -29,6 +29,7 @@ type node struct {
 	open     commitGroup
 	inFlight []*commitGroup
 	enough   int
+	keeps    bool // the disk has kept files. Without them a commit is an overwrite, and takes one round trip
 	newSpace bool // commits go to a kept file, as they do once bulk has come
 	clients  int
 	timers   time.Duration
@@ -47,9 +48,9 @@ type record struct {
 	light bool
 }
 
-func newNode(s simdevice.Spec) *node {
-	n := &node{device: simdevice.New(s), began: time.Now()}
-	n.a = New(Options{Shards: []Shard{n}, Now: n.now, Delay: func() time.Duration { return 9 * time.Millisecond }})
+func newNode(s simdevice.Spec, delay time.Duration) *node {
+	n := &node{device: simdevice.New(s), began: time.Now(), keeps: s.Trips > 1}
+	n.a = New(Options{Shards: []Shard{n}, Now: n.now, Delay: func() time.Duration { return delay }})
 	n.locked(func() { n.repeat(func() time.Duration { return 100 * time.Millisecond }, n.a.Tick) })
 	return n
 }
@@ -112,11 +113,11 @@ func (n *node) submit() {
 		}
 		count := len(n.inFlight)
 		if count > 0 && n.open.bytes < n.enough ||
-			count >= 2 && (!n.newSpace || count == 16 || writing >= max(int(n.load.Unflushed/3), 1<<20) || n.open.bytes < 256<<10) {
+			count >= 2 && (!n.newSpace || count == 16 || writing >= max(int(n.load.Unflushed/3), 256<<10) || n.open.bytes < 128<<10) {
 			return
 		}
 		g, newSpace := new(commitGroup), n.newSpace
-		for len(n.open.records) > 0 && (!newSpace || g.bytes < max(int(n.load.Unflushed/8), 1<<20)) {
+		for len(n.open.records) > 0 && (!newSpace || g.bytes < max(int(n.load.Unflushed/8), 256<<10)) {
 			r := n.open.records[0]
 			g.bytes, g.records = g.bytes+r.from.bytes, append(g.records, r)
 			n.open.bytes, n.open.records = n.open.bytes-r.from.bytes, n.open.records[1:]
@@ -192,7 +193,7 @@ func (n *node) produce(flow *Flow, bytes, window int, perSecond float64) *client
 	n.locked(func() {
 		n.clients++
 		random := rand.New(rand.NewPCG(1, uint64(n.clients)))
-		n.newSpace = n.newSpace || bytes >= 64<<10
+		n.newSpace = n.newSpace || n.keeps && bytes >= 64<<10
 		if perSecond == 0 {
 			c.due = 1 << 60
 			n.after(time.Duration(n.clients), func() { c.serve(); n.submit() })

@@ -81,26 +81,26 @@ func (q *queue) grantedBytes() int64 { return q.granted[awaited].Load() + q.gran
 
 func (q *queue) waiters() int { return int(q.waiting[awaited].Load() + q.waiting[lagging].Load()) }
 
-// budget returns the bytes that may be unflushed when a flow of a rank appends. On a slow device they take longer than the delay, and
-// somewhat less than two latencies: a light request waits for a place among the commit groups besides. There is always room for
-// two turns.
+// budget returns the bytes that may be unflushed when a flow of a rank appends. They take the rank's share of the delay and the latency
+// together. On a slow device they take somewhat less than two latencies: a light request waits for a place among the commit groups
+// besides. There is always room for two turns.
 func (q *queue) budget(r rank, m *capacity.Model) int64 {
 	latency, share := m.Latency(capacity.Commits), 1.0/leastDelayShare
 	if r == awaited {
 		share = min(max(float64(latency)/float64(fullDelayFrom), share), 1)
 	}
 	delay := time.Duration(float64(q.a.delay.Load()) * share)
-	return max(m.Limit(capacity.Commits, max(delay, latency*7/4+delay/leastDelayShare)), 2*turnMin)
+	return max(m.Limit(capacity.Commits, max(delay+time.Duration(float64(latency)*share), latency*7/4+delay/leastDelayShare)), 2*turnMin)
 }
 
-// fits reports whether the device has room for most of so many bytes. More than the budget pass when little else is left. During a probe they
-// pass only when nothing is left. A flow with a turn may have more, so the room behind it is not given to the next rank.
+// fits reports whether the device has room for most of so many bytes. More than the budget pass when little else is left. During a probe its
+// limit holds instead. A flow with a turn may have more, so the room behind it is not given to the next rank.
 func (q *queue) fits(r rank, bytes int64, st state) bool {
 	if st.tight || r == lagging && (q.waiting[awaited].Load() > 0 || q.granted[awaited].Load() > 0) {
 		return false
 	}
 	if st.model.Probe(capacity.Commits, st.used-q.grantedBytes()); st.model.Probing(capacity.Commits) {
-		return st.used == 0
+		return st.used <= st.model.ProbeLimit(capacity.Commits)
 	}
 	budget := q.budget(r, st.model)
 	return st.used+bytes/2 <= budget || st.used <= budget/4
@@ -161,7 +161,7 @@ func (q *queue) grant() (ready func()) {
 		}
 		f := q.flows[r].next()
 		bytes := max(f.bytes, min(f.queued.Load(), q.turnBytes.Load()))
-		if !free && !q.fits(r, bytes, st) && (st.tight || q.owed[r] < bytes || st.model.Probing(capacity.Commits)) {
+		if !free && !q.fits(r, bytes, st) && !q.owes(r, bytes, st) {
 			continue
 		}
 		q.flows[r].remove(f, bytes)
@@ -177,14 +177,20 @@ func (q *queue) grant() (ready func()) {
 	return nil
 }
 
-// observe notes a flush, and adds to the floors of the flows that wait. mu must be held.
+// owes reports whether the floor of a rank lets so many bytes pass. During a probe it has as much room again as the other flows. mu must be
+// held.
+func (q *queue) owes(r rank, bytes int64, st state) bool {
+	return !st.tight && q.owed[r] >= bytes && (!st.model.Probing(capacity.Commits) || st.used <= 2*st.model.ProbeLimit(capacity.Commits))
+}
+
+// observe notes a flush, and adds to the floors of the flows that wait. Of earlier flushes, one turn is kept. mu must be held.
 func (q *queue) observe(now time.Duration, st state) {
 	if st.flushed == q.flushed {
 		return
 	}
 	for r := range ranks {
 		if q.flows[r].len() > 0 && !st.tight {
-			q.owed[r] = min(q.owed[r]+int64((st.flushed-q.flushed)/floorShare), max(q.flows[r].next().bytes, q.turnBytes.Load()))
+			q.owed[r] = min(q.owed[r], max(q.flows[r].next().bytes, q.turnBytes.Load())) + int64((st.flushed-q.flushed)/floorShare)
 		}
 	}
 	q.flushedAt, q.flushed = now, st.flushed

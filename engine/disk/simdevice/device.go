@@ -6,6 +6,7 @@ package simdevice
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/engine/internal/gate"
@@ -26,6 +27,9 @@ type Spec struct {
 type Device struct {
 	Gate *gate.Gate
 
+	journal  chan struct{} // full while a commit of the journal runs
+	journals atomic.Int64  // how many have begun
+
 	mu   sync.Mutex
 	spec Spec
 	free time.Time // when the queue is empty
@@ -34,7 +38,7 @@ type Device struct {
 
 // New returns an idle Device.
 func New(s Spec) *Device {
-	d := &Device{Gate: gate.New(), spec: s}
+	d := &Device{Gate: gate.New(), journal: make(chan struct{}, 1), spec: s}
 	if s.Rotates {
 		d.Gate.NoteSeeks()
 	}
@@ -61,21 +65,31 @@ func (d *Device) Ask(file, bytes int) time.Time {
 	return d.free.Add(d.spec.Latency)
 }
 
-// Commit writes to file 0, and waits for it. A commit into new space needs all of Spec.Trips, and an overwrite one. It calls written after
-// the first, if more follow.
+// Commit writes to file 0, and waits for it. An overwrite needs one request. A commit into new space then calls written, and waits for the
+// journal, if Spec.Trips has requests for that.
 func (d *Device) Commit(bytes int, newSpace bool, written func()) {
 	c := d.Gate.Begin(bytes)
 	time.Sleep(time.Until(d.Ask(0, bytes)))
 	d.mu.Lock()
-	trips := d.spec.Trips
+	trips := d.spec.Trips - 1
 	d.mu.Unlock()
-	if newSpace && trips > 1 {
+	if newSpace && trips > 0 {
 		written()
-	}
-	for ; newSpace && trips > 1; trips-- {
-		time.Sleep(time.Until(d.Ask(0, 0)))
+		d.awaitJournal(trips)
 	}
 	d.Gate.End(c)
+}
+
+// awaitJournal waits for a commit of the journal that begins from now on. Only one runs at a time.
+func (d *Device) awaitJournal(trips int) {
+	begun := d.journals.Load()
+	d.journal <- struct{}{}
+	if d.journals.CompareAndSwap(begun, begun+1) {
+		for range trips {
+			time.Sleep(time.Until(d.Ask(0, 0)))
+		}
+	}
+	<-d.journal
 }
 
 // Read reads so many bytes of a file as disk.Loader does, with as many pieces in flight as the gate allows. It calls done for each piece.

@@ -37,6 +37,8 @@ const (
 	Whole = 1 << 30
 	// PieceMax is the size of a request while the gate is wide open, which is a huge page.
 	PieceMax = 2 << 20
+	// singleMax bounds Lane.Single, because the estimates are too high after a stall.
+	singleMax = 8 * PieceMax
 	// pieceMin is the least size into which work is cut outside of a probe.
 	pieceMin = 128 << 10
 	// pieces is the number of requests that fill the window, so that the device need not wait for their callers. A probe has as many, and
@@ -123,7 +125,8 @@ func (l Lane) Open() bool {
 }
 
 // Piece returns the size of the caller's next request. It may take all of the window if it is urgent, or if the device seeks. So may
-// a huge page, which saves CPU time, if it does not delay commits.
+// a huge page, which saves CPU time, if it does not delay commits. Other pieces take no Long time, because readers wait for each
+// other's.
 func (l Lane) Piece() int {
 	if l.Open() {
 		return PieceMax
@@ -134,9 +137,23 @@ func (l Lane) Piece() int {
 		return capacity.ProbeBytes
 	case l.class == Urgent, l.g.seeks.Load(), window >= PieceMax && (l.g.earned.Load() >= PieceMax || m.Latency(capacity.Others) < slack):
 	default:
-		window /= pieces
+		window = min(window/pieces, max(m.Limit(capacity.Others, capacity.Long), pieceMin))
 	}
 	return int(min(window-window%capacity.ProbeBytes, PieceMax))
+}
+
+// Single returns the size that a caller with only one request in flight needs to get half of the device's rate, or more while the lane
+// is open. It exceeds Piece only if the latency is long.
+func (l Lane) Single() int {
+	m := l.g.Model()
+	bytes := m.Limit(capacity.Others, m.Latency(capacity.Others))
+	switch {
+	case l.Open():
+		bytes *= 2
+	case m.Probing(capacity.Others):
+		return 0
+	}
+	return int(min(bytes-bytes%capacity.ProbeBytes, singleMax))
 }
 
 // Pass is the permission for one request. Its holder must call Leave once, when the device has served the request.
@@ -225,7 +242,7 @@ func (l Lane) takeRoom(cost int64) bool {
 func (g *Gate) fits(cost int64) bool {
 	inFlight := g.inFlight.Load()
 	if g.model.Probing(capacity.Others) {
-		return inFlight == 0 || inFlight+cost <= pieces*capacity.ProbeBytes
+		return inFlight == 0 || inFlight+cost <= max(pieces*capacity.ProbeBytes, g.model.ProbeLimit(capacity.Others))
 	}
 	return inFlight == 0 || inFlight+cost/2 < g.window()
 }
