@@ -81,8 +81,8 @@ func (q *queue) grantedBytes() int64 { return q.granted[awaited].Load() + q.gran
 
 func (q *queue) waiters() int { return int(q.waiting[awaited].Load() + q.waiting[lagging].Load()) }
 
-// budget returns the bytes that may be unflushed when a flow of a rank appends. They take the rank's share of the delay and the latency
-// together. On a slow device they take somewhat less than two latencies: a light request waits for a place among the commit groups
+// budget returns the bytes that may be unflushed when a flow of a rank appends. They take the rank's share of the delay and a little more
+// than a latency. On a slow device they take somewhat less than two latencies: a light request waits for a place among the commit groups
 // besides. There is always room for two turns.
 func (q *queue) budget(r rank, m *capacity.Model) int64 {
 	latency, share := m.Latency(capacity.Commits), 1.0/leastDelayShare
@@ -90,7 +90,7 @@ func (q *queue) budget(r rank, m *capacity.Model) int64 {
 		share = min(max(float64(latency)/float64(fullDelayFrom), share), 1)
 	}
 	delay := time.Duration(float64(q.a.delay.Load()) * share)
-	return max(m.Limit(capacity.Commits, max(delay+time.Duration(float64(latency)*share), latency*7/4+delay/leastDelayShare)), 2*turnMin)
+	return max(m.Limit(capacity.Commits, max(delay+time.Duration(float64(latency*5/4)*share), latency*7/4+delay/leastDelayShare)), 2*turnMin)
 }
 
 // fits reports whether the device has room for most of so many bytes. More than the budget pass when little else is left. During a probe its
