@@ -25,9 +25,9 @@ var brokerSettings = []Setting{
 	},
 	{
 		Name: "broker.session.timeout.ms", Type: Int, Unset: true, Valid: atLeast(1),
-		Foreign: "it is no positive number, so a broker that does not reach the controller refuses producers after 2.5 seconds",
-		Doc: "For how long producers wait at a broker that does not reach the controller, before it refuses them and sends them to other nodes. " +
-			"Values below 2500 have no effect. Unlike in Kafka, it does not delay the replacement of a dead leader.",
+		Foreign: "it is not a number from 1 to 2147483647, so a broker that reaches no majority of the voters refuses producers after 2.5 seconds",
+		Doc: "For how long producers wait at a broker that reaches no majority of the voters, before it refuses them and sends them to other nodes. " +
+			"If it is not set, or below 2500, that time is 2.5 seconds. Unlike in Kafka, it does not delay the replacement of a dead leader.",
 	},
 	{
 		Name: "connections.max.idle.ms", Type: Long, Default: "600000",

@@ -94,9 +94,10 @@ func (h HandOver) PrepareStop(late bool, now time.Time) (plan StopPlan) {
 }
 
 // refuseWaiting ends the waits of acks=1 for heirs on a broker that has lost its lease. Another follower may lead by now.
-func (h HandOver) refuseWaiting(p *Partition) {
+// A broker that is cut off also ends the waits for its own flush: if its disk hangs, its successor may lack those records.
+func (h HandOver) refuseWaiting(p *Partition, cutOff bool) {
 	p.mu.Lock()
-	if p.role != leader || !p.lead.AwaitsHeirs() {
+	if p.role != leader || !p.lead.AwaitsHeirs() && !(cutOff && p.lead.HasFollowers()) {
 		p.mu.Unlock()
 		return
 	}

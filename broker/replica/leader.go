@@ -234,6 +234,9 @@ func (p *Partition) Acknowledged(s StreamID, received, stored, logStart int64, i
 		p.mu.Unlock()
 		return err
 	}
+	if stored > r.Stored() {
+		p.set.expiry.stored(r.ID())
+	}
 	r.Acknowledge(stored, p.hw.Load(), p.log.AppendedEnd(), p.set.now())
 	p.holdDeletions()
 	if logStart != r.LogStart() {

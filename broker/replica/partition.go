@@ -233,8 +233,7 @@ type Acks struct {
 	All bool
 	// Deadline ends the wait for other replicas with ErrTimedOut, in nanoseconds of the Set's clock; 0 means never.
 	Deadline int64
-	// Timeout moves Deadline: it begins again whenever an earlier wait of the partition ends with an acknowledgement. The records are
-	// on their way then, and a retry would only queue a duplicate behind them.
+	// Timeout moves Deadline to that long after the last time at which all awaited replicas were storing records.
 	Timeout time.Duration
 	// AtOnce, with All, answers as soon as the records are on the leader's device: successfully if all in-sync
 	// replicas have them by then, otherwise with ErrTimedOut.
@@ -447,7 +446,7 @@ func (p *Partition) resign(why error, stays bool) {
 }
 
 // expire ends waits whose deadline has passed, and all waits for followers that a broker that is cut off has lost.
-func (p *Partition) expire(now int64, leased, cutOff bool) {
+func (p *Partition) expire(now int64, leased, cutOff, outage bool) {
 	p.mu.Lock()
 	lost := false
 	if p.role == leader {
@@ -462,7 +461,7 @@ func (p *Partition) expire(now int64, leased, cutOff bool) {
 	if lost {
 		done.entries, why = p.acks.all(done.entries), ErrNotLeader
 	} else {
-		done.entries = p.acks.expired(now, done.entries)
+		done.entries = p.acks.expired(now, p.set.expiry.progress(p, now, outage), done.entries)
 	}
 	p.unlockAndAnswer(false, done, why, false)
 }

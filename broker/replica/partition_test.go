@@ -132,7 +132,7 @@ func TestWaitersComeInTheOrderOfTheirOffsets(t *testing.T) {
 		t.Fatalf("those that need 3 or less: %v", got)
 	}
 	l.add(waitEntry{need: 2})
-	if got := l.expired(5, nil); len(got) != 1 || got[0].need != 5 {
+	if got := l.expired(5, 0, nil); len(got) != 1 || got[0].need != 5 {
 		t.Fatalf("those that wait until 5 at most: %v", got)
 	}
 	if got := l.all(nil); len(got) != 3 || got[0].need != 2 || got[2].need != 9 {

@@ -31,6 +31,8 @@ type Options struct {
 	// UncleanLease reports whether this broker can be sure that no unclean election has replaced it, which holds
 	// longer than Lease; nil for a standalone broker.
 	UncleanLease func() bool
+	// ExpectsLease reports whether this broker has no lease, but expects it back. It may be nil.
+	ExpectsLease func() bool
 	// CutOff reports whether the cluster may be going on without this broker, which has no lease then; nil for a standalone
 	// broker.
 	CutOff func() bool
@@ -137,8 +139,7 @@ type Set struct {
 	lastLook    time.Time // time of the last ISRChanges
 	stalls      stallWatch
 	rests       restWatch
-	wasLeased   atomic.Bool // at the last Expire
-	wasCutOff   atomic.Bool // at the last Expire
+	expiry      expiry
 	shrinks     atomic.Int64
 	expands     atomic.Int64
 	unhealthy   atomic.Int64              // number of partitions that were ever in Unhealthy
@@ -170,7 +171,7 @@ func NewSet(o Options) *Set {
 	return &Set{
 		dirs: o.Dirs, nodeID: o.NodeID, settings: withMirror(o.Settings), now: o.Now, onLead: o.OnLead, onResign: o.OnResign, between: o.Between,
 		replicator: o.Replicator, leaseValid: o.Lease, uncleanLease: o.UncleanLease, lag: o.Lag, stopped: o.Stopped, isrPoke: make(chan struct{}, 1), startsPoke: make(chan struct{}, 1),
-		cutOff: o.CutOff, stepDown: o.StepDown, betweenReads: o.BetweenReads, store: o.Store, reconciled: o.Reconciled,
+		expiry: expiry{expectsLease: o.ExpectsLease}, cutOff: o.CutOff, stepDown: o.StepDown, betweenReads: o.BetweenReads, store: o.Store, reconciled: o.Reconciled,
 		uncompared: uncomparedSet{enabled: o.Compares, elected: map[dirs.Key]*Partition{}, poke: make(chan struct{}, 1)},
 		outages:    outages{offline: map[dirs.Key]*Partition{}, marked: map[dirs.Key]bool{}, spent: map[dirs.Key]int32{}},
 	}
@@ -544,16 +545,18 @@ func (s *Set) eachPartition(f func(*Partition) bool) {
 // the broker has been cut off, it wakes the waiting consumers, and ends the waits for followers that store nothing.
 func (s *Set) Expire(now int64) {
 	leased, cutOff := s.leaseValid(), s.cutOff()
-	usual := s.wasLeased.Swap(leased) && leased // the commits are not watched, so only waits for uncommitted records matter
+	outage := !leased && s.expiry.expectsLease != nil && s.expiry.expectsLease()
+	s.expiry.look(now)
+	usual := s.expiry.wasLeased.Swap(leased) && leased // the commits are not watched, so only waits for uncommitted records matter
 	for _, p := range s.led() {
 		if !usual || p.hw.Load() < p.log.AppendedEnd() {
-			p.expire(now, leased, cutOff)
+			p.expire(now, leased, cutOff, outage)
 		}
 		if !leased {
-			HandOver{s}.refuseWaiting(p)
+			HandOver{s}.refuseWaiting(p, cutOff)
 		}
 	}
-	if !s.wasCutOff.Swap(cutOff) && cutOff {
+	if !s.expiry.wasCutOff.Swap(cutOff) && cutOff {
 		s.eachPartition(func(p *Partition) bool { p.WakeWatchers(); return true })
 	}
 }

@@ -119,6 +119,24 @@ type refusal struct{ err error }
 
 func (r *refusal) Acked(_ int, err error, _ bool) { r.err = err }
 
+func TestLeaderThatIsCutOffAcknowledgesNoHangingFlush(t *testing.T) {
+	t.Parallel()
+	s := newStalling(t, 3)
+	set, p, cutOff := s.nodes[1].set, s.at(1), false
+	s.leased, set.cutOff = false, func() bool { return cutOff }
+	var waiting refusal
+	p.mu.Lock()
+	p.stored.add(waitEntry{need: p.log.AppendedEnd() + 1, w: &waiting})
+	p.mu.Unlock()
+	if set.Expire(1); waiting.err != nil {
+		t.Fatalf("acks=1 is refused although the lease may return: %v", waiting.err)
+	}
+	cutOff = true
+	if set.Expire(2); !errors.Is(waiting.err, ErrNotLeader) {
+		t.Errorf("acks=1 waits at a leader that may be replaced: %v", waiting.err)
+	}
+}
+
 func TestLeaderThatIsCutOffRefusesWhatItsFollowersDoNotConfirm(t *testing.T) {
 	t.Parallel()
 	s := newStalling(t, 3)

@@ -3,8 +3,6 @@ package replica
 import (
 	"sync"
 	"time"
-
-	"millrace/engine/disabledrules"
 )
 
 // AckWaiter is called when its records are acknowledged, or with an error if they will not be, or not in time. The
@@ -126,8 +124,7 @@ type waitEntry struct {
 // waitList holds waiters, ordered by need.
 type waitList struct {
 	entries []waitEntry
-	head    int  // entries[:head] have been taken
-	moved   bool // since the last call of expired, take has removed waiters ahead of the present ones
+	head    int // entries[:head] have been taken
 }
 
 // add queues e. Appends have rising needs; only the answer to a duplicate may belong before the end.
@@ -155,7 +152,7 @@ func (l *waitList) take(end int64, dst []waitEntry) []waitEntry {
 	}
 	dst = append(dst, l.entries[l.head:n]...)
 	clear(l.entries[l.head:n])
-	l.head, l.moved = n, n < len(l.entries) && (l.moved || n > l.head)
+	l.head = n
 	if l.head > 64 && l.head*2 > len(l.entries) {
 		l.entries = l.entries[:copy(l.entries, l.entries[l.head:])]
 		l.head = 0
@@ -167,16 +164,16 @@ func (l *waitList) take(end int64, dst []waitEntry) []waitEntry {
 func (l *waitList) all(dst []waitEntry) []waitEntry {
 	dst = append(dst, l.entries[l.head:]...)
 	clear(l.entries)
-	l.entries, l.head, l.moved = l.entries[:0], 0, false
+	l.entries, l.head = l.entries[:0], 0
 	return dst
 }
 
-// expired moves the waiters whose deadline has passed to dst.
-func (l *waitList) expired(now int64, dst []waitEntry) []waitEntry {
+// expired moves the waiters whose deadline has passed to dst. progress is the last time at which the records were still on their way.
+func (l *waitList) expired(now, progress int64, dst []waitEntry) []waitEntry {
 	kept := l.entries[:l.head]
 	for _, e := range l.entries[l.head:] {
-		if l.moved && e.timeout > 0 && !disabledrules.TimeOutInQueue {
-			e.deadline = now + int64(e.timeout)
+		if e.timeout > 0 {
+			e.deadline = max(e.deadline, progress+int64(e.timeout))
 		}
 		if e.deadline != 0 && e.deadline <= now {
 			dst = append(dst, e)
@@ -185,7 +182,7 @@ func (l *waitList) expired(now int64, dst []waitEntry) []waitEntry {
 		}
 	}
 	clear(l.entries[len(kept):])
-	l.entries, l.moved = kept, false
+	l.entries = kept
 	return dst
 }
 

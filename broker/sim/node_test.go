@@ -365,6 +365,7 @@ func (n *node) follow() {
 		o := replica.Options{
 			Dirs: n.store, NodeID: n.id, Settings: n.settings, Now: n.w.wall, Replicator: n.streams.replicator(),
 			Lease:        n.leaseValid,
+			ExpectsLease: n.expectsLease,
 			CutOff:       n.desk.Active,
 			StepDown:     n.stepDown,
 			UncleanLease: func() bool { return n.session.Lease().ValidUnclean(n.w.plan.controller.UncleanAfter, n.w.now) },

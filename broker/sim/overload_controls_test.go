@@ -32,6 +32,7 @@ func TestSimulationNoticesEveryMissingRuleOfOverload(t *testing.T) {
 	t.Run("a burst on a disk", notices("producers flood a follower's disk", ": storm", patience, credit, queue))
 	t.Run("no credit", notices("producers flood a follower's disk", "useless move", patience, credit))
 	t.Run("timeouts in the queue", notices("eighty producers flood the links", "goodput", patience, queue))
+	t.Run("timeouts in an outage", notices("the cluster's network is away", "sent", patience, queue))
 	t.Run("a common stall", notices("all disks stall", "useless move", patience, &disabledrules.FenceForCommonStall))
 	t.Run("silence in an outage", notices("the cluster's network is away", "useless move", patience, &disabledrules.CountSilenceAlone))
 	t.Run("no patience", notices("the cluster's network is away", "sent", 0))

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"flag"
 	"maps"
 	"slices"
@@ -32,6 +33,12 @@ var slowDays = map[string]func(d *slowDay){
 	"one producer floods the links":    func(d *slowDay) { d.floodLinks(1, 128) },
 	"twelve producers flood the links": func(d *slowDay) { d.floodLinks(12, 16) },
 	"eighty producers flood the links": func(d *slowDay) { d.floodLinks(80, 1) },
+	"producers flood a partition beside a quiet one": func(d *slowDay) {
+		d.create(&topicPlan{name: "quiet", partitions: 1, rf: 3, minISR: 2, replicas: d.before.Replicas})
+		d.pass(time.Second)
+		d.produce(steady{p: d.ledger.order[1], acks: -1, timeout: 2 * time.Second, bytes: 100, pause: 50 * ms}, 1)
+		d.floodLinks(80, 1)
+	},
 	"a producer floods a distant cluster": func(d *slowDay) {
 		for _, n := range d.nodes {
 			n.card.latency = 35 * ms
@@ -41,7 +48,7 @@ var slowDays = map[string]func(d *slowDay){
 	"producers flood a follower's disk": func(d *slowDay) { d.floodDisks(d.first) },
 	"producers flood all disks":         func(d *slowDay) { d.floodDisks(d.nodes...) },
 	"all disks stall": func(d *slowDay) {
-		d.trickle()
+		d.trickle(30 * time.Second)
 		for range 3 {
 			stall := d.between(2500*ms, 6*time.Second)
 			for _, n := range d.nodes {
@@ -52,7 +59,7 @@ var slowDays = map[string]func(d *slowDay){
 		}
 	},
 	"the cluster's network is away": func(d *slowDay) {
-		d.trickle()
+		d.trickle(3 * time.Second)
 		for _, n := range d.nodes {
 			d.cut(n, d.nodes, true, true)
 		}
@@ -69,15 +76,15 @@ var slowDays = map[string]func(d *slowDay){
 
 // produce starts a steady producer.
 func (d *slowDay) produce(s steady, window int) {
-	s.w, s.p, s.id = d.world, d.p, int64(steadyProducers+len(d.clients))
+	s.w, s.p, s.id = d.world, cmp.Or(s.p, d.p), int64(steadyProducers+len(d.clients))
 	d.clients = append(d.clients, &s)
 	s.start(window)
 }
 
-// trickle starts a small producer for each of acks=1 and acks=all, with the timeout of most libraries.
-func (d *slowDay) trickle() {
+// trickle starts a small producer for each of acks=1 and acks=all.
+func (d *slowDay) trickle(timeout time.Duration) {
 	for _, acks := range []int16{1, -1} {
-		d.produce(steady{acks: acks, timeout: 30 * time.Second, bytes: 100, pause: 50 * ms}, 2)
+		d.produce(steady{acks: acks, timeout: timeout, bytes: 100, pause: 50 * ms}, 2)
 	}
 	d.pass(time.Second)
 }

@@ -48,7 +48,7 @@ func (n *node) absentCode(name string, id [16]byte, byID bool, index int32) int1
 // quorum reads fail. A leader that expects its lease back parks the request too.
 func (s *session) CatchUp(_ *view.CatchUp, name string, id [16]byte, index int32) (later func(ready func())) {
 	n, w := s.n, s.n.w
-	if p := topicIn(n.image(), name, id).Partition(index); p != nil && p.Leader == n.id && !n.stopping && n.session.ExpectsLease(w.now) {
+	if p := topicIn(n.image(), name, id).Partition(index); p != nil && p.Leader == n.id && n.expectsLease() {
 		return func(ready func()) { s.after(50*ms, ready) }
 	}
 	newest, until := w.log.Len()-1, w.now+time.Second

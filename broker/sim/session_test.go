@@ -17,6 +17,8 @@ func (n *node) image() *raft.Image { return n.w.log.At(n.seen) }
 
 func (n *node) leaseValid() bool { return n.session.Lease().Valid(n.w.now) }
 
+func (n *node) expectsLease() bool { return n.session.ExpectsLease(n.w.now, []uint64{0, 1, 2}) }
+
 func (n *node) standing() controller.Standing {
 	if n.leaseValid() {
 		return controller.InTouch

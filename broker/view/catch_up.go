@@ -21,7 +21,7 @@ const (
 	catchUpPatience = 5 * time.Second
 	newsPatience    = time.Second
 	// outageStep is the time after which a request that waits through an outage looks for a new leader, or for the end of the patience.
-	outageStep = 250 * time.Millisecond
+	outageStep = 100 * time.Millisecond
 	// deposedFor is how long after the loss of a partition its old leader refuses clients without a quorum read, because
 	// they have old metadata.
 	deposedFor = 5 * time.Second
@@ -77,7 +77,7 @@ func (v *View) Behind(c *CatchUp, name string, id [16]byte, index int32) (wait f
 	}
 }
 
-// ProduceBehind is Behind for a Produce request, which also waits through an outage of the cluster's network while the broker
+// ProduceBehind is Behind for a Produce request, which also waits through an outage of the cluster's network or disks while the broker
 // expects its lease back. Many producers lose the records that are refused.
 func (v *View) ProduceBehind(c *CatchUp, name string, id [16]byte, index int32) (wait func(context.Context)) {
 	if p := topicIn(v.meta.Image(), name, id).Partition(index); p == nil || p.Leader != v.nodeID || v.Draining() || !membership.ExpectsLease(v.member) {

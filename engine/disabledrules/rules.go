@@ -405,7 +405,7 @@ const (
 const (
 	// AppendWithoutCredit: a leader appends all that a connection sends with acks=all, however slow its followers are.
 	AppendWithoutCredit = false
-	// TimeOutInQueue: a request with acks=all times out although the requests ahead of it are being acknowledged.
+	// TimeOutInQueue: a request with acks=all times out although the replicas are storing the records ahead of it.
 	TimeOutInQueue = false
 	// FenceForCommonStall: a hanging flush fences its broker although the disks of the other brokers stall too.
 	FenceForCommonStall = false

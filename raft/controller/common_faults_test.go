@@ -98,18 +98,28 @@ func TestPatienceEndsWithItsTimeOrAFencing(t *testing.T) {
 		return c
 	}
 	c := leased(9 * s)
-	for now, want := range map[time.Duration]bool{2 * s: false, 3 * s: true, 9900 * ms: true, 10 * s: false} {
-		if c.ExpectsLease(now) != want {
+	for now, want := range map[time.Duration]bool{2 * s: false, 3 * s: true, 9900 * ms: true, 10100 * ms: false} {
+		if c.ExpectsLease(now, voters) != want {
 			t.Errorf("at %v the broker expects its lease: %t", now, !want)
 		}
 	}
 	if c.Standing(9*s, voters, 10) != InTouch || c.Standing(11*s, voters, 10) != CutOff {
 		t.Error("the cut-off does not begin when the patience ends")
 	}
-	if c.Take(4*s, 4*s, 2, Answer{Fenced: true, Index: 11}, 11); c.ExpectsLease(4 * s) {
+	if c.Take(4*s, 4*s, 2, Answer{Fenced: true, Index: 11}, 11); c.ExpectsLease(4*s, voters) {
 		t.Error("a broker that has heard of its fencing expects its lease")
 	}
-	if c = leased(0); c.ExpectsLease(2600*ms) || c.Standing(4*s, voters, 10) != CutOff {
-		t.Error("a broker without patience waits")
+	c = leased(9 * s)
+	if c.Heartbeat(4*s, Status{Stopping: true}, 10); c.ExpectsLease(4*s, voters) || c.Standing(4*s, voters, 10) != CutOff {
+		t.Error("a broker that stops lets producers wait")
+	}
+	if c = leased(0); c.ExpectsLease(3600*ms, voters) || c.Standing(4*s, voters, 10) != CutOff {
+		t.Error("a broker without patience waits although it hears no voter")
+	}
+	for now, want := range map[time.Duration]bool{20 * s: true, 32 * s: false} { // the metadata has no leader, as while all disks stall
+		c.Take(now, now, 1, Answer{Index: 10}, 10)
+		if c.Take(now, now, 2, Answer{Index: 10}, 10); c.ExpectsLease(now, voters) != want {
+			t.Errorf("at %v a broker that hears a majority expects its lease: %t", now, !want)
+		}
 	}
 }

@@ -30,8 +30,7 @@ type SessionOptions struct {
 	BrokerEpoch int64         // epoch of this process's registration
 	Interval    time.Duration // between heartbeats; 0 means 300 ms
 	Lease       time.Duration // 0 means 1.5 s; must be shorter than the controller's Config.Session
-	// Patience is the time since the last answered heartbeat for which a broker expects its lease back, unless it hears that it is
-	// fenced. Until then it is not CutOff. 0 means none.
+	// Patience is the time for which a broker that hears no majority does not count as CutOff, if that is longer than usual.
 	Patience time.Duration
 	Clock    func() time.Duration
 	// Status is called before every heartbeat. It must not block.
@@ -62,6 +61,7 @@ type Session struct {
 	asking map[uint64]bool // by replica id: a heartbeat is under way
 	// extended is closed when the lease is extended the next time; nil while AwaitLease does not wait.
 	extended chan struct{}
+	hurried  time.Duration // when AwaitLease has last sent heartbeats
 
 	mayStop chan struct{}
 	stopped sync.Once
@@ -119,15 +119,15 @@ func (s *Session) Standing() Standing {
 	return Standing(s.standing.Load())
 }
 
-// ExpectsLease reports whether the lease has ended, and SessionOptions.Patience has not.
+// ExpectsLease reports whether the lease has run out, and may still return: see SessionCore.ExpectsLease.
 func (s *Session) ExpectsLease() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.core.ExpectsLease(s.o.Clock())
+	return s.core.ExpectsLease(s.o.Clock(), s.voters)
 }
 
-// AwaitLease returns once the lease holds, or ctx has ended. It sends heartbeats at once if there is no lease, except in an outage
-// through which many callers wait.
+// AwaitLease returns once the lease holds, or ctx has ended. It sends heartbeats at once if there is no lease, but the many
+// callers that wait through an outage share theirs.
 func (s *Session) AwaitLease(ctx context.Context) {
 	s.mu.Lock()
 	if s.core.lease.Valid(s.o.Clock()) {
@@ -137,9 +137,13 @@ func (s *Session) AwaitLease(ctx context.Context) {
 	if s.extended == nil {
 		s.extended = make(chan struct{})
 	}
-	extended, outage := s.extended, s.core.ExpectsLease(s.o.Clock())
+	extended, now := s.extended, s.o.Clock()
+	beats := now-s.hurried >= s.o.Interval/6 || !s.core.ExpectsLease(now, s.voters)
+	if beats {
+		s.hurried = now
+	}
 	s.mu.Unlock()
-	if !outage {
+	if beats {
 		s.Beat()
 	}
 	select {

@@ -17,6 +17,7 @@ type SessionCore struct {
 	last     Answer // last answer of a controller
 	stale    bool
 	released bool
+	stopping bool
 }
 
 // NewSessionCore returns the core of a broker that begins its heartbeats at now. It uses the ids and times of the options.
@@ -29,6 +30,9 @@ func NewSessionCore(o SessionOptions, now time.Duration) *SessionCore {
 
 // Heartbeat returns the next heartbeat. index is that of the node's newest metadata.
 func (c *SessionCore) Heartbeat(now time.Duration, st Status, index uint64) Heartbeat {
+	if c.stopping = st.Stopping; c.stopping {
+		c.contact.patience = 0 // waiting producers would hold up the shutdown
+	}
 	deaf := c.contact.Deaf(index)
 	return Heartbeat{
 		BrokerID: c.id, BrokerEpoch: c.epoch, Index: cmp.Or(st.Index, index), Ready: st.Ready && !deaf, Stopping: st.Stopping,
@@ -59,10 +63,15 @@ func (c *SessionCore) Take(now, sent time.Duration, voter uint64, a Answer, inde
 // Lease returns the broker's lease.
 func (c *SessionCore) Lease() *Lease { return &c.lease }
 
-// ExpectsLease reports whether the lease has run out within SessionOptions.Patience, and no voter has reported a fencing since.
-func (c *SessionCore) ExpectsLease(now time.Duration) bool {
+// inTouchPatience is how long a broker expects its lease back while it hears a majority of the voters. They would tell it of a fencing.
+const inTouchPatience = 30 * time.Second
+
+// ExpectsLease reports whether the lease has run out, and nothing shows yet that the cluster goes on without this broker: no voter has
+// reported a fencing since, and it is not CutOff. A broker that stops expects none.
+func (c *SessionCore) ExpectsLease(now time.Duration, voters []uint64) bool {
 	l := &c.lease
-	return l.until > 0 && !l.Valid(now) && now < l.until-l.length+c.contact.patience && c.contact.fencedAt <= c.last.Index
+	return l.until > 0 && !l.Valid(now) && now < l.until-l.length+max(c.contact.patience, inTouchPatience) && !c.stopping &&
+		c.contact.Standing(now, voters, c.last.Index) == InTouch
 }
 
 // Standing returns the standing of a broker without a lease: see Contact.Standing.

@@ -37,7 +37,7 @@ var largeTypes = map[string]typeSize{
 	"broker/mirror/copier.Copier":    {72, 25},
 	"broker/mirror/copier.part":      {23, 61},
 	"broker/replica.Partition":       {136, 42},
-	"broker/replica.Set":             {63, 45},
+	"broker/replica.Set":             {63, 44},
 	"broker/tier.Manager":            {82, 23},
 	"engine.Engine":                  {120, 47},
 	"engine.Log":                     {162, 54},

@@ -38,7 +38,7 @@ func (c *credit) decay(now time.Duration) {
 
 // take charges a request and reports true if it fits. One request always fits.
 func (c *credit) take(bytes, least int64, now time.Duration) bool {
-	if c.decay(now); c.used > 0 && c.used+bytes > max(least, c.earned) && !disabledrules.AppendWithoutCredit {
+	if c.decay(now); c.used > 0 && c.used+bytes > least+c.earned && !disabledrules.AppendWithoutCredit {
 		return false
 	}
 	c.used += bytes
