@@ -37,7 +37,9 @@ func attachLoop(path string) (*os.File, error) {
 		config.Info.Flags = unix.LO_FLAGS_AUTOCLEAR
 		err = unix.IoctlLoopConfigure(int(device.Fd()), &config)
 		if err == nil {
-			return device, nil
+			if err = passFlushes(number); err == nil {
+				return device, nil
+			}
 		}
 		_ = device.Close()
 		if !errors.Is(err, unix.EBUSY) {
@@ -45,6 +47,15 @@ func attachLoop(path string) (*os.File, error) {
 		}
 	}
 	return nil, fmt.Errorf("configure a loop device: %w", unix.EBUSY)
+}
+
+// passFlushes makes a loop device send flushes to its file. An earlier user may have left it as "write through", which drops them.
+func passFlushes(number int) error {
+	path := fmt.Sprintf("/sys/block/loop%d/queue/write_cache", number)
+	if mode, _ := os.ReadFile(path); string(mode) != "write through\n" { // a container may have no sysfs
+		return nil
+	}
+	return os.WriteFile(path, []byte("write back"), 0)
 }
 
 func openLoop(number int) (*os.File, error) {
