@@ -235,7 +235,8 @@ func (m *Model) noteSlow(r Request, now time.Duration) {
 		t.slowAt = now
 	case r.since >= t.slowAt:
 		t.latency.Store(int64(took - queue))
-		t.guessed, t.recent, t.probeAt = true, [samples]span{}, now
+		t.guessed, t.recent, t.fresh = true, [samples]span{}, 0
+		t.probeAt = now + recheckGap // ProbeLimit needs a rate from after the collapse
 		t.due.Store(false)
 		t.probing.Store(false)
 	}

@@ -110,3 +110,12 @@ func TestOnlyALongLatencyLetsRequestsPassAProbe(t *testing.T) {
 		}
 	}
 }
+
+// TestProbeDoesNotWaitForBytesThatWereDone when it began. The admission learns of a commit later than the model.
+func TestProbeDoesNotWaitForBytesThatWereDone(t *testing.T) {
+	d := newDevice(500e6, time.Millisecond)
+	d.Probe(Commits, 1000*size)
+	if d.run(20*d.latency, func() {}); d.Probing(Commits) {
+		t.Error("the probe goes on")
+	}
+}

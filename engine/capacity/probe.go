@@ -17,13 +17,16 @@ const ProbeBytes = 64 << 10
 // probe is a measurement of the latency of one kind.
 type probe struct {
 	drained uint64        // what the kind has completed once its requests from before the last probe of either kind are done
+	began   time.Duration
 	from    time.Duration // when both kinds were drained; the requests that begin later count
 	// The times of the requests of up to ProbeBytes, and of the larger ones, which count only if there are no others.
 	small, large []time.Duration
 }
 
 // restart drops the samples, and takes new ones once the kind has completed so many bytes.
-func (p *probe) restart(drained uint64) { *p = probe{drained, math.MaxInt64, p.small[:0], p.large[:0]} }
+func (p *probe) restart(drained uint64, now time.Duration) {
+	*p = probe{drained, now, math.MaxInt64, p.small[:0], p.large[:0]}
+}
 
 // Probe begins a probe if one is due. A regulator calls it before it decides on a request, with the bytes that it has let pass and that
 // are not done.
@@ -37,7 +40,7 @@ func (m *Model) Probe(k Kind, outstanding int64) {
 	if !t.due.Swap(false) {
 		return
 	}
-	t.restart(max(t.submitted.Load(), t.completed.Load()+uint64(max(outstanding, 0))))
+	t.restart(max(t.submitted.Load(), t.completed.Load()+uint64(max(outstanding, 0))), now)
 	t.probing.Store(true)
 	if !other.probing.Load() {
 		t.rateBefore.Store(t.rate.Load())
@@ -83,9 +86,12 @@ func (m *Model) noteDrained(k Kind, now time.Duration) {
 // advanceProbes takes a request that is done. One commit ends a probe if it confirms the latency. Other requests need several, because
 // only the later ones show what they cost each other. mu must be held.
 func (m *Model) advanceProbes(r Request, now time.Duration) {
+	t, took, known := &m.kinds[r.kind], now-r.since, m.Latency(r.kind)
+	if r.bytes <= ProbeBytes && r.since > t.began { // no backlog is left; the regulator may have counted bytes that were done already
+		t.drained = min(t.drained, t.submitted.Load())
+	}
 	m.noteDrained(Commits, now)
 	m.noteDrained(Others, now)
-	t, took, known := &m.kinds[r.kind], now-r.since, m.Latency(r.kind)
 	if !t.probing.Load() || r.since < t.from {
 		return
 	}
@@ -124,7 +130,7 @@ func (m *Model) endProbe(t *traffic, latency, now time.Duration) {
 	}
 	before := time.Duration(t.latency.Swap(int64(latency)))
 	if before > max(Long, latency*3/2) { // ProbeLimit was too high, and is lower now
-		t.restart(t.submitted.Load())
+		t.restart(t.submitted.Load(), now)
 		return
 	}
 	if rate, queued := t.queued(); queued && t.recent[0].full(latency) {

@@ -117,7 +117,7 @@ func (n *node) submit() {
 			return
 		}
 		g, newSpace := new(commitGroup), n.newSpace
-		for len(n.open.records) > 0 && (!newSpace || g.bytes < max(int(n.load.Unflushed/8), 256<<10)) {
+		for len(n.open.records) > 0 && g.bytes < 8<<20 && (!newSpace || g.bytes < max(int(n.load.Unflushed/8), 256<<10)) {
 			r := n.open.records[0]
 			g.bytes, g.records = g.bytes+r.from.bytes, append(g.records, r)
 			n.open.bytes, n.open.records = n.open.bytes-r.from.bytes, n.open.records[1:]
