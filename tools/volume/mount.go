@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 )
 
 // formatters has the command that creates each file system, without discards and without later work in the background.
@@ -43,7 +44,12 @@ func (m *mounting) mount(o *options, disk *image) error {
 	if err != nil {
 		return fmt.Errorf("mount FUSE: %w", err)
 	}
-	m.undo = append(m.undo, server.Unmount)
+	m.undo = append(m.undo, func() error {
+		if server.Unmount() == nil {
+			return nil
+		}
+		return syscall.Unmount(served, syscall.MNT_DETACH) // a loop device can keep its file open for a while after it is detached
+	})
 	device, err := output("losetup", "--find", "--show", "--direct-io=on", filepath.Join(served, imageName))
 	if err != nil {
 		return err
