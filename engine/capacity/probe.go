@@ -16,7 +16,7 @@ const ProbeBytes = 64 << 10
 
 // probe is a measurement of the latency of one kind.
 type probe struct {
-	drained uint64        // what the kind has completed once its requests from before the last probe of either kind are done
+	drained uint64 // what the kind has completed once its requests from before the last probe of either kind are done
 	began   time.Duration
 	from    time.Duration // when both kinds were drained; the requests that begin later count
 	// The times of the requests of up to ProbeBytes, and of the larger ones, which count only if there are no others.
