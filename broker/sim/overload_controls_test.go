@@ -29,7 +29,7 @@ func TestSimulationNoticesEveryMissingRuleOfOverload(t *testing.T) {
 	const patience = 30 * time.Second
 	credit, queue := &disabledrules.AppendWithoutCredit, &disabledrules.TimeOutInQueue
 	t.Run("a burst on links", notices("one producer floods the links", "goodput", patience, credit, queue))
-	t.Run("a burst on a disk", notices("producers flood a follower's disk", ": storm", patience, credit, queue))
+	t.Run("a burst on a disk", notices("producers flood a follower's disk", "useless move", patience, credit, queue))
 	t.Run("no credit", notices("producers flood a follower's disk", "useless move", patience, credit))
 	t.Run("timeouts in the queue", notices("eighty producers flood the links", "goodput", patience, queue))
 	t.Run("timeouts in an outage", notices("the cluster's network is away", "sent", patience, queue))

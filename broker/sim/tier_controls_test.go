@@ -23,10 +23,10 @@ func TestSimulationNoticesEveryMissingRuleOfTiers(t *testing.T) {
 		{"local copy dropped before its upload", &disabledrules.DropBeforeUpload, 1, shaped(tiered)},
 		{"follower without the producers of a seed", &disabledrules.RestartWithoutSeed, 1, shaped(tiered)},
 		{"leader that disagrees with the store", &disabledrules.LogWins, 2, shaped(lossy)},
-		{"local start of a run that has ended", &disabledrules.KeepEndedRun, 1, shaped(switched)},
-		{"sweep above the store's end", &disabledrules.SweepAboveEnd, 1, shaped(tiered)},
+		{"local start of a run that has ended", &disabledrules.KeepEndedRun, 3, shaped(switched)},
+		{"sweep above the store's end", &disabledrules.SweepAboveEnd, 2, shaped(tiered)},
 		{"marks of another cluster ignored", &disabledrules.IgnoreMarks, 1, cloned},
-		{"no stop when the metadata has gone back", &disabledrules.IgnoreStop, 15, shaped(rewound)},
+		{"no stop when the metadata has gone back", &disabledrules.IgnoreStop, 17, shaped(rewound)},
 		{"leader after a recovery that ignores newer objects", &disabledrules.LeadAfterRecovery, 2, recovered},
 		{"local start that passes a read", &disabledrules.NoLocalRecheck, 4, shaped(tieredTransactions)},
 	} {
