@@ -41,7 +41,7 @@ func (b *Broker) newMember() membership.Member {
 
 // report collects what the broker's other parts know about its health.
 func (b *Broker) report() membership.Report {
-	r := membership.Report{OpenListeners: b.listeners.Unprotected(), Certificates: b.certificates.Dates()}
+	r := membership.Report{Release: b.opts.Release, OpenListeners: b.listeners.Unprotected(), Certificates: b.certificates.Dates()}
 	if b.applied.Index() > 0 { // the partitions, the mirrors and tiered storage exist
 		r.Faults = membership.Faults{HangingTransactions: b.hangingTransactions(), DamagedPartitions: b.healer.Damaged.Load(), Tier: b.tier.Health()}
 		if r.Faults.Damage = b.healer.Report(); r.Faults.Damage == nil && r.Faults.DamagedPartitions > 0 {

@@ -55,6 +55,8 @@ func (b *Broker) WriteMetrics(w io.Writer) {
 	b.writeCertificateMetrics(w)
 	writeMirrorMetrics(w, b.mirrors.Stats())
 	b.telemetry.WriteTo(w, func(name, help string) { promtext.Declare(w, name, help) })
+	promtext.Declare(w, "release", "Always 1. The label has the version of the program.")
+	promtext.Sample(w, 1, `millrace_release{version="`, b.opts.Release, `"}`)
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	promtext.Metric(w, "go_heap_bytes", m.HeapAlloc, "Bytes of live and unswept objects on the Go heap.")

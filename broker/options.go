@@ -35,6 +35,8 @@ type Options struct {
 	Cluster *membership.ClusterOptions
 	// TierStore is the object store for tiered topics; nil if there is none.
 	TierStore *store.Watched
+	// Release is the version of the program, for the status and the metrics.
+	Release string
 	// Hooks are for tests.
 	Hooks Hooks
 

@@ -4,6 +4,8 @@ import "time"
 
 // Report is what the other parts of a broker know about its health.
 type Report struct {
+	// Release is as in NodeStatus.
+	Release string
 	// OpenListeners are the addresses where clients on other machines may do everything without a login.
 	OpenListeners []string
 	// Certificates and MirrorProblems are as in NodeStatus.

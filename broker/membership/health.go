@@ -51,7 +51,7 @@ func (n *node) ownHealth() health {
 		r.Faults.BytesToFree += dir.Status().BytesToFree
 	}
 	return health{
-		DiskFull: slices.ContainsFunc(n.dirs.List(), (*dirs.Dir).Full), Certificates: r.Certificates, Authorizer: &authorizes,
+		DiskFull: slices.ContainsFunc(n.dirs.List(), (*dirs.Dir).Full), Certificates: r.Certificates, Authorizer: &authorizes, Release: r.Release,
 		Dirs: n.directories(), Faults: r.Faults, MirrorProblems: r.MirrorProblems, TokenSecret: n.tokenSecretMark(), Stalls: n.diskStalls(),
 	}
 }

@@ -53,6 +53,8 @@ type health struct {
 	// Certificates and Authorizer are as in NodeStatus.
 	Certificates []Certificate `json:"certificates,omitempty"`
 	Authorizer   *bool         `json:"authorizer,omitempty"`
+	// Release is as in NodeStatus.
+	Release string `json:"release,omitempty"`
 	// TokenSecret is the node's tokenSecretMark.
 	TokenSecret *string `json:"token_secret,omitempty"`
 	// Dirs is as in NodeStatus.

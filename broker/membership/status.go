@@ -66,6 +66,8 @@ type NodeStatus struct {
 	Dirs []dirs.Status `json:"dirs,omitempty"`
 	// Certificates are those of its listeners and its cluster port.
 	Certificates []Certificate `json:"certificates,omitempty"`
+	// Release is the version of its program. It is empty if the node has not responded, or runs 0.7.0 or older.
+	Release string `json:"release,omitempty"`
 	// Authorizer says whether it checks ACLs; nil if it has not told.
 	Authorizer *bool `json:"authorizer,omitempty"`
 	// TokenSecret is equal for nodes with the same delegation.token.secret.key, 0 if the node has none, nil if it has not told.

@@ -109,7 +109,7 @@ func (o *Operator) addHealth(ctx context.Context, nodes map[int32]*NodeStatus) m
 	numberTokenSecrets(nodes, answers)
 	for id, h := range answers {
 		n := nodes[id]
-		n.DiskFull, n.Certificates, n.Authorizer = h.DiskFull, h.Certificates, h.Authorizer
+		n.DiskFull, n.Certificates, n.Authorizer, n.Release = h.DiskFull, h.Certificates, h.Authorizer, h.Release
 		n.Dirs, n.Faults = h.Dirs, h.Faults
 		n.MirrorProblems, n.Stalls = h.MirrorProblems, h.Stalls
 	}

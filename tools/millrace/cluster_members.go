@@ -55,14 +55,17 @@ func hintAtVotes(w io.Writer, s *membership.ClusterStatus, changed int32, voters
 	if voters%2 != 0 {
 		return
 	}
-	advice := "add another one"
+	advice, mayFail := "add another one", "none"
+	if voters > 2 {
+		mayFail = fmt.Sprint("only ", (voters-1)/2)
+	}
 	for _, n := range s.Nodes {
 		if n.ID != changed && !n.Voter && n.ReplicaID != 0 && n.State == membership.NodeLive && !n.Draining {
 			advice = fmt.Sprintf("millrace cluster add %d gives another node a vote", n.ID)
 			break
 		}
 	}
-	fmt.Fprintf(w, "%d voters tolerate no more failures than %d: %s\n", voters, voters-1, advice)
+	fmt.Fprintf(w, "of %d voters, %s may fail, and one more voter would raise that: %s\n", voters, mayFail, advice)
 }
 
 // joinCommand returns the command that starts a new node of the cluster.

@@ -35,7 +35,8 @@ LEADS, IN SYNC, REPLICAS
 HEARD     the age of the last heartbeat that the responding node (marked with *) received.
 METADATA  the node's position in the metadata log.
 DATA, USED
-          the size of the node's replicas, and the used part of its fullest disk. millrace cluster disks has each disk.`,
+          the size of the node's replicas, and the used part of its fullest disk. millrace cluster disks has each disk.
+RELEASE   the version of the node's program; "older" for 0.7.0 and before, which do not tell it.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var s membership.ClusterStatus
 			err := c.do(cmd.Context(), http.MethodGet, "?standalone=true", nil, &s)
@@ -71,6 +72,7 @@ func writeStatus(w io.Writer, s *membership.ClusterStatus) error {
 	if s.Balance != nil {
 		t.columns = append(t.columns, "DATA", "USED")
 	}
+	t.columns = append(t.columns, "RELEASE")
 	for _, n := range s.Nodes {
 		id, state, role := strconv.Itoa(int(n.ID)), nodeState(s, &n), "follows"
 		if n.ID == s.AnsweredBy {
@@ -92,7 +94,8 @@ func writeStatus(w io.Writer, s *membership.ClusterStatus) error {
 		case !n.Reachable:
 			metadata = "unreachable"
 		}
-		t.row(append([]any{id, state, role, n.Address, n.ClusterAddr, n.Rack, n.Leads, n.InSync, n.Replicas, heard, metadata}, diskCells(s, n.ID)...)...)
+		cells := []any{id, state, role, n.Address, n.ClusterAddr, n.Rack, n.Leads, n.InSync, n.Replicas, heard, metadata}
+		t.row(append(append(cells, diskCells(s, n.ID)...), releaseCell(&n))...)
 	}
 	if err := t.write(w, false); err != nil {
 		return err
@@ -138,6 +141,17 @@ func diskCells(s *membership.ClusterStatus, node int32) []any {
 		}
 	}
 	return []any{units.FormatSize(sum.Bytes), fmt.Sprintf("%.0f%%", 100*fullest)}
+}
+
+// releaseCell returns the column RELEASE.
+func releaseCell(n *membership.NodeStatus) any {
+	switch {
+	case n.Release != "":
+		return n.Release
+	case n.Authorizer != nil: // it has responded
+		return "older"
+	}
+	return nil
 }
 
 // nodeState returns the column STATE.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -150,6 +151,15 @@ func TestClusterStatusShowsNodesAndTroubles(t *testing.T) {
 	}
 }
 
+func TestClusterStatusShowsEachRelease(t *testing.T) {
+	s := but(three(), 1, func(n *membership.NodeStatus) { n.Release, n.Authorizer = "0.9.1", new(false) })
+	s = but(s, 2, func(n *membership.NodeStatus) { n.Authorizer = new(false) })
+	var out strings.Builder
+	if err := writeStatus(&out, &s); err != nil || !regexp.MustCompile(`RELEASE\n1.* 0\.9\.1\n2.* older\n3.* -\n`).MatchString(out.String()) {
+		t.Errorf("%v\n%s", err, &out)
+	}
+}
+
 func TestClusterStatusNamesOpenNodes(t *testing.T) {
 	f := newFakeAdmin(t, but(three(), 2, func(n *membership.NodeStatus) { n.Open = []string{"0.0.0.0:9092", "cluster port 0.0.0.0:9192"} }))
 	out, _, err := f.try(t.Context(), "status", "--check") // which is about what has broken
@@ -161,7 +171,7 @@ func TestClusterStatusNamesOpenNodes(t *testing.T) {
 func TestClusterAddPromotesOrSaysHowToStartTheNode(t *testing.T) {
 	f := newFakeAdmin(t, three())
 	out, errs, err := f.try(t.Context(), "add", "4")
-	if err != nil || !slices.Equal(f.posts, []string{`/cluster/promote {"node":4}`}) || !strings.Contains(out, "node 4 votes now, one of 4") || !strings.Contains(errs, "4 voters tolerate no more failures than 3") {
+	if err != nil || !slices.Equal(f.posts, []string{`/cluster/promote {"node":4}`}) || !strings.Contains(out, "node 4 votes now, one of 4") || !strings.Contains(errs, "of 4 voters, only 1 may fail") {
 		t.Errorf("%v, %v\n%s%s", err, f.posts, out, errs)
 	}
 	f.posts = nil
@@ -259,7 +269,7 @@ func TestClusterRemoveSaysWhatIsLeftToDo(t *testing.T) {
 	} {
 		f := newFakeAdmin(t, but(three(), 3, change))
 		out, errs, err := f.try(t.Context(), "remove", "3")
-		if err != nil || f.posts[0] != `/cluster/remove {"node":3,"force":false}` || !strings.Contains(out, "node 3 is out") || !strings.Contains(errs, "2 voters tolerate no more failures than 1: millrace cluster add 4") {
+		if err != nil || f.posts[0] != `/cluster/remove {"node":3,"force":false}` || !strings.Contains(out, "node 3 is out") || !strings.Contains(errs, "of 2 voters, none may fail, and one more voter would raise that: millrace cluster add 4") {
 			t.Errorf("%v, %v: %s%s", err, f.posts, out, errs)
 		}
 	}

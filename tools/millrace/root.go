@@ -16,6 +16,7 @@ import (
 // alike (they are the same variables), so they may stand before or after the subcommand.
 func newRootCommand() *cobra.Command {
 	servers := server.NewCommands(server.Users{Exist: usersExist, SetPassword: setPassword})
+	servers.Release = version
 	root := &cobra.Command{
 		Use:   "millrace",
 		Short: "A durable broker for Linux that speaks Kafka's protocol",

@@ -1,14 +1,14 @@
 # Alert rules for Prometheus. Scrape the admin address of every node (/metrics) with one job a cluster:
 #   scrape_configs:
 #     - job_name: millrace
-#       authorization: {credentials_file: /etc/prometheus/millrace-token}   # with --secure: the token of --metrics-token-file
+#       authorization: {credentials_file: /etc/prometheus/millrace-token}   # with --secure: one token of --metrics-token-file
 #       static_configs:
-#         - targets: ["node1:9644", "node2:9645", "node3:9646"]
-#         - targets: ["node1:9644", "node2:9645", "node3:9646"]
+#         - targets: ["node1:9644", "node2:9644", "node3:9644"]
+#         - targets: ["node1:9644", "node2:9644", "node3:9644"]
 #           labels: {__metrics_path__: /metrics/partitions, page: partitions}
 # The second page has four series for each partition of the cluster, and two for each offset that a consumer group has committed.
 # Leave it out where that is too much, and with it what is shown by topic and by group.
-# The admin address is on the loopback interface unless --admin-addr says otherwise; who reaches it can change the cluster.
+# The admin address is on the loopback interface unless --admin-addr says otherwise. Without --secure, whoever reaches it can change the cluster.
 groups:
   - name: millrace
     rules:
@@ -19,6 +19,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           action: "Look at its log: the last lines say why it ended. With one node of three down nothing is lost and everything is served; bring it back before the next one fails."
+      - alert: MillraceTargetsGone
+        expr: group by (job) (last_over_time(up{job=~"millrace.*"}[24h])) unless on (job) up{job=~"millrace.*"}
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "Prometheus finds no node of {{ $labels.job }} any more, so no other alert can fire"
+          action: "On Kubernetes, kubectl describe pod says why the pods do not start. If the cluster was removed or the job renamed, silence this alert for a day."
       - alert: MillraceTopicMetricsMissing
         expr: up{job=~"millrace.*", page!=""} == 0 and on (job, instance) up{page=""} == 1
         for: 5m

@@ -151,7 +151,7 @@ func TestEveryMetricThatIsWatchedIsPrinted(t *testing.T) {
 	watched := map[string]bool{}
 	for _, expr := range slices.Concat(alerts, panels) {
 		names := metricName.FindAllString(expr, -1)
-		if len(names) == 0 && !strings.HasPrefix(expr, "up{") {
+		if len(names) == 0 && !strings.Contains(expr, "up{") {
 			t.Errorf("%s names no metric", expr)
 		}
 		for _, name := range names {

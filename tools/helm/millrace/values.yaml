@@ -32,7 +32,8 @@ config: {}
 secure:
   certificates: ""             # files of `millrace cert create`, for *.NAME-nodes.NAMESPACE.svc; empty: everyone who reaches the nodes may do everything
   adminPassword: ""            # with the key "password": that of the user admin, who is added at the first start
-  metricsToken: ""             # with the key "token": the bearer token with which Prometheus gets the metrics of topics and groups
+  metricsToken: ""             # with the key "token", without a newline: the bearer token with which Prometheus gets the metrics of topics
+                               # and groups. While you replace it, the key "token.previous" keeps the old one valid
   port: 9092                   # of SASL_SSL
   # A running cluster is protected in two upgrades. In the first one, with another port above, this is true: clients can use
   # both ports, and the cluster is still open.

@@ -20,6 +20,10 @@ const (
 	tokenFileBytesMax = 4 << 10
 )
 
+// previousSuffix makes the name of the file whose tokens stay valid during a replacement. Prometheus takes a whole file, or a whole key of a
+// Kubernetes secret, as one token, so the file that it shares with the nodes has no room for a second one.
+const previousSuffix = ".previous"
+
 // tokenForm is that of RFC 6750.
 var tokenForm = regexp.MustCompile(`^[A-Za-z0-9._~+/-]+=*$`)
 
@@ -73,6 +77,9 @@ func (s *Server) checkToken(r *http.Request) error {
 	tokens, err := ReadTokens(s.tokenFile)
 	if err != nil { // the client is unknown, so it gets no path
 		return errors.New("the broker's --metrics-token-file has become unreadable or invalid")
+	}
+	if previous, err := ReadTokens(s.tokenFile + previousSuffix); err == nil { // that file exists only during a replacement
+		tokens = append(tokens, previous...)
 	}
 	sum := sha256.Sum256([]byte(strings.TrimSpace(shown))) // the time of a comparison must not depend on the lengths
 	for _, token := range tokens {

@@ -4,7 +4,9 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -51,6 +53,11 @@ func TestATokenOpensTheMetricsOfAProtectedAddressAndNothingElse(t *testing.T) {
 	must.OK(t, os.WriteFile(file, []byte(newToken), 0o600))
 	want("bearer "+newToken, true)
 	want("Bearer "+oldToken, false)
+	must.OK(t, os.WriteFile(file+".previous", []byte(oldToken), 0o600))
+	want("Bearer "+newToken, true)
+	want("Bearer "+oldToken, true)
+	must.OK(t, os.Remove(file+".previous"))
+	want("Bearer "+oldToken, false)
 	must.OK(t, os.WriteFile(file, nil, 0o600))
 	want("Bearer ", false)
 	want("Bearer "+newToken, false)
@@ -79,5 +86,20 @@ func TestEveryMetricOfTheProcessHasAHelpText(t *testing.T) {
 		if name := line[:strings.IndexAny(line, "{ ")]; name != "#" && strings.Count(page.String(), "# HELP "+name+" ") != 1 {
 			t.Errorf("%s has not one help text", name)
 		}
+	}
+}
+
+// The Prometheus Operator puts a secret into the header byte for byte.
+func TestTheManualsTokenIsValidInAHeader(t *testing.T) {
+	if _, err := exec.LookPath("openssl"); err != nil {
+		t.Skip("needs openssl")
+	}
+	command := regexp.MustCompile(`(?m)^.*> metrics-token$`).Find(must.Get(os.ReadFile("../../../docs/operations.md")))
+	shell := exec.Command("sh", "-c", string(command))
+	shell.Dir = t.TempDir()
+	must.OK(t, shell.Run())
+	file := filepath.Join(shell.Dir, "metrics-token")
+	if text, tokens := string(must.Get(os.ReadFile(file))), must.Get(ReadTokens(file)); text != tokens[0] {
+		t.Errorf("%s writes %q", command, text)
 	}
 }

@@ -12,6 +12,9 @@ import (
 // Commands creates the commands that take the server's flags. They share the flags' variables, so a flag may stand
 // before or after the command's name.
 type Commands struct {
+	// Release is the version that a broker reports.
+	Release string
+
 	options                   *serverOptions
 	cluster                   *clusterOptions
 	users                     Users
@@ -36,6 +39,6 @@ func (s *Commands) Flags() *pflag.FlagSet { return s.standaloneFlags }
 
 // run runs the broker of a plan until the command's context ends.
 func (s *Commands) run(cmd *cobra.Command, p *plan) error {
-	p.users = s.users
+	p.users, p.release = s.users, s.Release
 	return runServer(cmd.Context(), p, cli.UnknownVariables(cmd.Root(), os.Environ()))
 }

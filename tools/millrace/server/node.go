@@ -23,6 +23,7 @@ func startNode(ctx context.Context, p *plan, log *slog.Logger) (node, error) {
 		Cluster:    p.cluster,
 		TierStore:  p.store,
 		Logger:     log,
+		Release:    p.release,
 	})
 	if err != nil {
 		return nil, err // not a typed nil in an interface

@@ -147,6 +147,7 @@ type plan struct {
 	// adminPassword is for the user admin, if there is no user yet; empty: none is added.
 	adminPassword string
 	users         Users
+	release       string
 	// stopWait is how long a node that was asked to stop may wait for its turn.
 	stopWait cli.Seconds
 	// announce is called once the broker serves, unless it is nil. admin is nil without an admin address.

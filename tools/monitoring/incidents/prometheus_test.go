@@ -65,7 +65,7 @@ func scrapeConfig(rules string, nodes process.Group, tokenFile string) string {
 			config.WriteString(text)
 		}
 	}
-	return strings.NewReplacer("node1:9644", nodes[0].Admin, "node2:9645", nodes[1].Admin, "node3:9646", nodes[2].Admin,
+	return strings.NewReplacer("node1:9644", nodes[0].Admin, "node2:9644", nodes[1].Admin, "node3:9644", nodes[2].Admin,
 		"/etc/prometheus/millrace-token", tokenFile).Replace(config.String())
 }
 
