@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 
+	"millrace/engine/capacity"
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/internal/gate"
@@ -22,8 +23,9 @@ const (
 	groupsMax   = 16
 	// writingShare and groupShare divide the unflushed bytes into those that are being written, and into groups.
 	writingShare, groupShare = 3, 8
-	// groupBytesMin is the least of those shares. It is well below the budget of bulk producers, so that their groups form a pipeline too.
-	groupBytesMin = 256 << 10
+	// groupBytesMin is the least of those shares, since smaller groups only cost flushes. While the admission limits the unflushed bytes,
+	// heldGroupBytesMin is. That is well below the budget of bulk producers, so that their groups form a pipeline too.
+	groupBytesMin, heldGroupBytesMin = 1 << 20, 256 << 10
 	// sparesMax is how many groups exist: those in flight, and as many that are done but not finished.
 	sparesMax = 2 * groupsMax
 	// groupPartsMax bounds the writes of a group, and those under way when it is submitted. The queue then has room for them, for a
@@ -256,7 +258,7 @@ func (s *Shard) submitNext() {
 		}
 		s.commits.kickPending = false
 		s.commits.flight = s.flight.state()
-		s.commits.divide(s.wal.Current(), int(s.load.appended.Load()-s.load.flushed.Load()))
+		s.commits.divide(s.wal.Current(), int(s.load.appended.Load()-s.load.flushed.Load()), s.load.gate.Model().Limited(capacity.Commits))
 		if !s.commits.worthGroup() {
 			s.mu.Unlock()
 			return

@@ -15,7 +15,8 @@ type commits struct {
 	flight      flightState
 	share       int      // bytes of a commit or a group, unless it has only one record
 	window      int      // bytes being written from which on no group beyond groupsUsual begins
-	shareMin    int      // least share and window; 0: there is no pipeline
+	shareMin    int      // least share and window at present
+	unheldMin   int      // shareMin while the admission holds no producer; 0: there is no pipeline
 	spares      []*group // groups not in use; sparesMax of them when nothing is under way
 	enough      int      // payload bytes from which on the open commit is worth a group beside those in flight
 	kickPending bool     // an append has woken the driver, which has not reached submitNext since
@@ -35,7 +36,7 @@ type flightState struct {
 func newCommits(o *Options) commits {
 	q := commits{nextLSN: 1, share: groupBytesMax}
 	if !o.Keep.twoGroups {
-		q.shareMin = min(o.writeBytes, groupBytesMin)
+		q.unheldMin = min(o.writeBytes, groupBytesMin)
 	}
 	for range sparesMax {
 		q.spares = append(q.spares, new(group))
@@ -83,8 +84,12 @@ func (q *commits) recycle(c *commit) {
 	q.pool = append(q.pool, c)
 }
 
-// divide sets the limits of the next groups for the current WAL file, which may be nil.
-func (q *commits) divide(w *wal.File, unflushed int) {
+// divide sets the limits of the next groups for the current WAL file, which may be nil. held means that the admission limits the
+// unflushed bytes.
+func (q *commits) divide(w *wal.File, unflushed int, held bool) {
+	if q.shareMin = q.unheldMin; held {
+		q.shareMin = min(q.shareMin, heldGroupBytesMin)
+	}
 	if q.share, q.window = groupBytesMax, 0; w != nil && w.Kept() != nil && q.shareMin > 0 {
 		q.share = min(max(unflushed/groupShare, q.shareMin), groupBytesMax)
 		q.window = min(max(unflushed/writingShare, q.shareMin), groupsUsual*groupBytesMax)

@@ -56,6 +56,7 @@ type traffic struct {
 	rate, inFlight       atomic.Int64  // means of the last span
 	rateBefore           atomic.Int64  // rate before the last probe of either kind
 	due, probing         atomic.Bool
+	limited              atomic.Bool // its regulator has called Probe, and not Abandon since
 	eager                atomic.Bool // the limit is doubled, for two spans and while the rate then rises
 
 	// Model.mu guards the rest. The first group describes the present span.

@@ -31,7 +31,10 @@ func (p *probe) restart(drained uint64, now time.Duration) {
 // Probe begins a probe if one is due. A regulator calls it before it decides on a request, with the bytes that it has let pass and that
 // are not done.
 func (m *Model) Probe(k Kind, outstanding int64) {
-	if m == nil || !m.kinds[k].due.Load() {
+	if m == nil {
+		return
+	}
+	if m.noteLimited(k, true); !m.kinds[k].due.Load() {
 		return
 	}
 	m.mu.Lock()
@@ -64,8 +67,21 @@ func (m *Model) ProbeLimit(k Kind) int64 {
 
 // Abandon puts off the probe of a kind. A regulator calls it when it lets everything pass, which would spoil the samples.
 func (m *Model) Abandon(k Kind) {
-	if m != nil && m.kinds[k].probing.Load() && m.kinds[k].probing.Swap(false) {
+	if m == nil {
+		return
+	}
+	if m.noteLimited(k, false); m.kinds[k].probing.Load() && m.kinds[k].probing.Swap(false) {
 		m.kinds[k].due.Store(true)
+	}
+}
+
+// Limited reports whether the regulator of a kind holds requests back at present.
+func (m *Model) Limited(k Kind) bool { return m != nil && m.kinds[k].limited.Load() }
+
+// noteLimited writes only a change, because all shards of the device read the value.
+func (m *Model) noteLimited(k Kind, limited bool) {
+	if m.kinds[k].limited.Load() != limited {
+		m.kinds[k].limited.Store(limited)
 	}
 }
 
