@@ -151,6 +151,11 @@ var reloads = map[string]func(v *verifying){
 		must.OK(v.t, err)
 		ReleaseSpans(spans)
 	},
+	"a follower of later batches": func(v *verifying) {
+		spans, _, err := v.lists[0].Read(&Request{Offset: 3, UpTo: 8, MaxBytes: 1 << 20, MayBlock: true, Checked: true}, math.MaxInt64, nil)
+		must.OK(v.t, err)
+		ReleaseSpans(spans)
+	},
 	"a follower": func(v *verifying) {
 		spans, _, err := v.lists[0].Read(&Request{UpTo: 8, MaxBytes: 1 << 20, MayBlock: true, Checked: true}, math.MaxInt64, nil)
 		must.OK(v.t, err)

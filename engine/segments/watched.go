@@ -49,8 +49,14 @@ type watchedBlock struct {
 // pageSet has a bit for each page of a block.
 type pageSet [disk.HugePage / disk.Alignment / 64]uint64
 
-func (s *pageSet) add(page int64)      { s[page/64] |= 1 << (page % 64) }
 func (s *pageSet) has(page int64) bool { return s[page/64]&(1<<(page%64)) != 0 }
+
+// add adds the pages of the block at pos that [from, to) of the file touches.
+func (s *pageSet) add(pos, from, to int64) {
+	for page := max(from-pos, 0) / pageBytes; page*pageBytes < min(to-pos, disk.HugePage); page++ {
+		s[page/64] |= 1 << (page % 64)
+	}
+}
 
 // span returns the first page, and the one behind the last. The set must not be empty.
 func (s *pageSet) span() (first, end int64) {
@@ -88,9 +94,7 @@ func (w *watchedPages) watch(g *Segment, ranges []fileRange, now time.Time) bool
 				b = new(watchedBlock)
 				w.blocks[blockKey{r.file, pos}] = b
 			}
-			for page := max(r.from-pos, 0) / pageBytes; page*pageBytes < min(r.to-pos, disk.HugePage); page++ {
-				b.pages.add(page)
-			}
+			b.pages.add(pos, r.from, r.to)
 			if b.at = now; !slices.Contains(b.segments, g) {
 				b.segments = append(b.segments, g)
 			}
@@ -99,23 +103,34 @@ func (w *watchedPages) watch(g *Segment, ranges []fileRange, now time.Time) bool
 	return true
 }
 
-// look must be called before pages of [from, to) of a file may be loaded. No List.mu may be held.
+// look must be called before the blocks of [from, to) of a file may be loaded. No List.mu may be held.
 func (w *watchedPages) look(f *openFile, from, to int64) {
 	for pos := from - from%disk.HugePage; pos < to; pos += disk.HugePage {
-		key := blockKey{f.key, pos}
-		if pages, watched := w.pagesOf(key); watched && !allCached(f, pos, &pages) {
-			w.lose(key)
-		}
+		w.lookAt(f, pos, nil)
 	}
 }
 
-func (w *watchedPages) pagesOf(key blockKey) (pages pageSet, watched bool) {
+// lookAt is look for the block at pos, or only for some of its pages. The kernel's answer costs CPU time for each small page.
+func (w *watchedPages) lookAt(f *openFile, pos int64, only *pageSet) {
+	key := blockKey{f.key, pos}
+	pages := w.pagesOf(key)
+	if only != nil {
+		for i := range pages {
+			pages[i] &= only[i]
+		}
+	}
+	if pages != (pageSet{}) && !allCached(f, pos, &pages) {
+		w.lose(key)
+	}
+}
+
+func (w *watchedPages) pagesOf(key blockKey) pageSet {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if b := w.blocks[key]; b != nil {
-		return b.pages, true
+		return b.pages
 	}
-	return pages, false
+	return pageSet{}
 }
 
 // lose ends the trust in a block.
@@ -155,15 +170,30 @@ func (r *Reader) lookAround(from, to int64) {
 	r.g.list.store.watched.look(r.file, from, min(r.looked.to+kernelAhead, r.disk))
 }
 
-// look looks at the pages of the read's kept batches.
+// look looks at the pages of the read's kept batches, with one question for neighbours in a block. The read loads no other pages, except
+// through KeptFiles.bringPage, which looks itself.
 func (x *keptRead) look() {
-	var last fileRange // the blocks of the last batch
-	for f, item := range x.cachedBatches {
-		if from, to := item.Kept.Pos, item.Kept.Pos+int64(item.Size()); f.key != last.file || from < last.from || to > last.to {
-			last = fileRange{f.key, from - from%disk.HugePage, blockEnd(to)}
-			x.k.store.watched.look(f.openFile, from, to)
+	var (
+		file  *openFile
+		block int64
+		pages pageSet
+	)
+	ask := func() {
+		if file != nil {
+			x.k.store.watched.lookAt(file, block, &pages)
 		}
 	}
+	for f, item := range x.cachedBatches {
+		from, to := item.Kept.Pos, item.Kept.Pos+int64(item.Size())
+		for pos := from - from%disk.HugePage; pos < to; pos += disk.HugePage {
+			if f.openFile != file || pos != block {
+				ask()
+				file, block, pages = f.openFile, pos, pageSet{}
+			}
+			pages.add(pos, from, to)
+		}
+	}
+	ask()
 }
 
 // looking lets a scanner read the file of a Reader.
