@@ -52,6 +52,7 @@ type Model struct {
 // traffic is the requests of one Kind.
 type traffic struct {
 	submitted, completed atomic.Uint64 // bytes
+	spared               atomic.Uint64 // the part of completed that has never reached the device
 	latency              atomic.Int64  // 0 before the first request
 	rate, inFlight       atomic.Int64  // means of the last span
 	rateBefore           atomic.Int64  // rate before the last probe of either kind
@@ -60,7 +61,7 @@ type traffic struct {
 	eager                atomic.Bool // the limit is doubled, for two spans and while the rate then rises
 
 	// Model.mu guards the rest. The first group describes the present span.
-	spanFrom        uint64        // completed at its start
+	spanFrom        uint64        // served at its start
 	busy            time.Duration // sum of the times of its requests
 	bytes, byteTime float64       // their sizes, and their sizes times their times
 	largest         int
@@ -130,7 +131,7 @@ func (m *Model) Unrelated() uint64 {
 		return 0
 	}
 	copied := m.copied.Load()
-	return m.kinds[Others].completed.Load() - copied
+	return m.kinds[Others].served() - copied
 }
 
 // RateFor returns the part of the rate that is left to a kind. Commits leave room only for the writes that they cause.
@@ -162,6 +163,12 @@ func (t *traffic) outstanding() int64 {
 	return int64(t.submitted.Load() - completed)
 }
 
+// served returns the bytes that the device has served. During a Shrink it is too high, never too low.
+func (t *traffic) served() uint64 {
+	spared := t.spared.Load()
+	return t.completed.Load() - spared
+}
+
 // InFlight returns the mean of the bytes that the device has lately had.
 func (m *Model) InFlight(k Kind) int64 { return m.kinds[k].inFlight.Load() }
 
@@ -188,6 +195,17 @@ func (r Request) Since() time.Duration { return r.since }
 func (m *Model) Begin(k Kind, bytes int) Request {
 	m.kinds[k].submitted.Add(uint64(bytes))
 	return Request{k, bytes, m.now(), m.kinds[Commits].outstanding() + m.kinds[Others].outstanding()}
+}
+
+// Shrink returns a request of which the device gets only so many bytes, because the others are in the page cache. They would pass for a
+// higher rate, and a request without any for a shorter latency.
+func (m *Model) Shrink(r Request, bytes int) Request {
+	if spared := r.bytes - max(bytes, 0); spared > 0 {
+		m.kinds[r.kind].completed.Add(uint64(spared))
+		m.kinds[r.kind].spared.Add(uint64(spared))
+		r.bytes -= spared
+	}
+	return r
 }
 
 // Drop ends a request whose time says nothing about the device.
@@ -261,9 +279,9 @@ func (m *Model) endSpan(now, length time.Duration) {
 	var rate int64
 	for k := range m.kinds {
 		t := &m.kinds[k]
-		completed := t.completed.Load()
-		t.rate.Store(int64(float64(completed-t.spanFrom) / length.Seconds()))
-		t.spanFrom, rate = completed, rate+t.rate.Load()
+		served := max(t.served(), t.spanFrom)
+		t.rate.Store(int64(float64(served-t.spanFrom) / length.Seconds()))
+		t.spanFrom, rate = served, rate+t.rate.Load()
 	}
 	copied := m.copied.Load()
 	m.copyRate.Store(int64(float64(copied-m.copiedFrom) / length.Seconds()))

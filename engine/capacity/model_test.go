@@ -119,3 +119,11 @@ func TestProbeDoesNotWaitForBytesThatWereDone(t *testing.T) {
 		t.Error("the probe goes on")
 	}
 }
+
+func TestCachedBytesTeachTheModelNothing(t *testing.T) {
+	d := newDevice(200e6, 4*time.Millisecond)
+	d.run(5*time.Second, func() { d.End(d.Shrink(d.Begin(Others, 4*size), 0)) })
+	if d.Rate() > 210e6 || d.Latency(Others) != 0 || d.Unrelated() != 0 || d.Busy(Others) {
+		t.Errorf("the model has %d bytes a second, and %d bytes of reads that took %v", d.Rate(), d.Unrelated(), d.Latency(Others))
+	}
+}

@@ -37,3 +37,18 @@ func CachedPages(f File, from, to int64) ([]byte, error) {
 	}
 	return pages, nil
 }
+
+// missingEnd returns the end of the last page of [from, to) that is not in the page cache, or from. Await of a range that ends in cached
+// pages may return while earlier ones are still being read.
+func missingEnd(f File, from, to int64) int64 {
+	page := int64(pageBytes)
+	first := from / page * page
+	pages, err := CachedPages(f, first, to)
+	if err != nil {
+		return to
+	}
+	for len(pages) > 0 && pages[len(pages)-1]&1 != 0 {
+		pages = pages[:len(pages)-1]
+	}
+	return min(max(first+int64(len(pages))*page, from), to)
+}

@@ -57,6 +57,9 @@ func (l *Loader) Load(f File, at, end int64) {
 			continue
 		}
 		p.pass = l.enter(int(p.end - p.at))
+		if missing := missingBytes(f, p.at, p.end); missing < int(p.end-p.at) {
+			p.pass, p.end = p.pass.Shrink(missing), missingEnd(f, p.at, p.end)
+		}
 		Ask(f, p.at, p.end)
 		l.asked = append(l.asked, p)
 	}

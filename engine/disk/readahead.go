@@ -2,6 +2,7 @@ package disk
 
 import (
 	"cmp"
+	"strconv"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -58,15 +59,19 @@ func BringIn(f File, from, to int64, lane gate.Lane) error {
 func bringPage(f File, at, end int64, lane gate.Lane) error {
 	var pass gate.Pass
 	defer func() { pass.Leave() }()
-	turn := func() { pass = lane.Enter(HugePage) }
+	turn := func() {
+		base := at - at%HugePage
+		size, _ := f.Size() // the read reports the error
+		pass = lane.Enter(HugePage).Shrink(missingBytes(f, base, max(end, min(base+HugePage, size))))
+	}
 	// Do not try a read to see whether the range is there. If it is not, the kernel reads a single page, even with
 	// RWF_NOWAIT, and then no large page fits beside that one.
 	switch cached := cachedBytes(f, at, end); {
 	case cached >= end-at:
 	case cached > 0, !smallPages: // another read may have taken small pages here
-		pass = lane.Enter(int(end - at - cached))
+		pass = lane.Enter(int(end - at - cached)).Shrink(missingBytes(f, at, end))
 		Ask(f, at, end)
-	case !askHuge(f, at, end, turn):
+	case !askHuge(f, at, end, !lane.Open(), turn):
 		Ask(f, at, end)
 	}
 	return Await(f, at, end)
@@ -75,9 +80,19 @@ func bringPage(f File, at, end int64, lane gate.Lane) error {
 // askHuge makes the kernel read the huge page of the file in which [at, end) lies, and reports whether the range is in memory then.
 // On the first fault of a mapping with MADV_HUGEPAGE the kernel reads a whole one, as one folio if it can, and nothing beyond it.
 // No other call makes the kernel read a huge page. Kernels before 5.18, and those without huge pages, read one small page or none.
-func askHuge(f File, at, end int64, turn func()) bool {
+//
+// The open file remembers that read, and its first read of the page then fetches the next huge page too, which no gate sees. With alone,
+// another open file takes the fault, so that f remembers nothing.
+func askHuge(f File, at, end int64, alone bool, turn func()) bool {
+	fd := int(f.Fd())
+	if alone {
+		if other, err := unix.Open("/proc/self/fd/"+strconv.Itoa(fd), unix.O_RDONLY|unix.O_CLOEXEC, 0); err == nil {
+			defer func() { _ = unix.Close(other) }()
+			fd = other
+		}
+	}
 	base := at - at%HugePage // all of the page is mapped, because some kernels end the read at the end of the mapping
-	m, err := unix.Mmap(int(f.Fd()), base, HugePage, unix.PROT_READ, unix.MAP_SHARED)
+	m, err := unix.Mmap(fd, base, HugePage, unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
 		return false
 	}
@@ -102,6 +117,9 @@ func cachedBytes(f File, at, end int64) int64 {
 	}
 	return int64(stat.Cache) * int64(unix.Getpagesize())
 }
+
+// missingBytes returns what a read of [at, end) would take from the device.
+func missingBytes(f File, at, end int64) int { return int(end - at - cachedBytes(f, at, end)) }
 
 // isResident reports whether the page m is in memory.
 func isResident(m []byte) bool {

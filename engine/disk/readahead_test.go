@@ -148,7 +148,7 @@ func TestReadAheadTakesHugePages(t *testing.T) {
 	const size = 8 << 20
 	f := coldFile(t, size)
 	for at := int64(0); at < size; at += HugePage {
-		if !smallPages || !askHuge(f, at, at+HugePage, noTurn) {
+		if !smallPages || !askHuge(f, at, at+HugePage, false, noTurn) {
 			t.Skip("SKIPPED, this kernel reads no huge page at once")
 		}
 	}
@@ -182,13 +182,44 @@ func BenchmarkReadAhead(b *testing.B) {
 
 func TestReadAheadOfAPartTakesItsHugePage(t *testing.T) {
 	f := coldFile(t, 2*HugePage)
-	if !smallPages || !askHuge(f, 0, HugePage, noTurn) {
+	if !smallPages || !askHuge(f, 0, HugePage, false, noTurn) {
 		t.Skip("SKIPPED, this kernel reads no huge page at once")
 	}
-	if !askHuge(f, HugePage+64<<10, HugePage+100_000, noTurn) {
+	if !askHuge(f, HugePage+64<<10, HugePage+100_000, false, noTurn) {
 		t.Error("the range is not in memory")
 	}
 	if n := cachedBytes(f, HugePage, 2*HugePage); n != 0 && n != HugePage { // 0: the kernel does not tell
 		t.Errorf("%d bytes are cached", n)
+	}
+}
+
+func TestAHugePageThatIsReadAloneFetchesNoSuccessor(t *testing.T) {
+	f := coldFile(t, 3*HugePage)
+	NoReadAhead(f)
+	if !smallPages || !askHuge(f, 0, HugePage, true, noTurn) || cachedBytes(f, 0, HugePage) == 0 {
+		t.Skip("SKIPPED, this kernel reads no huge page at once, or has no cachestat")
+	}
+	if err := Await(f, 0, HugePage); err != nil {
+		t.Fatal(err)
+	}
+	if n := cachedBytes(f, HugePage, 3*HugePage); n >= HugePage {
+		t.Errorf("the kernel reads %d bytes that nobody has asked for", n)
+	}
+}
+
+func TestTheMissingPartOfARangeEndsBeforeItsCachedPages(t *testing.T) {
+	page := int64(pageBytes)
+	f := coldFile(t, int(8*page))
+	if residentPages(t, f, int(8*page)) > 0 {
+		t.Skip("SKIPPED: this file system keeps its pages")
+	}
+	NoReadAhead(f)
+	if _, err := f.ReadAt(make([]byte, 2*page), 6*page); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ from, to, want int64 }{{0, 8 * page, 6 * page}, {page, 3*page + 9, 3*page + 9}, {6 * page, 8 * page, 6 * page}} {
+		if end := missingEnd(f, c.from, c.to); end != c.want {
+			t.Errorf("%+v: it ends at %d", c, end)
+		}
 	}
 }

@@ -177,6 +177,14 @@ func (l Lane) begin(bytes int, cost int64) Pass {
 	return Pass{l, cost, l.g.model.Begin(capacity.Others, bytes)}
 }
 
+// Shrink says that the device gets only so many bytes of the request. Another read may have loaded the rest while this one waited.
+func (p Pass) Shrink(bytes int) Pass {
+	if p.g != nil {
+		p.request = p.g.model.Shrink(p.request, bytes)
+	}
+	return p
+}
+
 // TryEnter returns a Pass if the request may begin at once.
 func (l Lane) TryEnter(bytes int) (Pass, bool) {
 	if l.Open() {
