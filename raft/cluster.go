@@ -132,6 +132,11 @@ func (k *clusterNode) open() error {
 	if k.former, err = openFormerAddresses(n.o.FS, n.o.Dir); err != nil {
 		return err
 	}
+	if k.c.Listener != nil {
+		if err := k.former.checkCopy(k.advertised(), k.c.Listener.Addr(), k.c.Peers); err != nil {
+			return err
+		}
+	}
 	switch {
 	case len(known) == 1:
 		n.replica.Store(known[0].ReplicaID)

@@ -33,6 +33,7 @@ type formerAddresses struct {
 
 // savedAddresses is the content of the file.
 type savedAddresses struct {
+	Own     string             `json:"own"`      // this node's registered address; empty in a file of 0.7.0
 	Peers   map[int32]string   `json:"peers"`    // the list of peers when the node last had its registered address
 	GivenUp map[int32][]string `json:"given_up"` // by node id
 }
@@ -66,7 +67,8 @@ func (k *clusterNode) givenUp(m *Image, nodeID int32) []string {
 		for _, p := range k.c.Peers {
 			peers[p.NodeID] = p.Addr
 		}
-		changed, f.saved.Peers = !maps.Equal(peers, f.saved.Peers), peers
+		changed = !maps.Equal(peers, f.saved.Peers) || f.saved.Own != me.Addr
+		f.saved.Own, f.saved.Peers = me.Addr, peers
 	default:
 		changed = k.giveUpAddresses(m, me)
 	}

@@ -67,7 +67,7 @@ func endingSignals() []os.Signal {
 
 // exitCode is that of an error which is no mistake on the command line.
 func exitCode(err error) int {
-	if cannot := new(cannotRun); errors.As(err, &cannot) {
+	if cannot := new(cannotRun); errors.As(err, &cannot) || errors.Is(err, raft.ErrCopyAdvertisesOriginal) {
 		return exitUsage
 	}
 	if errors.Is(err, raft.ErrRemoved) || errors.Is(err, raft.ErrReplaced) || errors.Is(err, raft.ErrTooOld) || errors.Is(err, raft.ErrStandaloneDirectory) {
