@@ -3,6 +3,7 @@ package clients
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"millrace/broker/auth"
 	"millrace/broker/printable"
@@ -13,9 +14,35 @@ import (
 // quotaShare is the part of its present rate that the proposed quota leaves to a client.
 const quotaShare = 0.25
 
-// quotaCommand returns the command that limits what the client uses most. peak has its rates on the busiest node, because each
-// node applies a quota separately. The command names the user too, because no other quota overrides one for both.
-func quotaCommand(u *usage, peak Rates) string {
+// quotaScope describes all clients that one quota covers.
+type quotaScope struct {
+	peak  traffic // of all of them together on the busiest node, because each node applies a quota separately
+	hosts map[string]bool
+}
+
+// quotaScopes has the scopes by user and client id. A scope without a client id covers all client ids of its user.
+type quotaScopes map[Client]*quotaScope
+
+// addNode adds the clients of one node.
+func (scopes quotaScopes) addNode(usages []*usage) {
+	sums := map[Client]traffic{}
+	for _, u := range usages {
+		for _, id := range slices.Compact([]string{u.Client.ClientID, ""}) {
+			key := Client{User: u.Client.User, ClientID: id}
+			if scopes[key] == nil {
+				scopes[key] = &quotaScope{hosts: map[string]bool{}}
+			}
+			scope, sum := scopes[key], sums[key]
+			sum.add(u.Bytes)
+			sums[key], scope.hosts[u.Client.Host] = sum, true
+			scope.peak = traffic{In: max(scope.peak.In, sum.In), Out: max(scope.peak.Out, sum.Out)}
+		}
+	}
+}
+
+// quotaCommand returns the command that limits what the client uses most. peak and hosts are those of its quotaScope. The command
+// names the user too, because no other quota overrides one for both.
+func quotaCommand(u *usage, peak Rates, hosts int) string {
 	who := printable.ShellFlag("--user", u.Client.User)
 	switch {
 	case u.Client.ClientID != "":
@@ -38,7 +65,7 @@ func quotaCommand(u *usage, peak Rates) string {
 	for _, t := range u.Topics {
 		records.add(t.Bytes)
 	}
-	limit := "--request-time 1" // quotas of bytes apply only to records
+	limit := fmt.Sprint("--request-time ", hosts) // quotas of bytes apply only to records
 	switch produces, fetches = produces+records.In, fetches+records.Out+records.Disk; {
 	case records.In > 0 && produces >= max(fetches, others):
 		limit = "--produce " + roundRate(quotaShare*peak.In)

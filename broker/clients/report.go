@@ -50,6 +50,8 @@ type Row struct {
 	Topics []Topic `json:"topics"`
 	// Quota is the command that would limit the client. It is empty if no quota can tell the client from all others.
 	Quota string `json:"quota,omitempty"`
+	// QuotaHosts is the number of hosts whose clients would share that quota.
+	QuotaHosts int `json:"quota_hosts,omitempty"`
 }
 
 // Frequency says how often something has happened.
@@ -72,7 +74,7 @@ func Merge(observations []Observation) *Report {
 		others  usage
 		length  time.Duration
 		watched int
-		peaks   = map[Client]traffic{} // on the busiest node
+		scopes  = quotaScopes{}
 	)
 	slices.SortFunc(observations, func(a, b Observation) int { return cmp.Compare(a.Node, b.Node) })
 	for i := range observations {
@@ -83,10 +85,7 @@ func Merge(observations []Observation) *Report {
 		}
 		all, length, watched = append(all, o.Usages...), length+o.Length, watched+1
 		others.addTotals(&o.Others)
-		for _, u := range o.Usages {
-			p := peaks[u.Client]
-			peaks[u.Client] = traffic{In: max(p.In, u.Bytes.In), Out: max(p.Out, u.Bytes.Out)}
-		}
+		scopes.addNode(o.Usages)
 	}
 	if length <= 0 {
 		return r
@@ -94,7 +93,10 @@ func Merge(observations []Observation) *Report {
 	r.Seconds = length.Seconds() / float64(watched)
 	for _, u := range combine(all, &others) {
 		row := u.row(r.Seconds)
-		row.Quota = quotaCommand(u, peaks[u.Client].per(r.Seconds))
+		scope := scopes[Client{User: u.Client.User, ClientID: u.Client.ClientID}]
+		if row.Quota = quotaCommand(u, scope.peak.per(r.Seconds), len(scope.hosts)); row.Quota != "" {
+			row.QuotaHosts = len(scope.hosts)
+		}
 		r.Clients = append(r.Clients, row)
 	}
 	if others.load() > 0 {

@@ -158,6 +158,9 @@ func explainClient(w io.Writer, row int, c *clients.Row, connection string) {
 		linef(w, "   No quota can limit it alone, because it has neither a user nor a client id.")
 	default:
 		linef(w, "   To limit it: %s%s", c.Quota, connection)
+		if c.QuotaHosts > 1 {
+			linef(w, "   Clients on %d hosts would share that quota.", c.QuotaHosts)
+		}
 	}
 }
 

@@ -17,6 +17,7 @@ func TestClientsAreListedWithTheirErrorsAndQuotas(t *testing.T) {
 		})
 	}
 	r.Clients[3].Errors = []clients.Frequency{{Name: "INVALID_RECORD", PerSecond: 2}}
+	r.Clients[1].QuotaHosts = 8
 	r.Clients[4].Topics[0].Name = "orders"
 	keepClientsOf(r, []string{"history"})
 	var out strings.Builder
@@ -24,7 +25,7 @@ func TestClientsAreListedWithTheirErrorsAndQuotas(t *testing.T) {
 	text := strings.Join(strings.Fields(out.String()), " ")
 	for want, times := range map[string]int{
 		`1 back\x1b[31mfill etl 10.0.0.7 history 0.00 5.00 0.00 0.0 Fetch 0.0 50% 0%`: 1, "4 Requests/s: Fetch 12 Errors/s: INVALID_RECORD 2.0": 1,
-		"To limit it: QUOTA -b broker": clientsExplained, "other": 0,
+		"To limit it: QUOTA -b broker": clientsExplained, "other": 0, "Clients on 8 hosts would share": 1, "hosts": 1,
 	} {
 		if strings.Count(text, want) != times {
 			t.Errorf("not %d times %q in:\n%s", times, want, &out)

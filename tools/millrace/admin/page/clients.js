@@ -15,7 +15,7 @@ const columns = [
   {title: "Client", sort: "client", kind: "name", cell: client},
   {title: "From", kind: "minor", cell: (c) => h("bdi", from(c))},
   {title: "Topic", cell: (c) => c.topics.length > 0 && [topic(c.topics[0]), c.topics.length > 1 && h("span.tag", "and more")]},
-  {title: "Load", sort: "-load", kind: "number.minor", hint: "In, out and from disk together, and 8 KiB for each request", cell: (c) => byteRate(c.load)},
+  {title: "Weight", sort: "-load", kind: "number.minor", hint: "KiB/s in, out and from disk together, plus 8 for each request a second", cell: (c) => whole(Math.round(c.load / 1024))},
   {title: "In", sort: "-in", kind: "number", cell: (c) => byteRate(c.bytes_in_per_second)},
   {title: "Out", sort: "-out", kind: "number", cell: (c) => byteRate(c.bytes_out_per_second)},
   {title: "From disk", sort: "-disk", kind: "number.minor", hint: "The part of Out that came from files or the object store", cell: (c) => byteRate(c.disk_bytes_per_second)},
@@ -27,7 +27,7 @@ const columns = [
 
 const frequencies = (title, list) => list.length > 0 && h("p", h("b", title), list.map((f) => `${f.name} ${rate(f.per_second)}`).join(", "));
 const traffic = (t) => h("p", topic(t), `: ${byteRate(t.bytes_in_per_second)} in, ${byteRate(t.bytes_out_per_second)} out, ${byteRate(t.disk_bytes_per_second)} of that from disk`);
-const quota = (c) => c.quota ? h("p", h("b", "To limit it: "), h("code", c.quota)) : h("p", "No quota can limit it alone, because it has neither a user nor a client id.");
+const quota = (c) => c.quota ? h("p", h("b", "To limit it: "), h("code", c.quota), c.quota_hosts > 1 && ` Clients on ${c.quota_hosts} hosts would share that quota.`) : h("p", "No quota can limit it alone, because it has neither a user nor a client id.");
 const card = (c) => h("div.card.advice", h("h3", client(c), h("span.tag", from(c))),
   frequencies("Requests/s: ", c.requests), frequencies("Errors/s: ", c.errors), c.topics.map(traffic), quota(c));
 
@@ -38,6 +38,7 @@ export const clients = {
     h("div.head", h("h1", "Clients", list && h("span.count", atLeast(list.missing || list.others, list.clients.total, whole))),
       search("Search clients, users, hosts and topics")),
     list ? table(columns, list.clients, {sorted: "-load", empty: "No client has sent a request in the last two seconds."}) : h("p.empty", "Watching the clients for two seconds."),
+    list?.clients.rows.length > 0 && h("p.note", "The weight counts traffic in KiB/s, and each request as 8 KiB."),
     list?.others && h("p.note", `Lighter clients are not listed. Together they send ${rate(list.others.requests_per_second)} requests/s.`),
     list?.clients.rows.length > 0 && section("details", "In detail", null, list.clients.rows.filter((c, i) => i < explained || c.errors.length > 0).map(card)),
   ],
