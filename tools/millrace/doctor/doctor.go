@@ -43,6 +43,7 @@ type Options struct {
 	Budgets      int64         // bytes of memory that the broker uses beside Go's heap
 	Measure      time.Duration // duration of each flush measurement; 0 means none
 	Open         []string      // addresses that anyone may use from other machines
+	Files        []string      // that the broker reads, such as its keys
 	Keytabs      []Keytab      // of the listeners with GSSAPI
 	Warnings     []string      // that the broker would log about its configuration
 	IO           disk.Mode     // how the WAL is written
@@ -53,7 +54,7 @@ type Options struct {
 func Examine(ctx context.Context, o Options) []Finding {
 	var all []Finding
 	for _, check := range []func(context.Context, Options) []Finding{
-		kernelCheck, asService(uringCheck), syscallsCheck, processorCheck, memoryCheck, limitsCheck, settingsCheck, asService(storageChecks), dirsCheck, serviceCheck,
+		kernelCheck, asService(uringCheck), syscallsCheck, processorCheck, memoryCheck, limitsCheck, settingsCheck, asService(storageChecks), dirsCheck, serviceCheck, filesCheck,
 		networkCheck, buffersCheck, certificatesCheck, keytabsCheck, peersCheck, accessCheck,
 	} {
 		if ctx.Err() != nil {

@@ -116,6 +116,22 @@ func serviceCheck(_ context.Context, o Options) (findings []Finding) {
 	return findings
 }
 
+// filesCheck names the files that root can read, but the service cannot.
+func filesCheck(_ context.Context, o Options) []Finding {
+	if o.Service == nil || os.Geteuid() != 0 || len(o.Files) == 0 {
+		return nil
+	}
+	return asUser(o.Service.User, func() (findings []Finding) {
+		for _, file := range o.Files {
+			if _, err := os.ReadFile(file); errors.Is(err, fs.ErrPermission) {
+				findings = append(findings, bad("service", fmt.Sprintf("the user %s cannot read %s", o.Service.User, file),
+					fmt.Sprintf("chown %s: %s, and let that user enter its directory", o.Service.User, file)))
+			}
+		}
+		return findings
+	})
+}
+
 // packageUserCheck tells root which directories a packaged service could not use.
 func packageUserCheck(o Options) []Finding {
 	if _, err := user.Lookup(PackageUser); err != nil || os.Geteuid() != 0 {
@@ -123,7 +139,7 @@ func packageUserCheck(o Options) []Finding {
 	}
 	return asUser(PackageUser, func() (findings []Finding) {
 		for _, dir := range o.dirs() {
-			if _, remove, err := scratch(dir, 0); err == nil {
+			if _, remove, err := scratch(dir); err == nil {
 				remove()
 			} else if errors.Is(err, fs.ErrPermission) {
 				findings = append(findings, weak("service", fmt.Sprintf("the user %s, which the services run as, cannot write to %s", PackageUser, dir),

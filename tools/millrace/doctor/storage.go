@@ -76,7 +76,7 @@ func fileSystemCheck(o Options, freeWanted int64) []Finding {
 }
 
 // scratch creates a temporary file in dir, or in the nearest existing directory above it.
-func scratch(dir string, size int64) (name string, remove func(), err error) {
+func scratch(dir string) (name string, remove func(), err error) {
 	existing, err := machine.Existing(dir)
 	if err != nil {
 		return "", nil, err
@@ -86,13 +86,7 @@ func scratch(dir string, size int64) (name string, remove func(), err error) {
 		return "", nil, err
 	}
 	remove = func() { _ = os.Remove(f.Name()) } // a leftover is small, and its name shows its origin
-	if size > 0 {
-		chunk := disk.AlignedAlloc(1 << 20)
-		for at := int64(0); at < size && err == nil; at += int64(len(chunk)) {
-			_, err = f.WriteAt(chunk, at)
-		}
-	}
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+	if err = errors.Join(f.Sync(), f.Close()); err != nil {
 		remove()
 		return "", nil, err
 	}
@@ -167,6 +161,7 @@ func chosen(text string) string {
 const (
 	flushFileBytes = 32 << 20
 	flushBlock     = 4096
+	fillPiece      = 128 << 10
 )
 
 // suspiciousFlush is the time below which a flush shows that the device has power-loss protection, or that flushes
@@ -205,11 +200,7 @@ func flushCheck(ctx context.Context, o Options) []Finding {
 type flushTimes struct{ median, p99 time.Duration }
 
 func measureFlush(ctx context.Context, o Options, overwrite bool) (flushTimes, error) {
-	size := int64(0)
-	if overwrite {
-		size = flushFileBytes
-	}
-	name, remove, err := scratch(o.DataDir, size)
+	name, remove, err := scratch(o.DataDir)
 	if err != nil {
 		return flushTimes{}, err
 	}
@@ -219,11 +210,17 @@ func measureFlush(ctx context.Context, o Options, overwrite bool) (flushTimes, e
 		return flushTimes{}, err
 	}
 	defer func() { _ = f.Close() }() // the file is removed
+	size := int64(flushFileBytes)
+	if overwrite {
+		if size, err = fill(f, time.Now().Add(o.Measure)); err != nil {
+			return flushTimes{}, err
+		}
+	}
 	block := disk.AlignedAlloc(flushBlock)
 	var times []time.Duration
 	for at, end := int64(0), time.Now().Add(o.Measure); time.Now().Before(end) && ctx.Err() == nil; at += flushBlock {
 		began := time.Now()
-		if _, err := f.WriteAt(block, at%flushFileBytes); err != nil {
+		if _, err := f.WriteAt(block, at%size); err != nil {
 			return flushTimes{}, err
 		}
 		if err := f.Fdatasync(); err != nil {
@@ -236,4 +233,19 @@ func measureFlush(ctx context.Context, o Options, overwrite bool) (flushTimes, e
 	}
 	slices.Sort(times)
 	return flushTimes{times[len(times)/2].Round(time.Microsecond), times[len(times)*99/100].Round(time.Microsecond)}, nil
+}
+
+// fill writes flushFileBytes, or as much as it can until a time, and returns how much that is. It flushes each piece, because a broker
+// may run on the same disk, and is fenced if its writes wait for seconds behind a large flush.
+func fill(f disk.File, until time.Time) (size int64, err error) {
+	piece := disk.AlignedAlloc(fillPiece)
+	for ; size == 0 || size < flushFileBytes && time.Now().Before(until); size += fillPiece {
+		if _, err := f.WriteAt(piece, size); err != nil {
+			return 0, err
+		}
+		if err := f.Fdatasync(); err != nil {
+			return 0, err
+		}
+	}
+	return size, nil
 }

@@ -17,7 +17,7 @@ import (
 
 // writesCheck writes a file in each way that the broker does, and reads it back.
 func writesCheck(o Options) []Finding {
-	name, remove, err := scratch(o.DataDir, 0)
+	name, remove, err := scratch(o.DataDir)
 	if err != nil {
 		return []Finding{o.unwritable(err)}
 	}

@@ -11,6 +11,9 @@ import (
 // between two looks.
 const reserveMin = 512 << 20
 
+// chosenReserveMin is reserveMin for a cache whose size the operator has chosen.
+const chosenReserveMin = 128 << 20
+
 // Spare tells a cache what the machine can spare. It is safe for concurrent use.
 type Spare struct {
 	kernel
@@ -27,7 +30,12 @@ func NewSpare() *Spare { return &Spare{kernel: thisKernel, now: time.Now} }
 
 // Memory returns how many more bytes this process may take, so that a quarter of the machine's memory, and of each limit, stays
 // available. It is negative if less is available, and 0 if the kernel does not tell.
-func (s *Spare) Memory() int64 {
+func (s *Spare) Memory() int64 { return s.memoryAbove(reserveMin) }
+
+// ChosenMemory is Memory for a cache whose size the operator has chosen. It leaves less available under a small limit.
+func (s *Spare) ChosenMemory() int64 { return s.memoryAbove(chosenReserveMin) }
+
+func (s *Spare) memoryAbove(leastReserve int64) int64 {
 	meminfo := s.read("meminfo")
 	total, _ := kernelBytes(meminfo, "MemTotal")
 	available, err := kernelBytes(meminfo, "MemAvailable")
@@ -42,7 +50,7 @@ func (s *Spare) Memory() int64 {
 	}
 	spare := total
 	for _, l := range limits {
-		spare = min(spare, l.bytes-l.used-max(l.bytes/4, reserveMin))
+		spare = min(spare, l.bytes-l.used-max(l.bytes/4, leastReserve))
 	}
 	return spare
 }

@@ -69,6 +69,16 @@ func TestSpareMemoryIsWhatTheTightestLimitLeaves(t *testing.T) {
 	}
 }
 
+func TestAChosenCacheFitsIntoASmallContainer(t *testing.T) {
+	s := spareIn(t, map[string]string{
+		"proc/meminfo": "MemTotal: 16777216 kB\nMemAvailable: 14000000 kB", "proc/self/cgroup": "0::/a",
+		"cgroup/a/memory.max": fmt.Sprint(512 << 20), "cgroup/a/memory.current": fmt.Sprint(100 << 20),
+	})
+	if got := s.ChosenMemory() >> 20; got != 284 {
+		t.Errorf("%d MiB are spare", got)
+	}
+}
+
 func TestIdleFollowsTheCPUTimes(t *testing.T) {
 	s, now := spareIn(t, map[string]string{"proc/stat": ""}), time.Now()
 	s.now = func() time.Time { return now }

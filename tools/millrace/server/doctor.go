@@ -62,7 +62,7 @@ unit may use the directories; --config /etc/millrace/server.properties implies -
 			findings := doctor.Examine(cmd.Context(), doctor.Options{
 				DataDir: p.config.DataDir(), WALDir: walDir(p.config), Addresses: addresses, Certificates: certificates, Peers: peers,
 				Budgets: p.sizes.RingBytes*int64(p.sizes.Shards) + p.sizes.NetworkMemoryBytes, Measure: time.Duration(measure),
-				Open: open, MoreDirs: p.config.DataDirs()[1:], Keytabs: p.keytabs(), Service: unit, IO: mode, Warnings: p.warnings,
+				Open: open, MoreDirs: p.config.DataDirs()[1:], Keytabs: p.keytabs(), Service: unit, IO: mode, Warnings: p.warnings, Files: p.secretFiles(),
 			})
 			if asJSON {
 				err = cli.WriteJSON(cmd.OutOrStdout(), findings)
@@ -82,6 +82,14 @@ unit may use the directories; --config /etc/millrace/server.properties implies -
 	cmd.Flags().AddFlagSet(s.serverFlags)
 	cmd.Flags().AddFlagSet(s.clusterFlags)
 	return cmd
+}
+
+// secretFiles lists the files that are often copied with root as their only reader.
+func (p *plan) secretFiles() []string {
+	keystore, _ := p.config.Static(keystoreFile)
+	cert, key, ca := p.config.ClusterTLSFiles()
+	files := slices.Compact([]string{keystore, cert, key, ca, p.config.ClusterSecretFile(), p.tokenFile})
+	return slices.DeleteFunc(files, func(file string) bool { return file == "" })
 }
 
 // keytabs reads the keys of the listeners with GSSAPI, as a start would.

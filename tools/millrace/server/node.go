@@ -35,14 +35,17 @@ func startNode(ctx context.Context, p *plan, log *slog.Logger) (node, error) {
 // is a limit for both, and a temporary broker stays small. So does one that may have a hidden limit, at which the kernel would kill it.
 // A size that was set for the cache overrides all that, and the cache then also grows on a busy machine.
 func (p *plan) cache(limitMayBeHidden bool, log *slog.Logger) engine.CacheOptions {
-	spare := machine.NewSpare()
+	spare, ring := machine.NewSpare(), p.sizes.RingBytes*int64(p.sizes.Shards)
 	if bytes := p.config.CacheBytes(); bytes > 0 {
-		return engine.CacheOptions{Bytes: bytes, Spare: spare.Memory, Idle: func() bool { return true }}
+		if room := spare.ChosenMemory() - ring; room < bytes {
+			log.Warn("the cache cannot reach --cache-bytes, because it leaves a quarter of the memory available, and at least 128 MiB; "+
+				"raise the memory limit, or lower --ring-bytes", "cache_bytes", bytes, "room_bytes", max(room, 0))
+		}
+		return engine.CacheOptions{Bytes: bytes, Spare: spare.ChosenMemory, Idle: func() bool { return true }}
 	}
 	if p.config.RingBytes() != 0 || p.temporary {
 		return engine.CacheOptions{}
 	}
-	ring := p.sizes.RingBytes * int64(p.sizes.Shards)
 	if limitMayBeHidden {
 		log.Info("only the ring holds records in memory, because a control group outside this container may have a memory limit; "+
 			"for a cache, give the container a limit of its own, or set --cache-bytes", "ring_bytes", ring)

@@ -26,3 +26,12 @@ func TestACacheOfAGivenSizeIsKeptAnywhere(t *testing.T) {
 		t.Errorf("the cache has %d bytes", cache.Bytes)
 	}
 }
+
+func TestACacheThatDoesNotFitIsLogged(t *testing.T) {
+	p := must.Get(planOf(t, "--cache-bytes", "16MiB"))
+	p.sizes.RingBytes = 1 << 50
+	var logged strings.Builder
+	if p.cache(false, slog.New(slog.NewTextHandler(&logged, nil))); !strings.Contains(logged.String(), "cannot reach --cache-bytes") {
+		t.Errorf("the log says %q", &logged)
+	}
+}

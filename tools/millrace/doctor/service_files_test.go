@@ -1,0 +1,23 @@
+package doctor
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"millrace/tools/millrace/service"
+	"millrace/tools/testkit/must"
+)
+
+func TestAKeyThatOnlyRootCanReadIsNamed(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	key := filepath.Join(t.TempDir(), "node.pem")
+	must.OK(t, os.WriteFile(key, nil, 0o600))
+	findings := filesCheck(t.Context(), Options{Service: &service.Unit{User: "nobody"}, Files: []string{key, os.DevNull}})
+	if len(findings) != 1 || findings[0].Verdict != Bad || !strings.HasPrefix(findings[0].Advice, "chown nobody: "+key) {
+		t.Errorf("%+v", findings)
+	}
+}
