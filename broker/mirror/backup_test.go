@@ -1,17 +1,21 @@
 package mirror_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net"
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"millrace/broker"
 	"millrace/broker/config"
+	"millrace/broker/mirror"
 	mirrorapi "millrace/broker/mirror/api"
 	"millrace/raft"
+	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/must"
 	"millrace/tools/testkit/testcluster"
 
@@ -107,5 +111,28 @@ func TestRestoreChangesNothingButItsTopic(t *testing.T) {
 	}
 	if now := img.Config(raft.ConfigResource{Type: raft.ConfigGroup, Name: "g"})[setting]; now != "55000" || img.Topic("__transaction_state") != nil {
 		t.Errorf("the group's setting is %s, or transactional ids were copied", now)
+	}
+}
+
+func TestTheDeletionOfATopicInTheWayStartsItsCopy(t *testing.T) {
+	r := newMirrorRig(t)
+	r.startHere(func(d *mirror.Timing) { d.Topics = time.Hour })
+	testcluster.ProduceN(t, testcluster.Client(t, r.source), "t", 0, 10)
+	testcluster.ProduceN(t, testcluster.Client(t, r.here), "t", 0, 1)
+	r.start(mirrorapi.Start{Topics: []string{"t"}})
+	r.awaitProblem("a topic of this name exists here")
+	must.OK(t, r.here.View.Propose(t.Context(), raft.DeleteTopics{IDs: []raft.UUID{r.here.Meta.Image().Topic("t").ID}}))
+	eventually.True(t, "the copy", func() bool { return r.here.Meta.Image().Topic("t").Mirrored() && len(r.status().Problems) == 0 })
+}
+
+func TestASecuredRestoreDoesNotAdviseAccess(t *testing.T) {
+	open := testcluster.Authorized(t, "allow.everyone.if.no.acl.found", "true")
+	r, copyAgain := newBackupRig(t, func(*kgo.Client) {})
+	backup, _ := testcluster.StartBroker(t, copyAgain(), open)
+	r.here, _ = testcluster.StartBroker(t, copyAgain(), open, r.options)
+	must.OK(t, r.here.View.Propose(t.Context(), raft.DeleteTopics{IDs: []raft.UUID{r.here.Meta.Image().Topic("t").ID}}))
+	started := r.do(mirrorapi.Request{Start: &mirrorapi.Start{From: []string{backup.Addr().String()}, Topics: []string{"t"}}})
+	if said := string(must.Get(json.Marshal(started))); strings.Contains(said, "--access") {
+		t.Error(said)
 	}
 }

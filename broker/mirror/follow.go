@@ -15,21 +15,34 @@ import (
 // followTopics copies the topics of a mirror while this node is the controller.
 func (s *Service) followTopics(ctx context.Context, r *running) {
 	var due time.Time
+	var inTheWay []string // topics here that block the copy; the deletion of one makes the next copy due
 	for timer := s.node.NewSignal(); ctx.Err() == nil; timer.Wait(ctx, min(s.o.Timing.Topics, time.Second)) {
 		var err error
 		if s.node.Controls() {
-			m := s.o.Meta.Image().Mirror(r.mirror.Name) // it has the newest list of switched topics
-			if m == nil || s.o.Now().Before(due) {
+			img := s.o.Meta.Image()
+			m := img.Mirror(r.mirror.Name) // it has the newest list of switched topics
+			if m == nil || s.o.Now().Before(due) && !slices.ContainsFunc(inTheWay, func(name string) bool { return img.Topic(name) == nil }) {
 				continue
 			}
-			if _, err = s.copyTopics(ctx, s.syncer(m, r.session.Source)); err == nil {
-				due = s.o.Now().Add(s.o.Timing.Topics)
+			var left []ledger.Entry
+			if left, err = s.copyTopics(ctx, s.syncer(m, r.session.Source)); err == nil {
+				due, inTheWay = s.o.Now().Add(s.o.Timing.Topics), blockingTopics(img, left)
 			}
 		}
 		s.mu.Lock()
 		r.topicsErr = err
 		s.mu.Unlock()
 	}
+}
+
+// blockingTopics returns the topics of an image that have a blocking entry.
+func blockingTopics(img *raft.Image, left []ledger.Entry) (names []string) {
+	for _, e := range left {
+		if e.Blocks && img.Topic(e.Topic) != nil {
+			names = append(names, e.Topic)
+		}
+	}
+	return names
 }
 
 // copyTopics copies the topics once, and returns what is left behind. It stores that in the ledger, except in a dry run.

@@ -23,7 +23,7 @@ func (s *Syncer) Hidden(ctx context.Context, f Found) (left []ledger.Entry, err 
 	if checks, err := ChecksACLs(ctx, s.Source); !checks {
 		return nil, err
 	}
-	if !s.Mirror.Access {
+	if !s.Mirror.Access && !s.restores() {
 		left = append(left, ledger.Entry{Text: "The source's ACLs and quotas are not copied.", Next: fmt.Sprintf("To copy them: millrace mirror start %s --access", s.Mirror.Name)})
 	}
 	if s.hidesGroups(ctx) {
