@@ -328,7 +328,7 @@ func (c *consumer) plan(ctx context.Context, o *clientOptions) (opts []kgo.Opt, 
 		}
 		return c.withoutDeleted(ctx, client, func() (err error) {
 			if c.group == "" || c.exitAtEnd {
-				starts, ends, err = c.bounds(ctx, admin, from, until)
+				starts, ends, err = c.bounds(ctx, client, from, until)
 			}
 			return err
 		})
@@ -345,14 +345,18 @@ func (c *consumer) plan(ctx context.Context, o *clientOptions) (opts []kgo.Opt, 
 }
 
 // bounds returns the first offset to read in each partition, and the offset to stop at in those that have records to read.
-func (c *consumer) bounds(ctx context.Context, admin *kadm.Client, from, until resetTarget) (starts map[string]map[int32]kgo.Offset, ends map[place]int64, err error) {
+func (c *consumer) bounds(ctx context.Context, client *kgo.Client, from, until resetTarget) (starts map[string]map[int32]kgo.Offset, ends map[place]int64, err error) {
+	var admin offsetLister = kadm.NewClient(client)
+	if c.partitions != nil {
+		admin = somePartitions{client, func(_ string, p int32) bool { return slices.Contains(c.partitions, p) }}
+	}
 	first, err := rangesOf(ctx, admin, from, c.topics)
 	if err != nil {
 		return nil, nil, err
 	}
 	var committed kadm.OffsetResponses
 	if c.group != "" {
-		if committed, err = admin.FetchOffsets(ctx, c.group); err != nil {
+		if committed, err = kadm.NewClient(client).FetchOffsets(ctx, c.group); err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", c.group, err)
 		}
 	}

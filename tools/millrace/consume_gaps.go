@@ -74,8 +74,7 @@ func (c *consumer) skipGap(ctx context.Context, client *kgo.Client, topic kadm.T
 	fetched, after := kgo.ProcessFetchPartition(opts, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
 	switch {
 	case errors.Is(fetched.Err, kerr.OffsetOutOfRange):
-		starts, _ := kadm.NewClient(client).ListStartOffsets(ctx, at.topic) // a partition that fails has no offset above 0
-		return max(opts.Offset, starts[at.topic][at.partition].Offset)
+		return max(opts.Offset, startOf(ctx, client, at))
 	case fetched.Err != nil:
 		return opts.Offset
 	case len(fetched.Records) > 0:

@@ -57,8 +57,7 @@ func (c *consumer) locate(ctx context.Context, o *clientOptions, client *kgo.Cli
 	if !known { // a group that has passed no record
 		offset = client.CommittedOffsets()[at.topic][at.partition].Offset
 	}
-	starts, _ := admin.ListStartOffsets(ctx, at.topic) // a partition that fails has no offset above 0
-	for offset = max(offset, starts[at.topic][at.partition].Offset); ; {
+	for offset = max(offset, startOf(ctx, client, at)); ; {
 		batches, _ := fetchBatches(ctx, client, &topic, at.partition, offset) // after an error there are none
 		bad, next := firstUnreadable(at, batches)
 		if bad != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/millrace/internal/offsetfile"
 )
@@ -56,17 +57,17 @@ command's table it uses the column TO. With --undo it uses FROM, and deletes the
 			if err != nil {
 				return err
 			}
-			return o.admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) (err error) {
+			return o.client(cmd.Context(), func(ctx context.Context, client *kgo.Client) (err error) {
 				var plan resetPlan
 				if rows != nil {
-					plan, err = planFileReset(ctx, admin, group, rows, cmd.ErrOrStderr())
+					plan, err = planFileReset(ctx, client, group, rows, cmd.ErrOrStderr())
 				} else {
-					plan, err = planReset(ctx, admin, group, selected, target, cmd.ErrOrStderr())
+					plan, err = planReset(ctx, client, group, selected, target, cmd.ErrOrStderr())
 				}
 				if err != nil {
 					return err
 				}
-				return plan.finish(ctx, admin, cmd, group, execute)
+				return plan.finish(ctx, kadm.NewClient(client), cmd, group, execute)
 			})
 		},
 	}
@@ -120,7 +121,8 @@ func newResetPlan(share bool) resetPlan {
 }
 
 // planReset works out the new offsets. Each is kept between the partition's start and end.
-func planReset(ctx context.Context, admin *kadm.Client, group string, selected []selectedTopic, target resetTarget, notices io.Writer) (resetPlan, error) {
+func planReset(ctx context.Context, client *kgo.Client, group string, selected []selectedTopic, target resetTarget, notices io.Writer) (resetPlan, error) {
+	admin := kadm.NewClient(client)
 	committed, share, err := positions(ctx, admin, group)
 	if err != nil {
 		return resetPlan{}, fmt.Errorf("%s: %w", group, err)
@@ -137,7 +139,12 @@ func planReset(ctx context.Context, admin *kadm.Client, group string, selected [
 	for _, t := range selected {
 		topics = append(topics, t.name)
 	}
-	has, err := listRanges(ctx, admin, target, topics)
+	wanted := func(topic string, p int32) bool {
+		return slices.ContainsFunc(selected, func(t selectedTopic) bool {
+			return t.name == topic && (t.partitions == nil || slices.Contains(t.partitions, p))
+		})
+	}
+	has, err := listRanges(ctx, somePartitions{client, wanted}, target, topics)
 	if err != nil {
 		return resetPlan{}, err
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/millrace/internal/offsetfile"
 )
@@ -76,7 +77,8 @@ func (t *selectedTopic) has(topic string, partition int32) bool {
 }
 
 // planFileReset is planReset for the rows of a file.
-func planFileReset(ctx context.Context, admin *kadm.Client, group string, rows []offsetfile.Row, notices io.Writer) (resetPlan, error) {
+func planFileReset(ctx context.Context, client *kgo.Client, group string, rows []offsetfile.Row, notices io.Writer) (resetPlan, error) {
+	admin := kadm.NewClient(client)
 	committed, share, err := positions(ctx, admin, group)
 	if err != nil {
 		return resetPlan{}, fmt.Errorf("%s: %w", group, err)
@@ -85,7 +87,7 @@ func planFileReset(ctx context.Context, admin *kadm.Client, group string, rows [
 	for _, r := range rows {
 		named.Add(r.Topic, r.Partition)
 	}
-	has, err := listRanges(ctx, admin, resetTarget{flag: "--from-file:", text: "an offset"}, named.Topics())
+	has, err := listRanges(ctx, somePartitions{client, named.Lookup}, resetTarget{flag: "--from-file:", text: "an offset"}, named.Topics())
 	if err != nil {
 		return resetPlan{}, errors.Join(err, errors.New("nothing was changed: --topic selects a part of the file"))
 	}

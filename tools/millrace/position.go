@@ -78,14 +78,14 @@ type ranges struct {
 }
 
 // rangesOf is listRanges for a command that needs the offsets of every partition.
-func rangesOf(ctx context.Context, admin *kadm.Client, target resetTarget, topics []string) (ranges, error) {
+func rangesOf(ctx context.Context, admin offsetLister, target resetTarget, topics []string) (ranges, error) {
 	r, err := listRanges(ctx, admin, target, topics)
 	r.ends.Each(func(o kadm.ListedOffset) { err = cmp.Or(err, r.failure(o.Topic, o.Partition)) })
 	return r, err
 }
 
 // listRanges asks for the partitions of topics, all of which must exist.
-func listRanges(ctx context.Context, admin *kadm.Client, target resetTarget, topics []string) (r ranges, err error) {
+func listRanges(ctx context.Context, admin offsetLister, target resetTarget, topics []string) (r ranges, err error) {
 	r.target = target
 	if r.starts, err = admin.ListStartOffsets(ctx, topics...); err != nil {
 		return r, unlisted(err)

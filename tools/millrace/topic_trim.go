@@ -30,7 +30,7 @@ func newTopicTrim(o *clientOptions) *cobra.Command {
 			return o.client(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
 				admin, plan := kadm.NewClient(client), trimPlan{starts: kadm.ListedOffsets{}, ends: kadm.ListedOffsets{}}
 				for _, arg := range args {
-					if err := plan.add(ctx, admin, target, arg); err != nil {
+					if err := plan.add(ctx, client, target, arg); err != nil {
 						return err
 					}
 				}
@@ -77,16 +77,19 @@ type trimPlan struct {
 
 // add adds the new start offsets of TOPIC or TOPIC:PARTITION. An offset beyond the end stays as it is, so
 // that the broker refuses it.
-func (t *trimPlan) add(ctx context.Context, admin *kadm.Client, target resetTarget, arg string) error {
+func (t *trimPlan) add(ctx context.Context, client *kgo.Client, target resetTarget, arg string) error {
 	topic, partition, one := strings.Cut(arg, ":")
-	has, err := listRanges(ctx, admin, target, []string{topic})
+	wanted := func(_ string, p int32) bool { return !one || strconv.Itoa(int(p)) == partition }
+	has, err := listRanges(ctx, somePartitions{client, wanted}, target, []string{topic})
 	if err != nil {
 		return err
 	}
-	t.starts[topic], t.ends[topic] = has.starts[topic], has.ends[topic]
+	if t.ends[topic] == nil {
+		t.starts[topic], t.ends[topic] = has.starts[topic], has.ends[topic]
+	}
 	found := false
 	for p, end := range has.ends[topic] {
-		if one && strconv.Itoa(int(p)) != partition {
+		if !wanted(topic, p) {
 			continue
 		}
 		if err := has.failure(topic, p); err != nil {
@@ -97,6 +100,7 @@ func (t *trimPlan) add(ctx context.Context, admin *kadm.Client, target resetTarg
 			at = target.offset(has.starts[topic][p].Offset, end.Offset, 0)
 		}
 		t.offsets.AddOffset(topic, p, at, -1)
+		t.starts[topic][p], t.ends[topic][p] = has.starts[topic][p], end
 		found = true
 	}
 	if !found {
