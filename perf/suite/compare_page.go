@@ -170,13 +170,13 @@ func (d *comparisonFile) section() string {
 	for _, row := range d.byOutcome()[behind] {
 		losses = append(losses, row.ID)
 	}
-	fmt.Fprintf(&b, "%s The losses, the worst first: %s.\n", d.score(), cmp.Or(strings.Join(losses, ", "), "none"))
+	fmt.Fprintf(&b, "%s Each load has a code, which the tables below give in parentheses after its description. The losses by code, the worst first: %s.\n", d.score(), cmp.Or(strings.Join(losses, ", "), "none"))
 	if d.Other != "" {
 		fmt.Fprintf(&b, "The other Millrace is `%s`.\n", d.Other)
 	}
 	fmt.Fprintf(&b, `
 - A figure is the median of a system's slices. A ratio is Millrace's figure divided by the other one, as the median of paired slices, so it can differ from the ratio of the two medians.
-- The parentheses have the %.0f %% confidence interval of the ratio, or the range of fewer than five pairs. If it includes 1, the systems are *level*. A single pair counts neither as a win nor as a loss.
+- The parentheses have the %.0f %% confidence interval of the ratio, or the range of fewer than five pairs. If it includes 1, the load is *undecided*: the systems may be equal, or noise may hide a difference. A single pair counts neither as a win nor as a loss.
 - A Kafka that did not hold the load gets *no ratio*: in some slice it refused records or fell behind a fixed rate.
 - A pair is dropped if the host took more than %.0f %% of the CPU time during one of its slices, or a control saw the machine stall for %d ms. The %d least disturbed ones always count. *Pairs* is how many count, of how many.
 - *CPU time* is the brokers' for each record. *Written* is the bytes that the device wrote for each byte of records before compression.

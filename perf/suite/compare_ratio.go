@@ -131,13 +131,13 @@ func (r pairedRatio) String() string {
 	return fmt.Sprintf("%s (%s to %s)", digits(r.median), digits(r.low), digits(r.high))
 }
 
-// level reports whether the interval includes 1, as far as its printed digits show.
-func (r pairedRatio) level() bool { return r.pairs > 1 && r.low < 1.005 && r.high >= 0.995 }
+// undecided reports whether the interval includes 1, as far as its printed digits show.
+func (r pairedRatio) undecided() bool { return r.pairs > 1 && r.low < 1.005 && r.high >= 0.995 }
 
-// shown returns the ratio for a page. A level one has only its interval, because its median would suggest a difference.
+// shown returns the ratio for a page. An undecided one has only its interval, because its median would suggest a difference.
 func (r pairedRatio) shown() string {
-	if r.level() {
-		return fmt.Sprintf("%s (%s to %s)", level, digits(r.low), digits(r.high))
+	if r.undecided() {
+		return fmt.Sprintf("%s (%s to %s)", undecided, digits(r.low), digits(r.high))
 	}
 	return r.String()
 }

@@ -51,7 +51,7 @@ func (d *comparisonFile) summary() string {
 // headline returns the sentences that count the outcomes against Kafka, and the loads with less and with more CPU time.
 func (d *comparisonFile) headline() string {
 	all := d.byOutcome()
-	rows := slices.Concat(all[ahead], all[level], all[behind])
+	rows := slices.Concat(all[ahead], all[undecided], all[behind])
 	var halved, more int
 	for _, row := range rows {
 		if cpu := row.cpuOfKafka(); cpu <= 0.5 {
@@ -67,7 +67,7 @@ func (d *comparisonFile) headline() string {
 
 // cpuOfKafka returns Millrace's CPU time divided by Kafka's, or 1 if they do not clearly differ.
 func (row *rowRecord) cpuOfKafka() float64 {
-	if r := row.ratio(row.system(sysD2), row.system(sysKafka1), "us_per_msg"); r.pairs > 1 && !r.level() {
+	if r := row.ratio(row.system(sysD2), row.system(sysKafka1), "us_per_msg"); r.pairs > 1 && !r.undecided() {
 		return r.median
 	}
 	return 1
@@ -96,7 +96,7 @@ func (row *rowRecord) summaryCells() []string {
 		switch r := row.ratio(ours, theirs, figure); {
 		case r.pairs < 2 || !row.held(ours) || !row.held(theirs):
 			return "not comparable"
-		case r.level():
+		case r.undecided():
 			return "no clear difference"
 		default:
 			return say(r.median)
@@ -151,7 +151,7 @@ func (d *comparisonFile) whereKafkaIsBetter() string {
 	for _, row := range all[behind] {
 		list += "- " + row.loss() + row.laterMark() + ".\n"
 	}
-	for _, row := range slices.Concat(all[level], all[ahead]) {
+	for _, row := range slices.Concat(all[undecided], all[ahead]) {
 		if cpu := row.cpuOfKafka(); cpu > 1 {
 			load := row.Title
 			if figure, _ := row.deciding(); figure == figureSmall+"p50" {
@@ -211,9 +211,9 @@ func (d *comparisonFile) replicationCost() string {
 type outcome string
 
 const (
-	ahead  outcome = "ahead"
-	level  outcome = "level"
-	behind outcome = "behind"
+	ahead     outcome = "ahead"
+	undecided outcome = "undecided"
+	behind    outcome = "behind"
 )
 
 // deciding returns the figure that decides the outcome of a row. It is a latency or the rate.
@@ -244,8 +244,8 @@ func (row *rowRecord) outcome(ours, theirs *systemRecord) (o outcome, gain float
 		return "", 0
 	case !row.held(ours): // a low latency at a lower rate is no win
 		return behind, min(gain, row.ratio(ours, theirs, "rate").median)
-	case r.level():
-		return level, gain
+	case r.undecided():
+		return undecided, gain
 	case gain < 1:
 		return behind, gain
 	}
@@ -269,6 +269,6 @@ func (d *comparisonFile) byOutcome() map[outcome][]*rowRecord {
 // score returns a sentence that counts the outcomes against Kafka.
 func (d *comparisonFile) score() string {
 	all := d.byOutcome()
-	return fmt.Sprintf("Of all %d loads with a ratio against Kafka, Millrace is ahead in %d, level in %d and behind in %d.",
-		len(all[ahead])+len(all[level])+len(all[behind]), len(all[ahead]), len(all[level]), len(all[behind]))
+	return fmt.Sprintf("Of all %d loads with a ratio against Kafka, Millrace is ahead in %d and behind in %d, and %d are undecided.",
+		len(all[ahead])+len(all[undecided])+len(all[behind]), len(all[ahead]), len(all[behind]), len(all[undecided]))
 }

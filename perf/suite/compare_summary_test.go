@@ -62,7 +62,7 @@ func TestTheREADMEHasTheChosenLoadsAndEveryLoss(t *testing.T) {
 	}
 	loads := len(d.byOutcome()[ahead])
 	setSlices(d, "B64-100", sysD2, "rate", 500)
-	setSlices(d, "B1000-4", sysD2, "rate", 100, 100, 100, 100, 1001) // the lowest median, but level
+	setSlices(d, "B1000-4", sysD2, "rate", 100, 100, 100, 100, 1001) // the lowest median, but undecided
 	setSlices(d, "N-full", sysD2, "small_p50", 6000)
 	setSlices(d, "V-bulk8", sysD2, "small_p99", 3000)
 	setSlices(d, "V-bulk8", sysKafka1, "small_p99", 9000)

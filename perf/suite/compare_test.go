@@ -249,9 +249,9 @@ func TestThePageShowsLossesLikeWins(t *testing.T) {
 	page, _ := os.ReadFile(filepath.Join(root, pageFile))
 	for _, want := range []string{
 		"before\n" + sectionBegin, sectionEnd + "after\n",
-		"| Small (W1) | 1,000 records/s | 2,000 records/s | 0.50 (0.10 to 0.80) | 2.50, 2.50 | level (1.00 to 1.00) | 1.10, 1.10 | 3 of 3 |",
+		"| Small (W1) | 1,000 records/s | 2,000 records/s | 0.50 (0.10 to 0.80) | 2.50, 2.50 | undecided (1.00 to 1.00) | 1.10, 1.10 | 3 of 3 |",
 		"Compared with: Kafka, flushing | 1,000 records/s | 500 records/s | 2.00 (2.00 to 2.00) |", "reached its cap",
-		"VOID: a record is missing", "| Late (C) | not measured |", "| A start (E) | 20.0 ms | another: 10.0 | level (0.50 to 3.00) |",
+		"VOID: a record is missing", "| Late (C) | not measured |", "| A start (E) | 20.0 ms | another: 10.0 | undecided (0.50 to 3.00) |",
 	} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("%q is not in %s", want, page)

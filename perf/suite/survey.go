@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,6 +55,8 @@ func surveyLoads() []*workload {
 type finding struct {
 	*result
 	limit *bench.Limit // nil if it is not known
+	// sentUnknown means that a client library has compressed the records, so only their size before that is known.
+	sentUnknown bool
 }
 
 // runSurvey runs the survey, writes its files and prints the summary.
@@ -137,7 +140,7 @@ func (s *suite) surveyOnce(ctx context.Context, srv *server, load *workload, top
 		t.result.Rounds, t.result.Errors = 0, []string{lastLine(err)}
 		return finding{result: t.result}
 	}
-	return finding{t.result, rep.Limit}
+	return finding{t.result, rep.Limit, rep.BatchMBPerSec == 0 && cmp.Or(rep.Settings.Compression, "none") != "none"}
 }
 
 // lastLine returns the end of an error, where a program gives its reason.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -37,7 +38,10 @@ func (r *surveyReport) headline() string {
 	var records, mb float64
 	for _, f := range r.findings {
 		if f.get("verified") > 0 && !f.void() {
-			records, mb = max(records, f.get("rate")), max(mb, min(f.get("mb"), f.sentMB())) // compression must not raise it
+			records = max(records, f.get("rate"))
+			if !f.sentUnknown {
+				mb = max(mb, min(f.get("mb"), f.sentMB())) // compression must not raise it
+			}
 		}
 	}
 	switch {
@@ -63,14 +67,19 @@ func (f finding) cells() (rate, mb, p99, limit string) {
 	limit = "not known"
 	if f.limit != nil {
 		limit = cmp.Or(causeNames[f.limit.Cause], limit)
+		if nodes := namedNode.FindAllString(f.limit.What, -1); len(nodes) == 1 && f.limit.Cause == bench.CauseFollower {
+			limit += ", " + nodes[0]
+		}
 	}
 	return digits(f.get("rate")), digits(f.get("mb")), p99, limit
 }
 
+var namedNode = regexp.MustCompile(`node \d+`)
+
 var causeNames = map[bench.Cause]string{
 	bench.CauseRate: "the given rate", bench.CauseClient: "the client", bench.CauseNetwork: "the network", bench.CauseLoop: "an event loop",
 	bench.CauseChecks: "checks of batches", bench.CauseFlush: "the flush", bench.CauseBandwidth: "disk bandwidth",
-	bench.CauseFollower: "a follower", bench.CauseQuota: "a quota",
+	bench.CauseFollower: "replication", bench.CauseQuota: "a quota",
 }
 
 // screen returns the summary for a terminal. out is the directory of the results.

@@ -12,7 +12,7 @@ func fastSurvey() *surveyReport {
 	r := &surveyReport{document: &document{Machine: &machineFacts{Warnings: []string{"noise"}}}, device: 12_345}
 	add := func(title string) {
 		figures := map[string]float64{"rate": 123_456_789, "mb": 12_345, "p99": 1_234_567, "verified": 1}
-		r.findings = append(r.findings, finding{&result{Title: title, Figures: figures}, &bench.Limit{Cause: bench.CauseChecks, What: "checks", Because: "they ran"}})
+		r.findings = append(r.findings, finding{&result{Title: title, Figures: figures}, &bench.Limit{Cause: bench.CauseChecks, What: "checks", Because: "they ran"}, false})
 	}
 	for _, load := range surveyLoads() {
 		if add(load.title); load.consumers > 0 {
@@ -34,6 +34,15 @@ func TestTheSummaryFitsOneScreen(t *testing.T) {
 	}
 	if !strings.Contains(screen, "flushed up to 123,000,000 records/s and up to 12,300 MB/s") || !strings.Contains(screen, "checks of batches") || r.failure() != nil {
 		t.Errorf("%s%v", screen, r.failure())
+	}
+}
+
+func TestTheSummaryNamesTheFollowerAndCountsOnlyBytesThatWereSent(t *testing.T) {
+	r := fastSurvey()
+	r.findings[0].sentUnknown, r.findings[0].Figures["mb"] = true, 99_999
+	r.findings[1].limit = &bench.Limit{Cause: bench.CauseFollower, What: "the follower on node 3"}
+	if screen := r.screen("out"); !strings.Contains(screen, "up to 12,300 MB/s") || !strings.Contains(screen, "replication, node 3\n") {
+		t.Error(screen)
 	}
 }
 
