@@ -100,7 +100,7 @@ CHECK_BUILDS := race-build chart-build
 check: ## Run everything else that CI runs. This takes much longer. SKIP="lint kafka-sample" leaves out steps.
 	@$(STEPS) '$(filter-out $(SKIP),$(CHECK_STEPS))' '$(filter-out $(SKIP),$(CHECK_BUILDS))'
 
-RELEASE_STEPS := perf-gate dist arm64-build dist-test chart-test kube-test incidents authorizer slow-clients migration upgrade-test idempotence damage-test sim chaos chaos-cluster chaos-damage chaos-bulk chaos-slow many-cores-full vm-full race-full kafka-full
+RELEASE_STEPS := perf-gate dist arm64-build dist-test servers-test chart-test kube-test incidents authorizer slow-clients migration upgrade-test idempotence damage-test sim chaos chaos-cluster chaos-damage chaos-bulk chaos-slow many-cores-full vm-full race-full kafka-full
 # A step that has passed at this commit runs again only if one of these differs.
 RELEASE_KNOBS := PKGS RUN ARGS DURATION ARCHS N SEED SEEDS TIMES SUITE CLASS SHORT GATE_ROWS UPDATE TEST_SEED
 
@@ -226,6 +226,10 @@ vm-test: build ## Run the broker on Debian's kernels under QEMU. FULL=1 adds arm
 .PHONY: dist-test
 dist-test: build ## Install, upgrade and remove the deb on this machine. This needs root.
 	@$(STATIC) tools/dist/test.sh $(BIN) $(VERSION)
+
+.PHONY: servers-test
+servers-test: dist ## Follow docs/servers.md and the recipes for restores with the deb, on three servers in namespaces. This needs root.
+	TEST_SERVERS=$(CURDIR)/dist/millrace_$(VERSION)_$$($(GO) env GOARCH).deb $(TEST) -count=1 -v -timeout 30m ./tools/servers
 
 .PHONY: incidents
 incidents: build ## Cause incidents on real nodes, and check the alerts of a real Prometheus. This needs root. RUN selects.

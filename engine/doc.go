@@ -61,7 +61,7 @@
 // later record declares flushed, at most one WAL file of them, are read a second time and written again. Of segments
 // recovery checks only names and sizes, and of retired kept files only names. Damaged WAL files are beside the bound until they are repaired.
 //
-// Commits never wait for other work of their device. While they are frequent, reads, segment writes and all background work pass the
+// Commits never wait for the gate. While they are frequent, reads, segment writes and all background work pass the
 // device's gate (package engine/internal/gate), which every directory on the device shares. Shard.Load tells callers when to hold bulk back.
 //
 // # Two states of a log

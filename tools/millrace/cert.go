@@ -11,8 +11,12 @@ import (
 
 	"millrace/tools/millrace/authority"
 	"millrace/tools/millrace/server"
+	"millrace/tools/millrace/setup"
 	"millrace/tools/millrace/units"
 )
+
+// certificateDays is the default validity.
+const certificateDays = 825
 
 func newCertCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "cert", GroupID: groupMachine, Short: "Create certificates for brokers and clients", RunE: needSubcommand}
@@ -23,7 +27,7 @@ func newCertCommand() *cobra.Command {
 func newCertCreate() *cobra.Command {
 	var dir string
 	var hosts, clients []string
-	validity := days(825)
+	validity := days(certificateDays)
 	cmd := &cobra.Command{
 		Use: "create --host NAME", Short: "Create the certificate of a broker or a client, and the CA that signs it", Args: noArgs,
 		Long: `Create the certificate of a broker for the host names that clients connect to. The first run also creates the CA. Run the command
@@ -85,6 +89,7 @@ func explainNode(w io.Writer, dir, file, cluster string) {
     Java, Kafka 2.7 or newer  ssl.truststore.type=PEM  ssl.truststore.location=%s
     librdkafka                ssl.ca.location=%s
     older Java                keytool -importcert -noprompt -alias millrace -file %s -keystore truststore.jks -storepass changeit
-If the broker runs on another machine, it needs there, in %s: %s
-`, ca, authority.CAFile, authority.CAFile, authority.CAFile, server.DefaultCertDir, strings.Join([]string{file, cluster, authority.CAFile, authority.ClusterCAFile}, " "))
+If the broker runs on another machine, it needs there, in the directory of its --certs: %s
+A packaged service reads %s, and must own the files: chown -R millrace: %[6]s
+`, ca, authority.CAFile, authority.CAFile, authority.CAFile, strings.Join([]string{file, cluster, authority.CAFile, authority.ClusterCAFile}, " "), setup.CertDir)
 }

@@ -44,7 +44,7 @@ func (o *clientOptions) register(cmd *cobra.Command) *clientOptions {
 	o.timeout, o.notices = seconds(defaultClientTimeout), cmd.ErrOrStderr
 	fs := pflag.NewFlagSet("client", pflag.ContinueOnError)
 	fs.StringSliceVarP(&o.bootstrap, "bootstrap-servers", "b", []string{defaultBootstrap}, "brokers to connect to first, host:port separated by commas")
-	fs.StringVar(&o.configFile, "command-config", "", "`file` with Kafka's client settings for TLS and authentication: security.protocol, sasl.*, ssl.*")
+	fs.StringVar(&o.configFile, "command-config", "", commandConfigUsage+" (default without -b: "+packagedClientFile+", if it exists)")
 	fs.Var(&o.timeout, "timeout", "how long to wait for a response")
 	o.set = withEnvironment(fs)
 	cmd.PersistentFlags().AddFlagSet(o.set)
@@ -82,13 +82,16 @@ func (o *clientOptions) connect(ctx context.Context, opts ...kgo.Opt) (*kgo.Clie
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		return nil, o.settings.Explain(ctx, o.bootstrap, commandConfigFlag, err)
+		return nil, o.adviseMachineFile(o.settings.Explain(ctx, o.bootstrap, commandConfigFlag, err))
 	}
 	return client, nil
 }
 
 // readSettings reads the file of --command-config, once, and completes the addresses of the brokers.
 func (o *clientOptions) readSettings() (err error) {
+	if err := o.useMachineFile(); err != nil {
+		return err
+	}
 	if o.bootstrap, err = brokerAddresses("--bootstrap-servers", o.bootstrap); err != nil || o.configFile == "" || o.settings != nil {
 		return err
 	}

@@ -1,17 +1,53 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
 	"millrace/broker/clientconfig"
+	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/server"
 )
 
-const commandConfigFlag = "--command-config"
+const (
+	commandConfigFlag  = "--command-config"
+	commandConfigUsage = "`file` with Kafka's client settings for TLS and authentication: security.protocol, sasl.*, ssl.*"
+	packagedClientFile = "/etc/millrace/client.properties"
+)
+
+// machineClientFile is the --command-config of a command that names no broker. Only tests change it.
+var machineClientFile = packagedClientFile
+
+// namesNoBroker reports whether neither an address nor a client file is known. Only then may the machine's credentials be used.
+func (o *clientOptions) namesNoBroker() bool {
+	return o.configFile == "" && o.set != nil && !o.set.Changed("bootstrap-servers") && !o.set.Changed("command-config")
+}
+
+// useMachineFile selects machineClientFile, if that applies.
+func (o *clientOptions) useMachineFile() error {
+	if !o.namesNoBroker() || !cli.Exists(machineClientFile) {
+		return nil
+	}
+	if _, err := os.ReadFile(machineClientFile); err != nil {
+		return usagef("%w: use sudo, or name a broker with %s or --bootstrap-servers", err, commandConfigFlag)
+	}
+	o.configFile = machineClientFile
+	return nil
+}
+
+// adviseMachineFile adds to the refusal of a packaged broker how to create machineClientFile.
+func (o *clientOptions) adviseMachineFile(err error) error {
+	if !o.namesNoBroker() || errors.Is(err, clientconfig.ErrNoBroker) || !cli.Exists(filepath.Dir(machineClientFile)) {
+		return err
+	}
+	return fmt.Errorf("%w. Commands use %s by themselves: copy it from another node, or create it with millrace user add NAME --client-file %[2]s", err, machineClientFile)
+}
 
 // readClientSettings reads the file with Kafka's client settings that a flag names. It also returns all of the file's properties.
 func readClientSettings(flag, name string) (*clientconfig.Settings, map[string]string, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"millrace/tools/millrace/authority"
+	"millrace/tools/testkit/must"
 )
 
 const scramModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
@@ -140,4 +141,20 @@ func closing(t *testing.T) string {
 		}
 	}()
 	return l.Addr().String()
+}
+
+func TestTheMachinesClientFileServesOnlyCommandsThatNameNoBroker(t *testing.T) {
+	own, other := newShell(t), newShell(t)
+	own.run("topic", "create", "own")
+	machineClientFile = filepath.Join(t.TempDir(), "client.properties")
+	t.Cleanup(func() { machineClientFile = packagedClientFile })
+	must.OK(t, os.WriteFile(machineClientFile, []byte("bootstrap.servers="+own.seeds), 0o600))
+	var out strings.Builder
+	root := newRootCommand()
+	root.SetOut(&out)
+	if _, err := execute(t.Context(), root, []string{"topic", "list"}); err != nil || !strings.Contains(out.String(), "own") {
+		t.Errorf("%v: %s", err, &out)
+	}
+	must.OK(t, os.WriteFile(machineClientFile, []byte("security.protocol=SSL"), 0o600))
+	other.run("topic", "list")
 }

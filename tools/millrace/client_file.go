@@ -20,7 +20,9 @@ import (
 	"millrace/broker/auth"
 	"millrace/broker/config"
 	"millrace/tools/millrace/authority"
+	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/server"
+	"millrace/tools/millrace/setup"
 )
 
 // clientFiles are the flags that ask for files with all that a client needs to log in.
@@ -43,7 +45,7 @@ const caSuffix = ".ca.pem"
 func (f *clientFiles) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.java, "client-file", "", "`file` to write instead of printing the password: all settings that a client needs to authenticate, for --command-config and Java")
 	cmd.Flags().StringVar(&f.librdkafka, "librdkafka-file", "", "`file` like --client-file, for kcat -F and other clients of librdkafka; it refers to a copy of the CA, FILE"+caSuffix)
-	cmd.Flags().StringVar(&f.certDir, "certs", server.DefaultCertDir, "with --client-file or --librdkafka-file: directory with the brokers' "+authority.CAFile)
+	cmd.Flags().StringVar(&f.certDir, "certs", server.DefaultCertDir, "with --client-file or --librdkafka-file: directory with the brokers' "+authority.CAFile+"; "+setup.CertDir+" is tried after the default")
 }
 
 // names returns the names of the files that were asked for, in words.
@@ -63,6 +65,9 @@ func (f *clientFiles) prepare(ctx context.Context, r kmsg.Requestor, user, passw
 		return nil, usagef("--client-file and --librdkafka-file name the same file")
 	}
 	ca, err := os.ReadFile(filepath.Join(f.certDir, authority.CAFile))
+	if packaged := filepath.Join(setup.CertDir, authority.CAFile); errors.Is(err, fs.ErrNotExist) && f.certDir == server.DefaultCertDir && cli.Exists(packaged) {
+		ca, err = os.ReadFile(packaged)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, usagef("%s: %w: --certs names the directory that has it", f.names(), err)
 	}

@@ -27,6 +27,7 @@ type operatorClient struct {
 func (o *operatorClient) register(cmd *cobra.Command) *operatorClient {
 	o.clientOptions.register(cmd)
 	o.set.Lookup("bootstrap-servers").DefValue = "[]" // the help must not promise the usual port: without the flag the command uses a socket
+	o.set.Lookup("command-config").Usage = commandConfigUsage
 	fs := pflag.NewFlagSet("operator", pflag.ContinueOnError)
 	fs.Var((*joinedPaths)(&o.dataDir), "data-dir", "data directory of a broker on this machine: the command uses its "+admin.SocketName+" without authentication (default: the usual directories, unless --bootstrap-servers or --command-config is given)")
 	o.set.AddFlagSet(withEnvironment(fs))

@@ -57,7 +57,7 @@ The shell can complete commands, topics and groups: source <(millrace completion
 		newClusterCommand(), newTierCommand(),
 		newUserCommand(), newACLCommand(), newQuotaCommand(),
 		newMirrorCommand(),
-		newCertCommand(),
+		newSetupCommand(), newCertCommand(),
 		servers.Doctor(groupMachine), newLogCommand(), newDiskCommand(), newPageCommand(),
 		newVersionCommand(),
 	)

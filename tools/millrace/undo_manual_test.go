@@ -58,6 +58,10 @@ func (p *undoPage) try(line string) (string, error) {
 		if strings.HasSuffix(arg, ".json") || strings.HasSuffix(arg, ".txt") {
 			args[i] = filepath.Join(p.dir, arg)
 		}
+		if name, isClientFile := strings.CutSuffix(arg, ".properties"); isClientFile {
+			args[i] = filepath.Join(p.dir, arg)
+			must.OK(p.t, os.WriteFile(args[i], []byte("bootstrap.servers="+p.brokers[strings.ToUpper(name)]), 0o600))
+		}
 	}
 	var out, notes bytes.Buffer
 	root, saveTo := newRootCommand(), ""
@@ -68,7 +72,7 @@ func (p *undoPage) try(line string) (string, error) {
 	case ">":
 		args, saveTo = args[:n], args[n+1]
 	}
-	if !strings.Contains(line, " -b ") {
+	if !strings.Contains(line, " -b ") && !strings.Contains(line, " --command-config ") {
 		args = append(args, "-b", p.brokers["CLUSTER"])
 	}
 	root.SetArgs(args)
@@ -108,6 +112,7 @@ func (p *undoPage) restoreOrders() {
 	p.run("millrace topic delete orders")
 	p.run("millrace topic create orders --partitions 1")
 	p.run("millrace produce orders newer")
+	p.follow("# Undo a mistake", 0)
 	p.run("millrace group reset-offsets billing --topic payments --to 1 --execute")
 	if out := p.follow("A deleted topic", 0); !strings.Contains(out, "a topic of this name exists here") {
 		p.t.Fatal(out)

@@ -8,7 +8,8 @@ fi
 if ! getent passwd millrace >/dev/null; then
   useradd --system --gid millrace --home-dir "$data" --no-create-home --shell /usr/sbin/nologin millrace
 fi
-if [ ! -d "$data" ]; then
+# A disk that was mounted there beforehand belongs to root.
+if [ ! -d "$data" ] || [ "$(stat -L -c %u:%g "$data")" = 0:0 ]; then
   install -d -o millrace -g millrace -m 750 "$data"
 fi
 # The unit of versions up to 0.2.0 opened the directory to all users. A service that is stopped now would leave it so.
@@ -27,4 +28,5 @@ if [ "$1" = configure ] && [ -z "$2" ] || [ "$1" = 1 ]; then
   echo "What this machine gives a broker (millrace doctor):"
   /usr/bin/millrace doctor --data-dir "$data" || true
   echo "Configuration: /etc/millrace/server.properties. Start: systemctl enable --now millrace"
+  echo "For a cluster, follow /usr/share/doc/millrace/docs/servers.md instead."
 fi

@@ -178,7 +178,11 @@ func (c *clusterOptions) resolve(p *plan) (*membership.ClusterOptions, error) {
 		return nil, err
 	}
 	if name := p.config.ClusterSecretFile(); name != "" {
-		if out.Secret, err = readSecret(name); err != nil {
+		out.Secret, err = readSecret(name)
+		if _, key, _ := p.config.ClusterTLSFiles(); errors.Is(err, os.ErrNotExist) && key != "" && !p.config.ClusterTLSOptional() {
+			return nil, cli.Usagef("%w. With certificates a cluster needs no secret: remove --cluster-secret-file "+
+				"(MILLRACE_CLUSTER_SECRET_FILE), unless the other nodes have one", err)
+		} else if err != nil {
 			return nil, err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strings"
 
 	"millrace/broker/config"
 	"millrace/engine/offline"
@@ -58,6 +59,9 @@ func (o *serverOptions) readFile() (*config.File, error) {
 	}
 	if err != nil {
 		return nil, cli.Usage(err)
+	}
+	if o.configFile == packagedConfig { // it is shipped with comments only
+		file.Warnings = slices.DeleteFunc(file.Warnings, func(w string) bool { return strings.HasPrefix(w, packagedConfig+" has no settings") })
 	}
 	file.ListDataDirs(func(dir string) bool { return !isNew(dir) })
 	return file, nil

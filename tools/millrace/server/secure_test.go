@@ -14,6 +14,7 @@ import (
 	"millrace/broker/config"
 	"millrace/tools/millrace/authority"
 	"millrace/tools/millrace/cli"
+	"millrace/tools/testkit/must"
 )
 
 func certificates(t *testing.T, names ...string) string {
@@ -132,5 +133,20 @@ func TestSecureKeepsItsOwnSuperUserFromTokens(t *testing.T) {
 		if got := p.config.ForListener(Protected).List(reservedLocal); slices.Contains(got, "admin") != (want != nil) {
 			t.Errorf("%q: names reserved from Kerberos %q", text, got)
 		}
+	}
+}
+
+func TestTheTemplateOfANodeNeedsOnlyCertificates(t *testing.T) {
+	for line := range strings.Lines(string(must.Get(os.ReadFile("../../systemd/node.env.example")))) {
+		if name, value, _ := strings.Cut(strings.TrimSpace(line), "="); strings.HasPrefix(name, cli.EnvironmentPrefix) {
+			t.Setenv(name, value)
+		}
+	}
+	args := []string{"raft-cluster", "--node-id", "1", "--data-dir", t.TempDir(), "--certs", certificates(t, "node1.example")}
+	if c := must.Get(clusterPlanOf(t, args...)).cluster; c.TLS == nil || c.AdvertisedAddr != "node1.example:9192" {
+		t.Errorf("%+v", c)
+	}
+	if _, err := clusterPlanOf(t, append(args, "--cluster-secret-file", "missing")...); !strings.Contains(fmt.Sprint(err), "needs no secret") {
+		t.Errorf("with the secret of an older template: %v", err)
 	}
 }
