@@ -19,23 +19,35 @@ const (
 	hearingTime = time.Second
 )
 
-// flushPeak is the greatest flush age that a broker has reported lately. Heartbeats that tell the end of a common stall arrive
-// one by one, so the last broker must not be compared with the newest ones of the others.
+// flushPeak is the greatest flush age that a broker may have had lately. Heartbeats that tell the end of a common stall arrive
+// one by one, so the last broker must not be compared with the newest ones of the others. They are also rare during the stall, because
+// each waits for the quorum. So a silence counts as a flush of its length.
 type flushPeak struct {
 	age, at time.Duration
+	heard   bool
+	heardAt time.Duration
 }
 
 func (p *flushPeak) note(now, age time.Duration) {
-	if age >= p.recent(now) {
-		*p = flushPeak{age, now}
+	if age = max(age, p.silence(now)); age >= p.recent(now) {
+		p.age, p.at = age, now
 	}
+	p.heard, p.heardAt = true, now
 }
 
 func (p *flushPeak) recent(now time.Duration) time.Duration {
 	if now-p.at > sessionTime {
+		return p.silence(now)
+	}
+	return max(p.age, p.silence(now))
+}
+
+// silence returns the time since the last heartbeat, or 0 if that is usual.
+func (p *flushPeak) silence(now time.Duration) time.Duration {
+	if !p.heard || now-p.heardAt <= hearingTime {
 		return 0
 	}
-	return p.age
+	return now - p.heardAt
 }
 
 // stallsAlone reports whether a broker's flush of this age is much older than those of most other unfenced brokers.

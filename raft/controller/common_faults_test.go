@@ -60,6 +60,33 @@ func TestHangingFlushFencesOnlyBesideBetterDisks(t *testing.T) {
 	}
 }
 
+// Each heartbeat waits for the stalled quorum, so only that of one broker arrives late in the stall.
+func TestBrokersThatWereNotHeardDuringAStallDoNotCountAsHealthy(t *testing.T) {
+	w, c := running(t, 3)
+	report := func(now, age time.Duration, brokers ...int32) {
+		for _, b := range brokers {
+			h := w.beat(b)
+			h.FlushAge = age
+			c.Observe(now, h)
+		}
+		w.apply(c, now)
+	}
+	report(0, 0, 1, 2, 3)
+	report(500*ms, 500*ms, 1, 2, 3)
+	report(3000*ms, 3000*ms, 1)
+	report(3600*ms, 0, 2, 3)
+	if got := w.fenced(); len(got) > 0 {
+		t.Fatalf("fenced %v", got)
+	}
+	for now := 3800 * ms; now <= 6000*ms; now += 200 * ms {
+		report(now, 0, 2, 3)
+		report(now, now, 1)
+	}
+	if got := w.fenced(); !slices.Equal(got, []int32{1}) {
+		t.Errorf("fenced %v, want the one that goes on stalling", got)
+	}
+}
+
 func TestBrokersHaveAWholeSessionAfterAnOutageOfTheNetwork(t *testing.T) {
 	w, c := running(t, 3)
 	w.run(c, 0, time.Second, 1, 2, 3)
