@@ -9,6 +9,7 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/replication"
 	"millrace/broker/view"
+	"millrace/netpoll"
 	"millrace/raft"
 )
 
@@ -32,6 +33,7 @@ func (b *Broker) newMember() membership.Member {
 		},
 		CheckPorts: b.listeners.CheckPorts, Protocols: protocols, Report: b.report, Damaged: b.healer.Shuns, CheckRemovals: b.healer.CheckRemovals,
 		ProduceLatency: b.produceLatency,
+		LoopTurns:      func() (uint64, time.Duration) { return countAndSum(b.net.TurnTimes()) },
 		Loop:           func() *replication.Loop { return b.replicationLoop },
 		Admission:      func() *admission.Admission { return b.admission },
 		Clients:        func() int { return int(b.net.Stats().Conns) },
@@ -57,7 +59,10 @@ func (b *Broker) report() membership.Report {
 
 // produceLatency returns the number of Produce requests since the start, and the time that they have taken together.
 func (b *Broker) produceLatency() (count uint64, sum time.Duration) {
-	l := b.net.Latency(latencyProduce)
+	return countAndSum(b.net.Latency(latencyProduce))
+}
+
+func countAndSum(l netpoll.Latency) (count uint64, sum time.Duration) {
 	for _, n := range l.Buckets {
 		count += n
 	}

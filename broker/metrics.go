@@ -121,6 +121,7 @@ func (b *Broker) writeClusterMetrics(w io.Writer) {
 	promtext.Metric(w, "cluster_partitions_under_min_isr", p.UnderMinISR, "Partitions with fewer in-sync replicas than min.insync.replicas: acks=all is refused.")
 	promtext.Metric(w, "cluster_partitions_moving", p.Moving, "Partitions that are being reassigned.")
 	b.Operator().WriteMetrics(w)
+	b.Operator().WriteSlowMetrics(w)
 	promtext.Metric(w, "unclean_elections_total", b.member.UncleanElections(), "Unclean elections that this node has seen. Each may have lost acknowledged records.")
 	r := b.partitions.Stats()
 	promtext.Metric(w, "replicas", r.Replicas, "Replicas on this broker.")

@@ -16,6 +16,14 @@ var shardMetrics = []struct {
 		func(s engine.ShardStats) uint64 { return s.Flushes },
 	},
 	{
+		"commit_groups_total", "Groups of commits that were written and flushed together, of any size.",
+		func(s engine.ShardStats) uint64 { return s.Groups },
+	},
+	{
+		"commit_group_nanoseconds_total", "Sum of the times of those groups, from the write to the end of the flush.",
+		func(s engine.ShardStats) uint64 { return uint64(s.GroupTime) },
+	},
+	{
 		"wal_bytes_total", "Bytes written to the WAL.",
 		func(s engine.ShardStats) uint64 { return s.WALBytes },
 	},

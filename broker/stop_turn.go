@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"millrace/broker/membership"
 	"millrace/broker/stopturn"
 )
 
@@ -10,6 +11,7 @@ import (
 // The caller must call Shutdown next. A broker that runs alone does not wait.
 func (b *Broker) AwaitTurnToStop(ctx context.Context) {
 	if b.opts.Cluster != nil {
+		membership.WantsToStop(b.member)
 		stopturn.Await(ctx, b.meta, b.opts.NodeID, b.log)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/internal/gate"
-	"millrace/engine/internal/tune"
 	"millrace/engine/internal/wal"
 	"millrace/engine/window"
 )
@@ -159,7 +158,7 @@ func (s *Shard) advance() []*group {
 	for len(s.flight.groups) > 0 && s.isDone(s.flight.groups[0]) {
 		g := s.flight.groups[0]
 		s.flight.groups = append(s.flight.groups[:0], s.flight.groups[1:]...)
-		g.reportTo(&s.tuner, s.e.now().UnixNano())
+		g.reportTo(s, s.e.now().UnixNano())
 		if len(g.commits) > 1 || len(g.commits) == 1 && g.commits[0].appends > 0 {
 			s.load.gate.End(g.gated)
 		} else {
@@ -183,10 +182,11 @@ func (s *Shard) advance() []*group {
 	return done
 }
 
-// reportTo gives the tuner the latency of a group that is done, if that says something about the queue's flushes.
-func (g *group) reportTo(t *tune.Sync, now int64) {
+// reportTo counts the time of a group that is done, and gives it to the tuner if it says something about the queue's flushes.
+func (g *group) reportTo(s *Shard, now int64) {
+	s.stats.times.note(g.began, now)
 	if g.flush && !g.waited && len(g.commits) > 0 {
-		t.Observe(g.bytes, g.dsync, now-g.began)
+		s.tuner.Observe(g.bytes, g.dsync, now-g.began)
 	}
 }
 

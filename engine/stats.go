@@ -18,6 +18,7 @@ type shardStats struct {
 	recycled, evictions        atomic.Uint64
 	fromFiles                  atomic.Uint64 // bytes of reads with ReadRequest.Verified that have missed the cache
 	sentOfMemory, sentOfFiles  atomic.Uint64 // see CountSent
+	times                      commitTimes
 }
 
 // CountSent counts the result of a read of l that has reached a consumer. A read alone does not count, because it may be dropped
@@ -54,6 +55,9 @@ type ShardStats struct {
 	SyncSwitches                       uint64
 	DriverWaits                        bool // an event loop waits for small commits itself
 	DurableLSN                         uint64
+	// Groups counts the groups of commits that are done, of any size. GroupTime is the sum of their times from the write to the end of the flush.
+	Groups    uint64
+	GroupTime time.Duration
 }
 
 // Stats is a snapshot of the engine's counters.
@@ -114,6 +118,8 @@ func (e *Engine) Stats() Stats {
 			MemoryReadBytes:  s.stats.sentOfMemory.Load(),
 			FileReadBytes:    s.stats.sentOfFiles.Load(),
 			DurableLSN:       s.durableLSN.Load(),
+			Groups:           s.stats.times.groups.Load(),
+			GroupTime:        time.Duration(s.stats.times.sum.Load()),
 		}
 		kept := s.kept.space()
 		if x.KeptBytes, x.KeptLiveBytes = kept.bytes, kept.live; kept.oldest != 0 {

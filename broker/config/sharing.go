@@ -7,3 +7,6 @@ func (b *Broker) ProduceQueueTime() time.Duration { return b.millis("millrace.pr
 
 // DiskGateEnabled reports whether reads and background work wait in favour of commits.
 func DiskGateEnabled(b *Broker) bool { return b.long("millrace.disk.gate.enable") == 1 }
+
+// SlowDiskStepsBack reports whether a node whose disk is much slower than those of the others gives up its roles.
+func SlowDiskStepsBack(b *Broker) bool { return b.long("millrace.slow.disk.step.back") == 1 }

@@ -140,6 +140,10 @@ var millraceSettings = []Setting{
 		Doc: "Whether reads of old records and background work wait while they would delay frequent commits on their disk. With false, they get all of the disk that they ask for, and producers wait behind them.",
 	},
 	{
+		Name: "millrace.slow.disk.step.back", Type: Boolean, Default: "true", Update: ClusterWide,
+		Doc: "Whether a node whose disk is much slower than those of the other nodes hands over its leaderships, and leaves the ISRs that can do without it, until the disk is fast again. Set it to false in a cluster of unequal disks. The slow disk is reported in either case.",
+	},
+	{
 		Name: "millrace.producer.memory.bytes", Type: Long, Default: "0", Valid: atLeast(0), Update: ClusterWide,
 		Doc: "Memory for the state of idempotent and transactional producers. Each takes 472 bytes in each partition that it writes to, or 280 with one batch. From half of it on, producers are forgotten after 10 minutes of silence. While it is used up, the topic that has gained the most producers refuses new ones with a retriable error. Known producers and other topics may use as much again. 0 means 1/6 of the machine's memory. Put a value above 1/4 into the configuration file too, because recovery does not know dynamic settings.",
 	},

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"millrace/broker/membership"
+	"millrace/broker/pace"
 	"millrace/raft"
 	"millrace/raft/controller/plan"
 )
@@ -27,6 +28,7 @@ func inRacks(racks string) *status {
 func TestAdviceFitsTheCause(t *testing.T) {
 	kill := func(s *status) { s.Nodes[2].State, s.Nodes[2].Reachable = membership.NodeFenced, false }
 	oneVoter := func(s *status) { s.Nodes[1].Voter, s.Nodes[2].Voter = false, false }
+	straggler := []pace.Finding{{Node: 3, Part: pace.Disk, Leader: pace.NoNode, Millis: 40}}
 	slow := func(s *status) {
 		s.Nodes[2].Stalls = []membership.DiskStall{{Path: "/secret", Percent: 90, Longest: 1200, Slow: true}}
 	}
@@ -86,6 +88,12 @@ func TestAdviceFitsTheCause(t *testing.T) {
 			slow(s)
 			s.Tolerance.Nodes = []membership.Outage{{Node: new(int32(3)), MayFail: true}}
 		}, "Stopping the node", ""},
+		{"a straggler", "abc", func(s *status) { slow(s); s.Nodes[2].Slow.Parts = straggler }, "the disk of node 3 is slow: a commit takes 40 ms, and acks=all waits", "flushes of up to"},
+		{"a straggler that has stepped back", "abc", func(s *status) { s.Nodes[2].Slow.Parts, s.Nodes[2].Slow.SteppedBack = straggler, true }, "has stepped back from", "acks=all waits"},
+		{"a hold-down", "abc", func(s *status) { s.Nodes[2].Slow.SteppedBack = true }, "node 3 has stepped back because its disk was slow", "is slow"},
+		{"a slow link", "abc", func(s *status) {
+			s.Nodes[1].Slow.Parts = []pace.Finding{{Node: 2, Part: pace.Link, Leader: pace.NoNode, Millis: 400}}
+		}, "the link of node 2 is slow", "disk of"},
 		{"overloaded disks", "abc", func(s *status) { slow(s); s.Nodes[0].Stalls = []membership.DiskStall{{Percent: 25}} }, "may be overloaded", "!"},
 	} {
 		s := inRacks(c.racks)

@@ -43,6 +43,7 @@ var checks = []func(*report){
 	producerShortages,
 	stoppedTier,
 	tierBacklog,
+	stragglers,
 	slowDisks,
 	underReplicated,
 	fewVoters,

@@ -22,7 +22,7 @@ func Public(s *membership.ClusterStatus, now time.Time) (problems, warnings []st
 		public.Nodes = append(public.Nodes, membership.NodeStatus{
 			ID: n.ID, State: n.State, Voter: n.Voter, ReplicaID: n.ReplicaID, Reachable: n.Reachable, Leads: n.Leads, DiskFull: n.DiskFull,
 			Certificates: n.Certificates, Faults: publicFaults(n.Faults), Dirs: publicDirs(n.Dirs), Stalls: publicStalls(n.Stalls),
-			InSync: n.InSync, Draining: n.Draining, MaintenanceUntil: n.MaintenanceUntil,
+			InSync: n.InSync, Draining: n.Draining, MaintenanceUntil: n.MaintenanceUntil, Slow: n.Slow,
 		})
 	}
 	problems = Problems(&public, now)

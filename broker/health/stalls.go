@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/membership"
+	"millrace/broker/pace"
 )
 
 func hangingDisks(r *report) {
@@ -25,11 +26,12 @@ func hangingDisks(r *report) {
 	}
 }
 
-// slowDisks reports the slow disks that stand out. Their nodes stay in the ISRs, so they delay the partitions that they follow too.
+// slowDisks reports the stalling disks that stand out, unless stragglers has. Their nodes stay in the ISRs, so they delay the partitions
+// that they follow too.
 func slowDisks(r *report) {
 	for _, n := range r.Nodes {
 		for _, d := range n.Stalls {
-			if !d.Slow || d.Hangs > 0 || !standsOut(r.ClusterStatus, n.ID, d) {
+			if !d.Slow || d.Hangs > 0 || n.IsSlow(pace.Disk) || !standsOut(r.ClusterStatus, n.ID, d) {
 				continue
 			}
 			relief := fmt.Sprintf("millrace cluster drain %d moves its replicas away, if there are nodes to take them", n.ID)
@@ -46,7 +48,7 @@ func slowDisks(r *report) {
 func busyDisks(r *report) {
 	for _, n := range r.Nodes {
 		for _, d := range n.Stalls {
-			if d.Slow && d.Hangs == 0 && !standsOut(r.ClusterStatus, n.ID, d) {
+			if d.Slow && d.Hangs == 0 && !n.IsSlow(pace.Disk) && !standsOut(r.ClusterStatus, n.ID, d) {
 				r.add("%s; it may be overloaded: check the load and the device", describeSlow(n.ID, d))
 			}
 		}

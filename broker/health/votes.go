@@ -15,7 +15,7 @@ func votesOf(s *membership.ClusterStatus) (all quorum.Nodes) {
 		atRest := n.Draining || !n.MaintenanceUntil.IsZero()
 		all = append(all, quorum.Node{
 			ID: n.ID, Rack: n.Rack, Voter: n.Voter, Up: n.Up(),
-			Fit:  n.Up() && !atRest && !n.DiskFull && !slices.ContainsFunc(n.Stalls, membership.DiskStall.Sick),
+			Fit:  n.Up() && !atRest && !n.DiskFull && !n.Slow.SteppedBack && !slices.ContainsFunc(n.Stalls, membership.DiskStall.Sick),
 			Dead: !n.Reachable && !atRest && n.State != membership.NodeAbsent,
 		})
 	}

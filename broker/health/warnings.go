@@ -13,6 +13,7 @@ func Warnings(s *membership.ClusterStatus, now time.Time) []string {
 	r := report{ClusterStatus: s, now: now}
 	expiringCertificates(&r)
 	busyDisks(&r)
+	slowLinks(&r)
 	minISROne(&r)
 	openNodes(&r)
 	unusedDirs(&r)

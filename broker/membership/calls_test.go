@@ -16,6 +16,8 @@ func TestCallsOfReleases(t *testing.T) {
 	testcalls.Method(t, logSizesMethod)
 	testcalls.Method(t, compareMethod)
 	testcalls.Method(t, handOverMethod)
+	testcalls.Method(t, paceMethod)
+	testcalls.Method(t, stepBackMethod)
 
 	places := []LogPlace{{Topic: raft.UUID{1, 15: 2}, Partition: 300}, {Topic: raft.UUID{3, 15: 4}, Partition: 5}}
 	for _, method := range []uint16{logEndsMethod.Number, logSizesMethod.Number} {

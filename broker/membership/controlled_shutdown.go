@@ -19,6 +19,7 @@ func (c *clustered) Leave(ctx context.Context) {
 	if c.session == nil {
 		return // it never entered the cluster
 	}
+	WantsToStop(c)
 	if c.o.Failure() == nil { // a broker that has failed replicates nothing more
 		c.handOvers.prepareStop(ctx)
 	}

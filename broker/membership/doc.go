@@ -1,6 +1,6 @@
 // Package membership makes a broker a node of its cluster: it opens the metadata, registers the process, keeps the session
 // with the controller, proposes changes to the in-sync replicas, finds the best replica for an unclean election, and hands
-// over leaderships before a stop and while a disk is full (package retreat). It also reports replicas whose data directory is
+// over leaderships before a stop and while a disk is full or slow (package retreat). It also reports replicas whose data directory is
 // offline, and drives the moves between directories (directories.go).
 // It watches the disks for stalls (stalls.go), and on the controller moves the vote of a dead node (votes.go).
 // The decisions are in packages roles, retreat and compare, which the simulated cluster runs too.

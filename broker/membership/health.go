@@ -14,6 +14,7 @@ import (
 func (c *clustered) health() health {
 	h := c.ownHealth()
 	h.Retreated, h.MovesVotes = c.retreat.Active(), true
+	h.Slow, h.SteppedBack = c.slowness.periods.Open(), c.slowness.steppedBack()
 	h.Comparing = c.comparison.waiting.Load()
 	return h
 }

@@ -117,6 +117,8 @@ type Options struct {
 	// CheckRemovals and ProduceLatency are as in balance.Options.
 	CheckRemovals  func(context.Context, []raft.Reassignment) []error
 	ProduceLatency func() (count uint64, sum time.Duration)
+	// LoopTurns returns the number of the event loops' turns, and the time that they have taken together.
+	LoopTurns func() (count uint64, sum time.Duration)
 
 	Now func() time.Time
 	// Go runs f on a goroutine until the broker shuts down, which cancels its context.
@@ -141,9 +143,9 @@ type Options struct {
 // New returns the Member of a broker.
 func New(o Options) Member {
 	if o.Cluster == nil {
-		return &standalone{node: node{o: o, log: o.Logger}}
+		return &standalone{node: node{o: o, log: o.Logger, slowness: newSlowness(&o)}}
 	}
-	return &clustered{node: node{o: o, log: o.Logger}}
+	return &clustered{node: node{o: o, log: o.Logger, slowness: newSlowness(&o)}}
 }
 
 // node is the part that both implementations of Member have in common.
@@ -155,8 +157,8 @@ type node struct {
 
 	balancer *balance.Balancer // nil until the metadata is open
 
-	stalls    atomic.Pointer[[]DiskStall] // immutable; see watchStalls
-	diskHolds atomic.Bool                 // the home disk stalls now, which explains a fencing and outdated metadata
+	slowness  *slowness
+	diskHolds atomic.Bool // the home disk stalls now, which explains a fencing and outdated metadata
 
 	unclean atomic.Int64 // elections that made this broker a leader, possibly without acknowledged records
 

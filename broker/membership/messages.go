@@ -7,6 +7,8 @@ import (
 
 	"millrace/broker/internal/compare"
 	"millrace/broker/internal/handover"
+	"millrace/broker/internal/retreat"
+	"millrace/broker/pace"
 	"millrace/engine/dirs"
 	"millrace/raft"
 	"millrace/raft/calls"
@@ -35,6 +37,10 @@ var (
 	compareMethod = calls.Method[[]compare.Question, compare.Response]{Entry: calls.CompareLogs, Timeout: time.Second, MembersOnly: true}
 	// handOverMethod asks a leader to prepare planned changes of leaders, and a successor whether it is about to stop.
 	handOverMethod = calls.Method[handover.Question, handover.Answer]{Entry: calls.HandOver, Timeout: time.Second, MembersOnly: true}
+	// paceMethod asks a node how fast its disk and its followers are.
+	paceMethod = calls.Method[calls.None, retreat.Peer]{Entry: calls.Pace, Timeout: time.Second, MembersOnly: true}
+	// stepBackMethod asks a node to propose a command for one whose disk is slow.
+	stepBackMethod = calls.Method[retreat.Proposal, retreat.Outcome]{Entry: calls.StepBack, Timeout: isrTimeout, MembersOnly: true}
 	// logSizesMethod has the request of logEndsMethod. It returns the bytes of each log, or 0 for one that the broker does not have.
 	logSizesMethod = calls.Method[[]byte, []int64]{Entry: calls.LogSizes}
 	// openMethod asks a node which of its addresses anyone may use. One such address opens the whole cluster.
@@ -62,6 +68,9 @@ type health struct {
 	// Stalls is as in NodeStatus. MovesVotes means that the node's version moves the votes of dead nodes.
 	Stalls     []DiskStall `json:"disk_stalls,omitempty"`
 	MovesVotes bool        `json:"moves_votes,omitempty"`
+	// Slow has the slow parts that the node has noticed, of any node. SteppedBack is as in SlowParts.
+	Slow        []pace.Finding `json:"slow,omitempty"`
+	SteppedBack bool           `json:"stepped_back,omitempty"`
 	Faults
 	MirrorProblems []string `json:"mirror_problems,omitempty"`
 }

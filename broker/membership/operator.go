@@ -17,9 +17,10 @@ type Operator struct {
 	// Balancer has the calls about disks and moves.
 	*balance.Balancer
 
-	opts *Options
-	log  *slog.Logger
-	meta *raft.Node
+	opts     *Options
+	log      *slog.Logger
+	meta     *raft.Node
+	slowness *slowness
 	// alone is the answer to calls that need other nodes; nil on a node of a cluster.
 	alone error
 	// heartbeatAge returns the age of a node's last heartbeat, if this node has received any.
@@ -31,7 +32,7 @@ type Operator struct {
 }
 
 func (n *node) operator(alone error, heard func(int32) (time.Duration, bool)) *Operator {
-	return &Operator{Balancer: n.balancer, opts: &n.o, log: n.log, meta: n.meta, alone: alone, heartbeatAge: heard, open: n.openHere}
+	return &Operator{Balancer: n.balancer, opts: &n.o, log: n.log, meta: n.meta, alone: alone, heartbeatAge: heard, open: n.openHere, slowness: n.slowness}
 }
 
 // Promote makes a node that follows the metadata a voter, once it has caught up.

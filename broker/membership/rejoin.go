@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/internal/roles"
+	"millrace/broker/replication"
 	"millrace/engine/dirs"
 	"millrace/raft"
 )
@@ -49,10 +50,11 @@ func (c *clustered) countRejoining() int {
 }
 
 // outOfService reports whether this broker's replica of a partition is quarantined, stopped or offline, or lies on
-// a full disk. There it cannot catch up, and operators must reach the broker to delete records.
+// a full disk. There it cannot catch up, and operators must reach the broker to delete records. A replica that
+// stays out because its disk is slow counts too.
 func (c *clustered) outOfService(topic raft.UUID, partition int32) bool {
 	l, dir := c.dirs.Log(topic, partition), c.dirs.Where(dirs.Key{Topic: topic, Partition: partition})
-	if dir != nil && (l == nil || dir.Full()) {
+	if dir != nil && (l == nil || dir.Full() || c.slowness.retreat.StaysOut(replication.Key{Topic: topic, Partition: partition})) {
 		return true
 	}
 	return l != nil && l.Quarantined() != "" || roles.Stopped(c.partitions(), dirs.Key{Topic: topic, Partition: partition})

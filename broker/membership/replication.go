@@ -48,7 +48,7 @@ func (c *clustered) startReplication() replica.Replicator {
 		Flushed: true, Dial: c.dialBroker, ShuttingDown: c.meta.ShuttingDown, Logger: c.log, Now: c.o.Now,
 		LeaderRate: c.o.Config.LeaderThrottledRate, FollowerRate: c.o.Config.FollowerThrottledRate,
 		CopyRate: c.balancer.CopyRate, Copies: c.balancer.Copies,
-		Refuse: c.retreat.RefuseStream, Loop: loop, Admission: admits,
+		Refuse: c.retreat.RefuseStream, StaysOut: c.slowness.retreat.StaysOut, Loop: loop, Admission: admits,
 	})
 	r.Serve(c.meta.Port())
 	c.replication.Store(r)

@@ -8,21 +8,23 @@ import (
 	"millrace/raft"
 )
 
-// openRetreat creates the broker's retreat from full disks. It must precede the first call of another node.
+// openRetreat creates the broker's retreats from full and slow disks. It must precede the first call of another node.
 func (c *clustered) openRetreat() {
-	c.retreat = retreat.New(retreat.Options{
-		NodeID: c.o.NodeID, Dirs: c.dirs, Partitions: c.o.Partitions, Cluster: retreatCluster{c}, Now: c.o.Now, Logger: c.log,
-	})
+	cluster := retreatCluster{c}
+	o := retreat.Options{NodeID: c.o.NodeID, Dirs: c.dirs, Partitions: c.o.Partitions, Cluster: cluster, Now: c.o.Now, Logger: c.log}
+	c.retreat = retreat.New(o)
+	cluster.openSlow(o)
 }
 
-// watchDisks retreats from each directory while it is full, until ctx ends.
+// watchDisks retreats from each directory while it is full or slow, until ctx ends.
 func (c *clustered) watchDisks(ctx context.Context) {
 	for pause(ctx, retreat.Interval) == nil {
 		c.retreat.Step(ctx)
+		c.slowness.retreat.Step(ctx)
 	}
 }
 
-// retreatCluster implements retreat.Cluster.
+// retreatCluster implements retreat.Cluster and retreat.Peers.
 type retreatCluster struct{ *clustered }
 
 func (c retreatCluster) Image() *raft.Image { return c.meta.Image() }

@@ -96,6 +96,7 @@ func (n *node) watchStalls() {
 	list := n.dirs.List()
 	meters, last := make([]stallMeter, len(list)), make([]DiskStall, len(list))
 	n.repeat(func(context.Context) {
+		n.slowness.meter.Sample(n.dirs)
 		var stalls []DiskStall
 		for i, dir := range list {
 			d := meters[i].sample(n.o.Now(), n.flushAge(dir))
@@ -107,7 +108,7 @@ func (n *node) watchStalls() {
 				stalls = append(stalls, d)
 			}
 		}
-		n.stalls.Store(&stalls)
+		n.slowness.stalls.Store(&stalls)
 		n.diskHolds.Store(n.meta.WriteAge() > stallAfter || n.dirs.Home().FlushAge() > time.Second)
 	})
 }
@@ -139,7 +140,7 @@ func (n *node) logStall(was, is DiskStall) {
 
 // diskStalls returns the last verdicts. It does not block.
 func (n *node) diskStalls() []DiskStall {
-	if stalls := n.stalls.Load(); stalls != nil {
+	if stalls := n.slowness.stalls.Load(); stalls != nil {
 		return *stalls
 	}
 	return nil

@@ -54,6 +54,8 @@ type NodeStatus struct {
 	VoteMoved bool `json:"vote_moved,omitempty"`
 	// Stalls has its data directories whose flushes have stalled lately.
 	Stalls []DiskStall `json:"disk_stalls,omitempty"`
+	// Slow is the zero value unless a part of it is slow, or was so a short time ago.
+	Slow SlowParts `json:"slow,omitzero"`
 	// Open lists the addresses of the node that anyone may use from other machines without a login.
 	Open []string `json:"open,omitempty"`
 	// DiskFull: the node refuses records for lack of space, and has handed over what other nodes can take.

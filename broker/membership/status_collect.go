@@ -107,6 +107,7 @@ func (o *Operator) addHealth(ctx context.Context, nodes map[int32]*NodeStatus) m
 	}
 	answers := o.askHealth(ctx, reachable)
 	numberTokenSecrets(nodes, answers)
+	addSlowParts(nodes, answers)
 	for id, h := range answers {
 		n := nodes[id]
 		n.DiskFull, n.Certificates, n.Authorizer, n.Release = h.DiskFull, h.Certificates, h.Authorizer, h.Release

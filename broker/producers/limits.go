@@ -37,7 +37,14 @@ func (s *subject) clusterLimit() string {
 		return ""
 	}
 	cause := "see millrace cluster status"
-	if i := slices.IndexFunc(s.nodes, func(n Node) bool { return n.FollowerShare >= mostly && n.SlowestFollower >= 0 }); i >= 0 {
+	i := slices.IndexFunc(s.nodes, func(n Node) bool { return n.FollowerShare >= mostly && n.SlowestFollower >= 0 })
+	switch f, found := SlowReplication(s.nodes); {
+	case i < 0:
+	case found:
+		cause = fmt.Sprintf("replication mostly waits for %s; %s", f, cause)
+	case s.nodes[i].MeasuresFollowers():
+		cause = "it mostly waits for followers, and no node stands out; " + cause
+	default:
 		cause = fmt.Sprintf("node %d mostly waits for its follower %d; %s", s.nodes[i].ID, s.nodes[i].SlowestFollower, cause)
 	}
 	return fmt.Sprintf("The cluster takes %.0f ms for a request; %s.", s.RequestMillis, cause)

@@ -31,10 +31,12 @@ type sampler struct {
 	// unflushed and unreplicated sum up the records that waited for this broker's flush, and only for followers.
 	unflushed, unreplicated int64
 	slowest                 map[int32]int64 // unreplicated, by the follower that was furthest behind
+	lacking                 map[int32]int64 // unreplicated, by each follower that lacked them
+	firstEnds               []int64         // of partitions, when their samples began
 }
 
 func newSampler(ctx context.Context, o *Options) *sampler {
-	s := &sampler{o: o, threads: threadsOf(ctx, o.Loops), stats: o.Stats(), busy: make([]int, len(o.Shards)), slowest: map[int32]int64{}}
+	s := &sampler{o: o, threads: threadsOf(ctx, o.Loops), stats: o.Stats(), busy: make([]int, len(o.Shards)), slowest: map[int32]int64{}, lacking: map[int32]int64{}}
 	for _, id := range s.threads {
 		s.cpu = append(s.cpu, timeOfThread(id))
 	}
@@ -52,7 +54,7 @@ func (s *sampler) run(ctx context.Context, written <-chan sampledPartition) {
 			return
 		case p := <-written:
 			if len(s.partitions) < sampledMax && !slices.Contains(s.partitions, p) {
-				s.partitions = append(s.partitions, p)
+				s.partitions, s.firstEnds = append(s.partitions, p), append(s.firstEnds, p.Log().AppendedEnd())
 			}
 		case <-tick.C:
 			s.sample()
@@ -71,7 +73,7 @@ func (s *sampler) sample() {
 		flushed := p.Log().AckEnd()
 		s.unflushed += max(0, p.Log().AppendedEnd()-flushed)
 		if waiting := flushed - p.HighWatermark(); p.acksAll && waiting > 0 {
-			if follower, ok := furthestBehind(p.Partition); ok {
+			if follower, ok := s.countLacking(p.Partition, flushed); ok {
 				s.unreplicated += waiting
 				s.slowest[follower] += waiting
 			}
@@ -79,16 +81,36 @@ func (s *sampler) sample() {
 	}
 }
 
-// furthestBehind returns the in-sync follower that lacks the most records.
-func furthestBehind(p *replica.Partition) (follower int32, ok bool) {
+// countLacking adds the flushed records that each in-sync follower lacks, and returns the follower that lacks the most.
+func (s *sampler) countLacking(p *replica.Partition, flushed int64) (follower int32, ok bool) {
 	var most int64
 	_, isr := p.Followers()
 	for _, id := range isr {
-		if lag, follows := p.FollowerLag(id); follows && lag > most {
+		lag, follows := p.FollowerLag(id)
+		if !follows {
+			continue
+		}
+		s.lacking[id] += max(0, lag-(p.Log().AppendedEnd()-flushed))
+		if lag > most {
 			follower, most = id, lag
 		}
 	}
 	return follower, most > 0
+}
+
+// followerMillis returns Node.FollowerMillis.
+func (s *sampler) followerMillis(length time.Duration) map[int32]float64 {
+	var records int64
+	for i, p := range s.partitions {
+		if p.acksAll {
+			records += p.Log().AppendedEnd() - s.firstEnds[i]
+		}
+	}
+	waits := map[int32]float64{}
+	for id, lacking := range s.lacking {
+		waits[id] = ratio(lacking, s.samples) * ratio(length.Milliseconds(), max(records, 1))
+	}
+	return waits
 }
 
 // node returns the result of the samples and of the counters since the start.
@@ -96,7 +118,7 @@ func (s *sampler) node() Node {
 	length := time.Since(s.began)
 	n := Node{
 		ID: s.o.NodeID, Shards: len(s.o.Shards), Loops: len(s.o.Loops),
-		FollowerShare: ratio(s.unreplicated, s.unreplicated+s.unflushed), SlowestFollower: -1,
+		FollowerShare: ratio(s.unreplicated, s.unreplicated+s.unflushed), SlowestFollower: -1, FollowerMillis: s.followerMillis(length),
 	}
 	for id, records := range s.slowest {
 		if records > s.slowest[n.SlowestFollower] {

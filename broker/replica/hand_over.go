@@ -60,6 +60,28 @@ func (h HandOver) Prepare(m Move, now time.Time) Readiness {
 	return Readiness(p.lead.Prepare(p.lead.Follower(m.To), m.Optional, p.hw.Load(), now))
 }
 
+// Replaced reports that the metadata has applied an election of another leader, which this broker's image may show only much later. The
+// partition refuses its waiting producers and further ones at once. It is not affected if it has had another election since.
+func (h HandOver) Replaced(e raft.Election) {
+	t := h.Set.TopicByID(e.TopicID)
+	if t == nil {
+		return
+	}
+	p := t.Partition(e.Partition)
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	if p.role != leader || p.lead.PartitionEpoch() > e.PartitionEpoch {
+		p.mu.Unlock()
+		return
+	}
+	p.lead.Replaced = true
+	done := takeWaiters()
+	done.entries = p.acks.all(p.stored.all(done.entries))
+	p.unlockAndAnswer(false, done, ErrNotLeader, false)
+}
+
 // StopPlan is what remains to be done before a broker can stop without a loss of acknowledged records.
 type StopPlan struct {
 	// Behind counts the partitions in which every possible successor lacks such records. Lacking is the sum of the records that

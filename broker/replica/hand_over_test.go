@@ -170,3 +170,19 @@ func TestWaitForASuccessorEndsWithTheLease(t *testing.T) {
 		t.Error("acks=1 is not refused")
 	}
 }
+
+func TestReplacedLeaderRefusesProducersBeforeItsImageShowsIt(t *testing.T) {
+	h := newHandingOver(t, 2)
+	p, waiting := h.at(1), new(lastError)
+	if _, _, err := p.Append(oneRecord(-1, 0), Acks{All: true}, waiting, 0); err != nil {
+		t.Fatal(err)
+	}
+	h.settled(1)
+	if h.Replaced(raft.Election{TopicID: h.topic, PartitionEpoch: -1}); waiting.err != nil {
+		t.Fatalf("an election before the present partition epoch has refused the producer: %v", waiting.err)
+	}
+	h.Replaced(raft.Election{TopicID: h.topic, PartitionEpoch: p.lead.PartitionEpoch()})
+	if _, _, err := p.Append(oneRecord(-1, 0), Acks{}, nil, 0); !errors.Is(waiting.err, ErrNotLeader) || !errors.Is(err, ErrNotLeader) {
+		t.Errorf("the waiting producer got %v, and the next one %v", waiting.err, err)
+	}
+}

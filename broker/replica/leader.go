@@ -219,6 +219,9 @@ func (p *Partition) compareLogs(o Offer) Verdict {
 	return Verdict{Kind: Cut, Epoch: epoch, Offset: to}
 }
 
+// StaysOut stands for the log start of a follower that asks not to be added to the ISR. No follower joins before its log start is known.
+const StaysOut int64 = -1
+
 // Acknowledged processes a cumulative acknowledgement of a follower: its appended end, its acknowledged end, and its
 // log start. Unless into is nil, the caller must post it before it waits for anything.
 func (p *Partition) Acknowledged(s StreamID, received, stored, logStart int64, into *Collection) error {

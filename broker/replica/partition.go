@@ -294,7 +294,7 @@ func (p *Partition) mayAppend(all bool) error {
 	switch {
 	case p.failed != nil:
 		return p.failed
-	case p.role != leader:
+	case p.role != leader, p.lead.Replaced:
 		return ErrNotLeader
 	case p.switching():
 		return errSwitched

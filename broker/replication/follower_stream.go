@@ -66,7 +66,7 @@ type followerStream struct {
 	queuedIn *window // whose ready queue has the stream, or had it when a throttle delayed it; nil if none
 	marked   bool    // in the sender's list of marks
 
-	paused time.Time // until when the follower wants no batches
+	asked wishes
 
 	sentHW, sentLogStart int64
 	busy                 bool // it has sent a run since the marks were last checked, so the next run is likely to carry them
@@ -157,4 +157,10 @@ func (s *sentRuns) clear() int {
 	n := s.bytes
 	*s = sentRuns{}
 	return n
+}
+
+// wishes is what a follower has asked of its leader.
+type wishes struct {
+	paused time.Time // until when it wants no batches
+	aside  bool      // to stay out of the ISR
 }

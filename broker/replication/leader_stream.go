@@ -77,6 +77,7 @@ type leaderStream struct {
 	seedNews bool            // newsSeed has come since Reseed was called
 
 	paused time.Time // until when the leader was asked to send nothing
+	aside  bool      // the leader was asked to keep this replica out of the ISR
 
 	result struct {
 		in    replica.LeaderStream

@@ -31,10 +31,14 @@ const (
 	msgReady   messageKind = 8  // broker epoch
 	msgPause   messageKind = 9  // stream, milliseconds
 	msgShard   messageKind = 10 // stream, number of the follower's shard; before the first offer, unless it is 0
+	msgAside   messageKind = 11 // stream, 1 or 0: the follower asks to stay out of the ISR, or no longer does; before an ack
 )
 
 // wireShards is the wire version from which a follower sends msgShard.
 const wireShards = 3
+
+// wireAside is the wire version from which a follower sends msgAside.
+const wireAside = 4
 
 var fromLeader = [...]bool{msgOpen: true, msgVerdict: true, msgMark: true, msgClose: true, msgReady: false}
 
@@ -82,6 +86,7 @@ type message struct {
 	text       string
 	broker     int64 // broker epoch of ready
 	millis     int   // of pause
+	aside      int   // of aside
 	shard      int
 }
 
@@ -130,6 +135,8 @@ func appendMessage(b []byte, m *message) []byte {
 		text := m.text[:min(len(m.text), maxTextBytes)]
 		b = binary.AppendUvarint(b, uint64(len(text)))
 		b = append(b, text...)
+	case msgAside:
+		b = binary.AppendUvarint(b, uint64(m.aside))
 	case msgPause:
 		b = binary.AppendUvarint(b, uint64(m.millis))
 	case msgShard:
@@ -216,6 +223,8 @@ func (d *decoder) message(m *message) {
 		case m.code >= failCodes: // of a later version; the text has the reason
 			m.code = failRefused
 		}
+	case msgAside:
+		m.aside = d.size(1)
 	case msgPause:
 		m.millis = d.size(maxPauseMillis)
 	case msgShard:

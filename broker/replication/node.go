@@ -52,6 +52,8 @@ type NodeOptions struct {
 	Logger   *slog.Logger
 	// Refuse returns why this broker does not accept a new stream of a partition, or nil. It must not block, and may be nil.
 	Refuse func(key Key, leaderLogStart int64) error
+	// StaysOut reports whether this broker follows a partition without joining its ISR. It must not block, and may be nil.
+	StaysOut func(Key) bool
 	// Admission lets streams with many bytes take turns with this broker's bulk producers. It may be nil.
 	Admission *admission.Admission
 	// Flushed: the caller promises to call Replication.Flush for a partition's shard after Stored, and after Appended

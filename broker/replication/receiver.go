@@ -36,6 +36,7 @@ type Receiver struct {
 	streams  map[uint64]*leaderStream
 	expected []*leaderStream
 	image    atomic.Bool // the image has changed
+	again    atomic.Bool // ReviewAsides was called; set before image
 	epoch    int64       // broker epoch that was sent to the leader
 	messages queue[message]
 	acks     []*leaderStream // streams with something to acknowledge
@@ -553,6 +554,9 @@ func (r *Receiver) takeNews() {
 	if !r.image.Swap(false) {
 		return
 	}
+	if r.again.Swap(false) {
+		r.acknowledgeChanged()
+	}
 	waiting := r.expected
 	r.expected = nil
 	for _, in := range waiting {
@@ -594,6 +598,7 @@ func (r *Receiver) ackFrame() bool {
 		if in.streamOwner.taken.Load() != in && !disabledrules.AnyAcknowledgement {
 			continue // another stream has taken over the partition, and may have truncated it before storedOf
 		}
+		f.Head = r.appendAside(f.Head, in)
 		f.Head = appendMessage(f.Head, &message{
 			kind: msgAck, stream: in.stream, epoch: in.epoch, generation: in.generation, received: in.appended, stored: stored, logStart: in.p.Log().DurableStart(),
 		})

@@ -34,8 +34,9 @@ type Options struct {
 	Copies   func(topic [16]byte, partition, follower int32) bool
 	Logger   *slog.Logger
 	Now      func() time.Time
-	// Refuse and Admission are as in NodeOptions.
+	// Refuse, StaysOut and Admission are as in NodeOptions.
 	Refuse    func(key Key, leaderLogStart int64) error
+	StaysOut  func(Key) bool
 	Admission *admission.Admission
 	// Flushed: the caller promises to call Flush at the end of each turn of a shard's driver, and after each of its commits.
 	Flushed bool
@@ -105,7 +106,7 @@ func newReplication(o Options, find func(Key) Partition) *Replication {
 	r.Node = NewNode(NodeOptions{
 		NodeID: o.NodeID, BrokerEpoch: o.BrokerEpoch, ImageIndex: o.ImageIndex, Find: find, OnLane: r.onLane, RunBlocking: r.runBlocking,
 		LeaderRate: o.LeaderRate, FollowerRate: o.FollowerRate, Logger: o.Logger, Flushed: o.Flushed, Refuse: o.Refuse,
-		CopyRate: o.CopyRate, Copies: o.Copies, Admission: o.Admission,
+		CopyRate: o.CopyRate, Copies: o.Copies, Admission: o.Admission, StaysOut: o.StaysOut,
 	})
 	return r
 }

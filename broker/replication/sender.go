@@ -195,8 +195,10 @@ func (s *Sender) onMessage(m *message) error {
 		s.onFail(o, m)
 	case msgShard:
 		o.shard = m.shard
+	case msgAside:
+		o.asked.aside = m.aside == 1
 	case msgPause:
-		o.paused = s.now.Add(time.Duration(m.millis) * time.Millisecond)
+		o.asked.paused = s.now.Add(time.Duration(m.millis) * time.Millisecond)
 	default:
 	}
 	return nil
@@ -254,6 +256,9 @@ func (s *Sender) onAck(o *followerStream, m *message) {
 	}
 	o.received, o.stored = m.received, m.stored
 	s.releaseWindow(o)
+	if o.asked.aside {
+		m.logStart = replica.StaysOut
+	}
 	if err := o.p.Acknowledged(o.streamID, m.received, m.stored, m.logStart, &s.acked); err != nil {
 		s.refused(o, err)
 		return
@@ -385,7 +390,7 @@ func (s *Sender) sendOpen(o *followerStream) {
 		return
 	}
 	s.last++
-	o.streamID, o.stream, o.rounds, o.shard = streamID, s.last, 0, 0
+	o.streamID, o.stream, o.rounds, o.shard, o.asked.aside = streamID, s.last, 0, 0, false
 	o.checked, o.checkNext = o.checkNext || o.p.Log().Config().Compact, false
 	s.streams[o.stream] = o
 	s.messages.push(message{
@@ -461,7 +466,7 @@ func (s *Sender) drain(o *followerStream) {
 // isThrottled reports whether a throttle delays a stream (KIP-73). Streams of replicas in sync are not delayed,
 // because producers wait for them.
 func (s *Sender) isThrottled(o *followerStream) bool {
-	return (o.paused.After(s.now) || s.n.sent(o.p, s.peer, 0, s.now) > 0) && !o.p.InSync(s.peer)
+	return (o.asked.paused.After(s.now) || s.n.sent(o.p, s.peer, 0, s.now) > 0) && !o.p.InSync(s.peer)
 }
 
 // hold delays a stream with batches until heldUntil.

@@ -50,6 +50,7 @@ type node struct {
 	holdsMoves    bool // its processes do not go on with moves between disks
 	keepsSegments bool // its processes apply no retention
 	absent        bool // no process starts
+	paceless      bool // its processes are of a version that measures no pace
 
 	inc      int // counts processes, also those that ended: what was meant for another one does not arrive
 	up       bool
@@ -72,6 +73,7 @@ type node struct {
 	session      *controller.SessionCore // without a lease before the registration
 	desk         *referral.Desk
 	retreat      *retreat.Retreat
+	pacing       *pacing
 	serves       bool // its clients are let in
 	stopping     bool
 	handOvers    *handover.Agent
@@ -450,6 +452,7 @@ func (n *node) serve() {
 	}
 	n.every(100*ms, func() {
 		n.set.Expire(n.w.now.Nanoseconds())
+		n.samplePace()
 		if err := n.set.Housekeep(); err != nil && !n.powerIsOut() && !n.refused && !n.full {
 			n.w.fail("node %d: housekeep: %v", n.id, err)
 		}

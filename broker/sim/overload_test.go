@@ -45,8 +45,11 @@ var slowDays = map[string]func(d *slowDay){
 		}
 		d.floodLinks(1, 128)
 	},
-	"producers flood a follower's disk": func(d *slowDay) { d.floodDisks(d.first) },
-	"producers flood all disks":         func(d *slowDay) { d.floodDisks(d.nodes...) },
+	"producers flood a follower's disk": func(d *slowDay) {
+		d.plan.staysSlow = true // otherwise the follower steps back
+		d.floodDisks(d.first)
+	},
+	"producers flood all disks": func(d *slowDay) { d.floodDisks(d.nodes...) },
 	"all disks stall": func(d *slowDay) {
 		d.trickle(30 * time.Second)
 		for range 3 {
@@ -108,16 +111,18 @@ func (d *slowDay) acknowledged() (bytes int64) {
 func (d *slowDay) floodLinks(producers, window int) {
 	const phase = 10 * time.Second
 	for i := range 2 {
-		rate := 250_000 + d.rng.Int64N(150_000)
+		rate, old := 250_000+d.rng.Int64N(150_000), d.leader.card
+		backlog := min(max(old.free-d.now, 0), phase) // what the link has been given still leaves at the old rate
 		for _, n := range d.nodes {
 			n.card.rate = rate
 		}
 		if i == 0 {
+			backlog = 0
 			d.flood(producers, window)
 		}
 		before := d.acknowledged()
 		d.pass(phase)
-		if got, carried := d.acknowledged()-before, rate/2*int64(phase/time.Second); got < carried*8/10 {
+		if got, carried := d.acknowledged()-before, (old.rate*backlog.Milliseconds()+rate*(phase-backlog).Milliseconds())/2000; got < carried*8/10 {
 			d.fail("goodput: %d bytes were acknowledged while the link could carry %d", got, carried)
 		}
 	}

@@ -147,6 +147,7 @@ func (s *session) send() {
 		if s.open, s.first = s.open[1:], s.first+1; !x.done {
 			x.result.code = codeNoAnswer
 		}
+		s.n.pacing.requests++
 		x.respond(x.result)
 	}
 }

@@ -30,11 +30,12 @@ func TestNodesWithFullDisksRetreat(t *testing.T) {
 	}
 }
 
-// openRetreat gives a process the broker's retreat from full disks.
+// openRetreat gives a process the broker's retreats from full and slow disks.
 func (n *node) openRetreat() {
-	n.retreat = retreat.New(retreat.Options{
+	o := retreat.Options{
 		NodeID: n.id, Dirs: n.store, Partitions: n.partitions, Cluster: retreatCluster{process{n, n.inc}}, Now: n.w.wall, Logger: slog.New(traceHandler{n: n}),
-	})
+	}
+	n.retreat, n.pacing = retreat.New(o), newPacing(n, o)
 }
 
 // watchDisks steps the retreat for as long as the process lives.
@@ -44,6 +45,7 @@ func (n *node) watchDisks() {
 		for {
 			p.sleep(retreat.Interval)
 			n.retreat.Step(context.Background())
+			n.pacing.slow.Step(context.Background())
 		}
 	})
 }

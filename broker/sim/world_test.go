@@ -63,10 +63,11 @@ type plan struct {
 	unhealed bool // no healer runs
 	// compares means that elected replicas compare their logs. Only negative controls can do without, because the comparison makes up
 	// for some of the rules that they leave out.
-	compares bool
-	cramped  bool // a disk that fills has no room at all
-	trimmed  bool // deletions come right before lost writes
-	outage   bool // the faults end with dead nodes that stay silent: see availability_test.go
+	compares  bool
+	staysSlow bool // millrace.slow.disk.step.back is false
+	cramped   bool // a disk that fills has no room at all
+	trimmed   bool // deletions come right before lost writes
+	outage    bool // the faults end with dead nodes that stay silent: see availability_test.go
 	// cacheBytes is the cache of each shard, and longPolls gives consumers fetch sessions and a max.wait. The negative controls do
 	// without both.
 	cacheBytes int64
@@ -515,6 +516,7 @@ func (w *world) suffer(troubles int) {
 func (w *world) heal() {
 	w.tracef("all is healed")
 	w.calm()
+	w.until(2*time.Minute, func() bool { return !slices.ContainsFunc(w.nodes, (*node).steppedBack) }) // its hold-down may take that long
 	began := w.now
 	if !w.until(60*time.Second, func() bool {
 		w.rescue(w.now - began)

@@ -39,6 +39,8 @@ var (
 	CompareLogs    = add(127, "CompareLogs", Gob, Gob, "0.6.0")
 	Clients        = add(140, "Clients", Gob, Gob, "0.7.0")
 	HandOver       = add(141, "HandOver", Gob, Gob, "0.8.0")
+	Pace           = add(142, "Pace", Gob, Gob, "0.8.0")
+	StepBack       = add(143, "StepBack", Gob, Gob, "0.8.0")
 )
 
 var table []Entry

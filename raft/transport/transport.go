@@ -32,10 +32,10 @@ const (
 )
 
 // Wire versions that this version supports. From 2 on replication sends large batches in parts. From 3 on a follower
-// tells its leader which shard holds a replica.
+// tells its leader which shard holds a replica. From 4 on it may ask to stay out of an ISR.
 const (
 	WireMin uint16 = 1
-	WireMax uint16 = 3
+	WireMax uint16 = 4
 )
 
 // Handler owns a connection until it returns. The connection is then closed.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/tools/chaos/fault"
 	"millrace/tools/chaos/history"
 )
 
@@ -14,6 +15,9 @@ type progress struct{ *test }
 
 // Settle implements fault.Progress.
 func (p progress) Settle(ctx context.Context) error {
+	if err := fault.AwaitReturn(ctx, p.cluster.Nodes...); err != nil {
+		return err
+	}
 	if _, err := enoughInSync(ctx, p.admin, replicationFactor, p.o.topicNames()...); err != nil && ctx.Err() == nil {
 		return err
 	}

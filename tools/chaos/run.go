@@ -461,6 +461,9 @@ func (t *test) heal(ctx context.Context) error {
 			t.stuck("%v", err)
 		}
 	}
+	if err := fault.AwaitReturn(ctx, t.cluster.Nodes...); err != nil {
+		t.stuck("%v", err)
+	}
 	if _, err := inSync(ctx, t.admin, t.o.topicNames()...); err != nil {
 		t.stuck("%v", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/tools/chaos/cluster"
 	"millrace/tools/chaos/history"
 	"millrace/tools/chaos/load"
 )
@@ -21,7 +22,7 @@ type witness struct {
 	burster load.Burster
 	topics  int // created for bursts
 
-	stalls, bursts check
+	stalls, bursts, stepBacks check
 }
 
 // check is something that a slowness must not cause, and how often that was tested.
@@ -38,6 +39,8 @@ func newWitness(t *test) *witness {
 		test:   t,
 		stalls: check{claim: "a common stall moves no leader", kind: history.Moved, starved: 500 * time.Millisecond}, // the disks may not return together
 		bursts: check{claim: "a burst is only delayed", kind: history.Storm, starved: time.Second},                   // a lease may end
+
+		stepBacks: check{claim: "a node that steps back may meet a failure"},
 	}
 }
 
@@ -48,6 +51,8 @@ const (
 	burstPatience = time.Minute
 	// wholeWithin is the time after a burst within which all replicas are in sync.
 	wholeWithin = 10 * time.Second
+	// stepBackPatience is several times what a node needs to notice its slow disk.
+	stepBackPatience = 30 * time.Second
 )
 
 // Stall implements fault.Witness.
@@ -70,6 +75,24 @@ func (w *witness) Stall(ctx context.Context, stall func()) error {
 	moved, _ := leaderChanges(before, after)
 	w.judge(&w.stalls, w.lateness(), excuse, moved)
 	return nil
+}
+
+// SteppedBack implements fault.Witness. A node rightly stays if the other disks are slow too, as on a busy machine, or if a peer runs
+// an older version. So that is no violation, but counts as skipped.
+func (w *witness) SteppedBack(ctx context.Context, n *cluster.Node) bool {
+	for began := time.Now(); ctx.Err() == nil; w.sleep(ctx, 50*time.Millisecond) {
+		if n.SteppedBack() {
+			w.stepBacks.judged++
+			w.o.log.Info("stepped back", "node", n.ID, "after", time.Since(began).Round(time.Millisecond))
+			return true
+		}
+		if time.Since(began) > stepBackPatience {
+			w.stepBacks.skipped++
+			w.o.log.Warn("a check cannot be judged", "that", w.stepBacks.claim, "because", n.String()+" has not stepped back")
+			break
+		}
+	}
+	return false
 }
 
 // leaderChanges describes the partitions that have had an election, except those that have only returned to their preferred
@@ -197,7 +220,7 @@ func (w *witness) judge(c *check, late time.Duration, excuse string, harm []stri
 
 // summarize logs how often each check was judged. If one was always skipped, the release check does not count the run.
 func (w *witness) summarize() {
-	for _, c := range []check{w.stalls, w.bursts} {
+	for _, c := range []check{w.stalls, w.bursts, w.stepBacks} {
 		w.o.log.Info("check", "that", c.claim, "judged", c.judged, "skipped", c.skipped)
 		if c.judged == 0 && c.skipped > 0 {
 			w.o.log.Warn("SKIPPED: it could never be judged that " + c.claim)

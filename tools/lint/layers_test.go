@@ -41,7 +41,9 @@ var layers = map[string][]string{
 	"broker/internal/compare":   {"broker/replica", "engine", "raft"},
 	"broker/internal/handover":  {"broker/replica", "engine/dirs", "raft"},
 	"broker/internal/quorum":    {"raft"},
-	"broker/internal/retreat":   {"broker/replica", "broker/replication", "engine/dirs", "raft"},
+	"broker/internal/slowparts": {"broker/pace", "broker/replica", "engine"},
+	"broker/pace":               {},
+	"broker/internal/retreat":   {"broker/internal/slowparts", "broker/pace", "broker/replica", "broker/replication", "engine", "raft"},
 	"broker/internal/roles":     {"broker/replica", "engine/dirs", "raft"},
 	// The state of this broker's partitions.
 	"broker/replica": {"broker/replica/internal", "engine", "raft"},
@@ -53,17 +55,17 @@ var layers = map[string][]string{
 	"broker/internal/copyrate":  {"broker/config", "raft"},
 	"broker/internal/inventory": {"broker/replica", "engine/dirs", "raft"},
 	// What makes a broker a node of its cluster.
-	"broker/membership": {"broker/internal/admission", "broker/balance", "broker/config", "broker/internal/compare", "broker/internal/handover", "broker/internal/quorum", "broker/internal/retreat", "broker/internal/roles", "broker/logging", "broker/replica", "broker/replication", "engine", "raft"},
+	"broker/membership": {"broker/internal/admission", "broker/balance", "broker/config", "broker/internal/compare", "broker/internal/handover", "broker/internal/quorum", "broker/internal/retreat", "broker/internal/roles", "broker/internal/slowparts", "broker/logging", "broker/pace", "broker/replica", "broker/replication", "engine", "raft"},
 	"broker/balance":    {"broker/config", "broker/internal/copyrate", "broker/internal/inventory", "broker/logging", "broker/replica", "engine/dirs", "raft"},
 	"broker/logging":    {},
 	"broker/errcode":    {},
 	// What operators are shown: the lag of groups, problems in words, and the state of the whole cluster.
 	"broker/lag":      {"engine/batch"},
-	"broker/health":   {"broker/internal/quorum", "broker/membership", "engine/dirs", "raft"},
+	"broker/health":   {"broker/internal/quorum", "broker/membership", "broker/pace", "engine/dirs", "raft"},
 	"broker/overview": {"broker/clients", "broker/config", "broker/group", "broker/lag", "broker/membership", "broker/producers", "broker/recordlog", "broker/replica", "broker/topicname", "engine", "raft"},
 	// What producers send, and what they should change.
 	"broker/clients":   {"broker/auth", "broker/internal/tagged", "broker/logging", "broker/printable"},
-	"broker/producers": {"broker/internal/tagged", "broker/replica", "engine", "netpoll"},
+	"broker/producers": {"broker/internal/tagged", "broker/pace", "broker/replica", "engine", "netpoll"},
 	// The checks of produced batches, and their order.
 	"broker/internal/heal":  {"broker/internal/livekeys", "broker/membership", "broker/replica", "engine", "raft"},
 	"broker/internal/check": {"broker/quota", "broker/replica", "broker/request", "broker/wire", "engine/batch"},

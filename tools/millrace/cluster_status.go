@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/health"
 	"millrace/broker/membership"
+	"millrace/broker/pace"
 	"millrace/engine/dirs"
 	"millrace/tools/millrace/units"
 )
@@ -27,7 +28,7 @@ quorum, a partition or acks=all. The admin page shows the same lines.
 STATE     live; fenced (the node sends no heartbeats, is starting, or its disk failed, so it leads no partition);
           stopping or stopped (controlled shutdown); absent (never started); unreachable (the node does not respond, and there
           is no controller to fence it); draining; maintenance; disk full; disk offline; cordoned (no data directory takes new replicas);
-          disk cordoned; disk slow; disk hangs.
+          disk cordoned; disk slow; disk hangs; link slow; stepped back (it has given up its roles because its disk is slow).
 ROLE      voter (a member of the metadata quorum); follows (an observer of the quorum); removed (the node has left the
           quorum, but its replicas must still be reassigned).
 LEADS, IN SYNC, REPLICAS
@@ -171,8 +172,14 @@ func nodeState(s *membership.ClusterStatus, n *membership.NodeStatus) string {
 	}
 	if n.DiskHangs() {
 		state += ", disk hangs"
-	} else if slices.ContainsFunc(n.Stalls, membership.DiskStall.Sick) {
+	} else if n.IsSlow(pace.Disk) || slices.ContainsFunc(n.Stalls, membership.DiskStall.Sick) {
 		state += ", disk slow"
+	}
+	if n.IsSlow(pace.Link) {
+		state += ", link slow"
+	}
+	if n.Slow.SteppedBack {
+		state += ", stepped back"
 	}
 	if health.HasOfflineDir(n) {
 		state += ", disk offline"

@@ -208,13 +208,20 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.dir }} on {{ $labels.instance }} is slow or hangs"
           action: "Check the device and the kernel's log. millrace cluster status says whether the cluster can do without the node."
+      - alert: MillraceSlowPart
+        expr: max by (job, node, part) (millrace_slow_part) == 1
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the {{ $labels.part }} of node {{ $labels.node }} is much slower than those of the other nodes"
+          action: "Check that part. millrace cluster status says whether producers wait for it, or the node has stepped back."
       - alert: MillraceProduceSlow
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(millrace_request_latency_seconds_bucket{api="Produce"}[5m]))) > 1
         for: 10m
         labels: {severity: ticket}
         annotations:
           summary: "one in a hundred produce requests to {{ $labels.instance }} takes {{ $value | humanizeDuration }} or longer"
-          action: "Look at the flush times of all nodes, and with acks=all at the network between them."
+          action: "The dashboard's row 'What producers wait for' shows the stage and the node."
       - alert: MillraceCompactionBehind
         expr: millrace_compaction_waiting_partitions > 0 or millrace_compaction_delay_seconds > 3600
         for: 10m

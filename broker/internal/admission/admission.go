@@ -39,8 +39,8 @@ type Admission struct {
 	counted  atomic.Int64 // flows that have sent during it
 	sporadic atomic.Int64 // light requests since the last Tick whose flows do not send often
 
-	held  atomic.Int64 // nanoseconds
-	waits atomic.Uint64
+	held, producersHeld atomic.Int64 // nanoseconds
+	waits               atomic.Uint64
 
 	// Only Tick uses these.
 	ticked       time.Duration
@@ -153,6 +153,9 @@ type Stats struct {
 	Waits uint64
 	Held  time.Duration
 }
+
+// ProducersHeld returns the part of Stats.Held for which producers have waited, without the streams of leaders.
+func (a *Admission) ProducersHeld() time.Duration { return time.Duration(a.producersHeld.Load()) }
 
 // Stats returns the present state.
 func (a *Admission) Stats() Stats {

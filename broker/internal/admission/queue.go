@@ -169,7 +169,9 @@ func (q *queue) grant() (ready func()) {
 		q.waiting[r].Add(-1)
 		q.owed[r] = max(q.owed[r]-bytes, 0)
 		ready, f.ready, f.waited = f.ready, nil, now-f.since
-		q.a.held.Add(int64(f.waited))
+		if q.a.held.Add(int64(f.waited)); !f.stream {
+			q.a.producersHeld.Add(int64(f.waited))
+		}
 		q.a.waits.Add(1)
 		f.granted.Store(bytes)
 		return ready

@@ -1,11 +1,11 @@
-// Package retreat lets a broker whose disk is full give up every role on that disk that a node with room can take. The broker is
-// not fenced, so it still serves reads of the partitions that it keeps. It does all of this itself, with commands and
-// messages that every version of the other nodes understands:
+// Package retreat lets a broker whose disk is full (Retreat) or slow (Slow) give up the roles on that disk that other nodes can take.
+// The broker is not fenced, so it still serves reads of the partitions that it keeps. It decides all of this itself:
 //
 //   - It elects other leaders for its partitions, and transfers the leadership of the metadata.
 //   - It removes itself from ISRs. A leader may learn of a smaller ISR from the metadata at any time, as after a fencing.
-//   - It refuses the streams of those partitions. Leaders would otherwise add it to the ISRs of idle partitions again, and
-//     the controller would return the leaderships to their preferred replica.
+//   - It keeps leaders from adding it to the ISRs again, after which the controller would return the leaderships to their preferred
+//     replica. With a full disk it refuses their streams. With a slow one it goes on following, so that it is nearly in sync when it
+//     is needed, and asks the leaders to keep it out.
 //
 // The package starts no goroutine and reads no clock of its own, so the simulated cluster runs it as a broker does.
 package retreat

@@ -3,7 +3,6 @@ package retreat
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"millrace/broker/replica"
 	"millrace/raft"
@@ -14,7 +13,8 @@ type plan struct {
 	img     *raft.Image
 	self    int32
 	full    bool             // the disk is full now; false during the hold-down
-	hasRoom func(int32) bool // of another broker
+	slow    bool             // the disk is slow, and full does not count
+	hasRoom func(int32) bool // of another broker: it may take roles
 	// elsewhere reports whether a replica lies on another disk than the full one; nil: none does.
 	elsewhere func(topic raft.UUID, partition int32) bool
 }
@@ -30,12 +30,16 @@ func (r plan) takesOver(id int32) bool { return id != r.self && r.img.Live(id) &
 // A replica that cannot write stays out if one other in-sync replica has room. A replica that may still write stays out only
 // if the others satisfy min.insync.replicas. That holds for internal topics, which may use the disk's reserve, and during
 // the hold-down, in which the broker also keeps the roles that it has.
+//
+// A slow replica is healthy otherwise, so it also leaves no partition with a single copy, and holds up no reassignment that adds it.
 func (r plan) staysOut(t *raft.Topic, p *raft.Partition) bool {
-	if !r.full && slices.Contains(p.ISR, r.self) {
-		return false
-	}
 	needed := 1
-	if t.Internal || !r.full {
+	switch {
+	case r.slow && slices.Contains(p.Adding, r.self), !r.slow && !r.full && slices.Contains(p.ISR, r.self):
+		return false
+	case r.slow:
+		needed = max(r.img.MinISR(t, p), 2)
+	case t.Internal || !r.full:
 		needed = r.img.MinISR(t, p)
 	}
 	for _, id := range p.ISR {
@@ -101,35 +105,4 @@ func (r plan) departures() (commands []raft.AlterPartitionsV2) {
 		}
 	}
 	return commands
-}
-
-// Limits of the hold-down, the time for which a disk must have had room before its broker returns. It doubles whenever the
-// disk is full again within relapseWindow, as happens when the broker catches up into the little room that retention made.
-const (
-	holdDownMin   = 2 * time.Second
-	holdDownMax   = 64 * time.Second
-	relapseWindow = 10 * time.Minute
-)
-
-// holdDown decides when a retreat ends. The zero value is a disk that was never full.
-type holdDown struct {
-	lastFull time.Time
-	length   time.Duration
-	active   bool
-}
-
-// update takes the state of the disk at now, and reports whether the retreat is active.
-func (h *holdDown) update(now time.Time, full bool) bool {
-	switch {
-	case !full:
-		h.active = h.active && now.Sub(h.lastFull) < h.length
-		return h.active
-	case h.active:
-	case now.Sub(h.lastFull) < relapseWindow:
-		h.length = min(2*h.length, holdDownMax)
-	default:
-		h.length = holdDownMin
-	}
-	h.lastFull, h.active = now, true
-	return true
 }

@@ -93,3 +93,44 @@ func TestHoldDownGrowsWhileTheDiskFillsAgain(t *testing.T) {
 		t.Errorf("held for %v after a calm time", held)
 	}
 }
+
+func TestSlowReplicaLeavesTwoCopiesAndTheMinimum(t *testing.T) {
+	for _, c := range []struct {
+		name            string
+		replicas        []int32
+		minISR          string
+		fenced, leaving []int32
+		want            bool
+	}{
+		{name: "three replicas", replicas: []int32{3, 1, 2}, minISR: "2", want: true},
+		{name: "all are required", replicas: []int32{3, 1, 2}, minISR: "3"},
+		{name: "two replicas", replicas: []int32{3, 1}, minISR: "1"},
+		{name: "another is down", replicas: []int32{3, 1, 2}, minISR: "1", fenced: []int32{2}},
+		{name: "another is about to stop", replicas: []int32{3, 1, 2}, minISR: "2", leaving: []int32{1}},
+	} {
+		m := testimage.New(t)
+		m.Do(raft.CreateTopics{Topics: []raft.NewTopic{{
+			Name: "t", ID: raft.UUID{7}, Assignments: [][]int32{c.replicas}, Configs: map[string]string{"min.insync.replicas": c.minISR},
+		}}})
+		for _, id := range c.fenced {
+			m.Fence(id)
+		}
+		r := plan{img: m.Image, self: 3, slow: true, hasRoom: func(id int32) bool { return !slices.Contains(c.leaving, id) }}
+		if got := r.staysOut(m.Topic("t"), m.Partition("t", 0)); got != c.want {
+			t.Errorf("%s: the replica stays out: %v", c.name, got)
+		}
+	}
+}
+
+func TestHoldDownOfASlowDiskDoublesUpToItsLimit(t *testing.T) {
+	h, now := holdDown{slow: true}, time.Unix(1e9, 0)
+	for _, want := range []time.Duration{20 * time.Second, 40 * time.Second, 80 * time.Second, 80 * time.Second} {
+		began := now
+		for h.update(now, true); h.update(now, false); {
+			now = now.Add(time.Second)
+		}
+		if held := now.Sub(began); held != want {
+			t.Errorf("held for %v, want %v", held, want)
+		}
+	}
+}

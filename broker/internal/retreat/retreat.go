@@ -16,12 +16,8 @@ import (
 	"millrace/raft"
 )
 
-const (
-	// Interval is the time between two calls of Step.
-	Interval = 250 * time.Millisecond
-	// transferInterval is the time between two transfers of the metadata's leadership, which hold up proposals.
-	transferInterval = 5 * time.Second
-)
+// Interval is the time between two calls of Step.
+const Interval = 250 * time.Millisecond
 
 // Cluster is what a Retreat needs of the other nodes. Only Image may be called by several goroutines at a time.
 type Cluster interface {
@@ -58,12 +54,14 @@ type Retreat struct {
 	others atomic.Pointer[map[int32]bool]
 
 	// Only Step uses the fields below.
-	holds       map[*dirs.Dir]holdDown
-	transferred time.Time // of the last transfer of the metadata's leadership
+	holds    map[*dirs.Dir]holdDown
+	metadata metadataRole
 }
 
 // New returns the Retreat of a broker whose disks have not been full yet.
-func New(o Options) *Retreat { return &Retreat{o: o, holds: map[*dirs.Dir]holdDown{}} }
+func New(o Options) *Retreat {
+	return &Retreat{o: o, holds: map[*dirs.Dir]holdDown{}}
+}
 
 // Active reports whether a directory is full, or has not had room for long enough since. It does not block.
 func (r *Retreat) Active() bool { return slices.ContainsFunc(r.o.Dirs.List(), r.retreated) }
@@ -89,9 +87,11 @@ func (r *Retreat) Step(ctx context.Context) {
 		return
 	}
 	roomy := r.findRoom(ctx)
+	hasRoom := func(id int32) bool { return roomy[id] }
 	for _, dir := range full {
 		if r.o.Cluster.LeaseValid() { // without a lease there is no quorum that could accept the commands
-			r.giveUpRoles(ctx, dir, roomy)
+			r.giveUpRoles(ctx, dir, hasRoom)
+			r.metadata.transfer(&r.o, dir, hasRoom, "full") // the raft log of a leader that runs out of space would stop the controller
 		}
 	}
 }
@@ -114,15 +114,18 @@ func (r *Retreat) update(dir *dirs.Dir) (full bool) {
 
 // findRoom asks the other live brokers for their disks, and returns those that have just answered that they have room.
 func (r *Retreat) findRoom(ctx context.Context) (roomy map[int32]bool) {
-	img := r.o.Cluster.Image()
-	live := slices.DeleteFunc(slices.Sorted(maps.Keys(img.Brokers)), func(id int32) bool { return id == r.o.NodeID || !img.Live(id) })
 	roomy, retreated := map[int32]bool{}, map[int32]bool{}
 	maps.Copy(retreated, r.retreatedOthers())
-	for id, has := range r.o.Cluster.AskRetreated(ctx, live) {
+	for id, has := range r.o.Cluster.AskRetreated(ctx, liveOthers(r.o.Cluster.Image(), r.o.NodeID)) {
 		roomy[id], retreated[id] = !has, has
 	}
 	r.others.Store(&retreated)
 	return roomy
+}
+
+// liveOthers returns the other live brokers in order.
+func liveOthers(img *raft.Image, self int32) []int32 {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(img.Brokers)), func(id int32) bool { return id == self || !img.Live(id) })
 }
 
 func (r *Retreat) retreatedOthers() map[int32]bool {
@@ -132,19 +135,15 @@ func (r *Retreat) retreatedOthers() map[int32]bool {
 	return nil
 }
 
-// giveUpRoles hands the roles of the replicas in a directory to the brokers in roomy.
-func (r *Retreat) giveUpRoles(ctx context.Context, dir *dirs.Dir, roomy map[int32]bool) {
-	hasRoom := func(id int32) bool { return roomy[id] }
-	elsewhere := func(topic raft.UUID, partition int32) bool {
-		return r.o.Dirs.Where(dirs.Key{Topic: topic, Partition: partition}) != dir
-	}
+// giveUpRoles hands the roles of the replicas in a directory to the brokers that may take them.
+func (r *Retreat) giveUpRoles(ctx context.Context, dir *dirs.Dir, may func(int32) bool) {
 	current := func() plan {
-		return plan{img: r.o.Cluster.Image(), self: r.o.NodeID, full: true, hasRoom: hasRoom, elsewhere: elsewhere}
+		return plan{img: r.o.Cluster.Image(), self: r.o.NodeID, full: true, hasRoom: may, elsewhere: r.o.elsewhere(dir)}
 	}
 	// The broker leaves the ISRs after each command of elections, before the controller can return those leaderships.
 	left, handed := r.leaveISRs(ctx, current()), 0
 	for dir.Full() {
-		elections := current().elections(r.ready)
+		elections := current().elections(r.o.ready)
 		if len(elections.Partitions) == 0 {
 			break
 		}
@@ -158,18 +157,6 @@ func (r *Retreat) giveUpRoles(ctx context.Context, dir *dirs.Dir, roomy map[int3
 	if left+handed > 0 {
 		r.o.Logger.Warn("partitions handed over because the disk is full", "dir", dir.Path(), "leaderships", handed, "isrs_left", left)
 	}
-	// The raft log of a leader that runs out of space would stop the controller until the next election.
-	if dir.IsHome() && r.o.Now().Sub(r.transferred) >= transferInterval {
-		if to, ok := r.o.Cluster.TransferMetadata(hasRoom); ok {
-			r.transferred = r.o.Now()
-			r.o.Logger.Info("handing over the controller's role because the disk is full", "to", to)
-		}
-	}
-}
-
-// ready reports whether a follower has all acknowledged records of a partition. A full disk takes no more, so the follower soon will.
-func (r *Retreat) ready(m replica.Move) bool {
-	return replica.HandOver{Set: r.o.Partitions()}.Prepare(m, r.o.Now()) == replica.Ready
 }
 
 // leaveISRs removes this broker from the ISRs of the partitions that it follows and that can do without it, and returns

@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"os"
 	"slices"
+	"time"
 
 	"millrace/tools/testkit/process"
 )
@@ -24,6 +26,12 @@ func (n *Node) Revive(ctx context.Context) error {
 		return n.Resume()
 	}
 	return n.Start(ctx)
+}
+
+// SteppedBack reports whether the node says that it has stepped back because of its disk.
+func (n *Node) SteppedBack() bool {
+	metrics, err := n.Get("/metrics", 2*time.Second)
+	return err == nil && bytes.Contains(metrics, []byte("\nmillrace_stepped_back 1\n"))
 }
 
 // Renew removes the data of a dead node. From now on the node joins the cluster instead of forming it.

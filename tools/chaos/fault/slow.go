@@ -16,15 +16,18 @@ type Witness interface {
 	Stall(ctx context.Context, stall func()) error
 	// Burst sends about so many bytes at once, while limit restricts the link of a follower.
 	Burst(ctx context.Context, bytes int, limit func(node int, limited bool) error) error
+	// SteppedBack waits until a node with a slow disk has stepped back, and reports whether it has.
+	SteppedBack(ctx context.Context, n *cluster.Node) bool
 }
 
-// Slow returns the faults in which nothing fails, and parts are only slow. They need namespaces, disks and three nodes.
+// Slow returns the faults in which parts are slow. They need namespaces, disks and three nodes.
 func Slow(w Witness) []Fault {
 	return []Fault{
 		{"common stall", true, 2800 * time.Millisecond, 3500 * time.Millisecond, settled(func(s *strike) error { return w.Stall(s.ctx, s.stallAll) })},
 		{"burst", true, 0, 0, settled(func(s *strike) error { return w.Burst(s.ctx, burstBytes, s.limitForBurst) })},
 		{"slow link", false, 5 * time.Second, 20 * time.Second, slowLink},
 		{"slow disk", false, 5 * time.Second, 20 * time.Second, slowDisk},
+		{"step back", true, 0, 4 * time.Second, sick(func(s *strike) error { return s.failStepBack(w) })},
 	}
 }
 

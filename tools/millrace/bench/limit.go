@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"millrace/broker/pace"
 	"millrace/broker/printable"
 	"millrace/broker/producers"
 )
@@ -154,9 +155,9 @@ func (v verdict) unwatched() *Limit {
 func (v verdict) pausedConnections() *Limit {
 	switch p := v.Producer; {
 	case p.Stalled >= 0.3:
-		return v.bandwidth(v.busiestDisk(), "connections waited "+percent(p.Stalled)+" of the time for room in the WAL")
+		return v.bandwidth(v.slowestDisk(), "connections waited "+percent(p.Stalled)+" of the time for room in the WAL")
 	case p.Yielding >= 0.5:
-		return v.bandwidth(v.busiestDisk(), "connections waited "+percent(p.Yielding)+" of the time in favour of small producers")
+		return v.bandwidth(v.slowestDisk(), "connections waited "+percent(p.Yielding)+" of the time in favour of small producers")
 	case p.Checking >= 0.6:
 		return limit(CauseChecks, "the broker's check of compressed batches", "more connections, a faster codec, or the topic setting millrace.compressed.validation=header",
 			"connections waited %s of the time while their batches were decompressed", percent(p.Checking))
@@ -166,6 +167,31 @@ func (v verdict) pausedConnections() *Limit {
 
 func (v verdict) busiestDisk() producers.Node {
 	return v.busiest(func(n producers.Node) float64 { return n.WALBusy })
+}
+
+// slowestDisk returns the node with the longest flushes among those whose disks are about as busy as the busiest.
+func (v verdict) slowestDisk() producers.Node {
+	least := saturated * v.busiestDisk().WALBusy
+	return v.busiest(func(n producers.Node) float64 {
+		if n.WALBusy < least {
+			return -1
+		}
+		return n.FlushMillis
+	})
+}
+
+// replication is the verdict if node n mostly waits for followers. It names a node only if the waits of all leaders point to it.
+func (v verdict) replication(n producers.Node, spent string) *Limit {
+	what, check := "replication, in which no node stands out", "check the network between the nodes, and their disks"
+	switch f, found := producers.SlowReplication(v.Nodes); {
+	case found && f.Part == pace.Disk:
+		what, check = fmt.Sprintf("the disk of the follower on node %d", f.Node), "check that disk, whose flushes take "+millis(f.Millis)
+	case found:
+		what, check = f.String(), "check the network and the CPU load there, which delay a record by "+millis(f.Millis)
+	case !n.MeasuresFollowers():
+		what, check = fmt.Sprintf("the replication from node %d to node %d", n.ID, n.SlowestFollower), "check the network between them, and the follower's disk"
+	}
+	return limit(CauseFollower, what, check+"; "+v.moreLoad(), "%s; on node %d, %s of that came after its own flush", spent, n.ID, percent(n.FollowerShare))
 }
 
 func (v verdict) longestWait() *Limit {
@@ -189,10 +215,9 @@ func (v verdict) longestWait() *Limit {
 	}
 	spent := fmt.Sprintf("a request spent %s of %s in the broker", millis(broker), millis(all))
 	if n := v.busiest(func(n producers.Node) float64 { return n.FollowerShare }); n.FollowerShare > 0.5 {
-		return limit(CauseFollower, fmt.Sprintf("the follower on node %d", n.SlowestFollower), "check the disk, network and CPU of that node; "+v.moreLoad(),
-			"%s; on node %d, %s of that came after its own flush", spent, n.ID, percent(n.FollowerShare))
+		return v.replication(n, spent)
 	}
-	n := v.busiestDisk()
+	n := v.slowestDisk()
 	if n.HasLargeFlushes() {
 		return v.bandwidth(n, spent)
 	}

@@ -29,6 +29,16 @@ func TestLimitFollowsFromTheEvidence(t *testing.T) {
 	idleDisk := func(v *verdict) {
 		v.Producer.RequestMillis, v.Producer.Waiting, v.Producer.RequestsPerSecond, v.Nodes[0].WALBusy, v.Network.QueuedMillis = 0.3, 0.1, 100, 0.1, 0.3
 	}
+	type waits = map[int32]float64
+	threeNodes := func(v *verdict, followers ...waits) {
+		one := v.Nodes[0]
+		v.Nodes = nil
+		for i, w := range followers {
+			one.ID, one.FollowerMillis = int32(i+1), w
+			v.Nodes = append(v.Nodes, one)
+		}
+		v.Nodes[0].FollowerShare, v.Nodes[0].SlowestFollower = 0.9, 3
+	}
 	// Scripts search the other lines of the report for these.
 	reserved := regexp.MustCompile(`throughput|latency|records/s|MB/s|client CPU|broker CPU|verify|FAILED|p99`)
 	for _, c := range []struct {
@@ -43,6 +53,14 @@ func TestLimitFollowsFromTheEvidence(t *testing.T) {
 		{"large flushes that take as long as small ones", func(v *verdict) { v.Nodes[0].BytesPerFlush, v.Nodes[0].SmallFlushMillis = 1<<20, 2.5 }, CauseFlush, ""},
 		{"no room in the WAL", func(v *verdict) { v.Producer.Stalled = 0.8 }, CauseBandwidth, "room"},
 		{"a slow follower", func(v *verdict) { v.Nodes[0].FollowerShare, v.Nodes[0].SlowestFollower = 0.9, 3 }, CauseFollower, "node 3"},
+		{"a follower's disk", func(v *verdict) { threeNodes(v, waits{2: 1, 3: 30}, waits{3: 30}, nil); v.Nodes[2].FlushMillis = 25 }, CauseFollower, "the disk of the follower on node 3"},
+		{"a follower's link", func(v *verdict) { threeNodes(v, waits{2: 1, 3: 30}, waits{3: 30}, nil) }, CauseFollower, "the link of node 3"},
+		{"a leader's link", func(v *verdict) { threeNodes(v, waits{2: 25, 3: 30}, waits{3: 4}, waits{2: 4}) }, CauseFollower, "the link of node 1"},
+		{"equal followers", func(v *verdict) { threeNodes(v, waits{2: 4, 3: 5}, waits{3: 4}, waits{2: 4}) }, CauseFollower, "no node stands out"},
+		{"a leader's disk", func(v *verdict) {
+			threeNodes(v, nil, nil, nil)
+			v.Nodes[0].FollowerShare, v.Nodes[1].WALBusy, v.Nodes[1].FlushMillis = 0, 0.9, 30
+		}, CauseFlush, "node 2"},
 		{"a busy loop", func(v *verdict) { v.Nodes[0].LoopRunning = 0.97 }, CauseLoop, "97%"},
 		{"a loop without a core", func(v *verdict) { v.Nodes[0].LoopQueued = 0.85 }, CauseLoop, "more cores"},
 		{"a busy client", func(v *verdict) { v.ClientRunning = 3.8 }, CauseClient, "--raw"},

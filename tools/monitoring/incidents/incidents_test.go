@@ -68,6 +68,7 @@ func TestSlowDisk(t *testing.T) {
 	must.OK(t, disk.Start())
 	t.Cleanup(func() { must.OK(t, disk.Stop()) })
 	c := startClusterOn(t, binary, newDisk(t), newDisk(t), disk.Path())
+	c.asAdmin("config", "set", "broker", "millrace.slow.disk.step.back=false")
 	disk.SetFaults(powercut.Faults{FsyncDelay: 450 * time.Millisecond}) // a write of the broker waits for several of them
 	defer disk.SetFaults(powercut.Faults{})
 	c.awaitAlert("DiskStalls", c.instance(2), `severity="page"`)
@@ -75,7 +76,12 @@ func TestSlowDisk(t *testing.T) {
 	if out := c.awaitOutput("producers", "The disk of node 3 is slow"); strings.Contains(out, "add producers") {
 		t.Error(out)
 	}
-	c.allowOnly("DiskStalls", "FlushSlow", "ProduceSlow")
+	c.allowOnly("DiskStalls", "FlushSlow", "ProduceSlow", "SlowPart")
+
+	disk.SetFaults(powercut.Faults{FsyncDelay: 100 * time.Millisecond})
+	c.asAdmin("config", "set", "broker", "millrace.slow.disk.step.back=true")
+	c.awaitAlert("SlowPart", `node="3"`, `part="disk"`)
+	c.awaitOutput("cluster status", "disk slow, stepped back")
 }
 
 // fill takes the space of all disks, up to a share of them.

@@ -10,6 +10,9 @@ import (
 
 // Leader is the state of one leader epoch of a partition, on the broker that leads it.
 type Leader struct {
+	// Replaced means that the metadata has elected a successor, although no image shows it yet.
+	Replaced bool
+
 	self       int32
 	epochStart int64 // end of the log when the epoch began
 

@@ -27,10 +27,12 @@ function nodeState(n) {
 }
 
 function conditions(n) {
+  const slow = (part) => n.slow?.parts?.some((f) => f.part === part);
   return [
     n.draining && badge("warn", "draining"), n.maintenance_until && badge("warn", "maintenance"), n.disk_full && badge("bad", "disk full"),
     n.dirs?.some((d) => ["failed", "hanging", "missing"].includes(d.condition)) && badge("bad", "disk offline"),
-    n.disk_stalls?.some((d) => d.hangs_ms) ? badge("bad", "disk hangs") : n.disk_stalls?.some((d) => d.slow) && badge("warn", "disk slow"),
+    n.disk_stalls?.some((d) => d.hangs_ms) ? badge("bad", "disk hangs") : (slow("disk") || n.disk_stalls?.some((d) => d.slow)) && badge("warn", "disk slow"),
+    slow("link") && badge("warn", "link slow"), n.slow?.stepped_back && badge("warn", "stepped back"),
   ];
 }
 

@@ -1,0 +1,33 @@
+package producers
+
+import (
+	"maps"
+	"slices"
+
+	"millrace/broker/pace"
+)
+
+// SlowReplication returns the part that holds up the replication between nodes. The follower's own flushes tell its disk from a link. It
+// returns false if the leaders wait for their followers alike, or if their versions do not measure that.
+func SlowReplication(nodes []Node) (pace.Finding, bool) {
+	var waits []pace.Wait
+	for _, n := range nodes {
+		for _, id := range slices.Sorted(maps.Keys(n.FollowerMillis)) {
+			waits = append(waits, pace.Wait{Leader: n.ID, Follower: id, Millis: n.FollowerMillis[id]})
+		}
+	}
+	f, ok := pace.Blame(waits)
+	if !ok {
+		return f, false
+	}
+	longest := waits[slices.IndexFunc(waits, func(w pace.Wait) bool { return w.Millis == f.Millis })]
+	i := slices.IndexFunc(nodes, func(n Node) bool { return n.ID == longest.Follower })
+	if i < 0 || !pace.DiskExplains(f.Millis, nodes[i].FlushMillis, nodes[i].WALBusy) {
+		return f, true
+	}
+	// If the leader was blamed, it waits for several disks.
+	return pace.Finding{Node: f.Node, Part: pace.Disk, Leader: pace.NoNode, Millis: nodes[i].FlushMillis}, f.Node == longest.Follower
+}
+
+// MeasuresFollowers reports whether the node has told how long it waits for each follower.
+func (n Node) MeasuresFollowers() bool { return len(n.FollowerMillis) > 0 }

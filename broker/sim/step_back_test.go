@@ -1,0 +1,283 @@
+package sim
+
+import (
+	"flag"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"millrace/broker/pace"
+	"millrace/broker/replica"
+	"millrace/raft"
+	"millrace/tools/testkit/testseed"
+)
+
+var stepBackSeeds = flag.Int("sim.stepbacks", 3, "seeds of each story with a slow disk")
+
+// straggle is a cluster in which every node leads a partition, and the disk of one becomes slow.
+type straggle struct {
+	*world
+	victim, other *node
+}
+
+// runStraggle runs a story. No record may be lost in it, and afterwards the cluster must become whole.
+func runStraggle(seed uint64, nodes int, story func(*straggle)) outcome {
+	w := newWorld(seed, testseed.Replaying())
+	w.plan = plan{
+		nodes: nodes, lag: replica.Lag{Time: 30 * time.Second}, controller: w.plan.controller, recordBytes: 20, leisurely: true, resigns: true,
+		topics: []*topicPlan{{name: "t", partitions: nodes, rf: 3, minISR: 1 + int(seed%3+1)/2}},
+	}
+	return w.try(func() {
+		w.begin()
+		w.await("whole ISRs", w.allInSync)
+		first := w.rng.IntN(nodes)
+		s := &straggle{w, w.nodes[first], w.nodes[(first+1+w.rng.IntN(nodes-1))%nodes]}
+		story(s)
+		w.heal()
+	})
+}
+
+func (s *straggle) slowDown(nodes ...*node) {
+	latency := s.between(30*ms, 150*ms)
+	for _, n := range nodes {
+		n.setDiskSpeed(0, latency)
+	}
+}
+
+// count returns the number of partitions that match.
+func (s *straggle) count(match func(*raft.Partition) bool) (n int) {
+	for _, p := range s.ledger.order {
+		if match(s.ledger.image(p)) {
+			n++
+		}
+	}
+	return n
+}
+
+func (s *straggle) leads(n *node) int {
+	return s.count(func(p *raft.Partition) bool { return p.Leader == n.id })
+}
+
+func (s *straggle) inSync(n *node) int {
+	return s.count(func(p *raft.Partition) bool { return slices.Contains(p.ISR, n.id) })
+}
+
+// changes is the sum of the partition epochs.
+func (s *straggle) changes() (sum int32) {
+	for _, p := range s.ledger.order {
+		sum += s.ledger.image(p).PartitionEpoch
+	}
+	return sum
+}
+
+func (s *straggle) expect(within time.Duration, what string, ok func() bool) {
+	if !s.until(within, ok) {
+		s.fail("no progress: expected within %v that %s: %s", within, what, s.describe())
+	}
+}
+
+// stepBack slows the victim's disk down, and waits until it has no role left.
+func (s *straggle) stepBack() {
+	s.slowDown(s.victim)
+	s.expect(15*time.Second, "the slow node has no role", func() bool { return s.inSync(s.victim) == 0 && s.leader.n != s.victim })
+}
+
+// expectCalm lets time pass in which no leader and no ISR may change.
+func (s *straggle) expectCalm(d time.Duration) {
+	before := s.changes()
+	if s.pass(d); s.changes() != before {
+		s.fail("useless move: %s", s.describe())
+	}
+}
+
+// expectAcks expects that every producer gets an acknowledgement.
+func (s *straggle) expectAcks(within time.Duration) {
+	since := s.now
+	s.expect(within, "all producers go on", func() bool {
+		return !slices.ContainsFunc(s.producers, func(p *producer) bool { return p.ackedAt <= since+time.Second })
+	})
+}
+
+// names reports whether some node has an open period for a part, and fails if one names another node.
+func (s *straggle) names(node *node, part pace.Part) (named bool) {
+	for _, n := range s.nodes {
+		for _, f := range n.pacing.periods.Open() {
+			if named = true; f.Node != node.id || f.Part != part {
+				s.fail("node %d blames %s", n.id, f)
+			}
+		}
+	}
+	return named
+}
+
+// expectOnlyReport expects that the victim's slow disk is named, and that nothing moves.
+func (s *straggle) expectOnlyReport() {
+	s.slowDown(s.victim)
+	if s.expectCalm(20 * time.Second); !s.names(s.victim, pace.Disk) {
+		s.fail("the slow disk is not named")
+	}
+}
+
+var straggles = map[string]func(s *straggle){
+	"it steps back, follows, and returns": func(s *straggle) {
+		s.stepBack()
+		if s.expectCalm(30 * time.Second); !s.names(s.victim, pace.Disk) {
+			s.fail("the slow disk is not named")
+		}
+		for _, p := range s.ledger.order {
+			if own, leader := s.victim.replica(p).AckEnd(), s.node(s.ledger.image(p).Leader).replica(p).AckEnd(); own < leader-20 {
+				s.fail("the slow node does not follow %s: it has %d of %d records", p, own, leader)
+			}
+		}
+		s.victim.fullSpeed()
+		s.expect(45*time.Second, "the node leads again", func() bool { return s.allInSync() && s.leads(s.victim) > 0 })
+		if s.names(s.victim, pace.Disk) {
+			s.fail("the disk is still named")
+		}
+	},
+	"an idle disk is probed": func(s *straggle) {
+		s.stepBack()
+		s.stopProducers(true)
+		s.expectCalm(40 * time.Second)
+		s.victim.fullSpeed()
+		s.expect(45*time.Second, "the node is in sync", s.allInSync)
+		s.stopProducers(false)
+	},
+	"it is needed while the cluster is idle": func(s *straggle) {
+		s.stepBack()
+		s.stopProducers(true)
+		s.pass(3 * time.Second)
+		s.other.crash(false)
+		s.expect(8*time.Second, "the slow node is in sync", func() bool { return s.inSync(s.victim) == len(s.ledger.order) })
+		s.stopProducers(false)
+	},
+	"it is slow on and off": func(s *straggle) {
+		s.stepBack()
+		for range 4 {
+			s.victim.fullSpeed()
+			s.expectCalm(s.between(5*time.Second, 15*time.Second))
+			s.slowDown(s.victim)
+			s.expectCalm(s.between(6*time.Second, 10*time.Second))
+		}
+	},
+	"the others restart in turn": func(s *straggle) {
+		s.stepBack()
+		for _, n := range s.nodes {
+			if n == s.victim {
+				continue
+			}
+			n.stop()
+			s.expect(10*time.Second, "the node has stopped", func() bool { return !n.up })
+			s.expectAcks(8 * time.Second)
+			n.start()
+			s.expect(20*time.Second, "it replaces the slow node", func() bool { return s.inSync(n) == len(s.ledger.order) && s.inSync(s.victim) == 0 })
+		}
+	},
+	"the setting is turned off": func(s *straggle) {
+		s.stepBack()
+		s.plan.staysSlow = true
+		s.expect(10*time.Second, "the node is in sync", s.allInSync)
+	},
+	"the setting is off": func(s *straggle) {
+		s.plan.staysSlow = true
+		s.expectOnlyReport()
+	},
+	"a peer is older": func(s *straggle) {
+		s.other.paceless = true
+		s.expectOnlyReport()
+	},
+	"all disks are slow": func(s *straggle) {
+		s.slowDown(s.nodes...)
+		if s.expectCalm(20 * time.Second); s.names(s.victim, pace.Disk) {
+			s.fail("one of three equal disks is named")
+		}
+	},
+	"a link is slow": func(s *straggle) {
+		for i, p := range s.ledger.order {
+			(&steady{w: s.world, p: p, id: int64(steadyProducers + i), acks: -1, timeout: 30 * time.Second, bytes: 20, pause: 20 * ms}).startFor(22 * time.Second)
+		}
+		for _, n := range s.nodes {
+			if n != s.victim {
+				s.net.slow[[2]int32{n.id, s.victim.id}] = 300 * ms
+			}
+		}
+		if s.expectCalm(20 * time.Second); !s.names(s.victim, pace.Link) {
+			s.fail("the slow link is not named")
+		}
+		s.pass(5 * time.Second)
+	},
+}
+
+// startFor lets a steady producer send for a time.
+func (s *steady) startFor(d time.Duration) {
+	s.start(2)
+	s.w.after(d, func() { s.stopped = true })
+}
+
+func runStraggles(t *testing.T, name string, nodes int, story func(*straggle)) {
+	seeds := *stepBackSeeds
+	if testing.Short() {
+		seeds = 1
+	}
+	for _, seed := range testseed.List(seeds) {
+		o := runStraggle(seed, nodes, story)
+		if printIfReplaying(o); o.fault != "" {
+			t.Errorf("%s: %s\n%s", name, o.fault, testseed.Hint(t, seed))
+		}
+	}
+}
+
+func TestNodeWithSlowDiskStepsBack(t *testing.T) {
+	for _, name := range slices.Sorted(maps.Keys(straggles)) {
+		runStraggles(t, name, 3, straggles[name])
+	}
+}
+
+func TestOnlyOneNodeStepsBack(t *testing.T) {
+	runStraggles(t, "two of five disks", 5, func(s *straggle) {
+		before := s.inSync(s.victim) + s.inSync(s.other)
+		s.slowDown(s.victim, s.other)
+		s.pass(20 * time.Second)
+		if whole := s.count(func(p *raft.Partition) bool { return len(p.ISR) == 3 }); s.victim.steppedBack() == s.other.steppedBack() ||
+			before-s.inSync(s.victim)-s.inSync(s.other) != len(s.ledger.order)-whole || min(s.inSync(s.victim), s.inSync(s.other)) > 0 {
+			s.fail("not exactly one node has stepped back: %s", s.describe())
+		}
+	})
+}
+
+// TestStepBackSurvivesFailuresAtEachStep: whatever fails, no record is lost, and producers go on within seconds.
+func TestStepBackSurvivesFailuresAtEachStep(t *testing.T) {
+	steps := map[string]func(s *straggle){
+		"the announcement": func(s *straggle) { s.await("the announcement", s.victim.steppedBack) },
+		"the transfer of the metadata": func(s *straggle) {
+			s.lead(s.voters[s.victim.id-1])
+			s.await("another controller", func() bool { return s.leader.n != s.victim })
+		},
+		"the first departure": func(s *straggle) { s.await("a smaller ISR", func() bool { return !s.allInSync() }) },
+		"the election":        func(s *straggle) { s.await("another leader", func() bool { return s.leads(s.victim) == 0 }) },
+		"the last departure":  func(s *straggle) { s.await("no role", func() bool { return s.inSync(s.victim) == 0 }) },
+		"the return": func(s *straggle) {
+			s.await("no role", func() bool { return s.inSync(s.victim) == 0 })
+			s.victim.fullSpeed()
+			s.await("the return", func() bool { return !s.victim.steppedBack() })
+		},
+	}
+	failures := map[string]func(s *straggle){
+		"the slow node loses power": func(s *straggle) { s.victim.crash(true) },
+		"another node loses power":  func(s *straggle) { s.other.crash(true) },
+		"another node stops":        func(s *straggle) { s.other.stop() },
+		"another node is cut off":   func(s *straggle) { s.cut(s.other, s.nodes, true, true) },
+	}
+	for _, step := range slices.Sorted(maps.Keys(steps)) {
+		for _, failure := range slices.Sorted(maps.Keys(failures)) {
+			runStraggles(t, failure+" at "+step, 3, func(s *straggle) {
+				s.slowDown(s.victim)
+				steps[step](s)
+				s.pass(s.between(0, 20*ms))
+				failures[failure](s)
+				s.expectAcks(12 * time.Second)
+			})
+		}
+	}
+}

@@ -1,0 +1,72 @@
+package fault
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"millrace/tools/chaos/cluster"
+	"millrace/tools/testkit/powercut"
+)
+
+// straggling is a delay of flushes that stands out even on a busy machine. The flushes of these disks queue, so a write of the raft log
+// then outlasts an election. Once the node has stepped back the delay is limping, with which it can still be half of a quorum.
+const straggling, limping = 200 * time.Millisecond, 30 * time.Millisecond
+
+// failStepBack makes a disk slow until its node steps back. That node or another one then fails: at once, while the roles are moving, after
+// they have moved, or when the node returns. The clients must go on without the failed node.
+func (s *strike) failStepBack(w Witness) error {
+	s.node.Volume.SetFaults(powercut.Faults{FsyncDelay: straggling})
+	defer s.node.Volume.SetFaults(powercut.Faults{})
+	if !w.SteppedBack(s.ctx, s.node) {
+		return nil
+	}
+	s.node.Volume.SetFaults(powercut.Faults{FsyncDelay: limping})
+	switch s.random.IntN(4) {
+	case 0:
+	case 1:
+		time.Sleep(s.hold / 4)
+	case 2:
+		time.Sleep(2*time.Second + s.hold)
+	default:
+		time.Sleep(s.hold)
+		s.node.Volume.SetFaults(powercut.Faults{})
+		if err := AwaitReturn(s.ctx, s.node); err != nil {
+			return err
+		}
+	}
+	victim := s.cluster.Nodes[s.random.IntN(len(s.cluster.Nodes))]
+	var err error
+	switch s.random.IntN(3) {
+	case 0:
+		err = victim.Kill()
+	case 1:
+		err = unpower(victim, s.random)
+	default:
+		_, err = victim.Terminate()
+	}
+	if err == nil {
+		err = s.endure(2 * fencedPause) // the slow disk may be needed, and must catch up first
+	}
+	s.node.Volume.SetFaults(powercut.Faults{})
+	return errors.Join(err, s.revive(victim))
+}
+
+// returnWithin is the time in which a node that has stepped back returns once its disk is healthy.
+const returnWithin = 2 * time.Minute
+
+// AwaitReturn waits until none of the nodes steps back any more, or ctx ends. Their disks must be healthy.
+func AwaitReturn(ctx context.Context, nodes ...*cluster.Node) error {
+	for deadline := time.Now().Add(returnWithin); ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+		i := slices.IndexFunc(nodes, (*cluster.Node).SteppedBack)
+		if i < 0 {
+			break
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%v still steps back %v after its disk was healthy again", nodes[i], returnWithin)
+		}
+	}
+	return nil
+}
