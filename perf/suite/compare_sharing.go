@@ -79,14 +79,14 @@ func sharingCases() []sharingCase {
 
 // sharingRows returns the rows of a setup in which clients share a disk. On the machine's disk, only two of them run by default.
 func sharingRows(s setup) (rows []*workload) {
-	for _, c := range sharingCases() {
+	for _, c := range append(sharingCases(), slowDiskCase) {
 		r := &workload{
 			id: "D-" + c.name, title: c.title, section: sectionOnDisk, unit: unitMB, setup: s, size: eventBytes, partitions: 48,
 			run: c.run, prepare: c.prepare, companion: &workload{size: eventBytes}, kafka: c.kafka, fresh: true, unflushed: true,
 			rounds: 3, window: max(c.window, 4*time.Second), overhead: 2 * time.Second, optional: c.name != "bulk8" && c.name != "bulk32",
 		}
 		switch {
-		case s == c.disk:
+		case s == c.disk && c.name != slowDiskCase.name:
 		case s == onVolumes[c.disk]:
 			r.id, r.section, r.optional = "V-"+c.name, sectionOnVolume, c.optional
 		case s == farVolume && c.far:
@@ -150,7 +150,10 @@ func (sc sharingCase) run(ctx context.Context, s *suite, t *trial) error {
 			return err
 		}
 		if done == nil {
-			done = &achievement{mb: app.MBPerSec}
+			done = &achievement{ofApplication: true}
+		}
+		if done.ofApplication {
+			done.mb = app.MBPerSec
 		}
 	}
 	if done.mb == 0 {

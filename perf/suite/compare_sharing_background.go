@@ -37,7 +37,7 @@ func compaction(ctx context.Context, c *comparison, p *contender) (work, error) 
 			return nil, err
 		}
 		err := eventually(ctx, func() error { return topic.hasShrunk(ctx, full, 2) })
-		return &achievement{perSecond(float64(full), began), func() error { return topic.checkCompacted(ctx) }}, err
+		return &achievement{mb: perSecond(float64(full), began), check: func() error { return topic.checkCompacted(ctx) }}, err
 	}, c.makeCold(ctx, p.srv)
 }
 

@@ -25,6 +25,8 @@ type work func(ctx context.Context, t *trial) (*achievement, error)
 type achievement struct {
 	mb    float64      // MB/s
 	check func() error // verifies the work when the measurement is over; may be nil
+	// ofApplication means that there is no neighbour, so that the row shows the application's rate.
+	ofApplication bool
 }
 
 // markStarved is the mark of a slice in which a neighbour has no rate. Such a slice is missing from the medians of the rate.
@@ -113,7 +115,7 @@ func bulk(args ...[]string) neighbour {
 			if len(reports) > 1 {
 				t.result.set(figureSecond, reports[1].BatchMBPerSec)
 			}
-			return &achievement{reports[0].BatchMBPerSec, func() (err error) {
+			return &achievement{mb: reports[0].BatchMBPerSec, check: func() (err error) {
 				for i, rep := range reports {
 					err = errors.Join(err, t.result.stored(ctx, t.srv, topics[i], rep))
 				}
