@@ -89,18 +89,18 @@ quick: ## Run the short Go tests RUN of PKGS. ARGS goes to go test: ARGS=-v, or 
 	@$(TEST) -short -timeout 15m $(PKGS) -run '$(value RUN)' $(ARGS)
 
 .PHONY: test
-test: ## Run the short Go tests and a few real clients. This takes minutes and installs nothing.
-	@$(STEPS) 'short-tests quick-clients'
+test: ## Run the short Go tests of the product's parts, and a few real clients. This takes minutes and installs nothing.
+	@$(STEPS) '$(if $(filter ./...,$(PKGS)),first-tests,short-tests) quick-clients'
 
 # The second list only compiles, at the lowest priority. A test or a simulation in it would run beside real clusters.
-CHECK_STEPS  := lint long-tests other-clients cluster-controls damage-sample many-cores kafka-sample race-sample sim-controls
+CHECK_STEPS  := lint other-short-tests long-tests other-clients cluster-controls damage-sample many-cores kafka-sample race-sample sim-controls
 CHECK_BUILDS := race-build chart-build
 
 .PHONY: check
 check: ## Run everything else that CI runs. This takes much longer. SKIP="lint kafka-sample" leaves out steps.
 	@$(STEPS) '$(filter-out $(SKIP),$(CHECK_STEPS))' '$(filter-out $(SKIP),$(CHECK_BUILDS))'
 
-RELEASE_STEPS := perf-gate dist arm64-build dist-test servers-test chart-test kube-test incidents authorizer slow-clients migration upgrade-test idempotence damage-test sim chaos chaos-cluster chaos-damage chaos-bulk chaos-slow many-cores-full vm-full race-full kafka-full
+RELEASE_STEPS := perf-gate dist arm64-build dist-test servers-test chart-test kube-test incidents authorizer slow-clients migration upgrade-test idempotence damage-test sim nightly chaos chaos-cluster chaos-damage chaos-bulk chaos-slow many-cores-full vm-full race-full kafka-full
 # A step that has passed at this commit runs again only if one of these differs.
 RELEASE_KNOBS := PKGS RUN ARGS DURATION ARCHS N SEED SEEDS TIMES SUITE CLASS SHORT GATE_ROWS UPDATE TEST_SEED
 
@@ -141,10 +141,19 @@ kafka-full:
 SIMULATIONS := ./broker/sim ./engine ./broker/group ./broker/replication ./raft/logdb
 APART       := $(STATIC) GO='$(GO)' tools/dev/apart.sh '$(SIMULATIONS)'
 
-.PHONY: short-tests long-tests
+.PHONY: short-tests first-tests other-short-tests long-tests
 short-tests:
 	@$(STATIC) $(GO) list -export -deps -test $(PKGS) >/dev/null # compiles now, and not beside running brokers
 	@$(APART) '$(PKGS)' env $(TEST) -short -timeout 15m
+
+# make test and make check share the short tests between them.
+first-tests:
+	@$(MAKE) --no-print-directory short-tests PKGS="$$(GO='$(GO)' tools/dev/first-packages.sh)"
+	@$(APART) ./broker env $(TEST) -short -timeout 15m -run '$(MANY_CORES_SAMPLE)'
+
+other-short-tests:
+	@$(MAKE) --no-print-directory short-tests PKGS="$$(GO='$(GO)' tools/dev/first-packages.sh --others)"
+	@$(APART) ./broker env $(TEST) -short -timeout 15m -skip '$(MANY_CORES_SAMPLE)'
 
 long-tests: build
 	@tests=$$($(RUNGO) ./tools/longtests $$($(GO) list -f '{{.Dir}}' $(PKGS))) || exit 1; \
@@ -283,8 +292,8 @@ stress: ## Repeat the short tests RUN of the package PKG beside busy cores until
 
 .PHONY: fuzz
 fuzz: ## Run every fuzz test for TIME.
-	@for pkg in $$($(GO) list ./...); do \
-	  for f in $$($(TEST) -list '^Fuzz' $$pkg | grep '^Fuzz'); do \
+	@for pkg in $$($(GO) list -f '{{.Dir}}' $(PKGS)); do \
+	  for f in $$(grep -shoP '^func \KFuzz\w*' "$$pkg"/*_test.go); do \
 	    echo "== $$pkg $$f"; $(TEST) -run '^$$' -fuzz "^$$f$$" -fuzztime $(TIME) $$pkg || exit 1; \
 	  done; done
 
@@ -299,6 +308,17 @@ sim: ## Run new seeds of every simulation: SEEDS of the cluster and the disks, a
 	  MILLRACE_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 12h ./raft/logdb || failed=1; \
 	  $(APART) '$(SEEDED)' env TEST_SEED_TIMES=$(TIMES) $(TEST) -count=1 -timeout 12h -skip '$(MANY_SEEDS)' || failed=1; \
 	  exit $$failed
+
+.PHONY: nightly nightly-seeds nightly-fuzz grids
+nightly: DURATION = 1h
+nightly: ## Run the whole grid of modelled disks, the fuzz tests, and new seeds of every simulation, for about an hour or DURATION.
+	@DURATION='$(DURATION)' $(STEPS) '$(filter-out $(SKIP),grids nightly-fuzz nightly-seeds)'
+
+nightly-seeds nightly-fuzz:
+	@MAKE="$(MAKE)" tools/dev/nightly.sh $(@:nightly-%=%) '$(DURATION)'
+
+grids:
+	$(TEST) -count=1 -timeout 2h -run '^TestAnyDisk$$' ./broker/internal/admission -disk-step 1
 
 effects: ## Record what 200 seeds of two simulations do in bin/effects, or compare with that record. A refactoring must not change it.
 	@TEST_EFFECTS=$(CURDIR)/bin/effects $(TEST) -count=1 -v -run '^Test(Simulation|Cluster)Effects$$' $(if $(filter ./...,$(PKGS)),./engine ./broker/sim,$(PKGS))

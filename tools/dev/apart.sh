@@ -15,9 +15,9 @@ mapfile -t second < <(grep -vxF "$busy" <<<"$all")
 cores=$(getconf _NPROCESSORS_ONLN)
 failed=0
 
-with_tests() { grep --line-buffered -v 'no test files' || true; }
+report() { "${GO:-go}" run ./tools/testreport; }
 
-[ ${#first[@]} = 0 ] || "$@" -p "$cores" "${first[@]}" | with_tests || failed=1
+[ ${#first[@]} = 0 ] || "$@" -json -p "$cores" "${first[@]}" | report || failed=1
 # Many of these tests wait for timers, so one package more than there are cores runs at a time.
-[ ${#second[@]} = 0 ] || "$@" -p $((cores + 1)) "${second[@]}" | with_tests || failed=1
+[ ${#second[@]} = 0 ] || "$@" -json -p $((cores + 1)) "${second[@]}" | report || failed=1
 exit $failed

@@ -69,3 +69,19 @@ func TestATimeIsShownBesideItsBudget(t *testing.T) {
 		}
 	}
 }
+
+func TestASkipOutsideOfTheListFails(t *testing.T) {
+	log := filepath.Join(t.TempDir(), "check.log")
+	for text, want := range map[string]string{
+		"ok\n": "",
+		"a_test.go:1: SKIPPED: this kernel does not defer completions\n":             "",
+		"SKIPPED: the real clients, because their Go modules cannot be downloaded\n": "the real clients",
+		"SKIPPED: this kernel refuses\nSKIPPED: shellcheck is not installed\n":       "allow that:\nSKIPPED: shellcheck",
+	} {
+		must.OK(t, os.WriteFile(log, []byte(text), 0o644))
+		out, err := exec.CommandContext(t.Context(), "bash", "unexpected-skips.sh", "../../.ci/allowed-skips", log).CombinedOutput()
+		if (err != nil) != (want != "") || !strings.Contains(string(out), want) {
+			t.Errorf("%q: %v: %s", text, err, out)
+		}
+	}
+}

@@ -1,0 +1,35 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+    inputs:
+      duration:
+        description: About how long to run, such as 1h or 90m
+        default: 2h
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: make nightly DURATION="$LENGTH"
+        env:
+          LENGTH: ${{ inputs.duration || '2h' }}
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: logs-and-inputs
+          path: |
+            bin/logs
+            **/testdata/fuzz
