@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 )
 
 // summaryLine is a load that the README can show.
@@ -32,14 +31,14 @@ var summaryRows = [][]summaryLine{
 // summary returns the generated section of the README. It is for readers who do not know the benchmark's terms.
 func (d *comparisonFile) summary() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "\n%s\n\n| Load | Millrace, flushing | Kafka %s, not flushing | Millrace against Kafka | Millrace's CPU time per record |\n|---|---|---|---|---|\n", d.headline(), d.Kafka)
+	fmt.Fprintf(&b, "\n%s\n\n| Load | Millrace, flushing | Kafka %s, not flushing | Millrace against Kafka | Millrace's CPU time per record |\n|---|---|---|---|---|\n", d.rates()+d.headline(), d.Kafka)
 	for _, lines := range summaryRows {
 		if i := slices.IndexFunc(lines, func(l summaryLine) bool { return d.row(l.id).measured() }); i >= 0 {
 			row := d.row(lines[i].id)
 			fmt.Fprintf(&b, "| %s%s | %s |\n", lines[i].label, row.laterMark(), strings.Join(row.summaryCells(), " | "))
 		}
 	}
-	fmt.Fprintf(&b, "\n%s%s", d.whereKafkaIsBetter(), d.replicationCost())
+	fmt.Fprintf(&b, "\n%s", d.whereKafkaIsBetter())
 	fmt.Fprintf(&b, "The brokers took turns, and a difference counts only if it is larger than the noise.\nThe machine had %s, and the run was on %s at commit %s.%s",
 		d.Machine.fact("processor"), d.Started.Format(time.DateOnly), d.Commit, d.laterMarks(b.String()))
 	if d.evictions() != "" {
@@ -48,21 +47,28 @@ func (d *comparisonFile) summary() string {
 	return b.String() + "\n\n"
 }
 
-// headline returns the sentences that count the outcomes against Kafka, and the loads with less and with more CPU time.
+// headline returns the sentences that count the outcomes against Kafka, and the loads with less and with more CPU time. Rows of other
+// runs do not count.
 func (d *comparisonFile) headline() string {
-	all := d.byOutcome()
-	rows := slices.Concat(all[ahead], all[undecided], all[behind])
-	var halved, more int
-	for _, row := range rows {
-		if cpu := row.cpuOfKafka(); cpu <= 0.5 {
-			halved++
-		} else if cpu > 1 {
-			more++
+	var loads, halved, more int
+	counts := map[outcome]int{}
+	for o, rows := range d.byOutcome() {
+		for _, row := range rows {
+			if row.Run != nil {
+				continue
+			}
+			loads++
+			counts[o]++
+			if cpu := row.cpuOfKafka(); cpu <= 0.5 {
+				halved++
+			} else if cpu > 1 {
+				more++
+			}
 		}
 	}
-	return fmt.Sprintf("Although it flushes, Millrace matches or beats Kafka in %d of %d loads, and is clearly better in %d.\n"+
-		"It needs at most half of Kafka's CPU time in %d loads, and more than Kafka in %d.",
-		len(rows)-len(all[behind]), len(rows), len(all[ahead]), halved, more)
+	return fmt.Sprintf("In one run of %d loads, Millrace was ahead of Kafka in %d and behind in %d, and the noise left %d undecided.\n"+
+		"It needed at most half of Kafka's CPU time in %d loads, and more than Kafka in %d.",
+		loads, counts[ahead], counts[behind], counts[undecided], halved, more)
 }
 
 // cpuOfKafka returns Millrace's CPU time divided by Kafka's, or 1 if they do not clearly differ.
@@ -145,66 +151,21 @@ func shareWords(ratio float64) string {
 	return fmt.Sprintf("%.0f %% of", max(100*ratio, 1))
 }
 
-// whereKafkaIsBetter returns a list of all of Millrace's losses, or "". The worst comes first, and those of CPU time alone come last.
-func (d *comparisonFile) whereKafkaIsBetter() string {
-	all, list := d.byOutcome(), ""
-	for _, row := range all[behind] {
-		list += "- " + row.loss() + row.laterMark() + ".\n"
+// rates returns the sentences with which the README leads: the rates of one node and of three replicas.
+func (d *comparisonFile) rates() (text string) {
+	if large, small := d.row("Q-lz4-250"), d.row("Q-lz4-8"); large.measured() && small.measured() {
+		text = fmt.Sprintf("**One node** durably stores %s%s in large lz4 batches, and %s%s in small ones.\n",
+			large.rate(large.system(sysD2)), large.laterMark(), small.rate(small.system(sysD2)), small.laterMark())
 	}
-	for _, row := range slices.Concat(all[undecided], all[ahead]) {
-		if cpu := row.cpuOfKafka(); cpu > 1 {
-			load := row.Title
-			if figure, _ := row.deciding(); figure == figureSmall+"p50" {
-				load = "A small application beside " + lowerFirst(load)
-			}
-			list += fmt.Sprintf("- %s: Millrace needs %s Kafka's CPU time%s.\n", load, timesWords(cpu), row.laterMark())
-		}
-	}
-	if list == "" {
-		return ""
-	}
-	return "**Kafka is better** in these loads:\n\n" + list + "\n"
-}
-
-// loss describes a row in which Millrace is behind Kafka.
-func (row *rowRecord) loss() string {
-	ours := row.system(sysD2)
-	_, gain := row.outcome(ours, row.system(sysKafka1))
-	figure, latency := row.deciding()
-	switch times := timesWords(1 / gain); {
-	case !row.held(ours):
-		return row.Title + ": only Kafka kept up"
-	case figure == figureSmall+"p50": // the title names only the neighbour
-		neighbour := lowerFirst(row.Title)
-		neighbour += map[string]string{sectionOnVolume: " on a cloud volume", sectionOnFar: " on a volume with a long latency"}[row.Section]
-		return fmt.Sprintf("Beside %s, a small application waits %s as long as on Kafka", neighbour, times)
-	case latency:
-		return fmt.Sprintf("%s: the p99 from producer to consumer is %s Kafka's", row.Title, times)
-	default:
-		return fmt.Sprintf("%s: Kafka is %s as fast", row.Title, times)
-	}
-}
-
-// lowerFirst returns a title as it stands within a sentence.
-func lowerFirst(title string) string {
-	if len(title) < 2 || !unicode.IsLower(rune(title[1])) {
-		return title
-	}
-	return strings.ToLower(title[:1]) + title[1:]
-}
-
-// replicationCost returns a line about the waiting tasks on three nodes, or "".
-func (d *comparisonFile) replicationCost() string {
 	row := d.row("X-W1")
 	if !row.measured() {
-		return ""
+		return text
 	}
-	i := slices.IndexFunc(row.Systems, func(s *systemRecord) bool { return s.System == sysD2 })
-	if i < 1 {
-		return ""
+	if i := slices.IndexFunc(row.Systems, func(s *systemRecord) bool { return s.System == sysD2 }); i > 0 {
+		text += fmt.Sprintf("**Three replicas** on that one machine acknowledge %s%s to 128 tasks that each wait for their record, which is %s one node's rate.\n",
+			row.rate(row.Systems[0]), row.laterMark(), shareWords(row.ratio(row.Systems[0], row.Systems[i], "rate").median))
 	}
-	return fmt.Sprintf("With three replicas on that one machine, the 128 waiting tasks reach %s one node's rate in the same run%s.\n",
-		shareWords(row.ratio(row.Systems[0], row.Systems[i], "rate").median), row.laterMark())
+	return text
 }
 
 // outcome is how Millrace compares with another system in one row.

@@ -72,18 +72,21 @@ func TestTheREADMEHasTheChosenLoadsAndEveryLoss(t *testing.T) {
 	setSlices(d, "X-W1", sysD2, "rate", 420) // not against Kafka
 	setSlices(d, "W1", sysD2, "rate", 800, 900, 1100)
 	setSlices(d, "J-lz4", sysD2, "us_per_msg", 1.3)
-	d.row("J-lz4").RepeatedAt = "def"
+	d.row("J-lz4").RepeatedAt, d.row("B64-100").DiskRates = "def", []float64{500}
 	requireAll(t, d.summary(),
-		fmt.Sprintf("beats Kafka in %d of %d loads, and is clearly better in %d.", loads-5, loads, loads-7),
+		fmt.Sprintf("of %d loads, Millrace was ahead of Kafka in %d and behind in 5, and the noise left 2 undecided.", loads, loads-7),
 		fmt.Sprintf("half of Kafka's CPU time in %d loads, and more than Kafka in 1.", loads-1),
 		"of 8 records | 2,000 records/s | 1,000 records/s | 2.0 times as fast | half of Kafka's |",
 		"median latency | 1.00 ms (p99: 3.00 ms), beside 2,000 MB/s | 2.00 ms (p99: 9.00 ms), beside 1,000 MB/s | half of the latency; p99: a third of the latency |",
 		"back-off | 2,000 transactions/s | 1,000 transactions/s | 2.0 times as fast |",
 		"their record | 900 records/s | 1,000 records/s | no clear difference | half of Kafka's |",
 		"10,000 records/s: p99 from producer to consumer | 1.00 ms | 2.00 ms | half of the latency |",
-		"\n\n- Beside V-old4 on a cloud volume, a small application waits 4.0 times as long as on Kafka.\n- Beside N-full, a small application waits 3.0 times as long as on Kafka.\n"+
-			"- B64-100: Kafka is 2.0 times as fast.\n- C-full: Kafka is 1.2 times as fast.\n- C-calm: Kafka is 1.05 times as fast.\n- J-lz4: Millrace needs 1.3 times Kafka's CPU time.\n\n",
-		"reach 42 % of one node's rate", "on 2001-09-09 at commit abc")
+		"from memory:\n  - Beside V-old4 on a cloud volume: 4.0 times Kafka's median.\n  - Beside N-full: 3.0 times Kafka's median.\n- Kafka sends one range",
+		"#effects):\n  - C-full: Kafka is 1.2 times as fast.\n  - C-calm: Kafka is 1.05 times as fast.\n",
+		"page cache:\n  - B64-100: Kafka is 2.0 times as fast.\n- The cause is not known:\n  - J-lz4: Millrace needs 1.3 times Kafka's CPU time.\n\n",
+		"**One node** durably stores 2,000 records/s in large", "which is 42 % of one node's rate", "on 2001-09-09 at commit abc")
+	d.row("W2").Run = &runRecord{}
+	requireAll(t, d.summary(), fmt.Sprintf("In one run of %d loads", loads-1))
 	requireAll(t, d.section(), "the worst first: V-old4, N-full, B64-100, C-full, C-calm.", "again at commit def: J-lz4.")
 }
 
