@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"net"
 	"path/filepath"
 	"time"
 
@@ -30,8 +32,15 @@ third join the cluster without a vote. Keep the directory private: anyone who ha
 			if err := server.CheckNewPath("--dir", dir); err != nil {
 				return err
 			}
+			notes, err := setup.Review(cmd.Context(), dir, hosts, net.DefaultResolver.LookupHost)
+			if err != nil {
+				return cli.Usage(err)
+			}
 			if err := setup.Write(dir, hosts, time.Now(), certificateDays*units.Day); err != nil {
 				return err
+			}
+			for _, note := range notes {
+				fmt.Fprintln(cmd.ErrOrStderr(), "note:", note)
 			}
 			t := newTable("ARCHIVE", "FOR", "UNPACK AS ROOT IN")
 			for i, host := range hosts {

@@ -40,6 +40,7 @@ type Report struct {
 
 	BatchMBPerSec  float64 `json:"batch_mb_per_second,omitempty"` // raw: 1e6 bytes of batches as they were sent
 	MeanBatchBytes float64 `json:"mean_batch_bytes,omitempty"`
+	OutOfSync      []int32 `json:"nodes_out_of_sync,omitempty"` // nodes with a replica of the topic outside of the ISR, when producing began
 }
 
 // Settings are the options that shape the load.
@@ -147,6 +148,9 @@ func (r *Report) WriteText(w io.Writer) error {
 	}
 	if r.CPU.BrokerNotAvailable != "" {
 		fmt.Fprintf(&b, "  broker CPU  not available: %s\n", r.CPU.BrokerNotAvailable)
+	}
+	for _, node := range r.OutOfSync {
+		fmt.Fprintf(&b, "  FEWER COPIES: node %d was not in sync at the start, so producers did not wait for it\n", node)
 	}
 	if r.Unsent > 0 {
 		fmt.Fprintf(&b, "  NOT SUSTAINED: %d records were due and never sent\n", r.Unsent)

@@ -55,6 +55,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	default:
 		r.Loop, r.Settings.Concurrency = "closed", o.Concurrency
 	}
+	r.OutOfSync = t.outOfSync
 	return r, produce(ctx, &o, t, raw, r)
 }
 

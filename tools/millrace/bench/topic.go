@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -33,6 +34,7 @@ type target struct {
 	partitions []int32
 	leaders    map[int32]kadm.BrokerDetail
 	durability string
+	outOfSync  []int32 // the nodes that have a replica outside of the ISR, in order
 }
 
 // prepareTopic finds the topic, or creates it if create is set, and waits until every partition has a leader.
@@ -113,7 +115,9 @@ func lookUp(ctx context.Context, admin *kadm.Client, topic string) (target, erro
 		}
 		t.partitions = append(t.partitions, p.Partition)
 		t.leaders[p.Partition] = leader
+		t.outOfSync = append(t.outOfSync, slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(p.ISR, id) })...)
 	}
+	t.outOfSync = slices.Compact(slices.Sorted(slices.Values(t.outOfSync)))
 	if len(t.partitions) == 0 {
 		return target{}, kerr.LeaderNotAvailable
 	}

@@ -26,6 +26,7 @@ const (
 	Voters = 3
 
 	tokenName   = "metrics-token"
+	hostsName   = "hosts" // has the hosts of the last run, one on each line
 	clusterPort = "9192"
 	adminPort   = "9644"
 )
@@ -59,6 +60,9 @@ func Write(dir string, hosts []string, now time.Time, lifetime time.Duration) er
 	}
 	token, err := keepToken(filepath.Join(dir, tokenName))
 	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(dir, hostsName), []byte(strings.Join(hosts, "\n")+"\n"), 0o600); err != nil {
 		return err
 	}
 	certs := filepath.Join(dir, "certs")

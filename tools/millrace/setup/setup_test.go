@@ -3,10 +3,12 @@ package setup
 import (
 	"archive/tar"
 	"bytes"
+	"context"
 	"io"
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -57,4 +59,31 @@ func TestNamesThatCannotFormAClusterAreRefused(t *testing.T) {
 		}
 	}
 	must.OK(t, CheckHosts([]string{"a", "b.example", "192.0.2.3"}))
+}
+
+func TestReviewNamesNewCAsChangedHostsAndTypos(t *testing.T) {
+	dir := t.TempDir()
+	review := func(hosts ...string) string {
+		notes, err := Review(t.Context(), dir, hosts, func(_ context.Context, host string) ([]string, error) {
+			if host == "typo" {
+				return nil, os.ErrNotExist
+			}
+			return []string{"192.0.2.1"}, nil
+		})
+		if err != nil {
+			return "refused: " + err.Error()
+		}
+		must.OK(t, Write(dir, hosts, time.Now(), time.Hour))
+		return strings.Join(notes, "; ")
+	}
+	for _, run := range []struct{ hosts, want string }{
+		{"a b typo", "has new CAs.*; this machine cannot resolve typo"},
+		{"a b c", "^node 3 was typo and is now c[^;]*$"},
+		{"b a c", "^refused: b is node 2 .* order a b c$"},
+		{"a b c d", "^$"},
+	} {
+		if got := review(strings.Fields(run.hosts)...); !regexp.MustCompile(run.want).MatchString(got) {
+			t.Errorf("%s: %q does not match %q", run.hosts, got, run.want)
+		}
+	}
 }
