@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -14,9 +13,6 @@ import (
 
 	"millrace/tools/chaos/cluster"
 )
-
-// inSyncTimeout is the time limit for replicas to be in sync after all faults have been reverted.
-const inSyncTimeout = 60 * time.Second
 
 // replicationFactor is that of the topics in a cluster.
 const replicationFactor = 3
@@ -102,36 +98,4 @@ func persist(ctx context.Context, do func() error) error {
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
-}
-
-// inSync waits until every partition of the topics has a leader and all its replicas in sync.
-func inSync(ctx context.Context, admin *kadm.Client, topics ...string) (kadm.TopicDetails, error) {
-	return enoughInSync(ctx, admin, math.MaxInt, topics...)
-}
-
-// enoughInSync is inSync, but does not wait for more than enough replicas. A partition has additional ones while it moves.
-func enoughInSync(ctx context.Context, admin *kadm.Client, enough int, topics ...string) (found kadm.TopicDetails, err error) {
-	ctx, cancel := context.WithTimeout(ctx, inSyncTimeout)
-	defer cancel()
-	err = persist(ctx, func() (err error) {
-		if found, err = admin.ListTopics(ctx, topics...); err != nil {
-			return err
-		}
-		for _, name := range topics {
-			t := found[name]
-			if t.Err != nil || len(t.Partitions) == 0 {
-				return fmt.Errorf("%s has %d partitions: %v", name, len(t.Partitions), t.Err)
-			}
-			for _, p := range t.Partitions {
-				if p.Err != nil || p.Leader < 0 || len(p.ISR) < min(enough, len(p.Replicas)) {
-					return fmt.Errorf("%s/%d: leader %d, replicas %v, in sync %v: %v", name, p.Partition, p.Leader, p.Replicas, p.ISR, p.Err)
-				}
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, fmt.Errorf("replicas are not in sync after %v: %w", inSyncTimeout, err)
-	}
-	return found, nil
 }
