@@ -516,7 +516,7 @@ func (w *world) suffer(troubles int) {
 func (w *world) heal() {
 	w.tracef("all is healed")
 	w.calm()
-	w.until(2*time.Minute, func() bool { return !slices.ContainsFunc(w.nodes, (*node).steppedBack) }) // its hold-down may take that long
+	w.awaitReturns()
 	began := w.now
 	if !w.until(60*time.Second, func() bool {
 		w.rescue(w.now - began)
@@ -540,6 +540,7 @@ func (w *world) heal() {
 		w.groups.finish()
 	}
 	w.stopProducers(true)
+	w.awaitReturns() // a pace describes the last seconds, so a node may have stepped back just after the healing
 	if !w.until(20*time.Second, w.quiet) {
 		w.fail("the cluster does not come to rest: %s", w.describe())
 	}
@@ -556,6 +557,11 @@ func (w *world) heal() {
 			w.note(int64(d.EffectHash()))
 		}
 	}
+}
+
+// awaitReturns waits for the longest hold-down of a node that has stepped back.
+func (w *world) awaitReturns() {
+	w.until(2*time.Minute, func() bool { return !slices.ContainsFunc(w.nodes, (*node).steppedBack) })
 }
 
 // calm takes every trouble away.
