@@ -16,7 +16,7 @@ func TestNoMoreProducersAreAdvisedWhileTheClusterIsTheLimit(t *testing.T) {
 		{7, slow, "add producers"}, // the producer does not depend on that node
 		{80, Node{ID: 2, FlushMillis: 60, BytesPerFlush: 16 << 20, WALBusy: 1}, "The disk of node 2 writes at its full speed"},
 		{600, Node{ID: 1, FollowerShare: 0.95, SlowestFollower: 3}, "node 1 mostly waits for its follower 3"},
-		{600, Node{ID: 1, FollowerShare: 0.95, SlowestFollower: 3, FollowerMillis: map[int32]float64{2: 550, 3: 580}}, "waits for the link of node 1"},
+		{600, Node{ID: 1, FollowerShare: 0.95, SlowestFollower: 3, FollowerMillis: &map[int32]float64{2: 550, 3: 580}}, "waits for the link of node 1"},
 	} {
 		s := wellTuned(FranzGo)
 		s.RequestMillis, s.nodes[1] = tc.requestMillis, tc.node

@@ -12,8 +12,11 @@ import (
 func SlowReplication(nodes []Node) (pace.Finding, bool) {
 	var waits []pace.Wait
 	for _, n := range nodes {
-		for _, id := range slices.Sorted(maps.Keys(n.FollowerMillis)) {
-			waits = append(waits, pace.Wait{Leader: n.ID, Follower: id, Millis: n.FollowerMillis[id]})
+		if !n.MeasuresFollowers() {
+			continue
+		}
+		for _, id := range slices.Sorted(maps.Keys(*n.FollowerMillis)) {
+			waits = append(waits, pace.Wait{Leader: n.ID, Follower: id, Millis: (*n.FollowerMillis)[id]})
 		}
 	}
 	f, ok := pace.Blame(waits)
@@ -30,4 +33,4 @@ func SlowReplication(nodes []Node) (pace.Finding, bool) {
 }
 
 // MeasuresFollowers reports whether the node has told how long it waits for each follower.
-func (n Node) MeasuresFollowers() bool { return len(n.FollowerMillis) > 0 }
+func (n Node) MeasuresFollowers() bool { return n.FollowerMillis != nil && len(*n.FollowerMillis) > 0 }

@@ -93,9 +93,9 @@ type Node struct {
 	// broker. SlowestFollower caused most of that; it is -1 if no record waited for a follower.
 	FollowerShare   float64 `json:"follower_share"`
 	SlowestFollower int32   `json:"slowest_follower"`
-	// FollowerMillis has the mean time for which a record has waited for each follower after this broker's flush. It is nil for a
-	// version before 0.8.0.
-	FollowerMillis map[int32]float64 `json:"follower_ms,omitempty"`
+	// FollowerMillis has the mean time for which a record has waited for each follower after this broker's flush. It is nil without
+	// followers, and for a version before 0.8.0. It is a pointer so that Nodes stay comparable.
+	FollowerMillis *map[int32]float64 `json:"follower_ms,omitempty"`
 }
 
 // ratio returns a/b, or 0 if b is 0.
