@@ -12,7 +12,7 @@ import (
 // how to get what is left out.
 func TestGoBuildNeedsNoFlags(t *testing.T) {
 	if testing.Short() {
-		t.Skip("SKIPPED: it links the whole program")
+		t.Skip("SKIPPED with -short: it links the whole program")
 	}
 	bin := filepath.Join(t.TempDir(), "millrace")
 	build := exec.Command("go", "build", "-o", bin, ".")
