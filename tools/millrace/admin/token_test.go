@@ -92,7 +92,7 @@ func TestEveryMetricOfTheProcessHasAHelpText(t *testing.T) {
 // The Prometheus Operator puts a secret into the header byte for byte.
 func TestTheManualsTokenIsValidInAHeader(t *testing.T) {
 	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("needs openssl")
+		t.Skip("SKIPPED: openssl is not installed")
 	}
 	command := regexp.MustCompile(`(?m)^.*> metrics-token$`).Find(must.Get(os.ReadFile("../../../docs/operations.md")))
 	shell := exec.Command("sh", "-c", string(command))

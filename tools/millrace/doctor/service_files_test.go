@@ -12,7 +12,7 @@ import (
 
 func TestAKeyThatOnlyRootCanReadIsNamed(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		t.Skip("SKIPPED: this needs root")
 	}
 	key := filepath.Join(t.TempDir(), "node.pem")
 	must.OK(t, os.WriteFile(key, nil, 0o600))

@@ -13,7 +13,7 @@ import (
 // Service discovery drops a pod without an address, so its series end, and up never becomes 0.
 func TestAnAlertPagesWhenAllTargetsOfAJobAreGone(t *testing.T) {
 	if _, err := exec.LookPath("promtool"); err != nil {
-		t.Skip("needs promtool of Debian's package prometheus")
+		t.Skip("SKIPPED: promtool is not installed; make incidents needs it too")
 	}
 	const test = `
 rule_files: [%q]
