@@ -1,5 +1,5 @@
 // Testreport prints the output of go test -json as go test without -v would, and adds the lines that say SKIPPED. Without -v, go test
-// hides those, so that nobody would learn what a machine has left untested.
+// hides those, and the summary would not show what a machine has left untested.
 //
 //	go test -json PACKAGE... | go run ./tools/testreport
 package main

@@ -50,7 +50,7 @@ type SlowOptions struct {
 }
 
 // Slow compares a broker's pace with that of the others, and lets it step back while its disk is slow. A broker whose own figures are
-// unremarkable asks nobody.
+// unremarkable asks no other broker.
 //
 // Only one broker steps back at a time. It first makes Active true, then asks the others again, and gives up nothing before all of them
 // have answered that they have not stepped back. Of two that find each other, the one with the higher id returns.
