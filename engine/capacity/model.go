@@ -182,7 +182,7 @@ type Request struct {
 	kind  Kind
 	bytes int
 	since time.Duration
-	ahead int64 // bytes in flight at its start, including its own
+	from  uint64 // Model.served at its start
 }
 
 // Bytes returns the size of the request.
@@ -194,8 +194,10 @@ func (r Request) Since() time.Duration { return r.since }
 // Begin notes that a request goes to the device. End or Drop must follow, unless the device fails.
 func (m *Model) Begin(k Kind, bytes int) Request {
 	m.kinds[k].submitted.Add(uint64(bytes))
-	return Request{k, bytes, m.now(), m.kinds[Commits].outstanding() + m.kinds[Others].outstanding()}
+	return Request{k, bytes, m.now(), m.served()}
 }
+
+func (m *Model) served() uint64 { return m.kinds[Commits].served() + m.kinds[Others].served() }
 
 // Shrink returns a request of which the device gets only so many bytes, because the others are in the page cache. They would pass for a
 // higher rate, and a request without any for a shorter latency.
@@ -243,10 +245,10 @@ func (m *Model) transfer(bytes int64) time.Duration {
 }
 
 // noteSlow raises the latency without a probe, which would take seconds on a device that has become very slow. A request is slow if it
-// takes far longer than the latency and the bytes ahead of it explain. Two in a row decide, unless one stall may have met both. The cause
-// may also be a lower rate, so this happens only once until a probe has told. mu must be held.
+// takes far longer than the latency and the bytes that the device has served meanwhile explain. Two in a row decide, unless one stall
+// may have met both. The cause may also be a lower rate, so this happens only once until a probe has told. mu must be held.
 func (m *Model) noteSlow(r Request, now time.Duration) {
-	t, took, queue := &m.kinds[r.kind], now-r.since, m.transfer(r.ahead)
+	t, took, queue := &m.kinds[r.kind], now-r.since, m.transfer(max(int64(m.served()-r.from), 0))
 	switch {
 	case t.guessed || took < Long+samples*(m.Latency(r.kind)+queue):
 		t.slowAt = 0

@@ -143,6 +143,9 @@ func (f *Flow) Answered(bytes int) {
 		return
 	}
 	size := f.a.size(bytes)
+	if f.inFlight > narrowBytes { // on a slow disk, its requests have been in flight for longer than memory
+		f.wideAt = f.a.o.Now()
+	}
 	if f.inFlight -= size; size > burstMin && !f.stream {
 		f.large, f.paysFrom = f.large-1, f.a.o.Now()
 	}

@@ -13,10 +13,11 @@ const (
 	turnMin = narrowBytes + 1<<10
 	// floorShare divides the flushed bytes into the part that the waiting flows of each rank get whatever else fills the WAL.
 	floorShare = 6
-	// A device with a latency below fullDelayFrom is full with a shorter queue, so its delay shrinks in proportion. leastDelayShare
-	// divides the delay into its least part, which is also that of replicas that catch up.
-	fullDelayFrom   = 1100 * time.Microsecond
-	leastDelayShare = 4
+	// A device with a latency below fullDelayFrom is full with a shorter queue, and one above fullDelayUpTo has large commits in less
+	// time. The delay shrinks in proportion to both. leastDelayShare divides it into its least part, which is also that of replicas that
+	// catch up.
+	fullDelayFrom, fullDelayUpTo = 1100 * time.Microsecond, 125e6
+	leastDelayShare              = 4
 	// stuckAfter is the time without a flush after which waiting flows go on.
 	stuckAfter = 2 * time.Second
 )
@@ -87,7 +88,7 @@ func (q *queue) waiters() int { return int(q.waiting[awaited].Load() + q.waiting
 func (q *queue) budget(r rank, m *capacity.Model) int64 {
 	latency, share := m.Latency(capacity.Commits), 1.0/leastDelayShare
 	if r == awaited {
-		share = min(max(float64(latency)/float64(fullDelayFrom), share), 1)
+		share = min(max(float64(latency)/float64(fullDelayFrom)*min(fullDelayUpTo/float64(m.Rate()), 1), share), 1)
 	}
 	delay := time.Duration(float64(q.a.delay.Load()) * share)
 	return max(m.Limit(capacity.Commits, max(delay+time.Duration(float64(latency*5/4)*share), latency*7/4+delay/leastDelayShare)), 2*turnMin)
@@ -185,14 +186,19 @@ func (q *queue) owes(r rank, bytes int64, st state) bool {
 	return !st.tight && q.owed[r] >= bytes && (!st.model.Probing(capacity.Commits) || st.used <= 2*st.model.ProbeLimit(capacity.Commits))
 }
 
-// observe notes a flush, and adds to the floors of the flows that wait. Of earlier flushes, one turn is kept. mu must be held.
+// observe notes a flush, and adds to the floors of the flows that wait. Of earlier flushes, one turn is kept. A probe halves the flushed
+// bytes, so it doubles the share of lagging flows that wait behind others. mu must be held.
 func (q *queue) observe(now time.Duration, st state) {
 	if st.flushed == q.flushed {
 		return
 	}
 	for r := range ranks {
+		share := uint64(floorShare)
+		if r == lagging && q.flows[awaited].len() > 0 && st.model.Probing(capacity.Commits) {
+			share /= 2
+		}
 		if q.flows[r].len() > 0 && !st.tight {
-			q.owed[r] = min(q.owed[r], max(q.flows[r].next().bytes, q.turnBytes.Load())) + int64((st.flushed-q.flushed)/floorShare)
+			q.owed[r] = min(q.owed[r], max(q.flows[r].next().bytes, q.turnBytes.Load())) + int64((st.flushed-q.flushed)/share)
 		}
 	}
 	q.flushedAt, q.flushed = now, st.flushed
