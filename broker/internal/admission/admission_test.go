@@ -183,11 +183,13 @@ func TestSmallProducerDoesNotWaitBehindBulk(t *testing.T) {
 }
 
 func TestFastDeviceHasAShorterQueue(t *testing.T) {
-	w := newWorld(400e6, 300*time.Microsecond)
-	small := w.small()
-	w.add(53_000, 200, 0)
-	if used := w.measure(2*time.Second, nil); slices.Max(small.waits) > w.delay/2 || used < 0.9 {
-		t.Errorf("the small producer waits up to %v, and %.2f of the device is used", slices.Max(small.waits), used)
+	for _, latency := range []time.Duration{300 * time.Microsecond, time.Millisecond} {
+		w := newWorld(400e6, latency)
+		small := w.small()
+		w.add(53_000, 200, 0)
+		if used := w.measure(2*time.Second, nil); slices.Max(small.waits) > w.delay/2+2*(latency-300*time.Microsecond) || used < 0.9 {
+			t.Errorf("with %v, the small producer waits up to %v, and %.2f of the device is used", latency, slices.Max(small.waits), used)
+		}
 	}
 }
 

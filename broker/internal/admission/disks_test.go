@@ -3,6 +3,7 @@ package admission
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -242,10 +243,18 @@ func (c trial) faults(t *testing.T) (faults []string) {
 	return faults
 }
 
+// mended are trials that have shown a fault.
+var mended = []string{
+	"bulk,small=0,30MB,100ms,x3,seek=0s",                                   // a flow counted as narrow after a slow response
+	"catch-up+live,small=1,30MB,100ms,x1,seek=0s",                          // replicas that catch up starved during probes
+	"bulk+readers,small=1,30MB,20µs,x3,seek=0s",                            // commits behind reads passed for a longer latency
+	"readers,small=2000,60MB,100ms,x2,seek=0s,from,480MB,100ms,x2,seek=0s", // a reader waited for the whole of a long probe
+}
+
 // sample returns the trials that CI runs. The default step has no common divisor with the sizes of the grid's dimensions.
 func sample() (trials []trial) {
 	for i, c := range grid() {
-		if i%*diskStep == 0 {
+		if i%*diskStep == 0 || slices.Contains(mended, c.String()) {
 			trials = append(trials, c)
 		}
 	}

@@ -328,12 +328,12 @@ func (g *Gate) dispatch(all bool) {
 	}
 }
 
-// next returns the waiter whose turn it is. During a probe, its small pieces overtake those that were cut before. Some class must have
-// waiters. mu must be held.
+// next returns the waiter whose turn it is. During a probe, its small pieces overtake those that were cut before, unless those would
+// then wait for several Long latencies. Some class must have waiters. mu must be held.
 func (g *Gate) next() (best Class, at int) {
 	best = classes
 	for c := range classes {
-		if g.model.Probing(capacity.Others) {
+		if g.model.Probing(capacity.Others) && g.model.Latency(capacity.Others) < capacity.Long {
 			if i := slices.IndexFunc(g.waiters[c], func(w *waiter) bool { return w.cost == capacity.ProbeBytes }); i >= 0 {
 				return c, i
 			}
