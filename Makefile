@@ -100,7 +100,7 @@ CHECK_BUILDS := race-build chart-build
 check: ## Run everything else that CI runs. This takes much longer. SKIP="lint kafka-sample" leaves out steps.
 	@$(STEPS) '$(filter-out $(SKIP),$(CHECK_STEPS))' '$(filter-out $(SKIP),$(CHECK_BUILDS))'
 
-RELEASE_STEPS := perf-gate dist arm64-build dist-test servers-test chart-test kube-test incidents authorizer slow-clients migration upgrade-test idempotence damage-test sim nightly chaos chaos-cluster chaos-damage chaos-bulk chaos-slow many-cores-full vm-full race-full kafka-full
+RELEASE_STEPS := perf-gate ordinary-days dist arm64-build dist-test servers-test chart-test kube-test incidents authorizer slow-clients migration upgrade-test idempotence damage-test sim nightly chaos chaos-cluster chaos-damage chaos-bulk chaos-slow many-cores-full vm-full race-full kafka-full
 # A step that has passed at this commit runs again only if one of these differs.
 RELEASE_KNOBS := PKGS RUN ARGS DURATION ARCHS N SEED SEEDS TIMES SUITE CLASS SHORT GATE_ROWS UPDATE TEST_SEED
 
@@ -412,3 +412,7 @@ advice: build ## Follow the advice of millrace producers with five real librarie
 .PHONY: perf-gate
 perf-gate: ## Compare speed with the previous release, and counts with their record. UPDATE=1 records the counts.
 	perf/gate.sh $(if $(UPDATE),--update) $(if $(GATE_ROWS),--rows $(GATE_ROWS)) $(ARGS)
+
+.PHONY: ordinary-days
+ordinary-days: ## Compare speed with the previous release on slow and fast disks, over a long link and during restarts. This needs root.
+	perf/days.sh $(ARGS)

@@ -13,7 +13,7 @@ perf/out/<time>/kafka.json after each row.
 
   --dry-run        print the rows and their times, and end
   --publish        make the run of record: if no row fails, do what `go run ./perf/suite page` does with its result file
-  --all            also measure the rows that a run of record takes over from the last one (150 minutes)
+  --all            also measure the rows that a run of record takes over from the last one (200 minutes)
   --rows LIST      only these, separated by commas; B16* means all that begin so (perf/README.md lists them)
   --repeat FILE    measure the failed and the disturbed rows of that result file again, and write it with them
   --cluster        only the loads of three nodes
@@ -22,7 +22,7 @@ perf/out/<time>/kafka.json after each row.
   --binary FILE    the Millrace binary (default: a new build)
   --settings LIST  further settings of that binary: name=value, separated by commas
   --budget D       time for the whole run (100m); what the rows do not need goes to longer warm-ups
-  --warmup-cap D   longest warm-up of one system for one row (150s)
+  --warmup-cap D   longest warm-up of one system for one row (150s; 20m for Kafka with three replicas at full speed)
   --rounds N       rounds of every row (8 in most)
   --duration D     measured time of one slice (1.5s in most rows)
   --long D         measured time of the row Steady (3m)

@@ -133,6 +133,9 @@ func (c *comparison) measureRow(ctx context.Context, spare time.Duration) error 
 	if c.row.cases != nil {
 		return c.row.cases(ctx, c)
 	}
+	if isReplicated(c.row.section) {
+		c.stopMillrace()
+	}
 	all, err := c.contenders(ctx, c.row)
 	if err != nil {
 		return err

@@ -43,7 +43,7 @@ func (c *comparison) server(ctx context.Context, system string) (*server, error)
 		if err := c.provide(ctx); err != nil {
 			return nil, err
 		}
-		srv, err := c.serveWith(ctx, system, &workload{asItComes: true, tls: c.setup == withTLS}, func(srv *server) error {
+		srv, err := c.serveWith(ctx, system, &workload{asItComes: true, tls: c.setup == withTLS, apart: c.setup == farLink}, func(srv *server) error {
 			if isNull(system) {
 				return nil
 			}
@@ -127,7 +127,11 @@ func (c *comparison) makeReady(ctx context.Context, p *contender, all []*contend
 		if largest.bytes() < worthDeleting {
 			break
 		}
-		if err := c.dropTopics(ctx, largest); err != nil {
+		free := c.dropTopics
+		if isReplicated(p.row.section) && p.row.backlog == nil {
+			free = c.emptyTopic
+		}
+		if err := free(ctx, largest); err != nil {
 			return true, err
 		}
 		changed = true
@@ -175,12 +179,28 @@ func (c *comparison) addTopic(ctx context.Context, p *contender) error {
 		settings[v.name] = &v.value
 	}
 	if _, err = obs.makeTopicWith(ctx, topicShape{p.topic(), p.row.partitions}, settings); err == nil && p.row.backlog != nil {
-		err = c.fillTo(ctx, p, c.opts.backlog/int64(p.row.size), append(slices.Clone(p.row.backlog), "-d", seconds(c.opts.fill)))
+		err = c.fillTo(ctx, p, c.backlogOf(p.row)/int64(p.row.size), append(slices.Clone(p.row.backlog), "-d", seconds(c.opts.fill)))
 	}
 	if err != nil || !p.row.cold {
 		return err
 	}
 	return c.makeCold(ctx, p.srv)
+}
+
+// backlogOf returns the bytes of a row's backlog. The topics of two systems must fit on a volume.
+func (c *comparison) backlogOf(row *workload) int64 {
+	if row.setup.onVolume() {
+		return min(c.opts.backlog, int64(c.plan.volume.of(row.setup).gb*1e9/8))
+	}
+	return c.opts.backlog
+}
+
+// countBeforeDeletion reads the records of Millrace back if the load generator has not.
+func (c *comparison) countBeforeDeletion(ctx context.Context, p *contender) error {
+	if p.row.counted && p.srv.millrace() && !c.plan.speedOnly {
+		return c.readBack(ctx, p)
+	}
+	return nil
 }
 
 // worthDeleting is the size below which the deletion of a topic makes no room that matters.
@@ -200,10 +220,8 @@ func (c *comparison) dropTopics(ctx context.Context, p *contender) error {
 			return err
 		}
 	}
-	if p.row.counted && p.srv.millrace() && !c.plan.speedOnly {
-		if err := c.readBack(ctx, p); err != nil {
-			return err
-		}
+	if err := c.countBeforeDeletion(ctx, p); err != nil {
+		return err
 	}
 	obs, err := p.srv.observer()
 	if err != nil {

@@ -40,6 +40,10 @@ func (c *comparison) measureDisk(ctx context.Context) {
 	if !c.row.diskBound || c.plan.speedOnly {
 		return
 	}
+	if c.row.setup.onVolume() {
+		c.record.DiskRates = []float64{c.plan.volume.mb * float64(c.row.setup.nodes())}
+		return
+	}
 	c.rest(ctx)
 	c.bounds, c.rested = nil, false
 	if err := c.runLimits(ctx, "device"); err != nil {

@@ -22,7 +22,7 @@ var lossCauses = []lossCause{
 	{
 		"Kafka sends one range of a file, while Millrace verifies old batches, and [gathers them from a cache or files that partitions share](docs/internals/kept-files.md#effects)",
 		func(row *rowRecord) bool {
-			return row.Section == sectionConsumers || strings.Contains(row.ID, "-old") && isSharing(row.Section)
+			return row.Section == sectionConsumers || row.ID == "V-backlogx3" || strings.Contains(row.ID, "-old") && isSharing(row.Section)
 		},
 	},
 	{
@@ -71,6 +71,7 @@ func (row *rowRecord) loss() string {
 	if row.timesSmallApplication() {
 		load = strings.Replace("Beside "+lowerFirst(load), "Beside an idle broker", "Alone", 1) + map[string]string{sectionOnVolume: " on a cloud volume", sectionOnFar: " on a volume with a long latency"}[row.Section]
 	}
+	load += map[string]string{sectionReplicated: ", three replicas", sectionReplicatedOnVolumes: ", three replicas on cloud volumes"}[row.Section]
 	_, gain := row.outcome(ours, row.system(sysKafka1))
 	_, latency := row.deciding()
 	switch times := timesWords(1 / gain); {

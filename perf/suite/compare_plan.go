@@ -27,6 +27,7 @@ type plan struct {
 	speedOnly bool            // for the gate: no records are read back, no rounds are dropped, and the disk's own rate is not measured
 	earlier   *comparisonFile // the result whose spoiled rows are repeated; nil in a new run
 
+	replicatedCap   time.Duration // warmupCap of the rows for which isReplicated holds
 	long            time.Duration // measured time of the row that runs without a pause
 	makerWarmup     time.Duration // of MirrorMaker 2
 	slices, history int           // of the rows of tiered storage
@@ -59,8 +60,8 @@ func parsePlan(args []string) (*plan, error) {
 	fs.BoolVar(&p.publish, "publish", false, "put the result into the repository, as the command page does")
 	fs.IntVar(&p.rounds, "rounds", 0, "rounds of every row (default: 8 of most)")
 	fs.DurationVar(&p.duration, "duration", 0, "measured time of one slice (default: 1.5s in most rows)")
-	fs.DurationVar(&p.budget, "budget", 0, "time for the whole run (default 100m; with --all 150m)")
-	fs.DurationVar(&p.warmupCap, "warmup-cap", 0, "longest warm-up of one system for one row (default 150s)")
+	fs.DurationVar(&p.budget, "budget", 0, "time for the whole run (default 100m; with --all 200m)")
+	fs.DurationVar(&p.warmupCap, "warmup-cap", 0, "longest warm-up of one system for one row (default 150s; 20m with three replicas at full speed)")
 	fs.DurationVar(&p.long, "long", 0, "measured time of the row "+steadyID+" (default 3m)")
 	fs.DurationVar(&p.makerWarmup, "maker-warmup", 0, "warm-up of MirrorMaker 2 (default 1m)")
 	fs.Int64Var(&p.backlog, "backlog", 0, "bytes that the consumers of backlogs read (default 1500000000)")
@@ -85,9 +86,12 @@ func parsePlan(args []string) (*plan, error) {
 	pick(&p.options, &p.fill, 3*time.Second, time.Second/2)
 	pick(&p.options, &p.slices, 20, 2)
 	pick(&p.options, &p.history, 100, 2)
+	if p.warmupCap == 0 && !p.quick && !p.brief {
+		p.replicatedCap = replicatedWarmupCap
+	}
 	pick(&p.options, &p.warmupCap, 150*time.Second, time.Second)
 	if p.all {
-		p.budget = cmp.Or(p.budget, 150*time.Minute)
+		p.budget = cmp.Or(p.budget, 200*time.Minute)
 	}
 	p.budget = cmp.Or(p.budget, 100*time.Minute)
 	p.command = "perf/compare.sh KAFKA_HOME"
@@ -266,9 +270,17 @@ func (p *plan) leastWarmup(system string, first bool) time.Duration {
 func (p *plan) leastWarmupFor(r *workload, system string, first bool) time.Duration {
 	least := p.leastWarmup(system, first)
 	if single(system) == sysKafka1 {
-		return max(least, min(r.warmup, p.warmupCap))
+		return max(least, min(r.warmup, p.warmupCapFor(r, system)))
 	}
 	return least
+}
+
+// warmupCapFor returns the longest warm-up of a system for a row.
+func (p *plan) warmupCapFor(r *workload, system string) time.Duration {
+	if isReplicated(r.section) && isKafka(system) {
+		return cmp.Or(p.replicatedCap, p.warmupCap)
+	}
+	return p.warmupCap
 }
 
 // These estimates for two cores and a disk of 500 MB/s make the budget.

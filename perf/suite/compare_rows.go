@@ -18,6 +18,7 @@ const (
 	threeNodes
 	besideOne       // three nodes of Millrace, compared with one
 	withPeerTLS     // three nodes of Millrace with TLS between them
+	farLink         // three nodes of Millrace with a long way between them
 	oneVolume       // oneNode on a model volume
 	volumeWithStore // withStore on a model volume
 	threeVolumes    // threeNodes, each with a model volume
@@ -33,7 +34,7 @@ func (s setup) onVolume() bool {
 }
 
 func (s setup) nodes() int {
-	if s == threeNodes || s == threeVolumes || s == besideOne || s == withPeerTLS {
+	if s == threeNodes || s == threeVolumes || s == besideOne || s == withPeerTLS || s == farLink {
 		return clusterNodes
 	}
 	return 1
@@ -63,10 +64,11 @@ const (
 const toolRecord = 1000
 
 // seldomRows are published rows that take long for what they add to the others. A run of record measures them only with --all, and
-// otherwise keeps their published results. None of them was a loss when it was chosen.
+// otherwise keeps their published results.
 var seldomRows = []string{
 	"R100", "B16-1000", "B64-100-tls", "J-zstd", "J-zstd-header", "Q-zstd-8", "Q-snappy-250", "Q-gzip-250", "C-wake-old", "C-full", "C-wide",
 	"K-producer", "K-consumer", "Keysx3", "X-none-1", "X-tls", "Tier-history", "Failover-large", "Start", "Groups",
+	"W1x3", "Q-lz4-8x3", "Q-lz4-250x3", "V-W1x3", "V-Q-lz4-8x3", "V-Q-lz4-250x3", "V-backlogx3", "V-slow",
 }
 
 // comparedRows returns the rows of the comparison in the order in which they run.
@@ -81,8 +83,9 @@ func comparedRows() []*workload {
 		batchRows(), []*workload{w1}, clientRows(), jsonRows(), requestRows(), neighbourRows(), sharingRows(oneNode), backlogRows(), []*workload{wideRow()},
 		toolRows(), []*workload{shareGroupRow(), compactionRow(), keyedRow(), steadyRow()}, mirrorRows(), transactionRows(), []*workload{secured},
 		optional(&ram), sharingRows(withStore),
-		optional(replicatedRow(batchRow(16, 100, 2*clusterNodes)), replicatedRow(w1)), []*workload{replicatedRow(keyedRow()), heldRow()}, sharingRows(threeNodes),
-		replicaRows(w1), sharingRows(oneVolume), sharingRows(volumeWithStore), sharingRows(threeVolumes), sharingRows(farVolume), featureRows())
+		replicatedRows(threeNodes, w1), optional(replicatedRow(batchRow(16, 100, 2*clusterNodes))), []*workload{replicatedRow(keyedRow()), heldRow()},
+		sharingRows(threeNodes), replicaRows(w1), farLinkRows(w1), sharingRows(oneVolume), sharingRows(volumeWithStore),
+		replicatedRows(threeVolumes, w1), sharingRows(threeVolumes), sharingRows(farVolume), featureRows())
 }
 
 func optional(rows ...*workload) []*workload {

@@ -74,6 +74,7 @@ func sharingCases() []sharingCase {
 		{name: "upload", title: "Uploads to a tier store", app: smallProducer, neighbour: uploads, disk: withStore, kafka: kafkaNever, slow: true},
 		{name: "bulkx3", title: "24 bulk connections on three nodes", app: smallProducer, neighbour: bulk(fullBatches(24)), disk: threeNodes, kafka: kafkaIfNamed},
 		{name: "catchup", title: "One of three replicas catches up", app: smallProducer, neighbour: catchingUp, disk: threeNodes, kafka: kafkaIfNamed, slow: true},
+		{name: "restart", title: "A producer at full speed during a rolling restart", app: followingProducer, neighbour: rollingRestart, disk: threeNodes, kafka: kafkaIfNamed, slow: true, optional: true},
 	}
 }
 

@@ -8,11 +8,16 @@ import (
 // sharingIntro returns what a reader must know about a section of rows with neighbours.
 func sharingIntro(first *rowRecord) string {
 	if first.Section != sectionOnDisk {
-		return fmt.Sprintf("Each node has a model of a cloud volume with %s. "+
-			"Up to 400 MB can wait in the page cache, and count in Kafka's rate. The rest is as on the machine's disk.\n\n", first.Volume)
+		return volumeIntro(first)
 	}
 	return "A small application sends 300 requests a second beside one neighbour. Two controls run meanwhile: the longest *stall* of a thread with real-time priority, " +
 		"and the p99 of another program's durable *write* of 4 KiB. A wait that they share is the machine's or the disk's.\n\n"
+}
+
+// volumeIntro describes the volumes of a row, in a section that follows one of the machine's disk.
+func volumeIntro(row *rowRecord) string {
+	return fmt.Sprintf("Each node has a model of a cloud volume with %s. "+
+		"Up to 400 MB can wait in the page cache, and count in Kafka's rate. The rest is as on the machine's disk.\n\n", row.Volume)
 }
 
 // writeSharing writes a line for each row and system. The line of a system that Millrace is compared with has the ratios.

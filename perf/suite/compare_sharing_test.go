@@ -98,7 +98,7 @@ func TestTheGateLetsANeighbourYieldOnlyToAFasterApplication(t *testing.T) {
 	for _, c := range []struct {
 		rate, latency float64
 		want          verdict
-	}{{1, 1, fine}, {0.75, 0.3, fine}, {0.75, 1, worse}, {0.5, 0.3, worse}, {1, 1.3, worse}} {
+	}{{1, 1, fine}, {0.75, 0.3, fine}, {0.75, 1, worse}, {0.5, 0.3, worse}, {1, 1.3, worse}, {1.3, 1.3, worse}, {3, 2, fine}, {3, 4, worse}} {
 		ours, theirs := &systemRecord{System: sysD2}, &systemRecord{System: sysOther}
 		for range calmMin {
 			ours.Rounds = append(ours.Rounds, &result{Figures: map[string]float64{"rate": c.rate, "us_per_msg": 1, "small_p50": c.latency}})

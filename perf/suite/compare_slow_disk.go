@@ -13,7 +13,7 @@ const slowDiskLeadIn = 15 * time.Second
 // slowDiskCase has a row only on the volumes, because the machine's disk cannot be made slow.
 var slowDiskCase = sharingCase{
 	name: "slow", title: "None, but one of three volumes has taken 30 ms for the last 15 s", app: smallProducer, neighbour: slowVolume,
-	disk: threeNodes, slow: true, optional: true,
+	disk: threeNodes, slow: true,
 }
 
 // slowVolume makes the volume of the last node slow, and lets a producer that follows the leaders run for slowDiskLeadIn. Afterwards

@@ -15,6 +15,9 @@ type summaryLine struct{ id, label string }
 // summaryRows are the lines of the README. They are chosen before a run, by what users run. A line shows the first of its loads that
 // has a result, and is left out if none has.
 var summaryRows = [][]summaryLine{
+	{{"W1x3", "Three replicas: one client with 128 tasks that each wait for their record"}},
+	{{"Q-lz4-8x3", "Three replicas: small lz4 batches of 8 records"}},
+	{{"Q-lz4-250x3", "Three replicas: large lz4 batches of 250 records"}},
 	{{"Q-lz4-8", "Producers with small lz4 batches of 8 records"}},
 	{{"W2", "128 connections with one record in each request"}},
 	{{"V-bulk8", "A small application beside a bulk job, on a model of a cloud volume: median latency"}},
@@ -153,17 +156,13 @@ func shareWords(ratio float64) string {
 
 // rates returns the sentences with which the README leads: the rates of one node and of three replicas.
 func (d *comparisonFile) rates() (text string) {
-	if large, small := d.row("Q-lz4-250"), d.row("Q-lz4-8"); large.measured() && small.measured() {
-		text = fmt.Sprintf("**One node** durably stores %s%s in large lz4 batches, and %s%s in small ones.\n",
-			large.rate(large.system(sysD2)), large.laterMark(), small.rate(small.system(sysD2)), small.laterMark())
-	}
-	row := d.row("X-W1")
-	if !row.measured() {
-		return text
-	}
-	if i := slices.IndexFunc(row.Systems, func(s *systemRecord) bool { return s.System == sysD2 }); i > 0 {
-		text += fmt.Sprintf("**Three replicas** on that one machine acknowledge %s%s to 128 tasks that each wait for their record, which is %s one node's rate.\n",
-			row.rate(row.Systems[0]), row.laterMark(), shareWords(row.ratio(row.Systems[0], row.Systems[i], "rate").median))
+	for _, lead := range []struct{ subject, suffix string }{
+		{"**One node** durably stores", ""}, {"**Three replicas** with `acks=all`, all on that one machine, store", "x3"},
+	} {
+		if large, small := d.row("Q-lz4-250"+lead.suffix), d.row("Q-lz4-8"+lead.suffix); large.measured() && small.measured() {
+			text += fmt.Sprintf("%s %s%s in large lz4 batches, and %s%s in small ones.\n", lead.subject,
+				large.rate(large.system(sysD2)), large.laterMark(), small.rate(small.system(sysD2)), small.laterMark())
+		}
 	}
 	return text
 }

@@ -84,7 +84,7 @@ func TestTheREADMEHasTheChosenLoadsAndEveryLoss(t *testing.T) {
 		"from memory:\n  - Beside V-old4 on a cloud volume: 4.0 times Kafka's median.\n  - Beside N-full: 3.0 times Kafka's median.\n- Kafka sends one range",
 		"#effects):\n  - C-full: Kafka is 1.2 times as fast.\n  - C-calm: Kafka is 1.05 times as fast.\n",
 		"page cache:\n  - B64-100: Kafka is 2.0 times as fast.\n- The cause is not known:\n  - J-lz4: Millrace needs 1.3 times Kafka's CPU time.\n\n",
-		"**One node** durably stores 2,000 records/s in large", "which is 42 % of one node's rate", "on 2001-09-09 at commit abc")
+		"**One node** durably stores 2,000 records/s in large", "one machine, store 2,000 records/s in large", "on 2001-09-09 at commit abc")
 	d.row("W2").Run = &runRecord{}
 	requireAll(t, d.summary(), fmt.Sprintf("In one run of %d loads", loads-1))
 	requireAll(t, d.section(), "the worst first: V-old4, N-full, B64-100, C-full, C-calm.", "again at commit def: J-lz4.")
@@ -103,7 +103,9 @@ func TestRatiosAreSaidInWords(t *testing.T) {
 
 func TestTheREADMELeavesOutALoadWithoutAResult(t *testing.T) {
 	d := inventedRun(t)
-	d.Rows = slices.DeleteFunc(d.Rows, func(r *rowRecord) bool { return r.ID == "C-first-250" || r.ID == heldRow().id || r.ID == "X-W1" })
+	d.Rows = slices.DeleteFunc(d.Rows, func(r *rowRecord) bool {
+		return r.ID == "C-first-250" || r.ID == heldRow().id || isReplicated(r.Section)
+	})
 	text := d.summary()
 	if requireAll(t, text, "| 20,000 records/s with keys"); strings.Contains(text, "new backlog") || strings.Contains(text, "replicas") {
 		t.Error(text)

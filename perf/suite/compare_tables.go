@@ -27,7 +27,10 @@ func (d *comparisonFile) tables() string {
 		rows := slices.DeleteFunc(slices.Clone(d.Rows), func(r *rowRecord) bool { return r.Section != first.Section })
 		fmt.Fprintf(&b, "## %s\n\n%s", first.Section, sectionIntros[first.Section])
 		switch first.Section {
-		case sectionProducers, sectionRequests, sectionConsumers, sectionCompaction, sectionTransactions:
+		case sectionReplicated, sectionReplicatedOnVolumes:
+			b.WriteString(replicatedIntro(first))
+			fallthrough
+		case sectionProducers, sectionFarLink, sectionRequests, sectionConsumers, sectionCompaction, sectionTransactions:
 			writeLoads(&b, rows, "| Millrace | Kafka | Ratio | p99, ms: Millrace, Kafka ", (*rowRecord).rateCells)
 		case sectionFixed:
 			writeLoads(&b, rows, "| p99 of acknowledgements, ms: Millrace, Kafka | p99 until the consumer, ms | Ratio of the latter ", (*rowRecord).latencyCells)
@@ -136,7 +139,7 @@ func writeReplicas(b *strings.Builder, rows []*rowRecord) {
 // writeDiskShares writes a section with the loads that the disk may limit, if there are any.
 func writeDiskShares(b *strings.Builder, rows []*rowRecord) {
 	header := "## The share of the disk's rate\n\nThe disk may limit these loads. Here the time until a broker's bytes are on the disk counts too, and the bytes are those of batches.\n" +
-		"The disk's own rate is measured before and after a row. It varies, so a share can exceed 1.\n\n" +
+		"The disk's own rate is measured before and after a row. It varies, so a share can exceed 1. Three replicas have a third of it each.\n\n" +
 		"| Load | The disk itself, MB/s | Stored, MB/s: Millrace, Kafka | Share of the disk's rate | Ratio |\n|---|---|---|---|---|\n"
 	for _, row := range rows {
 		ours, theirs, disk := row.system(sysD2), row.system(sysKafka1), middle(row.DiskRates)
@@ -286,6 +289,9 @@ func (s *systemRecord) stalled() bool {
 // remarks returns the note of a row, and the reservations about its figures. It leaves out what the head of the page says.
 func (row *rowRecord) remarks() string {
 	all := append([]string{strings.TrimPrefix(row.Note, replicatedNote)}, row.sideFigures()...)
+	if isReplicated(row.Section) {
+		all = append(all, row.warmupRemark())
+	}
 	if row.Error != "" {
 		all = append(all, "The row did not run to its end; the result file says why.")
 	}

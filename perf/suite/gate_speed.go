@@ -13,7 +13,10 @@ import (
 )
 
 // speedRows are the loads of the comparison that the gate runs on both binaries.
-var speedRows = []string{"B16-100", "W1", "W2", "Q-lz4-8", "Q-none-1", "Q-lz4-250", "Q-zstd-250", "D-bulk8", "C-first-250", "C-calm", "C-wide", "Keys"}
+var speedRows = []string{
+	"B16-100", "W1", "W2", "Q-lz4-8", "Q-none-1", "Q-lz4-250", "Q-zstd-250", "D-bulk8", "C-first-250", "C-calm", "C-wide", "Keys",
+	"W1x3", "Q-lz4-8x3", "Q-lz4-250x3",
+}
 
 // A loss is the factor by which the tested binary is worse than the other one.
 const (
@@ -62,6 +65,9 @@ func judgeSpeed(row *rowRecord) judgement {
 		j.reason += fmt.Sprintf(", latency %s", latency)
 		if isSharing(row.Section) && latency.high < 1/lossTolerated { // the neighbour has yielded to the application
 			losses = []pairedRatio{losses[0].over(lossExcluded), losses[1].over(lossExcluded)}
+		}
+		if gain := row.ratio(ours, theirs, "rate"); isSharing(row.Section) && gain.low > lossExcluded { // the other binary has starved the neighbour
+			latency = latency.over(gain.low)
 		}
 		losses = append(losses, latency)
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -51,6 +52,12 @@ func (s *suite) prepareMillrace(srv *server, w *workload) error {
 		return err
 	}
 	rafts := admins[len(srv.nodes):]
+	advertised := rafts
+	if w.apart {
+		if advertised, err = s.placeApart(srv, rafts); err != nil {
+			return err
+		}
+	}
 	for i, n := range srv.nodes {
 		n.Binary, n.Admin = program, admins[i]
 		config := filepath.Join(n.Dir, "server.properties")
@@ -58,7 +65,10 @@ func (s *suite) prepareMillrace(srv *server, w *workload) error {
 			return err
 		}
 		if srv.cluster() {
-			n.Mode = process.BootstrapArgs(n.ID, rafts)
+			n.Mode = process.BootstrapArgs(n.ID, slices.Concat(advertised[:i], rafts[i:i+1], advertised[i+1:]))
+		}
+		if w.apart {
+			n.AddArgs("--raft-advertised-addr", advertised[i])
 		}
 		n.AddArgs("--config", config, "--log-level", "warn", "--wal-bytes", strconv.FormatInt(srv.wal, 10))
 		if ring := w.ringBytes(); ring > 0 {

@@ -66,9 +66,10 @@ type server struct {
 	addr   string // bootstrap servers: the addresses of all nodes, separated by commas
 	dir    string
 	access access
-	wal    int64 // size of a node's write-ahead log in bytes; 0 for other systems
-	loaded bool  // a load of a comparison has run on it
-	lead   int   // index of the node that is profiled: the leader of partition 0
+	relays []*relay // before the cluster ports
+	wal    int64    // size of a node's write-ahead log in bytes; 0 for other systems
+	loaded bool     // a load of a comparison has run on it
+	lead   int      // index of the node that is profiled: the leader of partition 0
 }
 
 // cluster reports whether there are several brokers.
@@ -207,5 +208,8 @@ func (srv *server) close() {
 		_ = os.RemoveAll(n.Dir) // as below; on a volume it is not in srv.dir
 		return nil
 	})
+	for _, r := range srv.relays {
+		_ = r.Close() // its connections have ended with the nodes
+	}
 	_ = os.RemoveAll(srv.dir) // a leftover is in the temporary directory
 }
