@@ -406,7 +406,7 @@ perf: ## Measure the machine's limits and all workloads. This takes 25 minutes; 
 	perf/run.sh $(ARGS)
 
 .PHONY: advice
-advice: build ## Follow the advice of millrace producers with five real libraries; no step may lower a rate. RUN=sarama/keyed selects.
+advice: build ## Follow the advice of millrace producers with five real libraries; no step may lower a rate clearly. RUN=sarama/keyed selects.
 	$(call clients,$(STATIC) TEST_ADVICE=1,.,-run '^TestAdvice/$(RUN)')
 
 .PHONY: perf-gate

@@ -23,7 +23,9 @@
 // What was acknowledged with acks=all is there in the end, once, where it was said to be. What a consumer was given is
 // there in the end. No client sees an end of the log that lies before one that it saw. After healing every partition
 // makes progress, has its full ISR, and all its replicas are byte for byte the same; compacted ones have the same newest record of
-// each key. Nothing of a deleted topic is left on any disk, or in the topic that has its name now.
+// each key, and all have the same producer state. Nothing of a deleted topic is left on any disk, or in the topic that has its name now.
+// Deleted records do not reappear. Records of acks=1 are lost only with their leader's epoch, and OffsetForLeaderEpoch never confirms that
+// a client has read lost records.
 //
 // No replica discards acknowledged records while the controller could elect it, and no partial copy is elected in place of a
 // complete one (copies_test.go).
