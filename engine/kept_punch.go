@@ -8,6 +8,7 @@ import (
 
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
+	"millrace/engine/format"
 	"millrace/engine/internal/gate"
 	"millrace/engine/segments"
 	"millrace/engine/window"
@@ -44,11 +45,14 @@ type puncher struct {
 	shortest    int64 // dead ranges below this length are short
 
 	// The pass that is under way.
-	k      *keptLog
-	era    *era
-	asked  uint64 // what the pass has taken of Pins.Ask
-	needed *segments.Needed
-	left   []*keptFile
+	k     *keptLog
+	era   *era
+	asked uint64 // what the pass has taken of Pins.Ask
+	// guesses means that only askAgain has asked. Single dead blocks are then the heads and the padding of commits. A hole for each of them
+	// would free little, and make readers take the file in hundreds of requests.
+	guesses bool
+	needed  *segments.Needed
+	left    []*keptFile
 }
 
 // possible reports whether holes may be punched in this directory.
@@ -100,12 +104,13 @@ func (p *puncher) takesShort(r *era, now time.Time) bool {
 
 // holesOf returns those of some dead ranges that get holes, their bytes, and the bytes of the others.
 func (p *puncher) holesOf(dead []disk.Range) (holes []disk.Range, bytes, short int64) {
-	all := p.shortest == 0 || p.takesShort(p.era, p.e.now())
+	all := p.takesShort(p.era, p.e.now())
 	for _, hole := range dead {
-		if n := hole.To - hole.From; all || n >= p.shortest {
-			holes, bytes = append(holes, hole), bytes+n
-		} else {
+		switch n := hole.To - hole.From; {
+		case !all && n < p.shortest:
 			short += n
+		case all || !p.guesses || n > format.BlockSize:
+			holes, bytes = append(holes, hole), bytes+n
 		}
 	}
 	return holes, bytes, short
@@ -121,6 +126,7 @@ func (p *puncher) pauses(r *era, now time.Time) bool {
 func (p *puncher) begin(now time.Time, pressed bool) bool {
 	k, r := p.k, p.era
 	p.asked, r.deletedAtPass = r.TakeAsked(), r.Deleted.Load()
+	p.guesses = p.asked != 0 && r.deletedAtPass == 0 && !pressed
 	k.s.mu.Lock()
 	files := slices.DeleteFunc(slices.Clone(r.files), func(f *keptFile) bool {
 		if f.inWAL && (pressed && k.s.wal.Current() != nil && f != keptOf(k.s.wal.Current()) || f.number <= p.asked) {

@@ -370,3 +370,22 @@ func TestARestartAloneMovesNoEraOut(t *testing.T) {
 		t.Errorf("of %d live bytes %d are left, in files of %d bytes of which 1/%d should be padding", before, x.live, x.bytes, deadShare)
 	}
 }
+
+func TestARestartAlonePunchesNoHoleForEachCommit(t *testing.T) {
+	r := newKeptRig(t, 4)
+	r.write(12 << 20)
+	r.minute()
+	must.Get(r.e.shards[0].checkpointer.round(^uint64(0)))
+	r.crash()
+	r.open()
+	r.disk.SetFaults(func(op simdisk.Op) simdisk.Fault {
+		if op.Kind == simdisk.Punch && op.Len <= format.BlockSize {
+			t.Fatalf("a hole of one block: %+v", op)
+		}
+		return simdisk.Fault{}
+	})
+	r.minute()
+	if p := &r.e.puncher; !p.guesses {
+		t.Errorf("the opening has caused no pass: %+v", p)
+	}
+}
