@@ -41,6 +41,7 @@ var (
 // sharingCase describes a row that exists for the machine's disk and for the model volume.
 type sharingCase struct {
 	name, title string
+	note        string
 	app         *application // nil: only the neighbour's rate is measured
 	neighbour   neighbour
 	disk        setup // oneNode, withStore or threeNodes
@@ -82,7 +83,7 @@ func sharingCases() []sharingCase {
 func sharingRows(s setup) (rows []*workload) {
 	for _, c := range append(sharingCases(), slowDiskCase) {
 		r := &workload{
-			id: "D-" + c.name, title: c.title, section: sectionOnDisk, unit: unitMB, setup: s, size: eventBytes, partitions: 48,
+			id: "D-" + c.name, title: c.title, note: c.note, section: sectionOnDisk, unit: unitMB, setup: s, size: eventBytes, partitions: 48,
 			run: c.run, prepare: c.prepare, companion: &workload{size: eventBytes}, kafka: c.kafka, fresh: true, unflushed: true,
 			rounds: 3, window: max(c.window, 4*time.Second), overhead: 2 * time.Second, optional: c.name != "bulk8" && c.name != "bulk32",
 		}

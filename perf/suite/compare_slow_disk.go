@@ -14,6 +14,8 @@ const slowDiskLeadIn = 15 * time.Second
 var slowDiskCase = sharingCase{
 	name: "slow", title: "None, but one of three volumes has taken 30 ms for the last 15 s", app: smallProducer, neighbour: slowVolume,
 	disk: threeNodes, slow: true,
+	note: "A Kafka that does not flush hardly notices the slow disk. " +
+		"Its three JVMs share two cores and warm up only briefly, so its latency here is too high: read the row as a tie.",
 }
 
 // slowVolume makes the volume of the last node slow, and lets a producer that follows the leaders run for slowDiskLeadIn. Afterwards

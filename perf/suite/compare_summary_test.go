@@ -104,7 +104,7 @@ func TestRatiosAreSaidInWords(t *testing.T) {
 func TestTheREADMELeavesOutALoadWithoutAResult(t *testing.T) {
 	d := inventedRun(t)
 	d.Rows = slices.DeleteFunc(d.Rows, func(r *rowRecord) bool {
-		return r.ID == "C-first-250" || r.ID == heldRow().id || isReplicated(r.Section)
+		return r.ID == "C-first-250" || r.ID == heldRow().id || r.ID == "X-W1" || isReplicated(r.Section)
 	})
 	text := d.summary()
 	if requireAll(t, text, "| 20,000 records/s with keys"); strings.Contains(text, "new backlog") || strings.Contains(text, "replicas") {
