@@ -14,6 +14,7 @@ func rollingRestart(_ context.Context, c *comparison, p *contender) (work, error
 	topic, srv := p.topic(), p.srv
 	restartAll := func(ctx context.Context) error {
 		for _, n := range srv.nodes {
+			srv.ended += n.Child().CPU().Seconds()
 			if _, err := n.Terminate(); err != nil && srv.millrace() { // a JVM exits with the code of the signal
 				return err
 			}

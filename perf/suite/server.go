@@ -69,6 +69,7 @@ type server struct {
 	relays []*relay // before the cluster ports
 	wal    int64    // size of a node's write-ahead log in bytes; 0 for other systems
 	loaded bool     // a load of a comparison has run on it
+	ended  float64  // CPU time of the processes that a row has restarted within its trials
 	lead   int      // index of the node that is profiled: the leader of partition 0
 }
 
@@ -180,8 +181,9 @@ func (srv *server) running() process.Group {
 	return slices.DeleteFunc(slices.Clone(srv.nodes), func(n *process.Process) bool { return !n.Running() })
 }
 
-// cpu returns the CPU time of the running nodes so far, in seconds.
-func (srv *server) cpu() (sum float64) {
+// cpu returns the CPU time of the running nodes so far, and srv.ended, in seconds.
+func (srv *server) cpu() float64 {
+	sum := srv.ended
 	for _, n := range srv.running() {
 		sum += n.Child().CPU().Seconds()
 	}
