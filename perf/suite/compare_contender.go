@@ -43,7 +43,7 @@ func (c *comparison) server(ctx context.Context, system string) (*server, error)
 		if err := c.provide(ctx); err != nil {
 			return nil, err
 		}
-		srv, err := c.serveWith(ctx, system, &workload{asItComes: true, tls: c.setup == withTLS, apart: c.setup == farLink}, func(srv *server) error {
+		srv, err := c.serveWith(ctx, system, &workload{asItComes: true, tls: c.setup == withTLS, setup: c.setup}, func(srv *server) error {
 			if isNull(system) {
 				return nil
 			}

@@ -85,7 +85,7 @@ func delayedCopy(dst io.WriteCloser, src io.Reader, delay time.Duration) {
 }
 
 // placeApart puts a relay before each of the cluster ports, and returns the addresses of the relays.
-func (s *suite) placeApart(srv *server, ports []string) ([]string, error) {
+func placeApart(s *suite, srv *server, ports []string) ([]string, error) {
 	relays, err := s.addresses(len(ports))
 	for i := 0; err == nil && i < len(ports); i++ {
 		var r *relay

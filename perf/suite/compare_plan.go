@@ -27,7 +27,6 @@ type plan struct {
 	speedOnly bool            // for the gate: no records are read back, no rounds are dropped, and the disk's own rate is not measured
 	earlier   *comparisonFile // the result whose spoiled rows are repeated; nil in a new run
 
-	replicatedCap   time.Duration // warmupCap of the rows for which isReplicated holds
 	long            time.Duration // measured time of the row that runs without a pause
 	makerWarmup     time.Duration // of MirrorMaker 2
 	slices, history int           // of the rows of tiered storage
@@ -86,9 +85,6 @@ func parsePlan(args []string) (*plan, error) {
 	pick(&p.options, &p.fill, 3*time.Second, time.Second/2)
 	pick(&p.options, &p.slices, 20, 2)
 	pick(&p.options, &p.history, 100, 2)
-	if p.warmupCap == 0 && !p.quick && !p.brief {
-		p.replicatedCap = replicatedWarmupCap
-	}
 	pick(&p.options, &p.warmupCap, 150*time.Second, time.Second)
 	if p.all {
 		p.budget = cmp.Or(p.budget, 200*time.Minute)
@@ -270,17 +266,9 @@ func (p *plan) leastWarmup(system string, first bool) time.Duration {
 func (p *plan) leastWarmupFor(r *workload, system string, first bool) time.Duration {
 	least := p.leastWarmup(system, first)
 	if single(system) == sysKafka1 {
-		return max(least, min(r.warmup, p.warmupCapFor(r, system)))
+		return max(least, min(r.warmup, warmupCapOf(p, r, system)))
 	}
 	return least
-}
-
-// warmupCapFor returns the longest warm-up of a system for a row.
-func (p *plan) warmupCapFor(r *workload, system string) time.Duration {
-	if isReplicated(r.section) && isKafka(system) {
-		return cmp.Or(p.replicatedCap, p.warmupCap)
-	}
-	return p.warmupCap
 }
 
 // These estimates for two cores and a disk of 500 MB/s make the budget.

@@ -27,6 +27,14 @@ func isReplicated(section string) bool {
 	return section == sectionReplicated || section == sectionReplicatedOnVolumes
 }
 
+// warmupCapOf returns the longest warm-up of a system for a row.
+func warmupCapOf(p *plan, r *workload, system string) time.Duration {
+	if said := p.quick || p.brief || strings.Contains(p.command, " --warmup-cap="); !said && isReplicated(r.section) && isKafka(system) {
+		return replicatedWarmupCap
+	}
+	return p.warmupCap
+}
+
 // replicatedRows returns the rows of threeNodes or threeVolumes. waiting is the row of 128 waiting tasks.
 func replicatedRows(s setup, waiting *workload) (rows []*workload) {
 	loads := []*workload{waiting, requestRow("lz4", 8), requestRow("lz4", fullBatch)}

@@ -18,10 +18,10 @@ func TestThreeJVMsWarmUpForMinutesUnlessAFlagSaysOtherwise(t *testing.T) {
 	} {
 		p := must.Get(parsePlan(strings.Fields(args)))
 		row := p.chosen[0]
-		if got := [2]time.Duration{p.leastWarmupFor(row, sysKafka1x3, true), p.warmupCapFor(row, sysKafka1x3)}; got != want {
+		if got := [2]time.Duration{p.leastWarmupFor(row, sysKafka1x3, true), warmupCapOf(p, row, sysKafka1x3)}; got != want {
 			t.Errorf("%s: Kafka warms up for %v, want %v", args, got, want)
 		}
-		if limit := p.warmupCapFor(row, sysD2x3); limit != p.warmupCap {
+		if limit := warmupCapOf(p, row, sysD2x3); limit != p.warmupCap {
 			t.Errorf("%s: Millrace may warm up for %v", args, limit)
 		}
 	}

@@ -98,7 +98,7 @@ func warmupOrder(all []*contender) []*contender {
 func (c *comparison) warmUpAll(ctx context.Context, all []*contender, spare time.Duration) error {
 	for _, p := range warmupOrder(all) {
 		least := c.plan.leastWarmupFor(p.row, p.System, !p.srv.loaded)
-		limit := min(c.plan.warmupCapFor(p.row, p.System), least+max(0, spare)/spareShare)
+		limit := min(warmupCapOf(c.plan, p.row, p.System), least+max(0, spare)/spareShare)
 		if err := c.warmUpHeavier(ctx, p, all, least, limit); err != nil {
 			return fmt.Errorf("warm up %s at a higher rate: %w", p.System, err)
 		}

@@ -53,8 +53,8 @@ func (s *suite) prepareMillrace(srv *server, w *workload) error {
 	}
 	rafts := admins[len(srv.nodes):]
 	advertised := rafts
-	if w.apart {
-		if advertised, err = s.placeApart(srv, rafts); err != nil {
+	if w.setup == farLink {
+		if advertised, err = placeApart(s, srv, rafts); err != nil {
 			return err
 		}
 	}
@@ -67,7 +67,7 @@ func (s *suite) prepareMillrace(srv *server, w *workload) error {
 		if srv.cluster() {
 			n.Mode = process.BootstrapArgs(n.ID, slices.Concat(advertised[:i], rafts[i:i+1], advertised[i+1:]))
 		}
-		if w.apart {
+		if w.setup == farLink {
 			n.AddArgs("--raft-advertised-addr", advertised[i])
 		}
 		n.AddArgs("--config", config, "--log-level", "warn", "--wal-bytes", strconv.FormatInt(srv.wal, 10))

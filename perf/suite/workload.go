@@ -26,7 +26,6 @@ type workload struct {
 
 	// The brokers.
 	tls       bool // clients connect with TLS
-	apart     bool // the nodes reach each other through relays
 	asItComes bool // the write-ahead log and the tail ring have their default sizes
 	large     bool // a trial writes hundreds of megabytes
 	cold      bool // a trial reads records that are not in memory
