@@ -81,7 +81,7 @@ func delayedCopy(dst io.WriteCloser, src io.Reader, delay time.Duration) {
 		_, _ = dst.Write(c.buffer[:c.n]) // the copy in the other direction notices a broken connection, and closes src
 		relayBuffers.Put(c.buffer)
 	}
-	_ = dst.Close()
+	_ = dst.Close() // its peer may have closed it already
 }
 
 // placeApart puts a relay before each of the cluster ports, and returns the addresses of the relays.

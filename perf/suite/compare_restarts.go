@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"slices"
 	"strconv"
 )
 
@@ -30,9 +29,10 @@ func rollingRestart(_ context.Context, c *comparison, p *contender) (work, error
 		return nil
 	}
 	return func(ctx context.Context, t *trial) (*achievement, error) {
-		rep, err := c.whileRunning(ctx, srv, slices.Concat(followingProducer.command[:4], []string{
+		rep, err := c.whileRunning(ctx, srv, []string{
+			"millrace", "bench", "--explain=false", "--idempotent",
 			"-b", srv.addr, "-t", topic, "-s", strconv.Itoa(recordLarge), "--stream", "-c", "2000", "--linger", "5", "-w", "0", "-d", "1h", "--drain", "60",
-		}), func() error { return restartAll(ctx) })
+		}, func() error { return restartAll(ctx) })
 		if err != nil {
 			return nil, err
 		}
