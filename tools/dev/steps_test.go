@@ -60,8 +60,8 @@ func TestOnlyWholePassesAtTheSameCommitAreRemembered(t *testing.T) {
 
 func TestATimeIsShownBesideItsBudget(t *testing.T) {
 	for _, c := range []struct{ step, seconds, want string }{
-		{"ci", "2100", " (budget 35:00)"},
-		{"ci", "2101", " (OVER its budget of 35:00)"},
+		{"ci", "3000", " (budget 50:00)"},
+		{"ci", "3001", " (OVER its budget of 50:00)"},
 		{"chaos", "1", ""},
 	} {
 		if out, err := exec.CommandContext(t.Context(), "bash", "budget.sh", c.step, c.seconds).Output(); err != nil || string(out) != c.want {
