@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 
 	"millrace/engine/disabledrules"
@@ -103,16 +104,29 @@ func (db *DB) renewCopy() {
 	}
 }
 
-// appendBoth makes a frame durable in the journal, and then in the copy. write must be held.
+// appendBoth makes a frame durable in the journal and in the copy, at the same time. After a crash, either may therefore have a last
+// frame that the other lacks, and that was not acknowledged. write must be held.
 func (db *DB) appendBoth(payload []byte) error {
-	if err := db.journal.append(payload); err != nil || db.second == nil {
+	if db.second == nil {
+		return db.journal.append(payload)
+	}
+	var err, copyErr error
+	db.o.runBoth(func() { err = db.journal.append(payload) }, func() {
+		if copyErr = db.second.room(len(payload)); copyErr == nil {
+			copyErr = db.second.append(payload)
+		}
+	})
+	if err != nil {
 		return err
 	}
-	err := db.second.room(len(payload))
-	if err == nil {
-		err = db.second.append(payload)
-	}
-	return db.dropCopyIfFull(err)
+	return db.dropCopyIfFull(copyErr)
+}
+
+func runConcurrently(a, b func()) {
+	var wg sync.WaitGroup
+	wg.Go(b)
+	a()
+	wg.Wait()
 }
 
 // dropCopyIfFull durably deletes a copy that cannot follow the journal for lack of space. It returns any other error.

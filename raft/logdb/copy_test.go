@@ -6,8 +6,10 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"os"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
@@ -33,7 +35,7 @@ func TestJournalAndCopyRestoreEachOther(t *testing.T) {
 		for _, how := range []string{"flip", "zero", "cut", "eio", "remove"} {
 			d := withEntries(t)
 			file := must.Get(d.OpenFile(path, os.O_WRONLY, 0))
-			switch b := must.Get(disk.ReadFile(d, path, 1<<20)); how {
+			switch b := framesOf(t, d, path); how {
 			case "flip":
 				must.OK(t, d.Rot(path, int64(bytes.LastIndexByte(b, 'x')), 1))
 			case "zero":
@@ -118,4 +120,56 @@ func TestCopyWithoutSpaceIsDeletedAndComesBack(t *testing.T) {
 	if last := lastIndexOf(t, reopen(t, db, true)); last != copyRetryFrames+1 {
 		t.Errorf("the copy ends at index %d", last)
 	}
+}
+
+// TestAnAppendWaitsForTheDiskOnce: on a slow disk, further round trips make a voter miss the election timeout.
+func TestAnAppendWaitsForTheDiskOnce(t *testing.T) {
+	d := simdisk.New(1)
+	flushes := meetingFS{FS: d, meet: make(chan struct{}), armed: new(atomic.Bool)}
+	db := mustOpen(t, testOptions(flushes))
+	flushes.armed.Store(true)
+	const frames = 200
+	extended := 0
+	for i := uint64(1); i <= frames; i++ {
+		before := must.Get(d.Stat(journalPath)).Size
+		must.OK(t, save(db, 1, 0, testEntry(i, 1, 20)))
+		if must.Get(d.Stat(journalPath)).Size != before {
+			extended++
+		}
+	}
+	if want := frames * sectorSize / aheadBytes; extended != want {
+		t.Errorf("%d of %d frames have extended the file, and not %d", extended, frames, want)
+	}
+}
+
+// meetingFS lets a flush end only together with another one, once it is armed.
+type meetingFS struct {
+	disk.FS
+	meet  chan struct{}
+	armed *atomic.Bool
+}
+
+type meetingFile struct {
+	disk.File
+	fs meetingFS
+}
+
+func (m meetingFS) OpenFile(path string, flag int, perm fs.FileMode) (disk.File, error) {
+	f, err := m.FS.OpenFile(path, flag, perm)
+	if err != nil {
+		return nil, err
+	}
+	return meetingFile{f, m}, nil
+}
+
+func (f meetingFile) Fdatasync() error {
+	if f.fs.armed.Load() {
+		select {
+		case f.fs.meet <- struct{}{}:
+		case <-f.fs.meet:
+		case <-time.After(time.Minute):
+			panic("the journal and its copy are flushed one after the other")
+		}
+	}
+	return f.File.Fdatasync()
 }

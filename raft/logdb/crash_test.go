@@ -137,6 +137,13 @@ func crashOptions(d *simdisk.Disk, seed uint64) Options {
 	o := testOptions(d)
 	o.RewriteBytes = 16 << 10
 	o.fullRetry = time.Millisecond
+	o.runBoth = func(a, b func()) {
+		if salts.IntN(2) == 0 {
+			a, b = b, a
+		}
+		a()
+		b()
+	}
 	o.Salt = func() (s [16]byte) {
 		for i := range s {
 			s[i] = byte(salts.Uint32())

@@ -14,11 +14,16 @@ import (
 
 const journalPath = "/raft/log/journal"
 
+// fileBytes returns the journal up to the end of its last frame.
 func fileBytes(t testing.TB, fs disk.FS) []byte {
 	t.Helper()
-	b, err := disk.ReadFile(fs, journalPath, 1<<30)
-	must.OK(t, err)
-	return b
+	return framesOf(t, fs, journalPath)
+}
+
+func framesOf(t testing.TB, fs disk.FS, path string) []byte {
+	t.Helper()
+	b := must.Get(disk.ReadFile(fs, path, 1<<30))
+	return b[:must.Get(replayJournal(path, b)).end]
 }
 
 // smallJournal returns a journal as a kill leaves it, of ten acknowledged entries, frames of one to
@@ -162,9 +167,11 @@ func TestEverySubsetOfATornLastFrameIsCut(t *testing.T) {
 		if !checkAllOrRefused(t, torn, want, "subset %b", subset) {
 			t.Fatalf("subset %b of an unacknowledged frame keeps the store from starting", subset)
 		}
-		r, _ := replayJournal("journal", torn)
-		if got := r.state.nodes[testID].lastIndex(); got != want {
-			t.Fatalf("subset %b: last index %d, want %d", subset, got, want)
+		for _, zeros := range []int{0, aheadBytes} {
+			r := must.Get(replayJournal("journal", append(torn, make([]byte, zeros)...)))
+			if got := r.state.nodes[testID].lastIndex(); got != want || (r.cut == 0) != (complete || subset == 0) {
+				t.Fatalf("subset %b before %d zeros: last index %d, want %d; %d bytes are cut", subset, zeros, got, want, r.cut)
+			}
 		}
 	}
 }

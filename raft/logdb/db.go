@@ -57,7 +57,8 @@ type Options struct {
 	OnFailed func(error)
 	Logger   *slog.Logger
 
-	fullRetry time.Duration // interval at which a full disk is tried again; 0 means 200 ms
+	fullRetry time.Duration     // interval at which a full disk is tried again; 0 means 200 ms
+	runBoth   func(a, b func()) // nil means runConcurrently; a simulation takes the order from its seed
 }
 
 // DB is a raftio.ILogDB. It is safe for concurrent use.
@@ -100,6 +101,9 @@ func Open(o Options) (*DB, error) {
 	}
 	if o.fullRetry == 0 {
 		o.fullRetry = defaultFullRetry
+	}
+	if o.runBoth == nil {
+		o.runBoth = runConcurrently
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

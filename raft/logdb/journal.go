@@ -1,6 +1,7 @@
 package logdb
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -15,6 +16,9 @@ const (
 	maxJournalBytes = 2 << 30
 	reserveBytes    = 256 << 10
 	rewritePayload  = 1 << 20
+	// aheadBytes is how many zeros the file gets after its last frame. A frame that overwrites them is flushed in one round trip to
+	// the disk. One that extends the file needs three, which on a slow disk is about the election timeout.
+	aheadBytes = 32 << 10
 	// extentTreeBytes is allowed for the blocks of a file that hold no data.
 	extentTreeBytes = 64 << 10
 )
@@ -49,6 +53,7 @@ type journal struct {
 	nextSeq  uint64
 	synced   uint64 // sequence of the last durable frame
 	pos      int64  // offset of the next frame
+	size     int64  // of the file, which has zeros from pos on
 	reserved int64  // space is allocated up to this offset
 	buf      []byte
 }
@@ -59,7 +64,8 @@ type replayed struct {
 	state   *state
 	nextSeq uint64
 	size    int64 // of the file
-	cut     int64 // length of the torn last frame, which is ignored
+	end     int64 // of the last good frame
+	cut     int64 // length of the torn last frame, which is ignored; zeros at the end of the file do not count
 }
 
 // replayJournal interprets the bytes of a journal file. An ordinary crash can only leave a bad frame after the last
@@ -118,7 +124,7 @@ func replayJournal(path string, b []byte) (*replayed, error) {
 			return nil, damaged(pos, "frame %d is unreadable, frame %d behind it is not", r.nextSeq, f.seq)
 		}
 	}
-	r.cut = int64(len(b) - pos)
+	r.end, r.cut = int64(pos), int64(len(bytes.TrimRight(b[min(pos, len(b)):], "\x00")))
 	return r, nil
 }
 
@@ -153,6 +159,9 @@ func writeJournal(fsys disk.FS, path string, h fileHeader, s *state) (_ *journal
 		j.nextSeq++
 	}
 	if err := j.reserve(j.pos); err != nil {
+		return nil, err
+	}
+	if err := j.writeAhead(); err != nil {
 		return nil, err
 	}
 	head := h.append(nil)
@@ -195,12 +204,13 @@ func continueJournal(fsys disk.FS, dir string, r *replayed) (*journal, error) {
 	}
 	j := &journal{
 		fs: fsys, path: path, file: file, header: r.header, seed: r.header.seed(),
-		nextSeq: r.nextSeq, synced: r.nextSeq - 1, pos: r.size - r.cut,
+		nextSeq: r.nextSeq, synced: r.nextSeq - 1, pos: r.end, size: r.size,
 	}
 	if r.cut > 0 {
 		if err := file.Truncate(j.pos); err != nil {
 			return nil, errors.Join(err, file.Close())
 		}
+		j.size = j.pos
 	}
 	if err := file.Fdatasync(); err != nil {
 		return nil, errors.Join(err, file.Close())
@@ -254,6 +264,9 @@ func (j *journal) append(payload []byte) error {
 	if err := j.write(payload); err != nil {
 		return err
 	}
+	if err := j.writeAhead(); err != nil {
+		return err
+	}
 	if err := j.file.Fdatasync(); err != nil {
 		return err
 	}
@@ -279,4 +292,20 @@ func (j *journal) write(payload []byte) error {
 		j.buf = nil
 	}
 	return nil
+}
+
+// writeAhead extends the file with zeros once the frames have reached its end. It uses only reserved space.
+func (j *journal) writeAhead() error {
+	if j.pos < j.size {
+		return nil
+	}
+	j.size = max(j.pos, min(j.pos+aheadBytes, j.reserved&^(sectorSize-1)))
+	if j.size == j.pos {
+		return nil
+	}
+	_, err := j.file.WriteAt(make([]byte, j.size-j.pos), j.pos)
+	if isNoSpace(err) {
+		return nil // the frames do not depend on the zeros
+	}
+	return err
 }
