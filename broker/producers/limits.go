@@ -20,18 +20,20 @@ func slowDisk(s *subject) Advice {
 	if len(s.nodes) == 0 {
 		return Advice{}
 	}
-	n := slices.MaxFunc(s.nodes, func(a, b Node) int { return cmp.Compare(a.FlushMillis, b.FlushMillis) })
+	n := slices.MaxFunc(Awaited(s.nodes), func(a, b Node) int { return cmp.Compare(a.FlushMillis, b.FlushMillis) })
 	if n.FlushMillis < slowFlushMillis || n.BytesPerFlush > slowBytesPerMilli*n.FlushMillis || s.RequestMillis < n.FlushMillis/4 {
 		return Advice{}
 	}
 	return Advice{Kind: "disk", Reason: fmt.Sprintf("The disk of node %d is slow: a flush takes %.0f ms, and a request of this producer %.0f ms. "+
-		"The producer is not the cause; see millrace cluster status.", n.ID, n.FlushMillis, s.RequestMillis)}
+		"The producer is not the cause; see millrace cluster status.", n.ID, n.LatencyMillis(), s.RequestMillis)}
 }
 
 // clusterLimit returns a sentence if the cluster has no room for more load, or "".
 func (s *subject) clusterLimit() string {
-	if i := slices.IndexFunc(s.nodes, Node.WritesAtFullSpeed); i >= 0 {
-		return fmt.Sprintf("The disk of node %d writes at its full speed.", s.nodes[i].ID)
+	for _, n := range Awaited(s.nodes) {
+		if n.WritesAtFullSpeed() {
+			return fmt.Sprintf("The disk of node %d writes at its full speed.", n.ID)
+		}
 	}
 	if s.RequestMillis < slowRequestMillis {
 		return ""

@@ -89,6 +89,11 @@ type Node struct {
 	// FlushMillis is the busy time of the WAL for each flush. SmallFlushMillis is the median of recent small ones, or 0.
 	FlushMillis      float64 `json:"flush_ms"`
 	SmallFlushMillis float64 `json:"small_flush_ms"`
+	// CommitMillis is the mean time from the start of a commit to its end, which exceeds FlushMillis where commits overlap. It is 0 for
+	// a version before 0.8.0.
+	CommitMillis float64 `json:"commit_ms,omitempty"`
+	// OnlyFollows means that no producer has written to this broker in the window.
+	OnlyFollows bool `json:"only_follows,omitempty"`
 	// FollowerShare is the share of the wait for acknowledgements in which the records were already flushed on this
 	// broker. SlowestFollower caused most of that; it is -1 if no record waited for a follower.
 	FollowerShare   float64 `json:"follower_share"`

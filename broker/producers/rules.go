@@ -138,7 +138,7 @@ func expensiveChecks(s *subject) (a Advice) {
 }
 
 func uncompressed(s *subject) (a Advice) {
-	diskBound := s.Stalled >= partly || slices.ContainsFunc(s.nodes, Node.WritesAtFullSpeed)
+	diskBound := s.Stalled >= partly || slices.ContainsFunc(Awaited(s.nodes), Node.WritesAtFullSpeed)
 	if s.Codec != "none" || s.Waiting < mostly || s.BytesPerBatch < goodBatchBytes || !diskBound {
 		return a
 	}

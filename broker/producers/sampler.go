@@ -122,6 +122,7 @@ func (s *sampler) node() Node {
 	n := Node{
 		ID: s.o.NodeID, Shards: len(s.o.Shards), Loops: len(s.o.Loops),
 		FollowerShare: ratio(s.unreplicated, s.unreplicated+s.unflushed), SlowestFollower: -1, FollowerMillis: s.followerMillis(length),
+		OnlyFollows: len(s.partitions) == 0,
 	}
 	for id, records := range s.slowest {
 		if records > s.slowest[n.SlowestFollower] {
@@ -151,19 +152,22 @@ func (s *sampler) describeDisk(n *Node, length time.Duration) {
 	n.FlushesPerSecond = ratio(flushes, length.Seconds())
 	n.BytesPerFlush = ratio(max(0, after.walBytes-before.walBytes), max(flushes, 1))
 	n.FlushMillis = ratio(busy*float64(length.Milliseconds()), flushes)
+	n.CommitMillis = ratio(max(0, after.commitTime-before.commitTime), time.Millisecond) / float64(max(after.commits-before.commits, 1))
 	n.SmallFlushMillis = ratio(after.smallFlush, time.Millisecond)
 }
 
 // diskTotals are the counters of all shards together.
 type diskTotals struct {
-	flushes, walBytes, bytes int64
-	smallFlush               time.Duration // the longest median of a shard
+	flushes, commits, walBytes, bytes int64
+	commitTime                        time.Duration
+	smallFlush                        time.Duration // the longest median of a shard
 }
 
 func diskTotalsOf(stats engine.Stats) (t diskTotals) {
 	for i := range stats.Shards {
 		s := &stats.Shards[i]
 		t.flushes += int64(s.Flushes)
+		t.commits, t.commitTime = t.commits+int64(s.Groups), t.commitTime+s.GroupTime
 		t.walBytes += int64(s.WALBytes)
 		t.bytes += int64(s.WALBytes + s.SegmentBytes + s.CheckpointBytes)
 		median := s.FlushMedianNanos

@@ -100,7 +100,7 @@ func (v verdict) busiest(value func(producers.Node) float64) (n producers.Node) 
 	if len(v.Nodes) == 0 {
 		return n
 	}
-	return slices.MaxFunc(v.Nodes, func(a, b producers.Node) int { return cmp.Compare(value(a), value(b)) })
+	return slices.MaxFunc(producers.Awaited(v.Nodes), func(a, b producers.Node) int { return cmp.Compare(value(a), value(b)) })
 }
 
 // cpu finds the side whose threads always run or wait for a core. If that holds for both, they share the cores, and
