@@ -362,6 +362,7 @@ func (r *raftTransport) receiveBatches(c *Conn) {
 		if slices.ContainsFunc(batch.Requests, func(m pb.Message) bool { return m.Type == pb.Heartbeat && r.lacks(m.Commit) }) {
 			return
 		}
+		r.repeatTimeoutNow(c, batch)
 		r.onBatch(*batch)
 	}
 }

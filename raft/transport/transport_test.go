@@ -576,6 +576,22 @@ func TestRaftMessagesArriveAndSurviveALostConnection(t *testing.T) {
 	}
 }
 
+func TestTimeoutNowIsRepeated(t *testing.T) {
+	p := newRaftPair(t, nil)
+	batch := heartbeat(7)
+	batch.Requests = append(batch.Requests, pb.Message{Type: pb.TimeoutNow, From: 1, To: 2, ShardID: 1, Term: 7})
+	must.OK(t, must.Get(p.a.GetConnection(t.Context(), ReplicaName(2))).SendMessageBatch(batch))
+	for timeouts, heartbeats := 0, 0; timeouts < 3; {
+		for _, m := range (<-p.toB).Requests {
+			if m.Type == pb.TimeoutNow && m.Term == 7 {
+				timeouts++
+			} else if heartbeats++; heartbeats > 1 {
+				t.Fatalf("%+v was repeated", m)
+			}
+		}
+	}
+}
+
 func lacksNothing(uint64) bool { return false }
 
 // Every node refuses for a moment while it starts: a restart needs no warning.

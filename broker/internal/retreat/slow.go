@@ -123,7 +123,9 @@ func (s *Slow) Step(ctx context.Context) {
 		return
 	}
 	may := func(id int32) bool { return s.answers[id].Measures && b.countsOn(s.o.Cluster.Image(), id) }
-	if !s.metadata.transfer(&s.o.Options, b.dir, may, "slow") { // first, because every command would wait for this disk
+	// The metadata goes first, because every command would wait for this disk. With a single other node it does so in any case.
+	others := slices.DeleteFunc(liveOthers(s.o.Cluster.Image(), s.o.NodeID), func(id int32) bool { return !s.answers[id].Measures })
+	if len(others) < 2 || !s.metadata.transfer(&s.o.Options, b.dir, may, "slow") {
 		s.giveUpRoles(ctx, b.dir, may)
 	}
 }
