@@ -109,12 +109,6 @@ func (cp *checkpointer) step() bool {
 // runs, and over a thousand logs it takes as long as they need to fill some files.
 func walFilesAhead(files int) int { return max(wal.FilesReady, files*3/8) }
 
-// A WAL of walBytesFew or more grows only while its oldest file holds records of more than roundLogsFew logs.
-const (
-	walBytesFew  = 256 << 20
-	roundLogsFew = 64
-)
-
 func (cp *checkpointer) stepWAL() (bool, error) {
 	s := cp.s
 	s.mu.Lock()
@@ -127,7 +121,7 @@ func (cp *checkpointer) stepWAL() (bool, error) {
 	retireLSN, retire := s.kept.retireUpTo()
 	held := full > 0 && s.large.first != 0 && limit >= s.large.first // an incomplete large batch needs the file
 	short := s.large.needs > 0 && !s.walAdmits(s.large.needs-s.large.reserve, true)
-	extra := s.extraFiles(total)
+	extra, logsFew := s.extraFiles(total), logsCheaperThanAFile(s, files, total)
 	s.mu.Unlock()
 	s.walFolder.Delete(extra...)
 	defer s.wakeLargeBatch()
@@ -142,8 +136,7 @@ func (cp *checkpointer) stepWAL() (bool, error) {
 			unmade = 0 // existing files become free; a new one would take the last of the room
 		}
 	}
-	if unmade > 0 && !short && !held && total >= s.e.o.walBytesFew && !cp.dirty.moreThan(roundLogsFew, limit) {
-		// A round over few logs costs less than a new file, whose blocks must all be written first.
+	if unmade > 0 && !short && !held && logsFew > 0 && !cp.dirty.moreThan(logsFew, limit) {
 		unmade, ahead = 0, wal.FilesReady+1
 	}
 	switch {
