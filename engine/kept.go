@@ -64,14 +64,16 @@ type keptLog struct {
 	files *segments.KeptFiles
 
 	// Guarded by Shard.mu.
-	busy  bool        // the last WAL file was filled fast with keepable batches, or the current one is
-	ready []*wal.File // prepared, by ascending number
-	open  *era        // takes the next kept file; nil: that begins a new one
-	eras  []*era      // those with files or segments
+	busy      bool        // the last WAL file was filled fast with keepable batches, or the current one is
+	permitted bool        // the last result of allowed
+	ready     []*wal.File // prepared, by ascending number
+	open      *era        // takes the next kept file; nil: that begins a new one
+	eras      []*era      // those with files or segments
 	// wantedUpTo is the newest file whose dead bytes the reclaimer waits for. The files up to it leave the WAL early.
 	wantedUpTo uint64
 	keepable   int64 // bytes of batches in the current WAL file that may stay in a kept file
 	declined   int64 // bytes of those that could have, on demand
+	since      int64 // when the first of all these got its place, in unix nanoseconds
 
 	// Of step only.
 	next        uint64    // number of the next file
@@ -136,14 +138,14 @@ func (k *keptLog) busyRate() float64 {
 }
 
 // fillsBusily reports whether keepable batches have filled three quarters of the current file w so far, at the shard's share of the
-// rate, or as fast as the shard has let them. Shard.mu must be held.
+// rate, or as fast as the shard has let them. The idle time before the first of them does not count. Shard.mu must be held.
 func (k *keptLog) fillsBusily(w *wal.File, now int64) bool {
 	keepable := k.keepable
 	if !k.s.e.device.copiesShort.Load() { // then the file in which the demand began counts already
 		keepable += k.declined
 	}
 	return keepable > 0 && (keepable*4 >= w.Pos()*3 || k.s.e.o.Keep.anyShare) &&
-		(float64(keepable) >= k.busyRate()*time.Duration(now-w.Begun()).Seconds() || k.s.load.pressed.Load())
+		(float64(keepable) >= k.busyRate()*time.Duration(now-k.since).Seconds() || k.s.load.pressed.Load())
 }
 
 // take returns the kept file that follows the current WAL file, or nil if a recycled one should. Shard.mu must be held.
@@ -179,6 +181,9 @@ func (k *keptLog) left(w *wal.File) {
 // placed notes that the commit c has its place in the current file. Shard.mu must be held.
 func (k *keptLog) placed(c *commit) {
 	w := k.s.wal.Current()
+	if k.keepable+k.declined == 0 && c.keepable+c.declined > 0 {
+		k.since = k.s.e.now().UnixNano()
+	}
 	k.keepable += int64(c.keepable)
 	k.declined += int64(c.declined)
 	k.s.stats.keepableBytes.Add(uint64(c.keepable + c.declined))

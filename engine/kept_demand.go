@@ -3,7 +3,9 @@ package engine
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"millrace/engine/capacity"
 	"millrace/engine/internal/gate"
 	"millrace/engine/internal/tune"
 	"millrace/engine/segments"
@@ -11,7 +13,7 @@ import (
 
 // Consumers read short kept batches one by one, which is slower than reading a segment. Keeping them pays only where the disk could not
 // write them twice. With KeepOptions.OnDemand the engine therefore measures what a byte of background writes costs on its device, and
-// copies short batches while that takes little of the device's time. All shards share the device, and so the choice.
+// copies short batches while that takes little of the device's time and commits do not queue. All shards share the device, and so the choice.
 //
 // In doubt the producers win. Every load begins with keeping, on a new broker and after a pause, so a burst never waits for a
 // measurement. A load that has needed keeping for some seconds gets it through calm stretches of minutes.
@@ -41,6 +43,9 @@ func (e *Engine) judgeDemand() {
 	for _, s := range e.shards {
 		now.Accepted += s.stats.walBytes.Load()
 		now.Keepable += s.stats.keepableBytes.Load()
+		now.Commits += s.stats.times.groups.Load()
+		now.CommitTime += time.Duration(s.stats.times.sum.Load())
 	}
+	now.Latency = d.gate.Model().Latency(capacity.Commits)
 	d.copiesShort.Store(!d.demand.Observe(now, float64(e.o.Keep.BytesPerSecond)/slowerTimes))
 }

@@ -91,6 +91,7 @@ func (k *keptLog) decide(now time.Time) (prepare bool, unused []*wal.File, endin
 	s, allowed := k.s, k.allowed()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	k.permitted = allowed
 	if k.open != nil && (!allowed || segments.Passed(now.UnixMilli(), k.open.Born.Load()) >= s.e.o.Keep.EraseAfter.Milliseconds()/eraseParts) {
 		k.open = nil
 		k.endEras()

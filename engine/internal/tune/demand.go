@@ -15,11 +15,14 @@ const (
 	// costLife is how long the measured cost is trusted. Then the engine copies again to measure it.
 	costLife = 5 * time.Minute
 	// costBytesMin is the least that a measurement of the cost must have written. It must also have written 1/costShare
-	// of the accepted bytes, because the small writes of stubs say nothing about the cost of copies.
-	costBytesMin = 2 << 20
+	// of the accepted bytes, because the small writes of stubs say nothing about the cost of copies. That does not hold for the
+	// first measurement of a load, which has the copies of a WAL file.
+	costBytesMin = 1 << 20
 	costShare    = 8
 	// costBytesPast is the weight of all earlier measurements beside a new one, so that one slow write does not decide.
 	costBytesPast = 128 << 20
+	// Commits queue at a device if they take queuedLatencies times its latency and queuedMin on average, and together queuedShare of the time.
+	queuedLatencies, queuedMin, queuedShare = 4, 10 * time.Millisecond, 0.8
 )
 
 // Counts is the counters of a device at one time.
@@ -28,6 +31,17 @@ type Counts struct {
 	Accepted, Written uint64 // bytes of the WAL and of background writes
 	Writing           uint64 // nanoseconds of background writes
 	Keepable          uint64 // accepted bytes of batches that may be kept
+	Commits           uint64
+	CommitTime        time.Duration // of all commits together
+	Latency           time.Duration // the time of a commit on the idle device, which is no counter
+}
+
+// queuedSince reports whether commits have waited in a queue at the device all the time. That shows a full device also if others write
+// to it, whose share the cost of the own writes lacks.
+func (c Counts) queuedSince(last Counts) bool {
+	took := c.CommitTime - last.CommitTime
+	return took.Seconds() >= queuedShare*c.At.Sub(last.At).Abs().Seconds() &&
+		took >= time.Duration(c.Commits-last.Commits)*max(queuedLatencies*c.Latency, queuedMin)
 }
 
 // Demand decides whether short batches are kept. The zero value keeps them. It is not safe for concurrent use.
@@ -41,6 +55,7 @@ type Demand struct {
 	hold      time.Duration // for how long after that nothing is copied
 	calm      int           // measurements in a row that ask for copying
 	copies    bool
+	sampled   bool // the cost was measured since the last pause
 }
 
 // Observe takes the device's counters, and reports whether to keep short batches. A load pauses while it has fewer than
@@ -53,9 +68,13 @@ func (d *Demand) Observe(now Counts, pauseBelow float64) bool {
 	accepted, written := float64(now.Accepted-d.last.Accepted), float64(now.Written-d.last.Written)
 	writing, seconds := time.Duration(now.Writing-d.last.Writing).Seconds(), elapsed.Abs().Seconds()
 	paused := float64(now.Keepable-d.last.Keepable) < pauseBelow*seconds
+	queued := now.queuedSince(d.last)
 	d.last = now
-	if !paused && written >= max(costBytesMin, accepted/costShare) {
+	if paused {
+		d.sampled = false
+	} else if written >= costBytesMin && (!d.sampled || written >= accepted/costShare) {
 		d.measure(written, writing, accepted/seconds, now.At)
+		d.sampled = true
 	}
 	calmFor := now.At.Sub(d.pressed).Abs()
 	if paused || calmFor >= holdMax {
@@ -69,7 +88,7 @@ func (d *Demand) Observe(now Counts, pauseBelow float64) bool {
 	switch {
 	case paused:
 		d.copies, d.calm = false, 0
-	case known && needed > keepAbove:
+	case known && needed > keepAbove, queued:
 		d.copies, d.calm = false, 0
 		d.pressed, d.hold = now.At, min(2*max(d.hold, demandTick), holdMax)
 	case known && max(needed, busy) >= copyBelow:

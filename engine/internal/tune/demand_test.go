@@ -117,3 +117,43 @@ func TestACalmLoadIsNotJudgedByTheCostBesideAHeavyOne(t *testing.T) {
 		}
 	}
 }
+
+// The broker's own writes are cheap on a disk that others fill. Only the time of its commits shows that.
+func TestShortBatchesAreKeptWhileCommitsQueue(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		commits       uint64 // a second
+		each, latency time.Duration
+		keeps         bool
+	}{
+		{50, 30 * ms, ms, true},
+		{900, ms, ms, false},
+		{200, 5 * ms, ms / 10, false},
+		{50, 30 * ms, 15 * ms, false}, // a distant volume
+		{10, 30 * ms, ms, false},      // single bursts
+	} {
+		var d Demand
+		now, keeps := Counts{At: time.Unix(1, 0), Latency: c.latency}, true
+		for range 10 {
+			now.At, now.Accepted, now.Written, now.Writing = now.At.Add(time.Second), now.Accepted+40e6, now.Written+40e6, now.Writing+3e8
+			now.Keepable, now.Commits, now.CommitTime = now.Accepted, now.Commits+c.commits, now.CommitTime+time.Duration(c.commits)*c.each
+			keeps = d.Observe(now, testPause)
+		}
+		if keeps != c.keeps {
+			t.Errorf("%+v: keeping is %v", c, keeps)
+		}
+	}
+}
+
+func TestAFastLoadIsJudgedByItsFirstCopies(t *testing.T) {
+	var d Demand
+	now := Counts{At: time.Unix(1, 0)}
+	d.Observe(now, testPause)
+	now.Written, now.Writing = 16e6, 16e6 // one WAL file at 1 GB/s
+	for second := range 10 {
+		now.At, now.Accepted = now.At.Add(time.Second), now.Accepted+800e6
+		if now.Keepable = now.Accepted; !d.Observe(now, testPause) {
+			t.Fatalf("second %d: short batches are copied", second)
+		}
+	}
+}
