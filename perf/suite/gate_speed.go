@@ -13,7 +13,11 @@ import (
 )
 
 // speedRows are the loads of the comparison that the gate runs on both binaries.
-var speedRows = []string{"B16-100", "W1", "W2", "Q-lz4-8", "Q-none-1", "Q-lz4-250", "Q-zstd-250", "D-bulk8", "C-first-250", "C-calm", "C-wide", "Keys"}
+// The slices are short, so the rows with three replicas measure the first seconds of a cluster.
+var speedRows = []string{
+	"B16-100", "W1", "W2", "Q-lz4-8", "Q-none-1", "Q-lz4-250", "Q-zstd-250", "D-bulk8", "C-first-250", "C-calm", "C-wide", "Keys",
+	"W1x3", "Q-lz4-8x3", "Q-lz4-250x3",
+}
 
 // A loss is the factor by which the tested binary is worse than the other one.
 const (
