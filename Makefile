@@ -318,7 +318,7 @@ nightly-seeds nightly-fuzz:
 	@MAKE="$(MAKE)" tools/dev/nightly.sh $(@:nightly-%=%) '$(DURATION)'
 
 grids:
-	$(TEST) -count=1 -timeout 2h -run '^TestAnyDisk$$' ./broker/internal/admission -disk-step 1
+	@tools/dev/grids.sh env $(TEST) -count=1 -timeout 2h ./broker/internal/admission
 
 effects: ## Record what 200 seeds of two simulations do in bin/effects, or compare with that record. A refactoring must not change it.
 	@TEST_EFFECTS=$(CURDIR)/bin/effects $(TEST) -count=1 -v -run '^Test(Simulation|Cluster)Effects$$' $(if $(filter ./...,$(PKGS)),./engine ./broker/sim,$(PKGS))

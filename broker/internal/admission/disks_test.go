@@ -14,6 +14,7 @@ import (
 
 var (
 	diskStep   = flag.Int("disk-step", 31, "TestAnyDisk runs every so many cases of its grid; 1 runs all")
+	diskFirst  = flag.Int("disk-first", 0, "the first case that TestAnyDisk runs, so that processes can share the grid")
 	traceDisks = flag.Bool("trace-disks", false, "log the state of the regulators in TestAnyDisk")
 )
 
@@ -247,6 +248,7 @@ func (c trial) faults(t *testing.T) (faults []string) {
 var mended = []string{
 	"bulk,small=0,30MB,100ms,x3,seek=0s",                                   // a flow counted as narrow after a slow response
 	"catch-up+live,small=1,30MB,100ms,x1,seek=0s",                          // replicas that catch up starved during probes
+	"catch-up,small=2000,125MB,1ms,x3,seek=0s",                             // waits for the journal left the disk idle
 	"bulk+readers,small=1,30MB,20µs,x3,seek=0s",                            // commits behind reads passed for a longer latency
 	"readers,small=2000,60MB,100ms,x2,seek=0s,from,480MB,100ms,x2,seek=0s", // a reader waited for the whole of a long probe
 }
@@ -254,7 +256,7 @@ var mended = []string{
 // sample returns the trials that CI runs. The default step has no common divisor with the sizes of the grid's dimensions.
 func sample() (trials []trial) {
 	for i, c := range grid() {
-		if i%*diskStep == 0 || slices.Contains(mended, c.String()) {
+		if i%*diskStep == *diskFirst || slices.Contains(mended, c.String()) {
 			trials = append(trials, c)
 		}
 	}

@@ -82,16 +82,22 @@ func (q *queue) grantedBytes() int64 { return q.granted[awaited].Load() + q.gran
 
 func (q *queue) waiters() int { return int(q.waiting[awaited].Load() + q.waiting[lagging].Load()) }
 
-// budget returns the bytes that may be unflushed when a flow of a rank appends. They take the rank's share of the delay and a little more
-// than a latency. On a slow device they take somewhat less than two latencies: a light request waits for a place among the commit groups
-// besides. There is always room for two turns.
+// budget returns the bytes that may be unflushed when a flow of a rank appends. They take a share of the delay and a little more than a
+// latency. On a slow device they take somewhat less than two latencies: a light request waits for a place among the commit groups
+// besides. Lagging flows get the least share, unless the waits for a journal would then leave the device idle. There is always room for
+// two turns.
 func (q *queue) budget(r rank, m *capacity.Model) int64 {
-	latency, share := m.Latency(capacity.Commits), 1.0/leastDelayShare
-	if r == awaited {
-		share = min(max(float64(latency)/float64(fullDelayFrom)*min(fullDelayUpTo/float64(m.Rate()), 1), share), 1)
+	latency := m.Latency(capacity.Commits)
+	target := func(share float64) time.Duration {
+		delay := time.Duration(float64(q.a.delay.Load()) * share)
+		return max(delay+time.Duration(float64(latency*5/4)*share), latency*7/4+delay/leastDelayShare)
 	}
-	delay := time.Duration(float64(q.a.delay.Load()) * share)
-	return max(m.Limit(capacity.Commits, max(delay+time.Duration(float64(latency*5/4)*share), latency*7/4+delay/leastDelayShare)), 2*turnMin)
+	const least = 1.0 / leastDelayShare
+	wait := target(min(max(float64(latency)/float64(fullDelayFrom)*min(fullDelayUpTo/float64(m.Rate()), 1), least), 1))
+	if r == lagging {
+		wait = min(wait, max(target(least), latency*5/2))
+	}
+	return max(m.Limit(capacity.Commits, wait), 2*turnMin)
 }
 
 // fits reports whether the device has room for most of so many bytes. More than the budget pass when little else is left. During a probe its
