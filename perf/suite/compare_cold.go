@@ -24,13 +24,13 @@ func (c *comparison) makeCold(ctx context.Context, srv *server) error {
 	if err := restarted.Each(func(n *process.Process) error { _, err := n.Terminate(); return err }); err != nil {
 		return err
 	}
-	for _, n := range srv.nodes {
-		forget(n.Dir)
-	}
-	evicted := time.Now()
 	if err := restarted.Start(ctx); err != nil {
 		return err
 	}
+	for _, n := range srv.nodes {
+		forget(n.Dir) // only now, because a start reads the end of the WAL
+	}
+	evicted := time.Now()
 	if c.touch && !c.plan.brief {
 		sleep(ctx, hostReclaims-time.Since(evicted))
 	}
