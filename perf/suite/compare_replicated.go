@@ -55,14 +55,19 @@ func replicatedRows(s setup, waiting *workload) (rows []*workload) {
 
 // replicatedBacklogRow returns the load of a consumer that reads from the disks of all nodes.
 func replicatedBacklogRow() *workload {
-	r := batchRow(16, 100, 2*clusterNodes)
+	r := batchRow(16, 100, 8*clusterNodes) // fewer producers may leave the disks time to copy the batches to segments
+	r.note = "The backlog was written at full speed, so Millrace reads it [batch by batch](docs/internals/experiments.md#what-limits-three-replicas)."
 	r.id, r.title, r.run, r.backlog = "backlog", "A consumer reads a backlog of 16 KiB batches from the disks", loadColdBacklog, r.args
 	r.cold, r.counted, r.unflushed, r.rounds, r.overhead = true, false, true, calmMin, 2*hostReclaims
 	r.prepare = func(ctx context.Context, c *comparison, p *contender) error {
 		if err := c.makeCold(ctx, p.srv); err != nil {
 			return err
 		}
-		return p.electPreferred(ctx)
+		err := p.electPreferred(ctx)
+		for _, n := range p.srv.nodes {
+			forget(n.Dir) // a new leader reads the end of its log
+		}
+		return err
 	}
 	return r
 }
@@ -153,7 +158,7 @@ func (c *comparison) emptyTopic(ctx context.Context, p *contender) error {
 // replicatedIntro returns what a reader must know about a section of replicated rows.
 func replicatedIntro(first *rowRecord) string {
 	if first.Section == sectionReplicatedOnVolumes {
-		return volumeIntro(first)
+		return strings.TrimSpace(volumeIntro(first)) + " Written bytes are those of one volume.\n\n"
 	}
 	return replicatedNote + " Each row has one topic for all slices, and a new cluster of Millrace. Kafka keeps its processes.\n\n"
 }
