@@ -164,9 +164,6 @@ func (d *comparisonFile) rates() (text string) {
 				large.rate(large.system(sysD2)), large.laterMark(), small.rate(small.system(sysD2)), small.laterMark())
 		}
 	}
-	if row := d.row("X-W1"); row.measured() && !d.row("W1x3").measured() { // the table has no such line then
-		text += fmt.Sprintf("**Three replicas** on that one machine acknowledge %s%s to 128 tasks that each wait for their record.\n", row.rate(row.Systems[0]), row.laterMark())
-	}
 	return text
 }
 
