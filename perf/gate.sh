@@ -5,8 +5,8 @@ usage() {
   cat <<'TEXT'
 perf/gate.sh [--only speed|counts] [--binary FILE] [--other FILE] [--rows LIST] [more flags of perf/run.sh]
 
-Runs twelve loads on this tree and on the previous release in alternation, and compares the counts of four rows with
-perf/gate.json. That takes about ten minutes. The exit code is 1 if a row is worse or could not be judged.
+Runs fifteen loads on this tree and on the previous release in alternation, and compares the counts of four rows with
+perf/gate.json. That takes a quarter of an hour. The exit code is 1 if a row is worse or could not be judged.
 
   --only HALF      speed or counts
   --binary FILE    the Millrace binary to test (default: a new build)
