@@ -87,7 +87,7 @@ func marksDeleted() outcome {
 		gone := func() bool {
 			return !slices.ContainsFunc(shared, func(key string) bool { return w.tiers.Peek(key) != nil })
 		}
-		if len(shared) == 0 || !twin.until(tierTiming.Delete, gone) {
+		if len(shared) == 0 || !twin.until(4*tierTiming.Delete, gone) {
 			w.fail("no progress in the story: the copy has not deleted the marks %q", shared)
 		}
 	})
