@@ -17,7 +17,7 @@ import (
 // TestBackgroundWorkLeavesIdleLogsAlone holds the lock of an idle log, so that any work that visits the log stops.
 func TestBackgroundWorkLeavesIdleLogsAlone(t *testing.T) {
 	o := byHand(t, simdisk.New(1))
-	o.walBytesFew = 1
+	o.growth.bytesFew = 1
 	e := must.Get(Open(o))
 	defer e.Abandon()
 	logs := mustCreate(t, e, "t", 2)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"path/filepath"
@@ -74,20 +75,19 @@ type Options struct {
 	OnRetention func(Deletion)
 
 	// For tests of this package.
-	onWindow      func(window.ID)
-	salt          func([]byte)  // fills random bytes
-	syncWorkers   int           // parallel fdatasync calls of a checkpoint round
-	movers        int           // logs that a shard moves at a time; 0: by the latency of the device
-	writeBytes    int           // one queued write
-	frameBytes    int           // entries of a checkpoint's frame, from which on another one begins
-	chunkBytes    int           // one segment write
-	leisurelyFill time.Duration // files that last so long let a small WAL stay small
-	walBytesFew   int64         // from here on the WAL grows only if rounds have many logs to cover
-	partBytes     int           // of a batch that goes to the WAL in parts
-	directBytes   int           // size of a batch that is written to its segment from the ring
-	stalled       func()        // manual: a blocking call makes no progress
-	driverWaits   bool          // the driver writes small commits itself, event loop or not
-	manual        bool          // no goroutines: the test drives Poll and the background steps
+	onWindow    func(window.ID)
+	salt        func([]byte) // fills random bytes
+	syncWorkers int          // parallel fdatasync calls of a checkpoint round
+	movers      int          // logs that a shard moves at a time; 0: by the latency of the device
+	writeBytes  int          // one queued write
+	frameBytes  int          // entries of a checkpoint's frame, from which on another one begins
+	chunkBytes  int          // one segment write
+	growth      walGrowth
+	partBytes   int    // of a batch that goes to the WAL in parts
+	directBytes int    // size of a batch that is written to its segment from the ring
+	stalled     func() // manual: a blocking call makes no progress
+	driverWaits bool   // the driver writes small commits itself, event loop or not
+	manual      bool   // no goroutines: the test drives Poll and the background steps
 }
 
 // withDefaults returns o with every unset option filled in.
@@ -149,12 +149,7 @@ func (o Options) withDefaults() Options {
 	if o.chunkBytes == 0 {
 		o.chunkBytes = chunkBytesMax
 	}
-	if o.leisurelyFill == 0 {
-		o.leisurelyFill = leisurelyFill
-	}
-	if o.walBytesFew == 0 {
-		o.walBytesFew = walBytesFew
-	}
+	o.growth = walGrowth{cmp.Or(o.growth.bytesFew, walBytesFew), cmp.Or(o.growth.leisurelyFill, leisurelyFill)}
 	if o.partBytes == 0 {
 		o.partBytes = partBytesMax
 	}

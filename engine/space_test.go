@@ -20,7 +20,7 @@ func smallDisk(t *testing.T, room int64, logs int) (e *Engine, all []*Log, step 
 	o := byHand(t, sim)
 	o.Now = func() time.Time { return now }
 	o.WALFileBytes, o.WALBytes, o.DiskReserveBytes, o.chunkBytes = 64<<10, 16*64<<10, 64<<10, 16<<10
-	o.leisurelyFill = time.Hour // the WAL grows as under a fast load, although each step takes a second
+	o.growth.leisurelyFill = time.Hour // the WAL grows as under a fast load, although each step takes a second
 	e, err := Open(o)
 	if err != nil {
 		t.Fatal(err)

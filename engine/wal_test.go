@@ -63,7 +63,7 @@ func TestFewLogsNeedAFewWALFiles(t *testing.T) {
 		o := byHand(t, simdisk.New(1))
 		o.CommitBytesMax, o.RingBytes = 1<<20, 8<<20
 		const file = 4 << 20
-		o.WALFileBytes, o.WALBytes, o.walBytesFew = file, 16*file, 5*file
+		o.WALFileBytes, o.WALBytes, o.growth.bytesFew = file, 16*file, 5*file
 		e, err := Open(o)
 		if err != nil {
 			t.Fatal(err)
