@@ -58,7 +58,7 @@ var recopyPaths = []recopyPath{
 		_ = n.healer().Check(context.Background()) // as millrace cluster verify does
 		r.await("the rebuild", r.findCopier)       // a damaged leader is the subject of TestOnlyOtherCopyIsKeptWhileTheLeaderHasUnknownDamage
 	}},
-	{name: "an empty disk", begin: func(r *recopy) { r.empty(r.followers()[0]); r.startAll() }},
+	{name: "an empty disk", recordBytes: 3000, begin: func(r *recopy) { r.empty(r.followers()[0]); r.startAll() }},
 	{name: "an empty disk of a tiered topic", tiered: true, begin: func(r *recopy) { r.empty(r.followers()[0]); r.startAll() }},
 	{name: "a move", recordBytes: 3000, begin: func(r *recopy) {
 		to := slices.Clone(r.meta().Replicas)
