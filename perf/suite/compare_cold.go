@@ -28,7 +28,7 @@ func (c *comparison) makeCold(ctx context.Context, srv *server) error {
 		return err
 	}
 	for _, n := range srv.nodes {
-		forget(n.Dir) // only now, because a start reads the end of the WAL
+		forget(n.Dir) // after the start, which reads files too
 	}
 	evicted := time.Now()
 	if c.touch && !c.plan.brief {

@@ -65,7 +65,7 @@ func replicatedBacklogRow() *workload {
 		}
 		err := p.electPreferred(ctx)
 		for _, n := range p.srv.nodes {
-			forget(n.Dir) // a new leader reads the end of its log
+			forget(n.Dir) // the nodes may have read files since makeCold
 		}
 		return err
 	}
