@@ -13,6 +13,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/tools/testkit/must"
 )
 
 func TestSlabsAreAlignedAndZero(t *testing.T) {
@@ -75,6 +77,18 @@ func TestWriteFileAtomicReplaces(t *testing.T) {
 	if err := WriteFileAtomic(OS(), filepath.Join(dir, "no", "meta"), nil); !errors.Is(err, fs.ErrNotExist) {
 		t.Error(err)
 	}
+}
+
+// TestClosedLockIsFreeWhileAChildHasItsDescriptor: a duplicate stands for the copy that a child has between fork and exec.
+func TestClosedLockIsFreeWhileAChildHasItsDescriptor(t *testing.T) {
+	path := filepath.Join(testDir(t), "LOCK")
+	lock := must.Get(OS().Lock(path))
+	child := must.Get(unix.FcntlInt(lock.(File).Fd(), unix.F_DUPFD_CLOEXEC, 0))
+	defer unix.Close(child)
+	must.OK(t, lock.Close())
+	lock, err := OS().Lock(path)
+	must.OK(t, err)
+	must.OK(t, lock.Close())
 }
 
 func TestLockIsExclusive(t *testing.T) {

@@ -110,7 +110,25 @@ func (osFS) Lock(path string) (io.Closer, error) {
 		_ = f.Close()
 		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}
-	return f, nil
+	return AsLock(f), nil
+}
+
+// AsLock returns a file that TryLock has locked as one whose Close frees the lock at once. A child process has a copy of every
+// descriptor from its fork until its exec, and a mere close would leave the lock to that copy.
+func AsLock(f File) File {
+	if f, ok := f.(*osFile); ok {
+		return lockFile{f}
+	}
+	return f
+}
+
+type lockFile struct{ *osFile }
+
+func (f lockFile) Close() error {
+	if !f.closed.Load() {
+		_ = unix.Flock(f.fd, unix.LOCK_UN) // after an error the lock ends with the last descriptor
+	}
+	return f.osFile.Close()
 }
 
 func (osFS) BootID() (string, error) {

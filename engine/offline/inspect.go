@@ -96,7 +96,7 @@ func lockExisting(fsys disk.FS, path string) (io.Closer, error) {
 		}
 		return nil, err
 	}
-	return f, nil
+	return disk.AsLock(f), nil
 }
 
 func (x *inspector) path(parts ...string) string {
