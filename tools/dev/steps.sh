@@ -29,6 +29,12 @@ for target in "${foreground[@]}" "${background[@]}"; do rm -f "$logs/$target".{l
 
 duration() { printf '%d:%02d' $(($1 / 60)) $(($1 % 60)); }
 
+# failures LOG prints the failed tests and packages, and the first messages of each test. Without -v, these follow the test's name.
+failures() {
+  awk '/^--- FAIL/ { left = 3 } /^(--- FAIL|FAIL.|panic:|WARNING: DATA RACE)/ { print; next } /^[^ ]/ { left = 0 }
+    left > 0 && /^ +[a-z0-9_]+\.go:[0-9]+: / { left--; print substr($0, 1, 250) }' "$1" | head -n 30
+}
+
 # step TARGET [PREFIX...] runs one target and records its line of the summary.
 step() {
   local target=$1 began=$SECONDS result=ok took
@@ -69,7 +75,7 @@ for target in "${foreground[@]}" "${background[@]}"; do
   grep -ho 'SKIPPED.*' "$logs/$target.log" | sort -u | cut -c1-150 | sed 's/^/                  /'
   grep -q '^ok' "$logs/$target.result" && continue
   failed=$((failed + 1))
-  { grep -E '^(--- FAIL|FAIL.|panic:)' "$logs/$target.log" | head -n 20; echo "The whole output is in $logs/$target.log."; } | sed 's/^/                  /'
+  { failures "$logs/$target.log"; echo "The whole output is in $logs/$target.log."; } | sed 's/^/                  /'
 done
 if [ "$failed" -gt 0 ]; then
   echo "FAILED: $failed of $((${#foreground[@]} + ${#background[@]})) steps, after $(duration $SECONDS)."
