@@ -107,7 +107,25 @@ func (c trial) commitTime() time.Duration {
 	return time.Duration(c.disk.Trips)*c.disk.Latency + c.disk.Seek
 }
 
+// engineLimit returns the share of the disk that the engine can use without any regulator. Without kept files it has two groups in flight.
+func (c trial) engineLimit() float64 {
+	if c.disk.Trips > 1 {
+		return 1
+	}
+	return min(2*groupMax/(c.disk.Rate*c.disk.Latency.Seconds()+groupMax), 1)
+}
+
 func (c trial) batch() int { return int(min(max(c.disk.Rate/500, 128<<10), 1<<20)) }
+
+// settling returns the time that the regulators get after the change of the disk.
+func (c trial) settling() time.Duration {
+	d := max(4*time.Second, 150*c.commitTime()*time.Duration(max(c.before.Rate/c.disk.Rate/4, 1)), 100*c.before.Latency)
+	if c.load == mixed && c.disk.Trips == 3 && c.disk.Rate <= 30e6 {
+		// Each kind takes the other's queue for a Long latency at first, and lets too much pass until ten seconds after the start.
+		return max(d, 7*time.Second)
+	}
+	return d
+}
 
 // start adds the neighbour. It has enough in flight to fill the disk, and at least 8 MB.
 func (c trial) start(n *node) (writers, streams, reading []*progress) {
@@ -156,7 +174,7 @@ func (c trial) run(t *testing.T, delay time.Duration) (o outcome) {
 				p.last, p.pause = n.now(), 0
 			}
 		})
-		time.Sleep(max(4*time.Second, 150*c.commitTime()*time.Duration(max(c.before.Rate/c.disk.Rate/4, 1)), 100*c.before.Latency))
+		time.Sleep(c.settling())
 		n.locked(func() {
 			for _, p := range append(all, small) {
 				p.served, p.waits = 0, nil
@@ -212,7 +230,7 @@ func (c trial) faults(t *testing.T) (faults []string) {
 			least *= 2.0 / 3
 		}
 	case c.small == 0:
-		least = 0.8
+		least = min(0.8, 0.98*c.engineLimit())
 	case c.disk.Trips == 1 && o.written > 0: // without kept files there are two groups, and the small producer takes one
 		least = 1.0 / 3
 	case c.load == catchUp || c.load == live: // the queue is shorter

@@ -15,6 +15,9 @@ import (
 // wakeUp is the time from a grant or a response to the next step of its flow.
 const wakeUp = 50 * time.Microsecond
 
+// groupMax is the size of the engine's largest commit group.
+const groupMax = 8 << 20
+
 // node is a broker with one shard on a modelled device. Its admission and its gate are the real ones. It runs in a synctest bubble.
 type node struct {
 	device *simdevice.Device
@@ -117,7 +120,7 @@ func (n *node) submit() {
 			return
 		}
 		g, newSpace := new(commitGroup), n.newSpace
-		for len(n.open.records) > 0 && g.bytes < 8<<20 && (!newSpace || g.bytes < max(int(n.load.Unflushed/8), 256<<10)) {
+		for len(n.open.records) > 0 && g.bytes < groupMax && (!newSpace || g.bytes < max(int(n.load.Unflushed/8), 256<<10)) {
 			r := n.open.records[0]
 			g.bytes, g.records = g.bytes+r.from.bytes, append(g.records, r)
 			n.open.bytes, n.open.records = n.open.bytes-r.from.bytes, n.open.records[1:]
