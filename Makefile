@@ -292,10 +292,10 @@ stress: ## Repeat the short tests RUN of the package PKG beside busy cores until
 
 .PHONY: fuzz
 fuzz: ## Run every fuzz test for TIME.
-	@for pkg in $$($(GO) list -f '{{.Dir}}' $(PKGS)); do \
+	@failed=0; for pkg in $$($(GO) list -f '{{.Dir}}' $(PKGS)); do \
 	  for f in $$(grep -shoP '^func \KFuzz\w*' "$$pkg"/*_test.go); do \
-	    echo "== $$pkg $$f"; $(TEST) -run '^$$' -fuzz "^$$f$$" -fuzztime $(TIME) $$pkg || exit 1; \
-	  done; done
+	    echo "== $$pkg $$f"; $(TEST) -run '^$$' -fuzz "^$$f$$" -fuzztime $(TIME) $$pkg || failed=1; \
+	  done; done; exit $$failed
 
 # These packages have tests that run a range of seeds. The one of raft/logdb takes its number from a variable.
 SEEDED = $(filter-out ./raft/logdb,$(sort $(patsubst %/,%,$(dir $(shell grep -rlE --include='*_test.go' 'testseed\.(Range|List|AfterShort)' ./broker ./engine ./netpoll ./raft)))))

@@ -273,9 +273,22 @@ func TestOldRecordsAreReplayed(t *testing.T) {
 	w.wantState("g", Empty)
 }
 
+// newWorldOfAllTypes returns a world in which groups of every type can be.
+func newWorldOfAllTypes(t fataler) *streamsWorld {
+	w := newStreamsWorld(t)
+	w.cfg.Shares = newShareWorld(t).cfg.Shares
+	w.failover(0)
+	return w
+}
+
 func FuzzReplay(f *testing.F) {
-	w := newWorld(f)
-	w.stable("g", 2)
+	w := newWorldOfAllTypes(f)
+	w.reader("c", "a", "t").wantBeat(0)
+	w.shareBeat(0, "queue", "m", 0, "t")
+	w.loadShare(0, 2)
+	w.runner("a", "p").wantBeat(0)
+	f.Add([]byte{0, 3, 0, 0}, []byte("0"), false) // a damaged record of a consumer group
+	w.stable("classic", 2)
 	w.commit("h", "t", 0, 1, metadata("m"))
 	w.commit("h", "t", 1, 1, commitVersion(4), retention(5))
 	w.deleteGroup("h")
@@ -290,7 +303,7 @@ func FuzzReplay(f *testing.F) {
 		} else if value == nil {
 			value = []byte{}
 		}
-		w := newWorld(t)
+		w := newWorldOfAllTypes(t)
 		w.s = NewMachine(w.cfg)
 		err := w.s.Replay(Record{Key: key, Value: value}, w.now)
 		if err != nil && !errors.Is(err, ErrCorruptRecord) && !errors.Is(err, ErrUnknownRecord) {
