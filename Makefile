@@ -292,10 +292,7 @@ stress: ## Repeat the short tests RUN of the package PKG beside busy cores until
 
 .PHONY: fuzz
 fuzz: ## Run every fuzz test for TIME.
-	@failed=0; for pkg in $$($(GO) list -f '{{.Dir}}' $(PKGS)); do \
-	  for f in $$(grep -shoP '^func \KFuzz\w*' "$$pkg"/*_test.go); do \
-	    echo "== $$pkg $$f"; $(TEST) -run '^$$' -fuzz "^$$f$$" -fuzztime $(TIME) $$pkg || failed=1; \
-	  done; done; exit $$failed
+	@dirs=$$($(GO) list -f '{{.Dir}}' $(PKGS)) && tools/dev/fuzz.sh "$$dirs" env $(TEST) -fuzztime $(TIME)
 
 # These packages have tests that run a range of seeds. The one of raft/logdb takes its number from a variable.
 SEEDED = $(filter-out ./raft/logdb,$(sort $(patsubst %/,%,$(dir $(shell grep -rlE --include='*_test.go' 'testseed\.(Range|List|AfterShort)' ./broker ./engine ./netpoll ./raft)))))
