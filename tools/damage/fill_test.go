@@ -118,7 +118,8 @@ func (m *template) fill(t *testing.T, s shape) {
 	m.fillTopics(c, 20, 54)
 	c.configure(compacted, compactionLag, "0")
 	c.configure(diverged, compactionLag, "")
-	c.awaitCompaction(func(r *kgo.Record) bool { return r.Offset == 2 })
+	// The first and the last record that later ones replace are gone once the compaction has met all tombstones.
+	c.awaitCompaction(func(r *kgo.Record) bool { return r.Offset == 2 || r.Offset == 59 })
 	m.fillTopics(c, 54, 100) // the next segment starts a second compaction, which drops the tombstones
 	m.fillKept(c)
 	m.fillInternal(c)

@@ -140,9 +140,10 @@ func (t *trial) verify() (left []nodeDamage) {
 		}
 		for _, n := range report.Nodes {
 			for _, d := range n.Compared.Differences {
-				// A repair that gives up a tombstone revives its key on the replicas that have not compacted yet.
+				// A repair that gives up a tombstone revives its key on the replicas that have not compacted yet. And one
+				// replica's repair may find a batch in an old WAL file that the others have given up.
 				p := partition{d.Topic, d.Partition}
-				if isCompacted(p.topic) && slices.ContainsFunc(t.reported, func(l loss) bool { return partition{l.Topic, l.Partition} == p }) {
+				if (isCompacted(p.topic) || isInternal(p.topic)) && slices.ContainsFunc(t.reported, func(l loss) bool { return partition{l.Topic, l.Partition} == p }) {
 					err = nil
 				} else {
 					unhealed[p] = "the replicas disagree, although no repair has given up records: " + d.Text
