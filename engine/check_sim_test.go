@@ -334,11 +334,13 @@ func TestRepairCanBeInterrupted(t *testing.T) {
 			}
 		}
 		for id, want := range contents(calm) {
-			if unnamed := outside(t, got[id], id, again.Lost); hidesLoss(t, unnamed, id, rep.Lost) {
+			unnamed := outside(t, got[id], id, again.Lost)
+			if hidesLoss(t, unnamed, id, rep.Lost) {
 				t.Errorf("seed %d: the last run names %v, and one that is not interrupted %v", seed, again.Lost, rep.Lost)
 			}
-			// A power cut changes what is left of records that were deleted or taken back, but must spare all others.
-			if !bytes.Equal(got[id], want) && (!endsUnproved(rep, id) || lacksLive(t, got[id], want, contents(settledSim(t, seed))[id])) {
+			// A power cut changes what is left of records that were deleted or taken back, but must spare all others. It can also take
+			// an unflushed file that proved a gap between offsets. The repair then names that gap as a possible loss.
+			if !bytes.Equal(got[id], want) && !bytes.Equal(unnamed, want) && (!endsUnproved(rep, id) || lacksLive(t, got[id], want, contents(settledSim(t, seed))[id])) {
 				t.Errorf("seed %d: log %d has %d bytes, %d when nobody interrupts\nrot: %v\nproblems: %v\ndone: %v", seed, id, len(got[id]), len(want), rotted, rep.Before.Problems, rep.Actions)
 			}
 		}
