@@ -263,11 +263,11 @@ func TestStepBackSurvivesFailuresAtEachStep(t *testing.T) {
 			s.await("the return", func() bool { return !s.victim.steppedBack() })
 		},
 	}
-	failures := map[string]func(s *straggle){
-		"the slow node loses power": func(s *straggle) { s.victim.crash(true) },
-		"another node loses power":  func(s *straggle) { s.other.crash(true) },
-		"another node stops":        func(s *straggle) { s.other.stop() },
-		"another node is cut off":   func(s *straggle) { s.cut(s.other, s.nodes, true, true) },
+	failures := map[string]func(s *straggle) (failed *node){
+		"the slow node loses power": func(s *straggle) *node { s.victim.crash(true); return s.victim },
+		"another node loses power":  func(s *straggle) *node { s.other.crash(true); return s.other },
+		"another node stops":        func(s *straggle) *node { s.other.stop(); return s.other },
+		"another node is cut off":   func(s *straggle) *node { s.cut(s.other, s.nodes, true, true); return s.other },
 	}
 	for _, step := range slices.Sorted(maps.Keys(steps)) {
 		for _, failure := range slices.Sorted(maps.Keys(failures)) {
@@ -275,8 +275,11 @@ func TestStepBackSurvivesFailuresAtEachStep(t *testing.T) {
 				s.slowDown(s.victim)
 				steps[step](s)
 				s.pass(s.between(0, 20*ms))
-				failures[failure](s)
+				// A client that asks the failed node for metadata again and again would spend the time on its own timeouts.
+				failed := failures[failure](s)
+				failed.absent = true
 				s.expectAcks(12 * time.Second)
+				failed.absent = false
 			})
 		}
 	}
