@@ -20,7 +20,7 @@ import (
 // and the scripts in perf.
 var surfaces = []string{
 	"testdata/surface-0.1.0.txt", "testdata/surface-0.2.0.txt", "testdata/surface-0.3.0.txt", "testdata/surface-0.4.0.txt", "testdata/surface-0.5.0.txt",
-	"testdata/surface-0.6.0.txt", "testdata/surface-0.7.0.txt",
+	"testdata/surface-0.6.0.txt", "testdata/surface-0.7.0.txt", "testdata/surface-0.8.0.txt",
 }
 
 var recordSurface = flag.String("surface", "", "write the surface of this tree to this file, for a release")
