@@ -302,9 +302,10 @@ func TestRepairCanBeInterrupted(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 79))
 		o := repairOptions(s.o)
 		o.KeepLosses = true // as the command does until it has printed them
+		segments, revived := s.segmentFiles(), false
 		for i := range 4 {
 			s.disk.CutAfter(uint64(1+rng.IntN(40<<i)), func(simdisk.Op) {})
-			_, err := offline.Repair(context.Background(), o, true)
+			run, err := offline.Repair(context.Background(), o, true)
 			if !s.disk.PowerIsOut() {
 				if err != nil {
 					t.Fatalf("seed %d: %v", seed, err)
@@ -313,6 +314,9 @@ func TestRepairCanBeInterrupted(t *testing.T) {
 			}
 			interrupted++
 			s.disk.Crash(s.disk.RandomPolicy())
+			if i == 0 && (run == nil || len(run.Actions) == 0) {
+				revived = slices.ContainsFunc(s.segmentFiles(), func(name string) bool { return !slices.Contains(segments, name) })
+			}
 		}
 		s.disk.CutAfter(0, nil)
 		again, err := repairDir(context.Background(), s.o, true)
@@ -338,6 +342,11 @@ func TestRepairCanBeInterrupted(t *testing.T) {
 			if hidesLoss(t, unnamed, id, rep.Lost) {
 				t.Errorf("seed %d: the last run names %v, and one that is not interrupted %v", seed, again.Lost, rep.Lost)
 			}
+			// A power cut before the repair's first step can bring back a segment that the broker had deleted. Without a checkpoint
+			// nothing tells it from its successor, so the repair can only name the end that it has not proved.
+			if revived && endsUnproved(&offline.RepairReport{Before: rep.Before, Lost: again.Lost}, id) {
+				continue
+			}
 			// A power cut changes what is left of records that were deleted or taken back, but must spare all others. It can also take
 			// an unflushed file that proved a gap between offsets. The repair then names that gap as a possible loss.
 			if !bytes.Equal(got[id], want) && !bytes.Equal(unnamed, want) && (!endsUnproved(rep, id) || lacksLive(t, got[id], want, contents(settledSim(t, seed))[id])) {
@@ -349,6 +358,17 @@ func TestRepairCanBeInterrupted(t *testing.T) {
 	if !testseed.Replaying() && interrupted == 0 {
 		t.Error("never interrupted")
 	}
+}
+
+// segmentFiles returns the paths of the files in the folders of all logs.
+func (s *sim) segmentFiles() (paths []string) {
+	logs := s.o.Dir + "/" + format.LogsName
+	for _, dir := range must.Get(s.disk.ReadDir(logs)) {
+		for _, name := range must.Get(s.disk.ReadDir(logs + "/" + dir)) {
+			paths = append(paths, dir+"/"+name)
+		}
+	}
+	return paths
 }
 
 // hidesLoss reports whether some batches of a log have an empty one that stands for lost offsets.
