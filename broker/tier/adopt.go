@@ -234,25 +234,40 @@ func withoutExpired(at raft.TierPointer, lowest, localStart int64) raft.TierPoin
 
 // readChain returns the index of an object and the names in its manifest from a pointer's start on. The index is nil unless
 // the object ends above end and all these names are listed, except those that the pointer has too: reads report their loss.
-// The objects beyond the pointer must be readable: their upload may have failed after that of a later one had succeeded.
+// The objects beyond the pointer must be readable, and so must those that would replace the pointer's: their upload may have
+// failed after that of a later one had succeeded.
 func readChain(ctx context.Context, s store.Store, head object.Key, at raft.TierPointer, end int64, sizes map[object.Name]int64) (*object.Index, map[object.Name]bool, error) {
 	ix, err := readHead(ctx, s, head)
 	if err != nil || ix.Entry().End <= end {
 		return nil, nil, err
 	}
 	chain, missing := map[object.Name]bool{}, int64(0) // the end of the last object that is not listed
-	var unreadable error
+	var below, unproved []object.Name                  // below has those of the head's leader that end within the pointer
 	err = object.Survey(ctx, s, head, at.Start, ix.Entry().End, func(e object.Entry) bool {
 		chain[e.Name] = true
-		if _, listed := sizes[e.Name]; !listed {
+		switch _, listed := sizes[e.Name]; {
+		case !listed:
 			missing = e.End
-		} else if e.End > at.End && e.Name != head.Name {
-			_, unreadable = object.ReadIndex(ctx, s, object.Key{Partition: head.Partition, Name: e.Name})
+		case e.Name == head.Name:
+		case e.End > at.End:
+			unproved = append(unproved, e.Name)
+		case e.Name.Epoch == head.Epoch:
+			below = append(below, e.Name)
 		}
-		return missing <= at.End && unreadable == nil
+		return missing <= at.End
 	})
-	if err = cmp.Or(err, unreadable); err != nil || missing > at.End || missing > 0 && !chain[object.Name(at.Newest)] {
+	continues := chain[object.Name(at.Newest)]
+	if err != nil || missing > at.End || missing > 0 && !continues {
 		return nil, nil, err
+	}
+	if !continues {
+		// Only the last objects of the head's leader can have been pending. All others were read back before their commit.
+		unproved = append(unproved, below[max(0, len(below)-pendingMax):]...)
+	}
+	for _, name := range unproved {
+		if _, err := object.ReadIndex(ctx, s, object.Key{Partition: head.Partition, Name: name}); err != nil {
+			return nil, nil, err
+		}
 	}
 	return ix, chain, nil
 }

@@ -57,6 +57,26 @@ func TestARestoreIgnoresTheOrphansOfADeposedLeader(t *testing.T) {
 	}
 }
 
+// An upload failed its read-back after a later one was stored, and another object with its records was committed instead.
+func TestADamagedOrphanReplacesNoObjectOfThePointer(t *testing.T) {
+	for _, epoch := range []int32{5, 6} {
+		for _, damaged := range []bool{false, true} {
+			s := simstore.New(1)
+			common := putChain(t, s, 5, nil, 1)[0]
+			orphans := putChain(t, s, epoch, common, 2, 3)
+			committed := putChain(t, s, 5, common, 2)[0]
+			want := orphans[1]
+			if damaged {
+				s.Damage(orphans[0].Key.String(), int(orphans[0].Size)-50)
+				want = committed
+			}
+			if p := restoredFrom(t, s, committed); object.Name(p.Newest) != want.Key.Name {
+				t.Errorf("orphans of epoch %d, damaged %v: %+v, want %s", epoch, damaged, p, want.Key)
+			}
+		}
+	}
+}
+
 func TestAFailedFirstUploadCostsNoLocalRecords(t *testing.T) {
 	s := simstore.New(1)
 	s.Remove(putChain(t, s, 1, nil, 1, 2)[0].Key.String())
