@@ -36,14 +36,14 @@ type recopyPath struct {
 }
 
 var recopyPaths = []recopyPath{
-	{name: "gaps from before an unclean election", cleanup: "compact", begin: func(r *recopy) {
+	{name: "gaps from before an unclean election", cleanup: "compact", recordBytes: 1500, begin: func(r *recopy) {
 		r.keepTombstones()
 		behind := r.followers()[0]
 		r.takeOut(behind)
 		r.produce(300 * ms) // the others get records that the election gives up
 		r.electUncleanly(behind)
 	}},
-	{name: "missed deletions", cleanup: "compact", begin: func(r *recopy) {
+	{name: "missed deletions", cleanup: "compact", recordBytes: 1500, begin: func(r *recopy) {
 		r.takeOut(r.followers()...)
 		r.startAll()
 	}},
