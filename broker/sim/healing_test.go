@@ -54,7 +54,7 @@ func (n *node) healer() *heal.Healer {
 	return &h.Healer
 }
 
-// callHealer takes no time, and may lose the response.
+// callHealer takes no time, and may lose the response until the world is calm.
 func (n *node) callHealer(ctx context.Context, id int32, q heal.Request) (r heal.Response, err error) {
 	if id < 1 || n.powerIsOut() || !n.w.node(id).awake() || !n.w.node(id).serves || !n.w.net.connects(n.id, id) {
 		return r, errNoAnswer
@@ -63,7 +63,7 @@ func (n *node) callHealer(ctx context.Context, id int32, q heal.Request) (r heal
 	if to.run(to.inc, func() { r, err = to.healer().Respond(ctx, n.id, q) }); err != nil {
 		err = &transport.CallError{Text: err.Error()}
 	}
-	if n.w.chance(3) {
+	if n.w.chance(3) && !n.w.net.calm {
 		return heal.Response{}, errNoAnswer
 	}
 	return r, err

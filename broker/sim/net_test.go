@@ -13,6 +13,7 @@ type network struct {
 	narrow  map[int32]bool // large packets from and to these nodes are lost
 	closed  map[int32]bool // these nodes open connections, but accept none
 	lossy   int            // of 100 messages without a connection
+	calm    bool           // the trouble is over
 	conns   []*conn
 }
 

@@ -570,6 +570,7 @@ func (w *world) calm() {
 		w.tiers.calm()
 	}
 	w.net.mend()
+	w.net.calm = true
 	w.net.lossy, w.plan.lateImages, w.plan.lateMarkers, w.plan.clientLoss, w.plan.proposals = 0, 0, 0, 0, simraft.Chances{}
 	w.plan.dropFrames, w.plan.flips, w.plan.rate = 0, 0, 0
 	for _, c := range w.net.conns {
