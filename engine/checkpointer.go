@@ -109,6 +109,15 @@ func (cp *checkpointer) step() bool {
 // runs, and over a thousand logs it takes as long as they need to fill some files.
 func walFilesAhead(files int) int { return max(wal.FilesReady, files*3/8) }
 
+// walFilesEarly is by how many files sooner a WAL in use begins its rounds and new files. The room below which a shard is tight is half of
+// a small disk's WAL file, and the other half does not last until that work has ended. A WAL of few files has none to spare.
+func walFilesEarly(files int, fileBytes, slabBytes int64) int {
+	if files >= 3*wal.FilesReady && fileBytes <= 4*tightSlabs*slabBytes {
+		return 1
+	}
+	return 0
+}
+
 func (cp *checkpointer) stepWAL() (bool, error) {
 	s := cp.s
 	s.mu.Lock()
@@ -127,7 +136,11 @@ func (cp *checkpointer) stepWAL() (bool, error) {
 	defer s.wakeLargeBatch()
 	size := s.e.o.WALFileBytes
 	unmade := int(max(0, s.e.o.WALBytes-total) / size)
-	ahead := walFilesAhead(files + unmade)
+	early := 0
+	if full > 0 {
+		early = walFilesEarly(files+unmade, size, int64(s.ring.SlabBytes()))
+	}
+	ahead := walFilesAhead(files+unmade) + early
 	if s.e.DiskFull() {
 		if cp.urgent.Load() {
 			return cp.urgentRound() // deletions make room for everything else
@@ -137,11 +150,11 @@ func (cp *checkpointer) stepWAL() (bool, error) {
 		}
 	}
 	if unmade > 0 && !short && !held && logsFew > 0 && !cp.dirty.moreThan(logsFew, limit) {
-		unmade, ahead = 0, wal.FilesReady+1
+		unmade, ahead = 0, wal.FilesReady+1+early
 	}
 	switch {
 	// Make the last files before they are needed: the first round leaves no time for it.
-	case unmade > 0 && (free < wal.FilesReady || free+unmade <= ahead || short),
+	case unmade > 0 && (free < wal.FilesReady+early || free+unmade <= ahead || short),
 		short && full == 0 && !s.e.DiskFull(): // beyond the budget: the batch is larger than all of it
 		f, err := s.walFolder.Create(size)
 		if err != nil {

@@ -440,7 +440,7 @@ func (s *sim) resize() {
 	s.o.CommitBytesMax = 16 << (10 + s.rng.IntN(3))
 	s.o.RingBytes = int64(4+s.rng.IntN(12)) * int64(s.o.CommitBytesMax)
 	s.o.WALFileBytes = int64(4+s.rng.IntN(5)) * int64(s.o.CommitBytesMax)
-	s.o.WALBytes = int64(3+s.rng.IntN(3)) * s.o.WALFileBytes
+	s.o.WALBytes = int64(3+s.rng.IntN(5)) * s.o.WALFileBytes
 }
 
 func (s *sim) powerCut() {

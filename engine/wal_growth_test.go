@@ -47,3 +47,34 @@ func TestABurstAfterIdleTimeIsKeptWithoutNewWALFiles(t *testing.T) {
 	}
 	r.check()
 }
+
+// With small files a shard is tight soon after it has begun its last free file, so a new file or a round must have begun before that.
+func TestAWALOfSmallFilesMakesRoomOneFileSooner(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		slabsEach, files           int64
+		leastGrowing, leastAtLimit int
+	}{{4, 10, 3, 4}, {16, 8, 2, 3}, {4, 5, 2, 2}} {
+		r := newKeptRig(t, 2*roundLogsVeryFew, func(o *Options) {
+			o.Keep.BatchBytes, o.WALFileBytes = 0, c.slabsEach*int64(o.CommitBytesMax)
+			o.WALBytes = c.files * o.WALFileBytes
+		})
+		s, growing, atLimit := r.e.shards[0], int(c.files), int(c.files)
+		if r.work(); r.recycledFiles() > 3 {
+			t.Errorf("%+v: an unused WAL has %d files", c, r.recycledFiles())
+		}
+		for range 4 * 2 * c.files {
+			r.write(int(r.o.WALFileBytes) / 4)
+			switch r.work(); {
+			case r.recycledFiles() >= int(c.files):
+				atLimit = min(atLimit, len(s.wal.Free()))
+			case len(s.wal.Full()) > 0:
+				growing = min(growing, len(s.wal.Free()))
+			}
+		}
+		if growing != c.leastGrowing || atLimit != c.leastAtLimit {
+			t.Errorf("%+v: at least %d files were free while the WAL grew, and %d at its limit", c, growing, atLimit)
+		}
+		r.check()
+	}
+}
