@@ -40,7 +40,7 @@ func (cp *checkpointer) roundWithin(ctx context.Context, limit uint64) (bool, er
 	}
 	cp.framing.Lock()
 	defer cp.framing.Unlock()
-	if err := cp.file.Prepare(); err != nil {
+	if err := cp.write(cp.file.Prepare); err != nil {
 		return false, err
 	}
 	due := slices.DeleteFunc(cp.dirty.toCover(min(limit, durable)), cp.discardForgotten)
@@ -58,6 +58,21 @@ func (cp *checkpointer) roundWithin(ctx context.Context, limit uint64) (bool, er
 	cp.deleteHealed()
 	cp.rounds.Add(1)
 	return true, cp.unlink()
+}
+
+// write calls f, which writes to the checkpoint file. The batches of other logs take all room that becomes free, so a round that deletes
+// repeats f with that of the spare file.
+func (cp *checkpointer) write(f func() error) error {
+	err := f()
+	if cp.deletes && disk.NoSpace(err) {
+		cp.owesSpare = cp.s.e.o.xfsBlockBytes() == 0
+		lendSpare(&cp.s.e.o, func() {
+			if err = cp.file.Prepare(); err == nil {
+				err = f()
+			}
+		})
+	}
+	return err
 }
 
 // discardForgotten reports whether the engine has forgotten a log, because a checkpoint has its Drop or its creation has failed. Such a log
@@ -141,7 +156,7 @@ func (cp *checkpointer) cover(logs []*Log) (n int, err error) {
 	if err := c.flush.Sync(); err != nil {
 		return n, err
 	}
-	if err := cp.file.Append(&c.frame); err != nil {
+	if err := cp.write(func() error { return cp.file.Append(&c.frame) }); err != nil {
 		return n, err
 	}
 	for _, l := range logs[:n] {
@@ -217,7 +232,7 @@ func (cp *checkpointer) advanceReplay(durable uint64) error {
 		}
 	}
 	if replay > cp.file.ReplayLSN() {
-		if err := cp.file.Advance(replay); err != nil {
+		if err := cp.write(func() error { return cp.file.Advance(replay) }); err != nil {
 			return err
 		}
 	}

@@ -29,6 +29,7 @@ type checkpointer struct {
 
 	mover      *mover
 	deletes    bool                // this round frees space, so logs whose batches find none do not stop it
+	owesSpare  bool                // such a round has taken room from the spare file, which may still be short
 	doomed     []*segments.Segment // files that the newest checkpoint no longer names
 	retryAt    time.Time           // no step before: the disk was full
 	coveredAt  time.Time           // when a round last covered everything; see apartRoundTime
@@ -118,6 +119,13 @@ func walFilesEarly(files int, fileBytes, slabBytes int64) int {
 	return 0
 }
 
+// loadFillsRecycledFiles reports whether appends have filled a recycled file last, and will take another one. Kept files need no room, and
+// more rounds would only copy their batches. Shard.mu must be held.
+func loadFillsRecycledFiles(s *Shard) bool {
+	full := s.wal.Full()
+	return len(full) > 0 && full[len(full)-1].Kept() == nil && (!s.kept.busy || !s.kept.permitted)
+}
+
 func (cp *checkpointer) stepWAL() (bool, error) {
 	s := cp.s
 	s.mu.Lock()
@@ -130,6 +138,7 @@ func (cp *checkpointer) stepWAL() (bool, error) {
 	retireLSN, retire := s.kept.retireUpTo()
 	held := full > 0 && s.large.first != 0 && limit >= s.large.first // an incomplete large batch needs the file
 	short := s.large.needs > 0 && !s.walAdmits(s.large.needs-s.large.reserve, true)
+	recycling := loadFillsRecycledFiles(s)
 	extra, logsFew := s.extraFiles(total), logsCheaperThanAFile(s, files, total)
 	s.mu.Unlock()
 	s.walFolder.Delete(extra...)
@@ -137,7 +146,7 @@ func (cp *checkpointer) stepWAL() (bool, error) {
 	size := s.e.o.WALFileBytes
 	unmade := int(max(0, s.e.o.WALBytes-total) / size)
 	early := 0
-	if full > 0 {
+	if recycling && !s.e.DiskFull() {
 		early = walFilesEarly(files+unmade, size, int64(s.ring.SlabBytes()))
 	}
 	ahead := walFilesAhead(files+unmade) + early
@@ -201,6 +210,8 @@ func (cp *checkpointer) urgentRound() (bool, error) {
 	cp.deletes = false
 	if err != nil {
 		cp.urgent.Store(true)
+	} else if cp.owesSpare {
+		cp.owesSpare = !resizeSpare(&cp.s.e.o, spareBytes)
 	}
 	return false, err
 }

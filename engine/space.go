@@ -88,6 +88,38 @@ func borrowSpare(o *Options, f func() error) error {
 	return err
 }
 
+// lendSpare calls f with the room of the spare file, except what the next opening needs, and then takes back what is left. Without a
+// spare file it does nothing. Another program may take that room meanwhile, so only a deletion gets it.
+func lendSpare(o *Options, f func()) {
+	switch {
+	case shrinkSpare(o):
+		f()
+		extendSpare(o, spareBlocksXFS/2)
+	case o.xfsBlockBytes() == 0 && resizeSpare(o, spareBytesMin):
+		f()
+		resizeSpare(o, spareBytes)
+	}
+}
+
+// resizeSpare cuts the spare file to n bytes, or adds zeros up to n as far as the disk has room. It reports whether the file has n bytes.
+func resizeSpare(o *Options, n int64) bool {
+	path := o.path(format.SpareName)
+	info, err := o.FS.Stat(path)
+	if err != nil {
+		return false
+	}
+	f, err := o.FS.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return false
+	}
+	if info.Size > n {
+		err = f.Truncate(n)
+	} else {
+		_, err = f.WriteAt(make([]byte, n-info.Size), info.Size)
+	}
+	return errors.Join(err, f.Fdatasync(), f.Close()) == nil
+}
+
 // writeSpare makes a spare file of n bytes, or none if there is no room.
 func writeSpare(o *Options, n int) error {
 	if err := disk.WriteFileAtomic(o.FS, o.path(format.SpareName), make([]byte, n)); err != nil && !disk.NoSpace(err) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"syscall"
+	"strconv"
 	"testing"
 	"time"
 
@@ -88,8 +89,16 @@ func TestDeletingHealsAFullDisk(t *testing.T) {
 }
 
 // TestDroppingALogHealsAFullDisk: others have taken the last byte while the ring and the WAL were full. What the other logs have there finds no
-// room, which must not keep the files of the dropped one.
+// room, which must not keep the files of the dropped one. They take all room that deleted WAL files leave, so for some numbers of batches
+// the checkpoint needs the spare file.
 func TestDroppingALogHealsAFullDisk(t *testing.T) {
+	t.Parallel()
+	for batches := 150; batches < 300; batches += 5 {
+		t.Run(strconv.Itoa(batches), func(t *testing.T) { dropALogOfAFullDisk(t, batches) })
+	}
+}
+
+func dropALogOfAFullDisk(t *testing.T, batches int) {
 	e, logs, step := smallDisk(t, 4<<20, 2)
 	defer e.Abandon()
 	raw, h := testBatch(1, string(make([]byte, 9000)), 1)
@@ -100,7 +109,7 @@ func TestDroppingALogHealsAFullDisk(t *testing.T) {
 		}
 		return err
 	}
-	for i := range 200 {
+	for i := range batches {
 		_ = add(i)
 		step()
 	}
@@ -122,8 +131,11 @@ func TestDroppingALogHealsAFullDisk(t *testing.T) {
 	for range 100 {
 		step()
 	}
-	if e.DiskFull() || e.FreeBytes() == 0 || e.unmoved() > 0 {
-		t.Errorf("%d bytes are free, %d are not in segments", e.FreeBytes(), e.unmoved())
+	if spare, err := sim.Stat(e.o.path(format.SpareName)); e.DiskFull() || e.FreeBytes() == 0 || spare.Size != spareBytes {
+		t.Errorf("%d bytes are free, and the spare file has %d: %v", e.FreeBytes(), spare.Size, err)
+	}
+	if _, err := e.shards[0].checkpointer.round(e.shards[0].durableLSN.Load()); err != nil || e.unmoved() > 0 {
+		t.Errorf("%d bytes are not in segments: %v", e.unmoved(), err)
 	}
 }
 

@@ -48,7 +48,7 @@ func TestRoundsBeginWhileThereIsRoom(t *testing.T) {
 			t.Fatal(err)
 		}
 		if now := s.checkpointer.rounds.Load(); now != rounds {
-			if rounds = now; free != 5 {
+			if rounds = now; free != 6 { // fewer than three eighths, and one more for small files
 				t.Errorf("round %d began with %d free WAL files", rounds, free)
 			}
 		}

@@ -278,6 +278,6 @@ func (d *Disk) applyFlush(op Op, fault Fault, i *inode, seq uint64, size int64) 
 	case d.lies.Fsync:
 		return nil
 	}
-	i.flush(seq, size)
+	d.flush(i, seq, size)
 	return nil
 }

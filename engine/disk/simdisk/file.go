@@ -179,8 +179,8 @@ func (d *Disk) setBlock(i *inode, number int64, b *block, data []byte, durable b
 	i.dirty[number] = struct{}{}
 }
 
-// flush makes the versions up to seq durable, and the size.
-func (i *inode) flush(seq uint64, size int64) {
+// flush makes the versions up to seq durable, and the size. It frees the blocks that are durably cut off.
+func (d *Disk) flush(i *inode, seq uint64, size int64) {
 	for number := range i.dirty { // the order of the blocks does not matter
 		b := i.blocks[number]
 		kept := 0
@@ -192,6 +192,10 @@ func (i *inode) flush(seq uint64, size int64) {
 		if len(b.versions) == 0 {
 			b.versions = nil
 			delete(i.dirty, number)
+			if number*blockSize >= i.size && b.durable == nil && !i.isReserved(number) && i.links+i.handles > 0 {
+				delete(i.blocks, number)
+				d.allocated -= blockSize
+			}
 		}
 	}
 	if seq >= i.sizeSeq { // two flushes of a growing file may be done in either order
