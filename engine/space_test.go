@@ -2,9 +2,9 @@ package engine
 
 import (
 	"errors"
+	"strconv"
 	"strings"
 	"syscall"
-	"strconv"
 	"testing"
 	"time"
 
