@@ -278,6 +278,6 @@ func (d *Disk) applyFlush(op Op, fault Fault, i *inode, seq uint64, size int64) 
 	case d.lies.Fsync:
 		return nil
 	}
-	d.flush(i, seq, size)
+	d.allocated -= i.flush(seq, size)
 	return nil
 }

@@ -179,8 +179,8 @@ func (d *Disk) setBlock(i *inode, number int64, b *block, data []byte, durable b
 	i.dirty[number] = struct{}{}
 }
 
-// flush makes the versions up to seq durable, and the size. It frees the blocks that are durably cut off.
-func (d *Disk) flush(i *inode, seq uint64, size int64) {
+// flush makes the versions up to seq durable, and the size. It frees the blocks that are durably cut off, and returns their bytes.
+func (i *inode) flush(seq uint64, size int64) (freed int64) {
 	for number := range i.dirty { // the order of the blocks does not matter
 		b := i.blocks[number]
 		kept := 0
@@ -194,13 +194,14 @@ func (d *Disk) flush(i *inode, seq uint64, size int64) {
 			delete(i.dirty, number)
 			if number*blockSize >= i.size && b.durable == nil && !i.isReserved(number) && i.links+i.handles > 0 {
 				delete(i.blocks, number)
-				d.allocated -= blockSize
+				freed += blockSize
 			}
 		}
 	}
 	if seq >= i.sizeSeq { // two flushes of a growing file may be done in either order
 		i.durableSize, i.sizeSeq = size, seq
 	}
+	return freed
 }
 
 // failFlush is what Linux does after an I/O error: the pages are clean but not durable.
