@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -33,15 +34,12 @@ func (r *recovery) replayAll() error {
 			r.next = r.floor + 1
 		}
 	}
+	limits := format.WALLimits(r.used, (*wal.File).FirstLSN)
 	for i, w := range r.used {
 		if i < first {
 			continue
 		}
-		limit := uint64(0)
-		if i+1 < len(r.used) {
-			limit = r.used[i+1].FirstLSN()
-		}
-		stop, err := r.replayFile(w, limit)
+		stop, err := r.replayFile(w, limits[i])
 		if err != nil {
 			return err
 		}
@@ -54,17 +52,13 @@ func (r *recovery) replayAll() error {
 		r.next = r.floor + 1
 	}
 	for i, w := range r.used {
-		w.EndAt(r.next - 1)
-		if i+1 < len(r.used) {
-			w.EndAt(r.used[i+1].FirstLSN() - 1)
-		}
+		w.EndAt(cmp.Or(limits[i], r.next) - 1)
 	}
 	s.commits.nextLSN = max(r.next, r.replay)
 	return nil
 }
 
-// replayFile applies the commits of one file. limit is the first LSN of the next file, 0 for the last one. stop means
-// that the WAL ends here.
+// replayFile applies the commits of one file. limit is from format.WALLimits. stop means that the WAL ends here.
 func (r *recovery) replayFile(w *wal.File, limit uint64) (stop bool, err error) {
 	v := w.Window()
 	r.reading = w
@@ -101,10 +95,6 @@ func (r *recovery) replayFile(w *wal.File, limit uint64) (stop bool, err error) 
 					return false, err
 				}
 				if expected > r.floor {
-					// A file that a crashed recovery wrote repeats commits that are here already.
-					for len(r.tail) > 0 && r.tail[len(r.tail)-1].head.LSN >= expected {
-						r.tail = r.tail[:len(r.tail)-1]
-					}
 					r.tail = append(r.tail, tailCommit{c.Head, w, c.Layout().Size})
 				}
 			}

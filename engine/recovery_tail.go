@@ -12,8 +12,8 @@ import (
 	"millrace/engine/internal/wal"
 )
 
-// tailCommit is a commit and where it was read. A new file begins only when the old one is flushed, so all of them lie
-// in one file, or also in copies that a crashed recovery made.
+// tailCommit is a commit and where it was read. The tail can span files: the first commits of a kept file are sealed before the
+// file before it is flushed, and a crashed recovery leaves copies.
 type tailCommit struct {
 	head format.CommitHeader
 	file *wal.File

@@ -1,14 +1,18 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"os"
+	"slices"
 	"syscall"
 	"testing"
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
+	"millrace/engine/internal/wal"
 	"millrace/engine/offline"
 	"millrace/tools/testkit/must"
 )
@@ -126,6 +130,50 @@ func TestRecoveryOfATailCanBeInterrupted(t *testing.T) {
 		checkDense(t, l, want)
 		e.release()
 	}
+}
+
+// TestATailInTwoFilesIsReplayedOnce: the power fails after a large batch has gone from one kept file into the next, before any commit
+// of the second file has declared the end of the first one flushed. The copy of that tail supersedes both files, so neither the next
+// opening nor the check may meet a part of the batch twice.
+func TestATailInTwoFilesIsReplayedOnce(t *testing.T) {
+	t.Parallel()
+	spanned := 0
+	for before := 4 << 20; before < 5<<20; before += 32 << 10 { // behind some of these the batch ends at the beginning of a file
+		t.Run(fmt.Sprint(before), func(t *testing.T) {
+			r := newKeptRig(t, 1, func(o *Options) { o.RingBytes, o.Keep.anyShare = 4<<20, true })
+			r.write(before)
+			raw, h := testBatch(1, randomValue(1, 64)+string(make([]byte, 470<<10)), r.clock.UnixMilli())
+			a, err := r.e.Logs()[0].Append(AppendRequest{Batch: raw, Header: h})
+			for ; errors.Is(err, ErrBusy); a, err = r.e.Logs()[0].Append(AppendRequest{Batch: raw, Header: h}) {
+				r.work()
+			}
+			must.OK(t, err)
+			r.want[0][a.BaseOffset] = raw
+			delay := 0
+			r.disk.SetFaults(func(simdisk.Op) simdisk.Fault { // groups end one by one, so each is sealed beside an unflushed one
+				delay += 10
+				return simdisk.Fault{Delay: delay}
+			})
+			for r.e.Step() {
+			}
+			r.disk.SetFaults(nil)
+			r.crash()
+			if r.open(); supersedesTwoFiles(r.e.shards[0]) {
+				spanned++
+			}
+			r.checkAfterCrash()
+		})
+	}
+	if spanned == 0 {
+		t.Error("no tail lay in two files: this tests nothing")
+	}
+}
+
+// supersedesTwoFiles reports whether the copy of the tail begins before an older WAL file does.
+func supersedesTwoFiles(s *Shard) bool {
+	return !slices.IsSortedFunc(append(slices.Clone(s.wal.Full()), s.wal.Current()), func(a, b *wal.File) int {
+		return cmp.Compare(a.FirstLSN(), b.FirstLSN())
+	})
 }
 
 // TestATailThatStaysIsOnTheDisk: the flush of a commit failed, and the process ended. The next one can read it, makes only smaller

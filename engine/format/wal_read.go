@@ -26,6 +26,20 @@ func LockWhenFree(f disk.File) error {
 	}
 }
 
+// WALLimits returns, for the used files of a WAL in the order of their generations, the LSN before which each one ends: the lowest
+// first LSN of all later files. The copy of a tail can supersede the commits of several files, and none of them may be read twice.
+// The last file gets 0. A file without a header has the first LSN 0, and ends no other.
+func WALLimits[F any](files []F, firstLSN func(F) uint64) []uint64 {
+	limits, lowest := make([]uint64, len(files)), uint64(0)
+	for i, f := range slices.Backward(files) {
+		limits[i] = lowest
+		if first := firstLSN(f); first != 0 && (lowest == 0 || first < lowest) {
+			lowest = first
+		}
+	}
+	return limits
+}
+
 // IsWALSize reports whether a WAL file can have been made with this size.
 func IsWALSize(size int64) bool { return size >= 4*BlockSize && size%BlockSize == 0 }
 

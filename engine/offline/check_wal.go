@@ -250,12 +250,9 @@ func (w *walCheck) run(files []*inspectedWAL) error {
 		total += f.size
 	}
 	c.x.progress.begin(fmt.Sprintf("checking the WAL of shard %d%s", w.shard, c.x.progress.pass), total)
+	limits := walLimits(used)
 	for i := begin; i >= 0 && i < len(used); i++ {
-		limit := uint64(0)
-		if i+1 < len(used) {
-			limit = used[i+1].firstLSN
-		}
-		if err := w.file(used[i], limit); err != nil {
+		if err := w.file(used[i], limits[i]); err != nil {
 			return err
 		}
 		done += used[i].size // the rest of the file has no commits
@@ -544,10 +541,11 @@ func (w *walCheck) endSuspects() {
 // those has been flushed, one copy or both may be missing.
 func (w *walCheck) headers(files, used []*inspectedWAL, first int) {
 	c := w.c
+	limits := walLimits(used)
 	for i, f := range used {
 		begun := f.firstLSN <= w.floor
-		if i+1 < len(used) {
-			begun = used[i+1].firstLSN > f.firstLSN
+		if limits[i] != 0 {
+			begun = limits[i] > f.firstLSN
 		}
 		for j, pos := range []int64{0, f.end()} {
 			reason := f.headError[j]

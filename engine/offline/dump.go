@@ -253,6 +253,7 @@ func (d *dumper) wal(shard int) error {
 		return err
 	}
 	defer closeWAL(files)
+	limits := walLimits(files)
 	for i, f := range files {
 		d.line(0, dumpedWAL{Kind: "wal", File: d.x.relative(f.path), Bytes: f.size, Generation: f.generation, FirstLSN: f.firstLSN, Salt: hex.EncodeToString(f.salt[:])})
 		for j, pos := range []int64{0, f.end()} {
@@ -266,11 +267,7 @@ func (d *dumper) wal(shard int) error {
 		if !d.o.WAL || f.generation == 0 {
 			continue
 		}
-		limit := uint64(0)
-		if i+1 < len(files) {
-			limit = files[i+1].firstLSN
-		}
-		e, err := f.walk(limit, 0, func(c *inspectedCommit) error {
+		e, err := f.walk(limits[i], 0, func(c *inspectedCommit) error {
 			d.commit(f, c)
 			return d.err
 		})

@@ -97,6 +97,11 @@ func (x *inspector) openWAL(shard int) ([]*inspectedWAL, error) {
 	return files, nil
 }
 
+// walLimits returns format.WALLimits of files that are in the order of openWAL.
+func walLimits(files []*inspectedWAL) []uint64 {
+	return format.WALLimits(files, func(f *inspectedWAL) uint64 { return f.firstLSN })
+}
+
 func (x *inspector) openWALFile(shard int, dir, name string) (*inspectedWAL, error) {
 	w := &inspectedWAL{name: name, path: filepath.Join(dir, name)}
 	f, err := x.openForRead(w.path)
@@ -198,7 +203,7 @@ type walEnd struct {
 	unreadable []int64
 }
 
-// walk visits the commits of a file in order. limit is the first LSN of the next file, 0 for the newest one;
+// walk visits the commits of a file in order. limit is from walLimits, and 0 for the newest file;
 // floor the highest LSN that is known to have been flushed.
 func (w *inspectedWAL) walk(limit, floor uint64, visit func(*inspectedCommit) error) (walEnd, error) {
 	v := format.NewWALWindow(w.f, w.size, !w.headOK[1])

@@ -97,11 +97,8 @@ func (x *inspector) collectRecords(shard int, floor uint64, logs map[uint64]*res
 	slices.SortStableFunc(used, func(a, b *inspectedWAL) int { return cmp.Compare(a.generation, b.generation) })
 	used = slices.CompactFunc(used, func(a, b *inspectedWAL) bool { return a.generation == b.generation })
 	var large largeBatch
-	for i, f := range used {
-		limit := uint64(0)
-		if i+1 < len(used) {
-			limit = used[i+1].firstLSN
-		}
+	for i, limit := range walLimits(used) {
+		f := used[i]
 		end, err := f.walk(limit, floor, func(k *inspectedCommit) error {
 			if k.lostTo != 0 {
 				lastGap, k = max(lastGap, k.lostTo), x.cutCommit(f, k)
@@ -173,8 +170,8 @@ type largeBatch struct {
 	spans []walSpan
 }
 
-// take notes row i of a commit. It replaces the records from its sequence on: recovery repeats commits, and an earlier repair may
-// have ended the log before them.
+// take notes row i of a commit. It replaces the records from its sequence on, because an earlier repair may have ended the log
+// before them.
 func (s *rescue) take(f *inspectedWAL, k *inspectedCommit, i int, large *largeBatch) {
 	row, bad := &k.rows[i], k.bad != nil && k.bad[i] != ""
 	record, span := walRecord{Row: *row, lsn: k.head.LSN}, walSpan{f.path, k.pos + int64(row.Pos), row.Length}
