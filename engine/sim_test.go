@@ -760,6 +760,9 @@ func (s *sim) step() {
 		s.e.noteUnflushed()
 	case n < 91:
 		sh := s.shard()
+		if s.e.Failed() != nil {
+			break // as step and finalRound do: a flush that has failed can succeed the next time without writing anything
+		}
 		if _, err := sh.checkpointer.round(sh.durableLSN.Load()); err != nil && !disk.NoSpace(err) {
 			s.e.fail(err) // as step does
 		}

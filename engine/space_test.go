@@ -381,9 +381,12 @@ func TestAFlushIsNotRepeatedForWantOfSpace(t *testing.T) {
 	sim.SetFaults(nil)
 	if e.Failed() == nil {
 		t.Error("the engine goes on with a segment that is not on the disk")
-		w.urgent.Store(true)
-		e.o.Now = func() time.Time { return time.Now().Add(time.Hour) }
-		w.step()
+	}
+	w.urgent.Store(true)
+	e.o.Now = func() time.Time { return time.Now().Add(time.Hour) }
+	w.step()
+	if err := w.finalRound(t.Context()); err != nil {
+		t.Error(err)
 	}
 	e.Abandon()
 	sim.Crash(simdisk.LoseAll())
