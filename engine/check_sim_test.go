@@ -89,9 +89,9 @@ func TestCheckAcceptsWhatCrashesLeave(t *testing.T) {
 	})
 }
 
-// TestCheckMeetsADropTwice: a Drop is the last commit of its WAL file, and the power goes when the next file has its header and no
+// TestCheckReadsACopiedDropOnce: a Drop is the last commit of its WAL file, and the power goes when the next file has its header and no
 // commit yet. Nobody says that the Drop was flushed, so recovery writes it again, into a third file.
-func TestCheckMeetsADropTwice(t *testing.T) {
+func TestCheckReadsACopiedDropOnce(t *testing.T) {
 	s := newSim(t, 1)
 	s.open()
 	logs, err := s.e.CreateLogs([]LogSpec{{TopicID: TopicID{1}, Topic: "t"}})
@@ -110,15 +110,17 @@ func TestCheckMeetsADropTwice(t *testing.T) {
 	}
 	s.e.release()
 	s.disk.Kill()
-	s.open()
+	if s.open(); !supersedesTwoFiles(s.e.shards[0]) {
+		t.Fatal("the Drop was not copied: this tests nothing")
+	}
 	s.e.release()
 	s.disk.Kill()
 	r, err := offline.Check(s.o.FS, s.o.Dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.Records != 3 {
-		t.Errorf("the WAL has %d records: not a Create and the same Drop twice", r.Records)
+	if r.Records != 2 {
+		t.Errorf("the check has read %d records: not a Create and a Drop", r.Records)
 	}
 	if len(r.Problems) > 0 || len(r.Logs) > 0 {
 		t.Errorf("problems %v, logs %v", r.Problems, r.Logs)
