@@ -103,7 +103,7 @@ type Partition struct {
 type isrStanding struct {
 	outside   bool // the metadata does not have this replica in the ISR
 	electable bool // this replica is in the ISR or in the ELR
-	spare     bool // the ISR reaches min.insync.replicas without this replica, which is outside it
+	spare     bool // this replica is outside the ISR, and the other live ones can reach min.insync.replicas
 }
 
 // Log returns the partition's log.

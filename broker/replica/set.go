@@ -505,7 +505,7 @@ func (s *Set) applyRole(img *raft.Image, p *Partition, rt *raft.Topic, rp *raft.
 	p.unclean = lastLoss{epoch: rp.UncleanEpoch, replacedHere: rp.LastLeader == s.nodeID && rp.LeaderEpoch == rp.UncleanEpoch}
 	left := outside && !p.outside
 	p.outside, p.electable = outside, !outside || slices.Contains(rp.ELR, s.nodeID)
-	p.spare = outside && len(rp.ISR) >= img.MinISR(rt, rp)
+	p.spare = outside && othersSuffice(img, rt, rp, s.nodeID)
 	leads, epoch, failed := p.role == leader, p.epoch, p.failed
 	uncompared := p.noteComparison(rp)
 	p.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/replica/internal/progress"
+	"millrace/raft"
 )
 
 // A leader gives up in two cases in which its followers store nothing:
@@ -23,6 +24,18 @@ import (
 const rejoinPause = 2 * time.Second
 
 var errSteppedDown = errors.New("the broker has just handed over its leaderships, and follows again in a moment")
+
+// othersSuffice reports whether a partition has min.insync.replicas live replicas besides the broker id. Those outside the ISR count,
+// because a leader that steps down may have removed one of its stalled followers before, which now joins again.
+func othersSuffice(img *raft.Image, t *raft.Topic, p *raft.Partition, id int32) bool {
+	live := 0
+	for _, other := range p.Replicas {
+		if other != id && img.Live(other) {
+			live++
+		}
+	}
+	return live >= img.MinISR(t, p)
+}
 
 // stallWatch decides when a broker asks to be fenced. Only ISRChanges uses it, except for steppedDown.
 type stallWatch struct {

@@ -208,3 +208,36 @@ func TestLeaderThatSteppedDownDoesNotFollowAtOnce(t *testing.T) {
 		}
 	}
 }
+
+// TestLeaderThatSteppedDownLeavesItsPlaceToAFollowerThatItRemoved: the new leader is alone in the ISR. If the sick broker joined before
+// the healthy one, it would stall acks=all again.
+func TestLeaderThatSteppedDownLeavesItsPlaceToAFollowerThatItRemoved(t *testing.T) {
+	t.Parallel()
+	for removedIsLive, want := range map[bool]error{true: errSteppedDown, false: nil} {
+		s := stallingIn(newWorld(t, 3, 2))
+		s.streams[0].replicate()
+		var changes []raft.ISRChangeV2
+		for i := 0; i < 20 && len(changes) == 0; i++ {
+			s.clock = s.clock.Add(time.Second)
+			changes = s.nodes[1].set.ISRChanges(s.clock)
+		}
+		s.nodes[1].set.ISRChanged(changes, s.do(raft.AlterPartitionsV2{BrokerID: 1, BrokerEpoch: s.nodes[1].epoch, Partitions: changes}), nil)
+		s.follow()
+		s.append(1, 1)
+		if s.ejects(time.Second, 20*time.Second); s.at(1).InSync(3) || s.blamed == nil {
+			t.Fatalf("broker 3 is in sync: %t; the leader steps down because of %v", s.at(1).InSync(3), s.blamed)
+		}
+		if !removedIsLive {
+			s.fence(3)
+		}
+		s.fence(1)
+		s.follow()
+		id, _, _, err := s.at(2).OpenStream(1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := s.at(1).Follow(2, id.LeaderEpoch, id.Generation); !errors.Is(err, want) {
+			t.Errorf("broker 3 is live: %t; the new leader's stream gets %v, want %v", removedIsLive, err, want)
+		}
+	}
+}
