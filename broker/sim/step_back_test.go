@@ -169,7 +169,9 @@ var straggles = map[string]func(s *straggle){
 			}
 			n.stop()
 			s.expect(10*time.Second, "the node has stopped", func() bool { return !n.up })
+			n.absent = true // clients would spend the time on asking it for metadata, which a real node refuses at once
 			s.expectAcks(8 * time.Second)
+			n.absent = false
 			n.start()
 			s.expect(20*time.Second, "it replaces the slow node", func() bool { return s.inSync(n) == len(s.ledger.order) && s.inSync(s.victim) == 0 })
 		}
@@ -177,7 +179,10 @@ var straggles = map[string]func(s *straggle){
 	"the setting is turned off": func(s *straggle) {
 		s.stepBack()
 		s.plan.staysSlow = true
-		s.expect(10*time.Second, "the node is in sync", s.allInSync)
+		s.expect(5*time.Second, "the node no longer steps back", func() bool { return !s.victim.steppedBack() })
+		s.stopProducers(true) // a slow follower need not reach a high watermark that others keep moving
+		s.expect(5*time.Second, "the node is in sync", s.allInSync)
+		s.stopProducers(false)
 	},
 	"the setting is off": func(s *straggle) {
 		s.plan.staysSlow = true
