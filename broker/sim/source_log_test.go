@@ -195,7 +195,11 @@ func (p *sourcePartition) elect(keep int64) {
 	w.tracef("%s: broker %d leads in epoch %d with records to %d; they went to %d, committed to %d", p, p.leader, p.epoch, p.end, old.end, old.committed)
 	if delete(p.deposed, p.leader); old.leader != p.leader && len(p.deposed) == 0 && w.chance(40) {
 		p.deposed[old.leader] = &old
-		w.after(w.between(100*ms, 10*time.Second), func() {
+		unaware := w.between(100*ms, 10*time.Second)
+		if p.topic.compacted {
+			unaware = min(unaware, tombstoneLife/2) // the copier's margin for the time in which an old end makes it look complete
+		}
+		w.after(unaware, func() {
 			if p.deposed[old.leader] == &old {
 				delete(p.deposed, old.leader)
 			}
