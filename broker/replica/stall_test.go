@@ -32,6 +32,19 @@ func stallingIn(w *world) *stalling {
 	return s
 }
 
+// removeThird lets only broker 2 store the record, and applies the change of the ISR that the leader then proposes.
+func (s *stalling) removeThird() []raft.ISRChangeV2 {
+	s.streams[0].replicate()
+	var changes []raft.ISRChangeV2
+	for i := 0; i < 20 && len(changes) == 0; i++ {
+		s.clock = s.clock.Add(time.Second)
+		changes = s.nodes[1].set.ISRChanges(s.clock)
+	}
+	s.nodes[1].set.ISRChanged(changes, s.do(raft.AlterPartitionsV2{BrokerID: 1, BrokerEpoch: s.nodes[1].epoch, Partitions: changes}), nil)
+	s.follow()
+	return changes
+}
+
 func TestLeaderThatLosesAllFollowersAtOnceStepsDown(t *testing.T) {
 	t.Parallel()
 	for _, lag := range []Lag{{Time: 10 * time.Second}, {Time: time.Hour, Messages: 1}} {
@@ -64,14 +77,7 @@ func TestLeaderThatLosesItsFollowersInTurnStepsDown(t *testing.T) {
 		"the leader is enough":           {1, func(*stalling) {}, nil},
 	} {
 		s := stallingIn(newWorld(t, 3, c.minISR))
-		s.streams[0].replicate()
-		var changes []raft.ISRChangeV2
-		for i := 0; i < 20 && len(changes) == 0; i++ {
-			s.clock = s.clock.Add(time.Second)
-			changes = s.nodes[1].set.ISRChanges(s.clock)
-		}
-		s.nodes[1].set.ISRChanged(changes, s.do(raft.AlterPartitionsV2{BrokerID: 1, BrokerEpoch: s.nodes[1].epoch, Partitions: changes}), nil)
-		if s.follow(); s.at(1).InSync(3) || !s.at(1).InSync(2) || s.blamed != nil {
+		if changes := s.removeThird(); s.at(1).InSync(3) || !s.at(1).InSync(2) || s.blamed != nil {
 			t.Fatalf("%s: it proposed %+v, and steps down because of %v", name, changes, s.blamed)
 		}
 		c.between(s)
@@ -215,14 +221,7 @@ func TestLeaderThatSteppedDownLeavesItsPlaceToAFollowerThatItRemoved(t *testing.
 	t.Parallel()
 	for removedIsLive, want := range map[bool]error{true: errSteppedDown, false: nil} {
 		s := stallingIn(newWorld(t, 3, 2))
-		s.streams[0].replicate()
-		var changes []raft.ISRChangeV2
-		for i := 0; i < 20 && len(changes) == 0; i++ {
-			s.clock = s.clock.Add(time.Second)
-			changes = s.nodes[1].set.ISRChanges(s.clock)
-		}
-		s.nodes[1].set.ISRChanged(changes, s.do(raft.AlterPartitionsV2{BrokerID: 1, BrokerEpoch: s.nodes[1].epoch, Partitions: changes}), nil)
-		s.follow()
+		s.removeThird()
 		s.append(1, 1)
 		if s.ejects(time.Second, 20*time.Second); s.at(1).InSync(3) || s.blamed == nil {
 			t.Fatalf("broker 3 is in sync: %t; the leader steps down because of %v", s.at(1).InSync(3), s.blamed)
