@@ -32,7 +32,9 @@ func newGroupReset(o *clientOptions) *cobra.Command {
 milliseconds), or an age (15m, 7d). An offset that a partition does not have becomes its start or its end.
 
 --from-file takes the table that this command or group describe has printed, or the CSV of kafka-consumer-groups.sh --export. Of this
-command's table it uses the column TO. With --undo it uses FROM, and deletes the offsets that the group did not have before.`,
+command's table it uses the column TO. With --undo it uses FROM, and deletes the offsets that the group did not have before. Another
+table needs the columns TOPIC, PARTITION and TO or OFFSET, and GROUP if it has several groups. A table that can be read in two
+ways is refused.`,
 		Example: `  millrace group reset-offsets billing --to 2h
   millrace group reset-offsets billing --topic payments:1,3 --to +1 --execute > reset.txt
   millrace group reset-offsets billing --from-file reset.txt --undo --execute`,

@@ -2,7 +2,6 @@ package offsetfile
 
 import (
 	"encoding/csv"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -11,32 +10,8 @@ import (
 type columns struct {
 	separator                                 rune // ' ' stands for any run of white space
 	group, topic, partition, offset, previous int
-	count                                     int // the most fields of a line; 0 if its last columns may have spaces
-}
-
-// offsetTitles are the titles of the column with the offsets to go to, by precedence. Read-only.
-var offsetTitles = []string{"to", "new-offset", "offset", "committed", "current-offset", "start-offset"}
-
-// headerOf returns the columns that a line names, or nil if it is no header.
-func headerOf(line string) *columns {
-	if line = strings.ToLower(line); !strings.Contains(line, "partition") {
-		return nil
-	}
-	c := &columns{separator: separatorOf(line)}
-	titles := c.split(strings.TrimLeft(line, "#"), "")
-	for i, title := range titles {
-		titles[i] = strings.NewReplacer("_", "-", " ", "-").Replace(title)
-	}
-	c.group, c.topic, c.partition = slices.Index(titles, "group"), slices.Index(titles, "topic"), slices.Index(titles, "partition")
-	i := slices.IndexFunc(offsetTitles, func(title string) bool { return slices.Contains(titles, title) })
-	if c.topic < 0 || c.partition < 0 || i < 0 {
-		return nil
-	}
-	c.offset, c.previous = slices.Index(titles, offsetTitles[i]), slices.Index(titles, "from")
-	if c.separator != ' ' || !slices.Contains(titles, "host") {
-		c.count = len(titles)
-	}
-	return c
+	count                                     int     // the most fields of a line; 0 if its last columns may have spaces
+	header                                    *header // nil if the columns are guessed
 }
 
 // guessColumns returns the columns of a line without a header, or nil. Four fields are those of a reset's table if the second is a
@@ -47,17 +22,21 @@ func guessColumns(line, group string) *columns {
 	if len(fields) < 3 || len(fields) > 4 {
 		return nil
 	}
-	isNumber := func(i int) bool { _, err := strconv.Atoi(fields[i]); return err == nil }
 	switch {
 	case len(fields) == 3:
-	case c.separator == ' ' && isNumber(1):
+	case c.separator == ' ' && isNumber(fields[1]):
 		c.previous, c.offset = 2, 3
-	case isNumber(2) && (fields[0] == group || !isNumber(1)):
+	case isNumber(fields[2]) && (fields[0] == group || !isNumber(fields[1])):
 		c.group, c.topic, c.partition, c.offset = 0, 1, 2, 3
 	default: // such as an offset with a comma in it
 		return nil
 	}
 	return c
+}
+
+func isNumber(field string) bool {
+	_, err := strconv.Atoi(whole(field))
+	return err == nil
 }
 
 // separatorOf returns the most frequent separator of a line. White space counts only if it has no other.

@@ -62,7 +62,10 @@ func Parse(content []byte, group string) (*File, error) {
 			continue
 		}
 		if header := headerOf(line); header != nil && !p.isRow(line) {
-			p.columns = header
+			var err error
+			if p.columns, err = header.columns(); err != nil {
+				return nil, fmt.Errorf("line %d: %w", i+1, err)
+			}
 			continue
 		}
 		mayBeTitle := len(p.file.Rows) == 0 && p.columns == nil && (i < firstHeader || !numberField.MatchString(line))
@@ -118,7 +121,8 @@ func (p *parser) add(line string, number int) error {
 		}
 	}
 	fields := c.split(line, p.group)
-	if len(fields) <= max(c.group, c.topic, c.partition, c.offset, c.previous) || c.count > 0 && len(fields) > c.count {
+	shifted := c.separator == ' ' && len(fields) < c.count // a title of two words, or an empty field
+	if len(fields) <= max(c.group, c.topic, c.partition, c.offset, c.previous) || c.count > 0 && len(fields) > c.count || shifted {
 		return fmt.Errorf("%.60q does not have the columns of the header", line)
 	}
 	if c.group >= 0 && fields[c.group] != p.group {
@@ -131,7 +135,7 @@ func (p *parser) add(line string, number int) error {
 		return nil
 	}
 	row, err := c.row(fields)
-	if err != nil {
+	if err = cmp.Or(err, c.checkUnknown(fields)); err != nil {
 		return err
 	}
 	row.Line = number

@@ -107,6 +107,44 @@ func TestNoLineIsLeftOutSilently(t *testing.T) {
 	}
 }
 
+func TestColumnsAreFoundUnderTheirUsualTitles(t *testing.T) {
+	files := []string{
+		"Topic,Partition,Start offset,End offset,Committed offset,Lag\norders,0,0,100,60,40\n",
+		"topic_name,partition_id,current_offset,new_offset,delta\norders,0,5,60,55\n",
+		",topic,partition,offset,comment\n0,orders,0,60,asked for on Friday\n",
+		"GROUP TOPIC PARTITION LEADER-EPOCH START-OFFSET LAG\nbilling orders 0 3 60 40\n",
+		"group,team,topic,partition,offset\nbilling,finance,orders,0,60\naudit,legal,partition,0,90\n",
+		"Offsets by topic and partition\norders,0,60\n",
+	}
+	for _, title := range []string{"group", "consumer_group", "group_id", "groupId", "group.id", "Consumer Group"} {
+		files = append(files, title+",topic,partition,offset\nbilling,orders,0,60\naudit,payments,0,90\n")
+	}
+	for _, content := range files {
+		if f, err := Parse([]byte(content), "billing"); err != nil || rowsOf(f) != "orders:0 -1>60" {
+			t.Errorf("%q: %+v, %v", content, f, err)
+		}
+	}
+}
+
+func TestATableWithTwoReadingsIsRefused(t *testing.T) {
+	for content, want := range map[string]string{
+		"app,topic,partition,offset\nbilling,orders,0,20\naudit,payments,0,90\n": `line 2: the column "app" may name the group`,
+		"group,group_id,topic,partition,offset\nbilling,audit,orders,0,20\n":     `"group" and "group_id"`,
+		"topic,partition,offset,committed\norders,0,20,30\n":                     `line 1: the columns "offset" and "committed"`,
+		"topic,partition,offset,offset\norders,0,20,30\n":                        `"offset" and "offset"`,
+		"topic,partition,offset,desired\norders,0,20,30\n":                       `"offset" and "desired"`,
+		"topic,partition,start offset,position\norders,0,0,30\n":                 `"start offset" and "position"`,
+		"Topic,Partition,Start offset,End offset\norders,0,0,100\n":              `"Topic, Partition, Start offset, End offset" is known as TO`,
+		"topic,partition,lag\norders,0,40\n":                                     `"topic, partition, lag" is known as TO`,
+		"TOPIC PARTITION LAG\norders 0 40\n":                                     `"TOPIC, PARTITION, LAG" is known as TO`,
+		"Topic Partition End Offset Lag Epoch\norders 0 100 40 3\n":              "does not have the columns of the header",
+	} {
+		if f, err := Parse([]byte(content), "billing"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %+v, %v", content, f, err)
+		}
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	for _, files := range forms {
 		for _, content := range files {
