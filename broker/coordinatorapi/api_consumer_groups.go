@@ -40,7 +40,7 @@ func (h *Handlers) passConsumerHeartbeat(rc *request.Context, c request.Responde
 	}
 	slices.Sort(req.SubscribedTopicNames) // saves the step most of its time
 	mayDescribe := func(topic string) bool { return h.acls.Allowed(rc, acl.Describe, acl.Topic, topic) }
-	h.onGroup(c, req.Group, resp, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+	h.onGroup(c, &req.Group, resp, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.ConsumerGroupHeartbeat(now, t, clientOf(rc), mayDescribe, rc.Version, req)
 	})
 }
@@ -60,8 +60,9 @@ func (h *Handlers) ConsumerGroupDescribe(rc *request.Context, c request.Responde
 			one.Version, one.Groups = req.Version, []string{id}
 			return s.ConsumerGroupDescribe(now, t, clientOf(rc), rc.Version, one)
 		},
-		add: func(r kmsg.Response) {
+		add: func(id string, r kmsg.Response) {
 			for _, g := range r.(*kmsg.ConsumerGroupDescribeResponse).Groups {
+				g.Group = id
 				resp.Groups = append(resp.Groups, h.describedGroup(rc, g, req.IncludeAuthorizedOperations))
 			}
 		},

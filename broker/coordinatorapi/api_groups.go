@@ -8,6 +8,7 @@ import (
 	"millrace/broker/acl"
 	"millrace/broker/errcode"
 	"millrace/broker/group"
+	"millrace/broker/printable"
 	"millrace/broker/request"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,22 +18,25 @@ import (
 type inGroup func(now time.Time, s *group.Machine, token *groupCall) group.Effects
 
 // onGroup runs f on the group's coordinator. If this broker does not coordinate the group, it answers with refusal and an error
-// code.
-func (h *Handlers) onGroup(c request.Responder, id string, refusal kmsg.Response, f inGroup) {
+// code. id points into the request that f passes on, and gets the form under which the group is stored.
+func (h *Handlers) onGroup(c request.Responder, id *string, refusal kmsg.Response, f inGroup) {
 	h.onGroupToken(&groupCall{call: c}, id, refusal, f)
 }
 
 // onGroupToken is onGroup for a part of a request.
-func (h *Handlers) onGroupToken(token *groupCall, id string, refusal kmsg.Response, f inGroup) {
+func (h *Handlers) onGroupToken(token *groupCall, id *string, refusal kmsg.Response, f inGroup) {
 	refuse := func(code int16) {
 		group.Fail(refusal, code)
 		token.Reply(refusal)
 	}
-	h.groups.at(id, refuse, func(now time.Time, s *group.Machine) group.Effects { return f(now, s, token) })
+	h.groups.at(*id, refuse, func(now time.Time, s *group.Machine) group.Effects {
+		*id = s.StoredID(*id)
+		return f(now, s, token)
+	})
 }
 
 func clientOf(rc *request.Context) group.Client {
-	return group.Client{ID: rc.ClientID, Host: rc.ClientHost}
+	return group.Client{ID: printable.Valid(rc.ClientID), Host: rc.ClientHost}
 }
 
 // JoinGroup passes the request to the group's coordinator.
@@ -42,7 +46,7 @@ func (h *Handlers) JoinGroup(rc *request.Context, c request.Responder, req *kmsg
 		if !h.admitted(c, req.Group, refusal) {
 			return
 		}
-		h.onGroup(c, req.Group, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+		h.onGroup(c, &req.Group, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.JoinGroup(now, t, clientOf(rc), rc.Version, req)
 		})
 	})
@@ -51,7 +55,7 @@ func (h *Handlers) JoinGroup(rc *request.Context, c request.Responder, req *kmsg
 // SyncGroup passes the request to the group's coordinator.
 func (h *Handlers) SyncGroup(rc *request.Context, c request.Responder, req *kmsg.SyncGroupRequest) {
 	c.Offload(func() {
-		h.onGroup(c, req.Group, kmsg.NewPtrSyncGroupResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+		h.onGroup(c, &req.Group, kmsg.NewPtrSyncGroupResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.SyncGroup(now, t, clientOf(rc), rc.Version, req)
 		})
 	})
@@ -60,7 +64,7 @@ func (h *Handlers) SyncGroup(rc *request.Context, c request.Responder, req *kmsg
 // Heartbeat passes the request to the group's coordinator.
 func (h *Handlers) Heartbeat(rc *request.Context, c request.Responder, req *kmsg.HeartbeatRequest) {
 	h.runGroupRequest(c, req.Group, false, func() {
-		h.onGroup(c, req.Group, kmsg.NewPtrHeartbeatResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+		h.onGroup(c, &req.Group, kmsg.NewPtrHeartbeatResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.Heartbeat(now, t, clientOf(rc), rc.Version, req)
 		})
 	})
@@ -69,7 +73,7 @@ func (h *Handlers) Heartbeat(rc *request.Context, c request.Responder, req *kmsg
 // LeaveGroup passes the request to the group's coordinator.
 func (h *Handlers) LeaveGroup(rc *request.Context, c request.Responder, req *kmsg.LeaveGroupRequest) {
 	c.Offload(func() {
-		h.onGroup(c, req.Group, kmsg.NewPtrLeaveGroupResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+		h.onGroup(c, &req.Group, kmsg.NewPtrLeaveGroupResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.LeaveGroup(now, t, clientOf(rc), rc.Version, req)
 		})
 	})
@@ -106,14 +110,14 @@ func (h *Handlers) describeClassicGroups(rc *request.Context, c request.Responde
 		token := &groupCall{call: c, finish: func(r kmsg.Response) {
 			all.Part(func() {
 				for _, g := range r.(*kmsg.DescribeGroupsResponse).Groups {
-					if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
+					if g.Group = id; req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 						g.AuthorizedOperations = h.acls.Operations(rc, acl.Group, g.Group)
 					}
 					resp.Groups = append(resp.Groups, g)
 				}
 			})
 		}}
-		h.onGroupToken(token, id, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+		h.onGroupToken(token, &one.Groups[0], refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.DescribeGroups(now, t, clientOf(rc), rc.Version, one)
 		})
 	}
@@ -148,9 +152,11 @@ func (h *Handlers) deleteEachGroup(rc *request.Context, c request.Responder, req
 		rg.Group = id
 		refusal.Groups = append(refusal.Groups, rg)
 		token := &groupCall{call: c, finish: func(r kmsg.Response) {
-			all.Part(func() { resp.Groups = append(resp.Groups, r.(*kmsg.DeleteGroupsResponse).Groups...) })
+			g := r.(*kmsg.DeleteGroupsResponse).Groups[0]
+			g.Group = id
+			all.Part(func() { resp.Groups = append(resp.Groups, g) })
 		}}
-		h.onGroupToken(token, id, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+		h.onGroupToken(token, &one.Groups[0], refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.DeleteGroups(now, t, clientOf(rc), rc.Version, one)
 		})
 	}

@@ -76,7 +76,7 @@ func (h *Handlers) commitOffsets(rc *request.Context, c request.Responder, req *
 		}
 		c.Respond(r)
 	}}
-	h.onGroupToken(token, req.Group, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+	h.onGroupToken(token, &req.Group, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.OffsetCommit(now, t, clientOf(rc), rc.Version, req)
 	})
 }
@@ -172,7 +172,7 @@ func (h *Handlers) offsetFetchOfEach(rc *request.Context, c request.Responder, r
 		unknown := h.nameOffsetTopics(rc, &one.Groups[0])
 		token := &groupCall{call: c, finish: func(r kmsg.Response) {
 			g := &r.(*kmsg.OffsetFetchResponse).Groups[0]
-			if whole {
+			if g.Group = id; whole {
 				g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool {
 					return !h.acls.Allowed(rc, acl.Describe, acl.Topic, t.Topic)
 				})
@@ -185,7 +185,7 @@ func (h *Handlers) offsetFetchOfEach(rc *request.Context, c request.Responder, r
 			}
 			all.Part(func() { resp.Groups = append(resp.Groups, *g) })
 		}}
-		h.onGroupToken(token, id, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+		h.onGroupToken(token, &one.Groups[0].Group, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.OffsetFetch(now, t, clientOf(rc), rc.Version, one)
 		})
 	}
@@ -237,7 +237,7 @@ func (h *Handlers) offsetFetchOfOne(rc *request.Context, c request.Responder, re
 		}
 		c.Respond(resp)
 	}}
-	h.onGroupToken(token, req.Group, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+	h.onGroupToken(token, &req.Group, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.OffsetFetch(now, t, clientOf(rc), rc.Version, req)
 	})
 }
@@ -347,7 +347,7 @@ func (h *Handlers) deleteOffsets(rc *request.Context, c request.Responder, req *
 		}
 		c.Respond(r)
 	}}
-	h.onGroupToken(token, req.Group, kmsg.NewPtrOffsetDeleteResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+	h.onGroupToken(token, &req.Group, kmsg.NewPtrOffsetDeleteResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.OffsetDelete(now, t, clientOf(rc), rc.Version, req)
 	})
 }

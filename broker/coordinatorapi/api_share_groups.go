@@ -30,7 +30,7 @@ func (h *Handlers) passShareHeartbeat(rc *request.Context, c request.Responder, 
 		return
 	}
 	slices.Sort(req.SubscribedTopicNames) // saves the step most of its time
-	h.onGroup(c, req.GroupID, resp, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+	h.onGroup(c, &req.GroupID, resp, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.ShareGroupHeartbeat(now, t, clientOf(rc), rc.Version, req)
 	})
 }
@@ -50,8 +50,9 @@ func (h *Handlers) ShareGroupDescribe(rc *request.Context, c request.Responder, 
 			one.Version, one.GroupIDs = req.Version, []string{id}
 			return s.ShareGroupDescribe(now, t, clientOf(rc), rc.Version, one)
 		},
-		add: func(r kmsg.Response) {
+		add: func(id string, r kmsg.Response) {
 			for _, g := range r.(*kmsg.ShareGroupDescribeResponse).Groups {
+				g.GroupID = id
 				resp.Groups = append(resp.Groups, h.describedShareGroup(rc, g, req.IncludeAuthorizedOperations))
 			}
 		},
@@ -105,11 +106,12 @@ func (h *Handlers) describeShareOffsets(rc *request.Context, c request.Responder
 		token := &groupCall{call: c, finish: func(r kmsg.Response) {
 			all.Part(func() {
 				for _, g := range r.(*kmsg.DescribeShareGroupOffsetsResponse).Groups {
+					g.GroupID = id
 					resp.Groups = append(resp.Groups, h.describedShareOffsets(rc, g, asked[id].Topics != nil))
 				}
 			})
 		}}
-		h.onGroupToken(token, id, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+		h.onGroupToken(token, &one.Groups[0].GroupID, refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return s.DescribeShareGroupOffsets(now, t, clientOf(rc), rc.Version, one)
 		})
 	}
@@ -164,7 +166,7 @@ func (h *Handlers) alterShareOffsets(rc *request.Context, c request.Responder, r
 		resp.Topics = append(resp.Topics, denied...)
 		c.Respond(resp)
 	}}
-	h.onGroupToken(token, req.GroupID, kmsg.NewPtrAlterShareGroupOffsetsResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+	h.onGroupToken(token, &req.GroupID, kmsg.NewPtrAlterShareGroupOffsetsResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.AlterShareGroupOffsets(now, t, clientOf(rc), rc.Version, req)
 	})
 }
@@ -190,7 +192,7 @@ func (h *Handlers) deleteShareOffsets(rc *request.Context, c request.Responder, 
 		resp.Topics = append(resp.Topics, denied...)
 		c.Respond(resp)
 	}}
-	h.onGroupToken(token, req.GroupID, kmsg.NewPtrDeleteShareGroupOffsetsResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+	h.onGroupToken(token, &req.GroupID, kmsg.NewPtrDeleteShareGroupOffsetsResponse(), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.DeleteShareGroupOffsets(now, t, clientOf(rc), rc.Version, req)
 	})
 }

@@ -41,7 +41,7 @@ func (h *Handlers) passStreamsHeartbeat(rc *request.Context, c request.Responder
 		}
 		c.Respond(r)
 	}}
-	h.onGroupToken(token, req.Group, resp, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+	h.onGroupToken(token, &req.Group, resp, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 		return s.StreamsGroupHeartbeat(now, t, clientOf(rc), rc.Version, req)
 	})
 }
@@ -135,8 +135,9 @@ func (h *Handlers) StreamsGroupDescribe(rc *request.Context, c request.Responder
 			one.Version, one.Groups, one.IncludeTopologyDescription = req.Version, []string{id}, req.IncludeTopologyDescription
 			return s.StreamsGroupDescribe(now, t, clientOf(rc), rc.Version, one)
 		},
-		add: func(r kmsg.Response) {
+		add: func(id string, r kmsg.Response) {
 			for _, g := range r.(*kmsg.StreamsGroupDescribeResponse).Groups {
+				g.Group = id
 				resp.Groups = append(resp.Groups, h.describedStreamsGroup(rc, g, req.IncludeAuthorizedOperations))
 			}
 		},

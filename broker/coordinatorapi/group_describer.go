@@ -19,9 +19,9 @@ type groupDescriber struct {
 	empty func(id string, code int16) kmsg.Response
 	// ask passes a request for one group to its coordinator.
 	ask func(id string, now time.Time, s *group.Machine, t *groupCall) group.Effects
-	// add adds the groups of an answer to resp. It is called on workers, because a group may have thousands of members. Its
-	// calls do not overlap.
-	add func(kmsg.Response)
+	// add adds the group of an answer to resp, under the id in the request. It is called on workers, because a group may have
+	// thousands of members. Its calls do not overlap.
+	add func(id string, r kmsg.Response)
 }
 
 // describeEachGroup answers with resp when the coordinator of each group has answered for it. Groups that the client may not describe get
@@ -31,7 +31,7 @@ func (h *Handlers) describeEachGroup(rc *request.Context, c request.Responder, r
 }
 
 func (h *Handlers) askEachCoordinator(rc *request.Context, c request.Responder, resp kmsg.Response, ids []string, d groupDescriber) {
-	ids = h.describable(rc, ids, func(id string) { d.add(d.empty(id, errcode.GroupAuthorizationFailed)) })
+	ids = h.describable(rc, ids, func(id string) { d.add(id, d.empty(id, errcode.GroupAuthorizationFailed)) })
 	all := request.NewMerger(len(ids), func() { c.Respond(resp) })
 	for _, id := range ids {
 		token := &groupCall{call: c, finish: func(r kmsg.Response) {
@@ -39,11 +39,12 @@ func (h *Handlers) askEachCoordinator(rc *request.Context, c request.Responder, 
 				if described, ok := r.(*group.Described); ok {
 					r = described.Complete()
 				}
-				all.Part(func() { d.add(r) })
+				all.Part(func() { d.add(id, r) })
 			})
 		}}
-		h.onGroupToken(token, id, d.empty(id, errcode.None), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
-			return d.ask(id, now, s, t)
+		stored := id
+		h.onGroupToken(token, &stored, d.empty(id, errcode.None), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+			return d.ask(stored, now, s, t)
 		})
 	}
 }

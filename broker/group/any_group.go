@@ -42,12 +42,16 @@ func (s *Machine) anyGroup(id string) anyGroup {
 
 // groupIDs returns the ids of all groups, sorted.
 func (s *Machine) groupIDs() []string {
+	ids := s.unsortedIDs()
+	slices.Sort(ids)
+	return ids
+}
+
+func (s *Machine) unsortedIDs() []string {
 	ids := slices.AppendSeq(make([]string, 0, len(s.groups)+len(s.consumers)), maps.Keys(s.groups))
 	ids = slices.AppendSeq(ids, maps.Keys(s.consumers))
 	ids = slices.AppendSeq(ids, maps.Keys(s.shares))
-	ids = slices.AppendSeq(ids, maps.Keys(s.streams))
-	slices.Sort(ids)
-	return ids
+	return slices.AppendSeq(ids, maps.Keys(s.streams))
 }
 
 func (g *group) typeName() string         { return "classic" }

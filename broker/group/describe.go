@@ -58,8 +58,9 @@ func (s *Machine) ListGroups(now time.Time, token any, _ Client, version int16, 
 	s.begin(now)
 	r := kmsg.NewPtrListGroupsResponse()
 	hasState, hasType := filterOf(req.StatesFilter), filterOf(req.TypesFilter)
-	for _, id := range s.groupIDs() {
-		g := s.anyGroup(id)
+	ids := s.groupIDs()
+	for i, id := range listedIDs(ids) {
+		g := s.anyGroup(ids[i])
 		rg := kmsg.NewListGroupsResponseGroup()
 		rg.Group, rg.ProtocolType, rg.GroupState, rg.GroupType = id, g.protocolTypeName(), g.stateName(), g.typeName()
 		if hasState(rg.GroupState) && hasType(rg.GroupType) {

@@ -154,7 +154,7 @@ func (s *Machine) acceptsMember(g *group, memberID string) bool {
 func (s *Machine) joinNew(j joinCall) {
 	g, instanceID := j.g, j.req.InstanceID
 	if instanceID != nil {
-		id := *instanceID + "-" + s.cfg.NewMemberUUID()
+		id := s.newMemberID(*instanceID)
 		if old := g.static[*instanceID]; old != nil {
 			s.replaceStatic(j, old, id)
 			return
@@ -162,7 +162,7 @@ func (s *Machine) joinNew(j joinCall) {
 		s.addMember(j, id)
 		return
 	}
-	id := j.client.ID + "-" + s.cfg.NewMemberUUID()
+	id := s.newMemberID(j.client.ID)
 	if j.version < 4 {
 		s.addMember(j, id)
 		return

@@ -137,6 +137,7 @@ func (s *Machine) replyState(token any, r *ShareState) {
 // LoadShareState returns a share group's state in a partition to the partition's leader.
 func (s *Machine) LoadShareState(now time.Time, token any, group string, topic record.TopicID, partition, leaderEpoch int32) Effects {
 	s.begin(now)
+	group = s.StoredID(group)
 	r := &ShareState{Code: errcode.GroupIDNotFound}
 	if g := s.shares[group]; g != nil {
 		s.onShares(g, func(st *share.Step) { r.State, r.Code = g.LoadState(st, topic, partition, leaderEpoch) })
@@ -148,6 +149,7 @@ func (s *Machine) LoadShareState(now time.Time, token any, group string, topic r
 // SaveShareState stores a share group's state in a partition for the partition's leader.
 func (s *Machine) SaveShareState(now time.Time, token any, group string, topic record.TopicID, partition int32, next *record.ShareState) Effects {
 	s.begin(now)
+	group = s.StoredID(group)
 	r := &ShareState{Code: errcode.GroupIDNotFound}
 	if g := s.shares[group]; g != nil {
 		var name string

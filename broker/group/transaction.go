@@ -86,6 +86,7 @@ const TxnCommitByID = 6
 //	6  topic ids, whose names the broker sets; GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH
 func (s *Machine) TxnOffsetCommit(now time.Time, token any, version int16, req *kmsg.TxnOffsetCommitRequest, t Transaction) Effects {
 	s.begin(now)
+	req.Group = s.StoredID(req.Group)
 	r := kmsg.NewPtrTxnOffsetCommitResponse()
 	code, allowed := s.checkTxnCommit(version, req)
 	if code == errcode.None {

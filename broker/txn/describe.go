@@ -1,10 +1,12 @@
 package txn
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	"millrace/broker/errcode"
+	"millrace/broker/printable"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -24,6 +26,9 @@ func (s *Machine) describe(id string) kmsg.DescribeTransactionsResponseTransacti
 	r := kmsg.NewDescribeTransactionsResponseTransactionState()
 	r.TransactionalID = id
 	t := s.ids[id]
+	if t == nil {
+		t = s.ids[printable.Original(id, maps.Keys(s.ids))]
+	}
 	switch {
 	case id == "":
 		r.ErrorCode = errcode.InvalidRequest

@@ -30,7 +30,7 @@ var layers = map[string][]string{
 	"broker/logdirs":      {"broker/replica", "broker/request", "engine", "raft"},
 	"broker/route":        {"broker/coordinator", "broker/group", "broker/replica", "broker/request", "broker/share", "broker/topicname", "broker/txn", "broker/wire", "engine", "raft"},
 	"broker/coordinatorapi": {
-		"broker/acl", "broker/adminapi", "broker/config", "broker/coordinator", "broker/group", "broker/logging", "broker/mirror/api", "broker/pattern", "broker/peercall", "broker/producerid",
+		"broker/acl", "broker/adminapi", "broker/config", "broker/coordinator", "broker/group", "broker/logging", "broker/mirror/api", "broker/pattern", "broker/peercall", "broker/printable", "broker/producerid",
 		"broker/recordlog", "broker/replica", "broker/request", "broker/route", "broker/topicname", "broker/txn", "broker/view", "engine", "raft",
 	},
 
@@ -83,14 +83,14 @@ var layers = map[string][]string{
 	"broker/coordinator": {},
 	"broker/recordlog":   {"broker/coordinator", "broker/replica", "engine"},
 	// Decisions in, records and answers out: no I/O below them.
-	"broker/group":             {"broker/coordinator", "broker/group", "broker/wire", "engine/batch"},
+	"broker/group":             {"broker/coordinator", "broker/group", "broker/printable", "broker/wire", "engine/batch"},
 	"broker/group/record":      {"broker/coordinator", "broker/group/topology", "broker/wire"},
 	"broker/group/assign":      {"broker/group/record"},
 	"broker/group/topology":    {},
 	"broker/group/tasks":       {},
 	"broker/group/topicset":    {},
 	"broker/group/consumer":    {"broker/coordinator", "broker/group/assign", "broker/group/record", "broker/group/topicset", "broker/pattern"},
-	"broker/txn":               {"broker/coordinator", "broker/txn", "broker/wire"},
+	"broker/txn":               {"broker/coordinator", "broker/printable", "broker/txn", "broker/wire"},
 	"broker/acl":               {"raft"}, // the rules' own form
 	"broker/auth":              {"broker/auth", "broker/textfile"},
 	"broker/textfile":          {},
