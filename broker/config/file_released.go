@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// A file that started a release starts every later version. Release 0.1.0 ignored many settings that are supported now,
+// A file that started a release starts every later version, unless it asks for a protection that the broker cannot give. Release 0.1.0 ignored many settings that are supported now,
 // and did not check their names or values, so some mistakes in a file are warnings.
 
 // uncheckedAtFirst has the supported settings, and their prefixes, that a release ignored with any value.
@@ -35,11 +35,12 @@ func (f *File) tolerated(l property) bool {
 	case f.ignoresKerberos(l.key):
 		return true
 	case among(protective, l.key):
-		return turnsOff(l.value) && !f.protects()
+		return turnsOff(l.value) && !Secured(f.Values)
 	case l.key == "log.dir":
 		return f.Values["log.dirs"] != "" // which takes precedence
 	case brokerByName[l.key] == nil:
-		return entryFor(l.key) != nil // a typing error in a family of unsupported settings
+		u := entryFor(l.key)
+		return u != nil && u.verdict != refuse // a typing error in a family of unsupported settings
 	default:
 		return among(uncheckedAtFirst, l.key)
 	}
@@ -48,14 +49,6 @@ func (f *File) tolerated(l property) bool {
 // turnsOff reports whether a value means that a setting is not in use.
 func turnsOff(value string) bool {
 	return slices.Contains([]string{"", "false", "none", "null"}, strings.ToLower(value))
-}
-
-// protects reports whether the file asks for an authorizer, or for a listener with TLS or SASL. Invalid listeners count
-// as protected.
-func (f *File) protects() bool {
-	listeners, _, err := ParseListeners(f.Values)
-	return err != nil || f.Values["authorizer.class.name"] != "" ||
-		slices.ContainsFunc(listeners, func(l Listener) bool { return l.Protocol != Plaintext })
 }
 
 // takesLiterally reports whether a variable remains in a value as text, as it does in Kafka if the file has no providers.

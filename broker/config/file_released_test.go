@@ -67,7 +67,9 @@ func TestWhatAReleaseAcceptedStillStarts(t *testing.T) {
 				if text == "log.dir=" {
 					text += "\nlog.dirs=/data" // without a directory no release started
 				}
-				if err := start(text); (err != nil) != (text == refused) {
+				u := entryFor(name)
+				protects := u != nil && u.verdict == refuse && !u.asksNothing(v) // see TestSettingsThatProtectAreNotIgnored
+				if err := start(text); (err != nil) != (text == refused || protects) {
 					t.Errorf("%s of release %s: %v", text, r.release, err)
 				}
 			}

@@ -13,6 +13,8 @@ const (
 	SASLSSL                       // SASL over TLS
 )
 
+const protocolMap = "listener.security.protocol.map"
+
 var protocolNames = []string{Plaintext: "PLAINTEXT", SSL: "SSL", SASLPlaintext: "SASL_PLAINTEXT", SASLSSL: "SASL_SSL"}
 
 func (p Protocol) String() string { return protocolNames[p] }
@@ -36,7 +38,7 @@ func protocolNamed(name string) (Protocol, bool) {
 // protocolOf returns the protocol of a listener: that in listener.security.protocol.map, or else the one with the
 // listener's name.
 func (b *Broker) protocolOf(name string) (Protocol, error) {
-	const setting = "listener.security.protocol.map"
+	const setting = protocolMap
 	guarded := false // the map has a protected protocol for a listener with a custom name
 	for _, e := range b.get(setting).list {
 		of, protocol, ok := strings.Cut(e, ":")

@@ -4,7 +4,7 @@ package config
 var millraceSettings = []Setting{
 	{
 		Name: "millrace.admin.address", Type: String, Default: "127.0.0.1:9644", Valid: addressOrOff(),
-		Doc: "Address of the admin HTTP server (/metrics, /healthz, /readyz, /cluster, /debug/pprof). \"off\" disables it. It has no authentication. With an authorizer it serves only the first three and the page of charts, and the others are available through admin.sock in the data directory.",
+		Doc: "Address of the admin HTTP server (/metrics, /healthz, /readyz, /cluster, /debug/pprof). \"off\" disables it. It has no authentication. With TLS or SASL on a listener, or with an authorizer, it serves only the first three and the page of charts, and the others are available through admin.sock in the data directory.",
 	},
 	{
 		Name: "millrace.audit.file", Type: String, Unset: true,

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 )
 
@@ -12,7 +13,7 @@ const (
 	idle verdict = iota
 	// ignore is for settings whose absence the user should know about. The broker logs a warning at its start.
 	ignore
-	// refuse is for settings that protect something. The broker does not start without support for them.
+	// refuse is for settings that protect access or records. The broker does not start without support for them.
 	refuse
 )
 
@@ -21,12 +22,12 @@ type unsupported struct {
 	name    string
 	verdict verdict
 	why     string
-	// plain is a value that needs no warning, in addition to the empty ones; see asksNothing.
+	// plain lists the values that need no warning, in addition to the empty ones; see asksNothing.
 	plain string
 }
 
 const (
-	noBuilder      = "principal builders are Java classes and cannot be loaded: ssl.principal.mapping.rules maps certificates to user names"
+	noBuilder      = "principal builders are Java classes and cannot be loaded, so clients would get other names than the ACLs expect: map the names with ssl.principal.mapping.rules or sasl.kerberos.principal.to.local.rules, and remove this line"
 	otherProviders = "only Kafka's own configuration providers are supported, for files, directories and environment variables"
 	noClass        = "it names a Java class, which cannot be loaded"
 	forAll         = "it cannot be set per listener: the general setting applies to all listeners"
@@ -38,14 +39,18 @@ const (
 	noFetcher      = "followers do not fetch: leaders push records to them"
 	noReason       = "it has no counterpart here"
 	noSuchSetting  = "neither Millrace nor Kafka 4.4 has this setting"
-	noPolicy       = "policies are Java classes and cannot be loaded: topics are created and altered without their approval"
+	noPolicy       = "policies are Java classes and cannot be loaded, so nothing would check new topics and settings: limit Create and AlterConfigs with ACLs, and remove this line"
 	noReporter     = "reporters are Java classes and cannot be loaded: metrics are served at /metrics of the admin address"
+	onClusterPort  = "nodes use the cluster port; if this setting asks for TLS, a node starts only with TLS on that port"
 	noPlugin       = "it belongs to a plugin or to another product, which does not run here"
 	ownMetrics     = "metrics are served at /metrics of the admin address"
 	useListener    = "gone since Kafka 4: use listeners"
 	useTold        = "gone since Kafka 4: use advertised.listeners"
 	maxInt         = "2147483647"
 )
+
+// defaultBuilders has the default of principal.builder.class, and that of Kafka 0.9 to 0.11, which many files still name.
+const defaultBuilders = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder,org.apache.kafka.common.security.auth.DefaultPrincipalBuilder"
 
 // generalOnly is for settings that Millrace supports, but not for single listeners.
 var generalOnly = unsupported{listenerPrefix, ignore, forAll, ""}
@@ -58,12 +63,12 @@ var unsupportedSettings = []unsupported{
 	{"early.start.listeners", idle, noKRaft, ""},
 	generalOnly,
 	{"password.encoder.", idle, noZK, ""},
-	{"principal.builder.class", ignore, noBuilder, "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"},
+	{"principal.builder.class", refuse, noBuilder, defaultBuilders},
 	{"sasl.", idle, asClient, ""},
 	{"sasl.oauthbearer.allow.unverified.", ignore, "the issuer and the audience of a token are always verified", "false"},
 	{"sasl.kerberos.", idle, "the broker only accepts tickets and never contacts the KDC", ""},
-	{"security.inter.broker.protocol", ignore, "nodes talk on the cluster port; see millrace.cluster.tls.certificate.file", "PLAINTEXT"},
-	{"security.providers", ignore, noClass, ""},
+	{"security.inter.broker.protocol", idle, onClusterPort, ""},
+	{"security.providers", refuse, noClass + ", so it would not decide which certificates and algorithms are accepted: use ssl.truststore.location and ssl.cipher.suites, and remove this line", ""},
 	{"ssl.engine.factory.class", refuse, noClass + ": leave it out and use ssl.keystore.*", ""},
 
 	{"controlled.shutdown.enable", ignore, "shutdown is always controlled", "true"},
@@ -75,7 +80,7 @@ var unsupportedSettings = []unsupported{
 	{"broker.heartbeat.interval.ms", idle, noKRaft, ""},
 	{"eligible.leader.replicas.enable", idle, "the feature eligible.leader.replicas.version decides that", ""},
 	{"initial.broker.registration.timeout.ms", idle, noKRaft, ""},
-	{"inter.broker.listener.name", idle, "nodes talk on the cluster port, see millrace.cluster.address", ""},
+	{"inter.broker.listener.name", idle, onClusterPort, ""},
 	{"inter.broker.protocol.version", idle, noKRaft, ""},
 	{"internal.", idle, noReason, ""},
 	{"metadata.", idle, noKRaft, ""},
@@ -91,8 +96,8 @@ var unsupportedSettings = []unsupported{
 	{"advertised.port", ignore, useTold, ""},
 	{"advertised.host.name", ignore, useTold, ""},
 
-	{"alter.config.policy.class.name", ignore, noPolicy, ""},
-	{"create.topic.policy.class.name", ignore, noPolicy, ""},
+	{"alter.config.policy.class.name", refuse, noPolicy, ""},
+	{"create.topic.policy.class.name", refuse, noPolicy, ""},
 	{"alter.log.dirs.replication.quota.", idle, "moves between data directories are evened out over a tenth of a second", ""},
 	{"client.quota.callback.", ignore, "callbacks are Java classes and cannot be loaded: the quotas of users, client ids and IP addresses apply", ""},
 	{"quota.", ignore, oldQuota, maxLong},
@@ -119,7 +124,7 @@ var unsupportedSettings = []unsupported{
 	{"producer.id.expiration.check.interval.ms", idle, noReason, ""},
 	{"compression.", idle, noLevels, ""},
 
-	{"log.cleaner.enable", ignore, "compaction is always on: topics with cleanup.policy=compact are compacted", "true"},
+	{"log.cleaner.enable", refuse, "compaction is always on, and would remove the older records of each key: give the topics that must keep them cleanup.policy=delete or a large min.compaction.lag.ms, and remove this line", "true"},
 	{"log.cleaner.", idle, noCleaner, ""},
 	{"log.dir.failure.timeout.ms", idle, "a broker that cannot report a failed data directory within two seconds is fenced", ""},
 	{"log.flush.offset.checkpoint.interval.ms", idle, "checkpoints are written as the write-ahead log fills", ""},
@@ -239,7 +244,7 @@ func (u *unsupported) asksNothing(value string) bool {
 	case "false":
 		return u.plain != "true"
 	default:
-		return u.plain != "" && value == u.plain
+		return slices.ContainsFunc(splitList(u.plain), func(plain string) bool { return strings.EqualFold(plain, value) })
 	}
 }
 

@@ -2,10 +2,12 @@ package membership
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
+	"millrace/broker/config"
 	"millrace/raft/calls"
 )
 
@@ -29,5 +31,30 @@ func (c *clustered) checkProtocols(ctx context.Context) error {
 			}
 		}
 	}
-	return nil
+	return checkNotOpenAlone(c.o.Protocols, protocols)
+}
+
+// checkNotOpenAlone ends the start of a broker that would be the only one to serve clients without TLS or SASL, and has no other
+// listener. No client of the cluster can use such a broker: it has lost its configuration, and would serve all topics to anyone.
+func checkNotOpenAlone(ours map[string]string, others map[int32]map[string]string) error {
+	plaintext := func(protocols map[string]string) (n int) {
+		for _, p := range protocols {
+			if p == config.Plaintext.String() {
+				n++
+			}
+		}
+		return n
+	}
+	secured := 0
+	for _, theirs := range others {
+		if plaintext(theirs) > 0 {
+			return nil
+		}
+		secured += len(theirs)
+	}
+	if secured == 0 || plaintext(ours) < len(ours) {
+		return nil
+	}
+	return errors.New("the other brokers require TLS or SASL on every listener, and this one on none, so it would open the cluster to anyone: " +
+		"start it with their --config or --secure. To open the cluster on purpose, first add a PLAINTEXT listener beside the secured one")
 }

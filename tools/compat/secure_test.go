@@ -2,6 +2,7 @@ package compat
 
 import (
 	"errors"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -60,6 +61,27 @@ func TestSecuredBrokerGivesEachUserItsRights(t *testing.T) {
 		err = client.ProduceSync(t.Context(), kgo.StringRecord("fourth")).FirstErr()
 		if err == nil || !errors.Is(err, kerr.SaslAuthenticationFailed) && !strings.Contains(err.Error(), "EOF") {
 			t.Errorf("a deleted user writes: %v", err)
+		}
+	}
+}
+
+func TestSASLWithoutAnAuthorizerRestrictsTheAdminAddress(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "server.properties")
+	if err := os.WriteFile(file, []byte("listeners=SASL_PLAINTEXT://"+freeAddress(t)+"\nsasl.enabled.mechanisms=SCRAM-SHA-512\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s := newServerWith(t, "--config", file)
+	for path, want := range map[string]int{
+		"/readyz": http.StatusOK, "/metrics": http.StatusOK,
+		"/metrics/partitions": http.StatusForbidden, "/cluster": http.StatusForbidden, "/debug/pprof/": http.StatusForbidden, "/page/topics": http.StatusForbidden,
+	} {
+		resp, err := http.Get("http://" + s.admin + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if resp.Body.Close(); resp.StatusCode != want {
+			t.Errorf("%s: %s, want %d", path, resp.Status, want)
 		}
 	}
 }

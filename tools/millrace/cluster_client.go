@@ -48,7 +48,7 @@ func (c *clusterClient) register(cmd *cobra.Command) *clusterClient {
 	c.timeout, c.interval = seconds(defaultClientTimeout), seconds(time.Second)
 	fs := pflag.NewFlagSet("admin", pflag.ContinueOnError)
 	fs.StringSliceVar(&c.addrs, "admin-addr", []string{server.DefaultAdminAddr}, "admin addresses of nodes, separated by commas; the first one that responds is used (node N of a local cluster: 9643+N)")
-	fs.Var((*joinedPaths)(&c.dataDir), "data-dir", "data directory of a node on this machine, to use its "+admin.SocketName+", as a node with an authorizer requires (default: the usual directories, if no --admin-addr is given or responds)")
+	fs.Var((*joinedPaths)(&c.dataDir), "data-dir", "data directory of a node on this machine, to use its "+admin.SocketName+", as a secured node requires (default: the usual directories, if no --admin-addr is given or responds)")
 	fs.Var(&c.timeout, "timeout", "how long to wait for a response; a waiting command retries for this long")
 	markRivals(fs, "admin-addr")
 	c.set, c.notices = withEnvironment(fs), cmd.ErrOrStderr
@@ -83,7 +83,7 @@ func (c *clusterClient) post(ctx context.Context, what string, body, answer any)
 }
 
 // do sends a request to the node that --data-dir or --admin-addr names. Without both it uses the default address. If
-// nothing listens there, or an authorizer protects the address, it uses the socket of the broker on this machine.
+// nothing listens there, or the address is protected, it uses the socket of the broker on this machine.
 func (c *clusterClient) do(ctx context.Context, method, path string, body []byte, answer any) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(c.timeout))
 	defer cancel()

@@ -41,7 +41,7 @@ func newPageCommand() *cobra.Command {
 With --bootstrap-servers or --command-config, the page shows topics and their records. The command reads them as a
 Kafka client, so the ACLs of your user apply. That works on any machine.
 
-Nodes, groups and settings come from the ` + admin.SocketName + ` of a broker on this machine, also if it has an authorizer
+Nodes, groups and settings come from the ` + admin.SocketName + ` of a broker on this machine, also if it is secured
 (--secure). For those the command must run as the broker's user or as root.
 
 The page is read-only. The address that is printed contains a secret, which keeps out other users of this machine.`,

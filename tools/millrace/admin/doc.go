@@ -31,7 +31,7 @@
 //
 // The server starts before the broker, so that a supervisor does not take a long recovery for a dead process. It has
 // no authentication, so it listens on the loopback address by default: every client that can connect may use all of
-// the above. On a broker with an authorizer the address is protected: it serves /metrics, /healthz and /readyz, and
+// the above. On a secured broker (config.Secured) the address is protected: it serves /metrics, /healthz and /readyz, and
 // the page with its problems and charts only. With a bearer token it also serves /metrics/partitions (see AllowTokens). An
 // address that is not protected answers browsers only under names that a foreign web page cannot have (see AllowHosts).
 //

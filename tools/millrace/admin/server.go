@@ -136,7 +136,7 @@ func (s *Server) routeDetails(mux *http.ServeMux) {
 
 // elsewhere answers all other requests to a protected address.
 func elsewhere(w http.ResponseWriter, _ *http.Request) {
-	answerError(w, http.StatusForbidden, errors.New("this broker has an authorizer, so that this address serves "+strings.Join(publicRoutes, ", ")+" only. The rest is at "+SocketName+" in its data directory, for the broker's user and root: curl --unix-socket DIRECTORY/"+SocketName+" http://localhost/, or in a browser: millrace page"))
+	answerError(w, http.StatusForbidden, errors.New("this broker has TLS, SASL or an authorizer, so this address serves "+strings.Join(publicRoutes, ", ")+" only. The rest is at "+SocketName+" in its data directory, for the broker's user and root: curl --unix-socket DIRECTORY/"+SocketName+" http://localhost/, or in a browser: millrace page"))
 }
 
 // Addr returns the address that the server listens on, nil if there is none.

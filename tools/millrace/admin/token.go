@@ -68,7 +68,7 @@ func (s *Server) AllowTokens(path string) { s.tokenFile = path }
 // checkToken returns why a request may not see the names in the metrics, or nil.
 func (s *Server) checkToken(r *http.Request) error {
 	if s.tokenFile == "" {
-		return errors.New("this broker has an authorizer, so these metrics need a bearer token: start it with --metrics-token-file. They are also at " + SocketName + " in its data directory")
+		return errors.New("this broker has TLS, SASL or an authorizer, so these metrics need a bearer token: start it with --metrics-token-file. They are also at " + SocketName + " in its data directory")
 	}
 	scheme, shown, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {

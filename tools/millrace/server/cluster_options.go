@@ -186,8 +186,10 @@ func (c *clusterOptions) resolve(p *plan) (*membership.ClusterOptions, error) {
 			return nil, err
 		}
 	}
-	out.TLS, err = clusterTLS(p.config)
-	return out, err
+	if out.TLS, err = clusterTLS(p.config); err != nil {
+		return nil, err
+	}
+	return out, p.checkClusterAccess(out)
 }
 
 // others removes a node's own entry from a list of peers that all nodes may share. If that entry has another port,

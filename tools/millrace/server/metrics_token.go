@@ -15,8 +15,8 @@ func (p *plan) useTokenFile(path string) error {
 	if _, err := admin.ReadTokens(path); err != nil {
 		return cli.Usage(fmt.Errorf("--metrics-token-file: %w", err))
 	}
-	if p.tokenFile = path; !p.hasAuthorizer() {
-		p.warnings = append(p.warnings, "--metrics-token-file changes nothing without an authorizer (--secure): the admin address serves everything without a token")
+	if p.tokenFile = path; !p.secured {
+		p.warnings = append(p.warnings, "--metrics-token-file changes nothing without TLS, SASL or an authorizer (--secure): the admin address serves everything without a token")
 	}
 	return nil
 }

@@ -41,7 +41,7 @@ func (p *plan) offerRecords(web *admin.Server, addr net.Addr, log *slog.Logger) 
 // recordsHidden returns why the admin address serves no records, or "" if it does.
 func (p *plan) recordsHidden() admin.Hidden {
 	switch {
-	case p.secured():
+	case p.secured:
 		return admin.HiddenSecured
 	case !p.adminRecords:
 		return admin.HiddenOff

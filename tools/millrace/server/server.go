@@ -59,11 +59,11 @@ func runServer(ctx context.Context, p *plan, warnings []string) (err error) {
 	}
 	defer within(ctx, time.Second, web.Close) // a profile under way is cut
 	if addr := p.config.AdminAddress(); addr != "" {
-		if err = web.Listen(addr, p.hasAuthorizer()); err != nil {
+		if err = web.Listen(addr, p.secured); err != nil {
 			return err
 		}
 		log.Info("admin server is up", "address", "http://"+web.Addr().String())
-		if p.hasAuthorizer() && p.tokenFile == "" {
+		if p.secured && p.tokenFile == "" {
 			log.Info("Prometheus gets no consumer lag and no figures of topics without --metrics-token-file")
 		}
 	}
@@ -137,11 +137,6 @@ func (p *plan) hasAuthorizer() bool {
 	return on
 }
 
-// secured reports whether the broker has an authorizer, or a listener with TLS or SASL.
-func (p *plan) secured() bool {
-	return p.hasAuthorizer() || slices.ContainsFunc(p.listeners, func(l config.Listener) bool { return l.Protocol.SASL() || l.Protocol.TLS() })
-}
-
 // advised is an error with what to do about it, where the system has refused something.
 func advised(err error) error {
 	advice := ""
@@ -187,7 +182,7 @@ func (p *plan) warnOpen(log *slog.Logger) {
 	switch open := p.openAddresses(); {
 	case len(open) > 0:
 		log.Warn("no authentication: everyone who can reach these addresses can read and write all topics; --secure requires authentication", "addresses", open)
-	case !p.reachable && p.secured():
+	case !p.reachable && p.secured:
 		log.Info("listening on loopback only; --bind-addr opens it to other machines", "addresses", p.listen)
 	case !p.reachable:
 		log.Info("listening on loopback only, without authentication; --bind-addr opens it to other machines, --secure protects it", "addresses", p.listen)

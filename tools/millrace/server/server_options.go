@@ -96,7 +96,7 @@ func (o *serverOptions) flagSet() *pflag.FlagSet {
 	fs.StringVar(&o.adminAddr, "admin-addr", DefaultAdminAddr, "address of /metrics, /healthz, /readyz, /cluster and /debug/pprof; \"off\" for none")
 	fs.StringSliceVar(&o.adminHosts, "admin-hosts", nil, "further DNS `names` under which browsers may use the admin address, separated by commas; *.example.com: all below it; *: any")
 	fs.BoolVar(&o.adminRecords, "admin-records", false, "show records on the admin page to browsers on this machine; for development, and not behind a proxy")
-	fs.StringVar(&o.tokenFile, "metrics-token-file", "", "`file` with the bearer token for which the admin address serves the metrics of topics and groups despite --secure")
+	fs.StringVar(&o.tokenFile, "metrics-token-file", "", "`file` with the bearer token for which the admin address serves the metrics of topics and groups of a secured broker")
 	fs.AddFlagSet(o.registry.Flags())
 	fs.Int32Var(&o.nodeID, "node-id", defaultNodeID, "id of this node; fixed once the data directory exists")
 	fs.StringVar(&o.configFile, "config", "", "configuration `file` with Kafka's names (key=value lines)")
@@ -139,6 +139,10 @@ type plan struct {
 	store      *store.Watched    // nil without tiered storage
 	adminHosts []string          // see admin.Server.AllowHosts
 	tokenFile  string            // see admin.Server.AllowTokens
+	// secured protects the admin address, and requires a protected cluster port; see config.Secured.
+	secured bool
+	// tlsBetweenNodes is the line of the file that requires TLS on the cluster port, or empty.
+	tlsBetweenNodes string
 	// adminRecords lets the admin address serve records; see offerRecords.
 	adminRecords bool
 	registry     *schemas.Registry // decodes them; may be nil
@@ -224,6 +228,7 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 		return nil, cli.Usage(file.Locate(err))
 	}
 	p.config, p.adminHosts, p.adminRecords = c, o.adminHosts, o.adminRecords
+	p.secured, p.tlsBetweenNodes = config.Secured(values), file.TLSBetweenNodes()
 	if err := p.useTokenFile(o.tokenFile); err != nil {
 		return nil, err
 	}

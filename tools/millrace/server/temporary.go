@@ -76,7 +76,7 @@ func (s *Commands) runTemporary(cmd *cobra.Command) (err error) {
 		return cli.Usagef("--temporary prints its addresses to stdout: write the audit trail to a file")
 	}
 	p.warnings = append(p.warnings, ignored...)
-	p.adminRecords = p.adminRecords || !o.said("admin-records") && !p.secured()
+	p.adminRecords = p.adminRecords || !o.said("admin-records") && !p.secured
 	p.announce = func(kafka, admin net.Addr) { p.printAddresses(cmd.OutOrStdout(), kafka, admin) }
 
 	signal.Ignore(syscall.SIGPIPE) // a log line for a test that has died must not end the process before it has cleaned up

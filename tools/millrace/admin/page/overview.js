@@ -94,7 +94,7 @@ export const overview = {
   },
 };
 
-// restricted replaces all views on the admin address of a broker with an authorizer.
+// restricted replaces all views on the admin address of a secured broker.
 export const restricted = {
   title: () => "",
   sources: () => ({}),
@@ -102,7 +102,7 @@ export const restricted = {
     charts(history),
     h("section.card.restricted", {id: "restricted"},
       h("h2", "Topics, groups and nodes are hidden here"),
-      h("p", "This broker has an authorizer (", h("code", "--secure"), "), and this address does not authenticate you. For the full page, run this on the broker's machine and open the address that it prints:"),
+      h("p", "This broker has TLS, SASL or an authorizer, and this address does not authenticate you. For the full page, run this on the broker's machine and open the address that it prints:"),
       h("pre", "sudo millrace page"),
       h("p", "From another machine:"),
       h("pre", "ssh -t -L 9640:127.0.0.1:9640 HOST sudo millrace page"),

@@ -18,6 +18,7 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -55,7 +56,7 @@ public final class Cluster {
     private static final AtomicInteger PORT = new AtomicInteger(new Random().nextInt(1 << 20)); // another run may use the same range
     /** Settings that name places and roles: this class gives them itself. */
     private static final Set<String> OURS = Set.of("listeners", "advertised.listeners", "listener.security.protocol.map",
-        "inter.broker.listener.name", "log.dir", "log.dirs", "node.id", "broker.id", "process.roles", "metadata.log.dir",
+        "inter.broker.listener.name", "security.inter.broker.protocol", "control.plane.listener.name", "log.dir", "log.dirs", "node.id", "broker.id", "process.roles", "metadata.log.dir",
         "controller.listener.names", "controller.quorum.voters", "controller.quorum.bootstrap.servers");
     /** Settings that Millrace refused at an earlier start in this JVM. */
     private static final Map<String, String> REFUSED = new ConcurrentHashMap<>();
@@ -278,7 +279,7 @@ public final class Cluster {
             flags.addAll(List.of("--kafka-port", "" + node.port, "--advertised-addr", "localhost"));
         }
         if (!alone) {
-            flags.addAll(List.of("--raft-addr", "127.0.0.1:" + node.raftPort));
+            flags.addAll(List.of("--raft-addr", "127.0.0.1:" + node.raftPort, "--cluster-secret-file", clusterSecret().toString()));
             if (voters() > 1 || !votes(node)) { // three or five nodes found a cluster, the others join it
                 flags.addAll(List.of(votes(node) ? "--bootstrap" : "--join", "--peers",
                     nodes.values().stream().filter(n -> n != node && votes(n)).map(Server::raftPeer).collect(Collectors.joining(","))));
@@ -300,6 +301,15 @@ public final class Cluster {
                 throw new AssertionError("Millrace " + node.id + " did not start: " + node.output().lines().findFirst().orElse("no output"));
             }
         }
+    }
+
+    /** The file with the secret of the cluster port, without which a node with TLS, SASL or an authorizer does not start. */
+    private synchronized Path clusterSecret() throws IOException {
+        Path file = data.resolve("cluster-secret");
+        if (!Files.exists(file)) {
+            Files.setPosixFilePermissions(Files.writeString(file, "kafkatests-secret"), PosixFilePermissions.fromString("rw-------"));
+        }
+        return file;
     }
 
     private static void addControllerListener(Map<String, String> own, Server node) {
@@ -348,7 +358,7 @@ public final class Cluster {
             if (OURS.contains(line.getKey())) { // without it the process would listen elsewhere
                 throw new AssertionError("Millrace refused " + line.getKey() + "=" + line.getValue() + ": " + why);
             }
-            if (why.contains("does not honour")) {
+            if (why.contains("ssl.engine.factory.class")) { // no client could connect without it
                 throw Skip.missing(why.replaceFirst(".*does not honour: ", "") + ": setting " + line.getKey());
             }
             REFUSED.put(line.getKey() + "=" + line.getValue(), why);
