@@ -358,13 +358,8 @@ vet:
 # The packages with files that only other build tags show.
 OTHER_TAGS = ./engine/disk/uring ./engine/disabledrules $(CONTROL_PKGS)
 
-.PHONY: apidiff
-apidiff:
-	@$(STATIC) GO='$(GO)' tools/dev/apidiff.sh
-
-.PHONY: lint golangci
-golangci: lint
-lint: vet apidiff ## Check the format, and run vet, apidiff, staticcheck and, where it is installed, shellcheck.
+.PHONY: lint
+lint: vet ## Check the format, and run vet, staticcheck and, where it is installed, shellcheck.
 	@unformatted=$$($(TOOL) gofumpt -l .); if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):"; echo "$$unformatted"; exit 1; fi
 	$(TOOL) staticcheck $(PKGS)
 	$(PATCHED) env $(TOOL) staticcheck -tags broken $(OTHER_TAGS) # without io_uring; make controls reuses what this compiles

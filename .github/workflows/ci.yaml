@@ -19,7 +19,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # apidiff and the upgrade tests build earlier releases
+          fetch-depth: 0 # the upgrade tests build earlier releases
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod

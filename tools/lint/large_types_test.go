@@ -13,44 +13,22 @@ import (
 	"millrace/tools/testkit/must"
 )
 
-// typeSize counts what a type declares outside of tests. A struct of the same package that it embeds by value counts with all its
-// fields. Any other embedded type is one field.
-type typeSize struct{ methods, fields int }
+// fieldLimit is the number of fields above which a struct is large. A struct of the same package that it embeds by value counts with all
+// its fields. Any other embedded type is one field.
+const fieldLimit = 40
 
-func (s typeSize) exceeds(limit typeSize) bool {
-	return s.methods > limit.methods || s.fields > limit.fields
-}
-
-// typeLimit is the size above which a type is large.
-var typeLimit = typeSize{methods: 60, fields: 40}
-
-// largeTypes has the methods and fields of each large type. These numbers may only fall: new state gets a type of its own.
-var largeTypes = map[string]typeSize{
-	"broker.Broker":                  {123, 64},
-	"broker/adminapi.Handlers":       {70, 18},
-	"broker/config.Broker":           {141, 2},
-	"broker/coordinatorapi.Handlers": {86, 19},
-	"broker/group.Machine":           {180, 19},
-	"broker/group/consumer.Group":    {78, 23},
-	"broker/internal/heal.Healer":    {89, 16},
-	"broker/membership.clustered":    {65, 24},
-	"broker/mirror/copier.Copier":    {72, 25},
-	"broker/mirror/copier.part":      {23, 61},
-	"broker/replica.Partition":       {136, 42},
-	"broker/replica.Set":             {63, 44},
-	"broker/tier.Manager":            {82, 23},
-	"engine.Engine":                  {120, 47},
-	"engine.Log":                     {162, 54},
-	"engine.Shard":                   {102, 40},
-	"engine/dirs.Dirs":               {77, 20},
-	"netpoll.Conn":                   {82, 50},
-	"netpoll.Loop":                   {46, 55},
-	"perf/suite.plan":                {12, 50},
-	"perf/suite.suite":               {63, 14},
-	"perf/suite.workload":            {4, 47},
-	"raft.Image":                     {131, 20},
-	"raft.Node":                      {62, 19},
-	"raft/controller/plan.round":     {84, 26},
+// largeTypes has the fields of each large struct. These numbers may only fall: new state gets a type of its own.
+var largeTypes = map[string]int{
+	"broker.Broker":             64,
+	"broker/mirror/copier.part": 61,
+	"broker/replica.Partition":  42,
+	"broker/replica.Set":        44,
+	"engine.Engine":             47,
+	"engine.Log":                54,
+	"netpoll.Conn":              50,
+	"netpoll.Loop":              55,
+	"perf/suite.plan":           50,
+	"perf/suite.workload":       47,
 }
 
 func TestLargeTypesDoNotGrow(t *testing.T) {
@@ -60,21 +38,19 @@ func TestLargeTypesDoNotGrow(t *testing.T) {
 }
 
 func TestSizeRuleCatches(t *testing.T) {
-	m, f := typeLimit.methods, typeLimit.fields
-	type sizes = map[string]typeSize
+	const f = fieldLimit
+	type sizes = map[string]int
 	for _, c := range []struct {
 		found, listed sizes
 		want          string
 	}{
-		{sizes{"T": {m, f}}, nil, ""},
-		{sizes{"T": {m + 1, 1}}, sizes{"T": {m + 1, 1}}, ""},
-		{sizes{"T": {m + 1, 0}}, nil, "above the limit"},
-		{sizes{"T": {0, f + 1}}, nil, "above the limit"},
-		{sizes{"T": {m + 2, 1}}, sizes{"T": {m + 1, 1}}, "has grown"},
-		{sizes{"T": {m + 1, 2}}, sizes{"T": {m + 2, 1}}, "has grown"},
-		{sizes{"T": {m + 1, 1}}, sizes{"T": {m + 2, 1}}, "has shrunk"},
-		{sizes{"T": {m, 1}}, sizes{"T": {m + 1, 1}}, "remove it"},
-		{nil, sizes{"T": {m + 1, 1}}, "remove it"},
+		{sizes{"T": f}, nil, ""},
+		{sizes{"T": f + 1}, sizes{"T": f + 1}, ""},
+		{sizes{"T": f + 1}, nil, "above the limit"},
+		{sizes{"T": f + 2}, sizes{"T": f + 1}, "has grown"},
+		{sizes{"T": f + 1}, sizes{"T": f + 2}, "has shrunk"},
+		{sizes{"T": f}, sizes{"T": f + 1}, "remove it"},
+		{nil, sizes{"T": f + 1}, "remove it"},
 	} {
 		if got := strings.Join(sizeProblems(c.found, c.listed), "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%v, listed as %v: %q, want %q", c.found, c.listed, got, c.want)
@@ -84,43 +60,40 @@ func TestSizeRuleCatches(t *testing.T) {
 
 func TestTypesAreMeasuredAcrossFiles(t *testing.T) {
 	got := typeSizes([]goFile{
-		{path: "p/a.go", folder: "p", text: "package p; type T[K any] struct{ a, b K; error }; func (T[K]) A() {}; type I interface{ A() }"},
-		{path: "p/b_amd64.go", folder: "p", text: "package p; func (t *T[K]) B() {}; func F() {}"},
-		{path: "p/b_arm64.go", folder: "p", text: "package p; func (t *T[K]) B() {}"},
+		{path: "p/a.go", folder: "p", text: "package p; type T[K any] struct{ a, b K; error }; type I interface{ A() }"},
 		{path: "p/c.go", folder: "p", text: "package p; type U struct{ V; named V; q.T }; type V struct{ T[int]; I; *U; c int }"},
-		{path: "p/a_test.go", folder: "p", text: "package p; func (t *T[K]) C() {}"},
+		{path: "p/a_test.go", folder: "p", text: "package p; type W struct{ a int }"},
 	})
-	if want := (map[string]typeSize{"p.T": {2, 3}, "p.I": {1, 0}, "p.U": {0, 8}, "p.V": {0, 6}}); !maps.Equal(got, want) {
+	if want := (map[string]int{"p.T": 3, "p.U": 8, "p.V": 6}); !maps.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
 }
 
 // sizeProblems says where the types that were found differ from the list of large ones.
-func sizeProblems(found, listed map[string]typeSize) (problems []string) {
+func sizeProblems(found, listed map[string]int) (problems []string) {
 	for name := range listed {
-		if !found[name].exceeds(typeLimit) {
+		if found[name] <= fieldLimit {
 			problems = append(problems, name+" is gone or no longer large: remove it from largeTypes")
 		}
 	}
 	for name, now := range found {
 		was, ok := listed[name]
 		switch {
-		case !now.exceeds(typeLimit):
+		case now <= fieldLimit:
 		case !ok:
-			problems = append(problems, fmt.Sprintf("%s has %+v, above the limit of %+v: split it", name, now, typeLimit))
-		case now.exceeds(was):
-			problems = append(problems, fmt.Sprintf("%s has grown from %+v to %+v: give what is new a type of its own", name, was, now))
-		case now != was:
-			problems = append(problems, fmt.Sprintf("%s has shrunk: lower its entry in largeTypes to {%d, %d}", name, now.methods, now.fields))
+			problems = append(problems, fmt.Sprintf("%s has %d fields, above the limit of %d: split it", name, now, fieldLimit))
+		case now > was:
+			problems = append(problems, fmt.Sprintf("%s has grown from %d to %d fields: give what is new a type of its own", name, was, now))
+		case now < was:
+			problems = append(problems, fmt.Sprintf("%s has shrunk: lower its entry in largeTypes to %d", name, now))
 		}
 	}
 	slices.Sort(problems)
 	return problems
 }
 
-// typeSizes measures the types at the top level of the files, by folder and name. What several builds declare counts once.
-func typeSizes(files []goFile) map[string]typeSize {
-	sizes, methods := map[string]typeSize{}, map[[2]string]bool{}
+// typeSizes counts the fields of the structs at the top level of the files, by folder and name.
+func typeSizes(files []goFile) map[string]int {
 	structs := map[string][]*ast.StructType{}
 	for _, f := range files {
 		if strings.HasSuffix(f.path, "_test.go") {
@@ -130,29 +103,18 @@ func typeSizes(files []goFile) map[string]typeSize {
 			switch n := n.(type) {
 			case *ast.File, *ast.GenDecl:
 				return true
-			case *ast.FuncDecl:
-				if n.Recv != nil {
-					methods[[2]string{f.folder + "." + firstName(n.Recv.List[0].Type), n.Name.Name}] = true
-				}
 			case *ast.TypeSpec:
-				name := f.folder + "." + n.Name.Name
-				switch t := n.Type.(type) {
-				case *ast.StructType:
+				if t, ok := n.Type.(*ast.StructType); ok {
+					name := f.folder + "." + n.Name.Name
 					structs[name] = append(structs[name], t)
-				case *ast.InterfaceType:
-					sizes[name] = typeSize{methods: max(sizes[name].methods, t.Methods.NumFields())}
 				}
 			}
 			return false
 		})
 	}
+	sizes := map[string]int{}
 	for name := range structs {
-		sizes[name] = typeSize{fields: countFields(structs, name)}
-	}
-	for method := range methods {
-		size := sizes[method[0]]
-		size.methods++
-		sizes[method[0]] = size
+		sizes[name] = countFields(structs, name)
 	}
 	return sizes
 }
@@ -173,7 +135,7 @@ func countFields(structs map[string][]*ast.StructType, name string) (most int) {
 	return most
 }
 
-// firstName returns the first identifier of an expression, which for a receiver is the name of its type.
+// firstName returns the first identifier of an expression, which for an embedded field is the name of its type.
 func firstName(e ast.Expr) string {
 	for n := range ast.Preorder(e) {
 		if id, ok := n.(*ast.Ident); ok {

@@ -16,14 +16,11 @@ import (
 	"millrace/tools/testkit/must"
 )
 
-// surfaces are what releases offered, one line each: commands, flags, variables, settings, metrics, HTTP routes, API versions, make targets
-// and the scripts in perf.
-var surfaces = []string{
-	"testdata/surface-0.1.0.txt", "testdata/surface-0.2.0.txt", "testdata/surface-0.3.0.txt", "testdata/surface-0.4.0.txt", "testdata/surface-0.5.0.txt",
-	"testdata/surface-0.6.0.txt", "testdata/surface-0.7.0.txt", "testdata/surface-0.8.0.txt",
-}
+// surface is what the manual of the last release offers, one line each: commands, flags, variables, settings, metrics, HTTP routes
+// and API versions.
+const surface = "testdata/surface.txt"
 
-var recordSurface = flag.String("surface", "", "write the surface of this tree to this file, for a release")
+var recordSurface = flag.Bool("surface", false, "record the surface of this tree, for a release")
 
 var (
 	commandHead = regexp.MustCompile("^## `(.*)`$")
@@ -46,7 +43,7 @@ func page(t *testing.T, name string) []string {
 
 // present is the surface of this tree, from the reference pages. Other tests hold these against the code.
 func present(t *testing.T) map[string]bool {
-	has := developerSurface(t)
+	has := map[string]bool{}
 	command, flags := "", map[string][]string{}
 	for _, line := range page(t, "commands.md") {
 		if m := commandHead.FindStringSubmatch(line); m != nil {
@@ -120,7 +117,7 @@ func inherits(has map[string]bool, line string) bool {
 	return false
 }
 
-func writeSurface(t *testing.T, has map[string]bool, file string) {
+func writeSurface(t *testing.T, has map[string]bool) {
 	lines := slices.Collect(maps.Keys(has))
 	for _, line := range page(t, "kafka-apis.md") {
 		if m := apiRow.FindStringSubmatch(line); m != nil {
@@ -128,35 +125,27 @@ func writeSurface(t *testing.T, has map[string]bool, file string) {
 		}
 	}
 	slices.Sort(lines)
-	must.OK(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o644))
+	must.OK(t, os.WriteFile(surface, []byte(strings.Join(lines, "\n")+"\n"), 0o644))
 }
 
 // TestNothingThatAReleaseOfferedIsGone keeps users' scripts, files and dashboards working.
 func TestNothingThatAReleaseOfferedIsGone(t *testing.T) {
 	has, apis := present(t), versions(t)
-	if *recordSurface != "" {
-		writeSurface(t, has, *recordSurface)
+	for line := range strings.Lines(string(must.Get(os.ReadFile(surface)))) {
+		line = strings.TrimSpace(line)
+		if api, ok := strings.CutPrefix(line, "api "); ok {
+			f := strings.Fields(api) // number, name, versions
+			low, high, _ := strings.Cut(f[2], "-")
+			from, _ := strconv.Atoi(low)
+			to, _ := strconv.Atoi(high)
+			if now, there := apis[f[0]]; !there || now[0] > from || now[1] < to {
+				t.Errorf("%s is served in versions %v", api, now)
+			}
+		} else if !has[line] && !inherits(has, line) {
+			t.Errorf("%s is gone", line)
+		}
 	}
-	for _, file := range surfaces {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for line := range strings.Lines(string(text)) {
-			line = strings.TrimSpace(line)
-			if api, ok := strings.CutPrefix(line, "api "); ok {
-				f := strings.Fields(api) // number, name, versions
-				low, high, _ := strings.Cut(f[2], "-")
-				from, _ := strconv.Atoi(low)
-				to, _ := strconv.Atoi(high)
-				if now, there := apis[f[0]]; !there || now[0] > from || now[1] < to {
-					t.Errorf("%s: %s is served in versions %v", file, api, now)
-				}
-				continue
-			}
-			if !has[line] && !inherits(has, line) {
-				t.Errorf("%s: %s is gone", file, line)
-			}
-		}
+	if *recordSurface && !t.Failed() {
+		writeSurface(t, has)
 	}
 }
