@@ -75,7 +75,7 @@ func Restorable(o Options) *CorruptionError {
 
 // writeCopy replaces the copy, and seals it. write must be held.
 func (db *DB) writeCopy() error {
-	h := fileHeader{generation: db.journal.header.generation, firstSeq: db.journal.nextSeq, salt: db.o.Salt()}
+	h := db.o.newHeader(db.journal.header.generation, db.journal.nextSeq)
 	db.mu.RLock()
 	j, err := writeJournal(db.o.FS, filepath.Join(db.o.Dir, copyName), h, db.state)
 	db.mu.RUnlock()

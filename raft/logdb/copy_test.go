@@ -137,7 +137,7 @@ func TestAnAppendWaitsForTheDiskOnce(t *testing.T) {
 			extended++
 		}
 	}
-	if want := frames * sectorSize / aheadBytes; extended != want {
+	if want := frames * blockSize / aheadBytes; extended != want {
 		t.Errorf("%d of %d frames have extended the file, and not %d", extended, frames, want)
 	}
 }

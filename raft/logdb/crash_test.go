@@ -135,7 +135,7 @@ func newLedger() *ledger { return &ledger{term: 1, entries: map[uint64]pb.Entry{
 func crashOptions(d *simdisk.Disk, seed uint64) Options {
 	salts := rand.New(rand.NewPCG(seed, 99))
 	o := testOptions(d)
-	o.RewriteBytes = 16 << 10
+	o.RewriteBytes = 16 * blockSize
 	o.fullRetry = time.Millisecond
 	o.runBoth = func(a, b func()) {
 		if salts.IntN(2) == 0 {
@@ -186,7 +186,9 @@ func crashes(seed uint64, lies simdisk.Lies, windows map[string]int) error {
 		if err := live(d, o, l, rng); err != nil {
 			return fmt.Errorf("life %d: %w", life, err)
 		}
-		switch rng.IntN(4) {
+		switch rng.IntN(5) {
+		case 4:
+			d.Crash(garbling(d))
 		case 0:
 			d.Crash(simdisk.LoseAll())
 		case 1:
@@ -265,7 +267,7 @@ func TestCutAtEveryOperation(t *testing.T) {
 			must.OK(t, err)
 			return
 		}
-		d.Crash(d.RandomPolicy())
+		d.Crash(garbling(d))
 		again, err := Open(crashOptions(d, cut))
 		if err != nil {
 			t.Fatalf("cut at operation %d: %v", cut, err)
@@ -318,7 +320,7 @@ func TestFullDiskIsWaitedFor(t *testing.T) {
 	must.OK(t, save(db, 1, 0, testEntry(1, 1, 20)))
 	d.SetCapacity(1)
 	done := make(chan error, 1)
-	go func() { done <- save(db, 1, 1, testEntry(2, 1, 400<<10)) }()
+	go func() { done <- save(db, 1, 1, testEntry(2, 1, 2*reserveBytes)) }()
 	select {
 	case err := <-done:
 		t.Fatalf("saved on a full disk: %v", err)
@@ -356,7 +358,7 @@ func TestFullDiskAtOpenContinuesTheOldJournal(t *testing.T) {
 				t.Fatalf("seed %d life %d: %v", seed, life, err)
 			}
 			space.Stop()
-			d.Crash(d.RandomPolicy())
+			d.Crash(garbling(d))
 			d.SetCapacity(1 << 40)
 		}
 	}

@@ -26,8 +26,8 @@ func framesOf(t testing.TB, fs disk.FS, path string) []byte {
 	return b[:must.Get(replayJournal(path, b)).end]
 }
 
-// smallJournal returns a journal as a kill leaves it, of ten acknowledged entries, frames of one to
-// three sectors, one deferred commit index, and nothing torn.
+// smallJournal returns a journal as a kill leaves it, of ten acknowledged entries, frames of one
+// block, one deferred commit index, and nothing torn.
 func smallJournal(t testing.TB) []byte {
 	d := simdisk.New(1)
 	db := mustOpen(t, testOptions(d))
@@ -63,21 +63,26 @@ func checkAllOrRefused(t *testing.T, b []byte, want uint64, what string, args ..
 
 func TestEveryBitFlipIsRefusedOrHarmless(t *testing.T) {
 	t.Parallel()
-	whole := smallJournal(t)
-	refused := 0
-	for at := range whole {
-		for bit := range 8 {
-			whole[at] ^= 1 << bit
-			if !checkAllOrRefused(t, whole, 10, "byte %d bit %d", at, bit) {
-				refused++
+	for _, whole := range [][]byte{journalOf080(t), smallJournal(t)} {
+		flips, refused := 0, 0
+		for at := range whole {
+			bits := []int{0, 1, 2, 3, 4, 5, 6, 7}
+			if len(bytes.Trim(whole[max(0, at-frameHeaderSize):min(at+frameHeaderSize, len(whole))], "\x00")) == 0 {
+				bits = bits[at%8:][:1] // most bytes are padding
 			}
-			whole[at] ^= 1 << bit
+			for _, bit := range bits {
+				whole[at] ^= 1 << bit
+				if flips++; !checkAllOrRefused(t, whole, 10, "byte %d bit %d", at, bit) {
+					refused++
+				}
+				whole[at] ^= 1 << bit
+			}
 		}
-	}
-	// Padding and the older mark may flip unnoticed; the last frame, above all, must not.
-	t.Logf("%d bytes: %d of %d flips refused", len(whole), refused, 8*len(whole))
-	if refused < 3*len(whole) {
-		t.Fatal("hardly any flip was noticed")
+		// Padding and the older mark may flip unnoticed; the last frame, above all, must not.
+		t.Logf("%d bytes: %d of %d flips refused", len(whole), refused, flips)
+		if refused < flips/2 {
+			t.Fatal("hardly any flip was noticed")
+		}
 	}
 }
 
@@ -86,7 +91,7 @@ func TestEveryTearOfFlushedSectorsIsRefusedOrHarmless(t *testing.T) {
 	whole := smallJournal(t)
 	garbage := bytes.Repeat([]byte{0x5a}, sectorSize)
 	for from := 0; from < len(whole); from += sectorSize {
-		for _, fill := range [][]byte{make([]byte, sectorSize), garbage, whole[frameOffset : frameOffset+sectorSize]} {
+		for _, fill := range [][]byte{make([]byte, sectorSize), garbage, whole[markFrameEnd : markFrameEnd+sectorSize]} {
 			torn := bytes.Clone(whole)
 			copy(torn[from:from+sectorSize], fill)
 			if bytes.Equal(torn, whole) {
@@ -111,11 +116,10 @@ func TestABadFrameBeforeAGoodOneIsDamage(t *testing.T) {
 	whole := smallJournal(t)
 	h, err := parseFileHeader(whole)
 	must.OK(t, err)
-	clear(whole[markOffset:frameOffset])
-	first := mark{end: frameOffset}
-	copy(whole[first.slotOffset():], first.sector(h.seed()))
+	clear(whole[sectorSize:markFrameEnd])
+	copy(whole[markBlockOffset:], mark{end: frameOffset}.encode(h.seed(), blockSize))
 	var frames []int
-	for at := frameOffset; at < len(whole); {
+	for at := markFrameEnd; at < len(whole); {
 		f, ok := parseFrame(whole[at:], h.seed())
 		if !ok {
 			t.Fatalf("no frame at %d of %d", at, len(whole))
@@ -133,7 +137,7 @@ func TestABadFrameBeforeAGoodOneIsDamage(t *testing.T) {
 	}
 }
 
-// TestEverySubsetOfATornLastFrameIsCut writes an eleventh frame of five sectors of which any subset
+// TestEverySubsetOfATornLastFrameIsCut writes an eleventh frame of eight sectors of which any subset
 // arrives: the ten before are there, the store starts, and the torn one is all there or all gone.
 func TestEverySubsetOfATornLastFrameIsCut(t *testing.T) {
 	d := simdisk.New(1)
@@ -147,7 +151,7 @@ func TestEverySubsetOfATornLastFrameIsCut(t *testing.T) {
 	must.OK(t, save(db, 1, 10, testEntry(11, 1, 11%3*500+20), testEntry(12, 1, 20), testEntry(13, 1, 520)))
 	whole := fileBytes(t, d)
 	// The mark of the last frame was never flushed.
-	copy(whole[:frameOffset], before[:frameOffset])
+	copy(whole, before[:markFrameEnd])
 	sectors := (len(whole) - len(before)) / sectorSize
 	if sectors < 3 {
 		t.Fatalf("the last frame has %d sectors", sectors)
@@ -160,7 +164,7 @@ func TestEverySubsetOfATornLastFrameIsCut(t *testing.T) {
 			}
 		}
 		want := uint64(10)
-		complete := subset == 1<<sectors-1
+		complete, absent := bytes.Equal(torn, whole), len(bytes.Trim(torn[len(before):], "\x00")) == 0 // some sectors have only zeros
 		if complete {
 			want = 13
 		}
@@ -169,7 +173,7 @@ func TestEverySubsetOfATornLastFrameIsCut(t *testing.T) {
 		}
 		for _, zeros := range []int{0, aheadBytes} {
 			r := must.Get(replayJournal("journal", append(torn, make([]byte, zeros)...)))
-			if got := r.state.nodes[testID].lastIndex(); got != want || (r.cut == 0) != (complete || subset == 0) {
+			if got := r.state.nodes[testID].lastIndex(); got != want || (r.cut == 0) != (complete || absent) {
 				t.Fatalf("subset %b before %d zeros: last index %d, want %d; %d bytes are cut", subset, zeros, got, want, r.cut)
 			}
 		}
@@ -192,10 +196,9 @@ func TestForgedFrameInAPayload(t *testing.T) {
 		t.Fatalf("a frame cut under its mark was accepted: %+v", r.state)
 	}
 	old := bytes.Clone(b)
-	m := mark{syncedSeq: db.journal.synced - 1, end: frameOffset}
-	copy(old[m.slotOffset():], m.sector(db.journal.seed))
-	m.syncedSeq--
-	copy(old[m.slotOffset():], m.sector(db.journal.seed))
+	for _, at := range db.journal.header.markSlots() {
+		copy(old[at:], mark{syncedSeq: db.journal.synced - 1, end: frameOffset}.encode(db.journal.seed, blockSize))
+	}
 	r, err = replayJournal("journal", append(old, bytes.Repeat(forged, 4)...))
 	if err != nil || r.state.nodes[testID].lastIndex() != 1 {
 		t.Fatalf("forged frames behind a torn one: %v", err)
@@ -226,7 +229,7 @@ func TestRotInTheLastFrameIsNoticedAfterAPowerCut(t *testing.T) {
 	db := mustOpen(t, testOptions(d))
 	must.OK(t, save(db, 1, 0, testEntry(1, 1, 20)))
 	must.OK(t, save(db, 1, 1, testEntry(2, 1, 20)))
-	at := db.journal.pos - sectorSize + 20
+	at := db.journal.pos - blockSize + 20
 	db.flushMark()
 	d.Crash(simdisk.LoseAll())
 	must.OK(t, d.Rot(journalPath, at, 3))
@@ -239,10 +242,10 @@ func TestRotInTheLastFrameIsNoticedAfterAPowerCut(t *testing.T) {
 // FuzzReplayJournal mutates the frames of a journal; header and marks are sound, as their checksums would
 // only keep the fuzzer out.
 func FuzzReplayJournal(f *testing.F) {
-	h := fileHeader{generation: 1, firstSeq: 1}
-	head := h.append(nil)
-	head = append(head, mark{end: frameOffset}.sector(h.seed())...)
-	head = append(head, make([]byte, frameOffset-len(head))...)
+	h := fileHeader{generation: 1, firstSeq: 0}
+	head := make([]byte, markFrameEnd)
+	copy(head, h.append(nil))
+	copy(head[markBlockOffset:], mark{end: markFrameEnd}.encode(h.seed(), blockSize))
 	e := testEntry(1, 1, 20)
 	one := frame{seq: 1, payload: appendMessage(nil, recordEntry, testID, nil, &e)}.append(nil, h.seed())
 	two := frame{seq: 2, synced: 1, payload: appendRecord(nil, recordRemoved, testID, nil)}.append(one, h.seed())

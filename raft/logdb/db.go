@@ -59,6 +59,12 @@ type Options struct {
 
 	fullRetry time.Duration     // interval at which a full disk is tried again; 0 means 200 ms
 	runBoth   func(a, b func()) // nil means runConcurrently; a simulation takes the order from its seed
+	packed    bool              // makes files in the layout of versions up to 0.8.0, for tests
+}
+
+// newHeader returns the header of a new file.
+func (o *Options) newHeader(generation, firstSeq uint64) fileHeader {
+	return fileHeader{generation: generation, firstSeq: firstSeq, salt: o.Salt(), packed: o.packed}
 }
 
 // DB is a raftio.ILogDB. It is safe for concurrent use.
@@ -127,7 +133,7 @@ func Open(o Options) (*DB, error) {
 		o.Logger.Info("raft log: removed a torn last frame, which was never acknowledged", "bytes", r.cut, "frame", r.nextSeq)
 	}
 	db := &DB{o: o, deferred: map[nodeID]bool{}, state: r.state, abort: make(chan struct{})}
-	h := fileHeader{generation: r.header.generation + 1, firstSeq: r.nextSeq, salt: o.Salt()}
+	h := o.newHeader(r.header.generation+1, r.nextSeq)
 	db.journal, err = writeJournal(o.FS, path, h, r.state)
 	if isNoSpace(err) && r.size > 0 {
 		// A full disk must not keep a broker from starting and serving reads. The old file has reserved space.
@@ -332,7 +338,7 @@ func (db *DB) rewriteIfLarge() {
 		return
 	}
 	old := db.journal
-	h := fileHeader{generation: old.header.generation + 1, firstSeq: old.nextSeq, salt: db.o.Salt()}
+	h := db.o.newHeader(old.header.generation+1, old.nextSeq)
 	db.mu.RLock()
 	j, err := writeJournal(db.o.FS, old.path, h, db.state)
 	db.mu.RUnlock()

@@ -218,7 +218,7 @@ func TestImportedSnapshotReplacesTheReplica(t *testing.T) {
 
 func TestCompactionBoundsTheJournal(t *testing.T) {
 	o := testOptions(simdisk.New(1))
-	o.RewriteBytes = 64 << 10
+	o.RewriteBytes = 128 * blockSize
 	db := mustOpen(t, o)
 	largest := int64(0)
 	for i := uint64(1); i <= 2000; i++ {
@@ -232,7 +232,7 @@ func TestCompactionBoundsTheJournal(t *testing.T) {
 		}
 		largest = max(largest, db.Size())
 	}
-	if largest > 256<<10 {
+	if largest > 512*blockSize {
 		t.Fatalf("journal grew to %d bytes", largest)
 	}
 	db = reopen(t, db, true)

@@ -2,7 +2,9 @@
 // It exists because both simpler behaviours are wrong: a store that opens with fewer entries than it acknowledged
 // breaks quorums, and one that refuses a torn last record does not start after an ordinary crash.
 //
-//	journal:  | header, salt | mark | mark | ... | frame 1 | frame 2 | ... | frame n | zeros |
+//	journal:  | header, salt | ... | mark | mark | frame 1 | frame 2 | ... | frame n | zeros |
+//
+// Each of these parts has its own blocks of 4,096 bytes (blocks.go), so a power cut can garble only the last frame and the newer mark.
 //
 // Every frame carries its sequence, its length, the sequence of the last durable frame, and a CRC-32C over header and
 // payload, salted for each file. A frame is written and flushed before the next one begins. After the flush a mark

@@ -6,12 +6,10 @@ import (
 	"hash/crc32"
 )
 
-// The layout of the journal. Everything starts at a multiple of sectorSize, so that a write that tears between two
-// sectors never damages a byte that was durable before.
+// The layout of the journal. Everything starts at a multiple of sectorSize; blocks.go spreads it over whole blocks.
 const (
 	sectorSize   = 512
 	headerOffset = 0
-	markOffset   = sectorSize // two slots, one sector each
 	frameOffset  = 4096
 
 	fileMagic   = "MRRAFTJ1"
@@ -27,12 +25,16 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+// markSectors are the offsets of the two marks in the header's block.
+var markSectors = [2]int64{sectorSize, 2 * sectorSize}
+
 // fileHeader is the first sector of a journal file. Each file has a random salt that every checksum in it covers, so
 // that neither a block of an older file nor a payload made by a client can pass for a frame.
 type fileHeader struct {
 	generation uint64 // counts rewrites
 	firstSeq   uint64 // sequence of the first frame
 	salt       [16]byte
+	packed     bool // the file has the layout of versions up to 0.8.0, which leave the byte after the salt zero
 }
 
 func (h fileHeader) append(b []byte) []byte {
@@ -42,6 +44,9 @@ func (h fileHeader) append(b []byte) []byte {
 	b = binary.LittleEndian.AppendUint64(b, h.generation)
 	b = binary.LittleEndian.AppendUint64(b, h.firstSeq)
 	b = append(b, h.salt[:]...)
+	if !h.packed {
+		b = append(b, 1)
+	}
 	b = append(b, make([]byte, at+sectorSize-4-len(b))...)
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[at:], castagnoli))
 }
@@ -62,6 +67,7 @@ func parseFileHeader(b []byte) (h fileHeader, err error) {
 	h.generation = binary.LittleEndian.Uint64(b[12:])
 	h.firstSeq = binary.LittleEndian.Uint64(b[20:])
 	copy(h.salt[:], b[28:])
+	h.packed = b[44] == 0
 	return h, nil
 }
 
@@ -75,15 +81,14 @@ type mark struct {
 	end       uint64 // offset after that frame
 }
 
-func (m mark) slotOffset() int64 { return markOffset + int64(m.syncedSeq%2)*sectorSize }
-
-func (m mark) sector(seed uint32) []byte {
-	b := make([]byte, 0, sectorSize)
+// encode returns the mark, with zeros up to size.
+func (m mark) encode(seed uint32, size int64) []byte {
+	b := make([]byte, 0, size)
 	b = binary.LittleEndian.AppendUint32(b, markMagic)
 	b = binary.LittleEndian.AppendUint64(b, m.syncedSeq)
 	b = binary.LittleEndian.AppendUint64(b, m.end)
 	b = binary.LittleEndian.AppendUint32(b, crc32.Update(seed, castagnoli, b))
-	return append(b, make([]byte, sectorSize-len(b))...)
+	return appendNeutralizer(b)[:size]
 }
 
 func parseMark(b []byte, seed uint32) (m mark, ok bool) {
@@ -94,6 +99,16 @@ func parseMark(b []byte, seed uint32) (m mark, ok bool) {
 		return m, false
 	}
 	return mark{syncedSeq: binary.LittleEndian.Uint64(b[4:]), end: binary.LittleEndian.Uint64(b[12:])}, true
+}
+
+// newestMark returns the newer of a file's marks at two offsets, and which of the two it is. ok is false if neither is readable.
+func newestMark(b []byte, slots [2]int64, seed uint32) (newest mark, slot int, ok bool) {
+	for i, at := range slots {
+		if m, valid := parseMark(b[min(at, int64(len(b))):], seed); valid && m.syncedSeq >= newest.syncedSeq {
+			newest, slot, ok = m, i, true
+		}
+	}
+	return newest, slot, ok
 }
 
 // frame is one atomic write: a reader applies all of its records or none.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"millrace/engine/disk"
 )
@@ -14,11 +15,11 @@ const (
 	journalName = "journal"
 	// maxJournalBytes is the size from which Open refuses a journal. The store rewrites it long before.
 	maxJournalBytes = 2 << 30
-	reserveBytes    = 256 << 10
+	reserveBytes    = 512 * blockSize
 	rewritePayload  = 1 << 20
 	// aheadBytes is how many zeros the file gets after its last frame. A frame that overwrites them is flushed in one round trip to
 	// the disk. One that extends the file needs three, which on a slow disk is about the election timeout.
-	aheadBytes = 32 << 10
+	aheadBytes = 64 * blockSize
 	// extentTreeBytes is allowed for the blocks of a file that hold no data.
 	extentTreeBytes = 64 << 10
 )
@@ -52,6 +53,7 @@ type journal struct {
 
 	nextSeq  uint64
 	synced   uint64 // sequence of the last durable frame
+	markSlot int    // which slot has the newest mark; the next one goes to the other
 	pos      int64  // offset of the next frame
 	size     int64  // of the file, which has zeros from pos on
 	reserved int64  // space is allocated up to this offset
@@ -60,12 +62,13 @@ type journal struct {
 
 // replayed is the result of reading a journal.
 type replayed struct {
-	header  fileHeader
-	state   *state
-	nextSeq uint64
-	size    int64 // of the file
-	end     int64 // of the last good frame
-	cut     int64 // length of the torn last frame, which is ignored; zeros at the end of the file do not count
+	header   fileHeader
+	state    *state
+	nextSeq  uint64
+	markSlot int
+	size     int64 // of the file
+	end      int64 // of the last good frame
+	cut      int64 // length of the torn last frame, which is ignored; zeros at the end of the file do not count
 }
 
 // replayJournal interprets the bytes of a journal file. An ordinary crash can only leave a bad frame after the last
@@ -79,26 +82,20 @@ func replayJournal(path string, b []byte) (*replayed, error) {
 		return nil, damaged(0, "%v", err)
 	}
 	seed := h.seed()
-	var last mark
-	marks := 0
-	for slot := range 2 {
-		at := markOffset + slot*sectorSize
-		if at+sectorSize > len(b) {
-			continue
-		}
-		if m, ok := parseMark(b[at:at+sectorSize], seed); ok {
-			marks++
-			if m.syncedSeq >= last.syncedSeq {
-				last = m
-			}
-		}
-	}
-	if marks == 0 {
+	last, slot, ok := newestMark(b, h.markSlots(), seed)
+	if !ok {
 		// Only one mark is written at a time, so a crash leaves the other one readable.
-		return nil, damaged(markOffset, "both marks are unreadable")
+		return nil, damaged(int(h.markSlots()[0]), "both marks are unreadable")
 	}
-	r := &replayed{header: h, state: newState(), nextSeq: h.firstSeq, size: int64(len(b))}
+	if m, _, _ := newestMark(b, markSectors, seed); m.syncedSeq > last.syncedSeq {
+		last = m // a version up to 0.8.0 has continued the file
+	}
+	r := &replayed{header: h, state: newState(), nextSeq: h.firstSeq, markSlot: slot, size: int64(len(b))}
 	pos := frameOffset
+	if !h.packed {
+		// The frame of the marks has nothing to replay, and a garbled mark breaks its checksum.
+		pos, r.nextSeq = markFrameEnd, r.nextSeq+1
+	}
 	for pos < len(b) {
 		f, ok := parseFrame(b[pos:], seed)
 		if !ok {
@@ -147,11 +144,15 @@ func writeJournal(fsys disk.FS, path string, h fileHeader, s *state) (_ *journal
 	if err != nil {
 		return nil, err
 	}
-	disk.OverwriteInPlace(j.file) // frames and marks share blocks with earlier ones
+	disk.OverwriteInPlace(j.file) // frames overwrite zeros, and marks earlier marks
 	if err := j.reserve(frameOffset); err != nil {
 		return nil, err
 	}
-	for _, payload := range s.records(rewritePayload) {
+	payloads := s.records(rewritePayload)
+	if !h.packed {
+		payloads = slices.Insert(payloads, 0, markFramePayload())
+	}
+	for _, payload := range payloads {
 		if err := j.write(payload); err != nil {
 			return nil, err
 		}
@@ -164,14 +165,13 @@ func writeJournal(fsys disk.FS, path string, h fileHeader, s *state) (_ *journal
 	if err := j.writeAhead(); err != nil {
 		return nil, err
 	}
-	head := h.append(nil)
-	m := mark{syncedSeq: j.synced, end: uint64(j.pos)}
-	older := mark{syncedSeq: j.synced - 1, end: frameOffset}
-	for _, m := range []mark{older, m} {
-		if _, err := j.file.WriteAt(m.sector(j.seed), m.slotOffset()); err != nil {
+	for range 2 {
+		if err := j.writeMark(); err != nil {
 			return nil, err
 		}
 	}
+	m := j.mark().encode(j.seed, sectorSize)
+	head := slices.Concat(h.append(nil), m, m)
 	if _, err := j.file.WriteAt(head, headerOffset); err != nil {
 		return nil, err
 	}
@@ -204,7 +204,7 @@ func continueJournal(fsys disk.FS, dir string, r *replayed) (*journal, error) {
 	}
 	j := &journal{
 		fs: fsys, path: path, file: file, header: r.header, seed: r.header.seed(),
-		nextSeq: r.nextSeq, synced: r.nextSeq - 1, pos: r.end, size: r.size,
+		nextSeq: r.nextSeq, synced: r.nextSeq - 1, markSlot: r.markSlot, pos: r.end, size: r.size,
 	}
 	if r.cut > 0 {
 		if err := file.Truncate(j.pos); err != nil {
@@ -215,8 +215,7 @@ func continueJournal(fsys disk.FS, dir string, r *replayed) (*journal, error) {
 	if err := file.Fdatasync(); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	m := mark{syncedSeq: j.synced, end: uint64(j.pos)}
-	if _, err := file.WriteAt(m.sector(j.seed), m.slotOffset()); err != nil {
+	if err := j.writeMark(); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
 	// A full XFS refuses fallocate even for a range that the file has, so room cannot find the reserved space that way.
@@ -228,7 +227,7 @@ func continueJournal(fsys disk.FS, dir string, r *replayed) (*journal, error) {
 
 // room reserves space, so that writing a frame with this payload cannot fail half way for lack of it.
 func (j *journal) room(payload int) error {
-	end := j.pos + int64(frameSize(payload))
+	end := j.header.frameEnd(j.pos, payload)
 	if end <= j.reserved {
 		return nil
 	}
@@ -272,13 +271,21 @@ func (j *journal) append(payload []byte) error {
 	}
 	j.synced = j.nextSeq
 	j.nextSeq++
-	m := mark{syncedSeq: j.synced, end: uint64(j.pos)}
-	_, err := j.file.WriteAt(m.sector(j.seed), m.slotOffset())
+	return j.writeMark()
+}
+
+func (j *journal) mark() mark { return mark{syncedSeq: j.synced, end: uint64(j.pos)} }
+
+// writeMark writes the mark of the last frame to the page cache, in place of the older one.
+func (j *journal) writeMark() error {
+	j.markSlot = 1 - j.markSlot
+	_, err := j.file.WriteAt(j.mark().encode(j.seed, j.header.unit()), j.header.markSlots()[j.markSlot])
 	return err
 }
 
 // write writes a frame to the page cache and advances pos.
 func (j *journal) write(payload []byte) error {
+	payload = padded(payload, j.header.frameEnd(j.pos, len(payload))-j.pos-int64(frameSize(len(payload))))
 	if len(payload) > maxFramePayload {
 		return fmt.Errorf("frame of %d bytes, at most %d", len(payload), maxFramePayload)
 	}
@@ -299,7 +306,7 @@ func (j *journal) writeAhead() error {
 	if j.pos < j.size {
 		return nil
 	}
-	j.size = max(j.pos, min(j.pos+aheadBytes, j.reserved&^(sectorSize-1)))
+	j.size = max(j.pos, min(j.pos+aheadBytes, j.reserved&^(j.header.unit()-1)))
 	if j.size == j.pos {
 		return nil
 	}

@@ -18,7 +18,7 @@ const (
 	recordSnapshot  recordType = 4 // checksum of the file, pb.Snapshot: taken by this replica, its log stays
 	recordInstalled recordType = 5 // the same, received from a leader: replaces the whole log
 	recordRemovedTo recordType = 6 // uvarint: entries up to this index are removed
-	recordRemoved   recordType = 7 // empty: everything about the replica is removed
+	recordRemoved   recordType = 7 // everything about the replica is removed; the body is ignored, and with replica 0 it is padding
 )
 
 var errRecord = errors.New("malformed record")

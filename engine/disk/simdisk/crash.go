@@ -1,6 +1,7 @@
 package simdisk
 
 import (
+	"encoding/binary"
 	"maps"
 	"slices"
 )
@@ -9,6 +10,7 @@ import (
 type Policy struct {
 	Keep      float64 // an unsynced block keeps one of its versions
 	Tear      float64 // a kept block is torn: some sectors old, some new
+	Garble    float64 // an unsynced block is lost with all that it had before, and has random bytes; RandomPolicy leaves this 0
 	KeepSize  float64 // an unsynced size is kept
 	KeepNames float64 // an unsynced change of a folder is kept
 	InOrder   bool    // the changes of a folder are kept as a prefix only, as a journal does
@@ -135,6 +137,14 @@ func (d *Disk) cutContent(i *inode, policy Policy) {
 }
 
 func (d *Disk) cutBlock(b *block, policy Policy) []byte {
+	if policy.Garble > 0 && d.rng.Float64() < policy.Garble {
+		d.stats.BlocksTorn++
+		garbled := make([]byte, blockSize)
+		for at := 0; at < blockSize; at += 8 {
+			binary.LittleEndian.PutUint64(garbled[at:], d.rng.Uint64())
+		}
+		return garbled
+	}
 	if d.rng.Float64() >= policy.Keep {
 		d.stats.BlocksLost++
 		return b.durable

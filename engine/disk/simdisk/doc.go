@@ -18,8 +18,8 @@
 //     when the flush was submitted durable, and the file's size with it.
 //   - Crash is a power cut: each unsynced block keeps one of its versions or falls
 //     back to its durable content, which for recycled files is old and valid; a
-//     block may be torn at 512 bytes; each folder keeps a prefix or a subset of the
-//     names changed since its last SyncDir.
+//     block may be torn at 512 bytes, or on request garbled as a whole; each folder
+//     keeps a prefix or a subset of the names changed since its last SyncDir.
 //   - Kill is the death of the process: nothing that completed is lost, nothing
 //     becomes durable, and what was in flight lands wholly, partly or not at all.
 //   - A flush that fails leaves its blocks readable but clean, as Linux does: they never
