@@ -110,7 +110,7 @@ func (n *Names) run(l *lookup) {
 	if n.Lookup != nil {
 		found, l.err = n.Lookup(ctx, l.host)
 	} else {
-		found, l.err = net.DefaultResolver.LookupNetIP(ctx, "ip", l.host)
+		found, l.err = lookupBySystem(ctx, l.host)
 	}
 	if l.err == nil && len(found) == 0 {
 		l.err = &net.DNSError{Err: "no such host", Name: l.host, IsNotFound: true}
