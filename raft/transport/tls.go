@@ -23,12 +23,13 @@ type TLSFiles struct {
 
 // TLS is the configuration of mutual TLS. It is loaded again when its files change.
 type TLS struct {
-	files  TLSFiles
-	mu     sync.Mutex
-	mtime  [3]time.Time
-	cert   *tls.Certificate
-	roots  *x509.CertPool
-	expiry Expiry
+	files      TLSFiles
+	mu         sync.Mutex
+	mtime      [3]time.Time
+	cert       *tls.Certificate
+	roots      *x509.CertPool
+	expiry     Expiry
+	serverOnly error // see ServerOnly
 }
 
 // ErrTLSFiles is wrapped by every error about the files.
@@ -76,11 +77,15 @@ func (t *TLS) load() error {
 	if err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrTLSFiles, t.files.CertFile, err)
 	}
-	verified, err := verifyChain(roots, chain, "")
+	verified, err := verifyChain(roots, chain, "", x509.ExtKeyUsageAny)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrTLSFiles, t.files.explainChain(chain, pem, err))
 	}
-	t.cert, t.roots, t.mtime, t.expiry = &cert, roots, stamps, expiryOf(verified)
+	serverOnly := t.files.checkClientUsage(roots, chain)
+	if serverOnly != nil && t.cert != nil && t.serverOnly == nil {
+		return serverOnly
+	}
+	t.cert, t.roots, t.mtime, t.expiry, t.serverOnly = &cert, roots, stamps, expiryOf(verified), serverOnly
 	return nil
 }
 
@@ -112,17 +117,17 @@ func (t *TLS) client(name string) *tls.Config {
 		// identifies the node.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
-			_, err := verifyChain(roots, s.PeerCertificates, verify)
+			_, err := verifyChain(roots, s.PeerCertificates, verify, x509.ExtKeyUsageAny)
 			return err
 		},
 	}
 }
 
-func verifyChain(roots *x509.CertPool, chain []*x509.Certificate, name string) ([][]*x509.Certificate, error) {
+func verifyChain(roots *x509.CertPool, chain []*x509.Certificate, name string, usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
 	if len(chain) == 0 {
 		return nil, errors.New("no certificate")
 	}
-	o := x509.VerifyOptions{Roots: roots, DNSName: name, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
+	o := x509.VerifyOptions{Roots: roots, DNSName: name, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{usage}}
 	for _, c := range chain[1:] {
 		o.Intermediates.AddCert(c)
 	}

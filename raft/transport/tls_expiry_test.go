@@ -20,7 +20,7 @@ import (
 )
 
 // chainFiles writes a root CA, and a file with a leaf and its intermediate CA. Each expires after so many hours.
-func chainFiles(t *testing.T, rootHours, intermediateHours, leafHours time.Duration) TLSFiles {
+func chainFiles(t *testing.T, rootHours, intermediateHours, leafHours time.Duration, changes ...func(depth int, c *x509.Certificate)) TLSFiles {
 	a := &authority{dir: t.TempDir()}
 	var chain []byte
 	for i, hours := range []time.Duration{rootHours, intermediateHours, leafHours} {
@@ -29,6 +29,9 @@ func chainFiles(t *testing.T, rootHours, intermediateHours, leafHours time.Durat
 		c := &x509.Certificate{
 			SerialNumber: big.NewInt(int64(i + 1)), Subject: pkix.Name{CommonName: []string{"root", "intermediate", "leaf"}[i]},
 			IsCA: i < 2, BasicConstraintsValid: true, NotBefore: time.Now().Add(-48 * time.Hour), NotAfter: time.Now().Add(hours * time.Hour),
+		}
+		for _, change := range changes {
+			change(i, c)
 		}
 		if i == 0 {
 			a.cert, a.key = c, key
