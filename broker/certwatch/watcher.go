@@ -66,7 +66,7 @@ func (w *Watcher) Run(ctx context.Context, now func() time.Time) {
 	}
 }
 
-// Dates returns when the certificates of the listeners and of the cluster port expire.
+// Dates returns when the certificates of the listeners and of the cluster port expire, and what is wrong with the latter.
 func (w *Watcher) Dates() (all []membership.Certificate) {
 	add := func(listener string, ca bool, expires time.Time) {
 		if !expires.IsZero() {
@@ -79,23 +79,29 @@ func (w *Watcher) Dates() (all []membership.Certificate) {
 		add(name, true, stores[name].TrustExpiry())
 	}
 	if c := w.cluster; c != nil && c.TLS != nil {
-		e := c.TLS.Expiry()
-		add(membership.ClusterPort, false, e.Node)
+		faults, e := w.clusterFaults(), c.TLS.Expiry()
+		all = append(all, membership.Certificate{Listener: membership.ClusterPort, Expires: e.Node, Faults: faults})
 		add(membership.ClusterPort, true, e.CA)
 	}
 	return all
 }
 
+// clusterFaults loads changed files of the cluster port, and returns what is wrong with them.
+func (w *Watcher) clusterFaults() (f membership.CertificateFaults) {
+	if c := w.cluster; c != nil && c.TLS != nil {
+		if err := c.TLS.Refresh(); err != nil {
+			f.Refused = err.Error()
+		}
+		if err := c.TLS.ServerOnly(); err != nil {
+			f.ServerOnly = err.Error()
+		}
+	}
+	return f
+}
+
 // refreshClusterCertificates logs once that new files of the cluster port cannot be used.
 func (w *Watcher) refreshClusterCertificates() {
-	c := w.cluster
-	if c == nil || c.TLS == nil {
-		return
-	}
-	reason := ""
-	if err := c.TLS.Refresh(); err != nil {
-		reason = err.Error()
-	}
+	reason := w.clusterFaults().Refused
 	if reason != "" && reason != w.refused {
 		w.log.Warn("cannot use the new certificate or its key: the old certificate remains in use", "listener", membership.ClusterPort, "reason", reason)
 	}
@@ -108,6 +114,7 @@ func (w *Watcher) Announce(now time.Time) (next time.Duration) {
 	next = Interval
 	announced := map[membership.Certificate]time.Time{}
 	for _, c := range w.Dates() {
+		c.Faults = membership.CertificateFaults{} // a refused renewal leaves it the same certificate
 		left, last := c.Expires.Sub(now), w.announced[c]
 		if left > 0 {
 			next = min(next, left)

@@ -23,6 +23,28 @@ func expiredCertificates(r *report) {
 	}
 }
 
+// unusableCertificates reports the files of the cluster port with which a node cannot connect after its next start, or already now.
+func unusableCertificates(r *report) {
+	for _, n := range r.Nodes {
+		for _, c := range n.Certificates {
+			if c.Faults.Refused != "" {
+				r.add("node %d cannot use the new files of its cluster port, and keeps the old certificate only until it stops: %s", n.ID, c.Faults.Refused)
+			}
+			if c.Faults.ServerOnly != "" && len(r.Nodes) > 1 {
+				r.add("node %d cannot connect to the other nodes over TLS: %s", n.ID, c.Faults.ServerOnly)
+			}
+		}
+	}
+}
+
+// publicCertificates leaves the faults out, because they name files.
+func publicCertificates(all []membership.Certificate) (public []membership.Certificate) {
+	for _, c := range all {
+		public = append(public, membership.Certificate{Listener: c.Listener, CA: c.CA, Expires: c.Expires})
+	}
+	return public
+}
+
 func expiringCertificates(r *report) {
 	for _, n := range r.Nodes {
 		for _, c := range n.Certificates {

@@ -23,6 +23,7 @@ func (r *report) add(format string, args ...any) {
 // checks has a function for each kind of problem. Causes come before their effects, and worse problems before milder ones.
 var checks = []func(*report){
 	expiredCertificates,
+	unusableCertificates,
 	rejections,
 	hangingDisks,
 	lostNodes,

@@ -21,7 +21,7 @@ func Public(s *membership.ClusterStatus, now time.Time) (problems, warnings []st
 	for _, n := range s.Nodes {
 		public.Nodes = append(public.Nodes, membership.NodeStatus{
 			ID: n.ID, State: n.State, Voter: n.Voter, ReplicaID: n.ReplicaID, Reachable: n.Reachable, Leads: n.Leads, DiskFull: n.DiskFull,
-			Certificates: n.Certificates, Faults: publicFaults(n.Faults), Dirs: publicDirs(n.Dirs), Stalls: publicStalls(n.Stalls),
+			Certificates: publicCertificates(n.Certificates), Faults: publicFaults(n.Faults), Dirs: publicDirs(n.Dirs), Stalls: publicStalls(n.Stalls),
 			InSync: n.InSync, Draining: n.Draining, MaintenanceUntil: n.MaintenanceUntil, Slow: n.Slow,
 		})
 	}

@@ -88,6 +88,16 @@ type Certificate struct {
 	Listener string    `json:"listener"`     // the name of a listener, or ClusterPort
 	CA       bool      `json:"ca,omitempty"` // it verifies peers, and is not the node's own
 	Expires  time.Time `json:"expires"`
+	// Faults is the zero value except for the node's own certificate on the cluster port.
+	Faults CertificateFaults `json:"faults,omitzero"`
+}
+
+// CertificateFaults says what is wrong with the certificate of a node's cluster port.
+type CertificateFaults struct {
+	// Refused is why the node has not taken its new files, and still uses the earlier certificate.
+	Refused string `json:"refused,omitempty"`
+	// ServerOnly is why other nodes refuse the certificate in use as that of a client.
+	ServerOnly string `json:"server_only,omitempty"`
 }
 
 const (

@@ -398,6 +398,9 @@ func TestClusterStatusNamesDisksCertificatesAndRejections(t *testing.T) {
 	expiring := func(listener string, ca bool, days int) []membership.Certificate {
 		return []membership.Certificate{{Listener: listener, CA: ca, Expires: time.Now().AddDate(0, 0, days)}}
 	}
+	certificate := func(f membership.CertificateFaults) membership.NodeStatus {
+		return membership.NodeStatus{Certificates: []membership.Certificate{{Listener: membership.ClusterPort, Expires: time.Now().AddDate(1, 0, 0), Faults: f}}}
+	}
 	for _, c := range []struct {
 		node    membership.NodeStatus
 		line    string
@@ -407,6 +410,8 @@ func TestClusterStatusNamesDisksCertificatesAndRejections(t *testing.T) {
 		{membership.NodeStatus{Certificates: expiring(membership.ClusterPort, false, -1)}, "Z: that of the cluster port on node 2; the nodes refuse", true},
 		{membership.NodeStatus{Certificates: expiring("SSL", false, -1)}, "! a certificate has expired on", true},
 		{membership.NodeStatus{Certificates: expiring("SSL", true, 5)}, "Z: the CA of listener SSL on node 2", false},
+		{certificate(membership.CertificateFaults{Refused: "no clientAuth"}), "node 2 cannot use the new files of its cluster port", true},
+		{certificate(membership.CertificateFaults{ServerOnly: "no clientAuth"}), "node 2 cannot connect to the other nodes over TLS: no clientAuth", true},
 		{membership.NodeStatus{Rejection: "the cluster secrets differ"}, "nodes 1 and 2 refuse each other: the cluster secrets differ", true},
 		{membership.NodeStatus{Authorizer: &off}, "node 2 is open: it has no authorizer", false},
 	} {
