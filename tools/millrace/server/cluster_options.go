@@ -189,7 +189,25 @@ func (c *clusterOptions) resolve(p *plan) (*membership.ClusterOptions, error) {
 	if out.TLS, err = clusterTLS(p.config); err != nil {
 		return nil, err
 	}
-	return out, p.checkClusterAccess(out)
+	if err := p.checkClusterAccess(out); err != nil {
+		return nil, err
+	}
+	return out, p.checkClientUsage(out)
+}
+
+// checkClientUsage refuses a certificate with which the node cannot connect to its peers. A node that may be alone, or whose peers may
+// not use TLS yet, can work with it and only warns.
+func (p *plan) checkClientUsage(c *membership.ClusterOptions) error {
+	if c.TLS == nil {
+		return nil
+	}
+	err := c.TLS.ServerOnly()
+	if err != nil && len(c.Peers) > 0 && !c.TLS.Optional() {
+		return cli.Usagef("%w (--cluster-tls-cert)", err)
+	} else if err != nil {
+		p.warnings = append(p.warnings, err.Error())
+	}
+	return nil
 }
 
 // others removes a node's own entry from a list of peers that all nodes may share. If that entry has another port,
