@@ -15,7 +15,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 )
@@ -44,17 +43,6 @@ type Authority struct {
 // New returns an Authority over a folder, which need not exist.
 func New(dir string, now time.Time, lifetime time.Duration) *Authority {
 	return &Authority{dir: dir, now: now.UTC().Truncate(time.Second), Lifetime: lifetime}
-}
-
-// hostName matches the names that certificates can have: DNS names, with a wildcard as the first label.
-var hostName = regexp.MustCompile(`^(\*\.)?([A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?\.)*[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?$`)
-
-// CheckHost returns an error if a certificate cannot be for a host.
-func CheckHost(host string) error {
-	if net.ParseIP(host) == nil && !hostName.MatchString(host) {
-		return fmt.Errorf("%q is no host name and no address", host)
-	}
-	return nil
 }
 
 // hereToo are the names that a broker's own machine uses for it.
