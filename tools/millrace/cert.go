@@ -55,6 +55,13 @@ broker needs them, so keep them elsewhere: anyone who has cluster-ca.key can add
 			if err := server.CheckNewPath("--certs", dir); err != nil {
 				return err
 			}
+			notes, err := authority.CheckForJava(dir, hosts)
+			if err != nil {
+				return usagef("--host: %w", err)
+			}
+			for _, note := range notes {
+				fmt.Fprintln(cmd.ErrOrStderr(), "note:", note)
+			}
 			a, out := authority.New(dir, now, lifetime), cmd.OutOrStdout()
 			until := now.Add(lifetime).Format(time.DateOnly)
 			if len(hosts) > 0 {

@@ -18,8 +18,11 @@ import (
 const lookupTimeout = 5 * time.Second
 
 // Review returns what the user should know before the archives that Write will make are unpacked. It fails if a host would get another
-// node id than in the last run. lookup resolves a name.
+// node id than in the last run, or is new and has a name that Java's clients refuse. lookup resolves a name.
 func Review(ctx context.Context, dir string, hosts []string, lookup func(context.Context, string) ([]string, error)) (notes []string, err error) {
+	if notes, err = authority.CheckForJava(filepath.Join(dir, "certs"), hosts); err != nil {
+		return nil, err
+	}
 	if _, err := os.Stat(filepath.Join(dir, "certs", authority.CAFile)); errors.Is(err, fs.ErrNotExist) {
 		notes = append(notes, fmt.Sprintf("%s has new CAs, for a new cluster. A running cluster does not trust them: renew its certificates with the directory of its first setup", dir))
 	}

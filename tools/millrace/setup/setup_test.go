@@ -81,6 +81,7 @@ func TestReviewNamesNewCAsChangedHostsAndTypos(t *testing.T) {
 		{"a b c", "^node 3 was typo and is now c[^;]*$"},
 		{"b a c", "^refused: b is node 2 .* order a b c$"},
 		{"a b c d", "^$"},
+		{"a b c d e_1", "^refused: Java clients cannot connect to e_1"},
 	} {
 		if got := review(strings.Fields(run.hosts)...); !regexp.MustCompile(run.want).MatchString(got) {
 			t.Errorf("%s: %q does not match %q", run.hosts, got, run.want)
