@@ -16,8 +16,6 @@ import (
 	"millrace/engine/disk"
 	"millrace/raft"
 	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/teardown"
 	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -45,13 +43,9 @@ func TestANodeWhosePortIsTakenEndsBeforeItJoins(t *testing.T) {
 func TestThreeBrokersFormACluster(t *testing.T) {
 	t.Parallel()
 	f := testcluster.New(t, 1, 2, 3)
-	// In any order, and one comes late.
-	third := f.Launch(3, testcluster.Bootstrap)
-	first := f.Launch(1, testcluster.Bootstrap)
-	teardown.Add(t, f.StopAll)
-	must.OK(t, <-first)
-	must.OK(t, <-third)
-	// What is created on the first day counts on the one that is late.
+	f.Start(testcluster.Bootstrap, 3, 1, 2)
+	// What is created on the first day counts on a node that is away.
+	f.StopNode(2)
 	if r, err := kadm.NewClient(f.Client(1)).CreateTopic(testcluster.Context(t), 3, -1, nil, "early"); err != nil || r.ReplicationFactor != 3 {
 		t.Fatalf("%+v, %v", r, err)
 	}
@@ -412,7 +406,7 @@ func TestStandaloneDirectoryDoesNotRunBesideASecondCluster(t *testing.T) {
 		}
 	}
 	wantRefusal(testcluster.Bootstrap)
-	f.Start(testcluster.Bootstrap, 2, 3)
+	f.Start(func(o *broker.Options) { testcluster.Bootstrap(o); o.Cluster.Peers = o.Cluster.Peers[1:] }, 2, 3) // without node 1
 	wantRefusal(testcluster.Bootstrap)
 	wantRefusal(testcluster.Join)
 	f.StopAll()

@@ -44,8 +44,8 @@
 // is no quorum. Package view has the proposals.
 //
 // The controller takes min.insync.replicas, unclean.leader.election.enable and auto.leader.rebalance.enable from the
-// topic, else from the cluster-wide dynamic settings, else it uses the default. A value in a node's file becomes the
-// cluster-wide one if there is none yet. A cluster formed by three or more nodes begins with min.insync.replicas=2.
+// topic, else from the cluster-wide dynamic settings, else from its own file, else it uses the default. It stores the
+// value of its file in the metadata, where the next controller replaces it. A cluster formed by three or more nodes begins with min.insync.replicas=2.
 //
 // # Logins
 //

@@ -110,13 +110,10 @@ func BenchmarkSnapshot(b *testing.B) {
 // and journals that are flushed, with so many proposals under way at the node that leads.
 func BenchmarkCommit(b *testing.B) {
 	g := newGroup(b, 1, 2, 3).failover()
-	for _, id := range g.first {
-		o := g.options(id)
-		o.Dir, o.FS, o.Cluster.Bootstrap = b.TempDir(), disk.OS(), true
+	g.bootstrapAll(func(o *Options) {
+		o.Dir, o.FS = b.TempDir(), disk.OS()
 		o.Cluster.TickMillis, o.Cluster.ElectionTicks = 0, 0 // as it comes
-		_, err := g.open(o)
-		must.OK(b, err)
-	}
+	})
 	for _, id := range g.first {
 		must.OK(b, g.nodes[id].node.Form(patient(b)))
 	}

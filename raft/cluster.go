@@ -14,7 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/raft/calls"
 	"millrace/raft/transport"
 )
 
@@ -49,18 +48,18 @@ type Cluster struct {
 	// Peers are other nodes: all other first nodes for Bootstrap, some members for Join. Later starts use them only
 	// as further addresses.
 	Peers []Peer
-	// Bootstrap makes an empty directory one of the first voters. Join asks a running cluster to admit it as a
-	// non-voting node. Both are ignored once the directory belongs to a cluster of several nodes.
+	// Bootstrap makes an empty directory one of the first voters; Open then waits for all others. Join asks a running cluster to
+	// admit it as a non-voting node. Both are ignored once the directory belongs to a cluster of several nodes.
 	Bootstrap, Join bool
 	// ClusterID is the id that the data directory records, if any. Handshakes use it until the log is replayed, so that a
 	// directory which has only run standalone admits no node of another cluster.
 	ClusterID string
 	// DirectoryID is the random id of the data directory, IncarnationID that of this process.
 	DirectoryID, IncarnationID UUID
-	// Settings are cluster-wide settings that Form gives to a new cluster.
-	Settings map[string]string
-	TLS      *transport.TLS
-	Secret   []byte
+	// Cancel ends Open's wait for the other first nodes when it is closed. It may be nil.
+	Cancel <-chan struct{}
+	TLS    *transport.TLS
+	Secret []byte
 
 	// TickMillis is the unit of Raft's timers; 0 means 20. An election starts after one to two times ElectionTicks without a
 	// leader; 0 means 30.
@@ -94,6 +93,7 @@ type clusterNode struct {
 	epoch     atomic.Int64      // broker epoch of this process; 0 before its registration
 	wake      chan struct{}     // signals claim that the leader changed
 	done      atomic.Bool       // Close has begun
+	formation formation
 
 	mu     sync.Mutex
 	failed map[uint64]string // by replica id: the address that could not be reached last
@@ -184,9 +184,13 @@ func (k *clusterNode) open() error {
 		Listener: k.c.Listener, Dial: k.c.Dial, Self: k.identity, Admit: k.admit, Resolve: k.resolve, Refused: k.refused, Unreached: k.unreached,
 		TLS: k.c.TLS, Secret: k.c.Secret, Logger: n.o.Logger, PingInterval: k.c.Ping, SilenceTimeout: k.c.Silence, ShuttingDown: n.ShuttingDown,
 	})
+	unformed := k.unformed()
+	k.formation.setWaiting(unformed)
 	k.serve()
 	k.port.Start()
 	switch {
+	case unformed:
+		return k.awaitFirstNodes()
 	case len(known) == 1 && k.voteHasMoved():
 		return k.rejoin()
 	case len(known) == 1:
@@ -194,7 +198,8 @@ func (k *clusterNode) open() error {
 	case exists(n.o.FS, k.refetchPath()):
 		return k.refetch()
 	case n.replicaID() != 0:
-		return k.probe()
+		// This is the only first node, or the directory has lost its log but knows its cluster.
+		return refusalIn(slices.Collect(k.greet(k.c.Peers)), true)
 	default:
 		return k.join(k.c.Peers)
 	}
@@ -213,50 +218,9 @@ func (k *clusterNode) refuseSecondCluster() error {
 	if k.c.Bootstrap && k.book.clusterID() == "" {
 		return fmt.Errorf("%w: --bootstrap on the directory of a standalone broker", ErrStandaloneDirectory)
 	}
-	for err := range k.greetPeers {
-		if r, ok := errors.AsType[*transport.Refusal](err); ok && r.Code == transport.RefusedCluster {
-			return fmt.Errorf("%w: %w", ErrStandaloneDirectory, err)
-		}
-	}
-	return nil
-}
-
-// greetPeers calls all peers at once, and yields the outcome of each call.
-func (k *clusterNode) greetPeers(yield func(error) bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
-	defer cancel()
-	outcomes := make(chan error, len(k.c.Peers))
-	for _, p := range k.c.Peers {
-		go func() {
-			_, err := statusMethod.CallAt(ctx, k.port, transport.Target{Addr: p.Addr, NodeID: p.NodeID}, calls.None{})
-			outcomes <- err
-		}()
-	}
-	for range k.c.Peers {
-		if !yield(<-outcomes) {
-			return
-		}
-	}
-}
-
-// probe asks the peers of an empty directory whether the cluster refuses it. It ignores peers that are down, because
-// nodes start in any order.
-func (k *clusterNode) probe() error {
-	strangers := 0
-	for err := range k.greetPeers {
-		if refused, ok := errors.AsType[*transport.Refusal](err); ok {
-			switch refused.Code {
-			case transport.RefusedDirectory, transport.RefusedRemoved, transport.RefusedUnknown, transport.RefusedCluster,
-				transport.RefusedMembers, transport.RefusedSelf:
-				return fmt.Errorf("%w: --bootstrap: %w", ErrReplaced, err)
-			case transport.RefusedSecret:
-				// A single peer with another secret is probably misconfigured itself; the transport logs its
-				// refusals.
-				if strangers++; strangers == len(k.c.Peers) {
-					return fmt.Errorf("%w: %w", ErrSecret, err)
-				}
-			default: // not about the data directory
-			}
+	for g := range k.greet(k.c.Peers) {
+		if r, ok := errors.AsType[*transport.Refusal](g.err); ok && r.Code == transport.RefusedCluster {
+			return fmt.Errorf("%w: %w", ErrStandaloneDirectory, g.err)
 		}
 	}
 	return nil
@@ -292,13 +256,16 @@ func (k *clusterNode) advertised() string {
 // metadata has the binding only after the first registration. Until then the peer book has it, so that a directory
 // that was wiped after its first vote is refused too.
 func (k *clusterNode) admit(p transport.Identity, kind transport.Kind) *transport.Refusal {
+	m := k.n.Image()
+	if m.ClusterID == "" && k.unformed() {
+		k.formation.meet(p)
+	}
 	if p.ReplicaID == 0 {
 		if kind == transport.KindCall {
 			return nil // a node that is joining
 		}
 		return transport.Refuse(transport.RefusedUnknown, "node %d has no replica yet", p.NodeID)
 	}
-	m := k.n.Image()
 	known := m.Replicas[p.ReplicaID]
 	switch {
 	case known != nil && known.Removed:
@@ -316,6 +283,9 @@ func (k *clusterNode) admit(p transport.Identity, kind transport.Kind) *transpor
 	case known == nil && len(k.members) > 0 && k.members[p.ReplicaID] == "" && m.Index == 0 && p.ClusterID == "":
 		return transport.Refuse(transport.RefusedUnknown, "replica %d (node %d) is none of the first nodes", p.ReplicaID, p.NodeID)
 	}
+	if m.ClusterID == "" && k.formation.isWaiting() {
+		return nil // no raft message passes yet, and every call is admitted again
+	}
 	if dir, ok, err := k.book.check(p.ReplicaID, UUID(p.DirectoryID)); err != nil {
 		return transport.Refuse(transport.RefusedClosing, "%v", err)
 	} else if !ok {
@@ -330,17 +300,17 @@ func (k *clusterNode) admit(p transport.Identity, kind transport.Kind) *transpor
 }
 
 // refused stops this node when a peer refuses its replica for good. It ignores a refusal of the data directory that
-// this node's own image contradicts.
+// this node's own image contradicts, or will contradict once the log is replayed.
 func (k *clusterNode) refused(to transport.Target, r *transport.Refusal) {
 	if r.Code != transport.RefusedDirectory && r.Code != transport.RefusedRemoved {
 		return
 	}
 	me := k.n.Image().Replicas[k.n.replicaID()]
-	if r.Code == transport.RefusedDirectory && me != nil && me.DirectoryID == k.c.DirectoryID {
+	if r.Code == transport.RefusedDirectory && (me != nil && me.DirectoryID == k.c.DirectoryID || me == nil && k.c.ClusterID != "") {
 		return
 	}
 	if k.n.host.Load() == nil {
-		return // still opening: probe reports it
+		return // still opening: open reports it
 	}
 	switch {
 	case saysVoteMoved(r, k.n.replicaID()):
@@ -349,60 +319,6 @@ func (k *clusterNode) refused(to transport.Target, r *transport.Refusal) {
 	default:
 		k.n.fail(fmt.Errorf("%w: node %d: %w", ErrReplaced, to.NodeID, r))
 	}
-}
-
-// Form gives a bootstrapped cluster its id and first settings, and returns once it has them. Every first node calls
-// it, and one of them succeeds. A cluster of three or more starts with min.insync.replicas 2, unless Cluster.Settings
-// has another value.
-func (n *Node) Form(ctx context.Context) error {
-	m, err := n.Latest(ctx)
-	if err != nil {
-		return err
-	}
-	if m.ClusterID == "" {
-		if n.cluster == nil || len(n.cluster.members) == 0 {
-			return fmt.Errorf("%w: nothing to form", ErrNotMember)
-		}
-		c := FormCluster{ClusterID: NewUUID().String(), Level: MaxLevel}
-		for _, id := range slices.Sorted(maps.Keys(n.cluster.members)) {
-			node := int32(id - 1)
-			if len(n.cluster.members) == 1 {
-				node = n.o.NodeID
-			}
-			c.Replicas = append(c.Replicas, Replica{ID: id, NodeID: node})
-			c.Brokers = append(c.Brokers, node)
-		}
-		r, err := n.Propose(ctx, c)
-		if err == nil {
-			err = r.Err()
-		}
-		if err != nil && !errors.Is(err, ClusterFormed) {
-			return err
-		}
-		if m, err = n.Latest(ctx); err != nil {
-			return err
-		}
-	}
-	if n.cluster == nil {
-		return nil
-	}
-	if err := n.cluster.book.setCluster(m.ClusterID); err != nil {
-		return err
-	}
-	first := maps.Clone(n.cluster.c.Settings)
-	if first == nil {
-		first = map[string]string{}
-	}
-	if first[minISRKey] == "" && len(m.Replicas) >= 3 && len(n.cluster.members) >= 3 {
-		first[minISRKey] = "2"
-	}
-	if len(first) > 0 && m.ClusterConfig() == nil && m.TopicCount() == 0 {
-		_, err := n.Propose(ctx, AlterConfigs{Resources: []ConfigChange{{
-			Resource: ConfigResource{Type: ConfigBroker}, Set: first, ExpectAbsent: sortedKeys(first),
-		}}})
-		return err
-	}
-	return nil
 }
 
 // DefaultReplicationFactor returns min(3, registered brokers), for topics that are created without a replication

@@ -94,15 +94,65 @@ func (g *group) options(id int32) Options {
 }
 
 func (g *group) open(o Options) (*Node, error) {
-	n, err := Open(o)
-	if err == nil {
-		g.nodes[o.NodeID].node = n
-		if g.elector != nil {
-			g.elector.Watch(n)
-		}
-		teardown.Add(g.t, func() { _ = n.Close() })
+	return g.launch(o).await()
+}
+
+// opening is a call of Open in the background.
+type opening struct {
+	done   chan struct{}
+	node   *Node
+	err    error
+	cancel context.CancelFunc
+}
+
+// launch opens a node in the background, because a first node waits there for the others.
+func (g *group) launch(o Options) *opening {
+	ctx, cancel := context.WithTimeout(context.Background(), eventually.Patience)
+	op, m := &opening{done: make(chan struct{}), cancel: cancel}, g.nodes[o.NodeID]
+	if o.Cluster != nil {
+		o.Cluster.Cancel = ctx.Done()
 	}
-	return n, err
+	go func() {
+		defer close(op.done)
+		if op.node, op.err = Open(o); op.err == nil {
+			if m.node = op.node; g.elector != nil {
+				g.elector.Watch(op.node)
+			}
+		}
+	}()
+	teardown.Add(g.t, op.stop)
+	return op
+}
+
+func (op *opening) await() (*Node, error) {
+	<-op.done
+	return op.node, op.err
+}
+
+// stop ends the node, whether it waits or runs.
+func (op *opening) stop() {
+	op.cancel()
+	if n, _ := op.await(); n != nil {
+		_ = n.Close()
+	}
+}
+
+// bootstrapAll opens all first nodes together.
+func (g *group) bootstrapAll(mod ...func(*Options)) {
+	g.t.Helper()
+	var all []*opening
+	for _, id := range g.first {
+		o := g.options(id)
+		o.Cluster.Bootstrap = true
+		for _, m := range mod {
+			m(&o)
+		}
+		all = append(all, g.launch(o))
+	}
+	for _, op := range all {
+		_, err := op.await()
+		must.OK(g.t, err)
+	}
 }
 
 func (g *group) bootstrap(id int32) *Node {
@@ -138,9 +188,7 @@ func (g *group) stop(id int32) {
 // formed bootstraps all first nodes and forms the cluster.
 func (g *group) formed() {
 	g.t.Helper()
-	for _, id := range g.first {
-		g.bootstrap(id)
-	}
+	g.bootstrapAll()
 	for _, id := range g.first {
 		must.OK(g.t, g.nodes[id].node.Form(patient(g.t)))
 	}
@@ -199,22 +247,18 @@ func (g *group) agree(ids ...int32) {
 	})
 }
 
-// Any start order, restart without bootstrap, one node missing.
-func TestNodesStartInAnyOrderAndWithOneMissing(t *testing.T) {
+// Any start order, restart without bootstrap, and then one node missing.
+func TestNodesStartInAnyOrderAndRestartWithOneMissing(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 1, 2, 3)
-	c := g.bootstrap(3)
-	short, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
-	defer cancel()
-	if _, err := c.Latest(short); err == nil {
-		t.Fatal("one of three answers reads")
-	}
-	a := g.bootstrap(1)
-	must.OK(t, a.Form(patient(t))) // two of three
+	third := g.waiting(3, "node 1", "node 2")
+	first := g.waiting(1, "node 2")
+	b := g.bootstrap(2)
+	a, c := must.Get(first.await()), must.Get(third.await())
+	must.OK(t, a.Form(patient(t)))
 	must.OK(t, c.Form(patient(t)))
 	propose(t, a, g.registration(1))
 	propose(t, c, g.registration(3))
-	b := g.bootstrap(2)
 	if m, err := b.AwaitReady(patient(t)); err != nil || m.ClusterID != a.Image().ClusterID {
 		t.Fatal(err)
 	}
@@ -445,8 +489,9 @@ func TestFirstStartWithTheWrongPeersLeavesNothingBehind(t *testing.T) {
 }
 
 func TestOtherListOfFirstNodesIsRefused(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 1, 2, 3)
-	g.bootstrap(1)
+	first := g.waiting(1, "node 2")
 	o := g.options(2)
 	o.Cluster.Bootstrap = true
 	o.Cluster.Peers = []Peer{{1, nodeName(1)}}
@@ -455,6 +500,10 @@ func TestOtherListOfFirstNodesIsRefused(t *testing.T) {
 		t.Fatalf("both lists are to be shown: %v", err)
 	}
 	t.Log(err)
+	// The node that was right goes on waiting, and the corrected one needs no new directory.
+	g.waiting(2, "node 3")
+	g.bootstrap(3)
+	must.OK(t, must.Get(first.await()).Form(patient(t)))
 }
 
 // cluster.md, Identity: "A standalone data directory becomes the first node of a cluster by adding voters, nothing else."

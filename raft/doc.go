@@ -31,12 +31,12 @@
 // A standalone node is a cluster of one voter and opens no port (transport.go). The directory is bound to the replica
 // id only, never to a host name or an address (dragonboat_fs.go).
 //
-// A node of a cluster (Options.Cluster) is one of up to five voters, or a non-voting replica. Open does not wait for
-// the other nodes; AwaitReady does. A node starts like this:
+// A node of a cluster (Options.Cluster) is one of up to five voters, or a non-voting replica. Open waits for the
+// other nodes only until a cluster is formed (formation.go); AwaitReady waits for a quorum. A node starts like this:
 //
 //	n := Open(...)            Bootstrap: first start of the first nodes, Join: of later ones
 //	n.AwaitReady(ctx)         waits until a quorum answers
-//	n.Form(ctx)               gives a new cluster its id and first settings
+//	n.Form(ctx)               gives a new cluster its id and min.insync.replicas
 //	Propose(RegisterBrokerV2) registers fenced; Result.Value is the broker epoch
 //	n.SetBrokerEpoch(...)     package raft/controller: Run before, NewSession after the registration
 //

@@ -345,8 +345,8 @@ func ConfigChanges(old, now *Image) []ConfigResource {
 	return out
 }
 
-// minISRKey is looked up in a topic's configs, then in those of the cluster. Settings in the files of single brokers
-// do not count, because replicas would disagree about them.
+// minISRKey is looked up in a topic's configs, then in those of the cluster. A value in a file counts only once the
+// controller has stored it there (Origin), because replicas would disagree about their files.
 const minISRKey = "min.insync.replicas"
 
 // effectiveMinISR returns min.insync.replicas of a partition, at most its replication factor (KIP-966), so that a

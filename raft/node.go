@@ -78,7 +78,7 @@ type Options struct {
 	SnapshotEntries uint64
 	// ReadyTimeout bounds how long Open waits for a leader; 0 means a minute.
 	ReadyTimeout time.Duration
-	// Cluster gives the node a cluster port. Open then does not wait for other nodes; AwaitReady does.
+	// Cluster gives the node a cluster port. Open then does not wait for a quorum; AwaitReady does.
 	Cluster *Cluster
 }
 

@@ -105,9 +105,9 @@ func (k *clusterNode) voteHasMoved() bool {
 	if slices.Contains(k.book.left(k.c.DirectoryID), k.n.replicaID()) {
 		return true
 	}
-	for err := range k.greetPeers {
-		if err == nil || saysVoteMoved(err, k.n.replicaID()) {
-			return err != nil
+	for g := range k.greet(k.c.Peers) {
+		if g.err == nil || saysVoteMoved(g.err, k.n.replicaID()) {
+			return g.err != nil
 		}
 	}
 	return false

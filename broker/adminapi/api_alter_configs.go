@@ -180,6 +180,7 @@ func (h *Handlers) changeOf(img *raft.Image, res raft.ConfigResource, a *alterat
 	}
 	if err == nil {
 		remainder.AddTo(&c)
+		membership.NoteCommand(h.member, img, res, a.ops, &c)
 	}
 	return c, err
 }
@@ -198,17 +199,11 @@ func (h *Handlers) remainderOf(img *raft.Image, res raft.ConfigResource) *config
 	}
 }
 
-// alterBroker applies ops to the settings in base, of one broker or of all. A deletion of the cluster's min.insync.replicas
-// stores its default, because the metadata takes a missing value for 1.
+// alterBroker applies ops to the settings in base, of one broker or of all.
 func (h *Handlers) alterBroker(img *raft.Image, res raft.ConfigResource, base map[string]string, ops []config.Alteration) (config.Change, error) {
 	c, err := h.conf.AlterBroker(base, ops)
 	if err != nil {
 		return c, err
-	}
-	if res.Name == "" && slices.Contains(c.Delete, config.MinInsyncReplicas) {
-		if value := membership.DefaultMinISR(h.member); value != "" {
-			c.Set[config.MinInsyncReplicas] = value
-		}
 	}
 	return c, h.conf.CheckCordoned(c.Set, img.Config(res), res.Name, res.Name == strconv.Itoa(int(h.nodeID)))
 }
@@ -220,7 +215,7 @@ func (h *Handlers) logOmitted(a *alteration, before, after map[string]string) {
 	}
 	var removed, kept []string
 	level := slog.LevelInfo
-	for _, name := range slices.Sorted(maps.Keys(before)) {
+	for _, name := range slices.DeleteFunc(slices.Sorted(maps.Keys(before)), raft.IsOriginKey) {
 		if _, stays := after[name]; !stays {
 			removed, level = append(removed, name+"="+before[name]), slog.LevelWarn
 		} else if !slices.ContainsFunc(a.ops, func(o config.Alteration) bool { return o.Name == name }) {

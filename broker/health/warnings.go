@@ -15,6 +15,9 @@ func Warnings(s *membership.ClusterStatus, now time.Time) []string {
 	busyDisks(&r)
 	slowLinks(&r)
 	minISROne(&r)
+	for _, copied := range s.CopiedSettings {
+		r.add("%s", copied.Advice())
+	}
 	openNodes(&r)
 	unusedDirs(&r)
 	failingDirs(&r)

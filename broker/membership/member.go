@@ -71,7 +71,9 @@ type Member interface {
 	Operator() *Operator
 	// SharedSettings returns the names of the settings that have one value for all nodes.
 	SharedSettings() []string
-	// ReplicationFactor limits the replicas of a topic that is created on its first use.
+	// fileToStore returns the settings of the file whose values this broker stores in the metadata: see fileSetting.
+	fileToStore() *config.Broker
+	// ReplicationFactor limits the replicas of a topic that is created on its first use, also of an internal one.
 	ReplicationFactor(wanted int) int
 
 	// Leave hands over what this broker leads, and gives its clients time to learn the new leaders.

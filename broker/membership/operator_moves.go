@@ -79,9 +79,7 @@ func (o *Operator) SetReplicationFactor(ctx context.Context, topics []string, re
 	}
 	const minISR = "min.insync.replicas"
 	if _, set := img.ClusterConfig()[minISR]; replicationFactor >= 3 && !set {
-		err := o.opts.Propose(ctx, raft.AlterConfigs{Resources: []raft.ConfigChange{{
-			Resource: raft.ConfigResource{Type: raft.ConfigBroker}, Set: map[string]string{minISR: "2"}, ExpectAbsent: []string{minISR},
-		}}})
+		err := o.opts.Propose(ctx, raft.SetDefaultMinISR())
 		if err != nil && !errors.Is(err, raft.ConfigMismatch) {
 			return err
 		}

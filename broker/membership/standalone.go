@@ -39,7 +39,10 @@ func (s *standalone) Open(ctx context.Context, d *dirs.Dirs) (err error) {
 	if err := s.form(ctx); err != nil {
 		return err
 	}
-	return d.SetClusterID(s.meta.Image().ClusterID)
+	if err := d.SetClusterID(s.meta.Image().ClusterID); err != nil {
+		return err
+	}
+	return s.followFile(ctx)
 }
 
 // form creates the cluster if there is none.

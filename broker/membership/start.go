@@ -42,7 +42,7 @@ func (c *clustered) Open(ctx context.Context, d *dirs.Dirs) error {
 	c.openBalancer(c.handOvers.prepareCommands)
 	c.controller = controller.Run(c.meta, controller.Options{
 		Config: c.o.Cluster.Controller, Logger: c.log, Choose: c.chooseForController, Damaged: c.o.Damaged,
-		PrepareHandOvers: c.handOvers.prepareDecision,
+		PrepareHandOvers: c.handOvers.prepareDecision, Settings: c.fileDecision,
 	})
 	done := c.waitingFor("a quorum of the cluster's voters")
 	_, err = c.meta.AwaitReady(ctx)
@@ -54,14 +54,11 @@ func (c *clustered) Open(ctx context.Context, d *dirs.Dirs) error {
 	if err := c.untilAnswered(ctx, func() error { return explain(c.meta.Form(ctx)) }); err != nil {
 		return fmt.Errorf("form the cluster: %w", err)
 	}
-	if err := c.dirs.SetClusterID(c.meta.Image().ClusterID); err != nil {
-		return err
-	}
-	return c.proposeSettings(ctx)
+	return c.dirs.SetClusterID(c.meta.Image().ClusterID)
 }
 
-// openNode opens the raft replica. A node that joins waits there until a member of the cluster admits it. raft.Open cannot be
-// cancelled, so it runs on a goroutine of its own.
+// openNode opens the raft replica. A node that joins waits there until a member of the cluster admits it, and a first node
+// until the others have responded. Only the latter wait can be cancelled, so raft.Open runs on a goroutine of its own.
 func (c *clustered) openNode(ctx context.Context, l net.Listener) error {
 	o := c.o.Cluster
 	type result struct {
@@ -71,7 +68,7 @@ func (c *clustered) openNode(ctx context.Context, l net.Listener) error {
 	done := make(chan result, 1)
 	cluster := &raft.Cluster{
 		Listener: l, Advertise: c.addr, Peers: o.Peers, Bootstrap: o.Bootstrap, Join: o.Join, ClusterID: c.dirs.Home().ClusterID(),
-		DirectoryID: c.directory, IncarnationID: c.incarnation, Settings: sharedSettingsIn(c.o.File),
+		DirectoryID: c.directory, IncarnationID: c.incarnation, Cancel: ctx.Done(),
 		TLS: o.TLS, Secret: o.Secret, TickMillis: o.TickMillis, ElectionTicks: o.ElectionTicks,
 	}
 	go func() {
@@ -84,8 +81,9 @@ func (c *clustered) openNode(ctx context.Context, l net.Listener) error {
 		}
 		done <- result{n, err}
 	}()
-	waited := c.waitingFor("a member of the cluster to admit this node")
-	defer waited()
+	if !o.Bootstrap { // package raft names the first nodes that are missing
+		defer c.waitingFor("a member of the cluster to admit this node")()
+	}
 	select {
 	case r := <-done:
 		c.meta = r.n
@@ -121,7 +119,8 @@ func explain(err error) error {
 	case refused != nil && refused.Code == transport.RefusedUnknown:
 		return err // its text says what to do
 	case errors.Is(err, raft.ErrReplaced):
-		return fmt.Errorf("%w; if the old data directory is lost for good, remove its node from the cluster (millrace cluster remove) and start this one with --join", err)
+		return fmt.Errorf("%w; if this node has served before, mount its disk; "+
+			"if the old data directory is lost for good, remove its node from the cluster (millrace cluster remove) and start this one with --join", err)
 	case errors.Is(err, raft.ErrOldCopy):
 		return fmt.Errorf("%w; its other nodes have it: remove this node from the cluster (millrace cluster remove) and let it --join with an empty directory; "+
 			"keep this one if it has the only replica of some partitions", err)
@@ -175,6 +174,7 @@ func (c *clustered) Enter(ctx context.Context) error {
 			}
 			c.awaitFirstComparison(ctx)
 			c.watchRejoin()
+			c.warnOfSettings(img)
 			c.o.Go(c.logStanding)
 			return nil
 		}

@@ -26,6 +26,8 @@ type ClusterStatus struct {
 	Tolerance *Tolerance `json:"tolerance,omitempty"`
 	// VotesMove means that the controller's version moves the votes of dead nodes.
 	VotesMove bool `json:"votes_move,omitempty"`
+	// CopiedSettings are in force whatever the nodes' files say, although no command is known to have set them.
+	CopiedSettings []CopiedSetting `json:"copied_settings,omitempty"`
 }
 
 // NodeStatus is one node of a cluster.

@@ -35,7 +35,7 @@ func (o *Operator) Status(ctx context.Context) (ClusterStatus, error) {
 	img := o.meta.Image()
 	s := ClusterStatus{
 		ClusterID: img.ClusterID, AnsweredBy: o.opts.NodeID, Controller: raft.NoBroker, ControllerEpoch: int64(img.Controller.Epoch),
-		Level: int(img.Level), LevelPossible: int(possibleLevel(img)),
+		Level: int(img.Level), LevelPossible: int(possibleLevel(img)), CopiedSettings: copiedSettings(o.opts.Config, img),
 	}
 	if l, ok := o.meta.Leader(); ok && quorum && l.NodeID == img.Controller.NodeID {
 		s.Controller = l.NodeID

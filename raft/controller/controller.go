@@ -32,6 +32,9 @@ type Options struct {
 	// PrepareHandOvers waits briefly until the leaders that a planned command would replace have successors with all acknowledged
 	// records. behind tells the partitions that must be left out. If PrepareHandOvers is nil, such commands are proposed at once.
 	PrepareHandOvers func(ctx context.Context, cmd raft.Command) (behind func(topic raft.UUID, partition int32) bool)
+	// Settings returns the change that gives an image the settings of this node's file, or false if it has them. The controller proposes
+	// it before any other decision, so that none rests on the file of an earlier controller. It must not block, and may be nil.
+	Settings func(*raft.Image) (Decision, bool)
 }
 
 // Controller runs a Core beside a node. It observes heartbeats at all times, and decides while the node is the
@@ -212,6 +215,11 @@ func (c *Controller) run(ctx context.Context) {
 		epoch, leads := c.n.ControllerEpoch()
 		if !leads {
 			epoch = 0
+		}
+		if leads && c.o.Settings != nil {
+			if d, differs := c.o.Settings(c.n.Image()); differs {
+				c.propose(ctx, d) // the next tick repeats one that has failed
+			}
 		}
 		voters := c.voterNodes()
 		c.mu.Lock()

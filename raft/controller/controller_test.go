@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -102,9 +103,11 @@ func (f *fleet) register(b *broker) {
 // startAll starts three brokers and registers them. port is where their clients come, if they do.
 func (f *fleet) startAll(port int32) {
 	f.t.Helper()
+	var starting sync.WaitGroup // the first nodes wait for each other
 	for i := range int32(3) {
-		f.start(i+1, true).port = port
+		starting.Go(func() { f.start(i+1, true).port = port })
 	}
+	starting.Wait()
 	for i := range int32(3) {
 		f.register(f.brokers[i+1])
 	}

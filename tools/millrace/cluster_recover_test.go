@@ -7,6 +7,7 @@ import (
 	"net"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -28,19 +29,21 @@ func twoStopped(t *testing.T) []string {
 		must.OK(t, err)
 		listeners[i] = l
 	}
-	nodes := make([]*raft.Node, 2)
+	nodes, errs := make([]*raft.Node, 2), make([]error, 2)
+	var opening sync.WaitGroup // the first nodes wait for each other
 	for i, dir := range dirs {
 		e, err := engine.Open(engine.Options{Dir: dir, NodeID: int32(i) + 1, CommitBytesMax: 256 << 10, RingBytes: 2 << 20, WALFileBytes: 1 << 20, WALBytes: 4 << 20, DiskReserveBytes: 1})
 		must.OK(t, err)
 		must.OK(t, e.Close(ctx))
-		n, err := raft.Open(raft.Options{Dir: filepath.Join(dir, "raft"), NodeID: int32(i) + 1, Cluster: &raft.Cluster{
+		o := raft.Options{Dir: filepath.Join(dir, "raft"), NodeID: int32(i) + 1, Cluster: &raft.Cluster{
 			Listener: listeners[i], Peers: []raft.Peer{{NodeID: int32(2 - i), Addr: listeners[1-i].Addr().String()}}, Bootstrap: true,
 			DirectoryID: raft.UUID(e.DirectoryID()), IncarnationID: raft.NewUUID(),
-		}})
-		must.OK(t, err)
-		defer func() { must.OK(t, n.Close()) }()
-		nodes[i] = n
+		}}
+		opening.Go(func() { nodes[i], errs[i] = raft.Open(o) })
 	}
+	opening.Wait()
+	must.OK(t, errors.Join(errs...))
+	defer func() { must.OK(t, errors.Join(nodes[1].Close(), nodes[0].Close())) }()
 	must.OK(t, nodes[0].Form(ctx))
 	for _, c := range []raft.Command{
 		raft.RegisterBroker{ID: 1, DirectoryID: raft.NewUUID(), IncarnationID: raft.NewUUID(), Host: "h", MaxLevel: raft.MaxLevel},

@@ -5,7 +5,7 @@ growFrom: 0
 # Nodes without a vote that join later. They hold and lead partitions like the others. Drain and remove a node before you lower this.
 extraNodes: 0
 
-# Whether nodes with empty volumes may form a new cluster. Set it to false once the cluster runs: then a node that has lost its volume
+# Whether the voters may form a new cluster if all their volumes are empty. Set it to false once the cluster runs: then a node that has lost its volume
 # can only join. That restarts nothing. Empty: true until a helm upgrade finds all nodes ready, which helm template and Argo CD never do.
 bootstrap: ""
 

@@ -16,9 +16,9 @@ func (s *Commands) RaftCluster(group string) *cobra.Command {
 		Long: `Run a broker as a node of a cluster. The nodes replicate metadata with Raft, and each partition from its leader to
 its followers. The command also takes the server's flags, before or after its name.
 
-The first nodes (one, three or five) are all started with --bootstrap and with each other as --peers, in any order. A later
-node is started with --join and some members as --peers, then millrace cluster add gives it a vote. Once a data
-directory belongs to a cluster, --bootstrap and --join are ignored.
+The first nodes (one, three or five) are all started with --bootstrap and with each other as --peers, in any order. They
+form the cluster once all of them run. A later node is started with --join and some members as --peers, then millrace cluster add
+gives it a vote. Once a data directory belongs to a cluster, --bootstrap and --join are ignored.
 
 By default the data is in ./data/node-ID and the admin address is 127.0.0.1, port 9643 + ID.`,
 		Example: `  millrace --node-id 1 --kafka-port 9092 raft-cluster --raft-addr 127.0.0.1:9192 --peers "2@localhost:9193,3@localhost:9194" --bootstrap

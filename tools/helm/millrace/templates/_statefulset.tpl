@@ -154,7 +154,7 @@ spec:
             {{- end }}
             - {name: cluster, containerPort: 9192}
             - {name: admin, containerPort: 9644}
-          # Recovery reads at most the write-ahead log, and the first start waits for a quorum.
+          # Recovery reads at most the write-ahead log, and the first start waits for all voters.
           startupProbe:
             httpGet: {path: /healthz, port: admin}
             periodSeconds: 5
