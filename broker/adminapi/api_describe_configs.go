@@ -2,6 +2,8 @@ package adminapi
 
 import (
 	"context"
+	"maps"
+	"math"
 	"strconv"
 
 	"millrace/broker/acl"
@@ -76,7 +78,7 @@ func (h *Handlers) describeResource(img *raft.Image, q *kmsg.DescribeConfigsRequ
 		if img.Topic(q.ResourceName) == nil {
 			return nil, request.Errorf(errcode.UnknownTopicOrPartition, "This server does not host this topic-partition.")
 		}
-		return h.conf.DescribeTopic(img.TopicConfig(q.ResourceName), names), nil
+		return h.conf.DescribeTopic(describedOverrides(img, q.ResourceName), names), nil
 	case kmsg.ConfigResourceTypeBroker:
 		if q.ResourceName == "" {
 			return config.DescribeDynamic(img.ClusterConfig(), config.DynamicDefaultBroker, names), nil
@@ -103,6 +105,23 @@ func (h *Handlers) describeResource(img *raft.Image, q *kmsg.DescribeConfigsRequ
 	default:
 		return nil, resourceTypeFault(q.ResourceType)
 	}
+}
+
+// describedOverrides returns a topic's overrides for DescribeConfigs. __transaction_state is created with a min.insync.replicas for
+// three replicas, which it keeps for the day on which it has them. Until then clients get the value in effect, because they compare
+// it with the ISR.
+func describedOverrides(img *raft.Image, topic string) map[string]string {
+	overrides := img.TopicConfig(topic)
+	if topic != topicname.TransactionState || overrides[config.MinInsyncReplicas] == "" {
+		return overrides
+	}
+	t, least := img.Topic(topic), math.MaxInt
+	for _, p := range t.Partitions.All() {
+		least = min(least, img.MinISR(t, p))
+	}
+	overrides = maps.Clone(overrides)
+	overrides[config.MinInsyncReplicas] = strconv.Itoa(least)
+	return overrides
 }
 
 // configFault returns an error if the client has no right on the settings of a resource. Those of brokers need a right on

@@ -9,6 +9,7 @@ import (
 	"millrace/broker/acl"
 	"millrace/broker/audit"
 	"millrace/broker/config"
+	"millrace/broker/membership"
 	"millrace/broker/request"
 	"millrace/broker/topicname"
 	"millrace/raft"
@@ -80,16 +81,16 @@ func (h *Handlers) MendTransactionTopic(ctx context.Context, t *raft.Topic) {
 	h.log.Warn("settings of internal topic corrected: a client had created it", "topic", t.Name, "settings", fmt.Sprint(set), "error", err)
 }
 
-// createInternalTopic creates the topic of a coordinator. If there are too few brokers for its replication factor, the
-// topic gets fewer replicas.
+// createInternalTopic creates the topic of a coordinator. As in Kafka, that fails while a cluster has too few brokers for an explicit
+// replication factor. A standalone broker creates one replica, because no other broker can join it.
 func (h *Handlers) createInternalTopic(ctx context.Context, name string, configs map[string]string, partitions int32, factor func(brokers int) int) error {
 	img := h.view.Image()
-	known := knownBrokers(img)
-	rf := factor(known)
-	if rf > known && known > 0 {
-		h.log.Warn("internal topic created with fewer replicas than configured, because there are too few brokers", "topic", name, "wanted", rf, "brokers", known)
-		rf = known
+	wanted := factor(knownBrokers(img))
+	rf := h.member.ReplicationFactor(wanted)
+	if rf < wanted {
+		h.log.Warn("internal topic created with fewer replicas than configured, because the broker runs alone", "topic", name, "wanted", wanted)
 	}
+	membership.NoteFileOrigins(h.conf, img, name, configs)
 	return ignoreExisting(h.createTopicNow(ctx, img, raft.NewTopic{Name: name, Internal: true, Configs: configs}, partitions, rf))
 }
 

@@ -76,7 +76,7 @@ func (h *Handlers) findOne(ctx context.Context, rc *request.Context, kind int8, 
 	if t == nil {
 		if err := create(ctx); err != nil {
 			h.log.Warn("cannot create a coordinator's internal topic", "topic", topic, "error", err)
-			return refuse(errcode.CoordinatorNotAvailable, topic+" could not be created")
+			return refuse(errcode.CoordinatorNotAvailable, topic+" could not be created: "+err.Error())
 		}
 		img = h.view.Image()
 		if t = img.Topic(topic); t == nil {
