@@ -16,7 +16,7 @@ for program in dpkg setpriv; do
   command -v "$program" >/dev/null || skip "the package is not tested: $program is not installed"
 done
 exec 9</var/lib/dpkg && flock 9 # one test at a time on a machine
-for path in /usr/bin/millrace /etc/millrace /var/lib/millrace; do
+for path in /usr/bin/millrace /etc/millrace /var/lib/millrace /var/cache/millrace; do
   [ ! -e "$path" ] || skip "the package is not tested: this machine has a Millrace, or what one left ($path)"
 done
 ! getent passwd millrace >/dev/null || skip "the package is not tested: this machine has a user millrace"

@@ -11,6 +11,9 @@ import (
 
 // startNode starts the broker that the options describe.
 func startNode(ctx context.Context, p *plan, log *slog.Logger) (node, error) {
+	if err := p.checkGuard(); err != nil {
+		return nil, err
+	}
 	b, err := broker.Start(ctx, broker.Options{
 		DataDir:    p.config.DataDir(),
 		MoreDirs:   p.config.DataDirs()[1:],
@@ -28,6 +31,7 @@ func startNode(ctx context.Context, p *plan, log *slog.Logger) (node, error) {
 	if err != nil {
 		return nil, err // not a typed nil in an interface
 	}
+	p.setGuard(log)
 	return b, nil
 }
 

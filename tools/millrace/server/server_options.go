@@ -51,6 +51,7 @@ type serverOptions struct {
 	cacheBytes      cli.ByteSize
 	walBytes        cli.ByteSize
 	walDir          string
+	guardDir        string
 	auditFile       string
 	tier            string
 	networkBytes    cli.ByteSize
@@ -110,6 +111,7 @@ func (o *serverOptions) flagSet() *pflag.FlagSet {
 	fs.Var(&o.networkBytes, "network-bytes", "memory for requests and responses, over all connections (0: based on the machine and socket.request.max.bytes)")
 	fs.Var(&o.walBytes, "wal-bytes", "disk space for the WAL, over all shards; limits what a restart must read (0: based on the disk's size)")
 	fs.StringVar(&o.walDir, "wal-dir", "", "directory for the WAL on a separate disk; the WAL is moved there at startup; pass the data directory to move it back (default: its current place)")
+	fs.StringVar(&o.guardDir, "guard-dir", "", "directory on the system disk in which the broker notes that it has served; it then refuses to start with an empty data directory, as when its disk is not mounted")
 	fs.StringVar(&o.tier, "tier", "", "`URL` of the store for tiered topics: s3://BUCKET/PREFIX, with ?endpoint=URL for other servers than Amazon's, or file:///PATH")
 	fs.Var(&o.shutdownTimeout, "shutdown-timeout", "time limit for a graceful shutdown, after which the process exits anyway")
 	o.set = cli.WithEnvironment(fs)
@@ -139,6 +141,7 @@ type plan struct {
 	store      *store.Watched    // nil without tiered storage
 	adminHosts []string          // see admin.Server.AllowHosts
 	tokenFile  string            // see admin.Server.AllowTokens
+	guardDir   string            // see checkGuard; "" for none
 	// secured protects the admin address, and requires a protected cluster port; see config.Secured.
 	secured bool
 	// tlsBetweenNodes is the line of the file that requires TLS on the cluster port, or empty.
@@ -227,7 +230,7 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 	if err != nil {
 		return nil, cli.Usage(file.Locate(err))
 	}
-	p.config, p.adminHosts, p.adminRecords = c, o.adminHosts, o.adminRecords
+	p.config, p.adminHosts, p.adminRecords, p.guardDir = c, o.adminHosts, o.adminRecords, o.guardDir
 	p.secured, p.tlsBetweenNodes = config.Secured(values), file.TLSBetweenNodes()
 	if err := p.useTokenFile(o.tokenFile); err != nil {
 		return nil, err

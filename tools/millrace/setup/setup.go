@@ -97,7 +97,8 @@ func keepToken(file string) (string, error) {
 	return strings.TrimSpace(string(text)), err
 }
 
-// variables returns the environment file of a node.
+// variables returns the environment file of a node. MILLRACE_BOOTSTRAP can stay in it: the unit sets MILLRACE_GUARD_DIR, so a node
+// that has served does not start again with an empty directory.
 func variables(hosts []string, id int) string {
 	var peers []string
 	for i, host := range hosts[:Voters] {
