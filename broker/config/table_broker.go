@@ -151,11 +151,11 @@ var brokerSettings = []Setting{
 	},
 	{
 		Name: "offsets.topic.replication.factor", Type: Short, Default: "3", Valid: between(1, 32767),
-		Doc: "Replication factor of __consumer_offsets. If this is not set, a cluster with fewer brokers uses one replica per broker.",
+		Doc: "Replication factor of __consumer_offsets, when it is created. " + fewerBrokers,
 	},
 	{
 		Name: "offsets.topic.segment.bytes", Type: Int, Default: "104857600", Valid: atLeast(1),
-		Doc: "segment.bytes of __consumer_offsets, when it is created; at least 16384.",
+		Doc: "segment.bytes of __consumer_offsets; at least 16384. " + ofInternalTopic,
 	},
 	{
 		Name: "producer.id.expiration.ms", Type: Int, Default: "86400000", Valid: atLeast(1), Update: ClusterWide,
@@ -202,7 +202,13 @@ var brokerSettings = []Setting{
 }
 
 // agreedOn is added to the documentation of settings that the controller uses.
-const agreedOn = "In a cluster the cluster-wide value applies. A new cluster takes it from a node's file."
+const agreedOn = "In a cluster the cluster-wide value applies, or else that of the controller's file."
+
+// Sentences that the settings of both internal topics share.
+const (
+	fewerBrokers    = "A cluster with fewer brokers waits for more if this is set, and otherwise uses one replica per broker. A standalone broker uses one."
+	ofInternalTopic = "The controller's file decides, unless a command has set the topic's value."
+)
 
 // maxPartitions limits the partitions of a topic created in one request.
 const maxPartitions = 100_000

@@ -29,7 +29,7 @@ var transactionSettings = []Setting{
 	},
 	{
 		Name: "transaction.state.log.min.isr", Type: Int, Default: "2", Valid: atLeast(1),
-		Doc: "min.insync.replicas of __transaction_state, when it is created. Values above the number of replicas mean all replicas.",
+		Doc: "min.insync.replicas of __transaction_state. Values above the number of replicas mean all replicas. " + ofInternalTopic,
 	},
 	{
 		Name: "transaction.state.log.num.partitions", Type: Int, Default: "50", Valid: between(1, maxPartitions), InKafka: atLeast(1),
@@ -37,11 +37,11 @@ var transactionSettings = []Setting{
 	},
 	{
 		Name: "transaction.state.log.replication.factor", Type: Short, Default: "3", Valid: between(1, 32767),
-		Doc: "Replication factor of __transaction_state. If this is not set, a cluster with fewer brokers uses one replica per broker.",
+		Doc: "Replication factor of __transaction_state, when it is created. " + fewerBrokers,
 	},
 	{
 		Name: "transaction.state.log.segment.bytes", Type: Int, Default: "104857600", Valid: atLeast(1),
-		Doc: "segment.bytes of __transaction_state, when it is created; at least 16384.",
+		Doc: "segment.bytes of __transaction_state; at least 16384. " + ofInternalTopic,
 	},
 	{
 		Name: "transactional.id.expiration.ms", Type: Int, Default: "604800000", Valid: atLeast(1),
