@@ -219,7 +219,10 @@ func (n *Node) Form(ctx context.Context) error {
 		if len(members) > 0 {
 			return fmt.Errorf("%w: --bootstrap: node %d belongs to cluster %s, and takes this node for a member", ErrReplaced, members[0].NodeID, members[0].ClusterID)
 		}
-		if m, err = n.formCluster(ctx); err != nil {
+		if n.cluster == nil || len(n.cluster.members) == 0 {
+			return fmt.Errorf("%w: nothing to form", ErrNotMember)
+		}
+		if m, err = n.cluster.form(ctx); err != nil {
 			return err
 		}
 	}
@@ -236,15 +239,13 @@ func (n *Node) Form(ctx context.Context) error {
 	return err
 }
 
-// formCluster proposes a new cluster of the first nodes, and returns an image that has this or another node's.
-func (n *Node) formCluster(ctx context.Context) (*Image, error) {
-	if n.cluster == nil || len(n.cluster.members) == 0 {
-		return nil, fmt.Errorf("%w: nothing to form", ErrNotMember)
-	}
+// form proposes a new cluster of the first nodes, and returns an image that has this or another node's.
+func (k *clusterNode) form(ctx context.Context) (*Image, error) {
+	n := k.n
 	c := FormCluster{ClusterID: NewUUID().String(), Level: MaxLevel}
-	for _, id := range slices.Sorted(maps.Keys(n.cluster.members)) {
+	for _, id := range slices.Sorted(maps.Keys(k.members)) {
 		node := int32(id - 1)
-		if len(n.cluster.members) == 1 {
+		if len(k.members) == 1 {
 			node = n.o.NodeID
 		}
 		c.Replicas = append(c.Replicas, Replica{ID: id, NodeID: node})

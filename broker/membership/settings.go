@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 
@@ -106,9 +107,9 @@ func followFile(file *config.Broker, img *raft.Image) (changes []raft.ConfigChan
 	return changes, what
 }
 
-// fileDecision is controller.Options.Settings.
-func (c *clustered) fileDecision(img *raft.Image) (controller.Decision, bool) {
-	changes, what := followFile(c.o.File, img)
+// fileDecision is controller.Options.Settings for a node with this file.
+func fileDecision(file *config.Broker, img *raft.Image) (controller.Decision, bool) {
+	changes, what := followFile(file, img)
 	if len(changes) == 0 {
 		return controller.Decision{}, false
 	}
@@ -207,23 +208,23 @@ func copiedSettings(file *config.Broker, img *raft.Image) (copied []CopiedSettin
 
 // warnOfSettings logs the values of the metadata that this node's file does not explain. The controller has stored those of its
 // file before it unfences a broker.
-func (c *clustered) warnOfSettings(img *raft.Image) {
-	for _, s := range copiedSettings(c.o.File, img) {
-		c.log.Warn(s.Advice())
+func warnOfSettings(log *slog.Logger, file *config.Broker, img *raft.Image) {
+	for _, s := range copiedSettings(file, img) {
+		log.Warn(s.Advice())
 	}
 	for _, s := range fileSettings {
 		if s.resource.Type == raft.ConfigTopic && img.Topic(s.resource.Name) == nil {
 			continue
 		}
 		stored := img.Config(s.resource)
-		value, from := s.valueBy(c.o.File, img)
+		value, from := s.valueBy(file, img)
 		switch origin := raft.OriginIn(stored, s.key); {
 		case stored[s.key] == value, from != raft.FromFile && origin != raft.FromFile:
 		case origin == raft.FromCommand, origin == raft.FromUnknown && stored[s.key] != "":
-			c.log.Warn("a setting of the configuration file is not in effect: the cluster has a dynamic value, which millrace config unset removes",
+			log.Warn("a setting of the configuration file is not in effect: the cluster has a dynamic value, which millrace config unset removes",
 				"name", s.name, "file", value, "cluster", stored[s.key])
 		default:
-			c.log.Warn("the configuration file of the controller differs from this node's, and decides for all nodes: give all nodes the same value",
+			log.Warn("the configuration file of the controller differs from this node's, and decides for all nodes: give all nodes the same value",
 				"name", s.name, "file", value, "cluster", stored[s.key], "controller", img.Controller.NodeID)
 		}
 	}

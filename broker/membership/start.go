@@ -42,7 +42,8 @@ func (c *clustered) Open(ctx context.Context, d *dirs.Dirs) error {
 	c.openBalancer(c.handOvers.prepareCommands)
 	c.controller = controller.Run(c.meta, controller.Options{
 		Config: c.o.Cluster.Controller, Logger: c.log, Choose: c.chooseForController, Damaged: c.o.Damaged,
-		PrepareHandOvers: c.handOvers.prepareDecision, Settings: c.fileDecision,
+		PrepareHandOvers: c.handOvers.prepareDecision,
+		Settings:         func(img *raft.Image) (controller.Decision, bool) { return fileDecision(c.o.File, img) },
 	})
 	done := c.waitingFor("a quorum of the cluster's voters")
 	_, err = c.meta.AwaitReady(ctx)
@@ -174,7 +175,7 @@ func (c *clustered) Enter(ctx context.Context) error {
 			}
 			c.awaitFirstComparison(ctx)
 			c.watchRejoin()
-			c.warnOfSettings(img)
+			warnOfSettings(c.log, c.o.File, img)
 			c.o.Go(c.logStanding)
 			return nil
 		}
