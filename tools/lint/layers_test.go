@@ -55,7 +55,7 @@ var layers = map[string][]string{
 	"broker/internal/copyrate":  {"broker/config", "raft"},
 	"broker/internal/inventory": {"broker/replica", "engine/dirs", "raft"},
 	// What makes a broker a node of its cluster.
-	"broker/membership": {"broker/internal/admission", "broker/balance", "broker/config", "broker/internal/compare", "broker/internal/handover", "broker/internal/quorum", "broker/internal/retreat", "broker/internal/roles", "broker/internal/slowparts", "broker/logging", "broker/pace", "broker/replica", "broker/replication", "engine", "raft"},
+	"broker/membership": {"broker/internal/admission", "broker/balance", "broker/config", "broker/internal/compare", "broker/internal/handover", "broker/internal/quorum", "broker/internal/retreat", "broker/internal/roles", "broker/internal/slowparts", "broker/logging", "broker/pace", "broker/replica", "broker/replication", "broker/topicname", "engine", "raft"},
 	"broker/balance":    {"broker/config", "broker/internal/copyrate", "broker/internal/inventory", "broker/logging", "broker/replica", "engine/dirs", "raft"},
 	"broker/logging":    {},
 	"broker/errcode":    {},
