@@ -334,7 +334,7 @@ func (l *Log) placeLarge(b []byte, h *batch.Header) error {
 	s.large.feeding, s.large.first = f, first
 	s.mu.Unlock()
 	l.tail.Push(h.BaseOffset, l.seq, unplaced, f.slab, f.pos, f.size)
-	l.waits(f.size)
+	l.waits(h, f.size)
 	l.touched(first)
 	l.applyToHead(dst, h)
 	l.appendedEnd.Store(l.end)

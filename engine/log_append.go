@@ -155,7 +155,7 @@ func (l *Log) putBatch(res *reservation, b []byte, h *batch.Header) {
 	ref := &res.c.rows[res.row]
 	ref.log, ref.seq, ref.end, ref.msgs, ref.wait = l, l.seq, l.end, h.NumRecords, l.flushedAtOnce(h)
 	l.tail.Push(h.BaseOffset, l.seq, res.c.lsn, res.c.slab, res.c.start+res.pos, len(b))
-	l.waits(len(b))
+	l.waits(h, len(b))
 	l.touched(res.c.lsn)
 	l.applyToHead(b, h)
 	l.appendedEnd.Store(l.end)
@@ -176,9 +176,12 @@ func (l *Log) flushedAtOnce(h *batch.Header) *waiter {
 }
 
 // waits counts a batch of n bytes that is in the ring and in no segment yet. mu must be held.
-func (l *Log) waits(n int) {
+func (l *Log) waits(h *batch.Header, n int) {
 	if l.unmoved == 0 {
 		l.arrived.waiting = l.e.now().UnixMilli()
+	}
+	if h.Unstamped() {
+		l.arrived.unstamped = l.e.now().UnixMilli()
 	}
 	l.unmoved += int64(n)
 }

@@ -133,6 +133,7 @@ func (m *mover) writeRun(l *Log, durable uint64, lane gate.Lane, limit int) erro
 	m.batches = m.batches[:copiedWithin(m.batches, limit)]
 	for i := range m.batches {
 		b := &m.batches[i]
+		b.Unstamped = m.arrived.unstamped
 		if b.Arrived = m.arrived.waiting; b.Pins == nil { // an opening takes the age of kept files from their segments
 			b.Arrived = m.arrived.of(&m.entries[i])
 		}

@@ -290,7 +290,10 @@ func (r *recovery) pushBatch(l *Log, c *format.Commit, row *format.Row, h *batch
 	l.end = h.NextOffset()
 	l.restoreHighWater(row.HW)
 	l.tail.Push(h.BaseOffset, row.Seq, c.Head.LSN, b, at, size)
-	l.waits(size)
+	if l.waits(h, size); h.Unstamped() {
+		l.stable.CheckpointDue.Store(true) // the WAL has no time for it, and each further crash would renew its age
+		r.s.checkpointer.urgent.Store(true)
+	}
 	l.arrived.inheritedEnd = l.end
 	l.touched(l.tail.Newest().Oldest())
 	l.applyToHead(b.Bytes()[at:at+size], h)

@@ -101,6 +101,7 @@ func (e *Engine) applyRetention(byAge bool) {
 		if e.refusal() != nil {
 			return
 		}
+		l.storeArrivals(now.UnixMilli())
 		e.warnOfRetention(l, l.applyRetention(now.UnixMilli(), trusted, byAge))
 	}
 }
@@ -179,11 +180,7 @@ func (c *LogConfig) expired(g *segments.Info, ended, now int64) bool {
 	if c.RetentionMillis < 0 || c.RetentionBytes == 0 {
 		return c.RetentionBytes == 0
 	}
-	newest := c.ageFrom(now, g.MaxTime, ended)
-	if newest < 0 {
-		newest = g.Created // batches without timestamps
-	}
-	return now-newest > c.RetentionMillis
+	return now-c.ageFrom(now, g.Newest(), ended) > c.RetentionMillis
 }
 
 // retainedFrom is the start that retention asks for, at least from. It deletes whole sealed segments that end above from
@@ -253,10 +250,7 @@ func (l *Log) ringExpired(now int64, cfg *LogConfig) bool {
 		return cfg.RetentionBytes == 0
 	}
 	for _, e := range slices.Backward(l.tail.Unmoved()) {
-		newest := cfg.ageFrom(now, batch.PeekMaxTimestamp(e.Bytes()), l.arrived.waiting)
-		if newest < 0 {
-			newest = l.arrived.waiting
-		}
+		newest := max(cfg.ageFrom(now, batch.PeekMaxTimestamp(e.Bytes()), l.arrived.waiting), l.arrived.unstamped)
 		if now-newest <= cfg.RetentionMillis {
 			return false
 		}

@@ -96,6 +96,11 @@ func (h *Header) IsControl() bool { return h.Attributes&attrControl != 0 }
 // IsTransactional reports whether the batch belongs to a transaction.
 func (h *Header) IsTransactional() bool { return h.Attributes&attrTransactional != 0 }
 
+// Unstamped reports whether the header shows a record without a timestamp: either no record has one, or the first has none.
+func (h *Header) Unstamped() bool {
+	return h.MaxTimestamp < 0 || h.BaseTimestamp == NoTimestamp && !h.LogAppendTime()
+}
+
 // LogAppendTime reports whether the broker has set MaxTimestamp, which is then the timestamp of every record of the batch.
 func (h *Header) LogAppendTime() bool { return h.Attributes&attrLogAppendTime != 0 }
 

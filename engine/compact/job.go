@@ -81,7 +81,7 @@ func (w *Worker) prepare(l Log, now time.Time) *job {
 		j.segments = j.segments[1:]
 	}
 	for _, g := range j.segments {
-		j.frozen = append(j.frozen, planSegment{base: g.Base, next: g.Next, size: g.Bytes, maxTime: g.MaxTime, created: g.Created, settled: g.Sealed})
+		j.frozen = append(j.frozen, planSegment{base: g.Base, next: g.Next, size: g.Bytes, maxTime: g.Newest(), created: g.Created, settled: g.Sealed})
 	}
 	upTo := j.cleanedUpTo(j.state.upTo)
 	if upTo > 0 {

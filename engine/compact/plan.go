@@ -8,7 +8,7 @@ import "millrace/engine/segments"
 type planSegment struct {
 	base, next int64
 	size       int64 // of its batches
-	maxTime    int64
+	maxTime    int64 // segments.Info.Newest
 	created    int64 // when its first batch was appended, unix milliseconds
 	settled    bool  // sealed and flushed, with its name
 }

@@ -197,6 +197,9 @@ type SegmentEntry struct {
 	Created          int64
 	Sealed, HasFile  bool
 	Kept             KeptRange
+	// Unstamped is when the newest batch without a timestamp arrived, in Unix milliseconds; 0 if no such time is known. It is stored,
+	// negated, in the place of MaxBase, which is then read as -1. Earlier versions keep a negative MaxBase, and index nothing with it.
+	Unstamped int64
 }
 
 // FileName is the name of the segment's file, see SegmentFile.
@@ -256,7 +259,11 @@ func (e *LogEntry) AppendTo(b []byte) []byte {
 			f |= segmentStubs
 		}
 		b = binary.AppendUvarint(b, f)
-		for _, v := range []int64{g.Base, g.Next - g.Base, g.Size, g.MaxTime, g.MaxBase, g.Created} {
+		maxBase := g.MaxBase
+		if g.Unstamped > 0 {
+			maxBase = -g.Unstamped
+		}
+		for _, v := range []int64{g.Base, g.Next - g.Base, g.Size, g.MaxTime, maxBase, g.Created} {
 			b = binary.AppendVarint(b, v)
 		}
 		b = binary.AppendUvarint(b, g.Generation)
@@ -425,7 +432,9 @@ func (g *SegmentEntry) decode(d *fields) {
 	g.Next = g.Base + d.varint()
 	g.Size = d.varint()
 	g.MaxTime = d.varint()
-	g.MaxBase = d.varint()
+	if g.MaxBase = d.varint(); g.MaxBase < -1 {
+		g.MaxBase, g.Unstamped = -1, max(-g.MaxBase, 0)
+	}
 	g.Created = d.varint()
 	g.Generation = d.uvarint()
 	if f&segmentStubs != 0 {

@@ -19,6 +19,8 @@ type Batch struct {
 	LSN   uint64 // of its commit
 	// Arrived is when it was first appended, in Unix milliseconds. 0 stands for now.
 	Arrived int64
+	// Unstamped is used if it has no timestamp: a time that is not before its arrival here, in Unix milliseconds. 0 stands for now.
+	Unstamped int64
 	// Kept is where it lies in a kept file, and Pins belong to that file. Both are zero if it must be copied.
 	Kept format.KeptPlace
 	Pins *Pins
@@ -285,7 +287,9 @@ func (a *Appender) publish() {
 	l.mu.Lock()
 	for i := range a.placed {
 		p := &a.placed[i]
-		g.addToIndex(&p.h, p.pos, interval)
+		if g.addToIndex(&p.h, p.pos, interval); p.h.Unstamped() {
+			g.unstamped = max(g.unstamped, cmp.Or(p.Unstamped, a.now))
+		}
 	}
 	l.size += a.kept.RecordBytes(a.pos) - g.bytes()
 	g.size = a.pos

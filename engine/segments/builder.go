@@ -23,6 +23,7 @@ type Builder struct {
 	written  int64 // bytes in the file
 	interval int64
 	window   window.ID
+	newest   int64 // greatest Info.Newest of the old segments
 }
 
 // NewBuilder creates the file for the successor of some neighbouring segments. It writes len(buf) bytes at a time, and buf must be
@@ -31,8 +32,10 @@ func (l *List) NewBuilder(old []Info, buf []byte, w window.ID) (*Builder, error)
 	l.Lock()
 	g := l.newSegment(old[0].Base, old[0].Created, l.NextGeneration())
 	l.Unlock()
+	var newest int64
 	for _, o := range old {
-		g.created = min(g.created, o.Created)
+		newest = max(newest, o.Newest())
+		g.created, g.unstamped = min(g.created, o.Created), max(g.unstamped, o.Unstamped)
 	}
 	var f disk.File
 	err := l.inFolder(func() (err error) {
@@ -43,7 +46,7 @@ func (l *List) NewBuilder(old []Info, buf []byte, w window.ID) (*Builder, error)
 		return nil, err
 	}
 	g.sealed, g.hasFile, g.indexDirty = true, true, true
-	return &Builder{g: g, f: f, buf: buf, window: w, interval: l.indexInterval.Load()}, nil
+	return &Builder{g: g, f: f, buf: buf, window: w, newest: newest, interval: l.indexInterval.Load()}, nil
 }
 
 // Generation is that of the new segment.
@@ -54,6 +57,9 @@ func (w *Builder) Add(b []byte, h *batch.Header) error {
 	g := w.g
 	if h.BaseOffset < g.next || h.Size() != len(b) {
 		panic(fmt.Sprintf("BUG: batch %d..%d (%d bytes of %d) is put behind %d", h.BaseOffset, h.LastOffset(), len(b), h.Size(), g.next))
+	}
+	if g.unstamped == 0 && h.NumRecords > 0 && h.Unstamped() {
+		g.unstamped = w.newest // compaction may have removed the timestamps by which the batch has aged so far
 	}
 	g.addToIndex(h, g.size, w.interval)
 	g.size += int64(len(b))

@@ -44,6 +44,7 @@ func (f *Flush) Add(l *List, e *format.LogEntry) error {
 			f.named = append(f.named, g)
 		}
 	}
+	l.indexMaxTime()
 	l.describe(e)
 	needed := 0
 	for _, g := range l.obsolete {
@@ -58,6 +59,16 @@ func (f *Flush) Add(l *List, e *format.LogEntry) error {
 	return nil
 }
 
+// indexMaxTime completes the time index of an active segment whose checkpoint entry has no room for maxBase; see
+// format.SegmentEntry.Unstamped. The write lock must be held.
+func (l *List) indexMaxTime() {
+	if g := l.active(); g != nil && g.unstamped > 0 {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		g.index.Times.Append(g.maxTime, g.maxBase) // does nothing if no record has a timestamp
+	}
+}
+
 // describe is the inverse of Restore.
 func (l *List) describe(e *format.LogEntry) {
 	e.Dropped, e.Quarantine, e.Seq, e.Epoch = l.Dropped, l.Quarantine, l.Seq, l.Epoch
@@ -70,7 +81,7 @@ func (l *List) describe(e *format.LogEntry) {
 		}
 		e.Segments = append(e.Segments, format.SegmentEntry{
 			Base: g.base, Next: g.next, Generation: g.generation, Size: g.size,
-			MaxTime: g.maxTime, MaxBase: g.maxBase, Created: g.created, Sealed: g.sealed, HasFile: g.hasFile, Kept: g.kept,
+			MaxTime: g.maxTime, MaxBase: g.maxBase, Created: g.created, Unstamped: g.unstamped, Sealed: g.sealed, HasFile: g.hasFile, Kept: g.kept,
 		})
 		if !g.sealed {
 			e.Active, e.Indexed = g.index, g.indexed

@@ -26,16 +26,30 @@ func (l *List) Restore(c *format.LogEntry) error {
 		e := &c.Segments[i]
 		g := &Segment{
 			list: l, base: e.Base, generation: e.Generation, size: e.Size, next: e.Next, sealed: e.Sealed,
-			maxTime: e.MaxTime, maxBase: e.MaxBase, created: e.Created, hasFile: e.HasFile, kept: e.Kept, indexed: -1,
+			maxTime: e.MaxTime, maxBase: e.MaxBase, created: e.Created, unstamped: e.Unstamped, hasFile: e.HasFile, kept: e.Kept, indexed: -1,
 		}
 		if !g.sealed {
 			g.index, g.indexed = c.Active, c.Indexed
+		}
+		if g.maxTime < 0 && g.unstamped == 0 {
+			l.date(g, c.Segments[i+1:])
 		}
 		l.dirMade = l.dirMade || g.hasFile
 		l.size += g.bytes()
 		l.segments = append(l.segments, g)
 	}
 	return nil
+}
+
+// date gives a time to a segment without timestamps that an earlier version or a repair has described. Its last batch came before
+// the next segment began, or else before now. The next checkpoint stores that time, so that later starts do not renew it.
+func (l *List) date(g *Segment, later []format.SegmentEntry) {
+	if len(later) > 0 && later[0].Created > g.created {
+		g.unstamped = later[0].Created
+	} else {
+		g.unstamped = l.store.o.Now().UnixMilli()
+	}
+	l.CheckpointDue.Store(true)
 }
 
 // Pin makes a restored segment with stubs one of p.

@@ -35,6 +35,8 @@ type Segment struct {
 	gone    bool                 // no longer part of the log
 	cut     bool                 // a truncation of this process has shortened it
 
+	unstamped int64 // when the newest batch without a timestamp came, unix milliseconds; 0 for none. Guarded by List.mu
+
 	verified *verifiedRanges // nil if no read has verified any; guarded by List.mu
 
 	// Guarded by the write lock.
@@ -67,8 +69,18 @@ type Info struct {
 	Pins       *Pins // nil if it never had a stub
 	MaxTime    int64 // largest batch timestamp, -1 for none
 	Created    int64 // when its first batch came, unix milliseconds
+	Unstamped  int64 // when its newest batch without a timestamp came, unix milliseconds; 0 for none
 	Sealed     bool
 	Gone       bool // it is no longer part of the log
+}
+
+// Newest returns the time of the segment's newest record, from which retention and min.compaction.lag.ms count. The time of a record
+// without a timestamp is its arrival. Kafka uses the time of the last write only if the whole segment has no timestamp.
+func (g *Info) Newest() int64 {
+	if g.MaxTime < 0 && g.Unstamped == 0 {
+		return g.Created // compaction has left no record
+	}
+	return max(g.MaxTime, g.Unstamped)
 }
 
 // Info returns the present state of the segment.
@@ -81,7 +93,7 @@ func (g *Segment) Info() Info {
 func (g *Segment) info() Info {
 	return Info{
 		Segment: g, Base: g.base, Next: g.next, Generation: g.generation, Bytes: g.bytes(), Length: g.size, Kept: g.kept, Pins: g.pins,
-		MaxTime: g.maxTime, Created: g.created, Sealed: g.sealed, Gone: g.gone,
+		MaxTime: g.maxTime, Created: g.created, Unstamped: g.unstamped, Sealed: g.sealed, Gone: g.gone,
 	}
 }
 
