@@ -86,7 +86,7 @@ func waited(timestamp int64, at raft.TierPointer, now time.Time, due time.Durati
 	}
 	most := due
 	if at.HasObjects() {
-		most = max(most, now.Sub(time.UnixMilli(uploadMillis(object.Name(at.Newest)))))
+		most = max(most, now.Sub(time.UnixMilli(object.Name(at.Newest).UploadMillis())))
 	}
 	return min(now.Sub(time.UnixMilli(timestamp)), most)
 }

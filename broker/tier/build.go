@@ -22,22 +22,10 @@ import (
 // readBytes is the size of one read of the log, unless a batch is larger.
 const readBytes = 1 << 20
 
-// newName returns the name for a new object. The upper half of its random part is the time, which ageTimestamp needs.
+// newName returns the name for a new object. The upper half of its random part is the time, which Name.UploadMillis reads.
 func newName(begin int64, epoch int32, now time.Time, random uint64) object.Name {
 	return object.Name{Begin: begin, Epoch: epoch, Random: uint64(now.Unix())<<32 | random>>32}
 }
-
-// ageTimestamp returns the time from which retention.ms counts for an object or a page: its greatest timestamp or, if its
-// records have none, the time of its upload.
-func ageTimestamp(maxTimestamp int64, name object.Name) int64 {
-	if maxTimestamp >= 0 {
-		return maxTimestamp
-	}
-	return uploadMillis(name)
-}
-
-// uploadMillis returns when an object was uploaded, rounded down to a second.
-func uploadMillis(name object.Name) int64 { return int64(name.Random>>32) * 1000 }
 
 // tail is what the next object needs of the previous one.
 type tail struct {

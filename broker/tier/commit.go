@@ -108,7 +108,7 @@ func (l *leader) next() raft.TierPointer {
 
 // withObject returns a pointer with one more object.
 func withObject(p raft.TierPointer, u *upload) raft.TierPointer {
-	e, timestamp := u.entry, ageTimestamp(u.entry.MaxTimestamp, u.entry.Name)
+	e, timestamp := u.entry, u.entry.Newest()
 	if !p.HasObjects() {
 		p.OldestEnd, p.OldestBytes, p.OldestTimestamp, p.MaxTimestamp = e.End, e.Bytes, timestamp, math.MinInt64
 	}

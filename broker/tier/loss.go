@@ -101,7 +101,7 @@ func MayBeOnlyCopy(img *raft.Image, timing Timing, key object.Key) bool {
 	}
 	earlierHistory := raft.RecoveredBetween(key.Epoch, t.Partition(key.Index).LeaderEpoch)
 	if key.Begin >= at.Start {
-		return earlierHistory || uploadMillis(key.Name) <= claimedBy(owner, timing)
+		return earlierHistory || key.UploadMillis() <= claimedBy(owner, timing)
 	}
 	return earlierHistory && namesOffset(img.TopicConfig(t.Name)[config.TierMissing], key.Index, key.Begin)
 }

@@ -78,7 +78,8 @@ func (m *Manager) count(l *leader) task {
 }
 
 // pointerTo returns the pointer that has ix as its newest object, the claim of at, and a start that is not below that of
-// at, nor below what the limits let go. It reads only the page that has the new start, and that of the old one.
+// at, nor below what the limits let go. It reads the pages that have the new and the old start, and those that have
+// expired sooner than their upload says.
 func pointerTo(ctx context.Context, s store.Store, ix *object.Index, at raft.TierPointer, c limits) (raft.TierPointer, error) {
 	p := raft.TierPointer{
 		Start: max(at.Start, ix.Manifest.Begin()), End: ix.Entry().End, Epoch: ix.LastEpoch, Newest: raft.TierObject(ix.Key.Name), Claim: at.Claim,
@@ -91,7 +92,8 @@ func pointerTo(ctx context.Context, s store.Store, ix *object.Index, at raft.Tie
 		p.Bytes += e.Bytes
 	}
 	for i, page := range rest.Pages {
-		if c.due(ageTimestamp(page.MaxTimestamp, page.Holder), p.Bytes-page.Bytes) {
+		// A page of an earlier version does not tell whether some of its objects lack timestamps, and so age from their upload.
+		if c.due(max(page.MaxTimestamp, page.Holder.UploadedBy()), p.Bytes-page.Bytes) {
 			p.Start, p.Bytes = page.End, p.Bytes-page.Bytes
 			continue
 		}
@@ -112,7 +114,7 @@ func pointerTo(ctx context.Context, s store.Store, ix *object.Index, at raft.Tie
 func pageEntries(ctx context.Context, s store.Store, partition object.Partition, page object.Page) ([]object.Entry, error) {
 	holder, err := object.ReadIndex(ctx, s, object.Key{Partition: partition, Name: page.Holder})
 	if errors.Is(err, object.ErrDamaged) {
-		return []object.Entry{{Name: page.Holder, End: page.End, Bytes: page.Bytes, MaxTimestamp: page.MaxTimestamp}}, nil
+		return []object.Entry{page.Entry()}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -124,7 +126,7 @@ func pageEntries(ctx context.Context, s store.Store, partition object.Partition,
 // then describes it as its oldest object.
 func dropOldest(p *raft.TierPointer, entries []object.Entry, c limits) (stays bool) {
 	for i, e := range entries {
-		timestamp := ageTimestamp(e.MaxTimestamp, e.Name)
+		timestamp := e.Newest()
 		if e.End > p.Start && !c.due(timestamp, p.Bytes-e.Bytes) {
 			p.OldestEnd, p.OldestBytes, p.OldestTimestamp, p.MaxTimestamp = e.End, e.Bytes, timestamp, timestamp
 			raiseMaxTimestamp(p, nil, entries[i:])
@@ -137,10 +139,10 @@ func dropOldest(p *raft.TierPointer, entries []object.Entry, c limits) (stays bo
 
 func raiseMaxTimestamp(p *raft.TierPointer, pages []object.Page, entries []object.Entry) {
 	for _, page := range pages {
-		p.MaxTimestamp = max(p.MaxTimestamp, ageTimestamp(page.MaxTimestamp, page.Holder))
+		p.MaxTimestamp = max(p.MaxTimestamp, page.Entry().Newest())
 	}
 	for _, e := range entries {
-		p.MaxTimestamp = max(p.MaxTimestamp, ageTimestamp(e.MaxTimestamp, e.Name))
+		p.MaxTimestamp = max(p.MaxTimestamp, e.Newest())
 	}
 }
 

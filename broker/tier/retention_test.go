@@ -79,13 +79,37 @@ func TestRetentionKeepsWhatAListOfAllObjectsWould(t *testing.T) {
 	}
 }
 
+// The uploads are in the second from 7000 to 7999.
 func TestObjectsWithoutTimestampsAgeFromTheirUpload(t *testing.T) {
-	s := simstore.New(1)
-	ix := putChain(t, s, 0, nil, -1)[0]
-	for before, stays := range map[int64]bool{7000: true, 7001: false} {
-		if p, err := pointerTo(t.Context(), s, ix, raft.TierPointer{}, limits{before, noLimits.bytes}); err != nil || p.HasObjects() != stays {
-			t.Errorf("what is older than %d goes: %+v, %v", before, p, err)
+	for name, c := range map[string]struct {
+		timestamps []int64
+		start      int64 // of the first object without timestamps
+	}{"alone": {[]int64{-1}, 0}, "in a page with others": {[]int64{1, -1, 2, 3, 4}, 2}} {
+		s := simstore.New(1)
+		chain := putChain(t, s, 0, nil, c.timestamps...)
+		ix := chain[len(chain)-1]
+		for before, start := range map[int64]int64{7999: c.start, 8000: ix.Entry().End} {
+			p, err := pointerTo(t.Context(), s, ix, raft.TierPointer{}, limits{before, noLimits.bytes})
+			if err != nil || p.Start != start {
+				t.Errorf("%s: what is older than %d goes: %+v, %v", name, before, p, err)
+			}
 		}
+		if p := must.Get(pointerTo(t.Context(), s, ix, raft.TierPointer{}, noLimits)); p.MaxTimestamp != 7999 {
+			t.Errorf("%s: all objects count as expired after %d", name, p.MaxTimestamp)
+		}
+	}
+}
+
+func TestAnObjectWithSomeTimestampsAgesFromItsUpload(t *testing.T) {
+	b := object.NewBuilder(object.Key{Name: newName(0, 0, time.Unix(7, 0), 1)}, object.Options{})
+	for offset, timestamp := range []int64{5, batch.NoTimestamp} {
+		records := batch.NewBuilder(int64(offset), 0)
+		records.Append(timestamp, nil, nil, nil)
+		must.Get(b.Add(records.Build()))
+	}
+	ix := must.Get(b.Finish(object.Trailer{})).Index
+	if p, err := pointerTo(t.Context(), nil, ix, raft.TierPointer{}, limits{7999, noLimits.bytes}); err != nil || !p.HasObjects() {
+		t.Errorf("%+v, %v", p, err)
 	}
 }
 

@@ -50,6 +50,8 @@ type Builder struct {
 	bytes   int64
 	epoch   int32
 	md5     hash.Hash // nil without Options.MD5
+
+	unstamped bool // a record has no timestamp
 }
 
 // NewBuilder begins the object with the given key.
@@ -88,7 +90,7 @@ func (b *Builder) Add(data []byte) (batch.Header, error) {
 	c := &b.chunks[len(b.chunks)-1]
 	c.Size, c.End, c.CRC = c.Size+len(data), b.end, crc32.Update(c.CRC, castagnoli, data)
 	if h.NumRecords > 0 {
-		c.MaxTimestamp = max(c.MaxTimestamp, h.MaxTimestamp)
+		c.MaxTimestamp, b.unstamped = max(c.MaxTimestamp, h.MaxTimestamp), b.unstamped || h.Unstamped()
 	}
 	if b.md5 != nil {
 		b.md5.Write(data)
@@ -118,6 +120,9 @@ func (b *Builder) Finish(t Trailer) (*Upload, error) {
 	e := Entry{Name: b.key.Name, End: max(b.end, t.End), Bytes: b.bytes, MaxTimestamp: -1}
 	for _, c := range b.chunks {
 		e.MaxTimestamp = max(e.MaxTimestamp, c.MaxTimestamp)
+	}
+	if b.unstamped && e.MaxTimestamp >= 0 {
+		e.MaxTimestamp = max(e.MaxTimestamp, e.UploadedBy())
 	}
 	ix := &Index{Key: b.key, LastEpoch: t.LastEpoch, Chunks: b.chunks, Aborted: t.Aborted, Manifest: t.Previous.next(e, t.Start, b.options.PageObjects)}
 	if !ix.Manifest.gapless() {

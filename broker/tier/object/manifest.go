@@ -10,7 +10,21 @@ type Entry struct {
 	Name
 	End          int64
 	Bytes        int64 // of its batches
-	MaxTimestamp int64 // -1 if no record has one
+	MaxTimestamp int64 // -1 if no record has one; not below UploadedBy if only some have one
+}
+
+// UploadMillis returns when the object was uploaded, rounded down to a second. The upper half of Random has that time.
+func (n Name) UploadMillis() int64 { return int64(n.Random>>32) * 1000 }
+
+// UploadedBy is UploadMillis rounded up, so that no record of the object has arrived later.
+func (n Name) UploadedBy() int64 { return n.UploadMillis() + 999 }
+
+// Newest returns the time from which retention.ms counts for the object. The upload stands in for the timestamp of a record without one.
+func (e Entry) Newest() int64 {
+	if e.MaxTimestamp < 0 {
+		return e.UploadedBy()
+	}
+	return e.MaxTimestamp
 }
 
 // Page describes consecutive objects.
@@ -18,7 +32,12 @@ type Page struct {
 	Holder       Name // the last of them, whose manifest lists them all
 	Begin, End   int64
 	Bytes        int64
-	MaxTimestamp int64
+	MaxTimestamp int64 // like that of an Entry
+}
+
+// Entry describes the page as if it were one object.
+func (p Page) Entry() Entry {
+	return Entry{Name: p.Holder, End: p.End, Bytes: p.Bytes, MaxTimestamp: p.MaxTimestamp}
 }
 
 // Manifest lists the objects of a partition in ascending order and without gaps: first the pages, then the newest objects.
@@ -51,9 +70,11 @@ func (m Manifest) next(e Entry, start int64, pageObjects int) Manifest {
 	}
 	last := m.Objects[len(m.Objects)-1]
 	page := Page{Holder: last.Name, Begin: m.Objects[0].Begin, End: last.End, MaxTimestamp: -1}
+	stamped := slices.ContainsFunc(m.Objects, func(o Entry) bool { return o.MaxTimestamp >= 0 })
 	for _, o := range m.Objects {
-		page.Bytes += o.Bytes
-		page.MaxTimestamp = max(page.MaxTimestamp, o.MaxTimestamp)
+		if page.Bytes += o.Bytes; stamped {
+			page.MaxTimestamp = max(page.MaxTimestamp, o.Newest())
+		}
 	}
 	return Manifest{Pages: append(slices.Clip(m.Pages), page), Objects: []Entry{e}}
 }

@@ -90,6 +90,12 @@ func TestSearchFindsTheFirstRecordFromTheStartOn(t *testing.T) {
 	if got := search(func(wake func()) (Found, error) { return w.MaxTimestamp(w.view, wake) }); got != greatest {
 		t.Errorf("%+v, want %+v", got, greatest)
 	}
+	w.unstamped = true // the manifest then has the time of the upload, which no record has
+	w.upload()
+	greatest = slices.MaxFunc(w.records, func(a, b Found) int { return int(a.Timestamp - b.Timestamp) })
+	if got := search(func(wake func()) (Found, error) { return w.MaxTimestamp(w.view, wake) }); got != greatest {
+		t.Errorf("beside a record without a timestamp: %+v, want %+v", got, greatest)
+	}
 	for range 500 {
 		w.view.Start = w.random.Int64N(w.view.End)
 		ts := w.random.Int64N(w.view.End + 400)

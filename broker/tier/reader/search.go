@@ -25,10 +25,20 @@ func (r *Reader) Search(v View, ts int64, wake func()) (Found, error) {
 // chunk has records of the view, as it does in a local segment.
 func (r *Reader) MaxTimestamp(v View, wake func()) (Found, error) {
 	v.lookUp = true
+	found, err := r.maxTimestamp(v, v.Start, wake)
+	if err != nil || found.OK {
+		return found, err
+	}
+	// The manifest may have the time of an upload, for records without timestamps. Chunks have only the records' own times.
+	return r.maxTimestamp(v, v.End, wake)
+}
+
+// maxTimestamp is MaxTimestamp. It believes the manifest about the pages and objects that begin at or above an offset.
+func (r *Reader) maxTimestamp(v View, believedFrom int64, wake func()) (Found, error) {
 	greatest := int64(-1)
 	r.mu.Lock()
 	err := r.eachChunk(v, v.Start, wake, func(begin, maxTimestamp int64) bool {
-		if begin >= v.Start { // all of it counts, so there is no need to look inside
+		if begin >= believedFrom { // all of it counts, so there is no need to look inside
 			greatest = max(greatest, maxTimestamp)
 		}
 		return maxTimestamp > greatest

@@ -18,6 +18,8 @@ import (
 
 // world is a Reader over one partition, with jobs that run on the test's goroutine in virtual time.
 type world struct {
+	unstamped bool // the first batch of a new object has no timestamps
+
 	*Reader
 	t       *testing.T
 	random  *rand.Rand
@@ -66,6 +68,9 @@ func (w *world) upload() {
 		one := batch.NewBuilder(base, int32(begin))
 		for i := range int64(1 + w.random.IntN(3)) {
 			r := Found{OK: true, Offset: base + i, Timestamp: base + w.random.Int64N(300), Epoch: int32(begin)}
+			if w.unstamped && len(data) == 0 {
+				r.Timestamp = batch.NoTimestamp
+			}
 			one.Append(r.Timestamp, nil, make([]byte, w.random.IntN(2000)), nil)
 			w.records = append(w.records, r)
 		}

@@ -256,9 +256,9 @@ func (r *repair) compare(ix *object.Index) error {
 	same := ix.Entry().End == r.end
 	switch {
 	case r.index != nil:
-		same = same && ix.Entry() == r.index.Entry()
+		same = same && describes(r.index.Entry(), ix.Entry())
 	case r.entry != nil:
-		same = same && ix.Entry() == *r.entry
+		same = same && describes(*r.entry, ix.Entry())
 	case r.page != nil:
 		if _, err := ix.PageEntries(*r.page); err != nil {
 			return lack("the objects before it are deleted, and its manifest must list them")
@@ -281,4 +281,13 @@ func bytesOf(m object.Manifest) (bytes int64) {
 		bytes += e.Bytes
 	}
 	return bytes
+}
+
+// describes reports whether a stored entry is that of a rebuilt object. Earlier versions did not raise the time of an object in which
+// only some records have timestamps.
+func describes(stored, rebuilt object.Entry) bool {
+	if rebuilt.MaxTimestamp == rebuilt.UploadedBy() {
+		stored.MaxTimestamp = max(stored.MaxTimestamp, rebuilt.MaxTimestamp)
+	}
+	return stored == rebuilt
 }
