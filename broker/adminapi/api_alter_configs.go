@@ -178,11 +178,31 @@ func (h *Handlers) changeOf(img *raft.Image, res raft.ConfigResource, a *alterat
 	default:
 		c, err = h.alterBroker(img, res, base, a.ops)
 	}
-	if err == nil {
-		remainder.AddTo(&c)
-		membership.NoteCommand(h.member, img, res, a.ops, &c)
+	if err != nil {
+		return c, err
+	}
+	remainder.AddTo(&c)
+	membership.NoteCommand(h.member, img, res, a.ops, &c)
+	if res.Type == raft.ConfigBroker {
+		err = h.checkEffect(img, res, a, c)
 	}
 	return c, err
+}
+
+// checkEffect refuses a change of broker settings that a setting with another name would hide.
+func (h *Handlers) checkEffect(img *raft.Image, res raft.ConfigResource, a *alteration, c config.Change) error {
+	after := c.Values
+	if a.replace {
+		after = c.Set
+	}
+	if id, err := strconv.ParseInt(res.Name, 10, 32); err == nil {
+		return h.conf.CheckBrokerEffect(a.ops, int32(id), img.Config(res), after, img.ClusterConfig())
+	}
+	brokers := map[int32]map[string]string{}
+	for _, n := range img.SortedBrokers() {
+		brokers[n.ID] = img.BrokerConfig(n.ID)
+	}
+	return h.conf.CheckClusterEffect(a.ops, img.Config(res), after, brokers)
 }
 
 // remainderOf returns what a replacement leaves of a resource's settings.
@@ -201,7 +221,11 @@ func (h *Handlers) remainderOf(img *raft.Image, res raft.ConfigResource) *config
 
 // alterBroker applies ops to the settings in base, of one broker or of all.
 func (h *Handlers) alterBroker(img *raft.Image, res raft.ConfigResource, base map[string]string, ops []config.Alteration) (config.Change, error) {
-	c, err := h.conf.AlterBroker(base, ops)
+	var inherited map[string]string
+	if res.Name != "" {
+		inherited = img.ClusterConfig()
+	}
+	c, err := h.conf.AlterBroker(base, inherited, ops)
 	if err != nil {
 		return c, err
 	}

@@ -82,10 +82,10 @@ func (b *Broker) AlterTopic(current map[string]string, ops []Alteration) (Change
 
 // AlterBroker applies alterations to the dynamic settings of one broker or of all, and checks the result. Kafka tells the
 // client of a value that brokers cannot have that the request is invalid, and only of a wrong append or subtract that the
-// configuration is.
-func (b *Broker) AlterBroker(current map[string]string, ops []Alteration) (Change, error) {
+// configuration is. inherited has the cluster-wide settings if current has those of one broker, and is nil otherwise.
+func (b *Broker) AlterBroker(current, inherited map[string]string, ops []Alteration) (Change, error) {
 	c, err := alter(current, ops, brokerByName, unknownBroker, func(s *Setting) string {
-		return b.current.Load().values[s.Name].text
+		return b.resolve(nil, inherited).values[s.Name].text
 	})
 	if err == nil {
 		err = b.ValidateBroker(c.Set)
@@ -107,7 +107,8 @@ func (a *Alteration) needsList() bool {
 }
 
 // alter applies alterations to the settings in known. unknown returns the error for other names. inherited returns the
-// value that an append starts from if the resource has none of its own: the current one, as in Kafka.
+// value that an append starts from if the resource has none of its own: the one that it inherits. Kafka starts from the
+// built-in default, so that appending compact to an inherited compact would switch deletion on.
 func alter(current map[string]string, ops []Alteration, known map[string]*Setting, unknown func(string) error, inherited func(*Setting) string) (Change, error) {
 	c := Change{Values: maps.Clone(current), Set: map[string]string{}, Expect: map[string]string{}}
 	if c.Values == nil {

@@ -21,6 +21,9 @@ type snapshot struct {
 	perBroker, cluster map[string]string // valid dynamic values
 	values             map[string]value  // resolved values by name, before synonyms are applied
 	consumerGroup      ConsumerGroup     // of groups without settings of their own
+	retention          []Synonym         // see retentionPrecedence
+
+	storedPerBroker, storedCluster map[string]string // the dynamic values with the invalid ones
 }
 
 // Dynamic has the dynamic broker settings. The image of the metadata implements it.
@@ -88,18 +91,22 @@ func (b *Broker) check() error {
 	if err := connectionLimits(b.current.Load()).check(); err != nil {
 		return err
 	}
+	if err := b.checkDefaultRetention(); err != nil {
+		return err
+	}
 	return b.checkTopicDefaults()
 }
 
 // SetDynamic applies the dynamic settings of an image. It ignores unknown settings and invalid values, which other
-// versions may have written.
-func (b *Broker) SetDynamic(d Dynamic) {
+// versions may have written. It reports whether the settings have changed.
+func (b *Broker) SetDynamic(d Dynamic) (changed bool) {
 	perBroker, cluster := d.BrokerConfig(b.NodeID()), d.ClusterConfig()
 	old := b.current.Load()
-	if maps.Equal(old.perBroker, perBroker) && maps.Equal(old.cluster, cluster) {
-		return
+	if maps.Equal(old.storedPerBroker, perBroker) && maps.Equal(old.storedCluster, cluster) {
+		return false
 	}
 	b.current.Store(b.resolve(perBroker, cluster))
+	return true
 }
 
 // dynamic returns a copy of the dynamic settings that hold for this broker.
@@ -113,13 +120,14 @@ func (b *Broker) dynamic() map[string]string {
 // resolve computes every broker setting.
 func (b *Broker) resolve(perBroker, cluster map[string]string) *snapshot {
 	sn := &snapshot{perBroker: map[string]string{}, cluster: map[string]string{}, values: make(map[string]value, len(allBroker))}
+	sn.storedPerBroker, sn.storedCluster = maps.Clone(perBroker), maps.Clone(cluster)
 	take := func(from, to map[string]string) {
 		for name, text := range from {
 			s := brokerByName[name]
 			if s == nil || s.Update == ReadOnly {
 				continue
 			}
-			if v, err := s.parse(text); err == nil {
+			if v, err := s.parseDynamic(text); err == nil {
 				to[name] = v.text
 			}
 		}
@@ -129,6 +137,7 @@ func (b *Broker) resolve(perBroker, cluster map[string]string) *snapshot {
 	for _, s := range allBroker {
 		sn.values[s.Name] = b.valueOf(sn, s)
 	}
+	sn.retention = b.retentionPrecedence(sn)
 	sn.consumerGroup = b.consumerGroup(sn, nil)
 	return sn
 }

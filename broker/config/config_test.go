@@ -274,14 +274,14 @@ func TestBrokerAlterationsMustBeDynamic(t *testing.T) {
 func TestWhatNobodyCanSetMayBeRemoved(t *testing.T) {
 	b := mustNew(t, nil)
 	const rate, none = "leader.replication.throttled.rate", "num.replica.alter.log.dirs.threads"
-	c, err := b.AlterBroker(map[string]string{rate: "1000"}, []Alteration{{rate, OpDelete, nil}, {none, OpDelete, nil}})
+	c, err := b.AlterBroker(map[string]string{rate: "1000"}, nil, []Alteration{{rate, OpDelete, nil}, {none, OpDelete, nil}})
 	if err != nil || len(c.Values) != 0 {
 		t.Errorf("%v, %v", c.Values, err)
 	}
-	if _, err := b.AlterBroker(nil, []Alteration{{none, OpSet, str("1000")}}); err == nil {
+	if _, err := b.AlterBroker(nil, nil, []Alteration{{none, OpSet, str("1000")}}); err == nil {
 		t.Error("it can be set")
 	}
-	if _, err := b.AlterBroker(nil, []Alteration{{rate + "s", OpDelete, nil}}); err == nil {
+	if _, err := b.AlterBroker(nil, nil, []Alteration{{rate + "s", OpDelete, nil}}); err == nil {
 		t.Error("a name that nobody knows can be removed")
 	}
 }

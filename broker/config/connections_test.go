@@ -34,15 +34,15 @@ func TestLimitsOfConnectionsNeverShutOutAllHosts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.AlterBroker(nil, []Alteration{{perIPLimit, OpSet, str("0")}}); err == nil {
+	if _, err := b.AlterBroker(nil, nil, []Alteration{{perIPLimit, OpSet, str("0")}}); err == nil {
 		t.Error("a change admits no host")
 	}
-	c, err := b.AlterBroker(nil, []Alteration{{perIPLimit, OpSet, str("0")}, {perIPOverrides, OpSet, str("gateway:1")}})
+	c, err := b.AlterBroker(nil, nil, []Alteration{{perIPLimit, OpSet, str("0")}, {perIPOverrides, OpSet, str("gateway:1")}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	b.SetDynamic(dynamicSettings{cluster: c.Values})
-	if _, err := b.AlterBroker(c.Values, []Alteration{{perIPOverrides, OpDelete, nil}}); err == nil {
+	if _, err := b.AlterBroker(c.Values, nil, []Alteration{{perIPOverrides, OpDelete, nil}}); err == nil {
 		t.Error("the last host was deleted")
 	}
 	b.SetDynamic(dynamicSettings{broker: map[string]string{perIPOverrides: ""}, cluster: c.Values})

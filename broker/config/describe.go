@@ -52,7 +52,7 @@ func (b *Broker) describeOverrides(list []Setting, overrides map[string]string, 
 				e.Synonyms = append(e.Synonyms, EntrySynonym{s.Name, &v.text, source})
 			}
 		}
-		for _, syn := range s.Synonyms {
+		for _, syn := range sn.precedence(s) {
 			e.Synonyms = append(e.Synonyms, b.chain(sn, brokerByName[syn.Name])...)
 		}
 		if len(s.Synonyms) == 0 {
@@ -83,7 +83,7 @@ func (b *Broker) DescribeBroker(names []string) []Entry {
 		if s.Hidden && e.Source == Default {
 			continue
 		}
-		for _, syn := range s.Synonyms {
+		for _, syn := range sn.precedence(s) {
 			e.Synonyms = append(e.Synonyms, b.chain(sn, brokerByName[syn.Name])...)
 		}
 		out = append(out, e)

@@ -16,7 +16,8 @@
 //     command line
 //   - the default
 //
-// This is Kafka's order. DescribeConfigs returns the values of all these sources.
+// This is Kafka's order; retention.go has one exception. synonyms.go refuses the changes that this order would leave without
+// effect. DescribeConfigs returns the values of all these sources.
 //
 // Threads: the tables are read-only. A Broker may be used by any goroutine; SetDynamic swaps one pointer. The package
 // does no I/O and has no clock.

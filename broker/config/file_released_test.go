@@ -59,7 +59,9 @@ func (r released) names() []string {
 
 func TestWhatAReleaseAcceptedStillStarts(t *testing.T) {
 	// Release 0.1.0 took this for an entry of the map. It may stand for protected listeners.
-	const refused = "listener.security.protocol.map=${env:X}"
+	refused := []string{"listener.security.protocol.map=${env:X}"}
+	// These deleted all records of the topics that inherit them. Kafka refuses them too.
+	refused = append(refused, "log.retention.hours=0", "log.retention.minutes=0", "log.retention.ms=0")
 	for _, r := range releasedSettings(t) {
 		for _, name := range r.names() {
 			for _, v := range r.values {
@@ -69,7 +71,7 @@ func TestWhatAReleaseAcceptedStillStarts(t *testing.T) {
 				}
 				u := entryFor(name)
 				protects := u != nil && u.verdict == refuse && !u.asksNothing(v) // see TestSettingsThatProtectAreNotIgnored
-				if err := start(text); (err != nil) != (text == refused || protects) {
+				if err := start(text); (err != nil) != (slices.Contains(refused, text) || protects) {
 					t.Errorf("%s of release %s: %v", text, r.release, err)
 				}
 			}
@@ -81,7 +83,7 @@ func TestWhatAReleaseKnewCanBeUnset(t *testing.T) {
 	b := mustNew(t, nil)
 	for _, r := range releasedSettings(t) {
 		for _, name := range r.names() {
-			if _, err := b.AlterBroker(nil, []Alteration{{Name: name, Op: OpDelete}}); err != nil {
+			if _, err := b.AlterBroker(nil, nil, []Alteration{{Name: name, Op: OpDelete}}); err != nil {
 				t.Errorf("%s of release %s: %v", name, r.release, err)
 			}
 		}

@@ -40,7 +40,7 @@ type Override struct {
 func (b *Broker) Overrides() (all []Override) {
 	dynamic := b.dynamic()
 	for _, name := range slices.Sorted(maps.Keys(b.static)) {
-		for _, first := range namesUpTo(name) {
+		for _, first := range b.current.Load().namesUpTo(name) {
 			if value, set := dynamic[first]; set {
 				if s := brokerByName[first]; first != name || !s.same(value, b.static[name]) {
 					all = append(all, Override{Static: name, Dynamic: first, Value: s.shown(value)})
@@ -53,10 +53,10 @@ func (b *Broker) Overrides() (all []Override) {
 }
 
 // namesUpTo returns the synonyms that take precedence over a broker setting, and then its own name.
-func namesUpTo(name string) []string {
+func (sn *snapshot) namesUpTo(name string) []string {
 	for _, t := range topicByName {
 		var names []string
-		for _, syn := range t.Synonyms {
+		for _, syn := range sn.precedence(t) {
 			if names = append(names, syn.Name); syn.Name == name {
 				return names
 			}

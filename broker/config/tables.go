@@ -69,8 +69,11 @@ func brokerDefaults() []Setting {
 				Name: syn.Name, Type: t.Type, Valid: t.Valid, Update: ClusterWide, Inert: t.Inert,
 				Doc: "Default of the topic setting " + t.Name + ".",
 			}
-			if t.Name == RetentionMs || t.Name == RetentionBytes || t.Name == FlushMs {
-				s.Valid = Rule{} // no limit: EngineConfig raises values that are too low
+			switch t.Name {
+			case RetentionMs, FlushMs:
+				s.Valid = Rule{} // EngineConfig raises negative values, and retention.go refuses a retention of 0
+			case RetentionBytes:
+				s.Valid, s.InKafka = notZero(), atLeast(0)
 			}
 			if syn.Scale != 1 {
 				s.Type, s.Valid = Int, unitRule(t.Name)

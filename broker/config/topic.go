@@ -82,7 +82,7 @@ func (b *Broker) topicValue(sn *snapshot, s *Setting, overrides map[string]strin
 			return v
 		}
 	}
-	for _, syn := range s.Synonyms {
+	for _, syn := range sn.precedence(s) {
 		if v := sn.values[syn.Name]; v.set {
 			if syn.Scale != 1 {
 				v.n = saturate(v.n, syn.Scale)
@@ -123,7 +123,7 @@ func (b *Broker) ValidateBroker(values map[string]string) error {
 		if s.Update == ReadOnly {
 			return readOnly(name)
 		}
-		if _, err := s.parse(values[name]); err != nil {
+		if _, err := s.parseDynamic(values[name]); err != nil {
 			return err
 		}
 	}
