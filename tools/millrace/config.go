@@ -85,7 +85,7 @@ func (r resource) describe(ctx context.Context, client kmsg.Requestor, names ...
 type change = kmsg.IncrementalAlterConfigsRequestResourceConfig
 
 // alter changes settings of r, or with dry only has the broker check the changes.
-func (r resource) alter(ctx context.Context, client *kgo.Client, dry bool, changes []change) error {
+func (r resource) alter(ctx context.Context, client kmsg.Requestor, dry bool, changes []change) error {
 	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	request.ValidateOnly = dry
 	request.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: r.kind, ResourceName: r.name, Configs: changes}}
@@ -192,6 +192,9 @@ func alter(cmd *cobra.Command, o *clientOptions, name string, dry bool, changes 
 		var description strings.Builder
 		describing, cancel := context.WithTimeout(ctx, time.Duration(o.timeout)/3) // the change itself must not run out of time
 		defer cancel()
+		if err := r.validateOnEachBroker(describing, client, changes); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
 		describeChange(describing, client, &description, name, r, changes, dry)
 		if !dry {
 			if err := r.alter(ctx, client, false, changes); err != nil {

@@ -1,15 +1,19 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -39,6 +43,47 @@ func (r resource) level() kmsg.ConfigSource {
 	return kmsg.ConfigSourceDynamicBrokerConfig
 }
 
+// brokersBelow returns the ids of the running brokers if r is the default of all brokers, and if they can be listed.
+func (r resource) brokersBelow(ctx context.Context, client *kgo.Client) []int32 {
+	if r.level() != kmsg.ConfigSourceDynamicDefaultBrokerConfig {
+		return nil
+	}
+	cluster, _ := kadm.NewClient(client).BrokerMetadata(ctx)
+	return cluster.Brokers.NodeIDs()
+}
+
+// validateOnEachBroker returns the refusal of any broker for a change of all brokers. Each knows only its own file, in which a setting
+// with another name may win. A broker that does not respond refuses nothing.
+func (r resource) validateOnEachBroker(ctx context.Context, client *kgo.Client, changes []change) error {
+	if !slices.ContainsFunc(changes, func(c change) bool { return config.HasSynonyms(c.Name) }) {
+		return nil
+	}
+	brokers := r.brokersBelow(ctx, client)
+	refusals := make([]error, len(brokers))
+	var asking sync.WaitGroup
+	for i, id := range brokers {
+		asking.Go(func() {
+			if err := r.alter(ctx, client.Broker(int(id)), true, changes); errors.Is(err, kerr.InvalidRequest) {
+				refusals[i] = err
+			}
+		})
+	}
+	asking.Wait()
+	return cmp.Or(refusals...)
+}
+
+// noteExceptions names the brokers whose own values win over a change of all brokers.
+func (r resource) noteExceptions(ctx context.Context, client *kgo.Client, w io.Writer, keys []string) {
+	for _, id := range r.brokersBelow(ctx, client) {
+		settings, _ := brokerResource(id).describe(ctx, client, keys...) // the change does not depend on the note
+		for _, s := range settings {
+			if s.Source == kmsg.ConfigSourceDynamicBrokerConfig && s.Value != nil {
+				notef(w, "the change has no effect on broker %d, whose own %s=%s wins; to remove that: millrace config unset broker:%[1]d %[2]s", id, s.Name, *s.Value)
+			}
+		}
+	}
+}
+
 // describeChange writes the old values of some settings, and what the new ones will delete. It must be called before the change, and after
 // the broker has validated it: who may alter settings may also read them. name is the resource as the command line has it.
 func describeChange(ctx context.Context, client *kgo.Client, w io.Writer, name string, r resource, changes []change, dry bool) {
@@ -55,6 +100,7 @@ func describeChange(ctx context.Context, client *kgo.Client, w io.Writer, name s
 			linef(w, "%s: %s", one.Name, transition(old[one.Name], r.level(), one))
 		}
 	}
+	defer r.noteExceptions(ctx, client, w, keys) // last, because a broker that hangs uses up the time
 	if !c.Matters() {
 		return
 	}
@@ -66,11 +112,9 @@ func describeChange(ctx context.Context, client *kgo.Client, w io.Writer, name s
 // valuesNow describes settings of r. Where the default of all brokers has no value of its own, it returns what one broker has.
 func (r resource) valuesNow(ctx context.Context, client *kgo.Client, keys []string) (map[string]describedSetting, error) {
 	described, err := r.describe(ctx, client, keys...)
-	if r.level() == kmsg.ConfigSourceDynamicDefaultBrokerConfig {
-		if cluster, err := kadm.NewClient(client).BrokerMetadata(ctx); err == nil && len(cluster.Brokers) > 0 {
-			ofOne, _ := brokerResource(cluster.Brokers[0].NodeID).describe(ctx, client, keys...) // without them a value is only "not set"
-			described = append(ofOne, described...)
-		}
+	if brokers := r.brokersBelow(ctx, client); len(brokers) > 0 {
+		ofOne, _ := brokerResource(brokers[0]).describe(ctx, client, keys...) // without them a value is only "not set"
+		described = append(ofOne, described...)
 	}
 	values := map[string]describedSetting{}
 	for _, s := range described {

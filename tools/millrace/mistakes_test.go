@@ -62,7 +62,7 @@ func TestConfigSetShowsTheOldValueAndWhatWillBeDeleted(t *testing.T) {
 	s.says("", "config set topic:payments retention.ms=forever cleanup.policy=compact", "to stop them: millrace config unset topic:payments retention.ms cleanup.policy")
 	s.says("", "config set topic:payments delete.retention.ms=1m --dry-run", "compaction will remove tombstones 1m after")
 	s.says("", "config set broker log.retention.ms=1d", "!payments")
-	s.says("", "config set broker log.retention.hours=1 --dry-run", "!will delete")
+	s.says("", "config set broker log.retention.hours=1 --dry-run", "error: ", "log.retention.ms=86400000 among the dynamic settings of all brokers wins", "!will delete")
 	s.says("", "config unset topic:payments retention.ms", "retention.ms: -1 -> not set (log.retention.ms=86400000)", "!will delete")
 	s.says("", "config unset broker log.retention.ms --dry-run", "log.retention.ms: 86400000 (1d) -> not set")
 	s.says("", "config unset topic:payments cleanup.policy", aged, unread, "to stop them: millrace config set topic:payments cleanup.policy=compact")

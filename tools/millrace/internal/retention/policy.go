@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -92,9 +93,9 @@ func (c *Change) steps(described []kmsg.DescribeConfigsResponseResource, brokers
 			}
 		}
 	}
-	before, errBefore := config.New(defaults.ofBroker())
+	before, errBefore := defaults.ofBroker()
 	c.applyTo(defaults)
-	after, errAfter := config.New(defaults.ofBroker())
+	after, errAfter := defaults.ofBroker()
 	if err := cmp.Or(errBefore, errAfter); err != nil {
 		return nil, err
 	}
@@ -131,17 +132,23 @@ func (c *Change) applyTo(l levels) {
 	}
 }
 
-// ofBroker returns the defaults for topics that are in effect on a broker.
-func (l levels) ofBroker() map[string]string {
-	values := map[string]string{}
-	for _, source := range []kmsg.ConfigSource{kmsg.ConfigSourceStaticBrokerConfig, kmsg.ConfigSourceDynamicDefaultBrokerConfig, kmsg.ConfigSourceDynamicBrokerConfig} {
-		for name, value := range l[source] {
-			if isDefault(name) {
-				values[name] = value
-			}
-		}
+// ofBroker returns the settings of a broker that has these defaults for topics.
+func (l levels) ofBroker() (*config.Broker, error) {
+	file := maps.Clone(l[kmsg.ConfigSourceStaticBrokerConfig])
+	maps.DeleteFunc(file, func(name, _ string) bool { return !isDefault(name) })
+	b, err := config.New(file)
+	if err == nil {
+		b.SetDynamic(l)
 	}
-	return values
+	return b, err
+}
+
+// BrokerConfig implements config.Dynamic.
+func (l levels) BrokerConfig(int32) map[string]string { return l[kmsg.ConfigSourceDynamicBrokerConfig] }
+
+// ClusterConfig implements config.Dynamic.
+func (l levels) ClusterConfig() map[string]string {
+	return l[kmsg.ConfigSourceDynamicDefaultBrokerConfig]
 }
 
 // limits are a retention by time and by size. A negative one is none.
