@@ -67,6 +67,7 @@ var leastPermissions = []struct{ command, needs, prints string }{
 	{"txn find-hanging", "topic:read", ""},
 	{"txn describe open", "transactional_id:describe", "Ongoing"},
 	{"txn abort open", "transactional_id:write", "aborted"},
+	{"topic trim b --before 1h", "topic:delete topic:read", ""},
 	{"topic trim a --before 1", "topic:delete", ""},
 	{"topic delete b", "topic:delete", ""},
 	{"quota set --user ann --produce 1MB", "cluster:alter_configs", ""},

@@ -87,7 +87,7 @@ func (t *trimPlan) add(ctx context.Context, client *kgo.Client, target resetTarg
 	if t.ends[topic] == nil {
 		t.starts[topic], t.ends[topic] = has.starts[topic], has.ends[topic]
 	}
-	found := false
+	found, byTime := false, map[int32]offsetRange{}
 	for p, end := range has.ends[topic] {
 		if !wanted(topic, p) {
 			continue
@@ -98,6 +98,8 @@ func (t *trimPlan) add(ctx context.Context, client *kgo.Client, target resetTarg
 		at := has.byTime[topic][p].Offset
 		if target.offset != nil {
 			at = target.offset(has.starts[topic][p].Offset, end.Offset, 0)
+		} else if start := has.starts[topic][p].Offset; start < at {
+			byTime[p] = offsetRange{start, at}
 		}
 		t.offsets.AddOffset(topic, p, at, -1)
 		t.starts[topic][p], t.ends[topic][p] = has.starts[topic][p], end
@@ -105,6 +107,9 @@ func (t *trimPlan) add(ctx context.Context, client *kgo.Client, target resetTarg
 	}
 	if !found {
 		return fmt.Errorf("%s has no partition %s", topic, partition)
+	}
+	if err := refuseUnstamped(ctx, client, topic, byTime); err != nil {
+		return err
 	}
 	return has.refuseTimeAsOffset()
 }
