@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -75,6 +76,8 @@ type ranges struct {
 	byTime       kadm.ListedOffsets // where the target is a time
 	// beyond and deleted are the partitions in which find was asked for an offset after the end, or before the start.
 	beyond, deleted []place
+	// unstamped are the partitions whose records have no timestamps, so that every time means their end.
+	unstamped []place
 }
 
 // rangesOf is listRanges for a command that needs the offsets of every partition.
@@ -97,6 +100,7 @@ func listRanges(ctx context.Context, admin offsetLister, target resetTarget, top
 		if r.byTime, err = admin.ListOffsetsAfterMilli(ctx, target.time.UnixMilli(), topics...); err != nil {
 			return r, unlisted(err)
 		}
+		r.findUnstamped(ctx, admin)
 	}
 	for _, topic := range topics {
 		if err := listed(r.ends, topic); err != nil {
@@ -104,6 +108,28 @@ func listRanges(ctx context.Context, admin offsetLister, target resetTarget, top
 		}
 	}
 	return r, nil
+}
+
+// findUnstamped asks whether the partitions in which the time means the end have any timestamp.
+func (r *ranges) findUnstamped(ctx context.Context, admin offsetLister) {
+	atEnd := func(o kadm.ListedOffset) bool {
+		return o.Err == nil && o.Timestamp < 0 && o.Offset > r.starts[o.Topic][o.Partition].Offset
+	}
+	topics := map[string]bool{}
+	r.byTime.Each(func(o kadm.ListedOffset) {
+		if atEnd(o) {
+			topics[o.Topic] = true
+		}
+	})
+	if len(topics) == 0 {
+		return
+	}
+	stamped, _ := admin.ListOffsetsAfterMilli(ctx, 0, slices.Collect(maps.Keys(topics))...) // only a notice depends on it
+	stamped.Each(func(o kadm.ListedOffset) {
+		if atEnd(o) {
+			r.unstamped = append(r.unstamped, place{o.Topic, o.Partition})
+		}
+	})
 }
 
 // failure returns why the offsets of a partition are not known, or nil.
@@ -148,6 +174,10 @@ func (r *ranges) check(notices io.Writer) error {
 	t.noteZone(notices)
 	if t.future {
 		notef(notices, "%s %s is in the future (%s)", t.flag, t.text, units.FormatTime(t.time))
+	}
+	if len(r.unstamped) > 0 {
+		notef(notices, "%s %s: the records of %s have no timestamps, so the end is used, however new they are; write an offset instead",
+			t.flag, t.text, describePlaces(r.unstamped, r.ends))
 	}
 	if len(r.beyond) > 0 {
 		notef(notices, "%s %s is beyond the end of %s: the end is used instead", t.flag, t.text, describePlaces(r.beyond, r.ends))
