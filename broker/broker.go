@@ -249,7 +249,7 @@ func (b *Broker) openMeta(ctx context.Context, sizes config.Sizes) error {
 		return err
 	}
 	img := b.meta.Image()
-	b.followSettings(img)
+	followSettings(b.conf, img, b.log)
 	b.producerMemory.follow(b.conf)
 	b.listeners.LimitConnections(b.net, openFilesMax(), connectionsMax)
 	b.acls.Follow(b.conf, img)
@@ -271,18 +271,9 @@ func (b *Broker) openMeta(ctx context.Context, sizes config.Sizes) error {
 	return nil
 }
 
-// followSettings applies the dynamic settings of an image, and warns of those that have no effect.
-func (b *Broker) followSettings(img *raft.Image) {
-	if b.conf.SetDynamic(img) {
-		for _, why := range b.conf.Ineffective() {
-			b.log.Warn("a dynamic setting is not in effect", "reason", why)
-		}
-	}
-}
-
 // follow applies a new image. It runs on the metadata's goroutine.
 func (b *Broker) follow(old, img *raft.Image) {
-	b.followSettings(img)
+	followSettings(b.conf, img, b.log)
 	b.producerMemory.follow(b.conf)
 	b.listeners.LimitConnections(b.net, openFilesMax(), connectionsMax)
 	b.acls.Follow(b.conf, img)

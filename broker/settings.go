@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"log/slog"
 	"strconv"
 	"strings"
 
@@ -54,4 +55,13 @@ func throttledOn(broker int32, list []string) *replica.Throttled {
 		}
 	}
 	return t
+}
+
+// followSettings applies the dynamic settings of an image, and warns of those that have no effect.
+func followSettings(conf *config.Broker, dynamic config.Dynamic, log *slog.Logger) {
+	if conf.SetDynamic(dynamic) {
+		for _, why := range config.PrecedenceOn(conf).Ineffective() {
+			log.Warn("a dynamic setting is not in effect", "reason", why)
+		}
+	}
 }

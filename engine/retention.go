@@ -101,7 +101,7 @@ func (e *Engine) applyRetention(byAge bool) {
 		if e.refusal() != nil {
 			return
 		}
-		l.storeArrivals(now.UnixMilli())
+		storeArrivals(l, now.UnixMilli())
 		e.warnOfRetention(l, l.applyRetention(now.UnixMilli(), trusted, byAge))
 	}
 }

@@ -56,7 +56,7 @@ func (a *arrivals) hasAged(now, since, millis int64) bool {
 
 // storeArrivals asks for a checkpoint now and then while batches without timestamps come. The WAL has no time for them, and a quiet
 // log may stay there for days.
-func (l *Log) storeArrivals(now int64) {
+func storeArrivals(l *Log, now int64) {
 	cfg := l.config()
 	age := max(cfg.RetentionMillis, cfg.LocalRetentionMillis, cfg.MinCompactionLagMillis)
 	l.mu.Lock()

@@ -184,25 +184,25 @@ func (h *Handlers) changeOf(img *raft.Image, res raft.ConfigResource, a *alterat
 	remainder.AddTo(&c)
 	membership.NoteCommand(h.member, img, res, a.ops, &c)
 	if res.Type == raft.ConfigBroker {
-		err = h.checkEffect(img, res, a, c)
+		err = checkEffect(config.PrecedenceOn(h.conf), img, res, a, c)
 	}
 	return c, err
 }
 
 // checkEffect refuses a change of broker settings that a setting with another name would hide.
-func (h *Handlers) checkEffect(img *raft.Image, res raft.ConfigResource, a *alteration, c config.Change) error {
+func checkEffect(p config.Precedence, img *raft.Image, res raft.ConfigResource, a *alteration, c config.Change) error {
 	after := c.Values
 	if a.replace {
 		after = c.Set
 	}
 	if id, err := strconv.ParseInt(res.Name, 10, 32); err == nil {
-		return h.conf.CheckBrokerEffect(a.ops, int32(id), img.Config(res), after, img.ClusterConfig())
+		return p.CheckBrokerEffect(a.ops, int32(id), img.Config(res), after, img.ClusterConfig())
 	}
 	brokers := map[int32]map[string]string{}
 	for _, n := range img.SortedBrokers() {
 		brokers[n.ID] = img.BrokerConfig(n.ID)
 	}
-	return h.conf.CheckClusterEffect(a.ops, img.Config(res), after, brokers)
+	return p.CheckClusterEffect(a.ops, img.Config(res), after, brokers)
 }
 
 // remainderOf returns what a replacement leaves of a resource's settings.

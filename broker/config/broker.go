@@ -91,7 +91,7 @@ func (b *Broker) check() error {
 	if err := connectionLimits(b.current.Load()).check(); err != nil {
 		return err
 	}
-	if err := b.checkDefaultRetention(); err != nil {
+	if err := b.current.Load().checkDefaultRetention(); err != nil {
 		return err
 	}
 	return b.checkTopicDefaults()
@@ -137,7 +137,7 @@ func (b *Broker) resolve(perBroker, cluster map[string]string) *snapshot {
 	for _, s := range allBroker {
 		sn.values[s.Name] = b.valueOf(sn, s)
 	}
-	sn.retention = b.retentionPrecedence(sn)
+	sn.retention = sn.retentionPrecedence(b.static)
 	sn.consumerGroup = b.consumerGroup(sn, nil)
 	return sn
 }

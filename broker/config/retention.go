@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 )
 
@@ -35,8 +34,7 @@ func refuseZero(name string) error {
 }
 
 // checkDefaultRetention refuses a file whose effective retention is 0, as Kafka does.
-func (b *Broker) checkDefaultRetention() error {
-	sn := b.current.Load()
+func (sn *snapshot) checkDefaultRetention() error {
 	for _, syn := range retentionMsFamily {
 		if v := sn.values[syn.Name]; v.set && v.n == 0 {
 			return refuseZero(syn.Name)
@@ -50,7 +48,7 @@ func (b *Broker) checkDefaultRetention() error {
 // retentionPrecedence returns the order of the units of the default retention. A dynamic value that a finer unit in the file would
 // hide is refused, but the refusing node knows only its own file, and only as that is now. So such a value comes first if it keeps
 // records longer.
-func (b *Broker) retentionPrecedence(sn *snapshot) []Synonym {
+func (sn *snapshot) retentionPrecedence(file map[string]string) []Synonym {
 	first := func(in ...map[string]string) (at int, millis int64) {
 		for i, syn := range retentionMsFamily {
 			if slices.ContainsFunc(in, func(values map[string]string) bool { return has(values, syn.Name) }) {
@@ -60,29 +58,8 @@ func (b *Broker) retentionPrecedence(sn *snapshot) []Synonym {
 		return 0, 0
 	}
 	at, dynamic := first(sn.perBroker, sn.cluster)
-	if _, usual := first(sn.perBroker, sn.cluster, b.static); dynamic <= usual {
+	if _, usual := first(sn.perBroker, sn.cluster, file); dynamic <= usual {
 		return retentionMsFamily
 	}
 	return slices.Concat(retentionMsFamily[at:at+1], retentionMsFamily[:at], retentionMsFamily[at+1:])
-}
-
-// Ineffective returns a sentence for each dynamic value that this broker does not follow, with the step that mends it. An earlier
-// version has stored such a value, or a node with another file has accepted it.
-func (b *Broker) Ineffective() (all []string) {
-	sn := b.current.Load()
-	for resource, values := range map[string]map[string]string{"broker": sn.storedCluster, fmt.Sprint("broker:", b.NodeID()): sn.storedPerBroker} {
-		for name, text := range values {
-			s := brokerByName[name]
-			if s == nil || s.Update == ReadOnly {
-				continue
-			}
-			if _, err := s.parseDynamic(text); err != nil {
-				all = append(all, fmt.Sprintf("%v; the broker ignores the value, and this removes it: millrace config unset %s %s", err, resource, name))
-			} else if w, ok := s.winner(b.sources(sn)); ok && name != sn.retention[0].Name {
-				all = append(all, fmt.Sprintf("%s=%s has no effect, because %s wins: millrace config set %s %s=... changes the value", name, text, w, resource, w.name))
-			}
-		}
-	}
-	slices.Sort(all)
-	return all
 }

@@ -51,7 +51,7 @@ func TestOnlyATopicMaySetARetentionOfZero(t *testing.T) {
 		if topic := b.Topic(nil); topic.RetentionMs != 2*hourMillis || topic.RetentionBytes != -1 {
 			t.Errorf("%s gives %+v", name, topic)
 		}
-		if why := b.Ineffective(); len(why) != 1 || !strings.HasSuffix(why[0], "millrace config unset broker:7 "+name) {
+		if why := PrecedenceOn(b).Ineffective(); len(why) != 1 || !strings.HasSuffix(why[0], "millrace config unset broker:7 "+name) {
 			t.Errorf("%s: %q", name, why)
 		}
 	}
@@ -70,8 +70,8 @@ func TestAFileHidesNoLongerDynamicRetention(t *testing.T) {
 		if got := b.Topic(nil).RetentionMs; got != want || holds != (source == DynamicDefaultBroker) {
 			t.Errorf("%s hours: %d from source %d", hours, got, source)
 		}
-		if holds == (len(b.Ineffective()) == 1) || holds != (len(b.Overrides()) == 1) {
-			t.Errorf("%s hours: the warnings are %q and %v", hours, b.Ineffective(), b.Overrides())
+		if holds == (len(PrecedenceOn(b).Ineffective()) == 1) || holds != (len(b.Overrides()) == 1) {
+			t.Errorf("%s hours: the warnings are %q and %v", hours, PrecedenceOn(b).Ineffective(), b.Overrides())
 		}
 	}
 }

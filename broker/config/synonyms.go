@@ -21,8 +21,17 @@ type namedSource struct {
 	values map[string]string
 }
 
-func (b *Broker) sources(sn *snapshot) []namedSource {
-	return []namedSource{ofBroker(b.NodeID(), sn.perBroker), ofCluster(sn.cluster), b.ofFile()}
+// Precedence tells which of several names wins on one broker, at one moment.
+type Precedence struct {
+	id   int32
+	file namedSource
+	sn   *snapshot
+}
+
+// PrecedenceOn returns the Precedence for a broker's present settings.
+func PrecedenceOn(b *Broker) Precedence {
+	id := b.NodeID()
+	return Precedence{id, namedSource{fmt.Sprint("in the configuration file of broker ", id), b.static}, b.current.Load()}
 }
 
 func ofBroker(id int32, values map[string]string) namedSource {
@@ -31,10 +40,6 @@ func ofBroker(id int32, values map[string]string) namedSource {
 
 func ofCluster(values map[string]string) namedSource {
 	return namedSource{"among the dynamic settings of all brokers", values}
-}
-
-func (b *Broker) ofFile() namedSource {
-	return namedSource{fmt.Sprint("in the configuration file of broker ", b.NodeID()), b.static}
 }
 
 // sourced is a setting's value in one source.
@@ -63,18 +68,18 @@ func (s *Setting) winner(sources []namedSource) (_ sourced, ok bool) {
 
 // CheckBrokerEffect refuses alterations of one broker's dynamic settings that would have no effect. after has these settings after the
 // change, and before has them now.
-func (b *Broker) CheckBrokerEffect(ops []Alteration, id int32, before, after, cluster map[string]string) error {
+func (p Precedence) CheckBrokerEffect(ops []Alteration, id int32, before, after, cluster map[string]string) error {
 	sources := []namedSource{ofBroker(id, after), ofCluster(cluster)}
-	if id == b.NodeID() {
-		sources = append(sources, b.ofFile())
+	if id == p.id {
+		sources = append(sources, p.file)
 	}
 	return checkEffect(ops, before, sources)
 }
 
 // CheckClusterEffect is CheckBrokerEffect for the dynamic settings of all brokers. brokers has the own settings of each. A broker's
 // own value under the same name refuses nothing: it is a deliberate exception, and the default must be set before it is removed.
-func (b *Broker) CheckClusterEffect(ops []Alteration, before, after map[string]string, brokers map[int32]map[string]string) error {
-	sources := []namedSource{ofCluster(after), b.ofFile()}
+func (p Precedence) CheckClusterEffect(ops []Alteration, before, after map[string]string, brokers map[int32]map[string]string) error {
+	sources := []namedSource{ofCluster(after), p.file}
 	for _, id := range slices.Sorted(maps.Keys(brokers)) {
 		sources = append(sources, ofBroker(id, brokers[id]))
 	}
@@ -98,6 +103,28 @@ func checkEffect(ops []Alteration, before map[string]string, sources []namedSour
 		}
 	}
 	return nil
+}
+
+// Ineffective returns a sentence for each dynamic value that this broker does not follow, with the step that mends it. An earlier
+// version has stored such a value, or a node with another file has accepted it.
+func (p Precedence) Ineffective() (all []string) {
+	sn := p.sn
+	sources := []namedSource{ofBroker(p.id, sn.perBroker), ofCluster(sn.cluster), p.file}
+	for resource, values := range map[string]map[string]string{"broker": sn.storedCluster, fmt.Sprint("broker:", p.id): sn.storedPerBroker} {
+		for name, text := range values {
+			s := brokerByName[name]
+			if s == nil || s.Update == ReadOnly {
+				continue
+			}
+			if _, err := s.parseDynamic(text); err != nil {
+				all = append(all, fmt.Sprintf("%v; the broker ignores the value, and this removes it: millrace config unset %s %s", err, resource, name))
+			} else if w, ok := s.winner(sources); ok && name != sn.retention[0].Name {
+				all = append(all, fmt.Sprintf("%s=%s has no effect, because %s wins: millrace config set %s %s=... changes the value", name, text, w, resource, w.name))
+			}
+		}
+	}
+	slices.Sort(all)
+	return all
 }
 
 // isNamed reports whether a name is that of the broker setting or of a synonym.

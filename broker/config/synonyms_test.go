@@ -19,18 +19,18 @@ func TestAChangeThatASynonymHidesIsRefused(t *testing.T) {
 			value, plain, filed := pairs(other.Name+"=7"), mustNew(t, nil), mustNew(t, pairs(other.Name+"=7"))
 			both := pairs(other.Name + "=7 " + s.Name + "=5")
 			for where, err := range map[string]error{
-				"the file, for all":     filed.CheckClusterEffect(ops, nil, after, nil),
-				"the file, for one":     filed.CheckBrokerEffect(ops, filed.NodeID(), nil, after, nil),
-				"the cluster, for all":  plain.CheckClusterEffect(ops, value, both, nil),
-				"the cluster, for one":  plain.CheckBrokerEffect(ops, 1, nil, after, value),
-				"one broker, for all":   plain.CheckClusterEffect(ops, nil, after, map[int32]map[string]string{2: value}),
-				"one broker, for which": plain.CheckBrokerEffect(ops, 2, value, both, nil),
+				"the file, for all":    PrecedenceOn(filed).CheckClusterEffect(ops, nil, after, nil),
+				"the file, for one":    PrecedenceOn(filed).CheckBrokerEffect(ops, filed.NodeID(), nil, after, nil),
+				"the cluster, for all": PrecedenceOn(plain).CheckClusterEffect(ops, value, both, nil),
+				"the cluster, for one": PrecedenceOn(plain).CheckBrokerEffect(ops, 1, nil, after, value),
+				"one broker, for all":  PrecedenceOn(plain).CheckClusterEffect(ops, nil, after, map[int32]map[string]string{2: value}),
+				"one broker, for it":   PrecedenceOn(plain).CheckBrokerEffect(ops, 2, value, both, nil),
 			} {
 				if tried++; (err != nil) != wins || wins && !strings.Contains(err.Error(), "because "+other.Name+"=7") {
 					t.Errorf("%s beside %s in %s: %v", s.Name, other.Name, where, err)
 				}
 			}
-			if err := filed.CheckBrokerEffect(ops, 2, nil, after, nil); err != nil {
+			if err := PrecedenceOn(filed).CheckBrokerEffect(ops, 2, nil, after, nil); err != nil {
 				t.Errorf("the file of another broker counts: %v", err)
 			}
 		}
@@ -57,7 +57,7 @@ func TestARemovalUnderTheWrongNameIsRefused(t *testing.T) {
 		{"", []Alteration{{hours, OpDelete, nil}, {ms, OpSet, str("1")}}, false},
 	} {
 		change := must.Get(b.AlterBroker(pairs(c.stored), nil, c.ops))
-		if err := b.CheckClusterEffect(c.ops, pairs(c.stored), change.Values, nil); (err != nil) != c.refused {
+		if err := PrecedenceOn(b).CheckClusterEffect(c.ops, pairs(c.stored), change.Values, nil); (err != nil) != c.refused {
 			t.Errorf("%v with %s: %v", c.ops, c.stored, err)
 		}
 	}
