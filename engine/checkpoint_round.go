@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
@@ -86,37 +85,6 @@ func (cp *checkpointer) discardForgotten(l *Log) bool {
 	l.stable.CheckpointDue.Store(false)
 	cp.dirty.set(l, 0)
 	return true
-}
-
-// walUseInterval is the least time between two frames of recordWALUse.
-const walUseInterval = time.Second
-
-// recordWALUse writes an empty frame once the current WAL file has durable records that no entry covers. Without it an opening could
-// not tell that the newest file is missing. A kept file needs no frame, because it has two names.
-func (cp *checkpointer) recordWALUse() error {
-	s, c := cp.s, cp.file
-	if !cp.framing.TryLock() {
-		return nil
-	}
-	defer cp.framing.Unlock()
-	from := uint64(0)
-	s.mu.Lock()
-	if f := s.wal.Current(); f != nil && f.Kept() == nil {
-		from = max(f.FirstLSN(), c.ReplayLSN())
-	}
-	s.mu.Unlock()
-	if c.Floor() >= from || min(s.dataLSN.Load(), s.durableLSN.Load()) < from || s.e.DiskFull() || disabledrules.WALUseUnrecorded {
-		return nil
-	}
-	now := s.e.now()
-	if now.Sub(cp.recordedAt).Abs() < walUseInterval {
-		return nil
-	}
-	cp.recordedAt = now
-	if err := c.Prepare(); err != nil {
-		return err
-	}
-	return c.Advance(c.ReplayLSN())
 }
 
 // coverage is what one frame of a round needs.

@@ -23,10 +23,10 @@ type checkpointer struct {
 	urgent atomic.Bool   // a call waits for the next round, or files wait for their deletion
 	rounds atomic.Uint64 // number of completed rounds
 
-	framing    sync.Mutex // guards file and recordedAt; it is taken before all other locks
-	file       *checkpoint.File
-	recordedAt time.Time // of the last frame of recordWALUse
+	framing sync.Mutex // guards file; it is taken before all other locks
+	file    *checkpoint.File
 
+	witness    walWitness
 	mover      *mover
 	deletes    bool                // this round frees space, so logs whose batches find none do not stop it
 	owesSpare  bool                // such a round has taken room from the spare file, which may still be short
@@ -89,7 +89,7 @@ func (cp *checkpointer) step() bool {
 	}
 	more, err := cp.stepWAL()
 	if err == nil && !more {
-		err = cp.recordWALUse()
+		err = cp.witness.step(cp)
 	}
 	if err == nil && !more {
 		more, err = s.eraser.step()

@@ -58,7 +58,7 @@ func (c *File) appendToCopy(frame []byte) error {
 	if c.second == nil || disabledrules.CheckpointCopyLags {
 		return nil
 	}
-	if c.o.DiskFull() && c.size > c.o.ReserveBytes()/copyShare {
+	if hasEntries := len(frame) > format.FrameHeadBytes; hasEntries && c.o.DiskFull() && c.size > c.o.ReserveBytes()/copyShare {
 		return c.dropCopy(syscall.ENOSPC)
 	}
 	_, err := c.second.WriteAt(frame, c.size)

@@ -61,8 +61,8 @@ func (c *File) Path() string { return c.o.path(c.name) }
 // ReplayLSN returns the LSN below which durable entries cover all records.
 func (c *File) ReplayLSN() uint64 { return c.replayLSN }
 
-// Floor returns the LSN that the newest frame of this process declares flushed.
-func (c *File) Floor() uint64 { return c.floor }
+// Floor returns the LSN that the newest durable frame declares flushed.
+func (c *File) Floor() uint64 { return max(c.floor, c.least.LSNFloor) }
 
 // SupersededAt returns since when the file has an entry that a Rewrite would leave out for a newer one, in unix milliseconds, or 0.
 func (c *File) SupersededAt() int64 { return c.supersededAt }
@@ -83,8 +83,7 @@ func (c *File) Close() {
 }
 
 // frame builds a frame around encoded entries.
-func (c *File) frame(entries []byte, count int, replayLSN uint64) []byte {
-	now := c.o.Counters()
+func (c *File) frame(entries []byte, count int, replayLSN uint64, now Counters) []byte {
 	h := format.FrameHead{
 		Seq:        c.seq + 1,
 		ReplayLSN:  replayLSN,
@@ -94,7 +93,6 @@ func (c *File) frame(entries []byte, count int, replayLSN uint64) []byte {
 		Length:     uint32(len(entries)),
 		Count:      uint32(count),
 	}
-	c.floor = h.LSNFloor
 	b := make([]byte, format.FrameHeadBytes, format.FrameHeadBytes+len(entries))
 	b = append(b, entries...)
 	h.Put(b)
@@ -114,18 +112,26 @@ func (c *File) Append(f *Frame) error {
 	if err := c.allow(f.features); err != nil {
 		return err
 	}
-	return c.append(f, c.replayLSN)
+	return c.append(f, c.replayLSN, c.o.Counters())
 }
 
 // Advance makes a frame without entries durable, which has the present Counters. The entries must cover all records below replayLSN.
-func (c *File) Advance(replayLSN uint64) error { return c.append(&Frame{}, replayLSN) }
+func (c *File) Advance(replayLSN uint64) error { return c.append(&Frame{}, replayLSN, c.o.Counters()) }
+
+// Declare makes a frame without entries durable, which declares the commits up to lsn flushed. The caller leaves out the Marks behind the
+// last record, so that their loss is no damage.
+func (c *File) Declare(lsn uint64) error {
+	now := c.o.Counters()
+	now.DurableLSN = max(lsn, c.floor)
+	return c.append(&Frame{}, c.replayLSN, now)
+}
 
 // append adds a frame and makes it durable.
-func (c *File) append(f *Frame, replayLSN uint64) error {
+func (c *File) append(f *Frame, replayLSN uint64, now Counters) error {
 	if c.f == nil {
 		return errors.New("engine: checkpoint file is gone")
 	}
-	b := c.frame(f.entries, len(f.ids), replayLSN)
+	b := c.frame(f.entries, len(f.ids), replayLSN, now)
 	c.o.OnWindow(window.Checkpoint)
 	defer c.o.OnWindow(window.Idle)
 	if _, err := c.f.WriteAt(b, c.size); err != nil {
@@ -151,7 +157,7 @@ func (c *File) append(f *Frame, replayLSN uint64) error {
 	}
 	c.size += int64(len(b))
 	c.seq++
-	c.replayLSN = replayLSN
+	c.replayLSN, c.floor = replayLSN, now.DurableLSN
 	c.o.Written.Add(uint64(len(b)))
 	return nil
 }
@@ -248,13 +254,14 @@ func (c *File) fill(old *File) error {
 	var entries []byte
 	first := 0
 	flush := func(end int) error {
-		b := c.frame(entries, end-first, old.replayLSN)
+		now := c.o.Counters()
+		b := c.frame(entries, end-first, old.replayLSN, now)
 		if _, err := c.f.WriteAt(b, c.size); err != nil {
 			return err
 		}
 		c.size += int64(len(b))
 		c.seq++
-		first = end
+		c.floor, first = now.DurableLSN, end
 		entries = entries[:0]
 		return nil
 	}
