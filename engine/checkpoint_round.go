@@ -62,16 +62,19 @@ func (cp *checkpointer) roundWithin(ctx context.Context, limit uint64) (bool, er
 // write calls f, which writes to the checkpoint file. The batches of other logs take all room that becomes free, so a round that deletes
 // repeats f with that of the spare file.
 func (cp *checkpointer) write(f func() error) error {
-	err := f()
-	if cp.deletes && disk.NoSpace(err) {
-		cp.owesSpare = cp.s.e.o.xfsBlockBytes() == 0
-		lendSpare(&cp.s.e.o, func() {
-			if err = cp.file.Prepare(); err == nil {
-				err = f()
-			}
-		})
+	if !cp.deletes {
+		return f()
 	}
-	return err
+	tried := false
+	return lendSpare(&cp.s.e.o, spareForDeletion, func() error {
+		if tried { // a torn frame ends the file
+			if err := cp.file.Prepare(); err != nil {
+				return err
+			}
+		}
+		tried = true
+		return f()
+	})
 }
 
 // discardForgotten reports whether the engine has forgotten a log, because a checkpoint has its Drop or its creation has failed. Such a log

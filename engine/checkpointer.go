@@ -29,7 +29,6 @@ type checkpointer struct {
 	witness    walWitness
 	mover      *mover
 	deletes    bool                // this round frees space, so logs whose batches find none do not stop it
-	owesSpare  bool                // such a round has taken room from the spare file, which may still be short
 	doomed     []*segments.Segment // files that the newest checkpoint no longer names
 	retryAt    time.Time           // no step before: the disk was full
 	coveredAt  time.Time           // when a round last covered everything; see apartRoundTime
@@ -45,7 +44,7 @@ func newCheckpointer(s *Shard) *checkpointer {
 		Counters: cp.counters, FoldersLeft: e.foldersLeft, WALBeginsAfter: s.walBeginsAfter,
 		DiskFull: e.DiskFull, SyncDir: e.syncDir, CheckLinked: e.checkLinked, Now: e.now, Warn: e.warn, Written: &s.stats.checkpointBytes,
 		ReserveBytes: func() int64 { return e.o.DiskReserveBytes },
-		BorrowSpare:  func(f func() error) error { return borrowSpare(&e.o, f) },
+		BorrowSpare:  func(f func() error) error { return lendSpare(&e.o, spareForInodes, f) },
 		OnWindow:     func(w window.ID) { e.o.onWindow(w) },
 		OnLoad:       func(bytes int64) { e.report.CheckpointBytes += bytes },
 	})
@@ -210,8 +209,8 @@ func (cp *checkpointer) urgentRound() (bool, error) {
 	cp.deletes = false
 	if err != nil {
 		cp.urgent.Store(true)
-	} else if cp.owesSpare {
-		cp.owesSpare = !resizeSpare(&cp.s.e.o, spareBytes)
+	} else {
+		refillSpare(&cp.s.e.o, cp.s.e.DiskFull()) // before other logs or programs take what the round has freed
 	}
 	return false, err
 }

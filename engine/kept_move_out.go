@@ -31,13 +31,12 @@ const (
 
 // moveOut is used by the reclaimer's thread only.
 type moveOut struct {
-	e     *Engine
-	era   *era            // the one that moves, or did last
-	born  int64           // when that era began
-	left  []segments.Info // of that era, oldest first
-	buf   []byte          // of the segment builder
-	last  time.Time       // when a segment was last copied
-	spent bool            // the spare file may have been given up
+	e    *Engine
+	era  *era            // the one that moves, or did last
+	born int64           // when that era began
+	left []segments.Info // of that era, oldest first
+	buf  []byte          // of the segment builder
+	last time.Time       // when a segment was last copied
 }
 
 var errMoveOutRoom = errors.New("too little free space")
@@ -56,7 +55,7 @@ func (m *moveOut) step() bool {
 	l := e.logOf(g.Segment)
 	var damage *CorruptionError
 	var reading segments.ReadError
-	switch err := m.move(l, g.Segment); {
+	switch err := lendSpare(&e.o, spareForInodes, func() error { return m.move(l, g.Segment) }); {
 	case err == nil, errors.Is(err, fs.ErrNotExist):
 		m.left, m.last = m.left[1:], now // a segment that changed meanwhile is chosen again
 		if len(m.left) == 0 && len(m.era.stuck) > 0 {
@@ -70,9 +69,6 @@ func (m *moveOut) step() bool {
 		m.era.Ask(math.MaxUint64)
 		m.left = nil
 		return true
-	case disk.NoSpace(err) && shrinkSpare(&e.o):
-		m.spent = true
-		return true
 	case disk.NoSpace(err), errors.Is(err, errMoveOutRoom), errors.As(err, &reading):
 		e.o.Warn("kept WAL files of shard %d cannot be deleted yet, because %s cannot be copied: %v", l.s.id, l, err)
 		m.era.moveAt, m.left = now.Add(moveOutRetry), nil
@@ -85,16 +81,6 @@ func (m *moveOut) step() bool {
 // isFreeing reports whether a move-out is under way, or so recent that its kept files may still be there.
 func (m *moveOut) isFreeing(now time.Time) bool {
 	return len(m.left) > 0 || now.Sub(m.last).Abs() < moveOutRetry
-}
-
-// restoreSpare gives the spare file back what an opening or a move-out has taken, once the disk has room.
-func (m *moveOut) restoreSpare() {
-	if m.e.DiskFull() {
-		m.spent = true
-	} else if m.spent && m.e.refusal() == nil {
-		m.spent = false
-		extendSpare(&m.e.o, spareBlocksXFS)
-	}
 }
 
 func (r *era) markStuck(g *segments.Segment) {

@@ -161,7 +161,7 @@ func (p *puncher) punch(f *keptFile) bool {
 	dead, bytes, short := p.holesOf(p.needed.Dead(f.number, info.Size))
 	if (bytes > f.punched || bytes > 0 && short > 0) && (info.Links == 1 || disabledrules.PunchUnretired) {
 		p.k.files.Forget(f.number) // mapped pages would stay in the cache
-		switch err = borrowSpare(&e.o, func() error { return p.punchHoles(path, dead) }); {
+		switch err = lendSpare(&e.o, spareForDeletion, func() error { return p.punchHoles(path, dead) }); {
 		case err == nil:
 			f.punched = bytes
 		case unsupported(err):

@@ -40,7 +40,9 @@ func (e *Engine) runReclaimer(quit <-chan struct{}) {
 	for rest := reclaimTick; sleep(quit, rest); {
 		if rest = 0; !e.puncher.step() && !e.moveOut.step() {
 			rest = reclaimTick
-			e.moveOut.restoreSpare()
+			if !e.DiskFull() && e.refusal() == nil {
+				refillSpare(&e.o, false)
+			}
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -60,14 +61,43 @@ func openMeta(o *Options) (m format.Meta, sameBoot bool, err error) {
 	}
 	m.BootID, m.CheckpointCopies = boot, true
 	m.Incarnation += format.IncarnationsTaken
-	err = disk.WriteFileAtomic(o.FS, path, m.Encode())
-	if disk.NoSpace(err) && o.FS.Remove(o.path(format.SpareName)) == nil {
-		if err = disk.WriteFileAtomic(o.FS, path, m.Encode()); err == nil {
-			err = writeSpare(o, spareBytesMin) // the next opening may find the disk as full
-			extendSpare(o, spareBlocksXFS/2)
+	return m, sameBoot, lendSpare(o, spareForOpening, func() error {
+		err := disk.WriteFileAtomic(o.FS, path, m.Encode())
+		if disk.NoSpace(err) {
+			if info, noCopy := o.FS.Stat(o.path(format.MetaCopyName)); noCopy == nil && info.Links == 1 {
+				return swapMeta(o, m.Encode())
+			}
 		}
+		return err
+	})
+}
+
+// swapMeta replaces meta without taking or freeing a block, which another program could take first. The file of the copy becomes the new
+// meta, and the old meta becomes the copy. That file must have no other name.
+func swapMeta(o *Options, data []byte) error {
+	path, second := o.path(format.MetaName), o.path(format.MetaCopyName)
+	temp := path + disk.TempSuffix
+	if err := o.FS.Rename(second, temp); err != nil {
+		return err
 	}
-	return m, sameBoot, err
+	if err := o.FS.SyncDir(o.Dir); err != nil {
+		return disk.Final(err)
+	}
+	f, err := o.FS.OpenFile(temp, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	if _, err = f.WriteAt(data, 0); err == nil {
+		err = errors.Join(f.Truncate(int64(len(data))), f.Fdatasync())
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	_ = o.FS.Link(path, second) // otherwise keepMetaCopy writes another
+	if err := o.FS.Rename(temp, path); err != nil {
+		return err
+	}
+	return disk.Final(o.FS.SyncDir(o.Dir))
 }
 
 // features returns the feature bits that the directory needs as it is.

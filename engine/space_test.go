@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"io/fs"
 	"strconv"
 	"strings"
 	"syscall"
@@ -11,7 +12,9 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
+	"millrace/engine/offline"
 	"millrace/engine/window"
+	"millrace/tools/testkit/must"
 )
 
 // smallDisk opens an engine on a disk with so many bytes of room, and returns a function that lets a second pass.
@@ -505,5 +508,61 @@ func TestLogsThatWaitedForRoomAreMoved(t *testing.T) {
 		if l.unmoved > 0 {
 			t.Errorf("%d bytes of %s are not in its segment", l.unmoved, l)
 		}
+	}
+}
+
+// takeAllRoom fills a simulated disk as another program would.
+func takeAllRoom(t *testing.T, sim *simdisk.Disk) {
+	free, total, err := sim.Statfs("/")
+	must.OK(t, err)
+	sim.SetCapacity(total - free)
+}
+
+// greedyFS gives all room that a removal or a truncation frees to another program, before the next file is opened.
+type greedyFS struct {
+	*simdisk.Disk
+	t *testing.T
+}
+
+func (g greedyFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
+	takeAllRoom(g.t, g.Disk)
+	return g.Disk.OpenFile(name, flag, perm)
+}
+
+func TestOpeningsBesideAGreedyProgramLeaveTheSpareFileToADeletion(t *testing.T) {
+	e, logs, step := smallDisk(t, 1<<40, 2)
+	o, sim := e.o, e.o.FS.(*simdisk.Disk)
+	raw, h := testBatch(1, string(make([]byte, 9000)), 1)
+	for range 100 {
+		must.Get(logs[0].Append(AppendRequest{Batch: raw, Header: h}))
+		step()
+		step()
+	}
+	must.Get(e.shards[0].checkpointer.round(^uint64(0)))
+	now := o.Now()
+	o.FS, o.Now = greedyFS{sim, t}, func() time.Time { return now }
+	for range 3 {
+		e.Abandon()
+		sim.Kill()
+		e = must.Get(Open(o))
+	}
+	e.Abandon()
+	sim.Kill()
+	if checked := must.Get(offline.Check(sim, o.Dir)); len(checked.Problems) > 0 {
+		t.Errorf("check: %v", checked.Problems)
+	}
+	o.FS = sim
+	takeAllRoom(t, sim)
+	e = must.Get(Open(o))
+	defer e.Abandon()
+	takeAllRoom(t, sim)
+	must.OK(t, e.DropLogs(e.Logs()[:1]))
+	for range 20 {
+		now = now.Add(time.Second)
+		e.Step()
+		e.StepBackground()
+	}
+	if spare := must.Get(sim.Stat(o.path(format.SpareName))); e.FreeBytes() < 500<<10 || spare.Size != spareBytes {
+		t.Errorf("%d bytes are free, and the spare file has %d", e.FreeBytes(), spare.Size)
 	}
 }

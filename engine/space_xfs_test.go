@@ -35,12 +35,15 @@ func TestTheSpareFileGivesAFragmentedXFSInodes(t *testing.T) {
 			t.Skip("SKIPPED: this XFS makes inodes of short ranges")
 		}
 	}
-	if free := loopfs.Free(t, root); free < 8<<20 || !shrinkSpare(&o) || shrinkSpare(&o) {
-		t.Fatalf("with %d bytes free, the spare file was not shrunk exactly once", free)
+	if free := loopfs.Free(t, root); free < 8<<20 {
+		t.Fatalf("only %d bytes are free", free)
 	}
-	for range 100 {
-		must.OK(t, create())
-	}
+	must.OK(t, lendSpare(&o, spareForInodes, func() (err error) {
+		for i := 0; i < 100 && err == nil; i++ {
+			err = create()
+		}
+		return err
+	}))
 	mustClose(t, mustOpen(t, o))
 	if info := must.Get(o.FS.Stat(o.path(format.SpareName))); info.Allocated < spareBlocksXFS/4*o.xfsBlockBytes() {
 		t.Errorf("the spare file is %+v", info)
