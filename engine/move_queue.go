@@ -2,12 +2,14 @@ package engine
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"millrace/engine/capacity"
 	"millrace/engine/disk"
+	"millrace/engine/format"
 )
 
 // moveQueue is the thread of a shard's mover: it decides which logs leave the ring next. It shares nothing with the checkpointer
@@ -60,6 +62,9 @@ func (q *moveQueue) step() {
 	runs := q.mover.runs
 	err := q.spread(q.mover, queue, func(m *mover, l *Log) error {
 		l.queued.Store(false)
+		if trimWaitsForLittle(l) {
+			return lendSpare(&l.e.o, spareForDeletion, func() error { return m.moveLog(l) })
+		}
 		return m.moveLog(l)
 	})
 	if !q.moved(err) {
@@ -76,6 +81,13 @@ func (q *moveQueue) step() {
 	}
 	clear(queue)
 	q.spare = queue[:0]
+}
+
+// trimWaitsForLittle reports whether a new log start waits for batches that the spare file has room for, beside the checkpoint that follows.
+func trimWaitsForLittle(l *Log) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.unmoved <= spareBytes/2 && slices.ContainsFunc(l.ops, func(op logOp) bool { return op.kind == format.RecordStartOffset })
 }
 
 // A mover waits for each write. So a device gets one more of them for each moverLatency of its latency, up to moversMax.
