@@ -91,6 +91,9 @@ func (cp *checkpointer) step() bool {
 		err = cp.witness.step(cp)
 	}
 	if err == nil && !more {
+		err = s.purge.step()
+	}
+	if err == nil && !more {
 		more, err = s.eraser.step()
 	}
 	if disk.NoSpace(err) {

@@ -18,7 +18,9 @@ func (e *Engine) Close(ctx context.Context) error {
 }
 
 func (e *Engine) shutdown(ctx context.Context) error {
+	e.metaMu.Lock() // no caller of a deletion replaces meta afterwards
 	e.closing.Store(true)
+	e.metaMu.Unlock()
 	if !e.started.Load() && !e.o.manual {
 		for _, s := range e.shards {
 			e.startDriver(s)

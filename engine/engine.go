@@ -29,7 +29,7 @@ type Engine struct {
 	fs   disk.FS
 	lock io.Closer
 
-	metaMu sync.Mutex // guards the files of meta and, after Open, its ClusterID, ClockMillis and Features; its other fields do not change
+	metaMu sync.Mutex // guards the files of meta and, after Open, its ClusterID, times and Features; its other fields do not change
 	meta   format.Meta
 
 	shards  []*Shard
@@ -64,6 +64,8 @@ type Engine struct {
 	device       device
 	puncher      puncher
 	moveOut      moveOut
+	scrubber     scrubber
+	purgesNoted  atomic.Bool // what notePurges has found last
 	hasTiered    atomic.Bool // a log has had a run; see SetTier
 
 	started     atomic.Bool
@@ -145,7 +147,7 @@ func Open(o Options) (*Engine, error) {
 		impatient: make(chan struct{}),
 		eraser:    disk.NewEraser(),
 	}
-	e.fs, e.puncher.e, e.moveOut.e = patientFS{o.FS, e}, e, e
+	e.fs, e.puncher.e, e.moveOut.e, e.scrubber.e = patientFS{o.FS, e}, e, e, e
 	e.cleaner = compact.New(e.cleanerOptions())
 	if err := e.open(); err != nil {
 		e.release()
@@ -226,6 +228,7 @@ func (e *Engine) open() error {
 	for _, s := range e.shards {
 		s.checkpointer.dirty.reset(e.logsOf(s))
 	}
+	e.resumePurges()
 	if err := e.findOrphanFiles(); err != nil {
 		return err
 	}

@@ -40,17 +40,19 @@ type KeepOptions struct {
 	EraseAfter time.Duration
 
 	// For tests of this package.
-	anyDisk   bool  // keep on a disk that rotates or is nearly full, and beside a WAL on another disk
-	anyShare  bool  // a shard is busy however little of a file keepable batches fill
-	twoGroups bool  // kept files get no more groups in flight than recycled ones
-	eraBytes  int64 // 0: by the disk
-	grown     int64 // 0: by the disk; see keptLog.stubsFrom
+	anyDisk   bool          // keep on a disk that rotates or is nearly full, and beside a WAL on another disk
+	anyShare  bool          // a shard is busy however little of a file keepable batches fill
+	twoGroups bool          // kept files get no more groups in flight than recycled ones
+	eraBytes  int64         // 0: by the disk
+	purgeTime time.Duration // 0: the constant
+	grown     int64         // 0: by the disk; see keptLog.stubsFrom
 }
 
 func (o KeepOptions) withDefaults() KeepOptions {
 	if o.EraseAfter == 0 {
 		o.EraseAfter = 10 * 24 * time.Hour
 	}
+	o.purgeTime = cmp.Or(o.purgeTime, purgeTime)
 	if o.BytesPerSecond == 0 {
 		o.BytesPerSecond = 16 << 20
 	}
@@ -93,6 +95,10 @@ type keptFile struct {
 	deleted bool
 
 	punched int64 // bytes of its holes; of the puncher only
+
+	// Of the scrubber only.
+	wipedAt   int64 // one more than the era's Deleted when the file was last found wiped; 0: never
+	wipedLive int64 // bytes of the batches that the last wipe has left
 }
 
 // keptOf returns the state of a kept file, or nil for a recycled one.

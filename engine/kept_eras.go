@@ -36,6 +36,7 @@ type era struct {
 	halfDead      int64                      // since when less than half of it is live, unix milliseconds; 0: it is not
 	punchAt       time.Time                  // no pass of the puncher begins before
 	deletedAtPass int64                      // Deleted when the last pass began
+	wipeAt        time.Time                  // no pass of the scrubber begins before
 	moveAt        time.Time                  // no move-out begins before
 	warned        bool                       // of too little room for its move-out
 	stuck         map[*segments.Segment]bool // segments in which a move-out has met damage

@@ -55,7 +55,7 @@ func (m *moveOut) step() bool {
 	l := e.logOf(g.Segment)
 	var damage *CorruptionError
 	var reading segments.ReadError
-	switch err := lendSpare(&e.o, spareForInodes, func() error { return m.move(l, g.Segment) }); {
+	switch err := lendSpare(&e.o, spareForInodes, func() error { return m.move(l, g.Segment, 0) }); {
 	case err == nil, errors.Is(err, fs.ErrNotExist):
 		m.left, m.last = m.left[1:], now // a segment that changed meanwhile is chosen again
 		if len(m.left) == 0 && len(m.era.stuck) > 0 {
@@ -186,8 +186,9 @@ func (m *moveOut) isOnlyCopy(g segments.Info) bool {
 	return l != nil && !l.isUploaded(g)
 }
 
-// move replaces a segment of l, which may be nil, by a copy without stubs. It returns fs.ErrNotExist if the segment has changed meanwhile.
-func (m *moveOut) move(l *Log, g *segments.Segment) error {
+// move replaces a segment of l, which may be nil, by a copy without stubs, and without the batches that end at or below the offset from.
+// If from lies in the segment's first batch, it copies nothing. It returns fs.ErrNotExist if the segment has changed meanwhile.
+func (m *moveOut) move(l *Log, g *segments.Segment, from int64) error {
 	if l == nil {
 		return fs.ErrNotExist
 	}
@@ -205,17 +206,26 @@ func (m *moveOut) move(l *Log, g *segments.Segment) error {
 	if g.Info().Length != old.Length {
 		return fs.ErrNotExist
 	}
-	if need, free := old.Bytes+e.compactionSlack(l), e.FreeBytes(); free < need {
+	pos, kept := int64(0), old
+	if from > old.Base {
+		if pos, kept.Base, err = r.Locate(from); err != nil {
+			return segments.ReadError{Err: err}
+		}
+		if kept.Base = min(kept.Base, from); pos == 0 {
+			return nil
+		}
+	}
+	if need, free := old.Bytes-pos+e.compactionSlack(l), e.FreeBytes(); free < need {
 		return fmt.Errorf("%w: %d bytes free, %d wanted", errMoveOutRoom, free, need)
 	}
 	if m.buf == nil {
 		m.buf = disk.AlignedAlloc(e.o.chunkBytes)
 	}
-	w, err := l.stable.NewBuilder([]segments.Info{old}, m.buf[:m.pieceBytes()], window.MoveOut)
+	w, err := l.stable.NewBuilder([]segments.Info{kept}, m.buf[:m.pieceBytes()], window.MoveOut)
 	if err != nil {
 		return err
 	}
-	if err = w.Copy(r, e.refusal); err == nil {
+	if err = w.Copy(r, pos, e.refusal); err == nil {
 		err = w.Finish(old.Next, 0)
 	}
 	if err == nil {

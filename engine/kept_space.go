@@ -38,7 +38,8 @@ func (e *Engine) runReclaimer(quit <-chan struct{}) {
 		e.puncher.shortest = holeBytesMinXFS
 	}
 	for rest := reclaimTick; sleep(quit, rest); {
-		if rest = 0; !e.puncher.step() && !e.moveOut.step() {
+		freed := e.puncher.step() || e.moveOut.step()
+		if rest = 0; !e.scrubber.step() && !freed {
 			rest = reclaimTick
 			if !e.DiskFull() && e.refusal() == nil {
 				refillSpare(&e.o, false)

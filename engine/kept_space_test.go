@@ -222,7 +222,7 @@ func recordsBehindACut(t *testing.T) int64 {
 	old := must.Get(sealForCopy(l, g.Segment))
 	reader := must.Get(g.Open())
 	w := must.Get(l.stable.NewBuilder([]segments.Info{old}, disk.AlignedAlloc(1<<20), window.MoveOut))
-	must.OK(t, errors.Join(w.Copy(reader, r.e.refusal), w.Finish(old.Next, 0)))
+	must.OK(t, errors.Join(w.Copy(reader, 0, r.e.refusal), w.Finish(old.Next, 0)))
 	reader.Close()
 	end := old.Next - 10
 	must.OK(t, l.Truncate(end, 0))

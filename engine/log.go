@@ -109,9 +109,9 @@ type logOp struct {
 	// from is the LSN of the oldest batch that this record removed from the ring before it was moved; 0: none. A
 	// snapshot of the stable state before this record lacks the batch, so the WAL must be replayed from there.
 	from uint64
-	// trims is set for a log start that asks for the space of its records at once. It is not stored.
-	trims bool
-	tier  *format.TierPayload // nil unless kind is Tiered
+	// trims is set for a log start that asks for the space of its records at once, and purges for one that asks for their erasure. They are not stored.
+	trims, purges bool
+	tier          *format.TierPayload // nil unless kind is Tiered
 	// reopens has the committed transactions whose markers a Truncate removes. It is not stored: see commitsCutAt.
 	reopens []producer.OpenTxn
 }

@@ -40,11 +40,22 @@ func (l *Log) Reset(start int64) error {
 	return err
 }
 
-// SetLogStart makes offset the first one that may be read (DeleteRecords, retention). It never goes
-// back. Segments wholly below it are deleted after the next checkpoint.
-func (l *Log) SetLogStart(offset int64) error {
+// SetLogStart makes offset the first one that may be read. It never goes back. Segments wholly below it are deleted after the next
+// checkpoint. The records are purged (purge.go) unless unchanged retention would have deleted them too.
+func (l *Log) SetLogStart(offset int64) error { return l.setLogStart(offset, false) }
+
+// DeleteRecords is SetLogStart for the request of a client, whose records are purged in any case.
+func (l *Log) DeleteRecords(offset int64) error { return l.setLogStart(offset, true) }
+
+func (l *Log) setLogStart(offset int64, purges bool) error {
 	moves := false
-	op := logOp{kind: format.RecordStartOffset, base: offset, epoch: l.leaderEpoch.Load(), trims: offset > l.logStart.Load() && l.trims(offset)}
+	op := logOp{kind: format.RecordStartOffset, base: offset, epoch: l.leaderEpoch.Load()}
+	if from := l.logStart.Load(); offset > from {
+		purges = purges || l.lowered.Load() || l.tiered()
+		op.trims = l.trims(offset)
+		g := l.stable.Locate(offset) // trims has judged a start at which a segment begins
+		op.purges = purges || op.trims || (g.Segment == nil || g.Base < offset) && l.deletesEarly(from, offset)
+	}
 	err := l.change(op, func() (bool, error) {
 		if offset > l.end {
 			return false, fmt.Errorf("%w: log start %d above the end %d", ErrOffsetOutOfRange, offset, l.end)
@@ -65,6 +76,13 @@ func (l *Log) SetLogStart(offset int64) error {
 // change adds one record, applies it to the head and waits until it is durable and in the stable state. admit runs
 // under mu and reports whether there is anything to do.
 func (l *Log) change(op logOp, admit func() (bool, error)) error {
+	if op.purges || op.kind == format.RecordReset || op.kind == format.RecordSeed {
+		return l.e.purging([]*Log{l}, op.purges, func() error { return l.awaitChange(op, admit) })
+	}
+	return l.awaitChange(op, admit)
+}
+
+func (l *Log) awaitChange(op logOp, admit func() (bool, error)) error {
 	durable, stable := newWaiter(), newWaiter()
 	op.done = stable
 	for {
@@ -211,8 +229,12 @@ func (l *Log) dropUnmoved(e *ring.Entry) {
 }
 
 // DropLogs deletes logs and returns when their Drop records are durable; files go
-// after the next checkpoint. It blocks.
+// after the next checkpoint, and a purge erases the rest. It blocks.
 func (e *Engine) DropLogs(logs []*Log) error {
+	return e.purging(logs, false, func() error { return e.dropLogs(logs) })
+}
+
+func (e *Engine) dropLogs(logs []*Log) error {
 	waits := make([]*waiter, 0, len(logs))
 	for _, l := range logs {
 		durable := newWaiter()

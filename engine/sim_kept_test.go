@@ -17,6 +17,7 @@ import (
 
 // chooseKeeping sets what the next opening keeps. Eras have a few files, and erasure comes within seconds or hours.
 func (s *sim) chooseKeeping() {
+	defer func() { s.o.Keep.purgeTime = []time.Duration{0, time.Millisecond, 200 * time.Millisecond}[s.seed/2%3] }()
 	if !s.keeps {
 		return
 	}

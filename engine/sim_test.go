@@ -751,6 +751,9 @@ func (s *sim) step() {
 		s.shard().moves.step()
 	case n < 88:
 		s.shard().checkpointer.step()
+		for i := 0; i < 3 && s.e.scrubber.step(); i++ {
+			s.log("scrub")
+		}
 	case n < 90:
 		s.clock = s.clock.Add(time.Duration(s.rng.IntN(300)) * time.Millisecond)
 		if s.threads && !s.tight && s.rng.IntN(4) == 0 { // who waits for room goes by a clock that nobody can set

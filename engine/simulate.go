@@ -37,6 +37,7 @@ func (e *Engine) StepBackground() {
 	if !e.puncher.step() {
 		e.moveOut.step()
 	}
+	e.scrubber.step()
 }
 
 // stepCache does what tendSlabs does for the cache, without its pauses.

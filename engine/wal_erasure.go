@@ -12,7 +12,7 @@ import (
 // Erasure bounds by KeepOptions.EraseAfter how long a shard's own files hold records that the logs have deleted. New commits overwrite
 // recycled WAL files only on a busy shard, and never quite to their ends. So the checkpointer ends the current file when its oldest bytes
 // are due, frees it with a round, and fills it with zeros. It also replaces a checkpoint whose superseded entries have old tail blocks.
-// kept_move_out.go does the same for kept files.
+// kept_move_out.go does the same for kept files. A purge (purge.go) makes younger bytes due.
 //
 // Invariants:
 //   - Only a free file is erased, and only while the current file has a durable commit, so an opening still finds where the WAL ends.
@@ -39,8 +39,11 @@ func (w *walEraser) inherit(f *wal.File) {
 	w.erasedUpTo.Store(min(w.erasedUpTo.Load(), f.Inherit(w.s.e.meta.ErasedMillis)))
 }
 
-// erasedUpTo returns a time before which nothing was written that the recycled WAL files still have.
+// erasedUpTo returns a time before which nothing was written that the recycled WAL files still have, or wal.LongAgo while a purge is pending.
 func (e *Engine) erasedUpTo(now int64) int64 {
+	if e.purgesPending() {
+		return wal.LongAgo
+	}
 	for _, s := range e.shards {
 		now = min(now, s.eraser.erasedUpTo.Load())
 	}
@@ -74,7 +77,11 @@ func (w *walEraser) step() (bool, error) {
 	s, e := w.s, w.s.e
 	now, limit := e.now(), e.o.Keep.EraseAfter
 	x := erasure{now: now.UnixMilli(), after: limit.Milliseconds() / eraseParts * eraseMoveParts, oldest: now.UnixMilli()}
-	if !x.isDue(w.erasedUpTo.Load()) || now.Sub(e.opened).Abs() < min(limit/eraseParts, eraseGraceMax) || e.closing.Load() {
+	age, purges := s.purge.due(now)
+	if purges {
+		x.after = min(x.after, age)
+	}
+	if !purges && (!x.isDue(w.erasedUpTo.Load()) || now.Sub(e.opened).Abs() < min(limit/eraseParts, eraseGraceMax)) || e.closing.Load() {
 		return false, nil
 	}
 	s.mu.Lock()
@@ -96,10 +103,15 @@ func (w *walEraser) step() (bool, error) {
 	cp := s.checkpointer
 	cp.framing.Lock()
 	defer cp.framing.Unlock()
-	if x.counts(cp.file.SupersededAt()) {
-		return true, cp.file.Rewrite()
+	ends := purges && s.purge.running.prepared && !x.isDue(x.oldest)
+	if superseded := cp.file.SupersededAt(); ends && superseded != 0 || x.counts(superseded) {
+		if err := cp.file.Rewrite(); err != nil || !ends {
+			return true, err
+		}
 	}
-	w.erasedUpTo.Store(x.oldest)
+	if w.erasedUpTo.Store(x.oldest); ends {
+		s.purge.end()
+	}
 	return false, nil
 }
 

@@ -84,14 +84,15 @@ func (r *erasureRig) append(log int, value string) {
 	}
 }
 
-// writeAndDrop puts the value into the WAL so many times, and into the checkpoint, and then deletes its log.
-func (r *erasureRig) writeAndDrop(times int) {
+// writeAndRemove puts the value into the WAL so many times, and into the checkpoint, and then removes it in a way that asks for no purge.
+func (r *erasureRig) writeAndRemove(times int) {
 	for range times {
 		r.append(0, "stays")
 		r.append(1, erasedValue)
 	}
 	must.Get(r.e.shards[0].checkpointer.round(^uint64(0)))
-	must.OK(r.t, r.e.DropLogs(r.e.Logs()[1:]))
+	must.OK(r.t, r.e.Logs()[1].Truncate(0, 0))
+	r.e.Logs()[1].askForCheckpoint()
 	r.append(0, "is only in the WAL")
 	if found := strings.Join(r.found(r.o.Dir), " "); !strings.Contains(found, "wal-") || !strings.Contains(found, "checkpoint") {
 		r.t.Fatalf("the value is in %q: this tests nothing", found)
@@ -136,7 +137,7 @@ func (r *erasureRig) requireErased() {
 func TestAQuietShardErasesInTimeAndThenRests(t *testing.T) {
 	for seed, times := range []int{1, 9, 25} {
 		r := newErasureRig(t, uint64(seed))
-		r.writeAndDrop(times)
+		r.writeAndRemove(times)
 		r.wait(eraseParts)
 		r.requireErased()
 		r.wait(2 * eraseParts) // the checkpoint of the erasure's own round
@@ -150,7 +151,7 @@ func TestAQuietShardErasesInTimeAndThenRests(t *testing.T) {
 
 func TestRestartsNeitherPutErasureOffNorHastenIt(t *testing.T) {
 	r := newErasureRig(t, 1)
-	r.writeAndDrop(9)
+	r.writeAndRemove(9)
 	r.e.ApplyRetention()
 	for i := range eraseParts / 2 {
 		if r.crash(); i == 5 && len(r.found(r.o.Dir)) == 0 {
@@ -164,7 +165,7 @@ func TestRestartsNeitherPutErasureOffNorHastenIt(t *testing.T) {
 
 func TestAWALOfUnknownAgeIsErasedSoon(t *testing.T) {
 	r := newErasureRig(t, 1)
-	r.writeAndDrop(9)
+	r.writeAndRemove(9)
 	r.crash()
 	r.wait(2)
 	r.requireErased()
@@ -173,7 +174,7 @@ func TestAWALOfUnknownAgeIsErasedSoon(t *testing.T) {
 // TestABusyShardErasesWhatCommitsLeaveOut: larger commits do not reach the ends of the files, where small ones have left the value.
 func TestABusyShardErasesWhatCommitsLeaveOut(t *testing.T) {
 	r := newErasureRig(t, 2)
-	r.writeAndDrop(40)
+	r.writeAndRemove(40)
 	for i := range eraseParts * 20 {
 		if r.append(0, strings.Repeat("x", 11_000)); i == 100 && !slices.ContainsFunc(r.found(r.o.Dir), func(p string) bool { return strings.Contains(p, "wal-") }) {
 			t.Fatal("commits have overwritten the value: this tests nothing")
@@ -189,7 +190,7 @@ func TestACrashAtEachStepOfErasure(t *testing.T) {
 		for op, cut := uint64(1), true; cut && !t.Failed(); op++ {
 			t.Run(fmt.Sprintf("%d/%d", seed, op), func(t *testing.T) {
 				r := newErasureRig(t, op*3+seed)
-				r.writeAndDrop(9)
+				r.writeAndRemove(9)
 				if r.e.ApplyRetention(); seed == 1 {
 					r.crash() // then no file is current, and all of them are due
 				}

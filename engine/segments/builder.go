@@ -86,11 +86,11 @@ func (e ReadError) Error() string { return e.Err.Error() }
 // Unwrap returns the cause.
 func (e ReadError) Unwrap() error { return e.Err }
 
-// Copy adds all batches of r, also those in kept files. A batch with a wrong checksum is reported and copied as it is, or one bad
+// Copy adds the batches of r from pos on, also those in kept files. A batch with a wrong checksum is reported and copied as it is, or one bad
 // bit would pin its files. Deleted batches are left out from their first damage on. An error of goOn ends the copy.
-func (w *Builder) Copy(r *Reader, goOn func() error) error {
+func (w *Builder) Copy(r *Reader, pos int64, goOn func() error) error {
 	var spans []Span
-	for pos := int64(0); pos < r.size; {
+	for pos < r.size {
 		err := goOn()
 		if err != nil {
 			return err

@@ -11,9 +11,9 @@ import (
 // The first segment of a log may begin with deleted batches, below the log start. Verify does not read them and no healing restores
 // them, so their damage stays. It must not stop a reader that begins at the base of the segment.
 
-// locate returns the position and the first offset of the first batch that ends above an offset, or of damage that does. It reads
+// Locate returns the position and the first offset of the first batch that ends above an offset, or of damage that does. It reads
 // around damage below the offset. It returns fs.ErrNotExist if a truncation has left nothing there.
-func (r *Reader) locate(offset int64) (pos, from int64, err error) {
+func (r *Reader) Locate(offset int64) (pos, from int64, err error) {
 	pos = -1
 	err = r.walkFrom(offset, func(s *stretch) error {
 		pos, from = s.pos, s.from
@@ -28,7 +28,7 @@ func (r *Reader) locate(offset int64) (pos, from int64, err error) {
 // ScanFrom is Scan without the batches that end at or below an offset, which may be damaged.
 func (r *Reader) ScanFrom(scan *format.BatchScanner, was Info, offset int64) (err error) {
 	if r.Scan(scan, was); offset > was.Base {
-		scan.Pos, scan.Last, err = r.locate(offset)
+		scan.Pos, scan.Last, err = r.Locate(offset)
 	}
 	return err
 }
@@ -40,7 +40,7 @@ func (r *Reader) skipDeleted(pos int64, cause error) (next int64, ok bool) {
 	if !isDamage(cause) || start <= r.g.base {
 		return pos, false
 	}
-	next, from, err := r.locate(start)
+	next, from, err := r.Locate(start)
 	if err != nil || next <= pos {
 		return pos, false
 	}

@@ -1,6 +1,7 @@
 package segments
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"slices"
@@ -13,19 +14,26 @@ import (
 // Needed says which blocks of some kept files can still be reached: by a segment of a log, by one that a durable checkpoint names, or
 // by a read that is under way. All other blocks are dead for good, provided that the file got no more stubs after Pins.Needed began.
 type Needed struct {
+	exact   bool // the files have their batches
 	files   map[uint64]*neededFile
 	lasting []format.KeptRange // files of which every block may be needed
 	passing []format.KeptRange // the same, until a checkpoint or a read has ended
 }
 
 type neededFile struct {
-	blocks []uint64 // a bit for each block
-	bytes  int64    // of the batches
+	blocks  []uint64 // a bit for each block
+	bytes   int64    // of the batches
+	batches []disk.Range
 }
 
 // Needed reads the stubs of all segments. It blocks, and calls goOn before each segment, whose error ends it.
-func (p *Pins) Needed(goOn func() error) (*Needed, error) {
-	n := &Needed{files: make(map[uint64]*neededFile)}
+func (p *Pins) Needed(goOn func() error) (*Needed, error) { return p.needed(false, goOn) }
+
+// NeededBytes is Needed with a result that has DeadBytes too, and takes more memory.
+func (p *Pins) NeededBytes(goOn func() error) (*Needed, error) { return p.needed(true, goOn) }
+
+func (p *Pins) needed(exact bool, goOn func() error) (*Needed, error) {
+	n := &Needed{exact: exact, files: make(map[uint64]*neededFile)}
 	for _, g := range p.Segments() {
 		if err := goOn(); err != nil {
 			return nil, err
@@ -72,7 +80,9 @@ func (n *Needed) mark(at format.KeptPlace, size int64) {
 		f = new(neededFile)
 		n.files[at.File] = f
 	}
-	f.bytes += size
+	if f.bytes += size; n.exact {
+		f.batches = append(f.batches, disk.Range{From: at.Pos, To: at.Pos + size})
+	}
 	last := (at.Pos + size - 1) / format.BlockSize
 	if words := int(last/64) + 1; words > len(f.blocks) {
 		f.blocks = append(f.blocks, make([]uint64, words-len(f.blocks))...)
@@ -115,6 +125,26 @@ func (n *Needed) Dead(file uint64, size int64) (dead []disk.Range) {
 		} else {
 			dead = append(dead, disk.Range{From: b * format.BlockSize, To: (b + 1) * format.BlockSize})
 		}
+	}
+	return dead
+}
+
+// DeadBytes is Dead with the bytes that share a block with a needed batch. n must be a result of NeededBytes.
+func (n *Needed) DeadBytes(file uint64, size int64) (dead []disk.Range) {
+	if !n.exact || n.Waits(file) || spans(n.lasting, file) {
+		return nil
+	}
+	var batches []disk.Range
+	if f := n.files[file]; f != nil {
+		batches = f.batches
+		slices.SortFunc(batches, func(a, b disk.Range) int { return cmp.Compare(a.From, b.From) })
+	}
+	at, end := int64(format.BlockSize), disk.AlignDown(size)-format.BlockSize
+	for _, b := range append(batches, disk.Range{From: end, To: end}) {
+		if to := min(b.From, end); at < to {
+			dead = append(dead, disk.Range{From: at, To: to})
+		}
+		at = max(at, b.To)
 	}
 	return dead
 }

@@ -106,6 +106,17 @@ func (l *List) PlanErasure(at Progress, due func(since int64) bool) (p Plan) {
 	return p
 }
 
+// ReuseFirst moves the free files that have records before the empty ones, so that commits overwrite them and erasure need not. It does
+// nothing before the current file has a durable commit, because the newest free file may be where the WAL ends. Shard.mu must be held.
+func (l *List) ReuseFirst(durableLSN uint64) {
+	if l.cur == nil || durableLSN < l.cur.firstLSN {
+		return
+	}
+	isEmpty := func(w *File) bool { return w.remains() == remains{} }
+	used := slices.DeleteFunc(slices.Clone(l.free), isEmpty)
+	l.free = append(used, slices.DeleteFunc(l.free, func(w *File) bool { return !isEmpty(w) })...)
+}
+
 // takeFree removes a free file from its list, unless appends or an opening would miss it. Shard.mu must be held.
 func (l *List) takeFree(i int, at Progress) bool {
 	all := l.free
