@@ -15,7 +15,7 @@ import (
 
 // DeleteBefore moves the log start of a partition that this broker leads to offset, unless it is there already. It
 // blocks on the device. AwaitDeleted waits until the records are deleted for good.
-func (p *Partition) DeleteBefore(offset int64) error { return p.log.SetLogStart(offset) }
+func (p *Partition) DeleteBefore(offset int64) error { return p.log.DeleteRecords(offset) }
 
 // Deleted implements engine.Observer. The engine calls it when a new log start is flushed.
 func (p *Partition) Deleted(*engine.Log) {
