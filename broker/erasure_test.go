@@ -74,15 +74,11 @@ func TestAValueIsErasedAsTheManualSays(t *testing.T) {
 	must.Get(admin.DeleteTopic(ctx, "deleted"))
 
 	searched := time.Now()
-	eventually.True(t, "only the cache has the value", func() bool {
+	eventually.True(t, "no file has the value", func() bool {
 		if time.Since(searched) < time.Second { // a search reads 50 MB
 			return false
 		}
 		searched = time.Now()
-		found := filesWith(secret, dirs...)
-		return len(found) == strings.Count(strings.Join(found, " "), "tier-cache")
+		return len(filesWith(secret, dirs...)) == 0
 	})
-	f.StopAll()
-	f.Start(options, 1, 2, 3)
-	eventually.True(t, "no file has the value", func() bool { return len(filesWith(secret, dirs...)) == 0 })
 }

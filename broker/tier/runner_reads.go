@@ -3,10 +3,12 @@ package tier
 import (
 	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"millrace/broker/replica"
 	"millrace/broker/tier/cache"
+	"millrace/broker/tier/object"
 	"millrace/broker/tier/reader"
 	"millrace/broker/tier/remote"
 	"millrace/broker/tier/store"
@@ -41,7 +43,18 @@ func newReads(r *Runner) *reads {
 	return s
 }
 
-// start begins to give the cache its size, and to empty it while the disk fills up.
+// purgeTicks is the number of seconds between two searches of the cache for deleted records.
+const purgeTicks = 10
+
+// hasDeleted reports whether an object may have records that are deleted, or whose replica has left this broker.
+func (s *reads) hasDeleted(k object.Key) bool {
+	img := s.r.image.Load()
+	pointer, run := img.TierPointer(k.Topic, k.Index)
+	p := img.TopicByID(k.Topic).Partition(k.Index)
+	return run != k.Run || k.Begin < pointer.Start || p == nil || !slices.Contains(p.Replicas, s.r.o.NodeID)
+}
+
+// start begins to give the cache its size, to take deleted records out of it, and to empty it while the disk fills up.
 func (s *reads) start() {
 	if s.started {
 		return
@@ -50,7 +63,10 @@ func (s *reads) start() {
 	s.r.tasks.Go(func() {
 		tick := time.NewTicker(time.Second) // the disk fills in real time
 		defer tick.Stop()
-		for {
+		for ticks := 1; ; ticks++ {
+			if ticks%purgeTicks == 0 {
+				s.cache.Purge(s.hasDeleted)
+			}
 			s.cache.SetBytes(s.r.o.Config.Tier().CacheBytes)
 			s.cache.SetDiskFull(s.r.o.Home.Filling())
 			select {

@@ -118,6 +118,19 @@ func (c *Cache) SetDiskFull(full bool) {
 	c.emptyTrash()
 }
 
+// Purge evicts the idle chunks of the objects for which deleted returns true, and deletes their files. It waits for the disk.
+func (c *Cache) Purge(deleted func(object.Key) bool) {
+	c.mu.Lock()
+	for e := c.lists[idle].Front(); e != nil; {
+		k := e.Value.(*Chunk)
+		if e = e.Next(); deleted(k.key.Object) {
+			c.evict(k)
+		}
+	}
+	c.mu.Unlock()
+	c.emptyTrash()
+}
+
 // diskFailed gives up the files for a while. mu must be held.
 func (c *Cache) diskFailed() {
 	c.stats.DiskErrors++
