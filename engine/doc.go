@@ -46,6 +46,8 @@
 // A shard that takes large batches fast keeps its WAL files instead of recycling them, and the mover writes only a stub
 // for each such batch (kept.go). So these batches are written once, however many logs they belong to.
 //
+// Records that are deleted on request leave all files within about a minute, and those of retention with age (purge.go, wal_erasure.go).
+//
 // A tiered log has its older records only in an object store. Reads below its local start get ErrNotLocal (tier.go).
 //
 // A batch that fits into no commit has memory of its own and goes to the WAL in parts, between the appends of other
@@ -77,14 +79,14 @@
 //   - The driver of a shard (the event loop that attached it, or a thread of the engine): Poll, OnRoom callbacks,
 //     Observer.Progress, OnCommit. It waits for nothing but a small commit that it writes itself (tune.Wait).
 //     EventFD or Waker.Wake wakes it, with a system call only if it sleeps. The commit path waits for no channel or mutex.
-//   - Five goroutines a shard, which may block: the mover (moveQueue.run), the checkpointer, which runs walEraser too, the keeper
+//   - Five goroutines a shard, which may block: the mover (moveQueue.run), the checkpointer, which runs walWitness, purge and walEraser too, the keeper
 //     (keptLog.run), the read-ahead of kept files, and tendSlabs, which faults in free slabs and sizes the cache.
 //   - Goroutines that exist only while they have work: further movers on a device with a long latency, and the loaders of expected pages.
-//   - One goroutine each for housekeeping, retention, compaction, the reclaimer of kept files, orphan files, and the space of deleted files.
+//   - One goroutine each for housekeeping, retention, compaction, the reclaimer of kept files with the scrubber, orphan files, and the space of deleted files.
 //   - Some calls block and must not be made on an event loop: CreateLogs, DropLogs, Truncate, Reset, SetLogStart, Read
 //     with MayBlock, Open, Close. Observer.Deleted runs at the end of SetLogStart, which retention calls too.
 //
-// Poll, and the step of moveQueue, checkpointer, keptLog, puncher and moveOut, do one step each and have no clock of their own.
+// Poll, and the step of moveQueue, checkpointer, keptLog, puncher, moveOut and scrubber, do one step each and have no clock of their own.
 // So the simulation (sim_test.go) can drive
 // the same code on engine/disk/simdisk through crashes in every window of docs/internals/storage-format.md.
 //
@@ -104,7 +106,7 @@
 //	        producerShares.mu  the shares of the topics in a ProducerMemory
 //	Shard.polling              Poll against release; outermost on the driver, which takes Log.mu and the locks below it
 //	unflushed.mu               held during I/O; Engine.mu, Log.endMu and Shard.mu are taken inside
-//	Engine.metaMu              held during I/O, nothing inside
+//	Engine.metaMu              held during I/O; only purge.mu is taken inside
 //	device.mu                  the demand for kept files; only the lock of segments.DeviceWrites is taken inside
 //	gate.Gate.mu, .judging     the queue and the verdicts of a device's gate; only the lock of capacity.Model is taken inside
 //	clockSteps.mu              steps of the clock, nothing inside

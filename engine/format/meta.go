@@ -38,7 +38,7 @@ type Meta struct {
 	// ClockMillis is about the latest time that retention used; 0 if an earlier version wrote the file.
 	ClockMillis int64 `json:"clock_ms,omitempty"`
 	// ErasedMillis is a time before which nothing was written that the recycled WAL files still have. It is 0 if that is unknown: versions
-	// that do not erase them drop the field.
+	// that do not erase them drop the field. It is 1 while deleted records wait for their purge.
 	ErasedMillis int64 `json:"erased_ms,omitempty"`
 	// Shards have a write-ahead log, all below this number. 0 if an earlier version wrote the file.
 	Shards int `json:"shards,omitempty"`
