@@ -157,7 +157,7 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.wal.erase.ms", Type: Long, Default: "864000000", Valid: between(10_000, 100*365*24*3600*1000),
-		Doc: "Longest time for which a running broker has a deleted record in its WAL files and checkpoints. After 13/16 of it, the broker overwrites old WAL files, and copies the records of kept files into their segments.",
+		Doc: "Longest time for which a running broker has a record in its WAL files and checkpoints that retention or compaction has removed. After 13/16 of it, the broker overwrites old WAL files, and copies the records of kept files into their segments. Deleted topics and the records of DeleteRecords do not wait for it.",
 	},
 }
 
