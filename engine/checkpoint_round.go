@@ -44,6 +44,12 @@ func (cp *checkpointer) roundWithin(ctx context.Context, limit uint64) (bool, er
 	}
 	due := slices.DeleteFunc(cp.dirty.toCover(min(limit, durable)), cp.discardForgotten)
 	defer cp.dirty.pruneDue()
+	if cp.deletes && s.e.room.Load() == roomForNone {
+		var err error
+		if due, err = cp.coverDeletions(due); err != nil {
+			return false, err
+		}
+	}
 	for len(due) > 0 && ctx.Err() == nil {
 		n, err := cp.cover(due[:min(len(due), roundLogsMax)])
 		if err != nil {
@@ -59,6 +65,30 @@ func (cp *checkpointer) roundWithin(ctx context.Context, limit uint64) (bool, er
 	return true, cp.unlink()
 }
 
+// spareLogsMax is how many entries with tail blocks the room of the spare file takes.
+const spareLogsMax = 8
+
+// coverDeletions covers the logs whose entries free files, a few at a time, and deletes these files. It returns the other logs, whose
+// entries may need that room.
+func (cp *checkpointer) coverDeletions(due []*Log) (others []*Log, err error) {
+	var freeing []*Log
+	for _, l := range due {
+		l.stable.Lock()
+		frees := l.stable.HasObsolete()
+		if l.stable.Unlock(); frees {
+			freeing = append(freeing, l)
+		} else {
+			others = append(others, l)
+		}
+	}
+	for n := 0; len(freeing) > 0 && err == nil; freeing = freeing[n:] {
+		if n, err = cp.cover(freeing[:min(len(freeing), spareLogsMax)]); err == nil {
+			err = cp.unlink()
+		}
+	}
+	return others, err
+}
+
 // write calls f, which writes to the checkpoint file. The batches of other logs take all room that becomes free, so a round that deletes
 // repeats f with that of the spare file.
 func (cp *checkpointer) write(f func() error) error {
@@ -67,7 +97,7 @@ func (cp *checkpointer) write(f func() error) error {
 	}
 	tried := false
 	return lendSpare(&cp.s.e.o, spareForDeletion, func() error {
-		if tried { // a torn frame ends the file
+		if tried { // a frame whose flush has failed ends the file
 			if err := cp.file.Prepare(); err != nil {
 				return err
 			}

@@ -530,11 +530,11 @@ func (g greedyFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, 
 }
 
 func TestOpeningsBesideAGreedyProgramLeaveTheSpareFileToADeletion(t *testing.T) {
-	e, logs, step := smallDisk(t, 1<<40, 2)
+	e, logs, step := smallDisk(t, 1<<40, 40)
 	o, sim := e.o, e.o.FS.(*simdisk.Disk)
-	raw, h := testBatch(1, string(make([]byte, 9000)), 1)
-	for range 100 {
-		must.Get(logs[0].Append(AppendRequest{Batch: raw, Header: h}))
+	raw, h := testBatch(1, string(make([]byte, 7000)), 1)
+	for i := range 140 { // the tail blocks of the other logs take more than the spare file has
+		must.Get(logs[max(0, i-100)].Append(AppendRequest{Batch: raw, Header: h}))
 		step()
 		step()
 	}
@@ -556,13 +556,16 @@ func TestOpeningsBesideAGreedyProgramLeaveTheSpareFileToADeletion(t *testing.T) 
 	e = must.Get(Open(o))
 	defer e.Abandon()
 	takeAllRoom(t, sim)
+	for _, l := range e.Logs() {
+		l.stable.SetCheckpointDue() // as a round does that finds no room
+	}
 	must.OK(t, e.DropLogs(e.Logs()[:1]))
 	for range 20 {
 		now = now.Add(time.Second)
 		e.Step()
 		e.StepBackground()
 	}
-	if spare := must.Get(sim.Stat(o.path(format.SpareName))); e.FreeBytes() < 500<<10 || spare.Size != spareBytes {
+	if spare := must.Get(sim.Stat(o.path(format.SpareName))); e.FreeBytes() < 100<<10 || spare.Size != spareBytes {
 		t.Errorf("%d bytes are free, and the spare file has %d", e.FreeBytes(), spare.Size)
 	}
 }

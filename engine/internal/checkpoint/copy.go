@@ -98,11 +98,15 @@ func (c *File) Prepare() error {
 		return errors.Is(err, fs.ErrNotExist) || err == nil && info.Size < c.size
 	}
 	switch path := c.Path(); {
-	case c.outgrown():
+	case c.base < 0:
 		return c.Rewrite()
 	case lacks(path):
 		c.o.Warn("%s was deleted or cut, and is written again", path)
 		return c.Rewrite()
+	case c.outgrown():
+		if err := c.Rewrite(); !disk.NoSpace(err) {
+			return err
+		}
 	case lacks(c.copyPath()) && !c.o.DiskFull() && !disabledrules.CheckpointCopyLags:
 		return c.writeCopy()
 	}

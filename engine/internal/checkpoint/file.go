@@ -135,6 +135,9 @@ func (c *File) append(f *Frame, replayLSN uint64, now Counters) error {
 	c.o.OnWindow(window.Checkpoint)
 	defer c.o.OnWindow(window.Idle)
 	if _, err := c.f.WriteAt(b, c.size); err != nil {
+		if disk.NoSpace(err) && c.cutTornFrame() == nil {
+			return err
+		}
 		return c.broken(err)
 	}
 	if err := c.f.Fdatasync(); err != nil {
@@ -162,8 +165,16 @@ func (c *File) append(f *Frame, replayLSN uint64, now Counters) error {
 	return nil
 }
 
-// broken handles a failed frame. On a full disk a torn frame stays at the end of the file, so the next checkpoint
-// begins a new one. Any other error is final.
+// cutTornFrame durably ends the file behind its last whole frame, so that another one may follow. A full disk may have room for that frame,
+// and none for a new file.
+func (c *File) cutTornFrame() error {
+	if err := c.f.Truncate(c.size); err != nil {
+		return err
+	}
+	return c.f.Fdatasync()
+}
+
+// broken handles a failed frame that stays at the end of the file. On a full disk the next checkpoint begins a new one. Any other error is final.
 func (c *File) broken(err error) error {
 	if disk.NoSpace(err) {
 		c.base = -1
@@ -172,9 +183,7 @@ func (c *File) broken(err error) error {
 }
 
 // outgrown reports whether the file should be replaced by one without old entries.
-func (c *File) outgrown() bool {
-	return c.base < 0 || c.size > 2*c.base+4<<20
-}
+func (c *File) outgrown() bool { return c.size > 2*c.base+4<<20 }
 
 // Rewrite makes the next file from the newest entries and replaces this one.
 func (c *File) Rewrite() error {

@@ -59,13 +59,20 @@ func (c *File) Load() (map[uint64][]byte, format.FrameHead, error) {
 		return entries, head, err
 	}
 	c.supersededAt = longAgo
-	c.base = -1 // no frame may follow in this file; the next round tries again
+	c.base = -1 // no frame may follow in the copy; the next round tries again
 	if !pair.UseCopy {
 		if err := c.dropCopy(err); err != nil { // it may lack the last frame
 			return nil, head, err
 		}
 	}
-	return entries, head, renew.Range(c.f, c.newest, c.size) // all frames before the last were flushed
+	if err := renew.Range(c.f, c.newest, c.size); err != nil || pair.UseCopy { // all frames before the last were flushed
+		return entries, head, err
+	}
+	if err := c.cutTornFrame(); err != nil {
+		return entries, head, err
+	}
+	c.base = c.size
+	return entries, head, c.o.SyncDir(c.o.dir()) // a killed process may not have flushed the name
 }
 
 // removeOld deletes the checkpoints below a number, which crashes have left. Their tail blocks may have deleted records.
