@@ -277,8 +277,10 @@ const (
 	RefuseBeyondEnd = false
 	// EmptyIsHole: the copy skips to the source's high watermark after an empty response.
 	EmptyIsHole = false
-	// AnyHole: a compacted partition goes on however far it is behind.
+	// AnyHole: a partition that has skipped compacted offsets is switched before its keys are compared with the source's.
 	AnyHole = false
+	// ForgetHoles: a new leader takes the log that it has inherited for verified.
+	ForgetHoles = false
 	// AnyProducerID: producer ids from before the first mirror may write to its topics.
 	AnyProducerID = false
 	// AckBeforeCopy: a forwarded batch is acknowledged as soon as the source has it.

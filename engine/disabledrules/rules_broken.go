@@ -55,6 +55,7 @@ var (
 	FileSystemCountedTwice  = named("FileSystemCountedTwice")
 	FixedReturn             = named("FixedReturn")
 	ForgetEnded             = named("ForgetEnded")
+	ForgetHoles             = named("ForgetHoles")
 	ForgottenReplicaReturns = named("ForgottenReplicaReturns")
 	GapAfterRefusal         = named("GapAfterRefusal")
 	GapAfterTruncation      = named("GapAfterTruncation")

@@ -112,7 +112,7 @@ var layers = map[string][]string{
 	"broker/share/delivery":   {"broker/config", "broker/group/record", "broker/group/share", "broker/recordlog", "broker/replica", "broker/share", "engine"},
 	"broker/share/deadletter": {"broker/config", "broker/logging", "broker/recordlog", "broker/replica", "broker/request", "broker/share", "broker/view", "broker/wire", "engine", "raft"},
 	// Copies of another cluster's topics.
-	"broker/mirror":        {"broker/acl", "broker/config", "broker/logging", "broker/mirror", "broker/replica", "broker/request", "broker/topicname", "broker/view", "engine", "raft"},
+	"broker/mirror":        {"broker/acl", "broker/config", "broker/internal/livekeys", "broker/logging", "broker/mirror", "broker/replica", "broker/request", "broker/topicname", "broker/view", "engine", "raft"},
 	"broker/mirror/groups": {"broker/coordinator", "broker/group", "broker/mirror/api", "broker/mirror/ledger", "broker/mirror/link", "broker/request", "broker/topicname", "broker/txn", "raft"},
 	"broker/mirror/access": {"broker/acl", "broker/logging", "broker/mirror/api", "broker/mirror/ledger", "broker/mirror/link", "broker/quota", "broker/request", "raft"},
 	"broker/mirror/api":    {"broker/internal/tagged"},
