@@ -116,12 +116,28 @@ func (s *Service) promote(ctx context.Context, m *raft.Mirror, req api.Promote) 
 		s.o.Logger.Warn("mirror: the switch has failed", "mirror", m.Name, "error", err)
 		return nil, err
 	}
+	left = append(left, s.noteUnverified(ctx, m, out.Losses, req.DryRun)...)
 	img := s.o.View.Newest(ctx) // other nodes have added to the ledger during the switch
 	if img == nil {
 		img = s.o.Meta.Image()
 	}
 	out.LeftBehind = ledger.Problems(chosen(slices.Concat(left, leftBesideTopics(img.Mirror(m.Name), img.MirrorTopics(m.Name))), req.Topics))
 	return &out, nil
+}
+
+// noteUnverified describes the partitions that a forced switch has taken unverified, and stores them for later commands.
+func (s *Service) noteUnverified(ctx context.Context, m *raft.Mirror, losses []api.Loss, dryRun bool) (left []ledger.Entry) {
+	var all []ledger.Loss
+	for _, l := range losses {
+		if l.Unverified {
+			loss := ledger.Loss{Cause: ledger.Unverified, Topic: l.Topic, Partition: l.Partition}
+			all, left = append(all, loss), append(left, loss.Entry())
+		}
+	}
+	if !dryRun {
+		_ = ledger.Of(s.node, m.Name).Record(ctx, all...) // the ledger of a stopped mirror cannot change, and the switch is done
+	}
+	return left
 }
 
 // topicsRefusal returns an error if the topics could not be copied, or if one is missing here or lacks partitions or settings.

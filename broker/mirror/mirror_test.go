@@ -321,7 +321,7 @@ func (r *mirrorRig) compactResponses() {
 	}))
 }
 
-func TestMirrorTakesCompactedBatchesOnlyWhileItIsNear(t *testing.T) {
+func TestMirrorTakesCompactedBatchesHoweverFarBehindItIs(t *testing.T) {
 	r, f := newMirrorRig(t), testcluster.New(t, 1, 2, 3)
 	f.Start(func(o *broker.Options) { testcluster.Bootstrap(o); r.options(o) }, 1, 2, 3)
 	r.here = f.Broker(1)
@@ -356,9 +356,10 @@ func TestMirrorTakesCompactedBatchesOnlyWhileItIsNear(t *testing.T) {
 	write("far", 2)
 	eventually.True(t, "a delay", func() bool { return r.status().Topics[0].BehindMillis > 300 })
 	r.down.Store(false)
-	r.awaitProblem("far-0 is stopped: the source compacted offsets 2 to 3")
-	r.start(mirrorapi.Start{AcceptLoss: true})
 	write("far", 6)
+	if got := r.do(mirrorapi.Request{Promote: &mirrorapi.Promote{}}).Promoted; len(got.LeftBehind) > 0 {
+		t.Errorf("%+v", got)
+	}
 }
 
 func TestMirrorReopensTopicsWhoseSwitchWasLeft(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"millrace/broker/errcode"
 	"millrace/broker/mirror"
 	mirrorapi "millrace/broker/mirror/api"
-	"millrace/engine/batch"
 	"millrace/tools/testkit/eventually"
 	"millrace/tools/testkit/testcluster"
 
@@ -111,33 +110,4 @@ func TestMirrorTakesNoRestartForADeletion(t *testing.T) {
 			r.awaitEqual("t", 0)
 		})
 	}
-}
-
-func TestMirrorNamesTheCureForShortLivedTombstones(t *testing.T) {
-	r := newMirrorRig(t)
-	r.startHere(func(d *mirror.Timing) { d.Topics = time.Hour })
-	p, src := r.proxy(kversion.Tip()), testcluster.Client(t, r.source)
-	testcluster.CreateTopic(t, src, "t", 1, "cleanup.policy", "compact", "delete.retention.ms", "0")
-	for i := range 3 {
-		testcluster.ProduceN(t, src, "t", i, 1)
-	}
-	p.onFetch(func(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
-		eachFetched(resp, func(p *kmsg.FetchResponseTopicPartition) {
-			switch size, _ := batch.PeekSize(p.RecordBatches); req.Topics[0].Partitions[0].FetchOffset {
-			case 0:
-				p.RecordBatches = p.RecordBatches[:size]
-			case 1:
-				time.Sleep(5 * time.Millisecond) // the copy falls behind
-				p.RecordBatches = p.RecordBatches[size:]
-			}
-		})
-	})
-	p.start(mirrorapi.Start{})
-	r.awaitProblem("the source compacted offsets 1 to 1")
-	if next := r.status().Problems[0].Next; !strings.HasPrefix(next, "Raise the topic's delete.retention.ms at the source") {
-		t.Error(next)
-	}
-	testcluster.AlterResource(t, src, kmsg.ConfigResourceTypeTopic, "t", map[string]string{"delete.retention.ms": "3600000"}, errcode.None)
-	p.start(mirrorapi.Start{AcceptLoss: true})
-	eventually.True(t, "the whole copy", func() bool { return r.here.Partitions.Get("t", 0).HighWatermark() == 3 })
 }

@@ -120,7 +120,7 @@ func (s *Service) start(ctx context.Context, name string, old *raft.Mirror, req 
 		syncer.Mirror, err = s.put(ctx, old, m)
 	}
 	if err == nil && old != nil && req.AcceptLoss {
-		_, _ = syncer.Sync(ctx) // a raised delete.retention.ms must be here before a copy begins anew; copyTopics reports errors
+		_, _ = syncer.Sync(ctx) // the cut depends on the newest cleanup.policy; copyTopics reports errors
 		out.Accepted, err = s.acceptLosses(ctx, m, found.Topics, req)
 	}
 	if err != nil {

@@ -54,6 +54,9 @@ func (s *Service) status(ctx context.Context, m *raft.Mirror, q api.Inquiry) api
 	})
 	for _, t := range topics {
 		ts := topicStatus(t, led[t.Name], s.o.Now())
+		if count, notice := unverified(s.o.Meta.Image(), t, led[t.Name]); count > 0 {
+			ts.Unverified, out.Problems = count, append(out.Problems, notice)
+		}
 		if m.Stopped && ts.State == api.Copying {
 			ts.State = api.Halted
 		}
@@ -75,6 +78,25 @@ func faultProblems(img *raft.Image, m *raft.Mirror, topics []*raft.Topic) (probl
 		}
 	}
 	return problems
+}
+
+// unverified counts the copied partitions of a topic whose leaders cannot rule out a missed deletion, and describes the first one.
+func unverified(img *raft.Image, t *raft.Topic, led map[int32]copier.Partition) (count int, notice api.Problem) {
+	for i, rp := range t.Partitions.All() {
+		p, ok := led[int32(i)]
+		if !ok || !t.Mirrored() || rp.Mirror.Fault.Kind != raft.MirrorNoFault {
+			continue
+		}
+		if why, next := p.Unverified(img); why != "" {
+			if count++; count == 1 {
+				notice = api.Problem{Topic: t.Name, Text: fmt.Sprintf("%s-%d %s.", t.Name, i, why), Next: next, Notice: true}
+			}
+		}
+	}
+	if count > 1 {
+		notice.Text += fmt.Sprintf(" In all, %d partitions of the topic are not verified.", count)
+	}
+	return count, notice
 }
 
 // topicStatus sums up the partitions of a topic. The metadata stands in for leaders that have not responded.

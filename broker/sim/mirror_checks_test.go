@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"millrace/broker/mirror/api"
 	"millrace/broker/replica"
 	"millrace/engine/batch"
 	"millrace/raft"
@@ -85,6 +86,9 @@ func (m *mirrorWorld) checkHistories() {
 		if f.Kind == raft.MirrorSourceLost && !slices.ContainsFunc(c.from.all, func(b *sourceBatch) bool { return b.shown && b.BaseOffset < f.To && b.NextOffset() > f.From }) {
 			m.w.fail("%s has lost nothing from %d to %d, and the operator is asked to drop these records", c.from, f.From, f.To)
 		}
+		if f.Kind == raft.MirrorMissedDeletions && !slices.ContainsFunc(c.from.all, func(b *sourceBatch) bool { return b.purged || b.shown }) {
+			m.w.fail("%s has purged no tombstone, and the operator is asked to copy it anew", c.from)
+		}
 	}
 }
 
@@ -98,9 +102,6 @@ func (c *copied) follows(before []copiedBatch, b *sourceBatch) (fault string) {
 		if !b.removed {
 			return "comes after a hole in which the source has records"
 		}
-		if b.purged && c.lives(before, b.key) {
-			return "comes after a tombstone that was missed: its key lives on"
-		}
 	}
 	if (b == nil || !last.is(b)) && last.NextOffset() > c.from.start { // below its start the source cannot tell
 		return "belongs to another history of the source than the batch before it"
@@ -108,14 +109,26 @@ func (c *copied) follows(before []copiedBatch, b *sourceBatch) (fault string) {
 	return ""
 }
 
-// lives reports whether the newest of some batches with a key is no tombstone.
-func (c *copied) lives(batches []copiedBatch, key byte) bool {
-	for _, here := range slices.Backward(batches) {
-		if i := slices.IndexFunc(c.from.all, here.is); i >= 0 && c.from.all[i].key == key {
-			return !c.from.all[i].tombstone
+// missedTombstone returns a tombstone that the source has purged from the copied history, and whose key lives on here; nil if there
+// is none.
+func (c *copied) missedTombstone() *sourceBatch {
+	var b *sourceBatch
+	newest := map[byte]*sourceBatch{}
+	for _, here := range c.old() {
+		b = c.from.all[slices.IndexFunc(c.from.all, here.is)]
+		newest[b.key] = b
+	}
+	for ; b != nil; b = b.prev {
+		if live := newest[b.key]; b.purged && live != nil && !live.tombstone && live.BaseOffset < b.BaseOffset {
+			return b
 		}
 	}
-	return false
+	return nil
+}
+
+// vouchedFor reports whether the operator has seen the outcome of the forced switch, and no warning about the keys of a partition.
+func (m *mirrorWorld) vouchedFor(c *copied) bool {
+	return slices.ContainsFunc(m.losses, func(l api.Loss) bool { return l.Topic == c.topic.Name && l.Partition == c.from.index && !l.Unverified })
 }
 
 // check is the end of a run: all topics are switched, and all is quiet.
@@ -132,6 +145,9 @@ func (m *mirrorWorld) check() {
 				m.w.fail("%s-%d: batch %d is there twice", name, c.from.index, numberOf(b.BaseTimestamp))
 			}
 			seen[b.BaseTimestamp] = seen[b.BaseTimestamp] || !b.IsControl()
+		}
+		if b := c.missedTombstone(); b != nil && (!c.topic.Mirror.Forced || m.vouchedFor(&c)) {
+			m.w.fail("%s-%d has missed the tombstone at offset %d, and the switch was silent about it: key %d lives on", name, c.from.index, b.BaseOffset, b.key)
 		}
 		if c.topic.Mirror.Forced {
 			m.checkForced(&c)

@@ -10,13 +10,15 @@ import (
 func (m *mirrorWorld) troubles(count int) {
 	w := m.w
 	for range count {
-		switch kind := w.rng.IntN(11); {
+		switch kind := w.rng.IntN(12); {
 		case kind < 4:
 			m.source.trouble()
 		case kind < 6:
 			m.electAny()
 		case kind == 6 && m.unclean:
 			m.keepLostTail()
+		case kind == 11 && m.source.topics[1].compacted && !m.source.stopped:
+			m.source.topics[1].partitions[0].erase()
 		default:
 			w.trouble()
 		}

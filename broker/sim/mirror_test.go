@@ -22,7 +22,8 @@ import (
 //
 // Each log is a part of one history of the source, byte for byte, and lacks nothing that the source still had. No loss is reported that
 // did not happen. What a producer was told here stays, once. A switch takes all topics or none. A planned one loses nothing and aborts
-// nothing; a forced one reuses no offset and leaves no transaction open. A group begins where it ended at the source, and after it.
+// nothing; a forced one reuses no offset and leaves no transaction open. A deleted key is gone after a switch, unless a forced one has
+// warned of it. A group begins where it ended at the source, and after it.
 
 const mirrorName = "old"
 
@@ -48,6 +49,7 @@ type mirrorWorld struct {
 	promoting bool
 	resting   bool // the clients have stopped
 	refusal   error
+	losses    []api.Loss // that a forced switch has printed
 	// The producers here wait until pausedUntil. blackout cuts the power of all nodes after the switch.
 	pausedUntil time.Duration
 	blackout    bool
@@ -171,7 +173,8 @@ func (m *mirrorWorld) operate() {
 			Timing: promote.Timing{Quiet: time.Second, Ready: 3 * time.Second, Closing: 5 * time.Second},
 			Check:  svc.withGroups((*groups.Copier).Check), Finish: svc.withGroups((*groups.Copier).Finish),
 		}
-		_, m.refusal = d.Run(context.Background(), api.Promote{AcceptLoss: m.forced})
+		out, err := d.Run(context.Background(), api.Promote{AcceptLoss: m.forced})
+		m.refusal, m.losses = err, append(m.losses, out.Losses...)
 		w.tracef("promote at node %d: %v", svc.n.id, m.refusal)
 		again()
 	})

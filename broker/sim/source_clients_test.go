@@ -17,31 +17,68 @@ const (
 
 // numbered builds a batch of some records. Its timestamp is unique in a run.
 func (s *source) numbered(producer int64, epoch int16, sequence int32, transactional bool) []byte {
+	return s.keyed(producer, epoch, sequence, transactional, 0, make([]byte, 20))
+}
+
+// keyed is numbered with the key and the value of the records.
+func (s *source) keyed(producer int64, epoch int16, sequence int32, transactional bool, key byte, value []byte) []byte {
 	b := batch.NewBuilder(0, 0)
 	if b.SetProducer(producer, epoch, sequence); transactional {
 		b.SetTransactional()
 	}
 	s.ids++
 	for range recordsPerBatch {
-		b.Append(batchID(0, s.ids), []byte{0}, make([]byte, 20), nil)
+		b.Append(batchID(0, s.ids), []byte{key}, value, nil)
 	}
 	return b.Build()
 }
 
 const recordsPerBatch = 2
 
+// commonKeys is the number of keys that the clients of a compacted topic write again and again.
+const commonKeys = 12
+
 // write is a client of the source with acks=1: its batch is acknowledged at once.
 func (p *sourcePartition) write() {
-	sequence := int32(0)
+	if w := p.s.w; p.topic.compacted {
+		p.writeKey(byte(1+w.rng.IntN(commonKeys)), w.chance(40))
+	} else {
+		p.writeKey(0, false)
+	}
+}
+
+func (p *sourcePartition) writeKey(key byte, tombstone bool) {
+	sequence, value := int32(0), make([]byte, 20)
+	if tombstone {
+		value = nil
+	}
 	for b := p.last; b != nil && sequence == 0; b = b.prev {
 		if b.ProducerID == directProducer {
 			sequence = b.LastSequence() + 1
 		}
 	}
-	b, _ := p.append(p.s.numbered(directProducer, 0, sequence, false))
-	if b.direct = true; p.topic.compacted {
-		b.key, b.tombstone = byte(1+p.s.w.rng.IntN(12)), p.s.w.chance(40)
+	b, _ := p.append(p.s.keyed(directProducer, 0, sequence, false, key, value))
+	b.direct, b.key, b.tombstone = true, key, tombstone
+}
+
+// erase writes a key that no other client uses, and deletes it for good. The source's operator lowers delete.retention.ms until the
+// tombstone is purged, and restores it. The mirror may get no records meanwhile.
+func (p *sourcePartition) erase() {
+	s, w := p.s, p.s.w
+	key := byte(commonKeys + 1 + w.rng.IntN(200))
+	p.writeKey(key, false)
+	w.pass(w.between(100*ms, time.Second))
+	w.tracef("%s erases key %d", p, key)
+	if s.lowered = true; w.chance(70) {
+		p.slow = w.now + time.Second
 	}
+	p.writeKey(key, true)
+	p.write()
+	for range 2 {
+		w.pass(w.between(100*ms, 400*ms))
+		p.compact()
+	}
+	s.lowered = false
 }
 
 // transact runs transactions over two partitions until the clients stop. The markers of the last one may be far apart.

@@ -22,12 +22,13 @@ type source struct {
 	stopped     bool          // its own clients begin nothing more
 	transacting bool
 	txnEpoch    int16
+	lowered     bool // delete.retention.ms is 0 for a while
 }
 
 const (
 	sourceBrokers = 3
 	sourceCluster = "source"
-	// tombstoneLife is delete.retention.ms.
+	// tombstoneLife is the usual delete.retention.ms.
 	tombstoneLife = 8 * time.Second
 )
 
@@ -195,11 +196,7 @@ func (p *sourcePartition) elect(keep int64) {
 	w.tracef("%s: broker %d leads in epoch %d with records to %d; they went to %d, committed to %d", p, p.leader, p.epoch, p.end, old.end, old.committed)
 	if delete(p.deposed, p.leader); old.leader != p.leader && len(p.deposed) == 0 && w.chance(40) {
 		p.deposed[old.leader] = &old
-		unaware := w.between(100*ms, 10*time.Second)
-		if p.topic.compacted {
-			unaware = min(unaware, tombstoneLife/2) // the copier's margin for the time in which an old end makes it look complete
-		}
-		w.after(unaware, func() {
+		w.after(w.between(100*ms, 10*time.Second), func() {
 			if p.deposed[old.leader] == &old {
 				delete(p.deposed, old.leader)
 			}
@@ -226,6 +223,13 @@ func (p *sourcePartition) retain(from int64) {
 	p.s.w.tracef("%s begins at %d", p, p.start)
 }
 
+func (s *source) deleteRetention() time.Duration {
+	if s.lowered {
+		return 0
+	}
+	return tombstoneLife
+}
+
 // compact keeps the newest committed batch of each key, unless it is an old tombstone. It keeps the last committed batch, too.
 func (p *sourcePartition) compact() {
 	newest, last := map[byte]*sourceBatch{}, (*sourceBatch)(nil)
@@ -236,7 +240,7 @@ func (p *sourcePartition) compact() {
 	}
 	p.remove(func(b *sourceBatch) bool {
 		if b.tombstone && b.horizon == 0 {
-			b.horizon = p.s.w.now + tombstoneLife
+			b.horizon = p.s.w.now + p.s.deleteRetention()
 		}
 		b.purged = b != last && newest[b.key] == b && b.tombstone && p.s.w.now > b.horizon
 		return b.purged || newest[b.key] != b

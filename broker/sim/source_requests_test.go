@@ -327,7 +327,7 @@ func (s *source) configs(req *kmsg.DescribeConfigsRequest) kmsg.Response {
 			r.ErrorCode = errcode.UnknownTopicOrPartition
 		default:
 			set("cleanup.policy", map[bool]string{false: "delete", true: "compact"}[t.compacted])
-			set("delete.retention.ms", tombstoneLife.Milliseconds())
+			set("delete.retention.ms", s.deleteRetention().Milliseconds())
 		}
 		resp.Resources = append(resp.Resources, r)
 	}

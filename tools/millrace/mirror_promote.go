@@ -17,7 +17,8 @@ func newMirrorPromote(c *mirrorClient) *cobra.Command {
 		Use: "promote NAME", Short: "Switch mirrored topics over, so that they take writes", Args: exactly(1),
 		Long: `Switch topics over: they become ordinary topics, with all that the source had. The switch takes all chosen topics or none, and
 producers wait meanwhile. It is refused while producers write straight to the source, a transaction is open there, or a
-chosen topic cannot be copied with its retention, compaction and limits. The command names all else that stays behind at the source.
+chosen topic cannot be copied with its retention, compaction and limits. It is also refused until a copy that has skipped
+compacted offsets has been compared with the source. The command names all else that stays behind at the source.
 
 --accept-loss forces the switch without asking the source, for a source that is gone. Records that were not copied are lost, open
 transactions are aborted, and new records get offsets far above the source's.`,

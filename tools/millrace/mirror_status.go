@@ -48,12 +48,13 @@ groups that have moved here. The offsets at which topics were promoted appear as
 	}
 	cmd.Flags().BoolVar(&inquiry.Partitions, "partitions", false, "show each partition")
 	cmd.Flags().BoolVar(&inquiry.Offsets, "offsets", false, "print the offsets of moved groups and of the switch, as CSV for Kafka's tools")
-	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 if something has stopped, or must be repaired before the switch")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 if something has stopped, or must be repaired or verified before the switch")
 	return cmd
 }
 
 func needsDecision(m api.Status) bool {
-	return m.Stopped || slices.ContainsFunc(m.Problems, func(p api.Problem) bool { return !p.Notice })
+	return m.Stopped || slices.ContainsFunc(m.Problems, func(p api.Problem) bool { return !p.Notice }) ||
+		slices.ContainsFunc(m.Topics, func(t api.TopicStatus) bool { return t.Unverified > 0 })
 }
 
 func writeMirrors(w io.Writer, mirrors []api.Status, partitions bool) error {

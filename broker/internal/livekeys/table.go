@@ -136,20 +136,25 @@ func (t *Table) fit() {
 	}
 }
 
-// eachKey visits the compared keys of a batch. Compaction never changes a batch that cannot be decoded, so both logs give the same
-// keys for it.
+// eachKey visits the compared keys of a batch.
 func (t *Table) eachKey(b []byte, h *batch.Header, visit func(uint64, version)) {
-	_ = batch.Scan(b, batch.NoLimit, func(r *batch.Record) bool {
-		if hash := maphash.Bytes(t.seed, r.Key); r.Key != nil && hash&t.mask == 0 {
-			v := version(h.BaseOffset + int64(r.OffsetDelta) + 1)
-			if r.IsTombstone() {
-				v = -v
-			}
-			visit(hash, v)
+	eachRecord(t.seed, b, h, func(r record) {
+		if r.hash != noKey && r.hash&t.mask == 0 {
+			visit(r.hash, r.version)
 			t.fit() // one compressed batch may have any number of keys
 		}
-		return true
 	})
+}
+
+// firstBatch checks the first batch of b, which must reach beyond an offset.
+func firstBatch(b []byte, from int64) (h batch.Header, err error) {
+	if err = h.Parse(b); err == nil {
+		err = h.Verify(b[:min(h.Size(), len(b))])
+	}
+	if err == nil && h.NextOffset() <= from {
+		err = errOrder
+	}
+	return h, err
 }
 
 func eachBatch(read Read, from, to int64, visit func([]byte, *batch.Header)) error {
@@ -159,15 +164,9 @@ func eachBatch(read Read, from, to int64, visit func([]byte, *batch.Header)) err
 			return err
 		}
 		for len(b) > 0 {
-			var h batch.Header
-			if err = h.Parse(b); err == nil {
-				err = h.Verify(b[:min(h.Size(), len(b))])
-			}
+			h, err := firstBatch(b, from)
 			if err != nil {
 				return err
-			}
-			if h.NextOffset() <= from {
-				return errOrder
 			}
 			visit(b[:h.Size()], &h)
 			from, b = h.NextOffset(), b[h.Size():]

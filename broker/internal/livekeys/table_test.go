@@ -1,7 +1,9 @@
 package livekeys
 
 import (
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"hash/maphash"
 	"maps"
 	"slices"
@@ -13,6 +15,7 @@ import (
 )
 
 // logOf has one word for each offset: "a" is a value of that key, "-a" its tombstone, "+a" a value in a transaction, and "." a gap.
+// "+-a" is a tombstone in a transaction, "++a" a value in one of the producer's next epoch, and EMPTY a marker that compaction has emptied.
 func logOf(text string) Read {
 	words := strings.Fields(text)
 	return func(from, to int64) ([]byte, error) {
@@ -25,17 +28,30 @@ func logOf(text string) Read {
 				return batch.BuildMarker(at, 0, 7, 0, 0, batch.Commit, 0), nil
 			case 'A':
 				return batch.BuildMarker(at, 0, 7, 0, 0, batch.Abort, 0), nil
-			case '-':
-				value = nil
+			case 'E':
+				return emptied(batch.BuildMarker(at, 0, 7, 0, 0, batch.Abort, 0)), nil
 			case '+':
-				b.SetProducer(7, 0, 0)
+				b.SetProducer(7, int16(strings.Count(words[at], "+")-1), 0)
 				b.SetTransactional()
+			}
+			if strings.Contains(words[at], "-") {
+				value = nil
 			}
 			b.Append(0, key, value, nil)
 			return b.Build(), nil
 		}
 		return nil, nil
 	}
+}
+
+// emptied returns the header of a batch, without its records.
+func emptied(b []byte) []byte {
+	const lengthAt, crcAt, countAt = 8, 17, 57
+	b = b[:batch.HeaderSize]
+	binary.BigEndian.PutUint32(b[lengthAt:], batch.HeaderSize-lengthAt-4)
+	binary.BigEndian.PutUint32(b[countAt:], 0)
+	binary.BigEndian.PutUint32(b[crcAt:], crc32.Checksum(b[crcAt+4:], crc32.MakeTable(crc32.Castagnoli)))
+	return b
 }
 
 func TestDifferences(t *testing.T) {

@@ -104,6 +104,8 @@ type Loss struct {
 	CaughtUpMillis int64 `json:"caught_up_ms"`
 	// Aborted counts the open transactions, which are aborted here.
 	Aborted int `json:"aborted,omitempty"`
+	// Unverified is set if the copy may have missed tombstones or transaction markers that the source has compacted away.
+	Unverified bool `json:"unverified,omitempty"`
 	// SwitchOffset is where new records begin; 0 in a dry run.
 	SwitchOffset int64 `json:"switch_offset"`
 }

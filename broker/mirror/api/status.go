@@ -39,8 +39,10 @@ type TopicStatus struct {
 	// Writers counts the producers that wrote straight to the source in the last minute. Those without an id count as one.
 	Writers int `json:"writers"`
 	// Forwarded counts the producers whose batches were forwarded in the last minute, in the same way.
-	Forwarded int               `json:"forwarded"`
-	Details   []PartitionStatus `json:"details,omitempty"`
+	Forwarded int `json:"forwarded"`
+	// Unverified counts the partitions that may have missed deletions, and whose keys are not compared with the source's yet.
+	Unverified int               `json:"unverified,omitempty"`
+	Details    []PartitionStatus `json:"details,omitempty"`
 }
 
 // PartitionStatus is the state of one partition.

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/mirror/ledger"
 	"millrace/broker/mirror/link"
 	"millrace/broker/replica"
 	"millrace/raft"
@@ -46,16 +47,15 @@ type Copier struct {
 	running          atomic.Int64 // goroutines
 
 	mu        sync.Mutex
-	sources   [laneKinds]link.Source // dialed on first use
+	sources   [verifyLane + 1]link.Source // dialed on first use
 	closed    bool
 	parts     map[key]*part
 	sorted    []*part // by topic and partition; replaced, never changed
 	lanes     map[laneKey]*lane
-	sourceErr error     // why the source's metadata cannot be had
-	silence   spell     // of sourceErr, while the source is unreachable
-	paidUntil time.Time // when the bytes copied so far are within the rate limit
-	share     float64   // this node's part of the rate limit
-	turns     uint64    // counts the partitions that got records
+	sourceErr error // why the source's metadata cannot be had
+	silence   spell // of sourceErr, while the source is unreachable
+	rate      rateLimit
+	turns     uint64 // counts the partitions that got records
 	closings  map[uint64]time.Time
 	missed    map[key]int64   // the start of the newest range of offsets that the source deleted before their copy
 	troubled  map[string]bool // the topics whose trouble has been logged, with true if it is none that passes
@@ -81,7 +81,9 @@ func (c *Copier) Run(ctx context.Context) {
 	if !c.Mirror.Stopped {
 		c.spawn(func() { c.locate(ctx) })
 		c.spawn(func() { c.watch(ctx) })
+		c.spawn(func() { verifier{c}.run(ctx) })
 	}
+	c.spawn(func() { verifier{c}.scan(ctx) })
 	c.spawn(func() { c.followStarts(ctx) })
 	var seen *raft.Image
 	var seenAt time.Time
@@ -170,6 +172,7 @@ func (c *Copier) reconcile(ctx context.Context, img *raft.Image) (complete bool)
 				delete(gone, p.key)
 			} else {
 				p, changed = newPart(t, rp, r, now), true
+				p.holes = inheritHoles(p.log, ledger.VerifiedOf(img.Mirror(c.Mirror.Name), t.ID, p.index))
 				c.parts[p.key] = p
 			}
 			if t.Mirrored() {
@@ -185,7 +188,7 @@ func (c *Copier) reconcile(ctx context.Context, img *raft.Image) (complete bool)
 			changed = true
 		}
 	}
-	c.sorted, c.share = sorted, float64(max(led, 1))/float64(max(all, 1))
+	c.sorted, c.rate.perSecond = sorted, float64(c.Mirror.MaxRate)*float64(max(led, 1))/float64(max(all, 1))
 	if changed {
 		c.assign(ctx)
 		c.locator.Notify()

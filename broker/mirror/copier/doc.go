@@ -7,6 +7,8 @@
 //	            tail   fetches the partitions that have caught up, and waits there for records
 //	            bulk   fetches those that are far behind; two of them, so that one appends while the other receives
 //	            send   forwards batches
+//	scan      looks for holes in what earlier leaders have appended, and stores how far each log is verified
+//	verify    compares the keys of a partition that has a hole with the source's
 //	watch     looks for records that the source gets after the switch
 //
 // # Rules
@@ -18,10 +20,11 @@
 //   - If the source has no topic ids or no epochs, new records count only after it has returned the last old one again.
 //   - An empty response proves no hole. Only a later batch or the source's log start does. It makes the next fetch smaller.
 //   - One response proves no deletion. The source must lack the topic for Options.GoneAfter.
-//   - A compacted partition stops at a hole if it is further behind than delete.retention.ms.
+//   - A partition that has skipped a hole is unverified until its keys are compared with the source's. It stops if it has missed a
+//     deletion. No clock and no setting excuses a hole.
 //   - A forwarded batch is acknowledged when its own copy is below the high watermark here. It is sent once. After
 //     that it does not fail because the copy is slow, or the source has changed its bytes or its leader.
-//   - A leader notes its switch offset when the log has the source's end, no open transaction, and is committed.
+//   - A leader notes its switch offset when the log has the source's start and end and no open transaction, and is verified and committed.
 //
 // # Threads
 //

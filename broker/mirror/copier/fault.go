@@ -12,7 +12,7 @@ import (
 // CutFor returns the cut with which a stopped partition of a topic goes on.
 //
 // A compacted partition is always copied anew. Compaction, here or at the source, may have removed records that the lost ones had
-// replaced. And the time at which the copy was last complete belongs to the lost history, so it proves nothing about tombstones.
+// replaced.
 func CutFor(img *raft.Image, topic string, p *raft.Partition) raft.MirrorCut {
 	f := p.Mirror.Fault
 	if f.Kind == raft.MirrorSourceLost && !isCompacted(img, topic) {
@@ -52,9 +52,9 @@ func FaultProblem(mirror, topic string, index int32, f raft.MirrorFault) api.Pro
 	}
 	return api.Problem{
 		Topic: topic,
-		Text: fmt.Sprintf("%s-%d is stopped: the source compacted offsets %d to %d while the copy was further behind than delete.retention.ms, so deletions may be missing here.",
-			topic, index, f.From, f.To-1),
-		Next: "Raise the topic's delete.retention.ms at the source to twice the time that its whole copy takes, and to an hour at least, or it may stop again. " +
+		Text: fmt.Sprintf("%s-%d is stopped: the source removed tombstones or transaction markers among offsets %d to %d before they were copied, "+
+			"so deleted keys or aborted records may live on here.", topic, index, f.From, f.To-1),
+		Next: "If the partition's whole copy takes longer than delete.retention.ms, raise that setting at the source, or it may stop again. " +
 			"Then copy the partition anew: " + accept,
 	}
 }

@@ -71,12 +71,9 @@ func (c *Copier) fetch(ctx context.Context, l *lane) (pause time.Duration) {
 		return pause
 	}
 	room := maxBytes
-	maxBytes = min(maxBytes, l.pace.bytes())
-	if c.Mirror.MaxRate > 0 {
-		c.mu.Lock()
-		maxBytes = min(maxBytes, max(int64(float64(c.Mirror.MaxRate)*c.share/8), 16<<10))
-		c.mu.Unlock()
-	}
+	c.mu.Lock()
+	maxBytes = min(maxBytes, l.pace.bytes(), c.rate.fetchBytes())
+	c.mu.Unlock()
 	parts, wait, pause := c.choose(l)
 	if len(parts) == 0 {
 		return pause
@@ -111,7 +108,7 @@ func (c *Copier) choose(l *lane) (parts []wanted, wait, pause time.Duration) {
 	for _, p := range l.parts {
 		switch {
 		case !p.copies() || p.busy || p.laneOf(now) != l.kind || now.Before(p.notBefore):
-		case !p.checked || p.needsStart || p.replica.HighWatermark() < p.committed:
+		case !p.checked || p.needsStart || p.replica.HighWatermark() < p.window.committed:
 			if p.trouble.text == "" && now.Sub(p.advancedAt) < time.Second {
 				wait, pause = shortWait, time.Millisecond
 			}
@@ -122,7 +119,7 @@ func (c *Copier) choose(l *lane) (parts []wanted, wait, pause time.Duration) {
 			}
 		}
 	}
-	debt := max(c.paidUntil.Sub(now), 0) // the distance from the zero time would overflow below
+	debt := max(c.rate.paidUntil.Sub(now), 0) // the distance from the zero time would overflow below
 	if l.kind == tailLane {
 		debt -= tailCredit
 	}

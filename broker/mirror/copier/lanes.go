@@ -22,6 +22,8 @@ const (
 	oddBulkLane
 	sendLane  // the first of sendLanes
 	laneKinds = sendLane + sendLanes
+	// verifyLane is the one lane of the verifier, which moves from broker to broker.
+	verifyLane = laneKinds
 )
 
 // sendLanes is how many Produce requests may be under way to one broker of the source.

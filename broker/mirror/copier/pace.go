@@ -29,6 +29,31 @@ func (p *pace) succeeded() {
 	}
 }
 
+// rateLimit is this node's part of a mirror's limit of bytes per second.
+type rateLimit struct {
+	perSecond float64   // 0 if there is no limit
+	paidUntil time.Time // when the bytes fetched so far are within the limit
+}
+
+// fetchBytes returns the size of a fetch that keeps the copy smooth.
+func (r *rateLimit) fetchBytes() int64 {
+	if r.perSecond == 0 {
+		return bulkBytes
+	}
+	return max(int64(r.perSecond/8), 16<<10)
+}
+
+// pay counts bytes that have arrived at a time.
+func (r *rateLimit) pay(bytes int64, at time.Time) {
+	if r.perSecond == 0 {
+		return
+	}
+	if r.paidUntil.Before(at) {
+		r.paidUntil = at
+	}
+	r.paidUntil = r.paidUntil.Add(time.Duration(float64(bytes) / r.perSecond * float64(time.Second)))
+}
+
 // slowness is what a partition has learned about a source that shows records and does not return them. It is forgotten when the
 // partition has caught up.
 type slowness struct {

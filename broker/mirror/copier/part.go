@@ -41,8 +41,7 @@ type part struct {
 	busy, appending bool // a lane has a request under way, or appends its response
 	notBefore       time.Time
 	turn            uint64 // Copier.turns when it last got records
-	// The followers must have the records below committed before more are fetched. See Copier.copied.
-	committed, marked, sinceMark int64
+	window          window
 
 	trouble      trouble
 	troubleSince time.Time
@@ -50,6 +49,7 @@ type part struct {
 	comparison
 	progress
 	writers
+	holes     holes
 	closing   closing
 	completed bool // the switch is complete in this log
 	late      lateWrites
@@ -193,9 +193,6 @@ func (p *part) progressDue(now time.Time) bool {
 	every := 5 * time.Minute
 	if p.sourceEnd > p.meta.SourceEnd {
 		every = 30 * time.Second
-	}
-	if c := p.log.Config(); c.Compact {
-		every = time.Duration(min(every.Milliseconds(), max(c.DeleteRetentionMillis/4, 1000))) * time.Millisecond
 	}
 	// Partitions are due at the same moments, so that one command serves many.
 	return now.Truncate(every).After(p.notedAt)

@@ -34,6 +34,9 @@ type Partition struct {
 	Trouble, Next string
 	// Stopped means that an operator must act.
 	Stopped bool
+	// Doubt is why the copy may have missed deletions. Leaders before 0.9.0 do not know, and leave Verifies false. See Unverified.
+	Doubt    string
+	Verifies bool
 }
 
 const (
@@ -59,7 +62,7 @@ func (c *Copier) Report() (r Report) {
 	for _, p := range c.sorted {
 		s := Partition{
 			Topic: p.name, Index: p.index, Leader: c.ID, Epoch: p.epoch, End: p.replica.HighWatermark(), SourceEnd: max(p.sourceEnd, p.late.end),
-			Writers: recent(p.direct, now), Forwarded: recent(p.forwarded, now),
+			Writers: recent(p.direct, now), Forwarded: recent(p.forwarded, now), Doubt: unverified(p), Verifies: true,
 		}
 		if p.topic.State == raft.MirrorSwitched {
 			r.Partitions = append(r.Partitions, s)
@@ -76,7 +79,7 @@ func (c *Copier) Report() (r Report) {
 		} else if c.copiesWith(p) {
 			c.reportTrouble(p, now, &problems)
 		}
-		if end := p.log.AppendedEnd(); p.checked && !p.needsWitness() && end > max(p.log.LogStartOffset(), p.sourceStart, p.meta.Begin) && c.sourceEpochAt(p, end-1) == noEpoch {
+		if end := p.log.AppendedEnd(); p.checked && !p.needsWitness() && end > startOf(p) && c.sourceEpochAt(p, end-1) == noEpoch {
 			problems.add(p, api.Problem{Text: "%s ends in messages of an old format, which have no leader epoch, so the mirror would not notice if the source lost them.", Notice: true})
 		}
 		r.Partitions = append(r.Partitions, s)
@@ -140,7 +143,7 @@ func (c *Copier) copiesWith(p *part) bool { return !c.Mirror.Stopped && p.copies
 func (c *Copier) reportTrouble(p *part, now time.Time, problems *problemList) {
 	if t := p.trouble; p.troubled(now) {
 		problems.add(p, api.Problem{Text: "%s is not copied: " + strings.TrimSuffix(t.text, ".") + ".", Next: t.next})
-	} else if t.text == "" && p.heard && p.lag() > 0 && now.Sub(p.advancedAt) > stalled && now.Sub(c.paidUntil) > stalled {
+	} else if t.text == "" && p.heard && p.lag() > 0 && now.Sub(p.advancedAt) > stalled && now.Sub(c.rate.paidUntil) > stalled {
 		if cause, next := c.whyStalled(p, now); cause != "" {
 			problems.add(p, api.Problem{Text: "%s makes no progress: " + cause + ".", Next: next})
 		}
@@ -151,7 +154,7 @@ func (c *Copier) reportTrouble(p *part, now time.Time, problems *problemList) {
 func (c *Copier) whyStalled(p *part, now time.Time) (cause, next string) {
 	const withheld = "the source shows further offsets and returns no records"
 	switch l := c.lanes[laneKey{p.leader, p.laneOf(now)}]; {
-	case p.replica.HighWatermark() < p.committed:
+	case p.replica.HighWatermark() < p.window.committed:
 		return "its replicas here do not keep up", "See: millrace cluster status"
 	case p.slow.starved && p.log.Config().Compact:
 		return withheld, "If compaction has removed the last records there, write one more."

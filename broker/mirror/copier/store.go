@@ -19,7 +19,6 @@ import (
 type run struct {
 	bytes   []byte         // with the leader epoch of this broker
 	headers []batch.Header // with the source's
-	hole    [2]int64       // the first offsets that compaction may have removed; equal if there are none
 	newer   bool           // the next batch is from a later leader than the one that was checked
 	damage  error          // why the next batch cannot be copied
 }
@@ -51,13 +50,6 @@ func parse(b []byte, end int64, checked, epoch int32) (r run) {
 		}
 		if r.newer = h.LeaderEpoch > checked && !disabledrules.NoEpochCheck; r.newer {
 			break
-		}
-		switch {
-		case r.hole[0] != r.hole[1]:
-		case h.BaseOffset > end:
-			r.hole = [2]int64{end, h.BaseOffset}
-		case h.NumRecords <= h.LastOffsetDelta:
-			r.hole = [2]int64{end, h.NextOffset()}
 		}
 		batch.SetLeaderEpoch(rest, epoch)
 		r.headers, size, end = append(r.headers, h), size+h.Size(), h.NextOffset()
@@ -133,7 +125,7 @@ func (c *Copier) admit(ctx context.Context, w *wanted, at time.Time) bool {
 	if empty && len(r.headers) > 0 {
 		w.caughtUp, w.target, w.targetAt = at, 0, time.Time{} // the copy begins
 	}
-	behind, cut := at.Sub(w.caughtUp), w.meta.Cut
+	cut := w.meta.Cut
 	begins := empty && (w.end <= w.meta.Begin || cut != nil && cut.Anew && w.end == cut.Offset) // any offset may be the first
 	c.mu.Unlock()
 	if len(w.result.RecordBatches) == 0 && hw > w.end && (hw == start || disabledrules.EmptyIsHole) {
@@ -149,17 +141,7 @@ func (c *Copier) admit(ctx context.Context, w *wanted, at time.Time) bool {
 	if first := &r.headers[0]; start > w.end && (first.BaseOffset > w.end || first.NumRecords == 0) {
 		return c.admitGap(ctx, w, first.BaseOffset, start)
 	}
-	if conf := w.log.Config(); conf.Compact && !empty && r.hole[0] != r.hole[1] && outlastsTombstones(behind, conf.DeleteRetentionMillis) && !disabledrules.AnyHole {
-		c.stop(ctx, w.part, raft.MirrorFault{Kind: raft.MirrorMissedDeletions, From: r.hole[0], To: r.hole[1]})
-		return false
-	}
 	return true
-}
-
-// outlastsTombstones reports whether the source may have removed a tombstone that a copy has not got yet. It keeps a margin, because
-// a deposed leader of the source shows an old end for a while, which makes the copy look complete.
-func outlastsTombstones(behind time.Duration, retentionMillis int64) bool {
-	return behind.Milliseconds() > retentionMillis-min(retentionMillis/2, time.Minute.Milliseconds())
 }
 
 // admitGap notes in the ledger the records that the source has deleted before their copy. If the marker of an open transaction may be
@@ -274,6 +256,16 @@ func troubleOfAppend(err error) trouble {
 // windowBytes bounds how far a log runs ahead of its flush and its followers: by about twice this much.
 const windowBytes = 32 << 20
 
+// window makes the followers have the records below committed before more are fetched.
+type window struct{ committed, marked, sinceMark int64 }
+
+// add notes bytes that have brought the log to an end.
+func (w *window) add(bytes, end int64) {
+	if w.sinceMark += bytes; w.sinceMark >= windowBytes {
+		w.committed, w.marked, w.sinceMark = w.marked, end, 0
+	}
+}
+
 // copied updates a partition after a response of the source, whose run has been appended. err is why the rest of the response
 // was not. mu must be held.
 func (c *Copier) copied(w *wanted, at time.Time, err error) {
@@ -294,16 +286,10 @@ func (c *Copier) copied(w *wanted, at time.Time, err error) {
 		p.turn, p.advancedAt = c.turns, at
 		p.bytes += bytes
 		c.Shared.CopiedBytes.Add(bytes)
-		if p.sinceMark += bytes; p.sinceMark >= windowBytes {
-			p.committed, p.marked, p.sinceMark = p.marked, p.log.AppendedEnd(), 0
-		}
-		if rate := float64(c.Mirror.MaxRate) * c.share; rate > 0 {
-			if c.paidUntil.Before(at) {
-				c.paidUntil = at
-			}
-			c.paidUntil = c.paidUntil.Add(time.Duration(float64(bytes) / rate * float64(time.Second)))
-		}
+		p.window.add(bytes, p.log.AppendedEnd())
+		c.rate.pay(bytes, at)
 	}
+	p.holes.appended(w)
 	if p.short = (spell{}); w.proven {
 		p.confirmed = w.serial
 	}

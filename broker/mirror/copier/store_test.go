@@ -30,20 +30,19 @@ func TestParseTakesWholeValidBatchesOfCheckedEpochs(t *testing.T) {
 	for name, c := range map[string]struct {
 		rest           []byte
 		batches        int
-		hole           [2]int64
 		newer, damaged bool
 	}{
 		"next":       {rest: batchAt(12, 4, 0), batches: 2},
 		"cut off":    {rest: batchAt(12, 4, 0)[:65], batches: 1},
-		"hole":       {rest: batchAt(15, 4, 0), batches: 2, hole: [2]int64{12, 15}},
-		"thinned":    {rest: batchAt(12, 4, 0, 2), batches: 2, hole: [2]int64{12, 15}},
+		"hole":       {rest: batchAt(15, 4, 0), batches: 2},
+		"thinned":    {rest: batchAt(12, 4, 0, 2), batches: 2},
 		"new leader": {rest: batchAt(12, 5, 0), batches: 1, newer: true},
 		"bad CRC":    {rest: damaged, batches: 1, damaged: true},
 		"overlap":    {rest: batchAt(11, 3, 0, 1), batches: 1, damaged: true},
 	} {
 		r := parse(slices.Concat(batchAt(8, 3, 0, 1), batchAt(10, 3, 0, 1), c.rest), 10, 4, 99)
-		if len(r.headers) != c.batches || r.hole != c.hole || r.newer != c.newer || (r.damage != nil) != c.damaged {
-			t.Errorf("%s: %d batches, hole %v, newer %t, %v", name, len(r.headers), r.hole, r.newer, r.damage)
+		if len(r.headers) != c.batches || r.newer != c.newer || (r.damage != nil) != c.damaged {
+			t.Errorf("%s: %d batches, newer %t, %v", name, len(r.headers), r.newer, r.damage)
 		}
 		if !bytes.HasPrefix(r.bytes, batchAt(10, 99, 0, 1)) || r.headers[0].LeaderEpoch != 3 {
 			t.Errorf("%s: the first batch differs in more than its epoch", name)
@@ -85,21 +84,4 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("%d bytes have no header", len(r.bytes))
 		}
 	})
-}
-
-// A deposed leader of the source shows an old end for some seconds, during which a copy is further behind than it knows.
-func TestACopyThatIsNearlyAsOldAsTheTombstonesMayHaveMissedOne(t *testing.T) {
-	for _, c := range []struct {
-		behind, retention time.Duration
-		missed            bool
-	}{
-		{4 * time.Second, 10 * time.Second, false},
-		{6 * time.Second, 10 * time.Second, true},
-		{58 * time.Minute, time.Hour, false},
-		{time.Hour - 30*time.Second, time.Hour, true},
-	} {
-		if got := outlastsTombstones(c.behind, c.retention.Milliseconds()); got != c.missed {
-			t.Errorf("%v behind with a retention of %v: %t", c.behind, c.retention, got)
-		}
-	}
 }

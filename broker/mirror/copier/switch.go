@@ -54,6 +54,10 @@ func (c *Copier) closeStep(p *part) (n raft.MirrorNote, due bool) {
 			result.Offset = max(end, p.sourceEnd, p.meta.SourceEnd) + ForcedGap
 		case !p.copies() || !p.checked || !p.closing.known || end < p.closing.end || p.needsWitness() && p.doubtful():
 			return n, false
+		case unverified(p) != "":
+			return n, false
+		case !p.heard || p.log.LogStartOffset() < min(startOf(p), end):
+			return n, false // a tombstone below the source's log start may be missing here, so the records before it must be gone
 		case p.openTransactions() > 0 && !disabledrules.SwitchInTransaction:
 			return n, false
 		}

@@ -24,7 +24,8 @@ const (
 
 // The sections that hold other keys.
 const (
-	losses Section = "L"
+	losses   Section = "L"
+	verified Section = "V"
 	// Since has the topics to which the mirror's start time applies.
 	Since Section = "S"
 	// CopiedSettings has the settings of groups that the mirror has set.

@@ -65,7 +65,7 @@ func (d *Driver) Run(ctx context.Context, req api.Promote) (out api.Promoted, er
 		return out, d.withWayOn(err, req.Topics, len(topics))
 	}
 	if req.AcceptLoss {
-		out.Losses = d.losses(leaders, req.DryRun)
+		out.Losses = d.losses(ctx, leaders, req.DryRun)
 	}
 	if !req.DryRun {
 		d.Logger.Info("mirror: topics switched; they take writes here", "mirror", d.Mirror.Name, "topics", logging.List(out.Topics), "forced", req.AcceptLoss, "waited_ms", out.WaitedMillis)
@@ -151,7 +151,7 @@ func (d *Driver) awaitReady(ctx context.Context, topics []*raft.Topic, forced bo
 
 // obstacle says why a partition cannot be switched now, or nothing.
 func (d *Driver) obstacle(s copier.Partition, led, forced bool) string {
-	switch {
+	switch unverified, next := s.Unverified(d.Image()); {
 	case !led:
 		return "has no leader here that responds; see: millrace cluster status"
 	case forced:
@@ -160,6 +160,8 @@ func (d *Driver) obstacle(s copier.Partition, led, forced bool) string {
 		return fmt.Sprintf("is not copied: %s. %s", strings.TrimSuffix(s.Trouble, "."), cmp.Or(s.Next, "The mirror keeps trying; repeat the command later."))
 	case s.Behind > behindMax:
 		return fmt.Sprintf("is %v behind the source; wait until millrace mirror status shows that it has caught up", s.Behind.Round(100*time.Millisecond))
+	case unverified != "":
+		return unverified + ". " + next
 	case s.OpenTransactions > 0:
 		return "has an open transaction at the source; stop its application, and wait until the transaction has ended"
 	case s.Quiet < d.Quiet:
@@ -299,15 +301,20 @@ func (d *Driver) agrees(topics []*raft.Topic, resp *kmsg.MetadataResponse) error
 	return nil
 }
 
-// losses says what a forced switch has left behind, or would. states are from before it.
-func (d *Driver) losses(states []copier.Partition, dryRun bool) (losses []api.Loss) {
+// losses says what a forced switch has left behind, or would. states are from before it. The leaders are asked again, because
+// the copy may have skipped a hole since then.
+func (d *Driver) losses(ctx context.Context, states []copier.Partition, dryRun bool) (losses []api.Loss) {
 	img, now := d.Image(), d.Now()
+	final := d.states(ctx)
 	for _, s := range states {
 		l := api.Loss{Topic: s.Topic, Partition: s.Index, From: s.End, To: max(s.End, s.SourceEnd), CaughtUpMillis: now.Add(-s.Behind).UnixMilli(), Aborted: s.OpenTransactions}
 		if p := img.Partition(s.Topic, s.Index); !dryRun && p != nil && p.Mirror != nil && p.Mirror.Switch != nil {
 			m := p.Mirror
 			l.From, l.To, l.CaughtUpMillis, l.SwitchOffset = m.Switch.End, max(m.Switch.End, m.SourceEnd), m.CaughtUpMillis, m.Switch.Offset
 		}
+		last, led := final[place{s.Topic, s.Index}]
+		unverified, _ := last.Unverified(img)
+		l.Unverified = !led || unverified != ""
 		losses = append(losses, l)
 	}
 	return losses

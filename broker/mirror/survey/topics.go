@@ -157,6 +157,6 @@ func (s *surveyor) checkSettings(ctx context.Context) {
 	}
 	if slices.Sort(brief); len(brief) > 0 {
 		s.report("Raise delete.retention.ms at the source until the switch, to "+strconv.Itoa(int(math.Ceil(hours)))+" h or more.",
-			"The source removes tombstones soon in %s. The copy of a compacted topic stops if it is further behind than delete.retention.ms.", some(brief))
+			"The source removes tombstones soon in %s. The copy of a compacted topic must begin anew if a tombstone is removed before it is copied.", some(brief))
 	}
 }
