@@ -7,6 +7,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/mirror"
+	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/promote"
 	"millrace/tools/testkit/eventually"
 )
@@ -44,4 +45,13 @@ func TestPromoteNamesTheWayOnAfterADeletionAtTheSource(t *testing.T) {
 	s.run("produce", "b", "new")
 	hasTexts(t, s.run("consume", "b", "--from", "start", "-n", "2"), "copied new")
 	hasTexts(t, follow(ways[3]), "deleted b deleted c")
+}
+
+func TestMirrorCheckFailsWhileAPartitionIsUnverified(t *testing.T) {
+	for unverified, fails := range []bool{false, true} {
+		status := api.Status{Topics: []api.TopicStatus{{Name: "users", State: api.Copying, Lag: 5, Unverified: unverified}}}
+		if got := needsDecision(status); got != fails {
+			t.Errorf("%d unverified partitions: %t", unverified, got)
+		}
+	}
 }

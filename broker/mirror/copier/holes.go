@@ -52,6 +52,9 @@ func inheritHoles(log *engine.Log, statements []ledger.Verified) holes {
 }
 
 func (h *holes) add(from, to int64, sourceEpoch int32) {
+	if disabledrules.AnyHole {
+		return
+	}
 	if h.end == 0 {
 		h.first, h.sourceEpoch = from, sourceEpoch
 	} else if sourceEpoch != h.sourceEpoch {
@@ -98,8 +101,6 @@ func startOf(p *part) int64 { return max(p.log.LogStartOffset(), p.sourceStart, 
 func unverified(p *part) string {
 	const skipped = "has skipped offsets that the source had compacted, and its keys are not compared with the source's yet"
 	switch h := &p.holes; {
-	case disabledrules.AnyHole:
-		return ""
 	case h.failure != nil:
 		return skipped + " (" + h.failure.Error() + ")"
 	case h.end > startOf(p):

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// doubtedKeysMax keys take about 70 MB. A key is in doubt only if one of the logs has compacted a record of it and the other has not.
+// doubtedKeysMax keys take about 40 MB. A key is in doubt only if one of the logs has compacted a record of it and the other has not.
 const doubtedKeysMax = 800_000
 
 // verifier finds the holes of a Copier's partitions, and compares the keys of those that have one with the source's.

@@ -84,3 +84,18 @@ func TestKeysStayTheSame(t *testing.T) {
 		}
 	}
 }
+
+func TestAVerifiedOffsetReplacesThoseOfItsPartitionAndOfDeletedTopics(t *testing.T) {
+	b, _ := newBook(t)
+	topic := raft.UUID{1}
+	must.OK(t, b.Verify(t.Context(), []Verified{{topic, 1, 7, 100}, {raft.UUID{2}, 0, 7, 100}}))
+	newer := Verified{topic, 1, 8, 200}
+	must.OK(t, b.Verify(t.Context(), []Verified{newer}))
+	m := b.Image().Mirror("old")
+	if stored := []string{"V22:AQAAAAAAAAAAAAAAAAAAAA1:11:83:200"}; !slices.Equal(m.Copied, stored) {
+		t.Errorf("the keys are %q, and releases have stored %q", m.Copied, stored)
+	}
+	if have := VerifiedOf(m, topic, 1); !slices.Equal(have, []Verified{newer}) || VerifiedOf(m, topic, 10) != nil {
+		t.Errorf("%+v", have)
+	}
+}
