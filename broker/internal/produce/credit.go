@@ -17,16 +17,20 @@ const (
 	creditTime = time.Second
 )
 
-// credit limits the bytes of acks=all that a connection has appended and that have no response yet. It follows the rate at which the
-// replicas store that connection's records, so a producer that is too fast waits in its socket, and not in the log with a running timeout.
+// credit limits the bytes of acks=all that the broker has read from a connection and that have no response yet. It follows the rate at which
+// the replicas store that connection's records, so a producer that is too fast waits in its socket, and not in the log with a running timeout.
 // Each round trip doubles the credit of a producer that uses it up.
 //
-// Invariant: a request waits only while used is above 0, so the response to an earlier request always follows and wakes it.
+// A request that has been read never waits for credit, because its frame would take memory that all topics share. It is charged
+// on arrival, so that the pause begins before the next request is read, even if this one goes to the checkers first.
+//
+// Invariant: the connection is paused only while used is above 0, so the end of an earlier request always follows and resumes it.
 type credit struct {
 	used   int64
+	newest int64         // size of the newest request, which the next one is taken to have too
 	earned int64         // acknowledged bytes, which decay over creditTime
 	at     time.Duration // of the last decay
-	waiter *produceRequest
+	paused bool
 }
 
 func (c *credit) decay(now time.Duration) {
@@ -36,13 +40,10 @@ func (c *credit) decay(now time.Duration) {
 	}
 }
 
-// take charges a request and reports true if it fits. One request always fits.
-func (c *credit) take(bytes, least int64, now time.Duration) bool {
-	if c.decay(now); c.used > 0 && c.used+bytes > least+c.earned && !disabledrules.AppendWithoutCredit {
-		return false
-	}
-	c.used += bytes
-	return true
+// charge counts a request that has arrived.
+func (c *credit) charge(bytes int64, now time.Duration) {
+	c.decay(now)
+	c.used, c.newest = c.used+bytes, bytes
 }
 
 // repay ends the charge of a request. Only an acknowledgement earns credit, or timeouts would let their own retries in.
@@ -52,39 +53,32 @@ func (c *credit) repay(bytes int64, acknowledged bool) {
 	}
 }
 
-// mayReplicate reports whether a request with acks=all may append now, and begins its timeout, so that no wait before the append counts.
-// Otherwise the request is parked until an earlier one has its response, or it is broken: a client that has given up on
-// its connection sends the records again.
-func (p *produceRequest) mayReplicate() bool {
-	c, now := &p.client.credit, p.client.arrival
+// regulateCredit pauses the connection while its credit has no room for another request. One request always fits.
+func (c *Client) regulateCredit(least int64) {
+	k := &c.credit
+	c.setPause(&k.paused, k.used > 0 && k.used+k.newest > least+k.earned && !disabledrules.AppendWithoutCredit)
+}
+
+// beginTimeout begins the timeout of a charged request that is about to append, so that no wait before the append counts.
+func (p *produceRequest) beginTimeout() {
+	if p.wait.AtOnce {
+		return
+	}
+	now := p.client.arrival
 	if now == 0 {
 		now = p.h.clock.Elapsed()
 	}
-	switch {
-	case p.charged:
-	case p.frame.Abandoned():
-		p.broken = true
-		return false
-	case c.take(int64(p.bytes), p.h.leastCredit, now):
-		p.charged = true
-	default:
-		p.park()
-		c.waiter = p
-		return false
-	}
-	if !p.wait.AtOnce {
-		p.wait.Deadline = int64(now + p.wait.Timeout)
-	}
-	return true
+	p.wait.Deadline = int64(now + p.wait.Timeout)
 }
 
-// repayCredit ends the charge of a finished request, and lets the next one try again.
+// repayCredit ends the charge of a finished request, and resumes the connection if that leaves room.
 func (p *produceRequest) repayCredit() {
 	c := &p.client.credit
-	if w := c.waiter; w != nil {
-		c.decay(p.h.clock.Elapsed()) // the time of the wait must not count against the bytes that are earned now
-		c.waiter = nil
-		w.resume()
+	if c.paused {
+		c.decay(p.h.clock.Elapsed()) // the time of the pause must not count against the bytes that are earned now
 	}
 	c.repay(int64(p.bytes), !p.broken && !slices.ContainsFunc(p.results, func(r wire.ProduceResult) bool { return r.ErrorCode != errcode.None }))
+	if c.paused {
+		p.client.regulateCredit(p.h.leastCredit)
+	}
 }

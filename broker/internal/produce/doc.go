@@ -9,8 +9,9 @@
 // # Order
 //
 // Invariant: the batches of a connection are appended or refused in the order of their arrival. A request that waits for
-// metadata, credit (credit.go), its turn (package admission), room in the log, a coordinator or the copy of a large batch is parked. It stays the first of its check.Line, so
+// metadata, its turn (package admission), room in the log, a coordinator or the copy of a large batch is parked. It stays the first of its check.Line, so
 // later requests wait behind it. After a refusal, the connection's inflight.Memory decides about the producer's next batches.
+// A request with acks=all waits for credit before it is read (credit.go).
 //
 // # Threads
 //

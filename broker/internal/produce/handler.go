@@ -81,3 +81,15 @@ func (c *Client) abandon(reason error) {
 	c.abandoned = true
 	c.conn.Close(reason)
 }
+
+// setPause begins or ends one of the reasons for which the connection is paused. paused is the state of that reason.
+func (c *Client) setPause(paused *bool, pause bool) {
+	if pause == *paused {
+		return
+	}
+	if *paused = pause; pause {
+		c.conn.Pause()
+	} else {
+		c.conn.Resume()
+	}
+}

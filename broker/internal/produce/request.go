@@ -87,7 +87,7 @@ func (h *Handler) Handle(c *Client, r *Request) error {
 	p.h, p.client, p.conn, p.ticket = h, c, c.conn, c.conn.Begin()
 	p.version, p.corr, p.acks, p.frame, p.lag = r.Version, r.CorrelationID, head.Acks, r.Frame, view.CatchUp{}
 	p.meter, p.topics, p.results, p.sent = r.Meter, p.topics[:0], p.results[:0], p.sent[:0]
-	p.again, p.parked, p.failed, p.broken, p.charged, p.refuse = false, false, false, false, false, 0
+	p.again, p.parked, p.failed, p.broken, p.refuse = false, false, false, false, 0
 	now := h.clock.Elapsed()
 	p.bytes = len(r.Frame.Data)
 	p.light = c.sharing.flow.Arrive(p.bytes, now)
@@ -101,6 +101,9 @@ func (h *Handler) Handle(c *Client, r *Request) error {
 	if p.wait.All {
 		p.wait.Timeout, p.wait.AtOnce = max(time.Duration(head.TimeoutMillis)*time.Millisecond, 0), head.TimeoutMillis <= 0
 	}
+	if p.charged = p.wait.All && h.leastCredit > 0; p.charged {
+		c.credit.charge(int64(p.bytes), now)
+	}
 	p.pending.Store(1)
 	if head.Acks < -1 || head.Acks > 1 {
 		p.refuse = errcode.InvalidRequiredAcks
@@ -110,6 +113,7 @@ func (h *Handler) Handle(c *Client, r *Request) error {
 	c.line.Enter(&p.job, p)
 	c.arrival = 0
 	c.regulateTurn()
+	c.regulateCredit(h.leastCredit)
 	return nil
 }
 
@@ -129,12 +133,13 @@ func (p *produceRequest) nameTransaction(id []byte) {
 // Append implements check.Request. It appends the partitions in order, until one has to wait.
 func (p *produceRequest) Append() (done bool) {
 	p.trace.Resume()
-	if p.client.abandoned {
+	// A client that has given up on its connection sends the records again that have waited for credit in its socket.
+	if p.client.abandoned || p.charged && len(p.results) == 0 && p.frame.Abandoned() {
 		p.broken = true
 		return true
 	}
-	if p.wait.All && p.h.leastCredit > 0 && !p.mayReplicate() {
-		return p.broken
+	if p.charged {
+		p.beginTimeout()
 	}
 	for p.again || p.reader.Next(&p.part) {
 		if !p.again {

@@ -18,15 +18,7 @@ type sharing struct {
 // the socket instead of the broker's memory.
 func (c *Client) regulateTurn() {
 	s := &c.sharing
-	switch pause := s.awaits && s.flow.HasTurnReady(); {
-	case pause == s.paused:
-	case pause:
-		s.paused = true
-		c.conn.Pause()
-	default:
-		s.paused = false
-		c.conn.Resume()
-	}
+	c.setPause(&s.paused, s.awaits && s.flow.HasTurnReady())
 }
 
 // hasTurn reports whether the newest batch may go to a log now. Otherwise the request goes on when its connection has a turn.
