@@ -78,6 +78,10 @@ type Conn struct {
 	// because of them. The release that brings held below the limit clears it and posts the connection.
 	held    atomic.Int64
 	starved atomic.Bool
+	// parked is what the connection counts in memory.parked, from a Pause until the handler has released all its frames.
+	// parks stays set until the delivery of the next frame after that.
+	parked atomic.Int64
+	parks  bool
 
 	slots    slots
 	outFront *Response
@@ -206,6 +210,7 @@ func (c *Conn) advance() {
 // Pause stops the delivery of frames. Bytes that were read are kept.
 func (c *Conn) Pause() {
 	c.paused = true
+	c.park()
 	if !c.trusted {
 		c.lastActivity.Store(notSilent)
 	}
@@ -272,6 +277,7 @@ func (c *Conn) shut() {
 	l.blocked.remove(c)
 	l.gotMemory(c)
 	c.dropIn()
+	c.unpark()
 	c.slots.drop()
 	for r := c.outFront; r != nil; {
 		next := r.next
@@ -413,11 +419,19 @@ func socketError(fd int) error {
 }
 
 // hold charges a frame that is about to be delivered.
-func (c *Conn) hold(n int) { c.held.Add(int64(n)) }
+func (c *Conn) hold(n int) {
+	if c.held.Add(int64(n)) == int64(n) {
+		c.parks = false
+	}
+}
 
 // unhold is hold's inverse, on any thread.
 func (c *Conn) unhold(n int) {
-	if held := c.held.Add(int64(-n)); c.starved.Load() && held < c.srv.opts.ConnMemory && c.starved.CompareAndSwap(true, false) {
+	held := c.held.Add(int64(-n))
+	if held == 0 {
+		c.unpark()
+	}
+	if c.starved.Load() && held < c.srv.opts.ConnMemory && c.starved.CompareAndSwap(true, false) {
 		c.loop.Post((*reading)(c))
 	}
 }

@@ -120,6 +120,10 @@ const smallBytes = 1 << 10
 //
 // Invariant: before the call in[r:w] is less than a frame, and the connection may read.
 func (c *Conn) fill() int {
+	if c.yields() && c.w-c.r <= recvWindowBytes { // a frame that has come further needs its end to free its memory
+		c.loop.waitForMemory(c)
+		return 0
+	}
 	window := recvWindowBytes
 	if c.srv.memory.scarce() || c.loop.crowded(c) {
 		window = recvScarceBytes
@@ -248,7 +252,7 @@ func (c *Conn) recv(places int, first, second []byte) int {
 }
 
 // keep copies bytes that cannot be delivered yet from the landing chunk to a chunk of the connection. They have come
-// and must be kept, even above the budget. Only memory for later bytes can be refused.
+// and must be kept, even above the budget. Only memory for later bytes can be refused, and a paused connection gets none.
 func (c *Conn) keep(b []byte) {
 	end, known, err := frameEnd(b, c.maxFrame)
 	if err != nil {
@@ -256,7 +260,7 @@ func (c *Conn) keep(b []byte) {
 		return
 	}
 	var k *chunk
-	if known && end > len(b) && c.expects(end) {
+	if known && end > len(b) && !c.paused && c.expects(end) {
 		k = c.admitChunk(sizeFor(end), end)
 	}
 	if k == nil {

@@ -85,6 +85,9 @@ func newServer(t testing.TB, o Options, h Handler) *Server {
 			if used := s.memory.used.Load(); used != 0 {
 				t.Errorf("%d bytes of the budget are still charged after Shutdown", used)
 			}
+			if parked := s.memory.parked.Load(); parked != 0 {
+				t.Errorf("parked frames still count %d bytes after Shutdown", parked)
+			}
 			if half := s.memory.half.Load(); half != 0 {
 				t.Errorf("half frames still count %d bytes after Shutdown", half)
 			}
