@@ -79,9 +79,9 @@ type Conn struct {
 	held    atomic.Int64
 	starved atomic.Bool
 	// parked is what the connection counts in memory.parked, from a Pause until the handler has released all its frames.
-	// parks stays set until the delivery of the next frame after that.
-	parked atomic.Int64
-	parks  bool
+	// lastParked keeps that value until the delivery of the next frame after that.
+	parked     atomic.Int64
+	lastParked int64
 
 	slots    slots
 	outFront *Response
@@ -421,7 +421,7 @@ func socketError(fd int) error {
 // hold charges a frame that is about to be delivered.
 func (c *Conn) hold(n int) {
 	if c.held.Add(int64(n)) == int64(n) {
-		c.parks = false
+		c.lastParked = 0
 	}
 }
 

@@ -116,8 +116,8 @@
 //     answers that wait for an earlier one have the memory, the connection with the most of them is closed
 //     (ErrSlowReader), one after the other.
 //   - Frames are parked if the handler pauses their connection while it holds 64 KiB or more. While parked frames have a quarter
-//     of T, and three quarters are in use, such a connection begins no further frame. So peers that wait for a disk or
-//     another node take turns, and leave the rest to the others (parked.go).
+//     of T, and three quarters are in use, such a connection begins no further frame, unless it has parked less than half
+//     of the average. So peers that wait for a disk or another node take turns, and leave the rest to the others (parked.go).
 //   - A whole frame that was put back may wait long for an earlier request of its peer. It counts as a half frame and
 //     may be closed like one.
 //   - Above 7/8 of T, and while there are very many half frames, only a kilobyte is received at a time from a

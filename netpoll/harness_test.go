@@ -85,8 +85,8 @@ func newServer(t testing.TB, o Options, h Handler) *Server {
 			if used := s.memory.used.Load(); used != 0 {
 				t.Errorf("%d bytes of the budget are still charged after Shutdown", used)
 			}
-			if parked := s.memory.parked.Load(); parked != 0 {
-				t.Errorf("parked frames still count %d bytes after Shutdown", parked)
+			if parked, conns := s.memory.parked.Load(), s.memory.parkedConns.Load(); parked != 0 || conns != 0 {
+				t.Errorf("%d parked bytes of %d connections still count after Shutdown", parked, conns)
 			}
 			if half := s.memory.half.Load(); half != 0 {
 				t.Errorf("half frames still count %d bytes after Shutdown", half)

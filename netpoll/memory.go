@@ -58,7 +58,8 @@ type memory struct {
 	reserve int64 // on top of total, for landing chunks
 	used    atomic.Int64
 	half    atomic.Int64 // what half frames claim of total: their chunks, or more; see Conn.admit
-	parked  atomic.Int64 // the frames that handlers hold of connections that they have paused; see Conn.park
+	// parked counts the frames that the handler holds of connections that it has paused, and parkedConns those; see Conn.park.
+	parked, parkedConns atomic.Int64
 	// waiting is set when a connection was refused memory. The next call that returns some clears it and calls onFree.
 	waiting atomic.Bool
 	onFree  func()
