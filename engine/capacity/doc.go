@@ -8,10 +8,11 @@
 //     besides its bytes: round trips, a journal, seeks, and the queue of the other kind.
 //   - The rate is the highest that was seen. The limit exceeds what that rate needs, so a faster device shows itself. The rate falls only
 //     after a probe has shown that all requests had been waiting in the device. A limit that is too small thus never lowers it.
+//   - A longer latency raises the limit only as far as it is proven, because it may be the queue of a device whose rate has fallen.
 //   - If the device has shown no queue, the limit is doubled briefly after the probe.
 //
-// A probe is due every few seconds, and at once if the throughput collapses. With a Long latency it only slows the requests down
-// (Model.ProbeLimit). Requests that suddenly take that long raise the latency without a probe.
+// A probe is due every few seconds, and at once if the throughput collapses or a request is suddenly slow. With a Long latency it only slows
+// the requests down (Model.ProbeLimit). Two requests that suddenly take that long raise the latency without a whole probe.
 //
 // # Threads
 //

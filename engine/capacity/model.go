@@ -54,11 +54,13 @@ type traffic struct {
 	submitted, completed atomic.Uint64 // bytes
 	spared               atomic.Uint64 // the part of completed that has never reached the device
 	latency              atomic.Int64  // 0 before the first request
+	fill                 atomic.Int64  // the bytes that the device is known to serve within one latency; see fill.go
 	rate, inFlight       atomic.Int64  // means of the last span
 	rateBefore           atomic.Int64  // rate before the last probe of either kind
+	long                 atomic.Bool   // a request has proven that the latency is Long
 	due, probing         atomic.Bool
 	limited              atomic.Bool // its regulator has called Probe, and not Abandon since
-	eager                atomic.Bool // the limit is doubled, for two spans and while the rate then rises
+	eager                atomic.Bool // the limit is doubled, for two spans and while the rate or the fill then rises
 
 	// Model.mu guards the rest. The first group describes the present span.
 	spanFrom        uint64        // served at its start
@@ -72,6 +74,8 @@ type traffic struct {
 	probeAt time.Duration
 	found   time.Duration // what the last probe has measured
 	slowAt  time.Duration // end of the first of the slow requests that have come last; 0 if the last one was not slow
+	doubtAt time.Duration // from then on, one slow request is a reason for a probe
+	loaded  float64       // the rate that the last request from outside of a probe has seen, with the bytes ahead of it
 	guessed bool          // the latency is that of a slow request
 	probe
 }
@@ -97,8 +101,10 @@ func (s span) full(latency time.Duration) bool {
 func New(now func() time.Duration) *Model {
 	m := &Model{now: now, spanAt: now()}
 	m.rate.Store(firstRate)
-	m.kinds[Commits].due.Store(true)
-	m.kinds[Others].due.Store(true)
+	for k := range m.kinds {
+		m.kinds[k].due.Store(true)
+		m.kinds[k].fill.Store(firstFill)
+	}
 	return m
 }
 
@@ -147,12 +153,12 @@ func (m *Model) RateFor(k Kind) int64 {
 }
 
 // Limit returns the bytes in flight with which a request takes the target time. That must be well above one and a half latencies, so that
-// a device that is full shows a queue.
+// a device that is full shows a queue. Only the part of the rate counts that the device has shown with its present latency.
 func (m *Model) Limit(k Kind, target time.Duration) int64 {
 	if m != nil && m.kinds[k].eager.Load() {
 		target *= 2
 	}
-	return int64(float64(m.RateFor(k)) * target.Seconds())
+	return int64(float64(m.RateFor(k)) * m.proven(k) * target.Seconds())
 }
 
 // Busy reports whether a request is in flight.
@@ -183,6 +189,7 @@ type Request struct {
 	bytes int
 	since time.Duration
 	from  uint64 // Model.served at its start
+	ahead int64  // bytes of both kinds in flight at its start, with its own
 }
 
 // Bytes returns the size of the request.
@@ -194,7 +201,11 @@ func (r Request) Since() time.Duration { return r.since }
 // Begin notes that a request goes to the device. End or Drop must follow, unless the device fails.
 func (m *Model) Begin(k Kind, bytes int) Request {
 	m.kinds[k].submitted.Add(uint64(bytes))
-	return Request{k, bytes, m.now(), m.served()}
+	return Request{k, bytes, m.now(), m.served(), m.outstanding()}
+}
+
+func (m *Model) outstanding() int64 {
+	return m.kinds[Commits].outstanding() + m.kinds[Others].outstanding()
 }
 
 func (m *Model) served() uint64 { return m.kinds[Commits].served() + m.kinds[Others].served() }
@@ -229,6 +240,7 @@ func (m *Model) End(r Request) (now time.Duration) {
 		t.least = took
 	}
 	t.largest = max(t.largest, r.bytes)
+	m.proveLatency(r, now)
 	m.noteSlow(r, now)
 	if m.kinds[Commits].probing.Load() || m.kinds[Others].probing.Load() {
 		m.advanceProbes(r, now)
@@ -244,17 +256,21 @@ func (m *Model) transfer(bytes int64) time.Duration {
 	return time.Duration(float64(bytes) / float64(max(m.Rate(), 1)) * float64(time.Second))
 }
 
-// noteSlow raises the latency without a probe, which would take seconds on a device that has become very slow. A request is slow if it
+// noteSlow raises the latency without a whole probe, which would take seconds on a device that has become very slow. A request is slow if it
 // takes far longer than the latency and the bytes that the device has served meanwhile explain. Two in a row decide, unless one stall
-// may have met both. The cause may also be a lower rate, so this happens only once until a probe has told. mu must be held.
+// may have met both. The cause may also be a lower rate, so the first one makes a probe due, and the second can then prove the latency.
+// A guess is made only once until a probe has told. mu must be held.
 func (m *Model) noteSlow(r Request, now time.Duration) {
 	t, took, queue := &m.kinds[r.kind], now-r.since, m.transfer(max(int64(m.served()-r.from), 0))
 	switch {
 	case t.guessed || took < Long+samples*(m.Latency(r.kind)+queue):
 		t.slowAt = 0
 	case t.slowAt == 0:
-		t.slowAt = now
-	case r.since >= t.slowAt:
+		if t.slowAt = now; now >= t.doubtAt && !t.probing.Load() {
+			t.due.Store(true)
+		}
+		t.doubtAt = now + probeGap
+	case r.since >= t.slowAt && (r.since >= t.from || !t.probing.Load()):
 		t.latency.Store(int64(took - queue))
 		t.guessed, t.recent, t.fresh = true, [samples]span{}, 0
 		t.probeAt = now + recheckGap // ProbeLimit needs a rate from after the collapse
@@ -302,9 +318,10 @@ func (m *Model) endSpan(now, length time.Duration) {
 			if t.bytes > 0 {
 				t.latency.Store(min(t.latency.Load(), int64(t.took())))
 			}
+			grows := m.learnFill(Kind(k), rate)
 			copy(t.recent[1:], t.recent[:])
 			t.recent[0], t.fresh = s, t.fresh+1
-			t.eager.Store(t.eager.Load() && (t.fresh < 2 || rises))
+			t.eager.Store(t.eager.Load() && (t.fresh < 2 || rises || grows))
 			best, queued := t.queued()
 			t.due.Store(t.due.Load() || s.took > 0 && now >= t.probeAt || queued && t.fresh >= samples && best < m.rate.Load()/2)
 		}

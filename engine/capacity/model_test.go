@@ -127,3 +127,23 @@ func TestCachedBytesTeachTheModelNothing(t *testing.T) {
 		t.Errorf("the model has %d bytes a second, and %d bytes of reads that took %v", d.Rate(), d.Unrelated(), d.Latency(Others))
 	}
 }
+
+func TestFallOfTheRateDoesNotLiftTheLimit(t *testing.T) {
+	limit := func(d *device) int64 { return d.Limit(Commits, 2*d.Latency(Commits)) }
+	for _, rate := range []float64{30e6, 3e6, 300e3} {
+		for before := 5 * time.Second; before < 8*time.Second; before += 230 * time.Millisecond { // some falls meet a probe
+			d := newDevice(500e6, time.Millisecond)
+			d.run(before, func() {})
+			most := 2 * limit(d) // the model doubles it at times
+			d.rate = rate
+			d.run(time.Minute, func() {
+				if limit(d) > most {
+					t.Fatalf("at %v, after a fall to %g bytes a second at %v, the limit is %d and not below %d", d.now, rate, before, limit(d), most)
+				}
+			})
+			if float64(d.Rate()) > 1.5*rate {
+				t.Errorf("after a fall to %g bytes a second at %v, the model has %d", rate, before, d.Rate())
+			}
+		}
+	}
+}

@@ -58,9 +58,13 @@ func (m *Model) Probe(k Kind, outstanding int64) {
 	m.noteDrained(k, now)
 }
 
-// ProbeLimit returns the bytes that may be in flight while Probing is true. It is 0 unless the latency is Long. Then a pause would stop
-// the clients for seconds, so they keep less than half of their rate instead.
+// ProbeLimit returns the bytes that may be in flight while Probing is true. It is 0 unless the latency is proven to be Long. Then a pause
+// would stop the clients for seconds, so they keep less than half of their rate instead. A queue that only looks like such a latency must
+// drain, or the probe would measure it again.
 func (m *Model) ProbeLimit(k Kind) int64 {
+	if !m.kinds[k].long.Load() {
+		return 0
+	}
 	rate := cmp.Or(m.kinds[k].rateBefore.Load(), m.Rate()/leastShare)
 	return int64(float64(rate) * max(m.Latency(k)-Long, 0).Seconds() / 2)
 }
@@ -145,7 +149,7 @@ func (m *Model) endProbe(t *traffic, latency, now time.Duration) {
 		latency, t.found = max(latency, min(t.found, 2*latency)), latency
 	}
 	before := time.Duration(t.latency.Swap(int64(latency)))
-	if before > max(Long, latency*3/2) { // ProbeLimit was too high, and is lower now
+	if t.long.Load() && before > max(Long, latency*3/2) { // ProbeLimit was too high, and is lower now
 		t.restart(t.submitted.Load(), now)
 		return
 	}

@@ -84,7 +84,7 @@ func grid() (trials []trial) {
 			}
 		}
 	}
-	for _, c := range changes {
+	for _, c := range append(changes, failures()...) {
 		for _, load := range []neighbour{bulk, oneReader, readers, catchUp, mixed, live} {
 			for _, small := range []float64{0, 1, 100, 2000} {
 				if small > 0 || load == bulk || load == live {
@@ -96,11 +96,29 @@ func grid() (trials []trial) {
 	return trials
 }
 
+// failures are the changes of disks that fail or are throttled: the rate falls steeply, or the latency rises from 1 to 30 ms.
+func failures() (changes [][2]simdevice.Spec) {
+	for trips := 1; trips <= 3; trips++ {
+		for _, rates := range [][2]float64{{100e6, 3e6}, {250e6, 8e6}, {1e9, 10e6}} {
+			for _, latency := range []time.Duration{20 * time.Microsecond, ms, 15 * ms} {
+				if rates[0]*latency.Seconds()*float64(trips) <= 20e6 {
+					changes = append(changes, [2]simdevice.Spec{{Rate: rates[0], Latency: latency, Trips: trips}, {Rate: rates[1], Latency: latency, Trips: trips}})
+				}
+			}
+		}
+		for _, rate := range []float64{60e6, 200e6} {
+			changes = append(changes, [2]simdevice.Spec{{Rate: rate, Latency: ms, Trips: trips}, {Rate: rate, Latency: 30 * ms, Trips: trips}})
+		}
+	}
+	return changes
+}
+
 // outcome is what a trial has measured after the regulators have had some seconds.
 type outcome struct {
 	written, read, live float64 // shares of the disk's rate
 	median              time.Duration
 	pause               time.Duration // the longest of any flow of the neighbour, from the change of the disk on
+	before, after       limits        // the highest in the two seconds before the change of the disk, and from then on
 }
 
 func (c trial) commitTime() time.Duration {
@@ -167,9 +185,12 @@ func (c trial) run(t *testing.T, delay time.Duration) (o outcome) {
 		if *traceDisks {
 			n.trace(t)
 		}
-		time.Sleep(max(3*time.Second, 100*c.before.Latency))
+		time.Sleep(max(3*time.Second, 100*c.before.Latency) - 2*time.Second)
+		n.locked(func() { n.most = limits{} })
+		time.Sleep(2 * time.Second)
 		n.device.Set(c.disk)
 		n.locked(func() {
+			o.before, n.most = n.most, limits{}
 			for _, p := range all {
 				p.last, p.pause = n.now(), 0
 			}
@@ -190,7 +211,7 @@ func (c trial) run(t *testing.T, delay time.Duration) (o outcome) {
 			return sum
 		}
 		n.locked(func() {
-			o = outcome{written: share(writers), read: share(reading), live: share(streams), median: small.median()}
+			o.written, o.read, o.live, o.median, o.after = share(writers), share(reading), share(streams), small.median(), n.most
 			for _, p := range all {
 				o.pause = max(o.pause, p.pause, n.now()-p.last)
 			}
@@ -211,6 +232,31 @@ func (c trial) alone(t *testing.T) time.Duration {
 		n.locked(func() { median = small.median() })
 	})
 	return median
+}
+
+// collapses reports whether the disk loses nearly all of its rate.
+func (c trial) collapses() bool { return c.before.Rate > 10*c.disk.Rate }
+
+// riseBound returns the factor by which the budget may exceed the one from before a fall of the rate. The model doubles it at times to look
+// for more, whatever the disk does. Beside readers, the latency of commits includes the pieces that pass a probe.
+func (c trial) riseBound() float64 {
+	if c.load == mixed && c.collapses() {
+		return 4
+	}
+	return 2.1
+}
+
+// pauseBound returns for how long a flow may stand still, if the clients' own bytes in flight hold it up for some time.
+func (c trial) pauseBound(own time.Duration) time.Duration {
+	switch rises := c.disk.Latency > c.before.Latency; {
+	case c.collapses(), c.load == mixed && c.disk.Rate < c.before.Rate: // a probe drains what had filled the quick disk
+		return 3 * own
+	case rises && c.small == 100: // a small commit proves the latency, after the queue has drained
+		return own*3/2 + 2*c.commitTime()
+	case rises: // no commit is small and alone, so the budget grows with the bytes that the disk serves
+		return own*3/2 + 25*c.commitTime()
+	}
+	return own * 3 / 2
 }
 
 // faults runs the trial, and returns the promises that it breaks.
@@ -241,7 +287,10 @@ func (c trial) faults(t *testing.T) (faults []string) {
 	check(c.load != live || o.live >= 0.9*min(0.4, least) && o.written >= used/12, "live streams get %.2f of 0.4, and the others %.2f", o.live, o.written)
 	if o.pause >= time.Second { // on the slowest disks, the clients' own bytes in flight take that long
 		own := c.run(t, 0).pause
-		check(o.pause < own*3/2, "a flow stands still for %v, and without the regulators for %v", o.pause, own)
+		check(o.pause < c.pauseBound(own), "a flow stands still for %v, and without the regulators for %v", o.pause, own)
+	}
+	if c.disk.Rate < c.before.Rate {
+		check(float64(o.after.budget) <= c.riseBound()*float64(o.before.budget), "the budget rises from %d to %d bytes although the disk has become slower", o.before.budget, o.after.budget)
 	}
 	if c.small > 0 && c.disk.Seek == 0 {
 		bound := 3*c.alone(t) + 12*ms
@@ -250,6 +299,9 @@ func (c trial) faults(t *testing.T) (faults []string) {
 		}
 		if c.disk.Rate <= 60e6 { // the least batch or piece takes milliseconds, for each round trip
 			bound += time.Duration(float64(c.disk.Trips*256<<10) / c.disk.Rate * float64(time.Second))
+		}
+		if c.collapses() { // the least budget or window is full, and one more batch or piece may pass
+			bound += time.Duration(float64(256<<10) / c.disk.Rate * float64(time.Second))
 		}
 		if c.disk.Latency >= 15*ms { // the 12 ms no longer cover the wait for a place among the groups
 			bound += c.disk.Latency * 5 / 4
@@ -269,6 +321,9 @@ var mended = []string{
 	"catch-up,small=2000,125MB,1ms,x3,seek=0s",                             // waits for the journal left the disk idle
 	"bulk+readers,small=1,30MB,20µs,x3,seek=0s",                            // commits behind reads passed for a longer latency
 	"readers,small=2000,60MB,100ms,x2,seek=0s,from,480MB,100ms,x2,seek=0s", // a reader waited for the whole of a long probe
+	"bulk,small=100,3MB,1ms,x2,seek=0s,from,100MB,1ms,x2,seek=0s",          // the queue passed for latency, and lifted the budget
+	"bulk,small=1,10MB,1ms,x3,seek=0s,from,1000MB,1ms,x3,seek=0s",          // the same, and no probe has a small commit
+	"bulk,small=100,200MB,30ms,x2,seek=0s,from,200MB,1ms,x2,seek=0s",       // a budget that never rises leaves this disk idle
 }
 
 // sample returns the trials that CI runs. The default step has no common divisor with the sizes of the grid's dimensions.
@@ -281,8 +336,8 @@ func sample() (trials []trial) {
 	return trials
 }
 
-// TestAnyDisk runs the admission and the gate on modelled disks. The disk must be used, the small producer must stay quick, and no flow
-// may stand still.
+// TestAnyDisk runs the admission and the gate on modelled disks. The disk must be used, the small producer must stay quick, no flow
+// may stand still, and a fall of the rate must not lift the budget.
 func TestAnyDisk(t *testing.T) {
 	for _, c := range sample() {
 		t.Run(c.String(), func(t *testing.T) {

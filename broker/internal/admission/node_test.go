@@ -36,6 +36,7 @@ type node struct {
 	newSpace bool // commits go to a kept file, as they do once bulk has come
 	clients  int
 	timers   time.Duration
+	most     limits // the highest that a tick has seen
 }
 
 // commitGroup is the engine's group. Two are in flight, or more in a kept file, and they are done in order.
@@ -54,8 +55,16 @@ type record struct {
 func newNode(s simdevice.Spec, delay time.Duration) *node {
 	n := &node{device: simdevice.New(s), began: time.Now(), keeps: s.Trips > 1}
 	n.a = New(Options{Shards: []Shard{n}, Now: n.now, Delay: func() time.Duration { return delay }})
-	n.locked(func() { n.repeat(func() time.Duration { return 100 * time.Millisecond }, n.a.Tick) })
+	n.locked(func() { n.repeat(func() time.Duration { return 100 * time.Millisecond }, n.tick) })
 	return n
+}
+
+// limits are the bytes that the regulators allow in flight.
+type limits struct{ budget, window int64 }
+
+func (n *node) tick() {
+	n.a.Tick()
+	n.most = limits{max(n.most.budget, n.a.Stats().BudgetBytes), max(n.most.window, n.device.Gate.Stats().WindowBytes)}
 }
 
 func (n *node) now() time.Duration { return time.Since(n.began) }
