@@ -84,10 +84,12 @@ func (h HandOver) Replaced(e raft.Election) {
 
 // StopPlan is what remains to be done before a broker can stop without a loss of acknowledged records.
 type StopPlan struct {
-	// Behind counts the partitions in which every possible successor lacks such records. Lacking is the sum of the records that
+	// Behind counts the partitions without a successor that has all such records. Lacking is the sum of the records that
 	// the best successors lack.
 	Behind  int
 	Lacking int64
+	// Connected means that one of these partitions has a follower with a stream, so that waiting may help.
+	Connected bool
 	// Elections name the best successor wherever the metadata might choose a worse one.
 	Elections []raft.Election
 }
@@ -102,8 +104,8 @@ func (h HandOver) PrepareStop(late bool, now time.Time) (plan StopPlan) {
 			continue
 		}
 		state := p.lead.PrepareStop(late, p.hw.Load(), now)
-		if state.Lacking > 0 {
-			plan.Behind, plan.Lacking = plan.Behind+1, plan.Lacking+state.Lacking
+		if state.Behind {
+			plan.Behind, plan.Lacking, plan.Connected = plan.Behind+1, plan.Lacking+state.Lacking, plan.Connected || state.Connected
 		}
 		if state.Elect != raft.NoBroker {
 			plan.Elections = append(plan.Elections, raft.Election{

@@ -132,6 +132,29 @@ func TestStopElectsTheFollowerThatHasAllRecords(t *testing.T) {
 	h.wantAcked(acks, true, "when the successor is chosen")
 }
 
+func TestStopWaitsForAFollowerThatHasSteppedBackToJoin(t *testing.T) {
+	for name, otherIsDown := range map[string]bool{"the other follower is behind": false, "the other follower is down": true} {
+		t.Run(name, func(t *testing.T) {
+			h := newHandingOver(t, 2)
+			h.stepBack()
+			if h.produce(); otherIsDown {
+				h.fence(2)
+				h.follow()
+			}
+			if plan := h.PrepareStop(true, h.clock); plan.Behind != 1 || !plan.Connected {
+				t.Fatalf("%+v, although no successor has all records", plan)
+			}
+			h.streams[1].replicate() // it no longer asks to stay out
+			h.proposeISR(1)
+			h.follow()
+			plan := h.PrepareStop(true, h.clock)
+			if !h.at(1).InSync(3) || plan.Behind > 0 || !otherIsDown && (len(plan.Elections) != 1 || plan.Elections[0].Leader != 3) {
+				t.Errorf("%+v, although broker 3 has all records; it is in sync: %t", plan, h.at(1).InSync(3))
+			}
+		})
+	}
+}
+
 func TestStopHoldsAcksZeroWhileAllFollowersAreBehind(t *testing.T) {
 	h := newHandingOver(t, 2)
 	for _, late := range []bool{false, true} {

@@ -23,7 +23,7 @@ func (p *Partition) offsets() progress.Offsets {
 func (p *Partition) InSync(follower int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.role == leader && p.lead.InMaximalISR(follower)
+	return p.role == leader && p.lead.Follower(follower) != nil && p.lead.Awaits(p.lead.Follower(follower))
 }
 
 // lookAtISR checks the followers, and returns the change of the ISR that the leader must propose, if any. It sets rests if the
@@ -34,8 +34,8 @@ func (p *Partition) lookAtISR(round *progress.Round, rests *int64) (c raft.ISRCh
 		p.mu.Unlock()
 		return c, false
 	}
-	if p.lead.AwaitsHeirs() {
-		defer p.settleAndUnlock(false) // Look may end the wait of acks=1
+	if p.lead.LookMayRelease() {
+		defer p.settleAndUnlock(false)
 	} else {
 		defer p.mu.Unlock()
 	}

@@ -282,6 +282,15 @@ func (p *Partition) FollowerStopped(s StreamID) {
 	}
 }
 
+// FollowerRefused records that a follower has refused a stream. That it stores nothing is then no sign of a sick leader.
+func (p *Partition) FollowerRefused(s StreamID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if r, err := p.current(s); err == nil {
+		r.MarkRefusing()
+	}
+}
+
 // Damaged stops the partition because records in the leader's memory are damaged, which healing does not reach, so that another
 // replica leads. If no other replica can lead, it returns false and the partition goes on, to keep its other records available.
 func (p *Partition) Damaged(err error) (stopped bool) {

@@ -72,8 +72,9 @@ func TestLeaderThatLosesItsFollowersInTurnStepsDown(t *testing.T) {
 		blamed  []int32
 	}{
 		"the first still stores nothing": {2, func(*stalling) {}, []int32{2, 3}},
-		"the first has stored more":      {2, func(s *stalling) { s.streams[1].replicate(); s.append(1, 1); s.streams[0].replicate() }, nil},
+		"the first stalls again":         {2, func(s *stalling) { s.streams[1].replicate(); s.append(1, 1); s.streams[0].replicate() }, []int32{2, 3}},
 		"the first is fenced":            {2, func(s *stalling) { s.fence(3); s.follow() }, nil},
+		"the first refuses its stream":   {2, func(s *stalling) { s.at(1).FollowerRefused(s.streams[1].streamID) }, nil},
 		"the leader is enough":           {1, func(*stalling) {}, nil},
 	} {
 		s := stallingIn(newWorld(t, 3, c.minISR))
@@ -88,6 +89,50 @@ func TestLeaderThatLosesItsFollowersInTurnStepsDown(t *testing.T) {
 		if _, shrinks := s.ejects(time.Second, 5*time.Second); shrinks != (c.blamed == nil) || !slices.Equal(s.blamed, c.blamed) {
 			t.Errorf("%s: the ISR shrinks: %t; it steps down because of %v", name, shrinks, s.blamed)
 		}
+	}
+}
+
+// stepBack lets broker 3 store all records, ask to stay out of the ISR, and leave it by a command of its own.
+func (s *stalling) stepBack() {
+	for _, st := range s.streams {
+		st.replicate()
+	}
+	end, rp := s.at(1).log.AppendedEnd(), s.img.Partition("t", 0)
+	if err := s.at(1).Acknowledged(s.streams[1].streamID, end, end, StaysOut, nil); err != nil {
+		s.t.Fatal(err)
+	}
+	s.do(raft.AlterPartitionsV2{BrokerID: 1, BrokerEpoch: s.nodes[1].epoch, Partitions: []raft.ISRChangeV2{{ISRChange: raft.ISRChange{
+		TopicID: s.topic, LeaderEpoch: rp.LeaderEpoch, PartitionEpoch: rp.PartitionEpoch,
+		ISR: []raft.ISRMember{{ID: 1, BrokerEpoch: s.nodes[1].epoch}, {ID: 2, BrokerEpoch: s.nodes[2].epoch}},
+	}}}})
+	s.follow()
+}
+
+func TestStallOfAFollowerThatHasSteppedBackCountsAgainstTheLeader(t *testing.T) {
+	t.Parallel()
+	for minISR := 1; minISR <= 2; minISR++ {
+		s := stallingIn(newWorld(t, 3, minISR))
+		s.stepBack()
+		s.append(1, 1)
+		if _, shrinks := s.ejects(250*time.Millisecond, 20*time.Second); shrinks || !slices.Equal(s.blamed, []int32{2, 3}) {
+			t.Errorf("min.insync.replicas=%d: the ISR shrinks: %t; it steps down because of %v", minISR, shrinks, s.blamed)
+		}
+	}
+}
+
+func TestFollowerThatHasSteppedBackAndStoresClearsTheLeader(t *testing.T) {
+	t.Parallel()
+	s, shrinks := stallingIn(newWorld(t, 3, 2)), false
+	s.stepBack()
+	s.append(1, 30)
+	for stored := int64(2); stored < 25 && !shrinks && s.blamed == nil; stored++ {
+		if err := s.at(1).Acknowledged(s.streams[1].streamID, stored, stored, StaysOut, nil); err != nil {
+			t.Fatal(err)
+		}
+		_, shrinks = s.ejects(time.Second, time.Second)
+	}
+	if !shrinks || s.blamed != nil {
+		t.Errorf("the ISR shrinks: %t; it steps down because of %v", shrinks, s.blamed)
 	}
 }
 

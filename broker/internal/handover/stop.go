@@ -14,16 +14,16 @@ const (
 	StopPatience = 20 * time.Second
 	// stopGrace is how long a stop waits for all followers. Afterwards one ready follower of each partition is enough.
 	stopGrace = 250 * time.Millisecond
-	// stopStall is how long a stop waits for followers that store nothing.
-	stopStall = 2 * time.Second
-	stopLook  = 10 * time.Millisecond
+	// stopAbsence is how long a stop waits for followers that have no stream. A slow follower may acknowledge nothing for much longer.
+	stopAbsence = 2 * time.Second
+	stopLook    = 10 * time.Millisecond
 
 	electionRounds = 3    // a change of the ISR makes an election fail
 	electionsMax   = 5000 // in one command
 )
 
 // Stop prepares the partitions that this broker leads for its controlled shutdown. It waits until each has a successor with all
-// acknowledged records, and elects that successor wherever the controller might choose another. If the followers stop storing or
+// acknowledged records, and elects that successor wherever the controller might choose another. If the followers are gone or
 // the patience is over, it elects those that lack the fewest records. The caller must call Announce at once.
 func (a *Agent) Stop(ctx context.Context, patience time.Duration) {
 	a.stopping.Store(true)
@@ -31,7 +31,7 @@ func (a *Agent) Stop(ctx context.Context, patience time.Duration) {
 	if set == nil {
 		return
 	}
-	w := stopWait{partitions: replica.HandOver{Set: set}, began: a.o.Now(), patience: patience}
+	w := stopWait{partitions: replica.HandOver{Set: set}, began: a.o.Now(), connected: a.o.Now(), patience: patience}
 	plan := a.awaitSuccessors(ctx, &w)
 	if plan.Behind > 0 {
 		a.o.Logger.Warn("followers have not caught up before the shutdown: records that were sent with acks=0 or acks=1 may be lost",
@@ -60,21 +60,20 @@ type stopWait struct {
 	partitions replica.HandOver
 	began      time.Time
 	patience   time.Duration
-	lacking    int64 // the last StopPlan.Lacking, which was first seen at movedAt
-	movedAt    time.Time
+	connected  time.Time // when StopPlan.Connected was last true, or the wait began
 }
 
 // step prepares the partitions, and reports whether the wait is over.
 func (w *stopWait) step(now time.Time) (plan replica.StopPlan, over bool) {
 	late := now.Sub(w.began) >= stopGrace
 	plan = w.partitions.PrepareStop(late, now)
-	if plan.Lacking != w.lacking {
-		w.lacking, w.movedAt = plan.Lacking, now
+	if plan.Connected {
+		w.connected = now
 	}
 	if plan.Behind == 0 {
 		over = late || len(plan.Elections) == 0
 	} else {
-		over = now.Sub(w.movedAt) >= stopStall
+		over = now.Sub(w.connected) >= stopAbsence
 	}
 	return plan, over || now.Sub(w.began) >= w.patience
 }

@@ -26,6 +26,8 @@ type Follower struct {
 	standing    standing
 	stream      streamState
 	lost        bool   // it offered less than it acknowledged, or its replica is stopped
+	refuses     bool   // it has refused a stream, and agreed to none since
+	joining     bool   // it is outside the ISR, and the high watermark waits for it; see Leader.reviewJoins
 	firstCopy   bool   // it began empty in this epoch and has not caught up
 	draining    bool   // its broker is being drained, so the metadata elects it last
 	brokerEpoch int64  // from the newest image; -1 if the broker is not registered
@@ -71,7 +73,7 @@ func (f *Follower) Truncate(end int64) { f.stored = min(f.stored, end) }
 
 // Agree completes the handshake with a follower whose log ends at end. empty means that it begins a first copy.
 func (f *Follower) Agree(end int64, empty bool) {
-	f.stream, f.lost, f.agreedAt = replicating, false, end
+	f.stream, f.lost, f.refuses, f.agreedAt = replicating, false, false, end
 	f.firstCopy = f.firstCopy || empty
 }
 
@@ -93,6 +95,9 @@ func (f *Follower) Close(leaderHasRecords bool) {
 	f.generation, f.stream = 0, closed
 	f.firstCopy = f.firstCopy && leaderHasRecords
 }
+
+// MarkRefusing records that the follower has refused a stream, for example because its disk is full.
+func (f *Follower) MarkRefusing() { f.refuses = true }
 
 // MarkLost records that the follower lacks records that it has acknowledged, or cannot serve them. It must leave ISR and ELR.
 func (f *Follower) MarkLost() { f.lost = true }

@@ -180,47 +180,55 @@ func (l *Leader) admitJoins(wanted []int32, hw int64, now time.Time) []int32 {
 
 // StopState says how far a leader is from a stop that loses no acknowledged record.
 type StopState struct {
-	// Lacking is the number of records that the best possible successor lacks before it is ready; 0 if one is ready.
+	// Behind means that no successor is ready. Lacking is the number of records that the best one lacks, or 0 if none is in sync yet.
+	Behind  bool
 	Lacking int64
+	// Connected means that a follower that could become the successor has a stream, so that waiting may help.
+	Connected bool
 	// Elect is the follower that must be elected before the broker announces its stop, because the metadata might choose one that
 	// lacks more. It is raft.NoBroker if any choice will do.
 	Elect int32
 }
 
-// PrepareStop makes heirs of all followers that the metadata could elect if this broker stopped. The caller repeats the call until
-// nothing is lacking. late means that the followers have had the time that healthy ones need: acks=1 then stops waiting for the
+// PrepareStop makes heirs of all followers that the metadata could elect if this broker stopped. While none of them is ready, the
+// other connected followers are heirs too, because one of them may catch up and join the ISR first. The caller repeats the call until
+// the state is not Behind. late means that the followers have had the time that healthy ones need: acks=1 then stops waiting for the
 // slower ones as soon as one is ready.
 func (l *Leader) PrepareStop(late bool, hw int64, now time.Time) StopState {
 	l.succession.stopping = true
 	inSync := func(f *Follower) bool { return f.sound() && slices.Contains(l.isr, f.id) }
 	alone := !l.any(inSync)
-	candidate := func(f *Follower) bool { return f.sound() && (l.InMaximalISR(f.id) || alone && l.MayLead(f.id)) }
+	successor := func(f *Follower) bool { return inSync(f) || alone && f.sound() && l.MayLead(f.id) }
+	candidate := func(f *Follower) bool { return successor(f) || f.sound() && l.InMaximalISR(f.id) }
+	connected := func(f *Follower) bool { return f.sound() && f.Replicating() }
 	readyInSync := func(f *Follower) bool { return inSync(f) && l.ready(f, hw) }
+	complete := func(f *Follower) bool { return l.ready(f, hw) || l.has(f, hw) >= l.succession.weakEnd }
 	settled := late && l.any(readyInSync)
+	succeeded := l.any(func(f *Follower) bool { return successor(f) && complete(f) })
 	for i := range l.followers {
 		switch f := &l.followers[i]; {
-		case candidate(f) && (!settled || l.ready(f, hw) || l.has(f, hw) >= l.succession.weakEnd):
+		case candidate(f) && (!settled || complete(f)), connected(f) && !succeeded:
 			l.await(f, now)
 		case !l.ready(f, hw):
 			f.heir.state = noHeir
 		}
 	}
-	if !l.any(func(f *Follower) bool { return candidate(f) && !l.ready(f, hw) }) {
+	if (succeeded || !l.any(connected)) && !l.any(func(f *Follower) bool { return candidate(f) && !l.ready(f, hw) }) {
 		return StopState{Elect: raft.NoBroker}
 	}
 	if f := l.elected(readyInSync); f != nil {
 		return StopState{Elect: f.id}
 	}
 	l.succession.holds = l.succession.holds || late
-	state := StopState{Elect: raft.NoBroker}
+	state := StopState{Elect: raft.NoBroker, Connected: l.any(connected)}
 	for i := range l.followers {
 		f := &l.followers[i]
-		lacking := f.heir.owed - l.has(f, hw)
-		if (inSync(f) || alone && candidate(f)) && lacking > 0 && (state.Lacking == 0 || lacking < state.Lacking) {
+		if lacking := f.heir.owed - l.has(f, hw); successor(f) && lacking > 0 && (state.Lacking == 0 || lacking < state.Lacking) {
 			if state.Lacking = lacking; !alone {
 				state.Elect = f.id
 			}
 		}
 	}
+	state.Behind = state.Lacking > 0 || !succeeded && state.Connected
 	return state
 }

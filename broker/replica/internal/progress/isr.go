@@ -58,6 +58,7 @@ func (l *Leader) Look(r *Round, log Offsets) Outcome {
 	if l.succession.awaits {
 		l.reviewHeirs(log.HighWatermark, r.Now)
 	}
+	l.reviewJoins(r, log)
 	keepLaggards := false
 	if r.Stalls != nil {
 		keepLaggards = r.Stalls.observe(l, log.End, r.Lag) == leaderSuspected
@@ -76,6 +77,16 @@ func (l *Leader) Look(r *Round, log Offsets) Outcome {
 	return Propose
 }
 
+// reviewJoins lets the high watermark wait for the followers that are about to join the ISR, like Kafka's
+// shouldWaitForReplicaToJoinIsr. Otherwise a follower that is slower than the members would never reach it. Kafka waits from a lag of
+// replica.lag.time.max.ms on. This leader spares its producers the wait for a follower that still gains, or that lags by seconds.
+func (l *Leader) reviewJoins(r *Round, log Offsets) {
+	for i := range l.followers {
+		f := &l.followers[i]
+		f.joining = !slices.Contains(l.isr, f.id) && l.eligible(f, log) && f.times.near(r.Now) && !f.times.lags(r.Now, r.Lag)
+	}
+}
+
 // chooseISR measures the lag of each follower, and returns the ISR that the leader wants.
 func (l *Leader) chooseISR(r *Round, log Offsets, keepLaggards bool) []int32 {
 	wanted := l.isr
@@ -84,7 +95,6 @@ func (l *Leader) chooseISR(r *Round, log Offsets, keepLaggards bool) []int32 {
 		f.times.observeLag(f.stored, log.End, r.Now, r.Lag)
 		switch in, behind := slices.Contains(l.isr, f.id), f.lost || f.times.lags(r.Now, r.Lag); {
 		case in && behind && !keepLaggards:
-			f.times.eject()
 			wanted = slices.DeleteFunc(slices.Clone(wanted), func(id int32) bool { return id == f.id })
 		case !in && !behind && l.MayJoin(f, log): // a follower that lags would leave again at once
 			wanted = append(slices.Clip(wanted), f.id)
@@ -132,13 +142,18 @@ func (l *Leader) AwaitsJoin(f *Follower) bool {
 	return l.proposal.isr == nil && !slices.Contains(l.isr, f.id)
 }
 
-// MayJoin reports whether a follower may join the ISR: it must have everything that is committed and everything from
-// before the epoch, and no records that the leader has deleted.
+// MayJoin reports whether a follower may join the ISR: it must be eligible, and have everything that is committed and everything from
+// before the epoch.
 func (l *Leader) MayJoin(f *Follower, log Offsets) bool {
 	if disabledrules.EarlyJoin {
 		return f.standing == serving && f.Replicating()
 	}
-	return f.sound() && f.Replicating() && !l.recovering && f.stored >= max(log.HighWatermark, l.epochStart) && f.logStart >= log.Start
+	return l.eligible(f, log) && f.stored >= max(log.HighWatermark, l.epochStart)
+}
+
+// eligible reports whether a follower may join the ISR once it has caught up. It must have no records that the leader has deleted.
+func (l *Leader) eligible(f *Follower, log Offsets) bool {
+	return f.sound() && f.Replicating() && !l.recovering && f.logStart >= log.Start
 }
 
 // Proposal returns the change that Look has chosen. The caller adds the partition, its leader epoch and its flushed end. The

@@ -132,20 +132,29 @@ func (l *Leader) InMaximalISR(id int32) bool {
 	return slices.Contains(l.isr, id) || slices.Contains(l.proposal.isr, id) || slices.Contains(l.proposal.unconfirmed, id)
 }
 
+// Awaits reports whether the high watermark waits for a follower: it is in the maximal ISR, or about to join it.
+func (l *Leader) Awaits(f *Follower) bool { return f.joining && f.sound() || l.InMaximalISR(f.id) }
+
+// LookMayRelease reports whether the next Look may end a wait for a follower: that of acks=1 for an heir, or that of the high
+// watermark for one that is about to join.
+func (l *Leader) LookMayRelease() bool {
+	return l.succession.awaits || l.any(func(f *Follower) bool { return f.joining })
+}
+
 // MayLead reports whether the metadata would elect a replica if all others of the ISR were gone.
 func (l *Leader) MayLead(id int32) bool {
 	return slices.Contains(l.isr, id) || slices.Contains(l.elr, id)
 }
 
 // CommittedEnd returns the high watermark for the current one and the acknowledged end of the leader's log: the smallest
-// acknowledged end in the maximal ISR, if that may commit records.
+// acknowledged end of the replicas that it awaits, if the ISR may commit records.
 func (l *Leader) CommittedEnd(hw, own int64) int64 {
 	if l.BelowMinISR() || l.MustEmptyELR() {
 		return hw
 	}
 	end := own
 	for i := range l.followers {
-		if f := &l.followers[i]; l.InMaximalISR(f.id) {
+		if f := &l.followers[i]; l.Awaits(f) {
 			end = min(end, f.stored)
 		}
 	}

@@ -66,6 +66,40 @@ func TestUnansweredJoinKeepsCountingAfterARefusal(t *testing.T) {
 	}
 }
 
+func TestHighWatermarkWaitsOnlyForAFollowerThatIsNearAndNoLongerGains(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		lags     []time.Duration
+		logStart int64
+		awaited  bool
+	}{
+		"it keeps its distance": {[]time.Duration{100 * ms, 100 * ms}, 0, true},
+		"it gains":              {[]time.Duration{1000 * ms, 300 * ms, 100 * ms}, 0, false},
+		"it lags by seconds":    {[]time.Duration{3000 * ms, 3000 * ms}, 0, false},
+		"it asks to stay out":   {[]time.Duration{100 * ms, 100 * ms}, -1, false},
+	} {
+		l, after, end := leaderOfThree(), time.Duration(0), int64(10)
+		f := l.Follower(3)
+		l.isr, f.times, f.logStart = []int32{1, 2}, newTimes(end, begin), c.logStart
+		for _, lag := range c.lags {
+			after, end = after+lag, end+10
+			f.Acknowledge(end-10, end, end, begin.Add(after))
+		}
+		hw := end
+		lookAfter := func(d time.Duration) Outcome {
+			return l.Look(&Round{Now: begin.Add(after + d), Lag: Lag{Time: 30 * time.Second}}, Offsets{HighWatermark: hw, End: end})
+		}
+		end += 10
+		l.Follower(2).Acknowledge(end, hw, end, begin.Add(after))
+		if lookAfter(0); (l.CommittedEnd(hw, end) <= hw) != c.awaited {
+			t.Errorf("%s: the committed end is %d, beside a high watermark of %d", name, l.CommittedEnd(hw, end), hw)
+		}
+		if lookAfter(5 * time.Second); l.CommittedEnd(hw, end) != end {
+			t.Errorf("%s: the high watermark still waits for a follower that has fallen silent", name)
+		}
+	}
+}
+
 func TestPauseAndRestAreNoLag(t *testing.T) {
 	for name, skip := range map[string]func(*Leader){
 		"pause": func(l *Leader) { l.DiscountPause(time.Minute) },

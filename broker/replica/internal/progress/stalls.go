@@ -51,13 +51,13 @@ const (
 func (s *Stalls) observe(l *Leader, end int64, lag Lag) suspicion {
 	for i := range l.followers {
 		f := &l.followers[i]
-		f.times.observeStall(f.stored, end, f.sound(), s.clock)
+		f.times.observeStall(f.stored, end, (!f.sound() || f.refuses) && !slices.Contains(l.isr, f.id), s.clock)
 	}
 	length, limit, all := l.commonStall(s.clock, lag)
 	if !all || length < limit/2 || disabledrules.LeadAlone {
 		return followersSuspected
 	}
-	s.addStalled(l)
+	s.addStalled(l, length, limit)
 	if len(s.before) < 2 {
 		return followersSuspected
 	}
@@ -82,16 +82,18 @@ func (l *Leader) commonStall(clock time.Duration, lag Lag) (length, limit time.D
 	return length, limit, all
 }
 
-// addStalled records the followers of a partition as stalled.
+// addStalled records the followers of a partition that have stalled, in the ISR or not. length and limit are those of commonStall.
 //
 // One fault can stall the followers in turn: one that got the last batch seems well until the removal of another lets the
-// producers go on. So removed followers count too, unless the leader can serve acks=all alone.
-func (s *Stalls) addStalled(l *Leader) {
+// producers go on. So a much earlier stall counts too, unless the leader can serve acks=all alone.
+func (s *Stalls) addStalled(l *Leader, length, limit time.Duration) {
 	if s.stalled == nil {
 		s.stalled = map[int32]bool{}
 	}
 	for i := range l.followers {
-		if f := &l.followers[i]; slices.Contains(l.isr, f.id) || f.times.stall == ejected && l.minISR > 1 {
+		f := &l.followers[i]
+		own := s.clock - f.times.storedAt
+		if slices.Contains(l.isr, f.id) || own >= limit/2 && (own <= length+limit/2 || l.minISR > 1) {
 			s.stalled[f.id] = true
 		}
 	}

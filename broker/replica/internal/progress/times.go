@@ -1,6 +1,9 @@
 package progress
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // Lag says when a follower leaves the ISR.
 type Lag struct {
@@ -11,14 +14,8 @@ type Lag struct {
 // messagesGrace is how long a follower may exceed Lag.Messages, so that a burst does not count as lag.
 const messagesGrace = time.Second
 
-// stallState is what the search for stalls knows about a follower.
-type stallState uint8
-
-const (
-	unwatched stallState = iota
-	watched
-	ejected // this leader chose to remove it from the ISR, and it has stayed sound and stored nothing since
-)
+// nearLag is the greatest lag with which a follower is nearly caught up. It bounds the delay of acks=all while that follower joins the ISR.
+const nearLag = 2 * time.Second
 
 // times says when a follower last kept up, and when it last stored anything.
 type times struct {
@@ -27,26 +24,39 @@ type times struct {
 	targetAt, caughtUp time.Time
 	behindSince        time.Time // since when it exceeds Lag.Messages; zero if it does not
 
+	// lag is the time that it took to reach the previous target. At nearAt it was last nearly caught up, and no longer gaining.
+	lag    time.Duration
+	nearAt time.Time
+
 	// At storedAt of the clock of Stalls, the follower was first seen at seenStored, or at the end of the log.
-	stall      stallState
+	watched    bool // storedAt is set
 	seenStored int64
 	storedAt   time.Duration
 }
 
 func newTimes(end int64, now time.Time) times {
-	return times{target: end, targetAt: now, caughtUp: now}
+	return times{target: end, targetAt: now, caughtUp: now, lag: math.MaxInt64}
 }
 
-// keepPace updates caughtUp, the last time at which the follower had everything that the leader's log held.
+// keepPace updates caughtUp, the last time at which the follower had everything that the leader's log held, and nearAt.
 func (t *times) keepPace(stored, end int64, now time.Time) {
-	if stored >= end {
-		t.caughtUp, t.target, t.targetAt = now, end, now
+	switch {
+	case stored >= end:
+		t.caughtUp, t.nearAt, t.lag = now, now, 0
+	case stored >= t.target:
+		lag := now.Sub(t.targetAt)
+		if t.lag <= lag && lag <= nearLag {
+			t.nearAt = now
+		}
+		t.caughtUp, t.lag = t.targetAt, lag
+	default:
 		return
 	}
-	if stored >= t.target {
-		t.caughtUp, t.target, t.targetAt = t.targetAt, end, now
-	}
+	t.target, t.targetAt = end, now
 }
+
+// near reports whether the follower is nearly caught up. That lasts long enough for it to reach a high watermark that waits.
+func (t *times) near(now time.Time) bool { return now.Sub(t.nearAt) <= 2*nearLag }
 
 // observeLag updates the times that lags reads.
 func (t *times) observeLag(stored, end int64, now time.Time, lag Lag) {
@@ -70,18 +80,12 @@ func (t *times) lags(now time.Time, lag Lag) bool {
 // caughtUpWithin reports whether the follower has all records that the leader had at most d ago.
 func (t *times) caughtUpWithin(d time.Duration, now time.Time) bool { return now.Sub(t.caughtUp) <= d }
 
-// observeStall updates storedAt. clock is that of Stalls.
-func (t *times) observeStall(stored, end int64, sound bool, clock time.Duration) {
-	if t.stall == unwatched || stored >= end || stored != t.seenStored {
-		t.seenStored, t.storedAt, t.stall = stored, clock, watched
-	}
-	if !sound {
-		t.stall = watched
+// observeStall updates storedAt. clock is that of Stalls. excused means that the follower has a known reason to store nothing.
+func (t *times) observeStall(stored, end int64, excused bool, clock time.Duration) {
+	if !t.watched || excused || stored >= end || stored != t.seenStored {
+		t.seenStored, t.storedAt, t.watched = stored, clock, true
 	}
 }
-
-// eject records that the leader removes the follower from the ISR.
-func (t *times) eject() { t.stall = ejected }
 
 // discountPause moves the times of the broker's clock by a pause of this process.
 func (t *times) discountPause(gap time.Duration) {
