@@ -25,6 +25,7 @@ type Partition interface {
 	IsCurrentStream(s replica.StreamID) bool
 	CloseStream(s replica.StreamID)
 	FollowerStopped(s replica.StreamID)
+	FollowerRefused(s replica.StreamID)
 	Log() *engine.Log
 	HighWatermark() int64
 	LeaderEpoch() (epoch int32, leading bool)

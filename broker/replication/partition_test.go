@@ -170,6 +170,7 @@ func (p *testPartition) IsCurrentStream(s replica.StreamID) bool {
 }
 
 func (p *testPartition) FollowerStopped(replica.StreamID) {}
+func (p *testPartition) FollowerRefused(replica.StreamID) {}
 
 func (p *testPartition) CloseStream(s replica.StreamID) {
 	p.mu.Lock()

@@ -301,6 +301,8 @@ func (s *Sender) onFail(o *followerStream, m *message) {
 	default:
 		if m.code == failStopped {
 			o.p.FollowerStopped(o.streamID)
+		} else if m.code == failRefused {
+			o.p.FollowerRefused(o.streamID)
 		}
 		s.backOff(o, fmt.Errorf("follower: %s: %s", m.code, m.text))
 	}
