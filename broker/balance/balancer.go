@@ -33,6 +33,8 @@ type Options struct {
 	CheckRemovals func(context.Context, []raft.Reassignment) []error
 	// PrepareHandOvers is Balancer.PrepareHandOvers. It may be nil.
 	PrepareHandOvers func(context.Context, []raft.Command) (behind map[dirs.Key]bool)
+	// SteppedBack is as in inventory.Node.
+	SteppedBack func(*dirs.Dir) bool
 	// Propose and ProposeItems return when this broker's partitions follow the change.
 	Propose      func(context.Context, raft.Command) error
 	ProposeItems func(context.Context, raft.Command) ([]raft.ItemResult, error)

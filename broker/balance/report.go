@@ -22,7 +22,7 @@ var errStarting = errors.New("the broker is starting")
 
 // describe reports the node's data directories, and some of its replicas. It blocks.
 func (b *Balancer) describe(keys []dirs.Key) plan.Report {
-	return inventory.Node{Dirs: b.o.Dirs, Partitions: b.o.Partitions(), Emptying: b.o.Config.DrainedDirs()}.Report(keys)
+	return inventory.Node{Dirs: b.o.Dirs, Partitions: b.o.Partitions(), Emptying: b.o.Config.DrainedDirs(), SteppedBack: b.o.SteppedBack}.Report(keys)
 }
 
 // report serves reportMethod.

@@ -14,6 +14,8 @@ type Node struct {
 	Dirs       *dirs.Dirs
 	Partitions *replica.Set
 	Emptying   []string // paths of the directories that are being emptied
+	// SteppedBack reports whether the node has stepped back from a directory because it is slow. It may be nil.
+	SteppedBack func(*dirs.Dir) bool
 }
 
 // Report describes all directories, and the replicas with some keys, which must be sorted.
@@ -46,7 +48,7 @@ func (n Node) directories() (all []plan.Dir, index map[*dirs.Dir]int) {
 		room, err := dir.Room()
 		d := plan.Dir{
 			Path: s.Path, Total: room.Total, Free: room.Free, Reserve: room.Reserve, Offline: err != nil, Full: s.Full,
-			Cordoned: s.Cordoned, Emptying: slices.Contains(n.Emptying, s.Path),
+			Cordoned: s.Cordoned, Emptying: slices.Contains(n.Emptying, s.Path), SteppedBack: n.SteppedBack != nil && n.SteppedBack(dir),
 		}
 		if i := slices.IndexFunc(rooms, func(o dirs.Room) bool { return shared(room, o) }); i >= 0 {
 			d.SharesWith = all[i].Path

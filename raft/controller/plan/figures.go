@@ -32,6 +32,8 @@ type Dir struct {
 	// Total and Free are the bytes of its file system. It refuses producers while less than Reserve is free.
 	Total, Free, Reserve int64
 	Offline, Full        bool
+	// SteppedBack: it is slow, so its replicas follow their leaders but stay out of the ISRs that can do without them.
+	SteppedBack bool
 	// Cordoned: it takes no new replicas. Emptying: its replicas must leave too.
 	Cordoned, Emptying bool
 	// SharesWith is the path of the node's first directory on the same file system, if that is another one.

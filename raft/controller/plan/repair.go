@@ -34,7 +34,7 @@ func (r *round) dueRepairs() (due []*part) {
 			case !lags(p.Partition, n.ID) || !r.fallsBehind(p, n):
 			case s.dir.Full:
 				r.block(raft.MoveRepair, Held, Place{Node: n.ID}, p, "the node is up, but its disk is full; free space there")
-			default:
+			case !s.dir.SteppedBack:
 				r.block(raft.MoveRepair, Held, Place{Node: n.ID}, p, "the node is up, but does not catch up; check its disk and network, and look for "+hintThrottles)
 			}
 		}
@@ -121,7 +121,11 @@ func (r *round) untilLost(p *part, n *node) time.Duration {
 }
 
 // stalled reports whether a replica on a live node is out of sync, and has received nothing for the time after which it is repaired.
+// One that has stepped back and lacks nothing is only idle.
 func (r *round) stalled(p *part, n *node) bool {
+	if i := p.at(n); i >= 0 && p.slots[i].dir.SteppedBack && p.gap(p.slots[i]) == (gap{}) {
+		return false
+	}
 	return n.live && lags(p.Partition, n.ID) && r.stillFor(p, n) >= r.Policy.stall() && !disabledrules.StalledReplicasStay
 }
 

@@ -157,6 +157,18 @@ func stalledReplica(w *world) {
 	w.expect(w.says(Impossible, "although the node is up"), "%v", w.last.Obstacles)
 }
 
+func TestReplicaThatHasSteppedBackIsNeitherMovedNorNamed(t *testing.T) {
+	mustPlay(t, func(w *world) {
+		w.cluster(4)
+		w.create("t", 1, records{size: gib}, []int32{0, 1, 2})
+		w.kill(1)
+		w.revive(1)
+		w.nodes[1].stalled, w.nodes[1].steppedBack = true, true
+		w.pass(time.Hour)
+		w.expect(!w.whole() && len(w.moves)+len(w.last.Obstacles) == 0, "%v, %v", w.moves, w.last.Obstacles)
+	})
+}
+
 func TestReplicaThatCatchesUpSlowlyStays(t *testing.T) {
 	mustPlay(t, func(w *world) {
 		w.cluster(3)

@@ -47,6 +47,7 @@ type machine struct {
 	upSince time.Duration
 	// silent: it makes no report. old: its version makes none. stalled: its replicas do not catch up.
 	silent, old, stalled bool
+	steppedBack          bool // its disks are reported so
 	shared               bool // its two disks are one file system
 }
 
@@ -252,7 +253,7 @@ func (w *world) report(n *machine) *Report {
 	}
 	for i, d := range n.disks {
 		free := d.total - w.used(n, i, false)
-		r.Dirs = append(r.Dirs, Dir{Path: path(i), Total: d.total, Free: free, Reserve: 256 * mib, Full: free < 256*mib, Emptying: d.emptying, Offline: d.offline})
+		r.Dirs = append(r.Dirs, Dir{Path: path(i), Total: d.total, Free: free, Reserve: 256 * mib, Full: free < 256*mib, Emptying: d.emptying, Offline: d.offline, SteppedBack: n.steppedBack})
 	}
 	if n.shared {
 		free := r.Dirs[0].Free - w.used(n, 1, false)
