@@ -13,8 +13,8 @@ func stragglers(r *report) {
 				r.add("%s is slow: a commit takes %.0f ms. The node has stepped back from the partitions that can do without it, "+
 					"and returns by itself when it is needed or its disk is fast again. %s", f, f.Millis, check)
 			default:
-				r.add("%s is slow: a commit takes %.0f ms, and acks=all waits for it. %s. The node does not step back while another one has, "+
-					"runs an older version or does not respond, or while millrace.slow.disk.step.back is false", f, f.Millis, check)
+				r.add("%s is slow: a commit takes %.0f ms, and acks=all waits for it. %s. The node does not step back while another one has "+
+					"or does not respond, or while millrace.slow.disk.step.back is false", f, f.Millis, check)
 			}
 		}
 		if n.Slow.SteppedBack && !n.IsSlow(pace.Disk) {

@@ -15,7 +15,7 @@ func (n *node) openBalancer(prepareHandOvers func(context.Context, []raft.Comman
 	n.balancer = balance.New(balance.Options{
 		NodeID: n.o.NodeID, Meta: n.meta, Dirs: n.dirs, Config: n.o.Config, Logger: n.log, Now: n.o.Now,
 		Propose: n.o.Propose, ProposeItems: n.o.ProposeItems, ProduceLatency: n.o.ProduceLatency, CheckRemovals: n.o.CheckRemovals,
-		Partitions: n.o.appliedPartitions, PrepareHandOvers: prepareHandOvers,
+		Partitions: n.o.appliedPartitions, PrepareHandOvers: prepareHandOvers, SteppedBack: n.slowness.steppedBackFrom,
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"millrace/broker/internal/retreat"
 	"millrace/broker/internal/slowparts"
 	"millrace/broker/pace"
+	"millrace/engine/dirs"
 	"millrace/raft/calls"
 	"millrace/raft/transport"
 )
@@ -38,6 +39,10 @@ func newSlowness(o *Options) *slowness {
 }
 
 func (s *slowness) steppedBack() bool { return s.retreat != nil && s.retreat.Active() }
+
+func (s *slowness) steppedBackFrom(dir *dirs.Dir) bool {
+	return s.retreat != nil && s.retreat.From(dir)
+}
 
 // WantsToStop tells a node that has stepped back not to count on this broker any longer, so that it returns to the ISRs.
 func WantsToStop(m Member) {
@@ -71,11 +76,7 @@ func (c retreatCluster) ProposeAt(ctx context.Context, broker int32, p retreat.P
 
 func (c retreatCluster) AskPeers(ctx context.Context, brokers []int32) map[int32]retreat.Peer {
 	peers, _ := calls.Each(slices.Values(brokers), func(id int32) (retreat.Peer, error) {
-		p, err := paceMethod.Call(ctx, c.meta, id, calls.None{})
-		if errors.Is(err, transport.ErrNoMethod) {
-			err = nil
-		}
-		return p, err
+		return paceMethod.Call(ctx, c.meta, id, calls.None{})
 	})
 	return peers
 }

@@ -166,6 +166,6 @@ func (v *voteMover) probe(ctx context.Context, nodes quorum.Nodes) {
 		at, reached := indexes[n.ID]
 		h, reported := healths[n.ID]
 		n.Up, n.Dead, n.Returned = n.Up && reached, n.Dead && !reached, reached
-		n.Fit = n.Fit && reported && at+voterLagMax >= index && !h.Retreated && !h.SteppedBack && !slices.ContainsFunc(h.Stalls, DiskStall.Sick)
+		n.Fit = n.Fit && reported && at+voterLagMax >= index && !h.Retreated && !slices.ContainsFunc(h.Stalls, DiskStall.Sick)
 	}
 }

@@ -28,14 +28,14 @@ func (p Pace) Suspect() bool {
 
 // Diagnose returns the slow disks in the order of their nodes, and then the slow link if there is one.
 //
-// A disk is slow if its commits have taken long in every second, and most nodes that have commits outpace it. A link is slow if producers
-// wait long for followers whose disks do not explain that, and all such waits have a node in common.
+// A disk is slow if Judge says so. A link is slow if producers wait long for followers whose disks do not explain that, and all such waits
+// have a node in common.
 func Diagnose(paces map[int32]Pace) (found []Finding) {
 	var waits []Wait
 	ids := slices.Sorted(maps.Keys(paces))
 	for _, id := range ids {
 		own := paces[id]
-		if own.LeastMillis > slowCommitMillis && mostPeers(paces, id, func(peer Pace) bool { return peer.outpaces(own) }) {
+		if Judge(paces, id) == Slow {
 			found = append(found, Finding{Node: id, Part: Disk, Leader: NoNode, Millis: own.CommitMillis})
 		}
 		for _, follower := range ids {
@@ -50,12 +50,40 @@ func Diagnose(paces map[int32]Pace) (found []Finding) {
 	return found
 }
 
-// Recovered reports whether a disk that was slow has commits again, and they are clearly quick or about as quick as those of most peers.
-// Its load does not count, because a slow disk that catches up writes more than its peers.
-func Recovered(paces map[int32]Pace, node int32) bool {
+// Verdict is the judgement of a disk.
+type Verdict uint8
+
+// The verdicts.
+const (
+	// Adequate means that its commits are quick, or not much slower than those of the other nodes.
+	Adequate Verdict = iota
+	// Loaded means that they are much slower, but that the load may be the cause. A slow disk that catches up looks like that too.
+	Loaded
+	// Slow means that they are much slower under the same load.
+	Slow
+)
+
+// Judge compares the disk of a node with those of the other nodes that have commits. It is the only judgement of a disk: a node steps
+// back from one that is Slow, and returns to one that is Adequate.
+func Judge(paces map[int32]Pace, node int32) Verdict {
 	own := paces[node]
-	quick := own.CommitMillis < slowCommitMillis*2/3 && own.Busy < 0.5
-	return own.CommitMillis > 0 && (quick || mostPeers(paces, node, func(peer Pace) bool { return own.CommitMillis <= slowRatio/2*peer.CommitMillis }))
+	switch {
+	case !mostPeers(paces, node, func(peer Pace) bool { return peer.outpaces(own) }):
+		return Adequate
+	case !mostPeers(paces, node, func(peer Pace) bool { return peer.outpaces(own) && peer.asLoadedAs(own) }):
+		return Loaded
+	}
+	return Slow
+}
+
+// Usual returns the time of a peer's commits that a node which has stepped back is judged by, from the last result and the peer's
+// present CommitMillis. It stays when the peer is idle, and when its commits get a little longer because the step back lets more load
+// through. Otherwise a disk that is as slow as before would return, and slow the producers again.
+func Usual(was, is float64) float64 {
+	if was > 0 && is <= slowCommitMillis && (is == 0 || is > was) {
+		return was
+	}
+	return is
 }
 
 // mostPeers reports whether more than half of the other nodes that have commits match.
@@ -72,12 +100,16 @@ func mostPeers(paces map[int32]Pace, node int32, match func(Pace) bool) bool {
 	return 2*matching > all
 }
 
-// outpaces reports whether a disk is much quicker than another although it has about as much load. The ratio of the times excludes an
-// overload of all disks. The bytes exclude a hot partition, a replay, a catch-up and compaction. The room excludes disks that are all
-// nearly full, where the whole queue forms at the one that is a little slower.
+// outpaces reports whether the commits of another disk have taken long in every second, and much longer than those of this one. The ratio
+// excludes an overload of all disks.
 func (p Pace) outpaces(slow Pace) bool {
-	asLoaded := slow.WALRate <= loadRatio*p.WALRate+loadSlack && slow.Rate <= loadRatio*p.Rate+loadSlack
-	return slowRatio*p.CommitMillis < slow.LeastMillis && asLoaded && p.couldCarry(2*slow.Rate)
+	return slow.LeastMillis > max(slowCommitMillis, slowRatio*p.CommitMillis)
+}
+
+// asLoadedAs reports whether a disk has about as much load as another, and room for more. The bytes exclude a hot partition, a replay, a
+// catch-up and compaction. The room excludes disks that are all nearly full, where the whole queue forms at the one that is a little slower.
+func (p Pace) asLoadedAs(slow Pace) bool {
+	return slow.WALRate <= loadRatio*p.WALRate+loadSlack && slow.Rate <= loadRatio*p.Rate+loadSlack && p.couldCarry(2*slow.Rate)
 }
 
 // couldCarry reports whether a disk has shown that it could serve so many bytes a second. The estimate of its rate counts only while it

@@ -61,22 +61,30 @@ func TestDiagnoseNamesOnlyWhatStandsOut(t *testing.T) {
 	}
 }
 
-func TestRecoveredNeedsQuickCommits(t *testing.T) {
-	quick := disk(1, 0.3, 20)
+func TestJudgeNeedsNoMoreForAReturnThanForStaying(t *testing.T) {
+	quick := disk(0.5, 0.3, 20)
 	for name, c := range map[string]struct {
 		own, peer Pace
-		want      bool
+		want      Verdict
 	}{
-		"as quick as the peers":        {quick, quick, true},
-		"quick probes":                 {disk(1, 0.01, 0), Pace{}, true},
-		"as slow as the peers":         {disk(40, 1, 20), disk(30, 1, 20), true},
-		"no commits":                   {Pace{}, quick, false},
-		"slow probes":                  {disk(30, 0.1, 0), Pace{}, false},
-		"slow, while it catches up":    {disk(40, 1, 60), quick, false},
-		"short commits without a rest": {disk(7, 1, 10), quick, false},
+		"as quick as the peers":        {quick, quick, Adequate},
+		"short commits without a rest": {disk(7, 1, 10), quick, Adequate},
+		"12 ms beside idle peers":      {disk(12, 0.05, 0), Pace{}, Adequate},
+		"as slow as the peers":         {disk(40, 1, 20), disk(30, 1, 20), Adequate},
+		"slow probes":                  {disk(30, 0.1, 0), Pace{CommitMillis: 1}, Slow},
+		"slow, while it catches up":    {disk(40, 1, 60), quick, Loaded},
+		"slow, beside busy peers":      {disk(40, 1, 100), disk(6, 0.95, 100), Loaded},
 	} {
-		if got := Recovered(map[int32]Pace{1: c.own, 2: c.peer, 3: c.peer}, 1); got != c.want {
-			t.Errorf("%s: %v", name, got)
+		if got := Judge(map[int32]Pace{1: c.own, 2: c.peer, 3: c.peer}, 1); got != c.want {
+			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestUsualOutlastsIdlenessAndLoadButNotASlowPeer(t *testing.T) {
+	for _, c := range []struct{ was, is, want float64 }{{1, 0, 1}, {1, 9, 1}, {1, 20, 20}, {20, 0, 20}, {20, 1, 1}, {0, 2, 2}} {
+		if got := Usual(c.was, c.is); got != c.want {
+			t.Errorf("%+v: %v", c, got)
 		}
 	}
 }

@@ -45,6 +45,15 @@ var plannedHandOvers = map[string]plannedHandOver{
 		s.delay(s.last)
 		return s.delayFirst()
 	}, (*succession).stop, 2 * time.Second},
+	"stop with followers that acknowledge nothing for seconds": {3, 2, func(s *succession) *node {
+		s.stopProducers(true)
+		s.leader.card.rate = 2500
+		(&steady{w: s.world, p: s.p, id: steadyProducers, acks: 1, timeout: 30 * time.Second, bytes: 9000, pause: time.Hour}).startFor(time.Second)
+		return s.first
+	}, func(s *succession) {
+		s.stop()
+		s.stopProducers(false)
+	}, 19 * time.Second},
 	"stop with the link to a follower cut": {3, 2, func(s *succession) *node {
 		s.lead(s.voters[s.last.id-1])
 		s.cut(s.leader, []*node{s.first}, true, true)

@@ -50,7 +50,6 @@ type node struct {
 	holdsMoves    bool // its processes do not go on with moves between disks
 	keepsSegments bool // its processes apply no retention
 	absent        bool // no process starts
-	paceless      bool // its processes are of a version that measures no pace
 
 	inc      int // counts processes, also those that ended: what was meant for another one does not arrive
 	up       bool

@@ -32,7 +32,7 @@ func newPacing(n *node, o retreat.Options) *pacing {
 
 // samplePace runs the meter. The negative controls do without: each is noticed in a schedule that the comparisons would change.
 func (n *node) samplePace() {
-	if !disabledrules.Any && !n.paceless {
+	if !disabledrules.Any {
 		n.pacing.meter.Sample(n.store)
 	}
 }
@@ -40,9 +40,6 @@ func (n *node) samplePace() {
 func (n *node) steppedBack() bool { return n.up && n.pacing.slow.Active() }
 
 func (n *node) peer() retreat.Peer {
-	if n.paceless {
-		return retreat.Peer{}
-	}
 	own, _ := n.pacing.meter.Pace()
 	return retreat.Peer{Measures: true, Pace: own, SteppedBack: n.steppedBack(), Leaving: n.stopping || n.retreat.Active()}
 }

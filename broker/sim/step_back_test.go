@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"flag"
 	"maps"
 	"slices"
@@ -180,16 +181,62 @@ var straggles = map[string]func(s *straggle){
 		s.stepBack()
 		s.plan.staysSlow = true
 		s.expect(5*time.Second, "the node no longer steps back", func() bool { return !s.victim.steppedBack() })
-		s.stopProducers(true) // a slow follower need not reach a high watermark that others keep moving
 		s.expect(5*time.Second, "the node is in sync", s.allInSync)
+	},
+	"it joins under a load that never pauses": func(s *straggle) {
+		s.stepBack()
+		s.load(2*ms, 6*time.Second)
+		s.pass(time.Second)
+		s.plan.staysSlow = true
+		s.expect(4*time.Second, "the node is in sync", s.allInSync)
+		s.pass(5 * time.Second)
+	},
+	"its disk becomes adequate, and stays busy": func(s *straggle) {
+		s.stepBack()
+		s.victim.setDiskSpeed(0, 8*ms)
+		s.load(10*ms, 32*time.Second)
+		s.expect(31*time.Second, "the node is in sync", s.allInSync)
+		s.pass(10 * time.Second)
+	},
+	"all disks become equal while the cluster is idle": func(s *straggle) {
+		s.stepBack()
+		for _, n := range s.nodes {
+			n.setDiskSpeed(0, 12*ms)
+		}
+		s.stopProducers(true)
+		s.expect(35*time.Second, "the node is in sync", s.allInSync)
 		s.stopProducers(false)
+	},
+	"another disk becomes slow instead": func(s *straggle) {
+		s.stepBack()
+		s.victim.setDiskSpeed(0, 8*ms)
+		s.other.setDiskSpeed(0, 100*ms)
+		s.load(10*ms, 40*time.Second)
+		s.expect(39*time.Second, "the two have changed places", func() bool { return s.inSync(s.victim) == len(s.ledger.order) && s.inSync(s.other) == 0 })
+		s.pass(15 * time.Second)
+	},
+	"the other disks get busier": func(s *straggle) {
+		s.victim.setDiskSpeed(0, 30*ms)
+		s.expect(15*time.Second, "the slow node has no role", func() bool { return s.inSync(s.victim) == 0 })
+		for _, n := range s.nodes {
+			if n != s.victim {
+				n.setDiskSpeed(0, 10*ms)
+			}
+		}
+		s.expectCalm(40 * time.Second)
+	},
+	"a reassignment needs it": func(s *straggle) {
+		s.stepBack()
+		p := s.ledger.order[0]
+		to := slices.DeleteFunc(slices.Clone(s.ledger.image(p).Replicas), func(id int32) bool { return id == s.other.id })
+		process{s.other, s.other.inc}.Go(func() {
+			move := raft.Reassignment{TopicID: p.topicID, PartitionEpoch: -1, Replicas: to}
+			_, _ = process{s.other, s.other.inc}.propose(context.Background(), raft.ReassignPartitions{Partitions: []raft.Reassignment{move}})
+		})
+		s.expect(5*time.Second, "the reassignment ends", func() bool { return slices.Equal(s.ledger.image(p).Replicas, to) })
 	},
 	"the setting is off": func(s *straggle) {
 		s.plan.staysSlow = true
-		s.expectOnlyReport()
-	},
-	"a peer is older": func(s *straggle) {
-		s.other.paceless = true
 		s.expectOnlyReport()
 	},
 	"all disks are slow": func(s *straggle) {
@@ -212,6 +259,14 @@ var straggles = map[string]func(s *straggle){
 		}
 		s.pass(5 * time.Second)
 	},
+}
+
+// load gives each partition a steady producer with acks=all for a time.
+func (s *straggle) load(pause, d time.Duration) {
+	for i, p := range s.ledger.order {
+		p.doubles = true // it is not idempotent, and sends a batch again when the leader changes
+		(&steady{w: s.world, p: p, id: int64(steadyProducers + i), acks: -1, timeout: 30 * time.Second, bytes: 20, pause: pause}).startFor(d)
+	}
 }
 
 // startFor lets a steady producer send for a time.

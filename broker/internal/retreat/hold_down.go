@@ -11,10 +11,10 @@ const (
 )
 
 // Limits of the hold-down of a slow disk. It is longer, because nothing but a spare copy is missing meanwhile, while a relapse delays
-// producers for seconds and moves leaders twice.
+// producers for seconds and moves leaders twice. A disk is found slow only after five seconds, so the least covers 20 fast ones.
 const (
-	slowHoldDownMin = 20 * time.Second
-	slowHoldDownMax = 4 * slowHoldDownMin // a healthy disk is back within two minutes
+	slowHoldDownMin = 25 * time.Second
+	slowHoldDownMax = 80 * time.Second // a healthy disk is back within two minutes
 )
 
 // holdDown decides when a retreat ends. The zero value is a disk that was never full.

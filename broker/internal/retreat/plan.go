@@ -30,15 +30,13 @@ func (r plan) takesOver(id int32) bool { return id != r.self && r.img.Live(id) &
 // A replica that cannot write stays out if one other in-sync replica has room. A replica that may still write stays out only
 // if the others satisfy min.insync.replicas. That holds for internal topics, which may use the disk's reserve, and during
 // the hold-down, in which the broker also keeps the roles that it has.
-//
-// A slow replica is healthy otherwise, so it also leaves no partition with a single copy, and holds up no reassignment that adds it.
 func (r plan) staysOut(t *raft.Topic, p *raft.Partition) bool {
 	needed := 1
 	switch {
-	case r.slow && slices.Contains(p.Adding, r.self), !r.slow && !r.full && slices.Contains(p.ISR, r.self):
-		return false
 	case r.slow:
-		needed = max(r.img.MinISR(t, p), 2)
+		return r.spare(t, p)
+	case !r.full && slices.Contains(p.ISR, r.self):
+		return false
 	case t.Internal || !r.full:
 		needed = r.img.MinISR(t, p)
 	}
@@ -48,6 +46,24 @@ func (r plan) staysOut(t *raft.Topic, p *raft.Partition) bool {
 		}
 	}
 	return needed <= 0
+}
+
+// spare reports whether a partition can do without this broker's replica, which is slow but sound. The in-sync replicas that stay must
+// be at least two and min.insync.replicas, and must not all be in one other rack. A partition always needs a replica that it adds, and
+// all followers while it has no leader that stays, because any of them may be the best successor.
+func (r plan) spare(t *raft.Topic, p *raft.Partition) bool {
+	if slices.Contains(p.Adding, r.self) || p.Leader != r.self && !r.takesOver(p.Leader) {
+		return false
+	}
+	staying, rack, oneRack := 0, "", true
+	for _, id := range p.ISR {
+		if !r.takesOver(id) || slices.Contains(p.Removing, id) {
+			continue
+		}
+		own := r.img.Broker(id).Rack
+		staying, rack, oneRack = staying+1, own, oneRack && (staying == 0 || own == rack)
+	}
+	return staying >= max(r.img.MinISR(t, p), 2) && (!oneRack || rack == "" || rack == r.img.Broker(r.self).Rack)
 }
 
 // givesUp is staysOut for the replicas on the full disk, and false for the others.

@@ -94,12 +94,14 @@ func TestHoldDownGrowsWhileTheDiskFillsAgain(t *testing.T) {
 	}
 }
 
-func TestSlowReplicaLeavesTwoCopiesAndTheMinimum(t *testing.T) {
+func TestSlowReplicaStaysOutOnlyWhereItIsSpare(t *testing.T) {
 	for _, c := range []struct {
 		name            string
 		replicas        []int32
 		minISR          string
 		fenced, leaving []int32
+		racks           string // of the brokers from 1 on
+		moveTo          []int32
 		want            bool
 	}{
 		{name: "three replicas", replicas: []int32{3, 1, 2}, minISR: "2", want: true},
@@ -107,6 +109,14 @@ func TestSlowReplicaLeavesTwoCopiesAndTheMinimum(t *testing.T) {
 		{name: "two replicas", replicas: []int32{3, 1}, minISR: "1"},
 		{name: "another is down", replicas: []int32{3, 1, 2}, minISR: "1", fenced: []int32{2}},
 		{name: "another is about to stop", replicas: []int32{3, 1, 2}, minISR: "2", leaving: []int32{1}},
+		{name: "a follower of four is about to stop", replicas: []int32{1, 2, 3, 4}, minISR: "2", leaving: []int32{2}, want: true},
+		{name: "the leader of four is about to stop", replicas: []int32{1, 2, 3, 4}, minISR: "2", leaving: []int32{1}},
+		{name: "the others share another rack", replicas: []int32{3, 1, 2}, minISR: "2", racks: "aab"},
+		{name: "all share a rack", replicas: []int32{3, 1, 2}, minISR: "2", racks: "aaa", want: true},
+		{name: "the others are in two racks", replicas: []int32{3, 1, 2}, minISR: "2", racks: "abc", want: true},
+		{name: "a move removes another", replicas: []int32{1, 2, 3}, minISR: "2", moveTo: []int32{1, 3, 4}},
+		{name: "a move removes it", replicas: []int32{1, 2, 3}, minISR: "2", moveTo: []int32{1, 2, 4}, want: true},
+		{name: "a move adds it", replicas: []int32{1, 2}, minISR: "2", moveTo: []int32{1, 2, 3}},
 	} {
 		m := testimage.New(t)
 		m.Do(raft.CreateTopics{Topics: []raft.NewTopic{{
@@ -114,6 +124,12 @@ func TestSlowReplicaLeavesTwoCopiesAndTheMinimum(t *testing.T) {
 		}}})
 		for _, id := range c.fenced {
 			m.Fence(id)
+		}
+		for i, rack := range c.racks {
+			m.Broker(int32(i + 1)).Rack = string(rack)
+		}
+		if c.moveTo != nil {
+			m.Do(raft.ReassignPartitions{Partitions: []raft.Reassignment{{TopicID: raft.UUID{7}, PartitionEpoch: -1, Replicas: c.moveTo}}})
 		}
 		r := plan{img: m.Image, self: 3, slow: true, hasRoom: func(id int32) bool { return !slices.Contains(c.leaving, id) }}
 		if got := r.staysOut(m.Topic("t"), m.Partition("t", 0)); got != c.want {
@@ -124,7 +140,7 @@ func TestSlowReplicaLeavesTwoCopiesAndTheMinimum(t *testing.T) {
 
 func TestHoldDownOfASlowDiskDoublesUpToItsLimit(t *testing.T) {
 	h, now := holdDown{slow: true}, time.Unix(1e9, 0)
-	for _, want := range []time.Duration{20 * time.Second, 40 * time.Second, 80 * time.Second, 80 * time.Second} {
+	for _, want := range []time.Duration{25 * time.Second, 50 * time.Second, 80 * time.Second, 80 * time.Second} {
 		began := now
 		for h.update(now, true); h.update(now, false); {
 			now = now.Add(time.Second)

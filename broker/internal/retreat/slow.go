@@ -3,7 +3,6 @@ package retreat
 import (
 	"context"
 	"maps"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -20,7 +19,7 @@ const compareInterval = time.Second
 
 // Peer is what a broker tells the others about itself. Nodes send it to each other, so its fields keep their names.
 type Peer struct {
-	// Measures is false for a version that has no Pace, and cannot keep a follower out of an ISR.
+	// Measures is always true. A node of 0.8.0 does not step back beside a peer without it.
 	Measures bool
 	Pace     pace.Pace
 	// SteppedBack is Slow.Active.
@@ -63,8 +62,9 @@ type Slow struct {
 	proposed uint64 // index of the last command; an older image would only repeat it
 	hold     holdDown
 	compared time.Time
-	answers  map[int32]Peer // of the last comparison
-	reviewed *raft.Image    // for which the streams have last been reviewed; nil if they must be again
+	answers  map[int32]Peer    // of the last comparison
+	usual    map[int32]float64 // pace.Usual of the other brokers; their last CommitMillis unless this one has stepped back
+	reviewed *raft.Image       // for which the streams have last been reviewed; nil if they must be again
 }
 
 // stepBack is the state of a broker that has stepped back. It is immutable.
@@ -76,11 +76,17 @@ type stepBack struct {
 
 // NewSlow returns the Slow of a broker that has not stepped back.
 func NewSlow(o SlowOptions) *Slow {
-	return &Slow{o: o, hold: holdDown{slow: true}}
+	return &Slow{o: o, hold: holdDown{slow: true}, usual: map[int32]float64{}}
 }
 
 // Active reports whether the broker has stepped back. It does not block.
 func (s *Slow) Active() bool { return s.back.Load() != nil }
+
+// From reports whether the broker has stepped back from a directory. It does not block.
+func (s *Slow) From(dir *dirs.Dir) bool {
+	b := s.back.Load()
+	return b != nil && b.dir == dir
+}
 
 // StaysOut reports whether this broker follows a partition without joining its ISR. That ends as soon as the image shows that the
 // partition needs it. It does not block.
@@ -97,7 +103,7 @@ func (s *Slow) StaysOut(key replication.Key) bool {
 
 // countsOn reports whether another broker is expected to stay in its ISRs.
 func (b *stepBack) countsOn(img *raft.Image, id int32) bool {
-	return !b.leaving[id] && !img.InMaintenance(id)
+	return !b.leaving[id] && !img.InMaintenance(id) && img.Live(id) && !img.Broker(id).Draining
 }
 
 // Step compares the paces if that is due, and gives up the roles on a slow disk. The next call repeats what has failed. One goroutine
@@ -115,17 +121,19 @@ func (s *Slow) Step(ctx context.Context) {
 	if b == nil {
 		return
 	}
-	if e := b.dir.Engine(); e != nil && own.Busy < 0.5 {
+	if e := b.dir.Engine(); e != nil {
 		engine.Probe(e.Shards()[0]) // a disk without commits would look healthy
 	}
 	// The leaders get one Interval to learn that this broker stays out. Without a lease no quorum could accept the commands.
 	if was == nil || !was.confirmed || !s.o.Cluster.LeaseValid() {
 		return
 	}
-	may := func(id int32) bool { return s.answers[id].Measures && b.countsOn(s.o.Cluster.Image(), id) }
+	may := func(id int32) bool {
+		_, answered := s.answers[id]
+		return answered && b.countsOn(s.o.Cluster.Image(), id)
+	}
 	// The metadata goes first, because every command would wait for this disk. With a single other node it does so in any case.
-	others := slices.DeleteFunc(liveOthers(s.o.Cluster.Image(), s.o.NodeID), func(id int32) bool { return !s.answers[id].Measures })
-	if len(others) < 2 || !s.metadata.transfer(&s.o.Options, b.dir, may, "slow") {
+	if len(s.answers) < 2 || !s.metadata.transfer(&s.o.Options, b.dir, may, "slow") {
 		s.giveUpRoles(ctx, b.dir, may)
 	}
 }
@@ -143,28 +151,23 @@ func (s *Slow) compare(ctx context.Context, own pace.Pace, dir *dirs.Dir) {
 	others := liveOthers(s.o.Cluster.Image(), s.o.NodeID)
 	s.answers = s.o.Peers.AskPeers(ctx, others)
 	s.compared = s.o.Now()
-	paces := map[int32]pace.Pace{s.o.NodeID: own}
+	b, paces := s.back.Load(), map[int32]pace.Pace{s.o.NodeID: own}
 	for id, p := range s.answers {
-		if p.Measures {
-			paces[id] = p.Pace
+		if b != nil {
+			p.Pace.CommitMillis = pace.Usual(s.usual[id], p.Pace.CommitMillis)
 		}
+		paces[id], s.usual[id] = p.Pace, p.Pace.CommitMillis
 	}
-	found := pace.Diagnose(paces)
-	slow := slices.ContainsFunc(found, func(f pace.Finding) bool { return f.Node == s.o.NodeID && f.Part == pace.Disk })
-	alone := len(paces) == len(others)+1 && !s.anyPeer(func(_ int32, p Peer) bool { return p.SteppedBack })
-	switch b := s.back.Load(); {
-	case b != nil:
-		recovered := !slow && pace.Recovered(paces, s.o.NodeID)
-		if !slow && !recovered {
-			found = append(found, pace.Finding{Node: s.o.NodeID, Part: pace.Disk, Leader: pace.NoNode, Millis: own.CommitMillis})
-		}
-		s.o.Periods.Note(s.compared, found)
-		s.goOn(b, alone, recovered)
-	case slow && alone && s.o.Enabled():
+	found, verdict := pace.Diagnose(paces), pace.Judge(paces, s.o.NodeID)
+	if b != nil && verdict == pace.Loaded { // the slow period goes on
+		found = append(found, pace.Finding{Node: s.o.NodeID, Part: pace.Disk, Leader: pace.NoNode, Millis: own.CommitMillis})
+	}
+	s.o.Periods.Note(s.compared, found)
+	alone := len(s.answers) == len(others) && !s.anyPeer(func(_ int32, p Peer) bool { return p.SteppedBack })
+	if b != nil {
+		s.goOn(b, alone, verdict == pace.Adequate)
+	} else if verdict == pace.Slow && alone && s.o.Enabled() {
 		s.back.Store(&stepBack{dir: dir})
-		fallthrough
-	default:
-		s.o.Periods.Note(s.compared, found)
 	}
 }
 
@@ -178,18 +181,16 @@ func (s *Slow) anyPeer(match func(id int32, p Peer) bool) bool {
 }
 
 // goOn confirms, continues or ends a step back. alone means that all live brokers have answered, and none has stepped back.
-func (s *Slow) goOn(b *stepBack, alone, recovered bool) {
+func (s *Slow) goOn(b *stepBack, alone, adequate bool) {
 	why := ""
 	switch {
 	case !s.o.Enabled():
 		why = "the setting is off"
-	case s.anyPeer(func(_ int32, p Peer) bool { return !p.Measures }):
-		why = "another node runs an older version"
 	case s.anyPeer(func(id int32, p Peer) bool { return p.SteppedBack && id < s.o.NodeID }):
 		why = "another node has stepped back"
-	case !b.confirmed && !alone && !recovered:
+	case !b.confirmed && !alone && !adequate:
 		return
-	case !s.hold.update(s.compared, !recovered):
+	case !s.hold.update(s.compared, !adequate):
 		why = "its disk is fast again"
 	}
 	if why != "" {
