@@ -17,6 +17,8 @@ type Pace struct {
 	DeviceRate float64
 	// FollowerMillis has the time for which a produce request has kept waiting for each follower, after the leader's own flush.
 	FollowerMillis map[int32]float64
+	// Lagging has the followers that lag by seconds now, although they are in an ISR. A node of 0.8.0 names none.
+	Lagging []int32
 }
 
 // Part is a part of a node that can be slow.

@@ -122,6 +122,7 @@ func (s *Set) ISRChanges(now time.Time) []raft.ISRChangeV2 {
 			out, members = append(out, c), members+len(c.ISR)
 		}
 	}
+	s.stalls.setLagging(round.Lagging)
 	if s.stepDown != nil {
 		s.stepDown(s.stalls.conclude(now, leased))
 	}

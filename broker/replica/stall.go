@@ -37,11 +37,29 @@ func othersSuffice(img *raft.Image, t *raft.Topic, p *raft.Partition, id int32) 
 	return live >= img.MinISR(t, p)
 }
 
-// stallWatch decides when a broker asks to be fenced. Only ISRChanges uses it, except for steppedDown.
+// stallWatch decides when a broker asks to be fenced. Only ISRChanges uses it, except for the atomic fields.
 type stallWatch struct {
 	progress.Stalls
 
 	steppedDown atomic.Pointer[time.Time] // when the broker last asked to be fenced
+	lagging     atomic.Pointer[[]int32]   // progress.Round.Lagging of the last pass; nil if that was empty
+}
+
+func (w *stallWatch) setLagging(followers []int32) {
+	var kept *[]int32
+	if len(followers) > 0 {
+		ids := followers // a copy, so that other passes do not allocate
+		kept = &ids
+	}
+	w.lagging.Store(kept)
+}
+
+// Lagging returns the followers that lag by seconds in the ISR of a partition that this broker leads. The slice is read-only.
+func (s *Set) Lagging() []int32 {
+	if ids := s.stalls.lagging.Load(); ids != nil {
+		return *ids
+	}
+	return nil
 }
 
 // justSteppedDown reports whether this broker has asked to be fenced within rejoinPause.

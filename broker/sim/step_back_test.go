@@ -225,6 +225,19 @@ var straggles = map[string]func(s *straggle){
 		}
 		s.expectCalm(40 * time.Second)
 	},
+	"another follower lags": func(s *straggle) {
+		s.stepBack()
+		first := s.ledger.order[0]
+		leader := s.node(s.ledger.image(first).Leader)
+		other := s.node(1 + 2 + 3 - leader.id - s.victim.id)
+		s.lead(s.voters[leader.id-1])
+		s.net.slow[[2]int32{leader.id, other.id}] = 2500 * ms
+		whole := func() bool { return len(s.ledger.image(first).ISR) == 3 }
+		s.expect(6*time.Second, "the slow node is in sync", whole)
+		if s.until(20*time.Second, func() bool { return !whole() }) {
+			s.fail("useless move: the slow node has left again: %s", s.describe())
+		}
+	},
 	"a reassignment needs it": func(s *straggle) {
 		s.stepBack()
 		p := s.ledger.order[0]

@@ -17,6 +17,9 @@ import (
 // compareInterval is the time between two comparisons with the other brokers, while something seems slow.
 const compareInterval = time.Second
 
+// lagMemory is for how long a broker that has lagged is not counted on. It bridges a change of leaders, which hides the lag for some seconds.
+const lagMemory = 10 * time.Second
+
 // Peer is what a broker tells the others about itself. Nodes send it to each other, so its fields keep their names.
 type Peer struct {
 	// Measures is always true. A node of 0.8.0 does not step back beside a peer without it.
@@ -62,21 +65,22 @@ type Slow struct {
 	proposed uint64 // index of the last command; an older image would only repeat it
 	hold     holdDown
 	compared time.Time
-	answers  map[int32]Peer    // of the last comparison
-	usual    map[int32]float64 // pace.Usual of the other brokers; their last CommitMillis unless this one has stepped back
-	reviewed *raft.Image       // for which the streams have last been reviewed; nil if they must be again
+	answers  map[int32]Peer      // of the last comparison
+	usual    map[int32]float64   // pace.Usual of the other brokers; their last CommitMillis unless this one has stepped back
+	lagged   map[int32]time.Time // when each broker was last in a Pace.Lagging
+	reviewed *raft.Image         // for which the streams have last been reviewed; nil if they must be again
 }
 
 // stepBack is the state of a broker that has stepped back. It is immutable.
 type stepBack struct {
 	dir       *dirs.Dir
 	confirmed bool           // no other broker has stepped back, so the roles may go
-	leaving   map[int32]bool // the last Peer.Leaving of the other brokers
+	leaving   map[int32]bool // the other brokers that may soon leave their ISRs: they have said so, or they lag
 }
 
 // NewSlow returns the Slow of a broker that has not stepped back.
 func NewSlow(o SlowOptions) *Slow {
-	return &Slow{o: o, hold: holdDown{slow: true}, usual: map[int32]float64{}}
+	return &Slow{o: o, hold: holdDown{slow: true}, usual: map[int32]float64{}, lagged: map[int32]time.Time{}}
 }
 
 // Active reports whether the broker has stepped back. It does not block.
@@ -158,6 +162,11 @@ func (s *Slow) compare(ctx context.Context, own pace.Pace, dir *dirs.Dir) {
 		}
 		paces[id], s.usual[id] = p.Pace, p.Pace.CommitMillis
 	}
+	for _, p := range paces {
+		for _, id := range p.Lagging {
+			s.lagged[id] = s.compared
+		}
+	}
 	found, verdict := pace.Diagnose(paces), pace.Judge(paces, s.o.NodeID)
 	if b != nil && verdict == pace.Loaded { // the slow period goes on
 		found = append(found, pace.Finding{Node: s.o.NodeID, Part: pace.Disk, Leader: pace.NoNode, Millis: own.CommitMillis})
@@ -205,7 +214,7 @@ func (s *Slow) goOn(b *stepBack, alone, adequate bool) {
 	next := &stepBack{dir: b.dir, confirmed: true, leaving: map[int32]bool{}}
 	maps.Copy(next.leaving, b.leaving)
 	for id, p := range s.answers {
-		next.leaving[id] = p.Leaving
+		next.leaving[id] = p.Leaving || s.compared.Sub(s.lagged[id]) < lagMemory
 	}
 	if s.back.Store(next); !b.confirmed || !maps.Equal(next.leaving, b.leaving) {
 		s.reviewed = nil

@@ -64,8 +64,12 @@ func NewMeter(o MeterOptions) *Meter {
 // Pace returns the pace of the last seconds, and the directory that it describes. That is nil if no directory has had a commit.
 func (m *Meter) Pace() (pace.Pace, *dirs.Dir) {
 	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.pace, m.slowest
+	p, dir := m.pace, m.slowest
+	m.mu.Unlock()
+	if set := m.o.Partitions(); set != nil {
+		p.Lagging = set.Lagging()
+	}
+	return p, dir
 }
 
 // Sample must be called about ten times a second, by one goroutine. It does not block.

@@ -36,6 +36,8 @@ type Round struct {
 	BrokerEpoch int64   // of this broker
 	NamesLost   bool    // the metadata level lets a proposal name the replicas that have lost records
 	Stalls      *Stalls // nil if this broker never steps down
+	// Lagging is a result: it collects the followers that lag by seconds in an ISR, each once.
+	Lagging []int32
 }
 
 // Outcome is the result of a Look.
@@ -93,7 +95,11 @@ func (l *Leader) chooseISR(r *Round, log Offsets, keepLaggards bool) []int32 {
 	for i := range l.followers {
 		f := &l.followers[i]
 		f.times.observeLag(f.stored, log.End, r.Now, r.Lag)
-		switch in, behind := slices.Contains(l.isr, f.id), f.lost || f.times.lags(r.Now, r.Lag); {
+		in := slices.Contains(l.isr, f.id)
+		if in && !f.times.caughtUpWithin(nearLag, r.Now) && !slices.Contains(r.Lagging, f.id) {
+			r.Lagging = append(r.Lagging, f.id)
+		}
+		switch behind := f.lost || f.times.lags(r.Now, r.Lag); {
 		case in && behind && !keepLaggards:
 			wanted = slices.DeleteFunc(slices.Clone(wanted), func(id int32) bool { return id == f.id })
 		case !in && !behind && l.MayJoin(f, log): // a follower that lags would leave again at once
