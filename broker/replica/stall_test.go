@@ -120,19 +120,26 @@ func TestStallOfAFollowerThatHasSteppedBackCountsAgainstTheLeader(t *testing.T) 
 	}
 }
 
-func TestFollowerThatHasSteppedBackAndStoresClearsTheLeader(t *testing.T) {
+func TestFollowerThatHasSteppedBackClearsTheLeaderOnlyWhileItStores(t *testing.T) {
 	t.Parallel()
-	s, shrinks := stallingIn(newWorld(t, 3, 2)), false
+	s := stallingIn(newWorld(t, 3, 2))
+	var changes []raft.ISRChangeV2
 	s.stepBack()
 	s.append(1, 30)
-	for stored := int64(2); stored < 25 && !shrinks && s.blamed == nil; stored++ {
+	for stored := int64(2); stored < 25 && changes == nil && s.blamed == nil; stored++ {
 		if err := s.at(1).Acknowledged(s.streams[1].streamID, stored, stored, StaysOut, nil); err != nil {
 			t.Fatal(err)
 		}
-		_, shrinks = s.ejects(time.Second, time.Second)
+		s.clock = s.clock.Add(time.Second)
+		changes = s.nodes[1].set.ISRChanges(s.clock)
 	}
-	if !shrinks || s.blamed != nil {
-		t.Errorf("the ISR shrinks: %t; it steps down because of %v", shrinks, s.blamed)
+	if changes == nil || s.blamed != nil {
+		t.Fatalf("it proposed %+v, and steps down because of %v", changes, s.blamed)
+	}
+	s.nodes[1].set.ISRChanged(changes, s.do(raft.AlterPartitionsV2{BrokerID: 1, BrokerEpoch: s.nodes[1].epoch, Partitions: changes}), nil)
+	s.follow()
+	if s.ejects(time.Second, 10*time.Second); !slices.Equal(s.blamed, []int32{2, 3}) {
+		t.Errorf("the leader is alone, and no follower stores anything; it steps down because of %v", s.blamed)
 	}
 }
 

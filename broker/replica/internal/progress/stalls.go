@@ -66,12 +66,17 @@ func (s *Stalls) observe(l *Leader, end int64, lag Lag) suspicion {
 }
 
 // commonStall returns for how long no in-sync follower has stored anything, and the time after which the first one would leave
-// the ISR. all is false if there is no such follower, or if one of them is known to have a fault of its own.
+// the ISR. all is false if there is no such follower, or if one of them is known to have a fault of its own. The ELR stands in for the
+// ISR of a leader that is alone and cannot commit.
 func (l *Leader) commonStall(clock time.Duration, lag Lag) (length, limit time.Duration, all bool) {
-	length, limit, all = clock, lag.Time, len(l.isr) > 1
+	successors := l.isr
+	if len(l.isr) == 1 && l.BelowMinISR() {
+		successors = l.elr
+	}
+	length, limit, all = clock, lag.Time, l.any(func(f *Follower) bool { return slices.Contains(successors, f.id) })
 	for i := range l.followers {
 		f := &l.followers[i]
-		if !slices.Contains(l.isr, f.id) {
+		if !slices.Contains(successors, f.id) {
 			continue
 		}
 		all, length = all && f.sound(), min(length, clock-f.times.storedAt)
