@@ -31,7 +31,7 @@ type handOverCluster struct {
 // openHandOvers returns the hand-overs of a node whose metadata is open, and serves the questions of the other nodes.
 func openHandOvers(n *node) *handOverCluster {
 	c := &handOverCluster{node: n}
-	c.agent = handover.New(handover.Options{Partitions: n.o.appliedPartitions, Cluster: c, Now: n.o.Now, Logger: n.log})
+	c.agent = handover.New(handover.Options{Partitions: n.o.appliedPartitions, SteppedBack: n.slowness.steppedBack, Cluster: c, Now: n.o.Now, Logger: n.log})
 	c.ask = handOverMethod.Serve(n.meta, func(_ context.Context, _ transport.Identity, q handover.Question) (handover.Answer, error) {
 		return c.agent.Respond(q), nil
 	})

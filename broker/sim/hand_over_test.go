@@ -185,7 +185,7 @@ func TestPlannedHandOversLoseNothing(t *testing.T) {
 // openHandOvers gives a process the broker's part in planned hand-overs.
 func (n *node) openHandOvers() {
 	n.handOvers = handover.New(handover.Options{
-		Partitions: n.partitions, Cluster: handOverCluster{process{n, n.inc}}, Now: n.w.wall, Logger: slog.New(traceHandler{n: n}),
+		Partitions: n.partitions, SteppedBack: n.steppedBack, Cluster: handOverCluster{process{n, n.inc}}, Now: n.w.wall, Logger: slog.New(traceHandler{n: n}),
 	})
 }
 

@@ -238,6 +238,14 @@ var straggles = map[string]func(s *straggle){
 			s.fail("useless move: the slow node has left again: %s", s.describe())
 		}
 	},
+	"it steps in, but does not lead": func(s *straggle) {
+		s.stepBack()
+		s.other.crash(false)
+		s.expect(8*time.Second, "the slow node is in sync", func() bool { return s.inSync(s.victim) == len(s.ledger.order) })
+		if s.until(10*time.Second, func() bool { return s.leads(s.victim) > 0 }) {
+			s.fail("useless move: the slow node leads: %s", s.describe())
+		}
+	},
 	"a reassignment needs it": func(s *straggle) {
 		s.stepBack()
 		p := s.ledger.order[0]

@@ -26,9 +26,11 @@ type Cluster interface {
 // Options are the options of New. All are required.
 type Options struct {
 	Partitions func() *replica.Set // returns nil until the first image is applied
-	Cluster    Cluster
-	Now        func() time.Time
-	Logger     *slog.Logger
+	// SteppedBack reports whether this broker has stepped back from a slow disk.
+	SteppedBack func() bool
+	Cluster     Cluster
+	Now         func() time.Time
+	Logger      *slog.Logger
 }
 
 // Agent is one broker's part in hand-overs.
@@ -46,8 +48,9 @@ type Question struct{ Moves []replica.Move }
 
 // Answer is the response to a Question.
 type Answer struct {
-	Moves    []replica.Readiness // for each move of the question
-	Stopping bool                // the broker is about to stop, so it must get no leadership
+	Moves       []replica.Readiness // for each move of the question
+	Stopping    bool                // the broker is about to stop, so it must get no leadership
+	SteppedBack bool                // its disk is slow, so it gets no leadership by an optional move
 }
 
 // Unprepared returns the answer that stands for a broker of a release that cannot be asked.
@@ -57,7 +60,7 @@ func Unprepared(q Question) Answer {
 
 // Respond prepares the moves of a question. It does not block.
 func (a *Agent) Respond(q Question) Answer {
-	answer := Answer{Moves: make([]replica.Readiness, len(q.Moves)), Stopping: a.stopping.Load()}
+	answer := Answer{Moves: make([]replica.Readiness, len(q.Moves)), Stopping: a.stopping.Load(), SteppedBack: a.o.SteppedBack()}
 	if set := a.o.Partitions(); set != nil {
 		for i, m := range q.Moves {
 			answer.Moves[i] = replica.HandOver{Set: set}.Prepare(m, a.o.Now())

@@ -82,7 +82,7 @@ func judge(questions map[int32]Question, answers map[int32]Answer) (behind map[d
 	for leader, q := range questions {
 		for i, m := range q.Moves {
 			state := replica.Behind
-			if answers[m.To].Stopping {
+			if to := answers[m.To]; to.Stopping || to.SteppedBack && m.Optional {
 				state = replica.Stalled
 			} else if states := answers[leader].Moves; i < len(states) {
 				state = states[i]
