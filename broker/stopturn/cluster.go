@@ -30,6 +30,30 @@ func (c *cluster) isEnding() bool {
 // needsVote reports whether the quorum depends on this node, unless it always does.
 func (c *cluster) needsVote() bool { return c.needs(c.voters, min(len(c.voters)/2+1, len(c.voters)-1)) }
 
+// NeededBy returns a topic for which Await would keep node self from stopping while the nodes in others stay, or nil. The simulated
+// cluster calls it.
+func NeededBy(img *raft.Image, self int32, others []int32) *raft.Topic {
+	c := cluster{self: self, others: map[int32]intent{}}
+	for _, id := range others {
+		c.others[id] = staying
+	}
+	return c.neededBy(img)
+}
+
+// neededBy returns a topic with a partition that needs this node's replica, or nil.
+func (c *cluster) neededBy(img *raft.Image) (found *raft.Topic) {
+	img.EachTopic(func(topic *raft.Topic) bool {
+		for _, p := range topic.Partitions.All() {
+			if c.needsReplica(p, img.MinISR(topic, p)) {
+				found = topic
+				break
+			}
+		}
+		return found == nil
+	})
+	return found
+}
+
 // needsReplica reports whether acks=all to a partition depends on this node. A partition with too few replicas ever to
 // do without it needs only its other replicas in sync.
 func (c *cluster) needsReplica(p *raft.Partition, minISR int) bool {

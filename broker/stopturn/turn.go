@@ -92,17 +92,10 @@ func (t *turn) check(ctx context.Context) string {
 	if err != nil {
 		return "the metadata cannot be read"
 	}
-	why := ""
-	img.EachTopic(func(topic *raft.Topic) bool {
-		for _, p := range topic.Partitions.All() {
-			if c.needsReplica(p, img.MinISR(topic, p)) {
-				why = fmt.Sprintf("topic %s has too few other in-sync replicas", topic.Name)
-				break
-			}
-		}
-		return why == ""
-	})
-	return why
+	if topic := c.neededBy(img); topic != nil {
+		return fmt.Sprintf("topic %s has too few other in-sync replicas", topic.Name)
+	}
+	return ""
 }
 
 // askOthers returns the intent of each other node that responds.
