@@ -57,7 +57,7 @@ func (l lines) call(w *world, to *node, do func(back func(func()))) {
 	c := l.to(to.id)
 	delay := func(after *time.Duration) time.Duration {
 		d := w.between(100*time.Microsecond, 2*ms)
-		if w.chance(2) {
+		if !w.plan.punctual && w.chance(2) {
 			d += w.between(0, 400*ms)
 		}
 		*after = max(*after, w.now+d)
@@ -98,6 +98,7 @@ type producer struct {
 	p           *partLedger
 	acks        int8
 	inflightMax int
+	padding     int // bytes that each record has beyond those of the plan
 	meta        metadata
 	lines       lines
 	next        int64 // number of the next batch
@@ -137,7 +138,7 @@ func (pr *producer) produce() {
 }
 
 func (pr *producer) make() *sent {
-	s := &sent{id: batchID(pr.id, pr.next), count: int32(1 + pr.w.rng.IntN(3)), size: 16 + pr.w.rng.IntN(pr.w.plan.recordBytes)}
+	s := &sent{id: batchID(pr.id, pr.next), count: int32(1 + pr.w.rng.IntN(3)), size: 16 + pr.padding + pr.w.rng.IntN(pr.w.plan.recordBytes)}
 	pr.next++
 	return pr.build(s)
 }

@@ -56,7 +56,7 @@ func (n *network) delay(from, to int32) time.Duration {
 		return 0
 	}
 	d := n.w.between(100*time.Microsecond, 3*ms) + n.slow[[2]int32{from, to}]
-	if n.w.chance(2) {
+	if !n.w.plan.punctual && n.w.chance(2) {
 		d += n.w.between(0, 200*ms)
 	}
 	return d
@@ -106,7 +106,7 @@ func (c *conn) send(from int, msg any) {
 		return
 	}
 	w, to := c.n.w, 1-from
-	at := max(c.last[from], c.end[from].leaves(msg)+c.n.delay(c.end[from].id, c.end[to].id))
+	at := max(c.last[from], c.end[to].enters(c.end[from].leaves(msg), msg)+c.n.delay(c.end[from].id, c.end[to].id))
 	c.last[from] = at
 	w.after(at-w.now, func() { c.arrive(to, msg) })
 }

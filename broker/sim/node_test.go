@@ -44,6 +44,7 @@ type node struct {
 	rotten bool       // some of what it has stored went bad
 
 	card, device pipe          // of what it sends to other nodes, and of what it writes to disk
+	intake       pipe          // of what it gets from other nodes
 	stalled      time.Duration // until then disk completes nothing
 
 	curedInc      int  // see cure

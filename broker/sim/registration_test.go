@@ -22,6 +22,8 @@ func (n *node) register() {
 	}
 	if n.w.moves != nil {
 		cmd.Rack = rackOf(n.id)
+	} else if n.w.plan.racks != nil {
+		cmd.Rack = n.w.plan.racks[n.id-1]
 	}
 	stop := last.Stop(img, n.id, n.directory, boot)
 	if err := membership.NameLosses(&cmd, img, n.store, stop); err != nil {

@@ -30,6 +30,15 @@ func (n *node) leaves(msg any) time.Duration {
 	return n.card.carry(n.w.now, len(p.head)+len(p.bulk))
 }
 
+// enters returns when a message that has left its sender at a time has passed the link to this node. Only frames of batches queue there.
+func (n *node) enters(left time.Duration, msg any) time.Duration {
+	p, _ := msg.(packet)
+	if n.intake.rate == 0 || len(p.bulk) == 0 {
+		return left
+	}
+	return n.intake.carry(left, len(p.head)+len(p.bulk))
+}
+
 // setDiskSpeed gives the writes of the home disk a rate and a latency.
 func (n *node) setDiskSpeed(rate int64, latency time.Duration) {
 	n.w.tracef("the disk of node %d writes %d bytes a second, in %v", n.id, rate, latency)
@@ -66,4 +75,4 @@ func (w *world) raftWait() time.Duration {
 }
 
 // fullSpeed ends all limits of a node's link and disk.
-func (n *node) fullSpeed() { n.card, n.device, n.stalled = pipe{}, pipe{}, 0 }
+func (n *node) fullSpeed() { n.card, n.intake, n.device, n.stalled = pipe{}, pipe{}, pipe{}, 0 }

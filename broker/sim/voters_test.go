@@ -248,6 +248,9 @@ func (w *world) committed(old, now *raft.Image, c raft.Command, r raft.Result) {
 		if w.chance(w.plan.lateImages) {
 			d = w.between(50*ms, 3*time.Second)
 		}
+		if w.plan.slowImages {
+			d += 3 * n.device.latency
+		}
 		w.after(d, func() {
 			if at <= n.seen || !n.up || !w.raftReaches(n) {
 				return

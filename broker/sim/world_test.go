@@ -111,6 +111,9 @@ type plan struct {
 	librdkafka  bool            // a further producer reacts to errors as librdkafka does
 	tiered      bool            // all topics but the internal ones are
 	leisurely   bool            // clients come a quarter as often, so that minutes cost little
+	punctual    bool            // no message is late by chance, so a steady load has no pauses
+	slowImages  bool            // the metadata reaches a node only after some writes to its disk
+	racks       []string        // of the nodes; nil: they have none
 	store       *simstore.Store // of another cluster; nil: an empty one
 }
 
