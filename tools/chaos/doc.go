@@ -18,6 +18,7 @@
 //	chaos -bin bin/millrace -duration 5m                  on loopback: kill, pause, restart
 //	chaos -network -disks                                 with network partitions and power cuts (root)
 //	chaos -slow                                           the same, and slow links and disks, common stalls and bursts (root)
+//	chaos -slow -nodes 5 -racks                           the same in two racks, of which one is lost too (make chaos-slow)
 //	chaos -nodes 1                                        a standalone broker
 //	chaos -crash                                          the same, with frequent kill -9 and immediate restarts
 //	chaos -power -log-disk                                the same, with power cuts of a data disk and a WAL disk (root)
@@ -41,6 +42,9 @@
 // has recovered. A "common stall" of all disks must move no leader. A "burst" with acks=all, for which a follower's link needs twice
 // the request timeout, must be stored once and without a timeout, and all replicas must be in sync 10 seconds later. If such a check
 // fails while the machine is starved or an earlier fault still moves leaders, it is counted as skipped.
+//
+// In "step back", a node steps back from its slow disk, and it or another node then fails. With -racks there is also "rack loss": the
+// rack with both other replicas of some of its partitions loses its power, and within 30 seconds every partition must have a leader.
 //
 // A broker that was built with -tags broken omits the rules that are listed in MILLRACE_BROKEN
 // (package disabledrules). Runs of one minute have detected these omissions: AckBeforeFlush

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -67,6 +68,7 @@ func command() (int, error) {
 	flag.BoolVar(&o.keptFiles, "kept-files", false, "make the brokers keep their WAL files, with a further load that retention and topic deletion remove")
 	flag.BoolVar(&o.bulk, "bulk", false, "one producer sends bursts of megabytes, which the brokers must hold back in favour of the others")
 	flag.BoolVar(&o.slow, "slow", false, "also slow links and disks, stalls of all disks, and bursts that a link cannot carry; implies -network and -disks")
+	flag.BoolVar(&o.racks, "racks", false, "put the nodes into two racks; with -slow, the smaller one is lost while a node has stepped back; needs -nodes 5 or more")
 	flag.BoolVar(&o.tiered, "tiered", false, "tier all topics to an S3 server on loopback, which is killed too")
 	flag.BoolVar(&o.balance, "balance", false, "let the controller repair and balance after seconds; needs -nodes 4 or more")
 	flag.BoolVar(&o.damage, "damage", false, "also damage blocks of stored records, which must heal; needs -nodes 3 or more")
@@ -114,6 +116,9 @@ func command() (int, error) {
 	}
 	if o.slow && (o.nodes < 3 || o.balance || o.other != "" || failover) {
 		return 2, errors.New("-slow needs -nodes 3 or more, and cannot be combined with -balance, -other or -failover")
+	}
+	if o.racks && (o.nodes < 5 || failover || slices.ContainsFunc(o.args, func(arg string) bool { return strings.HasPrefix(arg, "--config") })) {
+		return 2, errors.New("-racks needs -nodes 5 or more, so that the quorum can lose two replicas of a partition, and cannot be combined with -failover or --config")
 	}
 	if o.network {
 		if err := cluster.NamespacesAvailable(); err != nil {

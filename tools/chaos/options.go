@@ -34,6 +34,7 @@ type options struct {
 	keptFiles   bool       // see package keptload
 	bulk        bool       // see bulkRate
 	slow        bool       // see fault.Slow
+	racks       bool       // see cluster.RackOf
 	tiered      bool       // the topics are tiered, and the store is killed too
 	balance     bool       // the controller repairs and balances all the time
 	damage      bool       // see fault.Damage

@@ -105,7 +105,7 @@ func (t *test) attempt(ctx context.Context) (finished bool, err error) {
 		t.o.args = append(flags, t.o.args...)
 	}
 	t.cluster, err = cluster.New(cluster.Options{
-		Binary: t.o.binary, Other: t.o.other, Dir: t.dir, Nodes: t.o.nodes, Namespaces: t.o.network,
+		Binary: t.o.binary, Other: t.o.other, Dir: t.dir, Nodes: t.o.nodes, Racks: t.o.racks, Namespaces: t.o.network,
 		Disks: t.o.disks, LogDisk: t.o.logDisk, DataDirs: t.o.dataDirs,
 		Relays: t.o.idempotence && !t.o.network, Seed: t.o.seed, Args: t.o.args,
 	})
@@ -331,7 +331,9 @@ func (t *test) breakThings(ctx context.Context) error {
 	if t.o.slow {
 		w := newWitness(t)
 		defer w.summarize()
-		slow = fault.Slow(w)
+		if slow = fault.Slow(w); t.o.racks {
+			slow = append(slow, fault.RackLoss(w))
+		}
 	}
 	faults, err := t.chosen(slow)
 	if err != nil {
@@ -402,7 +404,7 @@ func (t *test) chosen(slow []fault.Fault) ([]fault.Fault, error) {
 		for _, s := range skipped {
 			t.o.log.Warn(s)
 		}
-		return append(faults, slices.Repeat(slow, len(faults)/6)...), nil
+		return append(faults, slices.Repeat(slow, len(faults)/(len(slow)+1))...), nil
 	}
 	faults = append(faults, slow...)
 	var some []fault.Fault

@@ -22,7 +22,7 @@ type witness struct {
 	burster load.Burster
 	topics  int // created for bursts
 
-	stalls, bursts, stepBacks check
+	stalls, bursts, stepBacks, rackLosses check
 }
 
 // check is something that a slowness must not cause, and how often that was tested.
@@ -40,7 +40,8 @@ func newWitness(t *test) *witness {
 		stalls: check{claim: "a common stall moves no leader", kind: history.Moved, starved: 500 * time.Millisecond}, // the disks may not return together
 		bursts: check{claim: "a burst is only delayed", kind: history.Storm, starved: time.Second},                   // a lease may end
 
-		stepBacks: check{claim: "a node that steps back may meet a failure"},
+		stepBacks:  check{claim: "a node that steps back may meet a failure"},
+		rackLosses: check{claim: "the loss of a rack beside a step back leaves every partition a leader"},
 	}
 }
 
@@ -53,6 +54,8 @@ const (
 	wholeWithin = 10 * time.Second
 	// stepBackPatience is several times what a node needs to notice its slow disk.
 	stepBackPatience = 30 * time.Second
+	// ledWithin is the time in which partitions get new leaders, if the quorum needs a slow disk and must elect a controller first.
+	ledWithin = 30 * time.Second
 )
 
 // Stall implements fault.Witness.
@@ -93,6 +96,69 @@ func (w *witness) SteppedBack(ctx context.Context, n *cluster.Node) bool {
 		}
 	}
 	return false
+}
+
+// LastReplicas implements fault.Witness. The check of a rack's loss counts as skipped from here until LedOutside has judged it.
+func (w *witness) LastReplicas(ctx context.Context, rack string) (nodes []*cluster.Node, err error) {
+	topics, err := inSync(ctx, w.admin, w.o.topicNames()...)
+	if err != nil {
+		return nil, unlessEnded(ctx, err)
+	}
+	for _, id := range lastReplicas(topics, w.inRack(rack)) {
+		nodes = append(nodes, w.cluster.Nodes[id-1])
+	}
+	if w.rackLosses.skipped++; nodes == nil {
+		w.o.log.Warn("a check cannot be judged", "that", w.rackLosses.claim, "because", "no partition has two replicas in rack "+rack)
+	}
+	return nodes, nil
+}
+
+func (w *witness) inRack(rack string) func(node int32) bool {
+	return func(node int32) bool { return w.cluster.Nodes[node-1].Rack == rack }
+}
+
+// lastReplicas returns the nodes that would have the last replica of a partition, in order.
+func lastReplicas(topics kadm.TopicDetails, lost func(node int32) bool) (nodes []int32) {
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		if left := slices.DeleteFunc(slices.Clone(p.Replicas), lost); len(left) == 1 {
+			nodes = append(nodes, left[0])
+		}
+	})
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+// LedOutside implements fault.Witness.
+func (w *witness) LedOutside(ctx context.Context, rack string) error {
+	began := time.Now()
+	asking, cancel := context.WithTimeout(ctx, ledWithin)
+	defer cancel()
+	found := errors.New("no node responds")
+	err := persist(asking, func() error {
+		topics, err := w.admin.ListTopics(asking, w.o.topicNames()...)
+		if err != nil {
+			return found
+		}
+		found = unled(topics, w.inRack(rack))
+		return found
+	})
+	if err != nil {
+		return unlessEnded(ctx, fmt.Errorf("%v after the loss of rack %s: %w", ledWithin, rack, err))
+	}
+	w.rackLosses.judged, w.rackLosses.skipped = w.rackLosses.judged+1, w.rackLosses.skipped-1
+	w.o.log.Info("all partitions have leaders", "without_rack", rack, "after", time.Since(began).Round(time.Millisecond))
+	return nil
+}
+
+// unled describes the partitions that have no leader, or one that is lost.
+func unled(topics kadm.TopicDetails, lost func(node int32) bool) error {
+	errs := []error{topics.Error()}
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		if p.Leader < 0 || lost(p.Leader) {
+			errs = append(errs, fmt.Errorf("%s/%d has no live leader: replicas %v, in sync %v", p.Topic, p.Partition, p.Replicas, p.ISR))
+		}
+	})
+	return errors.Join(errs...)
 }
 
 // leaderChanges describes the partitions that have had an election, except those that have only returned to their preferred
@@ -220,7 +286,7 @@ func (w *witness) judge(c *check, late time.Duration, excuse string, harm []stri
 
 // summarize logs how often each check was judged. If one was always skipped, the release check does not count the run.
 func (w *witness) summarize() {
-	for _, c := range []check{w.stalls, w.bursts, w.stepBacks} {
+	for _, c := range []check{w.stalls, w.bursts, w.stepBacks, w.rackLosses} {
 		w.o.log.Info("check", "that", c.claim, "judged", c.judged, "skipped", c.skipped)
 		if c.judged == 0 && c.skipped > 0 {
 			w.o.log.Warn("SKIPPED: it could never be judged that " + c.claim)

@@ -2,11 +2,13 @@ package main
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"millrace/tools/chaos/cluster"
 	"millrace/tools/chaos/history"
 	"millrace/tools/chaos/load"
 	"millrace/tools/testkit/must"
@@ -28,6 +30,24 @@ func TestOnlyTheReturnOfALeaderIsNoMove(t *testing.T) {
 	} {
 		if moved, returned := leaderChanges(c.before, c.after); len(moved) != c.moved || returned != c.returned {
 			t.Errorf("%s: moved %q, %d returned", name, moved, returned)
+		}
+	}
+}
+
+func TestALostRackMustLeaveALeader(t *testing.T) {
+	lost := func(node int32) bool { return cluster.RackOf(int(node), 5) == cluster.SmallRack }
+	led := func(leader int32) kadm.TopicDetails {
+		return kadm.TopicDetails{"t": {Topic: "t", Partitions: kadm.PartitionDetails{
+			0: {Topic: "t", Leader: leader, Replicas: []int32{4, 3, 5}},
+			1: {Topic: "t", Partition: 1, Leader: 1, Replicas: []int32{1, 2, 4}},
+		}}}
+	}
+	if last := lastReplicas(led(4), lost); !slices.Equal(last, []int32{3}) {
+		t.Errorf("the last replicas are on %v", last)
+	}
+	for leader, well := range map[int32]bool{3: true, 4: false, -1: false} {
+		if err := unled(led(leader), lost); (err == nil) != well {
+			t.Errorf("with leader %d: %v", leader, err)
 		}
 	}
 }

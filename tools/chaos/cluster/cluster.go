@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -20,6 +21,7 @@ type Options struct {
 	Other      string // binary of another version: each node starts with it first, and changes the version at each further start
 	Dir        string // directory for data and logs
 	Nodes      int    // 1 means a standalone broker
+	Racks      bool   // see RackOf
 	Namespaces bool   // a network namespace for each node; needs a process that Isolate started
 	Disks      bool   // a disk for each node
 	LogDisk    bool   // the WAL has a directory of its own, and with Disks a disk
@@ -80,6 +82,13 @@ func New(o Options) (c *Cluster, err error) {
 		if o.LogDisk {
 			n.AddArgs("--wal-dir", n.Volume.WAL())
 		}
+		if o.Racks {
+			n.Rack = RackOf(n.ID, o.Nodes)
+			if err := os.WriteFile(dir+".properties", []byte("broker.rack="+n.Rack+"\n"), 0o600); err != nil {
+				return c, err
+			}
+			n.AddArgs("--config", dir+".properties")
+		}
 		n.AddArgs(o.Args...)
 	}
 	for i, n := range c.Nodes {
@@ -93,6 +102,20 @@ func New(o Options) (c *Cluster, err error) {
 		}
 	}
 	return c, nil
+}
+
+// The two racks of a cluster.
+const (
+	LargeRack = "a"
+	SmallRack = "b"
+)
+
+// RackOf returns the rack of a node. The last nodes are in SmallRack, as many as the quorum can lose.
+func RackOf(id, nodes int) string {
+	if id > nodes/2+1 {
+		return SmallRack
+	}
+	return LargeRack
 }
 
 // Revive makes all nodes run, whichever faults they had.

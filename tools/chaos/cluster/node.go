@@ -15,7 +15,8 @@ import (
 type Node struct {
 	*process.Process
 	Volume   *Volume
-	Renewals int // calls of Renew
+	Rack     string // empty in a cluster without racks
+	Renewals int    // calls of Renew
 
 	listens []string // the process's addresses for clients and for other nodes
 }

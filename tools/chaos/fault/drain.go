@@ -49,8 +49,7 @@ func (s *strike) assign(nodes []int32) error {
 			wanted := kadm.AlterPartitionAssignmentsReq{}
 			for _, topic := range topics.Sorted() {
 				for _, p := range topic.Partitions.Sorted() {
-					s.random.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-					wanted.Assign(p.Topic, p.Partition, slices.Clone(nodes[:min(replicasMax, len(nodes))]))
+					wanted.Assign(p.Topic, p.Partition, s.drawReplicas(nodes))
 				}
 			}
 			var answers kadm.AlterPartitionAssignmentsResponses
@@ -65,6 +64,18 @@ func (s *strike) assign(nodes []int32) error {
 		case <-ctx.Done():
 			return fmt.Errorf("replicas for nodes %v are refused for %v: %w", nodes, assignTimeout, err)
 		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+// drawReplicas returns some of the nodes in random order. If the cluster has racks, they are in both.
+func (s *strike) drawReplicas(nodes []int32) []int32 {
+	rack := func(id int32) string { return s.cluster.Nodes[id-1].Rack }
+	for {
+		s.random.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+		replicas := nodes[:min(replicasMax, len(nodes))]
+		if first := rack(replicas[0]); first == "" || slices.ContainsFunc(replicas, func(id int32) bool { return rack(id) != first }) {
+			return slices.Clone(replicas)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"millrace/tools/chaos/cluster"
 	"millrace/tools/testkit/powercut"
+	"millrace/tools/testkit/process"
 )
 
 // Fault is a kind of fault.
@@ -426,17 +427,22 @@ func powerOfAll(s *strike) error {
 }
 
 // unpowerAll is unpower for all nodes at once.
-func (s *strike) unpowerAll() error {
-	for _, n := range s.cluster.Nodes {
+func (s *strike) unpowerAll() error { return s.unpowerTogether(s.cluster.Nodes) }
+
+// unpowerTogether cuts the power of some nodes at once.
+func (s *strike) unpowerTogether(nodes []*cluster.Node) error {
+	var dying process.Group
+	for _, n := range nodes {
+		dying = append(dying, n.Process)
 		if err := n.Volume.CutPower(s.random); err != nil {
 			return err
 		}
 	}
 	time.Sleep(dyingTime)
-	if err := s.cluster.Kill(); err != nil {
+	if err := dying.Each((*process.Process).Kill); err != nil {
 		return err
 	}
-	for _, n := range s.cluster.Nodes {
+	for _, n := range nodes {
 		if err := n.Volume.Restore(); err != nil {
 			return err
 		}

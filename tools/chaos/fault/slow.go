@@ -18,6 +18,10 @@ type Witness interface {
 	Burst(ctx context.Context, bytes int, limit func(node int, limited bool) error) error
 	// SteppedBack waits until a node with a slow disk has stepped back, and reports whether it has.
 	SteppedBack(ctx context.Context, n *cluster.Node) bool
+	// LastReplicas returns the nodes that have the only replica of some partition outside a rack.
+	LastReplicas(ctx context.Context, rack string) ([]*cluster.Node, error)
+	// LedOutside returns an error unless every partition soon has a leader outside a rack that is lost.
+	LedOutside(ctx context.Context, rack string) error
 }
 
 // Slow returns the faults in which parts are slow. They need namespaces, disks and three nodes.

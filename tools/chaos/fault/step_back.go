@@ -15,15 +15,20 @@ import (
 // then outlasts an election. Once the node has stepped back the delay is limping, with which it can still be half of a quorum.
 const straggling, limping = 200 * time.Millisecond, 30 * time.Millisecond
 
+// stepBack makes the node's disk slow, and reports whether the node has stepped back.
+func (s *strike) stepBack(w Witness) bool {
+	s.node.Volume.SetFaults(powercut.Faults{FsyncDelay: straggling})
+	defer s.node.Volume.SetFaults(powercut.Faults{FsyncDelay: limping})
+	return w.SteppedBack(s.ctx, s.node)
+}
+
 // failStepBack makes a disk slow until its node steps back. That node or another one then fails: at once, while the roles are moving, after
 // they have moved, or when the node returns. The clients must go on without the failed node.
 func (s *strike) failStepBack(w Witness) error {
-	s.node.Volume.SetFaults(powercut.Faults{FsyncDelay: straggling})
 	defer s.node.Volume.SetFaults(powercut.Faults{})
-	if !w.SteppedBack(s.ctx, s.node) {
+	if !s.stepBack(w) {
 		return nil
 	}
-	s.node.Volume.SetFaults(powercut.Faults{FsyncDelay: limping})
 	switch s.random.IntN(4) {
 	case 0:
 	case 1:
@@ -52,6 +57,31 @@ func (s *strike) failStepBack(w Witness) error {
 	}
 	s.node.Volume.SetFaults(powercut.Faults{})
 	return errors.Join(err, s.revive(victim))
+}
+
+// RackLoss returns the fault in which a node steps back, and the rack with both other replicas of some of its partitions then loses its
+// power. Those partitions must get a leader, and the history shows whether it has all records. It needs racks, and what Slow needs.
+func RackLoss(w Witness) Fault {
+	return Fault{"rack loss", true, 2 * time.Second, 6 * time.Second, settled(func(s *strike) error { return s.loseRack(w) })}
+}
+
+func (s *strike) loseRack(w Witness) error {
+	last, err := w.LastReplicas(s.ctx, cluster.SmallRack)
+	if err != nil || len(last) == 0 {
+		return err
+	}
+	s.node = last[s.random.IntN(len(last))]
+	defer s.node.Volume.SetFaults(powercut.Faults{})
+	if !s.stepBack(w) {
+		return nil
+	}
+	s.wait()
+	rack := slices.DeleteFunc(slices.Clone(s.cluster.Nodes), func(n *cluster.Node) bool { return n.Rack != cluster.SmallRack })
+	if err = s.unpowerTogether(rack); err == nil {
+		err = w.LedOutside(s.ctx, cluster.SmallRack)
+	}
+	s.node.Volume.SetFaults(powercut.Faults{})
+	return errors.Join(err, s.reviveAll())
 }
 
 // returnWithin is the time in which a node that has stepped back returns once its disk is healthy.
