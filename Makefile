@@ -115,7 +115,7 @@ chaos-bulk:
 	@$(MAKE) --no-print-directory chaos-cluster ARGS=-bulk
 
 chaos-slow:
-	@$(MAKE) --no-print-directory chaos-cluster ARGS=-slow
+	@$(MAKE) --no-print-directory chaos-cluster ARGS="-slow -nodes 5 -racks"
 
 many-cores-full:
 	@$(MAKE) --no-print-directory many-cores FULL=1
