@@ -41,7 +41,7 @@ func (n *node) beat() {
 	session, sent := n.session, n.w.now
 	h := session.Heartbeat(sent, status, n.image().Index)
 	for _, v := range n.w.voters {
-		if n.w.plan.sticky && !n.w.net.connects(n.id, v.n.id) {
+		if (n.w.plan.sticky || n.w.plan.duplex) && !n.w.net.connects(n.id, v.n.id) {
 			continue // TCP needs both directions
 		}
 		n.w.net.send(n, v.n, func() {

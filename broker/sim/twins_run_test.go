@@ -70,7 +70,7 @@ func (t *trial) String() (s string) { // DEBUG
 // high watermark moves during each commit of the slow disk.
 const (
 	loadPause = 25 * ms
-	// A disk of overloadedRate cannot carry a partition whose records have bulkPadding, which they do until overloadAfter past the event.
+	// A disk of overloadedRate cannot carry a partition whose records have bulkPadding. Both end overloadAfter past the event.
 	overloadedRate = 300 << 10
 	bulkPadding    = 2500
 	overloadAfter  = 5 * time.Second
@@ -84,7 +84,7 @@ func runTrial(s *script, strikeAt time.Duration, verbose bool) *trial {
 	w := newWorld(s.seed, verbose)
 	w.plan = plan{
 		nodes: s.nodes, racks: s.racks, lag: replica.Lag{Time: s.lag}, controller: w.plan.controller, recordBytes: 400,
-		leisurely: true, resigns: true, looks: true, slowImages: true, punctual: s.punctual, staysSlow: strikeAt > 0,
+		leisurely: true, duplex: true, resigns: true, looks: true, slowImages: true, punctual: s.punctual, staysSlow: strikeAt > 0,
 	}
 	for i, replicas := range s.replicas {
 		w.plan.topics = append(w.plan.topics, &topicPlan{name: fmt.Sprint("t", i), partitions: 1, rf: 3, minISR: s.minISR, replicas: replicas})
@@ -158,7 +158,7 @@ func (t *trial) slowDown() {
 func (t *trial) strike() {
 	w := t.w
 	w.tracef("the second event, with the step back on: %t; %v", !w.plan.staysSlow, t.s)
-	w.after(overloadAfter, func() { t.load[0].padding = 0 })
+	w.after(overloadAfter, func() { t.load[0].padding, t.slow.device.rate = 0, 4*t.slow.device.rate })
 	w.stopProducers(t.s.idle)
 	if t.s.event.strike(t); t.s.idle {
 		t.watch()

@@ -36,7 +36,7 @@ var twinRounds = flag.Int("sim.twins", 4, "seeds of each second event beside a s
 const (
 	tailWindow    = time.Second
 	stepInWindow  = 8 * time.Second
-	backlogWindow = 25 * time.Second
+	backlogWindow = 15 * time.Second
 	returnWindow  = 40 * time.Second
 )
 
@@ -54,7 +54,8 @@ type script struct {
 
 	// slow has the slow disk, and the event strikes target. The two may be one node, but bystander is always another.
 	slow, target, bystander int32
-	// usual is the latency of the other disks, adequate that of the slow one before it slows down, and latency that afterwards.
+	// usual is the latency of the other disks, adequate that of the slow one once it is mended, and latency that of the slow one.
+	// A commit takes up to twice the latency.
 	usual, adequate, latency time.Duration
 	overloaded               bool          // the slow disk cannot carry the load, until some seconds after the event
 	idle                     bool          // the producers pause during the event's operations
@@ -69,7 +70,7 @@ func drawScript(seed uint64) *script {
 	s := &script{
 		seed: seed, event: secondEvents[seed%uint64(len(secondEvents))],
 		minISR: 1 + min(r.IntN(4), 1), lag: []time.Duration{10 * time.Second, 30 * time.Second}[r.IntN(2)], punctual: r.IntN(3) > 0,
-		usual: 500 * time.Microsecond, adequate: between(4*ms, 9*ms), latency: between(50*ms, 150*ms),
+		usual: 500 * time.Microsecond, adequate: between(4*ms, 6*ms), latency: between(50*ms, 150*ms),
 		overloaded: r.IntN(5) == 0, idle: r.IntN(6) == 0, holdsDown: r.IntN(5) == 0, delay: between(2*time.Second, 6*time.Second),
 	}
 	if r.IntN(4) == 0 {

@@ -113,6 +113,7 @@ type plan struct {
 	leisurely   bool            // clients come a quarter as often, so that minutes cost little
 	punctual    bool            // no message is late by chance, so a steady load has no pauses
 	slowImages  bool            // the metadata reaches a node only after some writes to its disk
+	duplex      bool            // heartbeats need both directions of a link, as they do with sticky
 	racks       []string        // of the nodes; nil: they have none
 	store       *simstore.Store // of another cluster; nil: an empty one
 }
