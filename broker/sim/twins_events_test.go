@@ -18,6 +18,8 @@ type secondEvent struct {
 	strike func(*trial)
 	// fits may be nil. It reports whether the event makes sense with the nodes and replicas of a script.
 	fits func(*script) bool
+	// shape may be nil. It changes what a script has drawn.
+	shape func(*script)
 	// prepare may be nil. It is called lead before strike.
 	prepare func(*trial)
 	lead    time.Duration
@@ -47,7 +49,9 @@ var secondEvents = []secondEvent{
 	{name: "a node stops in its turn", strike: (*trial).stopTargetInTurn},
 	{name: "all nodes restart in turn", strike: (*trial).restartAll, window: 3 * stepInWindow},
 	besideSlowLink(secondEvent{name: "a leader stops", strike: (*trial).stopTarget}),
-	besideSlowLink(secondEvent{name: "a leader stops in its turn", strike: (*trial).stopTargetInTurn}),
+	besideSlowLink(secondEvent{name: "a leader stops in its turn", strike: (*trial).stopTargetInTurn, shape: func(s *script) {
+		s.lag, s.overloaded = 30*time.Second, false // once the other follower has left the ISR, the stop rightly waits in both runs
+	}}),
 
 	{name: "a link is too slow for the load", strike: func(t *trial) { t.limitLink(t.target) }, lagging: true, fits: func(s *script) bool {
 		return !targetLeads(s)

@@ -36,7 +36,7 @@ var twinRounds = flag.Int("sim.twins", 4, "seeds of each second event beside a s
 const (
 	tailWindow    = time.Second
 	stepInWindow  = 8 * time.Second
-	backlogWindow = 15 * time.Second
+	backlogWindow = 35 * time.Second
 	returnWindow  = 40 * time.Second
 )
 
@@ -78,6 +78,9 @@ func drawScript(seed uint64) *script {
 	}
 	if r.IntN(4) == 0 {
 		s.usual = s.adequate
+	}
+	if s.event.shape != nil {
+		s.event.shape(s)
 	}
 	for s.place(r); s.event.fits != nil && !s.event.fits(s); {
 		s.place(r)
