@@ -37,6 +37,9 @@
 // Links and disks can have a rate (speeds_test.go). Too much load, a stall of all disks and a short outage of the network only delay
 // records: the slowest part stays busy with useful work, no producer gets an error, and no leader or ISR changes (overload_test.go).
 //
+// A node whose disk is slow steps back. Beside a second event, that loses no record that survives without it, and holds up no operation
+// that ends without it (twins_test.go).
+//
 // A process ends only by a fault of its disk, or when another one is registered in its place. A full disk refuses, and loses nothing.
 // A node may have three disks (several_disks_test.go): one that fails, hangs or is missing takes only its own replicas offline, and in the end
 // each replica has one log.

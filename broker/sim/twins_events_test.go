@@ -31,11 +31,13 @@ type secondEvent struct {
 	window      time.Duration // replaces a shorter stepInWindow
 }
 
+const sharedRackLost = "the rack of both other replicas is lost"
+
 var secondEvents = []secondEvent{
 	{name: "a node is lost", strike: (*trial).loseTarget, strikesSlow: true, abrupt: true},
 	{name: "a node is lost and repaired", strike: (*trial).loseAndRepair, fits: hasSpare, abrupt: true},
 	{name: "a rack is lost", strike: (*trial).loseRack, fits: keepsQuorum, strikesSlow: true, abrupt: true},
-	{name: "the rack of both other replicas is lost", strike: (*trial).loseRack, abrupt: true, fits: func(s *script) bool {
+	{name: sharedRackLost, strike: (*trial).loseRack, abrupt: true, fits: func(s *script) bool {
 		return keepsQuorum(s) && slices.Contains(s.rack(s.target), s.bystander) && !slices.Contains(s.rack(s.target), s.slow)
 	}},
 	{name: "two nodes of different racks are lost", strike: (*trial).loseBoth, abrupt: true, takesISR: true, fits: func(s *script) bool {
@@ -61,6 +63,9 @@ var secondEvents = []secondEvent{
 	{name: "a node loses large packets", strike: (*trial).narrowTarget, strikesSlow: true, abrupt: true, lagging: true},
 	{name: "a node is cut off", strike: (*trial).cutTargetOff, strikesSlow: true, abrupt: true},
 	{name: "a link is cut", strike: (*trial).cutLink, strikesSlow: true, abrupt: true, lagging: true},
+	{name: "the link between the successors is cut", strike: (*trial).cutLink, abrupt: true, lagging: true, fits: func(s *script) bool {
+		return s.replicas[0][0] == s.slow && min(s.target, s.bystander) > 3 // the controller hears both
+	}},
 
 	{name: "an operator elects a leader", strike: (*trial).electTarget},
 	{name: "leaders change again and again", strike: func(t *trial) { t.w.storm() }, abrupt: true},
@@ -239,7 +244,22 @@ func (t *trial) cutTargetOff() {
 	t.expectCopiesWithout(t.target)
 }
 
-func (t *trial) cutLink() { t.w.cut(t.target, []*node{t.bystander}, true, true) }
+func (t *trial) cutLink() {
+	t.w.cut(t.target, []*node{t.bystander}, true, true)
+	t.w.stopProducers(false)
+	t.expectCalm()
+}
+
+// expectCalm adds the operation that acks=all goes on for a long time without a pause, which it does not if roles move in a circle.
+func (t *trial) expectCalm() {
+	since := t.w.now
+	t.expect("acks=all no longer pauses", func() bool {
+		if slices.ContainsFunc(t.load, func(pr *producer) bool { return pr.all() && t.w.now-pr.ackedAt > 4*time.Second }) {
+			since = t.w.now
+		}
+		return t.w.now-since > 20*time.Second
+	})
+}
 
 // command has the bystander prepare and propose an operator's command, and repeat that until the metadata has taken it.
 func (t *trial) command(command func() raft.Command) {

@@ -86,6 +86,9 @@ func runTrial(s *script, strikeAt time.Duration, verbose bool) *trial {
 		nodes: s.nodes, racks: s.racks, lag: replica.Lag{Time: s.lag}, controller: w.plan.controller, recordBytes: 400,
 		leisurely: true, duplex: true, resigns: true, looks: true, slowImages: true, punctual: s.punctual, staysSlow: strikeAt > 0,
 	}
+	if s.hidden {
+		w.plan.racks = nil
+	}
 	for i, replicas := range s.replicas {
 		w.plan.topics = append(w.plan.topics, &topicPlan{name: fmt.Sprint("t", i), partitions: 1, rf: 3, minISR: s.minISR, replicas: replicas})
 	}

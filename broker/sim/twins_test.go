@@ -47,6 +47,7 @@ type script struct {
 
 	nodes    int
 	racks    []string  // nil: there are none
+	hidden   bool      // the nodes do not know their racks
 	replicas [][]int32 // of each topic; the first has slow, target and bystander
 	minISR   int
 	lag      time.Duration // replica.lag.time.max.ms
@@ -148,8 +149,7 @@ type twins struct {
 	on, off *trial
 }
 
-func runTwins(seed uint64, verbose bool) twins {
-	s := drawScript(seed)
+func runTwins(s *script, verbose bool) twins {
 	on := runTrial(s, 0, verbose)
 	if on.fault != "" {
 		return twins{s, on, new(trial)}
@@ -198,7 +198,7 @@ func TestStepBackNeverMakesADayWorse(t *testing.T) {
 	for range *simWorkers {
 		wg.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(seeds)); i = next.Add(1) - 1 {
-				both := runTwins(seeds[i], testseed.Replaying())
+				both := runTwins(drawScript(seeds[i]), testseed.Replaying())
 				printIfReplaying(both.on.outcome)
 				printIfReplaying(both.off.outcome)
 				t.Logf("seed %d: %v\n  on:  %v\n  off: %v", seeds[i], both.script, both.on, both.off) // DEBUG
@@ -218,4 +218,19 @@ func TestStepBackNeverMakesADayWorse(t *testing.T) {
 	if few := int64(len(seeds) / 3); !testseed.Replaying() && (outside.Load() < few || compared.Load() < 2*few) {
 		t.Errorf("of %d events, %d met a node outside an ISR, and after %d all operations ended without the step back", len(seeds), outside.Load(), compared.Load())
 	}
+}
+
+// TestTwinsNoticeAStepBackThatIgnoresRacks is the negative control. It needs no switch, because the racks can be hidden from the nodes.
+func TestTwinsNoticeAStepBackThatIgnoresRacks(t *testing.T) {
+	for seed := range uint64(5 * len(secondEvents)) {
+		s := drawScript(seed)
+		if s.hidden, s.overloaded = true, true; s.event.name != sharedRackLost {
+			continue
+		}
+		harm := strings.Join(runTwins(s, false).harm(), "\n")
+		if t.Logf("seed %d: %s", seed, harm); strings.Contains(harm, "records of acks=all are lost") && strings.Contains(harm, "it hangs") {
+			return
+		}
+	}
+	t.Fatal("nothing was noticed")
 }
