@@ -193,6 +193,9 @@ func (e *Engine) open() error {
 	if err := disk.MkdirAllDurable(e.fs, e.o.path(format.LogsName), disk.DirPerm); err != nil {
 		return fmt.Errorf("engine: %w", err)
 	}
+	if err := e.resumeRewrite(); err != nil {
+		return err
+	}
 	ids, err := e.shardIDs()
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -21,7 +22,7 @@ import (
 //
 // Invariants:
 //   - Those of the puncher hold (kept_punch.go).
-//   - A wipe writes the bytes of live batches as they are, so a torn write harms none.
+//   - A block with live bytes is written only as part of a rewrite (kept_rewrite.go), so a power cut harms no batch.
 //   - It writes directly, so the pages that a socket has got from sendfile stay as they were.
 
 const (
@@ -142,7 +143,7 @@ func (x *scrubber) wipeNext(now time.Time) bool {
 	if live := x.needed.Bytes(f.number); x.needed.Waits(f.number) {
 		return true
 	} else if f.wipedAt == 0 || f.wipedLive != live {
-		if !x.wipe(x.k.files, f.number) {
+		if !x.wipe(x.k, f.number) {
 			return true
 		}
 		f.wipedLive = live
@@ -188,13 +189,13 @@ func (x *scrubber) choose(s *Shard, now time.Time) bool {
 }
 
 // wipe zeroes the dead bytes of a kept file. It reports false if a later pass should try again.
-func (x *scrubber) wipe(files *segments.KeptFiles, number uint64) bool {
-	e, path := x.e, files.Path(number)
+func (x *scrubber) wipe(k *keptLog, number uint64) bool {
+	e, path := x.e, k.files.Path(number)
 	info, err := e.fs.Stat(path)
 	if err != nil || info.Links > 1 {
 		return err == nil || isMissing(err)
 	}
-	files.Forget(number) // mapped pages would stay in the cache
+	k.files.Forget(number) // mapped pages would stay in the cache
 	dead := x.needed.DeadBytes(number, info.Size)
 	if holes, rest := splitHoles(dead); len(holes) > 0 && e.puncher.possible() && e.puncher.punchHoles(path, holes) == nil {
 		dead = rest
@@ -207,12 +208,16 @@ func (x *scrubber) wipe(files *segments.KeptFiles, number uint64) bool {
 	e.o.onWindow(window.Punch)
 	defer e.o.onWindow(window.Idle)
 	wrote, whole := false, true
+	shared := rewrite{Shard: k.s.id, File: number, Blocks: make(map[int64][]byte)}
 	for len(dead) > 0 && whole && e.refusal() == nil {
 		var piece []disk.Range
 		var changed bool
 		piece, dead = nextPiece(dead, int64(len(x.buffer())))
-		changed, err = x.zero(f, piece)
+		changed, err = x.zero(f, piece, shared.Blocks)
 		wrote = wrote || changed
+		if len(dead) == 0 || len(shared.Blocks) >= rewriteBlocksMax {
+			err = cmp.Or(shared.apply(e, f), err)
+		}
 		switch _, reading := errors.AsType[segments.ReadError](err); {
 		case err == nil:
 		case reading && format.Unreadable(err):
@@ -259,8 +264,9 @@ func nextPiece(dead []disk.Range, most int64) (piece, rest []disk.Range) {
 	return dead[:n], dead[n:]
 }
 
-// zero reads the blocks of some ranges, and writes those back in which a range had other bytes than zeros. So it fills no hole.
-func (x *scrubber) zero(f disk.File, piece []disk.Range) (wrote bool, err error) {
+// zero reads the blocks of some ranges, and changes those in which a range has other bytes than zeros. So it fills no hole. It writes
+// the blocks that are wholly dead, and adds the others to shared.
+func (x *scrubber) zero(f disk.File, piece []disk.Range, shared map[int64][]byte) (wrote bool, err error) {
 	from := disk.AlignDown(piece[0].From)
 	b := x.buffer()[:disk.AlignUp(int(piece[len(piece)-1].To-from))]
 	lane := x.e.device.gate.Lane(gate.Copy)
@@ -269,6 +275,7 @@ func (x *scrubber) zero(f disk.File, piece []disk.Range) (wrote bool, err error)
 	if pass.Leave(); err != nil {
 		return false, segments.ReadError{Err: err}
 	}
+	copy(b, shared[from])    // the last piece may have ended in this block
 	var changed []disk.Range // whole blocks of b
 	for _, r := range piece {
 		for at := r.From - from; at < r.To-from; {
@@ -277,7 +284,11 @@ func (x *scrubber) zero(f disk.File, piece []disk.Range) (wrote bool, err error)
 			if at += int64(len(part)); bytes.Equal(part, zeroChunk[:len(part)]) {
 				continue
 			}
-			if clear(part); len(changed) == 0 || changed[len(changed)-1].To < block {
+			if clear(part); len(part) < format.BlockSize {
+				shared[from+block] = bytes.Clone(b[block : block+format.BlockSize])
+				continue
+			}
+			if len(changed) == 0 || changed[len(changed)-1].To < block {
 				changed = append(changed, disk.Range{From: block})
 			}
 			changed[len(changed)-1].To = block + format.BlockSize

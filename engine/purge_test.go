@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
 	"millrace/engine/internal/wal"
 	"millrace/engine/offline"
@@ -106,9 +107,16 @@ func TestDeletedRecordsArePurged(t *testing.T) {
 
 func TestACrashAtEachStepOfAPurge(t *testing.T) {
 	t.Parallel()
+	t.Run("torn", func(t *testing.T) { crashAtEachStepOfAPurge(t, (*simdisk.Disk).RandomPolicy) })
+	t.Run("garbled", func(t *testing.T) {
+		crashAtEachStepOfAPurge(t, func(*simdisk.Disk) simdisk.Policy { return simdisk.Policy{Garble: 1} })
+	})
+}
+
+func crashAtEachStepOfAPurge(t *testing.T, policy func(*simdisk.Disk) simdisk.Policy) {
 	stride := uint64(1)
 	if testing.Short() {
-		stride = 13
+		stride = 23
 	}
 	for op, cut := uint64(1), true; cut && !t.Failed(); op += stride {
 		t.Run(fmt.Sprint(op), func(t *testing.T) {
@@ -121,7 +129,7 @@ func TestACrashAtEachStepOfAPurge(t *testing.T) {
 				t.Fatalf("the purge takes only %d steps", op)
 			}
 			r.disk.CutAfter(0, nil)
-			r.disk.Crash(r.disk.RandomPolicy())
+			r.disk.Crash(policy(r.disk))
 			r.e.Abandon()
 			r.open()
 			r.e.deleteOrphanFiles(func() bool { return true })

@@ -19,6 +19,7 @@ const (
 	RaftName      = "raft" // the metadata, in the home directory
 	UnflushedName = "unflushed"
 	SpareName     = "spare"
+	RewriteName   = "rewrite" // blocks of a kept file, while a purge writes them in place
 
 	// SocketName is the socket of the admin server. It stays behind when the broker is killed.
 	SocketName = "admin.sock"

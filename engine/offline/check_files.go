@@ -23,6 +23,8 @@ func (c *checker) files(shards []int) error {
 		switch {
 		case isShard, name == format.MetaName, name == format.MetaCopyName, name == format.LockName, name == format.LogsName, name == setAsideName, name == format.RaftName, name == format.UnflushedName, name == format.RepairedName, name == format.SpareName, name == format.SocketName, name == format.TableName, name == format.StampsName, name == "registration", name == "tier-cache", name == "audit-pending", name == "audit-reserve", name == "lost+found":
 		case format.IsCheckpointCopy(name), strings.TrimSuffix(name, disk.TempSuffix) == "damage", strings.TrimSuffix(name, disk.TempSuffix) == "tier-damage":
+		case strings.TrimSuffix(name, disk.TempSuffix) == format.RewriteName:
+			c.note(c.x.path(name), -1, "a purge was interrupted: start the broker before you repair a kept file")
 		case name == lossesName:
 			c.note(c.x.path(name), -1, "a repair was interrupted: millrace log repair lists what it has given up")
 		case name == lossesName+disk.TempSuffix, name == format.MetaName+disk.TempSuffix, name == format.MetaCopyName+disk.TempSuffix, name == format.UnflushedName+disk.TempSuffix, name == format.RepairedName+disk.TempSuffix, name == format.SpareName+disk.TempSuffix, name == format.TableName+disk.TempSuffix, name == format.StampsName+disk.TempSuffix, name == "registration"+disk.TempSuffix:
